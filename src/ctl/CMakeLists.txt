@@ -1,5 +1,4 @@
 # The command-line tool: talks to nodes over gRPC and runs local clusters for development.
-add_subdirectory(bench)
 cb_library(ctl_commands
   SOURCES ctl_call.c ctl_change.c ctl_cluster.c ctl_process.c ctl_status.c ctl_status_judge.c ctl_status_table.c ctl_dev.c ctl_dev_start.c
           ctl_dev_control.c ctl_look.c ctl_members.c ctl_net.c ctl_operate.c ctl_targets.c
