@@ -10,7 +10,7 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_manual.h"
-#include "node/node_options.h"
+#include "node/options/node_options.h"
 #include "proxy/proxy_options.h"
 
 #define COMMANDS_MAX 32

@@ -6,7 +6,7 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "node/node.h"
-#include "node/node_listen.h"
+#include "node/options/node_listen.h"
 
 static int refuse(struct cb_buf *why)
 {

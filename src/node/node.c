@@ -164,7 +164,7 @@ configure_replica(const struct node *n, struct replica_config *c, struct replica
 {
     replica_config_default(c);
     for (size_t i = 0; i < n->n_members; i++) {
-        const struct node_member *m = &n->members[i];
+        const struct roster_member *m = &n->members[i];
         members[i].id = m->id;
         c->self = m->id == n->id ? i : c->self;
         snprintf(members[i].name, sizeof(members[i].name), "%s", m->name);

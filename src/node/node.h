@@ -6,7 +6,7 @@
 #ifndef CB_NODE_NODE_H
 #define CB_NODE_NODE_H
 
-#include "node/node_options.h"
+#include "node/options/node_options.h"
 
 /* Runs until SIGTERM or SIGINT, then ends the process with status 0. */
 _Noreturn void node_run(const struct node_options *options);

@@ -16,7 +16,7 @@ struct peer {
     struct node_bootstrap *b;
     struct rpc_client *client;
     struct rpc_unary *call; /* NULL: none is under way */
-    const struct node_member *member;
+    const struct roster_member *member;
     uint64_t id;
     struct founding_member word;
     char why[160]; /* it is of no use yet; "": it is */

@@ -25,8 +25,8 @@ struct node_change {
     struct node *n;
     struct rpc_call *call;
     struct wire_change_request q;
-    struct node_member member; /* to be added */
-    struct rpc_client *client; /* to that; NULL: none */
+    struct roster_member member; /* to be added */
+    struct rpc_client *client;   /* to that; NULL: none */
     uv_timer_t timer;
     uint64_t until_ns; /* is the node that is to be added waited for */
     uint64_t id;       /* to be removed or to lead */
@@ -264,7 +264,7 @@ static void begin_add(struct node_change *c)
 {
     memcpy(c->member.name, c->q.name, sizeof(c->member.name));
     if (strspn(c->q.name, CB_NODE_NAME_CHARS) != strlen(c->q.name) ||
-        !node_addresses(c->q.grpc, c->member.grpc, c->member.raft)) {
+        !roster_addresses(c->q.grpc, c->member.grpc, c->member.raft)) {
         ANSWER(c, WIRE_CHANGE_REFUSED,
                "%s=%s is not NAME=HOST:PORT with a name of letters, digits and \"-_.\" and a port "
                "from 1 to 65534",
@@ -279,7 +279,7 @@ static void begin_add(struct node_change *c)
 
 /* ---- remove, transfer ---- */
 
-static const struct node_member *named(const struct node *n, const char *name)
+static const struct roster_member *named(const struct node *n, const char *name)
 {
     for (size_t i = 0; i < n->n_members; i++) {
         if (strcmp(n->members[i].name, name) == 0) {
@@ -314,7 +314,7 @@ static void remove_self(struct node_change *c)
 
 static void begin_remove(struct node_change *c)
 {
-    const struct node_member *m = named(c->n, c->q.name);
+    const struct roster_member *m = named(c->n, c->q.name);
     if (m == NULL && !replica_members_are_settled(c->n->replica)) {
         ANSWER(c, WIRE_CHANGE_BUSY, "%s", "another change of the members is under way");
     } else if (m == NULL) {
@@ -332,7 +332,7 @@ static void begin_remove(struct node_change *c)
 
 static void begin_transfer(struct node_change *c)
 {
-    const struct node_member *m = named(c->n, c->q.name);
+    const struct roster_member *m = named(c->n, c->q.name);
     if (c->q.name[0] == '\0') {
         hand_over(c, 0);
     } else if (m == NULL) {

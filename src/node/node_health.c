@@ -120,7 +120,7 @@ static void take_raft(struct judge_member *m, const struct replica_status *s, ui
 }
 
 static struct judge_member
-facts_of(struct node *n, const struct node_member *member, const struct replica_status *s)
+facts_of(struct node *n, const struct roster_member *member, const struct replica_status *s)
 {
     struct judge_member m = {.name = member->name,
                              .grpc = member->grpc,
@@ -180,7 +180,7 @@ static void tell(const struct judge_member *facts, enum judge_verdict verdict)
 void node_health_tell(struct node *n, uint64_t id)
 {
     struct replica_status s;
-    const struct node_member *member = node_member(n, id);
+    const struct roster_member *member = node_member(n, id);
     if (member == NULL || !proposer_is_serving(core_proposer(n->core))) {
         return;
     }
@@ -202,7 +202,7 @@ void node_health_tell(struct node *n, uint64_t id)
 static const char *
 own_verdict(struct node *n, const struct replica_status *s, char text[static CB_WAITS_TEXT_MAX])
 {
-    const struct node_member *self = node_member(n, n->id);
+    const struct roster_member *self = node_member(n, n->id);
     if (self == NULL || peer_of(s, n->id) == NULL) {
         return "it is no member yet, as far as its log goes";
     }

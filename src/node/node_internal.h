@@ -73,9 +73,9 @@ struct node {
     uint64_t id;                 /* of this node, never used for another directory (design D12) */
     enum node_phase phase;
     struct upkeep_room *room;
-    struct node_bootstrap *bootstrap;                 /* while it waits for the other members */
-    struct node_join *join;                           /* while it waits until it is one */
-    struct node_member members[CB_CLUSTER_NODES_MAX]; /* node_members.c */
+    struct node_bootstrap *bootstrap;                   /* while it waits for the other members */
+    struct node_join *join;                             /* while it waits until it is one */
+    struct roster_member members[CB_CLUSTER_NODES_MAX]; /* node_members.c */
     size_t n_members;
     uint64_t asked_ns;              /* node_stranger.c, when others were last asked */
     struct node_stranger *stranger; /* one that is asked about itself */
@@ -175,11 +175,11 @@ void node_join_start(struct node *n);
 /* Who the members were last, or those of --cluster. */
 void node_members_load(struct node *n);
 /* These are the members, as one of them says. Durable on return. */
-void node_members_set(struct node *n, const struct node_member *members, size_t count);
+void node_members_set(struct node *n, const struct roster_member *members, size_t count);
 /* For core_env. */
 void node_members_changed(void *data);
 /* NULL: there is none. */
-const struct node_member *node_member(const struct node *n, uint64_t id);
+const struct roster_member *node_member(const struct node *n, uint64_t id);
 /* The gRPC address of a member, empty when there is no such id. */
 const char *node_grpc_of(const struct node *n, uint64_t id);
 /* Looks from time to time whether this node was removed, which its log does not tell. */

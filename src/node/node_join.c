@@ -174,22 +174,22 @@ static bool copy_text(char *out, size_t cap, struct cb_span s)
 }
 
 /* How many; 0 when one of them makes no sense. */
-static size_t members_of(const struct wire_status *s, struct node_member *out)
+static size_t members_of(const struct wire_status *s, struct roster_member *out)
 {
     for (uint32_t i = 0; i < s->n_members; i++) {
         const struct wire_member *m = &s->members[i];
         char grpc[CB_ADDRESS_MAX];
-        out[i] = (struct node_member){.id = m->id};
+        out[i] = (struct roster_member){.id = m->id};
         if (m->id == 0 || !copy_text(out[i].name, sizeof(out[i].name), m->name) ||
             !copy_text(grpc, sizeof(grpc), m->grpc) ||
-            !node_addresses(grpc, out[i].grpc, out[i].raft)) {
+            !roster_addresses(grpc, out[i].grpc, out[i].raft)) {
             return 0;
         }
     }
     return s->n_members;
 }
 
-static void join(struct node_join *j, const struct node_member *members, size_t count)
+static void join(struct node_join *j, const struct roster_member *members, size_t count)
 {
     struct node *n = j->n;
     n->join = NULL;
@@ -201,7 +201,7 @@ static void join(struct node_join *j, const struct node_member *members, size_t 
 
 static void take_status(struct target *t, const struct wire_status *s)
 {
-    struct node_member members[CB_CLUSTER_NODES_MAX];
+    struct roster_member members[CB_CLUSTER_NODES_MAX];
     const struct node *n = t->j->n;
     size_t count = members_of(s, members);
     for (size_t i = 0; i < count; i++) {

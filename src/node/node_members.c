@@ -21,7 +21,7 @@ static void note(struct node *n)
 {
     struct cb_buf text = CB_BUF_NULL;
     for (size_t i = 0; i < n->n_members; i++) {
-        const struct node_member *m = &n->members[i];
+        const struct roster_member *m = &n->members[i];
         cb_buf_printf(&text, "%" PRIu64 " %s %s\n", m->id, m->name, m->grpc);
     }
     struct store_error err;
@@ -47,7 +47,7 @@ static char *take_word(char **at, char end)
     return word;
 }
 
-static bool parse_member(struct node_member *m, char **at)
+static bool parse_member(struct roster_member *m, char **at)
 {
     char *id = take_word(at, ' ');
     char *name = id != NULL ? take_word(at, ' ') : NULL;
@@ -57,7 +57,7 @@ static bool parse_member(struct node_member *m, char **at)
     }
     m->id = strtoull(id, NULL, 10);
     memcpy(m->name, name, strlen(name) + 1);
-    return m->id != 0 && node_addresses(grpc, m->grpc, m->raft);
+    return m->id != 0 && roster_addresses(grpc, m->grpc, m->raft);
 }
 
 static bool parse(struct node *n, char *text)
@@ -97,7 +97,7 @@ void node_members_load(struct node *n)
 
 /* ---- who they are ---- */
 
-const struct node_member *node_member(const struct node *n, uint64_t id)
+const struct roster_member *node_member(const struct node *n, uint64_t id)
 {
     for (size_t i = 0; i < n->n_members; i++) {
         if (n->members[i].id == id) {
@@ -109,11 +109,11 @@ const struct node_member *node_member(const struct node *n, uint64_t id)
 
 const char *node_grpc_of(const struct node *n, uint64_t id)
 {
-    const struct node_member *m = node_member(n, id);
+    const struct roster_member *m = node_member(n, id);
     return m != NULL ? m->grpc : "";
 }
 
-static bool is_same(const struct node *n, const struct node_member *members, size_t count)
+static bool is_same(const struct node *n, const struct roster_member *members, size_t count)
 {
     bool same = n->n_members == count;
     for (size_t i = 0; same && i < count; i++) {
@@ -124,7 +124,7 @@ static bool is_same(const struct node *n, const struct node_member *members, siz
     return same;
 }
 
-void node_members_set(struct node *n, const struct node_member *members, size_t count)
+void node_members_set(struct node *n, const struct roster_member *members, size_t count)
 {
     if (is_same(n, members, count)) {
         return;
@@ -162,7 +162,7 @@ static void tell_proxies(const struct node *n)
     }
 }
 
-static bool has(const struct node_member *members, size_t count, uint64_t id)
+static bool has(const struct roster_member *members, size_t count, uint64_t id)
 {
     for (size_t i = 0; i < count; i++) {
         if (members[i].id == id) {
@@ -176,13 +176,13 @@ void node_members_changed(void *data)
 {
     struct node *n = data;
     struct replica_member found[CB_CLUSTER_NODES_MAX];
-    struct node_member members[CB_CLUSTER_NODES_MAX];
+    struct roster_member members[CB_CLUSTER_NODES_MAX];
     size_t count = replica_members(n->replica, found);
     for (size_t i = 0; i < count; i++) {
-        members[i] = (struct node_member){.id = found[i].id};
+        members[i] = (struct roster_member){.id = found[i].id};
         memcpy(members[i].name, found[i].name, sizeof(members[i].name));
         memcpy(members[i].raft, found[i].address, sizeof(members[i].raft));
-        node_grpc_of_raft(members[i].raft, members[i].grpc);
+        CB_ASSERT(roster_grpc_of_raft(members[i].raft, members[i].grpc));
     }
     if (!has(members, count, n->id) && n->phase == NODE_JOINED) {
         return; /* the log here ends before it was added */

@@ -48,7 +48,7 @@ static struct peer *slot_of(struct node *n, uint64_t id)
 
 struct rpc_client *node_peer(struct node *n, uint64_t id)
 {
-    const struct node_member *m = node_member(n, id);
+    const struct roster_member *m = node_member(n, id);
     if (m == NULL) {
         return NULL;
     }

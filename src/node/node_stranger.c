@@ -96,7 +96,7 @@ static void on_own_word(void *ctx, const struct rpc_status *status, struct cb_sp
 static void ask_itself(struct node *n, uint64_t id, const char *raft)
 {
     char grpc[CB_ADDRESS_MAX];
-    if (n->stranger != NULL || raft == NULL || !node_grpc_of_told(raft, grpc)) {
+    if (n->stranger != NULL || raft == NULL || !roster_grpc_of_raft(raft, grpc)) {
         return; /* one at a time; it comes again */
     }
     struct node_stranger *s = cb_calloc(1, sizeof(*s));

@@ -14,7 +14,7 @@
 
 #include "common/base/cb_mem.h"
 #include "node/node_internal.h"
-#include "node/node_options.h"
+#include "node/options/node_options.h"
 #include "node/store/store_lmdb.h"
 
 #define MAP_SIZE (16 * CB_MIB)

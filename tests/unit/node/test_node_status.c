@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "node/node_internal.h"
-#include "node/node_options.h"
+#include "node/options/node_options.h"
 
 static const struct node_options options = {.name = "new", .data_dir = "/nowhere/coolbeans"};
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "node/node_options.h"
+#include "node/options/node_options.h"
 
 static struct node_options o;
 static char error[512];
@@ -185,12 +185,12 @@ static void addresses_of_the_two_ports(void **state)
     (void)state;
     char grpc[CB_ADDRESS_MAX];
     char raft[CB_ADDRESS_MAX];
-    assert_true(node_addresses("[::1]:11301", grpc, raft));
+    assert_true(roster_addresses("[::1]:11301", grpc, raft));
     assert_string_equal(raft, "[::1]:11302");
-    node_grpc_of_raft(raft, grpc);
+    assert_true(roster_grpc_of_raft(raft, grpc));
     assert_string_equal(grpc, "[::1]:11301");
-    assert_false(node_addresses("h:65535", grpc, raft));
-    assert_false(node_addresses("unix:/x", grpc, raft));
+    assert_false(roster_addresses("h:65535", grpc, raft));
+    assert_false(roster_addresses("unix:/x", grpc, raft));
 }
 
 static void ipv6_and_names(void **state)

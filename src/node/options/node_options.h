@@ -3,8 +3,8 @@
  * Owns:     nothing; strings are those of argv.
  * Threads:  one, at start.
  * Errors:   one line that says what is wrong and how to mend it. */
-#ifndef CB_NODE_NODE_OPTIONS_H
-#define CB_NODE_NODE_OPTIONS_H
+#ifndef CB_NODE_OPTIONS_NODE_OPTIONS_H
+#define CB_NODE_OPTIONS_NODE_OPTIONS_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -13,14 +13,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_options.h"
-
-/* A member of the cluster. */
-struct node_member {
-    uint64_t id; /* in --cluster: the place among the sorted names, from 1 */
-    char name[CB_NODE_NAME_MAX + 1];
-    char grpc[CB_ADDRESS_MAX];
-    char raft[CB_ADDRESS_MAX]; /* the next port */
-};
+#include "node/roster/roster.h"
 
 struct node_options {
     const char *name;
@@ -43,7 +36,7 @@ struct node_options {
     uint64_t body_cache;    /* bytes; 0: no bound */
 
     /* --cluster, which counts for the first start alone: after that the cluster knows. */
-    struct node_member members[CB_CLUSTER_NODES_MAX]; /* sorted by name */
+    struct roster_member members[CB_CLUSTER_NODES_MAX]; /* sorted by name */
     size_t n_members;
     size_t self;      /* place of `name` in them */
     uint64_t cluster; /* digest of the sorted names; 0: --join */
@@ -61,15 +54,5 @@ node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf 
 
 /* Why one may not listen there without --insecure. */
 void node_options_explain_insecure(const char *address, struct cb_buf *error);
-
-/* The gRPC address of a member in the one form, and its raft address, which is at the next port.
- * False: `text` is not HOST:PORT with a port from 1 to 65534. */
-CB_MUST_USE bool node_addresses(const char *text,
-                                char grpc[static CB_ADDRESS_MAX],
-                                char raft[static CB_ADDRESS_MAX]);
-/* The other way, of what somebody said; false: it is no such address. */
-CB_MUST_USE bool node_grpc_of_told(const char *raft, char grpc[static CB_ADDRESS_MAX]);
-/* `raft` is what node_addresses has made. */
-void node_grpc_of_raft(const char *raft, char grpc[static CB_ADDRESS_MAX]);
 
 #endif

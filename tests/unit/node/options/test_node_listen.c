@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/node_listen.h"
+#include "node/options/node_listen.h"
 
 /* getopt does not write to them. */
 #define ARG(s) ((char *)(uintptr_t)(s))

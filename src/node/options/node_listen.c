@@ -1,4 +1,4 @@
-#include "node/node_listen.h"
+#include "node/options/node_listen.h"
 
 #include <netdb.h>
 #include <stdio.h>

@@ -4,11 +4,11 @@
  * Owns:     nothing.
  * Threads:  one, at start. Names may take as long as the resolver does.
  * Errors:   one sentence that says what is wrong and how to mend it. */
-#ifndef CB_NODE_NODE_LISTEN_H
-#define CB_NODE_NODE_LISTEN_H
+#ifndef CB_NODE_OPTIONS_NODE_LISTEN_H
+#define CB_NODE_OPTIONS_NODE_LISTEN_H
 
 #include "common/sys/cb_addr.h"
-#include "node/node_options.h"
+#include "node/options/node_options.h"
 
 enum node_host {
     NODE_HOST_UNKNOWN,

@@ -1,4 +1,4 @@
-#include "node/node_options.h"
+#include "node/options/node_options.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -145,38 +145,8 @@ static bool is_name(const char *s, size_t len)
     return len >= 1 && len <= CB_NODE_NAME_MAX && strspn(s, CB_NODE_NAME_CHARS) >= len;
 }
 
-bool node_addresses(const char *text,
-                    char grpc[static CB_ADDRESS_MAX],
-                    char raft[static CB_ADDRESS_MAX])
-{
-    struct cb_addr a;
-    if (cb_addr_parse(&a, text) != CB_ADDR_OK || a.kind == CB_ADDR_UNIX || a.port == 0 ||
-        a.port == UINT16_MAX) {
-        return false;
-    }
-    cb_addr_format(&a, grpc);
-    a.port++;
-    cb_addr_format(&a, raft);
-    return true;
-}
-
-bool node_grpc_of_told(const char *raft, char grpc[static CB_ADDRESS_MAX])
-{
-    struct cb_addr a;
-    if (cb_addr_parse(&a, raft) != CB_ADDR_OK || a.kind == CB_ADDR_UNIX || a.port <= 1) {
-        return false;
-    }
-    a.port--;
-    cb_addr_format(&a, grpc);
-    return true;
-}
-
-void node_grpc_of_raft(const char *raft, char grpc[static CB_ADDRESS_MAX])
-{
-    CB_ASSERT(node_grpc_of_told(raft, grpc));
-}
-
-static bool parse_member(struct node_member *m, const char *text, size_t len, struct cb_buf *error)
+static bool
+parse_member(struct roster_member *m, const char *text, size_t len, struct cb_buf *error)
 {
     char row[CB_NODE_NAME_MAX + CB_ADDRESS_MAX + 2];
     const char *eq = memchr(text, '=', len);
@@ -186,7 +156,7 @@ static bool parse_member(struct node_member *m, const char *text, size_t len, st
         size_t name_len = (size_t)(eq - text);
         memcpy(m->name, row, name_len);
         m->name[name_len] = '\0';
-        if (node_addresses(row + name_len + 1, m->grpc, m->raft)) {
+        if (roster_addresses(row + name_len + 1, m->grpc, m->raft)) {
             return true;
         }
     }
@@ -200,7 +170,7 @@ static bool parse_member(struct node_member *m, const char *text, size_t len, st
 
 static int compare_names(const void *a, const void *b)
 {
-    return strcmp(((const struct node_member *)a)->name, ((const struct node_member *)b)->name);
+    return strcmp(((const struct roster_member *)a)->name, ((const struct roster_member *)b)->name);
 }
 
 static bool check_names(struct node_options *o, struct cb_buf *error)
@@ -257,7 +227,7 @@ static bool for_each_item(struct node_options *o,
 static bool add_member(
     struct node_options *o, size_t *earlier, const char *text, size_t len, struct cb_buf *error)
 {
-    struct node_member m = {.id = 0};
+    struct roster_member m = {.id = 0};
     if (!parse_member(&m, text, len, error)) {
         return false;
     }
@@ -296,7 +266,7 @@ static bool add_target(
         return false;
     }
     (void)snprintf(address, sizeof(address), "%.*s", (int)len, text);
-    if (len >= sizeof(address) || !node_addresses(address, o->join[o->n_join++], raft)) {
+    if (len >= sizeof(address) || !roster_addresses(address, o->join[o->n_join++], raft)) {
         cb_buf_printf(error, "--join: \"%.*s\" is not HOST:PORT, where a member's gRPC is",
                       (int)len, text);
         return false;
@@ -338,7 +308,7 @@ void node_options_explain_insecure(const char *address, struct cb_buf *error)
 static bool choose_listen(struct node_options *o, struct cb_buf *error)
 {
     const char *text = o->listen_text != NULL ? o->listen_text : o->members[o->self].grpc;
-    if (!node_addresses(text, o->listen_grpc, o->listen_raft)) {
+    if (!roster_addresses(text, o->listen_grpc, o->listen_raft)) {
         cb_buf_printf(
             error,
             "--listen: \"%s\" is not ADDR:PORT with an IP address and a port from 1 to 65534",
