@@ -11,11 +11,11 @@
 
 #include <uv.h>
 
+#include "common/http/http.h"
 #include "common/rpc/rpc.h"
 #include "common/rpc/rpc_client.h"
 #include "common/sys/cb_clock.h"
 #include "node/core/core.h"
-#include "node/http/http.h"
 #include "node/node.h"
 #include "node/replica/replica_uv.h"
 #include "node/service/service.h"

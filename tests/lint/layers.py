@@ -12,15 +12,17 @@ import lintlib
 
 # Folder of src/ -> the folders whose headers it may include (its own always).
 BASE = ["common/base"]
-COMMON = ["common/base", "common/sys", "common/wire", "common/rpc"]
+COMMON = ["common/base", "common/sys", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
-        "node/service", "node/http", "node/judge", "node/members", "node/upkeep", "node/metrics"]
-PROXY = ["proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream"]
+        "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics"]
+PROXY = ["proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
 MAY_SEE = {
     "common/base": [],
     "common/sys": BASE,
     "common/wire": BASE + ["common/sys"],
     "common/rpc": BASE + ["common/sys", "common/wire"],
+    "common/http": BASE + ["common/sys"],
+    "common/metrics": BASE,
     # The pure machines: what they need comes as arguments, what they want leaves as values.
     "node/jsm": BASE,
     "node/entry": BASE + ["node/jsm"],
@@ -35,9 +37,8 @@ MAY_SEE = {
     "node/link": BASE + ["common/sys"],
     "node/log": BASE + ["common/sys"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log"],
-    "node/http": BASE + ["common/sys"],
     "node/members": BASE,
-    "node/metrics": BASE + ["common/wire", "node/jsm"],
+    "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
     "node/upkeep": COMMON + ["node/store", "node/log"],
     "node/service": COMMON + ["node/proposer", "node/jsm"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
@@ -45,6 +46,7 @@ MAY_SEE = {
                          "node/proposer"],
     "proxy/server": BASE + ["common/sys", "proxy/protocol", "proxy/engine"],
     "proxy/upstream": COMMON,
+    "proxy/metrics": COMMON + ["proxy/protocol", "proxy/engine", "proxy/server"],
     # Composition: the only places that know everything of their daemon.
     "node": COMMON + NODE,
     "proxy": COMMON + PROXY,
@@ -59,10 +61,13 @@ MAY_SEE_HEADER = {
     "node/proposer": ["common/sys/cb_clock.h", "node/store/store.h", "node/replica/replica.h"],
 }
 
+# Whoever knows a duration may count it: that is arithmetic in a header, and links nothing.
+ALL_MAY_SEE = ["common/metrics/histogram.h"]
+
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "node/http", "node/upkeep", "node", "proxy", "ctl"]),
+                "common/http", "node/upkeep", "node", "proxy", "ctl"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"lmdb\.h", ["node/store"]),
     (r"grpc/.*", ["common/rpc"]),
@@ -70,7 +75,7 @@ THIRD_PARTY = [
     (r"xxhash\.h", ["common/base"]),
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
     (r"jansson\.h", ["ctl", "node"]),
-    (r"microhttpd\.h", ["node/http"]),
+    (r"microhttpd\.h", ["common/http"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),
 ]
@@ -107,7 +112,7 @@ def check_include(where, folder, own, header):
         other = folder_of(header)
         if other not in MAY_SEE:
             return [f'{where}: "{header}" is in no folder of src/; includes are rooted there']
-        if not allowed_folder(folder, other) and header not in MAY_SEE_HEADER.get(folder, []):
+        if not allowed_folder(folder, other) and header not in ALL_MAY_SEE + MAY_SEE_HEADER.get(folder, []):
             return [f'{where}: {folder} may not see {other} ("{header}")']
     elif folder in PURE and header not in PURE_SYSTEM:
         return [f"{where}: {folder} is pure and may not include <{header}>"]

@@ -1,2 +1,2 @@
-# What Prometheus reads: the format, what a node tells of itself, what the job machine has to tell.
-cb_library(nd_metrics SOURCES metrics.c metrics_jobs.c metrics_node.c LINK nd_jsm cb_wire cb_base)
+# What Prometheus reads of a node: what it tells of itself, and what the job machine has to tell.
+cb_library(nd_metrics SOURCES metrics_jobs.c metrics_node.c LINK nd_jsm cb_metrics cb_wire cb_base)

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/base/cb_mem.h"
+#include "common/metrics/metrics.h"
 #include "node/jsm/jsm.h"
-#include "node/metrics/metrics.h"
 
 #define N_STATES 4
 static const char *const state_names[N_STATES] = {"ready", "reserved", "delayed", "buried"};

@@ -1,7 +1,7 @@
 #include "node/metrics/metrics_node.h"
 
+#include "common/metrics/metrics.h"
 #include "common/wire/wire_cluster.h"
-#include "node/metrics/metrics.h"
 
 static void write_info(const struct wire_status *s, struct cb_buf *out)
 {

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
+#include "common/metrics/metrics.h"
 #include "common/wire/wire_cluster.h"
-#include "node/metrics/metrics.h"
 #include "node/metrics/metrics_jobs.h"
 #include "node/metrics/metrics_node.h"
 #include "support/jsm_script.h"

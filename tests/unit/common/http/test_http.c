@@ -1,6 +1,6 @@
 /* Proves that the HTTP server answers by path, refuses other methods, survives garbage, and says so
  * when its port is taken. The client is a plain blocking socket on a thread of its own. */
-#include "node/http/http.h"
+#include "common/http/http.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>
@@ -70,8 +70,8 @@ static void on_done(uv_async_t *async)
     uv_close((uv_handle_t *)async, NULL);
 }
 
-/* One request to a server that lives for it alone; its whole reply. */
-static const char *exchange(const char *request)
+/* One request to a server that lives for it alone; its whole reply. No `handle`: one of pages. */
+static const char *exchange_with(http_request_fn handle, const char *request)
 {
     static struct exchange x;
     uv_loop_t loop;
@@ -83,7 +83,8 @@ static const char *exchange(const char *request)
     x.done = &done;
     assert_int_equal(uv_loop_init(&loop), 0);
     assert_int_equal(uv_async_init(&loop, &done, on_done), 0);
-    struct http *h = http_open(&loop, address, answer, NULL, &error);
+    struct http *h = handle != NULL ? http_serve(&loop, address, handle, &loop, &error)
+                                    : http_open(&loop, address, answer, NULL, &error);
     assert_non_null(h);
     assert_int_equal(pthread_create(&thread, NULL, ask, &x), 0);
     assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
@@ -92,6 +93,40 @@ static const char *exchange(const char *request)
     assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
     assert_int_equal(uv_loop_close(&loop), 0);
     return x.reply;
+}
+
+static const char *exchange(const char *request)
+{
+    return exchange_with(NULL, request);
+}
+
+static void echo(uv_timer_t *timer)
+{
+    struct http_request *r = timer->data;
+    const struct http_header headers[] = {{"X-Host", http_request_header(r, "host")}, {NULL, NULL}};
+    struct http_reply reply = {.status = 200, .content_type = "text/plain", .headers = headers};
+    assert_null(http_request_query(r, "other"));
+    cb_buf_printf(&reply.body, "%s %s %s", http_request_method(r), http_request_path(r),
+                  http_request_query(r, "tube"));
+    http_respond(r, &reply);
+    uv_close((uv_handle_t *)timer, NULL);
+}
+
+static void echo_later(void *loop, struct http_request *r)
+{
+    static uv_timer_t timer;
+    assert_int_equal(uv_timer_init(loop, &timer), 0);
+    timer.data = r;
+    assert_int_equal(uv_timer_start(&timer, echo, 5, 0), 0);
+}
+
+static void an_answer_may_come_later(void **state)
+{
+    (void)state;
+    const char *r = exchange_with(echo_later, "POST /kick?tube=a%2Bb HTTP/1.1\r\nHost: here\r\n"
+                                              "Connection: close\r\nContent-Length: 3\r\n\r\nabc");
+    assert_non_null(strstr(r, "X-Host: here\r\n"));
+    assert_non_null(strstr(r, "\r\n\r\nPOST /kick a+b"));
 }
 
 static void answers_by_path(void **state)
@@ -155,7 +190,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(answers_by_path),         cmocka_unit_test(refuses_other_methods),
         cmocka_unit_test(survives_garbage),        cmocka_unit_test(two_colons_are_ipv4_too),
-        cmocka_unit_test(a_busy_port_is_an_error),
+        cmocka_unit_test(a_busy_port_is_an_error), cmocka_unit_test(an_answer_may_come_later),
     };
     pick_port();
     return cmocka_run_group_tests(tests, NULL, NULL);

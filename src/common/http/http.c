@@ -1,0 +1,281 @@
+#include "common/http/http.h"
+
+#include <errno.h>
+#include <microhttpd.h>
+#include <string.h>
+
+#include "common/base/cb_limits.h"
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_listen.h"
+
+#define TICK_MS 1000
+#define BACKLOG 16 /* a few operators */
+
+struct http {
+    struct MHD_Daemon *daemon;
+    uv_poll_t poll;
+    uv_timer_t timer;
+    unsigned n_open;       /* handles not yet closed */
+    unsigned n_unanswered; /* requests that the owner holds */
+    http_request_fn handle;
+    http_answer_fn answer; /* of http_open */
+    void *data;
+    char address[CB_ADDRESS_MAX];
+};
+
+struct http_request {
+    struct http *server;
+    struct MHD_Connection *connection;
+    const char *method;
+    const char *path;
+    bool is_suspended;
+    unsigned status;               /* 0 until it is answered */
+    struct MHD_Response *response; /* NULL when it could not be made: the connection is closed */
+};
+
+static void on_tick(uv_timer_t *timer);
+
+static void run_after(struct http *h, uint64_t ms)
+{
+    if (!uv_is_closing((uv_handle_t *)&h->timer)) {
+        CB_ASSERT(uv_timer_start(&h->timer, on_tick, ms, 0) == 0);
+    }
+}
+
+/* ---- requests ---- */
+
+const char *http_request_method(const struct http_request *r)
+{
+    return r->method;
+}
+
+const char *http_request_path(const struct http_request *r)
+{
+    return r->path;
+}
+
+const char *http_request_header(const struct http_request *r, const char *name)
+{
+    return MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name);
+}
+
+const char *http_request_query(const struct http_request *r, const char *name)
+{
+    return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+static struct MHD_Response *response_of(const struct http_reply *reply)
+{
+    struct cb_span body = cb_buf_span(&reply->body);
+    /* The library copies the bytes and does not change them, in spite of its type. */
+    struct MHD_Response *response = MHD_create_response_from_buffer(
+        body.len, (void *)(uintptr_t)body.ptr, MHD_RESPMEM_MUST_COPY);
+    if (response == NULL) {
+        return NULL;
+    }
+    enum MHD_Result ok =
+        MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, reply->content_type);
+    for (const struct http_header *f = reply->headers;
+         ok == MHD_YES && f != NULL && f->name != NULL; f++) {
+        ok = MHD_add_response_header(response, f->name, f->value);
+    }
+    if (ok != MHD_YES) {
+        MHD_destroy_response(response);
+        return NULL;
+    }
+    return response;
+}
+
+void http_respond(struct http_request *r, struct http_reply *reply)
+{
+    CB_ASSERT(r->status == 0 && reply->status != 0);
+    r->status = reply->status;
+    r->response = response_of(reply);
+    r->server->n_unanswered--;
+    cb_buf_fini(&reply->body);
+    if (r->is_suspended) {
+        MHD_resume_connection(r->connection);
+        run_after(r->server, 0);
+    }
+}
+
+/* Called for the headers, for each piece of a body, at the end, and again after a resume. */
+static enum MHD_Result on_request(void *data,
+                                  struct MHD_Connection *connection,
+                                  const char *path,
+                                  const char *method,
+                                  const char *version,
+                                  const char *upload,
+                                  size_t *upload_len,
+                                  void **state)
+{
+    struct http *h = data;
+    struct http_request *r = *state;
+    (void)version;
+    (void)upload;
+    if (r == NULL) {
+        const struct http_request fresh = {
+            .server = h, .connection = connection, .method = method, .path = path};
+        *state = cb_memdup(&fresh, sizeof(fresh));
+        return MHD_YES;
+    }
+    if (*upload_len > 0) {
+        *upload_len = 0;
+        return MHD_YES;
+    }
+    if (r->status == 0) {
+        h->n_unanswered++;
+        h->handle(h->data, r);
+    }
+    if (r->status == 0) {
+        r->is_suspended = true;
+        MHD_suspend_connection(connection);
+        return MHD_YES;
+    }
+    return r->response != NULL ? MHD_queue_response(connection, r->status, r->response) : MHD_NO;
+}
+
+static void on_request_over(void *data,
+                            struct MHD_Connection *connection,
+                            void **state,
+                            enum MHD_RequestTerminationCode why)
+{
+    struct http_request *r = *state;
+    (void)data;
+    (void)connection;
+    (void)why;
+    if (r != NULL && r->response != NULL) {
+        MHD_destroy_response(r->response);
+    }
+    cb_free(r);
+    *state = NULL;
+}
+
+static void handle_page(void *data, struct http_request *r)
+{
+    static const struct http_header allow[] = {{MHD_HTTP_HEADER_ALLOW, "GET, HEAD"}, {NULL, NULL}};
+    struct http_reply reply = {.status = MHD_HTTP_NOT_FOUND, .content_type = "text/plain"};
+    if (strcmp(r->method, MHD_HTTP_METHOD_GET) == 0 ||
+        strcmp(r->method, MHD_HTTP_METHOD_HEAD) == 0) {
+        r->server->answer(data, r->path, &reply);
+    } else {
+        reply.status = MHD_HTTP_METHOD_NOT_ALLOWED;
+        reply.headers = allow;
+    }
+    http_respond(r, &reply);
+}
+
+/* ---- the server ---- */
+
+/* The library's descriptor does not show all that it has left to do: half-sent replies, idle
+ * connections to close, a listener to take up again after the limit of connections. */
+static void run(struct http *h)
+{
+    MHD_UNSIGNED_LONG_LONG ms;
+    if (MHD_run(h->daemon) != MHD_YES) {
+        cb_die("the HTTP server failed: %s", strerror(errno));
+    }
+    run_after(h, MHD_get_timeout(h->daemon, &ms) == MHD_YES && ms < TICK_MS ? ms + 1 : TICK_MS);
+}
+
+static void on_ready(uv_poll_t *poll, int status, int events)
+{
+    (void)status;
+    (void)events;
+    run(poll->data);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    run(timer->data);
+}
+
+static bool open_socket(const char *address, struct cb_listen *out, struct cb_buf *error)
+{
+    struct cb_addr a;
+    enum cb_addr_result r = cb_addr_parse(&a, address);
+    if (r != CB_ADDR_OK || (a.kind != CB_ADDR_IPV4 && a.kind != CB_ADDR_IPV6)) {
+        cb_buf_printf(error, "cannot serve HTTP at %s: %s", address,
+                      r == CB_ADDR_OK ? "give an IPv4 or IPv6 address, not a name"
+                                      : cb_addr_strerror(r));
+        return false;
+    }
+    return cb_listen_open(out, &a, BACKLOG, error) == CB_LISTEN_OK;
+}
+
+static struct MHD_Daemon *start_daemon(struct http *h, const char *address, struct cb_buf *error)
+{
+    struct cb_listen l;
+    if (!open_socket(address, &l, error)) {
+        return NULL;
+    }
+    CB_ASSERT(cb_listen_where(l.fds[0], h->address));
+    errno = 0;
+    struct MHD_Daemon *daemon =
+        MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, on_request, h,
+                         MHD_OPTION_LISTEN_SOCKET, l.fds[0], MHD_OPTION_CONNECTION_LIMIT,
+                         (unsigned)CB_HTTP_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
+                         (unsigned)CB_HTTP_TIMEOUT_S, MHD_OPTION_NOTIFY_COMPLETED, on_request_over,
+                         NULL, MHD_OPTION_END);
+    if (daemon == NULL) {
+        cb_buf_printf(error, "cannot serve HTTP at %s: %s", address, strerror(errno));
+        cb_listen_close(&l);
+    }
+    return daemon;
+}
+
+struct http *http_serve(
+    uv_loop_t *loop, const char *address, http_request_fn handle, void *data, struct cb_buf *error)
+{
+    struct http *h = cb_calloc(1, sizeof(*h));
+    h->handle = handle;
+    h->data = data;
+    h->daemon = start_daemon(h, address, error);
+    if (h->daemon == NULL) {
+        cb_free(h);
+        return NULL;
+    }
+    const union MHD_DaemonInfo *info = MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD);
+    CB_ASSERT(info != NULL);
+    CB_ASSERT(uv_poll_init(loop, &h->poll, info->epoll_fd) == 0);
+    CB_ASSERT(uv_timer_init(loop, &h->timer) == 0);
+    h->poll.data = h;
+    h->timer.data = h;
+    h->n_open = 2;
+    CB_ASSERT(uv_poll_start(&h->poll, UV_READABLE, on_ready) == 0);
+    run_after(h, 0);
+    uv_unref((uv_handle_t *)&h->poll);
+    uv_unref((uv_handle_t *)&h->timer);
+    return h;
+}
+
+struct http *http_open(
+    uv_loop_t *loop, const char *address, http_answer_fn answer, void *data, struct cb_buf *error)
+{
+    struct http *h = http_serve(loop, address, handle_page, data, error);
+    if (h != NULL) {
+        h->answer = answer;
+    }
+    return h;
+}
+
+const char *http_address(const struct http *h)
+{
+    return h->address;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct http *h = handle->data;
+    if (--h->n_open == 0) {
+        MHD_stop_daemon(h->daemon); /* not before: the poll handle watched its descriptor */
+        cb_free(h);
+    }
+}
+
+void http_close(struct http *h)
+{
+    CB_ASSERT(h->n_unanswered == 0);
+    uv_close((uv_handle_t *)&h->poll, on_closed);
+    uv_close((uv_handle_t *)&h->timer, on_closed);
+}

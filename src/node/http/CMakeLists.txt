@@ -1,1 +1,0 @@
-cb_library(nd_http SOURCES http.c LINK cb_sys cb_base PRIVATE PkgConfig::MICROHTTPD PkgConfig::UV)

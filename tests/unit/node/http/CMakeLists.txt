@@ -1,1 +1,0 @@
-cb_test(test_http SOURCES test_http.c LINK nd_http cb_base PRIVATE PkgConfig::UV)
