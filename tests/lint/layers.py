@@ -14,7 +14,7 @@ import lintlib
 BASE = ["common/base"]
 COMMON = ["common/base", "common/sys", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
-        "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics"]
+        "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options"]
 PROXY = ["proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
 MAY_SEE = {
     "common/base": [],
@@ -37,6 +37,8 @@ MAY_SEE = {
     "node/link": BASE + ["common/sys"],
     "node/log": BASE + ["common/sys"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log"],
+    "node/roster": BASE + ["common/sys"],
+    "node/options": BASE + ["common/sys", "node/roster"],
     "node/members": BASE,
     "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
     "node/upkeep": COMMON + ["node/store", "node/log"],
