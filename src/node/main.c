@@ -1,9 +1,9 @@
 /* coolbeans-node: a member of the cluster. */
 #include <malloc.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "node/node.h"
 #include "node/options/node_listen.h"
@@ -34,13 +34,16 @@ int main(int argc, char **argv)
     case CB_OPTIONS_ERROR:
         return refuse(&text);
     }
-    if (options.verbose > 0) {
-        cb_log_set_level(CB_LOG_DEBUG);
-    }
+    cb_config_set_log_level(&options.config, options.verbose > 0);
     if (!node_listen_choose(&options, node_listen_lookup, &text)) {
         return refuse(&text);
     }
     cb_buf_fini(&text);
+    if (options.config.only_check) {
+        cb_config_approve(&options.config, "coolbeans-node");
+        return EXIT_SUCCESS;
+    }
+    (void)signal(SIGHUP, SIG_IGN); /* a reload that comes during the start must not end it */
     /* Bodies come and go on one thread; arenas of the others would only keep memory. */
     (void)mallopt(M_ARENA_MAX, 2); /* a hint */
     /* Each connection costs a descriptor, and gRPC's listener does not survive running out. */

@@ -1,9 +1,9 @@
 /* coolbeans-proxy: clients of beanstalkd in front, a coolbeans cluster behind. */
 #include <malloc.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/sys/cb_log.h"
 #include "proxy/proxy.h"
 
 int main(int argc, char **argv)
@@ -25,9 +25,12 @@ int main(int argc, char **argv)
         cb_buf_fini(&text);
         return 2;
     }
-    if (options.verbose > 0) {
-        cb_log_set_level(CB_LOG_DEBUG);
+    cb_config_set_log_level(&options.config, options.verbose > 0);
+    if (options.config.only_check) {
+        cb_config_approve(&options.config, "coolbeans-proxy");
+        return EXIT_SUCCESS;
     }
+    (void)signal(SIGHUP, SIG_IGN); /* a reload that comes during the start must not end it */
     /* Bodies come and go on one thread; arenas of the others would only keep memory. */
     (void)mallopt(M_ARENA_MAX, 2);
     proxy_run(&options);

@@ -134,6 +134,7 @@ static void closed_all(void *ctx)
     uv_handle_t *handles[] = {
         (uv_handle_t *)&p->prepare, (uv_handle_t *)&p->check,  (uv_handle_t *)&p->timer,
         (uv_handle_t *)&p->on_term, (uv_handle_t *)&p->on_int, (uv_handle_t *)&p->on_usr1,
+        (uv_handle_t *)&p->on_hup,
     };
     for (size_t i = 0; i < sizeof handles / sizeof handles[0]; i++) {
         uv_close(handles[i], NULL);
@@ -172,6 +173,13 @@ static void drain(uv_signal_t *signal, int number)
     (void)number;
     engine_drain(p->engine);
     cb_log(CB_LOG_INFO, "proxy.drains", "effect=\"puts are answered DRAINING\"");
+}
+
+static void reload(uv_signal_t *signal, int number)
+{
+    struct proxy *p = signal->data;
+    (void)number;
+    proxy_options_reload(p->options);
 }
 
 /* ---- turns of the loop ---- */
@@ -248,6 +256,7 @@ static void start_handles(struct proxy *p)
     catch_signal(p, &p->on_term, stop, SIGTERM);
     catch_signal(p, &p->on_int, stop, SIGINT);
     catch_signal(p, &p->on_usr1, drain, SIGUSR1);
+    catch_signal(p, &p->on_hup, reload, SIGHUP);
 }
 
 uint64_t proxy_random_u64(void)
@@ -346,7 +355,7 @@ static void start(struct proxy *p)
     proxy_tell_ready(p);
 }
 
-void proxy_run(const struct proxy_options *options)
+void proxy_run(struct proxy_options *options)
 {
     struct proxy *p = cb_calloc(1, sizeof *p);
     p->options = options;

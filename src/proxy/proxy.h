@@ -10,6 +10,6 @@
 #include "proxy/proxy_options.h"
 
 /* Returns after SIGTERM or SIGINT, when the clients' connections are closed in the cluster too. */
-void proxy_run(const struct proxy_options *options);
+void proxy_run(struct proxy_options *options);
 
 #endif

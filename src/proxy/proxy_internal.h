@@ -12,7 +12,7 @@
 #include "proxy/upstream/upstream.h"
 
 struct proxy {
-    const struct proxy_options *options;
+    struct proxy_options *options;
     const struct cb_clock *clock;
     uv_loop_t loop;
     uv_prepare_t prepare; /* the turn's end before the loop sleeps, for what timers did */
@@ -22,6 +22,7 @@ struct proxy {
     uv_signal_t on_term;
     uv_signal_t on_int;
     uv_signal_t on_usr1;
+    uv_signal_t on_hup;
     struct server *server;
     struct engine *engine;
     struct upstream *upstream;

@@ -4,11 +4,13 @@
 
 #include "common/base/cb_mem.h"
 
+#define CONFIG_FILE "proxy.conf"
 #define AT(member) offsetof(struct proxy_options, member)
 #define STR(x) STR_(x)
 #define STR_(x) #x
 
 static const struct cb_option table[] = {
+    CB_CONFIG_OPTIONS(AT(config), CONFIG_FILE),
     {.long_name = "nodes",
      .kind = CB_OPTION_LIST,
      .arg = "HOST:PORT,...",
@@ -47,6 +49,11 @@ static const struct cb_option table[] = {
      .def = STR(CB_JOB_SIZE_DEFAULT),
      .offset = AT(job_size_max),
      .help = "the largest job that clients may put, up to 4194304"},
+    {.long_name = "http",
+     .kind = CB_OPTION_ADDRESS,
+     .arg = "ADDR:PORT",
+     .offset = AT(http),
+     .help = "serve /metrics and /healthz there over HTTP"},
     {.short_name = 'u',
      .long_name = "user",
      .kind = CB_OPTION_STRING,
@@ -122,7 +129,9 @@ static bool add_node(struct proxy_options *o, const char *text, struct cb_buf *e
         cb_buf_printf(error, "--nodes: a cluster has at most %d nodes", CB_CLUSTER_NODES_MAX);
         return false;
     }
-    o->nodes[o->n_nodes++] = cb_strdup(formatted);
+    cb_addr_format(&a, o->node_texts[o->n_nodes]);
+    o->nodes[o->n_nodes] = o->node_texts[o->n_nodes];
+    o->n_nodes++;
     return true;
 }
 
@@ -192,6 +201,18 @@ static bool check_name(const struct proxy_options *o, struct cb_buf *error)
     return ok;
 }
 
+static bool check_http(const struct proxy_options *o, struct cb_buf *error)
+{
+    struct cb_addr a;
+    bool ok = o->http == NULL || (cb_addr_parse(&a, o->http) == CB_ADDR_OK && a.port != 0 &&
+                                  (a.kind == CB_ADDR_IPV4 || a.kind == CB_ADDR_IPV6));
+    if (!ok) {
+        cb_buf_printf(error, "--http: '%s' is not ADDR:PORT with an IP address and a port",
+                      o->http);
+    }
+    return ok;
+}
+
 static void clamp_job_size(struct proxy_options *o)
 {
     if (o->job_size_max > CB_JOB_SIZE_MAX) {
@@ -203,14 +224,13 @@ static void clamp_job_size(struct proxy_options *o)
 enum cb_options_result
 proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_buf *text)
 {
-    enum cb_options_result r = cb_options_parse(&spec, argc, argv, o, NULL, text);
-    if (r == CB_OPTIONS_HELP) {
-        cb_options_help(&spec, text);
-    }
+    enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, o, text);
     if (r != CB_OPTIONS_OK) {
         return r;
     }
-    if (!parse_nodes(o, text) || !parse_listeners(o, text) || !check_name(o, text)) {
+    if (!parse_nodes(o, text) || !parse_listeners(o, text) || !check_name(o, text) ||
+        !check_http(o, text)) {
+        cb_config_blame(&o->config, text);
         return CB_OPTIONS_ERROR;
     }
     clamp_job_size(o);
@@ -218,4 +238,18 @@ proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_bu
                         o->binlog_size != NULL || o->binlog_no_sync || o->binlog_compact ||
                         o->binlog_no_compact;
     return CB_OPTIONS_OK;
+}
+
+void proxy_options_reload(struct proxy_options *o)
+{
+    struct proxy_options *fresh = cb_calloc(1, sizeof *fresh);
+    struct cb_buf error = CB_BUF_NULL;
+    if (proxy_options_parse(fresh, o->config.argc, o->config.argv, &error) == CB_OPTIONS_OK) {
+        cb_config_set_log_level(&fresh->config, fresh->verbose > 0);
+        cb_config_take_up(&spec, o, fresh);
+    } else {
+        cb_config_refuse(&error);
+    }
+    cb_buf_fini(&error);
+    cb_free(fresh);
 }

@@ -1,7 +1,7 @@
-/* The command line of coolbeans-proxy, in beanstalkd's words where it has them.
+/* The options of coolbeans-proxy, in beanstalkd's words where it has them.
  *
- * Owns:     the strings that it made of argv; they live as long as the process.
- * Threads:  one, at start.
+ * Owns:     nothing; strings are those of argv, or lie in the struct.
+ * Threads:  one.
  * Errors:   one line that says what is wrong and how to mend it. */
 #ifndef CB_PROXY_PROXY_OPTIONS_H
 #define CB_PROXY_PROXY_OPTIONS_H
@@ -12,16 +12,18 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_addr.h"
-#include "common/sys/cb_options.h"
+#include "common/sys/cb_config.h"
 
 struct proxy_options {
     /* As given. */
+    struct cb_config config;
     struct cb_option_list nodes_given;
     const char *name;             /* NULL: one that the proxy makes */
     const char *state_dir;        /* NULL: what the service manager says, if it does */
     struct cb_option_list listen; /* empty: all addresses */
     uint64_t port;
     uint64_t job_size_max;
+    const char *http; /* NULL: none */
     const char *user;
     uint64_t verbose;
     const char *ready_file;
@@ -33,6 +35,7 @@ struct proxy_options {
     bool binlog_compact;
     /* Made of it. */
     const char *nodes[CB_CLUSTER_NODES_MAX];
+    char node_texts[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX]; /* what `nodes` point to */
     uint32_t n_nodes;
     struct cb_addr addresses[CB_OPTION_LIST_MAX];
     bool job_size_clamped;
@@ -42,5 +45,9 @@ struct proxy_options {
 /* `text` receives the help or the error. */
 CB_MUST_USE enum cb_options_result
 proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_buf *text);
+
+/* For SIGHUP: reads the file again, sets the level of the log and changes the reloadable limits in
+ * `o`, which the caller puts into effect. A file that will not do changes nothing. Logs either. */
+void proxy_options_reload(struct proxy_options *o);
 
 #endif

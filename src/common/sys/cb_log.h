@@ -13,7 +13,7 @@
  * lines are not cut off: who turns them on wants them.
  *
  * Owns:     a process-wide table of event names.
- * Threads:  any may log; cb_log_init and the setters are called before there is a second thread.
+ * Threads:  any may log; cb_log_init is called before there is a second thread.
  * Errors:   a line that stderr does not take is lost. */
 #ifndef CB_COMMON_SYS_CB_LOG_H
 #define CB_COMMON_SYS_CB_LOG_H
@@ -53,6 +53,7 @@ void cb_log_set_level(enum cb_log_level level);
 bool cb_log_enabled(enum cb_log_level level);
 /* "error", "warn", "info" or "debug"; false for anything else. */
 bool cb_log_level_parse(const char *text, enum cb_log_level *out);
+const char *cb_log_level_name(enum cb_log_level level);
 
 /* `event` is a string literal: it is kept. Control characters in the line become '?'. */
 void cb_log(enum cb_log_level level, const char *event, const char *fmt, ...) CB_PRINTF(3, 4);

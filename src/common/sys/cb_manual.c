@@ -102,6 +102,7 @@ void cb_manual_options(const struct cb_options *spec, struct cb_buf *out)
             put_str(o->def, out);
             cb_buf_append_str(out, ")");
         }
+        cb_buf_append_str(out, o->reloads ? " (reloadable)" : "");
         cb_buf_append_str(out, o->required ? " (required)\n" : "\n");
     }
 }

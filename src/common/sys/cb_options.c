@@ -156,9 +156,7 @@ static bool add_item(const struct cb_option *o, const char *text, void *at, stru
     return true;
 }
 
-/* `text` is NULL for kinds without an argument. */
-static bool
-set_value(const struct cb_option *o, const char *text, void *config, struct cb_buf *error)
+bool cb_option_set(const struct cb_option *o, const char *text, void *config, struct cb_buf *error)
 {
     void *at = (char *)config + o->offset;
     switch (o->kind) {
@@ -192,7 +190,7 @@ static void set_defaults(const struct cb_options *spec, void *config)
         const struct cb_option *o = &spec->options[i];
         if (o->def != NULL) {
             struct cb_buf error = CB_BUF_NULL;
-            bool ok = takes_argument(o) && set_value(o, o->def, config, &error);
+            bool ok = takes_argument(o) && cb_option_set(o, o->def, config, &error);
             CB_ASSERT(ok); /* the table's own fault */
             cb_buf_fini(&error);
         }
@@ -208,12 +206,12 @@ struct parser {
     bool *given;          /* by index in the table */
 };
 
-static void parser_init(struct parser *p, const struct cb_options *spec)
+static void parser_init(struct parser *p, const struct cb_options *spec, bool *given)
 {
     p->spec = spec;
     cb_buf_init(&p->shorts);
     p->longs = cb_calloc(spec->count + 1, sizeof *p->longs);
-    p->given = cb_calloc(spec->count + 1, sizeof *p->given);
+    p->given = given;
     size_t longs = 0;
     /* "+": stop at the first operand. ":": tell a missing argument from an unknown option. */
     cb_buf_append_str(&p->shorts, spec->stop_at_operand ? "+:" : ":");
@@ -238,7 +236,6 @@ static void parser_fini(struct parser *p)
 {
     cb_buf_fini(&p->shorts);
     cb_free(p->longs);
-    cb_free(p->given);
 }
 
 /* NULL when `val` is no option of the table. */
@@ -277,11 +274,13 @@ static void put_unknown(const struct parser *p, const char *word, struct cb_buf 
     }
 }
 
-static bool check_required(const struct parser *p, struct cb_buf *error)
+bool cb_options_check_required(const struct cb_options *spec,
+                               const bool *given,
+                               struct cb_buf *error)
 {
-    for (size_t i = 0; i < p->spec->count; i++) {
-        const struct cb_option *o = &p->spec->options[i];
-        if (o->required && !p->given[i]) {
+    for (size_t i = 0; i < spec->count; i++) {
+        const struct cb_option *o = &spec->options[i];
+        if (o->required && !given[i]) {
             put_name(o, error);
             cb_buf_append_str(error, " is missing; give it as ");
             put_name(o, error);
@@ -310,7 +309,7 @@ parse_all(struct parser *p, int argc, char **argv, void *config, struct cb_buf *
         int val =
             getopt_long(argc, argv, (const char *)cb_buf_span(&p->shorts).ptr, p->longs, NULL);
         if (val == -1) {
-            return check_required(p, error) ? CB_OPTIONS_OK : CB_OPTIONS_ERROR;
+            return CB_OPTIONS_OK;
         }
         if (val == ':') {
             put_missing_argument(find(p, optopt), error);
@@ -328,10 +327,29 @@ parse_all(struct parser *p, int argc, char **argv, void *config, struct cb_buf *
             warn_of_another(o);
         }
         p->given[o - p->spec->options] = true;
-        if (!set_value(o, takes_argument(o) ? optarg : NULL, config, error)) {
+        if (!cb_option_set(o, takes_argument(o) ? optarg : NULL, config, error)) {
             return CB_OPTIONS_ERROR;
         }
     }
+}
+
+enum cb_options_result cb_options_parse_flags(const struct cb_options *spec,
+                                              int argc,
+                                              char **argv,
+                                              void *config,
+                                              bool *given,
+                                              struct cb_buf *error)
+{
+    struct parser p;
+    parser_init(&p, spec, given);
+    set_defaults(spec, config);
+    enum cb_options_result r = parse_all(&p, argc, argv, config, error);
+    if (r == CB_OPTIONS_OK && spec->operands == NULL && optind < argc) {
+        cb_buf_printf(error, "unexpected '%s'; see %s --help", argv[optind], spec->program);
+        r = CB_OPTIONS_ERROR;
+    }
+    parser_fini(&p);
+    return r;
 }
 
 enum cb_options_result cb_options_parse(const struct cb_options *spec,
@@ -341,18 +359,15 @@ enum cb_options_result cb_options_parse(const struct cb_options *spec,
                                         int *first_operand,
                                         struct cb_buf *error)
 {
-    struct parser p;
-    parser_init(&p, spec);
-    set_defaults(spec, config);
-    enum cb_options_result r = parse_all(&p, argc, argv, config, error);
-    if (r == CB_OPTIONS_OK && spec->operands == NULL && optind < argc) {
-        cb_buf_printf(error, "unexpected '%s'; see %s --help", argv[optind], spec->program);
+    bool *given = cb_calloc(spec->count + 1, sizeof *given);
+    enum cb_options_result r = cb_options_parse_flags(spec, argc, argv, config, given, error);
+    if (r == CB_OPTIONS_OK && !cb_options_check_required(spec, given, error)) {
         r = CB_OPTIONS_ERROR;
     }
     if (first_operand != NULL) {
         *first_operand = optind;
     }
-    parser_fini(&p);
+    cb_free(given);
     return r;
 }
 
@@ -377,7 +392,7 @@ static void put_help_row(const struct cb_option *o, struct cb_buf *out)
     } else if (o->required) {
         cb_buf_append_str(out, " (required)");
     }
-    cb_buf_append_str(out, "\n");
+    cb_buf_append_str(out, o->reloads ? " (reloadable)\n" : "\n");
 }
 
 void cb_options_help(const struct cb_options *spec, struct cb_buf *out)

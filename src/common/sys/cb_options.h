@@ -57,6 +57,8 @@ struct cb_option {
     uint64_t max;     /* in the kind's unit; 0 means no bound */
     size_t offset;    /* of the value in the program's struct; unused for HELP and VERSION */
     const char *help; /* lower case, no full stop; NULL hides the option from --help */
+    bool flag_only;   /* is no key of a configuration file (cb_config.h) */
+    bool reloads;     /* SIGHUP takes up a new value; if that is a string, it must be a literal */
 };
 
 struct cb_options {
@@ -88,5 +90,20 @@ CB_MUST_USE enum cb_options_result cb_options_parse(const struct cb_options *spe
 
 /* Appends the text of --help. */
 void cb_options_help(const struct cb_options *spec, struct cb_buf *out);
+
+/* --- The steps of cb_options_parse, for programs that have a second source of options. --- */
+
+/* Leaves out the check of required options. Sets `given[i]` for each row that argv names. */
+CB_MUST_USE enum cb_options_result cb_options_parse_flags(const struct cb_options *spec,
+                                                          int argc,
+                                                          char **argv,
+                                                          void *config,
+                                                          bool *given,
+                                                          struct cb_buf *error);
+/* `text` is NULL for kinds without an argument, and is kept for kinds that are strings. */
+CB_MUST_USE bool
+cb_option_set(const struct cb_option *o, const char *text, void *config, struct cb_buf *error);
+CB_MUST_USE bool
+cb_options_check_required(const struct cb_options *spec, const bool *given, struct cb_buf *error);
 
 #endif

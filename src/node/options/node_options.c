@@ -5,11 +5,14 @@
 #include <string.h>
 
 #include "common/base/cb_hash.h"
+#include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
 
+#define CONFIG_FILE "node.conf"
 #define AT(member) offsetof(struct node_options, member)
 
 static const struct cb_option table[] = {
+    CB_CONFIG_OPTIONS(AT(config), CONFIG_FILE),
     {.long_name = "name",
      .kind = CB_OPTION_STRING,
      .arg = "NAME",
@@ -19,9 +22,9 @@ static const struct cb_option table[] = {
     {.long_name = "data-dir",
      .kind = CB_OPTION_STRING,
      .arg = "DIR",
-     .required = true,
      .offset = AT(data_dir),
-     .help = "where the log and the state lie; made when missing"},
+     .help = "where the log and the state lie; made when missing (required; the service has "
+             "$STATE_DIRECTORY as its default)"},
     {.long_name = "cluster",
      .kind = CB_OPTION_LIST,
      .arg = "NAME=HOST:PORT,...",
@@ -78,6 +81,7 @@ static const struct cb_option table[] = {
      .def = "0",
      .min = 0,
      .max = INT64_MAX,
+     .reloads = true,
      .offset = AT(jobs_max),
      .help = "jobs that the cluster holds at most, the same on each node; beyond them a put is "
              "answered OUT_OF_MEMORY; 0: no bound"},
@@ -87,6 +91,7 @@ static const struct cb_option table[] = {
      .def = "0",
      .min = 0,
      .max = INT64_MAX,
+     .reloads = true,
      .offset = AT(bytes_max),
      .help = "the same for the bytes of their bodies"},
     {.long_name = "reserve-space",
@@ -95,6 +100,7 @@ static const struct cb_option table[] = {
      .def = "256m",
      .min = 0,
      .max = INT64_MAX,
+     .reloads = true,
      .offset = AT(reserve_space),
      .help = "room that is kept on the disks, the same on each node: while too few members have so "
              "much free to make a majority, a put is answered OUT_OF_MEMORY; 0: none"},
@@ -124,6 +130,7 @@ static const struct cb_option table[] = {
     {.short_name = 'v',
      .long_name = "verbose",
      .kind = CB_OPTION_COUNT,
+     .reloads = true,
      .offset = AT(verbose),
      .help = "log more"},
     {.short_name = 'V',
@@ -366,21 +373,47 @@ static bool check_times(const struct node_options *o, struct cb_buf *error)
     return true;
 }
 
+/* A file that is checked by hand may be meant for the service, which has a default. */
+static bool choose_data_dir(struct node_options *o, struct cb_buf *error)
+{
+    const char *of_service = getenv("STATE_DIRECTORY");
+    if (o->data_dir == NULL && of_service != NULL && strchr(of_service, ':') == NULL) {
+        o->data_dir = of_service;
+    }
+    if (o->data_dir == NULL && !o->config.only_check) {
+        cb_buf_append_str(error, "--data-dir is missing; give it as --data-dir DIR");
+        return false;
+    }
+    return true;
+}
+
 enum cb_options_result
 node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf *text)
 {
     memset(o, 0, sizeof(*o));
-    enum cb_options_result r = cb_options_parse(&spec, argc, argv, o, NULL, text);
-    if (r == CB_OPTIONS_HELP) {
-        cb_options_help(&spec, text);
-    }
+    enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, o, text);
     if (r != CB_OPTIONS_OK) {
         return r;
     }
-    if (!parse_members(o, text) || !choose_listen(o, text) || !check_http(o, text) ||
-        !check_times(o, text)) {
+    if (!choose_data_dir(o, text) || !parse_members(o, text) || !choose_listen(o, text) ||
+        !check_http(o, text) || !check_times(o, text)) {
+        cb_config_blame(&o->config, text);
         return CB_OPTIONS_ERROR;
     }
     o->cluster = o->join_text == NULL ? digest_names(o) : 0;
     return CB_OPTIONS_OK;
+}
+
+void node_options_reload(struct node_options *o)
+{
+    struct node_options *fresh = cb_malloc(sizeof *fresh);
+    struct cb_buf error = CB_BUF_NULL;
+    if (node_options_parse(fresh, o->config.argc, o->config.argv, &error) == CB_OPTIONS_OK) {
+        cb_config_set_log_level(&fresh->config, fresh->verbose > 0);
+        cb_config_take_up(&spec, o, fresh);
+    } else {
+        cb_config_refuse(&error);
+    }
+    cb_buf_fini(&error);
+    cb_free(fresh);
 }

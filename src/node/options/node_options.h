@@ -1,7 +1,7 @@
-/* The command line of coolbeans-node, checked.
+/* The options of coolbeans-node, from its command line and its configuration file, checked.
  *
- * Owns:     nothing; strings are those of argv.
- * Threads:  one, at start.
+ * Owns:     nothing; strings are those of argv, or lie in the struct.
+ * Threads:  one.
  * Errors:   one line that says what is wrong and how to mend it. */
 #ifndef CB_NODE_OPTIONS_NODE_OPTIONS_H
 #define CB_NODE_OPTIONS_NODE_OPTIONS_H
@@ -12,10 +12,11 @@
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
-#include "common/sys/cb_options.h"
+#include "common/sys/cb_config.h"
 #include "node/roster/roster.h"
 
 struct node_options {
+    struct cb_config config;
     const char *name;
     const char *data_dir;
     struct cb_option_list cluster_given;
@@ -51,6 +52,10 @@ struct node_options {
 /* CB_OPTIONS_ERROR: `text` is the sentence; HELP, VERSION: what to print. */
 enum cb_options_result
 node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf *text);
+
+/* For SIGHUP: reads the file again, sets the level of the log and changes the reloadable limits in
+ * `o`, which the caller puts into effect. A file that will not do changes nothing. Logs either. */
+void node_options_reload(struct node_options *o);
 
 /* Why one may not listen there without --insecure. */
 void node_options_explain_insecure(const char *address, struct cb_buf *error);

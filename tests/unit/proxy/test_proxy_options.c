@@ -23,9 +23,6 @@ static enum cb_options_result parse(const char *line)
     static char *copy;
     char *argv[WORDS_MAX + 1] = {NULL};
     int argc = 0;
-    for (uint32_t i = 0; i < options.n_nodes; i++) {
-        free((void *)(uintptr_t)options.nodes[i]);
-    }
     cb_free(copy);
     copy = cb_strdup(line);
     char *rest = copy;

@@ -34,8 +34,11 @@ static const struct cb_option rows[] = {
     {'n', "name", CB_OPTION_STRING, "NAME", NULL, true, 0, 0, AT(name), "who this is"},
     {'a', "address", CB_OPTION_ADDRESS, "ADDR", "[::1]:1", false, 0, 0, AT(address), "where"},
     {0, "node", CB_OPTION_LIST, "ADDR", NULL, false, 0, 0, AT(nodes), "a node; repeatable"},
-    {'h', "help", CB_OPTION_HELP, NULL, NULL, false, 0, 0, 0, "show this text"},
-    {'v', "version", CB_OPTION_VERSION, NULL, NULL, false, 0, 0, 0, "show the version"},
+    {.short_name = 'h', .long_name = "help", .kind = CB_OPTION_HELP, .help = "show this text"},
+    {.short_name = 'v',
+     .long_name = "version",
+     .kind = CB_OPTION_VERSION,
+     .help = "show the version"},
     {'c', NULL, CB_OPTION_FLAG, NULL, NULL, false, 0, 0, AT(flag), NULL},
 };
 
