@@ -4,7 +4,7 @@ if(CB_SANITIZE OR CB_FUZZ OR CB_COVERAGE)
 endif()
 
 cb_program(coolbeans-manual SOURCES manual.c ${CMAKE_SOURCE_DIR}/src/ctl/main.c
-  LINK nd_node px_proxy ctl_commands ctl_bench)
+  LINK nd_node px_proxy $<TARGET_PROPERTY:coolbeans,LINK_LIBRARIES>)
 target_compile_definitions(coolbeans-manual PRIVATE CB_VERSION="${PROJECT_VERSION}")
 target_link_options(coolbeans-manual PRIVATE -Wl,--wrap=cb_options_help)
 set_target_properties(coolbeans-manual PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
@@ -14,7 +14,7 @@ set_source_files_properties(${CMAKE_SOURCE_DIR}/src/ctl/main.c PROPERTIES
 
 set(pages coolbeans.1 coolbeans-node.8 coolbeans-proxy.8)
 set(completions coolbeans.bash _coolbeans)
-set(sections coolbeans.man coolbeans-node.man coolbeans-proxy.man)
+set(sections configuration.man coolbeans.man coolbeans-node.man coolbeans-proxy.man)
 add_custom_command(OUTPUT ${pages} ${completions}
   COMMAND coolbeans-manual ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}
   DEPENDS coolbeans-manual ${sections})

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Each option and command of --help stands in the manual page, and no other does; the completions know them too.
+# Each option and command of --help stands in the manual page, and no other does; the completions and the configuration files
+# know them too.
 #
 # usage: check.sh PROGRAMS_DIR PAGES_DIR
 set -euo pipefail
@@ -28,19 +29,52 @@ same()
     fi
 }
 
+# is_key DAEMON NAME
+is_key()
+{
+    ! grep -q 'unknown key' <<<"$("$bin/$1" --check-config --config <(echo "$2 = 1") 2>&1)"
+}
+
+# leaves [GROUP...]: the commands of the tool, those in groups too, one a line.
+leaves()
+{
+    local help name
+    help=$("$bin/coolbeans" "$@" --help)
+    if [ -n "$(of_help <<<"$help")" ]; then
+        echo "$*"
+        return
+    fi
+    for name in $(sed -nE 's/^  ([a-z][a-z-]*) .*/\1/p' <<<"$help"); do
+        leaves "$@" "$name"
+    done
+}
+
 for daemon in coolbeans-node coolbeans-proxy; do
-    same "$daemon" "$("$bin/$daemon" --help | of_help)" "$(of_page <"$pages/$daemon.8")"
+    options=$("$bin/$daemon" --help | of_help)
+    same "$daemon" "$options" "$(of_page <"$pages/$daemon.8")"
+    no_keys=$(for name in $(sed -n 's/^--//p' <<<"$options"); do is_key "$daemon" "$name" || echo "$name"; done | xargs)
+    if [ "$no_keys" != 'check-config config help version' ]; then
+        echo "$daemon: these options are no keys of its configuration file: $no_keys"
+        status=1
+    fi
 done
 
-commands=$("$bin/coolbeans" --help | sed -nE 's/^  ([a-z-]+) .*/\1/p')
-same 'coolbeans' "$commands" "$(sed -n 's/\\-/-/g; s/^\.SS coolbeans //p' "$pages/coolbeans.1")"
+mapfile -t commands < <(leaves)
+same 'coolbeans' "$(printf '%s\n' "${commands[@]}")" "$(sed -n 's/\\-/-/g; s/^\.SS coolbeans //p' "$pages/coolbeans.1")"
 # shellcheck disable=SC1091 # made by the build
 . "$pages/coolbeans.bash"
-for command in $commands; do
-    options=$("$bin/coolbeans" "$command" --help | of_help)
+for command in "${commands[@]}"; do
+    read -ra path <<<"$command"
+    options=$("$bin/coolbeans" "${path[@]}" --help | of_help)
     same "coolbeans $command" "$options" "$(of_page "coolbeans $command" <"$pages/coolbeans.1")"
-    COMP_WORDS=(coolbeans "$command" -) COMP_CWORD=2
-    _coolbeans coolbeans - "$command"
+    COMP_WORDS=(coolbeans "${path[@]}") COMP_CWORD=${#path[@]}
+    _coolbeans coolbeans "${path[-1]}" "${COMP_WORDS[-2]}"
+    if [[ " ${COMPREPLY[*]} " != *" ${path[-1]} "* ]] || ! grep -qF "'$command '*)" "$pages/_coolbeans"; then
+        echo "coolbeans $command: bash or zsh does not complete it"
+        status=1
+    fi
+    COMP_WORDS+=(-) COMP_CWORD=$((COMP_CWORD + 1))
+    _coolbeans coolbeans - "${path[-1]}"
     completed=$(printf '%s\n' "${COMPREPLY[@]}" | sort)
     if [ "$completed" != "$(grep -e -- <<<"$options")" ]; then
         printf 'coolbeans %s: bash completes to other options: %s\n' "$command" "${COMPREPLY[*]}"

@@ -13,7 +13,8 @@
 #include "node/options/node_options.h"
 #include "proxy/proxy_options.h"
 
-#define COMMANDS_MAX 32
+#define COMMANDS_MAX 128
+#define WORDS_MAX 8
 
 typedef void (*write_fn)(const struct cb_options *spec, struct cb_buf *out);
 
@@ -21,9 +22,14 @@ typedef void (*write_fn)(const struct cb_options *spec, struct cb_buf *out);
 int coolbeans_main(int argc, char **argv);
 void __wrap_cb_options_help(const struct cb_options *spec, struct cb_buf *out);
 
+/* A command has options; a group, such as the tool itself, has commands. */
 struct command {
+    const struct command *group; /* NULL: the tool */
+    char path[64];               /* the words behind "coolbeans" */
+    int depth;                   /* their number */
     char *name;
     char *help;
+    bool is_group;
 };
 
 static const char *sections_dir;
@@ -31,7 +37,7 @@ static const char *output_dir;
 static write_fn write_spec;
 static struct cb_buf page;
 static struct command commands[COMMANDS_MAX];
-static size_t n_commands;
+static size_t n_commands = 1; /* the first is the tool */
 
 void __wrap_cb_options_help(const struct cb_options *spec, struct cb_buf *out)
 {
@@ -45,37 +51,53 @@ static _Noreturn void fail(const char *what)
     exit(1);
 }
 
-/* What `coolbeans WORD...` prints; the caller frees it. */
-static char *ask_tool(const char *word, const char *second)
+/* What `coolbeans PATH --help` prints; the caller frees it. */
+static char *ask_tool(const struct command *c)
 {
-    char *argv[] = {(char[]){"coolbeans"}, cb_strdup(word), cb_strdup(second), NULL};
+    char line[2 * sizeof c->path];
+    char *argv[WORDS_MAX + 1] = {NULL};
+    int argc = 0;
+    char *save = NULL;
+    (void)snprintf(line, sizeof line, "coolbeans %s --help", c->path);
+    for (char *w = strtok_r(line, " ", &save); w != NULL; w = strtok_r(NULL, " ", &save)) {
+        CB_ASSERT(argc < WORDS_MAX);
+        argv[argc++] = w;
+    }
     char *text = NULL;
     size_t len = 0;
     FILE *terminal = stdout;
     stdout = open_memstream(&text, &len);
-    if (stdout == NULL || coolbeans_main(second[0] != '\0' ? 3 : 2, argv) != 0 ||
-        fclose(stdout) != 0) {
-        fail(word);
+    if (stdout == NULL || coolbeans_main(argc, argv) != 0 || fclose(stdout) != 0) {
+        fail(c->path);
     }
     stdout = terminal;
-    cb_free(argv[1]);
-    cb_free(argv[2]);
     return text;
 }
 
-/* The rows "  NAME  what it does" of `coolbeans --help`. */
-static void find_commands(void)
+/* From a row "NAME  what it does" of the group's --help. */
+static struct command *add_command(const struct command *group, char *row)
 {
-    char *text = ask_tool("--help", "");
-    char *save = NULL;
-    for (char *line = strtok_r(text, "\n", &save); line != NULL;
-         line = strtok_r(NULL, "\n", &save)) {
-        if (strncmp(line, "  ", 2) == 0 && n_commands < COMMANDS_MAX) {
-            char *name = line + 2;
-            char *help = name + strcspn(name, " ");
-            *help++ = '\0';
-            commands[n_commands++] =
-                (struct command){cb_strdup(name), cb_strdup(help + strspn(help, " "))};
+    struct command c = {.group = group, .depth = group->depth + 1};
+    c.name = cb_strdup(strsep(&row, " "));
+    CB_ASSERT(row != NULL && n_commands < COMMANDS_MAX);
+    c.help = cb_strdup(row + strspn(row, " "));
+    int len =
+        snprintf(c.path, sizeof c.path, "%s%s%s", group->path, c.depth > 1 ? " " : "", c.name);
+    CB_ASSERT(len < (int)sizeof c.path);
+    commands[n_commands] = c;
+    return &commands[n_commands++];
+}
+
+static void find_commands(struct command *c)
+{
+    write_spec = cb_manual_synopsis;
+    char *text = ask_tool(c);
+    c->is_group = cb_buf_len(&page) == 0;
+    cb_buf_clear(&page);
+    for (char *rest = text; c->is_group && rest != NULL;) {
+        char *line = strsep(&rest, "\n");
+        if (strspn(line, " ") == 2 && line[2] != '-') {
+            find_commands(add_command(c, line + 2));
         }
     }
     free(text);
@@ -119,6 +141,7 @@ static void put_daemon(const struct cb_options *spec, struct cb_buf *out)
     cb_manual_paragraphs(spec->summary, out);
     cb_buf_append_str(out, ".SH OPTIONS\n");
     cb_manual_options(spec, out);
+    put_sections("configuration.man");
 }
 
 static void put_command(const struct cb_options *spec, struct cb_buf *out)
@@ -167,7 +190,7 @@ static void write_tool(void)
     cb_buf_append_str(&page, ".SH SYNOPSIS\n\\fBcoolbeans\\fR \\fICOMMAND\\fR [\\fIOPTION\\fR...]\n"
                              ".SH COMMANDS\n");
     for (size_t i = 0; i < n_commands; i++) {
-        free(ask_tool(commands[i].name, "--help"));
+        free(ask_tool(&commands[i]));
     }
     put_sections("coolbeans.man");
     save("coolbeans.1");
@@ -175,22 +198,39 @@ static void write_tool(void)
 
 /* --- completions --- */
 
+/* Both shells choose by the words that stand between the program and the cursor. */
+static void put_case(const struct command *c)
+{
+    cb_buf_printf(&page, "    '%s '%s)\n", c->path, c->is_group ? "" : "*");
+}
+
+static void put_bash_group(const struct command *group)
+{
+    cb_buf_printf(&page, "        words='--help%s", group->depth == 0 ? " --version" : "");
+    for (const struct command *c = commands; c < commands + n_commands; c++) {
+        if (c->group == group) {
+            cb_buf_printf(&page, " %s", c->name);
+        }
+    }
+    cb_buf_append_str(&page, "'\n");
+}
+
 static void write_bash(void)
 {
     write_spec = cb_manual_bash;
     cb_buf_append_str(&page, "# bash completion for coolbeans\n_coolbeans()\n{\n"
-                             "    local word=$2 previous=$3 words='' kind=''\n"
-                             "    [ \"$COMP_CWORD\" = 1 ] && previous=\n"
-                             "    case ${COMP_WORDS[1]}:$COMP_CWORD in\n"
-                             "    *:1) words='--help --version");
-    for (size_t i = 0; i < n_commands; i++) {
-        cb_buf_printf(&page, " %s", commands[i].name);
-    }
-    cb_buf_append_str(&page, "' ;;\n");
-    for (size_t i = 0; i < n_commands; i++) {
-        cb_buf_printf(&page, "    %s:*)\n        case $previous in\n", commands[i].name);
-        free(ask_tool(commands[i].name, "--help"));
-        cb_buf_append_str(&page, "        esac\n        ;;\n");
+                             "    local word=$2 previous=$3 words='' kind='' IFS=' '\n"
+                             "    case \"${COMP_WORDS[*]:1:COMP_CWORD-1} \" in\n");
+    for (const struct command *c = commands; c < commands + n_commands; c++) {
+        put_case(c);
+        if (c->is_group) {
+            put_bash_group(c);
+        } else {
+            cb_buf_append_str(&page, "        case $previous in\n");
+            free(ask_tool(c));
+            cb_buf_append_str(&page, "        esac\n");
+        }
+        cb_buf_append_str(&page, "        ;;\n");
     }
     cb_buf_append_str(&page,
                       "    esac\n    mapfile -t COMPREPLY < <(compgen $kind -W \"$words\" -- "
@@ -198,20 +238,33 @@ static void write_bash(void)
     save("coolbeans.bash");
 }
 
+static void put_zsh_group(const struct command *group)
+{
+    cb_buf_append_str(&page, "        local -a choices=(\n");
+    for (const struct command *c = commands; c < commands + n_commands; c++) {
+        if (c->group == group) {
+            CB_ASSERT(strpbrk(c->help, "\"`$\\") == NULL);
+            cb_buf_printf(&page, "            \"%s:%s\"\n", c->name, c->help);
+        }
+    }
+    cb_buf_append_str(&page, "        )\n        _describe command choices\n");
+}
+
 static void write_zsh(void)
 {
     write_spec = cb_manual_zsh;
-    cb_buf_append_str(&page, "#compdef coolbeans\n_coolbeans()\n{\n    local command=$words[2]\n"
-                             "    local -a commands=(\n");
-    for (size_t i = 0; i < n_commands; i++) {
-        cb_buf_printf(&page, "        \"%s:%s\"\n", commands[i].name, commands[i].help);
-    }
-    cb_buf_append_str(&page, "    )\n    if ((CURRENT == 2)); then\n"
-                             "        _describe command commands\n        return\n    fi\n"
-                             "    shift words\n    ((CURRENT--))\n    case $command in\n");
-    for (size_t i = 0; i < n_commands; i++) {
-        cb_buf_printf(&page, "    %s)\n        _arguments \\\n", commands[i].name);
-        free(ask_tool(commands[i].name, "--help"));
+    cb_buf_append_str(&page, "#compdef coolbeans\n_coolbeans()\n{\n"
+                             "    case \"${words[2,CURRENT-1]} \" in\n");
+    for (const struct command *c = commands; c < commands + n_commands; c++) {
+        put_case(c);
+        if (c->is_group) {
+            put_zsh_group(c);
+        } else {
+            cb_buf_printf(&page, "        shift %d words\n        ((CURRENT -= %d))\n", c->depth,
+                          c->depth);
+            cb_buf_append_str(&page, "        _arguments \\\n");
+            free(ask_tool(c));
+        }
         cb_buf_append_str(&page, "        ;;\n");
     }
     cb_buf_append_str(&page, "    esac\n}\n_coolbeans \"$@\"\n");
@@ -226,7 +279,7 @@ int main(int argc, char **argv)
     }
     sections_dir = argv[1];
     output_dir = argv[2];
-    find_commands();
+    find_commands(&commands[0]);
     write_daemons();
     write_tool();
     write_bash();
