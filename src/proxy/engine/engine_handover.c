@@ -1,0 +1,203 @@
+#include "proxy/engine/engine_handover.h"
+
+#include "proxy/engine/engine_internal.h"
+#include "proxy/protocol/bs_save.h"
+
+/* Rises with any change to what is saved: here, in bs_save.c or in server_handover.c. An upgrade
+ * from a layout that the new program does not read costs the clients their connections. */
+#define LAYOUT 1
+
+/* ---- who holds a job ---- */
+
+void engine_client_holds(struct engine_client *c, uint64_t job)
+{
+    engine_client_lets_go(c, job); /* it may have had the same one until its ttr ran out */
+    if (c->n_jobs < ENGINE_JOBS_TRACKED) {
+        c->jobs[c->n_jobs++] = job;
+    } else {
+        c->may_hold_more = true;
+    }
+}
+
+void engine_client_lets_go(struct engine_client *c, uint64_t job)
+{
+    for (uint32_t i = 0; i < c->n_jobs; i++) {
+        if (c->jobs[i] == job) {
+            c->jobs[i] = c->jobs[--c->n_jobs];
+        }
+    }
+}
+
+bool engine_client_is_idle(const struct engine_client *c)
+{
+    bool holds = c->n_jobs > 0 || c->may_hold_more;
+    bool awaits = c->n_slots > 0 || c->held != NULL || c->out_pending > 0;
+    bool speaks = cb_buf_len(&c->in) > 0 || c->parser.state != BS_AT_LINE || c->parser.line_len > 0;
+    return !holds && !awaits && !speaks;
+}
+
+/* ---- settling ---- */
+
+void engine_settle(struct engine *e, uint64_t now_ns)
+{
+    e->now_ns = now_ns;
+    e->settling = true;
+    CB_LIST_FOREACH(it, &e->clients)
+    {
+        engine_client_run(CB_CONTAINER(it, struct engine_client, link));
+    }
+}
+
+bool engine_is_settled(const struct engine *e)
+{
+    if (!e->settling || e->queue.len > 0 || e->n_reads > 0) {
+        return false;
+    }
+    CB_LIST_FOREACH(it, &e->clients)
+    {
+        const struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
+        if (c->held != NULL || c->n_slots > (c->waits ? 1 : 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the session ---- */
+
+/* Members of struct engine that are saved as they are; each is a uint64_t. */
+static const size_t session_numbers[] = {
+    offsetof(struct engine, config.started_ns), offsetof(struct engine, config.random),
+    offsetof(struct engine, cluster),           offsetof(struct engine, led_term),
+    offsetof(struct engine, session),           offsetof(struct engine, queue.first),
+    offsetof(struct engine, seen_result),       offsetof(struct engine, last_conn),
+    offsetof(struct engine, last_read),         offsetof(struct engine, conns.passed),
+    offsetof(struct engine, passed_conn),       offsetof(struct engine, link.attach_number),
+    offsetof(struct engine, link.lease_ns), /* the lease runs on while there is no process */
+    offsetof(struct engine, link.timeout_ns),
+};
+#define N_NUMBERS (sizeof session_numbers / sizeof session_numbers[0])
+
+void engine_save(const struct engine *e, struct cb_buf *out)
+{
+    CB_ASSERT(engine_is_settled(e));
+    cb_put_u32(out, LAYOUT);
+    cb_put_bytes(out, cb_span_str(e->config.name));
+    cb_put_u32(out, e->revision);
+    for (size_t i = 0; i < N_NUMBERS; i++) {
+        uint64_t number;
+        memcpy(&number, (const char *)e + session_numbers[i], sizeof number);
+        cb_put_u64(out, number);
+    }
+}
+
+bool engine_restore(struct engine *e, struct cb_reader *in)
+{
+    CB_ASSERT(e->last_conn == 0 && e->link.attach_number == 0);
+    uint32_t layout = cb_get_u32(in);
+    struct cb_span name = cb_get_bytes(in, CB_PROXY_NAME_MAX);
+    uint32_t revision = cb_get_u32(in);
+    uint64_t numbers[N_NUMBERS];
+    for (size_t i = 0; i < N_NUMBERS; i++) {
+        numbers[i] = cb_get_u64(in);
+    }
+    if (in->failed || layout != LAYOUT || !cb_span_eq(name, cb_span_str(e->config.name))) {
+        return false;
+    }
+    for (size_t i = 0; i < N_NUMBERS; i++) {
+        memcpy((char *)e + session_numbers[i], &numbers[i], sizeof numbers[i]);
+    }
+    e->revision = revision;
+    return true;
+}
+
+/* ---- a client ---- */
+
+/* The same for struct engine_client; each is a bool. */
+static const size_t client_flags[] = {
+    offsetof(struct engine_client, eof),        offsetof(struct engine_client, half_closed),
+    offsetof(struct engine_client, finishing),  offsetof(struct engine_client, closing),
+    offsetof(struct engine_client, put_open),   offsetof(struct engine_client, is_known),
+    offsetof(struct engine_client, is_worker),  offsetof(struct engine_client, looks_for_jobs),
+    offsetof(struct engine_client, finds_jobs), offsetof(struct engine_client, may_hold_more),
+};
+#define N_FLAGS (sizeof client_flags / sizeof client_flags[0])
+
+void engine_client_save(const struct engine_client *c, struct cb_span unwritten, struct cb_buf *out)
+{
+    const struct cb_list *reserve = cb_list_first(&c->slots);
+    cb_put_varint(out, c->conn);
+    for (size_t i = 0; i < N_FLAGS; i++) {
+        cb_put_u8(out, *(const bool *)((const char *)c + client_flags[i]));
+    }
+    cb_put_varint(out, c->put_line_ns);
+    cb_put_varint(out, c->last_request);
+    cb_put_varint(out, c->n_jobs);
+    for (uint32_t i = 0; i < c->n_jobs; i++) {
+        cb_put_varint(out, c->jobs[i]);
+    }
+    cb_put_varint(out,
+                  reserve != NULL ? CB_CONTAINER(reserve, struct engine_slot, link)->request : 0);
+    cb_put_bytes(out, cb_buf_span(&c->in));
+    cb_put_bytes(out, unwritten);
+    cb_put_bytes(out, cb_buf_span(&c->out));
+    bs_save(&c->parser, out);
+}
+
+static void append_bytes(struct cb_buf *to, struct cb_reader *in)
+{
+    struct cb_span bytes = cb_get_bytes(in, SIZE_MAX);
+    cb_buf_append(to, bytes.ptr, bytes.len);
+}
+
+static void read_client(struct engine_client *c, struct cb_reader *in)
+{
+    uint64_t last_request = c->engine->queue.first - 1;
+    for (size_t i = 0; i < N_FLAGS; i++) {
+        *(bool *)((char *)c + client_flags[i]) = cb_get_u8(in) != 0;
+    }
+    c->put_line_ns = cb_get_varint(in);
+    c->last_request = cb_get_varint(in);
+    c->n_jobs = (uint8_t)cb_get_varint_max(in, ENGINE_JOBS_TRACKED);
+    for (uint32_t i = 0; i < c->n_jobs; i++) {
+        c->jobs[i] = cb_get_varint(in);
+    }
+    uint64_t reserve = cb_get_varint_max(in, c->closing ? 0 : last_request);
+    if (reserve != 0) { /* with or without a timeout: that is the cluster's to keep */
+        struct engine_slot *s = engine_slot_add(c, ENGINE_SLOT_REQUEST, BS_OP_RESERVE);
+        s->request = reserve;
+        s->big = c->big = c->waits = true;
+    }
+    append_bytes(&c->in, in);
+    append_bytes(&c->out, in);
+    append_bytes(&c->out, in);
+    c->out_pending = cb_buf_len(&c->out);
+    bs_restore(&c->parser, in);
+}
+
+struct engine_client *engine_client_restore(struct engine *e, void *user, struct cb_reader *in)
+{
+    uint64_t conn = cb_get_varint_max(in, e->last_conn);
+    if (conn == 0 || cb_map_get(&e->by_conn, conn) != NULL) {
+        return NULL;
+    }
+    struct engine_client *c = engine_client_add(e, user, conn);
+    read_client(c, in);
+    if (c->closing) { /* only its last answers are left */
+        cb_buf_fini(&c->in);
+        (void)cb_map_remove(&e->by_conn, conn);
+        e->ops.client_close(e->ops.ctx, user, true);
+    } else {
+        e->conns.unopened += !c->is_known;
+        e->conns.workers += c->looks_for_jobs;
+    }
+    if (in->failed) {
+        engine_client_gone(c, e->now_ns);
+        return NULL;
+    }
+    if (c->out_pending > 0) {
+        e->ops.client_output(e->ops.ctx, user);
+    }
+    engine_client_run(c);
+    return c;
+}

@@ -1,0 +1,38 @@
+/* Hands a session and its clients from one process to the next.
+ *
+ * What a client holds, watches and waits for is state of the cluster. So the next process only has
+ * to attach as the same incarnation and go on with the same numbers; the cluster sees a proxy that
+ * has reconnected. To keep the saved state small, the engine first takes no more commands until
+ * everything but waiting reserves has been answered.
+ *
+ * Owns:      the layout of the saved bytes. They live in memory only, and may be restored once.
+ * Threads:   the engine's.
+ * Errors:    bytes of another layout are refused. */
+#ifndef CB_PROXY_ENGINE_ENGINE_HANDOVER_H
+#define CB_PROXY_ENGINE_ENGINE_HANDOVER_H
+
+#include "common/base/cb_assert.h"
+#include "common/base/cb_bytes.h"
+#include "proxy/engine/engine.h"
+
+/* It holds no job, awaits no answer and is not in the middle of a command. */
+bool engine_client_is_idle(const struct engine_client *c);
+
+/* Takes no more commands; what clients send from now on is kept for the next process. */
+void engine_settle(struct engine *e, uint64_t now_ns);
+bool engine_is_settled(const struct engine *e);
+
+/* Once settled: the session, then each client. The engine must not be flushed afterwards.
+ * `unwritten` was taken from the client's output and has not left the process. */
+void engine_save(const struct engine *e, struct cb_buf *out);
+void engine_client_save(const struct engine_client *c,
+                        struct cb_span unwritten,
+                        struct cb_buf *out);
+
+/* Into an engine that has done nothing yet. False, and nothing has changed: the bytes have another
+ * layout, or are of a proxy with another name. */
+CB_MUST_USE bool engine_restore(struct engine *e, struct cb_reader *in);
+/* As engine_client_connected, and may call back at once. NULL: the bytes are damaged. */
+struct engine_client *engine_client_restore(struct engine *e, void *user, struct cb_reader *in);
+
+#endif
