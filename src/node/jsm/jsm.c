@@ -22,8 +22,8 @@ struct jsm *jsm_create(void)
     m->steps_max = CB_DUE_PER_ENTRY_MAX;
     m->level = JSM_LEVEL_FIRST;
     cb_heap_init(&m->unmatched, jsm_unmatched_less);
-    cb_heap_init(&m->releases, jsm_release_less);
-    cb_heap_init(&m->settling, jsm_release_less);
+    cb_heap_init(&m->handbacks, jsm_handback_less);
+    cb_heap_init(&m->settling, jsm_handback_less);
     cb_heap_init(&m->splices, jsm_splice_less);
     cb_buf_init(&m->gone);
     return m;
@@ -87,7 +87,7 @@ void jsm_destroy(struct jsm *m)
     cb_map_fini(&m->loading_bodies);
     cb_heap_fini(&m->due);
     cb_heap_fini(&m->unmatched);
-    cb_heap_fini(&m->releases);
+    cb_heap_fini(&m->handbacks);
     cb_heap_fini(&m->settling);
     cb_heap_fini(&m->splices);
     cb_buf_fini(&m->gone);
@@ -291,7 +291,7 @@ void jsm_set_steps(struct jsm *m, uint32_t steps)
 
 bool jsm_is_settling(const struct jsm *m)
 {
-    return m->splices.len > 0 || m->settling.len > 0 || m->releases.len > 0;
+    return m->splices.len > 0 || m->settling.len > 0 || m->handbacks.len > 0;
 }
 
 uint64_t jsm_index(const struct jsm *m)

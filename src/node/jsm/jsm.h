@@ -48,11 +48,11 @@ enum jsm_job_state { JSM_JOB_READY = 1, JSM_JOB_DELAYED, JSM_JOB_RESERVED, JSM_J
  * Levels: what the members of a cluster write
  * ---------------------------------------------------------------------------------------------- */
 
-/* What the members before a release can't read is written from a level on that the log raises
+/* What members of an older version can't read is written from a level on that the log raises
  * (JSM_ITEM_LEVEL) once all of them can. A cluster begins with the first one, and none goes back.
  */
 enum {
-    JSM_LEVEL_FIRST = 1, /* what the first release writes and reads */
+    JSM_LEVEL_FIRST = 1, /* what the first version writes and reads */
     JSM_LEVEL_INDEXED,   /* the checksum of an entry's frame covers its index; JSM_ITEM_LEVEL */
     JSM_LEVEL_END
 };

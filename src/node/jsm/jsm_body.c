@@ -91,7 +91,7 @@ void jsm_body_unref(struct jsm *m, struct jsm_body *b, uint64_t job_id)
     jsm_body_free(m, b);
 }
 
-struct cb_span jsm_body_span(const struct jsm_body *b)
+struct cb_span jsm_body_bytes_of(const struct jsm_body *b)
 {
     return cb_span(b->is_away ? NULL : bytes_of(b), b->len);
 }
@@ -103,7 +103,7 @@ uint64_t jsm_body_hash(uint64_t job_id, const struct jsm_body *b)
         return away_of(b)->hash;
     }
     jsm_key_write(key, JSM_RECORD_JOB, job_id, 1);
-    return jsm_record_hash(cb_span(key, sizeof(key)), jsm_body_span(b));
+    return jsm_record_hash(cb_span(key, sizeof(key)), jsm_body_bytes_of(b));
 }
 
 void jsm_body_key(uint64_t job_id, uint8_t key[JSM_BODY_KEY_SIZE])

@@ -52,8 +52,8 @@ void jsm_conn_destroy(struct jsm_conn *c)
     if (!c->is_hidden) {
         leave_counts(c);
     }
-    if (c->release != NULL) {
-        jsm_release_destroy(m, c->release);
+    if (c->handback != NULL) {
+        jsm_handback_destroy(m, c->handback);
     }
     cb_free(c);
 }
@@ -93,12 +93,12 @@ static void leave_tubes(struct jsm_conn *c)
         c->watches[0] = c->watches[--c->n_watches];
         cb_free(w);
         t->n_watching--;
-        jsm_tube_release(t);
+        jsm_tube_end_if_unused(t);
     }
     struct jsm_tube *used = c->used;
     used->n_using--;
     c->used = NULL;
-    jsm_tube_release(used);
+    jsm_tube_end_if_unused(used);
 }
 
 void jsm_conn_retire(struct jsm_conn *c)
@@ -130,7 +130,7 @@ void jsm_conn_close(struct jsm_conn *c)
         c->wait.active = false;
     }
     if (c->held.len > m->steps) {
-        jsm_release_conn(c);
+        jsm_handback_conn(c);
         jsm_conn_hide(c);
         return;
     }
@@ -150,7 +150,7 @@ void jsm_conn_use(struct jsm_conn *c, struct jsm_tube *t)
     c->used = t;
     if (old != NULL) {
         old->n_using--;
-        jsm_tube_release(old);
+        jsm_tube_end_if_unused(old);
     }
     jsm_mark(t->machine, &c->stored);
 }
@@ -218,7 +218,7 @@ void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w)
     cb_free(w);
     t->n_watching--;
     jsm_mark(t->machine, &c->stored);
-    jsm_tube_release(t);
+    jsm_tube_end_if_unused(t);
 }
 
 void jsm_conn_set_producer(struct jsm_conn *c)
@@ -251,7 +251,7 @@ static void consider(struct jsm_timer *best, uint64_t at_ns, enum jsm_due_kind k
 void jsm_conn_update_timer(struct jsm_conn *c)
 {
     struct jsm_timer best = {.at_ns = JSM_NEVER};
-    struct jsm_job *soonest = jsm_release_of(c) != NULL ? NULL : jsm_job_of(cb_heap_top(&c->held));
+    struct jsm_job *soonest = jsm_handback_of(c) != NULL ? NULL : jsm_job_of(cb_heap_top(&c->held));
     if (soonest != NULL && !c->session->is_suspended) {
         consider(&best, soonest->deadline_ns, JSM_DUE_TTR, soonest->id);
     }

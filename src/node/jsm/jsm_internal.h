@@ -168,7 +168,7 @@ struct jsm_conn {
     struct cb_map watch_by_tube; /* tube id -> watch; used above JSM_WATCH_SCAN_MAX */
     struct cb_heap held;         /* reserved jobs by deadline, id */
     struct jsm_wait wait;
-    struct jsm_release *release; /* it has ended, but its jobs are not all given back */
+    struct jsm_handback *handback; /* it has ended, but its jobs are not all given back */
     bool is_producer, is_worker, is_half_closed;
     bool is_hidden; /* it uses, watches and counts for nothing: its jobs alone name it */
 };
@@ -202,11 +202,11 @@ struct jsm_session {
     struct cb_list hidden; /* connections, as jsm_conn.is_hidden */
     struct cb_map conn_by_number;
     uint32_t n_conns;
-    uint64_t n_held;             /* by connections that have not ended */
-    struct jsm_release *release; /* it has ended: nobody finds it any more */
-    bool is_suspended;           /* its reservations do not expire */
-    bool is_blocked;             /* too many unacknowledged results: no grants */
-    bool is_hidden;              /* with a release: only that knows of it */
+    uint64_t n_held;               /* by connections that have not ended */
+    struct jsm_handback *handback; /* it has ended: nobody finds it any more */
+    bool is_suspended;             /* its reservations do not expire */
+    bool is_blocked;               /* too many unacknowledged results: no grants */
+    bool is_hidden;                /* with a handback: only that knows of it */
     uint16_t name_len;
     uint16_t address_len;
     char name[CB_PROXY_NAME_MAX];
@@ -250,14 +250,14 @@ struct jsm {
     struct cb_map sessions_by_id;
     uint32_t n_sessions;
     uint64_t n_conns, n_producers, n_workers, n_waiting;
-    struct cb_list ended; /* sessions with a release */
+    struct cb_list ended; /* sessions with a handback */
     struct cb_heap due;   /* timers */
 
     /* What is done over several entries. */
     uint32_t steps_max;       /* an entry; CB_DUE_PER_ENTRY_MAX but in tests */
     uint32_t steps;           /* left of them */
     struct cb_heap unmatched; /* tubes, by id */
-    struct cb_heap releases;  /* that do not settle yet, by seq */
+    struct cb_heap handbacks; /* that do not settle yet, by seq */
     struct cb_heap settling;  /* the others, by seq */
     struct cb_heap splices;   /* by seq */
 
@@ -302,7 +302,7 @@ jsm_session_create(struct jsm *m, uint64_t id, struct cb_span name, struct cb_sp
 void jsm_session_destroy(struct jsm_session *s);
 /* Closes its connections in order of opening, then ends it; at once, or over several entries. */
 void jsm_session_end(struct jsm_session *s);
-/* Its release is done. */
+/* Its handback is done. */
 void jsm_session_finish(struct jsm_session *s);
 /* Nobody finds it any more, but its connections and jobs are there. */
 void jsm_session_hide(struct jsm_session *s);
@@ -323,7 +323,7 @@ void jsm_result(struct jsm_conn *c,
 struct jsm_conn *jsm_conn_create(struct jsm_session *s, uint64_t number, uint64_t seq);
 /* Hidden ones too. */
 struct jsm_conn *jsm_conn_get(const struct jsm_session *s, uint64_t number);
-/* Releases what it holds, in the order of reservation, and frees it; or all of it in one moment
+/* Hands back what it holds, in the order of reservation, and frees it; or all of it in one moment
  * later, when that is much. */
 void jsm_conn_close(struct jsm_conn *c);
 /* Leaves the tubes and the counts; only its jobs know of it then. */
@@ -349,7 +349,7 @@ void jsm_tube_destroy(struct jsm_tube *t);
 struct jsm_tube *jsm_tube_find(const struct jsm *m, struct cb_span name);
 struct jsm_tube *jsm_tube_get_or_make(struct jsm *m, struct cb_span name);
 /* Ends the tube when nothing refers to it any more. */
-void jsm_tube_release(struct jsm_tube *t);
+void jsm_tube_end_if_unused(struct jsm_tube *t);
 void jsm_tube_pause(struct jsm_tube *t, uint32_t seconds);
 void jsm_tube_unpause(struct jsm_tube *t);
 void jsm_tube_update_timer(struct jsm_tube *t);
@@ -400,7 +400,7 @@ void jsm_body_unref(struct jsm *m, struct jsm_body *b, uint64_t job_id);
 /* Whatever refers to it. */
 void jsm_body_free(struct jsm *m, struct jsm_body *b);
 /* The bytes; NULL and their length when they are away. */
-struct cb_span jsm_body_span(const struct jsm_body *b);
+struct cb_span jsm_body_bytes_of(const struct jsm_body *b);
 /* Of its record. */
 uint64_t jsm_body_hash(uint64_t job_id, const struct jsm_body *b);
 /* The job's body is in the store, or about to be: from the next jsm_shed_bodies on it may leave. */

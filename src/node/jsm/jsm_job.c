@@ -61,7 +61,7 @@ static void count_state(struct jsm_job *j, enum jsm_job_state state, int by)
     }
     if (state == JSM_JOB_RESERVED) {
         j->tube->n_reserved += one;
-        j->holder->session->n_held += j->holder->release == NULL ? one : 0;
+        j->holder->session->n_held += j->holder->handback == NULL ? one : 0;
     }
 }
 
@@ -200,5 +200,5 @@ void jsm_job_delete(struct jsm_job *j)
     jsm_forget(t->machine, &j->stored);
     (void)cb_map_remove(&t->machine->jobs, j->id); /* it is there: create put it */
     jsm_job_destroy(j);
-    jsm_tube_release(t);
+    jsm_tube_end_if_unused(t);
 }

@@ -3,12 +3,23 @@
  *
  * - jsm_splice.c: a kick of more jobs than an entry has steps left. They are ready from then on;
  *   their records say so bit by bit.
- * - jsm_release.c: a connection or a session that ends with more than that. What it held becomes
+ * - jsm_handback.c: a connection or a session that ends with more than that. What it held becomes
  *   ready in one moment, when all of it is prepared.
  * - jsm_reserve.c: ready jobs and waiters that are many. Who waits keeps its place.
  *
  * A job that is ready by one of the first two, but whose record is not written yet, is "lazy"; the
- * tube's lots hold it, and whoever needs the job itself settles it first.
+ * tube's lots hold it. To "settle" it is to bring its record up to date, which whoever needs the
+ * job itself does first.
+ *
+ * Why the leader does not cut such work into several small entries instead:
+ * - Other clients' commands would run between the pieces. A reserve would get a worse job than one
+ *   in the next piece, and stats would show half a kick; in beanstalkd neither can happen. Holding
+ *   those commands back would stop every client for as long as the whole work takes.
+ * - The leader does not know how large the work is: that depends on entries not yet applied.
+ * - A new leader would have to finish it, so half-done work would be stored all the same.
+ * - Existing logs hold long kicks as single entries, and must replay to the same digests.
+ * Work that need not look atomic is cut up by its client: 'coolbeans clear' sends plain deletes.
+ *
  * Threads:  one. */
 #ifndef CB_NODE_JSM_JSM_LAZY_H
 #define CB_NODE_JSM_JSM_LAZY_H
@@ -37,17 +48,17 @@ struct jsm_splice {
     struct jsm_row row;
 };
 
-enum jsm_release_phase {
-    JSM_RELEASE_PREPARES = 1, /* its jobs are still reserved */
-    JSM_RELEASE_CLOSES,       /* a session's connections go, one after the other */
-    JSM_RELEASE_SETTLES       /* nothing is to be seen of it any more */
+enum jsm_handback_phase {
+    JSM_HANDBACK_PREPARES = 1, /* its jobs are still reserved */
+    JSM_HANDBACK_CLOSES,       /* a session's connections go, one after the other */
+    JSM_HANDBACK_SETTLES       /* nothing is to be seen of it any more */
 };
 
 /* What an ended connection, or all of an ended session, gives back. */
-struct jsm_release {
-    struct cb_heap_node node; /* jsm.releases or, when it settles, jsm.settling; by seq */
+struct jsm_handback {
+    struct cb_heap_node node; /* jsm.handbacks or, when it settles, jsm.settling; by seq */
     uint64_t seq;
-    enum jsm_release_phase phase;
+    enum jsm_handback_phase phase;
     uint64_t steps, done;        /* PREPARES: one for each job and each connection */
     struct jsm_conn *conn;       /* whose it is, if it is a connection's */
     struct jsm_session *session; /* the same for a session */
@@ -83,35 +94,35 @@ void jsm_splice_add(struct jsm_splice *s, struct jsm_job *j);
 void jsm_splice_destroy(struct jsm_splice *s);
 bool jsm_splice_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 
-/* ---- jsm_release.c ---- */
+/* ---- jsm_handback.c ---- */
 
-/* The release that the connection's jobs belong to; NULL: it has not ended. */
-struct jsm_release *jsm_release_of(const struct jsm_conn *c);
+/* The handback that the connection's jobs belong to; NULL: it has not ended. */
+struct jsm_handback *jsm_handback_of(const struct jsm_conn *c);
 /* The connection has left everything but what it holds. */
-void jsm_release_conn(struct jsm_conn *c);
+void jsm_handback_conn(struct jsm_conn *c);
 /* The session's waits have ended, its results are gone. */
-void jsm_release_session(struct jsm_session *s);
+void jsm_handback_session(struct jsm_session *s);
 /* A reserved job of it is ready to others. */
-static inline bool jsm_release_is_open(const struct jsm_release *r)
+static inline bool jsm_handback_is_open(const struct jsm_handback *r)
 {
-    return r != NULL && r->phase > JSM_RELEASE_PREPARES;
+    return r != NULL && r->phase > JSM_HANDBACK_PREPARES;
 }
-void jsm_release_settle(struct jsm_release *r, struct jsm_job *j);
+void jsm_handback_settle(struct jsm_handback *r, struct jsm_job *j);
 /* True for one that others cannot tell from none, and that took no step to go on. */
-bool jsm_release_is_idle(struct jsm_release *r);
-/* One step of a release that does not settle yet, or that does. */
-void jsm_release_step(struct jsm_release *r);
-void jsm_release_settle_step(struct jsm_release *r);
+bool jsm_handback_is_idle(struct jsm_handback *r);
+/* One step of a handback that does not settle yet, or that does. */
+void jsm_handback_step(struct jsm_handback *r);
+void jsm_handback_settle_step(struct jsm_handback *r);
 /* For loading: exactly one of `c` and `s`; then its jobs, when it is open. */
-struct jsm_release *jsm_release_create(struct jsm *m,
-                                       struct jsm_conn *c,
-                                       struct jsm_session *s,
-                                       enum jsm_release_phase phase,
-                                       uint64_t seq);
-void jsm_release_add(struct jsm_release *r, struct jsm_job *j);
+struct jsm_handback *jsm_handback_create(struct jsm *m,
+                                         struct jsm_conn *c,
+                                         struct jsm_session *s,
+                                         enum jsm_handback_phase phase,
+                                         uint64_t seq);
+void jsm_handback_add(struct jsm_handback *r, struct jsm_job *j);
 /* For loading, when all is there: does the steps that were done. False: it contradicts itself. */
-bool jsm_release_catch_up(struct jsm_release *r);
-void jsm_release_destroy(struct jsm *m, struct jsm_release *r);
-bool jsm_release_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+bool jsm_handback_catch_up(struct jsm_handback *r);
+void jsm_handback_destroy(struct jsm *m, struct jsm_handback *r);
+bool jsm_handback_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 
 #endif

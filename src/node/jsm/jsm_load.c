@@ -108,8 +108,8 @@ static bool load_session(struct jsm_load *l)
     uint64_t acked_result = cb_get_varint_max(r, last_result);
     uint8_t flags = cb_get_u8(r);
     bool has_ended = (flags & JSM_SESSION_ENDED) != 0;
-    struct jsm_release_fields release;
-    if (!jsm_load_read_release(l, has_ended, &release) || !cb_reader_done(r) || name.len == 0 ||
+    struct jsm_handback_fields handback;
+    if (!jsm_load_read_handback(l, has_ended, &handback) || !cb_reader_done(r) || name.len == 0 ||
         flags > JSM_SESSION_FLAGS || l->b != 0 || l->a == 0 || l->a > m->index ||
         jsm_session_get(m, l->a) != NULL ||
         (!has_ended && (jsm_session_find(m, name) != NULL || m->n_sessions >= CB_SESSIONS_MAX))) {
@@ -118,7 +118,7 @@ static bool load_session(struct jsm_load *l)
     struct jsm_session *s = jsm_session_create(m, l->a, name, address);
     if (has_ended) { /* found by id until jsm_load_done, for its connections and jobs */
         jsm_session_hide(s);
-        jsm_load_make_release(m, NULL, s, release);
+        jsm_load_make_handback(m, NULL, s, handback);
     }
     s->incarnation = incarnation;
     s->last_request = last_request;
@@ -171,14 +171,14 @@ static void set_flags(struct jsm_conn *c, uint8_t flags)
     c->is_half_closed = (flags & JSM_CONN_HALF_CLOSED) != 0;
 }
 
-/* One that its jobs alone name: its own release has them, or that of its session. */
+/* One that its jobs alone name: its own handback has them, or that of its session. */
 static bool load_hidden(struct jsm_load *l, struct jsm_conn *c, uint8_t flags)
 {
     jsm_conn_retire(c);
-    const struct jsm_release *r = jsm_release_of(c);
-    bool is_own = c->release != NULL;
+    const struct jsm_handback *r = jsm_handback_of(c);
+    bool is_own = c->handback != NULL;
     return (flags & JSM_CONN_WAITING) == 0 && cb_reader_done(&l->r) && r != NULL &&
-           r->phase != (is_own ? JSM_RELEASE_CLOSES : JSM_RELEASE_PREPARES);
+           r->phase != (is_own ? JSM_HANDBACK_CLOSES : JSM_HANDBACK_PREPARES);
 }
 
 static bool load_tubes_of(struct jsm_load *l, struct jsm_conn *c, uint8_t flags)
@@ -186,7 +186,7 @@ static bool load_tubes_of(struct jsm_load *l, struct jsm_conn *c, uint8_t flags)
     struct jsm_tube *used = cb_map_get(&l->m->tubes_by_id, cb_get_varint(&l->r));
     bool is_waiting = (flags & JSM_CONN_WAITING) != 0;
     if (used == NULL || (flags & JSM_CONN_ENDED) != 0 ||
-        (is_waiting && c->session->release != NULL)) {
+        (is_waiting && c->session->handback != NULL)) {
         return false;
     }
     jsm_conn_use(c, used);
@@ -200,17 +200,17 @@ static bool load_conn(struct jsm_load *l)
     struct jsm_session *s = jsm_session_get(m, l->a);
     uint64_t seq = cb_get_varint(&l->r);
     uint8_t flags = cb_get_u8(&l->r);
-    struct jsm_release_fields release;
+    struct jsm_handback_fields handback;
     if (s == NULL || l->r.failed || flags > JSM_CONN_FLAGS || seq >= m->next_seq ||
-        !jsm_load_read_release(l, (flags & JSM_CONN_ENDED) != 0, &release) ||
+        !jsm_load_read_handback(l, (flags & JSM_CONN_ENDED) != 0, &handback) ||
         jsm_conn_get(s, l->b) != NULL || s->n_conns >= CB_CONNS_PER_SESSION_MAX) {
         return false;
     }
     struct jsm_conn *c = jsm_conn_create(s, l->b, seq);
     jsm_load_stored(l, &c->stored);
     set_flags(c, flags);
-    if (release.phase != 0) {
-        jsm_load_make_release(m, c, NULL, release);
+    if (handback.phase != 0) {
+        jsm_load_make_handback(m, c, NULL, handback);
     }
     return (flags & JSM_CONN_HIDDEN) != 0 ? load_hidden(l, c, flags) : load_tubes_of(l, c, flags);
 }

@@ -42,15 +42,15 @@ struct jsm_tube_work {
 bool jsm_load_read_tube_work(struct jsm_load *l, struct jsm_tube_work *w);
 void jsm_load_set_tube_work(struct jsm_tube *t, const struct jsm_tube_work *w);
 
-struct jsm_release_fields {
+struct jsm_handback_fields {
     uint8_t phase;
     uint64_t seq, steps, done;
 };
-bool jsm_load_read_release(struct jsm_load *l, bool is_there, struct jsm_release_fields *f);
-void jsm_load_make_release(struct jsm *m,
-                           struct jsm_conn *c,
-                           struct jsm_session *s,
-                           struct jsm_release_fields f);
+bool jsm_load_read_handback(struct jsm_load *l, bool is_there, struct jsm_handback_fields *f);
+void jsm_load_make_handback(struct jsm *m,
+                            struct jsm_conn *c,
+                            struct jsm_session *s,
+                            struct jsm_handback_fields f);
 /* When all records are there. */
 bool jsm_load_work_done(struct jsm *m);
 

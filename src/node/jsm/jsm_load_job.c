@@ -29,7 +29,7 @@ static void place(struct jsm_job *j, enum jsm_job_state state)
         j->state = 0;
         jsm_job_place(j, state);
     } else if (state == JSM_JOB_RESERVED) {
-        jsm_release_add(jsm_release_of(j->holder), j);
+        jsm_handback_add(jsm_handback_of(j->holder), j);
     } else {
         jsm_splice_add(jsm_splice_of(j), j);
     }

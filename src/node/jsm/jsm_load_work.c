@@ -42,9 +42,9 @@ void jsm_load_set_tube_work(struct jsm_tube *t, const struct jsm_tube_work *w)
     }
 }
 
-bool jsm_load_read_release(struct jsm_load *l, bool is_there, struct jsm_release_fields *f)
+bool jsm_load_read_handback(struct jsm_load *l, bool is_there, struct jsm_handback_fields *f)
 {
-    *f = (struct jsm_release_fields){0};
+    *f = (struct jsm_handback_fields){0};
     if (!is_there) {
         return true;
     }
@@ -52,16 +52,16 @@ bool jsm_load_read_release(struct jsm_load *l, bool is_there, struct jsm_release
     f->seq = cb_get_varint(&l->r);
     f->steps = cb_get_varint(&l->r);
     f->done = cb_get_varint(&l->r);
-    return !l->r.failed && f->phase >= JSM_RELEASE_PREPARES && f->phase <= JSM_RELEASE_SETTLES &&
+    return !l->r.failed && f->phase >= JSM_HANDBACK_PREPARES && f->phase <= JSM_HANDBACK_SETTLES &&
            f->seq < l->m->next_seq && f->done <= f->steps;
 }
 
-void jsm_load_make_release(struct jsm *m,
-                           struct jsm_conn *c,
-                           struct jsm_session *s,
-                           struct jsm_release_fields f)
+void jsm_load_make_handback(struct jsm *m,
+                            struct jsm_conn *c,
+                            struct jsm_session *s,
+                            struct jsm_handback_fields f)
 {
-    struct jsm_release *r = jsm_release_create(m, c, s, (enum jsm_release_phase)f.phase, f.seq);
+    struct jsm_handback *r = jsm_handback_create(m, c, s, (enum jsm_handback_phase)f.phase, f.seq);
     r->steps = f.steps;
     r->done = f.done;
 }
@@ -78,8 +78,9 @@ static bool are_splices_whole(const struct jsm *m)
 
 bool jsm_load_work_done(struct jsm *m)
 {
-    for (uint32_t i = 0; i < m->releases.len; i++) {
-        if (!jsm_release_catch_up(CB_CONTAINER(m->releases.nodes[i], struct jsm_release, node))) {
+    for (uint32_t i = 0; i < m->handbacks.len; i++) {
+        if (!jsm_handback_catch_up(
+                CB_CONTAINER(m->handbacks.nodes[i], struct jsm_handback, node))) {
             return false;
         }
     }

@@ -75,7 +75,7 @@ static void view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_jo
         .releases = j->releases,
         .buries = j->buries,
         .kicks = j->kicks + (is_lazy && j->state != JSM_JOB_RESERVED),
-        .body = jsm_body_span(j->body),
+        .body = jsm_body_bytes_of(j->body),
         .is_away = j->body->is_away,
     };
 }

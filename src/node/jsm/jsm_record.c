@@ -217,7 +217,7 @@ static void encode_tube(const struct jsm_tube *t, struct cb_buf *b)
     encode_tube_work(t, b);
 }
 
-static void encode_release(const struct jsm_release *r, struct cb_buf *b)
+static void encode_handback(const struct jsm_handback *r, struct cb_buf *b)
 {
     cb_put_u8(b, (uint8_t)r->phase);
     cb_put_varint(b, r->seq);
@@ -236,9 +236,9 @@ static void encode_session(const struct jsm_session *s, struct cb_buf *b)
     cb_put_varint(b, s->acked_result);
     cb_put_u8(b, (uint8_t)((s->is_suspended ? JSM_SESSION_SUSPENDED : 0) |
                            (s->is_blocked ? JSM_SESSION_BLOCKED : 0) |
-                           (s->release != NULL ? JSM_SESSION_ENDED : 0)));
-    if (s->release != NULL) {
-        encode_release(s->release, b);
+                           (s->handback != NULL ? JSM_SESSION_ENDED : 0)));
+    if (s->handback != NULL) {
+        encode_handback(s->handback, b);
     }
 }
 
@@ -251,9 +251,9 @@ static void encode_conn(const struct jsm_conn *c, struct cb_buf *b)
                            (c->wait.active ? JSM_CONN_WAITING : 0) |
                            (c->wait.active && c->wait.has_deadline ? JSM_CONN_TIMED : 0) |
                            (c->is_hidden ? JSM_CONN_HIDDEN : 0) |
-                           (c->release != NULL ? JSM_CONN_ENDED : 0)));
-    if (c->release != NULL) {
-        encode_release(c->release, b);
+                           (c->handback != NULL ? JSM_CONN_ENDED : 0)));
+    if (c->handback != NULL) {
+        encode_handback(c->handback, b);
     }
     if (c->is_hidden) {
         return;
@@ -333,7 +333,7 @@ static void drain_body(struct drain *d, uint64_t job_id, struct jsm_body *b)
     }
     uint8_t key[JSM_KEY_SIZE];
     jsm_key_write(key, JSM_RECORD_JOB, job_id, 1);
-    (void)put_value(d, key, jsm_body_span(b)); /* taken again from the bytes when it goes */
+    (void)put_value(d, key, jsm_body_bytes_of(b)); /* taken again from the bytes when it goes */
     b->in_store = d->sink != NULL;
     b->is_counted = d->sink == NULL; /* by a job and by each result that holds it */
 }

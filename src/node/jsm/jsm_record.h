@@ -12,13 +12,13 @@
 /* And the level, before all else, where each later format has it too. Written from
  * JSM_LEVEL_INDEXED on, and the one before until then: members compare their records. */
 #define JSM_RECORD_FORMAT_LEVEL 5
-/* Since 3: splices of tubes, releases, hidden objects, the seq of delayed jobs. What a record of
+/* Since 3: splices of tubes, handbacks, hidden objects, the seq of delayed jobs. What a record of
  * before does not have is absent from one of now too when it is empty, so that one reader does. */
 
 enum {
     JSM_SESSION_SUSPENDED = 1,
     JSM_SESSION_BLOCKED = 2,
-    JSM_SESSION_ENDED = 4, /* a release follows */
+    JSM_SESSION_ENDED = 4, /* a handback follows */
     JSM_SESSION_FLAGS = 7
 };
 
@@ -29,7 +29,7 @@ enum {
     JSM_CONN_WAITING = 8,
     JSM_CONN_TIMED = 16,
     JSM_CONN_HIDDEN = 32,
-    JSM_CONN_ENDED = 64, /* a release follows */
+    JSM_CONN_ENDED = 64, /* a handback follows */
     JSM_CONN_FLAGS = 127
 };
 

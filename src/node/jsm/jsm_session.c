@@ -220,8 +220,8 @@ void jsm_session_destroy(struct jsm_session *s)
         jsm_session_hide(s);
     }
     (void)cb_map_remove(&m->sessions_by_id, s->id); /* while loading, hidden ones are there too */
-    if (s->release != NULL) {
-        jsm_release_destroy(m, s->release);
+    if (s->handback != NULL) {
+        jsm_handback_destroy(m, s->handback);
     }
     cb_list_remove(&s->link);
     cb_map_fini(&s->conn_by_number);
@@ -273,8 +273,8 @@ void jsm_session_end(struct jsm_session *s)
     drop_results(s);
     jsm_session_hide(s);
     (void)cb_map_remove(&m->sessions_by_id, s->id); /* it is there: create put it */
-    jsm_release_session(
-        s); /* with nothing to do but wait for those of its connections, if at_once */
+    /* If `at_once`, this only waits for the handbacks of the session's connections. */
+    jsm_handback_session(s);
 }
 
 /* ---- the public view ---- */
@@ -350,7 +350,7 @@ bool jsm_session_result(const struct jsm_session *s, uint64_t number, struct jsm
         .outcome = (enum jsm_outcome)k->outcome,
         .id = k->id,
         .count = k->count,
-        .body = k->body != NULL ? jsm_body_span(k->body) : CB_SPAN_NULL,
+        .body = k->body != NULL ? jsm_body_bytes_of(k->body) : CB_SPAN_NULL,
         .is_away = k->body != NULL && k->body->is_away,
     };
     return true;

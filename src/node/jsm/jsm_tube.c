@@ -137,7 +137,7 @@ void jsm_tube_note(struct jsm_tube *t)
 
 /* ---- its end ---- */
 
-void jsm_tube_release(struct jsm_tube *t)
+void jsm_tube_end_if_unused(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
     if (t->place == 0 || t->n_using > 0 || t->n_watching > 0 || jsm_tube_n_jobs(t) > 0) {

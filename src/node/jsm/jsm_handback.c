@@ -6,17 +6,17 @@
 #include "node/jsm/jsm_internal.h"
 
 struct part {
-    struct jsm_lot lot;       /* in the tube's lots when the release is open */
-    struct cb_heap_node node; /* release->parts */
+    struct jsm_lot lot;       /* in the tube's lots when the handback is open */
+    struct cb_heap_node node; /* handback->parts */
     struct jsm_tube *tube;
     struct cb_heap jobs; /* as in a tube's ready ones */
     uint64_t n_urgent;
 };
 
-bool jsm_release_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+bool jsm_handback_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
-    return CB_CONTAINER(a, const struct jsm_release, node)->seq <
-           CB_CONTAINER(b, const struct jsm_release, node)->seq;
+    return CB_CONTAINER(a, const struct jsm_handback, node)->seq <
+           CB_CONTAINER(b, const struct jsm_handback, node)->seq;
 }
 
 static bool part_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
@@ -25,14 +25,14 @@ static bool part_less(const struct cb_heap_node *a, const struct cb_heap_node *b
            CB_CONTAINER(b, const struct part, node)->tube->id;
 }
 
-struct jsm_release *jsm_release_of(const struct jsm_conn *c)
+struct jsm_handback *jsm_handback_of(const struct jsm_conn *c)
 {
-    return c->release != NULL ? c->release : c->session->release;
+    return c->handback != NULL ? c->handback : c->session->handback;
 }
 
 /* ---- parts ---- */
 
-static struct part *part_of(struct jsm_release *r, struct jsm_tube *t)
+static struct part *part_of(struct jsm_handback *r, struct jsm_tube *t)
 {
     struct part *p = cb_map_get(&r->part_by_tube, t->id);
     if (p == NULL) {
@@ -47,7 +47,7 @@ static struct part *part_of(struct jsm_release *r, struct jsm_tube *t)
     return p;
 }
 
-static void free_part(struct jsm_release *r, struct part *p)
+static void free_part(struct jsm_handback *r, struct part *p)
 {
     cb_heap_remove(&r->parts, &p->node);
     (void)cb_map_remove(&r->part_by_tube, p->tube->id); /* it is there: part_of put it */
@@ -82,22 +82,22 @@ static void show_part(struct part *p)
 
 /* ---- life ---- */
 
-static struct jsm *machine_of(const struct jsm_release *r)
+static struct jsm *machine_of(const struct jsm_handback *r)
 {
     return r->conn != NULL ? r->conn->session->machine : r->session->machine;
 }
 
-static void mark(const struct jsm_release *r)
+static void mark(const struct jsm_handback *r)
 {
     jsm_mark(machine_of(r), r->conn != NULL ? &r->conn->stored : &r->session->stored);
 }
 
-static struct cb_heap *heap_of(struct jsm *m, const struct jsm_release *r)
+static struct cb_heap *heap_of(struct jsm *m, const struct jsm_handback *r)
 {
-    return r->phase == JSM_RELEASE_SETTLES ? &m->settling : &m->releases;
+    return r->phase == JSM_HANDBACK_SETTLES ? &m->settling : &m->handbacks;
 }
 
-static void set_phase(struct jsm_release *r, enum jsm_release_phase phase)
+static void set_phase(struct jsm_handback *r, enum jsm_handback_phase phase)
 {
     struct jsm *m = machine_of(r);
     cb_heap_remove(heap_of(m, r), &r->node);
@@ -106,13 +106,13 @@ static void set_phase(struct jsm_release *r, enum jsm_release_phase phase)
     mark(r);
 }
 
-struct jsm_release *jsm_release_create(struct jsm *m,
-                                       struct jsm_conn *c,
-                                       struct jsm_session *s,
-                                       enum jsm_release_phase phase,
-                                       uint64_t seq)
+struct jsm_handback *jsm_handback_create(struct jsm *m,
+                                         struct jsm_conn *c,
+                                         struct jsm_session *s,
+                                         enum jsm_handback_phase phase,
+                                         uint64_t seq)
 {
-    struct jsm_release *r = cb_calloc(1, sizeof(*r));
+    struct jsm_handback *r = cb_calloc(1, sizeof(*r));
     r->conn = c;
     r->session = s;
     r->phase = phase;
@@ -122,14 +122,14 @@ struct jsm_release *jsm_release_create(struct jsm *m,
     cb_heap_node_init(&r->node);
     cb_heap_insert(heap_of(m, r), &r->node);
     if (c != NULL) {
-        c->release = r;
+        c->handback = r;
     } else {
-        s->release = r;
+        s->handback = r;
     }
     return r;
 }
 
-void jsm_release_destroy(struct jsm *m, struct jsm_release *r)
+void jsm_handback_destroy(struct jsm *m, struct jsm_handback *r)
 {
     cb_heap_remove(heap_of(m, r), &r->node);
     while (r->parts.len > 0) {
@@ -141,30 +141,30 @@ void jsm_release_destroy(struct jsm *m, struct jsm_release *r)
 }
 
 /* Where the preparing of a session begins: it goes through its connections in order of opening. */
-static void begin(struct jsm_release *r)
+static void begin(struct jsm_handback *r)
 {
     if (r->session != NULL) {
         r->at = r->session->conns.next;
     }
 }
 
-void jsm_release_conn(struct jsm_conn *c)
+void jsm_handback_conn(struct jsm_conn *c)
 {
     struct jsm *m = c->session->machine;
     uint64_t seq = m->next_seq++;
-    struct jsm_release *r = jsm_release_create(m, c, NULL, JSM_RELEASE_PREPARES, seq);
+    struct jsm_handback *r = jsm_handback_create(m, c, NULL, JSM_HANDBACK_PREPARES, seq);
     r->steps = c->held.len;
     c->session->n_held -= c->held.len;
     jsm_conn_update_timer(c);
     mark(r);
 }
 
-void jsm_release_session(struct jsm_session *s)
+void jsm_handback_session(struct jsm_session *s)
 {
     struct jsm *m = s->machine;
     uint64_t seq = m->next_seq++;
-    enum jsm_release_phase phase = s->n_conns > 0 ? JSM_RELEASE_PREPARES : JSM_RELEASE_CLOSES;
-    struct jsm_release *r = jsm_release_create(m, NULL, s, phase, seq);
+    enum jsm_handback_phase phase = s->n_conns > 0 ? JSM_HANDBACK_PREPARES : JSM_HANDBACK_CLOSES;
+    struct jsm_handback *r = jsm_handback_create(m, NULL, s, phase, seq);
     r->steps = s->n_held + s->n_conns;
     begin(r);
     CB_LIST_FOREACH(it, &s->conns)
@@ -176,7 +176,7 @@ void jsm_release_session(struct jsm_session *s)
 
 /* ---- preparing ---- */
 
-static void prepare_job(struct jsm_release *r, struct jsm_conn *c)
+static void prepare_job(struct jsm_handback *r, struct jsm_conn *c)
 {
     struct cb_heap_node *last = c->held.nodes[c->held.len - 1]; /* the one that costs least */
     struct jsm_job *j = jsm_job_of(last);
@@ -185,7 +185,7 @@ static void prepare_job(struct jsm_release *r, struct jsm_conn *c)
 }
 
 /* One job, or one connection that has none. */
-static void prepare_one(struct jsm_release *r)
+static void prepare_one(struct jsm_handback *r)
 {
     if (r->conn != NULL) {
         prepare_job(r, r->conn);
@@ -201,10 +201,10 @@ static void prepare_one(struct jsm_release *r)
 }
 
 /* The moment in which all of it becomes ready. */
-static void open_release(struct jsm_release *r)
+static void open_handback(struct jsm_handback *r)
 {
     struct jsm *m = machine_of(r);
-    set_phase(r, r->conn != NULL ? JSM_RELEASE_SETTLES : JSM_RELEASE_CLOSES);
+    set_phase(r, r->conn != NULL ? JSM_HANDBACK_SETTLES : JSM_HANDBACK_CLOSES);
     for (uint32_t i = 0; i < r->parts.len; i++) { /* any order: none of it shows */
         struct part *p = CB_CONTAINER(r->parts.nodes[i], struct part, node);
         m->n_state[JSM_JOB_RESERVED] -= p->jobs.len;
@@ -215,26 +215,26 @@ static void open_release(struct jsm_release *r)
     }
 }
 
-static void close_one(struct jsm_release *r)
+static void close_one(struct jsm_handback *r)
 {
     jsm_conn_hide(CB_CONTAINER(cb_list_first(&r->session->conns), struct jsm_conn, link));
     if (cb_list_is_empty(&r->session->conns)) {
-        set_phase(r, JSM_RELEASE_SETTLES);
+        set_phase(r, JSM_HANDBACK_SETTLES);
     }
 }
 
-bool jsm_release_is_idle(struct jsm_release *r)
+bool jsm_handback_is_idle(struct jsm_handback *r)
 {
-    if (r->phase != JSM_RELEASE_CLOSES || !cb_list_is_empty(&r->session->conns)) {
+    if (r->phase != JSM_HANDBACK_CLOSES || !cb_list_is_empty(&r->session->conns)) {
         return false;
     }
-    set_phase(r, JSM_RELEASE_SETTLES);
+    set_phase(r, JSM_HANDBACK_SETTLES);
     return true;
 }
 
-void jsm_release_step(struct jsm_release *r)
+void jsm_handback_step(struct jsm_handback *r)
 {
-    if (r->phase == JSM_RELEASE_CLOSES) {
+    if (r->phase == JSM_HANDBACK_CLOSES) {
         close_one(r);
         return;
     }
@@ -242,13 +242,13 @@ void jsm_release_step(struct jsm_release *r)
     r->done++;
     mark(r);
     if (r->done == r->steps) {
-        open_release(r);
+        open_handback(r);
     }
 }
 
 /* ---- settling ---- */
 
-void jsm_release_settle(struct jsm_release *r, struct jsm_job *j)
+void jsm_handback_settle(struct jsm_handback *r, struct jsm_job *j)
 {
     struct part *p = cb_map_get(&r->part_by_tube, j->tube->id);
     cb_heap_remove(&p->jobs, &j->node);
@@ -259,11 +259,11 @@ void jsm_release_settle(struct jsm_release *r, struct jsm_job *j)
     jsm_job_settle_ready(j);
 }
 
-void jsm_release_settle_step(struct jsm_release *r)
+void jsm_handback_settle_step(struct jsm_handback *r)
 {
     if (r->parts.len > 0) {
         const struct part *p = CB_CONTAINER(cb_heap_top(&r->parts), struct part, node);
-        jsm_release_settle(r, jsm_job_of(cb_heap_top(&p->jobs)));
+        jsm_handback_settle(r, jsm_job_of(cb_heap_top(&p->jobs)));
         return;
     }
     if (r->conn != NULL) {
@@ -281,7 +281,7 @@ void jsm_release_settle_step(struct jsm_release *r)
 
 /* ---- loading ---- */
 
-void jsm_release_add(struct jsm_release *r, struct jsm_job *j)
+void jsm_handback_add(struct jsm_handback *r, struct jsm_job *j)
 {
     struct part *p = part_of(r, j->tube);
     add_to_part(p, j);
@@ -289,9 +289,9 @@ void jsm_release_add(struct jsm_release *r, struct jsm_job *j)
     jsm_tube_add_lazy(j->tube, 1, j->pri < JSM_URGENT_BELOW);
 }
 
-bool jsm_release_catch_up(struct jsm_release *r)
+bool jsm_handback_catch_up(struct jsm_handback *r)
 {
-    if (r->phase != JSM_RELEASE_PREPARES) {
+    if (r->phase != JSM_HANDBACK_PREPARES) {
         return true;
     }
     uint64_t steps = r->conn != NULL ? r->conn->held.len : r->session->n_held + r->session->n_conns;
