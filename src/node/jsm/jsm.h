@@ -275,6 +275,40 @@ uint32_t jsm_read_watched_count(const struct jsm *m, uint64_t session, uint64_t 
 struct cb_span
 jsm_read_watched_name(const struct jsm *m, uint64_t session, uint64_t conn, uint32_t i);
 
+/* The id that the next job will get. */
+uint64_t jsm_read_next_id(const struct jsm *m);
+/* The job of that state that was put first; false when there is none. It costs a step for every 64
+ * older jobs. While jsm_is_settling, a job may still count for the state that it has just left. */
+bool jsm_read_oldest(const struct jsm *m,
+                     struct cb_span tube,
+                     enum jsm_job_state state,
+                     struct jsm_job_view *out);
+
+enum jsm_order {
+    JSM_ORDER_OLDEST,
+    JSM_ORDER_NEWEST,
+    JSM_ORDER_PRIORITY, /* ready jobs only, in the order in which workers get them */
+};
+
+#define JSM_STATE_BIT(state) (1u << (state))
+#define JSM_STATES_ALL (JSM_STATE_BIT(JSM_JOB_BURIED + 1) - JSM_STATE_BIT(JSM_JOB_READY))
+
+struct jsm_listing {
+    struct cb_span tube;
+    unsigned states; /* of JSM_STATE_BIT */
+    enum jsm_order order;
+    uint64_t from;  /* 0: the start; else a job id or, by priority, a rank counted from 1 */
+    uint32_t steps; /* about so many jobs are looked at; by priority those before `from` count */
+    /* False: this job is not taken, and the listing stops in front of it. */
+    bool (*visit)(void *data, const struct jsm_job_view *job);
+    void *data;
+};
+
+/* False while the jobs of a long kick or handback are not yet sorted in by priority. */
+bool jsm_list_is_possible(const struct jsm *m, const struct jsm_listing *l);
+/* Visits jobs of a tube. Returns the `from` with which to go on; 0 at the end. */
+uint64_t jsm_list(const struct jsm *m, const struct jsm_listing *l);
+
 /* ------------------------------------------------------------------------------------------------
  * Stored records (design D6)
  * ---------------------------------------------------------------------------------------------- */

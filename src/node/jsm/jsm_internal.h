@@ -19,6 +19,7 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_pool.h"
 #include "node/jsm/jsm.h"
+#include "node/jsm/jsm_catalog.h"
 #include "node/jsm/jsm_lazy.h"
 #include "node/jsm/jsm_row.h"
 
@@ -102,6 +103,7 @@ struct jsm_tube {
     uint32_t place; /* in jsm.tubes */
     uint32_t pause; /* seconds, 0 when not paused */
     uint64_t pause_until_ns;
+    struct jsm_catalog catalog;    /* all of its jobs, by id */
     struct cb_heap ready;          /* by pri, id */
     struct cb_heap lots;           /* of lazy jobs, which are ready too */
     struct jsm_row delayed;        /* by deadline, id */
@@ -130,12 +132,14 @@ struct jsm_job {
     uint64_t deadline_ns;     /* delayed: when it is due; reserved: when the ttr ends; else 0 */
     uint64_t seq;             /* rises with each change to buried, reserved or delayed; else 0 */
     struct jsm_conn *holder;  /* reserved; else NULL */
+    struct jsm_sheet *sheet;  /* in its tube's catalog */
     struct cb_heap_node node; /* in the queue of its state */
     uint32_t pri;
     uint32_t delay;
     uint32_t ttr;
     uint32_t reserves, timeouts, releases, buries, kicks;
-    uint8_t state; /* enum jsm_job_state; only jsm_job.c assigns it */
+    uint8_t state; /* enum jsm_job_state; see jsm_catalog_set_state */
+    uint8_t slot;  /* on its sheet */
 };
 
 /* A connection's watch of a tube. */
@@ -409,6 +413,7 @@ void jsm_body_list(struct jsm *m, const struct jsm_job *j);
 void jsm_body_unlist(struct jsm *m, struct jsm_body *b);
 
 /* ---- jsm_read.c ---- */
+void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_view *out);
 /* NULL: it has ended, or no request has told of it yet. */
 const struct jsm_conn *jsm_read_conn(const struct jsm *m, uint64_t session, uint64_t conn);
 

@@ -29,6 +29,7 @@ struct jsm_job *jsm_job_create(struct jsm *m, uint64_t id, struct jsm_tube *t, s
     m->body_bytes += b != NULL ? b->len : 0;
     cb_heap_node_init(&j->node);
     cb_map_put(&m->jobs, id, j);
+    jsm_catalog_add(&t->catalog, j);
     return j;
 }
 
@@ -128,14 +129,14 @@ static void leave(struct jsm_job *j)
     j->holder = NULL;
     j->deadline_ns = 0;
     j->seq = 0;
-    j->state = 0;
+    jsm_catalog_set_state(j, 0);
 }
 
 void jsm_job_place(struct jsm_job *j, enum jsm_job_state state)
 {
     CB_ASSERT(j->state == 0);
     CB_ASSERT((j->holder != NULL) == (state == JSM_JOB_RESERVED));
-    j->state = (uint8_t)state;
+    jsm_catalog_set_state(j, (uint8_t)state);
     enter_queue(j);
     count_state(j, state, 1);
     update_timers(j);
@@ -146,7 +147,7 @@ void jsm_job_settle_ready(struct jsm_job *j)
     j->holder = NULL;
     j->deadline_ns = 0;
     j->seq = 0;
-    j->state = JSM_JOB_READY;
+    jsm_catalog_set_state(j, JSM_JOB_READY);
     j->tube->n_lazy--;
     cb_heap_insert(&j->tube->ready, &j->node);
     jsm_mark(j->tube->machine, &j->stored);
@@ -197,6 +198,7 @@ void jsm_job_delete(struct jsm_job *j)
 {
     struct jsm_tube *t = j->tube;
     leave(j);
+    jsm_catalog_remove(&t->catalog, j);
     jsm_forget(t->machine, &j->stored);
     (void)cb_map_remove(&t->machine->jobs, j->id); /* it is there: create put it */
     jsm_job_destroy(j);

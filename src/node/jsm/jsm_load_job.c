@@ -24,9 +24,9 @@ bool jsm_load_body(struct jsm_load *l, struct cb_span value)
 /* In the queue of its state, or ready although its record does not say so yet. */
 static void place(struct jsm_job *j, enum jsm_job_state state)
 {
-    j->state = (uint8_t)state;
+    jsm_catalog_set_state(j, (uint8_t)state);
     if (!jsm_is_lazy(j)) {
-        j->state = 0;
+        jsm_catalog_set_state(j, 0);
         jsm_job_place(j, state);
     } else if (state == JSM_JOB_RESERVED) {
         jsm_handback_add(jsm_handback_of(j->holder), j);
@@ -66,8 +66,9 @@ bool jsm_load_job(struct jsm_load *l)
     struct cb_reader *r = &l->r;
     uint8_t state = cb_get_u8(r);
     struct jsm_tube *t = cb_map_get(&m->tubes_by_id, cb_get_varint(r));
-    if (t == NULL || state < JSM_JOB_READY || state > JSM_JOB_BURIED || l->a == 0 ||
-        l->a >= m->next_job_id || l->b != 0 || jsm_job_get(m, l->a) != NULL) {
+    if (t == NULL || state < JSM_JOB_READY || state > JSM_JOB_BURIED ||
+        l->a <= t->catalog.last_id || l->a >= m->next_job_id || l->b != 0 ||
+        jsm_job_get(m, l->a) != NULL) {
         return false;
     }
     struct jsm_job *j = jsm_job_create(m, l->a, t, NULL);

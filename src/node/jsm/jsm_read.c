@@ -57,7 +57,7 @@ bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_vie
     return true;
 }
 
-static void view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_view *out)
+void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_view *out)
 {
     bool is_lazy = jsm_is_lazy(j);
     bool is_timed = !is_lazy && (j->state == JSM_JOB_RESERVED || j->state == JSM_JOB_DELAYED);
@@ -84,7 +84,7 @@ bool jsm_read_job(const struct jsm *m, uint64_t id, struct jsm_job_view *out)
 {
     const struct jsm_job *j = jsm_job_get(m, id);
     if (j != NULL) {
-        view_job(m, j, out);
+        jsm_view_job(m, j, out);
     }
     return j != NULL;
 }
@@ -118,7 +118,7 @@ bool jsm_read_head(const struct jsm *m,
                               : state == JSM_JOB_DELAYED ? jsm_row_first(&t->delayed)
                                                          : jsm_row_first(&t->buried);
     if (j != NULL) {
-        view_job(m, j, out);
+        jsm_view_job(m, j, out);
     }
     return j != NULL;
 }

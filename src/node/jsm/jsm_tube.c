@@ -33,6 +33,7 @@ struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name
     t->name_len = (uint8_t)name.len;
     memcpy(t->name, name.ptr, name.len);
     jsm_timer_init(&t->timer);
+    jsm_catalog_init(&t->catalog);
     cb_heap_init(&t->ready, jsm_ready_less);
     cb_heap_init(&t->lots, jsm_lot_less);
     jsm_row_init(&t->delayed);
@@ -53,6 +54,7 @@ void jsm_tube_destroy(struct jsm_tube *t)
     HASH_DELETE(hh, m->tubes_by_name, t);
     (void)cb_map_remove(&m->tubes_by_id, t->id); /* it is there: create put it */
     jsm_timer_set(m, &t->timer, JSM_NEVER, JSM_DUE_DELAY, 0);
+    jsm_catalog_fini(&t->catalog);
     cb_heap_fini(&t->ready);
     while (!cb_list_is_empty(&t->splices)) { /* only when the machine dies */
         jsm_splice_destroy(CB_CONTAINER(t->splices.next, struct jsm_splice, link));

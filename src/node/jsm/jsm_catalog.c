@@ -1,0 +1,115 @@
+#include "node/jsm/jsm_catalog.h"
+
+#include "node/jsm/jsm_internal.h"
+
+/* Two neighbours with so few jobs each become one, so that old jobs do not keep a sheet apiece. */
+#define SPARSE (JSM_SHEET_SLOTS / 2)
+
+void jsm_catalog_init(struct jsm_catalog *c)
+{
+    cb_list_init(&c->sheets);
+    c->last_id = 0;
+}
+
+static void free_sheet(struct jsm_sheet *s)
+{
+    cb_list_remove(&s->link);
+    cb_free(s);
+}
+
+void jsm_catalog_fini(struct jsm_catalog *c)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &c->sheets)
+    {
+        cb_free(CB_CONTAINER(it, struct jsm_sheet, link));
+    }
+}
+
+void jsm_catalog_set_state(struct jsm_job *j, uint8_t state)
+{
+    uint64_t bit = UINT64_C(1) << j->slot;
+    if (j->state != 0) {
+        j->sheet->in_state[j->state - 1] &= ~bit;
+    }
+    if (state != 0) {
+        j->sheet->in_state[state - 1] |= bit;
+    }
+    j->state = state;
+}
+
+static void make_blank(struct jsm_sheet *s)
+{
+    s->n_used = s->n_jobs = 0;
+    memset(s->in_state, 0, sizeof(s->in_state));
+}
+
+static void append(struct jsm_sheet *s, struct jsm_job *j)
+{
+    j->sheet = s;
+    j->slot = s->n_used++;
+    s->jobs[j->slot] = j;
+    s->n_jobs++;
+    jsm_catalog_set_state(j, j->state);
+}
+
+static void append_all(struct jsm_sheet *s, struct jsm_job *const *jobs, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        if (jobs[i] != NULL) {
+            append(s, jobs[i]);
+        }
+    }
+}
+
+/* Joins the sheet at `link` with the one after it while both are sparse. The last sheet is left
+ * alone: it is still being filled. */
+static void join_sparse(struct jsm_catalog *c, struct cb_list *link)
+{
+    struct jsm_sheet *s = jsm_catalog_sheet(c, link);
+    while (s != NULL && s->n_jobs <= SPARSE) {
+        struct jsm_sheet *next = jsm_catalog_sheet(c, link->next);
+        if (next == NULL || next->n_jobs > SPARSE || &next->link == c->sheets.prev) {
+            return;
+        }
+        unsigned n_used = s->n_used;
+        make_blank(s);
+        append_all(s, s->jobs, n_used); /* closes the holes */
+        append_all(s, next->jobs, next->n_used);
+        free_sheet(next);
+    }
+}
+
+void jsm_catalog_add(struct jsm_catalog *c, struct jsm_job *j)
+{
+    CB_ASSERT(j->id > c->last_id && j->state == 0);
+    c->last_id = j->id;
+    struct jsm_sheet *last = jsm_catalog_sheet(c, c->sheets.prev);
+    if (last != NULL && last->n_used < JSM_SHEET_SLOTS) {
+        append(last, j);
+        return;
+    }
+    struct jsm_sheet *s = cb_malloc(sizeof(*s));
+    s->first_id = j->id;
+    make_blank(s);
+    append(s, j);
+    cb_list_push_back(&c->sheets, &s->link);
+    if (last != NULL) {
+        join_sparse(c, last->link.prev);
+    }
+}
+
+void jsm_catalog_remove(struct jsm_catalog *c, struct jsm_job *j)
+{
+    struct jsm_sheet *s = j->sheet;
+    struct cb_list *before = s->link.prev;
+    CB_ASSERT(j->state == 0 && s->jobs[j->slot] == j);
+    s->jobs[j->slot] = NULL;
+    s->n_jobs--;
+    if (s->n_jobs == 0) {
+        free_sheet(s);
+        join_sparse(c, before);
+    } else if (s->n_jobs == SPARSE) {
+        join_sparse(c, &s->link);
+        join_sparse(c, before);
+    }
+}

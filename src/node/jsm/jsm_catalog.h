@@ -1,0 +1,49 @@
+/* All jobs of a tube in the order of their ids, which is that of their age: the index from which
+ * jobs are listed. The queues can't serve for that, since a heap has no order to page through.
+ *
+ * Jobs stand on sheets of 64, with one bit a job for each state. Every job knows its slot, so a
+ * put, a change of state and a delete search nothing, and a listing skips 64 jobs of other states
+ * at a time. The catalog is not stored, and no result depends on it.
+ * Owns:     its sheets; not the jobs.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_JSM_CATALOG_H
+#define CB_NODE_JSM_JSM_CATALOG_H
+
+#include "common/base/cb_list.h"
+#include "node/jsm/jsm.h"
+
+#define JSM_SHEET_SLOTS 64
+
+struct jsm_job;
+
+struct jsm_sheet {
+    struct cb_list link; /* in the catalog */
+    uint64_t first_id;   /* no job here has a lower id, and all on earlier sheets have */
+    uint8_t n_used;      /* slots that were ever filled: a deleted job leaves a hole */
+    uint8_t n_jobs;      /* never 0 */
+    uint64_t in_state[JSM_JOB_BURIED];     /* [state - 1]: the slots whose jobs' records say so */
+    struct jsm_job *jobs[JSM_SHEET_SLOTS]; /* NULL: a hole */
+};
+
+struct jsm_catalog {
+    struct cb_list sheets;
+    uint64_t last_id; /* of the job that was added last */
+};
+
+void jsm_catalog_init(struct jsm_catalog *c);
+void jsm_catalog_fini(struct jsm_catalog *c);
+/* The job is in no state yet, and its id is above `last_id`. */
+void jsm_catalog_add(struct jsm_catalog *c, struct jsm_job *j);
+/* The job is in no state any more. */
+void jsm_catalog_remove(struct jsm_catalog *c, struct jsm_job *j);
+/* The only way to assign a job's state. 0: none. */
+void jsm_catalog_set_state(struct jsm_job *j, uint8_t state);
+
+/* The sheet of that link; NULL for the head of the list. */
+static inline struct jsm_sheet *jsm_catalog_sheet(const struct jsm_catalog *c,
+                                                  const struct cb_list *link)
+{
+    return link == &c->sheets ? NULL : CB_CONTAINER(link, struct jsm_sheet, link);
+}
+
+#endif

@@ -1,0 +1,142 @@
+/* Proves that a listing, however it is cut into pages, names exactly the jobs that stats-job knows,
+ * in order: under random commands, amid long kicks, and after loading. Also that the index behind
+ * it stays small when few jobs outlive many. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "common/base/cb_rng.h"
+#include "node/jsm/jsm_internal.h"
+#include "support/jsm_script.h"
+#include "support/seed.h"
+
+static struct cb_rng rng;
+
+static unsigned below(uint64_t n)
+{
+    return (unsigned)cb_rng_below(&rng, n);
+}
+
+#define RUN(s, ...)                                                                                \
+    do {                                                                                           \
+        char line[128];                                                                            \
+        (void)snprintf(line, sizeof(line), __VA_ARGS__);                                           \
+        jsm_script_run(s, line);                                                                   \
+    } while (0)
+
+struct seen {
+    const struct jsm_listing *listing;
+    unsigned room, n;
+    struct jsm_job_view last;
+};
+
+static bool visit(void *data, const struct jsm_job_view *v)
+{
+    struct seen *s = data;
+    enum jsm_order order = s->listing->order;
+    if (s->room == 0) {
+        return false;
+    }
+    assert_true(s->listing->states & JSM_STATE_BIT(v->state));
+    assert_true(cb_span_eq(v->tube, s->listing->tube));
+    if (s->n > 0 && order == JSM_ORDER_PRIORITY && v->pri != s->last.pri) {
+        assert_true(v->pri > s->last.pri);
+    } else if (s->n > 0) {
+        assert_true(order == JSM_ORDER_NEWEST ? v->id < s->last.id : v->id > s->last.id);
+    }
+    s->last = *v;
+    s->room--;
+    s->n++;
+    return true;
+}
+
+static unsigned count_one_by_one(const struct jsm *m, const struct jsm_listing *l)
+{
+    unsigned n = 0;
+    for (uint64_t id = 1; id < jsm_read_next_id(m); id++) {
+        struct jsm_job_view v;
+        bool is_behind = l->order == JSM_ORDER_NEWEST ? id <= l->from : id >= l->from;
+        n += (l->from == 0 || is_behind) && jsm_read_job(m, id, &v) &&
+             cb_span_eq(v.tube, l->tube) && (l->states & JSM_STATE_BIT(v.state)) != 0;
+    }
+    return n;
+}
+
+static void check_a_listing(const struct jsm *m)
+{
+    struct jsm_listing l = {.tube = cb_span_str("default"), .order = below(3), .visit = visit};
+    struct seen seen = {.listing = &l};
+    bool by_age = l.order != JSM_ORDER_PRIORITY;
+    l.data = &seen;
+    l.states = by_age ? below(32) & JSM_STATES_ALL : JSM_STATE_BIT(JSM_JOB_READY);
+    l.from = by_age ? below(2) * below(jsm_read_next_id(m) + 2) : 0;
+    l.steps = by_age ? 1 + below(100) : UINT32_MAX;
+    if (!jsm_list_is_possible(m, &l)) {
+        assert_true(jsm_is_settling(m));
+        return;
+    }
+    unsigned wanted = count_one_by_one(m, &l);
+    do {
+        seen.room = 1 + below(90);
+        l.from = jsm_list(m, &l);
+    } while (l.from != 0);
+    assert_int_equal(seen.n, wanted);
+}
+
+static void run_random(bool reload, unsigned rounds)
+{
+    struct jsm_script *s = jsm_script_create(reload);
+    jsm_script_run(s, "steps 1; c2> use other");
+    for (unsigned i = 0; i < rounds; i++) {
+        unsigned id = 1 + below(jsm_read_next_id(jsm_script_machine(s)));
+        unsigned dice = below(100);
+        if (dice < (i < rounds / 3 ? 70u : 5u)) {
+            RUN(s, "c%d> put %u %u 60 x", 1 + (below(8) == 0), below(5), below(2) * 99);
+        } else if (dice < 90) {
+            RUN(s, "c1> delete %u", id);
+        } else if (dice < 99) {
+            RUN(s, "c1> reserve-job %u; c1> bury %u 3", id, id + below(2));
+        } else {
+            RUN(s, "c1> kick 20");
+        }
+        check_a_listing(jsm_script_machine(s));
+    }
+    jsm_script_destroy(s);
+}
+
+static void pages_hold_what_stats_job_knows(void **state)
+{
+    (void)state;
+    run_random(false, 3000);
+    run_random(true, 500);
+}
+
+static void few_old_jobs_keep_few_sheets(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    for (unsigned id = 1; id <= 64 * 30; id++) {
+        RUN(s, "c1> put %u %d 60 x; c1> delete %u", 9999 - id, id == 64, id % 64 == 0 ? 0 : id);
+    }
+    const struct jsm *m = jsm_script_machine(s);
+    const struct cb_list *sheets = &m->tubes[0]->catalog.sheets;
+    assert_ptr_equal(sheets->next->next, sheets->prev);
+    struct jsm_job_view v;
+    assert_true(jsm_read_oldest(m, cb_span_str("default"), JSM_JOB_READY, &v));
+    assert_int_equal(v.id, 128);
+    assert_false(jsm_read_oldest(m, cb_span_str("default"), JSM_JOB_BURIED, &v));
+    jsm_script_destroy(s);
+}
+
+int main(int argc, char **argv)
+{
+    cb_rng_init(&rng, seed_of_test(argc, argv));
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pages_hold_what_stats_job_knows),
+        cmocka_unit_test(few_old_jobs_keep_few_sheets),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
