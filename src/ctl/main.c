@@ -7,28 +7,38 @@
 #include "ctl/ctl_members.h"
 #include "ctl/ctl_status.h"
 
+/* A row without a name is the heading, in --help, of the rows below it. */
 static const struct {
     const char *name;
     int (*run)(int argc, char **argv);
     const char *help;
 } commands[] = {
+    {.help = "Setting up"},
     {"dev", ctl_dev_main, "run a cluster on this machine, for development and trials"},
+    {"bench", ctl_bench_main, "load a server, and show what that took"},
+
+    {.help = "Running a cluster"},
     {"status", ctl_status_main, "show the members of a cluster and what it survives"},
+
+    {.help = "Members"},
     {"members", ctl_members_main, "show who belongs to a cluster"},
     {"add", ctl_add_main, "add a node to a cluster"},
     {"remove", ctl_remove_main, "remove a member from it"},
     {"replace", ctl_replace_main, "put a new node in a member's place"},
     {"transfer-leader", ctl_transfer_main, "let another member lead"},
-    {"bench", ctl_bench_main, "load a server, and show what that took"},
 };
 
 #define N_COMMANDS (sizeof(commands) / sizeof(commands[0]))
 
 static void usage(FILE *out)
 {
-    fputs("usage: coolbeans COMMAND [OPTIONS]\n\n", out);
+    fputs("usage: coolbeans COMMAND [OPTIONS]\n", out);
     for (size_t i = 0; i < N_COMMANDS; i++) {
-        fprintf(out, "  %-16s %s\n", commands[i].name, commands[i].help);
+        if (commands[i].name == NULL) {
+            fprintf(out, "\n%s:\n", commands[i].help);
+        } else {
+            fprintf(out, "  %-16s %s\n", commands[i].name, commands[i].help);
+        }
     }
     fputs("\n'coolbeans COMMAND --help' says more. 'coolbeans --version' names the version.\n",
           out);
@@ -46,7 +56,7 @@ int main(int argc, char **argv)
         return 0;
     }
     for (size_t i = 0; i < N_COMMANDS; i++) {
-        if (strcmp(name, commands[i].name) == 0) {
+        if (commands[i].name != NULL && strcmp(name, commands[i].name) == 0) {
             return commands[i].run(argc - 1, argv + 1);
         }
     }
