@@ -258,6 +258,24 @@ static void a_reserve_that_changes_nothing_makes_no_entry(void **state)
     assert_int_equal(reserves_counted(), 2);
 }
 
+/* Connections are numbered within a session: the same number in another one watches other tubes. */
+static void a_reserve_is_answered_for_the_session_of_its_stream(void **state)
+{
+    (void)state;
+    desk_request(&d, &a, 2, "x");
+    struct wire_request r[] = {
+        {.number = 3, .conn = 1, .op = WIRE_OP_WATCH, .tube = cb_span_str("other")},
+        {.number = 4, .conn = 1, .op = WIRE_OP_IGNORE, .tube = cb_span_str("default")},
+    };
+    desk_send(&d, &a, &(struct wire_to_node){.requests = r, .n_requests = 2});
+    desk_apply_all(&d);
+    assert_int_equal(reserve(1), WIRE_TIMED_OUT);
+    desk_read(&d, &b, 1, WIRE_READ_RESERVE, 0);
+    desk_confirm(&d, d.round);
+    assert_non_null(desk_find_read(&b, 1));
+    assert_int_equal(desk_find_read(&b, 1)->outcome, 0);
+}
+
 static void the_last_second_of_a_job_is_told(void **state)
 {
     (void)state;
@@ -292,6 +310,7 @@ int main(void)
         T(an_earlier_leadership_counts_for_nothing),
         T(counts_wait_for_ten_minutes_at_most),
         T(a_reserve_that_changes_nothing_makes_no_entry),
+        T(a_reserve_is_answered_for_the_session_of_its_stream),
         T(the_last_second_of_a_job_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
