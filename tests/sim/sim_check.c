@@ -214,15 +214,14 @@ void sim_check_node(struct sim_node *n)
 {
     struct sim *s = n->sim;
     const struct replica_view *v = core_view(n->core);
-    struct replica_status status;
-    replica_status(n->replica, &status);
-    if (status.commit_index < n->commit_index) {
+    uint64_t commit_index = replica_commit_index(n->replica);
+    if (commit_index < n->commit_index) {
         sim_fail(s, "commit",
                  "node %" PRIu64 " goes from commit index %" PRIu64 " back to %" PRIu64, n->id,
-                 n->commit_index, status.commit_index);
+                 n->commit_index, commit_index);
     }
-    n->commit_index = status.commit_index;
-    look_for_moments(n, &status.counters);
+    n->commit_index = commit_index;
+    look_for_moments(n, replica_counters_get(n->replica));
     if (v->term == n->view.term && v->role == n->view.role) {
         return;
     }

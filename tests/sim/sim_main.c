@@ -328,7 +328,7 @@ static void read_seeds(struct series *s)
 }
 
 /* A seed's process is young: a fifth of its time would go into the first touch of each page. glibc
- * asks for huge ones if it is told before it starts. */
+ * asks for huge ones if it is told before it starts, and keeps more small blocks at hand. */
 static void use_huge_pages(char **argv)
 {
     static const char name[] = "GLIBC_TUNABLES";
@@ -336,7 +336,7 @@ static void use_huge_pages(char **argv)
         int rv = setenv(name,
                         "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216:"
                         "glibc.malloc.trim_threshold=1000000000:"
-                        "glibc.malloc.mmap_threshold=33554432",
+                        "glibc.malloc.mmap_threshold=33554432:glibc.malloc.tcache_count=2000",
                         1);
         CB_ASSERT(rv == 0);
         execv("/proc/self/exe", argv); /* or goes on without them */

@@ -1,19 +1,30 @@
 #include "common/base/cb_bytes.h"
 
+#include <endian.h>
+
+/* With a constant length memcpy is one instruction, so the two common lengths stand apart. */
+static void copy_number(void *to, const void *from, size_t len)
+{
+    if (len == 8) {
+        memcpy(to, from, 8);
+    } else if (len == 4) {
+        memcpy(to, from, 4);
+    } else {
+        memcpy(to, from, len);
+    }
+}
+
 void cb_store_le(uint8_t *p, uint64_t v, size_t len)
 {
-    for (size_t i = 0; i < len; i++) {
-        p[i] = (uint8_t)(v >> (8 * i));
-    }
+    uint64_t le = htole64(v);
+    copy_number(p, &le, len);
 }
 
 uint64_t cb_load_le(const uint8_t *p, size_t len)
 {
-    uint64_t v = 0;
-    for (size_t i = 0; i < len; i++) {
-        v |= (uint64_t)p[i] << (8 * i);
-    }
-    return v;
+    uint64_t le = 0;
+    copy_number(&le, p, len);
+    return le64toh(le);
 }
 
 void cb_put_u8(struct cb_buf *b, uint8_t v)

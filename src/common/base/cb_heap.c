@@ -63,6 +63,18 @@ static void sift_down(struct cb_heap *h, uint32_t pos)
     place(h, pos, n);
 }
 
+/* Fills the gap at `pos` with the lesser child, and so on; returns the leaf where the gap ends. The
+ * last node nearly always belongs there, so this compares half as often as sifting it down. */
+static uint32_t sink_gap(struct cb_heap *h, uint32_t pos)
+{
+    for (uint32_t child = 2 * pos + 1; child < h->len; child = 2 * pos + 1) {
+        child += child + 1 < h->len && h->less(h->nodes[child + 1], h->nodes[child]);
+        place(h, pos, h->nodes[child]);
+        pos = child;
+    }
+    return pos;
+}
+
 void cb_heap_insert(struct cb_heap *h, struct cb_heap_node *n)
 {
     CB_ASSERT(!cb_heap_node_is_in(n));
@@ -81,8 +93,9 @@ void cb_heap_remove(struct cb_heap *h, struct cb_heap_node *n)
     uint32_t pos = n->pos;
     h->len--;
     if (pos != h->len) {
+        pos = sink_gap(h, pos);
         place(h, pos, h->nodes[h->len]);
-        cb_heap_update(h, h->nodes[pos]);
+        sift_up(h, pos);
     }
     n->pos = CB_HEAP_NONE;
     if (h->cap > HEAP_CAP_MIN && h->len < h->cap / 4) {

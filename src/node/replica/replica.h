@@ -323,6 +323,9 @@ struct replica_status {
 };
 
 void replica_status(struct replica *r, struct replica_status *out);
+/* Two parts of the status, for callers that ask often: the whole takes kilobytes. */
+uint64_t replica_commit_index(struct replica *r);
+const struct replica_counters *replica_counters_get(const struct replica *r);
 /* True while the log has something to write and the disk is full. */
 bool replica_waits_for_room(const struct replica *r);
 

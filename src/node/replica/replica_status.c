@@ -109,6 +109,16 @@ peer_status(struct replica *r, const struct replica_member *m, struct replica_pe
     out->is_log_full = r->raft.state == RAFT_LEADER && replica_is_log_full(r, m->id);
 }
 
+uint64_t replica_commit_index(struct replica *r)
+{
+    return raft_commit_index(&r->raft);
+}
+
+const struct replica_counters *replica_counters_get(const struct replica *r)
+{
+    return &r->counters;
+}
+
 void replica_status(struct replica *r, struct replica_status *out)
 {
     *out = (struct replica_status){
