@@ -36,6 +36,8 @@
 #define CB_DUE_PER_ENTRY_MAX 4096
 /* Proxies known at once; more are refused an opening. */
 #define CB_SESSIONS_MAX 1024
+/* What a proxy tells of itself: a few numbers, and the addresses that it was given. */
+#define CB_PROXY_PROFILE_MAX (4 * CB_KIB)
 /* Connections of one session; a proxy has fewer descriptors than that. */
 #define CB_CONNS_PER_SESSION_MAX 1000000
 /* Results a session has not acknowledged: beyond it its waiters get no grants (design D3). */

@@ -152,6 +152,7 @@ struct wire_to_node {
     bool resent;
     bool has_conns;
     struct wire_conns conns;
+    struct cb_span profile;   /* up to CB_PROXY_PROFILE_MAX */
     struct wire_arena *arena; /* decode only */
 };
 

@@ -188,11 +188,12 @@ static enum wire_error set_conns(struct wire_to_node *m, const Coolbeans__V1__Co
 static enum wire_error take_to_node(struct wire_to_node *m, const Coolbeans__V1__ToNode *p)
 {
     if (p->n_requests > REQUESTS_MAX || p->n_reads > READS_MAX ||
-        p->n_counts > WIRE_COUNTER_COUNT) {
+        p->n_counts > WIRE_COUNTER_COUNT || p->profile.len > CB_PROXY_PROFILE_MAX) {
         return WIRE_BAD_LENGTH;
     }
     m->seq = p->seq;
     m->acked_result = p->acked_result;
+    m->profile = wire_borrow(p->profile);
     m->resent = p->resent != 0;
     enum wire_error e = p->attach != NULL ? set_attach(m, p->attach) : WIRE_OK;
     for (size_t i = 0; e == WIRE_OK && i < p->n_requests; i++) {

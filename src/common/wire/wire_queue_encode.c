@@ -126,6 +126,7 @@ void wire_to_node_encode(const struct wire_to_node *m, struct cb_buf *out)
         .n_counts = m->n_counts,
         .counts = wire_arena_take(&a, m->n_counts * sizeof(*p.counts)),
         .resent = m->resent,
+        .profile = wire_lend(m->profile),
         .conns = m->has_conns ? make_conns(&a, &m->conns) : NULL,
     };
     for (uint32_t i = 0; i < m->n_requests; i++) {

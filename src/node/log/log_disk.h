@@ -14,6 +14,7 @@
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_span.h"
+#include "common/metrics/histogram.h"
 
 #define LOG_NAME_MAX 40
 
@@ -26,6 +27,7 @@ struct log_write {
     uint64_t offset;
     struct cb_span bytes; /* whole blocks, in memory that is aligned like them */
     void (*done)(struct log_write *w, int error);
+    uint64_t begun_ns; /* the disk's own */
 };
 
 struct log_disk_ops {
@@ -54,6 +56,7 @@ struct log_disk_ops {
 /* Lies at the beginning of what implements it. */
 struct log_disk {
     const struct log_disk_ops *ops;
+    struct histogram write_times; /* until each `write` was durable; only a real disk counts */
 };
 
 #endif

@@ -269,6 +269,12 @@ static void op_work(struct log_disk *base, void (*run)(void *), void (*done)(voi
     CB_ASSERT(uv_queue_work(of(base)->loop, &j->work, on_run, on_ran) == 0);
 }
 
+static void finish_write(struct log_disk *d, struct log_write *w, int error)
+{
+    histogram_add(&d->write_times, uv_hrtime() - w->begun_ns);
+    w->done(w, error);
+}
+
 struct slow_write {
     struct log_disk *disk;
     struct log_write *w;
@@ -285,7 +291,7 @@ static void slow_done(void *arg)
 {
     struct slow_write s = *(struct slow_write *)arg;
     cb_free(arg);
-    s.w->done(s.w, s.error);
+    finish_write(s.disk, s.w, s.error);
 }
 
 static void write_slowly(struct disk *d, struct log_write *w)
@@ -310,7 +316,7 @@ static void on_events(uv_poll_t *poll, int status, int events)
     for (long i = 0; i < n; i++) {
         struct log_write *w = (struct log_write *)(uintptr_t)done[i].data;
         if (done[i].res == (int64_t)w->bytes.len) {
-            w->done(w, 0);
+            finish_write(&d->base, w, 0);
         } else {
             write_slowly(d, w);
         }
@@ -332,6 +338,7 @@ static void op_write(struct log_disk *base, struct log_write *w)
         .aio_resfd = (uint32_t)d->event_fd,
     };
     struct iocb *list[] = {&cb};
+    w->begun_ns = uv_hrtime();
     if (d->queue == 0 || !w->file->is_direct || syscall(SYS_io_submit, d->queue, 1, list) != 1) {
         write_slowly(d, w);
     }

@@ -278,6 +278,7 @@ static bool propose(struct proposer *p, uint64_t now_ns)
         .stamp_ns = stamp_ns, .term = p->term, .proposer = p->config.self, .batch = p->batch + 1};
     enum proposer_append r = p->env.append(p->env.data, entry_builder_finish(&p->builder, &header));
     if (r == PROPOSER_APPENDED) {
+        p->building.proposed_ns = now_ns;
         note_proposed(p, header.stamp_ns);
         return true;
     }
@@ -355,6 +356,7 @@ uint32_t proposer_level(const struct proposer *p)
 void prop_batch_applied(struct proposer *p, uint64_t batch)
 {
     CB_ASSERT(p->n_flights > 0 && p->flights[0].batch == batch);
+    histogram_add(&p->commit_times, prop_boottime(p) - p->flights[0].proposed_ns);
     p->n_flights--;
     memmove(&p->flights[0], &p->flights[1], p->n_flights * sizeof(p->flights[0]));
     p->applied_batch = batch;
@@ -424,4 +426,9 @@ uint64_t prop_batch_count(const struct proposer *p, enum jsm_counter c)
         n += p->flights[i].counts[c];
     }
     return n;
+}
+
+const struct histogram *proposer_commit_times(const struct proposer *p)
+{
+    return &p->commit_times;
 }

@@ -55,6 +55,7 @@ struct proposer_stream {
     uint32_t name_len, address_len;
     uint8_t name[CB_PROXY_NAME_MAX];
     uint8_t address[CB_ADDRESS_MAX];
+    struct cb_buf profile;
     uint64_t open_batch; /* WAITING: the own entry that holds its OPEN; 0: none does */
     bool was_opened;     /* its OPEN was applied */
 
@@ -90,6 +91,7 @@ struct prop_read {
 /* An entry of ours that was proposed and not yet applied. */
 struct prop_flight {
     uint64_t batch;
+    uint64_t proposed_ns; /* CLOCK_BOOTTIME */
     uint64_t counts[JSM_COUNTER_COUNT];
 };
 
@@ -98,6 +100,7 @@ struct proposer {
     struct proposer_env env;
     const struct jsm *machine;
     struct proposer_counters counters;
+    struct histogram commit_times;
     struct prop_clock clock;
 
     bool is_leading;

@@ -46,6 +46,7 @@ void proposer_stream_closed(struct proposer *p, struct proposer_stream *st)
     cb_list_remove(&st->link);
     cb_list_remove(&st->opening);
     cb_list_remove(&st->dirty);
+    cb_buf_fini(&st->profile);
     cb_free(prop_lists_of(st));
 }
 
@@ -266,10 +267,24 @@ bool proposer_stream_message(struct proposer *p,
     }
     st->seq = m->seq;
     st->session->heard_ns = prop_boottime(p);
+    if (m->profile.len > 0) {
+        cb_buf_clear(&st->profile);
+        cb_buf_append(&st->profile, m->profile.ptr, m->profile.len);
+    }
     return take_content(p, st, m);
 }
 
 void proposer_stream_writable(struct proposer *p, struct proposer_stream *st)
 {
     prop_send_pump(p, st);
+}
+
+bool proposer_profile(const struct proposer *p, uint64_t session, struct cb_span *profile)
+{
+    const struct prop_session *s = prop_session_get(p, session);
+    if (s == NULL || s->stream == NULL) {
+        return false;
+    }
+    *profile = cb_buf_span(&s->stream->profile);
+    return true;
 }

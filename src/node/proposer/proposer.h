@@ -17,6 +17,7 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_span.h"
+#include "common/metrics/histogram.h"
 #include "common/sys/cb_clock.h"
 #include "common/wire/wire_queue.h"
 #include "node/entry/entry.h"
@@ -208,5 +209,10 @@ struct proposer_counters {
 };
 
 const struct proposer_counters *proposer_counters_get(const struct proposer *p);
+/* Of this node's own entries: from the proposal until a majority has it and it is applied here. */
+const struct histogram *proposer_commit_times(const struct proposer *p);
+/* False: no stream of that session is attached here. Else `profile` borrows what its proxy has told
+ * of itself, unchecked; that may be nothing. */
+bool proposer_profile(const struct proposer *p, uint64_t session, struct cb_span *profile);
 
 #endif

@@ -97,6 +97,10 @@ static void tell_view(struct replica *r)
         (r->view.role != REPLICA_LEADER || r->view.term != now.term)) {
         now.term_start_index = raft_last_index(&r->raft);
     }
+    if (now.leader_id != 0 && now.term > r->led_term) {
+        r->led_term = now.term;
+        r->counters.leaders_seen++;
+    }
     r->view = now;
     r->events.role(r->events.data, &now);
 }

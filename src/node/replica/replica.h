@@ -24,6 +24,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
 
+struct histogram;
 struct log_disk;
 struct raft_io;
 struct replica;
@@ -274,6 +275,7 @@ void replica_know(struct replica *r, const struct replica_member *member);
       "times the only member with a vote began a term, which libraft would not")                   \
     X(g18_asked_without_vote, "requests for a vote taken by a member that has none here")          \
     X(confirmed, "times a majority said that this member still leads")                             \
+    X(leaders_seen, "terms in which this member has learnt of a leader")                           \
     X(leaders_gone, "times the process that led was seen to be gone")                              \
     X(successions, "elections begun because of that, without waiting for a timeout")               \
     X(sends_to_unknown, "messages to an id whose address is not known")                            \
@@ -326,6 +328,8 @@ void replica_status(struct replica *r, struct replica_status *out);
 /* Two parts of the status, for callers that ask often: the whole takes kilobytes. */
 uint64_t replica_commit_index(struct replica *r);
 const struct replica_counters *replica_counters_get(const struct replica *r);
+/* How long the disk took to make each write of the log durable. */
+const struct histogram *replica_write_times(const struct replica *r);
 /* True while the log has something to write and the disk is full. */
 bool replica_waits_for_room(const struct replica *r);
 

@@ -6,6 +6,7 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "node/log/log_disk.h"
 #include "node/log/log_vote.h"
 #include "node/replica/replica_internal.h"
 #include "node/replica/replica_wire.h"
@@ -43,6 +44,11 @@ void replica_disk_drop(struct replica *r)
     if (r->log != NULL) {
         log_destroy(r->log);
     }
+}
+
+const struct histogram *replica_write_times(const struct replica *r)
+{
+    return &r->env.disk->write_times;
 }
 
 /* --- appends --- */

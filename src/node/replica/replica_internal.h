@@ -107,6 +107,7 @@ struct replica {
     uint64_t delivered;          /* the last index that libraft gave to the fsm */
     uint64_t live_above;         /* what the log held at start */
     struct replica_view view;    /* as last told */
+    uint64_t led_term;           /* the last one that is known to have had a leader */
     struct raft_transfer transfer;
 
     /* replica_disk.c */

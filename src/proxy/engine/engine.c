@@ -48,6 +48,7 @@ void engine_destroy(struct engine *e)
     engine_queue_fini(&e->queue);
     cb_map_fini(&e->by_conn);
     cb_map_fini(&e->by_read);
+    cb_buf_fini(&e->profile);
     wire_to_node_fini(&e->message);
     free_const(e->config.name);
     free_const(e->config.address);

@@ -14,7 +14,7 @@ struct engine_slot *
 engine_slot_add(struct engine_client *c, enum engine_slot_kind kind, enum bs_op op)
 {
     struct engine_slot *s = cb_malloc(sizeof *s);
-    *s = (struct engine_slot){.kind = kind, .op = op};
+    *s = (struct engine_slot){.kind = kind, .op = op, .taken_ns = c->engine->now_ns};
     cb_list_push_back(&c->slots, &s->link);
     c->n_slots++;
     return s;
@@ -68,8 +68,12 @@ static void emit(struct engine_client *c)
     }
 }
 
-static void end(struct engine_client *c, struct engine_slot *s, size_t out_before)
+static void
+end(struct engine_client *c, struct engine_slot *s, enum bs_reply word, size_t out_before)
 {
+    struct engine_tally *tally = &c->engine->commands[s->op];
+    tally->answers[word]++;
+    histogram_add(&tally->times, c->engine->now_ns - s->taken_ns);
     if (s->kind == ENGINE_SLOT_READ) {
         c->n_reads--;
         engine_read_remove(s->read);
@@ -94,7 +98,7 @@ void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_
 {
     size_t before = cb_buf_len(&c->out);
     bs_reply_word(begin(c, s), word);
-    end(c, s, before);
+    end(c, s, word, before);
 }
 
 static enum bs_reply word_of(enum wire_outcome outcome)
@@ -116,6 +120,7 @@ static enum bs_reply word_of(enum wire_outcome outcome)
         return BS_REPLY_BURIED;
     case WIRE_TOUCHED:
         return BS_REPLY_TOUCHED;
+    case WIRE_KICKED:
     case WIRE_KICKED_JOB:
         return BS_REPLY_KICKED;
     case WIRE_PAUSED:
@@ -123,14 +128,17 @@ static enum bs_reply word_of(enum wire_outcome outcome)
     case WIRE_OUT_OF_MEMORY:
         return BS_REPLY_OUT_OF_MEMORY;
     case WIRE_INSERTED:
+        return BS_REPLY_INSERTED;
     case WIRE_USING:
+        return BS_REPLY_USING;
     case WIRE_WATCHING:
+        return BS_REPLY_WATCHING;
     case WIRE_RESERVED:
-    case WIRE_KICKED:
+        return BS_REPLY_RESERVED;
     case WIRE_OUTCOME_END:
         break;
     }
-    CB_UNREACHABLE("an outcome with more than a word");
+    CB_UNREACHABLE("outcome");
 }
 
 void engine_answer_result(struct engine_client *c,
@@ -140,6 +148,7 @@ void engine_answer_result(struct engine_client *c,
     size_t before = cb_buf_len(&c->out);
     struct cb_buf tube = cb_buf_take(&s->text);
     struct cb_buf *out = begin(c, s);
+    enum bs_reply word = word_of((enum wire_outcome)r->outcome);
     switch (r->outcome) {
     case WIRE_INSERTED:
         bs_reply_number(out, BS_REPLY_INSERTED, r->id);
@@ -157,7 +166,7 @@ void engine_answer_result(struct engine_client *c,
         bs_reply_number(out, BS_REPLY_KICKED, r->count);
         break;
     default:
-        bs_reply_word(out, word_of((enum wire_outcome)r->outcome));
+        bs_reply_word(out, word);
         break;
     }
     cb_buf_fini(&tube);
@@ -167,7 +176,7 @@ void engine_answer_result(struct engine_client *c,
     if (s->op == BS_OP_RESERVE || s->op == BS_OP_RESERVE_WITH_TIMEOUT) {
         c->finds_jobs = r->outcome == WIRE_RESERVED;
     }
-    end(c, s, before);
+    end(c, s, word, before);
 }
 
 /* Bytes of answers that are here and not with their clients. */
@@ -234,7 +243,7 @@ take_list(struct engine_client *c, struct engine_slot *s, const struct wire_read
     } else {
         bs_reply_word(&s->text, BS_REPLY_OUT_OF_MEMORY);
     }
-    end(c, s, before);
+    end(c, s, is_kept ? BS_REPLY_OK : BS_REPLY_OUT_OF_MEMORY, before);
 }
 
 static void
@@ -256,14 +265,18 @@ void engine_answer_read(struct engine_client *c,
     }
     size_t before = cb_buf_len(&c->out);
     struct cb_buf *out = begin(c, s);
+    enum bs_reply word = BS_REPLY_NOT_FOUND;
     if (!r->found) {
-        bs_reply_word(out, BS_REPLY_NOT_FOUND);
+        bs_reply_word(out, word);
     } else if (r->stats_kind != WIRE_STATS_NONE) {
+        word = BS_REPLY_OK;
         write_stats(c->engine, out, r);
     } else if (s->op == BS_OP_LIST_TUBE_USED && r->n_tubes > 0) {
+        word = BS_REPLY_USING;
         bs_reply_using(out, r->tubes[0]);
     } else {
-        bs_reply_job(out, BS_REPLY_FOUND, r->id, r->body);
+        word = BS_REPLY_FOUND;
+        bs_reply_job(out, word, r->id, r->body);
     }
-    end(c, s, before);
+    end(c, s, word, before);
 }

@@ -50,6 +50,7 @@ bool engine_cluster_heard(struct engine *e, uint32_t node, const struct wire_lea
 {
     struct engine_node *n = &e->nodes[node];
     n->has_told = true;
+    n->is_answering = true;
     n->cluster = m->cluster;
     cb_free(n->unheard);
     n->unheard = NULL;

@@ -54,15 +54,15 @@ bool engine_command_may_go(const struct engine_client *c,
     return !(r->big && c->big);
 }
 
-static void answer_word(struct engine_client *c, enum bs_reply word)
+static void answer_word(struct engine_client *c, enum bs_op op, enum bs_reply word)
 {
-    engine_answer_word(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, BS_OP_NONE), word);
+    engine_answer_word(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, op), word);
 }
 
 static void reject_put(struct engine_client *c, enum bs_reply word)
 {
     (void)engine_request_op(c, WIRE_OP_PUT_REJECTED);
-    answer_word(c, word);
+    answer_word(c, BS_OP_PUT, word);
 }
 
 static void take_put_line(struct engine_client *c, const struct bs_command *command)
@@ -87,7 +87,7 @@ static void take_error(struct engine_client *c, const struct bs_command *command
     if (counter != BS_COUNTER_NONE) {
         engine_count(c->engine, (enum wire_counter)counter);
     }
-    answer_word(c, command->error);
+    answer_word(c, command->op, command->error);
 }
 
 static uint32_t count_of(const struct bs_command *command)

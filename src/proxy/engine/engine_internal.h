@@ -7,6 +7,7 @@
 #include "common/base/cb_map.h"
 #include "common/base/cb_rng.h"
 #include "proxy/engine/engine.h"
+#include "proxy/engine/engine_report.h"
 #include "proxy/protocol/bs_parse.h"
 #include "proxy/protocol/bs_reply.h"
 
@@ -49,6 +50,7 @@ struct engine_slot {
     struct cb_list link;
     enum engine_slot_kind kind;
     enum bs_op op;
+    uint64_t taken_ns;
     bool big;                 /* the answer may be large (engine_client.big) */
     uint64_t request;         /* REQUEST: its number */
     struct engine_read *read; /* READ */
@@ -129,6 +131,7 @@ struct engine_node {
     /* Its word on who leads. */
     bool is_watched;
     uint64_t retry_ns; /* of the watch */
+    bool is_answering; /* on the present watch */
     bool has_told;
     uint64_t cluster;                /* that it belongs to, as it told last; 0: it does not say */
     uint64_t noted;                  /* the same, as the log was told */
@@ -178,6 +181,10 @@ struct engine {
     uint64_t members_index;      /* of the newest list of members */
     uint64_t led_term;           /* the latest in which a node is known to lead */
     struct wire_to_node message; /* being built; kept for its arrays */
+
+    struct engine_tally commands[BS_OP_COUNT];
+    struct cb_buf profile;
+    bool is_profile_sent; /* on this stream */
 };
 
 /* --- engine_queue.c --- */

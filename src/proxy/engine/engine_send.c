@@ -152,11 +152,13 @@ void engine_send(struct engine *e)
         add_counts(e, m);
         add_conns(e, m);
         add_ack(e, m);
+        m->profile = e->is_profile_sent ? CB_SPAN_NULL : cb_buf_span(&e->profile);
         m->resent = !l->resent && l->next_send > l->resend_end;
         l->resent = l->resent || m->resent;
     } else {
         add_attach(e, m);
     }
+    e->is_profile_sent = is_attached(e);
     l->sent_ns = e->now_ns;
     if (l->probe_seq == 0) {
         l->probe_seq = l->seq;

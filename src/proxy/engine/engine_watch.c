@@ -58,5 +58,6 @@ void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns)
 {
     e->now_ns = now_ns;
     e->nodes[node].is_watched = false;
+    e->nodes[node].is_answering = false;
     e->nodes[node].retry_ns = now_ns + RETRY_MIN_NS + cb_rng_below(&e->rng, RETRY_SPAN_NS);
 }

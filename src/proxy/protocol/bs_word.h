@@ -37,6 +37,12 @@ enum bs_reply {
 #include "proxy/protocol/bs_word.def"
 };
 
+enum {
+    BS_REPLY_COUNT = 1
+#define BS_REPLY(word) +1
+#include "proxy/protocol/bs_word.def"
+};
+
 /* What must follow a command's word. A number is any count of blanks, then digits. */
 enum bs_args {
     BS_ARGS_NONE,         /* nothing, not even a blank */

@@ -3,3 +3,4 @@ cb_test(test_engine_session SOURCES test_engine_session.c engine_rig.c LINK px_e
 cb_test(test_engine_cluster SOURCES test_engine_cluster.c engine_rig.c LINK px_engine)
 cb_test(test_engine_conns SOURCES test_engine_conns.c engine_rig.c LINK px_engine)
 cb_test(test_engine_random SOURCES test_engine_random.c LINK px_engine)
+cb_test(test_engine_report SOURCES test_engine_report.c engine_rig.c LINK px_engine)

@@ -1,0 +1,35 @@
+/* What the engine has to tell operators. None of it changes what a client is answered.
+ *
+ * Owns:     nothing.
+ * Threads:  the engine's.
+ * Errors:   none. */
+#ifndef CB_PROXY_ENGINE_ENGINE_REPORT_H
+#define CB_PROXY_ENGINE_ENGINE_REPORT_H
+
+#include "common/metrics/histogram.h"
+#include "proxy/protocol/bs_word.h"
+
+struct engine;
+
+/* Of one kind of command, since the start. */
+struct engine_tally {
+    uint64_t answers[BS_REPLY_COUNT];
+    struct histogram times; /* from taking the whole command to knowing its answer */
+};
+
+struct engine_report {
+    bool is_attached;
+    bool is_draining;
+    uint32_t clients;
+    uint32_t requests; /* that are not known to be applied */
+    uint64_t request_bytes;
+    const struct engine_tally *commands; /* by enum bs_op; borrowed */
+};
+
+struct engine_report engine_report(const struct engine *e);
+/* True for a configured address that is no member's, and where none answers under another name. */
+bool engine_is_stale_address(const struct engine *e, const char *address);
+/* ToNode.profile: it goes with the next message, and again to each new leader. Copied. */
+void engine_set_profile(struct engine *e, struct cb_span profile);
+
+#endif
