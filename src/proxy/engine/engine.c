@@ -109,6 +109,15 @@ void engine_drain(struct engine *e)
     e->draining = true;
 }
 
+void engine_set_job_size_max(struct engine *e, uint32_t size)
+{
+    e->config.job_size_max = size;
+    CB_LIST_FOREACH(it, &e->clients)
+    {
+        CB_CONTAINER(it, struct engine_client, link)->parser.job_size_max = size;
+    }
+}
+
 void engine_stop(struct engine *e, uint64_t now_ns)
 {
     e->now_ns = now_ns;

@@ -13,8 +13,11 @@ static void block(struct engine_client *c)
 
 static bool can_take(struct engine_client *c)
 {
+    /* While the engine settles, only a command that is parsed already goes, and it must. */
+    bool has_to_wait =
+        c->engine->settling ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
     if (c->finishing || c->closing || c->waits || c->n_slots >= CB_CLIENT_PIPELINE_MAX ||
-        c->out_pending > CB_CLIENT_OUTPUT_MAX) {
+        has_to_wait) {
         return false;
     }
     if (!engine_has_room(c->engine)) {
@@ -194,19 +197,25 @@ void engine_unblock(struct engine *e)
 
 /* ---- events ---- */
 
-struct engine_client *engine_client_connected(struct engine *e, void *user, uint64_t now_ns)
+struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t conn)
 {
-    e->now_ns = now_ns;
     struct engine_client *c = cb_calloc(1, sizeof *c);
     c->engine = e;
     c->user = user;
-    c->conn = ++e->last_conn;
+    c->conn = conn;
     cb_list_push_back(&e->clients, &c->link);
     cb_list_init(&c->blocked);
     cb_list_init(&c->slots);
     bs_parser_init(&c->parser, e->config.job_size_max);
     cb_map_put(&e->by_conn, c->conn, c);
     e->n_clients++;
+    return c;
+}
+
+struct engine_client *engine_client_connected(struct engine *e, void *user, uint64_t now_ns)
+{
+    e->now_ns = now_ns;
+    struct engine_client *c = engine_client_add(e, user, ++e->last_conn);
     engine_conn_begin(c);
     return c;
 }

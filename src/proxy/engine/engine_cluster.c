@@ -122,7 +122,11 @@ static void choose(struct engine *e)
         most = sum > most ? sum : most;
     }
     if (2 * most > e->config.n_nodes || n_told == e->config.n_nodes || e->now_ns >= e->choose_ns) {
-        take(e, cluster);
+        /* A session that was handed over brings its cluster, but --nodes may have changed. */
+        if (engine_cluster_is_other(e, cluster)) {
+            engine_link_forget(e);
+        }
+        take(e, cluster != 0 ? cluster : e->cluster);
     }
 }
 

@@ -116,6 +116,9 @@ static void take_request(struct engine_client *c, struct bs_command *command)
         BS_OP_USE) { /* the answer names it, and may come long after the request went */
         cb_buf_append(&s->text, command->tube.ptr, command->tube.len);
     }
+    if (command->op == BS_OP_DELETE || command->op == BS_OP_RELEASE || command->op == BS_OP_BURY) {
+        engine_client_lets_go(c, command->id);
+    }
     if (command->op == BS_OP_RESERVE || command->op == BS_OP_RESERVE_WITH_TIMEOUT) {
         c->waits = true;
         engine_conn_reserves(c);

@@ -12,6 +12,7 @@
 #include "proxy/protocol/bs_reply.h"
 
 #define ENGINE_NEVER UINT64_MAX
+#define ENGINE_JOBS_TRACKED 4 /* nearly all workers hold one job at a time */
 
 /* A numbered request that is not known to be applied: it may have to be sent again. */
 struct engine_request {
@@ -92,6 +93,10 @@ struct engine_client {
     struct cb_buf in;      /* not yet parsed */
     struct cb_buf out;
     struct bs_parser parser;
+    /* What it has reserved and not given up, so that a proxy which drains can wait for that. */
+    uint64_t jobs[ENGINE_JOBS_TRACKED];
+    uint8_t n_jobs;
+    bool may_hold_more;
 };
 
 enum engine_link_state {
@@ -144,6 +149,7 @@ struct engine {
     struct cb_rng rng;
     uint64_t now_ns;
     bool draining;
+    bool settling; /* engine_handover.h */
     bool stopping;
     bool is_superseded;
 
@@ -294,7 +300,12 @@ void engine_watch_take(struct engine *e, const struct wire_leadership *m);
 void engine_watch_tick(struct engine *e);
 uint64_t engine_watch_wake_ns(const struct engine *e);
 
+/* --- engine_handover.c --- */
+void engine_client_holds(struct engine_client *c, uint64_t job);
+void engine_client_lets_go(struct engine_client *c, uint64_t job);
+
 /* --- engine_client.c --- */
+struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t conn);
 /* Takes what may be taken of what the client has sent. */
 void engine_client_run(struct engine_client *c);
 /* At once; with `tell` the machine is told that the connection is closed. */
