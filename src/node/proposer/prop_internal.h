@@ -237,6 +237,8 @@ struct wire_conns prop_conns_sum(struct proposer *p);
 
 /* ---- prop_read.c ---- */
 
+/* The time since the machine's stamp during which its state has stayed right. */
+uint64_t prop_read_elapsed_ns(const struct proposer *p);
 /* While a list of reads is gone through: connections whose next answer waits for a body. Their
  * later reads wait as well, so that none of them sees an earlier state than the one before it. */
 struct prop_held {

@@ -17,8 +17,7 @@ static uint64_t moment_ns(const struct proposer *p)
     return at > stamp ? at : stamp;
 }
 
-/* The time since the machine's stamp, and what it leaves. */
-static uint64_t elapsed_ns(const struct proposer *p)
+uint64_t prop_read_elapsed_ns(const struct proposer *p)
 {
     return moment_ns(p) - jsm_stamp_ns(p->machine);
 }
@@ -189,7 +188,7 @@ static void answer_tube(struct proposer *p, const struct prop_read *r, struct wi
         .cmd_delete = v.cmd_delete,
         .cmd_pause_tube = v.cmd_pause_tube,
         .pause = v.pause,
-        .pause_left_ns = less(v.pause_left_ns, elapsed_ns(p)),
+        .pause_left_ns = less(v.pause_left_ns, prop_read_elapsed_ns(p)),
     };
 }
 
@@ -209,8 +208,8 @@ answer_job(const struct proposer *p, const struct prop_read *r, struct wire_read
         .pri = v.pri,
         .delay = v.delay,
         .ttr = v.ttr,
-        .age_ns = v.age_ns + elapsed_ns(p),
-        .left_ns = less(v.left_ns, elapsed_ns(p)),
+        .age_ns = v.age_ns + prop_read_elapsed_ns(p),
+        .left_ns = less(v.left_ns, prop_read_elapsed_ns(p)),
         .reserves = v.reserves,
         .timeouts = v.timeouts,
         .releases = v.releases,

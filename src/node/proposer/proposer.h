@@ -170,6 +170,33 @@ void proposer_bodies_came(struct proposer *p);
 
 bool proposer_is_serving(const struct proposer *p);
 
+/* Linearizable reads without a stream: take a ticket when the question arrives, and read the
+ * machine once the ticket is valid. The proposer keeps nothing of a ticket. */
+struct proposer_ticket {
+    uint64_t term, batch, round, since_ns;
+};
+
+enum proposer_ticket_state {
+    PROPOSER_TICKET_WAITS,
+    PROPOSER_TICKET_VALID,
+    PROPOSER_TICKET_VOID, /* this node does not serve, or not in the ticket's term */
+};
+
+struct proposer_reading {
+    const struct jsm *machine; /* borrowed for this turn of the loop */
+    uint64_t elapsed_ns;       /* since its stamp: add it to ages */
+};
+
+/* A turn follows. */
+struct proposer_ticket proposer_ticket_take(struct proposer *p);
+/* `*out` is set when the ticket is valid. */
+enum proposer_ticket_state proposer_ticket_check(const struct proposer *p,
+                                                 const struct proposer_ticket *t,
+                                                 struct proposer_reading *out);
+/* A body that is not in memory, as proposer_env.body gives it. A turn follows. */
+enum proposer_body
+proposer_body_get(struct proposer *p, const struct proposer_body_ask *ask, struct cb_span *out);
+
 /* The clocks of members (prop_clock.h): what this one says when it is asked... */
 struct prop_clock_word proposer_clock_tell(const struct proposer *p);
 /* ...which others there are, none at first... */

@@ -50,6 +50,21 @@ static void wait_s(unsigned seconds)
     }
 }
 
+static void a_ticket_waits_for_a_later_round_and_ends_with_the_term(void **state)
+{
+    (void)state;
+    struct proposer_reading r;
+    desk_read(&d, &a, 1, WIRE_READ_STATS, 1);
+    const struct proposer_ticket t = proposer_ticket_take(d.p);
+    desk_confirm(&d, 1);
+    assert_int_equal(proposer_ticket_check(d.p, &t, &r), PROPOSER_TICKET_WAITS);
+    desk_confirm(&d, 2);
+    assert_int_equal(proposer_ticket_check(d.p, &t, &r), PROPOSER_TICKET_VALID);
+    assert_int_equal(d.n_log, logged);
+    proposer_role(d.p, false, 4, "");
+    assert_int_equal(proposer_ticket_check(d.p, &t, &r), PROPOSER_TICKET_VOID);
+}
+
 static void a_read_makes_no_entry(void **state)
 {
     (void)state;
@@ -299,6 +314,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_read_makes_no_entry),
+        T(a_ticket_waits_for_a_later_round_and_ends_with_the_term),
         T(one_question_at_a_time_serves_all_that_came_before_it),
         T(a_question_without_an_answer_is_asked_again),
         T(when_nobody_can_be_asked_an_entry_tells),
