@@ -101,6 +101,24 @@ void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_
     end(c, s, word, before);
 }
 
+void engine_answer_cluster(struct engine_client *c, struct engine_slot *s)
+{
+    const struct engine *e = c->engine;
+    struct cb_buf yaml = CB_BUF_NULL;
+    cb_buf_printf(&yaml, "---\ncluster: \"%016llx\"\nnodes: \"", (unsigned long long)e->cluster);
+    for (uint32_t i = 0, told = 0; i < e->n_nodes && told < CB_CLUSTER_NODES_MAX; i++) {
+        const struct engine_node *n = &e->nodes[(e->link.node + i) % e->n_nodes];
+        if (engine_node_is_tried(n)) {
+            cb_buf_printf(&yaml, "%s%s", told++ > 0 ? "," : "", n->address);
+        }
+    }
+    cb_buf_append_str(&yaml, "\"\n");
+    size_t before = cb_buf_len(&c->out);
+    bs_reply_ok(begin(c, s), cb_buf_span(&yaml));
+    end(c, s, BS_REPLY_OK, before);
+    cb_buf_fini(&yaml);
+}
+
 static enum bs_reply word_of(enum wire_outcome outcome)
 {
     switch (outcome) {

@@ -150,6 +150,10 @@ static void take_command(struct engine_client *c, struct bs_command *command)
         c->finishing = true;
         return;
     }
+    if (command->op == BS_OP_CLUSTER) {
+        engine_answer_cluster(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, BS_OP_CLUSTER));
+        return;
+    }
     if (command->op == BS_OP_PUT) {
         c->put_open = false;
         if (c->engine->draining) {

@@ -329,6 +329,8 @@ struct engine_slot *
 engine_slot_add(struct engine_client *c, enum engine_slot_kind kind, enum bs_op op);
 void engine_slots_drop(struct engine_client *c);
 void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_reply word);
+/* The cluster's identity and its nodes, beginning with the one that is taken for the leader. */
+void engine_answer_cluster(struct engine_client *c, struct engine_slot *s);
 /* The client may go on afterwards: engine_client_run. */
 void engine_answer_result(struct engine_client *c,
                           struct engine_slot *s,

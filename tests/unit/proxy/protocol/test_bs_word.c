@@ -38,7 +38,7 @@ static void each_counter_counts_one_command(void **state)
     for (size_t i = 0; i < BS_COUNTER_COUNT; i++) {
         assert_int_equal(commands[i], 1);
     }
-    assert_int_equal(commands[BS_COUNTER_NONE], 3); /* reserve-job, kick-job, quit */
+    assert_int_equal(commands[BS_COUNTER_NONE], 4); /* reserve-job, kick-job, quit, our own */
     assert_int_equal(bs_word_counter(BS_OP_NONE), BS_COUNTER_NONE);
 }
 
