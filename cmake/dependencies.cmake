@@ -39,6 +39,8 @@ find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 find_path(UTHASH_INCLUDE_DIR uthash.h REQUIRED)
 # HTTP for operators' health checks; runs in the node's loop by its epoll descriptor.
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
+# TLS and certificates. Debian's gRPC loads it already.
+pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 # JSON of cluster.json and `coolbeans status --json`.
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 find_package(Threads REQUIRED)

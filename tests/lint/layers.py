@@ -12,7 +12,7 @@ import lintlib
 
 # Folder of src/ -> the folders whose headers it may include (its own always).
 BASE = ["common/base"]
-COMMON = ["common/base", "common/sys", "common/wire", "common/rpc", "common/http", "common/metrics"]
+COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
         "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options"]
 PROXY = ["proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
@@ -20,7 +20,8 @@ MAY_SEE = {
     "common/base": [],
     "common/sys": BASE,
     "common/wire": BASE + ["common/sys"],
-    "common/rpc": BASE + ["common/sys", "common/wire"],
+    "common/tls": BASE + ["common/sys"],
+    "common/rpc": BASE + ["common/sys", "common/tls", "common/wire"],
     "common/http": BASE + ["common/sys"],
     "common/metrics": BASE,
     # The pure machines: what they need comes as arguments, what they want leaves as values.
@@ -34,11 +35,11 @@ MAY_SEE = {
     "proxy/engine": BASE + ["common/wire", "proxy/protocol"],
     # The glue: each owns one library.
     "node/store": BASE + ["common/sys"],
-    "node/link": BASE + ["common/sys"],
+    "node/link": BASE + ["common/sys", "common/tls"],
     "node/log": BASE + ["common/sys"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log"],
     "node/roster": BASE + ["common/sys"],
-    "node/options": BASE + ["common/sys", "node/roster"],
+    "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
     "node/members": BASE,
     "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
     "node/upkeep": COMMON + ["node/store", "node/log"],
@@ -46,7 +47,7 @@ MAY_SEE = {
     # A member without sockets and libuv: a daemon and a simulation run the same one.
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
                          "node/proposer"],
-    "proxy/server": BASE + ["common/sys", "proxy/protocol", "proxy/engine"],
+    "proxy/server": BASE + ["common/sys", "common/tls", "proxy/protocol", "proxy/engine"],
     "proxy/upstream": COMMON,
     "proxy/metrics": COMMON + ["proxy/protocol", "proxy/engine", "proxy/server"],
     # Composition: the only places that know everything of their daemon.
@@ -54,7 +55,8 @@ MAY_SEE = {
     "proxy": COMMON + PROXY,
     # Load for servers of the protocol: it must not know more of coolbeans than their clients do.
     "ctl/bench": BASE + ["common/sys"],
-    "ctl": COMMON + ["ctl/bench"],
+    "ctl/cluster": BASE + ["common/sys", "common/tls"],
+    "ctl": COMMON + ["ctl/cluster", "ctl/bench"],
 }
 
 # Single headers beyond that, for their types alone: a clock as a struct of functions, the interfaces behind
@@ -71,6 +73,7 @@ THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
                 "common/http", "node/upkeep", "node", "proxy", "ctl"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
+    (r"openssl/.*", ["common/tls"]),
     (r"lmdb\.h", ["node/store"]),
     (r"grpc/.*", ["common/rpc"]),
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
