@@ -250,10 +250,9 @@ struct sim_proxy {
     struct sim_stream *stream;
     struct sim_watch watches[SIM_NODES_MAX + 1]; /* by node */
     struct cb_list conns;                        /* struct sim_conn.at_proxy */
-    uint64_t session;
-    uint64_t conns_opened;              /* as the engine numbers them */
-    uint64_t instance;                  /* of the process, among all of the run */
-    uint64_t node_of[ENGINE_NODES_MAX]; /* by the engine's number of it */
+    uint64_t conns_opened;                       /* as the engine numbers them */
+    uint64_t instance;                           /* of the process, among all of the run */
+    uint64_t node_of[ENGINE_NODES_MAX];          /* by the engine's number of it */
     uint64_t started;
     struct sim_timer timer;
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
@@ -578,13 +577,13 @@ void sim_answers_check(struct sim *s);
 struct sim_reads {
     struct sim_read *asked;
     size_t n, cap;
+    uint64_t session; /* that the stream was attached to: its proxy may have ended since */
 };
 
 /* The proxy sends these. */
 void sim_reads_asked(struct sim *s, struct sim_reads *r, const struct wire_to_node *m);
-/* The node sends these to the proxy with that session. */
+/* The node sends these. */
 void sim_reads_answered(const struct sim_node *n,
-                        uint64_t session,
                         struct sim_reads *r,
                         const struct wire_to_proxy *m);
 void sim_reads_fini(struct sim_reads *r);

@@ -64,10 +64,12 @@ check_reserve(const struct sim_node *n, uint64_t session, uint64_t conn, uint32_
 }
 
 void sim_reads_answered(const struct sim_node *n,
-                        uint64_t session,
                         struct sim_reads *r,
                         const struct wire_to_proxy *m)
 {
+    if (m->has_attached) {
+        r->session = m->attached.session;
+    }
     for (uint32_t i = 0; i < m->n_reads; i++) {
         const struct sim_read *asked = find(r, m->reads[i].read);
         uint64_t index = core_applied(n->core)->index;
@@ -82,7 +84,7 @@ void sim_reads_answered(const struct sim_node *n,
                      ", but index %" PRIu64 " was applied before the read was sent",
                      n->id, m->reads[i].read, index, asked->index);
         }
-        check_reserve(n, session, asked->conn, m->reads[i].outcome);
+        check_reserve(n, r->session, asked->conn, m->reads[i].outcome);
     }
 }
 

@@ -398,7 +398,7 @@ void sim_stream_down(struct sim_stream *st, const struct wire_to_proxy *m)
     CB_ASSERT(sim_stream_node_can_send(st));
     struct wire_to_proxy sent = *m; /* its arrays are borrowed */
     sent.attached.revision = is_old(st->node) ? 0 : m->attached.revision;
-    sim_reads_answered(st->node, st->proxy != NULL ? st->proxy->session : 0, &st->reads, m);
+    sim_reads_answered(st->node, &st->reads, m);
     struct frame *f = add_frame(st, &st->down, FRAME_MESSAGE);
     wire_to_proxy_encode(&sent, &f->bytes);
     st->down.is_writing = true;
