@@ -151,6 +151,12 @@ static void on_request_over(void *data,
     *state = NULL;
 }
 
+void http_reply_probe(struct http_reply *reply, const char *trouble)
+{
+    reply->status = trouble == NULL ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
+    cb_buf_printf(&reply->body, "%s\n", trouble == NULL ? "ok" : trouble);
+}
+
 static void handle_page(void *data, struct http_request *r)
 {
     static const struct http_header allow[] = {{MHD_HTTP_HEADER_ALLOW, "GET, HEAD"}, {NULL, NULL}};

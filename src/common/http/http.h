@@ -33,6 +33,9 @@ struct http_reply {
 /* Fills in `reply`, which stands at 404 and an empty text; `path` is without its query. */
 typedef void (*http_answer_fn)(void *data, const char *path, struct http_reply *reply);
 
+/* What a load balancer or a supervisor expects: 200 and "ok" for NULL, else 503 and `trouble`. */
+void http_reply_probe(struct http_reply *reply, const char *trouble);
+
 /* Listens at "HOST:PORT" (a literal address), and refuses every method but GET and HEAD. */
 CB_MUST_USE struct http *http_open(
     uv_loop_t *loop, const char *address, http_answer_fn answer, void *data, struct cb_buf *error);

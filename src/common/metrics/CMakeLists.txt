@@ -1,1 +1,1 @@
-cb_library(cb_metrics SOURCES metrics.c LINK cb_base)
+cb_library(cb_metrics SOURCES metrics.c process.c LINK cb_base)

@@ -129,6 +129,12 @@ void metrics_gauge_of(struct cb_buf *out, const char *name, const char *help, ui
     metrics_sample(out, name, NULL, 0, value);
 }
 
+void metrics_gauge_ns_of(struct cb_buf *out, const char *name, const char *help, uint64_t ns)
+{
+    metrics_gauge(out, name, help);
+    metrics_sample_ns(out, name, NULL, 0, ns);
+}
+
 void metrics_counter_of(struct cb_buf *out, const char *name, const char *help, uint64_t value)
 {
     metrics_counter(out, name, help);

@@ -52,6 +52,7 @@ void metrics_buckets(struct cb_buf *out,
 
 /* A family of one sample without labels. */
 void metrics_gauge_of(struct cb_buf *out, const char *name, const char *help, uint64_t value);
+void metrics_gauge_ns_of(struct cb_buf *out, const char *name, const char *help, uint64_t ns);
 void metrics_counter_of(struct cb_buf *out, const char *name, const char *help, uint64_t value);
 void metrics_histogram_of(struct cb_buf *out,
                           const char *name,
