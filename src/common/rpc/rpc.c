@@ -8,12 +8,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_internal.h"
 #include "common/sys/cb_log.h"
+#include "common/tls/tls.h"
+
+#define REMIND_MS 60000
 
 _Static_assert((int)RPC_UNAUTHENTICATED == (int)GRPC_STATUS_UNAUTHENTICATED, "gRPC's numbers");
 _Static_assert((int)RPC_UNAVAILABLE == (int)GRPC_STATUS_UNAVAILABLE, "gRPC's numbers");
@@ -36,6 +40,7 @@ struct rpc {
 
     uv_timer_t ticks;
     struct cb_list tickers;
+    uv_timer_t remind; /* of a certificate that expires */
 
     size_t tags;    /* given away and not yet delivered */
     size_t objects; /* servers and clients not yet closed */
@@ -205,6 +210,28 @@ void rpc_ticker_stop(struct rpc *rpc, struct rpc_ticker *t)
     }
 }
 
+/* --- credentials --- */
+
+static struct tls *process_tls;
+
+void rpc_use_tls(struct tls *tls)
+{
+    process_tls = tls;
+}
+
+struct tls *rpc_tls(void)
+{
+    return process_tls;
+}
+
+static void on_remind(uv_timer_t *timer)
+{
+    (void)timer;
+    if (process_tls != NULL) {
+        tls_remind(process_tls, (uint64_t)time(NULL));
+    }
+}
+
 /* --- start and end --- */
 
 /* Runs on any thread of the library. */
@@ -253,6 +280,7 @@ static void on_stopped(struct rpc_tag *tag, bool ok)
     uv_close((uv_handle_t *)&rpc->check, on_handle_closed);
     uv_close((uv_handle_t *)&rpc->idle, on_handle_closed);
     uv_close((uv_handle_t *)&rpc->ticks, on_handle_closed);
+    uv_close((uv_handle_t *)&rpc->remind, on_handle_closed);
 }
 
 static void init_handles(struct rpc *rpc)
@@ -270,7 +298,12 @@ static void init_handles(struct rpc *rpc)
     rpc->check.data = rpc;
     rpc->idle.data = rpc;
     rpc->ticks.data = rpc;
-    rpc->handles_open = 4;
+    (void)uv_timer_init(rpc->loop, &rpc->remind);
+    rpc->remind.data = rpc;
+    if (process_tls != NULL) {
+        (void)uv_timer_start(&rpc->remind, on_remind, 0, REMIND_MS);
+    }
+    rpc->handles_open = 5;
 }
 
 /* With a silent DNS server the library's own resolver takes a minute for what stands in /etc/hosts.

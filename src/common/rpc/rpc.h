@@ -3,7 +3,7 @@
  * Completions arrive on a thread of their own, reach the loop through a lock-free stack, and are
  * handled there: whoever uses this layer sees one thread. Payloads are bytes; this layer knows
  * none of our messages.
- * Owns:      the completion queue, its thread, four libuv handles.
+ * Owns:      the completion queue, its thread, five libuv handles.
  * Threads:   every function of every rpc_*.h is called on the loop's thread, and every callback
  *            runs there, from the loop, never from within a call of this layer.
  * Errors:    enum rpc_code, numbered as gRPC's. What the environment refuses at start (a thread)
@@ -46,6 +46,13 @@ struct rpc_status {
 };
 
 struct rpc;
+struct tls;
+
+/* Who this process is: every server and client made from now on uses these credentials, and follows
+ * their reloads. They belong to the process, so that no client can be forgotten. NULL: no TLS.
+ * `tls` outlives rpc_close. */
+void rpc_use_tls(struct tls *tls);
+struct tls *rpc_tls(void);
 
 /* One per process. `loop` must outlive it. */
 struct rpc *rpc_create(uv_loop_t *loop);

@@ -25,8 +25,6 @@
 #define LOOKS_TO_CONNECT (10000 / RPC_TICK_MS)
 /* In one look; pings, their answers and what else keeps a connection are less. */
 #define DATA_MIN 256
-/* The kernel ends a connection on which it gets no answer for so long. */
-#define USER_TIMEOUT_MS 5000
 
 /* gRPC has the argument for it in a public header, and its types in one that it does not install
  * (src/core/lib/iomgr/socket_mutator.h). */
@@ -73,15 +71,27 @@ static void touch(void)
     (void)atomic_fetch_add_explicit(&touches, 1, memory_order_acq_rel);
 }
 
+/* In turn, but attempts that fail must not push out a connection that is in use: after a reload of
+ * certificates a client has both. */
+static struct watched *choose_slot(struct rpc_alive *a)
+{
+    for (unsigned tries = 1;; tries++) {
+        struct watched *w = &a->sockets[a->next++ % SOCKETS_MAX];
+        if (w->fd < 0 || w->received == 0 || tries == SOCKETS_MAX) {
+            return w;
+        }
+    }
+}
+
 static bool on_socket(int fd, struct mutator *m)
 {
     touch();
     struct rpc_alive *a = CB_CONTAINER(m, struct rpc_alive, mutator);
     struct watched w = {.fd = fd};
-    rpc_tcp_set_user_timeout(fd, USER_TIMEOUT_MS);
+    rpc_tcp_set_user_timeout(fd, RPC_USER_TIMEOUT_MS);
     if (rpc_tcp_cookie(fd, &w.cookie)) {
         (void)pthread_mutex_lock(&a->lock);
-        a->sockets[a->next++ % SOCKETS_MAX] = w;
+        *choose_slot(a) = w;
         (void)pthread_mutex_unlock(&a->lock);
     }
     touch();

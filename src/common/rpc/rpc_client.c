@@ -9,18 +9,26 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_internal.h"
+#include "common/tls/tls.h"
 
 #define KEEPALIVE_MS 500
 /* Its answer may stand behind whatever travels; rpc_alive.c says when a peer is gone. */
 #define KEEPALIVE_TIMEOUT_MS 600000
-#define CONNECT_TIMEOUT_MS 1500 /* two round trips by satellite */
+#define CONNECT_TIMEOUT_MS 1500     /* two round trips by satellite */
+#define CONNECT_TLS_TIMEOUT_MS 2250 /* and one for the handshake */
 /* A node that comes back at another address is to be found as soon as one at the same. */
 #define LOOK_UP_AGAIN_MS 500
 #define LOOK_UP_LOST_NS CB_NS_PER_S /* one that has none */
 
 struct rpc_client {
     struct rpc *rpc;
+    char *target;
+    uint32_t keepalive_ms;
+    uint32_t connect_timeout_ms;
+    const struct tls *tls; /* NULL: none */
     grpc_channel *channel;
+    uint64_t generation; /* of `tls`, when the channel was made */
+    bool is_encrypted;
     struct rpc_alive *alive;
     struct rpc_ticker ticker; /* while there are calls */
     uint64_t looked_up_ns;    /* its name, because of us */
@@ -63,13 +71,14 @@ static grpc_arg int_arg(const char *key, int value)
     return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = name.out, .value.integer = value};
 }
 
-static grpc_channel *
-create_channel(const struct rpc_client_config *config, uint32_t keepalive_ms, grpc_arg alive)
+static void open_channel(struct rpc_client *client)
 {
-    uint32_t connect_ms =
-        config->connect_timeout_ms != 0 ? config->connect_timeout_ms : CONNECT_TIMEOUT_MS;
+    client->is_encrypted = tls_is_spoken(client->tls);
+    client->generation = client->tls != NULL ? tls_generation(client->tls) : 0;
+    uint32_t usual_ms = client->is_encrypted ? CONNECT_TLS_TIMEOUT_MS : CONNECT_TIMEOUT_MS;
+    uint32_t connect_ms = client->connect_timeout_ms != 0 ? client->connect_timeout_ms : usual_ms;
     grpc_arg args[] = {
-        int_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)keepalive_ms),
+        int_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)client->keepalive_ms),
         int_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
         int_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0), /* as many as it takes */
         int_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100),
@@ -85,13 +94,34 @@ create_channel(const struct rpc_client_config *config, uint32_t keepalive_ms, gr
         int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
         int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
         int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
-        alive,
+        rpc_alive_arg(client->alive),
     };
     grpc_channel_args list = {.num_args = sizeof args / sizeof args[0], .args = args};
-    grpc_channel_credentials *creds = grpc_insecure_credentials_create();
-    grpc_channel *channel = grpc_channel_create(config->target, creds, &list);
+    grpc_channel_credentials *creds = rpc_credentials_create(client->tls);
+    client->channel = grpc_channel_create(client->target, creds, &list);
     grpc_channel_credentials_release(creds);
-    return channel;
+}
+
+static void cancel_streams(const struct rpc_client *client)
+{
+    CB_LIST_FOREACH(link, &client->streams)
+    {
+        rpc_stream_cancel(rpc_stream_of_link(link));
+    }
+}
+
+/* A channel keeps the credentials that it was made with, so a reload takes a new one. What runs on
+ * the old one goes on, but a stream would then never go over to TLS: its user makes it again. */
+static void follow_reload(struct rpc_client *client)
+{
+    if (client->tls == NULL || tls_generation(client->tls) == client->generation) {
+        return;
+    }
+    if (!client->is_encrypted && tls_is_spoken(client->tls)) {
+        cancel_streams(client);
+    }
+    grpc_channel_destroy(client->channel);
+    open_channel(client);
 }
 
 static void on_idle(struct rpc_tag *tag, bool ok)
@@ -103,6 +133,7 @@ static void on_idle(struct rpc_tag *tag, bool ok)
     struct rpc *rpc = client->rpc;
     grpc_channel_destroy(client->channel);
     rpc_alive_release(client->alive);
+    cb_free(client->target);
     cb_free(client);
     cb(ctx);
     rpc_object_closed(rpc);
@@ -128,6 +159,7 @@ static void on_tick(struct rpc_ticker *t)
     struct rpc_client *client = CB_CONTAINER(t, struct rpc_client, ticker);
     bool moves = rpc_alive_look(client->alive);
     check_silence(client, moves);
+    follow_reload(client);
     if (moves && client->moves != NULL && !client->closing) {
         client->moves(client->ctx);
     }
@@ -136,13 +168,16 @@ static void on_tick(struct rpc_ticker *t)
 struct rpc_client *rpc_client_create(struct rpc *rpc, const struct rpc_client_config *config)
 {
     struct rpc_client *client = cb_calloc(1, sizeof *client);
-    uint32_t keepalive_ms = config->keepalive_ms != 0 ? config->keepalive_ms : KEEPALIVE_MS;
+    client->target = cb_strdup(config->target);
+    client->tls = rpc_tls();
+    client->connect_timeout_ms = config->connect_timeout_ms;
+    client->keepalive_ms = config->keepalive_ms != 0 ? config->keepalive_ms : KEEPALIVE_MS;
     client->rpc = rpc;
     client->moves = config->moves;
     client->ctx = config->ctx;
-    client->alive = rpc_alive_create(keepalive_ms);
+    client->alive = rpc_alive_create(client->keepalive_ms);
     client->ticker.tick = on_tick;
-    client->channel = create_channel(config, keepalive_ms, rpc_alive_arg(client->alive));
+    open_channel(client);
     cb_list_init(&client->unaries);
     cb_list_init(&client->streams);
     rpc_tag_init(&client->idle, on_idle);
@@ -168,10 +203,7 @@ void rpc_client_close(struct rpc_client *client, void (*cb)(void *ctx), void *ct
     {
         rpc_unary_cancel(CB_CONTAINER(link, struct rpc_unary, link));
     }
-    CB_LIST_FOREACH(link, &client->streams)
-    {
-        rpc_stream_cancel(rpc_stream_of_link(link));
-    }
+    cancel_streams(client);
     close_when_idle(client);
 }
 
@@ -191,6 +223,7 @@ static void look_up_soon(struct rpc_client *client)
 static grpc_call *create_call(struct rpc_client *client, const char *path, gpr_timespec deadline)
 {
     CB_ASSERT(!client->closing);
+    follow_reload(client);
     look_up_soon(client);
     grpc_slice method = grpc_slice_from_copied_string(path);
     grpc_call *call =

@@ -53,6 +53,8 @@ void rpc_ticker_stop(struct rpc *rpc, struct rpc_ticker *t);
 /* --- rpc_alive.c --- */
 
 #define RPC_TICK_MS 100
+/* The kernel ends a connection on which it gets no answer for so long. */
+#define RPC_USER_TIMEOUT_MS 5000
 
 struct rpc_alive;
 
@@ -111,6 +113,16 @@ void rpc_call_reject(struct rpc *rpc,
                      const char *message,
                      void (*ended)(void *owner),
                      void *owner);
+
+/* --- rpc_credentials.c --- */
+
+/* For a channel. `tls` may be NULL. */
+grpc_channel_credentials *rpc_credentials_create(const struct tls *tls);
+
+/* --- rpc_relay.c --- */
+
+/* The address of the other end of any call, also of one that came through a gate. */
+void rpc_relay_peer(grpc_call *call, char out[static CB_ADDRESS_MAX]);
 
 /* --- rpc_listen.c --- */
 

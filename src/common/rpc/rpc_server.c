@@ -7,6 +7,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/rpc/rpc_gate.h"
 #include "common/rpc/rpc_internal.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
@@ -28,6 +29,7 @@ struct accept {
 struct rpc_server {
     struct rpc *rpc;
     grpc_server *server;
+    struct rpc_gate *gate;                          /* NULL: no TLS, the library listens itself */
     struct accept *accepts[CB_RPC_METHODS_MAX + 1]; /* the last is the one without a method */
     size_t count;
     size_t listeners;
@@ -74,8 +76,13 @@ static void dispatch(struct accept *a, grpc_call *call)
 {
     struct rpc_server *server = a->server;
     bool full = server->calls >= CB_RPC_CALLS_MAX;
+    const char *why = NULL;
+    enum rpc_code verdict =
+        server->gate != NULL && a->path != NULL ? rpc_relay_authorize(call, a->path, &why) : RPC_OK;
     server->calls++;
-    if (full) {
+    if (verdict != RPC_OK) {
+        rpc_call_reject(server->rpc, call, verdict, why, call_ended, server);
+    } else if (full) {
         cb_log(CB_LOG_WARN, "rpc.calls.full", "max=%u", (unsigned)CB_RPC_CALLS_MAX);
         rpc_call_reject(server->rpc, call, RPC_RESOURCE_EXHAUSTED,
                         "too many calls are open on this server", call_ended, server);
@@ -216,6 +223,9 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
     server->server = create_server(rpc_alive_arg(sockets));
     rpc_alive_release(sockets);
     grpc_server_register_completion_queue(server->server, rpc_queue(rpc), NULL);
+    if (rpc_tls() != NULL) {
+        server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);
+    }
     cb_list_init(&server->streams);
     rpc_tag_init(&server->shutdown, on_shutdown);
     (void)uv_timer_init(rpc_loop(rpc), &server->grace); /* cannot fail */
@@ -243,6 +253,11 @@ enum rpc_listen_result rpc_server_listen(struct rpc_server *server,
     if (cb_addr_parse(&parsed, address) != CB_ADDR_OK || parsed.kind == CB_ADDR_UNIX) {
         return rpc_listen_explain(address, error);
     }
+    if (server->gate != NULL) {
+        enum rpc_listen_result result = rpc_gate_listen(server->gate, &parsed, port, error);
+        server->listeners += result == RPC_LISTEN_OK;
+        return result;
+    }
     grpc_server_credentials *creds = grpc_insecure_server_credentials_create();
     int bound = grpc_server_add_http2_port(server->server, address, creds);
     grpc_server_credentials_release(creds);
@@ -262,6 +277,9 @@ void rpc_server_start(struct rpc_server *server)
     grpc_server_start(server->server);
     for (size_t i = 0; i < server->count; i++) {
         post(server->accepts[i]);
+    }
+    if (server->gate != NULL) {
+        rpc_gate_start(server->gate);
     }
 }
 
@@ -322,6 +340,9 @@ void rpc_server_close(struct rpc_server *server,
     server->closing = true;
     server->close_cb = cb;
     server->close_ctx = ctx;
+    if (server->gate != NULL) {
+        rpc_gate_close(server->gate);
+    }
     rpc_tag_arm(server->rpc, &server->shutdown);
     grpc_server_shutdown_and_notify(server->server, rpc_queue(server->rpc), &server->shutdown);
     CB_LIST_FOREACH(link, &server->streams)

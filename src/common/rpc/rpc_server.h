@@ -8,7 +8,8 @@
  *     rpc_server_close(server, grace_ns, cb, ctx);
  *
  * Methods that were not added are answered UNIMPLEMENTED; calls beyond CB_RPC_CALLS_MAX at once
- * RESOURCE_EXHAUSTED.
+ * RESOURCE_EXHAUSTED. With rpc_use_tls a peer needs a certificate of the cluster, and a call that
+ * its role does not allow (tls_access.h) is answered PERMISSION_DENIED.
  *
  * Owns:     the listeners, and every call until it has ended.
  * Threads:  the loop's.

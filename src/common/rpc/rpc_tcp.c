@@ -1,7 +1,9 @@
 #include "common/rpc/rpc_tcp.h"
 
 #include <linux/tcp.h>
+#include <netdb.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -31,6 +33,21 @@ bool rpc_tcp_read(int fd, uint64_t cookie, struct rpc_tcp_info *out)
         .rtt_us = info.tcpi_rtt,
         .rttvar_us = info.tcpi_rttvar,
     };
+    return true;
+}
+
+bool rpc_tcp_peer(int fd, char out[static CB_ADDRESS_MAX])
+{
+    struct sockaddr_storage at = {0};
+    socklen_t len = sizeof at;
+    char host[2 * INET6_ADDRSTRLEN]; /* with a scope */
+    char port[8];
+    if (getpeername(fd, (struct sockaddr *)&at, &len) != 0 ||
+        getnameinfo((struct sockaddr *)&at, len, host, sizeof host, port, sizeof port,
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
+        return false;
+    }
+    (void)snprintf(out, CB_ADDRESS_MAX, at.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
     return true;
 }
 

@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/cb_limits.h"
+
 struct rpc_tcp_info {
     bool is_connected;
     uint64_t received; /* bytes */
@@ -23,6 +25,8 @@ struct rpc_tcp_info {
 bool rpc_tcp_cookie(int fd, uint64_t *out);
 /* False: `fd` is another socket than that of `cookie`, or none. */
 bool rpc_tcp_read(int fd, uint64_t cookie, struct rpc_tcp_info *out);
+/* The address of the other end. False: it is gone. */
+bool rpc_tcp_peer(int fd, char out[static CB_ADDRESS_MAX]);
 /* The kernel ends a connection on which nothing is acknowledged for so long. No effect on what is
  * no TCP. */
 void rpc_tcp_set_user_timeout(int fd, unsigned ms);

@@ -6,9 +6,9 @@
  * this cluster, or means another member, is turned away with a log line. Frames that were sent are
  * lost when the connection breaks, and it is made again by itself.
  * Owns:     the sockets, what waits to be sent; not the loop, nor the bytes of a message's body.
- * Does not: know what the frames mean, nor keep any. Encrypt or authenticate: that comes in
- *           link_stream.h. Until then whoever reaches the port can call itself a member, but can't
- *           make the process read what it did not send or keep more memory than the bounds say.
+ * Does not: know what the frames mean, nor keep any. Tell one node's certificate from another's.
+ *           Without TLS whoever reaches the port can call itself a member, but can't make the
+ *           process read what it did not send or keep more memory than the bounds say.
  * Threads:  the loop's only. The events and callbacks come from the loop, never from inside of a
  *           call but link_flush, and may call link_send.
  * Errors:   whatever comes from a socket ends that connection alone, counted and logged.
@@ -25,12 +25,14 @@
 #include "common/base/cb_span.h"
 
 struct link;
+struct tls;
 struct uv_loop_s;
 
 struct link_config {
     uint64_t cluster;    /* the same on all members */
     uint64_t self;       /* > 0 */
     const char *address; /* what others are told of where this one is reached; copied */
+    struct tls *tls;     /* outlives the link; NULL: none */
     size_t queue_max;    /* bytes that wait for one member; 0: CB_LINK_QUEUE_MAX */
     unsigned tick_ms;    /* times are counted in ticks, so that a test may have them shorter; 0:
                             CB_LINK_TICK_MS */
@@ -118,6 +120,7 @@ void link_flush(struct link *l);
 /* X(name, what); refusals are counted as refused_NAME beside these. */
 #define LINK_COUNTERS(X)                                                                           \
     X(accepted, "connections of members that have said hello")                                     \
+    X(untrusted, "connections that TLS has refused")                                               \
     X(connects, "connections made")                                                                \
     X(connects_failed, "attempts at one that failed")                                              \
     X(lost, "connections made that have ended")                                                    \

@@ -1,4 +1,4 @@
-/* Connections that others have made: they are read, and nothing is ever said on them. */
+/* Connections that others have made: they are read, and nothing but a handshake is said on them. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -178,9 +178,12 @@ static void on_received(void *data, struct cb_span bytes)
 
 static void on_ended(void *data, int status)
 {
-    (void)status;
     struct link_in *in = data;
     struct link_peer *p = in->peer;
+    if (status == UV_EPROTO && in->stream.tls != NULL) {
+        in->l->counters.untrusted++;
+        tls_stream_log_refusal(in->stream.tls, "raft", in->from, NULL);
+    }
     link_in_close(in);
     if (p != NULL && p->out == NULL) {
         p->wait_ticks = 0; /* is it gone? */
@@ -208,6 +211,9 @@ void link_in_accept(struct link_listener *listener)
     struct link_in *in = cb_calloc(1, sizeof *in);
     in->l = l;
     in->stream = (struct link_stream){.events = &events, .data = in, .buffer = link_read_buffer(l)};
+    if (l->config.tls != NULL) {
+        in->stream.tls = tls_stream_accept(l->config.tls, TLS_ROLE_NODE);
+    }
     link_decoder_init(&in->decoder, CB_LINK_HELLO_MAX);
     cb_list_push_back(&l->unknown, &in->link);
     l->n_unknown++;

@@ -230,7 +230,8 @@ static void on_received(void *data, struct cb_span bytes)
 
 static void on_ended(void *data, int status)
 {
-    fail(data, status == UV_EOF ? "it has closed the connection" : uv_strerror(status));
+    struct link_out *o = data;
+    fail(o, link_stream_strerror(&o->stream, status));
 }
 
 static void on_closed(void *data)
@@ -252,6 +253,9 @@ static void connect_to(struct link_out *o, const struct sockaddr *at)
 {
     o->stream =
         (struct link_stream){.events = &events, .data = o, .buffer = link_read_buffer(o->l)};
+    if (tls_is_spoken(o->l->config.tls)) {
+        o->stream.tls = tls_stream_connect(o->l->config.tls);
+    }
     o->has_stream = true;
     o->age_ticks = 0;
     int rv = link_stream_connect(&o->stream, o->l->loop, at);
@@ -346,5 +350,7 @@ void link_out_tick(struct link_peer *p)
     }
     if (!o->is_connected && !o->is_resolving && o->age_ticks > LINK_TICKS(CB_LINK_CONNECT_MS)) {
         fail(o, "the connection is not made in time");
+    } else if (o->is_connected && o->stream.tls == NULL && tls_is_spoken(o->l->config.tls)) {
+        fail(o, "it is made again with TLS");
     }
 }

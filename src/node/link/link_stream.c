@@ -10,12 +10,14 @@
 #include <sys/socket.h>
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_limits.h"
 #include "common/sys/cb_log.h"
 
 #define KEEPALIVE_S 5
 /* A peer that takes nothing for this long is gone: else what waits for it grows until TCP gives up.
  */
 #define USER_TIMEOUT_MS 5000
+#define RECORD_SIZE (16 * CB_KIB) /* the most that TLS puts into one */
 
 /* Without these it is slower to notice a dead peer, and still right. */
 static void tune(struct link_stream *s)
@@ -36,10 +38,49 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     *buf = s->buffer;
 }
 
+static uv_buf_t bytes_of(const struct cb_buf *b)
+{
+    return (uv_buf_t){.base = (char *)b->base + b->start, .len = cb_buf_len(b)};
+}
+
+/* A handshake is a few KiB, which a new socket takes at once. */
+static int send_handshake(struct link_stream *s)
+{
+    struct cb_buf *output = tls_stream_output(s->tls);
+    if (cb_buf_len(output) == 0) {
+        return 0;
+    }
+    uv_buf_t buf = bytes_of(output);
+    int taken = uv_try_write((uv_stream_t *)&s->tcp, &buf, 1);
+    cb_buf_clear(output);
+    return taken < 0 ? taken : (size_t)taken < buf.len ? UV_ENOBUFS : 0;
+}
+
+static void decrypt(struct link_stream *s, struct cb_span wire)
+{
+    bool was_handshake = tls_stream_state(s->tls) == TLS_STREAM_HANDSHAKE;
+    enum tls_stream_state state = tls_stream_read(s->tls, wire, &s->plain);
+    int rv = was_handshake ? send_handshake(s) : 0;
+    rv = state == TLS_STREAM_FAILED ? UV_EPROTO : state == TLS_STREAM_ENDED ? UV_EOF : rv;
+    if (rv != 0) {
+        s->events->ended(s->data, rv);
+        return;
+    }
+    if (was_handshake && state == TLS_STREAM_OPEN && s->events->opened != NULL) {
+        s->events->opened(s->data, 0);
+    }
+    if (cb_buf_len(&s->plain) > 0 && !uv_is_closing((const uv_handle_t *)&s->tcp)) {
+        s->events->received(s->data, cb_buf_span(&s->plain));
+        cb_buf_clear(&s->plain);
+    }
+}
+
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct link_stream *s = stream->data;
-    if (n > 0) {
+    if (n > 0 && s->tls != NULL) {
+        decrypt(s, cb_span(buf->base, (size_t)n));
+    } else if (n > 0) {
         s->events->received(s->data, cb_span(buf->base, (size_t)n));
     } else if (n < 0) {
         s->events->ended(s->data, (int)n);
@@ -63,7 +104,13 @@ static void on_connect(uv_connect_t *connect, int status)
     if (uv_is_closing((const uv_handle_t *)&s->tcp)) {
         return;
     }
-    s->events->opened(s->data, status == 0 ? begin(s) : status);
+    status = status == 0 ? begin(s) : status;
+    if (status == 0 && s->tls != NULL) {
+        status = send_handshake(s);
+    }
+    if (status != 0 || s->tls == NULL) {
+        s->events->opened(s->data, status);
+    }
 }
 
 int link_stream_connect(struct link_stream *s, uv_loop_t *loop, const struct sockaddr *to)
@@ -123,12 +170,42 @@ static void on_written(uv_write_t *write, int status)
 {
     struct link_stream *s = write->data;
     s->is_writing = false;
+    cb_buf_fini(&s->encrypted);
     s->events->written(s->data, status);
+}
+
+/* Frames come in many small pieces, and each record has its price. */
+static void encrypt_all(struct link_stream *s, const uv_buf_t *bufs, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        bool is_large = bufs[i].len >= RECORD_SIZE;
+        if (!is_large) {
+            cb_buf_append(&s->plain, bufs[i].base, bufs[i].len);
+        }
+        if (is_large || i + 1 == n || cb_buf_len(&s->plain) >= 2 * RECORD_SIZE) {
+            tls_stream_write(s->tls, cb_buf_span(&s->plain));
+            cb_buf_clear(&s->plain);
+        }
+        if (is_large) {
+            tls_stream_write(s->tls, cb_span(bufs[i].base, bufs[i].len));
+        }
+    }
+    s->encrypted = cb_buf_take(tls_stream_output(s->tls));
 }
 
 int link_stream_write(struct link_stream *s, const uv_buf_t *bufs, unsigned n)
 {
+    uv_buf_t encrypted;
     CB_ASSERT(!s->is_writing);
+    if (s->tls != NULL) {
+        encrypt_all(s, bufs, n);
+        if (tls_stream_state(s->tls) == TLS_STREAM_FAILED) {
+            return UV_EPROTO;
+        }
+        encrypted = bytes_of(&s->encrypted);
+        bufs = &encrypted;
+        n = 1;
+    }
     s->write.data = s;
     int rv = uv_write(&s->write, (uv_stream_t *)&s->tcp, bufs, n, on_written);
     s->is_writing = rv == 0;
@@ -144,9 +221,20 @@ size_t link_stream_travelling(const struct link_stream *s)
     return is_known && bytes > 0 ? (size_t)bytes : 0;
 }
 
+const char *link_stream_strerror(const struct link_stream *s, int status)
+{
+    if (status == UV_EPROTO && s->tls != NULL) {
+        return tls_stream_error(s->tls);
+    }
+    return status == UV_EOF ? "it has closed the connection" : uv_strerror(status);
+}
+
 static void on_closed(uv_handle_t *handle)
 {
     struct link_stream *s = handle->data;
+    tls_stream_destroy(s->tls);
+    cb_buf_fini(&s->plain);
+    cb_buf_fini(&s->encrypted);
     s->events->closed(s->data);
 }
 

@@ -130,7 +130,7 @@ static void init_net(struct replica_uv *u,
 {
     const struct replica_member *self = &config->members[config->self];
     const struct link_config link = {
-        .cluster = uv->cluster, .self = self->id, .address = self->address};
+        .cluster = uv->cluster, .self = self->id, .address = self->address, .tls = uv->tls};
     const char *listen = uv->listen == NULL ? self->address : uv->listen;
     snprintf(u->listen, sizeof u->listen, "%s", listen);
     replica_net_init(&u->net, u->loop, &link);

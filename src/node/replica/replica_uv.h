@@ -2,8 +2,8 @@
  * raft port (replica_net.h).
  *
  * Owns:     the replica, the lock on DIR (DIR/raft.lock), the sockets; not the loop.
- * Does not: encrypt or authenticate: whoever reaches the port can pass for a member (design D11).
- *           Loopback or a private network only.
+ * Does not: keep anybody out without `tls`: whoever reaches the port can then pass for a member
+ *           (design D11).
  * Threads:  the loop's only.
  * Errors:   as replica.h; a directory or an address that cannot be used ends the process with a
  *           sentence.
@@ -16,11 +16,13 @@
 struct uv_loop_s;
 struct link_counters;
 struct replica_uv;
+struct tls;
 
 struct replica_uv_config {
     const char *dir;    /* exists, is private to this process */
     const char *listen; /* "host:port"; NULL: the member's own address */
     uint64_t cluster;   /* members of another one are turned away */
+    struct tls *tls;    /* NULL: none */
 };
 
 /* True when DIR holds no raft log. */

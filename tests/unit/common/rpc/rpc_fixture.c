@@ -1,6 +1,9 @@
 #include "unit/common/rpc/rpc_fixture.h"
 
+#include <stdlib.h>
 #include <string.h>
+
+#include "unit/common/tls/tls_kit.h"
 
 #define DEADLINE_MS 30000
 
@@ -14,6 +17,9 @@ static void open_loop(struct fixture *f)
     memset(f, 0, sizeof *f);
     assert_int_equal(uv_loop_init(&f->loop), 0);
     assert_int_equal(uv_timer_init(&f->loop, &f->deadline), 0);
+    if (getenv("WITH_TLS") != NULL && rpc_tls() == NULL) {
+        rpc_use_tls(kit_open(KIT_NODE, NULL));
+    }
     f->rpc = rpc_create(&f->loop);
 }
 

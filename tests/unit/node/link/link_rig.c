@@ -99,6 +99,7 @@ static void start_at(struct rig_member *m, const char *address)
                                        .self = m->id,
                                        .address = address,
                                        .tick_ms = RIG_TICK_MS,
+                                       .tls = m->tls,
                                        .queue_max = 1 << 20};
     const struct link_events events = {.data = m,
                                        .is_member = is_member,

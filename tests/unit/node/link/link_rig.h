@@ -32,6 +32,7 @@ struct rig_member {
     /* what a test sets */
     bool refuses; /* all frames make no sense to it */
     uint64_t no_member;
+    struct tls *tls;
 };
 
 struct rig {

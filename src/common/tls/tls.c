@@ -1,0 +1,364 @@
+#include "common/tls/tls.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_file.h"
+#include "common/sys/cb_log.h"
+#include "common/tls/tls_internal.h"
+
+static const char *const mode_names[] = {"allow", "prefer", "require"};
+
+bool tls_mode_parse(const char *text, enum tls_mode *out)
+{
+    for (enum tls_mode mode = TLS_MODE_ALLOW; mode <= TLS_MODE_REQUIRE; mode++) {
+        if (strcmp(text, mode_names[mode]) == 0) {
+            *out = mode;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- reading the files --- */
+
+struct material {
+    STACK_OF(X509) * chain; /* the process's own certificate first */
+    STACK_OF(X509) * cas;
+    EVP_PKEY *key;
+};
+
+static bool read_file(const char *path, struct cb_buf *text, struct cb_buf *error)
+{
+    cb_buf_clear(text);
+    int err = cb_file_read(path, TLS_FILE_MAX + 1, text);
+    if (err != 0 || cb_buf_len(text) > TLS_FILE_MAX) {
+        cb_buf_printf(error, "cannot read %s: %s", path,
+                      err != 0 ? strerror(err) : "it is larger than 1 MiB");
+        return false;
+    }
+    return true;
+}
+
+static bool
+read_certs(const char *path, struct cb_buf *text, STACK_OF(X509) * *out, struct cb_buf *error)
+{
+    if (!read_file(path, text, error)) {
+        return false;
+    }
+    *out = tls_x509_read_all(cb_buf_span(text));
+    if (sk_X509_num(*out) <= 0) {
+        cb_buf_printf(error, "%s holds no certificate in PEM format", path);
+        return false;
+    }
+    return true;
+}
+
+/* `text` comes with the certificate's file in it. */
+static bool
+read_key(struct material *m, const struct tls_config *c, struct cb_buf *text, struct cb_buf *error)
+{
+    const char *path = c->key != NULL ? c->key : c->cert;
+    if (c->key != NULL && !read_file(path, text, error)) {
+        return false;
+    }
+    m->key = tls_x509_read_key(cb_buf_span(text));
+    if (m->key == NULL) {
+        cb_buf_printf(error, "%s holds no private key in PEM format without a passphrase", path);
+        return false;
+    }
+    if (X509_check_private_key(sk_X509_value(m->chain, 0), m->key) != 1) {
+        cb_buf_printf(error, "the key in %s does not belong to the first certificate in %s", path,
+                      c->cert);
+        return false;
+    }
+    return true;
+}
+
+static bool split_off_cas(struct material *m, const char *path, struct cb_buf *error)
+{
+    m->cas = sk_X509_new_null();
+    for (int i = sk_X509_num(m->chain) - 1; i > 0; i--) {
+        if (X509_self_signed(sk_X509_value(m->chain, i), 0) == 1) {
+            CB_ASSERT(sk_X509_push(m->cas, sk_X509_delete(m->chain, i)) > 0);
+        }
+    }
+    if (sk_X509_num(m->cas) <= 0) {
+        cb_buf_printf(error, "%s holds no CA's certificate: append it, or give --tls-ca", path);
+        return false;
+    }
+    return true;
+}
+
+static bool read_material(struct material *m,
+                          const struct tls_config *c,
+                          enum tls_role role,
+                          struct cb_buf *error)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    bool ok = read_certs(c->cert, &text, &m->chain, error) && read_key(m, c, &text, error);
+    if (ok && c->ca != NULL) {
+        ok = read_certs(c->ca, &text, &m->cas, error);
+    } else if (ok && role != TLS_ROLE_NONE) {
+        ok = split_off_cas(m, c->cert, error);
+    }
+    cb_buf_fini(&text);
+    return ok;
+}
+
+/* --- making credentials of them --- */
+
+/* gRPC's clients insist that the server agrees to HTTP/2. */
+static int choose_protocol(SSL *ssl,
+                           const unsigned char **out,
+                           unsigned char *out_len,
+                           const unsigned char *offered,
+                           unsigned offered_len,
+                           void *arg)
+{
+    static const unsigned char h2[] = {2, 'h', '2'};
+    unsigned char *chosen;
+    (void)ssl;
+    (void)arg;
+    if (SSL_select_next_proto(&chosen, out_len, h2, sizeof h2, offered, offered_len) !=
+        OPENSSL_NPN_NEGOTIATED) {
+        return SSL_TLSEXT_ERR_NOACK;
+    }
+    *out = chosen;
+    return SSL_TLSEXT_ERR_OK;
+}
+
+static SSL_CTX *create_context(enum tls_role role)
+{
+    SSL_CTX *c = SSL_CTX_new(TLS_method());
+    CB_ASSERT(c != NULL);
+    /* No session is resumed: each connection shows a certificate that is valid now. */
+    SSL_CTX_set_options(c, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION);
+    SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(c, 0);
+    SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
+    if (role == TLS_ROLE_NONE) { /* clients may be old, and thousands of them idle */
+        SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
+        SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
+    } else {
+        SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION);
+        SSL_CTX_set_alpn_select_cb(c, choose_protocol, NULL);
+    }
+    return c;
+}
+
+static bool fill_context(struct tls *t, const struct material *m, struct cb_buf *error)
+{
+    X509 *own = sk_X509_value(m->chain, 0);
+    t->context = create_context(t->role);
+    t->expires_s = tls_x509_expires_s(own);
+    bool ok = SSL_CTX_use_cert_and_key(t->context, own, m->key, NULL, 1) == 1;
+    for (int i = 1; ok && i < sk_X509_num(m->chain); i++) {
+        ok = SSL_CTX_add1_chain_cert(t->context, sk_X509_value(m->chain, i)) == 1;
+    }
+    for (int i = 0; ok && i < sk_X509_num(m->cas); i++) {
+        ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(t->context), sk_X509_value(m->cas, i)) == 1;
+    }
+    if (!ok) {
+        cb_buf_printf(error, "%s cannot be used: %s", t->path, tls_x509_take_error());
+    }
+    return ok;
+}
+
+static bool check_chain(struct tls *t, const struct material *m, int purpose, struct cb_buf *error)
+{
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    CB_ASSERT(check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(t->context),
+                                                   sk_X509_value(m->chain, 0), m->chain) == 1);
+    X509_STORE_CTX_set_purpose(check, purpose);
+    bool ok = X509_verify_cert(check) == 1;
+    const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
+    for (int i = 0; ok && i < sk_X509_num(chain); i++) {
+        uint64_t at = tls_x509_expires_s(sk_X509_value(chain, i));
+        t->expires_s = at < t->expires_s ? at : t->expires_s;
+    }
+    if (!ok) {
+        cb_buf_printf(error, "%s: %s", t->path, tls_x509_explain(X509_STORE_CTX_get_error(check)));
+    }
+    X509_STORE_CTX_free(check);
+    return ok;
+}
+
+/* What every peer would refuse is better said here, where it can be mended. */
+static bool check_as_peers_will(struct tls *t, const struct material *m, struct cb_buf *error)
+{
+    if (!tls_x509_identity(sk_X509_value(m->chain, 0), &t->identity)) {
+        cb_buf_printf(error,
+                      "%s: the certificate needs one subject alternative name "
+                      "URI:coolbeans://CLUSTER/%s/NAME",
+                      t->path, tls_role_name(t->role));
+        return false;
+    }
+    if (t->identity.role < t->role) {
+        cb_buf_printf(error, "%s: the certificate has the role %s, but %s is needed", t->path,
+                      tls_role_name(t->identity.role), tls_role_name(t->role));
+        return false;
+    }
+    return check_chain(t, m, X509_PURPOSE_SSL_CLIENT, error) &&
+           (t->role != TLS_ROLE_NODE || check_chain(t, m, X509_PURPOSE_SSL_SERVER, error));
+}
+
+/* Either may be NULL. */
+static char *to_pem(const STACK_OF(X509) * certs, const EVP_PKEY *key)
+{
+    struct cb_buf pem = CB_BUF_NULL;
+    for (int i = 0; i < sk_X509_num(certs); i++) {
+        tls_x509_write(sk_X509_value(certs, i), &pem);
+    }
+    if (key != NULL) {
+        tls_x509_write_key(key, &pem);
+    }
+    cb_buf_append(&pem, "", 1);
+    char *text = cb_memdup(cb_buf_span(&pem).ptr, cb_buf_len(&pem));
+    cb_buf_fini(&pem);
+    return text;
+}
+
+static bool load(struct tls *t, const struct tls_config *config, struct cb_buf *error)
+{
+    struct material m = {0};
+    bool ok = read_material(&m, config, t->role, error) && fill_context(t, &m, error) &&
+              (t->role == TLS_ROLE_NONE || check_as_peers_will(t, &m, error));
+    if (ok) {
+        t->pem.cert = to_pem(m.chain, NULL);
+        t->pem.key = to_pem(NULL, m.key);
+        t->pem.ca = m.cas != NULL ? to_pem(m.cas, NULL) : NULL;
+    }
+    tls_x509_free_all(m.chain);
+    tls_x509_free_all(m.cas);
+    EVP_PKEY_free(m.key);
+    ERR_clear_error();
+    return ok;
+}
+
+/* --- life --- */
+
+bool tls_open(struct tls **out,
+              const struct tls_config *config,
+              enum tls_role role,
+              struct cb_buf *error)
+{
+    enum tls_mode mode = TLS_MODE_REQUIRE;
+    *out = NULL;
+    if (config->mode != NULL && !tls_mode_parse(config->mode, &mode)) {
+        cb_buf_printf(error, "--tls-mode is allow, prefer or require, not '%s'", config->mode);
+        return false;
+    }
+    if (config->cert == NULL) {
+        bool is_meant = config->key != NULL || config->ca != NULL || config->mode != NULL;
+        if (is_meant) {
+            cb_buf_append_str(error, "a key, a CA or a mode for TLS is given, but no certificate");
+        }
+        return !is_meant;
+    }
+    struct tls *t = cb_malloc(sizeof *t);
+    *t = (struct tls){.role = role, .mode = mode, .path = cb_strdup(config->cert)};
+    if (!load(t, config, error)) {
+        tls_close(t);
+        return false;
+    }
+    *out = t;
+    return true;
+}
+
+void tls_close(struct tls *t)
+{
+    if (t == NULL) {
+        return;
+    }
+    SSL_CTX_free(t->context); /* streams hold references of their own */
+    cb_free(t->pem.cert);
+    cb_free(t->pem.key);
+    cb_free(t->pem.ca);
+    cb_free(t->path);
+    cb_free(t);
+}
+
+static void replace(struct tls *t, struct tls *fresh)
+{
+    struct tls old = *t;
+    *t = *fresh;
+    *fresh = old;
+    t->generation = old.generation + 1;
+    cb_log(CB_LOG_INFO, "tls.reloaded", "file=\"%s\" mode=%s expires_s=%" PRIu64, t->path,
+           mode_names[t->mode], t->expires_s);
+    tls_remind(t, (uint64_t)time(NULL));
+}
+
+bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *error)
+{
+    struct tls *fresh;
+    if ((t == NULL) != (config->cert == NULL)) {
+        cb_buf_append_str(error, "to turn TLS on or off takes a restart");
+        return false;
+    }
+    if (!tls_open(&fresh, config, t != NULL ? t->role : TLS_ROLE_NONE, error)) {
+        return false;
+    }
+    if (t == NULL) {
+        return true;
+    }
+    bool ok = strcmp(fresh->identity.cluster, t->identity.cluster) == 0;
+    if (ok) {
+        replace(t, fresh);
+    } else {
+        cb_buf_printf(error, "%s is of the cluster %s, but this process belongs to %s", fresh->path,
+                      fresh->identity.cluster, t->identity.cluster);
+    }
+    tls_close(fresh);
+    return ok;
+}
+
+void tls_remind(struct tls *t, uint64_t now_s)
+{
+    bool has_just_expired = t->reminded_s < t->expires_s && now_s >= t->expires_s;
+    bool is_near = now_s + TLS_EXPIRY_WARNING_S >= t->expires_s;
+    bool is_optional = t->role == TLS_ROLE_NODE && t->mode != TLS_MODE_REQUIRE;
+    if ((!is_near && !is_optional) || (now_s - t->reminded_s < TLS_DAY_S && !has_just_expired)) {
+        return;
+    }
+    t->reminded_s = now_s;
+    const char *todo =
+        t->role == TLS_ROLE_NONE ? "replace it and reload" : "coolbeans cluster renew";
+    if (now_s >= t->expires_s) {
+        cb_log(CB_LOG_ERROR, "tls.expired", "file=\"%s\" todo=\"%s\"", t->path, todo);
+    } else if (is_near) {
+        cb_log(CB_LOG_WARN, "tls.expires", "file=\"%s\" days=%" PRIu64 " todo=\"%s\"", t->path,
+               (t->expires_s - now_s) / TLS_DAY_S, todo);
+    }
+    if (is_optional) {
+        cb_log(CB_LOG_WARN, "tls.optional", "mode=%s msg=\"%s\"", mode_names[t->mode],
+               "whoever reaches this node is let in until tls-mode is require");
+    }
+}
+
+uint64_t tls_generation(const struct tls *t)
+{
+    return t->generation;
+}
+
+bool tls_is_spoken(const struct tls *t)
+{
+    return t != NULL && t->mode != TLS_MODE_ALLOW;
+}
+
+const struct tls_identity *tls_identity(const struct tls *t)
+{
+    return &t->identity;
+}
+
+uint64_t tls_expires_s(const struct tls *t)
+{
+    return t != NULL ? t->expires_s : 0;
+}
+
+const struct tls_pem *tls_pem_get(const struct tls *t)
+{
+    return &t->pem;
+}

@@ -1,0 +1,73 @@
+/* The credentials of a process: its certificate and key, and the CAs that it trusts.
+ *
+ * Owns:     what was read from the files; they are read again only by tls_reload.
+ * Threads:  the loop's.
+ * Errors:   one sentence in `error`, which names the file. */
+#ifndef CB_COMMON_TLS_TLS_H
+#define CB_COMMON_TLS_TLS_H
+
+#include <stdint.h>
+
+#include "common/base/cb_buf.h"
+#include "common/tls/tls_identity.h"
+
+#define TLS_DAY_S UINT64_C(86400)
+#define TLS_EXPIRY_WARNING_S (30 * TLS_DAY_S)
+#define TLS_FILE_MAX (1024 * 1024) /* Debian's whole list of public CAs is a fifth of it */
+
+/* The steps by which a running cluster goes over to TLS. Neighbouring ones work together. */
+enum tls_mode {
+    TLS_MODE_ALLOW,   /* accepts both, connects without TLS */
+    TLS_MODE_PREFER,  /* accepts both, connects with TLS */
+    TLS_MODE_REQUIRE, /* TLS only */
+};
+
+/* As the operator wrote it. Files are PEM. */
+struct tls_config {
+    const char *cert; /* the certificate, then any intermediate ones; NULL: no TLS */
+    const char *key;  /* NULL: it is in the file `cert` */
+    /* NULL: the self-signed certificates in the file `cert`. But with TLS_ROLE_NONE: clients need
+     * no certificate. */
+    const char *ca;
+    const char *mode; /* "allow", "prefer" or "require"; NULL: "require" */
+};
+
+struct tls;
+
+/* The certificate must be valid now and have `role` or a higher one. With TLS_ROLE_NONE any that
+ * fits the key will do. `*out` becomes NULL when `config` asks for no TLS. */
+CB_MUST_USE bool tls_open(struct tls **out,
+                          const struct tls_config *config,
+                          enum tls_role role,
+                          struct cb_buf *error);
+/* After its streams. `t` may be NULL. */
+void tls_close(struct tls *t);
+
+/* Connections made from now on use what `config` names. On failure nothing has changed. `t` may be
+ * NULL: to turn TLS on or off is such a failure. */
+CB_MUST_USE bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *error);
+/* Grows with each reload. */
+uint64_t tls_generation(const struct tls *t);
+
+/* Whether connections that this process makes are encrypted. `t` may be NULL. */
+bool tls_is_spoken(const struct tls *t);
+const struct tls_identity *tls_identity(const struct tls *t);
+
+/* Unix time at which the certificate, or one that vouches for it, expires. 0 when `t` is NULL. */
+uint64_t tls_expires_s(const struct tls *t);
+/* Logs what an operator must not forget: an expiry that is near, a mode that lets anybody in. May
+ * be called as often as convenient: it speaks once a day. */
+void tls_remind(struct tls *t, uint64_t now_s);
+
+/* For a library that has a TLS of its own. Valid until the next reload. */
+struct tls_pem {
+    char *cert;
+    char *key;
+    char *ca;
+};
+
+const struct tls_pem *tls_pem_get(const struct tls *t);
+
+CB_MUST_USE bool tls_mode_parse(const char *text, enum tls_mode *out);
+
+#endif

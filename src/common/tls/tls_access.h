@@ -1,0 +1,13 @@
+/* Who may call which gRPC method of a node: the whole policy, in one table.
+ *
+ * Owns:     nothing.
+ * Threads:  any. */
+#ifndef CB_COMMON_TLS_TLS_ACCESS_H
+#define CB_COMMON_TLS_TLS_ACCESS_H
+
+#include "common/tls/tls_identity.h"
+
+/* The lowest role that may call `path`. A method that nobody has thought of is for nodes only. */
+enum tls_role tls_access_least(const char *path);
+
+#endif

@@ -1,0 +1,42 @@
+/* Who a certificate stands for: its subject alternative name coolbeans://CLUSTER/ROLE/NAME.
+ *
+ * Owns:     nothing.
+ * Threads:  any.
+ * Errors:   false for text that is not of that form. */
+#ifndef CB_COMMON_TLS_TLS_IDENTITY_H
+#define CB_COMMON_TLS_TLS_IDENTITY_H
+
+#include <stdbool.h>
+
+#include "common/base/cb_assert.h"
+#include "common/base/cb_span.h"
+
+#define TLS_NAME_MAX 64 /* with the NUL; X.509 bounds a common name at about that */
+#define TLS_URI_MAX (2 * TLS_NAME_MAX + 32)
+
+/* In order: a role may do everything that those before it may. */
+enum tls_role {
+    TLS_ROLE_NONE, /* not of a cluster: the proxy's beanstalkd port and its clients */
+    TLS_ROLE_PROXY,
+    TLS_ROLE_OPERATOR,
+    TLS_ROLE_NODE,
+};
+
+struct tls_identity {
+    char cluster[TLS_NAME_MAX];
+    enum tls_role role;
+    char name[TLS_NAME_MAX];
+};
+
+const char *tls_role_name(enum tls_role role);
+/* TLS_ROLE_NONE for an unknown word. */
+enum tls_role tls_role_parse(struct cb_span word);
+
+/* Letters, digits, and after the first of them also '.', '-' and '_': safe in a URI, a file name
+ * and a log line. */
+bool tls_name_is_valid(struct cb_span name);
+
+CB_MUST_USE bool tls_identity_parse(struct tls_identity *out, struct cb_span uri);
+void tls_identity_format(const struct tls_identity *id, char out[static TLS_URI_MAX]);
+
+#endif

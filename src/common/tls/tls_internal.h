@@ -1,0 +1,40 @@
+/* What the files of this folder share. Not for other folders. */
+#ifndef CB_COMMON_TLS_TLS_INTERNAL_H
+#define CB_COMMON_TLS_TLS_INTERNAL_H
+
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "common/tls/tls.h"
+
+struct tls {
+    enum tls_role role; /* that it was opened with */
+    enum tls_mode mode;
+    char *path; /* of the certificate */
+    SSL_CTX *context;
+    struct tls_pem pem; /* `ca` NULL: peers need no certificate */
+    struct tls_identity identity;
+    uint64_t expires_s;
+    uint64_t reminded_s;
+    uint64_t generation;
+};
+
+/* --- tls_x509.c --- */
+
+/* All certificates in `pem`, which may be none. Freed by tls_x509_free_all. */
+STACK_OF(X509) * tls_x509_read_all(struct cb_span pem);
+void tls_x509_free_all(STACK_OF(X509) * certs);
+/* NULL: there is none, or it has a passphrase. */
+EVP_PKEY *tls_x509_read_key(struct cb_span pem);
+void tls_x509_write(const X509 *cert, struct cb_buf *pem);
+void tls_x509_write_key(const EVP_PKEY *key, struct cb_buf *pem);
+/* False unless it has exactly one. */
+bool tls_x509_identity(const X509 *cert, struct tls_identity *out);
+uint64_t tls_x509_expires_s(const X509 *cert);
+/* Words for an X509_V_ERR. */
+const char *tls_x509_explain(long verify_error);
+/* Words for the error that OpenSSL has noted, which it then forgets. */
+const char *tls_x509_take_error(void);
+
+#endif

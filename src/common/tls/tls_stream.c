@@ -1,0 +1,289 @@
+#include "common/tls/tls_stream.h"
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_log.h"
+#include "common/tls/tls_internal.h"
+
+struct tls_stream {
+    struct tls *tls;
+    enum tls_role least;
+    enum tls_stream_state state;
+    /* Made when the first byte is that of TLS, so that other connections cost next to nothing. */
+    SSL *ssl;
+    struct cb_span input; /* during tls_stream_read */
+    struct cb_buf output;
+    enum tls_role role;
+    char peer[TLS_URI_MAX];
+    const char *error;
+};
+
+/* --- OpenSSL reads from `input` and writes to `output` --- */
+
+static int bio_read(BIO *bio, char *to, size_t room, size_t *done)
+{
+    struct tls_stream *s = BIO_get_data(bio);
+    BIO_clear_retry_flags(bio);
+    *done = room < s->input.len ? room : s->input.len;
+    if (*done == 0) {
+        BIO_set_retry_read(bio);
+        return 0;
+    }
+    memcpy(to, s->input.ptr, *done);
+    s->input = cb_span(s->input.ptr + *done, s->input.len - *done);
+    return 1;
+}
+
+static int bio_write(BIO *bio, const char *from, size_t len, size_t *done)
+{
+    struct tls_stream *s = BIO_get_data(bio);
+    cb_buf_append(&s->output, from, len);
+    *done = len;
+    return 1;
+}
+
+static long bio_control(BIO *bio, int command, long number, void *pointer)
+{
+    (void)bio;
+    (void)number;
+    (void)pointer;
+    return command == BIO_CTRL_FLUSH;
+}
+
+static BIO *create_bio(struct tls_stream *s)
+{
+    static BIO_METHOD *method;
+    if (method == NULL) {
+        method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "tls_stream");
+        CB_ASSERT(method != NULL);
+        BIO_meth_set_read_ex(method, bio_read);
+        BIO_meth_set_write_ex(method, bio_write);
+        BIO_meth_set_ctrl(method, bio_control);
+    }
+    BIO *bio = BIO_new(method);
+    CB_ASSERT(bio != NULL);
+    BIO_set_data(bio, s);
+    return bio;
+}
+
+/* --- the handshake --- */
+
+static void name_by_subject(struct tls_stream *s, const X509 *cert)
+{
+    /* This escapes what is not printable. A quote would end the value in a log line. */
+    (void)X509_NAME_oneline(X509_get_subject_name(cert), s->peer, sizeof s->peer);
+    for (char *c = s->peer; (c = strpbrk(c, "\"\\")) != NULL;) {
+        *c = '?';
+    }
+}
+
+/* Notes who `cert` says it is. NULL: such a one is welcome; else why not. */
+static const char *judge(struct tls_stream *s, const X509 *cert)
+{
+    struct tls_identity id;
+    if (s->least == TLS_ROLE_NONE || !tls_x509_identity(cert, &id)) {
+        name_by_subject(s, cert);
+        return s->least == TLS_ROLE_NONE ? NULL : "the certificate names no role";
+    }
+    tls_identity_format(&id, s->peer);
+    if (strcmp(id.cluster, s->tls->identity.cluster) != 0) {
+        return "the certificate is of another cluster";
+    }
+    s->role = id.role;
+    return id.role < s->least ? "the certificate's role is not admitted here" : NULL;
+}
+
+/* Called for each certificate of the chain, with OpenSSL's own verdict. */
+static int on_verify(int is_sound, X509_STORE_CTX *check)
+{
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct tls_stream *s = SSL_get_app_data(ssl);
+    s->error = judge(s, X509_STORE_CTX_get0_cert(check));
+    if (!is_sound) {
+        s->error = tls_x509_explain(X509_STORE_CTX_get_error(check));
+    } else if (s->error != NULL) {
+        X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REJECTED);
+    }
+    return s->error == NULL;
+}
+
+static void create_session(struct tls_stream *s)
+{
+    BIO *bio = create_bio(s);
+    s->ssl = SSL_new(s->tls->context);
+    CB_ASSERT(s->ssl != NULL);
+    SSL_set_app_data(s->ssl, s);
+    SSL_set_bio(s->ssl, bio, bio);
+    if (s->tls->pem.ca != NULL) {
+        SSL_set_verify(s->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verify);
+    }
+}
+
+static void fail(struct tls_stream *s, const char *why)
+{
+    s->state = TLS_STREAM_FAILED;
+    s->error = s->error != NULL ? s->error : why;
+}
+
+/* After a call of OpenSSL that did not succeed. */
+static void note_stop(struct tls_stream *s, int result)
+{
+    int reason = SSL_get_error(s->ssl, result);
+    if (reason == SSL_ERROR_ZERO_RETURN && s->state == TLS_STREAM_OPEN) {
+        s->state = TLS_STREAM_ENDED;
+    } else if (reason != SSL_ERROR_WANT_READ) {
+        fail(s, tls_x509_take_error());
+    }
+}
+
+static void shake_hands(struct tls_stream *s)
+{
+    int result = SSL_do_handshake(s->ssl);
+    if (result == 1) {
+        s->state = TLS_STREAM_OPEN;
+    } else {
+        note_stop(s, result);
+    }
+}
+
+struct tls_stream *tls_stream_accept(struct tls *t, enum tls_role least)
+{
+    CB_ASSERT((least == TLS_ROLE_NONE) == (t->role == TLS_ROLE_NONE));
+    struct tls_stream *s = cb_malloc(sizeof *s);
+    *s = (struct tls_stream){.tls = t, .least = least, .peer = "unknown"};
+    return s;
+}
+
+struct tls_stream *tls_stream_connect(struct tls *t)
+{
+    struct tls_stream *s = tls_stream_accept(t, TLS_ROLE_NODE);
+    create_session(s);
+    SSL_set_connect_state(s->ssl);
+    shake_hands(s);
+    return s;
+}
+
+void tls_stream_destroy(struct tls_stream *s)
+{
+    if (s != NULL) {
+        SSL_free(s->ssl);
+        cb_buf_fini(&s->output);
+        cb_free(s);
+    }
+}
+
+/* --- bytes --- */
+
+static void decrypt(struct tls_stream *s, struct cb_buf *plain)
+{
+    /* gRPC uses OpenSSL on this thread too: an error that it has left would count as ours. */
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+    /* OpenSSL takes one record at a time, so it keeps nothing back when the input is used up. */
+    while (s->state == TLS_STREAM_OPEN && s->input.len > 0) {
+        uint8_t record[SSL3_RT_MAX_PLAIN_LENGTH];
+        int len = SSL_read(s->ssl, record, sizeof record);
+        if (len > 0) {
+            cb_buf_append(plain, record, (size_t)len);
+        } else {
+            note_stop(s, len);
+        }
+    }
+}
+
+static void pass_through(struct tls_stream *s, struct cb_span bytes, struct cb_buf *to)
+{
+    if (s->tls->mode == TLS_MODE_REQUIRE) {
+        fail(s, "it does not speak TLS");
+        return;
+    }
+    s->state = TLS_STREAM_OPEN;
+    s->role = TLS_ROLE_NODE;
+    cb_buf_append(to, bytes.ptr, bytes.len);
+}
+
+enum tls_stream_state
+tls_stream_read(struct tls_stream *s, struct cb_span wire, struct cb_buf *plain)
+{
+    if (wire.len == 0 || s->state == TLS_STREAM_FAILED) {
+        return s->state;
+    }
+    if (s->ssl == NULL && s->state == TLS_STREAM_HANDSHAKE && wire.ptr[0] == SSL3_RT_HANDSHAKE) {
+        create_session(s);
+        SSL_set_accept_state(s->ssl);
+    }
+    if (s->ssl == NULL) {
+        pass_through(s, wire, plain);
+        return s->state;
+    }
+    s->input = wire;
+    if (s->state == TLS_STREAM_HANDSHAKE) {
+        shake_hands(s);
+    }
+    decrypt(s, plain);
+    s->input = CB_SPAN_NULL;
+    return s->state;
+}
+
+void tls_stream_write(struct tls_stream *s, struct cb_span plain)
+{
+    size_t done;
+    CB_ASSERT(s->state != TLS_STREAM_HANDSHAKE);
+    if (s->state == TLS_STREAM_FAILED || plain.len == 0) {
+        return;
+    }
+    if (s->ssl == NULL) {
+        pass_through(s, plain, &s->output);
+    } else if (SSL_write_ex(s->ssl, plain.ptr, plain.len, &done) != 1) {
+        fail(s, tls_x509_take_error());
+    }
+}
+
+void tls_stream_end(struct tls_stream *s)
+{
+    if (s->ssl != NULL && (s->state == TLS_STREAM_OPEN || s->state == TLS_STREAM_ENDED)) {
+        (void)SSL_shutdown(s->ssl); /* the peer's answer is not waited for */
+        ERR_clear_error();
+    }
+}
+
+struct cb_buf *tls_stream_output(struct tls_stream *s)
+{
+    return &s->output;
+}
+
+/* --- what is known of it --- */
+
+enum tls_stream_state tls_stream_state(const struct tls_stream *s)
+{
+    return s->state;
+}
+
+bool tls_stream_is_half_way(const struct tls_stream *s)
+{
+    return s->state == TLS_STREAM_HANDSHAKE && s->ssl != NULL;
+}
+
+enum tls_role tls_stream_role(const struct tls_stream *s)
+{
+    return s->state == TLS_STREAM_OPEN || s->state == TLS_STREAM_ENDED ? s->role : TLS_ROLE_NONE;
+}
+
+const char *tls_stream_peer(const struct tls_stream *s)
+{
+    return s->peer;
+}
+
+const char *tls_stream_error(const struct tls_stream *s)
+{
+    return s->error != NULL ? s->error : "none";
+}
+
+void tls_stream_log_refusal(const struct tls_stream *s,
+                            const char *port,
+                            const char *from,
+                            const char *why)
+{
+    cb_log(CB_LOG_WARN, "tls.refused", "port=%s from=%s who=\"%s\" why=\"%s\"", port, from, s->peer,
+           why != NULL ? why : tls_stream_error(s));
+}

@@ -1,0 +1,61 @@
+/* One TLS connection without a socket: bytes go in, bytes come out.
+ *
+ *     from the socket:  state = tls_stream_read(s, bytes, &plain);
+ *     to the socket:    tls_stream_write(s, plain);
+ *     after any call:   send what is in tls_stream_output(s)
+ *
+ * Where the mode admits connections without TLS, an accepted stream tells them by their first byte
+ * and passes them through, until a reload makes TLS required.
+ * Owns:     the session, and the output until it is taken.
+ * Does not: bound the output or the time of a handshake: its user does.
+ * Threads:  the loop's.
+ * Errors:   TLS_STREAM_FAILED, for good. The output may then hold an alert for the peer. */
+#ifndef CB_COMMON_TLS_TLS_STREAM_H
+#define CB_COMMON_TLS_TLS_STREAM_H
+
+#include "common/tls/tls.h"
+
+enum tls_stream_state {
+    TLS_STREAM_HANDSHAKE,
+    TLS_STREAM_OPEN,
+    TLS_STREAM_ENDED, /* the peer will send no more; it can still be written to */
+    TLS_STREAM_FAILED,
+};
+
+struct tls_stream;
+
+/* The peer must be of this cluster and have the role `least` or a higher one. TLS_ROLE_NONE is for
+ * credentials that were opened with it. */
+struct tls_stream *tls_stream_accept(struct tls *t, enum tls_role least);
+/* The peer must be a node of this cluster. There is output at once. */
+struct tls_stream *tls_stream_connect(struct tls *t);
+/* `s` may be NULL. */
+void tls_stream_destroy(struct tls_stream *s);
+
+/* Takes all of `wire` and appends to `plain` what can be decrypted: at most 16 KiB more than that.
+ */
+enum tls_stream_state
+tls_stream_read(struct tls_stream *s, struct cb_span wire, struct cb_buf *plain);
+/* Not during the handshake. Each call costs a record of its own, so gather small pieces first. */
+void tls_stream_write(struct tls_stream *s, struct cb_span plain);
+/* Tells the peer that no more will be written. */
+void tls_stream_end(struct tls_stream *s);
+/* The caller consumes or takes from it. */
+struct cb_buf *tls_stream_output(struct tls_stream *s);
+
+enum tls_stream_state tls_stream_state(const struct tls_stream *s);
+/* The handshake has begun and not ended: this is more than a look whether the port is open. */
+bool tls_stream_is_half_way(const struct tls_stream *s);
+/* What the peer may do. Whoever is admitted without TLS may do everything. */
+enum tls_role tls_stream_role(const struct tls_stream *s);
+/* What the peer's certificate says, even a refused one, or "unknown". Fit for a log line. */
+const char *tls_stream_peer(const struct tls_stream *s);
+/* Why it has failed. */
+const char *tls_stream_error(const struct tls_stream *s);
+/* The event "tls.refused". `port` is a word such as "raft"; `why` NULL: tls_stream_error. */
+void tls_stream_log_refusal(const struct tls_stream *s,
+                            const char *port,
+                            const char *from,
+                            const char *why);
+
+#endif

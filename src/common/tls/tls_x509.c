@@ -1,0 +1,112 @@
+/* Certificates and keys: from PEM, to PEM, and what stands in them. */
+#include <openssl/pem.h>
+#include <time.h>
+
+#include "common/tls/tls_internal.h"
+
+static BIO *reader(struct cb_span pem)
+{
+    BIO *bio = BIO_new_mem_buf(pem.len > 0 ? (const void *)pem.ptr : "", (int)pem.len);
+    CB_ASSERT(bio != NULL);
+    return bio;
+}
+
+/* Without one OpenSSL would ask at the terminal. */
+static char no_passphrase[] = "";
+
+STACK_OF(X509) * tls_x509_read_all(struct cb_span pem)
+{
+    STACK_OF(X509) *certs = sk_X509_new_null();
+    BIO *bio = reader(pem);
+    for (X509 *cert; (cert = PEM_read_bio_X509(bio, NULL, NULL, no_passphrase)) != NULL;) {
+        CB_ASSERT(sk_X509_push(certs, cert) > 0);
+    }
+    BIO_free(bio);
+    ERR_clear_error(); /* the end of the text counts as one */
+    return certs;
+}
+
+void tls_x509_free_all(STACK_OF(X509) * certs)
+{
+    sk_X509_pop_free(certs, X509_free);
+}
+
+EVP_PKEY *tls_x509_read_key(struct cb_span pem)
+{
+    BIO *bio = reader(pem);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, no_passphrase);
+    BIO_free(bio);
+    ERR_clear_error();
+    return key;
+}
+
+static void drain(BIO *bio, struct cb_buf *out)
+{
+    char *text;
+    long len = BIO_get_mem_data(bio, &text);
+    cb_buf_append(out, text, (size_t)len);
+    BIO_free(bio);
+}
+
+void tls_x509_write(const X509 *cert, struct cb_buf *pem)
+{
+    BIO *bio = BIO_new(BIO_s_mem());
+    CB_ASSERT(bio != NULL && PEM_write_bio_X509(bio, cert) == 1);
+    drain(bio, pem);
+}
+
+void tls_x509_write_key(const EVP_PKEY *key, struct cb_buf *pem)
+{
+    BIO *bio = BIO_new(BIO_s_mem());
+    CB_ASSERT(bio != NULL && PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL) == 1);
+    drain(bio, pem);
+}
+
+bool tls_x509_identity(const X509 *cert, struct tls_identity *out)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    unsigned found = 0;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type == GEN_URI) {
+            const ASN1_STRING *uri = name->d.uniformResourceIdentifier;
+            size_t len = (size_t)ASN1_STRING_length(uri);
+            found += tls_identity_parse(out, cb_span(ASN1_STRING_get0_data(uri), len));
+        }
+    }
+    GENERAL_NAMES_free(names);
+    return found == 1;
+}
+
+uint64_t tls_x509_expires_s(const X509 *cert)
+{
+    struct tm tm;
+    time_t at = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? timegm(&tm) : 0;
+    return at > 0 ? (uint64_t)at : 0;
+}
+
+const char *tls_x509_explain(long verify_error)
+{
+    switch (verify_error) {
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+        return "the certificate has expired: see 'coolbeans cluster renew'";
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+        return "the certificate is not valid yet: check the clocks";
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+        return "the certificate is not signed by a CA that is trusted here";
+    case X509_V_ERR_INVALID_PURPOSE:
+        return "the certificate lacks a usage: all need clientAuth, a node also serverAuth";
+    default:
+        return X509_verify_cert_error_string(verify_error);
+    }
+}
+
+const char *tls_x509_take_error(void)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_error());
+    ERR_clear_error();
+    return reason != NULL ? reason : "OpenSSL gives no reason";
+}

@@ -1,0 +1,188 @@
+/* Proves that a server with certificates admits calls by role, that a client checks its server,
+ * that both follow a reload, and that silent strangers keep nobody out. */
+#include <unistd.h>
+
+#include "common/rpc/rpc_gate.h"
+#include "unit/common/rpc/rpc_fixture.h"
+#include "unit/common/tls/tls_kit.h"
+
+#define FOR_PROXIES "/coolbeans.v1.Queue/Any"
+#define FOR_OPERATORS "/coolbeans.v1.Cluster/Change"
+#define FOR_NODES "/coolbeans.v1.Cluster/State"
+#define HOLD "/coolbeans.v1.Queue/Hold"
+
+static struct fixture f;
+static struct tls *server;
+static struct tls *client;
+static struct rpc_call *held;
+
+static void answer(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    (void)request;
+    if (ctx == &held) {
+        held = call;
+    } else {
+        rpc_call_reply(call, &CB_BUF_NULL);
+    }
+}
+
+static void begin(struct tls *of_server, struct tls *of_client)
+{
+    static const struct rpc_method methods[] = {
+        {.path = FOR_PROXIES, .on_call = answer},
+        {.path = FOR_OPERATORS, .on_call = answer},
+        {.path = FOR_NODES, .on_call = answer},
+        {.path = HOLD, .on_call = answer, .ctx = &held},
+    };
+    char target[32];
+    kit_log_begin();
+    rpc_use_tls(server = of_server);
+    fixture_open(&f, methods, sizeof methods / sizeof methods[0], NULL);
+    fixture_close_client(&f);
+    rpc_use_tls(client = of_client);
+    (void)snprintf(target, sizeof target, "127.0.0.1:%u", f.port);
+    f.client = rpc_client_create(f.rpc, &(struct rpc_client_config){.target = target});
+}
+
+static void finish(void)
+{
+    fixture_close(&f);
+    tls_close(server);
+    tls_close(client);
+}
+
+static enum rpc_code call(const char *path)
+{
+    struct outcome o = {0};
+    call_and_wait(&f, path, "", &o);
+    return o.code;
+}
+
+static void hold(struct outcome *o)
+{
+    held = NULL;
+    (void)rpc_client_call(f.client, HOLD, &CB_BUF_NULL, 60 * CB_NS_PER_S, outcome_done, o);
+    WAIT_FOR(&f, held != NULL);
+}
+
+static void the_role_decides_and_a_reload_changes_it(void **state)
+{
+    (void)state;
+    struct outcome under_way = {0};
+    begin(kit_open(KIT_NODE, NULL), kit_open(KIT_PROXY, NULL));
+    assert_int_equal(call(FOR_PROXIES), RPC_OK);
+    assert_int_equal(call(FOR_OPERATORS), RPC_PERMISSION_DENIED);
+    assert_true(kit_log_has("who=\"" KIT_PROXY "\" method=" FOR_OPERATORS));
+    hold(&under_way);
+    kit_reload(client, KIT_OPERATOR, NULL);
+    assert_int_equal(call(FOR_PROXIES), RPC_OK);
+    assert_int_equal(call(FOR_OPERATORS), RPC_OK);
+    assert_int_equal(call(FOR_NODES), RPC_PERMISSION_DENIED);
+    rpc_call_reply(held, &CB_BUF_NULL);
+    WAIT_FOR(&f, under_way.count > 0);
+    assert_int_equal(under_way.code, RPC_OK);
+    finish();
+}
+
+static void expect_refusal(struct tls *of_server, struct tls *of_client, const char *logged)
+{
+    begin(of_server, of_client);
+    assert_int_equal(call(FOR_PROXIES), RPC_UNAVAILABLE);
+    WAIT_FOR(&f, kit_log_has(logged));
+    finish();
+}
+
+static void the_wrong_peer_gets_no_call_through(void **state)
+{
+    (void)state;
+    expect_refusal(kit_open(KIT_NODE, NULL), NULL, "does not speak TLS");
+    expect_refusal(kit_open(KIT_NODE, NULL), kit_open_foreign(KIT_NODE), "not signed by a CA");
+    expect_refusal(kit_open_foreign(KIT_NODE), kit_open(KIT_PROXY, NULL), "tls.refused");
+    expect_refusal(kit_open(KIT_PROXY, NULL), kit_open(KIT_PROXY, NULL), "tls.refused");
+}
+
+static void a_client_knows_a_node_of_another_cluster(void **state)
+{
+    (void)state;
+    struct outcome o = {0};
+    begin(kit_open("coolbeans://bank/node/n1", NULL), kit_open(KIT_PROXY, NULL));
+    call_and_wait(&f, FOR_PROXIES, "", &o);
+    assert_non_null(strstr(o.message, "not that of a node of this cluster"));
+    finish();
+}
+
+static void a_connection_goes_over_to_tls(void **state)
+{
+    (void)state;
+    begin(kit_open(KIT_NODE, "allow"), kit_open(KIT_PROXY, "allow"));
+    assert_int_equal(call(FOR_NODES), RPC_OK);
+    kit_reload(client, KIT_PROXY, "prefer");
+    assert_int_equal(call(FOR_NODES), RPC_PERMISSION_DENIED);
+    kit_reload(server, KIT_NODE, "require");
+    assert_int_equal(call(FOR_PROXIES), RPC_OK);
+    finish();
+}
+
+static int count_unix_sockets(void)
+{
+    int count = 0;
+    for (int fd = 0; fd < 1024; fd++) {
+        int domain;
+        socklen_t len = sizeof domain;
+        count += getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &len) == 0 && domain == AF_UNIX;
+    }
+    return count;
+}
+
+/* A call is attributed to its peer by that descriptor: rpc_relay_authorize. */
+static void a_call_keeps_the_descriptor_of_its_ended_connection(void **state)
+{
+    (void)state;
+    struct outcome o = {0};
+    int before = count_unix_sockets();
+    begin(kit_open(KIT_NODE, "allow"), kit_open(KIT_PROXY, "allow"));
+    hold(&o);
+    kit_reload(server, KIT_NODE, "require");
+    assert_int_equal(call(FOR_PROXIES), RPC_UNAVAILABLE);
+    WAIT_FOR(&f, o.count > 0);
+    kit_reload(client, KIT_PROXY, "require");
+    assert_int_equal(call(FOR_PROXIES), RPC_OK); /* by now the library has seen the end */
+    assert_int_equal(count_unix_sockets(), before + 1 + 2);
+    rpc_call_reply(held, &CB_BUF_NULL);
+    finish();
+}
+
+static void silent_strangers_push_out_only_each_other(void **state)
+{
+    (void)state;
+    int fds[RPC_GATE_STRANGERS_MAX + 1];
+    struct sockaddr_in at;
+    char byte;
+    begin(kit_open(KIT_NODE, NULL), kit_open(KIT_PROXY, NULL));
+    assert_int_equal(uv_ip4_addr("127.0.0.1", f.port, &at), 0);
+    for (size_t i = 0; i <= RPC_GATE_STRANGERS_MAX; i++) {
+        fds[i] = socket(AF_INET, SOCK_STREAM, 0);
+        assert_int_equal(connect(fds[i], (struct sockaddr *)&at, sizeof at), 0);
+        (void)uv_run(&f.loop, UV_RUN_NOWAIT);
+    }
+    WAIT_FOR(&f, recv(fds[0], &byte, 1, MSG_DONTWAIT) == 0);
+    assert_true(kit_log_has("too many connections"));
+    assert_int_equal(call(FOR_PROXIES), RPC_OK);
+    finish();
+    for (size_t i = 0; i <= RPC_GATE_STRANGERS_MAX; i++) {
+        (void)close(fds[i]);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_role_decides_and_a_reload_changes_it),
+        cmocka_unit_test(the_wrong_peer_gets_no_call_through),
+        cmocka_unit_test(a_client_knows_a_node_of_another_cluster),
+        cmocka_unit_test(a_connection_goes_over_to_tls),
+        cmocka_unit_test(a_call_keeps_the_descriptor_of_its_ended_connection),
+        cmocka_unit_test(silent_strangers_push_out_only_each_other),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,6 @@
+add_library(cb_tls_kit STATIC tls_kit.c)
+target_include_directories(cb_tls_kit PRIVATE ${CMAKE_SOURCE_DIR}/tests)
+target_link_libraries(cb_tls_kit PUBLIC cb_tls PRIVATE cb_warnings)
+
+cb_test(test_tls SOURCES test_tls.c LINK cb_tls_kit)
+cb_test(test_tls_stream SOURCES test_tls_stream.c LINK cb_tls_kit)
