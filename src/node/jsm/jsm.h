@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "common/base/cb_span.h"
+#include "common/metrics/histogram.h"
 
 #define JSM_NEVER UINT64_MAX
 
@@ -248,6 +249,13 @@ struct jsm_view {
     uint64_t tubes, connections, producers, workers, waiting, total_connections;
 };
 
+/* Of the entries that this machine has applied itself: no part of the state, in no record. */
+struct jsm_times {
+    struct histogram wait; /* from the put, or the end of its delay, to the first reservation */
+    struct histogram run;  /* from a reservation to its end; not of jobs that end it lazily */
+};
+
+const struct jsm_times *jsm_read_times(const struct jsm *m);
 void jsm_read_stats(const struct jsm *m, struct jsm_view *out);
 /* False: NOT_FOUND. */
 bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_view *out);

@@ -138,8 +138,9 @@ struct jsm_job {
     uint32_t delay;
     uint32_t ttr;
     uint32_t reserves, timeouts, releases, buries, kicks;
-    uint8_t state; /* enum jsm_job_state; see jsm_catalog_set_state */
-    uint8_t slot;  /* on its sheet */
+    uint32_t touched_ms; /* reserved for so long before its last touch; for jsm_times alone */
+    uint8_t state;       /* enum jsm_job_state; see jsm_catalog_set_state */
+    uint8_t slot;        /* on its sheet */
 };
 
 /* A connection's watch of a tube. */
@@ -264,6 +265,8 @@ struct jsm {
     struct cb_heap handbacks; /* that do not settle yet, by seq */
     struct cb_heap settling;  /* the others, by seq */
     struct cb_heap splices;   /* by seq */
+
+    struct jsm_times times;
 
     /* Of the last apply. */
     uint64_t *touched;

@@ -113,6 +113,18 @@ static void update_timers(struct jsm_job *j)
     }
 }
 
+static uint64_t since_ns(const struct jsm_job *j, uint64_t then_ns)
+{
+    uint64_t now_ns = j->tube->machine->now_ns;
+    return now_ns > then_ns ? now_ns - then_ns : 0;
+}
+
+/* The deadline tells when it was reserved or last touched, so a job needs no further stamp. */
+static uint64_t reserved_for_ns(const struct jsm_job *j)
+{
+    return j->touched_ms * CB_NS_PER_MS + since_ns(j, j->deadline_ns - jsm_seconds(j->ttr));
+}
+
 /* Leaves its queue; a new job is in none. */
 static void leave(struct jsm_job *j)
 {
@@ -122,6 +134,9 @@ static void leave(struct jsm_job *j)
     jsm_mark(j->tube->machine, &j->stored);
     if (j->state == 0) {
         return;
+    }
+    if (j->state == JSM_JOB_RESERVED) {
+        histogram_add(&j->tube->machine->times.run, reserved_for_ns(j));
     }
     leave_queue(j);
     count_state(j, (enum jsm_job_state)j->state, -1);
@@ -174,6 +189,11 @@ void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c)
     j->holder = c;
     j->seq = m->next_seq++;
     j->deadline_ns = jsm_time_add(m->now_ns, jsm_seconds(j->ttr));
+    j->touched_ms = 0;
+    if (j->reserves == 0) {
+        histogram_add(&m->times.wait,
+                      since_ns(j, jsm_time_add(j->created_ns, jsm_seconds(j->delay))));
+    }
     j->reserves++;
     jsm_job_place(j, JSM_JOB_RESERVED);
 }
@@ -188,6 +208,7 @@ void jsm_job_to_buried(struct jsm_job *j)
 void jsm_job_touch(struct jsm_job *j)
 {
     CB_ASSERT(j->state == JSM_JOB_RESERVED);
+    j->touched_ms = (uint32_t)(reserved_for_ns(j) / CB_NS_PER_MS);
     j->deadline_ns = jsm_time_add(j->tube->machine->now_ns, jsm_seconds(j->ttr));
     cb_heap_update(&j->holder->held, &j->node);
     jsm_conn_update_timer(j->holder);

@@ -1,6 +1,11 @@
 /* What reads see: the state as of the machine's time. */
 #include "node/jsm/jsm_internal.h"
 
+const struct jsm_times *jsm_read_times(const struct jsm *m)
+{
+    return &m->times;
+}
+
 void jsm_read_stats(const struct jsm *m, struct jsm_view *out)
 {
     *out = (struct jsm_view){
