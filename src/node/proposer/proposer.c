@@ -277,6 +277,11 @@ bool proposer_clock_is_settled(const struct proposer *p)
     return prop_clock_is_settled(&p->clock);
 }
 
+void proposer_set_limits(struct proposer *p, struct jsm_limits limits)
+{
+    p->config.limits = limits;
+}
+
 bool proposer_is_serving(const struct proposer *p)
 {
     return p->is_serving;

@@ -209,6 +209,8 @@ void proposer_clock_heard(struct proposer *p,
                           uint64_t log_term);
 /* ...and whether nobody needs to be asked any more. */
 bool proposer_clock_is_settled(const struct proposer *p);
+/* In place of those of the config. A turn follows. */
+void proposer_set_limits(struct proposer *p, struct jsm_limits limits);
 
 #define PROPOSER_COUNTERS(X)                                                                       \
     X(entries_proposed, "entries put into the log by this node")                                   \

@@ -251,6 +251,10 @@ bool replica_accepts(struct replica *r, uint64_t id, const char *address);
 /* It is a member, as another one says: one of whose addition this one has not heard yet. There is
  * room for CB_CLUSTER_NODES_MAX; the oldest is forgotten. */
 void replica_know(struct replica *r, const struct replica_member *member);
+/* These members are reached elsewhere than the configuration says; replaces the last such list. */
+void replica_set_moved(struct replica *r, const struct replica_member *moved, size_t count);
+/* Where that id has moved to, else its address in the configuration, else as was told; or NULL. */
+const char *replica_address_of(const struct replica *r, uint64_t id);
 
 /* X(name, what). g*: the guards of docs/adr on libraft, which say what libraft does without them.
  */

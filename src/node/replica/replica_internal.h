@@ -138,6 +138,8 @@ struct replica {
     struct replica_conf_mark told;                     /* to the owner */
     struct replica_member known[CB_CLUSTER_NODES_MAX]; /* by the word of another; id 0: free */
     size_t known_next;                                 /* the oldest */
+    struct replica_member moved[CB_CLUSTER_NODES_MAX]; /* replica_set_moved */
+    size_t n_moved;
     uint64_t promote_at_ms;                            /* not before then, after one that failed */
 
     /* replica_snapshot.c */
@@ -162,8 +164,6 @@ struct replica *replica_of_io(const struct raft_io *io);
 uint64_t replica_now_ms(struct replica *r);
 /* The term of the entry at `index` as libraft has it in memory, 0 when it has none. */
 uint64_t replica_trail_term(const struct raft *raft, uint64_t index);
-/* The id's address in the group's present configuration, else as was told of it, else NULL. */
-const char *replica_address_of(const struct replica *r, uint64_t id);
 /* One voter per member; `out` is to be closed. */
 void replica_configuration(const struct replica_config *c, struct raft_configuration *out);
 

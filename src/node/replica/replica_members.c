@@ -174,7 +174,7 @@ static enum replica_change_result look_for(const struct replica *r, const struct
     for (size_t i = 0; i < n; i++) {
         bool same_id = there[i].id == m->id;
         bool same_name = strcmp(there[i].name, m->name) == 0;
-        bool same_address = strcmp(there[i].address, m->address) == 0;
+        bool same_address = strcmp(replica_address_of(r, there[i].id), m->address) == 0;
         if (same_id && same_name && same_address) {
             return REPLICA_CHANGE_NEEDLESS;
         }

@@ -21,9 +21,21 @@ uint64_t replica_trail_term(const struct raft *raft, uint64_t index)
     return index != 0 && index == t->snapshot.index ? t->snapshot.term : 0;
 }
 
+void replica_set_moved(struct replica *r, const struct replica_member *moved, size_t count)
+{
+    CB_ASSERT(count <= CB_CLUSTER_NODES_MAX);
+    memcpy(r->moved, moved, count * sizeof moved[0]);
+    r->n_moved = count;
+}
+
 const char *replica_address_of(const struct replica *r, uint64_t id)
 {
     const struct raft_configuration *c = &r->raft.configuration;
+    for (size_t i = 0; i < r->n_moved; i++) {
+        if (r->moved[i].id == id) {
+            return r->moved[i].address;
+        }
+    }
     for (unsigned i = 0; i < c->n; i++) {
         if (c->servers[i].id == id) {
             return replica_text_address(c->servers[i].address);
