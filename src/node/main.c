@@ -16,6 +16,18 @@ static int refuse(struct cb_buf *why)
     return 2;
 }
 
+static int check(const struct node_options *o)
+{
+    struct cb_buf error = CB_BUF_NULL;
+    struct tls *tls;
+    if (!tls_open(&tls, &o->tls, TLS_ROLE_NODE, &error)) {
+        return refuse(&error);
+    }
+    tls_close(tls);
+    cb_config_approve(&o->config, "coolbeans-node");
+    return EXIT_SUCCESS;
+}
+
 int main(int argc, char **argv)
 {
     static struct node_options options;
@@ -40,8 +52,7 @@ int main(int argc, char **argv)
     }
     cb_buf_fini(&text);
     if (options.config.only_check) {
-        cb_config_approve(&options.config, "coolbeans-node");
-        return EXIT_SUCCESS;
+        return check(&options);
     }
     (void)signal(SIGHUP, SIG_IGN); /* a reload that comes during the start must not end it */
     /* Bodies come and go on one thread; arenas of the others would only keep memory. */

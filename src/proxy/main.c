@@ -6,6 +6,13 @@
 
 #include "proxy/proxy.h"
 
+static int refuse(struct cb_buf *why)
+{
+    fprintf(stderr, "coolbeans-proxy: %.*s\n", (int)cb_buf_len(why), (const char *)why->base);
+    cb_buf_fini(why);
+    return 2;
+}
+
 int main(int argc, char **argv)
 {
     static struct proxy_options options;
@@ -21,12 +28,13 @@ int main(int argc, char **argv)
         printf("coolbeans-proxy %s\n", CB_VERSION);
         return EXIT_SUCCESS;
     case CB_OPTIONS_ERROR:
-        fprintf(stderr, "coolbeans-proxy: %.*s\n", (int)cb_buf_len(&text), (const char *)text.base);
-        cb_buf_fini(&text);
-        return 2;
+        return refuse(&text);
     }
     cb_config_set_log_level(&options.config, options.verbose > 0);
     if (options.config.only_check) {
+        if (!proxy_check(&options, &text)) {
+            return refuse(&text);
+        }
         cb_config_approve(&options.config, "coolbeans-proxy");
         return EXIT_SUCCESS;
     }

@@ -16,14 +16,6 @@
 
 /* Descriptors that are not for clients: listeners, channels, gRPC's own, the log. */
 #define DESCRIPTORS_KEPT 64
-/* How long the end waits for the cluster to learn that the clients are gone; it learns it anyway
- * when the session ends. */
-#define STOP_PATIENCE_NS (2 * CB_NS_PER_S)
-
-static uint64_t now(const struct proxy *p)
-{
-    return cb_clock_boottime_ns(p->clock);
-}
 
 /* ---- between engine and upstream ---- */
 
@@ -45,7 +37,7 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
 static void stream_message(void *ctx, uint32_t node, const struct wire_to_proxy *m)
 {
     struct proxy *p = ctx;
-    engine_stream_message(p->engine, node, m, now(p));
+    engine_stream_message(p->engine, node, m, proxy_now(p));
 }
 
 static void stream_garbage(void *ctx, uint32_t node, const char *why)
@@ -53,19 +45,19 @@ static void stream_garbage(void *ctx, uint32_t node, const char *why)
     struct proxy *p = ctx;
     cb_log(CB_LOG_ERROR, "upstream.garbage", "node=%s reason=\"%s\"",
            engine_node_address(p->engine, node), why);
-    engine_stream_garbage(p->engine, node, now(p));
+    engine_stream_garbage(p->engine, node, proxy_now(p));
 }
 
 static void stream_writable(void *ctx, uint32_t node)
 {
     struct proxy *p = ctx;
-    engine_stream_writable(p->engine, node, now(p));
+    engine_stream_writable(p->engine, node, proxy_now(p));
 }
 
 static void stream_closed(void *ctx, uint32_t node, const char *text, const char *leader)
 {
     struct proxy *p = ctx;
-    engine_stream_closed(p->engine, node, text, leader, now(p));
+    engine_stream_closed(p->engine, node, text, leader, proxy_now(p));
 }
 
 static void watch_open(void *ctx, uint32_t node)
@@ -76,7 +68,7 @@ static void watch_open(void *ctx, uint32_t node)
 static void watch_told(void *ctx, uint32_t node, const struct wire_leadership *m)
 {
     struct proxy *p = ctx;
-    engine_watch_told(p->engine, node, m, now(p));
+    engine_watch_told(p->engine, node, m, proxy_now(p));
     p->told[node] = *m;
     if (p->has_attached) {
         proxy_keep_nodes(p);
@@ -109,14 +101,14 @@ static void other_cluster(void *ctx, uint32_t node, uint64_t cluster, uint64_t o
 static void watch_closed(void *ctx, uint32_t node)
 {
     struct proxy *p = ctx;
-    engine_watch_closed(p->engine, node, now(p));
+    engine_watch_closed(p->engine, node, proxy_now(p));
 }
 
 /* Another process cannot have the same name and listeners on this host while this one serves. */
 static _Noreturn void superseded(void *ctx, struct cb_span address)
 {
     struct proxy *p = ctx;
-    if (p->options->name == NULL && !p->stopping && proxy_rename(p)) {
+    if (p->options->name == NULL && p->phase == PROXY_SERVING && proxy_rename(p)) {
         cb_die("coolbeans-proxy: a newer proxy with the name %s serves at %.*s, from a copy of %s: "
                "start this one again, it has another name now",
                p->name, (int)address.len, (const char *)address.ptr, p->state_dir);
@@ -134,7 +126,7 @@ static void closed_all(void *ctx)
     uv_handle_t *handles[] = {
         (uv_handle_t *)&p->prepare, (uv_handle_t *)&p->check,  (uv_handle_t *)&p->timer,
         (uv_handle_t *)&p->on_term, (uv_handle_t *)&p->on_int, (uv_handle_t *)&p->on_usr1,
-        (uv_handle_t *)&p->on_hup,
+        (uv_handle_t *)&p->on_usr2, (uv_handle_t *)&p->on_hup, (uv_handle_t *)&p->tls_timer,
     };
     for (size_t i = 0; i < sizeof handles / sizeof handles[0]; i++) {
         uv_close(handles[i], NULL);
@@ -155,16 +147,7 @@ static void closed_server(void *ctx)
 
 static void stop(uv_signal_t *signal, int number)
 {
-    struct proxy *p = signal->data;
-    if (p->stopping) {
-        return;
-    }
-    cb_log(CB_LOG_INFO, "proxy.stops", "signal=%d", number);
-    cb_service_notify("STOPPING=1");
-    p->stopping = true;
-    p->stop_by_ns = now(p) + STOP_PATIENCE_NS;
-    server_stop_listening(p->server);
-    engine_stop(p->engine, now(p));
+    proxy_leave(signal->data, number);
 }
 
 static void drain(uv_signal_t *signal, int number)
@@ -180,6 +163,8 @@ static void reload(uv_signal_t *signal, int number)
     struct proxy *p = signal->data;
     (void)number;
     proxy_options_reload(p->options);
+    engine_set_job_size_max(p->engine, (uint32_t)p->options->job_size_max);
+    proxy_tls_reload(p);
 }
 
 /* ---- turns of the loop ---- */
@@ -193,32 +178,32 @@ static void on_timer(uv_timer_t *timer)
 static void set_timer(struct proxy *p)
 {
     uint64_t wake = engine_wake_ns(p->engine);
-    if (p->stopping && p->stop_by_ns < wake) {
-        wake = p->stop_by_ns;
+    if (p->phase != PROXY_SERVING && p->phase_ends_ns < wake) {
+        wake = p->phase_ends_ns;
     }
     if (wake == p->timer_ns) {
         return;
     }
     p->timer_ns = wake;
-    uint64_t t = now(p);
+    uint64_t t = proxy_now(p);
     uint64_t wait_ms = wake > t ? (wake - t + CB_NS_PER_MS - 1) / CB_NS_PER_MS : 0;
     (void)uv_timer_start(&p->timer, on_timer, wait_ms, 0); /* fails only while closing */
 }
 
 static void end_turn(struct proxy *p)
 {
-    if (p->torn_down) {
-        return;
+    while (p->phase != PROXY_GONE) {
+        server_flush(p->server);
+        engine_flush(p->engine, proxy_now(p));
+        server_flush(p->server); /* what a fence has closed */
+        if (!proxy_leave_step(p)) {
+            set_timer(p);
+            return;
+        }
+        if (p->phase == PROXY_GONE) {
+            server_destroy(p->server, closed_server, p);
+        }
     }
-    server_flush(p->server);
-    engine_flush(p->engine, now(p));
-    server_flush(p->server); /* what a fence has closed */
-    if (p->stopping && (engine_is_stopped(p->engine) || now(p) >= p->stop_by_ns)) {
-        p->torn_down = true;
-        server_destroy(p->server, closed_server, p);
-        return;
-    }
-    set_timer(p);
 }
 
 static void on_prepare(uv_prepare_t *prepare)
@@ -255,6 +240,7 @@ static void start_handles(struct proxy *p)
     (void)uv_check_start(&p->check, on_check);
     catch_signal(p, &p->on_term, stop, SIGTERM);
     catch_signal(p, &p->on_int, stop, SIGINT);
+    catch_signal(p, &p->on_usr2, stop, SIGUSR2);
     catch_signal(p, &p->on_usr1, drain, SIGUSR1);
     catch_signal(p, &p->on_hup, reload, SIGHUP);
 }
@@ -296,7 +282,7 @@ static void create_engine(struct proxy *p)
         .facts = proxy_facts,
         .note = proxy_note,
     };
-    p->engine = engine_create(&config, &ops, now(p));
+    p->engine = engine_create(&config, &ops, proxy_now(p));
 }
 
 static void create_upstream(struct proxy *p)
@@ -342,6 +328,7 @@ static void start(struct proxy *p)
         cb_die("coolbeans-proxy: no event loop: %s", uv_strerror(e));
     }
     p->server = server_create(&p->loop, p->clock, clients_max());
+    proxy_tls_open(p);
     proxy_listen(p);
     proxy_become_user(p->options->user);
     proxy_remember(p);
@@ -352,6 +339,7 @@ static void start(struct proxy *p)
     create_engine(p);
     start_handles(p);
     server_start(p->server, p->engine);
+    proxy_take_over(p);
     proxy_tell_ready(p);
 }
 
@@ -360,13 +348,15 @@ void proxy_run(struct proxy_options *options)
     struct proxy *p = cb_calloc(1, sizeof *p);
     p->options = options;
     p->clock = cb_clock_system();
-    p->started_ns = now(p);
+    p->started_ns = proxy_now(p);
     warn_about(options);
     start(p);
     (void)uv_run(&p->loop, UV_RUN_DEFAULT); /* until closed_all */
     engine_destroy(p->engine);
     int e = uv_loop_close(&p->loop);
     CB_ASSERT(e == 0);
+    tls_close(p->tls);
+    tls_close(p->client_tls);
     cb_free(p->state_dir);
     cb_free(p);
 }

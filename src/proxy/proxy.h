@@ -9,7 +9,11 @@
 
 #include "proxy/proxy_options.h"
 
-/* Returns after SIGTERM or SIGINT, when the clients' connections are closed in the cluster too. */
+/* For --check-config: whether the files that the options name will do. */
+CB_MUST_USE bool proxy_check(const struct proxy_options *options, struct cb_buf *error);
+
+/* Returns after SIGTERM or SIGINT, when the clients' connections are closed in the cluster too; or
+ * after SIGUSR2, when they are handed over. */
 void proxy_run(struct proxy_options *options);
 
 #endif

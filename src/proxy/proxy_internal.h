@@ -11,6 +11,26 @@
 #include "proxy/server/server.h"
 #include "proxy/upstream/upstream.h"
 
+/* In the service manager's descriptor store: the clients, between two processes. */
+#define PROXY_PARCEL_NAME "stored-clients"
+
+/* See proxy_leave.c. */
+enum proxy_phase {
+    PROXY_SERVING,
+    PROXY_DRAINING,
+    PROXY_SETTLING,
+    PROXY_CLOSING,
+    PROXY_GONE, /* nothing more may be sent, to clients or to the cluster */
+};
+
+/* One address of the options. */
+struct proxy_port {
+    struct cb_addr address;
+    struct server_port server;
+    char name[40]; /* how the names of its sockets in the descriptor store begin */
+    size_t n_sockets;
+};
+
 struct proxy {
     struct proxy_options *options;
     const struct cb_clock *clock;
@@ -22,14 +42,21 @@ struct proxy {
     uv_signal_t on_term;
     uv_signal_t on_int;
     uv_signal_t on_usr1;
+    uv_signal_t on_usr2;
     uv_signal_t on_hup;
     struct server *server;
     struct engine *engine;
     struct upstream *upstream;
     struct rpc *rpc;
-    bool stopping;
-    bool torn_down;
-    uint64_t stop_by_ns;
+    struct tls *tls;        /* in the cluster; NULL: none */
+    struct tls *client_tls; /* of --listen-tls; NULL: none */
+    uv_timer_t tls_timer;
+    struct proxy_port ports[PROXY_ADDRESSES_MAX];
+    size_t n_ports;
+    int parcel_fd; /* what the last process has handed over; -1: nothing */
+    enum proxy_phase phase;
+    uint64_t phase_ends_ns; /* at the latest */
+    bool hands_over;
     uint64_t detached_ns; /* since when there is no leader; 0: there is one */
     bool told_detached;
     /* For `stats`. */
@@ -50,8 +77,30 @@ struct proxy {
     uint32_t n_nodes;
 };
 
-/* --- proxy_start.c --- */
+static inline uint64_t proxy_now(const struct proxy *p)
+{
+    return cb_clock_boottime_ns(p->clock);
+}
+
+/* --- proxy_listen.c --- */
 void proxy_listen(struct proxy *p);
+/* Once this process has closed them too, new clients are refused. */
+void proxy_unstore_listeners(const struct proxy *p);
+
+/* --- proxy_leave.c --- */
+/* Begins a restart for SIGUSR2, else a stop. */
+void proxy_leave(struct proxy *p, int signal);
+/* After each flush. True: the next phase has begun. */
+bool proxy_leave_step(struct proxy *p);
+/* Between server_start and the first turn of the loop. */
+void proxy_take_over(struct proxy *p);
+
+/* --- proxy_tls.c --- */
+void proxy_tls_open(struct proxy *p);
+void proxy_tls_reload(struct proxy *p);
+
+/* --- proxy_start.c --- */
+_Noreturn void proxy_die_of(const struct cb_buf *error);
 void proxy_become_user(const char *user);
 void proxy_tell_ready(const struct proxy *p);
 

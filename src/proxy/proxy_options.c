@@ -3,20 +3,25 @@
 #include <string.h>
 
 #include "common/base/cb_mem.h"
+#include "common/tls/tls_options.h"
 
 #define CONFIG_FILE "proxy.conf"
 #define AT(member) offsetof(struct proxy_options, member)
 #define STR(x) STR_(x)
 #define STR_(x) #x
+#define RESTART_DRAIN STR(PROXY_DRAIN_RESTART_S) "s"
+
+_Static_assert(AT(config) == 0, "see cb_config.h");
 
 static const struct cb_option table[] = {
-    CB_CONFIG_OPTIONS(AT(config), CONFIG_FILE),
+    CB_CONFIG_OPTIONS(CONFIG_FILE),
     {.long_name = "nodes",
      .kind = CB_OPTION_LIST,
      .arg = "HOST:PORT,...",
      .required = true,
      .offset = AT(nodes_given),
      .help = "the gRPC addresses of the cluster's nodes; may be given again"},
+    TLS_OPTIONS(AT(tls)),
     {.long_name = "name",
      .kind = CB_OPTION_STRING,
      .arg = "NAME",
@@ -34,6 +39,14 @@ static const struct cb_option table[] = {
      .arg = "ADDR",
      .offset = AT(listen),
      .help = "listen on ADDR, ADDR:PORT or unix:PATH; may be given again (default all addresses)"},
+    {.long_name = "listen-tls",
+     .kind = CB_OPTION_LIST,
+     .arg = "ADDR",
+     .offset = AT(listen_tls),
+     .help = "the same for clients that speak TLS; with it, --listen has no default"},
+    TLS_OPTION(AT(client_tls), cert, "client-tls-cert", "FILE", "the certificate shown to them"),
+    TLS_OPTION(AT(client_tls), key, "client-tls-key", "FILE", "its key, if not in the same file"),
+    TLS_OPTION(AT(client_tls), ca, "client-tls-ca", "FILE", "they need a certificate of this CA"),
     {.short_name = 'p',
      .long_name = "port",
      .kind = CB_OPTION_NUMBER,
@@ -47,8 +60,17 @@ static const struct cb_option table[] = {
      .kind = CB_OPTION_NUMBER,
      .arg = "BYTES",
      .def = STR(CB_JOB_SIZE_DEFAULT),
+     .reloads = true,
      .offset = AT(job_size_max),
      .help = "the largest job that clients may put, up to 4194304"},
+    {.long_name = "drain-timeout",
+     .kind = CB_OPTION_DURATION,
+     .arg = "TIME",
+     .max = 3600 * CB_NS_PER_S,
+     .reloads = true,
+     .offset = AT(drain_timeout_ns),
+     .help = "before closing a client, wait so long for it to hold and await nothing (default: 0 "
+             "at a stop; at a restart, which keeps all but TLS clients, " RESTART_DRAIN ")"},
     {.long_name = "http",
      .kind = CB_OPTION_ADDRESS,
      .arg = "ADDR:PORT",
@@ -160,9 +182,9 @@ static bool parse_nodes(struct proxy_options *o, struct cb_buf *error)
 /* "::" is for IPv4 too, unless somebody has said which addresses of IPv4 he wants. */
 static void set_families(struct proxy_options *o)
 {
-    for (size_t i = 0; i < o->listen.len * o->listen.len; i++) {
-        struct cb_addr *a = &o->addresses[i / o->listen.len];
-        const struct cb_addr *other = &o->addresses[i % o->listen.len];
+    for (size_t i = 0; i < o->n_addresses * o->n_addresses; i++) {
+        struct cb_addr *a = &o->addresses[i / o->n_addresses];
+        const struct cb_addr *other = &o->addresses[i % o->n_addresses];
         if (a->kind == CB_ADDR_IPV6 && other->kind == CB_ADDR_IPV4 && a->port == other->port) {
             a->is_beside_ipv4 = true;
         }
@@ -172,14 +194,17 @@ static void set_families(struct proxy_options *o)
 /* ADDR:PORT, else ADDR with the port of -p. */
 static bool parse_listeners(struct proxy_options *o, struct cb_buf *error)
 {
-    for (size_t i = 0; i < o->listen.len; i++) {
-        const char *text = o->listen.items[i];
+    o->n_addresses = o->listen.len + o->listen_tls.len;
+    for (size_t i = 0; i < o->n_addresses; i++) {
+        bool is_plain = i < o->listen.len;
+        const char *text = is_plain ? o->listen.items[i] : o->listen_tls.items[i - o->listen.len];
         enum cb_addr_result r = cb_addr_from_host(&o->addresses[i], text, (uint16_t)o->port);
         if (r != CB_ADDR_OK) {
             r = cb_addr_parse(&o->addresses[i], text);
         }
         if (r != CB_ADDR_OK) {
-            cb_buf_printf(error, "-l: '%s': %s", text, cb_addr_strerror(r));
+            cb_buf_printf(error, "%s: '%s': %s", is_plain ? "-l" : "--listen-tls", text,
+                          cb_addr_strerror(r));
             return false;
         }
     }
@@ -213,6 +238,21 @@ static bool check_http(const struct proxy_options *o, struct cb_buf *error)
     return ok;
 }
 
+static bool check_client_tls(const struct proxy_options *o, struct cb_buf *error)
+{
+    const struct tls_config *c = &o->client_tls;
+    if (o->listen_tls.len > 0 && c->cert == NULL) {
+        cb_buf_append_str(error, "--listen-tls needs a certificate: give --client-tls-cert FILE");
+        return false;
+    }
+    if (o->listen_tls.len == 0 && (c->cert != NULL || c->key != NULL || c->ca != NULL)) {
+        cb_buf_append_str(error, "--client-tls-cert, -key and -ca protect only the addresses of "
+                                 "--listen-tls: give one");
+        return false;
+    }
+    return true;
+}
+
 static void clamp_job_size(struct proxy_options *o)
 {
     if (o->job_size_max > CB_JOB_SIZE_MAX) {
@@ -224,12 +264,13 @@ static void clamp_job_size(struct proxy_options *o)
 enum cb_options_result
 proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_buf *text)
 {
-    enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, o, text);
+    o->drain_timeout_ns = PROXY_DRAIN_UNSET;
+    enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, text);
     if (r != CB_OPTIONS_OK) {
         return r;
     }
     if (!parse_nodes(o, text) || !parse_listeners(o, text) || !check_name(o, text) ||
-        !check_http(o, text)) {
+        !check_http(o, text) || !check_client_tls(o, text)) {
         cb_config_blame(&o->config, text);
         return CB_OPTIONS_ERROR;
     }
@@ -246,7 +287,7 @@ void proxy_options_reload(struct proxy_options *o)
     struct cb_buf error = CB_BUF_NULL;
     if (proxy_options_parse(fresh, o->config.argc, o->config.argv, &error) == CB_OPTIONS_OK) {
         cb_config_set_log_level(&fresh->config, fresh->verbose > 0);
-        cb_config_take_up(&spec, o, fresh);
+        cb_config_take_up(&spec, &o->config, &fresh->config);
     } else {
         cb_config_refuse(&error);
     }

@@ -13,14 +13,24 @@
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_config.h"
+#include "common/tls/tls.h"
+
+#define PROXY_ADDRESSES_MAX (2 * CB_OPTION_LIST_MAX)
+/* Without --drain-timeout a stop closes the clients at once, as beanstalkd does. */
+#define PROXY_DRAIN_UNSET UINT64_MAX
+#define PROXY_DRAIN_RESTART_S 10
 
 struct proxy_options {
     /* As given. */
     struct cb_config config;
+    struct tls_config tls;
     struct cb_option_list nodes_given;
     const char *name;             /* NULL: one that the proxy makes */
     const char *state_dir;        /* NULL: what the service manager says, if it does */
-    struct cb_option_list listen; /* empty: all addresses */
+    struct cb_option_list listen; /* both empty: all addresses, without TLS */
+    struct cb_option_list listen_tls;
+    struct tls_config client_tls;
+    uint64_t drain_timeout_ns;
     uint64_t port;
     uint64_t job_size_max;
     const char *http; /* NULL: none */
@@ -37,7 +47,8 @@ struct proxy_options {
     const char *nodes[CB_CLUSTER_NODES_MAX];
     char node_texts[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX]; /* what `nodes` point to */
     uint32_t n_nodes;
-    struct cb_addr addresses[CB_OPTION_LIST_MAX];
+    struct cb_addr addresses[PROXY_ADDRESSES_MAX]; /* of `listen`, then of `listen_tls` */
+    size_t n_addresses;
     bool job_size_clamped;
     bool ignores_binlog; /* some of beanstalkd's options about its log were given */
 };
@@ -46,7 +57,7 @@ struct proxy_options {
 CB_MUST_USE enum cb_options_result
 proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_buf *text);
 
-/* For SIGHUP: reads the file again, sets the level of the log and changes the reloadable limits in
+/* For SIGHUP: reads the file again, sets the level of the log and changes the reloadable options in
  * `o`, which the caller puts into effect. A file that will not do changes nothing. Logs either. */
 void proxy_options_reload(struct proxy_options *o);
 

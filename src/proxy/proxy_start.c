@@ -11,44 +11,9 @@
 #include "common/sys/cb_service.h"
 #include "proxy/proxy_internal.h"
 
-static _Noreturn void die_of(const struct cb_buf *error)
+_Noreturn void proxy_die_of(const struct cb_buf *error)
 {
     cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(error), (const char *)cb_buf_span(error).ptr);
-}
-
-static void listen_handed_over(struct proxy *p, int count)
-{
-    struct cb_buf error = CB_BUF_NULL;
-    if (p->options->listen.len > 0) {
-        cb_log(CB_LOG_WARN, "proxy.listen_ignored",
-               "reason=\"-l and -p have no effect: the service manager handed over %d sockets\"",
-               count);
-    }
-    for (int fd = CB_SERVICE_FIRST_FD; fd < CB_SERVICE_FIRST_FD + count; fd++) {
-        if (!server_listen_fd(p->server, fd, &error)) {
-            die_of(&error);
-        }
-    }
-}
-
-void proxy_listen(struct proxy *p)
-{
-    const struct proxy_options *o = p->options;
-    const struct cb_addr any = {.kind = CB_ADDR_IPV6, .host = "::", .port = (uint16_t)o->port};
-    struct cb_buf error = CB_BUF_NULL;
-    int handed_over = cb_service_listen_fds();
-    if (handed_over > 0) {
-        listen_handed_over(p, handed_over);
-        return;
-    }
-    if (o->listen.len == 0 && !server_listen(p->server, &any, &error)) {
-        die_of(&error);
-    }
-    for (size_t i = 0; i < o->listen.len; i++) {
-        if (!server_listen(p->server, &o->addresses[i], &error)) {
-            die_of(&error);
-        }
-    }
 }
 
 void proxy_become_user(const char *user)

@@ -209,8 +209,7 @@ static bool load(struct cb_config *c, struct cb_buf *error)
     return ok;
 }
 
-/* The level becomes a literal, which outlives the text that a reload has read it from. */
-static bool check_log_level(struct cb_config *c, struct cb_buf *error)
+static bool check_log_level(const struct cb_config *c, struct cb_buf *error)
 {
     enum cb_log_level level;
     if (!cb_log_level_parse(c->log_level, &level)) {
@@ -218,7 +217,6 @@ static bool check_log_level(struct cb_config *c, struct cb_buf *error)
                       c->log_level);
         return false;
     }
-    c->log_level = cb_log_level_name(level);
     return true;
 }
 
@@ -242,15 +240,14 @@ enum cb_options_result cb_config_parse(struct cb_config *c,
                                        const char *file,
                                        int argc,
                                        char **argv,
-                                       void *values,
                                        struct cb_buf *text)
 {
-    struct reader r = {.spec = spec, .values = values};
+    struct reader r = {.spec = spec, .values = c};
     r.given = cb_calloc(spec->count, sizeof *r.given);
     r.lines = cb_calloc(spec->count, sizeof *r.lines);
     c->argc = argc;
     c->argv = argv;
-    enum cb_options_result result = cb_options_parse_flags(spec, argc, argv, values, r.given, text);
+    enum cb_options_result result = cb_options_parse_flags(spec, argc, argv, c, r.given, text);
     if (result == CB_OPTIONS_HELP) {
         cb_options_help(spec, text);
     } else if (result == CB_OPTIONS_OK) {
@@ -283,9 +280,14 @@ void cb_config_set_log_level(const struct cb_config *c, bool verbose)
 
 /* ---- reloading ---- */
 
+static bool is_string(const struct cb_option *o)
+{
+    return o->kind == CB_OPTION_STRING || o->kind == CB_OPTION_ADDRESS;
+}
+
 static size_t size_of(const struct cb_option *o)
 {
-    if (o->kind == CB_OPTION_STRING || o->kind == CB_OPTION_ADDRESS) {
+    if (is_string(o)) {
         return sizeof(const char *);
     }
     return o->kind == CB_OPTION_FLAG ? sizeof(bool) : sizeof(uint64_t);
@@ -307,29 +309,43 @@ static bool same_list(const struct cb_option_list *a, const struct cb_option_lis
 
 static bool same_value(const struct cb_option *o, const void *a, const void *b)
 {
-    if (o->kind == CB_OPTION_STRING || o->kind == CB_OPTION_ADDRESS) {
+    if (is_string(o)) {
         return same_text(*(const char *const *)a, *(const char *const *)b);
     }
     return o->kind == CB_OPTION_LIST ? same_list(a, b) : memcmp(a, b, size_of(o)) == 0;
 }
 
-void cb_config_take_up(const struct cb_options *spec, void *running, const void *fresh)
+static void
+copy_value(const struct cb_option *o, struct cb_config *to, const struct cb_config *from)
+{
+    void *value = (char *)to + o->offset;
+    CB_ASSERT(o->kind != CB_OPTION_LIST);
+    memcpy(value, (const char *)from + o->offset, size_of(o));
+    if (is_string(o)) {
+        const char **string = value;
+        uintptr_t place = (uintptr_t)*string - (uintptr_t)from->text;
+        *string = place < sizeof from->text ? to->reloaded_text + place : *string;
+    }
+}
+
+void cb_config_take_up(const struct cb_options *spec,
+                       struct cb_config *running,
+                       const struct cb_config *fresh)
 {
     struct cb_buf changed = CB_BUF_NULL;
     for (const struct cb_option *o = spec->options; o < spec->options + spec->count; o++) {
-        void *to = (char *)running + o->offset;
-        const void *from = (const char *)fresh + o->offset;
-        if (!is_key(o) || same_value(o, to, from)) {
-            continue;
-        }
-        if (o->reloads) {
-            CB_ASSERT(o->kind != CB_OPTION_LIST);
-            memcpy(to, from, size_of(o));
+        bool differs = is_key(o) &&
+                       !same_value(o, (char *)running + o->offset, (const char *)fresh + o->offset);
+        if (differs && o->reloads) {
             cb_buf_printf(&changed, "%s%s", cb_buf_len(&changed) > 0 ? "," : "", o->long_name);
-        } else {
+        } else if (differs) {
             cb_log(CB_LOG_WARN, "config.needs_restart", "key=%s", o->long_name);
         }
+        if (o->reloads) { /* an unchanged string may have moved in the file */
+            copy_value(o, running, fresh);
+        }
     }
+    memcpy(running->reloaded_text, fresh->text, sizeof fresh->text);
     cb_buf_append(&changed, "", 1);
     cb_log(CB_LOG_INFO, "config.reloaded", "changed=\"%s\"",
            (const char *)cb_buf_span(&changed).ptr);
@@ -338,6 +354,6 @@ void cb_config_take_up(const struct cb_options *spec, void *running, const void 
 
 void cb_config_refuse(const struct cb_buf *error)
 {
-    cb_log(CB_LOG_ERROR, "config.refused", "err=\"%.*s\" effect=\"the old options stay\"",
+    cb_log(CB_LOG_ERROR, "config.refused", "err=\"%.*s\" effect=\"what was in use stays\"",
            (int)cb_buf_len(error), (const char *)cb_buf_span(error).ptr);
 }

@@ -17,7 +17,7 @@
 #define CB_CONFIG_DIR "/etc/coolbeans"
 #define CB_CONFIG_SIZE_MAX 65536
 
-/* A member of the daemon's struct of options. */
+/* The first member of the daemon's struct of options. */
 struct cb_config {
     const char *path_given;
     bool only_check;
@@ -25,33 +25,34 @@ struct cb_config {
 
     char path[PATH_MAX]; /* of the file that was read; empty: none */
     char text[CB_CONFIG_SIZE_MAX + 1];
-    int argc; /* to parse them again */
+    char reloaded_text[CB_CONFIG_SIZE_MAX + 1]; /* for the strings that a reload has set */
+    int argc;                                   /* to parse them again */
     char **argv;
 };
 
-/* The rows of the table for a struct cb_config at offset `at`; `file` is the file's usual name. */
+/* The rows of the table for it; `file` is the file's usual name. */
 /* clang-format off */
-#define CB_CONFIG_OPTIONS(at, file)                                                                \
+#define CB_CONFIG_OPTIONS(file)                                                                    \
     {.long_name = "config", .kind = CB_OPTION_STRING, .arg = "FILE", .flag_only = true,            \
-     .offset = (at) + offsetof(struct cb_config, path_given),                                      \
+     .offset = offsetof(struct cb_config,        path_given),                                      \
      .help = "read options from FILE, as lines of 'name = value'; a flag wins over the file "      \
              "(default for the service and for --check-config: " CB_CONFIG_DIR "/" file ")"},      \
     {.long_name = "check-config", .kind = CB_OPTION_FLAG, .flag_only = true,                       \
-     .offset = (at) + offsetof(struct cb_config, only_check),                                      \
+     .offset = offsetof(struct cb_config,        only_check),                                      \
      .help = "say whether the options will do, and exit"},                                         \
     {.long_name = "log-level", .kind = CB_OPTION_STRING, .arg = "LEVEL", .def = "info",            \
-     .reloads = true, .offset = (at) + offsetof(struct cb_config, log_level),                      \
+     .reloads = true, .offset = offsetof(struct cb_config,        log_level),                      \
      .help = "error, warn, info or debug"}
 /* clang-format on */
 
-/* As cb_options_parse, for the zeroed struct at `values`, of which `c` is a member. `file` is the
+/* As cb_options_parse, for the zeroed struct that begins with `c`. `file` is the
  * file's usual name. `text` receives the help or the error. */
 CB_MUST_USE enum cb_options_result cb_config_parse(struct cb_config *c,
                                                    const struct cb_options *spec,
                                                    const char *file,
                                                    int argc,
                                                    char **argv,
-                                                   void *values,
+
                                                    struct cb_buf *text);
 
 /* Names the file at the end of an `error` that the daemon's own checks have found. */
@@ -63,7 +64,9 @@ void cb_config_set_log_level(const struct cb_config *c, bool verbose);
 
 /* Copies the options that are marked `reloads` from `fresh` to `running`, and logs which have
  * changed and which others wait for a restart. */
-void cb_config_take_up(const struct cb_options *spec, void *running, const void *fresh);
+void cb_config_take_up(const struct cb_options *spec,
+                       struct cb_config *running,
+                       const struct cb_config *fresh);
 /* Logs that a reload has changed nothing, and why. */
 void cb_config_refuse(const struct cb_buf *error);
 

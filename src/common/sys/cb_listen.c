@@ -173,20 +173,30 @@ static bool get_address(int fd, union address *at)
     return true;
 }
 
+static bool format(const union address *at, char out[static CB_ADDRESS_MAX])
+{
+    bool is_v6 = at->any.sa_family == AF_INET6;
+    struct cb_addr a = {.kind = is_v6 ? CB_ADDR_IPV6 : CB_ADDR_IPV4};
+    a.port = ntohs(is_v6 ? at->v6.sin6_port : at->v4.sin_port);
+    const void *host = is_v6 ? (const void *)&at->v6.sin6_addr : (const void *)&at->v4.sin_addr;
+    if (inet_ntop(at->any.sa_family, host, a.host, sizeof a.host) == NULL) {
+        return false;
+    }
+    cb_addr_format(&a, out);
+    return true;
+}
+
 bool cb_listen_where(int fd, char out[static CB_ADDRESS_MAX])
 {
     union address at = {.v6 = {0}};
-    struct cb_addr a = {.kind = CB_ADDR_IPV4};
-    if (!get_address(fd, &at)) {
-        return false;
-    }
-    bool is_v6 = at.any.sa_family == AF_INET6;
-    a.kind = is_v6 ? CB_ADDR_IPV6 : CB_ADDR_IPV4;
-    a.port = ntohs(is_v6 ? at.v6.sin6_port : at.v4.sin_port);
-    const void *host = is_v6 ? (const void *)&at.v6.sin6_addr : (const void *)&at.v4.sin_addr;
-    CB_ASSERT(inet_ntop(at.any.sa_family, host, a.host, sizeof a.host) != NULL);
-    cb_addr_format(&a, out);
-    return true;
+    return get_address(fd, &at) && format(&at, out);
+}
+
+bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX])
+{
+    union address at = {.v6 = {0}};
+    socklen_t len = sizeof at;
+    return getpeername(fd, &at.any, &len) == 0 && format(&at, out);
 }
 
 static bool is_listening(int fd)

@@ -39,6 +39,8 @@ void cb_listen_close(struct cb_listen *l);
 
 /* Where a socket is bound, as cb_addr_parse reads it; false: no TCP address. */
 CB_MUST_USE bool cb_listen_where(int fd, char out[static CB_ADDRESS_MAX]);
+/* The same for the other end of a connection. */
+CB_MUST_USE bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX]);
 /* Where this process listens at that port, with a blank between: for libraries that do not tell. */
 void cb_listen_find(uint16_t port, struct cb_buf *out);
 

@@ -112,11 +112,6 @@ bool cb_log_enabled(enum cb_log_level level)
     return (int)level <= atomic_load_explicit(&state.level, memory_order_relaxed);
 }
 
-const char *cb_log_level_name(enum cb_log_level level)
-{
-    return levels[level].name;
-}
-
 bool cb_log_level_parse(const char *text, enum cb_log_level *out)
 {
     for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {

@@ -53,7 +53,6 @@ void cb_log_set_level(enum cb_log_level level);
 bool cb_log_enabled(enum cb_log_level level);
 /* "error", "warn", "info" or "debug"; false for anything else. */
 bool cb_log_level_parse(const char *text, enum cb_log_level *out);
-const char *cb_log_level_name(enum cb_log_level level);
 
 /* `event` is a string literal: it is kept. Control characters in the line become '?'. */
 void cb_log(enum cb_log_level level, const char *event, const char *fmt, ...) CB_PRINTF(3, 4);

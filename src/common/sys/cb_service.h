@@ -9,9 +9,12 @@
 #ifndef CB_COMMON_SYS_CB_SERVICE_H
 #define CB_COMMON_SYS_CB_SERVICE_H
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #define CB_SERVICE_FIRST_FD 3
+#define CB_SERVICE_NAME_MAX 256 /* of a descriptor, with the NUL */
 
 /* "READY=1", "STOPPING=1", "STATUS=...". */
 void cb_service_notify(const char *state);
@@ -21,9 +24,23 @@ void cb_service_notify(const char *state);
  * No effect once READY=1 was told. */
 void cb_service_progress(void);
 
+/* The start or stop that is under way may take so much longer. */
+void cb_service_ask_for_time(uint64_t ns);
+
 /* How many sockets were handed to this process, from CB_SERVICE_FIRST_FD on; they are made
  * close-on-exec. */
 int cb_service_listen_fds(void);
+
+/* Under which name one of them was handed over; empty: none. */
+void cb_service_fd_name(int fd, char out[static CB_SERVICE_NAME_MAX]);
+
+/* Whether the service manager keeps descriptors for the next process, as $FDSTORE says. */
+bool cb_service_has_store(void);
+/* It keeps a duplicate of `fd` over restarts, until the service stops. 0, or errno's value. */
+int cb_service_store(const char *name, int fd);
+void cb_service_unstore(const char *name);
+/* Until the service manager has done what it was told, or for a few seconds. */
+void cb_service_wait(void);
 
 /* Raises the soft limit of open descriptors to the hard one; returns what holds afterwards. */
 uint64_t cb_service_raise_descriptor_limit(void);

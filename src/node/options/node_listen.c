@@ -38,7 +38,7 @@ enum node_host node_listen_lookup(const struct cb_addr *a, char first[static CB_
 static bool has_others_elsewhere(const struct node_options *o, node_lookup_fn lookup)
 {
     if (o->n_members == 1) {
-        return o->insecure;
+        return node_options_may_listen_outside(o);
     }
     for (size_t i = 0; i < o->n_members; i++) {
         struct cb_addr a;
@@ -83,12 +83,12 @@ bool node_listen_choose(struct node_options *o, node_lookup_fn lookup, struct cb
     }
     bool is_loopback = lookup(&own, first) == NODE_HOST_LOOPBACK;
     bool is_out_of_reach = is_loopback && has_others_elsewhere(o, lookup);
-    if (is_out_of_reach && o->insecure) {
+    if (is_out_of_reach && node_options_may_listen_outside(o)) {
         listen_everywhere(o, &own, first);
     } else if (is_out_of_reach) {
         explain(&own, first, error);
         return false;
-    } else if (!is_loopback && !o->insecure) {
+    } else if (!is_loopback && !node_options_may_listen_outside(o)) {
         node_options_explain_insecure(o->listen_grpc, error);
         return false;
     }

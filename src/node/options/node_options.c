@@ -7,12 +7,15 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
+#include "common/tls/tls_options.h"
 
 #define CONFIG_FILE "node.conf"
 #define AT(member) offsetof(struct node_options, member)
 
+_Static_assert(AT(config) == 0, "see cb_config.h");
+
 static const struct cb_option table[] = {
-    CB_CONFIG_OPTIONS(AT(config), CONFIG_FILE),
+    CB_CONFIG_OPTIONS(CONFIG_FILE),
     {.long_name = "name",
      .kind = CB_OPTION_STRING,
      .arg = "NAME",
@@ -47,6 +50,7 @@ static const struct cb_option table[] = {
      .arg = "ADDR:PORT",
      .offset = AT(http),
      .help = "serve /healthz and /status there over HTTP"},
+    TLS_OPTIONS(AT(tls)),
     {.long_name = "insecure",
      .kind = CB_OPTION_FLAG,
      .offset = AT(insecure),
@@ -304,12 +308,19 @@ static bool parse_members(struct node_options *o, struct cb_buf *error)
     return for_each_item(o, &o->join_given, add_target, error);
 }
 
+bool node_options_may_listen_outside(const struct node_options *o)
+{
+    return o->insecure || o->tls.cert != NULL;
+}
+
 void node_options_explain_insecure(const char *address, struct cb_buf *error)
 {
-    cb_buf_printf(error,
-                  "%s is not a loopback address, and nothing is encrypted or authenticated yet: "
-                  "give --insecure if only trusted machines reach it",
-                  address);
+    cb_buf_printf(
+        error,
+        "%s is not a loopback address, and this node has no certificate: install a bundle of "
+        "'coolbeans cluster new', or "
+        "give --insecure if only trusted machines reach it",
+        address);
 }
 
 static bool choose_listen(struct node_options *o, struct cb_buf *error)
@@ -329,7 +340,7 @@ static bool choose_listen(struct node_options *o, struct cb_buf *error)
         return false;
     }
     /* What a name stands for, node_listen.c looks up. */
-    if (!o->insecure && a.kind != CB_ADDR_NAME && !cb_addr_is_loopback(&a)) {
+    if (!node_options_may_listen_outside(o) && a.kind != CB_ADDR_NAME && !cb_addr_is_loopback(&a)) {
         node_options_explain_insecure(o->listen_grpc, error);
         return false;
     }
@@ -391,7 +402,7 @@ enum cb_options_result
 node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf *text)
 {
     memset(o, 0, sizeof(*o));
-    enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, o, text);
+    enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, text);
     if (r != CB_OPTIONS_OK) {
         return r;
     }
@@ -410,7 +421,7 @@ void node_options_reload(struct node_options *o)
     struct cb_buf error = CB_BUF_NULL;
     if (node_options_parse(fresh, o->config.argc, o->config.argv, &error) == CB_OPTIONS_OK) {
         cb_config_set_log_level(&fresh->config, fresh->verbose > 0);
-        cb_config_take_up(&spec, o, fresh);
+        cb_config_take_up(&spec, &o->config, &fresh->config);
     } else {
         cb_config_refuse(&error);
     }

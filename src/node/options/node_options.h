@@ -13,10 +13,12 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_config.h"
+#include "common/tls/tls.h"
 #include "node/roster/roster.h"
 
 struct node_options {
     struct cb_config config;
+    struct tls_config tls;
     const char *name;
     const char *data_dir;
     struct cb_option_list cluster_given;
@@ -53,10 +55,12 @@ struct node_options {
 enum cb_options_result
 node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf *text);
 
-/* For SIGHUP: reads the file again, sets the level of the log and changes the reloadable limits in
+/* For SIGHUP: reads the file again, sets the level of the log and changes the reloadable options in
  * `o`, which the caller puts into effect. A file that will not do changes nothing. Logs either. */
 void node_options_reload(struct node_options *o);
 
+/* Whether gRPC and raft may listen on other addresses than loopback. */
+bool node_options_may_listen_outside(const struct node_options *o);
 /* Why one may not listen there without --insecure. */
 void node_options_explain_insecure(const char *address, struct cb_buf *error);
 

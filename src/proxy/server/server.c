@@ -16,6 +16,7 @@ struct server *server_create(uv_loop_t *loop, const struct cb_clock *clock, uint
     cb_list_init(&s->listeners);
     cb_list_init(&s->conns);
     cb_list_init(&s->dirty);
+    cb_list_init(&s->handshakes);
     return s;
 }
 
@@ -31,6 +32,7 @@ static void free_if_done(struct server *s)
     }
     void (*cb)(void *) = s->destroyed;
     void *ctx = s->destroyed_ctx;
+    cb_buf_fini(&s->plain);
     cb_free(s);
     cb(ctx);
 }
@@ -63,10 +65,11 @@ static bool adopt(struct server_listener *l, int fd)
     return e == 0;
 }
 
-bool server_listen_fd(struct server *s, int fd, struct cb_buf *error)
+bool server_listen_fd(struct server *s, int fd, struct server_port port, struct cb_buf *error)
 {
     struct server_listener *l = cb_calloc(1, sizeof *l);
     l->server = s;
+    l->port = port;
     if (!server_socket_describe(fd, l->address, &l->is_unix)) {
         cb_buf_printf(error, "descriptor %d is no listening stream socket", fd);
         cb_free(l);
@@ -81,31 +84,49 @@ bool server_listen_fd(struct server *s, int fd, struct cb_buf *error)
     return true;
 }
 
-static bool listen_unix(struct server *s, const char *path, struct cb_buf *error)
+static bool
+listen_unix(struct server *s, const char *path, struct server_port port, struct cb_buf *error)
 {
     int fd = server_socket_open_unix(path, error);
-    bool ok = fd >= 0 && server_listen_fd(s, fd, error);
+    bool ok = fd >= 0 && server_listen_fd(s, fd, port, error);
     if (fd >= 0 && !ok) {
         (void)close(fd);
     }
     return ok;
 }
 
-bool server_listen(struct server *s, const struct cb_addr *address, struct cb_buf *error)
+bool server_listen(struct server *s,
+                   const struct cb_addr *address,
+                   struct server_port port,
+                   struct cb_buf *error)
 {
     struct cb_listen sockets;
     if (address->kind == CB_ADDR_UNIX) {
-        return listen_unix(s, address->host, error);
+        return listen_unix(s, address->host, port, error);
     }
     if (cb_listen_open(&sockets, address, SERVER_BACKLOG, error) != CB_LISTEN_OK) {
         return false;
     }
     for (size_t i = 0; i < sockets.count; i++) {
-        if (!server_listen_fd(s, sockets.fds[i], error)) {
+        if (!server_listen_fd(s, sockets.fds[i], port, error)) {
             return false; /* the process ends */
         }
     }
     return true;
+}
+
+size_t
+server_listeners_get(const struct server *s, uint64_t key, int out[static CB_LINK_LISTENERS_MAX])
+{
+    size_t count = 0;
+    CB_LIST_FOREACH(it, &s->listeners)
+    {
+        const struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
+        if (l->port.key == key && count < CB_LINK_LISTENERS_MAX) {
+            out[count++] = server_handle_fd(&l->h);
+        }
+    }
+    return count;
 }
 
 void server_addresses(const struct server *s, struct cb_buf *out)
@@ -148,13 +169,17 @@ void server_start(struct server *s, struct engine *engine)
     }
 }
 
+void server_listener_close(struct server_listener *l)
+{
+    cb_list_remove(&l->link);
+    uv_close(&l->h.handle, listener_closed);
+}
+
 void server_stop_listening(struct server *s)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &s->listeners)
     {
-        struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
-        cb_list_remove(it);
-        uv_close(&l->h.handle, listener_closed);
+        server_listener_close(CB_CONTAINER(it, struct server_listener, link));
     }
 }
 

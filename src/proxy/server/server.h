@@ -1,4 +1,5 @@
-/* The clients' sockets: TCP on IPv4 and IPv6, unix sockets, sockets handed over by systemd.
+/* The clients' sockets: TCP on IPv4 and IPv6, unix sockets, sockets handed over by systemd;
+ * with or without TLS.
  *
  * Bytes go to the engine as they come; answers are gathered during a turn of the loop and written
  * at its end, without a copy when the socket takes them.
@@ -16,11 +17,22 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_buf.h"
+#include "common/base/cb_bytes.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_parcel.h"
+#include "common/tls/tls.h"
 #include "proxy/engine/engine.h"
 
 struct server;
+
+/* What the listeners of one address have in common. */
+struct server_port {
+    uint64_t key;    /* the same in the next process, if that has this port too */
+    struct tls *tls; /* NULL: none; else it outlives the server */
+};
+
+#define SERVER_PORT_PLAIN ((struct server_port){0, NULL})
 
 struct server_counters {
     uint64_t accepted;
@@ -32,22 +44,46 @@ struct server *server_create(uv_loop_t *loop, const struct cb_clock *clock, uint
 
 /* Binds and listens, as cb_listen.h says; clients are accepted from server_start on. On failure
  * `error` gets one sentence, and the server is of no use. */
-CB_MUST_USE bool
-server_listen(struct server *s, const struct cb_addr *address, struct cb_buf *error);
+CB_MUST_USE bool server_listen(struct server *s,
+                               const struct cb_addr *address,
+                               struct server_port port,
+                               struct cb_buf *error);
 /* A socket that listens already, from the service manager. */
-CB_MUST_USE bool server_listen_fd(struct server *s, int fd, struct cb_buf *error);
+CB_MUST_USE bool
+server_listen_fd(struct server *s, int fd, struct server_port port, struct cb_buf *error);
+/* The descriptors that listen for that port, and their number. */
+size_t
+server_listeners_get(const struct server *s, uint64_t key, int out[static CB_LINK_LISTENERS_MAX]);
 /* Where clients connect, one line for each listener, as bound. */
 void server_addresses(const struct server *s, struct cb_buf *out);
 
 void server_start(struct server *s, struct engine *engine);
 /* At the end of a turn of the loop: writes answers, closes what is to be closed. */
 void server_flush(struct server *s);
+/* About once a second, where there is TLS: ends handshakes that take too long. */
+void server_tick(struct server *s);
 /* Accepts no more. */
 void server_stop_listening(struct server *s);
 /* Ends all connections at once and frees `s` once libuv lets go of it, then calls `cb`. */
 void server_destroy(struct server *s, void (*cb)(void *ctx), void *ctx);
 
 struct server_counters server_counters(const struct server *s);
+
+enum server_drain {
+    SERVER_DRAIN_NONE,
+    SERVER_DRAIN_TLS,
+    SERVER_DRAIN_ALL,
+};
+
+/* Accepts no more such clients, and closes each as soon as it holds and awaits nothing. */
+void server_drain(struct server *s, enum server_drain whom);
+/* How many of them are left. */
+uint32_t server_count_draining(const struct server *s);
+void server_close_tls(struct server *s);
+/* Adds each connection's descriptor and state, after server_close_tls and engine_save. */
+void server_save(const struct server *s, struct cb_parcel *out);
+/* Takes `fd` as the next of them, after engine_restore. False: the bytes are damaged. */
+CB_MUST_USE bool server_restore(struct server *s, int fd, struct cb_reader *in);
 
 /* The engine's callbacks about clients (struct engine_ops); `ctx` is not used. */
 void server_client_output(void *ctx, void *user);

@@ -10,10 +10,10 @@
 
 static uint64_t now(const struct server_conn *c)
 {
-    return cb_clock_boottime_ns(c->server->clock);
+    return server_now(c->server);
 }
 
-static void mark(struct server_conn *c)
+void server_conn_mark(struct server_conn *c)
 {
     if (!cb_list_is_linked(&c->dirty)) {
         cb_list_push_back(&c->server->dirty, &c->dirty);
@@ -25,20 +25,25 @@ static void on_handle_closed(uv_handle_t *handle)
     struct server_conn *c = handle->data;
     struct server *s = c->server;
     cb_buf_fini(&c->writing);
+    tls_stream_destroy(c->tls);
     cb_free(c);
     server_handle_closed(s);
 }
 
 void server_conn_close(struct server_conn *c)
 {
-    if (c->client == NULL) {
+    if (uv_is_closing(&c->h.handle)) {
         return;
     }
-    engine_client_gone(c->client, now(c));
+    if (c->client != NULL) {
+        engine_client_gone(c->client, now(c));
+    }
     c->client = NULL;
     cb_list_remove(&c->dirty);
     cb_list_remove(&c->link);
+    cb_list_remove(&c->handshake);
     c->server->n_conns--;
+    c->server->n_tls_conns -= c->tls != NULL;
     uv_close(&c->h.handle, on_handle_closed);
 }
 
@@ -55,13 +60,15 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct server_conn *c = stream->data;
-    if (n > 0) {
+    if (n > 0 && c->tls != NULL) {
+        server_tls_read(c, cb_span(buf->base, (size_t)n));
+    } else if (n > 0) {
         engine_client_read(c->client, cb_span(buf->base, (size_t)n), now(c));
-    } else if (n == UV_EOF) {
+    } else if (n == UV_EOF && c->client != NULL) {
         engine_client_eof(c->client, now(c));
     } else if (n < 0) {
         c->close_now = true;
-        mark(c);
+        server_conn_mark(c);
     }
 }
 
@@ -70,30 +77,38 @@ static void start_reading(struct server_conn *c)
     int e = uv_read_start(&c->h.stream, on_alloc, on_read);
     if (e != 0 && e != UV_EALREADY) {
         c->close_now = true;
-        mark(c);
+        server_conn_mark(c);
     }
 }
 
 /* ---- accepting ---- */
 
-static struct server_conn *make(struct server_listener *l)
+struct server_conn *server_conn_create(struct server *s, bool is_unix)
 {
     struct server_conn *c = cb_calloc(1, sizeof *c);
-    struct server *s = l->server;
     c->server = s;
     cb_list_init(&c->link);
     cb_list_init(&c->dirty);
-    int e = l->is_unix ? uv_pipe_init(s->loop, &c->h.pipe, 0) : uv_tcp_init(s->loop, &c->h.tcp);
+    cb_list_init(&c->handshake);
+    int e = is_unix ? uv_pipe_init(s->loop, &c->h.pipe, 0) : uv_tcp_init(s->loop, &c->h.tcp);
     CB_ASSERT(e == 0);
     c->h.handle.data = c;
     server_handle_opened(s);
     return c;
 }
 
+void server_conn_begin(struct server_conn *c, uint64_t port_key)
+{
+    c->port_key = port_key;
+    c->server->n_conns++;
+    cb_list_push_back(&c->server->conns, &c->link);
+    start_reading(c);
+}
+
 void server_conn_accept(struct server_listener *l)
 {
     struct server *s = l->server;
-    struct server_conn *c = make(l);
+    struct server_conn *c = server_conn_create(s, l->is_unix);
     if (uv_accept(&l->h.stream, &c->h.stream) != 0 || s->n_conns >= s->clients_max) {
         server_refused(s);
         uv_close(&c->h.handle, on_handle_closed);
@@ -105,10 +120,13 @@ void server_conn_accept(struct server_listener *l)
         (void)uv_tcp_keepalive(&c->h.tcp, 1, KEEPALIVE_S);
     }
     s->counters.accepted++;
-    s->n_conns++;
-    cb_list_push_back(&s->conns, &c->link);
-    c->client = engine_client_connected(s->engine, c, now(c));
-    start_reading(c);
+    server_conn_begin(c, l->port.key);
+    if (l->port.tls != NULL) {
+        s->n_tls_conns++;
+        server_tls_begin(c, l->port.tls);
+    } else {
+        c->client = engine_client_connected(s->engine, c, now(c));
+    }
 }
 
 /* ---- writing ---- */
@@ -118,15 +136,15 @@ static void on_written(uv_write_t *write, int status)
     struct server_conn *c = write->data;
     size_t len = cb_buf_len(&c->writing);
     cb_buf_fini(&c->writing);
-    if (c->client == NULL) {
-        return; /* closed meanwhile */
+    if (uv_is_closing(&c->h.handle)) {
+        return;
     }
     if (status != 0) {
         c->close_now = true;
-    } else {
+    } else if (c->tls == NULL) {
         engine_client_wrote(c->client, len, now(c));
     }
-    mark(c);
+    server_conn_mark(c);
 }
 
 static void write_later(struct server_conn *c, struct cb_buf *out)
@@ -155,16 +173,19 @@ static bool write_now(struct server_conn *c, struct cb_buf *out)
         return false;
     }
     cb_buf_consume(out, (size_t)n);
-    engine_client_wrote(c->client, (size_t)n, now(c)); /* may take commands, and so answer more */
+    if (c->tls == NULL) {
+        engine_client_wrote(c->client, (size_t)n, now(c)); /* may take and answer more commands */
+    }
     return true;
 }
 
 void server_conn_flush(struct server_conn *c)
 {
     while (!c->close_now && cb_buf_len(&c->writing) == 0) {
-        struct cb_buf *out = engine_client_output(c->client);
+        struct cb_buf *out =
+            c->tls != NULL ? server_tls_output(c) : engine_client_output(c->client);
         if (cb_buf_len(out) == 0) {
-            c->close_now = c->close_flushed;
+            c->close_now = server_conn_is_done(c);
             break;
         }
         if (!write_now(c, out)) {
@@ -181,7 +202,7 @@ void server_conn_flush(struct server_conn *c)
 void server_client_output(void *ctx, void *user)
 {
     (void)ctx;
-    mark(user);
+    server_conn_mark(user);
 }
 
 void server_client_reading(void *ctx, void *user, bool on)
@@ -203,5 +224,5 @@ void server_client_close(void *ctx, void *user, bool flush)
     c->close_flushed = true;
     c->close_now = c->close_now || !flush;
     (void)uv_read_stop(&c->h.stream);
-    mark(c);
+    server_conn_mark(c);
 }

@@ -3,6 +3,7 @@
 #define CB_PROXY_SERVER_SERVER_INTERNAL_H
 
 #include "common/base/cb_list.h"
+#include "common/tls/tls_stream.h"
 #include "proxy/server/server.h"
 
 #define SERVER_BACKLOG 1024    /* beanstalkd's */
@@ -19,6 +20,7 @@ struct server_listener {
     struct cb_list link;
     struct server *server;
     union server_handle h;
+    struct server_port port;
     bool is_unix;
     char address[CB_ADDRESS_MAX];
 };
@@ -27,12 +29,18 @@ struct server_conn {
     struct cb_list link;  /* in server.conns */
     struct cb_list dirty; /* in server.dirty: something is to be written or closed */
     struct server *server;
-    struct engine_client *client; /* NULL once the engine was told that it is gone */
+    struct engine_client *client; /* NULL during a handshake, and once it is closed */
+    uint64_t port_key;
     union server_handle h;
     uv_write_t write;
     struct cb_buf writing; /* what `write` sends; empty: none is under way */
     bool close_now;
     bool close_flushed;
+    struct tls_stream *tls;   /* NULL: none, and the rest is unused */
+    struct cb_list handshake; /* in server.handshakes */
+    uint64_t handshake_by_ns;
+    size_t encrypted_len; /* of the answers that are in the output of `tls` */
+    bool tls_ended;
 };
 
 struct server {
@@ -41,6 +49,9 @@ struct server {
     struct engine *engine;
     uint32_t clients_max;
     uint32_t n_conns; /* those with an open handle */
+    uint32_t n_tls_conns;
+    enum server_drain drain;
+    struct cb_list handshakes; /* the oldest first */
     struct cb_list listeners;
     struct cb_list conns;
     struct cb_list dirty;
@@ -50,7 +61,20 @@ struct server {
     void (*destroyed)(void *ctx);
     void *destroyed_ctx;
     char buffer[SERVER_READ_SIZE];
+    struct cb_buf plain; /* what `buffer` was decrypted to */
 };
+
+static inline uint64_t server_now(const struct server *s)
+{
+    return cb_clock_boottime_ns(s->clock);
+}
+
+static inline int server_handle_fd(const union server_handle *h)
+{
+    int fd;
+    CB_ASSERT(uv_fileno(&h->handle, &fd) == 0);
+    return fd;
+}
 
 /* --- server_socket.c: sockets that listen, without libuv --- */
 
@@ -61,10 +85,26 @@ bool server_socket_describe(int fd, char out[static CB_ADDRESS_MAX], bool *is_un
 
 /* --- server_conn.c --- */
 void server_conn_accept(struct server_listener *l);
+/* Its handle has no socket yet; once it has, server_conn_begin. */
+struct server_conn *server_conn_create(struct server *s, bool is_unix);
+void server_conn_begin(struct server_conn *c, uint64_t port_key);
+/* It is to be flushed at the end of this turn. */
+void server_conn_mark(struct server_conn *c);
 void server_conn_flush(struct server_conn *c);
 void server_conn_close(struct server_conn *c);
 
+/* --- server_tls.c --- */
+void server_tls_begin(struct server_conn *c, struct tls *credentials);
+void server_tls_read(struct server_conn *c, struct cb_span wire);
+/* What is to be written next; only while no write is under way. */
+struct cb_buf *server_tls_output(struct server_conn *c);
+
+/* --- server_handover.c --- */
+/* It is to be closed once its output is written. */
+bool server_conn_is_done(const struct server_conn *c);
+
 /* --- server.c --- */
+void server_listener_close(struct server_listener *l);
 void server_handle_opened(struct server *s);
 /* Counts and logs a client that there was no room for. */
 void server_refused(struct server *s);

@@ -24,7 +24,7 @@ struct values {
 #define AT(member) offsetof(struct values, member)
 
 static const struct cb_option table[] = {
-    CB_CONFIG_OPTIONS(AT(config), "x.conf"),
+    CB_CONFIG_OPTIONS("x.conf"),
     {.long_name = "name",
      .kind = CB_OPTION_STRING,
      .arg = "N",
@@ -56,7 +56,7 @@ static bool parse(struct values *out, const char *file, const char *flag)
     memset(out, 0, sizeof *out);
     cb_buf_clear(&error);
     enum cb_options_result r =
-        cb_config_parse(&out->config, &spec, "x.conf", flag != NULL ? 2 : 1, argv, out, &error);
+        cb_config_parse(&out->config, &spec, "x.conf", flag != NULL ? 2 : 1, argv, &error);
     cb_buf_append(&error, "", 1);
     (void)unlink("x.conf");
     return r == CB_OPTIONS_OK;
@@ -137,7 +137,9 @@ static void a_reload_changes_only_what_may_change(CB_UNUSED void **state)
     assert_true(parse(&v, "name = a\nmax-bytes = 1k", NULL));
     assert_int_equal(v.bytes, 1024);
     assert_true(parse(&fresh, "name = b\ninsecure\nlog-level = warn", NULL));
-    cb_config_take_up(&spec, &v, &fresh);
+    cb_config_take_up(&spec, &v.config, &fresh.config);
+    assert_true(parse(&fresh, "log-level = warn\nname = b", NULL));
+    cb_config_take_up(&spec, &v.config, &fresh.config);
     memset(&fresh, 0, sizeof fresh);
     assert_int_equal(v.bytes, 7);
     assert_string_equal(v.config.log_level, "warn");

@@ -189,7 +189,7 @@ static void start_on(struct rig *r, const char *text)
 {
     struct cb_addr a;
     assert_int_equal(cb_addr_from_host(&a, text, 0), CB_ADDR_OK);
-    if (!server_listen(r->server, &a, &r->error)) {
+    if (!server_listen(r->server, &a, SERVER_PORT_PLAIN, &r->error)) {
         fail_msg("%.*s", (int)cb_buf_len(&r->error), (const char *)cb_buf_span(&r->error).ptr);
     }
     server_start(r->server, r->engine);
@@ -199,7 +199,7 @@ static void refused(struct rig *r, const char *text, uint16_t port, const char *
 {
     struct cb_addr a;
     assert_int_equal(cb_addr_from_host(&a, text, port), CB_ADDR_OK);
-    assert_false(server_listen(r->server, &a, &r->error));
+    assert_false(server_listen(r->server, &a, SERVER_PORT_PLAIN, &r->error));
     cb_buf_append(&r->error, "", 1);
     assert_non_null(strstr((const char *)cb_buf_span(&r->error).ptr, part));
     cb_buf_clear(&r->error);
@@ -280,8 +280,9 @@ static void says_why_it_cannot_listen(void **state)
     struct rig *r = *state;
     start_on(r, "127.0.0.1");
     refused(r, "127.0.0.1", port_of(r), "another process");
-    refused(r, "192.0.2.1", 1, "192.0.2.1:1");               /* of another host */
-    assert_false(server_listen_fd(r->server, 0, &r->error)); /* not a listening socket */
+    refused(r, "192.0.2.1", 1, "192.0.2.1:1"); /* of another host */
+    assert_false(
+        server_listen_fd(r->server, 0, SERVER_PORT_PLAIN, &r->error)); /* not a listening socket */
 }
 
 static void takes_a_socket_that_listens(void **state)
@@ -292,7 +293,7 @@ static void takes_a_socket_that_listens(void **state)
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(bind(fd, (const struct sockaddr *)&at, sizeof at), 0);
     assert_int_equal(listen(fd, 1), 0);
-    assert_true(server_listen_fd(r->server, fd, &r->error));
+    assert_true(server_listen_fd(r->server, fd, SERVER_PORT_PLAIN, &r->error));
     server_start(r->server, r->engine);
     int client = connect_v4(r);
     send_text(client, "bad\r\n");

@@ -1,0 +1,173 @@
+/* What becomes of the clients when this process ends, and how the next one takes them over.
+ *
+ *     a stop:     draining (all clients)  ->  closing
+ *     a restart:  draining (those with TLS, whose state cannot leave the process)  ->  settling
+ *
+ * A restart that cannot hand its clients over closes them as a stop does. */
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/sys/cb_log.h"
+#include "common/sys/cb_service.h"
+#include "proxy/engine/engine_handover.h"
+#include "proxy/proxy_internal.h"
+
+/* For the answers to the last commands: enough for several elections. */
+#define SETTLE_PATIENCE_NS (10 * CB_NS_PER_S)
+/* How long the end waits for the cluster to learn that the clients are gone; it learns it anyway
+ * when the session ends. */
+#define CLOSE_PATIENCE_NS (2 * CB_NS_PER_S)
+
+static void enter(struct proxy *p, enum proxy_phase phase, uint64_t patience_ns)
+{
+    p->phase = phase;
+    p->phase_ends_ns = proxy_now(p) + patience_ns;
+}
+
+static void log_loss(const char *reason)
+{
+    cb_log(CB_LOG_WARN, "proxy.handover_failed",
+           "reason=\"%s\" effect=\"the clients' connections are closed\"", reason);
+}
+
+/* ---- the old process ---- */
+
+static uint64_t drain_timeout_ns(const struct proxy *p, bool restarts)
+{
+    if (p->options->drain_timeout_ns != PROXY_DRAIN_UNSET) {
+        return p->options->drain_timeout_ns;
+    }
+    return restarts ? PROXY_DRAIN_RESTART_S * CB_NS_PER_S : 0;
+}
+
+static void close_clients(struct proxy *p)
+{
+    enter(p, PROXY_CLOSING, CLOSE_PATIENCE_NS);
+    server_stop_listening(p->server);
+    engine_stop(p->engine, proxy_now(p));
+    server_flush(p->server);
+}
+
+void proxy_leave(struct proxy *p, int signal)
+{
+    bool restarts = signal == SIGUSR2;
+    if (p->phase != PROXY_SERVING) {
+        if (!restarts && p->phase < PROXY_CLOSING) {
+            close_clients(p); /* whoever asks twice does not want to wait */
+        }
+        return;
+    }
+    uint64_t timeout_ns = drain_timeout_ns(p, restarts);
+    p->hands_over = restarts && cb_service_has_store();
+    cb_log(CB_LOG_INFO, "proxy.stops", "signal=%d", signal);
+    cb_service_notify("STOPPING=1");
+    cb_service_ask_for_time(timeout_ns + 2 * SETTLE_PATIENCE_NS);
+    if (!restarts) {
+        proxy_unstore_listeners(p);
+    }
+    enter(p, PROXY_DRAINING, timeout_ns);
+    server_drain(p->server, p->hands_over ? SERVER_DRAIN_TLS : SERVER_DRAIN_ALL);
+}
+
+static void end_draining(struct proxy *p)
+{
+    uint32_t left = server_count_draining(p->server);
+    if (left > 0) {
+        cb_log(CB_LOG_INFO, "proxy.drain_over", "clients=%" PRIu32 " effect=\"they are closed\"",
+               left);
+    }
+    if (!p->hands_over) {
+        close_clients(p);
+        return;
+    }
+    enter(p, PROXY_SETTLING, SETTLE_PATIENCE_NS);
+    server_stop_listening(p->server);
+    server_close_tls(p->server);
+    engine_settle(p->engine, proxy_now(p));
+}
+
+static int store(const struct cb_parcel *parcel)
+{
+    int fd;
+    int err = cb_parcel_pack(parcel, &fd);
+    if (err == 0) {
+        err = cb_service_store(PROXY_PARCEL_NAME, fd);
+        (void)close(fd);
+        cb_service_wait();
+    }
+    return err;
+}
+
+static void hand_over(struct proxy *p)
+{
+    struct cb_parcel parcel = {.fds = NULL};
+    engine_save(p->engine, &parcel.bytes);
+    server_save(p->server, &parcel);
+    int err = parcel.n_fds > 0 ? store(&parcel) : 0;
+    if (err == 0) {
+        cb_log(CB_LOG_INFO, "proxy.hands_over", "clients=%zu", parcel.n_fds);
+        p->phase = PROXY_GONE;
+    } else {
+        log_loss(strerror(err));
+        close_clients(p);
+    }
+    cb_parcel_fini(&parcel);
+}
+
+bool proxy_leave_step(struct proxy *p)
+{
+    enum proxy_phase was = p->phase;
+    bool is_late = was != PROXY_SERVING && proxy_now(p) >= p->phase_ends_ns;
+    if (was == PROXY_DRAINING && (is_late || server_count_draining(p->server) == 0)) {
+        end_draining(p);
+    } else if (was == PROXY_SETTLING && engine_is_settled(p->engine)) {
+        hand_over(p);
+    } else if (was == PROXY_SETTLING && is_late) {
+        log_loss("the cluster has not answered the last commands");
+        close_clients(p);
+    } else if (was == PROXY_CLOSING && (is_late || engine_is_stopped(p->engine))) {
+        p->phase = PROXY_GONE;
+    }
+    return p->phase != was;
+}
+
+/* ---- the new process ---- */
+
+static void restore(struct proxy *p, const struct cb_parcel *parcel)
+{
+    struct cb_reader in;
+    cb_reader_init(&in, cb_buf_span(&parcel->bytes));
+    bool fits = engine_restore(p->engine, &in);
+    for (size_t i = 0; i < parcel->n_fds; i++) {
+        if (!fits) {
+            (void)close(parcel->fds[i]);
+        } else if (!server_restore(p->server, parcel->fds[i], &in)) {
+            cb_die("coolbeans-proxy: what the last process has handed over is damaged: start this "
+                   "one again, it will do without");
+        }
+    }
+    if (fits) {
+        cb_log(CB_LOG_INFO, "proxy.takes_over", "clients=%zu", parcel->n_fds);
+    } else {
+        log_loss("the last process had another name or first listener, or is too different");
+    }
+}
+
+void proxy_take_over(struct proxy *p)
+{
+    struct cb_parcel parcel = {.fds = NULL};
+    if (p->parcel_fd < 0) {
+        return;
+    }
+    cb_service_unstore(PROXY_PARCEL_NAME);
+    int err = cb_parcel_unpack(&parcel, p->parcel_fd);
+    (void)close(p->parcel_fd);
+    if (err == 0) {
+        restore(p, &parcel);
+    } else {
+        log_loss(strerror(err));
+    }
+    cb_parcel_fini(&parcel);
+}

@@ -1,0 +1,83 @@
+/* The connections at the end of a process: drained, or handed to the next one. */
+#include "proxy/engine/engine_handover.h"
+#include "proxy/server/server_internal.h"
+
+static bool drains(const struct server *s, bool has_tls)
+{
+    return s->drain == SERVER_DRAIN_ALL || (s->drain == SERVER_DRAIN_TLS && has_tls);
+}
+
+bool server_conn_is_done(const struct server_conn *c)
+{
+    return c->close_flushed || (drains(c->server, c->tls != NULL) && c->client != NULL &&
+                                engine_client_is_idle(c->client));
+}
+
+void server_drain(struct server *s, enum server_drain whom)
+{
+    s->drain = whom;
+    CB_LIST_FOREACH_SAFE(it, tmp, &s->listeners)
+    {
+        struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
+        if (drains(s, l->port.tls != NULL)) {
+            server_listener_close(l);
+        }
+    }
+    CB_LIST_FOREACH(it, &s->conns)
+    {
+        server_conn_mark(CB_CONTAINER(it, struct server_conn, link));
+    }
+}
+
+uint32_t server_count_draining(const struct server *s)
+{
+    return s->drain == SERVER_DRAIN_ALL ? s->n_conns : s->n_tls_conns;
+}
+
+void server_close_tls(struct server *s)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)
+    {
+        struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        if (c->tls != NULL) {
+            server_conn_close(c);
+        }
+    }
+}
+
+/* What libuv has not yet written of the write that is under way. */
+static struct cb_span unwritten(const struct server_conn *c)
+{
+    struct cb_span all = cb_buf_span(&c->writing);
+    size_t left = uv_stream_get_write_queue_size(&c->h.stream);
+    CB_ASSERT(left <= all.len);
+    return left == 0 ? CB_SPAN_NULL : cb_span(all.ptr + all.len - left, left);
+}
+
+void server_save(const struct server *s, struct cb_parcel *out)
+{
+    CB_ASSERT(s->n_tls_conns == 0);
+    CB_LIST_FOREACH(it, &s->conns)
+    {
+        const struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        cb_parcel_add(out, server_handle_fd(&c->h));
+        cb_put_u64(&out->bytes, c->port_key);
+        engine_client_save(c->client, unwritten(c), &out->bytes);
+    }
+}
+
+bool server_restore(struct server *s, int fd, struct cb_reader *in)
+{
+    int listeners[CB_LINK_LISTENERS_MAX];
+    bool is_unix = uv_guess_handle(fd) == UV_NAMED_PIPE;
+    struct server_conn *c = server_conn_create(s, is_unix);
+    int e = is_unix ? uv_pipe_open(&c->h.pipe, fd) : uv_tcp_open(&c->h.tcp, fd);
+    server_conn_begin(c, cb_get_u64(in));
+    c->client = engine_client_restore(s->engine, c, in);
+    bool ok = c->client != NULL;
+    /* An operator who has closed a port, or put TLS on it, wants its clients gone. */
+    if (!ok || e != 0 || server_listeners_get(s, c->port_key, listeners) == 0) {
+        server_conn_close(c);
+    }
+    return ok;
+}

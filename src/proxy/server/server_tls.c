@@ -1,0 +1,92 @@
+/* A client's TLS. The engine learns of the client only when its handshake has succeeded. */
+#include "common/base/cb_limits.h"
+#include "common/sys/cb_listen.h"
+#include "proxy/server/server_internal.h"
+
+/* Whoever takes longer would hold a descriptor without having shown a certificate. */
+#define HANDSHAKE_PATIENCE_NS (10 * CB_NS_PER_S)
+
+void server_tls_begin(struct server_conn *c, struct tls *credentials)
+{
+    c->tls = tls_stream_accept(credentials, TLS_ROLE_NONE);
+    c->handshake_by_ns = server_now(c->server) + HANDSHAKE_PATIENCE_NS;
+    cb_list_push_back(&c->server->handshakes, &c->handshake);
+}
+
+/* An alert that says why is sent if the socket takes it at once. `why` NULL: TLS has failed. */
+static void refuse(struct server_conn *c, const char *why)
+{
+    char from[CB_ADDRESS_MAX];
+    struct cb_buf *alert = tls_stream_output(c->tls);
+    bool is_known = cb_listen_peer(server_handle_fd(&c->h), from);
+    tls_stream_log_refusal(c->tls, "beanstalkd", is_known ? from : "unknown", why);
+    if (cb_buf_len(alert) > 0) {
+        uv_buf_t buf = {.base = (char *)alert->base + alert->start, .len = cb_buf_len(alert)};
+        (void)uv_try_write(&c->h.stream, &buf, 1);
+    }
+    server_conn_close(c);
+}
+
+void server_tls_read(struct server_conn *c, struct cb_span wire)
+{
+    struct server *s = c->server;
+    cb_buf_clear(&s->plain);
+    enum tls_stream_state state = tls_stream_read(c->tls, wire, &s->plain);
+    if (state == TLS_STREAM_FAILED) {
+        refuse(c, NULL);
+        return;
+    }
+    if (cb_buf_len(tls_stream_output(c->tls)) > CB_CLIENT_OUTPUT_MAX) {
+        refuse(c, "it does not read the messages of TLS that it asks for");
+        return;
+    }
+    server_conn_mark(c);
+    if (state == TLS_STREAM_HANDSHAKE) {
+        return;
+    }
+    if (c->client == NULL) {
+        cb_list_remove(&c->handshake);
+        c->client = engine_client_connected(s->engine, c, server_now(s));
+    }
+    if (cb_buf_len(&s->plain) > 0) {
+        engine_client_read(c->client, cb_buf_span(&s->plain), server_now(s));
+    }
+    if (state == TLS_STREAM_ENDED) {
+        engine_client_eof(c->client, server_now(s));
+    }
+}
+
+struct cb_buf *server_tls_output(struct server_conn *c)
+{
+    struct cb_buf *wire = tls_stream_output(c->tls);
+    if (c->client == NULL || cb_buf_len(wire) > 0) {
+        return wire;
+    }
+    /* Only now have the last answers left: till then they count against the client's bound. */
+    if (c->encrypted_len > 0) {
+        engine_client_wrote(c->client, c->encrypted_len, server_now(c->server));
+    }
+    struct cb_buf *plain = engine_client_output(c->client);
+    c->encrypted_len = cb_buf_len(plain);
+    tls_stream_write(c->tls, cb_buf_span(plain));
+    cb_buf_clear(plain);
+    if (!c->tls_ended && server_conn_is_done(c)) {
+        c->tls_ended = true;
+        server_client_close(NULL, c, true);
+        tls_stream_end(c->tls);
+    }
+    cb_buf_shrink(wire, 0);
+    return wire;
+}
+
+void server_tick(struct server *s)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &s->handshakes)
+    {
+        struct server_conn *c = CB_CONTAINER(it, struct server_conn, handshake);
+        if (server_now(s) < c->handshake_by_ns) {
+            return;
+        }
+        refuse(c, "its handshake took too long");
+    }
+}
