@@ -20,6 +20,7 @@ check()
         printf '[Unit]\nDescription=slice\nDefaultDependencies=no\n' \
             >"$work/root/usr/lib/systemd/system/$slice.slice"
     done
+    install -D /bin/sh "$work/root/bin/sh"
     status=0
     for unit in coolbeans-node coolbeans-proxy; do
         cp "$1/$unit.service" "$work/root/usr/lib/systemd/system/"
