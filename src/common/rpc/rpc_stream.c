@@ -410,7 +410,5 @@ bool rpc_stream_is_accepted(const struct rpc_stream *s)
 
 void rpc_stream_peer(const struct rpc_stream *s, char out[static CB_ADDRESS_MAX])
 {
-    char *peer = grpc_call_get_peer(s->call);
-    (void)snprintf(out, CB_ADDRESS_MAX, "%s", peer);
-    gpr_free(peer);
+    rpc_relay_peer(s->call, out);
 }
