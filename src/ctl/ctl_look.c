@@ -4,7 +4,7 @@
 #include <uv.h>
 
 #include "common/sys/cb_addr.h"
-#include "common/wire/wire_cluster.h"
+#include "common/wire/wire_exchange.h"
 #include "ctl/ctl_call.h"
 #include "ctl/ctl_change.h"
 #include "ctl/ctl_process.h"
@@ -80,9 +80,9 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
                       "no node answers at %s (%s), so nothing was changed: look at the address, or "
                       "start coolbeans-node --name %s --join there first",
                       q->grpc, rpc_code_name(code), q->name);
-    } else if (!cb_span_eq(r.name, cb_span_str(q->name))) {
-        cb_buf_printf(error, "the node at %s is %.*s, not %s, so nothing was changed", q->grpc,
-                      (int)r.name.len, (const char *)r.name.ptr, q->name);
+    } else if (strcmp(r.name, q->name) != 0) {
+        cb_buf_printf(error, "the node at %s is %s, not %s, so nothing was changed", q->grpc,
+                      r.name, q->name);
     } else if (is_member(s, q, r.id)) {
         return CTL_LOOK_IS_MEMBER;
     } else if (r.state != WIRE_IDENTIFY_JOINING || !is_of_cluster(s, r.cluster)) {

@@ -1,3 +1,5 @@
+/* Puts the rooms of a node together, and decides nothing: node_run, at the end, is the order of a
+ * start; above it stand the order of a stop, and the wires from one room to another. */
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -6,322 +8,524 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
-#include "node/node_internal.h"
-#include "node/node_reach.h"
+#include "common/sys/cb_service.h"
+#include "node/datadir/datadir.h"
+#include "node/loop/loop.h"
+#include "node/members/members.h"
+#include "node/replica/replica_uv.h"
+#include "node/report/report.h"
+#include "node/service/service.h"
+#include "node/service/service_dial.h"
 #include "node/upkeep/upkeep_disk.h"
+#include "node/upkeep/upkeep_ready.h"
+#include "node/upkeep/upkeep_room.h"
+#include "node/upkeep/upkeep_scrub.h"
+#include "node/upkeep/upkeep_selfcheck.h"
 
-/* For the new leader to take over before this one stops. */
+/* For the next leader to take over, and for a worker that has the store. */
 #define HANDOVER_MS 1000
-#define HANDOVER_POLL_MS 10
-/* For a worker that has the store. */
-#define END_MS 5000
-#define END_POLL_MS 10
+#define WORKER_MS 5000
+#define STOP_POLL_MS 10
+#define LAST_WORDS_MAX 512
 
-/* What timers have done is looked at before the loop sleeps. */
-static void on_prepare(uv_prepare_t *prepare)
+_Static_assert(LOOP_NEVER == JSM_NEVER && DATADIR_UNKNOWN == CORE_SPACE_UNKNOWN, "handed through");
+
+struct node {
+    struct node_options *options;
+    const struct cb_clock *clock;
+
+    uv_loop_t loop;
+    uv_prepare_t before_sleep;
+    uv_async_t durable; /* from the store's thread */
+    uv_signal_t sigterm, sigint, sighup;
+    struct loop_timer core_timers[CORE_TIMER_COUNT], members_timer;
+
+    struct rpc *rpc;
+    struct service *service; /* NULL once it is closed */
+    struct service_dial *dial;
+    struct datadir dir;
+    struct members *members;
+    struct core *core;
+    struct replica_uv *raft; /* NULL until the node takes part */
+    struct upkeep_room *room;
+    struct upkeep_scrub *scrub;
+    struct upkeep_selfcheck *selfcheck;
+    struct report report;
+
+    bool is_stopping;
+    uv_timer_t stop_timer;
+    uint64_t stop_by_ms;
+    char last_words[LAST_WORDS_MAX]; /* "": it ends because it was told to */
+};
+
+static void stop(struct node *n, const char *why);
+static void open_log(void *data);
+
+/* ---- from the service ---- */
+
+static void on_status(void *data, struct wire_status *out)
 {
-    struct node *n = prepare->data;
+    struct node *n = data;
+    report_status(&n->report, out);
+}
+
+static bool
+on_exchange(void *data, const struct wire_exchange_request *q, struct wire_exchange_reply *out)
+{
+    const struct node *n = data;
+    return members_exchange(n->members, q, out);
+}
+
+static bool on_state_asked(void *data, const struct wire_state_request *q, struct rpc_call *call)
+{
+    const struct node *n = data;
+    return members_state_asked(n->members, q, call);
+}
+
+static void on_change_asked(void *data, const struct wire_change_request *q, struct rpc_call *call)
+{
+    const struct node *n = data;
+    members_change(n->members, q, call);
+}
+
+/* ---- from the members ---- */
+
+static void call_peer(void *data, const struct peers_call *call)
+{
+    const struct node *n = data;
+    service_dial_call(n->dial, call);
+}
+
+static void set_members_timer(void *data, uint64_t at_ns)
+{
+    struct node *n = data;
+    loop_timer_set(&n->members_timer, at_ns);
+}
+
+static void set_owner(void *data, uint64_t cluster)
+{
+    struct node *n = data;
+    datadir_set_owner(&n->dir, n->options->name, cluster);
+}
+
+static void on_admitted(void *data)
+{
+    struct node *n = data;
+    service_set_cluster(n->service, members_identity(n->members)->cluster);
+    service_dial_forget_failures(n->dial); /* who was down a moment ago may have started too */
+    upkeep_room_wait(n->room, open_log, n);
+}
+
+static void on_listed(void *data, uint64_t number, const struct roster *roster)
+{
+    const struct node *n = data;
+    const char *addresses[CB_CLUSTER_NODES_MAX];
+    for (size_t i = 0; i < roster->n; i++) {
+        addresses[i] = roster->members[i].grpc;
+    }
+    if (n->service != NULL) {
+        service_set_members(n->service, number, addresses, (uint32_t)roster->n);
+    }
+}
+
+static const char *heard_from(void *data, uint64_t id)
+{
+    const struct node *n = data;
+    return replica_uv_heard_from(n->raft, id);
+}
+
+static void on_changed(void *data, void *call, const struct wire_change_reply *reply)
+{
+    (void)data;
+    service_change_reply(call, reply);
+}
+
+/* ---- from the core ---- */
+
+static void set_core_timer(void *data, enum core_timer which, uint64_t at_ns)
+{
+    struct node *n = data;
+    loop_timer_set(&n->core_timers[which], at_ns);
+}
+
+static void start_work(void *data, void (*run)(void *arg), void (*done)(void *arg), void *arg)
+{
+    struct node *n = data;
+    loop_work(&n->loop, run, done, arg);
+}
+
+static void on_serving(void *data, bool serving)
+{
+    const struct node *n = data;
+    if (n->service != NULL) {
+        service_set_serving(n->service, serving);
+    }
+}
+
+static void on_led(void *data, uint64_t term, const char *leader)
+{
+    const struct node *n = data;
+    if (n->service != NULL) {
+        service_set_leader(n->service, term, leader);
+    }
+}
+
+static bool is_stopping(void *data)
+{
+    const struct node *n = data;
+    return n->is_stopping;
+}
+
+static void answer_state(void *data, void *call, const struct core_state_part *part)
+{
+    const struct node *n = data;
+    const struct identity *me = members_identity(n->members);
+    const struct wire_state_reply reply = peers_core_part(me->cluster, me->id, part);
+    service_state_reply(call, &reply);
+}
+
+static uint64_t free_space(void *data)
+{
+    const struct node *n = data;
+    return datadir_free(&n->dir);
+}
+
+static void on_differs(void *data, const char *sentence)
+{
+    struct node *n = data;
+    members_condemn(n->members, sentence);
+    cb_log(CB_LOG_ERROR, "node.differs", "err=\"%s\"", sentence);
+    (void)snprintf(n->last_words, sizeof(n->last_words), "%s", sentence);
+    stop(n, "its state differs");
+}
+
+/* ---- from the loop ---- */
+
+static void on_before_sleep(uv_prepare_t *prepare)
+{
+    const struct node *n = prepare->loop->data;
+    members_turn(n->members);
     core_turn(n->core);
     core_before_sleep(n->core);
 }
 
-/* ---- stop ---- */
-
-_Noreturn static void end(const struct node *n)
+static void on_core_timer(struct loop_timer *timer)
 {
+    const struct node *n = timer->data;
+    core_timer_fired(n->core, (enum core_timer)(timer - n->core_timers));
+}
+
+static void on_members_timer(struct loop_timer *timer)
+{
+    const struct node *n = timer->data;
+    members_timer_fired(n->members);
+}
+
+/* On the store's thread. */
+static void wake(void *async)
+{
+    CB_ASSERT(uv_async_send(async) == 0);
+}
+
+static void on_durable(uv_async_t *async)
+{
+    const struct node *n = async->loop->data;
+    core_store_notified(n->core);
+}
+
+static struct jsm_limits limits_of(const struct node_options *o)
+{
+    return (struct jsm_limits){.jobs = o->jobs_max, .bytes = o->bytes_max};
+}
+
+static void on_signal(uv_signal_t *signal, int signum)
+{
+    struct node *n = signal->loop->data;
+    if (signum != SIGHUP) {
+        stop(n, signum == SIGTERM ? "SIGTERM" : "SIGINT");
+        return;
+    }
+    node_options_reload(n->options);
+    core_set_limits(n->core, limits_of(n->options), n->options->reserve_space);
+}
+
+/* ---- a stop: hand over, close the service, then gRPC, then the store ---- */
+
+static void poll_for(struct node *n, uint64_t ms, uv_timer_cb look)
+{
+    n->stop_by_ms = uv_now(&n->loop) + ms;
+    CB_ASSERT(uv_timer_start(&n->stop_timer, look, 0, STOP_POLL_MS) == 0);
+}
+
+/* The rest of the process is made to be killed (replica.h, "Stops"). */
+static void close_store(uv_timer_t *timer)
+{
+    struct node *n = timer->loop->data;
+    if (!core_is_busy(n->core)) {
+        core_commit_rest(n->core);
+        upkeep_scrub_stop(n->scrub);
+        datadir_close(&n->dir);
+        cb_log(CB_LOG_INFO, "node.stopped", "applied=%" PRIu64, core_applied(n->core)->index);
+    } else if (uv_now(&n->loop) < n->stop_by_ms) {
+        return;
+    } else {
+        cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for a state on its way\"");
+    }
     if (n->last_words[0] != '\0') {
         cb_die("%s", n->last_words);
     }
     _exit(0);
 }
 
-/* The rest of the process is made to be killed (replica.h, "Stops"). */
-static void on_end_poll(uv_timer_t *timer)
-{
-    struct node *n = timer->data;
-    if (core_is_busy(n->core)) {
-        if (--n->end_polls == 0) {
-            cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for a state on its way\"");
-            end(n); /* what is stored and in the log is enough */
-        }
-        return;
-    }
-    core_commit_rest(n->core);
-    upkeep_scrub_stop(n->scrub);
-    store_close(n->store);
-    cb_log(CB_LOG_INFO, "node.stopped", "applied=%" PRIu64, core_applied(n->core)->index);
-    end(n);
-}
-
 static void on_rpc_closed(void *ctx)
 {
-    struct node *n = ctx;
-    n->end_polls = END_MS / END_POLL_MS;
-    CB_ASSERT(uv_timer_start(&n->stop_timer, on_end_poll, 0, END_POLL_MS) == 0);
+    poll_for(ctx, WORKER_MS, close_store);
 }
 
 static void on_service_closed(void *ctx)
 {
     struct node *n = ctx;
     n->service = NULL;
+    n->report.service = NULL;
     rpc_close(n->rpc, on_rpc_closed, n);
-}
-
-static void stop_serving(struct node *n)
-{
-    CB_ASSERT(uv_timer_stop(&n->stop_timer) == 0);
-    node_change_stop(n);
-    node_stranger_stop(n);
-    node_peers_close(n);
-    service_close(n->service, on_service_closed, n);
 }
 
 /* A member takes over only when it has the whole log on disk, and is asked only once: so nothing is
  * proposed any more, and what was is waited for. */
-static void on_handover_poll(uv_timer_t *timer)
+static void hand_over(uv_timer_t *timer)
 {
-    struct node *n = timer->data;
-    if (core_view(n->core)->role != REPLICA_LEADER || --n->handover_polls == 0) {
-        stop_serving(n);
-        return;
-    }
-    if (replica_backlog(n->replica) == 0 && replica_transfer(n->replica, 0)) {
+    struct node *n = timer->loop->data;
+    struct replica *replica = replica_uv_replica(n->raft);
+    if (core_view(n->core)->role != REPLICA_LEADER || members_identity(n->members)->roster.n == 1 ||
+        uv_now(&n->loop) >= n->stop_by_ms) {
+        CB_ASSERT(uv_timer_stop(timer) == 0);
+        service_dial_destroy(n->dial);
+        service_close(n->service, on_service_closed, n);
+    } else if (replica_backlog(replica) == 0 && replica_transfer(replica, 0)) {
         cb_log(CB_LOG_INFO, "node.hands-over", "term=%" PRIu64, core_view(n->core)->term);
     }
 }
 
-void node_stop(struct node *n, const char *why)
+static void stop(struct node *n, const char *why)
 {
     if (n->is_stopping) {
         return;
     }
     n->is_stopping = true;
     cb_log(CB_LOG_INFO, "node.stops", "why=\"%s\"", why);
-    node_ready_tell_stopping();
-    if (n->bootstrap != NULL || n->join != NULL || upkeep_room_is_waiting(n->room) ||
-        node_twin_is_waiting(n)) {
+    cb_service_notify("STOPPING=1");
+    if (n->raft == NULL) {
         _exit(0); /* nothing is under way yet */
     }
-    /* At once, since no question goes out while the node stops: the core must wait for no answer.
-     * And before the service is closed, which waits for every call that the core holds. */
+    /* These answer the calls that they hold, which the service would wait for. */
+    members_stop(n->members);
     core_state_stop(n->core);
-    node_members_stop(n);
     upkeep_selfcheck_stop(n->selfcheck);
-    CB_ASSERT(uv_timer_init(&n->loop, &n->stop_timer) == 0);
-    n->stop_timer.data = n;
-    if (n->n_members > 1 && core_view(n->core)->role == REPLICA_LEADER) {
-        n->handover_polls = HANDOVER_MS / HANDOVER_POLL_MS;
-        CB_ASSERT(uv_timer_start(&n->stop_timer, on_handover_poll, 0, HANDOVER_POLL_MS) == 0);
-    } else {
-        stop_serving(n);
-    }
+    poll_for(n, HANDOVER_MS, hand_over);
 }
 
-static void on_signal(uv_signal_t *signal, int signum)
+/* ---- a start ---- */
+
+/* Never 0. */
+static uint64_t draw(void)
 {
-    node_stop(signal->data, signum == SIGTERM ? "SIGTERM" : "SIGINT");
+    uint64_t number = 0;
+    while (number == 0) {
+        int err = uv_random(NULL, NULL, &number, sizeof(number), 0, NULL);
+        if (err != 0) {
+            cb_die("cannot draw a random number: %s", uv_strerror(err));
+        }
+    }
+    return number;
 }
 
-/* ---- start ---- */
+static void catch_signal(uv_loop_t *loop, uv_signal_t *handle, int signum)
+{
+    CB_ASSERT(uv_signal_init(loop, handle) == 0);
+    CB_ASSERT(uv_signal_start(handle, on_signal, signum) == 0);
+}
 
-static void init_loop(struct node *n)
+static void make_loop(struct node *n)
 {
     CB_ASSERT(uv_loop_init(&n->loop) == 0);
-    CB_ASSERT(uv_prepare_init(&n->loop, &n->prepare) == 0);
-    CB_ASSERT(uv_signal_init(&n->loop, &n->sigterm) == 0);
-    CB_ASSERT(uv_signal_init(&n->loop, &n->sigint) == 0);
-    n->prepare.data = n->sigterm.data = n->sigint.data = n;
+    n->loop.data = n;
+    CB_ASSERT(uv_async_init(&n->loop, &n->durable, on_durable) == 0);
+    CB_ASSERT(uv_timer_init(&n->loop, &n->stop_timer) == 0);
+    CB_ASSERT(uv_prepare_init(&n->loop, &n->before_sleep) == 0);
+    CB_ASSERT(uv_prepare_start(&n->before_sleep, on_before_sleep) == 0);
+    catch_signal(&n->loop, &n->sighup, SIGHUP); /* the other two end a long load at once */
+    for (enum core_timer i = 0; i < CORE_TIMER_COUNT; i++) {
+        n->core_timers[i] = (struct loop_timer){
+            .clock = n->clock,
+            .read = i == CORE_TIMER_PROPOSER ? cb_clock_boottime_ns : cb_clock_monotonic_ns,
+            .fire = on_core_timer,
+            .data = n};
+        loop_timer_init(&n->core_timers[i], &n->loop);
+    }
+    n->members_timer = (struct loop_timer){
+        .clock = n->clock, .read = cb_clock_boottime_ns, .fire = on_members_timer, .data = n};
+    loop_timer_init(&n->members_timer, &n->loop);
 }
 
+/* Before anything is written to the disk. Nobody is answered until the loop runs. */
 static void take_ports(struct node *n)
 {
-    const struct service_source source = {n,
-                                          node_identity_status,
-                                          node_identity_tell,
-                                          node_clock_fill,
-                                          node_digest_fill,
-                                          node_state_on_asked,
-                                          node_change_on_asked};
-    struct cb_buf error;
-    cb_buf_init(&error);
-    /* gRPC's own complaint takes a screen, and the raft port is taken much later, when there may be
-     * something on disk already. */
-    node_ready_check_port(n->options->listen_grpc, "gRPC");
-    node_ready_check_port(n->options->listen_raft, "raft, the port after gRPC's");
-    node_http_open(n);
+    const struct node_options *o = n->options;
+    const struct service_source source = {n, on_status, on_exchange, on_state_asked,
+                                          on_change_asked};
+    struct cb_buf error = CB_BUF_NULL;
+    upkeep_ready_check_port(o->listen_grpc, "gRPC"); /* whose own complaint takes a screen */
+    upkeep_ready_check_port(o->listen_raft, "raft, the port after gRPC's");
+    if (o->http != NULL && http_open(&n->loop, o->http, report_http, &n->report, &error) == NULL) {
+        cb_die("--http: %.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
+    }
     n->rpc = rpc_create(&n->loop);
-    node_peers_create(n);
-    node_twin_create(n);
+    n->dial = service_dial_create(n->rpc, n->clock);
     n->service = service_create(n->rpc, &source);
-    if (!service_listen(n->service, n->options->listen_grpc, &error)) {
+    if (!service_listen(n->service, o->listen_grpc, &error)) {
         cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
     }
-    cb_buf_fini(&error);
 }
 
-static void
-configure_replica(const struct node *n, struct replica_config *c, struct replica_member *members)
+static void open_directory(struct node *n)
 {
-    replica_config_default(c);
-    for (size_t i = 0; i < n->n_members; i++) {
-        const struct roster_member *m = &n->members[i];
-        members[i].id = m->id;
-        c->self = m->id == n->id ? i : c->self;
-        snprintf(members[i].name, sizeof(members[i].name), "%s", m->name);
-        snprintf(members[i].address, sizeof(members[i].address), "%s", m->raft);
-    }
-    c->members = members;
-    c->member_count = n->n_members;
-    c->election_ms = (unsigned)n->options->election_ms;
-    c->heartbeat_ms = (unsigned)n->options->heartbeat_ms;
-    c->applied = core_stored_applied(n->core);
-    c->appended = core_stored_appended(n->core);
+    const char *path = n->options->data_dir;
+    n->room = upkeep_room_create(&n->loop, path);
+    upkeep_room_prepare(path);
+    upkeep_disk_check(path);
+    datadir_open(&n->dir, path, n->options->name, wake, &n->durable);
 }
 
-void node_start_replica(struct node *n)
+static void load_identity(struct node *n)
 {
-    node_identity_found(n);
-    struct replica_member members[CB_CLUSTER_NODES_MAX];
-    memset(members, 0, sizeof(members));
-    struct replica_config config;
-    configure_replica(n, &config, members);
-    const char *dir = n->options->data_dir;
-    if (n->phase == NODE_PREPARED) {
-        if (replica_uv_is_empty(dir)) {
-            replica_uv_bootstrap(dir, &config);
-        }
-        node_store_set_phase(n, NODE_BOOTSTRAPPED);
-    }
-    const struct replica_uv_config uv = {
-        .dir = dir, .listen = n->options->listen_raft, .cluster = n->cluster};
-    struct replica_events events;
-    core_replica_events(n->core, &events);
-    n->replica_uv = replica_uv_open(&n->loop, &uv, &config, &events);
-    n->replica = replica_uv_replica(n->replica_uv);
-    core_set_replica(n->core, n->replica);
-    uv_update_time(
-        &n->loop); /* loading took a while, which must not count as one without a leader */
-    if (replica_uv_start(n->replica_uv) != REPLICA_STARTED) {
-        cb_die_for_good("%s", replica_message(n->replica)); /* its log is damaged, or too short */
-    }
-    core_started(n->core);
-    node_members_start(n);
+    const struct node_options *o = n->options;
+    struct members_config config = {
+        .identity = {.name = o->name,
+                     .data_dir = o->data_dir,
+                     .listen = o->listen_grpc,
+                     .store = n->dir.store,
+                     .owner = n->dir.owner.node,
+                     .owner_cluster = n->dir.cluster,
+                     .has_log = !replica_uv_is_empty(o->data_dir),
+                     .first.n = o->n_members,
+                     .first_names = o->cluster,
+                     .drawn_id = identity_id_of(draw()),
+                     .data = n,
+                     .set_owner = set_owner},
+        .n_join = o->n_join,
+        .incarnation = draw(),
+        .drawn_cluster = draw(),
+        .election_ms = o->election_ms,
+    };
+    memcpy(config.identity.first.members, o->members, sizeof(o->members));
+    memcpy(config.join, o->join, sizeof(o->join));
+    const struct members_events events = {n, on_admitted, on_listed, heard_from, on_changed};
+    const struct peers_net net = {n, n->clock, call_peer, set_members_timer};
+    n->members = members_create(&config, &events, &net);
 }
 
-/* What the two databases say together. One that was added may have been sent nothing yet. */
-static void check_directory(const struct node *n)
+static void load_state(struct node *n)
 {
-    bool has_log = !replica_uv_is_empty(n->options->data_dir);
-    struct store_meta stored;
-    store_durable(n->store, &stored);
-    bool had_log =
-        n->phase == NODE_BOOTSTRAPPED || (n->phase == NODE_JOINED && stored.appended_index > 0);
-    if (had_log && !has_log) {
-        cb_die_for_good(
-            "%s has a state but no raft log: this node has lost its votes and must be added "
-            "under a new "
-            "name",
-            n->options->data_dir);
-    }
-    if ((n->phase == NODE_EMPTY || n->phase == NODE_JOINING) && has_log) {
-        cb_die_for_good(
-            "%s has a raft log, but %s/state/db knows of no cluster: it is damaged or was taken "
-            "away; this node must be added under a new name",
-            n->options->data_dir, n->options->data_dir);
-    }
+    const struct node_options *o = n->options;
+    const struct core_config config = {
+        .session_timeout_ns = o->session_timeout_ns,
+        .version = CB_VERSION,
+        .limits = limits_of(o),
+        .reserve_space = o->reserve_space,
+        .body_cache = o->body_cache,
+        .data_dir = o->data_dir,
+    };
+    const struct core_env env = {
+        .data = n,
+        .clock = n->clock,
+        .set_timer = set_core_timer,
+        .work = start_work,
+        .stream_send = service_stream_send,
+        .stream_can_send = service_stream_can_send,
+        .stream_end = service_stream_end,
+        .stream_set_reading = service_stream_set_reading,
+        .serving = on_serving,
+        .led = on_led,
+        .must_wait = is_stopping,
+        .differs = on_differs,
+        .free_space = free_space,
+        .answer_state = answer_state,
+    };
+    n->core = members_create_core(n->members, &config, &env);
+    service_set_proposer(n->service, core_proposer(n->core));
 }
 
-static void start_scrub(struct node *n)
+static void start_upkeep(struct node *n)
 {
-    const struct upkeep_scrub_config config = {.store = n->store,
-                                               .clock = n->clock,
-                                               .data_dir = n->options->data_dir,
-                                               .rate = n->options->scrub_rate};
-    n->scrub = upkeep_scrub_start(&config);
-}
-
-static void start_serving(struct node *n)
-{
+    const struct node_options *o = n->options;
+    const struct upkeep_scrub_config scrub = {
+        .store = n->dir.store, .clock = n->clock, .data_dir = o->data_dir, .rate = o->scrub_rate};
     const struct upkeep_selfcheck_config check = {
-        .loop = &n->loop, .rpc = n->rpc, .clock = n->clock, .listen = n->options->listen_grpc};
-    service_start(n->service);
+        .loop = &n->loop, .rpc = n->rpc, .clock = n->clock, .listen = o->listen_grpc};
+    n->scrub = upkeep_scrub_start(&scrub);
     n->selfcheck = upkeep_selfcheck_start(&check);
 }
 
-/* Of a new directory only a first word: node_identity_load has the last one. */
-static void find_cluster(struct node *n)
+static void say_ready(struct node *n)
 {
-    if (node_store_find_owner(n)) {
-        return;
-    }
-    n->cluster = n->options->cluster;
-    if (n->options->join_text != NULL) {
-        node_join_find_cluster(n);
-    }
+    const struct node_options *o = n->options;
+    n->report = (struct report){.clock = n->clock,
+                                .dir = &n->dir,
+                                .members = n->members,
+                                .core = n->core,
+                                .room = n->room,
+                                .scrub = n->scrub,
+                                .service = service_counters_get(n->service)};
+    catch_signal(&n->loop, &n->sigterm, SIGTERM);
+    catch_signal(&n->loop, &n->sigint, SIGINT);
+    cb_log(CB_LOG_INFO, "node.listens", "name=%s id=%" PRIu64 " grpc=%s raft=%s", o->name,
+           members_identity(n->members)->id, o->listen_grpc, o->listen_raft);
+    upkeep_ready_tell(o->listen_grpc, o->ready_file);
 }
 
-static void take_part(void *data)
+/* Once the members have let this node in, and the disk has room. */
+static void open_log(void *data)
 {
     struct node *n = data;
-    switch (n->phase) {
-    case NODE_EMPTY:
-    case NODE_PREPARED:
-        node_bootstrap_start(n);
-        return;
-    case NODE_JOINING:
-        node_join_start(n);
-        return;
-    case NODE_BOOTSTRAPPED:
-    case NODE_JOINED:
-        node_start_replica(n);
-        return;
+    const struct identity *me = members_identity(n->members);
+    const struct replica_uv_config where = {
+        .dir = n->dir.path, .listen = n->options->listen_raft, .cluster = me->cluster};
+    struct replica_member list[CB_CLUSTER_NODES_MAX];
+    struct replica_config config;
+    struct replica_events events;
+    replica_config_default(&config);
+    config.heartbeat_ms = (unsigned)n->options->heartbeat_ms;
+    members_replica_config(n->members, &config, list);
+    if (me->phase == IDENTITY_PREPARED && !me->config.has_log) {
+        replica_uv_bootstrap(where.dir, &config);
     }
-}
-
-static void wait_for_room(struct node *n)
-{
-    upkeep_room_wait(n->room, take_part, n);
-}
-
-/* Only one that has taken part can have a copy that does. */
-static void wait_for_others(struct node *n)
-{
-    if (n->phase == NODE_BOOTSTRAPPED || n->phase == NODE_JOINED) {
-        node_twin_check(n, wait_for_room);
-    } else {
-        wait_for_room(n);
+    core_replica_events(n->core, &events);
+    n->raft = replica_uv_open(&n->loop, &where, &config, &events);
+    struct replica *replica = replica_uv_replica(n->raft);
+    members_set_replica(n->members, replica);
+    uv_update_time(&n->loop); /* the time of loading must not count as one without a leader */
+    if (replica_uv_start(n->raft) != REPLICA_STARTED) {
+        cb_die_for_good("%s", replica_message(replica));
     }
+    core_started(n->core);
+    n->report.replica = replica;
+    n->report.link = replica_uv_link_counters(n->raft);
 }
 
-_Noreturn void node_run(const struct node_options *options)
+_Noreturn void node_run(struct node_options *options)
 {
     struct node *n = cb_calloc(1, sizeof(*n));
     n->options = options;
     n->clock = cb_clock_system();
-    n->incarnation = node_draw();
-    init_loop(n);
-    node_core_init(n);
-    n->room = upkeep_room_create(&n->loop, options->data_dir);
+    make_loop(n);
     take_ports(n);
-    upkeep_room_prepare(options->data_dir);
-    upkeep_disk_check(options->data_dir);
-    find_cluster(n);
-    node_store_open(n);
-    node_identity_load(n);
-    node_digest_check(n);
-    node_members_load(n);
-    check_directory(n);
-    node_core_create(n);
-    CB_ASSERT(uv_signal_start(&n->sigterm, on_signal, SIGTERM) == 0);
-    CB_ASSERT(uv_signal_start(&n->sigint, on_signal, SIGINT) == 0);
-    CB_ASSERT(uv_prepare_start(&n->prepare, on_prepare) == 0);
-    start_serving(n);
-    start_scrub(n);
-    cb_log(CB_LOG_INFO, "node.listens", "name=%s id=%" PRIu64 " grpc=%s raft=%s", options->name,
-           n->id, options->listen_grpc, options->listen_raft);
-    node_ready_tell(n);
-    node_reach_start(n);
-    wait_for_others(n);
+    open_directory(n);
+    load_identity(n);
+    load_state(n);
+    service_start(n->service);
+    start_upkeep(n);
+    say_ready(n);
+    members_start(n->members); /* open_log follows */
     uv_run(&n->loop, UV_RUN_DEFAULT);
     CB_UNREACHABLE("the loop has ended");
 }

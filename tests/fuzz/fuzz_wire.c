@@ -6,7 +6,7 @@
 
 #include "common/wire/wire_change.h"
 #include "common/wire/wire_cluster.h"
-#include "common/wire/wire_digests.h"
+#include "common/wire/wire_exchange.h"
 #include "common/wire/wire_queue.h"
 
 static void try_change(struct cb_span in)
@@ -96,6 +96,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct wire_leadership leadership;
     struct wire_clock_reply clock;
     struct wire_digests_reply digests;
+    struct wire_exchange_request question;
+    struct wire_exchange_reply answer;
+    if (wire_exchange_request_decode(&question, in) == WIRE_OK) {
+        CB_ASSERT(question.n_members <= CB_CLUSTER_NODES_MAX);
+    }
+    if (wire_exchange_reply_decode(&answer, in) == WIRE_OK) {
+        CB_ASSERT(answer.who.id != 0 && answer.n_members <= CB_CLUSTER_NODES_MAX);
+    }
     try_to_node(in);
     try_to_proxy(in);
     try_state_request(in);

@@ -14,7 +14,8 @@ import lintlib
 BASE = ["common/base"]
 COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
-        "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options"]
+        "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
+        "node/peers", "node/loop", "node/datadir", "node/report"]
 PROXY = ["proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
 MAY_SEE = {
     "common/base": [],
@@ -40,13 +41,20 @@ MAY_SEE = {
     "node/replica": BASE + ["common/sys", "node/link", "node/log"],
     "node/roster": BASE + ["common/sys"],
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
-    "node/members": BASE,
+    "node/loop": BASE + ["common/sys"],
+    "node/datadir": BASE + ["node/store"],
     "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
-    "node/upkeep": COMMON + ["node/store", "node/log"],
-    "node/service": COMMON + ["node/proposer", "node/jsm"],
+    "node/upkeep": COMMON + ["node/store", "node/log", "node/datadir"],
+    "node/service": COMMON + ["node/proposer", "node/jsm", "node/peers"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
                          "node/proposer"],
+    "node/peers": BASE + ["common/sys", "common/wire", "node/core"],
+    "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster",
+                            "node/judge"],
+    # Reads the other rooms, and changes none.
+    "node/report": COMMON + ["node/store", "node/link", "node/core", "node/members", "node/datadir", "node/upkeep",
+                             "node/service", "node/metrics"],
     "proxy/server": BASE + ["common/sys", "common/tls", "proxy/protocol", "proxy/engine"],
     "proxy/upstream": COMMON,
     "proxy/metrics": COMMON + ["proxy/protocol", "proxy/engine", "proxy/server"],
@@ -71,7 +79,7 @@ ALL_MAY_SEE = ["common/metrics/histogram.h"]
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node", "proxy", "ctl"]),
+                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
     (r"lmdb\.h", ["node/store"]),
@@ -79,14 +87,14 @@ THIRD_PARTY = [
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
     (r"xxhash\.h", ["common/base"]),
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
-    (r"jansson\.h", ["ctl", "node"]),
+    (r"jansson\.h", ["ctl", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),
 ]
 
 # All that a pure folder may include of the system: no clock, no file, no thread, no errno.
-PURE = ["node/jsm", "node/entry", "node/proposer", "node/judge", "node/members", "proxy/protocol", "proxy/engine"]
+PURE = ["node/jsm", "node/entry", "node/proposer", "node/judge", "proxy/protocol", "proxy/engine"]
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)

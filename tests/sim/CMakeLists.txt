@@ -25,18 +25,18 @@ target_link_libraries(cb_test_sim_oracle
 find_library(CB_RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBDIR} REQUIRED)
 find_library(CB_LZ4 lz4 REQUIRED)
 add_executable(coolbeans-sim
-  sim_answers.c sim_args.c sim_call.c sim_calm.c sim_check.c sim_clock.c sim_conn.c sim_digest.c sim_faults.c
+  sim_answers.c sim_args.c sim_call.c sim_calm.c sim_check.c sim_clock.c sim_conn.c sim_faults.c
   sim_faults_moments.c sim_faults_net.c sim_main.c sim_members.c
   sim_members_moments.c sim_node.c sim_notice.c
   sim_options.c sim_proxy.c sim_reads.c sim_run.c sim_space.c
-  sim_state.c sim_store.c sim_stream.c
+  sim_state.c sim_store.c sim_stream.c sim_twin.c
   ../support/fake_raft_io.c ../support/fake_raft_disk.c ../support/fake_raft_net.c ../support/fake_log_disk.c)
 set_target_properties(coolbeans-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 target_include_directories(coolbeans-sim PRIVATE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
 target_link_options(coolbeans-sim PRIVATE -Wl,--as-needed)
 target_link_libraries(coolbeans-sim PRIVATE
   -Wl,--whole-archive ${CB_RAFT_ARCHIVE} -Wl,--no-whole-archive
-  cb_test_sim_client cb_test_sim_oracle cb_test_history cb_test_store_mem px_engine nd_core
+  cb_test_sim_client cb_test_sim_oracle cb_test_history cb_test_store_mem px_engine nd_members nd_core
   ${CB_LZ4} cb_warnings)
 
 # Debian's python3, as for the tests of tests/e2e.

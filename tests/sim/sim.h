@@ -1,14 +1,14 @@
 /* The simulator: a whole cluster, its proxies and their clients in one process, on virtual time,
- * from one seed. What runs is the product's own code (node/core with everything below it, and the
- * proxy's engine); clocks, disks, networks and random numbers are the simulator's. See
- * docs/TESTING.md.
+ * from one seed. What runs is the product's own code (node/members and node/core with everything
+ * below them, and the proxy's engine); clocks, disks, networks and random numbers are the
+ * simulator's. See docs/TESTING.md.
  *
  *     sim_options.c   what a seed is like          sim_proxy.c   proxies
  *     sim_node.c      nodes: their processes       sim_conn.c    sockets of clients
  *     sim_store.c     their stores                 sim_faults.c  what goes wrong, and when
  *     sim_answers.c   what clients read, and the log
  *     sim_clock.c     the cluster's clock          sim_state.c   states in parts
- *     sim_call.c      what calls between nodes share
+ *     sim_call.c      calls between nodes          sim_twin.c    copies of their directories
  *     sim_stream.c    streams of proxies to nodes  sim_check.c   what must never be
  *     sim_calm.c      when nobody has a cause to wait
  *     sim_run.c       one run from begin to end    sim_main.c    many runs, each in a process
@@ -32,7 +32,7 @@
 #include "common/base/cb_rng.h"
 #include "common/sys/cb_clock.h"
 #include "history/history_check.h"
-#include "node/core/core.h"
+#include "node/members/members.h"
 #include "proxy/engine/engine.h"
 #include "sim/sim_client.h"
 #include "sim/sim_oracle.h"
@@ -69,7 +69,9 @@
     X(TRANSFER, "transfer", "leadership is handed over")                                           \
     X(TIMELY, "timely", "crashes and cuts in the middle of elections and installs")                \
     X(PROXY, "proxy", "proxies die and come back")                                                 \
-    X(CLIENT, "client", "connections of clients are reset")
+    X(CLIENT, "client", "connections of clients are reset")                                        \
+    X(COPY, "copy", "a node is started on a copy of the directory of a member")                    \
+    X(SLOW_LINK, "slow-link", "the links of a node carry few bytes a second")
 
 enum sim_fault {
 #define X(symbol, name, what) SIM_FAULT_##symbol,
@@ -136,7 +138,11 @@ enum sim_fault {
     X(leaders_told, "times that a node told a proxy who leads")                                    \
     X(others_told, "times that one of another cluster did")                                        \
     X(members_added, "nodes added to a cluster")                                                   \
-    X(members_told, "times a node was told that one it did not know is a member")                  \
+    X(changes_done, "changes of the members that were asked for as the tool does, and done")       \
+    X(removals_noticed, "nodes that learnt from others that they were removed")                    \
+    X(copies_refused, "copies of a directory that ended before they took part")                    \
+    X(exchanges_unknown, "questions that an old program wanted in parts")                          \
+    X(links_slow, "times the links of a node carried few bytes")                                   \
     X(members_voting, "those of them that got a vote")                                             \
     X(members_removed, "members removed")                                                          \
     X(members_changed_twice, "changes asked for while one lay in the log of the leader before")    \
@@ -181,13 +187,15 @@ struct sim_options {
 };
 
 struct sim;
+struct sim_call;
 struct sim_calm;
 struct sim_node;
 struct sim_proxy;
 struct sim_stream;
+struct sim_twin;
 
-/* Questions of one node to another (sim_call.c). */
-enum sim_call_kind { SIM_CALL_CLOCK, SIM_CALL_SPACE, SIM_CALL_KINDS };
+/* Those of the core, and one more. */
+enum { SIM_TIMER_MEMBERS = CORE_TIMER_COUNT, SIM_TIMER_COUNT };
 
 /* A timer of a process, on its own clock. */
 struct sim_timer {
@@ -198,24 +206,25 @@ struct sim_timer {
 struct sim_node {
     struct sim *sim;
     uint64_t id;
+    char name[8];
     struct fake_node *fake;
     struct cb_clock clock;
     int64_t wall_offset_ns;
     uint64_t served_term, served_ns; /* as leader last, and since when */
     uint64_t wall_stepped_on_ns;     /* by so much in all its wall clock was put forward */
-    uint64_t calls[SIM_CALL_KINDS][SIM_NODES_MAX + 1]; /* by id: number of what is under way */
-    uint64_t state_call;                               /* of the one call for a part of a state */
-    bool asks_state;                                   /* it is under way */
-    struct store_mem_disk *disk;                       /* NULL: LMDB */
+    uint64_t cluster;                /* that its directory names; 0: none yet */
+    bool has_log;
+    uint64_t members_mark;       /* of the list in its log, as last looked at */
+    struct store_mem_disk *disk; /* NULL: LMDB */
     char dir[64];
     struct store *store; /* NULL: the process is down */
+    struct members *members;
     struct core *core;
     struct replica *replica;
-    struct sim_timer timers[CORE_TIMER_COUNT];
-    struct cb_list streams; /* of proxies: struct sim_stream.at_node */
-    uint32_t level_max;     /* of the program that it runs */
-    bool was_old;           /* it began with one of the first level */
-    bool is_bootstrapped;
+    struct sim_timer timers[SIM_TIMER_COUNT];
+    struct cb_list streams;    /* of proxies: struct sim_stream.at_node */
+    uint32_t level_max;        /* of the program that it runs */
+    bool was_old;              /* it began with one of the first level */
     bool is_started;           /* its replica takes part */
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
     bool installs;             /* a state is on its way in */
@@ -303,6 +312,8 @@ struct sim {
     uint64_t digest; /* of everything that happened */
     jmp_buf dead;    /* out of a process that has died */
     struct sim_node *dying;
+    struct sim_twin *copy;  /* NULL: none runs */
+    uint32_t faults_so_far; /* bits of enum sim_fault */
     bool faults_are_over;
     uint64_t last_leader; /* cut off for the last act (sim_faults_moments.c), until one has voted */
     bool has_last_act;    /* a candidate was left down by it */
@@ -376,32 +387,12 @@ struct proposer_counters sim_node_proposer_counters(const struct sim_node *n);
 
 /* ---- sim_call.c ---- */
 
-/* Of a message of a gRPC call between nodes that leaves now. */
-bool sim_call_is_lost(struct sim *s, const struct sim_node *from, const struct sim_node *to);
-uint64_t sim_call_arrival_ns(struct sim *s);
-
-#define SIM_ANSWER_MAX 128
-struct sim_method {
-    enum sim_call_kind kind;
-    uint64_t late_ns; /* then there is no answer */
-    /* What a node that is asked says: the bytes that a socket would have, 1 to SIM_ANSWER_MAX. */
-    void (*tell)(struct sim_node *n, struct cb_buf *out);
-    /* What member `id` has said; CB_SPAN_NULL: nothing in time. */
-    void (*take)(struct sim_node *n, uint64_t id, struct cb_span answer);
-};
-
-void sim_call_ask(struct sim_node *n, uint64_t id, const struct sim_method *method);
-
-/* ---- sim_digest.c ---- */
-
-/* For core_env. */
-void sim_digest_ask(void *data, uint64_t id);
-void sim_digest_differs(void *data, const char *sentence);
+/* By a process that has the links of the node `from`. */
+void sim_call(struct fake_process *caller, struct sim_node *from, const struct peers_call *call);
+void sim_call_answer_state(struct sim_call *k, const struct wire_state_reply *reply);
 
 /* ---- sim_clock.c ---- */
 
-/* For core_env. */
-void sim_clock_ask(void *data, uint64_t id);
 /* An entry with this stamp was applied as the first. */
 void sim_clock_stamped(struct sim *s, uint64_t term, const struct jsm *machine);
 
@@ -411,7 +402,6 @@ void sim_clock_stamped(struct sim *s, uint64_t term, const struct jsm *machine);
 #define SIM_RESERVE_SPACE (256 * CB_MIB)
 /* For core_env. */
 uint64_t sim_space_free(void *data);
-void sim_space_ask(void *data, uint64_t id);
 /* What an entry that was applied as the first has made of it. */
 void sim_space_applied(struct sim *s, bool is_short);
 void sim_level_applied(struct sim *s, uint32_t level);
@@ -421,10 +411,9 @@ void sim_space_end(struct sim *s);
 /* ---- sim_state.c ---- */
 
 /* For core_env. */
-void sim_state_ask(void *data, uint64_t id, const struct core_state_ask *ask, uint64_t late_ns);
 void sim_state_answer(void *data, void *call, const struct core_state_part *part);
-/* A process begins that has asked nothing yet. */
-void sim_state_boot(struct sim_node *n);
+/* An answer is about to be handed to the node. */
+void sim_state_comes(struct sim_node *n, struct cb_span bytes);
 
 /* ---- sim_store.c ---- */
 
@@ -526,8 +515,11 @@ void sim_member_fill(uint64_t id, struct replica_member *out);
 void sim_members_start(struct sim *s);
 /* It leads from now on. */
 void sim_members_led(struct sim_node *leader);
-/* A node asks the members that it knows whether that is one. */
-void sim_members_ask(struct sim_node *n, uint64_t id);
+/* All but the functions. */
+void sim_members_config(struct sim_node *n, struct members_config *out);
+/* For members_events. */
+void sim_members_answered(void *data, void *call, const struct wire_change_reply *reply);
+bool sim_members_was_removed(const struct sim_node *n);
 /* The node's list of members has changed. */
 void sim_members_changed(struct sim_node *n);
 /* As an operator would write them into --nodes; how many. */

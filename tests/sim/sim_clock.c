@@ -1,52 +1,11 @@
-/* The cluster's clock (design D2): how nodes ask each other for it, and that it never shows more
+/* The cluster's clock (design D2) never shows more
  * time than has passed. */
 #include <inttypes.h>
 
-#include "common/wire/wire_cluster.h"
 #include "sim/sim.h"
 
 /* The drift of the fastest machine (sim_node.c), and what rounding adds. */
 #define DRIFT_PER_MILLE 31
-
-/* ---- one node asks another, as gRPC would have it ---- */
-
-static void tell(struct sim_node *n, struct cb_buf *out)
-{
-    struct prop_clock_word w = core_clock_tell(n->core);
-    struct wire_clock_reply m = {
-        .id = n->id,
-        .knows = w.knows,
-        .now_ns = w.now_ns,
-        .index = w.index,
-        .term = w.term,
-        .begun = w.begun,
-    };
-    wire_clock_reply_encode(&m, out);
-}
-
-static void take(struct sim_node *n, uint64_t id, struct cb_span answer)
-{
-    struct wire_clock_reply m;
-    if (answer.ptr == NULL) {
-        core_clock_answered(n->core, id, NULL);
-        return;
-    }
-    if (wire_clock_reply_decode(&m, answer) != WIRE_OK) {
-        sim_fail(n->sim, "wire", "what a node says of its clock does not parse");
-    }
-    n->sim->counters.clocks_told += m.knows;
-    const struct prop_clock_word word = {m.knows, m.now_ns, m.index, m.term, m.begun};
-    core_clock_answered(n->core, id, &word);
-}
-
-static const struct sim_method method = {SIM_CALL_CLOCK, CORE_CLOCK_LATE_NS, tell, take};
-
-void sim_clock_ask(void *data, uint64_t id)
-{
-    sim_call_ask(data, id, &method);
-}
-
-/* ---- what it shows ---- */
 
 /* Wall clocks may be asked when all nodes that can be reached have restarted; but one alone must
  * not move anything. */

@@ -175,7 +175,7 @@ static void do_disk_full(struct sim *s)
 static void do_eio(struct sim *s)
 {
     struct sim_node *n = sim_fault_any_node(s);
-    if (sim_node_is_up(n)) {
+    if (n->is_started) {
         n->fake->files.broken = EIO;
     }
 }
@@ -189,33 +189,19 @@ static void mend_rot(struct sim *s, unsigned who, uint64_t unused)
     sim_fault_boot(s, who, 0);
 }
 
-/* The end of its log as it has it, against what was on the disk. */
-static bool has_lost_its_end(const struct sim_node *n, uint64_t last)
-{
-    struct replica_status status;
-    fake_node_enter(n->fake);
-    replica_status(n->replica, &status);
-    fake_node_leave(n->fake);
-    return status.last_index < last;
-}
-
 /* What the node knows to have confirmed cannot be read: it must not start, unless it has the same
  * in another file. */
 static void do_rot(struct sim *s)
 {
     struct sim_node *n = sim_fault_any_node(s);
-    if (!sim_node_is_up(n)) {
+    if (!n->is_started) {
         return;
     }
     uint64_t confirmed = core_stored_appended(n->core).index;
     s->counters.crashes++;
     sim_node_crash(n);
     n->is_rotten = fake_log_disk_rot(&n->fake->files, confirmed);
-    uint64_t last = fake_disk_last(&n->fake->disk);
     sim_node_boot(n);
-    if (sim_node_is_up(n) && has_lost_its_end(n, last)) {
-        sim_fail(s, "D12", "node %u starts with a log that has lost its end", (unsigned)n->id);
-    }
     sim_fault_mend_in(s, sim_between(s, 0, SECONDS(8)), mend_rot, (unsigned)n->id, 0);
 }
 
@@ -283,6 +269,8 @@ static void (*const what_to_do[SIM_FAULT_COUNT])(struct sim *s) = {
     [SIM_FAULT_TIMELY] = sim_fault_crash_shortly,
     [SIM_FAULT_PROXY] = do_proxy,
     [SIM_FAULT_CLIENT] = do_client,
+    [SIM_FAULT_COPY] = sim_fault_copy,
+    [SIM_FAULT_SLOW_LINK] = sim_fault_slow_link,
 };
 
 static bool is_skipped(const struct sim *s, uint64_t number)
@@ -308,6 +296,7 @@ static void on_next(void *arg)
     sim_at(s, sim_now(s) + sim_between(s, 0, 2 * s->options.fault_gap_ns), on_next, s);
     if (sim_has(s, f) && !is_skipped(s, number)) {
         sim_trace(s, "fault %u: %s", (unsigned)number, sim_fault_name(f));
+        s->faults_so_far |= 1u << f;
         what_to_do[f](s);
     }
     s->rng = rest;
@@ -329,6 +318,7 @@ static void mend_node(struct sim_node *n)
     struct sim *s = n->sim;
     sim_node_set_full(n, false);
     n->disk_is_low = false;
+    n->fake->bytes_per_s = 0;
     s->short_ns = sim_now(s);
     n->fake->files.broken = 0;
     n->fake->faults.max_ns = s->options.disk_ns * 2;
@@ -338,9 +328,19 @@ static void mend_node(struct sim_node *n)
     sim_fault_boot(s, (unsigned)n->id, 0);
 }
 
+/* A new cluster needs all of its first members. */
+static bool is_founded(const struct sim *s)
+{
+    bool is = true;
+    for (uint32_t id = 1; id <= s->options.first; id++) {
+        is = is && s->nodes[id].has_log;
+    }
+    return is;
+}
+
 void sim_fault_leave_down(struct sim_node *n)
 {
-    if (n->stays_down) {
+    if (n->stays_down || !is_founded(n->sim)) {
         return;
     }
     n->sim->counters.left_down++;

@@ -50,6 +50,11 @@ void sim_fault_flip(struct sim *s);
 void sim_fault_stranger(struct sim *s);
 void sim_fault_cut(struct sim *s);
 void sim_fault_gap(struct sim *s);
+void sim_fault_slow_link(struct sim *s);
+
+/* ---- sim_twin.c ---- */
+
+void sim_fault_copy(struct sim *s);
 
 /* ---- sim_space.c ---- */
 

@@ -253,3 +253,20 @@ void sim_fault_gap(struct sim *s)
     unsigned who = sim_fault_any_proxy(s)->number;
     leave_out(s, who, sim_between(s, 10, 200));
 }
+
+static void mend_slow_link(struct sim *s, unsigned who, uint64_t what)
+{
+    (void)what;
+    s->nodes[who].fake->bytes_per_s = 0;
+}
+
+/* From 0.5 to 5 Mbit/s: the largest job of a run takes a tenth of a second to a second. */
+void sim_fault_slow_link(struct sim *s)
+{
+    struct sim_node *n = sim_fault_any_node(s);
+    uint64_t ns = sim_between(s, SECONDS(1), SECONDS(20));
+    n->fake->bytes_per_s = sim_between(s, 64 * CB_KIB, 640 * CB_KIB);
+    s->counters.links_slow++;
+    sim_calm_not_before(s, sim_now(s) + ns + FAKE_QUEUE_NS);
+    sim_fault_mend_in(s, ns, mend_slow_link, (unsigned)n->id, 0);
+}

@@ -1,6 +1,7 @@
 /* An operator who adds and removes members all the time, in seeds that have machines to spare. Each
  * machine is added once: the id of one that was removed is used up. It is taken away some time
  * later, as its process would end once it is told. */
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/cb_mem.h"
@@ -15,20 +16,20 @@ static size_t members_min(const struct sim *s)
     return s->options.first == 1 ? 2 : 3;
 }
 
-struct members {
-    struct replica_member list[CB_CLUSTER_NODES_MAX];
+struct list {
+    struct replica_member at[CB_CLUSTER_NODES_MAX];
     size_t n;
 };
 
-static void members_of(const struct sim_node *n, struct members *out)
+static void members_of(const struct sim_node *n, struct list *out)
 {
-    out->n = replica_members(n->replica, out->list);
+    out->n = replica_members(n->replica, out->at);
 }
 
-static bool has(const struct members *m, uint64_t id)
+static bool has(const struct list *m, uint64_t id)
 {
     for (size_t i = 0; i < m->n; i++) {
-        if (m->list[i].id == id) {
+        if (m->at[i].id == id) {
             return true;
         }
     }
@@ -37,7 +38,26 @@ static bool has(const struct members *m, uint64_t id)
 
 /* ---- what the leader is asked for ---- */
 
-static void add_one(struct sim_node *leader, const struct members *m)
+/* As the tool does. Most changes go straight to the log instead, at the very moments that
+ * sim_members_moments.c has chosen. */
+static void ask_for(struct sim_node *leader, enum wire_change_op op, const struct sim_node *whom)
+{
+    struct wire_change_request q = {.op = op};
+    snprintf(q.name, sizeof q.name, "%s", whom->name);
+    snprintf(q.grpc, sizeof q.grpc, "%s", op == WIRE_CHANGE_ADD ? sim_node_address(whom) : "");
+    sim_trace(leader->sim, "%s is asked for change %d of %s", leader->name, (int)op, whom->name);
+    members_change(leader->members, &q, NULL);
+}
+
+void sim_members_answered(void *data, void *call, const struct wire_change_reply *reply)
+{
+    struct sim_node *n = data;
+    (void)call;
+    n->sim->counters.changes_done += reply->result == WIRE_CHANGE_DONE;
+    sim_trace(n->sim, "%s answers a change with %u %s", n->name, reply->result, reply->text);
+}
+
+static void add_one(struct sim_node *leader, const struct list *m)
 {
     struct sim *s = leader->sim;
     for (uint32_t id = 1; id <= s->options.nodes; id++) {
@@ -47,7 +67,9 @@ static void add_one(struct sim_node *leader, const struct members *m)
         }
         struct replica_member member = {.id = id};
         sim_member_fill(id, &member);
-        if (replica_add(leader->replica, &member) == REPLICA_CHANGE_BEGUN) {
+        if (sim_one_in(s, 3)) {
+            ask_for(leader, WIRE_CHANGE_ADD, n);
+        } else if (replica_add(leader->replica, &member) == REPLICA_CHANGE_BEGUN) {
             s->counters.members_added++;
             sim_trace(s, "n%u is to be a member", id);
             sim_members_begun(leader);
@@ -61,6 +83,10 @@ static void remove_one(struct sim_node *leader, uint64_t id)
     struct sim *s = leader->sim;
     if (s->options.first == 1 && id == 1) {
         return; /* proxies know of it alone when they start, and may be away until it is gone */
+    }
+    if (!sim_has(s, SIM_FAULT_TIMELY) && sim_one_in(s, 2)) {
+        ask_for(leader, WIRE_CHANGE_REMOVE, &s->nodes[id]);
+        return;
     }
     enum replica_change_result result = replica_remove(leader->replica, id);
     s->counters.removals_refused += result == REPLICA_CHANGE_UNSAFE;
@@ -76,7 +102,7 @@ static void remove_one(struct sim_node *leader, uint64_t id)
 static void on_change(void *arg)
 {
     struct sim_node *leader = arg;
-    struct members m;
+    struct list m;
     if (!leader->is_started || !sim_is_safety(leader->sim)) {
         return;
     }
@@ -87,7 +113,7 @@ static void on_change(void *arg)
     } else if (m.n < members_min(leader->sim) || sim_one_in(leader->sim, 2)) {
         add_one(leader, &m);
     } else {
-        id = m.list[sim_between(leader->sim, 0, m.n - 1)].id;
+        id = m.at[sim_between(leader->sim, 0, m.n - 1)].id;
         sim_members_remove_soon(leader, id);
         remove_one(leader, id);
     }
@@ -141,15 +167,26 @@ static void on_gone(void *arg)
     }
 }
 
+/* By the newest list that a leader has committed, or it was never on one. */
+bool sim_members_was_removed(const struct sim_node *n)
+{
+    const struct sim_members *m = &n->sim->members;
+    bool is_listed = m->index == 0 && n->id <= n->sim->options.first;
+    for (uint32_t i = 0; i < m->n; i++) {
+        is_listed |= m->ids[i] == n->id;
+    }
+    return !is_listed;
+}
+
 static void take_newer(struct sim_members *to, const struct sim_node *n)
 {
-    struct members m;
+    struct list m;
     uint64_t index = replica_members_index(n->replica);
     if (index > to->index) {
         members_of(n, &m);
         *to = (struct sim_members){.index = index, .n = (uint32_t)m.n};
         for (size_t i = 0; i < m.n; i++) {
-            to->ids[i] = m.list[i].id;
+            to->ids[i] = m.at[i].id;
         }
     }
 }
@@ -157,17 +194,17 @@ static void take_newer(struct sim_members *to, const struct sim_node *n)
 void sim_members_changed(struct sim_node *n)
 {
     struct sim *s = n->sim;
-    struct members m;
+    struct list m;
     members_of(n, &m);
     sim_say(s, "n%u has the members of entry %llu%s", (unsigned)n->id,
             (unsigned long long)replica_members_index(n->replica),
             replica_members_are_settled(n->replica) ? "" : ", uncommitted");
     for (size_t i = 0; i < m.n; i++) {
-        struct sim_node *member = &s->nodes[m.list[i].id];
-        if (m.list[i].role == REPLICA_STANDBY && core_view(n->core)->role == REPLICA_LEADER) {
+        struct sim_node *member = &s->nodes[m.at[i].id];
+        if (m.at[i].role == REPLICA_STANDBY && core_view(n->core)->role == REPLICA_LEADER) {
             sim_members_joins(n);
         }
-        if (m.list[i].role == REPLICA_VOTER && !member->was_voter &&
+        if (m.at[i].role == REPLICA_VOTER && !member->was_voter &&
             replica_members_are_settled(n->replica)) {
             member->was_voter = true;
             s->counters.members_voting += member->id > s->options.first;
@@ -211,13 +248,13 @@ uint32_t sim_members_now(struct sim *s, uint64_t out[static ENGINE_NODES_MAX])
 bool sim_members_are_whole(struct sim *s)
 {
     struct sim_node *leader = sim_leader(s);
-    struct members m;
+    struct list m;
     if (leader == NULL) {
         return false;
     }
     members_of(leader, &m);
     for (size_t i = 0; i < m.n; i++) {
-        if (m.list[i].role != REPLICA_VOTER) {
+        if (m.at[i].role != REPLICA_VOTER) {
             return false;
         }
     }
@@ -227,7 +264,7 @@ bool sim_members_are_whole(struct sim *s)
 bool sim_is_member(struct sim *s, uint64_t id)
 {
     struct sim_node *leader = sim_leader(s);
-    struct members m;
+    struct list m;
     if (leader == NULL) {
         return false;
     }
@@ -235,68 +272,51 @@ bool sim_is_member(struct sim *s, uint64_t id)
     return has(&m, id);
 }
 
-/* ---- who is a member that a node has not heard of ---- */
+/* ---- what a node is started with ---- */
 
-struct question {
-    struct sim_node *from, *to;
-    uint64_t id;
-    bool is_one;
-};
-
-static void on_word(void *arg)
+void sim_member_fill(uint64_t id, struct replica_member *out)
 {
-    struct question q = *(struct question *)arg;
-    cb_free(arg);
-    if (q.from->is_started && q.is_one) {
-        struct replica_member member = {.id = q.id};
-        sim_member_fill(q.id, &member);
-        replica_know(q.from->replica, &member);
-        q.from->sim->counters.members_told++;
-    }
+    out->id = id;
+    snprintf(out->name, sizeof out->name, "n%u", (unsigned)id);
+    snprintf(out->address, sizeof out->address, "n%u:2", (unsigned)id);
 }
 
-static void on_asked(void *arg)
-{
-    struct question *q = arg;
-    struct sim *s = q->to->sim;
-    struct members m;
-    if (!q->to->is_started || sim_call_is_lost(s, q->to, q->from)) {
-        cb_free(q);
-        return;
-    }
-    members_of(q->to, &m);
-    q->is_one = has(&m, q->id);
-    fake_at(&q->from->fake->process, sim_call_arrival_ns(s), on_word, cb_free, q);
-}
-
-static void ask(struct sim_node *n, struct sim_node *to, uint64_t id)
-{
-    if (to != n && sim_node_is_up(to) && !sim_call_is_lost(n->sim, n, to)) {
-        const struct question q = {.from = n, .to = to, .id = id};
-        fake_at(&to->fake->process, sim_call_arrival_ns(n->sim), on_asked, cb_free,
-                cb_memdup(&q, sizeof q));
-    }
-}
-
-void sim_members_ask(struct sim_node *n, uint64_t id)
+/* The first ones have --cluster, the others --join with all machines. */
+void sim_members_config(struct sim_node *n, struct members_config *out)
 {
     struct sim *s = n->sim;
-    struct members m;
-    if (id > s->options.nodes || !n->is_started) {
-        return; /* nobody knows of it */
+    *out = (struct members_config){
+        .identity = {.name = n->name,
+                     .data_dir = n->dir,
+                     .listen = sim_node_address(n),
+                     .store = n->store,
+                     .owner = n->name,
+                     .owner_cluster = n->cluster,
+                     .has_log = n->has_log,
+                     .first_names = 1,
+                     .drawn_id = n->id},
+        .incarnation = sim_between(s, 1, UINT64_MAX),
+    };
+    out->drawn_cluster = sim_between(s, 2, UINT64_MAX);
+    struct replica_config defaults;
+    replica_config_default(&defaults);
+    out->election_ms = defaults.election_ms;
+    for (uint32_t id = 1; id <= s->options.nodes; id++) {
+        const char *address = sim_node_address(&s->nodes[id]);
+        if (n->id > s->options.first && id != n->id) {
+            snprintf(out->join[out->n_join++], CB_ADDRESS_MAX, "%s", address);
+        } else if (id <= s->options.first) {
+            CB_ASSERT(roster_add(&out->identity.first, id, cb_span_str(s->nodes[id].name),
+                                 cb_span_str(address)));
+        }
     }
-    members_of(n, &m);
-    for (size_t i = 0; i < m.n; i++) {
-        ask(n, &s->nodes[m.list[i].id], id);
-    }
-    ask(n, &s->nodes[id], id); /* those may all have gone */
 }
 
 /* ---- majorities ---- */
 
 static unsigned
 voters_with(const struct sim *s,
-            const struct members *m,
+            const struct list *m,
             bool (*is_there)(const struct sim_node *n, uint64_t index, uint64_t term),
             uint64_t index,
             uint64_t term,
@@ -305,9 +325,9 @@ voters_with(const struct sim *s,
     unsigned n = 0;
     *voters = 0;
     for (size_t i = 0; i < m->n; i++) {
-        if (m->list[i].role == REPLICA_VOTER) {
+        if (m->at[i].role == REPLICA_VOTER) {
             ++*voters;
-            n += is_there(&s->nodes[m->list[i].id], index, term);
+            n += is_there(&s->nodes[m->at[i].id], index, term);
         }
     }
     return n;
@@ -324,7 +344,7 @@ bool sim_members_majority(struct sim *s,
     *most = *of = 0;
     for (uint32_t id = 1; id <= s->options.nodes; id++) {
         const struct sim_node *n = &s->nodes[id];
-        struct members m;
+        struct list m;
         unsigned voters;
         if (n->replica == NULL) {
             continue;

@@ -13,6 +13,7 @@
     (4 *                                                                                           \
      CB_NS_PER_S) /* rare: the parts of a state are hundreds of works in turn; none in a run   \
                        * without faults, where clients wait for bodies that are read so */
+#define ROOM_RETRY_NS CB_NS_PER_S
 #define DISK_TIMEOUT_MS 10000
 #define SEGMENT_SIZE (256 * CB_KIB)
 
@@ -32,11 +33,11 @@ static uint64_t wall_ns(void *ctx)
 
 struct timer_event {
     struct sim_node *node;
-    enum core_timer which;
+    unsigned which;
     uint64_t number;
 };
 
-static void schedule_timer(struct sim_node *n, enum core_timer which);
+static void schedule_timer(struct sim_node *n, unsigned which);
 
 static void on_timer(void *arg)
 {
@@ -51,24 +52,37 @@ static void on_timer(void *arg)
         return;
     }
     t->at_ns = JSM_NEVER;
-    core_timer_fired(e.node->core, e.which);
+    if (e.which == SIM_TIMER_MEMBERS) {
+        members_timer_fired(e.node->members);
+    } else {
+        core_timer_fired(e.node->core, (enum core_timer)e.which);
+    }
 }
 
-static void schedule_timer(struct sim_node *n, enum core_timer which)
+static void schedule_timer(struct sim_node *n, unsigned which)
 {
     struct timer_event e = {n, which, n->timers[which].number};
     fake_at(&n->fake->process, fake_moment_of_ns(&n->fake->process, n->timers[which].at_ns),
             on_timer, cb_free, cb_memdup(&e, sizeof e));
 }
 
-static void set_timer(void *data, enum core_timer which, uint64_t at_ns)
+static void arm(struct sim_node *n, unsigned which, uint64_t at_ns)
 {
-    struct sim_node *n = data;
     n->timers[which].at_ns = at_ns;
     n->timers[which].number++;
     if (at_ns != JSM_NEVER) {
         schedule_timer(n, which);
     }
+}
+
+static void set_timer(void *data, enum core_timer which, uint64_t at_ns)
+{
+    arm(data, which, at_ns);
+}
+
+static void set_members_timer(void *data, uint64_t at_ns)
+{
+    arm(data, SIM_TIMER_MEMBERS, at_ns);
 }
 
 /* ---- turns of the loop ---- */
@@ -78,8 +92,18 @@ static void on_turn(void *arg)
     struct sim_node *n = arg;
     n->turn_is_due = false;
     n->is_turn = true;
+    members_turn(n->members);
     replica_turn(n->replica);
     core_before_sleep(n->core);
+}
+
+static void look_at_members(struct sim_node *n)
+{
+    uint64_t mark = 2 * replica_members_index(n->replica) + replica_members_are_settled(n->replica);
+    if (mark != n->members_mark && replica_members_index(n->replica) != 0) {
+        n->members_mark = mark;
+        sim_members_changed(n);
+    }
 }
 
 /* After each event of the process. */
@@ -89,6 +113,7 @@ static void after_event(void *ctx)
     if (n->core == NULL || !n->is_started) {
         return;
     }
+    look_at_members(n);
     sim_check_node(n);
     if (!n->turn_is_due && !n->is_turn) {
         n->turn_is_due = true;
@@ -179,28 +204,10 @@ static void led(void *data, uint64_t term, const char *leader)
     }
 }
 
-static void on_stranger(void *data, uint64_t id, const char *address)
-{
-    (void)address;
-    sim_members_ask(data, id);
-}
-
-static void on_members(void *data)
-{
-    sim_members_changed(data);
-    sim_notice_members(data);
-}
-
 static bool must_wait(void *data)
 {
     (void)data;
     return false;
-}
-
-static const char *address_of(void *data, uint64_t id)
-{
-    struct sim_node *n = data;
-    return id >= 1 && id <= n->sim->options.nodes ? sim_node_address(&n->sim->nodes[id]) : "";
 }
 
 const char *sim_node_address(const struct sim_node *n)
@@ -229,6 +236,12 @@ static bool is_stuck(const struct sim_node *n, const char *sentence)
     return is_so;
 }
 
+static _Noreturn void end_process(struct sim_node *n)
+{
+    n->sim->dying = n;
+    longjmp(n->sim->dead, 1);
+}
+
 static _Noreturn void die(void *data, const char *sentence)
 {
     struct sim_node *n = data;
@@ -238,8 +251,27 @@ static _Noreturn void die(void *data, const char *sentence)
     }
     sim_trace(n->sim, "n%u dies: %s", (unsigned)n->id, sentence);
     n->sim->counters.deaths++;
-    n->sim->dying = n;
-    longjmp(n->sim->dead, 1);
+    end_process(n);
+}
+
+/* No restart would help: that is so of a member that was removed, and of no other. */
+static _Noreturn void die_for_good(void *data, const char *sentence)
+{
+    struct sim_node *n = data;
+    if (strstr(sentence, "was removed") == NULL || !sim_members_was_removed(n)) {
+        sim_fail(n->sim, "death", "node %u ended itself for good: %s", (unsigned)n->id, sentence);
+    }
+    sim_trace(n->sim, "n%u learns that it was removed", (unsigned)n->id);
+    n->sim->counters.removals_noticed++;
+    n->is_retired = true;
+    end_process(n);
+}
+
+/* No fault of the simulator makes states differ. */
+static void on_differs(void *data, const char *sentence)
+{
+    const struct sim_node *n = data;
+    sim_fail(n->sim, "P15", "node %u: %s", (unsigned)n->id, sentence);
 }
 
 /* ---- what the checkers see ---- */
@@ -265,7 +297,7 @@ static void watch(void *data, const struct replica_entry *e, const struct jsm *m
     }
 }
 
-/* ---- life ---- */
+/* ---- the core and the replica ---- */
 
 static void on_store_notify(void *data)
 {
@@ -273,24 +305,9 @@ static void on_store_notify(void *data)
     core_store_notified(n->core);
 }
 
-/* Machines whose addresses it has before there is a log. */
-static uint32_t known_at_first(const struct sim_node *n)
-{
-    const struct sim_options *o = &n->sim->options;
-    return n->id <= o->first ? o->first : o->nodes;
-}
-
-void sim_member_fill(uint64_t id, struct replica_member *out)
-{
-    out->id = id;
-    snprintf(out->name, sizeof out->name, "n%u", (unsigned)id);
-    snprintf(out->address, sizeof out->address, "%u", (unsigned)id);
-}
-
 static void make_core(struct sim_node *n)
 {
-    struct core_config config = {
-        .self = n->id,
+    const struct core_config config = {
         .session_timeout_ns = n->sim->options.session_timeout_ns,
         .reserve_space = SIM_RESERVE_SPACE,
         .version = "0",
@@ -301,9 +318,6 @@ static void make_core(struct sim_node *n)
         .steps = n->sim->options.steps,
         .data_dir = n->dir,
     };
-    for (uint64_t id = 1; id <= known_at_first(n); id++) {
-        config.members[config.n_members++] = id;
-    }
     const struct core_env env = {
         .data = n,
         .clock = &n->clock,
@@ -316,68 +330,70 @@ static void make_core(struct sim_node *n)
         .serving = serving,
         .led = led,
         .must_wait = must_wait,
-        .members = on_members,
-        .stranger = on_stranger,
-        .address_of = address_of,
-        .ask_clock = sim_clock_ask,
-        .ask_digests = sim_digest_ask,
-        .differs = sim_digest_differs,
+        .differs = on_differs,
         .free_space = sim_space_free,
-        .ask_space = sim_space_ask,
-        .ask_state = sim_state_ask,
         .answer_state = sim_state_answer,
         .die = die,
     };
-    n->core = core_create(&config, &env, n->store);
+    n->core = members_create_core(n->members, &config, &env);
     core_watch(n->core, watch, n);
     sim_oracle_loaded(n->sim->oracle, n->id, core_machine(n->core));
 }
 
+static bool must_bootstrap(const struct sim_node *n)
+{
+    return members_identity(n->members)->phase == IDENTITY_PREPARED && !n->has_log;
+}
+
 static void make_replica(struct sim_node *n)
 {
-    struct replica_member members[SIM_NODES_MAX];
+    struct replica_member members[CB_CLUSTER_NODES_MAX];
     struct replica_config c;
     struct replica_events events;
     const struct replica_env env = {.data = n, .disk = &n->fake->files.base, .die = die};
     struct sim *s = n->sim;
-    memset(members, 0, sizeof members);
     replica_config_default(&c);
-    for (uint32_t i = 0; i < known_at_first(n); i++) {
-        sim_member_fill(i + 1, &members[i]);
-    }
-    c.members = members;
-    c.member_count = known_at_first(n);
-    c.self = n->id - 1;
+    members_replica_config(n->members, &c, members);
     c.snapshot_threshold = s->options.snapshots[n->id].threshold;
     c.snapshot_trailing = s->options.snapshots[n->id].trailing;
     c.inflight_max = s->options.inflight_max;
     c.log_bytes = s->options.log_bytes;
     c.disk_timeout_ms = DISK_TIMEOUT_MS;
     c.seed = (uint32_t)sim_between(s, 1, UINT32_MAX);
-    c.applied = core_stored_applied(n->core);
-    c.appended = core_stored_appended(n->core);
     c.segment_size = SEGMENT_SIZE;
     core_replica_events(n->core, &events);
-    struct raft_io *io = fake_node_boot(n->fake);
-    if (!n->is_bootstrapped && n->id <= s->options.first) {
-        n->is_bootstrapped = true;
-        fake_node_enter(n->fake);
+    if (must_bootstrap(n)) {
         replica_bootstrap(env.disk, &c);
-        fake_node_leave(n->fake);
     }
-    n->replica = replica_create(&c, &events, &env, io);
-    core_set_replica(n->core, n->replica);
+    n->has_log = true;
+    n->replica = replica_create(&c, &events, &env, &n->fake->io);
+    members_set_replica(n->members, n->replica);
 }
 
-static void start_replica(struct sim_node *n)
+/* A log that has lost what its node knows to have confirmed must keep that from starting. */
+static void check_end_of_log(struct sim_node *n, uint64_t last)
 {
-    fake_node_enter(n->fake);
-    enum replica_start_result r = replica_start(n->replica);
-    fake_node_leave(n->fake);
-    if (r == REPLICA_STARTED) {
+    struct replica_status status;
+    replica_status(n->replica, &status);
+    if (n->is_rotten && status.last_index < last) {
+        sim_fail(n->sim, "D12", "node %u starts with a log that has lost its end", (unsigned)n->id);
+    }
+}
+
+/* A daemon writes its first log whole or not at all, and waits for room before. */
+static void open_log(void *data)
+{
+    struct sim_node *n = data;
+    if (must_bootstrap(n) && n->disk_is_full) {
+        fake_at(&n->fake->process, sim_now(n->sim) + ROOM_RETRY_NS, open_log, sim_drop_nothing, n);
+        return;
+    }
+    uint64_t last = fake_disk_last(&n->fake->disk);
+    make_replica(n);
+    if (replica_start(n->replica) == REPLICA_STARTED) {
+        check_end_of_log(n, last);
         n->is_started = true;
         core_started(n->core);
-        after_event(n);
         return;
     }
     if (!may_die(n)) {
@@ -386,7 +402,56 @@ static void start_replica(struct sim_node *n)
     }
     sim_trace(n->sim, "n%u refuses to start: %s", (unsigned)n->id, replica_message(n->replica));
     n->sim->counters.starts_refused++;
+    end_process(n);
 }
+
+/* ---- what the members ask for ---- */
+
+static void set_owner(void *data, uint64_t cluster)
+{
+    struct sim_node *n = data;
+    for (uint32_t id = 1; id <= n->sim->options.nodes; id++) {
+        uint64_t other = n->sim->nodes[id].cluster;
+        if (other != 0 && other != cluster) {
+            sim_fail(n->sim, "D12", "nodes %u and %u name two clusters", (unsigned)n->id, id);
+        }
+    }
+    n->cluster = cluster;
+}
+
+static void on_listed(void *data, uint64_t number, const struct roster *roster)
+{
+    (void)number;
+    (void)roster;
+    sim_notice_members(data);
+}
+
+static const char *heard_from(void *data, uint64_t id)
+{
+    const struct sim_node *n = data, *other = &n->sim->nodes[id];
+    bool is_heard = other->is_started && !sim_link_is_cut(n->sim, (unsigned)id, (unsigned)n->id);
+    return is_heard ? other->fake->address : NULL;
+}
+
+static void call(void *data, const struct peers_call *what)
+{
+    struct sim_node *n = data;
+    sim_call(&n->fake->process, n, what);
+}
+
+static void make_members(struct sim_node *n)
+{
+    const struct members_events events = {n, open_log, on_listed, heard_from, sim_members_answered};
+    const struct peers_net net = {n, &n->clock, call, set_members_timer};
+    struct members_config config;
+    sim_members_config(n, &config);
+    config.identity.data = n;
+    config.identity.set_owner = set_owner;
+    config.identity.die = die_for_good;
+    n->members = members_create(&config, &events, &net);
+}
+
+/* ---- starts and crashes ---- */
 
 /* One in four of those that make the cluster is old at first, and upgraded at one of its starts. */
 static void choose_program(struct sim_node *n)
@@ -410,25 +475,17 @@ void sim_node_boot(struct sim_node *n)
     n->is_started = false;
     n->turn_is_due = n->is_turn = false;
     n->installs = false;
-    n->commit_index = n->steps = 0;
-    for (int i = 0; i < CORE_TIMER_COUNT; i++) {
+    n->commit_index = n->steps = n->members_mark = 0;
+    for (int i = 0; i < SIM_TIMER_COUNT; i++) {
         n->timers[i].at_ns = JSM_NEVER;
         n->timers[i].number++;
     }
-    for (uint32_t id = 1; id <= SIM_NODES_MAX; id++) {
-        for (int kind = 0; kind < SIM_CALL_KINDS; kind++) {
-            n->calls[kind][id]++; /* those of the process before */
-        }
-    }
     choose_program(n);
-    sim_state_boot(n);
+    (void)fake_node_boot(n->fake);
     n->store = sim_store_open(n, on_store_notify);
+    make_members(n);
     make_core(n);
-    make_replica(n);
-    start_replica(n);
-    if (!n->is_started) {
-        sim_node_crash(n);
-    }
+    members_start(n->members);
 }
 
 static void add_counters(struct replica_counters *to, const struct replica_counters *c)
@@ -463,6 +520,7 @@ struct proposer_counters sim_node_proposer_counters(const struct sim_node *n)
 
 static void keep_counters(struct sim_node *n)
 {
+    n->sim->counters.digests_equal += core_digest_counters_get(n->core)->same;
     n->counters = sim_node_counters(n);
     n->proposer_counters = sim_node_proposer_counters(n);
 }
@@ -482,10 +540,14 @@ void sim_node_crash(struct sim_node *n)
         fake_node_crash(n->fake);
     } else {
         fake_node_crash(n->fake);
-        replica_destroy(n->replica);
+        if (n->replica != NULL) {
+            replica_destroy(n->replica);
+        }
+        members_destroy(n->members);
         core_destroy(n->core);
     }
     sim_store_crash(n->store);
+    n->members = NULL;
     n->core = NULL;
     n->replica = NULL;
     n->store = NULL;
@@ -531,6 +593,8 @@ void sim_node_init(struct sim *s, uint64_t id)
     n->sim = s;
     n->id = id;
     n->fake = fake_node_add(s->world, id);
+    snprintf(n->name, sizeof n->name, "n%u", (unsigned)id);
+    snprintf(n->fake->address, sizeof n->fake->address, "n%u:2", (unsigned)id);
     n->fake->process.after = after_event;
     n->fake->process.after_ctx = n;
     n->fake->process.clock_offset_ns = sim_between(s, 0, 100 * CB_NS_PER_S);

@@ -45,7 +45,7 @@ static void
 check_reserve(const struct sim_node *n, uint64_t session, uint64_t conn, uint32_t outcome)
 {
     const struct model *m = sim_oracle_model(n->sim->oracle);
-    const struct prop_clock_word clock = core_clock_tell(n->core);
+    const struct prop_clock_word clock = proposer_clock_tell(core_proposer(n->core));
     if (outcome == 0 || core_applied(n->core)->index != sim_oracle_index(n->sim->oracle) ||
         !clock.knows) { /* it guesses until its next entry, and does not tell what */
         return;

@@ -172,8 +172,10 @@ static void bury(struct sim *s)
 {
     struct sim_node *n = s->dying;
     fake_world_unwind(s->world);
-    sim_node_crash(n);
-    sim_faults_died(n);
+    if (n != NULL) { /* else it was a copy of one */
+        sim_node_crash(n);
+        sim_faults_died(n);
+    }
 }
 
 /* Until `is_done` or until that time; a process that ends itself comes back here. */

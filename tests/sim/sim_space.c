@@ -1,12 +1,10 @@
-/* The room on the nodes' disks (design D9) and the level of their programs: how a leader asks for
- * them, that puts are refused only when disks are short of room, and that the cluster is raised. */
+/* The room on the nodes' disks (design D9) and the level of their programs: that puts are
+ * refused only when disks are short of room, and that the cluster is raised. */
 #include <inttypes.h>
 
-#include "common/wire/wire_cluster.h"
 #include "sim/sim_faults_internal.h"
 
 #define ROOM (4 * SIM_RESERVE_SPACE)
-#define ANSWER_LATE_NS CB_NS_PER_S
 /* From a look at a disk to the entry that it leads to: an answer counts for a while, and an entry
  * can wait for a majority. */
 #define WORD_LATE_NS SECONDS(60)
@@ -15,39 +13,6 @@ uint64_t sim_space_free(void *data)
 {
     const struct sim_node *n = data;
     return n->disk_is_full ? 0 : n->disk_is_low ? SIM_RESERVE_SPACE / 2 : ROOM;
-}
-
-/* ---- one node asks another, as gRPC would have it ---- */
-
-static void tell(struct sim_node *n, struct cb_buf *out)
-{
-    struct wire_identify_reply m = {.state = WIRE_IDENTIFY_BOOTSTRAPPED,
-                                    .id = n->id,
-                                    .free_known = true,
-                                    .free = sim_space_free(n),
-                                    .level_max = n->level_max};
-    wire_identify_reply_encode(&m, out);
-}
-
-static void take(struct sim_node *n, uint64_t id, struct cb_span answer)
-{
-    struct wire_identify_reply m;
-    if (answer.ptr == NULL) {
-        core_space_answered(n->core, id, NULL);
-        return;
-    }
-    if (wire_identify_reply_decode(&m, answer) != WIRE_OK || !m.free_known) {
-        sim_fail(n->sim, "wire", "what a node says of its disk does not parse");
-    }
-    core_level_heard(n->core, id, m.level_max);
-    core_space_answered(n->core, id, &m.free);
-}
-
-static const struct sim_method method = {SIM_CALL_SPACE, ANSWER_LATE_NS, tell, take};
-
-void sim_space_ask(void *data, uint64_t id)
-{
-    sim_call_ask(data, id, &method);
 }
 
 /* ---- the fault ---- */

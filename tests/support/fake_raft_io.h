@@ -18,6 +18,8 @@
 #include "support/fake_log_disk.h"
 
 #define FAKE_NODES_MAX 8
+/* A slow link takes no more once so much waits for it. */
+#define FAKE_QUEUE_NS UINT64_C(3000000000)
 
 struct fake_world;
 struct fake_node;
@@ -90,6 +92,7 @@ struct fake_node {
     /* What a test sets. */
     struct fake_disk_faults faults;
     unsigned disk_ms;                /* how long a write takes */
+    uint64_t bytes_per_s;            /* of each of its links; 0: bytes take no time */
     bool cut_to[FAKE_NODES_MAX + 1]; /* by id: what it sends there is lost */
 };
 
@@ -111,6 +114,8 @@ void fake_world_hold(struct fake_world *w, raft_id from, raft_id to, uint64_t ns
 bool fake_world_link_is_held(const struct fake_world *w, raft_id from, raft_id to);
 /* What is sent on this link now arrives after something else. */
 bool fake_world_link_is_busy(const struct fake_world *w, raft_id from, raft_id to);
+/* What so many bytes add to the time between two nodes. */
+uint64_t fake_travel_ns(const struct fake_node *a, const struct fake_node *b, size_t bytes);
 /* The machine's own clock, which drifts, and the moment at which it will show `local_ns`. */
 uint64_t fake_local_ns(const struct fake_process *p);
 uint64_t fake_moment_of_ns(const struct fake_process *p, uint64_t local_ns);

@@ -8,6 +8,7 @@
 #define MIN_NS FAKE_NS_PER_MS
 #define STATE_MAX_NS (2000 * FAKE_NS_PER_MS)
 #define MAX_NS (2 * FAKE_NS_PER_MS)
+#define HEAD_SIZE 64
 #define SOIL 0x5a
 #define SOILED_SIZE 8192
 
@@ -123,10 +124,31 @@ void fake_deliver(struct fake_node *n, const struct raft_message *m)
     fake_node_leave(n);
 }
 
+uint64_t fake_travel_ns(const struct fake_node *a, const struct fake_node *b, size_t bytes)
+{
+    bool is_a = b->bytes_per_s == 0 || (a->bytes_per_s != 0 && a->bytes_per_s < b->bytes_per_s);
+    uint64_t rate = is_a ? a->bytes_per_s : b->bytes_per_s;
+    return rate == 0 ? 0 : bytes * 1000 * FAKE_NS_PER_MS / rate;
+}
+
+static size_t size_of(const struct raft_message *m)
+{
+    size_t size = HEAD_SIZE;
+    for (unsigned i = 0; m->type == RAFT_APPEND_ENTRIES && i < m->append_entries.n_entries; i++) {
+        size += m->append_entries.entries[i].buf.len;
+    }
+    return size;
+}
+
 static void send_copy(struct fake_node *n, struct fake_node *to, const struct raft_message *m)
 {
     struct fake_world *w = n->world;
     const struct fake_net_faults *f = &w->net;
+    uint64_t *busy = &w->link_busy_ns[n->id][to->id];
+    uint64_t travel_ns = fake_travel_ns(n, to, size_of(m));
+    if (travel_ns > 0 && (*busy > w->now_ns ? *busy - w->now_ns : 0) + travel_ns > FAKE_QUEUE_NS) {
+        return;
+    }
     struct packet *p = packet_make(m);
     if (m->type == RAFT_INSTALL_SNAPSHOT && fake_chance(w, f->flipped)) {
         struct raft_buffer *b = &p->m.install_snapshot.data;
@@ -144,8 +166,7 @@ static void send_copy(struct fake_node *n, struct fake_node *to, const struct ra
     if (fake_chance(w, late < 1000 ? late : 1000)) {
         at += fake_between(w, 0, f->late_max_ns);
     } else {
-        uint64_t *busy = &w->link_busy_ns[n->id][to->id];
-        at = *busy = at > *busy ? at : *busy; /* a link keeps its order */
+        at = *busy = (at > *busy ? at : *busy) + travel_ns; /* a link keeps its order */
     }
     fake_schedule(to, at, packet_run, packet_drop, p);
 }

@@ -1,6 +1,6 @@
 # The messages of proto/ as plain structs; protobuf-c encodes and decodes them.
 cb_library(cb_wire
-  SOURCES wire_arena.c wire_change.c wire_cluster.c wire_digests.c wire_error.c wire_identify.c wire_pack.c
+  SOURCES wire_arena.c wire_change.c wire_cluster.c wire_error.c wire_exchange.c wire_pack.c wire_table.c
           wire_queue.c wire_queue_decode.c wire_queue_encode.c
   LINK cb_base
   PRIVATE cb_wire_pb)

@@ -20,13 +20,14 @@ enum wire_change_op {
     WIRE_CHANGE_ADD = 1,
     WIRE_CHANGE_REMOVE,
     WIRE_CHANGE_TRANSFER,
+    WIRE_CHANGE_MOVE,
     WIRE_CHANGE_OP_END
 };
 
 struct wire_change_request {
     uint32_t op;                     /* enum wire_change_op */
     char name[CB_NODE_NAME_MAX + 1]; /* "" for a transfer alone */
-    char grpc[CB_ADDRESS_MAX];       /* to be added; else "" */
+    char grpc[CB_ADDRESS_MAX];       /* to be added or moved; else "" */
 };
 
 enum wire_change_result {

@@ -1,4 +1,4 @@
-/* The messages between node and node, and command-line tool and node (proto/cluster.proto).
+/* The messages of Cluster.Status and Cluster.State.
  *
  * Owns:     a decoded message owns its arrays and what its spans borrow from, until the next decode
  *           into it, its _clear or its _fini; not the bytes that were decoded. A name that a peer
@@ -66,52 +66,6 @@ struct wire_status {
     struct wire_arena *arena; /* decode only */
 };
 
-enum wire_identify_state {
-    WIRE_IDENTIFY_EMPTY = 1,
-    WIRE_IDENTIFY_PREPARED,
-    WIRE_IDENTIFY_BOOTSTRAPPED,
-    WIRE_IDENTIFY_JOINING,
-    WIRE_IDENTIFY_STATE_END
-};
-
-struct wire_identify_request {
-    uint64_t cluster;
-    uint64_t id;
-    uint64_t incarnation;
-    bool is_starting;
-};
-
-struct wire_identify_reply {
-    uint32_t state; /* enum wire_identify_state */
-    uint64_t cluster;
-    uint64_t id; /* not 0 */
-    bool is_gone;
-    bool free_known;
-    uint64_t free;
-    uint32_t level_max;
-    uint64_t founding;
-    uint64_t incarnation;
-    char other[CB_ADDRESS_MAX]; /* "": there is none */
-    bool other_was_reached;
-    struct cb_span name; /* decoded: lies in `name_bytes`, so the struct stays where it is */
-    uint8_t name_bytes[CB_NODE_NAME_MAX];
-};
-
-struct wire_clock_request {
-    uint64_t cluster;
-    uint64_t id;
-};
-
-struct wire_clock_reply {
-    uint64_t cluster;
-    uint64_t id;
-    bool knows;
-    uint64_t now_ns; /* at most CB_CLUSTER_CLOCK_MAX */
-    uint64_t index;
-    uint64_t term;  /* not 0 if it knows, nor is the index; else 0 */
-    uint64_t begun; /* at most the index; 0 unless it knows */
-};
-
 struct wire_state_request {
     uint64_t cluster;
     uint64_t id;
@@ -149,24 +103,12 @@ struct wire_status_counter *wire_status_add_counter(struct wire_status *m);
 
 /* Append the message. */
 void wire_status_encode(const struct wire_status *m, struct cb_buf *out);
-void wire_identify_request_encode(const struct wire_identify_request *m, struct cb_buf *out);
-void wire_identify_reply_encode(const struct wire_identify_reply *m, struct cb_buf *out);
-void wire_clock_request_encode(const struct wire_clock_request *m, struct cb_buf *out);
-void wire_clock_reply_encode(const struct wire_clock_reply *m, struct cb_buf *out);
 void wire_state_request_encode(const struct wire_state_request *m, struct cb_buf *out);
 void wire_state_reply_encode(const struct wire_state_reply *m, struct cb_buf *out);
 
 /* `m` of a status is zeroed or was decoded into before; of the others it is overwritten, so that a
  * state reply needs its _fini first. On an error it holds nothing to be used, or to be freed. */
 CB_MUST_USE enum wire_error wire_status_decode(struct wire_status *m, struct cb_span bytes);
-CB_MUST_USE enum wire_error wire_identify_request_decode(struct wire_identify_request *m,
-                                                         struct cb_span bytes);
-CB_MUST_USE enum wire_error wire_identify_reply_decode(struct wire_identify_reply *m,
-                                                       struct cb_span bytes);
-CB_MUST_USE enum wire_error wire_clock_request_decode(struct wire_clock_request *m,
-                                                      struct cb_span bytes);
-CB_MUST_USE enum wire_error wire_clock_reply_decode(struct wire_clock_reply *m,
-                                                    struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_state_request_decode(struct wire_state_request *m,
                                                       struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_state_reply_decode(struct wire_state_reply *m,

@@ -1,6 +1,6 @@
 # A member without its surroundings, so that a simulation runs exactly this. It names replica.h
 # alone: which raft_io lies below is its user's choice.
 cb_library(nd_core
-  SOURCES core.c core_bodies.c core_clock.c core_copy.c core_digest.c core_install.c core_level.c
-    core_log.c core_space.c core_span.c
+  SOURCES core.c core_bodies.c core_copy.c core_digest.c core_install.c core_level.c
+    core_log.c core_space.c core_span.c core_word.c
   LINK nd_proposer nd_entry nd_jsm nd_store nd_replica cb_wire cb_sys cb_base)

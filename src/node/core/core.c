@@ -118,8 +118,6 @@ void core_set_replica(struct core *c, struct replica *r)
 void core_started(struct core *c)
 {
     replica_durable(c->replica, c->spans.durable.index);
-    core_clock_turn(c);
-    core_digest_turn(c);
     core_space_turn(c);
 }
 
@@ -157,12 +155,6 @@ void core_timer_fired(struct core *c, enum core_timer which)
     case CORE_TIMER_COPY:
         core_copy_timer_fired(c);
         return;
-    case CORE_TIMER_CLOCK:
-        core_clock_turn(c);
-        return;
-    case CORE_TIMER_DIGEST:
-        core_digest_turn(c);
-        return;
     case CORE_TIMER_SPACE:
         core_space_turn(c);
         return;
@@ -170,6 +162,18 @@ void core_timer_fired(struct core *c, enum core_timer which)
         break;
     }
     CB_UNREACHABLE("kind of timer");
+}
+
+void core_set_limits(struct core *c, struct jsm_limits limits, uint64_t reserve_space)
+{
+    c->config.limits = limits;
+    c->config.reserve_space = reserve_space;
+    proposer_set_limits(c->proposer, limits);
+}
+
+const struct core_config *core_config_get(const struct core *c)
+{
+    return &c->config;
 }
 
 struct proposer *core_proposer(struct core *c)

@@ -1,7 +1,7 @@
 /* One member of the cluster without its surroundings: the log brought to the job machine, the
  * machine's records to the store, states to and from other members, and the proposer over all of
  * it (design D2, D6, D7). Everything it touches is handed in, so that a simulation runs exactly
- * this code; sockets, libuv, options and the bootstrap rule are its owner's (node.c).
+ * this code; sockets, libuv and options are node.c's, who belongs to the cluster node/members'.
  *
  * Owns:     the job machine, the proposer, the spans on their way to the store, copies of the state
  *           for other members, an install from one.
@@ -27,13 +27,9 @@ struct core;
 /* So long what is no news (jsm_has_news) waits for some that is. A restart has it from the log. */
 #define CORE_SPAN_REST_NS (30 * CB_NS_PER_S)
 
-/* Between two questions to a member for its clock. */
-#define CORE_ASK_CLOCK_NS (200 * CB_NS_PER_MS)
-/* An answer that comes later than this is not used: so late may the clock be by it. */
+/* A member's clock that was on its way for longer is not used: it would set this one back. */
 #define CORE_CLOCK_LATE_NS (500 * CB_NS_PER_MS)
 
-/* Between two questions to a member for its digests. */
-#define CORE_ASK_DIGESTS_NS (5 * CB_NS_PER_S)
 /* Between two looks of a leader at the free space of the members' disks (design D9), and how long
  * an answer counts. One who is silent for longer is down, or as good as that: it can take no entry.
  */
@@ -50,8 +46,6 @@ enum core_timer {
     CORE_TIMER_SPAN,     /* CLOCK_MONOTONIC */
     CORE_TIMER_INSTALL,  /* CLOCK_MONOTONIC */
     CORE_TIMER_COPY,     /* CLOCK_MONOTONIC */
-    CORE_TIMER_CLOCK,    /* CLOCK_MONOTONIC */
-    CORE_TIMER_DIGEST,   /* CLOCK_MONOTONIC */
     CORE_TIMER_SPACE,    /* CLOCK_MONOTONIC */
     CORE_TIMER_COUNT
 };
@@ -85,6 +79,15 @@ struct core_checkpoint {
     uint64_t digest;
 };
 
+/* What a member tells the others of itself, about once a second (node/peers). */
+struct core_word {
+    struct prop_clock_word clock;
+    struct core_checkpoint checkpoints[CB_DIGESTS_TOLD]; /* the newest ones, rising */
+    uint32_t n_checkpoints;
+    uint64_t free;      /* as core_env.free_space */
+    uint32_t level_max; /* that its program understands; 0: that is the first release */
+};
+
 struct core_digest_counters {
     uint64_t checkpoint;   /* the newest one's index, 0: none since the start */
     uint64_t same, differ; /* what others told, against the same checkpoint here */
@@ -96,7 +99,23 @@ struct core_longest {
     uint64_t drain_ns; /* by what had changed, on its way to the store */
 };
 
+/* What concerns the other members: node/members takes it. */
+struct core_others {
+    void *data;
+    /* Who belongs to the cluster (replica_members), or the role of one, has changed; also
+     * from within the owner's own call that changes it. */
+    void (*members)(void *data);
+    /* As in replica_events. */
+    void (*stranger)(void *data, uint64_t id, const char *address);
+    /* The gRPC address of a member, "" when there is no such id. */
+    const char *(*address_of)(void *data, uint64_t id);
+    /* Ask that member for a part of its state; core_state_came follows, not from within the call,
+     * with NULL once some `late_ns` have passed. One question at a time. */
+    void (*ask_state)(void *data, uint64_t id, const struct core_state_ask *ask, uint64_t late_ns);
+};
+
 struct core_env {
+    struct core_others others;
     void *data;
     const struct cb_clock *clock;
     /* Call core_timer_fired when the timer's clock has reached `at_ns`; replaces the last one;
@@ -114,32 +133,12 @@ struct core_env {
     void (*led)(void *data, uint64_t term, const char *leader);
     /* True while the owner wants nothing proposed, e.g. because it hands leadership over. */
     bool (*must_wait)(void *data);
-    /* Who belongs to the cluster (replica_members), or the role of one, has changed; also
-     * from within the owner's own call that changes it. */
-    void (*members)(void *data);
-    /* As in replica_events. */
-    void (*stranger)(void *data, uint64_t id, const char *address);
-    /* The gRPC address of a member, "" when there is no such id. */
-    const char *(*address_of)(void *data, uint64_t id);
-    /* Ask that member what core_clock_tell gives there; core_clock_answered follows, not from
-     * within the call, with NULL at the latest some CORE_CLOCK_LATE_NS later. */
-    void (*ask_clock)(void *data, uint64_t id);
-    /* Ask that member what core_digests_tell gives there; core_digests_answered follows if there is
-     * an answer. */
-    void (*ask_digests)(void *data, uint64_t id);
     /* The state of this member is not that of the others: it must hand over what it leads, and end
      * with that sentence, and not come back with this state. */
     void (*differs)(void *data, const char *sentence);
     /* Bytes that are free on the disk with the data directory, or in the database's map when that
      * is less; CORE_SPACE_UNKNOWN. */
     uint64_t (*free_space)(void *data);
-    /* Ask that member for what free_space gives there, and for the highest level that it
-     * understands; core_level_heard, if it has answered, and core_space_answered follow, not from
-     * within the call, sooner or later. One question to a member at a time. */
-    void (*ask_space)(void *data, uint64_t id);
-    /* Ask that member for a part of its state; core_state_came follows, not from within the call,
-     * with NULL once some `late_ns` have passed. One question at a time. */
-    void (*ask_state)(void *data, uint64_t id, const struct core_state_ask *ask, uint64_t late_ns);
     /* The answer to a core_state_asked; `part` lives until the end of this call. */
     void (*answer_state)(void *data, void *call, const struct core_state_part *part);
     /* Must not return. NULL: cb_die. */
@@ -179,8 +178,7 @@ struct replica_mark core_stored_applied(const struct core *c);
 struct replica_mark core_stored_appended(const struct core *c);
 /* For replica_create. */
 void core_replica_events(struct core *c, struct replica_events *out);
-/* To be called with it before replica_start. `core_started` follows once that has succeeded; the
- * other members are asked for their clocks from then on. */
+/* To be called with it before replica_start. `core_started` follows once that has succeeded. */
 void core_set_replica(struct core *c, struct replica *r);
 void core_started(struct core *c);
 
@@ -192,27 +190,22 @@ void core_timer_fired(struct core *c, enum core_timer which);
 /* On the loop, some time after the store's `notify`. */
 void core_store_notified(struct core *c);
 
-/* What this member says of its clock to one that asks, at any time. */
-struct prop_clock_word core_clock_tell(const struct core *c);
-/* What member `id` said, checked by its decoder; NULL: nothing. A turn follows. */
-void core_clock_answered(struct core *c, uint64_t id, const struct prop_clock_word *word);
+/* What this member says to one that asks, at any time. */
+void core_tell(const struct core *c, struct core_word *out);
+/* What another member said at most `age_ns` ago; after core_started. A turn follows. */
+void core_heard(struct core *c, uint64_t id, const struct core_word *word, uint64_t age_ns);
+/* `address_of` gives another address than before, which may be the leader's. */
+void core_members_moved(struct core *c);
+/* It does not know the cluster's clock: the others should be asked soon. */
+bool core_wants_word(const struct core *c);
 
-/* The newest checkpoints of this member, rising; how many. */
-uint32_t core_digests_tell(const struct core *c,
-                           struct core_checkpoint out[static CB_DIGESTS_TOLD]);
 const struct core_digest_counters *core_digest_counters_get(const struct core *c);
 struct core_longest core_longest(const struct core *c);
-/* What member `id` said, checked by its decoder. */
-void core_digests_answered(struct core *c,
-                           uint64_t id,
-                           const struct core_checkpoint *told,
-                           uint32_t n);
-/* What member `id` said; NULL: nothing. CORE_SPACE_UNKNOWN: it does not know. A turn follows. */
-void core_space_answered(struct core *c, uint64_t id, const uint64_t *free_bytes);
+/* As core_env.free_space. */
+uint64_t core_free_space(const struct core *c);
+/* What a disk must have free to count as having room, as things are now. */
+uint64_t core_space_wanted(const struct core *c);
 
-/* What member `id` said beside that: the highest level that it understands, 0 if it is of the first
- * release. */
-void core_level_heard(struct core *c, uint64_t id, uint32_t level_max);
 /* What the members write (jsm.h). */
 uint32_t core_level(const struct core *c);
 /* What one has to understand that is to be added now, and a version that does; as leader. */
@@ -230,6 +223,9 @@ void core_state_stop(struct core *c);
  * but for a state that is being loaded. */
 bool core_is_busy(const struct core *c);
 
+/* What an operator has changed; the limits are the cluster's while this member leads. */
+void core_set_limits(struct core *c, struct jsm_limits limits, uint64_t reserve_space);
+const struct core_config *core_config_get(const struct core *c);
 struct proposer *core_proposer(struct core *c);
 const struct jsm *core_machine(const struct core *c);
 /* As last told by the replica. */

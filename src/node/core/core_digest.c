@@ -26,14 +26,14 @@ void core_digest_swapped(struct core *c)
     c->digests.n = 0; /* those were of the old state */
 }
 
-uint32_t core_digests_tell(const struct core *c, struct core_checkpoint out[static CB_DIGESTS_TOLD])
+void core_digest_tell(const struct core *c, struct core_word *out)
 {
     const struct core_digests *d = &c->digests;
     uint32_t n = d->n < CB_DIGESTS_TOLD ? (uint32_t)d->n : CB_DIGESTS_TOLD;
     for (uint32_t i = 0; i < n; i++) {
-        out[i] = d->kept[(d->n - n + i) % CB_DIGESTS_KEPT];
+        out->checkpoints[i] = d->kept[(d->n - n + i) % CB_DIGESTS_KEPT];
     }
-    return n;
+    out->n_checkpoints = n;
 }
 
 /* NULL: it is not known any more, or not yet. Indexes rise. */
@@ -89,16 +89,16 @@ common(const struct core *c, const struct core_digests_of *o, uint64_t *own)
     return NULL;
 }
 
-enum word { WORD_NONE, WORD_SAME, WORD_DIFFERS };
+enum likeness { UNKNOWN, SAME, DIFFERENT };
 
-static enum word word_of(const struct core *c, const struct core_digests_of *o)
+static enum likeness likeness_of(const struct core *c, const struct core_digests_of *o)
 {
     uint64_t own;
     const struct core_checkpoint *p = common(c, o, &own);
     if (p == NULL) {
-        return WORD_NONE;
+        return UNKNOWN;
     }
-    return p->digest == own ? WORD_SAME : WORD_DIFFERS;
+    return p->digest == own ? SAME : DIFFERENT;
 }
 
 static bool agree(const struct core_digests_of *a, const struct core_digests_of *b)
@@ -135,10 +135,10 @@ static void count_voters(struct core *c, struct count *n)
             continue;
         }
         const struct core_digests_of *o = slot_of(c, members[i].id);
-        enum word word = o != NULL ? word_of(c, o) : WORD_NONE;
-        n->same += word == WORD_SAME;
-        n->unknown += word == WORD_NONE;
-        if (word == WORD_DIFFERS) {
+        enum likeness likeness = o != NULL ? likeness_of(c, o) : UNKNOWN;
+        n->same += likeness == SAME;
+        n->unknown += likeness == UNKNOWN;
+        if (likeness == DIFFERENT) {
             n->differ[n->n_differ++] = o;
         }
     }
@@ -195,32 +195,15 @@ static void judge(struct core *c)
     }
 }
 
-/* ---- questions ---- */
-
-void core_digest_turn(struct core *c)
+void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word)
 {
-    for (uint32_t i = 0; i < c->n_others; i++) {
-        c->env.ask_digests(c->env.data, c->others[i]);
-    }
-    c->env.set_timer(c->env.data, CORE_TIMER_DIGEST,
-                     cb_clock_monotonic_ns(c->env.clock) + CORE_ASK_DIGESTS_NS);
-}
-
-void core_digests_answered(struct core *c,
-                           uint64_t id,
-                           const struct core_checkpoint *told,
-                           uint32_t n)
-{
-    CB_ASSERT(id != 0 && id != c->config.self && n <= CB_DIGESTS_TOLD);
     struct core_digests_of *o = replica_is_member(c->replica, id) ? slot_of(c, id) : NULL;
     if (o != NULL) {
-        o->n = n;
-        for (uint32_t i = 0; i < n; i++) {
-            o->told[i] = told[i];
-        }
-        enum word word = word_of(c, o);
-        c->digests.counters.same += word == WORD_SAME;
-        c->digests.counters.differ += word == WORD_DIFFERS;
+        o->n = word->n_checkpoints;
+        memcpy(o->told, word->checkpoints, o->n * sizeof(o->told[0]));
+        enum likeness likeness = likeness_of(c, o);
+        c->digests.counters.same += likeness == SAME;
+        c->digests.counters.differ += likeness == DIFFERENT;
         judge(c);
     }
 }

@@ -111,8 +111,8 @@ static void ask(struct core_install *in)
     }
     uint64_t late = (1 + in->silent) * FIRST_LATE_NS;
     in->is_asking = true;
-    c->env.ask_state(c->env.data, in->source, &q,
-                     late < CORE_STATE_LATE_NS ? late : CORE_STATE_LATE_NS);
+    c->env.others.ask_state(c->env.others.data, in->source, &q,
+                            late < CORE_STATE_LATE_NS ? late : CORE_STATE_LATE_NS);
 }
 
 /* The leader, and each second time another member; when it is gone, the others: this member is
@@ -408,7 +408,6 @@ static void swap(struct core *c, struct core_install *in)
     struct jsm *old = c->machine;
     c->machine = in->machine;
     proposer_set_machine(c->proposer, c->machine);
-    core_clock_applied(c);
     destroy_machine(c, old);
     core_bodies_reset(c);
     core_span_swapped(c);

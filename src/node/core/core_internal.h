@@ -1,8 +1,8 @@
 /* What the files of this folder share: core.c puts the parts together, core_log.c brings entries to
  * the machine and the proposer's to the log, core_span.c the machine's records to the store,
- * core_copy.c and core_install.c states to and from other members, core_clock.c asks them for their
- * clocks, core_space.c for the room on their disks, core_level.c for what they understand,
- * core_digest.c for digests of their states; core_bodies.c fetches bodies that are not in memory.
+ * core_copy.c and core_install.c states to and from other members, core_word.c takes what they say
+ * of themselves: core_space.c the room on their disks, core_level.c what they understand,
+ * core_digest.c the digests of their states; core_bodies.c fetches bodies that are not in memory.
  */
 #ifndef CB_NODE_CORE_CORE_INTERNAL_H
 #define CB_NODE_CORE_CORE_INTERNAL_H
@@ -39,12 +39,6 @@ struct core_bodies {
     uint64_t generation;      /* of the state: a fetch from an earlier one counts for nothing */
 };
 
-/* A question for a clock. */
-struct core_asked {
-    uint64_t id;    /* 0: none; else its answer has not come */
-    uint64_t at_ns; /* CLOCK_BOOTTIME */
-};
-
 /* What another member last told. */
 struct core_digests_of {
     uint64_t id; /* 0: the slot is free */
@@ -62,8 +56,7 @@ struct core_digests {
 
 /* A member's disk, as this leader knows it. */
 struct core_disk {
-    uint64_t id; /* 0: the slot is free */
-    bool is_asked;
+    uint64_t id;       /* 0: the slot is free */
     uint64_t heard_ns; /* CLOCK_MONOTONIC of the last answer, or of when this term began for it */
     bool is_known;     /* it has answered in this term */
     bool is_low;       /* while it is known */
@@ -99,8 +92,6 @@ struct core {
     struct core_bodies bodies;
     uint64_t others[CB_CLUSTER_NODES_MAX]; /* the other members */
     uint32_t n_others;
-    struct core_asked asked[CB_RAFT_CONF_MAX];
-    bool clock_is_settled; /* nobody is asked, and no timer runs */
     struct core_digests digests;
     struct core_space space;
     struct core_level_of levels[CB_RAFT_CONF_MAX];
@@ -162,31 +153,25 @@ void core_bodies_reset(struct core *c);
 bool core_bodies_is_busy(const struct core *c);
 void core_bodies_drop_all(struct core *c);
 
-/* ---- core_clock.c ---- */
-
-/* Asks whom there is to ask, and comes again by the timer. */
-void core_clock_turn(struct core *c);
-/* An entry was applied, or another machine is used: the clock may have been forgotten. */
-void core_clock_applied(struct core *c);
-
 /* ---- core_digest.c ---- */
 
 /* The machine has applied an entry. */
 void core_digest_note(struct core *c);
 void core_digest_swapped(struct core *c);
-/* Asks the others, and comes again by the timer. */
-void core_digest_turn(struct core *c);
+void core_digest_tell(const struct core *c, struct core_word *out);
+void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word);
+
 /* ---- core_space.c ---- */
 
 /* Looks at the disks while this member leads, and comes again by the timer. */
 void core_space_turn(struct core *c);
+void core_space_heard(struct core *c, uint64_t id, uint64_t free_bytes);
 
 /* ---- core_level.c ---- */
 
 /* Ends the process when that machine is of a level that this program does not understand. */
 void core_level_check(struct core *c, const struct jsm *m);
-/* The members are to be asked: the cluster may be raised. */
-bool core_level_is_open(const struct core *c);
+void core_level_heard(struct core *c, uint64_t id, uint32_t level_max);
 /* Raises it, if they all can; while this member leads. */
 void core_level_turn(struct core *c);
 

@@ -1,5 +1,5 @@
-/* The level of the cluster (jsm.h). The leader asks the members what they understand, beside the
- * room on their disks, and raises it through the log once all of them have answered within the last
+/* The level of the cluster (jsm.h). Members tell each other what they understand, and
+ * the leader raises it through the log once all of them have answered within the last
  * seconds: each new kind of bytes waits for that. One that comes later is looked at when it is
  * added. */
 #include "node/core/core_internal.h"
@@ -16,11 +16,6 @@ void core_level_check(struct core *c, const struct jsm *m)
                  "%u: start the node with coolbeans %s or a later one",
                  jsm_level(m), c->config.version, c->config.level_max, jsm_level_version(m));
     }
-}
-
-bool core_level_is_open(const struct core *c)
-{
-    return core_level_wanted(c) < c->config.level_max;
 }
 
 static struct core_level_of *level_of(struct core *c, uint64_t id)
@@ -51,6 +46,9 @@ void core_level_heard(struct core *c, uint64_t id, uint32_t level_max)
         *l = (struct core_level_of){.id = id,
                                     .max = level_max > 0 ? level_max : JSM_LEVEL_FIRST,
                                     .heard_ns = cb_clock_monotonic_ns(c->env.clock)};
+    }
+    if (c->view.role == REPLICA_LEADER && !c->is_stopped) {
+        core_level_turn(c);
     }
 }
 

@@ -27,14 +27,13 @@ static void on_apply(void *data, const struct replica_entry *e)
         c->watch(c->watch_data, e, c->machine);
     }
     proposer_applied(c->proposer, &header, e->live);
-    core_clock_applied(c);
 }
 
 static void tell_role(struct core *c)
 {
     const struct replica_view *v = &c->view;
     bool leading = v->role == REPLICA_LEADER;
-    const char *leader = leading ? "" : c->env.address_of(c->env.data, v->leader_id);
+    const char *leader = leading ? "" : c->env.others.address_of(c->env.others.data, v->leader_id);
     cb_log(CB_LOG_INFO, "raft.role", "role=%s term=%" PRIu64 " leader=%" PRIu64,
            leading                        ? "leader"
            : v->role == REPLICA_CANDIDATE ? "candidate"
@@ -46,12 +45,12 @@ static void tell_role(struct core *c)
         c->led_log_term = replica_appended(c->replica).term;
     }
     proposer_role(c->proposer, leading, v->term, leader);
-    if (has_begun && core_level_is_open(c)) {
+    if (has_begun && core_level_wanted(c) < c->config.level_max) {
         core_space_turn(c); /* a new cluster gets its level now, not when it has come to rest */
     }
     uint64_t leader_id = leading ? c->config.self : v->leader_id;
     if (leader_id != 0) {
-        c->env.led(c->env.data, v->term, c->env.address_of(c->env.data, leader_id));
+        c->env.led(c->env.data, v->term, c->env.others.address_of(c->env.others.data, leader_id));
     }
 }
 
@@ -74,6 +73,11 @@ void core_log_settle_role(struct core *c)
     }
 }
 
+void core_members_moved(struct core *c)
+{
+    c->role_is_pending = c->replica != NULL; /* proxies are told again who leads, and where */
+}
+
 /* A spare one has nothing to tell and nothing to give; and the list that came with a state may be
  * of before this member was added, and name one that the owner never knew and cannot ask. */
 static void on_members(void *data)
@@ -83,10 +87,11 @@ static void on_members(void *data)
     uint64_t ids[CB_CLUSTER_NODES_MAX];
     size_t n = replica_members(c->replica, members);
     size_t count = 0;
-    c->env.members(c->env.data);
+    c->env.others.members(c->env.others.data);
     for (size_t i = 0; i < n; i++) {
         uint64_t id = members[i].id;
-        if (members[i].role != REPLICA_SPARE && c->env.address_of(c->env.data, id)[0] != '\0') {
+        if (members[i].role != REPLICA_SPARE &&
+            c->env.others.address_of(c->env.others.data, id)[0] != '\0') {
             ids[count++] = id;
         }
     }
@@ -96,7 +101,7 @@ static void on_members(void *data)
 static void on_stranger(void *data, uint64_t id, const char *address)
 {
     const struct core *c = data;
-    c->env.stranger(c->env.data, id, address);
+    c->env.others.stranger(c->env.others.data, id, address);
 }
 
 static void on_turn(void *data)

@@ -1,13 +1,13 @@
-/* The room on the members' disks (design D9). While too few voters have --reserve-space free, the
- * log is told so and puts are refused, so that what makes room, deletes above all, still has some
- * to work with.
+/* The room on the members' disks (design D9). While too few voters have --reserve-space free,
+ * the log is told so and puts are refused, so that what makes room, deletes above all, still has
+ * some to work with.
  *
- * The leader asks all of them, itself included, once a second. Entries need a majority, so that is
- * what must have room: one who does not answer for a while has none to offer, whatever lies on its
- * disk; but silence alone refuses nothing, a disk must have said that it is low. As long as those
- * of whom nothing is known could decide it either way, as at the start of a term, what the log says
- * stays. A disk that was low has to gain a quarter of the reserve more, so that answers do not
- * change with every file that comes and goes.
+ * The leader hears from all of them, itself included, once a second. Entries need a majority, so
+ * that is what must have room: one who does not answer for a while has none to offer, whatever
+ * lies on its disk; but silence alone refuses nothing, a disk must have said that it is low. As
+ * long as those of whom nothing is known could decide it either way, as at the start of a term,
+ * what the log says stays. A disk that was low has to gain a quarter of the reserve more, so
+ * that answers do not change with every file that comes and goes.
  *
  * A leader whose own disk is full hands over to a member that has room: the others go on without
  * its disk, but what it cannot store stays in its memory, and once that is enough it proposes
@@ -35,29 +35,14 @@ static struct core_disk *disk_of(struct core *c, uint64_t id)
     return NULL;
 }
 
-/* A question that is on its way keeps its slot, so that its answer finds one. */
-static void forget(struct core *c)
-{
-    uint64_t now = now_of(c);
-    for (size_t i = 0; i < CB_RAFT_CONF_MAX; i++) {
-        struct core_disk *d = &c->space.disks[i];
-        d->id = d->is_asked ? d->id : 0;
-        d->is_known = false;
-        d->heard_ns = now;
-    }
-}
-
-static struct core_disk *disk_get_or_make(struct core *c, uint64_t id)
+static void keep_disk(struct core *c, uint64_t id)
 {
     struct core_disk *d = disk_of(c, id);
     if (d == NULL) {
         d = disk_of(c, 0);
-        if (d == NULL) {
-            return NULL; /* there will be one when those who have left have answered */
-        }
+        CB_ASSERT(d != NULL); /* those of who has left were freed */
         *d = (struct core_disk){.id = id, .heard_ns = now_of(c)};
     }
-    return d;
 }
 
 /* Members come and go. */
@@ -65,7 +50,7 @@ static void drop_others(struct core *c, const struct replica_member *members, si
 {
     for (size_t i = 0; i < CB_RAFT_CONF_MAX; i++) {
         struct core_disk *d = &c->space.disks[i];
-        bool is_voter = d->is_asked;
+        bool is_voter = false;
         for (size_t k = 0; k < n && !is_voter; k++) {
             is_voter = members[k].id == d->id && members[k].role == REPLICA_VOTER;
         }
@@ -79,31 +64,32 @@ static void log_disk(uint64_t id, bool is_low, uint64_t free_bytes)
            "member=%" PRIu64 " free_mib=%" PRIu64, id, free_bytes / CB_MIB);
 }
 
-static void learn(struct core *c, struct core_disk *d, uint64_t free_bytes)
+static uint64_t wanted(const struct core *c, bool was_low)
 {
     uint64_t reserve = c->config.reserve_space;
+    return was_low ? reserve + reserve / 4 : reserve;
+}
+
+uint64_t core_space_wanted(const struct core *c)
+{
+    return wanted(c, jsm_is_short_of_space(c->machine));
+}
+
+uint64_t core_free_space(const struct core *c)
+{
+    return c->env.free_space(c->env.data);
+}
+
+static void learn(struct core *c, struct core_disk *d, uint64_t free_bytes)
+{
     bool was_low = d->is_known ? d->is_low : jsm_is_short_of_space(c->machine);
-    bool is_low = free_bytes < (was_low ? reserve + reserve / 4 : reserve);
+    bool is_low = free_bytes < wanted(c, was_low);
     if (is_low != (d->is_known && d->is_low)) {
         log_disk(d->id, is_low, free_bytes);
     }
     d->is_known = true;
     d->is_low = is_low;
     d->heard_ns = now_of(c);
-}
-
-static void ask(struct core *c, uint64_t id)
-{
-    struct core_disk *d = disk_get_or_make(c, id);
-    if (d == NULL || d->is_asked) {
-        return;
-    }
-    if (id == c->config.self) {
-        learn(c, d, c->env.free_space(c->env.data));
-        return;
-    }
-    d->is_asked = true;
-    c->env.ask_space(c->env.data, id);
 }
 
 /* Voters by what is known of their disks; of those that are in none nothing was heard for long. */
@@ -179,15 +165,15 @@ static void look(struct core *c)
     size_t n = replica_members(c->replica, members);
     if (c->space.term != c->view.term) {
         c->space.term = c->view.term;
-        forget(c);
+        memset(c->space.disks, 0, sizeof(c->space.disks));
     }
     drop_others(c, members, n);
-    bool has_reserve = c->config.reserve_space != 0;
-    for (size_t i = 0; i < n; i++) {
-        if (core_level_is_open(c) || (has_reserve && members[i].role == REPLICA_VOTER)) {
-            ask(c, members[i].id);
+    for (size_t i = 0; i < n && c->config.reserve_space != 0; i++) {
+        if (members[i].role == REPLICA_VOTER) {
+            keep_disk(c, members[i].id);
         }
     }
+    core_space_heard(c, c->config.self, core_free_space(c));
     decide(c, members, n);
     core_level_turn(c);
     hand_over(c);
@@ -201,13 +187,10 @@ void core_space_turn(struct core *c)
     c->env.set_timer(c->env.data, CORE_TIMER_SPACE, now_of(c) + CORE_SPACE_NS);
 }
 
-void core_space_answered(struct core *c, uint64_t id, const uint64_t *free_bytes)
+void core_space_heard(struct core *c, uint64_t id, uint64_t free_bytes)
 {
     struct core_disk *d = disk_of(c, id);
-    CB_ASSERT(id != 0 && d != NULL && d->is_asked);
-    d->is_asked = false;
-    if (free_bytes != NULL && c->view.role == REPLICA_LEADER && c->space.term == c->view.term) {
-        learn(c, d, *free_bytes);
-        core_level_turn(c);
+    if (d != NULL && c->view.role == REPLICA_LEADER && c->space.term == c->view.term) {
+        learn(c, d, free_bytes);
     }
 }

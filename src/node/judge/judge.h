@@ -4,7 +4,7 @@
  * A member counts when it has a vote, has in its log what is committed, can write more, and could
  * lead. Who is in doubt does not count.
  * Owns:      nothing: facts go in, verdicts and sentences come out.
- * Does not:  know where the facts come from (node_health.c gathers them on the leader).
+ * Does not:  know where the facts come from (members_health.c gathers them on the leader).
  * Threads:   any.
  * Errors:    none. */
 #ifndef CB_NODE_JUDGE_JUDGE_H

@@ -54,6 +54,22 @@ bool roster_add(struct roster *r, uint64_t id, struct cb_span name, struct cb_sp
     return true;
 }
 
+bool roster_move(struct roster *r, uint64_t id, const char *grpc, uint64_t move)
+{
+    const struct roster_member *old = roster_find(r, id);
+    if (old == NULL || move == 0 || move < old->move) {
+        return false;
+    }
+    struct roster_member m = *old;
+    m.move = move;
+    if (!roster_addresses(grpc, m.grpc, m.raft) ||
+        (move == old->move && strcmp(m.grpc, old->grpc) <= 0)) {
+        return false;
+    }
+    r->members[old - r->members] = m;
+    return true;
+}
+
 const struct roster_member *roster_find(const struct roster *r, uint64_t id)
 {
     for (size_t i = 0; i < r->n; i++) {
@@ -85,7 +101,8 @@ bool roster_equal(const struct roster *a, const struct roster *b)
     bool same = a->n == b->n;
     for (size_t i = 0; same && i < a->n; i++) {
         const struct roster_member *x = &a->members[i], *y = &b->members[i];
-        same = x->id == y->id && strcmp(x->name, y->name) == 0 && strcmp(x->grpc, y->grpc) == 0;
+        same = x->id == y->id && x->move == y->move && strcmp(x->name, y->name) == 0 &&
+               strcmp(x->grpc, y->grpc) == 0;
     }
     return same;
 }
@@ -94,7 +111,11 @@ void roster_format(const struct roster *r, struct cb_buf *out)
 {
     for (size_t i = 0; i < r->n; i++) {
         const struct roster_member *m = &r->members[i];
-        cb_buf_printf(out, "%" PRIu64 " %s %s\n", m->id, m->name, m->grpc);
+        cb_buf_printf(out, "%" PRIu64, m->id);
+        if (m->move != 0) {
+            cb_buf_printf(out, "+%" PRIu64, m->move);
+        }
+        cb_buf_printf(out, " %s %s\n", m->name, m->grpc);
     }
 }
 
@@ -114,14 +135,16 @@ bool roster_parse(struct roster *r, struct cb_span text)
 {
     r->n = 0;
     while (text.len > 0) {
-        char digits[sizeof("18446744073709551615")];
+        char digits[2 * sizeof("18446744073709551615")];
+        char *rest;
         struct cb_span id = take_word(&text, ' ');
         struct cb_span name = take_word(&text, ' ');
         struct cb_span grpc = take_word(&text, '\n');
         if (!copy_text(digits, sizeof(digits), id) ||
-            !roster_add(r, strtoull(digits, NULL, 10), name, grpc)) {
+            !roster_add(r, strtoull(digits, &rest, 10), name, grpc)) {
             return false;
         }
+        r->members[r->n - 1].move = strtoull(rest, NULL, 10);
     }
     return r->n > 0;
 }

@@ -20,6 +20,7 @@ struct roster_member {
     char name[CB_NODE_NAME_MAX + 1];
     char grpc[CB_ADDRESS_MAX];
     char raft[CB_ADDRESS_MAX]; /* the next port */
+    uint64_t move;             /* how often its address was changed since it was added */
 };
 
 struct roster {
@@ -38,6 +39,9 @@ CB_MUST_USE bool roster_grpc_of_raft(const char *raft, char grpc[static CB_ADDRE
 /* False, and `r` stays as it is: the list is full, or these are no id, name and address. */
 CB_MUST_USE bool
 roster_add(struct roster *r, uint64_t id, struct cb_span name, struct cb_span grpc);
+/* Takes another address of a member if it is the newer one; true when it did. Of two with the same
+ * number all nodes take the same. */
+bool roster_move(struct roster *r, uint64_t id, const char *grpc, uint64_t move);
 /* NULL: there is no such member. */
 const struct roster_member *roster_find(const struct roster *r, uint64_t id);
 const struct roster_member *roster_find_name(const struct roster *r, const char *name);
@@ -45,7 +49,8 @@ const struct roster_member *roster_find_name(const struct roster *r, const char 
 const char *roster_grpc_of(const struct roster *r, uint64_t id);
 bool roster_equal(const struct roster *a, const struct roster *b);
 
-/* The stored form: "ID NAME HOST:PORT", a line for each member, at least one. */
+/* The stored form: "ID NAME HOST:PORT", a line for each member, at least one; "ID+MOVE" for one
+ * that has moved. */
 void roster_format(const struct roster *r, struct cb_buf *out);
 CB_MUST_USE bool roster_parse(struct roster *r, struct cb_span text);
 

@@ -1,5 +1,5 @@
 /* The gRPC services of a node on one port: Queue (streams of proxies, handed to the proposer;
- * Watch), Cluster (Status, Identify, Clock, Digests, State, Change) and the standard health
+ * Watch), Cluster (Status, Exchange and its parts, State, Change) and the standard health
  * service.
  *
  * Owns:     the server and its streams.
@@ -13,7 +13,7 @@
 #include "common/rpc/rpc.h"
 #include "common/wire/wire_change.h"
 #include "common/wire/wire_cluster.h"
-#include "common/wire/wire_digests.h"
+#include "common/wire/wire_exchange.h"
 #include "node/proposer/proposer.h"
 
 struct service;
@@ -24,15 +24,14 @@ struct rpc_call;
 struct service_source {
     void *data;
     void (*status)(void *data, struct wire_status *out);
-    void (*identify)(void *data,
-                     const struct wire_identify_request *q,
-                     struct wire_identify_reply *out);
-    void (*clock)(void *data, struct wire_clock_reply *out);
-    void (*digests)(void *data, struct wire_digests_reply *out);
+    /* False: it has nothing to say yet. Identify, Clock and Digests are answered from this too. */
+    bool (*exchange)(void *data,
+                     const struct wire_exchange_request *q,
+                     struct wire_exchange_reply *out);
     /* `call` is to be answered exactly once, now or later, also when its client has gone: with
-     * service_state_reply, or rpc_call_fail. */
-    void (*state)(void *data, const struct wire_state_request *q, struct rpc_call *call);
-    /* The same, with service_change_reply. */
+     * service_state_reply. False: it is not taken, since the asker is no other member. */
+    bool (*state)(void *data, const struct wire_state_request *q, struct rpc_call *call);
+    /* Takes every call, and answers it with service_change_reply. */
     void (*change)(void *data, const struct wire_change_request *q, struct rpc_call *call);
 };
 
@@ -72,10 +71,11 @@ void service_state_reply(struct rpc_call *call, const struct wire_state_reply *m
  * freed. */
 void service_close(struct service *s, void (*cb)(void *ctx), void *ctx);
 
-/* The stream functions of struct proposer_env; `owner` is what the proposer was given. */
-void service_stream_send(void *owner, const struct wire_to_proxy *message);
-bool service_stream_can_send(void *owner);
-void service_stream_end(void *owner, enum proposer_end why, const char *text);
-void service_stream_set_reading(void *owner, bool on);
+/* The stream functions of struct proposer_env; `owner` is what the proposer was given, `data` is
+ * not used. */
+void service_stream_send(void *data, void *owner, const struct wire_to_proxy *message);
+bool service_stream_can_send(void *data, void *owner);
+void service_stream_end(void *data, void *owner, enum proposer_end why, const char *text);
+void service_stream_set_reading(void *data, void *owner, bool on);
 
 #endif

@@ -1,6 +1,8 @@
 /* The methods of Cluster. */
 #include "node/service/service_internal.h"
 
+#include "node/peers/peers.h"
+
 void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     (void)request; /* it has no fields */
@@ -20,64 +22,49 @@ static void refuse(struct service *s, struct rpc_call *call, enum wire_error err
     rpc_call_fail(call, RPC_INVALID_ARGUMENT, wire_error_text(error));
 }
 
-void service_cluster_on_identify(void *ctx, struct rpc_call *call, struct cb_span request)
+/* Who a node is, anybody is told: so one of another cluster finds that out. */
+static void
+exchange(struct service *s, enum peers_method method, struct rpc_call *call, struct cb_span request)
 {
-    struct service *s = ctx;
-    struct wire_identify_request q;
-    enum wire_error error = wire_identify_request_decode(&q, request);
+    struct wire_exchange_request q;
+    struct wire_exchange_reply reply;
+    struct cb_buf bytes = CB_BUF_NULL;
+    enum wire_error error = peers_decode_question(method, &q, request);
     if (error != WIRE_OK) {
         refuse(s, call, error);
         return;
     }
-    struct wire_identify_reply reply = {0};
-    s->source.identify(s->source.data, &q, &reply);
-    struct cb_buf bytes;
-    cb_buf_init(&bytes);
-    wire_identify_reply_encode(&reply, &bytes);
+    bool is_for_members = method == PEERS_CLOCK || method == PEERS_DIGESTS;
+    if (is_for_members && !service_takes_call(s, call, q.who.cluster)) {
+        return;
+    }
+    if (!s->source.exchange(s->source.data, &q, &reply)) {
+        rpc_call_fail(call, RPC_UNAVAILABLE, "this node still looks for the cluster to join");
+        return;
+    }
+    peers_encode_answer(method, &reply, &bytes);
     rpc_call_reply(call, &bytes);
     cb_buf_fini(&bytes);
+}
+
+void service_cluster_on_exchange(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    exchange(ctx, PEERS_EXCHANGE, call, request);
+}
+
+void service_cluster_on_identify(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    exchange(ctx, PEERS_IDENTIFY, call, request);
 }
 
 void service_cluster_on_clock(void *ctx, struct rpc_call *call, struct cb_span request)
 {
-    struct service *s = ctx;
-    struct wire_clock_request q;
-    enum wire_error error = wire_clock_request_decode(&q, request);
-    if (error != WIRE_OK) {
-        refuse(s, call, error);
-        return;
-    }
-    if (!service_takes_call(s, call, q.cluster)) {
-        return;
-    }
-    struct wire_clock_reply reply = {0};
-    s->source.clock(s->source.data, &reply);
-    struct cb_buf bytes;
-    cb_buf_init(&bytes);
-    wire_clock_reply_encode(&reply, &bytes);
-    rpc_call_reply(call, &bytes);
-    cb_buf_fini(&bytes);
+    exchange(ctx, PEERS_CLOCK, call, request);
 }
 
 void service_cluster_on_digests(void *ctx, struct rpc_call *call, struct cb_span request)
 {
-    struct service *s = ctx;
-    struct wire_digests_request q;
-    enum wire_error error = wire_digests_request_decode(&q, request);
-    if (error != WIRE_OK) {
-        refuse(s, call, error);
-        return;
-    }
-    if (!service_takes_call(s, call, q.cluster)) {
-        return;
-    }
-    struct wire_digests_reply reply = {0};
-    s->source.digests(s->source.data, &reply);
-    struct cb_buf bytes;
-    cb_buf_init(&bytes);
-    wire_digests_reply_encode(&reply, &bytes);
-    rpc_call_reply(call, &bytes);
-    cb_buf_fini(&bytes);
+    exchange(ctx, PEERS_DIGESTS, call, request);
 }
 
 void service_cluster_on_state(void *ctx, struct rpc_call *call, struct cb_span request)
@@ -89,8 +76,8 @@ void service_cluster_on_state(void *ctx, struct rpc_call *call, struct cb_span r
         refuse(s, call, error);
         return;
     }
-    if (service_takes_call(s, call, q.cluster)) {
-        s->source.state(s->source.data, &q, call);
+    if (service_takes_call(s, call, q.cluster) && !s->source.state(s->source.data, &q, call)) {
+        rpc_call_fail(call, RPC_PERMISSION_DENIED, "the state is for other members alone");
     }
 }
 

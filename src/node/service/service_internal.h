@@ -35,6 +35,7 @@ CB_MUST_USE bool service_takes_call(struct service *s, struct rpc_call *call, ui
 void service_queue_on_stream(void *ctx, struct rpc_stream *rpc);
 void service_watch_on_stream(void *ctx, struct rpc_stream *rpc);
 void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span request);
+void service_cluster_on_exchange(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_identify(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_clock(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_digests(void *ctx, struct rpc_call *call, struct cb_span request);

@@ -28,8 +28,9 @@ static enum rpc_code code_of(enum proposer_end why)
     CB_UNREACHABLE("end of a stream");
 }
 
-void service_stream_end(void *owner, enum proposer_end why, const char *text)
+void service_stream_end(void *data, void *owner, enum proposer_end why, const char *text)
 {
+    (void)data;
     struct stream *s = owner;
     s->st = NULL;
     if (why == PROPOSER_END_NOT_LEADER) {
@@ -40,13 +41,15 @@ void service_stream_end(void *owner, enum proposer_end why, const char *text)
     }
 }
 
-bool service_stream_can_send(void *owner)
+bool service_stream_can_send(void *data, void *owner)
 {
+    (void)data;
     return rpc_stream_can_send(((struct stream *)owner)->rpc);
 }
 
-void service_stream_send(void *owner, const struct wire_to_proxy *message)
+void service_stream_send(void *data, void *owner, const struct wire_to_proxy *message)
 {
+    (void)data;
     struct stream *s = owner;
     struct cb_buf bytes;
     struct wire_to_proxy m = *message;
@@ -57,8 +60,9 @@ void service_stream_send(void *owner, const struct wire_to_proxy *message)
     cb_buf_fini(&bytes);
 }
 
-void service_stream_set_reading(void *owner, bool on)
+void service_stream_set_reading(void *data, void *owner, bool on)
 {
+    (void)data;
     struct stream *s = owner;
     if (on) {
         rpc_stream_resume_reading(s->rpc);

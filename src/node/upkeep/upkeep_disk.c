@@ -9,18 +9,11 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
+#include "node/datadir/datadir.h"
 #include "node/store/store_lmdb.h"
 
 /* For the first files of the log, the state and the ballast. */
 #define FIRST_ROOM (32 * CB_MIB)
-
-static void path_of(const char *data_dir, const char *name, char out[static PATH_MAX])
-{
-    int len = snprintf(out, PATH_MAX, "%s/%s", data_dir, name);
-    if (len < 0 || len >= PATH_MAX) {
-        cb_die("--data-dir: the path %s is too long", data_dir);
-    }
-}
 
 /* An unnamed file; -1: there is none to be had now, on a full disk for example. */
 static int open_unnamed(const char *dir)
@@ -38,7 +31,7 @@ static int open_unnamed(const char *dir)
 static void check_log(const char *data_dir)
 {
     char path[PATH_MAX];
-    path_of(data_dir, "raft", path);
+    datadir_path(data_dir, "raft", path);
     int fd = open_unnamed(access(path, F_OK) == 0 ? path : data_dir);
     if (fd >= 0) {
         (void)close(fd);
@@ -49,7 +42,7 @@ static bool is_new(const char *data_dir)
 {
     char path[PATH_MAX];
     struct store_identity ignored;
-    path_of(data_dir, "state", path);
+    datadir_path(data_dir, "state", path);
     return store_lmdb_identity(path, &ignored, NULL) == STORE_NOT_FOUND;
 }
 

@@ -12,6 +12,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "node/datadir/datadir.h"
 
 #define RETRY_MS 1000
 #define BALLAST_RETRY_MS 10000
@@ -23,14 +24,6 @@ struct upkeep_room {
     void *data;
     uv_timer_t timer; /* until there is room; then for the ballast */
 };
-
-static void path_of(const char *data_dir, const char *name, char out[static PATH_MAX])
-{
-    int len = snprintf(out, PATH_MAX, "%s/%s", data_dir, name);
-    if (len < 0 || len >= PATH_MAX) {
-        cb_die("--data-dir: the path %s is too long", data_dir);
-    }
-}
 
 static bool is_full_error(int err)
 {
@@ -57,7 +50,7 @@ static int make_file(const char *path, size_t size)
 static bool has_room(const char *data_dir)
 {
     char path[PATH_MAX];
-    path_of(data_dir, "room.try", path);
+    datadir_path(data_dir, "room.try", path);
     int err = make_file(path, CB_START_ROOM);
     if (err == 0) {
         (void)unlink(path);
@@ -71,7 +64,7 @@ static bool has_room(const char *data_dir)
 static bool give_ballast_up(const char *data_dir)
 {
     char path[PATH_MAX];
-    path_of(data_dir, "ballast", path);
+    datadir_path(data_dir, "ballast", path);
     return unlink(path) == 0;
 }
 
@@ -88,7 +81,7 @@ void upkeep_room_prepare(const char *data_dir)
 static void keep_ballast(const char *data_dir)
 {
     char path[PATH_MAX];
-    path_of(data_dir, "ballast", path);
+    datadir_path(data_dir, "ballast", path);
     if (access(path, F_OK) == 0) {
         return;
     }

@@ -1,6 +1,7 @@
 /* Proves that the bytes of the cluster messages are those that were frozen, that they come back as
  * they were, and that what is wrong in one is refused. */
 #include "common/wire/wire_cluster.h"
+#include "common/wire/wire_exchange.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -159,7 +160,7 @@ static void identify_is_frozen(void **state)
 
     cb_buf_clear(&b);
     struct wire_identify_reply reply = {
-        .state = WIRE_IDENTIFY_PREPARED, .cluster = 3, .id = 4, .name = cb_span_str("n4")};
+        .state = WIRE_IDENTIFY_PREPARED, .cluster = 3, .id = 4, .name = "n4"};
     wire_identify_reply_encode(&reply, &b);
     assert_golden(&b, "08021003180422026e34");
     struct wire_identify_reply back;
@@ -167,7 +168,7 @@ static void identify_is_frozen(void **state)
     cb_buf_fini(&b);
     assert_int_equal(back.state, WIRE_IDENTIFY_PREPARED);
     assert_true(back.cluster == 3 && back.id == 4 && !back.free_known);
-    assert_true(cb_span_eq(back.name, cb_span_str("n4")));
+    assert_string_equal(back.name, "n4");
     assert_int_equal(wire_identify_reply_decode(&back, CB_SPAN_NULL), WIRE_BAD_OP);
 }
 
@@ -227,16 +228,44 @@ static void names_of_identify_are_bounded(void **state)
     char name[CB_NODE_NAME_MAX + 1];
     struct cb_buf b = CB_BUF_NULL;
     struct wire_identify_reply back;
-    struct wire_identify_reply reply = {
-        .state = WIRE_IDENTIFY_EMPTY, .id = 4, .name = cb_span(name, CB_NODE_NAME_MAX)};
+    struct wire_identify_reply reply = {.state = WIRE_IDENTIFY_EMPTY, .id = 4};
+    memset(reply.name, 'n', CB_NODE_NAME_MAX);
     memset(name, 'n', sizeof(name));
     wire_identify_reply_encode(&reply, &b);
     assert_int_equal(wire_identify_reply_decode(&back, cb_buf_span(&b)), WIRE_OK);
-    assert_int_equal(back.name.len, CB_NODE_NAME_MAX);
-    reply.name.len++;
-    cb_buf_clear(&b);
-    wire_identify_reply_encode(&reply, &b);
+    assert_int_equal(strlen(back.name), CB_NODE_NAME_MAX);
+    cb_buf_append(&b, (uint8_t[]){0x22, sizeof(name)}, 2); /* of two names the last counts */
+    cb_buf_append(&b, name, sizeof(name));
     assert_int_equal(wire_identify_reply_decode(&back, cb_buf_span(&b)), WIRE_BAD_LENGTH);
+    cb_buf_fini(&b);
+}
+
+static void exchange_is_frozen(void **state)
+{
+    (void)state;
+    struct cb_buf b = CB_BUF_NULL;
+    struct wire_exchange_request q = {.who.id = 2, .members = {{4, "n", "h:1", 3}}, .n_members = 1};
+    struct wire_exchange_reply m = {.who = {.state = 3, .id = 4},
+                                    .clock.now_ns = 5,
+                                    .digests.id = 4,
+                                    .term = 7,
+                                    .is_serving = true,
+                                    .trouble = "x"};
+    wire_exchange_request_encode(&q, &b);
+    assert_golden(&b, "0a021002120c080412016e1a03683a312003");
+    assert_int_equal(wire_exchange_request_decode(&q, cb_buf_span(&b)), WIRE_OK);
+    assert_true(q.n_members == 1 && q.members[0].move == 3);
+    for (int i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
+        wire_exchange_request_encode(&q,
+                                     &b); /* messages in a row are one, with all their members */
+    }
+    assert_int_equal(wire_exchange_request_decode(&q, cb_buf_span(&b)), WIRE_BAD_LENGTH);
+    cb_buf_clear(&b);
+    wire_exchange_reply_encode(&m, &b);
+    assert_golden(&b, "0a0408031804120220051a021004280730013a0178");
+    assert_int_equal(wire_exchange_reply_decode(&m, cb_buf_span(&b)), WIRE_OK);
+    assert_true(m.who.id == 4 && m.clock.now_ns == 5 && m.is_serving && m.trouble[0] == 'x');
+    assert_int_equal(wire_exchange_reply_decode(&m, CB_SPAN_NULL), WIRE_BAD_RANGE);
     cb_buf_fini(&b);
 }
 
@@ -244,13 +273,13 @@ static void clock_is_frozen(void **state)
 {
     (void)state;
     struct cb_buf b = CB_BUF_NULL;
-    struct wire_clock_request request = {3, 2};
-    wire_clock_request_encode(&request, &b);
+    struct wire_identify_request request = {.cluster = 3, .id = 2};
+    wire_identify_request_encode(&request, &b);
     assert_golden(&b, "08031002");
-    struct wire_clock_request request_back;
-    assert_int_equal(wire_clock_request_decode(&request_back, cb_buf_span(&b)), WIRE_OK);
+    struct wire_identify_request request_back;
+    assert_int_equal(wire_identify_request_decode(&request_back, cb_buf_span(&b)), WIRE_OK);
     assert_true(request_back.cluster == 3 && request_back.id == 2);
-    assert_int_equal(wire_clock_request_decode(&request_back, cb_span_str("\xff")),
+    assert_int_equal(wire_identify_request_decode(&request_back, cb_span_str("\xff")),
                      WIRE_BAD_ENCODING);
 
     cb_buf_clear(&b);
@@ -488,6 +517,7 @@ int main(void)
         cmocka_unit_test(identify_tells_who_lives),
         cmocka_unit_test(names_of_identify_are_bounded),
         cmocka_unit_test(clock_is_frozen),
+        cmocka_unit_test(exchange_is_frozen),
         cmocka_unit_test(clocks_are_checked),
         cmocka_unit_test(state_is_frozen),
         cmocka_unit_test(questions_for_a_state_are_checked),

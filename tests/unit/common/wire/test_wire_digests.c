@@ -1,6 +1,6 @@
 /* Proves that the bytes by which nodes compare their states are those that were frozen, that they
  * come back as they were, and that what is wrong in them is refused. */
-#include "common/wire/wire_digests.h"
+#include "common/wire/wire_exchange.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,15 +14,15 @@
 static void a_request_is_frozen(void **state)
 {
     (void)state;
-    const struct wire_digests_request m = {.cluster = 3, .id = 2};
-    struct wire_digests_request back;
+    const struct wire_identify_request m = {.cluster = 3, .id = 2};
+    struct wire_identify_request back;
     struct cb_buf b = CB_BUF_NULL;
-    wire_digests_request_encode(&m, &b);
+    wire_identify_request_encode(&m, &b);
     assert_golden(&b, "0803"
                       "1002");
-    assert_int_equal(wire_digests_request_decode(&back, cb_buf_span(&b)), WIRE_OK);
+    assert_int_equal(wire_identify_request_decode(&back, cb_buf_span(&b)), WIRE_OK);
     assert_true(back.cluster == 3 && back.id == 2);
-    assert_int_equal(wire_digests_request_decode(&back, cb_span_str("\xff")), WIRE_BAD_ENCODING);
+    assert_int_equal(wire_identify_request_decode(&back, cb_span_str("\xff")), WIRE_BAD_ENCODING);
     cb_buf_fini(&b);
 }
 
@@ -69,7 +69,7 @@ static void what_is_wrong_is_refused(void **state)
     for (int i = 0; i <= CB_DIGESTS_TOLD; i++) { /* one too many */
         cb_buf_append(&b, "\x18\x07\x21\0\0\0\0\0\0\0\0", 11);
     }
-    assert_int_equal(wire_digests_reply_decode(&back, cb_buf_span(&b)), WIRE_BAD_RANGE);
+    assert_int_equal(wire_digests_reply_decode(&back, cb_buf_span(&b)), WIRE_BAD_LENGTH);
     cb_buf_fini(&b);
 }
 

@@ -163,33 +163,15 @@ static const char *address_of(void *data, uint64_t id)
     return id == 0 || id == r->unheard_of ? "" : "127.0.0.1:11301";
 }
 
-static void ask_digests(void *data, uint64_t id)
-{
-    assert_in_range(id, 1, 3);
-    ((struct core_rig *)data)->digests_asked[id]++;
-}
-
 static void differs(void *data, const char *sentence)
 {
     struct core_rig *r = data;
     snprintf(r->differs, sizeof(r->differs), "%s", sentence);
 }
 
-static void ask_clock(void *data, uint64_t id)
-{
-    assert_in_range(id, 1, 3);
-    ((struct core_rig *)data)->clocks_asked[id]++;
-}
-
 static uint64_t free_space(void *data)
 {
     return ((struct core_rig *)data)->free_space;
-}
-
-static void ask_space(void *data, uint64_t id)
-{
-    assert_in_range(id, 1, 3);
-    ((struct core_rig *)data)->spaces_asked[id]++;
 }
 
 static void ask_state(void *data, uint64_t id, const struct core_state_ask *ask, uint64_t late_ns)
@@ -416,15 +398,9 @@ void core_rig_boot(struct core_rig *r)
         .serving = on_serving,
         .led = on_led,
         .must_wait = must_wait,
-        .members = on_members,
-        .stranger = on_stranger,
-        .address_of = address_of,
-        .ask_clock = ask_clock,
-        .ask_digests = ask_digests,
+        .others = {r, on_members, on_stranger, address_of, ask_state},
         .differs = differs,
         .free_space = free_space,
-        .ask_space = ask_space,
-        .ask_state = ask_state,
         .answer_state = answer_state,
         .die = die,
     };
@@ -434,10 +410,7 @@ void core_rig_boot(struct core_rig *r)
     r->n_works = 0;
     r->asks_state = false;
     drop_answers(r);
-    memset(r->clocks_asked, 0, sizeof(r->clocks_asked));
-    memset(r->digests_asked, 0, sizeof(r->digests_asked));
     r->differs[0] = '\0';
-    memset(r->spaces_asked, 0, sizeof(r->spaces_asked));
     open_store(r);
     r->core = core_create(&config, &env, r->store);
     reset_replica(r);
@@ -552,4 +525,11 @@ void core_rig_assert_dies(struct core_rig *r, void (*fn)(struct core_rig *r), co
     if (!WIFEXITED(status) || WEXITSTATUS(status) != 1 || strstr(said, text) == NULL) {
         fail_msg("expected a death with \"%s\", got status %d and: %s", text, status, said);
     }
+}
+
+struct core_word core_rig_word(const struct core_rig *r)
+{
+    struct core_word word;
+    core_tell(r->core, &word);
+    return word;
 }

@@ -103,15 +103,12 @@ struct core_rig {
     unsigned addresses_asked;
     uint64_t unheard_of; /* has no address */
     unsigned members_told;
-    uint32_t n_others;         /* members 1 and 3, for the next boot; 0: none */
-    unsigned clocks_asked[4];  /* by id: questions without an answer yet */
-    unsigned digests_asked[4]; /* by id: questions */
-    char differs[1024];        /* what the core said of its state */
-    bool asks_state;           /* a question that is open */
-    uint64_t reserve_space;    /* of the next boot */
-    uint32_t level_max;        /* the same; 0: the first, and nothing is raised */
-    uint64_t free_space;       /* of this member's disk */
-    unsigned spaces_asked[4];  /* as clocks_asked */
+    uint32_t n_others;      /* members 1 and 3, for the next boot; 0: none */
+    char differs[1024];     /* what the core said of its state */
+    bool asks_state;        /* a question that is open */
+    uint64_t reserve_space; /* of the next boot */
+    uint32_t level_max;     /* the same; 0: the first, and nothing is raised */
+    uint64_t free_space;    /* of this member's disk */
     uint64_t asked_member;
     struct core_state_ask asked;
     uint64_t asked_late_ns;
@@ -155,6 +152,8 @@ void core_rig_apply(struct core_rig *r, struct cb_span entry, bool live);
 void core_rig_open_session(struct core_rig *r);
 void core_rig_put(struct core_rig *r, size_t len);
 void core_rig_role(struct core_rig *r, enum replica_role role);
+/* What the core tells others. */
+struct core_word core_rig_word(const struct core_rig *r);
 
 /* `fn` in a child process, which must die with a sentence that holds `text`. */
 void core_rig_assert_dies(struct core_rig *r, void (*fn)(struct core_rig *r), const char *text);

@@ -1,9 +1,7 @@
-/* A member asks the others for their clocks until one that knows has answered, and leads with what
+/* A member wants the clocks of the others until one that knows has answered, and leads with what
  * it was told. */
 #include "node/entry/entry_decoder.h"
 #include "unit/node/core/core_rig.h"
-
-#define ROUND CORE_ASK_CLOCK_NS
 
 /* Entry 1 is stored; then another process of three members has it from the store alone. */
 static int init(void **state)
@@ -29,9 +27,7 @@ static int fini(void **state)
 
 static void answer(struct core_rig *r, uint64_t id, const struct prop_clock_word *word)
 {
-    assert_int_equal(r->clocks_asked[id], 1);
-    r->clocks_asked[id] = 0;
-    core_clock_answered(r->core, id, word);
+    core_heard(r->core, id, &(struct core_word){.clock = *word}, CORE_CLOCK_LATE_NS);
 }
 
 static struct prop_clock_word known(const struct core_rig *r, uint64_t ahead_ns)
@@ -55,29 +51,22 @@ static uint64_t proposed_stamp(const struct core_rig *r)
 static void all_are_asked_until_one_knows(void **state)
 {
     struct core_rig *r = *state;
-    assert_true(r->clocks_asked[1] == 1 && r->clocks_asked[3] == 1);
-    core_rig_advance(r, ROUND);
-    assert_true(r->clocks_asked[1] == 1 && r->clocks_asked[3] == 1); /* not while it is asked */
-    answer(r, 1, NULL);
-    const struct prop_clock_word none = {.now_ns = 5};
-    answer(r, 3, &none);
-    core_rig_advance(r, ROUND);
     const struct prop_clock_word word = known(r, 0);
+    assert_true(core_wants_word(r->core));
+    answer(r, 1, &(struct prop_clock_word){.now_ns = 5});
+    assert_true(core_wants_word(r->core));
     answer(r, 3, &word);
-    core_rig_advance(r, 10 * ROUND);
-    assert_true(r->clocks_asked[1] == 1 && r->clocks_asked[3] == 0);
-    answer(r, 1, &word); /* late, and taken */
-    core_rig_advance(r, 10 * ROUND);
-    assert_true(r->clocks_asked[1] == 0 && r->clocks_asked[3] == 0);
+    assert_false(core_wants_word(r->core));
+    const struct prop_clock_word ahead = known(r, CB_NS_PER_S);
+    answer(r, 1, &ahead); /* what they go on saying moves nothing */
+    assert_int_equal(core_rig_word(r).clock.now_ns, word.now_ns);
 }
 
 static void one_that_applies_what_is_old_asks_on(void **state)
 {
     struct core_rig *r = *state;
     core_rig_put(r, 10);
-    answer(r, 1, NULL);
-    core_rig_advance(r, ROUND);
-    assert_int_equal(r->clocks_asked[1], 1);
+    assert_true(core_wants_word(r->core));
 }
 
 static void who_leads_has_the_time_that_it_was_told(void **state)
@@ -95,35 +84,31 @@ static void who_leads_has_the_time_that_it_was_told(void **state)
     core_rig_apply(r, cb_buf_span(&r->replica.proposed), true);
     core_turn(r->core);
     assert_true(proposer_is_serving(core_proposer(r->core))); /* at once */
-    assert_int_equal(core_clock_tell(r->core).now_ns, stamp + 8 * CB_NS_PER_S);
+    assert_int_equal(core_rig_word(r).clock.now_ns, stamp + 8 * CB_NS_PER_S);
 }
 
 static void an_answer_that_took_too_long_is_not_used(void **state)
 {
     struct core_rig *r = *state;
-    const struct prop_clock_word word = known(r, 0);
-    core_rig_advance(r, CORE_CLOCK_LATE_NS + 1);
-    answer(r, 3, &word);
-    core_rig_advance(r, ROUND);
-    assert_int_equal(r->clocks_asked[3], 1);
+    core_heard(r->core, 3, &(struct core_word){.clock = known(r, 0)}, CORE_CLOCK_LATE_NS + 1);
+    assert_true(core_wants_word(r->core));
 }
 
 static void the_newest_term_in_the_log_is_what_counts(void **state)
 {
     struct core_rig *r = *state;
-    const struct prop_clock_word word = known(r, 7 * CB_NS_PER_S);
+    const struct prop_clock_word word = known(r, 0);
     r->replica.appended.term = RIG_TERM + 1; /* another leader since */
     answer(r, 3, &word);
-    core_rig_advance(r, ROUND);
-    assert_int_equal(r->clocks_asked[3], 1);
+    assert_true(core_wants_word(r->core));
 }
 
 static void a_member_tells_what_it_knows(void **state)
 {
     struct core_rig *r = *state;
-    assert_false(core_clock_tell(r->core).knows);
+    assert_false(core_rig_word(r).clock.knows);
     core_rig_put(r, 10);
-    struct prop_clock_word w = core_clock_tell(r->core);
+    struct prop_clock_word w = core_rig_word(r).clock;
     assert_true(w.knows && w.index == r->index && w.term == RIG_TERM);
     assert_int_equal(w.now_ns, jsm_stamp_ns(core_machine(r->core)));
 }
@@ -133,16 +118,14 @@ static void who_has_to_forget_asks_again(void **state)
 {
     struct core_rig *r = *state;
     const struct prop_clock_word word = known(r, 0);
-    answer(r, 1, NULL);
     answer(r, 3, &word);
-    core_rig_advance(r, 10 * ROUND);
-    assert_true(r->clocks_asked[1] == 0 && r->clocks_asked[3] == 0);
+    assert_false(core_wants_word(r->core));
     const struct jsm_item clock = {.kind = JSM_ITEM_CLOCK};
     core_rig_apply(r, core_rig_entry(r, &clock, 1), false);
-    assert_true(r->clocks_asked[1] == 1 && r->clocks_asked[3] == 1);
+    assert_true(core_wants_word(r->core));
 }
 
-/* Who is added is asked too; who was removed is not, and what it answers counts for nothing. */
+/* What one says that was removed, or is sent nothing yet, counts for nothing. */
 static void members_come_and_go(void **state)
 {
     struct core_rig *r = *state;
@@ -153,40 +136,35 @@ static void members_come_and_go(void **state)
     r->events.members(r->events.data);
     assert_int_equal(r->members_told, 1);
     answer(r, 3, &word);
-    core_rig_advance(r, ROUND);
-    assert_true(r->clocks_asked[1] == 1 && r->clocks_asked[3] == 0); /* not settled, not asked */
+    assert_true(core_wants_word(r->core));
     r->replica.members[2] = (struct replica_member){.id = 3, .role = REPLICA_SPARE};
     r->replica.n_members = 3;
     r->events.members(r->events.data);
-    core_rig_advance(r, ROUND);
-    assert_int_equal(r->clocks_asked[3], 0); /* it has nothing to tell */
+    answer(r, 3, &word);
+    assert_true(core_wants_word(r->core));
     r->replica.members[2].role = REPLICA_STANDBY;
     r->events.members(r->events.data);
-    core_rig_advance(r, ROUND);
-    assert_int_equal(r->clocks_asked[3], 1);
     answer(r, 3, &word);
-    core_rig_advance(r, 10 * ROUND);
-    assert_int_equal(r->clocks_asked[3], 0);
+    assert_false(core_wants_word(r->core));
 }
 
 /* The list that came with a state is of before this one was added, and who was removed meanwhile is
  * on it. Nobody can ask that one: a node once ended there. */
-static void one_that_the_owner_does_not_know_is_not_asked(void **state)
+static void one_that_the_owner_does_not_know_is_not_heard(void **state)
 {
     struct core_rig *r = *state;
+    const struct prop_clock_word word = known(r, 0);
     r->replica.members[0] = (struct replica_member){.id = 1};
     r->replica.members[1] = (struct replica_member){.id = 3};
     r->replica.n_members = 2;
     r->unheard_of = 3;
-    const struct prop_clock_word word = known(r, 0);
     r->events.members(r->events.data);
     answer(r, 3, &word);
-    core_rig_advance(r, ROUND);
-    assert_true(r->clocks_asked[1] == 1 && r->clocks_asked[3] == 0);
+    assert_true(core_wants_word(r->core));
     r->unheard_of = 0;
     r->events.members(r->events.data);
-    core_rig_advance(r, ROUND);
-    assert_int_equal(r->clocks_asked[3], 1);
+    answer(r, 3, &word);
+    assert_false(core_wants_word(r->core));
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, init, fini)
@@ -202,7 +180,7 @@ int main(void)
         T(a_member_tells_what_it_knows),
         T(who_has_to_forget_asks_again),
         T(members_come_and_go),
-        T(one_that_the_owner_does_not_know_is_not_asked),
+        T(one_that_the_owner_does_not_know_is_not_heard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,6 +18,13 @@ static int init(void **state)
     return 0;
 }
 
+static uint32_t tell(const struct core_rig *r, struct core_checkpoint out[static CB_DIGESTS_TOLD])
+{
+    const struct core_word word = core_rig_word(r);
+    memcpy(out, word.checkpoints, sizeof(word.checkpoints));
+    return word.n_checkpoints;
+}
+
 static int fini(void **state)
 {
     core_rig_fini(*state);
@@ -30,7 +37,7 @@ static struct core_checkpoint pass_checkpoint(struct core_rig *r)
     struct core_checkpoint told[CB_DIGESTS_TOLD];
     r->index += CB_CHECKPOINT_ENTRIES - r->index % CB_CHECKPOINT_ENTRIES - 1;
     core_rig_put(r, 10);
-    uint32_t n = core_digests_tell(r->core, told);
+    uint32_t n = tell(r, told);
     assert_true(n > 0);
     assert_int_equal(told[n - 1].index, r->index);
     return told[n - 1];
@@ -38,7 +45,7 @@ static struct core_checkpoint pass_checkpoint(struct core_rig *r)
 
 static void answer(struct core_rig *r, uint64_t id, struct core_checkpoint p)
 {
-    core_digests_answered(r->core, id, &p, 1);
+    core_heard(r->core, id, &(struct core_word){.checkpoints = {p}, .n_checkpoints = 1}, 0);
 }
 
 static struct core_checkpoint wrong(struct core_checkpoint p, uint64_t by)
@@ -52,25 +59,16 @@ static bool differs(const struct core_rig *r)
     return r->differs[0] != '\0';
 }
 
-static void all_are_asked_all_the_time(void **state)
-{
-    struct core_rig *r = *state;
-    assert_true(r->digests_asked[1] == 1 && r->digests_asked[3] == 1);
-    core_rig_advance(r, CORE_ASK_DIGESTS_NS);
-    core_rig_advance(r, CORE_ASK_DIGESTS_NS);
-    assert_true(r->digests_asked[1] == 3 && r->digests_asked[3] == 3);
-}
-
 static void checkpoints_are_told_newest_last(void **state)
 {
     struct core_rig *r = *state;
     struct core_checkpoint told[CB_DIGESTS_TOLD];
-    assert_int_equal(core_digests_tell(r->core, told), 0);
+    assert_int_equal(tell(r, told), 0);
     for (unsigned i = 0; i < CB_DIGESTS_TOLD + 5; i++) {
         (void)pass_checkpoint(r);
         core_rig_put(r, 1); /* no checkpoint */
     }
-    assert_int_equal(core_digests_tell(r->core, told), CB_DIGESTS_TOLD);
+    assert_int_equal(tell(r, told), CB_DIGESTS_TOLD);
     for (unsigned i = 1; i < CB_DIGESTS_TOLD; i++) {
         assert_true(told[i].index > told[i - 1].index && told[i].digest != told[i - 1].digest);
     }
@@ -144,13 +142,9 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, init, fini)
     const struct CMUnitTest tests[] = {
-        TEST(all_are_asked_all_the_time),
-        TEST(checkpoints_are_told_newest_last),
-        TEST(equal_ones_go_on),
-        TEST(one_against_a_majority_ends),
-        TEST(one_of_the_majority_goes_on),
-        TEST(all_end_when_all_differ),
-        TEST(one_without_a_vote_does_not_count),
+        TEST(checkpoints_are_told_newest_last), TEST(equal_ones_go_on),
+        TEST(one_against_a_majority_ends),      TEST(one_of_the_majority_goes_on),
+        TEST(all_end_when_all_differ),          TEST(one_without_a_vote_does_not_count),
         TEST(one_that_lags_is_compared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

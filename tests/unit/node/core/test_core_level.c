@@ -31,14 +31,9 @@ static int fini(void **state)
 
 static void answer_all(struct core_rig *r)
 {
-    uint64_t room = CORE_SPACE_UNKNOWN;
-    for (uint64_t id = 1; id <= 3; id++) {
-        if (r->spaces_asked[id] == 0 || (is_silent && id == 3)) {
-            continue;
-        }
-        r->spaces_asked[id] = 0;
-        core_level_heard(r->core, id, said[id]);
-        core_space_answered(r->core, id, &room);
+    core_heard(r->core, 1, &(struct core_word){.level_max = said[1]}, 0);
+    if (!is_silent) {
+        core_heard(r->core, 3, &(struct core_word){.level_max = said[3]}, 0);
     }
 }
 
@@ -88,9 +83,7 @@ static void it_is_raised_when_all_can(void **state)
     assert_int_equal(core_level_wanted(r->core), JSM_LEVEL_MAX);
     assert_string_equal(core_level_version(r->core), "9.8");
     unsigned proposed = r->replica.n_proposed;
-    memset(r->spaces_asked, 0, sizeof r->spaces_asked);
-    core_rig_advance(r, 10 * CORE_SPACE_NS);
-    assert_int_equal(r->spaces_asked[1], 0); /* nobody is asked any more */
+    assert_int_equal(level_after(r, 10), JSM_LEVEL_MAX);
     assert_int_equal(r->replica.n_proposed, proposed);
     assert_false(r->replica.is_indexed); /* the entry that raised it was not yet */
     core_rig_role(r, REPLICA_FOLLOWER);

@@ -42,10 +42,8 @@ static int fini(void **state)
 static void answer_all(struct core_rig *r)
 {
     for (uint64_t id = 1; id <= 3; id++) {
-        if (r->spaces_asked[id] > 0 && said[id] != SILENT) {
-            assert_int_equal(r->spaces_asked[id], 1); /* one at a time */
-            r->spaces_asked[id] = 0;
-            core_space_answered(r->core, id, &said[id]);
+        if (id != RIG_SELF && said[id] != SILENT) {
+            core_heard(r->core, id, &(struct core_word){.free = said[id]}, 0);
         }
     }
 }
@@ -186,23 +184,19 @@ static void a_new_leader_keeps_what_the_log_says(void **state)
     assert_false(is_short_after(r, 5));
 }
 
-/* A follower asks nobody; an answer to what it asked as leader is nothing to it. */
-static void only_a_leader_asks(void **state)
+/* What it heard as a follower may be old when it leads. */
+static void only_a_leader_listens(void **state)
 {
     struct core_rig *r = *state;
     lead(r);
-    said[1] = SILENT;
-    (void)is_short_after(r, 2);
-    assert_int_equal(r->spaces_asked[1], 1);
     term++;
     set_role(r, REPLICA_FOLLOWER);
-    (void)is_short_after(r, 30);
-    assert_int_equal(r->spaces_asked[1], 1);
-    assert_int_equal(r->spaces_asked[3], 0);
-    said[1] = 0;
-    answer_all(r);
-    said[3] = 0;
+    said[1] = said[3] = 0;
+    assert_false(is_short_after(r, 30));
+    said[1] = said[3] = SILENT;
     lead(r);
+    assert_false(is_short_after(r, 3));
+    said[1] = said[3] = 0;
     assert_true(is_short_after(r, 3));
 }
 
@@ -213,7 +207,6 @@ static void standbys_do_not_count(void **state)
     lead(r);
     said[3] = 0; /* of two voters both are needed */
     assert_true(is_short_after(r, 3));
-    assert_int_equal(r->spaces_asked[1], 0);
     r->replica.members[0].role = REPLICA_VOTER;
     assert_false(is_short_after(r, 4));
 }
@@ -231,7 +224,7 @@ static void members_come_and_go(void **state)
     assert_true(is_short_after(r, 3));
 }
 
-static void without_a_reserve_nobody_is_asked_and_nothing_refused(void **state)
+static void without_a_reserve_nothing_is_refused(void **state)
 {
     struct core_rig *r = *state;
     lead(r);
@@ -247,7 +240,6 @@ static void without_a_reserve_nobody_is_asked_and_nothing_refused(void **state)
     assert_true(jsm_is_short_of_space(core_machine(r->core))); /* it was stored */
     lead(r);
     assert_false(is_short_after(r, 3));
-    assert_int_equal(r->spaces_asked[1] + r->spaces_asked[3], 0);
 }
 
 /* To whom has the log and room; not over and over, and not when all is well. */
@@ -286,10 +278,10 @@ int main(void)
         T(silence_alone_refuses_nothing),
         T(one_that_does_not_know_counts_as_room),
         T(a_new_leader_keeps_what_the_log_says),
-        T(only_a_leader_asks),
+        T(only_a_leader_listens),
         T(standbys_do_not_count),
         T(members_come_and_go),
-        T(without_a_reserve_nobody_is_asked_and_nothing_refused),
+        T(without_a_reserve_nothing_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,30 +45,6 @@ static bool must_wait(void *data)
     return false;
 }
 
-static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)
-{
-    (void)data;
-    service_stream_send(owner, message);
-}
-
-static bool can_send(void *data, void *owner)
-{
-    (void)data;
-    return service_stream_can_send(owner);
-}
-
-static void end(void *data, void *owner, enum proposer_end why, const char *text)
-{
-    (void)data;
-    service_stream_end(owner, why, text);
-}
-
-static void set_reading(void *data, void *owner, bool on)
-{
-    (void)data;
-    service_stream_set_reading(owner, on);
-}
-
 static enum proposer_body
 no_body(void *data, const struct proposer_body_ask *ask, struct cb_span *out)
 {
@@ -127,15 +103,16 @@ static void fill_status(void *data, struct wire_status *out)
     out->role = cb_span_str("leader");
 }
 
-static void
-fill_identify(void *data, const struct wire_identify_request *q, struct wire_identify_reply *out)
+static bool
+exchange(void *data, const struct wire_exchange_request *q, struct wire_exchange_reply *out)
 {
     (void)data;
-    out->is_gone = q->id == 9;
-    out->state = WIRE_IDENTIFY_PREPARED;
-    out->cluster = 77;
-    out->id = 1;
-    out->name = cb_span_str("n1");
+    *out = (struct wire_exchange_reply){
+        .who = {.state = WIRE_IDENTIFY_PREPARED, .cluster = 77, .id = 1, .is_gone = q->who.id == 9},
+        .clock = {.cluster = 77, .id = 1, .knows = true, .now_ns = 900, .index = 5, .term = 2},
+        .digests = {.cluster = 77, .id = 1, .n = 1, .index = {5}, .digest = {9}},
+    };
+    return q->who.id != 0;
 }
 
 static void change(void *data, const struct wire_change_request *q, struct rpc_call *call)
@@ -144,19 +121,6 @@ static void change(void *data, const struct wire_change_request *q, struct rpc_c
     struct wire_change_reply reply = {.result = WIRE_CHANGE_REFUSED};
     snprintf(reply.text, sizeof(reply.text), "not %s", q->name);
     service_change_reply(call, &reply);
-}
-
-static void fill_clock(void *data, struct wire_clock_reply *out)
-{
-    (void)data;
-    *out = (struct wire_clock_reply){
-        .cluster = 77, .id = 1, .knows = true, .now_ns = 900, .index = 5, .term = 2};
-}
-
-static void fill_digests(void *data, struct wire_digests_reply *out)
-{
-    (void)data;
-    *out = (struct wire_digests_reply){.cluster = 77, .id = 1, .n = 1, .index = {5}, .digest = {9}};
 }
 
 /* ---- setup ---- */
@@ -178,9 +142,7 @@ static int setup(void **state)
     rpc = rpc_create(&loop);
     const struct service_source source = {
         .status = fill_status,
-        .identify = fill_identify,
-        .clock = fill_clock,
-        .digests = fill_digests,
+        .exchange = exchange,
         .change = change,
     };
     service = service_create(rpc, &source);
@@ -194,10 +156,10 @@ static int setup(void **state)
     const struct proposer_env env = {.clock = cb_clock_system(),
                                      .append = append,
                                      .must_wait = must_wait,
-                                     .send = stream_send,
-                                     .can_send = can_send,
-                                     .end = end,
-                                     .set_reading = set_reading,
+                                     .send = service_stream_send,
+                                     .can_send = service_stream_can_send,
+                                     .end = service_stream_end,
+                                     .set_reading = service_stream_set_reading,
                                      .body = no_body,
                                      .set_timer = set_timer,
                                      .serving = serving,
@@ -578,6 +540,20 @@ static void questions_are_answered(void **state)
     assert_int_equal(a.code, RPC_INVALID_ARGUMENT);
 }
 
+static void the_exchange_has_all_parts(void **state)
+{
+    (void)state;
+    struct answer a;
+    struct wire_exchange_reply m;
+    struct cb_span bytes = call(&a, "/coolbeans.v1.Cluster/Exchange", "\x0a\x02\x10\x09", 4);
+    assert_int_equal(wire_exchange_reply_decode(&m, bytes), WIRE_OK);
+    assert_true(m.who.is_gone && m.clock.now_ns == 900 && m.digests.digest[0] == 9);
+    (void)call(&a, "/coolbeans.v1.Cluster/Exchange", "", 0);
+    assert_int_equal(a.code, RPC_UNAVAILABLE);
+    (void)call(&a, "/coolbeans.v1.Cluster/Exchange", "\xff", 1);
+    assert_int_equal(a.code, RPC_INVALID_ARGUMENT);
+}
+
 static void nodes_of_another_cluster_are_refused(void **state)
 {
     (void)state;
@@ -624,6 +600,7 @@ int main(void)
         T(garbage_ends_its_stream_alone),
         T(follower_names_the_leader),
         T(questions_are_answered),
+        T(the_exchange_has_all_parts),
         T(health_follows_the_leadership),
         T(who_watches_is_told_of_each_leader),
         T(a_proxy_of_another_cluster_is_refused),

@@ -44,7 +44,7 @@ static void answer(struct rpc_call *call)
     service_state_reply(call, &m);
 }
 
-static void on_state(void *data, const struct wire_state_request *q, struct rpc_call *call)
+static bool on_state(void *data, const struct wire_state_request *q, struct rpc_call *call)
 {
     assert_ptr_equal(data, &part);
     asked = *q;
@@ -53,11 +53,10 @@ static void on_state(void *data, const struct wire_state_request *q, struct rpc_
         assert_true(n_held < HELD_MAX);
         held[n_held++] = call;
         uv_stop(&loop);
-    } else if (refuses) {
-        rpc_call_fail(call, RPC_PERMISSION_DENIED, "not for you");
-    } else {
+    } else if (!refuses) {
         answer(call);
     }
+    return holds || !refuses;
 }
 
 /* ---- setup ---- */

@@ -1,0 +1,71 @@
+/* Copies between our plain structs and the ones that protobuf-c generates, by one table for each
+ * message: a row says where the field of that number lies in our struct, and protobuf-c's own
+ * descriptor says the rest. Internal to this folder.
+ *
+ *     static const struct wire_field fields[] = {[1] = WIRE_FIELD(wire_thing, id), ...};
+ *     static const struct wire_table table = WIRE_TABLE(thing, fields, check);
+ *
+ * Owns:     nothing.
+ * Threads:  one per message.
+ * Errors:   enum wire_error: texts are printable and fit, lists are within their bounds. A field
+ *           without a row, or with one of another size, asserts. */
+#ifndef CB_COMMON_WIRE_WIRE_TABLE_H
+#define CB_COMMON_WIRE_WIRE_TABLE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/wire/wire_pack.h"
+
+struct wire_table;
+
+struct wire_field {
+    size_t at, size;                /* of the member; the size of a list is that of an element */
+    size_t len_max;                 /* of a cb_span; 0: a text lies in an array of char */
+    const struct wire_table *table; /* of a message */
+    size_t count_at, count_max;     /* of a list; the count is a uint32_t */
+    size_t cap_at;                  /* not 0: the list is a pointer, as in wire_array.h */
+    bool shares_count;              /* with the list before it, which must be as long */
+};
+
+struct wire_table {
+    const ProtobufCMessageDescriptor *type;
+    const struct wire_field *fields; /* by number */
+    size_t n_fields;
+    enum wire_error (*check)(const void *m); /* what a decoded one must satisfy; may be NULL */
+};
+
+/* clang-format off */
+#define WIRE_SIZE(T, m) sizeof(((struct T *)NULL)->m)
+#define WIRE_AT(T, m) .at = offsetof(struct T, m), .size = WIRE_SIZE(T, m)
+#define WIRE_ELEMENTS(T, m, n) \
+    .at = offsetof(struct T, m), .size = WIRE_SIZE(T, m[0]), .count_at = offsetof(struct T, n)
+
+/* A number, a bool, or a text in an array of char. */
+#define WIRE_FIELD(T, m) {WIRE_AT(T, m)}
+/* A text or bytes in a cb_span, which borrows from the arena. */
+#define WIRE_SPAN(T, m, max) {WIRE_AT(T, m), .len_max = (max)}
+#define WIRE_MESSAGE(T, m, of) {WIRE_AT(T, m), .table = &(of)}
+/* An array of a fixed size, of which `n` elements are used; then further members of the row. */
+#define WIRE_LIST(T, m, n, ...) \
+    {WIRE_ELEMENTS(T, m, n), .count_max = WIRE_SIZE(T, m) / WIRE_SIZE(T, m[0]), __VA_ARGS__}
+/* An array of messages that grows. */
+#define WIRE_GROWING(T, m, max, of) \
+    {WIRE_ELEMENTS(T, m, n_##m), .count_max = (max), .cap_at = offsetof(struct T, cap_##m), \
+     .table = &(of)}
+#define WIRE_TABLE(name, fields, check) \
+    {&coolbeans__v1__##name##__descriptor, (fields), sizeof(fields) / sizeof((fields)[0]), (check)}
+/* clang-format on */
+
+/* Appends the message. */
+void wire_table_encode(const struct wire_table *t, const void *m, struct cb_buf *out);
+/* Into an empty `m`. Its spans borrow from `*arena` (wire_decode_arena); NULL: it has none. */
+enum wire_error wire_table_decode(const struct wire_table *t,
+                                  void *m,
+                                  struct wire_arena **arena,
+                                  struct cb_span bytes);
+/* Of a message that borrows nothing: overwrites its `size` bytes, with zeroes on an error. */
+enum wire_error
+wire_table_decode_value(const struct wire_table *t, void *m, size_t size, struct cb_span bytes);
+
+#endif

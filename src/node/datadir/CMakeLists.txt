@@ -1,0 +1,1 @@
+cb_library(nd_datadir SOURCES datadir.c LINK nd_store cb_base)

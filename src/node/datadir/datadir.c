@@ -1,0 +1,110 @@
+#include "node/datadir/datadir.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+
+#include "common/base/cb_limits.h"
+#include "node/store/store_owner.h"
+
+/* What the log may take, which free pages of the database are no room for. */
+#define LOG_ROOM (CB_RAFT_LOG_BYTES + 4 * CB_RAFT_SEGMENT_SIZE)
+
+/* A disk may get more room, and another process may end; what is damaged stays so. */
+static void check(enum store_result result, const struct store_error *err)
+{
+    if (result == STORE_CORRUPT || result == STORE_NEWER_FORMAT || result == STORE_WRONG_IDENTITY) {
+        cb_die_for_good("%s", err->text);
+    }
+    if (result != STORE_OK) {
+        cb_die("%s", err->text);
+    }
+}
+
+static void name_owner(struct datadir *d, const char *name, uint64_t cluster)
+{
+    (void)snprintf(d->owner.node, sizeof(d->owner.node), "%s", name);
+    (void)snprintf(d->owner.cluster, sizeof(d->owner.cluster), "%016" PRIx64, cluster);
+    d->cluster = cluster;
+}
+
+static void find_owner(struct datadir *d, const char *dir, const char *name)
+{
+    struct store_error err;
+    char *end;
+    enum store_result result = store_lmdb_identity(dir, &d->owner, &err);
+    if (result == STORE_NOT_FOUND) {
+        name_owner(d, name, 0);
+        return;
+    }
+    check(result, &err);
+    d->cluster = strtoull(d->owner.cluster, &end, 16);
+    if (*end != '\0') {
+        cb_die_for_good("%s/identity: \"%s\" is no cluster", dir, d->owner.cluster);
+    }
+}
+
+void datadir_open(
+    struct datadir *d, const char *path, const char *name, void (*notify)(void *data), void *data)
+{
+    char dir[PATH_MAX];
+    struct store_error err;
+    *d = (struct datadir){.path = path};
+    datadir_path(path, "state", dir);
+    find_owner(d, dir, name);
+    const struct store_lmdb_options options = {
+        .dir = dir,
+        .node = d->owner.node,
+        .cluster = d->owner.cluster,
+        .notify = notify,
+        .notify_data = data,
+    };
+    check(store_lmdb_open(&options, &d->store, &err), &err);
+}
+
+void datadir_close(struct datadir *d)
+{
+    store_close(d->store);
+    d->store = NULL;
+}
+
+void datadir_set_owner(struct datadir *d, const char *name, uint64_t cluster)
+{
+    struct store_error err;
+    if (d->cluster != cluster || strcmp(d->owner.node, name) != 0) {
+        name_owner(d, name, cluster);
+        check(store_set_owner(d->store, d->owner.node, d->owner.cluster, &err), &err);
+    }
+}
+
+void datadir_path(const char *path, const char *name, char out[static PATH_MAX])
+{
+    int len = snprintf(out, PATH_MAX, "%s/%s", path, name);
+    if (len < 0 || len >= PATH_MAX) {
+        cb_die("--data-dir: the path %s is too long", path);
+    }
+}
+
+/* The file of the database does not shrink when jobs are deleted, but has free pages then: without
+ * them a disk that jobs have filled would be low for ever. */
+uint64_t datadir_free(const struct datadir *d)
+{
+    struct statvfs s;
+    struct store_lmdb_space map;
+    if (statvfs(d->path, &s) != 0) {
+        return DATADIR_UNKNOWN;
+    }
+    store_lmdb_space(d->store, &map);
+    uint64_t on_disk = (uint64_t)s.f_bavail * s.f_frsize;
+    uint64_t room = on_disk + (on_disk < LOG_ROOM ? 0 : map.free_pages);
+    return map.bytes < room ? map.bytes : room;
+}
+
+bool datadir_is_map_full(const struct datadir *d)
+{
+    struct store_lmdb_space map;
+    store_lmdb_space(d->store, &map);
+    return map.is_map_full;
+}

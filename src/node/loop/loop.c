@@ -1,0 +1,68 @@
+#include "node/loop/loop.h"
+
+#include "common/base/cb_assert.h"
+#include "common/base/cb_limits.h"
+#include "common/base/cb_mem.h"
+
+/* ---- timers ---- */
+
+static void on_timer(uv_timer_t *uv)
+{
+    struct loop_timer *t = uv->data;
+    if (t->read(t->clock) < t->at_ns) {
+        loop_timer_set(t, t->at_ns);
+    } else {
+        t->fire(t);
+    }
+}
+
+void loop_timer_init(struct loop_timer *t, uv_loop_t *loop)
+{
+    CB_ASSERT(uv_timer_init(loop, &t->uv) == 0);
+    t->uv.data = t;
+}
+
+/* At least 1 ms: a timer that sets itself to 0 would keep libuv from its sockets. */
+void loop_timer_set(struct loop_timer *t, uint64_t at_ns)
+{
+    t->at_ns = at_ns;
+    if (at_ns == LOOP_NEVER) {
+        CB_ASSERT(uv_timer_stop(&t->uv) == 0);
+        return;
+    }
+    uint64_t now = t->read(t->clock);
+    uint64_t ms = at_ns > now ? (at_ns - now + CB_NS_PER_MS - 1) / CB_NS_PER_MS : 1;
+    uv_update_time(t->uv.loop);
+    CB_ASSERT(uv_timer_start(&t->uv, on_timer, ms, 0) == 0);
+}
+
+/* ---- threads ---- */
+
+struct work {
+    uv_work_t uv;
+    void (*run)(void *arg);
+    void (*done)(void *arg);
+    void *arg;
+};
+
+static void run_work(uv_work_t *uv)
+{
+    const struct work *w = uv->data;
+    w->run(w->arg);
+}
+
+static void on_work_done(uv_work_t *uv, int status)
+{
+    CB_ASSERT(status == 0);
+    struct work *w = uv->data;
+    w->done(w->arg);
+    cb_free(w);
+}
+
+void loop_work(uv_loop_t *loop, void (*run)(void *arg), void (*done)(void *arg), void *arg)
+{
+    struct work *w = cb_calloc(1, sizeof(*w));
+    *w = (struct work){.run = run, .done = done, .arg = arg};
+    w->uv.data = w;
+    CB_ASSERT(uv_queue_work(loop, &w->uv, run_work, on_work_done) == 0);
+}

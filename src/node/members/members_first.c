@@ -1,0 +1,237 @@
+/* The first start of a node. With --cluster it makes a new cluster with the others of that list, by
+ * the rule in founding.h. With --join it asks members of a cluster until an operator has added it;
+ * then it is sent the log and the state like any member that was away. */
+#include "node/members/members_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/sys/cb_log.h"
+#include "node/members/founding.h"
+
+#define LOG_EVERY_NS (5 * CB_NS_PER_S)
+/* A new cluster whose members all reach each other begins in less. */
+#define WHOLE_NS (3 * CB_NS_PER_S)
+#define WHY_MAX 256
+
+/* NULL: it has answered. */
+static const char *why_silent(const struct peer *p)
+{
+    return p == NULL ? "it has not answered yet" : p->why;
+}
+
+/* ---- a new cluster ---- */
+
+static struct founding_member word_of(const struct wire_identify_reply *who)
+{
+    static const enum founding_state states[] = {
+        [WIRE_IDENTIFY_EMPTY] = FOUNDING_EMPTY,
+        [WIRE_IDENTIFY_PREPARED] = FOUNDING_PREPARED,
+        [WIRE_IDENTIFY_BOOTSTRAPPED] = FOUNDING_RUNNING,
+        [WIRE_IDENTIFY_JOINING] = FOUNDING_UNKNOWN,
+    };
+    struct founding_member m = {.state = states[who->state], .is_old = who->incarnation == 0};
+    bool is_prepared = m.state == FOUNDING_PREPARED && !m.is_old;
+    m.identity = m.state == FOUNDING_EMPTY ? 0 : is_prepared ? who->founding : who->cluster;
+    return m;
+}
+
+/* Why what came from a first member's address is of no use, in `text` or a literal; NULL: it is. */
+static const char *why_useless(const struct identity *me,
+                               const struct roster_member *member,
+                               const struct peer *p,
+                               char text[static WHY_MAX])
+{
+    if (why_silent(p) != NULL) {
+        return why_silent(p);
+    }
+    const struct wire_identify_reply *who = &p->said.who;
+    struct founding_member m = word_of(who);
+    bool is_of_list = m.state == FOUNDING_RUNNING && !m.is_old
+                          ? me->phase == IDENTITY_EMPTY || who->cluster == me->founding
+                          : who->cluster == me->config.first_names;
+    if (m.state == FOUNDING_UNKNOWN) {
+        return "it was started with --join";
+    }
+    if (strcmp(who->name, member->name) != 0 || who->id != member->id) {
+        (void)snprintf(text, WHY_MAX, "another node answers there: %s", who->name);
+        return text;
+    }
+    if (!is_of_list && m.state == FOUNDING_RUNNING) {
+        (void)snprintf(text, WHY_MAX, "it belongs to the cluster %016" PRIx64, who->cluster);
+        return text;
+    }
+    return is_of_list ? NULL : "it was started with another --cluster list";
+}
+
+_Noreturn static void die_lost(const struct identity *me, const struct roster_member *running)
+{
+    const char *name = me->config.name;
+    identity_die(
+        me,
+        "%s is empty, but %s (%s) is part of a running cluster: a node that has lost its "
+        "directory has lost its votes, and comes back as a new one: start it with --join %s, and "
+        "run 'coolbeans replace %s %s=%s'; for one that never was a member 'coolbeans add' will do",
+        me->config.data_dir, running->name, running->grpc, running->grpc, name, name,
+        roster_grpc_of(&me->roster, me->id));
+}
+
+/* Dies instead of FOUNDING_REFUSE. */
+static enum founding_step next_step(const struct members_view *v, uint64_t drawn, uint64_t *cluster)
+{
+    const struct identity *me = v->me;
+    const struct roster_member *running = NULL;
+    struct founding_member others[CB_CLUSTER_NODES_MAX] = {0};
+    size_t n = 0;
+    for (size_t i = 0; i < me->roster.n; i++) {
+        const struct roster_member *member = &me->roster.members[i];
+        const struct peer *p = peers_get(v->peers, member->grpc);
+        char text[WHY_MAX];
+        if (member->id == me->id) {
+            continue;
+        }
+        if (why_useless(me, member, p, text) == NULL) {
+            others[n] = word_of(&p->said.who);
+        }
+        running = others[n++].state == FOUNDING_RUNNING ? member : running;
+    }
+    bool is_prepared = me->phase == IDENTITY_PREPARED;
+    const struct founding f = {
+        .self = {.state = is_prepared ? FOUNDING_PREPARED : FOUNDING_EMPTY,
+                 .identity = is_prepared ? me->founding : 0},
+        .names = me->config.first_names,
+        .drawn = me->roster.members[0].id == me->id ? drawn : 0,
+    };
+    enum founding_step step = founding_next(&f, others, n, cluster);
+    if (step == FOUNDING_REFUSE) {
+        CB_ASSERT(running != NULL);
+        die_lost(me, running);
+    }
+    return step;
+}
+
+static bool is_founded(const struct members_view *v, uint64_t drawn)
+{
+    uint64_t cluster = 0;
+    enum founding_step step;
+    while ((step = next_step(v, drawn, &cluster)) == FOUNDING_PREPARE) {
+        identity_prepare(v->me, cluster);
+    }
+    if (step == FOUNDING_BEGIN) {
+        identity_set_cluster(v->me, v->me->founding);
+    }
+    return step == FOUNDING_BEGIN;
+}
+
+/* When all answer this node and the cluster does not begin, its own answers are what is missed. */
+static void log_founding(struct members_first *f, const struct members_view *v, bool is_due)
+{
+    const struct identity *me = v->me;
+    for (size_t i = 0; i < me->roster.n; i++) {
+        const struct roster_member *m = &me->roster.members[i];
+        char text[WHY_MAX];
+        const char *why = why_useless(me, m, peers_get(v->peers, m->grpc), text);
+        if (m->id == me->id || why == NULL) {
+            continue;
+        }
+        f->missed_ns = members_now(v);
+        if (is_due) {
+            cb_log(CB_LOG_INFO, "bootstrap.waits", "for=%s at=%s why=\"%s\"", m->name, m->grpc,
+                   why);
+        }
+    }
+    if (is_due && members_now(v) - f->missed_ns > WHOLE_NS) {
+        cb_log(CB_LOG_WARN, "node.unreached",
+               "from=nobody why=\"the others answer this node, and wait: do they reach it at its "
+               "address in --cluster? See bootstrap.waits in their logs\"");
+    }
+}
+
+/* ---- a cluster that exists ---- */
+
+static bool is_of_a_cluster(const struct peer *p)
+{
+    return why_silent(p) == NULL && p->said.who.state == WIRE_IDENTIFY_BOOTSTRAPPED &&
+           p->said.who.cluster != 0;
+}
+
+/* False: one of them makes no sense. */
+static bool roster_of(const struct wire_exchange_reply *said, struct roster *out)
+{
+    out->n = 0;
+    for (uint32_t i = 0; i < said->n_members; i++) {
+        const struct wire_place *m = &said->members[i];
+        if (!roster_add(out, m->id, cb_span_str(m->name), cb_span_str(m->grpc))) {
+            return false;
+        }
+        out->members[i].move = m->move;
+    }
+    return true;
+}
+
+/* The first that answers says which cluster it is to be. */
+static bool has_joined(struct identity *me, const struct peer *p)
+{
+    struct roster roster;
+    if (!is_of_a_cluster(p)) {
+        return false;
+    }
+    bool is_added = roster_of(&p->said, &roster) && roster_find(&roster, me->id) != NULL;
+    if (me->cluster == 0) {
+        cb_log(CB_LOG_INFO, "join.found", "cluster=%016" PRIx64, p->said.who.cluster);
+    }
+    if (me->cluster == 0 || is_added) {
+        identity_set_cluster(me, p->said.who.cluster);
+    }
+    if (is_added) {
+        identity_set_roster(me, &roster);
+        identity_set_phase(me, IDENTITY_JOINED);
+    }
+    return is_added;
+}
+
+static void log_joining(const char *name, const char *address, const struct peer *p)
+{
+    if (is_of_a_cluster(p)) {
+        cb_log(CB_LOG_INFO, "join.waits",
+               "at=%s why=\"this node is no member yet: run 'coolbeans add %s=HOST:PORT', or "
+               "'replace', with the address where others reach it\"",
+               address, name);
+    } else {
+        cb_log(CB_LOG_INFO, "join.waits", "at=%s why=\"%s\"", address,
+               why_silent(p) != NULL ? why_silent(p) : "it is no member of a cluster yet itself");
+    }
+}
+
+/* ---- either ---- */
+
+void members_first_round(struct members_first *f, const struct members_view *v)
+{
+    bool is_due = members_now(v) - f->logged_ns >= LOG_EVERY_NS;
+    if (is_due) {
+        f->logged_ns = members_now(v);
+    }
+    if (v->me->phase != IDENTITY_JOINING) {
+        log_founding(f, v, is_due);
+        return;
+    }
+    for (size_t i = 0; i < f->n_join; i++) {
+        peers_ask(v->peers, f->join[i]);
+        if (is_due) {
+            log_joining(v->me->config.name, f->join[i], peers_get(v->peers, f->join[i]));
+        }
+    }
+}
+
+bool members_first_is_over(const struct members_first *f, const struct members_view *v)
+{
+    if (v->me->phase != IDENTITY_JOINING) {
+        return is_founded(v, f->drawn_cluster);
+    }
+    for (size_t i = 0; i < f->n_join; i++) {
+        if (has_joined(v->me, peers_get(v->peers, f->join[i]))) {
+            return true;
+        }
+    }
+    return false;
+}

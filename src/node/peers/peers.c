@@ -1,0 +1,264 @@
+#include "node/peers/peers.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/cb_mem.h"
+#include "common/wire/wire_cluster.h"
+
+struct slot {
+    struct peers *p;
+    struct peer peer; /* no address: the slot is free */
+    bool is_known;    /* a question has ended */
+    /* The question under way. */
+    bool is_asked;
+    enum peers_method method;
+    uint64_t asked_ns;  /* its first call */
+    uint64_t called_ns; /* its last one */
+    struct wire_exchange_reply coming;
+};
+
+struct peers {
+    struct peers_net net;
+    struct peers_events events;
+    bool is_running;
+    uint64_t round_ns; /* the last one */
+    uint64_t next_ns;
+    struct slot slots[PEERS_MAX];
+};
+
+static uint64_t now_of(const struct peers *p)
+{
+    return cb_clock_boottime_ns(p->net.clock);
+}
+
+/* ---- answers ---- */
+
+static void copy_text(char *out, size_t cap, struct cb_span s)
+{
+    (void)snprintf(out, cap, "%.*s", (int)s.len, (const char *)s.ptr);
+}
+
+static enum wire_error decode_status(struct wire_exchange_reply *to, struct cb_span bytes)
+{
+    struct wire_status s = {0};
+    enum wire_error e = wire_status_decode(&s, bytes);
+    to->term = s.term;
+    to->is_serving = s.serving;
+    to->n_members = s.n_members;
+    for (uint32_t i = 0; i < s.n_members; i++) {
+        struct wire_place *place = &to->members[i];
+        place->id = s.members[i].id;
+        copy_text(place->name, sizeof(place->name), s.members[i].name);
+        copy_text(place->grpc, sizeof(place->grpc), s.members[i].grpc);
+    }
+    wire_status_fini(&s);
+    return e;
+}
+
+static enum wire_error
+decode(enum peers_method method, struct wire_exchange_reply *to, struct cb_span bytes)
+{
+    switch (method) {
+    case PEERS_EXCHANGE:
+        return wire_exchange_reply_decode(to, bytes);
+    case PEERS_IDENTIFY:
+        return wire_identify_reply_decode(&to->who, bytes);
+    case PEERS_STATUS:
+        return decode_status(to, bytes);
+    case PEERS_DIGESTS:
+        return wire_digests_reply_decode(&to->digests, bytes);
+    case PEERS_CLOCK:
+        return wire_clock_reply_decode(&to->clock, bytes);
+    case PEERS_STATE:
+        break;
+    }
+    CB_UNREACHABLE("method of an exchange");
+}
+
+static void finish(struct slot *s, const char *failure)
+{
+    struct peer *peer = &s->peer;
+    s->is_known = true;
+    peer->why = failure;
+    peer->missed = failure != NULL ? peer->missed + 1 : 0;
+    peer->asked_ns = s->asked_ns;
+    if (failure == NULL) {
+        peer->clock_age_ns = now_of(s->p) - s->called_ns;
+        peer->said = s->coming;
+    }
+    s->p->events.heard(s->p->events.data, peer);
+    s->is_asked = false; /* only now, so that the slot is not given away under the owner */
+}
+
+static void call(struct slot *s, enum peers_method method);
+
+/* The first release is asked in the order of enum peers_method, which has the clock last: it ages
+ * on its way. Exchange is tried each time, so that an upgrade is noticed at once. */
+static void on_done(void *ctx, const struct peers_result *result)
+{
+    struct slot *s = ctx;
+    if (!s->p->is_running) {
+        return;
+    }
+    if (s->method == PEERS_EXCHANGE && result->is_unknown) {
+        memset(&s->coming, 0, sizeof(s->coming));
+        call(s, PEERS_IDENTIFY);
+    } else if (result->failure != NULL) {
+        finish(s, result->failure);
+    } else if (decode(s->method, &s->coming, result->bytes) != WIRE_OK) {
+        finish(s, "its answer is malformed");
+    } else if (s->method == PEERS_EXCHANGE || s->method == PEERS_CLOCK) {
+        finish(s, NULL);
+    } else {
+        call(s, s->method + 1);
+    }
+}
+
+/* ---- questions ---- */
+
+static void call(struct slot *s, enum peers_method method)
+{
+    const struct peers *p = s->p;
+    struct wire_exchange_request q = {0};
+    struct cb_buf bytes = CB_BUF_NULL;
+    p->events.question(p->events.data, &q);
+    if (method == PEERS_EXCHANGE) {
+        wire_exchange_request_encode(&q, &bytes);
+    } else if (method != PEERS_STATUS) {
+        wire_identify_request_encode(&q.who, &bytes);
+    }
+    s->method = method;
+    s->called_ns = now_of(p);
+    const struct peers_call c = {s->peer.address, method, &bytes, PEERS_TIMEOUT_NS, on_done, s};
+    p->net.call(p->net.data, &c);
+    cb_buf_fini(&bytes);
+}
+
+/* PEERS_MAX: none has that address. */
+static size_t find(const struct peers *p, const char *address)
+{
+    size_t i = 0;
+    while (i < PEERS_MAX && strcmp(p->slots[i].peer.address, address) != 0) {
+        i++;
+    }
+    return i;
+}
+
+/* A free one, or the one that was not asked for the longest time; NULL: all are being asked. */
+static struct slot *take_slot(struct peers *p, const char *address)
+{
+    struct slot *oldest = NULL;
+    for (struct slot *s = p->slots; s < p->slots + PEERS_MAX; s++) {
+        if (!s->is_asked && (oldest == NULL || s->asked_ns < oldest->asked_ns)) {
+            oldest = s;
+        }
+    }
+    if (oldest != NULL) {
+        *oldest = (struct slot){.p = p};
+        copy_text(oldest->peer.address, sizeof(oldest->peer.address), cb_span_str(address));
+    }
+    return oldest;
+}
+
+void peers_ask(struct peers *p, const char *address)
+{
+    CB_ASSERT(address[0] != '\0');
+    size_t i = find(p, address);
+    struct slot *s = i < PEERS_MAX ? &p->slots[i] : take_slot(p, address);
+    if (p->is_running && s != NULL && !s->is_asked) {
+        s->is_asked = true;
+        s->asked_ns = now_of(p);
+        call(s, PEERS_EXCHANGE);
+    }
+}
+
+const struct peer *peers_get(const struct peers *p, const char *address)
+{
+    size_t i = find(p, address);
+    return i < PEERS_MAX && p->slots[i].is_known ? &p->slots[i].peer : NULL;
+}
+
+/* ---- the other side ---- */
+
+enum wire_error peers_decode_question(enum peers_method method,
+                                      struct wire_exchange_request *q,
+                                      struct cb_span bytes)
+{
+    q->n_members = 0;
+    return method == PEERS_EXCHANGE ? wire_exchange_request_decode(q, bytes)
+                                    : wire_identify_request_decode(&q->who, bytes);
+}
+
+void peers_encode_answer(enum peers_method method,
+                         const struct wire_exchange_reply *reply,
+                         struct cb_buf *out)
+{
+    switch (method) {
+    case PEERS_EXCHANGE:
+        wire_exchange_reply_encode(reply, out);
+        return;
+    case PEERS_IDENTIFY:
+        wire_identify_reply_encode(&reply->who, out);
+        return;
+    case PEERS_DIGESTS:
+        wire_digests_reply_encode(&reply->digests, out);
+        return;
+    case PEERS_CLOCK:
+        wire_clock_reply_encode(&reply->clock, out);
+        return;
+    case PEERS_STATUS:
+    case PEERS_STATE:
+        break;
+    }
+    CB_UNREACHABLE("part of an exchange");
+}
+
+/* ---- rounds ---- */
+
+static void plan(struct peers *p, uint64_t at_ns)
+{
+    p->next_ns = at_ns;
+    p->net.set_timer(p->net.data, at_ns);
+}
+
+void peers_timer_fired(struct peers *p)
+{
+    if (p->is_running) {
+        p->round_ns = now_of(p);
+        plan(p, p->round_ns + PEERS_ROUND_NS);
+        p->events.round(p->events.data);
+    }
+}
+
+void peers_hurry(struct peers *p)
+{
+    if (p->is_running && p->next_ns > p->round_ns + PEERS_HURRY_NS) {
+        plan(p, p->round_ns + PEERS_HURRY_NS);
+    }
+}
+
+void peers_start(struct peers *p)
+{
+    p->is_running = true;
+    p->round_ns = now_of(p);
+    plan(p, p->round_ns);
+}
+
+void peers_stop(struct peers *p)
+{
+    p->is_running = false;
+}
+
+struct peers *peers_create(const struct peers_net *net, const struct peers_events *events)
+{
+    struct peers *p = cb_calloc(1, sizeof(*p));
+    p->net = *net;
+    p->events = *events;
+    return p;
+}
+
+void peers_destroy(struct peers *p)
+{
+    cb_free(p);
+}

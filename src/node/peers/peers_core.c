@@ -1,0 +1,121 @@
+#include "node/peers/peers_core.h"
+
+/* ---- the exchange ---- */
+
+void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
+{
+    struct core_word w;
+    core_tell(c, &w);
+    out->who.free_known = w.free != CORE_SPACE_UNKNOWN;
+    out->who.free = out->who.free_known ? w.free : 0;
+    out->who.level_max = w.level_max;
+    out->clock = (struct wire_clock_reply){
+        .cluster = out->who.cluster,
+        .id = out->who.id,
+        .knows = w.clock.knows,
+        .now_ns = w.clock.now_ns,
+        .index = w.clock.index,
+        .term = w.clock.term,
+        .begun = w.clock.begun,
+    };
+    out->digests.cluster = out->who.cluster;
+    out->digests.id = out->who.id;
+    out->digests.n = w.n_checkpoints;
+    for (uint32_t i = 0; i < w.n_checkpoints; i++) {
+        out->digests.index[i] = w.checkpoints[i].index;
+        out->digests.digest[i] = w.checkpoints[i].digest;
+    }
+}
+
+/* Parts that were asked for one by one may be of two nodes that had the address in turn. */
+static bool is_of_one_node(const struct wire_exchange_reply *m)
+{
+    return m->clock.cluster == m->who.cluster && m->clock.id == m->who.id &&
+           m->digests.cluster == m->who.cluster && m->digests.id == m->who.id;
+}
+
+void peers_core_heard(struct core *c, const struct peer *peer)
+{
+    const struct wire_exchange_reply *m = &peer->said;
+    struct core_word w = {
+        .clock = {.knows = m->clock.knows,
+                  .now_ns = m->clock.now_ns,
+                  .index = m->clock.index,
+                  .term = m->clock.term,
+                  .begun = m->clock.begun},
+        .n_checkpoints = m->digests.n,
+        .free = m->who.free_known ? m->who.free : CORE_SPACE_UNKNOWN,
+        .level_max = m->who.level_max,
+    };
+    for (uint32_t i = 0; i < m->digests.n; i++) {
+        w.checkpoints[i] = (struct core_checkpoint){m->digests.index[i], m->digests.digest[i]};
+    }
+    if (is_of_one_node(m)) {
+        core_heard(c, m->who.id, &w, peer->clock_age_ns);
+    }
+}
+
+/* ---- parts of a state ---- */
+
+/* The core numbers results from 0, the wire, where 0 is none, from 1. */
+#define WIRE_OF_CORE 1
+_Static_assert((int)CORE_STATE_PART + WIRE_OF_CORE == (int)WIRE_STATE_PART, "same results");
+_Static_assert((int)CORE_STATE_BEHIND + WIRE_OF_CORE == (int)WIRE_STATE_BEHIND, "same results");
+_Static_assert((int)CORE_STATE_UNKNOWN + WIRE_OF_CORE == (int)WIRE_STATE_UNKNOWN, "same results");
+_Static_assert((int)CORE_STATE_FAILED + WIRE_OF_CORE == (int)WIRE_STATE_FAILED, "same results");
+_Static_assert((int)WIRE_STATE_FAILED + 1 == (int)WIRE_STATE_RESULT_END, "same results");
+
+static void on_part(void *ctx, const struct peers_result *result)
+{
+    const struct peers_fetch *f = ctx;
+    struct wire_state_reply m;
+    if (f->core == NULL) {
+        return;
+    }
+    if (result->failure != NULL || wire_state_reply_decode(&m, result->bytes) != WIRE_OK) {
+        core_state_came(f->core, NULL);
+        return;
+    }
+    const struct core_state_part part = {
+        .result = (enum core_state_result)(m.result - WIRE_OF_CORE),
+        .copy = m.copy,
+        .part = m.part,
+        .is_last = m.is_last,
+        .bytes = m.bytes,
+    };
+    core_state_came(f->core, m.cluster == f->cluster && m.id == f->from ? &part : NULL);
+    wire_state_reply_fini(&m);
+}
+
+void peers_core_fetch(struct peers_fetch *f,
+                      const struct peers_net *net,
+                      const char *address,
+                      const struct core_state_ask *ask,
+                      uint64_t late_ns)
+{
+    const struct wire_state_request q = {
+        .cluster = f->cluster,
+        .id = f->self,
+        .copy = ask->copy,
+        .part = ask->part,
+        .at_least = ask->at_least,
+    };
+    struct cb_buf bytes = CB_BUF_NULL;
+    wire_state_request_encode(&q, &bytes);
+    net->call(net->data, &(struct peers_call){address, PEERS_STATE, &bytes, late_ns, on_part, f});
+    cb_buf_fini(&bytes);
+}
+
+struct wire_state_reply
+peers_core_part(uint64_t cluster, uint64_t self, const struct core_state_part *part)
+{
+    return (struct wire_state_reply){
+        .cluster = cluster,
+        .id = self,
+        .result = (uint32_t)part->result + WIRE_OF_CORE,
+        .copy = part->copy,
+        .part = part->part,
+        .is_last = part->is_last,
+        .bytes = part->bytes,
+    };
+}

@@ -1,0 +1,55 @@
+/* The table in report_counters.def, and those that the replica, the link and the proposer have. */
+#include "node/report/report.h"
+
+#include "node/link/link.h"
+#include "node/service/service.h"
+#include "node/upkeep/upkeep_scrub.h"
+
+static void count(struct wire_status *out, const char *name, uint64_t value)
+{
+    *wire_status_add_counter(out) = (struct wire_status_counter){cb_span_str(name), value};
+}
+
+static void count_replica(struct replica *replica, struct wire_status *out)
+{
+    struct replica_status s;
+    replica_status(replica, &s);
+#define X(name, what) count(out, "replica_" #name, s.counters.name);
+    REPLICA_COUNTERS(X)
+#undef X
+}
+
+static void count_link(const struct link_counters *l, struct wire_status *out)
+{
+#define X(name, what) count(out, "link_" #name, l->name);
+    LINK_COUNTERS(X)
+#undef X
+#define X(name, what, todo) count(out, "link_refused_" #name, l->refused_##name);
+    LINK_REFUSALS(X)
+#undef X
+}
+
+static void count_proposer(const struct proposer_counters *p, struct wire_status *out)
+{
+#define X(name, what) count(out, "proposer_" #name, p->name);
+    PROPOSER_COUNTERS(X)
+#undef X
+}
+
+void report_counters(const struct report *r, struct wire_status *out)
+{
+    const struct jsm *machine = core_machine(r->core);
+    struct upkeep_scrub_view scrub;
+    upkeep_scrub_view(r->scrub, &scrub);
+    if (r->replica != NULL) {
+        count_replica(r->replica, out);
+        count_link(r->link, out);
+    }
+    count_proposer(proposer_counters_get(core_proposer(r->core)), out);
+#define COUNTER(name, when, value)                                                                 \
+    if (when) {                                                                                    \
+        count(out, #name, value);                                                                  \
+    }
+#include "node/report/report_counters.def"
+#undef COUNTER
+}

@@ -1,0 +1,126 @@
+/* What an operator's tools read over HTTP: /healthz for a load balancer or a supervisor, /status
+ * for people and scripts, /metrics for Prometheus. */
+#include "node/report/report.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+
+#include "common/base/cb_mem.h"
+#include "node/metrics/metrics_jobs.h"
+#include "node/metrics/metrics_node.h"
+
+/* Healthy: it takes part and counts, as the leader would say. */
+static void answer_health(struct report *r, struct http_reply *reply)
+{
+    const char *why = report_trouble(r);
+    reply->status = why == NULL ? 200 : 503;
+    cb_buf_append_str(&reply->body, why == NULL ? "ok" : why);
+    cb_buf_append_str(&reply->body, "\n");
+}
+
+static json_t *text(struct cb_span s)
+{
+    return json_stringn((const char *)s.ptr, s.len);
+}
+
+static void set(json_t *object, const char *key, json_t *value)
+{
+    CB_ASSERT(json_object_set_new(object, key, value) == 0);
+}
+
+static json_t *number(uint64_t v)
+{
+    return json_integer((json_int_t)v);
+}
+
+static json_t *counters_of(const struct wire_status *s)
+{
+    json_t *counters = json_object();
+    for (uint32_t i = 0; i < s->n_counters; i++) {
+        char key[128];
+        size_t len =
+            s->counters[i].name.len < sizeof(key) ? s->counters[i].name.len : sizeof(key) - 1;
+        memcpy(key, s->counters[i].name.ptr, len);
+        key[len] = '\0';
+        set(counters, key, number(s->counters[i].value));
+    }
+    return counters;
+}
+
+/* Their troubles are known where the leader is. */
+static json_t *members_of(const struct wire_status *s)
+{
+    json_t *members = json_array();
+    for (uint32_t i = 0; i < s->n_members; i++) {
+        const struct wire_member *m = &s->members[i];
+        json_t *o = json_object();
+        set(o, "name", text(m->name));
+        set(o, "id", number(m->id));
+        set(o, "votes", text(m->role));
+        set(o, "trouble", m->trouble.len > 0 ? text(m->trouble) : json_null());
+        CB_ASSERT(json_array_append_new(members, o) == 0);
+    }
+    return members;
+}
+
+static void answer_status(struct report *r, struct http_reply *reply)
+{
+    struct wire_status s = {.id = 0};
+    report_status(r, &s);
+    json_t *root = json_object();
+    set(root, "name", text(s.name));
+    set(root, "id", number(s.id));
+    set(root, "role", text(s.role));
+    set(root, "serving", json_boolean(s.serving));
+    set(root, "term", number(s.term));
+    set(root, "leader", number(s.leader));
+    set(root, "commit", number(s.commit));
+    set(root, "applied", number(s.applied));
+    set(root, "durable", number(s.durable));
+    set(root, "free", s.free_known ? number(s.free) : json_null());
+    set(root, "reserve", number(s.reserve));
+    set(root, "puts_refused", json_boolean(s.puts_refused));
+    set(root, "waits", s.waits.len > 0 ? text(s.waits) : json_null());
+    set(root, "version", text(s.version));
+    char cluster[17];
+    (void)snprintf(cluster, sizeof(cluster), "%016" PRIx64, s.cluster);
+    set(root, "cluster", s.cluster != 0 ? json_string(cluster) : json_null());
+    set(root, "survives", s.is_judged ? number(s.survives) : json_null());
+    set(root, "members", members_of(&s));
+    set(root, "counters", counters_of(&s));
+    char *json = json_dumps(root, JSON_INDENT(2));
+    CB_ASSERT(json != NULL);
+    reply->status = 200;
+    reply->content_type = "application/json";
+    cb_buf_append_str(&reply->body, json);
+    cb_buf_append_str(&reply->body, "\n");
+    free(json); /* jansson's own allocator is malloc */
+    json_decref(root);
+    wire_status_fini(&s);
+}
+
+static void answer_metrics(struct report *r, struct http_reply *reply)
+{
+    struct wire_status s = {.id = 0};
+    report_status(r, &s);
+    metrics_node(&s, &reply->body);
+    metrics_jobs(core_machine(r->core), &reply->body);
+    reply->status = 200;
+    reply->content_type = "text/plain; version=0.0.4; charset=utf-8";
+    wire_status_fini(&s);
+}
+
+void report_http(void *data, const char *path, struct http_reply *reply)
+{
+    struct report *r = data;
+    if (strcmp(path, "/healthz") == 0) {
+        answer_health(r, reply);
+    } else if (strcmp(path, "/status") == 0) {
+        answer_status(r, reply);
+    } else if (strcmp(path, "/metrics") == 0) {
+        answer_metrics(r, reply);
+    } else {
+        cb_buf_append_str(&reply->body, "there are /healthz, /status and /metrics\n");
+    }
+}

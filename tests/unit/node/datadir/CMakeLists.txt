@@ -1,0 +1,1 @@
+cb_test(test_datadir SOURCES test_datadir.c LINK nd_datadir)

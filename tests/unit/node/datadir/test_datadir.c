@@ -1,0 +1,169 @@
+/* Proves what a node says of the room that it has: that on the disk, or in the map of its database
+ * when there is less; and that a full map is not called a full disk. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "common/base/cb_mem.h"
+#include "node/datadir/datadir.h"
+
+#define MAP_SIZE (16 * CB_MIB)
+
+static uint64_t on_disk = 1 << 30;
+
+/* Before libc's. */
+int statvfs(const char *path, struct statvfs *s)
+{
+    (void)path;
+    *s = (struct statvfs){.f_frsize = 4096, .f_bavail = on_disk / 4096};
+    return 0;
+}
+
+struct rig {
+    char dir[32];
+    struct datadir n;
+};
+
+static void open_rig(struct rig *r, size_t map_size)
+{
+    char state[64];
+    struct store_error err;
+    *r = (struct rig){.dir = "/tmp/cb-space-XXXXXX"};
+    assert_non_null(mkdtemp(r->dir));
+    (void)snprintf(state, sizeof(state), "%s/state", r->dir);
+    r->n.path = r->dir;
+    const struct store_lmdb_options options = {
+        .dir = state, .node = "n1", .cluster = "c1", .map_size = map_size};
+    assert_int_equal(store_lmdb_open(&options, &r->n.store, &err), STORE_OK);
+}
+
+static void close_rig(struct rig *r)
+{
+    char command[64];
+    store_close(r->n.store);
+    (void)snprintf(command, sizeof(command), "rm -r %s", r->dir);
+    assert_int_equal(system(command), 0);
+}
+
+static void put_mib(struct store *s, uint64_t index, unsigned count)
+{
+    uint8_t *value = cb_calloc(1, CB_MIB);
+    struct store_batch *b = store_batch_create();
+    for (unsigned i = 0; i < count; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), "%u", i);
+        store_batch_put(b, cb_span_str(key), cb_span(value, CB_MIB));
+    }
+    store_commit(s, b, &(struct store_meta){.index = index});
+    cb_free(value);
+}
+
+static void wait_until_durable(struct store *s, uint64_t index)
+{
+    struct store_meta meta = {0};
+    for (int i = 0; i < 10000 && meta.index < index; i++) {
+        (void)usleep(1000);
+        store_durable(s, &meta);
+    }
+    assert_int_equal(meta.index, index);
+}
+
+static void wait_for_no_room(const struct rig *r, bool is_full)
+{
+    struct datadir n = r->n;
+    for (int i = 0; i < 10000; i++) {
+        if (datadir_free(&n) == 0 && store_is_full(n.store) == is_full) {
+            return;
+        }
+        (void)usleep(1000);
+    }
+    fail_msg("there is still room");
+}
+
+static void the_smaller_room_counts(void **state)
+{
+    (void)state;
+    struct rig r;
+    open_rig(&r, MAP_SIZE);
+    uint64_t in_map = datadir_free(&r.n);
+    assert_true(in_map > MAP_SIZE / 2 && in_map < MAP_SIZE);
+    on_disk = CB_MIB;
+    assert_int_equal(datadir_free(&r.n), CB_MIB);
+    on_disk = 1 << 30;
+    put_mib(r.n.store, 1, 13);
+    wait_for_no_room(&r, false); /* what is left is for deletes */
+    assert_false(datadir_is_map_full(&r.n));
+    close_rig(&r);
+}
+
+/* The file keeps its size when jobs are deleted. The log has no use for its free pages. */
+static void free_pages_count_where_the_log_has_room(void **state)
+{
+    (void)state;
+    struct rig r;
+    open_rig(&r, 0);
+    put_mib(r.n.store, 1, 13);
+    wait_until_durable(r.n.store, 1);
+    struct store_batch *b = store_batch_create();
+    for (unsigned i = 0; i < 13; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), "%u", i);
+        store_batch_del(b, cb_span_str(key));
+    }
+    store_commit(r.n.store, b, &(struct store_meta){.index = 2});
+    on_disk = 200 * CB_MIB;
+    for (int i = 0; i < 10000 && datadir_free(&r.n) < 213 * CB_MIB; i++) {
+        (void)usleep(1000);
+    }
+    assert_true(datadir_free(&r.n) >= 213 * CB_MIB);
+    assert_true(datadir_free(&r.n) < 215 * CB_MIB);
+    on_disk = 100 * CB_MIB;
+    assert_int_equal(datadir_free(&r.n), 100 * CB_MIB);
+    on_disk = 1 << 30;
+    close_rig(&r);
+}
+
+static void a_full_map_is_no_full_disk(void **state)
+{
+    (void)state;
+    struct rig r;
+    open_rig(&r, MAP_SIZE);
+    put_mib(r.n.store, 1, 17);
+    wait_for_no_room(&r, true);
+    assert_true(datadir_is_map_full(&r.n));
+    close_rig(&r);
+}
+
+static void the_owner_stays_until_it_is_set(void **state)
+{
+    (void)state;
+    struct rig r = {.dir = "/tmp/cb-space-XXXXXX"};
+    assert_non_null(mkdtemp(r.dir));
+    datadir_open(&r.n, r.dir, "typo", NULL, NULL);
+    assert_int_equal(r.n.cluster, 0);
+    datadir_set_owner(&r.n, "n1", 0xabc);
+    datadir_close(&r.n);
+    datadir_open(&r.n, r.dir, "other", NULL, NULL);
+    assert_string_equal(r.n.owner.node, "n1");
+    assert_int_equal(r.n.cluster, 0xabc);
+    close_rig(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_owner_stays_until_it_is_set),
+        cmocka_unit_test(the_smaller_room_counts),
+        cmocka_unit_test(free_pages_count_where_the_log_has_room),
+        cmocka_unit_test(a_full_map_is_no_full_disk),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

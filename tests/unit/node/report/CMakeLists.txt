@@ -1,0 +1,1 @@
+cb_test(test_report SOURCES test_report.c LINK nd_report)
