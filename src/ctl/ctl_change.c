@@ -8,6 +8,8 @@
 #include "ctl/ctl_call.h"
 #include "ctl/ctl_process.h"
 
+#define IDENTIFY_PATH "/coolbeans.v1.Cluster/Identify"
+#define IDENTIFY_TIMEOUT_NS CB_NS_PER_S
 #define CHANGE_PATH "/coolbeans.v1.Cluster/Change"
 /* The leader answers within 11 s. */
 #define CHANGE_TIMEOUT_NS (15 * CB_NS_PER_S)
@@ -17,7 +19,22 @@
     "who "                                                                                         \
     "is down"
 
-/* ---- the leader ---- */
+/* ---- who is there ---- */
+
+enum rpc_code ctl_identify(const char *address, struct wire_identify_reply *out)
+{
+    const struct wire_identify_request q = {.cluster = 0}; /* it wants to know */
+    struct cb_buf request = CB_BUF_NULL;
+    struct cb_buf reply = CB_BUF_NULL;
+    wire_identify_request_encode(&q, &request);
+    enum rpc_code code = ctl_call(address, IDENTIFY_PATH, &request, IDENTIFY_TIMEOUT_NS, &reply);
+    if (code == RPC_OK && wire_identify_reply_decode(out, cb_buf_span(&reply)) != WIRE_OK) {
+        code = RPC_UNKNOWN;
+    }
+    cb_buf_fini(&request);
+    cb_buf_fini(&reply);
+    return code;
+}
 
 /* Which one is meant? That another cluster's node is where a member should be is no question. */
 static bool is_one_cluster(const struct ctl_status *s, struct cb_buf *error)
@@ -92,18 +109,19 @@ static bool is_handed_over(const struct attempt *a, const struct ctl_status *s)
                                  : strcmp(s->leader, a->asked) != 0;
 }
 
-static void send_to(const struct ctl_member *leader,
+static void send_to(const char *name,
+                    const char *address,
                     const struct wire_change_request *q,
                     struct wire_change_reply *r)
 {
     struct cb_buf request = CB_BUF_NULL;
     struct cb_buf reply = CB_BUF_NULL;
     wire_change_request_encode(q, &request);
-    enum rpc_code code = ctl_call(leader->grpc, CHANGE_PATH, &request, CHANGE_TIMEOUT_NS, &reply);
+    enum rpc_code code = ctl_call(address, CHANGE_PATH, &request, CHANGE_TIMEOUT_NS, &reply);
     if (code != RPC_OK || wire_change_reply_decode(r, cb_buf_span(&reply)) != WIRE_OK) {
         *r = (struct wire_change_reply){.result = WIRE_CHANGE_UNKNOWN};
-        (void)snprintf(r->text, sizeof(r->text), "%s was asked, and has not answered (%s)",
-                       leader->name, rpc_code_name(code));
+        (void)snprintf(r->text, sizeof(r->text), "%s was asked, and has not answered (%s)", name,
+                       rpc_code_name(code));
     }
     cb_buf_fini(&request);
     cb_buf_fini(&reply);
@@ -175,7 +193,7 @@ enum ctl_outcome ctl_change(const struct ctl_targets *t,
         if (guard != NULL && !a.is_open && !guard(&s, q->name, error)) {
             return CTL_FAILED;
         }
-        send_to(ctl_status_leader(&s), q, &r);
+        send_to(s.leader, ctl_status_leader(&s)->grpc, q, &r);
         if (r.result == WIRE_CHANGE_DONE) {
             return CTL_DONE;
         }
@@ -187,5 +205,48 @@ enum ctl_outcome ctl_change(const struct ctl_targets *t,
         }
         say(&a, r.text);
     }
+    return given_up(&a, error);
+}
+
+/* ---- a move, which needs no leader ---- */
+
+/* Another member if one answers: that it reaches the new address is what matters. NULL: none. */
+static const char *find_witness(const struct ctl_targets *t, const char *name)
+{
+    const char *found = NULL;
+    for (unsigned i = 0; i < t->n; i++) {
+        struct wire_identify_reply who;
+        if (ctl_identify(t->v[i], &who) == RPC_OK && who.state == WIRE_IDENTIFY_BOOTSTRAPPED) {
+            found = t->v[i];
+            if (strcmp(who.name, name) != 0) {
+                break;
+            }
+        }
+    }
+    return found;
+}
+
+enum ctl_outcome ctl_change_move(const struct ctl_targets *t,
+                                 const struct wire_change_request *q,
+                                 struct cb_buf *error)
+{
+    struct attempt a = {.targets = t, .q = q, .until_ns = uv_hrtime() + t->patience_ns};
+    for (; uv_hrtime() < a.until_ns; ctl_sleep_ms(PAUSE_MS)) {
+        struct wire_change_reply r = {.text = "no member answers at --nodes"};
+        const char *witness = find_witness(t, q->name);
+        if (witness != NULL) {
+            send_to(witness, witness, q, &r);
+        }
+        if (r.result == WIRE_CHANGE_DONE) {
+            return CTL_DONE;
+        }
+        if (r.result == WIRE_CHANGE_REFUSED && !a.is_open) {
+            return refused(&a, r.text, error);
+        }
+        a.is_open |= r.result == WIRE_CHANGE_UNKNOWN;
+        say(&a, r.result == WIRE_CHANGE_NOT_LEADER ? "the member that was asked starts or stops"
+                                                   : r.text);
+    }
+    a.is_led = true; /* a leader is not what was missing */
     return given_up(&a, error);
 }

@@ -10,7 +10,9 @@
 #include <stdbool.h>
 
 #include "common/base/cb_assert.h"
+#include "common/rpc/rpc.h"
 #include "common/wire/wire_change.h"
+#include "common/wire/wire_exchange.h"
 #include "ctl/ctl_status.h"
 #include "ctl/ctl_targets.h"
 
@@ -21,6 +23,8 @@ enum ctl_outcome {
     CTL_UNKNOWN = 4, /* it may be so, or become so */
 };
 
+/* RPC_UNKNOWN: something else than a node answers. */
+enum rpc_code ctl_identify(const char *address, struct wire_identify_reply *out);
 /* The members as they are now; false when no leader was found in that time, or the targets belong
  * to several clusters. */
 CB_MUST_USE bool
@@ -37,5 +41,9 @@ CB_MUST_USE enum ctl_outcome ctl_change(const struct ctl_targets *t,
                                         const struct wire_change_request *q,
                                         ctl_guard_fn guard,
                                         struct cb_buf *error);
+/* The same for WIRE_CHANGE_MOVE, which any member takes. */
+CB_MUST_USE enum ctl_outcome ctl_change_move(const struct ctl_targets *t,
+                                             const struct wire_change_request *q,
+                                             struct cb_buf *error);
 
 #endif

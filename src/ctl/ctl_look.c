@@ -5,40 +5,21 @@
 
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_exchange.h"
-#include "ctl/ctl_call.h"
 #include "ctl/ctl_change.h"
 #include "ctl/ctl_process.h"
 
-#define IDENTIFY_PATH "/coolbeans.v1.Cluster/Identify"
-#define IDENTIFY_TIMEOUT_NS CB_NS_PER_S
 #define PATIENCE_NS (3 * CB_NS_PER_S)
 #define PAUSE_MS 200
 
 /* ---- who is there? ---- */
 
-/* RPC_UNKNOWN: something else than a node answers. */
-static enum rpc_code identify(const char *address, struct wire_identify_reply *out)
-{
-    const struct wire_identify_request q = {.cluster = 0}; /* it wants to know */
-    struct cb_buf request = CB_BUF_NULL;
-    struct cb_buf reply = CB_BUF_NULL;
-    wire_identify_request_encode(&q, &request);
-    enum rpc_code code = ctl_call(address, IDENTIFY_PATH, &request, IDENTIFY_TIMEOUT_NS, &reply);
-    if (code == RPC_OK && wire_identify_reply_decode(out, cb_buf_span(&reply)) != WIRE_OK) {
-        code = RPC_UNKNOWN;
-    }
-    cb_buf_fini(&request);
-    cb_buf_fini(&reply);
-    return code;
-}
-
 static enum rpc_code identify_patiently(const char *address, struct wire_identify_reply *out)
 {
     uint64_t until_ns = uv_hrtime() + PATIENCE_NS;
-    enum rpc_code code = identify(address, out);
+    enum rpc_code code = ctl_identify(address, out);
     while (code != RPC_OK && uv_hrtime() < until_ns) {
         ctl_sleep_ms(PAUSE_MS);
-        code = identify(address, out);
+        code = ctl_identify(address, out);
     }
     return code;
 }
@@ -60,7 +41,7 @@ static bool is_of_cluster(const struct ctl_status *s, uint64_t cluster)
 {
     struct wire_identify_reply leader;
     const struct ctl_member *m = ctl_status_leader(s);
-    return m != NULL && identify(m->grpc, &leader) == RPC_OK && leader.cluster == cluster;
+    return m != NULL && ctl_identify(m->grpc, &leader) == RPC_OK && leader.cluster == cluster;
 }
 
 enum ctl_look

@@ -181,6 +181,20 @@ int ctl_add_main(int argc, char **argv)
     return run_main(&c, argc, argv);
 }
 
+int ctl_move_main(int argc, char **argv)
+{
+    static const struct command c = {
+        .program = "coolbeans move",
+        .operands = "NAME=HOST:PORT...",
+        .least = 1,
+        .most = CB_CLUSTER_NODES_MAX,
+        .summary = "Tells the cluster that members run at other addresses now, with their data.\n"
+                   "Start them there first. It needs no leader, so all may have moved.\n" EXITS,
+        .run = ctl_operate_move,
+    };
+    return run_main(&c, argc, argv);
+}
+
 int ctl_remove_main(int argc, char **argv)
 {
     static const struct command c = {

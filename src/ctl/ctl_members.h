@@ -10,6 +10,7 @@
 
 int ctl_members_main(int argc, char **argv);
 int ctl_add_main(int argc, char **argv);
+int ctl_move_main(int argc, char **argv);
 int ctl_remove_main(int argc, char **argv);
 int ctl_replace_main(int argc, char **argv);
 int ctl_transfer_main(int argc, char **argv);

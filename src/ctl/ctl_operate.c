@@ -18,7 +18,7 @@ static bool split(const char *word, struct wire_change_request *q, struct cb_buf
     if (eq == NULL || eq == word || (size_t)(eq - word) >= sizeof(q->name) || eq[1] == '\0' ||
         strlen(eq + 1) >= sizeof(q->grpc)) {
         cb_buf_printf(error,
-                      "\"%s\" is not NAME=HOST:PORT, the name of the new node and where the "
+                      "\"%s\" is not NAME=HOST:PORT, the name of the node and where the "
                       "others reach its gRPC port",
                       word);
         return false;
@@ -113,6 +113,32 @@ enum ctl_outcome ctl_operate_add(const struct ctl_targets *t,
         return CTL_FAILED;
     }
     return add(t, o, &q, error);
+}
+
+/* ---- move ---- */
+
+enum ctl_outcome ctl_operate_move(const struct ctl_targets *t,
+                                  const struct ctl_operate_options *o,
+                                  char **words,
+                                  struct cb_buf *error)
+{
+    (void)o;
+    struct wire_change_request q[CB_CLUSTER_NODES_MAX];
+    size_t n = 0;
+    for (; words[n] != NULL; n++) {
+        if (!split(words[n], &q[n], error)) {
+            return CTL_FAILED;
+        }
+        q[n].op = WIRE_CHANGE_MOVE;
+    }
+    for (size_t i = 0; i < n; i++) {
+        enum ctl_outcome outcome = ctl_change_move(t, &q[i], error);
+        if (outcome != CTL_DONE) {
+            return outcome;
+        }
+        printf("%s is at %s\n", q[i].name, q[i].grpc);
+    }
+    return CTL_DONE;
 }
 
 /* ---- remove, transfer-leader ---- */

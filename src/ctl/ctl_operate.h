@@ -1,5 +1,5 @@
-/* What an operator changes: a member is added, removed or replaced, or another one leads. Each
- * looks first whether that can be and does no harm (ctl_look.h).
+/* What an operator changes: a member is added, moved, removed or replaced, or another one leads.
+ * Each looks first whether that can be and does no harm (ctl_look.h).
  *
  * Owns:     nothing.
  * Threads:  one; they block until it is done, and say on stdout what is done.
@@ -37,6 +37,11 @@ enum ctl_outcome ctl_operate_replace(const struct ctl_targets *t,
                                      const struct ctl_operate_options *o,
                                      char **words,
                                      struct cb_buf *error);
+/* NAME=HOST:PORT... */
+enum ctl_outcome ctl_operate_move(const struct ctl_targets *t,
+                                  const struct ctl_operate_options *o,
+                                  char **words,
+                                  struct cb_buf *error);
 /* [NAME] */
 enum ctl_outcome ctl_operate_transfer(const struct ctl_targets *t,
                                       const struct ctl_operate_options *o,

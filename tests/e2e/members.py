@@ -171,6 +171,43 @@ def a_joined_node_restarts(options):
         until("puts", ENDS_S, lambda: load.count > before + 20)
 
 
+def members_move_with_their_data(options):
+    """One, under load; then all at once, which leaves no leader to ask. The new addresses outlast a restart."""
+    def restart(c, names, elsewhere):
+        for name in names:
+            c.process[name].terminate()
+            c.process[name].wait()
+            if elsewhere:
+                c.grpc[name] = f"127.0.0.1:{free_port()}"
+        for name in names:
+            c.start(name)
+
+    def is_whole(c):
+        words = [c.bin / "coolbeans", "status", "--survives", "1", "--nodes", c.addresses(*c.grpc)]
+        return subprocess.run(words, capture_output=True, check=False).returncode == 0
+
+    with Cluster(options, "move") as c:
+        with Load(c) as load:
+            until("puts", ENDS_S, lambda: load.count > 20)
+            restart(c, ["n3"], True)
+            check("is n2, not n3" in c.run("move", f"n3={c.grpc['n2']}", code=1), "a wrong address was taken")
+            c.run("move", f"n3={c.grpc['n3']}")
+            until("n3 to count", ENDS_S, lambda: is_whole(c))
+            c.run("transfer-leader", "n3")
+            before = load.count
+            until("puts through the member that moved", ENDS_S, lambda: load.count > before + 20)
+        home = dict(c.grpc)
+        restart(c, c.first, True)
+        c.run("move", *(f"{name}={at}" for name, at in c.grpc.items()))
+        until("a whole cluster", ENDS_S, lambda: is_whole(c))
+        c.grpc["n1"] = home["n1"]  # where the proxy looks
+        restart(c, c.first, False)
+        c.run("move", f"n1={home['n1']}")
+        until("a whole cluster after a restart", ENDS_S, lambda: is_whole(c))
+        look(c, load.count)
+
+
 if __name__ == "__main__":
-    testing.main([all_are_exchanged, a_lost_directory_is_replaced, what_cannot_be_is_refused, a_joined_node_restarts],
+    testing.main([all_are_exchanged, a_lost_directory_is_replaced, what_cannot_be_is_refused, a_joined_node_restarts,
+                  members_move_with_their_data],
                  testing.parse(testing.parser(__doc__)))
