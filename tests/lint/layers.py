@@ -26,18 +26,18 @@ MAY_SEE = {
     "common/http": BASE + ["common/sys"],
     "common/metrics": BASE,
     # The pure machines: what they need comes as arguments, what they want leaves as values.
-    "node/jsm": BASE,
+    "node/jsm": BASE + ["common/metrics"],
     "node/entry": BASE + ["node/jsm"],
     "node/judge": BASE,
     # The messages of a stream are plain structs of common/wire, which alone knows of protobuf; both
-    # ends of it are pure.
-    "node/proposer": BASE + ["common/wire", "node/jsm", "node/entry"],
+    # ends of it are pure. Of common/sys the proposer has the type of a clock: purity.sh sees that nothing is linked.
+    "node/proposer": BASE + ["common/sys", "common/metrics", "common/wire", "node/jsm", "node/entry"],
     "proxy/protocol": BASE,
-    "proxy/engine": BASE + ["common/wire", "proxy/protocol"],
+    "proxy/engine": BASE + ["common/metrics", "common/wire", "proxy/protocol"],
     # The glue: each owns one library.
     "node/store": BASE + ["common/sys"],
     "node/link": BASE + ["common/sys", "common/tls"],
-    "node/log": BASE + ["common/sys"],
+    "node/log": BASE + ["common/metrics", "common/sys"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log"],
     "node/roster": BASE + ["common/sys"],
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
@@ -66,15 +66,6 @@ MAY_SEE = {
     "ctl/cluster": BASE + ["common/sys", "common/tls"],
     "ctl": COMMON + ["ctl/cluster", "ctl/bench"],
 }
-
-# Single headers beyond that, for their types alone: a clock as a struct of functions, the interfaces behind
-# the log. Nothing there is linked: the purity test sees to it.
-MAY_SEE_HEADER = {
-    "node/proposer": ["common/sys/cb_clock.h", "node/store/store.h", "node/replica/replica.h"],
-}
-
-# Whoever knows a duration may count it: that is arithmetic in a header, and links nothing.
-ALL_MAY_SEE = ["common/metrics/histogram.h"]
 
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
@@ -125,7 +116,7 @@ def check_include(where, folder, own, header):
         other = folder_of(header)
         if other not in MAY_SEE:
             return [f'{where}: "{header}" is in no folder of src/; includes are rooted there']
-        if not allowed_folder(folder, other) and header not in ALL_MAY_SEE + MAY_SEE_HEADER.get(folder, []):
+        if not allowed_folder(folder, other):
             return [f'{where}: {folder} may not see {other} ("{header}")']
     elif folder in PURE and header not in PURE_SYSTEM:
         return [f"{where}: {folder} is pure and may not include <{header}>"]
@@ -178,7 +169,6 @@ GOOD = {
     "src/common/base/CMakeLists.txt": "cb_library(cb_base SOURCES cb_x.c)\n",
     "src/common/sys/CMakeLists.txt": "cb_library(cb_sys SOURCES cb_y.c LINK cb_base)\n",
     "src/node/jsm/jsm.c": '#include "node/jsm/jsm.h"\n#include <string.h>\n#include "common/base/cb_x.h"\n',
-    "src/node/proposer/p.c": '#include "node/store/store.h"\n',
     "src/node/node.c": '#include "node/replica/replica.h"\n#include <uv.h>\n#include <time.h>\n',
     "tests/unit/t.c": "#include <lmdb.h>\n",
 }
@@ -190,7 +180,7 @@ BAD = [
     ("a library elsewhere", {"src/node/service/a.c": "# include <lmdb.h>\n"}, "belongs to node/store"),
     ("raft in the proposer", {"src/node/proposer/a.h": "#include <raft/uv.h>\n"}, "belongs to node/replica"),
     ("libuv in the core", {"src/node/core/a.c": "#include <uv.h>\n"}, "not to node/core"),
-    ("another header of store", {"src/node/proposer/a.c": '#include "node/store/store_key.h"\n'},
+    ("the store in the proposer", {"src/node/proposer/a.c": '#include "node/store/store_key.h"\n'},
      "may not see node/store"),
     ("a new folder", {"src/node/new/a.c": "\n"}, "has no row"),
     ("an unrooted include", {"src/node/jsm/a.c": '#include "jsm.h"\n'}, "is in no folder"),

@@ -304,7 +304,7 @@ struct sim {
     struct sim_check *check;
     struct sim_answers *answers;
     struct sim_calm *calm;
-    uint64_t last_instance;
+    uint64_t last_instance, last_incarnation;
     struct sim_counters counters;
     uint64_t judged[HIST_PROPERTY_COUNT];
     uint32_t next_conn;

@@ -295,7 +295,7 @@ void sim_members_config(struct sim_node *n, struct members_config *out)
                      .has_log = n->has_log,
                      .first_names = 1,
                      .drawn_id = n->id},
-        .incarnation = sim_between(s, 1, UINT64_MAX),
+        .incarnation = ++s->last_incarnation, /* the random numbers of two faults may overlap */
     };
     out->drawn_cluster = sim_between(s, 2, UINT64_MAX);
     struct replica_config defaults;

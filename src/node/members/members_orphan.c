@@ -46,8 +46,7 @@ void members_orphan_heard(struct members_orphan *o,
         members_twin_die(v->me, said->who.other);
     }
     /* A leader that stood still may not know yet that it is none, nor who was added since. */
-    if (!said->is_serving || said->term < o->term ||
-        said->term < replica_appended(v->replica).term) {
+    if (!said->is_serving || said->term < o->term || said->term < core_applied(v->core)->term) {
         return;
     }
     if (said->who.is_gone) {

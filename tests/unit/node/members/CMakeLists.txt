@@ -1,1 +1,3 @@
 cb_test(test_founding SOURCES test_founding.c LINK nd_members cb_base)
+cb_test(test_members SOURCES test_members.c ${CB_TESTS_DIR}/support/fake_peers_net.c
+  LINK nd_members cb_test_store_mem)

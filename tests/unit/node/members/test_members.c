@@ -1,0 +1,311 @@
+/* Proves, with the other nodes played by hand: when a node may take part, what a start makes of
+ * its directory, what it believes of being removed or copied, and how it learns that a member
+ * has moved. What needs a log runs in the simulator. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/members/members_internal.h"
+#include "support/fake_peers_net.h"
+#include "support/store_mem.h"
+
+#define NAMES 11
+#define CLUSTER 22
+#define DRAWN_ID 33
+
+static struct fake_peers_net net;
+static struct store_mem_disk *disk;
+static struct members_config config;
+static struct members *members;
+static struct core *core;
+static bool takes_part;
+static jmp_buf dead;
+static const char *last_words; /* that are expected; NULL: none */
+
+#define ASSERT_DIES(text, statement)                                                               \
+    do {                                                                                           \
+        last_words = (text);                                                                       \
+        if (setjmp(dead) == 0) {                                                                   \
+            statement;                                                                             \
+            fail_msg("it lives");                                                                  \
+        }                                                                                          \
+        last_words = NULL;                                                                         \
+    } while (0)
+
+static void die(void *data, const char *sentence)
+{
+    (void)data;
+    if (last_words == NULL || strstr(sentence, last_words) == NULL) {
+        fail_msg("it dies: %s", sentence);
+    }
+    longjmp(dead, 1);
+}
+
+static void set_owner(void *data, uint64_t cluster)
+{
+    (void)data;
+    config.identity.owner = config.identity.name;
+    config.identity.owner_cluster = cluster;
+}
+
+static void take_part(void *data)
+{
+    (void)data;
+    assert_false(takes_part);
+    takes_part = true;
+}
+
+static uint64_t free_space(void *data)
+{
+    (void)data;
+    return CORE_SPACE_UNKNOWN;
+}
+
+static void next_round(void)
+{
+    net.now_ns = net.timer_ns;
+    members_timer_fired(members);
+}
+
+static void crash(void)
+{
+    if (members != NULL) {
+        core_destroy(core);
+        members_destroy(members);
+        members = NULL;
+    }
+}
+
+static void start(void)
+{
+    const struct core_config c = {.version = "1", .session_timeout_ns = CB_NS_PER_S};
+    crash();
+    takes_part = false;
+    fake_peers_net_init(&net);
+    members = members_create(&config, &(struct members_events){.take_part = take_part}, &net.net);
+    core = members_create_core(members, &c,
+                               &(struct core_env){.clock = &net.clock, .free_space = free_space});
+    members_start(members);
+    next_round();
+}
+
+/* This node is n1 of two; the other is at b:1. */
+static int setup(void **state)
+{
+    (void)state;
+    disk = store_mem_disk_create("c");
+    config = (struct members_config){.identity = {.name = "n1",
+                                                  .data_dir = "/d",
+                                                  .listen = "a:1",
+                                                  .owner = "n1",
+                                                  .first_names = NAMES,
+                                                  .drawn_id = DRAWN_ID,
+                                                  .set_owner = set_owner,
+                                                  .die = die},
+                                     .join = {"b:1"},
+                                     .n_join = 1,
+                                     .incarnation = 1,
+                                     .drawn_cluster = CLUSTER};
+    config.identity.store = store_mem_open(&(struct store_mem_options){.disk = disk});
+    return !roster_parse(&config.identity.first, cb_span_str("1 n1 a:1\n2 n2 b:1\n"));
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    crash();
+    store_close(config.identity.store);
+    store_mem_disk_destroy(disk);
+    return 0;
+}
+
+static struct wire_exchange_reply other(uint32_t phase, uint64_t cluster)
+{
+    return (struct wire_exchange_reply){
+        .who = {.state = phase, .cluster = cluster, .id = 2, .name = "n2", .incarnation = 2},
+        .members = {{.id = 2, .name = "n2", .grpc = "b:1"}},
+        .n_members = 1};
+}
+
+static void answer(struct wire_exchange_reply reply)
+{
+    fake_peers_net_answer(&net, "b:1", &reply);
+    next_round();
+}
+
+static void note(const char *name, const char *text)
+{
+    struct store_error err;
+    assert_int_equal(store_set_local(config.identity.store, name, cb_span_str(text), &err),
+                     STORE_OK);
+}
+
+static void have_taken_part(void)
+{
+    note("id", "1");
+    note("bootstrap", "bootstrapped");
+    config.identity.has_log = true;
+    config.identity.owner_cluster = CLUSTER;
+}
+
+/* ---- a first start ---- */
+
+static void a_new_cluster_waits_until_all_are_prepared(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply prepared = other(WIRE_IDENTIFY_PREPARED, NAMES);
+    prepared.who.founding = CLUSTER;
+    start();
+    answer(other(WIRE_IDENTIFY_EMPTY, NAMES + 1)); /* of another list */
+    assert_int_equal(members_identity(members)->phase, IDENTITY_EMPTY);
+    answer(other(WIRE_IDENTIFY_EMPTY, NAMES));
+    assert_false(takes_part);
+    config.drawn_cluster++; /* what was noted counts */
+    start();
+    answer(prepared);
+    assert_true(takes_part);
+    assert_int_equal(config.identity.owner_cluster, CLUSTER);
+}
+
+static void a_lost_directory_does_not_come_back(void **state)
+{
+    (void)state;
+    start();
+    ASSERT_DIES("coolbeans replace n1 n1=a:1", answer(other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER)));
+}
+
+static void who_joins_waits_until_it_is_listed(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply said, reply = other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER);
+    const struct wire_exchange_request q = {0};
+    start(); /* with --cluster by mistake */
+    config.identity.first.n = 0;
+    start();
+    assert_false(members_exchange(members, &q, &said));
+    answer(reply);
+    assert_true(members_exchange(members, &q, &said));
+    assert_true(said.who.cluster == CLUSTER && said.who.id == DRAWN_ID && !takes_part);
+    config.identity.drawn_id++;
+    start();
+    reply.members[reply.n_members++] = (struct wire_place){DRAWN_ID, "n1", "a:1", 0};
+    answer(reply);
+    assert_true(takes_part);
+    assert_int_equal(members_identity(members)->roster.n, 2);
+}
+
+/* ---- a later one ---- */
+
+static void a_directory_that_will_not_do_is_refused(void **state)
+{
+    (void)state;
+    static struct identity me;
+    have_taken_part();
+    config.identity.name = "n2";
+    ASSERT_DIES("is the directory of n1", identity_load(&me, &config.identity));
+    config.identity.name = "n1";
+    note("members", "2 n2 b:1\n");
+    ASSERT_DIES("was removed", identity_load(&me, &config.identity));
+    note("members", "2 n2");
+    ASSERT_DIES("is damaged", identity_load(&me, &config.identity));
+    identity_condemn(&me, "it differs");
+    ASSERT_DIES("it differs; this node must be rebuilt", identity_load(&me, &config.identity));
+    config.identity.has_log = false;
+    ASSERT_DIES("no raft log", identity_load(&me, &config.identity));
+    note("bootstrap", "later");
+    ASSERT_DIES("a later version", identity_load(&me, &config.identity));
+}
+
+static void a_silent_host_is_hardly_waited_for(void **state)
+{
+    (void)state;
+    have_taken_part();
+    start();
+    next_round();
+    assert_false(takes_part);
+    next_round();
+    assert_true(takes_part);
+}
+
+static void a_connection_left_behind_is_waited_out_and_a_copy_ends(void **state)
+{
+    (void)state;
+    static struct wire_exchange_reply speaks;
+    speaks = other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER);
+    strcpy(speaks.who.other, "a:2");
+    have_taken_part();
+    start();
+    while (net.now_ns < CB_NS_PER_S + CB_LINK_SILENCE_MS * CB_NS_PER_MS) {
+        answer(speaks);
+    }
+    assert_false(takes_part);
+    answer(other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER));
+    assert_true(takes_part);
+    start();
+    speaks.who.other_was_reached = true;
+    ASSERT_DIES("is a copy", answer(speaks));
+}
+
+/* ---- what others say ---- */
+
+static void only_the_newest_leader_is_believed_that_it_was_removed(void **state)
+{
+    (void)state;
+    static struct identity me;
+    static struct peer p;
+    static struct members_orphan o;
+    have_taken_part();
+    start();
+    me = *members_identity(members);
+    const struct members_view v = {.me = &me, .clock = &net.clock, .core = core};
+    members_orphan_round(&o, &v);
+    p = (struct peer){.asked_ns = net.now_ns,
+                      .said = {.who.is_gone = true, .is_serving = true, .term = 5}};
+    members_orphan_heard(&o, &v, &p); /* an election may be under way */
+    p.asked_ns += 10 * CB_NS_PER_S;
+    p.said.term = 4;
+    members_orphan_heard(&o, &v, &p);
+    p.said.term = 5;
+    ASSERT_DIES("was removed", members_orphan_heard(&o, &v, &p));
+}
+
+static void a_move_is_taken_from_this_cluster_and_kept(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply said;
+    struct wire_exchange_request q = {
+        .who = {.cluster = CLUSTER + 1, .id = 2}, .members = {{2, "n2", "c:1", 1}}, .n_members = 1};
+    have_taken_part();
+    start();
+    assert_true(members_exchange(members, &q, &said));
+    assert_string_equal(roster_grpc_of(&members_identity(members)->roster, 2), "b:1");
+    q.who.cluster = CLUSTER;
+    assert_true(members_exchange(members, &q, &said));
+    start();
+    assert_non_null(fake_peers_net_call(&net, "c:1"));
+    assert_null(fake_peers_net_call(&net, "b:1"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_new_cluster_waits_until_all_are_prepared, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_lost_directory_does_not_come_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(who_joins_waits_until_it_is_listed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_directory_that_will_not_do_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_silent_host_is_hardly_waited_for, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_connection_left_behind_is_waited_out_and_a_copy_ends,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(only_the_newest_leader_is_believed_that_it_was_removed,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_move_is_taken_from_this_cluster_and_kept, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,153 @@
+/* Proves the schedule of the exchange, that each question ends once, and that a node of the
+ * first release gives the same answer in parts. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "common/wire/wire_cluster.h"
+#include "support/fake_peers_net.h"
+
+static struct fake_peers_net net;
+static struct peers *peers;
+static unsigned n_heard;
+static const struct wire_exchange_reply reply = {
+    .who = {.state = WIRE_IDENTIFY_BOOTSTRAPPED, .id = 2},
+    .clock.now_ns = 7,
+    .digests = {.n = 1, .index = {5}}};
+
+static void on_round(void *data)
+{
+    (void)data;
+    peers_ask(peers, "a:1");
+}
+
+static void on_question(void *data, struct wire_exchange_request *out)
+{
+    (void)data;
+    out->who.id = 1;
+}
+
+static void on_heard(void *data, const struct peer *peer)
+{
+    (void)data;
+    assert_ptr_equal(peer, peers_get(peers, peer->address));
+    n_heard++;
+}
+
+/* How long it took until then. */
+static uint64_t next_round(void)
+{
+    uint64_t ns = net.timer_ns - net.now_ns;
+    net.now_ns = net.timer_ns;
+    peers_timer_fired(peers);
+    return ns;
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    fake_peers_net_init(&net);
+    n_heard = 0;
+    peers = peers_create(&net.net, &(struct peers_events){NULL, on_round, on_question, on_heard});
+    peers_start(peers);
+    return next_round() != 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    peers_destroy(peers);
+    return 0;
+}
+
+static void a_hurry_is_for_one_round(void **state)
+{
+    (void)state;
+    assert_int_equal(next_round(), PEERS_ROUND_NS);
+    peers_hurry(peers);
+    peers_hurry(peers);
+    assert_int_equal(next_round(), PEERS_HURRY_NS);
+    assert_int_equal(next_round(), PEERS_ROUND_NS);
+    assert_int_equal(net.n_calls, 1); /* who has not answered is not asked again */
+}
+
+static void the_last_answer_outlives_failures(void **state)
+{
+    (void)state;
+    assert_null(peers_get(peers, "a:1"));
+    fake_peers_net_answer(&net, "a:1", &reply);
+    (void)next_round();
+    fake_peers_net_answer(&net, "a:1", NULL);
+    (void)next_round();
+    fake_peers_net_end(&net, "a:1", (struct peers_result){.bytes = cb_span_str("\xff")});
+    const struct peer *p = peers_get(peers, "a:1");
+    assert_true(n_heard == 3 && p->missed == 2 && p->said.clock.now_ns == 7);
+    assert_string_equal(p->why, "its answer is malformed");
+}
+
+static void the_first_release_is_asked_in_parts(void **state)
+{
+    (void)state;
+    struct wire_member member = {.id = 3, .name = cb_span_str("n3"), .grpc = cb_span_str("c:1")};
+    struct cb_buf status = CB_BUF_NULL;
+    wire_status_encode(&(struct wire_status){.term = 4, .members = &member, .n_members = 1},
+                       &status);
+    fake_peers_net_end(&net, "a:1", (struct peers_result){.failure = "no", .is_unknown = true});
+    fake_peers_net_answer(&net, "a:1", &reply);
+    fake_peers_net_end(&net, "a:1", (struct peers_result){.bytes = cb_buf_span(&status)});
+    cb_buf_fini(&status);
+    net.now_ns += 1000;
+    fake_peers_net_answer(&net, "a:1", &reply);
+    net.now_ns += 30;
+    assert_int_equal(n_heard, 0);
+    fake_peers_net_answer(&net, "a:1", &reply);
+    const struct peer *p = peers_get(peers, "a:1");
+    assert_true(n_heard == 1 && p->said.who.id == 2 && p->said.term == 4);
+    assert_true(p->said.clock.now_ns == 7 && p->clock_age_ns == 30 && p->said.digests.n == 1);
+    assert_string_equal(p->said.members[0].grpc, "c:1");
+    (void)next_round();
+    assert_int_equal(net.calls[0].method, PEERS_EXCHANGE); /* it may have been upgraded */
+}
+
+static void who_was_not_asked_for_longest_is_forgotten(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3 * PEERS_MAX; i++) {
+        char address[16];
+        (void)snprintf(address, sizeof(address), "h%d:1", i);
+        fake_peers_net_answer(&net, "a:1", &reply);
+        peers_ask(peers, address);
+        fake_peers_net_answer(&net, address, &reply);
+        (void)next_round();
+        assert_non_null(peers_get(peers, "a:1"));
+    }
+    assert_null(peers_get(peers, "h0:1"));
+}
+
+static void nothing_comes_after_a_stop(void **state)
+{
+    (void)state;
+    peers_stop(peers);
+    fake_peers_net_answer(&net, "a:1", &reply);
+    (void)next_round();
+    peers_ask(peers, "b:1");
+    assert_int_equal(n_heard + net.n_calls, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_hurry_is_for_one_round, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_last_answer_outlives_failures, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_first_release_is_asked_in_parts, setup, teardown),
+        cmocka_unit_test_setup_teardown(who_was_not_asked_for_longest_is_forgotten, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(nothing_comes_after_a_stop, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

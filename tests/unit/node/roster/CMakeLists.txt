@@ -1,0 +1,1 @@
+cb_test(test_roster SOURCES test_roster.c LINK nd_roster)
