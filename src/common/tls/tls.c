@@ -41,12 +41,11 @@ static bool read_file(const char *path, struct cb_buf *text, struct cb_buf *erro
     return true;
 }
 
-static bool
-read_certs(const char *path, struct cb_buf *text, STACK_OF(X509) * *out, struct cb_buf *error)
+static bool parse_certs(const char *path,
+                        const struct cb_buf *text,
+                        STACK_OF(X509) * *out,
+                        struct cb_buf *error)
 {
-    if (!read_file(path, text, error)) {
-        return false;
-    }
     *out = tls_x509_read_all(cb_buf_span(text));
     if (sk_X509_num(*out) <= 0) {
         cb_buf_printf(error, "%s holds no certificate in PEM format", path);
@@ -97,9 +96,11 @@ static bool read_material(struct material *m,
                           struct cb_buf *error)
 {
     struct cb_buf text = CB_BUF_NULL;
-    bool ok = read_certs(c->cert, &text, &m->chain, error) && read_key(m, c, &text, error);
+    cb_buf_append(&text, c->text.ptr, c->text.len);
+    bool ok = (c->text.len > 0 || read_file(c->cert, &text, error)) &&
+              parse_certs(c->cert, &text, &m->chain, error) && read_key(m, c, &text, error);
     if (ok && c->ca != NULL) {
-        ok = read_certs(c->ca, &text, &m->cas, error);
+        ok = read_file(c->ca, &text, error) && parse_certs(c->ca, &text, &m->cas, error);
     } else if (ok && role != TLS_ROLE_NONE) {
         ok = split_off_cas(m, c->cert, error);
     }

@@ -29,7 +29,8 @@ struct tls_config {
     /* NULL: the self-signed certificates in the file `cert`. But with TLS_ROLE_NONE: clients need
      * no certificate. */
     const char *ca;
-    const char *mode; /* "allow", "prefer" or "require"; NULL: "require" */
+    const char *mode;    /* "allow", "prefer" or "require"; NULL: "require" */
+    struct cb_span text; /* if not empty, it is taken for what is in the file `cert` */
 };
 
 struct tls;
