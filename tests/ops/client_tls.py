@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""TLS on the proxy's beanstalkd port: with and without client certificates, through reloads and restarts."""
+
+import random
+import signal
+import ssl
+import subprocess
+
+from service import PATIENCE_S, free_address, is_closed, services
+
+from lib import testing
+from lib.beanstalk import Client, Closed
+from lib.testing import check, equal, until
+
+
+def certificate(folder, name):
+    """The files of one that is its own CA, and of its key."""
+    cert, key = folder / f"{name}.crt", folder / f"{name}.key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", f"/CN={name}",
+                    "-addext", "subjectAltName=DNS:queue", "-out", cert, "-keyout", key], check=True, capture_output=True)
+    return cert, key
+
+
+def add_tls(proxy, **settings):
+    proxy.cert, key = certificate(proxy.dir, "server")
+    proxy.tls_address = free_address()
+    proxy.configure(listen_tls=proxy.tls_address, client_tls_cert=proxy.cert, client_tls_key=key, **settings)
+    proxy.restart()
+
+
+def connect(proxy, own=None, version=ssl.TLSVersion.TLSv1_3, client=None):
+    context = ssl.create_default_context(cafile=proxy.cert)
+    context.maximum_version = version
+    if own:
+        context.load_cert_chain(*own)
+    client = client or Client(proxy.tls_address)
+    client.sock = context.wrap_socket(client.sock, server_hostname="queue", suppress_ragged_eofs=False)
+    return client
+
+
+def jobs_go_through(options):
+    with services(options) as (_, proxy):
+        add_tls(proxy, max_job_size=4 << 20)
+        body = random.Random(options.seed).randbytes(4 << 20)
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            client = connect(proxy, version=version)
+            job = client.put(body)
+            client.send(b"peek %d\r\n" % job * 3 + b"quit\r\n")
+            for _ in range(3):
+                check(client.job_reply("FOUND", ()) == (job, body), "another body")
+            equal(client.sock.recv(1), b"", "after quit")
+        proxy.end(signal.SIGTERM)
+
+
+def only_with_a_certificate(options):
+    with services(options) as (_, proxy):
+        known, stranger = certificate(proxy.dir, "known"), certificate(proxy.dir, "stranger")
+        add_tls(proxy, client_tls_ca=known[0])
+        for client in (Client(proxy.tls_address), connect(proxy), connect(proxy, stranger)):
+            try:
+                check(False, f"it has put job {client.put(b'no')}")
+            except Closed:
+                pass
+        until("three refusals", PATIENCE_S, lambda: proxy.log.read_text().count("tls.refused") == 3)
+        stats = connect(proxy, known).stats()
+        equal([stats["total-jobs"], stats["total-connections"]], [0, 1], "what the cluster has seen")
+        proxy.end(signal.SIGTERM)
+
+
+def a_new_certificate(options):
+    with services(options) as (_, proxy):
+        add_tls(proxy)
+        early = connect(proxy)
+        _, key = certificate(proxy.dir, "server")
+        proxy.reload()
+        connect(proxy).put(b"trusts only the new one")
+        key.write_text("damaged")
+        equal(proxy.check_config().returncode, 2, "--check-config with a damaged key")
+        proxy.reload("config.refused")
+        connect(proxy).put(b"it stays")
+        early.put(b"still connected")
+
+
+def a_restart_drains(options):
+    with services(options) as (_, proxy):
+        add_tls(proxy, drain_timeout="10m")
+        plain, idle, worker = Client(proxy.address), connect(proxy), connect(proxy)
+        job = idle.put(b"job")
+        worker.reserve()
+        proxy.tell(signal.SIGUSR2, "proxy.stops")
+        check(is_closed(idle), "an idle client stays")
+        newcomer = Client(proxy.tls_address)
+        plain.use("meanwhile")
+        worker.delete(job)
+        proxy.wait()
+        proxy.start()
+        plain.ask("list-tube-used", "USING meanwhile")
+        connect(proxy, client=newcomer).put(b"was not refused")
+
+
+testing.main([jobs_go_through, only_with_a_certificate, a_new_certificate, a_restart_drains], testing.parse(testing.parser(__doc__)))

@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+"""A proxy's restart keeps its clients, whatever they are doing; a stop with --drain-timeout lets them finish."""
+
+import concurrent.futures
+import itertools
+import random
+import signal
+import socket
+import threading
+import time
+
+from service import PATIENCE_S, free_address, is_closed, services
+
+from lib import testing
+from lib.beanstalk import Client, Closed
+from lib.testing import check, equal, say, until
+
+
+def is_refused(address):
+    try:
+        Client(address).close()
+    except Closed:
+        return True
+    return False
+
+
+def whatever_they_do(options):
+    with services(options) as (_, proxy):
+        proxy.reload(max_job_size=4 << 20)
+        holder, waiter, halfway, too_big, slow, leaver = (Client(proxy.address) for _ in range(6))
+        held = holder.put(b"held")
+        holder.reserve()
+        waiter.watch_only(["later"])
+        waiter.send(b"reserve\r\nlist-tube-used\r\n")
+        halfway.use("later")
+        halfway.send(b"put 0 0 60 5\r\nhe")
+        too_big.send(b"put 0 0 60 5000000\r\nxx")
+        body = random.Random(options.seed).randbytes(4 << 20)
+        large = slow.put(body, delay=600)
+        slow.send(b"peek %d\r\n" % large * 4)  # more than its socket takes
+        leaver.send(b"peek %d\r\nquit\r\n" % large)
+        until("all are under way", PATIENCE_S, lambda: [holder.stats()[f"current-{k}"] for k in ("waiting", "connections")] == [1, 5])
+        proxy.end()
+        newcomer = Client(proxy.address)
+        proxy.start()
+        proxy.restart()
+        equal(newcomer.stats()["current-connections"], 6, "connections")
+        holder.touch(held)
+        halfway.send(b"llo\r\n")
+        job = int(halfway.reply(r"INSERTED (\d+)")[1])
+        equal(waiter.job_reply("RESERVED", ()), (job, b"hello"), "the job that was waited for")
+        waiter.reply("USING default")
+        too_big.send(b"x" * 4999998 + b"\r\n")
+        too_big.reply("JOB_TOO_BIG")
+        for client in [slow] * 4 + [leaver]:
+            check(client.job_reply("FOUND", ()) == (large, body), "another body")
+        check(is_closed(leaver), "open after quit")
+        holder.close()
+        equal(newcomer.reserve(PATIENCE_S)[0], held, "the job of a client that has gone")
+
+
+def under_load(options):
+    """Each worker has a tube of its own, so it knows which job must come next."""
+    stop, done = threading.Event(), [0] * 6
+
+    def work(address, i):
+        longest = 0
+        with Client(address) as client:
+            client.use(f"t{i}")
+            client.watch_only([f"t{i}"])
+            for n in itertools.takewhile(lambda _: not stop.is_set(), itertools.count(1)):
+                began = time.monotonic()
+                job = client.put(b"%d" % n)
+                equal(client.reserve(0 if i % 2 else None), (job, b"%d" % n), "the next job")
+                client.delete(job)
+                done[i], longest = n, max(longest, time.monotonic() - began)
+        return longest
+
+    with services(options) as (_, proxy), concurrent.futures.ThreadPoolExecutor(len(done)) as pool:
+        idle = [Client(proxy.address) for _ in range(options.idle)]
+        workers = [pool.submit(work, proxy.address, i) for i in range(len(done))]
+        try:
+            for _ in range(options.restarts):
+                goal = sum(done) + 20
+                until("progress", PATIENCE_S, lambda: sum(done) > goal or any(w.done() for w in workers))
+                proxy.restart()
+        finally:
+            stop.set()
+        longest = max(w.result() for w in workers)
+        for client in idle:
+            client.ask("list-tube-used", "USING default")
+        equal(idle[0].stats()["total-jobs"], sum(done), "jobs")
+        say(f"{options.restarts} restarts with {len(idle)} idle clients, {sum(done)} jobs; the longest took {longest * 1000:.0f} ms")
+
+
+def other_listeners(options):
+    with services(options) as (_, proxy):
+        second, path = free_address(), "unix:/proc/self/cwd/proxy.sock"  # short, wherever the tests run
+        proxy.configure(listen=[proxy.address, second, path])
+        proxy.restart()
+        clients = stays, goes, local = Client(proxy.address), Client(second), Client(proxy.address)
+        local.close()
+        local.sock = socket.socket(socket.AF_UNIX)
+        local.sock.connect(f"/proc/{proxy.process.pid}/cwd/proxy.sock")
+        for client in clients:
+            client.use("kept")
+        proxy.configure(listen=[proxy.address, path])
+        proxy.restart()
+        check(is_closed(goes) and is_refused(second), "the port that was given up is in use")
+        for client in (stays, local):
+            client.ask("list-tube-used", "USING kept")
+        proxy.configure(name="another")
+        proxy.restart()
+        check(is_closed(stays), "a proxy of another name has kept a client")
+
+
+def a_crash_after_a_restart(options):
+    with services(options) as (_, proxy), Client(proxy.address) as client:
+        job = client.put(b"held")
+        client.reserve()
+        proxy.restart()
+        proxy.process.kill()
+        proxy.process.wait()
+        check(is_closed(client), "the store keeps a connection that nobody serves")
+        newcomer = Client(proxy.address)
+        proxy.start()
+        equal(newcomer.reserve(20)[0], job, "the job, before the lease is over")
+
+
+def a_stop_drains(options):
+    with services(options) as (_, proxy), Client(proxy.address) as idle, Client(proxy.address) as worker:
+        proxy.reload(drain_timeout="10m")
+        job = idle.put(b"job")
+        worker.reserve()
+        proxy.tell(signal.SIGTERM, "proxy.stops")
+        check(is_closed(idle), "an idle client stays")
+        until("new clients are refused", PATIENCE_S, lambda: is_refused(proxy.address))
+        worker.delete(job)
+        proxy.wait()
+
+        proxy.configure(drain_timeout="100ms")
+        proxy.start()
+        with Client(proxy.address) as stubborn:
+            stubborn.put(b"job")
+            stubborn.reserve()
+            proxy.tell(signal.SIGTERM, "proxy.drain_over")
+            proxy.wait()
+
+
+parser = testing.parser(__doc__)
+parser.add_argument("--restarts", type=int, default=8)
+parser.add_argument("--idle", type=int, default=300, help="clients that only stay connected")
+testing.main([whatever_they_do, under_load, other_listeners, a_crash_after_a_restart, a_stop_drains], testing.parse(parser))
