@@ -16,11 +16,15 @@ All of it happens in namespaces that end with the script, whatever happens: no n
 itself is at 10.88.0.1 in the network of its hosts. CMake finds each script here; it takes the options of tests/e2e.
 """
 
+import collections
 import json
 import os
 import pathlib
+import select
+import socket
 import subprocess
 import sys
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/e2e"))
@@ -39,6 +43,28 @@ def shell(*lines, prefix=()):
     for line in lines:
         run = subprocess.run([*prefix, "sh", "-c", line], capture_output=True, text=True, check=False)
         check(run.returncode == 0, f"{line}: exit {run.returncode}: {run.stderr.strip()}")
+
+
+def delay_line(devices, seconds):
+    """Carries frames between two devices, each so much later. For ever; not every kernel has netem."""
+    sol_packet, vnet_header, every_protocol, force_buffer = 263, 15, 3, 33
+    ends = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW) for _ in devices]
+    for end, device in zip(ends, devices):
+        end.setsockopt(sol_packet, vnet_header, 1)  # keeps what the kernel has left undone: checksums, segments
+        end.setsockopt(socket.SOL_SOCKET, force_buffer, 8 << 20)
+        end.bind((device, every_protocol))
+    travelling = collections.deque()
+    while True:
+        for end in select.select(ends, [], [], max(0, travelling[0][0] - time.monotonic()) if travelling else None)[0]:
+            frame, source = end.recvfrom(1 << 17)
+            if source[2] != socket.PACKET_OUTGOING:
+                travelling.append((time.monotonic() + seconds, ends[1 - ends.index(end)], frame))
+        while travelling and travelling[0][0] <= time.monotonic():
+            _, end, frame = travelling.popleft()
+            try:
+                end.send(frame, socket.MSG_DONTWAIT)
+            except OSError:
+                pass  # a full queue loses it
 
 
 class Host:
@@ -109,6 +135,17 @@ class Host:
         how = f"root tbf rate {rate} burst 32kb latency 200ms"
         self.shell(f"tc qdisc replace dev eth0 {how}")
         shell(f"tc qdisc replace dev {self.device} {how}")
+
+    def far(self, round_trip_s):
+        """Lengthens the host's cable."""
+        plug, wire = f"{self.device}000", f"to-{self.device}"
+        shell(f"ip link set {self.device} nomaster arp off", f"ip link add {plug} type veth peer name {wire}",
+              f"ip link set {plug} master lan up", f"ip link set {wire} arp off up")
+        if os.fork() == 0:
+            try:
+                delay_line([self.device, wire], round_trip_s / 2)
+            finally:
+                os._exit(1)
 
     def cut(self):
         shell(f"ip link set {self.device} down")

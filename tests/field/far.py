@@ -1,0 +1,43 @@
+#!/usr/bin/env python3
+"""A host behind 5 Mbit/s with a round trip of 200 ms: its node joins and catches up, and a job of 4 MiB is answered that has to
+cross that link."""
+
+import os
+import socket
+import time
+
+import lab
+
+
+def a_far_member_joins_and_takes_the_largest_job(net):
+    near, far = net.host(11), net.host(12)
+    far.slow("5mbit")
+    far.far(0.2)
+    first, second = f"{near.address}:11301", f"{far.address}:11301"
+    near.node("n1", "--cluster", f"n1={first}")
+    near.proxy(first, "-z", 4 << 20)
+    client = net.client(near, 60)
+    for _ in range(20):
+        client.put(bytes(65000))
+
+    far.node("n2", "--join", first, "--listen", second)
+    lab.until("n2 finds its cluster", 30, lambda: "join.found" in far.log("n2.log"))
+    begun = time.monotonic()
+    socket.create_connection((far.address, 11301)).close()
+    lab.check(time.monotonic() - begun >= 0.2, "the host is not far")
+    code, said = near.run("coolbeans", "add", f"n2={second}", "--nodes", first, seconds=60)
+    lab.check(code == 0 and "votes" in said, said)
+    lab.say(f"n2 has 1.3 MB and a vote after {time.monotonic() - begun:.1f} s")
+
+    # Of two members both are needed: the answer waits until the job is on the far one's disk.
+    body, begun = os.urandom(4 << 20), time.monotonic()
+    client.use("large")
+    job = client.put(body)
+    took = time.monotonic() - begun
+    lab.say(f"a put of 4 MiB was answered after {took:.1f} s")
+    lab.check(took > 6, "the network is not slow")
+    client.watch_only(["large"])
+    lab.equal(client.reserve(5), (job, body), "the job")
+
+
+lab.main([a_far_member_joins_and_takes_the_largest_job])
