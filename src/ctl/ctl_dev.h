@@ -1,5 +1,7 @@
 /* `coolbeans dev`: a cluster on this machine, for development, trials and tests.
  *
+ * It is C and no script since it comes with the installed tool, which needs no interpreter, and
+ * waits for a leader with the same gRPC client as `coolbeans status`.
  * Owns:     the daemons that it starts, by their place in DIR/cluster.json.
  * Threads:  one.
  * Errors:   one line on stderr and exit status 1 (2 for a bad command line). */

@@ -102,8 +102,8 @@ static void the_log_goes_on_after_an_install(void **state)
     assert_int_equal(core_stored_applied(f->core).index, t->leader.index);
 }
 
-/* Seed 637 of the simulator: the sender's wall clock was taken for this node's, and reservations
- * ran out by the difference. */
+/* If the sender's wall clock were taken for this node's, reservations would run
+ * out by the difference. */
 static void the_clock_of_the_sender_stays_there(void **state)
 {
     struct core_pair *t = *state;
@@ -142,8 +142,7 @@ static void who_was_sent_the_state_can_lead(void **state)
     assert_true(f->timers[CORE_TIMER_PROPOSER] != JSM_NEVER); /* it knows the state's sessions */
 }
 
-/* The entry of the mark is one of libraft's own, e.g. a new leader's first. Found by the simulator:
- * seed 1391 at f606f0e. */
+/* The entry of the mark is one of libraft's own, e.g. a new leader's first. */
 static void a_state_below_its_mark_is_taken(void **state)
 {
     struct core_pair *t = *state;
@@ -295,8 +294,7 @@ static void another_member_is_asked_in_turn(void **state)
     assert_int_equal(asked, 1313); /* the leader is member 1 */
 }
 
-/* The first that this node has of a new leader may be the word that it needs the state. Found by
- * seed 906001725 of the simulator: it asked one that was down. */
+/* The first that this node has of a new leader may be the word that it needs the state. */
 static void who_sent_the_word_is_asked_first(void **state)
 {
     struct core_pair *t = *state;
@@ -442,7 +440,7 @@ static void raise_format(struct rig_answer *a)
     a->bytes.base[a->bytes.start + 9] ^= 32;
 }
 
-/* Found by seed 922000822 of the simulator: the node ended itself. */
+/* It may be damage, which is no reason for this node to end. */
 static void a_state_of_a_newer_format_is_asked_of_another(void **state)
 {
     struct core_pair *t = *state;

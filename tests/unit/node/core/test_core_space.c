@@ -141,7 +141,7 @@ static void who_is_silent_for_long_has_no_room(void **state)
     assert_false(is_short_after(r, 30));
 }
 
-/* No disk has said that it is low: seed 5007, a leader of two whose other one stood still. */
+/* No disk has said that it is low: for example a leader of two whose other one stood still. */
 static void silence_alone_refuses_nothing(void **state)
 {
     struct core_rig *r = *state;
