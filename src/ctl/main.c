@@ -23,6 +23,7 @@ static const struct {
     {.help = "Members"},
     {"members", ctl_members_main, "show who belongs to a cluster"},
     {"add", ctl_add_main, "add a node to a cluster"},
+    {"move", ctl_move_main, "tell it that members have other addresses"},
     {"remove", ctl_remove_main, "remove a member from it"},
     {"replace", ctl_replace_main, "put a new node in a member's place"},
     {"transfer-leader", ctl_transfer_main, "let another member lead"},
