@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "ctl/bench/bench.h"
+#include "ctl/cluster/cluster.h"
 #include "ctl/ctl_dev.h"
 #include "ctl/ctl_members.h"
 #include "ctl/ctl_status.h"
@@ -15,6 +16,8 @@ static const struct {
 } commands[] = {
     {.help = "Setting up"},
     {"dev", ctl_dev_main, "run a cluster on this machine, for development and trials"},
+    {"cluster", cluster_main, "make the certificates and settings of a cluster, as bundles"},
+    {"install", cluster_install_main, "put a bundle in place and start the daemons"},
     {"bench", ctl_bench_main, "load a server, and show what that took"},
 
     {.help = "Running a cluster"},
