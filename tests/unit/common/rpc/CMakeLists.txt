@@ -1,13 +1,20 @@
 # A library, since all programs here need the same loop, server and client.
 add_library(cb_rpc_fixture STATIC rpc_fixture.c)
 target_include_directories(cb_rpc_fixture PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-target_link_libraries(cb_rpc_fixture PUBLIC cb_rpc PkgConfig::UV PRIVATE PkgConfig::CMOCKA cb_warnings)
+target_link_libraries(cb_rpc_fixture PUBLIC cb_rpc cb_tls_kit PkgConfig::UV PRIVATE PkgConfig::CMOCKA cb_warnings)
 
-foreach(name unary stream shutdown death health slow)
+foreach(name unary stream shutdown death health slow tls)
   cb_test(test_rpc_${name} SOURCES test_rpc_${name}.c LINK cb_rpc_fixture cb_rpc)
   # The library has its own threads without instrumentation; every suppression has its reason.
   set_tests_properties(test_rpc_${name} PROPERTIES
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
+endforeach()
+
+# What holds for calls, streams and their end holds through the gate as well.
+foreach(name unary stream shutdown)
+  add_test(NAME test_rpc_${name}_tls COMMAND test_rpc_${name})
+  set_tests_properties(test_rpc_${name}_tls PROPERTIES LABELS unit TIMEOUT 120
+    ENVIRONMENT "WITH_TLS=1;TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
 endforeach()
 
 # Against a foreign implementation of gRPC: Debian's Python, not whichever comes first in PATH.

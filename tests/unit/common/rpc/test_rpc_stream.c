@@ -1,6 +1,7 @@
 /* Proves that a stream carries every message once and in order in both directions while both sides
  * batch, that a reader who pauses stops the sender within the transport's window, and that each end
  * of a stream is told exactly once how it ended. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/cb_bytes.h"
@@ -354,5 +355,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(unknown_method, setup, teardown),
         cmocka_unit_test_setup_teardown(streams_of_one_peer_are_bounded, setup, teardown),
     };
+    if (getenv("WITH_TLS") != NULL) {
+        cmocka_set_skip_filter("echoes_single_messages"); /* long, and about the bridge alone */
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
