@@ -4,6 +4,7 @@
 import concurrent.futures
 import itertools
 import random
+import resource
 import signal
 import socket
 import threading
@@ -127,6 +128,34 @@ def a_crash_after_a_restart(options):
         equal(newcomer.reserve(20)[0], job, "the job, before the lease is over")
 
 
+def begin_without_a_leader(node, proxy):
+    """A client whose put is unanswered when the restart begins."""
+    client = Client(proxy.address)
+    client.use("kept")
+    node.process.kill()
+    node.process.wait()
+    client.send(b"nonsense\r\nput 0 0 60 1\r\nx\r\n")
+    client.reply("UNKNOWN_COMMAND")
+    proxy.tell(signal.SIGUSR2, "proxy.stops")
+    return client
+
+
+def the_leader_comes_back(options):
+    with services(options) as (node, proxy), begin_without_a_leader(node, proxy) as client:
+        node.start()
+        proxy.wait()
+        proxy.start()
+        client.reply(r"INSERTED \d+")
+        equal(client.stats_tube("kept")["current-jobs-ready"], 1, "jobs")
+
+
+def the_leader_stays_away(options):
+    with services(options) as (node, proxy), begin_without_a_leader(node, proxy) as client:
+        proxy.wait()
+        check(is_closed(client), "an answer to a put whose outcome is unknown")
+        check("proxy.handover_failed" in proxy.log.read_text(), "the log does not tell")
+
+
 def a_stop_drains(options):
     with services(options) as (_, proxy), Client(proxy.address) as idle, Client(proxy.address) as worker:
         proxy.reload(drain_timeout="10m")
@@ -150,4 +179,8 @@ def a_stop_drains(options):
 parser = testing.parser(__doc__)
 parser.add_argument("--restarts", type=int, default=8)
 parser.add_argument("--idle", type=int, default=300, help="clients that only stay connected")
-testing.main([whatever_they_do, under_load, other_listeners, a_crash_after_a_restart, a_stop_drains], testing.parse(parser))
+parser.add_argument("--long", action="store_true", help="also wait until a restart gives up")
+OPTIONS = testing.parse(parser)
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+testing.main([whatever_they_do, under_load, other_listeners, a_crash_after_a_restart, the_leader_comes_back, a_stop_drains]
+             + [the_leader_stays_away] * OPTIONS.long, OPTIONS)

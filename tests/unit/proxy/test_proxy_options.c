@@ -135,6 +135,18 @@ static void what_is_wrong_is_said(void **state)
     refuses("p --nodes a:1 word", "word");
 }
 
+static void tls_for_clients_is_never_half_on(void **state)
+{
+    (void)state;
+    refuses("p --nodes a:1 --listen-tls ::1", "needs a certificate");
+    refuses("p --nodes a:1 -l ::1 --client-tls-cert f", "protect only");
+    refuses("p --nodes a:1 --client-tls-ca f", "protect only");
+    assert_int_equal(parse("p --nodes a:1 --listen-tls ::1 -p 7 --client-tls-cert f"),
+                     CB_OPTIONS_OK);
+    assert_int_equal(options.n_addresses, 1);
+    assert_int_equal(options.addresses[0].port, 7);
+}
+
 static void help_and_version(void **state)
 {
     (void)state;
@@ -155,10 +167,10 @@ int main(void)
         cmocka_unit_test(the_job_size_is_clamped),
         cmocka_unit_test(beanstalkds_log_options_are_taken),
         cmocka_unit_test(what_is_wrong_is_said),
+        cmocka_unit_test(tls_for_clients_is_never_half_on),
         cmocka_unit_test(help_and_version),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    (void)parse("p"); /* frees what the last one made */
     cb_buf_fini(&text);
     return failed;
 }

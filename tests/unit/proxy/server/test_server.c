@@ -20,6 +20,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_limits.h"
+#include "common/tls/tls_issue.h"
 
 #define CLIENTS_MAX 4
 #define PATIENCE_NS (10 * CB_NS_PER_S)
@@ -31,7 +32,15 @@ struct rig {
     struct cb_buf error;
     char dir[64];
     bool destroyed;
+    struct tls *tls;
+    struct cb_clock clock; /* the server's */
+    uint64_t skipped_ns;
 };
+
+static uint64_t boottime_ns(void *ctx)
+{
+    return cb_clock_boottime_ns(cb_clock_system()) + ((struct rig *)ctx)->skipped_ns;
+}
 
 static void stream_nothing(void *ctx, uint32_t node)
 {
@@ -69,11 +78,11 @@ static int setup(void **state)
                                    .stream_send = stream_send,
                                    .watch_open = stream_nothing,
                                    .note = note};
-    r = (struct rig){.error = CB_BUF_NULL};
+    r = (struct rig){.clock = {.boottime_ns = boottime_ns, .ctx = &r}};
     (void)snprintf(r.dir, sizeof r.dir, "/tmp/test_server.XXXXXX");
     assert_non_null(mkdtemp(r.dir));
     assert_int_equal(uv_loop_init(&r.loop), 0);
-    r.server = server_create(&r.loop, cb_clock_system(), CLIENTS_MAX);
+    r.server = server_create(&r.loop, &r.clock, CLIENTS_MAX);
     r.engine = engine_create(&config, &ops, cb_clock_boottime_ns(cb_clock_system()));
     *state = &r;
     return 0;
@@ -101,6 +110,7 @@ static int teardown(void **state)
         turn(r);
     }
     engine_destroy(r->engine);
+    tls_close(r->tls);
     assert_int_equal(uv_loop_close(&r->loop), 0);
     cb_buf_fini(&r->error);
     (void)snprintf(path, sizeof path, "%s/s", r->dir);
@@ -370,6 +380,29 @@ static void notices_who_is_gone(void **state)
     assert_int_equal(server_counters(r->server).refused, 0);
 }
 
+static void ends_a_handshake_that_takes_too_long(void **state)
+{
+    struct rig *r = *state;
+    struct cb_buf pem = CB_BUF_NULL;
+    uint64_t now_s = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S;
+    tls_issue_ca("test", (struct tls_validity){now_s - TLS_DAY_S, now_s + TLS_DAY_S}, &pem);
+    const struct tls_config config = {.cert = "test", .text = cb_buf_span(&pem)};
+    const struct cb_addr a = {.kind = CB_ADDR_IPV4, .host = "127.0.0.1"};
+    assert_true(tls_open(&r->tls, &config, TLS_ROLE_NONE, &r->error));
+    cb_buf_fini(&pem);
+    assert_true(server_listen(r->server, &a, (struct server_port){.tls = r->tls}, &r->error));
+    server_start(r->server, r->engine);
+    int fd = connect_v4(r);
+    while (server_counters(r->server).accepted == 0) {
+        turn(r);
+    }
+    server_tick(r->server);
+    assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0), 0);
+    r->skipped_ns = 10 * CB_NS_PER_S;
+    server_tick(r->server);
+    expect_end(r, fd);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -383,6 +416,7 @@ int main(void)
         TEST(closes_who_comes_above_the_bound),
         TEST(waits_for_a_client_that_does_not_read),
         TEST(notices_who_is_gone),
+        TEST(ends_a_handshake_that_takes_too_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
