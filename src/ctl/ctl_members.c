@@ -91,7 +91,9 @@ static enum ctl_outcome run_members(const struct ctl_targets *t,
     struct ctl_status s;
     ctl_status_ask(&s, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
     if (!has_members(&s)) {
-        cb_buf_append_str(error, "none of the nodes that were asked answers and knows of members");
+        cb_buf_append_str(error,
+                          "none of the nodes that were asked answers and knows of members; with "
+                          "TLS that takes a certificate of their cluster ('coolbeans install')");
         return CTL_FAILED;
     }
     const struct ctl_member *leader = ctl_status_leader(&s);

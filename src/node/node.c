@@ -40,6 +40,7 @@ struct node {
     uv_signal_t sigterm, sigint, sighup;
     struct loop_timer core_timers[CORE_TIMER_COUNT], members_timer;
 
+    struct tls *tls; /* NULL: none */
     struct rpc *rpc;
     struct service *service; /* NULL once it is closed */
     struct service_dial *dial;
@@ -245,7 +246,12 @@ static void on_signal(uv_signal_t *signal, int signum)
         stop(n, signum == SIGTERM ? "SIGTERM" : "SIGINT");
         return;
     }
+    struct cb_buf error = CB_BUF_NULL;
     node_options_reload(n->options);
+    if (!tls_reload(n->tls, &n->options->tls, &error)) {
+        cb_config_refuse(&error);
+    }
+    cb_buf_fini(&error);
     core_set_limits(n->core, limits_of(n->options), n->options->reserve_space);
 }
 
@@ -374,6 +380,11 @@ static void take_ports(struct node *n)
     const struct service_source source = {n, on_status, on_exchange, on_state_asked,
                                           on_change_asked};
     struct cb_buf error = CB_BUF_NULL;
+    if (!tls_open(&n->tls, &o->tls, TLS_ROLE_NODE, &error)) {
+        /* Not for good: a clock that is yet to be set mends itself. */
+        cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
+    }
+    rpc_use_tls(n->tls);
     upkeep_ready_check_port(o->listen_grpc, "gRPC"); /* whose own complaint takes a screen */
     upkeep_ready_check_port(o->listen_raft, "raft, the port after gRPC's");
     if (o->http != NULL && http_open(&n->loop, o->http, report_http, &n->report, &error) == NULL) {
@@ -463,7 +474,8 @@ static void start_upkeep(struct node *n)
     const struct upkeep_selfcheck_config check = {
         .loop = &n->loop, .rpc = n->rpc, .clock = n->clock, .listen = o->listen_grpc};
     n->scrub = upkeep_scrub_start(&scrub);
-    n->selfcheck = upkeep_selfcheck_start(&check);
+    /* It guards gRPC's own listener, which is not used with TLS. */
+    n->selfcheck = n->tls == NULL ? upkeep_selfcheck_start(&check) : NULL;
 }
 
 static void say_ready(struct node *n)
@@ -488,8 +500,10 @@ static void open_log(void *data)
 {
     struct node *n = data;
     const struct identity *me = members_identity(n->members);
-    const struct replica_uv_config where = {
-        .dir = n->dir.path, .listen = n->options->listen_raft, .cluster = me->cluster};
+    const struct replica_uv_config where = {.dir = n->dir.path,
+                                            .listen = n->options->listen_raft,
+                                            .cluster = me->cluster,
+                                            .tls = n->tls};
     struct replica_member list[CB_CLUSTER_NODES_MAX];
     struct replica_config config;
     struct replica_events events;
