@@ -1,0 +1,159 @@
+#include "common/wire/wire_jobs.h"
+
+#include "common/base/cb_tube_name.h"
+#include "common/wire/wire_array.h"
+#include "common/wire/wire_table.h"
+#include "jobs.pb-c.h"
+
+static enum wire_error check_name(struct cb_span name)
+{
+    return cb_tube_name_is_valid(name) ? WIRE_OK : WIRE_BAD_TUBE_NAME;
+}
+
+static enum wire_error check_tube_query(const void *message)
+{
+    const struct wire_tube_query *m = message;
+    return m->tube[0] == '\0' ? WIRE_OK : check_name(cb_span_str(m->tube));
+}
+
+static enum wire_error check_tube_row(const void *message)
+{
+    return check_name(((const struct wire_tube_row *)message)->name);
+}
+
+static enum wire_error check_job_query(const void *message)
+{
+    const struct wire_job_query *m = message;
+    if (m->state > WIRE_JOB_BURIED || m->order > WIRE_ORDER_PRIORITY ||
+        m->limit > WIRE_PAGE_ROWS_MAX) {
+        return WIRE_BAD_RANGE;
+    }
+    return check_name(cb_span_str(m->tube));
+}
+
+static enum wire_error check_job_row(const void *message)
+{
+    const struct wire_job_row *m = message;
+    return m->state >= WIRE_JOB_READY && m->state <= WIRE_JOB_BURIED ? WIRE_OK : WIRE_BAD_RANGE;
+}
+
+/* clang-format off */
+#define TUBE_NUMBER(number, name) [number] = WIRE_FIELD(wire_tube_row, name),
+#define JOB_NUMBER(number, name) [number] = WIRE_FIELD(wire_job_row, name),
+
+static const struct wire_field tube_query_fields[] = {
+    [1] = WIRE_FIELD(wire_tube_query, cluster),
+    [2] = WIRE_FIELD(wire_tube_query, tube),
+    [3] = WIRE_FIELD(wire_tube_query, from),
+};
+static const struct wire_table tube_query =
+    WIRE_TABLE(tube_query, tube_query_fields, check_tube_query);
+
+static const struct wire_field tube_row_fields[] = {
+    [1] = WIRE_SPAN(wire_tube_row, name, CB_TUBE_NAME_MAX),
+    WIRE_TUBE_NUMBERS(TUBE_NUMBER)
+};
+static const struct wire_table tube_row = WIRE_TABLE(tube_row, tube_row_fields, check_tube_row);
+
+static const struct wire_field tube_page_fields[] = {
+    [1] = WIRE_GROWING(wire_tube_page, tubes, WIRE_PAGE_ROWS_MAX, tube_row),
+    [2] = WIRE_FIELD(wire_tube_page, next),
+    [3] = WIRE_FIELD(wire_tube_page, next_id),
+};
+static const struct wire_table tube_page = WIRE_TABLE(tube_page, tube_page_fields, NULL);
+
+static const struct wire_field job_query_fields[] = {
+    [1] = WIRE_FIELD(wire_job_query, cluster),
+    [2] = WIRE_FIELD(wire_job_query, tube),
+    [3] = WIRE_FIELD(wire_job_query, from),
+    [4] = WIRE_FIELD(wire_job_query, state),
+    [5] = WIRE_FIELD(wire_job_query, order),
+    [6] = WIRE_FIELD(wire_job_query, limit),
+    [7] = WIRE_FIELD(wire_job_query, body_bytes),
+    [8] = WIRE_FIELD(wire_job_query, min_age_ms),
+    [9] = WIRE_FIELD(wire_job_query, priority_below),
+};
+static const struct wire_table job_query = WIRE_TABLE(job_query, job_query_fields, check_job_query);
+
+static const struct wire_field job_row_fields[] = {
+    WIRE_JOB_NUMBERS(JOB_NUMBER)
+    [13] = WIRE_FIELD(wire_job_row, state),
+    [14] = WIRE_SPAN(wire_job_row, body, CB_JOB_SIZE_MAX),
+};
+static const struct wire_table job_row = WIRE_TABLE(job_row, job_row_fields, check_job_row);
+
+static const struct wire_field job_page_fields[] = {
+    [1] = WIRE_GROWING(wire_job_page, jobs, WIRE_PAGE_ROWS_MAX, job_row),
+    [2] = WIRE_FIELD(wire_job_page, next),
+    [3] = WIRE_FIELD(wire_job_page, is_behind),
+};
+static const struct wire_table job_page = WIRE_TABLE(job_page, job_page_fields, NULL);
+/* clang-format on */
+
+void wire_tube_query_encode(const struct wire_tube_query *m, struct cb_buf *out)
+{
+    wire_table_encode(&tube_query, m, out);
+}
+
+void wire_job_query_encode(const struct wire_job_query *m, struct cb_buf *out)
+{
+    wire_table_encode(&job_query, m, out);
+}
+
+enum wire_error wire_tube_query_decode(struct wire_tube_query *m, struct cb_span bytes)
+{
+    *m = (struct wire_tube_query){0};
+    return wire_table_decode(&tube_query, m, NULL, bytes);
+}
+
+enum wire_error wire_job_query_decode(struct wire_job_query *m, struct cb_span bytes)
+{
+    *m = (struct wire_job_query){0};
+    return wire_table_decode(&job_query, m, NULL, bytes);
+}
+
+struct wire_tube_row *wire_tube_page_add(struct wire_tube_page *m)
+{
+    return WIRE_ARRAY_ADD(m, tubes);
+}
+
+struct wire_job_row *wire_job_page_add(struct wire_job_page *m)
+{
+    return WIRE_ARRAY_ADD(m, jobs);
+}
+
+void wire_tube_page_encode(const struct wire_tube_page *m, struct cb_buf *out)
+{
+    wire_table_encode(&tube_page, m, out);
+}
+
+void wire_job_page_encode(const struct wire_job_page *m, struct cb_buf *out)
+{
+    wire_table_encode(&job_page, m, out);
+}
+
+enum wire_error wire_tube_page_decode(struct wire_tube_page *m, struct cb_span bytes)
+{
+    wire_tube_page_fini(m);
+    return wire_table_decode(&tube_page, m, &m->arena, bytes);
+}
+
+enum wire_error wire_job_page_decode(struct wire_job_page *m, struct cb_span bytes)
+{
+    wire_job_page_fini(m);
+    return wire_table_decode(&job_page, m, &m->arena, bytes);
+}
+
+void wire_tube_page_fini(struct wire_tube_page *m)
+{
+    cb_free(m->tubes);
+    wire_decode_arena_destroy(m->arena);
+    *m = (struct wire_tube_page){0};
+}
+
+void wire_job_page_fini(struct wire_job_page *m)
+{
+    cb_free(m->jobs);
+    wire_decode_arena_destroy(m->arena);
+    *m = (struct wire_job_page){0};
+}

@@ -1,0 +1,96 @@
+/* The messages of proto/jobs.proto, which says what their fields mean.
+ *
+ * Owns:     a page owns its array and, once decoded, its texts. Zeroed, it is empty.
+ * Threads:  one per message.
+ * Errors:   enum wire_error. */
+#ifndef CB_COMMON_WIRE_WIRE_JOBS_H
+#define CB_COMMON_WIRE_WIRE_JOBS_H
+
+#include "common/base/cb_buf.h"
+#include "common/base/cb_limits.h"
+#include "common/wire/wire_error.h"
+#include "common/wire/wire_queue.h"
+
+#define WIRE_JOBS_LIST_TUBES "/coolbeans.v1.Jobs/ListTubes"
+#define WIRE_JOBS_LIST_JOBS "/coolbeans.v1.Jobs/ListJobs"
+#define WIRE_JOBS_TAIL "/coolbeans.v1.Jobs/Tail"
+#define WIRE_JOBS_NOT_LEADER "not the leader" /* the message of that UNAVAILABLE */
+
+/* Rows of a page: making it keeps a node's loop for a few milliseconds. */
+#define WIRE_PAGE_ROWS_MAX 4096
+/* How far jobs can be listed by priority: each page has to pass all jobs in front of it. */
+#define WIRE_RANK_MAX 10000
+
+enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
+
+/* X(field number, name). The names are also the keys of the tool's JSON. */
+/* clang-format off */
+#define WIRE_TUBE_NUMBERS(X) \
+    X(2, ready) X(3, reserved) X(4, delayed) X(5, buried) X(6, urgent) X(7, puts) X(8, deletes) \
+    X(9, watching) X(10, waiting) X(11, pause_left_ms) X(12, oldest_ready_ms)
+#define WIRE_JOB_NUMBERS(X) \
+    X(1, id) X(2, priority) X(3, age_ms) X(4, left_ms) X(5, delay) X(6, ttr) X(7, reserves) \
+    X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size)
+/* clang-format on */
+
+#define X(number, name) uint64_t name;
+struct wire_tube_row {
+    struct cb_span name;
+    WIRE_TUBE_NUMBERS(X)
+};
+
+struct wire_job_row {
+    uint32_t state; /* WIRE_JOB_READY ... */
+    struct cb_span body;
+    WIRE_JOB_NUMBERS(X)
+};
+#undef X
+
+struct wire_tube_query {
+    uint64_t cluster;
+    char tube[CB_TUBE_NAME_MAX + 1];
+    uint64_t from;
+};
+
+struct wire_tube_page {
+    struct wire_tube_row *tubes;
+    uint32_t n_tubes, cap_tubes;
+    uint64_t next, next_id;
+    struct wire_arena *arena;
+};
+
+struct wire_job_query {
+    uint64_t cluster;
+    char tube[CB_TUBE_NAME_MAX + 1];
+    uint64_t from;
+    uint32_t state; /* 0: any */
+    uint32_t order; /* enum wire_order */
+    uint32_t limit, body_bytes;
+    uint64_t min_age_ms, priority_below;
+};
+
+struct wire_job_page {
+    struct wire_job_row *jobs;
+    uint32_t n_jobs, cap_jobs;
+    uint64_t next;
+    bool is_behind;
+    struct wire_arena *arena;
+};
+
+void wire_tube_query_encode(const struct wire_tube_query *m, struct cb_buf *out);
+CB_MUST_USE enum wire_error wire_tube_query_decode(struct wire_tube_query *m, struct cb_span bytes);
+void wire_job_query_encode(const struct wire_job_query *m, struct cb_buf *out);
+CB_MUST_USE enum wire_error wire_job_query_decode(struct wire_job_query *m, struct cb_span bytes);
+
+/* Decoding replaces what a page held; _fini leaves it empty. */
+struct wire_tube_row *wire_tube_page_add(struct wire_tube_page *m);
+void wire_tube_page_encode(const struct wire_tube_page *m, struct cb_buf *out);
+CB_MUST_USE enum wire_error wire_tube_page_decode(struct wire_tube_page *m, struct cb_span bytes);
+void wire_tube_page_fini(struct wire_tube_page *m);
+
+struct wire_job_row *wire_job_page_add(struct wire_job_page *m);
+void wire_job_page_encode(const struct wire_job_page *m, struct cb_buf *out);
+CB_MUST_USE enum wire_error wire_job_page_decode(struct wire_job_page *m, struct cb_span bytes);
+void wire_job_page_fini(struct wire_job_page *m);
+
+#endif

@@ -1,0 +1,165 @@
+#include "node/jobs/jobs_page.h"
+
+#include "common/base/cb_mem.h"
+
+_Static_assert((int)WIRE_ORDER_NEWEST == (int)JSM_ORDER_NEWEST &&
+                   (int)WIRE_ORDER_PRIORITY == (int)JSM_ORDER_PRIORITY,
+               "orders are numbered alike");
+
+static uint64_t age_ms(const struct proposer_reading *r, const struct jsm_job_view *job)
+{
+    return (job->age_ns + r->elapsed_ns) / CB_NS_PER_MS;
+}
+
+static uint64_t left_ms(const struct proposer_reading *r, uint64_t left_ns)
+{
+    return left_ns > r->elapsed_ns ? (left_ns - r->elapsed_ns) / CB_NS_PER_MS : 0;
+}
+
+/* ---- tubes ---- */
+
+static void
+add_tube(struct wire_tube_page *page, const struct proposer_reading *r, struct cb_span name)
+{
+    struct jsm_tube_view t;
+    struct jsm_job_view oldest;
+    if (!jsm_read_tube(r->machine, name, &t)) {
+        return;
+    }
+    bool has_oldest = jsm_read_oldest(r->machine, name, JSM_JOB_READY, &oldest);
+    *wire_tube_page_add(page) = (struct wire_tube_row){
+        .name = t.name,
+        .ready = t.ready,
+        .reserved = t.reserved,
+        .delayed = t.delayed,
+        .buried = t.buried,
+        .urgent = t.urgent,
+        .puts = t.total_jobs,
+        .deletes = t.cmd_delete,
+        .watching = t.watching,
+        .waiting = t.waiting,
+        .pause_left_ms = left_ms(r, t.pause_left_ns),
+        .oldest_ready_ms = has_oldest ? age_ms(r, &oldest) : 0,
+    };
+}
+
+void jobs_page_of_tubes(const struct proposer_reading *r,
+                        const struct wire_tube_query *q,
+                        struct cb_buf *out)
+{
+    struct wire_tube_page page = {.next_id = jsm_read_next_id(r->machine)};
+    if (q->tube[0] != '\0') {
+        add_tube(&page, r, cb_span_str(q->tube));
+    } else {
+        /* When a tube ends, the last one takes its place. Going backwards, none is missed. */
+        uint32_t count = jsm_read_tube_count(r->machine);
+        uint32_t place = q->from == 0 || q->from > count ? count : (uint32_t)q->from;
+        while (place > 0 && page.n_tubes < WIRE_PAGE_ROWS_MAX) {
+            add_tube(&page, r, jsm_read_tube_name(r->machine, --place));
+        }
+        page.next = place;
+    }
+    wire_tube_page_encode(&page, out);
+    wire_tube_page_fini(&page);
+}
+
+/* ---- jobs ---- */
+
+struct filling {
+    struct jobs_page *page;
+    const struct proposer_reading *reading;
+    const struct wire_job_query *query;
+};
+
+static struct cb_span take_body(struct jobs_page *p, const struct jsm_job_view *job, size_t most)
+{
+    size_t len = job->body.len < most ? job->body.len : most;
+    if (len == 0) {
+        return CB_SPAN_NULL;
+    }
+    p->bytes += job->is_away ? job->body.len : len;
+    p->n_missing += job->is_away;
+    return cb_span(job->is_away ? NULL : cb_memdup(job->body.ptr, len), len);
+}
+
+static bool add_job(void *data, const struct jsm_job_view *job)
+{
+    const struct filling *f = data;
+    const struct wire_job_query *q = f->query;
+    struct jobs_page *p = f->page;
+    if (age_ms(f->reading, job) < q->min_age_ms ||
+        (q->priority_below != 0 && job->pri >= q->priority_below)) {
+        return true;
+    }
+    if (p->rows.n_jobs == (q->limit != 0 ? q->limit : WIRE_PAGE_ROWS_MAX) ||
+        p->bytes >= JOBS_PAGE_BYTES) {
+        return false;
+    }
+    *wire_job_page_add(&p->rows) = (struct wire_job_row){
+        .id = job->id,
+        .state = (uint32_t)job->state,
+        .priority = job->pri,
+        .age_ms = age_ms(f->reading, job),
+        .left_ms = left_ms(f->reading, job->left_ns),
+        .delay = job->delay,
+        .ttr = job->ttr,
+        .reserves = job->reserves,
+        .timeouts = job->timeouts,
+        .releases = job->releases,
+        .buries = job->buries,
+        .kicks = job->kicks,
+        .size = job->body.len,
+        .body = take_body(p, job, q->body_bytes),
+    };
+    return true;
+}
+
+bool jobs_page_fill(struct jobs_page *p,
+                    const struct proposer_reading *r,
+                    const struct wire_job_query *q)
+{
+    struct filling f = {.page = p, .reading = r, .query = q};
+    const struct jsm_listing listing = {
+        .tube = cb_span_str(q->tube),
+        .states = q->state != 0 ? JSM_STATE_BIT(q->state) : JSM_STATES_ALL,
+        .order = (enum jsm_order)q->order,
+        .from = q->from,
+        .steps = q->order == WIRE_ORDER_PRIORITY ? WIRE_RANK_MAX : JOBS_PAGE_STEPS,
+        .visit = add_job,
+        .data = &f,
+    };
+    if (!jsm_list_is_possible(r->machine, &listing)) {
+        return false;
+    }
+    p->rows.next = jsm_list(r->machine, &listing);
+    return true;
+}
+
+bool jobs_page_fetch(struct jobs_page *p, jobs_body_fn get, void *data)
+{
+    for (uint32_t i = 0; i < p->rows.n_jobs && p->n_missing > 0; i++) {
+        struct wire_job_row *job = &p->rows.jobs[i];
+        if (job->body.ptr != NULL || job->body.len == 0) {
+            continue;
+        }
+        const struct proposer_body_ask ask = {.job = job->id, .len = (uint32_t)job->size};
+        struct cb_span whole;
+        enum proposer_body result = get(data, &ask, &whole);
+        if (result == PROPOSER_BODY_HERE) {
+            job->body.ptr = cb_memdup(whole.ptr, job->body.len);
+        } else if (result == PROPOSER_BODY_GONE) {
+            job->body.len = 0;
+        }
+        p->n_missing -= result != PROPOSER_BODY_COMES;
+    }
+    return p->n_missing == 0;
+}
+
+void jobs_page_fini(struct jobs_page *p)
+{
+    for (uint32_t i = 0; i < p->rows.n_jobs; i++) {
+        cb_free((void *)(uintptr_t)p->rows.jobs[i].body.ptr);
+    }
+    wire_job_page_fini(&p->rows);
+    *p = (struct jobs_page){0};
+}

@@ -1,0 +1,44 @@
+/* Pages of tubes and of jobs, made from the job machine with a bounded amount of work each.
+ *
+ * Owns:     a page of jobs owns copies of their bodies, so it can wait while the machine goes on.
+ * Does not: decide whether the machine may be read.
+ * Threads:  one.
+ * Errors:   none; queries were checked when they were decoded. */
+#ifndef CB_NODE_JOBS_JOBS_PAGE_H
+#define CB_NODE_JOBS_JOBS_PAGE_H
+
+#include "common/wire/wire_jobs.h"
+#include "node/proposer/proposer.h"
+
+/* A page ends once it has so many bytes of bodies. One that is not in memory counts in full, since
+ * the disk that reads it also serves the workers. */
+#define JOBS_PAGE_BYTES CB_MIB
+/* Jobs that are looked at for one page by age, whether or not the query wants them. */
+#define JOBS_PAGE_STEPS 32768
+
+/* A zeroed one is empty. */
+struct jobs_page {
+    struct wire_job_page rows; /* a body that is still to be fetched has a length but no bytes */
+    size_t bytes;
+    uint32_t n_missing; /* such bodies */
+};
+
+typedef enum proposer_body (*jobs_body_fn)(void *data,
+                                           const struct proposer_body_ask *ask,
+                                           struct cb_span *out);
+
+/* Appends the encoded page. */
+void jobs_page_of_tubes(const struct proposer_reading *r,
+                        const struct wire_tube_query *q,
+                        struct cb_buf *out);
+
+/* Adds jobs while there is room, and sets `rows.next`. False: ask again after the next entries. */
+bool jobs_page_fill(struct jobs_page *p,
+                    const struct proposer_reading *r,
+                    const struct wire_job_query *q);
+/* Asks for the bodies that are missing. True: none is any more. */
+bool jobs_page_fetch(struct jobs_page *p, jobs_body_fn get, void *data);
+/* Leaves it empty. */
+void jobs_page_fini(struct jobs_page *p);
+
+#endif
