@@ -1,0 +1,26 @@
+/* Tubes and jobs as JSON, the same for --json and for the dashboard.
+ *
+ * Owns:     nothing; what is returned is the caller's.
+ * Threads:  any.
+ * Errors:   none. */
+#ifndef CB_CTL_JOBS_CTL_JSON_H
+#define CB_CTL_JOBS_CTL_JSON_H
+
+#include <jansson.h>
+
+#include "common/wire/wire_jobs.h"
+
+json_t *ctl_json_tube(const struct wire_tube_row *tube);
+/* Has "body" if that is UTF-8, else "body_base64"; "truncated" if it is only the start. */
+json_t *ctl_json_job(const struct wire_job_row *job);
+/* NULL when it is no UTF-8. */
+json_t *ctl_json_text(struct cb_span text);
+/* Takes `value`. */
+void ctl_json_set(json_t *object, const char *key, json_t *value);
+void ctl_json_set_number(json_t *object, const char *key, uint64_t number);
+/* An object of that one member. */
+json_t *ctl_json_count(const char *key, uint64_t number);
+/* Appends `value` as one line of ASCII, which no terminal takes for a command, and frees it. */
+void ctl_json_write(struct cb_buf *out, json_t *value);
+
+#endif

@@ -1,0 +1,228 @@
+/* The part of ctl_queue.h that is done in the beanstalkd protocol. */
+#include <inttypes.h>
+
+#include "ctl/jobs/ctl_queue.h"
+#include "ctl/jobs/ctl_text.h"
+
+/* Deletes on their way at once. Other clients' commands wait behind no more than these. */
+#define CLEAR_BATCH 1000
+_Static_assert(CLEAR_BATCH <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply is read");
+
+/* ---- one job ---- */
+
+static bool ask_of_job(struct ctl_queue *q, const char *command, uint64_t id, const char *reply)
+{
+    if (!ctl_proxy_ask(&q->proxy, "%s %" PRIu64, command, id)) {
+        return false;
+    }
+    if (ctl_proxy_said(&q->proxy, "NOT_FOUND")) {
+        cb_buf_printf(&q->error, "there is no job %" PRIu64, id);
+        return false;
+    }
+    return ctl_proxy_expect(&q->proxy, reply);
+}
+
+static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
+{
+    const struct ctl_proxy *p = &q->proxy;
+    if (!ask_of_job(q, "stats-job", id, "OK")) {
+        return false;
+    }
+    out->row = (struct wire_job_row){
+        .id = id,
+        .priority = ctl_proxy_stat_number(p, "pri"),
+        .age_ms = ctl_proxy_stat_number(p, "age") * 1000,
+        .left_ms = ctl_proxy_stat_number(p, "time-left") * 1000,
+        .delay = ctl_proxy_stat_number(p, "delay"),
+        .ttr = ctl_proxy_stat_number(p, "ttr"),
+        .reserves = ctl_proxy_stat_number(p, "reserves"),
+        .timeouts = ctl_proxy_stat_number(p, "timeouts"),
+        .releases = ctl_proxy_stat_number(p, "releases"),
+        .buries = ctl_proxy_stat_number(p, "buries"),
+        .kicks = ctl_proxy_stat_number(p, "kicks"),
+    };
+    char state[16];
+    ctl_proxy_stat(p, "state", state, sizeof(state));
+    ctl_proxy_stat(p, "tube", out->tube, sizeof(out->tube));
+    return ctl_text_read_state(state, &out->row.state, &q->error);
+}
+
+bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
+{
+    if (!read_stats(q, id, out) || !ask_of_job(q, "peek", id, "FOUND")) {
+        return false;
+    }
+    out->row.body = cb_buf_span(&q->proxy.body);
+    out->row.size = out->row.body.len;
+    return true;
+}
+
+/* The protocol says NOT_FOUND also of a job in the wrong state; `rule` tells a person more. */
+static bool change_job(
+    struct ctl_queue *q, const char *command, uint64_t id, const char *reply, const char *rule)
+{
+    struct ctl_job job;
+    if (!ctl_proxy_ask(&q->proxy, "%s %" PRIu64, command, id)) {
+        return false;
+    }
+    if (!ctl_proxy_said(&q->proxy, "NOT_FOUND")) {
+        return ctl_proxy_expect(&q->proxy, reply);
+    }
+    if (read_stats(q, id, &job)) {
+        cb_buf_printf(&q->error, "job %" PRIu64 " is %s; %s", id, ctl_text_state(job.row.state),
+                      rule);
+    }
+    return false;
+}
+
+bool ctl_queue_delete(struct ctl_queue *q, uint64_t id)
+{
+    return change_job(q, "delete", id, "DELETED", "only its worker can delete a reserved job");
+}
+
+bool ctl_queue_kick(struct ctl_queue *q, uint64_t id)
+{
+    return change_job(q, "kick-job", id, "KICKED", "only buried and delayed jobs can be kicked");
+}
+
+bool ctl_queue_bury(struct ctl_queue *q, uint64_t id)
+{
+    struct ctl_job job;
+    if (!read_stats(q, id, &job)) {
+        return false;
+    }
+    return job.row.state == WIRE_JOB_BURIED ||
+           (change_job(q, "reserve-job", id, "RESERVED",
+                       "only its worker can bury a reserved job") &&
+            ctl_proxy_ask(&q->proxy, "bury %" PRIu64 " %" PRIu64, id, job.row.priority) &&
+            ctl_proxy_expect(&q->proxy, "BURIED"));
+}
+
+/* ---- one tube ---- */
+
+static bool use(struct ctl_queue *q, const char *tube)
+{
+    return ctl_proxy_ask(&q->proxy, "use %s", tube) && ctl_proxy_expect(&q->proxy, "USING");
+}
+
+static bool expect_of_tube(struct ctl_queue *q, const char *tube, const char *reply)
+{
+    if (ctl_proxy_said(&q->proxy, "NOT_FOUND")) {
+        cb_buf_printf(&q->error, CTL_NO_TUBE, tube);
+        return false;
+    }
+    return ctl_proxy_expect(&q->proxy, reply);
+}
+
+bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job)
+{
+    static const struct {
+        const char *reply, *why;
+    } refusals[] = {
+        {"JOB_TOO_BIG", "the body is larger than the proxy's -z allows"},
+        {"DRAINING", "the proxy is draining; use another one"},
+        {"OUT_OF_MEMORY", "the cluster is at its limit or short of disk; delete jobs"},
+    };
+    struct cb_buf put = CB_BUF_NULL;
+    cb_buf_printf(&put, "put %" PRIu64 " %" PRIu64 " %" PRIu64 " %zu\r\n", job->priority,
+                  job->delay, job->ttr, job->body.len);
+    cb_buf_append(&put, job->body.ptr, job->body.len);
+    cb_buf_append_str(&put, "\r\n");
+    bool ok =
+        use(q, tube) && ctl_proxy_send(&q->proxy, cb_buf_span(&put)) && ctl_proxy_read(&q->proxy);
+    cb_buf_fini(&put);
+    for (size_t i = 0; ok && i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+        if (ctl_proxy_said(&q->proxy, refusals[i].reply)) {
+            cb_buf_printf(&q->error, "the job was refused: %s", refusals[i].why);
+            return false;
+        }
+    }
+    job->id = ctl_proxy_number(&q->proxy);
+    return ok && ctl_proxy_expect(&q->proxy, "INSERTED");
+}
+
+/* The protocol's kick takes delayed jobs when none is buried. Looking first keeps a kick that is
+ * repeated from running tomorrow's jobs today. */
+bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
+{
+    struct ctl_proxy *p = &q->proxy;
+    if (!ctl_proxy_ask(p, "stats-tube %s", tube) || !expect_of_tube(q, tube, "OK")) {
+        return false;
+    }
+    uint64_t buried = ctl_proxy_stat_number(p, "current-jobs-buried");
+    if (state == WIRE_JOB_DELAYED && buried > 0) {
+        cb_buf_printf(&q->error,
+                      "%s has buried jobs, which a kick takes first; kick or clear those", tube);
+        return false;
+    }
+    uint64_t most = state == WIRE_JOB_BURIED && buried < *n ? buried : *n;
+    bool ok =
+        use(q, tube) && ctl_proxy_ask(p, "kick %" PRIu64, most) && ctl_proxy_expect(p, "KICKED");
+    *n = ctl_proxy_number(p);
+    return ok;
+}
+
+bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds)
+{
+    return ctl_proxy_ask(&q->proxy, "pause-tube %s %" PRIu32, tube, seconds) &&
+           expect_of_tube(q, tube, "PAUSED");
+}
+
+/* ---- clearing ---- */
+
+bool ctl_queue_clear_count(struct ctl_queue *q, struct ctl_clear *c)
+{
+    struct wire_tube_row t;
+    if (c->state == WIRE_JOB_RESERVED) {
+        cb_buf_append_str(&q->error, "only their workers can delete reserved jobs");
+        return false;
+    }
+    if (!ctl_queue_tube(q, c->tube, &t, &c->below_id)) {
+        return false;
+    }
+    const uint64_t counts[] = {
+        t.ready + t.delayed + t.buried,
+        [WIRE_JOB_READY] = t.ready,
+        [WIRE_JOB_DELAYED] = t.delayed,
+        [WIRE_JOB_BURIED] = t.buried,
+    };
+    c->count = counts[c->state];
+    return true;
+}
+
+struct batch {
+    uint64_t below_id;
+    struct cb_buf deletes;
+    unsigned n;
+};
+
+static void add_delete(void *data, const struct wire_job_row *job)
+{
+    struct batch *b = data;
+    if (job->id < b->below_id && job->state != WIRE_JOB_RESERVED) {
+        cb_buf_printf(&b->deletes, "delete %" PRIu64 "\r\n", job->id);
+        b->n++;
+    }
+}
+
+bool ctl_queue_clear_batch(struct ctl_queue *q, struct ctl_clear *c)
+{
+    struct ctl_proxy *p = &q->proxy;
+    struct batch b = {.below_id = c->below_id};
+    struct wire_job_query query = ctl_queue_query(c->tube);
+    query.state = c->state;
+    query.from = c->from;
+    /* A new connection may lead to another cluster than the last one did. */
+    bool ok = (p->socket != NULL || ctl_queue_find_nodes(q)) &&
+              ctl_queue_jobs(q, &query, CLEAR_BATCH, add_delete, &b) &&
+              ctl_proxy_send(p, cb_buf_span(&b.deletes));
+    for (unsigned i = 0; ok && i < b.n; i++) {
+        /* NOT_FOUND: a worker was faster. */
+        ok =
+            ctl_proxy_read(p) && (ctl_proxy_said(p, "NOT_FOUND") || ctl_proxy_expect(p, "DELETED"));
+        c->deleted += ok && ctl_proxy_said(p, "DELETED");
+    }
+    cb_buf_fini(&b.deletes);
+    c->from = query.from < c->below_id ? query.from : 0;
+    return ok;
+}

@@ -1,0 +1,133 @@
+#include "ctl/jobs/ctl_tubes.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/base/cb_mem.h"
+#include "ctl/jobs/ctl_text.h"
+
+/* A longer name shifts its own row, and not the whole table. */
+#define NAME_WIDTH_MAX 40
+
+const char *const ctl_tube_orders[] = {"name", "jobs", "age", "buried", NULL};
+
+static int by_name(const void *a, const void *b)
+{
+    struct cb_span x = ((const struct wire_tube_row *)a)->name;
+    struct cb_span y = ((const struct wire_tube_row *)b)->name;
+    int order = memcmp(x.ptr, y.ptr, x.len < y.len ? x.len : y.len);
+    return order != 0 ? order : (int)x.len - (int)y.len;
+}
+
+static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
+{
+    return order == CTL_BY_AGE      ? t->oldest_ready_ms
+           : order == CTL_BY_BURIED ? t->buried
+                                    : ctl_tube_jobs(t);
+}
+
+static int by_key(const void *a, const void *b, void *order)
+{
+    uint64_t x = key_of(a, *(enum ctl_tube_order *)order);
+    uint64_t y = key_of(b, *(enum ctl_tube_order *)order);
+    return x == y ? by_name(a, b) : x > y ? -1 : 1;
+}
+
+struct wire_tube_page *ctl_tubes_add_page(struct ctl_tubes *t)
+{
+    t->pages = cb_realloc(t->pages, (t->n_pages + 1) * sizeof(*t->pages));
+    t->pages[t->n_pages] = (struct wire_tube_page){0};
+    return &t->pages[t->n_pages++];
+}
+
+void ctl_tubes_join_pages(struct ctl_tubes *t)
+{
+    size_t n = 0;
+    t->rows = cb_malloc(t->n_pages * WIRE_PAGE_ROWS_MAX * sizeof(*t->rows));
+    for (size_t p = 0; p < t->n_pages; p++) {
+        for (uint32_t i = 0; i < t->pages[p].n_tubes; i++) {
+            t->rows[n++] = t->pages[p].tubes[i];
+        }
+        t->next_id = t->pages[p].next_id;
+    }
+    qsort(t->rows, n, sizeof(*t->rows), by_name);
+    for (size_t i = 0; i < n; i++) {
+        if (t->n == 0 || by_name(&t->rows[t->n - 1], &t->rows[i]) != 0) {
+            t->rows[t->n++] = t->rows[i];
+        }
+    }
+}
+
+void ctl_tubes_fini(struct ctl_tubes *t)
+{
+    for (size_t p = 0; p < t->n_pages; p++) {
+        wire_tube_page_fini(&t->pages[p]);
+    }
+    cb_free(t->pages);
+    cb_free(t->rows);
+    *t = (struct ctl_tubes){0};
+}
+
+void ctl_tubes_filter(struct ctl_tubes *t, const char *text)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < t->n; i++) {
+        if (memmem(t->rows[i].name.ptr, t->rows[i].name.len, text, strlen(text)) != NULL) {
+            t->rows[kept++] = t->rows[i];
+        }
+    }
+    t->n = kept;
+}
+
+void ctl_tubes_sort(struct ctl_tubes *t, enum ctl_tube_order order)
+{
+    if (order != CTL_BY_NAME) {
+        qsort_r(t->rows, t->n, sizeof(*t->rows), by_key, &order);
+    }
+}
+
+const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_span name)
+{
+    const struct wire_tube_row key = {.name = name};
+    return t->n > 0 ? bsearch(&key, t->rows, t->n, sizeof(key), by_name) : NULL;
+}
+
+struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t)
+{
+    struct wire_tube_row total = {0};
+    uint64_t oldest_ms = 0;
+    for (size_t i = 0; i < t->n; i++) {
+        const struct wire_tube_row *row = &t->rows[i];
+        oldest_ms = row->oldest_ready_ms > oldest_ms ? row->oldest_ready_ms : oldest_ms;
+#define X(number, name) total.name += row->name;
+        WIRE_TUBE_NUMBERS(X)
+#undef X
+    }
+    total.oldest_ready_ms = oldest_ms;
+    total.pause_left_ms = 0;
+    return total;
+}
+
+int ctl_tubes_name_width(const struct ctl_tubes *t)
+{
+    size_t width = strlen("TUBE");
+    for (size_t i = 0; i < t->n; i++) {
+        size_t len = t->rows[i].name.len;
+        width = len > width && len <= NAME_WIDTH_MAX ? len : width;
+    }
+    return (int)width;
+}
+
+void ctl_tubes_print_head(struct cb_buf *out, int name_width)
+{
+    cb_buf_printf(out, "%-*s %8s %8s %8s %8s %7s", name_width, "TUBE", "READY", "RESERVED",
+                  "DELAYED", "BURIED", "OLDEST");
+}
+
+void ctl_tubes_print_row(struct cb_buf *out, int name_width, const struct wire_tube_row *t)
+{
+    const struct ctl_time oldest = ctl_text_time(t->oldest_ready_ms);
+    cb_buf_printf(out, "%-*.*s %8" PRIu64 " %8" PRIu64 " %8" PRIu64 " %8" PRIu64 " %7s", name_width,
+                  CTL_TEXT(t->name), t->ready, t->reserved, t->delayed, t->buried,
+                  t->ready > 0 ? oldest.text : "-");
+}

@@ -1,0 +1,47 @@
+/* A table of tubes, put together from the pages that a leader sends.
+ *
+ * Owns:     the rows and the pages.
+ * Threads:  one.
+ * Errors:   none. */
+#ifndef CB_CTL_JOBS_CTL_TUBES_H
+#define CB_CTL_JOBS_CTL_TUBES_H
+
+#include "common/wire/wire_jobs.h"
+
+enum ctl_tube_order { CTL_BY_NAME, CTL_BY_JOBS, CTL_BY_AGE, CTL_BY_BURIED };
+extern const char *const ctl_tube_orders[]; /* their names, then NULL */
+
+/* A zeroed one is empty. */
+struct ctl_tubes {
+    struct wire_tube_row *rows;
+    size_t n;
+    uint64_t next_id;             /* every job that is counted has a lower id */
+    struct wire_tube_page *pages; /* the names lie in these */
+    size_t n_pages;
+};
+
+/* An empty page, borrowed until the next one is added. */
+struct wire_tube_page *ctl_tubes_add_page(struct ctl_tubes *t);
+/* Makes the rows: each tube once, in the order of their names. */
+void ctl_tubes_join_pages(struct ctl_tubes *t);
+void ctl_tubes_fini(struct ctl_tubes *t);
+/* Keeps those whose name contains `text`. */
+void ctl_tubes_filter(struct ctl_tubes *t, const char *text);
+/* From the order of their names to another, the largest first. */
+void ctl_tubes_sort(struct ctl_tubes *t, enum ctl_tube_order order);
+/* While they are in the order of their names. NULL: there is none. */
+const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_span name);
+/* Sums; of the ages the greatest. */
+struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t);
+
+/* For a terminal: the width of the names, and the columns that every table begins with. */
+int ctl_tubes_name_width(const struct ctl_tubes *t);
+void ctl_tubes_print_head(struct cb_buf *out, int name_width);
+void ctl_tubes_print_row(struct cb_buf *out, int name_width, const struct wire_tube_row *t);
+
+static inline uint64_t ctl_tube_jobs(const struct wire_tube_row *t)
+{
+    return t->ready + t->reserved + t->delayed + t->buried;
+}
+
+#endif
