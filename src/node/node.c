@@ -10,6 +10,7 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "node/datadir/datadir.h"
+#include "node/jobs/jobs.h"
 #include "node/loop/loop.h"
 #include "node/members/members.h"
 #include "node/replica/replica_uv.h"
@@ -44,6 +45,7 @@ struct node {
     struct rpc *rpc;
     struct service *service; /* NULL once it is closed */
     struct service_dial *dial;
+    struct jobs *jobs;
     struct datadir dir;
     struct members *members;
     struct core *core;
@@ -326,6 +328,7 @@ static void stop(struct node *n, const char *why)
     /* These answer the calls that they hold, which the service would wait for. */
     members_stop(n->members);
     core_state_stop(n->core);
+    jobs_stop(n->jobs);
     upkeep_selfcheck_stop(n->selfcheck);
     poll_for(n, HANDOVER_MS, hand_over);
 }
@@ -464,6 +467,8 @@ static void load_state(struct node *n)
     };
     n->core = members_create_core(n->members, &config, &env);
     service_set_proposer(n->service, core_proposer(n->core));
+    n->jobs = jobs_create(&n->loop, service_server(n->service), core_proposer(n->core),
+                          &members_identity(n->members)->cluster);
 }
 
 static void start_upkeep(struct node *n)

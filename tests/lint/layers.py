@@ -15,7 +15,7 @@ BASE = ["common/base"]
 COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
         "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
-        "node/peers", "node/loop", "node/datadir", "node/report"]
+        "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report"]
 PROXY = ["proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
 MAY_SEE = {
     "common/base": [],
@@ -45,6 +45,7 @@ MAY_SEE = {
     "node/datadir": BASE + ["node/store"],
     "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
     "node/upkeep": COMMON + ["node/store", "node/log", "node/datadir"],
+    "node/jobs": COMMON + ["node/proposer", "node/jsm"],
     "node/service": COMMON + ["node/proposer", "node/jsm", "node/peers"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
@@ -64,13 +65,15 @@ MAY_SEE = {
     # Load for servers of the protocol: it must not know more of coolbeans than their clients do.
     "ctl/bench": BASE + ["common/sys"],
     "ctl/cluster": BASE + ["common/sys", "common/tls"],
-    "ctl": COMMON + ["ctl/cluster", "ctl/bench"],
+    "ctl/jobs": COMMON + ["ctl"],
+    "ctl/dashboard": COMMON + ["ctl/jobs"],
+    "ctl": COMMON + ["ctl/jobs", "ctl/dashboard", "ctl/cluster", "ctl/bench"],
 }
 
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl"]),
+                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl", "ctl/jobs"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
     (r"lmdb\.h", ["node/store"]),
@@ -78,7 +81,7 @@ THIRD_PARTY = [
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
     (r"xxhash\.h", ["common/base"]),
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
-    (r"jansson\.h", ["ctl", "node/report"]),
+    (r"jansson\.h", ["ctl", "ctl/jobs", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),

@@ -59,6 +59,11 @@ struct service *service_create(struct rpc *rpc, const struct service_source *sou
     return s;
 }
 
+struct rpc_server *service_server(struct service *s)
+{
+    return s->server;
+}
+
 bool service_listen(struct service *s, const char *address, struct cb_buf *error)
 {
     uint16_t port;

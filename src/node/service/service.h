@@ -41,6 +41,8 @@ struct service_counters {
 };
 
 struct service *service_create(struct rpc *rpc, const struct service_source *source);
+/* For other rooms to add their methods to, before service_start. */
+struct rpc_server *service_server(struct service *s);
 /* Takes the port; nobody is served yet. False: `error` holds one sentence. */
 CB_MUST_USE bool service_listen(struct service *s, const char *address, struct cb_buf *error);
 /* Answers from now on. Until there is a proposer, streams are told to come back. */
