@@ -66,6 +66,11 @@ static void take_reply(struct question *q)
     m->puts_refused = r->puts_refused;
     copy_text(m->waits, sizeof(m->waits), r->waits);
     m->cluster = r->cluster;
+    m->n_counters = r->n_counters;
+    for (uint32_t i = 0; i < r->n_counters; i++) {
+        copy_text(m->counters[i].name, sizeof(m->counters[i].name), r->counters[i].name);
+        m->counters[i].value = r->counters[i].value;
+    }
     take_clock(m, r->wall_ms, uv_hrtime() - q->asked_ns);
 }
 
@@ -219,6 +224,7 @@ static void part_strangers(struct ctl_status *s)
                 continue;
             }
             m.alive = m.serving = m.clock_known = false;
+            m.n_counters = 0;
         }
         s->members[s->n++] = m;
     }
@@ -278,6 +284,7 @@ void ctl_status_ask_closely(struct ctl_status *s,
 
 struct status_options {
     bool json;
+    bool counters;
     const char *dir;
     const char *nodes;
     uint64_t survives;
@@ -288,6 +295,10 @@ static const struct cb_option options[] = {
      .kind = CB_OPTION_FLAG,
      .offset = offsetof(struct status_options, json),
      .help = "print JSON"},
+    {.long_name = "counters",
+     .kind = CB_OPTION_FLAG,
+     .offset = offsetof(struct status_options, counters),
+     .help = "show the members' counters instead; JSON always has them"},
     {.long_name = "dir",
      .kind = CB_OPTION_STRING,
      .arg = "DIR",
@@ -329,6 +340,8 @@ static int show(const struct status_options *o, struct cb_buf *error)
     ctl_status_ask_closely(&s, t.v, t.n, CTL_STATUS_TIMEOUT_MS);
     if (o->json) {
         ctl_status_print_json(&s, stdout);
+    } else if (o->counters) {
+        ctl_status_print_counters(&s, stdout);
     } else {
         ctl_status_print_table(&s, stdout);
     }

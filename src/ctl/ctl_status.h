@@ -18,6 +18,11 @@
 
 #define CTL_STATUS_TIMEOUT_MS 1000
 
+struct ctl_counter {
+    char name[CB_NODE_NAME_MAX + 1];
+    uint64_t value;
+};
+
 struct ctl_member {
     char name[CB_NODE_NAME_MAX + 1]; /* empty while nobody told it */
     char grpc[CB_ADDRESS_MAX];
@@ -45,6 +50,8 @@ struct ctl_member {
     bool clock_known;
     int64_t clock_ms;        /* of its wall clock before this machine's */
     uint64_t clock_doubt_ms; /* it may be that much more or less */
+    struct ctl_counter counters[CB_STATUS_COUNTERS_MAX];
+    unsigned n_counters;
 };
 
 /* Of one cluster: that of the first node in the list that tells which it belongs to. */
@@ -86,8 +93,12 @@ const struct ctl_member *ctl_status_leader(const struct ctl_status *s);
 /* By how much the clock of `m` is ahead of the leader's, or the first that is known; 0 when that is
  * less than a second, or in doubt. */
 int64_t ctl_status_clock_off_ms(const struct ctl_status *s, const struct ctl_member *m);
+/* NULL: it has not told that one. */
+const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const char *name);
 
 void ctl_status_print_table(const struct ctl_status *s, FILE *out);
+/* A row for each counter that any member has, and a column for each member. */
+void ctl_status_print_counters(const struct ctl_status *s, FILE *out);
 void ctl_status_print_json(const struct ctl_status *s, FILE *out);
 
 /* coolbeans status. */

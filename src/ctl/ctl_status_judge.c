@@ -21,6 +21,16 @@ const struct ctl_member *ctl_status_leader(const struct ctl_status *s)
     return leader;
 }
 
+const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const char *name)
+{
+    for (unsigned i = 0; i < m->n_counters; i++) {
+        if (strcmp(m->counters[i].name, name) == 0) {
+            return &m->counters[i];
+        }
+    }
+    return NULL;
+}
+
 /* NULL: nothing is wrong that can be seen from here. */
 static const char *trouble_of(const struct ctl_member *m, const struct ctl_member *leader)
 {

@@ -210,6 +210,60 @@ void ctl_status_print_table(const struct ctl_status *s, FILE *out)
     print_old(s, out);
 }
 
+static bool is_told_before(const struct ctl_status *s, unsigned member, const char *name)
+{
+    for (unsigned i = 0; i < member; i++) {
+        if (ctl_status_counter(&s->members[i], name) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void print_counter(const struct ctl_status *s, const char *name, FILE *out)
+{
+    fprintf(out, "%-36s", name);
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct ctl_counter *c = ctl_status_counter(&s->members[i], name);
+        if (c != NULL) {
+            fprintf(out, " %20" PRIu64, c->value);
+        } else {
+            fprintf(out, " %20s", "-");
+        }
+    }
+    fputc('\n', out);
+}
+
+void ctl_status_print_counters(const struct ctl_status *s, FILE *out)
+{
+    fprintf(out, "%-36s", "COUNTER");
+    for (unsigned i = 0; i < s->n; i++) {
+        fprintf(out, " %20s", s->members[i].name[0] != '\0' ? s->members[i].name : "?");
+    }
+    fputc('\n', out);
+    for (unsigned i = 0; i < s->n; i++) {
+        for (unsigned k = 0; k < s->members[i].n_counters; k++) {
+            const char *name = s->members[i].counters[k].name;
+            if (!is_told_before(s, i, name)) {
+                print_counter(s, name, out);
+            }
+        }
+    }
+    if (s->leader[0] == '\0') {
+        print_no_leader(s, out);
+    }
+}
+
+static json_t *counters_json(const struct ctl_member *m)
+{
+    json_t *counters = json_object();
+    for (unsigned i = 0; i < m->n_counters; i++) {
+        json_t *value = json_integer((json_int_t)m->counters[i].value);
+        CB_ASSERT(json_object_set_new(counters, m->counters[i].name, value) == 0);
+    }
+    return counters;
+}
+
 static json_t *text_or_null(const char *text)
 {
     return text[0] != '\0' ? json_string(text) : json_null();
@@ -227,16 +281,16 @@ static json_t *member_json(const struct ctl_status *s, const struct ctl_member *
 {
     json_t *space = m->free_known ? json_integer((json_int_t)m->free) : json_null();
     bool counts = s->leader[0] != '\0' && m->voter && m->trouble[0] == '\0';
-    return json_pack("{s:s, s:I, s:s, s:b, s:I, s:I, s:I, s:o, s:I, s:b, s:o, s:s, s:s, s:o, s:b, "
-                     "s:o, s:I, s:I, s:I}",
-                     "name", m->name, "id", (json_int_t)m->id, "role", m->alive ? m->role : "down",
-                     "alive", m->alive, "term", (json_int_t)m->term, "commit",
-                     (json_int_t)m->commit, "applied", (json_int_t)m->applied, "free", space,
-                     "reserve", (json_int_t)m->reserve, "puts_refused", m->puts_refused, "waits",
-                     text_or_null(m->waits), "version", m->version, "grpc", m->grpc, "votes",
-                     text_or_null(m->votes), "counts", counts, "trouble", text_or_null(m->trouble),
-                     "clock_off_ms", (json_int_t)ctl_status_clock_off_ms(s, m), "level",
-                     (json_int_t)m->level, "level_max", (json_int_t)m->level_max);
+    return json_pack(
+        "{s:s, s:I, s:s, s:b, s:I, s:I, s:I, s:o, s:I, s:b, s:o, s:s, s:s, s:o, s:b, "
+        "s:o, s:I, s:I, s:I, s:o}",
+        "name", m->name, "id", (json_int_t)m->id, "role", m->alive ? m->role : "down", "alive",
+        m->alive, "term", (json_int_t)m->term, "commit", (json_int_t)m->commit, "applied",
+        (json_int_t)m->applied, "free", space, "reserve", (json_int_t)m->reserve, "puts_refused",
+        m->puts_refused, "waits", text_or_null(m->waits), "version", m->version, "grpc", m->grpc,
+        "votes", text_or_null(m->votes), "counts", counts, "trouble", text_or_null(m->trouble),
+        "clock_off_ms", (json_int_t)ctl_status_clock_off_ms(s, m), "level", (json_int_t)m->level,
+        "level_max", (json_int_t)m->level_max, "counters", counters_json(m));
 }
 
 static json_t *strangers_json(const struct ctl_status *s)
