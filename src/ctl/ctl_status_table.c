@@ -78,6 +78,8 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
         }
     }
     fputs(!is_one_there ? "\nNobody answers: look at the addresses, and whether the nodes run.\n"
+                          "Nodes with TLS take a certificate of their cluster: see 'coolbeans "
+                          "install --help'.\n"
           : has_begun   ? "\nNo leader: clients wait until a majority of the members is up and has "
                           "elected one.\n"
                         : "\nNo leader yet: a new cluster begins when all of its members are up.\n",
