@@ -66,14 +66,15 @@ MAY_SEE = {
     "ctl/bench": BASE + ["common/sys"],
     "ctl/cluster": BASE + ["common/sys", "common/tls"],
     "ctl/jobs": COMMON + ["ctl"],
+    "ctl/doctor": COMMON + ["ctl"],
     "ctl/dashboard": COMMON + ["ctl/jobs"],
-    "ctl": COMMON + ["ctl/jobs", "ctl/dashboard", "ctl/cluster", "ctl/bench"],
+    "ctl": COMMON + ["ctl/jobs", "ctl/dashboard", "ctl/doctor", "ctl/cluster", "ctl/bench"],
 }
 
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl", "ctl/jobs"]),
+                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl", "ctl/jobs", "ctl/doctor"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
     (r"lmdb\.h", ["node/store"]),
@@ -81,7 +82,7 @@ THIRD_PARTY = [
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
     (r"xxhash\.h", ["common/base"]),
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
-    (r"jansson\.h", ["ctl", "ctl/jobs", "node/report"]),
+    (r"jansson\.h", ["ctl", "ctl/jobs", "ctl/doctor", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),

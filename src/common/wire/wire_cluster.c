@@ -18,6 +18,8 @@ void wire_status_clear(struct wire_status *m)
         .cap_members = m->cap_members,
         .counters = m->counters,
         .cap_counters = m->cap_counters,
+        .proxies = m->proxies,
+        .cap_proxies = m->cap_proxies,
         .arena = m->arena,
     };
     wire_decode_arena_reset(m->arena);
@@ -29,6 +31,7 @@ void wire_status_fini(struct wire_status *m)
     wire_decode_arena_destroy(m->arena);
     cb_free(m->members);
     cb_free(m->counters);
+    cb_free(m->proxies);
     *m = (struct wire_status){0};
 }
 
@@ -48,6 +51,11 @@ struct wire_status_counter *wire_status_add_counter(struct wire_status *m)
     return WIRE_ARRAY_ADD(m, counters);
 }
 
+struct wire_proxy *wire_status_add_proxy(struct wire_status *m)
+{
+    return WIRE_ARRAY_ADD(m, proxies);
+}
+
 /* ---- Status ---- */
 
 static const struct wire_field member_fields[] = {
@@ -65,6 +73,32 @@ static const struct wire_field status_counter_fields[] = {
     [2] = WIRE_FIELD(wire_status_counter, value),
 };
 static const struct wire_table status_counter = WIRE_TABLE(counter, status_counter_fields, NULL);
+
+static const struct wire_field proxy_fields[] = {
+    [1] = WIRE_FIELD(wire_proxy, name),
+    [2] = WIRE_FIELD(wire_proxy, address),
+    [3] = WIRE_FIELD(wire_proxy, is_attached),
+    [4] = WIRE_FIELD(wire_proxy, version),
+    [5] = WIRE_FIELD(wire_proxy, is_draining),
+    [6] = WIRE_FIELD(wire_proxy, clients),
+    [7] = WIRE_FIELD(wire_proxy, clients_limit),
+    [8] = WIRE_FIELD(wire_proxy, memory_bytes),
+    [9] = WIRE_FIELD(wire_proxy, memory_limit_bytes),
+    [10] = WIRE_FIELD(wire_proxy, certificate_expires_s),
+    [11] = WIRE_LIST(wire_proxy, stale, n_stale, .table = NULL),
+};
+static const struct wire_table proxy = WIRE_TABLE(proxy, proxy_fields, NULL);
+
+void wire_proxy_encode(const struct wire_proxy *m, struct cb_buf *out)
+{
+    wire_table_encode(&proxy, m, out);
+}
+
+enum wire_error wire_proxy_decode(struct wire_proxy *m, struct cb_span bytes)
+{
+    memset(m, 0, sizeof(*m));
+    return wire_table_decode(&proxy, m, NULL, bytes);
+}
 
 static const struct wire_field status_fields[] = {
     [1] = WIRE_SPAN(wire_status, name, CB_NODE_NAME_MAX),
@@ -93,6 +127,7 @@ static const struct wire_field status_fields[] = {
     [24] = WIRE_FIELD(wire_status, level_max),
     [25] = WIRE_FIELD(wire_status, is_judged),
     [26] = WIRE_FIELD(wire_status, survives),
+    [27] = WIRE_GROWING(wire_status, proxies, CB_SESSIONS_MAX, proxy),
 };
 static const struct wire_table status = WIRE_TABLE(status_reply, status_fields, NULL);
 

@@ -34,6 +34,19 @@ struct wire_status_counter {
     uint64_t value;
 };
 
+struct wire_proxy {
+    char name[CB_PROXY_NAME_MAX + 1];
+    char address[CB_ADDRESS_MAX + 1];
+    bool is_attached;
+    char version[CB_NODE_NAME_MAX + 1];
+    bool is_draining;
+    uint32_t clients, clients_limit;
+    uint64_t memory_bytes, memory_limit_bytes;
+    uint64_t certificate_expires_s;
+    char stale[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
+    uint32_t n_stale;
+};
+
 /* StatusRequest has no fields: its bytes are none, and whatever comes is accepted. */
 struct wire_status {
     struct cb_span name;
@@ -63,6 +76,8 @@ struct wire_status {
     uint32_t survives;
     struct wire_status_counter *counters;
     uint32_t n_counters, cap_counters;
+    struct wire_proxy *proxies;
+    uint32_t n_proxies, cap_proxies;
     struct wire_arena *arena; /* decode only */
 };
 
@@ -100,14 +115,17 @@ void wire_state_reply_fini(struct wire_state_reply *m);
 /* A zeroed element at the end of the array; its memory moves with the next. */
 struct wire_member *wire_status_add_member(struct wire_status *m);
 struct wire_status_counter *wire_status_add_counter(struct wire_status *m);
+struct wire_proxy *wire_status_add_proxy(struct wire_status *m);
 
 /* Append the message. */
+void wire_proxy_encode(const struct wire_proxy *m, struct cb_buf *out);
 void wire_status_encode(const struct wire_status *m, struct cb_buf *out);
 void wire_state_request_encode(const struct wire_state_request *m, struct cb_buf *out);
 void wire_state_reply_encode(const struct wire_state_reply *m, struct cb_buf *out);
 
 /* `m` of a status is zeroed or was decoded into before; of the others it is overwritten, so that a
  * state reply needs its _fini first. On an error it holds nothing to be used, or to be freed. */
+CB_MUST_USE enum wire_error wire_proxy_decode(struct wire_proxy *m, struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_status_decode(struct wire_status *m, struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_state_request_decode(struct wire_state_request *m,
                                                       struct cb_span bytes);

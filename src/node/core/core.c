@@ -29,10 +29,16 @@ struct jsm *core_make_machine(const struct core *c)
     return m;
 }
 
-void core_note_longest(const struct core *c, uint64_t *longest, uint64_t since_ns)
+uint64_t core_note_longest(const struct core *c, uint64_t *longest, uint64_t since_ns)
 {
     uint64_t took_ns = cb_clock_monotonic_ns(c->env.clock) - since_ns;
     *longest = took_ns > *longest ? took_ns : *longest;
+    return took_ns;
+}
+
+const struct histogram *core_apply_times(const struct core *c)
+{
+    return &c->apply_times;
 }
 
 struct core_longest core_longest(const struct core *c)

@@ -200,6 +200,7 @@ void core_members_moved(struct core *c);
 bool core_wants_word(const struct core *c);
 
 const struct core_digest_counters *core_digest_counters_get(const struct core *c);
+const struct histogram *core_apply_times(const struct core *c);
 struct core_longest core_longest(const struct core *c);
 /* As core_env.free_space. */
 uint64_t core_free_space(const struct core *c);

@@ -504,6 +504,23 @@ static void cut_and_changed_states_do_no_harm(void **state)
     cb_buf_fini(&b);
 }
 
+static void what_a_proxy_tells_is_checked(void **state)
+{
+    (void)state;
+    struct wire_proxy told = {.version = "1", .clients = 3, .stale = {"a:1", "b:2"}, .n_stale = 2};
+    struct wire_proxy got;
+    struct cb_buf b = CB_BUF_NULL;
+    wire_proxy_encode(&told, &b);
+    assert_int_equal(wire_proxy_decode(&got, cb_buf_span(&b)), WIRE_OK);
+    assert_int_equal(got.clients, 3);
+    assert_string_equal(got.stale[1], "b:2");
+    told.stale[1][0] = '\033';
+    cb_buf_clear(&b);
+    wire_proxy_encode(&told, &b);
+    assert_int_not_equal(wire_proxy_decode(&got, cb_buf_span(&b)), WIRE_OK);
+    cb_buf_fini(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -511,6 +528,7 @@ int main(void)
         cmocka_unit_test(later_status_is_frozen),
         cmocka_unit_test(status_comes_back),
         cmocka_unit_test(status_is_checked),
+        cmocka_unit_test(what_a_proxy_tells_is_checked),
         cmocka_unit_test(a_name_ends_at_its_nul),
         cmocka_unit_test(identify_is_frozen),
         cmocka_unit_test(identify_tells_of_room),
