@@ -2,7 +2,7 @@
 """Adds up the runs of ctest and holds the skips against tests/skips.txt.
 
 usage: summary.py SKIPS_FILE FOLDER | --self-test
-FOLDER has NAME.junit.xml of each run and PRESET.tests.json, the tests that each preset has. The last
+FOLDER has NAME.junit.xml of each run and NAME.tests.json, the tests that its folder has. The last
 line printed is `N passed, N failed, N skipped`; exit 1 when a test failed, a skip is not as listed, or
 no test ran.
 """

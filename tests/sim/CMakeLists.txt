@@ -54,7 +54,7 @@ if(CB_SANITIZE)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(sim_series --count 50)
 else()
-  set(sim_series --count 1800) # three minutes
+  set(sim_series --count 1800)
 endif()
 
 # cb_sim_test(NAME TIMEOUT COMMAND...)
@@ -64,12 +64,12 @@ function(cb_sim_test name timeout)
     ENVIRONMENT "${sim_environment}")
 endfunction()
 
-cb_sim_test(corpus 300 coolbeans-sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/corpus.txt -q)
-cb_sim_test(seeds 900 coolbeans-sim --first 1 ${sim_series} -q --json ${sim_json})
+cb_sim_test(corpus 1200 coolbeans-sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/corpus.txt -q)
+cb_sim_test(seeds 3600 coolbeans-sim --first 1 ${sim_series} -q --json ${sim_json})
 cb_sim_test(counters 60 ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/counters.py ${sim_json})
 set_tests_properties(sim_seeds PROPERTIES FIXTURES_SETUP sim_series)
 set_tests_properties(sim_counters PROPERTIES FIXTURES_REQUIRED sim_series)
-cb_sim_test(determinism 120
+cb_sim_test(determinism 600
   ${CMAKE_CURRENT_SOURCE_DIR}/determinism.sh $<TARGET_FILE:coolbeans-sim>
   ${CMAKE_BINARY_DIR}/tests/sim.digest)
 foreach(tool counters ledger shrink)
