@@ -58,4 +58,11 @@ static inline uint64_t histogram_count(const struct histogram *h)
     return count;
 }
 
+/* 0 for an empty one. */
+static inline uint64_t histogram_mean_us(const struct histogram *h)
+{
+    uint64_t count = histogram_count(h);
+    return count > 0 ? (h->sum_s * 1000000 + h->sum_ns / 1000) / count : 0;
+}
+
 #endif

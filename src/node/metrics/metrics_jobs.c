@@ -11,10 +11,13 @@
 static const char *const state_names[N_STATES] = {"ready", "reserved", "delayed", "buried"};
 
 struct tubes {
+    const struct jsm *machine;
+    uint64_t idle_ns;                              /* since its last entry */
     struct jsm_tube_view named[METRICS_TUBES_MAX]; /* a heap: the one with the fewest jobs first */
     size_t n;
     uint64_t left_out;
     uint64_t others[N_STATES]; /* jobs in those */
+    uint64_t others_age_ns;    /* of the oldest that is ready there */
 };
 
 static void states_of(const struct jsm_tube_view *v, uint64_t out[static N_STATES])
@@ -60,10 +63,19 @@ static void sink(struct tubes *t)
     }
 }
 
+static uint64_t oldest_ready_ns(const struct tubes *t, const struct jsm_tube_view *v)
+{
+    struct jsm_job_view job;
+    bool has_one = v->ready > 0 && jsm_read_oldest(t->machine, v->name, JSM_JOB_READY, &job);
+    return has_one ? job.age_ns + t->idle_ns : 0;
+}
+
 static void leave_out(struct tubes *t, const struct jsm_tube_view *v)
 {
     uint64_t jobs[N_STATES];
     states_of(v, jobs);
+    uint64_t age_ns = oldest_ready_ns(t, v);
+    t->others_age_ns = age_ns > t->others_age_ns ? age_ns : t->others_age_ns;
     t->left_out++;
     for (size_t i = 0; i < N_STATES; i++) {
         t->others[i] += jobs[i];
@@ -88,9 +100,11 @@ static void add(struct tubes *t, const struct jsm_tube_view *v)
     sink(t);
 }
 
-static struct tubes *choose(const struct jsm *m)
+static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
 {
     struct tubes *t = cb_calloc(1, sizeof(*t));
+    t->machine = m;
+    t->idle_ns = now_ns > jsm_stamp_ns(m) ? now_ns - jsm_stamp_ns(m) : 0;
     for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
         struct jsm_tube_view v;
         CB_ASSERT(jsm_read_tube(m, jsm_read_tube_name(m, i), &v));
@@ -115,6 +129,17 @@ static void write_states(struct cb_buf *out,
     }
 }
 
+/* A sample for each named tube, of the number at `offset` in its view. */
+static void write_column(struct cb_buf *out, const struct tubes *t, const char *name, size_t offset)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        const struct metrics_label tube = {"tube", t->named[i].name};
+        uint64_t value;
+        memcpy(&value, (const char *)&t->named[i] + offset, sizeof(value));
+        metrics_sample(out, name, &tube, 1, value);
+    }
+}
+
 static void write_tubes(struct cb_buf *out, const struct tubes *t)
 {
     metrics_gauge(out, "coolbeans_tube_jobs", "Jobs of a tube by state, of the largest tubes.");
@@ -124,18 +149,30 @@ static void write_tubes(struct cb_buf *out, const struct tubes *t)
         write_states(out, "coolbeans_tube_jobs", &t->named[i].name, jobs);
     }
     metrics_counter(out, "coolbeans_tube_puts_total", "Jobs ever put into a tube.");
-    for (size_t i = 0; i < t->n; i++) {
-        const struct metrics_label tube = {"tube", t->named[i].name};
-        metrics_sample(out, "coolbeans_tube_puts_total", &tube, 1, t->named[i].total_jobs);
-    }
+    write_column(out, t, "coolbeans_tube_puts_total", offsetof(struct jsm_tube_view, total_jobs));
+    metrics_counter(out, "coolbeans_tube_deletes_total", "Jobs ever deleted from a tube.");
+    write_column(out, t, "coolbeans_tube_deletes_total",
+                 offsetof(struct jsm_tube_view, cmd_delete));
+    metrics_gauge(out, "coolbeans_tube_watching", "Clients that watch a tube.");
+    write_column(out, t, "coolbeans_tube_watching", offsetof(struct jsm_tube_view, watching));
     metrics_gauge(out, "coolbeans_tube_waiting", "Clients that wait for a job of a tube.");
-    for (size_t i = 0; i < t->n; i++) {
-        const struct metrics_label tube = {"tube", t->named[i].name};
-        metrics_sample(out, "coolbeans_tube_waiting", &tube, 1, t->named[i].waiting);
-    }
+    write_column(out, t, "coolbeans_tube_waiting", offsetof(struct jsm_tube_view, waiting));
     metrics_gauge(out, "coolbeans_other_tubes_jobs", "Jobs by state in the tubes not named above.");
     write_states(out, "coolbeans_other_tubes_jobs", NULL, t->others);
     metrics_gauge_of(out, "coolbeans_other_tubes", "Tubes not named above.", t->left_out);
+}
+
+static void write_ages(struct cb_buf *out, const struct tubes *t)
+{
+    const char *name = "coolbeans_tube_oldest_ready_job_age_seconds";
+    metrics_gauge(out, name, "Since the put of a tube's oldest ready job; 0 without one.");
+    for (size_t i = 0; i < t->n; i++) {
+        const struct metrics_label tube = {"tube", t->named[i].name};
+        metrics_sample_ns(out, name, &tube, 1, oldest_ready_ns(t, &t->named[i]));
+    }
+    metrics_gauge_ns_of(out, "coolbeans_other_tubes_oldest_ready_job_age_seconds",
+                        "Since the put of the oldest ready job in the tubes not named above.",
+                        t->others_age_ns);
 }
 
 static void write_commands(struct cb_buf *out, const struct jsm_view *v)
@@ -162,7 +199,25 @@ static void write_clients(struct cb_buf *out, const struct jsm_view *v)
     metrics_gauge_of(out, "coolbeans_clients_waiting", "Those that wait for one now.", v->waiting);
 }
 
-void metrics_jobs(const struct jsm *m, struct cb_buf *out)
+static void write_times(struct cb_buf *out, const struct jsm_times *times)
+{
+    metrics_histogram_of(out, "coolbeans_job_wait_seconds",
+                         "From a put, or the end of its delay, to the first reservation.",
+                         METRICS_LIFETIME, &times->wait);
+    metrics_histogram_of(out, "coolbeans_job_run_seconds", "From a reservation to its end.",
+                         METRICS_LIFETIME, &times->run);
+}
+
+static uint64_t count_sessions(const struct jsm *m)
+{
+    uint64_t n = 0;
+    for (struct jsm_session *s = jsm_session_next(m, NULL); s != NULL; s = jsm_session_next(m, s)) {
+        n++;
+    }
+    return n;
+}
+
+void metrics_jobs(const struct jsm *m, uint64_t now_ns, struct cb_buf *out)
 {
     struct jsm_view v;
     jsm_read_stats(m, &v);
@@ -175,9 +230,13 @@ void metrics_jobs(const struct jsm *m, struct cb_buf *out)
     metrics_counter_of(out, "coolbeans_job_timeouts_total",
                        "Reservations that ran out of their ttr.", v.job_timeouts);
     metrics_gauge_of(out, "coolbeans_tubes", "Tubes.", v.tubes);
+    metrics_gauge_of(out, "coolbeans_body_bytes", "The bodies of all jobs.", jsm_body_bytes(m));
+    metrics_gauge_of(out, "coolbeans_sessions", "Proxies that have a session.", count_sessions(m));
+    write_times(out, jsm_read_times(m));
     write_commands(out, &v);
     write_clients(out, &v);
-    struct tubes *t = choose(m);
+    struct tubes *t = choose(m, now_ns);
     write_tubes(out, t);
+    write_ages(out, t);
     cb_free(t);
 }

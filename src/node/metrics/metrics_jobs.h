@@ -15,6 +15,7 @@
 
 struct jsm;
 
-void metrics_jobs(const struct jsm *m, struct cb_buf *out);
+/* `now_ns` is the cluster's clock: the machine's own stands still while nothing is written. */
+void metrics_jobs(const struct jsm *m, uint64_t now_ns, struct cb_buf *out);
 
 #endif

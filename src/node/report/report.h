@@ -38,6 +38,7 @@ struct report {
 void report_status(struct report *r, struct wire_status *out);
 /* The part of that which report_counters.def lists. */
 void report_counters(const struct report *r, struct wire_status *out);
+void report_metrics(struct report *r, struct cb_buf *out);
 /* Why this node is of no use now; NULL: nothing is wrong. It lives until the next call. */
 const char *report_trouble(struct report *r);
 /* For http_open, with the report as `data`. */

@@ -1,6 +1,9 @@
 /* The table in report_counters.def, and those that the replica, the link and the proposer have. */
 #include "node/report/report.h"
 
+#include "common/metrics/process.h"
+#include "common/rpc/rpc.h"
+#include "common/tls/tls.h"
 #include "node/link/link.h"
 #include "node/service/service.h"
 #include "node/upkeep/upkeep_scrub.h"
@@ -39,6 +42,8 @@ static void count_proposer(const struct proposer_counters *p, struct wire_status
 void report_counters(const struct report *r, struct wire_status *out)
 {
     const struct jsm *machine = core_machine(r->core);
+    struct process_use memory = process_memory();
+    struct process_use descriptors = process_descriptors();
     struct upkeep_scrub_view scrub;
     upkeep_scrub_view(r->scrub, &scrub);
     if (r->replica != NULL) {

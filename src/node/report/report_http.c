@@ -1,5 +1,5 @@
-/* What an operator's tools read over HTTP: /healthz for a load balancer or a supervisor, /status
- * for people and scripts, /metrics for Prometheus. */
+/* What an operator's tools read over HTTP: /livez for a supervisor, /readyz and /healthz for a load
+ * balancer, /status for people and scripts, /metrics for Prometheus. */
 #include "node/report/report.h"
 
 #include <inttypes.h>
@@ -7,17 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
-#include "node/metrics/metrics_jobs.h"
-#include "node/metrics/metrics_node.h"
-
-/* Healthy: it takes part and counts, as the leader would say. */
-static void answer_health(struct report *r, struct http_reply *reply)
-{
-    const char *why = report_trouble(r);
-    reply->status = why == NULL ? 200 : 503;
-    cb_buf_append_str(&reply->body, why == NULL ? "ok" : why);
-    cb_buf_append_str(&reply->body, "\n");
-}
+#include "common/metrics/metrics.h"
 
 static json_t *text(struct cb_span s)
 {
@@ -100,27 +90,21 @@ static void answer_status(struct report *r, struct http_reply *reply)
     wire_status_fini(&s);
 }
 
-static void answer_metrics(struct report *r, struct http_reply *reply)
-{
-    struct wire_status s = {.id = 0};
-    report_status(r, &s);
-    metrics_node(&s, &reply->body);
-    metrics_jobs(core_machine(r->core), &reply->body);
-    reply->status = 200;
-    reply->content_type = "text/plain; version=0.0.4; charset=utf-8";
-    wire_status_fini(&s);
-}
-
 void report_http(void *data, const char *path, struct http_reply *reply)
 {
     struct report *r = data;
-    if (strcmp(path, "/healthz") == 0) {
-        answer_health(r, reply);
+    if (strcmp(path, "/livez") == 0) {
+        http_reply_probe(reply, NULL); /* a restart brings no quorum back */
+    } else if (strcmp(path, "/readyz") == 0 || strcmp(path, "/healthz") == 0) {
+        http_reply_probe(reply, report_trouble(r));
     } else if (strcmp(path, "/status") == 0) {
         answer_status(r, reply);
     } else if (strcmp(path, "/metrics") == 0) {
-        answer_metrics(r, reply);
+        reply->status = 200;
+        reply->content_type = METRICS_CONTENT_TYPE;
+        report_metrics(r, &reply->body);
     } else {
-        cb_buf_append_str(&reply->body, "there are /healthz, /status and /metrics\n");
+        cb_buf_append_str(&reply->body,
+                          "there are /livez, /readyz, /healthz, /status and /metrics\n");
     }
 }

@@ -1,4 +1,4 @@
-/* Proves the text that Prometheus reads: labels are escaped, each family stands once and in one
+/* Proves the text that Prometheus reads: each family stands once and in one
  * piece, and however many tubes there are, the largest are named and the others summed up. */
 #include <inttypes.h>
 #include <setjmp.h>
@@ -16,32 +16,7 @@
 #include "node/metrics/metrics_jobs.h"
 #include "node/metrics/metrics_node.h"
 #include "support/jsm_script.h"
-
-static const char *text_of(struct cb_buf *b)
-{
-    cb_buf_append(b, "", 1);
-    return (const char *)cb_buf_span(b).ptr;
-}
-
-static void assert_has(const char *text, const char *line)
-{
-    const char *at = strstr(text, line);
-    if (at == NULL || (at != text && at[-1] != '\n') || at[strlen(line)] != '\n') {
-        fail_msg("no line '%s' in:\n%s", line, text);
-    }
-}
-
-static void labels_are_escaped(void **state)
-{
-    (void)state;
-    struct cb_buf b = CB_BUF_NULL;
-    const struct metrics_label label = {"tube", cb_span_str("a\"b\\c\nd")};
-    metrics_counter(&b, "x_total", "What.");
-    metrics_sample(&b, "x_total", &label, 1, UINT64_MAX);
-    assert_string_equal(text_of(&b), "# HELP x_total What.\n# TYPE x_total counter\n"
-                                     "x_total{tube=\"a\\\"b\\\\c\\nd\"} 18446744073709551615\n");
-    cb_buf_fini(&b);
-}
+#include "unit/common/metrics/page.h"
 
 /* Each name is declared once, and its samples follow at once. */
 static void assert_families(char *text)
@@ -59,7 +34,9 @@ static void assert_families(char *text)
         } else if (line[0] != '#') {
             assert_int_equal(sscanf(line, "%99[a-z_]", name), 1);
             assert_true(n > 0);
-            assert_string_equal(names[n - 1], name);
+            size_t len = strlen(names[n - 1]);
+            assert_int_equal(strncmp(names[n - 1], name, len), 0);
+            assert_non_null(strstr("_bucket _sum _count", name + len));
         }
     }
     for (size_t i = 0; i < n; i++) {
@@ -75,7 +52,7 @@ static void jobs_by_tube_and_state(void **state)
     jsm_script_run(s, "c1> use mail; c1> put 0 0 60 a; c1> put 0 0 60 b; c1> put 0 9 60 c\n"
                       "c2> watch mail; c2> reserve\n"
                       "d1> reserve\n");
-    metrics_jobs(jsm_script_machine(s), &b);
+    metrics_jobs(jsm_script_machine(s), 0, &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_jobs{state=\"ready\"} 1");
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"mail\"} 1");
@@ -86,6 +63,24 @@ static void jobs_by_tube_and_state(void **state)
     assert_has(text, "coolbeans_other_tubes 0");
     assert_has(text, "coolbeans_commands_total{command=\"put\"} 3");
     assert_families((char *)b.base);
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
+/* A delay is no wait, a touch does not end a run, and only a first reservation has waited. */
+static void times_of_a_job(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct cb_buf b = CB_BUF_NULL;
+    jsm_script_run(s, "c1> put 0 5 60 a; +7; c2> reserve; +3; c2> touch 1; +4; c2> release 1 0 0\n"
+                      "+9; c2> reserve; +0.5; c2> release 1 0 0\n");
+    const struct jsm *m = jsm_script_machine(s);
+    metrics_jobs(m, jsm_stamp_ns(m) + 100 * CB_NS_PER_S, &b);
+    const char *text = text_of(&b);
+    assert_has(text, "coolbeans_job_wait_seconds_sum 2\ncoolbeans_job_wait_seconds_count 1");
+    assert_has(text, "coolbeans_job_run_seconds_sum 7.5\ncoolbeans_job_run_seconds_count 2");
+    assert_has(text, "coolbeans_tube_oldest_ready_job_age_seconds{tube=\"default\"} 123.5");
     cb_buf_fini(&b);
     jsm_script_destroy(s);
 }
@@ -102,11 +97,12 @@ static void many_tubes_are_bounded(void **state)
                        i < 50 ? "" : "; c1> put 0 0 60 a");
         jsm_script_run(s, line);
     }
-    metrics_jobs(jsm_script_machine(s), &b);
+    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + CB_NS_PER_S, &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"t050\"} 2");
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"t149\"} 2");
     assert_null(strstr(text, "tube=\"t049\""));
+    assert_has(text, "coolbeans_other_tubes_oldest_ready_job_age_seconds 1");
     assert_has(text, "coolbeans_other_tubes 51"); /* and default, without a job */
     assert_has(text, "coolbeans_other_tubes_jobs{state=\"ready\"} 50");
     assert_families((char *)b.base);
@@ -139,7 +135,8 @@ static void a_leader_tells_who_counts(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(labels_are_escaped),
+
+        cmocka_unit_test(times_of_a_job),
         cmocka_unit_test(jobs_by_tube_and_state),
         cmocka_unit_test(many_tubes_are_bounded),
         cmocka_unit_test(a_leader_tells_who_counts),

@@ -72,6 +72,17 @@ static void is_not_healthy_and_says_why(void **state)
     cb_buf_fini(&r.body);
 }
 
+static void is_alive_but_not_ready(void **state)
+{
+    (void)state;
+    struct http_reply live = ask("/livez");
+    struct http_reply ready = ask("/readyz");
+    assert_int_equal(live.status, 200);
+    assert_int_equal(ready.status, 503);
+    cb_buf_fini(&live.body);
+    cb_buf_fini(&ready.body);
+}
+
 static void has_a_status(void **state)
 {
     static const char *const parts[] = {
@@ -116,6 +127,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(is_not_healthy_and_says_why),
+        cmocka_unit_test(is_alive_but_not_ready),
         cmocka_unit_test(has_a_status),
         cmocka_unit_test(shows_the_table_of_counters),
         cmocka_unit_test(has_metrics),

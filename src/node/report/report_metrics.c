@@ -1,0 +1,63 @@
+/* A node's page for Prometheus: what node/metrics makes of its status and its jobs, and what only
+ * the running parts know. */
+#include "node/report/report.h"
+
+#include "common/metrics/metrics.h"
+#include "common/metrics/process.h"
+#include "common/rpc/rpc.h"
+#include "common/tls/tls.h"
+#include "node/metrics/metrics_jobs.h"
+#include "node/metrics/metrics_node.h"
+
+static void write_lags(const struct replica_status *s, struct cb_buf *out)
+{
+    const char *name = "coolbeans_member_lag_entries";
+    metrics_gauge(out, name, "Committed entries that a member is not known to have.");
+    for (size_t i = 0; i < s->peer_count; i++) {
+        const struct replica_peer_status *p = &s->peers[i];
+        const struct metrics_label member = {"member", cb_span_str(p->name)};
+        uint64_t lag = s->commit_index > p->match_index ? s->commit_index - p->match_index : 0;
+        if (p->match_known) {
+            metrics_sample(out, name, &member, 1, lag);
+        }
+    }
+}
+
+static void write_replica(struct replica *replica, struct cb_buf *out)
+{
+    struct replica_status s;
+    replica_status(replica, &s);
+    metrics_counter_of(out, "coolbeans_elections_total",
+                       "Elections whose winner this node has learnt of.", s.counters.leaders_seen);
+    metrics_histogram_of(out, "coolbeans_log_write_duration_seconds",
+                         "Until a write of the log is durable.", METRICS_LATENCY,
+                         replica_write_times(replica));
+    if (s.view.role == REPLICA_LEADER) {
+        write_lags(&s, out);
+    }
+}
+
+static void write_core(struct core *core, struct cb_buf *out)
+{
+    const struct proposer *proposer = core_proposer(core);
+    metrics_histogram_of(out, "coolbeans_commit_duration_seconds",
+                         "On the leader: until a majority has an entry and it is applied.",
+                         METRICS_LATENCY, proposer_commit_times(proposer));
+    metrics_histogram_of(out, "coolbeans_apply_duration_seconds",
+                         "The job machine's work on an entry.", METRICS_LATENCY,
+                         core_apply_times(core));
+    metrics_jobs(core_machine(core), proposer_clock_tell(proposer).now_ns, out);
+}
+
+void report_metrics(struct report *r, struct cb_buf *out)
+{
+    struct wire_status s = {.id = 0};
+    report_status(r, &s);
+    metrics_node(&s, out);
+    wire_status_fini(&s);
+    if (r->replica != NULL) {
+        write_replica(r->replica, out);
+    }
+    write_core(r->core, out);
+    process_write_metrics(out, tls_expires_s(rpc_tls()));
+}

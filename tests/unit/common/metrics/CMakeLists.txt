@@ -1,0 +1,1 @@
+cb_test(test_metrics_text SOURCES test_metrics_text.c LINK cb_metrics)
