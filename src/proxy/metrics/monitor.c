@@ -1,0 +1,124 @@
+#include "proxy/metrics/monitor.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/cb_mem.h"
+#include "common/http/http.h"
+#include "common/metrics/metrics.h"
+#include "common/metrics/process.h"
+#include "common/tls/tls.h"
+#include "common/wire/wire_cluster.h"
+#include "proxy/metrics/metrics_proxy.h"
+
+#define PROFILE_EACH_MS 3000
+
+struct monitor {
+    struct monitor_config config;
+    struct http *http; /* NULL: none */
+    uv_timer_t timer;
+    bool is_stopping;
+};
+
+static uint64_t first_expiry_s(const struct monitor_config *c)
+{
+    uint64_t inner = tls_expires_s(c->tls);
+    uint64_t outer = tls_expires_s(c->client_tls);
+    return outer == 0 || (inner != 0 && inner < outer) ? inner : outer;
+}
+
+static void tell_profile(uv_timer_t *timer)
+{
+    const struct monitor_config *c = &((struct monitor *)timer->data)->config;
+    struct engine_report engine = engine_report(c->engine);
+    struct process_use memory = process_memory();
+    struct wire_proxy profile = {
+        .version = CB_VERSION,
+        .is_draining = engine.is_draining,
+        .clients = engine.clients,
+        .clients_limit = c->clients_max,
+        .memory_bytes = memory.used,
+        .memory_limit_bytes = memory.limit,
+        .certificate_expires_s = first_expiry_s(c),
+    };
+    for (uint32_t i = 0; i < c->n_nodes; i++) {
+        if (engine_is_stale_address(c->engine, c->nodes[i])) {
+            (void)snprintf(profile.stale[profile.n_stale++], CB_ADDRESS_MAX, "%s", c->nodes[i]);
+        }
+    }
+    struct cb_buf bytes = CB_BUF_NULL;
+    wire_proxy_encode(&profile, &bytes);
+    engine_set_profile(c->engine, cb_buf_span(&bytes));
+    cb_buf_fini(&bytes);
+}
+
+static const char *why_unhealthy(const struct engine_report *engine)
+{
+    return engine->is_attached ? NULL : "no leader serves this proxy";
+}
+
+static const char *why_unready(const struct monitor *m, const struct engine_report *engine)
+{
+    if (m->is_stopping) {
+        return "it is stopping";
+    }
+    return engine->is_draining ? "it drains, and takes no puts" : why_unhealthy(engine);
+}
+
+static void answer(void *data, const char *path, struct http_reply *reply)
+{
+    const struct monitor *m = data;
+    const struct monitor_config *c = &m->config;
+    struct engine_report engine = engine_report(c->engine);
+    if (strcmp(path, "/livez") == 0) {
+        http_reply_probe(reply, NULL);
+    } else if (strcmp(path, "/healthz") == 0) {
+        http_reply_probe(reply, why_unhealthy(&engine));
+    } else if (strcmp(path, "/readyz") == 0) {
+        http_reply_probe(reply, why_unready(m, &engine));
+    } else if (strcmp(path, "/metrics") == 0) {
+        struct server_counters server = server_counters(c->server);
+        reply->status = 200;
+        reply->content_type = METRICS_CONTENT_TYPE;
+        metrics_proxy(c->name, &engine, &server, &reply->body);
+        process_write_metrics(&reply->body, first_expiry_s(c));
+    } else {
+        cb_buf_append_str(&reply->body, "there are /livez, /readyz, /healthz and /metrics\n");
+    }
+}
+
+struct monitor *monitor_open(uv_loop_t *loop, const struct monitor_config *config)
+{
+    struct cb_buf error = CB_BUF_NULL;
+    struct monitor *m = cb_calloc(1, sizeof(*m));
+    m->config = *config;
+    if (config->http != NULL) {
+        m->http = http_open(loop, config->http, answer, m, &error);
+        if (m->http == NULL) {
+            cb_die("coolbeans-proxy: --http: %.*s", (int)cb_buf_len(&error),
+                   (const char *)cb_buf_span(&error).ptr);
+        }
+    }
+    CB_ASSERT(uv_timer_init(loop, &m->timer) == 0);
+    m->timer.data = m;
+    CB_ASSERT(uv_timer_start(&m->timer, tell_profile, 0, PROFILE_EACH_MS) == 0);
+    return m;
+}
+
+void monitor_set_stopping(struct monitor *m)
+{
+    m->is_stopping = true;
+}
+
+static void on_closed(uv_handle_t *timer)
+{
+    cb_free(timer->data);
+}
+
+void monitor_close(struct monitor *m)
+{
+    if (m->http != NULL) {
+        http_close(m->http);
+    }
+    uv_close((uv_handle_t *)&m->timer, on_closed);
+}
