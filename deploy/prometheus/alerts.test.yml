@@ -11,10 +11,19 @@ tests:
       - { series: 'coolbeans_member_counts{job="c",instance="n1",member="n1"}', values: '1x100' }
       - { series: 'coolbeans_member_counts{job="c",instance="n1",member="n2"}', values: '1x100' }
       - { series: 'coolbeans_member_counts{job="c",instance="n1",member="n3"}', values: '1x100' }
-    alert_rule_test:
-      - { eval_time: 40m, alertname: CoolbeansNoLeader, exp_alerts: [] }
-      - { eval_time: 40m, alertname: CoolbeansNoFailureLeft, exp_alerts: [] }
-      - { eval_time: 40m, alertname: CoolbeansMemberDoesNotCount, exp_alerts: [] }
+      - { series: 'up{job="c",instance="n1"}', values: '1x100' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '60x100' }
+      - { series: 'coolbeans_other_tubes_oldest_ready_job_age_seconds{job="c",instance="n1"}', values: '0x100' }
+      - { series: 'coolbeans_elections_total{job="c",instance="n1"}', values: '1x70 2x30' }
+      - { series: 'coolbeans_log_write_duration_seconds_sum{job="c",instance="n1"}', values: '0+1x100' }
+      - { series: 'coolbeans_log_write_duration_seconds_count{job="c",instance="n1"}', values: '0+1000x100' }
+      - { series: 'coolbeans_memory_bytes{job="c",instance="n1"}', values: '10x100' }
+      - { series: 'coolbeans_memory_limit_bytes{job="c",instance="n1"}', values: '100x100' }
+      - { series: 'coolbeans_certificate_expiry_timestamp_seconds{job="c",instance="p1"}', values: '2678400x100' }
+      - { series: 'coolbeans_proxy_attached{job="c",instance="p1"}', values: '1x100' }
+      - { series: 'coolbeans_proxy_commands_total{job="c",instance="p1",command="put",answer="OUT_OF_MEMORY"}', values: '0x100' }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 40m, exp_samples: [] }
   - name: one member is gone, then the leader too
     interval: 30s
     input_series:
@@ -59,3 +68,38 @@ tests:
           - { labels: '{alertname="CoolbeansLag"}', value: 1 }
           - { labels: '{alertname="CoolbeansJobsBuried"}', value: 1 }
           - { labels: '{alertname="CoolbeansTubeNeverEmpty"}', value: 1 }
+  - name: old jobs, strained hosts and proxies
+    interval: 30s
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x100' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '0+30x100' }
+      - { series: 'coolbeans_other_tubes_oldest_ready_job_age_seconds{job="c",instance="n1"}', values: '0+30x100' }
+      - { series: 'coolbeans_elections_total{job="c",instance="n1"}', values: '0+1x100' }
+      - { series: 'coolbeans_log_write_duration_seconds_sum{job="c",instance="n1"}', values: '0+50x100' }
+      - { series: 'coolbeans_log_write_duration_seconds_count{job="c",instance="n1"}', values: '0+1000x100' }
+      - { series: 'coolbeans_memory_bytes{job="c",instance="n1"}', values: '90x100' }
+      - { series: 'coolbeans_memory_limit_bytes{job="c",instance="n1"}', values: '100x100' }
+      - { series: 'coolbeans_certificate_expiry_timestamp_seconds{job="c",instance="p1"}', values: '2505600x100' }
+      - { series: 'coolbeans_proxy_attached{job="c",instance="p1"}', values: '0x100' }
+      - { series: 'coolbeans_proxy_commands_total{job="c",instance="p1",command="put",answer="OUT_OF_MEMORY"}', values: '0+1x100' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansJobTooOld"}', value: 2 }
+          - { labels: '{alertname="CoolbeansLeaderChangesOften"}', value: 1 }
+          - { labels: '{alertname="CoolbeansDiskSlow"}', value: 1 }
+          - { labels: '{alertname="CoolbeansMemoryGetsFull"}', value: 1 }
+          - { labels: '{alertname="CoolbeansCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="CoolbeansProxyCutOff"}', value: 1 }
+          - { labels: '{alertname="CoolbeansPutsFail"}', value: 1 }
+  - name: no node is left to say that none serves
+    interval: 30s
+    input_series:
+      - { series: 'up{job="c",instance="n1"}', values: '1x4 0x100' }
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x4 stale' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansNoLeader"}', value: 1 }

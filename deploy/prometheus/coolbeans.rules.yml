@@ -1,10 +1,11 @@
-# Alerts for a coolbeans cluster; scrape /metrics of every node (--http), with one job for each cluster. The state of the jobs is
+# Alerts for a coolbeans cluster; scrape /metrics of every node and proxy (--http), with one job for each cluster. Jobs are
 # the same on all nodes, so these take the greatest value of a cluster. alerts.test.yml shows each of them fire.
 groups:
   - name: coolbeans
     rules:
       - alert: CoolbeansNoLeader
-        expr: max by (job) (coolbeans_serving) == 0
+        # It looks back, so that it also fires when no node is left to be scraped.
+        expr: group by (job) (last_over_time(coolbeans_serving[1d]) and on (job) up) unless on (job) coolbeans_serving == 1
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -65,3 +66,50 @@ groups:
         annotations:
           summary: "The tube {{ $labels.tube }} has had more than 100 ready jobs for half an hour"
           description: "There are too few workers for it, or none."
+      - alert: CoolbeansJobTooOld
+        expr: >-
+          max by (job, tube) (coolbeans_tube_oldest_ready_job_age_seconds or coolbeans_other_tubes_oldest_ready_job_age_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
+          description: "Its tube is paused or has too few workers, or more urgent jobs keep passing it: look at 'coolbeans tubes'."
+      - alert: CoolbeansLeaderChangesOften
+        expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} keeps electing leaders"
+          description: "Members stall or lose each other. Run 'coolbeans doctor'."
+      - alert: CoolbeansDiskSlow
+        expr: rate(coolbeans_log_write_duration_seconds_sum[5m]) / rate(coolbeans_log_write_duration_seconds_count[5m]) > 0.025
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} for a durable write"
+          description: "Every command that changes a job waits for such a write on a majority of the members."
+      - alert: CoolbeansMemoryGetsFull
+        expr: coolbeans_memory_bytes / coolbeans_memory_limit_bytes > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
+          description: "Give it more, or lower body-cache and max-jobs."
+      - alert: CoolbeansCertificateExpires
+        expr: coolbeans_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Run 'coolbeans cluster renew', and install the new bundle there."
+      - alert: CoolbeansProxyCutOff
+        expr: coolbeans_proxy_attached == 0 and on (job) coolbeans_serving == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not reach the leader, its clients wait"
+          description: "Look at its log, and run 'coolbeans doctor' on its host."
+      - alert: CoolbeansPutsFail
+        expr: increase(coolbeans_proxy_commands_total{command="put",answer="OUT_OF_MEMORY"}[5m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} answers puts with OUT_OF_MEMORY"
+          description: "The cluster has reached max-jobs or max-bytes, or its disks are full."
