@@ -147,7 +147,11 @@ static void closed_server(void *ctx)
 
 static void stop(uv_signal_t *signal, int number)
 {
-    proxy_leave(signal->data, number);
+    struct proxy *p = signal->data;
+    if (p->phase == PROXY_SERVING) {
+        monitor_set_stopping(p->monitor);
+    }
+    proxy_leave(p, number);
 }
 
 static void drain(uv_signal_t *signal, int number)
@@ -201,6 +205,7 @@ static void end_turn(struct proxy *p)
             return;
         }
         if (p->phase == PROXY_GONE) {
+            monitor_close(p->monitor);
             server_destroy(p->server, closed_server, p);
         }
     }
@@ -310,6 +315,22 @@ static uint32_t clients_max(void)
     return limit < CB_CONNS_PER_SESSION_MAX ? (uint32_t)limit : CB_CONNS_PER_SESSION_MAX;
 }
 
+static void open_monitor(struct proxy *p)
+{
+    const struct monitor_config config = {
+        .http = p->options->http,
+        .name = p->name,
+        .nodes = p->options->nodes,
+        .n_nodes = p->options->n_nodes,
+        .clients_max = clients_max(),
+        .tls = p->tls,
+        .client_tls = p->client_tls,
+        .engine = p->engine,
+        .server = p->server,
+    };
+    p->monitor = monitor_open(&p->loop, &config);
+}
+
 static void warn_about(const struct proxy_options *o)
 {
     if (o->ignores_binlog) {
@@ -337,6 +358,7 @@ static void start(struct proxy *p)
     (void)snprintf(p->id, sizeof p->id, "%016" PRIx64, proxy_random_u64());
     create_upstream(p);
     create_engine(p);
+    open_monitor(p);
     start_handles(p);
     server_start(p->server, p->engine);
     proxy_take_over(p);

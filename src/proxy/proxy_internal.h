@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "proxy/engine/engine.h"
+#include "proxy/metrics/monitor.h"
 #include "proxy/proxy.h"
 #include "proxy/proxy_state.h"
 #include "proxy/server/server.h"
@@ -47,6 +48,7 @@ struct proxy {
     struct server *server;
     struct engine *engine;
     struct upstream *upstream;
+    struct monitor *monitor;
     struct rpc *rpc;
     struct tls *tls;        /* in the cluster; NULL: none */
     struct tls *client_tls; /* of --listen-tls; NULL: none */
