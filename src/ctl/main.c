@@ -7,6 +7,8 @@
 #include "ctl/ctl_dev.h"
 #include "ctl/ctl_members.h"
 #include "ctl/ctl_status.h"
+#include "ctl/dashboard/dashboard.h"
+#include "ctl/jobs/ctl_jobs.h"
 
 /* A row without a name is the heading, in --help, of the rows below it. */
 static const struct {
@@ -19,6 +21,22 @@ static const struct {
     {"cluster", cluster_main, "make the certificates and settings of a cluster, as bundles"},
     {"install", cluster_install_main, "put a bundle in place and start the daemons"},
     {"bench", ctl_bench_main, "load a server, and show what that took"},
+
+    {.help = "Seeing jobs"},
+    {"tubes", ctl_tubes_main, "show the tubes and how many jobs they hold"},
+    {"jobs", ctl_jobs_main, "list the jobs of a tube"},
+    {"show", ctl_show_main, "show one job with its body"},
+    {"top", ctl_top_main, "watch the busiest tubes"},
+    {"tail", ctl_tail_main, "watch jobs as they are put"},
+    {"dashboard", ctl_dashboard_main, "see and steer the jobs in a browser"},
+
+    {.help = "Steering jobs"},
+    {"put", ctl_put_main, "put a job"},
+    {"delete", ctl_delete_main, "delete jobs"},
+    {"kick", ctl_kick_main, "make buried or delayed jobs ready"},
+    {"bury", ctl_bury_main, "set jobs aside"},
+    {"pause", ctl_pause_main, "hold the jobs of a tube back for a while"},
+    {"clear", ctl_clear_main, "delete the jobs of a tube"},
 
     {.help = "Running a cluster"},
     {"status", ctl_status_main, "show the members of a cluster and what it survives"},
