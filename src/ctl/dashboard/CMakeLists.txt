@@ -9,6 +9,6 @@ endforeach()
 file(GENERATE OUTPUT generated/ctl/dashboard/dashboard_page.h CONTENT "${arrays}")
 
 cb_library(ctl_dashboard
-  SOURCES dashboard.c dashboard_api.c
+  SOURCES dashboard.c dashboard_api.c dashboard_guard.c
   LINK ctl_jobs cb_http)
 target_include_directories(ctl_dashboard PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)

@@ -149,7 +149,7 @@ static enum ctl_exit run_jobs(struct ctl_job_run *r)
         cb_buf_printf(&r->out, "],\"next\":%" PRIu64 "}\n", query.from);
     } else if (query.from != 0) {
         ctl_job_flush(r);
-        fprintf(stderr, "The next page: --from %" PRIu64 ". All jobs: --limit 0.\n", query.from);
+        fprintf(stderr, "The next page: --start %" PRIu64 ". All jobs: --limit 0.\n", query.from);
     }
     return CTL_EXIT_DONE;
 }
@@ -174,7 +174,7 @@ int ctl_jobs_main(int argc, char **argv)
                      .help = "oldest, newest, or priority: the next 10000 that workers get"},
                     {CTL_JOB_OPTION("limit", NUMBER, limit, "N"), .short_name = 'n', .def = "50",
                      .help = "so many jobs; 0: all"},
-                    {CTL_JOB_OPTION("from", NUMBER, from, "N"),
+                    {CTL_JOB_OPTION("start", NUMBER, from, "N"),
                      .help = "go on where the page before ended"},
                     {CTL_JOB_OPTION("body", SIZE, body_bytes, "SIZE"), .def = "200",
                      .max = CB_JOB_SIZE_MAX, .help = "so many bytes of each body"}},

@@ -1,0 +1,1 @@
+cb_test(test_jobs_page SOURCES test_jobs_page.c LINK nd_jobs ctl_jobs cb_test_jsm)

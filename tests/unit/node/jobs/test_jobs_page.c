@@ -1,0 +1,111 @@
+/* Proves that pages miss no tube while others end, that they wait for bodies on the disk, and
+ * that a query out of range is refused. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "ctl/jobs/ctl_tubes.h"
+#include "node/jobs/jobs_page.h"
+#include "support/jsm_script.h"
+#include "support/jsm_store.h"
+
+#define LONG "0123456789012345678901234567890123456789012345678901234567890123456789"
+
+static uint64_t add_page(struct ctl_tubes *tubes, struct jsm_script *s, uint64_t from)
+{
+    const struct proposer_reading now = {.machine = jsm_script_machine(s)};
+    struct wire_tube_page *page = ctl_tubes_add_page(tubes);
+    struct cb_buf bytes = CB_BUF_NULL;
+    jobs_page_of_tubes(&now, &(struct wire_tube_query){.from = from}, &bytes);
+    assert_int_equal(wire_tube_page_decode(page, cb_buf_span(&bytes)), WIRE_OK);
+    cb_buf_fini(&bytes);
+    return page->next;
+}
+
+static void a_tube_that_ends_between_pages_hides_no_other(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct ctl_tubes tubes = {0};
+    const unsigned n = WIRE_PAGE_ROWS_MAX + 10;
+    for (unsigned i = 1; i < n; i++) {
+        char line[32];
+        (void)snprintf(line, sizeof(line), "c1> watch t%u", i);
+        jsm_script_run(s, line);
+    }
+    uint64_t next = add_page(&tubes, s, 0);
+    jsm_script_run(s, "c1> ignore t3");
+    assert_int_equal(add_page(&tubes, s, next), 0);
+    ctl_tubes_join_pages(&tubes);
+    assert_int_equal(tubes.n, n - 1);
+    assert_null(ctl_tubes_find(&tubes, cb_span_str("t3")));
+    ctl_tubes_fini(&tubes);
+    jsm_script_destroy(s);
+}
+
+static enum proposer_body
+from_disk(void *has_come, const struct proposer_body_ask *ask, struct cb_span *out)
+{
+    *out = cb_span_str(LONG);
+    return ask->job == 1       ? PROPOSER_BODY_GONE
+           : *(bool *)has_come ? PROPOSER_BODY_HERE
+                               : PROPOSER_BODY_COMES;
+}
+
+static void a_page_waits_for_bodies_without_the_machine(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct jsm_store store = {0};
+    jsm_script_run(s, "c1> put 1 0 60 " LONG);
+    jsm_script_run(s, "c1> put 1 9 60 " LONG);
+    jsm_script_run(s, "+2; c1> put 1 0 60 young");
+    jsm_store_drain(&store, jsm_script_machine(s));
+    struct jsm *m = jsm_store_load_keeping(&store, 1);
+    const struct proposer_reading now = {.machine = m, .elapsed_ns = CB_NS_PER_S};
+    const struct wire_job_query q = {.tube = "default", .body_bytes = 4, .min_age_ms = 3000};
+    struct jobs_page page = {0};
+    assert_true(jobs_page_fill(&page, &now, &q));
+    jsm_destroy(m);
+    assert_false(jobs_page_fetch(&page, from_disk, &(bool){false}));
+    assert_true(jobs_page_fetch(&page, from_disk, &(bool){true}));
+    assert_int_equal(page.rows.n_jobs, 2);
+    assert_int_equal(page.rows.jobs[0].body.len, 0);
+    assert_true(cb_span_eq(page.rows.jobs[1].body, cb_span_str("0123")));
+    assert_int_equal(page.rows.jobs[1].left_ms, 6000);
+    jobs_page_fini(&page);
+    jsm_store_fini(&store);
+    jsm_script_destroy(s);
+}
+
+static void queries_out_of_range_are_refused(void **state)
+{
+    (void)state;
+    static const struct wire_job_query bad[] = {
+        {.tube = ""},
+        {.tube = "a b"},
+        {.tube = "a", .state = WIRE_JOB_BURIED + 1},
+        {.tube = "a", .order = WIRE_ORDER_PRIORITY + 1},
+        {.tube = "a", .limit = WIRE_PAGE_ROWS_MAX + 1},
+    };
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        struct cb_buf bytes = CB_BUF_NULL;
+        struct wire_job_query q;
+        wire_job_query_encode(&bad[i], &bytes);
+        assert_int_not_equal(wire_job_query_decode(&q, cb_buf_span(&bytes)), WIRE_OK);
+        cb_buf_fini(&bytes);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_tube_that_ends_between_pages_hides_no_other),
+        cmocka_unit_test(a_page_waits_for_bodies_without_the_machine),
+        cmocka_unit_test(queries_out_of_range_are_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
