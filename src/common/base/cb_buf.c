@@ -18,6 +18,28 @@ void cb_buf_fini(struct cb_buf *b)
     *b = CB_BUF_NULL;
 }
 
+/* Leaves the bytes at the front, with room for `len` more. */
+static void grow(struct cb_buf *b, size_t len)
+{
+    size_t used = cb_buf_len(b);
+    size_t cap = b->cap < BUF_CAP_MIN ? BUF_CAP_MIN : b->cap;
+    while (cap - used < len) {
+        CB_ASSERT(cap <= SIZE_MAX / 2);
+        cap *= 2;
+    }
+    if (b->start == 0 && used > b->cap / 2) {
+        b->base = cb_realloc(b->base, cap); /* a large block is remapped, not copied */
+    } else {
+        uint8_t *base = cb_malloc(cap);
+        if (used > 0) {
+            memcpy(base, b->base + b->start, used);
+        }
+        cb_free(b->base);
+        b->base = base;
+    }
+    b->cap = cap;
+}
+
 uint8_t *cb_buf_reserve(struct cb_buf *b, size_t len)
 {
     if (b->base == NULL && len == 0) {
@@ -31,18 +53,7 @@ uint8_t *cb_buf_reserve(struct cb_buf *b, size_t len)
     if (b->start >= used && b->cap - used >= len) {
         memmove(b->base, b->base + b->start, used);
     } else {
-        size_t cap = b->cap < BUF_CAP_MIN ? BUF_CAP_MIN : b->cap;
-        while (cap - used < len) {
-            CB_ASSERT(cap <= SIZE_MAX / 2);
-            cap *= 2;
-        }
-        uint8_t *base = cb_malloc(cap);
-        if (used > 0) {
-            memcpy(base, b->base + b->start, used);
-        }
-        cb_free(b->base);
-        b->base = base;
-        b->cap = cap;
+        grow(b, len);
     }
     b->start = 0;
     b->end = used;

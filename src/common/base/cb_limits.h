@@ -45,9 +45,13 @@
 #define CB_RESULT_BYTES_UNACKED_MAX (64 * CB_MIB)
 
 /* --- log entries --- */
-/* A batch is closed here; a larger job is alone in its own. The log in memory holds 2,048 to 3,072
- * entries (trailing and threshold below), so this bounds it for small jobs: 48 MiB (ADR 5). */
+/* An entry of many requests is closed here. The log in memory holds 2,048 to 3,072 entries
+ * (trailing and threshold below), so this bounds it for small jobs: 48 MiB (ADR 5). */
 #define CB_ENTRY_SIZE_SOFT (16 * CB_KIB)
+/* An entry or a stream message with fewer items than CB_BATCH_FEW may grow to CB_BATCH_SIZE_LARGE,
+ * so that large jobs share a write too. A job that is larger still travels alone. */
+#define CB_BATCH_FEW 32
+#define CB_BATCH_SIZE_LARGE (256 * CB_KIB)
 #define CB_ENTRY_SIZE_MAX (CB_JOB_SIZE_MAX + 64 * CB_KIB)
 #define CB_ENTRY_COMMANDS_MAX 4096
 /* An entry that is not full waits while so many are on their way: each costs every node a write. */

@@ -76,3 +76,8 @@ struct wire_read_result *wire_to_proxy_add_read(struct wire_to_proxy *m)
 {
     return WIRE_ARRAY_ADD(m, reads);
 }
+
+size_t wire_queue_size_soft(uint32_t items)
+{
+    return items < CB_BATCH_FEW ? CB_BATCH_SIZE_LARGE : CB_STREAM_MESSAGE_SOFT;
+}

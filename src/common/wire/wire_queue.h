@@ -270,4 +270,7 @@ void wire_to_proxy_encode(const struct wire_to_proxy *m, struct cb_buf *out);
 CB_MUST_USE enum wire_error wire_to_node_decode(struct wire_to_node *m, struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_to_proxy_decode(struct wire_to_proxy *m, struct cb_span bytes);
 
+/* The size at which a sender closes a message that has so many requests or results. */
+size_t wire_queue_size_soft(uint32_t items);
+
 #endif

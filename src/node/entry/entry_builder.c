@@ -22,7 +22,7 @@ void entry_builder_reset(struct entry_builder *b)
 {
     b->n_items = 0;
     cb_buf_clear(&b->bytes);
-    cb_buf_shrink(&b->bytes, 2 * CB_ENTRY_SIZE_SOFT);
+    cb_buf_shrink(&b->bytes, CB_BATCH_SIZE_LARGE);
     memset(cb_buf_reserve(&b->bytes, ENTRY_HEADER_SIZE), 0, ENTRY_HEADER_SIZE);
     cb_buf_commit(&b->bytes, ENTRY_HEADER_SIZE);
 }

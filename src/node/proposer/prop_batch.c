@@ -188,7 +188,11 @@ static bool has_room(const struct proposer *p, size_t len, bool alone)
     if (entry_builder_count(&p->builder) >= CB_ENTRY_COMMANDS_MAX) {
         return false;
     }
-    return alone || entry_builder_size(&p->builder) + len <= CB_ENTRY_SIZE_SOFT;
+    /* A member of the first release bounds its log in entries, whatever their size. */
+    bool may_be_large =
+        jsm_level(p->machine) > JSM_LEVEL_FIRST && entry_builder_count(&p->builder) < CB_BATCH_FEW;
+    size_t limit = may_be_large ? CB_BATCH_SIZE_LARGE : CB_ENTRY_SIZE_SOFT;
+    return alone || entry_builder_size(&p->builder) + len <= limit;
 }
 
 /* Round robin over the sessions; who is next when the entry is full is first in the next one. */
@@ -291,7 +295,7 @@ static bool propose(struct proposer *p, uint64_t now_ns)
     return false;
 }
 
-/* What waits would close an entry by its size. */
+/* So much waits that it is worth a write of its own. */
 static bool fills_an_entry(const struct proposer *p)
 {
     size_t sum = 0;

@@ -64,7 +64,7 @@ static size_t add_results(struct proposer *p,
 {
     bool any_is_away = false;
     uint64_t last = jsm_session_last_result(from);
-    while (st->cursor < last && size < CB_STREAM_MESSAGE_SOFT) {
+    while (st->cursor < last && size < wire_queue_size_soft(p->message.n_results)) {
         struct jsm_result r;
         if (!jsm_session_result(from, st->cursor + 1, &r)) {
             st->cursor++;

@@ -82,25 +82,25 @@ static void add_attach(struct engine *e, struct wire_to_node *m)
     };
 }
 
-static size_t add_requests(struct engine *e, struct wire_to_node *m)
+static void add_requests(struct engine *e, struct wire_to_node *m)
 {
     struct engine_link *l = &e->link;
     size_t size = 0;
-    while (has_requests(e) && size < CB_STREAM_MESSAGE_SOFT) {
+    while (has_requests(e)) {
         const struct engine_request *r = engine_queue_get(&e->queue, l->next_send);
         size_t more = ITEM_OVERHEAD + r->wire.tube.len + r->wire.body.len;
-        if (size > 0 && size + more > CB_STREAM_MESSAGE_SOFT) {
+        if (size > 0 && size + more > wire_queue_size_soft(m->n_requests)) {
             break; /* a larger one goes alone */
         }
         *wire_to_node_add_request(m) = r->wire;
         size += more;
         l->next_send++;
     }
-    return size;
 }
 
-static void add_reads(struct engine *e, struct wire_to_node *m, size_t size)
+static void add_reads(struct engine *e, struct wire_to_node *m)
 {
+    size_t size = 0; /* a share of their own: a run of large puts must not keep them waiting */
     while (has_reads(e) && size < CB_STREAM_MESSAGE_SOFT) {
         struct engine_read *r =
             CB_CONTAINER(cb_list_first(&e->reads_unsent), struct engine_read, link);
@@ -148,7 +148,8 @@ void engine_send(struct engine *e)
     wire_to_node_clear(m);
     m->seq = ++l->seq;
     if (is_attached(e)) {
-        add_reads(e, m, add_requests(e, m));
+        add_requests(e, m);
+        add_reads(e, m);
         add_counts(e, m);
         add_conns(e, m);
         add_ack(e, m);

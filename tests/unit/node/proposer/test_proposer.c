@@ -118,7 +118,39 @@ static void what_arrives_meanwhile_shares_an_entry(void **state)
     assert_int_equal(desk_count_results(&b), 98);
 }
 
-static void a_large_job_is_alone(void **state)
+/* Sends `count` puts in one message; how many items the first entry of them has. */
+static uint32_t items_in_first_entry(uint64_t *number, uint32_t count, size_t body_len)
+{
+    static const char body[CB_BATCH_SIZE_LARGE];
+    struct wire_request *r = cb_calloc(count, sizeof *r);
+    for (uint32_t i = 0; i < count; i++) {
+        r[i] = (struct wire_request){.number = ++*number, .conn = 1, .op = WIRE_OP_PUT, .ttr = 1};
+        r[i].body = cb_span(body, body_len);
+    }
+    unsigned first = d.n_log;
+    struct entry_header h;
+    desk_send(&d, &a, &(struct wire_to_node){.requests = r, .n_requests = count});
+    desk_apply_all(&d);
+    cb_free(r);
+    return desk_entry(&d, first, &h).n_items;
+}
+
+static void few_large_jobs_share_an_entry(void **state)
+{
+    (void)state;
+    uint64_t number = 1;
+    desk_serve(&d, 3);
+    proposer_raise_level(d.p, JSM_LEVEL_INDEXED);
+    desk_join(&d, &a, "p1");
+    desk_request(&d, &a, number, NULL);
+    desk_apply_all(&d);
+    assert_int_equal(items_in_first_entry(&number, 6, 65000), 4);
+    assert_int_equal(items_in_first_entry(&number, 50, 1000), CB_BATCH_FEW);
+    assert_in_range(items_in_first_entry(&number, 200, 100), 100, CB_ENTRY_SIZE_SOFT / 100);
+    assert_int_equal(items_in_first_entry(&number, 2, CB_BATCH_SIZE_LARGE), 1);
+}
+
+static void a_large_job_is_alone_at_the_first_level(void **state)
 {
     (void)state;
     desk_serve(&d, 3);
@@ -480,7 +512,8 @@ int main(void)
         T(a_request_is_answered),
         T(one_client_never_waits),
         T(what_arrives_meanwhile_shares_an_entry),
-        T(a_large_job_is_alone),
+        T(a_large_job_is_alone_at_the_first_level),
+        T(few_large_jobs_share_an_entry),
         T(sessions_take_turns),
         T(a_full_queue_is_not_read),
         T(idle_is_silent),

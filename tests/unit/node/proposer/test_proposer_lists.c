@@ -206,7 +206,7 @@ static void whole_for_who_takes_no_parts(void **state)
 static void one_large_body_in_a_message(void **state)
 {
     (void)state;
-    static char body[2 * CB_STREAM_MESSAGE_SOFT];
+    static char body[CB_BATCH_SIZE_LARGE];
     memset(body, 'x', sizeof body - 1);
     desk_request(&d, &a, 2, body);
     desk_apply_all(&d);
