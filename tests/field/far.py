@@ -38,6 +38,8 @@ def a_far_member_joins_and_takes_the_largest_job(net):
     lab.check(took > 6, "the network is not slow")
     client.watch_only(["large"])
     lab.equal(client.reserve(5), (job, body), "the job")
+    after = time.monotonic() - begun - took
+    lab.check(after < 0.7 * took, f"the next commands took {after:.1f} s: the job has crossed the link twice")
 
 
 lab.main([a_far_member_joins_and_takes_the_largest_job])

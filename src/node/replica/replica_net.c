@@ -13,6 +13,8 @@ _Static_assert(CB_ENTRY_SIZE_MAX <= CB_LINK_FRAME_MAX / 2, "an entry fits into a
 
 /* With less on its way what is sent again costs nothing. */
 #define TRAVELS_MIN (64 * CB_KIB)
+/* Once slow entries have arrived, their member has so long to write them and to answer. */
+#define ANSWER_MS 1000
 
 static struct replica_net *net_of(struct raft_io *io)
 {
@@ -68,16 +70,24 @@ static struct replica_net_sent *sent_to(struct replica_net *n, uint64_t member)
 
 /* libraft sends all that a member has not confirmed again with each heartbeat in which it hears
  * nothing of it. Over a slow network that would be most of what travels. How many of the first
- * entries are on their way: they arrive, or the connection ends. */
-static unsigned count_travelling(struct replica_net *n, const struct raft_message *m)
+ * entries are on their way: they arrive, or the connection ends. With `*have_arrived` it is the
+ * answer that is still on its way. */
+static unsigned
+count_travelling(struct replica_net *n, const struct raft_message *m, bool *have_arrived)
 {
     const struct raft_append_entries *a = &m->append_entries;
-    const struct replica_net_sent *s = sent_to(n, m->server_id);
+    struct replica_net_sent *s = sent_to(n, m->server_id);
     if (s->member != m->server_id || s->term != a->term || s->last <= a->prev_log_index) {
         return 0;
     }
     struct link_travel t = link_travel_to(n->link, m->server_id);
-    if (t.connection == 0 || t.connection != s->connection || t.bytes < TRAVELS_MIN) {
+    if (t.connection == 0 || t.connection != s->connection) {
+        return 0;
+    }
+    *have_arrived = t.bytes < TRAVELS_MIN;
+    if (!*have_arrived) {
+        s->answer_by_ms = uv_now(n->loop) + ANSWER_MS;
+    } else if (uv_now(n->loop) >= s->answer_by_ms) {
         return 0;
     }
     uint64_t count = s->last - a->prev_log_index;
@@ -87,11 +97,13 @@ static unsigned count_travelling(struct replica_net *n, const struct raft_messag
 static void note_sent(struct replica_net *n, const struct raft_message *m)
 {
     const struct raft_append_entries *a = &m->append_entries;
-    *sent_to(n, m->server_id) = (struct replica_net_sent){
+    struct replica_net_sent *s = sent_to(n, m->server_id);
+    *s = (struct replica_net_sent){
         .member = m->server_id,
         .connection = link_travel_to(n->link, m->server_id).connection,
         .term = a->term,
         .last = a->prev_log_index + a->n_entries,
+        .answer_by_ms = s->answer_by_ms,
     };
 }
 
@@ -102,9 +114,13 @@ static bool send_append(struct replica_net *n,
                         link_sent_cb cb)
 {
     const struct raft_append_entries *a = &m->append_entries;
-    unsigned travelling = count_travelling(n, m);
+    bool have_arrived = false;
+    unsigned travelling = count_travelling(n, m, &have_arrived);
     if (travelling > 0 && travelling == a->n_entries) {
-        return false;
+        /* While bytes arrive the member knows that its leader is there; after that it is told. */
+        struct raft_message heartbeat = *m;
+        heartbeat.append_entries.n_entries = 0;
+        return have_arrived && send_append(n, req, &heartbeat, cb);
     }
     unsigned count = count_messages(a, travelling);
     struct link_message *messages = cb_calloc(count, sizeof messages[0]);
@@ -186,6 +202,9 @@ on_message(struct replica_net *n, uint64_t from, const char *address, struct cb_
     }
     if (m.type == RAFT_REQUEST_VOTE && m.request_vote.candidate_id != from) {
         return false; /* it would be voted for another */
+    }
+    if (m.type == RAFT_APPEND_ENTRIES_RESULT && m.append_entries_result.rejected > 0) {
+        sent_to(n, from)->answer_by_ms = 0; /* it needs them again */
     }
     m.server_id = from;
     m.server_address = address;

@@ -27,6 +27,7 @@ struct replica_net_sent {
     uint64_t connection; /* on which */
     raft_term term;      /* in which */
     raft_index last;
+    uint64_t answer_by_ms; /* they were slow to arrive: until then they are not sent again */
 };
 
 struct replica_net {

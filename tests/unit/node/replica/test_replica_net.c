@@ -17,6 +17,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
+#include "node/link/link_travel.h"
 #include "node/replica/replica_net.h"
 #include "node/replica/replica_wire.h"
 #include "support/seed.h"
@@ -302,6 +303,21 @@ static void what_travels_is_not_sent_again(void **state)
         replica_wire_free(&got);
     }
     run_until(p, s[0].called == 1 && s[2].called == 1);
+
+    /* All have arrived: heartbeats go while the answer may still come, then the entries again. */
+    struct replica_net *net = &p->m[0].net;
+    struct replica_net_sent *sent = &net->sent[CB_RAFT_CONF_MAX - 1];
+    assert_true(sent->member == 2 && sent->answer_by_ms > 0);
+    run_until(p, link_travel_to(net->link, 2).bytes == 0);
+    m.append_entries.n_entries = 1;
+    for (unsigned is_late = 0; is_late < 2; is_late++) {
+        sent->answer_by_ms = uv_now(&p->loop) + 1 - is_late;
+        assert_int_equal(send_to(p, &s[0], &m), 0);
+        read_message(p, &r, &got);
+        assert_int_equal(got.append_entries.n_entries, is_late);
+        replica_wire_free(&got);
+        run_until(p, s[0].called == 1);
+    }
     link_decoder_fini(&r.decoder);
     replica_wire_free(&first);
     replica_wire_free(&m);
