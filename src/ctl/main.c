@@ -8,6 +8,7 @@
 #include "ctl/ctl_members.h"
 #include "ctl/ctl_status.h"
 #include "ctl/dashboard/dashboard.h"
+#include "ctl/doctor/doctor.h"
 #include "ctl/jobs/ctl_jobs.h"
 
 /* A row without a name is the heading, in --help, of the rows below it. */
@@ -40,6 +41,10 @@ static const struct {
 
     {.help = "Running a cluster"},
     {"status", ctl_status_main, "show the members of a cluster and what it survives"},
+    {"doctor", doctor_main, "find what is wrong with members and proxies, and what mends it"},
+    {"can-stop", doctor_can_stop_main, "say whether the cluster can do without a member now"},
+    {"stop-safely", doctor_stop_main, "stop or restart a member so that clients do not notice"},
+    {"upgrade-plan", doctor_plan_main, "print the steps of an upgrade"},
 
     {.help = "Members"},
     {"members", ctl_members_main, "show who belongs to a cluster"},
