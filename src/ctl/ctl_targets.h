@@ -1,7 +1,7 @@
-/* Which nodes a command asks, and how patiently: --nodes HOST:PORT,... or the cluster of 'coolbeans
- * dev' in --dir.
+/* Which nodes a command asks, as whom, and how patiently: --nodes HOST:PORT,..., the cluster of
+ * 'coolbeans dev' in --dir, or the nodes that came with the operator's certificate.
  *
- * Owns:     nothing.
+ * Owns:     the operator's credentials, until the process ends.
  * Threads:  one.
  * Errors:   an exit status and one line in `error`. */
 #ifndef CB_CTL_CTL_TARGETS_H
@@ -22,7 +22,12 @@ struct ctl_targets {
     uint64_t patience_ns;
 };
 
-/* Either may be NULL; without both it is the default --dir. 0: there are some. */
+/* From now on every gRPC client shows the operator's certificate, if there is one: that in
+ * $COOLBEANS_IDENTITY, the user's, or the host's. */
+CB_MUST_USE bool ctl_targets_use_identity(struct cb_buf *error);
+
+/* Either may be NULL. Without both: the nodes of $COOLBEANS_IDENTITY, of the default --dir, or of
+ * the installed certificate. Uses the identity, except for a --dir. 0: there are some. */
 CB_MUST_USE int
 ctl_targets_find(struct ctl_targets *t, const char *dir, const char *nodes, struct cb_buf *error);
 
