@@ -84,7 +84,7 @@ def port_in_use(options):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         expect_refusal(options, node_words(directory, ports=[port, free_port(), free_port()]), str(port))
-        expect_refusal(options, ["--nodes", "127.0.0.1:1", "-l", "127.0.0.1", "-p", port], str(port),
+        expect_refusal(options, ["--nodes", f"127.0.0.1:{port}", "-l", "127.0.0.1", "-p", port], str(port),
                        program="coolbeans-proxy")
     check(not list(directory.glob("**/data.mdb")), "the node wrote to its directory before it had its port")
 

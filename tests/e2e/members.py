@@ -4,6 +4,7 @@ lost its directory is refused under its old id and replaced. Proxies that were t
 
 import shutil
 import signal
+import socket
 import subprocess
 import time
 
@@ -144,7 +145,10 @@ def a_lost_directory_is_replaced(options):
 
 def what_cannot_be_is_refused(options):
     with Cluster(options, "refused") as c:
-        check("no node answers" in c.run("add", "n4=127.0.0.1:1", code=1), "an address where nobody is")
+        with socket.socket() as nobody:
+            nobody.bind(("127.0.0.1", 0))  # and does not listen
+            said = c.run("add", f"n4=127.0.0.1:{nobody.getsockname()[1]}", code=1)
+        check("no node answers" in said, "an address where nobody is")
         check("there is no member" in c.run("remove", "n9", code=1), "a name that nobody has")
         leader = c.leader()
         dead, alive = (n for n in c.first if n != leader)
