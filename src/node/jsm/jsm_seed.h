@@ -1,0 +1,28 @@
+/* Jobs from one machine to another, outside of any log: for backups, imports and recovery.
+ *
+ * A seeded machine has no sessions and no history. Its records are ordinary ones, so it can be the
+ * state that a new cluster starts from.
+ * Owns:     nothing.
+ * Threads:  as jsm.h.
+ * Errors:   none; the caller has checked what it seeds. */
+#ifndef CB_NODE_JSM_JSM_SEED_H
+#define CB_NODE_JSM_JSM_SEED_H
+
+#include "node/jsm/jsm.h"
+
+/* A machine that has applied one empty entry, at `index` and `stamp_ns`. */
+struct jsm *
+jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id, uint64_t body_cache);
+/* Ids rise from call to call, and stay below `next_id`. The age is at most the stamp. A reserved job becomes ready, since nobody
+ * holds it here. A tube's buried jobs are kicked in the order of their `rank`, which no two share. */
+void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
+/* After the jobs: a tube that has none does not exist, and is not paused. */
+void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds);
+
+/* The rank of a buried job. */
+uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id);
+/* The id of the job whose body is stored under `key`; 0 for other records. Once that record is
+ * loaded the job can be read, also before jsm_load_done. */
+uint64_t jsm_seed_body_id(struct cb_span key);
+
+#endif

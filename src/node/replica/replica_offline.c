@@ -1,0 +1,126 @@
+#include "node/replica/replica_offline.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/base/cb_bytes.h"
+#include "node/log/log_uv.h"
+#include "node/log/log_vote.h"
+#include "node/replica/replica_frame.h"
+#include "node/replica/replica_internal.h"
+
+/* A snapshot in the log (replica_snapshot.c) has an index and a length before its marker. */
+#define MARKER_AT (8 + 4)
+#define MEMBERS_AT (MARKER_AT + REPLICA_MARKER_SIZE)
+
+static bool read_members(struct cb_span bytes, struct replica_remains *out)
+{
+    const struct raft_buffer buf = {(void *)(uintptr_t)bytes.ptr, bytes.len}; /* it only reads */
+    struct raft_configuration conf;
+    if (raft_configuration_decode(&buf, &conf) != 0) {
+        return false;
+    }
+    out->n_members = conf.n < CB_CLUSTER_NODES_MAX ? conf.n : CB_CLUSTER_NODES_MAX;
+    for (size_t i = 0; i < out->n_members; i++) {
+        replica_member_of(&conf.servers[i], &out->members[i]);
+    }
+    raft_configuration_close(&conf);
+    return true;
+}
+
+/* False also when entries between the state and the log are gone. */
+static bool read_base(const struct log_base *base, uint64_t applied, struct replica_remains *out)
+{
+    struct cb_span b = base->bytes;
+    uint64_t needed;
+    *out = (struct replica_remains){.last = {base->index, base->term}};
+    return base->index == 0 ||
+           (b.len > MEMBERS_AT &&
+            replica_marker_read(cb_span(b.ptr + MARKER_AT, REPLICA_MARKER_SIZE), &needed) &&
+            needed <= applied &&
+            read_members(cb_span(b.ptr + MEMBERS_AT, b.len - MEMBERS_AT), out));
+}
+
+static void on_disk_failed(void *data, const char *sentence)
+{
+    (void)data;
+    cb_die("%s", sentence);
+}
+
+bool replica_offline_read(const char *folder,
+                          uint64_t applied,
+                          replica_replay_fn replay,
+                          void *data,
+                          struct replica_remains *out,
+                          char sentence[static LOG_SENTENCE_MAX])
+{
+    const struct log_config config = {.failed = on_disk_failed};
+    struct log_disk *disk = log_uv_open(NULL, folder);
+    struct log *log = NULL;
+    struct log_loaded loaded;
+    bool is_open = log_open(disk, &config, &log, &loaded, sentence) == LOG_OK;
+    bool ok = is_open && read_base(log_get_base(log), applied, out);
+    for (size_t i = 0; ok && i < loaded.count; i++) {
+        const struct log_entry *e = &loaded.entries[i];
+        uint64_t index = loaded.first + i;
+        struct cb_span bytes;
+        out->last = (struct replica_mark){index, e->term};
+        if (e->kind == RAFT_CHANGE) {
+            ok = read_members(e->bytes, out);
+        } else if (e->kind == RAFT_COMMAND && index > applied) {
+            ok = replica_entry_frame_read(e->bytes, index, &bytes) && replay(data, index, bytes);
+        }
+    }
+    if (is_open && !ok) {
+        (void)snprintf(sentence, LOG_SENTENCE_MAX,
+                       "entry %" PRIu64 " is missing, damaged, or of a later release",
+                       out->last.index);
+    }
+    log_loaded_fini(&loaded);
+    if (log != NULL) {
+        log_destroy(log);
+    }
+    log_uv_close(disk);
+    return ok;
+}
+
+static void encode_base(const struct replica_member *self, uint64_t index, struct cb_buf *out)
+{
+    const struct replica_config config = {.members = self, .member_count = 1};
+    struct raft_configuration conf;
+    struct raft_buffer members;
+    uint8_t marker[REPLICA_MARKER_SIZE];
+    replica_configuration(&config, &conf);
+    CB_ASSERT(raft_configuration_encode(&conf, &members) == 0);
+    replica_marker_write(marker, index);
+    cb_put_u64(out, index);
+    cb_put_u32(out, sizeof(marker));
+    cb_buf_append(out, marker, sizeof(marker));
+    cb_buf_append(out, members.base, members.len);
+    raft_free(members.base);
+    raft_configuration_close(&conf);
+}
+
+bool replica_offline_found(const char *folder,
+                           const struct replica_member *self,
+                           struct replica_mark state,
+                           char sentence[static LOG_SENTENCE_MAX])
+{
+    struct log_disk *disk = log_uv_open(NULL, folder);
+    struct log_vote vote = {0};
+    struct cb_buf bytes = CB_BUF_NULL;
+    encode_base(self, state.index, &bytes);
+    const struct log_base base = {state.index, state.term, cb_buf_span(&bytes)};
+    int error = log_vote_store(disk, &vote, state.term, 0);
+    if (error != 0) {
+        (void)snprintf(sentence, LOG_SENTENCE_MAX, "cannot write " LOG_VOTE_FILE ": %s",
+                       strerror(error));
+    }
+    bool ok = error == 0 && log_create_behind(disk, &base, sentence);
+    if (vote.file != NULL) {
+        disk->ops->close(disk, vote.file);
+    }
+    cb_buf_fini(&bytes);
+    log_uv_close(disk);
+    return ok;
+}
