@@ -16,7 +16,7 @@ COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc"
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
         "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
         "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report"]
-PROXY = ["proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
+PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
 MAY_SEE = {
     "common/base": [],
     "common/sys": BASE,
@@ -57,6 +57,7 @@ MAY_SEE = {
     "node/report": COMMON + ["node/store", "node/link", "node/core", "node/members", "node/datadir", "node/upkeep",
                              "node/service", "node/metrics"],
     "proxy/server": BASE + ["common/sys", "common/tls", "proxy/protocol", "proxy/engine"],
+    "proxy/migrate": BASE + ["common/sys", "proxy/protocol"],
     "proxy/upstream": COMMON,
     "proxy/metrics": COMMON + ["proxy/protocol", "proxy/engine", "proxy/server"],
     # Composition: the only places that know everything of their daemon.
@@ -68,15 +69,21 @@ MAY_SEE = {
     "ctl/jobs": COMMON + ["ctl"],
     "ctl/doctor": COMMON + ["ctl"],
     "ctl/dashboard": COMMON + ["ctl/jobs"],
-    "ctl": COMMON + ["ctl/jobs", "ctl/dashboard", "ctl/doctor", "ctl/cluster", "ctl/bench"],
+    # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
+    "ctl/archive": BASE,
+    "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
+                           "node/datadir", "node/members", "node/roster"],
+    "ctl/backup": COMMON + ["ctl", "ctl/jobs", "ctl/archive", "ctl/offline"],
+    "ctl": COMMON + ["ctl/backup", "ctl/jobs", "ctl/dashboard", "ctl/doctor", "ctl/cluster", "ctl/bench"],
 }
 
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl", "ctl/jobs", "ctl/doctor"]),
+                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl", "ctl/jobs", "ctl/doctor", "ctl/backup"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
+    (r"zlib\.h", ["ctl/archive"]),
     (r"lmdb\.h", ["node/store"]),
     (r"grpc/.*", ["common/rpc"]),
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),

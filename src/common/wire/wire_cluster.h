@@ -81,6 +81,10 @@ struct wire_status {
     struct wire_arena *arena; /* decode only */
 };
 
+/* Within a node, backups ask under so many ids, from one on that no member has. */
+#define WIRE_BACKUP_IDS 16
+#define WIRE_BACKUP_ID_FIRST (UINT64_MAX - WIRE_BACKUP_IDS + 1)
+
 struct wire_state_request {
     uint64_t cluster;
     uint64_t id;

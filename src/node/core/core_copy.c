@@ -112,8 +112,8 @@ void core_copy_timer_fired(struct core *c)
     {
         struct copy *k = CB_CONTAINER(it, struct copy, link);
         if (!k->is_dropped && is_over(k, now)) {
-            cb_log(CB_LOG_WARN, "state.copy-ended", "member=%" PRIu64 " parts=%" PRIu64, k->member,
-                   k->parts);
+            cb_log(k->is_last ? CB_LOG_INFO : CB_LOG_WARN, "state.copy-ended",
+                   "member=%" PRIu64 " parts=%" PRIu64, k->member, k->parts);
             drop(k, CORE_STATE_UNKNOWN);
         }
     }

@@ -276,7 +276,8 @@ bool members_exchange(struct members *m,
 
 bool members_state_asked(struct members *m, const struct wire_state_request *q, void *call)
 {
-    if (m->view.replica == NULL || !is_other_member(&m->me, q->cluster, q->id)) {
+    bool may_ask = q->id >= WIRE_BACKUP_ID_FIRST || is_other_member(&m->me, q->cluster, q->id);
+    if (m->view.replica == NULL || !may_ask) {
         return false;
     }
     const struct core_state_ask ask = {.copy = q->copy, .part = q->part, .at_least = q->at_least};

@@ -67,18 +67,31 @@ void service_cluster_on_digests(void *ctx, struct rpc_call *call, struct cb_span
     exchange(ctx, PEERS_DIGESTS, call, request);
 }
 
-void service_cluster_on_state(void *ctx, struct rpc_call *call, struct cb_span request)
+static void
+ask_state(struct service *s, bool is_backup, struct rpc_call *call, struct cb_span request)
 {
-    struct service *s = ctx;
     struct wire_state_request q;
     enum wire_error error = wire_state_request_decode(&q, request);
     if (error != WIRE_OK) {
         refuse(s, call, error);
         return;
     }
+    if (is_backup) {
+        q.id = WIRE_BACKUP_ID_FIRST + q.id % WIRE_BACKUP_IDS;
+    }
     if (service_takes_call(s, call, q.cluster) && !s->source.state(s->source.data, &q, call)) {
         rpc_call_fail(call, RPC_PERMISSION_DENIED, "the state is for other members alone");
     }
+}
+
+void service_cluster_on_state(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    ask_state(ctx, false, call, request);
+}
+
+void service_cluster_on_backup(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    ask_state(ctx, true, call, request);
 }
 
 void service_state_reply(struct rpc_call *call, const struct wire_state_reply *m)

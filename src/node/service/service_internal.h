@@ -40,6 +40,7 @@ void service_cluster_on_identify(void *ctx, struct rpc_call *call, struct cb_spa
 void service_cluster_on_clock(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_digests(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_state(void *ctx, struct rpc_call *call, struct cb_span request);
+void service_cluster_on_backup(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_change(void *ctx, struct rpc_call *call, struct cb_span request);
 
 #endif
