@@ -234,7 +234,7 @@ static void write_bash(void)
     }
     cb_buf_append_str(&page,
                       "    esac\n    mapfile -t COMPREPLY < <(compgen $kind -W \"$words\" -- "
-                      "\"$word\")\n}\ncomplete -F _coolbeans coolbeans\n");
+                      "\"$word\")\n}\ncomplete -o filenames -F _coolbeans coolbeans\n");
     save("coolbeans.bash");
 }
 

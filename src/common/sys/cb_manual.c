@@ -115,12 +115,18 @@ static void put_operand_words(const char *operands, struct cb_buf *out)
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz-";
     for (const char *at = operands != NULL ? operands : ""; *at != '\0';) {
         size_t len = strspn(at, letters);
-        if (len > 0) {
+        if (len > 0 && at[0] != '-') {
             cb_buf_printf(out, "%.*s ", (int)len, at);
         }
         at += len;
         at += strcspn(at, letters);
     }
+}
+
+static bool takes_files(const struct cb_options *spec)
+{
+    const char *operands = spec->operands != NULL ? spec->operands : "";
+    return strstr(operands, "FILE") != NULL || strstr(operands, "BUNDLE") != NULL;
 }
 
 static void put_words(const struct cb_options *spec, struct cb_buf *out)
@@ -150,7 +156,7 @@ void cb_manual_bash(const struct cb_options *spec, struct cb_buf *out)
     }
     cb_buf_append_str(out, "        *) words='");
     put_words(spec, out);
-    cb_buf_append_str(out, "' ;;\n");
+    cb_buf_append_str(out, takes_files(spec) ? "' kind=-f ;;\n" : "' ;;\n");
 }
 
 /* Inside '...' and [...]. */
@@ -196,6 +202,10 @@ void cb_manual_zsh(const struct cb_options *spec, struct cb_buf *out)
         cb_buf_append(&name, "", 1);
         put_zsh_name(o, (const char *)cb_buf_span(&name).ptr, out);
         cb_buf_fini(&name);
+    }
+    if (takes_files(spec)) {
+        cb_buf_append_str(out, "            '*: :_files'\n");
+        return;
     }
     cb_buf_append_str(out, "            '*: :(");
     put_operand_words(spec->operands, out);
