@@ -279,6 +279,10 @@ jsm_read_reserve(const struct jsm *m, uint64_t session, uint64_t conn, uint64_t 
 /* Tubes in list order: i in [0, count). */
 uint32_t jsm_read_tube_count(const struct jsm *m);
 struct cb_span jsm_read_tube_name(const struct jsm *m, uint32_t i);
+/* For a walk over all tubes, which lookups by name would make several times as long. */
+void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out);
+/* When the oldest ready job of that tube was put (see jsm_read_oldest); JSM_NEVER: it has none. */
+uint64_t jsm_read_oldest_put_ns(const struct jsm *m, uint32_t i);
 uint32_t jsm_read_watched_count(const struct jsm *m, uint64_t session, uint64_t conn);
 struct cb_span
 jsm_read_watched_name(const struct jsm *m, uint64_t session, uint64_t conn, uint32_t i);

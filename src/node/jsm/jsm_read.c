@@ -37,12 +37,10 @@ static uint64_t left_ns(const struct jsm *m, uint64_t at_ns)
     return at_ns > m->now_ns ? at_ns - m->now_ns : 0;
 }
 
-bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_view *out)
+void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out)
 {
-    const struct jsm_tube *t = jsm_tube_find(m, name);
-    if (t == NULL) {
-        return false;
-    }
+    CB_ASSERT(i < m->n_tubes);
+    const struct jsm_tube *t = m->tubes[i];
     *out = (struct jsm_tube_view){
         .name = name_of(t),
         .urgent = t->n_urgent,
@@ -59,7 +57,15 @@ bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_vie
         .pause = t->pause,
         .pause_left_ns = t->pause > 0 ? left_ns(m, t->pause_until_ns) : 0,
     };
-    return true;
+}
+
+bool jsm_read_tube(const struct jsm *m, struct cb_span name, struct jsm_tube_view *out)
+{
+    const struct jsm_tube *t = jsm_tube_find(m, name);
+    if (t != NULL) {
+        jsm_read_tube_at(m, t->place, out);
+    }
+    return t != NULL;
 }
 
 void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_view *out)
