@@ -10,10 +10,13 @@
 #define N_STATES 4
 static const char *const state_names[N_STATES] = {"ready", "reserved", "delayed", "buried"};
 
+struct tube {
+    struct jsm_tube_view view;
+    uint64_t age_ns; /* of its oldest ready job */
+};
+
 struct tubes {
-    const struct jsm *machine;
-    uint64_t idle_ns;                              /* since its last entry */
-    struct jsm_tube_view named[METRICS_TUBES_MAX]; /* a heap: the one with the fewest jobs first */
+    struct tube named[METRICS_TUBES_MAX]; /* a heap: the one with the fewest jobs first */
     size_t n;
     uint64_t left_out;
     uint64_t others[N_STATES]; /* jobs in those */
@@ -35,8 +38,8 @@ static uint64_t size_of(const struct jsm_tube_view *v)
  * the same tubes each time. */
 static int compare(const void *pa, const void *pb)
 {
-    const struct jsm_tube_view *a = pa;
-    const struct jsm_tube_view *b = pb;
+    const struct jsm_tube_view *a = &((const struct tube *)pa)->view;
+    const struct jsm_tube_view *b = &((const struct tube *)pb)->view;
     if (size_of(a) != size_of(b)) {
         return size_of(a) < size_of(b) ? -1 : 1;
     }
@@ -56,33 +59,25 @@ static void sink(struct tubes *t)
         if (least == at) {
             return;
         }
-        struct jsm_tube_view moved = t->named[at];
+        struct tube moved = t->named[at];
         t->named[at] = t->named[least];
         t->named[least] = moved;
         at = least;
     }
 }
 
-static uint64_t oldest_ready_ns(const struct tubes *t, const struct jsm_tube_view *v)
-{
-    struct jsm_job_view job;
-    bool has_one = v->ready > 0 && jsm_read_oldest(t->machine, v->name, JSM_JOB_READY, &job);
-    return has_one ? job.age_ns + t->idle_ns : 0;
-}
-
-static void leave_out(struct tubes *t, const struct jsm_tube_view *v)
+static void leave_out(struct tubes *t, const struct tube *v)
 {
     uint64_t jobs[N_STATES];
-    states_of(v, jobs);
-    uint64_t age_ns = oldest_ready_ns(t, v);
-    t->others_age_ns = age_ns > t->others_age_ns ? age_ns : t->others_age_ns;
+    states_of(&v->view, jobs);
+    t->others_age_ns = v->age_ns > t->others_age_ns ? v->age_ns : t->others_age_ns;
     t->left_out++;
     for (size_t i = 0; i < N_STATES; i++) {
         t->others[i] += jobs[i];
     }
 }
 
-static void add(struct tubes *t, const struct jsm_tube_view *v)
+static void add(struct tubes *t, const struct tube *v)
 {
     if (t->n < METRICS_TUBES_MAX) {
         t->named[t->n++] = *v;
@@ -103,11 +98,11 @@ static void add(struct tubes *t, const struct jsm_tube_view *v)
 static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
 {
     struct tubes *t = cb_calloc(1, sizeof(*t));
-    t->machine = m;
-    t->idle_ns = now_ns > jsm_stamp_ns(m) ? now_ns - jsm_stamp_ns(m) : 0;
+    now_ns = now_ns > jsm_stamp_ns(m) ? now_ns : jsm_stamp_ns(m);
     for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
-        struct jsm_tube_view v;
-        CB_ASSERT(jsm_read_tube(m, jsm_read_tube_name(m, i), &v));
+        uint64_t put_ns = jsm_read_oldest_put_ns(m, i);
+        struct tube v = {.age_ns = put_ns < now_ns ? now_ns - put_ns : 0};
+        jsm_read_tube_at(m, i, &v.view);
         add(t, &v);
     }
     return t;
@@ -133,9 +128,9 @@ static void write_states(struct cb_buf *out,
 static void write_column(struct cb_buf *out, const struct tubes *t, const char *name, size_t offset)
 {
     for (size_t i = 0; i < t->n; i++) {
-        const struct metrics_label tube = {"tube", t->named[i].name};
+        const struct metrics_label tube = {"tube", t->named[i].view.name};
         uint64_t value;
-        memcpy(&value, (const char *)&t->named[i] + offset, sizeof(value));
+        memcpy(&value, (const char *)&t->named[i].view + offset, sizeof(value));
         metrics_sample(out, name, &tube, 1, value);
     }
 }
@@ -145,8 +140,8 @@ static void write_tubes(struct cb_buf *out, const struct tubes *t)
     metrics_gauge(out, "coolbeans_tube_jobs", "Jobs of a tube by state, of the largest tubes.");
     for (size_t i = 0; i < t->n; i++) {
         uint64_t jobs[N_STATES];
-        states_of(&t->named[i], jobs);
-        write_states(out, "coolbeans_tube_jobs", &t->named[i].name, jobs);
+        states_of(&t->named[i].view, jobs);
+        write_states(out, "coolbeans_tube_jobs", &t->named[i].view.name, jobs);
     }
     metrics_counter(out, "coolbeans_tube_puts_total", "Jobs ever put into a tube.");
     write_column(out, t, "coolbeans_tube_puts_total", offsetof(struct jsm_tube_view, total_jobs));
@@ -167,8 +162,8 @@ static void write_ages(struct cb_buf *out, const struct tubes *t)
     const char *name = "coolbeans_tube_oldest_ready_job_age_seconds";
     metrics_gauge(out, name, "Since the put of a tube's oldest ready job; 0 without one.");
     for (size_t i = 0; i < t->n; i++) {
-        const struct metrics_label tube = {"tube", t->named[i].name};
-        metrics_sample_ns(out, name, &tube, 1, oldest_ready_ns(t, &t->named[i]));
+        const struct metrics_label tube = {"tube", t->named[i].view.name};
+        metrics_sample_ns(out, name, &tube, 1, t->named[i].age_ns);
     }
     metrics_gauge_ns_of(out, "coolbeans_other_tubes_oldest_ready_job_age_seconds",
                         "Since the put of the oldest ready job in the tubes not named above.",
