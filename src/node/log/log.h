@@ -70,6 +70,10 @@ CB_MUST_USE bool log_create(struct log_disk *disk,
                             const struct log_entry *entries,
                             size_t count,
                             char sentence[static LOG_SENTENCE_MAX]);
+/* The same for a log that begins behind `base`, and has no entry yet. */
+CB_MUST_USE bool log_create_behind(struct log_disk *disk,
+                                   const struct log_base *base,
+                                   char sentence[static LOG_SENTENCE_MAX]);
 
 /* The caller's, untouched until `done`. */
 struct log_op {

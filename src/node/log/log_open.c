@@ -450,18 +450,15 @@ enum log_result log_open(struct log_disk *disk,
     return result;
 }
 
-bool log_create(struct log_disk *disk,
-                const struct log_entry *entries,
-                size_t count,
-                char sentence[static LOG_SENTENCE_MAX])
+static bool write_first(struct log_disk *disk,
+                        const struct log_record *r,
+                        char sentence[static LOG_SENTENCE_MAX])
 {
-    const struct log_record r = {
-        .seq = 1, .first = 1, .entries = entries, .count = (uint32_t)count, .has_base = true};
     struct log_file *file = NULL;
     char name[LOG_NAME_MAX];
-    size_t size = log_record_size(&r);
+    size_t size = log_record_size(r);
     uint8_t *bytes = cb_aligned_malloc(LOG_BLOCK, size);
-    log_record_write(bytes, &r);
+    log_record_write(bytes, r);
     log_name_open(name, 1);
     int error = disk->ops->create(disk, name, size, true, &file);
     if (error == 0) {
@@ -473,4 +470,24 @@ bool log_create(struct log_disk *disk,
         (void)snprintf(sentence, LOG_SENTENCE_MAX, "cannot write %s: %s", name, strerror(error));
     }
     return error == 0;
+}
+
+bool log_create(struct log_disk *disk,
+                const struct log_entry *entries,
+                size_t count,
+                char sentence[static LOG_SENTENCE_MAX])
+{
+    const struct log_record r = {
+        .seq = 1, .first = 1, .entries = entries, .count = (uint32_t)count, .has_base = true};
+    return write_first(disk, &r, sentence);
+}
+
+bool log_create_behind(struct log_disk *disk,
+                       const struct log_base *base,
+                       char sentence[static LOG_SENTENCE_MAX])
+{
+    uint64_t next = base->index + 1;
+    const struct log_record r = {
+        .seq = 1, .first = next, .has_base = true, .base = *base, .keep = next};
+    return write_first(disk, &r, sentence);
 }

@@ -140,7 +140,7 @@ struct replica {
     size_t known_next;                                 /* the oldest */
     struct replica_member moved[CB_CLUSTER_NODES_MAX]; /* replica_set_moved */
     size_t n_moved;
-    uint64_t promote_at_ms;                            /* not before then, after one that failed */
+    uint64_t promote_at_ms; /* not before then, after one that failed */
 
     /* replica_snapshot.c */
     struct replica_put put;
@@ -175,6 +175,7 @@ void replica_release_requests(struct replica *r, bool all);
 void replica_member_text(const struct replica_member *m, char out[static CB_RAFT_SERVER_MAX]);
 /* The part of such a text that is the address. */
 const char *replica_text_address(const char *text);
+void replica_member_of(const struct raft_server *s, struct replica_member *out);
 /* At the end of a call into libraft, when it may be called again. */
 void replica_members_tell(struct replica *r);
 /* One that is a member by the word of another, or as replica_config says; NULL: none is. */

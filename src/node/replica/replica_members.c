@@ -42,7 +42,7 @@ static enum replica_member_role role_of(const struct raft_server *s)
                                      : REPLICA_SPARE;
 }
 
-static void member_of(const struct raft_server *s, struct replica_member *out)
+void replica_member_of(const struct raft_server *s, struct replica_member *out)
 {
     const char *address = replica_text_address(s->address);
     *out = (struct replica_member){.id = s->id, .role = role_of(s)};
@@ -64,7 +64,7 @@ size_t replica_members(const struct replica *r, struct replica_member *out)
         return n;
     }
     for (unsigned i = 0; i < c->n && n < CB_CLUSTER_NODES_MAX; i++) {
-        member_of(&c->servers[i], &out[n++]);
+        replica_member_of(&c->servers[i], &out[n++]);
     }
     return n;
 }

@@ -133,6 +133,7 @@ static enum store_result check_header(struct store_dump_reader *r,
     r->used = len + 8;
     enum store_result result = store_meta_decode(
         cb_span(p + HEADER_FIXED + name_len, STORE_META_SIZE), "the dump", meta, err);
+    r->wall_ns = result == STORE_OK ? meta->wall_ns : 0;
     meta->wall_ns = 0; /* the sender's wall clock, which says nothing here */
     return result;
 }

@@ -43,7 +43,8 @@ struct store_dump_reader {
     uint64_t count;
     uint64_t sum;
     uint64_t digest;
-    bool has_ended; /* the trailer has been read */
+    uint64_t wall_ns; /* of the sender's meta record, once the header has been read */
+    bool has_ended;   /* the trailer has been read */
 };
 
 void store_dump_reader_init(struct store_dump_reader *r);
