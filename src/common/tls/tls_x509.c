@@ -4,6 +4,13 @@
 
 #include "common/tls/tls_internal.h"
 
+/* OpenSSL would free its tables at exit, while a thread of gRPC may still be using them. This
+ * counts only before any other call of it. */
+__attribute__((constructor)) static void keep_openssl_at_exit(void)
+{
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* a failure shows at the next call */
+}
+
 static BIO *reader(struct cb_span pem)
 {
     BIO *bio = BIO_new_mem_buf(pem.len > 0 ? (const void *)pem.ptr : "", (int)pem.len);

@@ -132,6 +132,12 @@ static void a_certificate_ends_with_its_ca(void **state)
     tls_close(ca);
 }
 
+/* Runs after the handlers of exit(3), as a thread of gRPC may. */
+__attribute__((destructor)) static void openssl_works_until_the_very_end(void)
+{
+    tls_close(kit_open(KIT_NODE, NULL));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
