@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "support/dead_port.h"
 #include "unit/common/rpc/rpc_fixture.h"
 
 static struct rpc_call *held; /* of /t/Hold */
@@ -300,7 +301,7 @@ static void refused(void **state)
     (void)state;
     struct fixture f;
     struct outcome o = {0};
-    fixture_open_client(&f, 1);
+    fixture_open_client(&f, dead_port());
     call_and_wait(&f, "/t/Echo", "x", &o);
     assert_int_equal(o.code, RPC_UNAVAILABLE);
     outcome_fini(&o);

@@ -13,6 +13,7 @@
 #include "common/base/cb_limits.h"
 #include "common/rpc/rpc_server.h"
 #include "common/sys/cb_clock.h"
+#include "support/dead_port.h"
 
 #define PATIENCE_NS (20 * CB_NS_PER_S)
 
@@ -157,7 +158,9 @@ static int setup(void **state)
 {
     static struct rig r;
     static char address[CB_ADDRESS_MAX];
-    const char *nodes[] = {address, "127.0.0.1:1"}; /* nobody listens on the second */
+    char dead[CB_ADDRESS_MAX];
+    (void)snprintf(dead, sizeof dead, "127.0.0.1:%u", dead_port());
+    const char *nodes[] = {address, dead};
     uint16_t port = 0;
     struct cb_buf error = CB_BUF_NULL;
     r = (struct rig){.closed = false};
