@@ -106,8 +106,10 @@ static bool look_at(struct install *in, enum tls_role role, const char *state)
     d->has_unit = in->options->root == NULL && install_units_have(role);
     if (!in->options->is_fresh) {
         d->has_tls = current(d, "tls-cert").value[0] != '\0';
+        /* Flags may name another directory, so a node that has some is taken to have data. */
         d->has_data =
-            role == TLS_ROLE_NODE && files_exist(files_path("%s/state", d->state_path.text).text);
+            role == TLS_ROLE_NODE && (files_exist(d->env_path.text) ||
+                                      files_exist(files_path("%s/state", d->state_path.text).text));
     }
     return true;
 }
