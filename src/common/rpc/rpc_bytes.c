@@ -7,11 +7,11 @@
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_internal.h"
 
-/* Buffers that the library holds. Counted so that giving one away happens before its release, which
+/* Buffers that the library holds. Counted so that giving one away happens before it is freed, which
  * may be on any of the library's threads. */
 static atomic_size_t lent;
 
-static void release(void *base)
+static void free_lent(void *base)
 {
     (void)atomic_fetch_sub_explicit(&lent, 1, memory_order_acq_rel);
     cb_free(base);
@@ -27,7 +27,7 @@ grpc_byte_buffer *rpc_bytes_give(struct cb_buf *b)
         slice = grpc_empty_slice();
     } else {
         (void)atomic_fetch_add_explicit(&lent, 1, memory_order_acq_rel);
-        slice = grpc_slice_new_with_user_data(taken.base + taken.start, len, release, taken.base);
+        slice = grpc_slice_new_with_user_data(taken.base + taken.start, len, free_lent, taken.base);
     }
     grpc_byte_buffer *bytes = grpc_raw_byte_buffer_create(&slice, 1);
     grpc_slice_unref(slice);

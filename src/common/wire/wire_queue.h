@@ -1,5 +1,9 @@
 /* The messages between proxy and node (proto/queue.proto) as plain structs.
  *
+ * protobuf-c does the encoding. Its structs are copied to these because that is where each field is
+ * checked, and because engine and proposer then get flat arrays and spans and need no generated
+ * header. Copying and checking take a tenth of the time of tests/bench/bench_wire.c.
+ *
  * Owns:     a decoded message owns its arrays and what its spans borrow from, until the next decode
  *           into it, its _clear or its _fini; not the bytes that were decoded.
  * Does not: know what an op does, or decide anything about a session.

@@ -21,7 +21,7 @@ static struct wire_conns get(const struct prop_session *s, size_t i)
 }
 
 /* Drops what holds no more. */
-static void settle(const struct proposer *p, struct prop_session *s)
+static void drop_outdated(const struct proposer *p, struct prop_session *s)
 {
     const struct jsm_session *from = jsm_session_get(p->machine, s->id);
     while (from != NULL && count(s) > 1 && get(s, 1).after <= jsm_session_last_request(from)) {
@@ -37,7 +37,7 @@ void prop_conns_told(struct proposer *p, struct prop_session *s, const struct wi
     } else {
         cb_buf_append(&s->conns, told, sizeof(*told));
     }
-    settle(p, s);
+    drop_outdated(p, s);
 }
 
 struct wire_conns prop_conns_sum(struct proposer *p)
@@ -46,7 +46,7 @@ struct wire_conns prop_conns_sum(struct proposer *p)
     CB_LIST_FOREACH(it, &p->sessions)
     {
         struct prop_session *s = CB_CONTAINER(it, struct prop_session, link);
-        settle(p, s);
+        drop_outdated(p, s);
         if (count(s) > 0) {
             const struct wire_conns c = get(s, 0);
             sum.unopened += c.unopened;

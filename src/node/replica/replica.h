@@ -230,7 +230,7 @@ uint64_t replica_backlog(struct replica *r);
 
 /* While held, a follower does not confirm what it has on disk: so a store that is behind slows the
  * leader down (design D6). It does not stand for election either; a leader is not held. Callbacks
- * may hold, and not release. */
+ * may begin to hold, but not end that. */
 void replica_hold_appends(struct replica *r, bool hold);
 
 /* What the transport sees of another member. The connection that it had made has ended: it may have

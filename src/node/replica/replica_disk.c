@@ -20,7 +20,7 @@ struct append {
     struct log_entry entries[]; /* their bytes are libraft's until `cb` */
 };
 
-void replica_disk_fail(void *data, const char *sentence)
+static void on_log_failed(void *data, const char *sentence)
 {
     replica_die(data, "%s", sentence);
 }
@@ -301,7 +301,7 @@ static enum replica_start_result open_log(struct replica *r, struct log_loaded *
     const struct log_config config = {.segment_size = r->config.segment_size,
                                       .proof = r->config.appended.index,
                                       .data = r,
-                                      .failed = replica_disk_fail};
+                                      .failed = on_log_failed};
     enum log_result result = log_open(r->disk, &config, &r->log, loaded, sentence);
     if (result == LOG_OK && log_vote_load(r->disk, &r->vote, sentence)) {
         return REPLICA_STARTED;

@@ -66,13 +66,6 @@ void replica_link_ended(struct replica *r, uint64_t id)
     }
 }
 
-void replica_gone_heard_of(struct replica *r, uint64_t id)
-{
-    if (r->link_ended == id) {
-        r->link_ended = 0;
-    }
-}
-
 void replica_gone_heard_leader(struct replica *r, uint64_t term)
 {
     if (term < raft_current_term(&r->raft)) {

@@ -164,12 +164,10 @@ struct replica *replica_of_io(const struct raft_io *io);
 uint64_t replica_now_ms(struct replica *r);
 /* The term of the entry at `index` as libraft has it in memory, 0 when it has none. */
 uint64_t replica_trail_term(const struct raft *raft, uint64_t index);
-/* One voter per member; `out` is to be closed. */
-void replica_configuration(const struct replica_config *c, struct raft_configuration *out);
 
 /* replica_propose.c */
 int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
-void replica_release_requests(struct replica *r, bool all);
+void replica_free_requests(struct replica *r, bool all);
 
 /* replica_members.c */
 void replica_member_text(const struct replica_member *m, char out[static CB_RAFT_SERVER_MAX]);
@@ -216,7 +214,6 @@ void replica_voteless_recv(struct replica *r, struct raft_io *io, struct raft_me
 void replica_gone_vote_asked(struct replica *r);
 /* A leader of the present term has spoken. */
 bool replica_has_heard_leader(struct replica *r);
-void replica_gone_heard_of(struct replica *r, uint64_t id);
 /* The leader of `term` has spoken. */
 void replica_gone_heard_leader(struct replica *r, uint64_t term);
 /* Inside of replica_enter, libraft not at work. */
@@ -254,8 +251,6 @@ bool replica_is_log_full(struct replica *r, uint64_t id);
 bool replica_has_room(struct replica *r);
 /* A term and a vote can be stored now. */
 bool replica_disk_can_vote(struct replica *r);
-/* The failure of a log. */
-void replica_disk_fail(void *data, const char *sentence);
 void replica_disk_check(struct replica *r);
 void replica_disk_drop(struct replica *r);
 

@@ -12,7 +12,7 @@ struct request {
     struct raft_apply apply;
 };
 
-void replica_release_requests(struct replica *r, bool all)
+void replica_free_requests(struct replica *r, bool all)
 {
     uint64_t applied = raft_last_applied(&r->raft);
     struct cb_list *l;

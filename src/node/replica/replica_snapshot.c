@@ -42,9 +42,9 @@ int replica_fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsig
     return 0;
 }
 
-/* g16: libraft applies what was committed, then settles the changes of the members among it one by
+/* g16: libraft applies what was committed, then commits the changes of the members among it one by
  * one, and may take a snapshot in between: with the members of before a change that it has applied.
- * A restart from that would go on with them, or find the change in the log and never settle it. */
+ * A restart from that would go on with them, or find the change in the log and never commit it. */
 static void mend_members(struct replica *r)
 {
     struct replica_put *p = &r->put;

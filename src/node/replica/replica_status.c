@@ -63,7 +63,7 @@ struct replica_mark replica_appended(const struct replica *r)
 
 void replica_destroy(struct replica *r)
 {
-    replica_release_requests(r, true);
+    replica_free_requests(r, true);
     replica_disk_drop(r);
     replica_tells_drop(r);
     cb_buf_fini(&r->put.bytes);

@@ -1,7 +1,7 @@
 /* The durable state of a node: records (key, value) and one meta record, committed together.
  *
  * The store knows nothing of jobs or raft. Its user, the loop, gathers changed records in a
- * store_batch and hands it over with the meta record of the same moment; some time later that span
+ * store_batch and hands it over with the meta record of the same moment; some time later that batch
  * is durable, whole or not at all, and what a load finds is always the state after some number of
  * whole batches, in the order of their commits: never part of one.
  *

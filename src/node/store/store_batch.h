@@ -42,7 +42,7 @@ struct store_op {
 };
 
 /* The operations of a list of batches (by store_batch.link), merged: in the order of the keys, each
- * key once, with the last operation on it. So a record that is put and deleted within the span is
+ * key once, with the last operation on it. So a record that is put and deleted within them is
  * one harmless delete, and the tree is walked from left to right. */
 struct store_merge {
     struct store_op *ops;

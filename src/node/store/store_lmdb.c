@@ -184,7 +184,7 @@ static const struct store_ops lmdb_ops = {
 static enum store_result
 open_database(struct lmdb_store *s, const struct store_lmdb_options *o, struct store_error *err)
 {
-    enum store_result result = store_settle(&s->dir, o, s->map_size, err);
+    enum store_result result = store_recover(&s->dir, o, s->map_size, err);
     if (result != STORE_OK) {
         return result;
     }

@@ -1,5 +1,5 @@
 /* What store_lmdb.c (calls), store_lmdb_state.c (copies, the incoming state, the swap),
- * store_writer.c (the thread) and store_settle.c (the directory at start and at a swap) share; for
+ * store_writer.c (the thread) and store_recover.c (the directory at start and at a swap) share; for
  * these files alone. */
 #ifndef CB_NODE_STORE_STORE_LMDB_INTERNAL_H
 #define CB_NODE_STORE_STORE_LMDB_INTERNAL_H
@@ -94,11 +94,11 @@ void lmdb_discard_incoming(struct store *base);
 void lmdb_filling_destroy(struct lmdb_filling *f);
 
 /* Brings the directory to the state that it has one whole database, STORE_DB. */
-enum store_result store_settle(const struct store_dir *d,
-                               const struct store_lmdb_options *o,
-                               size_t map_size,
-                               struct store_error *err);
-/* The renames of a swap. After a failure only store_settle knows what is there. */
+enum store_result store_recover(const struct store_dir *d,
+                                const struct store_lmdb_options *o,
+                                size_t map_size,
+                                struct store_error *err);
+/* The renames of a swap. After a failure only store_recover knows what is there. */
 enum store_result store_adopt(const struct store_dir *d, struct store_error *err);
 
 void store_writer_start(struct lmdb_store *s);

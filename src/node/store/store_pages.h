@@ -2,6 +2,11 @@
  * page cache has of it. For the scrub, which looks for bytes that have changed there, and for the
  * check of a start (store_free.h).
  *
+ * Checksums of records, read through LMDB, cannot replace this. Its map shows the page cache, where
+ * a page stays sound after the disk has lost it. And they do not cover its list of free pages: with
+ * one bit of a page number flipped there every record still reads well, but nearly always the next
+ * commits write over live records, or crash.
+ *
  * The layout is that of LMDB's data format 1 on 64-bit little-endian machines (mdb.c, MDB_page,
  * MDB_node, MDB_db, MDB_meta). Every number is checked before it is followed, so that a damaged
  * page ends in a sentence and never in a fault.

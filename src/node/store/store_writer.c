@@ -17,19 +17,19 @@ static void must(int rc, const char *what)
     }
 }
 
-static void take_queue(struct lmdb_store *s, struct cb_list *span)
+static void take_queue(struct lmdb_store *s, struct cb_list *batches)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &s->queue)
     {
         cb_list_remove(it);
-        cb_list_push_back(span, it);
+        cb_list_push_back(batches, it);
     }
 }
 
-static size_t destroy_span(struct cb_list *span)
+static size_t destroy_batches(struct cb_list *batches)
 {
     size_t bytes = 0;
-    CB_LIST_FOREACH_SAFE(it, tmp, span)
+    CB_LIST_FOREACH_SAFE(it, tmp, batches)
     {
         struct store_batch *b = CB_CONTAINER(it, struct store_batch, link);
         bytes += store_batch_bytes(b);
@@ -39,14 +39,14 @@ static size_t destroy_span(struct cb_list *span)
     return bytes;
 }
 
-static enum store_result apply_span(struct store_env *env,
-                                    const struct cb_list *span,
-                                    struct store_meta *meta,
-                                    struct store_error *err)
+static enum store_result apply_batches(struct store_env *env,
+                                       const struct cb_list *batches,
+                                       struct store_meta *meta,
+                                       struct store_error *err)
 {
     struct store_merge merge;
-    *meta = CB_CONTAINER(cb_list_last(span), struct store_batch, link)->meta;
-    store_merge_init(&merge, span);
+    *meta = CB_CONTAINER(cb_list_last(batches), struct store_batch, link)->meta;
+    store_merge_init(&merge, batches);
     enum store_result result = store_env_apply(env, &merge, meta, err);
     store_merge_fini(&merge);
     return result;
@@ -63,28 +63,28 @@ static void rest(struct lmdb_store *s, int seconds)
 }
 
 /* Waits out the retry time or the end, then takes what has come since; false at the end. */
-static bool wait_for_room(struct lmdb_store *s, struct cb_list *span, bool is_map_full)
+static bool wait_for_room(struct lmdb_store *s, struct cb_list *batches, bool is_map_full)
 {
     (void)pthread_mutex_lock(&s->mu);
     s->is_full = true;
     s->is_map_full = is_map_full;
     (void)pthread_cond_broadcast(&s->idle);
     rest(s, RETRY_S);
-    take_queue(s, span);
+    take_queue(s, batches);
     bool go_on = !s->is_closing;
     (void)pthread_mutex_unlock(&s->mu);
     return go_on;
 }
 
-/* True when the span is durable, false when the store was closed while the disk was full. */
-static bool commit_span(struct lmdb_store *s,
-                        struct store_env *env,
-                        struct cb_list *span,
-                        struct store_meta *meta)
+/* True when the batches are durable, false when the store was closed while the disk was full. */
+static bool commit_batches(struct lmdb_store *s,
+                           struct store_env *env,
+                           struct cb_list *batches,
+                           struct store_meta *meta)
 {
     struct store_error err;
     for (;;) {
-        enum store_result result = apply_span(env, span, meta, &err);
+        enum store_result result = apply_batches(env, batches, meta, &err);
         if (result == STORE_OK) {
             return true;
         }
@@ -98,7 +98,7 @@ static bool commit_span(struct lmdb_store *s,
         cb_log(CB_LOG_WARN, "store.full", "dir=%s err=\"%s\" retry_s=%d", s->dir.path, err.text,
                RETRY_S);
         store_env_touch(env);
-        if (!wait_for_room(s, span, result == STORE_MAP_FULL)) {
+        if (!wait_for_room(s, batches, result == STORE_MAP_FULL)) {
             cb_log(CB_LOG_WARN, "store.dropped", "dir=%s err=\"closed while there is no room\"",
                    s->dir.path);
             return false;
@@ -175,16 +175,16 @@ static void wait_for_work(struct lmdb_store *s)
 /* With `mu` held, which is given back in between. */
 static void work_off_queue(struct lmdb_store *s)
 {
-    struct cb_list span;
+    struct cb_list batches;
     struct store_meta meta;
-    cb_list_init(&span);
-    take_queue(s, &span);
+    cb_list_init(&batches);
+    take_queue(s, &batches);
     s->is_busy = true;
     struct store_env *env = s->env; /* a swap waits until the writer is idle */
     (void)pthread_mutex_unlock(&s->mu);
 
-    bool is_durable = commit_span(s, env, &span, &meta);
-    size_t bytes = destroy_span(&span);
+    bool is_durable = commit_batches(s, env, &batches, &meta);
+    size_t bytes = destroy_batches(&batches);
 
     (void)pthread_mutex_lock(&s->mu);
     s->pending_bytes -= bytes;

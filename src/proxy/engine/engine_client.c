@@ -120,7 +120,7 @@ static void close_client(struct engine_client *c, bool tell, bool flush)
     e->ops.client_close(e->ops.ctx, c->user, flush);
 }
 
-static void settle_end(struct engine_client *c, bool all_taken)
+static void close_if_done(struct engine_client *c, bool all_taken)
 {
     /* What only looks for a job (a read) has its answer soon. */
     if (c->eof && c->waits && c->n_reads == 0 && !c->half_closed) {
@@ -135,7 +135,7 @@ static void settle_end(struct engine_client *c, bool all_taken)
     }
 }
 
-static void settle_reading(struct engine_client *c)
+static void pace_reading(struct engine_client *c)
 {
     struct engine *e = c->engine;
     bool pause = c->eof || c->finishing || cb_buf_len(&c->in) >= CB_CLIENT_READ_SIZE;
@@ -145,11 +145,11 @@ static void settle_reading(struct engine_client *c)
     }
 }
 
-static void settle(struct engine_client *c)
+static void after_input(struct engine_client *c)
 {
-    settle_end(c, cb_buf_len(&c->in) == 0 && c->held == NULL);
+    close_if_done(c, cb_buf_len(&c->in) == 0 && c->held == NULL);
     if (!c->closing) {
-        settle_reading(c);
+        pace_reading(c);
     }
 }
 
@@ -164,7 +164,7 @@ void engine_client_run(struct engine_client *c)
     /* What stands behind a quit is not for us. */
     cb_buf_consume(&c->in, c->finishing ? before : before - in.len);
     cb_buf_shrink(&c->in, 0);
-    settle(c);
+    after_input(c);
 }
 
 void engine_client_abort(struct engine_client *c, bool tell)
@@ -235,7 +235,7 @@ void engine_client_read(struct engine_client *c, struct cb_span bytes, uint64_t 
     if (!c->finishing) {
         cb_buf_append(&c->in, bytes.ptr, bytes.len);
     }
-    settle(c);
+    after_input(c);
 }
 
 void engine_client_eof(struct engine_client *c, uint64_t now_ns)

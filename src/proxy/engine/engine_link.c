@@ -4,7 +4,7 @@
 #define HEARTBEAT_NS CB_NS_PER_S
 /* Pauses between attempts once every node has been tried: an election takes about half a second. */
 #define RETRY_MIN_NS (50 * CB_NS_PER_MS)
-#define RETRY_SPAN_NS (150 * CB_NS_PER_MS)
+#define RETRY_JITTER_NS (150 * CB_NS_PER_MS)
 /* A node that takes the stream and says nothing: it may wait for an entry to be committed, or it
  * has lost its majority and does not know yet. */
 #define ATTACH_PATIENCE_NS (2 * CB_NS_PER_S)
@@ -48,7 +48,7 @@ static void schedule(struct engine *e, uint32_t node)
     l->retry_ns = e->now_ns;
     if (l->attempts >= engine_nodes_count(e)) {
         l->hints = 0;
-        l->retry_ns += RETRY_MIN_NS + cb_rng_below(&e->rng, RETRY_SPAN_NS);
+        l->retry_ns += RETRY_MIN_NS + cb_rng_below(&e->rng, RETRY_JITTER_NS);
     }
 }
 

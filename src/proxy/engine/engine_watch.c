@@ -5,7 +5,7 @@
 
 /* A node that is down is asked again in this time: soon enough to hear of it when it leads. */
 #define RETRY_MIN_NS (200 * CB_NS_PER_MS)
-#define RETRY_SPAN_NS (100 * CB_NS_PER_MS)
+#define RETRY_JITTER_NS (100 * CB_NS_PER_MS)
 
 void engine_watch_tick(struct engine *e)
 {
@@ -59,5 +59,5 @@ void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns)
     e->now_ns = now_ns;
     e->nodes[node].is_watched = false;
     e->nodes[node].is_answering = false;
-    e->nodes[node].retry_ns = now_ns + RETRY_MIN_NS + cb_rng_below(&e->rng, RETRY_SPAN_NS);
+    e->nodes[node].retry_ns = now_ns + RETRY_MIN_NS + cb_rng_below(&e->rng, RETRY_JITTER_NS);
 }

@@ -125,10 +125,10 @@ finish_swap(const struct store_dir *d, size_t map_size, struct store_error *err)
     return result;
 }
 
-enum store_result store_settle(const struct store_dir *d,
-                               const struct store_lmdb_options *o,
-                               size_t map_size,
-                               struct store_error *err)
+enum store_result store_recover(const struct store_dir *d,
+                                const struct store_lmdb_options *o,
+                                size_t map_size,
+                                struct store_error *err)
 {
     enum store_result result = store_dir_check_identity(d, o->node, o->cluster, err);
     if (result == STORE_NOT_FOUND) {
