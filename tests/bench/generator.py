@@ -17,6 +17,11 @@ def show(figures):
               f"  max {row['max_us']:9.0f} us", flush=True)
 
 
+def cpu_us(figures, command):
+    """The CPU time of all that --server named, for each answer to that command."""
+    return 1000 * sum(s["user_ms"] + s["system_ms"] for s in figures["servers"]) / figures["commands"][command]["count"]
+
+
 def run(binaries, address, *words, timeout=600, program=None):
     """The figures as `--json` has them; RuntimeError when there were errors, or none came."""
     line = command(binaries, address, "--json", *words, program=program)

@@ -3,7 +3,14 @@
 
     tests/bench/peers.py --bin build/release/bin [--rounds 5] [--seconds 3] [--peers redis,beanstalkd] [LOAD...]
 
-LOAD is puts, cycles or alone; all of them when none is given. All servers run the whole time, each with folders of its own in
+    puts          64 clients that put
+    cycles        64 that put, 64 that reserve and delete
+    alone         one client that does all three in turn
+    8k, 65k       8 + 8 clients with bodies of 8,000 and 65,000 bytes
+    even          64 + 64 clients in an open loop, at 70 % of the cycles that Redis can do
+
+All of them when no LOAD is given. A ratio is the figure of coolbeans divided by the peer's. CPU time is that of all its servers for
+each job; in a closed loop clients put about two jobs for each that is deleted. All servers run the whole time, each with folders of its own in
 --work, on one disk, and are loaded in turns. What a peer promises when it has answered:
 
     coolbeans     three nodes and a proxy: a majority has it on disk
@@ -34,11 +41,16 @@ from lib import testing  # noqa: E402
 from lib.cluster import Cluster, free_port  # noqa: E402
 from lib.testing import check, say, until  # noqa: E402
 
-LOADS = {  # the words of the load, and the command whose rate counts
-    "puts": (["put", "-P", 64], "put"),
-    "cycles": (["cycle", "-P", 64, "-C", 64], "delete"),
-    "alone": (["cycle", "--alone"], "put"),
+CYCLES = ["cycle", "-P", 64, "-C", 64]
+LOADS = {  # the words of the load, and the commands that are shown
+    "puts": (["put", "-P", 64], ["put"]),
+    "cycles": (CYCLES, ["delete"]),
+    "alone": (["cycle", "--alone"], ["put"]),
+    "8k": (["cycle", "-P", 8, "-C", 8, "--body", 8000], ["delete"]),
+    "65k": (["cycle", "-P", 8, "-C", 8, "--body", 65000], ["delete"]),
+    "even": (CYCLES, ["put", "delivery", "delete"]),
 }
+COLUMNS = {"rate": "a second", "p50_us": "p50 us", "p99_us": "p99 us", "p99_9_us": "p99.9 us", "cpu_us": "CPU us"}
 ENDS_WITH_US = ["setpriv", "--pdeathsig", "KILL", "--"]
 
 
@@ -189,29 +201,41 @@ cluster { name: peers, listen: "127.0.0.1:%d", routes: [%s] }
 PEERS = {"redis": Redis, "nats": Nats, "beanstalkd": Beanstalkd, "memory": Memory}
 
 
-def measure(options, target, load):
-    """(rate, p50 in us, CPU time of all its servers for 1,000 commands in ms)"""
-    words, command = LOADS[load]
-    pids = ",".join(map(str, target.pids))
-    figures = generator.run(options.bin, target.address, *words, *target.words, "-t", options.seconds, "--server", pids, program=target.load)
-    row = figures["commands"][command]
-    commands = sum(r["count"] for name, r in figures["commands"].items() if name != "delivery")
-    cpu = sum(s["user_ms"] + s["system_ms"] for s in figures["servers"])
-    return row["rate"], row["p50_us"], 1000 * cpu / commands
+def measure(options, target, words, seconds):
+    """The COLUMNS of each command."""
+    figures = generator.run(options.bin, target.address, *words, *target.words, "-t", seconds, "--server", ",".join(map(str, target.pids)),
+                            program=target.load, timeout=seconds + 600)
+    return {name: {**row, "cpu_us": generator.cpu_us(figures, name)} for name, row in figures["commands"].items()}
+
+
+def show(title, command, rounds):
+    """Prints a line for each queue; a ratio is the median of those within a round."""
+    print(f"\n{title:16}", *(f"{head:>9} ratio" for head in COLUMNS.values()))
+    for name in rounds[0]:
+        cells = []
+        for key in COLUMNS:
+            pairs = [(r["coolbeans"][command][key], r[name][command][key]) for r in rounds]
+            ratio = statistics.median(ours / max(theirs, 1e-9) for ours, theirs in pairs)
+            cells.append(f"{statistics.median(theirs for _, theirs in pairs):9.0f} {ratio:5.2f}")
+        print(f"{name:16}", *cells, flush=True)
 
 
 def compare(options, targets, load):
-    """Prints a line for each; a ratio is the median of those within a round."""
+    words, commands = LOADS[load]
+    if load == "even":
+        if "redis" not in targets:
+            say("even is left out: it takes its rate from Redis")
+            return
+        targets = {name: targets[name] for name in ("coolbeans", "redis")}
+        most = statistics.median(measure(options, targets["redis"], words, 2)["delete"]["rate"] for _ in range(3))
+        words = [*words, "--rate", round(0.7 * most)]
     rounds = []
     for number in range(options.rounds):
         names = list(targets)
         names = names[number % len(names):] + names[:number % len(names)]  # nobody is always the first
-        rounds.append({name: measure(options, targets[name], load) for name in names})
-    print(f"\n{load + ', ' + LOADS[load][1]:22} {'rate':>10} {'ratio':>7} {'p50':>10} {'ratio':>7}   CPU for 1,000 {'ratio':>7}")
-    for name in targets:
-        middle = [statistics.median(r[name][i] for r in rounds) for i in range(3)]
-        ratio = [statistics.median(r[name][i] / max(r["coolbeans"][i], 1e-9) for r in rounds) for i in range(3)]
-        print(f"{name:22} {middle[0]:8.0f}/s {ratio[0]:7.2f} {middle[1]:7.0f} us {ratio[1]:7.2f} {middle[2]:12.1f} ms {ratio[2]:7.2f}", flush=True)
+        rounds.append({name: measure(options, targets[name], words, options.seconds) for name in names})
+    for command in commands:
+        show(f"{load}, {command}", command, rounds)
 
 
 def present(options):
