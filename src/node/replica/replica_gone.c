@@ -71,6 +71,7 @@ void replica_gone_heard_leader(struct replica *r, uint64_t term)
     if (term < raft_current_term(&r->raft)) {
         return; /* it leads no more */
     }
+    r->link_ended = 0; /* it has connected again */
     r->heard_term = term;
     r->heard_ms = replica_now_ms(r);
 }

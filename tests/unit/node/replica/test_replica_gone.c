@@ -195,6 +195,14 @@ static void a_leader_that_lives_stays(void **state)
     cluster_write(&c, leader, 5);
 }
 
+static void a_connection_that_came_back_is_not_held_against_the_leader(void **state)
+{
+    see_end(second, leader->node->id);
+    fake_world_run(c.world, c.config.election_ms);
+    a_leader_that_lives_stays(state);
+    assert_int_equal(member_counters(second).g15_silent_leader, 0);
+}
+
 static void another_member_is_not_missed(void **state)
 {
     (void)state;
@@ -221,6 +229,7 @@ int main(void)
         TEST(one_that_lacks_entries_does_not_keep_the_other),
         TEST(what_is_being_written_is_waited_for),
         TEST(a_leader_that_lives_stays),
+        TEST(a_connection_that_came_back_is_not_held_against_the_leader),
         TEST(another_member_is_not_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
