@@ -18,15 +18,12 @@ static uint64_t left_ms(const struct proposer_reading *r, uint64_t left_ns)
 
 /* ---- tubes ---- */
 
-static void
-add_tube(struct wire_tube_page *page, const struct proposer_reading *r, struct cb_span name)
+static void add_tube(struct wire_tube_page *page, const struct proposer_reading *r, uint32_t place)
 {
     struct jsm_tube_view t;
-    struct jsm_job_view oldest;
-    if (!jsm_read_tube(r->machine, name, &t)) {
-        return;
-    }
-    bool has_oldest = jsm_read_oldest(r->machine, name, JSM_JOB_READY, &oldest);
+    jsm_read_tube_at(r->machine, place, &t);
+    uint64_t put_ns = jsm_read_oldest_put_ns(r->machine, place);
+    uint64_t now_ns = jsm_stamp_ns(r->machine) + r->elapsed_ns;
     *wire_tube_page_add(page) = (struct wire_tube_row){
         .name = t.name,
         .ready = t.ready,
@@ -39,7 +36,7 @@ add_tube(struct wire_tube_page *page, const struct proposer_reading *r, struct c
         .watching = t.watching,
         .waiting = t.waiting,
         .pause_left_ms = left_ms(r, t.pause_left_ns),
-        .oldest_ready_ms = has_oldest ? age_ms(r, &oldest) : 0,
+        .oldest_ready_ms = put_ns != JSM_NEVER ? (now_ns - put_ns) / CB_NS_PER_MS : 0,
     };
 }
 
@@ -49,13 +46,16 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
 {
     struct wire_tube_page page = {.next_id = jsm_read_next_id(r->machine)};
     if (q->tube[0] != '\0') {
-        add_tube(&page, r, cb_span_str(q->tube));
+        struct jsm_tube_view t;
+        if (jsm_read_tube(r->machine, cb_span_str(q->tube), &t)) {
+            add_tube(&page, r, t.place);
+        }
     } else {
         /* When a tube ends, the last one takes its place. Going backwards, none is missed. */
         uint32_t count = jsm_read_tube_count(r->machine);
         uint32_t place = q->from == 0 || q->from > count ? count : (uint32_t)q->from;
         while (place > 0 && page.n_tubes < WIRE_PAGE_ROWS_MAX) {
-            add_tube(&page, r, jsm_read_tube_name(r->machine, --place));
+            add_tube(&page, r, --place);
         }
         page.next = place;
     }

@@ -235,6 +235,7 @@ struct jsm_job_view {
 
 struct jsm_tube_view {
     struct cb_span name;
+    uint32_t place; /* in list order */
     uint64_t urgent, ready, reserved, delayed, buried;
     uint64_t total_jobs, cmd_delete, cmd_pause_tube;
     uint64_t using, watching, waiting;
@@ -281,7 +282,8 @@ uint32_t jsm_read_tube_count(const struct jsm *m);
 struct cb_span jsm_read_tube_name(const struct jsm *m, uint32_t i);
 /* For a walk over all tubes, which lookups by name would make several times as long. */
 void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out);
-/* When the oldest ready job of that tube was put (see jsm_read_oldest); JSM_NEVER: it has none. */
+/* When the oldest ready job of that tube was put; JSM_NEVER: it has none. It costs a step for
+ * every 64 older jobs. The jobs of a long kick or handback count once they are settled. */
 uint64_t jsm_read_oldest_put_ns(const struct jsm *m, uint32_t i);
 uint32_t jsm_read_watched_count(const struct jsm *m, uint64_t session, uint64_t conn);
 struct cb_span
@@ -289,12 +291,6 @@ jsm_read_watched_name(const struct jsm *m, uint64_t session, uint64_t conn, uint
 
 /* The id that the next job will get. */
 uint64_t jsm_read_next_id(const struct jsm *m);
-/* The job of that state that was put first; false when there is none. It costs a step for every 64
- * older jobs. While jsm_is_settling, a job may still count for the state that it has just left. */
-bool jsm_read_oldest(const struct jsm *m,
-                     struct cb_span tube,
-                     enum jsm_job_state state,
-                     struct jsm_job_view *out);
 
 enum jsm_order {
     JSM_ORDER_OLDEST,

@@ -77,39 +77,22 @@ static uint64_t list_by_age(const struct jsm_tube *t, const struct jsm_listing *
     return 0;
 }
 
-static const struct jsm_job *oldest_of(const struct jsm_tube *t, enum jsm_job_state state)
+uint64_t jsm_read_oldest_put_ns(const struct jsm *m, uint32_t i)
 {
-    if (t == NULL || (state == JSM_JOB_READY && jsm_tube_n_ready(t) == 0)) {
-        return NULL;
+    CB_ASSERT(i < m->n_tubes);
+    const struct jsm_tube *t = m->tubes[i];
+    if (t->ready.len == 0) {
+        return JSM_NEVER;
     }
     CB_LIST_FOREACH(it, &t->catalog.sheets)
     {
         const struct jsm_sheet *s = CB_CONTAINER(it, struct jsm_sheet, link);
-        uint64_t slots = s->in_state[state - 1];
+        uint64_t slots = slots_in(s, JSM_STATE_BIT(JSM_JOB_READY));
         if (slots != 0) {
-            return take_first(s, &slots, false);
+            return take_first(s, &slots, false)->created_ns;
         }
     }
-    return NULL;
-}
-
-bool jsm_read_oldest(const struct jsm *m,
-                     struct cb_span tube,
-                     enum jsm_job_state state,
-                     struct jsm_job_view *out)
-{
-    const struct jsm_job *j = oldest_of(jsm_tube_find(m, tube), state);
-    if (j != NULL) {
-        jsm_view_job(m, j, out);
-    }
-    return j != NULL;
-}
-
-uint64_t jsm_read_oldest_put_ns(const struct jsm *m, uint32_t i)
-{
-    CB_ASSERT(i < m->n_tubes);
-    const struct jsm_job *j = oldest_of(m->tubes[i], JSM_JOB_READY);
-    return j != NULL ? j->created_ns : JSM_NEVER;
+    CB_UNREACHABLE("a ready job that is on no sheet");
 }
 
 /* ---- by priority ---- */

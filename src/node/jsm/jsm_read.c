@@ -43,6 +43,7 @@ void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out
     const struct jsm_tube *t = m->tubes[i];
     *out = (struct jsm_tube_view){
         .name = name_of(t),
+        .place = i,
         .urgent = t->n_urgent,
         .ready = jsm_tube_n_ready(t),
         .reserved = t->n_reserved,

@@ -119,15 +119,23 @@ static void few_old_jobs_keep_few_sheets(void **state)
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
     for (unsigned id = 1; id <= 64 * 30; id++) {
-        RUN(s, "c1> put %u %d 60 x; c1> delete %u", 9999 - id, id == 64, id % 64 == 0 ? 0 : id);
+        RUN(s, "c1> put 1 0 60 x; c1> delete %u", id % 64 == 0 ? 0 : id);
     }
     const struct jsm *m = jsm_script_machine(s);
     const struct cb_list *sheets = &m->tubes[0]->catalog.sheets;
     assert_ptr_equal(sheets->next->next, sheets->prev);
-    struct jsm_job_view v;
-    assert_true(jsm_read_oldest(m, cb_span_str("default"), JSM_JOB_READY, &v));
-    assert_int_equal(v.id, 128);
-    assert_false(jsm_read_oldest(m, cb_span_str("default"), JSM_JOB_BURIED, &v));
+    jsm_script_destroy(s);
+}
+
+static void the_oldest_ready_job_need_not_be_the_next(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    const struct jsm *m = jsm_script_machine(s);
+    jsm_script_run(s, "c1> put 1 99 60 a");
+    assert_int_equal(jsm_read_oldest_put_ns(m, 0), JSM_NEVER);
+    jsm_script_run(s, "+1; c1> put 9 0 60 b; +2; c1> put 1 0 60 c");
+    assert_int_equal(jsm_read_oldest_put_ns(m, 0), jsm_stamp_ns(m) - 2 * CB_NS_PER_S);
     jsm_script_destroy(s);
 }
 
@@ -137,6 +145,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pages_hold_what_stats_job_knows),
         cmocka_unit_test(few_old_jobs_keep_few_sheets),
+        cmocka_unit_test(the_oldest_ready_job_need_not_be_the_next),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
