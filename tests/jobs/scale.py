@@ -30,7 +30,8 @@ def deletes(client):
 def load(options, cluster, client):
     """Yields a dictionary, which has the load's figures afterwards."""
     figures, before = {}, deletes(client)
-    with Tool(options, "--address", cluster.listen).running("bench", "cycle", "--time", "1h", "--warm-up", 0, "--json") as bench:
+    words = "cycle", "--producers", 32, "--consumers", 64, "--time", "1h", "--warm-up", 0, "--keep", "--json"
+    with Tool(options, "--address", cluster.listen).running("bench", *words) as bench:
         until("the load", 60, lambda: deletes(client) > before + 1000)
         yield figures
         bench.send_signal(signal.SIGINT)
