@@ -2,13 +2,15 @@
 
 #include <endian.h>
 
-/* With a constant length memcpy is one instruction, so the two common lengths stand apart. */
+/* With a constant length memcpy is one instruction, so the common lengths stand apart. */
 static void copy_number(void *to, const void *from, size_t len)
 {
     if (len == 8) {
         memcpy(to, from, 8);
     } else if (len == 4) {
         memcpy(to, from, 4);
+    } else if (len == 2) {
+        memcpy(to, from, 2);
     } else {
         memcpy(to, from, len);
     }

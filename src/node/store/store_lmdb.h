@@ -2,7 +2,7 @@
  *
  * One thread of its own writes. It takes all batches that are queued, merges them, and commits them
  * in one transaction with the last one's meta record; while that runs, the next ones gather. When
- * the disk is full the same batch, with what has come since, is tried again every second, with a log
+ * the disk is full the same batch, with what came since, is tried again every second, with a log
  * line; since a merge nets out records that were put and deleted meanwhile, and deletes need less
  * room, it can fit without anybody's help. Any other refusal of the disk ends the process (D9):
  * after a failed fsync nobody knows what is on the disk, and only a restart reads it again.
