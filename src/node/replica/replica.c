@@ -274,8 +274,7 @@ static bool init_raft(struct replica *r)
     return true;
 }
 
-/* One voter per member; `out` is to be closed. */
-static void first_configuration(const struct replica_config *c, struct raft_configuration *out)
+void replica_configuration(const struct replica_config *c, struct raft_configuration *out)
 {
     raft_configuration_init(out);
     for (size_t i = 0; i < c->member_count; i++) {
@@ -298,7 +297,7 @@ void replica_bootstrap(struct log_disk *disk, const struct replica_config *confi
     struct raft_configuration conf;
     struct raft_buffer bytes;
     struct log_vote vote = {0};
-    first_configuration(config, &conf);
+    replica_configuration(config, &conf);
     int rv = raft_configuration_encode(&conf, &bytes);
     CB_ASSERT(rv == 0);
     const struct log_entry first = {1, RAFT_CHANGE, cb_span(bytes.base, bytes.len)};

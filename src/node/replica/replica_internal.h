@@ -164,6 +164,8 @@ struct replica *replica_of_io(const struct raft_io *io);
 uint64_t replica_now_ms(struct replica *r);
 /* The term of the entry at `index` as libraft has it in memory, 0 when it has none. */
 uint64_t replica_trail_term(const struct raft *raft, uint64_t index);
+/* One voter per member; `out` is to be closed. */
+void replica_configuration(const struct replica_config *c, struct raft_configuration *out);
 
 /* replica_propose.c */
 int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);
