@@ -105,7 +105,7 @@ def dashboard(options):
         tool.run("put", TUBE, stdin=NASTY)
         fill(client, [TUBE], 2500)
         tool.run("bury", 1, 2)
-        with tool.dashboard("--patience", "2s") as url, Browser() as page:
+        with tool.dashboard() as url, Browser() as page:
             others_are_kept_out(url)
             page.get(url)
             for step in looking, on_a_dark_phone, steering:

@@ -48,8 +48,8 @@ class Tool:
                 process.kill()
 
     @contextlib.contextmanager
-    def dashboard(self, *words):
-        with self.running("dashboard", *words) as process:
+    def dashboard(self):
+        with self.running("dashboard") as process:
             url = process.stdout.readline().strip()
             check(url, url or process.stderr.read())
             yield url

@@ -243,7 +243,8 @@ function action(work) {
 function showDialog(dialog) {
   dialog.returnValue = "";
   dialog.showModal();
-  return new Promise((resolve) => (dialog.onclose = () => resolve(dialog.returnValue)));
+  // The event of the last closing may come late, when the dialog is open again.
+  return new Promise((resolve) => (dialog.onclose = () => dialog.open || resolve(dialog.returnValue)));
 }
 
 async function agrees(verb, what, effect) {
