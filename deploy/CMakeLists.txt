@@ -22,6 +22,8 @@ install(SCRIPT systemd/configure.cmake COMPONENT units)
 install(FILES ${CB_UNITS_TARGET}/coolbeans-node.service ${CB_UNITS_TARGET}/coolbeans-proxy.service
   DESTINATION ${CB_UNIT_DIR} COMPONENT units)
 install(FILES ${CB_UNITS_TARGET}/coolbeans.sysusers DESTINATION ${CB_SYSUSERS_DIR} RENAME coolbeans.conf COMPONENT units)
+install(FILES ${CMAKE_SOURCE_DIR}/docs/OPERATIONS.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES prometheus/coolbeans.rules.yml grafana/coolbeans.json DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR}
   OPTIONAL)

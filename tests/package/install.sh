@@ -3,95 +3,8 @@
 # the page.
 #
 # usage: install.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-set -Eeuo pipefail
-ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-mkdir -p "$1"
-KEPT=$(cd "$1" && pwd)
-IMAGE=$KEPT/debian.tar
-if [ "$(id -u)" != 0 ] || ! unshare --mount --pid --net true; then
-    echo 'no namespaces here: skipped'
-    exit 77
-fi
-WORK=$(mktemp -d "$KEPT/run.XXXXXX")
-. "$ROOT/tests/package/machine.sh"
-trap 'machines_end; rm -rf "$WORK"' EXIT
-exec 4>&1 # what fails may have its output in a file
-trap '{ echo "line $LINENO failed, after:"; tail -n 30 "$WORK/said" 2>/dev/null; } >&4' ERR
-trap 'exit 130' INT TERM HUP
-
-say()
-{
-    printf '[%4ds] %s\n' "$SECONDS" "$*"
-}
-
-# expect WHAT TEXT PATTERN: the pattern is there.
-expect()
-{
-    grep -qE -- "$3" <<<"$2" || {
-        printf '%s: there is no "%s" in\n%s\n' "$1" "$3" "$2"
-        exit 1
-    }
-}
-
-# page SECTION NUMBER: the commands of that block of the page.
-page()
-{
-    awk -v section="## $1" -v wanted="$2" '
-        /^## / { on = $0 == section }
-        on && /^    / { if (!inside) n++; inside = 1; if (n == wanted) print substr($0, 5); next }
-        { inside = 0 }' "$ROOT/docs/INSTALL.md"
-}
-
-# talk MACHINE COMMANDS [PORT]: what the queue there answers.
-talk()
-{
-    on "$1" "exec 3<>/dev/tcp/127.0.0.1/${3-11300} && printf '$2quit\r\n' >&3 && timeout 20 cat <&3" | tr -d '\r'
-}
-
-pid_of()
-{
-    on "$1" "systemctl show --value -p MainPID coolbeans-$2" | grep -v '^$'
-}
-
-# --- packages ---
-
-build()
-{
-    if [ -z "${1-}" ]; then
-        say 'building the packages'
-        "$ROOT/scripts/package"
-        lintian --allow-root --fail-on error,warning "$ROOT"/build/packages/*.deb
-    fi
-    mkdir -p "$WORK/new"
-    cp "${1-$ROOT/build/packages}"/*.deb "$WORK/"
-}
-
-# The same again, with a higher version.
-build_newer()
-{
-    local package
-    for package in "$WORK"/*.deb; do
-        rm -rf "$WORK/content"
-        dpkg-deb -R "$package" "$WORK/content"
-        sed -i 's/^Version: /&9:/' "$WORK/content/DEBIAN/control"
-        dpkg-deb --root-owner-group -b "$WORK/content" "$WORK/new/$(basename "$package")" >/dev/null
-    done
-}
-
-# make MACHINE [without]: with the packages in /srv/packages; without: there never was a beanstalkd.
-make()
-{
-    machine_make "$1"
-    mkdir -p "$WORK/$1/srv/packages"
-    cp "$WORK"/*.deb "$WORK/$1/srv/packages/"
-    printf '127.0.0.1 localhost\n10.99.0.1 a\n10.99.0.2 b\n10.99.0.3 c\n' >"$WORK/$1/etc/hosts"
-    printf '#!/bin/sh\nexec "$@"\n' >"$WORK/$1/usr/local/bin/sudo"
-    chmod 755 "$WORK/$1/usr/local/bin/sudo"
-    echo 'APT::Get::Assume-Yes "true";' >"$WORK/$1/etc/apt/apt.conf.d/yes"
-    if [ "${2-}" = without ]; then
-        rm "$WORK/$1/etc/default/beanstalkd" "$WORK/$1/etc/systemd/system/multi-user.target.wants/beanstalkd.service"
-    fi
-}
+PAGE=INSTALL.md
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 # --- what the page says ---
 
@@ -121,11 +34,12 @@ upgrade()
     local node proxy said
     node=$(pid_of a node) proxy=$(pid_of a proxy)
     cp "$WORK"/new/*.deb "$WORK/a/srv/packages/"
-    said=$(on a "$(page Upgrade 1)")
+    said=$(on a "$(page 'One machine' 3 | head -n 1)")
     expect upgrade "$said" 'the node runs on'
     expect needrestart "$said" 'deferred|not (being )?restarted'
-    [ "$(pid_of a node)" = "$node" ] && [ "$(pid_of a proxy)" != "$proxy" ]
-    on a "$(page Upgrade 2 | sed 's/--survives 1/--survives 0/')" >"$WORK/said"
+    [ "$(pid_of a node)" = "$node" ]
+    [ "$(pid_of a proxy)" != "$proxy" ]
+    on a "$(page 'One machine' 3 | tail -n +2)" >"$WORK/said"
     [ "$(pid_of a node)" != "$node" ]
     expect 'the job' "$(talk a 'peek 1\r\n')" '^keep'
 }
@@ -134,7 +48,8 @@ remove()
 {
     say 'remove and purge: jobs go only when somebody says so'
     on a "$(page Remove 1)" >"$WORK/said"
-    [ -e "$WORK/a/etc/coolbeans/node.env" ] && [ ! -e "$WORK/a/usr/bin/coolbeans-node" ]
+    [ -e "$WORK/a/etc/coolbeans/node.conf" ]
+    [ ! -e "$WORK/a/usr/bin/coolbeans-node" ]
     on a "$(page 'One machine' 1)" >"$WORK/said"
     expect 'the job after remove' "$(talk a 'peek 1\r\n')" '^keep'
     expect purge "$(on a "$(page Remove 1 | sed 's/remove/purge/')")" 'the jobs stay'
@@ -161,40 +76,39 @@ containers()
     on c 'systemctl stop proxy n1 n2 n3'
 }
 
-# A bridge in a's network; its ports are those of b and c.
-connect()
+# The first release had flags in these files, and no others.
+flags_of_the_first_release()
 {
-    local name
-    local -A address=([b]=10.99.0.2 [c]=10.99.0.3)
-    nsenter -t "${PID[a]}" -n ip link add br0 type bridge
-    nsenter -t "${PID[a]}" -n ip address add 10.99.0.1/24 dev br0
-    nsenter -t "${PID[a]}" -n ip link set br0 up
-    for name in b c; do
-        nsenter -t "${PID[a]}" -n ip link add "to-$name" type veth peer name eth0 netns "${PID[$name]}"
-        nsenter -t "${PID[a]}" -n ip link set "to-$name" master br0 up
-        nsenter -t "${PID[$name]}" -n ip address add "${address[$name]}/24" dev eth0
-        nsenter -t "${PID[$name]}" -n ip link set eth0 up
-    done
+    say 'node.env and proxy.env keep working'
+    mkdir "$WORK/c/etc/coolbeans"
+    echo 'NODE_OPTIONS="--name old --cluster old=127.0.0.1:11401"' >"$WORK/c/etc/coolbeans/node.env"
+    echo 'PROXY_OPTIONS="--nodes 127.0.0.1:11401 -l 127.0.0.1 -p 11400"' >"$WORK/c/etc/coolbeans/proxy.env"
+    on c "$(page 'One machine' 1)" >"$WORK/said"
+    on c 'systemctl reload coolbeans-node coolbeans-proxy'
+    expect 'a job' "$(talk c 'put 0 0 60 5\r\nhello\r\n' 11400)" '^INSERTED'
+    [ -d "$WORK/c/var/lib/coolbeans/node/state" ]
+    [ -z "$(find "$WORK/c/etc/coolbeans" -name '*.conf')" ]
 }
 
 three_hosts()
 {
     say 'from one machine to three'
-    connect
-    on a "$(page 'Three hosts' 1)" >"$WORK/said"
-    on b "$(page 'Three hosts' 2)" >"$WORK/said"
-    on c "$(page 'Remove' 1 | sed 's/remove/purge/') && rm -r /var/lib/coolbeans" >"$WORK/said"
-    on c "$(page 'Three hosts' 2 | sed 's/--name b/--name c/; s/add b=b/add c=c/')" >"$WORK/said"
-    on a "$(page Upgrade 2)" >"$WORK/said"
+    local host section='From one machine to three'
+    machines_connect a b c
+    on c "$(page 'Remove' 1 | sed 's/remove/purge/'); rm -r /var/lib/coolbeans" >"$WORK/said"
+    on a "$(page "$section" 1)" >"$WORK/said"
+    for host in b c; do
+        cp "$WORK/a/srv/packages/prod/$host.bundle" "$WORK/$host/srv/packages/"
+        on "$host" "$(page "$section" 2 | sed "s/\<b\>/$host/g")" >"$WORK/said"
+    done
+    on a 'until coolbeans status --survives 1; do sleep 0.2; done' >"$WORK/said"
     expect 'the job on c' "$(talk c 'peek 1\r\n')" '^keep'
-    on a 'systemctl kill --kill-whom=main --signal=STOP coolbeans-node'
+    on a "$(page 'Remove' 1 | sed 's/remove/purge/')" >"$WORK/said"
+    [ ! -e "$WORK/a/etc/coolbeans" ] # no key is left
     expect 'b without a' "$(talk b 'peek 1\r\nput 0 0 60 3\r\nnew\r\n')" '^INSERTED'
 }
 
-build "${@:2}"
-build_newer
-mapfile -t depends < <(dpkg-deb -f "$WORK"/coolbeans-node_*.deb Depends | tr ',' '\n' | sed 's/ *[(|].*//; s/ //g')
-machine_image "$IMAGE" systemd-sysv needrestart debconf beanstalkd "${depends[@]}"
+prepare "${@:2}"
 make a
 make b without
 machine_boot a
@@ -205,7 +119,7 @@ upgrade
 remove
 make c without
 machine_boot c
-on c "$(page 'One machine' 1)" >"$WORK/said"
+flags_of_the_first_release
 containers
 three_hosts
-say 'all of it works'
+check_page

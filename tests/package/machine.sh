@@ -1,9 +1,10 @@
-# A Debian with its own systemd, packages and network, in namespaces: sourced by install.sh.
+# A Debian with its own systemd, packages and network, in namespaces: sourced by lib.sh.
 # shellcheck shell=bash
 #
 # Each machine is a folder of $WORK and the pid of its systemd, ${PID[name]}; nothing outside of that folder is touched but a
 # control group of its own.
 declare -A PID=()
+declare -A ADDRESS=([a]=10.99.0.1 [b]=10.99.0.2 [c]=10.99.0.3 [d]=10.99.0.4 [web]=10.99.0.5)
 CGROUP=/sys/fs/cgroup/systemd
 [ -d "$CGROUP" ] || CGROUP=/sys/fs/cgroup
 
@@ -71,16 +72,42 @@ machine_boot()
 # machine_make NAME: a new one from the image.
 machine_make()
 {
+    local name
     mkdir -p "$WORK/$1"
     tar -C "$WORK/$1" -xf "$IMAGE"
     echo "$1" >"$WORK/$1/etc/hostname"
+    echo '127.0.0.1 localhost' >"$WORK/$1/etc/hosts"
+    for name in "${!ADDRESS[@]}"; do
+        echo "${ADDRESS[$name]} $name" >>"$WORK/$1/etc/hosts"
+    done
+}
+
+# machines_connect FIRST OTHERS...: by a bridge in the network of the first.
+machines_connect()
+{
+    local name
+    nsenter -t "${PID[$1]}" -n ip link add eth0 address 02:00:00:00:00:01 type bridge
+    for name in "${@:2}"; do
+        nsenter -t "${PID[$1]}" -n ip link add "to-$name" master eth0 up type veth peer name eth0 netns "${PID[$name]}"
+    done
+    for name in "$@"; do
+        nsenter -t "${PID[$name]}" -n ip address add "${ADDRESS[$name]}/24" dev eth0
+        nsenter -t "${PID[$name]}" -n ip link set eth0 up
+    done
+}
+
+# machine_lose NAME: its cable goes first, so that the others are told nothing.
+machine_lose()
+{
+    nsenter -t "${PID[$1]}" -n ip link set eth0 down
+    kill -9 "${PID[$1]}"
 }
 
 # on NAME COMMAND: as its root, in a shell without a terminal.
 on()
 {
     timeout 180 nsenter --target "${PID[$1]}" --all env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root TERM=dumb \
-        DEBIAN_FRONTEND=noninteractive bash -c "cd /srv/packages && $2" </dev/null 2>&1
+        DEBIAN_FRONTEND=noninteractive bash -ec "cd /srv/packages; $2" </dev/null 2>&1
 }
 
 # machines_end: all of them, and what is left of their control groups.

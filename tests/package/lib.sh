@@ -1,0 +1,113 @@
+# What the tests of the packages share. Sourced with their arguments, after PAGE was set to the page of docs/ that they follow.
+# shellcheck shell=bash
+set -Eeuo pipefail
+ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+mkdir -p "$1"
+KEPT=$(cd "$1" && pwd)
+if [ "$(id -u)" != 0 ] || ! unshare --mount --pid --net true; then
+    echo 'no namespaces here: skipped'
+    exit 77
+fi
+WORK=$(mktemp -d "$KEPT/run.XXXXXX")
+. "$ROOT/tests/package/machine.sh"
+trap 'machines_end; rm -rf "$WORK"' EXIT
+exec 4>&1 # what fails may have its output in a file
+trap '{ echo "line $LINENO of ${FUNCNAME[*]-main} failed, after:"; tail -n 30 "$WORK/said" 2>/dev/null; } >&4' ERR
+trap 'exit 130' INT TERM HUP
+
+say()
+{
+    printf '[%4ds] %s\n' "$SECONDS" "$*"
+}
+
+fail()
+{
+    echo "$*" >&4
+    exit 1
+}
+
+# expect WHAT TEXT PATTERN: the pattern is there.
+expect()
+{
+    grep -qE -- "$3" <<<"$2" || {
+        printf '%s: there is no "%s" in\n%s\n' "$1" "$3" "$2"
+        exit 1
+    }
+}
+
+# page SECTION NUMBER: the commands of that block of the page.
+page()
+{
+    awk -v section="## $1" -v wanted="$2" '
+        /^## / { on = $0 == section }
+        on && /^    / { if (!inside) n++; inside = 1; if (n == wanted) print substr($0, 5); next }
+        { inside = 0 }' "$ROOT/docs/$PAGE" | tee -a "$WORK/followed"
+}
+
+check_page()
+{
+    ! sed -n 's/^    //p' "$ROOT/docs/$PAGE" | grep -vxFf "$WORK/followed" || fail "these commands of $PAGE were not run"
+    say "every command of $PAGE works"
+}
+
+# talk MACHINE COMMANDS [PORT]: what the queue there answers.
+talk()
+{
+    on "$1" "exec 3<>/dev/tcp/127.0.0.1/${3-11300} && printf '$2quit\r\n' >&3 && timeout 20 cat <&3" | tr -d '\r'
+}
+
+pid_of()
+{
+    on "$1" "systemctl show --value -p MainPID coolbeans-$2" | grep -v '^$'
+}
+
+# --- packages ---
+
+build()
+{
+    if [ -z "${1-}" ]; then
+        say 'building the packages'
+        "$ROOT/scripts/package"
+        lintian --allow-root --fail-on error,warning "$ROOT"/build/packages/*.deb
+    fi
+    mkdir -p "$WORK/new"
+    cp "${1-$ROOT/build/packages}"/*.deb "$WORK/"
+}
+
+# The same again, with a higher version.
+build_newer()
+{
+    local package
+    for package in "$WORK"/*.deb; do
+        rm -rf "$WORK/content"
+        dpkg-deb -R "$package" "$WORK/content"
+        sed -i 's/^Version: /&9:/' "$WORK/content/DEBIAN/control"
+        dpkg-deb --root-owner-group -Znone -b "$WORK/content" "$WORK/new/$(basename "$package")" >/dev/null
+    done
+}
+
+# make MACHINE [without]: with the packages in /srv/packages; without: there never was a beanstalkd.
+make()
+{
+    machine_make "$1"
+    mkdir -p "$WORK/$1/srv/packages"
+    cp "$WORK"/*.deb "$WORK/$1/srv/packages/"
+    printf '#!/bin/sh\nexec "$@"\n' >"$WORK/$1/usr/local/bin/sudo"
+    chmod 755 "$WORK/$1/usr/local/bin/sudo"
+    echo 'APT::Get::Assume-Yes "true";' >"$WORK/$1/etc/apt/apt.conf.d/yes"
+    if [ "${2-}" = without ]; then
+        rm "$WORK/$1/etc/default/beanstalkd" "$WORK/$1/etc/systemd/system/multi-user.target.wants/beanstalkd.service"
+    fi
+}
+
+# prepare [PACKAGES_DIR]: the packages in two versions, and a Debian that has what they depend on, since its machines have no way out.
+prepare()
+{
+    local package depends
+    build "$@"
+    build_newer
+    mapfile -t depends < <(for package in "$WORK"/*.deb; do dpkg-deb -f "$package" Depends; done |
+        tr ',' '\n' | sed 's/ *[(|].*//; s/ //g' | sort -u)
+    IMAGE=$KEPT/debian-$(cksum <<<"${depends[*]}" | cut -d ' ' -f 1).tar
+    machine_image "$IMAGE" systemd-sysv needrestart debconf beanstalkd "${depends[@]}"
+}

@@ -1,0 +1,207 @@
+#!/bin/bash
+# Does all that docs/OPERATIONS.md says, with the commands of the page, on machines with their own systemd: three hosts with mutual TLS
+# are set up, upgraded, and one is lost and replaced. Meanwhile three client libraries work on each host. None may see an error or
+# connect again, and no job may be lost or done twice.
+#
+# usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
+PAGE=OPERATIONS.md
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+declare -A NODE=([a]=n1 [b]=n2 [c]=n3 [d]=n4) WORKERS=() SOCKETS=()
+declare -A LIBRARIES=([beaneater.rb]=ruby [pheanstalk.php]=php [jackd.js]=node)
+
+# follow MACHINE SECTION NUMBER: that block of the page, with this machine's node in place of n1.
+follow()
+{
+    on "$1" "$(page "$2" "$3" | sed "s/\<n1\>/${NODE[$1]-n1}/")" >"$WORK/said"
+}
+
+# The CA lies on the machine web.
+copy_bundle()
+{
+    cp "$WORK/web/srv/packages/prod/${NODE[$1]-$1}.bundle" "$WORK/$1/srv/packages/"
+}
+
+wait_whole()
+{
+    on a 'until coolbeans status --survives 1; do sleep 0.2; done' >"$WORK/said"
+}
+
+# --- the clients ---
+
+sockets_of()
+{
+    find "/proc/${WORKERS[$1]}/fd" -lname 'socket:*' -printf '%l '
+}
+
+# Each gets on, and over the connection that it began with: some libraries would connect again without a word.
+check_workers()
+{
+    local name goal deadline=$((SECONDS + 60))
+    for name in "${!WORKERS[@]}"; do
+        goal=$(($(wc -l <"$WORK/$name.jobs") + 4))
+        until [ "$(wc -l <"$WORK/$name.jobs")" -ge "$goal" ]; do
+            kill -0 "${WORKERS[$name]}" && ((SECONDS < deadline)) || fail "$name has stopped: $(tail "$WORK/$name.jobs")"
+            sleep 0.05
+        done
+        [ "${SOCKETS[$name]:=$(sockets_of "$name")}" = "$(sockets_of "$name")" ] || fail "$name has connected again"
+    done
+}
+
+# They are programs of this machine, in the network of that one.
+start_workers()
+{
+    local file name
+    for file in "${!LIBRARIES[@]}"; do
+        name=$1-${file%.*}
+        touch "$WORK/$name.jobs"
+        NODE_PATH=$ROOT/tests/e2e/clients/node/node_modules nsenter -t "${PID[$1]}" -n setpriv --pdeathsig=KILL \
+            "${LIBRARIES[$file]}" "$ROOT/tests/package/workers/$file" "$name" "$WORK/$1.stop" >"$WORK/$name.jobs" 2>&1 </dev/null &
+        WORKERS[$name]=$!
+    done
+    check_workers
+}
+
+stop_workers()
+{
+    local file name
+    touch "$WORK/$1.stop"
+    for file in "${!LIBRARIES[@]}"; do
+        name=$1-${file%.*}
+        wait "${WORKERS[$name]}" || fail "$name has failed: $(tail "$WORK/$name.jobs")"
+        unset "WORKERS[$name]"
+    done
+}
+
+count_jobs()
+{
+    local count
+    ! grep -vE '^(put|done) ' "$WORK"/*.jobs || fail 'a client has complained'
+    diff <(sed -n 's/^put //p' "$WORK"/*.jobs | sort) <(sed -n 's/^done //p' "$WORK"/*.jobs | sort) >"$WORK/said"
+    count=$(cat "$WORK"/*.jobs | grep -c '^put')
+    expect "the cluster's count" "$(talk web 'stats\r\n')" "^total-jobs: $count$"
+    say "$count jobs, each done once; no client saw an error or connected again"
+}
+
+# --- what the page says ---
+
+set_up()
+{
+    say 'three hosts, and one with only a proxy'
+    on web 'apt install ./coolbeans_*.deb' >"$WORK/said"
+    follow web 'Set up' 1
+    for host in a b c; do
+        copy_bundle "$host"
+        follow "$host" 'Set up' 2
+    done
+    follow web 'Set up' 3
+    copy_bundle web
+    follow web 'Set up' 4
+    wait_whole
+    ! on web 'COOLBEANS_IDENTITY=none coolbeans status --nodes a:11301' >"$WORK/said" || fail 'a node answers without TLS'
+}
+
+sandbox()
+{
+    local daemon
+    for daemon in node proxy; do
+        say "$(on a "systemd-analyze security --threshold=15 coolbeans-$daemon >/tmp/rating; grep -o 'exposure level.*[0-9]' /tmp/rating")"
+        expect "the $daemon's sandbox" "$(on a "xargs </proc/$(pid_of a $daemon)/status")" 'CapBnd: 0+ .*NoNewPrivs: 1 Seccomp: 2'
+    done
+    on a "cd /proc/$(pid_of a proxy)/root/etc/coolbeans/tls; test -e proxy/identity.pem; test ! -e node/identity.pem"
+}
+
+configure()
+{
+    say 'a reload, and one of a faulty file'
+    follow a Configure 1
+    on a 'until journalctl -u coolbeans-node | grep "config.reloaded.*max-bytes"; do sleep 0.2; done' >"$WORK/said"
+    echo 'max-byte = 1' >>"$WORK/a/etc/coolbeans/node.conf"
+    ! on a 'systemctl reload coolbeans-node' >"$WORK/said" || fail 'the reload has not failed'
+    sed -i '/^max-byte/d' "$WORK/a/etc/coolbeans/node.conf"
+    on a 'systemctl reload coolbeans-node'
+    follow a 'Restart a proxy' 1
+}
+
+upgrade()
+{
+    say 'an upgrade of every node and proxy'
+    local node proxy
+    follow a Upgrade 1
+    for host in a b c; do
+        node=$(pid_of "$host" node) proxy=$(pid_of "$host" proxy)
+        cp "$WORK"/new/*.deb "$WORK/$host/srv/packages/"
+        follow "$host" Upgrade 2
+        [ "$(pid_of "$host" node)" != "$node" ] && [ "$(pid_of "$host" proxy)" != "$proxy" ] || fail "an old daemon runs on $host"
+        check_workers
+    done
+    wait_whole
+    follow b Upgrade 3
+    check_workers
+    follow b Upgrade 4
+    wait_whole
+}
+
+# Clients would be lost with their host, so those of c finish first.
+replace()
+{
+    say 'the host that leads is lost, and replaced'
+    stop_workers c
+    on a 'coolbeans transfer-leader n3' >"$WORK/said"
+    machine_lose c
+    check_workers
+    cp "$WORK"/new/*.deb "$WORK/d/srv/packages/"
+    follow web 'Replace a host' 1
+    copy_bundle d
+    follow d 'Replace a host' 2
+    start_workers d
+    for host in a b d web; do
+        follow "$host" 'Replace a host' 3
+    done
+    wait_whole
+}
+
+certificates()
+{
+    say 'new certificates, and TLS for clients'
+    local before pem=$WORK/a/srv/packages/queue.pem
+    follow web Certificates 1
+    for host in a b d; do
+        before=$(pid_of "$host" node && pid_of "$host" proxy)
+        copy_bundle "$host"
+        follow "$host" Certificates 2
+        [ "$(pid_of "$host" node && pid_of "$host" proxy)" = "$before" ]
+    done
+    openssl req -x509 -newkey ed25519 -noenc -days 365 -subj /CN=a -keyout "$pem" -out "$pem" 2>"$WORK/said"
+    follow a 'TLS for clients' 1
+    expect 'over TLS' "$(printf 'use safe\r\nquit\r\n' | timeout 20 nsenter -t "${PID[web]}" -n \
+        openssl s_client -quiet -verify_return_error -CAfile "$pem" "${ADDRESS[a]}:11310" 2>&1)" '^USING safe'
+}
+
+# A busy test machine may earn a warning, for a slow disk, but no error.
+look()
+{
+    on a "$(page Look 1 | sed 's/doctor$/& >doctor.txt || [ $? = 1 ]/')" >"$WORK/said"
+    cat "$WORK/a/srv/packages/doctor.txt"
+}
+
+prepare "${@:2}"
+for host in a b c d web; do
+    make "$host" without
+    machine_boot "$host"
+done
+machines_connect a b c d web
+set_up
+say 'MISSING: greenstalk, which neither Debian, npm nor conda-forge has; jackd works in its place'
+for host in a b c; do
+    start_workers "$host"
+done
+for step in sandbox configure upgrade replace certificates look; do
+    "$step"
+    check_workers
+done
+for host in a b d; do
+    stop_workers "$host"
+done
+count_jobs
+check_page
