@@ -66,13 +66,13 @@ MAY_SEE = {
     # Load for servers of the protocol: it must not know more of coolbeans than their clients do.
     "ctl/bench": BASE + ["common/sys"],
     "ctl/cluster": BASE + ["common/sys", "common/tls"],
-    "ctl/jobs": COMMON + ["ctl"],
+    "ctl/jobs": COMMON + ["ctl/offline", "ctl"],
     "ctl/doctor": COMMON + ["ctl"],
     "ctl/dashboard": COMMON + ["ctl/jobs"],
     # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
     "ctl/archive": BASE,
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
-                           "node/datadir", "node/members", "node/roster"],
+                           "node/datadir", "node/members", "node/roster", "node/jobs"],
     "ctl/backup": COMMON + ["ctl", "ctl/jobs", "ctl/archive", "ctl/offline"],
     "ctl": COMMON + ["ctl/backup", "ctl/jobs", "ctl/dashboard", "ctl/doctor", "ctl/cluster", "ctl/bench"],
 }
