@@ -209,8 +209,9 @@ static void calls_of_all_peers_are_bounded(void **state)
     char target[64];
     (void)snprintf(target, sizeof target, "127.0.0.1:%u", f->port);
     for (int i = 0; i < CLIENTS; i++) {
-        /* Not the pings are tested here, and all of it shares one thread. */
-        struct rpc_client_config config = {.target = target, .keepalive_ms = 20000};
+        /* Neither pings nor handshakes are tested here, and all of it shares one thread. */
+        struct rpc_client_config config = {
+            .target = target, .keepalive_ms = 20000, .connect_timeout_ms = 20000};
         clients[i] = rpc_client_create(f->rpc, &config);
         for (int j = 0; j < PER_CLIENT; j++) {
             (void)rpc_client_stream(clients[i], "/t/Stream", &client_callbacks, &client_closed);
