@@ -6,21 +6,36 @@
 
 /* ---- finding the cluster ---- */
 
+/* Without options, a cluster of 'coolbeans dev' comes first, as in ctl_targets_find. NULL: none. */
+static const char *dev_dir(const struct ctl_where *where)
+{
+    static char dir[PATH_MAX];
+    const char *identity = getenv("COOLBEANS_IDENTITY");
+    if (where->dir != NULL || where->proxy != NULL || where->nodes != NULL ||
+        (identity != NULL && identity[0] != '\0')) {
+        return where->dir;
+    }
+    ctl_default_dir(dir);
+    return ctl_cluster_exists(dir) ? dir : NULL;
+}
+
 bool ctl_queue_open(struct ctl_queue *q, const struct ctl_where *where)
 {
     struct ctl_cluster dev;
     const char *proxy = where->proxy != NULL ? where->proxy : CTL_DEFAULT_PROXY;
-    if (where->dir != NULL) {
-        if (!ctl_cluster_load(&dev, where->dir, &q->error)) {
+    const char *dir = dev_dir(where);
+    if (dir != NULL) {
+        if (!ctl_cluster_load(&dev, dir, &q->error)) {
             return false;
         }
         if (dev.n_proxies == 0) {
-            cb_buf_printf(&q->error, "the cluster in %s has no proxy; use --proxy", where->dir);
+            cb_buf_printf(&q->error, "the cluster in %s has no proxy; use --proxy", dir);
             return false;
         }
         proxy = dev.proxies[0].listen;
     }
     q->where = *where;
+    q->where.dir = dir;
     q->proxy = (struct ctl_proxy){.timeout_ns = where->patience_ns, .error = &q->error};
     (void)snprintf(q->proxy.address, sizeof(q->proxy.address), "%s", proxy);
     return true;
@@ -47,7 +62,9 @@ bool ctl_queue_find_nodes(struct ctl_queue *q)
         nodes = nodes != NULL ? nodes : told;
     }
     struct ctl_targets targets;
-    if (q->leader == NULL && ctl_targets_find(&targets, NULL, nodes, &q->error) == 0) {
+    const char *dir = q->where.dir; /* its nodes speak no TLS, whatever certificate is installed */
+    if (q->leader == NULL &&
+        ctl_targets_find(&targets, dir, dir == NULL ? nodes : NULL, &q->error) == 0) {
         targets.patience_ns = q->where.patience_ns;
         q->leader = ctl_leader_open(&targets, &q->error);
     }
