@@ -38,7 +38,7 @@ def cost(options):
 
 if __name__ == "__main__":
     p = testing.parser(__doc__)
-    p.add_argument("--rounds", type=int, default=9)
-    p.add_argument("--seconds", type=int, default=4)
+    p.add_argument("--rounds", type=int, default=7)
+    p.add_argument("--seconds", type=int, default=3)
     p.add_argument("--bench", default="", help="further options of 'coolbeans bench', as one word")
     testing.main([cost], testing.parse(p))
