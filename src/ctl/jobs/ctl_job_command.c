@@ -70,6 +70,8 @@ static enum ctl_exit check_and_run(const struct ctl_job_command *c, struct ctl_j
         cb_buf_printf(error, "it takes %s; --help says more", c->operands);
     } else if (w->dir != NULL && (w->proxy != NULL || w->nodes != NULL)) {
         cb_buf_append_str(error, "--dir names the proxy and the nodes; give it alone");
+    } else if (w->backup != NULL && (w->dir != NULL || w->proxy != NULL || w->nodes != NULL)) {
+        cb_buf_append_str(error, "give a cluster or --from, not both");
     } else if (c->changes && w->nodes != NULL && w->proxy == NULL) {
         cb_buf_append_str(error, "jobs are changed through a proxy; name it with --proxy");
     } else if (!c->names_tube || ctl_text_check_tube(r->words[0], error)) {

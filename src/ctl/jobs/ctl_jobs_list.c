@@ -7,6 +7,10 @@
 #include "ctl/jobs/ctl_jobs.h"
 #include "ctl/jobs/ctl_text.h"
 
+#define FROM_BACKUP                                                                                \
+    CTL_JOB_OPTION("from", STRING, where.backup, "FILE"),                                          \
+        .help = "read this backup instead of a cluster"
+
 /* ---- tubes ---- */
 
 static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
@@ -60,7 +64,8 @@ int ctl_tubes_main(int argc, char **argv)
         .most = 1,
         .lists = true,
         .options = {{CTL_JOB_OPTION("sort", STRING, sort, "KEY"), .def = "name",
-                     .help = "by name, jobs, age or buried"}},
+                     .help = "by name, jobs, age or buried"},
+                    {FROM_BACKUP}},
         .run = run_tubes,
     };
     return ctl_job_command_run(&command, argc, argv);
@@ -177,7 +182,8 @@ int ctl_jobs_main(int argc, char **argv)
                     {CTL_JOB_OPTION("start", NUMBER, from, "N"),
                      .help = "go on where the page before ended"},
                     {CTL_JOB_OPTION("body", SIZE, body_bytes, "SIZE"), .def = "200",
-                     .max = CB_JOB_SIZE_MAX, .help = "so many bytes of each body"}},
+                     .max = CB_JOB_SIZE_MAX, .help = "so many bytes of each body"},
+                    {FROM_BACKUP}},
         .run = run_jobs,
     };
     return ctl_job_command_run(&command, argc, argv);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "ctl/ctl_cluster.h"
+#include "ctl/offline/pages.h"
 
 /* ---- finding the cluster ---- */
 
@@ -38,13 +39,14 @@ bool ctl_queue_open(struct ctl_queue *q, const struct ctl_where *where)
     q->where.dir = dir;
     q->proxy = (struct ctl_proxy){.timeout_ns = where->patience_ns, .error = &q->error};
     (void)snprintf(q->proxy.address, sizeof(q->proxy.address), "%s", proxy);
-    return true;
+    return where->backup == NULL || (q->backup = pages_open(where->backup, &q->error)) != NULL;
 }
 
 void ctl_queue_close(struct ctl_queue *q)
 {
     ctl_proxy_close(&q->proxy);
     ctl_leader_close(q->leader);
+    pages_close(q->backup);
     cb_buf_fini(&q->error);
 }
 
@@ -73,7 +75,7 @@ bool ctl_queue_find_nodes(struct ctl_queue *q)
 
 static bool has_nodes(struct ctl_queue *q)
 {
-    return q->leader != NULL || ctl_queue_find_nodes(q);
+    return q->backup != NULL || q->leader != NULL || ctl_queue_find_nodes(q);
 }
 
 static bool is_sound(struct ctl_queue *q, enum wire_error decoded)
@@ -89,7 +91,8 @@ static bool is_sound(struct ctl_queue *q, enum wire_error decoded)
 static bool
 call(struct ctl_queue *q, const char *path, struct cb_buf *request, struct cb_span *reply)
 {
-    bool ok = ctl_leader_call(q->leader, path, cb_buf_span(request), reply);
+    bool ok = q->backup != NULL ? pages_call(q->backup, path, cb_buf_span(request), reply)
+                                : ctl_leader_call(q->leader, path, cb_buf_span(request), reply);
     cb_buf_fini(request);
     return ok;
 }

@@ -19,6 +19,7 @@
 /* The options that say where the cluster is; NULL: not given. */
 struct ctl_where {
     const char *proxy, *dir, *nodes;
+    const char *backup; /* a file to list instead */
     uint64_t patience_ns;
 };
 
@@ -26,6 +27,7 @@ struct ctl_queue {
     struct ctl_where where;
     struct ctl_proxy proxy;
     struct ctl_leader *leader;
+    struct pages *backup; /* NULL: the leader answers */
     uint64_t
         cluster; /* the proxy's; nodes of another one refuse, since ids mean other jobs there */
     struct cb_buf error;

@@ -13,8 +13,9 @@
 /* A machine that has applied one empty entry, at `index` and `stamp_ns`. */
 struct jsm *
 jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id, uint64_t body_cache);
-/* Ids rise from call to call, and stay below `next_id`. The age is at most the stamp. A reserved job becomes ready, since nobody
- * holds it here. A tube's buried jobs are kicked in the order of their `rank`, which no two share. */
+/* Ids rise from call to call, and stay below `next_id`. The age is at most the stamp. A reserved
+ * job becomes ready, since nobody holds it here. A tube's buried jobs are kicked in the order of
+ * their `rank`, which no two share. */
 void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 /* After the jobs: a tube that has none does not exist, and is not paused. */
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds);

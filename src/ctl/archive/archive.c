@@ -1,0 +1,77 @@
+#include "ctl/archive/archive.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/base/cb_bytes.h"
+#include "common/base/cb_tube_name.h"
+
+#define PAUSE_FIXED (8 + 1)
+
+void archive_pause_add(struct cb_buf *pauses, const struct archive_pause *pause)
+{
+    cb_put_u64(pauses, pause->until_ns);
+    cb_put_u8(pauses, (uint8_t)pause->tube.len);
+    cb_buf_append(pauses, pause->tube.ptr, pause->tube.len);
+}
+
+bool archive_pause_next(struct cb_span *pauses, struct archive_pause *out)
+{
+    if (pauses->len < PAUSE_FIXED) {
+        return false;
+    }
+    out->until_ns = cb_load_le(pauses->ptr, 8);
+    out->tube = cb_span(pauses->ptr + PAUSE_FIXED, pauses->ptr[8]);
+    size_t len = PAUSE_FIXED + out->tube.len;
+    if (len > pauses->len || !cb_tube_name_is_valid(out->tube)) {
+        return false;
+    }
+    *pauses = cb_span(pauses->ptr + len, pauses->len - len);
+    return true;
+}
+
+uint32_t archive_seconds_until(uint64_t then_ns, uint64_t now_ns)
+{
+    uint64_t seconds = then_ns > now_ns ? (then_ns - now_ns - 1) / CB_NS_PER_S + 1 : 0;
+    return seconds < UINT32_MAX ? (uint32_t)seconds : UINT32_MAX;
+}
+
+bool archive_fail(struct cb_buf *error, const char *fmt, ...)
+{
+    char sentence[2 * PATH_MAX];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(sentence, sizeof(sentence), fmt, ap);
+    va_end(ap);
+    cb_buf_append_str(error, sentence);
+    return false;
+}
+
+bool archive_fail_errno(struct cb_buf *error, const char *verb, const char *path)
+{
+    return archive_fail(error, "cannot %s %s: %s", verb, path, strerror(errno));
+}
+
+bool archive_sync_dir(const char *path, struct cb_buf *error)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool ok = (fd >= 0 && fsync(fd) == 0) || archive_fail_errno(error, "sync", path);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return ok;
+}
+
+void archive_path(char out[static PATH_MAX], const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    int len = vsnprintf(out, PATH_MAX, fmt, ap);
+    va_end(ap);
+    if (len < 0 || len >= PATH_MAX) {
+        cb_die("the path %.80s... is too long", out);
+    }
+}

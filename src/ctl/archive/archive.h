@@ -1,0 +1,74 @@
+/* The jobs of one moment, on their way from a source to a sink.
+ *
+ * A cluster, a backup file, a node's directory and beanstalkd's binlog can each be either end:
+ * backup, restore, import, export and recover are pairs of them. Times are nanoseconds since 1970,
+ * so a job that was due at nine is due at nine wherever it arrives.
+ * Owns:     nothing; what a sink is handed is borrowed for the call.
+ * Threads:  one.
+ * Errors:   false, with one line in the buffer that both ends were given. */
+#ifndef CB_CTL_ARCHIVE_ARCHIVE_H
+#define CB_CTL_ARCHIVE_ARCHIVE_H
+
+#include <limits.h>
+
+#include "common/base/cb_buf.h"
+#include "common/base/cb_limits.h"
+
+enum archive_state { ARCHIVE_READY = 1, ARCHIVE_DELAYED, ARCHIVE_RESERVED, ARCHIVE_BURIED };
+enum archive_count {
+    ARCHIVE_RESERVES,
+    ARCHIVE_TIMEOUTS,
+    ARCHIVE_RELEASES,
+    ARCHIVE_BURIES,
+    ARCHIVE_KICKS,
+    ARCHIVE_COUNTS
+};
+
+struct archive_job {
+    uint64_t id;
+    enum archive_state state;
+    uint32_t pri, delay_s, ttr_s;
+    uint64_t created_ns;
+    uint64_t due_ns; /* of a delayed job */
+    uint64_t rank;   /* of a buried job: the lowest is kicked first */
+    uint32_t counts[ARCHIVE_COUNTS];
+    struct cb_span tube, body;
+};
+
+struct archive_head {
+    uint64_t cluster, index; /* where the jobs come from; 0: from no cluster */
+    uint64_t taken_ns;
+    uint64_t next_id;      /* every job has a lower one */
+    struct cb_span pauses; /* see archive_pause_add */
+};
+
+/* A source calls `begin` once, then `job` in the order of the ids. Whoever made the sink calls
+ * `end`, which frees it. Unless `is_whole` it takes back what it can, and returns false. */
+struct archive_sink {
+    bool (*begin)(struct archive_sink *s, const struct archive_head *head);
+    bool (*job)(struct archive_sink *s, const struct archive_job *job);
+    bool (*end)(struct archive_sink *s, bool is_whole);
+};
+
+struct archive_pause {
+    struct cb_span tube;
+    uint64_t until_ns;
+};
+
+void archive_pause_add(struct cb_buf *pauses, const struct archive_pause *pause);
+/* Takes the first one off `pauses`. False at their end, or before bytes that are none. */
+bool archive_pause_next(struct cb_span *pauses, struct archive_pause *out);
+
+/* Rounded up, so that nothing comes early; 0 when the time has passed. */
+uint32_t archive_seconds_until(uint64_t then_ns, uint64_t now_ns);
+
+/* Appends the sentence, and returns false. */
+bool archive_fail(struct cb_buf *error, const char *fmt, ...) CB_PRINTF(2, 3);
+/* The same with "cannot VERB PATH: " and the text of errno. */
+bool archive_fail_errno(struct cb_buf *error, const char *verb, const char *path);
+/* Makes the names in a directory durable. */
+bool archive_sync_dir(const char *path, struct cb_buf *error);
+/* A path that is too long ends the process. */
+void archive_path(char out[static PATH_MAX], const char *fmt, ...) CB_PRINTF(2, 3);
+
+#endif

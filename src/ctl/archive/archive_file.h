@@ -1,0 +1,20 @@
+/* The backup file. It holds jobs, not a node's records, so it does not change when those do.
+ *
+ * Owns:     one part at a time; not the stream.
+ * Threads:  one.
+ * Errors:   as archive.h. Damage is named with its part and its bytes.
+ * Source:   docs/read_backup.py describes the format, and reads it. */
+#ifndef CB_CTL_ARCHIVE_ARCHIVE_FILE_H
+#define CB_CTL_ARCHIVE_ARCHIVE_FILE_H
+
+#include <stdio.h>
+
+#include "ctl/archive/archive.h"
+
+/* `name` is for messages. */
+struct archive_sink *archive_file_sink(FILE *out, const char *name, struct cb_buf *error);
+/* Each part is checked before the sink sees it; that none is missing is known only at the end. */
+CB_MUST_USE bool
+archive_file_read(FILE *in, const char *name, struct archive_sink *sink, struct cb_buf *error);
+
+#endif

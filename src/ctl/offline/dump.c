@@ -1,0 +1,114 @@
+#include "ctl/offline/dump.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/base/cb_mem.h"
+#include "ctl/offline/machine.h"
+#include "node/jsm/jsm_seed.h"
+#include "node/store/store_dump.h"
+
+struct dump {
+    uint64_t cluster, now_ns;
+    struct archive_sink *sink;
+    struct cb_buf *error;
+    struct store_dump_reader reader;
+    struct store_meta meta;
+    struct jsm *machine;
+    bool has_meta, has_begun;
+};
+
+struct dump *
+dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct cb_buf *error)
+{
+    struct dump *d = cb_malloc(sizeof(*d));
+    *d = (struct dump){.cluster = cluster,
+                       .now_ns = now_ns,
+                       .sink = sink,
+                       .error = error,
+                       .machine = jsm_create()};
+    jsm_keep_bodies(d->machine, MACHINE_NO_BODIES);
+    store_dump_reader_init(&d->reader);
+    return d;
+}
+
+void dump_destroy(struct dump *d)
+{
+    store_dump_reader_fini(&d->reader);
+    jsm_destroy(d->machine);
+    cb_free(d);
+}
+
+/* The last stamp of an idle cluster may be hours old. A node that has only replayed its log does
+ * not know how old; then jobs come due late rather than early. */
+static uint64_t wall_ns(const struct dump *d)
+{
+    return d->reader.wall_ns != 0 ? d->reader.wall_ns : d->now_ns;
+}
+
+/* Once the tubes are loaded, which come before the jobs. */
+static bool begin(struct dump *d)
+{
+    if (d->has_begun) {
+        return true;
+    }
+    d->has_begun = true;
+    const struct archive_head head = {.cluster = d->cluster,
+                                      .index = d->meta.index,
+                                      .taken_ns = d->now_ns,
+                                      .next_id = jsm_read_next_id(d->machine)};
+    return machine_give_head(d->machine, wall_ns(d), head, d->sink);
+}
+
+static bool unsound(const struct dump *d)
+{
+    if (jsm_level(d->machine) > JSM_LEVEL_MAX) {
+        return archive_fail(d->error,
+                            "the cluster is newer than this tool; use the tool of its release");
+    }
+    return archive_fail(d->error, "the node's state contradicts itself; try another with --member");
+}
+
+static bool take(struct dump *d, struct cb_span key, struct cb_span value)
+{
+    struct jsm_job_view job;
+    if (jsm_load_record(d->machine, key, value) != JSM_LOAD_OK) {
+        return unsound(d);
+    }
+    if (!jsm_read_job(d->machine, jsm_seed_body_id(key), &job)) {
+        return true;
+    }
+    job.body = value;
+    return begin(d) && machine_give_job(d->machine, wall_ns(d), &job, d->sink);
+}
+
+static bool finish(struct dump *d)
+{
+    bool is_sound = jsm_load_done(d->machine) == JSM_LOAD_OK &&
+                    jsm_state_digest(d->machine) == d->meta.state_digest;
+    return is_sound ? begin(d) : unsound(d);
+}
+
+bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)
+{
+    struct store_error err = {"the dump ends too early"};
+    enum store_result result = STORE_OK;
+    store_dump_reader_feed(&d->reader, bytes);
+    if (!d->has_meta) {
+        char cluster[17];
+        (void)snprintf(cluster, sizeof(cluster), "%016" PRIx64, d->cluster);
+        result = store_dump_read_header(&d->reader, cluster, &d->meta, &err);
+        d->has_meta = result == STORE_OK;
+    }
+    while (result == STORE_OK) {
+        struct cb_span key, value;
+        result = store_dump_read_record(&d->reader, &key, &value, &err);
+        if (result == STORE_OK && !take(d, key, value)) {
+            return false;
+        }
+    }
+    if (result != (is_last ? STORE_NOT_FOUND : STORE_MORE)) {
+        return archive_fail(d->error, "what the node sent is of no use: %s; try again", err.text);
+    }
+    return !is_last || finish(d);
+}

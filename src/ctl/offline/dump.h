@@ -1,0 +1,20 @@
+/* A node's state as it travels (store_dump.h), turned into jobs while it arrives. The records are
+ * loaded and checked as a node would; bodies pass through and take no memory.
+ *
+ * Owns:     a job machine.
+ * Threads:  one.
+ * Errors:   as archive.h. */
+#ifndef CB_CTL_OFFLINE_DUMP_H
+#define CB_CTL_OFFLINE_DUMP_H
+
+#include "ctl/archive/archive.h"
+
+struct dump;
+
+struct dump *
+dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct cb_buf *error);
+/* The next bytes, cut anywhere. */
+CB_MUST_USE bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last);
+void dump_destroy(struct dump *d);
+
+#endif

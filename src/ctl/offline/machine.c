@@ -1,0 +1,121 @@
+#include "ctl/offline/machine.h"
+
+#include "common/base/cb_list.h"
+#include "ctl/archive/archive_file.h"
+#include "node/jsm/jsm_seed.h"
+
+_Static_assert((int)ARCHIVE_READY == JSM_JOB_READY && (int)ARCHIVE_DELAYED == JSM_JOB_DELAYED &&
+                   (int)ARCHIVE_RESERVED == JSM_JOB_RESERVED &&
+                   (int)ARCHIVE_BURIED == JSM_JOB_BURIED,
+               "states are handed through");
+
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+bool machine_give_head(const struct jsm *m,
+                       uint64_t wall_ns,
+                       struct archive_head head,
+                       struct archive_sink *sink)
+{
+    struct cb_buf pauses = CB_BUF_NULL;
+    for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
+        struct jsm_tube_view t;
+        if (jsm_read_tube(m, jsm_read_tube_name(m, i), &t) && t.pause_left_ns > 0) {
+            archive_pause_add(&pauses, &(struct archive_pause){t.name, wall_ns + t.pause_left_ns});
+        }
+    }
+    head.pauses = cb_buf_span(&pauses);
+    bool ok = sink->begin(sink, &head);
+    cb_buf_fini(&pauses);
+    return ok;
+}
+
+bool machine_give_job(const struct jsm *m,
+                      uint64_t wall_ns,
+                      const struct jsm_job_view *view,
+                      struct archive_sink *sink)
+{
+    const struct archive_job job = {
+        .id = view->id,
+        .state = (enum archive_state)view->state,
+        .pri = view->pri,
+        .delay_s = view->delay,
+        .ttr_s = view->ttr,
+        .created_ns = minus(wall_ns, view->age_ns),
+        .due_ns = view->state == JSM_JOB_DELAYED ? wall_ns + view->left_ns : 0,
+        .rank = view->state == JSM_JOB_BURIED ? jsm_seed_rank(m, view->id) : 0,
+        .counts = {view->reserves, view->timeouts, view->releases, view->buries, view->kicks},
+        .tube = view->tube,
+        .body = view->body,
+    };
+    return sink->job(sink, &job);
+}
+
+static bool on_begin(struct archive_sink *s, const struct archive_head *head)
+{
+    struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
+    b->now_ns = b->now_ns != 0 ? b->now_ns : head->taken_ns;
+    b->machine = jsm_seed_create(MACHINE_INDEX, b->now_ns, head->next_id, b->body_cache);
+    cb_buf_append(&b->pauses, head->pauses.ptr, head->pauses.len);
+    return true;
+}
+
+static bool on_job(struct archive_sink *s, const struct archive_job *job)
+{
+    const struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
+    const struct jsm_job_view view = {
+        .id = job->id,
+        .tube = job->tube,
+        .state = (enum jsm_job_state)job->state,
+        .pri = job->pri,
+        .delay = job->delay_s,
+        .ttr = job->ttr_s,
+        .age_ns = minus(b->now_ns, job->created_ns),
+        .left_ns = minus(job->due_ns, b->now_ns),
+        .reserves = job->counts[ARCHIVE_RESERVES],
+        .timeouts = job->counts[ARCHIVE_TIMEOUTS],
+        .releases = job->counts[ARCHIVE_RELEASES],
+        .buries = job->counts[ARCHIVE_BURIES],
+        .kicks = job->counts[ARCHIVE_KICKS],
+        .body = job->body,
+    };
+    jsm_seed_job(b->machine, &view, job->rank);
+    return true;
+}
+
+static bool on_end(struct archive_sink *s, bool is_whole)
+{
+    struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
+    struct archive_pause p;
+    for (struct cb_span rest = cb_buf_span(&b->pauses); archive_pause_next(&rest, &p);) {
+        jsm_seed_pause(b->machine, p.tube, archive_seconds_until(p.until_ns, b->now_ns));
+    }
+    cb_buf_fini(&b->pauses);
+    return is_whole;
+}
+
+struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns, uint64_t body_cache)
+{
+    *b = (struct machine_builder){
+        .sink = {on_begin, on_job, on_end}, .now_ns = now_ns, .body_cache = body_cache};
+    return &b->sink;
+}
+
+struct jsm *machine_of_file(const char *path, struct cb_buf *error)
+{
+    FILE *in = fopen(path, "re");
+    if (in == NULL) {
+        archive_fail_errno(error, "open", path);
+        return NULL;
+    }
+    struct machine_builder b;
+    struct archive_sink *sink = machine_sink(&b, 0, 0);
+    bool ok = sink->end(sink, archive_file_read(in, path, sink, error));
+    (void)fclose(in);
+    if (!ok && b.machine != NULL) {
+        jsm_destroy(b.machine);
+    }
+    return ok ? b.machine : NULL;
+}

@@ -1,0 +1,21 @@
+/* Answers the questions of the Jobs service from a backup file, with the code that a leader uses.
+ *
+ * Owns:     the backup's jobs, in memory, and the last answer.
+ * Threads:  one.
+ * Errors:   as archive.h. */
+#ifndef CB_CTL_OFFLINE_PAGES_H
+#define CB_CTL_OFFLINE_PAGES_H
+
+#include "common/base/cb_buf.h"
+
+struct pages;
+
+/* `error` outlives the result. NULL: see there. */
+struct pages *pages_open(const char *file, struct cb_buf *error);
+/* ListTubes or ListJobs. `*reply` is borrowed until the next call. */
+CB_MUST_USE bool
+pages_call(struct pages *p, const char *method, struct cb_span request, struct cb_span *reply);
+/* NULL is none. */
+void pages_close(struct pages *p);
+
+#endif

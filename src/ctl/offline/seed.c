@@ -1,0 +1,206 @@
+#include "ctl/offline/seed.h"
+
+#include <errno.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_clock.h"
+#include "ctl/offline/machine.h"
+#include "node/datadir/datadir.h"
+#include "node/members/identity.h"
+#include "node/replica/replica_offline.h"
+
+#define TERM 1
+/* Records are committed in spans of this size, which bounds the memory for bodies. */
+#define SPAN_BYTES (16 * CB_MIB)
+#define POLL_US 1000
+
+struct seed {
+    struct archive_sink sink;
+    struct seed_config config;
+    struct cb_buf *error;
+    struct roster roster;
+    char work[PATH_MAX];
+    struct datadir dir;
+    struct machine_builder jobs;
+};
+
+static uint64_t draw(void)
+{
+    uint64_t number = 0;
+    if (getentropy(&number, sizeof(number)) != 0) {
+        cb_die("cannot draw a random number: %s", strerror(errno));
+    }
+    return number | 1;
+}
+
+/* ---- the state ---- */
+
+static void put_record(void *batch, struct cb_span key, struct cb_span value)
+{
+    store_batch_put(batch, key, value);
+}
+
+static bool commit(struct seed *s)
+{
+    struct jsm *m = s->jobs.machine;
+    struct store_batch *batch = store_batch_create();
+    jsm_drain(m, &(struct jsm_record_sink){.data = batch,
+                                           .put = put_record}); /* nothing is ever deleted */
+    const struct store_meta meta = {
+        .index = MACHINE_INDEX,
+        .term = TERM,
+        .stamp_ns = jsm_stamp_ns(m),
+        .wall_ns = jsm_stamp_ns(m),
+        .log_digest = jsm_log_digest(m),
+        .state_digest = jsm_state_digest(m),
+    };
+    store_commit(s->dir.store, batch, &meta);
+    while (store_pending_bytes(s->dir.store) > 0) {
+        if (store_is_full(s->dir.store)) {
+            return archive_fail(s->error, "the disk of %s is full; make room, and try again",
+                                s->config.dir);
+        }
+        (void)usleep(POLL_US);
+    }
+    jsm_shed_bodies(m);
+    return true;
+}
+
+static bool on_begin(struct archive_sink *sink, const struct archive_head *head)
+{
+    struct seed *s = CB_CONTAINER(sink, struct seed, sink);
+    return s->jobs.sink.begin(&s->jobs.sink, head);
+}
+
+static bool on_job(struct archive_sink *sink, const struct archive_job *job)
+{
+    struct seed *s = CB_CONTAINER(sink, struct seed, sink);
+    return s->jobs.sink.job(&s->jobs.sink, job) &&
+           (jsm_dirty_bytes(s->jobs.machine) < SPAN_BYTES || commit(s));
+}
+
+/* ---- the member ---- */
+
+static void write_identity(struct seed *s)
+{
+    const struct roster_member *self = &s->roster.members[0];
+    const struct identity_config config = {
+        .name = self->name, .data_dir = s->work, .store = s->dir.store, .drawn_id = self->id};
+    struct identity me;
+    datadir_set_owner(&s->dir, self->name, draw());
+    identity_load(&me, &config);
+    identity_set_roster(&me, &s->roster);
+    identity_set_phase(&me, IDENTITY_BOOTSTRAPPED);
+}
+
+static bool make_dir(const char *path, struct cb_buf *error)
+{
+    return mkdir(path, 0700) == 0 || errno == EEXIST ||
+           archive_fail_errno(error, "make the directory", path);
+}
+
+static bool write_log(const struct seed *s)
+{
+    const struct roster_member *self = &s->roster.members[0];
+    struct replica_member member = {.id = self->id};
+    char folder[PATH_MAX];
+    char why[LOG_SENTENCE_MAX];
+    (void)snprintf(member.name, sizeof(member.name), "%s", self->name);
+    (void)snprintf(member.address, sizeof(member.address), "%s", self->raft);
+    datadir_path(s->work, "raft", folder);
+    return make_dir(folder, s->error) &&
+           (replica_offline_found(folder, &member, (struct replica_mark){MACHINE_INDEX, TERM},
+                                  why) ||
+            archive_fail(s->error, "%s: %s", folder, why));
+}
+
+/* ---- into place ---- */
+
+static bool move(const struct seed *s, const char *name, const char *from, const char *to)
+{
+    char old[PATH_MAX];
+    char new[PATH_MAX];
+    datadir_path(from, name, old);
+    datadir_path(to, name, new);
+    return rename(old, new) == 0 ? archive_sync_dir(to, s->error)
+                                 : archive_fail_errno(s->error, "move", old);
+}
+
+/* No node starts on a state without a log, and no step puts an old half beside a new one. */
+static bool put_in_place(const struct seed *s)
+{
+    const struct seed_config *c = &s->config;
+    bool is_free =
+        c->attic == NULL || (make_dir(c->attic, s->error) && move(s, "raft", c->dir, c->attic) &&
+                             move(s, "state", c->dir, c->attic));
+    return is_free && move(s, "state", s->work, c->dir) && move(s, "raft", s->work, c->dir);
+}
+
+static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *where)
+{
+    (void)st;
+    (void)kind;
+    (void)where;
+    return remove(path);
+}
+
+static bool on_end(struct archive_sink *sink, bool is_whole)
+{
+    struct seed *s = CB_CONTAINER(sink, struct seed, sink);
+    bool ok = s->jobs.sink.end(&s->jobs.sink, is_whole) && commit(s);
+    datadir_close(&s->dir);
+    ok = ok && write_log(s) && put_in_place(s);
+    (void)nftw(s->work, remove_one, 4, FTW_DEPTH | FTW_PHYS); /* what stays only takes room */
+    if (s->jobs.machine != NULL) {
+        jsm_destroy(s->jobs.machine);
+    }
+    cb_free(s);
+    return ok;
+}
+
+static bool has(const char *dir, const char *name)
+{
+    char path[PATH_MAX];
+    datadir_path(dir, name, path);
+    return access(path, F_OK) == 0;
+}
+
+static bool prepare(struct seed *s)
+{
+    const struct seed_config *c = &s->config;
+    struct cb_span name = cb_span(c->member, strspn(c->member, CB_NODE_NAME_CHARS));
+    if (c->member[name.len] != '=' || !roster_add(&s->roster, identity_id_of(draw()), name,
+                                                  cb_span_str(c->member + name.len + 1))) {
+        return archive_fail(
+            s->error, "--as: \"%s\" is not NAME=HOST:PORT, a node and its gRPC address", c->member);
+    }
+    if (c->attic == NULL && (has(c->dir, "state") || has(c->dir, "raft"))) {
+        return archive_fail(s->error,
+                            "%s holds a node's data already; stop that node and move its data "
+                            "away, or name another directory",
+                            c->dir);
+    }
+    datadir_path(c->dir, "partial-XXXXXX", s->work);
+    return make_dir(c->dir, s->error) &&
+           (mkdtemp(s->work) != NULL || archive_fail_errno(s->error, "write to", c->dir));
+}
+
+struct archive_sink *seed_sink(const struct seed_config *config, struct cb_buf *error)
+{
+    struct seed *s = cb_malloc(sizeof(*s));
+    *s = (struct seed){.sink = {on_begin, on_job, on_end}, .config = *config, .error = error};
+    if (!prepare(s)) {
+        cb_free(s);
+        return NULL;
+    }
+    (void)machine_sink(&s->jobs, cb_clock_wall_ns(cb_clock_system()), MACHINE_NO_BODIES);
+    datadir_open(&s->dir, s->work, s->roster.members[0].name, NULL, NULL);
+    write_identity(s);
+    return &s->sink;
+}

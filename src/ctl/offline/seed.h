@@ -1,0 +1,25 @@
+/* Writes the data directory of a new cluster: one member, a new identity, and jobs from the start.
+ * It grows like any other, and whoever joins fetches the state.
+ *
+ * The work is done in a folder beside the node's own, and moved into place when it is whole.
+ * Owns:     that folder, a store in it, and a job machine without bodies.
+ * Threads:  one.
+ * Errors:   as archive.h; a disk that fails ends the process, as it ends a node. */
+#ifndef CB_CTL_OFFLINE_SEED_H
+#define CB_CTL_OFFLINE_SEED_H
+
+#include "ctl/archive/archive.h"
+#include "node/roster/roster.h"
+
+/* Its strings outlive the sink. */
+struct seed_config {
+    const char *dir;
+    const char *member; /* NAME=HOST:PORT */
+    /* The state and the log in `dir` move into this new folder. NULL: there must be none. */
+    const char *attic;
+};
+
+/* NULL: see `error`. */
+struct archive_sink *seed_sink(const struct seed_config *config, struct cb_buf *error);
+
+#endif

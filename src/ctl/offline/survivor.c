@@ -1,0 +1,188 @@
+#include "ctl/offline/survivor.h"
+
+#include <stdlib.h>
+
+#include "ctl/offline/machine.h"
+#include "node/entry/entry_decoder.h"
+#include "node/members/identity.h"
+#include "node/replica/replica_offline.h"
+
+#define ADVICE "; recover from another member, or restore a backup"
+
+static bool load_record(void *machine, struct cb_span key, struct cb_span value)
+{
+    return jsm_load_record(machine, key, value) == JSM_LOAD_OK;
+}
+
+static bool load_state(struct survivor *s, struct cb_buf *error)
+{
+    struct store_error err;
+    struct store_meta meta;
+    enum store_result r = store_load(s->dir.store, load_record, s->machine, &meta, &err);
+    if (r != STORE_OK && r != STORE_STOPPED) {
+        return archive_fail(error, "%s" ADVICE, err.text);
+    }
+    if (r != STORE_OK || (meta.index > 0 && (jsm_load_done(s->machine) != JSM_LOAD_OK ||
+                                             jsm_state_digest(s->machine) != meta.state_digest))) {
+        return archive_fail(error, "the state in %s is damaged, or of a later release" ADVICE,
+                            s->dir.path);
+    }
+    s->wall_ns = meta.wall_ns;
+    s->last_index = meta.index;
+    s->last_term = meta.term;
+    return true;
+}
+
+static bool replay(void *data, uint64_t index, struct cb_span bytes)
+{
+    struct survivor *s = data;
+    struct entry_decoder decoder;
+    struct entry_header header;
+    struct jsm_entry entry;
+    entry_decoder_init(&decoder);
+    bool ok = entry_decode(&decoder, bytes, &header, &entry) == ENTRY_OK;
+    if (ok) {
+        uint64_t before_ns = jsm_stamp_ns(s->machine);
+        jsm_apply(s->machine, index, &entry);
+        bool is_known = s->wall_ns != 0 && jsm_clock_index(s->machine) != index;
+        s->wall_ns = is_known ? s->wall_ns + jsm_stamp_ns(s->machine) - before_ns : 0;
+    }
+    entry_decoder_fini(&decoder);
+    return ok && jsm_level(s->machine) <= JSM_LEVEL_MAX;
+}
+
+/* The log's members stand in for --cluster, which counts until the node has noted a change. */
+static void load_identity(struct survivor *s, const struct replica_remains *log)
+{
+    struct identity me;
+    struct identity_config config = {
+        .name = s->dir.owner.node,
+        .data_dir = s->dir.path,
+        .store = s->dir.store,
+        .owner = s->dir.owner.node,
+        .owner_cluster = s->dir.cluster,
+        .has_log = true,
+    };
+    for (size_t i = 0; i < log->n_members; i++) {
+        const struct replica_member *m = &log->members[i];
+        char grpc[CB_ADDRESS_MAX];
+        if (!roster_grpc_of_raft(m->address, grpc) ||
+            !roster_add(&config.first, m->id, cb_span_str(m->name), cb_span_str(grpc))) {
+            cb_die("the members in the log of %s make no sense" ADVICE, s->dir.path);
+        }
+    }
+    identity_load(&me, &config);
+    s->id = me.id;
+    s->roster = me.roster;
+}
+
+bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
+{
+    char path[PATH_MAX];
+    char why[LOG_SENTENCE_MAX];
+    struct store_identity owner;
+    struct store_error err;
+    struct replica_remains log;
+    *s = (struct survivor){.machine = jsm_create()};
+    jsm_keep_bodies(s->machine, MACHINE_NO_BODIES);
+    datadir_path(dir, "state", path);
+    if (store_lmdb_identity(path, &owner, &err) == STORE_NOT_FOUND) {
+        return archive_fail(
+            error, "%s holds no node's data; name the --data-dir of a member that is left", dir);
+    }
+    datadir_open(&s->dir, dir, "", NULL, NULL);
+    if (!load_state(s, error)) {
+        return false;
+    }
+    datadir_path(dir, "raft", path);
+    if (!replica_offline_read(path, s->last_index, replay, s, &log, why)) {
+        return archive_fail(error, "cannot read the log in %s: %s" ADVICE, path, why);
+    }
+    if (log.last.index > s->last_index) { /* a fetched state may be ahead of the log */
+        s->last_index = log.last.index;
+        s->last_term = log.last.term;
+    }
+    load_identity(s, &log);
+    return true;
+}
+
+void survivor_close(struct survivor *s)
+{
+    if (s->dir.store != NULL) {
+        datadir_close(&s->dir);
+    }
+    jsm_destroy(s->machine);
+}
+
+static bool note_id(void *ids, const struct jsm_job_view *job)
+{
+    cb_buf_append(ids, &job->id, sizeof(job->id));
+    return true;
+}
+
+static int rising(const void *a, const void *b)
+{
+    const uint64_t *x = a;
+    const uint64_t *y = b;
+    return (*x > *y) - (*x < *y);
+}
+
+static size_t list_ids(const struct jsm *m, struct cb_buf *ids)
+{
+    for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
+        struct jsm_listing l = {.tube = jsm_read_tube_name(m, i),
+                                .states = JSM_STATES_ALL,
+                                .steps = INT32_MAX,
+                                .visit = note_id,
+                                .data = ids};
+        do {
+            l.from = jsm_list(m, &l);
+        } while (l.from != 0);
+    }
+    size_t n = cb_buf_len(ids) / sizeof(uint64_t);
+    if (n > 0) {
+        qsort(ids->base, n, sizeof(uint64_t), rising);
+    }
+    return n;
+}
+
+static bool fetch_body(const struct survivor *s,
+                       struct jsm_job_view *job,
+                       struct cb_buf *body,
+                       struct cb_buf *error)
+{
+    uint8_t key[JSM_BODY_KEY_SIZE];
+    struct store_error err;
+    jsm_body_key(job->id, key);
+    cb_buf_clear(body);
+    bool ok = store_read(s->dir.store, cb_span(key, sizeof(key)), body, &err) == STORE_OK;
+    job->body = cb_buf_span(body);
+    return ok || archive_fail(error, "%s" ADVICE, err.text);
+}
+
+bool survivor_read(const struct survivor *s,
+                   uint64_t now_ns,
+                   struct archive_sink *sink,
+                   struct cb_buf *error)
+{
+    const struct jsm *m = s->machine;
+    uint64_t wall_ns = s->wall_ns != 0 ? s->wall_ns : now_ns;
+    const struct archive_head head = {.cluster = s->dir.cluster,
+                                      .index = s->last_index,
+                                      .taken_ns = wall_ns,
+                                      .next_id = jsm_read_next_id(m) + SURVIVOR_ID_GAP};
+    struct cb_buf list = CB_BUF_NULL;
+    struct cb_buf body = CB_BUF_NULL;
+    size_t n = list_ids(m, &list);
+    const uint64_t *ids = (void *)list.base;
+    bool ok = machine_give_head(m, wall_ns, head, sink);
+    for (size_t i = 0; ok && i < n; i++) {
+        struct jsm_job_view job;
+        CB_ASSERT(jsm_read_job(m, ids[i], &job));
+        ok = (!job.is_away || fetch_body(s, &job, &body, error)) &&
+             machine_give_job(m, wall_ns, &job, sink);
+    }
+    cb_buf_fini(&list);
+    cb_buf_fini(&body);
+    return ok;
+}

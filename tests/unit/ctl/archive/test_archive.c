@@ -1,0 +1,121 @@
+/* Both formats give back what they were given. A backup with any bit flipped or any end missing is
+ * refused with the place; a torn record of a binlog is no job; a failed file replaces nothing. */
+#include "unit/ctl/archive/sample.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ctl/archive/archive_file.h"
+#include "ctl/archive/binlog.h"
+#include "ctl/archive/binlog_record.h"
+#include "ctl/archive/draft.h"
+
+static struct cb_buf error;
+
+static bool is_read(char *bytes, size_t len)
+{
+    FILE *in = fmemopen(bytes, len, "r");
+    bool ok = archive_file_read(in, "f", SAMPLE_EXPECT, &error);
+    fclose(in);
+    if (!ok) {
+        sample_assert_says(&error, " bytes ");
+    }
+    return ok;
+}
+
+static void a_backup_is_whole_or_refused(void **state)
+{
+    (void)state;
+    char *bytes;
+    size_t len;
+    FILE *out = open_memstream(&bytes, &len);
+    sample_pour(archive_file_sink(out, "f", &error));
+    fclose(out);
+    assert_true(is_read(bytes, len));
+    assert_int_equal(sample_seen, SAMPLE_JOBS);
+    assert_false(is_read(bytes, len + 1));
+    for (size_t at = 0; at < len; at++) {
+        const char good = bytes[at];
+        assert_false(is_read(bytes, at));
+        for (int bit = 0; bit < 8; bit++) {
+            bytes[at] = (char)(good ^ 1 << bit);
+            assert_false(is_read(bytes, len));
+        }
+        bytes[at] = good;
+    }
+    free(bytes);
+}
+
+static void a_backup_of_format_1_is_read(void **state)
+{
+    (void)state;
+    char bytes[] =
+        "\x43\x42\x42\x41\x43\x4b\x55\x50\x01\x00\x00\x00\x17\x00\x00\x00\x20\x00\x00\x00\x78\x9c"
+        "\x63\x60\x40\x07\x29\xcb\x37\x6f\x7b\xc0\x0b\x66\x32\x32\x30\x00\x00\x27\x81\x03\x63\x7f"
+        "\x18\xf4\x7f\xcd\x00\x00\x00\xbb\x01\x00\x00\x78\x9c\x63\x65\x80\x81\x94\xe5\x9b\xb7\x3d"
+        "\xe0\x85\xf1\x98\xa0\xf4\x7f\x20\x00\xd1\x36\x40\xcc\x08\x15\x67\x06\x62\x16\x20\x66\x05"
+        "\xd1\x20\x06\x43\x6e\x62\x66\x0e\x2b\x54\xf6\xff\xff\x64\x14\x93\x60\xe0\x1f\xd0\x24\x90"
+        "\x09\xb6\x58\x4c\x62\x03\x89\xb1\x4b\x80\x5c\x91\x9a\x96\x58\x9a\x53\xc2\xc0\xcb\xa5\x90"
+        "\x59\xac\x90\x99\xa7\x90\xa8\x90\x94\x9f\x52\xa9\x50\x92\x91\x58\x02\x14\x61\x85\x6a\xf8"
+        "\x07\xb7\x64\xc2\xdc\x73\xb7\x9a\xcc\x61\x96\xfc\x05\x5a\x02\x32\xd8\x0e\x8b\x25\xec\x20"
+        "\x3e\x8b\x01\xd4\xb9\xb8\x6c\x50\xc8\xc9\xcf\x4b\x57\x48\xcd\xcb\x2f\x4d\xcf\x50\x28\xc9"
+        "\x57\xc8\x49\x4d\x2c\x4b\x05\x4a\xb2\x42\x9d\xf9\x17\xcd\x7b\x8c\x50\xfa\x0f\xd0\x66\x90"
+        "\x4d\xf6\x58\x6c\xe6\x00\x07\x94\x07\x99\x36\xa7\x2a\xe4\xa6\xe6\xe6\x17\x55\x2a\xe4\xa7"
+        "\x01\x75\x64\xe5\x27\x29\xe4\x26\x26\x67\x64\xe6\x01\x00\x99\x20\x60\x03\xba\x35\x9c\x37"
+        "\x08\x00\x00\x00\x00\x00\x00\x00\x78\x9c\x03\x00\x00\x00\x00\x01\xfa\xa4\xae\x2a";
+    assert_true(is_read(bytes, sizeof(bytes) - 1));
+    assert_int_equal(sample_seen, SAMPLE_JOBS);
+}
+
+static void a_torn_record_is_no_job(void **state)
+{
+    (void)state;
+    struct cb_buf record = CB_BUF_NULL;
+    struct archive_job job = sample_job(2);
+    binlog_record_encode(&job, &record);
+    for (size_t len = cb_buf_len(&record); len-- > 0;) {
+        struct cb_span cut = cb_span(record.base, len);
+        struct cb_span zeroed = cb_buf_span(&record);
+        assert_int_equal(binlog_record_decode(&cut, &job), BINLOG_NONE);
+        record.base[len] = 0;
+        assert_int_equal(binlog_record_decode(&zeroed, &job), BINLOG_NONE);
+    }
+    cb_buf_fini(&record);
+}
+
+static void a_binlog_outlives_a_failed_draft_and_a_damaged_tail(void **state)
+{
+    (void)state;
+    char dir[] = "binlog-XXXXXX";
+    char path[PATH_MAX];
+    struct draft draft;
+    struct cb_buf damage = CB_BUF_NULL;
+    archive_path(path, "%s/binlog.1", mkdtemp(dir));
+    assert_null(binlog_open(dir, &damage, &error));
+    sample_assert_says(&error, "has no files");
+    sample_pour(binlog_sink(dir, &error));
+    assert_true(draft_open(&draft, path, &error));
+    assert_false(draft_close(&draft, false, &error));
+    FILE *file = fopen(path, "a");
+    fputs("junk", file);
+    fclose(file);
+
+    struct binlog *b = binlog_open(dir, &damage, &error);
+    sample_assert_says(&damage, "4 bytes from there on");
+    assert_true(binlog_read(b, SAMPLE_NS, SAMPLE_EXPECT));
+    assert_int_equal(sample_seen, SAMPLE_JOBS);
+    binlog_close(b);
+    assert_true(unlink(path) == 0 && rmdir(dir) == 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_backup_is_whole_or_refused),
+        cmocka_unit_test(a_backup_of_format_1_is_read),
+        cmocka_unit_test(a_torn_record_is_no_job),
+        cmocka_unit_test(a_binlog_outlives_a_failed_draft_and_a_damaged_tail),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,1 @@
+cb_test(test_offline SOURCES test_offline.c LINK ctl_offline)

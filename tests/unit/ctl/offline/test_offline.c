@@ -1,0 +1,87 @@
+/* A seeded directory has every job as it was given, to the nanosecond: read as a survivor's, and as
+ * a dump that arrives byte by byte. */
+#include "unit/ctl/archive/sample.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "ctl/offline/dump.h"
+#include "ctl/offline/seed.h"
+#include "ctl/offline/survivor.h"
+
+static struct cb_buf error;
+static char dir[] = "offline-XXXXXX";
+static struct survivor survivor;
+
+static int seed(void **state)
+{
+    (void)state;
+    sample_pour(
+        seed_sink(&(struct seed_config){.dir = mkdtemp(dir), .member = "a=host-a:7"}, &error));
+    return !survivor_open(&survivor, dir, &error);
+}
+
+static int clean_up(void **state)
+{
+    (void)state;
+    char command[PATH_MAX];
+    survivor_close(&survivor);
+    archive_path(command, "rm -r %s", dir);
+    return system(command);
+}
+
+static void it_is_a_cluster_of_one_with_the_jobs(void **state)
+{
+    (void)state;
+    assert_int_equal(survivor.roster.n, 1);
+    assert_string_equal(roster_grpc_of(&survivor.roster, survivor.id), "host-a:7");
+    assert_true(survivor_read(&survivor, 0, SAMPLE_EXPECT, &error));
+    assert_int_equal(sample_seen, SAMPLE_JOBS);
+}
+
+static void its_dump_has_the_jobs(void **state)
+{
+    (void)state;
+    struct store_copy *copy;
+    struct store_error err;
+    struct cb_buf bytes = CB_BUF_NULL;
+    bool is_last;
+    assert_int_equal(store_copy_open(survivor.dir.store, &copy, &err), STORE_OK);
+    assert_int_equal(store_copy_next(copy, CB_MIB, &bytes, &is_last, &err), STORE_OK);
+    store_copy_close(copy);
+    sample_seen = 0;
+    struct dump *d = dump_create(survivor.dir.cluster, 0, SAMPLE_EXPECT, &error);
+    for (size_t at = 0; at < bytes.end; at++) {
+        assert_true(dump_feed(d, cb_span(bytes.base + at, 1), at + 1 == bytes.end));
+    }
+    assert_int_equal(sample_seen, SAMPLE_JOBS);
+    dump_destroy(d);
+
+    d = dump_create(survivor.dir.cluster, 0, SAMPLE_EXPECT, &error);
+    assert_false(dump_feed(d, cb_span(bytes.base, bytes.end - 1), true));
+    sample_assert_says(&error, "ends too early");
+    dump_destroy(d);
+    cb_buf_fini(&bytes);
+}
+
+static void nothing_is_seeded_over_it_or_for_nobody(void **state)
+{
+    (void)state;
+    static const char *const wrong[] = {"", "a", "a=", "=host:7", "a b=host:7", "a=host:65535"};
+    assert_null(seed_sink(&(struct seed_config){.dir = dir, .member = "a=host-a:7"}, &error));
+    sample_assert_says(&error, "holds a node's data");
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        assert_null(seed_sink(&(struct seed_config){.dir = dir, .member = wrong[i]}, &error));
+        sample_assert_says(&error, "NAME=HOST:PORT");
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(it_is_a_cluster_of_one_with_the_jobs),
+        cmocka_unit_test(its_dump_has_the_jobs),
+        cmocka_unit_test(nothing_is_seeded_over_it_or_for_nobody),
+    };
+    return cmocka_run_group_tests(tests, seed, clean_up);
+}
