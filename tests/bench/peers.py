@@ -16,10 +16,11 @@ each job; in a closed loop clients put about two jobs for each that is deleted. 
     coolbeans     three nodes and a proxy: a majority has it on disk
     redis         three servers, lists: the first has it on disk (appendfsync always), a second one has received it (WAIT 1)
     nats          three servers, a JetStream work queue: a majority has it in memory, on disk it is within two minutes
+    rabbitmq      three servers, a quorum queue: a majority has it on disk (not in the load "alone")
     beanstalkd    one server, -b -f0: it has it on disk; nobody else has it
     memory        one beanstalkd without -b: nobody will have it after its end
 
-Nothing is installed: a peer that is missing is named with its package of Debian (beanstalkd, redis-server, nats-server) and left out.
+Nothing is installed: a peer that is missing is named with its package of Debian and left out.
 """
 
 import contextlib
@@ -198,7 +199,43 @@ cluster { name: peers, listen: "127.0.0.1:%d", routes: [%s] }
         return super().target()._replace(words=("--tube", self.STREAM))
 
 
-PEERS = {"redis": Redis, "nats": Nats, "beanstalkd": Beanstalkd, "memory": Memory}
+class Rabbit(Peer):
+    program, package, load = "/usr/lib/rabbitmq/bin/rabbitmq-server", "rabbitmq-server", "rabbit_load"
+    QUEUE = "coolbeans-bench-peer"
+    SETTINGS = """listeners.tcp.1 = 127.0.0.1:%d
+default_user = bench
+default_pass = bench
+cluster_formation.peer_discovery_backend = classic_config
+cluster_formation.classic_config.nodes.1 = n0@localhost
+"""
+    DECLARE = """{new, Q} = rabbit_amqqueue:declare(rabbit_misc:r(<<"/">>, queue, <<"%s">>), true, false,
+    [{<<"x-queue-type">>, longstr, <<"quorum">>}], none, <<"bench">>), length(maps:get(nodes, amqqueue:get_type_state(Q)))."""
+
+    def begin(self):
+        mapper, tool, *ports = free_ports(8)
+        self.start("epmd", "-address", "127.0.0.1", "-port", mapper)
+        until("epmd", 10, lambda: self.is_up(mapper))
+        env = ["env", f"HOME={self.folder}", f"ERL_EPMD_PORT={mapper}", "ERL_EPMD_ADDRESS=127.0.0.1",
+               "ERL_FLAGS=-kernel inet_dist_use_interface {127,0,0,1}"]
+        for i in range(3):
+            settings = self.folder / f"n{i}.conf"
+            settings.write_text(self.SETTINGS % ports[i])
+            own = {"NODENAME": f"n{i}@localhost", "CONFIG_FILE": settings, "DIST_PORT": ports[3 + i], "MNESIA_BASE": self.folder,
+                   "LOG_BASE": self.folder, "ENABLED_PLUGINS_FILE": self.folder / "plugins",
+                   "ALLOW_INPUT": 1, "SERVER_ADDITIONAL_ERL_ARGS": "-noinput"}  # so the script becomes the server, not its parent
+            self.start(*env, *(f"RABBITMQ_{key}={value}" for key, value in own.items()), self.program)
+            until("rabbitmq-server", 180, lambda i=i: self.is_up(ports[i]), every=0.5)
+        self.address = f"127.0.0.1:{ports[0]}"
+        said = subprocess.run([*env, f"RABBITMQ_CTL_DIST_PORT_MIN={tool}", f"RABBITMQ_CTL_DIST_PORT_MAX={tool}",
+                               pathlib.Path(self.program).with_name("rabbitmqctl"), "-n", "n0@localhost", "eval", self.DECLARE % self.QUEUE],
+                              capture_output=True, text=True, check=False)
+        check(said.stdout.strip() == "3", f"no queue with three members: {said.stdout}{said.stderr}")
+
+    def target(self):
+        return super().target()._replace(words=("--tube", self.QUEUE))
+
+
+PEERS = {"redis": Redis, "nats": Nats, "rabbitmq": Rabbit, "beanstalkd": Beanstalkd, "memory": Memory}
 
 
 def measure(options, target, words, seconds):
@@ -222,6 +259,8 @@ def show(title, command, rounds):
 
 def compare(options, targets, load):
     words, commands = LOADS[load]
+    if load == "alone":  # RabbitMQ may push a message to a consumer before it confirms the publish
+        targets = {name: target for name, target in targets.items() if name != "rabbitmq"}
     if load == "even":
         if "redis" not in targets:
             say("even is left out: it takes its rate from Redis")
