@@ -4,5 +4,5 @@ cb_library(ctl_commands
           ctl_dev_control.c ctl_look.c ctl_members.c ctl_net.c ctl_operate.c ctl_targets.c
   LINK ctl_bundles cb_rpc cb_wire cb_sys cb_base
   PRIVATE PkgConfig::JANSSON PkgConfig::UV)
-cb_program(coolbeans SOURCES main.c LINK ctl_commands ctl_bench ctl_dashboard ctl_doctor ctl_jobs)
+cb_program(coolbeans SOURCES main.c LINK ctl_commands ctl_backup ctl_bench ctl_dashboard ctl_doctor ctl_jobs)
 target_compile_definitions(coolbeans PRIVATE CB_VERSION="${PROJECT_VERSION}")

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "ctl/backup/backup.h"
 #include "ctl/bench/bench.h"
 #include "ctl/cluster/cluster.h"
 #include "ctl/ctl_dev.h"
@@ -45,6 +46,14 @@ static const struct {
     {"can-stop", doctor_can_stop_main, "say whether the cluster can do without a member now"},
     {"stop-safely", doctor_stop_main, "stop or restart a member so that clients do not notice"},
     {"upgrade-plan", doctor_plan_main, "print the steps of an upgrade"},
+
+    {.help = "Keeping and moving jobs"},
+    {"backup", ctl_backup_main, "save all jobs to a file"},
+    {"verify", ctl_verify_main, "check such a file"},
+    {"restore", ctl_restore_main, "bring its jobs back"},
+    {"recover", ctl_recover_main, "go on with one node after most members are lost"},
+    {"import", ctl_import_main, "take the jobs of a stopped beanstalkd"},
+    {"export", ctl_export_main, "write all jobs for a beanstalkd"},
 
     {.help = "Members"},
     {"members", ctl_members_main, "show who belongs to a cluster"},
