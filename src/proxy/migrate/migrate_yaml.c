@@ -1,0 +1,69 @@
+#include "proxy/migrate/migrate_yaml.h"
+
+#include <inttypes.h>
+
+/* With its line end. */
+static bool next_line(struct cb_span *rest, struct cb_span *line)
+{
+    const uint8_t *end = rest->len > 0 ? memchr(rest->ptr, '\n', rest->len) : NULL;
+    if (end != NULL) {
+        *line = cb_span(rest->ptr, (size_t)(end + 1 - rest->ptr));
+        *rest = cb_span(end + 1, rest->len - line->len);
+    }
+    return end != NULL;
+}
+
+static bool begins(struct cb_span text, const char *prefix)
+{
+    return text.len >= strlen(prefix) && memcmp(text.ptr, prefix, strlen(prefix)) == 0;
+}
+
+static struct cb_span key_of(struct cb_span line)
+{
+    const uint8_t *colon = memmem(line.ptr, line.len, ": ", 2);
+    return cb_span(line.ptr, colon != NULL ? (size_t)(colon - line.ptr) : 0);
+}
+
+uint64_t migrate_yaml_number(struct cb_span stats, struct cb_span key)
+{
+    for (struct cb_span line; next_line(&stats, &line);) {
+        if (cb_span_eq(key_of(line), key)) {
+            uint64_t number = 0;
+            for (const uint8_t *p = line.ptr + key.len + 2; *p >= '0' && *p <= '9'; p++) {
+                number = number * 10 + (uint64_t)(*p - '0');
+            }
+            return number;
+        }
+    }
+    return 0;
+}
+
+void migrate_yaml_add(struct cb_span stats,
+                      struct cb_span more,
+                      const char *prefix,
+                      struct cb_buf *out)
+{
+    for (struct cb_span line; next_line(&stats, &line);) {
+        struct cb_span key = key_of(line);
+        if (begins(key, prefix)) {
+            cb_buf_append(out, key.ptr, key.len);
+            cb_buf_printf(out, ": %" PRIu64 "\n",
+                          migrate_yaml_number(line, key) + migrate_yaml_number(more, key));
+        } else {
+            cb_buf_append(out, line.ptr, line.len);
+        }
+    }
+}
+
+/* No name has a blank, so "- NAME\n" is found only as a whole line. */
+bool migrate_yaml_next_missing(struct cb_span *list, struct cb_span other, struct cb_span *name)
+{
+    for (struct cb_span line; next_line(list, &line);) {
+        if (begins(line, "- ") &&
+            (other.len == 0 || memmem(other.ptr, other.len, line.ptr, line.len) == NULL)) {
+            *name = cb_span(line.ptr + 2, line.len - 3);
+            return true;
+        }
+    }
+    return false;
+}
