@@ -148,6 +148,9 @@ static bool try_another(struct ctl_leader *l)
     if (l->n_tried >= l->n && uv_hrtime() >= l->until_ns) {
         cb_buf_printf(l->error, "no leader answers%.*s; 'coolbeans status' shows the members",
                       CTL_TEXT(cb_buf_span(&l->trouble)));
+        if (rpc_tls() == NULL && l->status.n_members == 0) {
+            cb_buf_append_str(l->error, ". If they use TLS, install an operator's bundle");
+        }
         return false;
     }
     if (l->n_tried % l->n == 0) {
