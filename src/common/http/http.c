@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/cb_limits.h"
+#include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_listen.h"
 
@@ -15,12 +16,19 @@ struct http {
     struct MHD_Daemon *daemon;
     uv_poll_t poll;
     uv_timer_t timer;
+    struct cb_list senders;
     unsigned n_open;       /* handles not yet closed */
     unsigned n_unanswered; /* requests that the owner holds */
     http_request_fn handle;
     http_answer_fn answer; /* of http_open */
     void *data;
     char address[CB_ADDRESS_MAX];
+};
+
+/* A connection, which is in http.senders until its client is seen to have sent all. */
+struct sender {
+    struct cb_list link;
+    int fd;
 };
 
 struct http_request {
@@ -173,6 +181,38 @@ static void handle_page(void *data, struct http_request *r)
 
 /* ---- the server ---- */
 
+static void on_connection(void *data,
+                          struct MHD_Connection *connection,
+                          void **state,
+                          enum MHD_ConnectionNotificationCode what)
+{
+    struct http *h = data;
+    struct sender *s = *state;
+    if (what == MHD_CONNECTION_NOTIFY_STARTED) {
+        s = *state = cb_malloc(sizeof(*s));
+        s->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+        cb_list_push_back(&h->senders, &s->link);
+    } else {
+        cb_list_remove(&s->link);
+        cb_free(s);
+    }
+}
+
+/* The library's epoll is edge-triggered, and misses an end that arrives together with half a
+ * request. Such connections would keep probes out until they time out. A shutdown is a new edge. */
+static void point_out_ends(struct http *h)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &h->senders)
+    {
+        int fd = CB_CONTAINER(it, struct sender, link)->fd;
+        char byte;
+        if (recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0) {
+            (void)shutdown(fd, SHUT_RD); /* fails only when it is closed already */
+            cb_list_remove(it);
+        }
+    }
+}
+
 /* The library's descriptor does not show all that it has left to do: half-sent replies, idle
  * connections to close, a listener to take up again after the limit of connections. */
 static void run(struct http *h)
@@ -181,6 +221,7 @@ static void run(struct http *h)
     if (MHD_run(h->daemon) != MHD_YES) {
         cb_die("the HTTP server failed: %s", strerror(errno));
     }
+    point_out_ends(h);
     run_after(h, MHD_get_timeout(h->daemon, &ms) == MHD_YES && ms < TICK_MS ? ms + 1 : TICK_MS);
 }
 
@@ -222,7 +263,7 @@ static struct MHD_Daemon *start_daemon(struct http *h, const char *address, stru
                          MHD_OPTION_LISTEN_SOCKET, l.fds[0], MHD_OPTION_CONNECTION_LIMIT,
                          (unsigned)CB_HTTP_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
                          (unsigned)CB_HTTP_TIMEOUT_S, MHD_OPTION_NOTIFY_COMPLETED, on_request_over,
-                         NULL, MHD_OPTION_END);
+                         NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
     if (daemon == NULL) {
         cb_buf_printf(error, "cannot serve HTTP at %s: %s", address, strerror(errno));
         cb_listen_close(&l);
@@ -234,6 +275,7 @@ struct http *http_serve(
     uv_loop_t *loop, const char *address, http_request_fn handle, void *data, struct cb_buf *error)
 {
     struct http *h = cb_calloc(1, sizeof(*h));
+    cb_list_init(&h->senders);
     h->handle = handle;
     h->data = data;
     h->daemon = start_daemon(h, address, error);

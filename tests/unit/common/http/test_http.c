@@ -13,6 +13,8 @@
 
 #include <cmocka.h>
 
+#include "common/base/cb_limits.h"
+
 static char address[32];
 static uint16_t port;
 
@@ -155,6 +157,35 @@ static void survives_garbage(void **state)
     assert_non_null(strstr(r, " 200 "));
 }
 
+/* Both the bytes and their end are there before the server first looks. */
+static void half_a_request_does_not_keep_its_place(void **state)
+{
+    (void)state;
+    uv_loop_t loop;
+    uv_async_t alive;
+    char byte;
+    struct cb_buf error = CB_BUF_NULL;
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port)};
+    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    assert_int_equal(uv_loop_init(&loop), 0);
+    struct http *h = http_open(&loop, address, answer, NULL, &error);
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&to, sizeof(to)), 0);
+    assert_int_equal(send(fd, "GET /x", 6, 0), 6);
+    assert_int_equal(shutdown(fd, SHUT_WR), 0);
+    assert_int_equal(uv_async_init(&loop, &alive, NULL), 0);
+    uint64_t until_ms = uv_now(&loop) + (CB_HTTP_TIMEOUT_S - 2) * 1000;
+    while (recv(fd, &byte, 1, MSG_DONTWAIT) != 0) {
+        (void)uv_run(&loop, UV_RUN_ONCE);
+        assert_true(uv_now(&loop) < until_ms);
+    }
+    assert_int_equal(close(fd), 0);
+    uv_close((uv_handle_t *)&alive, NULL);
+    http_close(h);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 static void two_colons_are_ipv4_too(void **state)
 {
     (void)state;
@@ -188,9 +219,13 @@ static void a_busy_port_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(answers_by_path),         cmocka_unit_test(refuses_other_methods),
-        cmocka_unit_test(survives_garbage),        cmocka_unit_test(two_colons_are_ipv4_too),
-        cmocka_unit_test(a_busy_port_is_an_error), cmocka_unit_test(an_answer_may_come_later),
+        cmocka_unit_test(answers_by_path),
+        cmocka_unit_test(refuses_other_methods),
+        cmocka_unit_test(survives_garbage),
+        cmocka_unit_test(half_a_request_does_not_keep_its_place),
+        cmocka_unit_test(two_colons_are_ipv4_too),
+        cmocka_unit_test(a_busy_port_is_an_error),
+        cmocka_unit_test(an_answer_may_come_later),
     };
     pick_port();
     return cmocka_run_group_tests(tests, NULL, NULL);
