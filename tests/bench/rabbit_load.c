@@ -2,8 +2,8 @@
  *
  * A put is a publish that is confirmed. A consumer is sent one message at a time, and a reserve
  * waits for that. An acknowledgement has no answer, so a basic.qos is sent with it: a delete's time
- * is one round trip, and that of its replication shows in the next reserve. The queue --tube is there
- * before: peers.py makes it. */
+ * is one round trip, and that of its replication shows in the next reserve. The queue --tube is
+ * there before: peers.py makes it. */
 #include <string.h>
 
 #include "common/base/cb_assert.h"
