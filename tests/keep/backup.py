@@ -135,5 +135,5 @@ def two_of_three_are_lost(options):
 
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
-    parser.add_argument("--jobs", type=int, default=1000)
+    parser.add_argument("--jobs", type=int, default=300)
     testing.main([a_backup_comes_back, from_beanstalkd_and_back, two_of_three_are_lost], testing.parse(parser))

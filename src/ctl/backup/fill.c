@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
@@ -11,6 +12,8 @@
 /* A batch is written whole before its answers are read, so it must fit into what a proxy takes. */
 #define BATCH_JOBS (CB_CLIENT_PIPELINE_MAX / 8)
 #define BATCH_BYTES (256 * CB_KIB)
+#define LANES 16
+#define LANE_JOBS (BATCH_JOBS / LANES)
 /* Ten years: the delay of a job that no worker may get until it is buried or deleted. */
 #define PARKED_S 315360000u
 /* The pause around a batch of burials, should this process die within it. */
@@ -30,6 +33,7 @@ struct fill {
     struct archive_sink sink;
     struct fill_config *config;
     struct ctl_proxy *proxy;
+    struct ctl_proxy lanes[LANES]; /* further connections, for burials */
     struct cb_buf commands;
     struct placed batch[BATCH_JOBS];
     size_t n_batch;
@@ -44,21 +48,25 @@ static uint32_t seconds_until(uint64_t then_ns)
     return archive_seconds_until(then_ns, cb_clock_wall_ns(cb_clock_system()));
 }
 
-static bool send_commands(struct fill *f)
+static bool send_commands(struct fill *f, struct ctl_proxy *to)
 {
-    bool ok = ctl_proxy_send(f->proxy, cb_buf_span(&f->commands));
+    bool ok = ctl_proxy_send(to, cb_buf_span(&f->commands));
     cb_buf_clear(&f->commands);
     return ok;
 }
 
 /* For commands that fail only when somebody else has taken the job, which is then theirs. */
+static bool skip_replies(struct ctl_proxy *from, size_t n)
+{
+    while (n > 0 && ctl_proxy_read(from)) {
+        n--;
+    }
+    return n == 0;
+}
+
 static bool run_commands(struct fill *f, size_t n)
 {
-    bool ok = send_commands(f);
-    while (ok && n-- > 0) {
-        ok = ctl_proxy_read(f->proxy);
-    }
-    return ok;
+    return send_commands(f, f->proxy) && skip_replies(f->proxy, n);
 }
 
 /* ---- puts ---- */
@@ -85,7 +93,7 @@ static void note_put(struct fill *f, struct placed *p)
 static bool flush(struct fill *f)
 {
     size_t n_more = 0;
-    bool ok = send_commands(f);
+    bool ok = send_commands(f, f->proxy);
     for (struct placed *p = f->batch; ok && p < f->batch + f->n_batch; p++) {
         ok = ctl_proxy_read(f->proxy) && ctl_proxy_expect(f->proxy, "USING") &&
              ctl_proxy_read(f->proxy);
@@ -152,29 +160,63 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 
 /* ---- burials ---- */
 
-/* Jobs of one tube. Only a release gives a parked job its own delay back, which clients use when
- * they release it. That may make it ready for a moment, so the tube is paused meanwhile. */
+/* Only a release gives a parked job its own delay back, which some clients use when they release
+ * it. */
+static bool ask_to_hold(struct fill *f, struct ctl_proxy *lane, const struct placed *jobs, size_t n)
+{
+    for (const struct placed *p = jobs; p < jobs + n; p++) {
+        cb_buf_printf(&f->commands,
+                      "reserve-job %" PRIu64 "\r\nrelease %" PRIu64 " %u %u\r\nreserve-job %" PRIu64
+                      "\r\n",
+                      p->id, p->id, p->pri, p->delay_s, p->id);
+    }
+    return send_commands(f, lane);
+}
+
+static bool bury_held(struct fill *f, struct ctl_proxy *lane, const struct placed *jobs, size_t n)
+{
+    for (const struct placed *p = jobs; p < jobs + n; p++) {
+        cb_buf_printf(&f->commands, "bury %" PRIu64 " %u\r\n", p->id, p->pri);
+    }
+    bool ok = send_commands(f, lane) && skip_replies(lane, 3 * n);
+    for (const struct placed *p = jobs; ok && p < jobs + n; p++) {
+        ok = ctl_proxy_read(lane);
+        if (ok && !ctl_proxy_said(lane, "BURIED")) { /* a short ttr has run out meanwhile */
+            cb_buf_printf(&f->commands, "reserve-job %" PRIu64 "\r\nbury %" PRIu64 " %u\r\n", p->id,
+                          p->id, p->pri);
+            ok = run_commands(f, 2);
+        }
+    }
+    return ok;
+}
+
+/* A proxy reserves one job at a time for each connection. So all lanes reserve at once, and then
+ * bury in turn, which keeps the order. */
+static bool bury_in_lanes(struct fill *f, const struct placed *jobs, size_t n)
+{
+    bool ok = true;
+    for (size_t i = 0; ok && i < n; i += LANE_JOBS) {
+        ok = ask_to_hold(f, &f->lanes[i / LANE_JOBS], jobs + i, MIN(LANE_JOBS, n - i));
+    }
+    for (size_t i = 0; ok && i < n; i += LANE_JOBS) {
+        ok = bury_held(f, &f->lanes[i / LANE_JOBS], jobs + i, MIN(LANE_JOBS, n - i));
+    }
+    return ok;
+}
+
+/* Jobs of one tube. They may be ready for a moment, so it is paused meanwhile. */
 static bool bury(struct fill *f, const struct placed *jobs, size_t n)
 {
-    if (!ctl_proxy_ask(f->proxy, "stats-tube %s", jobs->tube) ||
-        !ctl_proxy_expect(f->proxy, "OK")) {
+    struct ctl_proxy *p = f->proxy;
+    if (!ctl_proxy_ask(p, "stats-tube %s", jobs->tube) || !ctl_proxy_expect(p, "OK")) {
         return false;
     }
-    uint64_t pause_s = ctl_proxy_stat_number(f->proxy, "pause-time-left");
-    bool needs_pause = pause_s < GUARD_S;
-    if (needs_pause) {
-        cb_buf_printf(&f->commands, "pause-tube %s %u\r\n", jobs->tube, GUARD_S);
+    uint64_t pause_s = ctl_proxy_stat_number(p, "pause-time-left");
+    if (pause_s >= GUARD_S) {
+        return bury_in_lanes(f, jobs, n);
     }
-    for (const struct placed *p = jobs; p < jobs + n; p++) {
-        cb_buf_printf(&f->commands, "reserve-job %" PRIu64 "\r\nrelease %" PRIu64 " %u %u\r\n",
-                      p->id, p->id, p->pri, p->delay_s);
-        cb_buf_printf(&f->commands, "reserve-job %" PRIu64 "\r\nbury %" PRIu64 " %u\r\n", p->id,
-                      p->id, p->pri);
-    }
-    if (needs_pause) {
-        cb_buf_printf(&f->commands, "pause-tube %s %" PRIu64 "\r\n", jobs->tube, pause_s);
-    }
-    return run_commands(f, 4 * n + (needs_pause ? 2 : 0));
+    return ctl_proxy_ask(p, "pause-tube %s %u", jobs->tube, GUARD_S) && bury_in_lanes(f, jobs, n) &&
+           ctl_proxy_ask(p, "pause-tube %s %" PRIu64, jobs->tube, pause_s);
 }
 
 static int by_tube_and_rank(const void *a, const void *b)
@@ -210,8 +252,11 @@ static bool on_end(struct archive_sink *s, bool is_whole)
         cb_buf_printf(
             f->proxy->error,
             ". %" PRIu64 " jobs, up to the source's id %" PRIu64
-            ", were put and stay, buried ones perhaps as delayed; delete them before you try again",
+            ", were put and stay, buried ones perhaps unburied; delete them before you try again",
             f->n_put, f->last_put);
+    }
+    for (size_t i = 0; i < LANES; i++) {
+        ctl_proxy_close(&f->lanes[i]);
     }
     cb_buf_fini(&f->commands);
     cb_buf_fini(&f->buried);
@@ -225,5 +270,9 @@ struct archive_sink *fill_sink(struct fill_config *config)
     f->sink = (struct archive_sink){on_begin, on_job, on_end};
     f->config = config;
     f->proxy = config->proxy;
+    for (struct ctl_proxy *lane = f->lanes; lane < f->lanes + LANES; lane++) {
+        *lane = (struct ctl_proxy){.timeout_ns = f->proxy->timeout_ns, .error = f->proxy->error};
+        memcpy(lane->address, f->proxy->address, sizeof(lane->address));
+    }
     return &f->sink;
 }
