@@ -1,7 +1,7 @@
 /* The simulator: a whole cluster, its proxies and their clients in one process, on virtual time,
  * from one seed. What runs is the product's own code (node/members and node/core with everything
  * below them, and the proxy's engine); clocks, disks, networks and random numbers are the
- * simulator's. See docs/TESTING.md.
+ * simulator's. See tests/sim/README.md.
  *
  *     sim_options.c   what a seed is like          sim_proxy.c   proxies
  *     sim_node.c      nodes: their processes       sim_conn.c    sockets of clients

@@ -167,6 +167,7 @@ static void do_disk_full(struct sim *s)
         s->counters.disks_full++;
         sim_trace(s, "n%u: disk full", (unsigned)n->id);
         sim_node_set_full(n, true);
+        n->fake->files.is_vote_shared = sim_one_in(s, 4);
         sim_fault_mend_in(s, sim_between(s, MILLIS(100), SECONDS(15)), mend_full, (unsigned)n->id,
                           0);
     }

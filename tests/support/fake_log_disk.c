@@ -217,7 +217,7 @@ static int
 op_write_now(struct log_disk *base, struct log_file *f, uint64_t at, struct cb_span bytes)
 {
     struct fake_log_disk *d = of(base);
-    enum step s = step(d, false);
+    enum step s = step(d, d->is_vote_shared);
     if (s == STEP_DONE) {
         store(f, at, bytes);
         tell(d, bytes, true);

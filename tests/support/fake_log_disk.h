@@ -33,6 +33,7 @@ struct fake_log_disk {
     uint64_t refuse_at; /* the step; 0: never */
     int refuse_with;
     bool is_full;         /* whatever needs room is refused */
+    bool is_vote_shared;  /* with a copy of its file, as on xfs: to overwrite it needs room */
     bool is_stalled;      /* writes do not end */
     int broken;           /* != 0: whatever changes something fails with it */
     unsigned crash_keeps; /* per mille: of a write under way; of those not kept some are torn */
