@@ -86,6 +86,7 @@ static const struct wire_field proxy_fields[] = {
     [9] = WIRE_FIELD(wire_proxy, memory_limit_bytes),
     [10] = WIRE_FIELD(wire_proxy, certificate_expires_s),
     [11] = WIRE_LIST(wire_proxy, stale, n_stale, .table = NULL),
+    [12] = WIRE_FIELD(wire_proxy, host),
 };
 static const struct wire_table proxy = WIRE_TABLE(proxy, proxy_fields, NULL);
 

@@ -45,6 +45,7 @@ struct wire_proxy {
     uint64_t certificate_expires_s;
     char stale[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     uint32_t n_stale;
+    char host[CB_NODE_NAME_MAX + 1];
 };
 
 /* StatusRequest has no fields: its bytes are none, and whatever comes is accepted. */
