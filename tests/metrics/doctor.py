@@ -60,7 +60,7 @@ def the_doctor_finds_what_is_wrong(options):
     with Watched(options, "doctor") as c, socket.socket() as nobody:
         c.client().put(b"job")
         report = expect_findings(c)
-        equal([p["name"] for p in report["proxies"]], ["p1"], "proxies")
+        equal([(p["name"], p["host"]) for p in report["proxies"]], [("p1", socket.gethostname())], "proxies")
         for m in report["members"]:
             check(m["fsync_mean_us"] > 0 and 0 < m["memory_bytes"] < m["memory_limit_bytes"], f"measured: {m}")
 

@@ -39,4 +39,15 @@ static inline const char *doctor_name_of(const struct ctl_member *m)
     return m->name[0] != '\0' ? m->name : m->grpc;
 }
 
+#define DOCTOR_LABEL_MAX (CB_ADDRESS_MAX + CB_NODE_NAME_MAX + 2)
+
+/* "HOST/ADDRESS", since the proxies of all hosts may listen at the same loopback address. */
+static inline const char *doctor_label_of(const struct wire_proxy *p,
+                                          char out[static DOCTOR_LABEL_MAX])
+{
+    (void)snprintf(out, DOCTOR_LABEL_MAX, "%s%s%s", p->host, p->host[0] != '\0' ? "/" : "",
+                   p->address);
+    return out;
+}
+
 #endif

@@ -43,7 +43,8 @@ CB_PRINTF(3, 4)
 static void found(const struct visit *v, const struct doctor_check *check, const char *seen, ...)
 {
     struct doctor_finding *f = make_room(v->report, check->severity);
-    *f = (struct doctor_finding){.check = check, .subject = v->subject};
+    *f = (struct doctor_finding){.check = check};
+    (void)snprintf(f->subject, sizeof(f->subject), "%s", v->subject);
     va_list args;
     va_start(args, seen);
     (void)vsnprintf(f->seen, sizeof(f->seen), seen, args); /* the longest one fits */
@@ -258,7 +259,8 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         found(&v, &check_other_cluster, "the node there belongs to another cluster");
     }
     for (uint32_t i = 0; i < f->n_proxies; i++) {
-        v.subject = f->proxies[i].address;
+        char label[DOCTOR_LABEL_MAX];
+        v.subject = doctor_label_of(&f->proxies[i], label);
         judge_proxy(&v, &f->proxies[i]);
     }
 }

@@ -24,7 +24,7 @@ struct doctor_check {
 
 struct doctor_finding {
     const struct doctor_check *check;
-    const char *subject; /* "cluster", a member's name or a proxy's address; lies in the facts */
+    char subject[DOCTOR_LABEL_MAX]; /* "cluster", a member's name or a proxy's label */
     char seen[CB_WAITS_TEXT_MAX + CB_ADDRESS_MAX];
     struct cb_buf fix;
 };

@@ -43,7 +43,9 @@ static void print_member(FILE *out, const struct ctl_member *m, const struct doc
 
 static void print_proxy(FILE *out, const struct wire_proxy *p)
 {
-    fprintf(out, "proxy %s: %s", p->address, p->is_attached ? "attached" : "not attached");
+    char label[DOCTOR_LABEL_MAX];
+    fprintf(out, "proxy %s: %s", doctor_label_of(p, label),
+            p->is_attached ? "attached" : "not attached");
     if (p->version[0] != '\0') {
         fprintf(out, ", version %s, clients %u of %u", p->version, p->clients, p->clients_limit);
     } else if (p->is_attached) {
@@ -117,6 +119,7 @@ static void set_member(json_t *o, const struct ctl_member *m, const struct docto
 static void set_proxy(json_t *o, const struct wire_proxy *p)
 {
     set_text(o, "name", p->name);
+    set_text(o, "host", p->host);
     set_text(o, "address", p->address);
     set(o, "attached", json_boolean(p->is_attached));
     set_text(o, "version", p->version);

@@ -134,9 +134,10 @@ bool doctor_plan(const struct doctor_facts *f,
     }
     for (uint32_t i = 0; i < f->n_proxies; i++) {
         const struct wire_proxy *p = &f->proxies[i];
+        char label[DOCTOR_LABEL_MAX];
         if (is_due(p->version, version)) {
             cb_buf_printf(out, "%u. On the host of the proxy %s (version %s), unless done above:\n",
-                          ++step, p->address, or_unknown(p->version));
+                          ++step, doctor_label_of(p, label), or_unknown(p->version));
             cb_buf_append_str(out, "     " INSTALL "\n");
         }
     }

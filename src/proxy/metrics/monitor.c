@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/cb_mem.h"
 #include "common/http/http.h"
@@ -41,6 +42,7 @@ static void tell_profile(uv_timer_t *timer)
         .memory_limit_bytes = memory.limit,
         .certificate_expires_s = first_expiry_s(c),
     };
+    (void)!gethostname(profile.host, sizeof(profile.host) - 1); /* else it stays empty */
     for (uint32_t i = 0; i < c->n_nodes; i++) {
         if (engine_is_stale_address(c->engine, c->nodes[i])) {
             (void)snprintf(profile.stale[profile.n_stale++], CB_ADDRESS_MAX, "%s", c->nodes[i]);

@@ -146,8 +146,8 @@ static void faults_of_proxies(void **state)
 {
     (void)state;
     healthy(3);
-    proxy = (struct wire_proxy){.address = "p:1"};
-    expect("p:1 proxy_detached");
+    proxy = (struct wire_proxy){.address = "p:1", .host = "h"};
+    expect("h/p:1 proxy_detached");
     proxy.n_stale = 1;
     proxy.is_draining = true;
     expect("p:1 proxy_stale_node, p:1 proxy_draining");
