@@ -41,7 +41,7 @@ static inline struct replica_member members_for_replica(const struct roster_memb
 
 /* ---- members_list.c: keeps the roster as the log and the other members say ---- */
 
-/* False: the log's list does not count yet. Dies when it says that this node was removed. */
+/* False: the log's list has not this node, and does not count. */
 bool members_list_from_log(const struct members_view *v);
 /* Of another node of this cluster. True: a member has moved. */
 bool members_list_take_moves(struct identity *me, const struct wire_place *places, uint32_t n);

@@ -20,16 +20,15 @@ static void read_log(const struct members_view *v, struct roster *out)
     }
 }
 
-/* A list without this node may be of before it was added, or a removal that will be taken back. */
+/* A list without this node may be of before it was added, even after one with it: a crash takes
+ * the end of a log that was not on the disk yet. So only a leader tells a removal
+ * (members_orphan.c). */
 bool members_list_from_log(const struct members_view *v)
 {
     struct roster roster;
     bool is_committed = replica_members_are_settled(v->replica);
     read_log(v, &roster);
     if (roster_find(&roster, v->me->id) == NULL) {
-        if (is_committed && v->me->phase == IDENTITY_BOOTSTRAPPED) {
-            identity_die_removed(v->me);
-        }
         return false;
     }
     identity_set_roster(v->me, &roster);

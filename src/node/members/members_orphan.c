@@ -11,7 +11,9 @@
 static bool has_leader(const struct members_view *v)
 {
     const struct replica_view *view = core_view(v->core);
-    return view->leader_id != 0 || view->role == REPLICA_LEADER;
+    /* A member without a vote never forgets its leader, since it stands for no election. */
+    return view->role == REPLICA_LEADER ||
+           (view->leader_id != 0 && replica_hears_leader(v->replica));
 }
 
 void members_orphan_round(struct members_orphan *o, const struct members_view *v)
