@@ -4,6 +4,7 @@ import itertools
 import pathlib
 import random
 import shutil
+import socket
 import subprocess
 import sys
 
@@ -82,6 +83,7 @@ def pipelined(client, commands):
     commands = iter(commands)
     while batch := list(itertools.islice(commands, 250)):
         client.send(b"\r\n".join(batch) + b"\r\n")
+        client.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)  # beanstalkd holds replies back for an ACK
         for _ in batch:
             words = client.line().split()
             yield words, client.body(int(words[-1])) if words[0] in ("OK", "FOUND", "RESERVED") else None
