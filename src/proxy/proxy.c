@@ -12,6 +12,7 @@
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
+#include "proxy/migrate/migrate.h"
 #include "proxy/proxy_internal.h"
 
 /* Descriptors that are not for clients: listeners, channels, gRPC's own, the log. */
@@ -308,10 +309,11 @@ static void create_upstream(struct proxy *p)
     }
 }
 
-static uint32_t clients_max(void)
+static uint32_t clients_max(const struct proxy_options *o)
 {
     uint64_t limit = cb_service_raise_descriptor_limit();
     limit = limit > 2 * DESCRIPTORS_KEPT ? limit - DESCRIPTORS_KEPT : limit / 2;
+    limit /= o->migrate_from != NULL ? MIGRATE_DESCRIPTORS : 1;
     return limit < CB_CONNS_PER_SESSION_MAX ? (uint32_t)limit : CB_CONNS_PER_SESSION_MAX;
 }
 
@@ -322,7 +324,7 @@ static void open_monitor(struct proxy *p)
         .name = p->name,
         .nodes = p->options->nodes,
         .n_nodes = p->options->n_nodes,
-        .clients_max = clients_max(),
+        .clients_max = clients_max(p->options),
         .tls = p->tls,
         .client_tls = p->client_tls,
         .engine = p->engine,
@@ -348,7 +350,7 @@ static void start(struct proxy *p)
     if (e != 0) {
         cb_die("coolbeans-proxy: no event loop: %s", uv_strerror(e));
     }
-    p->server = server_create(&p->loop, p->clock, clients_max());
+    p->server = server_create(&p->loop, p->clock, clients_max(p->options));
     proxy_tls_open(p);
     proxy_listen(p);
     proxy_become_user(p->options->user);
@@ -360,6 +362,10 @@ static void start(struct proxy *p)
     create_engine(p);
     open_monitor(p);
     start_handles(p);
+    if (p->options->migrate_from != NULL) {
+        p->migrate = migrate_start(p->options->migrate_from);
+        server_set_relay(p->server, migrate_adopt, p->migrate);
+    }
     server_start(p->server, p->engine);
     proxy_take_over(p);
     proxy_tell_ready(p);
@@ -374,6 +380,9 @@ void proxy_run(struct proxy_options *options)
     warn_about(options);
     start(p);
     (void)uv_run(&p->loop, UV_RUN_DEFAULT); /* until closed_all */
+    if (p->migrate != NULL) {
+        migrate_stop(p->migrate);
+    }
     engine_destroy(p->engine);
     int e = uv_loop_close(&p->loop);
     CB_ASSERT(e == 0);

@@ -45,6 +45,7 @@ struct proxy {
     uv_signal_t on_usr1;
     uv_signal_t on_usr2;
     uv_signal_t on_hup;
+    struct migrate *migrate; /* NULL without --migrate-from */
     struct server *server;
     struct engine *engine;
     struct upstream *upstream;

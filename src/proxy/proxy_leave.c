@@ -60,7 +60,8 @@ void proxy_leave(struct proxy *p, int signal)
         return;
     }
     uint64_t timeout_ns = drain_timeout_ns(p, restarts);
-    p->hands_over = restarts && cb_service_has_store();
+    /* The relays of a migration end with the process. */
+    p->hands_over = restarts && p->migrate == NULL && cb_service_has_store();
     cb_log(CB_LOG_INFO, "proxy.stops", "signal=%d", signal);
     cb_service_notify("STOPPING=1");
     cb_service_ask_for_time(timeout_ns + 2 * SETTLE_PATIENCE_NS);

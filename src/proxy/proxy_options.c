@@ -27,6 +27,11 @@ static const struct cb_option table[] = {
      .arg = "NAME",
      .offset = AT(name),
      .help = "this proxy's name in the cluster, another one for each (default: one that it makes)"},
+    {.long_name = "migrate-from",
+     .kind = CB_OPTION_ADDRESS,
+     .arg = "HOST:PORT",
+     .offset = AT(migrate_from),
+     .help = "give workers the jobs of this beanstalkd first; new jobs go to the cluster"},
     {.long_name = "state-dir",
      .kind = CB_OPTION_STRING,
      .arg = "DIR",
@@ -241,6 +246,10 @@ static bool check_http(const struct proxy_options *o, struct cb_buf *error)
 static bool check_client_tls(const struct proxy_options *o, struct cb_buf *error)
 {
     const struct tls_config *c = &o->client_tls;
+    if (o->listen_tls.len > 0 && o->migrate_from != NULL) {
+        cb_buf_append_str(error, "--migrate-from does not work with --listen-tls: migrate first");
+        return false;
+    }
     if (o->listen_tls.len > 0 && c->cert == NULL) {
         cb_buf_append_str(error, "--listen-tls needs a certificate: give --client-tls-cert FILE");
         return false;

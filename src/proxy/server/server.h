@@ -57,6 +57,9 @@ server_listeners_get(const struct server *s, uint64_t key, int out[static CB_LIN
 /* Where clients connect, one line for each listener, as bound. */
 void server_addresses(const struct server *s, struct cb_buf *out);
 
+/* Puts something between each new client and the engine. `adopt` duplicates the client's socket,
+ * and returns the unix socket to serve in its place; -1 refuses the client. */
+void server_set_relay(struct server *s, int (*adopt)(void *data, int client), void *data);
 void server_start(struct server *s, struct engine *engine);
 /* At the end of a turn of the loop: writes answers, closes what is to be closed. */
 void server_flush(struct server *s);

@@ -105,6 +105,28 @@ void server_conn_begin(struct server_conn *c, uint64_t port_key)
     start_reading(c);
 }
 
+void server_set_relay(struct server *s, int (*adopt)(void *data, int client), void *data)
+{
+    s->adopt = adopt;
+    s->adopt_data = data;
+}
+
+/* The connection that takes the place of `accepted`; NULL: there is none. */
+static struct server_conn *through_relay(struct server_conn *accepted)
+{
+    struct server *s = accepted->server;
+    uv_os_fd_t fd;
+    CB_ASSERT(uv_fileno(&accepted->h.handle, &fd) == 0);
+    fd = s->adopt(s->adopt_data, fd);
+    uv_close(&accepted->h.handle, on_handle_closed);
+    if (fd < 0) {
+        return NULL;
+    }
+    struct server_conn *c = server_conn_create(s, true);
+    CB_ASSERT(uv_pipe_open(&c->h.pipe, fd) == 0);
+    return c;
+}
+
 void server_conn_accept(struct server_listener *l)
 {
     struct server *s = l->server;
@@ -118,6 +140,10 @@ void server_conn_accept(struct server_listener *l)
         /* Only a hint each: a socket that is already dead refuses them, and its read says so. */
         (void)uv_tcp_nodelay(&c->h.tcp, 1);
         (void)uv_tcp_keepalive(&c->h.tcp, 1, KEEPALIVE_S);
+    }
+    if (s->adopt != NULL && (c = through_relay(c)) == NULL) {
+        server_refused(s);
+        return;
     }
     s->counters.accepted++;
     server_conn_begin(c, l->port.key);

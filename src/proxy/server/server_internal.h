@@ -47,6 +47,8 @@ struct server {
     uv_loop_t *loop;
     const struct cb_clock *clock;
     struct engine *engine;
+    int (*adopt)(void *data, int client); /* NULL: there is no relay */
+    void *adopt_data;
     uint32_t clients_max;
     uint32_t n_conns; /* those with an open handle */
     uint32_t n_tls_conns;
