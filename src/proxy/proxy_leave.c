@@ -140,7 +140,8 @@ static void restore(struct proxy *p, const struct cb_parcel *parcel)
 {
     struct cb_reader in;
     cb_reader_init(&in, cb_buf_span(&parcel->bytes));
-    bool fits = engine_restore(p->engine, &in);
+    /* Clients that were kept would have no relay, and so never see the jobs of a migration. */
+    bool fits = p->migrate == NULL && engine_restore(p->engine, &in);
     for (size_t i = 0; i < parcel->n_fds; i++) {
         if (!fits) {
             (void)close(parcel->fds[i]);
@@ -151,6 +152,8 @@ static void restore(struct proxy *p, const struct cb_parcel *parcel)
     }
     if (fits) {
         cb_log(CB_LOG_INFO, "proxy.takes_over", "clients=%zu", parcel->n_fds);
+    } else if (p->migrate != NULL) {
+        log_loss("a migration begins");
     } else {
         log_loss("the last process had another name or first listener, or is too different");
     }
