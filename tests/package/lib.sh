@@ -10,7 +10,7 @@ if [ "$(id -u)" != 0 ] || ! unshare --mount --pid --net true; then
 fi
 WORK=$(mktemp -d "$KEPT/run.XXXXXX")
 . "$ROOT/tests/package/machine.sh"
-trap 'machines_end; rm -rf "$WORK"' EXIT
+trap '[ $? = 0 ] || machines_tell >&4; machines_end; rm -rf "$WORK"' EXIT
 exec 4>&1 # what fails may have its output in a file
 trap '{ echo "line $LINENO of ${FUNCNAME[*]-main} failed, after:"; tail -n 30 "$WORK/said" 2>/dev/null; } >&4' ERR
 trap 'exit 130' INT TERM HUP

@@ -101,6 +101,7 @@ machine_lose()
 {
     nsenter -t "${PID[$1]}" -n ip link set eth0 down
     kill -9 "${PID[$1]}"
+    unset "PID[$1]"
 }
 
 # on NAME COMMAND: as its root, in a shell without a terminal.
@@ -108,6 +109,15 @@ on()
 {
     timeout 180 nsenter --target "${PID[$1]}" --all env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root TERM=dumb \
         DEBIAN_FRONTEND=noninteractive bash -ec "cd /srv/packages; $2" </dev/null 2>&1
+}
+
+# machines_tell: the last lines of the daemons on each.
+machines_tell()
+{
+    local name
+    for name in "${!PID[@]}"; do
+        on "$name" 'journalctl --lines=25 --unit="coolbeans-*"' || true
+    done
 }
 
 # machines_end: all of them, and what is left of their control groups.

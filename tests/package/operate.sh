@@ -108,7 +108,7 @@ sandbox()
         say "$(on a "systemd-analyze security --threshold=15 coolbeans-$daemon >/tmp/rating; grep -o 'exposure level.*[0-9]' /tmp/rating")"
         expect "the $daemon's sandbox" "$(on a "xargs </proc/$(pid_of a $daemon)/status")" 'CapBnd: 0+ .*NoNewPrivs: 1 Seccomp: 2'
     done
-    on a "cd /proc/$(pid_of a proxy)/root/etc/coolbeans/tls; test -e proxy/identity.pem; test ! -e node/identity.pem"
+    on a "cd /proc/$(pid_of a proxy)/root; cd etc/coolbeans/tls; test -e proxy/identity.pem; test ! -e node/identity.pem"
 }
 
 configure()
