@@ -93,7 +93,7 @@ def populate(client, count, seed):
     """Leaves `count` jobs of every state in a new server, with gaps between their ids; the ids. The client holds the reserved ones."""
     rng = random.Random(seed)
     ids = range(1, count + count // 5 + 1)
-    fates = [[], [b"reserve-job %d"], [b"reserve-job %d", b"bury %d 7"], [b"reserve-job %d", b"release %d 4294967295 9000"],
+    fates = [[], [b"reserve-job %d", b"bury %d 7"], [b"reserve-job %d", b"release %d 4294967295 9000"],
              [b"reserve-job %d", b"bury %d 0", b"kick-job %d"]]
 
     def commands():
@@ -103,6 +103,8 @@ def populate(client, count, seed):
             yield b"put %d %d %d %d\r\n%b" % (rng.getrandbits(32), rng.choice((0, 0, 5000)), rng.randrange(900, 9000), len(body), body)
         for job in rng.sample(ids, len(ids)):
             yield from (step % job for step in ([b"delete %d"] if job % 6 == 0 else rng.choice(fates)))
+        # Few and last: beanstalkd goes through all that a client holds for each of its commands.
+        yield from (b"reserve-job %d" % job for job in ids[:3000:6])
     said = {words[0] for words, _ in pipelined(client, commands())}
     equal(said, {"USING", "INSERTED", "RESERVED", "BURIED", "RELEASED", "KICKED", "DELETED"}, "replies")
     return ids
