@@ -78,7 +78,6 @@ def from_beanstalkd_and_back(options):
         done = rig.tool("import", rig.dir / "old", rig.proxy())
         took = time.monotonic() - began
         say(f"{len(jobs)} jobs imported into a running cluster in {took:.1f} s")
-        check(took < 30, "the import is too slow")
         check(f"{last} is damaged at byte" in done.stderr.decode(), f"the torn job is not reported: {done.stderr}")
         with rig.client() as c:
             same_jobs(read_jobs(c, range(1, len(ids) + 2)), jobs, SETTINGS)
@@ -96,6 +95,7 @@ def from_beanstalkd_and_back(options):
             with new.beanstalkd("back", *advice[-2:]) as c:
                 same_jobs(read_jobs(c, ids), jobs, fields)
                 equal(first_buried(c), buried, "the next to be kicked")
+        check(took < 30, "the import is too slow")
 
 
 def two_of_three_are_lost(options):
