@@ -27,19 +27,20 @@ def timed_put(client):
     return took
 
 
-def puts(client):
-    row = sorted(timed_put(client) for _ in range(10 * PUTS))
+def puts(client, count):
+    row = sorted(timed_put(client) for _ in range(10 * count))
     apart = []
-    for i in range(PUTS):
+    for i in range(count):
         time.sleep(0.2 + 0.017 * (i % 10))  # at no pace that a heartbeat has
         apart.append(timed_put(client))
     apart.sort()
     usual, slow = statistics.median(row), row[len(row) * 99 // 100]
-    say(f"puts in a row: {usual:.1f} ms, 99 % within {slow:.1f}; apart: {statistics.median(apart):.1f}, at most {apart[-1]:.1f}")
+    say(f"puts in a row: {usual:.1f} ms, 99 % within {slow:.1f}; apart: {statistics.median(apart):.1f}, "
+        f"99 % within {apart[count * 99 // 100]:.1f}, at most {apart[-1]:.1f}")
     check(statistics.median(apart) <= 3 * usual + 1, f"a put after a pause takes {statistics.median(apart):.1f} ms, in a row {usual:.1f}")
     limit = max(20, 3 * slow)
     held_up = [t for t in apart if t > limit]
-    check(len(held_up) <= PUTS // 10, f"{len(held_up)} of {PUTS} puts took over {limit:.0f} ms: {held_up}")
+    check(len(held_up) <= count // 10, f"{len(held_up)} of {count} puts took over {limit:.0f} ms: {held_up}")
 
 
 def delays(producer, worker):
@@ -75,10 +76,12 @@ def ttrs(first, second):
 def prompt(options):
     with Cluster(options, "prompt") as c, Client(c.listen) as one, Client(c.listen) as other:
         c.wait_whole()
-        puts(one)
+        puts(one, options.puts)
         delays(one, other)
         ttrs(one, other)
 
 
 if __name__ == "__main__":
-    testing.main([prompt], testing.parse(testing.parser(__doc__)))
+    parser = testing.parser(__doc__)
+    parser.add_argument("--puts", type=int, default=PUTS, help="so many after a pause; 430 take two minutes")
+    testing.main([prompt], testing.parse(parser))
