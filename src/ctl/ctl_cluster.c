@@ -125,7 +125,7 @@ static bool runs(const struct ctl_cluster *c)
 
 /* The file names the directories of the cluster that it was written for: one that was copied or
  * moved has its own, and the same ports. */
-static bool settle_dirs(struct ctl_cluster *c, struct cb_buf *error)
+static bool resolve_dirs(struct ctl_cluster *c, struct cb_buf *error)
 {
     struct ctl_cluster was = *c;
     for (unsigned i = 0; i < c->n_nodes; i++) {
@@ -171,7 +171,7 @@ bool ctl_cluster_load(struct ctl_cluster *c, const char *dir, struct cb_buf *err
                       path, root == NULL ? ": " : "", root == NULL ? why.text : "", dir);
     }
     json_decref(root);
-    return ok && settle_dirs(c, error);
+    return ok && resolve_dirs(c, error);
 }
 
 /* ---- writing ---- */

@@ -19,7 +19,7 @@
 enum proxy_phase {
     PROXY_SERVING,
     PROXY_DRAINING,
-    PROXY_SETTLING,
+    PROXY_QUIESCING,
     PROXY_CLOSING,
     PROXY_GONE, /* nothing more may be sent, to clients or to the cluster */
 };

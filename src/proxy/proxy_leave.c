@@ -1,7 +1,7 @@
 /* What becomes of the clients when this process ends, and how the next one takes them over.
  *
  *     a stop:     draining (all clients)  ->  closing
- *     a restart:  draining (those with TLS, whose state cannot leave the process)  ->  settling
+ *     a restart:  draining (those with TLS, whose state cannot leave the process)  ->  quiescing
  *
  * A restart that cannot hand its clients over closes them as a stop does. */
 #include <inttypes.h>
@@ -15,7 +15,7 @@
 #include "proxy/proxy_internal.h"
 
 /* For the answers to the last commands: enough for several elections. */
-#define SETTLE_PATIENCE_NS (10 * CB_NS_PER_S)
+#define QUIESCE_PATIENCE_NS (10 * CB_NS_PER_S)
 /* How long the end waits for the cluster to learn that the clients are gone; it learns it anyway
  * when the session ends. */
 #define CLOSE_PATIENCE_NS (2 * CB_NS_PER_S)
@@ -64,7 +64,7 @@ void proxy_leave(struct proxy *p, int signal)
     p->hands_over = restarts && p->migrate == NULL && cb_service_has_store();
     cb_log(CB_LOG_INFO, "proxy.stops", "signal=%d", signal);
     cb_service_notify("STOPPING=1");
-    cb_service_ask_for_time(timeout_ns + 2 * SETTLE_PATIENCE_NS);
+    cb_service_ask_for_time(timeout_ns + 2 * QUIESCE_PATIENCE_NS);
     if (!restarts) {
         proxy_unstore_listeners(p);
     }
@@ -83,10 +83,10 @@ static void end_draining(struct proxy *p)
         close_clients(p);
         return;
     }
-    enter(p, PROXY_SETTLING, SETTLE_PATIENCE_NS);
+    enter(p, PROXY_QUIESCING, QUIESCE_PATIENCE_NS);
     server_stop_listening(p->server);
     server_close_tls(p->server);
-    engine_settle(p->engine, proxy_now(p));
+    engine_quiesce(p->engine, proxy_now(p));
 }
 
 static int store(const struct cb_parcel *parcel)
@@ -123,9 +123,9 @@ bool proxy_leave_step(struct proxy *p)
     bool is_late = was != PROXY_SERVING && proxy_now(p) >= p->phase_ends_ns;
     if (was == PROXY_DRAINING && (is_late || server_count_draining(p->server) == 0)) {
         end_draining(p);
-    } else if (was == PROXY_SETTLING && engine_is_settled(p->engine)) {
+    } else if (was == PROXY_QUIESCING && engine_is_quiescent(p->engine)) {
         hand_over(p);
-    } else if (was == PROXY_SETTLING && is_late) {
+    } else if (was == PROXY_QUIESCING && is_late) {
         log_loss("the cluster has not answered the last commands");
         close_clients(p);
     } else if (was == PROXY_CLOSING && (is_late || engine_is_stopped(p->engine))) {

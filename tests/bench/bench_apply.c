@@ -16,7 +16,7 @@
 #include "common/base/cb_mem.h"
 #include "node/jsm/jsm.h"
 
-#define SPAN_BYTES (4 * CB_MIB) /* CORE_SPAN_BYTES: a node drains when so much has changed */
+#define SPAN_BYTES (4 * CB_MIB) /* CORE_FLUSH_BYTES: a node drains when so much has changed */
 #define BATCH 1000
 
 static struct jsm *m;

@@ -198,24 +198,24 @@ void sim_members_changed(struct sim_node *n)
     members_of(n, &m);
     sim_say(s, "n%u has the members of entry %llu%s", (unsigned)n->id,
             (unsigned long long)replica_members_index(n->replica),
-            replica_members_are_settled(n->replica) ? "" : ", uncommitted");
+            replica_members_are_committed(n->replica) ? "" : ", uncommitted");
     for (size_t i = 0; i < m.n; i++) {
         struct sim_node *member = &s->nodes[m.at[i].id];
         if (m.at[i].role == REPLICA_STANDBY && core_view(n->core)->role == REPLICA_LEADER) {
             sim_members_joins(n);
         }
         if (m.at[i].role == REPLICA_VOTER && !member->was_voter &&
-            replica_members_are_settled(n->replica)) {
+            replica_members_are_committed(n->replica)) {
             member->was_voter = true;
             s->counters.members_voting += member->id > s->options.first;
         }
         member->was_member = true;
     }
-    if (replica_members_are_settled(n->replica)) {
+    if (replica_members_are_committed(n->replica)) {
         take_newer(&s->members, n);
     }
     /* Only who leads knows of the newest list that it is that. */
-    if (core_view(n->core)->role != REPLICA_LEADER || !replica_members_are_settled(n->replica)) {
+    if (core_view(n->core)->role != REPLICA_LEADER || !replica_members_are_committed(n->replica)) {
         return;
     }
     for (uint32_t id = 1; id <= s->options.nodes; id++) {
@@ -258,7 +258,7 @@ bool sim_members_are_whole(struct sim *s)
             return false;
         }
     }
-    return replica_members_are_settled(leader->replica);
+    return replica_members_are_committed(leader->replica);
 }
 
 bool sim_is_member(struct sim *s, uint64_t id)

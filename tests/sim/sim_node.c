@@ -99,7 +99,8 @@ static void on_turn(void *arg)
 
 static void look_at_members(struct sim_node *n)
 {
-    uint64_t mark = 2 * replica_members_index(n->replica) + replica_members_are_settled(n->replica);
+    uint64_t mark =
+        2 * replica_members_index(n->replica) + replica_members_are_committed(n->replica);
     if (mark != n->members_mark && replica_members_index(n->replica) != 0) {
         n->members_mark = mark;
         sim_members_changed(n);

@@ -84,7 +84,7 @@ static void move_some(struct cb_map *m)
     }
 }
 
-void cb_map_settle(struct cb_map *m)
+void cb_map_finish_resize(struct cb_map *m)
 {
     if (m->old != NULL) {
         move_slots(m, SIZE_MAX);
@@ -93,14 +93,14 @@ void cb_map_settle(struct cb_map *m)
 
 static void rehash(struct cb_map *m, size_t cap)
 {
-    cb_map_settle(m); /* done long ago, but for a map that grows and shrinks by turns */
+    cb_map_finish_resize(m); /* done long ago, but for a map that grows and shrinks by turns */
     m->old = m->slots;
     m->old_cap = m->cap;
     m->old_at = 0;
     m->slots = cb_calloc(cap, sizeof(*m->slots));
     m->cap = cap;
     if (m->old_cap <= MAP_MOVE_AT_ONCE) {
-        cb_map_settle(m);
+        cb_map_finish_resize(m);
     }
 }
 

@@ -35,6 +35,6 @@ void cb_map_put(struct cb_map *m, uint64_t key, void *value);
 /* Returns what was there, NULL when nothing was. */
 void *cb_map_remove(struct cb_map *m, uint64_t key);
 /* Moves what is left in the old table, so that `slots` has all; as long as the map is large. */
-void cb_map_settle(struct cb_map *m);
+void cb_map_finish_resize(struct cb_map *m);
 
 #endif

@@ -153,7 +153,7 @@ struct rpc_alive *rpc_alive_create(uint32_t keepalive_ms)
     return a;
 }
 
-void rpc_alive_release(struct rpc_alive *a)
+void rpc_alive_unref(struct rpc_alive *a)
 {
     arg_destroy(&a->mutator);
 }

@@ -29,7 +29,7 @@ static void start(struct rpc_call *c, const grpc_op *ops, size_t count, struct r
 }
 
 /* The last thing that a tag's function does. A call that a handler still holds stays. */
-static void release(struct rpc_call *c)
+static void unref(struct rpc_call *c)
 {
     if (c->outstanding > 0 || !c->answered) {
         return;
@@ -47,7 +47,7 @@ static void on_close(struct rpc_tag *tag, bool ok)
     (void)ok;
     struct rpc_call *c = CB_CONTAINER(tag, struct rpc_call, close);
     c->outstanding--;
-    release(c);
+    unref(c);
 }
 
 static void on_answer(struct rpc_tag *tag, bool ok)
@@ -55,7 +55,7 @@ static void on_answer(struct rpc_tag *tag, bool ok)
     (void)ok; /* a client that has gone misses it */
     struct rpc_call *c = CB_CONTAINER(tag, struct rpc_call, answer);
     c->outstanding--;
-    release(c);
+    unref(c);
 }
 
 static void answer(struct rpc_call *c, enum rpc_code code, const char *message)

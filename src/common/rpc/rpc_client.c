@@ -132,7 +132,7 @@ static void on_idle(struct rpc_tag *tag, bool ok)
     void *ctx = client->close_ctx;
     struct rpc *rpc = client->rpc;
     grpc_channel_destroy(client->channel);
-    rpc_alive_release(client->alive);
+    rpc_alive_unref(client->alive);
     cb_free(client->target);
     cb_free(client);
     cb(ctx);

@@ -26,7 +26,7 @@ struct rpc_gate *rpc_gate_create(struct rpc *rpc, struct tls *tls, grpc_server *
     return g;
 }
 
-void rpc_gate_release(struct rpc_gate *g)
+void rpc_gate_unref(struct rpc_gate *g)
 {
     if (--g->refs == 0) {
         rpc_object_closed(g->rpc);
@@ -77,7 +77,7 @@ void rpc_gate_start(struct rpc_gate *g)
 
 static void on_listener_closed(uv_handle_t *handle)
 {
-    rpc_gate_release(handle->data);
+    rpc_gate_unref(handle->data);
     cb_free(CB_CONTAINER(handle, struct listener, tcp));
 }
 
@@ -89,5 +89,5 @@ void rpc_gate_close(struct rpc_gate *g)
         uv_close((uv_handle_t *)&l->tcp, on_listener_closed);
     }
     rpc_relay_close_strangers(g);
-    rpc_gate_release(g);
+    rpc_gate_unref(g);
 }

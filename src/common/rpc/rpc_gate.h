@@ -42,7 +42,7 @@ rpc_gate_listen(struct rpc_gate *g, const struct cb_addr *a, uint16_t *port, str
 void rpc_gate_start(struct rpc_gate *g);
 /* Admits nobody any more. It is freed when gRPC has closed the connections; rpc_close waits. */
 void rpc_gate_close(struct rpc_gate *g);
-void rpc_gate_release(struct rpc_gate *g);
+void rpc_gate_unref(struct rpc_gate *g);
 
 /* --- rpc_relay.c --- */
 

@@ -60,7 +60,7 @@ struct rpc_alive;
 
 /* The library sends a ping when nothing has come for `keepalive_ms`. */
 struct rpc_alive *rpc_alive_create(uint32_t keepalive_ms);
-void rpc_alive_release(struct rpc_alive *a);
+void rpc_alive_unref(struct rpc_alive *a);
 /* For the channel whose connections are to be watched, or for a server: its connections end when
  * the kernel gets no answer for some seconds, which also frees a write that a frozen peer does not
  * take. */

@@ -50,7 +50,7 @@ static void on_closed(uv_handle_t *handle)
     if (--r->handles == 0) {
         tls_stream_destroy(r->tls);
         cb_buf_fini(&r->plain);
-        rpc_gate_release(r->gate);
+        rpc_gate_unref(r->gate);
         cb_free(r);
     }
 }

@@ -221,7 +221,7 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
     server->rpc = rpc;
     struct rpc_alive *sockets = rpc_alive_create(0);
     server->server = create_server(rpc_alive_arg(sockets));
-    rpc_alive_release(sockets);
+    rpc_alive_unref(sockets);
     grpc_server_register_completion_queue(server->server, rpc_queue(rpc), NULL);
     if (rpc_tls() != NULL) {
         server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);

@@ -16,8 +16,8 @@
 #include "node/replica/replica_offline.h"
 
 #define TERM 1
-/* Records are committed in spans of this size, which bounds the memory for bodies. */
-#define SPAN_BYTES (16 * CB_MIB)
+/* Records are committed in batches of this size, which bounds the memory for bodies. */
+#define BATCH_BYTES (16 * CB_MIB)
 #define POLL_US 1000
 
 struct seed {
@@ -82,7 +82,7 @@ static bool on_job(struct archive_sink *sink, const struct archive_job *job)
 {
     struct seed *s = CB_CONTAINER(sink, struct seed, sink);
     return s->jobs.sink.job(&s->jobs.sink, job) &&
-           (jsm_dirty_bytes(s->jobs.machine) < SPAN_BYTES || commit(s));
+           (jsm_dirty_bytes(s->jobs.machine) < BATCH_BYTES || commit(s));
 }
 
 /* ---- the member ---- */

@@ -53,7 +53,7 @@ static void make_proposer(struct core *c)
         .session_timeout_ns = c->config.session_timeout_ns,
         .limits = c->config.limits,
         .version = c->config.version,
-        .stamp_wall_ns = c->spans.durable.wall_ns,
+        .stamp_wall_ns = c->flushes.durable.wall_ns,
         .session_queue_bytes = c->config.session_queue_bytes,
     };
     struct proposer_env env;
@@ -95,7 +95,7 @@ core_create(const struct core_config *config, const struct core_env *env, struct
     entry_decoder_init(&c->decoder);
     core_bodies_init(c);
     c->machine = core_make_machine(c);
-    core_span_load(c);
+    core_flush_load(c);
     make_proposer(c);
     return c;
 }
@@ -123,26 +123,26 @@ void core_set_replica(struct core *c, struct replica *r)
 
 void core_started(struct core *c)
 {
-    replica_durable(c->replica, c->spans.durable.index);
+    replica_durable(c->replica, c->flushes.durable.index);
     core_space_turn(c);
 }
 
 void core_turn(struct core *c)
 {
-    core_log_settle_role(c);
+    core_log_tell_pending_role(c);
     if (c->replica != NULL) {
         proposer_turn(c->proposer);
     }
-    core_log_settle_role(c);
+    core_log_tell_pending_role(c);
     core_bodies_turn(c);
-    core_span_turn(c);
+    core_flush_turn(c);
 }
 
 void core_before_sleep(struct core *c)
 {
     if (c->replica != NULL) {
         /* A follower whose store is behind slows its leader down by this (design D6). */
-        replica_hold_appends(c->replica, core_span_is_behind(c));
+        replica_hold_appends(c->replica, core_flush_is_behind(c));
     }
 }
 
@@ -152,8 +152,8 @@ void core_timer_fired(struct core *c, enum core_timer which)
     case CORE_TIMER_PROPOSER:
         core_turn(c);
         return;
-    case CORE_TIMER_SPAN:
-        core_span_timer_fired(c);
+    case CORE_TIMER_FLUSH:
+        core_flush_timer_fired(c);
         return;
     case CORE_TIMER_INSTALL:
         core_install_retry(c);
@@ -199,23 +199,23 @@ const struct replica_view *core_view(const struct core *c)
 
 const struct store_meta *core_applied(const struct core *c)
 {
-    return &c->spans.applied;
+    return &c->flushes.applied;
 }
 
 const struct store_meta *core_durable(const struct core *c)
 {
-    return &c->spans.durable;
+    return &c->flushes.durable;
 }
 
 struct replica_mark core_stored_applied(const struct core *c)
 {
-    const struct store_meta *m = &c->spans.durable;
+    const struct store_meta *m = &c->flushes.durable;
     return (struct replica_mark){m->index, m->term};
 }
 
 struct replica_mark core_stored_appended(const struct core *c)
 {
-    const struct store_meta *m = &c->spans.durable;
+    const struct store_meta *m = &c->flushes.durable;
     return (struct replica_mark){m->appended_index, m->appended_term};
 }
 

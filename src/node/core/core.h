@@ -3,7 +3,7 @@
  * it (design D2, D6, D7). Everything it touches is handed in, so that a simulation runs exactly
  * this code; sockets, libuv and options are node.c's, who belongs to the cluster node/members'.
  *
- * Owns:     the job machine, the proposer, the spans on their way to the store, copies of the state
+ * Owns:     the job machine, the proposer, the flushes on their way to the store, copies of the state
  *           for other members, an install from one.
  * Does not: open or close the store, create the replica, or know an address that it was not told.
  * Threads:  the loop's. The two parts of `work` are marked in core_env.
@@ -19,13 +19,13 @@
 
 struct core;
 
-/* Records changed since the last span are handed to the store when they are this old or this many:
+/* Records changed since the last flush are handed to the store when they are this old or this many:
  * rarely, so that a job that lives shortly never reaches the disk and the log has it to itself; not
  * so rarely that a drain is felt. */
-#define CORE_SPAN_NS (200 * CB_NS_PER_MS)
-#define CORE_SPAN_BYTES (4 * CB_MIB)
+#define CORE_FLUSH_NS (200 * CB_NS_PER_MS)
+#define CORE_FLUSH_BYTES (4 * CB_MIB)
 /* So long what is no news (jsm_has_news) waits for some that is. A restart has it from the log. */
-#define CORE_SPAN_REST_NS (30 * CB_NS_PER_S)
+#define CORE_FLUSH_REST_NS (30 * CB_NS_PER_S)
 
 /* A member's clock that was on its way for longer is not used: it would set this one back. */
 #define CORE_CLOCK_LATE_NS (500 * CB_NS_PER_MS)
@@ -43,7 +43,7 @@ struct core;
 
 enum core_timer {
     CORE_TIMER_PROPOSER, /* CLOCK_BOOTTIME */
-    CORE_TIMER_SPAN,     /* CLOCK_MONOTONIC */
+    CORE_TIMER_FLUSH,    /* CLOCK_MONOTONIC */
     CORE_TIMER_INSTALL,  /* CLOCK_MONOTONIC */
     CORE_TIMER_COPY,     /* CLOCK_MONOTONIC */
     CORE_TIMER_SPACE,    /* CLOCK_MONOTONIC */

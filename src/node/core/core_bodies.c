@@ -86,7 +86,7 @@ void core_bodies_make_room(struct core *c)
         return;
     }
     jsm_keep_bodies(c->machine, 1);
-    if (!c->spans.is_committing) { /* else once that is durable */
+    if (!c->flushes.is_committing) { /* else once that is durable */
         jsm_shed_bodies(c->machine);
     }
 }

@@ -54,7 +54,7 @@ static void answer_part(const struct copy *k, void *call)
 
 /* ---- life ---- */
 
-static void release(struct copy *k)
+static void destroy_copy(struct copy *k)
 {
     cb_list_remove(&k->link);
     if (k->records != NULL) {
@@ -73,7 +73,7 @@ static void drop(struct copy *k, enum core_state_result why)
         refuse(k->c, call, why);
     }
     if (!k->is_working) {
-        release(k);
+        destroy_copy(k);
     }
 }
 
@@ -142,7 +142,7 @@ static void on_part_made(void *arg)
     struct copy *k = arg;
     k->is_working = false;
     if (k->is_dropped) {
-        release(k);
+        destroy_copy(k);
         return;
     }
     if (k->result != STORE_OK) {
@@ -176,7 +176,7 @@ void core_copy_turn(struct core *c)
     {
         struct copy *k = CB_CONTAINER(it, struct copy, link);
         bool waits = k->parts == 0 && !k->is_working && !k->is_dropped;
-        if (waits && c->spans.durable.index >= k->at_least) {
+        if (waits && c->flushes.durable.index >= k->at_least) {
             start_part(k);
         }
     }
@@ -194,7 +194,7 @@ static void begin(struct core *c, uint64_t member, const struct core_state_ask *
         refuse(c, call, CORE_STATE_UNKNOWN);
         return;
     }
-    if (c->spans.applied.index < ask->at_least) {
+    if (c->flushes.applied.index < ask->at_least) {
         refuse(c, call, CORE_STATE_BEHIND);
         return;
     }
@@ -209,7 +209,7 @@ static void begin(struct core *c, uint64_t member, const struct core_state_ask *
     cb_list_push_back(&c->copies, &k->link);
     cb_log(CB_LOG_INFO, "state.copy", "member=%" PRIu64 " at-least=%" PRIu64, member,
            ask->at_least);
-    core_span_want(c, ask->at_least);
+    core_flush_want(c, ask->at_least);
     look_later(c);
     core_copy_turn(c);
 }
@@ -275,6 +275,6 @@ void core_copy_drop_all(struct core *c)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &c->copies)
     {
-        release(CB_CONTAINER(it, struct copy, link));
+        destroy_copy(CB_CONTAINER(it, struct copy, link));
     }
 }

@@ -340,7 +340,7 @@ void core_install_start(struct core *c, struct replica_mark mark, uint64_t at_le
     cb_buf_init(&in->next);
     cb_buf_init(&in->fed);
     c->install = in;
-    if (c->spans.applied.index >= at_least) {
+    if (c->flushes.applied.index >= at_least) {
         in->is_own = true;
         core_install_turn(c);
         return;
@@ -354,12 +354,12 @@ void core_install_start(struct core *c, struct replica_mark mark, uint64_t at_le
 void core_install_turn(struct core *c)
 {
     struct core_install *in = c->install;
-    const struct core_spans *s = &c->spans;
+    const struct core_flushes *s = &c->flushes;
     if (in == NULL || !in->is_own || in->is_told) {
         return;
     }
     if (s->durable.index < s->applied.index) {
-        core_span_want(c, s->applied.index);
+        core_flush_want(c, s->applied.index);
         return;
     }
     in->is_told = true;
@@ -410,8 +410,8 @@ static void swap(struct core *c, struct core_install *in)
     proposer_set_machine(c->proposer, c->machine);
     destroy_machine(c, old);
     core_bodies_reset(c);
-    core_span_swapped(c);
-    cb_log(CB_LOG_INFO, "install.done", "index=%" PRIu64, c->spans.durable.index);
+    core_flush_swapped(c);
+    cb_log(CB_LOG_INFO, "install.done", "index=%" PRIu64, c->flushes.durable.index);
     if (c->watch != NULL) {
         c->watch(c->watch_data, NULL, c->machine);
     }

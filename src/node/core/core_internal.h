@@ -1,5 +1,5 @@
 /* What the files of this folder share: core.c puts the parts together, core_log.c brings entries to
- * the machine and the proposer's to the log, core_span.c the machine's records to the store,
+ * the machine and the proposer's to the log, core_flush.c the machine's records to the store,
  * core_copy.c and core_install.c states to and from other members, core_word.c takes what they say
  * of themselves: core_space.c the room on their disks, core_level.c what they understand,
  * core_digest.c the digests of their states; core_bodies.c fetches bodies that are not in memory.
@@ -15,12 +15,12 @@
 /* The longest sentence for the operator. */
 #define CORE_SENTENCE_MAX 1024
 
-struct core_spans {
+struct core_flushes {
     struct store_meta applied;    /* of the machine as it is: index, term, stamp, wall */
     struct store_meta committing; /* on its way */
     struct store_meta durable;
     bool is_committing;
-    uint64_t timer_ns; /* of CORE_TIMER_SPAN; 0: it is not set */
+    uint64_t timer_ns; /* of CORE_TIMER_FLUSH; 0: it is not set */
     uint64_t wanted;   /* index that must become durable soon */
     uint64_t last_ns;  /* CLOCK_MONOTONIC of the last commit */
     uint64_t since_ns; /* the same, of the first entry that no commit has; 0: there is none */
@@ -88,7 +88,7 @@ struct core {
     bool in_append; /* the log may tell of a new role meanwhile: then it is looked at later */
     bool role_is_pending;
     struct entry_decoder decoder;
-    struct core_spans spans;
+    struct core_flushes flushes;
     struct core_bodies bodies;
     uint64_t others[CB_CLUSTER_NODES_MAX]; /* the other members */
     uint32_t n_others;
@@ -122,21 +122,21 @@ void core_take_members(struct core *c, const uint64_t *ids, size_t count);
 
 void core_log_env(struct core *c, struct proposer_env *out);
 /* Tells the proposer of a role that came at a bad moment. */
-void core_log_settle_role(struct core *c);
+void core_log_tell_pending_role(struct core *c);
 
-/* ---- core_span.c ---- */
+/* ---- core_flush.c ---- */
 
 /* Loads the machine, or ends the process. */
-void core_span_load(struct core *c);
-void core_span_turn(struct core *c);
-void core_span_timer_fired(struct core *c);
+void core_flush_load(struct core *c);
+void core_flush_turn(struct core *c);
+void core_flush_timer_fired(struct core *c);
 /* The machine has applied an entry; `live` as in proposer_applied. */
-void core_span_applied(struct core *c, uint64_t index, uint64_t term, bool live);
-bool core_span_is_behind(const struct core *c);
-/* Starts a span as soon as none is under way. */
-void core_span_want(struct core *c, uint64_t index);
+void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live);
+bool core_flush_is_behind(const struct core *c);
+/* Starts a flush as soon as none is under way. */
+void core_flush_want(struct core *c, uint64_t index);
 /* The store has another member's state now. */
-void core_span_swapped(struct core *c);
+void core_flush_swapped(struct core *c);
 
 /* ---- core_bodies.c ---- */
 

@@ -21,7 +21,7 @@ static void on_apply(void *data, const struct replica_entry *e)
     jsm_apply(c->machine, e->index, &entry);
     core_level_check(c, c->machine);
     histogram_add(&c->apply_times, core_note_longest(c, &c->longest.apply_ns, begun_ns));
-    core_span_applied(c, e->index, e->term, e->live);
+    core_flush_applied(c, e->index, e->term, e->live);
     core_digest_note(c);
     if (c->watch != NULL) {
         c->watch(c->watch_data, e, c->machine);
@@ -65,7 +65,7 @@ static void on_role(void *data, const struct replica_view *view)
     tell_role(c);
 }
 
-void core_log_settle_role(struct core *c)
+void core_log_tell_pending_role(struct core *c)
 {
     if (c->role_is_pending) {
         c->role_is_pending = false;
@@ -117,7 +117,7 @@ static void on_confirmed(void *data, uint64_t round)
 
 static void on_want_durable(void *data, uint64_t index)
 {
-    core_span_want(data, index);
+    core_flush_want(data, index);
 }
 
 static void on_install_state(void *data, struct replica_mark mark, uint64_t at_least)
@@ -175,7 +175,7 @@ static uint64_t confirm(void *data)
 static bool must_wait(void *data)
 {
     const struct core *c = data;
-    return c->env.must_wait(c->env.data) || core_span_is_behind(c);
+    return c->env.must_wait(c->env.data) || core_flush_is_behind(c);
 }
 
 static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)

@@ -14,7 +14,7 @@ static uint64_t newest_term(const struct core *c)
 
 bool core_wants_word(const struct core *c)
 {
-    return !proposer_clock_is_settled(c->proposer);
+    return !proposer_clock_is_synced(c->proposer);
 }
 
 static void clock_heard(struct core *c, uint64_t id, const struct prop_clock_word *word)

@@ -317,8 +317,8 @@ static bool are_tubes_whole(const struct jsm *m)
 
 static bool are_jobs_whole(struct jsm *m)
 {
-    cb_map_settle(&m->jobs);
-    cb_map_settle(&m->loading_bodies);
+    cb_map_finish_resize(&m->jobs);
+    cb_map_finish_resize(&m->loading_bodies);
     for (size_t i = 0; i < m->jobs.cap; i++) {
         const struct jsm_job *j = m->jobs.slots[i].value;
         if (j != NULL && j->body == NULL) {

@@ -60,7 +60,7 @@ static void publish(const struct members *m)
         }
     }
     replica_set_moved(replica, moved, n_moved);
-    if (replica_members_are_settled(replica) && replica_is_member(replica, m->me.id)) {
+    if (replica_members_are_committed(replica) && replica_is_member(replica, m->me.id)) {
         m->events.listed(m->events.data, replica_members_index(replica) + moves, &m->me.roster);
     }
 }
@@ -264,7 +264,7 @@ bool members_exchange(struct members *m,
     }
     take_moves(m, q->members, q->n_members);
     if (roster_find(&me->roster, q->who.id) == NULL) {
-        out->who.is_gone = out->is_serving && replica_members_are_settled(m->view.replica);
+        out->who.is_gone = out->is_serving && replica_members_are_committed(m->view.replica);
     } else if (q->who.id != me->id && m->view.replica != NULL) {
         tell_of_asker(m, &q->who, out);
     }

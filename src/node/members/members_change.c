@@ -114,7 +114,7 @@ static bool is_done(const struct members_change *c, const struct members_view *v
         return id != 0 ? leader == id : leader != 0;
     }
     bool is_member = roster_find(&v->me->roster, id) != NULL;
-    return is_member == (c->q.op == WIRE_CHANGE_ADD) && replica_members_are_settled(v->replica);
+    return is_member == (c->q.op == WIRE_CHANGE_ADD) && replica_members_are_committed(v->replica);
 }
 
 static void wait_until_done(struct members_change *c, const struct members_view *v)
@@ -278,7 +278,7 @@ void members_change_begin(struct members_change *c,
     *c = (struct members_change){.q = *q, .member.id = named != NULL ? named->id : 0};
     if (v->replica == NULL || (!leads(v) && q->op != WIRE_CHANGE_MOVE)) {
         answer_not_leader(c, v);
-    } else if (is_unknown && !replica_members_are_settled(v->replica)) {
+    } else if (is_unknown && !replica_members_are_committed(v->replica)) {
         take_result(c, v, REPLICA_CHANGE_BUSY); /* its removal may yet be taken back */
     } else if (is_unknown) {
         answer(c, WIRE_CHANGE_REFUSED, "there is no member %s: look at 'coolbeans members'",

@@ -26,7 +26,7 @@ static void read_log(const struct members_view *v, struct roster *out)
 bool members_list_from_log(const struct members_view *v)
 {
     struct roster roster;
-    bool is_committed = replica_members_are_settled(v->replica);
+    bool is_committed = replica_members_are_committed(v->replica);
     read_log(v, &roster);
     if (roster_find(&roster, v->me->id) == NULL) {
         return false;

@@ -37,9 +37,9 @@ void prop_clock_members(struct prop_clock *c, const uint64_t *ids, uint32_t coun
     c->n_others = count;
 }
 
-bool prop_clock_is_settled(const struct prop_clock *c)
+bool prop_clock_is_synced(const struct prop_clock *c)
 {
-    return c->is_settled || c->n_others == 0;
+    return c->is_synced || c->n_others == 0;
 }
 
 static uint64_t since(uint64_t then, uint64_t now)
@@ -82,7 +82,7 @@ static void forget(struct prop_clock *c)
 {
     c->is_known = false;
     c->is_guess = false;
-    c->is_settled = false;
+    c->is_synced = false;
 }
 
 static void note_basis(struct prop_clock *c, const struct prop_clock_entry *e)
@@ -111,7 +111,7 @@ void prop_clock_applied(struct prop_clock *c,
     case PROP_CLOCK_OWN:
         note_basis(c, e);
         c->is_guess = false;
-        c->is_settled = true;
+        c->is_synced = true;
         break;
     case PROP_CLOCK_REPLAYED:
     case PROP_CLOCK_LEADING:
@@ -185,7 +185,7 @@ bool prop_clock_heard(struct prop_clock *c,
     other->boot_ns = boot_ns;
     if (word->knows && word->term >= log_term && word->index >= c->begun && !c->is_guess) {
         take(c, word, boot_ns);
-        c->is_settled = true;
+        c->is_synced = true;
     }
     return c->is_known && !was_known;
 }

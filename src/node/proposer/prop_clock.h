@@ -9,7 +9,7 @@
  * was reserved meanwhile would run out early. So it says in the log that the clock begins anew
  * (JSM_ITEM_CLOCK), and what follows from an earlier entry counts no more, neither of others nor of
  * this node. A leader knows that only when it has applied all that came before it: so its first
- * entry bears no new stamp, and its clock is settled when that one is applied.
+ * entry bears no new stamp, and its clock is synced when that one is applied.
  *
  * A node that has only replayed does not know how long it was away. It asks the other members, from
  * its start on and in the background, until one that knows has told it: so at an election the
@@ -84,7 +84,7 @@ enum prop_clock_how {
     PROP_CLOCK_REPLAYED, /* it lay in the log when the process started, or came within a state */
     PROP_CLOCK_LIVE,     /* as it was committed */
     PROP_CLOCK_LEADING,  /* the same, of an earlier leader, while this node leads; and its first
-                            entry, until the clock is settled */
+                            entry, until the clock is synced */
     PROP_CLOCK_OWN,      /* of this node as the present leader */
 };
 
@@ -106,7 +106,7 @@ struct prop_clock {
     uint64_t index;   /* it follows from this entry... */
     uint64_t term;
     uint64_t index_begun;    /* ...when the clock had begun anew with this one */
-    bool is_settled;         /* a member that knows has answered, or this node has led */
+    bool is_synced;          /* a member that knows has answered, or this node has led */
     uint64_t stored_index;   /* of the entry whose... */
     uint64_t stored_ns;      /* ...stamp was stored... */
     uint64_t stored_wall_ns; /* ...when the wall clock showed this; 0: unknown */
@@ -125,7 +125,7 @@ void prop_clock_applied(struct prop_clock *c,
                         uint64_t boot_ns);
 
 /* Nobody needs to be asked. */
-bool prop_clock_is_settled(const struct prop_clock *c);
+bool prop_clock_is_synced(const struct prop_clock *c);
 
 /* What this node says when it is asked. */
 struct prop_clock_word

@@ -272,9 +272,9 @@ void proposer_clock_heard(struct proposer *p,
     }
 }
 
-bool proposer_clock_is_settled(const struct proposer *p)
+bool proposer_clock_is_synced(const struct proposer *p)
 {
-    return prop_clock_is_settled(&p->clock);
+    return prop_clock_is_synced(&p->clock);
 }
 
 void proposer_set_limits(struct proposer *p, struct jsm_limits limits)

@@ -208,7 +208,7 @@ void proposer_clock_heard(struct proposer *p,
                           const struct prop_clock_word *word,
                           uint64_t log_term);
 /* ...and whether nobody needs to be asked any more. */
-bool proposer_clock_is_settled(const struct proposer *p);
+bool proposer_clock_is_synced(const struct proposer *p);
 /* In place of those of the config. A turn follows. */
 void proposer_set_limits(struct proposer *p, struct jsm_limits limits);
 

@@ -185,7 +185,7 @@ size_t replica_members(const struct replica *r, struct replica_member *out);
 /* The index of that configuration in the log; 0: there is none. */
 uint64_t replica_members_index(const struct replica *r);
 /* It is known to be committed; the one before it counts no more. */
-bool replica_members_are_settled(const struct replica *r);
+bool replica_members_are_committed(const struct replica *r);
 
 enum replica_change_result {
     REPLICA_CHANGE_BEGUN, /* it is in the log; replica_members tells how it goes on */

@@ -76,7 +76,7 @@ uint64_t replica_members_index(const struct replica *r)
                                                       : raft->configuration_committed_index;
 }
 
-bool replica_members_are_settled(const struct replica *r)
+bool replica_members_are_committed(const struct replica *r)
 {
     return r->raft.configuration_uncommitted_index == 0;
 }

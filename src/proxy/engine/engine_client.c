@@ -13,9 +13,9 @@ static void block(struct engine_client *c)
 
 static bool can_take(struct engine_client *c)
 {
-    /* While the engine settles, only a command that is parsed already goes, and it must. */
+    /* While the engine quiesces, only a command that is parsed already goes, and it must. */
     bool has_to_wait =
-        c->engine->settling ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
+        c->engine->quiescing ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
     if (c->finishing || c->closing || c->waits || c->n_slots >= CB_CLIENT_PIPELINE_MAX ||
         has_to_wait) {
         return false;

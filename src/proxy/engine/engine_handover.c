@@ -36,21 +36,21 @@ bool engine_client_is_idle(const struct engine_client *c)
     return !holds && !awaits && !speaks;
 }
 
-/* ---- settling ---- */
+/* ---- quiescing ---- */
 
-void engine_settle(struct engine *e, uint64_t now_ns)
+void engine_quiesce(struct engine *e, uint64_t now_ns)
 {
     e->now_ns = now_ns;
-    e->settling = true;
+    e->quiescing = true;
     CB_LIST_FOREACH(it, &e->clients)
     {
         engine_client_run(CB_CONTAINER(it, struct engine_client, link));
     }
 }
 
-bool engine_is_settled(const struct engine *e)
+bool engine_is_quiescent(const struct engine *e)
 {
-    if (!e->settling || e->queue.len > 0 || e->n_reads > 0) {
+    if (!e->quiescing || e->queue.len > 0 || e->n_reads > 0) {
         return false;
     }
     CB_LIST_FOREACH(it, &e->clients)
@@ -80,7 +80,7 @@ static const size_t session_numbers[] = {
 
 void engine_save(const struct engine *e, struct cb_buf *out)
 {
-    CB_ASSERT(engine_is_settled(e));
+    CB_ASSERT(engine_is_quiescent(e));
     cb_put_u32(out, LAYOUT);
     cb_put_bytes(out, cb_span_str(e->config.name));
     cb_put_u32(out, e->revision);

@@ -19,10 +19,10 @@
 bool engine_client_is_idle(const struct engine_client *c);
 
 /* Takes no more commands; what clients send from now on is kept for the next process. */
-void engine_settle(struct engine *e, uint64_t now_ns);
-bool engine_is_settled(const struct engine *e);
+void engine_quiesce(struct engine *e, uint64_t now_ns);
+bool engine_is_quiescent(const struct engine *e);
 
-/* Once settled: the session, then each client. The engine must not be flushed afterwards.
+/* Once quiescent: the session, then each client. The engine must not be flushed afterwards.
  * `unwritten` was taken from the client's output and has not left the process. */
 void engine_save(const struct engine *e, struct cb_buf *out);
 void engine_client_save(const struct engine_client *c,

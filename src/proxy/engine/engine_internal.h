@@ -149,7 +149,7 @@ struct engine {
     struct cb_rng rng;
     uint64_t now_ns;
     bool draining;
-    bool settling; /* engine_handover.h */
+    bool quiescing; /* engine_handover.h */
     bool stopping;
     bool is_superseded;
 

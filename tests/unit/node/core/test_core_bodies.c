@@ -31,7 +31,7 @@ static uint64_t away(const struct core_rig *r)
 
 static void store(struct core_rig *r)
 {
-    core_rig_advance(r, CORE_SPAN_NS);
+    core_rig_advance(r, CORE_FLUSH_NS);
     core_turn(r->core);
     core_rig_store(r);
 }
@@ -109,7 +109,7 @@ static void they_leave_when_they_are_durable(void **state)
 {
     struct core_rig *r = *state;
     core_rig_put(r, LEN);
-    core_rig_advance(r, CORE_SPAN_NS);
+    core_rig_advance(r, CORE_FLUSH_NS);
     core_turn(r->core);
     assert_true(core_rig_is_committing(r));
     assert_int_equal(away(r), 0);

@@ -9,7 +9,7 @@ static int init(void **state)
     static struct core_rig rig;
     core_rig_init(&rig);
     core_rig_open_session(&rig);
-    core_rig_advance(&rig, CORE_SPAN_NS);
+    core_rig_advance(&rig, CORE_FLUSH_NS);
     core_turn(rig.core);
     (void)core_rig_store(&rig);
     core_rig_crash(&rig);

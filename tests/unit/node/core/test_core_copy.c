@@ -34,7 +34,7 @@ static void a_copy_waits_for_its_index(void **state)
     const struct core_state_ask q = {.at_least = r->index};
     core_pair_ask(r, FOLLOWER, &q, CALL(0));
     assert_int_equal(r->n_works, 0);
-    core_turn(r->core); /* the span is due at once, because of it */
+    core_turn(r->core); /* the flush is due at once, because of it */
     assert_int_equal(r->n_works, 0);
     core_rig_store(r);
     assert_int_equal(r->n_works, 1);

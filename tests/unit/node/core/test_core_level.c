@@ -139,7 +139,7 @@ static void so_does_a_state_of_one(void **state)
     begin(r);
     assert_int_equal(level_after(r, 3), JSM_LEVEL_MAX);
     while (core_durable(r->core)->index < core_applied(r->core)->index) {
-        core_rig_advance(r, CORE_SPAN_NS);
+        core_rig_advance(r, CORE_FLUSH_NS);
         core_rig_store(r);
     }
     core_rig_assert_dies(r, boot_with_an_older_program, "coolbeans 9.8 or a later one");

@@ -23,7 +23,7 @@ size_t replica_members(const struct replica *r, struct replica_member *out)
     return r->n;
 }
 
-bool replica_members_are_settled(const struct replica *r)
+bool replica_members_are_committed(const struct replica *r)
 {
     return r->n > 0;
 }

@@ -133,7 +133,7 @@ static void a_member_that_knows_is_believed(void **state)
     applied(1200, PROP_CLOCK_REPLAYED, 10);
     does_not_know(2, 3600 * S, 15);
     assert_true(knows(1, 5000, 80, TERM, 20));
-    assert_true(prop_clock_is_settled(&c));
+    assert_true(prop_clock_is_synced(&c));
     assert_int_equal(lead(true, 30, 50000 + 3600 * S), PROP_CLOCK_RUNS);
     assert_int_equal(prop_clock_now(&c, 30), 5010);
 }
@@ -167,7 +167,7 @@ static void a_clock_of_an_older_leader_is_one_voice_of_all(void **state)
     (void)state;
     start(2, 1000, 50000);
     assert_false(knows(1, 900000, 80, TERM - 1, 20));
-    assert_false(prop_clock_is_settled(&c));
+    assert_false(prop_clock_is_synced(&c));
     does_not_know(2, 1000, 25);
     assert_int_equal(lead(true, 30, 50000), PROP_CLOCK_FROM_WALL);
     assert_int_equal(prop_clock_now(&c, 30), 1005);
@@ -292,7 +292,7 @@ static void a_guess_that_is_in_the_log_is_the_clock(void **state)
     assert_int_equal(lead(false, S, 53000 * S), PROP_CLOCK_STANDS);
     assert_false(knows(1, 900 * S, 80, TERM, S)); /* too late */
     applied(100 * S, PROP_CLOCK_OWN, 2 * S);
-    assert_true(prop_clock_is_settled(&c));
+    assert_true(prop_clock_is_synced(&c));
     prop_clock_yield(&c);
     struct prop_clock_word w = prop_clock_tell(&c, 3 * S, 0);
     assert_true(w.knows && w.now_ns == 102 * S && w.index == next_index && w.term == TERM);
@@ -319,11 +319,11 @@ static void who_is_alone_asks_nobody(void **state)
     (void)state;
     static const uint64_t ids[] = {2};
     start(0, 100 * S, 50000 * S);
-    assert_true(prop_clock_is_settled(&c));
+    assert_true(prop_clock_is_synced(&c));
     prop_clock_members(&c, ids, 1);
-    assert_false(prop_clock_is_settled(&c));
+    assert_false(prop_clock_is_synced(&c));
     prop_clock_members(&c, ids, 0);
-    assert_true(prop_clock_is_settled(&c));
+    assert_true(prop_clock_is_synced(&c));
 }
 
 /* ---- where time may have been lost ---- */
@@ -377,9 +377,9 @@ static void what_follows_from_before_is_forgotten(void **state)
     for (unsigned i = 0; i < 2; i++) {
         start(2, 1000, 50000);
         assert_true(knows(1, 90000, 80, TERM, 20));
-        assert_true(prop_clock_is_settled(&c));
+        assert_true(prop_clock_is_synced(&c));
         begins(1500, hows[i], 30);
-        assert_false(prop_clock_is_settled(&c));
+        assert_false(prop_clock_is_synced(&c));
         assert_int_equal(lead(true, 40, 99999), PROP_CLOCK_WAITS);
         /* Who has not got there yet has nothing to say, whatever its term; who has is believed. */
         assert_false(knows(1, 90000, begun - 1, TERM + 1, 50));

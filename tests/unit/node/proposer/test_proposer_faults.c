@@ -282,14 +282,14 @@ static void a_leader_without_a_clock_waits_for_a_member(void **state)
 {
     (void)state;
     uint64_t stamp = lead_without_a_clock();
-    assert_false(proposer_clock_is_settled(d.p));
+    assert_false(proposer_clock_is_synced(d.p));
     const struct prop_clock_word w = {.knows = true,
                                       .now_ns = stamp + 7 * CB_NS_PER_S,
                                       .index = jsm_clock_index(d.machine),
                                       .term = 3};
     proposer_clock_heard(d.p, 1, &w, 3);
     proposer_turn(d.p);
-    assert_true(d.is_serving && proposer_clock_is_settled(d.p));
+    assert_true(d.is_serving && proposer_clock_is_synced(d.p));
     assert_int_equal(proposer_clock_tell(d.p).now_ns, stamp + 7 * CB_NS_PER_S);
     uint64_t begun = jsm_clock_index(d.machine);
     desk_attach(&d, &a, "p2", 1, 0, 0);
@@ -352,7 +352,7 @@ static void what_the_log_says_of_the_clock_comes_first(void **state)
     proposer_turn(d.p);
     desk_apply_all(&d);
     assert_false(d.is_serving);
-    assert_false(proposer_clock_is_settled(d.p));
+    assert_false(proposer_clock_is_synced(d.p));
     const struct prop_clock_word old = {
         .knows = true, .now_ns = stamp + 60 * CB_NS_PER_S, .index = d.index - 2, .term = 4};
     proposer_clock_heard(d.p, 1, &old, 4);

@@ -27,7 +27,7 @@ static bool all_have_voters(struct cluster *c, size_t voters)
 {
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->m[i];
-        if (m->r != NULL && (voters_of(m) != voters || !replica_members_are_settled(m->r))) {
+        if (m->r != NULL && (voters_of(m) != voters || !replica_members_are_committed(m->r))) {
             return false;
         }
     }
@@ -225,13 +225,13 @@ static void a_change_that_was_not_committed_is_taken_back(void **state)
     assert_int_equal(add(old, n4), REPLICA_CHANGE_BEGUN);
     struct replica_member there[CB_CLUSTER_NODES_MAX];
     assert_int_equal(replica_members(old->r, there), 4);
-    assert_false(replica_members_are_settled(old->r));
+    assert_false(replica_members_are_committed(old->r));
     struct member *leader = settled_leader(&c);
     unsigned changes = old->members_changes;
     fake_cut_off(old->node, false);
     cluster_run_until(&c, 10000, cluster_converged);
     assert_int_equal(replica_members(old->r, there), 3);
-    assert_true(replica_members_are_settled(old->r));
+    assert_true(replica_members_are_committed(old->r));
     assert_true(old->members_changes > changes);
     assert_int_equal(add(leader, n4), REPLICA_CHANGE_BEGUN);
     cluster_fini(&c);

@@ -20,7 +20,7 @@ static void start(void)
 static struct cb_buf save(const char *unwritten)
 {
     struct cb_buf saved = CB_BUF_NULL;
-    engine_settle(r->engine, r->now_ns);
+    engine_quiesce(r->engine, r->now_ns);
     engine_save(r->engine, &saved);
     engine_client_save(r->clients[0].engine_client, cb_span_str(unwritten), &saved);
     rig_fini(r);
@@ -51,9 +51,9 @@ static void a_reserve_waits_on(CB_UNUSED void **state)
     start();
     rig_write(r, 0, "delete 5\r\nreserve-with-timeout 9\r\nnonsense\r\n");
     rig_flush(r);
-    engine_settle(r->engine, r->now_ns);
+    engine_quiesce(r->engine, r->now_ns);
     rig_deliver(r, 4, 3);
-    assert_false(engine_is_settled(r->engine)); /* the delete is applied, but not answered */
+    assert_false(engine_is_quiescent(r->engine)); /* the delete is applied, but not answered */
     rig_result(r, 1, 2, 1, WIRE_DELETED);
     r->hold_output = true;
     rig_deliver(r, 4, 3);

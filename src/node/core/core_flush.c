@@ -13,7 +13,7 @@ static bool load_record(void *data, struct cb_span key, struct cb_span value)
     return jsm_load_record(c->machine, key, value) == JSM_LOAD_OK;
 }
 
-void core_span_load(struct core *c)
+void core_flush_load(struct core *c)
 {
     struct store_error err;
     struct store_meta meta;
@@ -32,20 +32,20 @@ void core_span_load(struct core *c)
                  "rebuild this node under a new id",
                  c->config.data_dir);
     }
-    c->spans.applied = c->spans.durable = meta;
+    c->flushes.applied = c->flushes.durable = meta;
     cb_log(CB_LOG_INFO, "store.loaded", "index=%" PRIu64 " records=%" PRIu64 " ms=%" PRIu64,
            meta.index, meta.record_count,
            (cb_clock_monotonic_ns(c->env.clock) - start) / CB_NS_PER_MS);
 }
 
-/* ---- spans ---- */
+/* ---- flushes ---- */
 
-void core_span_applied(struct core *c, uint64_t index, uint64_t term, bool live)
+void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live)
 {
-    struct store_meta *m = &c->spans.applied;
+    struct store_meta *m = &c->flushes.applied;
     uint64_t stamp_ns = jsm_stamp_ns(c->machine);
-    if (c->spans.since_ns == 0) {
-        c->spans.since_ns = cb_clock_monotonic_ns(c->env.clock);
+    if (c->flushes.since_ns == 0) {
+        c->flushes.since_ns = cb_clock_monotonic_ns(c->env.clock);
     }
     bool has_begun = jsm_clock_index(c->machine) == index;
     if (live && (has_begun || stamp_ns > m->stamp_ns || m->wall_ns == 0)) {
@@ -62,7 +62,7 @@ void core_span_applied(struct core *c, uint64_t index, uint64_t term, bool live)
     m->stamp_ns = stamp_ns;
 }
 
-bool core_span_is_behind(const struct core *c)
+bool core_flush_is_behind(const struct core *c)
 {
     return jsm_dirty_bytes(c->machine) + store_pending_bytes(c->store) > CB_STORE_DIRTY_BYTES_MAX;
 }
@@ -79,7 +79,7 @@ static void del_record(void *data, struct cb_span key)
 
 static void commit(struct core *c)
 {
-    struct core_spans *s = &c->spans;
+    struct core_flushes *s = &c->flushes;
     struct store_batch *batch = store_batch_create();
     const struct jsm_record_sink sink = {batch, put_record, del_record};
     uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
@@ -102,16 +102,16 @@ static void commit(struct core *c)
 /* When what has changed is to be committed, CLOCK_MONOTONIC. */
 static uint64_t due_ns(const struct core *c)
 {
-    const struct core_spans *s = &c->spans;
-    if (s->wanted > s->durable.index || jsm_dirty_bytes(c->machine) >= CORE_SPAN_BYTES) {
+    const struct core_flushes *s = &c->flushes;
+    if (s->wanted > s->durable.index || jsm_dirty_bytes(c->machine) >= CORE_FLUSH_BYTES) {
         return 0;
     }
-    return jsm_has_news(c->machine) ? s->last_ns + CORE_SPAN_NS : s->since_ns + CORE_SPAN_REST_NS;
+    return jsm_has_news(c->machine) ? s->last_ns + CORE_FLUSH_NS : s->since_ns + CORE_FLUSH_REST_NS;
 }
 
-void core_span_turn(struct core *c)
+void core_flush_turn(struct core *c)
 {
-    struct core_spans *s = &c->spans;
+    struct core_flushes *s = &c->flushes;
     if (s->is_committing || s->applied.index == s->durable.index) {
         return;
     }
@@ -120,19 +120,19 @@ void core_span_turn(struct core *c)
         commit(c);
     } else if (due != s->timer_ns) {
         s->timer_ns = due;
-        c->env.set_timer(c->env.data, CORE_TIMER_SPAN, due);
+        c->env.set_timer(c->env.data, CORE_TIMER_FLUSH, due);
     }
 }
 
-void core_span_timer_fired(struct core *c)
+void core_flush_timer_fired(struct core *c)
 {
-    c->spans.timer_ns = 0;
-    core_span_turn(c);
+    c->flushes.timer_ns = 0;
+    core_flush_turn(c);
 }
 
 void core_store_notified(struct core *c)
 {
-    struct core_spans *s = &c->spans;
+    struct core_flushes *s = &c->flushes;
     struct store_meta durable;
     store_durable(c->store, &durable);
     if (!s->is_committing || durable.index != s->committing.index) {
@@ -146,19 +146,19 @@ void core_store_notified(struct core *c)
     }
     core_copy_turn(c);
     core_install_turn(c);
-    core_span_turn(c);
+    core_flush_turn(c);
 }
 
-void core_span_want(struct core *c, uint64_t index)
+void core_flush_want(struct core *c, uint64_t index)
 {
-    if (index > c->spans.wanted) {
-        c->spans.wanted = index;
+    if (index > c->flushes.wanted) {
+        c->flushes.wanted = index;
     }
 }
 
-void core_span_swapped(struct core *c)
+void core_flush_swapped(struct core *c)
 {
-    struct core_spans *s = &c->spans;
+    struct core_flushes *s = &c->flushes;
     store_durable(c->store, &s->durable);
     s->applied = s->durable;
     /* The stamp was reached by now, at another node: the cluster's clock can only be late by this,
@@ -172,7 +172,7 @@ void core_span_swapped(struct core *c)
 
 void core_commit_rest(struct core *c)
 {
-    if (c->spans.applied.index != c->spans.durable.index) {
+    if (c->flushes.applied.index != c->flushes.durable.index) {
         commit(c);
     }
 }

@@ -1,4 +1,4 @@
-/* The machine's way to the store: when a span is committed and when not, what it carries, and that
+/* The machine's way to the store: when a flush is committed and when not, what it carries, and that
  * a core starts from nothing but what was stored. */
 #include "unit/node/core/core_rig.h"
 
@@ -16,7 +16,7 @@ static int fini(void **state)
     return 0;
 }
 
-/* The first span after a start is old already: it goes at once. */
+/* The first flush after a start is old already: it goes at once. */
 static void begin(struct core_rig *r)
 {
     core_rig_open_session(r);
@@ -31,14 +31,14 @@ static void put_and_turn(struct core_rig *r, size_t len)
     core_turn(r->core);
 }
 
-static void a_span_is_committed_when_it_is_old(void **state)
+static void a_flush_is_committed_when_it_is_old(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    uint64_t due = r->mono_ns + CORE_SPAN_NS;
+    uint64_t due = r->mono_ns + CORE_FLUSH_NS;
     put_and_turn(r, 10);
-    assert_int_equal(r->timers[CORE_TIMER_SPAN], due);
-    core_rig_advance(r, CORE_SPAN_NS - 1);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], due);
+    core_rig_advance(r, CORE_FLUSH_NS - 1);
     put_and_turn(r, 10);
     assert_false(core_rig_is_committing(r));
     core_rig_advance(r, 1); /* the timer alone, no turn */
@@ -53,20 +53,20 @@ static void a_timer_that_comes_early_is_set_again(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    uint64_t due = r->mono_ns + CORE_SPAN_NS;
+    uint64_t due = r->mono_ns + CORE_FLUSH_NS;
     put_and_turn(r, 10);
-    r->timers[CORE_TIMER_SPAN] = JSM_NEVER;
-    core_timer_fired(r->core, CORE_TIMER_SPAN);
-    assert_int_equal(r->timers[CORE_TIMER_SPAN], due);
-    core_rig_advance(r, CORE_SPAN_NS);
+    r->timers[CORE_TIMER_FLUSH] = JSM_NEVER;
+    core_timer_fired(r->core, CORE_TIMER_FLUSH);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], due);
+    core_rig_advance(r, CORE_FLUSH_NS);
     assert_true(core_rig_is_committing(r));
 }
 
-static void a_span_is_committed_when_it_is_large(void **state)
+static void a_flush_is_committed_when_it_is_large(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    while (jsm_dirty_bytes(core_machine(r->core)) < CORE_SPAN_BYTES - CB_MIB) {
+    while (jsm_dirty_bytes(core_machine(r->core)) < CORE_FLUSH_BYTES - CB_MIB) {
         put_and_turn(r, CB_MIB / 2);
         assert_false(core_rig_is_committing(r));
     }
@@ -78,10 +78,10 @@ static void nothing_new_is_no_commit(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    core_rig_advance(r, 10 * CORE_SPAN_NS);
+    core_rig_advance(r, 10 * CORE_FLUSH_NS);
     core_turn(r->core);
     assert_false(core_rig_is_committing(r));
-    assert_int_equal(r->timers[CORE_TIMER_SPAN], JSM_NEVER);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], JSM_NEVER);
 }
 
 /* An entry that changes no job costs no commit of its own: the log has it. */
@@ -89,12 +89,12 @@ static void what_is_no_news_waits_for_some_that_is(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    core_rig_advance(r, 10 * CORE_SPAN_REST_NS); /* however long ago the last commit was */
+    core_rig_advance(r, 10 * CORE_FLUSH_REST_NS); /* however long ago the last commit was */
     uint64_t since = r->mono_ns;
     core_rig_apply(r, core_rig_entry(r, NULL, 0), true);
     core_turn(r->core);
-    assert_int_equal(r->timers[CORE_TIMER_SPAN], since + CORE_SPAN_REST_NS);
-    core_rig_advance(r, CORE_SPAN_REST_NS / 2);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], since + CORE_FLUSH_REST_NS);
+    core_rig_advance(r, CORE_FLUSH_REST_NS / 2);
     put_and_turn(r, 10);
     assert_true(core_rig_is_committing(r));
     assert_int_equal(core_rig_store(r), 1);
@@ -109,10 +109,10 @@ static void what_is_no_news_is_committed_in_the_end(void **state)
     for (int i = 0; i < 10; i++) {
         core_rig_apply(r, core_rig_entry(r, NULL, 0), true);
         core_turn(r->core);
-        core_rig_advance(r, CORE_SPAN_REST_NS / 10 - 1);
+        core_rig_advance(r, CORE_FLUSH_REST_NS / 10 - 1);
         assert_false(core_rig_is_committing(r));
     }
-    core_rig_advance(r, since + CORE_SPAN_REST_NS - r->mono_ns);
+    core_rig_advance(r, since + CORE_FLUSH_REST_NS - r->mono_ns);
     assert_true(core_rig_is_committing(r));
     assert_int_equal(core_rig_store(r), 1);
     assert_int_equal(core_durable(r->core)->index, r->index);
@@ -123,13 +123,13 @@ static void news_sets_the_timer_anew(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    uint64_t due = r->mono_ns + CORE_SPAN_NS;
+    uint64_t due = r->mono_ns + CORE_FLUSH_NS;
     core_rig_apply(r, core_rig_entry(r, NULL, 0), true);
     core_turn(r->core);
-    assert_int_equal(r->timers[CORE_TIMER_SPAN], r->mono_ns + CORE_SPAN_REST_NS);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], r->mono_ns + CORE_FLUSH_REST_NS);
     put_and_turn(r, 10);
-    assert_int_equal(r->timers[CORE_TIMER_SPAN], due);
-    core_rig_advance(r, CORE_SPAN_NS);
+    assert_int_equal(r->timers[CORE_TIMER_FLUSH], due);
+    core_rig_advance(r, CORE_FLUSH_NS);
     assert_true(core_rig_is_committing(r));
 }
 
@@ -137,7 +137,7 @@ static void there_is_one_commit_at_a_time(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    core_rig_advance(r, CORE_SPAN_NS);
+    core_rig_advance(r, CORE_FLUSH_NS);
     put_and_turn(r, 10);
     uint64_t committing = r->index;
     put_and_turn(r, 10);
@@ -170,7 +170,7 @@ static void a_notice_of_an_older_commit_is_none(void **state)
 {
     struct core_rig *r = *state;
     begin(r);
-    core_rig_advance(r, CORE_SPAN_NS);
+    core_rig_advance(r, CORE_FLUSH_NS);
     put_and_turn(r, 10);
     core_store_notified(r->core);
     assert_int_equal(core_durable(r->core)->index, r->index - 1);
@@ -320,9 +320,9 @@ static void a_record_that_is_none_ends_the_process(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(a_span_is_committed_when_it_is_old),
+        T(a_flush_is_committed_when_it_is_old),
         T(a_timer_that_comes_early_is_set_again),
-        T(a_span_is_committed_when_it_is_large),
+        T(a_flush_is_committed_when_it_is_large),
         T(nothing_new_is_no_commit),
         T(what_is_no_news_waits_for_some_that_is),
         T(what_is_no_news_is_committed_in_the_end),
