@@ -1,8 +1,3 @@
-# The command-line tool: talks to nodes over gRPC and runs local clusters for development.
-cb_library(ctl_commands
-  SOURCES ctl_call.c ctl_change.c ctl_cluster.c ctl_process.c ctl_status.c ctl_status_judge.c ctl_status_table.c ctl_dev.c ctl_dev_start.c
-          ctl_dev_control.c ctl_look.c ctl_members.c ctl_net.c ctl_operate.c ctl_targets.c
-  LINK ctl_bundles cb_rpc cb_wire cb_sys cb_base
-  PRIVATE PkgConfig::JANSSON PkgConfig::UV)
-cb_program(coolbeans SOURCES main.c LINK ctl_commands ctl_backup ctl_bench ctl_dashboard ctl_doctor ctl_jobs)
+# The command-line tool: main.c is the table of its commands.
+cb_program(coolbeans SOURCES main.c LINK ctl_admin ctl_backup ctl_bench ctl_dashboard ctl_doctor ctl_jobs)
 target_compile_definitions(coolbeans PRIVATE CB_VERSION="${PROJECT_VERSION}")

@@ -2,12 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "ctl/admin/ctl_dev.h"
+#include "ctl/admin/ctl_members.h"
+#include "ctl/admin/ctl_status.h"
 #include "ctl/backup/backup.h"
 #include "ctl/bench/bench.h"
 #include "ctl/cluster/cluster.h"
-#include "ctl/ctl_dev.h"
-#include "ctl/ctl_members.h"
-#include "ctl/ctl_status.h"
 #include "ctl/dashboard/dashboard.h"
 #include "ctl/doctor/doctor.h"
 #include "ctl/jobs/ctl_jobs.h"

@@ -6,6 +6,7 @@ usage: layers.py [ROOT] | --self-test
 The tables below are the architecture. A new arrow is a decision: it belongs here with a reason.
 """
 
+import graphlib
 import re
 
 import lintlib
@@ -66,21 +67,22 @@ MAY_SEE = {
     # Load for servers of the protocol: it must not know more of coolbeans than their clients do.
     "ctl/bench": BASE + ["common/sys"],
     "ctl/cluster": BASE + ["common/sys", "common/tls"],
-    "ctl/jobs": COMMON + ["ctl/offline", "ctl"],
-    "ctl/doctor": COMMON + ["ctl"],
+    "ctl/jobs": COMMON + ["ctl/offline", "ctl/admin"],
+    "ctl/doctor": COMMON + ["ctl/admin"],
     "ctl/dashboard": COMMON + ["ctl/jobs"],
     # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
     "ctl/archive": BASE,
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
                            "node/datadir", "node/members", "node/roster", "node/jobs"],
-    "ctl/backup": COMMON + ["ctl", "ctl/jobs", "ctl/archive", "ctl/offline"],
-    "ctl": COMMON + ["ctl/backup", "ctl/jobs", "ctl/dashboard", "ctl/doctor", "ctl/cluster", "ctl/bench"],
+    "ctl/backup": COMMON + ["ctl/admin", "ctl/jobs", "ctl/archive", "ctl/offline"],
+    "ctl/admin": COMMON + ["ctl/cluster"],
+    "ctl": ["ctl/admin", "ctl/backup", "ctl/jobs", "ctl/dashboard", "ctl/doctor", "ctl/cluster", "ctl/bench"],
 }
 
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl", "ctl/jobs", "ctl/doctor", "ctl/backup"]),
+                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl/admin", "ctl/jobs", "ctl/doctor", "ctl/backup"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
     (r"zlib\.h", ["ctl/archive"]),
@@ -89,7 +91,7 @@ THIRD_PARTY = [
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
     (r"xxhash\.h", ["common/base"]),
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
-    (r"jansson\.h", ["ctl", "ctl/jobs", "ctl/doctor", "node/report"]),
+    (r"jansson\.h", ["ctl/admin", "ctl/jobs", "ctl/doctor", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),
@@ -172,6 +174,7 @@ def check_libraries(root):
 
 
 def check(root):
+    graphlib.TopologicalSorter(MAY_SEE).prepare()  # raises when the table itself goes round in a circle
     return check_sources(root) + check_libraries(root)
 
 

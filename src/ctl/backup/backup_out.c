@@ -4,11 +4,11 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "ctl/admin/ctl_targets.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/draft.h"
 #include "ctl/backup/backup_run.h"
 #include "ctl/backup/fetch.h"
-#include "ctl/ctl_targets.h"
 
 /* An election is waited for. */
 #define LOOKS 10

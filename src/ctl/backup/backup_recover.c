@@ -5,9 +5,9 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "ctl/admin/ctl_status.h"
+#include "ctl/admin/ctl_targets.h"
 #include "ctl/backup/backup_run.h"
-#include "ctl/ctl_status.h"
-#include "ctl/ctl_targets.h"
 #include "ctl/offline/seed.h"
 #include "ctl/offline/survivor.h"
 

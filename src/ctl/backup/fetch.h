@@ -8,8 +8,8 @@
 #ifndef CB_CTL_BACKUP_FETCH_H
 #define CB_CTL_BACKUP_FETCH_H
 
+#include "ctl/admin/ctl_status.h"
 #include "ctl/archive/archive.h"
-#include "ctl/ctl_status.h"
 
 /* Whom to ask: the member `name`, or without one the most advanced follower that is well, or else
  * the leader. NULL: see `error`. */

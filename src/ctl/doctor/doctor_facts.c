@@ -5,7 +5,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_clock.h"
-#include "ctl/ctl_call.h"
+#include "ctl/admin/ctl_call.h"
 
 #define STATUS_PATH "/coolbeans.v1.Cluster/Status"
 /* Generous, since it has answered a moment ago. */

@@ -8,8 +8,8 @@
 #define CB_CTL_DOCTOR_DOCTOR_FACTS_H
 
 #include "common/wire/wire_cluster.h"
-#include "ctl/ctl_status.h"
-#include "ctl/ctl_targets.h"
+#include "ctl/admin/ctl_status.h"
+#include "ctl/admin/ctl_targets.h"
 
 /* Beyond what `coolbeans status` knows. The numbers are counters of Cluster.Status. */
 struct doctor_member {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "ctl/ctl_change.h"
+#include "ctl/admin/ctl_change.h"
 
 #define INSTALL "apt install ./coolbeans*.deb"
 

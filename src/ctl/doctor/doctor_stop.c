@@ -7,8 +7,8 @@
 #include <uv.h>
 
 #include "common/sys/cb_listen.h"
-#include "ctl/ctl_change.h"
-#include "ctl/ctl_process.h"
+#include "ctl/admin/ctl_change.h"
+#include "ctl/admin/ctl_process.h"
 #include "ctl/doctor/doctor_rolling.h"
 
 #define PAUSE_MS 200

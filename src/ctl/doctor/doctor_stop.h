@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "ctl/ctl_targets.h"
+#include "ctl/admin/ctl_targets.h"
 
 struct doctor_stop_request {
     const char *name;

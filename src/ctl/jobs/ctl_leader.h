@@ -8,7 +8,7 @@
 #define CB_CTL_JOBS_CTL_LEADER_H
 
 #include "common/wire/wire_cluster.h"
-#include "ctl/ctl_targets.h"
+#include "ctl/admin/ctl_targets.h"
 
 struct ctl_leader;
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "ctl/ctl_cluster.h"
+#include "ctl/admin/ctl_cluster.h"
 #include "ctl/offline/pages.h"
 
 /* ---- finding the cluster ---- */

@@ -1,4 +1,4 @@
-#include "ctl/ctl_dev.h"
+#include "ctl/admin/ctl_dev.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "common/sys/cb_options.h"
-#include "ctl/ctl_process.h"
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_process.h"
+#include "ctl/admin/ctl_status.h"
 
 static const struct cb_option options[] = {
     {.long_name = "dir",

@@ -1,12 +1,12 @@
-#include "ctl/ctl_look.h"
+#include "ctl/admin/ctl_look.h"
 
 #include <string.h>
 #include <uv.h>
 
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_exchange.h"
-#include "ctl/ctl_change.h"
-#include "ctl/ctl_process.h"
+#include "ctl/admin/ctl_change.h"
+#include "ctl/admin/ctl_process.h"
 
 #define PATIENCE_NS (3 * CB_NS_PER_S)
 #define PAUSE_MS 200

@@ -1,4 +1,4 @@
-#include "ctl/ctl_targets.h"
+#include "ctl/admin/ctl_targets.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,9 +6,9 @@
 #include "common/rpc/rpc.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_config.h"
+#include "ctl/admin/ctl_cluster.h"
 #include "ctl/cluster/bundle.h"
 #include "ctl/cluster/settings.h"
-#include "ctl/ctl_cluster.h"
 
 /* --- as whom --- */
 

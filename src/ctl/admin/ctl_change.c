@@ -1,12 +1,12 @@
-#include "ctl/ctl_change.h"
+#include "ctl/admin/ctl_change.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <uv.h>
 
-#include "ctl/ctl_call.h"
-#include "ctl/ctl_process.h"
+#include "ctl/admin/ctl_call.h"
+#include "ctl/admin/ctl_process.h"
 
 #define IDENTIFY_PATH "/coolbeans.v1.Cluster/Identify"
 #define IDENTIFY_TIMEOUT_NS CB_NS_PER_S

@@ -3,8 +3,8 @@
  * Owns:     the file. It is replaced by rename, under the lock DIR/cluster.lock.
  * Threads:  one.
  * Errors:   false with one line in `error`. */
-#ifndef CB_CTL_CTL_CLUSTER_H
-#define CB_CTL_CTL_CLUSTER_H
+#ifndef CB_CTL_ADMIN_CTL_CLUSTER_H
+#define CB_CTL_ADMIN_CTL_CLUSTER_H
 
 #include <limits.h>
 #include <stdbool.h>

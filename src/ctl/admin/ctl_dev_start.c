@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "common/sys/cb_addr.h"
-#include "ctl/ctl_dev.h"
-#include "ctl/ctl_net.h"
-#include "ctl/ctl_process.h"
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_dev.h"
+#include "ctl/admin/ctl_net.h"
+#include "ctl/admin/ctl_process.h"
+#include "ctl/admin/ctl_status.h"
 
 #define PORT_DEFAULT 11300
 #define LISTEN_WAIT_MS 30000

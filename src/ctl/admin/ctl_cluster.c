@@ -1,4 +1,4 @@
-#include "ctl/ctl_cluster.h"
+#include "ctl/admin/ctl_cluster.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "ctl/ctl_process.h"
+#include "ctl/admin/ctl_process.h"
 
 static bool path_in(char out[PATH_MAX], const char *dir, const char *name)
 {

@@ -5,10 +5,10 @@
  * Owns:     the daemons that it starts, by their place in DIR/cluster.json.
  * Threads:  one.
  * Errors:   one line on stderr and exit status 1 (2 for a bad command line). */
-#ifndef CB_CTL_CTL_DEV_H
-#define CB_CTL_CTL_DEV_H
+#ifndef CB_CTL_ADMIN_CTL_DEV_H
+#define CB_CTL_ADMIN_CTL_DEV_H
 
-#include "ctl/ctl_cluster.h"
+#include "ctl/admin/ctl_cluster.h"
 
 struct ctl_dev_options {
     const char *dir;

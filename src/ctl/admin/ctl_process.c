@@ -1,4 +1,4 @@
-#include "ctl/ctl_process.h"
+#include "ctl/admin/ctl_process.h"
 
 #include <dirent.h>
 #include <errno.h>

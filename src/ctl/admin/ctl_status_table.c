@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/cb_assert.h"
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_status.h"
 
 #define SIZE_TEXT_MAX 24
 

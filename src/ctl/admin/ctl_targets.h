@@ -4,8 +4,8 @@
  * Owns:     the operator's credentials, until the process ends.
  * Threads:  one.
  * Errors:   an exit status and one line in `error`. */
-#ifndef CB_CTL_CTL_TARGETS_H
-#define CB_CTL_CTL_TARGETS_H
+#ifndef CB_CTL_ADMIN_CTL_TARGETS_H
+#define CB_CTL_ADMIN_CTL_TARGETS_H
 
 #include <stdint.h>
 

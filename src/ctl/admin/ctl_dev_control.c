@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "ctl/ctl_dev.h"
-#include "ctl/ctl_process.h"
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_dev.h"
+#include "ctl/admin/ctl_process.h"
+#include "ctl/admin/ctl_status.h"
 
 #define LEADER_WAIT_MS 5000
 #define DEATH_WAIT_MS 5000

@@ -5,8 +5,8 @@
  * Owns:     nothing.
  * Threads:  one; a command blocks until it is done.
  * Errors:   an exit status (enum ctl_outcome) and a sentence; 2: of the command line. */
-#ifndef CB_CTL_CTL_MEMBERS_H
-#define CB_CTL_CTL_MEMBERS_H
+#ifndef CB_CTL_ADMIN_CTL_MEMBERS_H
+#define CB_CTL_ADMIN_CTL_MEMBERS_H
 
 int ctl_members_main(int argc, char **argv);
 int ctl_add_main(int argc, char **argv);

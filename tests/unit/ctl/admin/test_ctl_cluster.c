@@ -1,6 +1,6 @@
 /* Proves that DIR/cluster.json is read back as it was written, and that anything else is refused
  * with a sentence. */
-#include "ctl/ctl_cluster.h"
+#include "ctl/admin/ctl_cluster.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

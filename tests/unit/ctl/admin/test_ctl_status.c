@@ -1,6 +1,6 @@
 /* Proves what `coolbeans status` concludes from the members' answers: who leads, and how many more
  * failures leave a majority. */
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_status.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,11 +1,11 @@
-#include "ctl/ctl_members.h"
+#include "ctl/admin/ctl_members.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/sys/cb_options.h"
-#include "ctl/ctl_operate.h"
+#include "ctl/admin/ctl_operate.h"
 
 #define EXITS                                                                                      \
     "Exit status: 0 done; 1 refused or failed, the reason says whether anything has changed; 2 "   \

@@ -1,4 +1,4 @@
-#include "ctl/ctl_call.h"
+#include "ctl/admin/ctl_call.h"
 
 #include <uv.h>
 

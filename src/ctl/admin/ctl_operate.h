@@ -4,12 +4,12 @@
  * Owns:     nothing.
  * Threads:  one; they block until it is done, and say on stdout what is done.
  * Errors:   enum ctl_outcome and a sentence. */
-#ifndef CB_CTL_CTL_OPERATE_H
-#define CB_CTL_CTL_OPERATE_H
+#ifndef CB_CTL_ADMIN_CTL_OPERATE_H
+#define CB_CTL_ADMIN_CTL_OPERATE_H
 
 #include <stdbool.h>
 
-#include "ctl/ctl_change.h"
+#include "ctl/admin/ctl_change.h"
 
 struct ctl_operate_options {
     bool no_wait; /* for the vote of a new member */

@@ -1,4 +1,4 @@
-#include "ctl/ctl_net.h"
+#include "ctl/admin/ctl_net.h"
 
 #include <arpa/inet.h>
 #include <poll.h>

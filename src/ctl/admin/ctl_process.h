@@ -3,12 +3,12 @@
  * Owns:     nothing; a started daemon lives on its own (its own session, output to a log file).
  * Threads:  one.
  * Errors:   values. */
-#ifndef CB_CTL_CTL_PROCESS_H
-#define CB_CTL_CTL_PROCESS_H
+#ifndef CB_CTL_ADMIN_CTL_PROCESS_H
+#define CB_CTL_ADMIN_CTL_PROCESS_H
 
 #include <stdbool.h>
 
-#include "ctl/ctl_cluster.h"
+#include "ctl/admin/ctl_cluster.h"
 
 /* Starts the daemon with the options of its place in the cluster; sets d->pid. */
 CB_MUST_USE bool

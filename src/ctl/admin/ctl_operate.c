@@ -1,11 +1,11 @@
-#include "ctl/ctl_operate.h"
+#include "ctl/admin/ctl_operate.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "ctl/ctl_look.h"
-#include "ctl/ctl_process.h"
+#include "ctl/admin/ctl_look.h"
+#include "ctl/admin/ctl_process.h"
 
 #define PROGRESS_MS 500
 

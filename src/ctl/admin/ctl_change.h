@@ -4,8 +4,8 @@
  * Threads:  one; calls block.
  * Errors:   enum ctl_outcome and a sentence. A request that was sent and has no answer may have
  *           been taken: that is never called a failure. */
-#ifndef CB_CTL_CTL_CHANGE_H
-#define CB_CTL_CTL_CHANGE_H
+#ifndef CB_CTL_ADMIN_CTL_CHANGE_H
+#define CB_CTL_ADMIN_CTL_CHANGE_H
 
 #include <stdbool.h>
 
@@ -13,8 +13,8 @@
 #include "common/rpc/rpc.h"
 #include "common/wire/wire_change.h"
 #include "common/wire/wire_exchange.h"
-#include "ctl/ctl_status.h"
-#include "ctl/ctl_targets.h"
+#include "ctl/admin/ctl_status.h"
+#include "ctl/admin/ctl_targets.h"
 
 /* Exit statuses of commands too. */
 enum ctl_outcome {

@@ -1,4 +1,4 @@
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_status.h"
 
 #include <string.h>
 #include <uv.h>
@@ -8,8 +8,8 @@
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_options.h"
 #include "common/wire/wire_cluster.h"
-#include "ctl/ctl_process.h"
-#include "ctl/ctl_targets.h"
+#include "ctl/admin/ctl_process.h"
+#include "ctl/admin/ctl_targets.h"
 
 #define STATUS_PATH "/coolbeans.v1.Cluster/Status"
 /* The leader knows by then that a member is silent. */

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_status.h"
 
 /* Entries that a member which gets along may be behind between two heartbeats. */
 #define BEHIND_MAX 1024

@@ -3,8 +3,8 @@
  * Owns:     nothing.
  * Threads:  one; calls block up to their timeout.
  * Errors:   the status of the call. */
-#ifndef CB_CTL_CTL_CALL_H
-#define CB_CTL_CTL_CALL_H
+#ifndef CB_CTL_ADMIN_CTL_CALL_H
+#define CB_CTL_ADMIN_CTL_CALL_H
 
 #include <stdint.h>
 

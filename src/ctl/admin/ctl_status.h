@@ -6,8 +6,8 @@
  *
  * What a member is good for is the leader's word (node/judge). Where nobody gives one, the leader
  * being of an older release, only who provably follows it counts (ctl_status_judge.c). */
-#ifndef CB_CTL_CTL_STATUS_H
-#define CB_CTL_CTL_STATUS_H
+#ifndef CB_CTL_ADMIN_CTL_STATUS_H
+#define CB_CTL_ADMIN_CTL_STATUS_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -3,15 +3,15 @@
  * Owns:     nothing.
  * Threads:  one; calls block.
  * Errors:   a sentence, and nothing has changed. */
-#ifndef CB_CTL_CTL_LOOK_H
-#define CB_CTL_CTL_LOOK_H
+#ifndef CB_CTL_ADMIN_CTL_LOOK_H
+#define CB_CTL_ADMIN_CTL_LOOK_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/cb_assert.h"
 #include "common/wire/wire_change.h"
-#include "ctl/ctl_status.h"
+#include "ctl/admin/ctl_status.h"
 
 enum ctl_look {
     CTL_LOOK_WAITS,     /* a node of that name waits there to join this cluster */
