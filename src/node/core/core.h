@@ -3,7 +3,7 @@
  * it (design D2, D6, D7). Everything it touches is handed in, so that a simulation runs exactly
  * this code; sockets, libuv and options are node.c's, who belongs to the cluster node/members'.
  *
- * Owns:     the job machine, the proposer, the flushes on their way to the store, copies of the state
+ * Owns:     the job machine, the proposer, the flushes to the store, copies of the state
  *           for other members, an install from one.
  * Does not: open or close the store, create the replica, or know an address that it was not told.
  * Threads:  the loop's. The two parts of `work` are marked in core_env.
