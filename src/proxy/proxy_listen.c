@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/base/cb_hash.h"
@@ -70,6 +71,7 @@ static void drop_if_unwanted(const struct proxy *p, int fd)
             return;
         }
     }
+    (void)shutdown(fd, SHUT_RDWR); /* the store may close its copy later than it says */
     (void)close(fd);
     cb_service_unstore(name);
     cb_service_wait();

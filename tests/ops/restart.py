@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A proxy's restart keeps its clients, whatever they are doing; a stop with --drain-timeout lets them finish."""
 
+import os
 import concurrent.futures
 import itertools
 import random
@@ -106,8 +107,11 @@ def other_listeners(options):
         for client in clients:
             client.use("kept")
         proxy.configure(listen=[proxy.address, path])
+        late = [os.dup(fd) for _, fd in proxy.store]  # as a store that is slow to close them
         proxy.restart()
         check(is_closed(goes) and is_refused(second), "the port that was given up is in use")
+        for fd in late:
+            os.close(fd)
         for client in (stays, local):
             client.ask("list-tube-used", "USING kept")
         proxy.configure(name="another")
