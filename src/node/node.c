@@ -8,6 +8,7 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_random.h"
 #include "common/sys/cb_service.h"
 #include "node/datadir/datadir.h"
 #include "node/jobs/jobs.h"
@@ -335,19 +336,6 @@ static void stop(struct node *n, const char *why)
 
 /* ---- a start ---- */
 
-/* Never 0. */
-static uint64_t draw(void)
-{
-    uint64_t number = 0;
-    while (number == 0) {
-        int err = uv_random(NULL, NULL, &number, sizeof(number), 0, NULL);
-        if (err != 0) {
-            cb_die("cannot draw a random number: %s", uv_strerror(err));
-        }
-    }
-    return number;
-}
-
 static void catch_signal(uv_loop_t *loop, uv_signal_t *handle, int signum)
 {
     CB_ASSERT(uv_signal_init(loop, handle) == 0);
@@ -423,12 +411,12 @@ static void load_identity(struct node *n)
                      .has_log = !replica_uv_is_empty(o->data_dir),
                      .first.n = o->n_members,
                      .first_names = o->cluster,
-                     .drawn_id = identity_id_of(draw()),
+                     .drawn_id = identity_id_of(cb_random()),
                      .data = n,
                      .set_owner = set_owner},
         .n_join = o->n_join,
-        .incarnation = draw(),
-        .drawn_cluster = draw(),
+        .incarnation = cb_random(),
+        .drawn_cluster = cb_random(),
         .election_ms = o->election_ms,
     };
     memcpy(config.identity.first.members, o->members, sizeof(o->members));

@@ -1,16 +1,15 @@
 #include "proxy/proxy.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_random.h"
 #include "common/sys/cb_service.h"
 #include "proxy/migrate/migrate.h"
 #include "proxy/proxy_internal.h"
@@ -251,27 +250,18 @@ static void start_handles(struct proxy *p)
     catch_signal(p, &p->on_hup, reload, SIGHUP);
 }
 
-uint64_t proxy_random_u64(void)
-{
-    uint64_t v;
-    if (getrandom(&v, sizeof v, 0) != sizeof v) {
-        cb_die("coolbeans-proxy: the system gives no random numbers: %s", strerror(errno));
-    }
-    return v;
-}
-
 static void create_engine(struct proxy *p)
 {
     const struct engine_config config = {
         .name = p->name,
         .address = p->address,
         .started_ns = cb_clock_wall_ns(p->clock),
-        .random = proxy_random_u64() / 2, /* it may have to grow */
+        .random = cb_random() / 2, /* it may have to grow */
         .nodes = p->nodes,
         .n_nodes = p->n_nodes,
         .cluster = p->state.cluster,
         .job_size_max = (uint32_t)p->options->job_size_max,
-        .seed = proxy_random_u64(),
+        .seed = cb_random(),
     };
     const struct engine_ops ops = {
         .ctx = p,
@@ -357,7 +347,7 @@ static void start(struct proxy *p)
     proxy_remember(p);
     proxy_identify(p);
     proxy_find_nodes(p);
-    (void)snprintf(p->id, sizeof p->id, "%016" PRIx64, proxy_random_u64());
+    (void)snprintf(p->id, sizeof p->id, "%016" PRIx64, cb_random());
     create_upstream(p);
     create_engine(p);
     open_monitor(p);

@@ -15,6 +15,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_random.h"
 #include "proxy/proxy_internal.h"
 
 /* ---- the state directory ---- */
@@ -67,7 +68,7 @@ void proxy_remember(struct proxy *p)
 
 bool proxy_rename(struct proxy *p)
 {
-    p->state.name = proxy_random_u64() | 1; /* 0 is none */
+    p->state.name = cb_random();
     return p->state_dir != NULL && save(p);
 }
 

@@ -119,9 +119,6 @@ void proxy_find_nodes(struct proxy *p);
 /* Remembers who the members are: once it has attached, so that it is clear which cluster is its. */
 void proxy_keep_nodes(struct proxy *p);
 
-/* --- proxy.c --- */
-uint64_t proxy_random_u64(void);
-
 /* --- proxy_log.c --- */
 void proxy_note(void *ctx, enum engine_note note, uint32_t node, uint64_t number, const char *text);
 void proxy_facts(void *ctx, struct bs_stats *out);

@@ -3,11 +3,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "common/sys/cb_options.h"
+#include "common/sys/cb_random.h"
 #include "common/sys/cb_service.h"
 #include "ctl/bench/bench_cpu.h"
 #include "ctl/bench/bench_loop.h"
@@ -143,11 +143,7 @@ static int plan_and_run(const struct bench_dialect *d,
 {
     struct bench_plan plan;
     struct bench_cpu cpu = {.n = 0};
-    uint64_t random;
-    if (getrandom(&random, sizeof(random), 0) != (ssize_t)sizeof(random)) {
-        cb_die("the system has no random numbers");
-    }
-    if (!bench_plan_make(&plan, command, o, random, error)) {
+    if (!bench_plan_make(&plan, command, o, cb_random(), error)) {
         return refuse(d, error);
     }
     if (o->servers != NULL && !bench_cpu_parse(&cpu, o->servers)) {

@@ -1,12 +1,12 @@
 #include "ctl/dashboard/dashboard_guard.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_span.h"
+#include "common/sys/cb_random.h"
 
 /* With any port, since a tunnel of ssh may begin at another one. */
 static bool is_loopback(const char *host)
@@ -41,12 +41,8 @@ static bool has_token(const struct dashboard_guard *g, const char *path)
 
 void dashboard_guard_init(struct dashboard_guard *g)
 {
-    uint64_t token[2];
-    if (getentropy(token, sizeof(token)) != 0) {
-        cb_die("cannot draw a random token: %s; is getrandom(2) allowed?", strerror(errno));
-    }
-    (void)snprintf(g->prefix, sizeof(g->prefix), "/%016" PRIx64 "%016" PRIx64 "/", token[0],
-                   token[1]);
+    (void)snprintf(g->prefix, sizeof(g->prefix), "/%016" PRIx64 "%016" PRIx64 "/", cb_random(),
+                   cb_random());
 }
 
 const char *dashboard_guard_admit(const struct dashboard_guard *g,

@@ -4,12 +4,12 @@
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_random.h"
 #include "ctl/offline/machine.h"
 #include "node/datadir/datadir.h"
 #include "node/members/identity.h"
@@ -29,15 +29,6 @@ struct seed {
     struct datadir dir;
     struct machine_builder jobs;
 };
-
-static uint64_t draw(void)
-{
-    uint64_t number = 0;
-    if (getentropy(&number, sizeof(number)) != 0) {
-        cb_die("cannot draw a random number: %s", strerror(errno));
-    }
-    return number | 1;
-}
 
 /* ---- the state ---- */
 
@@ -93,7 +84,7 @@ static void write_identity(struct seed *s)
     const struct identity_config config = {
         .name = self->name, .data_dir = s->work, .store = s->dir.store, .drawn_id = self->id};
     struct identity me;
-    datadir_set_owner(&s->dir, self->name, draw());
+    datadir_set_owner(&s->dir, self->name, cb_random());
     identity_load(&me, &config);
     identity_set_roster(&me, &s->roster);
     identity_set_phase(&me, IDENTITY_BOOTSTRAPPED);
@@ -175,7 +166,7 @@ static bool prepare(struct seed *s)
 {
     const struct seed_config *c = &s->config;
     struct cb_span name = cb_span(c->member, strspn(c->member, CB_NODE_NAME_CHARS));
-    if (c->member[name.len] != '=' || !roster_add(&s->roster, identity_id_of(draw()), name,
+    if (c->member[name.len] != '=' || !roster_add(&s->roster, identity_id_of(cb_random()), name,
                                                   cb_span_str(c->member + name.len + 1))) {
         return archive_fail(
             s->error, "--as: \"%s\" is not NAME=HOST:PORT, a node and its gRPC address", c->member);

@@ -1,9 +1,7 @@
 #include "node/replica/replica_net.h"
 
-#include <errno.h>
-#include <unistd.h>
-
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_random.h"
 #include "node/link/link_travel.h"
 #include "node/replica/replica_internal.h"
 #include "node/replica/replica_wire.h"
@@ -257,11 +255,7 @@ static raft_time io_time(struct raft_io *io)
 static int io_random(struct raft_io *io, int min, int max)
 {
     (void)io;
-    unsigned number = 0;
-    if (getentropy(&number, sizeof number) != 0) {
-        cb_die("cannot draw a random number: getentropy: %s", strerror(errno));
-    }
-    return min + (int)(number % (unsigned)(max - min));
+    return min + (int)(cb_random() % (unsigned)(max - min));
 }
 
 /* An entry of 4 MiB may take seconds, and no heartbeat overtakes it. While its bytes come the
