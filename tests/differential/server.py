@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -93,7 +94,9 @@ class Cluster(Server):
 
     def __init__(self, program, options=()):
         self.program = program
-        self.folder = tempfile.TemporaryDirectory(prefix="coolbeans-differential-")
+        # Answers are compared here, not disks: in memory no command waits for an fsync.
+        has_room = os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 2 << 30
+        self.folder = tempfile.TemporaryDirectory(prefix="coolbeans-differential-", dir="/dev/shm" if has_room else None)
         command = [program, "dev", "--detach", "--dir", self.folder.name, *options]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=60)
         with open(os.path.join(self.folder.name, "cluster.json"), encoding="utf-8") as file:

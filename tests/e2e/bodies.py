@@ -15,14 +15,14 @@ from lib.testing import check, equal, say, until
 
 CACHE = 64 * 1024
 JOBS, WORKERS = 1500, 8
-LARGE, LARGE_JOBS = 1000000, 3500  # more entries than a log keeps
+LARGE, LARGE_JOBS = 1000000, 2000  # more bytes than a log keeps
 AWAY_S = 30
 
 
 def body_of(n):
-    """Of some hundred bytes up to 16 KiB; those from LARGE on are an entry of the log each. No two are alike."""
+    """Of some hundred bytes up to 16 KiB; those from LARGE on have 64,000. No two are alike."""
     seed = hashlib.sha256(b"%d" % n).digest()
-    return (b"%d " % n + seed * 600)[: 300 + n * 7919 % 16000 if n < LARGE else 17000]
+    return (b"%d " % n + seed * 2000)[: 300 + n * 7919 % 16000 if n < LARGE else 64000]
 
 
 def put_all(c, first, count):
