@@ -8,7 +8,7 @@ set -eu
 
 # What a pure function may call outside. Compilers put calls of the mem* family in by themselves. Where no
 # two elements are equal (arrival and sequence numbers), every qsort gives the same order.
-LIBC='memcpy memmove memset memcmp memchr memrchr strlen strnlen strcmp strncmp strchr qsort
+LIBC='memcpy memmove memset memcmp bcmp memchr memrchr strlen strnlen strcmp strncmp strchr qsort
 _GLOBAL_OFFSET_TABLE_ __stack_chk_fail'
 
 # check LIBRARY [ALLOWED...]
