@@ -60,7 +60,7 @@ def the_cluster_is_corrected(options):
         until("leaders", ENDS_S, lambda: all((s := c.status(n)) and s["serving"] for n in ("n1", "n3")))
         equal(c.process["n2"].wait(ENDS_S), 78, "the exit status of one that is no member")
         c.begin("n2", "n2", "--join", c.grpc["n3"])
-        c.waits("n2", "phase=joining")
+        c.waits("n2", "join.found")
         c.kill("n2")
         c.begin("n2", "n2", "--join", c.grpc["n1"])
         until("n2 knows the other cluster", ENDS_S, lambda: c.log("n2").count("join.found") == 2)
