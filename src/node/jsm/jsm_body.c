@@ -1,10 +1,15 @@
 /* Bodies, in memory or away (ADR 14).
  *
  * One that the store has may leave memory; what stays is its length and the hash of its record,
- * which is all that an entry ever needs of it. Those that leave are the ones that have been there
- * longest: `sheddable` is a line of job ids, in which those of jobs that are gone are passed over.
- * None of it shows in what an entry does or in a digest. */
+ * which is all that an entry ever needs of it. Those that leave are the ones that have been
+ * there longest: `sifted` and then `sheddable` are a line of job ids, in which those of jobs
+ * that are gone are passed over. None of it shows in what an entry does or in a digest. */
 #include "node/jsm/jsm_internal.h"
+
+/* Places of the line that are sifted for each new one, and passed over when bodies are to leave.
+ * Each is a look into the map of jobs: a million at once would stop the loop for 0.2 s. */
+#define SIFT_STEP 16
+#define PASS_MAX 32768
 
 /* Away. It lies in the pool, where it takes no header. */
 struct away {
@@ -18,12 +23,14 @@ _Static_assert(JSM_BODY_KEY_SIZE == JSM_KEY_SIZE, "jsm.h says it without the int
 void jsm_bodies_init(struct jsm *m)
 {
     cb_pool_init(&m->away_pool, sizeof(struct away));
+    cb_buf_init(&m->sifted);
     cb_buf_init(&m->sheddable);
 }
 
 void jsm_bodies_fini(struct jsm *m)
 {
     cb_pool_fini(&m->away_pool);
+    cb_buf_fini(&m->sifted);
     cb_buf_fini(&m->sheddable);
 }
 
@@ -113,22 +120,22 @@ void jsm_body_key(uint64_t job_id, uint8_t key[JSM_BODY_KEY_SIZE])
 
 /* ---- the line of those that may leave ---- */
 
-static void push(struct jsm *m, uint64_t job_id)
+static void push(struct cb_buf *ids, uint64_t job_id)
 {
-    cb_buf_append(&m->sheddable, &job_id, sizeof(job_id));
+    cb_buf_append(ids, &job_id, sizeof(job_id));
 }
 
-static uint64_t pop(struct jsm *m)
+static uint64_t pop(struct cb_buf *ids)
 {
     uint64_t job_id;
-    memcpy(&job_id, cb_buf_span(&m->sheddable).ptr, sizeof(job_id));
-    cb_buf_consume(&m->sheddable, sizeof(job_id));
+    memcpy(&job_id, cb_buf_span(ids).ptr, sizeof(job_id));
+    cb_buf_consume(ids, sizeof(job_id));
     return job_id;
 }
 
 static size_t line_len(const struct jsm *m)
 {
-    return cb_buf_len(&m->sheddable) / sizeof(uint64_t);
+    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->sheddable)) / sizeof(uint64_t);
 }
 
 /* Its place is in the line as long as it says so: NULL when it has left, or the job is gone. */
@@ -138,20 +145,22 @@ static struct jsm_job *job_in_line(const struct jsm *m, uint64_t job_id)
     return j != NULL && j->body->is_listed ? j : NULL;
 }
 
-/* Once more than half of the line is of jobs that are gone. */
-static void tidy(struct jsm *m)
+/* Begins once more than half of the line is of jobs that are gone, and goes on to its end. */
+static void sift(struct jsm *m)
 {
-    size_t n = line_len(m);
-    if (n <= 2 * m->n_listed + JSM_SHED_SLACK) {
+    if (cb_buf_len(&m->sifted) == 0 && line_len(m) <= 2 * m->n_listed + JSM_SHED_SLACK) {
         return;
     }
-    while (n-- > 0) {
-        uint64_t job_id = pop(m);
+    for (unsigned i = 0; i < SIFT_STEP && cb_buf_len(&m->sheddable) > 0; i++) {
+        uint64_t job_id = pop(&m->sheddable);
         if (job_in_line(m, job_id) != NULL) {
-            push(m, job_id);
+            push(&m->sifted, job_id);
         }
     }
-    CB_ASSERT(line_len(m) == m->n_listed);
+    if (cb_buf_len(&m->sheddable) == 0) {
+        cb_buf_fini(&m->sheddable);
+        m->sheddable = cb_buf_take(&m->sifted);
+    }
 }
 
 void jsm_body_list(struct jsm *m, const struct jsm_job *j)
@@ -163,8 +172,8 @@ void jsm_body_list(struct jsm *m, const struct jsm_job *j)
     CB_ASSERT(b->in_store);
     b->is_listed = true;
     m->n_listed++;
-    push(m, j->id);
-    tidy(m);
+    push(&m->sheddable, j->id);
+    sift(m);
 }
 
 void jsm_body_unlist(struct jsm *m, struct jsm_body *b)
@@ -188,12 +197,16 @@ void jsm_shed_bodies(struct jsm *m)
     if (m->body_cache == 0) {
         return;
     }
-    for (size_t n = line_len(m); n > 0 && m->resident_bytes > m->body_cache; n--) {
-        uint64_t job_id = pop(m);
+    size_t passed = 0;
+    for (size_t n = line_len(m); n > 0 && passed < PASS_MAX && m->resident_bytes > m->body_cache;
+         n--) {
+        uint64_t job_id = pop(cb_buf_len(&m->sifted) > 0 ? &m->sifted : &m->sheddable);
         struct jsm_job *j = job_in_line(m, job_id);
-        if (j != NULL && j->body->refs > 1) {
-            push(m, job_id);
-        } else if (j != NULL) {
+        if (j == NULL) {
+            passed++;
+        } else if (j->body->refs > 1) {
+            push(&m->sheddable, job_id);
+        } else {
             shed(m, j);
         }
     }

@@ -71,7 +71,7 @@ struct jsm_body {
     bool in_store;
     bool is_counted; /* within jsm_digest_of_records */
     bool is_away;    /* the store alone has the bytes */
-    bool is_listed;  /* its job is in jsm.sheddable */
+    bool is_listed;  /* its job is in the line of jsm_body.c */
 };
 
 /* A shorter body stays in memory: away it would take as much. */
@@ -241,8 +241,9 @@ struct jsm {
     uint64_t body_cache;     /* as many of them stay there; 0: all */
     uint64_t n_away;
     struct cb_pool away_pool;
-    struct cb_buf sheddable; /* ids of jobs, in the order in which the store got their bodies */
-    size_t n_listed;         /* of them, those that count */
+    /* One line: ids of jobs, in the order in which the store got their bodies. */
+    struct cb_buf sifted, sheddable;
+    size_t n_listed; /* of them, those that count */
     uint64_t n_state[JSM_JOB_BURIED + 1];
     uint64_t n_urgent;
     struct jsm_tube **tubes; /* in list order; the first is default, which never dies */

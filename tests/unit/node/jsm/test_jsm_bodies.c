@@ -337,6 +337,43 @@ static void the_line_does_not_grow_with_jobs_that_are_gone(void **state)
     end(&p);
 }
 
+static size_t line_len(const struct jsm *m)
+{
+    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->sheddable)) / sizeof(uint64_t);
+}
+
+static void a_long_line_is_sifted_in_steps_and_keeps_its_order(void **state)
+{
+    (void)state;
+    enum { JOBS = 10 * JSM_SHED_SLACK, LATER = JOBS / 10 };
+    const struct jsm_record_sink nowhere = {NULL, no_put, no_del};
+    struct pair p;
+    begin(&p, JOBS * LEN);
+    for (uint64_t id = 1; id <= JOBS; id++) {
+        put(&p, LEN);
+    }
+    jsm_drain(p.m, &nowhere);
+    for (uint64_t id = 3; id < JOBS; id++) {
+        command(&p, (struct jsm_command){.op = JSM_OP_DELETE, .id = id});
+    }
+    for (unsigned i = 0; i < LATER; i++) {
+        size_t before = line_len(p.m);
+        put(&p, LEN);
+        jsm_drain(p.m, &nowhere);
+        assert_true(line_len(p.m) + 100 > before);
+        if (i == 0) { /* in the middle of it, one of four has to leave */
+            jsm_keep_bodies(p.m, 3 * LEN);
+            jsm_shed_bodies(p.m);
+            assert_true(is_away(&p, 1) && !is_away(&p, 2));
+        }
+    }
+    assert_int_equal(line_len(p.m), LATER + 2);
+    jsm_keep_bodies(p.m, LATER * LEN);
+    jsm_shed_bodies(p.m);
+    assert_true(is_away(&p, 2) && is_away(&p, JOBS) && !is_away(&p, JOBS + 1));
+    end(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +387,7 @@ int main(void)
         cmocka_unit_test(loading_keeps_no_more_than_the_bound),
         cmocka_unit_test(a_load_may_fail_with_bodies_away),
         cmocka_unit_test(the_line_does_not_grow_with_jobs_that_are_gone),
+        cmocka_unit_test(a_long_line_is_sifted_in_steps_and_keeps_its_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
