@@ -17,10 +17,11 @@ each job; in a closed loop clients put about two jobs for each that is deleted. 
     redis         three servers, lists: the first has it on disk (appendfsync always), a second one has received it (WAIT 1)
     nats          three servers, a JetStream work queue: a majority has it in memory, on disk it is within two minutes
     rabbitmq      three servers, a quorum queue: a majority has it on disk (not in the load "alone")
+    etcd          three servers, keys: a majority has it on disk (only in the load "puts")
     beanstalkd    one server, -b -f0: it has it on disk; nobody else has it
     memory        one beanstalkd without -b: nobody will have it after its end
 
-Nothing is installed: a peer that is missing is named with its package of Debian and left out.
+`scripts/setup --bench` installs the peers; one that is missing is named, and left out.
 """
 
 import contextlib
@@ -69,6 +70,13 @@ def free_ports(count):
     while len(ports) < count:
         ports.add(free_port())
     return list(ports)
+
+
+def answer(port, question):
+    """All that a server says until it closes."""
+    with socket.create_connection(("127.0.0.1", port), timeout=30) as s:
+        s.sendall(question)
+        return b"".join(iter(lambda: s.recv(65536), b""))
 
 
 class Peer:
@@ -140,9 +148,7 @@ class Redis(Peer):
         until("both replicas", 60, lambda: self.replicas(ports[0]) == 2)
 
     def replicas(self, port):
-        with socket.create_connection(("127.0.0.1", port), timeout=10) as s:
-            s.sendall(b"INFO replication\r\nQUIT\r\n")
-            return b"".join(iter(lambda: s.recv(65536), b"")).count(b"state=online")
+        return answer(port, b"INFO replication\r\nQUIT\r\n").count(b"state=online")
 
 
 class Nats(Peer):
@@ -235,13 +241,32 @@ cluster_formation.classic_config.nodes.1 = n0@localhost
         return super().target()._replace(words=("--tube", self.QUEUE))
 
 
-PEERS = {"redis": Redis, "nats": Nats, "rabbitmq": Rabbit, "beanstalkd": Beanstalkd, "memory": Memory}
+class Etcd(Peer):
+    program, package, load = "etcd", "etcd-server", "etcd_load"
+
+    def begin(self):
+        ports = free_ports(6)
+        urls = [f"http://127.0.0.1:{port}" for port in ports]
+        for i in range(3):
+            self.start("etcd", "--name", f"n{i}", "--data-dir", self.folder / f"n{i}", "--listen-client-urls", urls[i],
+                       "--advertise-client-urls", urls[i], "--listen-peer-urls", urls[3 + i], "--initial-advertise-peer-urls", urls[3 + i],
+                       "--initial-cluster", ",".join(f"n{k}={urls[3 + k]}" for k in range(3)))
+        self.address = until("a leader", 60, lambda: next((f"127.0.0.1:{port}" for port in ports[:3] if self.leads(port)), None))
+
+    def leads(self, port):
+        return self.is_up(port) and b"\netcd_server_is_leader 1" in answer(port, b"GET /metrics HTTP/1.0\r\n\r\n")
+
+    def target(self):
+        return super().target()._replace(words=("--keep",))
+
+
+PEERS = {"redis": Redis, "nats": Nats, "rabbitmq": Rabbit, "etcd": Etcd, "beanstalkd": Beanstalkd, "memory": Memory}
 
 
 def measure(options, target, words, seconds):
     """The COLUMNS of each command."""
-    figures = generator.run(options.bin, target.address, *words, *target.words, "-t", seconds, "--server", ",".join(map(str, target.pids)),
-                            program=target.load, timeout=seconds + 600)
+    figures = generator.run(options.bin, target.address, *words, *target.words, "-t", seconds, "--warm-up", "300ms",
+                            "--server", ",".join(map(str, target.pids)), program=target.load, timeout=seconds + 600)
     return {name: {**row, "cpu_us": generator.cpu_us(figures, name)} for name, row in figures["commands"].items()}
 
 
@@ -259,6 +284,8 @@ def show(title, command, rounds):
 
 def compare(options, targets, load):
     words, commands = LOADS[load]
+    if load != "puts":
+        targets = {name: target for name, target in targets.items() if name != "etcd"}
     if load == "alone":  # RabbitMQ may push a message to a consumer before it confirms the publish
         targets = {name: target for name, target in targets.items() if name != "rabbitmq"}
     if load == "even":

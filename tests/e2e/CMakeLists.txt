@@ -37,6 +37,7 @@ cb_e2e(members e2e 240 members.py)
 cb_e2e(clients short 120 clients.py)
 cb_e2e(restart_proxy short 180 restart_proxy.py)
 cb_e2e(state_survives short 240 state.py)
+cb_e2e(passes e2e 120 ../bench/passes.py)
 cb_e2e(stored e2e 120 stored.py)
 # Its build takes a minute, once.
 add_test(NAME e2e_first_release COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/first_release.py

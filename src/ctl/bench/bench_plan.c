@@ -12,7 +12,9 @@
 #define SUFFIX_LEN 7 /* "-99999", of BENCH_TUBES_MAX */
 #define FILLERS 8
 #define FILL_DEPTH 100
-#define CLEANERS 4
+/* The reserves of one connection run one after the other; but each watches all the tubes. */
+#define CLEANERS 64
+#define CLEANERS_OF_MANY_TUBES 4
 
 void bench_plan_tube(const struct bench_plan *p,
                      unsigned number,
@@ -186,7 +188,8 @@ struct bench_plan bench_plan_fill(const struct bench_plan *p)
 
 struct bench_plan bench_plan_clean(const struct bench_plan *p)
 {
-    return beside(p, (struct bench_group){BENCH_CLEANER, CLEANERS, FILL_DEPTH, true});
+    unsigned count = p->tubes > CLEANERS ? CLEANERS_OF_MANY_TUBES : CLEANERS;
+    return beside(p, (struct bench_group){BENCH_CLEANER, count, FILL_DEPTH, true});
 }
 
 struct bench_plan bench_plan_look(const struct bench_plan *p)
