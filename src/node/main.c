@@ -1,9 +1,9 @@
 /* coolbeans-node: a member of the cluster. */
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/cb_mem.h"
 #include "common/sys/cb_service.h"
 #include "node/node.h"
 #include "node/options/node_listen.h"
@@ -55,8 +55,7 @@ int main(int argc, char **argv)
         return check(&options);
     }
     (void)signal(SIGHUP, SIG_IGN); /* a reload that comes during the start must not end it */
-    /* Bodies come and go on one thread; arenas of the others would only keep memory. */
-    (void)mallopt(M_ARENA_MAX, 2); /* a hint */
+    cb_mem_tune();
     /* Each connection costs a descriptor, and gRPC's listener does not survive running out. */
     (void)cb_service_raise_descriptor_limit(); /* what it could not raise stays as it was */
     node_run(&options);

@@ -6,3 +6,4 @@ cb_library(px_proxy
 
 cb_program(coolbeans-proxy SOURCES main.c LINK px_proxy)
 target_compile_definitions(coolbeans-proxy PRIVATE CB_VERSION="${PROJECT_VERSION}")
+set_target_properties(coolbeans-proxy PROPERTIES CB_WHOLE_PROGRAM ON)

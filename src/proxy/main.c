@@ -1,9 +1,9 @@
 /* coolbeans-proxy: clients of beanstalkd in front, a coolbeans cluster behind. */
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/cb_mem.h"
 #include "proxy/proxy.h"
 
 static int refuse(struct cb_buf *why)
@@ -39,8 +39,7 @@ int main(int argc, char **argv)
         return EXIT_SUCCESS;
     }
     (void)signal(SIGHUP, SIG_IGN); /* a reload that comes during the start must not end it */
-    /* Bodies come and go on one thread; arenas of the others would only keep memory. */
-    (void)mallopt(M_ARENA_MAX, 2);
+    cb_mem_tune();
     proxy_run(&options);
     return EXIT_SUCCESS;
 }

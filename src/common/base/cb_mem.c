@@ -70,6 +70,16 @@ void cb_free(void *p)
     free(p);
 }
 
+/* Hints, all of them. */
+void cb_mem_tune(void)
+{
+    /* Bodies come and go on one thread; arenas of the others would only keep memory. */
+    (void)mallopt(M_ARENA_MAX, 2);
+    /* Else each batch of large jobs is given back to the kernel, and the next one faulted in. */
+    (void)mallopt(M_MMAP_THRESHOLD, 16 << 20);
+    (void)mallopt(M_TRIM_THRESHOLD, 32 << 20);
+}
+
 void cb_mem_give_back(void)
 {
     (void)malloc_trim(0); /* whether there was anything */

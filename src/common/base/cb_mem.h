@@ -20,5 +20,7 @@ void cb_free(void *p);
 /* The system gets back what was freed; else the allocator keeps it for this process. Looks at all
  * that is free: for after much of it, on a thread that nobody waits for. */
 void cb_mem_give_back(void);
+/* Sets the allocator up for a daemon; before there is a second thread. */
+void cb_mem_tune(void);
 
 #endif
