@@ -10,6 +10,7 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 #include "common/sys/cb_service.h"
+#include "common/sys/cb_trace.h"
 #include "node/datadir/datadir.h"
 #include "node/jobs/jobs.h"
 #include "node/loop/loop.h"
@@ -38,6 +39,7 @@ struct node {
 
     uv_loop_t loop;
     uv_prepare_t before_sleep;
+    uint64_t turn_cpu_ns;
     uv_async_t durable; /* from the store's thread */
     uv_signal_t sigterm, sigint, sighup;
     struct loop_timer core_timers[CORE_TIMER_COUNT], members_timer;
@@ -207,10 +209,11 @@ static void on_differs(void *data, const char *sentence)
 
 static void on_before_sleep(uv_prepare_t *prepare)
 {
-    const struct node *n = prepare->loop->data;
+    struct node *n = prepare->loop->data;
     members_turn(n->members);
     core_turn(n->core);
     core_before_sleep(n->core);
+    cb_trace_turn(&n->turn_cpu_ns);
 }
 
 static void on_core_timer(struct loop_timer *timer)

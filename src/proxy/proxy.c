@@ -11,6 +11,7 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 #include "common/sys/cb_service.h"
+#include "common/sys/cb_trace.h"
 #include "proxy/migrate/migrate.h"
 #include "proxy/proxy_internal.h"
 
@@ -213,7 +214,9 @@ static void end_turn(struct proxy *p)
 
 static void on_prepare(uv_prepare_t *prepare)
 {
-    end_turn(prepare->data);
+    struct proxy *p = prepare->data;
+    end_turn(p);
+    cb_trace_turn(&p->turn_cpu_ns);
 }
 
 static void on_check(uv_check_t *check)

@@ -38,6 +38,7 @@ struct proxy {
     uv_loop_t loop;
     uv_prepare_t prepare; /* the turn's end before the loop sleeps, for what timers did */
     uv_check_t check;     /* and after it has handled what came */
+    uint64_t turn_cpu_ns;
     uv_timer_t timer;
     uint64_t timer_ns; /* what it is set to, in boot time */
     uv_signal_t on_term;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_trace.h"
 #include "node/core/core_internal.h"
 
 /* ---- load ---- */
@@ -84,7 +85,7 @@ static void commit(struct core *c)
     const struct jsm_record_sink sink = {batch, put_record, del_record};
     uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
     jsm_drain(c->machine, &sink);
-    core_note_longest(c, &c->longest.drain_ns, begun_ns);
+    cb_trace("drain", core_note_longest(c, &c->longest.drain_ns, begun_ns));
     s->committing = s->applied;
     s->committing.log_digest = jsm_log_digest(c->machine);
     s->committing.state_digest = jsm_state_digest(c->machine);
@@ -140,6 +141,7 @@ void core_store_notified(struct core *c)
     }
     s->is_committing = false;
     s->durable = durable;
+    cb_trace("lmdb-commit", cb_clock_monotonic_ns(c->env.clock) - s->last_ns);
     jsm_shed_bodies(c->machine); /* nothing is drained that is not durable now */
     if (c->replica != NULL) {
         replica_durable(c->replica, durable.index);

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_trace.h"
 #include "node/core/core_internal.h"
 
 static void on_apply(void *data, const struct replica_entry *e)
@@ -20,7 +21,9 @@ static void on_apply(void *data, const struct replica_entry *e)
     uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
     jsm_apply(c->machine, e->index, &entry);
     core_level_check(c, c->machine);
-    histogram_add(&c->apply_times, core_note_longest(c, &c->longest.apply_ns, begun_ns));
+    uint64_t took_ns = core_note_longest(c, &c->longest.apply_ns, begun_ns);
+    histogram_add(&c->apply_times, took_ns);
+    cb_trace("apply", took_ns);
     core_flush_applied(c, e->index, e->term, e->live);
     core_digest_note(c);
     if (c->watch != NULL) {

@@ -23,10 +23,13 @@
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_trace.h"
 #include "node/log/log_record.h"
 
 #define QUEUE_LENGTH 64
-#define ZEROS_SIZE (1 * CB_MIB)
+/* A new file is written in such pieces, each synced: an entry that comes meanwhile waits for one
+ * of them, not for the whole file to leave the disk's cache. */
+#define ZEROS_SIZE (256 * CB_KIB)
 
 struct disk {
     struct log_disk base;
@@ -149,12 +152,12 @@ static void op_close(struct log_disk *base, struct log_file *f)
     cb_free(f);
 }
 
-static int write_some(struct log_file *f, uint64_t offset, struct cb_span bytes, int flags)
+static int write_synced(struct log_file *f, uint64_t offset, struct cb_span bytes)
 {
     while (bytes.len > 0) {
         /* It only reads. */
         const struct iovec iov = {(void *)(uintptr_t)bytes.ptr, bytes.len};
-        ssize_t n = pwritev2(f->fd, &iov, 1, (off_t)offset, flags);
+        ssize_t n = pwritev2(f->fd, &iov, 1, (off_t)offset, RWF_DSYNC);
         if (n < 0 && errno != EINTR) {
             return error_of(errno);
         }
@@ -170,7 +173,7 @@ static int
 op_write_now(struct log_disk *base, struct log_file *f, uint64_t offset, struct cb_span bytes)
 {
     (void)base;
-    return write_some(f, offset, bytes, RWF_DSYNC);
+    return write_synced(f, offset, bytes);
 }
 
 static int fill(struct log_file *f, size_t size, bool is_written)
@@ -180,7 +183,7 @@ static int fill(struct log_file *f, size_t size, bool is_written)
     memset(zeros, 0, ZEROS_SIZE);
     for (size_t at = 0; is_written && at < size && error == 0; at += ZEROS_SIZE) {
         size_t some = size - at < ZEROS_SIZE ? size - at : ZEROS_SIZE;
-        error = write_some(f, at, cb_span(zeros, some), 0);
+        error = write_synced(f, at, cb_span(zeros, some));
     }
     cb_free(zeros);
     return error != 0 || fsync(f->fd) == 0 ? error : error_of(errno);
@@ -250,7 +253,9 @@ struct job {
 static void on_run(uv_work_t *work)
 {
     struct job *j = work->data;
+    uint64_t begun_ns = uv_hrtime();
     j->run(j->arg);
+    cb_trace("log-file", uv_hrtime() - begun_ns);
 }
 
 static void on_ran(uv_work_t *work, int status)
@@ -271,7 +276,9 @@ static void op_work(struct log_disk *base, void (*run)(void *), void (*done)(voi
 
 static void finish_write(struct log_disk *d, struct log_write *w, int error)
 {
-    histogram_add(&d->write_times, uv_hrtime() - w->begun_ns);
+    uint64_t took_ns = uv_hrtime() - w->begun_ns;
+    histogram_add(&d->write_times, took_ns);
+    cb_trace("log-write", took_ns);
     w->done(w, error);
 }
 

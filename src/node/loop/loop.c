@@ -3,6 +3,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_trace.h"
 
 /* ---- timers ---- */
 
@@ -48,7 +49,9 @@ struct work {
 static void run_work(uv_work_t *uv)
 {
     const struct work *w = uv->data;
+    uint64_t begun_ns = uv_hrtime();
     w->run(w->arg);
+    cb_trace("worker", uv_hrtime() - begun_ns); /* parts of a state, and bodies from the disk */
 }
 
 static void on_work_done(uv_work_t *uv, int status)

@@ -115,8 +115,8 @@ static const struct cb_option table[] = {
      .min = 0,
      .max = CB_SCRUB_RATE_MAX,
      .offset = AT(scrub_rate),
-     .help = "bytes of what is stored that are read from the disk again each second and checked; "
-             "0: none"},
+     .help = "bytes of what is stored that are read from the disk again each second and checked, "
+             "an eighth of it while jobs change; 0: none"},
     {.long_name = "body-cache",
      .kind = CB_OPTION_SIZE,
      .arg = "SIZE",

@@ -7,6 +7,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_trace.h"
 #include "node/log/log_scrub.h"
 #include "node/store/store_scrub.h"
 
@@ -15,10 +16,15 @@
  */
 #define PAUSE_MIN_NS (50 * CB_NS_PER_MS)
 #define REST_NS (10 * CB_NS_PER_S)
+/* Each page is a read of its own, in one queue with the writes that clients wait for. While jobs
+ * are being stored the scrub makes do with this part of its rate, in steps as much shorter. */
+#define BUSY_PART 8
+#define BUSY_NS CB_NS_PER_S
 
 struct upkeep_scrub {
     struct upkeep_scrub_config config;
     uint64_t damaged_now;
+    uint64_t stored_index, busy_until_ns;
     uv_thread_t thread;
     uv_mutex_t mu; /* guards is_stopping */
     uv_cond_t wake;
@@ -44,11 +50,24 @@ static bool wait_for(struct upkeep_scrub *s, uint64_t ns)
     return go_on;
 }
 
+/* 1, or BUSY_PART. */
+static uint64_t part_now(struct upkeep_scrub *s)
+{
+    struct store_meta stored;
+    uint64_t now = cb_clock_monotonic_ns(s->config.clock);
+    store_durable(s->config.store, &stored);
+    if (stored.index != s->stored_index) {
+        s->stored_index = stored.index;
+        s->busy_until_ns = now + BUSY_NS;
+    }
+    return now < s->busy_until_ns ? BUSY_PART : 1;
+}
+
 static bool pace(void *data, size_t bytes)
 {
     struct upkeep_scrub *s = data;
     atomic_fetch_add(&s->bytes, bytes);
-    uint64_t ns = bytes * CB_NS_PER_S / s->config.rate;
+    uint64_t ns = bytes * part_now(s) * CB_NS_PER_S / s->config.rate;
     return wait_for(s, ns > PAUSE_MIN_NS ? ns : PAUSE_MIN_NS);
 }
 
@@ -60,10 +79,12 @@ static bool scrub_store(struct upkeep_scrub *s, struct store_scrub *c)
     while (!is_pass) {
         struct store_error err;
         size_t read;
-        if (store_scrub_step(c, step, &read, &is_pass, &err) != STORE_OK) {
+        uint64_t begun_ns = uv_hrtime();
+        if (store_scrub_step(c, step / part_now(s) + 1, &read, &is_pass, &err) != STORE_OK) {
             cb_die("%s; the disk or the memory is damaged: rebuild this node under a new id",
                    err.text);
         }
+        cb_trace("scrub", uv_hrtime() - begun_ns);
         if (!pace(s, read)) {
             return false;
         }
