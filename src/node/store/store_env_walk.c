@@ -3,6 +3,7 @@
 #include "common/base/cb_mem.h"
 #include "node/store/store_env.h"
 #include "node/store/store_env_internal.h"
+#include "node/store/store_page.h"
 
 struct store_env_walk {
     struct cb_list link;
@@ -103,28 +104,10 @@ void store_env_walk_close(struct store_env_walk *w)
 
 static bool key_is_next(struct store_env_walk *w, struct cb_span key)
 {
-    size_t len = key.len < w->last_len ? key.len : w->last_len;
-    int order = memcmp(key.ptr, w->last, len);
-    bool is_next = order > 0 || (order == 0 && key.len > w->last_len);
+    bool is_next = store_page_compare(key, cb_span(w->last, w->last_len)) > 0;
     memcpy(w->last, key.ptr, key.len);
     w->last_len = key.len;
     return is_next;
-}
-
-/* A walk goes from leaf to leaf and does not look at the keys in the branches; a lookup does, and
- * with a damaged one misses records that are there. It is every key that must be looked up, not the
- * ends of the leaves alone: a damaged key in a branch can lead astray just the one key that it has
- * come to equal. */
-static enum store_result
-look_up(struct store_env_walk *w, struct cb_span key, struct store_error *err)
-{
-    MDB_val k = store_val(key);
-    MDB_val v;
-    int rc = mdb_get(w->txn, w->e->records, &k, &v);
-    if (rc == MDB_NOTFOUND) {
-        return store_env_corrupt(w->e, key, "can not be found by its key", err);
-    }
-    return store_env_result(w->e, rc, "read a record", err);
 }
 
 static enum store_result verify(struct store_env_walk *w,
@@ -136,10 +119,6 @@ static enum store_result verify(struct store_env_walk *w,
     uint64_t checksum;
     if (key.len == 0 || key.len > CB_STORE_KEY_MAX) {
         return store_env_corrupt(w->e, CB_SPAN_NULL, "has an impossible length", err);
-    }
-    enum store_result result = look_up(w, key, err);
-    if (result != STORE_OK) {
-        return result;
     }
     if (!key_is_next(w, key)) {
         return store_env_corrupt(w->e, key, "is out of order", err);

@@ -196,8 +196,9 @@ static bool is_filled(const struct check *c, const uint8_t *b)
 struct place {
     enum tree tree;
     unsigned depth;
-    uint64_t low;  /* TREE_FREE alone: keys are above it, or equal to it ... */
-    uint64_t high; /* ... and below this, by the branches above */
+    uint64_t low;               /* TREE_FREE alone: keys are above it, or equal to it ... */
+    uint64_t high;              /* ... and below this, by the branches above */
+    struct cb_span from, until; /* the same for the other trees; ptr NULL: no bound */
 };
 
 static enum store_result visit(struct check *c, uint64_t page, struct place at);
@@ -219,6 +220,14 @@ check_value(struct check *c, uint64_t page, struct place at, const struct store_
     return mark(c, store_u64(n->data), count);
 }
 
+/* Reading all records goes from leaf to leaf and does not look at the keys in the branches; a
+ * lookup does, and with a damaged one misses records that are there. */
+static bool is_within(struct place at, struct cb_span key)
+{
+    return store_page_compare(key, at.from) >= 0 &&
+           (at.until.ptr == NULL || store_page_compare(key, at.until) < 0);
+}
+
 static enum store_result
 check_leaf(struct check *c, uint64_t page, struct place at, const uint8_t *b)
 {
@@ -228,6 +237,10 @@ check_leaf(struct check *c, uint64_t page, struct place at, const uint8_t *b)
         struct store_page_node n;
         if (!store_page_node(c->p, b, i, &n)) {
             return store_page_damaged(c->p, page, "has an impossible node", c->err);
+        }
+        if (at.tree != TREE_FREE && !is_within(at, n.key)) {
+            return store_page_damaged(c->p, page, "has a key that its branch does not lead to",
+                                      c->err);
         }
         r = at.tree == TREE_FREE ? check_free(c, page, &n, &before) : check_value(c, page, at, &n);
     }
@@ -256,8 +269,12 @@ check_branch(struct check *c, uint64_t page, struct place at, const uint8_t *b)
             (!is_last && !store_page_node(c->p, b, i + 1, &next))) {
             return store_page_damaged(c->p, page, "has an impossible branch", c->err);
         }
-        struct place below = {at.tree, at.depth + 1, i == 0 ? at.low : key_of(&n),
-                              is_last ? at.high : key_of(&next)};
+        struct place below = {at.tree,
+                              at.depth + 1,
+                              i == 0 ? at.low : key_of(&n),
+                              is_last ? at.high : key_of(&next),
+                              i == 0 ? at.from : n.key,
+                              is_last ? at.until : next.key};
         if (at.tree == TREE_FREE && (below.low < at.low || below.high > at.high)) {
             return store_page_damaged(c->p, page, "has keys out of order", c->err);
         }

@@ -7,10 +7,10 @@
  * own number, and one that fails leaves the root page as it was. So a page that is left out is
  * damage too, and with it a changed number of the last page is found. The records of the list are
  * as mdb_freelist_save writes them: a count that fits, pages in falling order, under the number of
- * a transaction up to the root page's.
+ * a transaction up to the root page's. Each key of a table lies where the branches lead to it.
  *
- * Not looked at: the order of the tables' keys and their values (a load looks every key up and
- * verifies every value), the heads of values in pages of their own (the scrub).
+ * Not looked at: the order of the keys within a leaf, and their values (a load verifies
+ * both), the heads of values in pages of their own (the scrub).
  *
  * Owns:     a bit for each page while it runs.
  * Does not: look at a database that another process writes.

@@ -176,3 +176,10 @@ bool store_page_node(const struct store_pages *p,
     out->room = p->page_size - at - NODE_HEAD - key_len;
     return true;
 }
+
+int store_page_compare(struct cb_span a, struct cb_span b)
+{
+    size_t len = a.len < b.len ? a.len : b.len;
+    int order = len == 0 ? 0 : memcmp(a.ptr, b.ptr, len);
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}

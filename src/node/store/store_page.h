@@ -100,4 +100,7 @@ bool store_page_node(const struct store_pages *p,
                      size_t i,
                      struct store_page_node *out);
 
+/* LMDB's order of keys, as memcmp tells it. */
+int store_page_compare(struct cb_span a, struct cb_span b);
+
 #endif

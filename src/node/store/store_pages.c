@@ -8,13 +8,6 @@
 #include "common/base/cb_limits.h"
 #include "node/store/store_page.h"
 
-static int compare(struct cb_span a, struct cb_span b)
-{
-    size_t len = a.len < b.len ? a.len : b.len;
-    int order = len == 0 ? 0 : memcmp(a.ptr, b.ptr, len);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 /* ---- the walk ---- */
 
 struct walk {
@@ -84,12 +77,13 @@ walk_leaf(struct walk *w, uint64_t page, const uint8_t *b, struct cb_span low, s
         if (!store_page_node(w->p, b, i, &n) || n.key.len == 0 || n.key.len > CB_STORE_KEY_MAX) {
             return store_page_damaged(w->p, page, "has an impossible key", w->err);
         }
-        int order = compare(n.key, before);
-        if (order < 0 || (order == 0 && i > 0) || (high.len > 0 && compare(n.key, high) >= 0)) {
+        int order = store_page_compare(n.key, before);
+        if (order < 0 || (order == 0 && i > 0) ||
+            (high.len > 0 && store_page_compare(n.key, high) >= 0)) {
             return store_page_damaged(w->p, page, "has keys out of order", w->err);
         }
         before = n.key;
-        if (compare(n.key, last_of(w)) > 0) {
+        if (store_page_compare(n.key, last_of(w)) > 0) {
             enum store_result r = give(w, page, &n);
             if (r != STORE_OK) {
                 return r;
@@ -118,7 +112,7 @@ visit(struct walk *w, uint64_t page, unsigned depth, struct cb_span low, struct 
             (i + 1 < count && !store_page_node(w->p, b, i + 1, &next))) {
             return store_page_damaged(w->p, page, "has an impossible branch", w->err);
         }
-        if (next.key.len > 0 && compare(next.key, last_of(w)) <= 0) {
+        if (next.key.len > 0 && store_page_compare(next.key, last_of(w)) <= 0) {
             continue; /* all of it was given */
         }
         /* The first branch has no key of its own. */
