@@ -66,7 +66,7 @@ def fill(c):
         c.delete(c.put(bytes(LARGE)))
 
 
-def look(c):
+def look(c, pause=range(MAX, MAX + 1)):
     for number, job in enumerate(JOBS, GONE_BEFORE + 1):
         equal(c.peek(number), (number, job.body), "a job")
         if job.tube == "held":
@@ -76,7 +76,7 @@ def look(c):
         equal({key: stats[key] for key in wanted}, wanted, f"job {number}")
     counts = [c.stats()[f"current-jobs-{state}"] for state in ("ready", "reserved", "delayed", "buried")]
     equal(counts, [sum(j.state == "ready" for j in JOBS), 0, 5, 5], "jobs by state")
-    equal(c.stats_tube("paused")["pause"], MAX, "the pause")
+    check(c.stats_tube("paused")["pause"] in pause, "the pause has changed")
 
 
 def use(c):
@@ -134,6 +134,16 @@ def it_goes_on(options):
         go_on_with(options, path)
 
 
+def one_node_of_it_is_recovered(options):
+    for path in sorted(STORED.glob("*.tar.xz")):
+        c = Stored(options, "stored-recover")
+        c.unpack(path)
+        subprocess.run([options.bin / "coolbeans", "recover", "--data-dir", c.dir / "n1", "--yes"], check=True)
+        c.names = ["n1"]
+        with c:
+            look(c.client(), pause=range(MAX // 2, MAX + 1))  # what is left of it
+
+
 def kill_at_its_first_start(c, name, rng):
     """At any moment, more often than not just when it has made a file or removes others."""
     stored = c.files(name)
@@ -174,4 +184,4 @@ if __name__ == "__main__":
     p.add_argument("--rounds", type=int, default=1, help="of kills")
     p.add_argument("--make", metavar="NAME")
     chosen = testing.parse(p)
-    testing.main([make] if chosen.make else [it_goes_on, it_is_killed_at_its_first_start], chosen)
+    testing.main([make] if chosen.make else [it_goes_on, one_node_of_it_is_recovered, it_is_killed_at_its_first_start], chosen)

@@ -4,7 +4,7 @@ find_program(CB_SYSTEM_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
 function(cb_keep name label script)
   add_test(NAME keep_${name} COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/${script}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${ARGN})
-  set_tests_properties(keep_${name} PROPERTIES LABELS ${label} TIMEOUT 400 RESOURCE_LOCK cluster
+  set_tests_properties(keep_${name} PROPERTIES LABELS ${label} TIMEOUT 900 RESOURCE_LOCK cluster
     ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
 endfunction()
 

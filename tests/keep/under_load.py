@@ -1,7 +1,14 @@
 #!/usr/bin/env python3
-"""What the backup of a large backlog costs a cluster under load; then it is restored into new nodes, and every job compared."""
+"""What the backup of a large backlog costs a cluster under load; then it is restored into new nodes, and every job compared.
+
+The speed of a shared machine drifts by more than that cost. So the tool is halted every two seconds, and each halt is compared with
+the time before it. That leaves out what the follower's open snapshot costs; the rates before and after the backup have that too.
+"""
 
 import random
+import signal
+import statistics
+import subprocess
 import time
 
 from rig import Rig, pipelined
@@ -15,12 +22,27 @@ def backlog(options):
     return ((job, rng.getrandbits(32), rng.randbytes(50).hex().encode()) for job in range(1, options.jobs + 1))
 
 
-def rate(client, meanwhile):
-    """Jobs a second, and for how long."""
+def rate(client, seconds):
+    """Jobs a second."""
     before, began = client.stats()["cmd-delete"], time.monotonic()
-    meanwhile()
-    took = time.monotonic() - began
-    return (client.stats()["cmd-delete"] - before) / took, took
+    time.sleep(seconds)  # what is measured
+    return (client.stats()["cmd-delete"] - before) / (time.monotonic() - began)
+
+
+def rates_beside(client, words):
+    """While that command runs, and while it is halted."""
+    running, halted = [], []
+    with subprocess.Popen(words) as tool:
+        try:
+            while tool.poll() is None or len(running) < 2:
+                running.append(rate(client, 2))
+                tool.send_signal(signal.SIGSTOP)
+                halted.append(rate(client, 1))
+                tool.send_signal(signal.SIGCONT)
+        finally:
+            tool.kill()
+    equal(tool.returncode, 0, "the exit status of the backup")
+    return running, halted
 
 
 def a_backup_under_load(options):
@@ -29,13 +51,16 @@ def a_backup_under_load(options):
         with Rig(options, "loaded") as rig, rig.client() as c:
             puts = (b"put %d 0 60 100\r\n%b" % (pri, body) for _, pri, body in backlog(options))
             equal({words[0] for words, _ in pipelined(c, puts)}, {"INSERTED"}, "replies")
-            rig.spawn("load", "coolbeans", "bench", "cycle", "-a", f"127.0.0.1:{rig.ports[0]}", "--time", "10m")
-            until("load", 60, lambda: c.stats()["cmd-delete"] > options.jobs / 20)
-            before, _ = rate(c, lambda: time.sleep(options.seconds))
-            during, took = rate(c, lambda: rig.tool("backup", file, rig.nodes(), "--rate", options.rate))
-            after, _ = rate(c, lambda: time.sleep(options.seconds))
-        say(f"jobs a second: {before:.0f} before, {during:.0f} during {took:.1f} s of backup, {after:.0f} after: "
-            f"it costs {100 - 200 * during / (before + after):.1f} % (the aim is 5), with the tool on the same cores")
+            rig.spawn("load", "coolbeans", "bench", "cycle", "-P", 32, "-a", f"127.0.0.1:{rig.ports[0]}", "--time", "10m")
+            until("load", 60, lambda: c.stats()["cmd-delete"] > options.jobs / 50)
+            before = rate(c, options.seconds)
+            running, halted = rates_beside(c, [options.bin / "coolbeans", "backup", file, rig.nodes(), "--rate", options.rate])
+            after = rate(c, options.seconds)
+        losses = [100 * (b - a) / statistics.mean(halted) for a, b in zip(running, halted)]
+        say(f"jobs a second: {before:.0f} before, {statistics.mean(running):.0f} during {2 * len(running)} s of backup, "
+            f"{statistics.mean(halted):.0f} in its halts, {after:.0f} after")
+        say(f"it costs {statistics.mean(losses):.1f} % (standard error {statistics.stdev(losses) / len(losses) ** 0.5:.1f}; "
+            "the aim is 5), with the tool on the same cores")
         say(new.tool("verify", file).stdout.decode() + f"{file.stat().st_size} bytes")
         new.found("restore", file)
         new.grow("n2", "n3")

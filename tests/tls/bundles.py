@@ -68,11 +68,18 @@ def grow(c):
     says(c.run("members", identity=c.identity("n4", "operator")), "n1", "n4")
 
 
+def back_up(c):
+    c.run("backup", "jobs.backup")
+    says(c.run("verify", "jobs.backup"), "is whole")
+    c.run("backup", "stolen", "--nodes", c.grpc["n1"], identity=c.identity("n1", "proxy"), codes=(1, 2))
+    check(not (c.dir / "stolen").exists(), "a proxy's certificate got a backup")
+
+
 def life(options):
     with Hosts(options, "bundles", days=20) as c:
         c.whole()
         with Load(f"127.0.0.1:{c.ports[0]}", options.seed, producers=2, consumers=2, pace=0.01) as load:
-            for step in renew, change_ca, grow:
+            for step in renew, change_ca, grow, back_up:
                 step(c)
                 load.wait_acked(20)
         equal(load.closed, 0, "connections of clients that ended")

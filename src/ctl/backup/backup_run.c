@@ -22,7 +22,7 @@ static const struct cb_option options[] = {
     {OPTION("member", STRING, member, "NAME"),
      .help = "read from this member, also without a leader (default: a follower)"},
     {OPTION("rate", SIZE, rate, "SIZE"), .def = "16m", .min = CB_MIB,
-     .help = "read at most so much of its state a second"},
+     .help = "read at most so much of its state a second; a job counts as 2k or more"},
     {OPTION("from", STRING, from, "FILE"), .help = "read this backup instead of a cluster"},
     {OPTION("data-dir", STRING, data_dir, "DIR"),
      .help = "the directory of the new cluster's first node, which does not run"},

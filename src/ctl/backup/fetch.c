@@ -12,6 +12,8 @@
 /* For a follower to learn of the last commit, and for a connection to come back. */
 #define PATIENCE_MS 10000
 #define RETRY_MS 50
+/* Of the rate, at least: small jobs cost by their number, not by their bytes. */
+#define JOB_BYTES (2 * CB_KIB)
 
 struct fetch {
     const char *name;
@@ -88,10 +90,13 @@ static void on_answer(void *ctx, const struct rpc_status *status, struct cb_span
     }
     bool may_pass = status->code == RPC_UNAVAILABLE || reply.result == WIRE_STATE_BEHIND;
     if (reply.result == WIRE_STATE_PART) {
+        uint64_t before = dump_jobs(f->dump);
         f->ok = dump_feed(f->dump, reply.bytes, reply.is_last);
         f->question.copy = reply.copy;
         f->question.part++;
-        uint64_t next_ms = f->due_ms + reply.bytes.len * 1000 / f->rate;
+        uint64_t least = (dump_jobs(f->dump) - before) * JOB_BYTES;
+        uint64_t cost = reply.bytes.len > least ? reply.bytes.len : least;
+        uint64_t next_ms = f->due_ms + cost * 1000 / f->rate;
         wait_ms = next_ms > now_ms ? next_ms - now_ms : 0;
         f->due_ms = now_ms + wait_ms;
     } else if (!may_pass || now_ms > f->due_ms + PATIENCE_MS) {

@@ -15,6 +15,7 @@ struct dump {
     struct store_dump_reader reader;
     struct store_meta meta;
     struct jsm *machine;
+    uint64_t jobs;
     bool has_meta, has_begun;
 };
 
@@ -79,6 +80,7 @@ static bool take(struct dump *d, struct cb_span key, struct cb_span value)
         return true;
     }
     job.body = value;
+    d->jobs++;
     return begin(d) && machine_give_job(d->machine, wall_ns(d), &job, d->sink);
 }
 
@@ -87,6 +89,11 @@ static bool finish(struct dump *d)
     bool is_sound = jsm_load_done(d->machine) == JSM_LOAD_OK &&
                     jsm_state_digest(d->machine) == d->meta.state_digest;
     return is_sound ? begin(d) : unsound(d);
+}
+
+uint64_t dump_jobs(const struct dump *d)
+{
+    return d->jobs;
 }
 
 bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)

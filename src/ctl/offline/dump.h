@@ -16,5 +16,7 @@ dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct
 /* The next bytes, cut anywhere. */
 CB_MUST_USE bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last);
 void dump_destroy(struct dump *d);
+/* How many the sink was given so far. */
+uint64_t dump_jobs(const struct dump *d);
 
 #endif
