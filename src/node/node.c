@@ -501,11 +501,9 @@ static void open_log(void *data)
                                             .cluster = me->cluster,
                                             .tls = n->tls};
     struct replica_member list[CB_CLUSTER_NODES_MAX];
-    struct replica_config config;
+    struct replica_config config = members_replica_config(n->members, list);
     struct replica_events events;
-    replica_config_default(&config);
     config.heartbeat_ms = (unsigned)n->options->heartbeat_ms;
-    members_replica_config(n->members, &config, list);
     if (me->phase == IDENTITY_PREPARED && !me->config.has_log) {
         replica_uv_bootstrap(where.dir, &config);
     }

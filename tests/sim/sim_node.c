@@ -349,12 +349,10 @@ static bool must_bootstrap(const struct sim_node *n)
 static void make_replica(struct sim_node *n)
 {
     struct replica_member members[CB_CLUSTER_NODES_MAX];
-    struct replica_config c;
+    struct replica_config c = members_replica_config(n->members, members);
     struct replica_events events;
     const struct replica_env env = {.data = n, .disk = &n->fake->files.base, .die = die};
     struct sim *s = n->sim;
-    replica_config_default(&c);
-    members_replica_config(n->members, &c, members);
     c.snapshot_threshold = s->options.snapshots[n->id].threshold;
     c.snapshot_trailing = s->options.snapshots[n->id].trailing;
     c.inflight_max = s->options.inflight_max;

@@ -407,19 +407,22 @@ void members_start(struct members *m)
     peers_start(m->view.peers);
 }
 
-void members_replica_config(const struct members *m,
-                            struct replica_config *c,
-                            struct replica_member list[static CB_CLUSTER_NODES_MAX])
+struct replica_config
+members_replica_config(const struct members *m,
+                       struct replica_member list[static CB_CLUSTER_NODES_MAX])
 {
     for (size_t i = 0; i < m->me.roster.n; i++) {
         list[i] = members_for_replica(&m->me.roster.members[i]);
     }
-    c->members = list;
-    c->member_count = m->me.roster.n;
-    c->self = place_of(m, m->me.id);
-    c->election_ms = (unsigned)m->watch.election_ms;
-    c->applied = core_stored_applied(m->view.core);
-    c->appended = core_stored_appended(m->view.core);
+    struct replica_config c;
+    replica_config_default(&c);
+    c.members = list;
+    c.member_count = m->me.roster.n;
+    c.self = place_of(m, m->me.id);
+    c.election_ms = (unsigned)m->watch.election_ms;
+    c.applied = core_stored_applied(m->view.core);
+    c.appended = core_stored_appended(m->view.core);
+    return c;
 }
 
 void members_set_replica(struct members *m, struct replica *replica)

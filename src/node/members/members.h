@@ -54,10 +54,10 @@ struct core *members_create_core(struct members *m,
                                  const struct core_config *config,
                                  const struct core_env *env);
 void members_start(struct members *m);
-/* Fills in the members, and the marks of the core; `c` borrows `list`. */
-void members_replica_config(const struct members *m,
-                            struct replica_config *c,
-                            struct replica_member list[static CB_CLUSTER_NODES_MAX]);
+/* The defaults, with the members and the marks of the core; it borrows `list`. */
+struct replica_config
+members_replica_config(const struct members *m,
+                       struct replica_member list[static CB_CLUSTER_NODES_MAX]);
 /* For the core too. */
 void members_set_replica(struct members *m, struct replica *replica);
 /* Nothing is asked any more, and a change under way is answered. Before core_state_stop. */
