@@ -1,14 +1,14 @@
 #!/bin/bash
 # Does all that docs/OPERATIONS.md says, with the commands of the page, on machines with their own systemd: three hosts with mutual TLS
-# are set up, upgraded, and one is lost and replaced. Meanwhile three client libraries work on each host. None may see an error or
+# are set up, upgraded, and one is lost and replaced. Meanwhile client libraries work on each host. None may see an error or
 # connect again, and no job may be lost or done twice.
 #
 # usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
 PAGE=OPERATIONS.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+. "$ROOT/tests/package/workers.sh"
 
-declare -A NODE=([a]=n1 [b]=n2 [c]=n3 [d]=n4) WORKERS=() SOCKETS=()
-declare -A LIBRARIES=([beaneater.rb]=ruby [pheanstalk.php]=php [jackd.js]=node)
+declare -A NODE=([a]=n1 [b]=n2 [c]=n3 [d]=n4)
 
 # follow MACHINE SECTION NUMBER: that block of the page, with this machine's node in place of n1.
 follow()
@@ -25,62 +25,6 @@ copy_bundle()
 wait_whole()
 {
     on a 'until coolbeans status --survives 1; do sleep 0.2; done' >"$WORK/said"
-}
-
-# --- the clients ---
-
-sockets_of()
-{
-    find "/proc/${WORKERS[$1]}/fd" -lname 'socket:*' -printf '%l '
-}
-
-# Each gets on, and over the connection that it began with: some libraries would connect again without a word.
-check_workers()
-{
-    local name goal deadline=$((SECONDS + 60))
-    for name in "${!WORKERS[@]}"; do
-        goal=$(($(wc -l <"$WORK/$name.jobs") + 4))
-        until [ "$(wc -l <"$WORK/$name.jobs")" -ge "$goal" ]; do
-            kill -0 "${WORKERS[$name]}" && ((SECONDS < deadline)) || fail "$name has stopped: $(tail "$WORK/$name.jobs")"
-            sleep 0.05
-        done
-        [ "${SOCKETS[$name]:=$(sockets_of "$name")}" = "$(sockets_of "$name")" ] || fail "$name has connected again"
-    done
-}
-
-# They are programs of this machine, in the network of that one.
-start_workers()
-{
-    local file name
-    for file in "${!LIBRARIES[@]}"; do
-        name=$1-${file%.*}
-        touch "$WORK/$name.jobs"
-        NODE_PATH=$ROOT/tests/e2e/clients/node/node_modules nsenter -t "${PID[$1]}" -n setpriv --pdeathsig=KILL \
-            "${LIBRARIES[$file]}" "$ROOT/tests/package/workers/$file" "$name" "$WORK/$1.stop" >"$WORK/$name.jobs" 2>&1 </dev/null &
-        WORKERS[$name]=$!
-    done
-    check_workers
-}
-
-stop_workers()
-{
-    local file name
-    touch "$WORK/$1.stop"
-    for file in "${!LIBRARIES[@]}"; do
-        name=$1-${file%.*}
-        wait "${WORKERS[$name]}" || fail "$name has failed: $(tail "$WORK/$name.jobs")"
-        unset "WORKERS[$name]"
-    done
-}
-
-count_jobs()
-{
-    local count
-    ! grep -vE '^(put|done) ' "$WORK"/*.jobs || fail 'a client has complained'
-    diff <(sed -n 's/^put //p' "$WORK"/*.jobs | sort) <(sed -n 's/^done //p' "$WORK"/*.jobs | sort) >"$WORK/said"
-    count=$(cat "$WORK"/*.jobs | grep -c '^put')
-    expect "the cluster's count" "$(talk web 'stats\r\n')" "^total-jobs: $count$"
-    say "$count jobs, each done once; no client saw an error or connected again"
 }
 
 # --- what the page says ---
@@ -192,7 +136,6 @@ for host in a b c d web; do
 done
 machines_connect a b c d web
 set_up
-say 'MISSING: greenstalk, which neither Debian, npm nor conda-forge has; jackd works in its place'
 for host in a b c; do
     start_workers "$host"
 done
