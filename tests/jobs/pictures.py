@@ -33,7 +33,7 @@ def work(client, rounds):
                         client.delete(job)
             except Refused:
                 pass  # the tube is empty
-        time.sleep(0.4)
+        time.sleep(0.4)  # a pace, for the rates in the picture
 
 
 def main():

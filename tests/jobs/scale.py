@@ -65,7 +65,7 @@ def looking(options):
                         began, before = time.monotonic(), deletes(client)
                         if asks:
                             times[name].append(took_ms(ask))
-                        time.sleep(max(0, began + 1 - time.monotonic()))
+                        time.sleep(max(0, began + 1 - time.monotonic()))  # the rest of the period
                         rates[asks].append((deletes(client) - before) / (time.monotonic() - began))
     for name, ms in times.items():
         say(f"{name}: median {statistics.median(ms):.0f} ms, longest {max(ms):.0f} ms")
@@ -90,7 +90,7 @@ def clearing(options):
         with load(options, cluster, client) as beside:
             ms = took_ms(lambda: equal(tool.json("clear", "full", "--yes"), {"deleted": options.jobs}, "clear"))
         with load(options, cluster, client) as alone:
-            time.sleep(ms / 1000)
+            time.sleep(ms / 1000)  # for as long
     say(f"cleared in {ms / 1000:.1f} s; the longest wait was {longest_ms(beside):.0f} ms, without it {longest_ms(alone):.0f} ms")
     check(longest_ms(beside) <= WAIT_MS, f"a client waited for more than {WAIT_MS} ms")
 
