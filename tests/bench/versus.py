@@ -75,13 +75,14 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", type=pathlib.Path, required=True, help="the folder of the built programs")
     parser.add_argument("--commit", default=FIRST_RELEASE, help="what they are compared with")
+    parser.add_argument("--other", type=pathlib.Path, help="or programs that are built already")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=4)
     parser.add_argument("--least", type=float, default=0.0, help="the ratio of rates that is asked for")
     parser.add_argument("loads", nargs="*", metavar="LOAD", choices=[[], *LOADS], default=[])
     options = parser.parse_args()
     options.bin = options.bin.resolve()
-    builds = {"then": build(options.commit), "now": options.bin}
+    builds = {"then": options.other or build(options.commit), "now": options.bin}
     ratios = [compare(name, builds, options) for name in options.loads or LOADS]
     sys.exit(min(ratios) < options.least)
 
