@@ -1,12 +1,23 @@
 # A Debian with its own systemd, packages and network, in namespaces: sourced by lib.sh.
 # shellcheck shell=bash
 #
-# Each machine is a folder of $WORK and the pid of its systemd, ${PID[name]}; nothing outside of that folder is touched but a
-# control group of its own.
+# Each machine is a folder of $WORK and the pid of its systemd, ${PID[name]}; nothing outside of that folder is touched but
+# control groups of its own.
 declare -A PID=()
 declare -A ADDRESS=([a]=10.99.0.1 [b]=10.99.0.2 [c]=10.99.0.3 [d]=10.99.0.4 [web]=10.99.0.5)
-CGROUP=/sys/fs/cgroup/systemd
-[ -d "$CGROUP" ] || CGROUP=/sys/fs/cgroup
+
+# The control groups of this process, in each hierarchy that systemd manages. A machine needs its own below every one of them, or its
+# services would share a group with those of the same name elsewhere.
+own_cgroups()
+{
+    local controllers path top
+    while IFS=: read -r _ controllers path; do
+        top=/sys/fs/cgroup/${controllers#name=}
+        [ -n "$controllers" ] || [ ! -d "${top}unified" ] || top+=unified
+        [ "$controllers" = cpuset ] || [ ! -e "$top$path/cgroup.procs" ] || echo "$top$path"
+    done </proc/self/cgroup
+}
+mapfile -t CGROUPS < <(own_cgroups)
 
 # machine_image FILE PACKAGES...: a Debian of this release that has these, made once.
 machine_image()
@@ -53,10 +64,12 @@ machine_init()
 # machine_boot NAME: of the folder $WORK/NAME.
 machine_boot()
 {
-    local name=$1 group=$CGROUP/coolbeans-package-$$-$1 starter
-    mkdir -p "$group"
+    local name=$1 group starter
     (
-        echo "$BASHPID" >"$group/cgroup.procs"
+        for group in "${CGROUPS[@]}"; do
+            mkdir -p "$group/coolbeans-package-$$-$name"
+            echo "$BASHPID" >"$group/coolbeans-package-$$-$name/cgroup.procs"
+        done
         exec unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child \
             bash -c "$(declare -f machine_init); machine_init \"\$1\"" _ "$WORK/$name"
     ) >"$WORK/$name.log" 2>&1 </dev/null &
@@ -128,7 +141,7 @@ machines_end()
         kill -9 "$pid" 2>/dev/null || true
         wait "$pid" 2>/dev/null || true
     done
-    sleep 0.5
-    find "$CGROUP" -mindepth 1 -depth -path "$CGROUP/coolbeans-package-$$-*" -type d -exec rmdir {} + 2>/dev/null || true
+    sleep 0.5 # the kernel ends their processes after the first one
+    find "${CGROUPS[@]}" -mindepth 1 -depth -path "*/coolbeans-package-$$-*" -type d -exec rmdir {} + 2>/dev/null || true
 }
 STARTERS=()
