@@ -6,6 +6,7 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 option(CB_TESTS "Build the tests" ON)
 option(CB_WERROR "Treat warnings as errors (off for packagers)" ON)
+option(CB_LTO "Optimize the daemons as a whole (gcc; not in debug builds)" ON)
 option(CB_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 option(CB_COVERAGE "Instrument for coverage" OFF)
 set(CB_PROFILE "" CACHE STRING "gcc's profile of a run: write or use; scripts/tune does both")
@@ -38,7 +39,8 @@ else()
 endif()
 # The daemons are optimized as a whole (the property CB_WHOLE_PROGRAM). The objects have plain code too,
 # with which hundreds of tests link in no time.
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT CB_PROFILE STREQUAL "write")
+if(CB_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug"
+    AND NOT CB_PROFILE STREQUAL "write")
   add_compile_options(-flto -ffat-lto-objects)
   add_link_options($<IF:$<BOOL:$<TARGET_PROPERTY:CB_WHOLE_PROGRAM>>,-flto=auto,-fno-lto>)
 endif()
