@@ -1,6 +1,6 @@
 /* What an operation of the job state machine costs, and what a job weighs.
  *
- *   bench_jsm [JOBS]     (default 1,000,000)
+ *   bench_jsm [JOBS]     (in steps of 10,000; default 1,000,000)
  *
  * Fills a machine with ready jobs of 100 bytes, measuring put, then reserve + delete, at the start
  * (an empty queue) and at the end (a full one), and the anonymous memory of the process. */
@@ -106,6 +106,16 @@ static void ignore_del(void *data, struct cb_span key)
     *(uint64_t *)data += key.len;
 }
 
+/* As a node does five times a second: each checkpoint hashes all records that are not drained.
+ * Returns microseconds. */
+static double drain(uint64_t *bytes)
+{
+    struct jsm_record_sink sink = {.data = bytes, .put = ignore_put, .del = ignore_del};
+    double start = now_s();
+    jsm_drain(m, &sink);
+    return (now_s() - start) * 1e6;
+}
+
 int main(int argc, char **argv)
 {
     unsigned n = argc > 1 ? (unsigned)strtoul(argv[1], NULL, 10) : 1000000;
@@ -119,10 +129,17 @@ int main(int argc, char **argv)
 
     double base_mib = anonymous_mib();
     double put_empty = put(10000);
+    (void)drain(&(uint64_t){0});
     double cycle_empty = cycle(10000);
-    double put_all = put(n);
+    double put_all = 0, drain_all = 0;
+    uint64_t bytes = 0;
+    for (unsigned done = 0; done < n; done += 10000) {
+        put_all += put(10000) * 10000 / n;
+        drain_all += drain(&bytes) / n;
+    }
     double full_mib = anonymous_mib();
     double put_full = put(10000);
+    (void)drain(&(uint64_t){0});
     double cycle_full = cycle(10000);
     printf(
         "put:            %.2f us on an empty queue, %.2f us on %u jobs (mean of filling %.2f us)\n",
@@ -131,11 +148,7 @@ int main(int argc, char **argv)
            cycle_full, n);
     printf("memory:         %.0f bytes a job of 100 bytes\n",
            (full_mib - base_mib) * 1024 * 1024 / n);
-    uint64_t bytes = 0;
-    struct jsm_record_sink sink = {.data = &bytes, .put = ignore_put, .del = ignore_del};
-    double start = now_s();
-    jsm_drain(m, &sink);
-    printf("drain:          %.2f us a job, %.0f bytes stored a job\n", (now_s() - start) * 1e6 / n,
+    printf("drain:          %.2f us a job, %.0f bytes stored a job\n", drain_all,
            (double)bytes / n);
     jsm_destroy(m);
     return 0;
