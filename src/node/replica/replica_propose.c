@@ -43,6 +43,21 @@ static enum replica_propose_result refused(struct replica *r, int rv, struct raf
     return REPLICA_NOT_LEADER;
 }
 
+/* A follower that has missed one heartbeat is sent one message a heartbeat, until it confirms an
+ * entry: in a quiet group it is so however long it has been back. So the first entry after a pause
+ * goes to everybody at once. Not each entry: one that is really away would be sent all it lacks. */
+static int submit(struct replica *r, struct request *q, const struct raft_buffer *buf)
+{
+    uint64_t now_ms = replica_now_ms(r);
+    if (now_ms - r->proposed_ms >= r->config.heartbeat_ms) {
+        raft_set_heartbeat_timeout(&r->raft, 0);
+    }
+    r->proposed_ms = now_ms;
+    int rv = raft_apply(&r->raft, &q->apply, buf, 1, NULL);
+    raft_set_heartbeat_timeout(&r->raft, r->config.heartbeat_ms);
+    return rv;
+}
+
 enum replica_propose_result
 replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
 {
@@ -74,7 +89,7 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
     struct request *q = cb_calloc(1, sizeof *q);
     enum replica_propose_result result = REPLICA_PROPOSED;
     replica_enter(r);
-    int rv = raft_apply(&r->raft, &q->apply, &buf, 1, NULL);
+    int rv = submit(r, q, &buf);
     if (rv == 0) {
         /* Else libraft would keep `q` beyond the moment at which it is freed here. */
         CB_ASSERT(raft_state(&r->raft) == RAFT_LEADER && raft_last_applied(&r->raft) < index);

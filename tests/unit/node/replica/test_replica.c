@@ -99,6 +99,27 @@ static void an_entry_after_a_pause_does_not_wait(void **state)
     cluster_fini(&c);
 }
 
+/* The network was gone for some heartbeats, long ago, and nothing was written since. */
+static void an_entry_after_a_lost_heartbeat_does_not_wait(void **state)
+{
+    (void)state;
+    struct cluster c;
+    cluster_init(&c, 8);
+    struct member *leader = cluster_elect(&c);
+    cluster_write(&c, leader, 3);
+    for (uint64_t ms = 0; ms < 2ull * c.config.heartbeat_ms; ms++) {
+        cluster_run_until(&c, 5000, cluster_converged);
+        fake_cut_off(leader->node, true);
+        fake_world_run(c.world, 2ull * c.config.heartbeat_ms);
+        fake_cut_off(leader->node, false);
+        fake_world_run(c.world, 1000 + ms);
+        uint64_t begun = fake_now_ms(c.world);
+        cluster_write(&c, leader, 1);
+        assert_in_range(fake_now_ms(c.world) - begun, 0, 10);
+    }
+    cluster_fini(&c);
+}
+
 static void leadership_is_handed_over(void **state)
 {
     (void)state;
@@ -204,6 +225,7 @@ int main(void)
         cmocka_unit_test(the_backlog_is_bounded),
         cmocka_unit_test(a_new_leader_replaces_what_was_not_committed),
         cmocka_unit_test(an_entry_after_a_pause_does_not_wait),
+        cmocka_unit_test(an_entry_after_a_lost_heartbeat_does_not_wait),
         cmocka_unit_test(leadership_is_handed_over),
         cmocka_unit_test(a_restart_replays_what_is_not_stored),
         cmocka_unit_test(a_store_ahead_of_the_log_is_legal),
