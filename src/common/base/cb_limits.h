@@ -54,8 +54,9 @@
 #define CB_BATCH_SIZE_LARGE (256 * CB_KIB)
 #define CB_ENTRY_SIZE_MAX (CB_JOB_SIZE_MAX + 64 * CB_KIB)
 #define CB_ENTRY_COMMANDS_MAX 4096
-/* An entry that is not full waits while so many are on their way: each costs every node a write. */
-#define CB_ENTRIES_IN_FLIGHT_PARTIAL 1
+/* An entry that is not full waits while so many are on their way: each costs every node a write.
+ * With one, disks and processors take turns at being idle; a third gains nothing. */
+#define CB_ENTRIES_IN_FLIGHT_PARTIAL 2
 #define CB_ENTRIES_IN_FLIGHT_MAX 4 /* entries proposed and not yet applied */
 
 /* --- streams between proxy and node --- */

@@ -21,7 +21,7 @@ static bool has_requests(const struct engine *e)
     return e->link.next_send < engine_queue_next(&e->queue);
 }
 
-/* The leader makes one entry at a time of what is not much: a third small message would only wait
+/* The leader makes two entries at a time of what is not much: a third small message would only wait
  * there, so what gathers here meanwhile shares it. */
 static bool holds_back(const struct engine *e)
 {

@@ -89,7 +89,7 @@ static void none_is_counted_twice_or_not_at_all(void **state)
     r.conn = 2;
     m.conns = (struct wire_conns){2, 0, 0, 0};
     desk_send(&d, &a, &m);
-    assert_int_equal(d.n_log - d.n_applied, 1);
+    assert_int_equal(d.n_log - d.n_applied, 2);
     desk_apply(&d);
     assert_int_equal(d.n_log - d.n_applied, 1); /* the second one */
     static const struct wire_read q = {.read = 500, .conn = 1, .kind = WIRE_READ_STATS, .after = 1};
