@@ -29,6 +29,7 @@ struct rpc_stream {
     struct rpc_tag send;    /* SEND_MESSAGE */
     struct rpc_tag finish;  /* client: SEND_CLOSE; server: SEND_STATUS */
     struct rpc_tag close;   /* client: RECV_STATUS; server: RECV_CLOSE */
+    struct rpc_tag later;   /* none: the end of the turn, see receive_later */
     unsigned outstanding;
     bool receiving;
     bool sending;
@@ -282,6 +283,26 @@ static void handle_end_of_input(struct rpc_stream *s, bool ok)
     }
 }
 
+static void on_later(struct rpc_tag *tag, bool ok)
+{
+    (void)ok;
+    struct rpc_stream *s = CB_CONTAINER(tag, struct rpc_stream, later);
+    s->receiving = false;
+    receive_next(s);
+    tag_over(s);
+}
+
+/* Asking for a message makes gRPC 1.51 send a window update and wake the peer. What the last
+ * message has set off goes first. */
+static void receive_later(struct rpc_stream *s)
+{
+    if (!s->receiving) { /* on_message may have paused and resumed */
+        s->receiving = true;
+        s->outstanding++;
+        rpc_defer(s->rpc, &s->later);
+    }
+}
+
 static void on_receive(struct rpc_tag *tag, bool ok)
 {
     struct rpc_stream *s = CB_CONTAINER(tag, struct rpc_stream, receive);
@@ -290,7 +311,7 @@ static void on_receive(struct rpc_tag *tag, bool ok)
         handle_end_of_input(s, ok);
     } else if (!s->paused || s->silent || s->closed) {
         hand_over(s);
-        receive_next(s);
+        receive_later(s);
     }
     tag_over(s);
 }
@@ -344,6 +365,7 @@ struct rpc_stream *rpc_stream_open(struct rpc *rpc,
     grpc_metadata_array_init(&s->trailing);
     rpc_tag_init(&s->opened, on_opened);
     rpc_tag_init(&s->receive, on_receive);
+    rpc_tag_init(&s->later, on_later);
     rpc_tag_init(&s->send, on_send);
     rpc_tag_init(&s->finish, on_finish);
     rpc_tag_init(&s->close, on_close);
