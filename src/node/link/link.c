@@ -191,7 +191,7 @@ void link_flush(struct link *l)
         return;
     }
     CB_ASSERT(uv_idle_stop(&l->flush) == 0);
-    for (size_t i = 0; i < CB_LINK_PEERS_MAX; i++) {
+    for (size_t i = 0; i < CB_LINK_PEERS_MAX && !l->is_destroying; i++) { /* a callback may */
         if (l->peers[i].id != 0) {
             link_out_flush(&l->peers[i]);
         }

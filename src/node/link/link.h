@@ -95,7 +95,7 @@ const char *link_heard_from(const struct link *l, uint64_t id);
 
 /* What waits goes to the network before the loop sleeps, in one write for each member. This says
  * that the moment has come: for whoever knows where a turn of the loop ends. Callbacks of what is
- * lost may come. */
+ * sent or lost may come. */
 void link_flush(struct link *l);
 
 /* Why a connection was closed. X(name, what, what to do) */

@@ -86,6 +86,31 @@ static void fail(struct link_out *o, const char *why)
 
 /* --- writing --- */
 
+static void on_written(void *data, int status)
+{
+    struct link_out *o = data;
+    struct link *l = o->l;
+    bool sent = status == 0 && o->peer != NULL;
+    if (o->peer != NULL) {
+        o->peer->queued -= o->writing_size;
+    }
+    o->writing_size = 0;
+    struct cb_list *first;
+    while ((first = cb_list_first(&o->writing)) != NULL) {
+        uint64_t *count = sent ? &l->counters.frames_sent : &l->counters.sends_broken;
+        (*count)++;
+        link_waiting_end(CB_CONTAINER(first, struct link_waiting, link), sent);
+    }
+    if (o->peer == NULL) {
+        return;
+    }
+    if (status != 0) {
+        fail(o, uv_strerror(status));
+    } else if (!cb_list_is_empty(&o->peer->queue)) {
+        link_wake(l);
+    }
+}
+
 /* Hands everything that waits to the network. */
 static void write_queue(struct link_peer *p)
 {
@@ -112,9 +137,8 @@ static void write_queue(struct link_peer *p)
     o->idle_ticks = 0;
     int rv = link_stream_write(&o->stream, bufs, (unsigned)n);
     cb_free(bufs);
-    if (rv != 0) {
-        lose_all(p->l, &o->writing);
-        fail(o, uv_strerror(rv));
+    if (!o->stream.is_writing) {
+        on_written(o, rv);
     }
 }
 
@@ -129,42 +153,27 @@ void link_out_flush(struct link_peer *p)
     }
 }
 
-static void on_written(void *data, int status)
-{
-    struct link_out *o = data;
-    struct link *l = o->l;
-    bool sent = status == 0 && o->peer != NULL;
-    if (o->peer != NULL) {
-        o->peer->queued -= o->writing_size;
-    }
-    o->writing_size = 0;
-    struct cb_list *first;
-    while ((first = cb_list_first(&o->writing)) != NULL) {
-        uint64_t *count = sent ? &l->counters.frames_sent : &l->counters.sends_broken;
-        (*count)++;
-        link_waiting_end(CB_CONTAINER(first, struct link_waiting, link), sent);
-    }
-    if (o->peer == NULL) {
-        return;
-    }
-    if (status != 0) {
-        fail(o, uv_strerror(status));
-    } else {
-        link_wake(l);
-    }
-}
-
-struct link_travel link_travel_to(const struct link *l, uint64_t id)
+static const struct link_peer *connected(const struct link *l, uint64_t id)
 {
     for (size_t i = 0; i < CB_LINK_PEERS_MAX; i++) {
         const struct link_peer *p = &l->peers[i];
         if (p->id == id && p->out != NULL && p->out->is_connected) {
-            return (struct link_travel){.connection = p->out->stream.number,
-                                        .bytes =
-                                            p->queued + link_stream_travelling(&p->out->stream)};
+            return p;
         }
     }
-    return (struct link_travel){0};
+    return NULL;
+}
+
+uint64_t link_connection_to(const struct link *l, uint64_t id)
+{
+    const struct link_peer *p = connected(l, id);
+    return p == NULL ? 0 : p->out->stream.number;
+}
+
+size_t link_travelling_to(const struct link *l, uint64_t id)
+{
+    const struct link_peer *p = connected(l, id);
+    return p == NULL ? 0 : p->queued + link_stream_travelling(&p->out->stream);
 }
 
 size_t link_arriving_from(const struct link *l, uint64_t id)

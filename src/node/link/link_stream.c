@@ -193,23 +193,42 @@ static void encrypt_all(struct link_stream *s, const uv_buf_t *bufs, unsigned n)
     s->encrypted = cb_buf_take(tls_stream_output(s->tls));
 }
 
-int link_stream_write(struct link_stream *s, const uv_buf_t *bufs, unsigned n)
+/* Mostly the socket takes all. uv_write would cost an epoll_ctl and a turn of the loop even
+ * then. */
+static int write_bytes(struct link_stream *s, uv_buf_t *bufs, unsigned n)
 {
-    uv_buf_t encrypted;
-    CB_ASSERT(!s->is_writing);
-    if (s->tls != NULL) {
-        encrypt_all(s, bufs, n);
-        if (tls_stream_state(s->tls) == TLS_STREAM_FAILED) {
-            return UV_EPROTO;
-        }
-        encrypted = bytes_of(&s->encrypted);
-        bufs = &encrypted;
-        n = 1;
+    int rv = uv_try_write((uv_stream_t *)&s->tcp, bufs, n);
+    if (rv < 0 && rv != UV_EAGAIN) {
+        return rv;
     }
+    size_t taken = rv < 0 ? 0 : (size_t)rv;
+    for (; n > 0 && taken >= bufs->len; bufs++, n--) {
+        taken -= bufs->len;
+    }
+    if (n == 0) {
+        cb_buf_fini(&s->encrypted);
+        return 0;
+    }
+    bufs->base += taken;
+    bufs->len -= taken;
     s->write.data = s;
-    int rv = uv_write(&s->write, (uv_stream_t *)&s->tcp, bufs, n, on_written);
+    rv = uv_write(&s->write, (uv_stream_t *)&s->tcp, bufs, n, on_written);
     s->is_writing = rv == 0;
     return rv;
+}
+
+int link_stream_write(struct link_stream *s, uv_buf_t *bufs, unsigned n)
+{
+    CB_ASSERT(!s->is_writing);
+    if (s->tls == NULL) {
+        return write_bytes(s, bufs, n);
+    }
+    encrypt_all(s, bufs, n);
+    if (tls_stream_state(s->tls) == TLS_STREAM_FAILED) {
+        return UV_EPROTO;
+    }
+    uv_buf_t encrypted = bytes_of(&s->encrypted);
+    return write_bytes(s, &encrypted, 1);
 }
 
 size_t link_stream_travelling(const struct link_stream *s)

@@ -21,7 +21,7 @@
 struct link_stream_events {
     void (*opened)(void *data, int status);             /* NULL for one that is accepted */
     void (*received)(void *data, struct cb_span bytes); /* they live until the return */
-    void (*written)(void *data, int status);            /* once for each link_stream_write */
+    void (*written)(void *data, int status);            /* a write that had to wait is over */
     void (*ended)(void *data, int status);              /* UV_EOF: the other end has closed it */
     void (*closed)(void *data);
 };
@@ -48,9 +48,9 @@ CB_MUST_USE int link_stream_accept(struct link_stream *s,
                                    uv_loop_t *loop,
                                    uv_stream_t *listener,
                                    char from[static LINK_FROM_MAX]);
-/* One at a time. The bytes, not the array, live until `written`, which does not come when this
- * returns anything but 0. */
-CB_MUST_USE int link_stream_write(struct link_stream *s, const uv_buf_t *bufs, unsigned n);
+/* One at a time; the array is used up. When `is_writing` after it, the bytes live until `written`;
+ * else the write is over, and this is its result. */
+CB_MUST_USE int link_stream_write(struct link_stream *s, uv_buf_t *bufs, unsigned n);
 /* Bytes that the network has taken, and the other end's kernel has not. */
 size_t link_stream_travelling(const struct link_stream *s);
 const char *link_stream_strerror(const struct link_stream *s, int status);

@@ -6,12 +6,10 @@
 
 #include "node/link/link.h"
 
-struct link_travel {
-    uint64_t connection; /* no other ever has this number; 0: there is none now */
-    size_t bytes;        /* that were given to it, and that the member's host does not have yet */
-};
-
-struct link_travel link_travel_to(const struct link *l, uint64_t id);
+/* No other connection ever has this number; 0: there is none now. */
+uint64_t link_connection_to(const struct link *l, uint64_t id);
+/* Bytes that were given to it, and that the member's host does not have yet. Asks the kernel. */
+size_t link_travelling_to(const struct link *l, uint64_t id);
 /* Bytes that have come from that member of a frame which is not whole. */
 size_t link_arriving_from(const struct link *l, uint64_t id);
 

@@ -78,11 +78,10 @@ count_travelling(struct replica_net *n, const struct raft_message *m, bool *have
     if (s->member != m->server_id || s->term != a->term || s->last <= a->prev_log_index) {
         return 0;
     }
-    struct link_travel t = link_travel_to(n->link, m->server_id);
-    if (t.connection == 0 || t.connection != s->connection) {
+    if (s->connection == 0 || s->connection != link_connection_to(n->link, m->server_id)) {
         return 0;
     }
-    *have_arrived = t.bytes < TRAVELS_MIN;
+    *have_arrived = link_travelling_to(n->link, m->server_id) < TRAVELS_MIN;
     if (!*have_arrived) {
         s->answer_by_ms = uv_now(n->loop) + ANSWER_MS;
     } else if (uv_now(n->loop) >= s->answer_by_ms) {
@@ -98,7 +97,7 @@ static void note_sent(struct replica_net *n, const struct raft_message *m)
     struct replica_net_sent *s = sent_to(n, m->server_id);
     *s = (struct replica_net_sent){
         .member = m->server_id,
-        .connection = link_travel_to(n->link, m->server_id).connection,
+        .connection = link_connection_to(n->link, m->server_id),
         .term = a->term,
         .last = a->prev_log_index + a->n_entries,
         .answer_by_ms = s->answer_by_ms,

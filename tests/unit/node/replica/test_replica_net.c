@@ -308,7 +308,7 @@ static void what_travels_is_not_sent_again(void **state)
     struct replica_net *net = &p->m[0].net;
     struct replica_net_sent *sent = &net->sent[CB_RAFT_CONF_MAX - 1];
     assert_true(sent->member == 2 && sent->answer_by_ms > 0);
-    run_until(p, link_travel_to(net->link, 2).bytes == 0);
+    run_until(p, link_travelling_to(net->link, 2) == 0);
     m.append_entries.n_entries = 1;
     for (unsigned is_late = 0; is_late < 2; is_late++) {
         sent->answer_by_ms = uv_now(&p->loop) + 1 - is_late;
