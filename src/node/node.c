@@ -157,7 +157,7 @@ static void set_core_timer(void *data, enum core_timer which, uint64_t at_ns)
 static void start_work(void *data, void (*run)(void *arg), void (*done)(void *arg), void *arg)
 {
     struct node *n = data;
-    loop_work(&n->loop, run, done, arg);
+    loop_work(&n->loop, "worker", run, done, arg);
 }
 
 static void on_serving(void *data, bool serving)

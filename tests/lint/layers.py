@@ -38,7 +38,7 @@ MAY_SEE = {
     # The glue: each owns one library.
     "node/store": BASE + ["common/sys"],
     "node/link": BASE + ["common/sys", "common/tls"],
-    "node/log": BASE + ["common/metrics", "common/sys"],
+    "node/log": BASE + ["common/metrics", "common/sys", "node/loop"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log"],
     "node/roster": BASE + ["common/sys"],
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],

@@ -1,4 +1,4 @@
 cb_library(nd_log
   SOURCES log.c log_files.c log_old.c log_open.c log_record.c log_scrub.c log_uv.c log_vote.c
   LINK cb_base cb_sys
-  PRIVATE PkgConfig::UV)
+  PRIVATE nd_loop PkgConfig::UV)

@@ -25,6 +25,7 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_trace.h"
 #include "node/log/log_record.h"
+#include "node/loop/loop.h"
 
 #define QUEUE_LENGTH 64
 /* A new file is written in such pieces, each synced: an entry that comes meanwhile waits for one
@@ -243,35 +244,9 @@ static int op_remove(struct log_disk *base, const char *name)
 
 /* ---- other threads ---- */
 
-struct job {
-    uv_work_t work;
-    void (*run)(void *arg);
-    void (*done)(void *arg);
-    void *arg;
-};
-
-static void on_run(uv_work_t *work)
-{
-    struct job *j = work->data;
-    uint64_t begun_ns = uv_hrtime();
-    j->run(j->arg);
-    cb_trace("log-file", uv_hrtime() - begun_ns);
-}
-
-static void on_ran(uv_work_t *work, int status)
-{
-    struct job j = *(struct job *)work->data;
-    CB_ASSERT(status == 0); /* nobody cancels it */
-    cb_free(work->data);
-    j.done(j.arg);
-}
-
 static void op_work(struct log_disk *base, void (*run)(void *), void (*done)(void *), void *arg)
 {
-    struct job *j = cb_calloc(1, sizeof *j);
-    *j = (struct job){.run = run, .done = done, .arg = arg};
-    j->work.data = j;
-    CB_ASSERT(uv_queue_work(of(base)->loop, &j->work, on_run, on_ran) == 0);
+    loop_work(of(base)->loop, "log-file", run, done, arg);
 }
 
 static void finish_write(struct log_disk *d, struct log_write *w, int error)

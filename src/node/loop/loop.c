@@ -41,6 +41,7 @@ void loop_timer_set(struct loop_timer *t, uint64_t at_ns)
 
 struct work {
     uv_work_t uv;
+    const char *step;
     void (*run)(void *arg);
     void (*done)(void *arg);
     void *arg;
@@ -51,7 +52,7 @@ static void run_work(uv_work_t *uv)
     const struct work *w = uv->data;
     uint64_t begun_ns = uv_hrtime();
     w->run(w->arg);
-    cb_trace("worker", uv_hrtime() - begun_ns); /* parts of a state, and bodies from the disk */
+    cb_trace(w->step, uv_hrtime() - begun_ns);
 }
 
 static void on_work_done(uv_work_t *uv, int status)
@@ -62,10 +63,11 @@ static void on_work_done(uv_work_t *uv, int status)
     cb_free(w);
 }
 
-void loop_work(uv_loop_t *loop, void (*run)(void *arg), void (*done)(void *arg), void *arg)
+void loop_work(
+    uv_loop_t *loop, const char *step, void (*run)(void *arg), void (*done)(void *arg), void *arg)
 {
     struct work *w = cb_calloc(1, sizeof(*w));
-    *w = (struct work){.run = run, .done = done, .arg = arg};
+    *w = (struct work){.step = step, .run = run, .done = done, .arg = arg};
     w->uv.data = w;
     CB_ASSERT(uv_queue_work(loop, &w->uv, run_work, on_work_done) == 0);
 }

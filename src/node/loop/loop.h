@@ -1,4 +1,4 @@
-/* What the core and the members want of time and threads, made of libuv.
+/* What the core, the members and the log want of time and threads, made of libuv.
  *
  * Owns:     nothing: a timer lies in its caller's memory, for as long as the loop lives.
  * Threads:  the loop's.
@@ -29,7 +29,8 @@ void loop_timer_init(struct loop_timer *t, uv_loop_t *loop);
 /* Replaces the last moment. */
 void loop_timer_set(struct loop_timer *t, uint64_t at_ns);
 
-/* `run(arg)` on another thread, then `done(arg)` on the loop's. */
-void loop_work(uv_loop_t *loop, void (*run)(void *arg), void (*done)(void *arg), void *arg);
+/* `run(arg)` on another thread, then `done(arg)` on the loop's. `step` names it in the trace. */
+void loop_work(
+    uv_loop_t *loop, const char *step, void (*run)(void *arg), void (*done)(void *arg), void *arg);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "node/store/store_page.h"
 
 /* What precedes each key and value in the run; never leaves the process. */
 struct op_head {
@@ -71,12 +72,7 @@ static int key_compare(const struct store_op *a, const struct store_op *b)
     if (a->prefix != b->prefix) {
         return a->prefix < b->prefix ? -1 : 1;
     }
-    size_t len = a->key.len < b->key.len ? a->key.len : b->key.len;
-    int order = memcmp(a->key.ptr, b->key.ptr, len);
-    if (order != 0 || a->key.len == b->key.len) {
-        return order;
-    }
-    return a->key.len < b->key.len ? -1 : 1;
+    return store_page_compare(a->key, b->key);
 }
 
 static int op_compare(const void *pa, const void *pb)

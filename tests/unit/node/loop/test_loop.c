@@ -53,7 +53,7 @@ static void work_runs_elsewhere_and_ends_here(void **state)
 {
     (void)state;
     uv_thread_t self = uv_thread_self(), threads[2] = {self};
-    loop_work(uv_default_loop(), run, done, threads);
+    loop_work(uv_default_loop(), "test", run, done, threads);
     uv_run(uv_default_loop(), UV_RUN_DEFAULT);
     assert_false(uv_thread_equal(&threads[0], &self));
     assert_true(uv_thread_equal(&threads[1], &self));
