@@ -319,6 +319,11 @@ static void no_del(void *data, struct cb_span key)
     (void)key;
 }
 
+static size_t line_len(const struct jsm *m)
+{
+    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->sheddable)) / sizeof(uint64_t);
+}
+
 static void the_line_does_not_grow_with_jobs_that_are_gone(void **state)
 {
     (void)state;
@@ -331,15 +336,10 @@ static void the_line_does_not_grow_with_jobs_that_are_gone(void **state)
         command(&p, (struct jsm_command){.op = JSM_OP_DELETE, .id = id});
         ack(&p);
         jsm_drain(p.m, &nowhere);
-        assert_true(cb_buf_len(&p.m->sheddable) / sizeof(uint64_t) <= JSM_SHED_SLACK + 3);
+        assert_true(line_len(p.m) <= JSM_SHED_SLACK + 3);
     }
     assert_int_equal(p.m->n_listed, 0);
     end(&p);
-}
-
-static size_t line_len(const struct jsm *m)
-{
-    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->sheddable)) / sizeof(uint64_t);
 }
 
 static void a_long_line_is_sifted_in_steps_and_keeps_its_order(void **state)
