@@ -1,12 +1,10 @@
 #!/usr/bin/env python3
 """How often each process copies and hashes the body of a job that is put, stored, reserved and deleted: no more than its cap."""
 
-import os
 import pathlib
 import re
 import shutil
 import sys
-import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
@@ -30,18 +28,15 @@ def passes(options):
     counting = options.bin.parent / "bench/passes"
     shutil.copy(options.bin / "coolbeans", counting)  # it starts the daemons that lie beside it
     options.bin = counting
-    with tempfile.TemporaryDirectory() as settings:
-        pathlib.Path(settings, "node.conf").write_text("scrub = 0\n")
-        os.environ["CONFIGURATION_DIRECTORY"] = settings
-        with Cluster(options, "passes") as c, Client(c.listen) as client:
-            jobs = [client.put(BODY) for _ in range(JOBS)]
-            until("stored jobs", 60, lambda: all(stored_bytes(c, name) > JOBS * len(BODY) for name in c.nodes()))
-            for job in jobs:
-                client.reserve()
-                client.delete(job)
-            c.wait_whole()
-            roles = {**dict.fromkeys(c.nodes(), "follower"), c.leader(): "leader", "p1": "proxy"}
-            logs = [(role, (c.dir / f"{name}.log").read_text()) for name, role in roles.items()]
+    with Cluster(options, "passes", settings={"node.conf": "scrub = 0\n"}) as c, Client(c.listen) as client:
+        jobs = [client.put(BODY) for _ in range(JOBS)]
+        until("stored jobs", 60, lambda: all(stored_bytes(c, name) > JOBS * len(BODY) for name in c.nodes()))
+        for job in jobs:
+            client.reserve()
+            client.delete(job)
+        c.wait_whole()
+        roles = {**dict.fromkeys(c.nodes(), "follower"), c.leader(): "leader", "p1": "proxy"}
+        logs = [(role, (c.dir / f"{name}.log").read_text()) for name, role in roles.items()]
     for role, log in logs:
         for kind, cap in CAPS[role].items():
             times = sum(map(int, re.findall(rf"^passed {kind} (\d+)", log, re.M))) / JOBS / len(BODY)

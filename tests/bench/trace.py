@@ -9,15 +9,10 @@ they taken as long at another moment. A step that the slow ones meet far more of
 """
 
 import bisect
-import collections
 import concurrent.futures
-import datetime
 import itertools
-import os
 import pathlib
-import re
 import sys
-import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
@@ -25,9 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import generator  # noqa: E402
 from lib import testing  # noqa: E402
 from lib.beanstalk import Client  # noqa: E402
-from lib.cluster import Cluster  # noqa: E402
-
-SLOW_STEP = re.compile(r"^trace\.slow time=(\S+) .*step=(\S+) us=(\d+)", re.M)
+from lib.cluster import TRACING, Cluster  # noqa: E402
 
 
 def probe(cluster, load):
@@ -40,17 +33,6 @@ def probe(cluster, load):
             puts.append((begun, time.time()))
             time.sleep(0.005)  # it is to be no load itself
     return puts
-
-
-def steps(cluster, since):
-    """{kind: [(begin, end)]}"""
-    found = collections.defaultdict(list)
-    for log in cluster.dir.glob("*.log"):
-        for when, step, us in SLOW_STEP.findall(log.read_text()):
-            end = datetime.datetime.fromisoformat(when).timestamp()
-            if end > since:
-                found[f"proxy {step}" if log.name.startswith("p") else step].append((end - int(us) / 1e6, end))
-    return found
 
 
 def share_that_met(puts, spans):
@@ -75,16 +57,12 @@ def main():
     p.add_argument("--seconds", type=int, default=20)
     options = testing.parse(p)
     testing.end_by_sigterm()
-    with tempfile.TemporaryDirectory() as settings, concurrent.futures.ThreadPoolExecutor() as pool:
-        for name in "node.conf", "proxy.conf":
-            pathlib.Path(settings, name).write_text("log-level = debug\n")
-        os.environ["CONFIGURATION_DIRECTORY"] = settings
-        with Cluster(options, "trace") as cluster:
-            load = pool.submit(generator.run, options.bin, cluster.listen, "cycle", "--rate", options.rate, "--body", options.body,
-                               "-t", options.seconds, "--keep", timeout=options.seconds + 60)
-            puts = probe(cluster, load)
-            generator.show(load.result())
-            show(puts, steps(cluster, puts[0][0]))
+    with concurrent.futures.ThreadPoolExecutor() as pool, Cluster(options, "trace", settings=TRACING) as cluster:
+        load = pool.submit(generator.run, options.bin, cluster.listen, "cycle", "--rate", options.rate, "--body", options.body,
+                           "-t", options.seconds, "--keep", timeout=options.seconds + 60)
+        puts = probe(cluster, load)
+        generator.show(load.result())
+        show(puts, cluster.slow_steps(puts[0][0]))
 
 
 if __name__ == "__main__":

@@ -4,6 +4,8 @@
         client = Client(c.listen)
 """
 
+import collections
+import datetime
 import json
 import os
 import pathlib
@@ -22,6 +24,9 @@ from lib.testing import Failure, check, say, until
 # What a sanitizer or a failed assertion writes.
 REPORT = re.compile(r"ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error|BUG:|SUMMARY: \w+Sanitizer")
 LOG_TAIL = 15
+# With these settings the daemons log each step that took long (src/common/sys/cb_trace.h).
+TRACING = {"node.conf": "log-level = debug\n", "proxy.conf": "log-level = debug\n"}
+SLOW_STEP = re.compile(r"^trace\.slow time=(\S+) .*step=(\S+) us=(\d+)", re.M)
 
 
 # Below the kernel's range for outgoing connections, so that none takes a port while its daemon is down, and
@@ -66,13 +71,19 @@ def command_of(process):
 
 
 class Cluster:
-    def __init__(self, options, name, nodes=3, proxies=1):
+    def __init__(self, options, name, nodes=3, proxies=1, settings=None):
+        """`settings`: {name: text} of the daemons' configuration files."""
         self.tool = options.bin / "coolbeans"
         self.keep = options.keep
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix=name + "-", dir=options.work))
         self.listen = f"127.0.0.1:{free_port()}"
         self.node_count, self.proxy_count = nodes, proxies
         self.guard = None
+        self.environment = None
+        if settings:
+            self.environment = {**os.environ, "CONFIGURATION_DIRECTORY": str(self.dir)}
+            for file, text in settings.items():
+                (self.dir / file).write_text(text)
 
     # ---- life ----
 
@@ -127,10 +138,21 @@ class Cluster:
             lines = path.read_text(errors="replace").splitlines()
             print(f"--- {path.name}, the last of {len(lines)} lines", *lines[-LOG_TAIL:], sep="\n", flush=True)
 
+    def slow_steps(self, since=0):
+        """With TRACING: {kind: [(begin, end)]}, by time.time()."""
+        found = collections.defaultdict(list)
+        for log in self.dir.glob("*.log"):
+            for when, step, us in SLOW_STEP.findall(log.read_text()):
+                end = datetime.datetime.fromisoformat(when).timestamp()
+                if end > since:
+                    found[f"proxy {step}" if log.name.startswith("p") else step].append((end - int(us) / 1e6, end))
+        return found
+
     # ---- the tool ----
 
     def run(self, *words, timeout=60, codes=(0,)):
-        run = subprocess.run([self.tool, *map(str, words)], capture_output=True, text=True, timeout=timeout, check=False)
+        run = subprocess.run([self.tool, *map(str, words)], capture_output=True, text=True, timeout=timeout, check=False,
+                             env=self.environment)
         check(run.returncode in codes,
               f"coolbeans {' '.join(map(str, words))}: exit {run.returncode}\n{run.stdout}{run.stderr}")
         return run.stdout

@@ -316,6 +316,7 @@ static void a_flush_sends_what_waits(void **state)
     link_flush(r->m[0].link);
     assert_int_equal(recv(fd, bytes, sizeof bytes, MSG_DONTWAIT),
                      2 * (LINK_FRAME_HEADER_SIZE + strlen("poke")));
+    assert_int_equal(r->m[0].sent_ok, 3); /* without another turn of the loop */
     close(fd);
     close(listener);
 }
