@@ -36,7 +36,7 @@ struct under_way {
     struct fake_log_disk *disk;
     struct log_write *write; /* the log's */
     struct log_write io;     /* ours, with a copy of the bytes */
-    int error;
+    bool has_landed;         /* at a crash, whole or in part */
 };
 
 static struct fake_log_disk *of(struct log_disk *base)
@@ -333,36 +333,55 @@ static void undo_changes(struct fake_log_disk *d)
 }
 
 /* Sectors reach the disk one by one; what counts may lie in those that did. */
-static void tear(struct fake_log_disk *d, const struct under_way *u)
+static void tear(struct fake_log_disk *d, struct under_way *u)
 {
     for (size_t at = 0; at < u->io.bytes.len; at += SECTOR) {
         if (cb_rng_chance(&d->rng, 1, 2)) {
             store(u->io.file, u->io.offset + at, cb_span(u->io.bytes.ptr + at, SECTOR));
         }
     }
-    const struct cb_buf *data = &u->io.file->data;
-    size_t end = (size_t)u->io.offset + u->io.bytes.len;
-    if (cb_buf_len(data) >= end &&
-        memcmp(data->base + data->start + u->io.offset, u->io.bytes.ptr, u->io.bytes.len) == 0) {
-        tell(d, u->io.bytes, false);
-    } else {
-        d->torn++;
+    u->has_landed = true;
+}
+
+/* What a reader will find in its place, once all writes have landed. A record may be whole though
+ * its write is not: only its padding is missing, or the next record. */
+static void tell_what_is_left(struct fake_log_disk *d, const struct under_way *u)
+{
+    struct cb_span file = cb_buf_span(&u->io.file->data);
+    struct cb_span left = CB_SPAN_NULL;
+    if (file.len > u->io.offset) {
+        size_t len = file.len - (size_t)u->io.offset;
+        left = cb_span(file.ptr + u->io.offset, len < u->io.bytes.len ? len : u->io.bytes.len);
+        tell(d, left, false);
+    }
+    d->torn += !cb_span_eq(left, u->io.bytes);
+}
+
+static void cut_writes_off(struct fake_log_disk *d)
+{
+    CB_LIST_FOREACH(it, &d->writes)
+    {
+        struct under_way *u = CB_CONTAINER(it, struct under_way, link);
+        if (d->crash_keeps > 0 && cb_rng_chance(&d->rng, d->crash_keeps, 1000)) {
+            store(u->io.file, u->io.offset, u->io.bytes);
+            u->has_landed = true;
+        } else if (d->crash_keeps > 0 && cb_rng_chance(&d->rng, 1, 2)) {
+            tear(d, u);
+        }
+    }
+    CB_LIST_FOREACH_SAFE(it, tmp, &d->writes)
+    {
+        struct under_way *u = CB_CONTAINER(it, struct under_way, link);
+        if (u->has_landed) {
+            tell_what_is_left(d, u);
+        }
+        drop_write(u);
     }
 }
 
 void fake_log_disk_crash(struct fake_log_disk *d)
 {
-    CB_LIST_FOREACH_SAFE(it, tmp, &d->writes)
-    {
-        struct under_way *u = CB_CONTAINER(it, struct under_way, link);
-        if (d->crash_keeps > 0 && cb_rng_chance(&d->rng, d->crash_keeps, 1000)) {
-            store(u->io.file, u->io.offset, u->io.bytes);
-            tell(d, u->io.bytes, false);
-        } else if (d->crash_keeps > 0 && cb_rng_chance(&d->rng, 1, 2)) {
-            tear(d, u);
-        }
-        drop_write(u);
-    }
+    cut_writes_off(d);
     if (d->last_file != NULL && d->crash_forgets > 0 &&
         cb_rng_chance(&d->rng, d->crash_forgets, 1000)) {
         static const uint8_t nothing[LOG_BLOCK];

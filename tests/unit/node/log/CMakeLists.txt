@@ -1,5 +1,6 @@
 set(disk ${CB_TESTS_DIR}/support/fake_log_disk.c)
 
+cb_test(test_fake_log_disk SOURCES test_fake_log_disk.c ${disk} LINK nd_log cb_sys cb_base)
 cb_test(test_log SOURCES test_log.c ${disk} LINK nd_log cb_sys cb_base)
 cb_test(test_log_old SOURCES test_log_old.c ${disk} LINK nd_log cb_sys cb_base)
 cb_test(test_log_open SOURCES test_log_open.c ${disk} LINK nd_log cb_sys cb_base)
