@@ -129,6 +129,8 @@ static const struct wire_field status_fields[] = {
     [25] = WIRE_FIELD(wire_status, is_judged),
     [26] = WIRE_FIELD(wire_status, survives),
     [27] = WIRE_GROWING(wire_status, proxies, CB_SESSIONS_MAX, proxy),
+    [28] = WIRE_SPAN(wire_status, problem, CB_WAITS_TEXT_MAX),
+    [29] = WIRE_SPAN(wire_status, trouble, CB_WAITS_TEXT_MAX),
 };
 static const struct wire_table status = WIRE_TABLE(status_reply, status_fields, NULL);
 

@@ -75,6 +75,7 @@ struct wire_status {
     uint32_t level, level_max;
     bool is_judged;
     uint32_t survives;
+    struct cb_span problem, trouble; /* each at most CB_WAITS_TEXT_MAX */
     struct wire_status_counter *counters;
     uint32_t n_counters, cap_counters;
     struct wire_proxy *proxies;

@@ -125,6 +125,8 @@ void report_status(struct report *r, struct wire_status *out)
     out->leader = s.view.leader_id;
     out->commit = s.commit_index;
     out->wall_ms = cb_clock_wall_ns(r->clock) / CB_NS_PER_MS;
+    const char *trouble = report_trouble(r);
+    out->trouble = cb_span_str(trouble != NULL ? trouble : "");
     out->waits = cb_span_str(waits_for_room(r));
     fill_core(r->core, out);
     fill_members(r, &s, out);

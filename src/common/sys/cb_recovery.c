@@ -1,0 +1,32 @@
+#include "common/sys/cb_recovery.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static char advice[CB_RECOVERY_MAX] =
+    "Keep the data directory. Use another member's directory, or restore a backup";
+
+void cb_recovery_set(const struct cb_recovery_member *member)
+{
+    const char *dir = member->data_dir;
+    const char *peer = member->peer != NULL ? member->peer : "OTHER_MEMBER:PORT";
+    pthread_mutex_lock(&lock);
+    (void)snprintf(advice, sizeof(advice),
+                   "Keep %s: it may hold the last copy of the jobs. If other members have quorum "
+                   "('coolbeans status'), move it aside, start this node with '--join %s' in place "
+                   "of --cluster, and run 'coolbeans replace %s %s=%s'. Otherwise run 'coolbeans "
+                   "recover --data-dir %s', or restore a backup",
+                   dir, peer, member->name, member->name, member->address, dir);
+    pthread_mutex_unlock(&lock);
+}
+
+const char *cb_recovery_advice(void)
+{
+    static _Thread_local char copy[CB_RECOVERY_MAX];
+    pthread_mutex_lock(&lock);
+    memcpy(copy, advice, sizeof(copy));
+    pthread_mutex_unlock(&lock);
+    return copy;
+}
