@@ -87,6 +87,7 @@ static const struct wire_field proxy_fields[] = {
     [10] = WIRE_FIELD(wire_proxy, certificate_expires_s),
     [11] = WIRE_LIST(wire_proxy, stale, n_stale, .table = NULL),
     [12] = WIRE_FIELD(wire_proxy, host),
+    [13] = WIRE_FIELD(wire_proxy, certificate_renew_by_s),
 };
 static const struct wire_table proxy = WIRE_TABLE(proxy, proxy_fields, NULL);
 

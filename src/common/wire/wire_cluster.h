@@ -42,7 +42,7 @@ struct wire_proxy {
     bool is_draining;
     uint32_t clients, clients_limit;
     uint64_t memory_bytes, memory_limit_bytes;
-    uint64_t certificate_expires_s;
+    uint64_t certificate_expires_s, certificate_renew_by_s;
     char stale[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     uint32_t n_stale;
     char host[CB_NODE_NAME_MAX + 1];
