@@ -11,6 +11,7 @@
 struct state {
     struct mem_table records;
     struct store_meta meta;
+    uint64_t file_bytes; /* peak size of the records since the last compaction */
 };
 
 struct store_mem_disk {
@@ -37,8 +38,9 @@ struct mem_store {
     struct cb_list queue;
     size_t pending_bytes;
     uint64_t queued_index;
-    struct filling *filling; /* NULL: none */
-    atomic_uint copies;      /* that are open; they may be closed on other threads */
+    struct filling *filling;  /* NULL: none */
+    atomic_uint copies;       /* that are open; they may be closed on other threads */
+    struct store_usage usage; /* without the sizes */
 };
 
 /* The store's own numbers, from what is there. */
@@ -46,6 +48,9 @@ static void count_records(struct state *st)
 {
     st->meta.record_count = st->records.n;
     st->meta.record_sum = st->records.sum;
+    if (st->records.bytes > st->file_bytes) {
+        st->file_bytes = st->records.bytes;
+    }
 }
 
 struct store_mem_disk *store_mem_disk_create(const char *cluster)
@@ -100,6 +105,39 @@ static void drop(struct mem_store *s, struct cb_list *span)
         s->pending_bytes -= store_batch_bytes(b);
         cb_list_remove(it);
         store_batch_destroy(b);
+    }
+}
+
+static void mem_usage(struct store *base, struct store_usage *out)
+{
+    const struct state *st = &of(base)->disk->present;
+    *out = of(base)->usage;
+    out->file_bytes = st->file_bytes;
+    out->live_bytes = st->records.bytes;
+    out->reusable_bytes = st->file_bytes - st->records.bytes;
+}
+
+static void mem_compact(struct store *base)
+{
+    of(base)->usage.is_compacting = true;
+}
+
+static void mem_compact_cancel(struct store *base)
+{
+    struct store_usage *usage = &of(base)->usage;
+    usage->compactions_failed += usage->is_compacting;
+    usage->is_compacting = false;
+}
+
+void store_mem_finish_compaction(struct store *base)
+{
+    struct mem_store *s = of(base);
+    if (s->disk->is_full || s->disk->has_incoming || s->filling != NULL) {
+        mem_compact_cancel(base);
+    } else if (s->usage.is_compacting) {
+        s->disk->present.file_bytes = s->disk->present.records.bytes;
+        s->usage.compactions++;
+        s->usage.is_compacting = false;
     }
 }
 
@@ -323,6 +361,7 @@ static void mem_discard_incoming(struct store *base)
 static enum store_result mem_incoming_begin(struct store *base, struct store_error *err)
 {
     struct mem_store *s = of(base);
+    mem_compact_cancel(base);
     mem_discard_incoming(base);
     if (s->disk->is_full) {
         return store_fail(err, STORE_FULL, "no room for an incoming state");
@@ -338,6 +377,7 @@ static enum store_result finish_filling(struct mem_store *s, struct store_error 
     if (st->meta.record_count != st->records.n || st->meta.record_sum != st->records.sum) {
         return store_fail(err, STORE_BAD_DUMP, "the dump does not hold the records of its header");
     }
+    count_records(st);
     s->disk->incoming = *st;
     s->disk->has_incoming = true;
     *st = (struct state){0};
@@ -464,6 +504,9 @@ static const struct store_ops mem_ops = {
     .swap = mem_swap,
     .discard_incoming = mem_discard_incoming,
     .close = mem_close,
+    .usage = mem_usage,
+    .compact = mem_compact,
+    .compact_cancel = mem_compact_cancel,
 };
 
 struct store *store_mem_open(const struct store_mem_options *options)

@@ -32,6 +32,9 @@ struct store_mem_options {
 struct store *store_mem_open(const struct store_mem_options *options);
 /* Makes the oldest batches durable, at most `n_max`, as one commit; returns how many. */
 size_t store_mem_step(struct store *s, size_t n_max);
+/* Ends a running compaction, which otherwise runs until it is cancelled. It fails if the disk is
+ * full or there is an incoming state. */
+void store_mem_finish_compaction(struct store *s);
 /* The end of a store as by kill -9: what was queued is gone, and an incoming state that is not
  * whole. */
 void store_mem_crash(struct store *s);

@@ -48,6 +48,7 @@ static void insert(struct mem_table *t, struct cb_span key, struct cb_span value
     t->records[at] = (struct mem_record){.key = copy_of(key), .value = copy_of(value)};
     t->records[at].checksum = store_record_checksum(key, value);
     t->sum += t->records[at].checksum;
+    t->bytes += key.len + value.len;
     t->n++;
 }
 
@@ -59,6 +60,7 @@ void mem_table_put(struct mem_table *t, struct cb_span key, struct cb_span value
         return;
     }
     cb_free(r->value.ptr);
+    t->bytes = t->bytes - r->value.len + value.len;
     r->value = copy_of(value);
     t->sum -= r->checksum;
     r->checksum = store_record_checksum(key, value);
@@ -74,6 +76,7 @@ void mem_table_del(struct mem_table *t, struct cb_span key)
     cb_free(r->key.ptr);
     cb_free(r->value.ptr);
     t->sum -= r->checksum;
+    t->bytes -= r->key.len + r->value.len;
     size_t at = (size_t)(r - t->records);
     memmove(r, r + 1, (t->n - at - 1) * sizeof(*r));
     t->n--;

@@ -28,7 +28,8 @@ struct mem_table {
     struct mem_record *records;
     size_t n;
     size_t cap;
-    uint64_t sum; /* of the checksums */
+    uint64_t sum;   /* of the checksums */
+    uint64_t bytes; /* of keys and values */
 };
 
 static inline struct cb_span mem_span(struct mem_blob b)

@@ -33,6 +33,21 @@ bool store_is_full(struct store *s)
     return s->ops->is_full(s);
 }
 
+void store_usage(struct store *s, struct store_usage *out)
+{
+    s->ops->usage(s, out);
+}
+
+void store_compact(struct store *s)
+{
+    s->ops->compact(s);
+}
+
+void store_compact_cancel(struct store *s)
+{
+    s->ops->compact_cancel(s);
+}
+
 struct loading {
     store_record_fn fn;
     void *data;

@@ -31,6 +31,15 @@
 struct store;
 struct store_copy;
 
+struct store_usage {
+    uint64_t file_bytes;     /* allocated on disk, without a compaction's or incoming database */
+    uint64_t live_bytes;     /* about what a compacted copy would take */
+    uint64_t reusable_bytes; /* free pages that a value of any size can use and no reader holds */
+    uint64_t compactions;    /* finished since the store was opened */
+    uint64_t compactions_failed; /* failed or cancelled */
+    bool is_compacting;
+};
+
 /* Gets every record in the order of its key (memcmp); borrowed for the call. False stops. */
 typedef bool (*store_record_fn)(void *data, struct cb_span key, struct cb_span value);
 /* Gets the value of the i-th key, borrowed for the call; not `is_there`: it has none. */
@@ -80,6 +89,9 @@ struct store_ops {
     enum store_result (*swap)(struct store *s, struct store_error *err);
     void (*discard_incoming)(struct store *s);
     void (*close)(struct store *s);
+    void (*usage)(struct store *s, struct store_usage *out);
+    void (*compact)(struct store *s);
+    void (*compact_cancel)(struct store *s);
 };
 
 /* The first member of every implementation. */
@@ -117,6 +129,18 @@ void store_durable(struct store *s, struct store_meta *out);
 size_t store_pending_bytes(struct store *s);
 /* True while commits wait for room on the disk. */
 bool store_is_full(struct store *s);
+
+/* --- disk space: any thread; these calls never wait for the disk --- */
+
+/* The sizes are at most about a second old. */
+void store_usage(struct store *s, struct store_usage *out);
+/* Starts to rewrite the database without its free pages, unless a compaction is running. Commits
+ * and reads continue. It needs `live_bytes` of free disk. It fails if it or a commit lacks disk
+ * space, or if there is an incoming state. `is_compacting` is true from this call until one of the
+ * two counters increases. An open copy keeps the old file allocated until it is closed. */
+void store_compact(struct store *s);
+/* Asks a running compaction to stop and free its space. One in its last step still finishes. */
+void store_compact_cancel(struct store *s);
 
 /* --- reading --- */
 

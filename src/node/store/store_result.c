@@ -28,6 +28,8 @@ const char *store_result_name(enum store_result result)
         return "full";
     case STORE_MAP_FULL:
         return "map-full";
+    case STORE_DENIED:
+        return "denied";
     case STORE_IO:
         return "io";
     }

@@ -18,6 +18,7 @@ enum store_result {
     STORE_BAD_DUMP,       /* a dump that is cut short, damaged, or not one */
     STORE_FULL,           /* no room on the disk, or in the map */
     STORE_MAP_FULL,       /* internal to a commit: the latter; no call of store.h gives it */
+    STORE_DENIED,         /* this user may not read or write a file */
     STORE_IO,             /* any other refusal of the system */
 };
 
