@@ -35,7 +35,7 @@ def the_state(options):
         check(any(True for _ in places_of(file, MARK)), "the page cache has the changed bytes: this shows nothing")
         equal(node.process.wait(FOUND_S), 1, "exit status")
         said = node.log.read_text()
-        for word in ["/state/db", "does not match its checksum on the disk", "rebuild this node under a new id"]:
+        for word in ["/state/db", "does not match its checksum on the disk", "restore a backup"]:
             check(word in said, f"it does not say {word!r}: {said[-2000:]}")
         equal(c.peek(job), (job, body), "the job, from the others")
 

@@ -4,7 +4,7 @@
 #include "common/base/cb_mem.h"
 #include "node/store/store_env_internal.h"
 
-#define BULK_TXN_BYTES (32 * CB_MIB) /* bounds the memory of a transaction */
+#define BULK_TXN_BYTES (4 * CB_MIB) /* bounds the memory of a transaction */
 
 struct store_bulk {
     struct store_env *e;
@@ -79,13 +79,13 @@ enum store_result store_bulk_append(struct store_bulk *b,
                                 err);
     }
     uint64_t checksum = store_record_checksum(key, value);
-    rc = store_env_put(b->cursor, key, value, checksum, MDB_APPEND);
+    rc = store_env_put_record(b->e, b->cursor, key, value, checksum, MDB_APPEND);
     if (rc == MDB_KEYEXIST) {
         return store_fail(err, STORE_BAD_DUMP, "the records of the dump are out of order");
     }
     b->count++;
     b->sum += checksum;
-    b->txn_bytes += key.len + value.len;
+    b->txn_bytes += key.len + value.len + STORE_RECORD_OVERHEAD;
     return store_env_result(b->e, store_env_write_error(b->e, rc), "write the incoming state", err);
 }
 

@@ -20,8 +20,10 @@ static enum store_result
 io_error(const struct store_dir *d, const char *name, const char *what, struct store_error *err)
 {
     int code = errno;
-    enum store_result result = code == ENOSPC || code == EDQUOT ? STORE_FULL : STORE_IO;
-    return store_fail(err, result, "%s/%s: cannot %s: %s", d->path, name, what, strerror(code));
+    char *path = store_dir_join(d, name);
+    enum store_result result = store_fail_errno(err, code, path, what);
+    cb_free(path);
+    return result;
 }
 
 void store_dir_step(const struct store_dir *d, const char *step)
@@ -85,11 +87,9 @@ enum store_result store_dir_open(struct store_dir *d, const char *path, struct s
     d->lock_fd = -1;
     enum store_result result;
     if (make_top(path) != 0) {
-        result =
-            store_fail(err, STORE_IO, "cannot create the directory %s: %s", path, strerror(errno));
+        result = store_fail_errno(err, errno, path, "create the directory");
     } else if ((d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
-        result =
-            store_fail(err, STORE_IO, "cannot open the directory %s: %s", path, strerror(errno));
+        result = store_fail_errno(err, errno, path, "open the directory");
     } else {
         result = take_lock(d, err);
     }
@@ -229,8 +229,7 @@ store_dir_peek_identity(const char *dir, struct store_identity *out, struct stor
     } else if (errno == ENOENT) {
         result = store_fail(err, STORE_NOT_FOUND, "%s is not there", dir);
     } else {
-        result =
-            store_fail(err, STORE_IO, "cannot open the directory %s: %s", dir, strerror(errno));
+        result = store_fail_errno(err, errno, dir, "open the directory");
     }
     store_dir_close(&d);
     return result;
@@ -281,7 +280,8 @@ char *store_dir_join(const struct store_dir *d, const char *name)
 bool store_dir_has(const struct store_dir *d, const char *name)
 {
     struct stat st;
-    return fstatat(d->fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
+    /* An I/O error must not look like lost data; the next access reports it. */
+    return fstatat(d->fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
 }
 
 enum store_result

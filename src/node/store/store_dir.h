@@ -5,12 +5,13 @@
  *     db/        the database
  *     db.new/    one that is coming in, or is being created; swapped in when it is whole
  *     db.old/    the one before a swap; goes at once
+ *     db.compact/  the copy that a compaction is writing; a start always removes it
  *
  * A swap is two renames: db -> db.old, db.new -> db. Whatever moment the machine stops at, what is
  * there says which came last (store_lmdb_open.c).
  *
  * Owns:     the lock and the paths.
- * Threads:  one at a time.
+ * Threads:  one at a time for each name in the directory.
  * Errors:   store_result. */
 #ifndef CB_NODE_STORE_STORE_DIR_H
 #define CB_NODE_STORE_STORE_DIR_H
@@ -24,6 +25,7 @@
 #define STORE_DB "db"
 #define STORE_DB_NEW "db.new"
 #define STORE_DB_OLD "db.old"
+#define STORE_DB_COMPACT "db.compact"
 
 struct store_dir {
     char *path;

@@ -47,6 +47,9 @@ store_env_result(const struct store_env *e, int rc, const char *what, struct sto
     case MDB_BAD_TXN: /* every failed call ends its transaction here: LMDB met damage on its own */
         result = STORE_CORRUPT;
         break;
+    case EACCES:
+    case EPERM:
+        return store_fail_errno(err, rc, e->path, what);
     case MDB_VERSION_MISMATCH:
         result = STORE_NEWER_FORMAT;
         break;
@@ -151,7 +154,7 @@ int store_env_write_error(const struct store_env *e, int rc)
 static void on_lmdb_assert(MDB_env *env, const char *what)
 {
     const struct store_env *e = mdb_env_get_userctx(env);
-    cb_die("database %s is damaged (%s): rebuild this node under a new id", e->path, what);
+    cb_die("database %s is damaged (%s). %s", e->path, what, cb_recovery_advice());
 }
 
 /* NOTLS: a read transaction belongs to its caller, not to the thread. NOLOCK: see store_env.h. */
@@ -203,6 +206,7 @@ static int extend_file(struct store_env *e)
     (void)mdb_env_info(e->env, &info); /* these fail only without an environment */
     (void)mdb_env_stat(e->env, &stat_);
     (void)mdb_env_get_fd(e->env, &fd);
+    e->page_size = stat_.ms_psize;
     if (fstat(fd, &st) != 0) {
         return errno;
     }
@@ -275,19 +279,22 @@ check_file(const struct store_env *e, size_t map_size, bool is_ours, struct stor
     if (snprintf(file, sizeof(file), "%s/data.mdb", e->path) >= (int)sizeof(file)) {
         return store_fail(err, STORE_IO, "%s: the path is too long", e->path);
     }
-    int fd = open(file, O_RDONLY | O_CLOEXEC);
+    int fd = open(file, O_RDWR | O_CLOEXEC); /* as LMDB will, whose error names no file */
     if (fd < 0) {
-        enum store_result result = errno == ENOENT ? STORE_CORRUPT : STORE_IO;
-        return store_fail(err, result, "%s: %s", file, strerror(errno));
+        return errno == ENOENT ? store_fail(err, STORE_CORRUPT, "%s: %s", file, strerror(errno))
+                               : store_fail_errno(err, errno, file, "open it");
     }
+    errno = 0;
     uint32_t page_size = size_of_roots(fd);
     enum store_result result = STORE_OK;
-    if (page_size == 0) {
+    if (page_size == 0 && errno != 0) {
+        result = store_fail_errno(err, errno, file, "read it");
+    } else if (page_size == 0) {
         result = store_fail(err, STORE_CORRUPT, "%s is no database any more", file);
     } else if (!is_ours) {
         result = store_free_check(fd, page_size, map_size, file, err);
     }
-    (void)close(fd); /* opened for reading */
+    (void)close(fd); /* never written */
     return result;
 }
 
@@ -324,6 +331,12 @@ enum store_result store_env_open(const char *path,
     }
     *out = e;
     return STORE_OK;
+}
+
+void store_env_set_path(struct store_env *e, const char *path)
+{
+    cb_free(e->path);
+    e->path = cb_strdup(path);
 }
 
 struct store_env *store_env_ref(struct store_env *e)

@@ -1,4 +1,5 @@
-/* One LMDB database: two tables, "records" and "node" (the meta record and the local values).
+/* One LMDB database: two tables, "records" and "node" (the meta record, the local values, and the
+ * chunks of large values: store_env_value.c).
  *
  * A stored value is u64 checksum (store_record_checksum), then the value. The meta record carries
  * the number of records and the sum of their checksums, kept up to date by each commit: with them a
@@ -32,6 +33,9 @@
 
 #include "node/store/store.h"
 
+/* About what a stored record takes beside its key and value. */
+#define STORE_RECORD_OVERHEAD 18
+
 struct store_env;
 
 enum store_env_mode {
@@ -53,6 +57,11 @@ CB_MUST_USE enum store_result store_env_open(const char *path,
                                              struct store_error *err);
 struct store_env *store_env_ref(struct store_env *e);
 void store_env_unref(struct store_env *e);
+/* Call after its directory was renamed, while no other thread uses it. */
+void store_env_set_path(struct store_env *e, const char *path);
+/* LMDB keeps the page buffers of its largest transaction until it is closed. This reopens it to free
+ * them. Returns false, and does nothing, while a transaction is open. */
+bool store_env_trim(struct store_env *e);
 
 CB_MUST_USE enum store_result
 store_env_meta(struct store_env *e, struct store_meta *out, struct store_error *err);
@@ -70,7 +79,7 @@ CB_MUST_USE enum store_result store_env_walk_open(struct store_env *e,
 CB_MUST_USE enum store_result store_env_walk_enter(struct store_env_walk *w,
                                                    struct store_error *err);
 void store_env_walk_leave(struct store_env_walk *w);
-/* The next one, borrowed until the leave; STORE_NOT_FOUND after the last one, when their number and
+/* The next one, borrowed until the next call; STORE_NOT_FOUND after the last one, when their number and
  * sum are those of the meta record. After anything but STORE_OK only the close may follow. */
 CB_MUST_USE enum store_result store_env_walk_next(struct store_env_walk *w,
                                                   struct cb_span *key,
@@ -84,6 +93,13 @@ CB_MUST_USE enum store_result store_env_scan(struct store_env *e,
                                              void *data,
                                              struct store_meta *meta,
                                              struct store_error *err);
+/* The verified records whose keys are above `after` (empty: all). `after` is not used once `fn` has
+ * been called. STORE_STOPPED, without a message, if `fn` stops it. */
+CB_MUST_USE enum store_result store_env_scan_after(struct store_env *e,
+                                                   struct cb_span after,
+                                                   store_record_fn fn,
+                                                   void *data,
+                                                   struct store_error *err);
 CB_MUST_USE enum store_result store_env_read(struct store_env *e,
                                              struct cb_span key,
                                              struct cb_buf *out,
@@ -107,6 +123,8 @@ struct store_env_room {
     uint64_t map_size;
     uint64_t bytes;      /* that it can still take before its map is full, whatever the disk has */
     uint64_t free_pages; /* of these, those for which the file need not grow */
+    uint64_t file_bytes; /* allocated on disk */
+    uint64_t live_bytes; /* in the pages of the tables */
     bool is_held;        /* there will be more when a reader has ended */
 };
 

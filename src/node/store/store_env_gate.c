@@ -64,13 +64,24 @@ static void replace(struct store_env *e)
     mdb_env_close(e->env);
     int rc = store_env_connect(e, STORE_ENV_FILLED);
     if (rc != 0) {
-        cb_die("%s: cannot open the database again after the disk was full: %s: check the disk, "
+        cb_die("%s: cannot open the database again: %s: check the disk, "
                "then start the node again",
                e->path, mdb_strerror(rc));
     }
     e->generation++;
     e->is_reopening = false;
     must(pthread_cond_broadcast(&e->changed));
+}
+
+bool store_env_trim(struct store_env *e)
+{
+    must(pthread_mutex_lock(&e->mu));
+    bool is_unused = e->n_inside == 0 && !e->is_reopening && cb_list_is_empty(&e->walks);
+    if (is_unused) {
+        replace(e);
+    }
+    must(pthread_mutex_unlock(&e->mu));
+    return is_unused;
 }
 
 int store_env_begin(struct store_env *e, unsigned flags, MDB_txn **txn)

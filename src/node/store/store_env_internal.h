@@ -21,10 +21,11 @@ struct store_env {
     size_t map_size;
     struct store_locks locks;
     atomic_uint refs;
-    /* These three stay as they are between store_env_enter and store_env_leave. */
+    /* These four stay as they are between store_env_enter and store_env_leave. */
     MDB_env *env;
     MDB_dbi records;
     MDB_dbi node;
+    size_t page_size;
     pthread_mutex_t mu; /* guards all below */
     pthread_cond_t changed;
     unsigned n_inside;    /* calls between enter and leave */
@@ -97,5 +98,33 @@ int store_env_put_meta(struct store_env *e, MDB_txn *txn, const struct store_met
 /* What a failed write really was. The last write that a full disk takes is a short one, which LMDB
  * reports as EIO: then it is ENOSPC. The transaction is written anew as a whole. */
 int store_env_write_error(const struct store_env *e, int rc);
+
+/* ---- store_env_value.c ---- */
+
+struct store_env_value {
+    struct cb_span bytes; /* in the map, or in `joined` */
+    uint64_t checksum;
+    struct cb_buf joined; /* reused by the next call; the caller frees it */
+};
+
+/* Reads and verifies a record's value, plain or in chunks. Returns false if it is damaged. */
+bool store_env_open_record(struct store_env *e,
+                           MDB_txn *txn,
+                           struct cb_span key,
+                           MDB_val stored,
+                           struct store_env_value *out);
+/* Whether `stored` is an undamaged reference to chunks. */
+bool store_env_is_reference(struct cb_span key, MDB_val stored);
+/* As store_env_put, but splits a large value. `cursor` belongs to the table "records". */
+int store_env_put_record(struct store_env *e,
+                         MDB_cursor *cursor,
+                         struct cb_span key,
+                         struct cb_span value,
+                         uint64_t checksum,
+                         unsigned flags);
+/* Call before a record is replaced or deleted: deletes its chunks and reports its checksum. Returns
+ * an LMDB code. */
+int store_env_drop_value(
+    struct store_env *e, MDB_txn *txn, struct cb_span key, MDB_val stored, uint64_t *checksum);
 
 #endif

@@ -65,43 +65,94 @@ enum store_result store_env_scan(struct store_env *e,
     return result;
 }
 
+static enum store_result give_after(struct store_env *e,
+                                    MDB_cursor *cursor,
+                                    struct cb_span after,
+                                    store_record_fn fn,
+                                    void *data,
+                                    struct store_error *err)
+{
+    struct store_env_value value = {0};
+    enum store_result result = STORE_OK;
+    MDB_val k = store_val(after);
+    MDB_val v;
+    int rc = mdb_cursor_get(cursor, &k, &v, after.len > 0 ? MDB_SET_RANGE : MDB_FIRST);
+    if (rc == 0 && cb_span_eq(store_span(k), after)) {
+        rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT);
+    }
+    while (rc == 0 && result == STORE_OK) {
+        if (!store_env_open_record(e, mdb_cursor_txn(cursor), store_span(k), v, &value)) {
+            result = store_env_corrupt(e, store_span(k), "does not match its checksum", err);
+        } else if (!fn(data, store_span(k), value.bytes)) {
+            result = STORE_STOPPED;
+        } else {
+            rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT);
+        }
+    }
+    cb_buf_fini(&value.joined);
+    return rc == 0 || rc == MDB_NOTFOUND ? result
+                                         : store_env_result(e, rc, "read the records", err);
+}
+
+enum store_result store_env_scan_after(struct store_env *e,
+                                       struct cb_span after,
+                                       store_record_fn fn,
+                                       void *data,
+                                       struct store_error *err)
+{
+    MDB_txn *txn;
+    MDB_cursor *cursor;
+    enum store_result result = store_env_begin_read(e, &txn, err);
+    if (result != STORE_OK) {
+        return result;
+    }
+    result =
+        store_env_result(e, mdb_cursor_open(txn, e->records, &cursor), "read the records", err);
+    if (result == STORE_OK) {
+        result = give_after(e, cursor, after, fn, data, err);
+        mdb_cursor_close(cursor);
+    }
+    store_env_end_read(e, txn);
+    return result;
+}
+
 /* Verified, borrowed until the end of the transaction. */
 static enum store_result get_value(struct store_env *e,
                                    MDB_txn *txn,
                                    MDB_dbi dbi,
                                    struct cb_span key,
-                                   struct cb_span *value,
+                                   struct store_env_value *value,
                                    struct store_error *err)
 {
     MDB_val k = store_val(key);
     MDB_val v;
-    uint64_t checksum;
     int rc = mdb_get(txn, dbi, &k, &v);
     if (rc != 0) {
         return store_env_result(e, rc, "read a record", err);
     }
-    if (!store_env_open_value(key, v, value, &checksum)) {
+    if (!store_env_open_record(e, txn, key, v, value)) {
         return store_env_corrupt(e, key, "does not match its checksum", err);
     }
     return STORE_OK;
 }
 
 static enum store_result read_value(struct store_env *e,
-                                    MDB_dbi dbi,
+                                    const MDB_dbi *dbi,
                                     struct cb_span key,
                                     struct cb_buf *out,
                                     struct store_error *err)
 {
     MDB_txn *txn;
-    struct cb_span value;
+    struct store_env_value value = {0};
     enum store_result result = store_env_begin_read(e, &txn, err);
     if (result != STORE_OK) {
         return result;
     }
-    result = get_value(e, txn, dbi, key, &value, err);
+    result = get_value(e, txn, *dbi, key, &value, err);
     if (result == STORE_OK) {
-        cb_buf_append(out, value.ptr, value.len);
+        cb_buf_append(out, value.bytes.ptr, value.bytes.len);
     }
+    cb_buf_fini(&value.joined);
     store_env_end_read(e, txn);
     return result;
 }
@@ -118,14 +169,16 @@ enum store_result store_env_read_many(struct store_env *e,
     if (result != STORE_OK) {
         return result;
     }
+    struct store_env_value value = {0};
     for (size_t i = 0; i < n && result == STORE_OK; i++) {
-        struct cb_span value = CB_SPAN_NULL;
+        value.bytes = CB_SPAN_NULL;
         result = get_value(e, txn, e->records, keys[i], &value, err);
         if (result == STORE_OK || result == STORE_NOT_FOUND) {
-            fn(data, i, result == STORE_OK, value);
+            fn(data, i, result == STORE_OK, value.bytes);
             result = STORE_OK;
         }
     }
+    cb_buf_fini(&value.joined);
     store_env_end_read(e, txn);
     return result;
 }
@@ -133,7 +186,7 @@ enum store_result store_env_read_many(struct store_env *e,
 enum store_result
 store_env_read(struct store_env *e, struct cb_span key, struct cb_buf *out, struct store_error *err)
 {
-    return read_value(e, e->records, key, out, err);
+    return read_value(e, &e->records, key, out, err);
 }
 
 enum store_result store_env_get_local(struct store_env *e,
@@ -143,7 +196,7 @@ enum store_result store_env_get_local(struct store_env *e,
 {
     struct cb_buf key = CB_BUF_NULL;
     cb_buf_printf(&key, STORE_LOCAL_PREFIX "%s", name);
-    enum store_result result = read_value(e, e->node, cb_buf_span(&key), out, err);
+    enum store_result result = read_value(e, &e->node, cb_buf_span(&key), out, err);
     cb_buf_fini(&key);
     return result;
 }

@@ -1,6 +1,7 @@
 /* The room that is left for the database: behind its last page, and in pages that are free. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/base/cb_bytes.h"
 #include "node/store/store_env_internal.h"
@@ -43,6 +44,23 @@ static uint64_t count_free(struct store_env *e, MDB_txn *txn, bool *is_held)
     return count;
 }
 
+static uint64_t table_bytes(MDB_txn *txn, MDB_dbi table)
+{
+    MDB_stat s;
+    if (mdb_stat(txn, table, &s) != 0) {
+        return 0;
+    }
+    return (s.ms_branch_pages + s.ms_leaf_pages + s.ms_overflow_pages) * (uint64_t)s.ms_psize;
+}
+
+static uint64_t allocated_bytes(struct store_env *e)
+{
+    struct stat st;
+    int fd;
+    (void)mdb_env_get_fd(e->env, &fd);
+    return fstat(fd, &st) == 0 ? (uint64_t)st.st_blocks * S_BLKSIZE : 0;
+}
+
 void store_env_room(struct store_env *e, struct store_env_room *out)
 {
     MDB_txn *txn;
@@ -58,5 +76,7 @@ void store_env_room(struct store_env *e, struct store_env_room *out)
     out->free_pages = count_free(e, txn, &out->is_held) * stat.ms_psize;
     out->bytes = info.me_mapsize - (info.me_last_pgno + 1) * (uint64_t)stat.ms_psize;
     out->bytes += out->free_pages;
+    out->file_bytes = allocated_bytes(e);
+    out->live_bytes = table_bytes(txn, e->records) + table_bytes(txn, e->node);
     store_env_end_read(e, txn);
 }

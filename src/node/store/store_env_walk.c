@@ -14,6 +14,7 @@ struct store_env_walk {
     uint64_t expected_sum;
     uint64_t count;
     uint64_t sum;
+    struct store_env_value value;
     size_t last_len; /* 0: no key yet */
     uint8_t last[CB_STORE_KEY_MAX];
 };
@@ -99,6 +100,7 @@ void store_env_walk_close(struct store_env_walk *w)
     cb_list_remove(&w->link);
     (void)pthread_mutex_unlock(&e->mu);
     store_env_leave(e);
+    cb_buf_fini(&w->value.joined);
     cb_free(w);
 }
 
@@ -116,18 +118,18 @@ static enum store_result verify(struct store_env_walk *w,
                                 struct cb_span *value,
                                 struct store_error *err)
 {
-    uint64_t checksum;
     if (key.len == 0 || key.len > CB_STORE_KEY_MAX) {
         return store_env_corrupt(w->e, CB_SPAN_NULL, "has an impossible length", err);
     }
     if (!key_is_next(w, key)) {
         return store_env_corrupt(w->e, key, "is out of order", err);
     }
-    if (!store_env_open_value(key, stored, value, &checksum)) {
+    if (!store_env_open_record(w->e, w->txn, key, stored, &w->value)) {
         return store_env_corrupt(w->e, key, "does not match its checksum", err);
     }
     w->count++;
-    w->sum += checksum;
+    w->sum += w->value.checksum;
+    *value = w->value.bytes;
     return STORE_OK;
 }
 

@@ -5,38 +5,24 @@
 #include "common/base/cb_limits.h"
 #include "node/store/store_env_internal.h"
 
-/* The checksum that is stored with `key`, 0 when there is no such record; an LMDB code. */
-static int old_checksum(MDB_cursor *cursor, struct cb_span key, uint64_t *checksum, bool *exists)
+static int
+apply_op(struct store_env *e, MDB_cursor *cursor, const struct store_op *op, uint64_t *sum)
 {
-    MDB_val k = store_val(key);
+    MDB_val k = store_val(op->key);
     MDB_val v;
+    uint64_t old = 0;
     int rc = mdb_cursor_get(cursor, &k, &v, MDB_SET);
-    *checksum = 0;
-    *exists = rc == 0;
-    if (rc == MDB_NOTFOUND) {
-        return 0;
+    bool exists = rc == 0;
+    if (exists) {
+        rc = store_env_drop_value(e, mdb_cursor_txn(cursor), op->key, v, &old);
     }
-    if (rc == 0) {
-        struct cb_reader r;
-        cb_reader_init(&r, store_span(v));
-        *checksum = cb_get_u64(&r);
-        return r.failed ? MDB_CORRUPTED : 0;
-    }
-    return rc;
-}
-
-static int apply_op(MDB_cursor *cursor, const struct store_op *op, uint64_t *sum)
-{
-    uint64_t old;
-    bool exists;
-    int rc = old_checksum(cursor, op->key, &old, &exists);
-    if (rc != 0) {
+    if (rc != 0 && rc != MDB_NOTFOUND) {
         return rc;
     }
     if (op->is_put) {
         uint64_t checksum = store_record_checksum(op->key, op->value);
         *sum += checksum - old;
-        return store_env_put(cursor, op->key, op->value, checksum, 0);
+        return store_env_put_record(e, cursor, op->key, op->value, checksum, 0);
     }
     *sum -= old;
     return exists ? mdb_cursor_del(cursor, 0) : 0;
@@ -50,7 +36,7 @@ static int apply_ops(struct store_env *e, MDB_txn *txn, const struct store_merge
         return rc;
     }
     for (size_t i = 0; i < m->n_ops && rc == 0; i++) {
-        rc = apply_op(cursor, &m->ops[i], sum);
+        rc = apply_op(e, cursor, &m->ops[i], sum);
     }
     mdb_cursor_close(cursor);
     return rc;

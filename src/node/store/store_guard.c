@@ -39,9 +39,9 @@ void store_guard_begin(struct store_guard *g, const char *dir)
 {
     (void)snprintf(g->sentence, /* cut if it is too long: it is for people */
                    sizeof(g->sentence),
-                   "fatal: the database in %s is damaged: reading it faults; rebuild "
-                   "this node under a new id\n",
-                   dir);
+                   "fatal: the database in %s is damaged: reading it faults. If the "
+                   "kernel log shows I/O errors, repair the disk first. %s\n",
+                   dir, cb_recovery_advice());
     g->outer = innermost;
     (void)pthread_mutex_lock(&mu); /* fails on a bug only, which the sanitizers see */
     if (n_guards == 0) {

@@ -14,9 +14,11 @@
 
 #include <limits.h>
 
+#include "common/sys/cb_recovery.h"
+
 struct store_guard {
-    const struct store_guard *outer; /* of this thread; NULL: none */
-    char sentence[PATH_MAX + 256];   /* made beforehand: a handler may not format */
+    const struct store_guard *outer;                 /* of this thread; NULL: none */
+    char sentence[PATH_MAX + 256 + CB_RECOVERY_MAX]; /* made beforehand: a handler may not format */
 };
 
 /* `dir` is named in the sentence; it is copied. */

@@ -77,6 +77,41 @@ void store_lmdb_space(struct store *base, struct store_lmdb_space *out)
     lmdb_unlock(s);
 }
 
+static void lmdb_usage(struct store *base, struct store_usage *out)
+{
+    struct lmdb_store *s = lmdb_of(base);
+    lmdb_lock(s);
+    *out = (struct store_usage){
+        .file_bytes = s->room.file_bytes,
+        .live_bytes = s->room.live_bytes,
+        .reusable_bytes = s->room.free_pages,
+        .compactions = s->compactions,
+        .compactions_failed = s->compactions_failed,
+        .is_compacting = s->compact != COMPACT_NONE,
+    };
+    lmdb_unlock(s);
+}
+
+static void move_compaction(struct lmdb_store *s, enum lmdb_compact from, enum lmdb_compact to)
+{
+    lmdb_lock(s);
+    if (s->compact == from) {
+        s->compact = to;
+        (void)pthread_cond_signal(&s->wake);
+    }
+    lmdb_unlock(s);
+}
+
+static void lmdb_compact(struct store *base)
+{
+    move_compaction(lmdb_of(base), COMPACT_NONE, COMPACT_RUNNING);
+}
+
+static void lmdb_compact_cancel(struct store *base)
+{
+    move_compaction(lmdb_of(base), COMPACT_RUNNING, COMPACT_CANCELLED);
+}
+
 static enum store_result lmdb_load(struct store *base,
                                    store_record_fn fn,
                                    void *data,
@@ -123,9 +158,10 @@ static enum store_result lmdb_read_many(struct store *base,
 static enum store_result
 lmdb_set_local(struct store *base, const char *name, struct cb_span value, struct store_error *err)
 {
-    struct store_env *e = lmdb_env_take(lmdb_of(base));
-    enum store_result result = store_env_set_local(e, name, value, err);
-    store_env_unref(e);
+    struct lmdb_store *s = lmdb_of(base);
+    (void)pthread_mutex_lock(&s->swap_mu);
+    enum store_result result = store_env_set_local(s->env, name, value, err);
+    (void)pthread_mutex_unlock(&s->swap_mu);
     return result;
 }
 
@@ -179,6 +215,9 @@ static const struct store_ops lmdb_ops = {
     .swap = lmdb_swap,
     .discard_incoming = lmdb_discard_incoming,
     .close = lmdb_close,
+    .usage = lmdb_usage,
+    .compact = lmdb_compact,
+    .compact_cancel = lmdb_compact_cancel,
 };
 
 static enum store_result
@@ -211,6 +250,7 @@ store_lmdb_open(const struct store_lmdb_options *o, struct store **out, struct s
     s->dir.on_step = o->on_step;
     s->dir.step_data = o->step_data;
     cb_list_init(&s->queue);
+    cb_list_init(&s->closed_copies);
     enum store_result result = store_dir_open(&s->dir, o->dir, err);
     if (result != STORE_OK) {
         cb_free(s->cluster);

@@ -1,6 +1,6 @@
 /* The store that lies on disk, in LMDB (design D6): production's implementation of store.h.
  *
- * One thread of its own writes. It takes all batches that are queued, merges them, and commits them
+ * One thread of its own writes. It takes queued batches up to a limit, merges them, and commits them
  * in one transaction with the last one's meta record; while that runs, the next ones gather. When
  * the disk is full the same batch, with what came since, is tried again every second, with a log
  * line; since a merge nets out records that were put and deleted meanwhile, and deletes need less
@@ -47,6 +47,7 @@ store_lmdb_identity(const char *dir, struct store_identity *out, struct store_er
  * STORE_WRONG_IDENTITY  it belongs to another node or cluster
  * STORE_NEWER_FORMAT    a later version of coolbeans wrote it
  * STORE_CORRUPT         it is damaged, or a part of it is missing
+ * STORE_DENIED          this user lacks permission
  * STORE_FULL, STORE_IO  the system refused
  * `err` has the sentence for the operator. `*out` is set on STORE_OK only. */
 CB_MUST_USE enum store_result store_lmdb_open(const struct store_lmdb_options *options,

@@ -1,5 +1,5 @@
 /* What store_lmdb.c (calls), store_lmdb_state.c (copies, the incoming state, the swap),
- * store_writer.c (the thread) and store_recover.c (the directory at start and at a swap) share; for
+ * store_writer.c and store_cleaner.c (the threads) and store_recover.c (the directory at start and at a swap) share; for
  * these files alone. */
 #ifndef CB_NODE_STORE_STORE_LMDB_INTERNAL_H
 #define CB_NODE_STORE_STORE_LMDB_INTERNAL_H
@@ -13,6 +13,14 @@
 
 struct lmdb_filling;
 
+enum lmdb_compact {
+    COMPACT_NONE,
+    COMPACT_RUNNING,
+    COMPACT_CANCELLED, /* the writer has yet to stop it */
+    COMPACT_FINISHED,  /* the cleaner has yet to remove the old database */
+    COMPACT_FAILED,    /* the cleaner has yet to remove the copy */
+};
+
 struct lmdb_store {
     struct store base;
     struct store_dir dir;
@@ -21,10 +29,16 @@ struct lmdb_store {
     void (*notify)(void *data);
     void *notify_data;
     pthread_t writer;
+    pthread_t cleaner;
+    struct store_compaction *compaction; /* the writer's; NULL: none */
+    uint64_t trim_ms; /* the writer's: when to free what a large commit left; 0: nothing is left */
+    /* Held, across I/O, to replace `env` or to keep it from being replaced. Taken before `mu`. */
+    pthread_mutex_t swap_mu;
     struct lmdb_filling *filling; /* an incoming state that is not whole; NULL: none. Its callers
                                    * take turns (store.h), so nothing guards it */
 
-    pthread_mutex_t mu; /* guards all below */
+    pthread_mutex_t mu; /* guards all below; never held across I/O */
+    pthread_cond_t clean;
     pthread_cond_t wake;
     pthread_cond_t idle;
     struct cb_list queue; /* of struct store_batch, not taken by the writer yet */
@@ -34,14 +48,21 @@ struct lmdb_store {
     bool is_full;
     bool is_map_full; /* why it is */
     struct store_env_room room;
-    time_t looked_s; /* CLOCK_MONOTONIC, for `room` */
-    bool must_look;  /* there were commits since */
+    uint64_t look_ms;        /* when `room` is out of date; CLOCK_MONOTONIC, like all times here */
+    uint64_t next_commit_ms; /* no commit starts earlier */
+    bool must_look;          /* there were commits since */
     bool is_closing;
     struct store_meta durable;
     struct store_env *env;
-    struct store_env *incoming; /* whole; NULL: none */
-    struct store_env *retired;  /* after a swap, until the writer has removed it */
-    unsigned copies;            /* that are open */
+    struct store_env *incoming;   /* whole; NULL: none */
+    struct store_env *retired;    /* after a swap, until the cleaner has removed it */
+    unsigned copies;              /* that are open */
+    struct cb_list closed_copies; /* their read transactions have yet to end */
+    bool is_receiving;            /* there is an incoming state, whole or not */
+    bool has_writer_ended;
+    enum lmdb_compact compact;
+    uint64_t compactions;
+    uint64_t compactions_failed;
 };
 
 static inline struct lmdb_store *lmdb_of(struct store *s)
@@ -99,10 +120,21 @@ enum store_result store_recover(const struct store_dir *d,
                                 size_t map_size,
                                 struct store_error *err);
 /* The renames of a swap. After a failure only store_recover knows what is there. */
-enum store_result store_adopt(const struct store_dir *d, struct store_error *err);
+enum store_result store_adopt(const struct store_dir *d, const char *name, struct store_error *err);
 
+/* With `swap_mu` held and no commit running: makes `env`, in the directory `name`, the present
+ * database. It takes the reference on STORE_OK; otherwise nothing has changed. */
+enum store_result lmdb_replace_env(struct lmdb_store *s,
+                                   struct store_env *env,
+                                   const char *name,
+                                   struct store_error *err);
+/* Called with `mu` held, which it unlocks meanwhile. */
+void lmdb_free_closed_copies(struct lmdb_store *s);
+void *store_cleaner_run(void *store);
+
+/* Starts the writer and the cleaner. */
 void store_writer_start(struct lmdb_store *s);
-/* Returns when the thread has ended. */
+/* Returns when both have ended. */
 void store_writer_stop(struct lmdb_store *s);
 /* Waits until nothing is queued, in hand or retired, with `mu` held; false while the disk is full.
  */

@@ -6,15 +6,11 @@
 #include "node/store/store_guard.h"
 #include "node/store/store_lmdb_internal.h"
 
-static _Noreturn void die(const struct store_error *err)
-{
-    cb_die("%s: check the disk and its file system, then start the node again", err->text);
-}
-
 /* ---- copies ---- */
 
 struct lmdb_copy {
     struct store_copy base;
+    struct cb_list link; /* in closed_copies */
     struct lmdb_store *store;
     struct store_env *env; /* that of the open, also after a swap */
     struct store_env_walk *walk;
@@ -70,20 +66,32 @@ static enum store_result copy_next(struct store_copy *base,
     return result;
 }
 
-static void copy_free(struct lmdb_copy *c)
+void lmdb_free_closed_copies(struct lmdb_store *s)
 {
-    store_env_unref(c->env);
-    lmdb_lock(c->store);
-    c->store->copies--;
-    lmdb_unlock(c->store);
-    cb_free(c);
+    while (!cb_list_is_empty(&s->closed_copies)) {
+        struct lmdb_copy *c =
+            CB_CONTAINER(cb_list_first(&s->closed_copies), struct lmdb_copy, link);
+        cb_list_remove(&c->link);
+        lmdb_unlock(s);
+        if (c->walk != NULL) {
+            store_env_walk_close(c->walk);
+        }
+        store_env_unref(c->env);
+        cb_free(c);
+        lmdb_lock(s);
+    }
 }
 
+/* Ending a transaction writes to a mapped file, and the copy may hold the last reference to a
+ * removed database. Both can wait for the disk, so the cleaner does them. */
 static void copy_close(struct store_copy *base)
 {
-    struct lmdb_copy *c = copy_of(base);
-    store_env_walk_close(c->walk);
-    copy_free(c);
+    struct lmdb_store *s = copy_of(base)->store;
+    lmdb_lock(s);
+    s->copies--;
+    cb_list_push_back(&s->closed_copies, &copy_of(base)->link);
+    (void)pthread_cond_signal(&s->clean);
+    lmdb_unlock(s);
 }
 
 static const struct store_copy_ops copy_ops = {.next = copy_next, .close = copy_close};
@@ -93,10 +101,12 @@ static struct lmdb_copy *copy_create(struct lmdb_store *s)
 {
     struct lmdb_copy *c = NULL;
     lmdb_lock(s);
+    lmdb_free_closed_copies(s); /* a busy cleaner must not exhaust the reader slots */
     if (s->copies < CB_STORE_COPIES_MAX) {
         s->copies++;
         c = cb_calloc(1, sizeof(*c));
         c->base.ops = &copy_ops;
+        cb_list_init(&c->link);
         c->store = s;
         c->env = store_env_ref(s->env);
     }
@@ -118,7 +128,7 @@ lmdb_copy_open(struct store *base, struct store_copy **out, struct store_error *
     enum store_result result = store_env_walk_open(c->env, &c->walk, &c->base.meta, err);
     store_guard_end(&guard);
     if (result != STORE_OK) {
-        copy_free(c);
+        copy_close(&c->base);
         return result;
     }
     *out = &c->base;
@@ -159,8 +169,23 @@ static void drop_incoming(struct lmdb_store *s)
     }
     struct store_error err;
     if (store_dir_remove(&s->dir, STORE_DB_NEW, &err) != STORE_OK) {
-        die(&err);
+        store_die(STORE_IO, &err);
     }
+    lmdb_lock(s);
+    s->is_receiving = false;
+    lmdb_unlock(s);
+}
+
+/* Waits until a running compaction has stopped and freed its space. */
+static void start_receiving(struct lmdb_store *s)
+{
+    lmdb_lock(s);
+    s->is_receiving = true;
+    (void)pthread_cond_signal(&s->wake);
+    while (s->compact != COMPACT_NONE) {
+        (void)pthread_cond_wait(&s->idle, &s->mu);
+    }
+    lmdb_unlock(s);
 }
 
 static enum store_result open_incoming(const struct lmdb_store *s,
@@ -193,6 +218,7 @@ enum store_result lmdb_incoming_begin(struct store *base, struct store_error *er
 {
     struct lmdb_store *s = lmdb_of(base);
     drop_incoming(s);
+    start_receiving(s);
     enum store_result result = create_incoming(s, err);
     if (result != STORE_OK) {
         drop_incoming(s);
@@ -307,7 +333,35 @@ void lmdb_discard_incoming(struct store *base)
 
 /* ---- the swap ---- */
 
-/* With `mu` held and the writer idle. */
+enum store_result lmdb_replace_env(struct lmdb_store *s,
+                                   struct store_env *env,
+                                   const char *name,
+                                   struct store_error *err)
+{
+    struct store_env_room room;
+    enum store_result result = store_adopt(&s->dir, name, err);
+    if (result == STORE_FULL && !store_dir_has(&s->dir, STORE_DB_OLD)) {
+        return result;
+    }
+    if (result != STORE_OK) {
+        store_die(result, err); /* the next start finishes or undoes it */
+    }
+    char *path = store_dir_join(&s->dir, STORE_DB);
+    store_env_set_path(env, path);
+    cb_free(path);
+    store_env_room(env, &room);
+    lmdb_lock(s);
+    CB_ASSERT(s->retired == NULL);
+    s->retired = s->env;
+    s->env = env;
+    s->room = room;
+    s->next_commit_ms = 0;
+    (void)pthread_cond_signal(&s->clean);
+    lmdb_unlock(s);
+    return STORE_OK;
+}
+
+/* With `swap_mu` held. The writer stays idle, since only the calling thread commits. */
 static enum store_result swap_in(struct lmdb_store *s, struct store_error *err)
 {
     struct store_meta meta;
@@ -317,34 +371,34 @@ static enum store_result swap_in(struct lmdb_store *s, struct store_error *err)
         return result;
     }
     if (result != STORE_OK) {
-        die(err);
+        store_die(result, err);
     }
     CB_ASSERT(meta.index >= s->durable.index);
-    if (store_adopt(&s->dir, err) != STORE_OK) {
-        die(err); /* the next start finishes or undoes it */
+    result = lmdb_replace_env(s, s->incoming, STORE_DB_NEW, err);
+    if (result == STORE_OK) {
+        lmdb_lock(s);
+        s->incoming = NULL;
+        s->is_receiving = false;
+        s->durable = meta;
+        s->queued_index = meta.index;
+        lmdb_unlock(s);
     }
-    s->retired = s->env;
-    s->env = s->incoming;
-    s->incoming = NULL;
-    s->durable = meta;
-    s->queued_index = meta.index;
-    (void)pthread_cond_signal(&s->wake);
-    return STORE_OK;
+    return result;
 }
 
 enum store_result lmdb_swap(struct store *base, struct store_error *err)
 {
     struct lmdb_store *s = lmdb_of(base);
     struct store_error local;
-    struct store_error *e = err != NULL ? err : &local;
-    enum store_result result = STORE_FULL;
     lmdb_lock(s);
     CB_ASSERT(s->incoming != NULL);
-    if (store_writer_wait_idle(s)) {
-        result = swap_in(s, e);
-    } else {
-        (void)store_fail(e, STORE_FULL, "%s: commits wait for room", s->dir.path);
-    }
+    bool is_idle = store_writer_wait_idle(s);
     lmdb_unlock(s);
+    if (!is_idle) {
+        return store_fail(err, STORE_FULL, "%s: commits wait for room", s->dir.path);
+    }
+    (void)pthread_mutex_lock(&s->swap_mu);
+    enum store_result result = swap_in(s, err != NULL ? err : &local);
+    (void)pthread_mutex_unlock(&s->swap_mu);
     return result;
 }

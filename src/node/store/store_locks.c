@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
@@ -159,7 +160,7 @@ enum store_result store_locks_open(struct store_locks *l, const char *path, stru
     char memory[MEMORY_MAX];
     *l = (struct store_locks){.dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     if (l->dir_fd < 0 || name_memory(l->dir_fd, memory) != 0) {
-        return store_fail(err, STORE_IO, "%s: cannot open it: %s", path, strerror(errno));
+        return store_fail_errno(err, errno, path, "open it");
     }
     /* Whoever reads at this moment goes on with that table, and so must the writer. */
     enum place place = place_of_table(l->dir_fd, memory);
@@ -172,8 +173,9 @@ enum store_result store_locks_open(struct store_locks *l, const char *path, stru
         return STORE_OK;
     }
     store_locks_close(l);
-    enum store_result result = code == ENOSPC || code == EDQUOT ? STORE_FULL : STORE_IO;
-    return store_fail(err, result, "%s/" FILE_NAME ": cannot make it: %s", path, strerror(code));
+    char file[PATH_MAX];
+    (void)snprintf(file, sizeof(file), "%s/" FILE_NAME, path);
+    return store_fail_errno(err, code, file, "make it");
 }
 
 /* The next start may have to do without a new link. */

@@ -80,9 +80,9 @@ static enum store_result decode(struct cb_span bytes,
         .record_count = cb_get_u64(&r),
         .record_sum = cb_get_u64(&r),
     };
-    *txn = version >= STORE_META_STORED_VERSION ? cb_get_u64(&r) : STORE_META_NO_TXN;
+    *txn = version > STORE_META_VERSION ? cb_get_u64(&r) : STORE_META_NO_TXN;
     bool has_txn = *txn != STORE_META_NO_TXN;
-    if (version == 0 || has_txn != (version >= STORE_META_STORED_VERSION) || !cb_reader_done(&r)) {
+    if (version == 0 || has_txn != (version > STORE_META_VERSION) || !cb_reader_done(&r)) {
         return store_fail(err, STORE_CORRUPT, "%s: the meta record has no known form", where);
     }
     return STORE_OK;

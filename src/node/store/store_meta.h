@@ -7,7 +7,8 @@
  *
  * That is version 1, which a dump carries. The stored one has version 2, with u64 txn before the
  * checksum: the number of LMDB's transaction that wrote it, which LMDB's root page has too, without
- * a checksum. Stored records of version 1 are read.
+ * a checksum. Version 3 has the same fields and says that large values may be split into chunks
+ * (store_env_value.c). All versions are read.
  *
  * Threads: any. */
 #ifndef CB_NODE_STORE_STORE_META_H
@@ -21,7 +22,7 @@
 
 #define STORE_META_VERSION 1u
 #define STORE_META_SIZE (4 + 10 * 8 + 8)
-#define STORE_META_STORED_VERSION 2u
+#define STORE_META_STORED_VERSION 3u
 #define STORE_META_STORED_SIZE (STORE_META_SIZE + 8)
 #define STORE_META_NO_TXN 0u /* of version 1; no transaction has it */
 

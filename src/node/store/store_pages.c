@@ -88,6 +88,9 @@ walk_leaf(struct walk *w, uint64_t page, const uint8_t *b, struct cb_span low, s
             if (r != STORE_OK) {
                 return r;
             }
+            if (n.flags == NODE_BIG && w->p->bytes >= w->until) {
+                return STORE_MORE; /* one leaf can lead to many pages */
+            }
         }
     }
     return w->p->bytes >= w->until ? STORE_MORE : STORE_OK;

@@ -4,8 +4,7 @@
  *     identity  db   db.new   db.old    meaning
  *     -         -    any      -         a creation that did not get far: begin anew
  *     yes       -    whole    any       the last rename is missing: do it
- *     yes       -    not      yes       can not be without damage, but the old state is
- *                                        there: take it
+ *     yes       -    not      yes       a compaction stopped between its renames: take db.old
  *     yes       yes  whole    -         a swap was due: do it when db.new has the higher index
  *     yes       yes  not      -         an incoming state that did not arrive: drop it
  *     yes       yes  -        yes       swapped: drop the old one
@@ -79,15 +78,15 @@ find_database(const struct store_dir *d, size_t map_size, struct store_error *er
     if (store_dir_has(d, STORE_DB_OLD)) {
         return store_dir_rename(d, STORE_DB_OLD, STORE_DB, err);
     }
-    return store_fail(err, STORE_CORRUPT,
-                      "%s has no database any more: rebuild this node under a new id", d->path);
+    return store_fail(err, STORE_CORRUPT, "%s has no database any more. %s", d->path,
+                      cb_recovery_advice());
 }
 
-enum store_result store_adopt(const struct store_dir *d, struct store_error *err)
+enum store_result store_adopt(const struct store_dir *d, const char *name, struct store_error *err)
 {
     store_dir_step(d, "adopt");
     enum store_result result = store_dir_rename(d, STORE_DB, STORE_DB_OLD, err);
-    return result == STORE_OK ? store_dir_rename(d, STORE_DB_NEW, STORE_DB, err) : result;
+    return result == STORE_OK ? store_dir_rename(d, name, STORE_DB, err) : result;
 }
 
 static enum store_result adopt_if_newer(const struct store_dir *d,
@@ -103,7 +102,7 @@ static enum store_result adopt_if_newer(const struct store_dir *d,
         return result;
     }
     result = store_env_copy_local(present, incoming, err);
-    return result == STORE_OK ? store_adopt(d, err) : result;
+    return result == STORE_OK ? store_adopt(d, STORE_DB_NEW, err) : result;
 }
 
 static enum store_result
@@ -141,5 +140,6 @@ enum store_result store_recover(const struct store_dir *d,
         result = finish_swap(d, map_size, err);
     }
     result = result == STORE_OK ? store_dir_remove(d, STORE_DB_NEW, err) : result;
+    result = result == STORE_OK ? store_dir_remove(d, STORE_DB_COMPACT, err) : result;
     return result == STORE_OK ? store_dir_remove(d, STORE_DB_OLD, err) : result;
 }

@@ -5,6 +5,7 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
+#include "common/sys/cb_recovery.h"
 
 enum store_result {
     STORE_OK,
@@ -22,7 +23,7 @@ enum store_result {
     STORE_IO,             /* any other refusal of the system */
 };
 
-#define STORE_ERROR_MAX 512
+#define STORE_ERROR_MAX (512 + CB_RECOVERY_MAX)
 
 struct store_error {
     char text[STORE_ERROR_MAX]; /* one line, no newline; set unless STORE_OK */
@@ -34,6 +35,14 @@ const char *store_result_name(enum store_result result);
 /* Writes the sentence and returns `result`. `err` may be NULL. */
 enum store_result
 store_fail(struct store_error *err, enum store_result result, const char *fmt, ...) CB_PRINTF(3, 4);
+
+/* Reports the errno `code` of an operation on `path` as STORE_FULL, STORE_DENIED or STORE_IO.
+ * `what` completes "cannot ...". */
+enum store_result
+store_fail_errno(struct store_error *err, int code, const char *path, const char *what);
+
+/* Ends the process with the error and the advice that fits `result`. */
+_Noreturn void store_die(enum store_result result, const struct store_error *err);
 
 /* Whose directory a store is. */
 struct store_identity {

@@ -76,23 +76,6 @@ static enum store_result take_env(struct store_scrub *c, struct store_error *err
     return r;
 }
 
-static enum store_result check_local(struct store_scrub *c,
-                                     struct cb_span key,
-                                     struct cb_span stored,
-                                     struct store_error *err)
-{
-    struct store_meta meta;
-    struct cb_span value;
-    uint64_t checksum;
-    uint64_t txn; /* of a state that a start has compared with its root page */
-    if (cb_span_eq(key, cb_span_str(STORE_META_KEY))) {
-        return store_meta_decode_stored(stored, c->env->path, &meta, &txn, err);
-    }
-    return store_env_open_value(key, store_val(stored), &value, &checksum)
-               ? STORE_OK
-               : store_env_corrupt(c->env, key, "does not match its checksum", err);
-}
-
 static enum store_result
 check(void *data, struct cb_span key, struct cb_span stored, struct store_error *err)
 {
@@ -102,10 +85,13 @@ check(void *data, struct cb_span key, struct cb_span stored, struct store_error 
     c->seen++;
     memcpy(c->last, key.ptr, key.len); /* checked by the walk */
     c->last_len = key.len;
-    if (c->table != 0) {
-        return check_local(c, key, stored, err);
+    if (c->table != 0 && cb_span_eq(key, cb_span_str(STORE_META_KEY))) {
+        struct store_meta meta;
+        uint64_t txn; /* of a state that a start has compared with its root page */
+        return store_meta_decode_stored(stored, c->env->path, &meta, &txn, err);
     }
-    return store_env_open_value(key, store_val(stored), &value, &checksum)
+    return store_env_open_value(key, store_val(stored), &value, &checksum) ||
+                   store_env_is_reference(key, store_val(stored))
                ? STORE_OK
                : store_env_corrupt(c->env, key, "does not match its checksum on the disk", err);
 }

@@ -80,9 +80,10 @@ static bool scrub_store(struct upkeep_scrub *s, struct store_scrub *c)
         struct store_error err;
         size_t read;
         uint64_t begun_ns = uv_hrtime();
-        if (store_scrub_step(c, step / part_now(s) + 1, &read, &is_pass, &err) != STORE_OK) {
-            cb_die("%s; the disk or the memory is damaged: rebuild this node under a new id",
-                   err.text);
+        enum store_result result =
+            store_scrub_step(c, step / part_now(s) + 1, &read, &is_pass, &err);
+        if (result != STORE_OK) {
+            store_die(result, &err);
         }
         cb_trace("scrub", uv_hrtime() - begun_ns);
         if (!pace(s, read)) {

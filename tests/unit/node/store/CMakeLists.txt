@@ -23,3 +23,5 @@ cb_test(test_store_free SOURCES test_store_free.c ${rig} LINK nd_store cb_test_s
 set_target_properties(test_store_free PROPERTIES ENABLE_EXPORTS ON)
 # Its own fstatfs stands before libc's: a file system that copies on write.
 cb_test(test_store_locks SOURCES test_store_locks.c store_reader.c ${rig} LINK nd_store cb_test_store_mem PRIVATE cb_lmdb)
+cb_test(test_store_compaction SOURCES test_store_compaction.c ${rig} LINK nd_store cb_test_store_mem TIMEOUT 300)
+set_target_properties(test_store_compaction PROPERTIES ENABLE_EXPORTS ON)

@@ -9,21 +9,26 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 
+/* The only value is large, so all chunks of the database belong to it (store_env_value.c). */
 static char look(MDB_txn *txn, MDB_dbi dbi)
 {
-    char key[] = "k";
-    MDB_val k = {.mv_size = 1, .mv_data = key};
+    char prefix[] = "p";
+    MDB_val k = {.mv_size = 1, .mv_data = prefix};
     MDB_val v;
-    if (mdb_get(txn, dbi, &k, &v) != 0 || v.mv_size != 8 + READER_VALUE_SIZE) {
+    MDB_cursor *cursor;
+    size_t counts[256] = {0};
+    uint8_t byte = 0;
+    if (mdb_cursor_open(txn, dbi, &cursor) != 0) {
         return 0;
     }
-    const char *value = (const char *)v.mv_data + 8; /* behind the checksum */
-    for (size_t i = 1; i < READER_VALUE_SIZE; i++) {
-        if (value[i] != value[0]) {
-            return 0;
+    for (MDB_cursor_op op = MDB_SET_RANGE; mdb_cursor_get(cursor, &k, &v, op) == 0; op = MDB_NEXT) {
+        for (size_t i = 8; i < v.mv_size; i++) { /* behind the checksum */
+            byte = ((const uint8_t *)v.mv_data)[i];
+            counts[byte]++;
         }
     }
-    return value[0];
+    mdb_cursor_close(cursor);
+    return (char)(counts[byte] == READER_VALUE_SIZE ? byte : 0);
 }
 
 /* In a process that has never had this database open. */
@@ -36,7 +41,7 @@ static _Noreturn void read_until_killed(const char *path, int asks, int answers)
     bool is_open = read(asks, &c, 1) == 1 && mdb_env_create(&env) == 0 &&
                    mdb_env_set_maxdbs(env, 2) == 0 && mdb_env_open(env, path, MDB_RDONLY, 0) == 0 &&
                    mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) == 0 &&
-                   mdb_dbi_open(txn, "records", 0, &dbi) == 0;
+                   mdb_dbi_open(txn, "node", 0, &dbi) == 0;
     do {
         c = '\0';
         if (is_open) {

@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -39,6 +40,20 @@ void rig_put(struct rig *r, uint64_t index, const char *key, const char *value);
 void rig_del(struct rig *r, uint64_t index, const char *key);
 /* Until `index` is durable. */
 void rig_wait(struct rig *r, uint64_t index);
+
+/* Polls for a minute or more, then fails. */
+#define RIG_UNTIL(condition)                                                                       \
+    for (int polls = 0; !(condition); polls++) {                                                   \
+        assert_true(polls < 60000);                                                                \
+        (void)usleep(1000);                                                                        \
+    }
+
+static inline struct store_usage rig_usage(const struct rig *r)
+{
+    struct store_usage usage;
+    store_usage(r->store, &usage);
+    return usage;
+}
 
 /* All records as "key=value;key=value;", of a load that must succeed. */
 void rig_contents(struct rig *r, struct cb_buf *out);

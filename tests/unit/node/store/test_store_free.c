@@ -408,7 +408,7 @@ static void test_a_commit_that_meets_damage_says_to_rebuild(void **state)
     assert_int_equal(close(ends[0]), 0);
     printf("%s", said);
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
-    assert_non_null(strstr(said, "rebuild this node under a new id"));
+    assert_non_null(strstr(said, cb_recovery_advice()));
     rig_fini(&r);
 }
 
