@@ -11,10 +11,14 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_service.h"
 
 #define IDENTITY "identity"
 #define IDENTITY_NEW "identity.new"
 #define IDENTITY_MAX 4096
+#define SHRINK_BYTES ((off_t)(16 * CB_MIB))
+#define SHRINK_PAUSE_US 10000
+#define SHRINK_WAITS 100 /* pauses until readers, such as the scrub, have closed the file */
 
 static enum store_result
 io_error(const struct store_dir *d, const char *name, const char *what, struct store_error *err)
@@ -327,13 +331,51 @@ static int unlink_in(const struct store_dir *d, const char *name, const char *fi
     return unlinkat(d->fd, path, 0) == 0 || errno == ENOENT ? 0 : -1;
 }
 
+/* The kernel grants a write lease only if no other descriptor or mapping of the file exists. */
+static bool wait_until_unused(int fd)
+{
+    for (int i = 0; fcntl(fd, F_SETLEASE, F_WRLCK) != 0; i++) {
+        if (errno != EAGAIN || i == SHRINK_WAITS) {
+            return false;
+        }
+        (void)usleep(SHRINK_PAUSE_US);
+    }
+    return fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+/* Freeing gigabytes at once stalls every fsync on the file system. So a large file that nobody can
+ * reach any more is truncated in steps. */
+static int unlink_data(const struct store_dir *d, const char *name)
+{
+    char path[64];
+    struct stat st;
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", name);
+    int fd = openat(d->fd, path, O_WRONLY | O_CLOEXEC);
+    int rc = unlink_in(d, name, "data.mdb");
+    int code = errno;
+    if (fd < 0) {
+        return rc;
+    }
+    if (fstat(fd, &st) == 0 && st.st_nlink == 0 && st.st_size > 4 * SHRINK_BYTES &&
+        sync_dir_at(d->fd, name) == 0 && wait_until_unused(fd)) {
+        for (off_t size = st.st_size - SHRINK_BYTES; size > 0 && ftruncate(fd, size) == 0;
+             size -= SHRINK_BYTES) {
+            cb_service_progress();
+            (void)usleep(SHRINK_PAUSE_US);
+        }
+    }
+    (void)close(fd);
+    errno = code;
+    return rc;
+}
+
 enum store_result
 store_dir_remove(const struct store_dir *d, const char *name, struct store_error *err)
 {
     if (!store_dir_has(d, name)) {
         return STORE_OK;
     }
-    int rc = unlink_in(d, name, "data.mdb");
+    int rc = unlink_data(d, name);
     store_dir_step(d, "remove.data");
     rc = rc == 0 ? unlink_in(d, name, "lock.mdb") : rc;
     rc = rc == 0 ? unlinkat(d->fd, name, AT_REMOVEDIR) : rc;

@@ -20,6 +20,7 @@ struct store_scrub {
     struct store_pages *pages;
     size_t table;
     uint64_t seen; /* entries of it, as long as one step sees all of it */
+    uint64_t left; /* of the entries that it had when its pass began */
     bool is_from_start;
     size_t last_len; /* 0: from the table's beginning */
     uint8_t last[CB_STORE_KEY_MAX];
@@ -158,6 +159,12 @@ enum store_result store_scrub_step(
     r = store_pages_walk(c->pages, &table, cb_span(after, c->last_len), bytes, check, c, err);
     store_env_end_read(c->env, txn);
     *read = (size_t)(store_pages_bytes(c->pages) - before);
+    c->left = c->is_from_start ? table.entries : c->left;
+    /* Chunks may be appended faster than they are read. The new ones wait for the next pass. */
+    if (r == STORE_MORE && c->table != 0 && c->seen > c->left) {
+        r = STORE_OK;
+    }
+    c->left -= c->seen < c->left ? c->seen : c->left;
     if (r == STORE_OK) {
         r = check_count(c, &table, err);
         c->table = (c->table + 1) % TABLE_COUNT;
