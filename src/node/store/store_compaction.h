@@ -4,7 +4,7 @@
  * Owns:     the copy's environment, in STORE_DB_COMPACT. It borrows the source and the directory.
  * Does not: rename or remove the copy.
  * Threads:  the one that commits to the source.
- * Errors:   store_result; after a failure only destroy follows. A corrupt source ends the process. */
+ * Errors:   after a failure only destroy follows. A corrupt source ends the process. */
 #ifndef CB_NODE_STORE_STORE_COMPACTION_H
 #define CB_NODE_STORE_STORE_COMPACTION_H
 

@@ -59,8 +59,8 @@ struct store_env *store_env_ref(struct store_env *e);
 void store_env_unref(struct store_env *e);
 /* Call after its directory was renamed, while no other thread uses it. */
 void store_env_set_path(struct store_env *e, const char *path);
-/* LMDB keeps the page buffers of its largest transaction until it is closed. This reopens it to free
- * them. Returns false, and does nothing, while a transaction is open. */
+/* LMDB keeps the page buffers of its largest transaction until it is closed. This reopens it to
+ * free them. Returns false, and does nothing, while a transaction is open. */
 bool store_env_trim(struct store_env *e);
 
 CB_MUST_USE enum store_result
@@ -79,8 +79,8 @@ CB_MUST_USE enum store_result store_env_walk_open(struct store_env *e,
 CB_MUST_USE enum store_result store_env_walk_enter(struct store_env_walk *w,
                                                    struct store_error *err);
 void store_env_walk_leave(struct store_env_walk *w);
-/* The next one, borrowed until the next call; STORE_NOT_FOUND after the last one, when their number and
- * sum are those of the meta record. After anything but STORE_OK only the close may follow. */
+/* The next one, borrowed until the next call; STORE_NOT_FOUND after the last one, when their number
+ * and sum are those of the meta record. After anything but STORE_OK only the close may follow. */
 CB_MUST_USE enum store_result store_env_walk_next(struct store_env_walk *w,
                                                   struct cb_span *key,
                                                   struct cb_span *value,

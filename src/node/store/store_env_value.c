@@ -3,7 +3,7 @@
  * LMDB needs consecutive pages for a value larger than a page. Such a value is therefore split into
  * chunks of at most one page, so that any free page can take one:
  *
- *     "records"  key           -> u64 ~checksum | u64 the record's checksum | u64 first | u32 length
+ *     "records"  key           -> u64 ~checksum | u64 record checksum | u64 first | u32 length
  *     "node"     'p', u64 (BE) -> u64 checksum | bytes
  *
  * The chunks of a value have consecutive numbers from `first`. The checksum of the reference is

@@ -1,6 +1,6 @@
 /* The store that lies on disk, in LMDB (design D6): production's implementation of store.h.
  *
- * One thread of its own writes. It takes queued batches up to a limit, merges them, and commits them
+ * One thread of its own writes. It takes queued batches up to a limit, merges them and commits them
  * in one transaction with the last one's meta record; while that runs, the next ones gather. When
  * the disk is full the same batch, with what came since, is tried again every second, with a log
  * line; since a merge nets out records that were put and deleted meanwhile, and deletes need less

@@ -1,6 +1,6 @@
 /* What store_lmdb.c (calls), store_lmdb_state.c (copies, the incoming state, the swap),
- * store_writer.c and store_cleaner.c (the threads) and store_recover.c (the directory at start and at a swap) share; for
- * these files alone. */
+ * store_writer.c and store_cleaner.c (the threads) and store_recover.c (the directory at start
+ * and at a swap) share; for these files alone. */
 #ifndef CB_NODE_STORE_STORE_LMDB_INTERNAL_H
 #define CB_NODE_STORE_STORE_LMDB_INTERNAL_H
 
