@@ -13,6 +13,8 @@
 #include "common/rpc/rpc_server.h"
 #include "common/rpc/rpc_stream.h"
 
+#define RPC_LEADER_KEY "cb-leader"
+
 /* What the completion queue hands back. Lies in the object that waits for it; one operation at a
  * time. */
 struct rpc_tag {

@@ -3,6 +3,7 @@
 #include <grpc/grpc_security.h>
 #include <grpc/slice.h>
 #include <grpc/support/time.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/cb_limits.h"
@@ -36,6 +37,7 @@ struct rpc_server {
     size_t posted; /* accepts that wait for a call */
     size_t calls;  /* not yet ended */
     struct cb_list streams;
+    char leader[CB_ADDRESS_MAX];
 
     bool started;
     bool closing;
@@ -269,6 +271,16 @@ void rpc_server_start(struct rpc_server *server)
     if (server->gate != NULL) {
         rpc_gate_start(server->gate);
     }
+}
+
+void rpc_server_set_leader(struct rpc_server *server, const char *leader)
+{
+    (void)snprintf(server->leader, sizeof server->leader, "%s", leader);
+}
+
+const char *rpc_server_leader(const struct rpc_server *server)
+{
+    return server->leader;
 }
 
 size_t rpc_server_calls(const struct rpc_server *server)

@@ -10,8 +10,6 @@
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_conn.h"
 
-#define LEADER_KEY "cb-leader"
-
 struct rpc_stream {
     struct rpc *rpc;
     grpc_call *call;       /* NULL until a client has a connection */
@@ -63,7 +61,7 @@ static void start(struct rpc_stream *s, const grpc_op *op, size_t count, struct 
 static char *leader_of(const grpc_metadata_array *metadata)
 {
     for (size_t i = 0; i < metadata->count; i++) {
-        if (grpc_slice_str_cmp(metadata->metadata[i].key, LEADER_KEY) == 0) {
+        if (grpc_slice_str_cmp(metadata->metadata[i].key, RPC_LEADER_KEY) == 0) {
             return rpc_slice_str(metadata->metadata[i].value);
         }
     }
@@ -145,7 +143,7 @@ static void send_close(struct rpc_stream *s)
 static void send_status(struct rpc_stream *s)
 {
     grpc_metadata leader = {
-        .key = grpc_slice_from_static_string(LEADER_KEY),
+        .key = grpc_slice_from_static_string(RPC_LEADER_KEY),
         .value = s->leader,
     };
     grpc_op op = {.op = GRPC_OP_SEND_STATUS_FROM_SERVER};

@@ -12,6 +12,8 @@
 
 /* A connection that has lasted for so long was not turned away: the next attempt may come soon. */
 #define GOOD_TICKS LINK_TICKS(CB_LINK_RETRY_MAX_MS)
+/* Limits one write, apart from its last frame. With TLS a write needs an encrypted copy. */
+#define WRITE_MAX CB_MIB
 
 /* What libuv has not finished yet holds the memory. */
 static void free_when_done(struct link_out *o)
@@ -108,7 +110,7 @@ static void on_written(void *data, int status)
     }
 }
 
-/* Hands everything that waits to the network. */
+/* Passes the oldest frames to the network. */
 static void write_queue(struct link_peer *p)
 {
     struct link_out *o = p->out;
@@ -120,7 +122,7 @@ static void write_queue(struct link_peer *p)
     uv_buf_t *bufs = cb_malloc(n * sizeof bufs[0]);
     uv_buf_t *to = bufs;
     struct cb_list *first;
-    while ((first = cb_list_first(&p->queue)) != NULL) {
+    while (o->writing_size < WRITE_MAX && (first = cb_list_first(&p->queue)) != NULL) {
         struct link_waiting *w = CB_CONTAINER(first, struct link_waiting, link);
         for (size_t i = 0; i < w->n_pieces; i++) {
             /* libuv only reads it. */
@@ -132,7 +134,7 @@ static void write_queue(struct link_peer *p)
         o->writing_size += w->size;
     }
     o->idle_ticks = 0;
-    int rv = link_stream_write(&o->stream, bufs, (unsigned)n);
+    int rv = link_stream_write(&o->stream, bufs, (unsigned)(to - bufs));
     cb_free(bufs);
     if (!o->stream.is_writing) {
         on_written(o, rv);
