@@ -5,6 +5,7 @@
 #include <grpc/grpc_posix.h>
 #include <grpc/grpc_security.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "common/base/cb_mem.h"
 
@@ -41,13 +42,32 @@ static void fail_to_connect(struct rpc_conn *c, const char *cause)
     fail(c, "cannot connect: ", cause);
 }
 
+/* Names the side at fault. OpenSSL reports a rejection by the peer as "... alert REASON". */
+static void fail_handshake(struct rpc_conn *c)
+{
+    char cause[RPC_ERROR_MAX - sizeof RPC_TLS_FAILED];
+    const char *error = tls_stream_error(c->pump.tls);
+    const char *alert = strstr(error, "alert ");
+    time_t expiry = (time_t)tls_expires_s(c->config->tls);
+    struct tm at;
+    if (alert == NULL) {
+        (void)snprintf(cause, sizeof cause, "node %s: %s", tls_stream_peer(c->pump.tls), error);
+    } else if (expiry <= time(NULL) && gmtime_r(&expiry, &at) != NULL) {
+        (void)strftime(cause, sizeof cause, "this client's certificate expired at %F %T UTC", &at);
+    } else {
+        (void)snprintf(cause, sizeof cause, "the node rejected this client's certificate (%s)",
+                       alert + strlen("alert "));
+    }
+    fail(c, RPC_TLS_FAILED, cause);
+}
+
 static void on_ended(struct rpc_pump *p)
 {
     struct rpc_conn *c = CB_CONTAINER(p, struct rpc_conn, pump);
     if (p->is_peer_plain) {
         fail(c, RPC_TLS_FAILED, "the node does not use TLS on this port");
     } else if (tls_stream_state(p->tls) == TLS_STREAM_FAILED) {
-        fail(c, RPC_TLS_FAILED, tls_stream_error(p->tls));
+        fail_handshake(c);
     } else {
         fail_to_connect(c, "the node closed the connection");
     }

@@ -105,7 +105,7 @@ static void the_wrong_peer_gets_no_call_through(void **state)
     expect_refusal(kit_open(KIT_NODE, NULL), NULL, "does not speak TLS", "requires TLS");
     expect_refusal(NULL, kit_open(KIT_PROXY, NULL), NULL, "does not use TLS");
     expect_refusal(kit_open(KIT_NODE, NULL), kit_open_foreign(KIT_NODE), "not signed by a CA",
-                   RPC_TLS_FAILED);
+                   "rejected this client's certificate");
     expect_refusal(kit_open_foreign(KIT_NODE), kit_open(KIT_PROXY, NULL), "tls.refused",
                    "not signed by a CA");
     expect_refusal(kit_open(KIT_PROXY, NULL), kit_open(KIT_PROXY, NULL), "tls.refused", "usage");
