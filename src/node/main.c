@@ -28,6 +28,14 @@ static int check(const struct node_options *o)
     return EXIT_SUCCESS;
 }
 
+/* Process 1 of a container ignores signals that have no handler. Until the node installs its own,
+ * nothing needs an orderly stop. */
+static void exit_now(int signum)
+{
+    (void)signum;
+    _Exit(EXIT_SUCCESS);
+}
+
 int main(int argc, char **argv)
 {
     static struct node_options options;
@@ -45,6 +53,10 @@ int main(int argc, char **argv)
         return EXIT_SUCCESS;
     case CB_OPTIONS_ERROR:
         return refuse(&text);
+    }
+    if (!options.config.only_check) {
+        (void)signal(SIGTERM, exit_now);
+        (void)signal(SIGINT, exit_now);
     }
     cb_config_set_log_level(&options.config, options.verbose > 0);
     if (!node_listen_choose(&options, node_listen_lookup, &text)) {

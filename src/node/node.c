@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/metrics/process.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 #include "common/sys/cb_service.h"
@@ -20,6 +22,7 @@
 #include "node/service/service.h"
 #include "node/service/service_dial.h"
 #include "node/upkeep/upkeep_disk.h"
+#include "node/upkeep/upkeep_memory.h"
 #include "node/upkeep/upkeep_ready.h"
 #include "node/upkeep/upkeep_room.h"
 #include "node/upkeep/upkeep_scrub.h"
@@ -29,9 +32,12 @@
 #define HANDOVER_MS 1000
 #define WORKER_MS 5000
 #define STOP_POLL_MS 10
+#define UPKEEP_MS 1000
 #define LAST_WORDS_MAX 512
 
-_Static_assert(LOOP_NEVER == JSM_NEVER && DATADIR_UNKNOWN == CORE_SPACE_UNKNOWN, "handed through");
+_Static_assert(LOOP_NEVER == JSM_NEVER && DATADIR_UNKNOWN == CORE_SPACE_UNKNOWN &&
+                   NODE_OPTION_UNSET == BUDGET_CACHE_AUTO,
+               "handed through");
 
 struct node {
     struct node_options *options;
@@ -56,8 +62,12 @@ struct node {
     struct upkeep_room *room;
     struct upkeep_scrub *scrub;
     struct upkeep_selfcheck *selfcheck;
+    struct upkeep_memory memory;
+    uv_timer_t upkeep_timer;
     struct report report;
 
+    bool is_loading; /* the loop runs on another thread, and must touch nothing above */
+    bool must_reload;
     bool is_stopping;
     uv_timer_t stop_timer;
     uint64_t stop_by_ms;
@@ -129,6 +139,7 @@ static void on_listed(void *data, uint64_t number, const struct roster *roster)
     for (size_t i = 0; i < roster->n; i++) {
         addresses[i] = roster->members[i].grpc;
     }
+    node_options_set_recovery(n->options, roster);
     if (n->service != NULL) {
         service_set_members(n->service, number, addresses, (uint32_t)roster->n);
     }
@@ -196,6 +207,12 @@ static uint64_t free_space(void *data)
     return datadir_free(&n->dir);
 }
 
+static uint64_t map_space(void *data)
+{
+    const struct node *n = data;
+    return datadir_map_free(&n->dir);
+}
+
 static void on_differs(void *data, const char *sentence)
 {
     struct node *n = data;
@@ -237,7 +254,18 @@ static void wake(void *async)
 static void on_durable(uv_async_t *async)
 {
     const struct node *n = async->loop->data;
-    core_store_notified(n->core);
+    if (!n->is_loading) {
+        core_store_notified(n->core);
+    }
+}
+
+static void on_upkeep(uv_timer_t *timer)
+{
+    struct node *n = timer->loop->data;
+    uint64_t now_s = cb_clock_wall_ns(n->clock) / CB_NS_PER_S;
+    members_set_certificate_expired(n->members, n->tls != NULL && tls_expires_s(n->tls) < now_s);
+    upkeep_memory_check(&n->memory, &n->loop, core_memory_in_use(n->core),
+                        core_memory_budget(n->core)->total);
 }
 
 static struct jsm_limits limits_of(const struct node_options *o)
@@ -245,13 +273,8 @@ static struct jsm_limits limits_of(const struct node_options *o)
     return (struct jsm_limits){.jobs = o->jobs_max, .bytes = o->bytes_max};
 }
 
-static void on_signal(uv_signal_t *signal, int signum)
+static void reload(struct node *n)
 {
-    struct node *n = signal->loop->data;
-    if (signum != SIGHUP) {
-        stop(n, signum == SIGTERM ? "SIGTERM" : "SIGINT");
-        return;
-    }
     struct cb_buf error = CB_BUF_NULL;
     node_options_reload(n->options);
     if (!tls_reload(n->tls, &n->options->tls, &error)) {
@@ -259,6 +282,18 @@ static void on_signal(uv_signal_t *signal, int signum)
     }
     cb_buf_fini(&error);
     core_set_limits(n->core, limits_of(n->options), n->options->reserve_space);
+}
+
+static void on_signal(uv_signal_t *signal, int signum)
+{
+    struct node *n = signal->loop->data;
+    if (signum != SIGHUP) {
+        stop(n, signum == SIGTERM ? "SIGTERM" : "SIGINT");
+    } else if (n->is_loading) {
+        n->must_reload = true;
+    } else {
+        reload(n);
+    }
 }
 
 /* ---- a stop: hand over, close the service, then gRPC, then the store ---- */
@@ -273,7 +308,9 @@ static void poll_for(struct node *n, uint64_t ms, uv_timer_cb look)
 static void close_store(uv_timer_t *timer)
 {
     struct node *n = timer->loop->data;
-    if (!core_is_busy(n->core)) {
+    if (core_disk_delay_ms(n->core) >= CORE_STALLED_MS && !store_is_full(n->dir.store)) {
+        cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for the stalled disk\"");
+    } else if (!core_is_busy(n->core)) {
         core_commit_rest(n->core);
         upkeep_scrub_stop(n->scrub);
         datadir_close(&n->dir);
@@ -352,7 +389,7 @@ static void make_loop(struct node *n)
     CB_ASSERT(uv_async_init(&n->loop, &n->durable, on_durable) == 0);
     CB_ASSERT(uv_timer_init(&n->loop, &n->stop_timer) == 0);
     CB_ASSERT(uv_prepare_init(&n->loop, &n->before_sleep) == 0);
-    CB_ASSERT(uv_prepare_start(&n->before_sleep, on_before_sleep) == 0);
+    CB_ASSERT(uv_timer_init(&n->loop, &n->upkeep_timer) == 0);
     catch_signal(&n->loop, &n->sighup, SIGHUP); /* the other two end a long load at once */
     for (enum core_timer i = 0; i < CORE_TIMER_COUNT; i++) {
         n->core_timers[i] = (struct loop_timer){
@@ -367,12 +404,10 @@ static void make_loop(struct node *n)
     loop_timer_init(&n->members_timer, &n->loop);
 }
 
-/* Before anything is written to the disk. Nobody is answered until the loop runs. */
+/* Before anything is written to the disk. */
 static void take_ports(struct node *n)
 {
     const struct node_options *o = n->options;
-    const struct service_source source = {n, on_status, on_exchange, on_state_asked,
-                                          on_change_asked};
     struct cb_buf error = CB_BUF_NULL;
     if (!tls_open(&n->tls, &o->tls, TLS_ROLE_NODE, &error)) {
         /* Not for good: a clock that is yet to be set mends itself. */
@@ -384,18 +419,29 @@ static void take_ports(struct node *n)
     if (o->http != NULL && http_open(&n->loop, o->http, report_http, &n->report, &error) == NULL) {
         cb_die("--http: %.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
     }
+}
+
+static void start_service(struct node *n)
+{
+    const struct service_source source = {n, on_status, on_exchange, on_state_asked,
+                                          on_change_asked};
+    struct cb_buf error = CB_BUF_NULL;
     n->rpc = rpc_create(&n->loop);
     n->dial = service_dial_create(n->rpc, n->clock);
     n->service = service_create(n->rpc, &source);
-    if (!service_listen(n->service, o->listen_grpc, &error)) {
+    if (!service_listen(n->service, n->options->listen_grpc, &error)) {
         cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
     }
+    service_set_proposer(n->service, core_proposer(n->core));
+    n->jobs = jobs_create(&n->loop, service_server(n->service), core_proposer(n->core),
+                          &members_identity(n->members)->cluster);
+    service_start(n->service);
 }
 
 static void open_directory(struct node *n)
 {
     const char *path = n->options->data_dir;
-    n->room = upkeep_room_create(&n->loop, path);
+    node_options_set_recovery(n->options, NULL);
     upkeep_room_prepare(path);
     upkeep_disk_check(path);
     datadir_open(&n->dir, path, n->options->name, wake, &n->durable);
@@ -427,6 +473,7 @@ static void load_identity(struct node *n)
     const struct members_events events = {n, on_admitted, on_listed, heard_from, on_changed};
     const struct peers_net net = {n, n->clock, call_peer, set_members_timer};
     n->members = members_create(&config, &events, &net);
+    node_options_set_recovery(o, &members_identity(n->members)->roster);
 }
 
 static void load_state(struct node *n)
@@ -437,6 +484,7 @@ static void load_state(struct node *n)
         .version = CB_VERSION,
         .limits = limits_of(o),
         .reserve_space = o->reserve_space,
+        .memory_limit = cb_min(o->memory_limit, process_memory().limit),
         .body_cache = o->body_cache,
         .data_dir = o->data_dir,
     };
@@ -454,12 +502,17 @@ static void load_state(struct node *n)
         .must_wait = is_stopping,
         .differs = on_differs,
         .free_space = free_space,
+        .map_space = map_space,
         .answer_state = answer_state,
     };
     n->core = members_create_core(n->members, &config, &env);
-    service_set_proposer(n->service, core_proposer(n->core));
-    n->jobs = jobs_create(&n->loop, service_server(n->service), core_proposer(n->core),
-                          &members_identity(n->members)->cluster);
+}
+
+static void load(void *data)
+{
+    open_directory(data);
+    load_identity(data);
+    load_state(data);
 }
 
 static void start_upkeep(struct node *n)
@@ -469,6 +522,8 @@ static void start_upkeep(struct node *n)
         .store = n->dir.store, .clock = n->clock, .data_dir = o->data_dir, .rate = o->scrub_rate};
     const struct upkeep_selfcheck_config check = {
         .loop = &n->loop, .rpc = n->rpc, .clock = n->clock, .listen = o->listen_grpc};
+    CB_ASSERT(uv_timer_start(&n->upkeep_timer, on_upkeep, UPKEEP_MS, UPKEEP_MS) == 0);
+    n->room = upkeep_room_create(&n->loop, o->data_dir);
     n->scrub = upkeep_scrub_start(&scrub);
     /* It guards gRPC's own listener, which is not used with TLS. */
     n->selfcheck = n->tls == NULL ? upkeep_selfcheck_start(&check) : NULL;
@@ -527,10 +582,14 @@ _Noreturn void node_run(struct node_options *options)
     n->clock = cb_clock_system();
     make_loop(n);
     take_ports(n);
-    open_directory(n);
-    load_identity(n);
-    load_state(n);
-    service_start(n->service);
+    n->is_loading = true;
+    loop_run_beside(&n->loop, load, n); /* so that /livez replies meanwhile */
+    n->is_loading = false;
+    if (n->must_reload) {
+        reload(n);
+    }
+    CB_ASSERT(uv_prepare_start(&n->before_sleep, on_before_sleep) == 0);
+    start_service(n);
     start_upkeep(n);
     say_ready(n);
     members_start(n->members); /* open_log follows */

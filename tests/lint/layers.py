@@ -16,7 +16,7 @@ BASE = ["common/base"]
 COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
         "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
-        "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report"]
+        "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget"]
 PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
 MAY_SEE = {
     "common/base": [],
@@ -30,6 +30,7 @@ MAY_SEE = {
     "node/jsm": BASE + ["common/metrics"],
     "node/entry": BASE + ["node/jsm"],
     "node/judge": BASE,
+    "node/budget": BASE,
     # The messages of a stream are plain structs of common/wire, which alone knows of protobuf; both
     # ends of it are pure. Of common/sys the proposer has the type of a clock: purity.sh sees that nothing is linked.
     "node/proposer": BASE + ["common/sys", "common/metrics", "common/wire", "node/jsm", "node/entry"],
@@ -43,14 +44,14 @@ MAY_SEE = {
     "node/roster": BASE + ["common/sys"],
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
     "node/loop": BASE + ["common/sys"],
-    "node/datadir": BASE + ["node/store"],
+    "node/datadir": BASE + ["common/sys", "node/store"],
     "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
-    "node/upkeep": COMMON + ["node/store", "node/log", "node/datadir"],
+    "node/upkeep": COMMON + ["node/store", "node/log", "node/datadir", "node/loop"],
     "node/jobs": COMMON + ["node/proposer", "node/jsm"],
     "node/service": COMMON + ["node/proposer", "node/jsm", "node/peers"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
-                         "node/proposer"],
+                         "node/proposer", "node/budget"],
     "node/peers": BASE + ["common/sys", "common/wire", "node/core"],
     "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster",
                             "node/judge"],
@@ -98,7 +99,7 @@ THIRD_PARTY = [
 ]
 
 # All that a pure folder may include of the system: no clock, no file, no thread, no errno.
-PURE = ["node/jsm", "node/entry", "node/proposer", "node/judge", "proxy/protocol", "proxy/engine"]
+PURE = ["node/jsm", "node/entry", "node/proposer", "node/judge", "node/budget", "proxy/protocol", "proxy/engine"]
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)

@@ -71,7 +71,11 @@
     X(PROXY, "proxy", "proxies die and come back")                                                 \
     X(CLIENT, "client", "connections of clients are reset")                                        \
     X(COPY, "copy", "a node is started on a copy of the directory of a member")                    \
-    X(SLOW_LINK, "slow-link", "the links of a node carry few bytes a second")
+    X(SLOW_LINK, "slow-link", "the links of a node carry few bytes a second")                      \
+    X(HUNG_DISK, "hung-disk", "the log or the database hangs, on one node or on all")              \
+    X(SMALL_DISK, "small-disk", "in some seeds: jobs of up to 4 MiB fill small disks")             \
+    X(BACKUP, "backup", "a slow backup keeps a copy of the state open")                            \
+    X(COMPACT, "compact", "all nodes are asked to compact")
 
 enum sim_fault {
 #define X(symbol, name, what) SIM_FAULT_##symbol,
@@ -93,6 +97,13 @@ enum sim_fault {
     X(transfers, "handovers asked for")                                                            \
     X(disks_full, "times a disk was full")                                                         \
     X(disks_low, "times a disk had less room than is to be kept free")                             \
+    X(disks_hung, "times a log or a database hung")                                                \
+    X(floods, "floods of large jobs on small disks")                                               \
+    X(full_clusters_drained, "clusters that filled their small disks and were drained")            \
+    X(backup_parts, "parts that backups read")                                                     \
+    X(compactions, "compactions that finished")                                                    \
+    X(held_puts_reported, "statuses checked while a put was held back")                            \
+    X(refused_puts_reported, "statuses checked while puts were refused")                           \
     X(spaces_short, "times that the log said that too few disks have room")                        \
     X(levels_raised, "clusters that began with an older program and were raised")                  \
     X(puts_refused, "puts that were refused because of it")                                        \
@@ -183,6 +194,7 @@ struct sim_options {
     uint64_t session_timeout_ns;
     uint64_t net_ns, disk_ns; /* typical */
     bool lmdb;
+    bool has_small_disks;
     uint32_t job_size_max;
 };
 
@@ -201,6 +213,12 @@ enum { SIM_TIMER_MEMBERS = CORE_TIMER_COUNT, SIM_TIMER_COUNT };
 struct sim_timer {
     uint64_t at_ns; /* local; UINT64_MAX: off */
     uint64_t number;
+};
+
+/* A put that a leader has accepted and not applied. */
+struct sim_put {
+    uint64_t session; /* 0: none */
+    uint64_t request, since_ns;
 };
 
 struct sim_node {
@@ -228,6 +246,12 @@ struct sim_node {
     bool is_started;           /* its replica takes part */
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
     bool installs;             /* a state is on its way in */
+    uint64_t db_file;          /* size of the database's file */
+    uint64_t db_second;        /* size of an incoming state, or of a compaction's copy */
+    bool db_is_hung;
+    struct core_state_ask backup; /* the next request; its address stands for the call */
+    struct sim_put put;
+    uint64_t status_ns; /* when its status was last checked */
     bool disk_is_full;
     bool disk_is_low;            /* it has less than SIM_RESERVE_SPACE free */
     bool was_member, was_voter;  /* it was once */
@@ -321,10 +345,11 @@ struct sim {
     struct sim_members members;    /* of the newest list that was committed; none yet: the first */
     uint64_t stamp_ns, stamped_ns; /* of the newest entry, and when it was applied first */
     bool is_short;                 /* by the newest entry: puts are refused */
-    uint32_t level;                /* by the newest entry */
-    uint64_t short_ns;             /* when a disk was mended that had been short of space */
-    uint64_t clock_ahead_ns;       /* that wall clocks have led the cluster's ahead of time */
-    uint64_t clock_lost_ns;        /* ...and that it was late when it began anew, against that */
+    uint64_t refused_since_ns;
+    uint32_t level;          /* by the newest entry */
+    uint64_t short_ns;       /* when a disk was mended that had been short of space */
+    uint64_t clock_ahead_ns; /* that wall clocks have led the cluster's ahead of time */
+    uint64_t clock_lost_ns;  /* ...and that it was late when it began anew, against that */
 };
 
 /* ---- sim_options.c ---- */
@@ -399,7 +424,7 @@ void sim_clock_stamped(struct sim *s, uint64_t term, const struct jsm *machine);
 /* ---- sim_space.c ---- */
 
 /* What each disk of a cluster has to keep free. */
-#define SIM_RESERVE_SPACE (256 * CB_MIB)
+#define SIM_RESERVE_SPACE (96 * CB_MIB)
 /* For core_env. */
 uint64_t sim_space_free(void *data);
 /* What an entry that was applied as the first has made of it. */
@@ -407,6 +432,21 @@ void sim_space_applied(struct sim *s, bool is_short);
 void sim_level_applied(struct sim *s, uint32_t level);
 /* After the faults. */
 void sim_space_end(struct sim *s);
+
+/* ---- sim_disk.c ---- */
+
+#define SIM_SMALL_DISK (SIM_RESERVE_SPACE + 32 * CB_MIB)
+/* The free space of any other disk. */
+#define SIM_LARGE_DISK (1024 * CB_MIB)
+/* Returns the space that the node's own files leave. */
+uint64_t sim_disk_free(void *node);
+void sim_disk_backup_replied(struct sim_node *n, const struct core_state_part *part);
+
+/* ---- sim_status.c ---- */
+
+/* The node has accepted every request of this message. */
+void sim_status_accepted(struct sim_node *n, uint64_t session, const struct wire_to_node *m);
+void sim_status_check(struct sim_node *n);
 
 /* ---- sim_state.c ---- */
 

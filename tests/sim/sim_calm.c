@@ -53,8 +53,8 @@ static bool is_disk_slow(const struct sim_node *n)
 {
     const struct fake_node *f = n->fake;
     bool was_full = n->disk_full_ns != 0 && sim_now(n->sim) < n->disk_full_ns + FULL_LOOK_NS;
-    return n->disk_is_full || was_full || f->files.broken != 0 ||
-           f->faults.max_ns > 2 * n->sim->options.disk_ns;
+    return n->disk_is_full || was_full || n->db_is_hung || f->files.is_stalled ||
+           f->files.broken != 0 || f->faults.max_ns > 2 * n->sim->options.disk_ns;
 }
 
 static bool is_well(const struct sim_node *n)

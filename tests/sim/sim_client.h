@@ -50,6 +50,8 @@ struct sim_client_shared;
 
 struct sim_client_shared *sim_client_shared_create(struct history *h);
 void sim_client_shared_destroy(struct sim_client_shared *s);
+/* Makes half of the puts large, up to CB_JOB_SIZE_MAX each, until they add up to `bytes`. */
+void sim_client_shared_flood(struct sim_client_shared *s, uint64_t bytes);
 
 struct sim_client_env {
     void *data;

@@ -43,6 +43,12 @@ static uint32_t pick_short(struct sim_client *c, uint32_t max)
 
 static uint32_t pick_body_len(struct sim_client *c)
 {
+    if (c->shared->flood_bytes >= CB_JOB_SIZE_MAX && below(c, 2) == 0) {
+        uint32_t len = (uint32_t)CB_JOB_SIZE_MAX;
+        len -= below(c, 4) == 0 ? 0 : below(c, len - SC_ID_LEN);
+        c->shared->flood_bytes -= len;
+        return len;
+    }
     uint32_t most = c->profile.body_max > SC_ID_LEN ? c->profile.body_max - SC_ID_LEN : 0;
     uint32_t what = below(c, 32);
     if (what == 0) {

@@ -84,6 +84,7 @@ struct sc_known {
 };
 
 struct sim_client_shared {
+    uint64_t flood_bytes;
     struct history *history;
     uint64_t tokens; /* given out */
     char tube_names[SC_TUBES_MAX][CB_TUBE_NAME_MAX + 1];

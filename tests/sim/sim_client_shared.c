@@ -98,3 +98,8 @@ uint64_t sc_pick_id(const struct sim_client_shared *s, struct cb_rng *r, uint32_
     }
     return pick_seen(s, r);
 }
+
+void sim_client_shared_flood(struct sim_client_shared *s, uint64_t bytes)
+{
+    s->flood_bytes += bytes;
+}

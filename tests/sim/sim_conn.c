@@ -443,6 +443,7 @@ void sim_conn_open(struct sim *s)
     const struct sim_client_env env = {.data = c, .broken = broken};
     struct sim_client_profile profile =
         *sim_client_profile((uint32_t)sim_between(s, 0, sim_client_profile_count - 1));
+    profile.too_big = profile.too_big && s->options.job_size_max == CB_JOB_SIZE_DEFAULT;
     profile.think_ns_max *= s->options.pace;
     c->client = sim_client_create(s->shared, &profile, &env, c->number,
                                   sim_between(s, 0, UINT64_MAX - 1), sim_now(s));

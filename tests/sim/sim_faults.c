@@ -272,6 +272,10 @@ static void (*const what_to_do[SIM_FAULT_COUNT])(struct sim *s) = {
     [SIM_FAULT_CLIENT] = do_client,
     [SIM_FAULT_COPY] = sim_fault_copy,
     [SIM_FAULT_SLOW_LINK] = sim_fault_slow_link,
+    [SIM_FAULT_HUNG_DISK] = sim_fault_hung_disk,
+    [SIM_FAULT_SMALL_DISK] = sim_fault_flood,
+    [SIM_FAULT_BACKUP] = sim_fault_backup,
+    [SIM_FAULT_COMPACT] = sim_fault_compact,
 };
 
 static bool is_skipped(const struct sim *s, uint64_t number)
@@ -311,6 +315,7 @@ void sim_faults_start(struct sim *s)
     if (s->options.drawn != 0) {
         sim_at(s, sim_now(s) + sim_between(s, 0, 2 * s->options.fault_gap_ns), on_next, s);
     }
+    sim_fault_flood(s);
     sim_faults_plan_last_act(s);
 }
 
@@ -319,6 +324,7 @@ static void mend_node(struct sim_node *n)
     struct sim *s = n->sim;
     sim_node_set_full(n, false);
     n->disk_is_low = false;
+    sim_disk_set_hung(s, (unsigned)n->id, 0);
     n->fake->bytes_per_s = 0;
     s->short_ns = sim_now(s);
     n->fake->files.broken = 0;

@@ -52,6 +52,15 @@ void sim_fault_cut(struct sim *s);
 void sim_fault_gap(struct sim *s);
 void sim_fault_slow_link(struct sim *s);
 
+/* ---- sim_disk.c ---- */
+
+/* `parts` 0: the disk of node `who` works again. */
+void sim_disk_set_hung(struct sim *s, unsigned who, uint64_t parts);
+void sim_fault_hung_disk(struct sim *s);
+void sim_fault_flood(struct sim *s);
+void sim_fault_backup(struct sim *s);
+void sim_fault_compact(struct sim *s);
+
 /* ---- sim_twin.c ---- */
 
 void sim_fault_copy(struct sim *s);

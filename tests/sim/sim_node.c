@@ -14,7 +14,6 @@
      CB_NS_PER_S) /* rare: the parts of a state are hundreds of works in turn; none in a run   \
                        * without faults, where clients wait for bodies that are read so */
 #define ROOM_RETRY_NS CB_NS_PER_S
-#define DISK_TIMEOUT_MS 10000
 #define SEGMENT_SIZE (256 * CB_KIB)
 
 /* ---- time ---- */
@@ -95,6 +94,7 @@ static void on_turn(void *arg)
     members_turn(n->members);
     replica_turn(n->replica);
     core_before_sleep(n->core);
+    sim_status_check(n);
 }
 
 static void look_at_members(struct sim_node *n)
@@ -357,7 +357,6 @@ static void make_replica(struct sim_node *n)
     c.snapshot_trailing = s->options.snapshots[n->id].trailing;
     c.inflight_max = s->options.inflight_max;
     c.log_bytes = s->options.log_bytes;
-    c.disk_timeout_ms = DISK_TIMEOUT_MS;
     c.seed = (uint32_t)sim_between(s, 1, UINT32_MAX);
     c.segment_size = SEGMENT_SIZE;
     core_replica_events(n->core, &events);
@@ -578,6 +577,8 @@ static void set_disk(struct sim_node *n)
         .torn_ctx = n,
     };
     n->fake->files.crash_keeps = sim_has(n->sim, SIM_FAULT_TORN) ? 600 : 0;
+    n->fake->files.free_bytes = sim_disk_free;
+    n->fake->files.free_ctx = n;
     if (o->lmdb) {
         snprintf(n->dir, sizeof n->dir, "/dev/shm/coolbeans-sim.%d/n%u", (int)getpid(),
                  (unsigned)n->id);

@@ -106,6 +106,15 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
         o->body_cache = (uint64_t[]){1, 4 * CB_KIB, 64 * CB_KIB}[cb_rng_below(&rng, 3)];
     }
     o->steps = (uint32_t[]){0, 1, 2, 7}[cb_rng_below(&rng, 4)];
+    /* Rare, because such a run moves gigabytes. */
+    if ((o->faults >> SIM_FAULT_SMALL_DISK & 1) != 0 && cb_rng_chance(&rng, 1, 24)) {
+        o->has_small_disks = true;
+        o->job_size_max = CB_JOB_SIZE_MAX;
+        o->log_bytes = CB_RAFT_LOG_BYTES;
+        o->part_size = CB_STATE_PART_SIZE;
+        o->faults &= ~(1u << SIM_FAULT_SLOW_LINK); /* one job would take minutes */
+        o->lmdb = false;                           /* the files' sizes are modelled */
+    }
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -118,9 +127,12 @@ void sim_options_print(const struct sim_options *o)
     printf(", %s, session %" PRIu64 " s, net %" PRIu64 " us, disk %" PRIu64
            " us, parts of %zu KiB, queues of %zu KiB, %" PRIu64
            " bytes of bodies, %u steps, %u left down, a fault every %" PRIu64 " ms:",
-           o->lmdb ? "LMDB" : "store in memory", o->session_timeout_ns / CB_NS_PER_S,
-           o->net_ns / 1000, o->disk_ns / 1000, o->part_size / CB_KIB, o->queue_bytes / CB_KIB,
-           o->body_cache, o->steps, o->left_down, o->fault_gap_ns / CB_NS_PER_MS);
+           o->lmdb              ? "LMDB"
+           : o->has_small_disks ? "small disks"
+                                : "store in memory",
+           o->session_timeout_ns / CB_NS_PER_S, o->net_ns / 1000, o->disk_ns / 1000,
+           o->part_size / CB_KIB, o->queue_bytes / CB_KIB, o->body_cache, o->steps, o->left_down,
+           o->fault_gap_ns / CB_NS_PER_MS);
     for (int f = 0; f < SIM_FAULT_COUNT; f++) {
         if ((o->faults >> f & 1) != 0) {
             printf(" %s", fault_names[f]);

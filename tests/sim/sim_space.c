@@ -4,7 +4,6 @@
 
 #include "sim/sim_faults_internal.h"
 
-#define ROOM (4 * SIM_RESERVE_SPACE)
 /* From a look at a disk to the entry that it leads to: an answer counts for a while, and an entry
  * can wait for a majority. */
 #define WORD_LATE_NS SECONDS(60)
@@ -12,7 +11,7 @@
 uint64_t sim_space_free(void *data)
 {
     const struct sim_node *n = data;
-    return n->disk_is_full ? 0 : n->disk_is_low ? SIM_RESERVE_SPACE / 2 : ROOM;
+    return n->disk_is_full ? 0 : n->disk_is_low ? SIM_RESERVE_SPACE / 2 : sim_disk_free(data);
 }
 
 /* ---- the fault ---- */
@@ -46,7 +45,7 @@ void sim_fault_disk_low(struct sim *s)
 static bool any_is_short(struct sim *s)
 {
     for (uint32_t id = 1; id <= s->options.nodes; id++) {
-        if (sim_space_free(&s->nodes[id]) < ROOM) {
+        if (sim_space_free(&s->nodes[id]) < SIM_LARGE_DISK) {
             return true;
         }
     }
@@ -57,6 +56,7 @@ void sim_space_applied(struct sim *s, bool is_short)
 {
     if (is_short && !s->is_short) {
         s->counters.spaces_short++;
+        s->refused_since_ns = sim_now(s);
         if (!any_is_short(s)) {
             sim_fail(s, "D9", "puts are refused, and no disk was short of space for %u s",
                      (unsigned)(WORD_LATE_NS / CB_NS_PER_S));
@@ -94,6 +94,7 @@ void sim_space_end(struct sim *s)
                  (unsigned)s->level, (unsigned)JSM_LEVEL_MAX);
     }
     if (s->is_short) {
-        sim_fail(s, "D9", "puts are still refused, though all disks have room again");
+        sim_fail(s, "P18", "puts are still refused, though the queue is empty");
     }
+    s->counters.full_clusters_drained += s->options.has_small_disks && s->counters.puts_refused > 0;
 }

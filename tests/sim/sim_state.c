@@ -47,6 +47,10 @@ static void damage_some(struct sim *s, const struct sim_node *n, struct cb_buf *
 void sim_state_answer(void *data, void *call, const struct core_state_part *part)
 {
     struct sim_node *n = data;
+    if (call == &n->backup) {
+        sim_disk_backup_replied(n, part);
+        return;
+    }
     struct wire_state_reply m = peers_core_part(n->cluster, n->id, part);
     struct cb_buf bytes = CB_BUF_NULL;
     if (part->result == CORE_STATE_PART) {

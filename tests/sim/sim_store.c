@@ -3,12 +3,16 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "node/store/store_lmdb.h"
 #include "sim/sim.h"
 
 #define SLOW_MAX_NS (1500 * CB_NS_PER_MS)
+#define HUNG_RETRY_NS (20 * CB_NS_PER_MS)
+#define COMPACTION_MAX_NS (5 * CB_NS_PER_S)
 #define FULL_RETRY_NS CB_NS_PER_S
 
 struct sim_store {
@@ -19,6 +23,8 @@ struct sim_store {
     struct cb_list copies; /* struct sim_copy: open */
     size_t queued_bytes;
     bool commit_is_due;
+    uint64_t pinned_bytes;    /* in use while a copy is open: no page is reused meanwhile */
+    struct store_usage usage; /* without the sizes */
     void (*notify)(void *data);
     /* LMDB's writer tells here. */
     pthread_mutex_t lock;
@@ -53,9 +59,38 @@ static void commit_inner(struct sim_store *s, struct store_batch *b)
     CB_ASSERT(pthread_mutex_unlock(&s->lock) == 0);
 }
 
+/* LMDB's own figures depend on real time, so they count as 0. */
+static uint64_t live_bytes(const struct sim_store *s)
+{
+    struct store_usage usage = {0};
+    if (s->node->disk != NULL) {
+        store_usage(s->inner, &usage);
+    }
+    return usage.live_bytes;
+}
+
+static uint64_t used_bytes(const struct sim_store *s)
+{
+    return cb_max(live_bytes(s), cb_list_is_empty(&s->copies) ? 0 : s->pinned_bytes);
+}
+
+static bool is_full(const struct sim_store *s)
+{
+    uint64_t growth = cb_excess(used_bytes(s) + s->queued_bytes, s->node->db_file);
+    return s->node->disk_is_full || growth > sim_disk_free(s->node);
+}
+
+static void replace_file(struct sim_store *s)
+{
+    s->node->db_file = s->pinned_bytes = live_bytes(s);
+    s->node->db_second = 0;
+}
+
 static void commit_queue(struct sim_store *s)
 {
     struct cb_list *l;
+    s->pinned_bytes = used_bytes(s) + s->queued_bytes;
+    s->node->db_file = cb_max(s->node->db_file, s->pinned_bytes);
     while ((l = cb_list_first(&s->queue)) != NULL) {
         cb_list_remove(l);
         commit_inner(s, CB_CONTAINER(l, struct store_batch, link));
@@ -69,8 +104,8 @@ static void on_commit(void *arg)
 {
     struct sim_store *s = arg;
     s->commit_is_due = false;
-    if (s->node->disk_is_full) {
-        schedule_commit(s, FULL_RETRY_NS);
+    if (s->node->db_is_hung || is_full(s)) {
+        schedule_commit(s, s->node->db_is_hung ? HUNG_RETRY_NS : FULL_RETRY_NS);
         return;
     }
     commit_queue(s);
@@ -109,7 +144,7 @@ static size_t op_pending_bytes(struct store *base)
 
 static bool op_is_full(struct store *base)
 {
-    return of(base)->node->disk_is_full;
+    return is_full(of(base));
 }
 
 static enum store_result op_load(struct store *base,
@@ -203,6 +238,7 @@ static void close_copies(struct sim_store *s)
 static void op_discard_incoming(struct store *base)
 {
     of(base)->node->installs = false;
+    of(base)->node->db_second = 0;
     store_discard_incoming(of(base)->inner);
 }
 
@@ -218,6 +254,7 @@ static enum store_result op_incoming_begin(struct store *base, struct store_erro
         return refuse_incoming(base, err);
     }
     of(base)->node->installs = true;
+    of(base)->node->db_second = 0;
     sim_faults_moment(of(base)->node->sim);
     return store_incoming_begin(of(base)->inner, err);
 }
@@ -227,9 +264,10 @@ static enum store_result op_incoming_begin(struct store *base, struct store_erro
 static enum store_result
 op_incoming_feed(struct store *base, struct cb_span bytes, bool *is_whole, struct store_error *err)
 {
-    if (of(base)->node->disk_is_full) {
+    if (of(base)->node->disk_is_full || bytes.len > sim_disk_free(of(base)->node)) {
         return refuse_incoming(base, err);
     }
+    of(base)->node->db_second += bytes.len;
     enum store_result result = store_incoming_feed(of(base)->inner, bytes, is_whole, err);
     of(base)->node->installs = result == STORE_OK;
     return result;
@@ -253,7 +291,9 @@ static enum store_result op_swap(struct store *base, struct store_error *err)
     }
     commit_queue(s);
     s->node->installs = false;
-    return store_swap(s->inner, err);
+    enum store_result result = store_swap(s->inner, err);
+    replace_file(s);
+    return result;
 }
 
 static void op_close(struct store *base)
@@ -264,7 +304,57 @@ static void op_close(struct store *base)
     cb_free(s);
 }
 
+static void op_usage(struct store *base, struct store_usage *out)
+{
+    const struct sim_store *s = of(base);
+    *out = s->usage;
+    out->file_bytes = s->node->db_file;
+    out->live_bytes = live_bytes(s);
+    out->reusable_bytes = cb_excess(s->node->db_file, used_bytes(s));
+}
+
+/* LMDB compacts on its own thread, which is waited for. */
+static void compact_lmdb(struct store *inner)
+{
+    struct store_usage usage = {.is_compacting = true};
+    store_compact(inner);
+    while (usage.is_compacting) {
+        usleep(100);
+        store_usage(inner, &usage);
+    }
+}
+
+static void on_compacted(void *arg)
+{
+    struct sim_store *s = arg;
+    struct sim_node *n = s->node;
+    s->usage.is_compacting = false;
+    if (n->installs || is_full(s)) {
+        s->usage.compactions_failed++;
+        n->db_second = n->installs ? n->db_second : 0;
+        return;
+    }
+    if (n->disk == NULL) {
+        compact_lmdb(s->inner);
+    }
+    s->usage.compactions++;
+    n->sim->counters.compactions++;
+    replace_file(s);
+}
+
+static void op_compact(struct store *base)
+{
+    struct sim_store *s = of(base);
+    struct sim_node *n = s->node;
+    s->usage.is_compacting = true;
+    n->db_second = live_bytes(s);
+    fake_at(&n->fake->process, sim_now(n->sim) + sim_between(n->sim, 0, COMPACTION_MAX_NS),
+            on_compacted, sim_drop_nothing, s);
+}
+
 static const struct store_ops ops = {
+    .usage = op_usage,
+    .compact = op_compact,
     .commit = op_commit,
     .durable = op_durable,
     .pending_bytes = op_pending_bytes,
@@ -315,6 +405,8 @@ struct store *sim_store_open(struct sim_node *n, void (*notify)(void *data))
     const struct store_mem_options mem = {
         .disk = n->disk, .is_immediate = true, .notify = on_inner_durable, .notify_data = s};
     s->inner = n->disk != NULL ? store_mem_open(&mem) : open_lmdb(s);
+    n->db_file = cb_max(n->db_file, live_bytes(s));
+    n->db_second = 0;
     return &s->base;
 }
 

@@ -243,7 +243,12 @@ static void up_message(struct sim_stream *st, struct cb_span bytes)
     check_known(st, &m);
     omit_request(st, &m);
     /* Whether it ended the stream is known by st->st: sim_stream_end was called then. */
-    (void)proposer_stream_message(core_proposer(st->node->core), st->st, &m);
+    struct proposer *proposer = core_proposer(st->node->core);
+    uint64_t accepted = proposer_counters_get(proposer)->requests;
+    if (proposer_stream_message(proposer, st->st, &m) &&
+        proposer_counters_get(proposer)->requests == accepted + m.n_requests) {
+        sim_status_accepted(st->node, st->reads.session, &m);
+    }
 }
 
 static void deliver(struct sim_stream *st, struct lane *l, struct frame *f)

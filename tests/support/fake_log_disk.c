@@ -82,6 +82,17 @@ static struct log_file *find(const struct fake_log_disk *d, const char *name)
     return NULL;
 }
 
+uint64_t fake_log_disk_bytes(const struct fake_log_disk *d)
+{
+    uint64_t sum = 0;
+    CB_LIST_FOREACH(it, &d->files)
+    {
+        const struct log_file *f = CB_CONTAINER(it, struct log_file, link);
+        sum += f->is_removed ? 0 : f->size;
+    }
+    return sum;
+}
+
 static struct log_file *add(struct fake_log_disk *d, const char *name, size_t size)
 {
     struct log_file *f = cb_calloc(1, sizeof *f);
@@ -131,7 +142,7 @@ static int op_create(
     (void)is_written;
     struct fake_log_disk *d = of(base);
     enum step s = step(d, true);
-    if (s == STEP_REFUSED) {
+    if (s == STEP_REFUSED || (d->free_bytes != NULL && size > d->free_bytes(d->free_ctx))) {
         return refusal(d);
     }
     CB_ASSERT(find(d, name) == NULL);

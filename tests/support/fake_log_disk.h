@@ -32,7 +32,9 @@ struct fake_log_disk {
     bool die_behind;    /* what it does is done */
     uint64_t refuse_at; /* the step; 0: never */
     int refuse_with;
-    bool is_full;         /* whatever needs room is refused */
+    bool is_full;                      /* whatever needs room is refused */
+    uint64_t (*free_bytes)(void *ctx); /* a larger file is refused; NULL: no limit */
+    void *free_ctx;
     bool is_vote_shared;  /* with a copy of its file, as on xfs: to overwrite it needs room */
     bool is_stalled;      /* writes do not end */
     int broken;           /* != 0: whatever changes something fails with it */
@@ -64,5 +66,7 @@ void fake_log_disk_mend(struct fake_log_disk *d);
 /* Puts a file there, whole. */
 void fake_log_disk_put(struct fake_log_disk *d, const char *name, struct cb_span bytes);
 size_t fake_log_disk_count(const struct fake_log_disk *d);
+/* Returns the size of all files. */
+uint64_t fake_log_disk_bytes(const struct fake_log_disk *d);
 
 #endif

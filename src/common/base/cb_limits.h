@@ -137,25 +137,18 @@
 /* --- raft (ADR 6) --- */
 #define CB_RAFT_SNAPSHOT_THRESHOLD 1024
 #define CB_RAFT_SNAPSHOT_TRAILING 2048
-/* Where entries are large, as few as this: what simulation has shown to be safe (ADR 6). */
-#define CB_RAFT_SNAPSHOT_THRESHOLD_MIN 64
-#define CB_RAFT_SNAPSHOT_TRAILING_MIN 128
-#define CB_RAFT_INFLIGHT_MIN 16
+/* Fewest entries kept before a snapshot, and in flight to a follower, when entries are large. */
+#define CB_RAFT_SNAPSHOT_TRAILING_MIN 2
+#define CB_RAFT_INFLIGHT_MIN CB_ENTRIES_IN_FLIGHT_MAX
 #define CB_RAFT_LOG_BYTES (96 * CB_MIB) /* of entries in memory, near enough */
 #define CB_RAFT_INFLIGHT_MAX 128
 #define CB_RAFT_SEGMENT_SIZE (8 * CB_MIB)
 /* Entries that wait for a majority; beyond it a follower that is behind would never catch up. */
 #define CB_RAFT_BACKLOG_MAX 64
-/* Entries that the log may grow by while a member is sent the state, so that it needs no second. */
-#define CB_RAFT_PINNED_ENTRIES_MAX 65536
 /* A member is not told again within this time to fetch the state, unless the connection broke. */
 #define CB_RAFT_INSTALL_RESEND_MS 1000
 /* How long the log is kept for a member that was told to, or last asked for a part of the state. */
 #define CB_RAFT_PIN_MS 60000
-/* When it was not kept for long enough, entries come so slowly the next time that the rest of the
- * room would last for that long, but one in CB_RAFT_SLOWEST_MS at least. */
-#define CB_RAFT_SLOW_MS 30000
-#define CB_RAFT_SLOWEST_MS 1000
 /* Of entries in one message, and one entry more: a longer AppendEntries goes as several. A slow
  * network carries some of these a second, so that the member hears its leader, and the leader how
  * far it is. */

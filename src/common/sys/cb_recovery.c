@@ -13,12 +13,20 @@ void cb_recovery_set(const struct cb_recovery_member *member)
     const char *dir = member->data_dir;
     const char *peer = member->peer != NULL ? member->peer : "OTHER_MEMBER:PORT";
     pthread_mutex_lock(&lock);
-    (void)snprintf(advice, sizeof(advice),
-                   "Keep %s: it may hold the last copy of the jobs. If other members have quorum "
-                   "('coolbeans status'), move it aside, start this node with '--join %s' in place "
-                   "of --cluster, and run 'coolbeans replace %s %s=%s'. Otherwise run 'coolbeans "
-                   "recover --data-dir %s', or restore a backup",
-                   dir, peer, member->name, member->name, member->address, dir);
+    if (member->is_only_member) {
+        (void)snprintf(advice, sizeof(advice),
+                       "Keep %s: it holds the only copy of the jobs. Run 'coolbeans recover "
+                       "--data-dir %s', or restore a backup",
+                       dir, dir);
+    } else {
+        (void)snprintf(
+            advice, sizeof(advice),
+            "Keep %s: it may hold the last copy of the jobs. If other members have quorum "
+            "('coolbeans status'), move it aside, start this node with '--join %s' in place "
+            "of --cluster, and run 'coolbeans replace %s %s=%s'. Otherwise run 'coolbeans "
+            "recover --data-dir %s', or restore a backup",
+            dir, peer, member->name, member->name, member->address, dir);
+    }
     pthread_mutex_unlock(&lock);
 }
 

@@ -7,7 +7,7 @@
 #ifndef CB_COMMON_SYS_CB_RECOVERY_H
 #define CB_COMMON_SYS_CB_RECOVERY_H
 
-#include <stddef.h>
+#include <stdbool.h>
 
 /* Size of the advice with its NUL. A message buffer needs this much beside its own text. */
 #define CB_RECOVERY_MAX 1024
@@ -17,6 +17,7 @@ struct cb_recovery_member {
     const char *address; /* HOST:PORT of its gRPC port */
     const char *data_dir;
     const char *peer; /* HOST:PORT of another member; NULL: none is known */
+    bool is_only_member;
 };
 
 /* Sets the values that the advice uses. The strings are copied. */

@@ -164,6 +164,12 @@ static const struct wire_field exchange_reply_fields[] = {
     [5] = WIRE_FIELD(wire_exchange_reply, term),
     [6] = WIRE_FIELD(wire_exchange_reply, is_serving),
     [7] = WIRE_FIELD(wire_exchange_reply, trouble),
+    [8] = WIRE_FIELD(wire_exchange_reply, is_ready),
+    [9] = WIRE_FIELD(wire_exchange_reply, disk_delay_ms),
+    [10] = WIRE_FIELD(wire_exchange_reply, job_memory),
+    [11] = WIRE_FIELD(wire_exchange_reply, keeps_bodies),
+    [12] = WIRE_FIELD(wire_exchange_reply, is_compacting),
+    [13] = WIRE_FIELD(wire_exchange_reply, is_certificate_expired),
 };
 static const struct wire_table exchange_reply =
     WIRE_TABLE(exchange_reply, exchange_reply_fields, check_exchange_reply);

@@ -90,6 +90,12 @@ struct wire_exchange_reply {
     uint64_t term;
     bool is_serving;
     char trouble[CB_WAITS_TEXT_MAX + 1];
+    bool is_ready;
+    uint64_t disk_delay_ms;
+    uint64_t job_memory;
+    bool keeps_bodies;
+    bool is_compacting;
+    bool is_certificate_expired;
 };
 
 /* Append the message. */

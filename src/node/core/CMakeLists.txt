@@ -2,5 +2,5 @@
 # alone: which raft_io lies below is its user's choice.
 cb_library(nd_core
   SOURCES core.c core_bodies.c core_copy.c core_digest.c core_install.c core_level.c
-    core_log.c core_space.c core_flush.c core_word.c
-  LINK nd_proposer nd_entry nd_jsm nd_store nd_replica cb_wire cb_sys cb_base)
+    core_log.c core_space.c core_flush.c core_word.c core_budget.c core_compact.c core_monitor.c core_stall.c
+  LINK nd_budget nd_proposer nd_entry nd_jsm nd_store nd_replica cb_wire cb_sys cb_base)

@@ -22,7 +22,7 @@ void core_die(struct core *c, const char *fmt, ...)
 struct jsm *core_make_machine(const struct core *c)
 {
     struct jsm *m = jsm_create();
-    jsm_keep_bodies(m, c->config.body_cache);
+    jsm_keep_bodies(m, c->memory.body_cache);
     if (c->config.steps != 0) {
         jsm_set_steps(m, c->config.steps);
     }
@@ -54,7 +54,8 @@ static void make_proposer(struct core *c)
         .limits = c->config.limits,
         .version = c->config.version,
         .stamp_wall_ns = c->flushes.durable.wall_ns,
-        .session_queue_bytes = c->config.session_queue_bytes,
+        .session_queue_bytes = c->config.session_queue_bytes != 0 ? c->config.session_queue_bytes
+                                                                  : c->memory.session_queue,
     };
     struct proposer_env env;
     core_log_env(c, &env);
@@ -86,6 +87,8 @@ core_create(const struct core_config *config, const struct core_env *env, struct
     }
     CB_ASSERT(c->config.state_part_size <= CB_STATE_PART_SIZE);
     c->config.level_max = config->level_max == 0 ? JSM_LEVEL_MAX : config->level_max;
+    c->memory = budget_plan_memory(
+        config->memory_limit != 0 ? config->memory_limit : BUDGET_UNLIMITED, config->body_cache);
     c->env = *env;
     c->store = store;
     cb_list_init(&c->copies);
@@ -124,12 +127,14 @@ void core_set_replica(struct core *c, struct replica *r)
 void core_started(struct core *c)
 {
     replica_durable(c->replica, c->flushes.durable.index);
-    core_space_turn(c);
+    c->is_started = true;
+    core_monitor_timer_fired(c);
 }
 
 void core_turn(struct core *c)
 {
     core_log_tell_pending_role(c);
+    core_monitor_turn(c);
     if (c->replica != NULL) {
         proposer_turn(c->proposer);
     }
@@ -162,7 +167,7 @@ void core_timer_fired(struct core *c, enum core_timer which)
         core_copy_timer_fired(c);
         return;
     case CORE_TIMER_SPACE:
-        core_space_turn(c);
+        core_monitor_timer_fired(c);
         return;
     case CORE_TIMER_COUNT:
         break;

@@ -13,6 +13,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_clock.h"
+#include "node/budget/budget.h"
 #include "node/proposer/proposer.h"
 #include "node/replica/replica.h"
 #include "node/store/store.h"
@@ -36,7 +37,9 @@ struct core;
 #define CORE_SPACE_NS CB_NS_PER_S
 #define CORE_SPACE_SILENT_NS (10 * CB_NS_PER_S)
 /* What nobody can say of a disk: it counts as room. */
-#define CORE_SPACE_UNKNOWN UINT64_MAX
+#define CORE_SPACE_UNKNOWN BUDGET_UNLIMITED
+/* A disk that takes this long for one operation has stalled. */
+#define CORE_STALLED_MS 3000
 
 /* So long a part of a state is waited for at most. */
 #define CORE_STATE_LATE_NS (5 * CB_NS_PER_S)
@@ -79,12 +82,21 @@ struct core_checkpoint {
     uint64_t digest;
 };
 
+/* A member's resources. Releases up to 0.2.0 report zeroes. */
+struct core_load {
+    uint64_t disk_delay_ms; /* core_disk_delay_ms */
+    uint64_t job_memory;    /* budget_memory.jobs */
+    bool keeps_bodies;      /* all of them in memory */
+    bool is_compacting;     /* or it has claimed the next turn */
+};
+
 /* What a member tells the others of itself, about once a second (node/peers). */
 struct core_word {
     struct prop_clock_word clock;
     struct core_checkpoint checkpoints[CB_DIGESTS_TOLD]; /* the newest ones, rising */
     uint32_t n_checkpoints;
-    uint64_t free;      /* as core_env.free_space */
+    struct core_load load;
+    uint64_t free;      /* core_free_space */
     uint32_t level_max; /* that its program understands; 0: that is the first release */
 };
 
@@ -136,9 +148,10 @@ struct core_env {
     /* The state of this member is not that of the others: it must hand over what it leads, and end
      * with that sentence, and not come back with this state. */
     void (*differs)(void *data, const char *sentence);
-    /* Bytes that are free on the disk with the data directory, or in the database's map when that
-     * is less; CORE_SPACE_UNKNOWN. */
+    /* Returns the free bytes of the data directory's file system, or CORE_SPACE_UNKNOWN. */
     uint64_t (*free_space)(void *data);
+    /* Returns the bytes that still fit into the database's map. NULL: there is no such limit. */
+    uint64_t (*map_space)(void *data);
     /* The answer to a core_state_asked; `part` lives until the end of this call. */
     void (*answer_state)(void *data, void *call, const struct core_state_part *part);
     /* Must not return. NULL: cb_die. */
@@ -155,7 +168,8 @@ struct core_config {
     const char *version;        /* of this program; lives as long as the core */
     uint32_t level_max;         /* that it understands (jsm.h); 0: JSM_LEVEL_MAX */
     uint64_t reserve_space;     /* bytes that a majority keeps free for what makes room; 0: none */
-    uint64_t body_cache;        /* bytes of bodies in memory (jsm_keep_bodies); 0: all of them */
+    uint64_t memory_limit;      /* of the process; 0: none */
+    uint64_t body_cache;        /* bytes of bodies in memory; 0: all; or BUDGET_CACHE_AUTO */
     size_t state_part_size;     /* 0: CB_STATE_PART_SIZE, which is the most */
     size_t session_queue_bytes; /* as the proposer's */
     uint32_t steps;             /* as jsm_set_steps; 0: as in a daemon */
@@ -196,16 +210,41 @@ void core_tell(const struct core *c, struct core_word *out);
 void core_heard(struct core *c, uint64_t id, const struct core_word *word, uint64_t age_ns);
 /* `address_of` gives another address than before, which may be the leader's. */
 void core_members_moved(struct core *c);
-/* It does not know the cluster's clock: the others should be asked soon. */
+/* Returns true if a decision waits for the other members' reports: they should be asked soon. */
 bool core_wants_word(const struct core *c);
 
 const struct core_digest_counters *core_digest_counters_get(const struct core *c);
 const struct histogram *core_apply_times(const struct core *c);
 struct core_longest core_longest(const struct core *c);
-/* As core_env.free_space. */
+
+/* Returns the current use of the disk. */
+struct budget_disk core_disk(const struct core *c);
+/* Returns the disk space available to jobs (budget_free). */
 uint64_t core_free_space(const struct core *c);
 /* What a disk must have free to count as having room, as things are now. */
 uint64_t core_space_wanted(const struct core *c);
+/* Returns the longest time that an operation on the log or the database has waited lately. */
+uint64_t core_disk_delay_ms(const struct core *c);
+const struct budget_memory *core_memory_budget(const struct core *c);
+/* Returns the memory left for jobs. */
+uint64_t core_memory_free(const struct core *c);
+/* Returns an estimate of the memory that jobs, caches and the log use now. */
+uint64_t core_memory_in_use(const struct core *c);
+
+/* How a leader serves puts. */
+struct core_service {
+    bool is_short;         /* puts are refused for lack of disk space or memory */
+    uint64_t lacks_memory; /* the member that is the cause; 0: disk space is */
+    bool is_at_limits;     /* --max-jobs or --max-bytes refuses puts */
+    uint64_t delay_ms;     /* of the requests that wait */
+};
+struct core_service core_service(const struct core *c);
+
+/* Compacts the database as soon as it is this member's turn. Returns false, with the reason in
+ * `error`, if that is not possible. */
+CB_MUST_USE bool core_compact(struct core *c, struct cb_buf *error);
+/* Returns true while a compaction waits for its turn or runs. */
+bool core_compaction_is_pending(const struct core *c);
 
 /* What the members write (jsm.h). */
 uint32_t core_level(const struct core *c);

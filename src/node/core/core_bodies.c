@@ -9,6 +9,9 @@
 #include "common/base/cb_mem.h"
 #include "node/core/core_internal.h"
 
+/* How long fetched bodies are kept after the last fetch. */
+#define KEEP_NS (5 * CB_NS_PER_S)
+
 enum state { BODY_WANTED, BODY_READING, BODY_HERE, BODY_GONE };
 
 struct body {
@@ -82,7 +85,7 @@ static void drop_reading(struct core_bodies *s)
 void core_bodies_make_room(struct core *c)
 {
     drop_list(&c->bodies, &c->bodies.here);
-    if (c->config.body_cache == 0) {
+    if (c->memory.body_cache == 0) {
         return;
     }
     jsm_keep_bodies(c->machine, 1);
@@ -116,6 +119,18 @@ void core_bodies_drop_all(struct core *c)
     if (c->bodies.fetch != NULL) {
         free_fetch(c->bodies.fetch);
     }
+}
+
+void core_bodies_expire(struct core *c)
+{
+    if (c->bodies.fetch == NULL && core_now(c) - c->bodies.fetched_ns >= KEEP_NS) {
+        drop_list(&c->bodies, &c->bodies.here);
+    }
+}
+
+uint64_t core_bodies_delay_ms(const struct core *c)
+{
+    return c->bodies.fetch != NULL ? (core_now(c) - c->bodies.fetched_ns) / CB_NS_PER_MS : 0;
 }
 
 bool core_bodies_is_busy(const struct core *c)
@@ -152,8 +167,9 @@ static void arrive(struct core *c, struct item *item)
     if (item->is_there && cb_buf_len(&item->bytes) != item->len) {
         core_die(c,
                  "the body of job %" PRIu64 " has %zu bytes in %s/state, and it was put with "
-                 "%" PRIu32 ": the disk or the memory is damaged; rebuild this node under a new id",
-                 item->job, cb_buf_len(&item->bytes), c->config.data_dir, item->len);
+                 "%" PRIu32 ": the disk or the memory is faulty. %s",
+                 item->job, cb_buf_len(&item->bytes), c->config.data_dir, item->len,
+                 cb_recovery_advice());
     }
     b->state = item->is_there ? BODY_HERE : BODY_GONE;
     b->bytes = cb_buf_take(&item->bytes);
@@ -163,9 +179,9 @@ static void arrive(struct core *c, struct item *item)
 
 /* Those that came first go first; who still wants one asks again. What has just come stays: a fetch
  * is smaller than the bound. */
-static void trim(struct core_bodies *s)
+static void trim(struct core_bodies *s, uint64_t limit)
 {
-    while (s->here_bytes > CB_BODIES_HERE_BYTES_MAX) {
+    while (s->here_bytes > limit) {
         drop(s, CB_CONTAINER(cb_list_first(&s->here), struct body, link));
     }
 }
@@ -175,6 +191,7 @@ static void on_fetched(void *arg)
     struct core_fetch *f = arg;
     struct core *c = f->c;
     c->bodies.fetch = NULL;
+    c->bodies.fetched_ns = core_now(c);
     if (f->result != STORE_OK) {
         core_die(c, "cannot read the bodies of jobs: %s: check the disk and its file system",
                  f->err.text);
@@ -183,7 +200,7 @@ static void on_fetched(void *arg)
         for (size_t i = 0; i < f->n; i++) {
             arrive(c, &f->items[i]);
         }
-        trim(&c->bodies);
+        trim(&c->bodies, c->memory.fetched);
         proposer_bodies_came(c->proposer);
     }
     free_fetch(f);
@@ -216,6 +233,7 @@ void core_bodies_turn(struct core *c)
         add_item(f, b);
     }
     s->fetch = f;
+    s->fetched_ns = core_now(c);
     c->env.work(c->env.data, run_fetch, on_fetched, f);
 }
 
@@ -250,9 +268,8 @@ core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_s
     if (ask->is_kept) {
         core_die(c,
                  "the body of job %" PRIu64 " is missing in %s/state, although a result that is "
-                 "not acknowledged carries it: the disk or the memory is damaged; rebuild this "
-                 "node under a new id",
-                 ask->job, c->config.data_dir);
+                 "not acknowledged carries it: the disk or the memory is faulty. %s",
+                 ask->job, c->config.data_dir, cb_recovery_advice());
     }
     return PROPOSER_BODY_GONE; /* for ever: ids are not used again */
 }

@@ -17,6 +17,8 @@ struct copy {
     uint64_t member;
     uint64_t number;
     uint64_t at_least;
+    uint64_t floor;              /* budget_copy_floor */
+    bool is_read;                /* the loop has seen the last part: no transaction is open */
     uint64_t begun_ns, asked_ns; /* CLOCK_MONOTONIC */
     struct store_copy *records;  /* NULL: not open yet, or all was read */
     struct cb_buf bytes;         /* the part before `parts`, kept in case its answer was lost */
@@ -120,6 +122,31 @@ void core_copy_timer_fired(struct core *c)
     look_later(c);
 }
 
+void core_copy_check_space(struct core *c, uint64_t free_bytes)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &c->copies)
+    {
+        struct copy *k = CB_CONTAINER(it, struct copy, link);
+        if (!k->is_dropped && !k->is_read && free_bytes < k->floor) {
+            cb_log(CB_LOG_WARN, "state.copy_aborted",
+                   "member=%" PRIu64 " free_mib=%" PRIu64 " why=\"low disk space\"", k->member,
+                   free_bytes / CB_MIB);
+            drop(k, CORE_STATE_UNKNOWN);
+        }
+    }
+}
+
+bool core_copy_is_reading(const struct core *c)
+{
+    CB_LIST_FOREACH(it, &c->copies)
+    {
+        if (!CB_CONTAINER(it, struct copy, link)->is_read) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- parts ---- */
 
 static void make_part(void *arg)
@@ -153,6 +180,7 @@ static void on_part_made(void *arg)
     }
     CB_ASSERT(cb_buf_len(&k->bytes) <= CB_STATE_PART_MAX);
     k->parts++;
+    k->is_read = k->is_last;
     if (k->is_last) {
         cb_log(CB_LOG_INFO, "state.copy-read", "member=%" PRIu64 " parts=%" PRIu64, k->member,
                k->parts);
@@ -204,6 +232,8 @@ static void begin(struct core *c, uint64_t member, const struct core_state_ask *
     k->number = ++c->copy_number;
     k->at_least = ask->at_least;
     k->begun_ns = k->asked_ns = cb_clock_monotonic_ns(c->env.clock);
+    const struct budget_disk disk = core_disk(c);
+    k->floor = budget_copy_floor(&disk);
     k->call = call;
     cb_buf_init(&k->bytes);
     cb_list_push_back(&c->copies, &k->link);

@@ -21,7 +21,8 @@ void core_flush_load(struct core *c)
     uint64_t start = cb_clock_monotonic_ns(c->env.clock);
     enum store_result r = store_load(c->store, load_record, c, &meta, &err);
     if (r != STORE_OK && r != STORE_STOPPED) {
-        core_die(c, "%s", err.text);
+        core_die(c, "%s. %s", err.text,
+                 r == STORE_CORRUPT ? cb_recovery_advice() : "Check the disk, then restart");
     }
     core_level_check(c, c->machine);
     bool sound = r == STORE_OK && (meta.index == 0 || jsm_load_done(c->machine) == JSM_LOAD_OK);
@@ -29,11 +30,11 @@ void core_flush_load(struct core *c)
         (meta.index > 0 && jsm_state_digest(c->machine) != meta.state_digest)) {
         core_die(c,
                  "the state in %s/state is not what was stored there: the disk or the memory is "
-                 "damaged; "
-                 "rebuild this node under a new id",
-                 c->config.data_dir);
+                 "faulty. %s",
+                 c->config.data_dir, cb_recovery_advice());
     }
     c->flushes.applied = c->flushes.durable = meta;
+    c->flushes.changes_max = BUDGET_UNLIMITED;
     cb_log(CB_LOG_INFO, "store.loaded", "index=%" PRIu64 " records=%" PRIu64 " ms=%" PRIu64,
            meta.index, meta.record_count,
            (cb_clock_monotonic_ns(c->env.clock) - start) / CB_NS_PER_MS);
@@ -63,9 +64,15 @@ void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live
     m->stamp_ns = stamp_ns;
 }
 
+uint64_t core_flush_uncommitted(const struct core *c)
+{
+    return jsm_dirty_bytes(c->machine) + store_pending_bytes(c->store);
+}
+
 bool core_flush_is_behind(const struct core *c)
 {
-    return jsm_dirty_bytes(c->machine) + store_pending_bytes(c->store) > CB_STORE_DIRTY_BYTES_MAX;
+    return core_flush_uncommitted(c) > c->memory.dirty ||
+           jsm_news_count(c->machine) > c->flushes.changes_max;
 }
 
 static void put_record(void *data, struct cb_span key, struct cb_span value)
@@ -104,7 +111,8 @@ static void commit(struct core *c)
 static uint64_t due_ns(const struct core *c)
 {
     const struct core_flushes *s = &c->flushes;
-    if (s->wanted > s->durable.index || jsm_dirty_bytes(c->machine) >= CORE_FLUSH_BYTES) {
+    if (s->wanted > s->durable.index || jsm_dirty_bytes(c->machine) >= CORE_FLUSH_BYTES ||
+        jsm_news_count(c->machine) > s->changes_max / 2) {
         return 0;
     }
     return jsm_has_news(c->machine) ? s->last_ns + CORE_FLUSH_NS : s->since_ns + CORE_FLUSH_REST_NS;

@@ -3,27 +3,31 @@
  * core_copy.c and core_install.c states to and from other members, core_word.c takes what they say
  * of themselves: core_space.c the room on their disks, core_level.c what they understand,
  * core_digest.c the digests of their states; core_bodies.c fetches bodies that are not in memory.
+ * core_monitor.c runs the checks of core_budget.c, core_compact.c, core_space.c and core_stall.c.
  */
 #ifndef CB_NODE_CORE_CORE_INTERNAL_H
 #define CB_NODE_CORE_CORE_INTERNAL_H
 
 #include "common/base/cb_list.h"
 #include "common/base/cb_map.h"
+#include "common/base/cb_math.h"
+#include "common/sys/cb_recovery.h"
 #include "node/core/core.h"
 #include "node/entry/entry_decoder.h"
 
 /* The longest sentence for the operator. */
-#define CORE_SENTENCE_MAX 1024
+#define CORE_SENTENCE_MAX (1024 + CB_RECOVERY_MAX)
 
 struct core_flushes {
     struct store_meta applied;    /* of the machine as it is: index, term, stamp, wall */
     struct store_meta committing; /* on its way */
     struct store_meta durable;
     bool is_committing;
-    uint64_t timer_ns; /* of CORE_TIMER_FLUSH; 0: it is not set */
-    uint64_t wanted;   /* index that must become durable soon */
-    uint64_t last_ns;  /* CLOCK_MONOTONIC of the last commit */
-    uint64_t since_ns; /* the same, of the first entry that no commit has; 0: there is none */
+    uint64_t changes_max; /* budget_changes */
+    uint64_t timer_ns;    /* of CORE_TIMER_FLUSH; 0: it is not set */
+    uint64_t wanted;      /* index that must become durable soon */
+    uint64_t last_ns;     /* CLOCK_MONOTONIC of the last commit */
+    uint64_t since_ns;    /* the same, of the first entry that no commit has; 0: there is none */
 };
 
 struct core_install;
@@ -36,6 +40,7 @@ struct core_bodies {
     struct cb_list here;      /* that were read, in that order */
     size_t here_bytes;        /* what these take */
     struct core_fetch *fetch; /* under way; NULL: none */
+    uint64_t fetched_ns;      /* CLOCK_MONOTONIC: when the last fetch began or ended */
     uint64_t generation;      /* of the state: a fetch from an earlier one counts for nothing */
 };
 
@@ -54,18 +59,52 @@ struct core_digests {
     bool is_told; /* that this node differs */
 };
 
-/* A member's disk, as this leader knows it. */
-struct core_disk {
+/* Another member's last report. */
+struct core_report {
     uint64_t id;       /* 0: the slot is free */
+    uint64_t asked_ns; /* CLOCK_MONOTONIC: the report is newer than this */
+    struct core_load load;
+};
+
+/* A voter's space, as this leader knows it. */
+struct core_voter {
+    uint64_t id;
     uint64_t heard_ns; /* CLOCK_MONOTONIC of the last answer, or of when this term began for it */
     bool is_known;     /* it has answered in this term */
-    bool is_low;       /* while it is known */
+    uint64_t free;     /* on its disk... */
+    uint64_t queue_bytes; /* ...when the queue had this size */
+    struct core_load load;
+    bool is_low, lacks_memory;
 };
 
 struct core_space {
     uint64_t term; /* of what is known; another one: nothing is */
-    struct core_disk disks[CB_RAFT_CONF_MAX];
-    uint64_t hand_over_ns; /* CLOCK_MONOTONIC: not asked to hand over before */
+    struct core_voter voters[CB_CLUSTER_NODES_MAX];
+    size_t n_voters;
+    uint64_t lacks_memory; /* id of a voter; 0: none does */
+};
+
+/* Times are CLOCK_MONOTONIC. */
+struct core_stall {
+    uint64_t peak_ms[2]; /* highest delay in the current window and the one before */
+    uint64_t window_ns;
+    bool is_logged;
+    uint64_t successor; /* leadership goes there once it has the whole log; 0: none */
+    uint64_t attempt_ns;
+};
+
+struct core_compaction {
+    enum { CORE_COMPACTION_IDLE, CORE_COMPACTION_CLAIMED, CORE_COMPACTION_RUNNING } phase;
+    bool is_requested;           /* by an operator */
+    uint64_t due_ns, claimed_ns; /* CLOCK_MONOTONIC */
+    struct store_usage before;
+};
+
+/* Puts that the job limits refused. */
+struct core_refusals {
+    uint64_t count;
+    struct jsm_limits limits;
+    uint64_t reported_until_ns; /* CLOCK_MONOTONIC */
 };
 
 /* What a member last said that it understands. */
@@ -93,7 +132,14 @@ struct core {
     uint64_t others[CB_CLUSTER_NODES_MAX]; /* the other members */
     uint32_t n_others;
     struct core_digests digests;
+    struct budget_memory memory;
+    struct core_report reports[CB_RAFT_CONF_MAX];
     struct core_space space;
+    struct core_stall stall;
+    struct core_compaction compaction;
+    struct core_refusals refusals;
+    uint64_t checked_ns; /* CLOCK_MONOTONIC: core_monitor.c's last checks */
+    bool is_started;
     struct core_level_of levels[CB_RAFT_CONF_MAX];
     struct core_longest longest;
     struct histogram apply_times;
@@ -105,6 +151,11 @@ struct core {
     core_watch_fn watch;
     void *watch_data;
 };
+
+static inline uint64_t core_now(const struct core *c)
+{
+    return cb_clock_monotonic_ns(c->env.clock);
+}
 
 /* ---- core.c ---- */
 
@@ -132,6 +183,8 @@ void core_flush_turn(struct core *c);
 void core_flush_timer_fired(struct core *c);
 /* The machine has applied an entry; `live` as in proposer_applied. */
 void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live);
+/* Returns the bytes of changes that are applied and not yet durable in the store. */
+uint64_t core_flush_uncommitted(const struct core *c);
 bool core_flush_is_behind(const struct core *c);
 /* Starts a flush as soon as none is under way. */
 void core_flush_want(struct core *c, uint64_t index);
@@ -151,6 +204,10 @@ void core_bodies_turn(struct core *c);
 void core_bodies_make_room(struct core *c);
 /* The store has another member's state now. */
 void core_bodies_reset(struct core *c);
+/* Frees the fetched bodies once no fetch has run for a while. */
+void core_bodies_expire(struct core *c);
+/* Returns how long the current fetch has run, or 0. */
+uint64_t core_bodies_delay_ms(const struct core *c);
 bool core_bodies_is_busy(const struct core *c);
 void core_bodies_drop_all(struct core *c);
 
@@ -162,11 +219,38 @@ void core_digest_swapped(struct core *c);
 void core_digest_tell(const struct core *c, struct core_word *out);
 void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word);
 
+/* ---- core_word.c ---- */
+
+struct core_load core_load(const struct core *c);
+/* Returns NULL if the member has not reported lately. */
+const struct core_report *core_report_of(const struct core *c, uint64_t id);
+
+/* ---- core_monitor.c ---- */
+
+/* Runs the _check functions below when they are due. Call it before anything is proposed. */
+void core_monitor_turn(struct core *c);
+void core_monitor_timer_fired(struct core *c);
+
+/* ---- core_budget.c, core_compact.c ---- */
+
+struct budget_queue core_queue(const struct core *c);
+void core_budget_check(struct core *c);
+void core_compact_check(struct core *c, const struct budget_disk *disk);
+
 /* ---- core_space.c ---- */
 
-/* Looks at the disks while this member leads, and comes again by the timer. */
-void core_space_turn(struct core *c);
-void core_space_heard(struct core *c, uint64_t id, uint64_t free_bytes);
+void core_space_check(struct core *c);
+void core_space_heard(struct core *c, uint64_t id, uint64_t free_bytes, struct core_load load);
+/* Tells the proposer whether puts are refused. */
+void core_space_decide(struct core *c);
+bool core_space_wants_reports(const struct core *c);
+
+/* ---- core_stall.c ---- */
+
+void core_stall_check(struct core *c);
+/* Continues a transfer of leadership. */
+void core_stall_turn(struct core *c);
+bool core_stall_wants_reports(const struct core *c);
 
 /* ---- core_level.c ---- */
 
@@ -181,6 +265,10 @@ void core_level_turn(struct core *c);
 /* Goes on with copies whose index has become durable. */
 void core_copy_turn(struct core *c);
 void core_copy_timer_fired(struct core *c);
+/* Aborts the copies that have made the database grow too far. */
+void core_copy_check_space(struct core *c, uint64_t free_bytes);
+/* Returns true while a copy has parts left to read. */
+bool core_copy_is_reading(const struct core *c);
 void core_copy_drop_all(struct core *c);
 bool core_copy_is_busy(const struct core *c);
 

@@ -15,8 +15,8 @@ static void on_apply(void *data, const struct replica_entry *e)
         core_die(c,
                  "log entry %" PRIu64
                  " cannot be read: it is %s; this node stops before it could differ "
-                 "from the others: upgrade it, or rebuild it under a new id",
-                 e->index, entry_strerror(result));
+                 "from the others. If a newer release wrote the entry, upgrade this node. %s",
+                 e->index, entry_strerror(result), cb_recovery_advice());
     }
     uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
     jsm_apply(c->machine, e->index, &entry);
@@ -49,7 +49,7 @@ static void tell_role(struct core *c)
     }
     proposer_role(c->proposer, leading, v->term, leader);
     if (has_begun && core_level_wanted(c) < c->config.level_max) {
-        core_space_turn(c); /* a new cluster gets its level now, not when it has come to rest */
+        core_level_turn(c); /* a new cluster gets its level now, not when it has come to rest */
     }
     uint64_t leader_id = leading ? c->config.self : v->leader_id;
     if (leader_id != 0) {
@@ -178,7 +178,7 @@ static uint64_t confirm(void *data)
 static bool must_wait(void *data)
 {
     const struct core *c = data;
-    return c->env.must_wait(c->env.data) || core_flush_is_behind(c);
+    return c->env.must_wait(c->env.data) || core_flush_is_behind(c) || c->stall.successor != 0;
 }
 
 static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)
@@ -226,8 +226,7 @@ static void log_space(bool is_short)
 {
     if (is_short) {
         cb_log(CB_LOG_ERROR, "space.short",
-               "err=\"too few members have --reserve-space free on their disks; puts are answered "
-               "OUT_OF_MEMORY until enough of them have\"");
+               "err=\"the cluster is out of disk space or memory; puts fail with OUT_OF_MEMORY\"");
     } else {
         cb_log(CB_LOG_INFO, "space.enough", "msg=\"puts are taken again\"");
     }

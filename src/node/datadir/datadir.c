@@ -6,16 +6,17 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
-#include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
+#include "common/sys/cb_recovery.h"
 #include "node/store/store_owner.h"
-
-/* What the log may take, which free pages of the database are no room for. */
-#define LOG_ROOM (CB_RAFT_LOG_BYTES + 4 * CB_RAFT_SEGMENT_SIZE)
 
 /* A disk may get more room, and another process may end; what is damaged stays so. */
 static void check(enum store_result result, const struct store_error *err)
 {
-    if (result == STORE_CORRUPT || result == STORE_NEWER_FORMAT || result == STORE_WRONG_IDENTITY) {
+    if (result == STORE_CORRUPT) {
+        cb_die_for_good("%s. %s", err->text, cb_recovery_advice());
+    }
+    if (result == STORE_NEWER_FORMAT || result == STORE_WRONG_IDENTITY) {
         cb_die_for_good("%s", err->text);
     }
     if (result != STORE_OK) {
@@ -87,19 +88,24 @@ void datadir_path(const char *path, const char *name, char out[static PATH_MAX])
     }
 }
 
-/* The file of the database does not shrink when jobs are deleted, but has free pages then: without
- * them a disk that jobs have filled would be low for ever. */
+static uint64_t free_in(const struct datadir *d, const char *name)
+{
+    char path[PATH_MAX];
+    struct statvfs s;
+    datadir_path(d->path, name, path);
+    return statvfs(path, &s) == 0 ? (uint64_t)s.f_bavail * s.f_frsize : DATADIR_UNKNOWN;
+}
+
 uint64_t datadir_free(const struct datadir *d)
 {
-    struct statvfs s;
+    return cb_min(free_in(d, "state"), free_in(d, "raft"));
+}
+
+uint64_t datadir_map_free(const struct datadir *d)
+{
     struct store_lmdb_space map;
-    if (statvfs(d->path, &s) != 0) {
-        return DATADIR_UNKNOWN;
-    }
     store_lmdb_space(d->store, &map);
-    uint64_t on_disk = (uint64_t)s.f_bavail * s.f_frsize;
-    uint64_t room = on_disk + (on_disk < LOG_ROOM ? 0 : map.free_pages);
-    return map.bytes < room ? map.bytes : room;
+    return map.bytes;
 }
 
 bool datadir_is_map_full(const struct datadir *d)

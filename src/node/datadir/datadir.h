@@ -32,8 +32,10 @@ void datadir_set_owner(struct datadir *d, const char *name, uint64_t cluster);
 /* "PATH/NAME"; ends the process when that is too long. */
 void datadir_path(const char *path, const char *name, char out[static PATH_MAX]);
 
-/* Bytes that can still be stored: on the disk, or in the database's map when that is less. */
+/* Returns the free bytes of the file system; the lower value if log and database are on two. */
 uint64_t datadir_free(const struct datadir *d);
+/* Returns the bytes that still fit into the database's map. */
+uint64_t datadir_map_free(const struct datadir *d);
 /* The store waits for room, and it is address space that it lacks. */
 bool datadir_is_map_full(const struct datadir *d);
 

@@ -148,6 +148,14 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     }
 }
 
+void entry_item_decode(struct cb_span bytes, struct jsm_item *item)
+{
+    struct cb_reader r;
+    cb_reader_init(&r, bytes);
+    get_item(&r, item);
+    CB_ASSERT(cb_reader_done(&r));
+}
+
 /* The entry's own bytes out of what the log gives, whose padding must be zero. */
 static enum entry_result unpad(struct cb_span *bytes)
 {

@@ -33,6 +33,9 @@ CB_MUST_USE enum entry_result entry_decode(struct entry_decoder *d,
                                            struct entry_header *header,
                                            struct jsm_entry *entry);
 
+/* Decodes what entry_item_encode wrote in this process. `item` borrows from `bytes`. */
+void entry_item_decode(struct cb_span bytes, struct jsm_item *item);
+
 /* One phrase for a log line. */
 const char *entry_strerror(enum entry_result r);
 

@@ -339,6 +339,16 @@ bool jsm_is_short_of_space(const struct jsm *m)
     return m->is_short_of_space;
 }
 
+uint64_t jsm_job_count(const struct jsm *m)
+{
+    return m->jobs.len;
+}
+
+uint64_t jsm_puts_refused(const struct jsm *m)
+{
+    return m->puts_refused;
+}
+
 uint64_t jsm_body_bytes(const struct jsm *m)
 {
     return m->body_bytes;

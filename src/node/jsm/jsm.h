@@ -165,6 +165,11 @@ uint32_t jsm_level(const struct jsm *m);
 const char *jsm_level_version(const struct jsm *m);
 /* Of all jobs' bodies. */
 uint64_t jsm_body_bytes(const struct jsm *m);
+uint64_t jsm_job_count(const struct jsm *m);
+/* Returns true if the job limits allow another job of that size. */
+bool jsm_is_within_limits(const struct jsm *m, uint64_t body_len);
+/* Returns how many puts this instance has refused. The count is not replicated. */
+uint64_t jsm_puts_refused(const struct jsm *m);
 
 /* A rolling digest of every entry and every result, and of all records at each checkpoint; equal on
  * replicas at equal index: once they differ they differ for ever. O(1). */
@@ -335,6 +340,8 @@ uint64_t jsm_dirty_bytes(const struct jsm *m);
  * (a session's numbers, its results, who waits, counters, the index) is worth no drain of its own:
  * the log has it, and it goes with the next one. */
 bool jsm_has_news(const struct jsm *m);
+/* Returns the number of such changes. */
+uint64_t jsm_news_count(const struct jsm *m);
 
 /* Hands over every record that changed since the last drain. A job that was born and died in
  * between is not among them. Afterwards jsm_state_digest is that of jsm_index. */

@@ -268,6 +268,7 @@ struct jsm {
     struct cb_heap splices;   /* by seq */
 
     struct jsm_times times;
+    uint64_t puts_refused;
 
     /* Of the last apply. */
     uint64_t *touched;

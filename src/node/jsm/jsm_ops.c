@@ -12,19 +12,20 @@ static void answer(struct jsm_conn *c, uint64_t request, enum jsm_outcome outcom
     jsm_result(c, request, outcome, 0, 0, NULL);
 }
 
-static bool has_room(const struct jsm *m, const struct jsm_command *cmd)
+bool jsm_is_within_limits(const struct jsm *m, uint64_t body_len)
 {
     const struct jsm_limits *l = &m->limits;
     bool fits =
-        l->bytes == 0 || (m->body_bytes <= l->bytes && cmd->body.len <= l->bytes - m->body_bytes);
-    return fits && !m->is_short_of_space && (l->jobs == 0 || m->jobs.len < l->jobs);
+        l->bytes == 0 || (m->body_bytes <= l->bytes && body_len <= l->bytes - m->body_bytes);
+    return fits && (l->jobs == 0 || m->jobs.len < l->jobs);
 }
 
 static void put(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
 {
     struct jsm *m = c->session->machine;
     jsm_conn_set_producer(c);
-    if (!has_room(m, cmd)) {
+    if (m->is_short_of_space || !jsm_is_within_limits(m, cmd->body.len)) {
+        m->puts_refused++;
         answer(c, request, JSM_OUT_OF_MEMORY);
         return;
     }

@@ -407,6 +407,11 @@ uint64_t jsm_dirty_bytes(const struct jsm *m)
     return m->dirty_bytes + cb_buf_len(&m->gone);
 }
 
+uint64_t jsm_news_count(const struct jsm *m)
+{
+    return m->n_news;
+}
+
 bool jsm_has_news(const struct jsm *m)
 {
     return m->n_news > 0;

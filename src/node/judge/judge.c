@@ -31,6 +31,15 @@ enum judge_verdict judge_member(const struct judge_member *m)
     if (!m->is_voter) {
         return JUDGE_NO_VOTE;
     }
+    if (m->handshake_error != NULL) {
+        return JUDGE_HANDSHAKE;
+    }
+    if (m->is_certificate_expired) {
+        return JUDGE_EXPIRED;
+    }
+    if (m->stalled_ms > 0) {
+        return is_low(m) && m->free < CB_RAFT_SEGMENT_SIZE ? JUDGE_FULL : JUDGE_STALLED;
+    }
     if (!m->is_self && m->silent_ms >= JUDGE_SILENT_ELECTIONS * m->election_ms) {
         return silent(m);
     }
@@ -58,11 +67,25 @@ static void say_room(const struct judge_member *m, struct cb_buf *out)
 
 static void say_full(const struct judge_member *m, struct cb_buf *out)
 {
-    cb_buf_append_str(out, "its disk is full, and it can't write what is committed: make room");
+    cb_buf_append_str(out,
+                      "its disk is full, so it cannot store committed entries: free disk space");
     if (is_low(m)) {
         cb_buf_append_str(out, " (");
         say_room(m, out);
         cb_buf_append_str(out, ")");
+    }
+}
+
+static void say_fault(const struct judge_member *m, enum judge_verdict verdict, struct cb_buf *out)
+{
+    if (verdict == JUDGE_STALLED) {
+        cb_buf_printf(
+            out, "its disk has stalled (an operation has waited %" PRIu64 " s): check the disk",
+            m->stalled_ms / 1000);
+    } else if (verdict == JUDGE_HANDSHAKE) {
+        cb_buf_append_str(out, m->handshake_error);
+    } else {
+        cb_buf_append_str(out, "its certificate has expired, so new connections fail: renew it");
     }
 }
 
@@ -106,7 +129,7 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
                       m->behind);
         return;
     case JUDGE_LOW:
-        cb_buf_append_str(out, "its disk has too little room for puts: ");
+        cb_buf_append_str(out, "it has too little free disk space for puts: ");
         say_room(m, out);
         return;
     case JUDGE_UNREACHED:
@@ -115,10 +138,41 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
                       "led",
                       m->grpc);
         return;
+    case JUDGE_STALLED:
+    case JUDGE_HANDSHAKE:
+    case JUDGE_EXPIRED:
+        say_fault(m, verdict, out);
+        return;
     case JUDGE_VERDICTS:
         break;
     }
     CB_UNREACHABLE("verdict");
+}
+
+bool judge_is_ready(enum judge_verdict verdict)
+{
+    return verdict == JUDGE_COUNTS || verdict == JUDGE_LOW;
+}
+
+void judge_say_problem(const struct judge_service *service, struct cb_buf *out)
+{
+    const char *full = "the cluster is full, and puts fail with OUT_OF_MEMORY";
+    if (service->delay_ms >= JUDGE_HELD_MS) {
+        cb_buf_printf(out,
+                      "commands have waited %" PRIu64 " s: too many members have a stalled or full "
+                      "disk, or a slow network",
+                      service->delay_ms / 1000);
+    } else if (service->is_short && service->lacks_memory != NULL) {
+        cb_buf_printf(out, "%s: %s has no memory for more jobs; delete jobs or give it more memory",
+                      full, service->lacks_memory);
+    } else if (service->is_short) {
+        cb_buf_printf(
+            out, "%s: too few members have --reserve-space free; delete jobs or free disk space",
+            full);
+    } else if (service->is_at_limits) {
+        cb_buf_printf(
+            out, "%s: --max-jobs or --max-bytes is reached; delete jobs or raise the limit", full);
+    }
 }
 
 unsigned judge_survives(const struct judge_member *members, size_t n)

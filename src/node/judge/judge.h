@@ -1,8 +1,8 @@
-/* Of what use each member is now, and how many further failures the cluster survives: what an
- * operator stops the next host by.
+/* The one definition of health: each member's health, the cluster's fault tolerance, and whether
+ * the cluster accepts puts. Status, readiness probes, metrics and the tool all report it.
  *
- * A member counts when it has a vote, has in its log what is committed, can write more, and could
- * lead. Who is in doubt does not count.
+ * A member is healthy when it has a vote, has in its log what is committed, can write more, and
+ * could lead. A member in doubt is unhealthy.
  * Owns:      nothing: facts go in, verdicts and sentences come out.
  * Does not:  know where the facts come from (members_health.c gathers them on the leader).
  * Threads:   any.
@@ -24,6 +24,8 @@
 #define JUDGE_LATE_ELECTIONS 6
 /* One that Raft hears may miss some questions before that means something. */
 #define JUDGE_MISSED 3
+/* Requests that wait this long in the leader are reported as held back. */
+#define JUDGE_HELD_MS 2000
 
 /* What came back when the member's gRPC port was asked who is there. */
 enum judge_word {
@@ -47,7 +49,10 @@ struct judge_member {
     bool is_log_full;
     /* Over gRPC. */
     enum judge_word word;
-    unsigned missed; /* so many questions in a row had no answer */
+    unsigned missed;             /* so many questions in a row had no answer */
+    const char *handshake_error; /* of the last request; NULL: it did not fail that way */
+    uint64_t stalled_ms;         /* how long its disk has stalled; 0: it has not */
+    bool is_certificate_expired;
     bool free_known; /* of JUDGE_WORD_ITS alone */
     uint64_t free;
     uint64_t reserve; /* what is to be free: below that it keeps puts from being taken */
@@ -64,6 +69,9 @@ enum judge_verdict {
     JUDGE_LATE,      /* it answers and does not follow */
     JUDGE_LOW,       /* it follows, and has too little room for puts */
     JUDGE_UNREACHED, /* it follows, and proxies would not reach it if it led */
+    JUDGE_STALLED,   /* its log or database does not complete operations */
+    JUDGE_HANDSHAKE, /* it runs, and TLS connections to it fail */
+    JUDGE_EXPIRED,   /* its certificate: only existing connections still work */
     JUDGE_VERDICTS
 };
 
@@ -72,5 +80,19 @@ enum judge_verdict judge_member(const struct judge_member *m);
 void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct cb_buf *out);
 /* So many further members may fail, whichever, and the others serve. */
 unsigned judge_survives(const struct judge_member *members, size_t n);
+/* Returns true if the member should pass its readiness probe. Low disk space does not fail it:
+ * workers must still reach a full cluster to drain it. */
+bool judge_is_ready(enum judge_verdict verdict);
+
+/* How the leader serves puts. */
+struct judge_service {
+    bool is_short;            /* of disk space or memory */
+    const char *lacks_memory; /* name of the member that is the cause; NULL: disk space is */
+    bool is_at_limits;
+    uint64_t delay_ms;
+};
+
+/* Appends why the cluster refuses or holds back puts, or nothing if it accepts them. */
+void judge_say_problem(const struct judge_service *service, struct cb_buf *out);
 
 #endif

@@ -71,3 +71,31 @@ void loop_work(
     w->uv.data = w;
     CB_ASSERT(uv_queue_work(loop, &w->uv, run_work, on_work_done) == 0);
 }
+
+static void on_wake_closed(uv_handle_t *wake)
+{
+    uv_stop(wake->loop);
+}
+
+static void on_wake(uv_async_t *wake)
+{
+    uv_close((uv_handle_t *)wake, on_wake_closed);
+}
+
+static void run_loop(void *loop)
+{
+    uv_run(loop, UV_RUN_DEFAULT);
+}
+
+void loop_run_beside(uv_loop_t *loop, void (*run)(void *arg), void *arg)
+{
+    uv_async_t wake;
+    uv_thread_t thread;
+    CB_ASSERT(uv_async_init(loop, &wake, on_wake) == 0);
+    if (uv_thread_create(&thread, run_loop, loop) != 0) {
+        cb_die("cannot start a thread: raise the limit on tasks or memory");
+    }
+    run(arg);
+    CB_ASSERT(uv_async_send(&wake) == 0);
+    CB_ASSERT(uv_thread_join(&thread) == 0);
+}

@@ -33,4 +33,9 @@ void loop_timer_set(struct loop_timer *t, uint64_t at_ns);
 void loop_work(
     uv_loop_t *loop, const char *step, void (*run)(void *arg), void (*done)(void *arg), void *arg);
 
+/* Calls `run(arg)` on this thread while a temporary thread runs the loop, which must be idle.
+ * `run` must share nothing with the loop's callbacks. Unlike loop_work, this keeps the memory that
+ * `run` allocates in the calling thread's malloc arena, where it is reused later. */
+void loop_run_beside(uv_loop_t *loop, void (*run)(void *arg), void *arg);
+
 #endif

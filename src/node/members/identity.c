@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_recovery.h"
 
 #define NOTE_ID "id"
 #define NOTE_PHASE "bootstrap"
@@ -42,7 +43,7 @@ void identity_die_removed(const struct identity *me)
 {
     identity_die(me,
                  "this node (%s, id %" PRIu64 ") was removed from its cluster; to use the machine "
-                 "again, empty %s, start it with --join, and add it with 'coolbeans add'",
+                 "again, move %s aside, start it with --join, and add it with 'coolbeans add'",
                  me->config.name, me->id, me->config.data_dir);
 }
 
@@ -93,10 +94,8 @@ static void set_note(const struct identity *me, const char *name, const char *te
 
 _Noreturn static void die_damaged(const struct identity *me, const char *note)
 {
-    identity_die(me,
-                 "the note \"%s\" in %s/state is damaged or missing; this node must be added under "
-                 "a new name",
-                 note, me->config.data_dir);
+    identity_die(me, "the note \"%s\" in %s/state is corrupt or missing. %s", note,
+                 me->config.data_dir, cb_recovery_advice());
 }
 
 /* ---- changes ---- */
@@ -214,16 +213,14 @@ static void check_log(const struct identity *me)
     bool had_log = me->phase == IDENTITY_BOOTSTRAPPED ||
                    (me->phase == IDENTITY_JOINED && stored.appended_index > 0);
     if (had_log && !c->has_log) {
-        identity_die(me,
-                     "%s has a state but no raft log: this node has lost its votes and must be "
-                     "added under a new name",
-                     c->data_dir);
+        identity_die(me, "%s has a state but no raft log, so this node has lost its votes. %s",
+                     c->data_dir, cb_recovery_advice());
     }
     if ((me->phase == IDENTITY_EMPTY || me->phase == IDENTITY_JOINING) && c->has_log) {
-        identity_die(me,
-                     "%s has a raft log, but %s/state/db knows of no cluster: it is damaged or was "
-                     "taken away; this node must be added under a new name",
-                     c->data_dir, c->data_dir);
+        identity_die(
+            me,
+            "%s has a raft log, but %s/state/db knows of no cluster: it is corrupt or missing. %s",
+            c->data_dir, c->data_dir, cb_recovery_advice());
     }
 }
 
@@ -240,15 +237,11 @@ static void resume(struct identity *me)
             c->data_dir, c->owner, c->name, c->owner, c->owner, c->name, c->owner, c->name);
     }
     if (get_note(me, NOTE_CONDEMNED, why)) {
-        identity_die(me,
-                     "%s; this node must be rebuilt: empty %s, start it with --join, and run "
-                     "'coolbeans replace'",
-                     why, c->data_dir);
+        identity_die(me, "%s; this node must be rebuilt. %s", why, cb_recovery_advice());
     }
     if (c->owner_cluster == 0) {
-        identity_die(me,
-                     "%s/state/identity names no cluster; this node must be added under a new name",
-                     c->data_dir);
+        identity_die(me, "%s/state/identity names no cluster. %s", c->data_dir,
+                     cb_recovery_advice());
     }
     me->cluster = me->founding = c->owner_cluster;
     load_id(me);

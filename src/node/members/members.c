@@ -241,6 +241,7 @@ static void tell_of_asker(struct members *m,
     (void)snprintf(out->who.other, sizeof(out->who.other), "%s", other != NULL ? other : "");
     if (members_health(m, &health)) {
         memcpy(out->trouble, health.trouble[place_of(m, asker->id)], sizeof(out->trouble));
+        out->is_ready = health.is_ready[place_of(m, asker->id)];
     }
 }
 
@@ -257,6 +258,7 @@ bool members_exchange(struct members *m,
     out->who.incarnation = m->incarnation;
     out->term = core_view(m->view.core)->term;
     out->is_serving = members_serves(&m->view);
+    out->is_certificate_expired = m->watch.is_certificate_expired;
     out->n_members = members_list_tell(&me->roster, out->members);
     peers_core_tell(m->view.core, out);
     if (q->who.cluster != me->cluster || q->who.id == 0 || m->is_stopped) {
@@ -323,6 +325,11 @@ bool members_health(const struct members *m, struct members_health *out)
     return members_serves(&m->view);
 }
 
+void members_set_certificate_expired(struct members *m, bool is_expired)
+{
+    m->watch.is_certificate_expired = is_expired;
+}
+
 const char *members_trouble(const struct members *m, char text[static CB_WAITS_TEXT_MAX + 1])
 {
     struct replica_status s;
@@ -334,9 +341,6 @@ const char *members_trouble(const struct members *m, char text[static CB_WAITS_T
     if (m->view.replica == NULL) {
         return "waiting for the other members";
     }
-    if (core_view(m->view.core)->leader_id == 0) {
-        return "no leader is known";
-    }
     replica_status(m->view.replica, &s);
     if (s.installing) {
         return "it was away for too long, and fetches the state";
@@ -345,8 +349,22 @@ const char *members_trouble(const struct members *m, char text[static CB_WAITS_T
         return "it is no member yet, as far as its log goes";
     }
     members_watch_judge(&m->watch, &m->view, &health);
-    memcpy(text, health.trouble[place_of(m, m->me.id)], sizeof(health.trouble[0]));
-    return text[0] != '\0' ? text : NULL;
+    size_t self = place_of(m, m->me.id);
+    const char *trouble = NULL;
+    if (!health.is_ready[self]) {
+        trouble = health.trouble[self];
+    } else if (s.view.leader_id == 0) {
+        trouble = "no leader is known";
+    } else if (s.view.role != REPLICA_LEADER) {
+        trouble = members_watch_leaders_verdict(&m->view);
+    } else if (!members_serves(&m->view)) {
+        trouble = "it was elected leader and has not committed an entry yet";
+    }
+    if (trouble == NULL) {
+        return NULL;
+    }
+    (void)snprintf(text, CB_WAITS_TEXT_MAX + 1, "%s", trouble);
+    return text;
 }
 
 /* ---- life ---- */
@@ -420,6 +438,7 @@ members_replica_config(const struct members *m,
     c.member_count = m->me.roster.n;
     c.self = place_of(m, m->me.id);
     c.election_ms = (unsigned)m->watch.election_ms;
+    c.log_bytes = core_memory_budget(m->view.core)->log;
     c.applied = core_stored_applied(m->view.core);
     c.appended = core_stored_appended(m->view.core);
     return c;
@@ -455,6 +474,7 @@ void members_turn(struct members *m)
     if (m->view.replica != NULL && core_wants_word(m->view.core)) {
         peers_hurry(m->view.peers);
     }
+    members_watch_turn(&m->watch, &m->view);
     members_change_turn(&m->change, &m->view);
     finish_change(m);
 }

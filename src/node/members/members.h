@@ -84,13 +84,17 @@ void members_change(struct members *m, const struct wire_change_request *q, void
 
 struct members_health {
     char trouble[CB_CLUSTER_NODES_MAX][CB_WAITS_TEXT_MAX + 1]; /* as the roster; "": it counts */
-    unsigned survives;                                         /* further failures */
+    bool is_ready[CB_CLUSTER_NODES_MAX];
+    char problem[CB_WAITS_TEXT_MAX + 1]; /* why puts are refused or held back; "": they are not */
+    unsigned survives;                   /* further failures */
 };
 
 /* The leader's verdicts (node/judge). False: this node is not the leader that serves. */
 CB_MUST_USE bool members_health(const struct members *m, struct members_health *out);
-/* Why this node is of no use now, as far as it can know by itself; NULL: nothing is wrong. In
- * `text`, or a literal. */
+/* Records whether this node's certificate has expired. */
+void members_set_certificate_expired(struct members *m, bool is_expired);
+/* Returns why this node is not ready, by its own knowledge and the leader's last verdict, or NULL.
+ * The result is `text` or a literal. */
 const char *members_trouble(const struct members *m, char text[static CB_WAITS_TEXT_MAX + 1]);
 
 #endif

@@ -267,6 +267,20 @@ static void begin_transfer(struct members_change *c, const struct members_view *
     }
 }
 
+static void begin_compact(struct members_change *c, const struct members_view *v)
+{
+    struct cb_buf error = CB_BUF_NULL;
+    if (c->member.id != v->me->id) {
+        answer(c, WIRE_CHANGE_REFUSED, "this node is %s, not %s", v->me->config.name, c->q.name);
+    } else if (core_compact(v->core, &error)) {
+        answer(c, WIRE_CHANGE_DONE, "compaction is queued");
+    } else {
+        answer(c, WIRE_CHANGE_REFUSED, "%.*s", (int)cb_buf_len(&error),
+               (const char *)cb_buf_span(&error).ptr);
+    }
+    cb_buf_fini(&error);
+}
+
 /* ---- asked ---- */
 
 void members_change_begin(struct members_change *c,
@@ -276,7 +290,9 @@ void members_change_begin(struct members_change *c,
     const struct roster_member *named = roster_find_name(&v->me->roster, q->name);
     bool is_unknown = named == NULL && q->name[0] != '\0' && q->op != WIRE_CHANGE_ADD;
     *c = (struct members_change){.q = *q, .member.id = named != NULL ? named->id : 0};
-    if (v->replica == NULL || (!leads(v) && q->op != WIRE_CHANGE_MOVE)) {
+    if (q->op == WIRE_CHANGE_COMPACT) {
+        begin_compact(c, v);
+    } else if (v->replica == NULL || (!leads(v) && q->op != WIRE_CHANGE_MOVE)) {
         answer_not_leader(c, v);
     } else if (is_unknown && !replica_members_are_committed(v->replica)) {
         take_result(c, v, REPLICA_CHANGE_BUSY); /* its removal may yet be taken back */

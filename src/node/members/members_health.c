@@ -8,6 +8,27 @@
 
 /* So long a verdict must hold before the log is told of it: a restart is over in less. */
 #define SURE_NS (5 * CB_NS_PER_S)
+/* How long a follower polls a new leader quickly for its verdict. */
+#define NEW_TERM_NS (2 * CB_NS_PER_S)
+
+static uint64_t stalled_ms(uint64_t disk_delay_ms)
+{
+    return disk_delay_ms >= CORE_STALLED_MS ? disk_delay_ms : 0;
+}
+
+static const char *handshake_error(const struct peer *p)
+{
+    static const char prefix[] = "TLS handshake failed";
+    return p->missed > 0 && strncmp(p->why, prefix, strlen(prefix)) == 0 ? p->why : NULL;
+}
+
+/* Moves the text to `out`, cut if it is too long. */
+static void take_text(struct cb_buf *text, char out[static CB_WAITS_TEXT_MAX + 1])
+{
+    cb_buf_append(text, "", 1);
+    (void)snprintf(out, CB_WAITS_TEXT_MAX + 1, "%s", (const char *)cb_buf_span(text).ptr);
+    cb_buf_clear(text);
+}
 
 static void take_raft(struct judge_member *m, const struct replica_status *s, uint64_t id)
 {
@@ -31,10 +52,13 @@ static void take_answer(struct judge_member *m, const struct members_view *v, ui
     } else if (p->missed > 0) {
         m->word = JUDGE_WORD_NONE;
         m->missed = p->missed;
+        m->handshake_error = handshake_error(p);
     } else if (members_answered(v->me, p, id) && p->said.who.state != WIRE_IDENTIFY_EMPTY) {
         m->word = JUDGE_WORD_ITS;
         m->free_known = p->said.who.free_known;
         m->free = p->said.who.free;
+        m->stalled_ms = stalled_ms(p->said.disk_delay_ms);
+        m->is_certificate_expired = p->said.is_certificate_expired;
     } else {
         /* One that is about to take part in a new cluster names it in another field. */
         bool is_late = p->said.who.founding == v->me->cluster && p->said.who.id == id;
@@ -53,12 +77,24 @@ static struct judge_member facts_of(const struct members_view *v,
                              .reserve = core_space_wanted(v->core)};
     take_raft(&m, s, member->id);
     if (m.is_self) {
+        m.stalled_ms = stalled_ms(core_disk_delay_ms(v->core));
         m.free = core_free_space(v->core);
         m.free_known = m.free != CORE_SPACE_UNKNOWN;
     } else {
         take_answer(&m, v, member->id);
     }
     return m;
+}
+
+static void say_problem(const struct members_view *v, struct cb_buf *out)
+{
+    const struct core_service s = core_service(v->core);
+    const struct roster_member *small = roster_find(&v->me->roster, s.lacks_memory);
+    const struct judge_service service = {.is_short = s.is_short,
+                                          .lacks_memory = small != NULL ? small->name : NULL,
+                                          .is_at_limits = s.is_at_limits,
+                                          .delay_ms = s.delay_ms};
+    judge_say_problem(&service, out);
 }
 
 void members_watch_judge(const struct members_watch *w,
@@ -73,14 +109,51 @@ void members_watch_judge(const struct members_watch *w,
     for (size_t i = 0; i < roster->n; i++) {
         facts[i] = facts_of(v, &roster->members[i], &s);
         facts[i].election_ms = w->election_ms;
-        cb_buf_clear(&text);
-        judge_say(&facts[i], judge_member(&facts[i]), &text);
-        cb_buf_append(&text, "", 1);
-        (void)snprintf(out->trouble[i], sizeof(out->trouble[i]), "%s",
-                       (const char *)cb_buf_span(&text).ptr); /* cut if it is long */
+        facts[i].is_certificate_expired |= facts[i].is_self && w->is_certificate_expired;
+        enum judge_verdict verdict = judge_member(&facts[i]);
+        out->is_ready[i] = judge_is_ready(verdict);
+        judge_say(&facts[i], verdict, &text);
+        take_text(&text, out->trouble[i]);
     }
+    say_problem(v, &text);
+    take_text(&text, out->problem);
     cb_buf_fini(&text);
     out->survives = judge_survives(facts, roster->n);
+}
+
+const char *members_watch_leaders_verdict(const struct members_view *v)
+{
+    const struct replica_view *view = core_view(v->core);
+    const struct peer *p = peers_get(v->peers, roster_grpc_of(&v->me->roster, view->leader_id));
+    const char *waiting = "waiting for the leader's health check";
+    if (p == NULL) {
+        return waiting;
+    }
+    if (p->missed >= JUDGE_MISSED) {
+        return handshake_error(p) != NULL ? p->why : "the leader does not reply over gRPC";
+    }
+    if (p->said.who.id == view->leader_id && p->said.who.incarnation == 0) {
+        return NULL; /* a 0.1.0 leader does not evaluate health */
+    }
+    if (p->said.who.id != view->leader_id || p->said.term != view->term || !p->said.is_serving) {
+        return waiting;
+    }
+    return p->said.is_ready || p->said.trouble[0] == '\0' ? NULL : p->said.trouble;
+}
+
+void members_watch_turn(struct members_watch *w, const struct members_view *v)
+{
+    const struct replica_view *view = core_view(v->core);
+    if (view->role != REPLICA_FOLLOWER || view->leader_id == 0) {
+        return;
+    }
+    if (w->term != view->term) {
+        w->term = view->term;
+        w->term_ns = members_now(v);
+    }
+    if (members_now(v) - w->term_ns < NEW_TERM_NS && members_watch_leaders_verdict(v) != NULL) {
+        peers_hurry(v->peers);
+    }
 }
 
 static void tell(const char *name, const char *trouble)

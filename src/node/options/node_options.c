@@ -7,6 +7,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
+#include "common/sys/cb_recovery.h"
 #include "common/tls/tls_options.h"
 
 #define CONFIG_FILE "node.conf"
@@ -106,8 +107,8 @@ static const struct cb_option table[] = {
      .max = INT64_MAX,
      .reloads = true,
      .offset = AT(reserve_space),
-     .help = "room that is kept on the disks, the same on each node: while too few members have so "
-             "much free to make a majority, a put is answered OUT_OF_MEMORY; 0: none"},
+     .help = "minimum free disk space. Puts fail with OUT_OF_MEMORY unless a majority of nodes has "
+             "this much free. Use the same value on all nodes; 0 disables the check"},
     {.long_name = "scrub",
      .kind = CB_OPTION_SIZE,
      .arg = "SIZE",
@@ -117,15 +118,22 @@ static const struct cb_option table[] = {
      .offset = AT(scrub_rate),
      .help = "bytes of what is stored that are read from the disk again each second and checked, "
              "an eighth of it while jobs change; 0: none"},
+    {.long_name = "memory-limit",
+     .kind = CB_OPTION_SIZE,
+     .arg = "SIZE",
+     .min = 192 * CB_MIB,
+     .max = INT64_MAX,
+     .offset = AT(memory_limit),
+     .help = "memory that this node may use. Caches are sized from it, and puts fail with "
+             "OUT_OF_MEMORY before it is reached (default: the cgroup limit, or all RAM)"},
     {.long_name = "body-cache",
      .kind = CB_OPTION_SIZE,
      .arg = "SIZE",
-     .def = "256m",
      .min = 0,
      .max = INT64_MAX,
      .offset = AT(body_cache),
-     .help = "bytes of job bodies that this node keeps in memory; others are read from its disk "
-             "when they are reserved or peeked at; 0: it keeps all"},
+     .help = "bytes of job bodies kept in memory, up to half the memory limit; the rest are read "
+             "from disk. 0 keeps all (default: 1/16 of the memory limit, at most 256m)"},
     {.long_name = "ready-file",
      .kind = CB_OPTION_STRING,
      .arg = "FILE",
@@ -402,6 +410,7 @@ enum cb_options_result
 node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf *text)
 {
     memset(o, 0, sizeof(*o));
+    o->body_cache = o->memory_limit = NODE_OPTION_UNSET;
     enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, text);
     if (r != CB_OPTIONS_OK) {
         return r;
@@ -427,4 +436,23 @@ void node_options_reload(struct node_options *o)
     }
     cb_buf_fini(&error);
     cb_free(fresh);
+}
+
+void node_options_set_recovery(const struct node_options *o, const struct roster *roster)
+{
+    const struct roster_member *members = roster != NULL ? roster->members : o->members;
+    size_t n = roster != NULL ? roster->n : o->n_members;
+    struct cb_recovery_member self = {.name = o->name,
+                                      .address = "THIS_HOST:PORT",
+                                      .data_dir = o->data_dir,
+                                      .peer = o->n_join > 0 ? o->join[0] : NULL};
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(members[i].name, o->name) == 0) {
+            self.address = members[i].grpc;
+        } else {
+            self.peer = members[i].grpc;
+        }
+    }
+    self.is_only_member = roster != NULL && n == 1 && self.peer == NULL;
+    cb_recovery_set(&self);
 }

@@ -16,6 +16,9 @@
 #include "common/tls/tls.h"
 #include "node/roster/roster.h"
 
+/* A size that was not given and has no fixed default. */
+#define NODE_OPTION_UNSET UINT64_MAX
+
 struct node_options {
     struct cb_config config;
     struct tls_config tls;
@@ -36,7 +39,8 @@ struct node_options {
     uint64_t bytes_max;     /* the same */
     uint64_t scrub_rate;    /* bytes a second; 0: none */
     uint64_t reserve_space; /* bytes that a majority of the disks keeps free; 0: none */
-    uint64_t body_cache;    /* bytes; 0: no bound */
+    uint64_t body_cache;    /* bytes; 0: no bound; or NODE_OPTION_UNSET */
+    uint64_t memory_limit;  /* bytes, or NODE_OPTION_UNSET */
 
     /* --cluster, which counts for the first start alone: after that the cluster knows. */
     struct roster_member members[CB_CLUSTER_NODES_MAX]; /* sorted by name */
@@ -63,5 +67,7 @@ void node_options_reload(struct node_options *o);
 bool node_options_may_listen_outside(const struct node_options *o);
 /* Why one may not listen there without --insecure. */
 void node_options_explain_insecure(const char *address, struct cb_buf *error);
+/* Gives cb_recovery_advice this node's values. `roster` has the members, once they are known. */
+void node_options_set_recovery(const struct node_options *o, const struct roster *roster);
 
 #endif

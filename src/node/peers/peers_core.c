@@ -9,6 +9,10 @@ void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
     out->who.free_known = w.free != CORE_SPACE_UNKNOWN;
     out->who.free = out->who.free_known ? w.free : 0;
     out->who.level_max = w.level_max;
+    out->disk_delay_ms = w.load.disk_delay_ms;
+    out->job_memory = w.load.job_memory;
+    out->keeps_bodies = w.load.keeps_bodies;
+    out->is_compacting = w.load.is_compacting;
     out->clock = (struct wire_clock_reply){
         .cluster = out->who.cluster,
         .id = out->who.id,
@@ -43,6 +47,10 @@ void peers_core_heard(struct core *c, const struct peer *peer)
                   .index = m->clock.index,
                   .term = m->clock.term,
                   .begun = m->clock.begun},
+        .load = {.disk_delay_ms = m->disk_delay_ms,
+                 .job_memory = m->job_memory,
+                 .keeps_bodies = m->keeps_bodies,
+                 .is_compacting = m->is_compacting},
         .n_checkpoints = m->digests.n,
         .free = m->who.free_known ? m->who.free : CORE_SPACE_UNKNOWN,
         .level_max = m->who.level_max,

@@ -39,8 +39,7 @@ static bool limits_differ(const struct proposer *p)
 
 static bool space_differs(const struct proposer *p)
 {
-    bool have = p->short_proposed ? p->short_told : jsm_is_short_of_space(p->machine);
-    return p->knows_space && have != p->is_short;
+    return p->knows_space && prop_refuse_is_on(p) != p->is_short;
 }
 
 /* As the machine has it, or is about to. */
@@ -84,6 +83,7 @@ static void add_limits(struct proposer *p)
     if (limits_differ(p)) {
         p->limits = p->config.limits;
         p->limits_proposed = true;
+        p->freeing_batch = p->batch + 1;
         struct jsm_item item = {.kind = JSM_ITEM_LIMITS, .limits = p->limits};
         entry_builder_add(&p->builder, &item);
     }
@@ -209,10 +209,12 @@ static void add_requests(struct proposer *p)
                 p->is_full = true;
                 return;
             }
-            entry_builder_add_encoded(&p->builder, item);
+            if (!prop_refuse_add(p, item)) {
+                entry_builder_add_encoded(&p->builder, item);
+            }
             alone = false;
             taken += item.len;
-            prop_session_pop(s);
+            prop_delay_taken(p, prop_session_pop(s));
         }
         if (cb_list_is_linked(&s->queued)) {
             cb_list_remove(&s->queued);
@@ -349,6 +351,7 @@ void prop_batch_run(struct proposer *p)
         p->reads_need_entry = true;
         propose_what_waits(p, now);
     }
+    prop_delay_update(p, needs_entry(p, now), now);
 }
 
 uint32_t proposer_level(const struct proposer *p)
@@ -377,6 +380,7 @@ void prop_batch_reset(struct proposer *p)
     p->limits_proposed = false;
     p->knows_space = false;
     p->short_proposed = false;
+    p->delay = (struct prop_delay){0};
     p->level = 0;
     p->level_proposed = 0;
     p->n_flights = 0;

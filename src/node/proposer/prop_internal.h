@@ -95,6 +95,14 @@ struct prop_flight {
     uint64_t counts[JSM_COUNTER_COUNT];
 };
 
+/* A sample of prop_delay.c. */
+struct prop_delay {
+    uint64_t since_ns;     /* CLOCK_BOOTTIME */
+    uint64_t queued_bytes; /* not yet in an entry */
+    uint64_t batch;        /* the last entry that it covers; 0: nothing waits */
+    uint64_t previous_ns;  /* duration of the sample just before it */
+};
+
 struct proposer {
     struct proposer_config config;
     struct proposer_env env;
@@ -133,6 +141,8 @@ struct proposer {
     bool is_short;            /* ...the owner has said so, */
     bool short_proposed;      /* ...and the log was told `short_told` */
     bool short_told;
+    uint64_t freeing_batch; /* the last entry that may bring the state within the job limits */
+    struct prop_delay delay;
     uint32_t level;          /* all members understand it; 0: nobody has said so in this term... */
     uint32_t level_proposed; /* ...and this the log was told */
     struct prop_flight building;
@@ -171,8 +181,8 @@ void prop_session_destroy(struct proposer *p, struct prop_session *s);
 void prop_session_push(struct proposer *p, struct prop_session *s, const struct jsm_item *item);
 /* The first item's bytes; the queue is not empty. */
 struct cb_span prop_session_head(const struct prop_session *s);
-/* Drops the first item. */
-void prop_session_pop(struct prop_session *s);
+/* Drops the first item. Returns the bytes that it took in the queue. */
+size_t prop_session_pop(struct prop_session *s);
 /* The proxy has every result up to `number`. */
 void prop_session_ack(struct proposer *p, struct prop_session *s, uint64_t number);
 /* Marks whose leases ended, and finds when to look again. */
@@ -218,6 +228,19 @@ uint64_t prop_batch_count(const struct proposer *p, enum jsm_counter c);
 
 /* Something that makes no entry of its own. */
 void prop_batch_count_in(struct proposer *p, enum jsm_counter c, uint64_t n);
+
+/* ---- prop_refuse.c ---- */
+
+/* Returns true if the state machine will refuse puts at the end of the entry being built. */
+bool prop_refuse_is_on(const struct proposer *p);
+/* Adds the item without its body and returns true if it is a put that will be refused. */
+bool prop_refuse_add(struct proposer *p, struct cb_span encoded);
+
+/* ---- prop_delay.c ---- */
+
+/* Records that `bytes` of the queues went into the entry being built. */
+void prop_delay_taken(struct proposer *p, size_t bytes);
+void prop_delay_update(struct proposer *p, bool needs_entry, uint64_t now_ns);
 
 /* ---- prop_confirm.c ---- */
 

@@ -74,13 +74,15 @@ struct cb_span prop_session_head(const struct prop_session *s)
     return cb_span(r.p, len);
 }
 
-void prop_session_pop(struct prop_session *s)
+size_t prop_session_pop(struct prop_session *s)
 {
-    cb_buf_consume(&s->items, ITEM_PREFIX + prop_session_head(s).len);
+    size_t bytes = ITEM_PREFIX + prop_session_head(s).len;
+    cb_buf_consume(&s->items, bytes);
     if (cb_buf_len(&s->items) == 0) {
         cb_list_remove(&s->queued);
         cb_buf_shrink(&s->items, QUEUE_KEEP);
     }
+    return bytes;
 }
 
 /* Acknowledgements ride with other items. When what they would free grows large, or holds grants

@@ -169,6 +169,8 @@ void proposer_confirmed(struct proposer *p, uint64_t round);
 void proposer_bodies_came(struct proposer *p);
 
 bool proposer_is_serving(const struct proposer *p);
+/* Returns how long requests currently wait until they are applied; 0 if none waits. */
+uint64_t proposer_delay_ns(const struct proposer *p);
 
 /* Linearizable reads without a stream: take a ticket when the question arrives, and read the
  * machine once the ticket is valid. The proposer keeps nothing of a ticket. */

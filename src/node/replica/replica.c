@@ -7,10 +7,6 @@
 #include "common/sys/cb_log.h"
 #include "node/replica/replica_internal.h"
 
-/* After this libraft tries again a member that was sent the state and has not reached it. Nothing
- * else makes it: it is not told of a message that is lost, or dropped while another is on its way.
- * What comes while the member still installs is dropped there (g2). */
-#define INSTALL_TIMEOUT_MS 30000
 /* A new member may have to be sent the state within one round of catching up. */
 #define CATCH_UP_ROUND_MS 600000
 /* Between the ticks of one member and the next; seven members stay under half as much again. */
@@ -25,7 +21,6 @@ void replica_config_default(struct replica_config *c)
         .snapshot_trailing = CB_RAFT_SNAPSHOT_TRAILING,
         .log_bytes = CB_RAFT_LOG_BYTES,
         .inflight_max = CB_RAFT_INFLIGHT_MAX,
-        .disk_timeout_ms = 10000,
     };
 }
 
@@ -193,7 +188,7 @@ static void check_config(const struct replica_config *c)
     CB_ASSERT(c->self < c->member_count);
     CB_ASSERT(c->heartbeat_ms > 0 && c->heartbeat_ms < c->election_ms);
     CB_ASSERT(c->snapshot_threshold > 0 && c->snapshot_trailing > 0);
-    CB_ASSERT(c->inflight_max > 0 && c->disk_timeout_ms > 0);
+    CB_ASSERT(c->inflight_max > 0);
 }
 
 struct replica *replica_create(const struct replica_config *config,
@@ -210,6 +205,7 @@ struct replica *replica_create(const struct replica_config *config,
     r->env = *env;
     r->applied = config->applied;
     r->durable = config->applied.index;
+    replica_limit_log(r, config->log_bytes, config->log_bytes);
     cb_list_init(&r->requests);
     cb_list_init(&r->writes);
     cb_list_init(&r->finished);
@@ -260,7 +256,6 @@ static bool init_raft(struct replica *r)
     r->raft.tracer = NULL; /* it would format every message even when nobody listens */
     raft_set_election_timeout(&r->raft, c->election_ms);
     raft_set_heartbeat_timeout(&r->raft, c->heartbeat_ms);
-    raft_set_install_snapshot_timeout(&r->raft, INSTALL_TIMEOUT_MS);
     raft_set_max_catch_up_round_duration(&r->raft, CATCH_UP_ROUND_MS);
     raft_set_pre_vote(&r->raft, true);
     raft_set_max_inflight_entries(&r->raft, c->inflight_max);
@@ -329,10 +324,8 @@ enum replica_start_result replica_start(struct replica *r)
     if (r->refusal != REPLICA_STARTED) {
         return r->refusal;
     }
-    snprintf(r->message, sizeof r->message,
-             "cannot start from the raft log: %s (%s); if it is damaged, this member must be added "
-             "again under a new id with an empty directory",
-             raft_errmsg(&r->raft), raft_strerror(rv));
+    snprintf(r->message, sizeof r->message, "cannot start from the raft log: %s (%s). %s",
+             raft_errmsg(&r->raft), raft_strerror(rv), cb_recovery_advice());
     return REPLICA_LOG_UNREADABLE;
 }
 

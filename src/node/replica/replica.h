@@ -59,10 +59,9 @@ struct replica_config {
     unsigned heartbeat_ms;
     unsigned snapshot_threshold; /* entries; production never goes below the defaults (design D7) */
     unsigned snapshot_trailing;
-    uint64_t log_bytes;  /* with larger entries there are fewer of them in memory */
+    uint64_t log_bytes;  /* highest limit for the entries kept: see replica_limit_log */
     size_t segment_size; /* of the log's files; 0: CB_RAFT_SEGMENT_SIZE */
     unsigned inflight_max;
-    unsigned disk_timeout_ms;     /* an append that takes longer ends the process */
     uint32_t seed;                /* of the election timeouts; 0: libraft's own */
     struct replica_mark applied;  /* up to where the owner's stored state goes */
     struct replica_mark appended; /* what the owner had stored of replica_appended */
@@ -160,7 +159,7 @@ enum replica_propose_result {
     REPLICA_PROPOSED,
     REPLICA_NOT_LEADER, /* or leadership is being handed over */
     REPLICA_NO_SPACE,   /* a majority has no room on disk */
-    REPLICA_BUSY,       /* CB_RAFT_BACKLOG_MAX entries wait for a majority */
+    REPLICA_BUSY,       /* too many entries wait for a majority, or for a snapshot */
 };
 
 /* Only REPLICA_PROPOSED means that the entry may come to be; that it has is told by `apply` alone.
@@ -228,6 +227,18 @@ struct replica_mark replica_appended(const struct replica *r);
 /* Entries proposed and not yet committed. */
 uint64_t replica_backlog(struct replica *r);
 
+/* Limits the log to `bytes`, and to `pinned_bytes` more while a member fetches the state. */
+void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes);
+/* Returns the memory that the kept entries use. */
+uint64_t replica_log_bytes(const struct replica *r);
+/* Returns the size of the log's files. */
+uint64_t replica_log_file_bytes(const struct replica *r);
+/* Returns true if the log has grown by a third of replica_config.log_bytes while a snapshot waits
+ * for the disk. A leader then proposes nothing and a follower acknowledges nothing. */
+bool replica_log_is_over_limit(const struct replica *r);
+/* Returns how long the oldest unfinished write of the log has waited, or 0. */
+uint64_t replica_write_delay_ms(const struct replica *r);
+
 /* While held, a follower does not confirm what it has on disk: so a store that is behind slows the
  * leader down (design D6). It does not stand for election either; a leader is not held. Callbacks
  * may begin to hold, but not end that. */
@@ -269,7 +280,7 @@ const char *replica_address_of(const struct replica *r, uint64_t id);
     X(g10_commit_while_installing, "commit indexes held back while installing")                    \
     X(g11_vote_not_candidate, "votes that came when not a candidate")                              \
     X(g13_prevote_term, "refused pre-votes sent with our own term")                                \
-    X(g14_from_zero, "entries from the beginning, after the log had been cut there")               \
+    X(g14_from_zero, "messages that refer to an entry which is compacted here")                    \
     X(g15_silent_leader,                                                                           \
       "votes asked for when the leader had been silent for an election timeout")                   \
     X(members_changed, "configurations that this member put into the log as leader")               \
@@ -285,14 +296,14 @@ const char *replica_address_of(const struct replica *r, uint64_t id);
     X(sends_to_unknown, "messages to an id whose address is not known")                            \
     X(puts_held_for_store, "snapshots held until the state was durable")                           \
     X(installs_sent, "snapshots sent to members that are too far behind for the log")              \
-    X(proposals_slowed, "entries after which the next waited for a member far behind")             \
+    X(proposals_slowed, "always 0: kept because released status output has it")                    \
     X(installs_repeated, "snapshots not sent again, so soon after the last")                       \
     X(markers_bad, "snapshots received with a wrong checksum")                                     \
     X(installs, "states installed")                                                                \
     X(snapshots, "snapshots taken")                                                                \
     X(entries_applied, "entries handed to the owner")                                              \
     X(entries_skipped, "entries that the owner's state held already")                              \
-    X(votes_without_room, "messages left unread, since a vote or a term had no room on the disk")  \
+    X(votes_without_room, "messages dropped because a full or stalled disk took no vote")          \
     X(disk_full_waits, "times an append was late while the disk was full")
 
 struct replica_counters {

@@ -4,14 +4,18 @@
  * libraft sends a snapshot again whenever it has not heard from a member for one heartbeat, which
  * is what the message itself causes: so there is one at a time to each member, and none again for
  * CB_RAFT_INSTALL_RESEND_MS. While a member fetches the state no snapshot is taken here, up to a
- * bound, so that the entries that follow it stay in the log. When that was not enough, and it has
- * to fetch the state again, proposals are slowed the second time: else, beside enough load, it
- * would never be there. */
+ * bound, so that the entries that follow it stay in the log. Clients are never slowed for such a
+ * member: if the limit is reached, it fetches the state again. */
 #include <inttypes.h>
 
 #include "common/base/cb_mem.h"
 #include "node/replica/replica_frame.h"
 #include "node/replica/replica_internal.h"
+
+/* After this libraft sends the snapshot again to a member that has not reached it. */
+#define INSTALL_TIMEOUT_MS 30000
+/* Most entries that a member may lack and still count as caught up. */
+#define CAUGHT_UP_ENTRIES 128
 
 /* An InstallSnapshot on its way. */
 struct tell {
@@ -85,11 +89,10 @@ void replica_send_install(struct replica *r,
         return;
     }
     if (!replica_marker_read(cb_span(marker->base, marker->len), &index)) {
-        replica_die(r, "the raft snapshot has a wrong checksum: the disk is damaged; add this node "
-                       "again under a new id with an empty directory");
+        replica_die(r, "the Raft snapshot is corrupt (wrong checksum). %s", cb_recovery_advice());
     }
     p->told_ms = p->wanted_ms = now;
-    p->is_slow |= p->told_index != 0 && p->had >= p->told_index;
+    p->has_rejected = false;
     p->told_index = message->install_snapshot.last_index;
     p->had = 0;
     p->is_behind = true;
@@ -108,7 +111,9 @@ void replica_state_asked(struct replica *r, uint64_t id)
 /* It has the state, and what a snapshot taken now would leave of the log is enough for it. */
 static bool has_caught_up(const struct replica *r, const struct replica_peer *p)
 {
-    return p->had >= p->told_index && r->next_index - 1 - p->had < CB_RAFT_SNAPSHOT_TRAILING_MIN;
+    uint64_t last = r->next_index - 1;
+    return p->had >= p->told_index &&
+           last - p->had < cb_min(replica_trailing_at(r, last), CAUGHT_UP_ENTRIES);
 }
 
 /* This node leads, and the member takes what it is sent, and not all of it yet. */
@@ -132,7 +137,6 @@ static bool is_pinned_for(struct replica *r, struct replica_peer *p)
     }
     p->is_behind = is_still_behind(r, p);
     if (!p->is_behind) {
-        p->is_slow = false;
         p->told_index = 0;
     }
     return p->is_behind;
@@ -140,31 +144,18 @@ static bool is_pinned_for(struct replica *r, struct replica_peer *p)
 
 void replica_pin_log(struct replica *r)
 {
-    bool pinned = false;
-    r->is_slow = false;
+    bool needs_newer = false;
+    r->is_pinned = false;
     for (size_t i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
-        pinned |= is_pinned_for(r, &r->peers[i]);
-        r->is_slow |= r->peers[i].is_slow;
+        if (is_pinned_for(r, &r->peers[i])) {
+            r->is_pinned = true;
+            needs_newer |= r->peers[i].has_rejected;
+        }
     }
-    replica_threshold_set(r, pinned);
-}
-
-bool replica_has_pin_room(struct replica *r)
-{
-    return !r->is_slow || r->pin_room == 0 || replica_now_ms(r) >= r->propose_at_ms;
-}
-
-/* So slowly that what is left would last for CB_RAFT_SLOW_MS, at any moment: it never ends. */
-void replica_pin_room_taken(struct replica *r, size_t len)
-{
-    if (!r->is_slow || r->pin_room == 0) {
-        return;
-    }
-    uint64_t wait_ms = CB_RAFT_SLOW_MS * len / r->pin_room;
-    r->propose_at_ms =
-        replica_now_ms(r) + (wait_ms < CB_RAFT_SLOWEST_MS ? wait_ms : CB_RAFT_SLOWEST_MS);
-    r->pin_room = r->pin_room > len ? r->pin_room - len : 1;
-    r->counters.proposals_slowed += wait_ms > 0;
+    /* After a newer snapshot, libraft ignores that member's rejections until the timeout. */
+    raft_set_install_snapshot_timeout(&r->raft,
+                                      needs_newer ? CB_RAFT_INSTALL_RESEND_MS : INSTALL_TIMEOUT_MS);
+    replica_threshold_set(r);
 }
 
 void replica_tells_drop(struct replica *r)

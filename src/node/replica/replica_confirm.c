@@ -139,8 +139,8 @@ static void check_own_log(struct replica *r, uint64_t leader, uint64_t had)
                     "the log here ends at entry %" PRIu64 ", but this node had entry %" PRIu64
                     " on disk and told the leader, member %" PRIu64
                     ", so: the data directory is an "
-                    "old copy; add this node again under a new id with an empty directory",
-                    (uint64_t)raft_last_index(&r->raft), had, leader);
+                    "old copy. %s",
+                    (uint64_t)raft_last_index(&r->raft), had, leader, cb_recovery_advice());
     }
 }
 

@@ -1,5 +1,5 @@
-/* libraft's disk: the log (node/log), whose errors end the process (guard g5), and whose late
- * writes do too. */
+/* libraft's disk: the log (node/log), whose errors end the process (guard g5). Slow writes are
+ * measured and waited for. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +16,7 @@ struct append {
     struct replica *r;
     struct raft_io_append *req;
     raft_io_append_cb cb;
+    uint64_t first;
     raft_term last_term;
     struct log_entry entries[]; /* their bytes are libraft's until `cb` */
 };
@@ -54,16 +55,23 @@ const struct histogram *replica_write_times(const struct replica *r)
 /* --- appends --- */
 
 /* A leader never holds its own back: it slows down what it proposes. While a snapshot is installed
- * libraft ignores the callback, and after it could take it for that of other entries. */
-static bool is_held(struct replica *r)
+ * libraft ignores the callback, and after it could take it for that of other entries.
+ * It also ignores the callback for entries that a snapshot has removed, so those of a snapshot
+ * that is being written are released. */
+static bool is_held(struct replica *r, const struct append *a)
 {
-    return r->hold_appends && raft_state(&r->raft) != RAFT_LEADER && !r->raft.snapshot.installing;
+    return (r->hold_appends || replica_log_is_over_limit(r)) &&
+           !(r->put.submitted && a->first <= r->put.mark.index) &&
+           raft_state(&r->raft) != RAFT_LEADER && !r->raft.snapshot.installing;
 }
 
 void replica_disk_report(struct replica *r)
 {
-    while (!cb_list_is_empty(&r->finished) && !is_held(r)) {
+    while (!cb_list_is_empty(&r->finished)) {
         struct append *a = CB_CONTAINER(cb_list_first(&r->finished), struct append, write.link);
+        if (is_held(r, a)) {
+            return;
+        }
         struct raft_io_append *req = a->req;
         raft_io_append_cb cb = a->cb;
         cb_list_remove(&a->write.link);
@@ -117,7 +125,7 @@ static void on_appended(struct log_op *op)
     struct append *a = CB_CONTAINER(op, struct append, write.op);
     struct replica *r = a->r;
     r->last_term = a->last_term;
-    cb_list_remove(&a->write.link);
+    replica_disk_end(r, &a->write);
     cb_list_push_back(&r->finished, &a->write.link);
     note_capacity(r);
     replica_disk_report(r);
@@ -128,6 +136,17 @@ void replica_disk_begin(struct replica *r, struct replica_write *w)
     w->since_ms = r->awake_ms;
     cb_list_init(&w->link);
     cb_list_push_back(&r->writes, &w->link);
+}
+
+void replica_disk_end(struct replica *r, struct replica_write *w)
+{
+    r->written_ms = r->awake_ms;
+    cb_list_remove(&w->link);
+}
+
+uint64_t replica_log_file_bytes(const struct replica *r)
+{
+    return replica_log_bytes(r) + (r->log != NULL ? log_capacity(r->log) : 0);
 }
 
 int replica_io_append(struct raft_io *io,
@@ -149,10 +168,11 @@ int replica_io_append(struct raft_io *io,
             (struct log_entry){e->term, (uint32_t)e->type, cb_span(e->buf.base, e->buf.len)};
         replica_size_note(r, r->next_index + i, e->buf.len);
     }
-    uint64_t first = r->next_index;
+    a->first = r->next_index;
     r->next_index += n;
+    replica_threshold_set(r);
     replica_disk_begin(r, &a->write);
-    log_append(r->log, &a->write.op, first, a->entries, n, on_appended);
+    log_append(r->log, &a->write.op, a->first, a->entries, n, on_appended);
     return 0;
 }
 
@@ -165,11 +185,11 @@ int replica_io_truncate(struct raft_io *io, raft_index index)
     return 0;
 }
 
-/* --- the watchdog --- */
+/* --- slow writes --- */
 
 /* A tick that came later than this was held up, and with it the news that a write is done. */
 #define AWAKE_STEP_MAX_MS 500
-/* From here on a full disk is spoken of. */
+/* A write that takes this long is late: the disk is full or has stalled. */
 #define LATE_MS 500
 
 /* Time as this process has lived through it: a process that was frozen, or a host that was asleep,
@@ -182,29 +202,31 @@ static void advance_awake(struct replica *r)
     r->last_tick_ms = now_ms;
 }
 
-/* A disk that answers no more takes the process with it, so that another may lead; a full one is
- * waited for, and once there is room a write has its whole time again. */
+uint64_t replica_write_delay_ms(const struct replica *r)
+{
+    struct cb_list *oldest = cb_list_first(&r->writes);
+    return oldest == NULL
+               ? 0
+               : r->awake_ms - CB_CONTAINER(oldest, struct replica_write, link)->since_ms;
+}
+
+static bool is_hung(const struct replica *r)
+{
+    return replica_write_delay_ms(r) >= LATE_MS && r->awake_ms - r->written_ms >= LATE_MS &&
+           !log_is_full(r->log);
+}
+
+/* A stalled disk does not stop the process: all members' disks may pause together. */
 void replica_disk_check(struct replica *r)
 {
     advance_awake(r);
     replica_disk_report(r); /* it may lead by now */
     note_capacity(r);
-    struct cb_list *l = cb_list_first(&r->writes);
-    if (l == NULL) {
-        return;
-    }
-    struct replica_write *oldest = CB_CONTAINER(l, struct replica_write, link);
-    uint64_t since_ms = oldest->since_ms > r->disk_full_ms ? oldest->since_ms : r->disk_full_ms;
-    uint64_t late_ms = r->awake_ms - since_ms;
-    if (late_ms >= LATE_MS && log_is_full(r->log)) {
+    if (replica_write_delay_ms(r) >= LATE_MS && r->awake_ms - r->disk_full_ms >= LATE_MS &&
+        log_is_full(r->log)) {
         r->counters.disk_full_waits++;
-        cb_log(CB_LOG_ERROR, "raft.disk-full", "err=\"the log waits for room on the disk\"");
+        cb_log(CB_LOG_ERROR, "raft.disk-full", "err=\"the log waits for free disk space\"");
         r->disk_full_ms = r->awake_ms;
-    } else if (late_ms >= r->config.disk_timeout_ms) {
-        replica_die(r,
-                    "the raft log's disk has not finished a write for %" PRIu64
-                    " ms, and it is not full; check the disk, then restart this node",
-                    late_ms);
     }
 }
 
@@ -221,6 +243,9 @@ bool replica_waits_for_room(const struct replica *r)
  * lets both share their blocks; after that the file has its own. */
 bool replica_disk_can_vote(struct replica *r)
 {
+    if (is_hung(r)) {
+        return false; /* the write would block the loop, and the node could not report the stall */
+    }
     int error = log_vote_store(r->disk, &r->vote, r->vote.term, r->vote.vote);
     if (error == ENOSPC) {
         r->disk_full_ms = r->awake_ms;
@@ -289,9 +314,9 @@ static bool fits_the_vote(struct replica *r)
     }
     (void)snprintf(r->message, sizeof r->message,
                    "the term that was stored is %" PRIu64 ", but the raft log has an entry of term "
-                   "%" PRIu64 ": the one or the other is an old copy; this node must not vote: it "
-                   "must be added again under a new id with an empty directory",
-                   r->vote.term, r->last_term);
+                   "%" PRIu64
+                   ": the one or the other is an old copy, so this node must not vote. %s",
+                   r->vote.term, r->last_term, cb_recovery_advice());
     return false;
 }
 
@@ -307,10 +332,8 @@ static enum replica_start_result open_log(struct replica *r, struct log_loaded *
         return REPLICA_STARTED;
     }
     (void)snprintf(
-        r->message, sizeof r->message, "cannot start from the raft log: %s%s", sentence,
-        result == LOG_FULL
-            ? ": make room on the disk, then start the node again"
-            : "; this member must be added again under a new id with an empty directory");
+        r->message, sizeof r->message, "cannot start from the raft log: %s. %s", sentence,
+        result == LOG_FULL ? "Free disk space, then start the node again" : cb_recovery_advice());
     return result == LOG_SHORTER ? REPLICA_LOG_SHORTER : REPLICA_LOG_UNREADABLE;
 }
 

@@ -88,14 +88,16 @@ static void cut_before_change(struct replica *r, struct raft_append_entries *a)
     }
 }
 
-/* g14: the leader fell back to the beginning, which is compacted here: libraft skips the check of
- * the previous entry and would append the first entries at the end. Answer with where the log
- * begins. */
+/* g14: the leader refers to an entry that is compacted here. libraft would reject that for ever or,
+ * from index 0, append the first entries at the end. Compacted entries are committed and therefore
+ * match the leader's, so acknowledge the snapshot instead. */
 static void mend_from_zero(struct replica *r, struct raft_append_entries *a)
 {
     const struct raft *raft = &r->raft;
-    if (a->prev_log_index != 0 || a->n_entries == 0 || raft->trail.offset == 0 ||
-        raft->snapshot.installing) {
+    bool is_compacted = a->prev_log_index == 0 ? a->n_entries > 0 && raft->trail.offset > 0
+                                               : a->prev_log_index <= raft->trail.offset &&
+                                                     a->prev_log_index < raft->trail.snapshot.index;
+    if (!is_compacted || a->term < raft->current_term || raft->snapshot.installing) {
         return;
     }
     free_entries(a);
@@ -157,6 +159,7 @@ static bool guard_append_result(struct replica *r, const struct raft_message *m)
 {
     const struct raft_append_entries_result *a = &m->append_entries_result;
     raft_index match;
+    replica_peer_of(r, m->server_id)->has_rejected |= a->rejected > 0;
     if (r->raft.state == RAFT_LEADER && a->term == r->raft.current_term && a->rejected > 0 &&
         raft_match_index(&r->raft, m->server_id, &match) == 0 && a->rejected <= match) {
         r->counters.g4_rejected_below_match++;

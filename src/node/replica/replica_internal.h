@@ -11,6 +11,8 @@
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_list.h"
+#include "common/base/cb_math.h"
+#include "common/sys/cb_recovery.h"
 #include "node/log/log.h"
 #include "node/log/log_vote.h"
 #include "node/replica/replica.h"
@@ -21,12 +23,14 @@
 /* Of entries: to[i] is the sum of those from `first` to i, for the newest of each slot. */
 struct replica_sizes {
     uint64_t first, next;
+    uint64_t highest; /* above next - 1 after a truncation */
     uint64_t to[REPLICA_SIZES];
     uint64_t snapshot, before; /* the sum up to the last snapshot, as far as it is known */
+    uint64_t removed;          /* the sum up to the first entry that is kept */
 };
 
 /* The longest sentence for the operator. */
-#define REPLICA_MESSAGE_MAX 768
+#define REPLICA_MESSAGE_MAX (768 + CB_RECOVERY_MAX)
 
 /* Another member. */
 struct replica_peer {
@@ -37,7 +41,7 @@ struct replica_peer {
     uint64_t told_index; /* of the snapshot */
     uint64_t had;        /* of the log, when that was last looked at */
     bool is_behind;      /* told, and it has not come close to the end of the log yet */
-    bool is_slow;        /* it had the state, and was too far behind for the log again */
+    bool has_rejected;   /* entries, since it was told: it needs a newer snapshot */
     bool has_capacity;   /* it has told how much its log can store, in KiB */
     unsigned short capacity;
     /* replica_confirm.c */
@@ -72,6 +76,7 @@ struct replica_put {
     bool submitted;
     bool state_ready; /* install: the owner has stored the state */
     unsigned trailing;
+    uint64_t bytes_before;    /* total size of the entries appended before it began */
     struct replica_mark mark; /* of `snapshot` */
     uint64_t needs;           /* where the owner's state has to be, <= mark.index */
     struct raft_io_snapshot_put *req;
@@ -121,7 +126,8 @@ struct replica {
     bool hold_appends;
     uint64_t next_index;             /* of the next entry appended */
     uint64_t last_term;              /* of the last entry on disk */
-    uint64_t awake_ms, last_tick_ms; /* "the watchdog" */
+    uint64_t awake_ms, last_tick_ms; /* time without the periods in which the process was frozen */
+    uint64_t written_ms;             /* of awake_ms: when a write last completed */
     uint64_t disk_full_ms;           /* of awake_ms: when the disk was last seen full */
 
     /* replica_gone.c */
@@ -150,10 +156,9 @@ struct replica {
     struct replica_mark install_applied; /* where the state being installed goes */
     uint64_t durable;                    /* as the owner told */
     struct replica_peer peers[CB_CLUSTER_NODES_MAX];
-    struct cb_list tells;   /* replica_behind.c: InstallSnapshots on their way */
-    uint64_t pin_room;      /* bytes that the log which is kept may grow by */
-    uint64_t propose_at_ms; /* no entry before then */
-    bool is_slow;           /* proposals take their time */
+    struct cb_list tells;          /* replica_behind.c: InstallSnapshots on their way */
+    bool is_pinned;                /* the log is kept for a member that fetches the state */
+    uint64_t log_limit, pin_limit; /* replica_limit_log */
 };
 
 /* Every call into libraft lies between these two; leaving the outermost tells the owner what has
@@ -246,6 +251,7 @@ int replica_io_append(struct raft_io *io,
 int replica_io_truncate(struct raft_io *io, raft_index index);
 /* It is watched from now on. */
 void replica_disk_begin(struct replica *r, struct replica_write *w);
+void replica_disk_end(struct replica *r, struct replica_write *w);
 /* Tells libraft of what is on disk, unless that is held. */
 void replica_disk_report(struct replica *r);
 /* As far as is known, that member can store no more without making another file. */
@@ -284,14 +290,14 @@ void replica_send_install(struct replica *r,
                           raft_io_send_cb cb);
 /* Keeps the log while a member fetches the state. */
 void replica_pin_log(struct replica *r);
-/* An entry may be proposed now, as far as the room of a log that is kept goes. */
-bool replica_has_pin_room(struct replica *r);
-void replica_pin_room_taken(struct replica *r, size_t len);
 void replica_tells_drop(struct replica *r);
 
 /* replica_threshold.c */
 void replica_size_note(struct replica *r, uint64_t index, size_t len);
-/* `pinned`: a member fetches the state. */
-void replica_threshold_set(struct replica *r, bool pinned);
+/* Returns how many entries a snapshot at `index` would keep. */
+unsigned replica_trailing_at(const struct replica *r, uint64_t index);
+void replica_threshold_snapshot_begins(struct replica *r);
+/* Updates libraft's limits, after the log or its limit has changed. */
+void replica_threshold_set(struct replica *r);
 
 #endif

@@ -67,7 +67,7 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
         return REPLICA_NOT_LEADER;
     }
     uint64_t index = raft_last_index(&r->raft) + 1;
-    if (replica_backlog(r) >= CB_RAFT_BACKLOG_MAX || !replica_has_pin_room(r)) {
+    if (replica_backlog(r) >= CB_RAFT_BACKLOG_MAX || replica_log_is_over_limit(r)) {
         return REPLICA_BUSY;
     }
     if (!replica_has_room(r)) {
@@ -95,7 +95,6 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
         CB_ASSERT(raft_state(&r->raft) == RAFT_LEADER && raft_last_applied(&r->raft) < index);
         CB_ASSERT(q->apply.index == index);
         cb_list_push_back(&r->requests, &q->link);
-        replica_pin_room_taken(r, bytes.len);
     } else {
         cb_free(q);
         result = refused(r, rv, &buf);
@@ -122,9 +121,8 @@ static void check_skipped(struct replica *r, uint64_t index, uint64_t term)
     if (index == r->applied.index && r->applied.term != 0 && r->applied.term != term) {
         replica_die(r,
                     "entry %" PRIu64 " is of term %" PRIu64 " in the log, of term %" PRIu64
-                    " in the stored state: they are not of one history; rebuild this node under a "
-                    "new id",
-                    index, term, r->applied.term);
+                    " in the stored state: they are not of one history. %s",
+                    index, term, r->applied.term, cb_recovery_advice());
     }
     r->counters.entries_skipped++;
 }
@@ -148,9 +146,8 @@ int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void 
         replica_die(r,
                     "entry %" PRIu64 " of term %" PRIu64
                     " in the raft log has a wrong checksum: the "
-                    "disk or the memory is damaged, or the entry was written at another index; "
-                    "rebuild this node under a new id",
-                    index, term);
+                    "disk or the memory is faulty, or the entry was written at another index. %s",
+                    index, term, cb_recovery_advice());
     }
     r->applied = (struct replica_mark){.index = index, .term = term};
     r->counters.entries_applied++;

@@ -39,6 +39,7 @@ int replica_fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsig
     (*bufs)[0].base = make_marker(r, state_index_at(r, raft_last_applied(&r->raft)));
     (*bufs)[0].len = REPLICA_MARKER_SIZE;
     *n_bufs = 1;
+    raft_set_snapshot_trailing(&r->raft, replica_trailing_at(r, raft_last_applied(&r->raft)));
     return 0;
 }
 
@@ -93,7 +94,8 @@ static void on_put_done(struct log_op *op)
 {
     struct replica_put done = *CB_CONTAINER(op, struct replica_put, write.op);
     struct replica *r = done.r;
-    cb_list_remove(&r->put.write.link);
+    replica_disk_end(r, &r->put.write);
+    replica_disk_report(r); /* while libraft still has the entries: see is_held */
     replica_snapshot_note(r, &op->record.base);
     r->put.active = r->put.submitted = false;
     cb_buf_fini(&r->put.bytes);
@@ -107,6 +109,7 @@ static void on_put_done(struct log_op *op)
     }
     replica_enter(r);
     done.cb(done.req, 0);
+    replica_threshold_set(r);
     replica_leave(r);
 }
 
@@ -160,6 +163,7 @@ int replica_io_snapshot_put(struct raft_io *io,
         start_install(r);
         return 0;
     }
+    replica_threshold_snapshot_begins(r);
     mend_members(r);
     if (r->durable < r->put.needs) {
         r->counters.puts_held_for_store++;
@@ -195,12 +199,10 @@ void replica_install_done(struct replica *r, struct replica_mark applied)
 static int restore_at_start(struct replica *r, uint64_t index)
 {
     if (r->applied.index < index) {
-        snprintf(
-            r->message, sizeof r->message,
-            "the stored state ends at entry %" PRIu64 ", but the raft log begins after %" PRIu64
-            ": what lies between is lost here; add this node again under a new id with an empty "
-            "directory",
-            r->applied.index, index);
+        snprintf(r->message, sizeof r->message,
+                 "the stored state ends at entry %" PRIu64
+                 ", but the raft log begins after %" PRIu64 ": the entries between are missing. %s",
+                 r->applied.index, index, cb_recovery_advice());
         r->refusal = REPLICA_STATE_BEHIND;
         return RAFT_CORRUPT;
     }
@@ -212,9 +214,8 @@ int replica_fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
     struct replica *r = fsm->data;
     uint64_t index;
     if (!replica_marker_read(cb_span(buf->base, buf->len), &index)) {
-        snprintf(r->message, sizeof r->message,
-                 "the raft snapshot has a wrong checksum: the disk is damaged; add this node again "
-                 "under a new id with an empty directory");
+        snprintf(r->message, sizeof r->message, "the Raft snapshot is corrupt (wrong checksum). %s",
+                 cb_recovery_advice());
         r->refusal = REPLICA_LOG_UNREADABLE;
         return RAFT_CORRUPT;
     }
@@ -247,9 +248,7 @@ struct raft_snapshot *replica_snapshot_make(struct replica *r)
     s->configuration_index = cb_get_u64(&in);
     uint32_t len = cb_get_u32(&in);
     if (in.failed || len > (size_t)(in.end - in.p)) {
-        replica_die(r,
-                    "the members and the marker in the raft log cannot be read: this node must be "
-                    "added again under a new id with an empty directory");
+        replica_die(r, "the Raft snapshot is corrupt (truncated). %s", cb_recovery_advice());
     }
     s->bufs = replica_wire_alloc(sizeof *s->bufs);
     s->bufs[0] = (struct raft_buffer){replica_wire_alloc(len), len};

@@ -69,6 +69,7 @@ static void fill_members(struct report *r, const struct replica_status *s, struc
 {
     const struct roster *roster = &members_identity(r->members)->roster;
     out->is_judged = members_health(r->members, &r->health);
+    out->problem = cb_span_str(out->is_judged ? r->health.problem : "");
     out->survives = out->is_judged ? r->health.survives : 0;
     for (size_t i = 0; i < roster->n; i++) {
         const struct roster_member *m = &roster->members[i];

@@ -41,7 +41,7 @@ void report_counters(const struct report *r, struct wire_status *out);
 void report_metrics(struct report *r, struct cb_buf *out);
 /* Why this node is of no use now; NULL: nothing is wrong. It lives until the next call. */
 const char *report_trouble(struct report *r);
-/* For http_open, with the report as `data`. */
+/* For http_open, with the report as `data`. While `core` is NULL only /livez succeeds. */
 void report_http(void *data, const char *path, struct http_reply *reply);
 
 #endif

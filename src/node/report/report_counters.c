@@ -1,6 +1,7 @@
 /* The table in report_counters.def, and those that the replica, the link and the proposer have. */
 #include "node/report/report.h"
 
+#include "common/base/cb_math.h"
 #include "common/metrics/process.h"
 #include "common/rpc/rpc.h"
 #include "common/tls/tls.h"
@@ -45,6 +46,8 @@ void report_counters(const struct report *r, struct wire_status *out)
     struct process_use memory = process_memory();
     struct process_use descriptors = process_descriptors();
     struct upkeep_scrub_view scrub;
+    struct store_usage db;
+    store_usage(r->dir->store, &db);
     upkeep_scrub_view(r->scrub, &scrub);
     if (r->replica != NULL) {
         count_replica(r->replica, out);

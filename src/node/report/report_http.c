@@ -72,6 +72,8 @@ static void answer_status(struct report *r, struct http_reply *reply)
     set(root, "reserve", number(s.reserve));
     set(root, "puts_refused", json_boolean(s.puts_refused));
     set(root, "waits", s.waits.len > 0 ? text(s.waits) : json_null());
+    set(root, "problem", s.problem.len > 0 ? text(s.problem) : json_null());
+    set(root, "trouble", s.trouble.len > 0 ? text(s.trouble) : json_null());
     set(root, "version", text(s.version));
     char cluster[17];
     (void)snprintf(cluster, sizeof(cluster), "%016" PRIx64, s.cluster);
@@ -95,6 +97,8 @@ void report_http(void *data, const char *path, struct http_reply *reply)
     struct report *r = data;
     if (strcmp(path, "/livez") == 0) {
         http_reply_probe(reply, NULL); /* a restart brings no quorum back */
+    } else if (r->core == NULL) {
+        http_reply_probe(reply, "loading the database");
     } else if (strcmp(path, "/readyz") == 0 || strcmp(path, "/healthz") == 0) {
         http_reply_probe(reply, report_trouble(r));
     } else if (strcmp(path, "/status") == 0) {

@@ -22,7 +22,8 @@ SAMPLE_S = 0.2
 
 
 class Nodes:
-    def __init__(self, options, name, *words, count=3, proxies=1):
+    def __init__(self, options, name, *words, count=3, proxies=1, proxy_words=()):
+        self.proxy_words = proxy_words
         self.bin, self.keep, self.words = options.bin, options.keep, words
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix=name + "-", dir=options.work))
         self.names = [f"n{i + 1}" for i in range(count)]
@@ -73,7 +74,7 @@ class Nodes:
 
     def start_proxy(self, i):
         self.spawn(f"p{i + 1}", "coolbeans-proxy", "--name", f"p{i + 1}", "--nodes", ",".join(self.grpc.values()),
-                   "-l", "127.0.0.1", "-p", self.ports[i])
+                   "-l", "127.0.0.1", "-p", self.ports[i], *self.proxy_words)
 
     def start(self, name):
         self.spawn(name, "coolbeans-node", "--name", name, "--data-dir", self.dir / name, "--cluster",

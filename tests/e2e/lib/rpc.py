@@ -55,15 +55,18 @@ def fields(data):
 
 
 NUMBERS = {2: "id", 4: "term", 5: "leader", 6: "commit", 7: "applied", 13: "serving", 14: "durable", 23: "level"}
+TEXTS = {28: "problem", 29: "trouble"}
 COUNTER_FIELD = 15
 
 
 def read_status(reply):
     """Numbers of proto/cluster.proto's StatusReply, its counters as a dictionary."""
-    result = {name: 0 for name in NUMBERS.values()} | {"counters": {}}
+    result = {name: 0 for name in NUMBERS.values()} | {"counters": {}, "problem": "", "trouble": ""}
     for number, value in fields(reply):
         if number in NUMBERS:
             result[NUMBERS[number]] = value
+        elif number in TEXTS:
+            result[TEXTS[number]] = value.decode()
         elif number == COUNTER_FIELD:
             counter = dict(fields(value))
             result["counters"][counter[1].decode()] = counter.get(2, 0)

@@ -39,7 +39,7 @@ bool replica_is_member(const struct replica *r, uint64_t id)
 
 void replica_status(struct replica *r, struct replica_status *out)
 {
-    *out = (struct replica_status){.peer_count = r->n_members};
+    *out = (struct replica_status){.peer_count = r->n_members, .last_index = r->last_index};
     for (size_t i = 0; i < r->n_members; i++) {
         out->peers[i] = (struct replica_peer_status){.id = r->members[i].id,
                                                      .role = r->members[i].role,
@@ -51,6 +51,35 @@ void replica_status(struct replica *r, struct replica_status *out)
 bool replica_waits_for_room(const struct replica *r)
 {
     return r->waits_for_room;
+}
+
+uint64_t replica_write_delay_ms(const struct replica *r)
+{
+    return r->write_delay_ms;
+}
+
+bool replica_log_is_over_limit(const struct replica *r)
+{
+    return r->is_over_limit;
+}
+
+void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes)
+{
+    (void)r;
+    (void)bytes;
+    (void)pinned_bytes;
+}
+
+uint64_t replica_log_bytes(const struct replica *r)
+{
+    (void)r;
+    return 0;
+}
+
+uint64_t replica_log_file_bytes(const struct replica *r)
+{
+    (void)r;
+    return 0;
 }
 
 bool replica_transfer(struct replica *r, uint64_t id)

@@ -44,6 +44,21 @@ static void a_copy_waits_for_its_index(void **state)
     cb_buf_fini(&a.bytes);
 }
 
+static void a_copy_ends_before_it_fills_the_disk(void **state)
+{
+    struct core_rig *r = &((struct core_pair *)*state)->leader;
+    core_pair_fill(*state);
+    r->free_space = 1000 * CB_MIB;
+    struct rig_answer first = begin_copy(r, FOLLOWER);
+    r->free_space = 10 * CB_MIB;
+    core_rig_advance(r, CB_NS_PER_S);
+    core_turn(r->core);
+    core_pair_ask(r, FOLLOWER, &(struct core_state_ask){.copy = first.part.copy, .part = 1},
+                  CALL(1));
+    assert_refused(r, CALL(1), CORE_STATE_UNKNOWN);
+    cb_buf_fini(&first.bytes);
+}
+
 static void who_is_behind_says_so(void **state)
 {
     struct core_rig *r = &((struct core_pair *)*state)->leader;
@@ -252,6 +267,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_copy_waits_for_its_index),
+        T(a_copy_ends_before_it_fills_the_disk),
         T(who_is_behind_says_so),
         T(parts_come_in_order_and_the_last_again),
         T(a_part_that_is_made_answers_the_newest_question),

@@ -312,7 +312,7 @@ static void a_record_that_is_none_ends_the_process(void **state)
     begin(r);
     core_rig_crash(r);
     store_a_damaged_record(r);
-    core_rig_assert_dies(r, core_rig_boot, "rebuild this node under a new id");
+    core_rig_assert_dies(r, core_rig_boot, "Keep the data directory");
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, init, fini)

@@ -2,11 +2,12 @@
  * any (design D9). */
 #include "unit/node/core/core_rig.h"
 
-#define RESERVE (256 * CB_MIB)
+#define RESERVE CB_MIB
 #define ENOUGH (RESERVE + RESERVE / 4)
 #define SILENT UINT64_C(12345) /* does not answer */
 
 static uint64_t said[4]; /* by id: what each member answers, this one too */
+static struct core_load loads[4];
 static uint64_t term;
 
 static void set_role(struct core_rig *r, enum replica_role role)
@@ -27,7 +28,12 @@ static int init(void **state)
     for (uint64_t id = 1; id <= 3; id++) {
         rig.replica.members[id - 1] = (struct replica_member){.id = id, .role = REPLICA_VOTER};
         said[id] = 10 * RESERVE;
+        loads[id] = (struct core_load){0};
     }
+    core_rig_open_session(&rig);
+    core_rig_put(&rig, RESERVE); /* a smaller queue has a smaller margin */
+    core_commit_rest(rig.core);
+    (void)core_rig_store(&rig);
     term = RIG_TERM;
     *state = &rig;
     return 0;
@@ -43,7 +49,7 @@ static void answer_all(struct core_rig *r)
 {
     for (uint64_t id = 1; id <= 3; id++) {
         if (id != RIG_SELF && said[id] != SILENT) {
-            core_heard(r->core, id, &(struct core_word){.free = said[id]}, 0);
+            core_heard(r->core, id, &(struct core_word){.free = said[id], .load = loads[id]}, 0);
         }
     }
 }
@@ -100,7 +106,7 @@ static void two_full_disks_refuse_puts_until_one_has_room(void **state)
     struct core_rig *r = *state;
     lead(r);
     said[1] = said[3] = RESERVE - 1;
-    assert_true(is_short_after(r, 3));
+    assert_true(is_short_after(r, 40)); /* the session expires meanwhile */
     unsigned proposed = r->replica.n_proposed;
     assert_true(is_short_after(r, 60));
     assert_int_equal(r->replica.n_proposed, proposed); /* told once */
@@ -120,7 +126,7 @@ static void the_leaders_own_disk_counts(void **state)
     lead(r);
     said[RIG_SELF] = said[3] = 0;
     assert_true(is_short_after(r, 3));
-    said[RIG_SELF] = ENOUGH;
+    said[RIG_SELF] = ENOUGH + CB_KIB; /* uncommitted changes are subtracted */
     assert_false(is_short_after(r, 3));
 }
 
@@ -242,28 +248,31 @@ static void without_a_reserve_nothing_is_refused(void **state)
     assert_false(is_short_after(r, 3));
 }
 
-/* To whom has the log and room; not over and over, and not when all is well. */
-static void a_leader_whose_disk_is_full_hands_over(void **state)
+static void growth_since_a_report_is_subtracted(void **state)
 {
     struct core_rig *r = *state;
+    said[1] = said[3] = 2 * RESERVE;
     lead(r);
-    r->replica.match[0] = 70; /* member 1, which lags */
-    r->replica.match[2] = 90;
-    assert_false(is_short_after(r, 10));
-    assert_int_equal(r->replica.transfers, 0);
-    said[RIG_SELF] = 0;
-    r->replica.waits_for_room = true;
-    assert_false(is_short_after(r, 2));
-    assert_int_equal(r->replica.transfers, 1);
-    assert_int_equal(r->replica.heir, 3);
-    said[3] = 0; /* the log goes on to nobody, and then to member 1 alone */
-    said[1] = 0;
-    assert_true(is_short_after(r, 10));
-    assert_int_equal(r->replica.transfers, 1);
-    said[1] = ENOUGH;
-    (void)is_short_after(r, 8);
-    assert_int_equal(r->replica.transfers, 3);
-    assert_int_equal(r->replica.heir, 1);
+    core_rig_put(r, RESERVE / 2);
+    apply_all(r);
+    assert_false(jsm_is_short_of_space(core_machine(r->core)));
+    assert_true(core_wants_word(r->core));
+    core_rig_put(r, RESERVE / 2);
+    apply_all(r);
+    assert_true(jsm_is_short_of_space(core_machine(r->core)));
+}
+
+static void one_voter_without_memory_refuses_puts(void **state)
+{
+    struct core_rig *r = *state;
+    loads[3].job_memory = RESERVE;
+    lead(r);
+    assert_false(is_short_after(r, 3));
+    loads[3].keeps_bodies = true;
+    assert_true(is_short_after(r, 1));
+    assert_int_equal(core_service(r->core).lacks_memory, 3);
+    loads[3].job_memory = 2 * RESERVE;
+    assert_false(is_short_after(r, 1));
 }
 
 int main(void)
@@ -273,7 +282,8 @@ int main(void)
         T(one_full_disk_changes_nothing),
         T(two_full_disks_refuse_puts_until_one_has_room),
         T(the_leaders_own_disk_counts),
-        T(a_leader_whose_disk_is_full_hands_over),
+        T(growth_since_a_report_is_subtracted),
+        T(one_voter_without_memory_refuses_puts),
         T(who_is_silent_for_long_has_no_room),
         T(silence_alone_refuses_nothing),
         T(one_that_does_not_know_counts_as_room),

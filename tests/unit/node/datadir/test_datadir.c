@@ -66,21 +66,11 @@ static void put_mib(struct store *s, uint64_t index, unsigned count)
     cb_free(value);
 }
 
-static void wait_until_durable(struct store *s, uint64_t index)
-{
-    struct store_meta meta = {0};
-    for (int i = 0; i < 10000 && meta.index < index; i++) {
-        (void)usleep(1000);
-        store_durable(s, &meta);
-    }
-    assert_int_equal(meta.index, index);
-}
-
 static void wait_for_no_room(const struct rig *r, bool is_full)
 {
     struct datadir n = r->n;
     for (int i = 0; i < 10000; i++) {
-        if (datadir_free(&n) == 0 && store_is_full(n.store) == is_full) {
+        if (datadir_map_free(&n) == 0 && store_is_full(n.store) == is_full) {
             return;
         }
         (void)usleep(1000);
@@ -93,7 +83,7 @@ static void the_smaller_room_counts(void **state)
     (void)state;
     struct rig r;
     open_rig(&r, MAP_SIZE);
-    uint64_t in_map = datadir_free(&r.n);
+    uint64_t in_map = datadir_map_free(&r.n);
     assert_true(in_map > MAP_SIZE / 2 && in_map < MAP_SIZE);
     on_disk = CB_MIB;
     assert_int_equal(datadir_free(&r.n), CB_MIB);
@@ -101,33 +91,6 @@ static void the_smaller_room_counts(void **state)
     put_mib(r.n.store, 1, 13);
     wait_for_no_room(&r, false); /* what is left is for deletes */
     assert_false(datadir_is_map_full(&r.n));
-    close_rig(&r);
-}
-
-/* The file keeps its size when jobs are deleted. The log has no use for its free pages. */
-static void free_pages_count_where_the_log_has_room(void **state)
-{
-    (void)state;
-    struct rig r;
-    open_rig(&r, 0);
-    put_mib(r.n.store, 1, 13);
-    wait_until_durable(r.n.store, 1);
-    struct store_batch *b = store_batch_create();
-    for (unsigned i = 0; i < 13; i++) {
-        char key[16];
-        (void)snprintf(key, sizeof(key), "%u", i);
-        store_batch_del(b, cb_span_str(key));
-    }
-    store_commit(r.n.store, b, &(struct store_meta){.index = 2});
-    on_disk = 200 * CB_MIB;
-    for (int i = 0; i < 10000 && datadir_free(&r.n) < 213 * CB_MIB; i++) {
-        (void)usleep(1000);
-    }
-    assert_true(datadir_free(&r.n) >= 213 * CB_MIB);
-    assert_true(datadir_free(&r.n) < 215 * CB_MIB);
-    on_disk = 100 * CB_MIB;
-    assert_int_equal(datadir_free(&r.n), 100 * CB_MIB);
-    on_disk = 1 << 30;
     close_rig(&r);
 }
 
@@ -162,7 +125,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_owner_stays_until_it_is_set),
         cmocka_unit_test(the_smaller_room_counts),
-        cmocka_unit_test(free_pages_count_where_the_log_has_room),
         cmocka_unit_test(a_full_map_is_no_full_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

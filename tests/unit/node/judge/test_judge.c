@@ -108,6 +108,43 @@ static void one_that_could_not_stand_in_does_not_count(void **state)
     expect(&m, JUDGE_UNREACHED, "over gRPC at c:11301");
 }
 
+static void partial_failures_are_named(void **state)
+{
+    (void)state;
+    struct judge_member m = well;
+    m.stalled_ms = 7000;
+    expect(&m, JUDGE_STALLED, "waited 7 s");
+    m.is_certificate_expired = true;
+    expect(&m, JUDGE_EXPIRED, "certificate has expired");
+    m.silent_ms = JUDGE_NEVER;
+    m.word = JUDGE_WORD_NONE;
+    m.handshake_error = "TLS handshake failed: unknown CA";
+    expect(&m, JUDGE_HANDSHAKE, "unknown CA");
+    assert_false(judge_is_ready(JUDGE_STALLED));
+    assert_true(judge_is_ready(JUDGE_LOW));
+}
+
+static void refused_and_delayed_puts_are_a_problem(void **state)
+{
+    (void)state;
+    static const struct {
+        struct judge_service service;
+        const char *text;
+    } rows[] = {{{.is_short = true}, "--reserve-space"},
+                {{.is_short = true, .lacks_memory = "n2"}, "n2 has no memory"},
+                {{.is_at_limits = true}, "--max-jobs"},
+                {{.delay_ms = 4000}, "waited 4 s"}};
+    struct cb_buf text = CB_BUF_NULL;
+    judge_say_problem(&(struct judge_service){.delay_ms = 500}, &text);
+    assert_int_equal(cb_buf_len(&text), 0);
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        judge_say_problem(&rows[i].service, &text);
+        cb_buf_append(&text, "", 1);
+        assert_non_null(strstr((const char *)cb_buf_span(&text).ptr, rows[i].text));
+        cb_buf_fini(&text);
+    }
+}
+
 static void the_majority_is_that_of_all_voters(void **state)
 {
     (void)state;
@@ -136,6 +173,8 @@ int main(void)
         cmocka_unit_test(silence_has_a_cause),
         cmocka_unit_test(one_that_does_not_follow_does_not_count),
         cmocka_unit_test(one_that_could_not_stand_in_does_not_count),
+        cmocka_unit_test(partial_failures_are_named),
+        cmocka_unit_test(refused_and_delayed_puts_are_a_problem),
         cmocka_unit_test(the_majority_is_that_of_all_voters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -212,7 +212,7 @@ static void a_directory_that_will_not_do_is_refused(void **state)
     note("members", "2 n2 b:1\n");
     ASSERT_DIES("was removed", identity_load(&me, &config.identity));
     note("members", "2 n2");
-    ASSERT_DIES("is damaged", identity_load(&me, &config.identity));
+    ASSERT_DIES("is corrupt", identity_load(&me, &config.identity));
     identity_condemn(&me, "it differs");
     ASSERT_DIES("it differs; this node must be rebuilt", identity_load(&me, &config.identity));
     config.identity.has_log = false;

@@ -79,7 +79,7 @@ static void defaults(void **state)
     assert_int_equal(o.reserve_space, 256 * CB_MIB);
     assert_int_equal(o.scrub_rate, 2 * CB_MIB);
     assert_int_equal(o.bytes_max, 0);
-    assert_int_equal(o.body_cache, 256 * CB_MIB);
+    assert_int_equal(o.body_cache, NODE_OPTION_UNSET);
     assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--session-timeout", "5", NULL), CB_OPTIONS_OK);
     assert_int_equal(o.session_timeout_ns, 5 * CB_NS_PER_S);
     assert_int_equal(

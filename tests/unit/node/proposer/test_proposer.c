@@ -320,6 +320,62 @@ static void limits_are_put_into_the_log(void **state)
     assert_int_equal(d.n_log, before);
 }
 
+static void assert_last_put(uint64_t number, enum jsm_outcome outcome, bool is_body_logged)
+{
+    struct jsm_result r;
+    desk_apply_all(&d);
+    assert_true(
+        jsm_session_result(jsm_session_get(d.machine, a.got[0].m.attached.session), number, &r));
+    assert_int_equal(r.outcome, outcome);
+    assert_int_equal(cb_buf_len(&d.log[d.n_log - 1]) > 2000, is_body_logged);
+}
+
+static void the_body_of_a_refused_put_is_not_logged(void **state)
+{
+    (void)state;
+    static char body[2001];
+    memset(body, 'x', sizeof(body) - 1);
+    d.limits = (struct jsm_limits){.bytes = 3000};
+    desk_restart(&d);
+    desk_serve(&d, 3);
+    desk_join(&d, &a, "p1");
+    desk_request(&d, &a, 1, NULL);
+    desk_apply_all(&d);
+    proposer_short_of_space(d.p, true);
+    desk_request(&d, &a, 2, body);
+    assert_last_put(1, JSM_OUT_OF_MEMORY, false);
+    proposer_short_of_space(d.p, false);
+    desk_request(&d, &a, 3, body);
+    assert_last_put(2, JSM_INSERTED, true);
+    desk_request(&d, &a, 4, body);
+    assert_last_put(3, JSM_OUT_OF_MEMORY, false);
+    /* A delete that is still in flight makes the next put fit. */
+    struct wire_request delete = {.number = 5, .op = JSM_OP_DELETE, .conn = 1, .id = 1};
+    desk_send(&d, &a, &(struct wire_to_node){.requests = &delete, .n_requests = 1});
+    desk_request(&d, &a, 6, body);
+    assert_last_put(5, JSM_INSERTED, true);
+}
+
+static void requests_that_wait_are_measured(void **state)
+{
+    (void)state;
+    desk_restart(&d);
+    desk_serve(&d, 3);
+    desk_join(&d, &a, "p1");
+    desk_apply_all(&d);
+    desk_advance(&d, 3 * CB_NS_PER_S);
+    assert_int_equal(proposer_delay_ns(d.p), 0);
+    d.store_is_behind = true;
+    desk_request(&d, &a, 1, NULL);
+    desk_advance(&d, 3 * CB_NS_PER_S);
+    d.store_is_behind = false;
+    proposer_turn(d.p);
+    desk_advance(&d, CB_NS_PER_S);
+    assert_int_equal(proposer_delay_ns(d.p), 4 * CB_NS_PER_S);
+    desk_apply_all(&d);
+    assert_int_equal(proposer_delay_ns(d.p), 0);
+}
+
 /* What a leader with other options had put there does not last. */
 static void other_limits_are_taken_back(void **state)
 {
@@ -519,6 +575,8 @@ int main(void)
         T(idle_is_silent),
         T(large_acknowledgements_do_not_wait),
         T(limits_are_put_into_the_log),
+        T(the_body_of_a_refused_put_is_not_logged),
+        T(requests_that_wait_are_measured),
         T(other_limits_are_taken_back),
         T(short_disks_are_put_into_the_log),
         T(again_and_gaps),

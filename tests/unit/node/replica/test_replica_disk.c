@@ -1,5 +1,5 @@
 /* Proves that errors of the log's disk end the process and never reach libraft, that a late write
- * does too unless the disk is full, and that a log which has lost entries is refused. */
+ * is waited for, and that a log which has lost entries is refused. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -122,11 +122,21 @@ static void a_vote_is_never_erased_in_its_term(void **state)
     assert_int_equal(voter->node->disk.vote, leader->node->id);
 }
 
-static void a_late_write_ends_the_process(void **state)
+static void a_pause_of_all_disks_is_waited_for(void **state)
 {
     (void)state;
-    follower->node->files.is_stalled = true;
-    assert_dies("has not finished a write");
+    for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
+        c.m[i].node->files.is_stalled = true;
+    }
+    assert_int_equal(member_propose(leader, "held"), REPLICA_PROPOSED);
+    c.proposed++;
+    fake_world_run(c.world, 60000);
+    for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
+        assert_in_range(replica_write_delay_ms(c.m[i].r), 59000, 61000);
+        c.m[i].node->files.is_stalled = false;
+    }
+    cluster_write(&c, leader, 5);
+    converge();
 }
 
 static void a_full_disk_is_waited_for(void **state)
@@ -134,25 +144,10 @@ static void a_full_disk_is_waited_for(void **state)
     (void)state;
     follower->node->files.is_full = true;
     cluster_write(&c, leader, 5);
-    fake_world_run(c.world, 3 * c.config.disk_timeout_ms);
+    fake_world_run(c.world, 30000);
     assert_true(member_counters(follower).disk_full_waits >= 2);
     follower->node->files.is_full = false;
     fake_world_run(c.world, 2000);
-    converge();
-}
-
-static void after_a_full_disk_a_write_has_its_whole_time(void **state)
-{
-    (void)state;
-    follower->node->files.is_full = true;
-    follower->node->disk_ms = 500; /* so that the writes that have gathered take a while */
-    cluster_write(&c, leader, 5);
-    fake_world_run(c.world, 3 * c.config.disk_timeout_ms);
-    follower->node->files.is_full = false;
-    follower->node->files.is_stalled = true;
-    fake_world_run(c.world, c.config.disk_timeout_ms / 2);
-    follower->node->files.is_stalled = false;
-    fake_world_run(c.world, 20000);
     converge();
 }
 
@@ -161,9 +156,9 @@ static void a_process_that_was_frozen_is_not_late(void **state)
     (void)state;
     follower->node->disk_ms = 50;
     cluster_write(&c, leader, 5);
-    follower->node->process.paused_until_ns =
-        (fake_now_ms(c.world) + 3 * c.config.disk_timeout_ms) * UINT64_C(1000000);
-    fake_world_run(c.world, 4 * c.config.disk_timeout_ms);
+    follower->node->process.paused_until_ns = (fake_now_ms(c.world) + 30000) * UINT64_C(1000000);
+    fake_world_run(c.world, 30001);
+    assert_true(replica_write_delay_ms(follower->r) < 1000);
     converge();
 }
 
@@ -173,7 +168,7 @@ static void a_damaged_log_is_not_started_from(void **state)
     member_crash(follower);
     assert_true(fake_log_disk_rot(&follower->node->files, follower->stored_appended.index - 1));
     assert_int_not_equal(member_boot(follower), REPLICA_STARTED);
-    assert_non_null(strstr(replica_message(follower->r), "must be added again under a new id"));
+    assert_non_null(strstr(replica_message(follower->r), "Keep the data directory"));
     member_crash(follower);
     fake_log_disk_mend(&follower->node->files);
     assert_int_equal(member_boot(follower), REPLICA_STARTED);
@@ -261,9 +256,8 @@ int main(void)
         TEST(a_failed_append_ends_the_leader),
         TEST(a_term_that_is_not_stored_ends_the_process),
         TEST(a_vote_is_never_erased_in_its_term),
-        TEST(a_late_write_ends_the_process),
+        TEST(a_pause_of_all_disks_is_waited_for),
         TEST(a_full_disk_is_waited_for),
-        TEST(after_a_full_disk_a_write_has_its_whole_time),
         TEST(a_process_that_was_frozen_is_not_late),
         TEST(a_damaged_log_is_not_started_from),
         TEST(a_state_of_another_history_is_named),

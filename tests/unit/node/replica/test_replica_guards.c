@@ -373,6 +373,20 @@ static void g14_entries_from_the_beginning_are_not_appended(void **state)
     assert_alive();
 }
 
+static void g14_a_compacted_entry_is_not_rejected(void **state)
+{
+    (void)state;
+    cluster_write(&c, leader, 400);
+    converge();
+    struct raft_message m = heartbeat();
+    m.append_entries.prev_log_index = 5;
+    fake_deliver(follower->node, &m);
+    fake_world_run(c.world, 100);
+    assert_int_equal(member_counters(follower).g14_from_zero, 1);
+    assert_int_equal(member_counters(leader).g4_rejected_below_match, 0);
+    assert_alive();
+}
+
 static void a_damaged_marker_is_not_heard(void **state)
 {
     (void)state;
@@ -399,6 +413,7 @@ int main(void)
         TEST(g13_a_refused_prevote_tells_our_term),
         TEST(g14_entries_from_the_beginning_are_not_appended),
         TEST(g15_a_silent_leader_is_no_leader),
+        TEST(g14_a_compacted_entry_is_not_rejected),
         TEST(a_damaged_marker_is_not_heard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -216,7 +216,6 @@ static void run_seed(uint64_t seed)
     run.c.config.snapshot_threshold = 64;
     run.c.config.snapshot_trailing = 128;
     run.c.config.inflight_max = 16;
-    run.c.config.disk_timeout_ms = 1000000; /* held disks are no broken ones here */
     for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
         member_bootstrap(&run.c.m[i]);
         boot(&run.c.m[i]);

@@ -102,15 +102,13 @@ static uint64_t entries_kept(uint64_t log_bytes)
     return kept;
 }
 
-/* With their frames these entries take some 32 bytes each. */
+/* With their frames and libraft's overhead these entries take some 160 bytes each. */
 static void large_entries_make_a_short_log(void **state)
 {
     (void)state;
     assert_true(entries_kept(CB_RAFT_LOG_BYTES) > 800);
-    uint64_t kept = entries_kept(CB_KIB);
-    uint64_t least = CB_RAFT_SNAPSHOT_TRAILING_MIN;
-    assert_in_range(kept, least, least + 2 * CB_RAFT_SNAPSHOT_THRESHOLD_MIN + 40);
-    assert_in_range(entries_kept(24 * CB_KIB), kept + 100, 800);
+    assert_in_range(entries_kept(CB_KIB), CB_RAFT_SNAPSHOT_TRAILING_MIN, 10);
+    assert_in_range(entries_kept(24 * CB_KIB), 90, 180);
 }
 
 static void a_restart_from_a_marker(void **state)
@@ -172,7 +170,7 @@ static void fall_behind_again(void)
     for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
         member_crash(&c.m[i]);
     }
-    c.config.log_bytes = CB_KIB;
+    c.config.log_bytes = 16 * CB_KIB;
     for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
         assert_int_equal(member_boot(&c.m[i]), REPLICA_STARTED);
     }
@@ -182,63 +180,37 @@ static void fall_behind_again(void)
     leader = cluster_elect(&c);
     assert_true(member_fetch(away));
     cluster_write(&c, leader, FAR);
-    assert_int_equal(member_counters(leader).proposals_slowed, 0);
     member_install_fetched(away);
-    cluster_run_until(&c, 60000, is_told_again); /* libraft waits for 30 s */
+    cluster_run_until(&c, 3000, is_told_again);
 }
 
-/* The log was kept for it, but not for long enough: the second time entries come slowly, until it
- * is there. */
-static void one_that_falls_behind_again_slows_the_leader(void **state)
+static void one_that_falls_behind_again_slows_nobody(void **state)
 {
     (void)state;
     fall_behind_again();
-    cluster_write(&c, leader, 50);
-    assert_true(member_counters(leader).proposals_slowed > 0);
+    uint64_t begun_ms = fake_now_ms(c.world);
+    cluster_write(&c, leader, FAR);
+    assert_true(fake_now_ms(c.world) - begun_ms < 10 * FAR);
+    assert_true(replica_log_bytes(leader->r) < 3 * c.config.log_bytes);
     away->hold_install = false;
     member_install(away);
     converge();
-    fake_world_run(c.world, 1000);
-    uint64_t slowed = member_counters(leader).proposals_slowed;
-    cluster_write(&c, leader, 50);
-    assert_int_equal(member_counters(leader).proposals_slowed, slowed);
 }
 
-static void hand_over(struct member *to)
-{
-    fake_node_enter(leader->node);
-    assert_true(replica_transfer(leader->r, to->node->id));
-    fake_node_leave(leader->node);
-    fake_world_run(c.world, 200);
-    leader = cluster_elect(&c);
-    assert_ptr_equal(leader, to);
-    cluster_write(&c, leader, 3);
-}
-
-/* A member was behind when it led before; now it is again, and that is the first time. */
-static void who_leads_again_slows_nobody_at_first(void **state)
+/* Short-lived jobs leave the store nothing to write, so only the log's size can stop the leader. */
+static void a_hung_store_does_not_let_the_log_grow(void **state)
 {
     (void)state;
     fall_behind_again();
-    struct member *first = leader, *next = NULL;
-    for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
-        next = &c.m[i] != leader && &c.m[i] != away ? &c.m[i] : next;
+    leader->hold_store = true;
+    for (int i = 0; i < 10 * FAR && !replica_log_is_over_limit(leader->r); i++) {
+        cluster_write(&c, leader, 1);
     }
-    hand_over(next);
-    away->hold_install = false;
-    member_install(away);
-    converge();
-    hand_over(first);
-    converge();
-    uint64_t slowed = member_counters(first).proposals_slowed;
-    uint64_t sent = member_counters(first).installs_sent;
-    let_fetch_begin();
-    assert_true(member_counters(first).installs_sent > sent);
-    cluster_write(&c, first, 50);
-    assert_int_equal(member_counters(first).proposals_slowed, slowed);
-    away->hold_install = false;
-    member_install(away);
-    converge();
+    assert_int_equal(replica_propose(leader->r, cb_span("12345678", 8), false), REPLICA_BUSY);
+    assert_true(replica_log_bytes(leader->r) < 3 * c.config.log_bytes);
+    leader->hold_store = false;
+    member_store(leader);
+    cluster_write(&c, leader, 5);
 }
 
 static void a_member_is_told_once_while_it_fetches(void **state)
@@ -344,8 +316,8 @@ int main(void)
         TEST(a_restart_from_a_marker),
         TEST(a_state_behind_the_log_is_refused),
         TEST(a_member_far_behind_gets_the_state),
-        TEST(one_that_falls_behind_again_slows_the_leader),
-        TEST(who_leads_again_slows_nobody_at_first),
+        TEST(one_that_falls_behind_again_slows_nobody),
+        TEST(a_hung_store_does_not_let_the_log_grow),
         TEST(a_member_is_told_once_while_it_fetches),
         TEST(a_leader_is_heard_while_its_state_is_fetched),
         TEST(the_log_is_kept_while_a_state_is_fetched),

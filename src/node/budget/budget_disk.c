@@ -1,0 +1,83 @@
+#include "node/budget/budget.h"
+
+#include "common/base/cb_math.h"
+
+/* A job's records without the body, with LMDB's overhead. */
+#define JOB_BYTES 200
+/* Spare and partly used files of the log, beyond the entries that it keeps. */
+#define LOG_SLACK (3 * CB_RAFT_SEGMENT_SIZE)
+#define LOG_MIN (6 * CB_MIB)
+/* The log is kept for a member that fetches the state up to this multiple of state and log. That is
+ * enough while clients write at up to 80 % of the member's speed. */
+#define PIN_FACTOR 4
+#define PAGE_BYTES 4096
+/* Compaction must return this multiple of what it writes, and at least this many bytes. */
+#define WASTE_FACTOR 3
+#define WASTE_MIN (64 * CB_MIB)
+#define WASTE_MIN_WHEN_LOW (4 * CB_MIB)
+/* Most space that compaction leaves to the log and to commits while it runs. */
+#define COMPACTION_MARGIN (64 * CB_MIB)
+
+uint64_t budget_queue_disk(struct budget_queue queue)
+{
+    return queue.jobs * JOB_BYTES + queue.body_bytes;
+}
+
+uint64_t budget_free(const struct budget_disk *disk)
+{
+    if (disk->fs_free == BUDGET_UNLIMITED) {
+        return BUDGET_UNLIMITED;
+    }
+    /* A job passes through the log, which cannot use the database's free pages. */
+    bool log_fits = disk->fs_free + disk->log_files >= LOG_SLACK + 2 * LOG_MIN;
+    uint64_t space = disk->fs_free + (log_fits ? disk->db_reusable : 0);
+    return cb_excess(cb_min(space, disk->map_free), disk->uncommitted);
+}
+
+uint64_t budget_free_wanted(uint64_t reserve, uint64_t queue_bytes, bool was_low)
+{
+    /* The margin is never more than workers can free. */
+    return reserve + (was_low ? cb_min(reserve, queue_bytes) / 4 : 0);
+}
+
+struct budget_log budget_log(const struct budget_disk *disk, const struct budget_memory *memory)
+{
+    uint64_t fs_free = cb_min(disk->fs_free, INT64_MAX);
+    uint64_t free_bytes = cb_min(budget_free(disk), INT64_MAX);
+    /* A long log spares a follower from fetching the state, which is cheap for a small queue. So
+     * the log of a small queue shrinks, and yields the space that puts need. */
+    uint64_t above_reserve = cb_excess(free_bytes + disk->log_files, disk->reserve + LOG_SLACK);
+    uint64_t useful = cb_max(disk->queue, cb_min(memory->log, above_reserve) / 2);
+    /* The log may exceed its limit by a third, and the largest entries fill only half a file. */
+    uint64_t fits = cb_excess(fs_free + disk->log_files, LOG_SLACK) / 3;
+    uint64_t pinned = cb_min(memory->pinned_log, PIN_FACTOR * (disk->queue + memory->log / 2));
+    return (struct budget_log){
+        .bytes = cb_clamp(cb_min(useful, fits), LOG_MIN, memory->log),
+        .pinned_bytes = cb_min(pinned, cb_excess(fs_free, disk->reserve + LOG_SLACK)),
+    };
+}
+
+uint64_t budget_changes(const struct budget_disk *disk, const struct budget_memory *memory)
+{
+    /* The pages that a commit frees can be reused only two commits later. */
+    uint64_t bytes = cb_min(budget_free(disk) / 3, memory->total / 8);
+    return cb_max(bytes / PAGE_BYTES, CB_ENTRY_COMMANDS_MAX);
+}
+
+uint64_t budget_copy_floor(const struct budget_disk *disk)
+{
+    /* A full cluster can still be backed up: a copy may then use a quarter of what is left. */
+    return cb_min(cb_max(disk->reserve, LOG_SLACK), budget_free(disk) / 4 * 3);
+}
+
+bool budget_wants_compaction(const struct budget_disk *disk)
+{
+    uint64_t waste = cb_excess(disk->db_file, disk->db_live);
+    uint64_t least = disk->fs_free < disk->reserve ? WASTE_MIN_WHEN_LOW : WASTE_MIN;
+    return waste >= cb_max(least, WASTE_FACTOR * disk->db_live);
+}
+
+uint64_t budget_compaction_space(const struct budget_disk *disk)
+{
+    return disk->db_live + disk->db_live / 8 + cb_min(disk->db_live, COMPACTION_MARGIN);
+}

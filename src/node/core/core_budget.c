@@ -1,0 +1,60 @@
+/* Measures this member's use of disk and memory, and applies the limits of node/budget to it. */
+#include "node/core/core_internal.h"
+
+struct budget_queue core_queue(const struct core *c)
+{
+    return (struct budget_queue){.jobs = jsm_job_count(c->machine),
+                                 .tubes = jsm_read_tube_count(c->machine),
+                                 .body_bytes = jsm_body_bytes(c->machine)};
+}
+
+struct budget_disk core_disk(const struct core *c)
+{
+    struct store_usage db;
+    store_usage(c->store, &db);
+    return (struct budget_disk){
+        .reserve = c->config.reserve_space,
+        .fs_free = c->env.free_space(c->env.data),
+        .map_free = c->env.map_space != NULL ? c->env.map_space(c->env.data) : BUDGET_UNLIMITED,
+        .db_file = db.file_bytes,
+        .db_live = db.live_bytes,
+        .db_reusable = db.reusable_bytes,
+        .uncommitted = core_flush_uncommitted(c),
+        .log_files = c->replica != NULL ? replica_log_file_bytes(c->replica) : 0,
+        .queue = budget_queue_disk(core_queue(c)),
+    };
+}
+
+uint64_t core_free_space(const struct core *c)
+{
+    const struct budget_disk disk = core_disk(c);
+    return budget_free(&disk);
+}
+
+const struct budget_memory *core_memory_budget(const struct core *c)
+{
+    return &c->memory;
+}
+
+uint64_t core_memory_free(const struct core *c)
+{
+    return cb_excess(c->memory.jobs, budget_queue_memory(core_queue(c), c->memory.body_cache == 0));
+}
+
+uint64_t core_memory_in_use(const struct core *c)
+{
+    return budget_queue_memory(core_queue(c), false) + jsm_body_use(c->machine).resident_bytes +
+           c->bodies.here_bytes + store_pending_bytes(c->store) +
+           (c->replica != NULL ? replica_log_bytes(c->replica) : 0);
+}
+
+void core_budget_check(struct core *c)
+{
+    const struct budget_disk disk = core_disk(c);
+    const struct budget_log log = budget_log(&disk, &c->memory);
+    replica_limit_log(c->replica, log.bytes, log.pinned_bytes);
+    c->flushes.changes_max = budget_changes(&disk, &c->memory);
+    core_copy_check_space(c, budget_free(&disk));
+    core_compact_check(c, &disk);
+    core_bodies_expire(c);
+}

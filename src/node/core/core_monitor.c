@@ -1,0 +1,61 @@
+/* The periodic checks of a member's resources, and their result for operators. */
+#include "node/core/core_internal.h"
+
+/* Shortest interval between checks. An idle member checks every CORE_SPACE_NS at least. */
+#define CHECK_NS (100 * CB_NS_PER_MS)
+/* How long a put that the job limits refused is reported. */
+#define REFUSAL_NS (5 * CB_NS_PER_S)
+
+static void note_refusals(struct core *c)
+{
+    struct core_refusals *r = &c->refusals;
+    const struct jsm_limits limits = jsm_limits_now(c->machine);
+    uint64_t count = jsm_puts_refused(c->machine);
+    if (limits.jobs != r->limits.jobs || limits.bytes != r->limits.bytes) {
+        r->reported_until_ns = 0;
+    } else if (count > r->count && !jsm_is_short_of_space(c->machine) &&
+               (limits.jobs != 0 || limits.bytes != 0)) {
+        r->reported_until_ns = core_now(c) + REFUSAL_NS;
+    }
+    r->count = count;
+    r->limits = limits;
+}
+
+void core_monitor_turn(struct core *c)
+{
+    if (!c->is_started || c->is_stopped) {
+        return;
+    }
+    uint64_t now = core_now(c);
+    if (now - c->checked_ns >= CHECK_NS) {
+        c->checked_ns = now;
+        core_budget_check(c);
+        core_stall_check(c);
+        core_space_check(c);
+        note_refusals(c);
+    }
+    core_space_decide(c);
+    core_stall_turn(c);
+}
+
+/* The turn that follows runs the checks. */
+void core_monitor_timer_fired(struct core *c)
+{
+    if (c->view.role == REPLICA_LEADER && !c->is_stopped) {
+        core_level_turn(c);
+    }
+    c->env.set_timer(c->env.data, CORE_TIMER_SPACE, core_now(c) + CORE_SPACE_NS);
+}
+
+struct core_service core_service(const struct core *c)
+{
+    bool is_short = jsm_is_short_of_space(c->machine);
+    return (struct core_service){
+        .is_short = is_short,
+        .lacks_memory = is_short ? c->space.lacks_memory : 0,
+        .is_at_limits =
+            !jsm_is_within_limits(c->machine, 1) || core_now(c) < c->refusals.reported_until_ns,
+        /* Replies to a proxy are sent in order, so they all wait for a body that is being read. */
+        .delay_ms = cb_max(proposer_delay_ns(c->proposer) / CB_NS_PER_MS, core_bodies_delay_ms(c)),
+    };
+}

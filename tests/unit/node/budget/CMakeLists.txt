@@ -1,0 +1,1 @@
+cb_test(test_budget SOURCES test_budget.c LINK nd_budget)
