@@ -1,1 +1,0 @@
-cb_system_test(stock_client e2e)

@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""A full cluster refuses puts, stays ready, can be drained, and returns its disk space."""
+
+import signal
+import subprocess
+import urllib.error
+import urllib.request
+
+from lib import testing
+from lib.cluster import free_port
+from lib.nodes import Nodes, Peaks
+from lib.testing import check, equal, until
+from workload import MIB, delete_many, drain, put_many, wait_healthy
+
+
+def memory_limit(options):
+    with Nodes(options, "memory", "--memory-limit", "192m") as c, Peaks(c) as peaks:
+        client = c.client()
+        ids = put_many(client, 1000000, 100)
+        check(50000 < len(ids) < 1000000, f"{len(ids)} jobs were accepted")
+        check("no memory" in c.status(wait_healthy(c))["problem"], "the status names memory")
+        delete_many(client, ids)
+        until("a put", 20, lambda: put_many(client, 1, 100))
+        check(peaks.most() < 192 * MIB, f"a node used {peaks.most() // MIB} MiB")
+
+
+def compaction_on_demand(options):
+    with Nodes(options, "compact", proxy_words=("-z", MIB)) as c:
+        client = c.client()
+        ids = put_many(client, 40, MIB)
+
+        def sizes(counter):
+            return [c.counter(name, counter) for name in c.names]
+        until("stored jobs", 30, lambda: min(sizes("store_live_bytes")) > 40 * MIB)
+        delete_many(client, ids[3:])
+        until("stored deletes", 30, lambda: max(sizes("store_live_bytes")) < 5 * MIB)
+        command = [c.bin / "coolbeans", "compact", "--nodes", c.grpc["n1"]]
+        both = [subprocess.Popen(command) for _ in range(2)]
+        equal([tool.wait(120) for tool in both], [0, 0], "exit codes of two commands at once")
+        check(max(sizes("store_file_bytes")) < 8 * MIB, f"files of {sizes('store_file_bytes')} bytes")
+        for name in c.names:
+            c.kill(name)
+        for name in c.names:
+            c.start(name)
+        drain(client, ids[:3], MIB)
+
+
+def probes_while_loading(options):
+    """A named pipe in place of a file keeps the node in its load."""
+    http = f"127.0.0.1:{free_port()}"
+
+    def probe(path):
+        try:
+            with urllib.request.urlopen(f"http://{http}{path}", timeout=5) as reply:
+                return reply.status
+        except OSError as error:
+            return error.code if isinstance(error, urllib.error.HTTPError) else None
+
+    with Nodes(options, "loading", "--http", http, count=1) as c:
+        wait_healthy(c)
+        c.stop("n1")
+        identity = c.dir / "n1/state/identity"
+        identity.unlink()
+        subprocess.run(["mkfifo", identity], check=True)
+        c.start("n1")
+        until("/livez", 20, lambda: probe("/livez") == 200)
+        equal(probe("/readyz"), 503, "/readyz")
+        c.process["n1"].send_signal(signal.SIGHUP)
+        c.stop("n1")
+
+
+if __name__ == "__main__":
+    testing.main([memory_limit, compaction_on_demand, probes_while_loading], testing.parse(testing.parser(__doc__)))

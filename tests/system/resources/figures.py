@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""Measures the figures of docs/CAPACITY.md. Needs an idle machine, 10 GiB of disk space, and root for cgroups."""
+
+import random
+import statistics
+import subprocess
+import time
+
+from lib import memory_group, testing
+from lib.nodes import Nodes, Peaks
+from lib.testing import check, equal, say, until
+from workload import HUNG, MIB, SlowNodes, Traffic, delete_many, disk_mib, drain, put_many, wait_healthy
+
+LOADS = [(100, 50), (60000, 10)]  # bytes of a job, jobs in a batch
+FAULTS = {"hung": (HUNG, HUNG), "database hung": (1, HUNG), "a tenth of its speed": (10, 10)}
+
+
+def slow_leader(options):
+    waits = []
+    with SlowNodes(options, "leader") as c:
+        for size, batch in LOADS:
+            for fault, factors in FAULTS.items():
+                leader = wait_healthy(c)
+                with Traffic(c, size, batch) as traffic:
+                    traffic.rate(1)
+                    c.slow(leader, *factors)
+                    traffic.rate(7)
+                c.slow(leader)
+                waits.append(traffic.longest)
+                say(f"{size} bytes, {fault}: longest wait {traffic.longest:.2f} s")
+    check(max(waits) < 3, "a put waited for 3 s")
+
+
+def slow_follower(options):
+    ratios = []
+    for size, batch in LOADS:
+        with SlowNodes(options, "follower") as c:
+            for fault, factors in FAULTS.items():
+                leader = wait_healthy(c)
+                follower = next(name for name in c.names if name != leader)
+                with Traffic(c, size, batch) as traffic:
+                    before = statistics.median(traffic.rate(1) for _ in range(5))
+                    c.slow(follower, *factors)
+                    ratios.append(traffic.rate(10) / before)
+                c.slow(follower)
+                say(f"{size} bytes, {fault}: {ratios[-1]:.2f} of {before:.0f} puts/s")
+    check(min(ratios) > 0.8, "throughput fell to 80 %")
+
+
+def after_a_backlog(options):
+    with Nodes(options, "backlog") as c:
+        client = c.client()
+        delete_many(client, put_many(client, 2048 * MIB // 16000, 16000))
+        time.sleep(60)  # the period that is measured
+        disk, memory = [disk_mib(c, n) for n in c.names], [c.memory(n)[0] // MIB for n in c.names]
+        say(f"MiB of disk {disk}, of anonymous memory {memory}")
+        check(max(disk) < 200 and max(memory) < 100, "space was not returned")
+
+
+def kills_during_compaction(options):
+    """The only member is killed, so no other copy can hide a loss."""
+    rng, kills = random.Random(options.seed), 0
+    with Nodes(options, "kills", count=1) as c:
+        client = c.client()
+        ids = put_many(client, 3000, 9000)
+
+        def logged(event):
+            return (c.dir / "n1.log").read_text().count(event)
+        while kills < 100:
+            started, finished = logged("store.compacting"), logged("store.compacted")
+            with subprocess.Popen([c.bin / "coolbeans", "compact", "--nodes", c.grpc["n1"]],
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as tool:
+                until("a compaction", 30, lambda: logged("store.compacting") > started, every=0.002)
+                for _ in range(rng.randrange(30)):
+                    ids += put_many(client, 1, 9000)
+                    client.delete(ids.pop(rng.randrange(len(ids))))
+                c.kill("n1")
+                tool.kill()
+            kills += logged("store.compacted") == finished
+            c.start("n1")
+            equal(int(client.stats()["current-jobs-ready"]), len(ids), "jobs after a restart")
+        drain(client, ids, 9000)
+
+
+def floods_in_256_mib(options):
+    """Large bodies are evicted to disk, so --max-bytes ends their floods."""
+    class Confined(Nodes):
+        def prefix(self, name):
+            return groups[name].command() if name in groups else []
+
+    groups = memory_group.groups({n: f"coolbeans-{options.seed}-{n}" for n in ("n1", "n2", "n3")}, 256 * MIB)
+    try:
+        with Confined(options, "flood", "--max-bytes", "1g", proxy_words=("-z", 4 * MIB)) as c:
+            for size in (100, 60000, 4 * MIB):
+                with Peaks(c) as peaks:
+                    client = c.client()
+                    ids = put_many(client, 10 ** 9, size)
+                    drain(client, ids, size)
+                    delete_many(client, until("a put", 20, lambda: put_many(client, 1, size)))
+                    wait_healthy(c)
+                say(f"{size} bytes: refused after {len(ids)} jobs; at most {peaks.most() // MIB} MiB anonymous")
+            equal(sum(group.killed() for group in groups.values()), 0, "processes killed by the kernel")
+    finally:
+        for group in groups.values():
+            group.remove()
+
+
+if __name__ == "__main__":
+    testing.main([slow_leader, slow_follower, after_a_backlog, kills_during_compaction, floods_in_256_mib],
+                 testing.parse(testing.parser(__doc__)))
