@@ -26,7 +26,11 @@ static void on_tick(uv_timer_t *timer)
 {
     struct proxy *p = timer->data;
     if (p->phase != PROXY_GONE) {
-        tls_remind(p->client_tls, cb_clock_wall_ns(p->clock) / CB_NS_PER_S);
+        tls_poll(p->tls);
+        tls_poll(p->client_tls);
+        if (p->client_tls != NULL) {
+            tls_remind(p->client_tls, cb_clock_wall_ns(p->clock) / CB_NS_PER_S);
+        }
         server_tick(p->server);
     }
 }
@@ -40,7 +44,7 @@ void proxy_tls_open(struct proxy *p)
     rpc_use_tls(p->tls);
     (void)uv_timer_init(&p->loop, &p->tls_timer); /* cannot fail */
     p->tls_timer.data = p;
-    if (p->client_tls != NULL) {
+    if (p->tls != NULL || p->client_tls != NULL) {
         (void)uv_timer_start(&p->tls_timer, on_tick, 0, TICK_MS);
     }
 }

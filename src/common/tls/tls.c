@@ -10,6 +10,11 @@
 
 static const char *const mode_names[] = {"allow", "prefer", "require"};
 
+const char *tls_mode_name(enum tls_mode mode)
+{
+    return mode_names[mode];
+}
+
 bool tls_mode_parse(const char *text, enum tls_mode *out)
 {
     for (enum tls_mode mode = TLS_MODE_ALLOW; mode <= TLS_MODE_REQUIRE; mode++) {
@@ -47,6 +52,10 @@ static bool parse_certs(const char *path,
                         struct cb_buf *error)
 {
     *out = tls_x509_read_all(cb_buf_span(text));
+    if (*out == NULL) {
+        cb_buf_printf(error, "%s is truncated or corrupt: a PEM block cannot be parsed", path);
+        return false;
+    }
     if (sk_X509_num(*out) <= 0) {
         cb_buf_printf(error, "%s holds no certificate in PEM format", path);
         return false;
@@ -108,6 +117,45 @@ static bool read_material(struct material *m,
     return ok;
 }
 
+/* --- validity --- */
+
+uint64_t tls_renewal_time_s(uint64_t not_before_s, uint64_t not_after_s)
+{
+    uint64_t quarter_s = not_after_s > not_before_s ? (not_after_s - not_before_s) / 4 : 0;
+    return not_after_s - (quarter_s < TLS_EXPIRY_WARNING_S ? quarter_s : TLS_EXPIRY_WARNING_S);
+}
+
+/* Narrows the period in which `t` is valid to that of `cert`. */
+static void depend_on(struct tls *t, const X509 *cert)
+{
+    uint64_t from_s = tls_x509_valid_from_s(cert);
+    uint64_t until_s = tls_x509_expires_s(cert);
+    uint64_t renew_s = tls_renewal_time_s(from_s, until_s);
+    t->valid_from_s = from_s > t->valid_from_s ? from_s : t->valid_from_s;
+    t->renew_by_s = renew_s < t->renew_by_s ? renew_s : t->renew_by_s;
+    t->expires_s = until_s < t->expires_s ? until_s : t->expires_s;
+}
+
+/* Covers the served chain and the clients' CA that expires last: a retired CA that is still listed
+ * must not make the proxy unready. */
+static void find_client_facing_validity(struct tls *t, const struct material *m)
+{
+    const X509 *last = sk_X509_value(m->cas, 0);
+    for (int i = 1; i < sk_X509_num(m->cas); i++) {
+        const X509 *ca = sk_X509_value(m->cas, i);
+        if (tls_x509_valid_from_s(ca) <= (uint64_t)time(NULL) &&
+            tls_x509_expires_s(ca) > tls_x509_expires_s(last)) {
+            last = ca;
+        }
+    }
+    if (last != NULL) {
+        depend_on(t, last);
+    }
+    for (int i = 0; i < sk_X509_num(m->chain); i++) {
+        depend_on(t, sk_X509_value(m->chain, i));
+    }
+}
+
 /* --- making credentials of them --- */
 
 /* gRPC's clients insist that the server agrees to HTTP/2. */
@@ -138,6 +186,8 @@ static SSL_CTX *create_context(enum tls_role role)
     SSL_CTX_set_options(c, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(c, 0);
+    /* Trust an issuing CA without its root, which would admit the root's other CAs too. */
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(c), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
     if (role == TLS_ROLE_NONE) { /* clients may be old, and thousands of them idle */
         SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
@@ -153,7 +203,10 @@ static bool fill_context(struct tls *t, const struct material *m, struct cb_buf 
 {
     X509 *own = sk_X509_value(m->chain, 0);
     t->context = create_context(t->role);
-    t->expires_s = tls_x509_expires_s(own);
+    t->expires_s = t->renew_by_s = UINT64_MAX;
+    if (t->role == TLS_ROLE_NONE) {
+        find_client_facing_validity(t, m);
+    }
     bool ok = SSL_CTX_use_cert_and_key(t->context, own, m->key, NULL, 1) == 1;
     for (int i = 1; ok && i < sk_X509_num(m->chain); i++) {
         ok = SSL_CTX_add1_chain_cert(t->context, sk_X509_value(m->chain, i)) == 1;
@@ -176,8 +229,7 @@ static bool check_chain(struct tls *t, const struct material *m, int purpose, st
     bool ok = X509_verify_cert(check) == 1;
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
     for (int i = 0; ok && i < sk_X509_num(chain); i++) {
-        uint64_t at = tls_x509_expires_s(sk_X509_value(chain, i));
-        t->expires_s = at < t->expires_s ? at : t->expires_s;
+        depend_on(t, sk_X509_value(chain, i));
     }
     if (!ok) {
         cb_buf_printf(error, "%s: %s", t->path, tls_x509_explain(X509_STORE_CTX_get_error(check)));
@@ -260,6 +312,9 @@ bool tls_open(struct tls **out,
     }
     struct tls *t = cb_malloc(sizeof *t);
     *t = (struct tls){.role = role, .mode = mode, .path = cb_strdup(config->cert)};
+    t->key_path = config->key != NULL ? cb_strdup(config->key) : NULL;
+    t->ca_path = config->ca != NULL ? cb_strdup(config->ca) : NULL;
+    t->watch.loaded = tls_watch_digest(t); /* first, so that a change during the load is noticed */
     if (!load(t, config, error)) {
         tls_close(t);
         return false;
@@ -278,6 +333,8 @@ void tls_close(struct tls *t)
     cb_free(t->pem.key);
     cb_free(t->pem.ca);
     cb_free(t->path);
+    cb_free(t->key_path);
+    cb_free(t->ca_path);
     cb_free(t);
 }
 
@@ -306,7 +363,12 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
         return true;
     }
     bool ok = strcmp(fresh->identity.cluster, t->identity.cluster) == 0;
-    if (ok) {
+    uint64_t now_s = (uint64_t)time(NULL);
+    if (now_s < fresh->valid_from_s || now_s >= fresh->expires_s) {
+        ok = false;
+        cb_buf_printf(error, "%s: the certificate, its chain or the CA %s", fresh->path,
+                      now_s >= fresh->expires_s ? "has expired" : "is not valid yet");
+    } else if (ok) {
         replace(t, fresh);
     } else {
         cb_buf_printf(error, "%s is of the cluster %s, but this process belongs to %s", fresh->path,
@@ -318,15 +380,15 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
 
 void tls_remind(struct tls *t, uint64_t now_s)
 {
-    bool has_just_expired = t->reminded_s < t->expires_s && now_s >= t->expires_s;
-    bool is_near = now_s + TLS_EXPIRY_WARNING_S >= t->expires_s;
+    bool is_new = (t->reminded_s < t->expires_s && now_s >= t->expires_s) ||
+                  (t->reminded_s < t->renew_by_s && now_s >= t->renew_by_s);
+    bool is_near = now_s >= t->renew_by_s;
     bool is_optional = t->role == TLS_ROLE_NODE && t->mode != TLS_MODE_REQUIRE;
-    if ((!is_near && !is_optional) || (now_s - t->reminded_s < TLS_DAY_S && !has_just_expired)) {
+    if ((!is_near && !is_optional) || (now_s - t->reminded_s < TLS_DAY_S && !is_new)) {
         return;
     }
     t->reminded_s = now_s;
-    const char *todo =
-        t->role == TLS_ROLE_NONE ? "replace it and reload" : "coolbeans cluster renew";
+    const char *todo = t->role == TLS_ROLE_NONE ? "replace the file" : "coolbeans cluster renew";
     if (now_s >= t->expires_s) {
         cb_log(CB_LOG_ERROR, "tls.expired", "file=\"%s\" todo=\"%s\"", t->path, todo);
     } else if (is_near) {
@@ -357,6 +419,11 @@ const struct tls_identity *tls_identity(const struct tls *t)
 uint64_t tls_expires_s(const struct tls *t)
 {
     return t != NULL ? t->expires_s : 0;
+}
+
+uint64_t tls_renew_by_s(const struct tls *t)
+{
+    return t != NULL ? t->renew_by_s : 0;
 }
 
 const struct tls_pem *tls_pem_get(const struct tls *t)

@@ -1,6 +1,6 @@
 /* The credentials of a process: its certificate and key, and the CAs that it trusts.
  *
- * Owns:     what was read from the files; they are read again only by tls_reload.
+ * Owns:     what was read from the files; they are read again by tls_reload and tls_poll.
  * Threads:  the loop's.
  * Errors:   one sentence in `error`, which names the file. */
 #ifndef CB_COMMON_TLS_TLS_H
@@ -47,6 +47,9 @@ void tls_close(struct tls *t);
 /* Connections made from now on use what `config` names. On failure nothing has changed. `t` may be
  * NULL: to turn TLS on or off is such a failure. */
 CB_MUST_USE bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *error);
+/* Reloads the files once they have changed and two calls in a row found the same content. Call it
+ * once a second. An invalid replacement is logged once and retried. `t` may be NULL. */
+void tls_poll(struct tls *t);
 /* Grows with each reload. */
 uint64_t tls_generation(const struct tls *t);
 
@@ -56,6 +59,11 @@ const struct tls_identity *tls_identity(const struct tls *t);
 
 /* Unix time at which the certificate, or one that vouches for it, expires. 0 when `t` is NULL. */
 uint64_t tls_expires_s(const struct tls *t);
+/* Returns the Unix time from which to warn about that expiry; 0 when `t` is NULL. */
+uint64_t tls_renew_by_s(const struct tls *t);
+/* Returns that time for one certificate: when a quarter of its lifetime is left, but at most 30
+ * days. Tools that renew automatically do so earlier, with a third left. */
+uint64_t tls_renewal_time_s(uint64_t not_before_s, uint64_t not_after_s);
 /* Logs what an operator must not forget: an expiry that is near, a mode that lets anybody in. May
  * be called as often as convenient: it speaks once a day. */
 void tls_remind(struct tls *t, uint64_t now_s);

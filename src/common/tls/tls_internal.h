@@ -8,21 +8,38 @@
 
 #include "common/tls/tls.h"
 
+/* The state of tls_poll. Each number is a digest of the content of all files. */
+struct tls_watch {
+    uint64_t loaded;
+    uint64_t seen;     /* by the previous poll */
+    uint64_t rejected; /* and logged */
+};
+
 struct tls {
     enum tls_role role; /* that it was opened with */
     enum tls_mode mode;
-    char *path; /* of the certificate */
+    char *path;     /* of the certificate */
+    char *key_path; /* may be NULL */
+    char *ca_path;  /* may be NULL */
+    struct tls_watch watch;
     SSL_CTX *context;
     struct tls_pem pem; /* `ca` NULL: peers need no certificate */
     struct tls_identity identity;
+    uint64_t valid_from_s;
+    uint64_t renew_by_s;
     uint64_t expires_s;
     uint64_t reminded_s;
     uint64_t generation;
 };
 
+const char *tls_mode_name(enum tls_mode mode);
+/* Returns a digest of the current content of the files of `t`. */
+uint64_t tls_watch_digest(const struct tls *t);
+
 /* --- tls_x509.c --- */
 
-/* All certificates in `pem`, which may be none. Freed by tls_x509_free_all. */
+/* All certificates in `pem`, which may be none; NULL if it is truncated or corrupt.
+ * Freed by tls_x509_free_all. */
 STACK_OF(X509) * tls_x509_read_all(struct cb_span pem);
 void tls_x509_free_all(STACK_OF(X509) * certs);
 /* NULL: there is none, or it has a passphrase. */
@@ -31,6 +48,7 @@ void tls_x509_write(const X509 *cert, struct cb_buf *pem);
 void tls_x509_write_key(const EVP_PKEY *key, struct cb_buf *pem);
 /* False unless it has exactly one. */
 bool tls_x509_identity(const X509 *cert, struct tls_identity *out);
+uint64_t tls_x509_valid_from_s(const X509 *cert);
 uint64_t tls_x509_expires_s(const X509 *cert);
 /* Words for an X509_V_ERR. */
 const char *tls_x509_explain(long verify_error);

@@ -21,6 +21,18 @@ static BIO *reader(struct cb_span pem)
 /* Without one OpenSSL would ask at the terminal. */
 static char no_passphrase[] = "";
 
+/* Returns whether `pem` ends within a BEGIN line, which OpenSSL would skip as a comment. */
+static bool ends_in_begin_line(struct cb_span pem)
+{
+    static const char begin[] = "-----BEGIN ";
+    size_t len = 0;
+    while (len < pem.len && pem.ptr[pem.len - len - 1] != '\n') {
+        len++;
+    }
+    size_t compared = len < strlen(begin) ? len : strlen(begin);
+    return len > 0 && memcmp(pem.ptr + pem.len - len, begin, compared) == 0;
+}
+
 STACK_OF(X509) * tls_x509_read_all(struct cb_span pem)
 {
     STACK_OF(X509) *certs = sk_X509_new_null();
@@ -29,6 +41,10 @@ STACK_OF(X509) * tls_x509_read_all(struct cb_span pem)
         CB_ASSERT(sk_X509_push(certs, cert) > 0);
     }
     BIO_free(bio);
+    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE || ends_in_begin_line(pem)) {
+        tls_x509_free_all(certs);
+        certs = NULL;
+    }
     ERR_clear_error(); /* the end of the text counts as one */
     return certs;
 }
@@ -85,11 +101,21 @@ bool tls_x509_identity(const X509 *cert, struct tls_identity *out)
     return found == 1;
 }
 
-uint64_t tls_x509_expires_s(const X509 *cert)
+static uint64_t unix_time_s(const ASN1_TIME *when)
 {
     struct tm tm;
-    time_t at = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? timegm(&tm) : 0;
+    time_t at = ASN1_TIME_to_tm(when, &tm) == 1 ? timegm(&tm) : 0;
     return at > 0 ? (uint64_t)at : 0;
+}
+
+uint64_t tls_x509_valid_from_s(const X509 *cert)
+{
+    return unix_time_s(X509_get0_notBefore(cert));
+}
+
+uint64_t tls_x509_expires_s(const X509 *cert)
+{
+    return unix_time_s(X509_get0_notAfter(cert));
 }
 
 const char *tls_x509_explain(long verify_error)

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/cb_mem.h"
@@ -63,6 +64,10 @@ static const char *why_unready(const struct monitor *m, const struct engine_repo
 {
     if (m->is_stopping) {
         return "it is stopping";
+    }
+    uint64_t expires_s = first_expiry_s(&m->config);
+    if (expires_s != 0 && expires_s <= (uint64_t)time(NULL)) {
+        return "a certificate of this proxy has expired";
     }
     return engine->is_draining ? "it drains, and takes no puts" : why_unhealthy(engine);
 }

@@ -6,7 +6,9 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 
+#include "common/sys/cb_file.h"
 #include "common/tls/tls_access.h"
 #include "unit/common/tls/tls_kit.h"
 
@@ -132,6 +134,52 @@ static void a_certificate_ends_with_its_ca(void **state)
     tls_close(ca);
 }
 
+static void warnings_follow_the_lifetime(void **state)
+{
+    (void)state;
+    assert_int_equal(tls_renewal_time_s(1000, 1400), 1300);
+    assert_int_equal(tls_renewal_time_s(0, 365 * TLS_DAY_S), 335 * TLS_DAY_S);
+}
+
+/* Copies `from` to `to` without its last `cut` bytes, polls, and returns the number of reloads. */
+static uint64_t reloads_after_copy(struct tls *t, const char *from, const char *to, size_t cut)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    assert_int_equal(cb_file_read(from, TLS_FILE_MAX, &text), 0);
+    FILE *file = fopen(to, "w");
+    assert_non_null(file);
+    assert_int_equal(fwrite(cb_buf_span(&text).ptr, cb_buf_len(&text) - cut, 1, file), 1);
+    assert_int_equal(fclose(file), 0);
+    cb_buf_fini(&text);
+    uint64_t before = tls_generation(t);
+    kit_log_begin();
+    for (int i = 0; i < 5; i++) {
+        tls_poll(t);
+    }
+    return tls_generation(t) - before;
+}
+
+static void changed_files_are_reloaded_once_they_are_valid(void **state)
+{
+    (void)state;
+    const enum tls_role roles[] = {TLS_ROLE_NONE, TLS_ROLE_NODE};
+    for (size_t i = 0; i < 2; i++) {
+        struct tls *t;
+        struct cb_buf error = CB_BUF_NULL;
+        const char *path = kit_issue(KIT_OURS, KIT_NODE, 9);
+        const char *renewed = kit_issue(KIT_OURS, KIT_NODE, 90);
+        assert_true(tls_open(&t, &(struct tls_config){.cert = path}, roles[i], &error));
+        assert_int_equal(reloads_after_copy(t, kit_issue(KIT_OURS, KIT_NODE, -1), path, 0), 0);
+        assert_true(kit_log_has("has expired"));
+        assert_int_equal(reloads_after_copy(t, renewed, path, 100), 0);
+        assert_true(kit_log_has("truncated"));
+        assert_int_equal(reloads_after_copy(t, renewed, path, 100), 0);
+        assert_false(kit_log_has("truncated"));
+        assert_int_equal(reloads_after_copy(t, renewed, path, 0), 1);
+        tls_close(t);
+    }
+}
+
 /* Runs after the handlers of exit(3), as a thread of gRPC may. */
 __attribute__((destructor)) static void openssl_works_until_the_very_end(void)
 {
@@ -147,6 +195,8 @@ int main(void)
         cmocka_unit_test(a_mode_without_a_certificate_is_not_silently_plain),
         cmocka_unit_test(an_expiry_is_announced_daily_for_30_days),
         cmocka_unit_test(a_certificate_ends_with_its_ca),
+        cmocka_unit_test(warnings_follow_the_lifetime),
+        cmocka_unit_test(changed_files_are_reloaded_once_they_are_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
