@@ -45,6 +45,7 @@ static const struct {
     {"doctor", doctor_main, "find what is wrong with members and proxies, and what mends it"},
     {"can-stop", doctor_can_stop_main, "say whether the cluster can do without a member now"},
     {"stop-safely", doctor_stop_main, "stop or restart a member so that clients do not notice"},
+    {"compact", ctl_compact_main, "return unused disk space"},
     {"upgrade-plan", doctor_plan_main, "print the steps of an upgrade"},
 
     {.help = "Keeping and moving jobs"},

@@ -25,8 +25,8 @@ def record(seq, first, sizes=(8,), after=None, durable=0, base=None, keep=0):
     stored = b"" if base is None else struct.pack("<3Q", base, 1, keep) + b"members."
     heads = b"".join(struct.pack("<QII", 1, size, 1) for size in sizes)
     rest = stored + heads + b"e" * sum(sizes)
-    head = struct.pack("<4s4s5Q4I", b"cool", b"log2", 0, seq, seq - 1 if after is None else after, durable, first,
-                       64 + len(rest), len(sizes), len(stored), 0)
+    head = struct.pack("<4s4s5Q4IQ", b"cool", b"log3", 0, seq, seq - 1 if after is None else after, durable, first,
+                       72 + len(rest), len(sizes), len(stored), 0, 1)
     return head + rest + bytes(-len(head + rest) % PAGE)
 
 
@@ -74,9 +74,9 @@ class Log(Folder):
 
     def test_the_records_that_count_without_the_zeros_behind_them(self):
         last = live_bytes(p for p in self.pieces if p.path.name == "open-9")
-        self.assertEqual(last, [*range(64 + 32 + 16 + 8), *range(PAGE, PAGE + 64 + 16 + 8)])
+        self.assertEqual(last, [*range(72 + 32 + 16 + 8), *range(PAGE, PAGE + 72 + 16 + 8)])
         self.assertEqual(len(live_bytes(p for p in self.pieces if p.path.name == self.full.name)),
-                         3 * 64 + 32 + 4 * 16 + 5024)
+                         3 * 72 + 32 + 4 * 16 + 5024)
         self.assertEqual({p.what for p in self.pieces},
                          {"a record's head", "what lies before the log", "the heads of entries", "entries"})
 

@@ -3,6 +3,7 @@
 
 import json
 import subprocess
+import threading
 import time
 from concurrent import futures
 
@@ -25,13 +26,16 @@ class Node(grpc.GenericRpcHandler):
         self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
         self.values = {"leader": 1, "term": 7, "commit": 100, "applied": 100, "cluster": 0, "wall_ms": 0}
         self.members, self.change = [], None
+        self.problem, self.trouble, self.failure, self.counters = "", "", None, {}
         self.server.start()
 
     def service(self, details):
         answer = {"Status": self.status, "Change": self.changed}.get(details.method.removeprefix(CLUSTER))
         return answer and grpc.unary_unary_rpc_method_handler(answer)
 
-    def status(self, _request, _context):
+    def status(self, _request, context):
+        if self.failure:
+            context.abort(grpc.StatusCode.UNAVAILABLE, self.failure)
         v = self.values
         leads = v["leader"] == self.id
         text = field(1, self.name.encode()) + field(2, self.id) + field(3, b"leader" if leads else b"follower")
@@ -39,12 +43,16 @@ class Node(grpc.GenericRpcHandler):
             text += field(number, v[name])
         for m in self.members:
             text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode()) + field(5, b"voter"))
-        return text + field(13, int(leads))
+        for name, value in self.counters.items():
+            text += field(15, field(1, name.encode()) + field(2, value))
+        return text + field(13, int(leads)) + field(28, self.problem.encode()) + field(29, self.trouble.encode())
 
     def changed(self, _request, context):
         result = self.change()
         if result is None:
             context.abort(grpc.StatusCode.UNAVAILABLE, "gone")
+        if isinstance(result, grpc.StatusCode):
+            context.abort(result, "rejected")
         return field(1, result[0]) + field(3, result[1].encode())
 
 
@@ -143,6 +151,53 @@ def nobody_answers(options):
     check("none of the nodes" in tool(options, nodes, "members", code=1), "that is no empty cluster")
 
 
+def health_as_the_nodes_report_it(options):
+    nodes = cluster()
+    equal(status(options, nodes)["problem"], None, "the problem of a healthy cluster")
+    nodes[0].problem = "max-jobs is reached"
+    equal(status(options, nodes)["problem"], nodes[0].problem, "the problem")
+    for words, code in (["status"], 0), (["doctor"], 3), (["can-stop", "n2"], 0):
+        text = tool(options, nodes, *words, code=code)
+        check(nodes[0].problem in text and "survives the failure" not in text, text)
+    for n in nodes:
+        n.values["leader"] = 0
+    nodes[1].trouble = "its disk has stalled"
+    for words in ["status"], ["status", "--json"], ["doctor"]:
+        check(nodes[1].trouble in tool(options, nodes, *words, code=3), f"{words} omits the node's own reason")
+
+
+def a_failed_handshake(options):
+    nodes = cluster()
+    cause = "TLS handshake failed: certificate has expired"
+    for failing, code in (nodes[2:], 0), (nodes, 3):
+        for n in failing:
+            n.failure = cause + "\x1b"
+        for words, expected in (["status"], code), (["status", "--json"], code), (["doctor"], 3):
+            text = tool(options, nodes, *words, code=expected)
+            check(cause + "?" in text and "down" not in text, text)
+
+
+def compaction(options):
+    nodes, order = cluster(), []
+
+    def start(node):
+        order.append((node.name, sum(n.counters["compaction_pending"] for n in nodes)))
+        node.counters["compaction_pending"] = 1
+        done = {"compaction_pending": 0, "compactions": node.counters["compactions"] + 1, "store_file_bytes": 1 << 20}
+        threading.Timer(0.15, setattr, (node, "counters", done)).start()
+        return DONE, ""
+    for n in nodes:
+        n.counters = {"compaction_pending": 0, "compactions": 4, "store_file_bytes": 9 << 20}
+        n.change = lambda n=n: start(n)
+    equal(tool(options, nodes, "compact").count("from 9.0 MiB to 1.0 MiB"), 3, "compacted members")
+    equal(order, [("n2", 0), ("n3", 0), ("n1", 0)], "one at a time, the leader last")
+    check("no member n9" in tool(options, nodes, "compact", "n9", code=1), "an unknown member")
+    for reply, cause in ((REFUSED, "no space"), "no space"), ((DONE, ""), "failed"), (grpc.StatusCode.INVALID_ARGUMENT, "upgrade it"):
+        nodes[1].change = lambda reply=reply: reply
+        check(cause in tool(options, nodes, "compact", "n2", code=1), cause)
+    check("only 2 of 3" in tool(options, nodes, "compact", code=1), "one failure does not stop the others")
+
+
 if __name__ == "__main__":
     testing.main([a_leader_without_a_verdict, two_clusters_in_one_list, one_node_by_two_names, clocks_that_differ, what_became_of_a_request,
-                  nobody_answers], testing.parse(testing.parser(__doc__)))
+                  nobody_answers, health_as_the_nodes_report_it, a_failed_handshake, compaction], testing.parse(testing.parser(__doc__)))

@@ -2,7 +2,7 @@
 find_program(CB_SYSTEM_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
 find_program(CB_SYSTEM_PYTHON3 python3 REQUIRED)
 file(GLOB scripts CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.py)
-list(REMOVE_ITEM scripts ${CMAKE_CURRENT_SOURCE_DIR}/lab.py)
+list(REMOVE_ITEM scripts ${CMAKE_CURRENT_SOURCE_DIR}/lab.py ${CMAKE_CURRENT_SOURCE_DIR}/dns_stub.py)
 foreach(script IN LISTS scripts)
   get_filename_component(name ${script} NAME_WE)
   add_test(NAME field_${name} COMMAND ${CB_SYSTEM_PYTHON3} ${script}

@@ -399,3 +399,8 @@ const char *rpc_code_name(enum rpc_code code)
     size_t i = (size_t)code;
     return i < sizeof names / sizeof names[0] ? names[i] : "UNKNOWN";
 }
+
+bool rpc_is_tls_failure(const char *message)
+{
+    return strncmp(message, RPC_TLS_FAILED, strlen(RPC_TLS_FAILED)) == 0;
+}

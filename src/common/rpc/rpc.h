@@ -14,7 +14,13 @@
 #ifndef CB_COMMON_RPC_RPC_H
 #define CB_COMMON_RPC_RPC_H
 
+#include <stdbool.h>
 #include <uv.h>
+
+/* Starts the text of an RPC_UNAVAILABLE status if the TLS handshake failed. The cause follows. */
+#define RPC_TLS_FAILED "TLS handshake failed: "
+/* Maximum size of the message for a failed connection attempt, including the NUL. */
+#define RPC_ERROR_MAX 512
 
 /* gRPC's status codes (its document statuscodes.md). */
 enum rpc_code {
@@ -63,5 +69,8 @@ void rpc_close(struct rpc *rpc, void (*cb)(void *ctx), void *ctx);
 
 /* "UNAVAILABLE" and so on, for log lines. */
 const char *rpc_code_name(enum rpc_code code);
+
+/* Returns true if `message` starts with RPC_TLS_FAILED. */
+bool rpc_is_tls_failure(const char *message);
 
 #endif

@@ -20,6 +20,7 @@ struct rpc_call {
     int cancelled;
     grpc_byte_buffer *request;
     grpc_byte_buffer *reply;
+    grpc_metadata leader; /* sent unless its value is empty */
 };
 
 static void start(struct rpc_call *c, const grpc_op *ops, size_t count, struct rpc_tag *tag)
@@ -37,6 +38,7 @@ static void unref(struct rpc_call *c)
     if (c->reply != NULL) {
         grpc_byte_buffer_destroy(c->reply);
     }
+    grpc_slice_unref(c->leader.value);
     grpc_call_unref(c->call);
     c->ended(c->owner);
     cb_free(c);
@@ -72,6 +74,9 @@ static void answer(struct rpc_call *c, enum rpc_code code, const char *message)
     }
     ops[n] = (grpc_op){.op = GRPC_OP_SEND_STATUS_FROM_SERVER};
     ops[n].data.send_status_from_server.status = (grpc_status_code)code;
+    ops[n].data.send_status_from_server.trailing_metadata = &c->leader;
+    ops[n].data.send_status_from_server.trailing_metadata_count =
+        GRPC_SLICE_LENGTH(c->leader.value) > 0;
     ops[n++].data.send_status_from_server.status_details = &details;
     start(c, ops, n, &c->answer);
     grpc_slice_unref(details);
@@ -87,6 +92,16 @@ void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *messag
 {
     CB_ASSERT(code != RPC_OK);
     answer(call, code, message);
+}
+
+void rpc_call_redirect(struct rpc_call *call,
+                       enum rpc_code code,
+                       const char *message,
+                       const char *leader)
+{
+    call->leader.key = grpc_slice_from_static_string(RPC_LEADER_KEY);
+    call->leader.value = grpc_slice_from_copied_string(leader);
+    rpc_call_fail(call, code, message);
 }
 
 static void on_receive(struct rpc_tag *tag, bool ok)

@@ -1,51 +1,52 @@
 #include "common/rpc/rpc_client.h"
 
 #include <grpc/byte_buffer.h>
-#include <grpc/grpc_security.h>
 #include <grpc/slice.h>
 #include <grpc/support/time.h>
+#include <stdio.h>
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
-#include "common/rpc/rpc_internal.h"
+#include "common/rpc/rpc_dialer.h"
 #include "common/tls/tls.h"
 
 #define KEEPALIVE_MS 500
-/* Its answer may stand behind whatever travels; rpc_alive.c says when a peer is gone. */
-#define KEEPALIVE_TIMEOUT_MS 600000
-#define CONNECT_TIMEOUT_MS 1500     /* two round trips by satellite */
-#define CONNECT_TLS_TIMEOUT_MS 2250 /* and one for the handshake */
-/* A node that comes back at another address is to be found as soon as one at the same. */
-#define LOOK_UP_AGAIN_MS 500
-#define LOOK_UP_LOST_NS CB_NS_PER_S /* one that has none */
+/* Ticks for which a call waits for a connection when the previous attempt has failed. */
+#define RETRY_WAIT_TICKS 2
+/* A first lookup usually takes a millisecond. It is polled this often, and then with each tick. */
+#define RESOLVE_POLLS 100
 
 struct rpc_client {
     struct rpc *rpc;
-    char *target;
-    uint32_t keepalive_ms;
-    uint32_t connect_timeout_ms;
-    const struct tls *tls; /* NULL: none */
-    grpc_channel *channel;
-    uint64_t generation; /* of `tls`, when the channel was made */
-    bool is_encrypted;
-    struct rpc_alive *alive;
-    struct rpc_ticker ticker; /* while there are calls */
-    uint64_t looked_up_ns;    /* its name, because of us */
+    struct rpc_dialer dialer;
+    struct rpc_ticker ticker; /* while there are calls or a connection attempt */
+    bool is_ticking;
+    uv_timer_t resolve_timer;
+    unsigned resolve_polls;
     void (*moves)(void *ctx);
     void *ctx;
-    struct cb_list unaries;
-    struct cb_list streams;
-    size_t calls; /* of both kinds, not yet ended */
+    struct cb_list waiting; /* struct call: those without a connection */
+    struct cb_list running;
     bool closing;
-    struct rpc_tag idle; /* comes once when closing and no call is left */
     void (*close_cb)(void *ctx);
     void *close_ctx;
 };
 
-struct rpc_unary {
+/* The part that streams and unary calls share. */
+struct call {
     struct rpc_client *client;
     struct cb_list link;
+    char *path;
+    gpr_timespec deadline;
+    struct rpc_conn *conn;
+    struct rpc_stream *stream; /* NULL: this is the base of a struct rpc_unary */
+    unsigned waited_ticks;
+};
+
+struct rpc_unary {
+    struct call base;
+    bool is_waiting;
     grpc_call *call;
     struct rpc_tag tag;
     rpc_unary_fn done;
@@ -60,96 +61,149 @@ struct rpc_unary {
     grpc_slice details;
 };
 
-/* --- the channel --- */
+/* --- calls of both kinds --- */
 
-static grpc_arg int_arg(const char *key, int value)
+static void start_unary(struct rpc_unary *u);
+
+static struct rpc_unary *unary_of(struct call *c)
 {
-    union {
-        const char *in;
-        char *out; /* the library's struct wants a char * and does not write there */
-    } name = {.in = key};
-    return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = name.out, .value.integer = value};
+    return CB_CONTAINER(c, struct rpc_unary, base);
 }
 
-static void open_channel(struct rpc_client *client)
+static bool is_waiting(struct call *c)
 {
-    client->is_encrypted = tls_is_spoken(client->tls);
-    client->generation = client->tls != NULL ? tls_generation(client->tls) : 0;
-    uint32_t usual_ms = client->is_encrypted ? CONNECT_TLS_TIMEOUT_MS : CONNECT_TIMEOUT_MS;
-    uint32_t connect_ms = client->connect_timeout_ms != 0 ? client->connect_timeout_ms : usual_ms;
-    grpc_arg args[] = {
-        int_arg(GRPC_ARG_KEEPALIVE_TIME_MS, (int)client->keepalive_ms),
-        int_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
-        int_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0), /* as many as it takes */
-        int_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100),
-        /* In spite of its name the time for one attempt to connect. */
-        int_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)connect_ms),
-        int_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 500),
-        int_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, LOOK_UP_AGAIN_MS),
-        int_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)CB_STREAM_MESSAGE_MAX),
-        int_arg(GRPC_ARG_ENABLE_RETRIES, 0), /* what was asked is asked again above this layer */
-        int_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
-        /* Else clients of one address share a connection, and one of them shows nothing new. */
-        int_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
-        int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-        int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
-        int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
-        rpc_alive_arg(client->alive),
-    };
-    grpc_channel_args list = {.num_args = sizeof args / sizeof args[0], .args = args};
-    grpc_channel_credentials *creds = rpc_credentials_create(client->tls);
-    client->channel = grpc_channel_create(client->target, creds, &list);
-    grpc_channel_credentials_release(creds);
+    return c->stream != NULL ? rpc_stream_is_waiting(c->stream) : unary_of(c)->is_waiting;
 }
 
-static void cancel_streams(const struct rpc_client *client)
+/* Frees nothing: the call's callback comes from the loop. */
+static void abort_unary(struct rpc_unary *u, enum rpc_code code, const char *message)
 {
-    CB_LIST_FOREACH(link, &client->streams)
-    {
-        rpc_stream_cancel(rpc_stream_of_link(link));
+    if (u->call != NULL) {
+        (void)grpc_call_cancel_with_status(u->call, (grpc_status_code)code, message, NULL);
+    } else if (u->is_waiting) {
+        u->is_waiting = false;
+        u->code = (grpc_status_code)code;
+        u->details = grpc_slice_from_copied_string(message);
+        rpc_defer(u->base.client->rpc, &u->tag);
     }
 }
 
-/* A channel keeps the credentials that it was made with, so a reload takes a new one. What runs on
- * the old one goes on, but a stream would then never go over to TLS: its user makes it again. */
-static void follow_reload(struct rpc_client *client)
+static void fail_waiting(struct call *c, enum rpc_code code, const char *message)
 {
-    if (client->tls == NULL || tls_generation(client->tls) == client->generation) {
+    if (c->stream != NULL) {
+        rpc_stream_fail(c->stream, code, message);
+    } else {
+        abort_unary(unary_of(c), code, message);
+    }
+}
+
+static void start_on(struct call *c, struct rpc_conn *conn)
+{
+    grpc_slice method = grpc_slice_from_copied_string(c->path);
+    grpc_call *call =
+        grpc_channel_create_call(conn->channel, NULL, GRPC_PROPAGATE_DEFAULTS,
+                                 rpc_queue(c->client->rpc), method, NULL, c->deadline, NULL);
+    grpc_slice_unref(method);
+    CB_ASSERT(call != NULL);
+    c->conn = conn;
+    if (conn->calls++ == 0) {
+        conn->silent_ticks = 0; /* gRPC sends no pings without a call */
+    }
+    cb_list_remove(&c->link);
+    cb_list_push_back(&c->client->running, &c->link);
+    if (c->stream != NULL) {
+        rpc_stream_connect(c->stream, call, conn);
+    } else {
+        unary_of(c)->call = call;
+        unary_of(c)->is_waiting = false;
+        start_unary(unary_of(c));
+    }
+}
+
+static void dispatch(struct call *c, enum rpc_dialer_state state)
+{
+    const struct rpc_dialer *d = &c->client->dialer;
+    if (state == RPC_DIALER_READY) {
+        start_on(c, d->current);
+    } else if (state == RPC_DIALER_FAILED ||
+               (d->has_failed && c->waited_ticks >= RETRY_WAIT_TICKS)) {
+        fail_waiting(c, RPC_UNAVAILABLE, d->error);
+    } else if (gpr_time_cmp(gpr_now(GPR_CLOCK_MONOTONIC), c->deadline) >= 0) {
+        fail_waiting(c, RPC_DEADLINE_EXCEEDED,
+                     state == RPC_DIALER_RESOLVING ? d->error : "cannot connect: timed out");
+    }
+}
+
+/* --- the client --- */
+
+static bool has_calls(const struct rpc_client *client)
+{
+    return !cb_list_is_empty(&client->waiting) || !cb_list_is_empty(&client->running);
+}
+
+static bool needs_connection(const struct rpc_client *client)
+{
+    CB_LIST_FOREACH(link, &client->waiting)
+    {
+        if (is_waiting(CB_CONTAINER(link, struct call, link))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void set_ticking(struct rpc_client *client, bool on)
+{
+    if (on != client->is_ticking) {
+        client->is_ticking = on;
+        (on ? rpc_ticker_start : rpc_ticker_stop)(client->rpc, &client->ticker);
+    }
+}
+
+static void on_resolve_timer(uv_timer_t *timer);
+
+/* Runs after every event that can change what the waiting calls should do. */
+static void advance(void *ctx)
+{
+    struct rpc_client *client = ctx;
+    if (client->closing) {
         return;
     }
-    if (!client->is_encrypted && tls_is_spoken(client->tls)) {
-        cancel_streams(client);
+    enum rpc_dialer_state state = rpc_dialer_advance(&client->dialer, needs_connection(client));
+    CB_LIST_FOREACH_SAFE(link, next, &client->waiting)
+    {
+        struct call *c = CB_CONTAINER(link, struct call, link);
+        if (is_waiting(c)) {
+            dispatch(c, state);
+        }
     }
-    grpc_channel_destroy(client->channel);
-    open_channel(client);
+    if (state == RPC_DIALER_RESOLVING && client->resolve_polls++ < RESOLVE_POLLS) {
+        (void)uv_timer_start(&client->resolve_timer, on_resolve_timer, 1, 0);
+    }
+    set_ticking(client, has_calls(client) || state == RPC_DIALER_CONNECTING);
 }
 
-static void on_idle(struct rpc_tag *tag, bool ok)
+static void on_resolve_timer(uv_timer_t *timer)
 {
-    (void)ok;
-    struct rpc_client *client = CB_CONTAINER(tag, struct rpc_client, idle);
-    void (*cb)(void *ctx) = client->close_cb;
-    void *ctx = client->close_ctx;
-    struct rpc *rpc = client->rpc;
-    grpc_channel_destroy(client->channel);
-    rpc_alive_unref(client->alive);
-    cb_free(client->target);
-    cb_free(client);
-    cb(ctx);
-    rpc_object_closed(rpc);
+    advance(timer->data);
 }
 
-/* Cancelling frees nothing now: the tags come back from the loop. */
-static void check_silence(const struct rpc_client *client, bool moves)
+static void tick_calls(const struct cb_list *calls, bool moves)
 {
     uint64_t now = uv_hrtime();
-    CB_LIST_FOREACH(link, &client->unaries)
+    CB_LIST_FOREACH(link, calls)
     {
-        struct rpc_unary *u = CB_CONTAINER(link, struct rpc_unary, link);
-        u->moved_ns = moves ? now : u->moved_ns;
-        if (u->silence_ns != 0 && now - u->moved_ns > u->silence_ns) {
-            (void)grpc_call_cancel_with_status(u->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                               "nothing comes", NULL);
+        struct call *c = CB_CONTAINER(link, struct call, link);
+        c->waited_ticks++;
+        if (c->stream == NULL) {
+            struct rpc_unary *u = unary_of(c);
+            u->moved_ns = moves ? now : u->moved_ns;
+            if (u->silence_ns != 0 && now - u->moved_ns > u->silence_ns) {
+                abort_unary(u, RPC_DEADLINE_EXCEEDED, "nothing comes");
+            }
+        } else if (c->conn != NULL && !c->conn->is_encrypted &&
+                   tls_is_spoken(c->conn->config->tls)) {
+            rpc_stream_cancel(c->stream); /* its user reopens it, now with TLS */
         }
     }
 }
@@ -157,9 +211,10 @@ static void check_silence(const struct rpc_client *client, bool moves)
 static void on_tick(struct rpc_ticker *t)
 {
     struct rpc_client *client = CB_CONTAINER(t, struct rpc_client, ticker);
-    bool moves = rpc_alive_look(client->alive);
-    check_silence(client, moves);
-    follow_reload(client);
+    bool moves = rpc_dialer_tick(&client->dialer);
+    tick_calls(&client->waiting, moves);
+    tick_calls(&client->running, moves);
+    advance(client);
     if (moves && client->moves != NULL && !client->closing) {
         client->moves(client->ctx);
     }
@@ -168,27 +223,63 @@ static void on_tick(struct rpc_ticker *t)
 struct rpc_client *rpc_client_create(struct rpc *rpc, const struct rpc_client_config *config)
 {
     struct rpc_client *client = cb_calloc(1, sizeof *client);
-    client->target = cb_strdup(config->target);
-    client->tls = rpc_tls();
-    client->connect_timeout_ms = config->connect_timeout_ms;
-    client->keepalive_ms = config->keepalive_ms != 0 ? config->keepalive_ms : KEEPALIVE_MS;
+    struct rpc_conn_config conn = {
+        .rpc = rpc,
+        .tls = rpc_tls(),
+        .keepalive_ms = config->keepalive_ms != 0 ? config->keepalive_ms : KEEPALIVE_MS,
+        .timeout_ms = config->connect_timeout_ms,
+        .changed = advance,
+        .ctx = client,
+    };
+    (void)snprintf(conn.target, sizeof conn.target, "%s", config->target);
+    rpc_dialer_init(&client->dialer, &conn);
     client->rpc = rpc;
     client->moves = config->moves;
     client->ctx = config->ctx;
-    client->alive = rpc_alive_create(client->keepalive_ms);
     client->ticker.tick = on_tick;
-    open_channel(client);
-    cb_list_init(&client->unaries);
-    cb_list_init(&client->streams);
-    rpc_tag_init(&client->idle, on_idle);
+    (void)uv_timer_init(rpc_loop(rpc), &client->resolve_timer); /* cannot fail */
+    client->resolve_timer.data = client;
+    cb_list_init(&client->waiting);
+    cb_list_init(&client->running);
     rpc_object_opened(rpc);
     return client;
 }
 
+bool rpc_client_reconnect(struct rpc_client *client)
+{
+    return rpc_dialer_reconnect(&client->dialer);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct rpc_client *client = handle->data;
+    void (*cb)(void *ctx) = client->close_cb;
+    void *ctx = client->close_ctx;
+    struct rpc *rpc = client->rpc;
+    set_ticking(client, false);
+    cb_free(client);
+    cb(ctx);
+    rpc_object_closed(rpc);
+}
+
 static void close_when_idle(struct rpc_client *client)
 {
-    if (client->closing && client->calls == 0) {
-        rpc_defer(client->rpc, &client->idle);
+    if (client->closing && !has_calls(client)) {
+        rpc_dialer_fini(&client->dialer);
+        uv_close((uv_handle_t *)&client->resolve_timer, on_closed);
+    }
+}
+
+static void cancel_calls(const struct cb_list *calls)
+{
+    CB_LIST_FOREACH(link, calls)
+    {
+        struct call *c = CB_CONTAINER(link, struct call, link);
+        if (c->stream != NULL) {
+            rpc_stream_cancel(c->stream);
+        } else {
+            rpc_unary_cancel(unary_of(c));
+        }
     }
 }
 
@@ -198,60 +289,40 @@ void rpc_client_close(struct rpc_client *client, void (*cb)(void *ctx), void *ct
     client->closing = true;
     client->close_cb = cb;
     client->close_ctx = ctx;
-    /* Cancelling frees nothing now: the tags come back from the loop. */
-    CB_LIST_FOREACH(link, &client->unaries)
-    {
-        rpc_unary_cancel(CB_CONTAINER(link, struct rpc_unary, link));
-    }
-    cancel_streams(client);
+    cancel_calls(&client->waiting);
+    cancel_calls(&client->running);
     close_when_idle(client);
 }
 
-/* The library looks a name up that was not found after ever longer times, of two minutes in the
- * end. */
-static void look_up_soon(struct rpc_client *client)
-{
-    uint64_t now = uv_hrtime();
-    if (now - client->looked_up_ns > LOOK_UP_LOST_NS &&
-        grpc_channel_check_connectivity_state(client->channel, 0) ==
-            GRPC_CHANNEL_TRANSIENT_FAILURE) {
-        client->looked_up_ns = now;
-        grpc_channel_reset_connect_backoff(client->channel);
-    }
-}
-
-static grpc_call *create_call(struct rpc_client *client, const char *path, gpr_timespec deadline)
+static void
+add_call(struct rpc_client *client, struct call *c, const char *path, gpr_timespec deadline)
 {
     CB_ASSERT(!client->closing);
-    follow_reload(client);
-    look_up_soon(client);
-    grpc_slice method = grpc_slice_from_copied_string(path);
-    grpc_call *call =
-        grpc_channel_create_call(client->channel, NULL, GRPC_PROPAGATE_DEFAULTS,
-                                 rpc_queue(client->rpc), method, NULL, deadline, NULL);
-    grpc_slice_unref(method);
-    CB_ASSERT(call != NULL);
-    if (client->calls++ == 0) {
-        rpc_alive_begin(client->alive);
-        rpc_ticker_start(client->rpc, &client->ticker);
-    }
-    return call;
+    c->client = client;
+    c->path = cb_strdup(path);
+    c->deadline = deadline;
+    cb_list_push_back(&client->waiting, &c->link);
+    advance(client);
 }
 
-static void call_ended(struct rpc_client *client)
+/* The next tick closes a replaced connection and stops the ticker. */
+static void remove_call(struct call *c)
 {
-    if (--client->calls == 0) {
-        rpc_ticker_stop(client->rpc, &client->ticker);
+    cb_list_remove(&c->link);
+    cb_free(c->path);
+    if (c->conn != NULL) {
+        c->conn->calls--;
     }
-    close_when_idle(client);
+    close_when_idle(c->client);
 }
 
 /* --- streams --- */
 
 static void stream_ended(void *owner, struct cb_list *link)
 {
-    cb_list_remove(link);
-    call_ended(owner);
+    (void)link;
+    remove_call(owner);
+    cb_free(owner);
 }
 
 struct rpc_stream *rpc_client_stream(struct rpc_client *client,
@@ -259,12 +330,11 @@ struct rpc_stream *rpc_client_stream(struct rpc_client *client,
                                      const struct rpc_stream_callbacks *callbacks,
                                      void *ctx)
 {
-    grpc_call *call = create_call(client, path, gpr_inf_future(GPR_CLOCK_MONOTONIC));
-    struct rpc_stream *s = rpc_stream_open(client->rpc, call, false, stream_ended, client);
-    cb_list_push_back(&client->streams, rpc_stream_link(s));
-    rpc_stream_accept(s, callbacks, ctx);
-    rpc_stream_start(s);
-    return s;
+    struct call *c = cb_calloc(1, sizeof *c);
+    c->stream = rpc_stream_open(client->rpc, NULL, false, stream_ended, c);
+    rpc_stream_accept(c->stream, callbacks, ctx);
+    add_call(client, c, path, gpr_inf_future(GPR_CLOCK_MONOTONIC));
+    return c->stream;
 }
 
 /* --- unary calls --- */
@@ -273,6 +343,7 @@ static void
 report(struct rpc_unary *u, enum rpc_code code, const char *message, struct cb_span reply)
 {
     struct rpc_status status = {.code = code, .message = message, .leader = NULL};
+    rpc_conn_explain(u->base.conn, &status);
     u->done(u->ctx, &status, reply);
 }
 
@@ -298,8 +369,10 @@ static void unary_free(struct rpc_unary *u)
     grpc_metadata_array_destroy(&u->initial);
     grpc_metadata_array_destroy(&u->trailing);
     grpc_slice_unref(u->details);
-    grpc_call_unref(u->call);
-    cb_list_remove(&u->link);
+    if (u->call != NULL) {
+        grpc_call_unref(u->call);
+    }
+    remove_call(&u->base);
     cb_free(u);
 }
 
@@ -307,7 +380,6 @@ static void on_unary(struct rpc_tag *tag, bool ok)
 {
     (void)ok; /* a batch with RECV_STATUS always succeeds; the status says what happened */
     struct rpc_unary *u = CB_CONTAINER(tag, struct rpc_unary, tag);
-    struct rpc_client *client = u->client;
     if (u->code == GRPC_STATUS_OK) {
         report_reply(u);
     } else {
@@ -316,7 +388,6 @@ static void on_unary(struct rpc_tag *tag, bool ok)
         cb_free(message);
     }
     unary_free(u);
-    call_ended(client);
 }
 
 static void start_unary(struct rpc_unary *u)
@@ -332,7 +403,7 @@ static void start_unary(struct rpc_unary *u)
     ops[5].data.recv_status_on_client.trailing_metadata = &u->trailing;
     ops[5].data.recv_status_on_client.status = &u->code;
     ops[5].data.recv_status_on_client.status_details = &u->details;
-    rpc_start_batch(u->client->rpc, u->call, ops, 6, &u->tag);
+    rpc_start_batch(u->base.client->rpc, u->call, ops, 6, &u->tag);
 }
 
 static struct rpc_unary *start_call(struct rpc_client *client,
@@ -343,7 +414,7 @@ static struct rpc_unary *start_call(struct rpc_client *client,
                                     void *ctx)
 {
     struct rpc_unary *u = cb_calloc(1, sizeof *u);
-    u->client = client;
+    u->is_waiting = true;
     u->done = done;
     u->ctx = ctx;
     u->moved_ns = uv_hrtime();
@@ -352,9 +423,7 @@ static struct rpc_unary *start_call(struct rpc_client *client,
     grpc_metadata_array_init(&u->initial);
     grpc_metadata_array_init(&u->trailing);
     rpc_tag_init(&u->tag, on_unary);
-    u->call = create_call(client, path, deadline);
-    cb_list_push_back(&client->unaries, &u->link);
-    start_unary(u);
+    add_call(client, &u->base, path, deadline);
     return u;
 }
 
@@ -385,5 +454,5 @@ struct rpc_unary *rpc_client_fetch(struct rpc_client *client,
 
 void rpc_unary_cancel(struct rpc_unary *call)
 {
-    (void)grpc_call_cancel(call->call, NULL); /* refused only for a NULL call */
+    abort_unary(call, RPC_CANCELLED, "CANCELLED");
 }

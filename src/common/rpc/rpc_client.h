@@ -1,9 +1,10 @@
 /* A channel to one address: unary calls and streams to the server there.
  *
- * No two clients share a connection. The library connects at the first call and again by itself
- * (100 ms backoff, growing to 500 ms; connect_timeout_ms for one attempt); names are looked up by
- * the system's resolver, again when they lead nowhere. A call to an address that cannot be reached
- * fails with RPC_UNAVAILABLE; who wants it again starts another. A peer of which not one byte comes
+ * No two clients share a connection. A call connects if necessary, using the addresses from
+ * cb_resolve.h. If that fails, the call ends with RPC_UNAVAILABLE and the cause (see also
+ * RPC_TLS_FAILED); callers retry at their own pace. While the target stays unreachable, calls fail
+ * within 0.2 s and the attempt continues in the background.
+ * A peer of which not one byte comes
  * for 1.3 s, and twice the time that the network takes, is gone: what runs on the
  * connection ends with RPC_UNAVAILABLE. One that is slow is not: a large message takes as long as
  * it does.
@@ -66,6 +67,11 @@ struct rpc_stream *rpc_client_stream(struct rpc_client *client,
                                      const char *path,
                                      const struct rpc_stream_callbacks *callbacks,
                                      void *ctx);
+
+/* Reports that the wrong server answered. The name is looked up again, and later calls use a new
+ * connection; running calls continue on the old one. Returns false if the connection is kept: the
+ * target is numeric, or the connection is less than 0.5 s old. */
+bool rpc_client_reconnect(struct rpc_client *client);
 
 /* Cancels what still runs, waits for its end, frees the client, then calls `cb` from the loop. */
 void rpc_client_close(struct rpc_client *client, void (*cb)(void *ctx), void *ctx);

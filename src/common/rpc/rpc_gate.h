@@ -31,7 +31,6 @@ struct rpc_gate {
     size_t n_strangers;
     struct rpc_ticker ticker; /* while there are strangers */
     size_t refs;              /* the server, each listener, each relay */
-    char buffer[64 * CB_KIB]; /* to read into; used up before the next read */
 };
 
 /* --- rpc_gate.c --- */

@@ -13,6 +13,8 @@
 #include "common/rpc/rpc_server.h"
 #include "common/rpc/rpc_stream.h"
 
+#define RPC_LEADER_KEY "cb-leader"
+
 /* What the completion queue hands back. Lies in the object that waits for it; one operation at a
  * time. */
 struct rpc_tag {
@@ -50,25 +52,16 @@ struct rpc_ticker {
 void rpc_ticker_start(struct rpc *rpc, struct rpc_ticker *t);
 void rpc_ticker_stop(struct rpc *rpc, struct rpc_ticker *t);
 
-/* --- rpc_alive.c --- */
-
 #define RPC_TICK_MS 100
+
+/* --- rpc_args.c --- */
+
 /* The kernel ends a connection on which it gets no answer for so long. */
 #define RPC_USER_TIMEOUT_MS 5000
 
-struct rpc_alive;
-
-/* The library sends a ping when nothing has come for `keepalive_ms`. */
-struct rpc_alive *rpc_alive_create(uint32_t keepalive_ms);
-void rpc_alive_unref(struct rpc_alive *a);
-/* For the channel whose connections are to be watched, or for a server: its connections end when
- * the kernel gets no answer for some seconds, which also frees a write that a frozen peer does not
- * take. */
-grpc_arg rpc_alive_arg(struct rpc_alive *a);
-/* Something is awaited from now on, and looked at with each tick. */
-void rpc_alive_begin(struct rpc_alive *a);
-/* Ends connections on which nothing moves. True: data has moved since the last look. */
-bool rpc_alive_look(struct rpc_alive *a);
+grpc_arg rpc_int_arg(const char *key, int value);
+/* Sets RPC_USER_TIMEOUT_MS on a server's sockets, which also aborts a write to a frozen peer. */
+grpc_arg rpc_user_timeout_arg(void);
 
 /* --- rpc_bytes.c --- */
 
@@ -92,9 +85,14 @@ struct rpc_stream *rpc_stream_open(struct rpc *rpc,
 /* Where the owner lists its streams. */
 struct cb_list *rpc_stream_link(struct rpc_stream *s);
 struct rpc_stream *rpc_stream_of_link(struct cb_list *link);
-/* Before the handler of a server, after the callbacks are set on a client: no callback comes from
- * within. */
+/* Starts a server's stream, before its handler runs. No callback comes from within. */
 void rpc_stream_start(struct rpc_stream *s);
+/* A client's stream is opened without a call. It waits for one of the next two functions, which
+ * require that rpc_stream_is_waiting. */
+struct rpc_conn;
+void rpc_stream_connect(struct rpc_stream *s, grpc_call *call, struct rpc_conn *conn);
+void rpc_stream_fail(struct rpc_stream *s, enum rpc_code code, const char *message);
+bool rpc_stream_is_waiting(const struct rpc_stream *s);
 bool rpc_stream_is_accepted(const struct rpc_stream *s);
 
 /* --- rpc_call.c: calls on the server that are no streams --- */
@@ -113,11 +111,6 @@ void rpc_call_reject(struct rpc *rpc,
                      const char *message,
                      void (*ended)(void *owner),
                      void *owner);
-
-/* --- rpc_credentials.c --- */
-
-/* For a channel. `tls` may be NULL. */
-grpc_channel_credentials *rpc_credentials_create(const struct tls *tls);
 
 /* --- rpc_relay.c --- */
 

@@ -3,6 +3,7 @@
 #include <grpc/grpc_security.h>
 #include <grpc/slice.h>
 #include <grpc/support/time.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/cb_limits.h"
@@ -36,6 +37,7 @@ struct rpc_server {
     size_t posted; /* accepts that wait for a call */
     size_t calls;  /* not yet ended */
     struct cb_list streams;
+    char leader[CB_ADDRESS_MAX];
 
     bool started;
     bool closing;
@@ -178,36 +180,26 @@ static void free_accept(struct accept *a)
 
 /* --- start --- */
 
-static grpc_arg int_arg(const char *key, int value)
-{
-    /* The library's struct wants a char * and does not write there. */
-    union {
-        const char *in;
-        char *out;
-    } name = {.in = key};
-    return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = name.out, .value.integer = value};
-}
-
 static grpc_server *create_server(grpc_arg sockets)
 {
     grpc_arg args[] = {
         /* Else a second daemon binds the same port without an error and takes half the calls. */
-        int_arg(GRPC_ARG_ALLOW_REUSEPORT, 0),
+        rpc_int_arg(GRPC_ARG_ALLOW_REUSEPORT, 0),
         /* Clients look after their connections by pings; the default would call them abusive. */
-        int_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 100),
-        int_arg(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0),
+        rpc_int_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 100),
+        rpc_int_arg(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0),
         /* Hosts that are gone are found within 10 s, not 2 h: by the kernel (`sockets`), which gets
          * no answer to a ping. That of the peer itself may stand behind all that it is sent. */
-        int_arg(GRPC_ARG_KEEPALIVE_TIME_MS, 5000),
-        int_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 600000),
+        rpc_int_arg(GRPC_ARG_KEEPALIVE_TIME_MS, 5000),
+        rpc_int_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 600000),
         sockets,
-        int_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
-        int_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0), /* as many as it takes */
-        int_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)CB_STREAM_MESSAGE_MAX),
-        int_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, CB_RPC_CALLS_PER_CONN_MAX),
-        int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
-        int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
-        int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+        rpc_int_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
+        rpc_int_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0), /* as many as it takes */
+        rpc_int_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)CB_STREAM_MESSAGE_MAX),
+        rpc_int_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, CB_RPC_CALLS_PER_CONN_MAX),
+        rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
+        rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
+        rpc_int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
     };
     grpc_channel_args list = {.num_args = sizeof args / sizeof args[0], .args = args};
     return grpc_server_create(&list, NULL);
@@ -219,9 +211,7 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 {
     struct rpc_server *server = cb_calloc(1, sizeof *server);
     server->rpc = rpc;
-    struct rpc_alive *sockets = rpc_alive_create(0);
-    server->server = create_server(rpc_alive_arg(sockets));
-    rpc_alive_unref(sockets);
+    server->server = create_server(rpc_user_timeout_arg());
     grpc_server_register_completion_queue(server->server, rpc_queue(rpc), NULL);
     if (rpc_tls() != NULL) {
         server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);
@@ -281,6 +271,16 @@ void rpc_server_start(struct rpc_server *server)
     if (server->gate != NULL) {
         rpc_gate_start(server->gate);
     }
+}
+
+void rpc_server_set_leader(struct rpc_server *server, const char *leader)
+{
+    (void)snprintf(server->leader, sizeof server->leader, "%s", leader);
+}
+
+const char *rpc_server_leader(const struct rpc_server *server)
+{
+    return server->leader;
 }
 
 size_t rpc_server_calls(const struct rpc_server *server)

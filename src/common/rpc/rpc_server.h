@@ -64,6 +64,10 @@ CB_MUST_USE enum rpc_listen_result rpc_server_listen(struct rpc_server *server,
                                                      struct cb_buf *error);
 void rpc_server_start(struct rpc_server *server);
 
+/* Stores the leader's address for all services of this server; "" if it is unknown. */
+void rpc_server_set_leader(struct rpc_server *server, const char *leader);
+const char *rpc_server_leader(const struct rpc_server *server);
+
 /* Calls and streams that have not ended yet. */
 size_t rpc_server_calls(const struct rpc_server *server);
 
@@ -81,5 +85,10 @@ void rpc_server_close(struct rpc_server *server,
 void rpc_call_reply(struct rpc_call *call, struct cb_buf *reply);
 /* Answers with a status other than RPC_OK. */
 void rpc_call_fail(struct rpc_call *call, enum rpc_code code, const char *message);
+/* Like rpc_call_fail, and sends `leader` as the trailing metadata "cb-leader" unless it is "". */
+void rpc_call_redirect(struct rpc_call *call,
+                       enum rpc_code code,
+                       const char *message,
+                       const char *leader);
 
 #endif

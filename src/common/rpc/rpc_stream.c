@@ -8,13 +8,12 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_mem.h"
-#include "common/rpc/rpc_internal.h"
-
-#define LEADER_KEY "cb-leader"
+#include "common/rpc/rpc_conn.h"
 
 struct rpc_stream {
     struct rpc *rpc;
-    grpc_call *call;
+    grpc_call *call;       /* NULL until a client has a connection */
+    struct rpc_conn *conn; /* client */
     bool server;
     const struct rpc_stream_callbacks *cb;
     void *ctx;
@@ -62,7 +61,7 @@ static void start(struct rpc_stream *s, const grpc_op *op, size_t count, struct 
 static char *leader_of(const grpc_metadata_array *metadata)
 {
     for (size_t i = 0; i < metadata->count; i++) {
-        if (grpc_slice_str_cmp(metadata->metadata[i].key, LEADER_KEY) == 0) {
+        if (grpc_slice_str_cmp(metadata->metadata[i].key, RPC_LEADER_KEY) == 0) {
             return rpc_slice_str(metadata->metadata[i].value);
         }
     }
@@ -79,6 +78,7 @@ static void report_closed(struct rpc_stream *s)
         .message = message,
         .leader = leader,
     };
+    rpc_conn_explain(s->conn, &status);
     s->cb->on_closed(s->ctx, s, &status);
     cb_free(message);
     cb_free(leader);
@@ -93,7 +93,12 @@ static void stream_free(struct rpc_stream *s)
     grpc_metadata_array_destroy(&s->trailing);
     grpc_slice_unref(s->details);
     grpc_slice_unref(s->leader);
-    grpc_call_unref(s->call);
+    if (s->sent != NULL) {
+        grpc_byte_buffer_destroy(s->sent);
+    }
+    if (s->call != NULL) {
+        grpc_call_unref(s->call);
+    }
     cb_free(s);
 }
 
@@ -138,7 +143,7 @@ static void send_close(struct rpc_stream *s)
 static void send_status(struct rpc_stream *s)
 {
     grpc_metadata leader = {
-        .key = grpc_slice_from_static_string(LEADER_KEY),
+        .key = grpc_slice_from_static_string(RPC_LEADER_KEY),
         .value = s->leader,
     };
     grpc_op op = {.op = GRPC_OP_SEND_STATUS_FROM_SERVER};
@@ -152,7 +157,7 @@ static void send_status(struct rpc_stream *s)
 
 static void finish_when_sent(struct rpc_stream *s)
 {
-    if (!s->finish_wanted || s->finishing || s->sending || s->closed) {
+    if (!s->finish_wanted || s->finishing || s->sending || s->closed || s->call == NULL) {
         return;
     }
     s->finishing = true;
@@ -193,7 +198,9 @@ void rpc_stream_finish(struct rpc_stream *s,
 void rpc_stream_cancel(struct rpc_stream *s)
 {
     s->silent = true;
-    if (!s->closed) {
+    if (rpc_stream_is_waiting(s)) {
+        rpc_stream_fail(s, RPC_CANCELLED, "CANCELLED");
+    } else if (!s->closed && s->call != NULL) {
         (void)grpc_call_cancel(s->call, NULL); /* refused only for a NULL call */
     }
 }
@@ -205,14 +212,21 @@ bool rpc_stream_can_send(const struct rpc_stream *s)
     return !s->sending && !s->silent && !s->finish_wanted && !s->closed;
 }
 
+static void start_send(struct rpc_stream *s)
+{
+    grpc_op op = {.op = GRPC_OP_SEND_MESSAGE};
+    op.data.send_message.send_message = s->sent;
+    start(s, &op, 1, &s->send);
+}
+
 void rpc_stream_send(struct rpc_stream *s, struct cb_buf *message)
 {
     CB_ASSERT(rpc_stream_can_send(s));
     s->sending = true;
     s->sent = rpc_bytes_give(message);
-    grpc_op op = {.op = GRPC_OP_SEND_MESSAGE};
-    op.data.send_message.send_message = s->sent;
-    start(s, &op, 1, &s->send);
+    if (s->call != NULL) {
+        start_send(s);
+    }
 }
 
 static void on_send(struct rpc_tag *tag, bool ok)
@@ -230,15 +244,20 @@ static void on_send(struct rpc_tag *tag, bool ok)
 
 /* --- receiving --- */
 
-static void receive_next(struct rpc_stream *s)
+static void start_receive(struct rpc_stream *s)
 {
-    if (s->receiving || s->paused || s->silent || s->input_over || s->closed) {
-        return;
-    }
     s->receiving = true;
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE};
     op.data.recv_message.recv_message = &s->received;
     start(s, &op, 1, &s->receive);
+}
+
+static void receive_next(struct rpc_stream *s)
+{
+    if (s->receiving || s->paused || s->silent || s->input_over || s->closed || s->call == NULL) {
+        return;
+    }
+    start_receive(s);
 }
 
 /* Nobody may compress: a small message could become a large one behind the limit's back. */
@@ -408,12 +427,33 @@ static void start_server(struct rpc_stream *s)
 
 void rpc_stream_start(struct rpc_stream *s)
 {
-    if (s->server) {
-        start_server(s);
-    } else {
-        start_client(s);
-    }
+    start_server(s);
     receive_next(s);
+}
+
+bool rpc_stream_is_waiting(const struct rpc_stream *s)
+{
+    return s->call == NULL && s->outstanding == 0 && !s->closed;
+}
+
+void rpc_stream_connect(struct rpc_stream *s, grpc_call *call, struct rpc_conn *conn)
+{
+    s->call = call;
+    s->conn = conn;
+    start_client(s);
+    start_receive(s); /* even if paused: the status comes only after the last message */
+    if (s->sending) {
+        start_send(s);
+    }
+    finish_when_sent(s);
+}
+
+void rpc_stream_fail(struct rpc_stream *s, enum rpc_code code, const char *message)
+{
+    s->code = (grpc_status_code)code;
+    s->details = grpc_slice_from_copied_string(message);
+    s->outstanding++;
+    rpc_defer(s->rpc, &s->close);
 }
 
 void rpc_stream_accept(struct rpc_stream *s,

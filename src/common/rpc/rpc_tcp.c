@@ -9,20 +9,12 @@
 
 #define STATE_ESTABLISHED 1 /* the kernel's net/tcp_states.h, which is not installed */
 
-bool rpc_tcp_cookie(int fd, uint64_t *out)
-{
-    socklen_t len = sizeof *out;
-    return getsockopt(fd, SOL_SOCKET, SO_COOKIE, out, &len) == 0;
-}
-
-bool rpc_tcp_read(int fd, uint64_t cookie, struct rpc_tcp_info *out)
+bool rpc_tcp_read(int fd, struct rpc_tcp_info *out)
 {
     struct tcp_info info;
     socklen_t len = sizeof info;
-    uint64_t found;
     memset(&info, 0, sizeof info); /* an older kernel fills less */
-    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0 || !rpc_tcp_cookie(fd, &found) ||
-        found != cookie) {
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0) {
         return false;
     }
     *out = (struct rpc_tcp_info){

@@ -3,7 +3,7 @@
  * Apart from the rest, since <linux/tcp.h> cannot be included beside libuv's headers.
  * Owns:     nothing.
  * Threads:  any.
- * Source:   tcp(7), TCP_INFO; sock_diag(7) for the cookie. */
+ * Source:   tcp(7), TCP_INFO. */
 #ifndef CB_COMMON_RPC_RPC_TCP_H
 #define CB_COMMON_RPC_RPC_TCP_H
 
@@ -21,10 +21,8 @@ struct rpc_tcp_info {
     uint64_t rttvar_us;
 };
 
-/* The number of the socket behind `fd`, which no other ever has. False: there is none. */
-bool rpc_tcp_cookie(int fd, uint64_t *out);
-/* False: `fd` is another socket than that of `cookie`, or none. */
-bool rpc_tcp_read(int fd, uint64_t cookie, struct rpc_tcp_info *out);
+/* Returns false if `fd` is not a TCP socket. */
+bool rpc_tcp_read(int fd, struct rpc_tcp_info *out);
 /* The address of the other end. False: it is gone. */
 bool rpc_tcp_peer(int fd, char out[static CB_ADDRESS_MAX]);
 /* The kernel ends a connection on which nothing is acknowledged for so long. No effect on what is

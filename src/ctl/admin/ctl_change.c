@@ -37,7 +37,7 @@ enum rpc_code ctl_identify(const char *address, struct wire_identify_reply *out)
 }
 
 /* Which one is meant? That another cluster's node is where a member should be is no question. */
-static bool is_one_cluster(const struct ctl_status *s, struct cb_buf *error)
+bool ctl_is_one_cluster(const struct ctl_status *s, struct cb_buf *error)
 {
     for (unsigned i = 0; i < s->n_strangers; i++) {
         const struct ctl_member *m = &s->strangers[i];
@@ -57,7 +57,7 @@ bool ctl_find_leader(const struct ctl_targets *t, struct ctl_status *s, struct c
     uint64_t until_ns = uv_hrtime() + t->patience_ns;
     do {
         ctl_status_ask_closely(s, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
-        if (!is_one_cluster(s, error)) {
+        if (!ctl_is_one_cluster(s, error)) {
             return false;
         }
         if (s->leader[0] != '\0') {
@@ -109,10 +109,10 @@ static bool is_handed_over(const struct attempt *a, const struct ctl_status *s)
                                  : strcmp(s->leader, a->asked) != 0;
 }
 
-static void send_to(const char *name,
-                    const char *address,
-                    const struct wire_change_request *q,
-                    struct wire_change_reply *r)
+enum rpc_code ctl_change_send(const char *name,
+                              const char *address,
+                              const struct wire_change_request *q,
+                              struct wire_change_reply *r)
 {
     struct cb_buf request = CB_BUF_NULL;
     struct cb_buf reply = CB_BUF_NULL;
@@ -125,6 +125,7 @@ static void send_to(const char *name,
     }
     cb_buf_fini(&request);
     cb_buf_fini(&reply);
+    return code;
 }
 
 /* It may have been taken: what became of it is looked for longer. */
@@ -187,13 +188,13 @@ enum ctl_outcome ctl_change(const struct ctl_targets *t,
         if (is_handed_over(&a, &s)) {
             return CTL_DONE;
         }
-        if (!a.is_open && !is_one_cluster(&s, error)) {
+        if (!a.is_open && !ctl_is_one_cluster(&s, error)) {
             return CTL_FAILED;
         }
         if (guard != NULL && !a.is_open && !guard(&s, q->name, error)) {
             return CTL_FAILED;
         }
-        send_to(s.leader, ctl_status_leader(&s)->grpc, q, &r);
+        ctl_change_send(s.leader, ctl_status_leader(&s)->grpc, q, &r);
         if (r.result == WIRE_CHANGE_DONE) {
             return CTL_DONE;
         }
@@ -235,7 +236,7 @@ enum ctl_outcome ctl_change_move(const struct ctl_targets *t,
         struct wire_change_reply r = {.text = "no member answers at --nodes"};
         const char *witness = find_witness(t, q->name);
         if (witness != NULL) {
-            send_to(witness, witness, q, &r);
+            ctl_change_send(witness, witness, q, &r);
         }
         if (r.result == WIRE_CHANGE_DONE) {
             return CTL_DONE;

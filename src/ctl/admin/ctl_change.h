@@ -32,6 +32,14 @@ ctl_find_leader(const struct ctl_targets *t, struct ctl_status *s, struct cb_buf
 /* The member of that name; NULL when there is none. */
 const struct ctl_member *ctl_find_member(const struct ctl_status *s, const char *name);
 
+/* Returns false, with an error, if the nodes that were named belong to several clusters. */
+CB_MUST_USE bool ctl_is_one_cluster(const struct ctl_status *s, struct cb_buf *error);
+/* Sends the request once. Without a valid reply, the result in `r` is WIRE_CHANGE_UNKNOWN. */
+enum rpc_code ctl_change_send(const char *name,
+                              const char *address,
+                              const struct wire_change_request *q,
+                              struct wire_change_reply *r);
+
 /* May the member of that name be changed so, as things are? False: a sentence. */
 typedef bool (*ctl_guard_fn)(const struct ctl_status *s, const char *name, struct cb_buf *error);
 

@@ -69,7 +69,7 @@ static void print_member(const struct ctl_member *m, uint64_t leader_applied)
         (void)snprintf(behind, sizeof(behind), "%" PRIu64, n);
     }
     printf("%-12s %-8s %-9s %10s %16" PRIu64 "  %s\n", m->name[0] != '\0' ? m->name : "?", m->votes,
-           m->alive ? m->role : "down", behind, m->id, m->grpc);
+           ctl_status_role(m), behind, m->id, m->grpc);
 }
 
 static bool has_members(const struct ctl_status *s)
@@ -236,6 +236,19 @@ int ctl_transfer_main(int argc, char **argv)
         .summary =
             "Hands leadership to that member, or to the one that has most of the log.\n" EXITS,
         .run = ctl_operate_transfer,
+    };
+    return run_main(&c, argc, argv);
+}
+
+int ctl_compact_main(int argc, char **argv)
+{
+    static const struct command c = {
+        .program = "coolbeans compact",
+        .operands = "[MEMBER]",
+        .most = 1,
+        .summary =
+            "Compacts the database of each member in turn, or of MEMBER, to free disk space.",
+        .run = ctl_compact,
     };
     return run_main(&c, argc, argv);
 }

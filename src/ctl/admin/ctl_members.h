@@ -9,6 +9,7 @@
 #define CB_CTL_ADMIN_CTL_MEMBERS_H
 
 int ctl_members_main(int argc, char **argv);
+int ctl_compact_main(int argc, char **argv);
 int ctl_add_main(int argc, char **argv);
 int ctl_move_main(int argc, char **argv);
 int ctl_remove_main(int argc, char **argv);

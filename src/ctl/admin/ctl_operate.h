@@ -42,6 +42,11 @@ enum ctl_outcome ctl_operate_move(const struct ctl_targets *t,
                                   const struct ctl_operate_options *o,
                                   char **words,
                                   struct cb_buf *error);
+/* [MEMBER] */
+enum ctl_outcome ctl_compact(const struct ctl_targets *t,
+                             const struct ctl_operate_options *o,
+                             char **words,
+                             struct cb_buf *error);
 /* [NAME] */
 enum ctl_outcome ctl_operate_transfer(const struct ctl_targets *t,
                                       const struct ctl_operate_options *o,

@@ -15,6 +15,7 @@
 /* The leader knows by then that a member is silent. */
 #define DISPUTE_NS (3 * CB_NS_PER_S)
 #define DISPUTE_PAUSE_MS 250
+#define RPC_TLS_FAILED "TLS handshake failed: "
 
 /* ---- asking ---- */
 
@@ -65,6 +66,8 @@ static void take_reply(struct question *q)
     m->reserve = r->reserve;
     m->puts_refused = r->puts_refused;
     copy_text(m->waits, sizeof(m->waits), r->waits);
+    copy_text(m->problem, sizeof(m->problem), r->problem);
+    copy_text(m->not_ready, sizeof(m->not_ready), r->trouble);
     m->cluster = r->cluster;
     m->n_counters = r->n_counters;
     for (uint32_t i = 0; i < r->n_counters; i++) {
@@ -72,6 +75,17 @@ static void take_reply(struct question *q)
         m->counters[i].value = r->counters[i].value;
     }
     take_clock(m, r->wall_ms, uv_hrtime() - q->asked_ns);
+}
+
+/* The message can come from a peer, and is shown in a terminal and in JSON. */
+static void take_tls_error(struct ctl_member *m, const char *message)
+{
+    copy_text(m->tls_error, sizeof(m->tls_error), cb_span_str(message));
+    for (char *c = m->tls_error; *c != '\0'; c++) {
+        if (*c < ' ' || *c > '~') {
+            *c = '?';
+        }
+    }
 }
 
 static void closed(void *ctx)
@@ -94,6 +108,8 @@ static void answered(void *ctx, const struct rpc_status *status, struct cb_span 
         } else {
             wire_status_clear(q->reply);
         }
+    } else if (strncmp(status->message, RPC_TLS_FAILED, strlen(RPC_TLS_FAILED)) == 0) {
+        take_tls_error(q->member, status->message);
     }
     rpc_client_close(q->client, closed, q);
 }

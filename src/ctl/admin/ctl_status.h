@@ -47,6 +47,9 @@ struct ctl_member {
     char waits[CB_WAITS_TEXT_MAX + 1];   /* what a full disk holds up; empty: nothing */
     uint64_t cluster;                    /* the identity of its cluster; 0: it has not told */
     char trouble[CB_WAITS_TEXT_MAX + 1]; /* why it does not count now; empty: it does, if a voter */
+    char problem[CB_WAITS_TEXT_MAX + 1]; /* leader only: why puts are refused or held back */
+    char not_ready[CB_WAITS_TEXT_MAX + 1]; /* the node's own reason, as in /readyz */
+    char tls_error[CB_WAITS_TEXT_MAX + 1]; /* why this tool's TLS handshake with it failed */
     bool clock_known;
     int64_t clock_ms;        /* of its wall clock before this machine's */
     uint64_t clock_doubt_ms; /* it may be that much more or less */
@@ -93,6 +96,14 @@ const struct ctl_member *ctl_status_leader(const struct ctl_status *s);
 /* By how much the clock of `m` is ahead of the leader's, or the first that is known; 0 when that is
  * less than a second, or in doubt. */
 int64_t ctl_status_clock_off_ms(const struct ctl_status *s, const struct ctl_member *m);
+/* Returns why the leader refuses or holds back puts, or "" if it accepts them or there is none. */
+const char *ctl_status_problem(const struct ctl_status *s);
+/* Returns the Raft role, or "down" or "tls-error" for a member that did not reply. */
+const char *ctl_status_role(const struct ctl_member *m);
+/* Returns why the member is unhealthy, or "" if no reason is known. */
+const char *ctl_status_trouble(const struct ctl_member *m);
+/* Returns the counter's value, or 0 if the member does not report it. */
+uint64_t ctl_status_value(const struct ctl_member *m, const char *name);
 /* NULL: it has not told that one. */
 const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const char *name);
 

@@ -31,11 +31,43 @@ const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const c
     return NULL;
 }
 
+uint64_t ctl_status_value(const struct ctl_member *m, const char *name)
+{
+    const struct ctl_counter *c = ctl_status_counter(m, name);
+    return c != NULL ? c->value : 0;
+}
+
+const char *ctl_status_problem(const struct ctl_status *s)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    if (leader == NULL) {
+        return "";
+    }
+    /* Release 0.2.0 reports only the flag. */
+    return leader->problem[0] == '\0' && leader->puts_refused
+               ? "too few members have enough free disk space"
+               : leader->problem;
+}
+
+const char *ctl_status_role(const struct ctl_member *m)
+{
+    return m->alive ? m->role : m->tls_error[0] != '\0' ? "tls-error" : "down";
+}
+
+const char *ctl_status_trouble(const struct ctl_member *m)
+{
+    /* To the leader, a member with a bad certificate looks like one that is down. */
+    return m->trouble[0] != '\0' && m->tls_error[0] != '\0' ? m->tls_error : m->trouble;
+}
+
 /* NULL: nothing is wrong that can be seen from here. */
 static const char *trouble_of(const struct ctl_member *m, const struct ctl_member *leader)
 {
     if (!m->alive) {
         return "it does not answer: it is down, or cut off";
+    }
+    if (m->not_ready[0] != '\0') {
+        return m->not_ready;
     }
     if (m->waits[0] != '\0') {
         return "it waits for room on its disk";
@@ -55,7 +87,8 @@ static void judge(struct ctl_status *s, const struct ctl_member *leader)
     for (unsigned i = 0; i < s->n; i++) {
         struct ctl_member *m = &s->members[i];
         const char *trouble = m->voter ? trouble_of(m, leader) : NULL;
-        (void)snprintf(m->trouble, sizeof(m->trouble), "%s", trouble != NULL ? trouble : "");
+        trouble = trouble != NULL ? trouble : "";
+        memcpy(m->trouble, trouble, strlen(trouble) + 1);
     }
     int margin = ctl_status_margin(s);
     s->survives = margin > 0 ? (unsigned)margin : 0;
@@ -68,6 +101,9 @@ void ctl_status_conclude(struct ctl_status *s)
     if (leader == NULL) {
         s->is_judged = false;
         s->survives = 0;
+        for (struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+            memcpy(m->trouble, m->alive ? m->not_ready : m->tls_error, sizeof(m->trouble));
+        }
         return;
     }
     memcpy(s->leader, leader->name, sizeof(s->leader));

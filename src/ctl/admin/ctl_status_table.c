@@ -32,7 +32,7 @@ static const char *size_text(uint64_t bytes, char out[static SIZE_TEXT_MAX])
 static void print_space(const struct ctl_status *s, const struct ctl_member *leader, FILE *out)
 {
     char text[SIZE_TEXT_MAX];
-    if (!leader->puts_refused) {
+    if (!leader->puts_refused || leader->problem[0] != '\0') {
         return;
     }
     fprintf(out,
@@ -42,7 +42,7 @@ static void print_space(const struct ctl_status *s, const struct ctl_member *lea
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
         if (m->voter && !m->alive) {
-            fprintf(out, "  %s is down\n", m->name);
+            fprintf(out, "  %s: %s\n", m->name, ctl_status_role(m));
         } else if (m->voter && m->free_known && m->free < leader->reserve + leader->reserve / 4) {
             fprintf(out, "  %s has %s\n", m->name, size_text(m->free, text));
         }
@@ -65,9 +65,11 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
 {
     bool is_one_there = false;
     bool has_begun = false;
+    bool has_tls_error = false;
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
         is_one_there |= m->alive;
+        has_tls_error |= m->tls_error[0] != '\0';
         has_begun |= m->alive && strcmp(m->role, "starting") != 0;
         for (unsigned k = 0; m->alive && m->leader != 0 && k < s->n; k++) {
             if (s->members[k].id == m->leader && !s->members[k].alive) {
@@ -76,6 +78,10 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
                 return;
             }
         }
+    }
+    if (!is_one_there && has_tls_error) {
+        fputs("\nThe state of the cluster is unknown: no TLS connection succeeded.\n", out);
+        return;
     }
     fputs(!is_one_there ? "\nNobody answers: look at the addresses, and whether the nodes run.\n"
                           "Nodes with TLS take a certificate of their cluster: see 'coolbeans "
@@ -94,6 +100,9 @@ static void print_summary(const struct ctl_status *s, FILE *out)
     }
     if (s->leader[0] == '\0') {
         print_no_leader(s, out);
+    } else if (ctl_status_problem(s)[0] != '\0') {
+        fprintf(out, "\n%s leads, but puts are refused or held back: %s.\nFault tolerance: %u.\n",
+                s->leader, ctl_status_problem(s), s->survives);
     } else if (s->survives == 0) {
         fprintf(out, "\n%s leads. One more failure stops the cluster: %s.\n", s->leader,
                 all_count ? "three members survive one, so add some"
@@ -123,7 +132,10 @@ static void print_troubles(const struct ctl_status *s, FILE *out)
 {
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
-        if (s->leader[0] != '\0' && m->trouble[0] != '\0') {
+        if (m->tls_error[0] != '\0') {
+            fprintf(out, "\n%s at %s: %s.\n", m->name[0] != '\0' ? m->name : "The node", m->grpc,
+                    m->tls_error);
+        } else if (m->trouble[0] != '\0') {
             fprintf(out, "\n%s does not count now: %s.\n", m->name, m->trouble);
         } else if (s->leader[0] != '\0' && m->voter && !m->alive) {
             fprintf(out, "\n%s does not answer here at %s, but the leader hears it.\n", m->name,
@@ -190,7 +202,7 @@ static void print_member(const struct ctl_member *m, int width, FILE *out)
                 m->free_known ? size_text(m->free, space) : "?", m->version, m->grpc);
     } else {
         fprintf(out, "%-12s %*" PRIu64 "  %-9s %6s %12s %12s %6s  %-10s %s\n", name, width, m->id,
-                "down", "-", "-", "-", "-", "-", m->grpc);
+                ctl_status_role(m), "-", "-", "-", "-", "-", m->grpc);
     }
 }
 
@@ -283,16 +295,18 @@ static json_t *member_json(const struct ctl_status *s, const struct ctl_member *
 {
     json_t *space = m->free_known ? json_integer((json_int_t)m->free) : json_null();
     bool counts = s->leader[0] != '\0' && m->voter && m->trouble[0] == '\0';
-    return json_pack(
-        "{s:s, s:I, s:s, s:b, s:I, s:I, s:I, s:o, s:I, s:b, s:o, s:s, s:s, s:o, s:b, "
-        "s:o, s:I, s:I, s:I, s:o}",
-        "name", m->name, "id", (json_int_t)m->id, "role", m->alive ? m->role : "down", "alive",
-        m->alive, "term", (json_int_t)m->term, "commit", (json_int_t)m->commit, "applied",
-        (json_int_t)m->applied, "free", space, "reserve", (json_int_t)m->reserve, "puts_refused",
-        m->puts_refused, "waits", text_or_null(m->waits), "version", m->version, "grpc", m->grpc,
-        "votes", text_or_null(m->votes), "counts", counts, "trouble", text_or_null(m->trouble),
-        "clock_off_ms", (json_int_t)ctl_status_clock_off_ms(s, m), "level", (json_int_t)m->level,
-        "level_max", (json_int_t)m->level_max, "counters", counters_json(m));
+    return json_pack("{s:s, s:I, s:s, s:b, s:I, s:I, s:I, s:o, s:I, s:b, s:o, s:s, s:s, s:o, s:b, "
+                     "s:o, s:o, s:o, s:I, s:I, s:I, s:o}",
+                     "name", m->name, "id", (json_int_t)m->id, "role", ctl_status_role(m), "alive",
+                     m->alive, "term", (json_int_t)m->term, "commit", (json_int_t)m->commit,
+                     "applied", (json_int_t)m->applied, "free", space, "reserve",
+                     (json_int_t)m->reserve, "puts_refused", m->puts_refused, "waits",
+                     text_or_null(m->waits), "version", m->version, "grpc", m->grpc, "votes",
+                     text_or_null(m->votes), "counts", counts, "trouble",
+                     text_or_null(ctl_status_trouble(m)), "not_ready", text_or_null(m->not_ready),
+                     "tls_error", text_or_null(m->tls_error), "clock_off_ms",
+                     (json_int_t)ctl_status_clock_off_ms(s, m), "level", (json_int_t)m->level,
+                     "level_max", (json_int_t)m->level_max, "counters", counters_json(m));
 }
 
 static json_t *strangers_json(const struct ctl_status *s)
@@ -314,9 +328,10 @@ void ctl_status_print_json(const struct ctl_status *s, FILE *out)
         CB_ASSERT(json_array_append_new(members, member_json(s, &s->members[i])) == 0);
     }
     json_t *root =
-        json_pack("{s:o, s:i, s:o, s:b, s:o, s:o}", "leader", text_or_null(s->leader), "survives",
-                  (int)s->survives, "cluster", cluster_json(s->cluster), "judged", s->is_judged,
-                  "members", members, "other_clusters", strangers_json(s));
+        json_pack("{s:o, s:i, s:o, s:b, s:o, s:o, s:o}", "leader", text_or_null(s->leader),
+                  "survives", (int)s->survives, "cluster", cluster_json(s->cluster), "judged",
+                  s->is_judged, "problem", text_or_null(ctl_status_problem(s)), "members", members,
+                  "other_clusters", strangers_json(s));
     CB_ASSERT(root != NULL);
     (void)json_dumpf(root, out, JSON_INDENT(2)); /* a closed stdout is nobody's loss */
     fputc('\n', out);

@@ -31,8 +31,8 @@ static json_t *cluster_of(const struct wire_status *s)
         ctl_json_set(member, "trouble", ctl_json_text(m->trouble));
         json_array_append_new(members, member);
     }
-    return json_pack("{s:o,s:i,s:b}", "members", members, "survives", (int)s->survives,
-                     "puts_refused", s->puts_refused);
+    return json_pack("{s:o,s:i,s:b,s:o}", "members", members, "survives", (int)s->survives,
+                     "puts_refused", s->puts_refused, "problem", ctl_json_text(s->problem));
 }
 
 static json_t *get_overview(struct ctl_queue *q, const struct args *a)

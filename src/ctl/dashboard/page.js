@@ -91,11 +91,12 @@ function drawVerdict(tone, text, troubles) {
   setText($("trouble"), troubles.join("\n"));
 }
 
-function drawCluster({ members, survives, puts_refused }) {
+function drawCluster({ members, survives, puts_refused, problem }) {
   const troubles = members.filter((m) => m.trouble).map((m) => `${m.name}: ${m.trouble}`);
-  if (puts_refused) troubles.push("Puts are refused: the disks are nearly full.");
+  const cause = problem || (puts_refused && "the disks are nearly full");
   const verdict = `Survives ${survives ? count(survives, "failure") : "no failure"}`;
-  drawVerdict(survives ? "good" : "weak", verdict, troubles);
+  if (cause) drawVerdict("bad", "Not accepting puts", [`Cause: ${cause}`, ...troubles]);
+  else drawVerdict(survives ? "good" : "weak", verdict, troubles);
   drawRows($("members"), "member", members, (m) => m.name, (row, m) => {
     const role = m.role === "voter" ? "follows" : m.role;
     fill(row, { name: m.name, role: m.leads ? "leads" : m.trouble ? "does not count" : role });

@@ -26,15 +26,9 @@ static const char *why_unresolved(const char *address)
     return NULL;
 }
 
-static uint64_t value_of(const struct ctl_member *m, const char *name)
-{
-    const struct ctl_counter *c = ctl_status_counter(m, name);
-    return c != NULL ? c->value : 0;
-}
-
 static struct doctor_member member_of(const struct ctl_member *m)
 {
-#define COUNTER(name) .name = value_of(m, #name)
+#define COUNTER(name) .name = ctl_status_value(m, #name)
     return (struct doctor_member){
         .unresolved = why_unresolved(m->grpc),
         COUNTER(log_writes),
@@ -45,6 +39,7 @@ static struct doctor_member member_of(const struct ctl_member *m)
         COUNTER(memory_limit_bytes),
         COUNTER(body_cache),
         COUNTER(certificate_expires_s),
+        COUNTER(certificate_renew_by_s),
         COUNTER(scrub_damaged_segments),
     };
 #undef COUNTER

@@ -18,7 +18,7 @@ struct doctor_member {
     uint64_t descriptors, descriptors_limit;
     uint64_t memory_bytes, memory_limit_bytes;
     uint64_t body_cache;
-    uint64_t certificate_expires_s;
+    uint64_t certificate_expires_s, certificate_renew_by_s;
     uint64_t scrub_damaged_segments;
 };
 

@@ -10,7 +10,7 @@
 #define LAG_MAX 10000
 #define FULL_PERCENT 80
 #define DAY_S 86400
-#define CERTIFICATE_DAYS 30
+#define CERTIFICATE_DAYS 30 /* for releases that do not report a renewal date */
 /* Slower than a turning disk. The first few writes compete with the start, and prove nothing. */
 #define WRITE_MAX_US 25000
 #define WRITES_MIN 100
@@ -76,7 +76,7 @@ static void judge_memory(const struct visit *v, uint64_t used, uint64_t limit)
     judge_use(v, &check_memory, used / CB_MIB, limit / CB_MIB, "MiB of memory");
 }
 
-static void judge_certificate(const struct visit *v, uint64_t expires_s)
+static void judge_certificate(const struct visit *v, uint64_t expires_s, uint64_t renew_by_s)
 {
     uint64_t now_s = v->facts->now_s;
     if (expires_s == 0) {
@@ -84,7 +84,8 @@ static void judge_certificate(const struct visit *v, uint64_t expires_s)
     }
     if (expires_s <= now_s) {
         found(v, &check_certificate_expired, "its certificate has expired");
-    } else if (expires_s - now_s < CERTIFICATE_DAYS * DAY_S) {
+    } else if (renew_by_s != 0 ? now_s >= renew_by_s
+                               : expires_s - now_s < CERTIFICATE_DAYS * DAY_S) {
         uint64_t days = (expires_s - now_s + DAY_S - 1) / DAY_S;
         found(v, &check_certificate_expires, "its certificate expires within %" PRIu64 " day%s",
               days, days == 1 ? "" : "s");
@@ -106,12 +107,16 @@ static void judge_quorum(const struct visit *v)
     const struct ctl_status *s = &v->facts->status;
     unsigned voters = 0;
     unsigned alive = 0;
+    bool has_tls_error = false;
     for (unsigned i = 0; i < s->n; i++) {
         voters += s->members[i].voter;
         alive += s->members[i].alive;
+        has_tls_error |= s->members[i].tls_error[0] != '\0';
     }
     if (alive == 0) {
-        found(v, &check_no_answer, "none of the nodes answers");
+        found(v, &check_no_answer, "%s",
+              has_tls_error ? "no TLS connection to a node succeeded"
+                            : "none of the nodes answers");
         return;
     }
     if (v->leader == NULL) {
@@ -126,8 +131,8 @@ static void judge_quorum(const struct visit *v)
     } else if (voters % 2 == 0) {
         found(v, &check_even_members, "it has %u members", voters);
     }
-    if (v->leader->puts_refused) {
-        found(v, &check_puts_refused, "too few members have room on their disks");
+    if (ctl_status_problem(s)[0] != '\0') {
+        found(v, &check_puts_refused, "%s", ctl_status_problem(s));
     }
 }
 
@@ -209,7 +214,9 @@ judge_member(const struct visit *v, const struct ctl_member *m, const struct doc
     if (d->unresolved != NULL) {
         found(v, &check_unresolved, "%s does not resolve here: %s", m->grpc, d->unresolved);
     }
-    if (m->alive || m->is_member || v->leader != NULL) { /* else it is just an address */
+    if (m->tls_error[0] != '\0') {
+        found(v, &check_tls_handshake, "%s", m->tls_error);
+    } else if (m->alive || m->is_member || v->leader != NULL) { /* else it is just an address */
         judge_standing(v, m);
     }
     if (!m->alive) {
@@ -220,7 +227,7 @@ judge_member(const struct visit *v, const struct ctl_member *m, const struct doc
     judge_clock(v, m);
     judge_disk(v, m, d);
     judge_limits(v, d);
-    judge_certificate(v, d->certificate_expires_s);
+    judge_certificate(v, d->certificate_expires_s, d->certificate_renew_by_s);
 }
 
 /* ---- proxies ---- */
@@ -240,7 +247,7 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
     judge_version(v, p->version);
     judge_use(v, &check_clients, p->clients, p->clients_limit, "connections for clients");
     judge_memory(v, p->memory_bytes, p->memory_limit_bytes);
-    judge_certificate(v, p->certificate_expires_s);
+    judge_certificate(v, p->certificate_expires_s, p->certificate_renew_by_s);
 }
 
 void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)

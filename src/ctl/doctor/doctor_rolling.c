@@ -12,6 +12,9 @@ const char *doctor_doubt(const struct ctl_status *s, const struct ctl_member *m)
     if (leader == NULL) {
         return "no leader serves";
     }
+    if (m->tls_error[0] != '\0') {
+        return m->tls_error;
+    }
     if (m->trouble[0] != '\0') {
         return m->trouble;
     }
@@ -43,6 +46,9 @@ count_others(const struct ctl_status *s, const struct ctl_member *stopped, struc
         if (m->voter && m != stopped && doctor_doubt(s, m) != NULL) {
             cb_buf_printf(why, "; %s does not count (%s)", m->name, doctor_doubt(s, m));
         }
+    }
+    if (ctl_status_problem(s)[0] != '\0') {
+        cb_buf_printf(why, "; puts are already refused or held back: %s", ctl_status_problem(s));
     }
     return left >= needed ? DOCTOR_STOP_SAFE : DOCTOR_STOP_NOT_NOW;
 }
@@ -100,7 +106,7 @@ static bool plan_member(const struct ctl_status *s,
     struct cb_buf why = CB_BUF_NULL;
     enum doctor_stop stop = doctor_can_stop(s, m->name, &why);
     cb_buf_printf(out, "On the host of %s (%s, %s, version %s):\n", m->name, m->grpc,
-                  m->alive ? m->role : "down", or_unknown(m->version));
+                  ctl_status_role(m), or_unknown(m->version));
     cb_buf_printf(out, "     " INSTALL " && coolbeans stop-safely %s --restart%s", m->name,
                   stop == DOCTOR_STOP_NEVER ? " --force" : "");
     if (nodes != NULL) {

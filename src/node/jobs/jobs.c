@@ -10,6 +10,7 @@
 #define TAIL_LOOK_AGAIN_MS 50
 
 struct jobs {
+    const struct rpc_server *server;
     struct proposer *proposer;
     const uint64_t *cluster;
     struct cb_list readers;
@@ -59,11 +60,14 @@ static void reader_destroy(struct reader *r)
 
 static void refuse(struct reader *r, enum rpc_code code, const char *why)
 {
+    /* The leader goes into metadata, because released tools compare the message exactly. */
+    const char *leader =
+        code == RPC_UNAVAILABLE && !r->jobs->is_stopped ? rpc_server_leader(r->jobs->server) : "";
     if (r->call != NULL) {
-        rpc_call_fail(r->call, code, why);
+        rpc_call_redirect(r->call, code, why, leader);
         reader_destroy(r);
     } else {
-        rpc_stream_finish(r->stream, code, why, NULL);
+        rpc_stream_finish(r->stream, code, why, leader);
         unlist(r);
     }
 }
@@ -241,6 +245,7 @@ struct jobs *jobs_create(uv_loop_t *loop,
                          const uint64_t *cluster)
 {
     struct jobs *j = cb_calloc(1, sizeof(*j));
+    j->server = server;
     j->proposer = proposer;
     j->cluster = cluster;
     cb_list_init(&j->readers);

@@ -91,8 +91,10 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         (q->priority_below != 0 && job->pri >= q->priority_below)) {
         return true;
     }
+    size_t body_len = job->body.len < q->body_bytes ? job->body.len : q->body_bytes;
     if (p->rows.n_jobs == (q->limit != 0 ? q->limit : WIRE_PAGE_ROWS_MAX) ||
-        p->bytes >= JOBS_PAGE_BYTES) {
+        p->bytes >= JOBS_PAGE_BYTES ||
+        (p->rows.n_jobs > 0 && p->bytes + body_len > JOBS_PAGE_BYTES_MAX)) {
         return false;
     }
     *wire_job_page_add(&p->rows) = (struct wire_job_row){

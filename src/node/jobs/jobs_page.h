@@ -13,6 +13,9 @@
 /* A page ends once it has so many bytes of bodies. One that is not in memory counts in full, since
  * the disk that reads it also serves the workers. */
 #define JOBS_PAGE_BYTES CB_MIB
+/* Limits the bodies of a page with several jobs. With the other fields of WIRE_PAGE_ROWS_MAX rows
+ * it stays below 4 MiB, the default limit of gRPC clients. */
+#define JOBS_PAGE_BYTES_MAX (3 * CB_MIB)
 /* Jobs that are looked at for one page by age, whether or not the query wants them. */
 #define JOBS_PAGE_STEPS 32768
 

@@ -8,6 +8,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
+#include "common/sys/cb_resolve.h"
 #include "node/link/link.h"
 #include "node/link/link_frame.h"
 #include "node/link/link_stream.h"
@@ -46,9 +47,9 @@ struct link_out {
     struct link *l;
     struct link_peer *peer; /* NULL: given up, its memory waits for libuv */
     struct link_stream stream;
-    uv_getaddrinfo_t resolve;
-    bool is_resolving;
-    bool has_stream;
+    struct cb_addr address;
+    union cb_endpoint at;
+    bool has_stream; /* false until the name is resolved */
     bool is_connected;
     unsigned age_ticks;
     unsigned idle_ticks; /* without a frame */

@@ -12,11 +12,13 @@
 
 /* A connection that has lasted for so long was not turned away: the next attempt may come soon. */
 #define GOOD_TICKS LINK_TICKS(CB_LINK_RETRY_MAX_MS)
+/* Limits one write, apart from its last frame. With TLS a write needs an encrypted copy. */
+#define WRITE_MAX CB_MIB
 
 /* What libuv has not finished yet holds the memory. */
 static void free_when_done(struct link_out *o)
 {
-    if (o->peer != NULL || o->is_resolving || o->has_stream) {
+    if (o->peer != NULL || o->has_stream) {
         return;
     }
     struct link *l = o->l;
@@ -42,9 +44,6 @@ void link_out_drop(struct link_out *o)
     lose_all(o->l, &p->queue);
     if (o->is_connected) {
         o->l->counters.lost++;
-    }
-    if (o->is_resolving) {
-        (void)uv_cancel((uv_req_t *)&o->resolve); /* too late for one that runs: it is waited for */
     }
     if (o->has_stream) {
         link_stream_close(&o->stream);
@@ -111,7 +110,7 @@ static void on_written(void *data, int status)
     }
 }
 
-/* Hands everything that waits to the network. */
+/* Passes the oldest frames to the network. */
 static void write_queue(struct link_peer *p)
 {
     struct link_out *o = p->out;
@@ -123,7 +122,7 @@ static void write_queue(struct link_peer *p)
     uv_buf_t *bufs = cb_malloc(n * sizeof bufs[0]);
     uv_buf_t *to = bufs;
     struct cb_list *first;
-    while ((first = cb_list_first(&p->queue)) != NULL) {
+    while (o->writing_size < WRITE_MAX && (first = cb_list_first(&p->queue)) != NULL) {
         struct link_waiting *w = CB_CONTAINER(first, struct link_waiting, link);
         for (size_t i = 0; i < w->n_pieces; i++) {
             /* libuv only reads it. */
@@ -135,7 +134,7 @@ static void write_queue(struct link_peer *p)
         o->writing_size += w->size;
     }
     o->idle_ticks = 0;
-    int rv = link_stream_write(&o->stream, bufs, (unsigned)n);
+    int rv = link_stream_write(&o->stream, bufs, (unsigned)(to - bufs));
     cb_free(bufs);
     if (!o->stream.is_writing) {
         on_written(o, rv);
@@ -273,39 +272,18 @@ static void connect_to(struct link_out *o, const struct sockaddr *at)
     }
 }
 
-static void on_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
+/* Repeated with each tick while the first lookup of a name is running. */
+static void resolve(struct link_out *o)
 {
-    struct link_out *o = resolve->data;
-    o->is_resolving = false;
-    if (o->peer == NULL) {
-        free_when_done(o);
-    } else if (status != 0) {
-        fail(o, uv_strerror(status));
-    } else {
-        const struct addrinfo *at = found;
-        for (const struct addrinfo *ai = found; ai != NULL; ai = ai->ai_next) {
-            if (o->n_addresses++ == o->peer->next_address) {
-                at = ai;
-            }
-        }
-        connect_to(o, at->ai_addr);
+    struct cb_resolved found;
+    enum cb_resolve_result result = cb_resolve(&o->address, &found);
+    if (result == CB_RESOLVE_FAILED) {
+        fail(o, found.error);
+    } else if (result == CB_RESOLVE_OK) {
+        o->n_addresses = found.count;
+        o->at = found.at[o->peer->next_address % found.count];
+        connect_to(o, &o->at.any);
     }
-    uv_freeaddrinfo(found);
-}
-
-/* A name is looked up each time: it may have moved. */
-static void resolve(struct link_out *o, const struct cb_addr *a)
-{
-    char port[8];
-    snprintf(port, sizeof port, "%u", a->port);
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    o->resolve.data = o;
-    int rv = uv_getaddrinfo(o->l->loop, &o->resolve, on_resolved, a->host, port, &hints);
-    if (rv != 0) {
-        fail(o, uv_strerror(rv));
-        return;
-    }
-    o->is_resolving = true;
 }
 
 void link_out_open(struct link_peer *p)
@@ -316,18 +294,11 @@ void link_out_open(struct link_peer *p)
     p->out = o;
     cb_list_init(&o->writing);
     link_handle_opened(p->l);
-    struct cb_addr a;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-    enum cb_addr_result parsed = cb_addr_parse(&a, p->address);
+    enum cb_addr_result parsed = cb_addr_parse(&o->address, p->address);
     if (parsed != CB_ADDR_OK) {
         fail(o, cb_addr_strerror(parsed));
-    } else if (a.kind == CB_ADDR_IPV4 && uv_ip4_addr(a.host, a.port, &v4) == 0) {
-        connect_to(o, (const struct sockaddr *)&v4);
-    } else if (a.kind == CB_ADDR_IPV6 && uv_ip6_addr(a.host, a.port, &v6) == 0) {
-        connect_to(o, (const struct sockaddr *)&v6);
     } else {
-        resolve(o, &a);
+        resolve(o);
     }
 }
 
@@ -357,7 +328,11 @@ void link_out_tick(struct link_peer *p)
         !o->stream.is_writing) {
         push_own(p, LINK_FRAME_PING, CB_SPAN_NULL);
     }
-    if (!o->is_connected && !o->is_resolving && o->age_ticks > LINK_TICKS(CB_LINK_CONNECT_MS)) {
+    if (!o->has_stream) {
+        resolve(o);
+    } else if (!o->is_connected && cb_resolve_has_moved(&o->address, &o->at)) {
+        fail(o, "its name now resolves to another address");
+    } else if (!o->is_connected && o->age_ticks > LINK_TICKS(CB_LINK_CONNECT_MS)) {
         fail(o, "the connection is not made in time");
     } else if (o->is_connected && o->stream.tls == NULL && tls_is_spoken(o->l->config.tls)) {
         fail(o, "it is made again with TLS");

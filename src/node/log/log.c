@@ -37,11 +37,7 @@ _Noreturn void log_fail(struct log *l, const char *what, const char *name, int e
 
 void log_take_base(struct log *l, const struct log_base *base, uint64_t keep)
 {
-    uint8_t *copy = cb_memdup(base->bytes.ptr == NULL ? (const uint8_t *)"" : base->bytes.ptr,
-                              base->bytes.len + (base->bytes.len == 0));
-    cb_free((void *)(uintptr_t)l->base.bytes.ptr);
-    l->base = *base;
-    l->base.bytes.ptr = copy;
+    log_base_copy(&l->base, base);
     l->keep = keep;
 }
 
@@ -152,6 +148,11 @@ static void finish(struct write *w)
     }
     /* Used again: fresh memory of this size costs more than what is written into it. */
     cb_list_push_back(&l->idle, &w->link);
+    if (w->cap > WRITE_SIZE) {
+        cb_free(w->bytes);
+        w->bytes = NULL;
+        w->cap = 0;
+    }
 }
 
 static struct write *take_write(struct log *l, size_t size)
@@ -162,7 +163,7 @@ static struct write *take_write(struct log *l, size_t size)
         cb_list_remove(it);
     }
     size_t cap = size > WRITE_SIZE ? size : WRITE_SIZE;
-    if (w->cap < size || w->cap > WRITE_SIZE) {
+    if (w->cap < size) {
         cb_free(w->bytes);
         w->bytes = cb_aligned_malloc(LOG_BLOCK, cap);
         w->cap = cap;
@@ -282,6 +283,7 @@ void log_start(struct log *l)
 
 static void add(struct log *l, struct log_op *op)
 {
+    op->record.salt = l->salt;
     cb_list_init(&op->link);
     cb_list_push_back(&l->waiting, &op->link);
     log_submit(l);

@@ -5,6 +5,16 @@
  * that were made and filled ahead of need: so appending, cutting and starting anew are the same
  * write, touch no metadata, and need no room that is not there already.
  *
+ * Disk use. Let R be the size of the records from the oldest retained entry on (the entries' bytes,
+ * plus at most LOG_BLOCK + 128 for each entry), and S the segment size. Records do not span files,
+ * so the unused ends of files can add up to R again. While no record is larger than S:
+ *   - the files never exceed 2 * (the largest R so far) + 4 * S, and one S more during log_open;
+ *   - when R falls, they shrink at once to at most 2 * R + 2 * S, plus 3 to 6 spare files.
+ * On a full disk the log keeps reusing its files, also after a restart. A file becomes free only
+ * through log_set_base, which is a write too: call it before log_capacity reaches 0.
+ *
+ * Memory use. log_open holds the retained entries and one file. An idle log keeps at most 5 MiB.
+ *
  * Owns:     its files in one folder; the entries' bytes are the caller's until `done`.
  * Does not: know what an entry means, nor how a disk is reached (log_disk.h).
  * Threads:  one. `done` comes from the loop, never from within a call.
@@ -37,6 +47,8 @@ enum log_result {
     LOG_DAMAGED, /* what is on the disk is not what was written there */
     LOG_SHORTER, /* it has lost entries that it confirmed, or is not the log of this member */
     LOG_FULL,    /* there is no room to open it */
+    LOG_DENIED,  /* wrong owner or mode; the message has the command that fixes it */
+    LOG_IO,      /* a system call failed; the data may be intact, and a retry may succeed */
 };
 
 #define LOG_SENTENCE_MAX 384
@@ -47,9 +59,6 @@ struct log_loaded {
     uint64_t first; /* index of entries[0] */
     struct log_entry *entries;
     size_t count;
-    /* What these point to. */
-    struct cb_list files;
-    struct cb_buf old_base;
 };
 
 /* Reads the folder, finishes what a crash has left half done, takes over the files of the first
@@ -59,6 +68,15 @@ CB_MUST_USE enum log_result log_open(struct log_disk *disk,
                                      struct log **out,
                                      struct log_loaded *loaded,
                                      char sentence[static LOG_SENTENCE_MAX]);
+/* Reads the log like log_open, but changes nothing. After LOG_DAMAGED or LOG_SHORTER, `loaded` has
+ * the entries before the fault, which may begin later than its base. */
+CB_MUST_USE enum log_result log_read(struct log_disk *disk,
+                                     uint64_t proof,
+                                     struct log_loaded *loaded,
+                                     char sentence[static LOG_SENTENCE_MAX]);
+/* Frees the bytes of entries[i], so that a caller who copies them does not hold the log twice. The
+ * entry's length stays valid. */
+void log_loaded_drop(struct log_loaded *loaded, size_t i);
 /* Makes files ahead from now on: the loop is there. */
 void log_start(struct log *l);
 void log_loaded_fini(struct log_loaded *loaded);
@@ -103,6 +121,8 @@ uint64_t log_durable(const struct log *l);
 const struct log_base *log_get_base(const struct log *l);
 /* Bytes that can be written without making another file. */
 size_t log_capacity(const struct log *l);
+/* Returns the size of all log files, including spares and a file being created. Does no I/O. */
+uint64_t log_disk_bytes(const struct log *l);
 /* Of a file, as it was configured. */
 size_t log_segment_size(const struct log *l);
 /* Something waits, and the disk is full. */

@@ -51,6 +51,11 @@ struct log_disk_ops {
     void (*write)(struct log_disk *d, struct log_write *w);
     void (*after)(struct log_disk *d, unsigned ms, void (*fn)(void *arg), void *arg);
     void (*work)(struct log_disk *d, void (*run)(void *arg), void (*done)(void *arg), void *arg);
+
+    /* Returns an unpredictable number other than 0. NULL: the log uses a constant. */
+    uint64_t (*random)(struct log_disk *d);
+    /* Appends why access to `name` was denied, and the command that fixes it. May be NULL. */
+    void (*explain_denial)(struct log_disk *d, const char *name, struct cb_buf *out);
 };
 
 /* Lies at the beginning of what implements it. */

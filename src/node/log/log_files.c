@@ -3,8 +3,8 @@
  * up goes in the order of the log: what a crash leaves of it has no hole.
  *
  * A file is "open-N" while it may be written to, and named by its first and last record when it is
- * full: the scrub goes by that, nothing else. Only files that this process has made are used again:
- * a copy of the folder may share the blocks of older ones, and then a write needs room. */
+ * full: the scrub goes by that, nothing else. A file of an earlier process is overwritten completely
+ * before it is reused: a copy of the folder may share its blocks, and then a write needs space. */
 #include "node/log/log_internal.h"
 
 #include <errno.h>
@@ -19,6 +19,8 @@
 #define SPARES_MAX 6
 /* Bytes in a record. */
 #define LARGE (32 * CB_KIB)
+/* Limits one write of zeros, which an append may have to wait for. */
+#define WIPE_SIZE (256 * CB_KIB)
 /* After a job that failed for want of room. */
 #define REST_MS 1000
 
@@ -46,16 +48,51 @@ static struct log_segment *segment_of(struct cb_list *it)
     return it == NULL ? NULL : CB_CONTAINER(it, struct log_segment, link);
 }
 
+static uint64_t bytes_of(const struct cb_list *segments)
+{
+    uint64_t sum = 0;
+    CB_LIST_FOREACH(it, segments)
+    {
+        sum += segment_of(it)->size;
+    }
+    return sum;
+}
+
+uint64_t log_disk_bytes(const struct log *l)
+{
+    bool is_growing = l->is_busy && l->chore.kind == LOG_PREPARE;
+    return bytes_of(&l->segments) + bytes_of(&l->spares) +
+           (is_growing ? l->chore.segment->size : 0);
+}
+
 /* ---- on the other thread ---- */
 
 /* Without a first record what follows has no place in the log. */
-static int wipe(const struct log_chore *c)
+int log_file_wipe(struct log_disk *disk, struct log_file *file, size_t size)
 {
-    uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, LOG_BLOCK);
-    memset(zeros, 0, LOG_BLOCK);
-    int error = c->disk->ops->write_now(c->disk, c->segment->file, 0, cb_span(zeros, LOG_BLOCK));
+    size_t most = size < WIPE_SIZE ? size : WIPE_SIZE;
+    uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, most);
+    memset(zeros, 0, most);
+    int error = disk->ops->write_now(disk, file, 0, cb_span(zeros, LOG_BLOCK));
+    for (size_t at = LOG_BLOCK; at < size && error == 0; at += most) {
+        error = disk->ops->write_now(disk, file, at,
+                                     cb_span(zeros, size - at < most ? size - at : most));
+    }
     cb_free(zeros);
     return error;
+}
+
+/* Renames first, so that the scrub never finds a wiped file under the name of a full one. */
+static int reuse(struct log_chore *c)
+{
+    struct log_segment *s = c->segment;
+    size_t size = LOG_BLOCK;
+    int error = c->disk->ops->rename(c->disk, s->name, c->name);
+    c->is_renamed = error == 0;
+    if (error == 0 && s->file == NULL) {
+        error = c->disk->ops->open(c->disk, c->name, &s->file, &size);
+    }
+    return error != 0 ? error : log_file_wipe(c->disk, s->file, size);
 }
 
 static void run(void *arg)
@@ -71,10 +108,13 @@ static void run(void *arg)
         c->error = ops->rename(c->disk, s->name, c->name);
         return;
     case LOG_REUSE:
-        c->error = wipe(c);
-        c->error = c->error != 0 ? c->error : ops->rename(c->disk, s->name, c->name);
+        c->error = reuse(c);
         return;
     case LOG_REMOVE:
+        if (s->file != NULL) { /* not on the loop: closing a deleted file waits for the disk */
+            ops->close(c->disk, s->file);
+            s->file = NULL;
+        }
         c->error = ops->remove(c->disk, s->name);
         c->error = c->error != 0 ? c->error : ops->sync(c->disk);
         return;
@@ -87,6 +127,13 @@ static void rest_is_over(void *arg)
 {
     struct log *l = arg;
     l->is_resting = false;
+    log_files_turn(l);
+}
+
+static void resume_growth(void *arg)
+{
+    struct log *l = arg;
+    l->is_growth_paused = false;
     log_files_turn(l);
 }
 
@@ -128,9 +175,9 @@ static void take_result(struct log *l, const struct log_chore *c)
 /* Only a file that is needed must come to be; the others stay as they are until the next look. */
 static void take_failure(struct log *l, const struct log_chore *c)
 {
-    l->is_resting = true;
-    l->disk->ops->after(l->disk, REST_MS, rest_is_over, l);
     if (c->kind == LOG_PREPARE) {
+        l->is_growth_paused = true;
+        l->disk->ops->after(l->disk, REST_MS, resume_growth, l);
         drop_segment(l, c->segment);
         l->is_full = c->error == ENOSPC;
         if (c->error != ENOSPC) {
@@ -138,6 +185,12 @@ static void take_failure(struct log *l, const struct log_chore *c)
         }
         return;
     }
+    l->is_resting = true;
+    l->disk->ops->after(l->disk, REST_MS, rest_is_over, l);
+    if (c->is_renamed) {
+        memcpy(c->segment->name, c->name, sizeof c->name);
+    }
+    c->segment->is_reusable &= c->kind != LOG_REUSE;
     cb_log(CB_LOG_WARN, "raft.file-kept", "file=%s err=\"%s\"", c->segment->name,
            strerror(c->error));
 }
@@ -146,6 +199,9 @@ static void on_done(void *arg)
 {
     struct log *l = CB_CONTAINER((struct log_chore *)arg, struct log, chore);
     l->is_busy = false;
+    if (l->chore.kind == LOG_PREPARE) {
+        l->is_cramped = l->chore.error == ENOSPC;
+    }
     if (l->chore.error == 0) {
         l->is_full &= l->chore.kind == LOG_NAME;
         take_result(l, &l->chore);
@@ -176,19 +232,45 @@ static void begin(struct log *l, enum log_chore_kind kind, struct log_segment *s
     l->disk->ops->work(l->disk, run, on_done, &l->chore);
 }
 
-/* The oldest file, unless something in it counts. */
+/* The oldest file, unless something in it counts. It may hold the only copy of the base until the
+ * first record of the next file is durable. */
 static struct log_segment *needless(const struct log *l)
 {
     struct log_segment *s = segment_of(cb_list_first(&l->segments));
     bool is_written_to = s == segment_of(cb_list_last(&l->segments));
-    return !is_written_to && s->last < l->keep_durable ? s : NULL;
+    bool is_superseded = !is_written_to && segment_of(s->link.next)->first_seq <= l->durable;
+    return is_superseded && s->last < l->keep_durable ? s : NULL;
 }
 
+/* Returns how many spare files to keep. The log grows by about half between two snapshots. On a
+ * full disk a deleted file may be impossible to create again. */
+static unsigned spares_limit(const struct log *l)
+{
+    unsigned needed = 0;
+    CB_LIST_FOREACH(it, &l->segments)
+    {
+        needed += segment_of(it)->last >= l->keep_durable;
+    }
+    unsigned limit = SPARES_MIN + 1 + needed / 2;
+    return l->is_cramped || limit > SPARES_MAX ? SPARES_MAX : limit;
+}
+
+/* Makes one surplus spare the oldest file of the log, which is the next to be removed. */
+static void shed_spare(struct log *l)
+{
+    struct log_segment *s = segment_of(cb_list_first(&l->spares));
+    cb_list_remove(&s->link);
+    cb_list_push_front(&l->segments, &s->link);
+    l->n_spares--;
+}
+
+/* The scrub expects all records in a named file, so writes in flight must finish first. */
 static struct log_segment *unnamed(const struct log *l)
 {
     CB_LIST_FOREACH(it, &l->segments)
     {
-        if (!segment_of(it)->is_named && it != cb_list_last(&l->segments)) {
+        if (!segment_of(it)->is_named && it != cb_list_last(&l->segments) &&
+            segment_of(it)->last_seq <= l->durable) {
             return segment_of(it);
         }
     }
@@ -202,15 +284,19 @@ void log_files_turn(struct log *l)
     if (l->is_busy || l->is_resting) {
         return;
     }
+    unsigned limit = spares_limit(l);
+    if (l->n_spares > limit) {
+        shed_spare(l);
+    }
     struct log_segment *old = needless(l);
     struct log_segment *full = unnamed(l);
     size_t size = l->config.segment_size;
     bool is_large = l->wanted > size; /* more than any file has: it gets one of its own */
     bool is_first =
         old == NULL || is_large || (l->n_spares == 0 && !old->is_reusable && !l->is_full);
-    if (is_first && (is_large || l->n_spares < SPARES_MIN)) {
+    if (is_first && !l->is_growth_paused && (is_large || l->n_spares < SPARES_MIN)) {
         begin(l, LOG_PREPARE, log_segment_create("", is_large ? l->wanted : size));
-    } else if (old != NULL && old->is_reusable && l->n_spares < SPARES_MAX) {
+    } else if (old != NULL && old->is_reusable && l->n_spares < limit && !is_large) {
         begin(l, LOG_REUSE, old);
     } else if (old != NULL) {
         old->is_reusable = false; /* it may be gone though that failed */

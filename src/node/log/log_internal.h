@@ -11,26 +11,24 @@
 struct log_image {
     struct cb_list link;
     char name[LOG_NAME_MAX];
-    struct cb_buf bytes;
+    size_t size;
     enum { LOG_SPARE, LOG_OLD_CLOSED, LOG_OLD_OPEN, LOG_OWN } kind; /* in the order of the log */
     uint64_t number;                                                /* N of "open-N" */
-    uint64_t first_seq, after;                                      /* of its first record */
+    uint64_t first_seq, after, salt;                                /* of its first record */
     uint64_t last_seq;  /* of those that follow it in a row */
     size_t end;         /* behind them */
     uint64_t low, last; /* the lowest index that one of them replaces, the highest it has */
     bool is_used;       /* the log goes through it */
 };
 
-/* The log as it becomes, record by record. */
+/* The log as it becomes, record by record. Owns the bytes of its base and entries. */
 struct log_replay {
     struct log_base base;
     uint64_t keep;
     uint64_t first;
     struct log_entry *entries;
     size_t count, cap;
-    uint64_t seq;           /* of the last record; 0: none but those of the first release */
-    struct cb_buf old_base; /* what `base` points to, when it is of that */
-    char *sentence;
+    uint64_t seq; /* of the last record; 0: none but those of the first release */
 };
 
 /* Entries from `first` on are these. False: some before them are missing. */
@@ -43,9 +41,51 @@ void log_replay_keep(struct log_replay *r, uint64_t keep);
 /* The index behind the last entry. */
 uint64_t log_replay_next(const struct log_replay *r);
 
-/* log_old.c: what there is of the first release. */
+/* Drops all entries; the next one has the index `first`. */
+void log_replay_restart(struct log_replay *r, uint64_t first);
+/* Applies the record that was read from `bytes`. Returns false like log_replay_entries. */
 CB_MUST_USE bool
-log_old_replay(struct log_disk *disk, struct cb_list *images, struct log_replay *r);
+log_replay_record(struct log_replay *r, struct cb_span bytes, const struct log_record *record);
+/* Replaces `to`, which owns its bytes, with a copy of `from`. */
+void log_base_copy(struct log_base *to, const struct log_base *from);
+
+/* log_error.c: writes the message for a failed disk operation, and returns its class. */
+enum log_result log_error(struct log_disk *disk,
+                          const char *verb,
+                          const char *name,
+                          int error,
+                          char sentence[static LOG_SENTENCE_MAX]);
+
+/* log_read.c: the contents of the folder. */
+struct log_reader {
+    struct log_disk *disk;
+    struct cb_list images;
+    struct cb_buf file; /* the one file that is in memory */
+    struct log_replay replay;
+    uint64_t salt;   /* 0: no file of format 3 was found */
+    uint64_t reach;  /* the highest record number or entry index in a file's run of records */
+    uint64_t seen;   /* the highest record number, whether the record counts or not */
+    uint64_t proven; /* the highest record that another record reports as durable */
+    uint64_t names;  /* the highest N of "open-N" */
+    bool is_mixed;   /* files have different salts, so none can be trusted */
+    enum log_result result;
+    char *sentence;
+};
+
+/* Reads the folder into `o`, and sets o->result. */
+void log_reader_init(struct log_reader *o,
+                     struct log_disk *disk,
+                     uint64_t proof,
+                     char sentence[static LOG_SENTENCE_MAX]);
+/* Moves the base and the entries to `loaded`, and frees the rest. */
+void log_reader_fini(struct log_reader *o, struct log_loaded *loaded);
+/* Reads a file into o->file. Returns false and sets o->result if that fails. */
+CB_MUST_USE bool log_reader_load(struct log_reader *o, const char *name);
+/* Reports corruption, unless another failure was reported before. Returns false. */
+bool log_reader_corrupt(struct log_reader *o, const char *fmt, ...) CB_PRINTF(2, 3);
+
+/* log_old.c: what there is of the first release. */
+CB_MUST_USE bool log_old_replay(struct log_reader *o);
 /* What of it is not needed from now on, beside files of the log. */
 void log_old_remove(struct log_disk *disk);
 
@@ -59,7 +99,7 @@ struct log_segment {
     uint64_t first_seq, last_seq; /* of its records */
     uint64_t last;                /* the highest index that it has had */
     bool is_named;                /* by its records */
-    bool is_reusable;             /* made by this process */
+    bool is_reusable; /* has the configured size, and no attempt to reuse it has failed */
 };
 
 /* One job at a time that waits for the disk, on another thread. */
@@ -69,6 +109,7 @@ struct log_chore {
     struct log_segment *segment;
     char name[LOG_NAME_MAX]; /* the new one */
     bool is_written;         /* a new file is */
+    bool is_renamed;         /* the file has the new name, even if a later step failed */
     int error;
 };
 
@@ -81,6 +122,7 @@ struct log {
     size_t wanted;        /* a record waits for a file with so much room; 0: none does */
     uint64_t next_number; /* of a file */
 
+    uint64_t salt;
     struct log_base base; /* its bytes are ours */
     uint64_t keep;
     uint64_t keep_durable; /* files with lower entries alone are not needed */
@@ -94,9 +136,11 @@ struct log {
     struct cb_list idle; /* struct write: to be used again */
 
     struct log_chore chore;
-    bool is_busy;    /* with it */
-    bool is_resting; /* none before a timer has fired */
-    bool is_full;    /* the disk, when it was last asked for room */
+    bool is_busy;          /* with it */
+    bool is_resting;       /* no chore starts before a timer has fired */
+    bool is_growth_paused; /* no file is created before a timer has fired */
+    bool is_cramped;       /* the last attempt to create a file found the disk full */
+    bool is_full;          /* the disk, when it was last asked for room */
 };
 
 void log_take_base(struct log *l, const struct log_base *base, uint64_t keep);
@@ -108,6 +152,8 @@ void log_name_full(char out[static LOG_NAME_MAX], uint64_t first_seq, uint64_t l
 
 /* log_files.c */
 struct log_segment *log_segment_create(const char *name, size_t size);
+/* Overwrites the first `size` bytes with zeros, the first block first. Returns an errno. */
+int log_file_wipe(struct log_disk *disk, struct log_file *file, size_t size);
 /* Looks for the next job. */
 void log_files_turn(struct log *l);
 void log_files_drop(struct log *l);

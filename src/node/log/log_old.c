@@ -15,6 +15,7 @@
  * u32 length and bytes of its own, the members. */
 #include "node/log/log_internal.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -77,31 +78,31 @@ static bool read_batch(struct cb_span s, size_t *at, struct log_replay *r, bool 
     return is_sound;
 }
 
-static bool damaged(struct log_replay *r, const struct log_image *g, size_t at)
+static bool damaged(struct log_reader *o, const struct log_image *g, size_t at)
 {
-    (void)snprintf(r->sentence, LOG_SENTENCE_MAX, "%s is not what was written, from byte %zu on",
-                   g->name, at);
-    return false;
+    return log_reader_corrupt(o, "%s is not what was written, from byte %zu on", g->name, at);
 }
 
 /* A full one says what is in it. One that begins where another does, of which a cut had made a
  * shorter copy, has all that the copy has. What lies before a hole was to be removed: the log
  * begins behind it, or behind a snapshot, which is looked at later. */
-static bool replay_closed(struct log_replay *r, struct log_image *g)
+static bool replay_closed(struct log_reader *o, struct log_image *g)
 {
-    struct cb_span s = cb_buf_span(&g->bytes);
+    struct log_replay *r = &o->replay;
+    struct cb_span s = cb_buf_span(&o->file);
     size_t at = 8;
     bool is_whole = true;
-    if (sscanf(g->name, "%16" SCNu64 "-%16" SCNu64, &g->low, &g->last) != 2 || g->low == 0) {
-        return damaged(r, g, 0);
+    if (sscanf(g->name, "%16" SCNu64 "-%16" SCNu64, &g->low, &g->last) != 2 || g->low == 0 ||
+        g->low >= LOG_NUMBER_MAX) {
+        return damaged(o, g, 0);
     }
     if (g->low > log_replay_next(r)) {
-        r->count = 0;
+        log_replay_restart(r, g->low);
     }
     is_whole = log_replay_entries(r, g->low, NULL, 0);
     while (at < s.len && read_batch(s, &at, r, &is_whole)) {
     }
-    return (at >= s.len && log_replay_next(r) == g->last + 1 && is_whole) || damaged(r, g, at);
+    return (at >= s.len && log_replay_next(r) == g->last + 1 && is_whole) || damaged(o, g, at);
 }
 
 static bool is_followed(const struct log_image *g, const struct cb_list *images)
@@ -111,9 +112,10 @@ static bool is_followed(const struct log_image *g, const struct cb_list *images)
 }
 
 /* Only the last one may end in the middle. */
-static bool replay_open(struct log_replay *r, struct log_image *g, const struct cb_list *images)
+static bool replay_open(struct log_reader *o, struct log_image *g)
 {
-    struct cb_span s = cb_buf_span(&g->bytes);
+    struct log_replay *r = &o->replay;
+    struct cb_span s = cb_buf_span(&o->file);
     size_t at = 8;
     bool is_whole = true;
     g->low = log_replay_next(r);
@@ -121,13 +123,13 @@ static bool replay_open(struct log_replay *r, struct log_image *g, const struct 
     }
     g->last = log_replay_next(r) - 1;
     return is_whole &&
-           (!is_followed(g, images) || at + BATCH_HEAD + 8 > s.len || damaged(r, g, at));
+           (!is_followed(g, &o->images) || at + BATCH_HEAD + 8 > s.len || damaged(o, g, at));
 }
 
 /* ---- snapshots ---- */
 
 struct snapshot {
-    struct log_disk *disk;
+    struct log_reader *reader;
     uint64_t term, index, time;
     struct cb_buf bytes; /* as the owner has it today */
 };
@@ -143,6 +145,16 @@ static bool read_meta(struct cb_span meta, uint64_t *conf_index, struct cb_span 
     return cb_load_le(meta.ptr + 24, 8) == conf->len && cb_load_le(meta.ptr + 8, 8) == crc;
 }
 
+/* A crash can leave a snapshot with only one of its two files; any other error is reported. */
+static bool read_part(struct log_reader *o, const char *name, struct cb_buf *out)
+{
+    int error = o->disk->ops->read(o->disk, name, out);
+    if (error != 0 && error != ENOENT) {
+        o->result = log_error(o->disk, "read", name, error, o->sentence);
+    }
+    return error == 0;
+}
+
 /* Takes it when it is newer, and whole: libraft wrote the one after the other. */
 static void look_at_snapshot(void *ctx, const char *name)
 {
@@ -151,7 +163,7 @@ static void look_at_snapshot(void *ctx, const char *name)
     int end = 0;
     if (sscanf(name, "snapshot-%" SCNu64 "-%" SCNu64 "-%" SCNu64 ".meta%n", &term, &index, &time,
                &end) != 3 ||
-        end == 0 || name[end] != '\0' || index < s->index ||
+        end == 0 || name[end] != '\0' || index < s->index || index >= LOG_NUMBER_MAX ||
         (index == s->index && time < s->time)) {
         return;
     }
@@ -159,8 +171,8 @@ static void look_at_snapshot(void *ctx, const char *name)
     struct cb_buf meta = CB_BUF_NULL, data = CB_BUF_NULL;
     struct cb_span conf;
     (void)snprintf(data_name, sizeof data_name, "%.*s", end - (int)strlen(".meta"), name);
-    if (s->disk->ops->read(s->disk, name, &meta) == 0 &&
-        s->disk->ops->read(s->disk, data_name, &data) == 0 && cb_buf_len(&data) > 0 &&
+    if (read_part(s->reader, name, &meta) && read_part(s->reader, data_name, &data) &&
+        cb_buf_len(&meta) + cb_buf_len(&data) <= LOG_BASE_MAX && cb_buf_len(&data) > 0 &&
         read_meta(cb_buf_span(&meta), &conf_index, &conf)) {
         s->term = term;
         s->index = index;
@@ -177,18 +189,18 @@ static void look_at_snapshot(void *ctx, const char *name)
 
 /* ---- all of it ---- */
 
-static bool replay_files(struct log_replay *r, struct cb_list *images)
+static bool replay_files(struct log_reader *o)
 {
     bool is_sound = true;
-    CB_LIST_FOREACH(it, images)
+    CB_LIST_FOREACH(it, &o->images)
     {
         struct log_image *g = CB_CONTAINER(it, struct log_image, link);
         if (g->kind != LOG_OLD_CLOSED && g->kind != LOG_OLD_OPEN) {
             continue;
         }
         g->is_used = true;
-        is_sound = is_sound &&
-                   (g->kind == LOG_OLD_CLOSED ? replay_closed(r, g) : replay_open(r, g, images));
+        is_sound = is_sound && log_reader_load(o, g->name) &&
+                   (g->kind == LOG_OLD_CLOSED ? replay_closed(o, g) : replay_open(o, g));
     }
     return is_sound;
 }
@@ -204,27 +216,26 @@ static bool has_closed(const struct cb_list *images)
     return false;
 }
 
-bool log_old_replay(struct log_disk *disk, struct cb_list *images, struct log_replay *r)
+bool log_old_replay(struct log_reader *o)
 {
-    struct snapshot s = {.disk = disk};
-    int error = disk->ops->list(disk, look_at_snapshot, &s);
+    struct log_replay *r = &o->replay;
+    struct snapshot s = {.reader = o};
+    int error = o->disk->ops->list(o->disk, look_at_snapshot, &s);
     if (error != 0) {
-        (void)snprintf(r->sentence, LOG_SENTENCE_MAX, "cannot read the folder: %s",
-                       strerror(error));
+        o->result = log_error(o->disk, "read", "the folder", error, o->sentence);
+        cb_buf_fini(&s.bytes);
         return false;
     }
-    if (s.index > 0 && !has_closed(images)) {
+    if (s.index > 0 && !has_closed(&o->images)) {
         r->first = s.index + 1;
     }
-    bool is_sound = replay_files(r, images);
+    bool is_sound = replay_files(o);
     if (s.index > 0) {
-        r->old_base = s.bytes;
-        r->base =
-            (struct log_base){.index = s.index, .term = s.term, .bytes = cb_buf_span(&r->old_base)};
+        log_base_copy(&r->base, &(struct log_base){s.index, s.term, cb_buf_span(&s.bytes)});
     }
+    cb_buf_fini(&s.bytes);
     if (s.index >= log_replay_next(r)) { /* a state was installed, and the files were to go */
-        r->count = 0;
-        r->first = s.index + 1;
+        log_replay_restart(r, s.index + 1);
     }
     return is_sound;
 }

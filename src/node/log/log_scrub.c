@@ -59,13 +59,16 @@ static bool is_whole(const struct file *f, size_t *at)
     struct log_record r;
     size_t size;
     uint64_t seq = f->first;
+    uint64_t salt = 0;
     if (log_record_is_old(cb_span(f->bytes, f->len))) {
         return true; /* named by its entries, and gone soon */
     }
     for (*at = 0; seq <= f->last; seq++, *at += size) {
-        if (!log_record_read(cb_span(f->bytes + *at, f->len - *at), &r, &size) || r.seq != seq) {
+        if (*at >= f->len || !log_record_read(cb_span(f->bytes + *at, f->len - *at), &r, &size) ||
+            r.seq != seq || (*at > 0 && r.salt != salt)) {
             return false;
         }
+        salt = r.salt;
     }
     return true;
 }

@@ -4,15 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/aio_abi.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -23,11 +21,12 @@
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_random.h"
 #include "common/sys/cb_trace.h"
+#include "node/log/log_aio.h"
 #include "node/log/log_record.h"
 #include "node/loop/loop.h"
 
-#define QUEUE_LENGTH 64
 /* A new file is written in such pieces, each synced: an entry that comes meanwhile waits for one
  * of them, not for the whole file to leave the disk's cache. */
 #define ZEROS_SIZE (256 * CB_KIB)
@@ -36,9 +35,7 @@ struct disk {
     struct log_disk base;
     uv_loop_t *loop;
     char dir[PATH_MAX];
-    aio_context_t queue; /* 0: there is none */
-    int event_fd;
-    uv_poll_t poll;
+    struct log_aio *aio; /* NULL: there is none */
 };
 
 struct log_file {
@@ -74,13 +71,14 @@ static int op_list(struct log_disk *base, void (*fn)(void *ctx, const char *name
         return errno;
     }
     const struct dirent *e;
-    while ((e = readdir(dir)) != NULL) {
+    for (errno = 0; (e = readdir(dir)) != NULL; errno = 0) {
         if (e->d_name[0] != '.') {
             fn(ctx, e->d_name);
         }
     }
+    int error = errno; /* an incomplete list would look like lost files */
     (void)closedir(dir);
-    return 0;
+    return error;
 }
 
 static int read_all(int fd, struct cb_buf *out)
@@ -129,18 +127,23 @@ static int op_sync(struct log_disk *base)
     return error;
 }
 
+/* Returns whether direct writes need larger units than the log's blocks. */
+static bool has_large_sectors(int fd)
+{
+    struct statx st;
+    return statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &st) == 0 &&
+           (st.stx_mask & STATX_DIOALIGN) != 0 &&
+           (st.stx_dio_offset_align > LOG_BLOCK || st.stx_dio_mem_align > LOG_BLOCK);
+}
+
 /* Past the page cache where the file system can. */
 static int open_file(const char *path, int flags, struct log_file **out)
 {
-    bool is_direct = true;
-    int fd = open(path, flags | O_RDWR | O_CLOEXEC | O_DIRECT, 0600);
-    if (fd < 0 && errno == EINVAL) {
-        is_direct = false;
-        fd = open(path, flags | O_RDWR | O_CLOEXEC, 0600);
-    }
+    int fd = open(path, flags | O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0) {
         return error_of(errno);
     }
+    bool is_direct = !has_large_sectors(fd) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
     *out = cb_calloc(1, sizeof **out);
     **out = (struct log_file){.fd = fd, .is_direct = is_direct};
     return 0;
@@ -242,6 +245,48 @@ static int op_remove(struct log_disk *base, const char *name)
     return unlink(path) == 0 || errno == ENOENT ? 0 : error_of(errno);
 }
 
+static uint64_t op_random(struct log_disk *base)
+{
+    (void)base;
+    return cb_random();
+}
+
+static void name_user(uid_t uid, char out[static LOGIN_NAME_MAX])
+{
+    struct passwd entry, *found = NULL;
+    char strings[4096];
+    if (getpwuid_r(uid, &entry, strings, sizeof strings, &found) == 0 && found != NULL) {
+        (void)snprintf(out, LOGIN_NAME_MAX, "%s", found->pw_name);
+    } else {
+        (void)snprintf(out, LOGIN_NAME_MAX, "%u", (unsigned)uid);
+    }
+}
+
+static void op_explain_denial(struct log_disk *base, const char *name, struct cb_buf *out)
+{
+    const char *dir = of(base)->dir;
+    char path[PATH_MAX], owner[LOGIN_NAME_MAX], user[LOGIN_NAME_MAX];
+    struct stat st;
+    join(path, of(base), name);
+    name_user(geteuid(), user);
+    bool is_file = stat(path, &st) == 0;
+    if (!is_file && stat(dir, &st) != 0) {
+        cb_buf_printf(out, "give user %s access to the directories above %s", user, dir);
+        return;
+    }
+    name_user(st.st_uid, owner);
+    cb_buf_printf(out, "the %s has owner %s and mode %04o, and this process runs as %s; ",
+                  is_file ? "file" : "folder", owner, (unsigned)st.st_mode & 07777, user);
+    mode_t needed = is_file ? S_IRUSR | S_IWUSR : S_IRWXU;
+    if (st.st_uid != geteuid()) {
+        cb_buf_printf(out, "run: chown -R %s '%s'", user, dir);
+    } else if ((st.st_mode & needed) != needed) {
+        cb_buf_printf(out, "run: chmod -R u+rwX '%s'", dir);
+    } else {
+        cb_buf_printf(out, "check the security policy, and the output of: lsattr -a '%s'", dir);
+    }
+}
+
 /* ---- other threads ---- */
 
 static void op_work(struct log_disk *base, void (*run)(void *), void (*done)(void *), void *arg)
@@ -284,63 +329,38 @@ static void write_slowly(struct disk *d, struct log_write *w)
 
 /* ---- the kernel's queue ---- */
 
-/* Whatever went wrong, or would have had to wait, a thread does again and finds out. */
-static void on_events(uv_poll_t *poll, int status, int events)
+/* A thread repeats a failed write, and finds the error if there is one. */
+static void on_aio_done(void *data, struct log_write *w, bool is_written)
 {
-    struct disk *d = poll->data;
-    struct io_event done[QUEUE_LENGTH];
-    struct timespec no_time = {0};
-    uint64_t count;
-    (void)status;
-    (void)events;
-    (void)!read(d->event_fd, &count, sizeof count); /* what is left is told again */
-    long n = syscall(SYS_io_getevents, d->queue, 0, QUEUE_LENGTH, done, &no_time);
-    for (long i = 0; i < n; i++) {
-        struct log_write *w = (struct log_write *)(uintptr_t)done[i].data;
-        if (done[i].res == (int64_t)w->bytes.len) {
-            finish_write(&d->base, w, 0);
-        } else {
-            write_slowly(d, w);
-        }
+    struct disk *d = data;
+    if (is_written) {
+        finish_write(&d->base, w, 0);
+    } else {
+        write_slowly(d, w);
     }
 }
 
 static void op_write(struct log_disk *base, struct log_write *w)
 {
     struct disk *d = of(base);
-    struct iocb cb = {
-        .aio_data = (uintptr_t)w,
-        .aio_lio_opcode = IOCB_CMD_PWRITE,
-        .aio_rw_flags = RWF_DSYNC | RWF_NOWAIT,
-        .aio_fildes = (uint32_t)w->file->fd,
-        .aio_buf = (uintptr_t)w->bytes.ptr,
-        .aio_nbytes = w->bytes.len,
-        .aio_offset = (int64_t)w->offset,
-        .aio_flags = IOCB_FLAG_RESFD,
-        .aio_resfd = (uint32_t)d->event_fd,
-    };
-    struct iocb *list[] = {&cb};
     w->begun_ns = uv_hrtime();
-    if (d->queue == 0 || !w->file->is_direct || syscall(SYS_io_submit, d->queue, 1, list) != 1) {
+    if (d->aio != NULL && w->file->is_direct) {
+        log_aio_write(d->aio, w->file->fd, w);
+    } else {
         write_slowly(d, w);
     }
 }
 
 static void open_queue(struct disk *d)
 {
-    d->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (d->event_fd < 0 || syscall(SYS_io_setup, QUEUE_LENGTH, &d->queue) != 0) {
+    d->aio = log_aio_open(d->loop, on_aio_done, d);
+    if (d->aio == NULL) {
         cb_log(
             CB_LOG_WARN, "raft.no-aio",
             "err=\"%s\" msg=\"the log is written by threads, which takes longer; raise the sysctl "
             "fs.aio-max-nr if it is used up\"",
             strerror(errno));
-        d->queue = 0;
-        return;
     }
-    CB_ASSERT(uv_poll_init(d->loop, &d->poll, d->event_fd) == 0);
-    d->poll.data = d;
-    CB_ASSERT(uv_poll_start(&d->poll, UV_READABLE, on_events) == 0);
 }
 
 /* ---- time ---- */
@@ -407,6 +427,8 @@ struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir)
         .write = op_write,
         .after = op_after,
         .work = op_work,
+        .random = op_random,
+        .explain_denial = op_explain_denial,
     };
     struct disk *d = cb_calloc(1, sizeof *d);
     d->base.ops = &ops;

@@ -1,8 +1,7 @@
 /* The log's disk as it is: a folder of a file system, its writes on a libuv loop.
  *
- * Writes go past the page cache and to the kernel's own queue (io_submit), so that several are
- * under way without a thread for each. Where a file system takes them only with a wait, or not so,
- * a thread of libuv's pool writes.
+ * Writes bypass the page cache and go to the kernel's queue (log_aio.h). Where that is not
+ * possible, a thread of libuv's pool writes. The loop never waits for a write.
  * Owns:     its handles on the loop; the folder's files belong to the log.
  * Threads:  as log_disk.h says.
  * Stops:    with the process; log_uv_close for one without a loop. */

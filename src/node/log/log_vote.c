@@ -7,6 +7,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
+#include "node/log/log_internal.h"
 
 #define MAGIC "coolvote"
 #define FORMAT 1
@@ -54,20 +55,22 @@ bool log_vote_load(struct log_disk *disk,
     if (error == ENOENT) {
         return true;
     }
-    const char *fault = error == 0 ? fault_of(cb_buf_span(&bytes)) : strerror(error);
-    if (fault == NULL) {
+    const char *fault = error == 0 ? fault_of(cb_buf_span(&bytes)) : NULL;
+    if (error == 0 && fault == NULL) {
         bool is_stored = cb_buf_len(&bytes) >= SIZE;
         v->term = is_stored ? cb_load_le(cb_buf_span(&bytes).ptr + 16, 8) : 0;
         v->vote = is_stored ? cb_load_le(cb_buf_span(&bytes).ptr + 24, 8) : 0;
         error = disk->ops->open(disk, LOG_VOTE_FILE, &v->file, &size);
-        fault = error == 0 ? NULL : strerror(error);
     }
     cb_buf_fini(&bytes);
-    if (fault != NULL) {
+    if (error != 0) {
+        v->result = log_error(disk, "load", LOG_VOTE_FILE, error, sentence);
+    } else if (fault != NULL) {
+        v->result = LOG_DAMAGED;
         (void)snprintf(sentence, LOG_SENTENCE_MAX, "%s, with this node's term and vote: %s",
                        LOG_VOTE_FILE, fault);
     }
-    return fault == NULL;
+    return v->result == LOG_OK;
 }
 
 int log_vote_store(struct log_disk *disk, struct log_vote *v, uint64_t term, uint64_t vote)

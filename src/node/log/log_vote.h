@@ -17,10 +17,11 @@
 
 struct log_vote {
     uint64_t term, vote;
-    struct log_file *file; /* NULL: there is none yet */
+    struct log_file *file;  /* NULL: there is none yet */
+    enum log_result result; /* of log_vote_load */
 };
 
-/* No such file is term 0. False: it can't be trusted, and `sentence` says why. */
+/* No such file is term 0. False: v->result and `sentence` give the cause. */
 CB_MUST_USE bool
 log_vote_load(struct log_disk *disk, struct log_vote *v, char sentence[static LOG_SENTENCE_MAX]);
 /* Returns an errno. */

@@ -10,6 +10,7 @@ struct slot {
     struct peers *p;
     struct peer peer; /* no address: the slot is free */
     bool is_known;    /* a question has ended */
+    char why[PEERS_WHY_MAX];
     /* The question under way. */
     bool is_asked;
     enum peers_method method;
@@ -76,11 +77,39 @@ decode(enum peers_method method, struct wire_exchange_reply *to, struct cb_span 
     CB_UNREACHABLE("method of an exchange");
 }
 
+static bool lists_another(const struct wire_place *members, uint32_t count, const struct peer *peer)
+{
+    bool is_listed = false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (strcmp(members[i].grpc, peer->address) == 0) {
+            if (members[i].id == peer->said.who.id) {
+                return false;
+            }
+            is_listed = true;
+        }
+    }
+    return is_listed;
+}
+
+/* Returns true if the last reply came from another cluster, or if either node's membership list has
+ * another member at this address. Stale DNS records and reused IP addresses cause both. */
+static bool is_wrong_node(const struct slot *s)
+{
+    const struct wire_exchange_reply *reply = &s->peer.said;
+    struct wire_exchange_request own = {0};
+    s->p->events.question(s->p->events.data, &own);
+    return (own.who.cluster != 0 && reply->who.cluster != 0 &&
+            own.who.cluster != reply->who.cluster) ||
+           lists_another(own.members, own.n_members, &s->peer) ||
+           lists_another(reply->members, reply->n_members, &s->peer);
+}
+
 static void finish(struct slot *s, const char *failure)
 {
     struct peer *peer = &s->peer;
     s->is_known = true;
-    peer->why = failure;
+    (void)snprintf(s->why, sizeof(s->why), "%s", failure != NULL ? failure : "");
+    peer->why = failure != NULL ? s->why : NULL;
     peer->missed = failure != NULL ? peer->missed + 1 : 0;
     peer->asked_ns = s->asked_ns;
     if (failure == NULL) {
@@ -110,6 +139,9 @@ static void on_done(void *ctx, const struct peers_result *result)
         finish(s, "its answer is malformed");
     } else if (s->method == PEERS_EXCHANGE || s->method == PEERS_CLOCK) {
         finish(s, NULL);
+        if (result->reconnect != NULL && s->p->is_running) {
+            *result->reconnect = is_wrong_node(s);
+        }
     } else {
         call(s, s->method + 1);
     }

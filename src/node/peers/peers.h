@@ -20,6 +20,8 @@
 #define PEERS_TIMEOUT_NS CB_NS_PER_S
 /* The members, the addresses of --join, and a few that are asked once. */
 #define PEERS_MAX (2 * CB_CLUSTER_NODES_MAX + 4)
+/* Size of peer.why, which can describe a certificate. */
+#define PEERS_WHY_MAX 512
 
 struct peers;
 
@@ -27,7 +29,7 @@ struct peers;
 struct peer {
     char address[CB_ADDRESS_MAX];
     unsigned missed;                 /* questions in a row without an answer; 0: it answered */
-    const char *why;                 /* it did not: a literal */
+    const char *why;                 /* it did not; valid until the next result */
     uint64_t asked_ns;               /* CLOCK_BOOTTIME: the whole answer is younger than this... */
     uint64_t clock_age_ns;           /* ...and its clock was at most so old when it came */
     struct wire_exchange_reply said; /* the last answer there was; zeroes before the first */

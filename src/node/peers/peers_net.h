@@ -23,9 +23,11 @@ enum peers_method {
 };
 
 struct peers_result {
-    const char *failure;  /* a literal that says why there is no answer; NULL: there is one */
+    const char *failure;  /* the cause, valid during the callback; NULL: there is a reply */
     bool is_unknown;      /* the method is, to that node */
     struct cb_span bytes; /* of the answer; they live as long as the callback */
+    /* The callback sets this if the wrong node replied, to get a new connection. May be NULL. */
+    bool *reconnect;
 };
 
 struct peers_call {

@@ -57,6 +57,7 @@ struct service *service_create(struct rpc *rpc, const struct service_source *sou
          .on_call = service_cluster_on_change},
     };
     rpc_server_add(s->server, methods, sizeof(methods) / sizeof(methods[0]));
+    service_reflection_add(s->server);
     s->health = rpc_health_create(s->server);
     rpc_health_set(s->health, "", RPC_HEALTH_SERVING);
     service_set_serving(s, false);

@@ -73,15 +73,23 @@ static struct channel *channel_to(struct service_dial *d, const char *address, b
 static void on_done(void *ctx, const struct rpc_status *status, struct cb_span bytes)
 {
     const struct pending p = *(struct pending *)ctx;
+    const char *cause =
+        rpc_is_tls_failure(status->message) ? status->message : rpc_code_name(status->code);
+    /* The address may now belong to a node that is still joining, or to another cluster. */
+    bool reconnect = status->code == RPC_UNAVAILABLE || status->code == RPC_PERMISSION_DENIED;
     const struct peers_result result = {
-        .failure = status->code != RPC_OK ? rpc_code_name(status->code) : NULL,
+        .failure = status->code != RPC_OK ? cause : NULL,
         .is_unknown = status->code == RPC_UNIMPLEMENTED,
         .bytes = bytes,
+        .reconnect = &reconnect,
     };
     cb_free(ctx);
     p.channel->n_calls--;
     p.channel->has_failed = status->code == RPC_UNAVAILABLE;
     p.done(p.ctx, &result);
+    if (reconnect) { /* a client is never freed during one of its callbacks */
+        (void)rpc_client_reconnect(p.channel->client);
+    }
 }
 
 void service_dial_call(struct service_dial *d, const struct peers_call *call)

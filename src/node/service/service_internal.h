@@ -31,6 +31,9 @@ const char *service_refuses(struct service *s,
 /* False: the call was of another cluster and is answered. */
 CB_MUST_USE bool service_takes_call(struct service *s, struct rpc_call *call, uint64_t cluster);
 
+/* --- service_reflection.c --- */
+void service_reflection_add(struct rpc_server *server);
+
 /* Handlers of methods; ctx is the service. */
 void service_queue_on_stream(void *ctx, struct rpc_stream *rpc);
 void service_watch_on_stream(void *ctx, struct rpc_stream *rpc);

@@ -117,13 +117,11 @@ static void on_message(void *ctx, struct rpc_stream *rpc, struct cb_span bytes)
     enum wire_error error = wire_to_node_decode(m, bytes);
     if (error != WIRE_OK) {
         on_malformed(s, error);
-        return;
+    } else if (is_ours(s, m)) {
+        /* Whether it ended is known by s->st: service_stream_end was called then. */
+        (void)proposer_stream_message(s->service->proposer, s->st, m);
     }
-    if (!is_ours(s, m)) {
-        return;
-    }
-    /* Whether it ended is known by s->st: service_stream_end was called then. */
-    (void)proposer_stream_message(s->service->proposer, s->st, m);
+    wire_to_node_clear(m); /* frees the copy of a large job */
 }
 
 static void on_writable(void *ctx, struct rpc_stream *rpc)

@@ -50,6 +50,7 @@ void service_set_members(struct service *s,
 
 void service_set_leader(struct service *s, uint64_t term, const char *leader)
 {
+    rpc_server_set_leader(s->server, leader);
     s->leadership.term = term;
     snprintf(s->leadership.leader, sizeof s->leadership.leader, "%s", leader);
     tell_all(s);

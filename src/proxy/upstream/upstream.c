@@ -1,9 +1,12 @@
 #include "proxy/upstream/upstream.h"
 
+#include <stdio.h>
+
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_client.h"
 #include "common/rpc/rpc_stream.h"
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_log.h"
 
 #define SESSION_PATH "/coolbeans.v1.Queue/Session"
 #define WATCH_PATH "/coolbeans.v1.Queue/Watch"
@@ -11,7 +14,12 @@
 struct upstream_node {
     struct upstream *upstream;
     struct rpc_client *client;
-    struct rpc_stream *stream; /* NULL: none, or one that was left and is ending */
+    char address[CB_ADDRESS_MAX];
+    /* From the open watch; 0 and empty before its first message. */
+    uint64_t cluster;
+    char leader[CB_ADDRESS_MAX];
+    char tls_error[RPC_ERROR_MAX]; /* the last one logged */
+    struct rpc_stream *stream;     /* NULL: none, or one that was left and is ending */
     struct rpc_stream *watch;
     /* Of the stream: a message that was sent and not yet confirmed, and when; 0: all are. */
     uint64_t sent_seq;
@@ -24,7 +32,8 @@ struct upstream {
     struct wire_to_proxy message; /* kept for its arrays */
     void (*destroyed)(void *ctx);
     void *destroyed_ctx;
-    uint32_t n_open; /* channels */
+    uint64_t cluster; /* the proxy's own; 0: unknown */
+    uint32_t n_open;  /* channels */
     uint32_t n_nodes;
     struct rpc *rpc;
     struct upstream_node nodes[];
@@ -33,6 +42,34 @@ struct upstream {
 static uint32_t number_of(const struct upstream_node *n)
 {
     return (uint32_t)(n - n->upstream->nodes);
+}
+
+/* After a stale DNS record, a name can stay connected to the wrong node. */
+static void reconnect(const struct upstream_node *n)
+{
+    if (rpc_client_reconnect(n->client) && n->watch != NULL) {
+        rpc_stream_cancel(n->watch);
+    }
+}
+
+static bool is_foreign(const struct upstream_node *n)
+{
+    return n->cluster != 0 && n->upstream->cluster != 0 && n->cluster != n->upstream->cluster;
+}
+
+/* Returns true if the leader should be at the address of `n`: according to the hint with which `n`
+ * closed a session, or else according to any node. */
+static bool should_lead(const struct upstream_node *n, const char *hint)
+{
+    if (hint != NULL) {
+        return strcmp(hint, n->address) == 0;
+    }
+    for (uint32_t i = 0; i < n->upstream->n_nodes; i++) {
+        if (strcmp(n->upstream->nodes[i].leader, n->address) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void deliver(struct upstream_node *n, struct wire_to_proxy *m)
@@ -85,6 +122,9 @@ static void on_closed(void *ctx, struct rpc_stream *s, const struct rpc_status *
     struct upstream_node *n = ctx;
     if (n->stream == s) {
         n->stream = NULL;
+        if (n->heard_ns == 0 && should_lead(n, status->leader)) {
+            reconnect(n);
+        }
         n->upstream->callbacks.closed(n->upstream->callbacks.ctx, number_of(n), status->message,
                                       status->leader);
     }
@@ -98,7 +138,7 @@ static const struct rpc_stream_callbacks stream_callbacks = {
 
 static void on_told(void *ctx, struct rpc_stream *s, struct cb_span bytes)
 {
-    const struct upstream_node *n = ctx;
+    struct upstream_node *n = ctx;
     const struct upstream *u = n->upstream;
     struct wire_leadership m;
     enum wire_error e = wire_leadership_decode(&m, bytes);
@@ -106,18 +146,32 @@ static void on_told(void *ctx, struct rpc_stream *s, struct cb_span bytes)
         return;
     }
     if (e == WIRE_OK) {
+        n->cluster = m.cluster;
+        (void)snprintf(n->leader, sizeof n->leader, "%s", m.leader);
+        n->tls_error[0] = '\0';
         u->callbacks.told(u->callbacks.ctx, number_of(n), &m);
     } else {
         rpc_stream_cancel(s); /* what it says makes no sense: it is asked anew */
     }
 }
 
+/* A proxy that has reached no node opens no session, so only its watches see the cause. */
+static void log_tls_failure(struct upstream_node *n, const char *message)
+{
+    if (rpc_is_tls_failure(message) && strcmp(message, n->tls_error) != 0) {
+        (void)snprintf(n->tls_error, sizeof n->tls_error, "%s", message);
+        cb_log(CB_LOG_WARN, "tls.refused", "port=grpc node=%s why=\"%s\"", n->address, message);
+    }
+}
+
 static void on_unwatched(void *ctx, struct rpc_stream *s, const struct rpc_status *status)
 {
-    (void)status;
     struct upstream_node *n = ctx;
     if (n->watch == s) {
         n->watch = NULL;
+        n->cluster = 0;
+        n->leader[0] = '\0';
+        log_tls_failure(n, status->message);
         n->upstream->callbacks.unwatched(n->upstream->callbacks.ctx, number_of(n));
     }
 }
@@ -161,6 +215,7 @@ void upstream_set_node(struct upstream *u, uint32_t node, const char *address)
     }
     const struct rpc_client_config config = {.target = address, .moves = on_moves, .ctx = n};
     n->client = rpc_client_create(u->rpc, &config);
+    (void)snprintf(n->address, sizeof n->address, "%s", address);
     u->n_open++;
 }
 
@@ -195,6 +250,13 @@ void upstream_send(struct upstream *u, uint32_t node, const struct wire_to_node 
     struct cb_buf bytes = CB_BUF_NULL;
     if (s == NULL || !rpc_stream_can_send(s)) {
         return; /* at its end: `closed` comes, and all is sent again elsewhere */
+    }
+    u->cluster = m->has_attach ? m->attach.cluster : u->cluster;
+    /* Checked here because a watch may never send again, while a session sends every second. */
+    for (uint32_t i = 0; i < u->n_nodes; i++) {
+        if (is_foreign(&u->nodes[i])) {
+            reconnect(&u->nodes[i]);
+        }
     }
     note_sent(&u->nodes[node], m->seq);
     wire_to_node_encode(m, &bytes);

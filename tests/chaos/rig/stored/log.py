@@ -16,8 +16,8 @@ from typing import NamedTuple
 from rig.stored.piece import Piece, u32, u64
 
 NAME = re.compile(r"open-\d+|\d{16}-\d{16}")
-MAGIC = b"coollog2"
-BLOCK, HEAD, BASE_HEAD, ENTRY_HEAD = 4096, 64, 24, 16
+MAGIC = b"coollog3"
+BLOCK, HEAD, BASE_HEAD, ENTRY_HEAD = 4096, 72, 24, 16
 TERM_VOTE, TERM_VOTE_SIZE = "term-vote", 40
 
 

@@ -84,21 +84,31 @@ static void the_role_decides_and_a_reload_changes_it(void **state)
     finish();
 }
 
-static void expect_refusal(struct tls *of_server, struct tls *of_client, const char *logged)
+static void
+expect_refusal(struct tls *of_server, struct tls *of_client, const char *logged, const char *cause)
 {
     begin(of_server, of_client);
-    assert_int_equal(call(FOR_PROXIES), RPC_UNAVAILABLE);
-    WAIT_FOR(&f, kit_log_has(logged));
+    struct outcome o = {0};
+    call_and_wait(&f, FOR_PROXIES, "", &o);
+    print_message("%s\n", o.message);
+    assert_int_equal(o.code, RPC_UNAVAILABLE);
+    assert_true(rpc_is_tls_failure(o.message));
+    assert_non_null(strstr(o.message, cause));
+    WAIT_FOR(&f, logged == NULL || kit_log_has(logged));
+    assert_false(kit_log_has("grpc.log"));
     finish();
 }
 
 static void the_wrong_peer_gets_no_call_through(void **state)
 {
     (void)state;
-    expect_refusal(kit_open(KIT_NODE, NULL), NULL, "does not speak TLS");
-    expect_refusal(kit_open(KIT_NODE, NULL), kit_open_foreign(KIT_NODE), "not signed by a CA");
-    expect_refusal(kit_open_foreign(KIT_NODE), kit_open(KIT_PROXY, NULL), "tls.refused");
-    expect_refusal(kit_open(KIT_PROXY, NULL), kit_open(KIT_PROXY, NULL), "tls.refused");
+    expect_refusal(kit_open(KIT_NODE, NULL), NULL, "does not speak TLS", "requires TLS");
+    expect_refusal(NULL, kit_open(KIT_PROXY, NULL), NULL, "does not use TLS");
+    expect_refusal(kit_open(KIT_NODE, NULL), kit_open_foreign(KIT_NODE), "not signed by a CA",
+                   "rejected this client's certificate");
+    expect_refusal(kit_open_foreign(KIT_NODE), kit_open(KIT_PROXY, NULL), "tls.refused",
+                   "not signed by a CA");
+    expect_refusal(kit_open(KIT_PROXY, NULL), kit_open(KIT_PROXY, NULL), "tls.refused", "usage");
 }
 
 static void a_client_knows_a_node_of_another_cluster(void **state)
@@ -107,7 +117,7 @@ static void a_client_knows_a_node_of_another_cluster(void **state)
     struct outcome o = {0};
     begin(kit_open("coolbeans://bank/node/n1", NULL), kit_open(KIT_PROXY, NULL));
     call_and_wait(&f, FOR_PROXIES, "", &o);
-    assert_non_null(strstr(o.message, "not that of a node of this cluster"));
+    assert_non_null(strstr(o.message, "another cluster"));
     finish();
 }
 
@@ -147,7 +157,7 @@ static void a_call_keeps_the_descriptor_of_its_ended_connection(void **state)
     WAIT_FOR(&f, o.count > 0);
     kit_reload(client, KIT_PROXY, "require");
     assert_int_equal(call(FOR_PROXIES), RPC_OK); /* by now the library has seen the end */
-    assert_int_equal(count_unix_sockets(), before + 1 + 2);
+    assert_int_equal(count_unix_sockets(), before + 1 + 2 + 2); /* and a pair at each end */
     rpc_call_reply(held, &CB_BUF_NULL);
     finish();
 }

@@ -133,6 +133,9 @@ static void resources_on_both_sides_of_their_bounds(void **state)
         {{.body_cache = 200 * CB_MIB}, ""},
         {{.certificate_expires_s = NOW_S + 30 * DAY_S}, ""},
         {{.certificate_expires_s = NOW_S + 30 * DAY_S - 1}, "n2 certificate_expires"},
+        {{.certificate_expires_s = NOW_S + DAY_S, .certificate_renew_by_s = NOW_S + 1}, ""},
+        {{.certificate_expires_s = NOW_S + 40 * DAY_S, .certificate_renew_by_s = NOW_S},
+         "n2 certificate_expires"},
         {{.certificate_expires_s = NOW_S}, "n2 certificate_expired"},
     };
     healthy(3);
@@ -148,6 +151,9 @@ static void faults_of_proxies(void **state)
     healthy(3);
     proxy = (struct wire_proxy){.address = "p:1", .host = "h"};
     expect("h/p:1 proxy_detached");
+    proxy.certificate_expires_s = NOW_S + DAY_S;
+    proxy.certificate_renew_by_s = NOW_S + 1;
+    expect("");
     proxy.n_stale = 1;
     proxy.is_draining = true;
     expect("p:1 proxy_stale_node, p:1 proxy_draining");

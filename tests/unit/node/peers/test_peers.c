@@ -30,6 +30,8 @@ static void on_question(void *data, struct wire_exchange_request *out)
 {
     (void)data;
     out->who.id = 1;
+    out->who.cluster = 5;
+    out->members[out->n_members++] = (struct wire_place){.id = 2, .name = "a", .grpc = "a:1"};
 }
 
 static void on_heard(void *data, const struct peer *peer)
@@ -139,9 +141,33 @@ static void nothing_comes_after_a_stop(void **state)
     assert_int_equal(n_heard + net.n_calls, 0);
 }
 
+static bool reconnects_after(uint64_t cluster, uint64_t id)
+{
+    struct wire_exchange_reply from = reply;
+    struct cb_buf bytes = CB_BUF_NULL;
+    bool reconnect = false;
+    from.who.cluster = cluster;
+    from.who.id = id;
+    wire_exchange_reply_encode(&from, &bytes);
+    fake_peers_net_end(
+        &net, "a:1", (struct peers_result){.bytes = cb_buf_span(&bytes), .reconnect = &reconnect});
+    cb_buf_fini(&bytes);
+    (void)next_round();
+    return reconnect;
+}
+
+static void the_wrong_node_causes_a_reconnect(void **state)
+{
+    (void)state;
+    assert_false(reconnects_after(5, 2));
+    assert_true(reconnects_after(5, 3));
+    assert_true(reconnects_after(6, 2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_wrong_node_causes_a_reconnect, setup, teardown),
         cmocka_unit_test_setup_teardown(a_hurry_is_for_one_round, setup, teardown),
         cmocka_unit_test_setup_teardown(the_last_answer_outlives_failures, setup, teardown),
         cmocka_unit_test_setup_teardown(the_first_release_is_asked_in_parts, setup, teardown),

@@ -1,0 +1,1 @@
+cb_system_test(stock_client e2e)
