@@ -10,15 +10,17 @@
 #include "common/sys/cb_listen.h"
 
 #define TICK_MS 1000
-#define BACKLOG 16 /* a few operators */
+#define BACKLOG 128
+/* Limits the connections that stay open. The remaining slots are kept free for probes. */
+#define KEPT_MAX (CB_HTTP_CONNECTIONS_MAX * 3 / 4)
 
 struct http {
     struct MHD_Daemon *daemon;
     uv_poll_t poll;
     uv_timer_t timer;
-    struct cb_list senders;
-    unsigned n_open;       /* handles not yet closed */
-    unsigned n_unanswered; /* requests that the owner holds */
+    struct cb_list senders; /* the least recently used first */
+    unsigned n_open;        /* handles not yet closed */
+    unsigned n_unanswered;  /* requests that the owner holds */
     http_request_fn handle;
     http_answer_fn answer; /* of http_open */
     void *data;
@@ -29,6 +31,7 @@ struct http {
 struct sender {
     struct cb_list link;
     int fd;
+    bool is_served; /* a complete request has arrived, and its reply is not yet sent */
 };
 
 struct http_request {
@@ -107,6 +110,17 @@ void http_respond(struct http_request *r, struct http_reply *reply)
     }
 }
 
+static void set_served(struct http *h, struct MHD_Connection *connection, bool is_served)
+{
+    struct sender *s =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+    s->is_served = is_served;
+    if (cb_list_is_linked(&s->link)) {
+        cb_list_remove(&s->link);
+        cb_list_push_back(&h->senders, &s->link);
+    }
+}
+
 /* Called for the headers, for each piece of a body, at the end, and again after a resume. */
 static enum MHD_Result on_request(void *data,
                                   struct MHD_Connection *connection,
@@ -132,6 +146,7 @@ static enum MHD_Result on_request(void *data,
         return MHD_YES;
     }
     if (r->status == 0) {
+        set_served(h, connection, true);
         h->n_unanswered++;
         h->handle(h->data, r);
     }
@@ -149,9 +164,8 @@ static void on_request_over(void *data,
                             enum MHD_RequestTerminationCode why)
 {
     struct http_request *r = *state;
-    (void)data;
-    (void)connection;
     (void)why;
+    set_served(data, connection, false);
     if (r != NULL && r->response != NULL) {
         MHD_destroy_response(r->response);
     }
@@ -189,7 +203,7 @@ static void on_connection(void *data,
     struct http *h = data;
     struct sender *s = *state;
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
-        s = *state = cb_malloc(sizeof(*s));
+        s = *state = cb_calloc(1, sizeof(*s));
         s->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
         cb_list_push_back(&h->senders, &s->link);
     } else {
@@ -213,6 +227,28 @@ static void point_out_ends(struct http *h)
     }
 }
 
+/* Closes the connections that have been idle longest. At its limit the library accepts nothing,
+ * and a liveness probe would time out. */
+static void evict_idle(struct http *h)
+{
+    unsigned count = 0;
+    CB_LIST_FOREACH(it, &h->senders)
+    {
+        count++;
+    }
+    CB_LIST_FOREACH_SAFE(it, tmp, &h->senders)
+    {
+        const struct sender *s = CB_CONTAINER(it, struct sender, link);
+        char byte;
+        if (count > KEPT_MAX && !s->is_served &&
+            recv(s->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0) {
+            (void)shutdown(s->fd, SHUT_RDWR); /* the library notices, and closes the socket */
+            cb_list_remove(it);
+            count--;
+        }
+    }
+}
+
 /* The library's descriptor does not show all that it has left to do: half-sent replies, idle
  * connections to close, a listener to take up again after the limit of connections. */
 static void run(struct http *h)
@@ -222,6 +258,7 @@ static void run(struct http *h)
         cb_die("the HTTP server failed: %s", strerror(errno));
     }
     point_out_ends(h);
+    evict_idle(h);
     run_after(h, MHD_get_timeout(h->daemon, &ms) == MHD_YES && ms < TICK_MS ? ms + 1 : TICK_MS);
 }
 
@@ -263,7 +300,7 @@ static struct MHD_Daemon *start_daemon(struct http *h, const char *address, stru
                          MHD_OPTION_LISTEN_SOCKET, l.fds[0], MHD_OPTION_CONNECTION_LIMIT,
                          (unsigned)CB_HTTP_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
                          (unsigned)CB_HTTP_TIMEOUT_S, MHD_OPTION_NOTIFY_COMPLETED, on_request_over,
-                         NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
+                         h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
     if (daemon == NULL) {
         cb_buf_printf(error, "cannot serve HTTP at %s: %s", address, strerror(errno));
         cb_listen_close(&l);

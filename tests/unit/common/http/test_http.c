@@ -186,6 +186,41 @@ static void half_a_request_does_not_keep_its_place(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+static void idle_connections_do_not_starve_a_probe(void **state)
+{
+    (void)state;
+    static const char request[] = "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n";
+    enum { COUNT = 3 * CB_HTTP_CONNECTIONS_MAX };
+    const size_t lengths[] = {0, 6, sizeof request - 1}; /* silent, incomplete, kept alive */
+    int fds[COUNT];
+    uv_loop_t loop;
+    uv_async_t alive;
+    char byte;
+    struct cb_buf error = CB_BUF_NULL;
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port)};
+    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_int_equal(uv_async_init(&loop, &alive, NULL), 0);
+    struct http *h = http_open(&loop, address, answer, NULL, &error);
+    uint64_t until_ms = uv_now(&loop) + (CB_HTTP_TIMEOUT_S - 2) * 1000;
+    for (size_t i = 0; i < COUNT; i++) {
+        fds[i] = socket(AF_INET, SOCK_STREAM, 0);
+        assert_int_equal(connect(fds[i], (struct sockaddr *)&to, sizeof(to)), 0);
+        assert_int_equal(send(fds[i], request, lengths[i % 3], 0), lengths[i % 3]);
+        while (i % 3 == 2 && recv(fds[i], &byte, 1, MSG_DONTWAIT) != 1) {
+            (void)uv_run(&loop, UV_RUN_ONCE);
+            assert_true(uv_now(&loop) < until_ms);
+        }
+    }
+    for (size_t i = 0; i < COUNT; i++) {
+        assert_int_equal(close(fds[i]), 0);
+    }
+    uv_close((uv_handle_t *)&alive, NULL);
+    http_close(h);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 static void two_colons_are_ipv4_too(void **state)
 {
     (void)state;
@@ -223,6 +258,7 @@ int main(void)
         cmocka_unit_test(refuses_other_methods),
         cmocka_unit_test(survives_garbage),
         cmocka_unit_test(half_a_request_does_not_keep_its_place),
+        cmocka_unit_test(idle_connections_do_not_starve_a_probe),
         cmocka_unit_test(two_colons_are_ipv4_too),
         cmocka_unit_test(a_busy_port_is_an_error),
         cmocka_unit_test(an_answer_may_come_later),
