@@ -92,6 +92,10 @@ static bool split_off_cas(struct material *m, const char *path, struct cb_buf *e
             CB_ASSERT(sk_X509_push(m->cas, sk_X509_delete(m->chain, i)) > 0);
         }
     }
+    int last = sk_X509_num(m->chain) - 1;
+    if (sk_X509_num(m->cas) == 0 && last > 0) { /* no root: the file ends with an issuing CA */
+        CB_ASSERT(sk_X509_push(m->cas, X509_dup(sk_X509_value(m->chain, last))) > 0);
+    }
     if (sk_X509_num(m->cas) <= 0) {
         cb_buf_printf(error, "%s holds no CA's certificate: append it, or give --tls-ca", path);
         return false;

@@ -6,6 +6,8 @@ static const struct {
     enum tls_role least;
 } rules[] = {
     {"/grpc.health.v1.Health/", TLS_ROLE_PROXY},
+    {"/grpc.reflection.v1.ServerReflection/", TLS_ROLE_PROXY},
+    {"/grpc.reflection.v1alpha.ServerReflection/", TLS_ROLE_PROXY},
     {"/coolbeans.v1.Queue/", TLS_ROLE_PROXY},
     {"/coolbeans.v1.Jobs/", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Cluster/Status", TLS_ROLE_OPERATOR},

@@ -15,6 +15,7 @@ struct tls_stream {
     enum tls_role role;
     char peer[TLS_URI_MAX];
     const char *error;
+    char expired[128]; /* storage for an `error` with a date */
 };
 
 /* --- OpenSSL reads from `input` and writes to `output` --- */
@@ -92,6 +93,19 @@ static const char *judge(struct tls_stream *s, const X509 *cert)
     return id.role < s->least ? "the certificate's role is not admitted here" : NULL;
 }
 
+static const char *explain(struct tls_stream *s, const X509_STORE_CTX *check)
+{
+    struct tm at;
+    int error = X509_STORE_CTX_get_error(check);
+    if (error != X509_V_ERR_CERT_HAS_EXPIRED ||
+        ASN1_TIME_to_tm(X509_get0_notAfter(X509_STORE_CTX_get_current_cert(check)), &at) != 1) {
+        return tls_x509_explain(error);
+    }
+    (void)strftime(s->expired, sizeof s->expired,
+                   "the certificate has expired (%F %T UTC): see 'coolbeans cluster renew'", &at);
+    return s->expired;
+}
+
 /* Called for each certificate of the chain, with OpenSSL's own verdict. */
 static int on_verify(int is_sound, X509_STORE_CTX *check)
 {
@@ -99,7 +113,7 @@ static int on_verify(int is_sound, X509_STORE_CTX *check)
     struct tls_stream *s = SSL_get_app_data(ssl);
     s->error = judge(s, X509_STORE_CTX_get0_cert(check));
     if (!is_sound) {
-        s->error = tls_x509_explain(X509_STORE_CTX_get_error(check));
+        s->error = explain(s, check);
     } else if (s->error != NULL) {
         X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REJECTED);
     }
