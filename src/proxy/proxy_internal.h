@@ -18,6 +18,7 @@
 /* See proxy_leave.c. */
 enum proxy_phase {
     PROXY_SERVING,
+    PROXY_FINISHING,
     PROXY_DRAINING,
     PROXY_QUIESCING,
     PROXY_CLOSING,

@@ -1,8 +1,10 @@
 /* What becomes of the clients when this process ends, and how the next one takes them over.
  *
  *     a stop:     draining (all clients)  ->  closing
- *     a restart:  draining (those with TLS, whose state cannot leave the process)  ->  quiescing
+ *     a restart:  finishing  ->  draining (TLS clients)  ->  quiescing
  *
+ * TLS state cannot leave the process. While TLS workers finish their jobs, TLS producers are still
+ * accepted and served. They wait only during the short drain that follows.
  * A restart that cannot hand its clients over closes them as a stop does. */
 #include <inttypes.h>
 #include <signal.h>
@@ -14,6 +16,8 @@
 #include "proxy/engine/engine_handover.h"
 #include "proxy/proxy_internal.h"
 
+/* Limits the wait for TLS commands in flight, during which no TLS client is accepted. */
+#define TLS_DRAIN_TIMEOUT_NS (2 * CB_NS_PER_S)
 /* For the answers to the last commands: enough for several elections. */
 #define QUIESCE_PATIENCE_NS (10 * CB_NS_PER_S)
 /* How long the end waits for the cluster to learn that the clients are gone; it learns it anyway
@@ -68,8 +72,13 @@ void proxy_leave(struct proxy *p, int signal)
     if (!restarts) {
         proxy_unstore_listeners(p);
     }
-    enter(p, PROXY_DRAINING, timeout_ns);
-    server_drain(p->server, p->hands_over ? SERVER_DRAIN_TLS : SERVER_DRAIN_ALL);
+    if (p->hands_over) {
+        enter(p, PROXY_FINISHING, timeout_ns);
+        server_retire_tls_workers(p->server);
+    } else {
+        enter(p, PROXY_DRAINING, timeout_ns);
+        server_drain(p->server, SERVER_DRAIN_ALL);
+    }
 }
 
 static void end_draining(struct proxy *p)
@@ -121,7 +130,10 @@ bool proxy_leave_step(struct proxy *p)
 {
     enum proxy_phase was = p->phase;
     bool is_late = was != PROXY_SERVING && proxy_now(p) >= p->phase_ends_ns;
-    if (was == PROXY_DRAINING && (is_late || server_count_draining(p->server) == 0)) {
+    if (was == PROXY_FINISHING && (is_late || !server_has_tls_jobs(p->server))) {
+        enter(p, PROXY_DRAINING, TLS_DRAIN_TIMEOUT_NS);
+        server_drain(p->server, SERVER_DRAIN_TLS);
+    } else if (was == PROXY_DRAINING && (is_late || server_count_draining(p->server) == 0)) {
         end_draining(p);
     } else if (was == PROXY_QUIESCING && engine_is_quiescent(p->engine)) {
         hand_over(p);

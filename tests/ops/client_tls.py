@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """TLS on the proxy's beanstalkd port: with and without client certificates, through reloads and restarts."""
 
+import http.client
 import random
 import signal
 import ssl
@@ -13,11 +14,12 @@ from lib.beanstalk import Client, Closed
 from lib.testing import check, equal, until
 
 
-def certificate(folder, name):
-    """The files of one that is its own CA, and of its key."""
+def certificate(folder, name, issuer=None):
+    """The files of a certificate, self-signed unless it has an issuer, and of its key."""
     cert, key = folder / f"{name}.crt", folder / f"{name}.key"
+    signer = ["-CA", issuer[0], "-CAkey", issuer[1]] if issuer else []
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", f"/CN={name}",
-                    "-addext", "subjectAltName=DNS:queue", "-out", cert, "-keyout", key], check=True, capture_output=True)
+                    "-addext", "subjectAltName=DNS:queue", "-out", cert, "-keyout", key, *signer], check=True, capture_output=True)
     return cert, key
 
 
@@ -67,6 +69,37 @@ def only_with_a_certificate(options):
         proxy.end(signal.SIGTERM)
 
 
+def an_issuing_ca_without_its_root(options):
+    with services(options) as (_, proxy):
+        root = certificate(proxy.dir, "root")
+        ours, sibling = (certificate(proxy.dir, name, root) for name in ("ours", "sibling"))
+        known, unknown = certificate(proxy.dir, "known", ours), certificate(proxy.dir, "unknown", sibling)
+        unknown[0].write_text("".join(files[0].read_text() for files in (unknown, sibling, root)))
+        add_tls(proxy, client_tls_ca=ours[0])
+        connect(proxy, known).put(b"accepted")
+        check(is_closed(connect(proxy, unknown)), "a client of a sibling CA is accepted")
+        check("not signed by a CA" in proxy.log.read_text(), "the log lacks the reason")
+
+
+def an_expiry_and_a_renewal_without_a_signal(options):
+    with services(options) as (_, proxy):
+        def readiness():
+            connection = http.client.HTTPConnection(address, timeout=PATIENCE_S)
+            connection.request("GET", "/readyz")
+            return connection.getresponse().read().decode()
+
+        address, (ca, key) = free_address(), certificate(proxy.dir, "ca")
+        subprocess.run(["openssl", "x509", "-in", ca, "-key", key, "-days", "0", "-out", proxy.dir / "expired"], check=True)
+        link = proxy.dir / "link"
+        link.symlink_to("expired")
+        add_tls(proxy, client_tls_ca=link, http=address)
+        until("the expiry is reported", PATIENCE_S, lambda: "expired" in readiness())
+        link.unlink()
+        link.symlink_to(ca.name)
+        until("the proxy is ready", PATIENCE_S, lambda: readiness() == "ok\n")
+        connect(proxy, (ca, key)).put(b"accepted")
+
+
 def a_new_certificate(options):
     with services(options) as (_, proxy):
         add_tls(proxy)
@@ -87,15 +120,25 @@ def a_restart_drains(options):
         plain, idle, worker = Client(proxy.address), connect(proxy), connect(proxy)
         job = idle.put(b"job")
         worker.reserve()
+        waiter = connect(proxy)
+        waiter.send(b"reserve\r\n")
+        until("the worker waits", PATIENCE_S, lambda: plain.stats()["current-waiting"] == 1)
         proxy.tell(signal.SIGUSR2, "proxy.stops")
-        check(is_closed(idle), "an idle client stays")
-        newcomer = Client(proxy.tls_address)
+        check(is_closed(waiter), "a waiting worker stays")
+        waiter = connect(proxy)
+        waiter.send(b"reserve\r\n")
+        idle.put(b"from a connected producer")
+        connect(proxy).put(b"from a new producer")
         plain.use("meanwhile")
         worker.delete(job)
         proxy.wait()
+        check(is_closed(idle), "an idle client stays")
+        check(is_closed(waiter), "a worker got a job during the restart")
+        newcomer = Client(proxy.tls_address)
         proxy.start()
         plain.ask("list-tube-used", "USING meanwhile")
         connect(proxy, client=newcomer).put(b"was not refused")
 
 
-testing.main([jobs_go_through, only_with_a_certificate, a_new_certificate, a_restart_drains], testing.parse(testing.parser(__doc__)))
+testing.main([jobs_go_through, only_with_a_certificate, an_issuing_ca_without_its_root, an_expiry_and_a_renewal_without_a_signal,
+              a_new_certificate, a_restart_drains], testing.parse(testing.parser(__doc__)))

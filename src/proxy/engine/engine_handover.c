@@ -30,10 +30,31 @@ void engine_client_lets_go(struct engine_client *c, uint64_t job)
 
 bool engine_client_is_idle(const struct engine_client *c)
 {
-    bool holds = c->n_jobs > 0 || c->may_hold_more;
+    return !engine_client_has_job(c) && engine_client_is_between_commands(c);
+}
+
+bool engine_client_is_between_commands(const struct engine_client *c)
+{
     bool awaits = c->n_slots > 0 || c->held != NULL || c->out_pending > 0;
     bool speaks = cb_buf_len(&c->in) > 0 || c->parser.state != BS_AT_LINE || c->parser.line_len > 0;
-    return !holds && !awaits && !speaks;
+    return !awaits && !speaks;
+}
+
+bool engine_client_has_job(const struct engine_client *c)
+{
+    return c->n_jobs > 0 || c->may_hold_more;
+}
+
+bool engine_client_only_waits(const struct engine_client *c)
+{
+    return c->waits && c->n_slots == 1 && c->out_pending == 0 && !engine_client_has_job(c);
+}
+
+bool engine_client_would_reserve(const struct engine_client *c, struct cb_span input)
+{
+    struct cb_span name = bs_word_name(BS_OP_RESERVE);
+    return engine_client_is_idle(c) && input.len >= name.len &&
+           memcmp(input.ptr, name.ptr, name.len) == 0;
 }
 
 /* ---- quiescing ---- */

@@ -17,6 +17,14 @@
 
 /* It holds no job, awaits no answer and is not in the middle of a command. */
 bool engine_client_is_idle(const struct engine_client *c);
+/* Returns the same, but ignores reserved jobs. */
+bool engine_client_is_between_commands(const struct engine_client *c);
+/* Returns whether the client may have a job reserved. */
+bool engine_client_has_job(const struct engine_client *c);
+/* Returns whether the client has no job, and a reserve is its only unanswered command. */
+bool engine_client_only_waits(const struct engine_client *c);
+/* Returns whether the client is idle and `input`, its next bytes, starts a reserve of any kind. */
+bool engine_client_would_reserve(const struct engine_client *c, struct cb_span input);
 
 /* Takes no more commands; what clients send from now on is kept for the next process. */
 void engine_quiesce(struct engine *e, uint64_t now_ns);

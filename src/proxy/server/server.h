@@ -72,6 +72,12 @@ void server_destroy(struct server *s, void (*cb)(void *ctx), void *ctx);
 
 struct server_counters server_counters(const struct server *s);
 
+/* Lets TLS workers finish their jobs and keeps them from starting others. All other commands are
+ * still served, also on new connections. */
+void server_retire_tls_workers(struct server *s);
+/* Returns whether a TLS client has a job reserved. */
+bool server_has_tls_jobs(const struct server *s);
+
 enum server_drain {
     SERVER_DRAIN_NONE,
     SERVER_DRAIN_TLS,

@@ -7,10 +7,47 @@ static bool drains(const struct server *s, bool has_tls)
     return s->drain == SERVER_DRAIN_ALL || (s->drain == SERVER_DRAIN_TLS && has_tls);
 }
 
+static bool is_waiting_tls_worker(const struct server_conn *c)
+{
+    return c->tls != NULL && c->client != NULL && engine_client_only_waits(c->client);
+}
+
+/* At a restart, workers had their time before the drain, so a job no longer delays it. */
+static bool is_drained(const struct server_conn *c)
+{
+    return c->server->drain == SERVER_DRAIN_TLS
+               ? engine_client_is_between_commands(c->client) || engine_client_only_waits(c->client)
+               : engine_client_is_idle(c->client);
+}
+
 bool server_conn_is_done(const struct server_conn *c)
 {
-    return c->close_flushed || (drains(c->server, c->tls != NULL) && c->client != NULL &&
-                                engine_client_is_idle(c->client));
+    return c->close_flushed ||
+           (drains(c->server, c->tls != NULL) && c->client != NULL && is_drained(c));
+}
+
+void server_retire_tls_workers(struct server *s)
+{
+    s->retires_tls_workers = true;
+    CB_LIST_FOREACH(it, &s->conns)
+    {
+        struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        if (is_waiting_tls_worker(c)) {
+            server_client_close(NULL, c, true);
+        }
+    }
+}
+
+bool server_has_tls_jobs(const struct server *s)
+{
+    CB_LIST_FOREACH(it, &s->conns)
+    {
+        const struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        if (c->tls != NULL && c->client != NULL && engine_client_has_job(c->client)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void server_drain(struct server *s, enum server_drain whom)

@@ -41,6 +41,7 @@ struct server_conn {
     uint64_t handshake_by_ns;
     size_t encrypted_len; /* of the answers that are in the output of `tls` */
     bool tls_ended;
+    bool is_retired; /* its reserve, and any later input, stays unanswered until it is closed */
 };
 
 struct server {
@@ -52,6 +53,7 @@ struct server {
     uint32_t clients_max;
     uint32_t n_conns; /* those with an open handle */
     uint32_t n_tls_conns;
+    bool retires_tls_workers;
     enum server_drain drain;
     struct cb_list handshakes; /* the oldest first */
     struct cb_list listeners;
