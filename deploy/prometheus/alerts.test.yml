@@ -50,6 +50,7 @@ tests:
   - name: disks, jobs and laggards
     interval: 30s
     input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x200' }
       - { series: 'coolbeans_disk_free_bytes{job="c",instance="n1"}', values: '300x200' }
       - { series: 'coolbeans_disk_reserve_bytes{job="c",instance="n1"}', values: '256x200' }
       - { series: 'coolbeans_puts_refused{job="c",instance="n1"}', values: '1x200' }
@@ -103,3 +104,90 @@ tests:
         eval_time: 40m
         exp_samples:
           - { labels: '{alertname="CoolbeansNoLeader"}', value: 1 }
+          - { labels: '{alertname="CoolbeansNodeDown"}', value: 1 }
+  - name: a new backlog alerts once, after half an hour
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
+      - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="ready"}', values: '500x60' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="mail"}', values: '0x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n2",tube="mail",state="ready"}', values: '500x60' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n2",tube="mail"}', values: '0x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 29m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansTubeNeverEmpty"}', value: 1 }
+  - name: a follower's stale jobs are ignored
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
+      - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n2",tube="mail"}', values: '9000x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n2",tube="mail",state="buried"}', values: '1x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: []
+  - name: an election does not resolve the alert for a member
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_member_counts{job="c",instance="n1",member="n3"}', values: '0x9 stale' }
+      - { series: 'coolbeans_member_counts{job="c",instance="n2",member="n3"}', values: '_x11 0x9' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansMemberDoesNotCount"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 13m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansMemberDoesNotCount"}', value: 1 }
+  - name: buried jobs in a small tube
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
+      - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
+      - { series: 'coolbeans_other_tubes_jobs{job="c",instance="n1",state="buried"}', values: '1x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansJobsBuried"}', value: 1 }
+  - name: blocked puts and an unhealthy node are separate alerts
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_puts_refused{job="c",instance="n1"}', values: '0x30' }
+      - { series: 'coolbeans_puts_blocked{job="c",instance="n1"}', values: '1x9 0x20' }
+      - { series: 'coolbeans_ready{job="c",instance="n1"}', values: '1x9 0x20' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansPutsRefused"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansNodeNotReady"}', value: 1 }
+  - name: a certificate with a lifetime of one hour
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_certificate_expiry_timestamp_seconds{job="c",instance="n1"}', values: '3600x70' }
+      - { series: 'coolbeans_certificate_renewal_timestamp_seconds{job="c",instance="n1"}', values: '2700x70' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 44m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 46m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansCertificateExpires"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 61m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansCertificateExpires"}', value: 1 }
+          - { labels: '{alertname="CoolbeansCertificateExpired"}', value: 1 }

@@ -1,23 +1,50 @@
-# Alerts for a coolbeans cluster; scrape /metrics of every node and proxy (--http), with one job for each cluster. Jobs are
-# the same on all nodes, so these take the greatest value of a cluster. alerts.test.yml shows each of them fire.
+# Alerts for a coolbeans cluster. Scrape /metrics of every node and proxy (--http), with one job for each cluster.
+# alerts.test.yml tests each alert.
 groups:
   - name: coolbeans
+    interval: 30s
     rules:
+      # Remembers which scrape jobs are clusters while all nodes are down, until the job is removed from Prometheus.
+      - record: job:coolbeans:known
+        expr: group by (job) (coolbeans_serving or last_over_time(job:coolbeans:known[1d])) and on (job) up
+      # The leader's view, without its instance label: a follower may be stale. Alerts read these series with
+      # last_over_time, so that an election does not resolve them. The tubes beyond the 100 largest have no tube label.
+      - record: member:coolbeans:healthy
+        expr: min by (job, member) (coolbeans_member_counts)
+      - record: tube:coolbeans:buried_jobs
+        expr: >-
+          max by (job, tube) ((coolbeans_tube_jobs{state="buried"} or coolbeans_other_tubes_jobs{state="buried"})
+          and on (job, instance) coolbeans_serving == 1)
+      - record: tube:coolbeans:ready_jobs
+        expr: >-
+          max by (job, tube) (coolbeans_tube_jobs{state="ready"} and on (job, instance, tube) coolbeans_tube_waiting == 0
+          and on (job, instance) coolbeans_serving == 1)
+      - record: tube:coolbeans:job_age_seconds
+        expr: >-
+          max by (job, tube) ((coolbeans_tube_oldest_ready_job_age_seconds or coolbeans_other_tubes_oldest_ready_job_age_seconds)
+          and on (job, instance) coolbeans_serving == 1)
+
       - alert: CoolbeansNoLeader
-        # It looks back, so that it also fires when no node is left to be scraped.
-        expr: group by (job) (last_over_time(coolbeans_serving[1d]) and on (job) up) unless on (job) coolbeans_serving == 1
+        expr: job:coolbeans:known unless on (job) coolbeans_serving == 1
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }}: no node serves, clients wait"
           description: "Run 'coolbeans status' on a host of the cluster: more than half of the members must be up and reach each other."
       - alert: CoolbeansNodeDown
-        expr: up == 0 and on (job) group by (job) (coolbeans_node_info)
+        expr: up == 0 and on (job) job:coolbeans:known
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "The others go on. 'coolbeans status' says what the cluster still survives."
+          description: "Run 'coolbeans status' to see the remaining fault tolerance."
+      - alert: CoolbeansNodeNotReady
+        expr: coolbeans_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is running but unhealthy"
+          description: "Its /readyz and 'coolbeans status' show the cause."
       - alert: CoolbeansNoFailureLeft
         expr: max by (job) (coolbeans_failures_survived) == 0 and count by (job) (coolbeans_member_counts) > 2
         for: 1m
@@ -26,7 +53,7 @@ groups:
           summary: "{{ $labels.job }} survives no further failure"
           description: "Stop no other host. 'coolbeans status' names the member that does not count, and why."
       - alert: CoolbeansMemberDoesNotCount
-        expr: coolbeans_member_counts == 0
+        expr: last_over_time(member:coolbeans:healthy[2m]) == 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -40,11 +67,12 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left"
           description: "With less than --reserve-space on too many members puts are answered OUT_OF_MEMORY."
       - alert: CoolbeansPutsRefused
-        expr: max by (job) (coolbeans_puts_refused) == 1
+        # Nodes of 0.2.0 export only the second metric.
+        expr: max by (job) (coolbeans_puts_blocked or coolbeans_puts_refused) == 1
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }} takes no more jobs: too little room on the disks"
-          description: "Make room on the nodes, or let workers delete jobs."
+          summary: "{{ $labels.job }} refuses or holds back puts"
+          description: "'coolbeans status' shows the cause: disk space, memory, a limit or a stall."
       - alert: CoolbeansLag
         expr: max by (job) (coolbeans_commit_index) - on (job) group_right () coolbeans_applied_index > 10000
         for: 2m
@@ -53,22 +81,21 @@ groups:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
           description: "Its disk or its network is too slow, or it has just come back."
       - alert: CoolbeansJobsBuried
-        expr: max by (job, tube) (coolbeans_tube_jobs{state="buried"}) > 0
+        expr: last_over_time(tube:coolbeans:buried_jobs[2m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} buried jobs in the tube {{ $labels.tube }}"
-          description: "Workers gave up on them. Mend the cause, then 'kick' them."
+          summary: "{{ $value }} buried jobs in {{ or $labels.tube `the smaller tubes` }}"
+          description: "Workers gave up on them. Fix the cause, then 'kick' them."
       - alert: CoolbeansTubeNeverEmpty
-        expr: min_over_time(coolbeans_tube_jobs{state="ready"}[30m]) > 100 and on (instance, tube) coolbeans_tube_waiting == 0
-        for: 5m
+        expr: last_over_time(tube:coolbeans:ready_jobs[2m]) > 100
+        for: 30m
         labels: { severity: warning }
         annotations:
           summary: "The tube {{ $labels.tube }} has had more than 100 ready jobs for half an hour"
           description: "There are too few workers for it, or none."
       - alert: CoolbeansJobTooOld
-        expr: >-
-          max by (job, tube) (coolbeans_tube_oldest_ready_job_age_seconds or coolbeans_other_tubes_oldest_ready_job_age_seconds) > 900
+        expr: last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -95,11 +122,20 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
           description: "Give it more, or lower body-cache and max-jobs."
       - alert: CoolbeansCertificateExpires
-        expr: coolbeans_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        # Daemons of 0.2.0 export no renewal time, and get 30 days.
+        expr: >-
+          coolbeans_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+          unless coolbeans_certificate_renewal_timestamp_seconds > time()
         labels: { severity: warning }
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Run 'coolbeans cluster renew', and install the new bundle there."
+      - alert: CoolbeansCertificateExpired
+        expr: coolbeans_certificate_expiry_timestamp_seconds <= time()
+        labels: { severity: critical }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} has expired, new connections fail"
+          description: "Replace the certificate files. If that was done, look for config.refused in the log."
       - alert: CoolbeansProxyCutOff
         expr: coolbeans_proxy_attached == 0 and on (job) coolbeans_serving == 1
         for: 1m
@@ -112,4 +148,4 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} answers puts with OUT_OF_MEMORY"
-          description: "The cluster has reached max-jobs or max-bytes, or its disks are full."
+          description: "The cluster has reached max-jobs or max-bytes, or its disks or memory are full."

@@ -19,7 +19,7 @@ DAEMONS = ["n1", "n2", "n3", "p1"]
 
 def start_prometheus(c):
     """With the rules as they are shipped, but without their patience, which alerts.test.yml tests."""
-    rules = re.sub(r"(?m)^ +for: .*\n", "", RULES.read_text()).replace("> 900", "> 1")
+    rules = re.sub(r"(?m)^ +(for|interval): .*\n", "", RULES.read_text()).replace("> 900", "> 1").replace("[2m]", "[1s]")
     (c.dir / "rules.yml").write_text(rules)
     (c.dir / "prometheus.yml").write_text(json.dumps({
         "global": {"scrape_interval": "500ms", "evaluation_interval": "250ms"},
@@ -77,7 +77,7 @@ def check_names(c):
     """A rule with a wrong name would be silent for ever. This cluster has no certificates."""
     told = {series.partition("{")[0] for name in DAEMONS for series in c.samples(name)}
     unknown = set(re.findall(r"coolbeans_\w+", RULES.read_text())) - told
-    equal(unknown, {"coolbeans_certificate_expiry_timestamp_seconds"}, "names in the rules that nobody tells")
+    equal(unknown, {f"coolbeans_certificate_{kind}_timestamp_seconds" for kind in ("expiry", "renewal")}, "names in the rules that nobody tells")
 
 
 def check_dashboard(c, client):
@@ -113,14 +113,14 @@ def prometheus_follows_a_cluster(options):
         for name in ("n1", "p1"):
             expect_probes(c, name, livez=200, readyz=503, healthz=503)
         c.kill("n1")
-        expect_alerts(c, "NoLeader")
+        expect_alerts(c, "NoLeader", "NodeDown")
         c.stop("p1")
 
 
 def each_rule_fires(_):
     tests = RULES.with_name("alerts.test.yml")
     promtool("check", "rules", RULES)
-    promtool("test", "rules", tests)
+    promtool("test", "rules", tests, RULES.with_name("outage.test.yml"))
     for name in re.findall(r"alert: (\w+)", RULES.read_text()):
         check(name in tests.read_text(), f"{name} has no test")
 

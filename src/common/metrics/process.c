@@ -13,6 +13,8 @@
 #include "common/base/cb_limits.h"
 #include "common/metrics/metrics.h"
 
+#define CGROUP_V1 "/sys/fs/cgroup/memory"
+#define CGROUP_V2 "/sys/fs/cgroup"
 #define DESCRIPTORS "/proc/self/fd"
 
 /* The first `n` numbers of a file. Those that it does not have stay as they are. */
@@ -42,33 +44,64 @@ static struct resident resident_bytes(void)
     return (struct resident){.all = pages[1] * size, .of_files = pages[2] * size};
 }
 
-/* A group is bound by all groups above it too. Cuts `group` down to nothing. */
-static void lower_limit(uint64_t *limit, const char *mount, char *group, const char *file)
+/* Lowers `*limit` to the number that follows `key` at the start of a line of the file. */
+static void read_limit(uint64_t *limit, const char *directory, const char *file, const char *key)
 {
-    for (char *end = group + strcspn(group, "\n"); end != NULL; end = strrchr(group, '/')) {
-        char path[2 * PATH_MAX];
-        uint64_t own = UINT64_MAX;
-        *end = '\0';
-        (void)snprintf(path, sizeof(path), "%s%s/%s", mount, group, file); /* it fits */
-        read_numbers(path, &own, 1);
-        *limit = own < *limit ? own : *limit;
+    char text[3 * PATH_MAX];
+    (void)snprintf(text, sizeof(text), "%s/%s", directory, file); /* it fits */
+    FILE *f = fopen(text, "re");
+    if (f == NULL) {
+        return;
+    }
+    while (fgets(text, sizeof(text), f) != NULL) {
+        uint64_t own;
+        if (strncmp(text, key, strlen(key)) == 0 &&
+            sscanf(text + strlen(key), "%" SCNu64, &own) == 1 && own < *limit) {
+            *limit = own;
+        }
+    }
+    (void)fclose(f); /* opened for reading */
+}
+
+/* Lowers `*limit` to the limits of `group` and its ancestors. */
+static void lower_limit(uint64_t *limit, const char *root, const char *mount, const char *group)
+{
+    char path[2 * PATH_MAX];
+    /* A container may see the host's path of its group, while only a subtree is mounted. */
+    for (;; group += 1 + strcspn(group + 1, "/")) {
+        (void)snprintf(path, sizeof(path), "%s%s%s", root, mount, group); /* it fits */
+        if (group[0] == '\0' || access(path, F_OK) == 0) {
+            break;
+        }
+    }
+    /* In cgroup v1 this includes ancestors that are not mounted. */
+    if (strcmp(mount, CGROUP_V1) == 0) {
+        read_limit(limit, path, "memory.stat", "hierarchical_memory_limit ");
+    }
+    for (; strlen(path) >= strlen(root) + strlen(mount); *strrchr(path, '/') = '\0') {
+        read_limit(limit, path, "memory.limit_in_bytes", "");
+        read_limit(limit, path, "memory.max", "");
+        read_limit(limit, path, "memory.high", ""); /* above it the kernel stalls the process */
     }
 }
 
-static uint64_t memory_limit(void)
+uint64_t process_memory_limit(const char *root)
 {
     uint64_t limit = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     char line[PATH_MAX];
-    FILE *f = fopen("/proc/self/cgroup", "re");
+    (void)snprintf(line, sizeof(line), "%s/proc/self/cgroup", root); /* it fits */
+    FILE *f = fopen(line, "re");
     if (f == NULL) {
         return limit;
     }
     while (fgets(line, sizeof(line), f) != NULL) {
-        if (strncmp(line, "0::/", 4) == 0) {
-            lower_limit(&limit, "/sys/fs/cgroup", strchr(line, '/'), "memory.max");
-        } else if (strstr(line, ":memory:/") != NULL) {
-            lower_limit(&limit, "/sys/fs/cgroup/memory", strchr(line, '/'),
-                        "memory.limit_in_bytes");
+        line[strcspn(line, "\n")] = '\0';
+        const char *group = strchr(line, '/');
+        const char *controller = strstr(line, "memory");
+        if (group != NULL && strncmp(line, "0::", 3) == 0) {
+            lower_limit(&limit, root, CGROUP_V2, group);
+        } else if (group != NULL && controller != NULL && controller < group) {
+            lower_limit(&limit, root, CGROUP_V1, group);
         }
     }
     (void)fclose(f); /* opened for reading */
@@ -78,7 +111,7 @@ static uint64_t memory_limit(void)
 struct process_use process_memory(void)
 {
     struct resident r = resident_bytes();
-    return (struct process_use){.used = r.all - r.of_files, .limit = memory_limit()};
+    return (struct process_use){.used = r.all - r.of_files, .limit = process_memory_limit("")};
 }
 
 /* From Linux 6.2 on the folder's size is their number, which saves a proxy a long walk. */
@@ -107,7 +140,9 @@ struct process_use process_descriptors(void)
     return (struct process_use){.used = count_descriptors(), .limit = limit.rlim_cur};
 }
 
-void process_write_metrics(struct cb_buf *out, uint64_t certificate_expires_s)
+void process_write_metrics(struct cb_buf *out,
+                           uint64_t certificate_expires_s,
+                           uint64_t certificate_renew_by_s)
 {
     struct timespec cpu;
     struct process_use descriptors = process_descriptors();
@@ -128,5 +163,8 @@ void process_write_metrics(struct cb_buf *out, uint64_t certificate_expires_s)
         metrics_gauge_of(out, "coolbeans_certificate_expiry_timestamp_seconds",
                          "When the certificate, or that of its CA, expires.",
                          certificate_expires_s);
+        metrics_gauge_of(out, "coolbeans_certificate_renewal_timestamp_seconds",
+                         "When the renewal of that certificate is overdue.",
+                         certificate_renew_by_s);
     }
 }

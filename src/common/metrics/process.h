@@ -19,9 +19,13 @@ struct process_use {
 /* Bytes that the kernel cannot take back, so without mapped files, against the lowest limit of the
  * host and the process's control groups. */
 struct process_use process_memory(void);
+/* Returns that limit. /proc and /sys are read below `root`, which is "" except in tests. */
+uint64_t process_memory_limit(const char *root);
 struct process_use process_descriptors(void);
 
-/* What both daemons tell alike. `certificate_expires_s` is Unix time, or 0 without TLS. */
-void process_write_metrics(struct cb_buf *out, uint64_t certificate_expires_s);
+/* Writes the metrics that both daemons have. The times are Unix time, or 0 without TLS. */
+void process_write_metrics(struct cb_buf *out,
+                           uint64_t certificate_expires_s,
+                           uint64_t certificate_renew_by_s);
 
 #endif

@@ -11,6 +11,10 @@ static void write_info(const struct wire_status *s, struct cb_buf *out)
     metrics_sample(out, "coolbeans_node_info", labels, 3, 1);
     metrics_gauge_of(out, "coolbeans_serving", "1: this node leads and answers proxies.",
                      s->serving);
+    metrics_gauge_of(out, "coolbeans_ready", "Whether this node is healthy, as /readyz reports it.",
+                     s->trouble.len == 0);
+    metrics_gauge_of(out, "coolbeans_puts_blocked",
+                     "Whether this node leads and refuses or holds back puts.", s->problem.len > 0);
 }
 
 static void write_log(const struct wire_status *s, struct cb_buf *out)
@@ -62,11 +66,42 @@ static void write_counters(const struct wire_status *s, struct cb_buf *out)
     }
 }
 
+/* Status counters that are also metrics of their own. */
+static const struct {
+    const char *counter, *name, *help;
+    void (*write)(struct cb_buf *out, const char *name, const char *help, uint64_t value);
+} exported[] = {
+    {"store_file_bytes", "coolbeans_store_file_bytes", "Size of the database file.",
+     metrics_gauge_of},
+    {"store_live_bytes", "coolbeans_store_live_bytes", "Part of the database file that is in use.",
+     metrics_gauge_of},
+    {"log_file_bytes", "coolbeans_log_file_bytes", "Size of the Raft log on disk.",
+     metrics_gauge_of},
+    {"compactions", "coolbeans_compactions_total", "Completed compactions of the database.",
+     metrics_counter_of},
+    {"memory_budget_bytes", "coolbeans_memory_budget_bytes", "The node's memory budget.",
+     metrics_gauge_of},
+    {"memory_free_bytes", "coolbeans_memory_free_bytes", "Unused part of the memory budget.",
+     metrics_gauge_of},
+};
+
+static void write_exported(const struct wire_status *s, struct cb_buf *out)
+{
+    for (size_t e = 0; e < sizeof exported / sizeof exported[0]; e++) {
+        for (uint32_t i = 0; i < s->n_counters; i++) {
+            if (cb_span_eq(s->counters[i].name, cb_span_str(exported[e].counter))) {
+                exported[e].write(out, exported[e].name, exported[e].help, s->counters[i].value);
+            }
+        }
+    }
+}
+
 void metrics_node(const struct wire_status *s, struct cb_buf *out)
 {
     write_info(s, out);
     write_log(s, out);
     write_disk(s, out);
     write_verdict(s, out);
+    write_exported(s, out);
     write_counters(s, out);
 }

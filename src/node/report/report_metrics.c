@@ -59,5 +59,5 @@ void report_metrics(struct report *r, struct cb_buf *out)
         write_replica(r->replica, out);
     }
     write_core(r->core, out);
-    process_write_metrics(out, tls_expires_s(rpc_tls()));
+    process_write_metrics(out, tls_expires_s(rpc_tls()), tls_renew_by_s(rpc_tls()));
 }

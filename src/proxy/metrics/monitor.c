@@ -22,11 +22,20 @@ struct monitor {
     bool is_stopping;
 };
 
+/* Returns the earlier of two times, where 0 means never. */
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return b == 0 || (a != 0 && a < b) ? a : b;
+}
+
 static uint64_t first_expiry_s(const struct monitor_config *c)
 {
-    uint64_t inner = tls_expires_s(c->tls);
-    uint64_t outer = tls_expires_s(c->client_tls);
-    return outer == 0 || (inner != 0 && inner < outer) ? inner : outer;
+    return earlier(tls_expires_s(c->tls), tls_expires_s(c->client_tls));
+}
+
+static uint64_t first_renewal_s(const struct monitor_config *c)
+{
+    return earlier(tls_renew_by_s(c->tls), tls_renew_by_s(c->client_tls));
 }
 
 static void tell_profile(uv_timer_t *timer)
@@ -42,6 +51,7 @@ static void tell_profile(uv_timer_t *timer)
         .memory_bytes = memory.used,
         .memory_limit_bytes = memory.limit,
         .certificate_expires_s = first_expiry_s(c),
+        .certificate_renew_by_s = first_renewal_s(c),
     };
     (void)!gethostname(profile.host, sizeof(profile.host) - 1); /* else it stays empty */
     for (uint32_t i = 0; i < c->n_nodes; i++) {
@@ -88,7 +98,7 @@ static void answer(void *data, const char *path, struct http_reply *reply)
         reply->status = 200;
         reply->content_type = METRICS_CONTENT_TYPE;
         metrics_proxy(c->name, &engine, &server, &reply->body);
-        process_write_metrics(&reply->body, first_expiry_s(c));
+        process_write_metrics(&reply->body, first_expiry_s(c), first_renewal_s(c));
     } else {
         cb_buf_append_str(&reply->body, "there are /livez, /readyz, /healthz and /metrics\n");
     }

@@ -132,10 +132,30 @@ static void a_leader_tells_who_counts(void **state)
     wire_status_fini(&m);
 }
 
+static void a_full_cluster_is_ready_but_blocks_puts(void **state)
+{
+    (void)state;
+    struct cb_buf b = CB_BUF_NULL;
+    struct wire_status m = {.problem = cb_span_str("the disks are full")};
+    *wire_status_add_counter(&m) = (struct wire_status_counter){cb_span_str("compactions"), 7};
+    metrics_node(&m, &b);
+    const char *text = text_of(&b);
+    assert_has(text, "coolbeans_ready 1");
+    assert_has(text, "coolbeans_puts_blocked 1");
+    assert_has(text, "coolbeans_compactions_total 7");
+    assert_null(strstr(text, "coolbeans_store_file_bytes"));
+    cb_buf_clear(&b);
+    m.trouble = cb_span_str("the node is behind");
+    metrics_node(&m, &b);
+    assert_has(text_of(&b), "coolbeans_ready 0");
+    cb_buf_fini(&b);
+    wire_status_fini(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-
+        cmocka_unit_test(a_full_cluster_is_ready_but_blocks_puts),
         cmocka_unit_test(times_of_a_job),
         cmocka_unit_test(jobs_by_tube_and_state),
         cmocka_unit_test(many_tubes_are_bounded),
