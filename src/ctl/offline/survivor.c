@@ -1,5 +1,7 @@
 #include "ctl/offline/survivor.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "ctl/offline/machine.h"
@@ -51,6 +53,39 @@ static bool replay(void *data, uint64_t index, struct cb_span bytes)
     return ok && jsm_level(s->machine) <= JSM_LEVEL_MAX;
 }
 
+/* Returns a list of this node alone, without its address. identity_load reports a missing id. */
+static struct roster only_self(const struct survivor *s)
+{
+    struct roster r = {.n = 1};
+    struct cb_buf id = CB_BUF_NULL;
+    struct store_error err;
+    if (store_get_local(s->dir.store, "id", &id, &err) == STORE_OK) {
+        cb_buf_append(&id, "", 1);
+        r.members[0].id = strtoull((const char *)id.base, NULL, 10);
+    }
+    cb_buf_fini(&id);
+    (void)snprintf(r.members[0].name, sizeof r.members[0].name, "%.*s", CB_NODE_NAME_MAX,
+                   s->dir.owner.node);
+    return r;
+}
+
+static void warn_of_corruption(const struct survivor *s, const char *path, const char *why)
+{
+    (void)fprintf(stderr,
+                  "warning: the log in %s is corrupt: %s.\n"
+                  "Recovery uses the stored state and the intact entries, up to entry %" PRIu64
+                  ".\n"
+                  "Later changes are lost even if they were acknowledged: jobs may be missing, and "
+                  "deleted jobs may return.\n"
+                  "If another member has an intact log, recover there instead.\n",
+                  path, why, s->last_index);
+    if (roster_grpc_of(&s->roster, s->id)[0] == '\0') {
+        (void)fputs("The membership list was lost too, so check yourself that no other member is "
+                    "running.\n",
+                    stderr);
+    }
+}
+
 /* The log's members stand in for --cluster, which counts until the node has noted a change. */
 static void load_identity(struct survivor *s, const struct replica_remains *log)
 {
@@ -70,6 +105,9 @@ static void load_identity(struct survivor *s, const struct replica_remains *log)
             !roster_add(&config.first, m->id, cb_span_str(m->name), cb_span_str(grpc))) {
             cb_die("the members in the log of %s make no sense" ADVICE, s->dir.path);
         }
+    }
+    if (log->is_corrupt && log->n_members == 0) {
+        config.first = only_self(s);
     }
     identity_load(&me, &config);
     s->id = me.id;
@@ -95,14 +133,21 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
         return false;
     }
     datadir_path(dir, "raft", path);
-    if (!replica_offline_read(path, s->last_index, replay, s, &log, why)) {
-        return archive_fail(error, "cannot read the log in %s: %s" ADVICE, path, why);
+    struct store_meta meta;
+    store_durable(s->dir.store, &meta);
+    const struct replica_mark applied = {s->last_index, s->last_term};
+    if (!replica_offline_read(path, applied, meta.appended_index, replay, s, &log, why)) {
+        return archive_fail(error, "cannot read the log in %s: %s", path, why);
     }
     if (log.last.index > s->last_index) { /* a fetched state may be ahead of the log */
         s->last_index = log.last.index;
         s->last_term = log.last.term;
     }
     load_identity(s, &log);
+    s->is_log_corrupt = log.is_corrupt;
+    if (log.is_corrupt) {
+        warn_of_corruption(s, path, why);
+    }
     return true;
 }
 

@@ -22,6 +22,9 @@ struct survivor {
     struct roster roster;
     uint64_t last_index, last_term;
     uint64_t wall_ns; /* when the last entry was made; 0: not known */
+    /* Entries after last_index may be lost; survivor_open has printed a warning. If the members
+     * were lost too, `roster` has only this node, with an empty address. */
+    bool is_log_corrupt;
     struct jsm *machine;
 };
 

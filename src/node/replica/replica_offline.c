@@ -41,25 +41,54 @@ static bool read_base(const struct log_base *base, uint64_t applied, struct repl
             read_members(cb_span(b.ptr + MEMBERS_AT, b.len - MEMBERS_AT), out));
 }
 
-static void on_disk_failed(void *data, const char *sentence)
+static enum log_result load(const char *folder,
+                            uint64_t proof,
+                            struct log_loaded *loaded,
+                            char sentence[static LOG_SENTENCE_MAX])
 {
-    (void)data;
-    cb_die("%s", sentence);
+    struct log_disk *disk = log_uv_open(NULL, folder);
+    struct log_vote vote = {0};
+    enum log_result result = log_read(disk, proof, loaded, sentence);
+    if (result == LOG_OK && !log_vote_load(disk, &vote, sentence) && vote.result == LOG_DAMAGED) {
+        result = LOG_DAMAGED;
+    }
+    if (vote.file != NULL) {
+        disk->ops->close(disk, vote.file);
+    }
+    log_uv_close(disk);
+    return result;
+}
+
+/* Returns whether the remains of a corrupt log fit the state. They do not after a gap, or if a lost
+ * record had replaced them with another leader's entries. */
+static bool fits_state(const struct log_loaded *l, struct replica_mark applied)
+{
+    if (l->first > applied.index) {
+        return l->first == applied.index + 1 || l->first <= l->base.index + 1;
+    }
+    uint64_t at = applied.index - l->first;
+    return at >= l->count || l->entries[at].term == applied.term;
 }
 
 bool replica_offline_read(const char *folder,
-                          uint64_t applied,
+                          struct replica_mark applied,
+                          uint64_t proof,
                           replica_replay_fn replay,
                           void *data,
                           struct replica_remains *out,
                           char sentence[static LOG_SENTENCE_MAX])
 {
-    const struct log_config config = {.failed = on_disk_failed};
-    struct log_disk *disk = log_uv_open(NULL, folder);
-    struct log *log = NULL;
     struct log_loaded loaded;
-    bool is_open = log_open(disk, &config, &log, &loaded, sentence) == LOG_OK;
-    bool ok = is_open && read_base(log_get_base(log), applied, out);
+    enum log_result result = load(folder, proof, &loaded, sentence);
+    bool is_corrupt = result == LOG_DAMAGED || result == LOG_SHORTER;
+    bool is_open = result == LOG_OK || is_corrupt;
+    bool ok = is_open && read_base(&loaded.base, applied.index, out);
+    out->is_corrupt = is_corrupt;
+    if (is_corrupt && !(ok && fits_state(&loaded, applied))) {
+        out->last = applied;
+        log_loaded_fini(&loaded);
+        return true;
+    }
     for (size_t i = 0; ok && i < loaded.count; i++) {
         const struct log_entry *e = &loaded.entries[i];
         uint64_t index = loaded.first + i;
@@ -67,7 +96,7 @@ bool replica_offline_read(const char *folder,
         out->last = (struct replica_mark){index, e->term};
         if (e->kind == RAFT_CHANGE) {
             ok = read_members(e->bytes, out);
-        } else if (e->kind == RAFT_COMMAND && index > applied) {
+        } else if (e->kind == RAFT_COMMAND && index > applied.index) {
             ok = replica_entry_frame_read(e->bytes, index, &bytes) && replay(data, index, bytes);
         }
     }
@@ -77,10 +106,6 @@ bool replica_offline_read(const char *folder,
                        out->last.index);
     }
     log_loaded_fini(&loaded);
-    if (log != NULL) {
-        log_destroy(log);
-    }
-    log_uv_close(disk);
     return ok;
 }
 

@@ -13,15 +13,18 @@
 struct replica_remains {
     struct replica_mark last;                            /* entry of the log, committed or not */
     struct replica_member members[CB_CLUSTER_NODES_MAX]; /* as of that entry */
-    size_t n_members;
+    size_t n_members;                                    /* 0: they were lost with the log */
+    bool is_corrupt; /* a node would refuse this log; `sentence` has the cause */
 };
 
 /* False: the entry can't be read. */
 typedef bool (*replica_replay_fn)(void *data, uint64_t index, struct cb_span entry);
 
-/* Hands over the owner's entries behind the index `applied`. */
+/* Hands over the owner's entries after `applied`, and changes nothing. Of a corrupt log it hands
+ * over the intact entries that continue the state, if any. `proof` is as in log_config. */
 CB_MUST_USE bool replica_offline_read(const char *folder,
-                                      uint64_t applied,
+                                      struct replica_mark applied,
+                                      uint64_t proof,
                                       replica_replay_fn replay,
                                       void *data,
                                       struct replica_remains *out,

@@ -76,12 +76,27 @@ static void nothing_is_seeded_over_it_or_for_nobody(void **state)
     }
 }
 
+static void a_corrupt_log_leaves_the_stored_jobs(void **state)
+{
+    char path[PATH_MAX];
+    assert_false(survivor.is_log_corrupt);
+    survivor_close(&survivor);
+    archive_path(path, "%s/raft/open-1", dir);
+    FILE *f = fopen(path, "r+e");
+    assert_non_null(f);
+    assert_true(fputs("garbage", f) >= 0 && fclose(f) == 0);
+    assert_true(survivor_open(&survivor, dir, &error));
+    assert_true(survivor.is_log_corrupt);
+    it_is_a_cluster_of_one_with_the_jobs(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_is_a_cluster_of_one_with_the_jobs),
         cmocka_unit_test(its_dump_has_the_jobs),
         cmocka_unit_test(nothing_is_seeded_over_it_or_for_nobody),
+        cmocka_unit_test(a_corrupt_log_leaves_the_stored_jobs),
     };
     return cmocka_run_group_tests(tests, seed, clean_up);
 }
