@@ -7,3 +7,4 @@ cb_test(test_log_open SOURCES test_log_open.c ${disk} LINK nd_log cb_sys cb_base
 cb_test(test_log_scrub SOURCES test_log_scrub.c LINK nd_log cb_sys cb_base)
 cb_test(test_log_uv SOURCES test_log_uv.c LINK nd_log cb_sys cb_base PRIVATE PkgConfig::UV)
 cb_test(test_log_vote SOURCES test_log_vote.c LINK nd_log cb_sys cb_base)
+cb_test(test_log_salt SOURCES test_log_salt.c ${disk} LINK nd_log cb_sys cb_base)

@@ -1,6 +1,7 @@
 /* A start on a disk without room for a whole file: it makes a small one, writes there, and goes on
  * in a whole one once there is room. A file of the log that does not begin like one is refused by
- * name. */
+ * name. Disk errors are not corruption. The files stay within the limits of log.h. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,7 +10,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_mem.h"
-#include "node/log/log.h"
+#include "node/log/log_vote.h"
 #include "support/fake_log_disk.h"
 
 #define SEGMENT (1 * CB_MIB)
@@ -30,8 +31,10 @@ static char sentence[LOG_SENTENCE_MAX];
 static void at(void *ctx, uint64_t ns, void (*run)(void *), void (*drop)(void *), void *arg)
 {
     (void)ctx;
-    (void)ns;
-    (void)drop;
+    if (ns >= CB_NS_PER_S) { /* progress must not depend on the retry timer */
+        drop(arg);
+        return;
+    }
     struct event *e = cb_calloc(1, sizeof *e);
     e->run = run;
     e->arg = arg;
@@ -129,6 +132,110 @@ static void what_does_not_begin_like_a_file_is_refused(void **state)
     log_loaded_fini(&loaded);
 }
 
+static int fail_read(struct log_disk *d, const char *name, struct cb_buf *out)
+{
+    (void)d;
+    (void)name;
+    (void)out;
+    return disk.broken;
+}
+
+static void disk_errors_are_not_corruption(void **state)
+{
+    (void)state;
+    const struct log_disk_ops *real = disk.base.ops;
+    struct log_disk_ops unreadable = *real;
+    struct log_loaded loaded;
+    struct log_vote vote;
+    unreadable.read = fail_read;
+    assert_true(log_create(&disk.base, NULL, 0, sentence));
+    for (int i = 0; i < 4; i++) {
+        enum log_result expected = i % 2 == 0 ? LOG_IO : LOG_DENIED;
+        disk.broken = i % 2 == 0 ? EIO : EACCES;
+        disk.base.ops = i < 2 ? real : &unreadable;
+        assert_int_equal(open_log(&loaded), expected);
+        assert_non_null(strstr(sentence, i < 2 ? "cannot write open-2" : "cannot read open-1"));
+        log_loaded_fini(&loaded);
+        assert_true(i < 2 ||
+                    (!log_vote_load(&disk.base, &vote, sentence) && vote.result == expected));
+    }
+    disk.base.ops = real;
+}
+
+/* The worst size: two records do not fit into one file. */
+#define WORST_RECORD (SEGMENT / 2 + LOG_BLOCK)
+
+static uint64_t last_index;
+
+static void start(void)
+{
+    struct log_loaded loaded;
+    assert_int_equal(open_log(&loaded), LOG_OK);
+    last_index = loaded.first + loaded.count - 1;
+    log_loaded_fini(&loaded);
+    log_start(raft_log);
+    run_all();
+}
+
+/* Appends `count` entries, and keeps the last `kept` after each. */
+static void churn(unsigned count, uint64_t kept)
+{
+    static const uint8_t body[SEGMENT / 2];
+    const struct log_entry entry = {1, 1, cb_span(body, sizeof body)};
+    struct log_op ops[2];
+    while (count-- > 0) {
+        done = 0;
+        log_append(raft_log, &ops[0], ++last_index, &entry, 1, on_done);
+        const struct log_base base = {.index = last_index > kept ? last_index - kept : 0};
+        log_set_base(raft_log, &ops[1], &base, base.index + 1, false, on_done);
+        run_all();
+        assert_int_equal(done, 2);
+        assert_int_equal(log_disk_bytes(raft_log), fake_log_disk_count(&disk) * SEGMENT);
+    }
+}
+
+static void disk_use_follows_the_retained_entries(void **state)
+{
+    (void)state;
+    start();
+    churn(40, 20);
+    assert_in_range(log_disk_bytes(raft_log), 20 * SEGMENT, WORST_RECORD * 2 * 21 + 4 * SEGMENT);
+    churn(1, 10);
+    churn(1, 1);
+    assert_int_equal(log_disk_bytes(raft_log), 4 * SEGMENT);
+    log_destroy(raft_log);
+}
+
+static int fail_create(
+    struct log_disk *d, const char *name, size_t size, bool is_written, struct log_file **out)
+{
+    (void)d;
+    (void)name;
+    (void)size;
+    (void)is_written;
+    (void)out;
+    return ENOSPC;
+}
+
+static void a_full_disk_keeps_its_files_across_restarts(void **state)
+{
+    (void)state;
+    static struct log_disk_ops full;
+    start();
+    churn(3, 3);
+    size_t files = fake_log_disk_count(&disk);
+    full = *disk.base.ops;
+    full.create = fail_create;
+    disk.base.ops = &full;
+    for (unsigned i = 0; i < 8; i++) {
+        churn(i % 2 == 0 ? 10 : 0, 3);
+        log_destroy(raft_log);
+        start();
+        assert_int_equal(fake_log_disk_count(&disk), files);
+    }
+    log_destroy(raft_log);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -136,6 +243,9 @@ int main(void)
         TEST(with_little_room_it_makes_a_small_file),
         TEST(with_none_it_says_so),
         TEST(what_does_not_begin_like_a_file_is_refused),
+        TEST(disk_errors_are_not_corruption),
+        TEST(disk_use_follows_the_retained_entries),
+        TEST(a_full_disk_keeps_its_files_across_restarts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

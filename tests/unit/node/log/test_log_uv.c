@@ -295,6 +295,30 @@ static void starts_leave_no_files(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
+static uint64_t salt_of_a_new_log(void)
+{
+    char sentence[LOG_SENTENCE_MAX];
+    struct cb_buf file = CB_BUF_NULL;
+    struct log_record r;
+    size_t size;
+    make_dir("/dev/shm");
+    struct log_disk *disk = log_uv_open(NULL, dir);
+    assert_true(log_create(disk, NULL, 0, sentence));
+    assert_int_equal(disk->ops->read(disk, "open-1", &file), 0);
+    assert_true(log_record_read(cb_buf_span(&file), &r, &size));
+    cb_buf_fini(&file);
+    log_uv_close(disk);
+    assert_true(remove_files() == 1 && rmdir(dir) == 0);
+    return r.salt;
+}
+
+static void each_log_has_its_own_salt(void **state)
+{
+    (void)state;
+    uint64_t first = salt_of_a_new_log();
+    assert_int_not_equal(first, salt_of_a_new_log());
+}
+
 int main(int argc, char **argv)
 {
     seed = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
@@ -307,6 +331,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(on_a_disk),
         cmocka_unit_test(in_memory),
         cmocka_unit_test(starts_leave_no_files),
+        cmocka_unit_test(each_log_has_its_own_salt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
