@@ -76,14 +76,14 @@ static bool load_tube(struct jsm_load *l)
     uint64_t cmd_pause_tube = cb_get_varint(r);
     struct jsm_tube_work work;
     bool sound = jsm_load_read_tube_work(l, &work);
-    /* A place far beyond the tubes made so far is no place; it would only ask for memory. */
     if (!sound || !cb_reader_done(r) || !cb_tube_name_is_valid(name) || l->b != 0 ||
         l->a >= m->next_tube_id || place >= m->next_tube_id || jsm_tube_find(m, name) != NULL ||
-        cb_map_get(&m->tubes_by_id, l->a) != NULL ||
-        (place < m->tubes_cap && m->tubes[place] != NULL)) {
+        cb_map_get(&m->tubes_by_id, l->a) != NULL) {
         return false;
     }
-    struct jsm_tube *t = jsm_tube_create(m, l->a, name, (uint32_t)place);
+    /* order_tubes moves it to its place: a stored number must not size an allocation. */
+    struct jsm_tube *t = jsm_tube_create(m, l->a, name, m->n_tubes);
+    t->place = (uint32_t)place;
     t->pause = (uint32_t)pause;
     t->pause_until_ns = pause_until_ns;
     t->total_jobs = total_jobs;
@@ -304,11 +304,17 @@ static bool finish_sessions(struct jsm *m)
     return true;
 }
 
-static bool are_tubes_whole(const struct jsm *m)
+/* Moves each tube to its stored place. Returns false if a place is out of range or used twice. */
+static bool order_tubes(struct jsm *m)
 {
     for (uint32_t i = 0; i < m->n_tubes; i++) {
-        if (i >= m->tubes_cap || m->tubes[i] == NULL) {
-            return false;
+        while (m->tubes[i]->place != i) {
+            struct jsm_tube *t = m->tubes[i];
+            if (t->place >= m->n_tubes || m->tubes[t->place]->place == t->place) {
+                return false;
+            }
+            m->tubes[i] = m->tubes[t->place];
+            m->tubes[t->place] = t;
         }
     }
     return m->n_tubes > 0 &&
@@ -336,7 +342,7 @@ static bool are_jobs_whole(struct jsm *m)
 
 enum jsm_load_result jsm_load_done(struct jsm *m)
 {
-    if (m->index == 0 || !are_tubes_whole(m) || !are_jobs_whole(m) || !finish_sessions(m) ||
+    if (m->index == 0 || !order_tubes(m) || !are_jobs_whole(m) || !finish_sessions(m) ||
         !jsm_load_work_done(m)) {
         return JSM_LOAD_BAD_RECORD;
     }

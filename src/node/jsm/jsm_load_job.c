@@ -4,19 +4,21 @@
 bool jsm_load_body(struct jsm_load *l, struct cb_span value)
 {
     struct jsm *m = l->m;
-    if (value.len > CB_JOB_SIZE_MAX) {
+    struct jsm_job *j = jsm_job_get(m, l->a);
+    bool is_duplicate =
+        (j != NULL && j->body != NULL) || cb_map_get(&m->loading_bodies, l->a) != NULL;
+    if (value.len > CB_JOB_SIZE_MAX || is_duplicate) {
         return false;
     }
     struct jsm_body *b = jsm_body_load(m, value, l->hash);
-    b->refs = 0; /* until a job or a result claims it */
-    struct jsm_job *j = jsm_job_get(m, l->a);
+    b->refs = 0;     /* until a job or a result claims it */
     if (j != NULL) { /* the job's record came just before */
         j->body = b;
         b->refs = 1;
         m->body_bytes += b->len;
         jsm_body_list(m, j);
     } else {
-        cb_map_put(&m->loading_bodies, l->a, b); /* keys are unique: it was not there */
+        cb_map_put(&m->loading_bodies, l->a, b);
     }
     return true;
 }
