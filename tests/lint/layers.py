@@ -86,7 +86,7 @@ THIRD_PARTY = [
                 "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl/admin", "ctl/jobs", "ctl/doctor", "ctl/backup"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
-    (r"zlib\.h", ["ctl/archive"]),
+    (r"zlib\.h", ["common/rpc", "ctl/archive"]),
     (r"lmdb\.h", ["node/store"]),
     (r"grpc/.*", ["common/rpc"]),
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),

@@ -2,6 +2,7 @@
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/slice.h>
 #include <string.h>
+#include <zlib.h>
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_mem.h"
@@ -34,10 +35,38 @@ grpc_byte_buffer *rpc_bytes_give(struct cb_buf *b)
     return bytes;
 }
 
+/* gRPC's own decompression has no limit on the size of its output. */
+static bool decompress(grpc_slice_buffer *in, grpc_slice *out)
+{
+    enum { STEP = 64 * 1024, DETECT_HEADER = 32 };
+    z_stream z = {0};
+    struct cb_buf plain = CB_BUF_NULL;
+    size_t next = 0;
+    int result = inflateInit2(&z, MAX_WBITS + DETECT_HEADER);
+    while (result == Z_OK && z.total_out <= CB_STREAM_MESSAGE_MAX) {
+        for (; z.avail_in == 0 && next < in->count; next++) {
+            z.next_in = GRPC_SLICE_START_PTR(in->slices[next]);
+            z.avail_in = (uInt)GRPC_SLICE_LENGTH(in->slices[next]);
+        }
+        z.next_out = cb_buf_reserve(&plain, STEP);
+        z.avail_out = STEP;
+        result = inflate(&z, Z_NO_FLUSH);
+        cb_buf_commit(&plain, STEP - z.avail_out);
+    }
+    bool ok =
+        result == Z_STREAM_END && z.total_in == in->length && z.total_out <= CB_STREAM_MESSAGE_MAX;
+    if (ok) {
+        *out = grpc_slice_from_copied_buffer((const char *)cb_buf_span(&plain).ptr, z.total_out);
+    }
+    (void)inflateEnd(&z);
+    cb_buf_fini(&plain);
+    return ok;
+}
+
 bool rpc_bytes_borrow(grpc_byte_buffer *bytes, grpc_slice *out)
 {
     if (bytes->data.raw.compression != GRPC_COMPRESS_NONE) {
-        return false;
+        return decompress(&bytes->data.raw.slice_buffer, out);
     }
     grpc_slice_buffer *slices = &bytes->data.raw.slice_buffer;
     if (slices->count == 1) {

@@ -115,7 +115,7 @@ static void on_receive(struct rpc_tag *tag, bool ok)
     if (bytes == NULL) {
         rpc_call_fail(c, RPC_INVALID_ARGUMENT, "the request message is missing");
     } else if (!rpc_bytes_borrow(bytes, &request)) {
-        rpc_call_fail(c, RPC_INVALID_ARGUMENT, "compressed messages are not accepted");
+        rpc_call_fail(c, RPC_INVALID_ARGUMENT, RPC_BAD_COMPRESSION);
     } else {
         c->method.on_call(c->method.ctx, c, rpc_slice_span(&request));
         grpc_slice_unref(request);

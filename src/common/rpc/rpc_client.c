@@ -353,7 +353,7 @@ static void report_reply(struct rpc_unary *u)
     if (u->reply == NULL) {
         report(u, RPC_INTERNAL, "the answer has no message", CB_SPAN_NULL);
     } else if (!rpc_bytes_borrow(u->reply, &reply)) {
-        report(u, RPC_INTERNAL, "the answer is compressed", CB_SPAN_NULL);
+        report(u, RPC_INTERNAL, RPC_BAD_COMPRESSION, CB_SPAN_NULL);
     } else {
         report(u, RPC_OK, "", rpc_slice_span(&reply));
         grpc_slice_unref(reply);

@@ -14,6 +14,7 @@
 #include "common/rpc/rpc_stream.h"
 
 #define RPC_LEADER_KEY "cb-leader"
+#define RPC_BAD_COMPRESSION "the compressed message is corrupt or too large"
 
 /* What the completion queue hands back. Lies in the object that waits for it; one operation at a
  * time. */
@@ -68,7 +69,7 @@ grpc_arg rpc_user_timeout_arg(void);
 /* Moves the bytes of `b` into a new byte buffer without copying them. */
 grpc_byte_buffer *rpc_bytes_give(struct cb_buf *b);
 /* The bytes of a received message as one slice, in place when it came as one. The caller unrefs it.
- * False when the message is compressed, which nobody may send us. */
+ * Returns false if compressed data is corrupt or expands beyond CB_STREAM_MESSAGE_MAX. */
 bool rpc_bytes_borrow(grpc_byte_buffer *bytes, grpc_slice *out);
 struct cb_span rpc_slice_span(const grpc_slice *slice);
 /* A NUL-terminated copy. */

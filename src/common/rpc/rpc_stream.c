@@ -260,11 +260,10 @@ static void receive_next(struct rpc_stream *s)
     start_receive(s);
 }
 
-/* Nobody may compress: a small message could become a large one behind the limit's back. */
 static void refuse_compressed(struct rpc_stream *s)
 {
     if (s->server) {
-        rpc_stream_finish(s, RPC_INVALID_ARGUMENT, "compressed messages are not accepted", NULL);
+        rpc_stream_finish(s, RPC_INVALID_ARGUMENT, RPC_BAD_COMPRESSION, NULL);
     } else {
         rpc_stream_cancel(s);
     }

@@ -58,11 +58,14 @@ def test(channel, server):
     assert replies.details() == "not the leader"
     assert ("cb-leader", "127.0.0.1:11301") in [tuple(m) for m in replies.trailing_metadata()]
 
-    # A compressed message is refused: what it grows to has no bound.
+    # A compressed message is accepted unless it expands beyond the size limit.
     with grpc.insecure_channel(f"127.0.0.1:{server.port}", compression=grpc.Compression.Gzip) as c:
         echo = method(c, "unary_unary", "/grpc.health.v1.Health/Check")
         code = code_of(echo, b"\x0a\xc8\x01" + b"x" * 200)
-        assert code == grpc.StatusCode.INVALID_ARGUMENT, code
+        assert code == grpc.StatusCode.NOT_FOUND, code
+        stream = method(c, "stream_stream", "/t/Echo")
+        assert next(stream(iter([b"ab" * 500_000]), timeout=TIMEOUT)) == b"ab" * 500_000
+        assert stream(iter([bytes(9 << 20)]), timeout=TIMEOUT).code() == grpc.StatusCode.INVALID_ARGUMENT
 
 
 def main():
