@@ -263,6 +263,7 @@ static void on_upkeep(uv_timer_t *timer)
 {
     struct node *n = timer->loop->data;
     uint64_t now_s = cb_clock_wall_ns(n->clock) / CB_NS_PER_S;
+    tls_poll(n->tls);
     members_set_certificate_expired(n->members, n->tls != NULL && tls_expires_s(n->tls) < now_s);
     upkeep_memory_check(&n->memory, &n->loop, core_memory_in_use(n->core),
                         core_memory_budget(n->core)->total);
@@ -567,7 +568,11 @@ static void open_log(void *data)
     struct replica *replica = replica_uv_replica(n->raft);
     members_set_replica(n->members, replica);
     uv_update_time(&n->loop); /* the time of loading must not count as one without a leader */
-    if (replica_uv_start(n->raft) != REPLICA_STARTED) {
+    enum replica_start_result result = replica_uv_start(n->raft);
+    if (result == REPLICA_LOG_IO || result == REPLICA_LOG_DENIED) {
+        cb_die("%s", replica_message(replica)); /* the data is intact, so systemd may retry */
+    }
+    if (result != REPLICA_STARTED) {
         cb_die_for_good("%s", replica_message(replica));
     }
     core_started(n->core);

@@ -98,7 +98,8 @@ def two_full_disks(options):
         for word in ["OUT_OF_MEMORY", f"{RESERVE_MIB}.0M"] + [f"  {n.name} has " for n in low]:
             check(word in said, f"status does not say {word!r}: {said}")
         check(rig.leader().status()["puts_refused"], "/status does not say that puts are refused")
-        low[0].disk.fill(RESERVE_MIB << 20)  # room, but a quarter more is wanted
+        equal(rig.leader().healthz()[0], 200, "readiness of the leader of a full cluster")
+        low[0].disk.fill(RESERVE_MIB << 19)  # half of the reserve
         time.sleep(2.5)
         equal(put(c), "OUT_OF_MEMORY", "a put with a little more room")
         low[0].disk.empty()

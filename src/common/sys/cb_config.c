@@ -247,6 +247,7 @@ enum cb_options_result cb_config_parse(struct cb_config *c,
     r.lines = cb_calloc(spec->count, sizeof *r.lines);
     c->argc = argc;
     c->argv = argv;
+    c->spec = spec;
     enum cb_options_result result = cb_options_parse_flags(spec, argc, argv, c, r.given, text);
     if (result == CB_OPTIONS_HELP) {
         cb_options_help(spec, text);

@@ -28,6 +28,7 @@ struct cb_config {
     char reloaded_text[CB_CONFIG_SIZE_MAX + 1]; /* for the strings that a reload has set */
     int argc;                                   /* to parse them again */
     char **argv;
+    const struct cb_options *spec; /* the table that was parsed, for the manual pages */
 };
 
 /* The rows of the table for it; `file` is the file's usual name. */

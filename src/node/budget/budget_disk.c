@@ -30,7 +30,11 @@ uint64_t budget_free(const struct budget_disk *disk)
     }
     /* A job passes through the log, which cannot use the database's free pages. */
     bool log_fits = disk->fs_free + disk->log_files >= LOG_SLACK + 2 * LOG_MIN;
-    uint64_t space = disk->fs_free + (log_fits ? disk->db_reusable : 0);
+    /* Spare files that the log keeps after a backlog must not block an emptied queue. They already
+     * hold part of what the reserve is for. */
+    uint64_t spare = cb_min(cb_excess(disk->log_files, LOG_SLACK + disk->queue),
+                            cb_min(disk->reserve / 4, disk->fs_free));
+    uint64_t space = disk->fs_free + spare + (log_fits ? disk->db_reusable : 0);
     return cb_excess(cb_min(space, disk->map_free), disk->uncommitted);
 }
 
@@ -43,10 +47,10 @@ uint64_t budget_free_wanted(uint64_t reserve, uint64_t queue_bytes, bool was_low
 struct budget_log budget_log(const struct budget_disk *disk, const struct budget_memory *memory)
 {
     uint64_t fs_free = cb_min(disk->fs_free, INT64_MAX);
-    uint64_t free_bytes = cb_min(budget_free(disk), INT64_MAX);
     /* A long log spares a follower from fetching the state, which is cheap for a small queue. So
      * the log of a small queue shrinks, and yields the space that puts need. */
-    uint64_t above_reserve = cb_excess(free_bytes + disk->log_files, disk->reserve + LOG_SLACK);
+    uint64_t above_reserve =
+        cb_excess(fs_free + disk->db_reusable + disk->log_files, disk->reserve + LOG_SLACK);
     uint64_t useful = cb_max(disk->queue, cb_min(memory->log, above_reserve) / 2);
     /* The log may exceed its limit by a third, and the largest entries fill only half a file. */
     uint64_t fits = cb_excess(fs_free + disk->log_files, LOG_SLACK) / 3;

@@ -146,6 +146,8 @@ enum replica_start_result {
     REPLICA_STARTED,
     REPLICA_LOG_UNREADABLE, /* damaged: see replica_message */
     REPLICA_LOG_SHORTER,    /* it has lost entries that it acknowledged: this id must not vote */
+    REPLICA_LOG_DENIED,     /* its files have the wrong owner or mode */
+    REPLICA_LOG_IO,         /* an I/O error or a full disk: another start may succeed */
     REPLICA_STATE_BEHIND,   /* the owner's state ends before the log begins */
 };
 

@@ -146,7 +146,7 @@ void replica_disk_end(struct replica *r, struct replica_write *w)
 
 uint64_t replica_log_file_bytes(const struct replica *r)
 {
-    return replica_log_bytes(r) + (r->log != NULL ? log_capacity(r->log) : 0);
+    return r->log != NULL ? log_disk_bytes(r->log) : 0;
 }
 
 int replica_io_append(struct raft_io *io,
@@ -292,7 +292,7 @@ int replica_io_set_vote(struct raft_io *io, raft_id id)
 
 /* Guard g12: one allocation for each entry and no batch, else a snapshot frees a batch of which an
  * entry is still being sent. */
-static struct raft_entry *copy_entries(const struct log_loaded *loaded)
+static struct raft_entry *copy_entries(struct log_loaded *loaded)
 {
     struct raft_entry *out = replica_wire_alloc(loaded->count * sizeof *out);
     for (size_t i = 0; i < loaded->count; i++) {
@@ -302,6 +302,7 @@ static struct raft_entry *copy_entries(const struct log_loaded *loaded)
         if (e->bytes.len > 0) {
             memcpy(out[i].buf.base, e->bytes.ptr, e->bytes.len);
         }
+        log_loaded_drop(loaded, i);
     }
     return out;
 }
@@ -331,9 +332,16 @@ static enum replica_start_result open_log(struct replica *r, struct log_loaded *
     if (result == LOG_OK && log_vote_load(r->disk, &r->vote, sentence)) {
         return REPLICA_STARTED;
     }
-    (void)snprintf(
-        r->message, sizeof r->message, "cannot start from the raft log: %s. %s", sentence,
-        result == LOG_FULL ? "Free disk space, then start the node again" : cb_recovery_advice());
+    result = result == LOG_OK ? r->vote.result : result;
+    const char *advice = result == LOG_FULL     ? "Free disk space, then start the node again"
+                         : result == LOG_IO     ? "Check the disk, then start the node again"
+                         : result == LOG_DENIED ? "Then start the node again"
+                                                : cb_recovery_advice();
+    (void)snprintf(r->message, sizeof r->message, "cannot start from the raft log: %s. %s",
+                   sentence, advice);
+    if (result != LOG_DAMAGED && result != LOG_SHORTER) {
+        return result == LOG_DENIED ? REPLICA_LOG_DENIED : REPLICA_LOG_IO;
+    }
     return result == LOG_SHORTER ? REPLICA_LOG_SHORTER : REPLICA_LOG_UNREADABLE;
 }
 

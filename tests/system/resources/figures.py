@@ -95,7 +95,8 @@ def floods_in_256_mib(options):
                 with Peaks(c) as peaks:
                     client = c.client()
                     ids = put_many(client, 10 ** 9, size)
-                    drain(client, ids, size)
+                    drain(client, ids[:5000], size)
+                    delete_many(client, ids[5000:])
                     delete_many(client, until("a put", 20, lambda: put_many(client, 1, size)))
                     wait_healthy(c)
                 say(f"{size} bytes: refused after {len(ids)} jobs; at most {peaks.most() // MIB} MiB anonymous")

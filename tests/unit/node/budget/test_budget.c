@@ -55,7 +55,7 @@ static void free_pages_count_while_the_log_can_work(void **state)
     assert_int_equal(budget_free(&d), MIB(1));
 }
 
-/* The log starts at its largest size and shrinks to its limit plus the spare files. */
+/* The log starts at its largest size and shrinks to the upper bound in log.h. */
 static void an_emptied_queue_accepts_puts(void **state)
 {
     (void)state;
@@ -63,7 +63,7 @@ static void an_emptied_queue_accepts_puts(void **state)
         struct budget_disk d = spacious;
         d.log_files = MIB(150);
         d.fs_free = size - d.log_files;
-        d.log_files = log_of(&d).bytes + MIB(24);
+        d.log_files = 2 * log_of(&d).bytes + MIB(64);
         d.fs_free = size - d.log_files;
         assert_true(budget_free(&d) >= budget_free_wanted(d.reserve, 0, true));
     }
