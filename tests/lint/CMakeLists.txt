@@ -20,6 +20,9 @@ cb_lint(structs_self ${CB_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/structs.py --self
 cb_lint(format ${CMAKE_CURRENT_SOURCE_DIR}/format.sh)
 cb_lint(format_self ${CMAKE_CURRENT_SOURCE_DIR}/format.sh --self-test)
 cb_lint(planted ${CMAKE_CURRENT_SOURCE_DIR}/planted.sh)
+cb_lint(static ${CB_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/static.py ${CMAKE_BINARY_DIR})
+cb_lint(static_self ${CB_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/static.py --self-test)
+set_tests_properties(lint_static PROPERTIES TIMEOUT 900)
 
 # cb_lint_pure(LIBRARY [libraries it may call]): by symbols, where nothing else adds any.
 function(cb_lint_pure library)
@@ -44,6 +47,7 @@ cb_lint_pure(nd_entry nd_jsm cb_base)
 cb_lint_pure(nd_link_frame cb_base)
 cb_lint_pure(nd_proposer nd_entry nd_jsm cb_wire cb_base)
 cb_lint_pure(nd_judge cb_base)
+cb_lint_pure(nd_budget cb_base)
 cb_lint_pure(px_protocol cb_base)
 cb_lint_pure(px_engine px_protocol cb_wire cb_base)
 

@@ -1,0 +1,98 @@
+#!/usr/bin/env python3
+"""Runs clang-tidy, shellcheck and flake8 on the files created after release 0.2.0, and the static analyzer on
+those in src/. Older files are exempt, also if they have moved.
+
+usage: static.py BUILD_DIR [FILE...] | --self-test
+"""
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+RELEASE = "4865a57"
+SKIPPED = 77
+# The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
+ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
+            "-clang-analyzer-optin.performance.Padding")
+
+
+def git(*arguments):
+    command = ["git", "-C", ROOT, "-c", "safe.directory=*", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+
+
+def new_files():
+    added = git("diff", "--find-renames=40%", "-l0", "--diff-filter=A", "--name-only", RELEASE)
+    return [name for name in added + git("ls-files", "--others", "--exclude-standard") if "/corpus/" not in name]
+
+
+def command_for(root, name, build, headers):
+    """Returns the command that checks the file, or None. Headers are checked through the new files that use them."""
+    if name.endswith(".c"):
+        analyzer = [f"--checks={ANALYZER}"] if name.startswith("src/") else []
+        return ["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", "-p", build, *analyzer,
+                "--header-filter=" + "|".join(headers), "--extra-arg=-w", f"--extra-arg=-I{root}/src",
+                f"--extra-arg=-I{root}/tests", "--extra-arg=-Wno-ignored-optimization-argument", name]
+    if name.endswith(".py"):
+        return ["/usr/bin/python3", "-m", "flake8", "--max-line-length=120", name]
+    if name.endswith(".sh") or (root / name).read_bytes().startswith((b"#!/bin/sh", b"#!/bin/bash")):
+        return ["shellcheck", "--external-sources", "--source-path=SCRIPTDIR", name]
+    return None
+
+
+def check(root, names, build):
+    """Returns the output for each file that has findings."""
+    headers = [name for name in names if name.endswith(".h")]
+
+    def run(name):
+        command = command_for(root, name, build, headers)
+        done = command and subprocess.run(command, cwd=root, capture_output=True, text=True, check=False)
+        return (done.stdout or done.stderr or "failed") if done and done.returncode else ""
+
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        return {name: text for name, text in zip(names, pool.map(run, names)) if text}
+
+
+def self_test():
+    null = "int f(void) { int *p = 0; return *p; }\n"
+    samples = {
+        "src/null.c": (null, "NullDereference"),
+        "tests/null.c": (null, None),
+        "tests/same.c": ("int f(int a) { return a - a; }\n", "redundant-expression"),
+        "tests/unused.py": ("import os\n", "F401"),
+        "tests/unquoted": ("#!/bin/sh\nls $1\n", "SC2086"),
+    }
+    with tempfile.TemporaryDirectory() as folder:
+        root = pathlib.Path(folder)
+        for name, (text, _) in samples.items():
+            (root / name).parent.mkdir(exist_ok=True)
+            (root / name).write_text(text)
+        commands = [{"directory": folder, "file": name, "command": f"cc -c {name}"} for name in samples]
+        (root / "compile_commands.json").write_text(json.dumps(commands))
+        found = check(root, list(samples), root)
+    for name, (_, expected) in samples.items():
+        assert expected in found.get(name, "") if expected else name not in found, (name, found.get(name))
+
+
+def main():
+    if sys.argv[1:] == ["--self-test"]:
+        return self_test()
+    if len(sys.argv) < 2:
+        return __doc__
+    try:
+        names = sys.argv[2:] or new_files()
+    except subprocess.CalledProcessError:
+        print(f"skipped: the history of this clone does not contain {RELEASE}")
+        return SKIPPED
+    found = check(ROOT, names, pathlib.Path(sys.argv[1]).resolve())
+    print(*found.values(), f"{len(found)} of {len(names)} new files have findings", sep="\n")
+    return 1 if found else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
