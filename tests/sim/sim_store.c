@@ -23,6 +23,7 @@ struct sim_store {
     struct cb_list copies; /* struct sim_copy: open */
     size_t queued_bytes;
     bool commit_is_due;
+    bool is_cancelled;        /* the compaction */
     uint64_t pinned_bytes;    /* in use while a copy is open: no page is reused meanwhile */
     struct store_usage usage; /* without the sizes */
     void (*notify)(void *data);
@@ -329,7 +330,7 @@ static void on_compacted(void *arg)
     struct sim_store *s = arg;
     struct sim_node *n = s->node;
     s->usage.is_compacting = false;
-    if (n->installs || is_full(s)) {
+    if (s->is_cancelled || n->installs || is_full(s)) {
         s->usage.compactions_failed++;
         n->db_second = n->installs ? n->db_second : 0;
         return;
@@ -342,11 +343,17 @@ static void on_compacted(void *arg)
     replace_file(s);
 }
 
+static void op_compact_cancel(struct store *base)
+{
+    of(base)->is_cancelled = true;
+}
+
 static void op_compact(struct store *base)
 {
     struct sim_store *s = of(base);
     struct sim_node *n = s->node;
     s->usage.is_compacting = true;
+    s->is_cancelled = false;
     n->db_second = live_bytes(s);
     fake_at(&n->fake->process, sim_now(n->sim) + sim_between(n->sim, 0, COMPACTION_MAX_NS),
             on_compacted, sim_drop_nothing, s);
@@ -355,6 +362,7 @@ static void op_compact(struct store *base)
 static const struct store_ops ops = {
     .usage = op_usage,
     .compact = op_compact,
+    .compact_cancel = op_compact_cancel,
     .commit = op_commit,
     .durable = op_durable,
     .pending_bytes = op_pending_bytes,

@@ -87,5 +87,7 @@ uint64_t budget_copy_floor(const struct budget_disk *disk);
 bool budget_wants_compaction(const struct budget_disk *disk);
 /* Returns the free space on the file system that compaction needs. */
 uint64_t budget_compaction_space(const struct budget_disk *disk);
+/* Returns the free space on the file system at which a compaction that starts now is cancelled. */
+uint64_t budget_compaction_floor(const struct budget_disk *disk);
 
 #endif

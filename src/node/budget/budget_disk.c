@@ -85,3 +85,8 @@ uint64_t budget_compaction_space(const struct budget_disk *disk)
 {
     return disk->db_live + disk->db_live / 8 + cb_min(disk->db_live, COMPACTION_MARGIN);
 }
+
+uint64_t budget_compaction_floor(const struct budget_disk *disk)
+{
+    return cb_min(disk->db_live, COMPACTION_MARGIN) / 2;
+}

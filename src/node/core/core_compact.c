@@ -49,10 +49,11 @@ static bool is_possible(const struct core *c, const struct budget_disk *disk)
     return c->install == NULL && disk->fs_free >= budget_compaction_space(disk);
 }
 
-static void start(struct core *c)
+static void start(struct core *c, const struct budget_disk *disk)
 {
     struct core_compaction *k = &c->compaction;
     k->phase = CORE_COMPACTION_RUNNING;
+    k->floor = budget_compaction_floor(disk);
     store_usage(c->store, &k->before);
     cb_log(CB_LOG_INFO, "store.compacting", "file_mib=%" PRIu64 " live_mib=%" PRIu64,
            k->before.file_bytes / CB_MIB, k->before.live_bytes / CB_MIB);
@@ -76,6 +77,9 @@ void core_compact_check(struct core *c, const struct budget_disk *disk)
     struct core_compaction *k = &c->compaction;
     uint64_t now = core_now(c);
     if (k->phase == CORE_COMPACTION_RUNNING) {
+        if (disk->fs_free < k->floor) {
+            store_compact_cancel(c->store);
+        }
         check_running(c);
         return;
     }
@@ -90,7 +94,7 @@ void core_compact_check(struct core *c, const struct budget_disk *disk)
         k->phase = CORE_COMPACTION_CLAIMED;
         k->claimed_ns = now;
     } else if (all_flags_are_down(c)) {
-        start(c);
+        start(c, disk);
     }
 }
 

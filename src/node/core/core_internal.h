@@ -97,6 +97,7 @@ struct core_compaction {
     enum { CORE_COMPACTION_IDLE, CORE_COMPACTION_CLAIMED, CORE_COMPACTION_RUNNING } phase;
     bool is_requested;           /* by an operator */
     uint64_t due_ns, claimed_ns; /* CLOCK_MONOTONIC */
+    uint64_t floor;              /* budget_compaction_floor */
     struct store_usage before;
 };
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 #include "node/store/store_compaction.h"
@@ -212,6 +213,7 @@ static void report_durable(struct lmdb_store *s, const struct store_meta *meta, 
 {
     lmdb_lock(s);
     s->pending_bytes -= bytes;
+    s->room.free_pages = cb_excess(s->room.free_pages, bytes); /* until they are counted again */
     s->is_full = false;
     s->durable = *meta;
     lmdb_unlock(s);

@@ -21,6 +21,12 @@ static void fake_compact(struct store *s)
     db.is_compacting = true;
 }
 
+static void fake_cancel(struct store *s)
+{
+    (void)s;
+    db.is_compacting = false;
+}
+
 static int init(void **state)
 {
     static struct core_rig r;
@@ -30,6 +36,7 @@ static int init(void **state)
     core_rig_boot(&r);
     r.store_ops.usage = fake_usage;
     r.store_ops.compact = fake_compact;
+    r.store_ops.compact_cancel = fake_cancel;
     r.replica.n_members = 3;
     for (uint64_t id = 1; id <= 3; id++) {
         r.replica.members[id - 1] = (struct replica_member){.id = id, .role = REPLICA_VOTER};
@@ -129,12 +136,14 @@ static void unused_space_is_returned_after_a_while(void **state)
 {
     struct core_rig *r = *state;
     run(r, 1000);
-    db.file_bytes = 500 * CB_MIB;
+    db = (struct store_usage){.file_bytes = 500 * CB_MIB, .live_bytes = 100 * CB_MIB};
     run(r, 9000);
     assert_false(core_compaction_is_pending(r->core));
     run(r, 2000);
     assert_true(db.is_compacting);
-    db.is_compacting = false; /* it failed */
+    r->free_space = 20 * CB_MIB;
+    run(r, 100);
+    r->free_space = 1000 * CB_MIB;
     run(r, 50000);
     assert_false(db.is_compacting);
     run(r, 11000);
