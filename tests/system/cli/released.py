@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""Checks that the commands, flags, JSON keys and exit codes of release 0.2.0 still work.
+
+released-0.2.0.json was written by this script, with --record and that release's programs as --bin.
+"""
+
+import json
+import os
+import pathlib
+import re
+import socket
+import subprocess
+
+from lib import testing
+from lib.cluster import Cluster
+from lib.testing import check, equal, until
+
+RECORD = pathlib.Path(__file__).with_name("released-0.2.0.json")
+
+# Run in this order. DEV selects a cluster of three; nothing listens at DEAD.
+SCRIPT = """
+--version; --help; nonsense; cluster; cluster --help; cluster nonsense; status --nonsense; status extra
+cluster new ca n1=127.0.0.1; cluster new ca n1=127.0.0.1; cluster new ca; cluster new ca2 n1
+cluster bundle --dir ca proxy web; cluster bundle --dir ca cook web; cluster renew --dir ca --days 9
+cluster renew --dir ca nobody; install ca/n1.bundle --root . --no-start; install ca/n1.bundle --root . --fresh
+install missing --root .; install
+status DEV --json; status DEV --counters; status DEV --survives 2; status --nodes DEAD --json; status --nodes x
+status DEV --nodes DEAD; status --dir missing; members DEV --force --no-wait --patience 9s; members --nodes DEAD
+doctor --nodes DEAD --json; can-stop n1 DEV; can-stop n9 DEV; can-stop DEV; can-stop n1 --nodes DEAD
+upgrade-plan DEV --to 9; upgrade-plan --nodes DEAD; stop-safely n9 DEV -- false; stop-safely DEV
+put t a DEV --json; put t b -a PROXY --delay 1h --priority 1 --ttr 9; put t c -a DEAD; put t c -a DEAD --delay x
+put * x DEV; tubes DEV --json; tubes -a DEAD; tubes DEV --sort x; tubes DEV -a PROXY; jobs t DEV --json -n 1
+jobs missing DEV; show 1 DEV --json; show 1 DEV --raw; show 99 DEV; show x DEV; top DEV --json -n 1 --interval 100ms
+tail t -a DEAD; dashboard -a DEAD; bury 1 DEV --json; kick t DEV --json; kick 1 DEV --json; kick DEV
+pause t 0 DEV --json; pause t x DEV; pause missing 1 DEV
+backup saved DEV; backup DEV; verify saved; verify missing; tubes --from saved --json; jobs t --from saved --json
+tubes --from saved DEV; export binlog DEV; export binlog --from saved; export other --from saved DEV
+restore saved DEV; restore saved DEV --add; restore saved -a DEAD; restore saved --data-dir new
+restore saved --data-dir new --as n1=DEAD; import binlog -a PROXY --tube t; import missing DEV
+recover; recover --data-dir missing -y
+delete 1 DEV --json; delete 1 DEV --json; clear t DEV; clear t DEV -y --json
+bench cycle -a PROXY -n 20 -P 1 -C 1 --json; bench nonsense -a PROXY; bench put -a DEAD
+add n4 DEV; add DEV; move n1 DEV; replace n9 n8=DEAD DEV; remove n9 DEV; remove n3 DEV; transfer-leader n9 DEV
+transfer-leader n1 DEV --force; dev kill n3 DEV; doctor DEV --json; remove n3 DEV --force
+dev kill n9 DEV; dev nonsense DEV; dev --nodes 2 DEV; dev DEV
+"""
+
+
+def run(options, *words, cwd=None):
+    return subprocess.run([options.bin / "coolbeans", *words], stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          env={**os.environ, "COOLBEANS_IDENTITY": "none"}, cwd=cwd, timeout=90, check=False)
+
+
+def flags_in_help(options, *command):
+    """Yields (command, flags) for each command. A flag that takes a value ends with "="."""
+    text = run(options, *command, "--help").stdout
+    rows = re.findall(r"(?m)^ {2,6}(?:(-\w), )?(--[\w-]+)( \S)?", text)
+    if rows:
+        yield " ".join(command), " ".join(f + "=" * bool(value) for *names, value in rows for f in names if f)
+        return
+    for name in re.findall(r"(?m)^  ([a-z-]+) ", text):
+        yield from flags_in_help(options, *command, name)
+
+
+def keys_of(value, path=""):
+    """Returns the path of every key. The names of counters come from the nodes, so they are left out."""
+    if isinstance(value, list):
+        return {key for item in value for key in keys_of(item, path + "[]")}
+    if isinstance(value, dict) and not path.endswith(".counters"):
+        return {key for name, item in value.items() for key in {f"{path}.{name}"} | keys_of(item, f"{path}.{name}")}
+    return set()
+
+
+def play(options, lines):
+    """Yields (line, exit status, JSON keys) for each command line."""
+    with Cluster(options, "released") as cluster, socket.socket() as dead:
+        dead.bind(("127.0.0.1", 0))
+        until("three healthy members", 30, lambda: cluster.status()["survives"] == 1)
+        values = {"DEV": "--dir=.", "PROXY": cluster.listen, "DEAD": f"127.0.0.1:{dead.getsockname()[1]}"}
+        for line in lines:
+            done = run(options, *re.sub("|".join(values), lambda m: values[m[0]], line).split(), cwd=cluster.dir)
+            check("Sanitizer" not in done.stderr, done.stderr)
+            keys = keys_of(json.loads(done.stdout)) if "--json" in line else ()
+            yield line, done.returncode, " ".join(sorted(keys))
+
+
+def record(options):
+    lines = re.split(r"; |\n", SCRIPT.strip())
+    runs = ",\n".join("  " + json.dumps(result) for result in play(options, lines))
+    RECORD.write_text(f'{{"flags": {json.dumps(dict(flags_in_help(options)), indent=2)},\n"runs": [\n{runs}\n]}}\n')
+
+
+def commands_and_flags(options):
+    for command, flags in json.loads(RECORD.read_text())["flags"].items():
+        switches = [f for f in flags.split() if not f.endswith("=")]
+        equal(run(options, *command.split(), *switches).returncode, 0, f"{command} {switches}")  # the last is --help
+        for flag in (f[:-1] for f in flags.split() if f.endswith("=")):
+            error = run(options, *command.split(), flag).stderr
+            check("needs an argument" in error, f"{command} {flag}: {error}")
+
+
+def exit_codes_and_json_keys(options):
+    recorded = json.loads(RECORD.read_text())["runs"]
+    results = list(play(options, [line for line, _, _ in recorded]))
+    for (line, status, keys), (_, old_status, old_keys) in zip(results, recorded, strict=True):
+        equal(status, old_status, f"exit status of {line}")
+        equal(set(old_keys.split()) - set(keys.split()), set(), f"JSON keys that {line} no longer prints")
+
+
+if __name__ == "__main__":
+    parser = testing.parser(__doc__)
+    parser.add_argument("--record", action="store_true", help="write the record instead of checking it")
+    arguments = testing.parse(parser)
+    testing.main([record] if arguments.record else [commands_and_flags, exit_codes_and_json_keys], arguments)
