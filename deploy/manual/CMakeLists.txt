@@ -3,14 +3,9 @@ if(CB_SANITIZE OR CB_FUZZ OR CB_COVERAGE)
   return() # such builds are never installed
 endif()
 
-cb_program(coolbeans-manual SOURCES manual.c ${CMAKE_SOURCE_DIR}/src/ctl/main.c
-  LINK nd_node px_proxy $<TARGET_PROPERTY:coolbeans,LINK_LIBRARIES>)
+cb_program(coolbeans-manual SOURCES manual.c LINK ctl_commands nd_node px_proxy)
 target_compile_definitions(coolbeans-manual PRIVATE CB_VERSION="${PROJECT_VERSION}")
-target_link_options(coolbeans-manual PRIVATE -Wl,--wrap=cb_options_help)
 set_target_properties(coolbeans-manual PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-# In this folder alone that file's main has another name.
-set_source_files_properties(${CMAKE_SOURCE_DIR}/src/ctl/main.c PROPERTIES
-  COMPILE_OPTIONS "-Dmain=coolbeans_main;-Wno-missing-prototypes")
 
 set(pages coolbeans.1 coolbeans-node.8 coolbeans-proxy.8)
 set(completions coolbeans.bash _coolbeans)

@@ -35,20 +35,6 @@ is_key()
     ! grep -q 'unknown key' <<<"$("$bin/$1" --check-config --config <(echo "$2 = 1") 2>&1)"
 }
 
-# leaves [GROUP...]: the commands of the tool, those in groups too, one a line.
-leaves()
-{
-    local help name
-    help=$("$bin/coolbeans" "$@" --help)
-    if [ -n "$(of_help <<<"$help")" ]; then
-        echo "$*"
-        return
-    fi
-    for name in $(sed -nE 's/^  ([a-z][a-z-]*) .*/\1/p' <<<"$help"); do
-        leaves "$@" "$name"
-    done
-}
-
 for daemon in coolbeans-node coolbeans-proxy; do
     options=$("$bin/$daemon" --help | of_help)
     same "$daemon" "$options" "$(of_page <"$pages/$daemon.8")"
@@ -59,7 +45,7 @@ for daemon in coolbeans-node coolbeans-proxy; do
     fi
 done
 
-mapfile -t commands < <(leaves)
+mapfile -t commands < <("$bin/coolbeans" --help | sed -nE 's/^  ([a-z-]+( [a-z-]+)?)  .*/\1/p')
 same 'coolbeans' "$(printf '%s\n' "${commands[@]}")" "$(sed -n 's/\\-/-/g; s/^\.SS coolbeans //p' "$pages/coolbeans.1")"
 # shellcheck disable=SC1091 # made by the build
 . "$pages/coolbeans.bash"

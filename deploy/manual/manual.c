@@ -1,6 +1,5 @@
-/* Writes the manual pages of the three programs and the completions of `coolbeans`. It asks each
- * program for its --help, and the linker puts __wrap_cb_options_help in the place of
- * cb_options_help: what --help shows is what is written.
+/* Writes the manual pages of the three programs and the completions of `coolbeans`, from the tables
+ * that they parse their command lines with.
  *
  * usage: coolbeans-manual SECTIONS_DIR OUTPUT_DIR */
 #include <limits.h>
@@ -8,99 +7,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/cb_mem.h"
 #include "common/sys/cb_manual.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/cmd/commands.h"
 #include "node/options/node_options.h"
 #include "proxy/proxy_options.h"
 
-#define COMMANDS_MAX 128
-#define WORDS_MAX 8
-
-typedef void (*write_fn)(const struct cb_options *spec, struct cb_buf *out);
-
-/* main of src/ctl/main.c, under another name. */
-int coolbeans_main(int argc, char **argv);
-void __wrap_cb_options_help(const struct cb_options *spec, struct cb_buf *out);
-
-/* A command has options; a group, such as the tool itself, has commands. */
-struct command {
-    const struct command *group; /* NULL: the tool */
-    char path[64];               /* the words behind "coolbeans" */
-    int depth;                   /* their number */
-    char *name;
-    char *help;
-    bool is_group;
-};
-
 static const char *sections_dir;
 static const char *output_dir;
-static write_fn write_spec;
 static struct cb_buf page;
-static struct command commands[COMMANDS_MAX];
-static size_t n_commands = 1; /* the first is the tool */
-
-void __wrap_cb_options_help(const struct cb_options *spec, struct cb_buf *out)
-{
-    cb_buf_append_str(out, "\n");
-    write_spec(spec, &page);
-}
 
 static _Noreturn void fail(const char *what)
 {
     perror(what);
     exit(1);
-}
-
-/* What `coolbeans PATH --help` prints; the caller frees it. */
-static char *ask_tool(const struct command *c)
-{
-    char line[2 * sizeof c->path];
-    char *argv[WORDS_MAX + 1] = {NULL};
-    int argc = 0;
-    char *save = NULL;
-    (void)snprintf(line, sizeof line, "coolbeans %s --help", c->path);
-    for (char *w = strtok_r(line, " ", &save); w != NULL; w = strtok_r(NULL, " ", &save)) {
-        CB_ASSERT(argc < WORDS_MAX);
-        argv[argc++] = w;
-    }
-    char *text = NULL;
-    size_t len = 0;
-    FILE *terminal = stdout;
-    stdout = open_memstream(&text, &len);
-    if (stdout == NULL || coolbeans_main(argc, argv) != 0 || fclose(stdout) != 0) {
-        fail(c->path);
-    }
-    stdout = terminal;
-    return text;
-}
-
-/* From a row "NAME  what it does" of the group's --help. */
-static struct command *add_command(const struct command *group, char *row)
-{
-    struct command c = {.group = group, .depth = group->depth + 1};
-    c.name = cb_strdup(strsep(&row, " "));
-    CB_ASSERT(row != NULL && n_commands < COMMANDS_MAX);
-    c.help = cb_strdup(row + strspn(row, " "));
-    int len =
-        snprintf(c.path, sizeof c.path, "%s%s%s", group->path, c.depth > 1 ? " " : "", c.name);
-    CB_ASSERT(len < (int)sizeof c.path);
-    commands[n_commands] = c;
-    return &commands[n_commands++];
-}
-
-static void find_commands(struct command *c)
-{
-    write_spec = cb_manual_synopsis;
-    char *text = ask_tool(c);
-    c->is_group = cb_buf_len(&page) == 0;
-    cb_buf_clear(&page);
-    for (char *rest = text; c->is_group && rest != NULL;) {
-        char *line = strsep(&rest, "\n");
-        if (strspn(line, " ") == 2 && line[2] != '-') {
-            find_commands(add_command(c, line + 2));
-        }
-    }
-    free(text);
 }
 
 /* --- pages --- */
@@ -144,8 +64,11 @@ static void put_daemon(const struct cb_options *spec, struct cb_buf *out)
     put_sections("configuration.man");
 }
 
-static void put_command(const struct cb_options *spec, struct cb_buf *out)
+static void put_command(const struct cli_command *c, struct cb_buf *out)
 {
+    struct cli_spec full;
+    cli_spec_init(&full, CLI_TOOL, c);
+    const struct cb_options *spec = &full.options;
     cb_buf_append_str(out, ".SS ");
     cb_manual_text(spec->program, strlen(spec->program), out);
     cb_buf_append_str(out, "\n");
@@ -153,6 +76,12 @@ static void put_command(const struct cb_options *spec, struct cb_buf *out)
     cb_buf_append_str(out, ".PP\n");
     cb_manual_paragraphs(spec->summary, out);
     cb_manual_options(spec, out);
+    if (c->alias != NULL) {
+        cb_buf_printf(out, ".PP\nAlias: \\fBcoolbeans %s\\fR\n", c->alias);
+    }
+    cb_buf_append_str(out, ".PP\nExamples:\n.RS\n.nf\n");
+    cb_manual_text(c->examples, strlen(c->examples), out);
+    cb_buf_append_str(out, "\n.fi\n.RE\n");
 }
 
 static void save(const char *name)
@@ -173,11 +102,12 @@ static void write_daemons(void)
     static struct proxy_options proxy;
     char *argv[] = {(char[]){"program"}, (char[]){"--help"}, NULL};
     struct cb_buf text = CB_BUF_NULL;
-    write_spec = put_daemon;
     CB_ASSERT(node_options_parse(&node, 2, argv, &text) == CB_OPTIONS_HELP);
+    put_daemon(node.config.spec, &page);
     put_sections("coolbeans-node.man");
     save("coolbeans-node.8");
     CB_ASSERT(proxy_options_parse(&proxy, 2, argv, &text) == CB_OPTIONS_HELP);
+    put_daemon(proxy.config.spec, &page);
     put_sections("coolbeans-proxy.man");
     save("coolbeans-proxy.8");
     cb_buf_fini(&text);
@@ -185,12 +115,11 @@ static void write_daemons(void)
 
 static void write_tool(void)
 {
-    write_spec = put_command;
-    put_title("coolbeans", 1, "runs, shows and changes clusters of a replicated work queue");
+    put_title("coolbeans", 1, "manage the clusters and jobs of a replicated work queue");
     cb_buf_append_str(&page, ".SH SYNOPSIS\n\\fBcoolbeans\\fR \\fICOMMAND\\fR [\\fIOPTION\\fR...]\n"
                              ".SH COMMANDS\n");
-    for (size_t i = 0; i < n_commands; i++) {
-        free(ask_tool(&commands[i]));
+    for (const struct cli_entry *e = ctl_commands; e->command != NULL; e++) {
+        put_command(e->command, &page);
     }
     put_sections("coolbeans.man");
     save("coolbeans.1");
@@ -198,75 +127,109 @@ static void write_tool(void)
 
 /* --- completions --- */
 
-/* Both shells choose by the words that stand between the program and the cursor. */
-static void put_case(const struct command *c)
+/* Both shells choose a case by the words between the program and the cursor. A group is the start
+ * of a name, with its space ("member "); the empty group holds all commands. */
+struct shell {
+    void (*put_group)(struct cb_span group);
+    void (*put_command)(const struct cb_options *spec, int n_words);
+};
+
+/* Returns the word that follows `group` in the entry's name. It is empty if the entry is not in the
+ * group, or the previous entry has the same word. */
+static struct cb_span next_word(const struct cli_entry *e, struct cb_span group)
 {
-    cb_buf_printf(&page, "    '%s '%s)\n", c->path, c->is_group ? "" : "*");
+    const char *name = e->command->name;
+    if (group.len > 0 && strncmp(name, (const char *)group.ptr, group.len) != 0) {
+        return CB_SPAN_NULL;
+    }
+    size_t len = strcspn(name + group.len, " ");
+    bool is_repeated =
+        e > ctl_commands && strncmp(name, e[-1].command->name, group.len + len + 1) == 0;
+    return is_repeated ? CB_SPAN_NULL : cb_span(name + group.len, len);
 }
 
-static void put_bash_group(const struct command *group)
+static void put_cases(const struct shell *shell)
 {
-    cb_buf_printf(&page, "        words='--help%s", group->depth == 0 ? " --version" : "");
-    for (const struct command *c = commands; c < commands + n_commands; c++) {
-        if (c->group == group) {
-            cb_buf_printf(&page, " %s", c->name);
+    cb_buf_append_str(&page, "    ' ')\n");
+    shell->put_group(CB_SPAN_NULL);
+    for (const struct cli_entry *e = ctl_commands; e->command != NULL; e++) {
+        const char *names[] = {e->command->name, e->command->alias};
+        size_t len = next_word(e, CB_SPAN_NULL).len;
+        if (names[0][len] == ' ') {
+            cb_buf_printf(&page, "    '%.*s ')\n", (int)len, names[0]);
+            shell->put_group(cb_span(names[0], len + 1));
+        }
+        struct cli_spec spec;
+        cli_spec_init(&spec, CLI_TOOL, e->command);
+        for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
+            cb_buf_printf(&page, "    '%s '*)\n", names[i]);
+            shell->put_command(&spec.options, strchr(names[i], ' ') != NULL ? 2 : 1);
         }
     }
-    cb_buf_append_str(&page, "'\n");
+}
+
+static void put_bash_group(struct cb_span group)
+{
+    cb_buf_printf(&page, "        words='--help%s", group.len == 0 ? " --version" : "");
+    for (const struct cli_entry *e = ctl_commands; e->command != NULL; e++) {
+        struct cb_span word = next_word(e, group);
+        if (word.len > 0) {
+            cb_buf_printf(&page, " %.*s", CTL_TEXT(word));
+        }
+        if (group.len == 0 && e->command->alias != NULL) {
+            cb_buf_printf(&page, " %s", e->command->alias);
+        }
+    }
+    cb_buf_append_str(&page, "'\n        ;;\n");
+}
+
+static void put_bash_command(const struct cb_options *spec, int n_words)
+{
+    (void)n_words;
+    cb_buf_append_str(&page, "        case $previous in\n");
+    cb_manual_bash(spec, &page);
+    cb_buf_append_str(&page, "        esac\n        ;;\n");
 }
 
 static void write_bash(void)
 {
-    write_spec = cb_manual_bash;
     cb_buf_append_str(&page, "# bash completion for coolbeans\n_coolbeans()\n{\n"
                              "    local word=$2 previous=$3 words='' kind='' IFS=' '\n"
                              "    case \"${COMP_WORDS[*]:1:COMP_CWORD-1} \" in\n");
-    for (const struct command *c = commands; c < commands + n_commands; c++) {
-        put_case(c);
-        if (c->is_group) {
-            put_bash_group(c);
-        } else {
-            cb_buf_append_str(&page, "        case $previous in\n");
-            free(ask_tool(c));
-            cb_buf_append_str(&page, "        esac\n");
-        }
-        cb_buf_append_str(&page, "        ;;\n");
-    }
+    put_cases(&(struct shell){put_bash_group, put_bash_command});
     cb_buf_append_str(&page,
                       "    esac\n    mapfile -t COMPREPLY < <(compgen $kind -W \"$words\" -- "
                       "\"$word\")\n}\ncomplete -o filenames -F _coolbeans coolbeans\n");
     save("coolbeans.bash");
 }
 
-static void put_zsh_group(const struct command *group)
+static void put_zsh_group(struct cb_span group)
 {
     cb_buf_append_str(&page, "        local -a choices=(\n");
-    for (const struct command *c = commands; c < commands + n_commands; c++) {
-        if (c->group == group) {
-            CB_ASSERT(strpbrk(c->help, "\"`$\\") == NULL);
-            cb_buf_printf(&page, "            \"%s:%s\"\n", c->name, c->help);
+    for (const struct cli_entry *e = ctl_commands; e->command != NULL; e++) {
+        struct cb_span word = next_word(e, group);
+        if (word.len > 0) {
+            const char *help = word.ptr[word.len] == ' ' ? e->section : e->command->summary;
+            CB_ASSERT(strpbrk(help, "\"`$\\") == NULL);
+            cb_buf_printf(&page, "            \"%.*s:%s\"\n", CTL_TEXT(word), help);
         }
     }
-    cb_buf_append_str(&page, "        )\n        _describe command choices\n");
+    cb_buf_append_str(&page, "        )\n        _describe command choices\n        ;;\n");
+}
+
+static void put_zsh_command(const struct cb_options *spec, int n_words)
+{
+    cb_buf_printf(&page, "        shift %d words\n        ((CURRENT -= %d))\n", n_words, n_words);
+    cb_buf_append_str(&page, "        _arguments \\\n");
+    cb_manual_zsh(spec, &page);
+    cb_buf_append_str(&page, "        ;;\n");
 }
 
 static void write_zsh(void)
 {
-    write_spec = cb_manual_zsh;
     cb_buf_append_str(&page, "#compdef coolbeans\n_coolbeans()\n{\n"
                              "    case \"${words[2,CURRENT-1]} \" in\n");
-    for (const struct command *c = commands; c < commands + n_commands; c++) {
-        put_case(c);
-        if (c->is_group) {
-            put_zsh_group(c);
-        } else {
-            cb_buf_printf(&page, "        shift %d words\n        ((CURRENT -= %d))\n", c->depth,
-                          c->depth);
-            cb_buf_append_str(&page, "        _arguments \\\n");
-            free(ask_tool(c));
-        }
-        cb_buf_append_str(&page, "        ;;\n");
-    }
+    put_cases(&(struct shell){put_zsh_group, put_zsh_command});
     cb_buf_append_str(&page, "    esac\n}\n_coolbeans \"$@\"\n");
     save("_coolbeans");
 }
@@ -279,7 +242,6 @@ int main(int argc, char **argv)
     }
     sections_dir = argv[1];
     output_dir = argv[2];
-    find_commands(&commands[0]);
     write_daemons();
     write_tool();
     write_bash();

@@ -68,6 +68,7 @@ def clearing(tool, client):
     keyboard, terminal = pty.openpty()
     for answer, count, output in (b"\n", 4498, ""), (b"y\n", 4499, "deleted 4499 jobs\n"):
         with tool.running("clear", "full", stdin=terminal) as clear:
+            check(clear.stderr.readline().startswith("Using cluster "), "it does not name the cluster")
             check(f"This deletes {count} " in clear.stderr.readline(), "it does not say how many")
             newer = client.put(b"after the count")
             os.write(keyboard, answer)

@@ -109,6 +109,7 @@ def a_stop_waits_until_it_is_safe(options):
         finish(begin(c, "can-stop", "n1"), 1, "n3 does not count")  # even before the leader has noticed
         finish(begin(c, "stop-safely", "n1", "--timeout", "1s"), 1, "nothing was stopped")
         tool = begin(c, "stop-safely", "n1")
+        check(tool.stderr.readline().startswith("Using cluster "), "it does not name the cluster")
         check(tool.stderr.readline().startswith("waiting:"), "it does not wait")
         c.start("n3")
         equal(tool.stdout.readline(), "systemctl stop coolbeans-node\n", "the command")

@@ -9,7 +9,8 @@
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
 
-#define LONG_BASE 256  /* getopt values of options: LONG_BASE + index in the table */
+#define LONG_BASE 256 /* getopt values of options: LONG_BASE + index in the table */
+#define HELP_WIDTH 80
 #define HELP_COLUMN 30 /* where the help text begins */
 
 static bool takes_argument(const struct cb_option *o)
@@ -373,6 +374,20 @@ enum cb_options_result cb_options_parse(const struct cb_options *spec,
 
 /* --- help --- */
 
+void cb_options_wrap(const char *text, size_t indent, struct cb_buf *out)
+{
+    while (*text != '\0') {
+        size_t len = strcspn(text, "\n");
+        if (text[0] != ' ' && indent + len > HELP_WIDTH) {
+            const char *blank = memrchr(text, ' ', HELP_WIDTH - indent + 1);
+            len = blank != NULL ? (size_t)(blank - text) : strcspn(text, " \n");
+        }
+        cb_buf_append(out, text, len);
+        text += len + (text[len] != '\0');
+        cb_buf_printf(out, "\n%*s", *text != '\0' ? (int)indent : 0, "");
+    }
+}
+
 static void put_help_row(const struct cb_option *o, struct cb_buf *out)
 {
     size_t begin = cb_buf_len(out);
@@ -386,13 +401,18 @@ static void put_help_row(const struct cb_option *o, struct cb_buf *out)
         cb_buf_append_str(out, "\n");
         width = 0;
     }
-    cb_buf_printf(out, "%*s%s", (int)(HELP_COLUMN - width), "", o->help);
+    struct cb_buf text = CB_BUF_NULL;
+    cb_buf_append_str(&text, o->help);
     if (o->def != NULL) {
-        cb_buf_printf(out, " (default: %s)", o->def);
+        cb_buf_printf(&text, " (default: %s)", o->def);
     } else if (o->required) {
-        cb_buf_append_str(out, " (required)");
+        cb_buf_append_str(&text, " (required)");
     }
-    cb_buf_append_str(out, o->reloads ? " (reloadable)\n" : "\n");
+    cb_buf_append_str(&text, o->reloads ? " (reloadable)" : "");
+    cb_buf_append(&text, "", 1);
+    cb_buf_printf(out, "%*s", (int)(HELP_COLUMN - width), "");
+    cb_options_wrap((const char *)cb_buf_span(&text).ptr, HELP_COLUMN, out);
+    cb_buf_fini(&text);
 }
 
 void cb_options_help(const struct cb_options *spec, struct cb_buf *out)
@@ -400,7 +420,7 @@ void cb_options_help(const struct cb_options *spec, struct cb_buf *out)
     cb_buf_printf(out, "usage: %s [OPTION...]%s%s\n", spec->program,
                   spec->operands != NULL ? " " : "", spec->operands != NULL ? spec->operands : "");
     if (spec->summary != NULL) {
-        cb_buf_printf(out, "%s\n", spec->summary);
+        cb_options_wrap(spec->summary, 0, out);
     }
     cb_buf_append_str(out, "\n");
     for (size_t i = 0; i < spec->count; i++) {

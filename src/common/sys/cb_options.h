@@ -88,6 +88,9 @@ CB_MUST_USE enum cb_options_result cb_options_parse(const struct cb_options *spe
                                                     int *first_operand,
                                                     struct cb_buf *error);
 
+/* Appends `text`, which starts in column `indent`, wrapped for a terminal. Lines that begin with a
+ * space are kept as they are. */
+void cb_options_wrap(const char *text, size_t indent, struct cb_buf *out);
 /* Appends the text of --help. */
 void cb_options_help(const struct cb_options *spec, struct cb_buf *out);
 

@@ -98,7 +98,7 @@ static bool measure(const struct bench_dialect *d,
     if (has_figures) {
         report(r, o);
     } else {
-        fprintf(stderr, "%s: ended before anything counted\n", d->program);
+        fprintf(stderr, "%s: stopped before the measurement began\n", d->program);
     }
     bool is_good = has_figures && figures.n_errors == 0;
     bench_figures_fini(&figures);
@@ -121,7 +121,7 @@ static int run(const struct bench_dialect *d,
         fprintf(stderr, "making %" PRIu64 " jobs\n", plan->deletes);
         is_good = run_beside(d, bench_plan_fill(plan), &found);
         if (!is_good) {
-            fprintf(stderr, "%s: not all jobs could be made\n", d->program);
+            fprintf(stderr, "%s: could not put all jobs\n", d->program);
         }
     }
     is_good = is_good && measure(d, &r, cpu, o);
@@ -129,73 +129,55 @@ static int run(const struct bench_dialect *d,
     return (o->keeps || clean(d, plan)) && is_good ? 0 : 1;
 }
 
-static int refuse(const struct bench_dialect *d, const struct cb_buf *why)
+enum cli_exit bench_command(struct cli *cli,
+                            const struct bench_dialect *d,
+                            const char *(*find_server)(struct cli *cli))
 {
-    fprintf(stderr, "%s: %.*s; see '%s --help'\n", d->program, (int)cb_buf_len(why),
-            (const char *)cb_buf_span(why).ptr, d->program);
-    return 2;
-}
-
-static int plan_and_run(const struct bench_dialect *d,
-                        const char *command,
-                        const struct bench_options *o,
-                        struct cb_buf *error)
-{
+    struct bench_options *o = cli->options;
     struct bench_plan plan;
     struct bench_cpu cpu = {.n = 0};
-    if (!bench_plan_make(&plan, command, o, cb_random(), error)) {
-        return refuse(d, error);
+    if (!bench_plan_make(&plan, cli->operands[0], o, cb_random(), &cli->error)) {
+        return cli_usage(cli, "");
     }
     if (o->servers != NULL && !bench_cpu_parse(&cpu, o->servers)) {
-        cb_buf_printf(error,
-                      "--server takes the ids of running processes, with commas between them");
-        return refuse(d, error);
+        return cli_usage(cli, "--server takes a comma-separated list of running processes' ids");
     }
+    o->is_json = cli->json;
     plan.is_quiet = isatty(STDERR_FILENO) == 0;
-    return run(d, command, o, &plan, &cpu);
+    plan.address = find_server(cli);
+    return plan.address != NULL && run(d, cli->operands[0], o, &plan, &cpu) == 0 ? CLI_DONE
+                                                                                 : CLI_FAILED;
+}
+
+static const struct bench_dialect *program_dialect;
+
+static const char *given_server(struct cli *cli)
+{
+    const struct bench_options *o = cli->options;
+    if (o->address == NULL) {
+        cli_usage(cli, "--address is missing");
+    }
+    return o->address;
+}
+
+static enum cli_exit run_program(struct cli *cli)
+{
+    return bench_command(cli, program_dialect, given_server);
 }
 
 int bench_main(int argc, char **argv, const struct bench_dialect *d)
 {
-    const struct cb_options spec = {.program = d->program,
-                                    .summary = d->summary,
-                                    .operands = "put|consume|cycle",
-                                    .options = bench_option_table,
-                                    .count = bench_option_count};
-    struct bench_options o = {.address = NULL};
-    struct cb_buf text = CB_BUF_NULL;
-    int first = argc;
-    int status = 0;
-    switch (cb_options_parse(&spec, argc, argv, &o, &first, &text)) {
-    case CB_OPTIONS_HELP:
-    case CB_OPTIONS_VERSION:
-        cb_options_help(&spec, &text);
-        print(stdout, &text);
-        break;
-    case CB_OPTIONS_ERROR:
-        status = refuse(d, &text);
-        break;
-    case CB_OPTIONS_OK:
-        status = plan_and_run(d, argc - first == 1 ? argv[first] : "", &o, &text);
-        break;
-    }
-    cb_buf_fini(&text);
-    return status;
-}
-
-int ctl_bench_main(int argc, char **argv)
-{
-    static const struct bench_dialect dialect = {
-        .program = "coolbeans bench",
-        .summary =
-            "Loads a server that speaks beanstalkd's protocol, and shows what that took.\n"
-            "\n"
-            "  put       jobs are put, and removed at the end\n"
-            "  consume   jobs that were made before are reserved and deleted\n"
-            "  cycle     jobs are put, reserved and deleted\n"
-            "\n"
-            "It has tubes of its own, and leaves no jobs there. Ctrl-C shows the figures so far.",
-        .init = bench_beanstalk_init,
+    const struct cli_command command = {
+        .name = d->program,
+        .operands = "put|consume|cycle",
+        .least = 1,
+        .most = 1,
+        .description = d->summary,
+        .effect = CLI_CHANGES,
+        .has_json = true,
+        CLI_OPTIONS(bench_options, bench_option_table),
+        .run = run_program,
     };
-    return bench_main(argc, argv, &dialect);
+    program_dialect = d;
+    return cli_run(NULL, &command, argc, argv);
 }

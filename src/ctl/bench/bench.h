@@ -12,6 +12,7 @@
 #define CB_CTL_BENCH_BENCH_H
 
 #include "ctl/bench/bench_speech.h"
+#include "ctl/cli/cli.h"
 
 struct bench_dialect {
     const char *program; /* as in the usage line */
@@ -19,10 +20,13 @@ struct bench_dialect {
     void (*init)(struct bench_speech *s, const struct bench_plan *plan);
 };
 
-/* The command for any kind of server. */
+/* The main function of a program that loads another kind of server. */
 int bench_main(int argc, char **argv, const struct bench_dialect *dialect);
 
-/* coolbeans bench. */
-int ctl_bench_main(int argc, char **argv);
+/* Runs a command whose options are a struct bench_options. Once they are checked, `find_server`
+ * returns the address to load, or NULL on failure. */
+enum cli_exit bench_command(struct cli *cli,
+                            const struct bench_dialect *d,
+                            const char *(*find_server)(struct cli *cli));
 
 #endif

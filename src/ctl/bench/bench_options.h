@@ -28,8 +28,7 @@ struct bench_options {
 };
 
 /* Their table, for struct bench_options. */
-extern const struct cb_option bench_option_table[];
-extern const size_t bench_option_count;
+extern const struct cb_option bench_option_table[15];
 
 /* `command` is put, consume or cycle, or one for tests: mixed, wait. `random` names the tubes. */
 CB_MUST_USE bool bench_plan_make(struct bench_plan *p,

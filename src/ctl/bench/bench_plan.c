@@ -81,7 +81,7 @@ static const struct mode *find_mode(const char *command, struct cb_buf *error)
             return &modes[i];
         }
     }
-    cb_buf_printf(error, "say what to do: put, consume or cycle");
+    cb_buf_printf(error, "expected put, consume or cycle");
     return NULL;
 }
 
@@ -120,7 +120,7 @@ static bool check(const struct bench_plan *p,
                   struct cb_buf *error)
 {
     if (o->is_alone && !m->is_cycle) {
-        cb_buf_printf(error, "--alone goes with cycle only");
+        cb_buf_printf(error, "--alone works only with cycle");
         return false;
     }
     if (p->groups[0].role != BENCH_CONSUMER && p->tubes > p->groups[0].count) {

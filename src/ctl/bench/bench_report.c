@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "ctl/cli/cli_table.h"
+
 static const struct {
     const char *name; /* in the table */
     const char *key;  /* in JSON, in microseconds */
@@ -62,26 +64,28 @@ static void append_row(const struct bench_figures *f, enum bench_op op, struct c
     if (h->count == 0) {
         return;
     }
-    cb_buf_printf(out, "%-9s%11" PRIu64 "%9.0f/s", bench_op_name(op), h->count,
+    cb_buf_printf(out, "%s\t%" PRIu64 "\t%.0f/s", bench_op_name(op), h->count,
                   (double)h->count / bench_figures_seconds(f));
     for (unsigned i = 0; i < QUANTILES; i++) {
         bench_report_time(bench_hist_quantile_ns(h, quantiles[i].per_10000), time);
-        cb_buf_printf(out, "%9s", time);
+        cb_buf_printf(out, "\t%s", time);
     }
     bench_report_time(h->max_ns, time);
-    cb_buf_printf(out, "%9s\n", time);
+    cb_buf_printf(out, "\t%s\n", time);
 }
 
 static void append_table(const struct bench_figures *f, struct cb_buf *out)
 {
-    cb_buf_printf(out, "%20s%11s", "count", "rate");
+    struct cli_table table = {.align = "<>"};
+    cb_buf_append_str(&table.rows, "\tcount\trate");
     for (unsigned i = 0; i < QUANTILES; i++) {
-        cb_buf_printf(out, "%9s", quantiles[i].name);
+        cb_buf_printf(&table.rows, "\t%s", quantiles[i].name);
     }
-    cb_buf_printf(out, "%9s\n", "max");
+    cb_buf_append_str(&table.rows, "\tmax\n");
     for (unsigned op = 0; op < BENCH_FIGURES; op++) {
-        append_row(f, (enum bench_op)op, out);
+        append_row(f, (enum bench_op)op, &table.rows);
     }
+    cli_table_flush(&table, out);
 }
 
 static void append_errors(const struct bench_figures *f, struct cb_buf *out)

@@ -1,6 +1,6 @@
 #include "ctl/jobs/ctl_json.h"
 
-#include "ctl/jobs/ctl_text.h"
+#include "ctl/cli/ctl_text.h"
 
 void ctl_json_set(json_t *object, const char *key, json_t *value)
 {
@@ -69,16 +69,4 @@ json_t *ctl_json_job(const struct wire_job_row *job)
         ctl_json_set(object, "body_base64", base64(job->body));
     }
     return object;
-}
-
-static int append(const char *bytes, size_t len, void *out)
-{
-    cb_buf_append(out, bytes, len);
-    return 0;
-}
-
-void ctl_json_write(struct cb_buf *out, json_t *value)
-{
-    CB_ASSERT(json_dump_callback(value, append, out, JSON_COMPACT | JSON_ENSURE_ASCII) == 0);
-    json_decref(value);
 }

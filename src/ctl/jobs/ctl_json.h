@@ -20,7 +20,5 @@ void ctl_json_set(json_t *object, const char *key, json_t *value);
 void ctl_json_set_number(json_t *object, const char *key, uint64_t number);
 /* An object of that one member. */
 json_t *ctl_json_count(const char *key, uint64_t number);
-/* Appends `value` as one line of ASCII, which no terminal takes for a command, and frees it. */
-void ctl_json_write(struct cb_buf *out, json_t *value);
 
 #endif

@@ -1,87 +1,46 @@
 #include "ctl/jobs/ctl_queue.h"
 
-#include <stdlib.h>
-
-#include "ctl/admin/ctl_cluster.h"
+#include "ctl/client/ctl_resolve.h"
 #include "ctl/offline/pages.h"
 
-/* ---- finding the cluster ---- */
-
-/* Without options, a cluster of 'coolbeans dev' comes first, as in ctl_targets_find. NULL: none. */
-static const char *dev_dir(const struct ctl_where *where)
+static void queue_fini(void *data)
 {
-    static char dir[PATH_MAX];
-    const char *identity = getenv("COOLBEANS_IDENTITY");
-    if (where->dir != NULL || where->proxy != NULL || where->nodes != NULL ||
-        (identity != NULL && identity[0] != '\0')) {
-        return where->dir;
-    }
-    ctl_default_dir(dir);
-    return ctl_cluster_exists(dir) ? dir : NULL;
-}
-
-bool ctl_queue_open(struct ctl_queue *q, const struct ctl_where *where)
-{
-    struct ctl_cluster dev;
-    const char *proxy = where->proxy != NULL ? where->proxy : CTL_DEFAULT_PROXY;
-    const char *dir = dev_dir(where);
-    if (dir != NULL) {
-        if (!ctl_cluster_load(&dev, dir, &q->error)) {
-            return false;
-        }
-        if (dev.n_proxies == 0) {
-            cb_buf_printf(&q->error, "the cluster in %s has no proxy; use --proxy", dir);
-            return false;
-        }
-        proxy = dev.proxies[0].listen;
-    }
-    q->where = *where;
-    q->where.dir = dir;
-    q->proxy = (struct ctl_proxy){.timeout_ns = where->patience_ns, .error = &q->error};
-    (void)snprintf(q->proxy.address, sizeof(q->proxy.address), "%s", proxy);
-    return where->backup == NULL || (q->backup = pages_open(where->backup, &q->error)) != NULL;
-}
-
-void ctl_queue_close(struct ctl_queue *q)
-{
-    ctl_proxy_close(&q->proxy);
+    struct ctl_queue *q = data;
+    beanstalk_close(&q->proxy);
     ctl_leader_close(q->leader);
     pages_close(q->backup);
-    cb_buf_fini(&q->error);
 }
 
-bool ctl_queue_find_nodes(struct ctl_queue *q)
+struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
 {
-    char told[CB_CLUSTER_NODES_MAX * CB_ADDRESS_MAX];
-    const char *nodes = q->where.nodes;
-    if (nodes == NULL || q->where.proxy != NULL) {
-        if (!ctl_proxy_ask(&q->proxy, "coolbeans-cluster") || !ctl_proxy_expect(&q->proxy, "OK")) {
-            return false;
-        }
-        ctl_proxy_stat(&q->proxy, "cluster", told, sizeof(told));
-        q->cluster = strtoull(told, NULL, 16);
-        ctl_proxy_stat(&q->proxy, "nodes", told, sizeof(told));
-        nodes = nodes != NULL ? nodes : told;
+    struct ctl_queue *q = cli_own(cli, sizeof(*q), queue_fini);
+    q->error = &cli->error;
+    q->proxy = (struct beanstalk){.fd = -1, .error = q->error};
+    if (backup != NULL && cli_names_cluster(cli)) {
+        cli_usage(cli, "give a cluster or --from, not both");
+        return NULL;
     }
-    struct ctl_targets targets;
-    const char *dir = q->where.dir; /* its nodes speak no TLS, whatever certificate is installed */
-    if (q->leader == NULL &&
-        ctl_targets_find(&targets, dir, dir == NULL ? nodes : NULL, &q->error) == 0) {
-        targets.patience_ns = q->where.patience_ns;
-        q->leader = ctl_leader_open(&targets, &q->error);
+    if (backup != NULL) {
+        q->backup = pages_open(backup, q->error);
+        return q->backup != NULL ? q : NULL;
     }
-    return q->leader != NULL;
-}
-
-static bool has_nodes(struct ctl_queue *q)
-{
-    return q->backup != NULL || q->leader != NULL || ctl_queue_find_nodes(q);
+    q->targets = ctl_resolve(cli);
+    if (q->targets == NULL) {
+        return NULL;
+    }
+    q->cluster = q->targets->cluster;
+    if ((cli->command->needs & CLI_NODES) != 0) {
+        q->leader = ctl_leader_open(q->targets, q->error);
+    }
+    return (cli->command->needs & CLI_PROXY) == 0 || ctl_proxy_connect(&q->proxy, q->targets)
+               ? q
+               : NULL;
 }
 
 static bool is_sound(struct ctl_queue *q, enum wire_error decoded)
 {
     if (decoded != WIRE_OK) {
-        cb_buf_printf(&q->error, "cannot read the leader's answer: %s; use the tool of its version",
+        cb_buf_printf(q->error, "cannot read the leader's answer: %s; use the tool of its version",
                       wire_error_text(decoded));
     }
     return decoded == WIRE_OK;
@@ -102,9 +61,6 @@ call(struct ctl_queue *q, const char *path, struct cb_buf *request, struct cb_sp
 bool ctl_queue_tubes(struct ctl_queue *q, const char *only, struct ctl_tubes *out)
 {
     ctl_tubes_fini(out);
-    if (!has_nodes(q)) {
-        return false;
-    }
     struct wire_tube_query query = {.cluster = q->cluster};
     (void)snprintf(query.tube, sizeof(query.tube), "%s", only != NULL ? only : "");
     do {
@@ -130,7 +86,7 @@ bool ctl_queue_tube(struct ctl_queue *q,
     struct ctl_tubes found = {0};
     bool ok = ctl_queue_tubes(q, tube, &found);
     if (ok && found.n == 0) {
-        cb_buf_printf(&q->error, CTL_NO_TUBE, tube);
+        cb_buf_printf(q->error, CTL_NO_TUBE, tube);
         ok = false;
     } else if (ok) {
         *out = found.rows[0];
@@ -154,7 +110,7 @@ bool ctl_queue_jobs(
     struct ctl_queue *q, struct wire_job_query *query, uint64_t limit, ctl_job_fn visit, void *data)
 {
     struct wire_job_page page = {0};
-    bool ok = has_nodes(q);
+    bool ok = true;
     query->cluster = q->cluster;
     for (bool has_more = ok; has_more;) {
         struct cb_buf request = CB_BUF_NULL;
@@ -199,9 +155,6 @@ bool ctl_queue_tail(struct ctl_queue *q,
                     ctl_page_fn take,
                     void *data)
 {
-    if (!has_nodes(q)) {
-        return false;
-    }
     struct tail t = {.query = *query, .take = take, .data = data};
     t.query.cluster = q->cluster;
     wire_job_query_encode(&t.query, &t.request);

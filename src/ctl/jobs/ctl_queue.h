@@ -2,42 +2,32 @@
  *
  * Lists come from the leader's Jobs service. Every change is an ordinary command to a proxy, so it
  * is replicated, bounded for each log entry and carried through a failover like any client's.
- * Owns:     both connections, each opened when it is first needed.
+ * Owns:     both connections, until the command ends.
  * Threads:  one; calls block.
  * Errors:   false with one line in `error`. Names of tubes were checked by the caller. */
 #ifndef CB_CTL_JOBS_CTL_QUEUE_H
 #define CB_CTL_JOBS_CTL_QUEUE_H
 
 #include "common/wire/wire_jobs.h"
-#include "ctl/jobs/ctl_leader.h"
-#include "ctl/jobs/ctl_proxy.h"
+#include "ctl/cli/cli.h"
+#include "ctl/client/ctl_leader.h"
+#include "ctl/client/ctl_proxy.h"
 #include "ctl/jobs/ctl_tubes.h"
 
-#define CTL_DEFAULT_PROXY "127.0.0.1:11300"
-#define CTL_NO_TUBE "there is no tube %s; 'coolbeans tubes' shows those that are"
-
-/* The options that say where the cluster is; NULL: not given. */
-struct ctl_where {
-    const char *proxy, *dir, *nodes;
-    const char *backup; /* a file to list instead */
-    uint64_t patience_ns;
-};
+#define CTL_NO_TUBE "there is no tube %s; 'coolbeans tubes' lists the tubes"
 
 struct ctl_queue {
-    struct ctl_where where;
-    struct ctl_proxy proxy;
+    const struct ctl_targets *targets; /* NULL for a backup */
+    struct beanstalk proxy;
     struct ctl_leader *leader;
     struct pages *backup; /* NULL: the leader answers */
-    uint64_t
-        cluster; /* the proxy's; nodes of another one refuse, since ids mean other jobs there */
-    struct cb_buf error;
+    uint64_t cluster;     /* nodes of another cluster refuse requests that carry this id */
+    struct cb_buf *error;
 };
 
-/* `q` is zeroed, and does not move afterwards. It is closed also after a failure. */
-CB_MUST_USE bool ctl_queue_open(struct ctl_queue *q, const struct ctl_where *where);
-void ctl_queue_close(struct ctl_queue *q);
-/* Sets `leader` and `cluster`. The reads below do so by themselves. */
-CB_MUST_USE bool ctl_queue_find_nodes(struct ctl_queue *q);
+/* Resolves the cluster and opens the connections that the command needs. If `backup` is not NULL,
+ * lists come from that file instead. Returns NULL on failure. */
+struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup);
 
 /* ---- reading ---- */
 

@@ -1,8 +1,8 @@
 /* The part of ctl_queue.h that is done in the beanstalkd protocol. */
 #include <inttypes.h>
 
+#include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_queue.h"
-#include "ctl/jobs/ctl_text.h"
 
 /* Deletes on their way at once. Other clients' commands wait behind no more than these. */
 #define CLEAR_BATCH 1000
@@ -12,39 +12,39 @@ _Static_assert(CLEAR_BATCH <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a 
 
 static bool ask_of_job(struct ctl_queue *q, const char *command, uint64_t id, const char *reply)
 {
-    if (!ctl_proxy_ask(&q->proxy, "%s %" PRIu64, command, id)) {
+    if (!beanstalk_ask(&q->proxy, "%s %" PRIu64, command, id)) {
         return false;
     }
-    if (ctl_proxy_said(&q->proxy, "NOT_FOUND")) {
-        cb_buf_printf(&q->error, "there is no job %" PRIu64, id);
+    if (beanstalk_said(&q->proxy, "NOT_FOUND")) {
+        cb_buf_printf(q->error, "there is no job %" PRIu64, id);
         return false;
     }
-    return ctl_proxy_expect(&q->proxy, reply);
+    return beanstalk_expect(&q->proxy, reply);
 }
 
 static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
 {
-    const struct ctl_proxy *p = &q->proxy;
+    const struct beanstalk *p = &q->proxy;
     if (!ask_of_job(q, "stats-job", id, "OK")) {
         return false;
     }
     out->row = (struct wire_job_row){
         .id = id,
-        .priority = ctl_proxy_stat_number(p, "pri"),
-        .age_ms = ctl_proxy_stat_number(p, "age") * 1000,
-        .left_ms = ctl_proxy_stat_number(p, "time-left") * 1000,
-        .delay = ctl_proxy_stat_number(p, "delay"),
-        .ttr = ctl_proxy_stat_number(p, "ttr"),
-        .reserves = ctl_proxy_stat_number(p, "reserves"),
-        .timeouts = ctl_proxy_stat_number(p, "timeouts"),
-        .releases = ctl_proxy_stat_number(p, "releases"),
-        .buries = ctl_proxy_stat_number(p, "buries"),
-        .kicks = ctl_proxy_stat_number(p, "kicks"),
+        .priority = beanstalk_stat_number(p, "pri"),
+        .age_ms = beanstalk_stat_number(p, "age") * 1000,
+        .left_ms = beanstalk_stat_number(p, "time-left") * 1000,
+        .delay = beanstalk_stat_number(p, "delay"),
+        .ttr = beanstalk_stat_number(p, "ttr"),
+        .reserves = beanstalk_stat_number(p, "reserves"),
+        .timeouts = beanstalk_stat_number(p, "timeouts"),
+        .releases = beanstalk_stat_number(p, "releases"),
+        .buries = beanstalk_stat_number(p, "buries"),
+        .kicks = beanstalk_stat_number(p, "kicks"),
     };
     char state[16];
-    ctl_proxy_stat(p, "state", state, sizeof(state));
-    ctl_proxy_stat(p, "tube", out->tube, sizeof(out->tube));
-    return ctl_text_read_state(state, &out->row.state, &q->error);
+    beanstalk_stat(p, "state", state, sizeof(state));
+    beanstalk_stat(p, "tube", out->tube, sizeof(out->tube));
+    return ctl_text_read_state(state, &out->row.state, q->error);
 }
 
 bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
@@ -52,7 +52,7 @@ bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
     if (!read_stats(q, id, out) || !ask_of_job(q, "peek", id, "FOUND")) {
         return false;
     }
-    out->row.body = cb_buf_span(&q->proxy.body);
+    out->row.body = q->proxy.body;
     out->row.size = out->row.body.len;
     return true;
 }
@@ -62,14 +62,14 @@ static bool change_job(
     struct ctl_queue *q, const char *command, uint64_t id, const char *reply, const char *rule)
 {
     struct ctl_job job;
-    if (!ctl_proxy_ask(&q->proxy, "%s %" PRIu64, command, id)) {
+    if (!beanstalk_ask(&q->proxy, "%s %" PRIu64, command, id)) {
         return false;
     }
-    if (!ctl_proxy_said(&q->proxy, "NOT_FOUND")) {
-        return ctl_proxy_expect(&q->proxy, reply);
+    if (!beanstalk_said(&q->proxy, "NOT_FOUND")) {
+        return beanstalk_expect(&q->proxy, reply);
     }
     if (read_stats(q, id, &job)) {
-        cb_buf_printf(&q->error, "job %" PRIu64 " is %s; %s", id, ctl_text_state(job.row.state),
+        cb_buf_printf(q->error, "job %" PRIu64 " is %s; %s", id, ctl_text_state(job.row.state),
                       rule);
     }
     return false;
@@ -94,24 +94,24 @@ bool ctl_queue_bury(struct ctl_queue *q, uint64_t id)
     return job.row.state == WIRE_JOB_BURIED ||
            (change_job(q, "reserve-job", id, "RESERVED",
                        "only its worker can bury a reserved job") &&
-            ctl_proxy_ask(&q->proxy, "bury %" PRIu64 " %" PRIu64, id, job.row.priority) &&
-            ctl_proxy_expect(&q->proxy, "BURIED"));
+            beanstalk_ask(&q->proxy, "bury %" PRIu64 " %" PRIu64, id, job.row.priority) &&
+            beanstalk_expect(&q->proxy, "BURIED"));
 }
 
 /* ---- one tube ---- */
 
 static bool use(struct ctl_queue *q, const char *tube)
 {
-    return ctl_proxy_ask(&q->proxy, "use %s", tube) && ctl_proxy_expect(&q->proxy, "USING");
+    return beanstalk_ask(&q->proxy, "use %s", tube) && beanstalk_expect(&q->proxy, "USING");
 }
 
 static bool expect_of_tube(struct ctl_queue *q, const char *tube, const char *reply)
 {
-    if (ctl_proxy_said(&q->proxy, "NOT_FOUND")) {
-        cb_buf_printf(&q->error, CTL_NO_TUBE, tube);
+    if (beanstalk_said(&q->proxy, "NOT_FOUND")) {
+        cb_buf_printf(q->error, CTL_NO_TUBE, tube);
         return false;
     }
-    return ctl_proxy_expect(&q->proxy, reply);
+    return beanstalk_expect(&q->proxy, reply);
 }
 
 bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job)
@@ -121,7 +121,7 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     } refusals[] = {
         {"JOB_TOO_BIG", "the body is larger than the proxy's -z allows"},
         {"DRAINING", "the proxy is draining; use another one"},
-        {"OUT_OF_MEMORY", "the cluster is at its limit or short of disk; delete jobs"},
+        {"OUT_OF_MEMORY", "the cluster is full; see 'coolbeans status'"},
     };
     struct cb_buf put = CB_BUF_NULL;
     cb_buf_printf(&put, "put %" PRIu64 " %" PRIu64 " %" PRIu64 " %zu\r\n", job->priority,
@@ -129,42 +129,42 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     cb_buf_append(&put, job->body.ptr, job->body.len);
     cb_buf_append_str(&put, "\r\n");
     bool ok =
-        use(q, tube) && ctl_proxy_send(&q->proxy, cb_buf_span(&put)) && ctl_proxy_read(&q->proxy);
+        use(q, tube) && beanstalk_send(&q->proxy, cb_buf_span(&put)) && beanstalk_read(&q->proxy);
     cb_buf_fini(&put);
     for (size_t i = 0; ok && i < sizeof(refusals) / sizeof(refusals[0]); i++) {
-        if (ctl_proxy_said(&q->proxy, refusals[i].reply)) {
-            cb_buf_printf(&q->error, "the job was refused: %s", refusals[i].why);
+        if (beanstalk_said(&q->proxy, refusals[i].reply)) {
+            cb_buf_printf(q->error, "the job was refused: %s", refusals[i].why);
             return false;
         }
     }
-    job->id = ctl_proxy_number(&q->proxy);
-    return ok && ctl_proxy_expect(&q->proxy, "INSERTED");
+    job->id = beanstalk_number(&q->proxy);
+    return ok && beanstalk_expect(&q->proxy, "INSERTED");
 }
 
 /* The protocol's kick takes delayed jobs when none is buried. Looking first keeps a kick that is
  * repeated from running tomorrow's jobs today. */
 bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
 {
-    struct ctl_proxy *p = &q->proxy;
-    if (!ctl_proxy_ask(p, "stats-tube %s", tube) || !expect_of_tube(q, tube, "OK")) {
+    struct beanstalk *p = &q->proxy;
+    if (!beanstalk_ask(p, "stats-tube %s", tube) || !expect_of_tube(q, tube, "OK")) {
         return false;
     }
-    uint64_t buried = ctl_proxy_stat_number(p, "current-jobs-buried");
+    uint64_t buried = beanstalk_stat_number(p, "current-jobs-buried");
     if (state == WIRE_JOB_DELAYED && buried > 0) {
-        cb_buf_printf(&q->error,
-                      "%s has buried jobs, which a kick takes first; kick or clear those", tube);
+        cb_buf_printf(q->error, "%s has buried jobs, which a kick takes first; kick or clear those",
+                      tube);
         return false;
     }
     uint64_t most = state == WIRE_JOB_BURIED && buried < *n ? buried : *n;
     bool ok =
-        use(q, tube) && ctl_proxy_ask(p, "kick %" PRIu64, most) && ctl_proxy_expect(p, "KICKED");
-    *n = ctl_proxy_number(p);
+        use(q, tube) && beanstalk_ask(p, "kick %" PRIu64, most) && beanstalk_expect(p, "KICKED");
+    *n = beanstalk_number(p);
     return ok;
 }
 
 bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds)
 {
-    return ctl_proxy_ask(&q->proxy, "pause-tube %s %" PRIu32, tube, seconds) &&
+    return beanstalk_ask(&q->proxy, "pause-tube %s %" PRIu32, tube, seconds) &&
            expect_of_tube(q, tube, "PAUSED");
 }
 
@@ -174,7 +174,7 @@ bool ctl_queue_clear_count(struct ctl_queue *q, struct ctl_clear *c)
 {
     struct wire_tube_row t;
     if (c->state == WIRE_JOB_RESERVED) {
-        cb_buf_append_str(&q->error, "only their workers can delete reserved jobs");
+        cb_buf_append_str(q->error, "only their workers can delete reserved jobs");
         return false;
     }
     if (!ctl_queue_tube(q, c->tube, &t, &c->below_id)) {
@@ -207,20 +207,18 @@ static void add_delete(void *data, const struct wire_job_row *job)
 
 bool ctl_queue_clear_batch(struct ctl_queue *q, struct ctl_clear *c)
 {
-    struct ctl_proxy *p = &q->proxy;
+    struct beanstalk *p = &q->proxy;
     struct batch b = {.below_id = c->below_id};
     struct wire_job_query query = ctl_queue_query(c->tube);
     query.state = c->state;
     query.from = c->from;
-    /* A new connection may lead to another cluster than the last one did. */
-    bool ok = (p->socket != NULL || ctl_queue_find_nodes(q)) &&
-              ctl_queue_jobs(q, &query, CLEAR_BATCH, add_delete, &b) &&
-              ctl_proxy_send(p, cb_buf_span(&b.deletes));
+    bool ok = ctl_queue_jobs(q, &query, CLEAR_BATCH, add_delete, &b) &&
+              beanstalk_send(p, cb_buf_span(&b.deletes));
     for (unsigned i = 0; ok && i < b.n; i++) {
         /* NOT_FOUND: a worker was faster. */
         ok =
-            ctl_proxy_read(p) && (ctl_proxy_said(p, "NOT_FOUND") || ctl_proxy_expect(p, "DELETED"));
-        c->deleted += ok && ctl_proxy_said(p, "DELETED");
+            beanstalk_read(p) && (beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "DELETED"));
+        c->deleted += ok && beanstalk_said(p, "DELETED");
     }
     cb_buf_fini(&b.deletes);
     c->from = query.from < c->below_id ? query.from : 0;

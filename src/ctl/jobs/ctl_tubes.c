@@ -4,10 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
-#include "ctl/jobs/ctl_text.h"
-
-/* A longer name shifts its own row, and not the whole table. */
-#define NAME_WIDTH_MAX 40
+#include "ctl/cli/ctl_text.h"
 
 const char *const ctl_tube_orders[] = {"name", "jobs", "age", "buried", NULL};
 
@@ -108,26 +105,10 @@ struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t)
     return total;
 }
 
-int ctl_tubes_name_width(const struct ctl_tubes *t)
-{
-    size_t width = strlen("TUBE");
-    for (size_t i = 0; i < t->n; i++) {
-        size_t len = t->rows[i].name.len;
-        width = len > width && len <= NAME_WIDTH_MAX ? len : width;
-    }
-    return (int)width;
-}
-
-void ctl_tubes_print_head(struct cb_buf *out, int name_width)
-{
-    cb_buf_printf(out, "%-*s %8s %8s %8s %8s %7s", name_width, "TUBE", "READY", "RESERVED",
-                  "DELAYED", "BURIED", "OLDEST");
-}
-
-void ctl_tubes_print_row(struct cb_buf *out, int name_width, const struct wire_tube_row *t)
+void ctl_tubes_append_cells(struct cb_buf *rows, const struct wire_tube_row *t)
 {
     const struct ctl_time oldest = ctl_text_time(t->oldest_ready_ms);
-    cb_buf_printf(out, "%-*.*s %8" PRIu64 " %8" PRIu64 " %8" PRIu64 " %8" PRIu64 " %7s", name_width,
+    cb_buf_printf(rows, "%.*s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%s\t",
                   CTL_TEXT(t->name), t->ready, t->reserved, t->delayed, t->buried,
                   t->ready > 0 ? oldest.text : "-");
 }

@@ -34,10 +34,9 @@ const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_
 /* Sums; of the ages the greatest. */
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t);
 
-/* For a terminal: the width of the names, and the columns that every table begins with. */
-int ctl_tubes_name_width(const struct ctl_tubes *t);
-void ctl_tubes_print_head(struct cb_buf *out, int name_width);
-void ctl_tubes_print_row(struct cb_buf *out, int name_width, const struct wire_tube_row *t);
+/* The columns that every table of tubes begins with (cli_table.h). */
+#define CTL_TUBES_HEAD "TUBE\tREADY\tRESERVED\tDELAYED\tBURIED\tOLDEST\t"
+void ctl_tubes_append_cells(struct cb_buf *rows, const struct wire_tube_row *t);
 
 static inline uint64_t ctl_tube_jobs(const struct wire_tube_row *t)
 {

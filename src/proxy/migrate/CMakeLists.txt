@@ -1,5 +1,5 @@
 # --migrate-from: clients see one queue while an old beanstalkd is worked off.
 cb_library(px_migrate
-  SOURCES migrate.c migrate_peer.c migrate_relay.c migrate_yaml.c
-  LINK px_protocol cb_sys cb_base
+  SOURCES migrate.c migrate_relay.c migrate_yaml.c
+  LINK px_protocol cb_beanstalk cb_sys cb_base
   PRIVATE Threads::Threads)

@@ -11,7 +11,9 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 #include "proxy/migrate/migrate_relay.h"
-#include "proxy/migrate/migrate_yaml.h"
+
+/* An old server that does not reply within this time is treated as down. */
+#define SILENCE_NS (10 * CB_NS_PER_S)
 
 #define STACK_SIZE (256 * CB_KIB)
 #define LOOK_EVERY_US 500000
@@ -44,43 +46,43 @@ static bool spawn(void *(*run)(void *arg), void *arg)
 
 /* ---- the watch ---- */
 
-static uint64_t stat_of(const struct migrate_peer *old, const char *key)
+static enum old_state look(const struct migrate *m, struct beanstalk *old)
 {
-    return migrate_yaml_number(old->body, cb_span_str(key));
-}
-
-static enum old_state look(const struct migrate *m, struct migrate_peer *old)
-{
-    if (!migrate_peer_is_open(old)) {
+    if (!beanstalk_is_open(old)) {
         /* A proxy knows this command. Were it this one, each relay would start another. */
-        if (!migrate_peer_connect(old, m->address) || !migrate_peer_ask(old, "coolbeans-cluster")) {
+        if (beanstalk_connect(old, m->address, SILENCE_NS) != NULL ||
+            !beanstalk_ask(old, "coolbeans-cluster")) {
             return OLD_DOWN;
         }
-        if (!migrate_peer_said(old, "UNKNOWN_COMMAND")) {
-            migrate_peer_close(old);
+        if (!beanstalk_said(old, "UNKNOWN_COMMAND")) {
+            beanstalk_close(old);
             return OLD_WRONG;
         }
     }
-    if (!migrate_peer_ask(old, "stats") || !migrate_peer_said(old, "OK")) {
+    if (!beanstalk_ask(old, "stats") || !beanstalk_said(old, "OK")) {
         return OLD_DOWN;
     }
-    uint64_t jobs = stat_of(old, "current-jobs-ready") + stat_of(old, "current-jobs-reserved") +
-                    stat_of(old, "current-jobs-delayed") + stat_of(old, "current-jobs-buried");
+    uint64_t jobs = beanstalk_stat_number(old, "current-jobs-ready") +
+                    beanstalk_stat_number(old, "current-jobs-reserved") +
+                    beanstalk_stat_number(old, "current-jobs-delayed") +
+                    beanstalk_stat_number(old, "current-jobs-buried");
     return jobs > 0 ? OLD_HAS_JOBS : OLD_EMPTY;
 }
 
-static void report(const char *from, enum old_state state, const struct migrate_peer *old)
+static void report(const char *from, enum old_state state, const struct beanstalk *old)
 {
     if (state == OLD_HAS_JOBS) {
         cb_log(CB_LOG_INFO, "migrate.left",
                "from=%s ready=%" PRIu64 " reserved=%" PRIu64 " delayed=%" PRIu64 " buried=%" PRIu64,
-               from, stat_of(old, "current-jobs-ready"), stat_of(old, "current-jobs-reserved"),
-               stat_of(old, "current-jobs-delayed"), stat_of(old, "current-jobs-buried"));
+               from, beanstalk_stat_number(old, "current-jobs-ready"),
+               beanstalk_stat_number(old, "current-jobs-reserved"),
+               beanstalk_stat_number(old, "current-jobs-delayed"),
+               beanstalk_stat_number(old, "current-jobs-buried"));
     } else if (state == OLD_EMPTY) {
         cb_log(CB_LOG_INFO, "migrate.empty",
                "from=%s producers=%" PRIu64
                " todo=\"once nobody puts jobs there, stop it and drop --migrate-from\"",
-               from, stat_of(old, "current-producers"));
+               from, beanstalk_stat_number(old, "current-producers"));
     } else {
         cb_log(CB_LOG_WARN, "migrate.unreached",
                "from=%s why=\"%s\" effect=\"workers get the cluster's jobs alone\"", from,
@@ -91,7 +93,7 @@ static void report(const char *from, enum old_state state, const struct migrate_
 static void *watch(void *arg)
 {
     struct migrate *m = arg;
-    struct migrate_peer old = {.fd = -1};
+    struct beanstalk old = {.fd = -1};
     for (unsigned looks = 0;; looks++) {
         enum old_state state = look(m, &old);
         if (atomic_exchange(&m->state, state) != state || looks % LOOKS_PER_REPORT == 0) {
@@ -115,13 +117,13 @@ struct migrate *migrate_start(const char *address)
 /* ---- the relays ---- */
 
 /* Only the watch tries a server that is down, so that workers do not wait for it. */
-static bool connect_old(void *data, struct migrate_peer *old)
+static bool connect_old(void *data, struct beanstalk *old)
 {
     const struct migrate *m = data;
     while (m->state == OLD_UNSEEN) {
         (void)usleep(POLL_US);
     }
-    return m->state >= OLD_HAS_JOBS && migrate_peer_connect(old, m->address);
+    return m->state >= OLD_HAS_JOBS && beanstalk_connect(old, m->address, SILENCE_NS) == NULL;
 }
 
 static void *serve(void *arg)
@@ -155,8 +157,8 @@ int migrate_adopt(void *migrate, int client)
         return pair[1];
     }
     m->relays--;
-    migrate_peer_close(&r->client);
-    migrate_peer_close(&r->cluster);
+    beanstalk_close(&r->client);
+    beanstalk_close(&r->cluster);
     (void)close(pair[1]);
     cb_free(r);
     return -1;

@@ -16,7 +16,7 @@
 
 static bool reach_old(struct migrate_relay *r)
 {
-    if (migrate_peer_is_open(&r->old)) {
+    if (beanstalk_is_open(&r->old)) {
         return true;
     }
     r->has_told_watches = false;
@@ -25,27 +25,26 @@ static bool reach_old(struct migrate_relay *r)
 
 static bool tell_used(struct migrate_relay *r)
 {
-    return reach_old(r) && migrate_peer_ask(&r->cluster, "list-tube-used") &&
-           migrate_peer_said(&r->cluster, "USING") &&
-           migrate_peer_ask(&r->old, "use%s", r->cluster.line + strlen("USING")) &&
-           migrate_peer_said(&r->old, "USING");
+    return reach_old(r) && beanstalk_ask(&r->cluster, "list-tube-used") &&
+           beanstalk_said(&r->cluster, "USING") &&
+           beanstalk_ask(&r->old, "use%s", r->cluster.line + strlen("USING")) &&
+           beanstalk_said(&r->old, "USING");
 }
 
 static bool
-tell_missing(struct migrate_peer *old, const char *verb, struct cb_span list, struct cb_span other)
+tell_missing(struct beanstalk *old, const char *verb, struct cb_span list, struct cb_span other)
 {
     for (struct cb_span name; migrate_yaml_next_missing(&list, other, &name);) {
-        if (!migrate_peer_ask(old, "%s %.*s", verb, TEXT(name)) ||
-            !migrate_peer_said(old, "WATCHING")) {
+        if (!beanstalk_ask(old, "%s %.*s", verb, TEXT(name)) || !beanstalk_said(old, "WATCHING")) {
             return false;
         }
     }
     return true;
 }
 
-static bool list_watched(struct migrate_peer *p)
+static bool list_watched(struct beanstalk *p)
 {
-    return migrate_peer_ask(p, "list-tubes-watched") && migrate_peer_said(p, "OK");
+    return beanstalk_ask(p, "list-tubes-watched") && beanstalk_said(p, "OK");
 }
 
 static bool tell_watches(struct migrate_relay *r)
@@ -63,15 +62,15 @@ static bool tell_watches(struct migrate_relay *r)
 
 /* ---- answers ---- */
 
-static bool forward(const struct migrate_relay *r, struct migrate_peer *to)
+static bool forward(const struct migrate_relay *r, struct beanstalk *to)
 {
-    return migrate_peer_send(to, cb_buf_span(&r->command)) && migrate_peer_read(to);
+    return beanstalk_send(to, cb_buf_span(&r->command)) && beanstalk_read(to);
 }
 
 /* Frees the reply. */
 static bool answer(struct migrate_relay *r, struct cb_buf *reply)
 {
-    bool ok = migrate_peer_send(&r->client, cb_buf_span(reply));
+    bool ok = beanstalk_send(&r->client, cb_buf_span(reply));
     cb_buf_fini(reply);
     return ok;
 }
@@ -88,19 +87,19 @@ static bool answer_yaml(struct migrate_relay *r, struct cb_buf *yaml)
 
 static bool answer_as_cluster(struct migrate_relay *r)
 {
-    return migrate_peer_send(&r->client, r->cluster.reply);
+    return beanstalk_send(&r->client, r->cluster.reply);
 }
 
 static bool answer_as_old(struct migrate_relay *r)
 {
-    const struct migrate_peer *old = &r->old;
+    const struct beanstalk *old = &r->old;
     struct cb_buf reply = CB_BUF_NULL;
-    bool is_found = migrate_peer_said(old, "FOUND");
-    if (!is_found && !migrate_peer_said(old, "RESERVED")) {
-        return migrate_peer_send(&r->client, old->reply);
+    bool is_found = beanstalk_said(old, "FOUND");
+    if (!is_found && !beanstalk_said(old, "RESERVED")) {
+        return beanstalk_send(&r->client, old->reply);
     }
     cb_buf_printf(&reply, "%s %" PRIu64 " %zu\r\n", is_found ? "FOUND" : "RESERVED",
-                  migrate_peer_number(old) + MIGRATE_ID_OFFSET, old->body.len);
+                  beanstalk_number(old) + MIGRATE_ID_OFFSET, old->body.len);
     cb_buf_append(&reply, old->body.ptr, old->body.len);
     cb_buf_append_str(&reply, "\r\n");
     return answer(r, &reply);
@@ -128,7 +127,7 @@ static bool serve_old_job(struct migrate_relay *r, const struct bs_command *c)
     if (!reach_old(r) || !forward(r, &r->old)) {
         return false;
     }
-    if (!migrate_peer_said(&r->old, "OK")) {
+    if (!beanstalk_said(&r->old, "OK")) {
         return answer_as_old(r);
     }
     struct cb_buf offset = CB_BUF_NULL;
@@ -152,7 +151,7 @@ static bool is_client_first(const struct migrate_relay *r, short events)
 static bool reserve_in_cluster(struct migrate_relay *r, bool *is_last)
 {
     const char *line = *is_last ? "reserve-with-timeout 0\r\n" : "reserve-with-timeout 1\r\n";
-    if (!migrate_peer_send(&r->cluster, cb_span_str(line))) {
+    if (!beanstalk_send(&r->cluster, cb_span_str(line))) {
         return false;
     }
     if (!*is_last && is_client_first(r, POLLRDHUP)) {
@@ -162,7 +161,7 @@ static bool reserve_in_cluster(struct migrate_relay *r, bool *is_last)
             (void)shutdown(r->cluster.fd, SHUT_WR);
         }
     }
-    return migrate_peer_read(&r->cluster);
+    return beanstalk_read(&r->cluster);
 }
 
 /* Waiting at both could win two jobs, and giving one back would count as an attempt. So the worker
@@ -170,16 +169,16 @@ static bool reserve_in_cluster(struct migrate_relay *r, bool *is_last)
 static bool serve_reserve(struct migrate_relay *r, const struct bs_command *c)
 {
     for (uint64_t waited_s = 0;; waited_s++) {
-        bool has_asked = tell_watches(r) && migrate_peer_ask(&r->old, "reserve-with-timeout 0");
-        if (has_asked && migrate_peer_said(&r->old, "RESERVED")) {
+        bool has_asked = tell_watches(r) && beanstalk_ask(&r->old, "reserve-with-timeout 0");
+        if (has_asked && beanstalk_said(&r->old, "RESERVED")) {
             return answer_as_old(r);
         }
-        bool is_soon = has_asked && migrate_peer_said(&r->old, "DEADLINE_SOON");
+        bool is_soon = has_asked && beanstalk_said(&r->old, "DEADLINE_SOON");
         bool is_last = is_soon || (c->op == BS_OP_RESERVE_WITH_TIMEOUT && waited_s == c->timeout_s);
         if (!reserve_in_cluster(r, &is_last)) {
             return false;
         }
-        if (!migrate_peer_said(&r->cluster, "TIMED_OUT")) {
+        if (!beanstalk_said(&r->cluster, "TIMED_OUT")) {
             return answer_as_cluster(r);
         }
         if (is_last) {
@@ -190,13 +189,13 @@ static bool serve_reserve(struct migrate_relay *r, const struct bs_command *c)
 
 static bool serve_peek(struct migrate_relay *r, const struct bs_command *c)
 {
-    bool is_old = tell_used(r) && forward(r, &r->old) && migrate_peer_said(&r->old, "FOUND");
+    bool is_old = tell_used(r) && forward(r, &r->old) && beanstalk_said(&r->old, "FOUND");
     return is_old ? answer_as_old(r) : serve_by_cluster(r, c);
 }
 
-static bool has_buried(struct migrate_peer *p)
+static bool has_buried(struct beanstalk *p)
 {
-    return migrate_peer_ask(p, "peek-buried") && migrate_peer_said(p, "FOUND");
+    return beanstalk_ask(p, "peek-buried") && beanstalk_said(p, "FOUND");
 }
 
 /* A server without buried jobs kicks delayed ones, which is right only if the other has none
@@ -206,17 +205,17 @@ static bool serve_kick(struct migrate_relay *r, const struct bs_command *c)
     if (!tell_used(r)) {
         return serve_by_cluster(r, c);
     }
-    struct migrate_peer *servers[] = {&r->old, &r->cluster};
+    struct beanstalk *servers[] = {&r->old, &r->cluster};
     const bool buried[] = {has_buried(&r->old), has_buried(&r->cluster)};
     uint64_t kicked = 0;
     for (size_t i = 0; i < 2 && kicked < c->count; i++) {
         if (!buried[i] && buried[1 - i]) {
             continue;
         }
-        if (!migrate_peer_ask(servers[i], "kick %" PRIu64, c->count - kicked)) {
+        if (!beanstalk_ask(servers[i], "kick %" PRIu64, c->count - kicked)) {
             return false;
         }
-        kicked += migrate_peer_number(servers[i]);
+        kicked += beanstalk_number(servers[i]);
     }
     struct cb_buf reply = CB_BUF_NULL;
     cb_buf_printf(&reply, "KICKED %" PRIu64 "\r\n", kicked);
@@ -231,9 +230,8 @@ static bool serve_by_both(struct migrate_relay *r, const struct bs_command *c)
     if (!forward(r, &r->cluster)) {
         return false;
     }
-    if (!migrate_peer_said(&r->cluster, "OK") || !migrate_peer_said(&r->old, "OK")) {
-        return migrate_peer_said(&r->cluster, "NOT_FOUND") ? answer_as_old(r)
-                                                           : answer_as_cluster(r);
+    if (!beanstalk_said(&r->cluster, "OK") || !beanstalk_said(&r->old, "OK")) {
+        return beanstalk_said(&r->cluster, "NOT_FOUND") ? answer_as_old(r) : answer_as_cluster(r);
     }
     struct cb_buf yaml = CB_BUF_NULL;
     migrate_yaml_add(r->cluster.body, r->old.body, "current-jobs-", &yaml);
@@ -263,7 +261,7 @@ static bool step(struct migrate_relay *r, struct bs_parser *parser)
 {
     struct cb_span in = cb_buf_span(&r->client.in);
     if (in.len == 0) {
-        return is_client_first(r, POLLIN) && migrate_peer_receive(&r->client);
+        return is_client_first(r, POLLIN) && beanstalk_receive(&r->client);
     }
     struct bs_command c = {0};
     size_t used;
@@ -277,7 +275,7 @@ static bool step(struct migrate_relay *r, struct bs_parser *parser)
     } else if (parsed == BS_PARSE_ERROR) {
         ok = serve_by_cluster(r, &c);
     } else if (cb_buf_len(&r->command) > CB_LINE_MAX) { /* a put, or nonsense */
-        ok = migrate_peer_send(&r->cluster, cb_buf_span(&r->command));
+        ok = beanstalk_send(&r->cluster, cb_buf_span(&r->command));
     } else {
         return true;
     }
@@ -294,7 +292,7 @@ void migrate_relay_run(struct migrate_relay *r)
     }
     bs_parser_fini(&parser);
     cb_buf_fini(&r->command);
-    migrate_peer_close(&r->old);
-    migrate_peer_close(&r->cluster);
-    migrate_peer_close(&r->client);
+    beanstalk_close(&r->old);
+    beanstalk_close(&r->cluster);
+    beanstalk_close(&r->client);
 }

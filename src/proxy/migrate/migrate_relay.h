@@ -9,7 +9,7 @@
 #ifndef CB_PROXY_MIGRATE_MIGRATE_RELAY_H
 #define CB_PROXY_MIGRATE_MIGRATE_RELAY_H
 
-#include "proxy/migrate/migrate_peer.h"
+#include "common/beanstalk/beanstalk.h"
 
 /* Both servers count from 1, so this is added to the old one's ids. It leaves them readable, and
  * exact in every language that has doubles. */
@@ -17,8 +17,8 @@
 
 /* Its maker sets the sockets and the callback, and zeroes the rest. */
 struct migrate_relay {
-    struct migrate_peer client, cluster, old;
-    bool (*connect_old)(void *data, struct migrate_peer *old);
+    struct beanstalk client, cluster, old;
+    bool (*connect_old)(void *data, struct beanstalk *old);
     void *data;
     struct cb_buf command; /* as the client wrote it */
     bool has_told_watches;

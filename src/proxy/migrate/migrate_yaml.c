@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "common/beanstalk/beanstalk.h"
+
 /* With its line end. */
 static bool next_line(struct cb_span *rest, struct cb_span *line)
 {
@@ -24,20 +26,6 @@ static struct cb_span key_of(struct cb_span line)
     return cb_span(line.ptr, colon != NULL ? (size_t)(colon - line.ptr) : 0);
 }
 
-uint64_t migrate_yaml_number(struct cb_span stats, struct cb_span key)
-{
-    for (struct cb_span line; next_line(&stats, &line);) {
-        if (cb_span_eq(key_of(line), key)) {
-            uint64_t number = 0;
-            for (const uint8_t *p = line.ptr + key.len + 2; *p >= '0' && *p <= '9'; p++) {
-                number = number * 10 + (uint64_t)(*p - '0');
-            }
-            return number;
-        }
-    }
-    return 0;
-}
-
 void migrate_yaml_add(struct cb_span stats,
                       struct cb_span more,
                       const char *prefix,
@@ -48,7 +36,7 @@ void migrate_yaml_add(struct cb_span stats,
         if (begins(key, prefix)) {
             cb_buf_append(out, key.ptr, key.len);
             cb_buf_printf(out, ": %" PRIu64 "\n",
-                          migrate_yaml_number(line, key) + migrate_yaml_number(more, key));
+                          beanstalk_stats_number(line, key) + beanstalk_stats_number(more, key));
         } else {
             cb_buf_append(out, line.ptr, line.len);
         }

@@ -8,8 +8,6 @@
 
 #include "common/base/cb_buf.h"
 
-/* 0 when there is no such key. */
-uint64_t migrate_yaml_number(struct cb_span stats, struct cb_span key);
 /* `stats` with the numbers of `more` added, for the keys that begin with `prefix`. */
 void migrate_yaml_add(struct cb_span stats,
                       struct cb_span more,

@@ -15,7 +15,7 @@ struct side {
     const char *says, *hears;
 };
 
-static bool stays_down(void *data, struct migrate_peer *old)
+static bool stays_down(void *data, struct beanstalk *old)
 {
     (void)data;
     (void)old;
@@ -26,7 +26,7 @@ static void play(void **state)
 {
     const struct side *sides = *state; /* client, cluster, old server */
     struct migrate_relay r = {.connect_old = stays_down};
-    struct migrate_peer *peers[] = {&r.client, &r.cluster, &r.old};
+    struct beanstalk *peers[] = {&r.client, &r.cluster, &r.old};
     int pairs[3][2];
     for (size_t i = 0; i < 3; i++) {
         size_t len = strlen(sides[i].says);

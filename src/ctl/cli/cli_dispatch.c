@@ -1,0 +1,152 @@
+#include "ctl/cli/cli_dispatch.h"
+
+#include <sys/param.h>
+
+#include "ctl/cli/ctl_text.h"
+
+#define TYPED_MAX 64 /* bytes of an unknown name that are compared and shown */
+#define TYPOS_MAX 2
+
+static bool is_in_group(const char *name, const char *group)
+{
+    return strncmp(name, group, strlen(group)) == 0 && name[strlen(group)] == ' ';
+}
+
+static bool is_group(const struct cli_entry *table, const char *word)
+{
+    while (table->command != NULL && !is_in_group(table->command->name, word)) {
+        table++;
+    }
+    return table->command != NULL;
+}
+
+/* Returns the number of leading words that spell `name`, or 0. */
+static int match(const char *name, char **words)
+{
+    if (name == NULL || words[0] == NULL) {
+        return 0;
+    }
+    if (is_in_group(name, words[0]) && words[1] != NULL) {
+        return strcmp(name + strlen(words[0]) + 1, words[1]) == 0 ? 2 : 0;
+    }
+    return strcmp(name, words[0]) == 0;
+}
+
+static const struct cli_command *find(const struct cli_entry *table, char **words, int *n_words)
+{
+    for (; table->command != NULL; table++) {
+        *n_words = MAX(match(table->command->name, words), match(table->command->alias, words));
+        if (*n_words > 0) {
+            break;
+        }
+    }
+    return table->command;
+}
+
+/* `group` is NULL for all commands. */
+static void list(const struct cli_entry *table, const char *group, FILE *out)
+{
+    const char *section = "";
+    fputs("usage: " CLI_TOOL " COMMAND [OPTION...]\n", out);
+    for (; table->command != NULL; table++) {
+        if (group != NULL && !is_in_group(table->command->name, group)) {
+            continue;
+        }
+        if (strcmp(section, table->section) != 0) {
+            section = table->section;
+            fprintf(out, "\n%s:\n", section);
+        }
+        fprintf(out, "  %-16s %s\n", table->command->name, table->command->summary);
+    }
+    fputs("\nRun 'coolbeans help COMMAND' for options and examples.\n"
+          "Run 'coolbeans --version' for the version.\n",
+          out);
+}
+
+/* Returns the Levenshtein distance. */
+static size_t distance(const char typed[static TYPED_MAX], const char *name)
+{
+    size_t row[TYPED_MAX];
+    size_t len = strlen(typed);
+    for (size_t i = 0; i <= len; i++) {
+        row[i] = i;
+    }
+    for (; *name != '\0'; name++) {
+        size_t diagonal = row[0]++;
+        for (size_t i = 1; i <= len; i++) {
+            size_t replaced = diagonal + (typed[i - 1] != *name);
+            diagonal = row[i];
+            row[i] = MIN(replaced, MIN(row[i], row[i - 1]) + 1);
+        }
+    }
+    return row[len];
+}
+
+static const char *nearest(const struct cli_entry *table, const char typed[static TYPED_MAX])
+{
+    const char *best = NULL;
+    size_t limit = MIN(TYPOS_MAX + 1, strlen(typed));
+    for (; table->command != NULL; table++) {
+        const char *names[] = {table->command->name, table->command->alias};
+        for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
+            if (distance(typed, names[i]) < limit) {
+                best = names[i];
+                limit = distance(typed, best);
+            }
+        }
+    }
+    return best;
+}
+
+static void print_unknown(const struct cli_entry *table, char **words)
+{
+    char typed[TYPED_MAX];
+    (void)snprintf(typed, sizeof(typed), "%s %s", words[0], words[1] != NULL ? words[1] : "");
+    const char *meant = nearest(table, typed);
+    if ((meant == NULL || strchr(meant, ' ') == NULL) && !is_group(table, words[0])) {
+        (void)snprintf(typed, sizeof(typed), "%s", words[0]);
+        meant = nearest(table, typed);
+    }
+    struct cb_buf shown = CB_BUF_NULL;
+    ctl_text_escape(&shown, cb_span_str(typed), SIZE_MAX);
+    fprintf(stderr, CLI_TOOL ": unknown command '%.*s'; ", CTL_TEXT(cb_buf_span(&shown)));
+    cb_buf_fini(&shown);
+    if (meant != NULL) {
+        fprintf(stderr, "did you mean '%s'?\n", meant);
+    } else {
+        fputs("see 'coolbeans --help'\n", stderr);
+    }
+}
+
+/* Handles words that name no command. */
+static enum cli_exit list_or_suggest(const struct cli_entry *table, char **words, bool wants_help)
+{
+    const char *group = words[0] != NULL && is_group(table, words[0]) ? words[0] : NULL;
+    const char *next = words[group != NULL];
+    if (next != NULL && strcmp(next, "--help") != 0 && strcmp(next, "-h") != 0) {
+        print_unknown(table, words);
+        return CLI_USAGE;
+    }
+    wants_help = wants_help || next != NULL;
+    list(table, group, wants_help ? stdout : stderr);
+    return wants_help ? CLI_DONE : CLI_USAGE;
+}
+
+enum cli_exit cli_help(const struct cli_entry *table, char **words)
+{
+    int n_words;
+    const struct cli_command *c = find(table, words, &n_words);
+    if (c == NULL) {
+        return list_or_suggest(table, words, true);
+    }
+    cli_print_help(CLI_TOOL, c);
+    return CLI_DONE;
+}
+
+int cli_dispatch(const struct cli_entry *table, int argc, char **argv)
+{
+    int n_words = 0;
+    const struct cli_command *c = find(table, argv + 1, &n_words);
+    return c != NULL ? cli_run(CLI_TOOL, c, argc - n_words, argv + n_words)
+                     : (int)list_or_suggest(table, argv + 1, false);
+}

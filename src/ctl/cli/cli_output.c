@@ -1,0 +1,77 @@
+/* Output, error messages and the confirmation prompt. */
+#include <errno.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "ctl/cli/cli.h"
+#include "ctl/cli/ctl_text.h"
+
+void cli_flush(struct cli *cli)
+{
+    struct cb_span text = cb_buf_span(&cli->out);
+    if ((text.len > 0 && fwrite(text.ptr, 1, text.len, stdout) != text.len) ||
+        fflush(stdout) != 0) {
+        if (errno != EPIPE) {
+            fprintf(stderr, "%s: cannot write the output: %s\n", cli->program, strerror(errno));
+        }
+        _exit(CLI_FAILED); /* gRPC's threads may still run */
+    }
+    cb_buf_clear(&cli->out);
+}
+
+void cli_print_error(struct cli *cli)
+{
+    cli_flush(cli);
+    if (cb_buf_len(&cli->error) > 0) {
+        fprintf(stderr, "%s: %.*s\n", cli->program, CTL_TEXT(cb_buf_span(&cli->error)));
+        cb_buf_clear(&cli->error);
+    }
+}
+
+static int append(const char *bytes, size_t len, void *out)
+{
+    cb_buf_append(out, bytes, len);
+    return 0;
+}
+
+void cli_json_append(struct cb_buf *out, json_t *value)
+{
+    CB_ASSERT(json_dump_callback(value, append, out, JSON_COMPACT | JSON_ENSURE_ASCII) == 0);
+    json_decref(value);
+}
+
+void cli_print_json(struct cli *cli, json_t *value)
+{
+    cli_json_append(&cli->out, value);
+    cb_buf_append_str(&cli->out, "\n");
+}
+
+FILE *cli_notes(const struct cli *cli)
+{
+    return cli->json ? stderr : stdout;
+}
+
+bool cli_confirm(struct cli *cli, enum cli_prompt prompt, const char *question)
+{
+    CB_ASSERT(cli->command->has_yes);
+    /* A script that captures stderr would hang on a prompt that nobody sees. */
+    bool is_interactive = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+    if (cli->yes || (prompt == CLI_ASK_IF_INTERACTIVE && !is_interactive)) {
+        return true;
+    }
+    if (!isatty(STDIN_FILENO)) {
+        cb_buf_append_str(&cli->error,
+                          "nothing was changed; to confirm without a terminal, add --yes");
+        return false;
+    }
+    char reply[16];
+    cli_flush(cli);
+    fprintf(stderr, "%s %s ", question, prompt == CLI_ASK_STRICTLY ? "Type yes:" : "[y/N]");
+    if (fgets(reply, sizeof(reply), stdin) != NULL &&
+        (strcasecmp(reply, "yes\n") == 0 ||
+         (prompt != CLI_ASK_STRICTLY && strcasecmp(reply, "y\n") == 0))) {
+        return true;
+    }
+    cb_buf_append_str(&cli->error, "nothing was changed");
+    return false;
+}

@@ -1,0 +1,27 @@
+/* Aligns columns of text. Append rows to `rows`, with a tab between cells and a newline after each
+ * row. Text from users must be escaped first (ctl_text.h).
+ *
+ * Owns:     the rows until they are flushed.
+ * Threads:  one.
+ * Errors:   none. */
+#ifndef CB_CTL_CLI_CLI_TABLE_H
+#define CB_CTL_CLI_CLI_TABLE_H
+
+#include <stdio.h>
+
+#include "common/base/cb_buf.h"
+
+#define CLI_TABLE_COLUMNS_MAX 16
+
+struct cli_table {
+    const char *align; /* '<' (left) or '>' (right) for each column; the last one repeats */
+    struct cb_buf rows;
+    size_t widths[CLI_TABLE_COLUMNS_MAX];
+};
+
+/* Moves the rows to `out`. Columns keep their width, so a long table can be flushed in parts. */
+void cli_table_flush(struct cli_table *t, struct cb_buf *out);
+/* The same for a stream. */
+void cli_table_print(struct cli_table *t, FILE *out);
+
+#endif

@@ -1,0 +1,208 @@
+#include "ctl/cli/ctl_text.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/cb_tube_name.h"
+#include "common/wire/wire_jobs.h"
+
+#define DIGITS "0123456789"
+
+static const char *const states[] = {
+    "any",
+    [WIRE_JOB_READY] = "ready",
+    [WIRE_JOB_DELAYED] = "delayed",
+    [WIRE_JOB_RESERVED] = "reserved",
+    [WIRE_JOB_BURIED] = "buried",
+    NULL,
+};
+static const char *const orders[] = {
+    [WIRE_ORDER_OLDEST] = "oldest",
+    [WIRE_ORDER_NEWEST] = "newest",
+    [WIRE_ORDER_PRIORITY] = "priority",
+    NULL,
+};
+
+/* ---- bodies ---- */
+
+/* The length of the character at the start of `s` (RFC 3629); 0 when there is none. */
+static size_t decode(struct cb_span s, uint32_t *code)
+{
+    static const uint32_t least[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
+    uint8_t first = s.ptr[0];
+    *code = first;
+    if (first < 0x80) {
+        return 1;
+    }
+    size_t len = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+    if (first < 0xc0 || first > 0xf4 || len > s.len) {
+        return 0;
+    }
+    *code &= 0x7fu >> len;
+    for (size_t i = 1; i < len; i++) {
+        if ((s.ptr[i] & 0xc0) != 0x80) {
+            return 0;
+        }
+        *code = *code << 6 | (s.ptr[i] & 0x3fu);
+    }
+    bool is_surrogate = *code >= 0xd800 && *code <= 0xdfff;
+    return *code >= least[len] && *code <= 0x10ffff && !is_surrogate ? len : 0;
+}
+
+static bool is_harmless(uint32_t c)
+{
+    bool is_control = c < 0x20 || (c >= 0x7f && c <= 0x9f);
+    bool hides_or_reorders = c == 0x61c || c == 0x200b || c == 0x200e || c == 0x200f ||
+                             (c >= 0x2028 && c <= 0x202e) || (c >= 0x2060 && c <= 0x2069) ||
+                             c == 0xfeff;
+    return !is_control && !hides_or_reorders && c != '\\';
+}
+
+static size_t escape_byte(char out[static 8], uint8_t byte)
+{
+    static const char letters[256] = {['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't', ['\\'] = '\\'};
+    return (size_t)(letters[byte] != 0 ? snprintf(out, 8, "\\%c", letters[byte])
+                                       : snprintf(out, 8, "\\x%02x", byte));
+}
+
+bool ctl_text_escape(struct cb_buf *out, struct cb_span bytes, size_t width)
+{
+    while (bytes.len > 0) {
+        char escaped[8];
+        uint32_t code;
+        size_t len = decode(bytes, &code);
+        bool stays = len > 0 && is_harmless(code);
+        size_t columns = stays ? 1 : escape_byte(escaped, bytes.ptr[0]);
+        if (columns > width) {
+            return false;
+        }
+        if (stays) {
+            cb_buf_append(out, bytes.ptr, len);
+        } else {
+            cb_buf_append(out, escaped, columns);
+            len = 1;
+        }
+        width -= columns;
+        bytes = cb_span(bytes.ptr + len, bytes.len - len);
+    }
+    return true;
+}
+
+void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes)
+{
+    const uint8_t *end;
+    while (bytes.len > 0 && (end = memchr(bytes.ptr, '\n', bytes.len)) != NULL) {
+        size_t len = (size_t)(end - bytes.ptr);
+        ctl_text_escape(out, cb_span(bytes.ptr, len), SIZE_MAX);
+        cb_buf_append_str(out, "\n");
+        bytes = cb_span(end + 1, bytes.len - len - 1);
+    }
+    ctl_text_escape(out, bytes, SIZE_MAX);
+}
+
+struct cb_span ctl_text_whole_characters(struct cb_span start, uint64_t size)
+{
+    for (size_t n = 1; start.len < size && n <= 3 && n <= start.len; n++) {
+        uint32_t code;
+        struct cb_span last = cb_span(start.ptr + start.len - n, n);
+        if (last.ptr[0] >= 0xc0 && decode(last, &code) == 0) {
+            return cb_span(start.ptr, start.len - n);
+        }
+    }
+    return start;
+}
+
+void ctl_text_preview(struct cb_buf *out, struct cb_span start, uint64_t size, size_t width)
+{
+    if (!ctl_text_escape(out, ctl_text_whole_characters(start, size), width) || start.len < size) {
+        cb_buf_append_str(out, "...");
+    }
+}
+
+/* ---- words and numbers ---- */
+
+struct ctl_time ctl_text_time(uint64_t ms)
+{
+    struct ctl_time t;
+    uint64_t s = ms / 1000, m = s / 60, h = m / 60, d = h / 24;
+    if (d > 0) {
+        (void)snprintf(t.text, sizeof(t.text), "%" PRIu64 "d%02" PRIu64 "h", d, h % 24);
+    } else if (h > 0) {
+        (void)snprintf(t.text, sizeof(t.text), "%" PRIu64 "h%02" PRIu64 "m", h, m % 60);
+    } else if (m > 0) {
+        (void)snprintf(t.text, sizeof(t.text), "%" PRIu64 "m%02" PRIu64 "s", m, s % 60);
+    } else {
+        (void)snprintf(t.text, sizeof(t.text), "%" PRIu64 "s", s);
+    }
+    return t;
+}
+
+const char *ctl_text_state(uint32_t state)
+{
+    CB_ASSERT(state <= WIRE_JOB_BURIED);
+    return states[state];
+}
+
+static bool is_not(const char *text, const char *what, struct cb_buf *error)
+{
+    cb_buf_append_str(error, "'");
+    ctl_text_preview(error, cb_span_str(text), 0, 60);
+    cb_buf_printf(error, "' is not %s", what);
+    return false;
+}
+
+bool ctl_text_read_number(const char *text, const char *what, uint64_t *out, struct cb_buf *error)
+{
+    size_t len = strspn(text, DIGITS);
+    *out = strtoull(text, NULL, 10);
+    return (len > 0 && text[len] == '\0' && *out <= CB_ID_MAX) || is_not(text, what, error);
+}
+
+bool ctl_text_read_seconds(const char *text, uint32_t *out, struct cb_buf *error)
+{
+    static const uint32_t units[256] = {
+        [0] = 1, ['s'] = 1, ['m'] = 60, ['h'] = 3600, ['d'] = 86400};
+    size_t len = strspn(text, DIGITS);
+    uint32_t unit = units[(uint8_t)text[len]];
+    uint64_t n = strtoull(text, NULL, 10);
+    if (len == 0 || unit == 0 || strlen(text) > len + 1 || n > UINT32_MAX / unit) {
+        return is_not(text, "a time such as 90s, 15m, 2h or 7d, below 2^32 seconds", error);
+    }
+    *out = (uint32_t)n * unit;
+    return true;
+}
+
+bool ctl_text_read_word(const char *text,
+                        const char *const *words,
+                        uint32_t *out,
+                        struct cb_buf *error)
+{
+    for (*out = 0; words[*out] != NULL; ++*out) {
+        if (strcmp(text, words[*out]) == 0) {
+            return true;
+        }
+    }
+    is_not(text, "one of", error);
+    for (size_t i = 0; words[i] != NULL; i++) {
+        cb_buf_printf(error, "%s %s", i > 0 ? "," : "", words[i]);
+    }
+    return false;
+}
+
+bool ctl_text_read_state(const char *text, uint32_t *out, struct cb_buf *error)
+{
+    return ctl_text_read_word(text, states, out, error);
+}
+
+bool ctl_text_read_order(const char *text, uint32_t *out, struct cb_buf *error)
+{
+    return ctl_text_read_word(text, orders, out, error);
+}
+
+bool ctl_text_check_tube(const char *text, struct cb_buf *error)
+{
+    return cb_tube_name_is_valid(cb_span_str(text)) ||
+           is_not(text, "a tube's name: 1 to 200 of A-Z a-z 0-9 + / ; . $ _ ( ) and, not first, -",
+                  error);
+}

@@ -1,0 +1,48 @@
+/* Text for people, and from them: bodies that can't harm a terminal, times, numbers, names.
+ *
+ * Owns:     nothing.
+ * Threads:  any.
+ * Errors:   what can't be read is false, with one line in `error`. */
+#ifndef CB_CTL_CLI_CTL_TEXT_H
+#define CB_CTL_CLI_CTL_TEXT_H
+
+#include "common/base/cb_buf.h"
+
+/* For the format "%.*s". */
+#define CTL_TEXT(span) (int)(span).len, (span).len > 0 ? (const char *)(span).ptr : ""
+
+/* Appends them as one line of UTF-8. Controls, characters that hide or reorder text, bytes that
+ * are no UTF-8 and the backslash are escaped as in C. Stops before `width` characters are exceeded;
+ * true when all was written. */
+bool ctl_text_escape(struct cb_buf *out, struct cb_span bytes, size_t width);
+/* The same for all of it, keeping its line ends. */
+void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes);
+/* The start of a body of `size` bytes, without a last character that was cut in two. */
+struct cb_span ctl_text_whole_characters(struct cb_span start, uint64_t size);
+/* The start of a body of `size` bytes, escaped, with "..." when there is more. */
+void ctl_text_preview(struct cb_buf *out, struct cb_span start, uint64_t size, size_t width);
+
+struct ctl_time {
+    char text[32];
+};
+/* "7s", "3m05s", "2h10m", "12d04h". */
+struct ctl_time ctl_text_time(uint64_t ms);
+const char *ctl_text_state(uint32_t state);
+static inline const char *ctl_text_plural(uint64_t n)
+{
+    return n == 1 ? "" : "s";
+}
+
+CB_MUST_USE bool
+ctl_text_read_number(const char *text, const char *what, uint64_t *out, struct cb_buf *error);
+/* "90", "90s", "15m", "2h", "7d". */
+CB_MUST_USE bool ctl_text_read_seconds(const char *text, uint32_t *out, struct cb_buf *error);
+/* The place of `text` among `words`, which end with NULL. */
+CB_MUST_USE bool
+ctl_text_read_word(const char *text, const char *const *words, uint32_t *out, struct cb_buf *error);
+/* "any" is 0. */
+CB_MUST_USE bool ctl_text_read_state(const char *text, uint32_t *out, struct cb_buf *error);
+CB_MUST_USE bool ctl_text_read_order(const char *text, uint32_t *out, struct cb_buf *error);
+CB_MUST_USE bool ctl_text_check_tube(const char *text, struct cb_buf *error);
+
+#endif

@@ -1,0 +1,135 @@
+#include "ctl/client/ctl_installed.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/rpc/rpc.h"
+#include "common/sys/cb_addr.h"
+#include "common/sys/cb_config.h"
+#include "common/sys/cb_file.h"
+#include "ctl/pki/bundle.h"
+
+struct ctl_identity ctl_installed_identity(void)
+{
+    const char *chosen = getenv(CTL_IDENTITY_VARIABLE);
+    if (chosen != NULL && chosen[0] != '\0') {
+        return (struct ctl_identity){strcmp(chosen, "none") == 0 ? CTL_IDENTITY_NONE
+                                                                 : CTL_IDENTITY_ENVIRONMENT,
+                                     files_path("%s", chosen)};
+    }
+    struct path path = bundle_user_path();
+    if (files_exist(path.text)) {
+        return (struct ctl_identity){CTL_IDENTITY_USER, path};
+    }
+    path = bundle_host_path(CB_CONFIG_DIR, TLS_ROLE_OPERATOR);
+    return (struct ctl_identity){files_exist(path.text) ? CTL_IDENTITY_HOST : CTL_IDENTITY_NONE,
+                                 path};
+}
+
+/* Reads the file only once, because it may be a pipe. */
+static bool read_identity(const struct ctl_identity *id, struct cb_span *out, struct cb_buf *error)
+{
+    static struct cb_buf text;
+    if (cb_buf_len(&text) == 0 && !files_read(id->path.text, &text, error)) {
+        cb_buf_clear(&text);
+        if (id->kind == CTL_IDENTITY_HOST) {
+            cb_buf_append_str(error, "; use sudo, or install your own operator bundle");
+        }
+        return false;
+    }
+    *out = cb_buf_span(&text);
+    return true;
+}
+
+bool ctl_installed_nodes(const struct ctl_identity *id, struct setting *out, struct cb_buf *error)
+{
+    struct cb_span text = CB_SPAN_NULL;
+    bool ok = id->kind == CTL_IDENTITY_NONE || read_identity(id, &text, error);
+    *out = settings_get(text, "nodes");
+    return ok;
+}
+
+bool ctl_installed_use(const struct ctl_identity *id, struct cb_buf *error)
+{
+    struct tls_config config = {.cert = id->path.text};
+    struct tls *tls = NULL;
+    if (id->kind == CTL_IDENTITY_NONE || rpc_tls() != NULL) {
+        return true;
+    }
+    if (!read_identity(id, &config.text, error)) {
+        return false;
+    }
+    struct setting mode = settings_get(config.text, "tls-mode");
+    config.mode = mode.value[0] != '\0' ? mode.value : NULL;
+    bool ok = tls_open(&tls, &config, TLS_ROLE_OPERATOR, error);
+    rpc_use_tls(tls);
+    return ok;
+}
+
+void ctl_installed_address(const char *listener, uint16_t port, char out[static CB_ADDRESS_MAX])
+{
+    struct cb_addr a;
+    out[0] = '\0';
+    if (cb_addr_parse(&a, listener) != CB_ADDR_OK &&
+        cb_addr_from_host(&a, listener, port) != CB_ADDR_OK) {
+        return;
+    }
+    if (cb_addr_is_wildcard(&a)) {
+        a = (struct cb_addr){.kind = CB_ADDR_IPV4, .host = "127.0.0.1", .port = a.port};
+    }
+    cb_addr_format(&a, out);
+}
+
+/* Joins the addresses on all lines with that key. An item may have the form NAME=ADDRESS. */
+static struct setting addresses_of(struct cb_span conf, const char *key)
+{
+    struct setting all = {""};
+    while (conf.len > 0) {
+        struct setting line = settings_get(settings_take_line(&conf), key);
+        char *rest;
+        for (char *item = strtok_r(line.value, ", ", &rest); item != NULL;
+             item = strtok_r(NULL, ", ", &rest)) {
+            const char *equals = strchr(item, '=');
+            size_t len = strlen(all.value);
+            (void)snprintf(all.value + len, sizeof(all.value) - len, "%s%s", len > 0 ? "," : "",
+                           equals != NULL ? equals + 1 : item);
+        }
+    }
+    return all;
+}
+
+static void read_proxy(struct cb_span conf, struct ctl_services *out)
+{
+    struct setting listener = settings_get(conf, "listen");
+    struct setting port = settings_get(conf, "port");
+    ctl_installed_address(listener.value[0] != '\0' ? listener.value : "127.0.0.1",
+                          (uint16_t)strtoul(port.value[0] != '\0' ? port.value : "11300", NULL, 10),
+                          out->proxy);
+    out->has_tls = settings_get(conf, "tls-cert").value[0] != '\0';
+    /* Flags in proxy.env override the file, so only the running proxy knows its nodes then. */
+    if (!files_exist(CB_CONFIG_DIR "/proxy.env")) {
+        out->nodes = addresses_of(conf, "nodes");
+    }
+}
+
+static void read_node(struct cb_span conf, struct ctl_services *out)
+{
+    ctl_installed_address(settings_get(conf, "listen").value, 0, out->nodes.value);
+    out->has_tls = settings_get(conf, "tls-cert").value[0] != '\0';
+    if (out->nodes.value[0] == '\0') {
+        out->nodes = addresses_of(conf, "cluster");
+    }
+}
+
+void ctl_installed_services(struct ctl_services *out)
+{
+    struct cb_buf conf = CB_BUF_NULL;
+    *out = (struct ctl_services){.has_tls = false};
+    if (cb_file_read(CB_CONFIG_DIR "/proxy.conf", CB_CONFIG_SIZE_MAX, &conf) == 0) {
+        read_proxy(cb_buf_span(&conf), out);
+    } else if (!files_exist(CB_CONFIG_DIR "/node.env") &&
+               cb_file_read(CB_CONFIG_DIR "/node.conf", CB_CONFIG_SIZE_MAX, &conf) == 0) {
+        read_node(cb_buf_span(&conf), out);
+    }
+    cb_buf_fini(&conf);
+}

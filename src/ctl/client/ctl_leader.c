@@ -1,0 +1,186 @@
+#include "ctl/client/ctl_leader.h"
+
+#include <stdio.h>
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_addr.h"
+#include "common/wire/wire_jobs.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_rpc.h"
+
+#define ADDRESSES_MAX (2 * CB_CLUSTER_NODES_MAX) /* those given, and those that members name */
+#define SILENCE_NS (3 * CB_NS_PER_S)
+#define ROUND_PAUSE_MS 100
+
+struct ctl_leader {
+    struct ctl_rpc node; /* addresses[at] */
+    char addresses[ADDRESSES_MAX][CB_ADDRESS_MAX];
+    unsigned n_given, n, at;
+    uint64_t timeout_ns;
+    struct cb_buf *error;
+    struct wire_status status;
+
+    /* The search for a leader. */
+    uint64_t until_ns;
+    unsigned n_tried;
+    struct cb_buf trouble; /* the last failure, other than that a node does not lead */
+
+    /* The stream that is followed. */
+    ctl_rpc_message_fn take;
+    void *data;
+};
+
+/* ---- one node ---- */
+
+static void connect_to(struct ctl_leader *l, unsigned at)
+{
+    l->at = at;
+    ctl_rpc_open(&l->node, l->addresses[at], CTL_RPC_SILENCE, SILENCE_NS);
+}
+
+static void learn_address(struct ctl_leader *l, struct cb_span address)
+{
+    for (unsigned i = 0; i < l->n; i++) {
+        if (cb_span_eq(cb_span_str(l->addresses[i]), address)) {
+            return;
+        }
+    }
+    struct cb_addr a;
+    if (l->n < ADDRESSES_MAX) {
+        (void)snprintf(l->addresses[l->n], CB_ADDRESS_MAX, "%.*s", CTL_TEXT(address));
+        l->n += cb_addr_parse(&a, l->addresses[l->n]) == CB_ADDR_OK && a.port != 0;
+    }
+}
+
+const struct wire_status *ctl_leader_status(struct ctl_leader *l)
+{
+    if (!ctl_rpc_call(&l->node, CTL_RPC_STATUS, CB_SPAN_NULL) ||
+        wire_status_decode(&l->status, cb_buf_span(&l->node.reply)) != WIRE_OK) {
+        return NULL;
+    }
+    l->n = l->status.n_members > 0 ? l->n_given : l->n;
+    for (uint32_t i = 0; i < l->status.n_members; i++) {
+        learn_address(l, l->status.members[i].grpc);
+    }
+    return &l->status;
+}
+
+/* ---- looking for the leader ---- */
+
+static void describe_failure(const struct ctl_leader *l, struct cb_buf *out)
+{
+    cb_buf_printf(out, "the node at %s: ", l->addresses[l->at]);
+    if (l->node.code == RPC_UNIMPLEMENTED) {
+        cb_buf_append_str(out, "its release does not support this command; upgrade it");
+    } else {
+        cb_buf_append_str(out, l->node.message);
+    }
+}
+
+static bool is_final(enum rpc_code code)
+{
+    return code == RPC_INVALID_ARGUMENT || code == RPC_FAILED_PRECONDITION ||
+           code == RPC_OUT_OF_RANGE || code == RPC_RESOURCE_EXHAUSTED ||
+           code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED;
+}
+
+/* After a failure: turns to the next node. False when that is of no use any more. */
+static bool try_another(struct ctl_leader *l)
+{
+    if (is_final(l->node.code)) {
+        describe_failure(l, l->error);
+        return false;
+    }
+    if (l->n_tried++ == 0) {
+        l->until_ns = uv_hrtime() + l->timeout_ns;
+        cb_buf_clear(&l->trouble);
+    }
+    if (strcmp(l->node.message, WIRE_JOBS_NOT_LEADER) == 0) {
+        (void)ctl_leader_status(l); /* for the addresses of the others */
+    } else {
+        cb_buf_clear(&l->trouble);
+        cb_buf_append_str(&l->trouble, " (");
+        describe_failure(l, &l->trouble);
+        cb_buf_append_str(&l->trouble, ")");
+    }
+    ctl_rpc_close(&l->node);
+    connect_to(l, (l->at + 1) % l->n);
+    if (l->n_tried >= l->n && uv_hrtime() >= l->until_ns) {
+        cb_buf_printf(l->error, "no leader answers%.*s; 'coolbeans status' shows the members",
+                      CTL_TEXT(cb_buf_span(&l->trouble)));
+        if (rpc_tls() == NULL && l->status.n_members == 0) {
+            cb_buf_append_str(l->error, ". If they use TLS, install an operator's bundle");
+        }
+        return false;
+    }
+    if (l->n_tried % l->n == 0) {
+        uv_sleep(ROUND_PAUSE_MS);
+    }
+    return true;
+}
+
+bool ctl_leader_call(struct ctl_leader *l,
+                     const char *path,
+                     struct cb_span request,
+                     struct cb_span *reply)
+{
+    l->n_tried = 0;
+    while (!ctl_rpc_call(&l->node, path, request)) {
+        if (!try_another(l)) {
+            return false;
+        }
+    }
+    *reply = cb_buf_span(&l->node.reply);
+    return true;
+}
+
+static bool on_message(void *ctx, struct cb_span message)
+{
+    struct ctl_leader *l = ctx;
+    l->n_tried = 0;
+    return l->take(l->data, message);
+}
+
+bool ctl_leader_follow(struct ctl_leader *l,
+                       const char *path,
+                       const struct cb_buf *request,
+                       bool (*take)(void *data, struct cb_span message),
+                       void *data)
+{
+    l->n_tried = 0;
+    l->take = take;
+    l->data = data;
+    while (!ctl_rpc_follow(&l->node, path, cb_buf_span(request), on_message, l)) {
+        if (!try_another(l)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- life ---- */
+
+struct ctl_leader *ctl_leader_open(const struct ctl_targets *targets, struct cb_buf *error)
+{
+    struct ctl_leader *l = cb_calloc(1, sizeof(*l));
+    for (unsigned i = 0; i < targets->n; i++) {
+        learn_address(l, cb_span_str(targets->v[i]));
+    }
+    CB_ASSERT(l->n > 0);
+    l->n_given = l->n;
+    l->timeout_ns = targets->timeout_ns;
+    l->error = error;
+    connect_to(l, 0);
+    return l;
+}
+
+void ctl_leader_close(struct ctl_leader *l)
+{
+    if (l == NULL) {
+        return;
+    }
+    ctl_rpc_close(&l->node);
+    wire_status_fini(&l->status);
+    cb_buf_fini(&l->trouble);
+    cb_free(l);
+}

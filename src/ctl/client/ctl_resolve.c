@@ -1,0 +1,251 @@
+#include "ctl/client/ctl_resolve.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "common/rpc/rpc.h"
+#include "common/sys/cb_config.h"
+#include "ctl/client/ctl_installed.h"
+#include "ctl/client/ctl_proxy.h"
+#include "ctl/client/ctl_status.h"
+#include "ctl/local/ctl_cluster.h"
+
+#define DEFAULT_PROXY "127.0.0.1:11300"
+#define NODE_TIMEOUT_NS (CTL_STATUS_TIMEOUT_MS * CB_NS_PER_MS)
+
+struct resolver {
+    struct cli *cli;
+    struct ctl_targets targets;
+    const char *origin; /* what selected the cluster */
+    struct ctl_identity identity;
+    struct ctl_services services;
+    struct ctl_cluster dev;
+    bool is_dev, is_service;
+    struct cb_buf ignored; /* errors of attempts that are allowed to fail */
+};
+
+/* ---- selecting the cluster ---- */
+
+static bool select_nodes(struct resolver *r, const char *list, const char *origin)
+{
+    r->origin = origin;
+    if (!ctl_targets_add(&r->targets, list, &r->cli->error)) {
+        cb_buf_printf(&r->cli->error, " (from %s)", origin);
+        return false;
+    }
+    return true;
+}
+
+static bool select_dev(struct resolver *r, const char *dir)
+{
+    bool ok = ctl_cluster_load(&r->dev, dir, &r->cli->error);
+    r->is_dev = true;
+    r->identity.kind = CTL_IDENTITY_NONE; /* a dev cluster never uses TLS */
+    if (ok && (r->dev.n_nodes == 0 || r->dev.n_proxies == 0)) {
+        cb_buf_printf(&r->cli->error, "%s/cluster.json lists no node or no proxy", dir);
+        return false;
+    }
+    for (unsigned i = 0; ok && i < r->dev.n_nodes; i++) {
+        ok = select_nodes(r, r->dev.nodes[i].grpc, r->dev.dir);
+    }
+    return ok;
+}
+
+static enum ctl_server select_proxy(struct resolver *r, const char *address, const char *origin)
+{
+    r->origin = origin;
+    (void)snprintf(r->targets.proxy, sizeof(r->targets.proxy), "%s", address);
+    return ctl_proxy_identify(&r->targets, &r->cli->error);
+}
+
+static bool select_given_proxy(struct resolver *r)
+{
+    enum ctl_server server = select_proxy(r, r->cli->proxy, "the command line");
+    if (server == CTL_SERVER_BEANSTALKD && (r->cli->command->needs & CLI_ANY_SERVER) != 0) {
+        cb_buf_clear(&r->cli->error);
+        return true;
+    }
+    return server == CTL_SERVER_PROXY;
+}
+
+static bool select_on_this_host(struct resolver *r, const char *dev_dir)
+{
+    struct cb_buf *error = &r->cli->error;
+    if (r->services.nodes.value[0] != '\0') {
+        r->is_service = true;
+        return select_nodes(r, r->services.nodes.value, CB_CONFIG_DIR);
+    }
+    if (r->services.proxy[0] != '\0') {
+        return select_proxy(r, r->services.proxy, CB_CONFIG_DIR) == CTL_SERVER_PROXY;
+    }
+    if (select_proxy(r, DEFAULT_PROXY, "the default port") == CTL_SERVER_PROXY) {
+        return true;
+    }
+    if (ctl_cluster_exists(dev_dir)) {
+        cb_buf_clear(error);
+        r->targets = (struct ctl_targets){.timeout_ns = r->cli->timeout_ns};
+        return select_dev(r, dev_dir);
+    }
+    cb_buf_append_str(error, ". No cluster was found: select one with --proxy or --nodes, or start "
+                             "one with 'coolbeans dev'");
+    return false;
+}
+
+static bool select_cluster(struct resolver *r)
+{
+    struct cli *cli = r->cli;
+    const struct ctl_identity *id = &r->identity;
+    bool is_chosen = id->kind == CTL_IDENTITY_ENVIRONMENT;
+    struct setting nodes = {""};
+    char dev_dir[PATH_MAX];
+    ctl_default_dir(dev_dir);
+    if (cli->dir != NULL) {
+        return select_dev(r, cli->dir);
+    }
+    if (cli->nodes != NULL) {
+        cli->is_misused = !select_nodes(r, cli->nodes, "--nodes");
+        return !cli->is_misused;
+    }
+    if (!is_chosen && cli->proxy != NULL) {
+        return select_given_proxy(r);
+    }
+    /* A command that was meant for an experiment must not reach the installed cluster. */
+    if (!is_chosen && ctl_cluster_load(&r->dev, dev_dir, &r->ignored) &&
+        ctl_cluster_is_running(&r->dev)) {
+        return select_dev(r, dev_dir);
+    }
+    /* Only root can read the host's identity. Other users find its cluster by the services. */
+    bool is_private = id->kind == CTL_IDENTITY_HOST && access(id->path.text, R_OK) != 0;
+    if (!is_private && !ctl_installed_nodes(id, &nodes, &cli->error)) {
+        return false;
+    }
+    if (nodes.value[0] != '\0') {
+        return select_nodes(r, nodes.value, id->path.text);
+    }
+    if (cli->proxy != NULL) {
+        return select_given_proxy(r);
+    }
+    if (is_chosen) {
+        cb_buf_printf(&cli->error, "%s lists no nodes; add --nodes or --proxy", id->path.text);
+        return false;
+    }
+    return select_on_this_host(r, dev_dir);
+}
+
+/* ---- finding its id and a proxy ---- */
+
+/* The id stays unknown if this user cannot reach the nodes, as on a host with only a proxy. */
+static void learn_cluster_id(struct resolver *r)
+{
+    struct ctl_targets *t = &r->targets;
+    struct wire_status status = {0};
+    if (!ctl_installed_use(&r->identity, &r->ignored) ||
+        (r->is_service && r->services.has_tls && rpc_tls() == NULL)) {
+        return;
+    }
+    for (unsigned i = 0; i < t->n && t->cluster == 0; i++) {
+        t->cluster = ctl_status_fetch(t->v[i], NODE_TIMEOUT_NS, &status) ? status.cluster : 0;
+    }
+    wire_status_fini(&status);
+}
+
+/* Accepts the proxy if it has the cluster's id or, while an id is unknown, one of its nodes. */
+static bool try_proxy(struct resolver *r, const char *address, struct cb_buf *error)
+{
+    struct ctl_targets *t = &r->targets;
+    struct ctl_targets found = {.timeout_ns = t->timeout_ns};
+    (void)snprintf(found.proxy, sizeof(found.proxy), "%s", address);
+    if (ctl_proxy_identify(&found, error) != CTL_SERVER_PROXY) {
+        return false;
+    }
+    bool has_ids = t->cluster != 0 && found.cluster != 0;
+    if (has_ids ? t->cluster != found.cluster : !ctl_targets_overlap(t, &found)) {
+        cb_buf_printf(error, "the proxy at %s %s to another cluster", address,
+                      has_ids ? "belongs" : "uses other nodes and may belong");
+        return false;
+    }
+    memcpy(t->proxy, found.proxy, sizeof(t->proxy));
+    t->cluster = t->cluster != 0 ? t->cluster : found.cluster;
+    return true;
+}
+
+static bool try_attached_proxies(struct resolver *r)
+{
+    struct ctl_status members;
+    struct wire_status status = {0};
+    bool is_found = false;
+    ctl_status_ask(&members, r->targets.v, r->targets.n, CTL_STATUS_TIMEOUT_MS);
+    const struct ctl_member *leader = ctl_status_leader(&members);
+    if (leader != NULL && ctl_status_fetch(leader->dialed, r->targets.timeout_ns, &status)) {
+        for (uint32_t i = 0; i < status.n_proxies && !is_found; i++) {
+            char address[CB_ADDRESS_MAX];
+            ctl_installed_address(status.proxies[i].address, 0, address);
+            is_found = status.proxies[i].is_attached && try_proxy(r, address, &r->ignored);
+        }
+    }
+    wire_status_fini(&status);
+    return is_found;
+}
+
+static bool find_proxy(struct resolver *r)
+{
+    struct cli *cli = r->cli;
+    const char *local = r->services.proxy[0] != '\0' ? r->services.proxy : DEFAULT_PROXY;
+    const char *first = cli->proxy != NULL ? cli->proxy
+                        : r->is_dev        ? r->dev.proxies[0].listen
+                                           : local;
+    if (try_proxy(r, first, &cli->error) ||
+        (cli->proxy == NULL && r->targets.cluster != 0 && try_attached_proxies(r))) {
+        cb_buf_clear(&cli->error);
+        return true;
+    }
+    cb_buf_printf(
+        &cli->error,
+        ". The cluster was selected by %s; start one of its proxies, or name one with --proxy",
+        r->origin);
+    return false;
+}
+
+static void announce(const struct resolver *r)
+{
+    const struct ctl_targets *t = &r->targets;
+    char id[24] = "";
+    if (t->cluster != 0) {
+        (void)snprintf(id, sizeof(id), " %016" PRIx64, t->cluster);
+    }
+    fprintf(stderr, "Using %s%s at %s (from %s)\n", t->n > 0 ? "cluster" : "the server", id,
+            t->proxy[0] != '\0' ? t->proxy : t->text[0], r->origin);
+}
+
+static void resolver_fini(void *data)
+{
+    cb_buf_fini(&((struct resolver *)data)->ignored);
+}
+
+const struct ctl_targets *ctl_resolve(struct cli *cli)
+{
+    const struct cli_command *c = cli->command;
+    struct resolver *r = cli_own(cli, sizeof(*r), resolver_fini);
+    CB_ASSERT(c->needs != 0);
+    r->cli = cli;
+    r->targets.timeout_ns = cli->timeout_ns;
+    r->identity = ctl_installed_identity();
+    ctl_installed_services(&r->services);
+    if (!select_cluster(r) ||
+        ((c->needs & CLI_NODES) != 0 && !ctl_installed_use(&r->identity, &cli->error))) {
+        return NULL;
+    }
+    if (r->targets.proxy[0] == '\0') {
+        bool wants_proxy = (c->needs & CLI_PROXY) != 0 || cli->proxy != NULL;
+        if (wants_proxy || c->effect != CLI_READS) {
+            learn_cluster_id(r);
+        }
+        if (wants_proxy && !find_proxy(r)) {
+            return NULL;
+        }
+    }
+    if (c->effect != CLI_READS) {
+        announce(r);
+    }
+    return &r->targets;
+}

@@ -1,0 +1,156 @@
+#include "ctl/client/ctl_rpc.h"
+
+#include <stdio.h>
+
+static uv_loop_t loop;
+static uv_timer_t timer;
+static struct rpc *runtime;
+
+static void start_runtime(void)
+{
+    if (runtime == NULL) {
+        CB_ASSERT(uv_loop_init(&loop) == 0 && uv_timer_init(&loop, &timer) == 0);
+        runtime = rpc_create(&loop);
+    }
+    uv_update_time(&loop); /* the loop does not run between calls */
+}
+
+static void set_done(void *is_done)
+{
+    *(bool *)is_done = true;
+    uv_stop(&loop); /* otherwise the loop could block after a timer's callback */
+}
+
+static void run_until(const bool *is_done)
+{
+    while (!*is_done) {
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    }
+}
+
+void ctl_rpc_open(struct ctl_rpc *c,
+                  const char *address,
+                  enum ctl_rpc_limit limit,
+                  uint64_t timeout_ns)
+{
+    start_runtime();
+    *c = (struct ctl_rpc){.limit = limit, .timeout_ns = timeout_ns};
+    c->client = rpc_client_create(runtime, &(struct rpc_client_config){.target = address});
+}
+
+void ctl_rpc_close(struct ctl_rpc *c)
+{
+    bool is_closed = false;
+    rpc_client_close(c->client, set_done, &is_closed);
+    run_until(&is_closed);
+    cb_buf_fini(&c->reply);
+}
+
+static void on_reply(void *ctx, const struct rpc_status *status, struct cb_span reply)
+{
+    struct ctl_rpc *c = ctx;
+    c->code = status->code;
+    c->ended_ns = uv_hrtime();
+    cb_buf_append(&c->reply, reply.ptr, reply.len);
+    /* The message can come from a peer, and is shown in a terminal and in JSON. */
+    (void)snprintf(c->message, sizeof(c->message), "%s", status->message);
+    for (char *at = c->message; *at != '\0'; at++) {
+        if (*at < ' ' || *at > '~') {
+            *at = '?';
+        }
+    }
+    set_done(&c->is_done);
+}
+
+/* Returns a copy of the request, for the library to take. */
+static struct cb_buf begin(struct ctl_rpc *c, struct cb_span request)
+{
+    struct cb_buf copy = CB_BUF_NULL;
+    cb_buf_append(&copy, request.ptr, request.len);
+    cb_buf_clear(&c->reply);
+    uv_update_time(&loop);
+    c->is_done = false;
+    c->started_ns = uv_hrtime();
+    return copy;
+}
+
+void ctl_rpc_start(struct ctl_rpc *c, const char *path, struct cb_span request)
+{
+    struct cb_buf copy = begin(c, request);
+    (void)(c->limit == CTL_RPC_SILENCE ? rpc_client_fetch : rpc_client_call)(
+        c->client, path, &copy, c->timeout_ns, on_reply, c);
+    cb_buf_fini(&copy);
+}
+
+bool ctl_rpc_wait(struct ctl_rpc *c)
+{
+    run_until(&c->is_done);
+    return c->code == RPC_OK;
+}
+
+bool ctl_rpc_call(struct ctl_rpc *c, const char *path, struct cb_span request)
+{
+    ctl_rpc_start(c, path, request);
+    return ctl_rpc_wait(c);
+}
+
+static void on_message(void *ctx, struct rpc_stream *stream, struct cb_span message)
+{
+    struct ctl_rpc *c = ctx;
+    if (c->take != NULL && !c->take(c->data, message)) {
+        c->take = NULL;
+        rpc_stream_cancel(stream);
+    }
+}
+
+static void on_stream_closed(void *ctx, struct rpc_stream *stream, const struct rpc_status *status)
+{
+    (void)stream;
+    on_reply(ctx, status, CB_SPAN_NULL);
+}
+
+bool ctl_rpc_follow(struct ctl_rpc *c,
+                    const char *path,
+                    struct cb_span request,
+                    ctl_rpc_message_fn take,
+                    void *data)
+{
+    static const struct rpc_stream_callbacks callbacks = {.on_message = on_message,
+                                                          .on_closed = on_stream_closed};
+    struct cb_buf copy = begin(c, request);
+    c->take = take;
+    c->data = data;
+    rpc_stream_send(rpc_client_stream(c->client, path, &callbacks, c), &copy);
+    cb_buf_fini(&copy);
+    run_until(&c->is_done);
+    return c->take == NULL;
+}
+
+static void on_timer(uv_timer_t *handle)
+{
+    set_done(handle->data);
+}
+
+void ctl_rpc_sleep(uint64_t ms)
+{
+    bool is_over = false;
+    start_runtime();
+    timer.data = &is_over;
+    CB_ASSERT(uv_timer_start(&timer, on_timer, ms, 0) == 0);
+    run_until(&is_over);
+    timer.data = NULL;
+}
+
+void ctl_rpc_shutdown(void)
+{
+    bool is_closed = false;
+    if (runtime == NULL) {
+        return;
+    }
+    rpc_close(runtime, set_done, &is_closed);
+    run_until(&is_closed);
+    uv_close((uv_handle_t *)&timer, NULL);
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    CB_ASSERT(uv_loop_close(&loop) == 0);
+    runtime = NULL;
+}

@@ -1,0 +1,250 @@
+#include "ctl/client/ctl_status.h"
+
+#include <string.h>
+#include <uv.h>
+
+#include "common/sys/cb_clock.h"
+#include "ctl/client/ctl_rpc.h"
+
+/* The leader knows by then that a member is silent. */
+#define DISPUTE_NS (3 * CB_NS_PER_S)
+#define DISPUTE_PAUSE_MS 250
+
+static void copy_text(char *out, size_t cap, struct cb_span s)
+{
+    size_t n = s.len < cap ? s.len : cap - 1;
+    if (n > 0) {
+        memcpy(out, s.ptr, n);
+    }
+    out[n] = '\0';
+}
+
+/* It looked at its clock at some time between question and answer. */
+static void take_clock(struct ctl_member *m, uint64_t wall_ms, const struct ctl_rpc *call)
+{
+    uint64_t took_ns = call->ended_ns - call->started_ns;
+    uint64_t since_ns = uv_hrtime() - call->ended_ns;
+    uint64_t here_ms = (cb_clock_wall_ns(cb_clock_system()) - since_ns) / CB_NS_PER_MS;
+    m->clock_known = wall_ms != 0 && wall_ms < INT64_MAX / 4;
+    m->clock_doubt_ms = took_ns / 2 / CB_NS_PER_MS;
+    m->clock_ms = (int64_t)wall_ms + (int64_t)m->clock_doubt_ms - (int64_t)here_ms;
+}
+
+static void take_reply(struct ctl_member *m, const struct wire_status *r)
+{
+    memcpy(m->dialed, m->grpc, sizeof(m->dialed));
+    m->alive = true;
+    m->id = m->is_member ? m->id : r->id; /* another node may have taken its place there */
+    m->serving = r->serving;
+    m->leader = r->leader;
+    m->term = r->term;
+    m->commit = r->commit;
+    m->applied = r->applied;
+    copy_text(m->name, sizeof(m->name), r->name);
+    copy_text(m->role, sizeof(m->role), r->role);
+    copy_text(m->version, sizeof(m->version), r->version);
+    m->level = r->level;
+    m->level_max = r->level_max;
+    m->free_known = r->free_known;
+    m->free = r->free;
+    m->reserve = r->reserve;
+    m->puts_refused = r->puts_refused;
+    copy_text(m->waits, sizeof(m->waits), r->waits);
+    copy_text(m->problem, sizeof(m->problem), r->problem);
+    copy_text(m->not_ready, sizeof(m->not_ready), r->trouble);
+    m->cluster = r->cluster;
+    m->n_counters = r->n_counters;
+    for (uint32_t i = 0; i < r->n_counters; i++) {
+        copy_text(m->counters[i].name, sizeof(m->counters[i].name), r->counters[i].name);
+        m->counters[i].value = r->counters[i].value;
+    }
+}
+
+/* Leaves `reply` empty if the call fails. */
+static void wait_for_reply(struct ctl_rpc *call, struct ctl_member *m, struct wire_status *reply)
+{
+    if (ctl_rpc_wait(call) && wire_status_decode(reply, cb_buf_span(&call->reply)) == WIRE_OK) {
+        take_reply(m, reply);
+        take_clock(m, reply->wall_ms, call);
+        return;
+    }
+    wire_status_clear(reply);
+    if (strncmp(call->message, RPC_TLS_FAILED, strlen(RPC_TLS_FAILED)) == 0) {
+        memcpy(m->tls_error, call->message, sizeof(m->tls_error));
+    }
+}
+
+static struct ctl_member *find(struct ctl_status *s, uint64_t id, struct cb_span grpc)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        struct ctl_member *m = &s->members[i];
+        bool is_ours = m->cluster == 0 || m->cluster == s->cluster; /* ids of two may be the same */
+        if ((is_ours && m->id != 0 && m->id == id) || cb_span_eq(cb_span_str(m->grpc), grpc)) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+/* The members that the leader names are all there are. */
+static void forget_members(struct ctl_status *s)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        s->members[i].is_member = false;
+        s->members[i].voter = false;
+        s->members[i].votes[0] = '\0';
+        s->members[i].trouble[0] = '\0';
+    }
+}
+
+/* The first that tells of its cluster decides which one is shown. */
+static bool is_stranger(struct ctl_status *s, const struct wire_status *r)
+{
+    s->cluster = s->cluster == 0 ? r->cluster : s->cluster;
+    return r->cluster != 0 && r->cluster != s->cluster;
+}
+
+/* Names, ids and roles that one node knows of all. */
+static void learn(struct ctl_status *s, const struct wire_status *r)
+{
+    bool leads = r->serving && r->term >= s->led_term; /* one that was deposed may not know yet */
+    if (leads) {
+        forget_members(s);
+        s->led_term = r->term;
+        s->is_judged = r->is_judged;
+        s->survives = r->survives;
+    }
+    for (uint32_t i = 0; i < r->n_members; i++) {
+        const struct wire_member *w = &r->members[i];
+        struct ctl_member *m = find(s, w->id, w->grpc);
+        if (m == NULL) {
+            if (s->n == CB_CLUSTER_NODES_MAX) {
+                continue;
+            }
+            m = &s->members[s->n++];
+            *m = (struct ctl_member){.alive = false};
+            copy_text(m->grpc, sizeof(m->grpc), w->grpc);
+        }
+        m->id = w->id;
+        copy_text(m->grpc, sizeof(m->grpc), w->grpc);
+        if (s->led_term == 0 || leads) {
+            m->voter = cb_span_eq(w->role, cb_span_str("voter"));
+            m->is_member = true;
+            copy_text(m->votes, sizeof(m->votes), w->role);
+            copy_text(m->trouble, sizeof(m->trouble), w->trouble);
+        }
+        copy_text(m->name, sizeof(m->name), w->name);
+    }
+}
+
+/* Asks the members [first, n) and learns from their answers; that may add members. */
+static void ask_round(struct ctl_status *s, unsigned first, unsigned timeout_ms)
+{
+    struct ctl_rpc calls[CB_CLUSTER_NODES_MAX];
+    struct wire_status replies[CB_CLUSTER_NODES_MAX] = {0};
+    unsigned n = s->n;
+    for (unsigned i = first; i < n; i++) {
+        ctl_rpc_open(&calls[i], s->members[i].grpc, CTL_RPC_DEADLINE, timeout_ms * CB_NS_PER_MS);
+        ctl_rpc_start(&calls[i], CTL_RPC_STATUS, CB_SPAN_NULL);
+    }
+    for (unsigned i = first; i < n; i++) {
+        wait_for_reply(&calls[i], &s->members[i], &replies[i]);
+    }
+    for (unsigned i = first; i < n; i++) {
+        if (!is_stranger(s, &replies[i])) {
+            learn(s, &replies[i]);
+        }
+        wire_status_fini(&replies[i]);
+        ctl_rpc_close(&calls[i]);
+    }
+}
+
+/* A node that was asked by two addresses: the one that the members know is kept. */
+static bool is_twice(const struct ctl_status *s, const struct ctl_member *m)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct ctl_member *o = &s->members[i];
+        bool is_same = o != m && o->alive && m->alive && o->id == m->id && o->cluster == m->cluster;
+        if (is_same && (o->is_member || (!m->is_member && o < m))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Once all that the members name was asked too. What answers at a member's address and is of
+ * another cluster is not that member. */
+static void part_strangers(struct ctl_status *s)
+{
+    struct ctl_status all = *s;
+    s->n = 0;
+    for (unsigned i = 0; i < all.n; i++) {
+        struct ctl_member m = all.members[i];
+        if (is_twice(&all, &all.members[i])) {
+            continue;
+        }
+        if (m.cluster != 0 && m.cluster != s->cluster) {
+            s->strangers[s->n_strangers++] = m;
+            if (!m.is_member) {
+                continue;
+            }
+            m.alive = m.serving = m.clock_known = false;
+            m.n_counters = 0;
+        }
+        s->members[s->n++] = m;
+    }
+}
+
+void ctl_status_ask(struct ctl_status *s,
+                    const char *const *addresses,
+                    unsigned n,
+                    unsigned timeout_ms)
+{
+    memset(s, 0, sizeof(*s));
+    CB_ASSERT(n <= CB_CLUSTER_NODES_MAX);
+    for (unsigned i = 0; i < n; i++) {
+        (void)snprintf(s->members[i].grpc, CB_ADDRESS_MAX, "%s",
+                       addresses[i]); /* checked by the caller */
+    }
+    s->n = n;
+    for (unsigned first = 0; first < s->n; first = n) {
+        n = s->n;
+        ask_round(s, first, timeout_ms);
+    }
+    part_strangers(s);
+    ctl_status_conclude(s);
+}
+
+/* Who has just died is still heard of for a moment, and who has just come back not yet. */
+static bool is_in_dispute(const struct ctl_status *s)
+{
+    for (unsigned i = 0; i < s->n && s->is_judged; i++) {
+        if (s->members[i].voter && !s->members[i].alive && s->members[i].trouble[0] == '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+void ctl_status_ask_closely(struct ctl_status *s,
+                            const char *const *addresses,
+                            unsigned n,
+                            unsigned timeout_ms)
+{
+    uint64_t until_ns = uv_hrtime() + DISPUTE_NS;
+    ctl_status_ask(s, addresses, n, timeout_ms);
+    while (is_in_dispute(s) && uv_hrtime() < until_ns) {
+        uv_sleep(DISPUTE_PAUSE_MS);
+        ctl_status_ask(s, addresses, n, timeout_ms);
+    }
+}
+
+bool ctl_status_fetch(const char *address, uint64_t timeout_ns, struct wire_status *out)
+{
+    struct ctl_rpc node;
+    ctl_rpc_open(&node, address, CTL_RPC_DEADLINE, timeout_ns);
+    bool ok = ctl_rpc_call(&node, CTL_RPC_STATUS, CB_SPAN_NULL) &&
+              wire_status_decode(out, cb_buf_span(&node.reply)) == WIRE_OK;
+    ctl_rpc_close(&node);
+    return ok;
+}

@@ -1,0 +1,159 @@
+/* What follows from the members' answers. The leader has judged them itself; what stands here for
+ * one of an older release takes nobody's word but that of who provably follows it. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "ctl/client/ctl_status.h"
+
+/* Entries that a member which gets along may be behind between two heartbeats. */
+#define BEHIND_MAX 1024
+#define CLOCK_OFF_MS 1000
+
+const struct ctl_member *ctl_status_leader(const struct ctl_status *s)
+{
+    const struct ctl_member *leader = NULL;
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct ctl_member *m = &s->members[i];
+        if (m->serving && (leader == NULL || m->term > leader->term)) {
+            leader = m;
+        }
+    }
+    return leader;
+}
+
+const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const char *name)
+{
+    for (unsigned i = 0; i < m->n_counters; i++) {
+        if (strcmp(m->counters[i].name, name) == 0) {
+            return &m->counters[i];
+        }
+    }
+    return NULL;
+}
+
+uint64_t ctl_status_value(const struct ctl_member *m, const char *name)
+{
+    const struct ctl_counter *c = ctl_status_counter(m, name);
+    return c != NULL ? c->value : 0;
+}
+
+const char *ctl_status_problem(const struct ctl_status *s)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    if (leader == NULL) {
+        return "";
+    }
+    /* Release 0.2.0 reports only the flag. */
+    return leader->problem[0] == '\0' && leader->puts_refused
+               ? "too few members have enough free disk space"
+               : leader->problem;
+}
+
+const char *ctl_status_role(const struct ctl_member *m)
+{
+    return m->alive ? m->role : m->tls_error[0] != '\0' ? "tls-error" : "down";
+}
+
+const char *ctl_status_trouble(const struct ctl_member *m)
+{
+    /* To the leader, a member with a bad certificate looks like one that is down. */
+    return m->trouble[0] != '\0' && m->tls_error[0] != '\0' ? m->tls_error : m->trouble;
+}
+
+/* NULL: nothing is wrong that can be seen from here. */
+static const char *trouble_of(const struct ctl_member *m, const struct ctl_member *leader)
+{
+    if (!m->alive) {
+        return "it does not answer: it is down, or cut off";
+    }
+    if (m->not_ready[0] != '\0') {
+        return m->not_ready;
+    }
+    if (m->waits[0] != '\0') {
+        return "it is waiting for free disk space";
+    }
+    if (m != leader && (m->leader != leader->id || m->term != leader->term)) {
+        return "it does not follow the leader";
+    }
+    if (m->commit + BEHIND_MAX < leader->commit) {
+        return "it is far behind the leader";
+    }
+    return m->free_known && m->free < leader->reserve ? "it has too little free disk space for puts"
+                                                      : NULL;
+}
+
+static void judge(struct ctl_status *s, const struct ctl_member *leader)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        struct ctl_member *m = &s->members[i];
+        const char *trouble = m->voter ? trouble_of(m, leader) : NULL;
+        trouble = trouble != NULL ? trouble : "";
+        memcpy(m->trouble, trouble, strlen(trouble) + 1);
+    }
+    int margin = ctl_status_margin(s);
+    s->survives = margin > 0 ? (unsigned)margin : 0;
+}
+
+void ctl_status_conclude(struct ctl_status *s)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    s->leader[0] = '\0';
+    if (leader == NULL) {
+        s->is_judged = false;
+        s->survives = 0;
+        for (struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+            memcpy(m->trouble, m->alive ? m->not_ready : m->tls_error, sizeof(m->trouble));
+        }
+        return;
+    }
+    memcpy(s->leader, leader->name, sizeof(s->leader));
+    if (!s->is_judged) {
+        judge(s, leader);
+    }
+}
+
+int ctl_status_margin_without(const struct ctl_status *s, const struct ctl_member *without)
+{
+    int voters = 0;
+    int counting = 0;
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct ctl_member *m = &s->members[i];
+        if (m->voter && m != without) {
+            voters++;
+            counting += m->trouble[0] == '\0';
+        }
+    }
+    return counting - (voters / 2 + 1);
+}
+
+int ctl_status_margin(const struct ctl_status *s)
+{
+    return ctl_status_margin_without(s, NULL);
+}
+
+/* ---- clocks ---- */
+
+static const struct ctl_member *clock_of_all(const struct ctl_status *s)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    if (leader != NULL && leader->clock_known) {
+        return leader;
+    }
+    for (unsigned i = 0; i < s->n; i++) {
+        if (s->members[i].clock_known) {
+            return &s->members[i];
+        }
+    }
+    return NULL;
+}
+
+int64_t ctl_status_clock_off_ms(const struct ctl_status *s, const struct ctl_member *m)
+{
+    const struct ctl_member *by = clock_of_all(s);
+    if (by == NULL || !m->clock_known) {
+        return 0;
+    }
+    int64_t off = m->clock_ms - by->clock_ms;
+    int64_t sure = (int64_t)(CLOCK_OFF_MS + m->clock_doubt_ms + by->clock_doubt_ms);
+    return off > sure || off < -sure ? off : 0;
+}

@@ -1,0 +1,14 @@
+# The dashboard's files go into the program as they are, each as a list of its bytes.
+foreach(name page.html page.css page.js)
+  file(READ dashboard/${name} hex HEX)
+  string(REGEX REPLACE "(..)" "0x\\1," bytes ${hex})
+  string(MAKE_C_IDENTIFIER ${name} array)
+  string(APPEND arrays "static const unsigned char ${array}[] = {${bytes}};\n")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS dashboard/${name})
+endforeach()
+file(GENERATE OUTPUT generated/ctl/cmd/dashboard/dashboard_page.h CONTENT "${arrays}")
+
+# The commands, with one folder for each topic. A new file needs no line here.
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
+cb_library(ctl_commands SOURCES ${sources} LINK ctl_bench ctl_client ctl_jobs ctl_offline cb_http)
+target_include_directories(ctl_commands PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)

@@ -1,0 +1,172 @@
+/* coolbeans backup, verify and export: the commands that change no cluster. */
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "ctl/archive/archive_file.h"
+#include "ctl/archive/draft.h"
+#include "ctl/client/ctl_change.h"
+#include "ctl/client/ctl_resolve.h"
+#include "ctl/cmd/backup/backup_run.h"
+#include "ctl/cmd/backup/fetch.h"
+
+#define MEMBER_OPTION                                                                              \
+    CLI_OPTION(backup_run, member, "member", STRING, "NAME"),                                      \
+        .help = "read from this member, even without a leader (default: a follower)"
+#define RATE_OPTION                                                                                \
+    CLI_OPTION(backup_run, rate, "rate", SIZE, "SIZE"),                                            \
+        .def = "16m", .min = CB_MIB,                                                               \
+        .help = "bytes to read per second; each job counts as at least 2k"
+
+static bool read_cluster(struct backup_run *r, struct archive_sink *sink)
+{
+    struct ctl_status status;
+    const struct ctl_targets *t = ctl_resolve(r->cli);
+    if (t == NULL) {
+        return false;
+    }
+    if (!ctl_wait_for(t, r->member, &status, r->error)) {
+        if (r->member == NULL && ctl_status_leader(&status) == NULL) {
+            cb_buf_append_str(r->error,
+                              ". To read one node's possibly outdated copy, use --member");
+        }
+        return false;
+    }
+    const struct ctl_member *from = fetch_choose(&status, r->member, r->error);
+    return from != NULL && fetch_read(&status, from, r->rate, sink, r->error);
+}
+
+static bool backup(struct backup_run *r)
+{
+    struct draft file;
+    bool is_output = strcmp(r->operand, "-") == 0;
+    if (is_output && r->cli->json) {
+        return backup_run_misused(r, "--json and the backup cannot both use standard output");
+    }
+    if (is_output && isatty(STDOUT_FILENO)) {
+        return backup_run_misused(
+            r, "cannot write a backup to a terminal; name a file, or use a pipe");
+    }
+    if (!is_output && !draft_open(&file, r->operand, r->error)) {
+        return false;
+    }
+    r->read = read_cluster;
+    bool ok = backup_run_pour(r, is_output ? archive_file_sink(stdout, "the output", r->error)
+                                           : archive_file_sink(file.stream, r->operand, r->error));
+    ok = is_output ? ok : draft_close(&file, ok, r->error);
+    if (ok) {
+        tally_print(&r->tally, "saved",
+                    is_output || file.partial[0] == '\0' ? stderr : cli_notes(r->cli));
+    }
+    return ok;
+}
+
+static enum cli_exit run_backup(struct cli *cli)
+{
+    return backup_run(cli, backup);
+}
+
+static const struct cb_option backup_flags[] = {
+    {MEMBER_OPTION},
+    {RATE_OPTION},
+};
+
+const struct cli_command cmd_backup = {
+    .name = "backup",
+    .operands = "FILE",
+    .least = 1,
+    .most = 1,
+    .summary = "save all jobs to a file",
+    .description = "Saves a consistent snapshot of all jobs while the cluster runs. FILE can be - "
+                   "for standard output.",
+    .examples = "coolbeans backup jobs.backup\n"
+                "coolbeans backup - | ssh vault 'cat > jobs.backup'",
+    .effect = CLI_SAVES,
+    .needs = CLI_NODES,
+    .timeout = "5s",
+    .has_json = true,
+    CLI_OPTIONS(backup_run, backup_flags),
+    .run = run_backup,
+};
+
+static bool verify(struct backup_run *r)
+{
+    const struct archive_head *head = &r->tally.head;
+    if (!backup_run_open(r, r->operand) || !backup_run_pour(r, NULL)) {
+        return false;
+    }
+    tally_print(&r->tally, "the backup is intact:", cli_notes(r->cli));
+    fprintf(cli_notes(r->cli), "of the cluster %016" PRIx64 " at entry %" PRIu64 ", taken ",
+            head->cluster, head->index);
+    backup_run_print_time(head->taken_ns, cli_notes(r->cli));
+    return true;
+}
+
+static enum cli_exit run_verify(struct cli *cli)
+{
+    return backup_run(cli, verify);
+}
+
+const struct cli_command cmd_verify = {
+    .name = "verify",
+    .operands = "FILE",
+    .least = 1,
+    .most = 1,
+    .summary = "check a backup file",
+    .description = "Checks that a backup is complete and intact. Needs no cluster. FILE can be - "
+                   "for standard input.",
+    .examples = "coolbeans verify jobs.backup",
+    .effect = CLI_READS,
+    .has_json = true,
+    .options_size = sizeof(struct backup_run),
+    .run = run_verify,
+};
+
+static bool export_jobs(struct backup_run *r)
+{
+    if (r->from != NULL && (cli_names_cluster(r->cli) || r->member != NULL)) {
+        return backup_run_misused(r, "give a cluster or --from, not both");
+    }
+    r->read = read_cluster;
+    if ((r->from != NULL && !backup_run_open(r, r->from)) ||
+        !backup_run_pour(r, binlog_sink(r->operand, r->error))) {
+        return false;
+    }
+    /* When it loads, beanstalkd counts the CR LF too, and drops the rest of a file with a larger
+     * job. */
+    uint64_t size = r->tally.largest + 2;
+    tally_print(&r->tally, "exported", cli_notes(r->cli));
+    fprintf(cli_notes(r->cli),
+            "give the files to beanstalkd's user, then: beanstalkd -b %s -z %" PRIu64 "\n",
+            r->operand, size > CB_JOB_SIZE_DEFAULT ? size : CB_JOB_SIZE_DEFAULT);
+    return true;
+}
+
+static enum cli_exit run_export(struct cli *cli)
+{
+    return backup_run(cli, export_jobs);
+}
+
+static const struct cb_option export_flags[] = {
+    {MEMBER_OPTION},
+    {RATE_OPTION},
+    {CLI_OPTION(backup_run, from, "from", STRING, "FILE"),
+     .help = "read this backup instead of a cluster"},
+};
+
+const struct cli_command cmd_export = {
+    .name = "export",
+    .operands = "DIR",
+    .least = 1,
+    .most = 1,
+    .summary = "write all jobs as a beanstalkd binlog",
+    .description = "Copies all jobs into a binlog directory that beanstalkd can load with -b.",
+    .examples = "coolbeans export binlog\n"
+                "coolbeans export binlog --from jobs.backup",
+    .effect = CLI_SAVES,
+    .needs = CLI_NODES,
+    .timeout = "5s",
+    .has_json = true,
+    CLI_OPTIONS(backup_run, export_flags),
+    .run = run_export,
+};

@@ -1,0 +1,126 @@
+#include "ctl/cmd/backup/backup_run.h"
+
+#include <grp.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/sys/cb_log.h"
+#include "ctl/archive/archive_file.h"
+#include "ctl/cli/ctl_text.h"
+
+bool backup_run_misused(struct backup_run *r, const char *sentence)
+{
+    cli_usage(r->cli, sentence);
+    return false;
+}
+
+static void print_json(const struct backup_run *r)
+{
+    const struct tally *t = &r->tally;
+    char cluster[17];
+    (void)snprintf(cluster, sizeof(cluster), "%016" PRIx64, t->head.cluster);
+    json_t *result = json_pack(
+        "{s:I, s:I, s:s?, s:I, s:b}", "jobs", (json_int_t)t->jobs, "body_bytes",
+        (json_int_t)t->bytes, "source_cluster", t->head.cluster != 0 ? cluster : NULL, "taken_s",
+        (json_int_t)(t->head.taken_ns / CB_NS_PER_S), "ids_kept", !r->has_new_ids);
+    for (uint32_t state = ARCHIVE_READY; state <= ARCHIVE_BURIED; state++) {
+        json_object_set_new(result, ctl_text_state(state),
+                            json_integer((json_int_t)t->in_state[state]));
+    }
+    cli_print_json(r->cli, result);
+}
+
+enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
+{
+    struct backup_run *r = cli->options;
+    r->cli = cli;
+    r->error = &cli->error;
+    r->operand = cli->operands[0];
+    if ((r->operand != NULL && r->operand[0] == '\0') ||
+        (r->data_dir != NULL && r->data_dir[0] == '\0')) {
+        return cli_usage(cli, "a path is empty");
+    }
+    if (r->data_dir != NULL) {
+        cb_log_set_level(CB_LOG_WARN); /* the node's code logs what it finds wrong there */
+    }
+    bool ok = run(r);
+    if (ok && cli->json) {
+        print_json(r);
+    }
+    if (r->file != NULL) {
+        (void)fclose(r->file);
+    }
+    if (r->binlog != NULL) {
+        binlog_close(r->binlog);
+    }
+    return ok ? CLI_DONE : CLI_FAILED;
+}
+
+static bool read_file(struct backup_run *r, struct archive_sink *sink)
+{
+    rewind(r->file); /* a pipe can't, and is read only once */
+    return archive_file_read(r->file, r->file_name, sink, r->error);
+}
+
+bool backup_run_open(struct backup_run *r, const char *path)
+{
+    bool is_input = strcmp(path, "-") == 0;
+    r->read = read_file;
+    r->file_name = is_input ? "the input" : path;
+    r->file = is_input ? stdin : fopen(path, "re");
+    return r->file != NULL || archive_fail_errno(r->error, "open", path);
+}
+
+bool backup_run_pour(struct backup_run *r, struct archive_sink *sink)
+{
+    struct archive_sink *first = tally_sink(&r->tally, &r->tubes, sink);
+    bool ok = r->read(r, first);
+    for (size_t i = 0; ok && i < r->tubes.len; i++) {
+        ok = r->tally.is_found[i] ||
+             archive_fail(r->error, "%s has no job in the tube %s; nothing was changed", r->operand,
+                          r->tubes.items[i]);
+    }
+    return first->end(first, ok);
+}
+
+bool backup_run_become_owner(struct backup_run *r, const char *dir)
+{
+    struct stat st;
+    if (geteuid() != 0 || stat(dir, &st) != 0 || st.st_uid == 0) {
+        return true;
+    }
+    return (setgroups(0, NULL) == 0 && setgid(st.st_gid) == 0 && setuid(st.st_uid) == 0) ||
+           archive_fail_errno(r->error, "become the owner of", dir);
+}
+
+uint64_t backup_run_now_ns(void)
+{
+    return cb_clock_wall_ns(cb_clock_system());
+}
+
+void backup_run_print_time(uint64_t wall_ns, FILE *out)
+{
+    const time_t seconds = (time_t)(wall_ns / CB_NS_PER_S);
+    uint64_t now_ns = backup_run_now_ns();
+    struct tm parts;
+    char text[32];
+    (void)strftime(text, sizeof(text), "%F %T", gmtime_r(&seconds, &parts));
+    fprintf(out, "%s UTC, %s ago\n", text,
+            ctl_text_time(now_ns > wall_ns ? (now_ns - wall_ns) / CB_NS_PER_MS : 0).text);
+}
+
+void backup_run_print_steps(const struct backup_run *r, const char *member)
+{
+    const char *dir = r->data_dir;
+    int name_len = (int)strcspn(member, "=");
+    const char *address = member + name_len + 1;
+    fprintf(
+        cli_notes(r->cli),
+        "%s holds a new cluster of one member. Next:\n"
+        "  1. Start it: coolbeans-node --name %.*s --data-dir %s --cluster %s\n"
+        "  2. Restart each proxy with --nodes %s (if it had just that, remove its proxy.state)\n"
+        "  3. Start further nodes empty, with --join %s, and run 'coolbeans add' for each\n",
+        dir, name_len, member, dir, member, address, address);
+}

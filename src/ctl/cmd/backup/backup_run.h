@@ -1,0 +1,52 @@
+/* What the commands of this folder share: options, the pouring of a source into a sink, and the
+ * end.
+ *
+ * Owns:     a run owns its source.
+ * Threads:  one.
+ * Errors:   false with one line in `error`, which is printed. */
+#ifndef CB_CTL_CMD_BACKUP_BACKUP_RUN_H
+#define CB_CTL_CMD_BACKUP_BACKUP_RUN_H
+
+#include "ctl/archive/binlog.h"
+#include "ctl/cli/cli.h"
+#include "ctl/cmd/backup/tally.h"
+
+struct backup_run {
+    struct cli *cli;
+    const char *operand;
+    const char *member, *from, *data_dir, *as;
+    struct cb_option_list tubes;
+    uint64_t rate;
+    bool add;
+
+    /* The source. */
+    bool (*read)(struct backup_run *r, struct archive_sink *sink);
+    FILE *file;
+    const char *file_name;
+    struct binlog *binlog;
+
+    struct tally tally; /* of the last pouring */
+    bool has_new_ids;
+    struct cb_buf *error;
+};
+
+/* Runs a command whose options are a struct backup_run. With --json, prints the tally. */
+enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r));
+/* Returns false. */
+bool backup_run_misused(struct backup_run *r, const char *sentence);
+
+/* A backup file becomes the source; "-" is standard input. */
+CB_MUST_USE bool backup_run_open(struct backup_run *r, const char *path);
+/* Reads the source into `sink`, which may be NULL, and ends that. */
+CB_MUST_USE bool backup_run_pour(struct backup_run *r, struct archive_sink *sink);
+/* Root goes on as the owner of `dir`, if that exists, so that its daemon can read what is
+ * written. */
+CB_MUST_USE bool backup_run_become_owner(struct backup_run *r, const char *dir);
+
+uint64_t backup_run_now_ns(void);
+/* "2026-01-31 10:00:00 UTC, 3m05s ago" and a line end. */
+void backup_run_print_time(uint64_t wall_ns, FILE *out);
+/* What to do with the directory of a new cluster whose member is NAME=HOST:PORT. */
+void backup_run_print_steps(const struct backup_run *r, const char *member);
+
+#endif

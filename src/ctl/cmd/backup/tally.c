@@ -1,0 +1,84 @@
+#include "ctl/cmd/backup/tally.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "common/base/cb_list.h"
+#include "common/sys/cb_clock.h"
+#include "ctl/cli/ctl_text.h"
+
+#define SHOW_EVERY_NS (200 * CB_NS_PER_MS)
+#define CLEAR_LINE "\r\033[K"
+
+static bool on_begin(struct archive_sink *s, const struct archive_head *head)
+{
+    struct tally *t = CB_CONTAINER(s, struct tally, sink);
+    t->head = *head;
+    t->head.pauses = CB_SPAN_NULL;
+    return t->next == NULL || t->next->begin(t->next, head);
+}
+
+static bool is_wanted(struct tally *t, struct cb_span tube)
+{
+    bool wanted = t->tubes->len == 0;
+    for (size_t i = 0; i < t->tubes->len; i++) {
+        if (cb_span_eq(tube, cb_span_str(t->tubes->items[i]))) {
+            wanted = t->is_found[i] = true;
+        }
+    }
+    return wanted;
+}
+
+static void show_progress(struct tally *t)
+{
+    uint64_t now_ns = cb_clock_monotonic_ns(cb_clock_system());
+    if (now_ns - t->shown_ns >= SHOW_EVERY_NS) {
+        t->shown_ns = now_ns;
+        fprintf(stderr, CLEAR_LINE "%" PRIu64 " jobs, %.1f MiB", t->jobs,
+                (double)t->bytes / CB_MIB);
+    }
+}
+
+static bool on_job(struct archive_sink *s, const struct archive_job *job)
+{
+    struct tally *t = CB_CONTAINER(s, struct tally, sink);
+    if (!is_wanted(t, job->tube)) {
+        return true;
+    }
+    t->jobs++;
+    t->in_state[job->state]++;
+    t->bytes += job->body.len;
+    t->largest = job->body.len > t->largest ? job->body.len : t->largest;
+    t->last_id = job->id;
+    if (t->shown_ns != 0) {
+        show_progress(t);
+    }
+    return t->next == NULL || t->next->job(t->next, job);
+}
+
+static bool on_end(struct archive_sink *s, bool is_whole)
+{
+    const struct tally *t = CB_CONTAINER(s, struct tally, sink);
+    if (t->shown_ns != 0) {
+        fputs(CLEAR_LINE, stderr);
+    }
+    return t->next == NULL ? is_whole : t->next->end(t->next, is_whole);
+}
+
+struct archive_sink *
+tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_sink *next)
+{
+    *t = (struct tally){.sink = {on_begin, on_job, on_end}, .next = next, .tubes = tubes};
+    t->shown_ns = isatty(STDERR_FILENO) ? cb_clock_monotonic_ns(cb_clock_system()) : 0;
+    return &t->sink;
+}
+
+void tally_print(const struct tally *t, const char *lead, FILE *out)
+{
+    fprintf(out, "%s %" PRIu64 " job%s", lead, t->jobs, ctl_text_plural(t->jobs));
+    for (uint32_t state = ARCHIVE_READY; state <= ARCHIVE_BURIED; state++) {
+        fprintf(out, "%s%" PRIu64 " %s", state == ARCHIVE_READY ? " (" : ", ", t->in_state[state],
+                ctl_text_state(state));
+    }
+    fprintf(out, "), %.1f MiB of bodies\n", (double)t->bytes / CB_MIB);
+}

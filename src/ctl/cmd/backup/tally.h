@@ -1,0 +1,30 @@
+/* A sink in front of another: picks tubes, counts what passes, and shows progress on a terminal.
+ *
+ * Owns:     nothing; ending it ends the next one.
+ * Threads:  one.
+ * Errors:   those of the next sink. */
+#ifndef CB_CTL_CMD_BACKUP_TALLY_H
+#define CB_CTL_CMD_BACKUP_TALLY_H
+
+#include <stdio.h>
+
+#include "common/sys/cb_options.h"
+#include "ctl/archive/archive.h"
+
+struct tally {
+    struct archive_sink sink;
+    struct archive_sink *next;
+    const struct cb_option_list *tubes;
+    bool is_found[CB_OPTION_LIST_MAX]; /* a job of that one of `tubes` has passed */
+    struct archive_head head;          /* without its pauses */
+    uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, last_id;
+    uint64_t shown_ns; /* when progress was; 0: there is no terminal */
+};
+
+/* No `tubes`: all of them. `next` may be NULL. */
+struct archive_sink *
+tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_sink *next);
+/* One line: "LEAD 7 jobs (5 ready, ...), 0.1 MiB of bodies". */
+void tally_print(const struct tally *t, const char *lead, FILE *out);
+
+#endif

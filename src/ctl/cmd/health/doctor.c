@@ -1,0 +1,175 @@
+/* The commands doctor, can-stop, stop-safely and upgrade-plan. */
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_resolve.h"
+#include "ctl/cmd/health/doctor_print.h"
+#include "ctl/cmd/health/doctor_rolling.h"
+#include "ctl/cmd/health/doctor_stop.h"
+
+static enum cli_exit run_doctor(struct cli *cli)
+{
+    static const enum cli_exit statuses[] = {
+        [DOCTOR_NOTE] = CLI_DONE, [DOCTOR_WARNING] = CLI_FAILED, [DOCTOR_ERROR] = CLI_UNAVAILABLE};
+    const struct ctl_targets *t = ctl_resolve(cli);
+    if (t == NULL) {
+        return CLI_FAILED;
+    }
+    struct doctor_facts facts;
+    struct doctor_report report;
+    doctor_facts_gather(&facts, t);
+    doctor_judge(&facts, &report);
+    (cli->json ? doctor_print_json : doctor_print_text)(&facts, &report, stdout);
+    enum cli_exit status = report.n > 0 ? statuses[report.findings[0].check->severity] : CLI_DONE;
+    doctor_report_fini(&report);
+    doctor_facts_fini(&facts);
+    return status;
+}
+
+const struct cli_command cmd_doctor = {
+    .name = "doctor",
+    .summary = "find problems and suggest fixes",
+    .description =
+        "Checks every member and proxy. Prints each problem, why it matters and how to fix it.\n"
+        "Exit status: 0 healthy or only notes, 1 warnings, 3 errors.",
+    .examples = "coolbeans doctor",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "1s",
+    .has_json = true,
+    .run = run_doctor,
+};
+
+static enum cli_exit run_can_stop(struct cli *cli)
+{
+    const struct ctl_targets *t = ctl_resolve(cli);
+    if (t == NULL) {
+        return CLI_FAILED;
+    }
+    struct ctl_status s;
+    struct cb_buf reason = CB_BUF_NULL;
+    struct cb_buf name = CB_BUF_NULL;
+    ctl_text_escape(&name, cb_span_str(cli->operands[0]), SIZE_MAX); /* JSON needs valid UTF-8 */
+    cb_buf_append(&name, "", 1);
+    ctl_status_ask(&s, t->v, t->n, ctl_targets_timeout_ms(t));
+    bool is_safe = doctor_can_stop(&s, (const char *)name.base, &reason) == DOCTOR_STOP_SAFE;
+    if (cli->json) {
+        cli_print_json(cli, json_pack("{s:b, s:s%}", "can_stop", is_safe, "reason",
+                                      (const char *)reason.base, cb_buf_len(&reason)));
+    } else {
+        cb_buf_printf(&cli->out, "%s: %.*s\n", is_safe ? "yes" : "no",
+                      CTL_TEXT(cb_buf_span(&reason)));
+    }
+    cb_buf_fini(&reason);
+    cb_buf_fini(&name);
+    return is_safe ? CLI_DONE : CLI_FAILED;
+}
+
+const struct cli_command cmd_can_stop = {
+    .name = "can-stop",
+    .operands = "NAME",
+    .least = 1,
+    .most = 1,
+    .summary = "check whether a member can be stopped now",
+    .description =
+        "Checks whether the cluster would keep a healthy quorum if this member stopped now.\n"
+        "Exit status: 0 yes, 1 no.",
+    .examples = "coolbeans can-stop n2",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "1s",
+    .has_json = true,
+    .run = run_can_stop,
+};
+
+struct stop_options {
+    bool restart, force;
+};
+
+static enum cli_exit run_stop(struct cli *cli)
+{
+    const struct stop_options *o = cli->options;
+    const struct doctor_stop_request q = {.name = cli->operands[0],
+                                          .command = cli->operands + 1,
+                                          .restart = o->restart,
+                                          .force = o->force};
+    const struct ctl_targets *t = ctl_resolve(cli);
+    if (t == NULL || !doctor_stop(t, &q, &cli->error)) {
+        return CLI_FAILED;
+    }
+    printf("%s %s\n", q.name, q.restart ? "is back and healthy" : "is stopped");
+    return CLI_DONE;
+}
+
+static const struct cb_option stop_safely_flags[] = {
+    {CLI_OPTION(stop_options, restart, "restart", FLAG, NULL),
+     .help = "restart the member and wait until it is healthy; a COMMAND must do the restart"},
+    {CLI_OPTION(stop_options, force, "force", FLAG, NULL),
+     .help = "proceed even if the cluster loses quorum"},
+};
+
+const struct cli_command cmd_stop_safely = {
+    .name = "stop-safely",
+    .operands = "NAME [-- COMMAND...]",
+    .least = 1,
+    .most = INT_MAX,
+    .summary = "stop or restart a member without an outage",
+    .description = "Waits until the member can be stopped, transfers its leadership, and runs "
+                   "'systemctl stop coolbeans-node' or COMMAND. Use it for one member at a time.",
+    .examples = "coolbeans stop-safely n2 --restart\n"
+                "coolbeans stop-safely n2 -- docker stop n2",
+    .effect = CLI_CHANGES,
+    .needs = CLI_NODES,
+    .timeout = "5m",
+    CLI_OPTIONS(stop_options, stop_safely_flags),
+    .run = run_stop,
+};
+
+struct plan_options {
+    const char *version;
+};
+
+static enum cli_exit run_plan(struct cli *cli)
+{
+    const struct plan_options *o = cli->options;
+    const struct ctl_targets *t = ctl_resolve(cli);
+    if (t == NULL) {
+        return CLI_FAILED;
+    }
+    struct doctor_facts facts;
+    enum cli_exit status = CLI_UNAVAILABLE;
+    json_t *steps = json_array();
+    doctor_facts_gather(&facts, t);
+    if (ctl_status_leader(&facts.status) != NULL) {
+        status =
+            doctor_plan(&facts, o->version, cli->nodes, &cli->out, steps) ? CLI_DONE : CLI_FAILED;
+    } else {
+        cb_buf_append_str(&cli->error, "there is no leader; run 'coolbeans doctor' first");
+    }
+    if (cli->json) {
+        cb_buf_clear(&cli->out);
+        cli_print_json(cli,
+                       json_pack("{s:b, s:O}", "can_begin", status == CLI_DONE, "steps", steps));
+    }
+    json_decref(steps);
+    doctor_facts_fini(&facts);
+    return status;
+}
+
+static const struct cb_option upgrade_plan_flags[] = {
+    {CLI_OPTION(plan_options, version, "to", STRING, "VERSION"),
+     .help = "skip daemons that already run this version"},
+};
+
+const struct cli_command cmd_upgrade_plan = {
+    .name = "upgrade-plan",
+    .summary = "print the steps of a rolling upgrade",
+    .description =
+        "Prints the order of a rolling upgrade, with one command for each host. Changes nothing.\n"
+        "Exit status: 1 if the first step would have to wait, 3 without a leader.",
+    .examples = "coolbeans upgrade-plan --to 0.3.0",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "1s",
+    .has_json = true,
+    CLI_OPTIONS(plan_options, upgrade_plan_flags),
+    .run = run_plan,
+};

@@ -1,0 +1,71 @@
+#include "ctl/cmd/health/doctor_facts.h"
+
+#include <netdb.h>
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_addr.h"
+#include "common/sys/cb_clock.h"
+
+/* Generous, since it has answered a moment ago. */
+#define STATUS_TIMEOUT_NS (5 * CB_NS_PER_S)
+
+static const char *why_unresolved(const char *address)
+{
+    struct cb_addr a;
+    struct addrinfo *found;
+    if (cb_addr_parse(&a, address) != CB_ADDR_OK || a.kind != CB_ADDR_NAME) {
+        return NULL;
+    }
+    int error = getaddrinfo(a.host, NULL, NULL, &found);
+    if (error != 0) {
+        return gai_strerror(error);
+    }
+    freeaddrinfo(found);
+    return NULL;
+}
+
+static struct doctor_member member_of(const struct ctl_member *m)
+{
+#define COUNTER(name) .name = ctl_status_value(m, #name)
+    return (struct doctor_member){
+        .unresolved = why_unresolved(m->grpc),
+        COUNTER(log_writes),
+        COUNTER(log_write_mean_us),
+        COUNTER(descriptors),
+        COUNTER(descriptors_limit),
+        COUNTER(memory_bytes),
+        COUNTER(memory_limit_bytes),
+        COUNTER(body_cache),
+        COUNTER(certificate_expires_s),
+        COUNTER(certificate_renew_by_s),
+        COUNTER(scrub_damaged_segments),
+    };
+#undef COUNTER
+}
+
+static void ask_for_proxies(struct doctor_facts *f, const struct ctl_member *leader)
+{
+    struct wire_status s = {.id = 0};
+    if (ctl_status_fetch(leader->dialed, STATUS_TIMEOUT_NS, &s) && s.n_proxies > 0) {
+        f->proxies = cb_memdup(s.proxies, s.n_proxies * sizeof(*s.proxies));
+        f->n_proxies = s.n_proxies;
+    }
+    wire_status_fini(&s);
+}
+
+void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t)
+{
+    *f = (struct doctor_facts){.now_s = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S};
+    ctl_status_ask_closely(&f->status, t->v, t->n, ctl_targets_timeout_ms(t));
+    for (unsigned i = 0; i < f->status.n; i++) {
+        f->members[i] = member_of(&f->status.members[i]);
+    }
+    if (ctl_status_leader(&f->status) != NULL) {
+        ask_for_proxies(f, ctl_status_leader(&f->status));
+    }
+}
+
+void doctor_facts_fini(struct doctor_facts *f)
+{
+    cb_free(f->proxies);
+}

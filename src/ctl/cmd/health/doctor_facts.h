@@ -1,0 +1,53 @@
+/* What can be learnt of a cluster: members are asked, and proxies have told their leader.
+ *
+ * Owns:     the list of proxies.
+ * Does not: judge anything.
+ * Threads:  one; gathering blocks.
+ * Errors:   none. A number is 0 when its process is down, or too old to tell it. */
+#ifndef CB_CTL_CMD_HEALTH_DOCTOR_FACTS_H
+#define CB_CTL_CMD_HEALTH_DOCTOR_FACTS_H
+
+#include "common/wire/wire_cluster.h"
+#include "ctl/client/ctl_status.h"
+#include "ctl/client/ctl_targets.h"
+
+/* Beyond what `coolbeans status` knows. The numbers are counters of Cluster.Status. */
+struct doctor_member {
+    const char *unresolved; /* why its host name has no address here; NULL: it has one */
+    uint64_t log_writes, log_write_mean_us;
+    uint64_t descriptors, descriptors_limit;
+    uint64_t memory_bytes, memory_limit_bytes;
+    uint64_t body_cache;
+    uint64_t certificate_expires_s, certificate_renew_by_s;
+    uint64_t scrub_damaged_segments;
+};
+
+struct doctor_facts {
+    uint64_t now_s; /* Unix time */
+    struct ctl_status status;
+    struct doctor_member members[CB_CLUSTER_NODES_MAX]; /* in the order of status.members */
+    struct wire_proxy *proxies;
+    uint32_t n_proxies;
+};
+
+void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t);
+void doctor_facts_fini(struct doctor_facts *f);
+
+/* Its name, or its address while nobody has told a name. */
+static inline const char *doctor_name_of(const struct ctl_member *m)
+{
+    return m->name[0] != '\0' ? m->name : m->grpc;
+}
+
+#define DOCTOR_LABEL_MAX (CB_ADDRESS_MAX + CB_NODE_NAME_MAX + 2)
+
+/* "HOST/ADDRESS", since the proxies of all hosts may listen at the same loopback address. */
+static inline const char *doctor_label_of(const struct wire_proxy *p,
+                                          char out[static DOCTOR_LABEL_MAX])
+{
+    (void)snprintf(out, DOCTOR_LABEL_MAX, "%s%s%s", p->host, p->host[0] != '\0' ? "/" : "",
+                   p->address);
+    return out;
+}
+
+#endif

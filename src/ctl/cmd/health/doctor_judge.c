@@ -1,0 +1,281 @@
+#include "ctl/cmd/health/doctor_judge.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "common/base/cb_mem.h"
+
+/* Where the alerts of deploy/prometheus look at the same thing, they have the same bound. */
+#define LAG_MAX 10000
+#define FULL_PERCENT 80
+#define DAY_S 86400
+#define CERTIFICATE_DAYS 30 /* for releases that do not report a renewal date */
+/* Slower than a turning disk. The first few writes compete with the start, and prove nothing. */
+#define WRITE_MAX_US 25000
+#define WRITES_MIN 100
+
+#define X(name, severity, why, fix)                                                                \
+    static const struct doctor_check check_##name = {#name, severity, why, fix};
+#include "ctl/cmd/health/doctor_check.def"
+#undef X
+
+/* Whom the next findings are about. */
+struct visit {
+    const struct doctor_facts *facts;
+    const struct ctl_member *leader; /* NULL: none serves */
+    const char *subject;
+    struct doctor_report *report;
+};
+
+/* Behind all that are as grave. */
+static struct doctor_finding *make_room(struct doctor_report *r, enum doctor_severity severity)
+{
+    size_t at = r->n++;
+    r->findings = cb_realloc(r->findings, r->n * sizeof(*r->findings));
+    for (; at > 0 && r->findings[at - 1].check->severity < severity; at--) {
+        r->findings[at] = r->findings[at - 1];
+    }
+    return &r->findings[at];
+}
+
+CB_PRINTF(3, 4)
+static void found(const struct visit *v, const struct doctor_check *check, const char *seen, ...)
+{
+    struct doctor_finding *f = make_room(v->report, check->severity);
+    *f = (struct doctor_finding){.check = check};
+    (void)snprintf(f->subject, sizeof(f->subject), "%s", v->subject);
+    va_list args;
+    va_start(args, seen);
+    (void)vsnprintf(f->seen, sizeof(f->seen), seen, args); /* the longest one fits */
+    va_end(args);
+    for (const char *c = check->fix; *c != '\0'; c++) {
+        if (*c == '@') {
+            cb_buf_append_str(&f->fix, v->subject);
+        } else {
+            cb_buf_append(&f->fix, c, 1);
+        }
+    }
+}
+
+/* ---- members and proxies alike ---- */
+
+static void judge_use(const struct visit *v,
+                      const struct doctor_check *check,
+                      uint64_t used,
+                      uint64_t limit,
+                      const char *unit)
+{
+    if (limit > 0 && used * 100 / limit >= FULL_PERCENT) {
+        found(v, check, "it uses %" PRIu64 " of %" PRIu64 " %s", used, limit, unit);
+    }
+}
+
+static void judge_memory(const struct visit *v, uint64_t used, uint64_t limit)
+{
+    judge_use(v, &check_memory, used / CB_MIB, limit / CB_MIB, "MiB of memory");
+}
+
+static void judge_certificate(const struct visit *v, uint64_t expires_s, uint64_t renew_by_s)
+{
+    uint64_t now_s = v->facts->now_s;
+    if (expires_s == 0) {
+        return;
+    }
+    if (expires_s <= now_s) {
+        found(v, &check_certificate_expired, "its certificate has expired");
+    } else if (renew_by_s != 0 ? now_s >= renew_by_s
+                               : expires_s - now_s < CERTIFICATE_DAYS * DAY_S) {
+        uint64_t days = (expires_s - now_s + DAY_S - 1) / DAY_S;
+        found(v, &check_certificate_expires, "its certificate expires within %" PRIu64 " day%s",
+              days, days == 1 ? "" : "s");
+    }
+}
+
+static void judge_version(const struct visit *v, const char *version)
+{
+    if (v->leader != NULL && version[0] != '\0' && strcmp(version, v->leader->version) != 0) {
+        found(v, &check_version, "it runs version %s, and the leader %s", version,
+              v->leader->version);
+    }
+}
+
+/* ---- the cluster ---- */
+
+static void judge_quorum(const struct visit *v)
+{
+    const struct ctl_status *s = &v->facts->status;
+    unsigned voters = 0;
+    unsigned alive = 0;
+    bool has_tls_error = false;
+    for (unsigned i = 0; i < s->n; i++) {
+        voters += s->members[i].voter;
+        alive += s->members[i].alive;
+        has_tls_error |= s->members[i].tls_error[0] != '\0';
+    }
+    if (alive == 0) {
+        found(v, &check_no_answer, "%s",
+              has_tls_error ? "no TLS connection to a node succeeded"
+                            : "none of the nodes answers");
+        return;
+    }
+    if (v->leader == NULL) {
+        found(v, &check_no_leader, "no leader serves; nodes that answer: %u of %u", alive, s->n);
+        return;
+    }
+    if (voters < 3) {
+        found(v, &check_too_few_members, "it has only %s",
+              voters == 1 ? "one member" : "two members");
+    } else if (s->survives == 0) {
+        found(v, &check_no_failure_left, "it serves, but survives no further failure");
+    } else if (voters % 2 == 0) {
+        found(v, &check_even_members, "it has %u members", voters);
+    }
+    if (ctl_status_problem(s)[0] != '\0') {
+        found(v, &check_puts_refused, "%s", ctl_status_problem(s));
+    }
+}
+
+/* ---- members ---- */
+
+/* At most one finding: each of these would explain those after it. */
+static void judge_standing(const struct visit *v, const struct ctl_member *m)
+{
+    const char *trouble = m->trouble[0] != '\0' ? m->trouble : m->waits;
+    if (v->leader != NULL && !m->is_member) {
+        found(v, &check_no_member, "%s is not a member's address", m->grpc);
+    } else if (!m->alive && v->facts->status.is_judged && trouble[0] == '\0') {
+        found(v, &check_unreachable, "the leader reaches it at %s, but this host does not",
+              m->grpc);
+    } else if (!m->alive) {
+        found(v, &check_down, "it does not answer at %s", m->grpc);
+    } else if (trouble[0] != '\0') {
+        found(v, &check_does_not_count, "%s", trouble);
+    } else if (v->leader != NULL && v->leader->applied > m->applied + LAG_MAX) {
+        found(v, &check_lag, "it is %" PRIu64 " entries behind the leader",
+              v->leader->applied - m->applied);
+    }
+}
+
+static void judge_level(const struct visit *v, const struct ctl_member *m)
+{
+    const struct ctl_status *s = &v->facts->status;
+    uint32_t own = m->level_max > 0 ? m->level_max : 1;
+    for (const struct ctl_member *o = s->members; o < s->members + s->n; o++) {
+        if (o->is_member && o->level_max > own) {
+            found(v, &check_level, "it supports feature levels up to %u, and %s up to %u", own,
+                  o->name, o->level_max);
+            return;
+        }
+    }
+}
+
+static void judge_clock(const struct visit *v, const struct ctl_member *m)
+{
+    int64_t off_ms = ctl_status_clock_off_ms(&v->facts->status, m);
+    if (off_ms != 0) {
+        found(v, &check_clock, "its clock is %" PRId64 " s %s",
+              (off_ms < 0 ? -off_ms : off_ms) / 1000, off_ms < 0 ? "behind" : "ahead");
+    }
+}
+
+static void
+judge_disk(const struct visit *v, const struct ctl_member *m, const struct doctor_member *d)
+{
+    if (m->free_known && m->free / 2 < m->reserve) {
+        found(v, &check_disk_space,
+              "%" PRIu64 " MiB are free, and reserve-space is %" PRIu64 " MiB", m->free / CB_MIB,
+              m->reserve / CB_MIB);
+    }
+    if (d->log_writes >= WRITES_MIN && d->log_write_mean_us > WRITE_MAX_US) {
+        found(v, &check_disk_slow,
+              "since its start a durable write has taken %" PRIu64 " ms on average",
+              d->log_write_mean_us / 1000);
+    }
+    if (d->scrub_damaged_segments > 0) {
+        found(v, &check_disk_damaged, "corrupt log files: %" PRIu64, d->scrub_damaged_segments);
+    }
+}
+
+static void judge_limits(const struct visit *v, const struct doctor_member *d)
+{
+    judge_use(v, &check_descriptors, d->descriptors, d->descriptors_limit, "descriptors");
+    judge_memory(v, d->memory_bytes, d->memory_limit_bytes);
+    if (d->memory_limit_bytes > 0 && d->body_cache >= d->memory_limit_bytes) {
+        found(v, &check_body_cache, "body-cache is %" PRIu64 " MiB, and it may use %" PRIu64 " MiB",
+              d->body_cache / CB_MIB, d->memory_limit_bytes / CB_MIB);
+    }
+}
+
+static void
+judge_member(const struct visit *v, const struct ctl_member *m, const struct doctor_member *d)
+{
+    if (d->unresolved != NULL) {
+        found(v, &check_unresolved, "%s does not resolve here: %s", m->grpc, d->unresolved);
+    }
+    if (m->tls_error[0] != '\0') {
+        found(v, &check_tls_handshake, "%s", m->tls_error);
+    } else if (m->alive || m->is_member || v->leader != NULL) { /* else it is just an address */
+        judge_standing(v, m);
+    }
+    if (!m->alive) {
+        return;
+    }
+    judge_version(v, m->version);
+    judge_level(v, m);
+    judge_clock(v, m);
+    judge_disk(v, m, d);
+    judge_limits(v, d);
+    judge_certificate(v, d->certificate_expires_s, d->certificate_renew_by_s);
+}
+
+/* ---- proxies ---- */
+
+static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
+{
+    if (!p->is_attached) {
+        found(v, &check_proxy_detached,
+              "this proxy has a session, but no connection to the leader");
+    }
+    if (p->is_draining) {
+        found(v, &check_proxy_draining, "this proxy is in drain mode");
+    }
+    for (uint32_t i = 0; i < p->n_stale; i++) {
+        found(v, &check_proxy_stale_node, "this proxy names %s, which is not a member's address",
+              p->stale[i]);
+    }
+    judge_version(v, p->version);
+    judge_use(v, &check_clients, p->clients, p->clients_limit, "connections for clients");
+    judge_memory(v, p->memory_bytes, p->memory_limit_bytes);
+    judge_certificate(v, p->certificate_expires_s, p->certificate_renew_by_s);
+}
+
+void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
+{
+    const struct ctl_status *s = &f->status;
+    struct visit v = {
+        .facts = f, .leader = ctl_status_leader(s), .subject = "cluster", .report = out};
+    *out = (struct doctor_report){.n = 0};
+    judge_quorum(&v);
+    for (unsigned i = 0; i < s->n; i++) {
+        v.subject = doctor_name_of(&s->members[i]);
+        judge_member(&v, &s->members[i], &f->members[i]);
+    }
+    for (unsigned i = 0; i < s->n_strangers; i++) {
+        v.subject = s->strangers[i].grpc;
+        found(&v, &check_other_cluster, "the node there belongs to another cluster");
+    }
+    for (uint32_t i = 0; i < f->n_proxies; i++) {
+        char label[DOCTOR_LABEL_MAX];
+        v.subject = doctor_label_of(&f->proxies[i], label);
+        judge_proxy(&v, &f->proxies[i]);
+    }
+}
+
+void doctor_report_fini(struct doctor_report *r)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        cb_buf_fini(&r->findings[i].fix);
+    }
+    cb_free(r->findings);
+}

@@ -1,0 +1,38 @@
+/* Which member may stop now, and in which order all of them are restarted.
+ *
+ * Unlike one that is removed, a member that is stopped still belongs to those of whom a majority is
+ * needed. The leader's word on the others may be a moment old, so each must also say itself that
+ * it follows.
+ * Owns:     nothing.
+ * Does not: ask anybody, or keep two operators from stopping two members in the same moment.
+ * Threads:  any.
+ * Errors:   none. */
+#ifndef CB_CTL_CMD_HEALTH_DOCTOR_ROLLING_H
+#define CB_CTL_CMD_HEALTH_DOCTOR_ROLLING_H
+
+#include <jansson.h>
+
+#include "ctl/cmd/health/doctor_facts.h"
+
+enum doctor_stop {
+    DOCTOR_STOP_SAFE,
+    DOCTOR_STOP_NOT_NOW,
+    DOCTOR_STOP_NEVER,  /* the cluster is too small */
+    DOCTOR_STOP_NOBODY, /* the name is no member's, or it is unclear of which cluster */
+};
+
+/* Appends the reason, for a yes too. */
+enum doctor_stop doctor_can_stop(const struct ctl_status *s, const char *name, struct cb_buf *why);
+/* Why the cluster cannot rely on that member; NULL: it can. */
+const char *doctor_doubt(const struct ctl_status *s, const struct ctl_member *m);
+
+/* Appends the steps of an upgrade, leaving out who runs `version` already. `nodes` is the --nodes
+ * of its commands. Either may be NULL. A leader serves. False: the first step must wait.
+ * The array `steps` receives the same order as JSON. */
+bool doctor_plan(const struct doctor_facts *f,
+                 const char *version,
+                 const char *nodes,
+                 struct cb_buf *out,
+                 json_t *steps);
+
+#endif

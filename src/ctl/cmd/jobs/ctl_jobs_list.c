@@ -1,0 +1,291 @@
+/* The commands that look once: tubes, jobs, show. */
+#include <inttypes.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "ctl/cli/cli_table.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_queue.h"
+
+struct list_options {
+    const char *backup, *state, *sort, *older_than;
+    uint64_t limit, from, priority, body_bytes;
+    bool raw;
+};
+
+/* ---- tubes ---- */
+
+static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
+{
+    struct cli_table table = {.align = "<>"};
+    cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "WATCHING\tWAITING\tPAUSED\n");
+    for (size_t i = 0; i < tubes->n; i++) {
+        const struct wire_tube_row *t = &tubes->rows[i];
+        const struct ctl_time pause = ctl_text_time(t->pause_left_ms);
+        ctl_tubes_append_cells(&table.rows, t);
+        cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\t%s\n", t->watching, t->waiting,
+                      t->pause_left_ms > 0 ? pause.text : "-");
+    }
+    cli_table_flush(&table, out);
+}
+
+static void print_tubes_json(struct cb_buf *out, const struct ctl_tubes *tubes)
+{
+    cb_buf_append_str(out, "{\"tubes\":[");
+    for (size_t i = 0; i < tubes->n; i++) {
+        cb_buf_append_str(out, i > 0 ? ",\n" : "\n");
+        cli_json_append(out, ctl_json_tube(&tubes->rows[i]));
+    }
+    cb_buf_append_str(out, "]}\n");
+}
+
+static enum cli_exit run_tubes(struct cli *cli)
+{
+    const struct list_options *o = cli->options;
+    uint32_t order;
+    if (!ctl_text_read_word(o->sort, ctl_tube_orders, &order, &cli->error)) {
+        return CLI_USAGE;
+    }
+    struct ctl_tubes tubes = {0};
+    struct ctl_queue *q = ctl_queue_open(cli, o->backup);
+    bool ok = q != NULL && ctl_queue_tubes(q, NULL, &tubes);
+    if (ok) {
+        ctl_tubes_filter(&tubes, cli->operands[0] != NULL ? cli->operands[0] : "");
+        ctl_tubes_sort(&tubes, (enum ctl_tube_order)order);
+        (cli->json ? print_tubes_json : print_tubes)(&cli->out, &tubes);
+    }
+    ctl_tubes_fini(&tubes);
+    return ok ? CLI_DONE : CLI_FAILED;
+}
+
+static const struct cb_option tubes_flags[] = {
+    {CLI_OPTION(list_options, sort, "sort", STRING, "KEY"), .def = "name",
+     .help = "sort by name, jobs, age or buried"},
+    {CLI_OPTION(list_options, backup, "from", STRING, "FILE"),
+     .help = "read this backup instead of a cluster"},
+};
+
+const struct cli_command cmd_tubes = {
+    .name = "tubes",
+    .operands = "[TEXT]",
+    .most = 1,
+    .summary = "list tubes and their job counts",
+    .description = "Lists all tubes, or those with TEXT in their name. OLDEST is the age of the "
+                   "oldest ready job.",
+    .examples = "coolbeans tubes --sort buried",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "5s",
+    .has_json = true,
+    CLI_OPTIONS(list_options, tubes_flags),
+    .run = run_tubes,
+};
+
+/* ---- jobs ---- */
+
+/* Padded, so that columns keep their width while a long list is printed in parts. */
+#define JOBS_HEAD "        ID\tSTATE   \t  PRIORITY\t   AGE\t  LEFT\tRESERVES\t   SIZE\t"
+#define JOBS_ALIGN "><>>>>><"
+
+struct listing {
+    struct cli *cli;
+    struct cli_table table;
+    size_t body_width;
+    uint64_t n;
+};
+
+/* What a terminal has left of a line; elsewhere lines have no limit. */
+static size_t body_width(void)
+{
+    const size_t taken = strlen(JOBS_HEAD "...") + strlen(JOBS_ALIGN), least = 12;
+    struct winsize size;
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) {
+        return SIZE_MAX;
+    }
+    return size.ws_col > taken + least ? size.ws_col - taken : least;
+}
+
+static void print_job(void *data, const struct wire_job_row *job)
+{
+    struct listing *l = data;
+    struct cb_buf *out = &l->cli->out;
+    if (l->cli->json) {
+        cb_buf_append_str(out, l->n > 0 ? ",\n" : "\n");
+        cli_json_append(out, ctl_json_job(job));
+    } else {
+        const struct ctl_time left = ctl_text_time(job->left_ms);
+        cb_buf_printf(&l->table.rows,
+                      "%" PRIu64 "\t%s\t%" PRIu64 "\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t", job->id,
+                      ctl_text_state(job->state), job->priority, ctl_text_time(job->age_ms).text,
+                      job->left_ms > 0 ? left.text : "-", job->reserves, job->size);
+        ctl_text_preview(&l->table.rows, job->body, job->size, l->body_width);
+        cb_buf_append_str(&l->table.rows, "\n");
+        cli_table_flush(&l->table, out);
+    }
+    l->n++;
+    if (cb_buf_len(out) >= BUFSIZ) {
+        cli_flush(l->cli);
+    }
+}
+
+static bool read_query(struct cli *cli, struct wire_job_query *query)
+{
+    const struct list_options *o = cli->options;
+    struct cb_buf *error = &cli->error;
+    uint32_t age_s;
+    if (!ctl_text_read_state(o->state, &query->state, error) ||
+        !ctl_text_read_order(o->sort, &query->order, error) ||
+        !ctl_text_read_seconds(o->older_than, &age_s, error)) {
+        return false;
+    }
+    if (query->order == WIRE_ORDER_PRIORITY && query->state > WIRE_JOB_READY) {
+        cb_buf_append_str(error, "only ready jobs are sorted by priority; try --priority-below");
+        return false;
+    }
+    query->from = o->from;
+    query->body_bytes = (uint32_t)o->body_bytes;
+    query->min_age_ms = (uint64_t)age_s * 1000;
+    query->priority_below = o->priority;
+    return true;
+}
+
+static enum cli_exit run_jobs(struct cli *cli)
+{
+    const struct list_options *o = cli->options;
+    struct wire_job_query query = ctl_queue_query(cli->operands[0]);
+    struct wire_tube_row tube;
+    uint64_t next_id;
+    if (!ctl_text_check_tube(cli->operands[0], &cli->error) || !read_query(cli, &query)) {
+        return CLI_USAGE;
+    }
+    struct ctl_queue *q = ctl_queue_open(cli, o->backup);
+    if (q == NULL || !ctl_queue_tube(q, query.tube, &tube, &next_id)) {
+        return CLI_FAILED;
+    }
+    struct listing l = {.cli = cli, .table.align = JOBS_ALIGN, .body_width = body_width()};
+    if (cli->json) {
+        cb_buf_append_str(&cli->out, "{\"jobs\":[");
+    } else {
+        cb_buf_append_str(&l.table.rows, JOBS_HEAD "BODY\n");
+        cli_table_flush(&l.table, &cli->out);
+    }
+    if (!ctl_queue_jobs(q, &query, o->limit > 0 ? o->limit : UINT64_MAX, print_job, &l)) {
+        return CLI_FAILED;
+    }
+    if (cli->json) {
+        cb_buf_printf(&cli->out, "],\"next\":%" PRIu64 "}\n", query.from);
+    } else if (query.from != 0) {
+        cli_flush(cli);
+        fprintf(stderr, "The next page: --start %" PRIu64 ". All jobs: --limit 0.\n", query.from);
+    }
+    return CLI_DONE;
+}
+
+static const struct cb_option jobs_flags[] = {
+    {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
+     .help = "only ready, reserved, delayed or buried jobs"},
+    {CLI_OPTION(list_options, older_than, "older-than", STRING, "TIME"), .def = "0s",
+     .help = "only jobs of at least this age"},
+    {CLI_OPTION(list_options, priority, "priority-below", NUMBER, "N"), .min = 1,
+     .help = "only jobs that are more urgent than N"},
+    {CLI_OPTION(list_options, sort, "sort", STRING, "ORDER"), .def = "oldest",
+     .help = "oldest, newest, or priority (the next 10000 jobs to be reserved)"},
+    {CLI_OPTION(list_options, limit, "limit", NUMBER, "N"), .short_name = 'n', .def = "50",
+     .help = "list at most N jobs; 0 lists all"},
+    {CLI_OPTION(list_options, from, "start", NUMBER, "N"),
+     .help = "continue where the previous page ended"},
+    {CLI_OPTION(list_options, body_bytes, "body", SIZE, "SIZE"), .def = "200",
+     .max = CB_JOB_SIZE_MAX, .help = "bytes to show of each body"},
+    {CLI_OPTION(list_options, backup, "from", STRING, "FILE"),
+     .help = "read this backup instead of a cluster"},
+};
+
+const struct cli_command cmd_jobs = {
+    .name = "jobs",
+    .operands = "TUBE",
+    .least = 1,
+    .most = 1,
+    .summary = "list the jobs of a tube",
+    .description =
+        "Lists the jobs of a tube with the start of their bodies, without reserving them.",
+    .examples = "coolbeans jobs emails --state buried --older-than 1h\n"
+                "coolbeans jobs emails --limit 0 --json",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "5s",
+    .has_json = true,
+    CLI_OPTIONS(list_options, jobs_flags),
+    .run = run_jobs,
+};
+
+/* ---- show ---- */
+
+static void print_whole_job(struct cb_buf *out, const char *tube, const struct wire_job_row *j)
+{
+    cb_buf_printf(out, "id        %" PRIu64 "\ntube      %s\nstate     %s", j->id, tube,
+                  ctl_text_state(j->state));
+    if (j->state == WIRE_JOB_DELAYED || j->state == WIRE_JOB_RESERVED) {
+        cb_buf_printf(out, ", %s left", ctl_text_time(j->left_ms).text);
+    }
+    cb_buf_printf(out, "\npriority  %" PRIu64 "\nage       %s\nttr       %s\n", j->priority,
+                  ctl_text_time(j->age_ms).text, ctl_text_time(j->ttr * 1000).text);
+    cb_buf_printf(out,
+                  "history   reserves %" PRIu64 ", timeouts %" PRIu64 ", releases %" PRIu64
+                  ", buries %" PRIu64 ", kicks %" PRIu64 "\n",
+                  j->reserves, j->timeouts, j->releases, j->buries, j->kicks);
+    cb_buf_printf(out, "size      %" PRIu64 " byte%s\n\n", j->size, ctl_text_plural(j->size));
+    ctl_text_escape_lines(out, j->body);
+    cb_buf_append_str(out, "\n");
+}
+
+static enum cli_exit run_show(struct cli *cli)
+{
+    const struct list_options *o = cli->options;
+    uint64_t id;
+    struct ctl_job job;
+    if (o->raw && (cli->json || isatty(STDOUT_FILENO))) {
+        cb_buf_append_str(&cli->error,
+                          "--raw cannot write to a terminal or be combined with --json");
+        return CLI_USAGE;
+    }
+    if (!ctl_text_read_number(cli->operands[0], "a job's id", &id, &cli->error)) {
+        return CLI_USAGE;
+    }
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    if (q == NULL || !ctl_queue_job(q, id, &job)) {
+        return CLI_FAILED;
+    }
+    if (o->raw) {
+        cb_buf_append(&cli->out, job.row.body.ptr, job.row.body.len);
+    } else if (cli->json) {
+        json_t *object = ctl_json_job(&job.row);
+        ctl_json_set(object, "tube", json_string(job.tube));
+        cli_print_json(cli, object);
+    } else {
+        print_whole_job(&cli->out, job.tube, &job.row);
+    }
+    return CLI_DONE;
+}
+
+static const struct cb_option show_flags[] = {
+    {CLI_OPTION(list_options, raw, "raw", FLAG, NULL),
+     .help = "write only the body, without escaping"},
+};
+
+const struct cli_command cmd_show = {
+    .name = "show",
+    .operands = "ID",
+    .least = 1,
+    .most = 1,
+    .summary = "show one job with its body",
+    .description = "Shows a job's state, history and complete body.",
+    .examples = "coolbeans show 17\n"
+                "coolbeans show 17 --raw > body.bin",
+    .effect = CLI_READS,
+    .needs = CLI_PROXY | CLI_ANY_SERVER,
+    .timeout = "5s",
+    .has_json = true,
+    CLI_OPTIONS(list_options, show_flags),
+    .run = run_show,
+};

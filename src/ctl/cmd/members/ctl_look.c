@@ -1,0 +1,135 @@
+#include "ctl/cmd/members/ctl_look.h"
+
+#include <string.h>
+#include <uv.h>
+
+#include "common/sys/cb_addr.h"
+#include "common/wire/wire_exchange.h"
+#include "ctl/client/ctl_change.h"
+
+#define PATIENCE_NS (3 * CB_NS_PER_S)
+#define PAUSE_MS 200
+
+/* ---- who is there? ---- */
+
+static enum rpc_code identify_patiently(const char *address, struct wire_identify_reply *out)
+{
+    uint64_t until_ns = uv_hrtime() + PATIENCE_NS;
+    enum rpc_code code = ctl_identify(address, out);
+    while (code != RPC_OK && uv_hrtime() < until_ns) {
+        uv_sleep(PAUSE_MS);
+        code = ctl_identify(address, out);
+    }
+    return code;
+}
+
+static bool is_member(const struct ctl_status *s, const struct wire_change_request *q, uint64_t id)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct ctl_member *m = &s->members[i];
+        if (m->is_member && m->id == id && strcmp(m->name, q->name) == 0 &&
+            strcmp(m->grpc, q->grpc) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The leader says which cluster this is: the same way in all releases. */
+static bool is_of_cluster(const struct ctl_status *s, uint64_t cluster)
+{
+    struct wire_identify_reply leader;
+    const struct ctl_member *m = ctl_status_leader(s);
+    return m != NULL && ctl_identify(m->dialed, &leader) == RPC_OK && leader.cluster == cluster;
+}
+
+enum ctl_look
+ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, struct cb_buf *error)
+{
+    struct cb_addr a;
+    struct wire_identify_reply r;
+    enum cb_addr_result parsed = cb_addr_parse(&a, q->grpc);
+    if (parsed != CB_ADDR_OK || a.port == 0) {
+        cb_buf_printf(error, "'%s': %s", q->grpc,
+                      parsed != CB_ADDR_OK ? cb_addr_strerror(parsed) : "a port is needed");
+        return CTL_LOOK_NO;
+    }
+    enum rpc_code code = identify_patiently(q->grpc, &r);
+    if (code != RPC_OK) {
+        cb_buf_printf(error,
+                      "no node answers at %s (%s), so nothing was changed: check the address, or "
+                      "start coolbeans-node --name %s --join there first",
+                      q->grpc, rpc_code_name(code), q->name);
+    } else if (strcmp(r.name, q->name) != 0) {
+        cb_buf_printf(error, "the node at %s is %s, not %s, so nothing was changed", q->grpc,
+                      r.name, q->name);
+    } else if (is_member(s, q, r.id)) {
+        return CTL_LOOK_IS_MEMBER;
+    } else if (r.state != WIRE_IDENTIFY_JOINING || !is_of_cluster(s, r.cluster)) {
+        cb_buf_printf(error,
+                      "%s at %s is not waiting to join this cluster, so nothing was changed: start "
+                      "it with --join, the addresses of members, and an empty directory",
+                      q->name, q->grpc);
+    } else {
+        return CTL_LOOK_WAITS;
+    }
+    return CTL_LOOK_NO;
+}
+
+/* ---- may it go? ---- */
+
+/* Another member with a vote that does not count; NULL: all do. */
+static const struct ctl_member *useless(const struct ctl_status *s, const struct ctl_member *but)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct ctl_member *m = &s->members[i];
+        if (m != but && m->voter && m->trouble[0] != '\0') {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+static bool has_other_voter(const struct ctl_status *s, const struct ctl_member *but)
+{
+    bool has = false;
+    for (unsigned i = 0; i < s->n; i++) {
+        has |= &s->members[i] != but && s->members[i].voter;
+    }
+    return has;
+}
+
+static bool may_go(const struct ctl_status *s, const char *name, int least, struct cb_buf *error)
+{
+    const struct ctl_member *m = ctl_find_member(s, name);
+    int then = ctl_status_margin_without(s, m);
+    const struct ctl_member *other = useless(s, m);
+    if (m == NULL || !has_other_voter(s, m) || then >= least) {
+        return true; /* the leader says that there is no such member, or no other */
+    }
+    if (then < 0) {
+        cb_buf_printf(error, "without %s the cluster would lose quorum", name);
+    } else {
+        cb_buf_printf(error, "without %s the cluster survives %d further failure%s instead of %d",
+                      name, then, then == 1 ? "" : "s", ctl_status_margin(s));
+    }
+    if (other != NULL) {
+        cb_buf_printf(error, ", since %s does not count (%s): repair or remove that member first",
+                      other->name, other->trouble);
+    } else {
+        cb_buf_append_str(error, ": add another member first");
+    }
+    cb_buf_append_str(error, "; use --force to proceed anyway");
+    return false;
+}
+
+bool ctl_look_removal(const struct ctl_status *s, const char *name, struct cb_buf *error)
+{
+    return may_go(s, name, ctl_status_margin(s), error);
+}
+
+bool ctl_look_replaced(const struct ctl_status *s, const char *name, struct cb_buf *error)
+{
+    int now = ctl_status_margin(s);
+    return may_go(s, name, now > 0 ? 0 : now, error);
+}

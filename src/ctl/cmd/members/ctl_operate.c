@@ -1,0 +1,294 @@
+#include "ctl/cmd/members/ctl_operate.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "ctl/cmd/members/ctl_look.h"
+
+#define PROGRESS_MS 500
+
+/* ---- add ---- */
+
+static bool split(const char *word, struct wire_change_request *q, struct cb_buf *error)
+{
+    const char *eq = strchr(word, '=');
+    *q = (struct wire_change_request){.op = WIRE_CHANGE_ADD};
+    if (eq == NULL || eq == word || (size_t)(eq - word) >= sizeof(q->name) || eq[1] == '\0' ||
+        strlen(eq + 1) >= sizeof(q->grpc)) {
+        cb_buf_printf(error,
+                      "\"%s\" is not NAME=HOST:PORT, the name of the node and where the "
+                      "others reach its gRPC port",
+                      word);
+        return false;
+    }
+    memcpy(q->name, word, (size_t)(eq - word));
+    memcpy(q->grpc, eq + 1, strlen(eq + 1) + 1);
+    return true;
+}
+
+/* How far the state and the log have come there. */
+static void show_progress(const struct ctl_status *s, const struct ctl_member *m)
+{
+    const struct ctl_member *leader = ctl_find_member(s, s->leader);
+    fprintf(stderr, "%s: %s, entry %" PRIu64 " of %" PRIu64 "\n", m->name, m->votes, m->applied,
+            leader != NULL ? leader->applied : 0);
+}
+
+/* It is a member by now, whatever comes. */
+static enum cli_exit wait_for_vote(const struct ctl_targets *t,
+                                   const struct ctl_operate_options *o,
+                                   const char *name,
+                                   struct cb_buf *error)
+{
+    for (unsigned i = 0;; i++) {
+        struct ctl_status s;
+        if (!ctl_find_leader(t, &s, error)) {
+            cb_buf_printf(error, "; %s was added, and may not be a voter yet", name);
+            return CLI_UNKNOWN;
+        }
+        const struct ctl_member *m = ctl_find_member(&s, name);
+        if (m == NULL) {
+            cb_buf_printf(error, "%s was removed meanwhile", name);
+            return CLI_FAILED;
+        }
+        if (m->voter) {
+            fprintf(o->notes, "%s is a member, and votes\n", name);
+            return CLI_DONE;
+        }
+        if (i % 4 == 0) {
+            show_progress(&s, m);
+        }
+        uv_sleep(PROGRESS_MS);
+    }
+}
+
+static enum cli_exit add(const struct ctl_targets *t,
+                         const struct ctl_operate_options *o,
+                         const struct wire_change_request *q,
+                         struct cb_buf *error)
+{
+    enum cli_exit outcome = ctl_change(t, q, NULL, error);
+    if (outcome != CLI_DONE) {
+        return outcome;
+    }
+    if (o->no_wait) {
+        fprintf(o->notes, "%s is a member; it votes once it has the state\n", q->name);
+        return CLI_DONE;
+    }
+    return wait_for_vote(t, o, q->name, error);
+}
+
+/* Another member that has the name or the address of the new one; NULL: there is none. */
+static const struct ctl_member *
+in_the_way(const struct ctl_status *s, const struct wire_change_request *q, const char *but)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct ctl_member *m = &s->members[i];
+        bool same_name = strcmp(m->name, q->name) == 0;
+        bool same_address = strcmp(m->grpc, q->grpc) == 0;
+        if (m->is_member && strcmp(m->name, but) != 0 && (same_name || same_address) &&
+            !(same_name && same_address)) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+enum cli_exit ctl_operate_add(const struct ctl_targets *t,
+                              const struct ctl_operate_options *o,
+                              char **words,
+                              struct cb_buf *error)
+{
+    struct ctl_status s;
+    struct wire_change_request q;
+    if (!split(words[0], &q, error) || !ctl_find_leader(t, &s, error)) {
+        return CLI_FAILED;
+    }
+    const struct ctl_member *m = in_the_way(&s, &q, "");
+    if (m != NULL) {
+        cb_buf_printf(error,
+                      "there is a member %s at %s already: to put the new node in its place run "
+                      "'coolbeans replace %s %s'",
+                      m->name, m->grpc, m->name, words[0]);
+        return CLI_FAILED;
+    }
+    return add(t, o, &q, error);
+}
+
+/* ---- move ---- */
+
+enum cli_exit ctl_operate_move(const struct ctl_targets *t,
+                               const struct ctl_operate_options *o,
+                               char **words,
+                               struct cb_buf *error)
+{
+    struct wire_change_request q[CB_CLUSTER_NODES_MAX];
+    size_t n = 0;
+    for (; words[n] != NULL; n++) {
+        if (!split(words[n], &q[n], error)) {
+            return CLI_FAILED;
+        }
+        q[n].op = WIRE_CHANGE_MOVE;
+    }
+    for (size_t i = 0; i < n; i++) {
+        enum cli_exit outcome = ctl_change_move(t, &q[i], error);
+        if (outcome != CLI_DONE) {
+            return outcome;
+        }
+        fprintf(o->notes, "%s is at %s\n", q[i].name, q[i].grpc);
+    }
+    return CLI_DONE;
+}
+
+/* ---- remove, transfer-leader ---- */
+
+static bool
+take_name(struct wire_change_request *q, uint32_t op, const char *name, struct cb_buf *error)
+{
+    *q = (struct wire_change_request){.op = op};
+    if (strlen(name) >= sizeof(q->name)) {
+        cb_buf_printf(error, "\"%s\" is not a valid member name", name);
+        return false;
+    }
+    memcpy(q->name, name, strlen(name) + 1);
+    return true;
+}
+
+static enum cli_exit take_out(const struct ctl_targets *t,
+                              const struct ctl_operate_options *o,
+                              const char *name,
+                              ctl_guard_fn guard,
+                              struct cb_buf *error)
+{
+    struct wire_change_request q;
+    if (!take_name(&q, WIRE_CHANGE_REMOVE, name, error)) {
+        return CLI_FAILED;
+    }
+    enum cli_exit outcome = ctl_change(t, &q, guard, error);
+    if (outcome == CLI_DONE) {
+        fprintf(o->notes, "%s is no member any more\n", name);
+    }
+    return outcome;
+}
+
+/* NULL, and a sentence: there is none. */
+static const struct ctl_member *
+member_of(const struct ctl_status *s, const char *name, struct cb_buf *error)
+{
+    const struct ctl_member *m = ctl_find_member(s, name);
+    if (m == NULL) {
+        cb_buf_printf(error, "there is no member %s; see 'coolbeans members'", name);
+    }
+    return m;
+}
+
+enum cli_exit ctl_operate_remove(const struct ctl_targets *t,
+                                 const struct ctl_operate_options *o,
+                                 char **words,
+                                 struct cb_buf *error)
+{
+    return take_out(t, o, words[0], o->force ? NULL : ctl_look_removal, error);
+}
+
+enum cli_exit ctl_operate_transfer(const struct ctl_targets *t,
+                                   const struct ctl_operate_options *o,
+                                   char **words,
+                                   struct cb_buf *error)
+{
+    const char *name = words[0] != NULL ? words[0] : "";
+    struct wire_change_request q;
+    struct ctl_status s;
+    if (!take_name(&q, WIRE_CHANGE_TRANSFER, name, error) || !ctl_find_leader(t, &s, error)) {
+        return CLI_FAILED;
+    }
+    const struct ctl_member *m = name[0] != '\0' ? member_of(&s, name, error) : NULL;
+    if (name[0] != '\0' && (m == NULL || (!o->force && m->trouble[0] != '\0'))) {
+        if (m != NULL) {
+            cb_buf_printf(error, "%s is unhealthy: %s; use --force to try anyway", name,
+                          m->trouble);
+        }
+        return CLI_FAILED;
+    }
+    enum cli_exit outcome = ctl_change(t, &q, NULL, error);
+    if (outcome == CLI_DONE && ctl_find_leader(t, &s, error)) {
+        fprintf(o->notes, "%s leads\n", s.leader);
+    }
+    return outcome;
+}
+
+/* ---- replace ---- */
+
+/* The new one has the old one's name or address, so the old one goes first: but only when the new
+ * one is there. An attempt before may have come any far. */
+static enum cli_exit replace_in_place(const struct ctl_targets *t,
+                                      const struct ctl_operate_options *o,
+                                      const struct ctl_status *s,
+                                      const struct ctl_member *old,
+                                      const struct wire_change_request *q,
+                                      struct cb_buf *error)
+{
+    enum ctl_look there = ctl_look_at(s, q, error);
+    if (there == CTL_LOOK_IS_MEMBER) {
+        fprintf(o->notes, "the node at %s is the member %s: nothing is left to replace\n", q->grpc,
+                q->name);
+        return o->no_wait ? CLI_DONE : wait_for_vote(t, o, q->name, error);
+    }
+    if (there == CTL_LOOK_NO) {
+        return CLI_FAILED;
+    }
+    enum cli_exit outcome = take_out(t, o, old->name, o->force ? NULL : ctl_look_replaced, error);
+    if (outcome != CLI_DONE) {
+        return outcome;
+    }
+    outcome = add(t, o, q, error);
+    if (outcome == CLI_FAILED) {
+        cb_buf_printf(error,
+                      "; %s was already removed; fix the cause, then run 'coolbeans add %s=%s'",
+                      old->name, q->name, q->grpc);
+    }
+    return outcome;
+}
+
+/* Nothing is in the way, so that the cluster never has fewer. */
+static enum cli_exit replace_beside(const struct ctl_targets *t,
+                                    const struct ctl_operate_options *o,
+                                    const char *old,
+                                    const struct wire_change_request *q,
+                                    struct cb_buf *error)
+{
+    enum cli_exit outcome = add(t, o, q, error);
+    return outcome == CLI_DONE ? take_out(t, o, old, o->force ? NULL : ctl_look_replaced, error)
+                               : outcome;
+}
+
+enum cli_exit ctl_operate_replace(const struct ctl_targets *t,
+                                  const struct ctl_operate_options *o,
+                                  char **words,
+                                  struct cb_buf *error)
+{
+    struct ctl_status s;
+    struct wire_change_request q;
+    if (!split(words[1], &q, error) || !ctl_find_leader(t, &s, error)) {
+        return CLI_FAILED;
+    }
+    const struct ctl_member *other = in_the_way(&s, &q, words[0]);
+    const struct ctl_member *old = ctl_find_member(&s, words[0]);
+    if (other != NULL) {
+        cb_buf_printf(error,
+                      "%s at %s is another member: the new node needs a name and an address "
+                      "of its own, or those of %s",
+                      other->name, other->grpc, words[0]);
+        return CLI_FAILED;
+    }
+    if (old == NULL && strcmp(words[0], q.name) != 0 && ctl_find_member(&s, q.name) == NULL) {
+        (void)member_of(&s, words[0], error);
+        return CLI_FAILED;
+    }
+    if (old == NULL) { /* an attempt before has come that far */
+        return add(t, o, &q, error);
+    }
+    bool is_in_place = strcmp(q.name, old->name) == 0 || strcmp(q.grpc, old->grpc) == 0;
+    return is_in_place ? replace_in_place(t, o, &s, old, &q, error)
+                       : replace_beside(t, o, old->name, &q, error);
+}

@@ -1,0 +1,219 @@
+/* The commands 'cluster new', 'cluster bundle', 'cluster renew' and 'install'. */
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "ctl/cli/cli.h"
+#include "ctl/cmd/setup/install.h"
+#include "ctl/pki/authority.h"
+
+struct ca_options {
+    const char *dir;
+    uint64_t days;
+};
+
+static void free_authority(void *a)
+{
+    authority_fini(a);
+}
+
+static struct authority *authority_of(struct cli *cli, const char *default_dir)
+{
+    const struct ca_options *o = cli->options;
+    struct authority *a = cli_own(cli, sizeof(*a), free_authority);
+    a->dir = o->dir != NULL ? o->dir : default_dir;
+    return a;
+}
+
+static bool issue(struct cli *cli, const struct authority *a, const struct holder *h)
+{
+    const struct ca_options *o = cli->options;
+    return authority_issue(a, h, o->days, &cli->error);
+}
+
+static bool issue_all(struct cli *cli, const struct authority *a)
+{
+    bool ok = true;
+    for (size_t i = 0; ok && i < a->count; i++) {
+        ok = issue(cli, a, &a->holders[i]);
+    }
+    return ok;
+}
+
+static bool add_founder(struct cli *cli, struct authority *a, const char *text)
+{
+    const struct holder *h = authority_add(a, TLS_ROLE_NODE, text, &cli->error);
+    for (const struct holder *other = a->holders; h != NULL && other < h; other++) {
+        if (strcmp(other->address.host, h->address.host) == 0 &&
+            abs(other->address.port - h->address.port) < 3) {
+            cb_buf_printf(&cli->error,
+                          "%s and %s share a host, and each takes three ports in a row",
+                          other->name, h->name);
+            return false;
+        }
+    }
+    if (a->count > CB_CLUSTER_NODES_MAX) {
+        cb_buf_printf(&cli->error, "a cluster has at most %d nodes", CB_CLUSTER_NODES_MAX);
+        return false;
+    }
+    return h != NULL;
+}
+
+static enum cli_exit run_new(struct cli *cli)
+{
+    struct authority *a = authority_of(cli, cli->operands[0]);
+    a->is_new = true;
+    bool ok = authority_name(a, cli->operands[0], &cli->error);
+    for (char **node = cli->operands + 1; ok && *node != NULL; node++) {
+        ok = add_founder(cli, a, *node);
+    }
+    if (!ok || authority_add(a, TLS_ROLE_OPERATOR, "admin", &cli->error) == NULL) {
+        return CLI_USAGE;
+    }
+    if (!authority_create(a, &cli->error) || !authority_save(a, &cli->error) ||
+        !issue_all(cli, a)) {
+        return CLI_FAILED;
+    }
+    printf("\nCopy each node's bundle to its host, and there: sudo coolbeans install BUNDLE\n"
+           "Keep %s secret and backed up: further bundles are made from it.\n",
+           a->dir);
+    return CLI_DONE;
+}
+
+static enum cli_exit run_bundle(struct cli *cli)
+{
+    struct authority *a = authority_of(cli, ".");
+    enum tls_role role = tls_role_parse(cb_span_str(cli->operands[0]));
+    if (role == TLS_ROLE_NONE) {
+        cb_buf_printf(&cli->error, "a bundle is for a node, proxy or operator, not '%s'",
+                      cli->operands[0]);
+        return CLI_USAGE;
+    }
+    if (!authority_open(a, &cli->error)) {
+        return CLI_FAILED;
+    }
+    const struct holder *h = authority_add(a, role, cli->operands[1], &cli->error);
+    if (h == NULL) {
+        return CLI_USAGE;
+    }
+    if (!issue(cli, a, h) || !authority_save(a, &cli->error)) {
+        return CLI_FAILED;
+    }
+    if (role == TLS_ROLE_NODE) {
+        char address[CB_ADDRESS_MAX];
+        cb_addr_format(&h->address, address);
+        printf("\nInstall it there, then: coolbeans add %s=%s (or 'coolbeans replace')\n", h->name,
+               address);
+    }
+    return CLI_DONE;
+}
+
+static enum cli_exit run_renew(struct cli *cli)
+{
+    struct authority *a = authority_of(cli, ".");
+    if (!authority_open(a, &cli->error) || (cli->operands[0] == NULL && !issue_all(cli, a))) {
+        return CLI_FAILED;
+    }
+    for (char **name = cli->operands; *name != NULL; name++) {
+        const struct holder *h = authority_find(a, *name);
+        if (h == NULL) {
+            cb_buf_printf(&cli->error, "'%s' has no bundle: see %s/holders.conf", *name, a->dir);
+        }
+        if (h == NULL || !issue(cli, a, h)) {
+            return CLI_FAILED;
+        }
+    }
+    puts("\nInstall each bundle on its host, in any order. No restart is needed.");
+    return CLI_DONE;
+}
+
+static const struct cb_option ca_flags[] = {
+    {CLI_OPTION(ca_options, dir, "dir", STRING, "DIR"),
+     .help = "the directory of the CA and the bundles (default: ./NAME for a new cluster, "
+             "otherwise the current directory)"},
+    {CLI_OPTION(ca_options, days, "days", NUMBER, "N"), .def = "730", .min = 1,
+     .max = AUTHORITY_DAYS, .help = "lifetime of the certificates"},
+};
+
+const struct cli_command cmd_cluster_new = {
+    .name = "cluster new",
+    .operands = "NAME NODE=HOST[:PORT]...",
+    .least = 2,
+    .most = INT_MAX,
+    .summary = "create a CA and a bundle for each host",
+    .description = "Creates a cluster's certificate authority (CA), a bundle for each node's host, "
+                   "and a bundle for the operator 'admin'. A bundle is one file with keys, "
+                   "certificates and settings.",
+    .examples = "coolbeans cluster new prod n1=host-a n2=host-b n3=host-c",
+    .effect = CLI_CHANGES,
+    CLI_OPTIONS(ca_options, ca_flags),
+    .run = run_new,
+};
+
+const struct cli_command cmd_cluster_bundle = {
+    .name = "cluster bundle",
+    .operands = "node|proxy|operator NAME",
+    .least = 2,
+    .most = 2,
+    .summary = "create a bundle for another node, proxy or operator",
+    .description = "Creates a bundle for a joining node, for a host with only a proxy, or for a "
+                   "person. For a node, write NAME=HOST[:PORT].",
+    .examples = "coolbeans cluster bundle --dir prod node n4=host-d\n"
+                "coolbeans cluster bundle --dir prod operator alice",
+    .effect = CLI_CHANGES,
+    CLI_OPTIONS(ca_options, ca_flags),
+    .run = run_bundle,
+};
+
+const struct cli_command cmd_cluster_renew = {
+    .name = "cluster renew",
+    .operands = "[NAME...]",
+    .most = INT_MAX,
+    .summary = "reissue bundles with new certificates",
+    .description = "Reissues the named bundles, or all of them, with new keys and certificates.",
+    .examples = "coolbeans cluster renew --dir prod",
+    .effect = CLI_CHANGES,
+    CLI_OPTIONS(ca_options, ca_flags),
+    .run = run_renew,
+};
+
+static enum cli_exit run_install(struct cli *cli)
+{
+    const struct install_options *o = cli->options;
+    if (o->is_fresh && !cli_confirm(cli, CLI_ASK_IF_INTERACTIVE,
+                                    "Move this host's data aside and start without jobs?")) {
+        return CLI_FAILED;
+    }
+    return install_bundle(cli->operands[0], o, &cli->error) ? CLI_DONE : CLI_FAILED;
+}
+
+static const struct cb_option install_flags[] = {
+    {CLI_OPTION(install_options, mode, "tls-mode", STRING, "MODE"),
+     .help =
+         "to enable TLS in a running cluster, use allow on every host, then prefer, then require"},
+    {CLI_OPTION(install_options, is_fresh, "fresh", FLAG, NULL),
+     .help = "stop the services, move their data aside, and start without jobs"},
+    {CLI_OPTION(install_options, no_start, "no-start", FLAG, NULL),
+     .help = "do not start or reload the services"},
+    {CLI_OPTION(install_options, root, "root", STRING, "DIR"),
+     .help = "install under DIR, for daemons that are started manually"},
+};
+
+const struct cli_command cmd_install = {
+    .name = "install",
+    .operands = "BUNDLE",
+    .least = 1,
+    .most = 1,
+    .summary = "install a bundle and start the daemons",
+    .description =
+        "Installs a host's bundle in /etc/coolbeans, and starts or reloads the services. An "
+        "operator's bundle goes to ~/.config/coolbeans, where all commands find it.\n"
+        "Set COOLBEANS_IDENTITY=FILE to use another bundle, or COOLBEANS_IDENTITY=none to connect "
+        "without TLS.",
+    .examples = "sudo coolbeans install n1.bundle\n"
+                "coolbeans install admin.bundle",
+    .effect = CLI_CHANGES,
+    .has_yes = true,
+    CLI_OPTIONS(install_options, install_flags),
+    .run = run_install,
+};

@@ -1,0 +1,50 @@
+/* The directory of a cluster's CA: ca.key, ca.crt, the list holders.conf, and NAME.bundle for each
+ * holder of a certificate.
+ *
+ * Owns:     the directory, which stays locked until the process ends.
+ * Threads:  one.
+ * Errors:   false with one line in `error`. */
+#ifndef CB_CTL_PKI_AUTHORITY_H
+#define CB_CTL_PKI_AUTHORITY_H
+
+#include "common/sys/cb_addr.h"
+#include "common/tls/tls.h"
+
+#define AUTHORITY_DAYS 7300 /* to change a CA is work on every host */
+
+struct holder {
+    enum tls_role role;
+    char name[TLS_NAME_MAX];
+    struct cb_addr address; /* of a node */
+};
+
+/* Zeroed by the caller, who sets `dir`. */
+struct authority {
+    const char *dir;
+    char cluster[TLS_NAME_MAX];
+    struct cb_buf ca;
+    bool is_new; /* its nodes are to found the cluster; later ones join it */
+    struct holder *holders;
+    size_t count;
+};
+
+CB_MUST_USE bool authority_name(struct authority *a, const char *cluster, struct cb_buf *error);
+/* `text` is NAME, for a node NAME=HOST[:PORT]. A holder that is known is brought up to date. Valid
+ * until the next one is added; NULL on failure. */
+const struct holder *
+authority_add(struct authority *a, enum tls_role role, const char *text, struct cb_buf *error);
+const struct holder *authority_find(const struct authority *a, const char *name);
+
+/* Makes the directory and the CA; never in the place of one that exists. */
+CB_MUST_USE bool authority_create(struct authority *a, struct cb_buf *error);
+CB_MUST_USE bool authority_open(struct authority *a, struct cb_buf *error);
+CB_MUST_USE bool authority_save(const struct authority *a, struct cb_buf *error);
+void authority_fini(struct authority *a);
+
+/* Writes the holder's bundle, with new keys, and prints a line about it. */
+CB_MUST_USE bool authority_issue(const struct authority *a,
+                                 const struct holder *h,
+                                 uint64_t days,
+                                 struct cb_buf *error);
+
+#endif

@@ -1,0 +1,33 @@
+/* Small text files, some of which hold keys.
+ *
+ * Owns:     nothing.
+ * Threads:  one.
+ * Errors:   false with one line in `error`. */
+#ifndef CB_CTL_PKI_FILES_H
+#define CB_CTL_PKI_FILES_H
+
+#include <limits.h>
+#include <sys/types.h>
+
+#include "common/base/cb_buf.h"
+
+#define FILES_OWN_GROUP ((gid_t)-1)
+
+struct path {
+    char text[PATH_MAX];
+};
+
+/* One that is too long ends the process. */
+struct path files_path(const char *fmt, ...) CB_PRINTF(1, 2);
+bool files_exist(const char *path);
+
+/* Appends to `out`. */
+CB_MUST_USE bool files_read(const char *path, struct cb_buf *out, struct cb_buf *error);
+/* All or nothing, and at no moment readable by more than `mode` says. Missing directories are made,
+ * open to all. */
+CB_MUST_USE bool
+files_write(const char *path, struct cb_span text, mode_t mode, gid_t group, struct cb_buf *error);
+/* Renames it to PATH.DATE-TIME and says so. Nothing there is no failure. */
+CB_MUST_USE bool files_set_aside(const char *path, struct cb_buf *error);
+
+#endif

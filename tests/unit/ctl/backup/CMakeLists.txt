@@ -1,1 +1,0 @@
-cb_test(test_backup SOURCES test_backup.c LINK ctl_backup)

@@ -1,1 +1,0 @@
-cb_test(test_bundle SOURCES test_bundle.c LINK ctl_bundles)

@@ -1,0 +1,1 @@
+cb_test(test_dashboard_guard SOURCES test_dashboard_guard.c LINK ctl_commands)

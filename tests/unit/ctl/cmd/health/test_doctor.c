@@ -1,0 +1,243 @@
+/* Proves that each fault gives its finding and no other, that what is unknown gives none, who may
+ * stop when, and the order of an upgrade. Each test spoils a healthy cluster that n1 leads. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "ctl/cmd/health/doctor_judge.h"
+#include "ctl/cmd/health/doctor_rolling.h"
+
+#define NOW_S 1000000
+#define DAY_S 86400
+
+static struct doctor_facts facts;
+static struct wire_proxy proxy;
+static struct ctl_member *const n1 = &facts.status.members[0];
+static struct ctl_member *const n2 = &facts.status.members[1];
+static struct ctl_member *const n3 = &facts.status.members[2];
+
+static void healthy(unsigned n)
+{
+    proxy = (struct wire_proxy){.address = "p:1", .is_attached = true, .version = "1"};
+    facts = (struct doctor_facts){.now_s = NOW_S,
+                                  .status = {.n = n, .is_judged = true, .survives = (n - 1) / 2},
+                                  .proxies = &proxy,
+                                  .n_proxies = 1};
+    for (unsigned i = 0; i < n; i++) {
+        facts.status.members[i] = (struct ctl_member){
+            .name = {'n', (char)('1' + i)},
+            .id = i + 1,
+            .alive = true,
+            .serving = i == 0,
+            .is_member = true,
+            .voter = true,
+            .leader = 1,
+            .version = "1",
+            .level_max = 2,
+            .clock_known = true,
+            .free_known = true,
+            .free = 200,
+            .reserve = 100,
+        };
+    }
+}
+
+static void take_down(struct ctl_member *m)
+{
+    m->alive = false;
+    strcpy(m->trouble, "it is down");
+}
+
+static const char *text_of(struct cb_buf *b)
+{
+    cb_buf_append(b, "", 1);
+    return (const char *)cb_buf_span(b).ptr;
+}
+
+/* Afterwards the cluster is healthy again. */
+static void expect(const char *findings)
+{
+    struct doctor_report r;
+    struct cb_buf all = CB_BUF_NULL;
+    doctor_judge(&facts, &r);
+    for (size_t i = 0; i < r.n; i++) {
+        cb_buf_printf(&all, "%s%s %s", i > 0 ? ", " : "", r.findings[i].subject,
+                      r.findings[i].check->name);
+        assert_null(strchr(text_of(&r.findings[i].fix), '@'));
+    }
+    assert_string_equal(text_of(&all), findings);
+    cb_buf_fini(&all);
+    doctor_report_fini(&r);
+    healthy(3);
+}
+
+static void faults_of_the_cluster(void **state)
+{
+    (void)state;
+    healthy(3);
+    expect("");
+    healthy(1);
+    expect("cluster too_few_members");
+    healthy(4);
+    expect("cluster even_members");
+    n1->serving = false;
+    expect("cluster no_leader");
+    facts.status = (struct ctl_status){.members = {{.grpc = "x:1"}}, .n = 1};
+    expect("cluster no_answer");
+    n1->puts_refused = true;
+    expect("cluster puts_refused");
+    take_down(n3);
+    facts.status.survives = 0;
+    expect("cluster no_failure_left, n3 down");
+    facts.status.strangers[facts.status.n_strangers++] = (struct ctl_member){.grpc = "x:1"};
+    facts.status.members[facts.status.n++] = (struct ctl_member){.grpc = "y:1"};
+    expect("x:1 other_cluster, y:1 no_member");
+}
+
+static void faults_of_members(void **state)
+{
+    (void)state;
+    healthy(3);
+    n2->alive = false;
+    expect("n2 unreachable");
+    strcpy(n2->trouble, "it fetches the state");
+    n1->applied = 20000;
+    expect("n2 does_not_count, n3 lag");
+    strcpy(n2->version, "0");
+    n2->level_max = 0;
+    n3->clock_ms = -5000;
+    expect("n3 clock, n2 version, n2 level");
+    n2->free = 199;
+    expect("n2 disk_space");
+}
+
+static void resources_on_both_sides_of_their_bounds(void **state)
+{
+    (void)state;
+    static const struct {
+        struct doctor_member member;
+        const char *findings;
+    } cases[] = {
+        {{.unresolved = "no such name"}, "n2 unresolved"},
+        {{.log_writes = 100, .log_write_mean_us = 26000}, "n2 disk_slow"},
+        {{.log_writes = 100, .log_write_mean_us = 25000}, ""},
+        {{.log_writes = 3, .log_write_mean_us = 90000}, ""},
+        {{.scrub_damaged_segments = 1}, "n2 disk_damaged"},
+        {{.descriptors = 80, .descriptors_limit = 100}, "n2 descriptors"},
+        {{.descriptors = 79, .descriptors_limit = 100}, ""},
+        {{.memory_bytes = 90 * CB_MIB, .memory_limit_bytes = 100 * CB_MIB}, "n2 memory"},
+        {{.body_cache = 200 * CB_MIB, .memory_limit_bytes = 100 * CB_MIB}, "n2 body_cache"},
+        {{.body_cache = 200 * CB_MIB}, ""},
+        {{.certificate_expires_s = NOW_S + 30 * DAY_S}, ""},
+        {{.certificate_expires_s = NOW_S + 30 * DAY_S - 1}, "n2 certificate_expires"},
+        {{.certificate_expires_s = NOW_S + DAY_S, .certificate_renew_by_s = NOW_S + 1}, ""},
+        {{.certificate_expires_s = NOW_S + 40 * DAY_S, .certificate_renew_by_s = NOW_S},
+         "n2 certificate_expires"},
+        {{.certificate_expires_s = NOW_S}, "n2 certificate_expired"},
+    };
+    healthy(3);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        facts.members[1] = cases[i].member;
+        expect(cases[i].findings);
+    }
+}
+
+static void faults_of_proxies(void **state)
+{
+    (void)state;
+    healthy(3);
+    proxy = (struct wire_proxy){.address = "p:1", .host = "h"};
+    expect("h/p:1 proxy_detached");
+    proxy.certificate_expires_s = NOW_S + DAY_S;
+    proxy.certificate_renew_by_s = NOW_S + 1;
+    expect("");
+    proxy.n_stale = 1;
+    proxy.is_draining = true;
+    expect("p:1 proxy_stale_node, p:1 proxy_draining");
+    proxy.clients = proxy.clients_limit = 960;
+    proxy.certificate_expires_s = 1;
+    expect("p:1 certificate_expired, p:1 clients");
+}
+
+static enum doctor_stop can_stop(const char *name)
+{
+    struct cb_buf why = CB_BUF_NULL;
+    enum doctor_stop answer = doctor_can_stop(&facts.status, name, &why);
+    assert_true(cb_buf_len(&why) > 0);
+    cb_buf_fini(&why);
+    return answer;
+}
+
+static void a_stop_leaves_a_majority_of_all_members(void **state)
+{
+    (void)state;
+    static const unsigned may_be_down[] = {[3] = 0, [4] = 0, [5] = 1, [6] = 1, [7] = 2};
+    for (unsigned n = 3; n <= 7; n++) {
+        healthy(n);
+        for (unsigned down = 0; down <= may_be_down[n]; down++) {
+            assert_int_equal(can_stop("n1"), DOCTOR_STOP_SAFE);
+            take_down(n2 + down);
+        }
+        assert_int_equal(can_stop("n1"), DOCTOR_STOP_NOT_NOW);
+        assert_int_equal(can_stop("n2"), DOCTOR_STOP_SAFE);
+    }
+    healthy(2);
+    assert_int_equal(can_stop("n2"), DOCTOR_STOP_NEVER);
+    assert_int_equal(can_stop("n3"), DOCTOR_STOP_NOBODY);
+    n2->voter = false;
+    assert_int_equal(can_stop("n2"), DOCTOR_STOP_SAFE);
+    assert_int_equal(can_stop("n1"), DOCTOR_STOP_NEVER);
+}
+
+static void the_leaders_word_alone_is_not_enough(void **state)
+{
+    (void)state;
+    healthy(3);
+    n3->leader = 0;
+    assert_int_equal(can_stop("n2"), DOCTOR_STOP_NOT_NOW);
+    healthy(3);
+    n3->alive = false;
+    assert_int_equal(can_stop("n2"), DOCTOR_STOP_NOT_NOW);
+}
+
+static void expect_plan(const char *version, bool can_begin, const char *part)
+{
+    struct cb_buf plan = CB_BUF_NULL;
+    json_t *steps = json_array();
+    assert_int_equal(doctor_plan(&facts, version, NULL, &plan, steps), can_begin);
+    assert_true(version != NULL || json_array_size(steps) == facts.status.n + facts.n_proxies);
+    json_decref(steps);
+    assert_non_null(strstr(text_of(&plan), part));
+    cb_buf_fini(&plan);
+}
+
+static void an_upgrade_begins_with_the_weakest_and_ends_with_the_leader(void **state)
+{
+    (void)state;
+    healthy(3);
+    expect_plan("1", true, "Nothing is left");
+    take_down(n3);
+    expect_plan(NULL, true, "1. On the host of n3");
+    expect_plan(NULL, true, "3. On the host of n1");
+    strcpy(n3->version, "2");
+    expect_plan("2", false, "1. On the host of n2");
+    healthy(1);
+    expect_plan(NULL, true, "--restart --force");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(faults_of_the_cluster),
+        cmocka_unit_test(faults_of_members),
+        cmocka_unit_test(resources_on_both_sides_of_their_bounds),
+        cmocka_unit_test(faults_of_proxies),
+        cmocka_unit_test(a_stop_leaves_a_majority_of_all_members),
+        cmocka_unit_test(the_leaders_word_alone_is_not_enough),
+        cmocka_unit_test(an_upgrade_begins_with_the_weakest_and_ends_with_the_leader),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,1 +1,0 @@
-cb_test(test_dashboard_guard SOURCES test_dashboard_guard.c LINK ctl_dashboard)

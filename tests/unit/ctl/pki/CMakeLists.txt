@@ -1,0 +1,1 @@
+cb_test(test_bundle SOURCES test_bundle.c LINK ctl_pki)
