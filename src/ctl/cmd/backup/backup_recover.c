@@ -44,7 +44,7 @@ static bool look_around(struct backup_run *r, const struct survivor *s)
         printf("  %s at %s: ", m->name, m->grpc);
         if (m->id == s->id) {
             puts("this directory");
-            left++;
+            left += !s->is_log_corrupt; /* such a node cannot start */
         } else if (ask_member(s, m, r->cli->timeout_ns, &other)) {
             printf("runs, at entry %" PRIu64 "\n", other.commit);
             left += other.voter;
@@ -84,6 +84,10 @@ static bool found_anew(struct backup_run *r, const struct survivor *s)
     char attic[PATH_MAX];
     char self[CB_NODE_NAME_MAX + 1 + CB_ADDRESS_MAX];
     const struct roster_member *m = roster_find(&s->roster, s->id);
+    if (r->as == NULL && m->grpc[0] == '\0') {
+        return archive_fail(
+            r->error, "this node's address was lost with the log; give --as %s=HOST:PORT", m->name);
+    }
     archive_path(attic, "%s/before-recover-%016" PRIx64, r->data_dir, s->dir.cluster);
     (void)snprintf(self, sizeof(self), "%s=%s", m->name, m->grpc);
     const struct seed_config config = {r->data_dir, r->as != NULL ? r->as : self, attic};
