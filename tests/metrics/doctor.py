@@ -76,7 +76,7 @@ def the_doctor_finds_what_is_wrong(options):
         print(finish(begin(c, "doctor"), 3, f"names {stale}"))
         check_counters(c)
         c.kill("n2")
-        expect_findings(c, "no_leader", "down")
+        expect_findings(c, "no_leader", "down", "does_not_count")  # n1 reports why it is not ready
 
 
 def the_plan_restarts_all_under_load(options):
