@@ -9,6 +9,8 @@
 #include "common/base/cb_mem.h"
 #include "common/metrics/metrics.h"
 
+#define LOADING "loading the database"
+
 static json_t *text(struct cb_span s)
 {
     return json_stringn((const char *)s.ptr, s.len);
@@ -56,8 +58,13 @@ static json_t *members_of(const struct wire_status *s)
 
 static void answer_status(struct report *r, struct http_reply *reply)
 {
-    struct wire_status s = {.id = 0};
-    report_status(r, &s);
+    struct wire_status s = {.name = cb_span_str(""),
+                            .version = cb_span_str(""),
+                            .role = cb_span_str("starting"),
+                            .trouble = cb_span_str(LOADING)};
+    if (r->core != NULL) {
+        report_status(r, &s);
+    }
     json_t *root = json_object();
     set(root, "name", text(s.name));
     set(root, "id", number(s.id));
@@ -83,7 +90,7 @@ static void answer_status(struct report *r, struct http_reply *reply)
     set(root, "counters", counters_of(&s));
     char *json = json_dumps(root, JSON_INDENT(2));
     CB_ASSERT(json != NULL);
-    reply->status = 200;
+    reply->status = r->core != NULL ? 200 : 503;
     reply->content_type = "application/json";
     cb_buf_append_str(&reply->body, json);
     cb_buf_append_str(&reply->body, "\n");
@@ -97,12 +104,12 @@ void report_http(void *data, const char *path, struct http_reply *reply)
     struct report *r = data;
     if (strcmp(path, "/livez") == 0) {
         http_reply_probe(reply, NULL); /* a restart brings no quorum back */
-    } else if (r->core == NULL) {
-        http_reply_probe(reply, "loading the database");
-    } else if (strcmp(path, "/readyz") == 0 || strcmp(path, "/healthz") == 0) {
-        http_reply_probe(reply, report_trouble(r));
     } else if (strcmp(path, "/status") == 0) {
         answer_status(r, reply);
+    } else if (r->core == NULL) {
+        http_reply_probe(reply, LOADING);
+    } else if (strcmp(path, "/readyz") == 0 || strcmp(path, "/healthz") == 0) {
+        http_reply_probe(reply, report_trouble(r));
     } else if (strcmp(path, "/metrics") == 0) {
         reply->status = 200;
         reply->content_type = METRICS_CONTENT_TYPE;

@@ -83,6 +83,16 @@ static void is_alive_but_not_ready(void **state)
     cb_buf_fini(&ready.body);
 }
 
+static void the_status_is_json_while_the_node_loads(void **state)
+{
+    (void)state;
+    struct http_reply r = {.body = CB_BUF_NULL};
+    report_http(&(struct report){0}, "/status", &r);
+    assert_int_equal(r.status, 503);
+    assert_string_equal(r.content_type, "application/json");
+    cb_buf_fini(&r.body);
+}
+
 static void has_a_status(void **state)
 {
     static const char *const parts[] = {
@@ -129,6 +139,7 @@ int main(void)
         cmocka_unit_test(is_not_healthy_and_says_why),
         cmocka_unit_test(is_alive_but_not_ready),
         cmocka_unit_test(has_a_status),
+        cmocka_unit_test(the_status_is_json_while_the_node_loads),
         cmocka_unit_test(shows_the_table_of_counters),
         cmocka_unit_test(has_metrics),
     };
