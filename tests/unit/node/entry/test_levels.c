@@ -1,0 +1,177 @@
+/* The bytes of a released feature level never change. A fixed random log uses every operation and
+ * counter of the level; its entries, results and stored records must have the recorded digests.
+ *
+ * If this fails, members of this build and of the last release would diverge. Give the change a new
+ * feature level and add a row to `recorded`. Never edit the row of a released level. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "common/base/cb_hash.h"
+#include "common/base/cb_limits.h"
+#include "common/base/cb_rng.h"
+#include "node/entry/entry_builder.h"
+#include "node/entry/entry_decoder.h"
+#include "support/jsm_store.h"
+
+#define ENTRIES 6000
+#define ITEMS_PER_ENTRY 4
+#define ENTRIES_PER_SESSION 200
+#define STEPS 2 /* so few that bulk kicks and bulk requeues occur */
+
+struct digests {
+    uint64_t entries, log, records;
+};
+
+static const struct digests recorded[JSM_LEVEL_END] = {
+    [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf},
+    [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0},
+};
+
+struct run {
+    uint32_t level;
+    struct cb_rng rng;
+    struct jsm *machine;
+    struct entry_builder builder;
+    struct entry_decoder decoder;
+    struct jsm_store store;
+    uint64_t session, request;
+    struct digests digests;
+};
+
+static uint32_t below(struct run *r, uint32_t n)
+{
+    return (uint32_t)cb_rng_below(&r->rng, n);
+}
+
+static void add(struct run *r, struct jsm_item item)
+{
+    entry_builder_add(&r->builder, &item);
+}
+
+static uint32_t random_op(struct run *r)
+{
+    uint32_t op;
+    do {
+        op = below(r, 256);
+    } while (op == 0 || op >= JSM_OP_END);
+    return op;
+}
+
+/* Sets every field: the entry keeps only those of the operation. */
+static void add_request(struct run *r)
+{
+    static const char *const tubes[] = {"default", "default", "a", "b"};
+    struct jsm_command c = {.op = random_op(r)};
+    c.conn = 1 + below(r, 2);
+    c.id = jsm_read_next_id(r->machine) - below(r, 4);
+    c.pri = below(r, 2000);
+    c.delay = below(r, 3);
+    c.ttr = below(r, 8);
+    c.count = below(r, 5);
+    c.age_ns = below(r, 1000);
+    c.tube = cb_span_str(tubes[below(r, 4)]);
+    c.body = cb_span("0123456789", below(r, 11));
+    if ((c.op == JSM_OP_CONN_CLOSE || c.op == JSM_OP_CONN_HALF_CLOSE) && below(r, 4) != 0) {
+        c.op = JSM_OP_PUT;
+    }
+    r->request++;
+    add(r,
+        (struct jsm_item){
+            .kind = JSM_ITEM_REQUEST, .session = r->session, .number = r->request, .command = c});
+}
+
+static void add_bookkeeping(struct run *r)
+{
+    static const enum jsm_item_kind kinds[] = {JSM_ITEM_RESUME, JSM_ITEM_ATTACHED, JSM_ITEM_ACK,
+                                               JSM_ITEM_COUNTS, JSM_ITEM_LIMITS,   JSM_ITEM_SPACE,
+                                               JSM_ITEM_CLOCK};
+    struct jsm_item item = {.kind = kinds[below(r, sizeof kinds / sizeof *kinds)],
+                            .session = r->session,
+                            .limits = {.jobs = 5000, .bytes = 50000}};
+    item.counter = below(r, JSM_COUNTER_COUNT);
+    item.number = item.kind == JSM_ITEM_SPACE ? below(r, 8) == 0 : r->request;
+    add(r, item);
+}
+
+static void open_session(struct run *r, uint64_t index)
+{
+    if (r->session != 0 && below(r, 2) == 0) {
+        add(r, (struct jsm_item){.kind = JSM_ITEM_EXPIRE, .session = r->session});
+    }
+    add(r, (struct jsm_item){.kind = JSM_ITEM_OPEN,
+                             .name = cb_span_str("proxy"),
+                             .address = cb_span_str("host:1"),
+                             .incarnation = {.started_ns = index, .random = 7}});
+    r->session = index;
+    r->request = 0;
+}
+
+static void apply(struct run *r, uint64_t index)
+{
+    struct entry_header header = {
+        .stamp_ns = index * 100 * CB_NS_PER_MS, .term = 1, .proposer = 1, .batch = index};
+    struct jsm_entry entry;
+    struct cb_span bytes = entry_builder_finish(&r->builder, &header);
+    assert_int_equal(entry_decode(&r->decoder, bytes, &header, &entry), ENTRY_OK);
+    jsm_apply(r->machine, index, &entry);
+    jsm_store_drain(&r->store, r->machine);
+    r->digests.entries = cb_hash_seeded(bytes.ptr, bytes.len, r->digests.entries);
+    r->digests.log = jsm_log_digest(r->machine);
+    r->digests.records += jsm_state_digest(r->machine);
+    entry_builder_reset(&r->builder);
+}
+
+static struct digests run_level(uint32_t level)
+{
+    struct run r = {.level = level, .machine = jsm_create()};
+    cb_rng_init(&r.rng, level);
+    entry_builder_init(&r.builder);
+    entry_decoder_init(&r.decoder);
+    jsm_set_steps(r.machine, STEPS);
+    if (level > JSM_LEVEL_FIRST) {
+        add(&r, (struct jsm_item){
+                    .kind = JSM_ITEM_LEVEL, .number = level, .name = cb_span_str("test")});
+    }
+    for (uint64_t index = 1; index <= ENTRIES; index++) {
+        if (index % ENTRIES_PER_SESSION == 1) {
+            open_session(&r, index);
+        }
+        for (int i = 0; i < ITEMS_PER_ENTRY; i++) {
+            add_request(&r);
+        }
+        add_bookkeeping(&r);
+        apply(&r, index);
+    }
+    jsm_store_fini(&r.store);
+    entry_decoder_fini(&r.decoder);
+    entry_builder_fini(&r.builder);
+    jsm_destroy(r.machine);
+    return r.digests;
+}
+
+static void each_level_writes_its_recorded_bytes(void **state)
+{
+    (void)state;
+    unsigned n_changed = 0;
+    for (uint32_t level = JSM_LEVEL_FIRST; level <= JSM_LEVEL_MAX; level++) {
+        struct digests d = run_level(level);
+        if (memcmp(&d, &recorded[level], sizeof d) != 0) {
+            print_error("not as recorded: [%u] = {0x%016jx, 0x%016jx, 0x%016jx},\n", level,
+                        (uintmax_t)d.entries, (uintmax_t)d.log, (uintmax_t)d.records);
+            n_changed++;
+        }
+    }
+    assert_int_equal(n_changed, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_level_writes_its_recorded_bytes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
