@@ -21,7 +21,7 @@ static bool take_name(char out[static TLS_NAME_MAX], struct cb_span name, struct
 {
     if (!tls_name_is_valid(name)) {
         cb_buf_printf(error,
-                      "'%.*s' is not a valid name; use up to %d letters, digits, and after the "
+                      "'%.*s' will not do as a name; use up to %d letters, digits, and after the "
                       "first also '.', '-' or '_'",
                       (int)name.len, (const char *)name.ptr, TLS_NAME_MAX - 1);
         return false;

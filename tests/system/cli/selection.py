@@ -52,7 +52,7 @@ ROWS = {
     "upgrade-plan": ("", [0], "stop-safely {member}"),
     "compact": ("", [0], "{member}: compacted"),
     "backup": ("saved --json", [0], '"source_cluster":"{id}"'),
-    "verify": ("../saved", [0], "intact"),
+    "verify": ("../saved", [0], "2 jobs"),
     "restore": ("../saved --tube new", [0], "restored 1"),
     "recover": ("--data-dir missing", [1], "missing"),
     "import": ("../binlog --tube new", [0], "imported 1"),

@@ -95,7 +95,7 @@ static bool verify(struct backup_run *r)
     if (!backup_run_open(r, r->operand) || !backup_run_pour(r, NULL)) {
         return false;
     }
-    tally_print(&r->tally, "the backup is intact:", cli_notes(r->cli));
+    tally_print(&r->tally, "the backup is whole:", cli_notes(r->cli));
     fprintf(cli_notes(r->cli), "of the cluster %016" PRIx64 " at entry %" PRIu64 ", taken ",
             head->cluster, head->index);
     backup_run_print_time(head->taken_ns, cli_notes(r->cli));

@@ -7,11 +7,15 @@
 static const char *find_server(struct cli *cli)
 {
     const struct bench_options *o = cli->options;
-    if (o->address != NULL && (cli->proxy != NULL || cli->dir != NULL)) {
-        cli_usage(cli, "--address cannot be combined with --proxy or --dir");
+    if (o->address != NULL && cli_names_cluster(cli)) {
+        cli_usage(cli, "--address cannot be combined with --nodes, --proxy or --dir");
         return NULL;
     }
-    cli->proxy = o->address != NULL ? o->address : cli->proxy;
+    if (o->address != NULL) {
+        /* Any server may be measured, and some close the connection on an unknown command. */
+        fprintf(stderr, "Using the server at %s (from --address)\n", o->address);
+        return o->address;
+    }
     const struct ctl_targets *t = ctl_resolve(cli);
     ctl_rpc_shutdown(); /* one of gRPC's threads could receive the Ctrl-C that ends the run */
     return t != NULL ? t->proxy : NULL;
