@@ -18,6 +18,7 @@ NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/r
         "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
         "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget"]
 PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
+TOOL = BASE + ["common/sys", "common/wire", "common/beanstalk", "ctl/cli", "ctl/client"]
 MAY_SEE = {
     "common/base": [],
     "common/sys": BASE,
@@ -26,6 +27,7 @@ MAY_SEE = {
     "common/rpc": BASE + ["common/sys", "common/tls", "common/wire"],
     "common/http": BASE + ["common/sys"],
     "common/metrics": BASE,
+    "common/beanstalk": BASE + ["common/sys"],
     # The pure machines: what they need comes as arguments, what they want leaves as values.
     "node/jsm": BASE + ["common/metrics"],
     "node/entry": BASE + ["node/jsm"],
@@ -59,31 +61,41 @@ MAY_SEE = {
     "node/report": COMMON + ["node/store", "node/link", "node/core", "node/members", "node/datadir", "node/upkeep",
                              "node/service", "node/metrics"],
     "proxy/server": BASE + ["common/sys", "common/tls", "proxy/protocol", "proxy/engine"],
-    "proxy/migrate": BASE + ["common/sys", "proxy/protocol"],
+    "proxy/migrate": BASE + ["common/beanstalk", "common/sys", "proxy/protocol"],
     "proxy/upstream": COMMON,
     "proxy/metrics": COMMON + ["proxy/protocol", "proxy/engine", "proxy/server"],
     # Composition: the only places that know everything of their daemon.
     "node": COMMON + NODE,
     "proxy": COMMON + PROXY,
     # Load for servers of the protocol: it must not know more of coolbeans than their clients do.
-    "ctl/bench": BASE + ["common/sys"],
-    "ctl/cluster": BASE + ["common/sys", "common/tls"],
-    "ctl/jobs": COMMON + ["ctl/offline", "ctl/admin"],
-    "ctl/doctor": COMMON + ["ctl/admin"],
-    "ctl/dashboard": COMMON + ["ctl/jobs"],
+    "ctl/bench": BASE + ["common/sys", "ctl/cli"],
+    "ctl/cli": BASE + ["common/sys", "common/wire"],
+    "ctl/pki": BASE + ["common/sys", "common/tls"],
+    "ctl/local": BASE + ["common/sys"],
+    "ctl/client": COMMON + ["common/beanstalk", "ctl/cli", "ctl/pki", "ctl/local"],
+    "ctl/jobs": TOOL + ["ctl/offline"],
     # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
     "ctl/archive": BASE,
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
                            "node/datadir", "node/members", "node/roster", "node/jobs"],
-    "ctl/backup": COMMON + ["ctl/admin", "ctl/jobs", "ctl/archive", "ctl/offline"],
-    "ctl/admin": COMMON + ["ctl/cluster"],
-    "ctl": ["ctl/admin", "ctl/backup", "ctl/jobs", "ctl/dashboard", "ctl/doctor", "ctl/cluster", "ctl/bench"],
+    # Commands do not include each other.
+    "ctl/cmd/backup": TOOL + ["ctl/archive", "ctl/offline"],
+    "ctl/cmd/bench": TOOL + ["ctl/bench"],
+    "ctl/cmd/dashboard": TOOL + ["ctl/jobs", "common/http"],
+    "ctl/cmd/dev": TOOL + ["ctl/local"],
+    "ctl/cmd/health": TOOL,
+    "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
+    "ctl/cmd/members": TOOL,
+    "ctl/cmd/setup": TOOL + ["ctl/pki", "common/tls"],
+    "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http"],
+    "ctl": ["ctl/client", "ctl/cmd"],
 }
 
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl/admin", "ctl/jobs", "ctl/doctor", "ctl/backup"]),
+                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl/client", "ctl/local",
+                "ctl/cmd/backup", "ctl/cmd/dev", "ctl/cmd/health", "ctl/cmd/jobs", "ctl/cmd/members"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
     (r"zlib\.h", ["common/rpc", "ctl/archive"]),
@@ -92,7 +104,7 @@ THIRD_PARTY = [
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
     (r"xxhash\.h", ["common/base"]),
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
-    (r"jansson\.h", ["ctl/admin", "ctl/jobs", "ctl/doctor", "node/report"]),
+    (r"jansson\.h", ["ctl/cli", "ctl/local", "ctl/jobs", "ctl/cmd/health", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),
