@@ -61,6 +61,7 @@ def a_backup_under_load(options):
             f"{statistics.mean(halted):.0f} in its halts, {after:.0f} after")
         say(f"it costs {statistics.mean(losses):.1f} % (standard error {statistics.stdev(losses) / len(losses) ** 0.5:.1f}; "
             "the aim is 5), with the tool on the same cores")
+        check(statistics.mean(losses) - 3 * statistics.stdev(losses) / len(losses) ** 0.5 < 5, "it costs more than 5 %")
         say(new.tool("verify", file).stdout.decode() + f"{file.stat().st_size} bytes")
         new.found("restore", file)
         new.grow("n2", "n3")

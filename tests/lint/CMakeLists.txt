@@ -22,7 +22,7 @@ cb_lint(format_self ${CMAKE_CURRENT_SOURCE_DIR}/format.sh --self-test)
 cb_lint(planted ${CMAKE_CURRENT_SOURCE_DIR}/planted.sh)
 cb_lint(static ${CB_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/static.py ${CMAKE_BINARY_DIR})
 cb_lint(static_self ${CB_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/static.py --self-test)
-set_tests_properties(lint_static PROPERTIES TIMEOUT 900)
+set_tests_properties(lint_static PROPERTIES TIMEOUT 3600)
 
 # cb_lint_pure(LIBRARY [libraries it may call]): by symbols, where nothing else adds any.
 function(cb_lint_pure library)

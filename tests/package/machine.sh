@@ -37,6 +37,9 @@ machine_init()
     mount --bind "$1" "$1"
     cd "$1"
     mount -t proc proc proc
+    # Many of these settings are the host's, whatever the namespace.
+    mount --bind proc/sys proc/sys
+    mount -o remount,bind,ro proc/sys
     mount -t sysfs -o ro sysfs sys
     if [ -d /sys/fs/cgroup/systemd ]; then
         mount -t tmpfs tmpfs sys/fs/cgroup
