@@ -1,7 +1,7 @@
 cb_library(px_proxy
-  SOURCES proxy.c proxy_identity.c proxy_leave.c proxy_listen.c proxy_log.c proxy_options.c
-          proxy_start.c proxy_state.c proxy_tls.c
-  LINK px_metrics px_server px_migrate px_upstream px_engine cb_rpc cb_wire cb_tls cb_sys cb_base
+  SOURCES proxy.c proxy_options.c
+  LINK px_certs px_cluster px_identity px_leave px_listen px_loop px_process
+       px_metrics px_server px_migrate px_upstream px_engine cb_rpc cb_wire cb_tls cb_sys cb_base
   PRIVATE PkgConfig::UV)
 
 cb_program(coolbeans-proxy SOURCES main.c LINK px_proxy)

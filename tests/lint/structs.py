@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""No room of src/node is handed a large struct of which it uses less than half.
+"""No room of src/node or src/proxy is handed a large struct of which it uses less than half.
 
 usage: structs.py [ROOT] | --self-test
 
@@ -13,6 +13,8 @@ import re
 import lintlib
 
 LARGE = 10  # fields
+# The reply to `stats` is not shared state: the engine and the process each fill in their fields.
+EXEMPT = {("src/proxy/process", "bs_stats")}
 COMMENT = re.compile(r"/\*.*?\*/", re.S)
 STRUCT = re.compile(r"^struct (\w+) \{\n(.*?)^\};", re.S | re.M)
 CALLBACK = re.compile(r"\(\*(\w+)\)\([^;]*")
@@ -28,7 +30,7 @@ def check(root):
     rooms, structs, found = collections.defaultdict(list), [], []
     for path in (*lintlib.files(root, ".c"), *lintlib.files(root, ".h")):
         room = path.parent.relative_to(root).as_posix()
-        if room.startswith("src/node"):
+        if room.startswith(("src/node", "src/proxy")):
             text = COMMENT.sub("", lintlib.read(path) or "")
             rooms[room].append(text)
             for name, body in STRUCT.findall(text):
@@ -38,7 +40,7 @@ def check(root):
             text = "".join(t for t in texts if room == home or f"struct {name} " in t)
             if len(fields) >= LARGE and (is_shared or room == home) and is_handed(name, text):
                 used = fields & set(re.findall(r"(?:->|\.)(\w+)", text))
-                if 2 * len(used) < len(fields):
+                if 2 * len(used) < len(fields) and (room, name) not in EXEMPT:
                     found.append(f"{room} uses {len(used)} of the {len(fields)} fields of struct {name}: hand it only these")
     return found
 
@@ -48,7 +50,8 @@ GOOD = {
     "src/node/a/a.c": "int f(struct all *s)\n{\n    return s->a + s->b + s->c + s->d + s->e;\n}\n",
     "src/node/b/b.c": "int g(struct all *s)\n{\n    return f(s);\n}\n",
 }
-BAD = [("one field of ten", {"src/node/c/c.c": "int h(struct all *s)\n{\n    return s->a;\n}\n"}, "src/node/c uses 1 of the 10")]
+BAD = [("one field of ten", {"src/node/c/c.c": "int h(struct all *s)\n{\n    return s->a;\n}\n"}, "src/node/c uses 1 of the 10"),
+       ("in the proxy", {"src/proxy/c/c.c": "int h(struct all *s)\n{\n    return s->a;\n}\n"}, "src/proxy/c uses 1 of the 10")]
 
 if __name__ == "__main__":
     lintlib.main(check, GOOD, BAD)

@@ -3,7 +3,8 @@
  * A proxy that comes back under its name takes its session over at once; two that live may not have
  * the same. So the name is a random one that lies in the state directory. Without one it is made of
  * what this host has alone until it is started again. */
-#include <errno.h>
+#include "proxy/identity/proxy_identity.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,16 +17,15 @@
 #include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
-#include "proxy/proxy_internal.h"
 
 /* ---- the state directory ---- */
 
 /* systemd's variable may have several, with colons between. */
-static char *find_directory(const struct proxy_options *o)
+static char *find_directory(const char *given)
 {
-    const char *text = o->state_dir != NULL ? o->state_dir : getenv("STATE_DIRECTORY");
+    const char *text = given != NULL ? given : getenv("STATE_DIRECTORY");
     char *directory = text != NULL && text[0] != '\0' ? cb_strdup(text) : NULL;
-    if (directory != NULL && o->state_dir == NULL) {
+    if (directory != NULL && given == NULL) {
         directory[strcspn(directory, ":")] = '\0';
     }
     return directory;
@@ -38,7 +38,7 @@ static void log_error(const struct cb_buf *error)
 }
 
 /* False: nothing is remembered. */
-static bool save(struct proxy *p)
+static bool save(struct proxy_identity *p)
 {
     struct cb_buf error = CB_BUF_NULL;
     bool ok = proxy_state_write(&p->state, p->state_dir, &error);
@@ -49,10 +49,10 @@ static bool save(struct proxy *p)
     return ok;
 }
 
-void proxy_remember(struct proxy *p)
+void proxy_identity_init(struct proxy_identity *p, uv_loop_t *loop, const char *state_dir)
 {
     struct cb_buf error = CB_BUF_NULL;
-    p->state_dir = find_directory(p->options);
+    *p = (struct proxy_identity){.loop = loop, .state_dir = find_directory(state_dir)};
     if (p->state_dir == NULL) {
         return;
     }
@@ -60,13 +60,18 @@ void proxy_remember(struct proxy *p)
         log_error(&error);
     }
     cb_buf_fini(&error);
-    if (p->state.name == 0 && !proxy_rename(p)) {
+    if (p->state.name == 0 && !proxy_identity_rename(p)) {
         cb_free(p->state_dir);
         p->state_dir = NULL;
     }
 }
 
-bool proxy_rename(struct proxy *p)
+void proxy_identity_fini(struct proxy_identity *p)
+{
+    cb_free(p->state_dir);
+}
+
+bool proxy_identity_rename(struct proxy_identity *p)
 {
     p->state.name = cb_random();
     return p->state_dir != NULL && save(p);
@@ -75,7 +80,7 @@ bool proxy_rename(struct proxy *p)
 /* A disk that stands still does not hold up the clients. */
 struct saving {
     uv_work_t work;
-    struct proxy *p;
+    struct proxy_identity *p;
     struct proxy_state state;
     struct cb_buf error;
 };
@@ -86,12 +91,12 @@ static void on_worker(uv_work_t *work)
     (void)!proxy_state_write(&s->state, s->p->state_dir, &s->error); /* it says why not */
 }
 
-static void save_later(struct proxy *p);
+static void save_later(struct proxy_identity *p);
 
 static void on_saved(uv_work_t *work, int status)
 {
     struct saving *s = CB_CONTAINER(work, struct saving, work);
-    struct proxy *p = s->p;
+    struct proxy_identity *p = s->p;
     (void)status; /* nobody cancels it */
     if (cb_buf_len(&s->error) > 0) {
         log_error(&s->error);
@@ -105,7 +110,7 @@ static void on_saved(uv_work_t *work, int status)
 }
 
 /* One at a time, so that the last one stays. */
-static void save_later(struct proxy *p)
+static void save_later(struct proxy_identity *p)
 {
     p->has_more_to_save = p->is_saving;
     if (p->is_saving) {
@@ -115,21 +120,17 @@ static void save_later(struct proxy *p)
     s->p = p;
     s->state = p->state;
     p->is_saving = true;
-    int e = uv_queue_work(&p->loop, &s->work, on_worker, on_saved);
+    int e = uv_queue_work(p->loop, &s->work, on_worker, on_saved);
     CB_ASSERT(e == 0);
 }
 
 /* ---- the name ---- */
 
 /* The first listener as bound. */
-static void find_listener(const struct proxy *p, char out[static CB_ADDRESS_MAX])
+static void find_listener(struct cb_span s, char out[static CB_ADDRESS_MAX])
 {
-    struct cb_buf all = CB_BUF_NULL;
-    server_addresses(p->server, &all);
-    struct cb_span s = cb_buf_span(&all);
     size_t len = (size_t)((const uint8_t *)memchr(s.ptr, '\n', s.len) - s.ptr);
     (void)snprintf(out, CB_ADDRESS_MAX, "%.*s", (int)len, (const char *)s.ptr);
-    cb_buf_fini(&all);
 }
 
 /* Blanks would not pass through messages and log lines. */
@@ -141,14 +142,14 @@ static void make_printable(char *text)
 }
 
 /* With the host's name where the listener stands for all addresses. */
-static void find_address(struct proxy *p, const char *listener)
+static void find_address(struct proxy_identity *p, const char *hostname, const char *listener)
 {
     static const char *const hostless[] = {"[::]", "0.0.0.0"};
     const char *host = "";
     for (size_t i = 0; i < 2 && host[0] == '\0'; i++) {
         size_t n = strlen(hostless[i]);
         if (strncmp(listener, hostless[i], n) == 0) {
-            host = p->uname.nodename;
+            host = hostname;
             listener += n;
         }
     }
@@ -173,20 +174,20 @@ static uint64_t digest_of_host(void)
     return digest;
 }
 
-void proxy_identify(struct proxy *p)
+void proxy_identity_choose_name(struct proxy_identity *p,
+                                const char *given,
+                                const char *hostname,
+                                struct cb_span listeners)
 {
     char listener[CB_ADDRESS_MAX];
-    if (uname(&p->uname) != 0) {
-        cb_die("coolbeans-proxy: the system does not tell its name: %s", strerror(errno));
-    }
-    find_listener(p, listener);
-    find_address(p, listener);
-    if (p->options->name != NULL) {
-        (void)snprintf(p->name, sizeof p->name, "%s", p->options->name);
+    find_listener(listeners, listener);
+    find_address(p, hostname, listener);
+    if (given != NULL) {
+        (void)snprintf(p->name, sizeof p->name, "%s", given);
     } else if (p->state_dir != NULL) {
         (void)snprintf(p->name, sizeof p->name, "%016" PRIx64 "@%.200s", p->state.name, listener);
     } else {
-        (void)snprintf(p->name, sizeof p->name, "%.64s-%016" PRIx64 "@%.150s", p->uname.nodename,
+        (void)snprintf(p->name, sizeof p->name, "%.64s-%016" PRIx64 "@%.150s", hostname,
                        digest_of_host(), listener);
     }
     make_printable(p->name);
@@ -194,7 +195,7 @@ void proxy_identify(struct proxy *p)
 
 /* ---- the nodes ---- */
 
-static void look_for(struct proxy *p, const char *address)
+static void look_for(struct proxy_identity *p, const char *address)
 {
     for (uint32_t i = 0; i < p->n_nodes; i++) {
         if (strcmp(p->nodes[i], address) == 0) {
@@ -207,14 +208,13 @@ static void look_for(struct proxy *p, const char *address)
 }
 
 /* Some of either kind are among them, however many there are. */
-void proxy_find_nodes(struct proxy *p)
+void proxy_identity_find_nodes(struct proxy_identity *p, const char *const *given, uint32_t n_given)
 {
-    const struct proxy_options *o = p->options;
-    uint64_t digest = proxy_state_digest(o->nodes, o->n_nodes);
+    uint64_t digest = proxy_state_digest(given, n_given);
     uint32_t remembered = p->state.nodes == digest ? p->state.n_members : 0;
     for (uint32_t i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
-        if (i < o->n_nodes) {
-            look_for(p, o->nodes[i]);
+        if (i < n_given) {
+            look_for(p, given[i]);
         }
         if (i < remembered) {
             look_for(p, p->state.members[i]);
@@ -236,12 +236,14 @@ static bool is_known(const struct proxy_state *s, const struct wire_leadership *
     return same;
 }
 
-void proxy_keep_nodes(struct proxy *p)
+void proxy_identity_keep_nodes(struct proxy_identity *p,
+                               uint64_t cluster,
+                               const struct wire_leadership *reports,
+                               uint32_t n_reports)
 {
     const struct wire_leadership *newest = NULL;
-    uint64_t cluster = engine_cluster(p->engine);
-    for (uint32_t i = 0; i < ENGINE_NODES_MAX; i++) {
-        const struct wire_leadership *m = &p->told[i];
+    for (uint32_t i = 0; i < n_reports; i++) {
+        const struct wire_leadership *m = &reports[i];
         if ((cluster == 0 || m->cluster == cluster) && m->members_index > 0 &&
             (newest == NULL || m->members_index > newest->members_index)) {
             newest = m;

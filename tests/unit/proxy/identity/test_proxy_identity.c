@@ -1,6 +1,6 @@
 /* Proves which nodes a proxy looks for at its start: those that it is told of, and those that it
  * remembers while it is told the same. */
-#include "proxy/proxy_internal.h"
+#include "proxy/identity/proxy_identity.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,18 +9,15 @@
 
 #include <cmocka.h>
 
-static struct proxy p;
+static struct proxy_identity p;
 
 /* With --nodes a:1, b:1, ...; it remembers c:1 and z:1. */
 static void look_for(uint32_t n_nodes, bool is_same)
 {
-    static struct proxy_options o;
     static const char *const nodes[] = {"a:1", "b:1", "c:1", "d:1", "e:1", "f:1", "g:1"};
-    memcpy(o.nodes, nodes, sizeof nodes);
-    o.n_nodes = n_nodes;
-    p = (struct proxy){.options = &o, .state = {.members = {"c:1", "z:1"}, .n_members = 2}};
-    p.state.nodes = proxy_state_digest(o.nodes, n_nodes) + !is_same;
-    proxy_find_nodes(&p);
+    p = (struct proxy_identity){.state = {.members = {"c:1", "z:1"}, .n_members = 2}};
+    p.state.nodes = proxy_state_digest(nodes, n_nodes) + !is_same;
+    proxy_identity_find_nodes(&p, nodes, n_nodes);
 }
 
 static bool looks_for(const char *node)

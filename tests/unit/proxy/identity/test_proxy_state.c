@@ -1,6 +1,6 @@
 /* Proves that what a proxy remembers comes back as it was, and that a file which is damaged, cut
  * off or of another program counts as none. */
-#include "proxy/proxy_state.h"
+#include "proxy/identity/proxy_state.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

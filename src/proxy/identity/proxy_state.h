@@ -5,8 +5,8 @@
  * Does not: need it: a proxy without one serves the same.
  * Threads:  one.
  * Errors:   what cannot be read counts as nothing; reading and writing say why in a sentence. */
-#ifndef CB_PROXY_PROXY_STATE_H
-#define CB_PROXY_PROXY_STATE_H
+#ifndef CB_PROXY_IDENTITY_PROXY_STATE_H
+#define CB_PROXY_IDENTITY_PROXY_STATE_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,6 @@
 /* What is done once, before clients are served. */
+#include "proxy/process/proxy_start.h"
+
 #include <errno.h>
 #include <grp.h>
 #include <pwd.h>
@@ -9,14 +11,8 @@
 #include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
-#include "proxy/proxy_internal.h"
 
-_Noreturn void proxy_die_of(const struct cb_buf *error)
-{
-    cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(error), (const char *)cb_buf_span(error).ptr);
-}
-
-void proxy_become_user(const char *user)
+void proxy_start_become_user(const char *user)
 {
     if (user == NULL) {
         return;
@@ -32,21 +28,17 @@ void proxy_become_user(const char *user)
     }
 }
 
-void proxy_tell_ready(const struct proxy *p)
+void proxy_start_announce(struct cb_span addresses, const char *ready)
 {
-    struct cb_buf addresses = CB_BUF_NULL;
-    server_addresses(p->server, &addresses);
-    struct cb_span rest = cb_buf_span(&addresses);
+    struct cb_span rest = addresses;
     while (rest.len > 0) {
         size_t len = (size_t)((const uint8_t *)memchr(rest.ptr, '\n', rest.len) - rest.ptr);
         cb_log(CB_LOG_INFO, "proxy.listens", "address=\"%.*s\"", (int)len, (const char *)rest.ptr);
         rest = cb_span(rest.ptr + len + 1, rest.len - len - 1);
     }
-    const char *ready = p->options->ready_file;
-    int err = ready != NULL ? cb_file_replace(ready, cb_buf_span(&addresses)) : 0;
+    int err = ready != NULL ? cb_file_replace(ready, addresses) : 0;
     if (err != 0) {
         cb_die("coolbeans-proxy: cannot write --ready-file %s: %s", ready, strerror(err));
     }
-    cb_buf_fini(&addresses);
     cb_service_notify("READY=1");
 }

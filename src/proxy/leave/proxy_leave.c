@@ -6,6 +6,8 @@
  * TLS state cannot leave the process. While TLS workers finish their jobs, TLS producers are still
  * accepted and served. They wait only during the short drain that follows.
  * A restart that cannot hand its clients over closes them as a stop does. */
+#include "proxy/leave/proxy_leave.h"
+
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
@@ -14,7 +16,6 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "proxy/engine/engine_handover.h"
-#include "proxy/proxy_internal.h"
 
 /* Limits the wait for TLS commands in flight, during which no TLS client is accepted. */
 #define TLS_DRAIN_TIMEOUT_NS (2 * CB_NS_PER_S)
@@ -24,10 +25,10 @@
  * when the session ends. */
 #define CLOSE_PATIENCE_NS (2 * CB_NS_PER_S)
 
-static void enter(struct proxy *p, enum proxy_phase phase, uint64_t patience_ns)
+static void enter(struct proxy_leave *p, enum proxy_phase phase, uint64_t patience_ns)
 {
     p->phase = phase;
-    p->phase_ends_ns = proxy_now(p) + patience_ns;
+    p->phase_ends_ns = cb_clock_boottime_ns(p->clock) + patience_ns;
 }
 
 static void log_loss(const char *reason)
@@ -38,23 +39,15 @@ static void log_loss(const char *reason)
 
 /* ---- the old process ---- */
 
-static uint64_t drain_timeout_ns(const struct proxy *p, bool restarts)
-{
-    if (p->options->drain_timeout_ns != PROXY_DRAIN_UNSET) {
-        return p->options->drain_timeout_ns;
-    }
-    return restarts ? PROXY_DRAIN_RESTART_S * CB_NS_PER_S : 0;
-}
-
-static void close_clients(struct proxy *p)
+static void close_clients(struct proxy_leave *p)
 {
     enter(p, PROXY_CLOSING, CLOSE_PATIENCE_NS);
     server_stop_listening(p->server);
-    engine_stop(p->engine, proxy_now(p));
+    engine_stop(p->engine, cb_clock_boottime_ns(p->clock));
     server_flush(p->server);
 }
 
-void proxy_leave(struct proxy *p, int signal)
+void proxy_leave_begin(struct proxy_leave *p, int signal, uint64_t timeout_ns)
 {
     bool restarts = signal == SIGUSR2;
     if (p->phase != PROXY_SERVING) {
@@ -63,14 +56,13 @@ void proxy_leave(struct proxy *p, int signal)
         }
         return;
     }
-    uint64_t timeout_ns = drain_timeout_ns(p, restarts);
     /* The relays of a migration end with the process. */
-    p->hands_over = restarts && p->migrate == NULL && cb_service_has_store();
+    p->hands_over = restarts && !p->is_migrating && cb_service_has_store();
     cb_log(CB_LOG_INFO, "proxy.stops", "signal=%d", signal);
     cb_service_notify("STOPPING=1");
     cb_service_ask_for_time(timeout_ns + 2 * QUIESCE_PATIENCE_NS);
     if (!restarts) {
-        proxy_unstore_listeners(p);
+        proxy_listen_unstore(p->listen);
     }
     if (p->hands_over) {
         enter(p, PROXY_FINISHING, timeout_ns);
@@ -81,7 +73,7 @@ void proxy_leave(struct proxy *p, int signal)
     }
 }
 
-static void end_draining(struct proxy *p)
+static void end_draining(struct proxy_leave *p)
 {
     uint32_t left = server_count_draining(p->server);
     if (left > 0) {
@@ -95,7 +87,7 @@ static void end_draining(struct proxy *p)
     enter(p, PROXY_QUIESCING, QUIESCE_PATIENCE_NS);
     server_stop_listening(p->server);
     server_close_tls(p->server);
-    engine_quiesce(p->engine, proxy_now(p));
+    engine_quiesce(p->engine, cb_clock_boottime_ns(p->clock));
 }
 
 static int store(const struct cb_parcel *parcel)
@@ -110,7 +102,7 @@ static int store(const struct cb_parcel *parcel)
     return err;
 }
 
-static void hand_over(struct proxy *p)
+static void hand_over(struct proxy_leave *p)
 {
     struct cb_parcel parcel = {.fds = NULL};
     engine_save(p->engine, &parcel.bytes);
@@ -126,10 +118,10 @@ static void hand_over(struct proxy *p)
     cb_parcel_fini(&parcel);
 }
 
-bool proxy_leave_step(struct proxy *p)
+bool proxy_leave_step(struct proxy_leave *p)
 {
     enum proxy_phase was = p->phase;
-    bool is_late = was != PROXY_SERVING && proxy_now(p) >= p->phase_ends_ns;
+    bool is_late = was != PROXY_SERVING && cb_clock_boottime_ns(p->clock) >= p->phase_ends_ns;
     if (was == PROXY_FINISHING && (is_late || !server_has_tls_jobs(p->server))) {
         enter(p, PROXY_DRAINING, TLS_DRAIN_TIMEOUT_NS);
         server_drain(p->server, SERVER_DRAIN_TLS);
@@ -148,12 +140,12 @@ bool proxy_leave_step(struct proxy *p)
 
 /* ---- the new process ---- */
 
-static void restore(struct proxy *p, const struct cb_parcel *parcel)
+static void restore(struct proxy_leave *p, const struct cb_parcel *parcel)
 {
     struct cb_reader in;
     cb_reader_init(&in, cb_buf_span(&parcel->bytes));
     /* Clients that were kept would have no relay, and so never see the jobs of a migration. */
-    bool fits = p->migrate == NULL && engine_restore(p->engine, &in);
+    bool fits = !p->is_migrating && engine_restore(p->engine, &in);
     for (size_t i = 0; i < parcel->n_fds; i++) {
         if (!fits) {
             (void)close(parcel->fds[i]);
@@ -164,22 +156,22 @@ static void restore(struct proxy *p, const struct cb_parcel *parcel)
     }
     if (fits) {
         cb_log(CB_LOG_INFO, "proxy.takes_over", "clients=%zu", parcel->n_fds);
-    } else if (p->migrate != NULL) {
+    } else if (p->is_migrating) {
         log_loss("a migration begins");
     } else {
         log_loss("the last process had another name or first listener, or is too different");
     }
 }
 
-void proxy_take_over(struct proxy *p)
+void proxy_leave_take_over(struct proxy_leave *p)
 {
     struct cb_parcel parcel = {.fds = NULL};
-    if (p->parcel_fd < 0) {
+    if (p->listen->parcel_fd < 0) {
         return;
     }
     cb_service_unstore(PROXY_PARCEL_NAME);
-    int err = cb_parcel_unpack(&parcel, p->parcel_fd);
-    (void)close(p->parcel_fd);
+    int err = cb_parcel_unpack(&parcel, p->listen->parcel_fd);
+    (void)close(p->listen->parcel_fd);
     if (err == 0) {
         restore(p, &parcel);
     } else {

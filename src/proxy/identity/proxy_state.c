@@ -1,4 +1,4 @@
-#include "proxy/proxy_state.h"
+#include "proxy/identity/proxy_state.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,5 +1,7 @@
 /* Where clients connect. Each listener is also put into the service manager's descriptor store, so
  * that while there is no process, after a crash too, new clients wait instead of being refused. */
+#include "proxy/listen/proxy_listen.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,12 +11,16 @@
 #include "common/base/cb_hash.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
-#include "proxy/proxy_internal.h"
 
 #define STORED_PREFIX "stored-listener-"
 
+static _Noreturn void die_of(const struct cb_buf *error)
+{
+    cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(error), (const char *)cb_buf_span(error).ptr);
+}
+
 /* The name in the store follows from the options, so a start with other ones does not find it. */
-static void want(struct proxy *p, const struct cb_addr *address, struct tls *tls)
+static void want(struct proxy_listen *p, const struct cb_addr *address, struct tls *tls)
 {
     char text[CB_ADDRESS_MAX];
     struct proxy_port *port = &p->ports[p->n_ports++];
@@ -29,17 +35,16 @@ static void want(struct proxy *p, const struct cb_addr *address, struct tls *tls
     (void)snprintf(port->name, sizeof port->name, STORED_PREFIX "%016" PRIx64, port->server.key);
 }
 
-static void want_all(struct proxy *p, int n_activated)
+static void want_all(struct proxy_listen *p, const struct proxy_listen_config *o, int n_activated)
 {
-    const struct proxy_options *o = p->options;
-    const struct cb_addr any = {.kind = CB_ADDR_IPV6, .host = "::", .port = (uint16_t)o->port};
-    if (n_activated > 0 && o->listen.len > 0) {
+    const struct cb_addr any = {.kind = CB_ADDR_IPV6, .host = "::", .port = o->default_port};
+    if (n_activated > 0 && o->n_plain > 0) {
         cb_log(CB_LOG_WARN, "proxy.listen_ignored",
                "reason=\"-l and -p have no effect: the service manager handed over %d sockets\"",
                n_activated);
     }
-    for (size_t i = n_activated > 0 ? o->listen.len : 0; i < o->n_addresses; i++) {
-        want(p, &o->addresses[i], i < o->listen.len ? NULL : p->client_tls);
+    for (size_t i = n_activated > 0 ? o->n_plain : 0; i < o->n_addresses; i++) {
+        want(p, &o->addresses[i], i < o->n_plain ? NULL : o->tls);
     }
     if (n_activated == 0 && o->n_addresses == 0) {
         want(p, &any, NULL);
@@ -53,16 +58,16 @@ static bool is_named(int fd, const char *prefix)
     return strncmp(name, prefix, strlen(prefix)) == 0;
 }
 
-static void adopt(struct proxy *p, int fd, struct server_port port)
+static void adopt(struct proxy_listen *p, int fd, struct server_port port)
 {
     struct cb_buf error = CB_BUF_NULL;
     if (!server_listen_fd(p->server, fd, port, &error)) {
-        proxy_die_of(&error);
+        die_of(&error);
     }
 }
 
 /* Its port must be free before another address with the same port is bound. */
-static void drop_if_unwanted(const struct proxy *p, int fd)
+static void drop_if_unwanted(const struct proxy_listen *p, int fd)
 {
     char name[CB_SERVICE_NAME_MAX];
     cb_service_fd_name(fd, name);
@@ -86,7 +91,7 @@ name_socket(const struct proxy_port *port, size_t i, char out[static CB_SERVICE_
     return out;
 }
 
-static void open_port(struct proxy *p, struct proxy_port *port, int end_fd)
+static void open_port(struct proxy_listen *p, struct proxy_port *port, int end_fd)
 {
     struct cb_buf error = CB_BUF_NULL;
     char name[CB_SERVICE_NAME_MAX];
@@ -103,7 +108,7 @@ static void open_port(struct proxy *p, struct proxy_port *port, int end_fd)
         return;
     }
     if (!server_listen(p->server, &port->address, port->server, &error)) {
-        proxy_die_of(&error);
+        die_of(&error);
     }
     port->n_sockets = server_listeners_get(p->server, port->server.key, fds);
     for (size_t i = 0; i < port->n_sockets; i++) {
@@ -111,11 +116,14 @@ static void open_port(struct proxy *p, struct proxy_port *port, int end_fd)
     }
 }
 
-void proxy_listen(struct proxy *p)
+void proxy_listen_open(struct proxy_listen *p,
+                       struct server *server,
+                       const struct proxy_listen_config *config)
 {
     int end_fd = CB_SERVICE_FIRST_FD + cb_service_listen_fds();
     int n_activated = 0; /* sockets of a socket unit */
-    p->parcel_fd = -1;
+    CB_ASSERT(config->n_addresses <= PROXY_LISTEN_PORTS_MAX);
+    *p = (struct proxy_listen){.server = server, .parcel_fd = -1};
     for (int fd = CB_SERVICE_FIRST_FD; fd < end_fd; fd++) {
         if (is_named(fd, PROXY_PARCEL_NAME)) {
             p->parcel_fd = fd;
@@ -124,7 +132,7 @@ void proxy_listen(struct proxy *p)
             n_activated++;
         }
     }
-    want_all(p, n_activated);
+    want_all(p, config, n_activated);
     for (int fd = CB_SERVICE_FIRST_FD; fd < end_fd; fd++) {
         if (is_named(fd, STORED_PREFIX)) {
             drop_if_unwanted(p, fd);
@@ -135,7 +143,7 @@ void proxy_listen(struct proxy *p)
     }
 }
 
-void proxy_unstore_listeners(const struct proxy *p)
+void proxy_listen_unstore(const struct proxy_listen *p)
 {
     char name[CB_SERVICE_NAME_MAX];
     for (const struct proxy_port *port = p->ports; port < p->ports + p->n_ports; port++) {

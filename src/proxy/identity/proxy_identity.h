@@ -1,0 +1,46 @@
+/* The name of this proxy in the cluster, and the nodes that it contacts at its start.
+ *
+ * Owns:     the state directory, which a worker thread updates.
+ * Threads:  the loop's.
+ * Errors:   an unusable state directory is logged, and the proxy runs without it. */
+#ifndef CB_PROXY_IDENTITY_PROXY_IDENTITY_H
+#define CB_PROXY_IDENTITY_PROXY_IDENTITY_H
+
+#include "common/wire/wire_queue.h"
+#include "proxy/identity/proxy_state.h"
+#include <uv.h>
+
+struct proxy_identity {
+    char name[CB_PROXY_NAME_MAX + 1];
+    char address[CB_ADDRESS_MAX];            /* where operators find this proxy */
+    const char *nodes[CB_CLUSTER_NODES_MAX]; /* valid only during the start */
+    uint32_t n_nodes;
+    char *state_dir; /* NULL: nothing is remembered */
+    struct proxy_state state;
+    uv_loop_t *loop;
+    bool is_saving;
+    bool has_more_to_save;
+};
+
+/* Reads the saved state. Call it after dropping privileges. A NULL `state_dir` means systemd's. */
+void proxy_identity_init(struct proxy_identity *p, uv_loop_t *loop, const char *state_dir);
+/* Frees the memory of `p`, after the loop has stopped. */
+void proxy_identity_fini(struct proxy_identity *p);
+/* Sets name and address. `given` may be NULL; `listeners` has one address on each line. */
+void proxy_identity_choose_name(struct proxy_identity *p,
+                                const char *given,
+                                const char *hostname,
+                                struct cb_span listeners);
+/* Saves a new name for the next start. Returns false if it cannot be saved. */
+CB_MUST_USE bool proxy_identity_rename(struct proxy_identity *p);
+/* Sets `nodes` to the given and the remembered addresses. */
+void proxy_identity_find_nodes(struct proxy_identity *p,
+                               const char *const *given,
+                               uint32_t n_given);
+/* Saves the newest membership list of `cluster` that is among `reports`. */
+void proxy_identity_keep_nodes(struct proxy_identity *p,
+                               uint64_t cluster,
+                               const struct wire_leadership *reports,
+                               uint32_t n_reports);
+
+#endif
