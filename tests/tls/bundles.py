@@ -76,7 +76,7 @@ def back_up(c):
 
 
 def life(options):
-    with Hosts(options, "bundles", days=20) as c:
+    with Hosts(options, "bundles", age_days=80) as c:
         c.whole()
         with Load(f"127.0.0.1:{c.ports[0]}", options.seed, producers=2, consumers=2, pace=0.01) as load:
             for step in renew, change_ca, grow, back_up:

@@ -1,6 +1,7 @@
 """Three hosts as directories, set up by 'coolbeans cluster new' and 'coolbeans install --root', with their daemons on loopback."""
 
 import json
+import glob
 import os
 import pathlib
 import signal
@@ -16,14 +17,20 @@ from lib.testing import check, until
 SOON_S = 30
 
 
+def days_ago(days):
+    """Returns the command prefix that sets the clock back."""
+    return ["env", "LD_PRELOAD=" + glob.glob("/usr/lib/*/faketime/libfaketime.so.1")[0], f"FAKETIME=-{days}d"]
+
+
 class Hosts(Nodes):
     """The proxy p1 is on the host of n1, and so on."""
 
-    def __init__(self, options, name, days=100, proxies=1):
+    def __init__(self, options, name, days=100, proxies=1, age_days=0):
         super().__init__(options, name, proxies=proxies)
         self.tool, self.ca, self.taken = options.bin / "coolbeans", self.dir / "shop", set(self.ports)
         self.grpc = {name: self.free_address() for name in self.names}
-        self.run("cluster", "new", "shop", *(f"{n}={a}" for n, a in self.grpc.items()), "--days", days)
+        self.run("cluster", "new", "shop", *(f"{n}={a}" for n, a in self.grpc.items()), "--days", days,
+                 prefix=days_ago(age_days) if age_days else ())
 
     def free_address(self):
         while True:

@@ -3,7 +3,6 @@
 and no more; garbage leaves service and memory as they were."""
 
 import contextlib
-import glob
 import http.client
 import os
 import random
@@ -12,7 +11,7 @@ import ssl
 
 import grpc
 
-from hosts import SOON_S, Hosts
+from hosts import SOON_S, Hosts, days_ago
 from lib import testing
 from lib.testing import check, equal, say, until
 
@@ -22,6 +21,7 @@ METHODS = {"/grpc.health.v1.Health/Check": "proxy", "/coolbeans.v1.Queue/Session
            **{f"/coolbeans.v1.Cluster/{m}": "operator" for m in ("Status", "Identify", "Change")},
            **{f"/coolbeans.v1.Cluster/{m}": "node" for m in ("Exchange", "Clock", "Digests", "State")}}
 PORTS = ["grpc", "raft", "http"]
+UNEXPECTED_MESSAGE = b"\x15\x03\x03\x00\x02\x02\x0a"  # a TLS alert, so that the client can report the cause
 ROLES = ["proxy", "operator", "node"]
 
 
@@ -39,7 +39,8 @@ def refused(c, node, port, tls, *words):
         with contextlib.suppress(ssl.SSLError, ConnectionError):
             with tls.wrap_socket(raw, server_hostname="127.0.0.1") if tls else raw as s:
                 s.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-                equal(s.recv(100), b"", "what a stranger is told")
+                is_plain_grpc = not tls and port == c.port(node)
+                equal(s.recv(100), UNEXPECTED_MESSAGE if is_plain_grpc else b"", "what a stranger is told")
     c.wait_for_line(node, "tls.refused", source, *words)
 
 
@@ -47,8 +48,7 @@ def certificates(options):
     with Hosts(options, "strangers") as c:
         c.whole()
         c.run("cluster", "new", "shop", "n1=127.0.0.1", "--dir", "other")
-        long_ago = ["env", "LD_PRELOAD=" + glob.glob("/usr/lib/*/faketime/libfaketime.so.1")[0], "FAKETIME=-9d"]
-        c.run("cluster", "bundle", "--dir", c.ca, "node", f"late={c.free_address()}", "--days", 1, prefix=long_ago)
+        c.run("cluster", "bundle", "--dir", c.ca, "node", f"late={c.free_address()}", "--days", 1, prefix=days_ago(9))
         for node, port in ("n1", c.port("n1")), ("n2", c.port("n2") + 1):
             refused(c, node, port, None, "does not speak TLS")
             refused(c, node, port, context(c), "did not return a certificate")
