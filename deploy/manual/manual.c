@@ -11,7 +11,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/commands.h"
 #include "node/options/node_options.h"
-#include "proxy/proxy_options.h"
+#include "proxy/options/proxy_options.h"
 
 static const char *sections_dir;
 static const char *output_dir;

@@ -1,6 +1,6 @@
 cb_library(px_proxy
-  SOURCES proxy.c proxy_options.c
-  LINK px_certs px_cluster px_identity px_leave px_listen px_loop px_process
+  SOURCES proxy.c
+  LINK px_certs px_cluster px_identity px_leave px_listen px_loop px_options px_process
        px_metrics px_server px_migrate px_upstream px_engine cb_rpc cb_wire cb_tls cb_sys cb_base
   PRIVATE PkgConfig::UV)
 

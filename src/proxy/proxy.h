@@ -7,7 +7,7 @@
 #ifndef CB_PROXY_PROXY_H
 #define CB_PROXY_PROXY_H
 
-#include "proxy/proxy_options.h"
+#include "proxy/options/proxy_options.h"
 
 /* For --check-config: whether the files that the options name will do. */
 CB_MUST_USE bool proxy_check(const struct proxy_options *options, struct cb_buf *error);

@@ -17,7 +17,9 @@ COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc"
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
         "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
         "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget"]
-PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics"]
+PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics",
+         "proxy/options", "proxy/loop", "proxy/certs", "proxy/process", "proxy/identity", "proxy/listen", "proxy/leave",
+         "proxy/cluster"]
 TOOL = BASE + ["common/sys", "common/wire", "common/beanstalk", "ctl/cli", "ctl/client"]
 MAY_SEE = {
     "common/base": [],
@@ -64,6 +66,15 @@ MAY_SEE = {
     "proxy/migrate": BASE + ["common/beanstalk", "common/sys", "proxy/protocol"],
     "proxy/upstream": COMMON,
     "proxy/metrics": COMMON + ["proxy/protocol", "proxy/engine", "proxy/server"],
+    "proxy/options": BASE + ["common/sys", "common/tls"],
+    "proxy/loop": BASE + ["common/sys"],
+    "proxy/certs": BASE + ["common/sys", "common/tls"],
+    "proxy/process": BASE + ["common/sys", "proxy/protocol"],
+    "proxy/identity": BASE + ["common/sys", "common/wire"],
+    "proxy/listen": BASE + ["common/sys", "proxy/server"],
+    "proxy/leave": BASE + ["common/sys", "proxy/engine", "proxy/server", "proxy/listen"],
+    "proxy/cluster": BASE + ["common/sys", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/identity",
+                             "proxy/process"],
     # Composition: the only places that know everything of their daemon.
     "node": COMMON + NODE,
     "proxy": COMMON + PROXY,
@@ -94,7 +105,8 @@ MAY_SEE = {
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node/loop", "node", "proxy", "ctl/client", "ctl/local",
+                "common/http", "node/upkeep", "node/loop", "node", "proxy/loop", "proxy/identity",
+                "ctl/client", "ctl/local",
                 "ctl/cmd/backup", "ctl/cmd/dev", "ctl/cmd/health", "ctl/cmd/jobs", "ctl/cmd/members"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),

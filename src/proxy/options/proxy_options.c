@@ -1,4 +1,4 @@
-#include "proxy/proxy_options.h"
+#include "proxy/options/proxy_options.h"
 
 #include <string.h>
 

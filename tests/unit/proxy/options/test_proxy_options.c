@@ -1,6 +1,6 @@
 /* Proves the command line: beanstalkd's short forms, lists of nodes and listeners, clamping, and a
  * sentence for each thing that can be wrong. */
-#include "proxy/proxy_options.h"
+#include "proxy/options/proxy_options.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

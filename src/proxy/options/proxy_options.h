@@ -3,8 +3,8 @@
  * Owns:     nothing; strings are those of argv, or lie in the struct.
  * Threads:  one.
  * Errors:   one line that says what is wrong and how to mend it. */
-#ifndef CB_PROXY_PROXY_OPTIONS_H
-#define CB_PROXY_PROXY_OPTIONS_H
+#ifndef CB_PROXY_OPTIONS_PROXY_OPTIONS_H
+#define CB_PROXY_OPTIONS_PROXY_OPTIONS_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,1 +1,0 @@
-cb_test(test_proxy_options SOURCES test_proxy_options.c LINK px_proxy)
