@@ -101,7 +101,7 @@ static void flush(void)
     acknowledge(1);
 }
 
-static struct jsm_item request(unsigned s, enum jsm_op op, uint64_t conn)
+static struct jsm_item request(unsigned s, enum cb_op op, uint64_t conn)
 {
     return (struct jsm_item){
         .kind = JSM_ITEM_REQUEST,
@@ -126,7 +126,7 @@ static void open_session(unsigned s)
     sessions[s] = next_index;
     next_request[s] = 1;
     apply(&open, 1);
-    add(request(s, JSM_OP_CONN_OPEN, 1));
+    add(request(s, CB_OP_CONN_OPEN, 1));
     flush();
 }
 
@@ -150,7 +150,7 @@ static void put_jobs(unsigned n, uint32_t delay)
 {
     static const char body[100] = "x";
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, JSM_OP_PUT, 1);
+        struct jsm_item item = request(0, CB_OP_PUT, 1);
         item.command.pri = some_pri(i);
         item.command.delay = delay;
         item.command.body = cb_span(body, sizeof(body));
@@ -162,7 +162,7 @@ static void put_jobs(unsigned n, uint32_t delay)
 static void open_conns(unsigned s, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
-        add(request(s, JSM_OP_CONN_OPEN, 2 + i));
+        add(request(s, CB_OP_CONN_OPEN, 2 + i));
     }
     flush();
 }
@@ -171,7 +171,7 @@ static void open_conns(unsigned s, unsigned n)
 static void reserve(unsigned s, unsigned conns, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
-        add(request(s, JSM_OP_RESERVE, 2 + i % conns));
+        add(request(s, CB_OP_RESERVE, 2 + i % conns));
     }
     flush();
 }
@@ -180,10 +180,10 @@ static void bury_all(unsigned n)
 {
     open_conns(0, 1);
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, JSM_OP_RESERVE_JOB, 2);
+        struct jsm_item item = request(0, CB_OP_RESERVE_JOB, 2);
         item.command.id = i + 1;
         add(item);
-        item = request(0, JSM_OP_BURY, 2);
+        item = request(0, CB_OP_BURY, 2);
         item.command.id = i + 1;
         item.command.pri = some_pri(i);
         add(item);
@@ -196,16 +196,16 @@ static void use_tubes(unsigned n, bool watched)
 {
     static char names[BATCH][16];
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, JSM_OP_USE, 1);
+        struct jsm_item item = request(0, CB_OP_USE, 1);
         (void)snprintf(names[n_batch], sizeof(names[0]), "t%u", i);
         item.command.tube = cb_span_str(names[n_batch]);
         add(item);
-        item = request(0, JSM_OP_PUT, 1);
+        item = request(0, CB_OP_PUT, 1);
         add(item);
     }
     flush();
     for (unsigned i = 0; watched && i < n; i++) {
-        struct jsm_item item = request(1, JSM_OP_WATCH, 2);
+        struct jsm_item item = request(1, CB_OP_WATCH, 2);
         (void)snprintf(names[n_batch], sizeof(names[0]), "t%u", i);
         item.command.tube = cb_span_str(names[n_batch]);
         add(item);
@@ -215,14 +215,14 @@ static void use_tubes(unsigned n, bool watched)
 
 static struct jsm_item kick(void)
 {
-    struct jsm_item item = request(0, JSM_OP_KICK, 1);
+    struct jsm_item item = request(0, CB_OP_KICK, 1);
     item.command.count = UINT32_MAX;
     return item;
 }
 
 static struct jsm_item pause_tube(uint32_t seconds)
 {
-    struct jsm_item item = request(0, JSM_OP_PAUSE_TUBE, 1);
+    struct jsm_item item = request(0, CB_OP_PAUSE_TUBE, 1);
     item.command.tube = cb_span_str("default");
     item.command.delay = seconds;
     return item;
@@ -301,9 +301,9 @@ static void close_holder(void)
 {
     hold(1, n_jobs / 10);
     measure_one("a connection ends that holds a tenth of the jobs",
-                request(1, JSM_OP_CONN_CLOSE, 2));
+                request(1, CB_OP_CONN_CLOSE, 2));
     hold(1, n_jobs);
-    measure_one("a connection ends that holds all jobs", request(1, JSM_OP_CONN_CLOSE, 2));
+    measure_one("a connection ends that holds all jobs", request(1, CB_OP_CONN_CLOSE, 2));
 }
 
 static void session_ends(void)
@@ -330,13 +330,13 @@ static void many_tubes(void)
     open_conns(1, 1);
     use_tubes(n_jobs / 10, false);
     for (unsigned i = 0; i < n_jobs / 10; i++) {
-        struct jsm_item item = request(1, JSM_OP_RESERVE_JOB, 2);
+        struct jsm_item item = request(1, CB_OP_RESERVE_JOB, 2);
         item.command.id = i + 1;
         add(item);
     }
     flush();
     measure_one("a connection ends that holds jobs of as many tubes",
-                request(1, JSM_OP_CONN_CLOSE, 2));
+                request(1, CB_OP_CONN_CLOSE, 2));
 }
 
 static void reservations_end(void)
@@ -351,7 +351,7 @@ static void waits_end(void)
     begin();
     open_conns(1, n_conns);
     for (unsigned i = 0; i < n_conns; i++) {
-        struct jsm_item item = request(1, JSM_OP_RESERVE_WITH_TIMEOUT, 2 + i);
+        struct jsm_item item = request(1, CB_OP_RESERVE_WITH_TIMEOUT, 2 + i);
         item.command.count = 100;
         add(item);
     }
@@ -379,7 +379,7 @@ static void acknowledgement(void)
     open_conns(1, n_conns);
     put_jobs(n_conns, 0);
     for (unsigned i = 0; i <= CB_RESULTS_UNACKED_MAX; i++) {
-        batch[n_batch++] = request(1, JSM_OP_DELETE, 1); /* NOT_FOUND */
+        batch[n_batch++] = request(1, CB_OP_DELETE, 1); /* NOT_FOUND */
         if (n_batch == BATCH) {
             apply(batch, n_batch);
             n_batch = 0;
@@ -398,7 +398,7 @@ static void unblocked(void)
     open_conns(1, n_conns);
     reserve(1, n_conns, n_conns);
     for (unsigned i = 0; i < CB_RESULTS_UNACKED_MAX; i++) {
-        batch[n_batch++] = request(1, JSM_OP_DELETE, 1); /* NOT_FOUND */
+        batch[n_batch++] = request(1, CB_OP_DELETE, 1); /* NOT_FOUND */
         if (n_batch == BATCH) {
             apply(batch, n_batch);
             n_batch = 0;
@@ -408,12 +408,12 @@ static void unblocked(void)
     n_batch = 0;
     drain();
     longest = (struct longest){0};
-    struct jsm_item one = request(1, JSM_OP_DELETE, 1);
+    struct jsm_item one = request(1, CB_OP_DELETE, 1);
     apply(&one, 1);
     printf("%-58s first %8.2f ms\n", "the bound of results is reached, all connections wait",
            longest.apply_s * 1e3);
     for (unsigned i = 0; i < n_conns; i++) {
-        batch[n_batch++] = request(0, JSM_OP_PUT, 1);
+        batch[n_batch++] = request(0, CB_OP_PUT, 1);
         if (n_batch == BATCH) {
             apply(batch, n_batch);
             n_batch = 0;
@@ -456,13 +456,13 @@ static void many_watches(void)
     unsigned n = n_jobs / 10;
     use_tubes(n, true);
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, JSM_OP_DELETE, 1);
+        struct jsm_item item = request(0, CB_OP_DELETE, 1);
         item.command.id = i + 1;
         add(item);
     }
     flush();
     measure_one("a reserve that waits in as many tubes as a tenth of jobs",
-                request(1, JSM_OP_RESERVE, 2));
+                request(1, CB_OP_RESERVE, 2));
 }
 
 int main(int argc, char **argv)

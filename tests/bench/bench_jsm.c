@@ -42,7 +42,7 @@ static void apply(const struct jsm_item *items, uint32_t n)
     jsm_apply(m, next_index++, &e);
 }
 
-static struct jsm_item request(enum jsm_op op, uint64_t id, struct cb_span body)
+static struct jsm_item request(enum cb_op op, uint64_t id, struct cb_span body)
 {
     return (struct jsm_item){
         .kind = JSM_ITEM_REQUEST,
@@ -70,7 +70,7 @@ static double put(unsigned n)
     for (unsigned i = 0; i < n; i += 100) {
         struct jsm_item items[100];
         for (unsigned k = 0; k < 100; k++) {
-            items[k] = request(JSM_OP_PUT, 0, cb_span(body, sizeof(body)));
+            items[k] = request(CB_OP_PUT, 0, cb_span(body, sizeof(body)));
         }
         apply(items, 100);
         acknowledge();
@@ -83,13 +83,13 @@ static double cycle(unsigned n)
 {
     double start = now_s();
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item reserve = request(JSM_OP_RESERVE, 0, CB_SPAN_NULL);
+        struct jsm_item reserve = request(CB_OP_RESERVE, 0, CB_SPAN_NULL);
         apply(&reserve, 1);
         struct jsm_result r;
         const struct jsm_session *s = jsm_session_get(m, session_id);
         CB_ASSERT(jsm_session_result(s, jsm_session_last_result(s), &r) &&
                   r.outcome == JSM_RESERVED);
-        struct jsm_item del = request(JSM_OP_DELETE, r.id, CB_SPAN_NULL);
+        struct jsm_item del = request(CB_OP_DELETE, r.id, CB_SPAN_NULL);
         apply(&del, 1);
         acknowledge();
     }
@@ -124,7 +124,7 @@ int main(int argc, char **argv)
         .kind = JSM_ITEM_OPEN, .name = cb_span_str("bench"), .incarnation = {1, 1}};
     session_id = next_index;
     apply(&open, 1);
-    struct jsm_item conn = request(JSM_OP_CONN_OPEN, 0, CB_SPAN_NULL);
+    struct jsm_item conn = request(CB_OP_CONN_OPEN, 0, CB_SPAN_NULL);
     apply(&conn, 1);
 
     double base_mib = anonymous_mib();

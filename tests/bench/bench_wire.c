@@ -72,11 +72,11 @@ static void fill(void)
     for (uint32_t i = 0; i < BATCH; i++) {
         *wire_to_node_add_request(&to_node) = (struct wire_request){
             .number = 1000000 + i,
-            .conn = 1 + i,
-            .op = WIRE_OP_PUT,
-            .pri = 1024,
-            .ttr = 60,
-            .body = cb_span(body, sizeof(body)),
+            .command.conn = 1 + i,
+            .command.op = CB_OP_PUT,
+            .command.pri = 1024,
+            .command.ttr = 60,
+            .command.body = cb_span(body, sizeof(body)),
         };
         *wire_to_proxy_add_result(&to_proxy) = (struct wire_result){
             .number = 1000000 + i,

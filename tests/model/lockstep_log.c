@@ -8,12 +8,12 @@
 
 /* clang-format off */
 #define USUAL                                                                                      \
-    .weights = {[JSM_OP_CONN_OPEN] = 4, [JSM_OP_CONN_HALF_CLOSE] = 1, [JSM_OP_CONN_CLOSE] = 3,     \
-                [JSM_OP_PUT] = 30, [JSM_OP_PUT_REJECTED] = 1, [JSM_OP_USE] = 8,                    \
-                [JSM_OP_WATCH] = 8, [JSM_OP_IGNORE] = 6, [JSM_OP_RESERVE] = 14,                    \
-                [JSM_OP_RESERVE_WITH_TIMEOUT] = 14, [JSM_OP_RESERVE_JOB] = 5,                      \
-                [JSM_OP_DELETE] = 12, [JSM_OP_RELEASE] = 9, [JSM_OP_BURY] = 6, [JSM_OP_TOUCH] = 6, \
-                [JSM_OP_KICK] = 4, [JSM_OP_KICK_JOB] = 4, [JSM_OP_PAUSE_TUBE] = 2}
+    .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_HALF_CLOSE] = 1, [CB_OP_CONN_CLOSE] = 3,     \
+                [CB_OP_PUT] = 30, [CB_OP_PUT_REJECTED] = 1, [CB_OP_USE] = 8,                    \
+                [CB_OP_WATCH] = 8, [CB_OP_IGNORE] = 6, [CB_OP_RESERVE] = 14,                    \
+                [CB_OP_RESERVE_WITH_TIMEOUT] = 14, [CB_OP_RESERVE_JOB] = 5,                      \
+                [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 9, [CB_OP_BURY] = 6, [CB_OP_TOUCH] = 6, \
+                [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 4, [CB_OP_PAUSE_TUBE] = 2}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -21,23 +21,23 @@ const struct lockstep_profile lockstep_profiles[] = {
     {"deep pipelines", 2, 4, 3, 200, 80, 60, 30, 30, 1, 0, 80, USUAL},
     {"short times", 3, 10, 3, 4, 40, 3, 3, 80, 3, 0, 50, USUAL},
     {"pauses", 2, 10, 3, 5, 40, 10, 5, 60, 2, 0, 50,
-     .weights = {[JSM_OP_CONN_OPEN] = 2, [JSM_OP_CONN_CLOSE] = 1, [JSM_OP_PUT] = 30,
-                 [JSM_OP_USE] = 8, [JSM_OP_WATCH] = 10, [JSM_OP_IGNORE] = 5,
-                 [JSM_OP_RESERVE] = 20, [JSM_OP_RESERVE_WITH_TIMEOUT] = 10,
-                 [JSM_OP_RELEASE] = 8, [JSM_OP_DELETE] = 12, [JSM_OP_PAUSE_TUBE] = 20}},
+     .weights = {[CB_OP_CONN_OPEN] = 2, [CB_OP_CONN_CLOSE] = 1, [CB_OP_PUT] = 30,
+                 [CB_OP_USE] = 8, [CB_OP_WATCH] = 10, [CB_OP_IGNORE] = 5,
+                 [CB_OP_RESERVE] = 20, [CB_OP_RESERVE_WITH_TIMEOUT] = 10,
+                 [CB_OP_RELEASE] = 8, [CB_OP_DELETE] = 12, [CB_OP_PAUSE_TUBE] = 20}},
     {"connections come and go", 3, 12, 8, 6, 40, 15, 10, 30, 2, 0, 50,
-     .weights = {[JSM_OP_CONN_OPEN] = 25, [JSM_OP_CONN_HALF_CLOSE] = 12,
-                 [JSM_OP_CONN_CLOSE] = 20, [JSM_OP_PUT] = 25, [JSM_OP_PUT_REJECTED] = 2,
-                 [JSM_OP_USE] = 12, [JSM_OP_WATCH] = 12, [JSM_OP_IGNORE] = 4,
-                 [JSM_OP_RESERVE] = 20, [JSM_OP_RESERVE_WITH_TIMEOUT] = 8,
-                 [JSM_OP_RESERVE_JOB] = 4, [JSM_OP_DELETE] = 8, [JSM_OP_BURY] = 3}},
+     .weights = {[CB_OP_CONN_OPEN] = 25, [CB_OP_CONN_HALF_CLOSE] = 12,
+                 [CB_OP_CONN_CLOSE] = 20, [CB_OP_PUT] = 25, [CB_OP_PUT_REJECTED] = 2,
+                 [CB_OP_USE] = 12, [CB_OP_WATCH] = 12, [CB_OP_IGNORE] = 4,
+                 [CB_OP_RESERVE] = 20, [CB_OP_RESERVE_WITH_TIMEOUT] = 8,
+                 [CB_OP_RESERVE_JOB] = 4, [CB_OP_DELETE] = 8, [CB_OP_BURY] = 3}},
     {"sessions and leaders", 6, 4, 4, 6, 40, 6, 6, 60, 25, 0, 40, USUAL},
     {"nobody acknowledges", 2, 6, 3, 12, 40, 20, 10, 20, 0, 120, 0, USUAL},
     {"buried and kicked", 2, 6, 3, 8, 80, 30, 30, 15, 1, 0, 60,
-     .weights = {[JSM_OP_CONN_OPEN] = 1, [JSM_OP_PUT] = 30, [JSM_OP_USE] = 4,
-                 [JSM_OP_WATCH] = 4, [JSM_OP_RESERVE_JOB] = 30, [JSM_OP_RESERVE] = 8,
-                 [JSM_OP_BURY] = 30, [JSM_OP_KICK] = 8, [JSM_OP_KICK_JOB] = 8,
-                 [JSM_OP_DELETE] = 12, [JSM_OP_RELEASE] = 8}},
+     .weights = {[CB_OP_CONN_OPEN] = 1, [CB_OP_PUT] = 30, [CB_OP_USE] = 4,
+                 [CB_OP_WATCH] = 4, [CB_OP_RESERVE_JOB] = 30, [CB_OP_RESERVE] = 8,
+                 [CB_OP_BURY] = 30, [CB_OP_KICK] = 8, [CB_OP_KICK_JOB] = 8,
+                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8}},
 };
 /* clang-format on */
 
@@ -75,10 +75,10 @@ static bool percent(struct cb_rng *rng, uint32_t p)
 
 /* ---- one request ---- */
 
-static enum jsm_op pick_op(struct cb_rng *rng, const struct lockstep_profile *p)
+static enum cb_op pick_op(struct cb_rng *rng, const struct lockstep_profile *p)
 {
     uint32_t sum = 0;
-    for (uint32_t i = 0; i < JSM_OP_END; i++) {
+    for (uint32_t i = 0; i < CB_OP_END; i++) {
         sum += p->weights[i];
     }
     uint32_t at = below(rng, sum);
@@ -86,7 +86,7 @@ static enum jsm_op pick_op(struct cb_rng *rng, const struct lockstep_profile *p)
     while (at >= p->weights[op]) {
         at -= p->weights[op++];
     }
-    return (enum jsm_op)op;
+    return (enum cb_op)op;
 }
 
 /* Mostly one that is not waiting; sometimes one that does not exist. */
@@ -108,40 +108,40 @@ static uint64_t pick_conn(struct cb_rng *rng,
 
 /* Mostly a job that the op can work on. */
 static uint64_t
-pick_job(struct cb_rng *rng, const struct model *m, const struct model_conn *c, enum jsm_op op)
+pick_job(struct cb_rng *rng, const struct model *m, const struct model_conn *c, enum cb_op op)
 {
     static const uint64_t odd[] = {0, UINT64_MAX, CB_ID_MAX};
     if (m->n_jobs == 0 || percent(rng, 4)) {
         return percent(rng, 30) ? odd[below(rng, 3)] : 1 + below(rng, m->last_id + 2);
     }
-    bool by_holder = op == JSM_OP_RELEASE || op == JSM_OP_BURY || op == JSM_OP_TOUCH ||
-                     (op == JSM_OP_DELETE && percent(rng, 70));
+    bool by_holder = op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH ||
+                     (op == CB_OP_DELETE && percent(rng, 70));
     uint32_t start = below(rng, m->n_jobs);
     for (uint32_t i = 0; i < m->n_jobs && !percent(rng, 2); i++) {
         const struct model_job *j = m->jobs[(start + i) % m->n_jobs];
         bool stuck = j->state == JSM_JOB_BURIED || j->state == JSM_JOB_DELAYED;
         if (by_holder ? j->state == JSM_JOB_RESERVED && j->holder == c
-                      : op != JSM_OP_KICK_JOB || stuck) {
+                      : op != CB_OP_KICK_JOB || stuck) {
             return j->id;
         }
     }
     return m->jobs[start]->id;
 }
 
-static struct jsm_command make_command(struct cb_rng *rng,
-                                       const struct lockstep_profile *p,
-                                       const struct model *m,
-                                       uint64_t session)
+static struct cb_command make_command(struct cb_rng *rng,
+                                      const struct lockstep_profile *p,
+                                      const struct model *m,
+                                      uint64_t session)
 {
     static const uint32_t pris[] = {0, 1, 5, 5, 5, 1023, 1024, 4294967295u};
-    struct jsm_command q = {.op = pick_op(rng, p), .conn = pick_conn(rng, p, m, session)};
-    if (m->n_jobs > p->jobs_soft_max && q.op == JSM_OP_PUT && percent(rng, 80)) {
-        q.op = JSM_OP_DELETE;
+    struct cb_command q = {.op = pick_op(rng, p), .conn = pick_conn(rng, p, m, session)};
+    if (m->n_jobs > p->jobs_soft_max && q.op == CB_OP_PUT && percent(rng, 80)) {
+        q.op = CB_OP_DELETE;
     }
     const struct model_conn *c = model_conn(m, session, q.conn);
     if (c == NULL && percent(rng, 90)) {
-        q.op = JSM_OP_CONN_OPEN;
-    } else if (q.op == JSM_OP_CONN_OPEN) {
+        q.op = CB_OP_CONN_OPEN;
+    } else if (q.op == CB_OP_CONN_OPEN) {
         q.conn = 1 + below(rng, p->conns);
     }
     const struct model_session *s = model_session(m, session);
@@ -149,38 +149,38 @@ static struct jsm_command make_command(struct cb_rng *rng,
         q.conn += p->conns; /* as a proxy does, which never uses a number twice */
     }
     switch ((int)q.op) {
-    case JSM_OP_PUT:
+    case CB_OP_PUT:
         q.ttr = below(rng, p->ttr_max + 1);
         q.age_ns = percent(rng, 90) ? 0 : cb_rng_below(rng, 2 * m->now + 1);
         q.body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
         __attribute__((fallthrough));
-    case JSM_OP_RELEASE:
+    case CB_OP_RELEASE:
         q.delay = percent(rng, 60) ? 0 : below(rng, p->delay_max + 1);
         __attribute__((fallthrough));
-    case JSM_OP_BURY:
+    case CB_OP_BURY:
         q.pri = pris[below(rng, 8)];
         break;
-    case JSM_OP_USE:
-    case JSM_OP_WATCH:
-    case JSM_OP_IGNORE:
+    case CB_OP_USE:
+    case CB_OP_WATCH:
+    case CB_OP_IGNORE:
         q.tube = tube_name(below(rng, p->tubes));
         break;
-    case JSM_OP_PAUSE_TUBE:
+    case CB_OP_PAUSE_TUBE:
         q.tube = tube_name(below(rng, p->tubes));
         q.delay = percent(rng, 30) ? 0 : below(rng, p->delay_max + 1);
         break;
-    case JSM_OP_RESERVE_WITH_TIMEOUT:
+    case CB_OP_RESERVE_WITH_TIMEOUT:
         q.count = percent(rng, 30) ? 0 : below(rng, p->delay_max + 1);
         q.count = percent(rng, 2) ? CB_RESERVE_TIMEOUT_MAX : q.count;
         break;
-    case JSM_OP_KICK:
+    case CB_OP_KICK:
         q.count = percent(rng, 5) ? UINT32_MAX : below(rng, 6);
         break;
     default:
         break;
     }
-    if (q.op == JSM_OP_RELEASE || q.op == JSM_OP_BURY ||
-        (q.op >= JSM_OP_RESERVE_JOB && q.op <= JSM_OP_TOUCH) || q.op == JSM_OP_KICK_JOB) {
+    if (q.op == CB_OP_RELEASE || q.op == CB_OP_BURY ||
+        (q.op >= CB_OP_RESERVE_JOB && q.op <= CB_OP_TOUCH) || q.op == CB_OP_KICK_JOB) {
         q.id = pick_job(rng, m, c, q.op);
     }
     return q;
@@ -319,7 +319,7 @@ static uint32_t make_flood(struct cb_rng *rng, const struct model *m, struct jsm
         items[i] = (struct jsm_item){.kind = JSM_ITEM_REQUEST,
                                      .session = session,
                                      .number = LOCKSTEP_NEXT,
-                                     .command = {.op = JSM_OP_DELETE, .conn = conn, .id = 0}};
+                                     .command = {.op = CB_OP_DELETE, .conn = conn, .id = 0}};
     }
     return CB_ENTRY_COMMANDS_MAX;
 }
@@ -399,12 +399,11 @@ void lockstep_number(struct lockstep_entry *e, const struct model *m)
     }
 }
 
-static const char *op_name(enum jsm_op op)
+static const char *op_name(enum cb_op op)
 {
     static const char *const names[] = {
-#define X(sym, num) [num] = #sym,
+#define CB_OP(sym, num, ...) [num] = #sym,
 #include "common/base/cb_op.def"
-#undef X
     };
     return names[op];
 }
@@ -417,7 +416,7 @@ void lockstep_print(const struct lockstep_entry *e)
     printf("entry %" PRIu64 " stamp %" PRIu64 "\n", e->index, e->entry.stamp_ns);
     for (uint32_t i = 0; i < e->entry.n_items && i < 400; i++) {
         const struct jsm_item *it = &e->numbered[i];
-        const struct jsm_command *q = &it->command;
+        const struct cb_command *q = &it->command;
         printf("  %s session %" PRIu64 " number %" PRIu64, kinds[it->kind], it->session,
                it->number);
         if (it->kind == JSM_ITEM_OPEN) {

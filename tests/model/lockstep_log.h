@@ -34,7 +34,7 @@ struct lockstep_profile {
     uint32_t session_percent;    /* items that concern sessions */
     uint32_t flood_permille; /* entries that are CB_ENTRY_COMMANDS_MAX requests of one session */
     uint32_t ack_percent;    /* entries with an ACK */
-    uint8_t weights[JSM_OP_END];
+    uint8_t weights[CB_OP_END];
 };
 
 extern const struct lockstep_profile lockstep_profiles[];

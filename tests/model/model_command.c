@@ -4,14 +4,13 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 
-static bool has_room(const struct model *m, const struct jsm_command *q)
+static bool has_room(const struct model *m, const struct cb_command *q)
 {
     return !m->short_of_space && (m->limits.jobs == 0 || m->n_jobs + 1 <= m->limits.jobs) &&
            (m->limits.bytes == 0 || model_body_bytes(m) + q->body.len <= m->limits.bytes);
 }
 
-static void
-put(struct model *m, struct model_conn *c, uint64_t request, const struct jsm_command *q)
+static void put(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     c->producer = true;
     if (!has_room(m, q)) {
@@ -112,7 +111,7 @@ static uint32_t kick(struct model *m, struct model_conn *c, uint32_t bound)
 }
 
 static void
-pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct jsm_command *q)
+pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_tube *t = model_tube(m, q->tube);
     model_answer_plain(m, c, request, t == NULL ? JSM_NOT_FOUND : JSM_PAUSED);
@@ -128,7 +127,7 @@ pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct
 }
 
 static void
-release(struct model *m, struct model_conn *c, uint64_t request, const struct jsm_command *q)
+release(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
     bool mine = j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c;
@@ -143,27 +142,27 @@ release(struct model *m, struct model_conn *c, uint64_t request, const struct js
 
 /* The commands on a job that any connection may give, or its holder alone. */
 static enum jsm_outcome
-job_command(struct model *m, struct model_conn *c, uint64_t request, const struct jsm_command *q)
+job_command(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
     bool reserved = j != NULL && j->state == JSM_JOB_RESERVED;
     bool mine = reserved && j->holder == c;
-    if (q->op == JSM_OP_DELETE && j != NULL && (mine || !reserved)) {
+    if (q->op == CB_OP_DELETE && j != NULL && (mine || !reserved)) {
         j->tube->cmd_delete++;
         model_delete_job(m, j);
         return JSM_DELETED;
     }
-    if (q->op == JSM_OP_RESERVE_JOB && j != NULL && !reserved) {
+    if (q->op == CB_OP_RESERVE_JOB && j != NULL && !reserved) {
         c->worker = true;
         model_reserve_job(m, c, j, request);
         return JSM_RESERVED;
     }
-    if (q->op == JSM_OP_KICK_JOB && j != NULL &&
+    if (q->op == CB_OP_KICK_JOB && j != NULL &&
         (j->state == JSM_JOB_BURIED || j->state == JSM_JOB_DELAYED)) {
         model_kick_job(m, j);
         return JSM_KICKED_JOB;
     }
-    if (q->op == JSM_OP_BURY && mine) {
+    if (q->op == CB_OP_BURY && mine) {
         j->state = JSM_JOB_BURIED;
         j->holder = NULL;
         j->pri = q->pri;
@@ -171,7 +170,7 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         j->order = ++m->last_order;
         return JSM_BURIED;
     }
-    if (q->op == JSM_OP_TOUCH && mine) {
+    if (q->op == CB_OP_TOUCH && mine) {
         j->deadline = m->now + j->ttr * CB_NS_PER_S;
         return JSM_TOUCHED;
     }
@@ -179,55 +178,55 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
 }
 
 static const struct {
-    enum jsm_op op;
+    enum cb_op op;
     enum jsm_counter counter;
 } counted[] = {
-    {JSM_OP_PUT, JSM_CMD_PUT},
-    {JSM_OP_PUT_REJECTED, JSM_CMD_PUT},
-    {JSM_OP_USE, JSM_CMD_USE},
-    {JSM_OP_WATCH, JSM_CMD_WATCH},
-    {JSM_OP_IGNORE, JSM_CMD_IGNORE},
-    {JSM_OP_RESERVE, JSM_CMD_RESERVE},
-    {JSM_OP_DELETE, JSM_CMD_DELETE},
-    {JSM_OP_RESERVE_WITH_TIMEOUT, JSM_CMD_RESERVE_WITH_TIMEOUT},
-    {JSM_OP_RELEASE, JSM_CMD_RELEASE},
-    {JSM_OP_BURY, JSM_CMD_BURY},
-    {JSM_OP_TOUCH, JSM_CMD_TOUCH},
-    {JSM_OP_KICK, JSM_CMD_KICK},
-    {JSM_OP_PAUSE_TUBE, JSM_CMD_PAUSE_TUBE},
+    {CB_OP_PUT, JSM_CMD_PUT},
+    {CB_OP_PUT_REJECTED, JSM_CMD_PUT},
+    {CB_OP_USE, JSM_CMD_USE},
+    {CB_OP_WATCH, JSM_CMD_WATCH},
+    {CB_OP_IGNORE, JSM_CMD_IGNORE},
+    {CB_OP_RESERVE, JSM_CMD_RESERVE},
+    {CB_OP_DELETE, JSM_CMD_DELETE},
+    {CB_OP_RESERVE_WITH_TIMEOUT, JSM_CMD_RESERVE_WITH_TIMEOUT},
+    {CB_OP_RELEASE, JSM_CMD_RELEASE},
+    {CB_OP_BURY, JSM_CMD_BURY},
+    {CB_OP_TOUCH, JSM_CMD_TOUCH},
+    {CB_OP_KICK, JSM_CMD_KICK},
+    {CB_OP_PAUSE_TUBE, JSM_CMD_PAUSE_TUBE},
 };
 
 static void
-command(struct model *m, struct model_conn *c, uint64_t request, const struct jsm_command *q)
+command(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct jsm_result r = {.request = request};
     for (size_t i = 0; i < sizeof counted / sizeof *counted; i++) {
         m->counters[counted[i].counter] += counted[i].op == q->op;
     }
     switch ((int)q->op) {
-    case JSM_OP_PUT_REJECTED:
+    case CB_OP_PUT_REJECTED:
         c->producer = true;
         return;
-    case JSM_OP_PUT:
+    case CB_OP_PUT:
         put(m, c, request, q);
         return;
-    case JSM_OP_RELEASE:
+    case CB_OP_RELEASE:
         release(m, c, request, q);
         return;
-    case JSM_OP_PAUSE_TUBE:
+    case CB_OP_PAUSE_TUBE:
         pause_tube(m, c, request, q);
         return;
-    case JSM_OP_RESERVE:
+    case CB_OP_RESERVE:
         reserve(m, c, request, JSM_NEVER);
         return;
-    case JSM_OP_RESERVE_WITH_TIMEOUT:
+    case CB_OP_RESERVE_WITH_TIMEOUT:
         reserve(m, c, request, m->now + q->count * CB_NS_PER_S);
         return;
-    case JSM_OP_USE:
+    case CB_OP_USE:
         use(m, c, q->tube);
         r.outcome = JSM_USING;
         break;
-    case JSM_OP_WATCH: {
+    case CB_OP_WATCH: {
         struct model_tube *t = model_tube_make(m, q->tube);
         if (!model_watches(c, t)) {
             PUSH(c->watched, c->n_watched, t);
@@ -236,11 +235,11 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct js
         r.count = c->n_watched;
         break;
     }
-    case JSM_OP_IGNORE:
+    case CB_OP_IGNORE:
         r.outcome = ignore(m, c, q->tube) ? JSM_WATCHING : JSM_NOT_IGNORED;
         r.count = r.outcome == JSM_WATCHING ? c->n_watched : 0;
         break;
-    case JSM_OP_KICK:
+    case CB_OP_KICK:
         r.count = kick(m, c, q->count);
         r.outcome = JSM_KICKED;
         break;
@@ -274,14 +273,14 @@ void model_request(struct model *m, const struct jsm_item *it)
     s->last_request = it->number;
     model_touch(m, s->id);
     struct model_conn *c = model_conn(m, s->id, it->command.conn);
-    enum jsm_op op = it->command.op;
-    if (op == JSM_OP_CONN_OPEN && c == NULL && !model_is_grave(s, it->command.conn)) {
+    enum cb_op op = it->command.op;
+    if (op == CB_OP_CONN_OPEN && c == NULL && !model_is_grave(s, it->command.conn)) {
         model_conn_open(m, s, it->command.conn);
-    } else if (op == JSM_OP_CONN_HALF_CLOSE && c != NULL) {
+    } else if (op == CB_OP_CONN_HALF_CLOSE && c != NULL) {
         half_close(m, c);
-    } else if (op == JSM_OP_CONN_CLOSE && c != NULL) {
+    } else if (op == CB_OP_CONN_CLOSE && c != NULL) {
         model_conn_close(m, c);
-    } else if (op > JSM_OP_CONN_CLOSE && c != NULL && !c->waiting) {
+    } else if (op > CB_OP_CONN_CLOSE && c != NULL && !c->waiting) {
         command(m, c, it->number, &it->command);
     }
 }

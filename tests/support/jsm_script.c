@@ -116,7 +116,7 @@ static struct jsm_session *session_of(struct jsm_script *s, struct who w)
     return js;
 }
 
-static void request(struct jsm_script *s, struct who w, struct jsm_command q)
+static void request(struct jsm_script *s, struct who w, struct cb_command q)
 {
     q.conn = w.conn;
     one_item(s, (struct jsm_item){.kind = JSM_ITEM_REQUEST,
@@ -132,7 +132,7 @@ static void open_conn(struct jsm_script *s, struct who w)
     }
     if (!s->opened[w.proxy][w.conn]) {
         s->opened[w.proxy][w.conn] = true;
-        request(s, w, (struct jsm_command){.op = JSM_OP_CONN_OPEN});
+        request(s, w, (struct cb_command){.op = CB_OP_CONN_OPEN});
     }
 }
 
@@ -141,31 +141,31 @@ static void open_conn(struct jsm_script *s, struct who w)
 /* What follows the name: i id, p pri, d delay, t ttr, c count, n tube name, b body. */
 static const struct {
     const char *name;
-    enum jsm_op op;
+    enum cb_op op;
     const char *fields;
 } commands[] = {
-    {"open", JSM_OP_CONN_OPEN, ""},
-    {"half-close", JSM_OP_CONN_HALF_CLOSE, ""},
-    {"close", JSM_OP_CONN_CLOSE, ""},
-    {"put", JSM_OP_PUT, "pdtb"},
-    {"put-aged", JSM_OP_PUT, "apdtb"},
-    {"put-rejected", JSM_OP_PUT_REJECTED, ""},
-    {"use", JSM_OP_USE, "n"},
-    {"watch", JSM_OP_WATCH, "n"},
-    {"ignore", JSM_OP_IGNORE, "n"},
-    {"reserve", JSM_OP_RESERVE, ""},
-    {"reserve-with-timeout", JSM_OP_RESERVE_WITH_TIMEOUT, "c"},
-    {"reserve-job", JSM_OP_RESERVE_JOB, "i"},
-    {"delete", JSM_OP_DELETE, "i"},
-    {"release", JSM_OP_RELEASE, "ipd"},
-    {"bury", JSM_OP_BURY, "ip"},
-    {"touch", JSM_OP_TOUCH, "i"},
-    {"kick", JSM_OP_KICK, "c"},
-    {"kick-job", JSM_OP_KICK_JOB, "i"},
-    {"pause-tube", JSM_OP_PAUSE_TUBE, "nd"},
+    {"open", CB_OP_CONN_OPEN, ""},
+    {"half-close", CB_OP_CONN_HALF_CLOSE, ""},
+    {"close", CB_OP_CONN_CLOSE, ""},
+    {"put", CB_OP_PUT, "pdtb"},
+    {"put-aged", CB_OP_PUT, "apdtb"},
+    {"put-rejected", CB_OP_PUT_REJECTED, ""},
+    {"use", CB_OP_USE, "n"},
+    {"watch", CB_OP_WATCH, "n"},
+    {"ignore", CB_OP_IGNORE, "n"},
+    {"reserve", CB_OP_RESERVE, ""},
+    {"reserve-with-timeout", CB_OP_RESERVE_WITH_TIMEOUT, "c"},
+    {"reserve-job", CB_OP_RESERVE_JOB, "i"},
+    {"delete", CB_OP_DELETE, "i"},
+    {"release", CB_OP_RELEASE, "ipd"},
+    {"bury", CB_OP_BURY, "ip"},
+    {"touch", CB_OP_TOUCH, "i"},
+    {"kick", CB_OP_KICK, "c"},
+    {"kick-job", CB_OP_KICK_JOB, "i"},
+    {"pause-tube", CB_OP_PAUSE_TUBE, "nd"},
 };
 
-static void set_field(struct jsm_script *s, struct jsm_command *q, char field, int i)
+static void set_field(struct jsm_script *s, struct cb_command *q, char field, int i)
 {
     switch (field) {
     case 'i':
@@ -194,11 +194,11 @@ static void set_field(struct jsm_script *s, struct jsm_command *q, char field, i
     }
 }
 
-static struct jsm_command parse_command(struct jsm_script *s)
+static struct cb_command parse_command(struct jsm_script *s)
 {
     for (size_t k = 0; k < sizeof commands / sizeof *commands; k++) {
         if (strcmp(jsm_script_word(s, 1), commands[k].name) == 0) {
-            struct jsm_command q = {.op = commands[k].op};
+            struct cb_command q = {.op = commands[k].op};
             for (int i = 0; commands[k].fields[i] != '\0'; i++) {
                 set_field(s, &q, commands[k].fields[i], 2 + i);
             }
@@ -206,7 +206,7 @@ static struct jsm_command parse_command(struct jsm_script *s)
         }
     }
     fail_msg("'%s': unknown command", s->line);
-    return (struct jsm_command){.op = JSM_OP_END};
+    return (struct cb_command){.op = CB_OP_END};
 }
 
 /* ---- answers ---- */
@@ -256,10 +256,10 @@ static void expect_answer(struct jsm_script *s, struct who w, const char *expect
 static void run_request(struct jsm_script *s, const char *expected)
 {
     struct who w = jsm_script_who(s, s->word[0]);
-    struct jsm_command q = parse_command(s);
+    struct cb_command q = parse_command(s);
     open_conn(s, w);
     s->seen[w.proxy][w.conn] = jsm_session_last_result(session_of(s, w));
-    if (q.op != JSM_OP_CONN_OPEN) {
+    if (q.op != CB_OP_CONN_OPEN) {
         request(s, w, q);
     }
     if (expected != NULL) {

@@ -24,6 +24,8 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_buf.h"
+#include "common/base/cb_command.h"
+#include "common/base/cb_counter.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
 #include "common/wire/wire_error.h"
@@ -33,13 +35,6 @@
 #define WIRE_PROTOCOL_REVISION 2
 
 struct wire_arena;
-
-enum wire_op {
-#define X(sym, num) WIRE_OP_##sym = (num),
-#include "common/base/cb_op.def"
-#undef X
-    WIRE_OP_END
-};
 
 enum wire_outcome {
 #define X(sym, num) WIRE_##sym = (num),
@@ -109,16 +104,7 @@ struct wire_attach {
 
 struct wire_request {
     uint64_t number;
-    uint64_t conn;
-    uint32_t op; /* enum wire_op */
-    uint32_t pri;
-    uint64_t id;
-    uint32_t delay;
-    uint32_t ttr;
-    uint32_t count;
-    uint64_t age_ns;
-    struct cb_span tube;
-    struct cb_span body;
+    struct cb_command command;
 };
 
 struct wire_read {

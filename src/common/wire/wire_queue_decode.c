@@ -12,83 +12,38 @@
 #define READS_MAX CB_PROXY_IN_FLIGHT_MAX
 #define RESULTS_MAX CB_RESULTS_UNACKED_MAX
 
-/* ---- which fields an op has ---- */
-
-enum {
-    HAS_ID = 1,
-    HAS_PRI = 2,
-    HAS_DELAY = 4,
-    HAS_TTR = 8,
-    HAS_COUNT = 16,
-    HAS_AGE = 32,
-    HAS_TUBE = 64,
-    HAS_BODY = 128,
-};
-
-static const uint8_t op_fields[WIRE_OP_END] = {
-    [WIRE_OP_PUT] = HAS_PRI | HAS_DELAY | HAS_TTR | HAS_AGE | HAS_BODY,
-    [WIRE_OP_USE] = HAS_TUBE,
-    [WIRE_OP_WATCH] = HAS_TUBE,
-    [WIRE_OP_IGNORE] = HAS_TUBE,
-    [WIRE_OP_RESERVE_WITH_TIMEOUT] = HAS_COUNT,
-    [WIRE_OP_RESERVE_JOB] = HAS_ID,
-    [WIRE_OP_DELETE] = HAS_ID,
-    [WIRE_OP_RELEASE] = HAS_ID | HAS_PRI | HAS_DELAY,
-    [WIRE_OP_BURY] = HAS_ID | HAS_PRI,
-    [WIRE_OP_TOUCH] = HAS_ID,
-    [WIRE_OP_KICK] = HAS_COUNT,
-    [WIRE_OP_KICK_JOB] = HAS_ID,
-    [WIRE_OP_PAUSE_TUBE] = HAS_TUBE | HAS_DELAY,
-};
-
-static unsigned fields_of(const struct wire_request *r)
-{
-    return (r->id != 0 ? HAS_ID : 0U) | (r->pri != 0 ? HAS_PRI : 0U) |
-           (r->delay != 0 ? HAS_DELAY : 0U) | (r->ttr != 0 ? HAS_TTR : 0U) |
-           (r->count != 0 ? HAS_COUNT : 0U) | (r->age_ns != 0 ? HAS_AGE : 0U) |
-           (r->tube.len != 0 ? HAS_TUBE : 0U) | (r->body.len != 0 ? HAS_BODY : 0U);
-}
+/* Conversions for the types of cb_types.h. */
+#define FROM_U32(v) (v)
+#define FROM_U64(v) (v)
+#define FROM_TUBE(v) wire_borrow(v)
+#define FROM_BODY(v) wire_borrow(v)
 
 static enum wire_error check_request(const struct wire_request *r)
 {
-    if (r->op == 0 || r->op >= WIRE_OP_END) {
-        return WIRE_BAD_OP;
+    static const enum wire_error errors[] = {
+        [CB_COMMAND_BAD_OP] = WIRE_BAD_OP,
+        [CB_COMMAND_BAD_RANGE] = WIRE_BAD_RANGE,
+        [CB_COMMAND_BAD_TUBE] = WIRE_BAD_TUBE_NAME,
+        [CB_COMMAND_BAD_LENGTH] = WIRE_BAD_LENGTH,
+    };
+    enum cb_command_error error = cb_command_check(&r->command);
+    if (error != CB_COMMAND_OK) {
+        return errors[error];
     }
-    if (r->number == 0 || r->conn == 0) {
+    if (r->number == 0) {
         return WIRE_BAD_RANGE;
     }
-    unsigned allowed = op_fields[r->op];
-    if ((fields_of(r) & ~allowed) != 0) {
-        return WIRE_BAD_FIELD;
-    }
-    if ((allowed & HAS_TUBE) != 0 && !cb_tube_name_is_valid(r->tube)) {
-        return WIRE_BAD_TUBE_NAME;
-    }
-    if (r->body.len > CB_JOB_SIZE_MAX) {
-        return WIRE_BAD_LENGTH;
-    }
-    if (r->op == WIRE_OP_RESERVE_WITH_TIMEOUT && r->count > CB_RESERVE_TIMEOUT_MAX) {
-        return WIRE_BAD_RANGE;
-    }
-    return WIRE_OK;
+    return cb_command_has_stray_field(&r->command) ? WIRE_BAD_FIELD : WIRE_OK;
 }
 
 static enum wire_error add_request(struct wire_to_node *m, const Coolbeans__V1__Request *p)
 {
     struct wire_request *r = wire_to_node_add_request(m);
-    *r = (struct wire_request){
-        .number = p->number,
-        .conn = p->conn,
-        .op = p->op,
-        .pri = p->pri,
-        .id = p->id,
-        .delay = p->delay,
-        .ttr = p->ttr,
-        .count = p->count,
-        .age_ns = p->age_ns,
-        .tube = wire_borrow(p->tube),
-        .body = wire_borrow(p->body),
-    };
+    r->number = p->number;
+    r->command.op = (enum cb_op)p->op;
+    r->command.conn = p->conn;
+#define CB_FIELD(name, type) r->command.name = FROM_##type(p->name);
+#include "common/base/cb_field.def"
     enum wire_error e = check_request(r);
     if (e == WIRE_OK && m->n_requests > 1 && r->number - 1 != r[-1].number) {
         e = WIRE_BAD_ORDER;

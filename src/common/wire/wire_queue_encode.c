@@ -7,6 +7,12 @@
 
 #define BASE(name) PROTOBUF_C_MESSAGE_INIT(&coolbeans__v1__##name##__descriptor)
 
+/* Conversions for the types of cb_types.h. */
+#define TO_U32(v) (v)
+#define TO_U64(v) (v)
+#define TO_TUBE(v) wire_lend(v)
+#define TO_BODY(v) wire_lend(v)
+
 /* ---- who leads ---- */
 
 void wire_leadership_encode(const struct wire_leadership *m, struct cb_buf *out)
@@ -55,16 +61,10 @@ static Coolbeans__V1__Request *make_request(struct wire_arena *a, const struct w
     *p = (Coolbeans__V1__Request){
         .base = BASE(request),
         .number = from->number,
-        .conn = from->conn,
-        .op = from->op,
-        .id = from->id,
-        .pri = from->pri,
-        .delay = from->delay,
-        .ttr = from->ttr,
-        .count = from->count,
-        .age_ns = from->age_ns,
-        .tube = wire_lend(from->tube),
-        .body = wire_lend(from->body),
+        .conn = from->command.conn,
+        .op = from->command.op,
+#define CB_FIELD(name, type) .name = TO_##type(from->command.name),
+#include "common/base/cb_field.def"
     };
     return p;
 }

@@ -27,38 +27,6 @@ void entry_builder_reset(struct entry_builder *b)
     cb_buf_commit(&b->bytes, ENTRY_HEADER_SIZE);
 }
 
-static void add_command(struct cb_buf *b, const struct jsm_command *c)
-{
-    unsigned fields = 0;
-    CB_ASSERT(entry_command_is_valid(c) && entry_op_fields((uint32_t)c->op, &fields));
-    cb_put_u8(b, (uint8_t)c->op);
-    cb_put_varint(b, c->conn);
-    if ((fields & ENTRY_FIELD_ID) != 0) {
-        cb_put_varint(b, c->id);
-    }
-    if ((fields & ENTRY_FIELD_PRI) != 0) {
-        cb_put_varint(b, c->pri);
-    }
-    if ((fields & ENTRY_FIELD_DELAY) != 0) {
-        cb_put_varint(b, c->delay);
-    }
-    if ((fields & ENTRY_FIELD_TTR) != 0) {
-        cb_put_varint(b, c->ttr);
-    }
-    if ((fields & ENTRY_FIELD_COUNT) != 0) {
-        cb_put_varint(b, c->count);
-    }
-    if ((fields & ENTRY_FIELD_AGE) != 0) {
-        cb_put_varint(b, c->age_ns);
-    }
-    if ((fields & ENTRY_FIELD_TUBE) != 0) {
-        cb_put_bytes(b, c->tube);
-    }
-    if ((fields & ENTRY_FIELD_BODY) != 0) {
-        cb_put_bytes(b, c->body);
-    }
-}
-
 static void add_open(struct cb_buf *b, const struct jsm_item *item)
 {
     CB_ASSERT(item->name.len >= 1 && item->name.len <= CB_PROXY_NAME_MAX);
@@ -95,7 +63,7 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
     case JSM_ITEM_REQUEST:
         cb_put_varint(out, item->session);
         cb_put_varint(out, item->number);
-        add_command(out, &item->command);
+        cb_command_encode(out, &item->command);
         break;
     case JSM_ITEM_LIMITS:
         cb_put_varint(out, item->limits.jobs);

@@ -42,45 +42,6 @@ static uint64_t get_id(struct cb_reader *r)
     return id;
 }
 
-static void get_command(struct cb_reader *r, struct jsm_command *c)
-{
-    uint32_t op = cb_get_u8(r);
-    unsigned fields;
-    if (!entry_op_fields(op, &fields)) {
-        r->failed = true;
-        return;
-    }
-    c->op = (enum jsm_op)op;
-    c->conn = get_id(r);
-    if ((fields & ENTRY_FIELD_ID) != 0) {
-        c->id = cb_get_varint(r);
-    }
-    if ((fields & ENTRY_FIELD_PRI) != 0) {
-        c->pri = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    }
-    if ((fields & ENTRY_FIELD_DELAY) != 0) {
-        c->delay = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    }
-    if ((fields & ENTRY_FIELD_TTR) != 0) {
-        c->ttr = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    }
-    if ((fields & ENTRY_FIELD_COUNT) != 0) {
-        c->count = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    }
-    if ((fields & ENTRY_FIELD_AGE) != 0) {
-        c->age_ns = cb_get_varint(r);
-    }
-    if ((fields & ENTRY_FIELD_TUBE) != 0) {
-        c->tube = cb_get_bytes(r, CB_TUBE_NAME_MAX);
-    }
-    if ((fields & ENTRY_FIELD_BODY) != 0) {
-        c->body = cb_get_bytes(r, CB_JOB_SIZE_MAX);
-    }
-    if (!r->failed && !entry_command_is_valid(c)) {
-        r->failed = true;
-    }
-}
-
 static void get_open(struct cb_reader *r, struct jsm_item *item)
 {
     item->name = cb_get_bytes(r, CB_PROXY_NAME_MAX);
@@ -128,7 +89,7 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     case JSM_ITEM_REQUEST:
         item->session = get_id(r);
         item->number = get_id(r);
-        get_command(r, &item->command);
+        cb_command_decode(r, &item->command);
         break;
     case JSM_ITEM_LIMITS:
         item->limits.jobs = cb_get_varint(r);

@@ -107,26 +107,17 @@ void jsm_digest_fold(struct jsm *m, const uint64_t *words, uint32_t n)
 
 static void digest_item(struct jsm *m, const struct jsm_item *item)
 {
-    const struct jsm_command *c = &item->command;
-    const uint64_t words[] = {
-        item->kind,
-        item->session,
-        item->number,
-        item->counter,
-        item->incarnation.started_ns,
-        item->incarnation.random,
-        cb_hash(item->name.ptr, item->name.len),
-        cb_hash(item->address.ptr, item->address.len),
-        c->op,
-        c->conn,
-        c->id,
-        (uint64_t)c->pri << 32 | c->delay,
-        (uint64_t)c->ttr << 32 | c->count,
-        c->age_ns,
-        cb_hash(c->tube.ptr, c->tube.len),
-        cb_hash(c->body.ptr, c->body.len),
-    };
-    jsm_digest_fold(m, words, sizeof(words) / sizeof(words[0]));
+    enum { ITEM_WORDS = 8 };
+    uint64_t words[ITEM_WORDS + CB_COMMAND_DIGEST_MAX];
+    words[0] = item->kind;
+    words[1] = item->session;
+    words[2] = item->number;
+    words[3] = item->counter;
+    words[4] = item->incarnation.started_ns;
+    words[5] = item->incarnation.random;
+    words[6] = cb_hash(item->name.ptr, item->name.len);
+    words[7] = cb_hash(item->address.ptr, item->address.len);
+    jsm_digest_fold(m, words, ITEM_WORDS + cb_command_digest(&item->command, words + ITEM_WORDS));
     if (item->kind == JSM_ITEM_LIMITS) {
         const uint64_t limits[] = {item->limits.jobs, item->limits.bytes};
         jsm_digest_fold(m, limits, sizeof(limits) / sizeof(limits[0]));
@@ -205,7 +196,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         return;
     case JSM_ITEM_COUNTS:
         CB_ASSERT(item->counter < JSM_COUNTER_COUNT);
-        m->counters[item->counter] += item->number;
+        jsm_count(m, item->counter, item->number);
         return;
     case JSM_ITEM_REQUEST:
         apply_request(m, s, item);

@@ -14,6 +14,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/base/cb_command.h"
+#include "common/base/cb_counter.h"
 #include "common/base/cb_span.h"
 #include "common/metrics/histogram.h"
 
@@ -21,13 +23,6 @@
 
 struct jsm;
 struct jsm_session;
-
-enum jsm_op {
-#define X(sym, num) JSM_OP_##sym = (num),
-#include "common/base/cb_op.def"
-#undef X
-    JSM_OP_END
-};
 
 enum jsm_outcome {
 #define X(sym, num) JSM_##sym = (num),
@@ -63,20 +58,6 @@ enum {
 /* ------------------------------------------------------------------------------------------------
  * Entries
  * ---------------------------------------------------------------------------------------------- */
-
-/* One numbered request of one connection. Fields an op does not use are 0 (cb_op.def). */
-struct jsm_command {
-    enum jsm_op op;
-    uint64_t conn; /* the proxy's number of the connection, never reused in its session */
-    uint64_t id;
-    uint32_t pri;
-    uint32_t delay;      /* seconds */
-    uint32_t ttr;        /* seconds, 0 counts as 1 */
-    uint32_t count;      /* kick's bound; reserve-with-timeout's seconds */
-    uint64_t age_ns;     /* put: time from the put line to the sending of the request */
-    struct cb_span tube; /* a valid tube name */
-    struct cb_span body;
-};
 
 enum jsm_item_kind {
     JSM_ITEM_OPEN = 1, /* name, incarnation, address: a proxy opens its session */
@@ -117,7 +98,7 @@ struct jsm_item {
     struct jsm_incarnation incarnation;
     struct cb_span name;
     struct cb_span address;
-    struct jsm_command command;
+    struct cb_command command;
     struct jsm_limits limits;
 };
 

@@ -448,7 +448,15 @@ bool jsm_timer_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 void jsm_run_due(struct jsm *m);
 
 /* ---- jsm_ops.c ---- */
-void jsm_request(struct jsm_session *s, uint64_t number, const struct jsm_command *cmd);
+void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command *cmd);
+
+/* Older members cannot count a newer counter, so it stays 0 until the cluster has its level. */
+static inline void jsm_count(struct jsm *m, enum jsm_counter counter, uint64_t n)
+{
+    if (counter < cb_counter_count(m->level)) {
+        m->counters[counter] += n;
+    }
+}
 
 /* a + b, or the greatest time short of JSM_NEVER. */
 static inline uint64_t jsm_time_add(uint64_t a_ns, uint64_t b_ns)

@@ -45,7 +45,7 @@ static bool load_globals(struct jsm_load *l)
     m->job_timeouts = cb_get_varint(r);
     m->total_jobs = cb_get_varint(r);
     m->total_connections = cb_get_varint(r);
-    uint64_t n = cb_get_varint_max(r, JSM_COUNTER_COUNT);
+    uint64_t n = cb_get_varint_max(r, cb_counter_count(m->level));
     for (uint64_t i = 0; i < n; i++) {
         m->counters[i] = cb_get_varint(r);
     }

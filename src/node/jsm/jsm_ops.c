@@ -4,7 +4,7 @@
 
 static void count(struct jsm *m, enum jsm_counter counter)
 {
-    m->counters[counter]++;
+    jsm_count(m, counter, 1);
 }
 
 static void answer(struct jsm_conn *c, uint64_t request, enum jsm_outcome outcome)
@@ -20,7 +20,7 @@ bool jsm_is_within_limits(const struct jsm *m, uint64_t body_len)
     return fits && (l->jobs == 0 || m->jobs.len < l->jobs);
 }
 
-static void put(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm *m = c->session->machine;
     jsm_conn_set_producer(c);
@@ -47,13 +47,13 @@ static void put(struct jsm_conn *c, uint64_t request, const struct jsm_command *
     }
 }
 
-static void watch(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void watch(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     jsm_conn_watch(c, jsm_tube_get_or_make(c->session->machine, cmd->tube));
     jsm_result(c, request, JSM_WATCHING, 0, c->n_watches, NULL);
 }
 
-static void ignore(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void ignore(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     const struct jsm_tube *t = jsm_tube_find(c->session->machine, cmd->tube);
     struct jsm_watch *w = t != NULL ? jsm_conn_find_watch(c, t) : NULL;
@@ -67,7 +67,7 @@ static void ignore(struct jsm_conn *c, uint64_t request, const struct jsm_comman
     jsm_result(c, request, JSM_WATCHING, 0, c->n_watches, NULL);
 }
 
-static void reserve_job(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
     if (j == NULL || j->state == JSM_JOB_RESERVED) {
@@ -79,7 +79,7 @@ static void reserve_job(struct jsm_conn *c, uint64_t request, const struct jsm_c
     jsm_result(c, request, JSM_RESERVED, j->id, 0, j);
 }
 
-static void delete_job(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
     if (j == NULL || (j->state == JSM_JOB_RESERVED && j->holder != c)) {
@@ -99,7 +99,7 @@ static struct jsm_job *held_job(const struct jsm_conn *c, uint64_t id)
     return j != NULL && j->holder == c ? j : NULL;
 }
 
-static void release(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void release(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = held_job(c, cmd->id);
     if (j == NULL) {
@@ -118,7 +118,7 @@ static void release(struct jsm_conn *c, uint64_t request, const struct jsm_comma
     }
 }
 
-static void bury(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void bury(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = held_job(c, cmd->id);
     if (j == NULL) {
@@ -131,7 +131,7 @@ static void bury(struct jsm_conn *c, uint64_t request, const struct jsm_command 
     answer(c, request, JSM_BURIED);
 }
 
-static void touch(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void touch(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = held_job(c, cmd->id);
     if (j != NULL) {
@@ -149,7 +149,7 @@ static void kick_one(struct jsm_job *j)
 
 /* Buried jobs if there are any, else delayed ones, never both (protocol, "kick"). More than the
  * entry has steps for become ready at once all the same, and are handed out later. */
-static void kick(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_tube *t = c->used;
     struct jsm *m = t->machine;
@@ -170,7 +170,7 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct jsm_command 
     jsm_result(c, request, JSM_KICKED, 0, (uint32_t)n, NULL);
 }
 
-static void kick_job(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void kick_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
     if (j == NULL || (j->state != JSM_JOB_BURIED && j->state != JSM_JOB_DELAYED)) {
@@ -181,7 +181,7 @@ static void kick_job(struct jsm_conn *c, uint64_t request, const struct jsm_comm
     answer(c, request, JSM_KICKED_JOB);
 }
 
-static void pause_tube(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void pause_tube(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_tube *t = jsm_tube_find(c->session->machine, cmd->tube);
     answer(c, request, t != NULL ? JSM_PAUSED : JSM_NOT_FOUND);
@@ -219,73 +219,73 @@ static void half_close(struct jsm_conn *c)
     jsm_conn_update_timer(c);
 }
 
-static void run_command(struct jsm_conn *c, uint64_t request, const struct jsm_command *cmd)
+static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm *m = c->session->machine;
     switch (cmd->op) {
-    case JSM_OP_PUT:
+    case CB_OP_PUT:
         count(m, JSM_CMD_PUT);
         put(c, request, cmd);
         return;
-    case JSM_OP_PUT_REJECTED:
+    case CB_OP_PUT_REJECTED:
         count(m, JSM_CMD_PUT);
         jsm_conn_set_producer(c);
         return;
-    case JSM_OP_USE:
+    case CB_OP_USE:
         count(m, JSM_CMD_USE);
         jsm_conn_use(c, jsm_tube_get_or_make(m, cmd->tube));
         answer(c, request, JSM_USING);
         return;
-    case JSM_OP_WATCH:
+    case CB_OP_WATCH:
         count(m, JSM_CMD_WATCH);
         watch(c, request, cmd);
         return;
-    case JSM_OP_IGNORE:
+    case CB_OP_IGNORE:
         count(m, JSM_CMD_IGNORE);
         ignore(c, request, cmd);
         return;
-    case JSM_OP_RESERVE:
+    case CB_OP_RESERVE:
         count(m, JSM_CMD_RESERVE);
         jsm_reserve(c, request, false, 0);
         return;
-    case JSM_OP_RESERVE_WITH_TIMEOUT:
+    case CB_OP_RESERVE_WITH_TIMEOUT:
         count(m, JSM_CMD_RESERVE_WITH_TIMEOUT);
         jsm_reserve(c, request, true, cmd->count);
         return;
-    case JSM_OP_RESERVE_JOB:
+    case CB_OP_RESERVE_JOB:
         reserve_job(c, request, cmd);
         return;
-    case JSM_OP_DELETE:
+    case CB_OP_DELETE:
         count(m, JSM_CMD_DELETE);
         delete_job(c, request, cmd);
         return;
-    case JSM_OP_RELEASE:
+    case CB_OP_RELEASE:
         count(m, JSM_CMD_RELEASE);
         release(c, request, cmd);
         return;
-    case JSM_OP_BURY:
+    case CB_OP_BURY:
         count(m, JSM_CMD_BURY);
         bury(c, request, cmd);
         return;
-    case JSM_OP_TOUCH:
+    case CB_OP_TOUCH:
         count(m, JSM_CMD_TOUCH);
         touch(c, request, cmd);
         return;
-    case JSM_OP_KICK:
+    case CB_OP_KICK:
         count(m, JSM_CMD_KICK);
         kick(c, request, cmd);
         return;
-    case JSM_OP_KICK_JOB:
+    case CB_OP_KICK_JOB:
         kick_job(c, request, cmd);
         return;
-    case JSM_OP_PAUSE_TUBE:
+    case CB_OP_PAUSE_TUBE:
         count(m, JSM_CMD_PAUSE_TUBE);
         pause_tube(c, request, cmd);
         return;
-    case JSM_OP_CONN_OPEN:
-    case JSM_OP_CONN_HALF_CLOSE:
-    case JSM_OP_CONN_CLOSE:
-    case JSM_OP_END:
+    case CB_OP_CONN_OPEN:
+    case CB_OP_CONN_HALF_CLOSE:
+    case CB_OP_CONN_CLOSE:
+    case CB_OP_END:
         break;
     }
     CB_UNREACHABLE("op of request");
@@ -293,9 +293,9 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct jsm_c
 
 /* A proxy sends nothing on a connection that waits but its end, and nothing on an unknown one; if
  * one does, the request takes its number and has no effect. */
-void jsm_request(struct jsm_session *s, uint64_t number, const struct jsm_command *cmd)
+void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command *cmd)
 {
-    if (cmd->op == JSM_OP_CONN_OPEN) {
+    if (cmd->op == CB_OP_CONN_OPEN) {
         open_conn(s, cmd->conn);
         return;
     }
@@ -303,9 +303,9 @@ void jsm_request(struct jsm_session *s, uint64_t number, const struct jsm_comman
     if (c == NULL || c->is_hidden) {
         return;
     }
-    if (cmd->op == JSM_OP_CONN_CLOSE) {
+    if (cmd->op == CB_OP_CONN_CLOSE) {
         jsm_conn_close(c);
-    } else if (cmd->op == JSM_OP_CONN_HALF_CLOSE) {
+    } else if (cmd->op == CB_OP_CONN_HALF_CLOSE) {
         half_close(c);
     } else if (!c->wait.active) {
         run_command(c, number, cmd);

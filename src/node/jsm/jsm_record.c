@@ -176,8 +176,8 @@ static void encode_globals(const struct jsm *m, struct cb_buf *b)
     cb_put_varint(b, m->job_timeouts);
     cb_put_varint(b, m->total_jobs);
     cb_put_varint(b, m->total_connections);
-    cb_put_varint(b, JSM_COUNTER_COUNT);
-    for (unsigned i = 0; i < JSM_COUNTER_COUNT; i++) {
+    cb_put_varint(b, cb_counter_count(m->level));
+    for (unsigned i = 0; i < cb_counter_count(m->level); i++) {
         cb_put_varint(b, m->counters[i]);
     }
     cb_put_varint(b, m->limits.jobs);

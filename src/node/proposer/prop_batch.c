@@ -143,6 +143,9 @@ static void add_counts(struct proposer *p)
 
 void prop_batch_count_in(struct proposer *p, enum jsm_counter c, uint64_t n)
 {
+    if (c >= cb_counter_count(jsm_level(p->machine))) {
+        return; /* older members could not decode the item */
+    }
     p->counts[c] += n;
     if (p->counts_ns == 0) {
         p->counts_ns = prop_boottime(p);

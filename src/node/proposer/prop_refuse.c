@@ -34,10 +34,10 @@ bool prop_refuse_add(struct proposer *p, struct cb_span encoded)
         return false;
     }
     entry_item_decode(encoded, &item);
-    if (item.command.op == JSM_OP_DELETE) {
+    if (item.command.op == CB_OP_DELETE) {
         p->freeing_batch = p->batch + 1;
     }
-    if (item.command.op != JSM_OP_PUT) {
+    if (item.command.op != CB_OP_PUT) {
         return false;
     }
     size_t body_len = item.command.body.len;

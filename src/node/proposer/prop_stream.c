@@ -104,16 +104,7 @@ static struct jsm_item item_of(const struct prop_session *s, const struct wire_r
         .kind = JSM_ITEM_REQUEST,
         .session = s->id,
         .number = r->number,
-        .command = {.op = (enum jsm_op)r->op,
-                    .conn = r->conn,
-                    .id = r->id,
-                    .pri = r->pri,
-                    .delay = r->delay,
-                    .ttr = r->ttr,
-                    .count = r->count,
-                    .age_ns = r->age_ns,
-                    .tube = r->tube,
-                    .body = r->body},
+        .command = r->command,
     };
 }
 
@@ -134,7 +125,7 @@ take_request(struct proposer *p, struct proposer_stream *st, const struct wire_r
         return true;
     }
     struct jsm_item item = item_of(s, r);
-    if (!entry_command_is_valid(&item.command) || r->number > CB_ID_MAX) {
+    if (cb_command_check(&item.command) != CB_COMMAND_OK || r->number > CB_ID_MAX) {
         prop_stream_end(p, st, PROPOSER_END_INVALID, "a request that is none");
         return false;
     }

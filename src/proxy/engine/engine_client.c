@@ -125,7 +125,7 @@ static void close_if_done(struct engine_client *c, bool all_taken)
     /* What only looks for a job (a read) has its answer soon. */
     if (c->eof && c->waits && c->n_reads == 0 && !c->half_closed) {
         c->half_closed = true;
-        (void)engine_request_op(c, WIRE_OP_CONN_HALF_CLOSE);
+        (void)engine_request_op(c, CB_OP_CONN_HALF_CLOSE);
     }
     if (c->eof && all_taken) {
         c->finishing = true;

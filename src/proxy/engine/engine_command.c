@@ -4,36 +4,36 @@
 
 /* What a command is to the cluster. */
 struct route {
-    enum wire_op op;          /* not 0: a numbered request */
+    enum cb_op op;            /* not 0: a numbered request */
     enum wire_read_kind read; /* not 0: a read */
     bool big;                 /* its answer may be large: one at a time */
 };
 
 static const struct route routes[BS_OP_COUNT] = {
-    [BS_OP_PUT] = {.op = WIRE_OP_PUT},
+    [BS_OP_PUT] = {.op = CB_OP_PUT},
     [BS_OP_PEEK] = {.read = WIRE_READ_PEEK, .big = true},
     [BS_OP_PEEK_READY] = {.read = WIRE_READ_PEEK_READY, .big = true},
     [BS_OP_PEEK_DELAYED] = {.read = WIRE_READ_PEEK_DELAYED, .big = true},
     [BS_OP_PEEK_BURIED] = {.read = WIRE_READ_PEEK_BURIED, .big = true},
-    [BS_OP_RESERVE_WITH_TIMEOUT] = {.op = WIRE_OP_RESERVE_WITH_TIMEOUT, .big = true},
-    [BS_OP_RESERVE_JOB] = {.op = WIRE_OP_RESERVE_JOB, .big = true},
-    [BS_OP_RESERVE] = {.op = WIRE_OP_RESERVE, .big = true},
-    [BS_OP_DELETE] = {.op = WIRE_OP_DELETE},
-    [BS_OP_RELEASE] = {.op = WIRE_OP_RELEASE},
-    [BS_OP_BURY] = {.op = WIRE_OP_BURY},
-    [BS_OP_KICK] = {.op = WIRE_OP_KICK},
-    [BS_OP_KICK_JOB] = {.op = WIRE_OP_KICK_JOB},
-    [BS_OP_TOUCH] = {.op = WIRE_OP_TOUCH},
+    [BS_OP_RESERVE_WITH_TIMEOUT] = {.op = CB_OP_RESERVE_WITH_TIMEOUT, .big = true},
+    [BS_OP_RESERVE_JOB] = {.op = CB_OP_RESERVE_JOB, .big = true},
+    [BS_OP_RESERVE] = {.op = CB_OP_RESERVE, .big = true},
+    [BS_OP_DELETE] = {.op = CB_OP_DELETE},
+    [BS_OP_RELEASE] = {.op = CB_OP_RELEASE},
+    [BS_OP_BURY] = {.op = CB_OP_BURY},
+    [BS_OP_KICK] = {.op = CB_OP_KICK},
+    [BS_OP_KICK_JOB] = {.op = CB_OP_KICK_JOB},
+    [BS_OP_TOUCH] = {.op = CB_OP_TOUCH},
     [BS_OP_STATS_JOB] = {.read = WIRE_READ_STATS_JOB},
     [BS_OP_STATS_TUBE] = {.read = WIRE_READ_STATS_TUBE},
     [BS_OP_STATS] = {.read = WIRE_READ_STATS},
-    [BS_OP_USE] = {.op = WIRE_OP_USE},
-    [BS_OP_WATCH] = {.op = WIRE_OP_WATCH},
-    [BS_OP_IGNORE] = {.op = WIRE_OP_IGNORE},
+    [BS_OP_USE] = {.op = CB_OP_USE},
+    [BS_OP_WATCH] = {.op = CB_OP_WATCH},
+    [BS_OP_IGNORE] = {.op = CB_OP_IGNORE},
     [BS_OP_LIST_TUBES_WATCHED] = {.read = WIRE_READ_LIST_TUBES_WATCHED, .big = true},
     [BS_OP_LIST_TUBE_USED] = {.read = WIRE_READ_LIST_TUBE_USED},
     [BS_OP_LIST_TUBES] = {.read = WIRE_READ_LIST_TUBES, .big = true},
-    [BS_OP_PAUSE_TUBE] = {.op = WIRE_OP_PAUSE_TUBE},
+    [BS_OP_PAUSE_TUBE] = {.op = CB_OP_PAUSE_TUBE},
 };
 
 bool engine_command_may_go(const struct engine_client *c,
@@ -61,7 +61,7 @@ static void answer_word(struct engine_client *c, enum bs_op op, enum bs_reply wo
 
 static void reject_put(struct engine_client *c, enum bs_reply word)
 {
-    (void)engine_request_op(c, WIRE_OP_PUT_REJECTED);
+    (void)engine_request_op(c, CB_OP_PUT_REJECTED);
     answer_word(c, BS_OP_PUT, word);
 }
 
@@ -98,7 +98,7 @@ static uint32_t count_of(const struct bs_command *command)
 static void take_request(struct engine_client *c, struct bs_command *command)
 {
     bool is_put = command->op == BS_OP_PUT;
-    struct wire_request wire = {
+    struct cb_command request = {
         .op = routes[command->op].op,
         .id = command->id,
         .pri = command->pri,
@@ -108,7 +108,7 @@ static void take_request(struct engine_client *c, struct bs_command *command)
         .age_ns = is_put ? c->engine->now_ns - c->put_line_ns : 0,
         .tube = command->tube,
     };
-    uint64_t number = engine_request(c, &wire, is_put ? &command->body : NULL);
+    uint64_t number = engine_request(c, &request, is_put ? &command->body : NULL);
     struct engine_slot *s = engine_slot_add(c, ENGINE_SLOT_REQUEST, command->op);
     s->request = number;
     s->big = routes[command->op].big;

@@ -10,7 +10,7 @@ static void make_known(struct engine_client *c)
     c->is_known = true;
     e->conns.unopened--;
     e->conns_changed = true;
-    (void)engine_request_op(c, WIRE_OP_CONN_OPEN);
+    (void)engine_request_op(c, CB_OP_CONN_OPEN);
 }
 
 void engine_conn_begin(struct engine_client *c)
@@ -26,10 +26,10 @@ void engine_conn_begin(struct engine_client *c)
  * counted for good. It has any number that is nobody's now. */
 static void tell_passed(struct engine *e)
 {
-    struct wire_request wire = {.op = WIRE_OP_CONN_OPEN, .conn = e->passed_conn};
-    (void)engine_queue_add(&e->queue, &wire, NULL);
-    wire.op = WIRE_OP_CONN_CLOSE;
-    (void)engine_queue_add(&e->queue, &wire, NULL);
+    struct cb_command command = {.op = CB_OP_CONN_OPEN, .conn = e->passed_conn};
+    (void)engine_queue_add(&e->queue, &command, NULL);
+    command.op = CB_OP_CONN_CLOSE;
+    (void)engine_queue_add(&e->queue, &command, NULL);
     e->conns.passed--;
     e->conns_changed = true;
 }
@@ -54,7 +54,7 @@ void engine_conn_end(struct engine_client *c, bool tell)
         e->conns_changed = true;
         e->passed_conn = c->conn;
     } else if (tell) {
-        (void)engine_request_op(c, WIRE_OP_CONN_CLOSE);
+        (void)engine_request_op(c, CB_OP_CONN_CLOSE);
     }
 }
 

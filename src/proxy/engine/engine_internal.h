@@ -18,7 +18,7 @@
 struct engine_request {
     struct wire_request wire; /* `tube` lies in `name`, `body` in `bytes` */
     struct cb_buf bytes;
-    uint8_t name[]; /* of wire.tube.len bytes */
+    uint8_t name[]; /* the tube name */
 };
 
 /* Requests in the order of their numbers, which have no gap. */
@@ -197,9 +197,9 @@ struct engine {
 void engine_queue_init(struct engine_queue *q, uint64_t first);
 void engine_queue_clear(struct engine_queue *q, uint64_t first);
 void engine_queue_fini(struct engine_queue *q);
-/* Gives `wire` the next number, copies its tube and takes `body`, which may be NULL. */
+/* Gives `command` the next number, copies its tube and takes `body`, which may be NULL. */
 uint64_t
-engine_queue_add(struct engine_queue *q, const struct wire_request *wire, struct cb_buf *body);
+engine_queue_add(struct engine_queue *q, const struct cb_command *command, struct cb_buf *body);
 const struct engine_request *engine_queue_get(const struct engine_queue *q, uint64_t number);
 /* Number of the next one to be added. */
 uint64_t engine_queue_next(const struct engine_queue *q);
@@ -211,9 +211,9 @@ void engine_queue_applied(struct engine_queue *q, uint64_t number);
 bool engine_has_room(const struct engine *e);
 /* A request of `c`; close and half-close need no room. */
 uint64_t
-engine_request(struct engine_client *c, const struct wire_request *wire, struct cb_buf *body);
+engine_request(struct engine_client *c, const struct cb_command *command, struct cb_buf *body);
 /* A request with no more than an op. */
-uint64_t engine_request_op(struct engine_client *c, enum wire_op op);
+uint64_t engine_request_op(struct engine_client *c, enum cb_op op);
 struct engine_read *engine_read_add(struct engine_client *c, const struct wire_read *wire);
 void engine_read_remove(struct engine_read *r);
 /* One that asks what a reserve would be answered: it is to be one. */

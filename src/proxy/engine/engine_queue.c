@@ -10,7 +10,7 @@ void engine_queue_init(struct engine_queue *q, uint64_t first)
 
 static size_t cost(const struct engine_request *r)
 {
-    return sizeof *r + r->wire.tube.len + r->wire.body.len;
+    return sizeof *r + r->wire.command.tube.len + r->wire.command.body.len;
 }
 
 static void drop_first(struct engine_queue *q)
@@ -54,20 +54,20 @@ static void grow(struct engine_queue *q)
 }
 
 uint64_t
-engine_queue_add(struct engine_queue *q, const struct wire_request *wire, struct cb_buf *body)
+engine_queue_add(struct engine_queue *q, const struct cb_command *command, struct cb_buf *body)
 {
     if (q->len == q->cap) {
         grow(q);
     }
-    struct engine_request *r = cb_malloc(sizeof *r + wire->tube.len);
-    r->wire = *wire;
+    struct engine_request *r = cb_malloc(sizeof *r + command->tube.len);
+    r->wire.command = *command;
     r->wire.number = engine_queue_next(q);
     r->bytes = body != NULL ? cb_buf_take(body) : CB_BUF_NULL;
-    r->wire.body = cb_buf_span(&r->bytes);
-    if (wire->tube.len > 0) {
-        memcpy(r->name, wire->tube.ptr, wire->tube.len);
+    r->wire.command.body = cb_buf_span(&r->bytes);
+    if (command->tube.len > 0) {
+        memcpy(r->name, command->tube.ptr, command->tube.len);
     }
-    r->wire.tube = cb_span(r->name, wire->tube.len);
+    r->wire.command.tube = cb_span(r->name, command->tube.len);
     q->ring[(q->head + q->len) & (q->cap - 1)] = r;
     q->len++;
     q->bytes += cost(r);

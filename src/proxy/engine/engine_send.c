@@ -88,7 +88,7 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
     size_t size = 0;
     while (has_requests(e)) {
         const struct engine_request *r = engine_queue_get(&e->queue, l->next_send);
-        size_t more = ITEM_OVERHEAD + r->wire.tube.len + r->wire.body.len;
+        size_t more = ITEM_OVERHEAD + r->wire.command.tube.len + r->wire.command.body.len;
         if (size > 0 && size + more > wire_queue_size_soft(m->n_requests)) {
             break; /* a larger one goes alone */
         }

@@ -15,25 +15,25 @@ bool engine_has_room(const struct engine *e)
 
 static bool is_of_its_life(uint32_t op)
 {
-    return op == WIRE_OP_CONN_OPEN || op == WIRE_OP_CONN_HALF_CLOSE || op == WIRE_OP_CONN_CLOSE;
+    return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE;
 }
 
 uint64_t
-engine_request(struct engine_client *c, const struct wire_request *wire, struct cb_buf *body)
+engine_request(struct engine_client *c, const struct cb_command *command, struct cb_buf *body)
 {
-    struct wire_request numbered = *wire;
-    if (!is_of_its_life(wire->op)) {
+    struct cb_command of_conn = *command;
+    if (!is_of_its_life(command->op)) {
         engine_conn_asks(c);
     }
-    numbered.conn = c->conn;
-    c->last_request = engine_queue_add(&c->engine->queue, &numbered, body);
+    of_conn.conn = c->conn;
+    c->last_request = engine_queue_add(&c->engine->queue, &of_conn, body);
     return c->last_request;
 }
 
-uint64_t engine_request_op(struct engine_client *c, enum wire_op op)
+uint64_t engine_request_op(struct engine_client *c, enum cb_op op)
 {
-    struct wire_request wire = {.op = op};
-    return engine_request(c, &wire, NULL);
+    struct cb_command command = {.op = op};
+    return engine_request(c, &command, NULL);
 }
 
 struct engine_read *engine_read_add(struct engine_client *c, const struct wire_read *wire)
@@ -69,14 +69,14 @@ void engine_read_remove(struct engine_read *r)
 
 void engine_read_to_request(struct engine_read *r)
 {
-    const struct wire_request wire = {.op = WIRE_OP_RESERVE_WITH_TIMEOUT};
+    const struct cb_command command = {.op = CB_OP_RESERVE_WITH_TIMEOUT};
     struct engine_client *c = r->client;
     struct engine_slot *s = r->slot;
     engine_read_remove(r);
     c->n_reads--;
     s->read = NULL;
     s->kind = ENGINE_SLOT_REQUEST;
-    s->request = engine_request(c, &wire, NULL);
+    s->request = engine_request(c, &command, NULL);
     engine_conn_reserves(c);
 }
 

@@ -26,7 +26,7 @@ static uint32_t append_open(uint64_t index)
     return append_items(index, &open, 1);
 }
 
-static uint32_t append_request(uint64_t index, uint64_t request, struct jsm_command command)
+static uint32_t append_request(uint64_t index, uint64_t request, struct cb_command command)
 {
     command.conn = 1;
     const struct jsm_item item = {
@@ -34,10 +34,10 @@ static uint32_t append_request(uint64_t index, uint64_t request, struct jsm_comm
     return append_items(index, &item, 1);
 }
 
-static struct jsm_command put(uint32_t pri, uint32_t delay)
+static struct cb_command put(uint32_t pri, uint32_t delay)
 {
-    return (struct jsm_command){
-        .op = JSM_OP_PUT, .pri = pri, .delay = delay, .ttr = 60, .body = cb_span_str("the body")};
+    return (struct cb_command){
+        .op = CB_OP_PUT, .pri = pri, .delay = delay, .ttr = 60, .body = cb_span_str("the body")};
 }
 
 /* Entries 1 to 3: a session, a connection, a job. Node 1 has applied them. */
@@ -45,7 +45,7 @@ static int setup_small(void **state)
 {
     (void)oracle_setup(state);
     oracle_apply(1, append_open(1));
-    oracle_apply(1, append_request(2, 1, (struct jsm_command){.op = JSM_OP_CONN_OPEN}));
+    oracle_apply(1, append_request(2, 1, (struct cb_command){.op = CB_OP_CONN_OPEN}));
     oracle_apply(1, append_request(3, 2, put(5, 0)));
     return 0;
 }
@@ -158,7 +158,7 @@ static void test_unreadable(void **state)
 /* ---- P13, P11, P15: a machine that is not what the log makes of it ---- */
 
 /* Entry 4 in the log is `said`, what the first machine to apply it gets is `done`. */
-static void apply_as_first(uint64_t request, struct jsm_command done, struct jsm_command said)
+static void apply_as_first(uint64_t request, struct cb_command done, struct cb_command said)
 {
     uint32_t a = append_request(4, request, done);
     uint32_t b = append_request(4, 3, said);
@@ -169,19 +169,19 @@ static void test_other_outcome(void **state)
 {
     (void)state;
     VIOLATES("P13", "session 1, result 2: outcome",
-             apply_as_first(3, (struct jsm_command){.op = JSM_OP_DELETE, .id = 2},
-                            (struct jsm_command){.op = JSM_OP_DELETE, .id = 1}));
+             apply_as_first(3, (struct cb_command){.op = CB_OP_DELETE, .id = 2},
+                            (struct cb_command){.op = CB_OP_DELETE, .id = 1}));
 }
 
 /* The body stored differs, which shows when the job is given out. */
 static void test_other_body(void **state)
 {
     (void)state;
-    struct jsm_command other = put(5, 0);
+    struct cb_command other = put(5, 0);
     other.body = cb_span_str("no body!");
     apply_as_first(3, other, put(5, 0));
-    uint32_t first = append_request(5, 4, (struct jsm_command){.op = JSM_OP_RESERVE_JOB, .id = 1});
-    uint32_t second = append_request(6, 5, (struct jsm_command){.op = JSM_OP_RESERVE_JOB, .id = 2});
+    uint32_t first = append_request(5, 4, (struct cb_command){.op = CB_OP_RESERVE_JOB, .id = 1});
+    uint32_t second = append_request(6, 5, (struct cb_command){.op = CB_OP_RESERVE_JOB, .id = 2});
     oracle_apply(1, first);
     VIOLATES("P13", "body: model 'the body', machine 'no body!'", oracle_apply(1, second));
 }
@@ -200,7 +200,7 @@ static void test_expired_request_has_effect(void **state)
     const struct jsm_item late = {.kind = JSM_ITEM_REQUEST,
                                   .session = 1,
                                   .number = 9,
-                                  .command = {.op = JSM_OP_CONN_OPEN, .conn = 2}};
+                                  .command = {.op = CB_OP_CONN_OPEN, .conn = 2}};
     uint32_t said = append_items(4, &late, 1);
     VIOLATES("P13", "requests dropped: node 1", oracle_apply_other(1, done, said));
 }
@@ -265,7 +265,7 @@ static void test_who_loses_a_job_is_told(void **state)
     (void)state;
     const struct jsm_item expire = {.kind = JSM_ITEM_EXPIRE, .session = 1};
     oracle_apply(1, append_request(4, 3, put(5, 0)));
-    oracle_apply(1, append_request(5, 4, (struct jsm_command){.op = JSM_OP_RESERVE_JOB, .id = 2}));
+    oracle_apply(1, append_request(5, 4, (struct cb_command){.op = CB_OP_RESERVE_JOB, .id = 2}));
     assert_int_equal(fixture.given_away, 0);
     oracle_apply(1, append_items(6, &expire, 1));
     assert_int_equal(fixture.given_away, 1);

@@ -66,46 +66,48 @@ static enum wire_error decode_bytes(const char *bytes, size_t len)
 static void requests_are_checked(void **state)
 {
     (void)state;
-    struct wire_request ok = {.number = 1, .conn = 1, .op = WIRE_OP_USE, .tube = cb_span_str("a")};
+    struct wire_request ok = {
+        .number = 1, .command.conn = 1, .command.op = CB_OP_USE, .command.tube = cb_span_str("a")};
     assert_int_equal(decode_requests(&ok, 1), WIRE_OK);
     struct wire_request r = ok;
-    r.op = WIRE_OP_END;
+    r.command.op = CB_OP_END;
     assert_int_equal(decode_requests(&r, 1), WIRE_BAD_OP);
-    r.op = 0;
+    r.command.op = 0;
     assert_int_equal(decode_requests(&r, 1), WIRE_BAD_OP);
     r = ok;
     r.number = 0;
     assert_int_equal(decode_requests(&r, 1), WIRE_BAD_RANGE);
     r = ok;
-    r.conn = 0;
+    r.command.conn = 0;
     assert_int_equal(decode_requests(&r, 1), WIRE_BAD_RANGE);
     r = ok;
-    r.pri = 1;
+    r.command.pri = 1;
     assert_int_equal(decode_requests(&r, 1), WIRE_BAD_FIELD);
     r = ok;
-    r.tube = CB_SPAN_NULL;
+    r.command.tube = CB_SPAN_NULL;
     assert_int_equal(decode_requests(&r, 1), WIRE_BAD_TUBE_NAME);
-    r.tube = cb_span_str("-a");
+    r.command.tube = cb_span_str("-a");
     assert_int_equal(decode_requests(&r, 1), WIRE_BAD_TUBE_NAME);
-    struct wire_request wait = {.number = 1, .conn = 1, .op = WIRE_OP_RESERVE_WITH_TIMEOUT};
-    wait.count = CB_RESERVE_TIMEOUT_MAX;
+    struct wire_request wait = {
+        .number = 1, .command.conn = 1, .command.op = CB_OP_RESERVE_WITH_TIMEOUT};
+    wait.command.count = CB_RESERVE_TIMEOUT_MAX;
     assert_int_equal(decode_requests(&wait, 1), WIRE_OK);
-    wait.count++;
+    wait.command.count++;
     assert_int_equal(decode_requests(&wait, 1), WIRE_BAD_RANGE);
-    struct wire_request put = {.number = 1, .conn = 1, .op = WIRE_OP_PUT};
-    put.body = cb_span(cb_calloc(1, CB_JOB_SIZE_MAX + 1), CB_JOB_SIZE_MAX);
+    struct wire_request put = {.number = 1, .command.conn = 1, .command.op = CB_OP_PUT};
+    put.command.body = cb_span(cb_calloc(1, CB_JOB_SIZE_MAX + 1), CB_JOB_SIZE_MAX);
     assert_int_equal(decode_requests(&put, 1), WIRE_OK);
-    put.body.len++;
+    put.command.body.len++;
     assert_int_equal(decode_requests(&put, 1), WIRE_BAD_LENGTH);
-    free((void *)(uintptr_t)put.body.ptr);
+    free((void *)(uintptr_t)put.command.body.ptr);
 }
 
 static void numbers_of_requests_rise_by_one(void **state)
 {
     (void)state;
     struct wire_request r[] = {
-        {.number = 5, .conn = 1, .op = WIRE_OP_RESERVE},
-        {.number = 6, .conn = 2, .op = WIRE_OP_RESERVE},
+        {.number = 5, .command.conn = 1, .command.op = CB_OP_RESERVE},
+        {.number = 6, .command.conn = 2, .command.op = CB_OP_RESERVE},
     };
     assert_int_equal(decode_requests(r, 2), WIRE_OK);
     r[1].number = 7;

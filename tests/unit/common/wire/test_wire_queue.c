@@ -55,16 +55,19 @@ static void to_node_is_frozen(void **state)
     (void)state;
     struct wire_request requests[] = {
         {.number = 41,
-         .conn = 42,
-         .op = WIRE_OP_PUT,
-         .pri = 43,
-         .delay = 44,
-         .ttr = 45,
-         .age_ns = 46,
-         .body = cb_span_str("body")},
-        {.number = 42, .conn = 47, .op = WIRE_OP_USE, .tube = cb_span_str("tube")},
-        {.number = 43, .conn = 48, .op = WIRE_OP_RESERVE_JOB, .id = 49},
-        {.number = 44, .conn = 50, .op = WIRE_OP_KICK, .count = 51},
+         .command.conn = 42,
+         .command.op = CB_OP_PUT,
+         .command.pri = 43,
+         .command.delay = 44,
+         .command.ttr = 45,
+         .command.age_ns = 46,
+         .command.body = cb_span_str("body")},
+        {.number = 42,
+         .command.conn = 47,
+         .command.op = CB_OP_USE,
+         .command.tube = cb_span_str("tube")},
+        {.number = 43, .command.conn = 48, .command.op = CB_OP_RESERVE_JOB, .command.id = 49},
+        {.number = 44, .command.conn = 50, .command.op = CB_OP_KICK, .command.count = 51},
     };
     struct wire_read reads[] = {
         {11, 12, WIRE_READ_STATS_TUBE, 0, cb_span_str("name"), 15, false, 0},
@@ -214,35 +217,35 @@ static struct cb_span some_name(void)
 static void fill_request(struct wire_request *r, uint64_t number)
 {
     r->number = number;
-    r->conn = 1 + some_u32();
-    r->op = 1 + (uint32_t)cb_rng_below(&rng, WIRE_OP_END - 1);
-    switch (r->op) {
-    case WIRE_OP_PUT:
-        r->pri = some_u32();
-        r->delay = some_u32();
-        r->ttr = some_u32();
-        r->age_ns = some_u64();
-        r->body = some_body();
+    r->command.conn = 1 + some_u32();
+    r->command.op = 1 + (uint32_t)cb_rng_below(&rng, CB_OP_END - 1);
+    switch ((int)r->command.op) {
+    case CB_OP_PUT:
+        r->command.pri = some_u32();
+        r->command.delay = some_u32();
+        r->command.ttr = some_u32();
+        r->command.age_ns = some_u64();
+        r->command.body = some_body();
         break;
-    case WIRE_OP_USE:
-    case WIRE_OP_WATCH:
-    case WIRE_OP_IGNORE:
-        r->tube = some_name();
+    case CB_OP_USE:
+    case CB_OP_WATCH:
+    case CB_OP_IGNORE:
+        r->command.tube = some_name();
         break;
-    case WIRE_OP_PAUSE_TUBE:
-        r->tube = some_name();
-        r->delay = some_u32();
+    case CB_OP_PAUSE_TUBE:
+        r->command.tube = some_name();
+        r->command.delay = some_u32();
         break;
-    case WIRE_OP_RELEASE:
-        r->id = some_u64();
-        r->pri = some_u32();
-        r->delay = some_u32();
+    case CB_OP_RELEASE:
+        r->command.id = some_u64();
+        r->command.pri = some_u32();
+        r->command.delay = some_u32();
         break;
-    case WIRE_OP_KICK:
-        r->count = some_u32();
+    case CB_OP_KICK:
+        r->command.count = some_u32();
         break;
-    case WIRE_OP_DELETE:
-        r->id = some_u64();
+    case CB_OP_DELETE:
+        r->command.id = some_u64();
         break;
     default:
         break;

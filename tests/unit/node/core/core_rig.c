@@ -477,7 +477,7 @@ void core_rig_open_session(struct core_rig *r)
     const struct jsm_item conn = {.kind = JSM_ITEM_REQUEST,
                                   .session = SESSION,
                                   .number = ++r->requests,
-                                  .command = {.op = JSM_OP_CONN_OPEN, .conn = CONN}};
+                                  .command = {.op = CB_OP_CONN_OPEN, .conn = CONN}};
     core_rig_apply(r, core_rig_entry(r, &conn, 1), true);
 }
 
@@ -488,7 +488,7 @@ void core_rig_put(struct core_rig *r, size_t len)
         .kind = JSM_ITEM_REQUEST,
         .session = SESSION,
         .number = ++r->requests,
-        .command = {.op = JSM_OP_PUT, .conn = CONN, .ttr = 60, .body = cb_span(body, len)}};
+        .command = {.op = CB_OP_PUT, .conn = CONN, .ttr = 60, .body = cb_span(body, len)}};
     core_rig_apply(r, core_rig_entry(r, &put, 1), true);
     cb_free(body);
 }

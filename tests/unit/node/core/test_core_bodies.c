@@ -91,7 +91,8 @@ static void reserve(struct core_rig *r, unsigned n)
     struct wire_request q[128];
     assert_true(n <= 128);
     for (unsigned i = 0; i < n; i++) {
-        q[i] = (struct wire_request){.number = ++r->requests, .conn = 1, .op = WIRE_OP_RESERVE};
+        q[i] = (struct wire_request){
+            .number = ++r->requests, .command.conn = 1, .command.op = CB_OP_RESERVE};
     }
     struct wire_to_node m = {.seq = 2, .requests = q, .n_requests = n};
     assert_true(proposer_stream_message(core_proposer(r->core), r->stream.st, &m));
@@ -228,7 +229,7 @@ static void delete_job(struct core_rig *r, uint64_t id)
     const struct jsm_item item = {.kind = JSM_ITEM_REQUEST,
                                   .session = 1,
                                   .number = ++r->requests,
-                                  .command = {.op = JSM_OP_DELETE, .conn = 1, .id = id}};
+                                  .command = {.op = CB_OP_DELETE, .conn = 1, .id = id}};
     core_rig_apply(r, core_rig_entry(r, &item, 1), true);
 }
 

@@ -18,7 +18,7 @@
 static const struct entry_header header = {
     .stamp_ns = 1000000007, .term = 3, .proposer = 2, .batch = 77};
 
-static struct jsm_item request(enum jsm_op op)
+static struct jsm_item request(enum cb_op op)
 {
     return (struct jsm_item){
         .kind = JSM_ITEM_REQUEST, .session = 9, .number = 4, .command = {.op = op, .conn = 5}};
@@ -44,21 +44,20 @@ static uint32_t all_items(struct jsm_item *out)
     out[n++] = (struct jsm_item){.kind = JSM_ITEM_CLOCK};
     out[n++] = (struct jsm_item){
         .kind = JSM_ITEM_LEVEL, .number = UINT32_MAX, .name = cb_span_str("12.0.3")};
-    for (uint32_t op = 1; op < JSM_OP_END; op++) {
-        unsigned fields;
-        assert_true(entry_op_fields(op, &fields));
-        struct jsm_item item = request((enum jsm_op)op);
-        struct jsm_command *c = &item.command;
-        c->id = (fields & ENTRY_FIELD_ID) != 0 ? UINT64_MAX : 0;
-        c->pri = (fields & ENTRY_FIELD_PRI) != 0 ? UINT32_MAX : 0;
-        c->delay = (fields & ENTRY_FIELD_DELAY) != 0 ? UINT32_MAX : 0;
-        c->ttr = (fields & ENTRY_FIELD_TTR) != 0 ? UINT32_MAX : 0;
-        c->count = (fields & ENTRY_FIELD_COUNT) != 0 ? CB_RESERVE_TIMEOUT_MAX : 0;
-        c->age_ns = (fields & ENTRY_FIELD_AGE) != 0 ? UINT64_MAX : 0;
-        if ((fields & ENTRY_FIELD_TUBE) != 0) {
+    for (uint32_t op = 1; op < CB_OP_END; op++) {
+        uint64_t fields = cb_op_specs[op].fields;
+        struct jsm_item item = request((enum cb_op)op);
+        struct cb_command *c = &item.command;
+        c->id = (fields & CB_FIELD_BIT(id)) != 0 ? UINT64_MAX : 0;
+        c->pri = (fields & CB_FIELD_BIT(pri)) != 0 ? UINT32_MAX : 0;
+        c->delay = (fields & CB_FIELD_BIT(delay)) != 0 ? UINT32_MAX : 0;
+        c->ttr = (fields & CB_FIELD_BIT(ttr)) != 0 ? UINT32_MAX : 0;
+        c->count = (fields & CB_FIELD_BIT(count)) != 0 ? CB_RESERVE_TIMEOUT_MAX : 0;
+        c->age_ns = (fields & CB_FIELD_BIT(age_ns)) != 0 ? UINT64_MAX : 0;
+        if ((fields & CB_FIELD_BIT(tube)) != 0) {
             c->tube = cb_span_str("mail-queue");
         }
-        if ((fields & ENTRY_FIELD_BODY) != 0) {
+        if ((fields & CB_FIELD_BIT(body)) != 0) {
             c->body = cb_span("a\0b", 3);
         }
         out[n++] = item;
@@ -85,8 +84,8 @@ static void assert_item_eq(const struct jsm_item *a, const struct jsm_item *b)
     assert_int_equal(a->incarnation.random, b->incarnation.random);
     assert_true(cb_span_eq(a->name, b->name));
     assert_true(cb_span_eq(a->address, b->address));
-    const struct jsm_command *c = &a->command;
-    const struct jsm_command *d = &b->command;
+    const struct cb_command *c = &a->command;
+    const struct cb_command *d = &b->command;
     assert_int_equal(c->op, d->op);
     assert_int_equal(c->conn, d->conn);
     assert_int_equal(c->id, d->id);
@@ -136,9 +135,9 @@ static void format_stands_still(void **state)
         0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x03, 0x00, 0x00, 0x00, 0x07, 0x09, 0x04, 0x04,
         0x05, 0x80, 0x08, 0x00, 0x78, 0x07, 0x02, 0x68, 0x69, 0x05, 0x09, 0xac, 0x02, 0x07,
         0x09, 0x04, 0x06, 0x05, 0x04, 0x6d, 0x61, 0x69, 0x6c};
-    struct jsm_item items[3] = {request(JSM_OP_PUT),
+    struct jsm_item items[3] = {request(CB_OP_PUT),
                                 {.kind = JSM_ITEM_ACK, .session = 9, .number = 300},
-                                request(JSM_OP_USE)};
+                                request(CB_OP_USE)};
     items[0].command.pri = 1024;
     items[0].command.ttr = 120;
     items[0].command.age_ns = 7;
@@ -163,7 +162,7 @@ static void unused_fields_leave_no_trace(void **state)
     struct entry_builder b;
     entry_builder_init(&a);
     entry_builder_init(&b);
-    struct jsm_item plain = request(JSM_OP_RESERVE);
+    struct jsm_item plain = request(CB_OP_RESERVE);
     struct jsm_item noisy = plain;
     noisy.command.id = 4;
     noisy.command.pri = 4;
@@ -325,7 +324,7 @@ static void largest_entries(void **state)
     (void)state;
     struct entry_builder b;
     entry_builder_init(&b);
-    struct jsm_item item = request(JSM_OP_RESERVE);
+    struct jsm_item item = request(CB_OP_RESERVE);
     struct cb_buf one;
     cb_buf_init(&one);
     entry_item_encode(&one, &item);
@@ -340,10 +339,10 @@ static void largest_entries(void **state)
     assert_int_equal(entry_builder_size(&b), ENTRY_HEADER_SIZE);
     cb_buf_fini(&one);
 
-    item = request(JSM_OP_PUT);
+    item = request(CB_OP_PUT);
     uint8_t *body = cb_calloc(1, CB_JOB_SIZE_MAX + 1);
     item.command.body = cb_span(body, CB_JOB_SIZE_MAX + 1);
-    assert_false(entry_command_is_valid(&item.command));
+    assert_int_equal(cb_command_check(&item.command), CB_COMMAND_BAD_LENGTH);
     item.command.body.len--;
     assert_int_equal(decode(build(&b, &item, 1)), ENTRY_OK);
     cb_free(body);

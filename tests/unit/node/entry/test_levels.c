@@ -57,7 +57,7 @@ static uint32_t random_op(struct run *r)
     uint32_t op;
     do {
         op = below(r, 256);
-    } while (op == 0 || op >= JSM_OP_END);
+    } while (!cb_op_is_known(op) || cb_op_specs[op].level > r->level);
     return op;
 }
 
@@ -65,7 +65,7 @@ static uint32_t random_op(struct run *r)
 static void add_request(struct run *r)
 {
     static const char *const tubes[] = {"default", "default", "a", "b"};
-    struct jsm_command c = {.op = random_op(r)};
+    struct cb_command c = {.op = random_op(r)};
     c.conn = 1 + below(r, 2);
     c.id = jsm_read_next_id(r->machine) - below(r, 4);
     c.pri = below(r, 2000);
@@ -75,8 +75,8 @@ static void add_request(struct run *r)
     c.age_ns = below(r, 1000);
     c.tube = cb_span_str(tubes[below(r, 4)]);
     c.body = cb_span("0123456789", below(r, 11));
-    if ((c.op == JSM_OP_CONN_CLOSE || c.op == JSM_OP_CONN_HALF_CLOSE) && below(r, 4) != 0) {
-        c.op = JSM_OP_PUT;
+    if ((c.op == CB_OP_CONN_CLOSE || c.op == CB_OP_CONN_HALF_CLOSE) && below(r, 4) != 0) {
+        c.op = CB_OP_PUT;
     }
     r->request++;
     add(r,
@@ -92,7 +92,7 @@ static void add_bookkeeping(struct run *r)
     struct jsm_item item = {.kind = kinds[below(r, sizeof kinds / sizeof *kinds)],
                             .session = r->session,
                             .limits = {.jobs = 5000, .bytes = 50000}};
-    item.counter = below(r, JSM_COUNTER_COUNT);
+    item.counter = below(r, cb_counter_count(r->level));
     item.number = item.kind == JSM_ITEM_SPACE ? below(r, 8) == 0 : r->request;
     add(r, item);
 }

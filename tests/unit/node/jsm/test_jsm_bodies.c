@@ -30,7 +30,7 @@ static void apply(struct pair *p, const struct jsm_item *item)
     assert_int_equal(jsm_body_bytes(p->m), jsm_body_bytes(p->whole));
 }
 
-static void command(struct pair *p, struct jsm_command c)
+static void command(struct pair *p, struct cb_command c)
 {
     c.conn = 1;
     const struct jsm_item item = {
@@ -50,7 +50,7 @@ static void put(struct pair *p, size_t len)
     struct jsm_view v;
     jsm_read_stats(p->m, &v);
     fill(body, len, v.total_jobs + 1);
-    command(p, (struct jsm_command){.op = JSM_OP_PUT, .ttr = 60, .body = cb_span(body, len)});
+    command(p, (struct cb_command){.op = CB_OP_PUT, .ttr = 60, .body = cb_span(body, len)});
     cb_free(body);
 }
 
@@ -118,7 +118,7 @@ static void begin(struct pair *p, uint64_t kept)
                                   .address = cb_span_str("127.0.0.1:11300"),
                                   .incarnation = {1, 1}};
     apply(p, &open);
-    command(p, (struct jsm_command){.op = JSM_OP_CONN_OPEN});
+    command(p, (struct cb_command){.op = CB_OP_CONN_OPEN});
 }
 
 static void end(struct pair *p)
@@ -212,7 +212,7 @@ static void a_result_keeps_what_it_carries_in_memory(void **state)
     struct pair p;
     begin(&p, 1);
     put(&p, LEN);
-    command(&p, (struct jsm_command){.op = JSM_OP_RESERVE});
+    command(&p, (struct cb_command){.op = CB_OP_RESERVE});
     store(&p);
     assert_false(is_away(&p, 1));
     assert_false(last_result(&p).is_away);
@@ -231,12 +231,12 @@ static void a_result_carries_what_is_away(void **state)
     put(&p, LEN);
     store(&p);
     ack(&p);
-    command(&p, (struct jsm_command){.op = JSM_OP_RESERVE});
+    command(&p, (struct cb_command){.op = CB_OP_RESERVE});
     struct jsm_result r = last_result(&p);
     assert_int_equal(r.outcome, JSM_RESERVED);
     assert_true(r.is_away && r.body.ptr == NULL);
     assert_int_equal(r.body.len, LEN);
-    command(&p, (struct jsm_command){.op = JSM_OP_DELETE, .id = 1});
+    command(&p, (struct cb_command){.op = CB_OP_DELETE, .id = 1});
     assert_int_equal(last_result(&p).outcome, JSM_DELETED);
     store(&p);
     uint8_t body[LEN];
@@ -259,7 +259,7 @@ static void an_absent_one_is_deleted_without_its_bytes(void **state)
     put(&p, LEN);
     put(&p, LEN);
     store(&p);
-    command(&p, (struct jsm_command){.op = JSM_OP_DELETE, .id = 1});
+    command(&p, (struct cb_command){.op = CB_OP_DELETE, .id = 1});
     store(&p); /* digests and records are compared there */
     assert_null(stored_body(&p, 1).ptr);
     assert_int_equal(jsm_body_use(p.m).n_away, 1);
@@ -294,8 +294,8 @@ static void a_load_may_fail_with_bodies_away(void **state)
     struct pair p;
     begin(&p, 1);
     put(&p, LEN);
-    command(&p, (struct jsm_command){.op = JSM_OP_RESERVE});
-    command(&p, (struct jsm_command){.op = JSM_OP_DELETE, .id = 1});
+    command(&p, (struct cb_command){.op = CB_OP_RESERVE});
+    command(&p, (struct cb_command){.op = CB_OP_DELETE, .id = 1});
     drain(&p);
     for (uint32_t n = 1; n < p.store.n; n++) {
         struct jsm_store cut = p.store;
@@ -333,7 +333,7 @@ static void the_line_does_not_grow_with_jobs_that_are_gone(void **state)
     for (uint64_t id = 1; id <= 10 * JSM_SHED_SLACK; id++) {
         put(&p, LEN);
         jsm_drain(p.m, &nowhere);
-        command(&p, (struct jsm_command){.op = JSM_OP_DELETE, .id = id});
+        command(&p, (struct cb_command){.op = CB_OP_DELETE, .id = id});
         ack(&p);
         jsm_drain(p.m, &nowhere);
         assert_true(line_len(p.m) <= JSM_SHED_SLACK + 3);
@@ -354,7 +354,7 @@ static void a_long_line_is_sifted_in_steps_and_keeps_its_order(void **state)
     }
     jsm_drain(p.m, &nowhere);
     for (uint64_t id = 3; id < JOBS; id++) {
-        command(&p, (struct jsm_command){.op = JSM_OP_DELETE, .id = id});
+        command(&p, (struct cb_command){.op = CB_OP_DELETE, .id = id});
     }
     for (unsigned i = 0; i < LATER; i++) {
         size_t before = line_len(p.m);

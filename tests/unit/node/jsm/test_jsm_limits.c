@@ -18,7 +18,7 @@ static uint64_t ready(struct jsm_script *s)
     return v.ready;
 }
 
-static struct jsm_item request(const struct jsm_script *s, uint64_t number, struct jsm_command q)
+static struct jsm_item request(const struct jsm_script *s, uint64_t number, struct cb_command q)
 {
     return (struct jsm_item){.kind = JSM_ITEM_REQUEST,
                              .session = jsm_script_session(s, 1),
@@ -27,7 +27,7 @@ static struct jsm_item request(const struct jsm_script *s, uint64_t number, stru
 }
 
 /* `n` times the same request of c1, in one entry. */
-static void repeat(struct jsm_script *s, uint32_t n, struct jsm_command q)
+static void repeat(struct jsm_script *s, uint32_t n, struct cb_command q)
 {
     struct jsm *m = jsm_script_machine(s);
     uint64_t last = jsm_session_last_request(jsm_session_get(m, jsm_script_session(s, 1)));
@@ -45,7 +45,7 @@ static void what_is_due_is_worked_off_over_entries(void **state)
     struct jsm_script *s = jsm_script_create(false);
     jsm_script_run(s, "c1> open");
     repeat(s, CB_DUE_PER_ENTRY_MAX + 10,
-           (struct jsm_command){.op = JSM_OP_PUT, .conn = 1, .delay = 1, .ttr = 60});
+           (struct cb_command){.op = CB_OP_PUT, .conn = 1, .delay = 1, .ttr = 60});
     jsm_script_run(s, "+5");
     assert_int_equal(ready(s), CB_DUE_PER_ENTRY_MAX);
     assert_true(jsm_next_due_ns(jsm_script_machine(s)) <= jsm_stamp_ns(jsm_script_machine(s)));
@@ -58,7 +58,7 @@ static void what_is_due_is_worked_off_over_entries(void **state)
 /* Makes session p1 have exactly `n` unacknowledged results. */
 static void fill(struct jsm_script *s, uint64_t n)
 {
-    const struct jsm_command nothing = {.op = JSM_OP_DELETE, .conn = 1, .id = 999999};
+    const struct cb_command nothing = {.op = CB_OP_DELETE, .conn = 1, .id = 999999};
     const struct jsm_session *p1 = jsm_session_get(jsm_script_machine(s), jsm_script_session(s, 1));
     uint64_t missing = n - (jsm_session_last_result(p1) - jsm_session_acked_result(p1));
     while (missing > 0) {
@@ -106,8 +106,8 @@ static void a_session_over_its_bound_of_bytes_gets_no_grants(void **state)
     struct jsm_script *s = jsm_script_create(false);
     uint8_t *big = cb_calloc(1, CB_JOB_SIZE_MAX);
     const uint32_t n = CB_RESULT_BYTES_UNACKED_MAX / CB_JOB_SIZE_MAX;
-    const struct jsm_command put = {
-        .op = JSM_OP_PUT, .conn = 1, .ttr = 60, .body = cb_span(big, CB_JOB_SIZE_MAX)};
+    const struct cb_command put = {
+        .op = CB_OP_PUT, .conn = 1, .ttr = 60, .body = cb_span(big, CB_JOB_SIZE_MAX)};
     jsm_script_run(s, "c1> open; c2> reserve-with-timeout 0; c3> open");
     repeat(s, n + 2, put);
     cb_free(big);
@@ -215,7 +215,7 @@ static void requests_out_of_order_have_no_effect(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(true);
-    const struct jsm_command put = {.op = JSM_OP_PUT, .conn = 1, .ttr = 60};
+    const struct cb_command put = {.op = CB_OP_PUT, .conn = 1, .ttr = 60};
     jsm_script_run(s, "c1> put 0 0 60 a");
     struct jsm *m = jsm_script_machine(s);
     uint64_t last = jsm_session_last_request(jsm_session_get(m, jsm_script_session(s, 1)));
@@ -231,7 +231,7 @@ static void dropped_requests_and_touched_sessions_are_told(void **state)
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
     jsm_script_run(s, "d1> reserve; c1> open");
-    const struct jsm_command put = {.op = JSM_OP_PUT, .conn = 1, .ttr = 60};
+    const struct cb_command put = {.op = CB_OP_PUT, .conn = 1, .ttr = 60};
     const struct jsm_item items[] = {request(s, 77, put), request(s, 2, put)};
     jsm_script_apply(s, items, 2);
     uint32_t n;

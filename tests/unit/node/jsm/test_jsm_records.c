@@ -176,7 +176,7 @@ static void records_of_the_second_format_are_read(void **state)
         .kind = JSM_ITEM_REQUEST,
         .session = jsm_script_session(s, 1),
         .number = jsm_session_last_request(jsm_session_next(m, NULL)) + 1,
-        .command = {.op = JSM_OP_KICK, .conn = 1, .count = 9},
+        .command = {.op = CB_OP_KICK, .conn = 1, .count = 9},
     };
     const struct jsm_entry e = {.stamp_ns = jsm_stamp_ns(m), .items = &kick, .n_items = 1};
     jsm_apply(m, jsm_index(m) + 1, &e);

@@ -335,11 +335,11 @@ uint64_t desk_join(struct desk *d, struct desk_stream *s, const char *name)
 
 void desk_request(struct desk *d, struct desk_stream *s, uint64_t number, const char *body)
 {
-    struct wire_request r = {.number = number, .conn = 1, .op = WIRE_OP_CONN_OPEN};
+    struct wire_request r = {.number = number, .command.conn = 1, .command.op = CB_OP_CONN_OPEN};
     if (body != NULL) {
-        r.op = WIRE_OP_PUT;
-        r.ttr = 60;
-        r.body = cb_span_str(body);
+        r.command.op = CB_OP_PUT;
+        r.command.ttr = 60;
+        r.command.body = cb_span_str(body);
     }
     struct wire_to_node m = {.requests = &r, .n_requests = 1};
     desk_send(d, s, &m);

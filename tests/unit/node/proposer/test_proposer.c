@@ -124,8 +124,9 @@ static uint32_t items_in_first_entry(uint64_t *number, uint32_t count, size_t bo
     static const char body[CB_BATCH_SIZE_LARGE];
     struct wire_request *r = cb_calloc(count, sizeof *r);
     for (uint32_t i = 0; i < count; i++) {
-        r[i] = (struct wire_request){.number = ++*number, .conn = 1, .op = WIRE_OP_PUT, .ttr = 1};
-        r[i].body = cb_span(body, body_len);
+        r[i] = (struct wire_request){
+            .number = ++*number, .command.conn = 1, .command.op = CB_OP_PUT, .command.ttr = 1};
+        r[i].command.body = cb_span(body, body_len);
     }
     unsigned first = d.n_log;
     struct entry_header h;
@@ -159,9 +160,17 @@ static void a_large_job_is_alone_at_the_first_level(void **state)
     memset(big, 'x', CB_ENTRY_SIZE_SOFT);
     big[CB_ENTRY_SIZE_SOFT] = '\0';
     struct wire_request r[3] = {
-        {.number = 1, .conn = 1, .op = WIRE_OP_CONN_OPEN},
-        {.number = 2, .conn = 1, .op = WIRE_OP_PUT, .ttr = 1, .body = cb_span_str(big)},
-        {.number = 3, .conn = 1, .op = WIRE_OP_PUT, .ttr = 1, .body = cb_span_str("small")},
+        {.number = 1, .command.conn = 1, .command.op = CB_OP_CONN_OPEN},
+        {.number = 2,
+         .command.conn = 1,
+         .command.op = CB_OP_PUT,
+         .command.ttr = 1,
+         .command.body = cb_span_str(big)},
+        {.number = 3,
+         .command.conn = 1,
+         .command.op = CB_OP_PUT,
+         .command.ttr = 1,
+         .command.body = cb_span_str("small")},
     };
     struct wire_to_node m = {.requests = r, .n_requests = 3};
     unsigned before = d.n_log;
@@ -274,8 +283,10 @@ static void large_acknowledgements_do_not_wait(void **state)
     struct wire_request r[1000];
     while (n < CB_RESULTS_UNACKED_MAX / 4 + 1100) {
         for (unsigned i = 0; i < 1000; i++) {
-            r[i] = (struct wire_request){
-                .number = n + i, .conn = 1, .op = WIRE_OP_DELETE, .id = UINT64_MAX};
+            r[i] = (struct wire_request){.number = n + i,
+                                         .command.conn = 1,
+                                         .command.op = CB_OP_DELETE,
+                                         .command.id = UINT64_MAX};
         }
         struct wire_to_node m = {.requests = r, .n_requests = 1000};
         desk_send(&d, &a, &m);
@@ -350,7 +361,8 @@ static void the_body_of_a_refused_put_is_not_logged(void **state)
     desk_request(&d, &a, 4, body);
     assert_last_put(3, JSM_OUT_OF_MEMORY, false);
     /* A delete that is still in flight makes the next put fit. */
-    struct wire_request delete = {.number = 5, .op = JSM_OP_DELETE, .conn = 1, .id = 1};
+    struct wire_request delete = {
+        .number = 5, .command.op = CB_OP_DELETE, .command.conn = 1, .command.id = 1};
     desk_send(&d, &a, &(struct wire_to_node){.requests = &delete, .n_requests = 1});
     desk_request(&d, &a, 6, body);
     assert_last_put(5, JSM_INSERTED, true);
@@ -492,8 +504,11 @@ static void what_is_due_comes_by_itself(void **state)
     desk_serve(&d, 3);
     desk_join(&d, &a, "p1");
     struct wire_request r[2] = {
-        {.number = 1, .conn = 1, .op = WIRE_OP_CONN_OPEN},
-        {.number = 2, .conn = 1, .op = WIRE_OP_RESERVE_WITH_TIMEOUT, .count = 5},
+        {.number = 1, .command.conn = 1, .command.op = CB_OP_CONN_OPEN},
+        {.number = 2,
+         .command.conn = 1,
+         .command.op = CB_OP_RESERVE_WITH_TIMEOUT,
+         .command.count = 5},
     };
     struct wire_to_node m = {.requests = r, .n_requests = 2};
     desk_send(&d, &a, &m);
@@ -519,15 +534,20 @@ static void a_worker_has_its_whole_ttr(void **state)
     desk_serve(&d, 3);
     desk_join(&d, &a, "p1");
     struct wire_request r[] = {
-        {.number = 1, .conn = 1, .op = WIRE_OP_CONN_OPEN},
-        {.number = 2, .conn = 1, .op = WIRE_OP_PUT, .ttr = 1, .body = cb_span_str("x")},
-        {.number = 3, .conn = 1, .op = WIRE_OP_RESERVE_WITH_TIMEOUT},
+        {.number = 1, .command.conn = 1, .command.op = CB_OP_CONN_OPEN},
+        {.number = 2,
+         .command.conn = 1,
+         .command.op = CB_OP_PUT,
+         .command.ttr = 1,
+         .command.body = cb_span_str("x")},
+        {.number = 3, .command.conn = 1, .command.op = CB_OP_RESERVE_WITH_TIMEOUT},
     };
     struct wire_to_node m = {.requests = r, .n_requests = 3};
     desk_send(&d, &a, &m);
     desk_apply_all(&d);
     d.boot_ns += CB_NS_PER_S + PROPOSER_GRACE_NS - 1;
-    struct wire_request touch = {.number = 4, .conn = 1, .op = WIRE_OP_TOUCH, .id = 1};
+    struct wire_request touch = {
+        .number = 4, .command.conn = 1, .command.op = CB_OP_TOUCH, .command.id = 1};
     m = (struct wire_to_node){.requests = &touch, .n_requests = 1};
     desk_send(&d, &a, &m);
     desk_apply_all(&d);
@@ -540,7 +560,7 @@ static void bad_messages_end_the_stream(void **state)
     (void)state;
     desk_serve(&d, 3);
     desk_join(&d, &a, "p1");
-    struct wire_request r = {.number = 1, .conn = 0, .op = WIRE_OP_CONN_OPEN};
+    struct wire_request r = {.number = 1, .command.conn = 0, .command.op = CB_OP_CONN_OPEN};
     struct wire_to_node m = {.requests = &r, .n_requests = 1};
     desk_send(&d, &a, &m);
     assert_true(a.has_ended);

@@ -45,9 +45,10 @@ static int teardown(void **state)
     return 0;
 }
 
-static void request(struct desk_stream *s, uint64_t number, enum wire_op op, uint64_t id)
+static void request(struct desk_stream *s, uint64_t number, enum cb_op op, uint64_t id)
 {
-    struct wire_request q = {.number = number, .conn = 1, .op = op, .id = id};
+    struct wire_request q = {
+        .number = number, .command.conn = 1, .command.op = op, .command.id = id};
     struct wire_to_node m = {.requests = &q, .n_requests = 1};
     desk_send(&d, s, &m);
 }
@@ -74,10 +75,10 @@ static const struct wire_result *find_result(const struct desk_stream *s, uint64
 static void results_wait_in_order(void **state)
 {
     (void)state;
-    request(&a, 2, WIRE_OP_RESERVE, 0);
-    request(&a, 3, WIRE_OP_RESERVE, 0);
-    request(&a, 4, WIRE_OP_DELETE, 99);
-    request(&b, 4, WIRE_OP_DELETE, 99);
+    request(&a, 2, CB_OP_RESERVE, 0);
+    request(&a, 3, CB_OP_RESERVE, 0);
+    request(&a, 4, CB_OP_DELETE, 99);
+    request(&b, 4, CB_OP_DELETE, 99);
     desk_apply_all(&d);
     assert_int_equal(desk_count_results(&a), 0);
     assert_non_null(find_result(&b, 4)); /* the other session does not wait */
@@ -96,7 +97,7 @@ static void confirmations_do_not_wait(void **state)
 {
     (void)state;
     unsigned before = a.n_got;
-    request(&a, 2, WIRE_OP_RESERVE, 0);
+    request(&a, 2, CB_OP_RESERVE, 0);
     desk_apply_all(&d);
     assert_int_equal(desk_count_results(&a), 0);
     assert_true(a.n_got > before);
@@ -112,7 +113,7 @@ static void what_is_in_memory_is_sent_at_once(void **state)
     (void)state;
     desk_request(&d, &b, 4, body_1);
     desk_apply_all(&d);
-    request(&b, 5, WIRE_OP_RESERVE_JOB, 3);
+    request(&b, 5, CB_OP_RESERVE_JOB, 3);
     desk_apply_all(&d);
     assert_true(cb_span_eq(find_result(&b, 5)->body, cb_span_str(body_1)));
     assert_int_equal(d.n_bodies, 0);
@@ -124,10 +125,10 @@ static void a_result_is_sent_again(void **state)
 {
     (void)state;
     uint64_t session = a.got[0].m.attached.session;
-    request(&a, 2, WIRE_OP_RESERVE, 0);
+    request(&a, 2, CB_OP_RESERVE, 0);
     desk_apply_all(&d);
     desk_bodies_come(&d);
-    request(&a, 3, WIRE_OP_DELETE, 1);
+    request(&a, 3, CB_OP_DELETE, 1);
     desk_apply_all(&d);
     desk_shed(&d);
     desk_bodies_forget(&d);
@@ -144,7 +145,7 @@ static void the_next_leader_fetches_it(void **state)
 {
     (void)state;
     uint64_t session = a.got[0].m.attached.session;
-    request(&a, 2, WIRE_OP_RESERVE, 0);
+    request(&a, 2, CB_OP_RESERVE, 0);
     desk_apply_all(&d);
     desk_close(&d, &a);
     desk_close(&d, &b);
@@ -167,7 +168,7 @@ static void it_looks_ahead_by_so_much(void **state)
     }
     desk_shed(&d);
     for (uint64_t i = 0; i < JOBS; i++) {
-        request(&a, 2 + i, WIRE_OP_RESERVE, 0);
+        request(&a, 2 + i, CB_OP_RESERVE, 0);
     }
     desk_apply_all(&d);
     assert_int_equal(d.n_bodies, CB_BODY_AHEAD_MAX);
@@ -179,9 +180,9 @@ static void it_looks_ahead_by_so_much(void **state)
     }
 }
 
-static void request_of(struct desk_stream *s, uint64_t number, uint64_t conn, enum wire_op op)
+static void request_of(struct desk_stream *s, uint64_t number, uint64_t conn, enum cb_op op)
 {
-    struct wire_request q = {.number = number, .conn = conn, .op = op};
+    struct wire_request q = {.number = number, .command.conn = conn, .command.op = op};
     struct wire_to_node m = {.requests = &q, .n_requests = 1};
     desk_send(&d, s, &m);
 }
@@ -190,19 +191,19 @@ static void request_of(struct desk_stream *s, uint64_t number, uint64_t conn, en
 static void it_looks_ahead_of_grants_too(void **state)
 {
     (void)state;
-    request(&b, 4, WIRE_OP_RESERVE, 0);
-    request(&b, 5, WIRE_OP_RESERVE, 0);
+    request(&b, 4, CB_OP_RESERVE, 0);
+    request(&b, 5, CB_OP_RESERVE, 0);
     desk_apply_all(&d);
     desk_bodies_come(&d);
     desk_ack(&d, &b, 4);
-    request_of(&a, 2, 2, WIRE_OP_CONN_OPEN);
-    request_of(&a, 3, 1, WIRE_OP_RESERVE);
-    request_of(&a, 4, 2, WIRE_OP_RESERVE);
+    request_of(&a, 2, 2, CB_OP_CONN_OPEN);
+    request_of(&a, 3, 1, CB_OP_RESERVE);
+    request_of(&a, 4, 2, CB_OP_RESERVE);
     desk_apply_all(&d);
     desk_bodies_forget(&d);
     struct wire_request q[] = {
-        {.number = 6, .conn = 1, .op = WIRE_OP_RELEASE, .id = 1},
-        {.number = 7, .conn = 1, .op = WIRE_OP_RELEASE, .id = 2},
+        {.number = 6, .command.conn = 1, .command.op = CB_OP_RELEASE, .command.id = 1},
+        {.number = 7, .command.conn = 1, .command.op = CB_OP_RELEASE, .command.id = 2},
     };
     struct wire_to_node m = {.requests = q, .n_requests = 2};
     desk_send(&d, &b, &m);
@@ -235,7 +236,7 @@ static void what_a_peek_found_stands(void **state)
     (void)state;
     read_of(&a, 1, 1, WIRE_READ_PEEK_READY, 0);
     desk_apply_all(&d);
-    request(&b, 4, WIRE_OP_DELETE, 1);
+    request(&b, 4, CB_OP_DELETE, 1);
     desk_apply_all(&d);
     assert_int_equal(desk_bodies_come(&d), 1); /* its record is still there */
     assert_int_equal(desk_find_read(&a, 1)->id, 1);
@@ -248,7 +249,7 @@ static void a_peek_of_what_is_gone_looks_again(void **state)
     read_of(&a, 1, 1, WIRE_READ_PEEK_READY, 0);
     read_of(&a, 2, 2, WIRE_READ_PEEK, 1);
     desk_apply_all(&d);
-    request(&b, 4, WIRE_OP_DELETE, 1);
+    request(&b, 4, CB_OP_DELETE, 1);
     desk_apply_all(&d);
     desk_shed(&d);
     (void)desk_bodies_come(&d);
@@ -277,7 +278,7 @@ static void many_connections_wait(void **state)
 static void a_stream_that_closes_waits_no_more(void **state)
 {
     (void)state;
-    request(&a, 2, WIRE_OP_RESERVE, 0);
+    request(&a, 2, CB_OP_RESERVE, 0);
     read_of(&a, 1, 1, WIRE_READ_PEEK, 2);
     desk_apply_all(&d);
     desk_close(&d, &a);

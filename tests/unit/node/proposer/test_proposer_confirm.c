@@ -168,11 +168,11 @@ static void what_came_before_it_must_be_applied(void **state)
 static void delayed_put(uint64_t number, uint32_t delay)
 {
     struct wire_request r = {.number = number,
-                             .conn = 1,
-                             .op = WIRE_OP_PUT,
-                             .delay = delay,
-                             .ttr = 60,
-                             .body = cb_span_str("x")};
+                             .command.conn = 1,
+                             .command.op = CB_OP_PUT,
+                             .command.delay = delay,
+                             .command.ttr = 60,
+                             .command.body = cb_span_str("x")};
     struct wire_to_node m = {.requests = &r, .n_requests = 1};
     desk_send(&d, &a, &m);
     desk_apply_all(&d);
@@ -279,8 +279,14 @@ static void a_reserve_is_answered_for_the_session_of_its_stream(void **state)
     (void)state;
     desk_request(&d, &a, 2, "x");
     struct wire_request r[] = {
-        {.number = 3, .conn = 1, .op = WIRE_OP_WATCH, .tube = cb_span_str("other")},
-        {.number = 4, .conn = 1, .op = WIRE_OP_IGNORE, .tube = cb_span_str("default")},
+        {.number = 3,
+         .command.conn = 1,
+         .command.op = CB_OP_WATCH,
+         .command.tube = cb_span_str("other")},
+        {.number = 4,
+         .command.conn = 1,
+         .command.op = CB_OP_IGNORE,
+         .command.tube = cb_span_str("default")},
     };
     desk_send(&d, &a, &(struct wire_to_node){.requests = r, .n_requests = 2});
     desk_apply_all(&d);
@@ -295,7 +301,7 @@ static void the_last_second_of_a_job_is_told(void **state)
 {
     (void)state;
     desk_request(&d, &a, 2, "x"); /* for 60 s */
-    struct wire_request r = {.number = 3, .conn = 1, .op = WIRE_OP_RESERVE};
+    struct wire_request r = {.number = 3, .command.conn = 1, .command.op = CB_OP_RESERVE};
     struct wire_to_node m = {.requests = &r, .n_requests = 1};
     desk_send(&d, &a, &m);
     desk_apply_all(&d);

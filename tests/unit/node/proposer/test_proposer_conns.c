@@ -81,12 +81,12 @@ static void none_is_counted_twice_or_not_at_all(void **state)
 {
     (void)state;
     tell(&a, 0, 2, 0, 0);
-    struct wire_request r = {.number = 1, .conn = 1, .op = WIRE_OP_CONN_OPEN};
+    struct wire_request r = {.number = 1, .command.conn = 1, .command.op = CB_OP_CONN_OPEN};
     struct wire_to_node m = {
         .requests = &r, .n_requests = 1, .has_conns = true, .conns = {1, 1, 0, 0}};
     desk_send(&d, &a, &m);
     r.number = 2;
-    r.conn = 2;
+    r.command.conn = 2;
     m.conns = (struct wire_conns){2, 0, 0, 0};
     desk_send(&d, &a, &m);
     assert_int_equal(d.n_log - d.n_applied, 2);

@@ -26,8 +26,10 @@ static void ask(struct desk_stream *s, uint32_t op, unsigned tube)
 {
     char name[CB_TUBE_NAME_MAX + 1];
     name_tube(name, tube);
-    struct wire_request r = {
-        .number = ++last_request, .conn = 1, .op = op, .tube = cb_span_str(name)};
+    struct wire_request r = {.number = ++last_request,
+                             .command.conn = 1,
+                             .command.op = op,
+                             .command.tube = cb_span_str(name)};
     struct wire_to_node m = {.requests = &r, .n_requests = 1};
     desk_send(&d, s, &m);
     desk_apply_all(&d);
@@ -41,9 +43,9 @@ static void make_tubes(void)
     for (unsigned i = 0; i < TUBES; i++) {
         name_tube(names[i], i);
         requests[i] = (struct wire_request){.number = ++last_request,
-                                            .conn = 1,
-                                            .op = WIRE_OP_WATCH,
-                                            .tube = cb_span_str(names[i])};
+                                            .command.conn = 1,
+                                            .command.op = CB_OP_WATCH,
+                                            .command.tube = cb_span_str(names[i])};
     }
     struct wire_to_node m = {.requests = requests, .n_requests = TUBES};
     desk_send(&d, &b, &m);
@@ -135,8 +137,8 @@ static void one_moments_list(void **state)
         assert_true(cb_buf_len(&a.got[a.n_got - 1].bytes) < 2 * CB_STREAM_MESSAGE_SOFT);
         n += check_part(&a, 7, n, &more);
         parts++;
-        ask(&b, WIRE_OP_IGNORE, parts); /* it is gone */
-        ask(&b, WIRE_OP_WATCH, TUBES + parts);
+        ask(&b, CB_OP_IGNORE, parts); /* it is gone */
+        ask(&b, CB_OP_WATCH, TUBES + parts);
         if (more) {
             ask_on(&a, 7, n);
         }
@@ -213,7 +215,7 @@ static void one_large_body_in_a_message(void **state)
     a.is_slow = true;
     desk_request(&d, &a, 3, "x"); /* its answer is on its way when the others get ready */
     desk_apply_all(&d);
-    struct wire_request reserve = {.number = 4, .conn = 1, .op = WIRE_OP_RESERVE};
+    struct wire_request reserve = {.number = 4, .command.conn = 1, .command.op = CB_OP_RESERVE};
     struct wire_read peek = {.read = 7, .conn = 1, .kind = WIRE_READ_PEEK, .id = 1, .after = 3};
     struct wire_to_node m = {.requests = &reserve, .n_requests = 1, .reads = &peek, .n_reads = 1};
     desk_send(&d, &a, &m);

@@ -119,10 +119,10 @@ static void talk(struct proxy *p)
     uint64_t n = 1 + cb_rng_below(&rng, 5);
     for (uint64_t i = 0; i < n && p->next_send <= N_REQUESTS; i++) {
         uint64_t number = p->next_send++;
-        requests[i] = (struct wire_request){.number = number, .conn = 1, .ttr = 1};
-        requests[i].op = number == 1 ? WIRE_OP_CONN_OPEN : WIRE_OP_PUT;
-        requests[i].body = number == 1 ? CB_SPAN_NULL : cb_span_str("body");
-        requests[i].ttr = number == 1 ? 0 : 1;
+        requests[i] = (struct wire_request){.number = number, .command.conn = 1, .command.ttr = 1};
+        requests[i].command.op = number == 1 ? CB_OP_CONN_OPEN : CB_OP_PUT;
+        requests[i].command.body = number == 1 ? CB_SPAN_NULL : cb_span_str("body");
+        requests[i].command.ttr = number == 1 ? 0 : 1;
         m.n_requests++;
         p->made = number > p->made ? number : p->made;
     }

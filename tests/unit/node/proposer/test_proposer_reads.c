@@ -74,8 +74,11 @@ static void one_empty_entry_serves_all(void **state)
 static void rides_with_requests(void **state)
 {
     (void)state;
-    struct wire_request q = {
-        .number = 2, .conn = 1, .op = WIRE_OP_PUT, .ttr = 1, .body = cb_span_str("j")};
+    struct wire_request q = {.number = 2,
+                             .command.conn = 1,
+                             .command.op = CB_OP_PUT,
+                             .command.ttr = 1,
+                             .command.body = cb_span_str("j")};
     struct wire_read r = {.read = 7, .conn = 1, .kind = WIRE_READ_PEEK_READY, .after = 2};
     struct wire_to_node m = {.requests = &q, .n_requests = 1, .reads = &r, .n_reads = 1};
     unsigned before = d.n_log;
@@ -131,8 +134,10 @@ static void stats_counts_itself(void **state)
 static void lists(void **state)
 {
     (void)state;
-    struct wire_request q = {
-        .number = 2, .conn = 1, .op = WIRE_OP_WATCH, .tube = cb_span_str("other")};
+    struct wire_request q = {.number = 2,
+                             .command.conn = 1,
+                             .command.op = CB_OP_WATCH,
+                             .command.tube = cb_span_str("other")};
     struct wire_to_node m = {.requests = &q, .n_requests = 1};
     desk_send(&d, &a, &m);
     desk_read(&d, &a, 1, WIRE_READ_LIST_TUBES, 2);

@@ -295,9 +295,12 @@ static void session_and_results(void **state)
     peer_attach(&p, "p1");
     peer_await_message(&p);
     assert_true(p.got.has_attached);
-    struct wire_request r[2] = {
-        {.number = 1, .conn = 1, .op = WIRE_OP_CONN_OPEN},
-        {.number = 2, .conn = 1, .op = WIRE_OP_PUT, .ttr = 1, .body = cb_span_str("hello")}};
+    struct wire_request r[2] = {{.number = 1, .command.conn = 1, .command.op = CB_OP_CONN_OPEN},
+                                {.number = 2,
+                                 .command.conn = 1,
+                                 .command.op = CB_OP_PUT,
+                                 .command.ttr = 1,
+                                 .command.body = cb_span_str("hello")}};
     const struct wire_to_node m = {.seq = 2, .requests = r, .n_requests = 2};
     peer_send(&p, &m);
     while (p.got.n_results == 0) {

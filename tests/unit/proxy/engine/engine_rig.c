@@ -2,10 +2,9 @@
 
 #include <stdio.h>
 
-static const char *const op_names[WIRE_OP_END] = {
-#define X(sym, num) [num] = #sym,
+static const char *const op_names[CB_OP_END] = {
+#define CB_OP(sym, num, ...) [num] = #sym,
 #include "common/base/cb_op.def"
-#undef X
 };
 
 static int index_of(const struct rig *r, const void *user)
@@ -79,24 +78,25 @@ static bool node_found(void *ctx, uint32_t node, const char *address)
 
 static void trace_request(struct cb_buf *b, const struct wire_request *q)
 {
-    cb_buf_printf(b, "#%ju c%ju %s", (uintmax_t)q->number, (uintmax_t)q->conn, op_names[q->op]);
-    if (q->id != 0) {
-        cb_buf_printf(b, " id=%ju", (uintmax_t)q->id);
+    cb_buf_printf(b, "#%ju c%ju %s", (uintmax_t)q->number, (uintmax_t)q->command.conn,
+                  op_names[q->command.op]);
+    if (q->command.id != 0) {
+        cb_buf_printf(b, " id=%ju", (uintmax_t)q->command.id);
     }
-    if (q->op == WIRE_OP_PUT) {
-        cb_buf_printf(b, " %u %u %u", q->pri, q->delay, q->ttr);
-        if (q->age_ns != 0) {
-            cb_buf_printf(b, " age=%jums", (uintmax_t)(q->age_ns / CB_NS_PER_MS));
+    if (q->command.op == CB_OP_PUT) {
+        cb_buf_printf(b, " %u %u %u", q->command.pri, q->command.delay, q->command.ttr);
+        if (q->command.age_ns != 0) {
+            cb_buf_printf(b, " age=%jums", (uintmax_t)(q->command.age_ns / CB_NS_PER_MS));
         }
     }
-    if (q->count != 0) {
-        cb_buf_printf(b, " count=%u", q->count);
+    if (q->command.count != 0) {
+        cb_buf_printf(b, " count=%u", q->command.count);
     }
-    if (q->tube.len != 0) {
-        cb_buf_printf(b, " tube=%.*s", (int)q->tube.len, (const char *)q->tube.ptr);
+    if (q->command.tube.len != 0) {
+        cb_buf_printf(b, " tube=%.*s", (int)q->command.tube.len, (const char *)q->command.tube.ptr);
     }
-    if (q->body.len != 0 && q->body.len < 50) {
-        cb_buf_printf(b, " body=%.*s", (int)q->body.len, (const char *)q->body.ptr);
+    if (q->command.body.len != 0 && q->command.body.len < 50) {
+        cb_buf_printf(b, " body=%.*s", (int)q->command.body.len, (const char *)q->command.body.ptr);
     }
     cb_buf_append_str(b, "; ");
 }

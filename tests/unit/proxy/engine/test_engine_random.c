@@ -94,42 +94,42 @@ static struct client *client_of(struct model *m, uint64_t conn)
 
 static void apply_put(struct model *m, const struct wire_request *q)
 {
-    struct client *c = client_of(m, q->conn);
+    struct client *c = client_of(m, q->command.conn);
     char body[32];
     int n = snprintf(body, sizeof body, "%ju", (uintmax_t)c->applied);
     /* Not one left out, not one twice. */
-    assert_true(cb_span_eq(q->body, cb_span(body, (size_t)n)));
+    assert_true(cb_span_eq(q->command.body, cb_span(body, (size_t)n)));
     c->applied++;
-    keep(m, q->number, q->conn, WIRE_INSERTED, ++m->next_id);
+    keep(m, q->number, q->command.conn, WIRE_INSERTED, ++m->next_id);
 }
 
 static void apply(struct model *m, const struct wire_request *q)
 {
-    struct client *c = client_of(m, q->conn);
+    struct client *c = client_of(m, q->command.conn);
     assert_int_equal(q->number, m->last_request + 1);
     m->last_request++;
-    assert_int_equal(c->is_open, q->op != WIRE_OP_CONN_OPEN);
-    switch (q->op) {
-    case WIRE_OP_CONN_OPEN:
+    assert_int_equal(c->is_open, q->command.op != CB_OP_CONN_OPEN);
+    switch ((int)q->command.op) {
+    case CB_OP_CONN_OPEN:
         c->is_open = true;
         break;
-    case WIRE_OP_RESERVE_WITH_TIMEOUT:
-        keep(m, q->number, q->conn, WIRE_TIMED_OUT, 0);
+    case CB_OP_RESERVE_WITH_TIMEOUT:
+        keep(m, q->number, q->command.conn, WIRE_TIMED_OUT, 0);
         break;
-    case WIRE_OP_PUT:
+    case CB_OP_PUT:
         apply_put(m, q);
         break;
-    case WIRE_OP_DELETE:
-        keep(m, q->number, q->conn, WIRE_NOT_FOUND, 0);
+    case CB_OP_DELETE:
+        keep(m, q->number, q->command.conn, WIRE_NOT_FOUND, 0);
         break;
-    case WIRE_OP_USE:
-        keep(m, q->number, q->conn, WIRE_USING, 0);
+    case CB_OP_USE:
+        keep(m, q->number, q->command.conn, WIRE_USING, 0);
         break;
-    case WIRE_OP_RESERVE:
-        client_of(m, q->conn)->waits = q->number;
+    case CB_OP_RESERVE:
+        client_of(m, q->command.conn)->waits = q->number;
         break;
     default:
-        fail_msg("op %u", q->op);
+        fail_msg("op %u", q->command.op);
     }
 }
 

@@ -1,0 +1,115 @@
+#include "common/base/cb_command.h"
+
+#include "common/base/cb_assert.h"
+#include "common/base/cb_hash.h"
+#include "common/base/cb_limits.h"
+#include "common/base/cb_tube_name.h"
+
+_Static_assert(CB_OP_END <= UINT8_MAX + 1, "an entry stores the operation in one byte");
+
+#define HAS(fields, name) (((fields)&CB_FIELD_BIT(name)) != 0)
+
+#define CHECK_U32(v) CB_COMMAND_OK
+#define CHECK_U64(v) CB_COMMAND_OK
+#define CHECK_TUBE(v) (cb_tube_name_is_valid(v) ? CB_COMMAND_OK : CB_COMMAND_BAD_TUBE)
+#define CHECK_BODY(v) ((v).len <= CB_JOB_SIZE_MAX ? CB_COMMAND_OK : CB_COMMAND_BAD_LENGTH)
+
+enum cb_command_error cb_command_check(const struct cb_command *c)
+{
+    if (!cb_op_is_known(c->op)) {
+        return CB_COMMAND_BAD_OP;
+    }
+    if (c->conn == 0 || c->conn > CB_ID_MAX ||
+        (c->op == CB_OP_RESERVE_WITH_TIMEOUT && c->count > CB_RESERVE_TIMEOUT_MAX)) {
+        return CB_COMMAND_BAD_RANGE;
+    }
+    uint64_t fields = cb_op_specs[c->op].fields;
+    enum cb_command_error error = CB_COMMAND_OK;
+#define CB_FIELD(name, type)                                                                       \
+    if (error == CB_COMMAND_OK && HAS(fields, name)) {                                             \
+        error = CHECK_##type(c->name);                                                             \
+    }
+#include "common/base/cb_field.def"
+    return error;
+}
+
+#define IS_SET_U32(v) ((v) != 0)
+#define IS_SET_U64 IS_SET_U32
+#define IS_SET_TUBE(v) ((v).len != 0)
+#define IS_SET_BODY IS_SET_TUBE
+
+bool cb_command_has_stray_field(const struct cb_command *c)
+{
+    uint64_t fields = cb_op_specs[c->op].fields;
+#define CB_FIELD(name, type)                                                                       \
+    if (!HAS(fields, name) && IS_SET_##type(c->name)) {                                            \
+        return true;                                                                               \
+    }
+#include "common/base/cb_field.def"
+    return false;
+}
+
+#define PUT_U32 cb_put_varint
+#define PUT_U64 cb_put_varint
+#define PUT_TUBE cb_put_bytes
+#define PUT_BODY cb_put_bytes
+
+void cb_command_encode(struct cb_buf *out, const struct cb_command *c)
+{
+    CB_ASSERT(cb_command_check(c) == CB_COMMAND_OK);
+    uint64_t fields = cb_op_specs[c->op].fields;
+    cb_put_u8(out, (uint8_t)c->op);
+    cb_put_varint(out, c->conn);
+#define CB_FIELD(name, type)                                                                       \
+    if (HAS(fields, name)) {                                                                       \
+        PUT_##type(out, c->name);                                                                  \
+    }
+#include "common/base/cb_field.def"
+}
+
+#define GET_U32(r) ((uint32_t)cb_get_varint_max(r, UINT32_MAX))
+#define GET_U64(r) cb_get_varint(r)
+#define GET_TUBE(r) cb_get_bytes(r, CB_TUBE_NAME_MAX)
+#define GET_BODY(r) cb_get_bytes(r, CB_JOB_SIZE_MAX)
+
+void cb_command_decode(struct cb_reader *r, struct cb_command *c)
+{
+    c->op = (enum cb_op)cb_get_u8(r);
+    c->conn = cb_get_varint(r);
+    uint64_t fields = cb_op_is_known(c->op) ? cb_op_specs[c->op].fields : 0;
+#define CB_FIELD(name, type)                                                                       \
+    if (HAS(fields, name)) {                                                                       \
+        c->name = GET_##type(r);                                                                   \
+    }
+#include "common/base/cb_field.def"
+    if (cb_command_check(c) != CB_COMMAND_OK) {
+        r->failed = true;
+    }
+}
+
+#define WORD_U32(v) (v)
+#define WORD_U64(v) (v)
+#define WORD_TUBE(v) cb_hash((v).ptr, (v).len)
+#define WORD_BODY WORD_TUBE
+
+uint32_t cb_command_digest(const struct cb_command *c, uint64_t words[CB_COMMAND_DIGEST_MAX])
+{
+    /* Feature level 1 fixed this layout for the fields up to `body`. */
+    uint32_t n = 0;
+    words[n++] = c->op;
+    words[n++] = c->conn;
+    words[n++] = c->id;
+    words[n++] = (uint64_t)c->pri << 32 | c->delay;
+    words[n++] = (uint64_t)c->ttr << 32 | c->count;
+    words[n++] = c->age_ns;
+    words[n++] = WORD_TUBE(c->tube);
+    words[n++] = WORD_BODY(c->body);
+    /* A later field counts only in operations that have it, so older ones keep their digests. */
+    uint64_t later = cb_op_specs[c->op].fields & ~(2 * CB_FIELD_BIT(body) - 1);
+#define CB_FIELD(name, type)                                                                       \
+    if (HAS(later, name)) {                                                                        \
+        words[n++] = WORD_##type(c->name);                                                         \
+    }
+#include "common/base/cb_field.def"
+    return n;
+}
