@@ -79,20 +79,72 @@ static void join_sparse(struct jsm_catalog *c, struct cb_list *link)
     }
 }
 
+/* Most jobs come and go near the two ends of a catalog, so the search starts from both. */
+struct jsm_sheet *jsm_catalog_seek(const struct jsm_catalog *c, uint64_t id)
+{
+    if (cb_list_is_empty(&c->sheets)) {
+        return NULL;
+    }
+    struct jsm_sheet *low = CB_CONTAINER(c->sheets.next, struct jsm_sheet, link);
+    struct jsm_sheet *high = CB_CONTAINER(c->sheets.prev, struct jsm_sheet, link);
+    while (high != low && high->first_id > id) {
+        struct jsm_sheet *next = CB_CONTAINER(low->link.next, struct jsm_sheet, link);
+        if (next->first_id > id) {
+            return low;
+        }
+        low = next;
+        high = CB_CONTAINER(high->link.prev, struct jsm_sheet, link);
+    }
+    return high;
+}
+
+static struct jsm_sheet *add_sheet(struct cb_list *after, uint64_t first_id)
+{
+    struct jsm_sheet *s = cb_malloc(sizeof(*s));
+    s->first_id = first_id;
+    make_blank(s);
+    cb_list_push_front(after, &s->link);
+    return s;
+}
+
+/* Rewrites the sheet with `j` in its place, and splits it if it is full. */
+static void insert(struct jsm_sheet *s, struct jsm_job *j)
+{
+    struct jsm_job *jobs[JSM_SHEET_SLOTS + 1];
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_used; i++) {
+        if (s->jobs[i] != NULL) {
+            jobs[n++] = s->jobs[i];
+        }
+    }
+    unsigned at = n++;
+    for (; at > 0 && jobs[at - 1]->id > j->id; at--) {
+        jobs[at] = jobs[at - 1];
+    }
+    jobs[at] = j;
+    unsigned n_kept = n > JSM_SHEET_SLOTS ? n / 2 : n;
+    s->first_id = jobs[0]->id;
+    make_blank(s);
+    append_all(s, jobs, n_kept);
+    if (n_kept < n) {
+        append_all(add_sheet(&s->link, jobs[n_kept]->id), jobs + n_kept, n - n_kept);
+    }
+}
+
 void jsm_catalog_add(struct jsm_catalog *c, struct jsm_job *j)
 {
-    CB_ASSERT(j->id > c->last_id && j->state == 0);
-    c->last_id = j->id;
+    CB_ASSERT(j->state == 0);
     struct jsm_sheet *last = jsm_catalog_sheet(c, c->sheets.prev);
+    if (last != NULL && j->id <= c->last_id) {
+        insert(jsm_catalog_seek(c, j->id), j);
+        return;
+    }
+    c->last_id = j->id;
     if (last != NULL && last->n_used < JSM_SHEET_SLOTS) {
         append(last, j);
         return;
     }
-    struct jsm_sheet *s = cb_malloc(sizeof(*s));
-    s->first_id = j->id;
-    make_blank(s);
-    append(s, j);
-    cb_list_push_back(&c->sheets, &s->link);
+    append(add_sheet(c->sheets.prev, j->id), j);
     if (last != NULL) {
         join_sparse(c, last->link.prev);
     }

@@ -27,12 +27,15 @@ struct jsm_sheet {
 
 struct jsm_catalog {
     struct cb_list sheets;
-    uint64_t last_id; /* of the job that was added last */
+    uint64_t last_id; /* no job here has a higher id */
 };
 
 void jsm_catalog_init(struct jsm_catalog *c);
 void jsm_catalog_fini(struct jsm_catalog *c);
-/* The job is in no state yet, and its id is above `last_id`. */
+/* Returns the sheet where that id belongs, or NULL if there are no jobs. Takes one step for each
+ * sheet between it and the nearer end. */
+struct jsm_sheet *jsm_catalog_seek(const struct jsm_catalog *c, uint64_t id);
+/* Adds a job that is in no state yet. An id up to `last_id` costs a jsm_catalog_seek. */
 void jsm_catalog_add(struct jsm_catalog *c, struct jsm_job *j);
 /* The job is in no state any more. */
 void jsm_catalog_remove(struct jsm_catalog *c, struct jsm_job *j);

@@ -58,32 +58,6 @@ void jsm_conn_destroy(struct jsm_conn *c)
     cb_free(c);
 }
 
-static int compare_seq(const void *a, const void *b)
-{
-    uint64_t x = (*(struct jsm_job *const *)a)->seq;
-    uint64_t y = (*(struct jsm_job *const *)b)->seq;
-    return x < y ? -1 : x > y;
-}
-
-/* Held jobs become ready one after the other in the order of reservation, each offered at once. */
-static void give_back(struct jsm_conn *c)
-{
-    uint32_t n = c->held.len;
-    if (n == 0) {
-        return;
-    }
-    struct jsm_job **jobs = cb_malloc(n * sizeof(*jobs));
-    for (uint32_t i = 0; i < n; i++) {
-        jobs[i] = jsm_job_of(c->held.nodes[i]);
-    }
-    qsort(jobs, n, sizeof(*jobs), compare_seq);
-    for (uint32_t i = 0; i < n; i++) {
-        jsm_job_to_ready(jobs[i]);
-        jsm_offer(jobs[i]);
-    }
-    cb_free(jobs);
-}
-
 static void leave_tubes(struct jsm_conn *c)
 {
     while (c->n_watches > 0) {
@@ -122,7 +96,7 @@ void jsm_conn_finish(struct jsm_conn *c)
     jsm_conn_destroy(c);
 }
 
-void jsm_conn_close(struct jsm_conn *c)
+void jsm_conn_close(struct jsm_conn *c, enum jsm_requeue_cause cause)
 {
     struct jsm *m = c->session->machine;
     if (c->wait.active) {
@@ -130,12 +104,15 @@ void jsm_conn_close(struct jsm_conn *c)
         c->wait.active = false;
     }
     if (c->held.len > m->steps) {
+        jsm_requeue_before_bulk(c, cause);
+    }
+    if (c->held.len > m->steps) {
         jsm_handback_conn(c);
         jsm_conn_hide(c);
         return;
     }
     m->steps -= c->held.len;
-    give_back(c);
+    jsm_requeue_all(c, cause);
     leave_tubes(c);
     jsm_conn_finish(c);
 }

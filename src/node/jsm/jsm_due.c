@@ -49,8 +49,7 @@ static void expire_reservation(struct jsm_conn *c)
     struct jsm_job *j = jsm_job_of(cb_heap_top(&c->held));
     j->timeouts++;
     c->session->machine->job_timeouts++;
-    jsm_job_to_ready(j);
-    jsm_offer(j);
+    jsm_requeue(j, JSM_REQUEUE_TTR);
 }
 
 static void run_one(struct jsm_timer *timer)

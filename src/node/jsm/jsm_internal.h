@@ -21,6 +21,7 @@
 #include "node/jsm/jsm.h"
 #include "node/jsm/jsm_catalog.h"
 #include "node/jsm/jsm_lazy.h"
+#include "node/jsm/jsm_requeue.h"
 #include "node/jsm/jsm_row.h"
 
 /* uthash ends the process by itself when memory runs out; ours says why. */
@@ -334,7 +335,7 @@ struct jsm_conn *jsm_conn_create(struct jsm_session *s, uint64_t number, uint64_
 struct jsm_conn *jsm_conn_get(const struct jsm_session *s, uint64_t number);
 /* Hands back what it holds, in the order of reservation, and frees it; or all of it in one moment
  * later, when that is much. */
-void jsm_conn_close(struct jsm_conn *c);
+void jsm_conn_close(struct jsm_conn *c, enum jsm_requeue_cause cause);
 /* Leaves the tubes and the counts; only its jobs know of it then. */
 void jsm_conn_hide(struct jsm_conn *c);
 /* The same for one that is in no tube. */
@@ -383,6 +384,8 @@ void jsm_job_to_ready(struct jsm_job *j);
 void jsm_job_to_delayed(struct jsm_job *j, uint32_t delay);
 void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c);
 void jsm_job_to_buried(struct jsm_job *j);
+/* Moves the job to a tube. It has no state until the caller calls a jsm_job_to_* function. */
+void jsm_job_move(struct jsm_job *j, struct jsm_tube *to);
 /* For loading: enters the queue of `state` with deadline, seq and holder as set by the caller. */
 void jsm_job_place(struct jsm_job *j, enum jsm_job_state state);
 /* A lazy job, out of its lot, goes among the ready ones, as which it is counted already. */

@@ -205,6 +205,18 @@ void jsm_job_to_buried(struct jsm_job *j)
     jsm_job_place(j, JSM_JOB_BURIED);
 }
 
+void jsm_job_move(struct jsm_job *j, struct jsm_tube *to)
+{
+    struct jsm_tube *from = j->tube;
+    leave(j);
+    if (to != from) {
+        jsm_catalog_remove(&from->catalog, j);
+        j->tube = to;
+        jsm_catalog_add(&to->catalog, j);
+        jsm_tube_end_if_unused(from);
+    }
+}
+
 void jsm_job_touch(struct jsm_job *j)
 {
     CB_ASSERT(j->state == JSM_JOB_RESERVED);

@@ -11,29 +11,11 @@ static bool offer(const struct jsm_listing *l, const struct jsm_job *j)
 
 /* ---- by age ---- */
 
-/* The sheet on which the job `id` stands, or would. Jobs come and go at the two ends of a catalog,
- * so one that is gone is looked for from both. */
+/* The sheet on which the job `id` stands, or would. */
 static const struct jsm_sheet *seek(const struct jsm_tube *t, uint64_t id)
 {
     const struct jsm_job *j = jsm_job_get(t->machine, id);
-    if (j != NULL && j->tube == t) {
-        return j->sheet;
-    }
-    const struct jsm_catalog *c = &t->catalog;
-    if (cb_list_is_empty(&c->sheets)) {
-        return NULL;
-    }
-    const struct jsm_sheet *low = CB_CONTAINER(c->sheets.next, struct jsm_sheet, link);
-    const struct jsm_sheet *high = CB_CONTAINER(c->sheets.prev, struct jsm_sheet, link);
-    while (high != low && high->first_id > id) {
-        const struct jsm_sheet *next = CB_CONTAINER(low->link.next, struct jsm_sheet, link);
-        if (next->first_id > id) {
-            return low;
-        }
-        low = next;
-        high = CB_CONTAINER(high->link.prev, struct jsm_sheet, link);
-    }
-    return high;
+    return j != NULL && j->tube == t ? j->sheet : jsm_catalog_seek(&t->catalog, id);
 }
 
 static uint64_t slots_in(const struct jsm_sheet *s, unsigned states)

@@ -110,12 +110,7 @@ static void release(struct jsm_conn *c, uint64_t request, const struct cb_comman
     j->delay = cmd->delay;
     j->releases++;
     answer(c, request, JSM_RELEASED);
-    if (cmd->delay > 0) {
-        jsm_job_to_delayed(j, cmd->delay);
-    } else {
-        jsm_job_to_ready(j);
-        jsm_offer(j);
-    }
+    jsm_requeue(j, JSM_REQUEUE_RELEASE);
 }
 
 static void bury(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
@@ -127,7 +122,7 @@ static void bury(struct jsm_conn *c, uint64_t request, const struct cb_command *
     }
     j->pri = cmd->pri;
     j->buries++;
-    jsm_job_to_buried(j);
+    jsm_requeue(j, JSM_REQUEUE_BURY);
     answer(c, request, JSM_BURIED);
 }
 
@@ -304,7 +299,7 @@ void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command
         return;
     }
     if (cmd->op == CB_OP_CONN_CLOSE) {
-        jsm_conn_close(c);
+        jsm_conn_close(c, JSM_REQUEUE_CONN_CLOSED);
     } else if (cmd->op == CB_OP_CONN_HALF_CLOSE) {
         half_close(c);
     } else if (!c->wait.active) {

@@ -263,7 +263,13 @@ void jsm_session_end(struct jsm_session *s)
         m->steps -= s->n_conns;
         CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)
         {
-            jsm_conn_close(CB_CONTAINER(it, struct jsm_conn, link));
+            jsm_conn_close(CB_CONTAINER(it, struct jsm_conn, link), JSM_REQUEUE_SESSION_ENDED);
+        }
+    } else {
+        CB_LIST_FOREACH(it, &s->conns)
+        {
+            jsm_requeue_before_bulk(CB_CONTAINER(it, struct jsm_conn, link),
+                                    JSM_REQUEUE_SESSION_ENDED);
         }
     }
     if (at_once && cb_list_is_empty(&s->hidden)) {

@@ -114,6 +114,26 @@ static void pages_hold_what_stats_job_knows(void **state)
     run_random(true, 500);
 }
 
+static void jobs_enter_a_tube_in_any_order(void **state)
+{
+    (void)state;
+    enum { JOBS = 600 };
+    struct jsm_script *s = jsm_script_create(false);
+    struct jsm *m = jsm_script_machine(s);
+    jsm_script_run(s, "c1> use other");
+    for (unsigned i = 0; i < JOBS; i++) {
+        jsm_script_run(s, "c1> put 1 0 60 x");
+    }
+    for (unsigned i = 0; i < 6 * JOBS; i++) {
+        struct jsm_job *j = jsm_job_get(m, 1 + below(JOBS));
+        bool leaves = below(10) < (i < 3 * JOBS ? 1u : 9u);
+        jsm_job_move(j, m->tubes[leaves]);
+        (below(2) == 0 ? jsm_job_to_ready : jsm_job_to_buried)(j);
+        check_a_listing(m);
+    }
+    jsm_script_destroy(s);
+}
+
 static void few_old_jobs_keep_few_sheets(void **state)
 {
     (void)state;
@@ -144,6 +164,7 @@ int main(int argc, char **argv)
     cb_rng_init(&rng, seed_of_test(argc, argv));
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pages_hold_what_stats_job_knows),
+        cmocka_unit_test(jobs_enter_a_tube_in_any_order),
         cmocka_unit_test(few_old_jobs_keep_few_sheets),
         cmocka_unit_test(the_oldest_ready_job_need_not_be_the_next),
     };
