@@ -34,6 +34,7 @@ void wire_to_proxy_clear(struct wire_to_proxy *m)
     m->confirmed_seq = 0;
     m->has_attached = false;
     m->attached = (struct wire_attached){0};
+    m->has_levels = false;
     m->applied_request = 0;
     m->expect = 0;
     m->n_results = 0;
@@ -80,4 +81,21 @@ struct wire_read_result *wire_to_proxy_add_read(struct wire_to_proxy *m)
 size_t wire_queue_size_soft(uint32_t items)
 {
     return items < CB_BATCH_FEW ? CB_BATCH_SIZE_LARGE : CB_STREAM_MESSAGE_SOFT;
+}
+
+void wire_levels_explain(const struct wire_levels *l, uint32_t needed, struct cb_buf *out)
+{
+    cb_buf_printf(out, "needs feature level %u, but the cluster has level %u; ", needed,
+                  l->cluster);
+    unsigned n_named = 0;
+    for (uint32_t i = 0; i < l->n_members; i++) {
+        const struct wire_member_level *m = &l->members[i];
+        if (m->max < needed) {
+            cb_buf_printf(out, "%s%s%s", n_named++ == 0 ? "upgrade " : ", ", m->name,
+                          m->max == 0 ? " (not responding)" : "");
+        }
+    }
+    if (n_named == 0) {
+        cb_buf_append_str(out, "the level is being raised, retry in a few seconds");
+    }
 }

@@ -159,6 +159,15 @@ struct wire_attached {
     uint64_t cluster;
 };
 
+struct wire_levels {
+    uint32_t cluster;
+    uint32_t n_members;
+    struct wire_member_level {
+        char name[CB_NODE_NAME_MAX + 1];
+        uint32_t max;
+    } members[CB_CLUSTER_NODES_MAX];
+};
+
 struct wire_result {
     uint64_t number;
     uint64_t request;
@@ -221,6 +230,8 @@ struct wire_to_proxy {
     uint64_t confirmed_seq;
     bool has_attached;
     struct wire_attached attached;
+    bool has_levels;
+    struct wire_levels levels;
     uint64_t applied_request;
     uint64_t expect;
     struct wire_result *results;
@@ -259,6 +270,9 @@ void wire_to_proxy_encode(const struct wire_to_proxy *m, struct cb_buf *out);
  * used, and can be decoded into again. */
 CB_MUST_USE enum wire_error wire_to_node_decode(struct wire_to_node *m, struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_to_proxy_decode(struct wire_to_proxy *m, struct cb_span bytes);
+
+/* Appends why an operation of feature level `needed` is refused, naming the members to upgrade. */
+void wire_levels_explain(const struct wire_levels *l, uint32_t needed, struct cb_buf *out);
 
 /* The size at which a sender closes a message that has so many requests or results. */
 size_t wire_queue_size_soft(uint32_t items);

@@ -358,6 +358,25 @@ static void set_attached(struct wire_to_proxy *m, const Coolbeans__V1__Attached 
     };
 }
 
+static enum wire_error set_levels(struct wire_to_proxy *m, const Coolbeans__V1__Levels *p)
+{
+    if (p->n_members > CB_CLUSTER_NODES_MAX) {
+        return WIRE_BAD_LENGTH;
+    }
+    m->has_levels = true;
+    m->levels = (struct wire_levels){.cluster = p->cluster, .n_members = (uint32_t)p->n_members};
+    for (size_t i = 0; i < p->n_members; i++) {
+        struct cb_span name = cb_span_str(p->members[i]->name);
+        enum wire_error e = wire_check_text(name, CB_NODE_NAME_MAX);
+        if (e != WIRE_OK) {
+            return e;
+        }
+        memcpy(m->levels.members[i].name, name.ptr, name.len);
+        m->levels.members[i].max = p->members[i]->max;
+    }
+    return WIRE_OK;
+}
+
 /* Only now does the array of names stay where it is. */
 static void place_tubes(struct wire_to_proxy *m)
 {
@@ -379,6 +398,9 @@ static enum wire_error take_to_proxy(struct wire_to_proxy *m, const Coolbeans__V
     m->expect = p->expect;
     if (p->attached != NULL) {
         set_attached(m, p->attached);
+    }
+    if (p->levels != NULL) {
+        e = set_levels(m, p->levels);
     }
     for (size_t i = 0; e == WIRE_OK && i < p->n_results; i++) {
         e = add_result(m, p->results[i]);

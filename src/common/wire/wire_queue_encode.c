@@ -162,6 +162,26 @@ static Coolbeans__V1__Attached *make_attached(struct wire_arena *a,
     return p;
 }
 
+static Coolbeans__V1__Levels *make_levels(struct wire_arena *a, const struct wire_levels *from)
+{
+    Coolbeans__V1__Levels *p = wire_arena_take(a, sizeof(*p));
+    *p = (Coolbeans__V1__Levels){
+        .base = BASE(levels),
+        .cluster = from->cluster,
+        .n_members = from->n_members,
+        .members = wire_arena_take(a, from->n_members * sizeof(*p->members)),
+    };
+    for (uint32_t i = 0; i < from->n_members; i++) {
+        p->members[i] = wire_arena_take(a, sizeof(**p->members));
+        *p->members[i] = (Coolbeans__V1__MemberLevel){
+            .base = BASE(member_level),
+            .name = wire_text(a, cb_span_str(from->members[i].name)),
+            .max = from->members[i].max,
+        };
+    }
+    return p;
+}
+
 static Coolbeans__V1__Result *make_result(struct wire_arena *a, const struct wire_result *from)
 {
     Coolbeans__V1__Result *p = wire_arena_take(a, sizeof(*p));
@@ -301,6 +321,7 @@ void wire_to_proxy_encode(const struct wire_to_proxy *m, struct cb_buf *out)
         .base = BASE(to_proxy),
         .confirmed_seq = m->confirmed_seq,
         .attached = m->has_attached ? make_attached(&a, &m->attached) : NULL,
+        .levels = m->has_levels ? make_levels(&a, &m->levels) : NULL,
         .applied_request = m->applied_request,
         .expect = m->expect,
         .n_results = m->n_results,

@@ -67,11 +67,15 @@ void core_level_turn(struct core *c)
 {
     struct replica_member members[CB_CLUSTER_NODES_MAX];
     size_t n = replica_members(c->replica, members);
+    struct wire_levels levels = {.n_members = (uint32_t)n};
     uint32_t common = c->config.level_max;
     for (size_t i = 0; i < n; i++) {
         uint32_t level = understands(c, members[i].id);
         common = level < common ? level : common;
+        levels.members[i].max = level;
+        memcpy(levels.members[i].name, members[i].name, sizeof(members[i].name));
     }
+    proposer_member_levels(c->proposer, &levels);
     proposer_raise_level(c->proposer, common);
 }
 

@@ -47,6 +47,9 @@ struct proposer_stream {
     enum prop_stream_state state;
     struct prop_session *session; /* while ATTACHED */
 
+    enum cb_role role;
+    uint64_t levels_sent; /* proposer.levels_changes when they were last sent */
+
     uint32_t version;
     struct jsm_incarnation incarnation;
     uint64_t attach_session;
@@ -145,6 +148,8 @@ struct proposer {
     struct prop_delay delay;
     uint32_t level;          /* all members understand it; 0: nobody has said so in this term... */
     uint32_t level_proposed; /* ...and this the log was told */
+    struct wire_levels levels; /* for the proxies */
+    uint64_t levels_changes;
     struct prop_flight building;
     struct prop_flight flights[CB_ENTRIES_IN_FLIGHT_MAX]; /* oldest first */
     uint32_t n_flights;
@@ -299,5 +304,11 @@ void prop_body_look_ahead(struct proposer *p,
 
 /* Sends what there is to say, as long as the stream takes messages. */
 void prop_send_pump(struct proposer *p, struct proposer_stream *st);
+
+/* prop_level.c */
+/* Adds the feature levels to the message being built, unless the stream already has them. */
+void prop_level_send(struct proposer *p, struct proposer_stream *st);
+/* Returns false, having closed the stream, if its role or the feature level forbids `op`. */
+bool prop_level_admit(struct proposer *p, struct proposer_stream *st, enum cb_op op);
 
 #endif

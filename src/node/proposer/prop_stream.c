@@ -129,6 +129,9 @@ take_request(struct proposer *p, struct proposer_stream *st, const struct wire_r
         prop_stream_end(p, st, PROPOSER_END_INVALID, "a request that is none");
         return false;
     }
+    if (!prop_level_admit(p, st, r->command.op)) {
+        return false;
+    }
     prop_session_push(p, s, &item);
     s->next_request++;
     st->expect = 0;

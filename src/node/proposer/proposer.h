@@ -136,6 +136,8 @@ void proposer_short_of_space(struct proposer *p, bool is_short);
 /* All members understand that level: while this node leads, the log raises the cluster to it. A
  * turn follows. */
 void proposer_raise_level(struct proposer *p, uint32_t level);
+/* Sets the feature levels that the members support, for the proxies. Ignores `levels->cluster`. */
+void proposer_member_levels(struct proposer *p, const struct wire_levels *levels);
 /* What the log says, or is about to. */
 uint32_t proposer_level(const struct proposer *p);
 
@@ -153,6 +155,8 @@ void proposer_turn(struct proposer *p);
 
 /* The stream lives until env->end or proposer_stream_closed. */
 struct proposer_stream *proposer_stream_open(struct proposer *p, void *owner);
+/* Allows the operations of that role on the stream. A new stream has CB_ROLE_CLIENT. */
+void proposer_stream_grant(struct proposer_stream *st, enum cb_role role);
 /* It is gone; env->end is not called for it. */
 void proposer_stream_closed(struct proposer *p, struct proposer_stream *st);
 /* `message` is borrowed for the call, and was checked by its decoder. May end the stream: then

@@ -68,6 +68,9 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     if (!engine_link_take(e, m)) {
         return false;
     }
+    if (m->has_levels || m->has_attached) {
+        e->levels = m->has_levels ? m->levels : (struct wire_levels){0};
+    }
     engine_fence(e); /* before anything is answered */
     if (!engine_take_results(e, m) || !engine_take_applied(e, m->applied_request)) {
         return false;

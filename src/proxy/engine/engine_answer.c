@@ -119,6 +119,31 @@ void engine_answer_cluster(struct engine_client *c, struct engine_slot *s)
     cb_buf_fini(&yaml);
 }
 
+void engine_answer_unsupported(struct engine_client *c, struct engine_slot *s, enum cb_op op)
+{
+    const struct engine *e = c->engine;
+    const struct cb_op_spec *spec = &cb_op_specs[op];
+    size_t before = cb_buf_len(&c->out);
+    struct cb_buf *out = begin(c, s);
+    cb_buf_append_str(out, "UNSUPPORTED ");
+    if (spec->role > CB_ROLE_CLIENT) {
+        cb_buf_append_str(out, "needs the operator role");
+    } else if (e->link.state != ENGINE_LINK_ATTACHED) {
+        cb_buf_printf(out,
+                      "needs feature level %u, but the proxy has no leader to confirm it; retry",
+                      spec->level);
+    } else if (e->levels.cluster == 0) {
+        cb_buf_printf(out,
+                      "needs feature level %u; upgrade %s and the other members that 'coolbeans "
+                      "upgrade-plan' lists",
+                      spec->level, e->nodes[e->link.node].address);
+    } else {
+        wire_levels_explain(&e->levels, spec->level, out);
+    }
+    cb_buf_append_str(out, "\r\n");
+    end(c, s, BS_REPLY_UNSUPPORTED, before);
+}
+
 static enum bs_reply word_of(enum wire_outcome outcome)
 {
     switch (outcome) {

@@ -144,6 +144,14 @@ take_read(struct engine_client *c, const struct bs_command *command, enum wire_r
     c->n_reads++;
 }
 
+/* The leader closes the stream of all clients over one forbidden request. Feature level 1 is always
+ * allowed, even before the leader has reported the cluster's level. */
+static bool may_request(const struct engine *e, enum cb_op op)
+{
+    const struct cb_op_spec *spec = &cb_op_specs[op];
+    return spec->role == CB_ROLE_CLIENT && (spec->level == 1 || spec->level <= e->levels.cluster);
+}
+
 static void take_command(struct engine_client *c, struct bs_command *command)
 {
     if (command->op == BS_OP_QUIT) {
@@ -162,6 +170,10 @@ static void take_command(struct engine_client *c, struct bs_command *command)
         }
     }
     const struct route *r = &routes[command->op];
+    if (r->op != 0 && !may_request(c->engine, r->op)) {
+        engine_answer_unsupported(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, command->op), r->op);
+        return;
+    }
     c->big = c->big || r->big;
     if (only_looks(c, command)) {
         take_read(c, command, WIRE_READ_RESERVE);

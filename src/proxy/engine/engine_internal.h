@@ -166,10 +166,11 @@ struct engine {
     size_t unacked_bytes;
     uint32_t counts[WIRE_COUNTER_COUNT];
     bool has_counts;
-    uint32_t revision;       /* of the protocol at the last node that attached; 0 before */
-    struct wire_conns conns; /* `after` is set when they are sent */
-    bool conns_changed;      /* since they were */
-    uint64_t passed_conn;    /* the last of conns.passed */
+    struct wire_levels levels; /* from the leader; zeroed if it has sent none */
+    uint32_t revision;         /* of the protocol at the last node that attached; 0 before */
+    struct wire_conns conns;   /* `after` is set when they are sent */
+    bool conns_changed;        /* since they were */
+    uint64_t passed_conn;      /* the last of conns.passed */
 
     struct cb_list reads_unsent;
     struct cb_list reads_sent;
@@ -331,6 +332,8 @@ void engine_slots_drop(struct engine_client *c);
 void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_reply word);
 /* The cluster's identity and its nodes, beginning with the one that is taken for the leader. */
 void engine_answer_cluster(struct engine_client *c, struct engine_slot *s);
+/* Replies UNSUPPORTED and explains why this proxy may not send `op`. */
+void engine_answer_unsupported(struct engine_client *c, struct engine_slot *s, enum cb_op op);
 /* The client may go on afterwards: engine_client_run. */
 void engine_answer_result(struct engine_client *c,
                           struct engine_slot *s,

@@ -1,0 +1,53 @@
+/* A proxy refuses operations that the feature level or its role forbids, and sends nothing for them.
+ * support/jsm_gated_ops.c supplies such operations. */
+#include "proxy/engine/engine_internal.h"
+#include "unit/proxy/engine/engine_rig.h"
+
+static void report(struct rig *r, struct wire_levels levels)
+{
+    r->reply.has_levels = true;
+    r->reply.levels = levels;
+    rig_deliver(r, 2, 0);
+}
+
+static void an_operation_is_refused_until_the_cluster_has_its_level(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start(&r);
+    rig_connect(&r, 0);
+    report(&r, (struct wire_levels){1, 3, {{"a", 2}, {"b", 1}, {"c", 0}}});
+    rig_write(&r, 0, "kick-job 1\r\n");
+    rig_got(&r, 0,
+            "UNSUPPORTED needs feature level 2, but the cluster has level 1; upgrade b, c (not "
+            "responding)\r\n");
+    report(&r, (struct wire_levels){2, 1, {{"a", 2}}});
+    rig_write(&r, 0, "touch 2\r\nkick-job 3\r\n");
+    rig_got(&r, 0, "UNSUPPORTED needs the operator role\r\n");
+    rig_flush(&r);
+    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 KICK_JOB id=3; \n");
+    rig_fini(&r);
+}
+
+static void a_leader_that_reports_no_level_is_named(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start(&r);
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "kick-job 1\r\n");
+    cb_buf_append(&r.clients[0].got, "", 1);
+    const char *reply = (const char *)cb_buf_span(&r.clients[0].got).ptr;
+    assert_non_null(strstr(reply, "UNSUPPORTED needs feature level 2; upgrade "));
+    assert_non_null(strstr(reply, r.engine->nodes[r.node].address));
+    rig_fini(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_operation_is_refused_until_the_cluster_has_its_level),
+        cmocka_unit_test(a_leader_that_reports_no_level_is_named),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
