@@ -91,7 +91,7 @@ static bool same_tubes(struct diff *d, const struct jsm_tube_view *a, const stru
 {
     return SAME_SPAN(name) && SAME(urgent) && SAME(ready) && SAME(reserved) && SAME(delayed) &&
            SAME(buried) && SAME(total_jobs) && SAME(cmd_delete) && SAME(cmd_pause_tube) &&
-           SAME(using) && SAME(watching) && SAME(waiting) && SAME(pause) && SAME(pause_left_ns);
+           SAME(using_) && SAME(watching) && SAME(waiting) && SAME(pause) && SAME(pause_left_ns);
 }
 
 static bool same_results(struct diff *d, const struct jsm_result *a, const struct jsm_result *b)

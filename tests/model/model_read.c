@@ -162,7 +162,7 @@ void model_view_tube(const struct model *m, const struct model_tube *t, struct j
     }
     for (uint32_t i = 0; i < m->n_conns; i++) {
         const struct model_conn *c = m->conns[i];
-        out->using += model_uses(c, t);
+        out->using_ += model_uses(c, t);
         out->watching += model_watches(c, t);
         out->waiting += c->waiting && model_watches(c, t);
     }

@@ -92,7 +92,7 @@ void model_tube_maybe_die(struct model *m, struct model_tube *t)
     struct jsm_tube_view v;
     model_view_tube(m, t, &v);
     if (t == m->tubes[0] ||
-        v.using + v.watching + v.ready + v.delayed + v.reserved + v.buried > 0) {
+        v.using_ + v.watching + v.ready + v.delayed + v.reserved + v.buried > 0) {
         return;
     }
     for (uint32_t i = 0; i < m->n_tubes; i++) {

@@ -59,7 +59,7 @@ static void run_tube(struct jsm_script *s)
         {"total-jobs", v.total_jobs, false},
         {"cmd-delete", v.cmd_delete, false},
         {"cmd-pause-tube", v.cmd_pause_tube, false},
-        {"using", v.using, false},
+        {"using", v.using_, false},
         {"watching", v.watching, false},
         {"waiting", v.waiting, false},
         {"pause", v.pause, false},

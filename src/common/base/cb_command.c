@@ -33,16 +33,11 @@ enum cb_command_error cb_command_check(const struct cb_command *c)
     return error;
 }
 
-#define IS_SET_U32(v) ((v) != 0)
-#define IS_SET_U64 IS_SET_U32
-#define IS_SET_TUBE(v) ((v).len != 0)
-#define IS_SET_BODY IS_SET_TUBE
-
 bool cb_command_has_stray_field(const struct cb_command *c)
 {
     uint64_t fields = cb_op_specs[c->op].fields;
 #define CB_FIELD(name, type)                                                                       \
-    if (!HAS(fields, name) && IS_SET_##type(c->name)) {                                            \
+    if (!HAS(fields, name) && CB_IS_SET_##type(c->name)) {                                         \
         return true;                                                                               \
     }
 #include "common/base/cb_field.def"

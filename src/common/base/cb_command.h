@@ -67,7 +67,7 @@ void cb_command_encode(struct cb_buf *out, const struct cb_command *c);
 void cb_command_decode(struct cb_reader *r, struct cb_command *c);
 
 #define CB_COMMAND_DIGEST_MAX CB_FIELD_END
-/* Writes the command's input to the log digest and returns the number of words. `c` may be zeroed. */
+/* Writes the command's input to the log digest and returns the word count. `c` may be zeroed. */
 uint32_t cb_command_digest(const struct cb_command *c, uint64_t words[CB_COMMAND_DIGEST_MAX]);
 
 #endif

@@ -6,7 +6,16 @@
 
 #define CB_TYPE_U32 uint32_t
 #define CB_TYPE_U64 uint64_t
+#define CB_TYPE_NS uint64_t    /* a duration; clients see whole seconds */
+#define CB_TYPE_STATE uint32_t /* 1 ready, 2 delayed, 3 reserved, 4 buried */
 #define CB_TYPE_TUBE struct cb_span
 #define CB_TYPE_BODY struct cb_span
+
+#define CB_IS_SET_U32(v) ((v) != 0)
+#define CB_IS_SET_U64(v) ((v) != 0)
+#define CB_IS_SET_NS(v) ((v) != 0)
+#define CB_IS_SET_STATE(v) ((v) != 0)
+#define CB_IS_SET_TUBE(v) ((v).len != 0)
+#define CB_IS_SET_BODY(v) ((v).len != 0)
 
 #endif

@@ -28,6 +28,7 @@
 #include "common/base/cb_counter.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
+#include "common/base/cb_stats.h"
 #include "common/wire/wire_error.h"
 
 #define WIRE_PROTOCOL_VERSION 1
@@ -185,25 +186,6 @@ struct wire_stats {
     uint64_t tubes, connections, producers, workers, waiting, total_connections;
 };
 
-struct wire_tube_stats {
-    struct cb_span name;
-    uint64_t urgent, ready, reserved, delayed, buried;
-    uint64_t total_jobs;
-    uint64_t using, watching, waiting;
-    uint64_t cmd_delete, cmd_pause_tube;
-    uint32_t pause; /* seconds */
-    uint64_t pause_left_ns;
-};
-
-struct wire_job_stats {
-    uint64_t id;
-    struct cb_span tube;
-    uint32_t state; /* enum wire_job_state */
-    uint32_t pri, delay, ttr;
-    uint64_t age_ns, left_ns;
-    uint32_t reserves, timeouts, releases, buries, kicks;
-};
-
 enum wire_stats_kind { WIRE_STATS_NONE, WIRE_STATS_ALL, WIRE_STATS_TUBE, WIRE_STATS_JOB };
 
 struct wire_read_result {
@@ -221,8 +203,8 @@ struct wire_read_result {
     enum wire_stats_kind stats_kind;
     union {
         struct wire_stats all;
-        struct wire_tube_stats tube;
-        struct wire_job_stats job;
+        struct cb_tube_stats tube;
+        struct cb_job_stats job;
     } stats;
 };
 

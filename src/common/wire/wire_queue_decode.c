@@ -15,6 +15,8 @@
 /* Conversions for the types of cb_types.h. */
 #define FROM_U32(v) (v)
 #define FROM_U64(v) (v)
+#define FROM_NS(v) (v)
+#define FROM_STATE(v) (v)
 #define FROM_TUBE(v) wire_borrow(v)
 #define FROM_BODY(v) wire_borrow(v)
 
@@ -246,44 +248,17 @@ static void set_stats(struct wire_stats *s, const Coolbeans__V1__Stats *p)
     }
 }
 
-static enum wire_error set_tube_stats(struct wire_tube_stats *s, const Coolbeans__V1__TubeStats *p)
+static enum wire_error set_tube_stats(struct cb_tube_stats *s, const Coolbeans__V1__TubeStats *p)
 {
-    *s = (struct wire_tube_stats){
-        .name = wire_borrow(p->name),
-        .urgent = p->urgent,
-        .ready = p->ready,
-        .reserved = p->reserved,
-        .delayed = p->delayed,
-        .buried = p->buried,
-        .total_jobs = p->total_jobs,
-        .using = p->using_,
-        .watching = p->watching,
-        .waiting = p->waiting,
-        .cmd_delete = p->cmd_delete,
-        .cmd_pause_tube = p->cmd_pause_tube,
-        .pause = p->pause,
-        .pause_left_ns = p->pause_left_ns,
-    };
+#define CB_STAT(name, type, key, level) s->name = FROM_##type(p->name);
+#include "common/base/cb_tube_stat.def"
     return cb_tube_name_is_valid(s->name) ? WIRE_OK : WIRE_BAD_TUBE_NAME;
 }
 
-static enum wire_error set_job_stats(struct wire_job_stats *s, const Coolbeans__V1__JobStats *p)
+static enum wire_error set_job_stats(struct cb_job_stats *s, const Coolbeans__V1__JobStats *p)
 {
-    *s = (struct wire_job_stats){
-        .id = p->id,
-        .tube = wire_borrow(p->tube),
-        .state = p->state,
-        .pri = p->pri,
-        .delay = p->delay,
-        .ttr = p->ttr,
-        .age_ns = p->age_ns,
-        .left_ns = p->left_ns,
-        .reserves = p->reserves,
-        .timeouts = p->timeouts,
-        .releases = p->releases,
-        .buries = p->buries,
-        .kicks = p->kicks,
-    };
+#define CB_STAT(name, type, key, level) s->name = FROM_##type(p->name);
+#include "common/base/cb_job_stat.def"
     if (!cb_tube_name_is_valid(s->tube)) {
         return WIRE_BAD_TUBE_NAME;
     }

@@ -10,6 +10,8 @@
 /* Conversions for the types of cb_types.h. */
 #define TO_U32(v) (v)
 #define TO_U64(v) (v)
+#define TO_NS(v) (v)
+#define TO_STATE(v) (v)
 #define TO_TUBE(v) wire_lend(v)
 #define TO_BODY(v) wire_lend(v)
 
@@ -224,48 +226,25 @@ static Coolbeans__V1__Stats *make_stats(struct wire_arena *a, const struct wire_
 }
 
 static Coolbeans__V1__TubeStats *make_tube_stats(struct wire_arena *a,
-                                                 const struct wire_tube_stats *from)
+                                                 const struct cb_tube_stats *from)
 {
     Coolbeans__V1__TubeStats *p = wire_arena_take(a, sizeof(*p));
     *p = (Coolbeans__V1__TubeStats){
         .base = BASE(tube_stats),
-        .name = wire_lend(from->name),
-        .urgent = from->urgent,
-        .ready = from->ready,
-        .reserved = from->reserved,
-        .delayed = from->delayed,
-        .buried = from->buried,
-        .total_jobs = from->total_jobs,
-        .using_ = from->using,
-        .watching = from->watching,
-        .waiting = from->waiting,
-        .cmd_delete = from->cmd_delete,
-        .cmd_pause_tube = from->cmd_pause_tube,
-        .pause = from->pause,
-        .pause_left_ns = from->pause_left_ns,
+#define CB_STAT(name, type, key, level) .name = TO_##type(from->name),
+#include "common/base/cb_tube_stat.def"
     };
     return p;
 }
 
 static Coolbeans__V1__JobStats *make_job_stats(struct wire_arena *a,
-                                               const struct wire_job_stats *from)
+                                               const struct cb_job_stats *from)
 {
     Coolbeans__V1__JobStats *p = wire_arena_take(a, sizeof(*p));
     *p = (Coolbeans__V1__JobStats){
         .base = BASE(job_stats),
-        .id = from->id,
-        .tube = wire_lend(from->tube),
-        .state = from->state,
-        .pri = from->pri,
-        .delay = from->delay,
-        .ttr = from->ttr,
-        .age_ns = from->age_ns,
-        .left_ns = from->left_ns,
-        .reserves = from->reserves,
-        .timeouts = from->timeouts,
-        .releases = from->releases,
-        .buries = from->buries,
-        .kicks = from->kicks,
+#define CB_STAT(name, type, key, level) .name = TO_##type(from->name),
+#include "common/base/cb_job_stat.def"
     };
     return p;
 }

@@ -116,7 +116,8 @@ static void digest_item(struct jsm *m, const struct jsm_item *item)
     words[4] = item->incarnation.started_ns;
     words[5] = item->incarnation.random;
     words[6] = cb_hash(item->name.ptr, item->name.len);
-    words[7] = cb_hash(item->address.ptr, item->address.len);
+    bool are_empty = item->name.len == 0 && item->address.len == 0; /* as in every request */
+    words[7] = are_empty ? words[6] : cb_hash(item->address.ptr, item->address.len);
     jsm_digest_fold(m, words, ITEM_WORDS + cb_command_digest(&item->command, words + ITEM_WORDS));
     if (item->kind == JSM_ITEM_LIMITS) {
         const uint64_t limits[] = {item->limits.jobs, item->limits.bytes};

@@ -206,27 +206,16 @@ uint64_t jsm_dropped_requests(const struct jsm *m);
  * ---------------------------------------------------------------------------------------------- */
 
 struct jsm_job_view {
-    uint64_t id;
-    struct cb_span tube;
-    enum jsm_job_state state;
-    uint32_t pri;
-    uint32_t delay; /* seconds */
-    uint32_t ttr;   /* seconds */
-    uint64_t age_ns;
-    uint64_t left_ns; /* reserved, delayed; 0 for ready and buried */
-    uint32_t reserves, timeouts, releases, buries, kicks;
+#define CB_STAT(name, type, key, level) CB_TYPE_##type name;
+#include "common/base/cb_job_stat.def"
     struct cb_span body; /* borrowed until the next jsm_apply or jsm_shed_bodies */
     bool is_away;        /* as of a result */
 };
 
 struct jsm_tube_view {
-    struct cb_span name;
+#define CB_STAT(name, type, key, level) CB_TYPE_##type name;
+#include "common/base/cb_tube_stat.def"
     uint32_t place; /* in list order */
-    uint64_t urgent, ready, reserved, delayed, buried;
-    uint64_t total_jobs, cmd_delete, cmd_pause_tube;
-    uint64_t using, watching, waiting;
-    uint32_t pause;         /* seconds, 0 when not paused */
-    uint64_t pause_left_ns; /* 0 when not paused */
 };
 
 struct jsm_view {

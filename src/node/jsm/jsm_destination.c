@@ -1,5 +1,5 @@
-/* The rule for where a job goes when its reservation ends. It has its own object file so that a test
- * can link another rule. */
+/* The rule for where a job goes when its reservation ends. It has its own object file so that a
+ * test can link another rule. */
 #include "node/jsm/jsm_internal.h"
 
 struct jsm_destination jsm_destination_of(const struct jsm_job *j, enum jsm_requeue_cause cause)

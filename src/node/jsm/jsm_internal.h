@@ -102,7 +102,6 @@ struct jsm_tube {
     struct jsm_timer timer;
     uint64_t id;
     uint32_t place; /* in jsm.tubes */
-    uint32_t pause; /* seconds, 0 when not paused */
     uint64_t pause_until_ns;
     struct jsm_catalog catalog;    /* all of its jobs, by id */
     struct cb_heap ready;          /* by pri, id */
@@ -118,7 +117,8 @@ struct jsm_tube {
     uint64_t n_urgent;
     uint64_t n_using;
     uint64_t n_watching;
-    uint64_t total_jobs, cmd_delete, cmd_pause_tube;
+#define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
+#include "common/base/cb_tube_stat.def"
     UT_hash_handle hh; /* in jsm.tubes_by_name */
     uint8_t name_len;
     char name[CB_TUBE_NAME_MAX];
@@ -135,10 +135,8 @@ struct jsm_job {
     struct jsm_conn *holder;  /* reserved; else NULL */
     struct jsm_sheet *sheet;  /* in its tube's catalog */
     struct cb_heap_node node; /* in the queue of its state */
-    uint32_t pri;
-    uint32_t delay;
-    uint32_t ttr;
-    uint32_t reserves, timeouts, releases, buries, kicks;
+#define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
+#include "common/base/cb_job_stat.def"
     uint32_t touched_ms; /* reserved for so long before its last touch; for jsm_times alone */
     uint8_t state;       /* enum jsm_job_state; see jsm_catalog_set_state */
     uint8_t slot;        /* on its sheet */

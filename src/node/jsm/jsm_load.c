@@ -67,13 +67,15 @@ static bool load_tube(struct jsm_load *l)
 {
     struct jsm *m = l->m;
     struct cb_reader *r = &l->r;
+    struct cb_tube_stats stats = {0};
+    jsm_tags_get(r, cb_tube_tags, m->level, &stats);
     struct cb_span name = cb_get_bytes(r, CB_TUBE_NAME_MAX);
     uint64_t place = cb_get_varint_max(r, UINT32_MAX / 2);
-    uint64_t pause = cb_get_varint_max(r, UINT32_MAX);
+    stats.pause = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
     uint64_t pause_until_ns = cb_get_u64(r);
-    uint64_t total_jobs = cb_get_varint(r);
-    uint64_t cmd_delete = cb_get_varint(r);
-    uint64_t cmd_pause_tube = cb_get_varint(r);
+    stats.total_jobs = cb_get_varint(r);
+    stats.cmd_delete = cb_get_varint(r);
+    stats.cmd_pause_tube = cb_get_varint(r);
     struct jsm_tube_work work;
     bool sound = jsm_load_read_tube_work(l, &work);
     if (!sound || !cb_reader_done(r) || !cb_tube_name_is_valid(name) || l->b != 0 ||
@@ -84,11 +86,9 @@ static bool load_tube(struct jsm_load *l)
     /* order_tubes moves it to its place: a stored number must not size an allocation. */
     struct jsm_tube *t = jsm_tube_create(m, l->a, name, m->n_tubes);
     t->place = (uint32_t)place;
-    t->pause = (uint32_t)pause;
     t->pause_until_ns = pause_until_ns;
-    t->total_jobs = total_jobs;
-    t->cmd_delete = cmd_delete;
-    t->cmd_pause_tube = cmd_pause_tube;
+#define CB_STORED(name, type, key, level, tag) t->name = stats.name;
+#include "common/base/cb_tube_stat.def"
     jsm_load_stored(l, &t->stored);
     jsm_load_set_tube_work(t, &work);
     jsm_tube_update_timer(t);

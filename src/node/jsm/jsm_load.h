@@ -8,6 +8,7 @@
 
 #include "common/base/cb_bytes.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_tags.h"
 
 struct jsm_load {
     struct jsm *m;

@@ -66,6 +66,8 @@ bool jsm_load_job(struct jsm_load *l)
 {
     struct jsm *m = l->m;
     struct cb_reader *r = &l->r;
+    struct cb_job_stats stats = {0};
+    jsm_tags_get(r, cb_job_tags, m->level, &stats);
     uint8_t state = cb_get_u8(r);
     struct jsm_tube *t = cb_map_get(&m->tubes_by_id, cb_get_varint(r));
     if (t == NULL || state < JSM_JOB_READY || state > JSM_JOB_BURIED ||
@@ -74,15 +76,17 @@ bool jsm_load_job(struct jsm_load *l)
         return false;
     }
     struct jsm_job *j = jsm_job_create(m, l->a, t, NULL);
-    j->pri = cb_get_u32(r);
-    j->delay = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    j->ttr = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+    stats.pri = cb_get_u32(r);
+    stats.delay = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+    stats.ttr = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
     j->created_ns = cb_get_u64(r);
-    j->reserves = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    j->timeouts = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    j->releases = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    j->buries = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
-    j->kicks = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+    stats.reserves = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+    stats.timeouts = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+    stats.releases = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+    stats.buries = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+    stats.kicks = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
+#define CB_STORED(name, type, key, level, tag) j->name = stats.name;
+#include "common/base/cb_job_stat.def"
     jsm_load_stored(l, &j->stored);
     return j->ttr > 0 && j->created_ns <= m->now_ns &&
            load_job_queue(l, j, (enum jsm_job_state)state);

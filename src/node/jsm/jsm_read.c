@@ -49,14 +49,12 @@ void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out
         .reserved = t->n_reserved,
         .delayed = t->delayed.len,
         .buried = t->buried.len,
-        .total_jobs = t->total_jobs,
-        .cmd_delete = t->cmd_delete,
-        .cmd_pause_tube = t->cmd_pause_tube,
-        .using = t->n_using,
+        .using_ = t->n_using,
         .watching = t->n_watching,
         .waiting = t->waiters.len,
-        .pause = t->pause,
         .pause_left_ns = t->pause > 0 ? left_ns(m, t->pause_until_ns) : 0,
+#define CB_STORED(name, type, key, level, tag) .name = t->name,
+#include "common/base/cb_tube_stat.def"
     };
 }
 
@@ -77,19 +75,14 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
         .id = j->id,
         .tube = name_of(j->tube),
         .state = is_lazy ? JSM_JOB_READY : (enum jsm_job_state)j->state,
-        .pri = j->pri,
-        .delay = j->delay,
-        .ttr = j->ttr,
         .age_ns = m->now_ns - j->created_ns,
         .left_ns = is_timed ? left_ns(m, j->deadline_ns) : 0,
-        .reserves = j->reserves,
-        .timeouts = j->timeouts,
-        .releases = j->releases,
-        .buries = j->buries,
-        .kicks = j->kicks + (is_lazy && j->state != JSM_JOB_RESERVED),
         .body = jsm_body_bytes_of(j->body),
         .is_away = j->body->is_away,
+#define CB_STORED(name, type, key, level, tag) .name = j->name,
+#include "common/base/cb_job_stat.def"
     };
+    out->kicks += is_lazy && j->state != JSM_JOB_RESERVED;
 }
 
 bool jsm_read_job(const struct jsm *m, uint64_t id, struct jsm_job_view *out)

@@ -9,6 +9,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_tags.h"
 
 static void write_be64(uint8_t *p, uint64_t v)
 {
@@ -207,6 +208,7 @@ static void encode_tube_work(const struct jsm_tube *t, struct cb_buf *b)
 
 static void encode_tube(const struct jsm_tube *t, struct cb_buf *b)
 {
+    jsm_tags_put_tube(b, t);
     cb_put_bytes(b, cb_span(t->name, t->name_len));
     cb_put_varint(b, t->place);
     cb_put_varint(b, t->pause);
@@ -272,6 +274,7 @@ static void encode_conn(const struct jsm_conn *c, struct cb_buf *b)
 
 static void encode_job(const struct jsm_job *j, struct cb_buf *b)
 {
+    jsm_tags_put_job(b, j);
     cb_put_u8(b, j->state);
     cb_put_varint(b, j->tube->id);
     cb_put_u32(b, j->pri);

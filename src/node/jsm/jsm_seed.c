@@ -17,15 +17,9 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
     CB_ASSERT(job->id < m->next_job_id && job->age_ns <= m->now_ns && job->ttr > 0);
     struct jsm_tube *t = jsm_tube_get_or_make(m, job->tube);
     struct jsm_job *j = jsm_job_create(m, job->id, t, jsm_body_create(m, job->body));
-    j->pri = job->pri;
-    j->delay = job->delay;
-    j->ttr = job->ttr;
+#define CB_STORED(name, type, key, level, tag) j->name = job->name;
+#include "common/base/cb_job_stat.def"
     j->created_ns = m->now_ns - job->age_ns;
-    j->reserves = job->reserves;
-    j->timeouts = job->timeouts;
-    j->releases = job->releases;
-    j->buries = job->buries;
-    j->kicks = job->kicks;
     if (job->state == JSM_JOB_BURIED) {
         j->seq = rank;
         m->next_seq = rank < m->next_seq ? m->next_seq : rank + 1;

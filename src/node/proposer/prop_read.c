@@ -174,22 +174,11 @@ static void answer_tube(struct proposer *p, const struct prop_read *r, struct wi
     }
     uint64_t more = unopened_in(p, v.name);
     out->stats_kind = WIRE_STATS_TUBE;
-    out->stats.tube = (struct wire_tube_stats){
-        .name = v.name,
-        .urgent = v.urgent,
-        .ready = v.ready,
-        .reserved = v.reserved,
-        .delayed = v.delayed,
-        .buried = v.buried,
-        .total_jobs = v.total_jobs,
-        .using = v.using + more,
-        .watching = v.watching + more,
-        .waiting = v.waiting,
-        .cmd_delete = v.cmd_delete,
-        .cmd_pause_tube = v.cmd_pause_tube,
-        .pause = v.pause,
-        .pause_left_ns = less(v.pause_left_ns, prop_read_elapsed_ns(p)),
-    };
+    v.using_ += more;
+    v.watching += more;
+    v.pause_left_ns = less(v.pause_left_ns, prop_read_elapsed_ns(p));
+#define CB_STAT(name, type, key, level) out->stats.tube.name = v.name;
+#include "common/base/cb_tube_stat.def"
 }
 
 static void
@@ -201,21 +190,10 @@ answer_job(const struct proposer *p, const struct prop_read *r, struct wire_read
         return;
     }
     out->stats_kind = WIRE_STATS_JOB;
-    out->stats.job = (struct wire_job_stats){
-        .id = v.id,
-        .tube = v.tube,
-        .state = (uint32_t)v.state,
-        .pri = v.pri,
-        .delay = v.delay,
-        .ttr = v.ttr,
-        .age_ns = v.age_ns + prop_read_elapsed_ns(p),
-        .left_ns = less(v.left_ns, prop_read_elapsed_ns(p)),
-        .reserves = v.reserves,
-        .timeouts = v.timeouts,
-        .releases = v.releases,
-        .buries = v.buries,
-        .kicks = v.kicks,
-    };
+    v.age_ns += prop_read_elapsed_ns(p);
+    v.left_ns = less(v.left_ns, prop_read_elapsed_ns(p));
+#define CB_STAT(name, type, key, level) out->stats.job.name = v.name;
+#include "common/base/cb_job_stat.def"
 }
 
 static void answer_peek(struct proposer *p,

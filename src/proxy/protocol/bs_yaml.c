@@ -3,6 +3,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/cb_counter.h"
+#include "common/base/cb_limits.h"
+
 #define US_PER_S UINT64_C(1000000)
 
 /* cb_counter.def has the keys in the order of stats. */
@@ -120,7 +123,9 @@ static void add_us(struct cb_buf *out, const char *key, uint64_t us)
 static void add_commands(struct cb_buf *out, const struct bs_stats *s)
 {
     for (size_t i = 0; i < BS_COUNTER_COUNT; i++) {
-        add_number(out, counter_keys[i], s->commands[i]);
+        if (i < cb_counter_count(1) || s->commands[i] != 0) {
+            add_number(out, counter_keys[i], s->commands[i]);
+        }
     }
 }
 
@@ -164,57 +169,37 @@ void bs_yaml_stats(struct cb_buf *out, const struct bs_stats *s)
     add_process(out, s);
 }
 
-void bs_yaml_stats_tube(struct cb_buf *out, const struct bs_stats_tube *s)
+static const char *state_name(uint32_t state)
 {
-    begin(out);
-    add_text(out, "name", s->name);
-    add_number(out, "current-jobs-urgent", s->current_jobs_urgent);
-    add_number(out, "current-jobs-ready", s->current_jobs_ready);
-    add_number(out, "current-jobs-reserved", s->current_jobs_reserved);
-    add_number(out, "current-jobs-delayed", s->current_jobs_delayed);
-    add_number(out, "current-jobs-buried", s->current_jobs_buried);
-    add_number(out, "total-jobs", s->total_jobs);
-    add_number(out, "current-using", s->current_using);
-    add_number(out, "current-watching", s->current_watching);
-    add_number(out, "current-waiting", s->current_waiting);
-    add_number(out, "cmd-delete", s->cmd_delete);
-    add_number(out, "cmd-pause-tube", s->cmd_pause_tube);
-    add_number(out, "pause", s->pause_s);
-    add_number(out, "pause-time-left", s->pause_time_left_s);
+    static const char *const names[] = {"ready", "delayed", "reserved", "buried"};
+    CB_ASSERT(state >= 1 && state <= sizeof(names) / sizeof(names[0]));
+    return names[state - 1];
 }
 
-static const char *state_name(enum bs_job_state state)
-{
-    switch (state) {
-    case BS_JOB_READY:
-        return "ready";
-    case BS_JOB_DELAYED:
-        return "delayed";
-    case BS_JOB_RESERVED:
-        return "reserved";
-    case BS_JOB_BURIED:
-        return "buried";
+#define ADD_U32 add_number
+#define ADD_U64 add_number
+#define ADD_NS(out, key, v) add_number(out, key, (v) / CB_NS_PER_S)
+#define ADD_STATE(out, key, v) add_plain(out, key, state_name(v))
+#define ADD_TUBE add_text
+
+/* Clients that use no newer feature see exactly the keys of beanstalkd. */
+#define ADD_ROW(name, type, key, level)                                                            \
+    if ((level) == 1 || CB_IS_SET_##type(s->name)) {                                               \
+        ADD_##type(out, key, s->name);                                                             \
     }
-    CB_UNREACHABLE("job state");
-}
 
-void bs_yaml_stats_job(struct cb_buf *out, const struct bs_stats_job *s)
+void bs_yaml_stats_tube(struct cb_buf *out, const struct cb_tube_stats *s)
 {
     begin(out);
-    add_number(out, "id", s->id);
-    add_text(out, "tube", s->tube);
-    add_plain(out, "state", state_name(s->state));
-    add_number(out, "pri", s->pri);
-    add_number(out, "age", s->age_s);
-    add_number(out, "delay", s->delay_s);
-    add_number(out, "ttr", s->ttr_s);
-    add_number(out, "time-left", s->time_left_s);
-    add_number(out, "file", s->file);
-    add_number(out, "reserves", s->reserves);
-    add_number(out, "timeouts", s->timeouts);
-    add_number(out, "releases", s->releases);
-    add_number(out, "buries", s->buries);
-    add_number(out, "kicks", s->kicks);
+#define CB_STAT ADD_ROW
+#include "common/base/cb_tube_stat.def"
+}
+
+void bs_yaml_stats_job(struct cb_buf *out, const struct cb_job_stats *s)
+{
+    begin(out);
+#define CB_STAT ADD_ROW
+#include "common/base/cb_job_stat.def"
 }
 
 void bs_yaml_list_begin(struct cb_buf *out)

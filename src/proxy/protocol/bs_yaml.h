@@ -6,11 +6,12 @@
  * Errors:   none.
  * Source:   beanstalkd 1.13, prot.c: the keys and their order. It quotes all names, and 1.12 none.
  *
- * Times are whole seconds, rounded down by the caller, who knows the clock. */
+ * Times are rounded down to whole seconds. */
 #ifndef CB_PROXY_PROTOCOL_BS_YAML_H
 #define CB_PROXY_PROTOCOL_BS_YAML_H
 
 #include "common/base/cb_buf.h"
+#include "common/base/cb_stats.h"
 #include "proxy/protocol/bs_word.h"
 
 /* What clients see as the version of beanstalkd; some parse it, so it is a plain number. */
@@ -49,50 +50,9 @@ struct bs_stats {
     const char *platform; /* uname's machine */
 };
 
-struct bs_stats_tube {
-    struct cb_span name;
-    uint64_t current_jobs_urgent;
-    uint64_t current_jobs_ready;
-    uint64_t current_jobs_reserved;
-    uint64_t current_jobs_delayed;
-    uint64_t current_jobs_buried;
-    uint64_t total_jobs;
-    uint64_t current_using;    /* connections */
-    uint64_t current_watching; /* connections */
-    uint64_t current_waiting;  /* connections */
-    uint64_t cmd_delete;       /* jobs deleted */
-    uint64_t cmd_pause_tube;
-    uint64_t pause_s;           /* as asked for; 0 when not paused */
-    uint64_t pause_time_left_s; /* 0 when not paused */
-};
-
-enum bs_job_state {
-    BS_JOB_READY,
-    BS_JOB_DELAYED,
-    BS_JOB_RESERVED,
-    BS_JOB_BURIED,
-};
-
-struct bs_stats_job {
-    uint64_t id;
-    struct cb_span tube;
-    enum bs_job_state state;
-    uint32_t pri;
-    uint64_t age_s;       /* since the put line */
-    uint64_t delay_s;     /* as last given, also when the job is no longer delayed */
-    uint64_t ttr_s;       /* as given */
-    uint64_t time_left_s; /* delayed: until ready; reserved: until the ttr ends; else 0 */
-    uint64_t file;        /* 0: there are no files to count */
-    uint64_t reserves;
-    uint64_t timeouts;
-    uint64_t releases;
-    uint64_t buries;
-    uint64_t kicks;
-};
-
 void bs_yaml_stats(struct cb_buf *out, const struct bs_stats *stats);
-void bs_yaml_stats_tube(struct cb_buf *out, const struct bs_stats_tube *stats);
-void bs_yaml_stats_job(struct cb_buf *out, const struct bs_stats_job *stats);
+void bs_yaml_stats_tube(struct cb_buf *out, const struct cb_tube_stats *stats);
+void bs_yaml_stats_job(struct cb_buf *out, const struct cb_job_stats *stats);
 
 /* list-tubes, list-tubes-watched: the head once, then each tube in order. */
 void bs_yaml_list_begin(struct cb_buf *out);

@@ -113,9 +113,21 @@ static void to_proxy_is_frozen(void **state)
          .stats_kind = WIRE_STATS_ALL,
          .stats.all = {1, 2, 3, 4, 5, {0}, 6, 7, 8, 9, 10, 11, 12, 13}},
         {.stats_kind = WIRE_STATS_TUBE,
-         .stats.tube = {cb_span_str("t"), 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}},
+         .stats.tube = {.name = cb_span_str("t"), 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}},
         {.stats_kind = WIRE_STATS_JOB,
-         .stats.job = {1, cb_span_str("t"), WIRE_JOB_BURIED, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}},
+         .stats.job = {.id = 1,
+                       .tube = cb_span_str("t"),
+                       .state = WIRE_JOB_BURIED,
+                       .pri = 2,
+                       .delay = 3,
+                       .ttr = 4,
+                       .age_ns = 5,
+                       .left_ns = 6,
+                       .reserves = 7,
+                       .timeouts = 8,
+                       .releases = 9,
+                       .buries = 10,
+                       .kicks = 11}},
     };
     for (uint32_t i = 0; i < WIRE_COUNTER_COUNT; i++) {
         reads[0].stats.all.counters[i] = 1000 - i;

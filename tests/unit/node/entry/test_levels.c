@@ -23,12 +23,12 @@
 #define STEPS 2 /* so few that bulk kicks and bulk requeues occur */
 
 struct digests {
-    uint64_t entries, log, records;
+    uint64_t entries, log, records, rows;
 };
 
 static const struct digests recorded[JSM_LEVEL_END] = {
-    [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf},
-    [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0},
+    [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf, 0xb21574df9ed3123d},
+    [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0, 0xb21574df9ed3123d},
 };
 
 struct run {
@@ -66,6 +66,8 @@ static void add_request(struct run *r)
 {
     static const char *const tubes[] = {"default", "default", "a", "b"};
     struct cb_command c = {.op = random_op(r)};
+#define CB_FIELD(name, type) memset(&c.name, 1, sizeof(c.name));
+#include "common/base/cb_field.def"
     c.conn = 1 + below(r, 2);
     c.id = jsm_read_next_id(r->machine) - below(r, 4);
     c.pri = below(r, 2000);
@@ -153,15 +155,52 @@ static struct digests run_level(uint32_t level)
     return r.digests;
 }
 
+/* Covers the rows that the log above does not reveal, such as a stored field that stays 0. */
+static uint64_t digest_rows(uint32_t level)
+{
+    static const struct {
+        const char *text;
+        uint32_t level;
+    } rows[] = {
+#define CB_OP(symbol, number, level, role, fields) {#number #role, level},
+#include "common/base/cb_op.def"
+#define CB_COUNTER(symbol, key, level) {key, level},
+#include "common/base/cb_counter.def"
+#define CB_STAT(name, type, key, level) {key #type, level},
+#define CB_STORED(name, type, key, level, tag) {key #type #tag, level},
+#include "common/base/cb_job_stat.def"
+#define CB_STAT(name, type, key, level) {key #type, level},
+#define CB_STORED(name, type, key, level, tag) {key #type #tag, level},
+#include "common/base/cb_tube_stat.def"
+    };
+    uint64_t digest = 0;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        assert_in_range(rows[i].level, JSM_LEVEL_FIRST, JSM_LEVEL_MAX);
+        if (rows[i].level <= level) {
+            digest = cb_hash_seeded(rows[i].text, strlen(rows[i].text), digest);
+        }
+    }
+    return digest;
+}
+
+static void new_counters_are_appended(void **state)
+{
+    (void)state;
+#define CB_COUNTER(symbol, key, level) assert_true(JSM_CMD_##symbol < cb_counter_count(level));
+#include "common/base/cb_counter.def"
+}
+
 static void each_level_writes_its_recorded_bytes(void **state)
 {
     (void)state;
     unsigned n_changed = 0;
     for (uint32_t level = JSM_LEVEL_FIRST; level <= JSM_LEVEL_MAX; level++) {
         struct digests d = run_level(level);
+        d.rows = digest_rows(level);
         if (memcmp(&d, &recorded[level], sizeof d) != 0) {
-            print_error("not as recorded: [%u] = {0x%016jx, 0x%016jx, 0x%016jx},\n", level,
-                        (uintmax_t)d.entries, (uintmax_t)d.log, (uintmax_t)d.records);
+            print_error("not as recorded: [%u] = {0x%016jx, 0x%016jx, 0x%016jx, 0x%016jx},\n",
+                        level, (uintmax_t)d.entries, (uintmax_t)d.log, (uintmax_t)d.records,
+                        (uintmax_t)d.rows);
             n_changed++;
         }
     }
@@ -171,6 +210,7 @@ static void each_level_writes_its_recorded_bytes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(new_counters_are_appended),
         cmocka_unit_test(each_level_writes_its_recorded_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

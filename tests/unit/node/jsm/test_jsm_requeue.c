@@ -1,5 +1,5 @@
-/* Every way to end a reservation obeys jsm_destination_of, bulk requeues included. The test links its
- * own rule: a job of priority 7 goes to a tube that is named after the cause. */
+/* Every way to end a reservation obeys jsm_destination_of, bulk requeues included. The test links
+ * its own rule: a job of priority 7 goes to a tube that is named after the cause. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

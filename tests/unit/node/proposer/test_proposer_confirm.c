@@ -201,7 +201,7 @@ static void times_are_those_of_the_moment(void **state)
     struct wire_to_node m = {.reads = &r, .n_reads = 1};
     desk_send(&d, &a, &m);
     desk_confirm(&d, 1);
-    const struct wire_job_stats *s = &desk_find_read(&a, 1)->stats.job;
+    const struct cb_job_stats *s = &desk_find_read(&a, 1)->stats.job;
     assert_int_equal(s->age_ns, 30 * CB_NS_PER_S);
     assert_int_equal(s->left_ns, 70 * CB_NS_PER_S);
     assert_int_equal(d.n_log, logged + 1);

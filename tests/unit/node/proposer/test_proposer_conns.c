@@ -52,7 +52,7 @@ static void expect(uint64_t now, uint64_t total, uint64_t workers)
         .read = ++read, .conn = 1, .kind = WIRE_READ_STATS_TUBE, .tube = cb_span_str("default")};
     struct wire_to_node m = {.reads = &r, .n_reads = 1};
     desk_send(&d, &b, &m);
-    assert_int_equal(desk_find_read(&b, read)->stats.tube.using, now);
+    assert_int_equal(desk_find_read(&b, read)->stats.tube.using_, now);
     assert_int_equal(desk_find_read(&b, read)->stats.tube.watching, now);
 }
 

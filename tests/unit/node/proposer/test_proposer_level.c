@@ -1,5 +1,5 @@
-/* The leader reports the applied feature level, and logs no operation that the level or the sender's
- * role forbids. support/jsm_gated_ops.c supplies such operations. */
+/* The leader reports the applied feature level, and logs no operation that the level or the
+ * sender's role forbids. support/jsm_gated_ops.c supplies such operations. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

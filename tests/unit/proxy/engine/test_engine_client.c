@@ -131,14 +131,14 @@ static void answers_wait_for_those_before_them(void **state)
     rig_got(&r, 0, "");
     struct wire_read_result *job = rig_read_result(&r, 1, true);
     job->stats_kind = WIRE_STATS_JOB;
-    job->stats.job = (struct wire_job_stats){.id = 4,
-                                             .tube = cb_span_str("t"),
-                                             .state = WIRE_JOB_DELAYED,
-                                             .pri = 1,
-                                             .delay = 9,
-                                             .ttr = 3,
-                                             .age_ns = 2999 * CB_NS_PER_MS,
-                                             .left_ns = 1999 * CB_NS_PER_MS};
+    job->stats.job = (struct cb_job_stats){.id = 4,
+                                           .tube = cb_span_str("t"),
+                                           .state = WIRE_JOB_DELAYED,
+                                           .pri = 1,
+                                           .delay = 9,
+                                           .ttr = 3,
+                                           .age_ns = 2999 * CB_NS_PER_MS,
+                                           .left_ns = 1999 * CB_NS_PER_MS};
     rig_deliver(&r, 3, 0);
     rig_got(&r, 0, "");
     rig_result(&r, 1, 2, 1, WIRE_DELETED);

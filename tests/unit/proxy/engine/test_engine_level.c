@@ -1,4 +1,4 @@
-/* A proxy refuses operations that the feature level or its role forbids, and sends nothing for them.
+/* A proxy refuses operations that the feature level or its role forbids, without sending them.
  * support/jsm_gated_ops.c supplies such operations. */
 #include "proxy/engine/engine_internal.h"
 #include "unit/proxy/engine/engine_rig.h"
@@ -36,6 +36,7 @@ static void a_leader_that_reports_no_level_is_named(void **state)
     rig_start(&r);
     rig_connect(&r, 0);
     rig_write(&r, 0, "kick-job 1\r\n");
+    rig_flush(&r);
     cb_buf_append(&r.clients[0].got, "", 1);
     const char *reply = (const char *)cb_buf_span(&r.clients[0].got).ptr;
     assert_non_null(strstr(reply, "UNSUPPORTED needs feature level 2; upgrade "));

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "common/base/cb_limits.h"
 #include "proxy/protocol/bs_yaml.h"
 
 static void assert_text(struct cb_buf *got, const char *wanted)
@@ -145,7 +146,7 @@ static void quotes_are_escaped(void **state)
 
 static void expect_name(const char *name, bool is_quoted)
 {
-    struct bs_stats_tube s = {.name = cb_span_str(name)};
+    struct cb_tube_stats s = {.name = cb_span_str(name)};
     struct cb_buf out = CB_BUF_NULL;
     char line[64];
     (void)snprintf(line, sizeof line, is_quoted ? "---\nname: \"%s\"\n" : "---\nname: %s\n", name);
@@ -178,21 +179,21 @@ static void quotes_stand_where_yaml_needs_them(void **state)
 static void stats_tube(void **state)
 {
     (void)state;
-    struct bs_stats_tube s = {
+    struct cb_tube_stats s = {
         .name = cb_span_str("a-b+/;.$_()"),
-        .current_jobs_urgent = 1,
-        .current_jobs_ready = 2,
-        .current_jobs_reserved = 3,
-        .current_jobs_delayed = 4,
-        .current_jobs_buried = 5,
+        .urgent = 1,
+        .ready = 2,
+        .reserved = 3,
+        .delayed = 4,
+        .buried = 5,
         .total_jobs = UINT64_MAX,
-        .current_using = 7,
-        .current_watching = 8,
-        .current_waiting = 9,
+        .using_ = 7,
+        .watching = 8,
+        .waiting = 9,
         .cmd_delete = 10,
         .cmd_pause_tube = 11,
-        .pause_s = 4294967295,
-        .pause_time_left_s = 4294967294,
+        .pause = 4294967295,
+        .pause_left_ns = 4294967294 * CB_NS_PER_S,
     };
     struct cb_buf out = CB_BUF_NULL;
     bs_yaml_stats_tube(&out, &s);
@@ -216,15 +217,15 @@ static void stats_tube(void **state)
 static void stats_job(void **state)
 {
     (void)state;
-    struct bs_stats_job s = {
+    struct cb_job_stats s = {
         .id = 1,
         .tube = cb_span_str("default"),
-        .state = BS_JOB_RESERVED,
+        .state = 3,
         .pri = 4294967295,
-        .age_s = 2,
-        .delay_s = 3,
-        .ttr_s = 4,
-        .time_left_s = 5,
+        .age_ns = 3 * CB_NS_PER_S - 1,
+        .delay = 3,
+        .ttr = 4,
+        .left_ns = 5 * CB_NS_PER_S,
         .file = 6,
         .reserves = 7,
         .timeouts = 8,
@@ -255,13 +256,13 @@ static void job_states(void **state)
 {
     (void)state;
     static const char *const names[] = {
-        [BS_JOB_READY] = "\nstate: ready\n",
-        [BS_JOB_DELAYED] = "\nstate: delayed\n",
-        [BS_JOB_RESERVED] = "\nstate: reserved\n",
-        [BS_JOB_BURIED] = "\nstate: buried\n",
+        "\nstate: ready\n",
+        "\nstate: delayed\n",
+        "\nstate: reserved\n",
+        "\nstate: buried\n",
     };
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        struct bs_stats_job s = {.tube = cb_span_str("t"), .state = (enum bs_job_state)i};
+        struct cb_job_stats s = {.tube = cb_span_str("t"), .state = (uint32_t)i + 1};
         struct cb_buf out = CB_BUF_NULL;
         bs_yaml_stats_job(&out, &s);
         cb_buf_append(&out, "", 1);
