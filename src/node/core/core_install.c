@@ -11,6 +11,8 @@
 #define RETRY_FULL_NS CB_NS_PER_S
 /* So long a copy is asked for again where it was begun: as long as it is kept there. */
 #define RESUME_NS (CB_STATE_COPY_IDLE_MS * CB_NS_PER_MS)
+/* The same without a leader, if the source still replies to status requests. */
+#define SLOW_SOURCE_NS (10 * CB_NS_PER_S)
 #define STUCK_NS (2 * CB_NS_PER_S)
 /* A member whose host is gone does not answer, and one that may not is waited for in vain while
  * this one is needed: not for long at first. */
@@ -282,6 +284,13 @@ static void take(struct core_install *in, const struct core_state_part *p)
     feed_next(in);
 }
 
+/* Starting over after each slow read would never finish a large state. */
+static bool is_source_only_slow(const struct core_install *in, uint64_t now)
+{
+    const struct core_report *report = core_report_of(in->c, in->source);
+    return report != NULL && report->asked_ns > in->came_ns && now - in->came_ns < SLOW_SOURCE_NS;
+}
+
 /* The question or its answer was lost. While the cluster has its leader the copy is worth a wait;
  * without, this member is needed, as soon as it can have the state. */
 static void ask_again(struct core_install *in)
@@ -290,7 +299,7 @@ static void ask_again(struct core_install *in)
     uint64_t now = cb_clock_monotonic_ns(c->env.clock);
     bool is_kept = in->copy != 0 && now - in->came_ns <= RESUME_NS;
     in->silent++;
-    if (is_kept && replica_hears_leader(c->replica)) {
+    if (is_kept && (replica_hears_leader(c->replica) || is_source_only_slow(in, now))) {
         wait_for(in, RETRY_NS);
     } else {
         fail(in, "it does not answer", RETRY_NS);

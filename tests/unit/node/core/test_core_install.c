@@ -336,6 +336,23 @@ static void a_copy_is_given_up_with_the_leader(void **state)
     core_pair_carry(t);
 }
 
+static void a_slow_source_that_is_alive_keeps_its_copy(void **state)
+{
+    struct core_pair *t = *state;
+    struct core_rig *f = &t->follower;
+    core_pair_fill(t);
+    core_pair_start(t);
+    core_pair_carry_one(t);
+    core_rig_work(f);
+    f->replica.is_without_leader = true;
+    core_rig_advance(f, CB_NS_PER_S);
+    core_heard(f->core, f->asked_member, &(struct core_word){0}, 0);
+    core_rig_came(f, NULL);
+    core_rig_advance(f, 200 * CB_NS_PER_MS);
+    assert_int_equal(f->asked.part, 1);
+    core_pair_carry(t);
+}
+
 static void who_is_behind_while_there_is_a_leader_is_waited_for(void **state)
 {
     const struct rig_answer no = {.part = {.result = CORE_STATE_BEHIND}};
@@ -578,6 +595,7 @@ int main(void)
         T(who_sent_the_word_is_asked_first),
         T(who_may_be_gone_is_not_waited_for_long),
         T(a_copy_is_given_up_with_the_leader),
+        T(a_slow_source_that_is_alive_keeps_its_copy),
         T(who_is_behind_while_there_is_a_leader_is_waited_for),
         T(a_leader_that_speaks_now_and_then_is_not_gone),
         T(who_finds_the_state_nowhere_starts_anew),
