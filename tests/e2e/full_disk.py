@@ -71,6 +71,7 @@ def one_full_disk(options):
         led = rig.leader()
         led.disk.fill()
         work(c, 1)
+        outgrow_the_log(c)  # this much fits into the pages and log files that the first jobs left
         outgrow_the_log(c)
         until("another leads", 10, lambda: led.status()["role"] == "follower")
         work(c, 1)
@@ -95,7 +96,7 @@ def two_full_disks(options):
         for _ in range(3):
             c.delete(c.reserve(0)[0])
         said = rig.ctl()
-        for word in ["OUT_OF_MEMORY", f"{RESERVE_MIB}.0M"] + [f"  {n.name} has " for n in low]:
+        for word in ["OUT_OF_MEMORY", f"{RESERVE_MIB} MiB"] + [f"{n.name} does not count now: it has too little" for n in low]:
             check(word in said, f"status does not say {word!r}: {said}")
         check(rig.leader().status()["puts_refused"], "/status does not say that puts are refused")
         equal(rig.leader().healthz()[0], 200, "readiness of the leader of a full cluster")

@@ -126,7 +126,9 @@ static bool select_cluster(struct resolver *r)
         return select_given_proxy(r);
     }
     if (is_chosen) {
-        cb_buf_printf(&cli->error, "%s lists no nodes; add --nodes or --proxy", id->path.text);
+        if (ctl_installed_use(id, &cli->error)) { /* a wrong role is the more useful error */
+            cb_buf_printf(&cli->error, "%s lists no nodes; add --nodes or --proxy", id->path.text);
+        }
         return false;
     }
     return select_on_this_host(r, dev_dir);

@@ -48,10 +48,11 @@ static const char *why_not(enum rpc_code code, uint32_t result)
                : code == RPC_PERMISSION_DENIED ? "it refuses"
                                                : "it does not answer";
     }
-    return result == WIRE_STATE_BEHIND    ? "it stays behind the leader"
-           : result == WIRE_STATE_UNKNOWN ? "it dropped the snapshot, for example after a restart, "
-                                            "another backup or a stalled read"
-                                          : "it cannot read its state, see its log";
+    return result == WIRE_STATE_BEHIND ? "it stays behind the leader"
+           : result == WIRE_STATE_UNKNOWN
+               ? "it dropped the snapshot because of low disk space (retry with a higher --rate), "
+                 "a restart, another backup or a stalled read"
+               : "it cannot read its state, see its log";
 }
 
 /* Retries failures that may be temporary. Returns whether `reply` holds the part. */
