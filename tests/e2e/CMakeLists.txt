@@ -48,6 +48,12 @@ cb_e2e(mixed_start e2e 240 mixed_start.py)
 # A shallow clone has no first release to build.
 set_tests_properties(e2e_first_release e2e_upgrade e2e_mixed_start PROPERTIES SKIP_RETURN_CODE 77)
 set_tests_properties(e2e_upgrade e2e_mixed_start PROPERTIES FIXTURES_REQUIRED first_release)
+add_test(NAME e2e_upgrade_second_build COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/first_release.py
+  --into ${CMAKE_BINARY_DIR}/second-release --commit 4865a57)
+set_tests_properties(e2e_upgrade_second_build PROPERTIES LABELS e2e TIMEOUT 900 SKIP_RETURN_CODE 77
+  FIXTURES_SETUP second_release)
+cb_e2e(upgrade_second e2e 240 upgrade.py --release 4865a57)
+set_tests_properties(e2e_upgrade_second PROPERTIES SKIP_RETURN_CODE 77 FIXTURES_REQUIRED second_release)
 cb_e2e(full_disk e2e 180 full_disk.py)
 cb_e2e(full_disk_cow e2e 180 full_disk_cow.py)
 cb_e2e(scrub e2e 180 scrub.py)

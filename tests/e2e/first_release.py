@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Builds the programs of the first release from this repository's history, once for a build folder: what upgrades begin with.
+"""Builds the programs of an earlier release (by default the first) from git history, once per build folder.
 
-    tests/e2e/first_release.py --into build/release/first-release
+    tests/e2e/first_release.py --into build/release/first-release [--commit COMMIT]
 """
 
 import argparse
@@ -27,11 +27,11 @@ def skip_without():
         sys.exit(SKIPPED)
 
 
-def take_out(into):
+def take_out(into, commit):
     """Its sources, without touching the work tree."""
-    archive = subprocess.run([*GIT, "archive", COMMIT], capture_output=True, check=False)
+    archive = subprocess.run([*GIT, "archive", commit], capture_output=True, check=False)
     if archive.returncode != 0:
-        raise Missing(f"the first release, commit {COMMIT}, can't be taken from this clone: {archive.stderr.decode().strip()}")
+        raise Missing(f"release {commit} can't be taken from this clone: {archive.stderr.decode().strip()}")
     into.mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", into], input=archive.stdout, check=True)
 
@@ -39,18 +39,19 @@ def take_out(into):
 def run(log, *command):
     with log.open("ab") as out:
         if subprocess.run(command, stdout=out, stderr=out, check=False).returncode != 0:
-            raise Missing(f"the first release, commit {COMMIT}, can't be built here: see {log}")
+            raise Missing(f"the release can't be built here: see {log}")
 
 
-def programs(into):
+def programs(into, commit=COMMIT):
     """The folder with its programs."""
     done = into / "bin"
     if done.exists():
         return done
     shutil.rmtree(into, ignore_errors=True)
-    take_out(into / "source")
+    take_out(into / "source", commit)
     log = into / "build.log"
-    run(log, "cmake", "-S", into / "source", "-B", into / "build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release", "-DCB_TESTS=OFF")
+    run(log, "cmake", "-S", into / "source", "-B", into / "build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
+        "-DCB_TESTS=OFF", "-DCB_LTO=OFF")
     run(log, "cmake", "--build", into / "build", "--target", *PROGRAMS)
     (into / "build" / "bin").rename(done)
     shutil.rmtree(into / "build")
@@ -61,9 +62,10 @@ def programs(into):
 if __name__ == "__main__":
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--into", type=pathlib.Path, required=True)
+    p.add_argument("--commit", default=COMMIT)
     options = p.parse_args()
     skip_without()
     try:
-        print(programs(options.into.resolve()))
+        print(programs(options.into.resolve(), options.commit))
     except Missing as error:
         sys.exit(f"FAILED: {error}")

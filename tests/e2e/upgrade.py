@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
-"""A cluster of the first release becomes one of the present programs, daemon by daemon, while clients work: no job is lost or
-changes, no client sees an error, and only those of a proxy that is exchanged connect again. Until all members are new, a node can go
-back to the first release with an empty directory."""
+"""A rolling upgrade from an earlier release under load: no job is lost or changed, no client sees an error, and only
+the clients of a restarted proxy reconnect. One node is also downgraded, with an empty directory."""
 
 import random
 import shutil
@@ -21,15 +20,21 @@ PUT_MAX_S = 2
 FOLLOWS_S = 30
 PROXIES = 2
 LEVEL = 2  # of the present programs
+# commit: (folder of its build, its feature level, its exit status and message on a newer data directory)
+RELEASES = {
+    first_release.COMMIT: ("first-release", 1, 1, "must be added again under a new id with an empty directory"),
+    "4865a57": ("second-release", 2, 78, "run the newer coolbeans"),
+}
 DAY_S = 86400
 PASSES = ("age", "time-left")  # of a job that nobody touches
 
 
 class Mixed(Nodes):
-    """Each daemon is of the first release until it is exchanged."""
+    """Each daemon is of the earlier release until it is exchanged."""
 
     def __init__(self, options, name):
-        self.new, self.old = options.bin, first_release.programs(options.work.parent / "first-release")
+        folder, self.old_level, self.refusal_status, self.refusal = RELEASES[options.release]
+        self.new, self.old = options.bin, first_release.programs(options.work.parent / folder, options.release)
         self.is_new, self.has_joined = set(), set()
         super().__init__(options, name, proxies=PROXIES)
 
@@ -61,13 +66,14 @@ class Mixed(Nodes):
         until(f"{name} listens", FOLLOWS_S, lambda: self.listens(i))
 
     def go_back(self, name):
-        """As the old program says when it finds the new one's log."""
+        """The old program refuses the new one's files, so the node joins again."""
         self.stop(name)
         self.is_new.remove(name)
         self.start(name)
-        equal(self.process[name].wait(FOLLOWS_S), 1, "the exit status of the old program on the new one's directory")
+        equal(self.process[name].wait(FOLLOWS_S), self.refusal_status,
+              "the exit status of the old program on the new one's directory")
         words = (self.dir / f"{name}.log").read_text().splitlines()[-1]
-        check("must be added again under a new id with an empty directory" in words, f"what it says: {words}")
+        check(self.refusal in words, f"what it says: {words}")
         shutil.rmtree(self.dir / name)
         self.has_joined.add(name)
         self.start(name)
@@ -255,7 +261,8 @@ def upgrade(options):
                 equal(c.counter(name, "digests_differ"), 0, f"other states that {name} saw")
             for name in c.names:
                 until(f"{name} writes what all can read now", 10, lambda: c.status(name)["level"] == LEVEL)
-        c.too_old_to_join()
+        if c.old_level < LEVEL:
+            c.too_old_to_join()
         check(load.longest_put() < PUT_MAX_S, f"a put took {load.longest_put():.3f} s")
         kept.delete()
         found = violations(load.each[0].drain())
@@ -264,4 +271,6 @@ def upgrade(options):
 
 if __name__ == "__main__":
     first_release.skip_without()
-    testing.main([upgrade], testing.parse(testing.parser(__doc__)))
+    parser = testing.parser(__doc__)
+    parser.add_argument("--release", choices=RELEASES, default=first_release.COMMIT, help="the commit to upgrade from")
+    testing.main([upgrade], testing.parse(parser))
