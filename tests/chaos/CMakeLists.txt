@@ -26,10 +26,10 @@ target_link_libraries(chaos_tmpfile PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 find_program(CB_SYSTEM_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
 find_program(CB_SYSTEM_PYTHON3 python3 REQUIRED)
 
-# The short form, less than four minutes in all, of fixed seeds, so that a red build means the change; `make chaos` takes
+# The short form, about five minutes in all, of fixed seeds, so that a red build means the change; `make chaos` takes
 # fresh ones. It needs root, for the namespaces.
 function(cb_chaos name timeout)
-  add_test(NAME chaos_${name} COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/run.py ${ARGN} --seed 7
+  add_test(NAME chaos_${name} COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --seed 7 ${ARGN}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} --work ${CMAKE_BINARY_DIR}/chaos-runs)
   set_tests_properties(chaos_${name} PROPERTIES LABELS chaos TIMEOUT ${timeout} RUN_SERIAL ON SKIP_RETURN_CODE 77)
 endfunction()
@@ -44,6 +44,8 @@ add_test(NAME chaos_tool_fence COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOUR
 set_tests_properties(chaos_tool_fence PROPERTIES LABELS unit TIMEOUT 60)
 add_test(NAME chaos_tool_stored COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/test_stored.py)
 set_tests_properties(chaos_tool_stored PROPERTIES LABELS unit TIMEOUT 60)
+add_test(NAME chaos_tool_health COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/test_health.py)
+set_tests_properties(chaos_tool_health PROPERTIES LABELS unit TIMEOUT 60)
 cb_chaos(leader_kills 120 leader-kills --count 5)
 cb_chaos(planned_restarts 120 planned-restarts --count 4)
 cb_chaos(power_failures 120 power-failures --count 3)
@@ -53,4 +55,12 @@ cb_chaos(client_libraries 120 client-libraries --count 1)
 cb_chaos(mixed 180 mixed --seconds 40)
 cb_chaos(disks 120 disks --faults disk-full,kill --seconds 15)
 cb_chaos(clocks 120 clocks --seconds 15)
+cb_chaos(stalls 120 stalls --count 1 --rate 600)
+cb_chaos(small_disks 240 small-disks --count 1 --rate 600)
+# With this seed, a backup, a compaction, a DNS outage, a kill and two stalled disks overlap.
+cb_chaos(resources 180 resources --seconds 16 --seed 2095 --rate 600)
+cb_chaos(stalls_long 900 stalls)
+cb_chaos(small_disks_long 1800 small-disks)
+cb_chaos(resources_long 900 resources)
+set_tests_properties(chaos_stalls_long chaos_small_disks_long chaos_resources_long PROPERTIES LABELS long)
 cb_chaos(quiet 120 quiet --seconds 10)

@@ -80,7 +80,7 @@ def cannot_run(options):
     if os.geteuid() != 0:
         return "network namespaces need root"
     kinds = {kind for name in options.experiments for fault in options.faults or EXPERIMENTS[name].faults
-             for kind in FAULTS[fault].DISKS}
+             for kind in FAULTS[fault].DISKS} - {"slow"}
     missing = [path for path in ("/dev/fuse", "/dev/loop-control") if kinds and not os.path.exists(path)]
     if missing:
         return f"its disks need {', '.join(missing)}"

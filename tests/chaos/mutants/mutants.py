@@ -24,7 +24,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 SIM = ROOT / "tests/sim/mutants"
 TARGETS = ["coolbeans-node", "coolbeans-proxy", "coolbeans", "chaos_load", "chaos_measure", "chaos_relay", "chaos_tmpfile", "lossfs",
-           "history_check"]
+           "history_check", "slow_disk"]
 RUN_S = 900
 SANE = ["mixed", "--faults", "kill,power,delay", "--seconds", "12"]
 

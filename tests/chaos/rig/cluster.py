@@ -15,11 +15,12 @@ import time
 from lib.testing import check, say, until
 from rig.daemon import Daemon
 from rig.disk import Disk
+from rig.names import DOMAIN, Names
 from rig.net import Net
 from rig.shell import Failed, run
 from rig.teardown import tear_down
 
-GRPC, RAFT, CLIENTS = 11301, 11302, 11300
+GRPC, RAFT, CLIENTS, HTTP = 11301, 11302, 11300, 11380
 NODE_NUMBERS = {"n1": 11, "n2": 12, "n3": 13}
 PROXY_NUMBERS = {"p1": 21, "p2": 22}
 CLIENT_NUMBER = 31
@@ -28,9 +29,9 @@ RESERVE_MIB = 32  # their disks have 512 MiB in all where they can get full
 
 class Rig:
     """`disks`: what the nodes' disks must be able to do, see disk.py; `clocks`: their wall clocks can be set;
-    `node_words`: more options of each node."""
+    `node_words`, `proxy_words`: more options of each; `has_names`: members are addressed through DNS."""
 
-    def __init__(self, options, name, disks=(), clocks=False, node_words=()):
+    def __init__(self, options, name, disks=(), clocks=False, node_words=(), proxy_words=(), has_names=False):
         self.options = options
         self.bin = options.bin
         self.net = Net()
@@ -39,7 +40,8 @@ class Rig:
         self.session_timeout, self.node_words = options.session_timeout, node_words
         self.nodes, self.proxies, self.disks = {}, {}, {}
         self.expected = set()  # lines of logs that a fault has brought about
-        self.guard = None
+        self.proxy_words, self.has_names = proxy_words, has_names
+        self.guard = self.names = None
 
     # ---- life ----
 
@@ -72,23 +74,26 @@ class Rig:
         hosts = {**NODE_NUMBERS, **PROXY_NUMBERS, "client": CLIENT_NUMBER}
         for name, number in hosts.items():
             self.net.add(name, number)
-        members = ",".join(f"{n}={self.net.hosts[n]}:{GRPC}" for n in NODE_NUMBERS)
+        self.names = Names(self) if self.has_names else None
+        members = ",".join(f"{n}={self.address(n)}" for n in NODE_NUMBERS)
         for name in NODE_NUMBERS:
             disk = self.disks[name] = Disk(self, name, self.disk_kinds)
             disk.make()
-            self.nodes[name] = Daemon(self, name, self.words_of(name, ["--cluster", members]))
+            listen = ["--listen", f"0.0.0.0:{GRPC}"] if self.names else []
+            self.nodes[name] = Daemon(self, name, self.words_of(name, ["--cluster", members, *listen]))
         for name in PROXY_NUMBERS:
             self.proxies[name] = Daemon(self, name, [self.bin / "coolbeans-proxy", "--nodes", self.grpc(), "--name",
-                                                     name, "-l", self.net.hosts[name], "-p", CLIENTS])
+                                                     name, "-l", self.net.hosts[name], "-p", CLIENTS, *self.proxy_words])
 
     def words_of(self, name, how):
         """Of a node's command; `how` it comes to its cluster."""
         return [self.bin / "coolbeans-node", "--name", name, "--data-dir", self.disks[name].data, *how, "--insecure",
+                "--http", f"{self.net.hosts[name]}:{HTTP}",
                 "--reserve-space", f"{RESERVE_MIB}m", "--session-timeout", f"{self.session_timeout}s", *self.node_words]
 
     def join(self, name):
         """From its next start on, with an empty folder, it is a new node that wants to be taken up."""
-        others = ",".join(f"{self.net.hosts[n]}:{GRPC}" for n in self.nodes if n != name)
+        others = ",".join(self.address(n) for n in self.nodes if n != name)
         self.nodes[name].words = self.words_of(name, ["--join", others, "--listen", f"{self.net.hosts[name]}:{GRPC}"])
 
     def start(self):
@@ -111,8 +116,15 @@ class Rig:
     def daemon(self, name):
         return self.nodes.get(name) or self.proxies[name]
 
+    def within(self, name):
+        """Like Net.within, for a command that may resolve the names of members."""
+        return self.net.within(name) + (self.names.prefix(name) if self.names else [])
+
+    def address(self, name):
+        return f"{name}.{DOMAIN}:{GRPC}" if self.names else f"{self.net.hosts[name]}:{GRPC}"
+
     def grpc(self):
-        return ",".join(f"{self.net.hosts[n]}:{GRPC}" for n in NODE_NUMBERS)
+        return ",".join(self.address(n) for n in NODE_NUMBERS)
 
     def listen(self):
         return [f"{self.net.hosts[p]}:{CLIENTS}" for p in PROXY_NUMBERS]
@@ -125,7 +137,7 @@ class Rig:
 
     def status(self):
         try:
-            text = run(*self.net.within("client"), self.bin / "coolbeans", "status", "--json", "--nodes", self.grpc(),
+            text = run(*self.within("client"), self.bin / "coolbeans", "status", "--json", "--nodes", self.grpc(),
                        check=False, timeout=20)
             return json.loads(text)
         except (Failed, ValueError):

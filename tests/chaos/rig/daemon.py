@@ -42,7 +42,7 @@ class Daemon:
             log.write(f"--- start {self.starts} at {time.monotonic():.3f}\n".encode())
             log.flush()
             self.process = subprocess.Popen(
-                self.rig.net.within(self.name) + [str(w) for w in self.words] + ["--ready-file", str(self.ready_file)],
+                self.rig.within(self.name) + [str(w) for w in self.words] + ["--ready-file", str(self.ready_file)],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, **self.environment})
 
     def start_at(self, when_ns):

@@ -3,6 +3,7 @@ forgets what was not synced.
 
     full   loop-mounted ext4
     loss   lossfs
+    slow   a preloaded library delays writes
 """
 
 import errno
@@ -10,7 +11,7 @@ import os
 import subprocess
 
 from lib import small_disks
-from lib.testing import until
+from lib.testing import check, until
 from rig.shell import run
 
 SIZE_MIB = 512
@@ -24,9 +25,12 @@ class Disk:
         self.data = rig.dir / f"{name}.data" if "loss" in kinds else self.base / "data"
         self.image = rig.dir / f"{name}.img"
         self.lossfs = None
+        self.speed = rig.dir / f"{name}.speed"
+        self.slowdowns = {}
 
     def make(self):
         self.base.mkdir()
+        self.speed.write_bytes(bytes(2))
         if "full" in self.kinds:
             self._mount_ext4()
         if "loss" in self.kinds:
@@ -64,11 +68,24 @@ class Disk:
         """On the disk, not in the page cache."""
         small_disks.flip_below(self.image, path, offset, bit)
 
+    # ---- slow ----
+
+    def slow_down(self, fault, log, database):
+        """Sets the fault's factors for the duration of writes. Where faults overlap, the largest applies."""
+        self.slowdowns[fault] = (log, database)
+        with self.speed.open("r+b") as f:  # the node has it mapped
+            f.write(bytes(map(max, zip(*self.slowdowns.values()))))
+
     # ---- loss ----
 
     def libraries(self):
         """To be preloaded by who runs on it: lossfs has no unnamed files."""
-        return [str(self.rig.options.tools / "libchaos_tmpfile.so")] if "loss" in self.kinds else []
+        paths = {"loss": self.rig.options.tools / "libchaos_tmpfile.so",
+                 "slow": self.rig.bin.parent / "tests/slow_disk.so"}
+        needed = [path for kind, path in paths.items() if kind in self.kinds]
+        for path in needed:
+            check(path.exists(), f"{path} is not built")
+        return [str(path) for path in needed]
 
     def mount_lossfs(self):
         log = (self.rig.dir / f"{self.name}.lossfs.log").open("ab")

@@ -6,9 +6,10 @@ import time
 from collections.abc import Callable
 
 from lib.testing import check, say, until
-from rig import damage, fence, room, schedule, verdict
+from rig import damage, fence, health, room, schedule, verdict
 from rig.cluster import Rig
 from rig.faults import FAULTS
+from rig.faults.base import ProxyFault
 from rig.faults.clock import environment as clock_environment
 from rig.faults.damage import NODE_WORDS, STOPPED
 from rig.ledger import state
@@ -23,6 +24,8 @@ UNSEEN = {**NOTHING, "closed": 0}
 MIXED = ["kill", "kill-all", "pause", "restart", "partition", "loss", "slow", "power", "proxy-kill", "proxy-restart",
          "proxy-cut", "proxy-pause", "delay", "proxy-delay", "split", "reset"]
 DISKS = ["kill", "pause", "partition", "restart", "disk-full", "disks-full", "io-error"]
+STALLS = ["disk-slow", "disk-hung", "disks-slow", "disks-hung"]
+RESOURCES = [*STALLS, "backup", "compaction", "dns", "kill", "pause", "proxy-kill"]
 CLOCKS = ["clock", "clock-lead", "pause", "partition", "loss", "slow", "delay"]
 
 
@@ -93,6 +96,12 @@ EXPERIMENTS = {
                                  goals=NOTHING),
     "full-disks": Experiment("two disks are full at once", ["disks-full"], 10, low=4, high=10, has_room=True,
                              goals=NOTHING),
+    "small-disks": Experiment("jobs of 0 to 4 MiB fill the disks and are drained", ["flood", "flood-one-size"], 10,
+                              low=1, high=4, load=("--lookers", "0"), goals={"lost": 0, "duplicated": 0}),
+    "stalls": Experiment("logs and databases are slow or hung", ["logs-hung", *STALLS], 20, low=7, high=9,
+                         goals=UNSEEN),
+    "resources": Experiment("stalled disks, backups, compactions and DNS failures", RESOURCES, seconds=300,
+                            goals=NOTHING),
     "mixed": Experiment("all that may come together", MIXED, seconds=300, goals=NOTHING),
     "disks": Experiment("disks that are full or fail", DISKS, seconds=300, goals=NOTHING),
     "clocks": Experiment("wall clocks that step", CLOCKS, seconds=300, goals=NOTHING),
@@ -114,7 +123,11 @@ def chosen(experiment, options):
 def make_rig(options, name, e):
     classes = [FAULTS[f] for f in e.faults]
     clocks = any(c.CLOCKS for c in classes)
-    rig = Rig(options, name, disks={d for c in classes for d in c.DISKS}, clocks=clocks, node_words=e.node)
+    for c in classes:
+        check(e.count or not c.BLOCKS, f"{c.NAME} cannot be mixed with other faults: run small-disks")
+    rig = Rig(options, name, disks={d for c in classes for d in c.DISKS}, clocks=clocks, node_words=e.node,
+              proxy_words=[w for words in {c.PROXY_WORDS for c in classes} for w in words],
+              has_names=any(c.NAMES for c in classes))
     return rig, clocks
 
 
@@ -187,6 +200,7 @@ def quiet(e, _, rig, load, __):
 def environment(rig, name, clocks):
     """Of a node: with the libraries that its clock and its disk need."""
     env = clock_environment(rig, name) if clocks else {}
+    env["SLOW_DISK"] = str(rig.disks[name].speed)
     libraries = rig.disks[name].libraries() + ([env["LD_PRELOAD"]] if clocks else [])
     return {**env, "LD_PRELOAD": ":".join(libraries)} if libraries else {}
 
@@ -217,10 +231,12 @@ def run(name, options):
         term = rig.terms()
         view = Viewer(rig) if e.has_view else Viewer(rig, "keep.py", "what is kept") if e.has_kept else None
         libraries = Libraries(rig, options.seed) if e.has_libraries else None
-        faults = act(e, options, rig, load, view)
+        with health.Monitor(rig) as monitor:
+            until("a status without a problem", 30, lambda: any(not s.problem for s in monitor.samples))
+            faults = act(e, options, rig, load, view)
         if view:
             view.end()
-        result = finish(name, e, options, rig, load, libraries, faults, term)
+        result = finish(name, e, options, rig, load, libraries, faults, term, monitor.samples)
         options.keep = options.keep or bool(result["problems"])
     return result
 
@@ -240,7 +256,14 @@ def more_problems(e, rig, libraries, faults):
     return found + damage.problems(faults)
 
 
-def finish(name, e, options, rig, load, libraries, faults, term):
+def status_problems(rig, faults, samples):
+    puts = (a for a in room.answers(rig.dir / "history") if a.op == "put")
+    found, outages = health.judge(samples, puts, [(f.at_ns, f.undone_ns) for f in faults if isinstance(f, ProxyFault)])
+    say(f"outages of {health.LIMIT_S} s or more: {outages}; not named by the status: {len(found)}")
+    return found
+
+
+def finish(name, e, options, rig, load, libraries, faults, term, samples):
     rig.wait_whole()
     load.wait_acked(PUTS_BETWEEN)
     elections = rig.terms() - term
@@ -254,7 +277,7 @@ def finish(name, e, options, rig, load, libraries, faults, term):
              "found": damage.counts(faults),
              "ends": [end for d in rig.daemons() for end in d.ends],
              "bad_ends": rig.stop(),
-             "problems": more_problems(e, rig, libraries, faults)}
+             "problems": more_problems(e, rig, libraries, faults) + status_problems(rig, faults, samples)}
     extra = ["--closes-allowed=0", "--stall-max=2000"] if e.is_quiet else []
     result = verdict.judge(options, rig, faults, status, notes, extra)
     verdict.tell(result, e.goals, say)

@@ -4,6 +4,8 @@ All names begin with a prefix of this run, nothing is made in the namespace of t
 finds what is left by that prefix.
 """
 
+import concurrent.futures
+import ctypes
 import os
 import pathlib
 import secrets
@@ -58,6 +60,21 @@ class Net:
         """The words that a command on that host begins with. It has the process id of what it runs, and the mounts
         of the machine, which `ip netns exec` would copy."""
         return ["nsenter", f"--net={NETNS / self.space(name)}", "--"]
+
+    def submit(self, name, function, *arguments):
+        """Calls the function in a new thread on that host, and returns a future. Its sockets stay on that host."""
+        def on_host():
+            with (NETNS / self.space(name)).open() as space:
+                if ctypes.CDLL(None, use_errno=True).setns(space.fileno(), 0) != 0:
+                    raise Failed(f"cannot enter the network of {name}: {os.strerror(ctypes.get_errno())}")
+            return function(*arguments)
+        pool = concurrent.futures.ThreadPoolExecutor(1)
+        future = pool.submit(on_host)
+        pool.shutdown(wait=False)
+        return future
+
+    def call(self, name, function, *arguments):
+        return self.submit(name, function, *arguments).result()
 
     def within_switch(self):
         return ["nsenter", f"--net={NETNS / self.switch}", "--"]

@@ -19,6 +19,9 @@ class Base:
     DISKS = ()        # what the nodes' disks must be able to do
     CLOCKS = False    # the nodes' wall clocks must be ours
     LOW, HIGH = 0.5, 10.0  # seconds, unless told
+    NAMES = False     # members must be addressed through DNS
+    PROXY_WORDS = ()  # options that the proxies need
+    BLOCKS = False    # it waits for the cluster, so it cannot be mixed with others
     HITS_ALL = False
     SPANS = False     # it does no harm alone: others come while it lasts
 
