@@ -6,6 +6,7 @@ import random
 import shutil
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import first_release
 from lib import testing
@@ -20,10 +21,10 @@ PUT_MAX_S = 2
 FOLLOWS_S = 30
 PROXIES = 2
 LEVEL = 2  # of the present programs
-# commit: (folder of its build, its feature level, its exit status and message on a newer data directory)
+# commit: (folder of its build, its feature level, its exit status on a newer data directory)
 RELEASES = {
-    first_release.COMMIT: ("first-release", 1, 1, "must be added again under a new id with an empty directory"),
-    "4865a57": ("second-release", 2, 78, "run the newer coolbeans"),
+    first_release.COMMIT: ("first-release", 1, 1),
+    "4865a57": ("second-release", 2, 78),
 }
 DAY_S = 86400
 PASSES = ("age", "time-left")  # of a job that nobody touches
@@ -33,7 +34,7 @@ class Mixed(Nodes):
     """Each daemon is of the earlier release until it is exchanged."""
 
     def __init__(self, options, name):
-        folder, self.old_level, self.refusal_status, self.refusal = RELEASES[options.release]
+        folder, self.old_level, self.refusal_status = RELEASES[options.release]
         self.new, self.old = options.bin, first_release.programs(options.work.parent / folder, options.release)
         self.is_new, self.has_joined = set(), set()
         super().__init__(options, name, proxies=PROXIES)
@@ -73,7 +74,7 @@ class Mixed(Nodes):
         equal(self.process[name].wait(FOLLOWS_S), self.refusal_status,
               "the exit status of the old program on the new one's directory")
         words = (self.dir / f"{name}.log").read_text().splitlines()[-1]
-        check(self.refusal in words, f"what it says: {words}")
+        check("run the newer coolbeans" in words, f"what it says: {words}")
         shutil.rmtree(self.dir / name)
         self.has_joined.add(name)
         self.start(name)
@@ -158,9 +159,11 @@ class Kept:
 
     def look(self):
         """{id: all that a client can see of it and that stays}"""
-        with self.c.client() as client:
-            return {job: (client.peek(job)[1], {k: v for k, v in client.stats_job(job).items() if k not in PASSES})
-                    for job in self.ids}
+        def read(job):
+            with self.c.client() as client:
+                return client.peek(job)[1], {k: v for k, v in client.stats_job(job).items() if k not in PASSES}
+        with ThreadPoolExecutor(16) as pool:  # each read waits for a quorum
+            return dict(zip(self.ids, pool.map(read, self.ids)))
 
     def compare(self):
         seen = self.look()
@@ -186,7 +189,8 @@ class Loads:
     """One through each proxy, on the same tubes and with one history."""
 
     def __init__(self, c, seed):
-        self.each = [Load(f"127.0.0.1:{port}", seed + i, producers=3, consumers=3) for i, port in enumerate(c.ports)]
+        # Enough consumers to keep up: a backlog would be drained job by job at the end.
+        self.each = [Load(f"127.0.0.1:{port}", seed + i, producers=3, consumers=9) for i, port in enumerate(c.ports)]
         for other in self.each[1:]:
             other.history, other.conns, other.tokens = self.each[0].history, self.each[0].conns, self.each[0].tokens
 
