@@ -1,8 +1,8 @@
 /* Durable direct writes through the kernel's queue (io_submit), several at a time.
  *
  * A thread submits them, because io_submit can block: on a frozen file system, or on the journal
- * when it updates the file's mtime. RWF_NOWAIT does not prevent the first, and makes xfs reject most
- * writes to avoid the second. Completions go from the kernel straight to the loop.
+ * when it updates the file's mtime. RWF_NOWAIT does not prevent the first, and makes xfs reject
+ * most writes to avoid the second. Completions go from the kernel straight to the loop.
  * Owns:     the queue, its thread and a handle on the loop, until the process exits.
  * Threads:  calls and callbacks are on the loop.
  * Errors:   a write that fails for any reason is reported as not written. */

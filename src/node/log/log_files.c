@@ -3,8 +3,9 @@
  * up goes in the order of the log: what a crash leaves of it has no hole.
  *
  * A file is "open-N" while it may be written to, and named by its first and last record when it is
- * full: the scrub goes by that, nothing else. A file of an earlier process is overwritten completely
- * before it is reused: a copy of the folder may share its blocks, and then a write needs space. */
+ * full: the scrub goes by that, nothing else. A file of an earlier process is overwritten
+ * completely before it is reused: a copy of the folder may share its blocks, and then a write needs
+ * space. */
 #include "node/log/log_internal.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* Reads the folder without changing it, one file at a time, in two passes.
  *
- * The first pass finds each file's run: the consecutive records from its start. That gives the order
- * of the files and the salt. The second pass replays the runs and searches the rest of each file for
- * stray records. A stray adds no entries, but can prove that the log once went further. */
+ * The first pass finds each file's run: the consecutive records from its start. That gives the
+ * order of the files and the salt. The second pass replays the runs and searches the rest of each
+ * file for stray records. A stray adds no entries, but can prove that the log once went further. */
 #include "node/log/log_internal.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
-/* Rebuilds the retained entries from records. Each entry is copied, so that neither its file nor the
- * entries that later records discard stay in memory. */
+/* Rebuilds the retained entries from records. Each entry is copied, so that neither its file nor
+ * the entries that later records discard stay in memory. */
 #include "node/log/log_internal.h"
 
 #include <string.h>
