@@ -15,6 +15,7 @@
 #include "common/sys/cb_trace.h"
 #include "node/datadir/datadir.h"
 #include "node/jobs/jobs.h"
+#include "node/jobs/jobs_admin.h"
 #include "node/loop/loop.h"
 #include "node/members/members.h"
 #include "node/replica/replica_uv.h"
@@ -55,6 +56,7 @@ struct node {
     struct service *service; /* NULL once it is closed */
     struct service_dial *dial;
     struct jobs *jobs;
+    struct jobs_admin admin;
     struct datadir dir;
     struct members *members;
     struct core *core;
@@ -371,6 +373,7 @@ static void stop(struct node *n, const char *why)
     members_stop(n->members);
     core_state_stop(n->core);
     jobs_stop(n->jobs);
+    jobs_admin_stop(&n->admin);
     upkeep_selfcheck_stop(n->selfcheck);
     poll_for(n, HANDOVER_MS, hand_over);
 }
@@ -436,6 +439,8 @@ static void start_service(struct node *n)
     service_set_proposer(n->service, core_proposer(n->core));
     n->jobs = jobs_create(&n->loop, service_server(n->service), core_proposer(n->core),
                           &members_identity(n->members)->cluster);
+    jobs_admin_init(&n->admin, service_server(n->service), core_proposer(n->core),
+                    &members_identity(n->members)->cluster);
     service_start(n->service);
 }
 

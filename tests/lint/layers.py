@@ -83,7 +83,7 @@ MAY_SEE = {
     "ctl/cli": BASE + ["common/sys", "common/wire"],
     "ctl/pki": BASE + ["common/sys", "common/tls"],
     "ctl/local": BASE + ["common/sys"],
-    "ctl/client": COMMON + ["common/beanstalk", "ctl/cli", "ctl/pki", "ctl/local"],
+    "ctl/client": COMMON + ["common/beanstalk", "ctl/cli", "ctl/pki", "ctl/local", "ctl/archive"],
     "ctl/jobs": TOOL + ["ctl/offline"],
     # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
     "ctl/archive": BASE,

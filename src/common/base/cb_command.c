@@ -3,6 +3,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_mem.h"
 #include "common/base/cb_tube_name.h"
 
 _Static_assert(CB_OP_END <= UINT8_MAX + 1, "an entry stores the operation in one byte");
@@ -11,16 +12,32 @@ _Static_assert(CB_OP_END <= UINT8_MAX + 1, "an entry stores the operation in one
 
 #define CHECK_U32(v) CB_COMMAND_OK
 #define CHECK_U64(v) CB_COMMAND_OK
+#define CHECK_STATE(v)                                                                             \
+    ((v) == CB_STATE_READY || (v) == CB_STATE_DELAYED || (v) == CB_STATE_BURIED                    \
+         ? CB_COMMAND_OK                                                                           \
+         : CB_COMMAND_BAD_RANGE)
 #define CHECK_TUBE(v) (cb_tube_name_is_valid(v) ? CB_COMMAND_OK : CB_COMMAND_BAD_TUBE)
 #define CHECK_BODY(v) ((v).len <= CB_JOB_SIZE_MAX ? CB_COMMAND_OK : CB_COMMAND_BAD_LENGTH)
+
+static bool is_in_range(const struct cb_command *c)
+{
+    if (cb_op_specs[c->op].role == CB_ROLE_OPERATOR) {
+        bool sets_next_id = c->op == CB_OP_RAISE_NEXT_ID || c->op == CB_OP_LOAD_BEGIN;
+        bool has_note = HAS(cb_op_specs[c->op].fields, note);
+        return c->conn == 0 && (!has_note || c->note.len <= CB_SOURCE_NOTE_MAX) &&
+               (!sets_next_id || c->id <= CB_ID_RAISED_MAX) &&
+               (c->op != CB_OP_LOAD_JOB || c->age_ns <= CB_CLUSTER_CLOCK_MAX);
+    }
+    return c->conn != 0 && c->conn <= CB_ID_MAX &&
+           (c->op != CB_OP_RESERVE_WITH_TIMEOUT || c->count <= CB_RESERVE_TIMEOUT_MAX);
+}
 
 enum cb_command_error cb_command_check(const struct cb_command *c)
 {
     if (!cb_op_is_known(c->op)) {
         return CB_COMMAND_BAD_OP;
     }
-    if (c->conn == 0 || c->conn > CB_ID_MAX ||
-        (c->op == CB_OP_RESERVE_WITH_TIMEOUT && c->count > CB_RESERVE_TIMEOUT_MAX)) {
+    if (!is_in_range(c)) {
         return CB_COMMAND_BAD_RANGE;
     }
     uint64_t fields = cb_op_specs[c->op].fields;
@@ -46,6 +63,7 @@ bool cb_command_has_stray_field(const struct cb_command *c)
 
 #define PUT_U32 cb_put_varint
 #define PUT_U64 cb_put_varint
+#define PUT_STATE cb_put_varint
 #define PUT_TUBE cb_put_bytes
 #define PUT_BODY cb_put_bytes
 
@@ -64,6 +82,7 @@ void cb_command_encode(struct cb_buf *out, const struct cb_command *c)
 
 #define GET_U32(r) ((uint32_t)cb_get_varint_max(r, UINT32_MAX))
 #define GET_U64(r) cb_get_varint(r)
+#define GET_STATE GET_U32
 #define GET_TUBE(r) cb_get_bytes(r, CB_TUBE_NAME_MAX)
 #define GET_BODY(r) cb_get_bytes(r, CB_JOB_SIZE_MAX)
 
@@ -84,6 +103,7 @@ void cb_command_decode(struct cb_reader *r, struct cb_command *c)
 
 #define WORD_U32(v) (v)
 #define WORD_U64(v) (v)
+#define WORD_STATE(v) (v)
 #define WORD_TUBE(v) cb_hash((v).ptr, (v).len)
 #define WORD_BODY WORD_TUBE
 
@@ -107,4 +127,16 @@ uint32_t cb_command_digest(const struct cb_command *c, uint64_t words[CB_COMMAND
     }
 #include "common/base/cb_field.def"
     return n;
+}
+
+void cb_reply_own(struct cb_reply *r)
+{
+    struct cb_span *note = &r->progress.note;
+    note->ptr = note->len > 0 ? cb_memdup(note->ptr, note->len) : NULL;
+}
+
+void cb_reply_fini(struct cb_reply *r)
+{
+    cb_free((void *)(uintptr_t)r->progress.note.ptr);
+    r->progress.note = CB_SPAN_NULL;
 }

@@ -23,7 +23,7 @@ enum cb_field {
 
 #define CB_FIELD_BIT(name) (UINT64_C(1) << CB_FIELD_##name)
 
-/* A role may send everything that the roles before it may. */
+/* A client's operation belongs to a connection of a proxy's session. An operator's has neither. */
 enum cb_role { CB_ROLE_CLIENT, CB_ROLE_OPERATOR };
 
 struct cb_op_spec {
@@ -43,10 +43,39 @@ static inline bool cb_op_is_known(uint32_t op)
 /* Fields that the operation does not have are 0. */
 struct cb_command {
     enum cb_op op;
-    uint64_t conn; /* the proxy's number of the connection, never reused in its session */
+    uint64_t conn; /* the proxy's number of it, never reused in the session; 0 for an operator */
 #define CB_FIELD(name, type) CB_TYPE_##type name;
 #include "common/base/cb_field.def"
 };
+
+enum cb_reply_code {
+    CB_REPLY_DONE = 1,
+    CB_REPLY_REPEATED,  /* the source or the position was applied before */
+    CB_REPLY_REFUSED,   /* the cluster is not empty, a position is missing, or the lease is held */
+    CB_REPLY_FULL,      /* a put would get OUT_OF_MEMORY */
+    CB_REPLY_NO_SOURCE, /* no LOAD_BEGIN has named it */
+    CB_REPLY_END
+};
+
+/* The progress of a load. */
+struct cb_progress {
+    uint64_t position;            /* the last one applied */
+    uint64_t last_id;             /* the source's id of the job there; 0 if it was no job */
+    uint64_t ids_from, ids_below; /* the ids that are reserved for the source's jobs */
+    struct cb_span note;          /* the tool's own record, which the cluster does not interpret */
+};
+
+/* The result of an operator's operation. */
+struct cb_reply {
+    uint32_t code;  /* enum cb_reply_code */
+    uint64_t id;    /* RAISE_NEXT_ID: the next id; LEASE: the member; LOAD_JOB: the job */
+    uint64_t count; /* LEASE: the seconds left; a refused LOAD_BEGIN: the cluster's jobs */
+    struct cb_progress progress; /* LOAD_FIND and LOAD_BEGIN */
+};
+
+/* Gives the reply its own copy of the note, which cb_reply_fini frees. */
+void cb_reply_own(struct cb_reply *r);
+void cb_reply_fini(struct cb_reply *r);
 
 enum cb_command_error {
     CB_COMMAND_OK,

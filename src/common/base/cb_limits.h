@@ -23,6 +23,8 @@
 #define CB_PROXY_NAME_MAX 255               /* a host name and more */
 #define CB_ADDRESS_MAX 300                  /* "host:port", host names are at most 253 bytes */
 #define CB_ID_MAX ((UINT64_C(1) << 53) - 1) /* ids stay exact in a double (design D13) */
+/* The highest value that an operator can give the next id, so that puts never run out of ids. */
+#define CB_ID_RAISED_MAX (UINT64_C(1) << 52)
 #define CB_CLUSTER_NODES_MAX 7
 #define CB_CHANGE_TEXT_MAX 512 /* what an operator is told of a change of the members */
 #define CB_WAITS_TEXT_MAX 512  /* what an operator is told that a node waits for */
@@ -36,6 +38,11 @@
 #define CB_DUE_PER_ENTRY_MAX 4096
 /* Proxies known at once; more are refused an opening. */
 #define CB_SESSIONS_MAX 1024
+/* Sources of loads that the cluster remembers. A further one replaces the least recently used. */
+#define CB_SOURCES_MAX 1024
+#define CB_SOURCE_NOTE_MAX 4096 /* bytes that the tool can store with each */
+/* Operations in one call of an operator. */
+#define CB_OPERATIONS_MAX 4096
 /* What a proxy tells of itself: a few numbers, and the addresses that it was given. */
 #define CB_PROXY_PROFILE_MAX (4 * CB_KIB)
 /* Connections of one session; a proxy has fewer descriptors than that. */

@@ -4,10 +4,12 @@
 
 #include "common/base/cb_span.h"
 
+enum cb_state { CB_STATE_READY = 1, CB_STATE_DELAYED, CB_STATE_RESERVED, CB_STATE_BURIED };
+
 #define CB_TYPE_U32 uint32_t
 #define CB_TYPE_U64 uint64_t
 #define CB_TYPE_NS uint64_t    /* a duration; clients see whole seconds */
-#define CB_TYPE_STATE uint32_t /* 1 ready, 2 delayed, 3 reserved, 4 buried */
+#define CB_TYPE_STATE uint32_t /* enum cb_state */
 #define CB_TYPE_TUBE struct cb_span
 #define CB_TYPE_BODY struct cb_span
 

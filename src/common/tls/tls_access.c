@@ -9,6 +9,7 @@ static const struct {
     {"/grpc.reflection.v1.ServerReflection/", TLS_ROLE_PROXY},
     {"/grpc.reflection.v1alpha.ServerReflection/", TLS_ROLE_PROXY},
     {"/coolbeans.v1.Queue/", TLS_ROLE_PROXY},
+    {"/coolbeans.v1.Admin/", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Jobs/", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Cluster/Status", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Cluster/Identify", TLS_ROLE_OPERATOR},

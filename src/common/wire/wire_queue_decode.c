@@ -3,7 +3,7 @@
 
 #include "common/base/cb_tube_name.h"
 #include "common/wire/wire_array.h"
-#include "common/wire/wire_pack.h"
+#include "common/wire/wire_command.h"
 #include "common/wire/wire_queue.h"
 #include "queue.pb-c.h"
 
@@ -12,41 +12,14 @@
 #define READS_MAX CB_PROXY_IN_FLIGHT_MAX
 #define RESULTS_MAX CB_RESULTS_UNACKED_MAX
 
-/* Conversions for the types of cb_types.h. */
-#define FROM_U32(v) (v)
-#define FROM_U64(v) (v)
-#define FROM_NS(v) (v)
-#define FROM_STATE(v) (v)
-#define FROM_TUBE(v) wire_borrow(v)
-#define FROM_BODY(v) wire_borrow(v)
-
-static enum wire_error check_request(const struct wire_request *r)
-{
-    static const enum wire_error errors[] = {
-        [CB_COMMAND_BAD_OP] = WIRE_BAD_OP,
-        [CB_COMMAND_BAD_RANGE] = WIRE_BAD_RANGE,
-        [CB_COMMAND_BAD_TUBE] = WIRE_BAD_TUBE_NAME,
-        [CB_COMMAND_BAD_LENGTH] = WIRE_BAD_LENGTH,
-    };
-    enum cb_command_error error = cb_command_check(&r->command);
-    if (error != CB_COMMAND_OK) {
-        return errors[error];
-    }
-    if (r->number == 0) {
-        return WIRE_BAD_RANGE;
-    }
-    return cb_command_has_stray_field(&r->command) ? WIRE_BAD_FIELD : WIRE_OK;
-}
-
 static enum wire_error add_request(struct wire_to_node *m, const Coolbeans__V1__Request *p)
 {
     struct wire_request *r = wire_to_node_add_request(m);
     r->number = p->number;
-    r->command.op = (enum cb_op)p->op;
-    r->command.conn = p->conn;
-#define CB_FIELD(name, type) r->command.name = FROM_##type(p->name);
-#include "common/base/cb_field.def"
-    enum wire_error e = check_request(r);
+    enum wire_error e = wire_command_take(&r->command, p);
+    if (e == WIRE_OK && r->number == 0) {
+        e = WIRE_BAD_RANGE;
+    }
     if (e == WIRE_OK && m->n_requests > 1 && r->number - 1 != r[-1].number) {
         e = WIRE_BAD_ORDER;
     }

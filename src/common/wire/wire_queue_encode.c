@@ -1,19 +1,11 @@
 /* From our structs to the generated ones, and those packed. Bodies and names are lent, not
  * copied, until protobuf-c writes them into the message. */
 #include "common/base/cb_limits.h"
-#include "common/wire/wire_pack.h"
+#include "common/wire/wire_command.h"
 #include "common/wire/wire_queue.h"
 #include "queue.pb-c.h"
 
 #define BASE(name) PROTOBUF_C_MESSAGE_INIT(&coolbeans__v1__##name##__descriptor)
-
-/* Conversions for the types of cb_types.h. */
-#define TO_U32(v) (v)
-#define TO_U64(v) (v)
-#define TO_NS(v) (v)
-#define TO_STATE(v) (v)
-#define TO_TUBE(v) wire_lend(v)
-#define TO_BODY(v) wire_lend(v)
 
 /* ---- who leads ---- */
 
@@ -53,20 +45,6 @@ static Coolbeans__V1__Attach *make_attach(struct wire_arena *a, const struct wir
         .number = from->number,
         .seen_result = from->seen_result,
         .cluster = from->cluster,
-    };
-    return p;
-}
-
-static Coolbeans__V1__Request *make_request(struct wire_arena *a, const struct wire_request *from)
-{
-    Coolbeans__V1__Request *p = wire_arena_take(a, sizeof(*p));
-    *p = (Coolbeans__V1__Request){
-        .base = BASE(request),
-        .number = from->number,
-        .conn = from->command.conn,
-        .op = from->command.op,
-#define CB_FIELD(name, type) .name = TO_##type(from->command.name),
-#include "common/base/cb_field.def"
     };
     return p;
 }
@@ -132,7 +110,7 @@ void wire_to_node_encode(const struct wire_to_node *m, struct cb_buf *out)
         .conns = m->has_conns ? make_conns(&a, &m->conns) : NULL,
     };
     for (uint32_t i = 0; i < m->n_requests; i++) {
-        p.requests[i] = make_request(&a, &m->requests[i]);
+        p.requests[i] = wire_command_make(&a, m->requests[i].number, &m->requests[i].command);
     }
     for (uint32_t i = 0; i < m->n_reads; i++) {
         p.reads[i] = make_read(&a, &m->reads[i]);

@@ -16,7 +16,7 @@ struct ctl_leader {
     struct ctl_rpc node; /* addresses[at] */
     char addresses[ADDRESSES_MAX][CB_ADDRESS_MAX];
     unsigned n_given, n, at;
-    uint64_t timeout_ns;
+    uint64_t cluster, timeout_ns;
     struct cb_buf *error;
     struct wire_status status;
 
@@ -168,10 +168,21 @@ struct ctl_leader *ctl_leader_open(const struct ctl_targets *targets, struct cb_
     }
     CB_ASSERT(l->n > 0);
     l->n_given = l->n;
+    l->cluster = targets->cluster;
     l->timeout_ns = targets->timeout_ns;
     l->error = error;
     connect_to(l, 0);
     return l;
+}
+
+uint64_t ctl_leader_cluster(const struct ctl_leader *l)
+{
+    return l->cluster;
+}
+
+struct cb_buf *ctl_leader_error(const struct ctl_leader *l)
+{
+    return l->error;
 }
 
 void ctl_leader_close(struct ctl_leader *l)

@@ -28,6 +28,10 @@ CB_MUST_USE bool ctl_leader_follow(struct ctl_leader *l,
                                    const struct cb_buf *request,
                                    bool (*take)(void *data, struct cb_span message),
                                    void *data);
+/* Returns the targets' cluster id, which may be 0. */
+uint64_t ctl_leader_cluster(const struct ctl_leader *l);
+/* Returns the buffer that receives errors. */
+struct cb_buf *ctl_leader_error(const struct ctl_leader *l);
 /* Of the node that answered last; NULL, without an error, when it no longer does. Borrowed until
  * the next call. */
 const struct wire_status *ctl_leader_status(struct ctl_leader *l);

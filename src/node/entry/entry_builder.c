@@ -77,6 +77,9 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
         cb_put_varint(out, item->number);
         cb_put_bytes(out, item->name);
         break;
+    case JSM_ITEM_OPERATION:
+        cb_command_encode(out, &item->command);
+        break;
     case JSM_ITEM_KIND_END:
         CB_UNREACHABLE("an item without a kind");
     }

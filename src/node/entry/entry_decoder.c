@@ -64,6 +64,12 @@ static void get_counts(struct cb_reader *r, struct jsm_item *item)
     item->counter = (enum jsm_counter)counter;
 }
 
+static void get_command(struct cb_reader *r, enum cb_role role, struct cb_command *command)
+{
+    cb_command_decode(r, command);
+    r->failed = r->failed || cb_op_specs[command->op].role != role;
+}
+
 static void get_item(struct cb_reader *r, struct jsm_item *item)
 {
     memset(item, 0, sizeof(*item));
@@ -89,7 +95,7 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     case JSM_ITEM_REQUEST:
         item->session = get_id(r);
         item->number = get_id(r);
-        cb_command_decode(r, &item->command);
+        get_command(r, CB_ROLE_CLIENT, &item->command);
         break;
     case JSM_ITEM_LIMITS:
         item->limits.jobs = cb_get_varint(r);
@@ -101,6 +107,9 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     case JSM_ITEM_LEVEL:
         item->number = cb_get_varint_max(r, UINT32_MAX);
         item->name = cb_get_bytes(r, JSM_VERSION_MAX);
+        break;
+    case JSM_ITEM_OPERATION:
+        get_command(r, CB_ROLE_OPERATOR, &item->command);
         break;
     case JSM_ITEM_KIND_END:
     default:

@@ -22,8 +22,7 @@ static void add_tube(struct wire_tube_page *page, const struct proposer_reading 
 {
     struct jsm_tube_view t;
     jsm_read_tube_at(r->machine, place, &t);
-    uint64_t put_ns = jsm_read_oldest_put_ns(r->machine, place);
-    uint64_t now_ns = jsm_stamp_ns(r->machine) + r->elapsed_ns;
+    uint64_t age_ns = jsm_read_oldest_age_ns(r->machine, place);
     *wire_tube_page_add(page) = (struct wire_tube_row){
         .name = t.name,
         .ready = t.ready,
@@ -36,7 +35,7 @@ static void add_tube(struct wire_tube_page *page, const struct proposer_reading 
         .watching = t.watching,
         .waiting = t.waiting,
         .pause_left_ms = left_ms(r, t.pause_left_ns),
-        .oldest_ready_ms = put_ns != JSM_NEVER ? (now_ns - put_ns) / CB_NS_PER_MS : 0,
+        .oldest_ready_ms = age_ns != JSM_NEVER ? (age_ns + r->elapsed_ns) / CB_NS_PER_MS : 0,
     };
 }
 

@@ -18,6 +18,8 @@ struct jsm *jsm_create(void)
     cb_map_init(&m->loading_bodies);
     cb_list_init(&m->sessions);
     cb_list_init(&m->ended);
+    cb_list_init(&m->sources);
+    cb_map_init(&m->sources_by_token);
     cb_heap_init(&m->due, jsm_timer_less);
     m->steps_max = CB_DUE_PER_ENTRY_MAX;
     m->level = JSM_LEVEL_FIRST;
@@ -74,6 +76,7 @@ void jsm_destroy(struct jsm *m)
         jsm_session_destroy(CB_CONTAINER(it, struct jsm_session, link));
     }
     destroy_jobs(m);
+    jsm_sources_fini(m);
     for (uint32_t i = 0; i < m->tubes_cap; i++) {
         if (m->tubes[i] != NULL) {
             jsm_tube_destroy(m->tubes[i]);
@@ -91,6 +94,8 @@ void jsm_destroy(struct jsm *m)
     cb_heap_fini(&m->settling);
     cb_heap_fini(&m->splices);
     cb_buf_fini(&m->gone);
+    jsm_replies_clear(m);
+    cb_buf_fini(&m->replies);
     cb_free(m->tubes);
     cb_free(m->touched);
     cb_free(m->dirty);
@@ -220,6 +225,9 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
             m->n_news++;
         }
         return;
+    case JSM_ITEM_OPERATION:
+        jsm_operate(m, &item->command);
+        return;
     case JSM_ITEM_KIND_END:
         break;
     }
@@ -244,6 +252,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     m->index = index;
     m->n_touched = 0;
     m->dropped_requests = 0;
+    jsm_replies_clear(m);
     if (entry->stamp_ns > m->now_ns) {
         m->now_ns = entry->stamp_ns;
     }

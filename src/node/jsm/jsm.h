@@ -50,6 +50,7 @@ enum jsm_job_state { JSM_JOB_READY = 1, JSM_JOB_DELAYED, JSM_JOB_RESERVED, JSM_J
 enum {
     JSM_LEVEL_FIRST = 1, /* what the first version writes and reads */
     JSM_LEVEL_INDEXED,   /* the checksum of an entry's frame covers its index; JSM_ITEM_LEVEL */
+    JSM_LEVEL_OPERATOR,  /* conditional operations; JSM_ITEM_OPERATION and what it stores */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
@@ -73,6 +74,7 @@ enum jsm_item_kind {
     JSM_ITEM_CLOCK,    /* the cluster's clock begins anew: this stamp follows from no earlier one */
     JSM_ITEM_LEVEL,    /* number, name: that level from here on, and a program that understands it;
                           its bytes are the same for ever */
+    JSM_ITEM_OPERATION, /* command: of the operator role; see jsm_replies */
     JSM_ITEM_KIND_END
 };
 
@@ -198,6 +200,10 @@ bool jsm_session_result(const struct jsm_session *s, uint64_t number, struct jsm
  * order in which that happened first; borrowed until the next one. */
 const uint64_t *jsm_touched_sessions(const struct jsm *m, uint32_t *n);
 
+/* Returns one reply for each JSM_ITEM_OPERATION of the last jsm_apply, in order. They are not
+ * stored, and are borrowed until the next one. */
+const struct cb_reply *jsm_replies(const struct jsm *m, uint32_t *n);
+
 /* How many requests of the last jsm_apply had no effect because their number was not last + 1. */
 uint64_t jsm_dropped_requests(const struct jsm *m);
 
@@ -257,15 +263,19 @@ uint32_t jsm_read_tube_count(const struct jsm *m);
 struct cb_span jsm_read_tube_name(const struct jsm *m, uint32_t i);
 /* For a walk over all tubes, which lookups by name would make several times as long. */
 void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out);
-/* When the oldest ready job of that tube was put; JSM_NEVER: it has none. It costs a step for
- * every 64 older jobs. The jobs of a long kick or handback count once they are settled. */
-uint64_t jsm_read_oldest_put_ns(const struct jsm *m, uint32_t i);
+/* Returns the age of the oldest ready job of that tube, or JSM_NEVER if it has none. It costs a
+ * step for every 64 older jobs. The jobs of a long kick or handback count once they are settled. */
+uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i);
 uint32_t jsm_read_watched_count(const struct jsm *m, uint64_t session, uint64_t conn);
 struct cb_span
 jsm_read_watched_name(const struct jsm *m, uint64_t session, uint64_t conn, uint32_t i);
 
 /* The id that the next job will get. */
 uint64_t jsm_read_next_id(const struct jsm *m);
+/* Returns the time that the maintenance lease has left at `at_ns`, and sets its member; 0: none. */
+uint64_t jsm_read_lease(const struct jsm *m, uint64_t at_ns, uint64_t *member);
+/* Returns the progress of a load, borrowed until the next jsm_apply; NULL for an unknown source. */
+const struct cb_progress *jsm_read_source(const struct jsm *m, uint64_t token);
 
 enum jsm_order {
     JSM_ORDER_OLDEST,

@@ -21,6 +21,7 @@
 #include "node/jsm/jsm.h"
 #include "node/jsm/jsm_catalog.h"
 #include "node/jsm/jsm_lazy.h"
+#include "node/jsm/jsm_operator.h"
 #include "node/jsm/jsm_requeue.h"
 #include "node/jsm/jsm_row.h"
 
@@ -49,7 +50,8 @@ enum jsm_record_kind {
     JSM_RECORD_SESSION = 3, /* session id */
     JSM_RECORD_CONN = 4,    /* session id, connection number */
     JSM_RECORD_JOB = 5,     /* job id, 0; its body: job id, 1 */
-    JSM_RECORD_RESULT = 6   /* session id, result number */
+    JSM_RECORD_RESULT = 6,  /* session id, result number */
+    JSM_RECORD_SOURCE = 7   /* token */
 };
 
 /* Part of every object that is one record. */
@@ -129,7 +131,7 @@ struct jsm_job {
     uint64_t id;
     struct jsm_tube *tube;
     struct jsm_body *body;
-    uint64_t created_ns;
+    uint64_t created_ns;      /* wraps below 0 for a loaded job that is older than the cluster */
     uint64_t deadline_ns;     /* delayed: when it is due; reserved: when the ttr ends; else 0 */
     uint64_t seq;             /* rises with each change to buried, reserved or delayed; else 0 */
     struct jsm_conn *holder;  /* reserved; else NULL */
@@ -187,6 +189,17 @@ struct jsm_kept {
     uint8_t outcome;
 };
 
+/* A load's memory of one backup, binlog or beanstalkd. */
+struct jsm_source {
+    struct jsm_stored stored;
+    struct cb_list link; /* jsm.sources */
+    uint64_t token;
+    uint64_t seq;     /* of its last use */
+    uint64_t high_id; /* the highest reserved id that a job has taken */
+    struct cb_progress progress;
+    struct cb_buf note; /* which `progress` borrows */
+};
+
 struct jsm_session {
     struct jsm_stored stored;
     struct jsm *machine;
@@ -232,6 +245,9 @@ struct jsm {
     uint64_t clock_index; /* as jsm_clock_index */
     uint32_t level;       /* as jsm_level */
     char level_version[JSM_VERSION_MAX + 1];
+    struct jsm_lease lease;
+    struct cb_list sources; /* struct jsm_source, in no order */
+    struct cb_map sources_by_token;
 
     struct cb_map jobs; /* id -> job */
     struct cb_pool job_pool;
@@ -273,6 +289,7 @@ struct jsm {
     uint64_t *touched;
     uint32_t n_touched, touched_cap;
     uint64_t dropped_requests;
+    struct cb_buf replies; /* struct cb_reply */
     bool is_checkpoint;
 
     /* Changes since the last drain. */
@@ -359,6 +376,9 @@ struct jsm_tube *jsm_tube_get_or_make(struct jsm *m, struct cb_span name);
 /* Ends the tube when nothing refers to it any more. */
 void jsm_tube_end_if_unused(struct jsm_tube *t);
 void jsm_tube_pause(struct jsm_tube *t, uint32_t seconds);
+/* Like jsm_tube_pause, but counts no command, and keeps a longer pause. */
+void jsm_tube_restore_pause(struct jsm_tube *t, uint32_t seconds);
+/* May end the tube. */
 void jsm_tube_unpause(struct jsm_tube *t);
 void jsm_tube_update_timer(struct jsm_tube *t);
 uint64_t jsm_tube_n_jobs(const struct jsm_tube *t);
@@ -386,6 +406,9 @@ void jsm_job_to_buried(struct jsm_job *j);
 void jsm_job_move(struct jsm_job *j, struct jsm_tube *to);
 /* For loading: enters the queue of `state` with deadline, seq and holder as set by the caller. */
 void jsm_job_place(struct jsm_job *j, enum jsm_job_state state);
+/* Creates a job from its statistics and body. A reserved job, or one that is due, becomes ready. A
+ * buried one takes the place `rank`, which is unique in the tube. Does not look for waiters. */
+struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 /* A lazy job, out of its lot, goes among the ready ones, as which it is counted already. */
 void jsm_job_settle_ready(struct jsm_job *j);
 void jsm_job_touch(struct jsm_job *j);
@@ -393,6 +416,11 @@ void jsm_job_delete(struct jsm_job *j);
 void jsm_job_destroy(struct jsm_job *j);
 bool jsm_held_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 bool jsm_ready_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+
+static inline uint64_t jsm_job_age_ns(const struct jsm_job *j)
+{
+    return j->tube->machine->now_ns - j->created_ns;
+}
 
 static inline struct jsm_job *jsm_job_of(struct cb_heap_node *n)
 {
@@ -449,6 +477,8 @@ bool jsm_timer_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 void jsm_run_due(struct jsm *m);
 
 /* ---- jsm_ops.c ---- */
+/* Returns false, and counts a refused put, if the cluster is too full for a job of that size. */
+bool jsm_admit(struct jsm *m, uint64_t body_len);
 void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command *cmd);
 
 /* Older members cannot count a newer counter, so it stays 0 until the cluster has its level. */

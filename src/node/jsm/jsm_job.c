@@ -1,4 +1,5 @@
 /* Jobs: the four states, and the one place that moves a job between them. */
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 
 /* ---- orders of the queues; each is total ---- */
@@ -157,6 +158,32 @@ void jsm_job_place(struct jsm_job *j, enum jsm_job_state state)
     update_timers(j);
 }
 
+struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
+{
+    struct jsm_tube *t = jsm_tube_get_or_make(m, job->tube);
+    struct jsm_job *j = jsm_job_create(m, job->id, t, jsm_body_create(m, job->body));
+#define CB_STORED(name, type, key, level, tag) j->name = job->name;
+#include "common/base/cb_job_stat.def"
+    j->created_ns = m->now_ns - job->age_ns;
+    if (job->state == JSM_JOB_BURIED) {
+        j->seq = rank;
+        m->next_seq = rank < m->next_seq ? m->next_seq : rank + 1;
+        jsm_job_place(j, JSM_JOB_BURIED);
+    } else if (job->state == JSM_JOB_DELAYED && job->left_ns > 0) {
+        j->seq = m->next_seq++;
+        j->deadline_ns = jsm_time_add(m->now_ns, job->left_ns);
+        jsm_job_place(j, JSM_JOB_DELAYED);
+    } else {
+        jsm_job_place(j, JSM_JOB_READY);
+    }
+    m->total_jobs++;
+    t->total_jobs++;
+    jsm_mark(m, &m->stored);
+    jsm_mark(m, &t->stored);
+    jsm_mark(m, &j->stored);
+    return j;
+}
+
 void jsm_job_settle_ready(struct jsm_job *j)
 {
     j->holder = NULL;
@@ -191,8 +218,7 @@ void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c)
     j->deadline_ns = jsm_time_add(m->now_ns, jsm_seconds(j->ttr));
     j->touched_ms = 0;
     if (j->reserves == 0) {
-        histogram_add(&m->times.wait,
-                      since_ns(j, jsm_time_add(j->created_ns, jsm_seconds(j->delay))));
+        histogram_add(&m->times.wait, cb_excess(jsm_job_age_ns(j), jsm_seconds(j->delay)));
     }
     j->reserves++;
     jsm_job_place(j, JSM_JOB_RESERVED);

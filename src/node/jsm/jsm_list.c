@@ -59,7 +59,7 @@ static uint64_t list_by_age(const struct jsm_tube *t, const struct jsm_listing *
     return 0;
 }
 
-uint64_t jsm_read_oldest_put_ns(const struct jsm *m, uint32_t i)
+uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
 {
     CB_ASSERT(i < m->n_tubes);
     const struct jsm_tube *t = m->tubes[i];
@@ -71,7 +71,7 @@ uint64_t jsm_read_oldest_put_ns(const struct jsm *m, uint32_t i)
         const struct jsm_sheet *s = CB_CONTAINER(it, struct jsm_sheet, link);
         uint64_t slots = slots_in(s, JSM_STATE_BIT(JSM_JOB_READY));
         if (slots != 0) {
-            return take_first(s, &slots, false)->created_ns;
+            return jsm_job_age_ns(take_first(s, &slots, false));
         }
     }
     CB_UNREACHABLE("a ready job that is on no sheet");

@@ -59,8 +59,33 @@ static bool load_globals(struct jsm_load *l)
     if (format >= JSM_RECORD_FORMAT_CLOCK) {
         m->clock_index = cb_get_varint_max(r, m->index);
     }
+    if (format >= JSM_RECORD_FORMAT_LEASE) {
+        m->lease.token = cb_get_varint(r);
+        m->lease.member = cb_get_varint(r);
+        m->lease.until_ns = cb_get_varint_max(r, JSM_NEVER - 1);
+    }
     jsm_load_stored(l, &m->stored);
     return cb_reader_done(r) && m->index > 0 && m->next_job_id > 0;
+}
+
+static bool load_source(struct jsm_load *l)
+{
+    struct jsm *m = l->m;
+    struct cb_reader *r = &l->r;
+    if (m->level < JSM_LEVEL_OPERATOR || l->b != 0 || m->sources_by_token.len == CB_SOURCES_MAX ||
+        cb_map_get(&m->sources_by_token, l->a) != NULL) {
+        return false;
+    }
+    struct jsm_source *s = jsm_source_create(m, l->a);
+    s->seq = cb_get_varint(r);
+    s->progress.position = cb_get_varint(r);
+    s->progress.last_id = cb_get_varint(r);
+    s->progress.ids_from = cb_get_varint(r);
+    s->progress.ids_below = cb_get_varint_max(r, m->next_job_id);
+    s->high_id = cb_get_varint(r);
+    jsm_source_set_note(s, cb_get_bytes(r, CB_SOURCE_NOTE_MAX));
+    jsm_load_stored(l, &s->stored);
+    return cb_reader_done(r) && s->seq < m->next_seq && s->progress.ids_from > 0;
 }
 
 static bool load_tube(struct jsm_load *l)
@@ -230,6 +255,8 @@ static bool load_record(struct jsm_load *l, uint8_t kind, struct cb_span value)
         return l->b == 1 ? jsm_load_body(l, value) : jsm_load_job(l);
     case JSM_RECORD_RESULT:
         return jsm_load_result(l);
+    case JSM_RECORD_SOURCE:
+        return load_source(l);
     }
     return false;
 }

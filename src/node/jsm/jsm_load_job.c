@@ -88,7 +88,7 @@ bool jsm_load_job(struct jsm_load *l)
 #define CB_STORED(name, type, key, level, tag) j->name = stats.name;
 #include "common/base/cb_job_stat.def"
     jsm_load_stored(l, &j->stored);
-    return j->ttr > 0 && j->created_ns <= m->now_ns &&
+    return j->ttr > 0 && jsm_job_age_ns(j) <= INT64_MAX &&
            load_job_queue(l, j, (enum jsm_job_state)state);
 }
 

@@ -1,5 +1,6 @@
 /* The commands (protocol, one function each). Each runs at the machine's time, after what was due.
  */
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 
 static void count(struct jsm *m, enum jsm_counter counter)
@@ -20,12 +21,18 @@ bool jsm_is_within_limits(const struct jsm *m, uint64_t body_len)
     return fits && (l->jobs == 0 || m->jobs.len < l->jobs);
 }
 
+bool jsm_admit(struct jsm *m, uint64_t body_len)
+{
+    bool fits = !m->is_short_of_space && jsm_is_within_limits(m, body_len);
+    m->puts_refused += !fits;
+    return fits;
+}
+
 static void put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm *m = c->session->machine;
     jsm_conn_set_producer(c);
-    if (m->is_short_of_space || !jsm_is_within_limits(m, cmd->body.len)) {
-        m->puts_refused++;
+    if (!jsm_admit(m, cmd->body.len)) {
         answer(c, request, JSM_OUT_OF_MEMORY);
         return;
     }
@@ -79,9 +86,16 @@ static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_co
     jsm_result(c, request, JSM_RESERVED, j->id, 0, j);
 }
 
-static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
+/* Returns the command's job; NULL if there is none, or if the command names another state. */
+static struct jsm_job *job_in_state(const struct jsm_conn *c, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
+    return j != NULL && (cmd->state == 0 || cmd->state == j->state) ? j : NULL;
+}
+
+static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
+{
+    struct jsm_job *j = job_in_state(c, cmd);
     if (j == NULL || (j->state == JSM_JOB_RESERVED && j->holder != c)) {
         answer(c, request, JSM_NOT_FOUND);
         return;
@@ -126,6 +140,16 @@ static void bury(struct jsm_conn *c, uint64_t request, const struct cb_command *
     answer(c, request, JSM_BURIED);
 }
 
+static void bury_if(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
+{
+    struct jsm_job *j = job_in_state(c, cmd);
+    if (j != NULL && j->state != JSM_JOB_BURIED) {
+        j->buries++;
+        jsm_job_to_buried(j);
+    }
+    answer(c, request, j != NULL ? JSM_BURIED : JSM_NOT_FOUND);
+}
+
 static void touch(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = held_job(c, cmd->id);
@@ -142,15 +166,17 @@ static void kick_one(struct jsm_job *j)
     jsm_offer(j);
 }
 
-/* Buried jobs if there are any, else delayed ones, never both (protocol, "kick"). More than the
- * entry has steps for become ready at once all the same, and are handed out later. */
+/* Kicks jobs of the command's state. Without one it kicks buried jobs if there are any, else
+ * delayed ones, never both (protocol, "kick"). More jobs than the entry has steps for become ready
+ * at once all the same, and are handed out later. */
 static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_tube *t = c->used;
     struct jsm *m = t->machine;
-    enum jsm_job_state from = t->buried.len > 0 ? JSM_JOB_BURIED : JSM_JOB_DELAYED;
-    struct jsm_row *row = from == JSM_JOB_BURIED ? &t->buried : &t->delayed;
-    uint64_t n = cmd->count < row->len ? cmd->count : row->len;
+    bool takes_buried = cmd->state != 0 ? cmd->state == JSM_JOB_BURIED : t->buried.len > 0;
+    enum jsm_job_state from = takes_buried ? JSM_JOB_BURIED : JSM_JOB_DELAYED;
+    struct jsm_row *row = takes_buried ? &t->buried : &t->delayed;
+    uint64_t n = cmd->state == JSM_JOB_READY ? 0 : cb_min(cmd->count, row->len);
     uint64_t steps = jsm_first_waiter(t) != NULL ? n * JSM_MATCH_STEPS : n;
     if (steps > m->steps && t->n_splices < JSM_SPLICES_MAX) {
         jsm_splice_make(t, from, n);
@@ -217,7 +243,7 @@ static void half_close(struct jsm_conn *c)
 static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm *m = c->session->machine;
-    switch (cmd->op) {
+    switch ((int)cmd->op) {
     case CB_OP_PUT:
         count(m, JSM_CMD_PUT);
         put(c, request, cmd);
@@ -251,6 +277,7 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
         reserve_job(c, request, cmd);
         return;
     case CB_OP_DELETE:
+    case CB_OP_DELETE_IF:
         count(m, JSM_CMD_DELETE);
         delete_job(c, request, cmd);
         return;
@@ -262,11 +289,16 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
         count(m, JSM_CMD_BURY);
         bury(c, request, cmd);
         return;
+    case CB_OP_BURY_IF:
+        count(m, JSM_CMD_BURY);
+        bury_if(c, request, cmd);
+        return;
     case CB_OP_TOUCH:
         count(m, JSM_CMD_TOUCH);
         touch(c, request, cmd);
         return;
     case CB_OP_KICK:
+    case CB_OP_KICK_IF:
         count(m, JSM_CMD_KICK);
         kick(c, request, cmd);
         return;
@@ -277,13 +309,9 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
         count(m, JSM_CMD_PAUSE_TUBE);
         pause_tube(c, request, cmd);
         return;
-    case CB_OP_CONN_OPEN:
-    case CB_OP_CONN_HALF_CLOSE:
-    case CB_OP_CONN_CLOSE:
-    case CB_OP_END:
-        break;
+    default:
+        CB_UNREACHABLE("op of request");
     }
-    CB_UNREACHABLE("op of request");
 }
 
 /* A proxy sends nothing on a connection that waits but its end, and nothing on an unknown one; if

@@ -75,7 +75,7 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
         .id = j->id,
         .tube = name_of(j->tube),
         .state = is_lazy ? JSM_JOB_READY : (enum jsm_job_state)j->state,
-        .age_ns = m->now_ns - j->created_ns,
+        .age_ns = jsm_job_age_ns(j),
         .left_ns = is_timed ? left_ns(m, j->deadline_ns) : 0,
         .body = jsm_body_bytes_of(j->body),
         .is_away = j->body->is_away,

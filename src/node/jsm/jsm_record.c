@@ -52,6 +52,11 @@ static struct jsm_session *as_session(struct jsm_stored *s)
     return CB_CONTAINER(s, struct jsm_session, stored);
 }
 
+static struct jsm_source *as_source(struct jsm_stored *s)
+{
+    return CB_CONTAINER(s, struct jsm_source, stored);
+}
+
 static void key_of(struct jsm_stored *s, uint8_t key[JSM_KEY_SIZE])
 {
     uint64_t a = 0;
@@ -69,6 +74,9 @@ static void key_of(struct jsm_stored *s, uint8_t key[JSM_KEY_SIZE])
         break;
     case JSM_RECORD_JOB:
         a = as_job(s)->id;
+        break;
+    case JSM_RECORD_SOURCE:
+        a = as_source(s)->token;
         break;
     case JSM_RECORD_GLOBALS:
     case JSM_RECORD_RESULT: /* results have no jsm_stored: their session tracks them */
@@ -90,6 +98,7 @@ static uint64_t estimate(struct jsm_stored *s)
     case JSM_RECORD_TUBE:
     case JSM_RECORD_SESSION:
     case JSM_RECORD_RESULT:
+    case JSM_RECORD_SOURCE:
         break;
     }
     return 256;
@@ -160,7 +169,7 @@ static void encode_format(const struct jsm *m, struct cb_buf *b)
         cb_put_u8(b, JSM_RECORD_FORMAT_CLOCK);
         return;
     }
-    cb_put_u8(b, JSM_RECORD_FORMAT);
+    cb_put_u8(b, m->level == JSM_LEVEL_INDEXED ? JSM_RECORD_FORMAT_LEVEL : JSM_RECORD_FORMAT);
     cb_put_varint(b, m->level);
     cb_put_bytes(b, cb_span_str(m->level_version));
 }
@@ -185,6 +194,22 @@ static void encode_globals(const struct jsm *m, struct cb_buf *b)
     cb_put_varint(b, m->limits.bytes);
     cb_put_u8(b, m->is_short_of_space);
     cb_put_varint(b, m->clock_index);
+    if (m->level >= JSM_LEVEL_OPERATOR) {
+        cb_put_varint(b, m->lease.token);
+        cb_put_varint(b, m->lease.member);
+        cb_put_varint(b, m->lease.until_ns);
+    }
+}
+
+static void encode_source(const struct jsm_source *s, struct cb_buf *b)
+{
+    cb_put_varint(b, s->seq);
+    cb_put_varint(b, s->progress.position);
+    cb_put_varint(b, s->progress.last_id);
+    cb_put_varint(b, s->progress.ids_from);
+    cb_put_varint(b, s->progress.ids_below);
+    cb_put_varint(b, s->high_id);
+    cb_put_bytes(b, s->progress.note);
 }
 
 /* Nothing when there is nothing to be done over several entries. */
@@ -382,6 +407,9 @@ static void drain_one(struct drain *d, struct jsm_stored *s)
         break;
     case JSM_RECORD_JOB:
         encode_job(as_job(s), &d->value);
+        break;
+    case JSM_RECORD_SOURCE:
+        encode_source(as_source(s), &d->value);
         break;
     case JSM_RECORD_RESULT:
         CB_UNREACHABLE("results are drained with their session");

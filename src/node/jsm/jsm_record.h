@@ -5,13 +5,15 @@
 #ifndef CB_NODE_JSM_JSM_RECORD_H
 #define CB_NODE_JSM_JSM_RECORD_H
 
-#define JSM_RECORD_FORMAT 5
+#define JSM_RECORD_FORMAT 6
 #define JSM_RECORD_FORMAT_LIMITS 2 /* since when the globals hold the limits */
 #define JSM_RECORD_FORMAT_SPACE 3  /* and whether the disks are short of space */
 #define JSM_RECORD_FORMAT_CLOCK 4  /* and with which entry the clock began */
 /* And the level, before all else, where each later format has it too. Written from
  * JSM_LEVEL_INDEXED on, and the one before until then: members compare their records. */
 #define JSM_RECORD_FORMAT_LEVEL 5
+#define JSM_RECORD_FORMAT_LEASE                                                                    \
+    6 /* from JSM_LEVEL_OPERATOR on: the lease, and records of sources */
 /* Since 3: splices of tubes, handbacks, hidden objects, the seq of delayed jobs. What a record of
  * before does not have is absent from one of now too when it is empty, so that one reader does. */
 

@@ -61,7 +61,7 @@ void jsm_requeue_all(struct jsm_conn *c, enum jsm_requeue_cause cause)
 void jsm_requeue_before_bulk(struct jsm_conn *c, enum jsm_requeue_cause cause)
 {
     /* Up to this level every job fits a bulk requeue, so the scan would find nothing. */
-    if (c->session->machine->level > JSM_LEVEL_INDEXED) {
+    if (c->session->machine->level > JSM_LEVEL_OPERATOR) {
         requeue_held(c, cause, true);
     }
 }

@@ -15,27 +15,7 @@ jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id, uint64_t bo
 void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
 {
     CB_ASSERT(job->id < m->next_job_id && job->age_ns <= m->now_ns && job->ttr > 0);
-    struct jsm_tube *t = jsm_tube_get_or_make(m, job->tube);
-    struct jsm_job *j = jsm_job_create(m, job->id, t, jsm_body_create(m, job->body));
-#define CB_STORED(name, type, key, level, tag) j->name = job->name;
-#include "common/base/cb_job_stat.def"
-    j->created_ns = m->now_ns - job->age_ns;
-    if (job->state == JSM_JOB_BURIED) {
-        j->seq = rank;
-        m->next_seq = rank < m->next_seq ? m->next_seq : rank + 1;
-        jsm_job_place(j, JSM_JOB_BURIED);
-    } else if (job->state == JSM_JOB_DELAYED && job->left_ns > 0) {
-        j->seq = m->next_seq++;
-        j->deadline_ns = jsm_time_add(m->now_ns, job->left_ns);
-        jsm_job_place(j, JSM_JOB_DELAYED);
-    } else {
-        jsm_job_place(j, JSM_JOB_READY);
-    }
-    m->total_jobs++;
-    t->total_jobs++;
-    jsm_mark(m, &m->stored);
-    jsm_mark(m, &t->stored);
-    jsm_mark(m, &j->stored);
+    (void)jsm_job_restore(m, job, rank);
 }
 
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds)
@@ -44,6 +24,18 @@ void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds)
     if (t != NULL && seconds > 0) {
         jsm_tube_pause(t, seconds);
     }
+}
+
+void jsm_seed_source(
+    struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version)
+{
+    const struct cb_command begin = {.token = token, .count = UINT32_MAX, .note = note};
+    jsm_set_level(m, JSM_LEVEL_OPERATOR, cb_span_str(version));
+    (void)jsm_source_begin(m, &begin);
+    struct jsm_source *s = cb_map_get(&m->sources_by_token, token);
+    s->progress.position = position;
+    jsm_mark(m, &m->stored);
+    jsm_mark(m, &s->stored);
 }
 
 uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id)

@@ -20,6 +20,11 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 /* After the jobs: a tube that has none does not exist, and is not paused. */
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds);
 
+/* Records a source as loaded up to `position`, so that the cluster does not load it again. This
+ * raises the feature level to JSM_LEVEL_OPERATOR, which the program `version` supports. */
+void jsm_seed_source(
+    struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version);
+
 /* The rank of a buried job. */
 uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id);
 /* The id of the job whose body is stored under `key`; 0 for other records. Once that record is

@@ -139,10 +139,17 @@ void jsm_tube_note(struct jsm_tube *t)
 
 /* ---- its end ---- */
 
+/* A load pauses a tube before its jobs arrive, and a passing worker must not end it in between. */
+static bool has_restored_pause(const struct jsm_tube *t)
+{
+    return t->pause > 0 && t->cmd_pause_tube == 0;
+}
+
 void jsm_tube_end_if_unused(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
-    if (t->place == 0 || t->n_using > 0 || t->n_watching > 0 || jsm_tube_n_jobs(t) > 0) {
+    if (t->place == 0 || t->n_using > 0 || t->n_watching > 0 || jsm_tube_n_jobs(t) > 0 ||
+        has_restored_pause(t)) {
         return;
     }
     CB_ASSERT(t->waiters.len == 0);
@@ -167,19 +174,33 @@ void jsm_tube_unpause(struct jsm_tube *t)
     jsm_tube_update_timer(t);
     jsm_tube_note(t);
     jsm_match(t->machine);
+    jsm_tube_end_if_unused(t);
+}
+
+static void set_pause(struct jsm_tube *t, uint32_t seconds)
+{
+    t->pause = seconds;
+    t->pause_until_ns = jsm_time_add(t->machine->now_ns, jsm_seconds(seconds));
+    jsm_mark(t->machine, &t->stored);
+    jsm_tube_update_timer(t);
 }
 
 void jsm_tube_pause(struct jsm_tube *t, uint32_t seconds)
 {
     t->cmd_pause_tube++;
-    jsm_mark(t->machine, &t->stored);
     if (seconds == 0) {
         jsm_tube_unpause(t);
-        return;
+    } else {
+        set_pause(t, seconds);
     }
-    t->pause = seconds;
-    t->pause_until_ns = jsm_time_add(t->machine->now_ns, jsm_seconds(seconds));
-    jsm_tube_update_timer(t);
+}
+
+void jsm_tube_restore_pause(struct jsm_tube *t, uint32_t seconds)
+{
+    CB_ASSERT(seconds > 0);
+    if (t->pause_until_ns < jsm_time_add(t->machine->now_ns, jsm_seconds(seconds))) {
+        set_pause(t, seconds);
+    }
 }
 
 void jsm_tube_update_timer(struct jsm_tube *t)

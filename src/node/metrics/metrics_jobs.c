@@ -100,8 +100,8 @@ static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
     struct tubes *t = cb_calloc(1, sizeof(*t));
     now_ns = now_ns > jsm_stamp_ns(m) ? now_ns : jsm_stamp_ns(m);
     for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
-        uint64_t put_ns = jsm_read_oldest_put_ns(m, i);
-        struct tube v = {.age_ns = put_ns < now_ns ? now_ns - put_ns : 0};
+        uint64_t age_ns = jsm_read_oldest_age_ns(m, i);
+        struct tube v = {.age_ns = age_ns != JSM_NEVER ? age_ns + now_ns - jsm_stamp_ns(m) : 0};
         jsm_read_tube_at(m, i, &v.view);
         add(t, &v);
     }

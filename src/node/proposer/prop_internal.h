@@ -47,7 +47,6 @@ struct proposer_stream {
     enum prop_stream_state state;
     struct prop_session *session; /* while ATTACHED */
 
-    enum cb_role role;
     uint64_t levels_sent; /* proposer.levels_changes when they were last sent */
 
     uint32_t version;
@@ -128,6 +127,8 @@ struct proposer {
     struct cb_list sessions;
     struct cb_list queued; /* sessions with items, in the order in which they get their turn */
     struct cb_map session_by_id;
+    struct prop_session operator_queue; /* only its items: they take turns with those of sessions */
+    struct cb_list calls;               /* of prop_call.c, in the order of those items */
     uint32_t n_expiring;                /* EXPIREs to be proposed */
     uint64_t lease_check_ns;            /* no lease ends before this CLOCK_BOOTTIME */
     uint64_t counts[JSM_COUNTER_COUNT]; /* not yet in an entry... */
@@ -305,10 +306,19 @@ void prop_body_look_ahead(struct proposer *p,
 /* Sends what there is to say, as long as the stream takes messages. */
 void prop_send_pump(struct proposer *p, struct proposer_stream *st);
 
+/* ---- prop_call.c ---- */
+
+/* Hands the replies of an own entry, which was just applied, to their calls. */
+void prop_call_applied(struct proposer *p);
+/* Fails all calls, and drops their queued items. */
+void prop_call_reset(struct proposer *p);
+
 /* prop_level.c */
 /* Adds the feature levels to the message being built, unless the stream already has them. */
 void prop_level_send(struct proposer *p, struct proposer_stream *st);
-/* Returns false, having closed the stream, if its role or the feature level forbids `op`. */
+/* Returns TAKEN if the cluster has that feature level. Otherwise appends the cause to `why`. */
+enum proposer_call prop_level_check(struct proposer *p, uint32_t level, struct cb_buf *why);
+/* Returns false, having closed the stream, if `op` is an operator's or above the feature level. */
 bool prop_level_admit(struct proposer *p, struct proposer_stream *st, enum cb_op op);
 
 #endif

@@ -37,24 +37,33 @@ void prop_level_send(struct proposer *p, struct proposer_stream *st)
     }
 }
 
-void proposer_stream_grant(struct proposer_stream *st, enum cb_role role)
+enum proposer_call prop_level_check(struct proposer *p, uint32_t level, struct cb_buf *why)
 {
-    st->role = role;
+    if (level <= jsm_level(p->machine)) {
+        return PROPOSER_CALL_TAKEN;
+    }
+    update_cluster_level(p);
+    wire_levels_explain(&p->levels, level, why);
+    for (uint32_t i = 0; i < p->levels.n_members; i++) {
+        if (p->levels.members[i].max != 0 && p->levels.members[i].max < level) {
+            return PROPOSER_CALL_TOO_OLD;
+        }
+    }
+    return PROPOSER_CALL_LATER;
 }
 
 bool prop_level_admit(struct proposer *p, struct proposer_stream *st, enum cb_op op)
 {
     const struct cb_op_spec *spec = &cb_op_specs[op];
-    if (spec->role <= st->role && spec->level <= jsm_level(p->machine)) {
+    if (spec->role == CB_ROLE_CLIENT && spec->level <= jsm_level(p->machine)) {
         return true;
     }
     struct cb_buf text = CB_BUF_NULL;
     cb_buf_printf(&text, "%s ", spec->name);
-    if (spec->role > st->role) {
+    if (spec->role != CB_ROLE_CLIENT) {
         cb_buf_append_str(&text, "needs the operator role");
     } else {
-        update_cluster_level(p);
-        wire_levels_explain(&p->levels, spec->level, &text);
+        (void)prop_level_check(p, spec->level, &text);
     }
     cb_buf_append(&text, "", 1);
     prop_stream_end(p, st, PROPOSER_END_INVALID, (const char *)cb_buf_span(&text).ptr);

@@ -34,7 +34,7 @@ bool prop_refuse_add(struct proposer *p, struct cb_span encoded)
         return false;
     }
     entry_item_decode(encoded, &item);
-    if (item.command.op == CB_OP_DELETE) {
+    if (item.command.op == CB_OP_DELETE || item.command.op == CB_OP_DELETE_IF) {
         p->freeing_batch = p->batch + 1;
     }
     if (item.command.op != CB_OP_PUT) {

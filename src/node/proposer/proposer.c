@@ -28,6 +28,8 @@ struct proposer *proposer_create(const struct proposer_config *config,
     cb_list_init(&p->opening);
     cb_list_init(&p->sessions);
     cb_list_init(&p->queued);
+    cb_list_init(&p->operator_queue.queued);
+    cb_list_init(&p->calls);
     cb_map_init(&p->session_by_id);
     entry_builder_init(&p->builder);
     const struct prop_clock_entry last = entry_of_clock(machine, 0);
@@ -47,6 +49,7 @@ static void drop_leadership(struct proposer *p)
     while ((it = cb_list_first(&p->sessions)) != NULL) {
         prop_session_destroy(p, CB_CONTAINER(it, struct prop_session, link));
     }
+    prop_call_reset(p);
     prop_batch_reset(p);
     if (p->is_serving) {
         p->is_serving = false;
@@ -69,6 +72,7 @@ void proposer_destroy(struct proposer *p)
     while ((it = cb_list_first(&p->sessions)) != NULL) {
         prop_session_destroy(p, CB_CONTAINER(it, struct prop_session, link));
     }
+    prop_call_reset(p);
     cb_map_fini(&p->session_by_id);
     entry_builder_fini(&p->builder);
     wire_to_proxy_fini(&p->message);
@@ -187,6 +191,7 @@ void proposer_applied(struct proposer *p, const struct entry_header *header, boo
     clock_applied(p, header->term, how);
     if (own) {
         prop_batch_applied(p, header->batch);
+        prop_call_applied(p);
         if (!p->is_serving) {
             p->is_resumed = true;
             serve(p);

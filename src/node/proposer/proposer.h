@@ -155,8 +155,6 @@ void proposer_turn(struct proposer *p);
 
 /* The stream lives until env->end or proposer_stream_closed. */
 struct proposer_stream *proposer_stream_open(struct proposer *p, void *owner);
-/* Allows the operations of that role on the stream. A new stream has CB_ROLE_CLIENT. */
-void proposer_stream_grant(struct proposer_stream *st, enum cb_role role);
 /* It is gone; env->end is not called for it. */
 void proposer_stream_closed(struct proposer *p, struct proposer_stream *st);
 /* `message` is borrowed for the call, and was checked by its decoder. May end the stream: then
@@ -165,6 +163,28 @@ bool proposer_stream_message(struct proposer *p,
                              struct proposer_stream *st,
                              const struct wire_to_node *message);
 void proposer_stream_writable(struct proposer *p, struct proposer_stream *st);
+
+enum proposer_call {
+    PROPOSER_CALL_TAKEN,
+    PROPOSER_CALL_NOT_LEADER,
+    PROPOSER_CALL_LATER,   /* the feature level is about to rise, or too many calls wait */
+    PROPOSER_CALL_TOO_OLD, /* a member must be upgraded first */
+    PROPOSER_CALL_FULL,    /* it would load jobs while puts are refused */
+};
+
+/* Receives a reply for each command. `replies` is NULL if this node lost its leadership first; some
+ * of the commands may then be applied all the same. Must not call the proposer. */
+typedef void (*proposer_reply_fn)(void *owner, const struct cb_reply *replies, uint32_t n);
+
+/* Queues `n` valid commands of the operator role, at least one, to be applied in order. If they are
+ * taken, `done` is called once, later. For LATER and TOO_OLD, appends the cause to `why`. A turn
+ * follows. */
+enum proposer_call proposer_call(struct proposer *p,
+                                 const struct cb_command *commands,
+                                 uint32_t n,
+                                 proposer_reply_fn done,
+                                 void *owner,
+                                 struct cb_buf *why);
 
 /* This node led when it asked for that round, and for those before. A turn follows. */
 void proposer_confirmed(struct proposer *p, uint64_t round);

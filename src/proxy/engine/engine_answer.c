@@ -126,9 +126,7 @@ void engine_answer_unsupported(struct engine_client *c, struct engine_slot *s, e
     size_t before = cb_buf_len(&c->out);
     struct cb_buf *out = begin(c, s);
     cb_buf_append_str(out, "UNSUPPORTED ");
-    if (spec->role > CB_ROLE_CLIENT) {
-        cb_buf_append_str(out, "needs the operator role");
-    } else if (e->link.state != ENGINE_LINK_ATTACHED) {
+    if (e->link.state != ENGINE_LINK_ATTACHED) {
         cb_buf_printf(out,
                       "needs feature level %u, but the proxy has no leader to confirm it; retry",
                       spec->level);

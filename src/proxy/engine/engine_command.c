@@ -34,6 +34,9 @@ static const struct route routes[BS_OP_COUNT] = {
     [BS_OP_LIST_TUBE_USED] = {.read = WIRE_READ_LIST_TUBE_USED},
     [BS_OP_LIST_TUBES] = {.read = WIRE_READ_LIST_TUBES, .big = true},
     [BS_OP_PAUSE_TUBE] = {.op = CB_OP_PAUSE_TUBE},
+    [BS_OP_DELETE_IF] = {.op = CB_OP_DELETE_IF},
+    [BS_OP_KICK_IF] = {.op = CB_OP_KICK_IF},
+    [BS_OP_BURY_IF] = {.op = CB_OP_BURY_IF},
 };
 
 bool engine_command_may_go(const struct engine_client *c,
@@ -107,6 +110,7 @@ static void take_request(struct engine_client *c, struct bs_command *command)
         .count = count_of(command),
         .age_ns = is_put ? c->engine->now_ns - c->put_line_ns : 0,
         .tube = command->tube,
+        .state = command->state,
     };
     uint64_t number = engine_request(c, &request, is_put ? &command->body : NULL);
     struct engine_slot *s = engine_slot_add(c, ENGINE_SLOT_REQUEST, command->op);
@@ -148,8 +152,8 @@ take_read(struct engine_client *c, const struct bs_command *command, enum wire_r
  * allowed, even before the leader has reported the cluster's level. */
 static bool may_request(const struct engine *e, enum cb_op op)
 {
-    const struct cb_op_spec *spec = &cb_op_specs[op];
-    return spec->role == CB_ROLE_CLIENT && (spec->level == 1 || spec->level <= e->levels.cluster);
+    uint32_t level = cb_op_specs[op].level;
+    return level == 1 || level <= e->levels.cluster;
 }
 
 static void take_command(struct engine_client *c, struct bs_command *command)

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_tube_name.h"
+#include "common/base/cb_types.h"
 
 /* The arguments that were not read yet. */
 struct rest {
@@ -116,6 +117,16 @@ static bool read_tube_delay(struct rest *r, struct bs_command *c)
     return cb_tube_name_is_valid(c->tube);
 }
 
+static bool read_state(struct rest *r, struct bs_command *c)
+{
+    struct cb_span word = cb_span(r->p, (size_t)(r->end - r->p));
+    c->state = cb_span_eq(word, cb_span_str(" ready"))     ? CB_STATE_READY
+               : cb_span_eq(word, cb_span_str(" delayed")) ? CB_STATE_DELAYED
+               : cb_span_eq(word, cb_span_str(" buried"))  ? CB_STATE_BURIED
+                                                           : 0;
+    return c->state != 0;
+}
+
 static bool read_args(struct rest *r, uint32_t job_size_max, struct bs_command *c)
 {
     switch (bs_word_args(c->op)) {
@@ -138,6 +149,10 @@ static bool read_args(struct rest *r, uint32_t job_size_max, struct bs_command *
         return read_tube(r, c);
     case BS_ARGS_TUBE_DELAY:
         return read_tube_delay(r, c);
+    case BS_ARGS_ID_STATE:
+        return read_u64(r, &c->id) && read_state(r, c);
+    case BS_ARGS_COUNT_STATE:
+        return read_u32(r, &c->count) && read_state(r, c);
     case BS_ARGS_PUT:
         return read_put(r, job_size_max, c);
     }

@@ -54,6 +54,8 @@ enum bs_args {
     BS_ARGS_COUNT,        /* what strtoul reads, then whatever */
     BS_ARGS_TUBE,         /* a tube name */
     BS_ARGS_TUBE_DELAY,   /* any count of blanks, a tube name, u32 */
+    BS_ARGS_ID_STATE,     /* u64, a blank, and ready, delayed or buried */
+    BS_ARGS_COUNT_STATE,  /* u32 and the same */
     BS_ARGS_PUT,          /* u32 u32 u32 u32; a body follows the line */
 };
 

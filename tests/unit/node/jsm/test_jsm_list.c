@@ -153,9 +153,9 @@ static void the_oldest_ready_job_need_not_be_the_next(void **state)
     struct jsm_script *s = jsm_script_create(false);
     const struct jsm *m = jsm_script_machine(s);
     jsm_script_run(s, "c1> put 1 99 60 a");
-    assert_int_equal(jsm_read_oldest_put_ns(m, 0), JSM_NEVER);
+    assert_int_equal(jsm_read_oldest_age_ns(m, 0), JSM_NEVER);
     jsm_script_run(s, "+1; c1> put 9 0 60 b; +2; c1> put 1 0 60 c");
-    assert_int_equal(jsm_read_oldest_put_ns(m, 0), jsm_stamp_ns(m) - 2 * CB_NS_PER_S);
+    assert_int_equal(jsm_read_oldest_age_ns(m, 0), 2 * CB_NS_PER_S);
     jsm_script_destroy(s);
 }
 

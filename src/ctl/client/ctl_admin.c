@@ -1,0 +1,47 @@
+#include "ctl/client/ctl_admin.h"
+
+#include "common/wire/wire_admin.h"
+
+bool ctl_admin_apply(struct ctl_leader *l,
+                     const struct cb_command *commands,
+                     uint32_t n,
+                     struct cb_reply *replies)
+{
+    const struct wire_operations m = {
+        .cluster = ctl_leader_cluster(l), .commands = commands, .n = n};
+    struct cb_buf request = CB_BUF_NULL;
+    struct cb_span reply;
+    wire_operations_encode(&m, &request);
+    bool ok = ctl_leader_call(l, WIRE_ADMIN_APPLY, cb_buf_span(&request), &reply);
+    cb_buf_fini(&request);
+    if (ok && wire_replies_decode(replies, n, reply) != WIRE_OK) {
+        cb_buf_append_str(ctl_leader_error(l), "the leader's reply is invalid; upgrade this tool");
+        return false;
+    }
+    return ok;
+}
+
+bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next)
+{
+    struct cb_reply reply = {0};
+    bool ok =
+        ctl_admin_apply(l, &(struct cb_command){.op = CB_OP_RAISE_NEXT_ID, .id = id}, 1, &reply);
+    *next = reply.id;
+    return ok;
+}
+
+bool ctl_admin_lease(struct ctl_leader *l,
+                     uint64_t holder,
+                     uint64_t member_id,
+                     uint32_t seconds,
+                     struct ctl_lease *out)
+{
+    const struct cb_command command = {
+        .op = CB_OP_LEASE, .token = holder, .id = member_id, .delay = seconds};
+    struct cb_reply reply = {0};
+    bool ok = ctl_admin_apply(l, &command, 1, &reply);
+    *out = (struct ctl_lease){.is_granted = reply.code == CB_REPLY_DONE,
+                              .member = reply.id,
+                              .left_s = (uint32_t)reply.count};
+    return ok;
+}

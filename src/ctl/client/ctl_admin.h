@@ -1,0 +1,37 @@
+/* Sends the operations of the operator role to the leader. They need feature level 3.
+ *
+ * Owns:     nothing.
+ * Threads:  one; calls block, and are resent after a failover.
+ * Errors:   false with one line in the buffer of the ctl_leader. */
+#ifndef CB_CTL_CLIENT_CTL_ADMIN_H
+#define CB_CTL_CLIENT_CTL_ADMIN_H
+
+#include "common/base/cb_command.h"
+#include "ctl/client/ctl_leader.h"
+
+/* Applies 1 to CB_OPERATIONS_MAX commands in order, and fills in as many replies. Those of
+ * LOAD_FIND and LOAD_BEGIN need cb_reply_fini. */
+CB_MUST_USE bool ctl_admin_apply(struct ctl_leader *l,
+                                 const struct cb_command *commands,
+                                 uint32_t n,
+                                 struct cb_reply *replies);
+
+/* Raises the id of the next job to at least `id`, and sets `*next` to the result. */
+CB_MUST_USE bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next);
+
+/* The maintenance lease that is in force. */
+struct ctl_lease {
+    bool is_granted; /* to the caller */
+    uint64_t member;
+    uint32_t left_s;
+};
+
+/* Takes or renews the cluster's one maintenance lease, unless another holder has it. `holder` is a
+ * random token of this process. With 0 seconds it releases the lease. */
+CB_MUST_USE bool ctl_admin_lease(struct ctl_leader *l,
+                                 uint64_t holder,
+                                 uint64_t member_id,
+                                 uint32_t seconds,
+                                 struct ctl_lease *out);
+
+#endif

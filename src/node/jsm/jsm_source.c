@@ -1,0 +1,176 @@
+/* Loads jobs from a backup, a binlog or a running beanstalkd, each exactly once.
+ *
+ * The tool numbers what a source holds, and the cluster applies only the next position. A second
+ * run therefore resumes, and two runs at once load each job once. */
+#include "common/base/cb_math.h"
+#include "node/jsm/jsm_internal.h"
+
+static struct jsm_source *source_of(struct cb_list *link)
+{
+    return CB_CONTAINER(link, struct jsm_source, link);
+}
+
+struct jsm_source *jsm_source_create(struct jsm *m, uint64_t token)
+{
+    struct jsm_source *s = cb_calloc(1, sizeof(*s));
+    jsm_stored_init(&s->stored, JSM_RECORD_SOURCE);
+    s->token = token;
+    cb_list_push_back(&m->sources, &s->link);
+    cb_map_put(&m->sources_by_token, token, s);
+    return s;
+}
+
+void jsm_source_set_note(struct jsm_source *s, struct cb_span note)
+{
+    if (note.len > 0) {
+        cb_buf_clear(&s->note);
+        cb_buf_append(&s->note, note.ptr, note.len);
+        s->progress.note = cb_buf_span(&s->note);
+    }
+}
+
+static void destroy(struct jsm_source *s)
+{
+    cb_list_remove(&s->link);
+    cb_buf_fini(&s->note);
+    cb_free(s);
+}
+
+void jsm_sources_fini(struct jsm *m)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &m->sources)
+    {
+        destroy(source_of(it));
+    }
+    cb_map_fini(&m->sources_by_token);
+}
+
+static void forget_least_recently_used(struct jsm *m)
+{
+    struct jsm_source *oldest = source_of(m->sources.next);
+    CB_LIST_FOREACH(it, &m->sources)
+    {
+        oldest = source_of(it)->seq < oldest->seq ? source_of(it) : oldest;
+    }
+    jsm_forget(m, &oldest->stored);
+    CB_ASSERT(cb_map_remove(&m->sources_by_token, oldest->token) == oldest);
+    destroy(oldest);
+}
+
+static void use(struct jsm *m, struct jsm_source *s, struct cb_span note)
+{
+    jsm_source_set_note(s, note);
+    s->seq = m->next_seq++;
+    jsm_mark(m, &s->stored);
+}
+
+const struct cb_progress *jsm_read_source(const struct jsm *m, uint64_t token)
+{
+    const struct jsm_source *s = cb_map_get(&m->sources_by_token, token);
+    return s != NULL ? &s->progress : NULL;
+}
+
+struct cb_reply jsm_source_find(const struct jsm *m, const struct cb_command *cmd)
+{
+    const struct cb_progress *p = jsm_read_source(m, cmd->token);
+    return p != NULL ? (struct cb_reply){.code = CB_REPLY_REPEATED, .progress = *p}
+                     : (struct cb_reply){.code = CB_REPLY_NO_SOURCE};
+}
+
+struct cb_reply jsm_source_begin(struct jsm *m, const struct cb_command *cmd)
+{
+    struct cb_reply known = jsm_source_find(m, cmd);
+    if (known.code != CB_REPLY_NO_SOURCE) {
+        return known;
+    }
+    if (cmd->count != UINT32_MAX && m->jobs.len > cmd->count) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED, .count = m->jobs.len};
+    }
+    if (m->sources_by_token.len == CB_SOURCES_MAX) {
+        forget_least_recently_used(m);
+    }
+    struct jsm_source *s = jsm_source_create(m, cmd->token);
+    s->progress.ids_from = m->next_job_id;
+    m->next_job_id = cb_max(m->next_job_id, cmd->id);
+    s->progress.ids_below = m->next_job_id;
+    use(m, s, cmd->note);
+    return (struct cb_reply){.code = CB_REPLY_DONE, .progress = s->progress};
+}
+
+/* An unacknowledged result keeps the body of a deleted job, in a record under that job's id. */
+static bool is_in_a_result(const struct jsm *m, uint64_t id)
+{
+    CB_LIST_FOREACH(it, &m->sessions)
+    {
+        const struct jsm_session *s = CB_CONTAINER(it, const struct jsm_session, link);
+        for (uint64_t n = s->acked_result + 1; n <= s->last_result; n++) {
+            const struct jsm_kept *k = jsm_session_kept(s, n);
+            if (k->body != NULL && k->id == id) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A source names each id once. If a faulty one repeats an id, two jobs must not share a record. */
+static uint64_t choose_id(struct jsm *m, struct jsm_source *s, uint64_t id)
+{
+    bool is_reserved = id >= s->progress.ids_from && id < s->progress.ids_below;
+    if (!is_reserved ||
+        (id <= s->high_id && (jsm_job_get(m, id) != NULL || is_in_a_result(m, id)))) {
+        return m->next_job_id++;
+    }
+    s->high_id = cb_max(s->high_id, id);
+    return id;
+}
+
+static uint64_t load_job(struct jsm *m, struct jsm_source *s, const struct cb_command *cmd)
+{
+    const struct jsm_job_view view = {
+        .id = choose_id(m, s, cmd->id),
+        .tube = cmd->tube,
+        .state = cmd->state,
+        .pri = cmd->pri,
+        .age_ns = cmd->age_ns,
+        .delay = cmd->delay,
+        .ttr = cmd->ttr > 0 ? cmd->ttr : 1,
+        .left_ns = cmd->left_ns,
+        .reserves = cmd->reserves,
+        .timeouts = cmd->timeouts,
+        .releases = cmd->releases,
+        .buries = cmd->buries,
+        .kicks = cmd->kicks,
+        .body = cmd->body,
+    };
+    struct jsm_job *j = jsm_job_restore(m, &view, m->next_seq);
+    if (j->state == JSM_JOB_READY) {
+        jsm_offer(j);
+    }
+    return view.id;
+}
+
+struct cb_reply jsm_source_load(struct jsm *m, const struct cb_command *cmd)
+{
+    struct jsm_source *s = cb_map_get(&m->sources_by_token, cmd->token);
+    if (s == NULL) {
+        return (struct cb_reply){.code = CB_REPLY_NO_SOURCE};
+    }
+    if (cmd->position != s->progress.position + 1) {
+        bool is_repeated = cmd->position <= s->progress.position;
+        return (struct cb_reply){.code = is_repeated ? CB_REPLY_REPEATED : CB_REPLY_REFUSED};
+    }
+    struct cb_reply reply = {.code = CB_REPLY_DONE};
+    if (cmd->op == CB_OP_LOAD_JOB) {
+        if (!jsm_admit(m, cmd->body.len)) {
+            return (struct cb_reply){.code = CB_REPLY_FULL};
+        }
+        reply.id = load_job(m, s, cmd);
+    } else if (cmd->delay > 0) {
+        jsm_tube_restore_pause(jsm_tube_get_or_make(m, cmd->tube), cmd->delay);
+    }
+    s->progress.position = cmd->position;
+    s->progress.last_id = cmd->id;
+    use(m, s, cmd->note);
+    return reply;
+}
