@@ -75,18 +75,8 @@ CB_MUST_USE bool
 ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n);
 CB_MUST_USE bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds);
 
-/* Clearing a tube. Jobs that are reserved, or put after the count, stay. */
-struct ctl_clear {
-    const char *tube;
-    uint32_t state;    /* 0: any */
-    uint64_t count;    /* how many there were */
-    uint64_t below_id; /* all of those have a lower id */
-    uint64_t from;     /* where the next batch begins; 0 at the start and at the end */
-    uint64_t deleted;
-};
-
-/* Sets `count` and `below_id`, and changes nothing. */
-CB_MUST_USE bool ctl_queue_clear_count(struct ctl_queue *q, struct ctl_clear *c);
-CB_MUST_USE bool ctl_queue_clear_batch(struct ctl_queue *q, struct ctl_clear *c);
+/* Returns true if the last reply rejects a conditional command. beanstalkd has none, and neither
+ * has a cluster below feature level 3. */
+bool ctl_queue_is_unsupported(const struct ctl_queue *q);
 
 #endif

@@ -1,12 +1,12 @@
 /* The part of ctl_queue.h that is done in the beanstalkd protocol. */
 #include <inttypes.h>
+#include <signal.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_queue.h"
 
-/* Deletes on their way at once. Other clients' commands wait behind no more than these. */
-#define CLEAR_BATCH 1000
-_Static_assert(CLEAR_BATCH <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply is read");
+#define BURY_RULE "only its worker can bury a reserved job"
 
 /* ---- one job ---- */
 
@@ -85,17 +85,47 @@ bool ctl_queue_kick(struct ctl_queue *q, uint64_t id)
     return change_job(q, "kick-job", id, "KICKED", "only buried and delayed jobs can be kicked");
 }
 
+bool ctl_queue_is_unsupported(const struct ctl_queue *q)
+{
+    return beanstalk_said(&q->proxy, "UNKNOWN_COMMAND") || beanstalk_said(&q->proxy, "UNSUPPORTED");
+}
+
+/* If the connection closed between the two commands, the job would become ready. Signals therefore
+ * wait until both are done. */
+static bool bury_in_two_steps(struct ctl_queue *q, const struct wire_job_row *job)
+{
+    sigset_t all;
+    sigset_t before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    bool ok = change_job(q, "reserve-job", job->id, "RESERVED", BURY_RULE) &&
+              beanstalk_ask(&q->proxy, "bury %" PRIu64 " %" PRIu64, job->id, job->priority) &&
+              beanstalk_expect(&q->proxy, "BURIED");
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return ok;
+}
+
 bool ctl_queue_bury(struct ctl_queue *q, uint64_t id)
 {
     struct ctl_job job;
-    if (!read_stats(q, id, &job)) {
-        return false;
-    }
-    return job.row.state == WIRE_JOB_BURIED ||
-           (change_job(q, "reserve-job", id, "RESERVED",
-                       "only its worker can bury a reserved job") &&
-            beanstalk_ask(&q->proxy, "bury %" PRIu64 " %" PRIu64, id, job.row.priority) &&
-            beanstalk_expect(&q->proxy, "BURIED"));
+    do { /* NOT_FOUND: the job's state has changed since it was read */
+        if (!read_stats(q, id, &job)) {
+            return false;
+        }
+        if (job.row.state == WIRE_JOB_BURIED) {
+            return true;
+        }
+        if (job.row.state == WIRE_JOB_RESERVED) {
+            cb_buf_printf(q->error, "job %" PRIu64 " is reserved; " BURY_RULE, id);
+            return false;
+        }
+        if (!beanstalk_ask(&q->proxy, "bury-if %" PRIu64 " %s", id,
+                           ctl_text_state(job.row.state))) {
+            return false;
+        }
+    } while (beanstalk_said(&q->proxy, "NOT_FOUND"));
+    return ctl_queue_is_unsupported(q) ? bury_in_two_steps(q, &job.row)
+                                       : beanstalk_expect(&q->proxy, "BURIED");
 }
 
 /* ---- one tube ---- */
@@ -141,8 +171,28 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     return ok && beanstalk_expect(&q->proxy, "INSERTED");
 }
 
-/* The protocol's kick takes delayed jobs when none is buried. Looking first keeps a kick that is
- * repeated from running tomorrow's jobs today. */
+/* The protocol's kick takes delayed jobs when none is buried, and the count of buried jobs may be
+ * outdated by then. So buried jobs are kicked by id, one at a time. */
+static bool kick_buried_by_id(struct ctl_queue *q, uint64_t *n)
+{
+    struct beanstalk *p = &q->proxy;
+    uint64_t most = *n;
+    for (*n = 0; *n < most; *n += beanstalk_said(p, "KICKED")) {
+        if (!beanstalk_ask(p, "peek-buried")) {
+            return false;
+        }
+        if (beanstalk_said(p, "NOT_FOUND")) {
+            break;
+        }
+        if (!beanstalk_expect(p, "FOUND") ||
+            !beanstalk_ask(p, "kick-job %" PRIu64, beanstalk_number(p)) ||
+            !(beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "KICKED"))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
 {
     struct beanstalk *p = &q->proxy;
@@ -150,77 +200,30 @@ bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, 
         return false;
     }
     uint64_t buried = beanstalk_stat_number(p, "current-jobs-buried");
-    if (state == WIRE_JOB_DELAYED && buried > 0) {
-        cb_buf_printf(q->error, "%s has buried jobs, which a kick takes first; kick or clear those",
-                      tube);
+    if (!use(q, tube) || !beanstalk_ask(p, "kick-if %" PRIu64 " %s", *n, ctl_text_state(state))) {
         return false;
     }
-    uint64_t most = state == WIRE_JOB_BURIED && buried < *n ? buried : *n;
-    bool ok =
-        use(q, tube) && beanstalk_ask(p, "kick %" PRIu64, most) && beanstalk_expect(p, "KICKED");
+    if (ctl_queue_is_unsupported(q)) {
+        if (state == WIRE_JOB_BURIED) {
+            *n = cb_min(*n, buried);
+            return kick_buried_by_id(q, n);
+        }
+        if (buried > 0) {
+            cb_buf_printf(q->error,
+                          "%s has buried jobs, which a kick takes first; kick or clear those",
+                          tube);
+            return false;
+        }
+        if (!beanstalk_ask(p, "kick %" PRIu64, *n)) {
+            return false;
+        }
+    }
     *n = beanstalk_number(p);
-    return ok;
+    return beanstalk_expect(p, "KICKED");
 }
 
 bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds)
 {
     return beanstalk_ask(&q->proxy, "pause-tube %s %" PRIu32, tube, seconds) &&
            expect_of_tube(q, tube, "PAUSED");
-}
-
-/* ---- clearing ---- */
-
-bool ctl_queue_clear_count(struct ctl_queue *q, struct ctl_clear *c)
-{
-    struct wire_tube_row t;
-    if (c->state == WIRE_JOB_RESERVED) {
-        cb_buf_append_str(q->error, "only their workers can delete reserved jobs");
-        return false;
-    }
-    if (!ctl_queue_tube(q, c->tube, &t, &c->below_id)) {
-        return false;
-    }
-    const uint64_t counts[] = {
-        t.ready + t.delayed + t.buried,
-        [WIRE_JOB_READY] = t.ready,
-        [WIRE_JOB_DELAYED] = t.delayed,
-        [WIRE_JOB_BURIED] = t.buried,
-    };
-    c->count = counts[c->state];
-    return true;
-}
-
-struct batch {
-    uint64_t below_id;
-    struct cb_buf deletes;
-    unsigned n;
-};
-
-static void add_delete(void *data, const struct wire_job_row *job)
-{
-    struct batch *b = data;
-    if (job->id < b->below_id && job->state != WIRE_JOB_RESERVED) {
-        cb_buf_printf(&b->deletes, "delete %" PRIu64 "\r\n", job->id);
-        b->n++;
-    }
-}
-
-bool ctl_queue_clear_batch(struct ctl_queue *q, struct ctl_clear *c)
-{
-    struct beanstalk *p = &q->proxy;
-    struct batch b = {.below_id = c->below_id};
-    struct wire_job_query query = ctl_queue_query(c->tube);
-    query.state = c->state;
-    query.from = c->from;
-    bool ok = ctl_queue_jobs(q, &query, CLEAR_BATCH, add_delete, &b) &&
-              beanstalk_send(p, cb_buf_span(&b.deletes));
-    for (unsigned i = 0; ok && i < b.n; i++) {
-        /* NOT_FOUND: a worker was faster. */
-        ok =
-            beanstalk_read(p) && (beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "DELETED"));
-        c->deleted += ok && beanstalk_said(p, "DELETED");
-    }
-    cb_buf_fini(&b.deletes);
-    c->from = query.from < c->below_id ? query.from : 0;
-    return ok;
 }

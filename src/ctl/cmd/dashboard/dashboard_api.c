@@ -1,6 +1,7 @@
 #include "ctl/cmd/dashboard/dashboard_api.h"
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_clear.h"
 #include "ctl/jobs/ctl_json.h"
 
 #define TUBES_SHOWN 50
@@ -14,6 +15,9 @@ struct args {
     uint32_t state, order, sort, seconds;
     uint64_t id, from, below_id;
 };
+
+/* The jobs that were counted last. Only these can be cleared. */
+static struct ctl_clear counted;
 
 /* ---- reading ---- */
 
@@ -102,11 +106,12 @@ static json_t *get_job(struct ctl_queue *q, const struct args *a)
 
 static json_t *get_count(struct ctl_queue *q, const struct args *a)
 {
-    struct ctl_clear c = {.tube = a->tube, .state = a->state};
-    if (!ctl_queue_clear_count(q, &c)) {
+    if (!ctl_clear_list(&counted, q, a->tube, a->state)) {
+        ctl_clear_fini(&counted);
         return NULL;
     }
-    return json_pack("{s:I,s:I}", "count", (json_int_t)c.count, "below_id", (json_int_t)c.below_id);
+    return json_pack("{s:I,s:I}", "count", (json_int_t)counted.count, "below_id",
+                     (json_int_t)counted.below_id);
 }
 
 /* ---- changing ---- */
@@ -136,12 +141,17 @@ static json_t *post_pause(struct ctl_queue *q, const struct args *a)
 /* One batch. The page asks for the next, so it can show progress, and stop. */
 static json_t *post_clear(struct ctl_queue *q, const struct args *a)
 {
-    struct ctl_clear c = {
-        .tube = a->tube, .state = a->state, .from = a->from, .below_id = a->below_id};
-    if (!ctl_queue_clear_batch(q, &c)) {
+    if (strcmp(a->tube, counted.tube) != 0 || a->state != counted.state ||
+        a->below_id != counted.below_id) {
+        cb_buf_append_str(q->error, "other jobs were counted meanwhile; start the clear again");
         return NULL;
     }
-    return json_pack("{s:I,s:I}", "deleted", (json_int_t)c.deleted, "next", (json_int_t)c.from);
+    uint64_t before = counted.deleted;
+    if (!ctl_clear_batch(&counted, q)) {
+        return NULL;
+    }
+    return json_pack("{s:I,s:I}", "deleted", (json_int_t)(counted.deleted - before), "next",
+                     (json_int_t)ctl_clear_next(&counted));
 }
 
 /* ---- requests ---- */

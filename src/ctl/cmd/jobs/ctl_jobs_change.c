@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_clear.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
 
@@ -184,8 +185,7 @@ const struct cli_command cmd_bury = {
     .least = 1,
     .most = INT_MAX,
     .summary = "bury jobs until they are kicked",
-    .description =
-        "Buries jobs that are not reserved. This adds one to each job's count of reserves.",
+    .description = "Buries jobs that are not reserved.",
     .examples = "coolbeans bury 17",
     .effect = CLI_CHANGES,
     .needs = CLI_PROXY | CLI_ANY_SERVER,
@@ -280,7 +280,7 @@ static bool clear_with_progress(struct ctl_queue *q, struct ctl_clear *c)
     bool overwrites = isatty(STDERR_FILENO);
     uint64_t told_ns = uv_hrtime();
     bool ok;
-    while ((ok = ctl_queue_clear_batch(q, c)) && c->from != 0) {
+    while ((ok = ctl_clear_batch(c, q)) && ctl_clear_next(c) != 0) {
         if (uv_hrtime() - told_ns >= (overwrites ? CB_NS_PER_S / 10 : CB_NS_PER_S)) {
             told_ns = uv_hrtime();
             fprintf(stderr, "%" PRIu64 " of %" PRIu64 "%c", c->deleted, c->count,
@@ -298,18 +298,24 @@ static bool clear_with_progress(struct ctl_queue *q, struct ctl_clear *c)
 static enum cli_exit run_clear(struct cli *cli)
 {
     const struct clear_options *o = cli->options;
-    struct ctl_clear c = {.tube = cli->operands[0]};
+    uint32_t state = 0;
     if (!ctl_text_check_tube(cli->operands[0], &cli->error) ||
-        !ctl_text_read_state(o->state, &c.state, &cli->error)) {
+        !ctl_text_read_state(o->state, &state, &cli->error)) {
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL || !ctl_queue_clear_count(q, &c) ||
-        (c.count > 0 && !(is_confirmed(cli, &c) && clear_with_progress(q, &c)))) {
-        return CLI_FAILED;
+    struct ctl_clear c = {0};
+    bool ok = q != NULL && ctl_clear_list(&c, q, cli->operands[0], state) &&
+              (c.count == 0 || (is_confirmed(cli, &c) && clear_with_progress(q, &c)));
+    if (ok) {
+        print_count(cli, "deleted", c.deleted);
     }
-    print_count(cli, "deleted", c.deleted);
-    return CLI_DONE;
+    if (ok && c.deleted < c.count) {
+        fprintf(stderr, "The other %" PRIu64 " were reserved, deleted or changed meanwhile.\n",
+                c.count - c.deleted);
+    }
+    ctl_clear_fini(&c);
+    return ok ? CLI_DONE : CLI_FAILED;
 }
 
 static const struct cb_option clear_flags[] = {
@@ -323,8 +329,8 @@ const struct cli_command cmd_clear = {
     .least = 1,
     .most = 1,
     .summary = "delete the jobs of a tube",
-    .description = "Counts the jobs of a tube, asks for confirmation, and deletes them in batches. "
-                   "Keeps reserved jobs, and jobs that are put after the count.",
+    .description = "Counts the jobs of a tube, asks for confirmation, and deletes exactly those. "
+                   "Keeps a job that is reserved by then, or has left the given state.",
     .examples = "coolbeans clear emails --state buried",
     .effect = CLI_CHANGES,
     .needs = CLI_NODES | CLI_PROXY,

@@ -1,0 +1,103 @@
+#include "ctl/jobs/ctl_clear.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/base/cb_math.h"
+#include "ctl/cli/ctl_text.h"
+
+/* Deletes in flight. Other clients' commands wait behind no more than these. */
+#define BATCH 1000
+_Static_assert(BATCH <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply is read");
+
+static void add(void *data, const struct wire_job_row *job)
+{
+    struct ctl_clear *c = data;
+    if (job->id < c->below_id && job->state != WIRE_JOB_RESERVED) {
+        cb_buf_append(&c->ids, &job->id, sizeof(job->id));
+        c->count++;
+    }
+}
+
+bool ctl_clear_list(struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state)
+{
+    ctl_clear_fini(c);
+    (void)snprintf(c->tube, sizeof(c->tube), "%s", tube);
+    c->state = state;
+    if (state == WIRE_JOB_RESERVED) {
+        cb_buf_append_str(q->error, "only their workers can delete reserved jobs");
+        return false;
+    }
+    struct wire_tube_row row;
+    struct wire_job_query query = ctl_queue_query(tube);
+    query.state = state;
+    bool ok = ctl_queue_tube(q, tube, &row, &c->below_id);
+    do { /* ends although producers keep putting */
+        ok = ok && ctl_queue_jobs(q, &query, (uint64_t)16 * BATCH, add, c);
+    } while (ok && query.from != 0 && query.from < c->below_id);
+    return ok;
+}
+
+static uint64_t id_at(const struct ctl_clear *c, size_t i)
+{
+    uint64_t id;
+    memcpy(&id, cb_buf_span(&c->ids).ptr + i * sizeof(id), sizeof(id));
+    return id;
+}
+
+uint64_t ctl_clear_next(const struct ctl_clear *c)
+{
+    return cb_buf_len(&c->ids) > 0 ? id_at(c, 0) : 0;
+}
+
+static bool count_reply(struct ctl_clear *c, struct beanstalk *p)
+{
+    c->deleted += beanstalk_said(p, "DELETED");
+    return beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "DELETED");
+}
+
+/* For a cluster without delete-if: the state can still change between the two commands. */
+static bool check_then_delete(struct ctl_clear *c, struct beanstalk *p, uint64_t id)
+{
+    char state[16];
+    if (!beanstalk_ask(p, "stats-job %" PRIu64, id)) {
+        return false;
+    }
+    beanstalk_stat(p, "state", state, sizeof(state));
+    return strcmp(state, ctl_text_state(c->state)) != 0 ||
+           (beanstalk_ask(p, "delete %" PRIu64, id) && count_reply(c, p));
+}
+
+bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
+{
+    struct beanstalk *p = &q->proxy;
+    size_t n = cb_min(BATCH, cb_buf_len(&c->ids) / sizeof(uint64_t));
+    struct cb_buf commands = CB_BUF_NULL;
+    for (size_t i = 0; i < n; i++) {
+        if (c->state == 0) {
+            cb_buf_printf(&commands, "delete %" PRIu64 "\r\n", id_at(c, i));
+        } else {
+            cb_buf_printf(&commands, "delete-if %" PRIu64 " %s\r\n", id_at(c, i),
+                          ctl_text_state(c->state));
+        }
+    }
+    bool ok = beanstalk_send(p, cb_buf_span(&commands));
+    cb_buf_fini(&commands);
+    bool is_unsupported[BATCH] = {false};
+    for (size_t i = 0; ok && i < n; i++) {
+        ok = beanstalk_read(p);
+        is_unsupported[i] = ok && ctl_queue_is_unsupported(q);
+        ok = ok && (is_unsupported[i] || count_reply(c, p));
+    }
+    for (size_t i = 0; ok && i < n; i++) {
+        ok = !is_unsupported[i] || check_then_delete(c, p, id_at(c, i));
+    }
+    cb_buf_consume(&c->ids, ok ? n * sizeof(uint64_t) : 0);
+    return ok;
+}
+
+void ctl_clear_fini(struct ctl_clear *c)
+{
+    cb_buf_fini(&c->ids);
+    *c = (struct ctl_clear){0};
+}

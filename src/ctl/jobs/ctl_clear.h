@@ -1,0 +1,30 @@
+/* Deletes exactly the jobs that were counted, so that a confirmation covers all that is deleted.
+ *
+ * Owns:     the ids of the jobs: 8 bytes each.
+ * Threads:  one; calls block.
+ * Errors:   false with one line in the queue's buffer. */
+#ifndef CB_CTL_JOBS_CTL_CLEAR_H
+#define CB_CTL_JOBS_CTL_CLEAR_H
+
+#include "ctl/jobs/ctl_queue.h"
+
+/* A zeroed one has no jobs. */
+struct ctl_clear {
+    char tube[CB_TUBE_NAME_MAX + 1];
+    uint32_t state;    /* 0: any but reserved */
+    uint64_t count;    /* jobs that were listed */
+    uint64_t below_id; /* they all have a lower id */
+    uint64_t deleted;
+    struct cb_buf ids; /* those not yet tried, rising */
+};
+
+/* Replaces `c` by the tube's jobs in that state. Changes nothing in the cluster. */
+CB_MUST_USE bool
+ctl_clear_list(struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state);
+/* Deletes the next jobs of the list, except those that have left the state or are reserved. */
+CB_MUST_USE bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q);
+/* Returns the id of the next job to delete, or 0 at the end. */
+uint64_t ctl_clear_next(const struct ctl_clear *c);
+void ctl_clear_fini(struct ctl_clear *c);
+
+#endif
