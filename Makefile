@@ -6,7 +6,7 @@ all: ## the debug build
 	cmake --build --preset debug
 check: tools all ## lint, unit and model tests on the debug build
 	ctest --test-dir build/debug --output-on-failure -LE '^(long|short|e2e|differential|bench|chaos)$$'
-test: ## everything that CI runs
+test: ## the quick tests; scripts/test --ci is what CI runs
 	./scripts/test
 lint: all ## the conventions that a program can check
 	ctest --test-dir build/debug --output-on-failure -L '^lint$$'

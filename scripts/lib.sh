@@ -5,6 +5,7 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 LOGS=$ROOT/build/logs
 # Debian's own tools first: a python3 or ruby from elsewhere does not see Debian's client libraries.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:$PATH
+export PYTHONPATH=$ROOT/tests/support${PYTHONPATH:+:$PYTHONPATH}
 SECONDS=0
 
 # say TEXT: one line with the seconds since the script began, so that a long step shows that it moves.

@@ -45,7 +45,7 @@ def has_test_disks():
 def has_client_libraries():
     """Those of the chaos rig, tests/chaos/rig/libraries.py."""
     here = pathlib.Path(__file__).resolve().parents[1]
-    run = output_of(sys.executable, here / "tests/chaos/run.py", "--missing-libraries", seconds=60)
+    run = output_of(here / "tests/run", here / "tests/chaos/run.py", "--missing-libraries", seconds=60)
     return run is not None and run.returncode == 0 and not run.stdout.strip()
 
 

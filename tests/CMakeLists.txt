@@ -2,6 +2,10 @@
 # A folder under unit/ never adds its own subfolders: each is found by itself.
 set(CB_TESTS_DIR ${CMAKE_CURRENT_SOURCE_DIR})
 
+# The command that runs a Python script. Debian's Python comes first because no other one sees Debian's modules.
+find_program(CB_PYTHON3 python3 HINTS /usr/bin REQUIRED)
+set(CB_PYTHON env CBTEST_PYTHON=${CB_PYTHON3} ${CB_TESTS_DIR}/run)
+
 # What the others link comes first.
 set(cb_test_folders support history)
 file(GLOB_RECURSE cb_unit_lists CONFIGURE_DEPENDS RELATIVE ${CB_TESTS_DIR}
@@ -12,7 +16,7 @@ foreach(list_file IN LISTS cb_unit_lists)
   list(APPEND cb_test_folders ${folder})
 endforeach()
 # Then those that others build on, then the rest.
-list(APPEND cb_test_folders fuzz model sim lint differential e2e field)
+list(APPEND cb_test_folders fuzz model sim lint)
 file(GLOB cb_other_lists CONFIGURE_DEPENDS RELATIVE ${CB_TESTS_DIR} ${CB_TESTS_DIR}/*/CMakeLists.txt)
 list(TRANSFORM cb_other_lists REPLACE "/CMakeLists.txt" "")
 list(APPEND cb_test_folders ${cb_other_lists})

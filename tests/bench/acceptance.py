@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what a cluster of three nodes and a proxy must show on two cores, each line on a fresh cluster.
 
-    tests/bench/acceptance.py --bin build/release/bin [--json FILE] [LINE...]
+    tests/run tests/bench/acceptance.py --bin build/release/bin [--json FILE] [LINE...]
 
 LINE is 3, 4, 5 or 6; all of them when none is given. It takes about 15 minutes and prints a table.
 """
@@ -15,15 +15,10 @@ import subprocess
 import sys
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-E2E = HERE.parent / "e2e"
-sys.path.insert(0, str(E2E))
-
-import generator  # noqa: E402
-from lib import rpc, testing  # noqa: E402
-from lib.beanstalk import Client  # noqa: E402
-from lib.cluster import Cluster  # noqa: E402
-from lib.testing import check, say, until  # noqa: E402
+from cbtest import ROOT, generator, testing
+from cbtest.beanstalk import Client
+from cbtest.cluster import Cluster
+from cbtest.testing import check, say, until
 
 IDLE_CLIENTS, IDLE_S = 1000, 30
 MANY_JOBS = 1_000_000
@@ -79,7 +74,7 @@ def line_3(options):
     for test, kills, what in (("kill_leader", options.kills, "leader"), ("kill_all", options.all_kills, "all nodes")):
         figures = options.work / f"{test}.json"
         figures.unlink(missing_ok=True)
-        subprocess.run([sys.executable, E2E / "kill.py", test, "--bin", options.bin, "--work", options.work,
+        subprocess.run([sys.executable, ROOT / "tests/system/failover/kill.py", test, "--bin", options.bin, "--work", options.work,
                         "--kills", str(kills), "--json", figures, "--seed", str(options.seed)], check=False)
         check(figures.exists(), f"{test} came to no figures")
         result = json.loads(figures.read_text())
@@ -93,7 +88,7 @@ def line_3(options):
 
 
 def commit_index(c):
-    return max(rpc.status(node["grpc"])["commit"] for node in c.layout()["nodes"])
+    return max(c.status(name)["commit"] for name in c.names)
 
 
 def settled_index(c):
@@ -131,22 +126,21 @@ def restart_seconds(c, name):
     """From the start of the program until it has applied all that the others had."""
     c.kill(name)
     goal = commit_index_of_others(c, name)
-    address = c.daemons()[name]["grpc"]
     start = time.monotonic()
     c.start(name)
-    until(f"{name} at entry {goal}", 120, lambda: rpc.status(address)["applied"] >= goal, every=0.1)
+    until(f"{name} at entry {goal}", 120, lambda: (s := c.status(name)) and s["applied"] >= goal, every=0.1)
     return time.monotonic() - start
 
 
 def commit_index_of_others(c, name):
-    return max(rpc.status(n["grpc"])["commit"] for n in c.layout()["nodes"] if n["name"] != name)
+    return max(c.status(n)["commit"] for n in c.names if n != name)
 
 
 def restart_all_seconds(c):
     """From the start of the first until a read through the proxy is answered: a leader serves."""
-    c.kill(*c.nodes())
+    c.kill(*c.names)
     start = time.monotonic()
-    c.start(*c.nodes())
+    c.start(*c.names)
     with Client(c.listen, timeout=120) as client:
         ready = client.stats()["current-jobs-ready"]
     check(ready >= MANY_JOBS, f"{ready} of {MANY_JOBS} jobs after the restart")
@@ -160,20 +154,20 @@ def line_5(options):
         say(f"filling in {MANY_JOBS} jobs")
         load(options, c, "put", "-P", 16, "--pipeline", 100, "--jobs", MANY_JOBS)
         full = load(options, c, "cycle", "--alone", "-t", 5)
-        c.wait_whole()
-        memory = {name: anonymous_mb(c, name) for name in c.nodes()}
+        c.wait_caught_up()
+        memory = {name: anonymous_mb(c, name) for name in c.names}
         say("anonymous memory: " + ", ".join(f"{name} {mb:.0f} MB" for name, mb in memory.items()))
         rows.append(row(5, f"{MANY_JOBS} ready jobs of 100 bytes: RssAnon of a node", "MB",
                         round(max(memory.values())), at_most=400))
         for command in ("put", "reserve"):
             rows.append(row(5, f"p50 of {command} against an empty queue ({empty[command]['p50_us']:.0f} us)", "times",
                             round(full[command]["p50_us"] / empty[command]["p50_us"], 2), at_most=1.5))
-        follower = next(n for n in c.nodes() if n != c.leader())
+        follower = next(n for n in c.names if n != c.leader())
         rows.append(row(5, "a killed follower restarted from disk is level again after", "s",
                         round(restart_seconds(c, follower), 2), at_most=10))
         rows.append(row(5, "all nodes killed and restarted: serving after", "s",
                         round(restart_all_seconds(c), 2), at_most=10))
-        after = max(anonymous_mb(c, name) for name in c.nodes())
+        after = max(anonymous_mb(c, name) for name in c.names)
         rows.append(row(5, "RssAnon of a node after the restart", "MB", round(after), at_most=400))
     return rows
 

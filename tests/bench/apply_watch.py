@@ -2,18 +2,13 @@
 
 import collections
 import multiprocessing
-import pathlib
-import sys
 import threading
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-from lib import rpc  # noqa: E402
-from lib.background import Background  # noqa: E402
-from lib.beanstalk import Client, Refused  # noqa: E402
-from lib.testing import Failure, check, equal, until  # noqa: E402
+from cbtest import rpc
+from cbtest.background import Background
+from cbtest.beanstalk import Client, Refused
+from cbtest.testing import Failure, check, equal, until
 
 STATUS_EVERY_S = 0.025
 LOOK_EVERY_S = 0.003
@@ -24,7 +19,6 @@ MS = 1000
 
 SPAWN = multiprocessing.get_context("spawn")  # gRPC does not go through a fork
 Look = collections.namedtuple("Look", "sent answered value")
-
 
 
 # ---- processes of their own, which nothing in this one delays ----

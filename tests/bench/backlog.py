@@ -2,8 +2,8 @@
 """A backlog that is larger than memory: three nodes and a proxy, jobs of 16 KiB. How much anonymous memory a node takes
 while the backlog is made, while a node that was away fetches it, at restarts, and while it is worked off.
 
-    tests/bench/backlog.py --bin build/release/bin --gib 1 --limit-mib 400 --body-cache 64m
-    tests/bench/backlog.py --bin build/release/bin --gib 10 --cgroups
+    tests/run tests/bench/backlog.py --bin build/release/bin --gib 1 --limit-mib 400 --body-cache 64m
+    tests/run tests/bench/backlog.py --bin build/release/bin --gib 10 --cgroups
 
 Each node is restarted by SIGTERM, then all are killed at once. After each of these all jobs are there by count, and a
 sample of them by their bytes: jobs put beside the backlog, whose bodies follow from the seed, and others by random ids.
@@ -18,18 +18,14 @@ import os
 import pathlib
 import random
 import shutil
-import sys
 import tempfile
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-import generator  # noqa: E402
-from lib import memory_group, testing  # noqa: E402
-from lib.background import Background  # noqa: E402
-from lib.nodes import Nodes, Peaks  # noqa: E402
-from lib.testing import check, equal, say, until  # noqa: E402
+from cbtest import generator, memory_group, testing
+from cbtest.background import Background
+from cbtest.cluster import Cluster
+from cbtest.measure import Peaks
+from cbtest.testing import check, equal, say, until
 
 BODY = 16 * 1024
 AWAY_SHARE = 0.2  # of the backlog is made while one node is away
@@ -42,7 +38,7 @@ SAMPLE = 200  # marks, and as many other jobs
 
 
 def load(options, c, *words):
-    figures = generator.run(options.bin, f"127.0.0.1:{c.ports[0]}", *words, "--body", BODY, "--warm-up", 0, "--tube", TUBE, "--keep",
+    figures = generator.run(options.bin, c.listen, *words, "--body", BODY, "--warm-up", 0, "--tube", TUBE, "--keep",
                             timeout=HOUR_S)
     generator.show(figures)
     return {name: row["count"] for name, row in figures["commands"].items()}
@@ -124,12 +120,12 @@ def settle(c, *names):
     until("records on disk", HOUR_S, lambda: all(c.is_up(n) and is_stored(c, n) for n in names or c.names), every=0.5)
 
 
-class Backlog(Nodes):
+class Backlog(Cluster):
     """Where an fsync takes long, making the backlog would take hours: with --log-in-shm the raft logs lie in memory,
     and only LMDB on the disk."""
 
     def __init__(self, options, *words):
-        super().__init__(options, "backlog", *words, count=options.nodes)
+        super().__init__(options, "backlog", *words, nodes=options.nodes)
         self.groups, self.unlimited = {}, "--cgroups was not given"
         if options.cgroups:
             self.make_groups(options.limit_mib * MIB)
@@ -138,14 +134,12 @@ class Backlog(Nodes):
     def make_groups(self, limit):
         try:
             self.groups = memory_group.groups({n: f"backlog-{os.getpid()}-{n}" for n in self.names}, limit)
+            self.prefix.update({name: group.command() for name, group in self.groups.items()})
             version = self.groups["n1"].files.name
             say(f"each node is in a memory cgroup ({version}) of {limit // MIB} MiB, page cache included")
         except memory_group.Impossible as error:
             self.unlimited = str(error)
             say(f"NOT LIMITED: no memory cgroup can be made here: {error}")
-
-    def prefix(self, name):
-        return self.groups[name].command() if name in self.groups else []
 
     def is_up(self, name):
         """True; a failure when it has ended, so that nobody waits for it."""
@@ -176,9 +170,7 @@ class Backlog(Nodes):
         return super().__enter__()
 
     def end(self, failed):
-        for process in self.process.values():
-            process.kill()
-            process.wait()
+        self.kill(*self.process)
         if self.shm:
             shutil.rmtree(self.shm)
             for name in self.names:
@@ -250,7 +242,7 @@ def fetch(c, jobs, phase, last):
 def restarts(c, jobs, phase):
     for name in c.names if len(c.names) > 1 else []:
         with phase(f"{name} is restarted by SIGTERM"):
-            c.stop(name, HOUR_S)
+            c.stop(name, seconds=HOUR_S)
             c.start(name)
             until(f"{name} again", HOUR_S, lambda name=name: c.follows(name), every=0.2)
             jobs.look()

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What a job costs in a large cluster beside a small one, and what is left of the throughput without a node.
 
-    tests/bench/growth.py --bin build/release/bin [--rounds 5] [--seconds 2] [--percent 100] [CASE...]
+    tests/run tests/bench/growth.py --bin build/release/bin [--rounds 5] [--seconds 2] [--percent 100] [CASE...]
 
     jobs          10,000,000 jobs in the tube beside 1,000, and a node's restart with them (needs 12 GB of memory)
     tubes         100,000 other tubes with a job each beside 10
@@ -13,18 +13,14 @@ are loaded in turns. Exits 1 when a cost grows by more than half, the restart ta
 """
 
 import concurrent.futures
-import pathlib
 import statistics
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import generator  # noqa: E402
-from lib import testing  # noqa: E402
-from lib.beanstalk import Client  # noqa: E402
-from lib.cluster import Cluster  # noqa: E402
-from lib.testing import check, say  # noqa: E402
+from cbtest import generator, testing
+from cbtest.beanstalk import Client
+from cbtest.cluster import Cluster
+from cbtest.testing import check, say
 
 TUBE = ["--tube", "coolbeans-bench-growth", "--keep"]
 # A worker needs two commands for a job: with twice as many workers the backlog stays about as it is.
@@ -50,7 +46,7 @@ def compare(options, what, small, large, *words):
 
 def kill_follower(cluster):
     leader = cluster.leader()
-    name = next(name for name in cluster.nodes() if name != leader)
+    name = next(name for name in cluster.names if name != leader)
     cluster.kill(name)
     return name
 
@@ -59,7 +55,7 @@ def bring_back(cluster, name):
     """The seconds until it has what the others have."""
     begun = time.monotonic()
     cluster.start(name)
-    cluster.wait_whole(300)
+    cluster.wait_caught_up(seconds=300)
     return time.monotonic() - begun
 
 

@@ -1,28 +1,22 @@
 #!/usr/bin/env python3
 """An empty node joins a cluster that has a backlog, under load: how long it takes, what the load notices, and memory.
 
-    tests/bench/join.py --bin build/release/bin [--mib 1024] [--body 16384] [--rate 2400]
+    tests/run tests/bench/join.py --bin build/release/bin [--mib 1024] [--body 16384] [--rate 2400]
 
 Three nodes and a proxy on one machine, a backlog of that size, puts and reservations at that rate beside it. Required on
 two cores with 1 GiB: at most 90 s until the new node has a vote, the load's rate in no 2 s under 60 % of the rate before, RssAnon of
 the leader and of the new node at most 256 MiB above the usual (what a node had before; the new one: what the others have).
 """
 
-import pathlib
 import statistics
 import subprocess
-import sys
 import threading
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-import generator  # noqa: E402
-from lib import testing  # noqa: E402
-from lib.nodes import Peaks  # noqa: E402
-from lib.testing import check, say, until  # noqa: E402
-from members import Cluster  # noqa: E402
+from cbtest import generator, testing
+from cbtest.cluster import Cluster
+from cbtest.measure import Peaks
+from cbtest.testing import check, say, until
 
 BEFORE_S = 15
 WINDOW_S = 2
@@ -34,7 +28,7 @@ class Load:
 
     def __init__(self, options, cluster):
         self.samples, self.errors = [], 0
-        words = [options.bin.parent / "chaos" / "chaos_load", "--to", f"127.0.0.1:{cluster.port}", "--history",
+        words = [options.bin.parent / "chaos" / "chaos_load", "--to", cluster.listen, "--history",
                  cluster.dir / "history", "--rate", options.rate, "--plain"]
         with (cluster.dir / "load.log").open("wb") as log:
             self.process = subprocess.Popen([str(w) for w in words], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -72,7 +66,7 @@ def fill(options, cluster):
     jobs = options.mib * 1024 * 1024 // options.body
     say(f"filling in {jobs} jobs of {options.body} bytes")
     began = time.monotonic()
-    generator.run(options.bin, f"127.0.0.1:{cluster.port}", "put", "-P", 8, "--pipeline", 100, "--jobs", jobs, "--body", options.body, "--keep",
+    generator.run(options.bin, cluster.listen, "put", "-P", 8, "--pipeline", 100, "--jobs", jobs, "--body", options.body, "--keep",
                   timeout=3600)
     say(f"filled in {time.monotonic() - began:.0f} s")
 
@@ -85,11 +79,11 @@ def an_empty_node_joins(options):
             began = time.monotonic()
             time.sleep(BEFORE_S)  # the measurement itself
             before = load.rate(began, time.monotonic())
-            usual = {name: anonymous_mib(c, name) for name in c.first}
+            usual = {name: anonymous_mib(c, name) for name in c.names}
             with Peaks(c) as peaks:
                 start = time.monotonic()
-                say(c.add("n4").strip() or "added")
-                check(c.members()["n4"][0] == "voter", "n4 has a vote")
+                c.grow("n4")
+                check(any(row.split()[:2] == ["n4", "voter"] for row in c.tool.text("members", c.via_nodes).splitlines()), "n4 has a vote")
                 end = time.monotonic()
                 time.sleep(5)  # what comes after it counts too
             lowest = load.lowest(start, time.monotonic() - 1)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Much that takes effect at once, on real daemons (ADR 13): no election, and each client's view as if it were atomic.
 
-    tests/bench/long_apply.py --bin build/release/bin [--jobs 1000000] [--held 100000] [due|kick|...]
+    tests/run tests/bench/long_apply.py --bin build/release/bin [--jobs 1000000] [--held 100000] [due|kick|...]
 
 Three nodes and three proxies with their default timeouts on one machine, a cluster for each test; beside it a client
 that puts, reserves and deletes 200 jobs a second in a tube of its own. In turn:
@@ -22,19 +22,14 @@ tells (a column).
 """
 
 import collections
-import pathlib
-import sys
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-from apply_watch import (BODY, MS, SLEEP_S, WORKS_S, Helper, Observers, run_load, run_sleep,  # noqa: E402
+from apply_watch import (BODY, MS, SLEEP_S, WORKS_S, Helper, Observers, run_load, run_sleep,
                          run_status)
-from lib import testing  # noqa: E402
-from lib.beanstalk import Closed  # noqa: E402
-from lib.nodes import Nodes  # noqa: E402
-from lib.testing import check, equal, say, until  # noqa: E402
+from cbtest import testing
+from cbtest.beanstalk import Closed
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, say, until
 
 RATE = 200
 BEFORE_S = 5      # the same measured while nothing happens
@@ -133,7 +128,7 @@ class Fill:
 
 # ---- the cluster, and an event in it ----
 
-class Cluster(Nodes):
+class WatchedCluster(Cluster):
     def __init__(self, options, name):
         super().__init__(options, name, proxies=3)
         self.helpers = []
@@ -141,7 +136,7 @@ class Cluster(Nodes):
     def __enter__(self):
         super().__enter__()
         try:
-            self.load = Helper(run_load, f"127.0.0.1:{self.ports[0]}", RATE)
+            self.load = Helper(run_load, self.listen, RATE)
             self.watch = Helper(run_status, self.grpc)
             self.sleeper = Helper(run_sleep)
             self.helpers = [self.load, self.watch, self.sleeper]
@@ -267,7 +262,7 @@ class Event:
 
 def counts_everywhere(c, tube, wanted):
     """Through each proxy that is there."""
-    for proxy in range(len(c.ports)):
+    for proxy in range(len(c.proxies)):
         if c.process[f"p{proxy + 1}"].poll() is None:
             with c.client(proxy, WORKS_S) as client:
                 s = client.stats_tube(tube)
@@ -292,7 +287,7 @@ def take_best(c, tube, best):
 # ---- the tests ----
 
 def due(options):
-    with Cluster(options, "long-due") as c:
+    with WatchedCluster(options, "long-due") as c:
         spread = options.spread_ms / MS
         rate = Fill(c, "trial", max(options.jobs // 50, 2 * FILLERS * CHUNK)).rate()
         lead = options.lead or 1.5 * options.jobs / rate / spread + BEFORE_S + 2 * SPARE_S
@@ -318,7 +313,7 @@ def due(options):
 
 def kick(options):
     jobs = options.jobs
-    with Cluster(options, "long-kick") as c:
+    with WatchedCluster(options, "long-kick") as c:
         Fill(c, "kick", jobs - 1, delay=DELAY_S)
         with c.client() as client:
             client.use("kick")
@@ -366,7 +361,7 @@ def connections(c):
 
 def proxy_dies(options, name, what, comes_back):
     jobs = options.held
-    with Cluster(options, name) as c:
+    with WatchedCluster(options, name) as c:
         Fill(c, "held", jobs - 1)
         with c.client() as client:
             client.use("held")
@@ -381,7 +376,7 @@ def proxy_dies(options, name, what, comes_back):
                 killed = time.monotonic()
                 c.kill("p3")
                 if comes_back:
-                    c.start_proxy(2)
+                    c.start("p3")
                 else:
                     say(f"  p3 is killed, its session ends in {SESSION_S} s")
                 seen = all_of.wait(SESSION_S + WORKS_S, (0, jobs, 0, 0))
@@ -389,7 +384,7 @@ def proxy_dies(options, name, what, comes_back):
             event.seen(seen - killed, all_of.all_or_nothing((0, 0, jobs, 0), {(0, jobs, 0, 0)}, killed))
             check(comes_back or seen - killed >= SESSION_S - 2, "its clients had the time that was promised")
         if comes_back:
-            until("a connection to p3", 30, lambda: connects(c, 2))
+            c.client("p3").close()
         for client in clients:
             client.close()
         until("its connections are gone", WORKS_S, lambda: connections(c) == OTHERS, every=0.2)
@@ -398,14 +393,6 @@ def proxy_dies(options, name, what, comes_back):
         equal([s["reserves"], s["releases"], s["timeouts"]], [2, 0, 0],
               "reserves, releases, timeouts of a job that came back")
         counts_everywhere(c, "held", counts(ready=jobs - 1, **{"total-jobs": jobs}))
-
-
-def connects(c, proxy):
-    try:
-        c.client(proxy).close()
-        return True
-    except Closed:
-        return False
 
 
 def session_ends(options):

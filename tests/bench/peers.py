@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Other queues beside this one, on this machine, in one run: only the ratios count.
 
-    tests/bench/peers.py --bin build/release/bin [--rounds 5] [--seconds 3] [--peers redis,beanstalkd] [LOAD...]
+    tests/run tests/bench/peers.py --bin build/release/bin [--rounds 5] [--seconds 3] [--peers redis,beanstalkd] [LOAD...]
 
     puts          64 clients that put
     cycles        64 that put, 64 that reserve and delete
@@ -24,24 +24,19 @@ each job; in a closed loop clients put about two jobs for each that is deleted. 
 `scripts/setup --bench` installs the peers; one that is missing is named, and left out.
 """
 
-import contextlib
 import json
 import pathlib
 import shutil
 import socket
 import statistics
 import subprocess
-import sys
 import time
 import typing
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-import generator  # noqa: E402
-from lib import testing  # noqa: E402
-from lib.cluster import Cluster, free_port  # noqa: E402
-from lib.testing import check, say, until  # noqa: E402
+from cbtest import generator, testing
+from cbtest.cluster import Cluster
+from cbtest.ports import free_port
+from cbtest.testing import check, say, until
 
 CYCLES = ["cycle", "-P", 64, "-C", 64]
 LOADS = {  # the words of the load, and the commands that are shown
@@ -53,7 +48,6 @@ LOADS = {  # the words of the load, and the commands that are shown
     "even": (CYCLES, ["put", "delivery", "delete"]),
 }
 COLUMNS = {"rate": "a second", "p50_us": "p50 us", "p99_us": "p99 us", "p99_9_us": "p99.9 us", "cpu_us": "CPU us"}
-ENDS_WITH_US = ["setpriv", "--pdeathsig", "KILL", "--"]
 
 
 class Target(typing.NamedTuple):
@@ -66,10 +60,7 @@ class Target(typing.NamedTuple):
 
 
 def free_ports(count):
-    ports = set()
-    while len(ports) < count:
-        ports.add(free_port())
-    return list(ports)
+    return [free_port() for _ in range(count)]
 
 
 def answer(port, question):
@@ -80,36 +71,24 @@ def answer(port, question):
 
 
 class Peer:
-    """Starts servers of one kind, and ends them."""
+    """Servers of one kind. They end with the cluster."""
 
     program, package, load = None, None, None
 
-    def __init__(self, folder):
-        self.folder, self.processes, self.address = folder, [], None
+    def __init__(self, cluster, name):
+        self.cluster, self.name, self.folder = cluster, name, cluster.dir / name
+        self.processes, self.address = [], None
+        self.folder.mkdir()
+        self.begin()
 
     def start(self, *words):
-        with (self.folder / "log").open("ab") as log:
-            self.processes.append(subprocess.Popen([*ENDS_WITH_US, *map(str, words)], stdout=log, stderr=log))
-
-    def __enter__(self):
-        self.folder.mkdir()
-        try:
-            self.begin()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def __exit__(self, *_):
-        for process in self.processes:
-            process.kill()
-            process.wait()
+        self.processes.append(self.cluster.spawn(f"{self.name}-{len(self.processes)}", *words))
 
     def target(self):
         return Target(self.address, [p.pid for p in self.processes], self.load)
 
     def is_up(self, port):
-        check(all(p.poll() is None for p in self.processes), f"{self.program} has ended: {(self.folder / 'log').read_text()[-1000:]}")
+        check(all(p.poll() is None for p in self.processes), f"{self.program} has ended")
         try:
             socket.create_connection(("127.0.0.1", port), timeout=5).close()
             return True
@@ -323,10 +302,10 @@ def main():
     testing.end_by_sigterm()
     check(set(options.tests) <= set(LOADS), f"there are the loads {', '.join(LOADS)}")
     names = present(options)
-    with Cluster(options, "peers") as c, contextlib.ExitStack() as stack:
+    with Cluster(options, "peers") as c:
         targets = {"coolbeans": Target(c.listen, list(c.pids().values()), None)}
         for name in names:
-            targets[name] = stack.enter_context(PEERS[name](c.dir / name)).target()
+            targets[name] = PEERS[name](c, name).target()
         for load in options.tests or LOADS:
             compare(options, targets, load)
 

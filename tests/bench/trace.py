@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What were the daemons doing while the slowest answers were waited for?
 
-    tests/bench/trace.py --bin build/release/bin [--rate 2000] [--body 100] [--seconds 20]
+    tests/run tests/bench/trace.py --bin build/release/bin [--rate 2000] [--body 100] [--seconds 20]
 
 Beside an open loop of cycles, one more client puts a job every 5 ms. For each kind of step that the daemons log as slow
 (src/common/sys/cb_trace.h) this shows how many of the slowest 1 % of those puts met one, and how many would have by chance, had
@@ -11,16 +11,12 @@ they taken as long at another moment. A step that the slow ones meet far more of
 import bisect
 import concurrent.futures
 import itertools
-import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import generator  # noqa: E402
-from lib import testing  # noqa: E402
-from lib.beanstalk import Client  # noqa: E402
-from lib.cluster import TRACING, Cluster  # noqa: E402
+from cbtest import generator, testing
+from cbtest.beanstalk import Client
+from cbtest.cluster import Cluster
+from cbtest.measure import TRACING, slow_steps
 
 
 def probe(cluster, load):
@@ -57,12 +53,12 @@ def main():
     p.add_argument("--seconds", type=int, default=20)
     options = testing.parse(p)
     testing.end_by_sigterm()
-    with concurrent.futures.ThreadPoolExecutor() as pool, Cluster(options, "trace", settings=TRACING) as cluster:
+    with concurrent.futures.ThreadPoolExecutor() as pool, Cluster(options, "trace", *TRACING, proxy_args=TRACING) as cluster:
         load = pool.submit(generator.run, options.bin, cluster.listen, "cycle", "--rate", options.rate, "--body", options.body,
                            "-t", options.seconds, "--keep", timeout=options.seconds + 60)
         puts = probe(cluster, load)
         generator.show(load.result())
-        show(puts, cluster.slow_steps(puts[0][0]))
+        show(puts, slow_steps(cluster, puts[0][0]))
 
 
 if __name__ == "__main__":

@@ -1,25 +1,20 @@
 #!/usr/bin/env python3
 """Compares this build with an earlier commit, in one run: short loads, one after the other in turns.
 
-    tests/bench/versus.py --bin build/release/bin [--commit 29a3497] [--rounds 5] [--seconds 4] [LOAD...]
+    tests/run tests/bench/versus.py --bin build/release/bin [--commit 29a3497] [--rounds 5] [--seconds 4] [LOAD...]
 
 LOAD is puts, cycles, large or alone; all of them when none is given. The earlier commit is taken from git and built once, in
 build/versus. Each load runs on a fresh cluster of three nodes and a proxy on this machine, all on one disk, so that only the
 ratios count. Prints the medians and exits 1 when --least RATIO is given and a rate falls below it.
 """
 
-import argparse
 import pathlib
 import statistics
 import subprocess
 import sys
-import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/e2e"))
-
-import generator  # noqa: E402
-from lib.cluster import free_port  # noqa: E402
+from cbtest import ROOT, generator, testing
+from cbtest.cluster import Cluster
 
 FIRST_RELEASE = "29a3497"
 LOADS = {  # the words of `coolbeans bench`, and the command whose rate counts
@@ -44,17 +39,11 @@ def build(commit):
     return binaries
 
 
-def measure(binaries, load, words, seconds):
+def measure(binaries, options, words):
     """(rate, p50, p99) of each command; the load is that of the present build."""
-    with tempfile.TemporaryDirectory(prefix="versus-") as folder:
-        port = free_port()
-        tool = [binaries / "coolbeans", "dev"]
-        subprocess.run([*tool, "--dir", folder, "--listen", f"127.0.0.1:{port}", "--detach"], check=True,
-                       stdout=subprocess.DEVNULL)
-        try:
-            figures = generator.run(load, f"127.0.0.1:{port}", *words, "--time", seconds, "--keep")
-        finally:
-            subprocess.run([*tool, "stop", "--dir", folder], check=False, stdout=subprocess.DEVNULL)
+    with Cluster(options, "versus", start=False) as c:
+        c.bin = binaries.resolve()
+        figures = generator.run(options.bin, c.start_all().listen, *words, "--time", options.seconds, "--keep")
     return {name: (row["rate"], row["p50_us"], row["p99_us"]) for name, row in figures["commands"].items()}
 
 
@@ -63,7 +52,7 @@ def compare(name, builds, options):
     runs = {what: [] for what in builds}
     for _ in range(options.rounds):
         for what, binaries in builds.items():
-            runs[what].append(measure(binaries, options.bin, words, options.seconds)[command])
+            runs[what].append(measure(binaries, options, words)[command])
     old, new = (tuple(statistics.median(run[i] for run in runs[what]) for i in range(3)) for what in builds)
     ratio = new[0] / old[0]
     print(f"{name:7} {command:7} {old[0]:8.0f}/s {new[0]:8.0f}/s  {ratio:5.2f} times   p50 {old[1]:6.0f} {new[1]:6.0f} us"
@@ -72,18 +61,15 @@ def compare(name, builds, options):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", type=pathlib.Path, required=True, help="the folder of the built programs")
+    parser = testing.parser(__doc__)
     parser.add_argument("--commit", default=FIRST_RELEASE, help="what they are compared with")
     parser.add_argument("--other", type=pathlib.Path, help="or programs that are built already")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=4)
     parser.add_argument("--least", type=float, default=0.0, help="the ratio of rates that is asked for")
-    parser.add_argument("loads", nargs="*", metavar="LOAD", choices=[[], *LOADS], default=[])
-    options = parser.parse_args()
-    options.bin = options.bin.resolve()
+    options = testing.parse(parser)
     builds = {"then": options.other or build(options.commit), "now": options.bin}
-    ratios = [compare(name, builds, options) for name in options.loads or LOADS]
+    ratios = [compare(name, builds, options) for name in options.tests or LOADS]
     sys.exit(min(ratios) < options.least)
 
 

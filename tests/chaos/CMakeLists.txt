@@ -23,28 +23,25 @@ set_target_properties(chaos_tmpfile PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_
 target_compile_options(chaos_tmpfile PRIVATE -U_FORTIFY_SOURCE) # it would define open itself
 target_link_libraries(chaos_tmpfile PRIVATE ${CMAKE_DL_LIBS} cb_warnings)
 
-find_program(CB_SYSTEM_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
-find_program(CB_SYSTEM_PYTHON3 python3 REQUIRED)
-
 # The short form, about five minutes in all, of fixed seeds, so that a red build means the change; `make chaos` takes
 # fresh ones. It needs root, for the namespaces.
 function(cb_chaos name timeout)
-  add_test(NAME chaos_${name} COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --seed 7 ${ARGN}
+  add_test(NAME chaos_${name} COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --seed 7 ${ARGN}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} --work ${CMAKE_BINARY_DIR}/chaos-runs)
   set_tests_properties(chaos_${name} PROPERTIES LABELS chaos TIMEOUT ${timeout} RUN_SERIAL ON SKIP_RETURN_CODE 77)
 endfunction()
 
-add_test(NAME chaos_lossfs COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/test_lossfs.py
+add_test(NAME chaos_lossfs COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_lossfs.py
   $<TARGET_FILE:lossfs> $<TARGET_FILE:chaos_tmpfile> $<TARGET_FILE:coolbeans-node>)
 set_tests_properties(chaos_lossfs PROPERTIES LABELS chaos TIMEOUT 60 RUN_SERIAL ON SKIP_RETURN_CODE 77)
-add_test(NAME chaos_relay COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/test_relay.py
+add_test(NAME chaos_relay COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_relay.py
   $<TARGET_FILE:chaos_relay>)
 set_tests_properties(chaos_relay PROPERTIES LABELS chaos TIMEOUT 60 RUN_SERIAL ON SKIP_RETURN_CODE 77)
-add_test(NAME chaos_tool_fence COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/test_fence.py)
+add_test(NAME chaos_tool_fence COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_fence.py)
 set_tests_properties(chaos_tool_fence PROPERTIES LABELS unit TIMEOUT 60)
-add_test(NAME chaos_tool_stored COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/test_stored.py)
+add_test(NAME chaos_tool_stored COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_stored.py)
 set_tests_properties(chaos_tool_stored PROPERTIES LABELS unit TIMEOUT 60)
-add_test(NAME chaos_tool_health COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/test_health.py)
+add_test(NAME chaos_tool_health COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_health.py)
 set_tests_properties(chaos_tool_health PROPERTIES LABELS unit TIMEOUT 60)
 cb_chaos(leader_kills 120 leader-kills --count 5)
 cb_chaos(planned_restarts 120 planned-restarts --count 4)

@@ -1,11 +1,9 @@
 #!/usr/bin/python3
 """usage: compact.py NAME HOST:PORT. Asks one member to compact, even without a leader. Exits 0 if it agrees."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from lib import rpc  # noqa: E402
+from cbtest import rpc
 
 OP_COMPACT, RESULT_DONE = 5, 1
 

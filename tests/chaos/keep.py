@@ -6,11 +6,9 @@ usage: keep.py HOST:PORT. Prints "ready" when all are put. Each line on standard
 and the answer is "same" or what differs. At the end of the input they are deleted, and the answer is "same" again.
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from lib.beanstalk import Client  # noqa: E402  (the path is needed first)
+from cbtest.beanstalk import Client
 
 COUNT, SIZE = 60, 40_000  # pages of their own, in LMDB
 TUBE = "kept"

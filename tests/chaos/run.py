@@ -19,12 +19,11 @@ import signal
 import sys
 import traceback
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from rig import ledger, libraries, net  # noqa: E402  (first: it knows where the shared library lies)
-from lib.testing import Failure, say  # noqa: E402
-from rig.experiments import EXPERIMENTS, run  # noqa: E402
-from rig.faults import FAULTS  # noqa: E402
-from rig.shell import Failed  # noqa: E402
+from rig import ledger, libraries, net
+from cbtest.testing import Failure, say
+from rig.experiments import EXPERIMENTS, run
+from rig.faults import FAULTS
+from rig.shell import Failed
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SKIPPED = 77

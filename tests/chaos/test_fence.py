@@ -1,13 +1,10 @@
 #!/usr/bin/env python3
 """fence.py accepts what a proxy may do, and refuses each thing that it may not."""
 
-import pathlib
-import sys
 import types
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from rig import fence  # noqa: E402  (the path is needed first)
+from rig import fence
 
 TIMEOUT = 30
 ADDRESS = {"10.77.0.21:11300": "p1", "10.77.0.22:11300": "p2"}

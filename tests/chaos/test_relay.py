@@ -16,9 +16,8 @@ import threading
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE))
-from rig import net  # noqa: E402  (the path is needed first)
-from rig.relay import Relay  # noqa: E402
+from rig import net
+from rig.relay import Relay
 
 SKIPPED, PORT, LENGTH = 77, 7000, 16 << 20
 DATA = hashlib.shake_256(b"relay").digest(LENGTH)

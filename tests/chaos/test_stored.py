@@ -5,16 +5,14 @@ disks refuse what must not be."""
 import pathlib
 import random
 import struct
-import sys
 import tempfile
 import types
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from rig import damage, room  # noqa: E402  (the path is needed first)
-from rig.faults.damage import Hit, Records  # noqa: E402
-from rig.stored import log, piece  # noqa: E402
-from rig.stored.state import BRANCH, LEAF, MAGIC, META, NONE, OVERFLOW, State  # noqa: E402
+from rig import damage, room
+from rig.faults.damage import Hit, Records
+from rig.stored import log, piece
+from rig.stored.state import BRANCH, LEAF, MAGIC, META, NONE, OVERFLOW, State
 
 PAGE = 4096
 MIB = 1 << 20

@@ -6,11 +6,9 @@ says now is held against what the clients did, and answered "same" or with what 
 waiting clients get one job each, and what is held is deleted.
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-from lib.beanstalk import Client  # noqa: E402  (the path is needed first)
+from cbtest.beanstalk import Client
 
 USERS = {"view-a": 3, "view-b": 2}
 WAITERS, HELD, TTR = 4, 3, 3600

@@ -2,17 +2,18 @@
 """Proves that coolbeans answers what beanstalkd answers: random scripts of several connections and the
 scenarios of numbered behaviours, each against both, compared byte for byte (ids, times, the process's own masked).
 
-  differential.py --seeds 200 [--start N]         random scripts against a cluster of `coolbeans dev`
+  differential.py --seeds 200 [--start N]         random scripts against a new cluster
   differential.py --scenarios [NAME ...]          scenarios/*.bt
   differential.py --target HOST:PORT ...          a cluster that runs already
-  differential.py --coolbeans PATH ...            the program that starts one
   differential.py --beanstalkd-twice ...          beanstalkd on both sides: tests this harness
   differential.py --self-test                     also plants divergences, which must be found
 
 Without --seeds and --scenarios it runs both. Exit status 1 when something differs."""
 
-import argparse
+import contextlib
 import os
+import pathlib
+import shutil
 import sys
 import time
 
@@ -20,48 +21,40 @@ import planted
 import scenario
 import script
 import tandem
-from server import Beanstalkd, Cluster, Target
+from cbtest import testing
+from cbtest.beanstalk import Client
+from server import Server, beanstalkd, coolbeans
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def parse():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
+    parser = testing.parser(__doc__)
     parser.add_argument("--seeds", type=int, help="how many random scripts")
     parser.add_argument("--start", type=int, default=1, help="the first seed")
     parser.add_argument("--scenarios", nargs="*", metavar="NAME", help="scenarios (all without a name)")
     parser.add_argument("--target", help="HOST:PORT of a running proxy that nobody else uses")
-    parser.add_argument("--coolbeans", help="the coolbeans program", default=os.environ.get("COOLBEANS"))
     parser.add_argument("--beanstalkd-twice", action="store_true")
     parser.add_argument("--self-test", action="store_true")
-    return parser.parse_args()
-
-
-def program(arguments):
-    if arguments.coolbeans:
-        return arguments.coolbeans
-    for preset in ("release", "debug"):
-        path = os.path.join(HERE, "..", "..", "build", preset, "bin", "coolbeans")
-        if os.path.exists(path):
-            return os.path.normpath(path)
-    sys.exit("no coolbeans program: build it, or give --coolbeans, --target or --beanstalkd-twice")
+    parser.set_defaults(host_network=parser.parse_args().target is not None)
+    # Replies are compared here, not disks: in memory, no command waits for an fsync.
+    if os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 2 << 30:
+        parser.set_defaults(work=pathlib.Path("/dev/shm"))
+    return testing.parse(parser)
 
 
 def other_side(arguments):
     if arguments.beanstalkd_twice:
-        return Beanstalkd()
+        return beanstalkd(arguments)
     if arguments.target:
-        return Target(arguments.target)
-    return Cluster(program(arguments))
+        return contextlib.nullcontext(Server("coolbeans", Client(arguments.target)))
+    return coolbeans(arguments)
 
 
 def repeat_line(arguments, seed):
-    words = [a for a in sys.argv[1:] if a in ("--beanstalkd-twice",) or a.startswith("--coolbeans=")]
-    if arguments.target:
-        words.append("--target " + arguments.target)
-    if arguments.coolbeans and "--coolbeans" in sys.argv:
-        words.append("--coolbeans " + arguments.coolbeans)
-    return " ".join(["tests/differential/differential.py --seeds 1 --start %d" % seed] + words)
+    side = f"--target {arguments.target}" if arguments.target else f"--bin {arguments.bin}"
+    twice = " --beanstalkd-twice" * arguments.beanstalkd_twice
+    return f"tests/run tests/differential/differential.py --seeds 1 --start {seed} {side}{twice}"
 
 
 def random_scripts(left, right, arguments):
@@ -116,12 +109,11 @@ def unexplained(saw, arguments):
 def main():
     arguments = parse()
     if arguments.self_test:
-        return planted.self_test()
+        return planted.self_test(arguments)
     if arguments.seeds is None and arguments.scenarios is None:
         arguments.seeds, arguments.scenarios = 200, []
-    left, right = Beanstalkd(), other_side(arguments)
     failed, saw = 0, set()
-    try:
+    with beanstalkd(arguments) as left, other_side(arguments) as right:
         left.clean()
         right.clean()
         if arguments.scenarios is not None:
@@ -130,9 +122,6 @@ def main():
         if arguments.seeds:
             fails, saw_there = random_scripts(left, right, arguments)
             failed, saw = failed + fails, saw | saw_there
-    finally:
-        left.stop()
-        right.stop()
     return 1 if failed + unexplained(saw, arguments) else 0
 
 

@@ -2,8 +2,6 @@
 
 import re
 
-from wire import yaml_body
-
 # Keys of `stats` that are the answering process's own, or moved by this harness's own polling.
 OWN = {
     "pid", "version", "rusage-utime", "rusage-stime", "uptime", "binlog-oldest-index",
@@ -13,6 +11,16 @@ OWN = {
 # Keys that grow as long as the server runs: compared as the difference since the script began.
 GROWING = re.compile(r"^(cmd-.*|job-timeouts|total-jobs|total-connections)$")
 TIMES = {"age", "time-left", "pause-time-left", "file"}
+
+
+def yaml_body(reply):
+    """The lines of a reply `OK <n>` between `---` and its end; None for another reply."""
+    if not reply.startswith(b"OK "):
+        return None
+    head, body = reply.split(b"\r\n", 1)
+    if int(head[3:]) != len(body) - 2 or not body.startswith(b"---\n"):
+        return None
+    return body[4:-2].decode("latin-1").splitlines()
 
 
 class Ids:

@@ -7,7 +7,8 @@ import threading
 
 import script
 import tandem
-from server import Beanstalkd, Server
+from cbtest.beanstalk import Client, parse_address
+from server import Server, beanstalkd
 
 # A change of the answers, and what it must do to be seen.
 PLANTS = [
@@ -26,7 +27,7 @@ class Relay:
         self.target = target
         self.change = change
         self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = self.listener.getsockname()
+        self.address = "%s:%d" % self.listener.getsockname()
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self):
@@ -35,7 +36,7 @@ class Relay:
                 client, _ = self.listener.accept()
             except OSError:
                 return
-            server = socket.create_connection(self.target)
+            server = socket.create_connection(parse_address(self.target))
             for a, b, change in ((client, server, None), (server, client, self.change)):
                 a.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 threading.Thread(target=self.pump, args=(a, b, change), daemon=True).start()
@@ -63,7 +64,7 @@ class Relay:
 def finds(left, real, name, change):
     """True when a random script differs within 60 seeds."""
     relay = Relay(real.address, change)
-    right = Server("changed", relay.address)
+    right = Server("changed", Client(relay.address))
     try:
         for seed in range(1, 61):
             steps = script.make(seed)
@@ -79,14 +80,13 @@ def finds(left, real, name, change):
         print("planted '%s': not found" % name)
         return False
     finally:
-        right.stop()
+        right.control.close()
         relay.close()
 
 
-def self_test():
-    left, real = Beanstalkd(), Beanstalkd()
+def self_test(options):
     failed = 0
-    try:
+    with beanstalkd(options) as left, beanstalkd(options) as real:
         for seed in range(1, 41):
             difference, _ = tandem.run(left, real, script.make(seed))
             if difference is not None:
@@ -96,8 +96,5 @@ def self_test():
             real.control.close()
             failed += not finds(left, real, name, change)
             real.control = real.connect()
-    finally:
-        left.stop()
-        real.stop()
     print("self-test: %s" % ("%d failures" % failed if failed else "passed"))
     return 1 if failed else 0

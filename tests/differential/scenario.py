@@ -23,8 +23,8 @@ import os
 import re
 import time
 
-from server import Beanstalkd, Cluster
-from wire import Closed, Timeout, yaml_body
+from cbtest.beanstalk import Closed
+from mask import yaml_body
 
 REPLY_SECONDS = 5.0
 SIDE = re.compile(r"^(beanstalkd|coolbeans)\[(\d+)\]: (.*)$")
@@ -98,17 +98,17 @@ class Player:
                 raise Failure("got %r before the end" % rest)
             return
         if expected == "nothing":
-            connection.fill(0.3)
+            connection.receive(0.3)
             if connection.buffer or connection.eof:
                 raise Failure("got %r" % connection.buffer)
             return
-        got = connection.line(REPLY_SECONDS)
+        got = connection.raw_reply(REPLY_SECONDS, with_body=False)
         wanted = unescape(expected).decode("latin-1") if not expected.startswith("~") else expected
         if not self.match(wanted, got[:-2].decode("latin-1")):
             raise Failure("got %r" % got)
 
     def expect_yaml(self, name, kind, expected):
-        reply = self.get(name).reply(REPLY_SECONDS)
+        reply = self.get(name).raw_reply(REPLY_SECONDS)
         lines = yaml_body(reply)
         if lines is None:
             raise Failure("got %r" % reply)
@@ -178,7 +178,7 @@ class Player:
             self.transcript.append(line)
             try:
                 self.line(line)
-            except (Failure, Closed, Timeout) as error:
+            except (Failure, Closed, TimeoutError) as error:
                 return "%s: %r: %s %s" % (
                     self.server.kind, line, type(error).__name__, error)
         return None
@@ -197,26 +197,14 @@ def play(scenario, server):
         player.end()
 
 
-def start_another(server):
-    """A fresh server of the same kind; None when that is not possible."""
-    if isinstance(server, Beanstalkd):
-        return Beanstalkd(server.kind)
-    if isinstance(server, Cluster):
-        return Cluster(server.program)
-    return None
-
-
 def play_on(scenario, server):
     if not scenario.fresh:
         return play(scenario, server)
-    fresh = start_another(server)
-    if fresh is None:
+    if server.another is None:
         print("scenario %s: skipped, it wants a fresh server" % scenario.name)
         return None
-    try:
+    with server.another() as fresh:
         return play(scenario, fresh)
-    finally:
-        fresh.stop()
 
 
 def run_all(folder, names, left, right):

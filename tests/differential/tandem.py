@@ -7,8 +7,8 @@ So nothing here waits for a time to pass, except the steps that are about time."
 import re
 import time
 
+from cbtest.beanstalk import Closed
 from mask import Mask, Ids
-from wire import Closed, Timeout
 
 SYNC_SECONDS = 5.0
 
@@ -34,7 +34,7 @@ class Side:
     def get(self, name):
         if name not in self.connections:
             self.connections[name] = self.server.connect()
-            self.connections[name].ask(b"list-tube-used")
+            self.connections[name].list_tube_used()
         return self.connections[name]
 
     def drop(self, name):
@@ -62,7 +62,7 @@ class Side:
         """The reply of the command just sent on `name`; None when it blocks."""
         connection = self.connections[name]
         if not blocking:
-            reply = connection.reply(SYNC_SECONDS)
+            reply = connection.raw_reply(SYNC_SECONDS)
             self.note(name, put, reply)
             return reply
         deadline = time.monotonic() + SYNC_SECONDS
@@ -132,7 +132,7 @@ class Tandem:
                 answers.append(side.mask.reply(side.settle(name, put, blocking), line))
             except Closed as closed:
                 answers.append("closed after %r" % closed.args)
-            except Timeout as late:
+            except TimeoutError as late:
                 answers.append("no reply, but %r" % late.args)
         what = "c%d> %s" % (name, printable(make_data(self.sides[0])))
         reply = self.compare(what, answers)
@@ -249,10 +249,10 @@ class Tandem:
             replies = []
             try:
                 while not replies or not replies[-1].startswith(b"USING"):
-                    reply = connection.reply(SYNC_SECONDS)
+                    reply = connection.raw_reply(SYNC_SECONDS)
                     side.note(name, None, reply)
                     replies.append(side.mask.reply(reply, b""))
-            except (Closed, Timeout) as error:
+            except (Closed, TimeoutError) as error:
                 replies.append("%s %r" % (type(error).__name__, error.args))
             answers.append(replies)
         self.compare("c%d> %s" % (name, printable(make_data(self.sides[0]))), answers)
@@ -273,7 +273,7 @@ class Tandem:
             ask(connection)
             try:
                 answers.append(side.mask.reply(connection.rest(SYNC_SECONDS), b""))
-            except Timeout as late:
+            except TimeoutError as late:
                 answers.append("still open after %r" % late.args)
             side.drop(name)
         self.watched.pop(name)

@@ -57,7 +57,7 @@ exchange()
     start_workers "$1"
 }
 
-OLD=$(python3 "$ROOT/tests/e2e/first_release.py" --into "$KEPT/../first-release")
+OLD=$("$ROOT/tests/run" -m cbtest.releases 29a3497 --bin "$KEPT/../bin")
 old_file hardening.conf >"$WORK/hardening"
 prepare "${@:2}"
 for host in a b c; do

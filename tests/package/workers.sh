@@ -34,7 +34,7 @@ start_workers()
     for file in "${!LIBRARIES[@]}"; do
         name=$1-${file%.*}
         touch "$WORK/$name.jobs"
-        NODE_PATH=$ROOT/tests/e2e/clients/node/node_modules nsenter -t "${PID[$1]}" -n setpriv --pdeathsig=KILL \
+        NODE_PATH=$ROOT/tests/system/protocol/clients/node/node_modules nsenter -t "${PID[$1]}" -n setpriv --pdeathsig=KILL \
             "${LIBRARIES[$file]}" "$ROOT/tests/package/workers/$file" "$name-$SECONDS" "$WORK/$1.stop" >>"$WORK/$name.jobs" 2>&1 </dev/null &
         WORKERS[$name]=$!
     done

@@ -39,10 +39,6 @@ target_link_libraries(coolbeans-sim PRIVATE
   cb_test_sim_client cb_test_sim_oracle cb_test_history cb_test_store_mem px_engine nd_members nd_core
   ${CB_LZ4} cb_warnings)
 
-# Debian's python3, as for the tests of tests/e2e.
-find_program(CB_SYSTEM_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
-find_program(CB_SYSTEM_PYTHON3 python3 REQUIRED)
-
 # Runs of it, from fixed seeds and as many on every machine, so that a red build means the change;
 # `make sim` takes fresh ones.
 # What a preset can do in its time: the release build runs for long and must reach all there is to reach,
@@ -66,7 +62,7 @@ endfunction()
 
 cb_sim_test(corpus 1200 coolbeans-sim --seeds ${CMAKE_CURRENT_SOURCE_DIR}/corpus.txt -q)
 cb_sim_test(seeds 3600 coolbeans-sim --first 1 ${sim_series} -q --json ${sim_json})
-cb_sim_test(counters 60 ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/counters.py ${sim_json})
+cb_sim_test(counters 60 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/counters.py ${sim_json})
 set_tests_properties(sim_seeds PROPERTIES FIXTURES_SETUP sim_series)
 set_tests_properties(sim_counters PROPERTIES FIXTURES_REQUIRED sim_series)
 cb_sim_test(determinism 600
@@ -74,6 +70,6 @@ cb_sim_test(determinism 600
   ${CMAKE_BINARY_DIR}/tests/sim.digest)
 foreach(tool counters ledger shrink)
   add_test(NAME sim_tool_${tool}
-    COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/${tool}.py --self-test)
+    COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${tool}.py --self-test)
   set_tests_properties(sim_tool_${tool} PROPERTIES LABELS unit TIMEOUT 60)
 endforeach()

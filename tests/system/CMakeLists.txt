@@ -1,14 +1,30 @@
-# Tests that start real daemons, one folder for each feature.
-find_program(CB_SYSTEM_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
+# Tests that start real daemons, one folder for each feature. tests/README.md explains the labels.
 
-# cb_system_test(NAME LABEL [ARGUMENTS...]) runs NAME.py of the calling folder as the test FOLDER_NAME.
+# cb_system_test(NAME LABEL [SCRIPT FILE] [TIMEOUT SECONDS] [ALONE] [RELEASES COMMIT...] [ARGS ARGUMENTS...])
+# runs NAME.py of the calling folder, or FILE, as the test FOLDER_NAME.
+#   ALONE     the test judges timing or needs both cores, so no other test runs beside it
+#   RELEASES  the test needs the programs of these earlier commits
 function(cb_system_test name label)
+  cmake_parse_arguments(A "ALONE" "SCRIPT;TIMEOUT" "RELEASES;ARGS" ${ARGN})
   get_filename_component(feature ${CMAKE_CURRENT_SOURCE_DIR} NAME)
-  add_test(NAME ${feature}_${name} COMMAND ${CB_SYSTEM_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py
-    --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} --work ${CMAKE_BINARY_DIR}/e2e ${ARGN})
-  set_tests_properties(${feature}_${name} PROPERTIES LABELS ${label} TIMEOUT 300 RESOURCE_LOCK cluster
-    SKIP_RETURN_CODE 77 ENVIRONMENT "PYTHONPATH=${CB_TESTS_DIR}/e2e:${CB_TESTS_DIR};${CB_TEST_ENVIRONMENT}")
+  if(NOT A_SCRIPT)
+    set(A_SCRIPT ${name}.py)
+  endif()
+  if(NOT A_TIMEOUT)
+    set(A_TIMEOUT 300)
+  endif()
+  add_test(NAME ${feature}_${name} COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${A_SCRIPT}
+    --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${A_UNPARSED_ARGUMENTS} ${A_ARGS})
+  set_tests_properties(${feature}_${name} PROPERTIES LABELS ${label} TIMEOUT ${A_TIMEOUT} RUN_SERIAL ${A_ALONE}
+    SKIP_RETURN_CODE 77 ENVIRONMENT "${CB_TEST_ENVIRONMENT}" FIXTURES_REQUIRED "${A_RELEASES}")
 endfunction()
+
+foreach(commit 29a3497 4865a57)
+  add_test(NAME release_${commit} COMMAND ${CB_PYTHON} -m cbtest.releases ${commit}
+    --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+  set_tests_properties(release_${commit} PROPERTIES LABELS e2e TIMEOUT 900 SKIP_RETURN_CODE 77 RUN_SERIAL ON
+    FIXTURES_SETUP ${commit})
+endforeach()
 
 file(GLOB feature_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt)
 foreach(list_file IN LISTS feature_lists)

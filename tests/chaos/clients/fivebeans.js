@@ -4,7 +4,7 @@ const { createRequire } = require('node:module')
 const path = require('node:path')
 
 // Its version is that of the end-to-end tests.
-const { client: Client } = createRequire(path.join(__dirname, '../../e2e/clients/node/'))('fivebeans')
+const { client: Client } = createRequire(path.join(__dirname, '../../system/protocol/clients/node/'))('fivebeans')
 
 const TUBES = ['red', 'green']
 const [host, port, conn, seed] = process.argv.slice(2)

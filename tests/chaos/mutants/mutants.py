@@ -38,7 +38,7 @@ class Tree(sim.Tree):
 
     def sync(self):
         super().sync()
-        modules = pathlib.Path(self.path, "tests/e2e/clients/node/node_modules")
+        modules = pathlib.Path(self.path, "tests/system/protocol/clients/node/node_modules")
         if not modules.is_symlink():  # which scripts/setup installs, and nobody copies
             modules.symlink_to(ROOT / modules.relative_to(self.path))
 
@@ -62,7 +62,7 @@ def try_once(tree, words, seed):
     """What was found: the names of the properties, or the first problem. None: nothing."""
     result = pathlib.Path(tree.path).parent / "result.json"
     result.unlink(missing_ok=True)
-    done = subprocess.run([sys.executable, os.path.join(tree.path, "tests/chaos/run.py"), *words, "--bin",
+    done = subprocess.run([os.path.join(tree.path, "tests/run"), os.path.join(tree.path, "tests/chaos/run.py"), *words, "--bin",
                            os.path.join(tree.build_path, "bin"), "--seed", str(seed), "--json", str(result)],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=RUN_S, check=False)
     if done.returncode == 0:

@@ -12,7 +12,7 @@ import sys
 import tempfile
 import time
 
-from lib.testing import check, say, until
+from cbtest.testing import check, say, until
 from rig.daemon import Daemon
 from rig.disk import Disk
 from rig.names import DOMAIN, Names

@@ -5,7 +5,7 @@ import signal
 import subprocess
 import time
 
-from lib.testing import until
+from cbtest.testing import until
 
 READY_S = 60
 RESTART_NS = 300_000_000  # as RestartSec= of a unit would be

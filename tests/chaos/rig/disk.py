@@ -10,8 +10,8 @@ import errno
 import os
 import subprocess
 
-from lib import small_disks
-from lib.testing import check, until
+from cbtest import small_disks
+from cbtest.testing import check, until
 from rig.shell import run
 
 SIZE_MIB = 512

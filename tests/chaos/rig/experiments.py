@@ -5,7 +5,7 @@ import random
 import time
 from collections.abc import Callable
 
-from lib.testing import check, say, until
+from cbtest.testing import check, say, until
 from rig import damage, fence, health, room, schedule, verdict
 from rig.cluster import Rig
 from rig.faults import FAULTS

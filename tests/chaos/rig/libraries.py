@@ -7,10 +7,10 @@ import shutil
 import subprocess
 import time
 
-from lib.testing import check
+from cbtest.testing import check
 
 CLIENTS = pathlib.Path(__file__).resolve().parents[1] / "clients"
-NODE_CLIENTS = CLIENTS.parents[1] / "e2e/clients/node"
+NODE_CLIENTS = CLIENTS.parents[1] / "system/protocol/clients/node"
 FIRST_CONN = 4_000_000_000  # chaos_load counts from 1
 ENOUGH = 50                 # commands of one connection: fewer prove nothing
 ENOUGH_S, STOP_S = 20, 20

@@ -4,7 +4,7 @@ import subprocess
 import threading
 import time
 
-from lib.testing import Failure, check, until
+from cbtest.testing import Failure, check, until
 
 STOP_S = 240
 

@@ -1,6 +1,6 @@
 """DNS for the daemons: a stub on the clients' host, and a resolv.conf that only the daemons see."""
 
-from field.dns_stub import DnsStub
+from cbtest.dns_stub import DnsStub
 
 DOMAIN = "chaos.test"
 

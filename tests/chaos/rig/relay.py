@@ -2,7 +2,7 @@
 
 import subprocess
 
-from lib.testing import check
+from cbtest.testing import check
 
 END_S = 10
 

@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 import sys
 
-from lib.testing import check, say
+from cbtest.testing import check, say
 
 HERE = pathlib.Path(__file__).resolve().parents[1]
 

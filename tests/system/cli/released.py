@@ -11,9 +11,9 @@ import re
 import socket
 import subprocess
 
-from lib import testing
-from lib.cluster import Cluster
-from lib.testing import check, equal, until
+from cbtest import testing
+from cbtest.dev import dev_cluster
+from cbtest.testing import check, equal, until
 
 RECORD = pathlib.Path(__file__).with_name("released-0.2.0.json")
 
@@ -73,9 +73,9 @@ def keys_of(value, path=""):
 
 def play(options, lines):
     """Yields (line, exit status, JSON keys) for each command line."""
-    with Cluster(options, "released") as cluster, socket.socket() as dead:
+    with dev_cluster(options, "released") as cluster, socket.socket() as dead:
         dead.bind(("127.0.0.1", 0))
-        until("three healthy members", 30, lambda: cluster.status()["survives"] == 1)
+        until("three healthy members", 30, lambda: cluster.report()["survives"] == 1)
         values = {"DEV": "--dir=.", "PROXY": cluster.listen, "DEAD": f"127.0.0.1:{dead.getsockname()[1]}"}
         for line in lines:
             done = run(options, *re.sub("|".join(values), lambda m: values[m[0]], line).split(), cwd=cluster.dir)

@@ -15,12 +15,10 @@ import subprocess
 import tempfile
 import types
 
-from field import lab
-from lib import testing
-from lib.beanstalk import Client, Closed
-from lib.cluster import Cluster
-from lib.nodes import Nodes
-from lib.testing import check, equal, say, until
+from cbtest import dev, testing
+from cbtest.beanstalk import connect
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, say
 
 ETC = pathlib.Path("/etc/coolbeans")
 BEANSTALKD = "127.0.0.1:11300"
@@ -69,11 +67,10 @@ ROWS = {
 
 
 def isolate(folder):
-    """Replaces /etc and the user's directories. lab.enter has made the mount namespace private."""
+    """Replaces /etc and the user's directories. testing.isolate has made the mount namespace private."""
     etc = folder / "etc"
     (etc / "coolbeans").mkdir(parents=True)
     shutil.copy("/etc/ld.so.cache", etc)
-    lab.shell("ip link set lo up")
     subprocess.run(["mount", "--bind", etc, "/etc"], check=True)
     os.environ.update(XDG_CONFIG_HOME=str(folder / "config"), XDG_STATE_HOME=str(folder), COOLBEANS_IDENTITY="")
     os.chdir(folder)
@@ -89,7 +86,7 @@ class Site:
         return subprocess.run([self.tool, *words], stdout=subprocess.PIPE, text=True, check=True, timeout=60).stdout
 
     def add(self, tube, proxy, **facts):
-        client = until(f"a server at {proxy}", 30, lambda: connect(proxy))
+        client = connect(proxy)
         client.use(tube)
         client.bury(client.reserve_job(client.put(tube.encode()))[0])
         client.use("new")
@@ -145,11 +142,6 @@ class Site:
         equal(self.traces(), before, f"the servers after {way}")
 
 
-def connect(address):
-    with contextlib.suppress(Closed):
-        return Client(address)
-
-
 def needs_cluster(command):
     return command["needs_nodes"] or command["needs_proxy"]
 
@@ -173,18 +165,18 @@ def without_an_identity(site, prod, trial):
         site.selects("proxy-only host", prod, only=lambda c: not c["needs_nodes"])
 
 
-def with_an_identity(site, prod, trial, dev):
+def with_an_identity(site, prod, trial, local):
     bundle = site.dir / "prod/admin.bundle"
-    (site.dir / "coolbeans-dev").symlink_to(dev.dir)
+    (site.dir / "coolbeans-dev").symlink_to(local.dir)
     os.environ["COOLBEANS_IDENTITY"] = str(bundle)
     site.selects("environment", prod)
-    site.selects("dir flag", trial, "--dir", dev.dir)
+    site.selects("dir flag", trial, "--dir", local.dir)
     site.refuses("identity and a foreign proxy", "another cluster", "--proxy", trial.proxy)
     os.environ["COOLBEANS_IDENTITY"] = ""
     with installed(site.dir / "config/coolbeans/identity.pem", bundle.read_text()):
         site.selects("running dev cluster", trial)
         site.servers.remove(trial)
-        dev.stop_all()
+        dev.stop(local)
         site.selects("user bundle", prod)
     with installed(ETC / "tls/operator/identity.pem", bundle.read_text()):
         site.selects("host bundle", prod)
@@ -201,7 +193,7 @@ def one_machine(site, rig):
     rig.kill("old")
     site.servers = [s for s in site.servers if s.proxy != BEANSTALKD]
     rig.spawn("default-proxy", "coolbeans-proxy", "--nodes", solo.node, "-l", "127.0.0.1")
-    until("the proxy on the default port", 30, lambda: connect(BEANSTALKD)).peek(1)
+    connect(BEANSTALKD).peek(1)
     solo.proxy = BEANSTALKD
     site.selects("default port", solo)
 
@@ -223,25 +215,23 @@ def every_command_uses_the_selected_cluster(options):
     os.mkdir("host")
     site.run("cluster", "new", "prod", "alpha=127.0.0.1:11401")
     site.run("install", "prod/alpha.bundle", "--root", "host")
-    with Cluster(options, "trial", nodes=1) as dev, contextlib.ExitStack() as stack:
-        rig = stack.push(Nodes(options, "selection", count=0, proxies=0))
-        rig.spawn("old", shutil.which("beanstalkd"), "-l", "127.0.0.1")
+    rig = Cluster(options, "selection", nodes=0, proxies=0)
+    with dev.dev_cluster(options, "trial", nodes=1) as local, rig:
+        rig.beanstalkd("old", address=BEANSTALKD, binlog=False).close()
         rig.spawn("alpha", "coolbeans-node", "--config=host/etc/coolbeans/node.conf", "--data-dir", rig.dir / "alpha")
         rig.spawn("alpha-proxy", "coolbeans-proxy", "--config=host/etc/coolbeans/proxy.conf", "-p", 11400)
         prod = site.add("in-prod", "127.0.0.1:11400", member="alpha", node="127.0.0.1:11401")
-        trial = site.add("in-trial", dev.listen, member="n1", node=dev.daemons()["n1"]["grpc"])
+        trial = site.add("in-trial", local.listen, member="n1", node=local.grpc["n1"])
         site.add("in-old", BEANSTALKD)
-        site.run("backup", "saved", "--dir", dev.dir)
+        site.run("backup", "saved", "--dir", local.dir)
         site.run("export", "binlog", "--from", "saved")
         without_an_identity(site, prod, trial)
-        with_an_identity(site, prod, trial, dev)
+        with_an_identity(site, prod, trial, local)
         one_machine(site, rig)
         a_terminal_is_prompted(site)
     shutil.rmtree(options.dir)
 
 
 if __name__ == "__main__":
-    if lab.INSIDE not in os.environ:
-        lab.enter()
-    check(os.getpid() == 1, "the test is not in its own namespaces")
-    testing.main([every_command_uses_the_selected_cluster], testing.parse(testing.parser(__doc__)))
+    testing.isolate()
+    testing.main([every_command_uses_the_selected_cluster])

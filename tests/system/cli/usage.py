@@ -3,8 +3,8 @@
 
 import json
 
-from lib import testing
-from lib.testing import check, equal
+from cbtest import testing
+from cbtest.testing import check, equal
 from released import run
 
 
@@ -25,4 +25,4 @@ def typos_get_a_suggestion(options):
 
 
 if __name__ == "__main__":
-    testing.main([help_is_wrapped_and_has_examples, typos_get_a_suggestion], testing.parse(testing.parser(__doc__)))
+    testing.main([help_is_wrapped_and_has_examples, typos_get_a_suggestion])

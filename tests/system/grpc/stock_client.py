@@ -2,7 +2,9 @@
 """A gRPC client with default settings can use reflection, find the leader and list large jobs."""
 
 import grpc
-from field import lab
+from cbtest import lab
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, until
 
 
 def text(number, value):
@@ -20,16 +22,15 @@ def check_reflection(channel, version):
         b"\x22\x7f": b"no such",
     }
     for (request, expected), reply in zip(cases.items(), call(iter(cases), timeout=30), strict=True):
-        lab.check(expected in reply, f"the reply to {request} lacks {expected}")
+        check(expected in reply, f"the reply to {request} lacks {expected}")
 
 
 def stock_client(net):
-    hosts, _, addresses = net.cluster()
-    hosts[1].proxy(addresses, "-z", "4194304")
-    client = net.client(hosts[1])
+    c = Cluster(net, "stock", hosts=net.hosts(), proxy_args=("-z", 4194304)).start_all()
+    client = c.client()
     client.put(b"a" * 900_000)
     client.put(b"b" * 3_500_000)
-    channels = {a: grpc.insecure_channel(a, [("grpc.enable_http_proxy", 0)]) for a in addresses.split(",")}
+    channels = {a: grpc.insecure_channel(a, [("grpc.enable_http_proxy", 0)]) for a in c.grpc.values()}
     for version, channel in zip(("v1", "v1alpha"), channels.values()):
         check_reflection(channel, version)
     query = text(2, b"default") + bytes([7 << 3]) + b"\x80\x80\x80\x02"  # tube; body_bytes = 4 MiB
@@ -38,12 +39,12 @@ def stock_client(net):
         try:
             page = channels[address].unary_unary("/coolbeans.v1.Jobs/ListJobs")(query, timeout=30)
         except grpc.RpcError as error:
-            lab.equal(error.details(), "not the leader", "the error")
+            equal(error.details(), "not the leader", "the error")
             return dict(error.trailing_metadata()).get("cb-leader")
-        lab.check(b"a" * 900_000 in page, "the first job is missing")
+        check(b"a" * 900_000 in page, "the first job is missing")
         return address
 
-    lab.until("all name one leader", 30, lambda: set(map(leader_according_to, channels)) in [{a} for a in channels])
+    until("all name one leader", 30, lambda: set(map(leader_according_to, channels)) in [{a} for a in channels])
 
 
 lab.main([stock_client])

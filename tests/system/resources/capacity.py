@@ -3,18 +3,16 @@
 
 import signal
 import subprocess
-import urllib.error
-import urllib.request
 
-from lib import testing
-from lib.cluster import free_port
-from lib.nodes import Nodes, Peaks
-from lib.testing import check, equal, until
+from cbtest import testing
+from cbtest.cluster import Cluster
+from cbtest.measure import Peaks
+from cbtest.testing import check, equal, until
 from workload import MIB, delete_many, drain, put_many, wait_healthy
 
 
 def memory_limit(options):
-    with Nodes(options, "memory", "--memory-limit", "192m") as c, Peaks(c) as peaks:
+    with Cluster(options, "memory", "--memory-limit", "192m") as c, Peaks(c) as peaks:
         client = c.client()
         ids = put_many(client, 1000000, 100)
         check(50000 < len(ids) < 1000000, f"{len(ids)} jobs were accepted")
@@ -25,7 +23,7 @@ def memory_limit(options):
 
 
 def compaction_on_demand(options):
-    with Nodes(options, "compact", proxy_words=("-z", MIB)) as c:
+    with Cluster(options, "compact", proxy_args=("-z", MIB)) as c:
         client = c.client()
         ids = put_many(client, 40, MIB)
 
@@ -47,27 +45,18 @@ def compaction_on_demand(options):
 
 def probes_while_loading(options):
     """A named pipe in place of a file keeps the node in its load."""
-    http = f"127.0.0.1:{free_port()}"
-
-    def probe(path):
-        try:
-            with urllib.request.urlopen(f"http://{http}{path}", timeout=5) as reply:
-                return reply.status
-        except OSError as error:
-            return error.code if isinstance(error, urllib.error.HTTPError) else None
-
-    with Nodes(options, "loading", "--http", http, count=1) as c:
+    with Cluster(options, "loading", nodes=1, http=True) as c:
         wait_healthy(c)
         c.stop("n1")
         identity = c.dir / "n1/state/identity"
         identity.unlink()
         subprocess.run(["mkfifo", identity], check=True)
         c.start("n1")
-        until("/livez", 20, lambda: probe("/livez") == 200)
-        equal(probe("/readyz"), 503, "/readyz")
+        until("/livez", 20, lambda: c.get("n1", "/livez")[0] == 200)
+        equal(c.get("n1", "/readyz")[0], 503, "/readyz")
         c.process["n1"].send_signal(signal.SIGHUP)
         c.stop("n1")
 
 
 if __name__ == "__main__":
-    testing.main([memory_limit, compaction_on_demand, probes_while_loading], testing.parse(testing.parser(__doc__)))
+    testing.main([memory_limit, compaction_on_demand, probes_while_loading])

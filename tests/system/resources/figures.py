@@ -3,13 +3,13 @@
 
 import random
 import statistics
-import subprocess
 import time
 
-from lib import memory_group, testing
-from lib.nodes import Nodes, Peaks
-from lib.testing import check, equal, say, until
-from workload import HUNG, MIB, SlowNodes, Traffic, delete_many, disk_mib, drain, put_many, wait_healthy
+from cbtest import memory_group, testing
+from cbtest.cluster import Cluster
+from cbtest.measure import Peaks
+from cbtest.testing import check, equal, say, until
+from workload import HUNG, MIB, Traffic, delete_many, disk_mib, drain, put_many, slow, slowable_cluster, wait_healthy
 
 LOADS = [(100, 50), (60000, 10)]  # bytes of a job, jobs in a batch
 FAULTS = {"hung": (HUNG, HUNG), "database hung": (1, HUNG), "a tenth of its speed": (10, 10)}
@@ -17,15 +17,15 @@ FAULTS = {"hung": (HUNG, HUNG), "database hung": (1, HUNG), "a tenth of its spee
 
 def slow_leader(options):
     waits = []
-    with SlowNodes(options, "leader") as c:
+    with slowable_cluster(options, "leader") as c:
         for size, batch in LOADS:
             for fault, factors in FAULTS.items():
                 leader = wait_healthy(c)
                 with Traffic(c, size, batch) as traffic:
                     traffic.rate(1)
-                    c.slow(leader, *factors)
+                    slow(c, leader, *factors)
                     traffic.rate(7)
-                c.slow(leader)
+                slow(c, leader)
                 waits.append(traffic.longest)
                 say(f"{size} bytes, {fault}: longest wait {traffic.longest:.2f} s")
     check(max(waits) < 3, "a put waited for 3 s")
@@ -34,21 +34,21 @@ def slow_leader(options):
 def slow_follower(options):
     ratios = []
     for size, batch in LOADS:
-        with SlowNodes(options, "follower") as c:
+        with slowable_cluster(options, "follower") as c:
             for fault, factors in FAULTS.items():
                 leader = wait_healthy(c)
                 follower = next(name for name in c.names if name != leader)
                 with Traffic(c, size, batch) as traffic:
                     before = statistics.median(traffic.rate(1) for _ in range(5))
-                    c.slow(follower, *factors)
+                    slow(c, follower, *factors)
                     ratios.append(traffic.rate(10) / before)
-                c.slow(follower)
+                slow(c, follower)
                 say(f"{size} bytes, {fault}: {ratios[-1]:.2f} of {before:.0f} puts/s")
     check(min(ratios) > 0.8, "throughput fell to 80 %")
 
 
 def after_a_backlog(options):
-    with Nodes(options, "backlog") as c:
+    with Cluster(options, "backlog") as c:
         client = c.client()
         delete_many(client, put_many(client, 2048 * MIB // 16000, 16000))
         time.sleep(60)  # the period that is measured
@@ -60,7 +60,7 @@ def after_a_backlog(options):
 def kills_during_compaction(options):
     """The only member is killed, so no other copy can hide a loss."""
     rng, kills = random.Random(options.seed), 0
-    with Nodes(options, "kills", count=1) as c:
+    with Cluster(options, "kills", nodes=1) as c:
         client = c.client()
         ids = put_many(client, 3000, 9000)
 
@@ -68,8 +68,7 @@ def kills_during_compaction(options):
             return (c.dir / "n1.log").read_text().count(event)
         while kills < 100:
             started, finished = logged("store.compacting"), logged("store.compacted")
-            with subprocess.Popen([c.bin / "coolbeans", "compact", "--nodes", c.grpc["n1"]],
-                                  stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as tool:
+            with c.tool.running("compact", c.via_nodes) as tool:
                 until("a compaction", 30, lambda: logged("store.compacting") > started, every=0.002)
                 for _ in range(rng.randrange(30)):
                     ids += put_many(client, 1, 9000)
@@ -84,13 +83,11 @@ def kills_during_compaction(options):
 
 def floods_in_256_mib(options):
     """Large bodies are evicted to disk, so --max-bytes ends their floods."""
-    class Confined(Nodes):
-        def prefix(self, name):
-            return groups[name].command() if name in groups else []
-
     groups = memory_group.groups({n: f"coolbeans-{options.seed}-{n}" for n in ("n1", "n2", "n3")}, 256 * MIB)
     try:
-        with Confined(options, "flood", "--max-bytes", "1g", proxy_words=("-z", 4 * MIB)) as c:
+        with Cluster(options, "flood", "--max-bytes", "1g", proxy_args=("-z", 4 * MIB), start=False) as c:
+            c.prefix.update({name: group.command() for name, group in groups.items()})
+            c.start_all()
             for size in (100, 60000, 4 * MIB):
                 with Peaks(c) as peaks:
                     client = c.client()
@@ -107,5 +104,4 @@ def floods_in_256_mib(options):
 
 
 if __name__ == "__main__":
-    testing.main([slow_leader, slow_follower, after_a_backlog, kills_during_compaction, floods_in_256_mib],
-                 testing.parse(testing.parser(__doc__)))
+    testing.main([slow_leader, slow_follower, after_a_backlog, kills_during_compaction, floods_in_256_mib])

@@ -4,24 +4,25 @@ import collections
 import threading
 import time
 
-from lib.nodes import Nodes
-from lib.testing import equal, until
+from cbtest.cluster import Cluster
+from cbtest.testing import equal, until
 
 MIB = 1 << 20
 HUNG = 255
 
 
-class SlowNodes(Nodes):
-    def prefix(self, name):
-        if name not in self.names:
-            return []
-        (self.dir / f"{name}.speed").write_bytes(bytes(2))
-        return ["env", f"LD_PRELOAD={self.bin.parent}/tests/slow_disk.so", f"SLOW_DISK={self.dir}/{name}.speed"]
+def slowable_cluster(options, name):
+    c = Cluster(options, name)
+    for node in c.names:
+        (c.dir / f"{node}.speed").write_bytes(bytes(2))
+        c.prefix[node] = ["env", f"LD_PRELOAD={c.bin.parent}/tests/slow_disk.so", f"SLOW_DISK={c.dir}/{node}.speed"]
+    return c
 
-    def slow(self, name, log=1, database=1):
-        """Multiplies the duration of the node's writes."""
-        with (self.dir / f"{name}.speed").open("r+b") as f:
-            f.write(bytes([log, database]))
+
+def slow(cluster, name, log=1, database=1):
+    """Multiplies the duration of the node's writes."""
+    with (cluster.dir / f"{name}.speed").open("r+b") as f:
+        f.write(bytes([log, database]))
 
 
 def wait_healthy(cluster, seconds=60):

@@ -5,7 +5,7 @@ foreach(test test_sim_oracle test_sim_oracle_clean)
 endforeach()
 
 cb_test(test_sim_client SOURCES test_sim_client.c LINK cb_test_sim_client cb_test_history cb_base)
-# With Debian's beanstalkd; see tests/e2e for the labels.
+# With Debian's beanstalkd; see tests/README.md for the labels.
 cb_test(test_sim_client_real
   SOURCES test_sim_client_real.c
   LINK cb_test_sim_client cb_test_history cb_base

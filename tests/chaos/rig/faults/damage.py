@@ -31,7 +31,7 @@ import shutil
 import time
 from typing import NamedTuple
 
-from lib.testing import check, until
+from cbtest.testing import check, until
 from rig.cluster import GRPC
 from rig.faults.base import Base
 from rig.shell import Failed, run

@@ -12,7 +12,7 @@ class Fault(Base):
 
     def draw(self, rng):
         # Below the reserve (cluster.py), with room for files of the log: that is what the reserve is for. Disks that
-        # have nothing left at once are in tests/e2e/full_disk.py.
+        # have nothing left at once are in tests/system/resources/full_disk.py.
         self.leave = rng.choice((20 << 20, 24 << 20, 28 << 20))
         self.place = rng.randrange(1 << 30)
         self.other = None

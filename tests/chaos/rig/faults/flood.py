@@ -6,8 +6,8 @@ until the cluster is full, so it cannot be part of a mixed schedule."""
 import random
 import time
 
-from lib.beanstalk import Client, Closed, Refused
-from lib.testing import Failure, check, until
+from cbtest.beanstalk import Client, Closed, Refused
+from cbtest.testing import Failure, check, until
 from rig.faults import disk_stall, kill, kill_all, maintenance
 from rig.faults.base import Base
 from rig.health import LIMIT_S

@@ -1,6 +1,6 @@
 """SIGTERM of a node and its start: what an operator does to install a new version."""
 
-from lib.testing import check
+from cbtest.testing import check
 from rig.faults.base import Base
 
 

@@ -20,7 +20,7 @@ endforeach()
 # Against a foreign implementation of gRPC: Debian's Python, not whichever comes first in PATH.
 cb_program(rpc_health_server SOURCES rpc_health_server.c LINK cb_rpc PRIVATE PkgConfig::UV)
 set_target_properties(rpc_health_server PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-add_test(NAME test_rpc_python COMMAND /usr/bin/python3
+add_test(NAME test_rpc_python COMMAND ${CB_PYTHON}
   ${CMAKE_CURRENT_SOURCE_DIR}/test_rpc_python.py $<TARGET_FILE:rpc_health_server>)
 set_tests_properties(test_rpc_python PROPERTIES LABELS unit TIMEOUT 60 SKIP_RETURN_CODE 77
   ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")

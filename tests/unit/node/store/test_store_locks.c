@@ -1,7 +1,7 @@
 /* Where LMDB's table of readers lies on a file system that copies on write: in memory, with a link
  * to it as long as the database is open. Another process finds it, also over a restart of the
  * node; a crash and a copy of the directory leave nothing that matters. What it is for, a disk
- * that gets full, is in e2e/full_disk_cow.py. */
+ * that gets full, is in tests/system/resources/full_disk_cow.py. */
 #include "unit/node/store/store_reader.h"
 
 #include <linux/magic.h>

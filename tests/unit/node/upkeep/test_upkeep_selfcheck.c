@@ -1,6 +1,6 @@
 /* Proves that a listener that nobody serves any more ends the process with a sentence, and what
  * must not: a server that answers, a loop that stood still, a port that was never reached. A socket
- * that listens without anybody to accept is what gRPC leaves behind (its own: e2e/selfcheck.py).
+ * that listens without anybody to accept is what gRPC leaves behind (see network/selfcheck.py).
  *
  * Each scenario runs in a child, which may die and has a gRPC of its own. */
 #include <netinet/in.h>

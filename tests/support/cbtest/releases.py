@@ -1,0 +1,61 @@
+"""Builds the programs of an earlier release from git history, once for each build folder.
+
+    tests/run -m cbtest.releases COMMIT [--bin build/release/bin]
+
+Prints the folder of the programs. CBTEST_RELEASES names a folder for the builds that several checkouts can share.
+"""
+
+import fcntl
+import os
+import pathlib
+import shutil
+import subprocess
+
+from cbtest import ROOT, testing
+
+FIRST, SECOND = "29a3497", "4865a57"  # 0.1.0 and 0.2.0
+GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
+PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
+# The last -O wins. The tests need an old release's behaviour, not its speed, and this halves the build time.
+UNOPTIMISED = '#!/bin/sh\nexec "$@" -O0 -g0\n'
+
+
+def skip_without(commit=FIRST):
+    if subprocess.run([*GIT, "cat-file", "-e", commit + "^{commit}"], capture_output=True, check=False).returncode:
+        testing.skip(f"commit {commit} is not in this clone; run 'git fetch --unshallow'")
+
+
+def _build(into, commit):
+    shutil.rmtree(into, ignore_errors=True)
+    source, build, launcher = into / "source", into / "build", into / "unoptimised"
+    source.mkdir(parents=True)
+    archive = subprocess.run([*GIT, "archive", commit], stdout=subprocess.PIPE, check=True).stdout
+    subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
+    launcher.write_text(UNOPTIMISED)
+    launcher.chmod(0o755)
+    for words in (["-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCB_TESTS=OFF",
+                   "-DCB_WERROR=OFF", f"-DCMAKE_C_COMPILER_LAUNCHER={launcher}"],
+                  ["--build", build, "-j", "2", "--target", *PROGRAMS]):
+        done = subprocess.run(["cmake", *words], capture_output=True, text=True, check=False)
+        testing.check(done.returncode == 0, f"cannot build {commit}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
+    (build / "bin").rename(into / "bin")
+    shutil.rmtree(build)
+    shutil.rmtree(source)
+
+
+def programs(options, commit=FIRST):
+    """Returns the folder with the release's programs."""
+    folder = pathlib.Path(os.environ.get("CBTEST_RELEASES") or options.bin.parent / "releases").resolve()
+    folder.mkdir(parents=True, exist_ok=True)
+    with (folder / f"{commit}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / commit / "bin").exists():
+            _build(folder / commit, commit)
+    return folder / commit / "bin"
+
+
+if __name__ == "__main__":
+    chosen = testing.parser(__doc__).parse_args()
+    for wanted in chosen.tests or [FIRST]:
+        skip_without(wanted)
+        print(programs(chosen, wanted))

@@ -1,0 +1,3 @@
+cb_system_test(bad_days short)
+cb_system_test(listeners short)
+cb_system_test(reload e2e)

@@ -1,1 +1,0 @@
-cb_system_test(outage e2e)

@@ -1,0 +1,200 @@
+#!/usr/bin/env python3
+"""What the command-line tool makes of answers that no healthy cluster gives: nodes of this test's own making answer it."""
+
+import json
+import threading
+import time
+from concurrent import futures
+
+import grpc
+
+from cbtest import testing
+from cbtest.rpc import field
+from cbtest.testing import check, equal
+from cbtest.tool import Tool
+
+CLUSTER = "/coolbeans.v1.Cluster/"
+DONE, REFUSED, UNKNOWN = 1, 4, 5
+
+
+class Node(grpc.GenericRpcHandler):
+    """Answers Status by its fields, and Change by what `change` returns: (result, text); None: it fails."""
+
+    def __init__(self, name, number):
+        self.name, self.id = name, number
+        self.server = grpc.server(futures.ThreadPoolExecutor(2), handlers=[self])
+        self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
+        self.values = {"leader": 1, "term": 7, "commit": 100, "applied": 100, "cluster": 0, "wall_ms": 0}
+        self.members, self.change = [], None
+        self.problem, self.trouble, self.failure, self.counters = "", "", None, {}
+        self.server.start()
+
+    def service(self, details):
+        answer = {"Status": self.status, "Change": self.changed}.get(details.method.removeprefix(CLUSTER))
+        return answer and grpc.unary_unary_rpc_method_handler(answer)
+
+    def status(self, _request, context):
+        if self.failure:
+            context.abort(grpc.StatusCode.UNAVAILABLE, self.failure)
+        v = self.values
+        leads = v["leader"] == self.id
+        text = field(1, self.name.encode()) + field(2, self.id) + field(3, b"leader" if leads else b"follower")
+        for number, name in ((4, "term"), (5, "leader"), (6, "commit"), (7, "applied"), (21, "cluster"), (22, "wall_ms")):
+            text += field(number, v[name])
+        for m in self.members:
+            text += field(12, field(1, m.id) + field(2, m.name.encode()) + field(3, m.address.encode()) + field(5, b"voter"))
+        for name, value in self.counters.items():
+            text += field(15, field(1, name.encode()) + field(2, value))
+        return text + field(13, int(leads)) + field(28, self.problem.encode()) + field(29, self.trouble.encode())
+
+    def changed(self, _request, context):
+        result = self.change()
+        if result is None:
+            context.abort(grpc.StatusCode.UNAVAILABLE, "gone")
+        if isinstance(result, grpc.StatusCode):
+            context.abort(result, "rejected")
+        return field(1, result[0]) + field(3, result[1].encode())
+
+
+def cluster():
+    nodes = [Node(f"n{i}", i) for i in (1, 2, 3)]
+    for n in nodes:
+        n.members = nodes
+    return nodes
+
+
+def tool(options, nodes, *words, code=0, extra=None):
+    addresses = ",".join(([extra] if extra else []) + [n.address for n in nodes])
+    return Tool(options)(*words, "--nodes", addresses, code=code).output
+
+
+def status(options, nodes):
+    return json.loads(tool(options, nodes, "status", "--json"))
+
+
+def a_leader_without_a_verdict(options):
+    """It is of an older release: who provably follows it counts."""
+    nodes = cluster()
+    equal(status(options, nodes)["survives"], 1, "survives")
+    nodes[2].values["leader"] = 0
+    found = status(options, nodes)
+    equal([found["survives"], [m["counts"] for m in found["members"]]], [0, [True, True, False]], "one that follows nobody")
+    check("n3 does not count now" in tool(options, nodes, "status"), "the table says so")
+    tool(options, nodes, "status", "--survives", "1", code=1)
+
+
+def two_clusters_in_one_list(options):
+    ours, others = cluster(), cluster()
+    for nodes, number in ((ours, 5), (others, 6)):
+        for n in nodes:
+            n.values["cluster"] = number
+    found = status(options, [ours[0], others[1]])
+    equal([m["grpc"] for m in found["members"]], [n.address for n in ours], "the members")
+    equal([m["grpc"] for m in found["other_clusters"]], [others[1].address], "who belongs to another cluster")
+    check("more than one cluster" in tool(options, [ours[0], others[1]], "remove", "n3", "--force", code=1), "no change then")
+    ours[2].values["cluster"] = 6  # it has another one's place
+    check("n3 does not count now" in tool(options, ours, "status"), "one of another cluster at a member's address")
+    ours[0].change = lambda: (DONE, "")
+    check("no member any more" in tool(options, ours, "remove", "n3"), "and it can be removed")
+
+
+def one_node_by_two_names(options):
+    nodes = cluster()
+    again = nodes[1].address.replace("127.0.0.1", "localhost")
+    for extra in (again, nodes[1].address):
+        listed = tool(options, nodes, "status", "--json", extra=extra)
+        equal({m["grpc"] for m in json.loads(listed)["members"]}, {n.address for n in nodes}, f"the members, with {extra}")
+        equal(len(json.loads(listed)["members"]), 3, "rows")
+
+
+def clocks_that_differ(options):
+    nodes = cluster()
+    for n in nodes:
+        n.values["wall_ms"] = int(time.time() * 1000) + (7000 if n.id == 2 else 0)
+    check("The clock of n2 is " in tool(options, nodes, "status"), "the table says so")
+    equal([m["clock_off_ms"] > 5000 for m in status(options, nodes)["members"]], [False, True, False], "clocks")
+
+
+def what_became_of_a_request(options):
+    nodes = cluster()
+    remove = ("remove", "n3", "--force", "--patience", "1s")
+    nodes[0].change = lambda: (REFUSED, "no")
+    check("no" in tool(options, nodes, *remove, code=1), "what was refused has failed")
+
+    def taken():  # and then nobody leads
+        for n in nodes:
+            n.values["leader"] = 0
+        return None
+    nodes[0].change = taken
+    check("outcome is not known" in tool(options, nodes, *remove, code=4), "nobody knows")
+    check("no leader serves" in tool(options, nodes, *remove, code=1), "nobody was asked")
+
+    def taken_and_done():
+        for n in nodes:
+            n.members = nodes[:2]
+        nodes[0].change = lambda: (REFUSED, "there is no member n3")
+        return (UNKNOWN, "a majority does not answer")
+    for n in nodes:
+        n.values["leader"] = 1
+    nodes[0].change = taken_and_done
+    check("n3 is no member any more" in tool(options, nodes, *remove), "it was done after all")
+
+
+def nobody_answers(options):
+    nodes = cluster()
+    for n in nodes:
+        n.server.stop(None)
+    check("Nobody answers" in tool(options, nodes, "status", code=3), "the table says so")
+    check("none of the nodes" in tool(options, nodes, "members", code=1), "that is no empty cluster")
+
+
+def health_as_the_nodes_report_it(options):
+    nodes = cluster()
+    equal(status(options, nodes)["problem"], None, "the problem of a healthy cluster")
+    nodes[0].problem = "max-jobs is reached"
+    equal(status(options, nodes)["problem"], nodes[0].problem, "the problem")
+    for words, code in (["status"], 0), (["doctor"], 3), (["can-stop", "n2"], 0):
+        text = tool(options, nodes, *words, code=code)
+        check(nodes[0].problem in text and "survives the failure" not in text, text)
+    for n in nodes:
+        n.values["leader"] = 0
+    nodes[1].trouble = "its disk has stalled"
+    for words in ["status"], ["status", "--json"], ["doctor"]:
+        check(nodes[1].trouble in tool(options, nodes, *words, code=3), f"{words} omits the node's own reason")
+
+
+def a_failed_handshake(options):
+    nodes = cluster()
+    cause = "TLS handshake failed: certificate has expired"
+    for failing, code in (nodes[2:], 0), (nodes, 3):
+        for n in failing:
+            n.failure = cause + "\x1b"
+        for words, expected in (["status"], code), (["status", "--json"], code), (["doctor"], 3):
+            text = tool(options, nodes, *words, code=expected)
+            check(cause + "?" in text and "down" not in text, text)
+
+
+def compaction(options):
+    nodes, order = cluster(), []
+
+    def start(node):
+        order.append((node.name, sum(n.counters["compaction_pending"] for n in nodes)))
+        node.counters["compaction_pending"] = 1
+        done = {"compaction_pending": 0, "compactions": node.counters["compactions"] + 1, "store_file_bytes": 1 << 20}
+        threading.Timer(0.15, setattr, (node, "counters", done)).start()
+        return DONE, ""
+    for n in nodes:
+        n.counters = {"compaction_pending": 0, "compactions": 4, "store_file_bytes": 9 << 20}
+        n.change = lambda n=n: start(n)
+    equal(tool(options, nodes, "compact").count("from 9.0 MiB to 1.0 MiB"), 3, "compacted members")
+    equal(order, [("n2", 0), ("n3", 0), ("n1", 0)], "one at a time, the leader last")
+    check("no member n9" in tool(options, nodes, "compact", "n9", code=1), "an unknown member")
+    for reply, cause in ((REFUSED, "no space"), "no space"), ((DONE, ""), "failed"), (grpc.StatusCode.INVALID_ARGUMENT, "upgrade it"):
+        nodes[1].change = lambda reply=reply: reply
+        check(cause in tool(options, nodes, "compact", "n2", code=1), cause)
+    check("only 2 of 3" in tool(options, nodes, "compact", code=1), "one failure does not stop the others")
+
+
+if __name__ == "__main__":
+    testing.main([a_leader_without_a_verdict, two_clusters_in_one_list, one_node_by_two_names, clocks_that_differ, what_became_of_a_request,
+                  nobody_answers, health_as_the_nodes_report_it, a_failed_handshake, compaction])

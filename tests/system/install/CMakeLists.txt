@@ -1,0 +1,1 @@
+cb_system_test(three_hosts e2e)

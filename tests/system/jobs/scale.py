@@ -1,0 +1,103 @@
+"""Measures looking at a large queue, and clearing one, beside `coolbeans bench cycle`. Wants an idle machine.
+
+looking    Periods with one question a second (tubes, jobs, the page's requests, in turn) alternate with quiet ones.
+clearing   One tube is cleared; then the same load runs alone, to show what the machine does anyway.
+"""
+
+import contextlib
+import json
+import signal
+import statistics
+import time
+import urllib.request
+
+from cbtest import testing
+from cbtest.beanstalk import Client
+from cbtest.cluster import Cluster
+from cbtest.jobs import fill
+from cbtest.testing import check, equal, say, until
+from cbtest.tool import Tool
+
+ANSWER_MS, LOSS_PERCENT, WAIT_MS = 200, 5, 100
+BODY = b"x" * 100
+
+
+def deletes(client):
+    return int(client.stats()["cmd-delete"])
+
+
+@contextlib.contextmanager
+def load(options, cluster, client):
+    """Yields a dictionary, which has the load's figures afterwards."""
+    figures, before = {}, deletes(client)
+    words = "cycle", "--producers", 32, "--consumers", 64, "--time", "1h", "--warm-up", 0, "--keep", "--json"
+    with Tool(options, "--address", cluster.listen).running("bench", *words) as bench:
+        until("the load", 60, lambda: deletes(client) > before + 1000)
+        yield figures
+        bench.send_signal(signal.SIGINT)
+        figures.update(json.loads(bench.communicate(timeout=120)[0]))
+
+
+def took_ms(work):
+    began = time.monotonic()
+    work()
+    return (time.monotonic() - began) * 1000
+
+
+def open_page(url):
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    for name in "", "page.css", "page.js", "overview?sort=jobs&tube=tube-7", "jobs?tube=tube-7":
+        with direct.open(url + name) as answer:
+            answer.read()
+
+
+def looking(options):
+    with Cluster(options, "looking") as cluster, Client(cluster.listen) as client:
+        tool = Tool(options, "--proxy", cluster.listen)
+        fill(client, [f"tube-{i}" for i in range(options.tubes)], options.jobs // options.tubes, BODY)
+        equal(len(tool.json("tubes", "tube-")["tubes"]), options.tubes, "tubes")
+        with tool.dashboard() as url, load(options, cluster, client):
+            questions = {"tubes": lambda: tool("tubes"), "jobs": lambda: tool("jobs", "tube-7"), "page": lambda: open_page(url)}
+            times, rates = {name: [] for name in questions}, {True: [], False: []}
+            for turn in range(options.rounds):
+                for name, ask in questions.items():
+                    for asks in turn % 2 == 0, turn % 2 == 1:
+                        began, before = time.monotonic(), deletes(client)
+                        if asks:
+                            times[name].append(took_ms(ask))
+                        time.sleep(max(0, began + 1 - time.monotonic()))  # the rest of the period
+                        rates[asks].append((deletes(client) - before) / (time.monotonic() - began))
+    for name, ms in times.items():
+        say(f"{name}: median {statistics.median(ms):.0f} ms, longest {max(ms):.0f} ms")
+    quiet = statistics.mean(rates[False])
+    losses = [100 * (a - b) / quiet for a, b in zip(rates[False], rates[True])]
+    loss, error = statistics.mean(losses), statistics.stdev(losses) / len(losses) ** 0.5
+    say(f"the load does {quiet:.0f} jobs/s, and loses {loss:.1f} % (standard error {error:.1f})")
+    check(max(map(max, times.values())) <= ANSWER_MS, f"an answer took more than {ANSWER_MS} ms")
+    check(loss <= LOSS_PERCENT, f"the load lost more than {LOSS_PERCENT} %")
+
+
+def longest_ms(figures):
+    return max(figures["commands"][name]["max_us"] for name in ("put", "reserve", "delete")) / 1000
+
+
+def clearing(options):
+    with Cluster(options, "clearing") as cluster, Client(cluster.listen) as client:
+        tool = Tool(options, "--proxy", cluster.listen)
+        fill(client, ["full"], options.jobs, BODY)
+        for words in ("--state", "buried"), ("--sort", "priority"), ("--priority-below", 1):
+            say(f"jobs {words[0]} {words[1]}: {took_ms(lambda: tool('jobs', 'full', *words)):.0f} ms")
+        with load(options, cluster, client) as beside:
+            ms = took_ms(lambda: equal(tool.json("clear", "full", "--yes"), {"deleted": options.jobs}, "clear"))
+        with load(options, cluster, client) as alone:
+            time.sleep(ms / 1000)  # for as long
+    say(f"cleared in {ms / 1000:.1f} s; the longest wait was {longest_ms(beside):.0f} ms, without it {longest_ms(alone):.0f} ms")
+    check(longest_ms(beside) <= WAIT_MS, f"a client waited for more than {WAIT_MS} ms")
+
+
+if __name__ == "__main__":
+    parser = testing.parser(__doc__)
+    parser.add_argument("--jobs", type=int, default=1_000_000)
+    parser.add_argument("--tubes", type=int, default=10_000)
+    parser.add_argument("--rounds", type=int, default=10, help="of six seconds each")
+    testing.main([looking, clearing], testing.parse(parser))

@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+"""A real Prometheus scrapes three nodes and a proxy: what they tell is true, every query of the dashboard finds
+something, and alerts and probes follow what happens to the cluster."""
+
+import json
+import re
+import signal
+import urllib.parse
+
+from promtool import promtool
+
+from cbtest import ROOT, testing
+from cbtest.cluster import Cluster, http_get
+from cbtest.ports import free_address
+from cbtest.testing import check, equal, until
+
+PATIENCE_S = 40
+RULES = ROOT / "deploy/prometheus/coolbeans.rules.yml"
+DAEMONS = ["n1", "n2", "n3", "p1"]
+
+
+def start_prometheus(c):
+    """With the rules as they are shipped, but without their patience, which alerts.test.yml tests."""
+    rules = re.sub(r"(?m)^ +(for|interval): .*\n", "", RULES.read_text()).replace("> 900", "> 1").replace("[2m]", "[1s]")
+    (c.dir / "rules.yml").write_text(rules)
+    (c.dir / "prometheus.yml").write_text(json.dumps({
+        "global": {"scrape_interval": "500ms", "evaluation_interval": "250ms"},
+        "rule_files": ["rules.yml"],
+        "scrape_configs": [{"job_name": "queue", "static_configs": [{"targets": [c.http(d) for d in DAEMONS]}]}]}))
+    c.prometheus = free_address()
+    c.spawn("prometheus", "prometheus", f"--config.file={c.dir}/prometheus.yml", f"--storage.tsdb.path={c.dir}/tsdb",
+            f"--web.listen-address={c.prometheus}")
+
+
+def query(c, expression):
+    """The labels of each series that has a number."""
+    status, text = http_get(c.prometheus, "/api/v1/query?" + urllib.parse.urlencode({"query": expression}))
+    if status in (None, 503):  # it is starting
+        return []
+    equal(status, 200, f"{expression}: {text}")
+    return [r["metric"] for r in json.loads(text)["data"]["result"] if r["value"][1] != "NaN"]
+
+
+def expect_alerts(c, *names):
+    """These and no others, apart from those about the machine that runs the test."""
+    def firing():
+        return {a["alertname"].removeprefix("Coolbeans") for a in query(c, 'ALERTS{alertstate="firing"}')} - {
+            "DiskSlow", "DiskGetsFull", "LeaderChangesOften"}
+
+    try:
+        until("alerts", PATIENCE_S, lambda: firing() == set(names), every=0.1)
+    except testing.Failure:
+        equal(firing(), set(names), "alerts")
+
+
+def expect_probes(c, name, **wanted):
+    until(f"probes of {name}: {wanted}", PATIENCE_S, lambda: {p: c.get(name, f"/{p}")[0] for p in wanted} == wanted)
+
+
+def do_a_job(client):
+    client.put(b"job")
+    client.delete(client.reserve()[0])
+
+
+def check_numbers(c, client):
+    for _ in range(5):
+        do_a_job(client)
+    proxy = c.samples("p1")
+    equal(proxy['coolbeans_proxy_commands_total{command="put",answer="INSERTED"}'], 5, "puts")
+    equal(proxy['coolbeans_proxy_command_duration_seconds_count{command="delete"}'], 5, "timed deletes")
+    for name in c.names:
+        until(f"five runs on {name}", PATIENCE_S, lambda: c.samples(name)["coolbeans_job_run_seconds_count"] == 5)
+    for name in DAEMONS:
+        promtool("check", "metrics", text=c.get(name, "/metrics")[1])
+
+
+def check_names(c):
+    """A rule with a wrong name would be silent for ever. This cluster has no certificates."""
+    told = {series.partition("{")[0] for name in DAEMONS for series in c.samples(name)}
+    unknown = set(re.findall(r"coolbeans_\w+", RULES.read_text())) - told
+    equal(unknown, {f"coolbeans_certificate_{kind}_timestamp_seconds" for kind in ("expiry", "renewal")}, "names in the rules that nobody tells")
+
+
+def check_dashboard(c, client):
+    panels = json.loads((ROOT / "deploy/grafana/coolbeans.json").read_text())["panels"]
+    for target in (t for panel in panels if panel["type"] != "row" for t in panel["targets"]):
+        expression = target["expr"].replace("$job", "queue").replace("$__rate_interval", "1m")
+        until(expression, PATIENCE_S, lambda: do_a_job(client) or query(c, expression), every=0.1)
+
+
+def prometheus_follows_a_cluster(options):
+    with Cluster(options, "scrape", http=True) as c:
+        start_prometheus(c)
+        client = c.client()
+        for name in DAEMONS:
+            expect_probes(c, name, livez=200, readyz=200, healthz=200)
+        check_numbers(c, client)
+        check_names(c)
+        until("four targets", PATIENCE_S, lambda: len(query(c, "up == 1")) == 4, every=0.1)
+        check_dashboard(c, client)
+        expect_alerts(c)
+
+        c.stop("n3")
+        client.put(b"given up")
+        client.bury(client.reserve()[0])
+        client.use("mail")
+        for _ in range(50):
+            client.put(b"piled up")
+        expect_alerts(c, "NodeDown", "NoFailureLeft", "MemberDoesNotCount", "JobsBuried", "JobTooOld")
+
+        c.process["p1"].send_signal(signal.SIGUSR1)
+        expect_probes(c, "p1", livez=200, readyz=503, healthz=200)
+        c.kill("n2")
+        for name in ("n1", "p1"):
+            expect_probes(c, name, livez=200, readyz=503, healthz=503)
+        c.kill("n1")
+        expect_alerts(c, "NoLeader", "NodeDown")
+        c.stop("p1")
+
+
+def each_rule_fires(_):
+    tests = RULES.with_name("alerts.test.yml")
+    promtool("check", "rules", RULES)
+    promtool("test", "rules", tests, RULES.with_name("outage.test.yml"))
+    for name in re.findall(r"alert: (\w+)", RULES.read_text()):
+        check(name in tests.read_text(), f"{name} has no test")
+
+
+testing.main([each_rule_fires, prometheus_follows_a_cluster])

@@ -1,0 +1,7 @@
+cb_system_test(bundles short)
+cb_system_test(client_tls short)
+cb_system_test(strangers e2e ARGS --connections 600 --ports grpc raft)
+cb_system_test(going_over e2e RELEASES 29a3497)
+cb_system_test(garbage long SCRIPT strangers.py TIMEOUT 600 ARGS garbage --ports grpc raft)
+cb_system_test(garbage_http long SCRIPT strangers.py TIMEOUT 900 ARGS garbage --ports http)
+cb_system_test(cost long)

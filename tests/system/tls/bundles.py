@@ -1,0 +1,133 @@
+#!/usr/bin/env python3
+"""The commands of docs/SECURITY.md make a cluster, let it grow, renew its certificates and change its CA while it runs; the wrong
+bundle changes nothing."""
+
+import signal
+import socket
+import subprocess
+
+from cbtest import testing
+from cbtest.bundles import Bundles
+from cbtest.checker import check as violations
+from cbtest.cluster import Cluster
+from cbtest.load import Load
+from cbtest.testing import check, equal
+
+
+def files(folder):
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def says(text, *parts):
+    check(all(part in text for part in parts), f"{parts} is not in: {text}")
+
+
+def renew(c):
+    for name in "n1", "p1":
+        c.wait_for_line(name, "tls.expires", "coolbeans cluster renew")
+    c.tls.identity("n1", "node").write_text("spoilt")
+    c.process["n1"].send_signal(signal.SIGHUP)
+    c.wait_for_line("n1", "holds no certificate")
+    c.tls.whole()
+    c.tool("cluster", "renew", "--dir", "shop")
+    for name in c.names:
+        before = (c.tls.etc(name) / "node.conf").read_text()
+        c.tls.install(name)
+        equal((c.tls.etc(name) / "node.conf").read_text(), before, "the settings after a renewal")
+        c.tls.reload(name)
+    c.tls.whole()
+    equal(len(c.lines("n1", "tls.expires")), 1, "announcements of an expiry")
+
+
+def change_ca(c):
+    c.tool("cluster", "new", "shop", *(f"{n}={a}" for n, a in c.grpc.items()), "--dir", "next")
+    old, c.tls.ca, trusted = c.tls.ca, c.dir / "next", c.dir / "trusted.crt"
+    says(c.tls.install("n1", code=1), "another CA")
+    trusted.write_text((old / "ca.crt").read_text() + (c.tls.ca / "ca.crt").read_text())
+    for name in c.names:
+        for conf in c.tls.etc(name).glob("*.conf"):
+            conf.write_text(conf.read_text() + f"tls-ca = {trusted}\n")
+        c.tls.reload(name)
+    for name in c.names:
+        c.tls.install(name)
+        c.tls.reload(name)
+    trusted.write_text((c.tls.ca / "ca.crt").read_text())
+    for name in c.names:
+        c.stop(name)
+        c.start(name)
+        c.tls.whole()
+    c.tool("members", identity=old / "admin.bundle", code=1)
+
+
+def grow(c):
+    c.add_node("n4")
+    c.tool("cluster", "bundle", "--dir", c.tls.ca, "node", f"n4={c.grpc['n4']}")
+    c.start("n4")
+    c.tool("cluster", "bundle", "--dir", c.tls.ca, "operator", "ann")
+    c.tool("install", c.tls.bundle("ann"))
+    c.tool("add", f"n4={c.grpc['n4']}", identity="")
+    says(c.tool("members", identity=c.tls.identity("n4", "operator")).output, "n1", "n4")
+
+
+def back_up(c):
+    c.tool("backup", "jobs.backup")
+    says(c.tool("verify", "jobs.backup").output, "is whole")
+    c.tool("backup", "stolen", "--nodes", c.grpc["n1"], identity=c.tls.identity("n1", "proxy"), code=(1, 2))
+    check(not (c.dir / "stolen").exists(), "a proxy's certificate got a backup")
+
+
+def life(options):
+    with Cluster(options, "bundles", start=False) as c:
+        c.use_tls(Bundles(c, age_days=80))
+        c.start_all()
+        c.tls.whole()
+        with Load(c.listen, options.seed, producers=2, consumers=2, pace=0.01) as load:
+            for step in renew, change_ca, grow, back_up:
+                step(c)
+                load.wait_acked(20)
+        equal(load.closed, 0, "connections of clients that ended")
+        equal(violations(load.drain()), [], "violations")
+
+
+def mistakes(options):
+    with Cluster(options, "mistakes", tls=True, start=False) as c:
+        make_mistakes(c)
+
+
+def make_mistakes(c):
+    c.tool("cluster", "bundle", "--dir", "shop", "proxy", "web")
+    (c.dir / "half").write_bytes(c.tls.bundle("n1").read_bytes()[:-700])
+    (c.tls.data("n1") / "state").mkdir(parents=True)
+    c.tls.etc("n1").mkdir(parents=True)
+    (c.tls.etc("n1") / "node.conf").write_text("name = n1\nmax-jobs = 5 # ours\n")
+    c.tls.etc("n3").mkdir(parents=True)
+    (c.tls.etc("n3") / "node.env").write_text('NODE_OPTIONS="--data-dir /elsewhere"\n')
+    before = files(c.dir)
+    for words, why in [("new shop a=h", "has a CA already"), ("new ../x a=h", "will not do"), ("new x a", "NAME=HOST"),
+                       ("new x a=h a=i", "already"), ("new x a=h b=h", "three ports"), ("new x a=0.0.0.0", "NAME=HOST"),
+                       ("bundle --dir shop operator n1", "already"), ("bundle --dir shop king x", "not 'king'"),
+                       ("renew", "--dir"), ("renew --dir shop nobody", "has no bundle")]:
+        says(c.tool("cluster", *words.split(), code=(1, 2)).output, why)
+    says(c.tls.install("n1", bundle=c.dir / "half", code=1), "not all of one")
+    says(c.tls.install("n1", bundle=c.tls.bundle("n2"), code=1), "the bundle is for n2")
+    says(c.tls.install("n1", "--tls-mode", "maybe", code=1), "allow, prefer or require")
+    for host in "n1", "n3":
+        says(c.tls.install(host, code=1), "--tls-mode allow", "--fresh")
+    equal(files(c.dir), before, "the files after commands that were refused")
+
+    c.tls.install("n1", "--fresh")
+    check(not c.tls.data("n1").exists() and list(c.tls.data("n1").parent.glob("node.*/state")), "the old data is set aside")
+    says((c.tls.etc("n1") / "node.conf").read_text(), "max-jobs = 5 # ours\n", "cluster = n1=")
+    c.tls.install("web")
+    equal(set(files(c.dir / "web")), {c.tls.etc("web") / "proxy.conf", c.tls.identity("web", "proxy")}, "the files of a proxy's host")
+    subprocess.run([c.bin / "coolbeans-proxy", "--check-config", "--config", c.tls.etc("web") / "proxy.conf"], check=True)
+    for path, content in files(c.dir).items():
+        if b"PRIVATE KEY" in content and path.name != "half":
+            equal(path.stat().st_mode & 0o777, 0o640 if path.parent.name in ("node", "proxy") else 0o600, f"the mode of {path}")
+        equal((c.tls.ca / "ca.key").read_bytes() in content, path.name == "ca.key", f"the CA's key is in {path}")
+    with socket.create_server(("127.0.0.1", 0)) as silent:  # the tool ends while a handshake is under way
+        c.tool("status", "--nodes", f"127.0.0.1:{silent.getsockname()[1]}", code=(1, 3))
+
+
+if __name__ == "__main__":
+    testing.main([life, mistakes])

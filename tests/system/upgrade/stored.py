@@ -1,0 +1,178 @@
+#!/usr/bin/env python3
+"""The present programs go on with what each earlier format has stored (stored/*.tar.xz, docs/FORMATS.md): three nodes that were
+killed with jobs in every state, a log of several files and a snapshot. Every job, pause and number is
+there; also when all nodes are killed again and again during their first start.
+
+--make NAME writes such a file, from a cluster of the programs in --bin.
+"""
+
+import lzma
+import pathlib
+import random
+import subprocess
+import time
+
+from cbtest import testing
+from cbtest.beanstalk import Refused
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, say, until
+
+STORED = pathlib.Path(__file__).resolve().parent / "stored"
+# Members are known by their addresses: these are no other test's.
+ADDRESSES = {f"n{i}": f"127.0.29.{i}:11301" for i in (1, 2, 3)}
+MAX = 4294967295
+LARGE = 65535
+GONE_BEFORE, GONE_LARGE = 540, 170
+
+
+class Job:
+    def __init__(self, tube, body, pri=1000, delay=0, ttr=120, state="ready", **numbers):
+        self.tube, self.body, self.pri, self.delay, self.ttr, self.state = tube, body, pri, delay, ttr, state
+        self.numbers = {"reserves": 0, "releases": 0, "buries": 0, "kicks": 0, **numbers}
+
+
+JOBS = [
+    *(Job("ready", b"ready %d " % i + bytes(range(256)), pri=i % 7, ttr=60 + i) for i in range(30)),
+    Job("ready", b"", pri=0, ttr=1), Job("ready", b"x" * LARGE, pri=MAX, ttr=MAX),
+    *(Job("delayed", b"delayed %d" % i, delay=MAX - i, state="delayed") for i in range(5)),
+    *(Job("buried", b"buried %d" % i, pri=9 - i, state="buried", reserves=1, buries=1) for i in range(5)),
+    Job("tries", b"tried", pri=11, reserves=3, releases=3),
+    Job("held", b"held by a worker that is gone", reserves=1),
+    Job("paused", b"paused"),
+    Job("t" * 200, b"a long name"),
+]
+NEXT_ID = GONE_BEFORE + len(JOBS) + GONE_LARGE + 1
+
+
+def make_job(c, job):
+    c.use(job.tube)
+    number = c.put(job.body, job.pri, job.delay, job.ttr)
+    for i in range(job.numbers["reserves"]):
+        c.reserve_job(number)
+        if i < job.numbers["releases"]:
+            c.release(number, job.pri)
+    if job.state == "buried":
+        c.bury(number, job.pri)
+
+
+def fill(c):
+    for _ in range(GONE_BEFORE):
+        c.delete(c.put(b"gone"))
+    for job in JOBS:
+        make_job(c, job)
+    c.pause_tube("paused", MAX)
+    c.use("default")
+    for _ in range(GONE_LARGE):
+        c.delete(c.put(bytes(LARGE)))
+
+
+def look(c, pause=range(MAX, MAX + 1)):
+    for number, job in enumerate(JOBS, GONE_BEFORE + 1):
+        equal(c.peek(number), (number, job.body), "a job")
+        if job.tube == "held":
+            until("it is ready again", 10, lambda: c.stats_job(number)["state"] == "ready")
+        stats = c.stats_job(number)
+        wanted = {"tube": job.tube, "state": job.state, "pri": job.pri, "delay": job.delay, "ttr": job.ttr, **job.numbers}
+        equal({key: stats[key] for key in wanted}, wanted, f"job {number}")
+    counts = [c.stats()[f"current-jobs-{state}"] for state in ("ready", "reserved", "delayed", "buried")]
+    equal(counts, [sum(j.state == "ready" for j in JOBS), 0, 5, 5], "jobs by state")
+    check(c.stats_tube("paused")["pause"] in pause, "the pause has changed")
+
+
+def use(c):
+    c.watch_only(["buried"])
+    c.use("buried")
+    equal(c.kick(1), 1, "kicked")
+    equal(c.reserve(0)[1], b"buried 0", "the first that was buried")
+    c.watch_only(["paused"])
+    try:
+        check(False, f"a paused tube gave {c.reserve(0)}")
+    except Refused as refusal:
+        equal(refusal.word, "TIMED_OUT", "reserve of a paused tube")
+
+
+def stored_cluster(options, name, path=None):
+    """The nodes with those addresses, and with the data of that archive."""
+    c = Cluster(options, name)
+    c.grpc = dict(ADDRESSES)
+    if path:
+        subprocess.run(["tar", "-x", "-C", c.dir], input=lzma.decompress(path.read_bytes()), check=True)
+    return c
+
+
+def files(c, name):
+    return {p.name for p in (c.dir / name / "raft").iterdir()}
+
+
+def go_on_with(options, path):
+    say(f"stored: {path.name}")
+    c = stored_cluster(options, "stored", path)
+    with c:
+        client = c.client()
+        look(client)
+        for name in c.names:  # one may start later than the others
+            until(f"{name} has no files that nobody reads", 20,
+                  lambda: not any(f.startswith(("snapshot-", "metadata")) for f in files(c, name)))
+        equal(client.put(b"next"), NEXT_ID, "the next id")
+        client.delete(NEXT_ID)
+        c.kill(*c.names)
+        c.start(*c.names)  # from files of both
+        client = c.client()
+        look(client)
+        use(client)
+
+
+def it_goes_on(options):
+    for path in sorted(STORED.glob("*.tar.xz")):
+        go_on_with(options, path)
+
+
+def one_node_of_it_is_recovered(options):
+    for path in sorted(STORED.glob("*.tar.xz")):
+        c = stored_cluster(options, "stored-recover", path)
+        c.tool("recover", "--data-dir", c.dir / "n1", "--yes")
+        c.names = ["n1"]
+        with c:
+            look(c.client(), pause=range(MAX // 2, MAX + 1))  # what is left of it
+
+
+def kill_at_its_first_start(c, name, rng):
+    """At any moment, more often than not just when it has made a file or removes others."""
+    stored = files(c, name)
+    c.start(name)
+    moments = [lambda: True, lambda: files(c, name) - stored]
+    if "metadata1" in stored:
+        moments.append(lambda: stored - files(c, name))
+    moment = rng.choice(moments)
+    until("the moment", 20, moment, every=0)
+    time.sleep(rng.choice([0, rng.uniform(0, 0.02)]))
+    c.kill(name)
+    return len(files(c, name) - stored), len(stored - files(c, name))
+
+
+def it_is_killed_at_its_first_start(options):
+    rng = random.Random(options.seed)
+    for _ in range(options.rounds):
+        c = stored_cluster(options, "stored-kill", STORED / "first-release.tar.xz")
+        kills = [kill_at_its_first_start(c, name, rng) for name in c.names * 2]
+        say(f"new and missing files after each kill: {kills}")
+        with c:
+            look(c.client())
+
+
+def make(options):
+    with stored_cluster(options, "make") as c:
+        fill(c.client())
+        for name in c.names:
+            c.kill(name)
+        tar = subprocess.run(["tar", "-cS", "--exclude=ballast", "--sort=name", "--owner=0", "--group=0", "-C", c.dir, *c.names],
+                             stdout=subprocess.PIPE, check=True).stdout
+    (STORED / f"{options.make}.tar.xz").write_bytes(lzma.compress(tar, preset=9 | lzma.PRESET_EXTREME))
+
+
+if __name__ == "__main__":
+    p = testing.parser(__doc__)
+    p.add_argument("--rounds", type=int, default=1, help="of kills")
+    p.add_argument("--make", metavar="NAME")
+    chosen = testing.parse(p)
+    testing.main([make] if chosen.make else [it_goes_on, one_node_of_it_is_recovered, it_is_killed_at_its_first_start], chosen)
