@@ -42,6 +42,7 @@ def renew(c):
 def change_ca(c):
     c.tool("cluster", "new", "shop", *(f"{n}={a}" for n, a in c.grpc.items()), "--dir", "next")
     old, c.tls.ca, trusted = c.tls.ca, c.dir / "next", c.dir / "trusted.crt"
+    c.use_tls(c.tls)  # the tool becomes the operator of the new CA
     says(c.tls.install("n1", code=1), "another CA")
     trusted.write_text((old / "ca.crt").read_text() + (c.tls.ca / "ca.crt").read_text())
     for name in c.names:
