@@ -466,6 +466,7 @@ static void load_identity(struct node *n)
                      .has_log = !replica_uv_is_empty(o->data_dir),
                      .first.n = o->n_members,
                      .first_names = o->cluster,
+                     .must_join = o->n_join > 0,
                      .drawn_id = identity_id_of(cb_random()),
                      .data = n,
                      .set_owner = set_owner},

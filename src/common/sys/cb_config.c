@@ -260,6 +260,22 @@ enum cb_options_result cb_config_parse(struct cb_config *c,
     return result;
 }
 
+bool cb_config_http(const char *text,
+                    struct cb_addr *out,
+                    char formatted[static CB_ADDRESS_MAX],
+                    struct cb_buf *error)
+{
+    (void)snprintf(formatted, CB_ADDRESS_MAX, "%s%s", text[0] == ':' ? "[::]" : "", text);
+    if (cb_addr_parse(out, formatted) != CB_ADDR_OK || out->port == 0 ||
+        (out->kind != CB_ADDR_IPV4 && out->kind != CB_ADDR_IPV6)) {
+        cb_buf_printf(
+            error, "--http: '%s' is not ADDR:PORT with an IP address, or :PORT for all addresses",
+            text);
+        return false;
+    }
+    return true;
+}
+
 void cb_config_blame(const struct cb_config *c, struct cb_buf *error)
 {
     if (c->path[0] != '\0') {

@@ -12,6 +12,7 @@
 
 #include <limits.h>
 
+#include "common/sys/cb_addr.h"
 #include "common/sys/cb_options.h"
 
 #define CB_CONFIG_DIR "/etc/coolbeans"
@@ -40,7 +41,7 @@ struct cb_config {
              "(default for the service and for --check-config: " CB_CONFIG_DIR "/" file ")"},      \
     {.long_name = "check-config", .kind = CB_OPTION_FLAG, .flag_only = true,                       \
      .offset = offsetof(struct cb_config,        only_check),                                      \
-     .help = "say whether the options will do, and exit"},                                         \
+     .help = "check the options and the file, and exit"},                                          \
     {.long_name = "log-level", .kind = CB_OPTION_STRING, .arg = "LEVEL", .def = "info",            \
      .reloads = true, .offset = offsetof(struct cb_config,        log_level),                      \
      .help = "error, warn, info or debug"}
@@ -55,6 +56,12 @@ CB_MUST_USE enum cb_options_result cb_config_parse(struct cb_config *c,
                                                    char **argv,
 
                                                    struct cb_buf *text);
+
+/* Parses the value of --http, in which ":PORT" means all addresses. `formatted` gets ADDR:PORT. */
+CB_MUST_USE bool cb_config_http(const char *text,
+                                struct cb_addr *out,
+                                char formatted[static CB_ADDRESS_MAX],
+                                struct cb_buf *error);
 
 /* Names the file at the end of an `error` that the daemon's own checks have found. */
 void cb_config_blame(const struct cb_config *c, struct cb_buf *error);

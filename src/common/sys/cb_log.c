@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -115,7 +116,8 @@ bool cb_log_enabled(enum cb_log_level level)
 bool cb_log_level_parse(const char *text, enum cb_log_level *out)
 {
     for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {
-        if (strcmp(text, levels[i].name) == 0) {
+        if (strcasecmp(text, levels[i].name) == 0 ||
+            (i == CB_LOG_WARN && strcasecmp(text, "warning") == 0)) {
             *out = (enum cb_log_level)i;
             return true;
         }

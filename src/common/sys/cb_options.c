@@ -1,15 +1,18 @@
 #include "common/sys/cb_options.h"
 
+#include <ctype.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
 
-#define LONG_BASE 256 /* getopt values of options: LONG_BASE + index in the table */
+#define LONG_BASE 256   /* getopt values of options: LONG_BASE + index in the table */
+#define MILLION 1000000 /* a fraction's precision; times any unit it fits in 64 bits */
 #define HELP_WIDTH 80
 #define HELP_COLUMN 30 /* where the help text begins */
 
@@ -49,8 +52,8 @@ struct unit {
 
 static const struct unit number_units[] = {{"", 1}, {NULL, 0}};
 static const struct unit size_units[] = {
-    {"", 1},       {"k", CB_KIB},        {"K", CB_KIB},        {"m", CB_MIB},
-    {"M", CB_MIB}, {"g", 1024 * CB_MIB}, {"G", 1024 * CB_MIB}, {NULL, 0},
+    {"", 1},   {"K", CB_KIB}, {"M", CB_MIB}, {"G", 1024 * CB_MIB}, {"T", 1024 * 1024 * CB_MIB},
+    {NULL, 0},
 };
 static const struct unit duration_units[] = {
     {"", CB_NS_PER_S},       {"ms", CB_NS_PER_MS},      {"s", CB_NS_PER_S},
@@ -65,20 +68,44 @@ static const struct unit *units_of(enum cb_option_kind kind)
     return kind == CB_OPTION_DURATION ? duration_units : number_units;
 }
 
-/* Digits, then one of the suffixes; false also on overflow. */
-static bool parse_scaled(const char *text, const struct unit *units, uint64_t *out)
+/* A size's unit has any case, and may end with "B" or "iB". */
+static bool is_unit(const char *text, const struct unit *u, enum cb_option_kind kind)
 {
-    uint64_t v = 0;
-    size_t i = 0;
-    for (; text[i] >= '0' && text[i] <= '9'; i++) {
-        if (__builtin_mul_overflow(v, 10, &v) ||
-            __builtin_add_overflow(v, (uint64_t)(text[i] - '0'), &v)) {
+    size_t len = strlen(u->suffix);
+    if (kind != CB_OPTION_SIZE) {
+        return strcmp(text, u->suffix) == 0;
+    }
+    return strncasecmp(text, u->suffix, len) == 0 &&
+           (text[len] == '\0' || strcasecmp(text + len, "b") == 0 ||
+            (len > 0 && (strcasecmp(text + len, "i") == 0 || strcasecmp(text + len, "ib") == 0)));
+}
+
+/* Parses digits, an optional fraction and a unit; returns false also on overflow. A fraction needs
+ * a unit, because "1.000" may mean a thousand. */
+static bool parse_scaled(const char *text, enum cb_option_kind kind, uint64_t *out)
+{
+    uint64_t whole = 0;
+    uint64_t millionths = 0;
+    const char *at = text;
+    for (; isdigit((unsigned char)*at); at++) {
+        if (__builtin_mul_overflow(whole, 10, &whole) ||
+            __builtin_add_overflow(whole, (uint64_t)(*at - '0'), &whole)) {
             return false;
         }
     }
-    for (; i > 0 && units->suffix != NULL; units++) {
-        if (strcmp(text + i, units->suffix) == 0) {
-            return !__builtin_mul_overflow(v, units->factor, out);
+    if (at == text) {
+        return false;
+    }
+    bool has_fraction = at[0] == '.' && isdigit((unsigned char)at[1]);
+    at += has_fraction;
+    for (uint64_t weight = MILLION / 10; isdigit((unsigned char)*at); at++, weight /= 10) {
+        millionths += weight * (uint64_t)(*at - '0');
+    }
+    at += at[0] == ' ' && at[1] != '\0';
+    for (const struct unit *u = units_of(kind); u->suffix != NULL; u++) {
+        if (is_unit(at, u, kind) && (!has_fraction || u->suffix[0] != '\0')) {
+            return !__builtin_mul_overflow(whole, u->factor, out) &&
+                   !__builtin_add_overflow(*out, millionths * u->factor / MILLION, out);
         }
     }
     return false;
@@ -115,7 +142,7 @@ static void put_range_error(const struct cb_option *o, const char *text, struct 
         put_scaled(o->min, units, error);
     }
     if (o->kind == CB_OPTION_SIZE) {
-        cb_buf_append_str(error, " (bytes; k, m and g multiply by 1024)");
+        cb_buf_append_str(error, " (bytes, or such as 64k, 1.5g or 20GB; 1k is 1024)");
     } else if (o->kind == CB_OPTION_DURATION) {
         cb_buf_append_str(error, " (such as 500ms, 30s, 5m or 1h)");
     }
@@ -124,7 +151,7 @@ static void put_range_error(const struct cb_option *o, const char *text, struct 
 static bool set_number(const struct cb_option *o, const char *text, void *at, struct cb_buf *error)
 {
     uint64_t v;
-    if (!parse_scaled(text, units_of(o->kind), &v) || v < o->min || (o->max != 0 && v > o->max)) {
+    if (!parse_scaled(text, o->kind, &v) || v < o->min || (o->max != 0 && v > o->max)) {
         put_range_error(o, text, error);
         return false;
     }

@@ -119,6 +119,14 @@ bool core_is_busy(const struct core *c)
     return core_copy_is_busy(c) || core_install_is_busy(c) || core_bodies_is_busy(c);
 }
 
+void core_become_joiner(struct core *c, uint64_t id)
+{
+    CB_ASSERT(c->replica == NULL);
+    c->config.self = id;
+    proposer_set_self(c->proposer, id);
+    core_take_members(c, NULL, 0);
+}
+
 void core_set_replica(struct core *c, struct replica *r)
 {
     c->replica = r;

@@ -192,6 +192,8 @@ struct replica_mark core_stored_applied(const struct core *c);
 struct replica_mark core_stored_appended(const struct core *c);
 /* For replica_create. */
 void core_replica_events(struct core *c, struct replica_events *out);
+/* Changes this node's id and forgets the members. Only before core_set_replica. */
+void core_become_joiner(struct core *c, uint64_t id);
 /* To be called with it before replica_start. `core_started` follows once that has succeeded. */
 void core_set_replica(struct core *c, struct replica *r);
 void core_started(struct core *c);

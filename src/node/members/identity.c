@@ -43,7 +43,8 @@ void identity_die_removed(const struct identity *me)
 {
     identity_die(me,
                  "this node (%s, id %" PRIu64 ") was removed from its cluster; to use the machine "
-                 "again, move %s aside, start it with --join, and add it with 'coolbeans add'",
+                 "again, move %s aside ('coolbeans install --fresh BUNDLE' does that), start the "
+                 "node, and run 'coolbeans add'",
                  me->config.name, me->id, me->config.data_dir);
 }
 
@@ -248,19 +249,30 @@ static void resume(struct identity *me)
     load_roster(me);
 }
 
+void identity_become_joiner(struct identity *me)
+{
+    CB_ASSERT(!identity_has_taken_part(me) && !me->config.has_log);
+    me->roster = (struct roster){0};
+    set_id(me, me->config.drawn_id);
+    identity_set_phase(me, IDENTITY_JOINING);
+}
+
 static void begin_joining(struct identity *me)
 {
     if (me->phase == IDENTITY_JOINING) {
         load_id(me);
     } else {
-        set_id(me, me->config.drawn_id);
-        identity_set_phase(me, IDENTITY_JOINING);
+        identity_become_joiner(me);
     }
 }
 
+/* A joiner that restarts with --cluster may join again. It then needs its earlier id, under which
+ * the leader may have added it meanwhile. */
 static void begin_founding(struct identity *me)
 {
     if (me->phase == IDENTITY_JOINING) {
+        load_id(me);
+        me->config.drawn_id = me->id;
         identity_set_phase(me, IDENTITY_EMPTY);
     }
     me->roster = me->config.first;
@@ -283,7 +295,7 @@ void identity_load(struct identity *me, const struct identity_config *config)
     check_log(me);
     if (identity_has_taken_part(me) || config->has_log) {
         resume(me);
-    } else if (config->first.n == 0) {
+    } else if (config->first.n == 0 || config->must_join) {
         begin_joining(me);
     } else {
         begin_founding(me);

@@ -30,6 +30,7 @@ struct identity_config {
     bool has_log;
     struct roster first;  /* --cluster; empty: the node joins */
     uint64_t first_names; /* a digest of its names */
+    bool must_join;       /* --join was given beside --cluster */
     uint64_t drawn_id;    /* for a directory that joins: identity_id_of */
     void *data;
     /* The directory bears `name` and this cluster from now on. */
@@ -56,6 +57,8 @@ void identity_load(struct identity *me, const struct identity_config *config);
 bool identity_has_taken_part(const struct identity *me);
 
 void identity_set_phase(struct identity *me, enum identity_phase phase);
+/* Gives a node that has never voted a new id, and makes it wait until it is added. */
+void identity_become_joiner(struct identity *me);
 /* All first members were seen, and this is what the cluster is to be. */
 void identity_prepare(struct identity *me, uint64_t founding);
 void identity_set_cluster(struct identity *me, uint64_t cluster);

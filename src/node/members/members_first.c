@@ -1,6 +1,6 @@
-/* The first start of a node. With --cluster it makes a new cluster with the others of that list, by
- * the rule in founding.h. With --join it asks members of a cluster until an operator has added it;
- * then it is sent the log and the state like any member that was away. */
+/* The first start of a node. With --cluster it creates a cluster with the others of that list, by
+ * the rule in founding.h. With --join, or if that cluster already runs, it is a joiner: it polls
+ * members until an operator has added it, and then receives the log and the state. */
 #include "node/members/members_internal.h"
 
 #include <inttypes.h>
@@ -18,6 +18,12 @@
 static const char *why_silent(const struct peer *p)
 {
     return p == NULL ? "it has not answered yet" : p->why;
+}
+
+static bool is_of_a_cluster(const struct peer *p)
+{
+    return why_silent(p) == NULL && p->said.who.state == WIRE_IDENTIFY_BOOTSTRAPPED &&
+           p->said.who.cluster != 0;
 }
 
 /* ---- a new cluster ---- */
@@ -48,10 +54,10 @@ static const char *why_useless(const struct identity *me,
     const struct wire_identify_reply *who = &p->said.who;
     struct founding_member m = word_of(who);
     bool is_of_list = m.state == FOUNDING_RUNNING && !m.is_old
-                          ? me->phase == IDENTITY_EMPTY || who->cluster == me->founding
+                          ? who->cluster == me->founding
                           : who->cluster == me->config.first_names;
     if (m.state == FOUNDING_UNKNOWN) {
-        return "it was started with --join";
+        return "it waits to join an existing cluster; for a new one, restart it with --cluster";
     }
     if (strcmp(who->name, member->name) != 0 || who->id != member->id) {
         (void)snprintf(text, WHY_MAX, "another node answers there: %s", who->name);
@@ -64,23 +70,54 @@ static const char *why_useless(const struct identity *me,
     return is_of_list ? NULL : "it was started with another --cluster list";
 }
 
-_Noreturn static void die_lost(const struct identity *me, const struct roster_member *running)
+/* Returns a member of --cluster whose address belongs to a running cluster, or NULL. Ids are not
+ * compared, because a replaced member has a new one. A node with another name counts only if it
+ * lists this node, so that a mistyped address does not end the wait for a new cluster. */
+static const struct roster_member *find_running(const struct members_view *v)
 {
-    const char *name = me->config.name;
-    identity_die(
-        me,
-        "%s is empty, but %s (%s) is part of a running cluster: a node that has lost its "
-        "directory has lost its votes, and comes back as a new one: start it with --join %s, and "
-        "run 'coolbeans replace %s %s=%s'; for one that never was a member 'coolbeans add' will do",
-        me->config.data_dir, running->name, running->grpc, running->grpc, name, name,
-        roster_grpc_of(&me->roster, me->id));
+    const struct identity *me = v->me;
+    for (size_t i = 0; i < me->roster.n; i++) {
+        const struct roster_member *member = &me->roster.members[i];
+        const struct peer *p = peers_get(v->peers, member->grpc);
+        if (member->id == me->id || !is_of_a_cluster(p)) {
+            continue;
+        }
+        bool is_ours = strcmp(p->said.who.name, member->name) == 0;
+        for (uint32_t k = 0; k < p->said.n_members; k++) {
+            is_ours |= strcmp(p->said.members[k].name, me->config.name) == 0;
+        }
+        if (is_ours) {
+            return member;
+        }
+    }
+    return NULL;
 }
 
-/* Dies instead of FOUNDING_REFUSE. */
+/* An empty directory beside a running cluster may have lost votes, so it must not use its id from
+ * --cluster. */
+static void join_if_running(struct members_first *f, const struct members_view *v)
+{
+    struct identity *me = v->me;
+    const struct roster_member *running = me->phase == IDENTITY_EMPTY ? find_running(v) : NULL;
+    if (running == NULL) {
+        return;
+    }
+    cb_log(CB_LOG_WARN, "join.instead",
+           "dir=%s running=%s why=\"the data directory is empty, but the cluster exists\"",
+           me->config.data_dir, running->name);
+    f->n_join = 0;
+    for (size_t i = 0; i < me->roster.n; i++) {
+        if (me->roster.members[i].id != me->id) {
+            memcpy(f->join[f->n_join++], me->roster.members[i].grpc, CB_ADDRESS_MAX);
+        }
+    }
+    identity_become_joiner(me);
+    core_become_joiner(v->core, me->id);
+}
+
 static enum founding_step next_step(const struct members_view *v, uint64_t drawn, uint64_t *cluster)
 {
     const struct identity *me = v->me;
-    const struct roster_member *running = NULL;
     struct founding_member others[CB_CLUSTER_NODES_MAX] = {0};
     size_t n = 0;
     for (size_t i = 0; i < me->roster.n; i++) {
@@ -93,7 +130,7 @@ static enum founding_step next_step(const struct members_view *v, uint64_t drawn
         if (why_useless(me, member, p, text) == NULL) {
             others[n] = word_of(&p->said.who);
         }
-        running = others[n++].state == FOUNDING_RUNNING ? member : running;
+        n++;
     }
     bool is_prepared = me->phase == IDENTITY_PREPARED;
     const struct founding f = {
@@ -102,12 +139,7 @@ static enum founding_step next_step(const struct members_view *v, uint64_t drawn
         .names = me->config.first_names,
         .drawn = me->roster.members[0].id == me->id ? drawn : 0,
     };
-    enum founding_step step = founding_next(&f, others, n, cluster);
-    if (step == FOUNDING_REFUSE) {
-        CB_ASSERT(running != NULL);
-        die_lost(me, running);
-    }
-    return step;
+    return founding_next(&f, others, n, cluster);
 }
 
 static bool is_founded(const struct members_view *v, uint64_t drawn)
@@ -149,12 +181,6 @@ static void log_founding(struct members_first *f, const struct members_view *v, 
 
 /* ---- a cluster that exists ---- */
 
-static bool is_of_a_cluster(const struct peer *p)
-{
-    return why_silent(p) == NULL && p->said.who.state == WIRE_IDENTIFY_BOOTSTRAPPED &&
-           p->said.who.cluster != 0;
-}
-
 /* False: one of them makes no sense. */
 static bool roster_of(const struct wire_exchange_reply *said, struct roster *out)
 {
@@ -169,37 +195,56 @@ static bool roster_of(const struct wire_exchange_reply *said, struct roster *out
     return true;
 }
 
-/* The first that answers says which cluster it is to be. */
-static bool has_joined(struct identity *me, const struct peer *p)
+/* The first member that replies determines the cluster. It changes only if that same member later
+ * reports another one, as it does after 'coolbeans recover'. */
+static void
+choose_cluster(struct members_first *f, size_t at, struct identity *me, uint64_t cluster)
 {
+    if (me->cluster == 0 || (f->found_at == at && me->cluster != cluster)) {
+        cb_log(CB_LOG_INFO, "join.found", "cluster=%016" PRIx64, cluster);
+        identity_set_cluster(me, cluster);
+        f->found_at = at;
+    }
+}
+
+static bool has_joined(struct members_first *f, size_t at, const struct members_view *v)
+{
+    const struct peer *p = peers_get(v->peers, f->join[at]);
     struct roster roster;
     if (!is_of_a_cluster(p)) {
         return false;
     }
-    bool is_added = roster_of(&p->said, &roster) && roster_find(&roster, me->id) != NULL;
-    if (me->cluster == 0) {
-        cb_log(CB_LOG_INFO, "join.found", "cluster=%016" PRIx64, p->said.who.cluster);
+    choose_cluster(f, at, v->me, p->said.who.cluster);
+    if (!roster_of(&p->said, &roster) || roster_find(&roster, v->me->id) == NULL) {
+        return false;
     }
-    if (me->cluster == 0 || is_added) {
-        identity_set_cluster(me, p->said.who.cluster);
-    }
-    if (is_added) {
-        identity_set_roster(me, &roster);
-        identity_set_phase(me, IDENTITY_JOINED);
-    }
-    return is_added;
+    identity_set_cluster(v->me, p->said.who.cluster);
+    identity_set_roster(v->me, &roster);
+    identity_set_phase(v->me, IDENTITY_JOINED);
+    return true;
 }
 
-static void log_joining(const char *name, const char *address, const struct peer *p)
+static void log_joining(const struct identity *me, const char *address, const struct peer *p)
 {
-    if (is_of_a_cluster(p)) {
-        cb_log(CB_LOG_INFO, "join.waits",
-               "at=%s why=\"this node is no member yet: run 'coolbeans add %s=HOST:PORT', or "
-               "'replace', with the address where others reach it\"",
-               address, name);
-    } else {
+    const char *name = me->config.name;
+    struct roster theirs;
+    if (!is_of_a_cluster(p)) {
         cb_log(CB_LOG_INFO, "join.waits", "at=%s why=\"%s\"", address,
                why_silent(p) != NULL ? why_silent(p) : "it is no member of a cluster yet itself");
+        return;
+    }
+    const struct roster_member *old =
+        roster_of(&p->said, &theirs) ? roster_find_name(&theirs, name) : NULL;
+    const struct roster_member *given = roster_find_name(&me->config.first, name);
+    if (old != NULL) {
+        cb_log(CB_LOG_INFO, "join.waits",
+               "at=%s why=\"the member %s had another data directory; to admit this node in its "
+               "place, run 'coolbeans replace %s %s=%s'\"",
+               address, name, name, name, given != NULL ? given->grpc : old->grpc);
+    } else {
+        cb_log(CB_LOG_INFO, "join.waits",
+               "at=%s why=\"this node is not a member yet; run 'coolbeans add %s=%s'\"", address,
+               name, given != NULL ? given->grpc : "HOST:PORT");
     }
 }
 
@@ -218,18 +263,19 @@ void members_first_round(struct members_first *f, const struct members_view *v)
     for (size_t i = 0; i < f->n_join; i++) {
         peers_ask(v->peers, f->join[i]);
         if (is_due) {
-            log_joining(v->me->config.name, f->join[i], peers_get(v->peers, f->join[i]));
+            log_joining(v->me, f->join[i], peers_get(v->peers, f->join[i]));
         }
     }
 }
 
-bool members_first_is_over(const struct members_first *f, const struct members_view *v)
+bool members_first_is_over(struct members_first *f, const struct members_view *v)
 {
+    join_if_running(f, v);
     if (v->me->phase != IDENTITY_JOINING) {
         return is_founded(v, f->drawn_cluster);
     }
     for (size_t i = 0; i < f->n_join; i++) {
-        if (has_joined(v->me, peers_get(v->peers, f->join[i]))) {
+        if (has_joined(f, i, v)) {
             return true;
         }
     }

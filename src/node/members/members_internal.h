@@ -57,13 +57,14 @@ struct members_first {
     uint64_t drawn_cluster;
     char join[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     size_t n_join;
+    size_t found_at;    /* index in `join` of the member that determined the cluster */
     uint64_t logged_ns; /* what it waits for */
     uint64_t missed_ns; /* when a first member was last of no use */
 };
 
 void members_first_round(struct members_first *f, const struct members_view *v);
 /* True: the node has its cluster and its members, and may take part. */
-bool members_first_is_over(const struct members_first *f, const struct members_view *v);
+bool members_first_is_over(struct members_first *f, const struct members_view *v);
 
 /* ---- members_twin.c: one process for an id ---- */
 

@@ -33,24 +33,26 @@ static const struct cb_option table[] = {
      .kind = CB_OPTION_LIST,
      .arg = "NAME=HOST:PORT,...",
      .offset = AT(cluster_given),
-     .help = "for a new cluster: all its nodes, the same list on each; gRPC at the port, raft at "
-             "the next one; once the cluster exists the list is not looked at any more"},
+     .help = "all nodes of a new cluster, the same list on each; gRPC uses the port and Raft the "
+             "next one. If that cluster already runs, a node with an empty data directory waits "
+             "for 'coolbeans add' or 'coolbeans replace'. Members ignore the list"},
     {.long_name = "join",
      .kind = CB_OPTION_LIST,
      .arg = "HOST:PORT,...",
      .offset = AT(join_given),
-     .help = "instead of --cluster, for a new node of a cluster that exists: the gRPC addresses of "
-             "members of it; then 'coolbeans add' makes it one"},
+     .help = "gRPC addresses of members of an existing cluster. A node with an empty data "
+             "directory then waits for 'coolbeans add', and never creates a cluster"},
     {.long_name = "listen",
      .kind = CB_OPTION_ADDRESS,
      .arg = "ADDR:PORT",
      .offset = AT(listen_text),
      .help = "listen there instead of at this node's address in --cluster"},
     {.long_name = "http",
-     .kind = CB_OPTION_ADDRESS,
-     .arg = "ADDR:PORT",
+     .kind = CB_OPTION_STRING,
+     .arg = "[ADDR]:PORT",
      .offset = AT(http),
-     .help = "serve /healthz and /status there over HTTP"},
+     .help = "serve /metrics, /status and the health checks over plain HTTP; an address other "
+             "than loopback needs --tls-cert or --insecure"},
     TLS_OPTIONS(AT(tls)),
     {.long_name = "insecure",
      .kind = CB_OPTION_FLAG,
@@ -208,12 +210,20 @@ static bool check_names(struct node_options *o, struct cb_buf *error)
             found = true;
         }
     }
-    if (!found) {
+    if (!found && o->listen_text == NULL) {
         cb_buf_printf(error,
-                      "--name: \"%s\" is not in --cluster; add it there or use one of its names",
+                      "--name: \"%s\" is not in --cluster; add it there, use one of its names, or "
+                      "give --listen to join that cluster",
                       o->name);
+        return false;
     }
-    return found;
+    if (!found) { /* a further replica with the command line of the first ones */
+        for (size_t i = 0; i < o->n_members && o->join_given.len == 0; i++) {
+            memcpy(o->join[o->n_join++], o->members[i].grpc, CB_ADDRESS_MAX);
+        }
+        o->n_members = 0;
+    }
+    return true;
 }
 
 /* The first `*earlier` members are those of the lists before this one. */
@@ -296,7 +306,7 @@ static bool add_target(
 static bool parse_members(struct node_options *o, struct cb_buf *error)
 {
     o->join_text = o->join_given.len > 0 ? o->join_given.items[0] : NULL;
-    if ((o->cluster_given.len == 0) == (o->join_text == NULL)) {
+    if (o->cluster_given.len == 0 && o->join_text == NULL) {
         cb_buf_append_str(error, "give --cluster for a node of a new cluster, or --join for one "
                                  "that is added to a cluster which exists");
         return false;
@@ -306,10 +316,11 @@ static bool parse_members(struct node_options *o, struct cb_buf *error)
                       o->name, CB_NODE_NAME_MAX);
         return false;
     }
-    if (o->join_text == NULL) {
-        return for_each_item(o, &o->cluster_given, add_member, error) && check_names(o, error);
+    if (o->cluster_given.len > 0 &&
+        !(for_each_item(o, &o->cluster_given, add_member, error) && check_names(o, error))) {
+        return false;
     }
-    if (o->listen_text == NULL) {
+    if (o->listen_text == NULL && o->n_members == 0) {
         cb_buf_append_str(error, "--join: give --listen too: it says where this node listens");
         return false;
     }
@@ -355,24 +366,19 @@ static bool choose_listen(struct node_options *o, struct cb_buf *error)
     return true;
 }
 
-static bool check_http(const struct node_options *o, struct cb_buf *error)
+static bool check_http(struct node_options *o, struct cb_buf *error)
 {
     struct cb_addr a;
     if (o->http == NULL) {
         return true;
     }
-    if (cb_addr_parse(&a, o->http) != CB_ADDR_OK || a.port == 0 ||
-        (a.kind != CB_ADDR_IPV4 && a.kind != CB_ADDR_IPV6)) {
-        cb_buf_printf(error, "--http: \"%s\" is not ADDR:PORT with an IP address and a port",
-                      o->http);
+    if (!cb_config_http(o->http, &a, o->http_address, error)) {
         return false;
     }
-    if (!o->insecure && !cb_addr_is_loopback(&a)) {
-        cb_buf_printf(
-            error,
-            "--http: %s is not a loopback address: give --insecure if only trusted machines "
-            "reach it",
-            o->http);
+    o->http = o->http_address;
+    if (!node_options_may_listen_outside(o) && !cb_addr_is_loopback(&a)) {
+        cb_buf_append_str(error, "--http: ");
+        node_options_explain_insecure(o->http, error);
         return false;
     }
     return true;
@@ -420,7 +426,7 @@ node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf 
         cb_config_blame(&o->config, text);
         return CB_OPTIONS_ERROR;
     }
-    o->cluster = o->join_text == NULL ? digest_names(o) : 0;
+    o->cluster = o->n_members > 0 ? digest_names(o) : 0;
     return CB_OPTIONS_OK;
 }
 

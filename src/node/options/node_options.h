@@ -28,7 +28,8 @@ struct node_options {
     struct cb_option_list join_given;
     const char *join_text; /* the first of them; NULL: --cluster */
     const char *listen_text;
-    const char *http;       /* NULL: none */
+    const char *http; /* NULL: none */
+    char http_address[CB_ADDRESS_MAX];
     const char *ready_file; /* NULL: none */
     bool insecure;
     uint64_t verbose;

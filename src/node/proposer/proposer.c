@@ -282,6 +282,12 @@ bool proposer_clock_is_synced(const struct proposer *p)
     return prop_clock_is_synced(&p->clock);
 }
 
+void proposer_set_self(struct proposer *p, uint64_t id)
+{
+    CB_ASSERT(!p->is_leading);
+    p->config.self = id;
+}
+
 void proposer_set_limits(struct proposer *p, struct jsm_limits limits)
 {
     p->config.limits = limits;

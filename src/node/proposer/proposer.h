@@ -127,6 +127,8 @@ struct proposer *proposer_create(const struct proposer_config *config,
 void proposer_destroy(struct proposer *p);
 /* The state of another node has taken the machine's place; only while not leading. */
 void proposer_set_machine(struct proposer *p, const struct jsm *machine);
+/* Changes this node's id. Only for a node that has never been a member. */
+void proposer_set_self(struct proposer *p, uint64_t id);
 
 /* Too few disks have room, or enough, as far as the owner knows; while this node leads, the log is
  * told so (design D9). Until it is called for the first time as leader, what the log says stays. A

@@ -40,6 +40,13 @@ static void count_proposer(const struct proposer_counters *p, struct wire_status
 #undef X
 }
 
+static uint64_t count_jobs(const struct jsm *machine)
+{
+    struct jsm_view v;
+    jsm_read_stats(machine, &v);
+    return v.ready + v.reserved + v.delayed + v.buried;
+}
+
 void report_counters(const struct report *r, struct wire_status *out)
 {
     const struct jsm *machine = core_machine(r->core);

@@ -54,6 +54,11 @@ static bool has_room(const char *data_dir)
     int err = make_file(path, CB_START_ROOM);
     if (err == 0) {
         (void)unlink(path);
+    } else if (err == EROFS) {
+        cb_die("cannot write to %s: %s. Either the disk is mounted read-only, or systemd does not "
+               "allow this directory: run 'coolbeans install BUNDLE' again, or add "
+               "ReadWritePaths=%s with 'systemctl edit coolbeans-node'",
+               data_dir, strerror(err), data_dir);
     } else if (!is_full_error(err)) {
         cb_die("cannot write to %s: %s: check the disk, then start the node again", data_dir,
                strerror(err));

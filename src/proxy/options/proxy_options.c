@@ -62,7 +62,7 @@ static const struct cb_option table[] = {
      .help = "listen on PORT; 0 lets the system choose"},
     {.short_name = 'z',
      .long_name = "max-job-size",
-     .kind = CB_OPTION_NUMBER,
+     .kind = CB_OPTION_SIZE,
      .arg = "BYTES",
      .def = STR(CB_JOB_SIZE_DEFAULT),
      .reloads = true,
@@ -77,8 +77,8 @@ static const struct cb_option table[] = {
      .help = "before closing a client, wait so long for it to hold and await nothing (default: 0 "
              "at a stop; at a restart, which keeps all but TLS clients, " RESTART_DRAIN ")"},
     {.long_name = "http",
-     .kind = CB_OPTION_ADDRESS,
-     .arg = "ADDR:PORT",
+     .kind = CB_OPTION_STRING,
+     .arg = "[ADDR]:PORT",
      .offset = AT(http),
      .help = "serve /metrics and /healthz there over HTTP, to anyone who reaches it"},
     {.short_name = 'u',
@@ -231,15 +231,14 @@ static bool check_name(const struct proxy_options *o, struct cb_buf *error)
     return ok;
 }
 
-static bool check_http(const struct proxy_options *o, struct cb_buf *error)
+static bool check_http(struct proxy_options *o, struct cb_buf *error)
 {
     struct cb_addr a;
-    bool ok = o->http == NULL || (cb_addr_parse(&a, o->http) == CB_ADDR_OK && a.port != 0 &&
-                                  (a.kind == CB_ADDR_IPV4 || a.kind == CB_ADDR_IPV6));
-    if (!ok) {
-        cb_buf_printf(error, "--http: '%s' is not ADDR:PORT with an IP address and a port",
-                      o->http);
+    if (o->http == NULL) {
+        return true;
     }
+    bool ok = cb_config_http(o->http, &a, o->http_address, error);
+    o->http = o->http_address;
     return ok;
 }
 

@@ -33,7 +33,8 @@ struct proxy_options {
     uint64_t drain_timeout_ns;
     uint64_t port;
     uint64_t job_size_max;
-    const char *http;         /* NULL: none */
+    const char *http; /* NULL: none */
+    char http_address[CB_ADDRESS_MAX];
     const char *migrate_from; /* NULL: no migration */
     const char *user;
     uint64_t verbose;

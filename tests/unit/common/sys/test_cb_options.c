@@ -132,17 +132,47 @@ static void errors(void **state)
     fails("-n x -p 18446744073709551616",
           "--port got '18446744073709551616', but needs a number from 0 to 65535");
     fails("-n x -p=1", "--port got '=1', but needs a number from 0 to 65535");
-    fails("-n x -z 5m",
-          "--max got '5m', but needs a number from 1 to 4M (bytes; k, m and g multiply by 1024)");
-    fails("-n x -z 18014398509481984k",
-          "--max got '18014398509481984k', but needs a number from 1 to 4M (bytes; k, m and g "
-          "multiply by 1024)");
+    fails("-n x -z 5m", "--max got '5m', but needs a number from 1 to 4M (bytes, or such as 64k, "
+                        "1.5g or 20GB; 1k is 1024)");
+    fails("-n x -z 18014398509481984k", "--max got '18014398509481984k', but needs a number from 1 "
+                                        "to 4M (bytes, or such as 64k, 1.5g or 20GB; 1k is 1024)");
     fails("-n x --timeout 2h",
           "--timeout got '2h', but needs a time from 1ms to 1h (such as 500ms, 30s, 5m or 1h)");
     fails("-n x --timeout s",
           "--timeout got 's', but needs a time from 1ms to 1h (such as 500ms, 30s, 5m or 1h)");
     fails("-n x -a host",
           "--address got 'host': the port is missing; write HOST:PORT, [IPV6]:PORT or unix:/PATH");
+}
+
+static void sizes_as_people_write_them(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        uint64_t bytes; /* 0: invalid */
+    } sizes[] = {{"20GB", 20480 * CB_MIB},
+                 {"1.5g", 1536 * CB_MIB},
+                 {"2 MiB", 2 * CB_MIB},
+                 {"512Mi", 512 * CB_MIB},
+                 {"0.25kb", 256},
+                 {"100B", 100},
+                 {"1.999999t", UINT64_C(2199022156040)},
+                 {"1.000", 0},
+                 {"1,5g", 0},
+                 {".5g", 0},
+                 {"1.g", 0},
+                 {"1ib", 0},
+                 {"1gg", 0},
+                 {"g", 0},
+                 {"16777216t", 0}};
+    const struct cb_option row = {.long_name = "size", .kind = CB_OPTION_SIZE};
+    struct cb_buf why = CB_BUF_NULL;
+    for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
+        uint64_t bytes = 0;
+        assert_int_equal(cb_option_set(&row, sizes[i].text, &bytes, &why), sizes[i].bytes != 0);
+        assert_int_equal(bytes, sizes[i].bytes);
+    }
+    cb_buf_fini(&why);
 }
 
 static void too_many(void **state)
@@ -198,8 +228,10 @@ static void help(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(defaults), cmocka_unit_test(values),   cmocka_unit_test(errors),
-        cmocka_unit_test(too_many), cmocka_unit_test(operands), cmocka_unit_test(help),
+        cmocka_unit_test(defaults), cmocka_unit_test(values),
+        cmocka_unit_test(errors),   cmocka_unit_test(sizes_as_people_write_them),
+        cmocka_unit_test(too_many), cmocka_unit_test(operands),
+        cmocka_unit_test(help),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -172,11 +172,41 @@ static void a_new_cluster_waits_until_all_are_prepared(void **state)
     assert_int_equal(config.identity.owner_cluster, CLUSTER);
 }
 
-static void a_lost_directory_does_not_come_back(void **state)
+static void a_lost_directory_joins_under_a_new_id(void **state)
 {
     (void)state;
+    struct wire_exchange_reply reply = other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER);
+    reply.members[reply.n_members++] = (struct wire_place){1, "n1", "a:1", 0};
     start();
-    ASSERT_DIES("coolbeans replace n1 n1=a:1", answer(other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER)));
+    answer(reply);
+    answer(reply);
+    assert_false(takes_part); /* although its id of --cluster is listed */
+    assert_int_equal(members_identity(members)->phase, IDENTITY_JOINING);
+    assert_int_equal(members_identity(members)->id, DRAWN_ID);
+    config.identity.drawn_id++;
+    start();
+    reply.members[1].id = DRAWN_ID;
+    answer(reply);
+    assert_true(takes_part);
+    assert_int_equal(members_identity(members)->id, DRAWN_ID);
+}
+
+static void only_its_own_cluster_makes_a_node_a_joiner(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply reply = other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER);
+    reply.who.id = reply.members[0].id = 77;
+    reply.who.name[0] = reply.members[0].name[0] = 'x';
+    start();
+    answer(reply);
+    assert_int_equal(members_identity(members)->phase, IDENTITY_EMPTY);
+    reply.who.name[0] = reply.members[0].name[0] = 'n'; /* n2 was replaced */
+    answer(reply);
+    assert_int_equal(members_identity(members)->cluster, CLUSTER);
+    reply.who.cluster++; /* and recovered */
+    answer(reply);
+    assert_int_equal(members_identity(members)->cluster, CLUSTER + 1);
+    assert_false(takes_part);
 }
 
 static void who_joins_waits_until_it_is_listed(void **state)
@@ -296,7 +326,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_new_cluster_waits_until_all_are_prepared, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_lost_directory_does_not_come_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_lost_directory_joins_under_a_new_id, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_its_own_cluster_makes_a_node_a_joiner, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(who_joins_waits_until_it_is_listed, setup, teardown),
         cmocka_unit_test_setup_teardown(a_directory_that_will_not_do_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_silent_host_is_hardly_waited_for, setup, teardown),

@@ -131,6 +131,25 @@ static void mistakes(void **state)
             parse("n1", "n1=127.0.0.1:1", "--session-timeout", "1", "--election-ms", "900", NULL));
 }
 
+static void a_name_outside_the_list_joins(void **state)
+{
+    (void)state;
+    assert_int_equal(parse("n3", "n1=h:1,n2=h:3", "--listen", "127.0.0.1:5", NULL), CB_OPTIONS_OK);
+    assert_true(o.n_members == 0 && o.cluster == 0 && o.n_join == 2);
+    assert_string_equal(o.join[1], "h:3");
+}
+
+static void a_node_with_tls_serves_http_to_other_hosts(void **state)
+{
+    (void)state;
+    refused("no certificate", parse("n1", "n1=127.0.0.1:1", "--http", ":9", NULL));
+    refused(":PORT", parse("n1", "n1=127.0.0.1:1", "--http", "host:9", NULL));
+    assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--http", ":9", "--tls-cert", "c", "--log-level",
+                           "WARNING", NULL),
+                     CB_OPTIONS_OK);
+    assert_string_equal(o.http, "[::]:9");
+}
+
 static void insecure_is_an_answer(void **state)
 {
     (void)state;
@@ -170,7 +189,9 @@ static void a_node_joins_or_makes_a_cluster(void **state)
     assert_int_equal(o.cluster, 0);
     assert_string_equal(o.listen_raft, "127.0.0.1:6");
     refused("--join", parse_without("n4", NULL));
-    refused("--join", parse_without("n4", "--join", "h:1", "--cluster", "n4=h:3", NULL));
+    assert_int_equal(parse_without("n4", "--join", "h:1", "--cluster", "n4=h:3", NULL),
+                     CB_OPTIONS_OK);
+    assert_true(o.n_join == 1 && o.n_members == 1);
     refused("--listen", parse_without("n4", "--join", "h:1", NULL));
     refused("HOST:PORT", parse_without("n4", "--join", "h:1,", "--listen", "127.0.0.1:5", NULL));
     refused("HOST:PORT", parse_without("n4", "--join", "h", "--listen", "127.0.0.1:5", NULL));
@@ -216,6 +237,8 @@ int main(void)
         cmocka_unit_test(defaults),
         cmocka_unit_test(lists_add_up),
         cmocka_unit_test(mistakes),
+        cmocka_unit_test(a_name_outside_the_list_joins),
+        cmocka_unit_test(a_node_with_tls_serves_http_to_other_hosts),
         cmocka_unit_test(insecure_is_an_answer),
         cmocka_unit_test(a_node_joins_or_makes_a_cluster),
         cmocka_unit_test(addresses_of_the_two_ports),
