@@ -97,7 +97,7 @@ MAY_SEE = {
     "ctl/cmd/health": TOOL,
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
-    "ctl/cmd/setup": TOOL + ["ctl/pki", "common/tls"],
+    "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http"],
     "ctl": ["ctl/client", "ctl/cmd"],
 }

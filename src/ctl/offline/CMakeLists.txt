@@ -1,4 +1,4 @@
 # A node's state outside of a running node: as it travels, and as it lies in a data directory.
 cb_library(ctl_offline
-  SOURCES dump.c machine.c pages.c seed.c survivor.c
+  SOURCES census.c dump.c machine.c pages.c seed.c survivor.c
   LINK ctl_archive nd_datadir nd_jobs nd_members nd_roster nd_replica nd_store nd_entry nd_jsm cb_sys cb_base)

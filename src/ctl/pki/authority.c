@@ -179,7 +179,8 @@ bool authority_open(struct authority *a, struct cb_buf *error)
         cb_buf_append(&text, "", 1);
         ok = parse_holders(a, (char *)text.base, error);
     } else {
-        cb_buf_append_str(error, "; --dir is the directory that 'coolbeans cluster new' has made");
+        cb_buf_append_str(error, "; --dir is the directory that 'coolbeans cluster new' created. "
+                                 "If it is lost, see \"Changing the CA\" in SECURITY.md");
     }
     cb_buf_fini(&text);
     return ok;
@@ -267,7 +268,9 @@ static void describe_node(const struct authority *a, const struct holder *h, str
 {
     /* On all addresses: the one that the others dial may be a router's. */
     const struct cb_addr all = {.kind = CB_ADDR_IPV6, .host = "::", .port = h->address.port};
-    cb_buf_printf(out, "name = %s\n", h->name);
+    cb_buf_printf(out, "name = %s\naddress = ", h->name);
+    append_address(out, &h->address);
+    cb_buf_append_str(out, "\n");
     if (a->is_new || !list_nodes(a, "join", h, out)) {
         (void)list_nodes(a, "cluster", NULL, out);
     }

@@ -42,8 +42,7 @@ bool files_read(const char *path, struct cb_buf *out, struct cb_buf *error)
     return err == 0 || failed("read", path, err, error);
 }
 
-/* A failure shows when the file is written. */
-static void make_parents(const char *path)
+void files_make_parents(const char *path)
 {
     struct path p = files_path("%s", path);
     for (char *slash = p.text; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
@@ -58,7 +57,7 @@ bool files_write(
     const char *path, struct cb_span text, mode_t mode, gid_t group, struct cb_buf *error)
 {
     struct path temporary = files_path("%s.XXXXXX", path);
-    make_parents(path);
+    files_make_parents(path);
     int fd = mkstemp(temporary.text);
     if (fd < 0) {
         return failed("write", path, errno, error);
@@ -75,16 +74,38 @@ bool files_write(
     return ok;
 }
 
-bool files_set_aside(const char *path, struct cb_buf *error)
+bool files_has_text(const char *path, struct cb_span text)
+{
+    struct cb_buf found = CB_BUF_NULL;
+    bool is_same =
+        cb_file_read(path, text.len + 1, &found) == 0 && cb_span_eq(cb_buf_span(&found), text);
+    cb_buf_fini(&found);
+    return is_same;
+}
+
+struct path files_unused_name(const char *path)
 {
     char stamp[32];
     struct tm tm;
     time_t now = time(NULL);
     (void)strftime(stamp, sizeof stamp, "%Y%m%d-%H%M%S", gmtime_r(&now, &tm));
-    struct path aside = files_path("%s.%s", path, stamp);
-    if (rename(path, aside.text) != 0) {
-        return errno == ENOENT || failed("rename", path, errno, error);
+    struct path name = files_path("%s.%s", path, stamp);
+    for (unsigned n = 2; files_exist(name.text); n++) {
+        name = files_path("%s.%s-%u", path, stamp, n);
     }
-    printf("moved %s to %s\n", path, aside.text);
+    return name;
+}
+
+bool files_move(const char *from, const char *to, struct cb_buf *error)
+{
+    if (rename(from, to) != 0) {
+        return errno == ENOENT || failed("rename", from, errno, error);
+    }
+    printf("moved %s to %s\n", from, to);
     return true;
+}
+
+bool files_set_aside(const char *path, struct cb_buf *error)
+{
+    return files_move(path, files_unused_name(path).text, error);
 }

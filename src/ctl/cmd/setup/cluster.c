@@ -1,10 +1,9 @@
-/* The commands 'cluster new', 'cluster bundle', 'cluster renew' and 'install'. */
+/* The commands 'cluster new', 'cluster bundle' and 'cluster renew'. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "ctl/cli/cli.h"
-#include "ctl/cmd/setup/install.h"
 #include "ctl/pki/authority.h"
 
 struct ca_options {
@@ -175,45 +174,4 @@ const struct cli_command cmd_cluster_renew = {
     .effect = CLI_CHANGES,
     CLI_OPTIONS(ca_options, ca_flags),
     .run = run_renew,
-};
-
-static enum cli_exit run_install(struct cli *cli)
-{
-    const struct install_options *o = cli->options;
-    if (o->is_fresh && !cli_confirm(cli, CLI_ASK_IF_INTERACTIVE,
-                                    "Move this host's data aside and start without jobs?")) {
-        return CLI_FAILED;
-    }
-    return install_bundle(cli->operands[0], o, &cli->error) ? CLI_DONE : CLI_FAILED;
-}
-
-static const struct cb_option install_flags[] = {
-    {CLI_OPTION(install_options, mode, "tls-mode", STRING, "MODE"),
-     .help =
-         "to enable TLS in a running cluster, use allow on every host, then prefer, then require"},
-    {CLI_OPTION(install_options, is_fresh, "fresh", FLAG, NULL),
-     .help = "stop the services, move their data aside, and start without jobs"},
-    {CLI_OPTION(install_options, no_start, "no-start", FLAG, NULL),
-     .help = "do not start or reload the services"},
-    {CLI_OPTION(install_options, root, "root", STRING, "DIR"),
-     .help = "install under DIR, for daemons that are started manually"},
-};
-
-const struct cli_command cmd_install = {
-    .name = "install",
-    .operands = "BUNDLE",
-    .least = 1,
-    .most = 1,
-    .summary = "install a bundle and start the daemons",
-    .description =
-        "Installs a host's bundle in /etc/coolbeans, and starts or reloads the services. An "
-        "operator's bundle goes to ~/.config/coolbeans, where all commands find it.\n"
-        "Set COOLBEANS_IDENTITY=FILE to use another bundle, or COOLBEANS_IDENTITY=none to connect "
-        "without TLS.",
-    .examples = "sudo coolbeans install n1.bundle\n"
-                "coolbeans install admin.bundle",
-    .effect = CLI_CHANGES,
-    .has_yes = true,
-    CLI_OPTIONS(install_options, install_flags),
-    .run = run_install,
 };

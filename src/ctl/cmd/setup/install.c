@@ -1,65 +1,32 @@
+/* The command 'install'. It checks everything before it changes anything, and a second run
+ * completes an interrupted one. */
 #include "ctl/cmd/setup/install.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include "common/sys/cb_config.h"
-#include "common/tls/tls_issue.h"
 #include "ctl/cmd/setup/install_units.h"
-#include "ctl/pki/bundle.h"
-#include "ctl/pki/settings.h"
 
-/* As the units have them. */
-#define GROUP "coolbeans"
-#define NODE_STATE "/var/lib/coolbeans/node"
-#define PROXY_STATE "/var/lib/coolbeans-proxy"
+/* --- reading --- */
 
-/* A daemon that the bundle has a part for, and what was found of it on this host. */
-struct daemon {
-    enum tls_role role;
-    struct bundle_part part;
-    struct path conf_path;
-    struct path env_path; /* flags of an older installation, which win over the file */
-    struct path state_path;
-    struct cb_buf conf;
-    bool has_tls;
-    bool has_data;
-    bool has_unit;
-};
-
-struct install {
-    const struct install_options *options;
-    struct bundle bundle;
-    struct path root;
-    struct path config_dir;
-    gid_t group;
-    struct daemon daemons[2];
-    size_t count;
-    struct cb_buf *error;
-};
-
-static struct setting current(const struct daemon *d, const char *key)
-{
-    return settings_get(cb_buf_span(&d->conf), key);
-}
-
-/* --- looking --- */
-
-static bool check_certificates(const struct install *in, const char *path)
+static bool check_certificates(const struct install *in)
 {
     bool is_named = false;
     for (enum tls_role role = TLS_ROLE_PROXY; role <= TLS_ROLE_NODE; role++) {
         struct tls *tls = NULL;
         const struct tls_config config = {
-            .cert = path, .text = in->bundle.parts[role].pem, .mode = in->options->mode};
+            .cert = in->bundle_path, .text = in->bundle.parts[role].pem, .mode = in->options->mode};
         if (config.text.len > 0 && !tls_open(&tls, &config, role, in->error)) {
             return false;
         }
         if (tls != NULL && !is_named) {
-            fprintf(stderr, "Using cluster %s (from %s)\n", tls_identity(tls)->cluster, path);
+            fprintf(stderr, "Using cluster %s (from %s)\n", tls_identity(tls)->cluster,
+                    in->bundle_path);
             is_named = true;
         }
         tls_close(tls);
@@ -80,235 +47,342 @@ static bool find_root(struct install *in)
 
 static bool find_group(struct install *in)
 {
-    const struct group *group = geteuid() == 0 ? getgrnam(GROUP) : NULL;
+    const struct group *group = geteuid() == 0 ? getgrnam(INSTALL_USER) : NULL;
     in->group = group != NULL ? group->gr_gid : FILES_OWN_GROUP;
     if (group == NULL && in->options->root == NULL) {
-        cb_buf_append_str(
-            in->error, geteuid() != 0 ? "a host's bundle is installed by root: use sudo"
-                                      : "there is no group " GROUP ": install the packages first");
+        cb_buf_append_str(in->error, geteuid() != 0
+                                         ? "only root can install a host's bundle; use sudo"
+                                         : "the group " INSTALL_USER
+                                           " does not exist; install the packages first");
         return false;
     }
     return true;
 }
 
-static bool look_at(struct install *in, enum tls_role role, const char *state)
+/* Waits for another run on this host. The lock lasts until the process exits. */
+static bool lock(const struct install *in)
+{
+    files_make_parents(files_path("%s/", in->config_dir.text).text);
+    int fd = open(in->config_dir.text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 || flock(fd, LOCK_EX) != 0) {
+        cb_buf_printf(in->error, "cannot lock %s: %s", in->config_dir.text, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+static bool read_if_present(const char *path, struct cb_buf *out, struct cb_buf *error)
+{
+    return !files_exist(path) || files_read(path, out, error);
+}
+
+static bool read_daemon(struct install *in, enum tls_role role, const char *state)
 {
     if (in->bundle.parts[role].pem.len == 0) {
         return true;
     }
-    struct daemon *d = &in->daemons[in->count++];
+    struct install_daemon *d = &in->daemons[in->count++];
+    in->node = role == TLS_ROLE_NODE ? d : in->node;
     d->role = role;
     d->part = in->bundle.parts[role];
+    d->cert_path = bundle_host_path(in->config_dir.text, role);
     d->conf_path = files_path("%s/%s.conf", in->config_dir.text, tls_role_name(role));
     d->env_path = files_path("%s/%s.env", in->config_dir.text, tls_role_name(role));
-    d->state_path = files_path("%s%s", in->root.text, state);
-    if (files_exist(d->conf_path.text) && !files_read(d->conf_path.text, &d->conf, in->error)) {
+    if (!read_if_present(d->conf_path.text, &d->old_conf, in->error) ||
+        !read_if_present(d->env_path.text, &d->env, in->error)) {
         return false;
     }
-    if (current(d, "data-dir").value[0] != '\0') {
-        d->state_path = files_path("%s", current(d, "data-dir").value);
-    }
+    struct setting chosen = install_current(d, role == TLS_ROLE_NODE ? "data-dir" : "state-dir");
+    d->state_path = chosen.value[0] != '\0' ? files_path("%s", chosen.value)
+                                            : files_path("%s%s", in->root.text, state);
     d->has_unit = in->options->root == NULL && install_units_have(role);
-    if (!in->options->is_fresh) {
-        d->has_tls = current(d, "tls-cert").value[0] != '\0';
-        /* Flags may name another directory, so a node that has some is taken to have data. */
-        d->has_data =
-            role == TLS_ROLE_NODE && (files_exist(d->env_path.text) ||
-                                      files_exist(files_path("%s/state", d->state_path.text).text));
-    }
+    d->was_active = d->has_unit && install_units_test("is-active", role);
+    d->has_tls = install_current(d, "tls-cert").value[0] != '\0';
     return true;
-}
-
-/* A file that is lost or spoilt says nothing against the bundle, which may be its repair. */
-static bool trusts_another_ca(const struct daemon *d)
-{
-    struct cb_buf trusted = CB_BUF_NULL;
-    struct cb_buf ignored = CB_BUF_NULL;
-    const char *key = current(d, "tls-ca").value[0] != '\0' ? "tls-ca" : "tls-cert";
-    bool is_other = files_read(current(d, key).value, &trusted, &ignored) &&
-                    tls_issue_expires_s(cb_buf_span(&trusted)) != 0 &&
-                    !tls_issue_shares_ca(d->part.pem, cb_buf_span(&trusted));
-    cb_buf_fini(&trusted);
-    cb_buf_fini(&ignored);
-    return is_other;
-}
-
-/* The wrong bundle would cut a working daemon off from its cluster. */
-static bool check_fit(const struct install *in, const struct daemon *d)
-{
-    struct setting name = current(d, "name");
-    struct setting meant = settings_get(d->part.settings, "name");
-    if (d->has_tls && trusts_another_ca(d)) {
-        cb_buf_printf(in->error, "this host's %s trusts another CA than the bundle's",
-                      tls_role_name(d->role));
-    } else if (d->has_data && name.value[0] != '\0' && strcmp(name.value, meant.value) != 0) {
-        cb_buf_printf(in->error, "this host has the node %s, but the bundle is for %s", name.value,
-                      meant.value);
-    } else if (d->has_data && !d->has_tls && in->options->mode == NULL) {
-        cb_buf_append_str(in->error, "this host has a node without TLS. To keep its cluster and "
-                                     "jobs, give --tls-mode allow (require, if it is alone)");
-    } else {
-        return true;
-    }
-    cb_buf_printf(in->error, ". To start without jobs, use --fresh, which sets %s aside",
-                  d->state_path.text);
-    return false;
 }
 
 /* --- changing --- */
 
-static void adopt(struct daemon *d, const char *key)
+static bool put(struct install *in, const char *path, struct cb_span text, mode_t mode)
 {
-    settings_set(&d->conf, key, settings_get(d->part.settings, key).value);
-}
-
-static void configure_node(struct daemon *d, bool is_first)
-{
-    if (!d->has_data) {
-        adopt(d, "name");
-        adopt(d, "cluster");
-        adopt(d, "join");
+    if (files_has_text(path, text)) {
+        return true;
     }
-    bool is_local = strncmp(current(d, "listen").value, "127.", 4) == 0;
-    if (!d->has_data || (!d->has_tls && is_local)) {
-        adopt(d, "listen");
-    }
-    if (is_first) {
-        adopt(d, "http");
-    }
-}
-
-static void configure_proxy(struct daemon *d, bool is_first)
-{
-    if (!d->has_tls) {
-        adopt(d, "nodes");
-    }
-    if (is_first) {
-        settings_set(&d->conf, "listen", "127.0.0.1");
-    }
-}
-
-static bool put(const struct install *in, const char *path, struct cb_span text, mode_t mode)
-{
     if (!files_write(path, text, mode, mode == 0640 ? in->group : FILES_OWN_GROUP, in->error)) {
         return false;
     }
     printf("wrote %s\n", path);
+    in->has_changed = true;
     return true;
 }
 
-static bool clear_away(const struct install *in, const struct daemon *d)
+/* An empty file that records a reload or restart that is still to be done. */
+static struct path
+pending(const struct install *in, const struct install_daemon *d, const char *verb)
 {
-    if (in->options->is_fresh && ((d->has_unit && !install_units_do("stop", d->role, in->error)) ||
-                                  !files_set_aside(d->state_path.text, in->error))) {
-        return false;
-    }
-    return d->role != TLS_ROLE_NODE || d->has_data || files_set_aside(d->env_path.text, in->error);
+    return files_path("%s/tls/%s/needs-%s", in->config_dir.text, tls_role_name(d->role), verb);
 }
 
-static bool write_daemon(const struct install *in, struct daemon *d)
+static bool is_changed(const struct install_daemon *d, const char *key)
 {
-    struct path cert = bundle_host_path(in->config_dir.text, d->role);
-    bool has_flags = files_exist(d->env_path.text);
-    bool is_first = cb_buf_len(&d->conf) == 0 && !has_flags;
-    if (d->role == TLS_ROLE_NODE) {
-        configure_node(d, is_first);
-    } else {
-        configure_proxy(d, is_first);
+    return strcmp(install_current(d, key).value, settings_get(cb_buf_span(&d->conf), key).value) !=
+           0;
+}
+
+static bool record_pending(const struct install *in, const struct install_daemon *d)
+{
+    bool must_restart = !d->has_tls || is_changed(d, "cluster") ||
+                        (is_changed(d, "join") && install_current(d, "cluster").value[0] == '\0');
+    bool is_current = files_has_text(d->cert_path.text, d->part.pem) &&
+                      files_has_text(d->conf_path.text, cb_buf_span(&d->conf));
+    return !d->has_unit || (is_current && !must_restart) ||
+           files_write(pending(in, d, must_restart ? "restart" : "reload").text, cb_span_str(""),
+                       0644, FILES_OWN_GROUP, in->error);
+}
+
+/* Counts again after the stop, because clients may have put jobs since the first count. */
+static bool stop_node(struct install *in)
+{
+    struct install_daemon *node = in->node;
+    bool was_active = node->was_active;
+    if (node->has_unit && !install_units_do("stop", node->role, in->error)) {
+        return false;
     }
-    settings_set(&d->conf, "tls-cert", cert.text);
-    settings_set(&d->conf, "tls-key", "");
-    if (!d->has_tls) {
-        settings_set(&d->conf, "tls-ca", "");
-        settings_set(&d->conf, "tls-mode", "");
+    node->was_active = false;
+    struct install_data now = was_active ? install_data_inspect(in) : in->approved;
+    if (now.is_known == in->approved.is_known && now.jobs <= in->approved.jobs) {
+        return true;
     }
-    if (in->options->mode != NULL) {
-        settings_set(&d->conf, "tls-mode", in->options->mode);
+    if (install_units_do("start", node->role, in->error)) {
+        cb_buf_printf(in->error,
+                      "nothing was changed: %s received jobs meanwhile, or cannot be read. Stop "
+                      "the node, then run this command again",
+                      node->state_path.text);
     }
-    if (has_flags) {
+    return false;
+}
+
+static bool reset(struct install *in, struct install_daemon *d)
+{
+    in->has_changed = true;
+    if (d == in->node) {
+        return stop_node(in) && record_pending(in, d) && install_data_set_aside(d, in->error) &&
+               files_set_aside(d->env_path.text, in->error);
+    }
+    return record_pending(in, d) &&
+           (!d->has_unit || install_units_do("stop", d->role, in->error)) &&
+           install_data_set_aside(d, in->error);
+}
+
+static bool write_daemon(struct install *in, struct install_daemon *d)
+{
+    if (!(d->is_reset ? reset(in, d) : record_pending(in, d))) {
+        return false;
+    }
+    if (files_exist(d->env_path.text)) {
         printf("note: the flags in %s override %s\n", d->env_path.text, d->conf_path.text);
     }
-    return put(in, cert.text, d->part.pem, 0640) &&
+    return put(in, d->cert_path.text, d->part.pem, 0640) &&
            put(in, d->conf_path.text, cb_buf_span(&d->conf), 0644);
 }
 
-/* The command line has no configuration file: its settings stand before its certificate. */
-static bool write_operator(const struct install *in, const char *path, const char *mode)
+/* The tool has no configuration file, so its settings precede its certificate. */
+static void compose_operator(const struct install *in, const char *mode, struct cb_buf *out)
 {
     const struct bundle_part *part = &in->bundle.parts[TLS_ROLE_OPERATOR];
+    cb_buf_append(out, part->settings.ptr, part->settings.len);
+    settings_set(out, "tls-mode", mode);
+    cb_buf_append(out, part->pem.ptr, part->pem.len);
+}
+
+/* The tool trusts the node's CAs too, so that it reaches all members during a change of CA. */
+static bool write_operator(struct install *in)
+{
+    struct cb_span conf = cb_buf_span(&in->node->conf);
+    struct setting ca = settings_get(conf, "tls-ca");
     struct cb_buf text = CB_BUF_NULL;
-    cb_buf_append(&text, part->settings.ptr, part->settings.len);
-    settings_set(&text, "tls-mode", mode);
-    cb_buf_append(&text, part->pem.ptr, part->pem.len);
-    bool ok = part->pem.len == 0 || put(in, path, cb_buf_span(&text), 0600);
+    compose_operator(in, settings_get(conf, "tls-mode").value, &text);
+    bool ok = (ca.value[0] == '\0' || files_read(ca.value, &text, in->error)) &&
+              put(in, bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR).text,
+                  cb_buf_span(&text), 0600);
     cb_buf_fini(&text);
     return ok;
 }
 
-static bool start(const struct install *in, const struct daemon *d)
+/* --- starting --- */
+
+static bool apply(struct install *in, const struct install_daemon *d)
 {
-    bool is_renewal = d->has_tls && (d->has_data || d->role == TLS_ROLE_PROXY);
-    if (!d->has_unit || in->options->no_start) {
-        printf("coolbeans-%s applies this when it is %s\n", tls_role_name(d->role),
-               is_renewal ? "reloaded" : "next started");
+    bool is_empty_node =
+        d == in->node && !install_data_exists(d->state_path.text) && cb_buf_len(&d->env) == 0;
+    if (d->is_port_claimed) {
+        printf("coolbeans-proxy was not started, because beanstalkd or another program has its "
+               "port. Set another port in %s and run 'sudo systemctl enable --now "
+               "coolbeans-proxy'. MIGRATION.md shows how to move beanstalkd's jobs.\n",
+               d->conf_path.text);
         return true;
     }
-    if (is_renewal) { /* also starts one that an expired certificate has kept down */
-        return install_units_do("reload-or-restart", d->role, in->error);
+    if (files_exist(pending(in, d, "restart").text) || (!d->was_active && is_empty_node) ||
+        install_units_test("is-failed", d->role)) {
+        in->has_changed = true;
+        return install_units_do("enable", d->role, in->error) &&
+               install_units_do("restart", d->role, in->error);
     }
-    return install_units_do("enable", d->role, in->error) &&
-           install_units_do("restart", d->role, in->error);
+    if (!d->was_active) { /* possibly for maintenance */
+        printf("coolbeans-%s is not running; start it with 'sudo systemctl start coolbeans-%s'\n",
+               tls_role_name(d->role), tls_role_name(d->role));
+    } else if (files_exist(pending(in, d, "reload").text)) {
+        in->has_changed = true;
+        return install_units_do("reload", d->role, in->error);
+    }
+    return true;
+}
+
+static bool start(struct install *in, const struct install_daemon *d)
+{
+    if (!d->has_unit || in->options->no_start) {
+        if (in->has_changed) {
+            printf("coolbeans-%s applies this when it is %s\n", tls_role_name(d->role),
+                   d->has_tls ? "reloaded" : "next started");
+        }
+        return true;
+    }
+    if (!apply(in, d)) {
+        return false;
+    }
+    (void)unlink(pending(in, d, "restart").text);
+    (void)unlink(pending(in, d, "reload").text);
+    return true;
+}
+
+static void print_next_step(const struct install *in)
+{
+    const struct install_daemon *node = in->node;
+    if (!in->has_changed) {
+        puts("This bundle is already installed; nothing was changed.");
+    } else if (node != NULL && node->is_reset) {
+        struct setting name = install_bundled(node, "name");
+        struct setting address = install_bundled(node, "address");
+        const char *at = address.value[0] != '\0' ? address.value : "HOST:PORT";
+        if (install_bundled(node, "cluster").value[0] != '\0') {
+            puts("A new cluster starts when all its nodes are installed.");
+        }
+        printf("If the cluster is already running, admit this node with one of these commands:\n"
+               "    sudo coolbeans add %s=%s\n"
+               "    sudo coolbeans replace %s %s=%s    # if 'coolbeans members' lists %s\n",
+               name.value, at, name.value, name.value, at, name.value);
+    }
 }
 
 static bool install_on_host(struct install *in)
 {
-    bool ok = find_group(in) && look_at(in, TLS_ROLE_NODE, NODE_STATE) &&
-              look_at(in, TLS_ROLE_PROXY, PROXY_STATE);
-    for (size_t i = 0; ok && i < in->count; i++) {
-        ok = check_fit(in, &in->daemons[i]);
+    struct install_daemon *end = in->daemons;
+    bool ok = find_group(in) && lock(in) && read_daemon(in, TLS_ROLE_NODE, INSTALL_NODE_STATE) &&
+              read_daemon(in, TLS_ROLE_PROXY, INSTALL_PROXY_STATE) && install_plan(in);
+    end += in->count;
+    for (struct install_daemon *d = in->daemons; ok && d < end; d++) {
+        install_conf_compose(in, d);
+        d->is_port_claimed = d->role == TLS_ROLE_PROXY && install_host_is_port_claimed(d);
+        ok = install_conf_check(in, d);
     }
-    for (size_t i = 0; ok && i < in->count; i++) {
-        ok = clear_away(in, &in->daemons[i]) && write_daemon(in, &in->daemons[i]);
+    for (struct install_daemon *d = in->daemons; ok && d < end; d++) {
+        ok = write_daemon(in, d);
     }
-    ok = ok && write_operator(in, bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR).text,
-                              current(&in->daemons[0], "tls-mode").value);
-    for (size_t i = 0; ok && i < in->count; i++) {
-        ok = start(in, &in->daemons[i]);
+    ok = ok && (in->node == NULL || (write_operator(in) && install_data_allow(in)));
+    for (const struct install_daemon *d = in->daemons; ok && d < end; d++) {
+        ok = start(in, d);
+    }
+    if (ok) {
+        print_next_step(in);
     }
     return ok;
 }
 
-static bool install_for_user(const struct install *in)
+static bool install_for_user(struct install *in)
 {
     struct path path = in->options->root != NULL
                            ? bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR)
                            : bundle_user_path();
     if (path.text[0] == '\0') {
-        cb_buf_append_str(in->error, "HOME is not set: name the bundle in COOLBEANS_IDENTITY");
+        cb_buf_append_str(in->error, "HOME is not set; name the bundle in COOLBEANS_IDENTITY");
         return false;
     }
-    /* It may be the only way into another cluster. */
-    return files_set_aside(path.text, in->error) &&
-           write_operator(in, path.text, in->options->mode != NULL ? in->options->mode : "");
+    struct cb_buf text = CB_BUF_NULL;
+    compose_operator(in, in->options->mode != NULL ? in->options->mode : "", &text);
+    /* The previous identity may be the only access to another cluster. */
+    bool ok =
+        files_has_text(path.text, cb_buf_span(&text)) ||
+        (files_set_aside(path.text, in->error) && put(in, path.text, cb_buf_span(&text), 0600));
+    cb_buf_fini(&text);
+    if (ok) {
+        print_next_step(in);
+    }
+    return ok;
 }
 
-bool install_bundle(const char *path, const struct install_options *options, struct cb_buf *error)
+static void install_fini(void *data)
 {
-    struct install in = {.options = options, .error = error};
+    struct install *in = data;
+    for (size_t i = 0; i < in->count; i++) {
+        cb_buf_fini(&in->daemons[i].old_conf);
+        cb_buf_fini(&in->daemons[i].conf);
+        cb_buf_fini(&in->daemons[i].env);
+    }
+}
+
+static enum cli_exit run_install(struct cli *cli)
+{
+    struct install *in = cli_own(cli, sizeof(*in), install_fini);
     struct cb_buf text = CB_BUF_NULL;
-    bool ok = files_read(path, &text, error);
-    if (ok && !bundle_parse(&in.bundle, cb_buf_span(&text))) {
-        cb_buf_printf(error, "%s is not a bundle from 'coolbeans cluster', or not all of one",
-                      path);
+    in->cli = cli;
+    in->error = &cli->error;
+    in->options = cli->options;
+    in->bundle_path = cli->operands[0];
+    bool ok = files_read(in->bundle_path, &text, in->error);
+    if (ok && !bundle_parse(&in->bundle, cb_buf_span(&text))) {
+        cb_buf_printf(in->error, "%s is not a bundle from 'coolbeans cluster', or not all of one",
+                      in->bundle_path);
         ok = false;
     }
     bool is_for_host =
-        in.bundle.parts[TLS_ROLE_NODE].pem.len > 0 || in.bundle.parts[TLS_ROLE_PROXY].pem.len > 0;
-    ok = ok && check_certificates(&in, path) && find_root(&in) &&
-         (is_for_host ? install_on_host(&in) : install_for_user(&in));
-    for (size_t i = 0; i < in.count; i++) {
-        cb_buf_fini(&in.daemons[i].conf);
-    }
+        in->bundle.parts[TLS_ROLE_NODE].pem.len > 0 || in->bundle.parts[TLS_ROLE_PROXY].pem.len > 0;
+    ok = ok && check_certificates(in) && find_root(in) &&
+         (is_for_host ? install_on_host(in) : install_for_user(in));
     cb_buf_fini(&text);
-    return ok;
+    return ok ? CLI_DONE : CLI_FAILED;
 }
+
+static const struct cb_option install_flags[] = {
+    {CLI_OPTION(install_options, mode, "tls-mode", STRING, "MODE"),
+     .help =
+         "to enable TLS in a running cluster, use allow on every host, then prefer, then require"},
+    {CLI_OPTION(install_options, is_fresh, "fresh", FLAG, NULL),
+     .help = "set the node's data aside and start empty, after showing the number of jobs and "
+             "asking for confirmation; ignored for a working member of the bundle's cluster"},
+    {CLI_OPTION(install_options, no_start, "no-start", FLAG, NULL),
+     .help = "do not start or reload the services"},
+    {CLI_OPTION(install_options, root, "root", STRING, "DIR"),
+     .help = "install under DIR, for daemons that are started manually"},
+};
+
+const struct cli_command cmd_install = {
+    .name = "install",
+    .operands = "BUNDLE",
+    .least = 1,
+    .most = 1,
+    .summary = "install a bundle and start the daemons",
+    .description =
+        "Installs a host's bundle in /etc/coolbeans, and starts or reloads the services. It "
+        "replaces "
+        "the cluster of one that the package starts, unless that holds jobs. Running it again "
+        "changes nothing.\n"
+        "An operator's bundle goes to ~/.config/coolbeans, where all commands find it. "
+        "Set COOLBEANS_IDENTITY=FILE to use another bundle, or COOLBEANS_IDENTITY=none to connect "
+        "without TLS.",
+    .examples = "sudo coolbeans install n1.bundle\n"
+                "coolbeans install admin.bundle",
+    .effect = CLI_CHANGES,
+    .has_yes = true,
+    CLI_OPTIONS(install_options, install_flags),
+    .run = run_install,
+};

@@ -7,9 +7,9 @@
 
 #include "ctl/pki/files.h"
 
-static bool systemctl(const char *verb, enum tls_role role, bool is_silent)
+/* `unit` may be NULL. */
+static bool systemctl(const char *verb, const char *unit, bool is_silent)
 {
-    struct path unit = files_path("coolbeans-%s.service", tls_role_name(role));
     int status;
     (void)fflush(stdout);
     pid_t child = fork();
@@ -19,23 +19,50 @@ static bool systemctl(const char *verb, enum tls_role role, bool is_silent)
             (void)dup2(null, STDOUT_FILENO);
             (void)dup2(null, STDERR_FILENO);
         }
-        execlp("systemctl", "systemctl", verb, unit.text, (char *)NULL);
+        execlp("systemctl", "systemctl", verb, unit, (char *)NULL);
         _exit(127);
     }
     return child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
 
+static struct path unit_of(enum tls_role role)
+{
+    return files_path("coolbeans-%s.service", tls_role_name(role));
+}
+
+bool install_units_test(const char *verb, enum tls_role role)
+{
+    return systemctl(verb, unit_of(role).text, true);
+}
+
 bool install_units_have(enum tls_role role)
 {
-    return files_exist("/run/systemd/system") && systemctl("cat", role, true);
+    return files_exist("/run/systemd/system") && install_units_test("cat", role);
+}
+
+bool install_units_have_beanstalkd(void)
+{
+    return systemctl("is-enabled", "beanstalkd.service", true) ||
+           systemctl("is-enabled", "beanstalkd.socket", true);
 }
 
 bool install_units_do(const char *verb, enum tls_role role, struct cb_buf *error)
 {
     printf("systemctl %s coolbeans-%s\n", verb, tls_role_name(role));
-    if (!systemctl(verb, role, false)) {
-        cb_buf_printf(error, "systemctl %s has failed: see 'journalctl -u coolbeans-%s'", verb,
-                      tls_role_name(role));
+    if (!systemctl(verb, unit_of(role).text, false)) {
+        cb_buf_printf(error,
+                      "systemctl %s failed; see 'journalctl -u coolbeans-%s', then run this "
+                      "command again",
+                      verb, tls_role_name(role));
+        return false;
+    }
+    return true;
+}
+
+bool install_units_reload_files(struct cb_buf *error)
+{
+    if (!systemctl("daemon-reload", NULL, false)) {
+        cb_buf_append_str(error, "systemctl daemon-reload failed");
         return false;
     }
     return true;

@@ -8,9 +8,13 @@
 
 #include "common/tls/tls.h"
 
-/* systemd runs, and the package of that role's daemon is installed. */
+/* Returns whether systemd runs and the package of that role's daemon is installed. */
 bool install_units_have(enum tls_role role);
-/* `verb` is systemctl's. Prints the command. */
+/* Returns whether a query of systemctl, such as "is-active", succeeds for the role's unit. */
+bool install_units_test(const char *verb, enum tls_role role);
+bool install_units_have_beanstalkd(void);
+/* Prints and runs "systemctl VERB UNIT". */
 CB_MUST_USE bool install_units_do(const char *verb, enum tls_role role, struct cb_buf *error);
+CB_MUST_USE bool install_units_reload_files(struct cb_buf *error);
 
 #endif

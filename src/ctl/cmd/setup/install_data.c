@@ -1,0 +1,194 @@
+/* The daemons' data directories: what the node's holds, moving it aside, and access to it. */
+#include <errno.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "ctl/client/ctl_installed.h"
+#include "ctl/client/ctl_status.h"
+#include "ctl/cmd/setup/install.h"
+#include "ctl/cmd/setup/install_units.h"
+#include "ctl/offline/census.h"
+
+#define STATUS_TIMEOUT_NS (5 * CB_NS_PER_S)
+#define DROP_IN "/etc/systemd/system/coolbeans-%s.service.d/data-dir.conf"
+
+bool install_data_exists(const char *dir)
+{
+    return files_exist(files_path("%s/state", dir).text) ||
+           files_exist(files_path("%s/raft", dir).text);
+}
+
+/* ---- inspecting ---- */
+
+static bool ask_node(const struct install *in, struct install_data *out)
+{
+    const struct install_daemon *d = in->node;
+    const struct ctl_identity id = {d->has_tls ? CTL_IDENTITY_HOST : CTL_IDENTITY_NONE,
+                                    bundle_host_path(in->config_dir.text, TLS_ROLE_OPERATOR)};
+    char address[CB_ADDRESS_MAX];
+    struct wire_status s = {0};
+    struct cb_buf ignored = CB_BUF_NULL;
+    ctl_installed_address(install_current(d, "listen").value, 0, address);
+    out->is_running = address[0] != '\0' && (d->was_active || !d->has_unit) &&
+                      ctl_installed_use(&id, &ignored) &&
+                      ctl_status_fetch(address, STATUS_TIMEOUT_NS, &s) &&
+                      cb_span_eq(s.name, cb_span_str(install_current(d, "name").value));
+    for (uint32_t i = 0; out->is_running && i < s.n_counters; i++) {
+        if (cb_span_eq(s.counters[i].name, cb_span_str("jobs"))) {
+            out->is_known = true;
+            out->jobs = s.counters[i].value;
+        }
+    }
+    if (out->is_running) {
+        out->has_leader = s.leader != 0;
+        out->members = census_has_log(d->state_path.text) ? s.n_members : 0;
+    }
+    wire_status_fini(&s);
+    cb_buf_fini(&ignored);
+    return out->is_running;
+}
+
+/* Runs as the directory's owner, because opening the database may create files. */
+static void read_directory(const char *dir, struct install_data *out)
+{
+    struct stat owner;
+    struct census census;
+    struct cb_buf error = CB_BUF_NULL;
+    if (chdir(dir) != 0 || stat(".", &owner) != 0 ||
+        (geteuid() == 0 && (setgid(owner.st_gid) != 0 || setuid(owner.st_uid) != 0))) {
+        cb_buf_append_str(&error, strerror(errno));
+    } else if (census_take(access(dir, X_OK) == 0 ? dir : ".", &census, &error)) {
+        *out =
+            (struct install_data){.is_known = true, .jobs = census.jobs, .members = census.members};
+    }
+    if (!out->is_known) {
+        fprintf(stderr, "cannot count the jobs in %s: %.*s\n", dir, (int)cb_buf_len(&error),
+                (const char *)cb_buf_span(&error).ptr);
+    }
+    cb_buf_fini(&error);
+}
+
+/* Works in a child process, because a corrupt directory makes its reader exit. */
+struct install_data install_data_inspect(const struct install *in)
+{
+    const struct install_daemon *d = in->node;
+    struct install_data found = {0};
+    int ends[2];
+    if (!install_data_exists(d->state_path.text)) {
+        /* Flags may name another directory. */
+        found.is_known = memmem(d->env.base != NULL ? (const void *)d->env.base : "",
+                                cb_buf_len(&d->env), "--data-dir", strlen("--data-dir")) == NULL;
+        return found;
+    }
+    (void)fflush(stdout);
+    pid_t child = pipe(ends) == 0 ? fork() : -1;
+    if (child < 0) {
+        cb_die("cannot start a process: %s", strerror(errno));
+    }
+    if (child == 0) {
+        if (!ask_node(in, &found) && !d->was_active) {
+            read_directory(d->state_path.text, &found);
+        }
+        _exit(write(ends[1], &found, sizeof found) == (ssize_t)sizeof found ? 0 : 1);
+    }
+    (void)close(ends[1]);
+    if (read(ends[0], &found, sizeof found) != (ssize_t)sizeof found) {
+        found = (struct install_data){0};
+    }
+    (void)close(ends[0]);
+    (void)waitpid(child, NULL, 0);
+    found.is_running |= d->was_active;
+    return found;
+}
+
+/* ---- setting aside ---- */
+
+static bool move_into(const char *dir, const char *name, const char *aside, struct cb_buf *error)
+{
+    return files_move(files_path("%s/%s", dir, name).text, files_path("%s/%s", aside, name).text,
+                      error);
+}
+
+/* The result is a data directory again. The log goes last: without its state a node refuses to
+ * start, so an interruption cannot make it forget its votes. */
+static bool move_contents(const char *dir, struct cb_buf *error)
+{
+    struct path aside = files_unused_name(files_path("%s/aside", dir).text);
+    struct stat owner;
+    if (stat(dir, &owner) != 0 || mkdir(aside.text, 0700) != 0 ||
+        (geteuid() == 0 && chown(aside.text, owner.st_uid, owner.st_gid) != 0)) {
+        cb_buf_printf(error, "cannot create %s: %s", aside.text, strerror(errno));
+        return false;
+    }
+    return move_into(dir, "state", aside.text, error) && move_into(dir, "raft", aside.text, error);
+}
+
+bool install_data_set_aside(const struct install_daemon *d, struct cb_buf *error)
+{
+    const char *dir = d->state_path.text;
+    if (d->role == TLS_ROLE_PROXY) {
+        return files_set_aside(files_path("%s/proxy.state", dir).text, error);
+    }
+    if (!install_data_exists(dir)) {
+        return true;
+    }
+    /* A link or a directory of the operator's choice must stay in place; a mount point does. */
+    struct stat s;
+    struct cb_buf ignored = CB_BUF_NULL;
+    bool is_moved = install_current(d, "data-dir").value[0] == '\0' && lstat(dir, &s) == 0 &&
+                    !S_ISLNK(s.st_mode) && files_set_aside(dir, &ignored);
+    cb_buf_fini(&ignored);
+    return is_moved || move_contents(dir, error);
+}
+
+/* ---- a data-dir of the operator's choice ---- */
+
+static bool create_directory(const char *dir, struct cb_buf *error)
+{
+    const struct passwd *user = getpwnam(INSTALL_USER);
+    files_make_parents(dir);
+    if (user == NULL || (mkdir(dir, 0700) != 0 && errno != EEXIST) ||
+        chown(dir, user->pw_uid, user->pw_gid) != 0) {
+        cb_buf_printf(error, "cannot create %s for the user " INSTALL_USER ": %s", dir,
+                      strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+static bool write_drop_in(struct install *in, enum tls_role role, const char *dir)
+{
+    struct path path = files_path(DROP_IN, tls_role_name(role));
+    struct cb_buf text = CB_BUF_NULL;
+    cb_buf_append_str(&text, "# Written by 'coolbeans install' for data-dir in node.conf.\n");
+    if (role == TLS_ROLE_NODE) {
+        cb_buf_printf(&text, "[Unit]\nRequiresMountsFor=\"%s\"\n[Service]\nReadWritePaths=\"%s\"\n",
+                      dir, dir);
+        if (strncmp(dir, "/home/", strlen("/home/")) == 0) {
+            cb_buf_append_str(&text, "ProtectHome=read-only\n");
+        }
+    } else {
+        cb_buf_printf(&text, "[Service]\nInaccessiblePaths=\"-%s\"\n", dir);
+    }
+    bool ok = true;
+    if (!files_has_text(path.text, cb_buf_span(&text))) {
+        ok = files_write(path.text, cb_buf_span(&text), 0644, FILES_OWN_GROUP, in->error) &&
+             printf("wrote %s\n", path.text) > 0;
+        in->has_changed = true;
+    }
+    cb_buf_fini(&text);
+    return ok;
+}
+
+bool install_data_allow(struct install *in)
+{
+    const struct install_daemon *d = in->node;
+    const char *dir = d->state_path.text;
+    if (!d->has_unit || strcmp(dir, INSTALL_NODE_STATE) == 0) {
+        return true;
+    }
+    return create_directory(dir, in->error) && write_drop_in(in, TLS_ROLE_NODE, dir) &&
+           write_drop_in(in, TLS_ROLE_PROXY, dir) && install_units_reload_files(in->error);
+}

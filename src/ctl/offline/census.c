@@ -1,0 +1,45 @@
+#include "ctl/offline/census.h"
+
+#include "ctl/offline/survivor.h"
+#include "node/replica/replica_uv.h"
+
+bool census_has_log(const char *dir)
+{
+    return !replica_uv_is_empty(dir);
+}
+
+static bool has_applied_entries(const char *dir)
+{
+    char path[PATH_MAX];
+    struct store_identity owner;
+    struct store_error err;
+    struct store_meta meta;
+    struct datadir d;
+    datadir_path(dir, "state", path);
+    if (store_lmdb_identity(path, &owner, &err) == STORE_NOT_FOUND) {
+        return false;
+    }
+    datadir_open(&d, dir, "", NULL, NULL);
+    store_durable(d.store, &meta);
+    datadir_close(&d);
+    return meta.index > 0;
+}
+
+bool census_take(const char *dir, struct census *out, struct cb_buf *error)
+{
+    *out = (struct census){0};
+    if (!census_has_log(dir) && !has_applied_entries(dir)) {
+        return true;
+    }
+    struct survivor s;
+    struct jsm_view v;
+    bool ok = survivor_open(&s, dir, error);
+    if (ok) {
+        jsm_read_stats(s.machine, &v);
+        out->jobs = v.ready + v.reserved + v.delayed + v.buried;
+        out->members = s.roster.n;
+        ok = !s.is_log_corrupt || archive_fail(error, "the log in %s is corrupt", dir);
+    }
+    survivor_close(&s);
+    return ok;
+}

@@ -1,0 +1,20 @@
+/* Counts what a stopped node's data directory holds.
+ *
+ * Owns:     nothing.
+ * Threads:  one.
+ * Errors:   as survivor.h; a corrupt or locked directory makes the process exit. */
+#ifndef CB_CTL_OFFLINE_CENSUS_H
+#define CB_CTL_OFFLINE_CENSUS_H
+
+#include "common/base/cb_buf.h"
+
+struct census {
+    uint64_t jobs;
+    size_t members; /* 0 if the node has never been a member */
+};
+
+/* Returns whether the node has a Raft log, which it creates when it becomes a member. */
+bool census_has_log(const char *dir);
+CB_MUST_USE bool census_take(const char *dir, struct census *out, struct cb_buf *error);
+
+#endif
