@@ -35,6 +35,13 @@ expect()
     }
 }
 
+# refused MACHINE COMMAND PATTERN: the command fails, and prints the pattern.
+refused()
+{
+    ! on "$1" "$2" >"$WORK/said" || fail "$2 succeeded: $(cat "$WORK/said")"
+    expect "$2" "$(cat "$WORK/said")" "$3"
+}
+
 # page SECTION NUMBER: the commands of that block of the page.
 page()
 {

@@ -25,7 +25,7 @@ machine_image()
     local file=$1 codename
     shift
     codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
-    [ -s "$file" ] || mmdebstrap --format=tar --variant=minbase --include="$(IFS=, && echo "$*")" "$codename" "$file.new"
+    [ -s "$file" ] || mmdebstrap --quiet --aptopt='Acquire::Retries "3"' --format=tar --variant=minbase --include="$(IFS=, && echo "$*")" "$codename" "$file.new"
     [ -s "$file" ] || mv "$file.new" "$file"
 }
 
@@ -40,6 +40,7 @@ machine_init()
     # Many of these settings are the host's, whatever the namespace.
     mount --bind proc/sys proc/sys
     mount -o remount,bind,ro proc/sys
+    [ ! -w proc/sys/kernel/pid_max ]
     mount -t sysfs -o ro sysfs sys
     if [ -d /sys/fs/cgroup/systemd ]; then
         mount -t tmpfs tmpfs sys/fs/cgroup

@@ -1,0 +1,71 @@
+#!/bin/bash
+# Builds the packages from the objects of a finished build, and installs them on one machine with systemd. A job survives
+# repeated installations of packages and bundle, and no mistake on the way stops a working service.
+#
+# usage: quick.sh WORK_DIR BUILD_DIR
+# shellcheck source=tests/package/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+pids()
+{
+    pid_of a node
+    pid_of a proxy
+}
+
+has_job()
+{
+    expect "the job $1" "$(talk a 'peek 1\r\n')" '^hello'
+}
+
+beside_beanstalkd()
+{
+    say 'beanstalkd keeps its port'
+    echo 'BEANSTALKD_EXTRA=-z 100000' >>"$WORK/a/etc/default/beanstalkd"
+    expect 'the packages' "$(on a 'apt install ./coolbeans*.deb')" 'coolbeans-proxy: it was not started'
+    on a 'coolbeans cluster new prod n1=a; coolbeans cluster new three n1=b n2=a n3=c' >"$WORK/said"
+    refused a 'coolbeans install three/n1.bundle' 'is for the host b, but this is a'
+    expect 'the bundle' "$(on a 'coolbeans install prod/n1.bundle')" 'coolbeans-proxy was not started'
+    refused a 'systemctl is-enabled coolbeans-proxy' disabled
+    on a 'systemctl disable --now beanstalkd.socket beanstalkd; systemctl enable --now coolbeans-proxy' >"$WORK/said"
+    expect 'a put' "$(talk a 'put 0 0 60 5\r\nhello\r\nstats\r\n' | xargs)" '^INSERTED 1 .*max-job-size: 100000'
+}
+
+again()
+{
+    say 'a second installation changes nothing'
+    local before
+    before=$(pids)
+    expect 'the same bundle' "$(on a 'coolbeans install prod/n1.bundle')" 'nothing was changed'
+    expect --fresh "$(on a 'coolbeans install --fresh --yes prod/n1.bundle')" 'fresh is ignored'
+    refused a 'coolbeans install --fresh three/n2.bundle' 'holds 1 job\.'
+    echo 'max-job-size = 1m' >>"$WORK/a/etc/coolbeans/proxy.conf"
+    refused a 'coolbeans install --fresh --yes three/n2.bundle' 'proxy.conf:[0-9]+: max-job-size is set in line'
+    expect 'an invalid proxy.conf' "$(on a 'apt install --reinstall ./coolbeans*.deb')" 'NOT restarted'
+    [ "$(pids)" = "$before" ] || fail 'a service was restarted'
+    sed -i '$d' "$WORK/a/etc/coolbeans/proxy.conf"
+    on a 'apt install --reinstall ./coolbeans*.deb' >"$WORK/said"
+    [ "$(pids)" != "$before" ] || fail 'the proxy was not restarted'
+    has_job 'after a second installation'
+}
+
+own_disk()
+{
+    say 'the jobs move to another directory'
+    echo 'data-dir = /mnt/ssd/node' >>"$WORK/a/etc/coolbeans/node.conf"
+    refused a 'coolbeans install prod/n1.bundle' 'Move it first'
+    on a "$(sed -n 's/.*Move it first: //p' "$WORK/said")"
+    on a 'coolbeans cluster renew --dir prod; coolbeans install prod/n1.bundle' >"$WORK/said"
+    refused a 'systemctl is-active coolbeans-node' inactive
+    on a 'systemctl start coolbeans-node' >"$WORK/said"
+    has_job 'in /mnt/ssd/node'
+}
+
+"$ROOT/scripts/package" --from "$2"
+prepare "$2/packages"
+make a
+machine_boot a
+machines_connect a
+beside_beanstalkd
+again
+own_disk
+say passed
