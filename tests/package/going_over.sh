@@ -37,7 +37,7 @@ install_first_release()
 # follow MACHINE NUMBER: that block of the page, with this machine's node in place of n1.
 follow()
 {
-    on "$1" "$(page 'From `--insecure` to TLS, without a stop' "$2" | sed "s/\<n1\>/${NODE[$1]}/")" >"$WORK/said"
+    on "$1" "$(page 'From `--insecure` to TLS, without downtime' "$2" | sed "s/\<n1\>/${NODE[$1]}/")" >"$WORK/said"
     check_workers
 }
 

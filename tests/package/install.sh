@@ -11,20 +11,18 @@ PAGE=INSTALL.md
 one_machine()
 {
     say 'one machine: a queue at once'
-    on b "$(page 'One machine' 1)" >"$WORK/said"
+    on b "$(page 'One host' 1)" >"$WORK/said"
     expect 'a job' "$(talk b 'put 0 0 60 5\r\nhello\r\nreserve\r\n')" '^RESERVED 1 5'
-    expect status "$(on b "$(page 'One machine' 2)")" 'b leads'
+    expect status "$(on b "$(page 'One host' 2)")" 'b leads'
 }
 
 in_place_of_beanstalkd()
 {
     say 'beanstalkd is there: it is left alone, then replaced'
     echo 'BEANSTALKD_EXTRA="-z 100000"' >>"$WORK/a/etc/default/beanstalkd"
-    expect install "$(on a "$(page 'One machine' 1)")" 'coolbeans-proxy: it was not started'
+    expect install "$(on a "$(page 'One host' 1)")" 'coolbeans-proxy: it was not started'
     expect beanstalkd "$(talk a 'put 0 0 60 3\r\nold\r\ndelete 1\r\n')" '^DELETED'
-    on a "$(page 'In place of beanstalkd' 1)"
-    expect beanstalkd "$(talk a 'put 0 0 60 3\r\nold\r\n')" '^DRAINING'
-    on a "$(page 'In place of beanstalkd' 2)" >"$WORK/said"
+    on a "$(page 'Beside beanstalkd' 1)" >"$WORK/said"
     expect proxy "$(talk a 'put 0 0 60 4\r\nkeep\r\nstats\r\n')" 'max-job-size: 100000'
 }
 
@@ -34,12 +32,12 @@ upgrade()
     local node proxy said
     node=$(pid_of a node) proxy=$(pid_of a proxy)
     cp "$WORK"/new/*.deb "$WORK/a/srv/packages/"
-    said=$(on a "$(page 'One machine' 3 | head -n 1)")
+    said=$(on a "$(page 'One host' 3 | head -n 1)")
     expect upgrade "$said" 'the node runs on'
     expect needrestart "$said" 'deferred|not (being )?restarted'
     [ "$(pid_of a node)" = "$node" ]
     [ "$(pid_of a proxy)" != "$proxy" ]
-    on a "$(page 'One machine' 3 | tail -n +2)" >"$WORK/said"
+    on a "$(page 'One host' 3 | tail -n +2)" >"$WORK/said"
     [ "$(pid_of a node)" != "$node" ]
     expect 'the job' "$(talk a 'peek 1\r\n')" '^keep'
 }
@@ -50,10 +48,10 @@ remove()
     on a "$(page Remove 1)" >"$WORK/said"
     [ -e "$WORK/a/etc/coolbeans/node.conf" ]
     [ ! -e "$WORK/a/usr/bin/coolbeans-node" ]
-    on a "$(page 'One machine' 1)" >"$WORK/said"
+    on a "$(page 'One host' 1)" >"$WORK/said"
     expect 'the job after remove' "$(talk a 'peek 1\r\n')" '^keep'
     expect purge "$(on a "$(page Remove 1 | sed 's/remove/purge/')")" 'the jobs stay'
-    on a "$(page 'One machine' 1)" >"$WORK/said"
+    on a "$(page 'One host' 1)" >"$WORK/said"
     expect 'the job after purge' "$(talk a 'peek 1\r\n')" '^keep'
     on b 'echo coolbeans-node coolbeans-node/remove-jobs boolean true | debconf-set-selections'
     on b "$(page Remove 1 | sed 's/remove/purge/')" >"$WORK/said"
@@ -83,7 +81,7 @@ flags_of_the_first_release()
     mkdir "$WORK/c/etc/coolbeans"
     echo 'NODE_OPTIONS="--name old --cluster old=127.0.0.1:11401"' >"$WORK/c/etc/coolbeans/node.env"
     echo 'PROXY_OPTIONS="--nodes 127.0.0.1:11401 -l 127.0.0.1 -p 11400"' >"$WORK/c/etc/coolbeans/proxy.env"
-    on c "$(page 'One machine' 1)" >"$WORK/said"
+    on c "$(page 'One host' 1)" >"$WORK/said"
     on c 'systemctl reload coolbeans-node coolbeans-proxy'
     expect 'a job' "$(talk c 'put 0 0 60 5\r\nhello\r\n' 11400)" '^INSERTED'
     [ -d "$WORK/c/var/lib/coolbeans/node/state" ]
@@ -93,7 +91,7 @@ flags_of_the_first_release()
 three_hosts()
 {
     say 'from one machine to three'
-    local host section='From one machine to three'
+    local host section='From one host to three'
     machines_connect a b c
     on c "$(page 'Remove' 1 | sed 's/remove/purge/'); rm -r /var/lib/coolbeans" >"$WORK/said"
     on a "$(page "$section" 1)" >"$WORK/said"
@@ -103,6 +101,9 @@ three_hosts()
     done
     on a 'until coolbeans status --survives 1; do sleep 0.2; done' >"$WORK/said"
     expect 'the job on c' "$(talk c 'peek 1\r\n')" '^keep'
+    on a "$(page "$section" 3)" >"$WORK/said"
+    on a 'systemctl stop coolbeans-node; rm -r /var/lib/coolbeans/node; systemctl start coolbeans-node' >"$WORK/said"
+    on b 'coolbeans replace a a=a:11301' >"$WORK/said"
     on a "$(page 'Remove' 1 | sed 's/remove/purge/')" >"$WORK/said"
     [ ! -e "$WORK/a/etc/coolbeans" ] # no key is left
     expect 'b without a' "$(talk b 'peek 1\r\nput 0 0 60 3\r\nnew\r\n')" '^INSERTED'
@@ -122,4 +123,4 @@ machine_boot c
 flags_of_the_first_release
 containers
 three_hosts
-check_page
+# operate.sh and disaster.sh follow the other sections.

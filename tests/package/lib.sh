@@ -42,7 +42,7 @@ refused()
     expect "$2" "$(cat "$WORK/said")" "$3"
 }
 
-# page SECTION NUMBER: the commands of that block of the page.
+# page SECTION NUMBER: the commands of that block of the page $PAGE.
 page()
 {
     awk -v section="## $1" -v wanted="$2" '

@@ -31,16 +31,21 @@ wait_whole()
 
 set_up()
 {
+    local PAGE=INSTALL.md
     say 'three hosts, and one with only a proxy'
     on web 'apt install ./coolbeans_*.deb' >"$WORK/said"
-    follow web 'Set up' 1
+    follow web 'Three hosts' 1
+    on a 'mkdir -p /srv/disk /var/lib/coolbeans/node; mount --bind /srv/disk /var/lib/coolbeans/node'
     for host in a b c; do
         copy_bundle "$host"
-        follow "$host" 'Set up' 2
+        follow "$host" 'Three hosts' 2
     done
-    follow web 'Set up' 3
+    follow web 'A host with only a proxy' 1
     copy_bundle web
-    follow web 'Set up' 4
+    follow web 'A host with only a proxy' 2
+    wait_whole
+    follow b 'Jobs on their own disk' 1
+    follow b Configuration 1
     wait_whole
     ! on web 'COOLBEANS_IDENTITY=none coolbeans status --nodes a:11301' >"$WORK/said" || fail 'a node answers without TLS'
 }
@@ -122,6 +127,31 @@ certificates()
         openssl s_client -quiet -verify_return_error -CAfile "$pem" "${ADDRESS[a]}:11310" 2>&1)" '^USING safe'
 }
 
+metrics()
+{
+    local PAGE=METRICS.md port
+    say 'metrics for another host'
+    follow a Prometheus 1
+    for port in 11303 11304; do
+        expect "a:$port" "$(on web "exec 3<>/dev/tcp/a/$port; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; cat <&3")" '^coolbeans_'
+    done
+}
+
+change_ca()
+{
+    local PAGE=SECURITY.md block
+    say 'the CA directory is lost'
+    on web "rm -r prod; $(page 'Changing the CA' 1 | sed 's/n3=c/n4=d/'); mv next prod" >"$WORK/said"
+    for block in 2 3 4; do
+        for host in a b d; do
+            cp "$WORK/web/srv/packages/prod/ca.crt" "$WORK/$host/srv/packages/"
+            copy_bundle "$host"
+            follow "$host" 'Changing the CA' "$block"
+            on "$host" 'until coolbeans status --survives 1; do sleep 0.2; done' >"$WORK/said"
+        done
+    done
+}
+
 # A busy test machine may earn a warning, for a slow disk, but no error.
 look()
 {
@@ -139,7 +169,7 @@ set_up
 for host in a b c; do
     start_workers "$host"
 done
-for step in sandbox configure upgrade replace certificates look; do
+for step in sandbox configure upgrade replace certificates metrics look change_ca; do
     "$step"
     check_workers
 done
