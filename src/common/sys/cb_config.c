@@ -285,7 +285,7 @@ void cb_config_blame(const struct cb_config *c, struct cb_buf *error)
 
 void cb_config_approve(const struct cb_config *c, const char *program)
 {
-    printf("%s: %s will do\n", program, c->path[0] != '\0' ? c->path : "the command line");
+    printf("%s: %s is valid\n", program, c->path[0] != '\0' ? c->path : "the command line");
 }
 
 void cb_config_set_log_level(const struct cb_config *c, bool verbose)
@@ -332,6 +332,13 @@ static bool same_value(const struct cb_option *o, const void *a, const void *b)
     return o->kind == CB_OPTION_LIST ? same_list(a, b) : memcmp(a, b, size_of(o)) == 0;
 }
 
+bool cb_config_differs(const struct cb_option *o,
+                       const struct cb_config *a,
+                       const struct cb_config *b)
+{
+    return is_key(o) && !same_value(o, (const char *)a + o->offset, (const char *)b + o->offset);
+}
+
 static void
 copy_value(const struct cb_option *o, struct cb_config *to, const struct cb_config *from)
 {
@@ -351,8 +358,7 @@ void cb_config_take_up(const struct cb_options *spec,
 {
     struct cb_buf changed = CB_BUF_NULL;
     for (const struct cb_option *o = spec->options; o < spec->options + spec->count; o++) {
-        bool differs = is_key(o) &&
-                       !same_value(o, (char *)running + o->offset, (const char *)fresh + o->offset);
+        bool differs = cb_config_differs(o, running, fresh);
         if (differs && o->reloads) {
             cb_buf_printf(&changed, "%s%s", cb_buf_len(&changed) > 0 ? "," : "", o->long_name);
         } else if (differs) {

@@ -70,6 +70,10 @@ void cb_config_approve(const struct cb_config *c, const char *program);
 /* Sets the level of the log; `verbose` makes it debug. */
 void cb_config_set_log_level(const struct cb_config *c, bool verbose);
 
+/* Returns whether `o` is a key of the file and has different values in the two parsed structs. */
+bool cb_config_differs(const struct cb_option *o,
+                       const struct cb_config *a,
+                       const struct cb_config *b);
 /* Copies the options that are marked `reloads` from `fresh` to `running`, and logs which have
  * changed and which others wait for a restart. */
 void cb_config_take_up(const struct cb_options *spec,

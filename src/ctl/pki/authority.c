@@ -115,7 +115,6 @@ static bool lock(const struct authority *a, struct cb_buf *error)
 
 bool authority_create(struct authority *a, struct cb_buf *error)
 {
-    static const char marker[] = "-----BEGIN CERTIFICATE";
     if (mkdir(a->dir, 0700) != 0 && errno != EEXIST) {
         cb_buf_printf(error, "cannot make %s: %s", a->dir, strerror(errno));
         return false;
@@ -129,6 +128,12 @@ bool authority_create(struct authority *a, struct cb_buf *error)
         return false;
     }
     tls_issue_ca(a->cluster, lasting(AUTHORITY_DAYS), &a->ca);
+    return true;
+}
+
+bool authority_commit(const struct authority *a, struct cb_buf *error)
+{
+    static const char marker[] = "-----BEGIN CERTIFICATE";
     struct cb_span pem = cb_buf_span(&a->ca);
     CB_ASSERT(pem.len > 0);
     const uint8_t *cert = memmem(pem.ptr, pem.len, marker, strlen(marker));

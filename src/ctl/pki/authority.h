@@ -35,8 +35,10 @@ const struct holder *
 authority_add(struct authority *a, enum tls_role role, const char *text, struct cb_buf *error);
 const struct holder *authority_find(const struct authority *a, const char *name);
 
-/* Makes the directory and the CA; never in the place of one that exists. */
+/* Creates the directory, and a CA in memory. Fails if the directory already has a CA. */
 CB_MUST_USE bool authority_create(struct authority *a, struct cb_buf *error);
+/* Writes the new CA. Call it last, so that an interrupted run can start over. */
+CB_MUST_USE bool authority_commit(const struct authority *a, struct cb_buf *error);
 CB_MUST_USE bool authority_open(struct authority *a, struct cb_buf *error);
 CB_MUST_USE bool authority_save(const struct authority *a, struct cb_buf *error);
 void authority_fini(struct authority *a);

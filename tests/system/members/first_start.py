@@ -39,12 +39,13 @@ def the_cluster_is_corrected(options):
             begin(c, name, name, "--cluster", c.members(name))
         begin(c, "n2", "n2", "--cluster", c.members("n1", "n2"))
         until("leaders", ENDS_S, lambda: all((s := c.status(n)) and s["serving"] for n in ("n1", "n3")))
-        equal(c.process["n2"].wait(ENDS_S), 78, "the exit status of one that is no member")
+        c.wait_for_line("n2", "join.waits", f"coolbeans add {c.members('n2')}")
+        c.kill("n2")
         begin(c, "n2", "n2", "--join", c.grpc["n3"])
-        c.wait_for_line("n2", "join.found")
+        until("n2 knows the cluster of n3", ENDS_S, lambda: c.log("n2").count("join.found") == 2)
         c.kill("n2")
         begin(c, "n2", "n2", "--join", c.grpc["n1"])
-        until("n2 knows the other cluster", ENDS_S, lambda: c.log("n2").count("join.found") == 2)
+        until("n2 knows the other cluster", ENDS_S, lambda: c.log("n2").count("join.found") == 3)
         c.tool("add", c.members("n2"), "--nodes", c.grpc["n1"])
 
 

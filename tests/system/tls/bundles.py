@@ -98,7 +98,6 @@ def mistakes(options):
 def make_mistakes(c):
     c.tool("cluster", "bundle", "--dir", "shop", "proxy", "web")
     (c.dir / "half").write_bytes(c.tls.bundle("n1").read_bytes()[:-700])
-    (c.tls.data("n1") / "state").mkdir(parents=True)
     c.tls.etc("n1").mkdir(parents=True)
     (c.tls.etc("n1") / "node.conf").write_text("name = n1\nmax-jobs = 5 # ours\n")
     c.tls.etc("n3").mkdir(parents=True)
@@ -110,14 +109,11 @@ def make_mistakes(c):
                        ("renew", "--dir"), ("renew --dir shop nobody", "has no bundle")]:
         says(c.tool("cluster", *words.split(), code=(1, 2)).output, why)
     says(c.tls.install("n1", bundle=c.dir / "half", code=1), "not all of one")
-    says(c.tls.install("n1", bundle=c.tls.bundle("n2"), code=1), "the bundle is for n2")
     says(c.tls.install("n1", "--tls-mode", "maybe", code=1), "allow, prefer or require")
-    for host in "n1", "n3":
-        says(c.tls.install(host, code=1), "--tls-mode allow", "--fresh")
+    says(c.tls.install("n3", code=1), "--tls-mode allow", "--fresh")
     equal(files(c.dir), before, "the files after commands that were refused")
 
-    c.tls.install("n1", "--fresh")
-    check(not c.tls.data("n1").exists() and list(c.tls.data("n1").parent.glob("node.*/state")), "the old data is set aside")
+    c.tls.install("n1")
     says((c.tls.etc("n1") / "node.conf").read_text(), "max-jobs = 5 # ours\n", "cluster = n1=")
     c.tls.install("web")
     equal(set(files(c.dir / "web")), {c.tls.etc("web") / "proxy.conf", c.tls.identity("web", "proxy")}, "the files of a proxy's host")

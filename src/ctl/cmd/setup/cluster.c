@@ -70,7 +70,7 @@ static enum cli_exit run_new(struct cli *cli)
         return CLI_USAGE;
     }
     if (!authority_create(a, &cli->error) || !authority_save(a, &cli->error) ||
-        !issue_all(cli, a)) {
+        !issue_all(cli, a) || !authority_commit(a, &cli->error)) {
         return CLI_FAILED;
     }
     printf("\nCopy each node's bundle to its host, and there: sudo coolbeans install BUNDLE\n"
