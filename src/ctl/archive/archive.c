@@ -4,9 +4,11 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_tube_name.h"
 
 #define PAUSE_FIXED (8 + 1)
@@ -31,6 +33,11 @@ bool archive_pause_next(struct cb_span *pauses, struct archive_pause *out)
     }
     *pauses = cb_span(pauses->ptr + len, pauses->len - len);
     return true;
+}
+
+uint64_t archive_skip_ids(uint64_t id, uint64_t gap)
+{
+    return id + cb_min(gap, cb_excess(CB_ID_RAISED_MAX, id) / 2);
 }
 
 uint32_t archive_seconds_until(uint64_t then_ns, uint64_t now_ns)
@@ -74,4 +81,36 @@ void archive_path(char out[static PATH_MAX], const char *fmt, ...)
     if (len < 0 || len >= PATH_MAX) {
         cb_die("the path %.80s... is too long", out);
     }
+}
+
+static const char *temporary_dir(void)
+{
+    const char *dir = getenv("TMPDIR");
+    if (dir != NULL && dir[0] != '\0') {
+        return dir;
+    }
+    return access("/var/tmp", W_OK) == 0 ? "/var/tmp" : P_tmpdir;
+}
+
+bool archive_fail_temporary(struct cb_buf *error)
+{
+    const char *cause = strerror(errno);
+    return archive_fail(error,
+                        "cannot use a temporary file in %s: %s; set TMPDIR to another directory",
+                        temporary_dir(), cause);
+}
+
+FILE *archive_temporary_file(struct cb_buf *error)
+{
+    char path[PATH_MAX];
+    archive_path(path, "%s/coolbeans-XXXXXX", temporary_dir());
+    int fd = mkostemp(path, O_CLOEXEC);
+    FILE *file = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w+") : NULL;
+    if (file == NULL) {
+        archive_fail_temporary(error);
+        if (fd >= 0) {
+            (void)close(fd);
+        }
+    }
+    return file;
 }

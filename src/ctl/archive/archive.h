@@ -10,6 +10,7 @@
 #define CB_CTL_ARCHIVE_ARCHIVE_H
 
 #include <limits.h>
+#include <stdio.h>
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
@@ -59,6 +60,13 @@ void archive_pause_add(struct cb_buf *pauses, const struct archive_pause *pause)
 /* Takes the first one off `pauses`. False at their end, or before bytes that are none. */
 bool archive_pause_next(struct cb_span *pauses, struct archive_pause *out);
 
+/* The source of a copy may have issued more ids since the copy was made, and applications may have
+ * stored them. Whoever continues from the copy skips this many ids by default. */
+#define ARCHIVE_ID_GAP 10000000
+
+/* Returns `id` + `gap`, or a lower id if that would use more than half of the remaining ones. */
+uint64_t archive_skip_ids(uint64_t id, uint64_t gap);
+
 /* Rounded up, so that nothing comes early; 0 when the time has passed. */
 uint32_t archive_seconds_until(uint64_t then_ns, uint64_t now_ns);
 
@@ -70,5 +78,10 @@ bool archive_fail_errno(struct cb_buf *error, const char *verb, const char *path
 bool archive_sync_dir(const char *path, struct cb_buf *error);
 /* A path that is too long ends the process. */
 void archive_path(char out[static PATH_MAX], const char *fmt, ...) CB_PRINTF(2, 3);
+/* Returns a file without a name in $TMPDIR or /var/tmp (/tmp is often in memory). NULL: see
+ * `error`. */
+FILE *archive_temporary_file(struct cb_buf *error);
+/* Appends the error of a failed read or write of such a file, and returns false. */
+bool archive_fail_temporary(struct cb_buf *error);
 
 #endif

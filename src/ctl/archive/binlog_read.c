@@ -12,13 +12,22 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_map.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "ctl/archive/binlog_record.h"
+
+/* A larger number at the start of a file is corruption, not another release's format. */
+#define VERSION_PLAUSIBLE_MAX 255
 
 struct living {
     struct cb_list link;
     struct archive_job job;
+    bool is_broken; /* no record has its complete body */
 };
+
+/* How a file ends. beanstalkd fills a new file with zeros and then writes the version. It cuts off
+ * the unused zeros when it moves on to the next file, and at no other time. */
+enum ending { ENDING_UNKNOWN, ENDING_NO_VERSION, ENDING_OPEN, ENDING_CLOSED };
 
 struct mapping {
     void *base; /* NULL: the file is empty */
@@ -33,6 +42,8 @@ struct binlog {
     struct cb_list jobs;
     struct cb_map by_id;
     uint64_t last_id, last_rank;
+    enum ending ending; /* of the last file that was replayed */
+    bool is_partial;
 };
 
 static void drop(struct binlog *b, struct living *l)
@@ -46,7 +57,8 @@ static void apply(struct binlog *b, enum binlog_record kind, struct archive_job 
 {
     struct living *l = cb_map_get(&b->by_id, job.id);
     b->last_id = job.id > b->last_id ? job.id : b->last_id;
-    if (l == NULL && kind != BINLOG_JOB) {
+    bool is_full = kind == BINLOG_JOB || kind == BINLOG_BROKEN_JOB;
+    if (l == NULL && !is_full) {
         return; /* its first file is gone: it was deleted, or is written again further on */
     }
     if (kind == BINLOG_DELETE) {
@@ -55,16 +67,19 @@ static void apply(struct binlog *b, enum binlog_record kind, struct archive_job 
     }
     if (l == NULL) {
         l = cb_calloc(1, sizeof(*l));
+        l->is_broken = true;
         cb_list_init(&l->link);
         cb_list_push_back(&b->jobs, &l->link);
         cb_map_put(&b->by_id, job.id, l);
     }
-    if (kind == BINLOG_CHANGE) {
+    if (kind == BINLOG_JOB) {
+        l->is_broken = false;
+    } else if (!is_full || !l->is_broken) { /* a torn copy by compaction keeps the earlier body */
         job.tube = l->job.tube;
         job.body = l->job.body;
     }
     if (job.state == ARCHIVE_BURIED) {
-        bool is_compaction = kind == BINLOG_JOB && l->job.state == ARCHIVE_BURIED;
+        bool is_compaction = is_full && l->job.state == ARCHIVE_BURIED;
         job.rank = is_compaction ? l->job.rank : ++b->last_rank;
     }
     l->job = job;
@@ -78,34 +93,71 @@ static size_t len_without_zeros(struct cb_span s)
     return s.len;
 }
 
-static bool replay(struct binlog *b, const char *path, struct cb_span file)
+static void replay_records(struct binlog *b, const char *path, struct cb_span file)
 {
-    struct cb_span rest = file;
+    struct cb_span rest = cb_span(file.ptr + 4, file.len - 4);
+    struct archive_job job;
+    enum binlog_record kind;
+    size_t largest = 0;
+    while ((kind = binlog_record_decode(&rest, &job)) != BINLOG_NONE) {
+        largest = cb_max(largest, job.body.len);
+        if (kind == BINLOG_BROKEN_JOB && !binlog_record_is_torn(&job)) {
+            b->is_partial = true;
+            cb_buf_printf(b->damage, "%s is corrupt at byte %zu, in the body of job %" PRIu64 "\n",
+                          path, file.len - rest.len - 2, job.id);
+        }
+        apply(b, kind, job);
+    }
+    size_t at = file.len - rest.len;
+    size_t unread = len_without_zeros(rest);
+    /* A job that is larger than beanstalkd's file size (-s) leaves no zeros in an open file. */
+    bool may_be_overrun = largest > file.len / 2;
+    b->ending = rest.len == 0 && !may_be_overrun ? ENDING_CLOSED : ENDING_OPEN;
+    if (unread > 0 && binlog_record_is_unfinished(rest, unread)) {
+        cb_buf_printf(b->damage,
+                      "%s ends with an unfinished record at byte %zu: beanstalkd was stopped while "
+                      "it wrote the record, which is ignored\n",
+                      path, at);
+    } else if (unread > 0) {
+        b->is_partial = true;
+        cb_buf_printf(b->damage,
+                      "%s is corrupt at byte %zu: the remaining %zu bytes are unreadable\n", path,
+                      at, unread);
+    }
+}
+
+static void replay_empty(struct binlog *b, const char *path, bool is_last)
+{
+    bool had_content = b->ending == ENDING_CLOSED || (b->ending == ENDING_UNKNOWN && !is_last);
+    b->is_partial = b->is_partial || had_content;
+    b->ending = ENDING_NO_VERSION;
+    cb_buf_printf(b->damage, "%s is empty%s\n", path,
+                  had_content ? ": its records are lost"
+                              : ", as if beanstalkd was stopped while it created the file");
+}
+
+static bool replay(struct binlog *b, const char *path, struct cb_span file, bool is_last)
+{
     uint64_t version = file.len >= 4 ? cb_load_le(file.ptr, 4) : 0;
     if (version == BINLOG_VERSION) {
-        struct archive_job job;
-        enum binlog_record kind;
-        rest = cb_span(file.ptr + 4, file.len - 4);
-        while ((kind = binlog_record_decode(&rest, &job)) != BINLOG_NONE) {
-            apply(b, kind, job);
-        }
-    } else if (version != 0) {
+        replay_records(b, path, file);
+    } else if (len_without_zeros(file) == 0) {
+        replay_empty(b, path, is_last);
+    } else if (version == 0 || version > VERSION_PLAUSIBLE_MAX) {
+        b->is_partial = true;
+        b->ending = ENDING_NO_VERSION;
+        cb_buf_printf(b->damage, "%s is corrupt at byte 0: the file is unreadable\n", path);
+    } else {
         return archive_fail(
             b->error,
             "%s has binlog version %" PRIu64
             ", and only %d can be read; the proxy's --migrate-from works with any beanstalkd",
             path, version, BINLOG_VERSION);
     }
-    size_t unread = len_without_zeros(rest);
-    if (unread > 0) {
-        cb_buf_printf(b->damage,
-                      "%s is damaged at byte %zu: %zu bytes from there on are left out\n", path,
-                      file.len - rest.len, unread);
-    }
     return true;
 }
 
-static bool read_file(struct binlog *b, const char *dir, const char *name)
+static bool read_file(struct binlog *b, const char *dir, const char *name, bool is_last)
 {
     char path[PATH_MAX];
     struct stat st;
@@ -126,7 +178,22 @@ static bool read_file(struct binlog *b, const char *dir, const char *name)
         return archive_fail_errno(b->error, "read", path);
     }
     b->files[b->n_files++] = m;
-    return replay(b, path, cb_span(m.base, m.len));
+    return replay(b, path, cb_span(m.base, m.len), is_last);
+}
+
+static uint64_t number_of(const struct dirent *e)
+{
+    return strtoull(e->d_name + strlen(BINLOG_PREFIX), NULL, 10);
+}
+
+static void report_missing(struct binlog *b, const char *dir, uint64_t first, uint64_t last)
+{
+    b->is_partial = true;
+    cb_buf_printf(b->damage, "%s/" BINLOG_PREFIX "%" PRIu64, dir, first);
+    if (last > first) {
+        cb_buf_printf(b->damage, " to " BINLOG_PREFIX "%" PRIu64, last);
+    }
+    cb_buf_append_str(b->damage, last > first ? " are missing\n" : " is missing\n");
 }
 
 static bool read_files(struct binlog *b, const char *dir)
@@ -140,9 +207,18 @@ static bool read_files(struct binlog *b, const char *dir)
               archive_fail(b->error,
                            "%s has no files binlog.N; name the directory of beanstalkd's -b", dir);
     b->files = cb_calloc((size_t)n + 1, sizeof(*b->files));
+    uint64_t expected = n > 0 ? number_of(names[0]) : 0;
     for (int i = 0; i < n; i++) {
-        ok = ok && read_file(b, dir, names[i]->d_name);
+        uint64_t number = number_of(names[i]);
+        if (number > expected) { /* beanstalkd only ever removes its oldest file */
+            report_missing(b, dir, expected, number - 1);
+        }
+        expected = number + 1;
+        ok = ok && read_file(b, dir, names[i]->d_name, i == n - 1);
         free(names[i]);
+    }
+    if (ok && n > 1 && b->ending == ENDING_CLOSED) { /* an export is one file without zeros */
+        report_missing(b, dir, expected, expected);
     }
     free(names);
     return ok;
@@ -163,19 +239,20 @@ static bool lock(struct binlog *b, const char *dir)
                         dir);
 }
 
-static bool check_sizes(const struct binlog *b)
+static void drop_broken_jobs(struct binlog *b)
 {
-    CB_LIST_FOREACH(it, &b->jobs)
+    CB_LIST_FOREACH_SAFE(it, tmp, &b->jobs)
     {
-        const struct archive_job *job = &CB_CONTAINER(it, struct living, link)->job;
-        if (job->body.len > CB_JOB_SIZE_MAX) {
-            return archive_fail(b->error,
-                                "job %" PRIu64 " has %zu bytes, and coolbeans takes %zu at most; "
-                                "finish or delete it in beanstalkd first",
-                                job->id, job->body.len, (size_t)CB_JOB_SIZE_MAX);
+        struct living *l = CB_CONTAINER(it, struct living, link);
+        if (l->is_broken) {
+            cb_buf_printf(b->damage, "job %" PRIu64 " of tube %.*s is left out: %s\n", l->job.id,
+                          (int)l->job.tube.len, (const char *)l->job.tube.ptr,
+                          binlog_record_is_torn(&l->job)
+                              ? "it is torn; beanstalkd was stopped before it had written the body"
+                              : "its body is corrupt");
+            drop(b, l);
         }
     }
-    return true;
 }
 
 struct binlog *binlog_open(const char *dir, struct cb_buf *damage, struct cb_buf *error)
@@ -184,11 +261,35 @@ struct binlog *binlog_open(const char *dir, struct cb_buf *damage, struct cb_buf
     *b = (struct binlog){.damage = damage, .error = error};
     cb_list_init(&b->jobs);
     cb_map_init(&b->by_id);
-    if (!lock(b, dir) || !read_files(b, dir) || !check_sizes(b)) {
+    if (!lock(b, dir) || !read_files(b, dir)) {
         binlog_close(b);
         return NULL;
     }
+    drop_broken_jobs(b);
     return b;
+}
+
+bool binlog_is_partial(const struct binlog *b)
+{
+    return b->is_partial;
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct archive_job *const *x = a;
+    const struct archive_job *const *y = b;
+    return ((*x)->rank > (*y)->rank) - ((*x)->rank < (*y)->rank);
+}
+
+/* Removes the gaps between ranks. They depend on old files, which beanstalkd may remove when it
+ * starts, and the same jobs must remain the same source. */
+static void compact_ranks(struct archive_job **jobs, size_t n)
+{
+    uint64_t rank = 0;
+    qsort(jobs, n, sizeof(*jobs), by_rank);
+    for (size_t i = 0; i < n; i++) {
+        jobs[i]->rank = jobs[i]->state == ARCHIVE_BURIED ? ++rank : 0;
+    }
 }
 
 static int by_id(const void *a, const void *b)
@@ -206,6 +307,7 @@ bool binlog_read(const struct binlog *b, uint64_t now_ns, struct archive_sink *s
     {
         jobs[n++] = &CB_CONTAINER(it, struct living, link)->job;
     }
+    compact_ranks(jobs, n);
     qsort(jobs, n, sizeof(*jobs), by_id);
     bool ok =
         sink->begin(sink, &(struct archive_head){.taken_ns = now_ns, .next_id = b->last_id + 1});

@@ -52,17 +52,32 @@ enum binlog_record binlog_record_decode(struct cb_span *bytes, struct archive_jo
     if (name_len > 0) {
         size_t body_len = cb_load_le(p + 4 + name_len + AT_BODY_LEN, 4);
         job->tube = cb_span(p + 4, name_len);
-        /* Files are filled with zeros ahead, so a write that was cut off shows only in the CR
-         * LF. */
-        if (!cb_tube_name_is_valid(job->tube) || body_len < 2 || body_len > bytes->len - len ||
-            memcmp(p + len + body_len - 2, "\r\n", 2) != 0) {
+        if (job->state == 0 || !cb_tube_name_is_valid(job->tube) || body_len < 2 ||
+            body_len > bytes->len - len) {
             return BINLOG_NONE;
         }
         job->body = cb_span(p + len, body_len - 2);
         len += body_len;
     }
     *bytes = cb_span(p + len, bytes->len - len);
-    return job->state == 0 ? BINLOG_DELETE : name_len > 0 ? BINLOG_JOB : BINLOG_CHANGE;
+    if (name_len == 0) {
+        return job->state == 0 ? BINLOG_DELETE : BINLOG_CHANGE;
+    }
+    /* beanstalkd trusts the length alone, so valid records can follow a broken body. */
+    return memcmp(p + len - 2, "\r\n", 2) == 0 ? BINLOG_JOB : BINLOG_BROKEN_JOB;
+}
+
+bool binlog_record_is_torn(const struct archive_job *job)
+{
+    return job->body.ptr[job->body.len + 1] == 0;
+}
+
+bool binlog_record_is_unfinished(struct cb_span bytes, size_t used)
+{
+    size_t name_len = bytes.len >= 4 ? cb_load_le(bytes.ptr, 4) : 0;
+    /* Files are filled with zeros in advance. One that ends inside a record was truncated later. */
+    return name_len <= CB_TUBE_NAME_MAX && used <= 4 + name_len + AT_STATE &&
+           bytes.len >= 4 + name_len + NUMBERS_LEN;
 }
 
 void binlog_record_encode(const struct archive_job *job, struct cb_buf *out)
@@ -88,9 +103,18 @@ void binlog_record_encode(const struct archive_job *job, struct cb_buf *out)
     cb_buf_append_str(out, "\r\n");
 }
 
+void binlog_record_encode_delete(uint64_t id, struct cb_buf *out)
+{
+    uint8_t p[NUMBERS_LEN] = {0};
+    cb_store_le(p + AT_ID, id, 8);
+    cb_store_le(p + AT_TTR_NS, CB_NS_PER_S, 8);
+    cb_put_u32(out, 0);
+    cb_buf_append(out, p, sizeof(p));
+}
+
 int binlog_record_is_file(const struct dirent *e)
 {
     const char *number = e->d_name + strlen(BINLOG_PREFIX);
     return strncmp(e->d_name, BINLOG_PREFIX, strlen(BINLOG_PREFIX)) == 0 && number[0] != '\0' &&
-           number[strspn(number, "0123456789")] == '\0';
+           (number[0] != '0' || number[1] == '\0') && number[strspn(number, "0123456789")] == '\0';
 }

@@ -17,11 +17,24 @@
 #define BINLOG_VERSION 7
 #define BINLOG_PREFIX "binlog."
 
-enum binlog_record { BINLOG_NONE, BINLOG_JOB, BINLOG_CHANGE, BINLOG_DELETE };
+enum binlog_record {
+    BINLOG_NONE,
+    BINLOG_JOB,
+    BINLOG_BROKEN_JOB, /* its body does not end with CR LF */
+    BINLOG_CHANGE,
+    BINLOG_DELETE,
+};
 
 /* Takes one off the front of `bytes`, unless there is none. */
 enum binlog_record binlog_record_decode(struct cb_span *bytes, struct archive_job *job);
+/* Returns whether a broken job was torn, that is, zeros follow the part that was written. */
+bool binlog_record_is_torn(const struct archive_job *job);
+/* Returns whether `bytes`, of which only the first `used` may be non-zero, can be what remains of a
+ * record whose writer was killed before it wrote the job's state. */
+bool binlog_record_is_unfinished(struct cb_span bytes, size_t used);
 void binlog_record_encode(const struct archive_job *job, struct cb_buf *out);
+/* Appends the record that deletes the job `id`. */
+void binlog_record_encode_delete(uint64_t id, struct cb_buf *out);
 /* A filter for scandir: files of records. */
 int binlog_record_is_file(const struct dirent *e);
 

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,12 +11,7 @@
 #include "common/base/cb_mem.h"
 #include "ctl/archive/binlog_record.h"
 #include "ctl/archive/draft.h"
-
-/* beanstalkd kicks in the order of the file, so buried jobs wait until they can be sorted. */
-struct buried {
-    uint64_t rank;
-    size_t at, len; /* in `held` */
-};
+#include "ctl/archive/kick_order.h"
 
 struct writer {
     struct archive_sink sink;
@@ -25,8 +19,6 @@ struct writer {
     struct cb_buf *error;
     struct draft file;
     struct cb_buf record;
-    struct cb_buf held;   /* the records of buried jobs */
-    struct cb_buf buried; /* of struct buried */
 };
 
 static bool emit(struct writer *w, struct cb_span bytes)
@@ -50,13 +42,23 @@ static bool make_room(const struct writer *w)
            archive_fail(w->error, "%s has a binlog already; name an empty directory", w->dir);
 }
 
+/* A binlog does not store the next id. beanstalkd continues after the highest id of a full record,
+ * even if that job was deleted. */
+static void encode_next_id(uint64_t next_id, struct cb_buf *out)
+{
+    const struct archive_job marker = {
+        .id = next_id - 1, .state = ARCHIVE_BURIED, .ttr_s = 1, .tube = cb_span_str("default")};
+    binlog_record_encode(&marker, out);
+    binlog_record_encode_delete(marker.id, out);
+}
+
 static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 {
-    (void)head;
     struct writer *w = CB_CONTAINER(s, struct writer, sink);
     char path[PATH_MAX];
     archive_path(path, "%s/" BINLOG_PREFIX "1", w->dir);
     cb_put_u32(&w->record, BINLOG_VERSION);
+    encode_next_id(archive_skip_ids(head->next_id, ARCHIVE_ID_GAP), &w->record);
     return make_room(w) && draft_open(&w->file, path, w->error) && emit(w, cb_buf_span(&w->record));
 }
 
@@ -65,38 +67,14 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     struct writer *w = CB_CONTAINER(s, struct writer, sink);
     cb_buf_clear(&w->record);
     binlog_record_encode(job, &w->record);
-    struct cb_span record = cb_buf_span(&w->record);
-    if (job->state != ARCHIVE_BURIED) {
-        return emit(w, record);
-    }
-    const struct buried b = {job->rank, cb_buf_len(&w->held), record.len};
-    cb_buf_append(&w->buried, &b, sizeof(b));
-    cb_buf_append(&w->held, record.ptr, record.len);
-    return true;
-}
-
-static int by_rank(const void *a, const void *b)
-{
-    const struct buried *x = a;
-    const struct buried *y = b;
-    return (x->rank > y->rank) - (x->rank < y->rank);
+    return emit(w, cb_buf_span(&w->record));
 }
 
 static bool on_end(struct archive_sink *s, bool is_whole)
 {
     struct writer *w = CB_CONTAINER(s, struct writer, sink);
-    struct buried *buried = (void *)w->buried.base;
-    size_t n = cb_buf_len(&w->buried) / sizeof(*buried);
-    if (n > 0) {
-        qsort(buried, n, sizeof(*buried), by_rank);
-    }
-    for (size_t i = 0; is_whole && i < n; i++) {
-        is_whole = emit(w, cb_span(w->held.base + buried[i].at, buried[i].len));
-    }
     bool ok = draft_close(&w->file, is_whole, w->error);
     cb_buf_fini(&w->record);
-    cb_buf_fini(&w->held);
-    cb_buf_fini(&w->buried);
     cb_free(w);
     return ok;
 }
@@ -105,5 +83,5 @@ struct archive_sink *binlog_sink(const char *dir, struct cb_buf *error)
 {
     struct writer *w = cb_malloc(sizeof(*w));
     *w = (struct writer){.sink = {on_begin, on_job, on_end}, .dir = dir, .error = error};
-    return &w->sink;
+    return kick_order_sink(&w->sink, error); /* beanstalkd kicks in the order of the file */
 }

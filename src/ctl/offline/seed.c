@@ -12,6 +12,7 @@
 #include "common/sys/cb_random.h"
 #include "ctl/offline/machine.h"
 #include "node/datadir/datadir.h"
+#include "node/jsm/jsm_seed.h"
 #include "node/members/identity.h"
 #include "node/replica/replica_offline.h"
 
@@ -66,7 +67,9 @@ static bool commit(struct seed *s)
 static bool on_begin(struct archive_sink *sink, const struct archive_head *head)
 {
     struct seed *s = CB_CONTAINER(sink, struct seed, sink);
-    return s->jobs.sink.begin(&s->jobs.sink, head);
+    struct archive_head with_gap = *head;
+    with_gap.next_id = archive_skip_ids(head->next_id, s->config.id_gap);
+    return s->jobs.sink.begin(&s->jobs.sink, &with_gap);
 }
 
 static bool on_job(struct archive_sink *sink, const struct archive_job *job)
@@ -144,6 +147,10 @@ static int remove_one(const char *path, const struct stat *st, int kind, struct 
 static bool on_end(struct archive_sink *sink, bool is_whole)
 {
     struct seed *s = CB_CONTAINER(sink, struct seed, sink);
+    const struct seed_source *source = s->config.source;
+    if (is_whole && source != NULL && source->id != 0) {
+        jsm_seed_source(s->jobs.machine, source->id, source->note, source->position, CB_VERSION);
+    }
     bool ok = s->jobs.sink.end(&s->jobs.sink, is_whole) && commit(s);
     datadir_close(&s->dir);
     ok = ok && write_log(s) && put_in_place(s);

@@ -11,12 +11,21 @@
 #include "ctl/archive/archive.h"
 #include "node/roster/roster.h"
 
+/* The record of a complete load, as in ctl_load.h. */
+struct seed_source {
+    uint64_t id; /* 0: none */
+    struct cb_span note;
+    uint64_t position;
+};
+
 /* Its strings outlive the sink. */
 struct seed_config {
     const char *dir;
     const char *member; /* NAME=HOST:PORT */
     /* The state and the log in `dir` move into this new folder. NULL: there must be none. */
     const char *attic;
+    uint64_t id_gap;                  /* ids to skip after the source's next id */
+    const struct seed_source *source; /* may be NULL; it is read when the sink ends */
 };
 
 /* NULL: see `error`. */

@@ -52,11 +52,11 @@ def a_backup_comes_back(options):
         with Cluster(options, "filled", nodes=1) as new, new.client() as c:
             new.tool.refuses("ends too early", "restore", "-", new.via_proxy, feed=whole[:-1])
             new.tool("restore", "-", new.via_proxy, feed=whole)
-            has_all(new, SETTINGS)
-            new.tool.refuses("--add", "restore", file, new.via_proxy)
+            has_all(new, EVERYTHING)
+            new.tool.refuses("--add", "restore", file, "--again=1", new.via_proxy)
             new.tool.refuses("no job in the tube male", "restore", file, "--tube=male", new.via_proxy)
-            new.tool("restore", file, "--tube=mail", new.via_proxy)
-            added = read_jobs(c, range(max(jobs) + 1, max(jobs) + len(jobs)))
+            new.tool("restore", file, "--tube=mail", "--again=1", "--id-map=map", new.via_proxy)
+            added = read_jobs(c, [int(line.split()[1]) for line in (new.dir / "map").read_text().splitlines()])
             same_jobs(dict(zip(mail, added.values(), strict=True)), {i: jobs[i] for i in mail}, SETTINGS)
 
 
@@ -68,7 +68,7 @@ def from_beanstalkd_and_back(options):
         rig.kill("old")
         last = next(path for path in (rig.dir / "old").iterdir() if b"is torn" in path.read_bytes())
         last.chmod(0o600)
-        os.truncate(last, last.read_bytes().index(b"is torn"))
+        last.write_bytes(last.read_bytes().replace(b"this one is torn\r\n", bytes(18)))
         # What counts is what beanstalkd itself makes of the files: it logs no reservation.
         shutil.copytree(rig.dir / "old", rig.dir / "again")
         with rig.beanstalkd("again", "-z", 65537) as c:
@@ -79,7 +79,7 @@ def from_beanstalkd_and_back(options):
         done = rig.tool("import", rig.dir / "old", rig.via_proxy)
         took = time.monotonic() - began
         say(f"{len(jobs)} jobs imported into a running cluster in {took:.1f} s")
-        check(f"{last} is damaged at byte" in done.stderr, f"the torn job is not reported: {done.stderr}")
+        check(f"job {len(ids) + 1} of tube" in done.stderr, f"the torn job is not reported: {done.stderr}")
         with rig.client() as c:
             same_jobs(read_jobs(c, range(1, len(ids) + 2)), jobs, SETTINGS)
             buried = first_buried(c)

@@ -136,6 +136,12 @@ static bool export_jobs(struct backup_run *r)
      * job. */
     uint64_t size = r->tally.largest + 2;
     tally_print(&r->tally, "exported", cli_notes(r->cli));
+    if (r->tally.pauses > 0) {
+        fprintf(stderr,
+                "warning: a binlog cannot hold pauses; paused tubes that beanstalkd will serve: "
+                "%" PRIu64 "\n",
+                r->tally.pauses);
+    }
     fprintf(cli_notes(r->cli),
             "give the files to beanstalkd's user, then: beanstalkd -b %s -z %" PRIu64 "\n",
             r->operand, size > CB_JOB_SIZE_DEFAULT ? size : CB_JOB_SIZE_DEFAULT);

@@ -90,7 +90,8 @@ static bool found_anew(struct backup_run *r, const struct survivor *s)
     }
     archive_path(attic, "%s/before-recover-%016" PRIx64, r->data_dir, s->dir.cluster);
     (void)snprintf(self, sizeof(self), "%s=%s", m->name, m->grpc);
-    const struct seed_config config = {r->data_dir, r->as != NULL ? r->as : self, attic};
+    const struct seed_config config = {
+        .dir = r->data_dir, .member = r->as != NULL ? r->as : self, .attic = attic};
     struct archive_sink *sink = seed_sink(&config, r->error);
     if (sink == NULL) {
         return false;

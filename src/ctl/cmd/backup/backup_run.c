@@ -24,10 +24,16 @@ static void print_json(const struct backup_run *r)
     json_t *result = json_pack(
         "{s:I, s:I, s:s?, s:I, s:b}", "jobs", (json_int_t)t->jobs, "body_bytes",
         (json_int_t)t->bytes, "source_cluster", t->head.cluster != 0 ? cluster : NULL, "taken_s",
-        (json_int_t)(t->head.taken_ns / CB_NS_PER_S), "ids_kept", !r->has_new_ids);
+        (json_int_t)(t->head.taken_ns / CB_NS_PER_S), "ids_kept", r->renumbered == 0);
     for (uint32_t state = ARCHIVE_READY; state <= ARCHIVE_BURIED; state++) {
         json_object_set_new(result, ctl_text_state(state),
                             json_integer((json_int_t)t->in_state[state]));
+    }
+    if (r->cli->command->effect == CLI_CHANGES) {
+        json_object_set_new(result, "already_loaded", json_integer((json_int_t)r->already_loaded));
+        json_object_set_new(result, "renumbered", json_integer((json_int_t)r->renumbered));
+        json_object_set_new(result, "partial",
+                            json_boolean(r->binlog != NULL && binlog_is_partial(r->binlog)));
     }
     cli_print_json(r->cli, result);
 }
@@ -49,7 +55,7 @@ enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
     if (ok && cli->json) {
         print_json(r);
     }
-    if (r->file != NULL) {
+    if (r->file != NULL && r->file != stdin) {
         (void)fclose(r->file);
     }
     if (r->binlog != NULL) {
@@ -75,7 +81,11 @@ bool backup_run_open(struct backup_run *r, const char *path)
 
 bool backup_run_pour(struct backup_run *r, struct archive_sink *sink)
 {
-    struct archive_sink *first = tally_sink(&r->tally, &r->tubes, sink);
+    return backup_run_pour_chain(r, tally_sink(&r->tally, &r->tubes, sink));
+}
+
+bool backup_run_pour_chain(struct backup_run *r, struct archive_sink *first)
+{
     bool ok = r->read(r, first);
     for (size_t i = 0; ok && i < r->tubes.len; i++) {
         ok = r->tally.is_found[i] ||

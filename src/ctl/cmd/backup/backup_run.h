@@ -16,8 +16,9 @@ struct backup_run {
     const char *operand;
     const char *member, *from, *data_dir, *as;
     struct cb_option_list tubes;
-    uint64_t rate;
-    bool add;
+    const char *again, *id_map;
+    uint64_t rate, id_gap;
+    bool add, allow_partial;
 
     /* The source. */
     bool (*read)(struct backup_run *r, struct archive_sink *sink);
@@ -26,7 +27,8 @@ struct backup_run {
     struct binlog *binlog;
 
     struct tally tally; /* of the last pouring */
-    bool has_new_ids;
+    /* Of a load: how many of the tally's jobs an earlier run loaded, and how many have new ids. */
+    uint64_t already_loaded, renumbered;
     struct cb_buf *error;
 };
 
@@ -39,6 +41,8 @@ bool backup_run_misused(struct backup_run *r, const char *sentence);
 CB_MUST_USE bool backup_run_open(struct backup_run *r, const char *path);
 /* Reads the source into `sink`, which may be NULL, and ends that. */
 CB_MUST_USE bool backup_run_pour(struct backup_run *r, struct archive_sink *sink);
+/* The same, where `first` is a chain of sinks that contains r->tally. */
+CB_MUST_USE bool backup_run_pour_chain(struct backup_run *r, struct archive_sink *first);
 /* Root goes on as the owner of `dir`, if that exists, so that its daemon can read what is
  * written. */
 CB_MUST_USE bool backup_run_become_owner(struct backup_run *r, const char *dir);

@@ -13,6 +13,10 @@
 static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 {
     struct tally *t = CB_CONTAINER(s, struct tally, sink);
+    struct archive_pause pause;
+    for (struct cb_span rest = head->pauses; archive_pause_next(&rest, &pause);) {
+        t->pauses++;
+    }
     t->head = *head;
     t->head.pauses = CB_SPAN_NULL;
     return t->next == NULL || t->next->begin(t->next, head);
@@ -48,8 +52,10 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     t->jobs++;
     t->in_state[job->state]++;
     t->bytes += job->body.len;
-    t->largest = job->body.len > t->largest ? job->body.len : t->largest;
-    t->last_id = job->id;
+    if (job->body.len > t->largest) {
+        t->largest = job->body.len;
+        t->largest_id = job->id;
+    }
     if (t->shown_ns != 0) {
         show_progress(t);
     }

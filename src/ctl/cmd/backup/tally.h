@@ -17,7 +17,7 @@ struct tally {
     const struct cb_option_list *tubes;
     bool is_found[CB_OPTION_LIST_MAX]; /* a job of that one of `tubes` has passed */
     struct archive_head head;          /* without its pauses */
-    uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, last_id;
+    uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, largest_id, pauses;
     uint64_t shown_ns; /* when progress was; 0: there is no terminal */
 };
 

@@ -1,5 +1,5 @@
 /* Both formats give back what they were given. A backup with any bit flipped or any end missing is
- * refused with the place; a torn record of a binlog is no job; a failed file replaces nothing. */
+ * refused with the place; a failed file replaces nothing. */
 #include "unit/ctl/archive/sample.h"
 
 #include <stdlib.h>
@@ -8,7 +8,6 @@
 
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/binlog.h"
-#include "ctl/archive/binlog_record.h"
 #include "ctl/archive/draft.h"
 
 static struct cb_buf error;
@@ -68,22 +67,6 @@ static void a_backup_of_format_1_is_read(void **state)
     assert_int_equal(sample_seen, SAMPLE_JOBS);
 }
 
-static void a_torn_record_is_no_job(void **state)
-{
-    (void)state;
-    struct cb_buf record = CB_BUF_NULL;
-    struct archive_job job = sample_job(2);
-    binlog_record_encode(&job, &record);
-    for (size_t len = cb_buf_len(&record); len-- > 0;) {
-        struct cb_span cut = cb_span(record.base, len);
-        struct cb_span zeroed = cb_buf_span(&record);
-        assert_int_equal(binlog_record_decode(&cut, &job), BINLOG_NONE);
-        record.base[len] = 0;
-        assert_int_equal(binlog_record_decode(&zeroed, &job), BINLOG_NONE);
-    }
-    cb_buf_fini(&record);
-}
-
 static void a_binlog_outlives_a_failed_draft_and_a_damaged_tail(void **state)
 {
     (void)state;
@@ -102,7 +85,7 @@ static void a_binlog_outlives_a_failed_draft_and_a_damaged_tail(void **state)
     fclose(file);
 
     struct binlog *b = binlog_open(dir, &damage, &error);
-    sample_assert_says(&damage, "4 bytes from there on");
+    sample_assert_says(&damage, "the remaining 4 bytes");
     assert_true(binlog_read(b, SAMPLE_NS, SAMPLE_EXPECT));
     assert_int_equal(sample_seen, SAMPLE_JOBS);
     binlog_close(b);
@@ -114,7 +97,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_backup_is_whole_or_refused),
         cmocka_unit_test(a_backup_of_format_1_is_read),
-        cmocka_unit_test(a_torn_record_is_no_job),
         cmocka_unit_test(a_binlog_outlives_a_failed_draft_and_a_damaged_tail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

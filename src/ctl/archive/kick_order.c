@@ -1,0 +1,107 @@
+#include "ctl/archive/kick_order.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/base/cb_list.h"
+#include "common/base/cb_mem.h"
+#include "ctl/archive/binlog_record.h"
+
+struct buried {
+    uint64_t rank, id;
+    size_t at, len; /* of its record in the file */
+};
+
+struct kick_order {
+    struct archive_sink sink;
+    struct archive_sink *next;
+    struct cb_buf *error;
+    FILE *file; /* of binlog records; NULL until the first buried job */
+    size_t file_len;
+    struct cb_buf record;
+    struct cb_buf buried; /* of struct buried */
+};
+
+static bool on_begin(struct archive_sink *s, const struct archive_head *head)
+{
+    const struct kick_order *k = CB_CONTAINER(s, struct kick_order, sink);
+    return k->next->begin(k->next, head);
+}
+
+static bool on_job(struct archive_sink *s, const struct archive_job *job)
+{
+    struct kick_order *k = CB_CONTAINER(s, struct kick_order, sink);
+    if (job->state != ARCHIVE_BURIED) {
+        return k->next->job(k->next, job);
+    }
+    if (k->file == NULL) {
+        k->file = archive_temporary_file(k->error);
+        if (k->file == NULL) {
+            return false;
+        }
+    }
+    cb_buf_clear(&k->record);
+    binlog_record_encode(job, &k->record);
+    const struct buried b = {job->rank, job->id, k->file_len, cb_buf_len(&k->record)};
+    cb_buf_append(&k->buried, &b, sizeof(b));
+    k->file_len += b.len;
+    return fwrite(cb_buf_span(&k->record).ptr, b.len, 1, k->file) == 1 ||
+           archive_fail_temporary(k->error);
+}
+
+/* The id breaks ties, so that every run yields the same order. */
+static int by_rank(const void *a, const void *b)
+{
+    const struct buried *x = a;
+    const struct buried *y = b;
+    return x->rank != y->rank ? (x->rank > y->rank) - (x->rank < y->rank)
+                              : (x->id > y->id) - (x->id < y->id);
+}
+
+static bool pass_one(struct kick_order *k, const struct buried *b)
+{
+    struct archive_job job;
+    cb_buf_clear(&k->record);
+    uint8_t *bytes = cb_buf_reserve(&k->record, b->len);
+    struct cb_span record = cb_span(bytes, b->len);
+    errno = EIO; /* for a short read */
+    if (pread(fileno(k->file), bytes, b->len, (off_t)b->at) != (ssize_t)b->len ||
+        binlog_record_decode(&record, &job) != BINLOG_JOB) {
+        return archive_fail_temporary(k->error);
+    }
+    job.rank = b->rank;
+    return k->next->job(k->next, &job);
+}
+
+static bool pass_buried(struct kick_order *k)
+{
+    struct buried *buried = (void *)k->buried.base;
+    size_t n = cb_buf_len(&k->buried) / sizeof(*buried);
+    bool ok = fflush(k->file) == 0 || archive_fail_temporary(k->error);
+    qsort(buried, n, sizeof(*buried), by_rank);
+    for (size_t i = 0; ok && i < n; i++) {
+        ok = pass_one(k, &buried[i]);
+    }
+    return ok;
+}
+
+static bool on_end(struct archive_sink *s, bool is_whole)
+{
+    struct kick_order *k = CB_CONTAINER(s, struct kick_order, sink);
+    bool ok = k->next->end(k->next, is_whole && (k->file == NULL || pass_buried(k)));
+    if (k->file != NULL) {
+        (void)fclose(k->file);
+    }
+    cb_buf_fini(&k->record);
+    cb_buf_fini(&k->buried);
+    cb_free(k);
+    return ok;
+}
+
+struct archive_sink *kick_order_sink(struct archive_sink *next, struct cb_buf *error)
+{
+    struct kick_order *k = cb_malloc(sizeof(*k));
+    *k = (struct kick_order){.sink = {on_begin, on_job, on_end}, .next = next, .error = error};
+    return &k->sink;
+}

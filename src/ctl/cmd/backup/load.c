@@ -1,0 +1,464 @@
+#include "ctl/cmd/backup/load.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include "common/base/cb_bytes.h"
+#include "common/base/cb_math.h"
+#include "ctl/archive/draft.h"
+#include "ctl/archive/kick_order.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_load.h"
+#include "ctl/client/ctl_resolve.h"
+#include "ctl/cmd/backup/fill.h"
+#include "ctl/cmd/backup/load_check.h"
+#include "ctl/cmd/backup/survey.h"
+#include "ctl/offline/seed.h"
+
+/* Limits the ids that clients may take between reading the next id and reserving ids. */
+#define ID_MARGIN 100000
+#define TAG_LEN 8 /* a record's note is its tag */
+#define RESUME "run the same command again to load the remaining jobs"
+
+struct load {
+    struct backup_run *r;
+    struct survey survey;
+    struct ctl_leader *leader;
+    bool is_known; /* the cluster has record 0 */
+    struct ctl_source record;
+};
+
+struct part {
+    uint64_t number, tag; /* the numbers count from 1 */
+    uint64_t before;      /* the positions of earlier parts */
+    uint64_t pauses, jobs;
+    uint64_t selected_jobs, selected_bytes;
+};
+
+static uint64_t record_id(const struct load *l, uint64_t n)
+{
+    return survey_record_id(&l->survey, l->r->again, n);
+}
+
+static uint64_t tag_of(const struct ctl_source *record)
+{
+    return cb_load_le(record->note, TAG_LEN);
+}
+
+/* Creates the n-th record unless it exists. Only record 0 reserves ids, up to `next_id`. */
+static bool
+claim(const struct load *l, uint64_t n, uint64_t tag, uint64_t next_id, struct ctl_source *out)
+{
+    uint8_t note[TAG_LEN];
+    cb_store_le(note, tag, TAG_LEN);
+    bool must_be_empty = n == 0 && !l->r->add && l->r->tubes.len == 0;
+    return ctl_load_begin(l->leader, record_id(l, n), next_id, must_be_empty,
+                          cb_span(note, TAG_LEN), out);
+}
+
+static uint64_t key_of(const char *tube)
+{
+    return survey_key(cb_span_str(tube));
+}
+
+static bool is_selected(const struct load *l, uint64_t key)
+{
+    const struct cb_option_list *tubes = &l->r->tubes;
+    for (size_t i = 0; i < tubes->len; i++) {
+        if (key_of(tubes->items[i]) == key) {
+            return true;
+        }
+    }
+    return tubes->len == 0;
+}
+
+/* ---- ids ---- */
+
+/* A record without reserved ids was written by --data-dir, which keeps all ids. */
+static bool keeps_all_ids(const struct load *l)
+{
+    const struct ctl_source *c = &l->record;
+    return l->survey.jobs == 0 || l->survey.first_id >= c->ids_from ||
+           (c->ids_from == c->ids_below && c->position > 0);
+}
+
+/* Returns the id in the cluster of the source's n-th job, counting from 0. If the cluster had used
+ * the job's id, it gets one from the end of the reserved range. The tool chooses it, not the
+ * cluster, so that any later run can still write the map. */
+static uint64_t id_in_cluster(const struct load *l, uint64_t id, uint64_t n)
+{
+    return id >= l->record.ids_from ? id : l->record.ids_below - l->survey.jobs + n;
+}
+
+static bool check_ids(const struct load *l)
+{
+    const struct survey *s = &l->survey;
+    const struct ctl_source *c = &l->record;
+    return keeps_all_ids(l) || c->ids_below >= cb_max(c->ids_from, s->last_id + 1) + s->jobs ||
+           archive_fail(l->r->error, "too few ids were reserved for these jobs, and none was "
+                                     "loaded; try again with --again LABEL");
+}
+
+struct id_map {
+    struct archive_sink sink;
+    const struct load *load;
+    FILE *out; /* NULL: only count */
+    uint64_t n;
+};
+
+static bool map_begin(struct archive_sink *s, const struct archive_head *head)
+{
+    (void)s;
+    (void)head;
+    return true;
+}
+
+static bool map_job(struct archive_sink *s, const struct archive_job *job)
+{
+    struct id_map *m = CB_CONTAINER(s, struct id_map, sink);
+    struct backup_run *r = m->load->r;
+    uint64_t id = id_in_cluster(m->load, job->id, m->n++);
+    if (id == job->id || !is_selected(m->load, survey_key(job->tube))) {
+        return true;
+    }
+    r->renumbered++;
+    return m->out == NULL || fprintf(m->out, "%" PRIu64 " %" PRIu64 "\n", job->id, id) > 0 ||
+           archive_fail_errno(r->error, "write", r->id_map);
+}
+
+/* Counts the jobs with new ids, and lists them in `out` unless that is NULL. */
+static bool map_ids(const struct load *l, FILE *out)
+{
+    struct id_map m = {.sink = {map_begin, map_job, NULL}, .load = l, .out = out};
+    return keeps_all_ids(l) || l->r->read(l->r, &m.sink);
+}
+
+/* ---- one part ---- */
+
+struct filter {
+    struct archive_sink sink;
+    struct archive_sink *next;
+    const struct load *load;
+    uint64_t part, n;
+};
+
+static bool is_in_part(const struct filter *f, struct cb_span tube)
+{
+    const struct survey_tube *t = survey_tube(&f->load->survey, survey_key(tube));
+    return t != NULL && t->part == f->part;
+}
+
+static bool filter_begin(struct archive_sink *s, const struct archive_head *head)
+{
+    const struct filter *f = CB_CONTAINER(s, struct filter, sink);
+    struct cb_buf pauses = CB_BUF_NULL;
+    struct archive_pause pause;
+    for (struct cb_span rest = head->pauses; archive_pause_next(&rest, &pause);) {
+        if (is_in_part(f, pause.tube)) {
+            archive_pause_add(&pauses, &pause);
+        }
+    }
+    bool ok = f->next->begin(f->next, &(struct archive_head){.pauses = cb_buf_span(&pauses)});
+    cb_buf_fini(&pauses);
+    return ok;
+}
+
+static bool filter_job(struct archive_sink *s, const struct archive_job *job)
+{
+    struct filter *f = CB_CONTAINER(s, struct filter, sink);
+    struct archive_job loaded = *job;
+    loaded.id = id_in_cluster(f->load, job->id, f->n++);
+    return !is_in_part(f, job->tube) || f->next->job(f->next, &loaded);
+}
+
+static void on_signal(int number)
+{
+    static const char text[] = "\ninterrupted; " RESUME "\n";
+    ssize_t ignored = write(STDERR_FILENO, text, sizeof(text) - 1);
+    (void)ignored;
+    (void)signal(number, SIG_DFL);
+    (void)raise(number);
+}
+
+static void explain_signal(int number)
+{
+    if (signal(number, on_signal) == SIG_IGN) {
+        (void)signal(number, SIG_IGN);
+    }
+}
+
+static bool send_part(const struct load *l, const struct part *p)
+{
+    static const struct cb_option_list all_tubes;
+    const struct fill_config config = {.leader = l->leader,
+                                       .source = record_id(l, 0),
+                                       .first = p->before + 1,
+                                       .loaded = l->record.position};
+    struct tally progress;
+    struct archive_sink *next =
+        kick_order_sink(tally_sink(&progress, &all_tubes, fill_sink(&config)), l->r->error);
+    struct filter f = {
+        .sink = {filter_begin, filter_job, NULL}, .next = next, .load = l, .part = p->number};
+    explain_signal(SIGINT);
+    explain_signal(SIGTERM);
+    return next->end(next, l->r->read(l->r, &f.sink)) ||
+           archive_fail(l->r->error, ". Jobs that were loaded stay in the cluster; " RESUME);
+}
+
+/* ---- the sequence of parts ---- */
+
+/* Returns the tag of a part that the selection still needs, or 0. */
+static uint64_t next_tag(const struct load *l, const struct part *last)
+{
+    const struct cb_option_list *tubes = &l->r->tubes;
+    for (size_t i = 0; i < tubes->len; i++) {
+        const struct survey_tube *t = survey_tube(&l->survey, key_of(tubes->items[i]));
+        if (t->part == 0) {
+            return t->key;
+        }
+    }
+    return tubes->len == 0 && last->tag != SURVEY_ALL_TUBES ? SURVEY_ALL_TUBES : 0;
+}
+
+/* Returns the part after `last`, and assigns its tubes to it. */
+static struct part add_part(const struct load *l, const struct part *last, uint64_t tag)
+{
+    struct part p = {
+        .number = last->number + 1, .tag = tag, .before = last->before + last->pauses + last->jobs};
+    CB_LIST_FOREACH(it, &l->survey.tubes)
+    {
+        struct survey_tube *t = CB_CONTAINER(it, struct survey_tube, link);
+        if (t->part == 0 && (tag == SURVEY_ALL_TUBES || tag == t->key)) {
+            t->part = p.number;
+            p.pauses += t->pauses;
+            p.jobs += t->jobs;
+            p.selected_jobs += is_selected(l, t->key) ? t->jobs : 0;
+            p.selected_bytes += is_selected(l, t->key) ? t->bytes : 0;
+        }
+    }
+    return p;
+}
+
+static void forget_parts(const struct load *l)
+{
+    CB_LIST_FOREACH(it, &l->survey.tubes)
+    {
+        CB_CONTAINER(it, struct survey_tube, link)->part = 0;
+    }
+}
+
+static bool is_loaded(const struct load *l, const struct part *p)
+{
+    return l->record.position >= p->before + p->pauses + p->jobs;
+}
+
+/* An unfinished part blocks all later ones, but only a run that selects it may finish it. */
+static bool check_part(const struct load *l, const struct part *p)
+{
+    const struct survey_tube *t = survey_tube(&l->survey, p->tag);
+    return is_loaded(l, p) || is_selected(l, p->tag) ||
+           archive_fail(l->r->error,
+                        "a load of %s%s from %s is running or was interrupted. Finish it first by "
+                        "running this command %s%s, or start a separate load with --again LABEL, "
+                        "which can duplicate the jobs that are loaded already",
+                        t != NULL ? "the tube " : "all tubes", t != NULL ? t->name : "",
+                        l->r->operand, t != NULL ? "with --tube " : "without --tube",
+                        t != NULL ? t->name : "");
+}
+
+/* Reads what earlier runs have loaded. `*bytes` becomes a lower limit for the remaining bodies. */
+static bool read_progress(struct load *l, uint64_t *bytes)
+{
+    struct part p = {0};
+    struct ctl_source record;
+    bool found;
+    *bytes = l->r->tally.bytes;
+    while (next_tag(l, &p) != 0) {
+        if (!ctl_load_find(l->leader, record_id(l, p.number), &found, &record)) {
+            return false;
+        }
+        if (!found && l->record.position > p.before + p.pauses + p.jobs) {
+            return archive_fail(l->r->error,
+                                "the cluster no longer knows which tubes of %s it has loaded; use "
+                                "--again LABEL to load the selected tubes regardless",
+                                l->r->operand);
+        }
+        if (!found) {
+            break;
+        }
+        if (p.number == 0) {
+            l->is_known = true;
+            l->record = record;
+        }
+        p = add_part(l, &p, tag_of(&record));
+        if (!check_part(l, &p)) {
+            return false;
+        }
+        uint64_t jobs = cb_min(cb_excess(l->record.position, p.before + p.pauses), p.selected_jobs);
+        l->r->already_loaded += jobs;
+        *bytes -= jobs > 0 ? p.selected_bytes : 0;
+    }
+    forget_parts(l);
+    return true;
+}
+
+static bool send_parts(struct load *l)
+{
+    struct part p = {0};
+    struct ctl_source record;
+    bool found;
+    for (uint64_t tag; (tag = next_tag(l, &p)) != 0;) {
+        if (!claim(l, p.number, tag, 0, &record) ||
+            !ctl_load_find(l->leader, record_id(l, 0), &found, &l->record)) {
+            return false;
+        }
+        p = add_part(l, &p, tag_of(&record));
+        if (!check_part(l, &p) || (!is_loaded(l, &p) && !send_part(l, &p))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the run ---- */
+
+static bool check_cluster(struct load *l, const struct ctl_targets *t, const struct ctl_status *s)
+{
+    const struct backup_run *r = l->r;
+    const struct ctl_member *leader = ctl_status_leader(s);
+    uint64_t held = ctl_status_value(leader, "jobs");
+    uint64_t bytes;
+    if (!read_progress(l, &bytes)) {
+        return false;
+    }
+    if (!l->is_known && held > 0 && !r->add && r->tubes.len == 0) {
+        return archive_fail(
+            r->error,
+            "the cluster has %" PRIu64
+            " job%s already, possibly the same ones; to load these too, use --add or --tube",
+            held, ctl_text_plural(held));
+    }
+    uint64_t jobs = r->tally.jobs - r->already_loaded;
+    if (jobs > 0 && held > 0 && r->tally.head.cluster == s->cluster) {
+        fputs("warning: this is a backup of the same cluster; any of its jobs that the cluster "
+              "still has will exist twice\n",
+              stderr);
+    }
+    return jobs == 0 || (load_check_proxy(t, s, &r->tally, r->error) &&
+                         load_check_limits(leader, jobs, bytes, r->error));
+}
+
+/* Creates record 0 unless it exists. Its ids cover those of the source, the gap, and one spare id
+ * for each job. */
+static bool reserve_ids(struct load *l, uint64_t cluster)
+{
+    const struct backup_run *r = l->r;
+    const struct archive_head *head = &r->tally.head;
+    uint64_t above_source =
+        archive_skip_ids(head->next_id, head->cluster == cluster ? 0 : r->id_gap);
+    uint64_t next;
+    if (!ctl_admin_raise_next_id(l->leader, 0, &next)) {
+        return false;
+    }
+    next =
+        archive_skip_ids(cb_max(above_source, archive_skip_ids(next, ID_MARGIN)), l->survey.jobs);
+    /* The digest leaves out the source's next id, so a known record may end below it. */
+    return claim(l, 0, next_tag(l, &(struct part){0}), next, &l->record) &&
+           (l->record.ids_below >= above_source ||
+            ctl_admin_raise_next_id(l->leader, above_source, &next)) &&
+           check_ids(l);
+}
+
+static bool begin(struct load *l, uint64_t cluster)
+{
+    const struct backup_run *r = l->r;
+    struct draft map;
+    if (r->id_map == NULL) {
+        return reserve_ids(l, cluster) && map_ids(l, NULL);
+    }
+    return draft_open(&map, r->id_map, r->error) &&
+           draft_close(&map, reserve_ids(l, cluster) && map_ids(l, map.stream), r->error);
+}
+
+static void print_outcome(const struct load *l, const char *verb)
+{
+    const struct backup_run *r = l->r;
+    FILE *out = cli_notes(r->cli);
+    if (l->is_known && r->already_loaded == r->tally.jobs) {
+        fputs("nothing to do: an earlier run ", out);
+        tally_print(&r->tally, verb, out);
+        fputs("to load them once more, add --again LABEL with a new label\n", out);
+    } else {
+        tally_print(&r->tally, verb, out);
+        if (r->already_loaded > 0) {
+            fprintf(out, "an earlier run had loaded %" PRIu64 " of them\n", r->already_loaded);
+        }
+    }
+    if (r->renumbered == 0) {
+        fputs("they have kept their ids\n", out);
+        return;
+    }
+    fprintf(out,
+            "new ids were given to %" PRIu64
+            " of them, because the cluster had used the ids below %" PRIu64 "; ",
+            r->renumbered, l->record.ids_from);
+    if (r->id_map != NULL) {
+        fprintf(out, "%s lists them\n", r->id_map);
+    } else {
+        fputs("to list them, repeat the command with --id-map FILE\n", out);
+    }
+}
+
+static bool run(struct load *l)
+{
+    struct backup_run *r = l->r;
+    struct ctl_status status;
+    const struct ctl_targets *t = ctl_resolve(r->cli);
+    if (t == NULL || !load_check_leader(t, &status, r->error)) {
+        return false;
+    }
+    l->leader = ctl_leader_open(t, r->error);
+    bool ok = check_cluster(l, t, &status) && begin(l, status.cluster) && send_parts(l);
+    ctl_leader_close(l->leader);
+    return ok;
+}
+
+bool load_into_cluster(struct backup_run *r, const char *verb)
+{
+    struct load l = {.r = r};
+    /* A load cannot be undone, so the whole source is checked first. */
+    struct archive_sink *first = survey_sink(&l.survey, tally_sink(&r->tally, &r->tubes, NULL));
+    bool ok =
+        backup_run_pour_chain(r, first) && load_check_job_size(&r->tally, r->error) && run(&l);
+    if (ok) {
+        print_outcome(&l, verb);
+    }
+    survey_fini(&l.survey);
+    return ok;
+}
+
+bool load_into_directory(struct backup_run *r)
+{
+    uint8_t note[TAG_LEN];
+    struct seed_source source = {.note = cb_span(note, TAG_LEN)};
+    const struct seed_config config = {
+        .dir = r->data_dir, .member = r->as, .id_gap = r->id_gap, .source = &source};
+    struct archive_sink *sink = seed_sink(&config, r->error);
+    if (sink == NULL) {
+        return false;
+    }
+    if (r->tubes.len > 0) { /* no record: it would have no reserved ids for the other tubes */
+        return backup_run_pour(r, sink);
+    }
+    struct survey survey;
+    sink = survey_sink(&survey, tally_sink(&r->tally, &r->tubes, sink));
+    bool ok = r->read(r, sink);
+    cb_store_le(note, SURVEY_ALL_TUBES, TAG_LEN);
+    source.id = survey_record_id(&survey, NULL, 0);
+    source.position = survey.pauses + survey.jobs;
+    ok = sink->end(sink, ok);
+    survey_fini(&survey);
+    return ok;
+}

@@ -1,0 +1,29 @@
+/* The checks before a load into a running cluster, so that it fails before its first job if it can.
+ *
+ * Owns:     nothing.
+ * Threads:  one; blocks.
+ * Errors:   false with one line in `error`. */
+#ifndef CB_CTL_CMD_BACKUP_LOAD_CHECK_H
+#define CB_CTL_CMD_BACKUP_LOAD_CHECK_H
+
+#include "ctl/client/ctl_status.h"
+#include "ctl/client/ctl_targets.h"
+#include "ctl/cmd/backup/tally.h"
+
+/* Checks that no job is larger than any cluster accepts. */
+CB_MUST_USE bool load_check_job_size(const struct tally *jobs, struct cb_buf *error);
+/* Waits for a leader. Fails much sooner than the timeout if no node replies at all. */
+CB_MUST_USE bool
+load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb_buf *error);
+/* Checks the largest job against the max-job-size of one proxy, if this host can reach any. */
+CB_MUST_USE bool load_check_proxy(const struct ctl_targets *t,
+                                  const struct ctl_status *s,
+                                  const struct tally *jobs,
+                                  struct cb_buf *error);
+/* Checks that the leader accepts `jobs` more jobs, with `bytes` of bodies. */
+CB_MUST_USE bool load_check_limits(const struct ctl_member *leader,
+                                   uint64_t jobs,
+                                   uint64_t bytes,
+                                   struct cb_buf *error);
+
+#endif

@@ -1,0 +1,98 @@
+#include "ctl/cmd/backup/survey.h"
+
+#include "common/base/cb_bytes.h"
+#include "common/base/cb_hash.h"
+#include "common/base/cb_mem.h"
+
+static uint64_t mix(uint64_t digest, uint64_t number)
+{
+    uint8_t bytes[8];
+    cb_store_le(bytes, number, sizeof(bytes));
+    return cb_hash_seeded(bytes, sizeof(bytes), digest);
+}
+
+static uint64_t mix_bytes(uint64_t digest, struct cb_span bytes)
+{
+    return cb_hash_seeded(bytes.len > 0 ? (const void *)bytes.ptr : "", bytes.len, digest);
+}
+
+uint64_t survey_key(struct cb_span tube)
+{
+    return mix_bytes(0, tube) | 2; /* neither 0 nor SURVEY_ALL_TUBES */
+}
+
+struct survey_tube *survey_tube(const struct survey *s, uint64_t key)
+{
+    return cb_map_get(&s->by_key, key);
+}
+
+uint64_t survey_record_id(const struct survey *s, const char *label, uint64_t n)
+{
+    return mix(label != NULL ? mix_bytes(s->digest, cb_span_str(label)) : s->digest, n) | 1;
+}
+
+static struct survey_tube *find_or_add(struct survey *s, struct cb_span name)
+{
+    uint64_t key = survey_key(name);
+    struct survey_tube *t = survey_tube(s, key);
+    if (t == NULL) {
+        t = cb_calloc(1, sizeof(*t));
+        t->key = key;
+        memcpy(t->name, name.ptr, name.len);
+        cb_list_init(&t->link);
+        cb_list_push_back(&s->tubes, &t->link);
+        cb_map_put(&s->by_key, key, t);
+    }
+    return t;
+}
+
+static bool on_begin(struct archive_sink *sink, const struct archive_head *head)
+{
+    struct survey *s = CB_CONTAINER(sink, struct survey, sink);
+    struct archive_pause pause;
+    s->digest = mix_bytes(mix(mix(0, head->cluster), head->index), head->pauses);
+    for (struct cb_span rest = head->pauses; archive_pause_next(&rest, &pause);) {
+        find_or_add(s, pause.tube)->pauses++;
+        s->pauses++;
+    }
+    return s->next->begin(s->next, head);
+}
+
+/* The digest covers what identifies a job and what determines its place in a load. It leaves out
+ * what changes with time or when beanstalkd restarts: ready or delayed, counters, the next id. */
+static bool on_job(struct archive_sink *sink, const struct archive_job *job)
+{
+    struct survey *s = CB_CONTAINER(sink, struct survey, sink);
+    struct survey_tube *t = find_or_add(s, job->tube);
+    s->digest = mix(mix(mix(s->digest, job->id), job->created_ns), t->key);
+    s->digest = mix(s->digest, job->state == ARCHIVE_BURIED ? job->rank + 1 : 0);
+    s->digest = mix_bytes(s->digest, job->body);
+    t->jobs++;
+    t->bytes += job->body.len;
+    s->first_id = s->jobs++ == 0 ? job->id : s->first_id;
+    s->last_id = job->id;
+    return s->next->job(s->next, job);
+}
+
+static bool on_end(struct archive_sink *sink, bool is_whole)
+{
+    const struct survey *s = CB_CONTAINER(sink, struct survey, sink);
+    return s->next->end(s->next, is_whole);
+}
+
+struct archive_sink *survey_sink(struct survey *s, struct archive_sink *next)
+{
+    *s = (struct survey){.sink = {on_begin, on_job, on_end}, .next = next};
+    cb_list_init(&s->tubes);
+    cb_map_init(&s->by_key);
+    return &s->sink;
+}
+
+void survey_fini(struct survey *s)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &s->tubes)
+    {
+        cb_free(CB_CONTAINER(it, struct survey_tube, link));
+    }
+    cb_map_fini(&s->by_key);
+}

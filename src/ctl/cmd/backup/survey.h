@@ -1,0 +1,43 @@
+/* A sink in front of another that identifies a source by its content, and measures each tube.
+ *
+ * Owns:     one entry for each tube, until survey_fini. Ending it ends the next sink.
+ * Threads:  one.
+ * Errors:   those of the next sink. */
+#ifndef CB_CTL_CMD_BACKUP_SURVEY_H
+#define CB_CTL_CMD_BACKUP_SURVEY_H
+
+#include "common/base/cb_list.h"
+#include "common/base/cb_map.h"
+#include "ctl/archive/archive.h"
+
+/* No tube has this key. */
+#define SURVEY_ALL_TUBES 1
+
+struct survey_tube {
+    struct cb_list link;
+    uint64_t key;
+    uint64_t jobs, pauses, bytes;
+    uint64_t part; /* for the survey's user */
+    char name[CB_TUBE_NAME_MAX + 1];
+};
+
+struct survey {
+    struct archive_sink sink;
+    struct archive_sink *next;
+    /* Clusters store it, so its definition must not change: see docs/FORMATS.md. */
+    uint64_t digest;
+    uint64_t jobs, pauses, first_id, last_id;
+    struct cb_list tubes;
+    struct cb_map by_key;
+};
+
+struct archive_sink *survey_sink(struct survey *s, struct archive_sink *next);
+void survey_fini(struct survey *s);
+
+uint64_t survey_key(struct cb_span tube);
+/* Returns NULL if the source has no such tube. */
+struct survey_tube *survey_tube(const struct survey *s, uint64_t key);
+/* Returns the id of the source's n-th record in a cluster. `label` is that of --again, or NULL. */
+uint64_t survey_record_id(const struct survey *s, const char *label, uint64_t n);
+
+#endif
