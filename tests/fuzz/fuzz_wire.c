@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "common/wire/wire_admin.h"
 #include "common/wire/wire_change.h"
 #include "common/wire/wire_cluster.h"
 #include "common/wire/wire_exchange.h"
@@ -15,11 +16,30 @@ static void try_change(struct cb_span in)
     struct wire_change_reply reply;
     if (wire_change_request_decode(&q, in) == WIRE_OK) {
         CB_ASSERT(strnlen(q.name, sizeof q.name) < sizeof q.name);
-        CB_ASSERT((q.op == WIRE_CHANGE_ADD) == (q.grpc[0] != '\0'));
+        CB_ASSERT((q.op == WIRE_CHANGE_ADD || q.op == WIRE_CHANGE_MOVE) == (q.grpc[0] != '\0'));
     }
     if (wire_change_reply_decode(&reply, in) == WIRE_OK) {
         CB_ASSERT(strnlen(reply.text, sizeof reply.text) < sizeof reply.text);
     }
+}
+
+/* A leader logs decoded operations without another check, so each must be valid in an entry. */
+static void try_admin(struct cb_span in)
+{
+    struct wire_operations m = {0};
+    struct cb_buf logged = CB_BUF_NULL;
+    struct cb_reply reply;
+    if (wire_operations_decode(&m, in) == WIRE_OK) {
+        for (uint32_t i = 0; i < m.n; i++) {
+            CB_ASSERT(cb_op_specs[m.commands[i].op].role == CB_ROLE_OPERATOR);
+            cb_command_encode(&logged, &m.commands[i]);
+        }
+    }
+    if (wire_replies_decode(&reply, 1, in) == WIRE_OK) {
+        cb_reply_fini(&reply);
+    }
+    cb_buf_fini(&logged);
+    wire_operations_fini(&m);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -109,6 +129,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_state_request(in);
     try_state_reply(in);
     try_change(in);
+    try_admin(in);
     if (wire_identify_reply_decode(&reply, in) == WIRE_OK) {
         CB_ASSERT(reply.state < WIRE_IDENTIFY_STATE_END);
     }

@@ -318,6 +318,41 @@ bool lockstep_same_result(uint64_t session,
     return same_results(&d, model, machine);
 }
 
+static bool same_progress(struct diff *d, const struct cb_progress *a, const struct cb_progress *b)
+{
+    return SAME(position) && SAME(last_id) && SAME(ids_from) && SAME(ids_below) && SAME_SPAN(note);
+}
+
+static bool same_replies(struct diff *d, const struct model *m, const struct jsm *j)
+{
+    uint32_t n;
+    const struct cb_reply *replies = jsm_replies(j, &n);
+    bool is_same = same(d, "replies", m->n_replies, n);
+    for (uint32_t i = 0; is_same && i < n; i++) {
+        const struct cb_reply *a = &m->replies[i], *b = &replies[i];
+        about(d, "reply", i);
+        is_same =
+            SAME(code) && SAME(id) && SAME(count) && same_progress(d, &a->progress, &b->progress);
+    }
+    return is_same;
+}
+
+static bool same_operator_state(struct diff *d, const struct model *m, const struct jsm *j)
+{
+    uint64_t member;
+    about(d, "lease and ids", 0);
+    bool is_same = same(d, "next id", m->last_id + 1, jsm_read_next_id(j)) &&
+                   same(d, "lease end", m->lease_end, jsm_read_lease(j, 0, &member)) &&
+                   same(d, "lease member", m->lease_member, member);
+    for (uint32_t i = 0; is_same && i < m->n_sources; i++) {
+        const struct cb_progress *p = jsm_read_source(j, m->sources[i]->token);
+        about(d, "source", m->sources[i]->token);
+        is_same =
+            same(d, "found", true, p != NULL) && same_progress(d, &m->sources[i]->progress, p);
+    }
+    return is_same;
+}
+
 bool lockstep_same_step(const struct model *m,
                         const struct jsm *j,
                         uint64_t index,
@@ -345,7 +380,7 @@ bool lockstep_same_step(const struct model *m,
             return false;
         }
     }
-    return true;
+    return same_replies(d, m, j);
 }
 
 bool lockstep_same_state(const struct model *m,
@@ -357,5 +392,5 @@ bool lockstep_same_state(const struct model *m,
     return lockstep_same_sessions(m, j, depth, why) && same_list(d, m, j) &&
            same_all_jobs(d, m, j) &&
            same(d, "bytes of bodies", model_body_bytes(m), jsm_body_bytes(j)) &&
-           same_conns(d, m, j) && same_stats(d, m, j);
+           same_conns(d, m, j) && same_stats(d, m, j) && same_operator_state(d, m, j);
 }

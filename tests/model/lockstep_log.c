@@ -13,7 +13,9 @@
                 [CB_OP_WATCH] = 8, [CB_OP_IGNORE] = 6, [CB_OP_RESERVE] = 14,                    \
                 [CB_OP_RESERVE_WITH_TIMEOUT] = 14, [CB_OP_RESERVE_JOB] = 5,                      \
                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 9, [CB_OP_BURY] = 6, [CB_OP_TOUCH] = 6, \
-                [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 4, [CB_OP_PAUSE_TUBE] = 2}
+                [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 4, [CB_OP_PAUSE_TUBE] = 2,                    \
+                [CB_OP_DELETE_IF] = 2, [CB_OP_KICK_IF] = 2, [CB_OP_BURY_IF] = 2,                   \
+                [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -37,7 +39,14 @@ const struct lockstep_profile lockstep_profiles[] = {
      .weights = {[CB_OP_CONN_OPEN] = 1, [CB_OP_PUT] = 30, [CB_OP_USE] = 4,
                  [CB_OP_WATCH] = 4, [CB_OP_RESERVE_JOB] = 30, [CB_OP_RESERVE] = 8,
                  [CB_OP_BURY] = 30, [CB_OP_KICK] = 8, [CB_OP_KICK_JOB] = 8,
-                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8}},
+                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_KICK_IF] = 8,
+                 [CB_OP_DELETE_IF] = 6, [CB_OP_BURY_IF] = 12}},
+    {"operators", 2, 6, 4, 10, 60, 10, 10, 30, 3, 0, 30,
+     .weights = {[CB_OP_CONN_OPEN] = 2, [CB_OP_CONN_CLOSE] = 2, [CB_OP_PUT] = 6, [CB_OP_USE] = 6,
+                 [CB_OP_WATCH] = 6, [CB_OP_IGNORE] = 4, [CB_OP_RESERVE] = 14, [CB_OP_DELETE] = 25,
+                 [CB_OP_KICK_IF] = 6, [CB_OP_BURY_IF] = 4, [CB_OP_PAUSE_TUBE] = 2,
+                 [CB_OP_RAISE_NEXT_ID] = 1, [CB_OP_LEASE] = 6, [CB_OP_LOAD_FIND] = 2,
+                 [CB_OP_LOAD_BEGIN] = 3, [CB_OP_LOAD_PAUSE] = 4, [CB_OP_LOAD_JOB] = 36}},
 };
 /* clang-format on */
 
@@ -128,16 +137,74 @@ pick_job(struct cb_rng *rng, const struct model *m, const struct model_conn *c, 
     return m->jobs[start]->id;
 }
 
+static const uint32_t pris[] = {0, 1, 5, 5, 5, 1023, 1024, 4294967295u};
+
+static uint32_t pick_state(struct cb_rng *rng)
+{
+    return (uint32_t[]){JSM_JOB_READY, JSM_JOB_DELAYED, JSM_JOB_BURIED}[below(rng, 3)];
+}
+
+/* Mostly an id that is reserved for the source, in any order and with repeats. */
+static void
+make_loaded_job(struct cb_rng *rng, const struct lockstep_profile *p, struct cb_command *q)
+{
+    q->state = pick_state(rng);
+    q->pri = pris[below(rng, 8)];
+    q->ttr = below(rng, p->ttr_max + 1);
+    q->age_ns = cb_rng_below(rng, 1000000 * CB_NS_PER_S); /* mostly older than the cluster */
+    q->left_ns = percent(rng, 20) ? 0 : cb_rng_below(rng, p->delay_max * CB_NS_PER_S);
+    q->reserves = below(rng, 3);
+    q->timeouts = below(rng, 4);
+    q->releases = below(rng, 5);
+    q->buries = below(rng, 6);
+    q->kicks = below(rng, 7);
+    q->body = cb_span(bodies, below(rng, sizeof bodies));
+}
+
+static struct cb_command make_operation(struct cb_rng *rng,
+                                        const struct lockstep_profile *p,
+                                        const struct model *m,
+                                        enum cb_op op)
+{
+    struct cb_command q = {.op = op, .token = m->n_sources + 1 - below(rng, 3)};
+    q.token -= op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_PAUSE;
+    const struct model_source *s = model_source(m, q.token);
+    const struct cb_progress at = s != NULL ? s->progress : (struct cb_progress){0};
+    if (op == CB_OP_RAISE_NEXT_ID || op == CB_OP_LOAD_BEGIN) {
+        q.id = percent(rng, 70) ? m->last_id + below(rng, 40) : below(rng, m->last_id + 2);
+        q.count = percent(rng, 70) ? UINT32_MAX : below(rng, m->n_jobs + 2);
+    } else if (op == CB_OP_LEASE) {
+        q = (struct cb_command){
+            .op = op, .token = below(rng, 3), .id = below(rng, 3), .delay = below(rng, 4)};
+    } else if (op != CB_OP_LOAD_FIND) {
+        q.position = at.position + (percent(rng, 70) ? 1 : below(rng, 4));
+        q.tube = tube_name(below(rng, p->tubes));
+        q.delay = below(rng, p->delay_max + 1);
+    }
+    if (op == CB_OP_LOAD_JOB) {
+        q.id = at.ids_from + below(rng, at.ids_below - at.ids_from + 2) - 1;
+        make_loaded_job(rng, p, &q);
+    }
+    if (op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_BEGIN) {
+        q.note = cb_span(bodies + below(rng, 20), below(rng, 3));
+    }
+    return q;
+}
+
 static struct cb_command make_command(struct cb_rng *rng,
                                       const struct lockstep_profile *p,
                                       const struct model *m,
                                       uint64_t session)
 {
-    static const uint32_t pris[] = {0, 1, 5, 5, 5, 1023, 1024, 4294967295u};
-    struct cb_command q = {.op = pick_op(rng, p), .conn = pick_conn(rng, p, m, session)};
-    if (m->n_jobs > p->jobs_soft_max && q.op == CB_OP_PUT && percent(rng, 80)) {
+    struct cb_command q = {.op = pick_op(rng, p)};
+    bool adds_job = q.op == CB_OP_PUT || q.op == CB_OP_LOAD_JOB;
+    if (m->n_jobs > p->jobs_soft_max && adds_job && percent(rng, 80)) {
         q.op = CB_OP_DELETE;
     }
+    if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
+        return make_operation(rng, p, m, q.op);
+    }
+    q.conn = pick_conn(rng, p, m, session);
     const struct model_conn *c = model_conn(m, session, q.conn);
     if (c == NULL && percent(rng, 90)) {
         q.op = CB_OP_CONN_OPEN;
@@ -173,6 +240,14 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.count = percent(rng, 30) ? 0 : below(rng, p->delay_max + 1);
         q.count = percent(rng, 2) ? CB_RESERVE_TIMEOUT_MAX : q.count;
         break;
+    case CB_OP_DELETE_IF:
+    case CB_OP_BURY_IF:
+        q.id = pick_job(rng, m, c, q.op);
+        q.state = pick_state(rng);
+        break;
+    case CB_OP_KICK_IF:
+        q.state = pick_state(rng);
+        __attribute__((fallthrough));
     case CB_OP_KICK:
         q.count = percent(rng, 5) ? UINT32_MAX : below(rng, 6);
         break;
@@ -204,10 +279,12 @@ make_request(struct cb_rng *rng, const struct lockstep_profile *p, const struct 
     if (cb_rng_chance(rng, 1, 100)) {
         number = below(rng, 100);
     }
-    return (struct jsm_item){.kind = JSM_ITEM_REQUEST,
-                             .session = session,
-                             .number = number,
-                             .command = make_command(rng, p, m, session)};
+    struct cb_command command = make_command(rng, p, m, session);
+    if (cb_op_specs[command.op].role == CB_ROLE_OPERATOR) {
+        return (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = command};
+    }
+    return (struct jsm_item){
+        .kind = JSM_ITEM_REQUEST, .session = session, .number = number, .command = command};
 }
 
 static struct jsm_item make_open(struct cb_rng *rng, const struct lockstep_profile *p)
@@ -341,6 +418,10 @@ static uint32_t make_items(struct cb_rng *rng,
     if (m->short_of_space && percent(rng, 15)) {
         items[n++] = (struct jsm_item){.kind = JSM_ITEM_SPACE};
     }
+    if (p->weights[CB_OP_LOAD_JOB] > 0 && m->level < JSM_LEVEL_OPERATOR && percent(rng, 5)) {
+        items[n++] = (struct jsm_item){
+            .kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_OPERATOR, .name = cb_span_str("0.3")};
+    }
     bool may_open = true;
     while (n < wanted) {
         if (m->n_sessions == 0 || (m->n_sessions < p->proxies && percent(rng, 3)) ||
@@ -410,9 +491,9 @@ static const char *op_name(enum cb_op op)
 
 void lockstep_print(const struct lockstep_entry *e)
 {
-    static const char *const kinds[] = {"",         "OPEN",  "EXPIRE", "RESUME",
-                                        "ATTACHED", "ACK",   "COUNTS", "REQUEST",
-                                        "LIMITS",   "SPACE", "CLOCK",  "LEVEL"};
+    static const char *const kinds[] = {"",      "OPEN",   "EXPIRE",   "RESUME", "ATTACHED",
+                                        "ACK",   "COUNTS", "REQUEST",  "LIMITS", "SPACE",
+                                        "CLOCK", "LEVEL",  "OPERATION"};
     printf("entry %" PRIu64 " stamp %" PRIu64 "\n", e->index, e->entry.stamp_ns);
     for (uint32_t i = 0; i < e->entry.n_items && i < 400; i++) {
         const struct jsm_item *it = &e->numbered[i];
@@ -422,7 +503,7 @@ void lockstep_print(const struct lockstep_entry *e)
         if (it->kind == JSM_ITEM_OPEN) {
             printf(" %.*s %" PRIu64 ".%" PRIu64, (int)it->name.len, (const char *)it->name.ptr,
                    it->incarnation.started_ns, it->incarnation.random);
-        } else if (it->kind == JSM_ITEM_REQUEST) {
+        } else if (it->kind == JSM_ITEM_REQUEST || it->kind == JSM_ITEM_OPERATION) {
             printf(" conn %" PRIu64 " %s id %" PRIu64 " pri %u delay %u ttr %u count %u tube %.*s",
                    q->conn, op_name(q->op), q->id, q->pri, q->delay, q->ttr, q->count,
                    (int)q->tube.len, q->tube.len == 0 ? "" : (const char *)q->tube.ptr);

@@ -175,6 +175,7 @@ static void happen(struct model *m, struct event e)
         t->pause = 0;
         model_note(t, m);
         model_match(m);
+        model_tube_maybe_die(m, t);
         break;
     case DELAY_END:
         model_make_ready(m, j);
@@ -243,6 +244,8 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
         m->counters[it->counter] += it->number;
     } else if (it->kind == JSM_ITEM_REQUEST) {
         model_request(m, it);
+    } else if (it->kind == JSM_ITEM_OPERATION) {
+        model_operate(m, &it->command);
     } else if (it->kind == JSM_ITEM_EXPIRE && s != NULL) {
         session_end(m, s);
     } else if (it->kind == JSM_ITEM_ATTACHED && s != NULL) {
@@ -265,6 +268,7 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
 {
     m->n_touched = 0;
     m->dropped = 0;
+    model_forget_replies(m);
     m->now = entry->stamp_ns > m->now ? entry->stamp_ns : m->now;
     if (entry->n_items > 0 && entry->items[0].kind == JSM_ITEM_RESUME) {
         suspend_all(m);
@@ -298,8 +302,16 @@ void model_destroy(struct model *m)
     while (m->n_jobs > 0) {
         model_delete_job(m, m->jobs[0]);
     }
-    cb_free(m->tubes[0]->name.ptr);
-    cb_free(m->tubes[0]);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        cb_free(m->tubes[i]->name.ptr);
+        cb_free(m->tubes[i]);
+    }
+    while (m->n_sources > 0) {
+        model_forget_source(m, 0);
+    }
+    model_forget_replies(m);
+    cb_free(m->sources);
+    cb_free(m->replies);
     cb_free(m->tubes);
     cb_free(m->jobs);
     cb_free(m->conns);

@@ -102,6 +102,13 @@ struct model_release {
     uint64_t steps; /* left, until its jobs are ready */
 };
 
+struct model_source {
+    uint64_t token, order; /* of its last use */
+    struct cb_progress progress;
+    struct model_bytes note;
+    uint64_t *ids; /* of the job that each position created; 0 for a pause */
+};
+
 struct model {
     uint32_t steps_max;              /* CB_DUE_PER_ENTRY_MAX, unless a test says otherwise */
     uint32_t steps;                  /* left of this entry's */
@@ -120,6 +127,11 @@ struct model {
     bool short_of_space;
     uint64_t clock_index; /* of the entry with the last JSM_ITEM_CLOCK */
     uint64_t level;       /* the highest of all JSM_ITEM_LEVEL; 0: there was none */
+    uint64_t lease_token, lease_member, lease_end;
+    struct model_source **sources;
+    struct cb_reply *replies; /* of the last entry; they own their notes */
+    uint32_t n_sources, n_replies;
+    uint64_t n_loaded; /* jobs */
     /* NULL, or told of each result when it is made: later in the same entry its session may end. */
     void (*on_answer)(void *data, uint64_t session, const struct jsm_result *r);
     void *on_answer_data;
@@ -136,6 +148,7 @@ struct model_session *model_session_named(const struct model *m, struct cb_span 
 struct model_conn *model_conn(const struct model *m, uint64_t session, uint64_t number);
 struct model_job *model_job(const struct model *m, uint64_t id);
 struct model_tube *model_tube(const struct model *m, struct cb_span name);
+struct model_source *model_source(const struct model *m, uint64_t token);
 bool model_uses(const struct model_conn *c, const struct model_tube *t);
 bool model_watches(const struct model_conn *c, const struct model_tube *t);
 /* The first job of the tube in this state, in the order in which reserve, time or kick takes them.

@@ -4,7 +4,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 
-static bool has_room(const struct model *m, const struct cb_command *q)
+bool model_has_room(const struct model *m, const struct cb_command *q)
 {
     return !m->short_of_space && (m->limits.jobs == 0 || m->n_jobs + 1 <= m->limits.jobs) &&
            (m->limits.bytes == 0 || model_body_bytes(m) + q->body.len <= m->limits.bytes);
@@ -13,7 +13,7 @@ static bool has_room(const struct model *m, const struct cb_command *q)
 static void put(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     c->producer = true;
-    if (!has_room(m, q)) {
+    if (!model_has_room(m, q)) {
         model_answer_plain(m, c, request, JSM_OUT_OF_MEMORY);
         return;
     }
@@ -91,12 +91,14 @@ static void kick_many(struct model *m, struct model_tube *t, enum jsm_job_state 
     model_match(m);
 }
 
-static uint32_t kick(struct model *m, struct model_conn *c, uint32_t bound)
+static uint32_t kick(struct model *m, struct model_conn *c, const struct cb_command *q)
 {
+    uint32_t bound = q->count;
     struct jsm_tube_view v;
     model_view_tube(m, c->used, &v);
     enum jsm_job_state from = v.buried > 0 ? JSM_JOB_BURIED : JSM_JOB_DELAYED;
-    uint64_t there = v.buried > 0 ? v.buried : v.delayed;
+    from = q->op == CB_OP_KICK_IF ? (enum jsm_job_state)q->state : from;
+    uint64_t there = from == JSM_JOB_BURIED ? v.buried : from == JSM_JOB_DELAYED ? v.delayed : 0;
     uint64_t n = bound < there ? bound : there;
     uint64_t steps = model_has_waiter(m, c->used) ? n * MODEL_MATCH_STEPS : n;
     if (steps > m->steps) {
@@ -122,6 +124,7 @@ pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct
         if (t->pause == 0) {
             model_note(t, m);
             model_match(m);
+            model_tube_maybe_die(m, t);
         }
     }
 }
@@ -147,7 +150,17 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
     struct model_job *j = model_job(m, q->id);
     bool reserved = j != NULL && j->state == JSM_JOB_RESERVED;
     bool mine = reserved && j->holder == c;
-    if (q->op == CB_OP_DELETE && j != NULL && (mine || !reserved)) {
+    bool in_state = j != NULL && j->state == q->state;
+    if (q->op == CB_OP_BURY_IF && in_state) {
+        if (j->state != JSM_JOB_BURIED) {
+            j->state = JSM_JOB_BURIED;
+            j->buries++;
+            j->order = ++m->last_order;
+        }
+        return JSM_BURIED;
+    }
+    if ((q->op == CB_OP_DELETE && j != NULL && (mine || !reserved)) ||
+        (q->op == CB_OP_DELETE_IF && in_state)) {
         j->tube->cmd_delete++;
         model_delete_job(m, j);
         return JSM_DELETED;
@@ -194,6 +207,9 @@ static const struct {
     {CB_OP_TOUCH, JSM_CMD_TOUCH},
     {CB_OP_KICK, JSM_CMD_KICK},
     {CB_OP_PAUSE_TUBE, JSM_CMD_PAUSE_TUBE},
+    {CB_OP_DELETE_IF, JSM_CMD_DELETE},
+    {CB_OP_KICK_IF, JSM_CMD_KICK},
+    {CB_OP_BURY_IF, JSM_CMD_BURY},
 };
 
 static void
@@ -240,7 +256,8 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         r.count = r.outcome == JSM_WATCHING ? c->n_watched : 0;
         break;
     case CB_OP_KICK:
-        r.count = kick(m, c, q->count);
+    case CB_OP_KICK_IF:
+        r.count = kick(m, c, q);
         r.outcome = JSM_KICKED;
         break;
     default:

@@ -72,6 +72,11 @@ bool model_is_released(const struct model_conn *c);
 void model_go_on(struct model *m);
 void model_session_free(struct model_session *s);
 
+bool model_has_room(const struct model *m, const struct cb_command *q);
+void model_operate(struct model *m, const struct cb_command *q);
+void model_forget_replies(struct model *m);
+void model_forget_source(struct model *m, uint32_t i);
+
 void model_request(struct model *m, const struct jsm_item *it);
 
 #endif

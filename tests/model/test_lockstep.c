@@ -57,7 +57,7 @@ struct run {
 
 /* What the logs reached: a random test that never gets there proves nothing about it. */
 static struct {
-    uint64_t outcomes[JSM_OUTCOME_END];
+    uint64_t outcomes[JSM_OUTCOME_END], replies[CB_REPLY_END];
     uint64_t starved, suspended, dropped;
     uint64_t bodies_away, results_away;
 } reached;
@@ -77,6 +77,9 @@ static bool is_starved(const struct model *m, const struct model_session *s)
 static void note_reached(const struct model *m)
 {
     reached.dropped += m->dropped;
+    for (uint32_t i = 0; i < m->n_replies; i++) {
+        reached.replies[m->replies[i].code]++;
+    }
     for (uint32_t i = 0; i < m->n_sessions; i++) {
         const struct model_session *s = m->sessions[i];
         struct jsm_result r;
@@ -335,6 +338,9 @@ static void test_lockstep(void **state)
     }
     for (int i = JSM_INSERTED; i <= JSM_OUT_OF_MEMORY; i++) {
         assert_true(reached.outcomes[i] > 0);
+    }
+    for (int i = CB_REPLY_DONE; i < CB_REPLY_END; i++) {
+        assert_true(reached.replies[i] > 0);
     }
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);

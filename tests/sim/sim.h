@@ -102,6 +102,11 @@ enum sim_fault {
     X(full_clusters_drained, "clusters that filled their small disks and were drained")            \
     X(backup_parts, "parts that backups read")                                                     \
     X(compactions, "compactions that finished")                                                    \
+    X(jobs_loaded, "loaded jobs whose id the leader reported")                                     \
+    X(loads_repeated, "positions of a load that were sent again, and skipped")                     \
+    X(leases_refused, "requests for the maintenance lease while another tool held it")             \
+    X(calls_lost, "calls of an operator that a leader failed when it stepped down")                \
+    X(conditional_requests, "requests that were made conditional on the job's state")              \
     X(held_puts_reported, "statuses checked while a put was held back")                            \
     X(refused_puts_reported, "statuses checked while puts were refused")                           \
     X(spaces_short, "times that the log said that too few disks have room")                        \
@@ -196,6 +201,10 @@ struct sim_options {
     bool lmdb;
     bool has_small_disks;
     uint32_t job_size_max;
+    bool has_operator; /* tools take the maintenance lease and raise the next id */
+    /* They load jobs too, and some requests become conditional. A history of clients cannot explain
+     * that, so only the oracle and the answers are checked. */
+    bool has_loads;
 };
 
 struct sim;
@@ -441,6 +450,12 @@ void sim_space_end(struct sim *s);
 /* Returns the space that the node's own files leave. */
 uint64_t sim_disk_free(void *node);
 void sim_disk_backup_replied(struct sim_node *n, const struct core_state_part *part);
+
+/* ---- sim_operator.c ---- */
+
+void sim_operator_start(struct sim *s);
+/* Makes some of the message's deletes, kicks and buries conditional. */
+void sim_operator_rewrite(struct sim_node *n, struct wire_to_node *m);
 
 /* ---- sim_status.c ---- */
 

@@ -325,7 +325,9 @@ void sim_check_end(struct sim *s)
     }
     sim_space_end(s);
     sim_answers_check(s);
-    check_history(s);
+    if (!s->options.has_loads) {
+        check_history(s);
+    }
     count_commands(s);
     s->counters.clocks_late_ms +=
         s->stamped_ns > s->stamp_ns ? (s->stamped_ns - s->stamp_ns) / CB_NS_PER_MS : 0;

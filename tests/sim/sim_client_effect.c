@@ -217,9 +217,9 @@ touched(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a
 static const char *
 given_back(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a)
 {
-    bool is_holder = sc_held_find(c, s->id) != NULL;
+    bool may = sc_held_find(c, s->id) != NULL || (s->kind == SC_BURY && c->shared->has_bury_if);
     held_end(c, s->id);
-    return a->result != HIST_NOT_FOUND && !is_holder ? "it does not hold that job" : NULL;
+    return a->result != HIST_NOT_FOUND && !may ? "it does not hold that job" : NULL;
 }
 
 static const char *kicked(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a)

@@ -115,6 +115,8 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
         o->faults &= ~(1u << SIM_FAULT_SLOW_LINK); /* one job would take minutes */
         o->lmdb = false;                           /* the files' sizes are modelled */
     }
+    o->has_operator = cb_rng_chance(&rng, 1, 2);
+    o->has_loads = o->has_operator && cb_rng_chance(&rng, 1, 5);
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -138,5 +140,8 @@ void sim_options_print(const struct sim_options *o)
             printf(" %s", fault_names[f]);
         }
     }
-    printf("%s\n", o->faults == 0 ? " none" : "");
+    printf("%s%s\n", o->faults == 0 ? " none" : "",
+           o->has_loads      ? "; loads"
+           : o->has_operator ? "; leases"
+                             : "");
 }

@@ -211,7 +211,9 @@ void sim_oracle_apply_entry(struct sim_oracle *o,
     o->n_answers = 0;
     check_begin(o, node, index, &header, &entry);
     bool opens_known = count_before(o, &entry);
+    uint64_t loaded = o->model->n_loaded;
     model_apply(o->model, index, &entry);
+    o->made += o->model->n_loaded - loaded;
     o->counters.takeovers += opens_known && model_session(o->model, index) != NULL;
     o->counters.requests_dropped += o->model->dropped;
     compare_answers(o, node, index, machine);

@@ -166,6 +166,7 @@ static void start(struct sim *s)
     }
     sim_faults_start(s);
     sim_members_start(s);
+    sim_operator_start(s);
 }
 
 static void bury(struct sim *s)

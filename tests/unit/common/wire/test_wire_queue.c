@@ -230,8 +230,15 @@ static void fill_request(struct wire_request *r, uint64_t number)
 {
     r->number = number;
     r->command.conn = 1 + some_u32();
-    r->command.op = 1 + (uint32_t)cb_rng_below(&rng, CB_OP_END - 1);
+    do {
+        r->command.op = 1 + (uint32_t)cb_rng_below(&rng, CB_OP_END - 1);
+    } while (cb_op_specs[r->command.op].role != CB_ROLE_CLIENT);
     switch ((int)r->command.op) {
+    case CB_OP_DELETE_IF:
+    case CB_OP_KICK_IF:
+    case CB_OP_BURY_IF:
+        r->command.state = CB_STATE_BURIED;
+        break;
     case CB_OP_PUT:
         r->command.pri = some_u32();
         r->command.delay = some_u32();

@@ -54,6 +54,14 @@ static uint32_t all_items(struct jsm_item *out)
         c->ttr = (fields & CB_FIELD_BIT(ttr)) != 0 ? UINT32_MAX : 0;
         c->count = (fields & CB_FIELD_BIT(count)) != 0 ? CB_RESERVE_TIMEOUT_MAX : 0;
         c->age_ns = (fields & CB_FIELD_BIT(age_ns)) != 0 ? UINT64_MAX : 0;
+        c->state = (fields & CB_FIELD_BIT(state)) != 0 ? CB_STATE_BURIED : 0;
+        c->token = (fields & CB_FIELD_BIT(token)) != 0 ? UINT64_MAX : 0;
+        if (cb_op_specs[op].role == CB_ROLE_OPERATOR) {
+            item = (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = *c};
+            c->conn = 0;
+            c->id = c->id != 0 ? CB_ID_RAISED_MAX : 0;
+            c->age_ns = c->age_ns != 0 ? CB_CLUSTER_CLOCK_MAX : 0;
+        }
         if ((fields & CB_FIELD_BIT(tube)) != 0) {
             c->tube = cb_span_str("mail-queue");
         }
@@ -94,6 +102,8 @@ static void assert_item_eq(const struct jsm_item *a, const struct jsm_item *b)
     assert_int_equal(c->ttr, d->ttr);
     assert_int_equal(c->count, d->count);
     assert_int_equal(c->age_ns, d->age_ns);
+    assert_int_equal(c->state, d->state);
+    assert_int_equal(c->token, d->token);
     assert_true(cb_span_eq(c->tube, d->tube));
     assert_true(cb_span_eq(c->body, d->body));
 }

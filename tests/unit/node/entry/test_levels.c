@@ -29,6 +29,7 @@ struct digests {
 static const struct digests recorded[JSM_LEVEL_END] = {
     [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf, 0xb21574df9ed3123d},
     [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0, 0xb21574df9ed3123d},
+    [3] = {0x051f6be220c8e43c, 0x971a7dbfb430b0f3, 0xb70fb511b9abec69, 0xc50cb23ac7a6680f},
 };
 
 struct run {
@@ -61,6 +62,20 @@ static uint32_t random_op(struct run *r)
     return op;
 }
 
+static void set_operator_fields(struct run *r, struct cb_command *c)
+{
+    c->state = (uint32_t[]){CB_STATE_READY, CB_STATE_DELAYED, CB_STATE_BURIED}[below(r, 3)];
+    c->token = jsm_index(r->machine) / 50 + below(r, 2);
+    const struct cb_progress *source = jsm_read_source(r->machine, c->token);
+    c->position = (source != NULL ? source->position : 0) + below(r, 3);
+    c->left_ns = below(r, 3) * CB_NS_PER_S;
+    c->note = cb_span("note", below(r, 5));
+    if (c->op == CB_OP_LOAD_BEGIN || c->op == CB_OP_RAISE_NEXT_ID) {
+        c->id = jsm_read_next_id(r->machine) + below(r, 8);
+        c->count = below(r, 4) != 0 ? UINT32_MAX : 0;
+    }
+}
+
 /* Sets every field: the entry keeps only those of the operation. */
 static void add_request(struct run *r)
 {
@@ -77,6 +92,14 @@ static void add_request(struct run *r)
     c.age_ns = below(r, 1000);
     c.tube = cb_span_str(tubes[below(r, 4)]);
     c.body = cb_span("0123456789", below(r, 11));
+    if (r->level >= JSM_LEVEL_OPERATOR) {
+        set_operator_fields(r, &c);
+    }
+    if (cb_op_specs[c.op].role == CB_ROLE_OPERATOR) {
+        c.conn = 0;
+        add(r, (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = c});
+        return;
+    }
     if ((c.op == CB_OP_CONN_CLOSE || c.op == CB_OP_CONN_HALF_CLOSE) && below(r, 4) != 0) {
         c.op = CB_OP_PUT;
     }

@@ -27,7 +27,7 @@ static void check(const char *action, bool is_bulk, const char *expected)
     for (int i = 0; i < 3; i++) {
         jsm_script_run(s, "c1> put 1 0 9 c; c1> reserve");
     }
-    m->level = JSM_LEVEL_INDEXED + 1; /* the first level that may have such a rule */
+    m->level = JSM_LEVEL_OPERATOR + 1; /* the first level that may have such a rule */
     jsm_script_run(s, action);
     m->level = JSM_LEVEL_INDEXED;
     assert_int_equal(jsm_is_settling(m), is_bulk);

@@ -1,5 +1,5 @@
 /* The leader reports the applied feature level, and logs no operation that the level or the
- * sender's role forbids. support/jsm_gated_ops.c supplies such operations. */
+ * sender's role forbids. An operator's calls get their own replies, or fail. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,7 +16,7 @@ static void start(void)
 {
     desk_init(&d);
     desk_serve(&d, 3);
-    proposer_member_levels(d.p, &(struct wire_levels){0, 2, {{"new", 2}, {"old", 1}}});
+    proposer_member_levels(d.p, &(struct wire_levels){0, 2, {{"new", 3}, {"old", 1}}});
     desk_join(&d, &a, "p1");
     desk_join(&d, &b, "p2");
 }
@@ -31,7 +31,9 @@ static void stop(void)
 static bool is_logged(struct desk_stream *s, enum cb_op op)
 {
     unsigned before = d.n_log;
-    struct wire_request r = {.number = 1, .command = {.op = op, .conn = 1}};
+    bool is_client = cb_op_specs[op].role == CB_ROLE_CLIENT;
+    struct wire_request r = {.number = 1,
+                             .command = {.op = op, .conn = is_client, .state = is_client}};
     desk_send(&d, s, &(struct wire_to_node){.requests = &r, .n_requests = 1});
     desk_apply_all(&d);
     return d.n_log > before;
@@ -44,28 +46,121 @@ static void an_operation_waits_for_its_level(void **state)
     assert_int_equal(a.got[0].m.levels.cluster, 1);
     assert_string_equal(a.got[0].m.levels.members[1].name, "old");
     assert_int_equal(a.got[0].m.levels.members[1].max, 1);
-    assert_false(is_logged(&a, CB_OP_KICK_JOB));
+    assert_false(is_logged(&a, CB_OP_KICK_IF));
     assert_string_equal(a.text,
-                        "KICK_JOB needs feature level 2, but the cluster has level 1; upgrade old");
+                        "KICK_IF needs feature level 3, but the cluster has level 1; upgrade old");
 
-    proposer_raise_level(d.p, 2);
+    proposer_raise_level(d.p, 3);
     desk_ack(&d, &b, 0);
     assert_false(desk_last(&b)->has_levels); /* proposed, not applied */
     desk_apply_all(&d);
     desk_ack(&d, &b, 0);
-    assert_int_equal(desk_last(&b)->levels.cluster, 2);
-    assert_true(is_logged(&b, CB_OP_KICK_JOB));
+    assert_int_equal(desk_last(&b)->levels.cluster, 3);
+    assert_true(is_logged(&b, CB_OP_KICK_IF));
     stop();
 }
 
-static void an_operation_needs_its_role(void **state)
+static void start_at_level_3(void)
+{
+    start();
+    proposer_raise_level(d.p, 3);
+    desk_ack(&d, &b, 0);
+    desk_apply_all(&d);
+}
+
+static void a_stream_cannot_send_operations_of_an_operator(void **state)
 {
     (void)state;
+    start_at_level_3();
+    assert_false(is_logged(&a, CB_OP_RAISE_NEXT_ID));
+    assert_string_equal(a.text, "RAISE_NEXT_ID needs the operator role");
+    stop();
+}
+
+struct caller {
+    unsigned n_calls;
+    uint64_t last_id; /* 0: the call failed */
+};
+
+static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
+{
+    struct caller *c = owner;
+    c->n_calls++;
+    c->last_id = replies != NULL ? replies[n - 1].id : 0;
+}
+
+/* So many commands that they fill several entries. */
+static enum proposer_call call(struct caller *c, enum cb_op op, uint64_t id, const char *expected)
+{
+    static struct cb_command commands[CB_OPERATIONS_MAX];
+    for (size_t i = 0; i < CB_OPERATIONS_MAX; i++) {
+        commands[i] = (struct cb_command){.op = op, .id = id + i};
+    }
+    struct cb_buf why = CB_BUF_NULL;
+    enum proposer_call result =
+        proposer_call(d.p, commands, CB_OPERATIONS_MAX, on_replies, c, &why);
+    assert_true(cb_span_eq(cb_buf_span(&why), cb_span_str(expected)));
+    cb_buf_fini(&why);
+    desk_ack(&d, &b, 0);
+    return result;
+}
+
+static void a_call_below_its_level_names_the_members(void **state)
+{
+    (void)state;
+    struct caller c = {0};
     start();
-    assert_false(is_logged(&a, CB_OP_TOUCH));
-    assert_string_equal(a.text, "TOUCH needs the operator role");
-    proposer_stream_grant(b.st, CB_ROLE_OPERATOR);
-    assert_true(is_logged(&b, CB_OP_TOUCH));
+    assert_int_equal(call(&c, CB_OP_RAISE_NEXT_ID, 1,
+                          "needs feature level 3, but the cluster has level 1; upgrade old"),
+                     PROPOSER_CALL_TOO_OLD);
+    proposer_member_levels(d.p, &(struct wire_levels){0, 2, {{"new", 3}, {"old", 0}}});
+    assert_int_equal(
+        call(&c, CB_OP_RAISE_NEXT_ID, 1,
+             "needs feature level 3, but the cluster has level 1; upgrade old (not responding)"),
+        PROPOSER_CALL_LATER);
+    stop();
+    assert_int_equal(c.n_calls, 0);
+}
+
+static void each_call_gets_its_own_replies(void **state)
+{
+    (void)state;
+    struct caller first = {0};
+    struct caller second = {0};
+    start_at_level_3();
+    assert_int_equal(call(&first, CB_OP_RAISE_NEXT_ID, 100000, ""), PROPOSER_CALL_TAKEN);
+    assert_int_equal(call(&second, CB_OP_RAISE_NEXT_ID, 200000, ""), PROPOSER_CALL_TAKEN);
+    assert_int_equal(first.n_calls, 0);
+    desk_apply_all(&d);
+    assert_int_equal(first.last_id, 100000 + CB_OPERATIONS_MAX - 1);
+    assert_int_equal(second.last_id, 200000 + CB_OPERATIONS_MAX - 1);
+    stop();
+    assert_int_equal(first.n_calls + second.n_calls, 2);
+}
+
+static void a_leader_that_steps_down_fails_its_calls(void **state)
+{
+    (void)state;
+    struct caller c = {0};
+    start_at_level_3();
+    assert_int_equal(call(&c, CB_OP_RAISE_NEXT_ID, 100000, ""), PROPOSER_CALL_TAKEN);
+    proposer_role(d.p, false, 4, "");
+    assert_int_equal(c.n_calls, 1);
+    assert_int_equal(c.last_id, 0);
+    stop();
+}
+
+static void a_full_cluster_logs_no_loaded_job(void **state)
+{
+    (void)state;
+    struct caller c = {0};
+    start_at_level_3();
+    proposer_short_of_space(d.p, true);
+    desk_ack(&d, &b, 0);
+    desk_apply_all(&d);
+    unsigned before = d.n_log;
+    assert_int_equal(call(&c, CB_OP_LOAD_JOB, 1, ""), PROPOSER_CALL_FULL);
+    assert_int_equal(d.n_log, before);
     stop();
 }
 
@@ -73,7 +168,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_operation_waits_for_its_level),
-        cmocka_unit_test(an_operation_needs_its_role),
+        cmocka_unit_test(a_stream_cannot_send_operations_of_an_operator),
+        cmocka_unit_test(a_call_below_its_level_names_the_members),
+        cmocka_unit_test(each_call_gets_its_own_replies),
+        cmocka_unit_test(a_leader_that_steps_down_fails_its_calls),
+        cmocka_unit_test(a_full_cluster_logs_no_loaded_job),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

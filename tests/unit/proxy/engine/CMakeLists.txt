@@ -5,4 +5,4 @@ cb_test(test_engine_conns SOURCES test_engine_conns.c engine_rig.c LINK px_engin
 cb_test(test_engine_handover SOURCES test_engine_handover.c engine_rig.c LINK px_engine)
 cb_test(test_engine_random SOURCES test_engine_random.c LINK px_engine)
 cb_test(test_engine_report SOURCES test_engine_report.c engine_rig.c LINK px_engine)
-cb_test(test_engine_level SOURCES test_engine_level.c engine_rig.c ${CB_TESTS_DIR}/support/jsm_gated_ops.c LINK px_engine)
+cb_test(test_engine_level SOURCES test_engine_level.c engine_rig.c LINK px_engine)

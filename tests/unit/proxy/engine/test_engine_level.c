@@ -1,5 +1,4 @@
-/* A proxy refuses operations that the feature level or its role forbids, without sending them.
- * support/jsm_gated_ops.c supplies such operations. */
+/* A proxy refuses operations that the feature level forbids, without sending them. */
 #include "proxy/engine/engine_internal.h"
 #include "unit/proxy/engine/engine_rig.h"
 
@@ -16,16 +15,16 @@ static void an_operation_is_refused_until_the_cluster_has_its_level(void **state
     struct rig r;
     rig_start(&r);
     rig_connect(&r, 0);
-    report(&r, (struct wire_levels){1, 3, {{"a", 2}, {"b", 1}, {"c", 0}}});
-    rig_write(&r, 0, "kick-job 1\r\n");
+    report(&r, (struct wire_levels){2, 3, {{"a", 3}, {"b", 2}, {"c", 0}}});
+    rig_write(&r, 0, "bury-if 1 ready\r\n");
     rig_got(&r, 0,
-            "UNSUPPORTED needs feature level 2, but the cluster has level 1; upgrade b, c (not "
+            "UNSUPPORTED needs feature level 3, but the cluster has level 2; upgrade b, c (not "
             "responding)\r\n");
-    report(&r, (struct wire_levels){2, 1, {{"a", 2}}});
-    rig_write(&r, 0, "touch 2\r\nkick-job 3\r\n");
-    rig_got(&r, 0, "UNSUPPORTED needs the operator role\r\n");
+    report(&r, (struct wire_levels){3, 1, {{"a", 3}}});
+    rig_write(&r, 0, "bury-if 2 reserved\r\nbury-if 3 delayed\r\n");
+    rig_got(&r, 0, "BAD_FORMAT\r\n");
     rig_flush(&r);
-    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 KICK_JOB id=3; \n");
+    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 BURY_IF id=3; \n");
     rig_fini(&r);
 }
 
@@ -35,11 +34,11 @@ static void a_leader_that_reports_no_level_is_named(void **state)
     struct rig r;
     rig_start(&r);
     rig_connect(&r, 0);
-    rig_write(&r, 0, "kick-job 1\r\n");
+    rig_write(&r, 0, "bury-if 1 ready\r\n");
     rig_flush(&r);
     cb_buf_append(&r.clients[0].got, "", 1);
     const char *reply = (const char *)cb_buf_span(&r.clients[0].got).ptr;
-    assert_non_null(strstr(reply, "UNSUPPORTED needs feature level 2; upgrade "));
+    assert_non_null(strstr(reply, "UNSUPPORTED needs feature level 3; upgrade "));
     assert_non_null(strstr(reply, r.engine->nodes[r.node].address));
     rig_fini(&r);
 }

@@ -1,0 +1,195 @@
+/* The operations of the operator role. */
+#include "common/base/cb_limits.h"
+#include "common/base/cb_mem.h"
+#include "model/model_work.h"
+
+struct model_source *model_source(const struct model *m, uint64_t token)
+{
+    for (uint32_t i = 0; i < m->n_sources; i++) {
+        if (m->sources[i]->token == token) {
+            return m->sources[i];
+        }
+    }
+    return NULL;
+}
+
+void model_forget_source(struct model *m, uint32_t i)
+{
+    cb_free(m->sources[i]->note.ptr);
+    cb_free(m->sources[i]->ids);
+    cb_free(m->sources[i]);
+    m->sources[i] = m->sources[--m->n_sources];
+}
+
+void model_forget_replies(struct model *m)
+{
+    while (m->n_replies > 0) {
+        cb_reply_fini(&m->replies[--m->n_replies]);
+    }
+}
+
+static void use_source(struct model *m, struct model_source *s, const struct cb_command *q)
+{
+    s->order = ++m->last_order;
+    if (q->note.len > 0) {
+        cb_free(s->note.ptr);
+        s->note = model_copy(q->note);
+        s->progress.note = model_span(s->note);
+    }
+}
+
+static void raise_next_id(struct model *m, uint64_t next)
+{
+    m->last_id = next > m->last_id ? next - 1 : m->last_id;
+}
+
+static struct cb_reply begin(struct model *m, const struct cb_command *q)
+{
+    if (q->count != UINT32_MAX && m->n_jobs > q->count) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED, .count = m->n_jobs};
+    }
+    if (m->n_sources == CB_SOURCES_MAX) {
+        uint32_t oldest = 0;
+        for (uint32_t i = 0; i < m->n_sources; i++) {
+            oldest = m->sources[i]->order < m->sources[oldest]->order ? i : oldest;
+        }
+        model_forget_source(m, oldest);
+    }
+    struct model_source *s = cb_calloc(1, sizeof *s);
+    s->token = q->token;
+    s->progress.ids_from = m->last_id + 1;
+    raise_next_id(m, q->id);
+    s->progress.ids_below = m->last_id + 1;
+    use_source(m, s, q);
+    m->sources = cb_realloc(m->sources, (m->n_sources + 1) * sizeof(struct model_source *));
+    m->sources[m->n_sources++] = s;
+    return (struct cb_reply){.code = CB_REPLY_DONE, .progress = s->progress};
+}
+
+static bool is_taken(const struct model *m, uint64_t id)
+{
+    for (uint32_t i = 0; i < m->n_sessions; i++) {
+        const struct model_session *s = m->sessions[i];
+        for (uint64_t k = 0; k < s->last_result - s->acked; k++) {
+            if (s->results[k].outcome == JSM_RESERVED && s->results[k].id == id) {
+                return true;
+            }
+        }
+    }
+    return model_job(m, id) != NULL;
+}
+
+static uint64_t load_job(struct model *m, const struct model_source *s, const struct cb_command *q)
+{
+    bool keeps_id =
+        q->id >= s->progress.ids_from && q->id < s->progress.ids_below && !is_taken(m, q->id);
+    struct model_job *j = cb_malloc(sizeof *j);
+    *j = (struct model_job){
+        .id = keeps_id ? q->id : ++m->last_id,
+        .tube = model_tube_make(m, q->tube),
+        .state = (enum jsm_job_state)q->state,
+        .pri = q->pri,
+        .delay = q->delay,
+        .ttr = q->ttr == 0 ? 1 : q->ttr,
+        .created = m->now - q->age_ns,
+        .deadline = m->now + q->left_ns,
+        .order = ++m->last_order,
+        .reserves = q->reserves,
+        .timeouts = q->timeouts,
+        .releases = q->releases,
+        .buries = q->buries,
+        .kicks = q->kicks,
+        .body = model_copy(q->body),
+    };
+    m->jobs = cb_realloc(m->jobs, (m->n_jobs + 1) * sizeof(struct model_job *));
+    uint32_t at = m->n_jobs++;
+    for (; at > 0 && m->jobs[at - 1]->id > j->id; at--) {
+        m->jobs[at] = m->jobs[at - 1];
+    }
+    m->jobs[at] = j;
+    j->tube->total_jobs++;
+    m->total_jobs++;
+    m->n_loaded++;
+    if (j->state == JSM_JOB_READY || (j->state == JSM_JOB_DELAYED && q->left_ns == 0)) {
+        model_make_ready(m, j);
+    }
+    return j->id;
+}
+
+static void load_pause(struct model *m, const struct cb_command *q)
+{
+    struct model_tube *t = model_tube_make(m, q->tube);
+    uint64_t end = m->now + q->delay * CB_NS_PER_S;
+    if (t->pause == 0 || t->pause_end < end) {
+        t->pause = q->delay;
+        t->pause_end = end;
+    }
+}
+
+static struct cb_reply load(struct model *m, struct model_source *s, const struct cb_command *q)
+{
+    struct cb_reply r = {.code = CB_REPLY_DONE};
+    if (q->position <= s->progress.position) {
+        r.code = CB_REPLY_REPEATED;
+    } else if (q->position > s->progress.position + 1) {
+        r.code = CB_REPLY_REFUSED;
+    } else if (q->op == CB_OP_LOAD_JOB && !model_has_room(m, q)) {
+        r.code = CB_REPLY_FULL;
+    } else {
+        if (q->op == CB_OP_LOAD_JOB) {
+            r.id = load_job(m, s, q);
+        } else if (q->delay > 0) {
+            load_pause(m, q);
+        }
+        s->ids = cb_realloc(s->ids, q->position * sizeof *s->ids);
+        s->ids[s->progress.position++] = r.id;
+        s->progress.last_id = q->id;
+        use_source(m, s, q);
+    }
+    return r;
+}
+
+static struct cb_reply lease(struct model *m, const struct cb_command *q)
+{
+    struct cb_reply r = {.code = CB_REPLY_REFUSED};
+    if (m->lease_end <= m->now || m->lease_token == q->token) {
+        r.code = CB_REPLY_DONE;
+        m->lease_token = q->token;
+        m->lease_member = q->id;
+        m->lease_end = m->now + q->delay * CB_NS_PER_S;
+    }
+    r.id = m->lease_member;
+    r.count = m->lease_end > m->now ? 1 + (m->lease_end - m->now - 1) / CB_NS_PER_S : 0;
+    return r;
+}
+
+static struct cb_reply operate(struct model *m, const struct cb_command *q)
+{
+    struct model_source *s = model_source(m, q->token);
+    if (m->level < JSM_LEVEL_OPERATOR) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    if (q->op == CB_OP_RAISE_NEXT_ID) {
+        raise_next_id(m, q->id);
+        return (struct cb_reply){.code = CB_REPLY_DONE, .id = m->last_id + 1};
+    }
+    if (q->op == CB_OP_LEASE) {
+        return lease(m, q);
+    }
+    if (s == NULL) {
+        return q->op == CB_OP_LOAD_BEGIN ? begin(m, q)
+                                         : (struct cb_reply){.code = CB_REPLY_NO_SOURCE};
+    }
+    if (q->op == CB_OP_LOAD_BEGIN || q->op == CB_OP_LOAD_FIND) {
+        return (struct cb_reply){.code = CB_REPLY_REPEATED, .progress = s->progress};
+    }
+    return load(m, s, q);
+}
+
+void model_operate(struct model *m, const struct cb_command *q)
+{
+    struct cb_reply r = operate(m, q);
+    cb_reply_own(&r);
+    m->replies = cb_realloc(m->replies, (m->n_replies + 1) * sizeof r);
+    m->replies[m->n_replies++] = r;
+}

@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""clear, kick and bury change only jobs that are in the expected state when the command is applied."""
+
+import os
+import pty
+import signal
+
+from cbtest import testing
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, until
+
+MONTH = 30 * 86400
+
+
+def states(client):
+    stats = client.stats_tube("default")
+    return [int(stats[f"current-jobs-{state}"]) for state in ("ready", "delayed", "buried")]
+
+
+def put_buried(client, count):
+    jobs = [client.put(b"buried") for _ in range(count)]
+    for job in jobs:
+        client.reserve_job(job)
+        client.bury(job, 0)
+    return jobs
+
+
+def clear_deletes_only_what_it_counted(options):
+    with Cluster(options, "clear", nodes=1) as c, c.client() as client:
+        kicked, *_ = put_buried(client, 3)
+        late = client.put(b"buried after the count")
+        keyboard, terminal = pty.openpty()
+        with c.tool.running("clear", "default", "--state", "buried", c.via_proxy, stdin=terminal) as clear:
+            check(any("This deletes 3 " in line for line in clear.stderr), "clear did not print the count")
+            client.kick_job(kicked)
+            c.tool("bury", late, c.via_proxy)
+            os.write(keyboard, b"y\n")
+            equal(clear.stdout.read(), "deleted 2 jobs\n", "its output")
+        equal([client.stats_job(job)["state"] for job in (kicked, late)], ["ready", "buried"], "the others")
+
+
+def two_kicks_leave_delayed_jobs(options):
+    with Cluster(options, "kick", nodes=1, http=True) as c, c.client() as client:
+        put_buried(client, 5)
+        for _ in range(5):
+            client.put(b"next month", delay=MONTH)
+        before = c.samples("p1")["coolbeans_proxy_clients_accepted_total"]
+        c.signal("n1", signal.SIGSTOP)  # so that both commands see the buried jobs
+        kick = ("kick", "default", "--timeout", "60s", c.via_proxy)
+        with c.tool.running(*kick) as first, c.tool.running(*kick) as second:
+            until("both commands", 30, lambda: c.samples("p1")["coolbeans_proxy_clients_accepted_total"] >= before + 2)
+            c.signal("n1", signal.SIGCONT)
+            equal((first.wait(), second.wait()), (0, 0), "their exit status")
+        equal(states(client), [5, 5, 0], "ready, delayed and buried jobs")
+        equal(c.tool.json("kick", "default", "--state", "delayed", "-n", 2, c.via_proxy), {"kicked": 2}, "delayed")
+
+
+def bury_never_reserves(options):
+    with Cluster(options, "bury", nodes=1) as c, c.client() as client:
+        job = client.put(b"next month", delay=MONTH)
+        c.tool("bury", job, c.via_proxy)
+        stats = client.stats_job(job)
+        equal((stats["state"], stats["reserves"], stats["buries"]), ("buried", 0, 1), "the job")
+
+
+def beanstalkd_has_no_conditional_commands(options):
+    with Cluster(options, "plain", nodes=0, proxies=0) as c, c.beanstalkd("old") as client:
+        address = "{}:{}".format(*client.sock.getpeername())
+        jobs = [client.put(b"next month", delay=MONTH) for _ in range(4)]
+        equal(c.tool.json("bury", *jobs[:2], "-a", address), {"buried": 2}, "bury")
+        equal([c.tool.json("kick", "default", "-a", address)["kicked"] for _ in range(2)], [2, 0], "two kicks")
+        equal(states(client), [2, 2, 0], "ready, delayed and buried jobs")
+
+
+if __name__ == "__main__":
+    testing.main([clear_deletes_only_what_it_counted, two_kicks_leave_delayed_jobs, bury_never_reserves,
+                  beanstalkd_has_no_conditional_commands])
