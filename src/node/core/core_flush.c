@@ -2,9 +2,13 @@
  * whatever has changed meanwhile (design D6). */
 #include <inttypes.h>
 
+#include "common/base/cb_math.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_trace.h"
 #include "node/core/core_internal.h"
+
+/* A smaller error in the wall-clock time of the last entry is not worth a commit. */
+#define REDATE_MIN_NS (2 * CB_NS_PER_S)
 
 /* ---- load ---- */
 
@@ -64,6 +68,23 @@ void core_flush_applied(struct core *c, uint64_t index, uint64_t term, bool live
     m->stamp_ns = stamp_ns;
 }
 
+/* An entry or a state that arrives late is dated with the time of its arrival. On a quiet cluster
+ * nothing replaces that date, and backups and recovery would compute late due times from it. A
+ * delayed report only makes the result later, so no job becomes due early. */
+void core_flush_redate(struct core *c, const struct prop_clock_word *clock)
+{
+    struct store_meta *m = &c->flushes.applied;
+    if (m->index == 0 || !clock->knows || clock->index < m->index ||
+        clock->begun != jsm_clock_index(c->machine) || clock->now_ns < m->stamp_ns) {
+        return;
+    }
+    uint64_t wall_ns = cb_excess(cb_clock_wall_ns(c->env.clock), clock->now_ns - m->stamp_ns);
+    if (wall_ns != 0 && (m->wall_ns == 0 || wall_ns + REDATE_MIN_NS < m->wall_ns)) {
+        m->wall_ns = wall_ns;
+        c->flushes.is_redated = true;
+    }
+}
+
 uint64_t core_flush_uncommitted(const struct core *c)
 {
     return jsm_dirty_bytes(c->machine) + store_pending_bytes(c->store);
@@ -105,13 +126,15 @@ static void commit(struct core *c)
     s->last_ns = cb_clock_monotonic_ns(c->env.clock);
     s->since_ns = 0;
     store_commit(c->store, batch, &s->committing);
+    s->is_redated = false;
 }
 
 /* When what has changed is to be committed, CLOCK_MONOTONIC. */
 static uint64_t due_ns(const struct core *c)
 {
     const struct core_flushes *s = &c->flushes;
-    if (s->wanted > s->durable.index || jsm_dirty_bytes(c->machine) >= CORE_FLUSH_BYTES ||
+    if (s->is_redated || s->wanted > s->durable.index ||
+        jsm_dirty_bytes(c->machine) >= CORE_FLUSH_BYTES ||
         jsm_news_count(c->machine) > s->changes_max / 2) {
         return 0;
     }
@@ -121,7 +144,7 @@ static uint64_t due_ns(const struct core *c)
 void core_flush_turn(struct core *c)
 {
     struct core_flushes *s = &c->flushes;
-    if (s->is_committing || s->applied.index == s->durable.index) {
+    if (s->is_committing || (s->applied.index == s->durable.index && !s->is_redated)) {
         return;
     }
     uint64_t due = due_ns(c);
@@ -144,7 +167,8 @@ void core_store_notified(struct core *c)
     struct core_flushes *s = &c->flushes;
     struct store_meta durable;
     store_durable(c->store, &durable);
-    if (!s->is_committing || durable.index != s->committing.index) {
+    if (!s->is_committing || durable.index != s->committing.index ||
+        durable.wall_ns != s->committing.wall_ns) {
         return;
     }
     s->is_committing = false;

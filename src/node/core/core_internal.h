@@ -23,6 +23,7 @@ struct core_flushes {
     struct store_meta committing; /* on its way */
     struct store_meta durable;
     bool is_committing;
+    bool is_redated;      /* applied.wall_ns was corrected since the last commit began */
     uint64_t changes_max; /* budget_changes */
     uint64_t timer_ns;    /* of CORE_TIMER_FLUSH; 0: it is not set */
     uint64_t wanted;      /* index that must become durable soon */
@@ -191,6 +192,8 @@ bool core_flush_is_behind(const struct core *c);
 void core_flush_want(struct core *c, uint64_t index);
 /* The store has another member's state now. */
 void core_flush_swapped(struct core *c);
+/* Corrects the wall-clock time of the last applied entry from another member's cluster clock. */
+void core_flush_redate(struct core *c, const struct prop_clock_word *clock);
 
 /* ---- core_bodies.c ---- */
 

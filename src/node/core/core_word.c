@@ -62,6 +62,7 @@ void core_heard(struct core *c, uint64_t id, const struct core_word *word, uint6
     if (!proposer_clock_is_synced(c->proposer) && age_ns <= CORE_CLOCK_LATE_NS) {
         clock_heard(c, id, &word->clock);
     }
+    core_flush_redate(c, &word->clock);
     core_level_heard(c, id, word->level_max);
     keep_report(c, &(struct core_report){id, cb_excess(core_now(c), age_ns), word->load});
     core_space_heard(c, id, word->free, word->load);

@@ -62,6 +62,33 @@ static void all_are_asked_until_one_knows(void **state)
     assert_int_equal(core_rig_word(r).clock.now_ns, word.now_ns);
 }
 
+static void an_entry_that_came_late_gets_its_real_date(void **state)
+{
+    struct core_rig *r = *state;
+    uint64_t stored_ns = core_durable(r->core)->wall_ns;
+    struct prop_clock_word word = known(r, 30 * CB_NS_PER_S);
+    answer(r, 1, &word); /* that member is behind this one */
+    word.index = r->index;
+    word.begun = 1; /* the clock was restarted, so it does not compare with this stamp */
+    answer(r, 1, &word);
+    word.begun = 0;
+    word.now_ns = known(r, CB_NS_PER_S).now_ns;
+    answer(r, 1, &word);
+    core_turn(r->core);
+    assert_false(core_rig_is_committing(r));
+
+    word.now_ns = known(r, 30 * CB_NS_PER_S).now_ns;
+    answer(r, 1, &word);
+    core_turn(r->core);
+    core_store_notified(r->core); /* for the previous commit, which has the same index */
+    assert_int_equal(core_durable(r->core)->wall_ns, stored_ns);
+    assert_int_equal(core_rig_store(r), 1);
+    assert_int_equal(core_durable(r->core)->wall_ns, r->wall_ns - 30 * CB_NS_PER_S);
+    answer(r, 3, &word);
+    core_turn(r->core);
+    assert_false(core_rig_is_committing(r));
+}
+
 static void one_that_applies_what_is_old_asks_on(void **state)
 {
     struct core_rig *r = *state;
@@ -173,6 +200,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(all_are_asked_until_one_knows),
+        T(an_entry_that_came_late_gets_its_real_date),
         T(one_that_applies_what_is_old_asks_on),
         T(who_leads_has_the_time_that_it_was_told),
         T(an_answer_that_took_too_long_is_not_used),
