@@ -100,6 +100,12 @@ static bool on_state_asked(void *data, const struct wire_state_request *q, struc
     return members_state_asked(n->members, q, call);
 }
 
+static void on_state_cancelled(void *data, uint64_t asker, uint64_t copy)
+{
+    const struct node *n = data;
+    core_state_cancel(n->core, asker, copy);
+}
+
 static void on_change_asked(void *data, const struct wire_change_request *q, struct rpc_call *call)
 {
     const struct node *n = data;
@@ -427,8 +433,14 @@ static void take_ports(struct node *n)
 
 static void start_service(struct node *n)
 {
-    const struct service_source source = {n, on_status, on_exchange, on_state_asked,
-                                          on_change_asked};
+    const struct service_source source = {
+        .data = n,
+        .status = on_status,
+        .exchange = on_exchange,
+        .state = on_state_asked,
+        .change = on_change_asked,
+        .cancel_state = on_state_cancelled,
+    };
     struct cb_buf error = CB_BUF_NULL;
     n->rpc = rpc_create(&n->loop);
     n->dial = service_dial_create(n->rpc, n->clock);

@@ -14,6 +14,7 @@ static const struct {
     {"/coolbeans.v1.Cluster/Status", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Cluster/Identify", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Cluster/Backup", TLS_ROLE_OPERATOR},
+    {"/coolbeans.v1.Cluster/BackupHold", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Cluster/Change", TLS_ROLE_OPERATOR},
 };
 

@@ -126,6 +126,62 @@ bool ctl_rpc_follow(struct ctl_rpc *c,
     return c->take == NULL;
 }
 
+static void on_held_message(void *ctx, struct rpc_stream *stream, struct cb_span message)
+{
+    (void)ctx;
+    (void)stream;
+    (void)message;
+}
+
+static void on_held_closed(void *ctx, struct rpc_stream *stream, const struct rpc_status *status)
+{
+    (void)stream;
+    (void)status;
+    ((struct ctl_rpc *)ctx)->held = NULL;
+}
+
+void ctl_rpc_hold(struct ctl_rpc *c, const char *path, struct cb_span message)
+{
+    static const struct rpc_stream_callbacks callbacks = {.on_message = on_held_message,
+                                                          .on_closed = on_held_closed};
+    if (c->held == NULL) {
+        c->held = rpc_client_stream(c->client, path, &callbacks, c);
+    }
+    if (rpc_stream_can_send(c->held)) {
+        struct cb_buf copy = CB_BUF_NULL;
+        cb_buf_append(&copy, message.ptr, message.len);
+        rpc_stream_send(c->held, &copy);
+        cb_buf_fini(&copy);
+    }
+}
+
+struct work {
+    uv_work_t request;
+    void (*run)(void *data);
+    void *data;
+    bool is_done;
+};
+
+static void on_work(uv_work_t *request)
+{
+    const struct work *w = request->data;
+    w->run(w->data);
+}
+
+static void on_work_done(uv_work_t *request, int status)
+{
+    (void)status; /* nothing cancels it */
+    set_done(&((struct work *)request->data)->is_done);
+}
+
+void ctl_rpc_work(void (*work)(void *data), void *data)
+{
+    struct work w = {.request.data = &w, .run = work, .data = data};
+    start_runtime();
+    CB_ASSERT(uv_queue_work(&loop, &w.request, on_work, on_work_done) == 0);
+    run_until(&w.is_done);
+}
+
 static void on_timer(uv_timer_t *handle)
 {
     set_done(handle->data);

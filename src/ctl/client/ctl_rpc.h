@@ -27,6 +27,7 @@ struct ctl_rpc {
     bool is_done;
     ctl_rpc_message_fn take;
     void *data;
+    struct rpc_stream *held; /* NULL: none is open */
 
     /* The last call. */
     enum rpc_code code;
@@ -53,6 +54,11 @@ bool ctl_rpc_follow(struct ctl_rpc *c,
                     struct cb_span request,
                     ctl_rpc_message_fn take,
                     void *data);
+/* Sends `message` on a stream that stays open beside the calls until ctl_rpc_close. Opens the
+ * stream if necessary. Replies and failures are ignored. */
+void ctl_rpc_hold(struct ctl_rpc *c, const char *path, struct cb_span message);
+/* Runs `work` on another thread, and keeps open connections alive until it returns. */
+void ctl_rpc_work(void (*work)(void *data), void *data);
 /* Sleeps, and keeps open connections alive meanwhile. */
 void ctl_rpc_sleep(uint64_t ms);
 

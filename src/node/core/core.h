@@ -257,6 +257,8 @@ const char *core_level_version(const struct core *c);
 /* Member `from` asks for a part of the state; `call` comes back with the answer, once, from within
  * this call or later. After core_state_stop each is answered at once. */
 void core_state_asked(struct core *c, uint64_t from, const struct core_state_ask *ask, void *call);
+/* Drops the copy that `from` reads, if it has that number. Number 0 matches any copy. */
+void core_state_cancel(struct core *c, uint64_t from, uint64_t copy);
 /* What a member answered to the question that is open, checked by its decoder; NULL: nothing. */
 void core_state_came(struct core *c, const struct core_state_part *part);
 /* Before the service is closed. No question goes out any more. */

@@ -284,6 +284,19 @@ void core_state_asked(struct core *c, uint64_t from, const struct core_state_ask
     }
 }
 
+void core_state_cancel(struct core *c, uint64_t from, uint64_t copy)
+{
+    struct copy *k = copy_for(c, from);
+    if (k == NULL || (copy != 0 && k->number != copy)) {
+        return;
+    }
+    if (!k->is_read) {
+        cb_log(CB_LOG_INFO, "state.copy_cancelled", "member=%" PRIu64 " parts=%" PRIu64, k->member,
+               k->parts);
+    }
+    drop(k, CORE_STATE_UNKNOWN);
+}
+
 void core_state_stop(struct core *c)
 {
     c->is_stopped = true;

@@ -33,6 +33,8 @@ struct service_source {
     bool (*state)(void *data, const struct wire_state_request *q, struct rpc_call *call);
     /* Takes every call, and answers it with service_change_reply. */
     void (*change)(void *data, const struct wire_change_request *q, struct rpc_call *call);
+    /* Drops the copy of the state that a backup was reading; see core_state_cancel. */
+    void (*cancel_state)(void *data, uint64_t asker, uint64_t copy);
 };
 
 struct service_counters {

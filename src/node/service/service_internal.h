@@ -37,6 +37,7 @@ void service_reflection_add(struct rpc_server *server);
 /* Handlers of methods; ctx is the service. */
 void service_queue_on_stream(void *ctx, struct rpc_stream *rpc);
 void service_watch_on_stream(void *ctx, struct rpc_stream *rpc);
+void service_hold_on_stream(void *ctx, struct rpc_stream *rpc);
 void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_exchange(void *ctx, struct rpc_call *call, struct cb_span request);
 void service_cluster_on_identify(void *ctx, struct rpc_call *call, struct cb_span request);

@@ -59,6 +59,19 @@ static void a_copy_ends_before_it_fills_the_disk(void **state)
     cb_buf_fini(&first.bytes);
 }
 
+static void a_cancelled_copy_is_dropped_at_once(void **state)
+{
+    struct core_rig *r = &((struct core_pair *)*state)->leader;
+    core_pair_fill(*state);
+    struct rig_answer first = begin_copy(r, FOLLOWER);
+    core_state_cancel(r->core, FOLLOWER, first.part.copy + 1);
+    core_state_cancel(r->core, FOLLOWER + 1, 0);
+    assert_true(core_is_busy(r->core));
+    core_state_cancel(r->core, FOLLOWER, first.part.copy);
+    assert_false(core_is_busy(r->core));
+    cb_buf_fini(&first.bytes);
+}
+
 static void who_is_behind_says_so(void **state)
 {
     struct core_rig *r = &((struct core_pair *)*state)->leader;
@@ -268,6 +281,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_copy_waits_for_its_index),
         T(a_copy_ends_before_it_fills_the_disk),
+        T(a_cancelled_copy_is_dropped_at_once),
         T(who_is_behind_says_so),
         T(parts_come_in_order_and_the_last_again),
         T(a_part_that_is_made_answers_the_newest_question),
