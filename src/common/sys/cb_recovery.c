@@ -6,7 +6,8 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static char advice[CB_RECOVERY_MAX] =
-    "Keep the data directory. Use another member's directory, or restore a backup";
+    "Keep the data directory. Use another member's directory, run 'coolbeans recover --salvage' on "
+    "this one, or restore a backup";
 
 void cb_recovery_set(const struct cb_recovery_member *member)
 {
@@ -16,16 +17,15 @@ void cb_recovery_set(const struct cb_recovery_member *member)
     if (member->is_only_member) {
         (void)snprintf(advice, sizeof(advice),
                        "Keep %s: it holds the only copy of the jobs. Run 'coolbeans recover "
-                       "--data-dir %s', or restore a backup",
+                       "--data-dir %s --salvage', or restore a backup",
                        dir, dir);
     } else {
-        (void)snprintf(
-            advice, sizeof(advice),
-            "Keep %s: it may hold the last copy of the jobs. If other members have quorum "
-            "('coolbeans status'), move it aside, start this node with '--join %s' in place "
-            "of --cluster, and run 'coolbeans replace %s %s=%s'. Otherwise run 'coolbeans "
-            "recover --data-dir %s', or restore a backup",
-            dir, peer, member->name, member->name, member->address, dir);
+        (void)snprintf(advice, sizeof(advice),
+                       "Keep %s: it may hold the last copy of the jobs. If other members have "
+                       "quorum ('coolbeans status'), move it aside, start this node again, and run "
+                       "'coolbeans replace %s %s=%s --nodes %s'. Otherwise run 'coolbeans recover "
+                       "--data-dir %s --salvage', or restore a backup",
+                       dir, member->name, member->name, member->address, peer, dir);
     }
     pthread_mutex_unlock(&lock);
 }

@@ -28,7 +28,7 @@ static bool has_applied_entries(const char *dir)
 bool census_take(const char *dir, struct census *out, struct cb_buf *error)
 {
     *out = (struct census){0};
-    if (!census_has_log(dir) && !has_applied_entries(dir)) {
+    if (!datadir_is_unfinished(dir) && !census_has_log(dir) && !has_applied_entries(dir)) {
         return true;
     }
     struct survivor s;
@@ -38,7 +38,6 @@ bool census_take(const char *dir, struct census *out, struct cb_buf *error)
         jsm_read_stats(s.machine, &v);
         out->jobs = v.ready + v.reserved + v.delayed + v.buried;
         out->members = s.roster.n;
-        ok = !s.is_log_corrupt || archive_fail(error, "the log in %s is corrupt", dir);
     }
     survivor_close(&s);
     return ok;

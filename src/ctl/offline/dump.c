@@ -16,7 +16,7 @@ struct dump {
     struct store_meta meta;
     struct jsm *machine;
     uint64_t jobs;
-    bool has_meta, has_begun;
+    bool has_meta, has_begun, is_stale;
 };
 
 struct dump *
@@ -31,6 +31,11 @@ dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct
     jsm_keep_bodies(d->machine, MACHINE_NO_BODIES);
     store_dump_reader_init(&d->reader);
     return d;
+}
+
+void dump_set_stale(struct dump *d)
+{
+    d->is_stale = true;
 }
 
 void dump_destroy(struct dump *d)
@@ -56,7 +61,7 @@ static bool begin(struct dump *d)
     d->has_begun = true;
     const struct archive_head head = {.cluster = d->cluster,
                                       .index = d->meta.index,
-                                      .taken_ns = d->now_ns,
+                                      .taken_ns = d->is_stale ? wall_ns(d) : d->now_ns,
                                       .next_id = jsm_read_next_id(d->machine)};
     return machine_give_head(d->machine, wall_ns(d), head, d->sink);
 }

@@ -13,6 +13,8 @@ struct dump;
 
 struct dump *
 dump_create(uint64_t cluster, uint64_t now_ns, struct archive_sink *sink, struct cb_buf *error);
+/* Dates the archive by its last entry, because later changes may be missing. */
+void dump_set_stale(struct dump *d);
 /* The next bytes, cut anywhere. */
 CB_MUST_USE bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last);
 void dump_destroy(struct dump *d);

@@ -1,9 +1,7 @@
 #include "ctl/offline/seed.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,7 +24,8 @@ struct seed {
     struct seed_config config;
     struct cb_buf *error;
     struct roster roster;
-    char work[PATH_MAX];
+    struct place own_place; /* used unless the caller has one */
+    const char *work;
     struct datadir dir;
     struct machine_builder jobs;
 };
@@ -116,32 +115,11 @@ static bool write_log(const struct seed *s)
 
 /* ---- into place ---- */
 
-static bool move(const struct seed *s, const char *name, const char *from, const char *to)
+static void close_place(struct seed *s)
 {
-    char old[PATH_MAX];
-    char new[PATH_MAX];
-    datadir_path(from, name, old);
-    datadir_path(to, name, new);
-    return rename(old, new) == 0 ? archive_sync_dir(to, s->error)
-                                 : archive_fail_errno(s->error, "move", old);
-}
-
-/* No node starts on a state without a log, and no step puts an old half beside a new one. */
-static bool put_in_place(const struct seed *s)
-{
-    const struct seed_config *c = &s->config;
-    bool is_free =
-        c->attic == NULL || (make_dir(c->attic, s->error) && move(s, "raft", c->dir, c->attic) &&
-                             move(s, "state", c->dir, c->attic));
-    return is_free && move(s, "state", s->work, c->dir) && move(s, "raft", s->work, c->dir);
-}
-
-static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *where)
-{
-    (void)st;
-    (void)kind;
-    (void)where;
-    return remove(path);
+    if (s->config.place == &s->own_place) {
+        place_close(&s->own_place);
+    }
 }
 
 static bool on_end(struct archive_sink *sink, bool is_whole)
@@ -153,20 +131,13 @@ static bool on_end(struct archive_sink *sink, bool is_whole)
     }
     bool ok = s->jobs.sink.end(&s->jobs.sink, is_whole) && commit(s);
     datadir_close(&s->dir);
-    ok = ok && write_log(s) && put_in_place(s);
-    (void)nftw(s->work, remove_one, 4, FTW_DEPTH | FTW_PHYS); /* what stays only takes room */
+    ok = ok && write_log(s) && place_commit(s->config.place, s->config.attic);
+    close_place(s);
     if (s->jobs.machine != NULL) {
         jsm_destroy(s->jobs.machine);
     }
     cb_free(s);
     return ok;
-}
-
-static bool has(const char *dir, const char *name)
-{
-    char path[PATH_MAX];
-    datadir_path(dir, name, path);
-    return access(path, F_OK) == 0;
 }
 
 static bool prepare(struct seed *s)
@@ -178,15 +149,18 @@ static bool prepare(struct seed *s)
         return archive_fail(
             s->error, "--as: \"%s\" is not NAME=HOST:PORT, a node and its gRPC address", c->member);
     }
-    if (c->attic == NULL && (has(c->dir, "state") || has(c->dir, "raft"))) {
-        return archive_fail(s->error,
-                            "%s holds a node's data already; stop that node and move its data "
-                            "away, or name another directory",
-                            c->dir);
+    if (c->place == NULL) {
+        if (!make_dir(c->dir, s->error) || !place_open(&s->own_place, c->dir, s->error)) {
+            return false;
+        }
+        s->config.place = &s->own_place;
     }
-    datadir_path(c->dir, "partial-XXXXXX", s->work);
-    return make_dir(c->dir, s->error) &&
-           (mkdtemp(s->work) != NULL || archive_fail_errno(s->error, "write to", c->dir));
+    s->work = c->place->work;
+    bool ok = (c->attic != NULL || place_check_empty(c->place)) && place_begin(c->place);
+    if (!ok) {
+        close_place(s);
+    }
+    return ok;
 }
 
 struct archive_sink *seed_sink(const struct seed_config *config, struct cb_buf *error)

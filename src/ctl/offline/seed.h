@@ -9,6 +9,7 @@
 #define CB_CTL_OFFLINE_SEED_H
 
 #include "ctl/archive/archive.h"
+#include "ctl/offline/place.h"
 #include "node/roster/roster.h"
 
 /* The record of a complete load, as in ctl_load.h. */
@@ -22,7 +23,9 @@ struct seed_source {
 struct seed_config {
     const char *dir;
     const char *member; /* NAME=HOST:PORT */
-    /* The state and the log in `dir` move into this new folder. NULL: there must be none. */
+    /* To replace the data in `dir`: the caller's lock on it, and a new folder for the old data.
+     * NULL: `dir` must hold no data. */
+    const struct place *place;
     const char *attic;
     uint64_t id_gap;                  /* ids to skip after the source's next id */
     const struct seed_source *source; /* may be NULL; it is read when the sink ends */

@@ -1,15 +1,15 @@
 #include "ctl/offline/survivor.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "ctl/offline/machine.h"
 #include "node/entry/entry_decoder.h"
 #include "node/members/identity.h"
-#include "node/replica/replica_offline.h"
 
-#define ADVICE "; recover from another member, or restore a backup"
+#define ADVICE                                                                                     \
+    ". Use another member's directory, or take what is intact here with 'coolbeans recover "       \
+    "--salvage'"
 
 static bool load_record(void *machine, struct cb_span key, struct cb_span value)
 {
@@ -26,7 +26,7 @@ static bool load_state(struct survivor *s, struct cb_buf *error)
     }
     if (r != STORE_OK || (meta.index > 0 && (jsm_load_done(s->machine) != JSM_LOAD_OK ||
                                              jsm_state_digest(s->machine) != meta.state_digest))) {
-        return archive_fail(error, "the state in %s is damaged, or of a later release" ADVICE,
+        return archive_fail(error, "the state in %s is corrupt, or a later release wrote it" ADVICE,
                             s->dir.path);
     }
     s->wall_ns = meta.wall_ns;
@@ -35,9 +35,9 @@ static bool load_state(struct survivor *s, struct cb_buf *error)
     return true;
 }
 
-static bool replay(void *data, uint64_t index, struct cb_span bytes)
+bool survivor_replay(void *survivor, uint64_t index, struct cb_span bytes)
 {
-    struct survivor *s = data;
+    struct survivor *s = survivor;
     struct entry_decoder decoder;
     struct entry_header header;
     struct jsm_entry entry;
@@ -53,37 +53,18 @@ static bool replay(void *data, uint64_t index, struct cb_span bytes)
     return ok && jsm_level(s->machine) <= JSM_LEVEL_MAX;
 }
 
-/* Returns a list of this node alone, without its address. identity_load reports a missing id. */
-static struct roster only_self(const struct survivor *s)
+bool survivor_roster_of_log(const struct replica_remains *log, struct roster *out)
 {
-    struct roster r = {.n = 1};
-    struct cb_buf id = CB_BUF_NULL;
-    struct store_error err;
-    if (store_get_local(s->dir.store, "id", &id, &err) == STORE_OK) {
-        cb_buf_append(&id, "", 1);
-        r.members[0].id = strtoull((const char *)id.base, NULL, 10);
+    *out = (struct roster){.n = 0};
+    for (size_t i = 0; i < log->n_members; i++) {
+        const struct replica_member *m = &log->members[i];
+        char grpc[CB_ADDRESS_MAX];
+        if (!roster_grpc_of_raft(m->address, grpc) ||
+            !roster_add(out, m->id, cb_span_str(m->name), cb_span_str(grpc))) {
+            return false;
+        }
     }
-    cb_buf_fini(&id);
-    (void)snprintf(r.members[0].name, sizeof r.members[0].name, "%.*s", CB_NODE_NAME_MAX,
-                   s->dir.owner.node);
-    return r;
-}
-
-static void warn_of_corruption(const struct survivor *s, const char *path, const char *why)
-{
-    (void)fprintf(stderr,
-                  "warning: the log in %s is corrupt: %s.\n"
-                  "Recovery uses the stored state and the intact entries, up to entry %" PRIu64
-                  ".\n"
-                  "Later changes are lost even if they were acknowledged: jobs may be missing, and "
-                  "deleted jobs may return.\n"
-                  "If another member has an intact log, recover there instead.\n",
-                  path, why, s->last_index);
-    if (roster_grpc_of(&s->roster, s->id)[0] == '\0') {
-        (void)fputs("The membership list was lost too, so check yourself that no other member is "
-                    "running.\n",
-                    stderr);
-    }
+    return true;
 }
 
 /* The log's members stand in for --cluster, which counts until the node has noted a change. */
@@ -98,16 +79,8 @@ static void load_identity(struct survivor *s, const struct replica_remains *log)
         .owner_cluster = s->dir.cluster,
         .has_log = true,
     };
-    for (size_t i = 0; i < log->n_members; i++) {
-        const struct replica_member *m = &log->members[i];
-        char grpc[CB_ADDRESS_MAX];
-        if (!roster_grpc_of_raft(m->address, grpc) ||
-            !roster_add(&config.first, m->id, cb_span_str(m->name), cb_span_str(grpc))) {
-            cb_die("the members in the log of %s make no sense" ADVICE, s->dir.path);
-        }
-    }
-    if (log->is_corrupt && log->n_members == 0) {
-        config.first = only_self(s);
+    if (!survivor_roster_of_log(log, &config.first)) {
+        cb_die("the log in %s has an invalid membership list" ADVICE, s->dir.path);
     }
     identity_load(&me, &config);
     s->id = me.id;
@@ -124,11 +97,14 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
     *s = (struct survivor){.machine = jsm_create()};
     jsm_keep_bodies(s->machine, MACHINE_NO_BODIES);
     datadir_path(dir, "state", path);
-    if (store_lmdb_identity(path, &owner, &err) == STORE_NOT_FOUND) {
-        return archive_fail(
-            error, "%s holds no node's data; name the --data-dir of a member that is left", dir);
+    if (!datadir_is_unfinished(dir) && store_lmdb_identity(path, &owner, &err) == STORE_NOT_FOUND) {
+        datadir_path(dir, "raft", path);
+        return access(path, F_OK) == 0
+                   ? archive_fail(error, "%s/state/identity is missing" ADVICE, dir)
+                   : archive_fail(error, SURVIVOR_NO_DATA, dir);
     }
     datadir_open(&s->dir, dir, "", NULL, NULL);
+    s->cluster = s->dir.cluster;
     if (!load_state(s, error)) {
         return false;
     }
@@ -136,18 +112,15 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
     struct store_meta meta;
     store_durable(s->dir.store, &meta);
     const struct replica_mark applied = {s->last_index, s->last_term};
-    if (!replica_offline_read(path, applied, meta.appended_index, replay, s, &log, why)) {
-        return archive_fail(error, "cannot read the log in %s: %s", path, why);
+    if (!replica_offline_read(path, applied, meta.appended_index, survivor_replay, s, &log, why)) {
+        return archive_fail(error, "cannot read the log in %s: %s%s", path, why,
+                            log.is_corrupt ? ADVICE : "");
     }
     if (log.last.index > s->last_index) { /* a fetched state may be ahead of the log */
         s->last_index = log.last.index;
         s->last_term = log.last.term;
     }
     load_identity(s, &log);
-    s->is_log_corrupt = log.is_corrupt;
-    if (log.is_corrupt) {
-        warn_of_corruption(s, path, why);
-    }
     return true;
 }
 
@@ -156,7 +129,9 @@ void survivor_close(struct survivor *s)
     if (s->dir.store != NULL) {
         datadir_close(&s->dir);
     }
-    jsm_destroy(s->machine);
+    if (s->machine != NULL) {
+        jsm_destroy(s->machine);
+    }
 }
 
 static bool note_id(void *ids, const struct jsm_job_view *job)
@@ -212,7 +187,7 @@ bool survivor_read(const struct survivor *s,
 {
     const struct jsm *m = s->machine;
     uint64_t wall_ns = s->wall_ns != 0 ? s->wall_ns : now_ns;
-    const struct archive_head head = {.cluster = s->dir.cluster,
+    const struct archive_head head = {.cluster = s->cluster,
                                       .index = s->last_index,
                                       .taken_ns = wall_ns,
                                       .next_id = jsm_read_next_id(m) + SURVIVOR_ID_GAP};
@@ -224,7 +199,7 @@ bool survivor_read(const struct survivor *s,
     for (size_t i = 0; ok && i < n; i++) {
         struct jsm_job_view job;
         CB_ASSERT(jsm_read_job(m, ids[i], &job));
-        ok = (!job.is_away || fetch_body(s, &job, &body, error)) &&
+        ok = (!job.is_away || s->dir.store == NULL || fetch_body(s, &job, &body, error)) &&
              machine_give_job(m, wall_ns, &job, sink);
     }
     cb_buf_fini(&list);

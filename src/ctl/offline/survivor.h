@@ -11,29 +11,38 @@
 #include "ctl/archive/archive.h"
 #include "node/datadir/datadir.h"
 #include "node/jsm/jsm.h"
+#include "node/replica/replica_offline.h"
 #include "node/roster/roster.h"
 
 /* Lost entries may have given out ids that clients still hold, so this many are left unused. */
 #define SURVIVOR_ID_GAP 10000000
 
+/* The error for a directory, given as %s, without a node's data. */
+#define SURVIVOR_NO_DATA "%s holds no node's data; name the --data-dir of a member that is left"
+
 struct survivor {
-    struct datadir dir;
-    uint64_t id;
+    struct datadir dir; /* only its path is set after salvage_open */
+    uint64_t cluster, id;
     struct roster roster;
     uint64_t last_index, last_term;
     uint64_t wall_ns; /* when the last entry was made; 0: not known */
-    /* Entries after last_index may be lost; survivor_open has printed a warning. If the members
-     * were lost too, `roster` has only this node, with an empty address. */
-    bool is_log_corrupt;
+    bool has_losses;  /* salvage could not keep everything that the node had */
     struct jsm *machine;
 };
 
-/* To be closed also after a failure. */
+/* Refuses a corrupt directory (see salvage.h). Needs survivor_close also after a failure. */
 CB_MUST_USE bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error);
+/* Without an open store, a body that is not in memory has its length but a NULL pointer. */
 CB_MUST_USE bool survivor_read(const struct survivor *s,
                                uint64_t now_ns,
                                struct archive_sink *sink,
                                struct cb_buf *error);
+/* Accepts a zeroed survivor. */
 void survivor_close(struct survivor *s);
+
+/* Applies a log entry to the survivor. Returns false if this release cannot read the entry. */
+bool survivor_replay(void *survivor, uint64_t index, struct cb_span bytes);
+/* Converts the log's members. Returns false if they are invalid. */
+bool survivor_roster_of_log(const struct replica_remains *log, struct roster *out);
 
 #endif

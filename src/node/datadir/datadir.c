@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "common/base/cb_math.h"
 #include "common/sys/cb_recovery.h"
@@ -47,12 +48,24 @@ static void find_owner(struct datadir *d, const char *dir, const char *name)
     }
 }
 
+bool datadir_is_unfinished(const char *path)
+{
+    char marker[PATH_MAX];
+    datadir_path(path, DATADIR_UNFINISHED, marker);
+    return access(marker, F_OK) == 0;
+}
+
 void datadir_open(
     struct datadir *d, const char *path, const char *name, void (*notify)(void *data), void *data)
 {
     char dir[PATH_MAX];
     struct store_error err;
     *d = (struct datadir){.path = path};
+    if (datadir_is_unfinished(path)) {
+        cb_die_for_good("%s is incomplete: 'coolbeans recover', 'restore' or 'import' was "
+                        "interrupted there. Keep the directory, and run that command again",
+                        path);
+    }
     datadir_path(path, "state", dir);
     find_owner(d, dir, name);
     const struct store_lmdb_options options = {

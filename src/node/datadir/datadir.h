@@ -13,6 +13,9 @@
 /* A disk that does not answer is broken, not full. */
 #define DATADIR_UNKNOWN UINT64_MAX
 
+/* This folder exists while the tool replaces the directory's data (ctl/offline/place.h). */
+#define DATADIR_UNFINISHED "unfinished"
+
 struct datadir {
     const char *path;
     struct store *store;
@@ -20,6 +23,8 @@ struct datadir {
     uint64_t cluster; /* of the owner, as a number; 0: it has none yet */
 };
 
+/* Returns whether DATADIR_UNFINISHED exists. datadir_open refuses such a directory. */
+bool datadir_is_unfinished(const char *path);
 /* Opens the store below `path`, whoever owns it; a new one is `name`'s. `notify` is called on
  * another thread when something has become durable. */
 void datadir_open(

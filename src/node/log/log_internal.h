@@ -72,6 +72,8 @@ struct log_reader {
     char *sentence;
 };
 
+/* Returns whether a file of that name holds entries. */
+bool log_is_own_name(const char *name);
 /* Reads the folder into `o`, and sets o->result. */
 void log_reader_init(struct log_reader *o,
                      struct log_disk *disk,

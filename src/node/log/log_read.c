@@ -106,7 +106,7 @@ static void find_run(struct log_reader *o, struct log_image *g)
     o->reach = larger(o->reach, larger(g->last_seq, g->last + 1));
 }
 
-static bool is_of_the_log(const char *name)
+bool log_is_own_name(const char *name)
 {
     return strncmp(name, "open-", 5) == 0 || (strlen(name) == 33 && name[16] == '-');
 }
@@ -114,7 +114,7 @@ static bool is_of_the_log(const char *name)
 static void add_image(void *ctx, const char *name)
 {
     struct log_reader *o = ctx;
-    if (!is_of_the_log(name) || !log_reader_load(o, name)) {
+    if (!log_is_own_name(name) || !log_reader_load(o, name)) {
         return;
     }
     struct log_image *g = cb_calloc(1, sizeof *g);

@@ -41,33 +41,18 @@ static bool read_base(const struct log_base *base, uint64_t applied, struct repl
             read_members(cb_span(b.ptr + MEMBERS_AT, b.len - MEMBERS_AT), out));
 }
 
-static enum log_result load(const char *folder,
-                            uint64_t proof,
-                            struct log_loaded *loaded,
-                            char sentence[static LOG_SENTENCE_MAX])
+/* Returns `result`, or LOG_DAMAGED if the entries are intact but the term and vote are not. */
+static enum log_result
+check_vote(struct log_disk *disk, enum log_result result, char sentence[static LOG_SENTENCE_MAX])
 {
-    struct log_disk *disk = log_uv_open(NULL, folder);
     struct log_vote vote = {0};
-    enum log_result result = log_read(disk, proof, loaded, sentence);
     if (result == LOG_OK && !log_vote_load(disk, &vote, sentence) && vote.result == LOG_DAMAGED) {
         result = LOG_DAMAGED;
     }
     if (vote.file != NULL) {
         disk->ops->close(disk, vote.file);
     }
-    log_uv_close(disk);
     return result;
-}
-
-/* Returns whether the remains of a corrupt log fit the state. They do not after a gap, or if a lost
- * record had replaced them with another leader's entries. */
-static bool fits_state(const struct log_loaded *l, struct replica_mark applied)
-{
-    if (l->first > applied.index) {
-        return l->first == applied.index + 1 || l->first <= l->base.index + 1;
-    }
-    uint64_t at = applied.index - l->first;
-    return at >= l->count || l->entries[at].term == applied.term;
 }
 
 bool replica_offline_read(const char *folder,
@@ -79,16 +64,10 @@ bool replica_offline_read(const char *folder,
                           char sentence[static LOG_SENTENCE_MAX])
 {
     struct log_loaded loaded;
-    enum log_result result = load(folder, proof, &loaded, sentence);
-    bool is_corrupt = result == LOG_DAMAGED || result == LOG_SHORTER;
-    bool is_open = result == LOG_OK || is_corrupt;
-    bool ok = is_open && read_base(&loaded.base, applied.index, out);
-    out->is_corrupt = is_corrupt;
-    if (is_corrupt && !(ok && fits_state(&loaded, applied))) {
-        out->last = applied;
-        log_loaded_fini(&loaded);
-        return true;
-    }
+    struct log_disk *disk = log_uv_open(NULL, folder);
+    enum log_result result = check_vote(disk, log_read(disk, proof, &loaded, sentence), sentence);
+    log_uv_close(disk);
+    bool ok = result == LOG_OK && read_base(&loaded.base, applied.index, out);
     for (size_t i = 0; ok && i < loaded.count; i++) {
         const struct log_entry *e = &loaded.entries[i];
         uint64_t index = loaded.first + i;
@@ -100,13 +79,54 @@ bool replica_offline_read(const char *folder,
             ok = replica_entry_frame_read(e->bytes, index, &bytes) && replay(data, index, bytes);
         }
     }
-    if (is_open && !ok) {
+    out->is_corrupt = !ok && result != LOG_DENIED;
+    if (result == LOG_OK && !ok) {
         (void)snprintf(sentence, LOG_SENTENCE_MAX,
                        "entry %" PRIu64 " is missing, damaged, or of a later release",
                        out->last.index);
     }
     log_loaded_fini(&loaded);
     return ok;
+}
+
+/* Unwraps the entries. One that cannot be read is dropped, and the next then follows nothing. */
+static void unwrap_entries(struct log_remains *found, struct replica_remains *out)
+{
+    size_t n = 0;
+    bool is_after_drop = false;
+    for (size_t i = 0; i < found->count; i++) {
+        struct log_found f = found->entries[i];
+        struct cb_span bytes = CB_SPAN_NULL;
+        if (f.entry.kind == RAFT_CHANGE && f.index > found->base.index) {
+            (void)read_members(f.entry.bytes, out); /* the previous list stays otherwise */
+        }
+        if (f.entry.kind == RAFT_COMMAND &&
+            !replica_entry_frame_read(f.entry.bytes, f.index, &bytes)) {
+            is_after_drop = true;
+            continue;
+        }
+        f.entry.bytes = bytes;
+        f.follows = f.follows && !is_after_drop;
+        found->entries[n++] = f;
+        is_after_drop = false;
+    }
+    found->count = n;
+    found->is_cut = found->is_cut || is_after_drop;
+}
+
+bool replica_offline_salvage(const char *folder,
+                             uint64_t proof,
+                             struct log_remains *found,
+                             struct replica_remains *out,
+                             char sentence[static LOG_SENTENCE_MAX])
+{
+    struct log_disk *disk = log_uv_open(NULL, folder);
+    enum log_result result = check_vote(disk, log_salvage(disk, proof, found, sentence), sentence);
+    log_uv_close(disk);
+    (void)read_base(&found->base, UINT64_MAX, out); /* without it, only entries name members */
+    unwrap_entries(found, out);
+    out->is_corrupt = result != LOG_OK;
+    return result != LOG_DENIED;
 }
 
 static void encode_base(const struct replica_member *self, uint64_t index, struct cb_buf *out)

@@ -7,7 +7,7 @@
 #ifndef CB_NODE_REPLICA_REPLICA_OFFLINE_H
 #define CB_NODE_REPLICA_REPLICA_OFFLINE_H
 
-#include "node/log/log.h"
+#include "node/log/log_salvage.h"
 #include "node/replica/replica.h"
 
 struct replica_remains {
@@ -20,8 +20,8 @@ struct replica_remains {
 /* False: the entry can't be read. */
 typedef bool (*replica_replay_fn)(void *data, uint64_t index, struct cb_span entry);
 
-/* Hands over the owner's entries after `applied`, and changes nothing. Of a corrupt log it hands
- * over the intact entries that continue the state, if any. `proof` is as in log_config. */
+/* Hands over the owner's entries after `applied`, and changes nothing. `proof` is as in
+ * log_config. */
 CB_MUST_USE bool replica_offline_read(const char *folder,
                                       struct replica_mark applied,
                                       uint64_t proof,
@@ -29,6 +29,15 @@ CB_MUST_USE bool replica_offline_read(const char *folder,
                                       void *data,
                                       struct replica_remains *out,
                                       char sentence[static LOG_SENTENCE_MAX]);
+
+/* Reads the intact entries of a log that may be corrupt. In `found`, an entry's bytes are the
+ * owner's, or empty for Raft's own entries. `out` gets the members and `is_corrupt`. Returns false
+ * if this user may not read the log. `found` needs log_remains_fini either way. */
+CB_MUST_USE bool replica_offline_salvage(const char *folder,
+                                         uint64_t proof,
+                                         struct log_remains *found,
+                                         struct replica_remains *out,
+                                         char sentence[static LOG_SENTENCE_MAX]);
 
 /* The log of a cluster of one, into an empty folder. It begins behind a snapshot at `state`, so
  * whoever joins fetches that state. */

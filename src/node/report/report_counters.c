@@ -21,6 +21,8 @@ static void count_replica(struct replica *replica, struct wire_status *out)
 #define X(name, what) count(out, "replica_" #name, s.counters.name);
     REPLICA_COUNTERS(X)
 #undef X
+    count(out, "log_last_index", s.last_index);
+    count(out, "log_last_term", s.appended.term);
 }
 
 static void count_link(const struct link_counters *l, struct wire_status *out)

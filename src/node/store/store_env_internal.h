@@ -101,6 +101,19 @@ int store_env_write_error(const struct store_env *e, int rc);
 
 /* ---- store_env_value.c ---- */
 
+#define STORE_CHUNK_PREFIX 'p' /* sorts after all other keys of the table, so chunks are appended */
+#define STORE_CHUNK_KEY_SIZE 9
+
+struct store_reference {
+    uint64_t checksum;
+    uint64_t first;
+    size_t len;
+};
+
+struct cb_span store_env_chunk_key(uint64_t number, uint8_t out[static STORE_CHUNK_KEY_SIZE]);
+/* Returns false unless `stored` is an intact reference to chunks. */
+bool store_env_decode_reference(struct cb_span key, MDB_val stored, struct store_reference *out);
+
 struct store_env_value {
     struct cb_span bytes; /* in the map, or in `joined` */
     uint64_t checksum;

@@ -12,53 +12,47 @@
 #include "node/store/store_env_internal.h"
 #include "node/store/store_page.h"
 
-#define CHUNK_PREFIX 'p' /* sorts after all other keys of the table, so chunks are appended */
-#define CHUNK_KEY_SIZE 9
 #define REFERENCE_SIZE 20
-
-struct reference {
-    uint64_t checksum;
-    uint64_t first;
-    size_t len;
-};
 
 static size_t chunk_size(const struct store_env *e)
 {
     return e->page_size - PAGE_HEAD - STORE_CHECKSUM_SIZE;
 }
 
-static struct cb_span chunk_key(uint64_t number, uint8_t out[static CHUNK_KEY_SIZE])
+struct cb_span store_env_chunk_key(uint64_t number, uint8_t out[static STORE_CHUNK_KEY_SIZE])
 {
-    out[0] = CHUNK_PREFIX;
+    out[0] = STORE_CHUNK_PREFIX;
     cb_store_le(out + 1, __builtin_bswap64(number), 8);
-    return cb_span(out, CHUNK_KEY_SIZE);
+    return cb_span(out, STORE_CHUNK_KEY_SIZE);
 }
 
-static bool decode_reference(struct cb_span key, MDB_val stored, struct reference *out)
+bool store_env_decode_reference(struct cb_span key, MDB_val stored, struct store_reference *out)
 {
     if (stored.mv_size != STORE_CHECKSUM_SIZE + REFERENCE_SIZE) {
         return false;
     }
     const uint8_t *p = (const uint8_t *)stored.mv_data + STORE_CHECKSUM_SIZE;
-    *out = (struct reference){store_u64(p), store_u64(p + 8), store_u32(p + 16)};
+    *out = (struct store_reference){store_u64(p), store_u64(p + 8), store_u32(p + 16)};
     return out->len <= CB_STORE_VALUE_MAX &&
            store_u64(stored.mv_data) == ~store_record_checksum(key, cb_span(p, REFERENCE_SIZE));
 }
 
 bool store_env_is_reference(struct cb_span key, MDB_val stored)
 {
-    struct reference ref;
-    return decode_reference(key, stored, &ref);
+    struct store_reference ref;
+    return store_env_decode_reference(key, stored, &ref);
 }
 
-static bool
-join_chunks(struct store_env *e, MDB_txn *txn, const struct reference *ref, struct cb_buf *out)
+static bool join_chunks(struct store_env *e,
+                        MDB_txn *txn,
+                        const struct store_reference *ref,
+                        struct cb_buf *out)
 {
     cb_buf_clear(out);
     (void)cb_buf_reserve(out, ref->len);
     for (uint64_t number = ref->first; cb_buf_len(out) < ref->len; number++) {
-        uint8_t bytes[CHUNK_KEY_SIZE];
-        MDB_val k = store_val(chunk_key(number, bytes));
+        uint8_t bytes[STORE_CHUNK_KEY_SIZE];
+        MDB_val k = store_val(store_env_chunk_key(number, bytes));
         MDB_val v;
         struct cb_span chunk;
         uint64_t checksum;
@@ -77,8 +71,8 @@ bool store_env_open_record(struct store_env *e,
                            MDB_val stored,
                            struct store_env_value *out)
 {
-    struct reference ref;
-    if (!decode_reference(key, stored, &ref)) {
+    struct store_reference ref;
+    if (!store_env_decode_reference(key, stored, &ref)) {
         return store_env_open_value(key, stored, &out->bytes, &out->checksum);
     }
     if (!join_chunks(e, txn, &ref, &out->joined)) {
@@ -95,7 +89,8 @@ static int next_chunk_number(MDB_cursor *cursor, uint64_t *out)
     MDB_val v;
     int rc = mdb_cursor_get(cursor, &k, &v, MDB_LAST);
     *out = 0;
-    if (rc == 0 && k.mv_size == CHUNK_KEY_SIZE && store_span(k).ptr[0] == CHUNK_PREFIX) {
+    if (rc == 0 && k.mv_size == STORE_CHUNK_KEY_SIZE &&
+        store_span(k).ptr[0] == STORE_CHUNK_PREFIX) {
         *out = __builtin_bswap64(store_u64(store_span(k).ptr + 1)) + 1;
     }
     return rc == MDB_NOTFOUND ? 0 : rc;
@@ -110,8 +105,8 @@ static int put_chunks(struct store_env *e, MDB_txn *txn, struct cb_span value, u
     }
     rc = next_chunk_number(cursor, first);
     for (uint64_t number = *first; rc == 0 && value.len > 0; number++) {
-        uint8_t bytes[CHUNK_KEY_SIZE];
-        struct cb_span key = chunk_key(number, bytes);
+        uint8_t bytes[STORE_CHUNK_KEY_SIZE];
+        struct cb_span key = store_env_chunk_key(number, bytes);
         struct cb_span chunk =
             cb_span(value.ptr, value.len < chunk_size(e) ? value.len : chunk_size(e));
         rc = store_env_put(cursor, key, chunk, store_record_checksum(key, chunk), MDB_APPEND);
@@ -147,19 +142,19 @@ int store_env_put_record(struct store_env *e,
 int store_env_drop_value(
     struct store_env *e, MDB_txn *txn, struct cb_span key, MDB_val stored, uint64_t *checksum)
 {
-    struct reference ref;
+    struct store_reference ref;
     if (stored.mv_size < STORE_CHECKSUM_SIZE) {
         return MDB_CORRUPTED;
     }
-    if (!decode_reference(key, stored, &ref)) {
+    if (!store_env_decode_reference(key, stored, &ref)) {
         *checksum = store_u64(stored.mv_data);
         return 0;
     }
     *checksum = ref.checksum;
     int rc = 0;
     for (size_t i = 0; rc == 0 && i * chunk_size(e) < ref.len; i++) {
-        uint8_t bytes[CHUNK_KEY_SIZE];
-        MDB_val k = store_val(chunk_key(ref.first + i, bytes));
+        uint8_t bytes[STORE_CHUNK_KEY_SIZE];
+        MDB_val k = store_val(store_env_chunk_key(ref.first + i, bytes));
         rc = mdb_del(txn, e->node, &k, NULL);
     }
     return rc == MDB_NOTFOUND ? MDB_CORRUPTED : rc;

@@ -1,6 +1,7 @@
 /* coolbeans backup, verify and export: the commands that change no cluster. */
 
 #include <inttypes.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "ctl/archive/archive_file.h"
@@ -9,6 +10,7 @@
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/fetch.h"
+#include "ctl/offline/survivor.h"
 
 #define MEMBER_OPTION                                                                              \
     CLI_OPTION(backup_run, member, "member", STRING, "NAME"),                                      \
@@ -36,10 +38,45 @@ static bool read_cluster(struct backup_run *r, struct archive_sink *sink)
     return from != NULL && fetch_read(&status, from, r->rate, sink, r->error);
 }
 
+/* Root opens the database as its owner, so that the node can read any file that this creates. */
+static bool open_as_owner(struct backup_run *r, struct survivor *s)
+{
+    struct stat st;
+    gid_t group = getegid();
+    bool is_switched = geteuid() == 0 && stat(r->data_dir, &st) == 0;
+    if (is_switched && (setegid(st.st_gid) != 0 || seteuid(st.st_uid) != 0)) {
+        return archive_fail_errno(r->error, "become the owner of", r->data_dir);
+    }
+    bool ok = survivor_open(s, r->data_dir, r->error);
+    CB_ASSERT(!is_switched || (seteuid(0) == 0 && setegid(group) == 0));
+    return ok;
+}
+
+static bool read_directory(struct backup_run *r, struct archive_sink *sink)
+{
+    struct survivor s = {0};
+    bool ok = open_as_owner(r, &s);
+    if (ok) {
+        fprintf(stderr, "Using cluster %016" PRIx64 " in %s\n", s.cluster, r->data_dir);
+    }
+    if (ok && s.roster.n > 1) {
+        fprintf(stderr,
+                "warning: this copy ends at entry %" PRIu64 " of term %" PRIu64
+                ", and lacks any later changes on other members.\n",
+                s.last_index, s.last_term);
+    }
+    ok = ok && survivor_read(&s, backup_run_now_ns(), sink, r->error);
+    survivor_close(&s);
+    return ok;
+}
+
 static bool backup(struct backup_run *r)
 {
     struct draft file;
     bool is_output = strcmp(r->operand, "-") == 0;
+    if (r->data_dir != NULL && (cli_names_cluster(r->cli) || r->member != NULL)) {
+        return backup_run_misused(r, "give a running cluster or --data-dir, not both");
+    }
     if (is_output && r->cli->json) {
         return backup_run_misused(r, "--json and the backup cannot both use standard output");
     }
@@ -50,7 +87,7 @@ static bool backup(struct backup_run *r)
     if (!is_output && !draft_open(&file, r->operand, r->error)) {
         return false;
     }
-    r->read = read_cluster;
+    r->read = r->data_dir != NULL ? read_directory : read_cluster;
     bool ok = backup_run_pour(r, is_output ? archive_file_sink(stdout, "the output", r->error)
                                            : archive_file_sink(file.stream, r->operand, r->error));
     ok = is_output ? ok : draft_close(&file, ok, r->error);
@@ -69,6 +106,8 @@ static enum cli_exit run_backup(struct cli *cli)
 static const struct cb_option backup_flags[] = {
     {MEMBER_OPTION},
     {RATE_OPTION},
+    {CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),
+     .help = "read the data directory of a stopped node instead of a running cluster"},
 };
 
 const struct cli_command cmd_backup = {
@@ -95,7 +134,7 @@ static bool verify(struct backup_run *r)
     if (!backup_run_open(r, r->operand) || !backup_run_pour(r, NULL)) {
         return false;
     }
-    tally_print(&r->tally, "the backup is whole:", cli_notes(r->cli));
+    tally_print(&r->tally, "the file is intact:", cli_notes(r->cli));
     fprintf(cli_notes(r->cli), "of the cluster %016" PRIx64 " at entry %" PRIu64 ", taken ",
             head->cluster, head->index);
     backup_run_print_time(head->taken_ns, cli_notes(r->cli));

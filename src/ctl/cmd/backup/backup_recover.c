@@ -1,114 +1,240 @@
-/* coolbeans recover: a restore whose source is the node's own directory. The result has a new
- * identity, so the members of before are strangers to it, and can't bring their log back. */
+/* coolbeans recover: a restore whose source is the node's own directory. The new cluster has a new
+ * id, so the old members cannot join it or bring their logs back. */
 
+#include <dirent.h>
+#include <errno.h>
 #include <inttypes.h>
+#include <unistd.h>
 
+#include "common/sys/cb_file.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_installed.h"
-#include "ctl/client/ctl_status.h"
 #include "ctl/cmd/backup/backup_run.h"
+#include "ctl/cmd/backup/preflight.h"
+#include "ctl/cmd/backup/steps.h"
+#include "ctl/offline/salvage.h"
 #include "ctl/offline/seed.h"
-#include "ctl/offline/survivor.h"
 
-/* False: it does not answer as that member. */
-static bool ask_member(const struct survivor *s,
-                       const struct roster_member *m,
-                       uint64_t timeout_ns,
-                       struct ctl_member *out)
+#define ATTIC_PREFIX "before-recover-"
+/* The report goes into the old state's folder, and so reaches the attic together with it. */
+#define REPORT_FILE "state/salvage.txt"
+/* Lines of the report that are printed. */
+#define REPORT_LINES 40
+
+struct recovery {
+    struct backup_run *run;
+    struct place place;
+    struct survivor survivor;
+    struct salvage *salvage; /* NULL without --salvage */
+    char self[CB_NODE_NAME_MAX + 1 + CB_ADDRESS_MAX];
+    char attic[PATH_MAX];
+};
+
+static bool open_source(struct recovery *c)
 {
-    const char *address = m->grpc;
-    struct ctl_status status;
-    ctl_status_ask(&status, &address, 1, (unsigned)(timeout_ns / CB_NS_PER_MS));
-    for (unsigned i = 0; i < status.n; i++) {
-        *out = status.members[i];
-        /* The first release does not name its cluster. */
-        if (out->alive && out->id == m->id &&
-            (out->cluster == 0 || out->cluster == s->dir.cluster)) {
-            return true;
-        }
+    struct backup_run *r = c->run;
+    char name[CB_NODE_NAME_MAX + 1] = "";
+    if (!r->salvage) {
+        return survivor_open(&c->survivor, r->data_dir, r->error);
     }
-    *out = status.members[0];
-    return false;
+    if (r->as != NULL) {
+        (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(r->as, "="), r->as);
+    }
+    c->salvage = salvage_open(&c->survivor, r->data_dir, name, backup_run_now_ns(), r->error);
+    return c->salvage != NULL;
 }
 
-/* Refuses when there is a way that loses less. */
-static bool look_around(struct backup_run *r, const struct survivor *s)
+static bool name_member(struct recovery *c)
 {
-    const char *ahead = NULL;
-    size_t left = 0;
-    bool serves = false;
-    fprintf(stderr, "Using cluster %016" PRIx64 " in %s\n", s->dir.cluster, r->data_dir);
-    printf("members of the cluster %016" PRIx64 ":\n", s->dir.cluster);
-    for (const struct roster_member *m = s->roster.members; m < s->roster.members + s->roster.n;
-         m++) {
-        struct ctl_member other;
-        printf("  %s at %s: ", m->name, m->grpc);
-        if (m->id == s->id) {
-            puts("this directory");
-            left += !s->is_log_corrupt; /* such a node cannot start */
-        } else if (ask_member(s, m, r->cli->timeout_ns, &other)) {
-            printf("runs, at entry %" PRIu64 "\n", other.commit);
-            left += other.voter;
-            serves = serves || other.serving;
-            ahead = other.commit > s->last_index ? m->name : ahead;
-        } else {
-            puts(other.tls_error[0] != '\0' ? other.tls_error : "does not answer");
-        }
-    }
-    if (serves || left > s->roster.n / 2) {
-        return archive_fail(r->error, "a majority is left, so recovery is not needed; start this "
-                                      "node, and use 'coolbeans replace' for lost members");
-    }
-    return ahead == NULL ||
-           archive_fail(r->error, "%s has a longer log; stop it, and recover there", ahead);
+    struct backup_run *r = c->run;
+    const struct roster_member *m = roster_find(&c->survivor.roster, c->survivor.id);
+    (void)snprintf(c->self, sizeof(c->self), "%s=%s", m->name, m->grpc);
+    return r->as != NULL || m->grpc[0] != '\0' ||
+           archive_fail(r->error, "%s has lost the node's address; give --as %s=HOST:PORT",
+                        r->data_dir, m->name);
 }
 
-static void tell_loss(const struct survivor *s)
+static struct cb_span report_of(const struct recovery *c)
 {
-    struct jsm_view v;
-    jsm_read_stats(s->machine, &v);
-    printf("kept: %" PRIu64 " jobs; the %" PRIu64 " reserved ones become ready\n",
-           v.ready + v.delayed + v.reserved + v.buried, v.reserved);
+    return c->salvage != NULL ? cb_buf_span(&salvage_report(c->salvage)->text) : CB_SPAN_NULL;
+}
+
+/* Returns whether this is the intact result of an earlier run, and sets the attic if it is. */
+static bool is_recovered(struct recovery *c)
+{
+    bool may_be = c->survivor.roster.n == 1 && report_of(c).len == 0;
+    DIR *dir = may_be ? opendir(c->run->data_dir) : NULL;
+    if (dir == NULL) {
+        return false;
+    }
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        if (strncmp(e->d_name, ATTIC_PREFIX, strlen(ATTIC_PREFIX)) == 0) {
+            archive_path(c->attic, "%s/%s", c->run->data_dir, e->d_name);
+        }
+    }
+    (void)closedir(dir);
+    return c->attic[0] != '\0';
+}
+
+static void print_earlier_result(const struct recovery *c)
+{
+    char report[PATH_MAX];
+    archive_path(report, "%s/" REPORT_FILE, c->attic);
+    printf("%s was already recovered; nothing was changed.\n", c->run->data_dir);
+    if (access(report, F_OK) == 0) {
+        printf("It was salvaged from corrupt data. %s lists any lost jobs.\n", report);
+    }
+    steps_print(&(struct steps){.dir = c->run->data_dir, .member = c->self, .attic = c->attic},
+                stdout);
+}
+
+static void print_report(struct cb_span text)
+{
+    size_t lines = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (lines < REPORT_LINES) {
+            (void)putchar(text.ptr[i]);
+        }
+        lines += text.ptr[i] == '\n';
+    }
+    if (lines > REPORT_LINES) {
+        printf("... and %zu more lines, which recovery writes to a file\n", lines - REPORT_LINES);
+    }
+}
+
+static void print_outlook(const struct recovery *c)
+{
+    const struct survivor *s = &c->survivor;
+    struct salvage_report counts;
+    if (c->salvage != NULL) {
+        counts = *salvage_report(c->salvage);
+    } else {
+        struct jsm_view v;
+        jsm_read_stats(s->machine, &v);
+        counts = (struct salvage_report){.kept = jsm_job_count(s->machine), .reserved = v.reserved};
+    }
+    print_report(report_of(c));
+    printf("kept: %" PRIu64 " jobs; the %" PRIu64 " reserved ones become ready\n", counts.kept,
+           counts.reserved);
     printf("last entry: %" PRIu64 " of term %" PRIu64 ", made ", s->last_index, s->last_term);
     if (s->wall_ns != 0) {
         backup_run_print_time(s->wall_ns, stdout);
     } else {
         puts("at an unknown time");
     }
-    puts("lost: whatever the others did after that. Jobs put since are gone, jobs deleted since "
-         "are back.\n"
-         "If the others are only cut off from here, they continue as a second cluster.");
+    if (s->roster.n > 1) {
+        puts("Later changes on other members are lost: jobs put since then are gone, and jobs "
+             "deleted since then return.\n"
+             "If the other members are only unreachable from here, they remain a second cluster.");
+    }
 }
 
-static bool found_anew(struct backup_run *r, const struct survivor *s)
+static bool check_and_confirm(const struct recovery *c)
 {
-    char attic[PATH_MAX];
-    char self[CB_NODE_NAME_MAX + 1 + CB_ADDRESS_MAX];
-    const struct roster_member *m = roster_find(&s->roster, s->id);
-    if (r->as == NULL && m->grpc[0] == '\0') {
-        return archive_fail(
-            r->error, "this node's address was lost with the log; give --as %s=HOST:PORT", m->name);
+    struct backup_run *r = c->run;
+    const struct preflight preflight = {.survivor = &c->survivor,
+                                        .can_start = !r->salvage,
+                                        .assumed_lost = &r->assume_lost,
+                                        .timeout_ns = r->cli->timeout_ns};
+    printf("members of the cluster %016" PRIx64 ":\n", c->survivor.cluster);
+    if (!preflight_allows_recovery(&preflight, stdout, r->error)) {
+        return false;
     }
-    archive_path(attic, "%s/before-recover-%016" PRIx64, r->data_dir, s->dir.cluster);
-    (void)snprintf(self, sizeof(self), "%s=%s", m->name, m->grpc);
-    const struct seed_config config = {
-        .dir = r->data_dir, .member = r->as != NULL ? r->as : self, .attic = attic};
+    print_outlook(c);
+    /* Members can come back while the prompt waits. */
+    return cli_confirm(r->cli, CLI_ASK_STRICTLY, "Replace the cluster with a new one?") &&
+           (r->cli->yes || preflight_allows_recovery(&preflight, NULL, r->error));
+}
+
+static bool save_report(const struct recovery *c)
+{
+    char path[PATH_MAX];
+    archive_path(path, "%s/" REPORT_FILE, c->run->data_dir);
+    int error = report_of(c).len > 0 ? cb_file_replace(path, report_of(c)) : 0;
+    if (error != 0) {
+        return archive_fail(c->run->error, "cannot write %s: %s", path, strerror(error));
+    }
+    archive_path(path, "%s/state", c->run->data_dir);
+    return archive_sync_dir(path, c->run->error);
+}
+
+static void name_attic(struct recovery *c)
+{
+    const char *dir = c->run->data_dir;
+    archive_path(c->attic, "%s/" ATTIC_PREFIX "%016" PRIx64, dir, c->survivor.cluster);
+    for (unsigned n = 2; access(c->attic, F_OK) == 0; n++) {
+        archive_path(c->attic, "%s/" ATTIC_PREFIX "%016" PRIx64 ".%u", dir, c->survivor.cluster, n);
+    }
+}
+
+static void print_steps(const struct recovery *c, const char *member)
+{
+    const struct survivor *s = &c->survivor;
+    struct cb_buf former = CB_BUF_NULL;
+    for (size_t i = 0; i < s->roster.n; i++) {
+        const struct roster_member *m = &s->roster.members[i];
+        if (m->id != s->id) {
+            cb_buf_printf(&former, "%s=%s,", m->name, m->grpc);
+        }
+    }
+    cb_buf_append(&former, "", 1);
+    const struct steps steps = {c->run->data_dir, member, (const char *)former.base, c->attic};
+    steps_print(&steps, stdout);
+    cb_buf_fini(&former);
+}
+
+static bool create_cluster(struct recovery *c)
+{
+    struct backup_run *r = c->run;
+    name_attic(c);
+    const struct seed_config config = {.dir = r->data_dir,
+                                       .member = r->as != NULL ? r->as : c->self,
+                                       .place = &c->place,
+                                       .attic = c->attic};
     struct archive_sink *sink = seed_sink(&config, r->error);
     if (sink == NULL) {
         return false;
     }
     sink = tally_sink(&r->tally, &r->tubes, sink);
-    if (!sink->end(sink, survivor_read(s, backup_run_now_ns(), sink, r->error))) {
+    bool ok = c->salvage != NULL ? salvage_read(c->salvage, sink) && save_report(c)
+                                 : survivor_read(&c->survivor, backup_run_now_ns(), sink, r->error);
+    if (!sink->end(sink, ok)) {
         return false;
     }
     tally_print(&r->tally, "recovered", stdout);
-    backup_run_print_steps(r, config.member);
-    printf("  4. When all is well, remove the old data: %s\n", attic);
+    print_steps(c, config.member);
     return true;
+}
+
+static bool check_losses(const struct recovery *c)
+{
+    if (!c->survivor.has_losses) {
+        return true;
+    }
+    const struct salvage_report *report = salvage_report(c->salvage);
+    return archive_fail(c->run->error,
+                        "the new cluster is ready to start, but the salvage is incomplete: at "
+                        "least %" PRIu64 " job%s lost, %" PRIu64
+                        " buried for review; see %s/" REPORT_FILE,
+                        report->lost, ctl_text_plural(report->lost), report->buried, c->attic);
+}
+
+static bool recover_locked(struct recovery *c)
+{
+    if (!open_source(c) || !name_member(c)) {
+        return false;
+    }
+    fprintf(stderr, "Using cluster %016" PRIx64 " in %s\n", c->survivor.cluster, c->run->data_dir);
+    if (is_recovered(c)) {
+        print_earlier_result(c);
+        return true;
+    }
+    return check_and_confirm(c) && create_cluster(c) && check_losses(c);
 }
 
 static bool recover(struct backup_run *r)
 {
-    struct survivor s;
+    struct recovery c = {.run = r};
     if (r->data_dir == NULL) {
         return backup_run_misused(r,
                                   "stop a surviving node, and name its directory with --data-dir");
@@ -117,13 +243,16 @@ static bool recover(struct backup_run *r)
     if (!ctl_installed_use(&identity, r->error) || !backup_run_become_owner(r, r->data_dir)) {
         return false;
     }
-    bool ok = survivor_open(&s, r->data_dir, r->error) && look_around(r, &s);
-    if (ok) {
-        tell_loss(&s);
-        ok = cli_confirm(r->cli, CLI_ASK_STRICTLY, "Abandon the other members permanently?") &&
-             found_anew(r, &s);
+    if (access(r->data_dir, F_OK) != 0 && errno == ENOENT) {
+        return archive_fail(r->error, SURVIVOR_NO_DATA, r->data_dir);
     }
-    survivor_close(&s);
+    if (!place_open(&c.place, r->data_dir, r->error)) {
+        return false;
+    }
+    bool ok = recover_locked(&c);
+    place_close(&c.place); /* before the node's own lock is released */
+    salvage_close(c.salvage);
+    survivor_close(&c.survivor);
     return ok;
 }
 
@@ -136,7 +265,11 @@ static const struct cb_option recover_flags[] = {
     {CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),
      .help = "the data directory of the surviving node"},
     {CLI_OPTION(backup_run, as, "as", STRING, "NAME=HOST:PORT"),
-     .help = "that node's name and gRPC address"},
+     .help = "that node's name and gRPC address (default: as before)"},
+    {CLI_OPTION(backup_run, salvage, "salvage", FLAG, NULL),
+     .help = "take what is intact from a corrupt directory; exits with 1 if anything is lost"},
+    {CLI_OPTION(backup_run, assume_lost, "assume-lost", LIST, "NAME"),
+     .help = "count this member as lost although its state is unknown; can be repeated"},
 };
 
 const struct cli_command cmd_recover = {
@@ -144,10 +277,12 @@ const struct cli_command cmd_recover = {
     .summary = "rebuild from one node after quorum is lost permanently",
     .description =
         "Creates a new one-member cluster from a stopped node's data. Use it only if a majority of "
-        "the members is lost permanently. Changes that this node missed are lost.",
-    .examples = "coolbeans recover --data-dir /var/lib/coolbeans/node",
+        "the members is lost permanently. Changes that this node missed are lost. The old data is "
+        "kept. If it is interrupted, run it again.",
+    .examples = "coolbeans recover --data-dir /var/lib/coolbeans/node\n"
+                "coolbeans recover --data-dir /var/lib/coolbeans/node --salvage",
     .effect = CLI_CHANGES,
-    .timeout = "1s",
+    .timeout = "5s",
     .has_yes = true,
     CLI_OPTIONS(backup_run, recover_flags),
     .run = run_recover,

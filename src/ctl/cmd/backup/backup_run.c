@@ -9,6 +9,7 @@
 #include "common/sys/cb_log.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/cmd/backup/steps.h"
 
 bool backup_run_misused(struct backup_run *r, const char *sentence)
 {
@@ -123,14 +124,5 @@ void backup_run_print_time(uint64_t wall_ns, FILE *out)
 
 void backup_run_print_steps(const struct backup_run *r, const char *member)
 {
-    const char *dir = r->data_dir;
-    int name_len = (int)strcspn(member, "=");
-    const char *address = member + name_len + 1;
-    fprintf(
-        cli_notes(r->cli),
-        "%s holds a new cluster of one member. Next:\n"
-        "  1. Start it: coolbeans-node --name %.*s --data-dir %s --cluster %s\n"
-        "  2. Restart each proxy with --nodes %s (if it had just that, remove its proxy.state)\n"
-        "  3. Start further nodes empty, with --join %s, and run 'coolbeans add' for each\n",
-        dir, name_len, member, dir, member, address, address);
+    steps_print(&(struct steps){.dir = r->data_dir, .member = member}, cli_notes(r->cli));
 }

@@ -19,6 +19,8 @@ struct backup_run {
     const char *again, *id_map;
     uint64_t rate, id_gap;
     bool add, allow_partial;
+    struct cb_option_list assume_lost;
+    bool salvage;
 
     /* The source. */
     bool (*read)(struct backup_run *r, struct archive_sink *sink);

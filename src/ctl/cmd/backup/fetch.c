@@ -1,10 +1,11 @@
 #include "ctl/cmd/backup/fetch.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
-#include <unistd.h>
 #include <uv.h>
 
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_random.h"
 #include "common/wire/wire_cluster.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/offline/dump.h"
@@ -48,10 +49,10 @@ static const char *why_not(enum rpc_code code, uint32_t result)
                : code == RPC_PERMISSION_DENIED ? "it refuses"
                                                : "it does not answer";
     }
-    return result == WIRE_STATE_BEHIND ? "it stays behind the leader"
+    return result == WIRE_STATE_BEHIND ? "it has not applied all acknowledged changes"
            : result == WIRE_STATE_UNKNOWN
                ? "it dropped the snapshot because of low disk space (retry with a higher --rate), "
-                 "a restart, another backup or a stalled read"
+                 "a restart, a lost connection, another backup or a stalled read"
                : "it cannot read its state, see its log";
 }
 
@@ -62,6 +63,7 @@ static bool fetch_part(struct ctl_rpc *node,
 {
     struct cb_buf bytes = CB_BUF_NULL;
     wire_state_request_encode(request, &bytes);
+    ctl_rpc_hold(node, "/coolbeans.v1.Cluster/BackupHold", cb_buf_span(&bytes));
     for (uint64_t until_ns = uv_hrtime() + PATIENCE_MS * CB_NS_PER_MS;; ctl_rpc_sleep(RETRY_MS)) {
         wire_state_reply_fini(reply);
         if (!ctl_rpc_call(node, "/coolbeans.v1.Cluster/Backup", cb_buf_span(&bytes)) ||
@@ -77,20 +79,85 @@ static bool fetch_part(struct ctl_rpc *node,
     return reply->result == WIRE_STATE_PART;
 }
 
+/* Raft's election rule. A member that does not report its log has term and index 0. */
+static bool has_later_log(const struct ctl_member *a, const struct ctl_member *b)
+{
+    uint64_t term_a = ctl_status_value(a, "log_last_term");
+    uint64_t term_b = ctl_status_value(b, "log_last_term");
+    return term_a != term_b
+               ? term_a > term_b
+               : ctl_status_value(a, "log_last_index") > ctl_status_value(b, "log_last_index");
+}
+
+/* Sets the index that the copy must include. Only a leader can tell a member which entries are
+ * committed, so without one any entry in its log may be an acknowledged job. */
+static bool find_needed_index(const struct ctl_status *s,
+                              const struct ctl_member *from,
+                              uint64_t *index,
+                              struct cb_buf *error)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    if (leader != NULL) {
+        *index = leader->applied;
+        return true;
+    }
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (m->alive && has_later_log(m, from)) {
+            return archive_fail(error,
+                                "there is no leader, and %s has a later log than %s, so the copy "
+                                "would be incomplete; use --member %s",
+                                m->name, from->name, m->name);
+        }
+    }
+    uint64_t last = ctl_status_value(from, "log_last_index");
+    *index = from->commit >= last ? from->applied : MAX(last, from->applied);
+    if (*index > from->applied && from->leader == 0) {
+        return archive_fail(error,
+                            "there is no leader, and %s has applied only %" PRIu64
+                            " of its %" PRIu64
+                            " log entries, so the copy could lack acknowledged jobs. Start more "
+                            "members, or stop %s and run 'coolbeans backup FILE --data-dir DIR' "
+                            "there. If quorum is lost permanently, see 'coolbeans recover --help'",
+                            from->name, from->applied, last, from->name);
+    }
+    fprintf(stderr,
+            "warning: there is no leader, so this copy of %s ends at entry %" PRIu64
+            " and may lack acknowledged jobs. If quorum is lost permanently, see 'coolbeans "
+            "recover --help'.\n",
+            from->name, *index);
+    return true;
+}
+
+struct feed {
+    struct dump *dump;
+    const struct wire_state_reply *reply;
+    bool ok;
+};
+
+/* Can block for long, for example on a full pipe. */
+static void feed_dump(void *data)
+{
+    struct feed *f = data;
+    f->ok = dump_feed(f->dump, f->reply->bytes, f->reply->is_last);
+}
+
 bool fetch_read(const struct ctl_status *s,
                 const struct ctl_member *from,
                 uint64_t rate,
                 struct archive_sink *sink,
                 struct cb_buf *error)
 {
-    const struct ctl_member *leader = ctl_status_leader(s);
-    struct wire_state_request request = {.cluster = s->cluster,
-                                         .id = (uint64_t)getpid(),
-                                         .at_least = (leader != NULL ? leader : from)->applied};
+    struct wire_state_request request = {.cluster = s->cluster, .id = cb_random()};
+    if (!find_needed_index(s, from, &request.at_least, error)) {
+        return false;
+    }
     struct wire_state_reply reply = {0};
     struct dump *dump = dump_create(s->cluster, cb_clock_wall_ns(cb_clock_system()), sink, error);
     struct ctl_rpc node;
     bool ok = true;
+    if (ctl_status_leader(s) == NULL) {
+        dump_set_stale(dump);
+    }
     ctl_rpc_open(&node, from->dialed, CTL_RPC_SILENCE, SILENCE_NS);
     for (uint64_t due_ms = 0; ok && !reply.is_last; request.part++) {
         uint64_t now_ms = uv_hrtime() / CB_NS_PER_MS;
@@ -98,7 +165,9 @@ bool fetch_read(const struct ctl_status *s,
         due_ms = MAX(due_ms, now_ms);
         ctl_rpc_sleep(due_ms - now_ms);
         if (fetch_part(&node, &request, &reply)) {
-            ok = dump_feed(dump, reply.bytes, reply.is_last);
+            struct feed feed = {.dump = dump, .reply = &reply};
+            ctl_rpc_work(feed_dump, &feed);
+            ok = feed.ok;
         } else {
             ok = archive_fail(
                 error,

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "ctl/offline/dump.h"
+#include "ctl/offline/salvage.h"
 #include "ctl/offline/seed.h"
 #include "ctl/offline/survivor.h"
 
@@ -78,16 +79,21 @@ static void nothing_is_seeded_over_it_or_for_nobody(void **state)
 
 static void a_corrupt_log_leaves_the_stored_jobs(void **state)
 {
+    (void)state;
     char path[PATH_MAX];
-    assert_false(survivor.is_log_corrupt);
     survivor_close(&survivor);
     archive_path(path, "%s/raft/open-1", dir);
     FILE *f = fopen(path, "r+e");
     assert_non_null(f);
     assert_true(fputs("garbage", f) >= 0 && fclose(f) == 0);
-    assert_true(survivor_open(&survivor, dir, &error));
-    assert_true(survivor.is_log_corrupt);
-    it_is_a_cluster_of_one_with_the_jobs(state);
+    assert_false(survivor_open(&survivor, dir, &error));
+    sample_assert_says(&error, "--salvage");
+    survivor_close(&survivor);
+    struct salvage *v = salvage_open(&survivor, dir, "", 0, &error);
+    assert_non_null(v);
+    assert_true(survivor.has_losses && salvage_read(v, SAMPLE_EXPECT));
+    assert_int_equal(sample_seen, SAMPLE_JOBS);
+    salvage_close(v);
 }
 
 int main(void)

@@ -1,0 +1,141 @@
+#include "ctl/offline/place.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/datadir/datadir.h"
+
+/* An error other than ENOENT counts as present, so that the next step reports it. */
+static bool has(const char *dir, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat st;
+    datadir_path(dir, name, path);
+    return lstat(path, &st) == 0 || errno != ENOENT;
+}
+
+/* Moves `name` durably, if it exists. */
+static bool move(const struct place *p, const char *name, const char *from, const char *to)
+{
+    char old[PATH_MAX];
+    char new[PATH_MAX];
+    datadir_path(from, name, old);
+    datadir_path(to, name, new);
+    if (!has(from, name)) {
+        return true;
+    }
+    return rename(old, new) == 0
+               ? archive_sync_dir(to, p->error) && archive_sync_dir(from, p->error)
+               : archive_fail_errno(p->error, "move", old);
+}
+
+static bool make_dir(const struct place *p, const char *path)
+{
+    return mkdir(path, 0700) == 0 ? archive_sync_dir(p->dir, p->error)
+                                  : archive_fail_errno(p->error, "create", path);
+}
+
+static bool remove_marker(const struct place *p)
+{
+    return rmdir(p->marker) == 0 ? archive_sync_dir(p->dir, p->error)
+                                 : archive_fail_errno(p->error, "remove", p->marker);
+}
+
+static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *where)
+{
+    (void)st;
+    (void)kind;
+    (void)where;
+    return remove(path);
+}
+
+/* `work` had both parts when the marker was created. A part that it lacks was moved into place. */
+static bool take_back(const struct place *p, const char *name)
+{
+    return has(p->work, name) || move(p, name, p->dir, p->work);
+}
+
+/* Can itself be interrupted and repeated. */
+static bool roll_back(const struct place *p)
+{
+    if (has(p->dir, DATADIR_UNFINISHED) &&
+        !(take_back(p, "raft") && take_back(p, "state") && move(p, "state", p->marker, p->dir) &&
+          move(p, "raft", p->marker, p->dir) && remove_marker(p))) {
+        return false;
+    }
+    return nftw(p->work, remove_one, 4, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT ||
+           archive_fail_errno(p->error, "remove", p->work);
+}
+
+static bool lock(const struct place *p)
+{
+    if (flock(p->lock_fd, LOCK_EX | LOCK_NB) == 0) {
+        return true;
+    }
+    return errno != EWOULDBLOCK
+               ? archive_fail_errno(p->error, "lock", p->dir)
+               : archive_fail(p->error,
+                              "%s is in use by another recover, restore or import; nothing was "
+                              "changed. Wait until that command has finished",
+                              p->dir);
+}
+
+bool place_open(struct place *p, const char *dir, struct cb_buf *error)
+{
+    *p = (struct place){.dir = dir, .error = error};
+    datadir_path(dir, "partial", p->work);
+    datadir_path(dir, DATADIR_UNFINISHED, p->marker);
+    p->lock_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (p->lock_fd < 0) {
+        return archive_fail_errno(error, "open", dir);
+    }
+    bool ok = lock(p) && roll_back(p);
+    if (!ok) {
+        (void)close(p->lock_fd);
+    }
+    return ok;
+}
+
+bool place_check_empty(const struct place *p)
+{
+    return (!has(p->dir, "state") && !has(p->dir, "raft")) ||
+           archive_fail(p->error,
+                        "%s holds a node's data already; nothing was changed. If this command "
+                        "wrote it earlier, start the node. Otherwise stop that node and move its "
+                        "data aside, or name another directory",
+                        p->dir);
+}
+
+bool place_begin(const struct place *p)
+{
+    return make_dir(p, p->work);
+}
+
+bool place_commit(const struct place *p, const char *attic)
+{
+    /* The marker comes first, so that no node can create a state after the check. */
+    bool ok = archive_sync_dir(p->work, p->error) && make_dir(p, p->marker) &&
+              (attic == NULL
+                   ? place_check_empty(p)
+                   : move(p, "raft", p->dir, p->marker) && move(p, "state", p->dir, p->marker)) &&
+              move(p, "state", p->work, p->dir) && move(p, "raft", p->work, p->dir);
+    if (!ok || attic == NULL) {
+        return ok && remove_marker(p);
+    }
+    return rename(p->marker, attic) == 0 ? archive_sync_dir(p->dir, p->error)
+                                         : archive_fail_errno(p->error, "create", attic);
+}
+
+void place_close(struct place *p)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    p->error = &ignored;
+    (void)roll_back(p); /* the next place_open tries again, and reports a failure */
+    cb_buf_fini(&ignored);
+    (void)close(p->lock_fd);
+}
