@@ -1,2 +1,2 @@
 cb_system_test(bench e2e)
-cb_system_test(passes e2e)
+cb_system_test(passes e2e ALONE)

@@ -13,7 +13,7 @@ from cbtest.ports import free_address
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
 
-ENDS_S = 20
+ENDS_S = 60
 JOBS = 500
 
 

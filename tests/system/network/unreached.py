@@ -7,7 +7,7 @@ from cbtest import lab
 from cbtest.cluster import Cluster
 from cbtest.testing import say, until
 
-RULES = "table inet field {{ chain in {{ type filter hook input priority 0; tcp dport {{ {} }} ct state new drop; }}; }}"
+RULES = "table inet field {{ chain in {{ type filter hook input priority 0; tcp dport {{ {} }} drop; }}; }}"
 
 
 def a_packet_filter(net):
@@ -20,13 +20,12 @@ def a_packet_filter(net):
     last.shell("nft delete table inet field")
     c.start("p1")
     c.client().put(b"job")
+    c.wait_caught_up()
 
     say("and later")
-    last.shell(f"nft '{RULES.format('11302')}'")
-    last.cut()  # what is connected already may go on
     roles = len(re.findall("raft.role", c.log("n3")))
+    last.shell(f"nft '{RULES.format('11302')}'")
     until("it has no leader", 15, lambda: any("leader=0" in r for r in re.findall("raft.role.*", c.log("n3"))[roles:]))
-    last.mend()
     until("it says what the leader says", 20, lambda: "over Raft" in c.log("n3"))
 
 

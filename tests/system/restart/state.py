@@ -166,16 +166,15 @@ def survive(options, c, restart):
     with Client(c.listen) as client:
         for part in parts:
             part.make(client)
+            part.made = time.monotonic()
         client.use("default")
         last = client.put(b"the last id")
         client.delete(last)
-        made = time.monotonic()
         restart()
     c.wait_caught_up(seconds=60)
     with Client(c.listen) as client:
-        elapsed = time.monotonic() - made
         for part in parts:
-            part.look(client, elapsed)
+            part.look(client, time.monotonic() - part.made)
         check(client.put(b"next") > last, "an id was given again")
 
 
