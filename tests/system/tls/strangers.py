@@ -74,7 +74,7 @@ def certificates(options):
         for role in ROLES:
             check_methods(c, role)
         c.wait_for_line("n1", "tls.denied", "coolbeans://shop/proxy/n1", "Cluster/Change")
-        check("has the role proxy" in c.tool("remove", "n3", identity=c.tls.identity("n1", "proxy"), code=1), "a proxy as operator")
+        check("has the role proxy" in c.tool("remove", "n3", identity=c.tls.identity("n1", "proxy"), code=1).output, "a proxy as operator")
         for identity in "none", c.dir / "other/admin.bundle":
             said = c.tool("members", "--nodes", c.grpc["n3"], identity=identity, code=1).output
             check("certificate" in said, f"the tool gives no hint: {said}")
