@@ -142,8 +142,21 @@ quote_error(const struct install *in, const struct install_daemon *d, int conf, 
                   d->conf_path.text);
 }
 
+/* A node that is started manually may get the rest of its options from flags. */
+static bool is_partial(const struct install_daemon *d)
+{
+    struct cb_span conf = cb_buf_span(&d->conf);
+    return d->role == TLS_ROLE_NODE && !d->has_unit &&
+           (settings_get(conf, "name").value[0] == '\0' ||
+            (settings_get(conf, "cluster").value[0] == '\0' &&
+             settings_get(conf, "join").value[0] == '\0'));
+}
+
 bool install_conf_check(const struct install *in, const struct install_daemon *d)
 {
+    if (is_partial(d)) {
+        return true;
+    }
     int conf = memory_file(cb_buf_span(&d->conf));
     int cert = memory_file(d->part.pem);
     int output = memory_file(cb_span_str(""));

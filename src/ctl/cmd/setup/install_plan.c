@@ -6,6 +6,7 @@
 
 #include "common/tls/tls_issue.h"
 #include "ctl/cmd/setup/install.h"
+#include "ctl/offline/census.h"
 
 /* A missing or corrupt file is no evidence against the bundle, which may be its repair. */
 static bool trusts_another_ca(const struct install_daemon *d)
@@ -127,6 +128,12 @@ static bool is_same_cluster_of_one(const struct install_daemon *node,
            strchr(founders.value, ',') == NULL;
 }
 
+/* Flags may name another data directory. */
+static bool may_be_member(const struct install_daemon *node)
+{
+    return census_has_log(node->state_path.text) || cb_buf_len(&node->env) > 0;
+}
+
 static bool plan_node(struct install *in)
 {
     const struct install_daemon *node = in->node;
@@ -136,6 +143,9 @@ static bool plan_node(struct install *in)
     }
     if (is_renewal(node) && !is_fresh) {
         return true;
+    }
+    if (!is_fresh && in->options->mode != NULL && has_bundles_name(node) && may_be_member(node)) {
+        return install_host_check(in);
     }
     struct install_data data = install_data_inspect(in);
     if (is_renewal(node) && data.has_leader) {
@@ -148,8 +158,7 @@ static bool plan_node(struct install *in)
         return approve_reset(in, &data);
     }
     bool is_used = !data.is_known || data.members > 0;
-    if (is_used && has_bundles_name(node) &&
-        (in->options->mode != NULL || is_same_cluster_of_one(node, &data))) {
+    if (is_same_cluster_of_one(node, &data)) {
         return install_host_check(in);
     }
     /* A cluster of one with TLS was set up on purpose, unlike the one that the package starts. */
