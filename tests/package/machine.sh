@@ -121,6 +121,16 @@ machine_lose()
     unset "PID[$1]"
 }
 
+# machine_reconnect FIRST NAME: a machine that was made again after its loss.
+machine_reconnect()
+{
+    nsenter -t "${PID[$1]}" -n ip link delete "to-$2" 2>/dev/null || true
+    nsenter -t "${PID[$1]}" -n ip link add "to-$2" master eth0 up type veth peer name eth0 netns "${PID[$2]}"
+    nsenter -t "${PID[$2]}" -n ip address add "${ADDRESS[$2]}/24" dev eth0
+    nsenter -t "${PID[$2]}" -n ip link set eth0 up
+    nsenter -t "${PID[$1]}" -n ip neighbour flush all
+}
+
 # on NAME COMMAND: as its root, in a shell without a terminal.
 on()
 {

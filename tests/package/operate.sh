@@ -85,9 +85,9 @@ upgrade()
         check_workers
     done
     wait_whole
-    follow b Upgrade 3
+    follow b Maintenance 1
     check_workers
-    follow b Upgrade 4
+    follow b Maintenance 2
     wait_whole
 }
 
@@ -155,7 +155,7 @@ change_ca()
 # A busy test machine may earn a warning, for a slow disk, but no error.
 look()
 {
-    on a "$(page Look 1 | sed 's/doctor$/& >doctor.txt || [ $? = 1 ]/')" >"$WORK/said"
+    on a "$(page 'Check health' 1 | sed 's/doctor$/& >doctor.txt || [ $? = 1 ]/')" >"$WORK/said"
     cat "$WORK/a/srv/packages/doctor.txt"
 }
 
