@@ -63,6 +63,7 @@ enum wire_read_kind {
     WIRE_READ_LIST_TUBE_USED,
     WIRE_READ_LIST_TUBES_WATCHED,
     WIRE_READ_RESERVE,
+    WIRE_READ_SOURCE,
     WIRE_READ_END
 };
 
@@ -200,6 +201,7 @@ struct wire_read_result {
     uint32_t before;  /* of a list in parts */
     bool more;
     uint64_t size;
+    uint64_t ids_from, ids_below; /* WIRE_READ_SOURCE */
     enum wire_stats_kind stats_kind;
     union {
         struct wire_stats all;

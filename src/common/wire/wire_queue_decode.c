@@ -28,7 +28,7 @@ static enum wire_error add_request(struct wire_to_node *m, const Coolbeans__V1__
 
 static bool read_has_id(uint32_t kind)
 {
-    return kind == WIRE_READ_PEEK || kind == WIRE_READ_STATS_JOB;
+    return kind == WIRE_READ_PEEK || kind == WIRE_READ_STATS_JOB || kind == WIRE_READ_SOURCE;
 }
 
 static enum wire_error check_read(const struct wire_read *r)
@@ -281,6 +281,8 @@ static enum wire_error add_read_result(struct wire_to_proxy *m, const Coolbeans_
     r->before = p->before;
     r->more = p->more != 0;
     r->size = p->size;
+    r->ids_from = p->ids_from;
+    r->ids_below = p->ids_below;
     if (r->body.len > CB_JOB_SIZE_MAX) {
         return WIRE_BAD_LENGTH;
     }

@@ -262,6 +262,8 @@ static Coolbeans__V1__ReadResult *make_read_result(struct wire_arena *a,
         .before = from->before,
         .more = from->more,
         .size = from->size,
+        .ids_from = from->ids_from,
+        .ids_below = from->ids_below,
     };
     for (uint32_t i = 0; i < from->n_tubes; i++) {
         p->tubes[i] = wire_lend(from->tubes[i]);

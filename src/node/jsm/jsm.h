@@ -276,6 +276,8 @@ uint64_t jsm_read_next_id(const struct jsm *m);
 uint64_t jsm_read_lease(const struct jsm *m, uint64_t at_ns, uint64_t *member);
 /* Returns the progress of a load, borrowed until the next jsm_apply; NULL for an unknown source. */
 const struct cb_progress *jsm_read_source(const struct jsm *m, uint64_t token);
+/* The same for the source that has reserved the highest ids; NULL if none has reserved any. */
+const struct cb_progress *jsm_read_highest_source(const struct jsm *m);
 
 enum jsm_order {
     JSM_ORDER_OLDEST,

@@ -70,6 +70,19 @@ const struct cb_progress *jsm_read_source(const struct jsm *m, uint64_t token)
     return s != NULL ? &s->progress : NULL;
 }
 
+const struct cb_progress *jsm_read_highest_source(const struct jsm *m)
+{
+    const struct cb_progress *highest = NULL;
+    CB_LIST_FOREACH(it, &m->sources)
+    {
+        const struct cb_progress *p = &CB_CONTAINER(it, const struct jsm_source, link)->progress;
+        if (p->ids_from < p->ids_below && (highest == NULL || p->ids_below > highest->ids_below)) {
+            highest = p;
+        }
+    }
+    return highest;
+}
+
 struct cb_reply jsm_source_find(const struct jsm *m, const struct cb_command *cmd)
 {
     const struct cb_progress *p = jsm_read_source(m, cmd->token);

@@ -232,6 +232,18 @@ static void answer_reserve(struct proposer *p,
     }
 }
 
+static void
+answer_source(const struct proposer *p, const struct prop_read *r, struct wire_read_result *out)
+{
+    const struct cb_progress *source =
+        r->id != 0 ? jsm_read_source(p->machine, r->id) : jsm_read_highest_source(p->machine);
+    out->found = source != NULL;
+    if (out->found) {
+        out->ids_from = source->ids_from;
+        out->ids_below = source->ids_below;
+    }
+}
+
 static size_t size_of(const struct wire_read_result *r)
 {
     size_t size = ANSWER_SIZE + r->body.len;
@@ -245,7 +257,7 @@ static void count(struct proposer *p, const struct prop_read *r)
 {
     p->counters.reads++;
     p->counters.reads_unlogged += r->batch > p->applied_batch;
-    if (r->kind != WIRE_READ_RESERVE) {
+    if (r->kind != WIRE_READ_RESERVE && r->kind != WIRE_READ_SOURCE) {
         prop_batch_count_in(p, counter_of[r->kind], 1);
     }
 }
@@ -287,6 +299,9 @@ size_t prop_read_answer(struct proposer *p, struct proposer_stream *st, const st
         break;
     case WIRE_READ_RESERVE:
         answer_reserve(p, st, r, out);
+        break;
+    case WIRE_READ_SOURCE:
+        answer_source(p, r, out);
         break;
     case WIRE_READ_END:
         CB_UNREACHABLE("kind of read");

@@ -297,6 +297,15 @@ write_stats(const struct engine *e, struct cb_buf *out, const struct wire_read_r
     cb_buf_fini(&yaml);
 }
 
+static void write_source(struct cb_buf *out, const struct wire_read_result *r)
+{
+    struct cb_buf yaml = CB_BUF_NULL;
+    cb_buf_printf(&yaml, "---\nids-from: %llu\nids-below: %llu\n", (unsigned long long)r->ids_from,
+                  (unsigned long long)r->ids_below);
+    bs_reply_ok(out, cb_buf_span(&yaml));
+    cb_buf_fini(&yaml);
+}
+
 void engine_answer_read(struct engine_client *c,
                         struct engine_slot *s,
                         const struct wire_read_result *r)
@@ -313,6 +322,9 @@ void engine_answer_read(struct engine_client *c,
     } else if (r->stats_kind != WIRE_STATS_NONE) {
         word = BS_REPLY_OK;
         write_stats(c->engine, out, r);
+    } else if (s->op == BS_OP_SOURCE) {
+        word = BS_REPLY_OK;
+        write_source(out, r);
     } else if (s->op == BS_OP_LIST_TUBE_USED && r->n_tubes > 0) {
         word = BS_REPLY_USING;
         bs_reply_using(out, r->tubes[0]);

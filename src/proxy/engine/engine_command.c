@@ -6,6 +6,7 @@
 struct route {
     enum cb_op op;            /* not 0: a numbered request */
     enum wire_read_kind read; /* not 0: a read */
+    enum cb_op level_of;      /* not 0: the read needs the feature level of this operation */
     bool big;                 /* its answer may be large: one at a time */
 };
 
@@ -33,6 +34,7 @@ static const struct route routes[BS_OP_COUNT] = {
     [BS_OP_LIST_TUBES_WATCHED] = {.read = WIRE_READ_LIST_TUBES_WATCHED, .big = true},
     [BS_OP_LIST_TUBE_USED] = {.read = WIRE_READ_LIST_TUBE_USED},
     [BS_OP_LIST_TUBES] = {.read = WIRE_READ_LIST_TUBES, .big = true},
+    [BS_OP_SOURCE] = {.read = WIRE_READ_SOURCE, .level_of = CB_OP_LOAD_BEGIN},
     [BS_OP_PAUSE_TUBE] = {.op = CB_OP_PAUSE_TUBE},
     [BS_OP_DELETE_IF] = {.op = CB_OP_DELETE_IF},
     [BS_OP_KICK_IF] = {.op = CB_OP_KICK_IF},
@@ -174,8 +176,9 @@ static void take_command(struct engine_client *c, struct bs_command *command)
         }
     }
     const struct route *r = &routes[command->op];
-    if (r->op != 0 && !may_request(c->engine, r->op)) {
-        engine_answer_unsupported(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, command->op), r->op);
+    enum cb_op op = r->op != 0 ? r->op : r->level_of;
+    if (op != 0 && !may_request(c->engine, op)) {
+        engine_answer_unsupported(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, command->op), op);
         return;
     }
     c->big = c->big || r->big;

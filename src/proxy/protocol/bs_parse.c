@@ -14,6 +14,11 @@ void bs_parser_init(struct bs_parser *p, uint32_t job_size_max)
     *p = (struct bs_parser){.state = BS_AT_LINE, .job_size_max = job_size_max};
 }
 
+void bs_parser_set_job_size_max(struct bs_parser *p, uint32_t job_size_max)
+{
+    p->job_size_max = job_size_max;
+}
+
 void bs_parser_fini(struct bs_parser *p)
 {
     cb_buf_fini(&p->body);

@@ -47,6 +47,8 @@ struct bs_parser {
 
 /* A put of more than `job_size_max` bytes is JOB_TOO_BIG. */
 void bs_parser_init(struct bs_parser *p, uint32_t job_size_max);
+/* Changes that limit for the puts that begin later. */
+void bs_parser_set_job_size_max(struct bs_parser *p, uint32_t job_size_max);
 /* Drops what has arrived in part. */
 void bs_parser_fini(struct bs_parser *p);
 
