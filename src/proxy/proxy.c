@@ -70,6 +70,9 @@ static void on_signal(void *ctx, int number)
     if (number == SIGHUP) {
         proxy_options_reload(p->options);
         engine_set_job_size_max(p->cluster.engine, (uint32_t)p->options->job_size_max);
+        if (p->migrate != NULL) {
+            migrate_set_job_size_max(p->migrate, (uint32_t)p->options->job_size_max);
+        }
         proxy_tls_reload(&p->tls, &p->options->tls, &p->options->client_tls);
     } else if (number == SIGUSR1) {
         engine_drain(p->cluster.engine);
@@ -78,6 +81,9 @@ static void on_signal(void *ctx, int number)
         monitor_set_stopping(p->monitor);
         p->cluster.may_rename = false; /* the next process rightly uses the same name */
         proxy_leave_begin(&p->leave, number, drain_timeout_ns(p, number == SIGUSR2));
+        if (p->migrate != NULL) {
+            migrate_drain(p->migrate);
+        }
     }
 }
 
@@ -200,7 +206,7 @@ static void serve(struct proxy *p)
     };
     proxy_loop_start(&p->loop, &callbacks);
     if (p->options->migrate_from != NULL) {
-        p->migrate = migrate_start(p->options->migrate_from);
+        p->migrate = migrate_start(p->options->migrate_from, (uint32_t)p->options->job_size_max);
         server_set_relay(p->server, migrate_adopt, p->migrate);
     }
     server_start(p->server, p->cluster.engine);

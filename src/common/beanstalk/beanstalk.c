@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "common/sys/cb_dial.h"
@@ -19,6 +20,13 @@ const char *beanstalk_connect(struct beanstalk *p, const char *address, uint64_t
 {
     p->address = address;
     return cb_dial(address, timeout_ns, &p->fd);
+}
+
+void beanstalk_set_timeout(struct beanstalk *p, unsigned seconds)
+{
+    const struct timeval timeout = {.tv_sec = (time_t)seconds};
+    /* It fails only for a closed connection, and the next read reports that. */
+    (void)setsockopt(p->fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
 }
 
 static bool fail(struct beanstalk *p, const char *cause)

@@ -22,6 +22,8 @@ struct beanstalk {
 /* The timeout also applies to each later read and write. Returns NULL, or why it failed. */
 CB_MUST_USE const char *
 beanstalk_connect(struct beanstalk *p, const char *address, uint64_t timeout_ns);
+/* Changes the timeout of later reads. */
+void beanstalk_set_timeout(struct beanstalk *p, unsigned seconds);
 /* Returns false. */
 bool beanstalk_close(struct beanstalk *p);
 /* Between replies: closes a connection that the server has ended meanwhile. */
@@ -47,5 +49,7 @@ void beanstalk_stat(const struct beanstalk *p, const char *key, char *out, size_
 /* Return a number of the last stats reply, or of the text `stats`; 0 if the key is missing. */
 uint64_t beanstalk_stat_number(const struct beanstalk *p, const char *key);
 uint64_t beanstalk_stats_number(struct cb_span stats, struct cb_span key);
+/* Takes the first name off `list`, the body of a list-tubes reply. Returns false at its end. */
+bool beanstalk_next_tube(struct cb_span *list, struct cb_span *name);
 
 #endif

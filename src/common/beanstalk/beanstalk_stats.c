@@ -42,3 +42,17 @@ void beanstalk_stat(const struct beanstalk *p, const char *key, char *out, size_
     }
     out[n] = '\0';
 }
+
+bool beanstalk_next_tube(struct cb_span *list, struct cb_span *name)
+{
+    const uint8_t *end;
+    while (list->len > 0 && (end = memchr(list->ptr, '\n', list->len)) != NULL) {
+        struct cb_span line = cb_span(list->ptr, (size_t)(end - list->ptr));
+        *list = cb_span(end + 1, list->len - line.len - 1);
+        if (line.len > 2 && memcmp(line.ptr, "- ", 2) == 0) {
+            *name = cb_span(line.ptr + 2, line.len - 2);
+            return true;
+        }
+    }
+    return false;
+}

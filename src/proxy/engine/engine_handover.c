@@ -6,6 +6,8 @@
 /* Rises with any change to what is saved: here, in bs_save.c or in server_handover.c. An upgrade
  * from a layout that the new program does not read costs the clients their connections. */
 #define LAYOUT 1
+/* Added to the layout while puts are refused. 0.2.0 then takes over no client. */
+#define DRAINING UINT32_C(0x80000000)
 
 /* ---- who holds a job ---- */
 
@@ -102,7 +104,7 @@ static const size_t session_numbers[] = {
 void engine_save(const struct engine *e, struct cb_buf *out)
 {
     CB_ASSERT(engine_is_quiescent(e));
-    cb_put_u32(out, LAYOUT);
+    cb_put_u32(out, LAYOUT | (e->draining ? DRAINING : 0));
     cb_put_bytes(out, cb_span_str(e->config.name));
     cb_put_u32(out, e->revision);
     for (size_t i = 0; i < N_NUMBERS; i++) {
@@ -112,10 +114,20 @@ void engine_save(const struct engine *e, struct cb_buf *out)
     }
 }
 
+bool engine_save_draining(const struct engine *e, struct cb_buf *out)
+{
+    if (e->draining) {
+        cb_put_u32(out, DRAINING);
+    }
+    return e->draining;
+}
+
 bool engine_restore(struct engine *e, struct cb_reader *in)
 {
     CB_ASSERT(e->last_conn == 0 && e->link.attach_number == 0);
     uint32_t layout = cb_get_u32(in);
+    e->draining = (layout & DRAINING) != 0;
+    layout &= ~DRAINING;
     struct cb_span name = cb_get_bytes(in, CB_PROXY_NAME_MAX);
     uint32_t revision = cb_get_u32(in);
     uint64_t numbers[N_NUMBERS];

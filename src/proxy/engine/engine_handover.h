@@ -37,8 +37,11 @@ void engine_client_save(const struct engine_client *c,
                         struct cb_span unwritten,
                         struct cb_buf *out);
 
-/* Into an engine that has done nothing yet. False, and nothing has changed: the bytes have another
- * layout, or are of a proxy with another name. */
+/* Saves only that puts are refused (engine_drain). Returns false if they are accepted. */
+bool engine_save_draining(const struct engine *e, struct cb_buf *out);
+
+/* Restores into an engine that has done nothing yet. Returns false if the bytes have another layout
+ * or belong to a proxy with another name; only the refusal of puts is restored then. */
 CB_MUST_USE bool engine_restore(struct engine *e, struct cb_reader *in);
 /* As engine_client_connected, and may call back at once. NULL: the bytes are damaged. */
 struct engine_client *engine_client_restore(struct engine *e, void *user, struct cb_reader *in);

@@ -39,8 +39,33 @@ static void log_loss(const char *reason)
 
 /* ---- the old process ---- */
 
+static int store(const struct cb_parcel *parcel)
+{
+    int fd;
+    int err = cb_parcel_pack(parcel, &fd);
+    if (err == 0) {
+        err = cb_service_store(PROXY_PARCEL_NAME, fd);
+        (void)close(fd);
+        cb_service_wait();
+    }
+    return err;
+}
+
+/* The next process must refuse puts too, even if it takes over no client. */
+static void pass_on_draining(const struct proxy_leave *p)
+{
+    struct cb_parcel parcel = {.fds = NULL};
+    int err = p->restarts && engine_save_draining(p->engine, &parcel.bytes) ? store(&parcel) : 0;
+    if (err != 0) {
+        cb_log(CB_LOG_WARN, "proxy.handover_failed",
+               "reason=\"%s\" effect=\"the next process accepts puts again\"", strerror(err));
+    }
+    cb_parcel_fini(&parcel);
+}
+
 static void close_clients(struct proxy_leave *p)
 {
+    pass_on_draining(p);
     enter(p, PROXY_CLOSING, CLOSE_PATIENCE_NS);
     server_stop_listening(p->server);
     engine_stop(p->engine, cb_clock_boottime_ns(p->clock));
@@ -56,8 +81,9 @@ void proxy_leave_begin(struct proxy_leave *p, int signal, uint64_t timeout_ns)
         }
         return;
     }
+    p->restarts = restarts && cb_service_has_store();
     /* The relays of a migration end with the process. */
-    p->hands_over = restarts && !p->is_migrating && cb_service_has_store();
+    p->hands_over = p->restarts && !p->is_migrating;
     cb_log(CB_LOG_INFO, "proxy.stops", "signal=%d", signal);
     cb_service_notify("STOPPING=1");
     cb_service_ask_for_time(timeout_ns + 2 * QUIESCE_PATIENCE_NS);
@@ -90,24 +116,15 @@ static void end_draining(struct proxy_leave *p)
     engine_quiesce(p->engine, cb_clock_boottime_ns(p->clock));
 }
 
-static int store(const struct cb_parcel *parcel)
-{
-    int fd;
-    int err = cb_parcel_pack(parcel, &fd);
-    if (err == 0) {
-        err = cb_service_store(PROXY_PARCEL_NAME, fd);
-        (void)close(fd);
-        cb_service_wait();
-    }
-    return err;
-}
-
 static void hand_over(struct proxy_leave *p)
 {
     struct cb_parcel parcel = {.fds = NULL};
     engine_save(p->engine, &parcel.bytes);
     server_save(p->server, &parcel);
     int err = parcel.n_fds > 0 ? store(&parcel) : 0;
+    if (parcel.n_fds == 0) {
+        pass_on_draining(p);
+    }
     if (err == 0) {
         cb_log(CB_LOG_INFO, "proxy.hands_over", "clients=%zu", parcel.n_fds);
         p->phase = PROXY_GONE;
@@ -144,8 +161,7 @@ static void restore(struct proxy_leave *p, const struct cb_parcel *parcel)
 {
     struct cb_reader in;
     cb_reader_init(&in, cb_buf_span(&parcel->bytes));
-    /* Clients that were kept would have no relay, and so never see the jobs of a migration. */
-    bool fits = !p->is_migrating && engine_restore(p->engine, &in);
+    bool fits = engine_restore(p->engine, &in);
     for (size_t i = 0; i < parcel->n_fds; i++) {
         if (!fits) {
             (void)close(parcel->fds[i]);
@@ -156,9 +172,7 @@ static void restore(struct proxy_leave *p, const struct cb_parcel *parcel)
     }
     if (fits) {
         cb_log(CB_LOG_INFO, "proxy.takes_over", "clients=%zu", parcel->n_fds);
-    } else if (p->is_migrating) {
-        log_loss("a migration begins");
-    } else {
+    } else if (parcel->n_fds > 0) {
         log_loss("the last process had another name or first listener, or is too different");
     }
 }

@@ -28,6 +28,7 @@ struct proxy_leave {
     /* Zero at first. */
     enum proxy_phase phase;
     uint64_t phase_ends_ns; /* at the latest */
+    bool restarts;          /* the service manager keeps a parcel for the next process */
     bool hands_over;
 };
 

@@ -1,31 +1,23 @@
 #include "proxy/migrate/migrate.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdatomic.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
-#include "common/sys/cb_log.h"
 #include "proxy/migrate/migrate_relay.h"
-
-/* An old server that does not reply within this time is treated as down. */
-#define SILENCE_NS (10 * CB_NS_PER_S)
+#include "proxy/migrate/migrate_watch.h"
 
 #define STACK_SIZE (256 * CB_KIB)
-#define LOOK_EVERY_US 500000
-#define LOOKS_PER_REPORT 120
 #define POLL_US 5000
 #define STOP_POLLS 200
 
-enum old_state { OLD_UNSEEN, OLD_DOWN, OLD_WRONG, OLD_HAS_JOBS, OLD_EMPTY };
-
 struct migrate {
-    const char *address;
-    _Atomic enum old_state state;
+    struct migrate_shared shared;
     atomic_uint relays;
 };
 
@@ -44,92 +36,38 @@ static bool spawn(void *(*run)(void *arg), void *arg)
     return ok;
 }
 
-/* ---- the watch ---- */
-
-static enum old_state look(const struct migrate *m, struct beanstalk *old)
-{
-    if (!beanstalk_is_open(old)) {
-        /* A proxy knows this command. Were it this one, each relay would start another. */
-        if (beanstalk_connect(old, m->address, SILENCE_NS) != NULL ||
-            !beanstalk_ask(old, "coolbeans-cluster")) {
-            return OLD_DOWN;
-        }
-        if (!beanstalk_said(old, "UNKNOWN_COMMAND")) {
-            beanstalk_close(old);
-            return OLD_WRONG;
-        }
-    }
-    if (!beanstalk_ask(old, "stats") || !beanstalk_said(old, "OK")) {
-        return OLD_DOWN;
-    }
-    uint64_t jobs = beanstalk_stat_number(old, "current-jobs-ready") +
-                    beanstalk_stat_number(old, "current-jobs-reserved") +
-                    beanstalk_stat_number(old, "current-jobs-delayed") +
-                    beanstalk_stat_number(old, "current-jobs-buried");
-    return jobs > 0 ? OLD_HAS_JOBS : OLD_EMPTY;
-}
-
-static void report(const char *from, enum old_state state, const struct beanstalk *old)
-{
-    if (state == OLD_HAS_JOBS) {
-        cb_log(CB_LOG_INFO, "migrate.left",
-               "from=%s ready=%" PRIu64 " reserved=%" PRIu64 " delayed=%" PRIu64 " buried=%" PRIu64,
-               from, beanstalk_stat_number(old, "current-jobs-ready"),
-               beanstalk_stat_number(old, "current-jobs-reserved"),
-               beanstalk_stat_number(old, "current-jobs-delayed"),
-               beanstalk_stat_number(old, "current-jobs-buried"));
-    } else if (state == OLD_EMPTY) {
-        cb_log(CB_LOG_INFO, "migrate.empty",
-               "from=%s producers=%" PRIu64
-               " todo=\"once nobody puts jobs there, stop it and drop --migrate-from\"",
-               from, beanstalk_stat_number(old, "current-producers"));
-    } else {
-        cb_log(CB_LOG_WARN, "migrate.unreached",
-               "from=%s why=\"%s\" effect=\"workers get the cluster's jobs alone\"", from,
-               state == OLD_WRONG ? "it is no beanstalkd" : "it does not answer");
-    }
-}
-
-static void *watch(void *arg)
-{
-    struct migrate *m = arg;
-    struct beanstalk old = {.fd = -1};
-    for (unsigned looks = 0;; looks++) {
-        enum old_state state = look(m, &old);
-        if (atomic_exchange(&m->state, state) != state || looks % LOOKS_PER_REPORT == 0) {
-            report(m->address, state, &old);
-        }
-        (void)usleep(LOOK_EVERY_US);
-    }
-    return NULL;
-}
-
-struct migrate *migrate_start(const char *address)
+struct migrate *migrate_start(const char *address, uint32_t job_size_max)
 {
     struct migrate *m = cb_calloc(1, sizeof(*m));
-    m->address = address;
-    if (!spawn(watch, m)) {
-        cb_die("--migrate-from: cannot start a thread; raise the limit of tasks");
+    m->shared.address = address;
+    m->shared.job_size_max = job_size_max;
+    m->shared.drain_fd = eventfd(0, EFD_CLOEXEC);
+    if (m->shared.drain_fd < 0 || !spawn(migrate_watch_run, &m->shared)) {
+        cb_die("--migrate-from: cannot start a thread; raise the limits of tasks and open files");
     }
     return m;
 }
 
-/* ---- the relays ---- */
-
-/* Only the watch tries a server that is down, so that workers do not wait for it. */
-static bool connect_old(void *data, struct beanstalk *old)
+void migrate_set_job_size_max(struct migrate *m, uint32_t size)
 {
-    const struct migrate *m = data;
-    while (m->state == OLD_UNSEEN) {
-        (void)usleep(POLL_US);
+    m->shared.job_size_max = size;
+}
+
+struct migrate_report migrate_report(const struct migrate *m)
+{
+    if (m->shared.state < MIGRATE_HAS_JOBS) {
+        return (struct migrate_report){0};
     }
-    return m->state >= OLD_HAS_JOBS && beanstalk_connect(old, m->address, SILENCE_NS) == NULL;
+    /* The watch resets quiet_s before it stores a new total, so the total is read first. */
+    struct migrate_report report = {.source = m->shared.source, .total_jobs = m->shared.total_jobs};
+    report.quiet_s = m->shared.quiet_s;
+    return report;
 }
 
 static void *serve(void *arg)
 {
     struct migrate_relay *r = arg;
-    struct migrate *m = r->data;
+    struct migrate *m = CB_CONTAINER(r->shared, struct migrate, shared);
     migrate_relay_run(r);
     cb_free(r);
     m->relays--;
@@ -148,8 +86,7 @@ int migrate_adopt(void *migrate, int client)
         .client.fd = fcntl(client, F_DUPFD_CLOEXEC, 0),
         .cluster.fd = pair[0],
         .old.fd = -1,
-        .connect_old = connect_old,
-        .data = m,
+        .shared = &m->shared,
     };
     m->relays++;
     bool blocks = r->client.fd >= 0 && fcntl(r->client.fd, F_SETFL, 0) == 0;
@@ -162,6 +99,12 @@ int migrate_adopt(void *migrate, int client)
     (void)close(pair[1]);
     cb_free(r);
     return -1;
+}
+
+void migrate_drain(struct migrate *m)
+{
+    m->shared.is_stopping = true;
+    (void)eventfd_write(m->shared.drain_fd, 1); /* fails only if it is readable already */
 }
 
 void migrate_stop(struct migrate *m)

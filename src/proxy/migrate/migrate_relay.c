@@ -1,297 +1,124 @@
-/* A function that serves a command returns false when the client's connection is to end. */
 #include "proxy/migrate/migrate_relay.h"
 
-#include <errno.h>
-#include <inttypes.h>
 #include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include "proxy/migrate/migrate_yaml.h"
+#include "proxy/migrate/migrate_internal.h"
 #include "proxy/protocol/bs_parse.h"
 
-#define TEXT(span) (int)(span).len, (const char *)(span).ptr
+typedef bool serve_fn(struct migrate_relay *r, const struct bs_command *c);
 
-/* ---- the old server ---- */
-
-static bool reach_old(struct migrate_relay *r)
+/* Returns NULL for a command that goes to the cluster unchanged. */
+static serve_fn *route(const struct bs_command *c)
 {
-    if (beanstalk_is_open(&r->old)) {
-        return true;
-    }
-    r->has_told_watches = false;
-    return r->connect_old(r->data, &r->old);
+    static serve_fn *const routes[BS_OP_COUNT] = {
+        [BS_OP_RESERVE] = migrate_serve_reserve,
+        [BS_OP_RESERVE_WITH_TIMEOUT] = migrate_serve_reserve,
+        [BS_OP_PEEK] = migrate_serve_by_id,
+        [BS_OP_RESERVE_JOB] = migrate_serve_by_id,
+        [BS_OP_DELETE] = migrate_serve_by_id,
+        [BS_OP_DELETE_IF] = migrate_serve_by_id,
+        [BS_OP_RELEASE] = migrate_serve_by_id,
+        [BS_OP_BURY] = migrate_serve_by_id,
+        [BS_OP_BURY_IF] = migrate_serve_by_id,
+        [BS_OP_KICK_JOB] = migrate_serve_by_id,
+        [BS_OP_TOUCH] = migrate_serve_by_id,
+        [BS_OP_STATS_JOB] = migrate_serve_by_id,
+        [BS_OP_PEEK_READY] = migrate_serve_peek,
+        [BS_OP_PEEK_DELAYED] = migrate_serve_peek,
+        [BS_OP_PEEK_BURIED] = migrate_serve_peek,
+        [BS_OP_KICK] = migrate_serve_kick,
+        [BS_OP_KICK_IF] = migrate_serve_kick,
+        [BS_OP_PAUSE_TUBE] = migrate_serve_pause,
+        [BS_OP_STATS] = migrate_serve_merged,
+        [BS_OP_STATS_TUBE] = migrate_serve_merged,
+        [BS_OP_LIST_TUBES] = migrate_serve_merged,
+    };
+    return routes[c->op];
 }
 
-static bool tell_used(struct migrate_relay *r)
+/* Sends the batch, and passes its replies on. A batch has the commands of one read from the client,
+ * so their replies fit into the buffers while it is still being sent. */
+static bool flush(struct migrate_relay *r)
 {
-    return reach_old(r) && beanstalk_ask(&r->cluster, "list-tube-used") &&
-           beanstalk_said(&r->cluster, "USING") &&
-           beanstalk_ask(&r->old, "use%s", r->cluster.line + strlen("USING")) &&
-           beanstalk_said(&r->old, "USING");
-}
-
-static bool
-tell_missing(struct beanstalk *old, const char *verb, struct cb_span list, struct cb_span other)
-{
-    for (struct cb_span name; migrate_yaml_next_missing(&list, other, &name);) {
-        if (!beanstalk_ask(old, "%s %.*s", verb, TEXT(name)) || !beanstalk_said(old, "WATCHING")) {
-            return false;
+    struct cb_buf replies = CB_BUF_NULL;
+    bool ok = beanstalk_send(&r->cluster, cb_buf_span(&r->batch));
+    cb_buf_fini(&r->batch);
+    for (; ok && r->n_batched > 0 && (ok = beanstalk_read(&r->cluster)); r->n_batched--) {
+        cb_buf_append(&replies, r->cluster.reply.ptr, r->cluster.reply.len);
+        if (beanstalk_said(&r->cluster, "INSERTED")) {
+            r->last_cluster_id = beanstalk_number(&r->cluster);
         }
     }
-    return true;
-}
-
-static bool list_watched(struct beanstalk *p)
-{
-    return beanstalk_ask(p, "list-tubes-watched") && beanstalk_said(p, "OK");
-}
-
-static bool tell_watches(struct migrate_relay *r)
-{
-    if (reach_old(r) && !r->has_told_watches && list_watched(&r->cluster) &&
-        list_watched(&r->old)) {
-        struct cb_buf had = CB_BUF_NULL;
-        cb_buf_append(&had, r->old.body.ptr, r->old.body.len);
-        r->has_told_watches = tell_missing(&r->old, "watch", r->cluster.body, cb_buf_span(&had)) &&
-                              tell_missing(&r->old, "ignore", cb_buf_span(&had), r->cluster.body);
-        cb_buf_fini(&had);
-    }
-    return r->has_told_watches;
-}
-
-/* ---- answers ---- */
-
-static bool forward(const struct migrate_relay *r, struct beanstalk *to)
-{
-    return beanstalk_send(to, cb_buf_span(&r->command)) && beanstalk_read(to);
-}
-
-/* Frees the reply. */
-static bool answer(struct migrate_relay *r, struct cb_buf *reply)
-{
-    bool ok = beanstalk_send(&r->client, cb_buf_span(reply));
-    cb_buf_fini(reply);
+    ok = beanstalk_send(&r->client, cb_buf_span(&replies)) && ok;
+    cb_buf_fini(&replies);
     return ok;
 }
 
-static bool answer_yaml(struct migrate_relay *r, struct cb_buf *yaml)
+static void add_to_batch(struct migrate_relay *r)
 {
-    struct cb_buf reply = CB_BUF_NULL;
-    cb_buf_printf(&reply, "OK %zu\r\n", cb_buf_len(yaml));
-    cb_buf_append(&reply, cb_buf_span(yaml).ptr, cb_buf_len(yaml));
-    cb_buf_append_str(&reply, "\r\n");
-    cb_buf_fini(yaml);
-    return answer(r, &reply);
-}
-
-static bool answer_as_cluster(struct migrate_relay *r)
-{
-    return beanstalk_send(&r->client, r->cluster.reply);
-}
-
-static bool answer_as_old(struct migrate_relay *r)
-{
-    const struct beanstalk *old = &r->old;
-    struct cb_buf reply = CB_BUF_NULL;
-    bool is_found = beanstalk_said(old, "FOUND");
-    if (!is_found && !beanstalk_said(old, "RESERVED")) {
-        return beanstalk_send(&r->client, old->reply);
-    }
-    cb_buf_printf(&reply, "%s %" PRIu64 " %zu\r\n", is_found ? "FOUND" : "RESERVED",
-                  beanstalk_number(old) + MIGRATE_ID_OFFSET, old->body.len);
-    cb_buf_append(&reply, old->body.ptr, old->body.len);
-    cb_buf_append_str(&reply, "\r\n");
-    return answer(r, &reply);
-}
-
-/* ---- commands ---- */
-
-static bool serve_by_cluster(struct migrate_relay *r, const struct bs_command *c)
-{
-    r->has_told_watches = r->has_told_watches && c->op != BS_OP_WATCH && c->op != BS_OP_IGNORE;
-    return forward(r, &r->cluster) && answer_as_cluster(r);
-}
-
-static bool serve_old_job(struct migrate_relay *r, const struct bs_command *c)
-{
+    cb_buf_append(&r->batch, cb_buf_span(&r->command).ptr, cb_buf_len(&r->command));
     cb_buf_clear(&r->command);
-    cb_buf_printf(&r->command, "%.*s %" PRIu64, TEXT(bs_word_name(c->op)),
-                  c->id - MIGRATE_ID_OFFSET);
-    if (c->op == BS_OP_RELEASE) {
-        cb_buf_printf(&r->command, " %u %u", c->pri, c->delay_s);
-    } else if (c->op == BS_OP_BURY) {
-        cb_buf_printf(&r->command, " %u", c->pri);
+}
+
+static bool serve(struct migrate_relay *r, enum bs_parse_result parsed, const struct bs_command *c)
+{
+    serve_fn *serve_specially = parsed == BS_PARSE_COMMAND ? route(c) : NULL;
+    if (serve_specially != NULL) {
+        bool ok = flush(r) && !migrate_has_lost_old(r) && serve_specially(r, c);
+        cb_buf_clear(&r->command);
+        return ok;
     }
-    cb_buf_append_str(&r->command, "\r\n");
-    if (!reach_old(r) || !forward(r, &r->old)) {
+    r->has_copied_watches = r->has_copied_watches && c->op != BS_OP_WATCH && c->op != BS_OP_IGNORE;
+    r->is_tool = r->is_tool || c->op == BS_OP_CLUSTER;
+    add_to_batch(r);
+    r->n_batched++;
+    /* The cluster closes the connection at a quit, and a list of tubes can be long. */
+    return (c->op != BS_OP_QUIT && c->op != BS_OP_LIST_TUBES_WATCHED) || flush(r);
+}
+
+static bool receive(struct migrate_relay *r)
+{
+    if (!flush(r) || !migrate_await_client(r, POLLIN)) {
         return false;
     }
-    if (!beanstalk_said(&r->old, "OK")) {
-        return answer_as_old(r);
-    }
-    struct cb_buf offset = CB_BUF_NULL;
-    struct cb_buf stats = CB_BUF_NULL;
-    cb_buf_printf(&offset, "id: %" PRIu64 "\n", MIGRATE_ID_OFFSET);
-    migrate_yaml_add(r->old.body, cb_buf_span(&offset), "id", &stats);
-    cb_buf_fini(&offset);
-    return answer_yaml(r, &stats);
-}
-
-/* True when the client has one of `events` before the cluster's side says anything. */
-static bool is_client_first(const struct migrate_relay *r, short events)
-{
-    struct pollfd sides[] = {{.fd = r->client.fd, .events = events},
-                             {.fd = r->cluster.fd, .events = POLLIN}};
-    return TEMP_FAILURE_RETRY(poll(sides, 2, -1)) > 0 && sides[0].revents != 0;
-}
-
-/* For a second, unless `*is_last`. A client that hangs up waits no longer; the cluster is told at
- * once, lest it hand a job to nobody. */
-static bool reserve_in_cluster(struct migrate_relay *r, bool *is_last)
-{
-    const char *line = *is_last ? "reserve-with-timeout 0\r\n" : "reserve-with-timeout 1\r\n";
-    if (!beanstalk_send(&r->cluster, cb_span_str(line))) {
-        return false;
-    }
-    if (!*is_last && is_client_first(r, POLLRDHUP)) {
-        char next;
-        *is_last = true;
-        if (cb_buf_len(&r->client.in) == 0 && recv(r->client.fd, &next, 1, MSG_PEEK) <= 0) {
-            (void)shutdown(r->cluster.fd, SHUT_WR);
-        }
-    }
-    return beanstalk_read(&r->cluster);
-}
-
-/* Waiting at both could win two jobs, and giving one back would count as an attempt. So the worker
- * waits in the cluster, and looks at the old server each second. */
-static bool serve_reserve(struct migrate_relay *r, const struct bs_command *c)
-{
-    for (uint64_t waited_s = 0;; waited_s++) {
-        bool has_asked = tell_watches(r) && beanstalk_ask(&r->old, "reserve-with-timeout 0");
-        if (has_asked && beanstalk_said(&r->old, "RESERVED")) {
-            return answer_as_old(r);
-        }
-        bool is_soon = has_asked && beanstalk_said(&r->old, "DEADLINE_SOON");
-        bool is_last = is_soon || (c->op == BS_OP_RESERVE_WITH_TIMEOUT && waited_s == c->timeout_s);
-        if (!reserve_in_cluster(r, &is_last)) {
-            return false;
-        }
-        if (!beanstalk_said(&r->cluster, "TIMED_OUT")) {
-            return answer_as_cluster(r);
-        }
-        if (is_last) {
-            return is_soon ? answer_as_old(r) : answer_as_cluster(r);
-        }
-    }
-}
-
-static bool serve_peek(struct migrate_relay *r, const struct bs_command *c)
-{
-    bool is_old = tell_used(r) && forward(r, &r->old) && beanstalk_said(&r->old, "FOUND");
-    return is_old ? answer_as_old(r) : serve_by_cluster(r, c);
-}
-
-static bool has_buried(struct beanstalk *p)
-{
-    return beanstalk_ask(p, "peek-buried") && beanstalk_said(p, "FOUND");
-}
-
-/* A server without buried jobs kicks delayed ones, which is right only if the other has none
- * either. */
-static bool serve_kick(struct migrate_relay *r, const struct bs_command *c)
-{
-    if (!tell_used(r)) {
-        return serve_by_cluster(r, c);
-    }
-    struct beanstalk *servers[] = {&r->old, &r->cluster};
-    const bool buried[] = {has_buried(&r->old), has_buried(&r->cluster)};
-    uint64_t kicked = 0;
-    for (size_t i = 0; i < 2 && kicked < c->count; i++) {
-        if (!buried[i] && buried[1 - i]) {
-            continue;
-        }
-        if (!beanstalk_ask(servers[i], "kick %" PRIu64, c->count - kicked)) {
-            return false;
-        }
-        kicked += beanstalk_number(servers[i]);
-    }
-    struct cb_buf reply = CB_BUF_NULL;
-    cb_buf_printf(&reply, "KICKED %" PRIu64 "\r\n", kicked);
-    return answer(r, &reply);
-}
-
-static bool serve_by_both(struct migrate_relay *r, const struct bs_command *c)
-{
-    if (!reach_old(r) || !forward(r, &r->old)) {
-        return serve_by_cluster(r, c);
-    }
-    if (!forward(r, &r->cluster)) {
-        return false;
-    }
-    if (!beanstalk_said(&r->cluster, "OK") || !beanstalk_said(&r->old, "OK")) {
-        return beanstalk_said(&r->cluster, "NOT_FOUND") ? answer_as_old(r) : answer_as_cluster(r);
-    }
-    struct cb_buf yaml = CB_BUF_NULL;
-    migrate_yaml_add(r->cluster.body, r->old.body, "current-jobs-", &yaml);
-    for (struct cb_span rest = r->old.body, name;
-         migrate_yaml_next_missing(&rest, r->cluster.body, &name);) {
-        cb_buf_printf(&yaml, "- %.*s\n", TEXT(name));
-    }
-    return answer_yaml(r, &yaml);
-}
-
-static bool serve(struct migrate_relay *r, const struct bs_command *c)
-{
-    static bool (*const special[BS_OP_COUNT])(struct migrate_relay *, const struct bs_command *) = {
-        [BS_OP_RESERVE] = serve_reserve,    [BS_OP_RESERVE_WITH_TIMEOUT] = serve_reserve,
-        [BS_OP_PEEK_READY] = serve_peek,    [BS_OP_PEEK_DELAYED] = serve_peek,
-        [BS_OP_PEEK_BURIED] = serve_peek,   [BS_OP_KICK] = serve_kick,
-        [BS_OP_STATS] = serve_by_both,      [BS_OP_STATS_TUBE] = serve_by_both,
-        [BS_OP_LIST_TUBES] = serve_by_both, [BS_OP_PAUSE_TUBE] = serve_by_both,
-    };
-    if (c->id > MIGRATE_ID_OFFSET) {
-        return serve_old_job(r, c);
-    }
-    return special[c->op] != NULL ? special[c->op](r, c) : serve_by_cluster(r, c);
+    struct pollfd client = {.fd = r->client.fd, .events = POLLIN};
+    return poll(&client, 1, 0) > 0 && beanstalk_receive(&r->client);
 }
 
 static bool step(struct migrate_relay *r, struct bs_parser *parser)
 {
     struct cb_span in = cb_buf_span(&r->client.in);
     if (in.len == 0) {
-        return is_client_first(r, POLLIN) && beanstalk_receive(&r->client);
+        return receive(r);
     }
     struct bs_command c = {0};
     size_t used;
+    /* The limit decides whether the body after a malformed put line is skipped. */
+    bs_parser_set_job_size_max(parser, r->shared->job_size_max);
     enum bs_parse_result parsed = bs_parse(parser, in, &used, &c);
+    cb_buf_fini(&c.body);
     cb_buf_append(&r->command, in.ptr, used);
-    cb_buf_consume(&r->client.in, used);
-    bool ok;
-    if (parsed == BS_PARSE_COMMAND) {
-        ok = serve(r, &c);
-        cb_buf_fini(&c.body);
-    } else if (parsed == BS_PARSE_ERROR) {
-        ok = serve_by_cluster(r, &c);
-    } else if (cb_buf_len(&r->command) > CB_LINE_MAX) { /* a put, or nonsense */
-        ok = beanstalk_send(&r->cluster, cb_buf_span(&r->command));
-    } else {
-        return true;
+    cb_buf_consume(&r->client.in, used); /* c.tube stays valid until the next receive */
+    r->is_in_command = parsed != BS_PARSE_COMMAND && parsed != BS_PARSE_ERROR;
+    if (!r->is_in_command) {
+        return serve(r, parsed, &c);
     }
-    cb_buf_clear(&r->command);
-    return ok;
+    if (cb_buf_len(&r->command) > CB_LINE_MAX) { /* part of a put, or of an overlong line */
+        add_to_batch(r);
+    }
+    return true;
 }
 
 void migrate_relay_run(struct migrate_relay *r)
 {
-    /* To this parser every body is too big, so it only finds the end: the cluster's side judges. */
     struct bs_parser parser;
     bs_parser_init(&parser, 0);
+    r->group = &r->own_group;
     while (step(r, &parser)) {
     }
     bs_parser_fini(&parser);
     cb_buf_fini(&r->command);
+    cb_buf_fini(&r->batch);
     beanstalk_close(&r->old);
     beanstalk_close(&r->cluster);
     beanstalk_close(&r->client);

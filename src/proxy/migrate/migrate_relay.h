@@ -1,30 +1,46 @@
-/* One client between two servers: which of them gets a command, and what the client is told.
+/* Connects one client to the cluster and to beanstalkd, and routes each command to one or both.
  *
- * The cluster alone keeps which tubes the client uses and watches; the old server is told when it
- * matters. So producers never wait for it, and a new connection to it needs no history.
- * Owns:     the three sides.
- * Threads:  its own; one command at a time.
- * Errors:   without the old server the cluster answers alone. A command about one of its jobs then
- *           has no true answer, and ends the client's connection, as beanstalkd's death would. */
+ * Only the cluster tracks the client's used and watched tubes. They are copied to beanstalkd when a
+ * command needs them, so producers never wait for beanstalkd.
+ * Owns:     the three connections.
+ * Threads:  its own.
+ * Errors:   while beanstalkd is down, only the cluster replies. A command for a job on beanstalkd
+ *           then closes the client's connection, as a crash of beanstalkd would. */
 #ifndef CB_PROXY_MIGRATE_MIGRATE_RELAY_H
 #define CB_PROXY_MIGRATE_MIGRATE_RELAY_H
 
 #include "common/beanstalk/beanstalk.h"
+#include "proxy/migrate/migrate_shared.h"
 
-/* Both servers count from 1, so this is added to the old one's ids. It leaves them readable, and
- * exact in every language that has doubles. */
-#define MIGRATE_ID_OFFSET UINT64_C(1000000000000)
+/* Limits the reserved jobs that a relay remembers for each server. */
+#define MIGRATE_JOBS_TRACKED 16
 
-/* Its maker sets the sockets and the callback, and zeroes the rest. */
-struct migrate_relay {
-    struct beanstalk client, cluster, old;
-    bool (*connect_old)(void *data, struct beanstalk *old);
-    void *data;
-    struct cb_buf command; /* as the client wrote it */
-    bool has_told_watches;
+struct migrate_held {
+    uint64_t ids[MIGRATE_JOBS_TRACKED];
+    unsigned n;
+    bool may_have_more;
 };
 
-/* Until the client or the cluster's side ends; then all is closed. */
+/* The creator sets the first four members, and zeroes the others. */
+struct migrate_relay {
+    struct beanstalk client, cluster, old;
+    struct migrate_shared *shared;
+
+    struct cb_buf command; /* as the client wrote it */
+    bool is_in_command;    /* only a part of it has arrived */
+    struct cb_buf batch;   /* commands for the cluster that have not been sent yet */
+    unsigned n_batched;    /* replies that the cluster owes for them */
+    struct migrate_held held_in_cluster, held_on_old;
+    uint64_t last_cluster_id; /* of the client's last put or peek-STATE */
+    uint64_t peeked_old_id;   /* of the client's last peek-STATE that found a job on beanstalkd */
+    bool is_peek_stale;       /* the connection to beanstalkd has closed since then */
+    bool is_tool;             /* coolbeans takes its ids from the cluster's job list */
+    bool has_copied_watches;
+    uint64_t copied_pauses;
+    struct migrate_group *group, own_group;
+};
+
+/* Serves the client until it or the cluster disconnects, and then closes all connections. */
 void migrate_relay_run(struct migrate_relay *r);
 
 #endif

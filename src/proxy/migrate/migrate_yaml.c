@@ -43,6 +43,17 @@ void migrate_yaml_add(struct cb_span stats,
     }
 }
 
+void migrate_yaml_set(struct cb_span stats, const char *key, uint64_t value, struct cb_buf *out)
+{
+    for (struct cb_span line; next_line(&stats, &line);) {
+        if (cb_span_eq(key_of(line), cb_span_str(key))) {
+            cb_buf_printf(out, "%s: %" PRIu64 "\n", key, value);
+        } else {
+            cb_buf_append(out, line.ptr, line.len);
+        }
+    }
+}
+
 /* No name has a blank, so "- NAME\n" is found only as a whole line. */
 bool migrate_yaml_next_missing(struct cb_span *list, struct cb_span other, struct cb_span *name)
 {

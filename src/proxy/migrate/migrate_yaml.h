@@ -13,6 +13,8 @@ void migrate_yaml_add(struct cb_span stats,
                       struct cb_span more,
                       const char *prefix,
                       struct cb_buf *out);
+/* Appends `stats` with `value` in place of the value of `key`. */
+void migrate_yaml_set(struct cb_span stats, const char *key, uint64_t value, struct cb_buf *out);
 /* Takes names off `list`, up to one that is not in `other`. False: there is none. */
 bool migrate_yaml_next_missing(struct cb_span *list, struct cb_span other, struct cb_span *name);
 

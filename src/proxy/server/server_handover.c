@@ -20,8 +20,19 @@ static bool is_drained(const struct server_conn *c)
                : engine_client_is_idle(c->client);
 }
 
+/* A relay drains its own client, because only it knows the jobs reserved on beanstalkd. A client
+ * of the previous process has no relay. It is closed between jobs, and reconnects with one. */
+static bool lacks_relay(const struct server_conn *c)
+{
+    return c->is_restored && c->client != NULL &&
+           (engine_client_is_idle(c->client) || engine_client_only_waits(c->client));
+}
+
 bool server_conn_is_done(const struct server_conn *c)
 {
+    if (c->server->adopt != NULL) {
+        return c->close_flushed || lacks_relay(c);
+    }
     return c->close_flushed ||
            (drains(c->server, c->tls != NULL) && c->client != NULL && is_drained(c));
 }
@@ -115,6 +126,9 @@ bool server_restore(struct server *s, int fd, struct cb_reader *in)
     /* An operator who has closed a port, or put TLS on it, wants its clients gone. */
     if (!ok || e != 0 || server_listeners_get(s, c->port_key, listeners) == 0) {
         server_conn_close(c);
+    } else {
+        c->is_restored = true;
+        server_conn_mark(c);
     }
     return ok;
 }

@@ -36,6 +36,7 @@ struct server_conn {
     struct cb_buf writing; /* what `write` sends; empty: none is under way */
     bool close_now;
     bool close_flushed;
+    bool is_restored;         /* the previous process has handed it over */
     struct tls_stream *tls;   /* NULL: none, and the rest is unused */
     struct cb_list handshake; /* in server.handshakes */
     uint64_t handshake_by_ns;

@@ -15,17 +15,19 @@ struct side {
     const char *says, *hears;
 };
 
-static bool stays_down(void *data, struct beanstalk *old)
-{
-    (void)data;
-    (void)old;
-    return false;
-}
-
 static void play(void **state)
 {
     const struct side *sides = *state; /* client, cluster, old server */
-    struct migrate_relay r = {.connect_old = stays_down};
+    /* The address is invalid, so beanstalkd stays down once its connection has closed. */
+    static struct migrate_shared shared = {.address = "",
+                                           .drain_fd = -1,
+                                           .job_size_max = 100,
+                                           .state = MIGRATE_HAS_JOBS,
+                                           .source = 1,
+                                           .ids_source = 1,
+                                           .ids_from = 10,
+                                           .ids_below = 20};
+    struct migrate_relay r = {.shared = &shared};
     struct beanstalk *peers[] = {&r.client, &r.cluster, &r.old};
     int pairs[3][2];
     for (size_t i = 0; i < 3; i++) {
@@ -57,9 +59,9 @@ static struct side an_old_job_keeps_its_deadline[] = {
      "RESERVED 1000000000007 1\r\nx\r\nDEADLINE_SOON\r\nBURIED\r\n"},
     {"OK 8\r\n---\n- t\n\r\nTIMED_OUT\r\n", "list-tubes-watched\r\nreserve-with-timeout 0\r\n"},
     {"OK 14\r\n---\n- default\n\r\nWATCHING 2\r\nWATCHING 1\r\n"
-     "RESERVED 7 1\r\nx\r\nDEADLINE_SOON\r\nBURIED\r\n",
-     "list-tubes-watched\r\nwatch t\r\nignore default\r\n"
-     "reserve-with-timeout 0\r\nreserve-with-timeout 0\r\nbury 7 3\r\n"},
+     "NOT_FOUND\r\nRESERVED 7 1\r\nx\r\nNOT_FOUND\r\nDEADLINE_SOON\r\nBURIED\r\n",
+     "list-tubes-watched\r\nwatch t\r\nignore default\r\nstats-tube t\r\n"
+     "reserve-with-timeout 0\r\nstats-job 7\r\nreserve-with-timeout 0\r\nbury 7 3\r\n"},
 };
 
 static struct side nobody_answers_for_a_dead_server[] = {
@@ -74,6 +76,18 @@ static struct side an_impossible_reply_is_left_out[] = {
     {"OK 99999999999\r\n", "stats\r\n"},
 };
 
+static struct side a_job_that_moves_meanwhile_is_found[] = {
+    {"peek 1000000000012\r\n", "FOUND 1000000000012 1\r\nx\r\n"},
+    {"NOT_FOUND\r\nFOUND 12 1\r\nx\r\n", "peek 12\r\npeek 12\r\n"},
+    {"NOT_FOUND\r\n", "peek 12\r\n"},
+};
+
+static struct side an_older_cluster_kicks_only_the_wanted_state[] = {
+    {"kick-if 5 buried\r\n", "KICKED 0\r\n"},
+    {"UNSUPPORTED\r\nNOT_FOUND\r\n", "kick-if 5 buried\r\npeek-buried\r\n"},
+    {"", ""},
+};
+
 #define PLAY(sides) .name = #sides, .test_func = play, .initial_state = (sides)
 
 int main(void)
@@ -83,6 +97,8 @@ int main(void)
         {PLAY(an_old_job_keeps_its_deadline)},
         {PLAY(nobody_answers_for_a_dead_server)},
         {PLAY(an_impossible_reply_is_left_out)},
+        {PLAY(a_job_that_moves_meanwhile_is_found)},
+        {PLAY(an_older_cluster_kicks_only_the_wanted_state)},
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

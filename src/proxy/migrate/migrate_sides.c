@@ -1,0 +1,144 @@
+/* A relay's connection to beanstalkd, and its replies to the client. */
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "proxy/migrate/migrate_internal.h"
+#include "proxy/migrate/migrate_yaml.h"
+
+/* Longer than the watch needs to notice a frozen beanstalkd, so that a client waits only once. */
+#define TIMEOUT_S 3
+/* Applies when closing the connection would also close the client's. */
+#define NEEDED_TIMEOUT_S 10
+#define POLL_US 5000
+
+static bool holds_old_job(const struct migrate_relay *r)
+{
+    return migrate_holds_any(&r->held_on_old);
+}
+
+/* beanstalkd may have restarted without its jobs, and given those ids to other jobs. */
+bool migrate_has_lost_old(struct migrate_relay *r)
+{
+    return holds_old_job(r) && !beanstalk_is_open(&r->old);
+}
+
+void migrate_await_watch(const struct migrate_shared *s)
+{
+    while (s->state == MIGRATE_UNSEEN) {
+        (void)usleep(POLL_US);
+    }
+}
+
+/* Only the watch connects to a beanstalkd that is down, so that clients do not wait for it. */
+static bool is_up(const struct migrate_shared *s)
+{
+    migrate_await_watch(s);
+    return s->state >= MIGRATE_HAS_JOBS;
+}
+
+static bool open_old(struct migrate_relay *r, unsigned timeout_s)
+{
+    if (!beanstalk_is_open(&r->old)) {
+        r->has_copied_watches = false;
+        r->is_peek_stale = true;
+        if (holds_old_job(r) || !is_up(r->shared) ||
+            beanstalk_connect(&r->old, r->shared->address, TIMEOUT_S * CB_NS_PER_S) != NULL) {
+            return false;
+        }
+    }
+    beanstalk_set_timeout(&r->old, timeout_s);
+    return true;
+}
+
+bool migrate_reach_old(struct migrate_relay *r)
+{
+    return is_up(r->shared) && open_old(r, holds_old_job(r) ? NEEDED_TIMEOUT_S : TIMEOUT_S);
+}
+
+bool migrate_need_old(struct migrate_relay *r)
+{
+    return open_old(r, NEEDED_TIMEOUT_S);
+}
+
+bool migrate_copy_used(struct migrate_relay *r)
+{
+    return migrate_reach_old(r) && beanstalk_ask(&r->cluster, "list-tube-used") &&
+           beanstalk_said(&r->cluster, "USING") &&
+           beanstalk_ask(&r->old, "use%s", r->cluster.line + strlen("USING")) &&
+           beanstalk_said(&r->old, "USING");
+}
+
+bool migrate_forward(const struct migrate_relay *r, struct beanstalk *to)
+{
+    return beanstalk_send(to, cb_buf_span(&r->command)) && beanstalk_read(to);
+}
+
+/* Frees `reply`. */
+static bool reply_with(struct migrate_relay *r, struct cb_buf *reply)
+{
+    bool ok = beanstalk_send(&r->client, cb_buf_span(reply));
+    cb_buf_fini(reply);
+    return ok;
+}
+
+bool migrate_reply_line(struct migrate_relay *r, const char *line)
+{
+    struct cb_buf reply = CB_BUF_NULL;
+    cb_buf_printf(&reply, "%s\r\n", line);
+    return reply_with(r, &reply);
+}
+
+bool migrate_reply_yaml(struct migrate_relay *r, struct cb_buf *yaml)
+{
+    struct cb_buf reply = CB_BUF_NULL;
+    cb_buf_printf(&reply, "OK %zu\r\n", cb_buf_len(yaml));
+    cb_buf_append(&reply, cb_buf_span(yaml).ptr, cb_buf_len(yaml));
+    cb_buf_append_str(&reply, "\r\n");
+    cb_buf_fini(yaml);
+    return reply_with(r, &reply);
+}
+
+bool migrate_reply_as(struct migrate_relay *r, const struct beanstalk *server)
+{
+    return beanstalk_send(&r->client, server->reply);
+}
+
+bool migrate_reply_with_offset(struct migrate_relay *r,
+                               const struct beanstalk *server,
+                               uint64_t offset)
+{
+    struct cb_buf out = CB_BUF_NULL;
+    bool is_found = beanstalk_said(server, "FOUND");
+    if (beanstalk_said(server, "OK")) {
+        migrate_yaml_set(server->body, "id", beanstalk_stat_number(server, "id") + offset, &out);
+        return migrate_reply_yaml(r, &out);
+    }
+    if (offset == 0 || (!is_found && !beanstalk_said(server, "RESERVED"))) {
+        return migrate_reply_as(r, server);
+    }
+    cb_buf_printf(&out, "%s %" PRIu64 " %zu\r\n", is_found ? "FOUND" : "RESERVED",
+                  beanstalk_number(server) + offset, server->body.len);
+    cb_buf_append(&out, server->body.ptr, server->body.len);
+    cb_buf_append_str(&out, "\r\n");
+    return reply_with(r, &out);
+}
+
+static bool is_idle(const struct migrate_relay *r)
+{
+    return !r->is_in_command && !migrate_holds_any(&r->held_in_cluster) && !holds_old_job(r);
+}
+
+bool migrate_is_drained(const struct migrate_relay *r)
+{
+    return r->shared->is_stopping && is_idle(r);
+}
+
+bool migrate_await_client(const struct migrate_relay *r, short events)
+{
+    struct pollfd fds[] = {{.fd = r->client.fd, .events = events},
+                           {.fd = is_idle(r) ? r->shared->drain_fd : -1, .events = POLLIN},
+                           {.fd = r->cluster.fd, .events = POLLIN}};
+    return TEMP_FAILURE_RETRY(poll(fds, 3, -1)) > 0 && (fds[0].revents | fds[1].revents) != 0;
+}
