@@ -98,6 +98,7 @@ MAY_SEE = {
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
+    "ctl/cmd/migrate": TOOL + ["ctl/archive"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http"],
     "ctl": ["ctl/client", "ctl/cmd"],
 }
@@ -107,7 +108,8 @@ THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
                 "common/http", "node/upkeep", "node/loop", "node", "proxy/loop", "proxy/identity",
                 "ctl/client", "ctl/local",
-                "ctl/cmd/backup", "ctl/cmd/dev", "ctl/cmd/health", "ctl/cmd/jobs", "ctl/cmd/members"]),
+                "ctl/cmd/backup", "ctl/cmd/dev", "ctl/cmd/health", "ctl/cmd/jobs", "ctl/cmd/members",
+                "ctl/cmd/migrate"]),
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
     (r"zlib\.h", ["common/rpc", "ctl/archive"]),

@@ -22,6 +22,7 @@ from cbtest.testing import check, equal, say
 
 ETC = pathlib.Path("/etc/coolbeans")
 BEANSTALKD = "127.0.0.1:11300"
+MIGRATED = "127.0.0.1:11299"
 ENDLESS = None
 
 # name: (arguments, exit statuses, text in the output). Tube and member names differ between the servers.
@@ -53,6 +54,8 @@ ROWS = {
     "verify": ("../saved", [0], "2 jobs"),
     "restore": ("../saved --tube new", [0], "restored 1"),
     "recover": ("--data-dir missing", [1], "missing"),
+    "migrate start": (MIGRATED, [0], "reserved for its jobs"),
+    "migrate finish": (MIGRATED + " --quiet 0s", [0], "can be disabled"),
     "import": ("../binlog --tube new", [0], "imported 1"),
     "export": ("binlog --json", [0], '"source_cluster":"{id}"'),
     "member list": ("--json", [0], '"{member}"'),
@@ -218,6 +221,7 @@ def every_command_uses_the_selected_cluster(options):
     rig = Cluster(options, "selection", nodes=0, proxies=0)
     with dev.dev_cluster(options, "trial", nodes=1) as local, rig:
         rig.beanstalkd("old", address=BEANSTALKD, binlog=False).close()
+        rig.beanstalkd("migrated", address=MIGRATED, binlog=False).close()
         rig.spawn("alpha", "coolbeans-node", "--config=host/etc/coolbeans/node.conf", "--data-dir", rig.dir / "alpha")
         rig.spawn("alpha-proxy", "coolbeans-proxy", "--config=host/etc/coolbeans/proxy.conf", "-p", 11400)
         prod = site.add("in-prod", "127.0.0.1:11400", member="alpha", node="127.0.0.1:11401")

@@ -1,0 +1,294 @@
+#include "ctl/cmd/migrate/move.h"
+
+#include <inttypes.h>
+#include <uv.h>
+
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_clock.h"
+#include "ctl/client/ctl_proxy.h"
+#include "ctl/cmd/migrate/hold.h"
+#include "ctl/cmd/migrate/journal.h"
+
+#define POLL_MS 50
+#define PROGRESS_NS (5 * CB_NS_PER_S)
+/* Limits the jobs that one call moves beyond those it found, or producers could prolong it. */
+#define LATE_JOBS_MAX 1000
+
+struct move {
+    struct migration *m;
+    bool reorders_buried;
+    struct hold hold;
+    struct batch batch;
+    struct journal journal;
+    uint64_t new_ids[BATCH_MAX]; /* of the journal's jobs; 0: unknown */
+    uint64_t budget;
+    uint64_t shown_ns;
+};
+
+/* ---- deleting the originals ---- */
+
+/* A client deleted the original while it was being copied, so the copy must go too. */
+static bool delete_copy(struct migration *m, uint64_t id)
+{
+    return id == 0 ||
+           (ctl_proxy_connect(&m->proxy, m->targets) &&
+            beanstalk_ask(&m->proxy, "delete %" PRIu64, id) &&
+            (beanstalk_said(&m->proxy, "NOT_FOUND") || beanstalk_expect(&m->proxy, "DELETED")));
+}
+
+/* Handles a delete that got NOT_FOUND: the job is gone, or a client has reserved it by its id. In
+ * that case the copy must stay, because the journal makes a later run delete the original. */
+static bool delete_contended(struct migration *m, uint64_t id, uint64_t new_id)
+{
+    struct beanstalk *old = &m->old;
+    for (uint64_t began_ns = uv_hrtime(); uv_hrtime() - began_ns < m->cli->timeout_ns;) {
+        if (!beanstalk_ask(old, "stats-job %" PRIu64, id)) {
+            return false;
+        }
+        if (beanstalk_said(old, "NOT_FOUND")) {
+            return delete_copy(m, new_id);
+        }
+        uv_sleep(POLL_MS);
+        if (!beanstalk_ask(old, "delete %" PRIu64, id) || beanstalk_said(old, "DELETED")) {
+            return old->fd >= 0;
+        }
+    }
+    return archive_fail(&m->cli->error,
+                        "job %" PRIu64 " is in the cluster, but a client of %s has reserved the "
+                        "original, so it may run twice",
+                        id, m->address);
+}
+
+static bool delete_originals(struct move *v)
+{
+    const struct journal *j = &v->journal;
+    struct beanstalk *old = &v->m->old;
+    struct cb_buf lines = CB_BUF_NULL;
+    bool is_deleted[BATCH_MAX] = {false};
+    for (uint32_t i = 0; i < j->n; i++) {
+        cb_buf_printf(&lines, "delete %" PRIu64 "\r\n", j->ids[i]);
+    }
+    bool ok = beanstalk_send(old, cb_buf_span(&lines));
+    cb_buf_fini(&lines);
+    for (uint32_t i = 0; ok && i < j->n; i++) {
+        ok = beanstalk_read(old) &&
+             (beanstalk_said(old, "NOT_FOUND") || beanstalk_expect(old, "DELETED"));
+        is_deleted[i] = beanstalk_said(old, "DELETED");
+    }
+    for (uint32_t i = 0; ok && i < j->n; i++) {
+        ok = is_deleted[i] || delete_contended(v->m, j->ids[i], v->new_ids[i]);
+    }
+    return ok;
+}
+
+/* After a restart the journal's ids may name other jobs. Without a binlog they always do. */
+static bool keep_surviving_jobs(struct move *v)
+{
+    struct journal *j = &v->journal;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; v->m->server.has_binlog && i < j->n; i++) {
+        if (!batch_read_stats(&v->batch, &v->m->old, j->ids[i], 1) ||
+            !batch_read_bodies(&v->batch, &v->m->old)) {
+            return false;
+        }
+        if (v->batch.n == 1 && journal_is_same_job(j, i, &v->batch.jobs[0])) {
+            j->ids[kept++] = j->ids[i];
+        }
+    }
+    j->n = kept;
+    return true;
+}
+
+static bool finish_last_batch(struct move *v)
+{
+    struct migration *m = v->m;
+    if (!journal_read_pending(&v->journal, &m->record)) {
+        return archive_fail(&m->cli->error,
+                            "a newer release of coolbeans began this migration; use that release");
+    }
+    return v->journal.n == 0 ||
+           ((v->journal.instance == m->server.instance || keep_surviving_jobs(v)) &&
+            delete_originals(v));
+}
+
+/* Loads a pause of no length, which makes the journal obsolete. */
+static bool close_journal(struct migration *m)
+{
+    const struct archive_pause none = {.tube = cb_span_str("default")};
+    return ctl_load_pause(m->leader, m->record.id, ++m->record.position, &none);
+}
+
+/* ---- loading ---- */
+
+static void report_new_id(struct migration *m, uint64_t id, uint64_t new_id)
+{
+    m->renumbered++;
+    if (m->cli->json) {
+        json_array_append_new(m->new_ids, json_pack("[I,I]", (json_int_t)id, (json_int_t)new_id));
+    } else if (new_id != 0) {
+        cb_buf_printf(&m->cli->out, "job %" PRIu64 " is now job %" PRIu64 "\n", id, new_id);
+    } else {
+        cb_buf_printf(&m->cli->out, "job %" PRIu64 " has a new id, which is unknown\n", id);
+    }
+}
+
+static void report_batch(struct move *v)
+{
+    struct migration *m = v->m;
+    for (uint32_t i = 0; i < v->journal.n; i++) {
+        uint64_t id = v->journal.ids[i];
+        if (v->new_ids[i] != 0 ? v->new_ids[i] != id : !migration_keeps_id(m, id)) {
+            report_new_id(m, id, v->new_ids[i]);
+        }
+    }
+    cli_flush(m->cli);
+    m->moved += v->journal.n;
+    if (uv_hrtime() - v->shown_ns >= PROGRESS_NS) {
+        v->shown_ns = uv_hrtime();
+        fprintf(stderr, "%" PRIu64 " jobs moved so far\n", m->moved);
+    }
+}
+
+/* The cluster reports a position as loaded without saying by whom. It was this command's resend
+ * only if the cluster has this command's journal. */
+static bool check_journal_is_ours(struct move *v, struct cb_span note)
+{
+    struct migration *m = v->m;
+    bool is_certain = true;
+    for (uint32_t i = 0; i < v->journal.n; i++) {
+        is_certain = is_certain && v->new_ids[i] != 0;
+    }
+    struct ctl_source record;
+    bool is_found;
+    if (is_certain || !ctl_load_find(m->leader, m->record.id, &is_found, &record)) {
+        return is_certain;
+    }
+    return (is_found && cb_span_eq(cb_span(record.note, record.note_len), note)) ||
+           archive_fail(&m->cli->error, "another command has loaded jobs of %s at the same time",
+                        m->address);
+}
+
+static bool load_batch(struct move *v)
+{
+    struct migration *m = v->m;
+    const struct batch *b = &v->batch;
+    for (uint32_t i = 0; i < b->n; i++) {
+        if (b->jobs[i].body.len > CB_JOB_SIZE_MAX) {
+            return archive_fail(&m->cli->error,
+                                "job %" PRIu64 " is larger than the cluster's limit of 4 MiB; "
+                                "delete it with 'coolbeans delete %" PRIu64 " -a %s'",
+                                b->jobs[i].id, b->jobs[i].id, m->address);
+        }
+    }
+    v->journal = (struct journal){
+        .instance = m->server.instance,
+        .first = m->record.position + 1,
+        .written_s = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S,
+    };
+    journal_list(&v->journal, b);
+    struct cb_buf note = CB_BUF_NULL;
+    journal_encode(&v->journal, &note);
+    bool ok = ctl_load_jobs(m->leader, m->record.id, v->journal.first, b->jobs, b->n,
+                            cb_buf_span(&note), v->new_ids) &&
+              check_journal_is_ours(v, cb_buf_span(&note));
+    cb_buf_fini(&note);
+    m->record.position += b->n;
+    return ok;
+}
+
+/* ---- finding jobs ---- */
+
+/* beanstalkd shows only the first job of each state, so its neighbours by id are moved with it. The
+ * order of buried jobs is only visible one job at a time. */
+static bool move_around(struct move *v, uint64_t id, enum archive_state state)
+{
+    struct batch *b = &v->batch;
+    bool is_alone = state == ARCHIVE_BURIED && !v->reorders_buried;
+    if (!batch_read_stats(b, &v->m->old, is_alone ? id : id - id % BATCH_MAX,
+                          is_alone ? 1 : BATCH_MAX)) {
+        return false;
+    }
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < b->n; i++) {
+        const struct archive_job *job = &b->jobs[i];
+        if (job->state != ARCHIVE_RESERVED && hold_find(&v->hold, b->tubes[i]) != NULL &&
+            (job->state != ARCHIVE_BURIED || is_alone || v->reorders_buried)) {
+            b->jobs[kept++] = *job;
+        }
+    }
+    b->n = kept;
+    if (!batch_read_bodies(b, &v->m->old)) {
+        return false;
+    }
+    v->budget = cb_excess(v->budget, cb_max(b->n, 1));
+    if (b->n == 0) {
+        return true;
+    }
+    if (!load_batch(v)) {
+        return false;
+    }
+    report_batch(v);
+    return delete_originals(v);
+}
+
+static bool move_tube(struct move *v, const char *tube, enum archive_state state)
+{
+    static const char *const peeks[] = {[ARCHIVE_READY] = "peek-ready",
+                                        [ARCHIVE_DELAYED] = "peek-delayed",
+                                        [ARCHIVE_BURIED] = "peek-buried"};
+    struct beanstalk *old = &v->m->old;
+    bool ok = beanstalk_ask(old, "use %s", tube) && beanstalk_expect(old, "USING");
+    while (ok && v->budget > 0 && (ok = beanstalk_ask(old, "%s", peeks[state])) &&
+           !beanstalk_said(old, "NOT_FOUND")) {
+        ok = beanstalk_expect(old, "FOUND") && move_around(v, beanstalk_number(old), state);
+    }
+    return ok;
+}
+
+/* Ready jobs go first, because workers are waiting for them. Pauses go before any job. */
+static bool move_round(struct move *v)
+{
+    static const enum archive_state states[] = {ARCHIVE_READY, ARCHIVE_DELAYED, ARCHIVE_BURIED};
+    bool ok = hold_all(&v->hold, v->m) && hold_copy_pauses(&v->hold, v->m);
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        for (const struct hold_tube *t = v->hold.first; ok && t != NULL; t = t->next) {
+            ok = move_tube(v, t->name, states[i]);
+        }
+    }
+    return ok && beanstalk_source_delete_probes(&v->m->old) && migration_refresh(v->m);
+}
+
+/* Workers finish or release their reserved jobs, and get no new ones from the held tubes. */
+static bool move_until_empty(struct move *v)
+{
+    struct migration *m = v->m;
+    bool ok = move_round(v);
+    if (ok && m->server.reserved > 0) {
+        fprintf(stderr, "waiting: workers have reserved %" PRIu64 " of the jobs on %s\n",
+                m->server.reserved, m->address);
+    }
+    for (uint64_t began_ns = uv_hrtime(); ok && beanstalk_source_jobs(&m->server) > 0 &&
+                                          v->budget > 0 &&
+                                          uv_hrtime() - began_ns < m->cli->timeout_ns;) {
+        uv_sleep(POLL_MS);
+        ok = move_round(v);
+    }
+    return ok;
+}
+
+bool move_all(struct migration *m, bool reorders_buried)
+{
+    struct move *v = cb_calloc(1, sizeof(*v));
+    v->m = m;
+    v->reorders_buried = reorders_buried;
+    v->budget = beanstalk_source_jobs(&m->server) + LATE_JOBS_MAX;
+    v->shown_ns = uv_hrtime();
+    /* Tubes are held first, because a restart of beanstalkd ends the holds of a killed run. */
+    bool ok = hold_all(&v->hold, m) && finish_last_batch(v) && move_until_empty(v) &&
+              hold_copy_pauses(&v->hold, m) && close_journal(m) && hold_end(&v->hold, m);
+    hold_fini(&v->hold);
+    batch_fini(&v->batch);
+    cb_free(v);
+    return ok;
+}

@@ -1,0 +1,1 @@
+cb_test(test_journal SOURCES test_journal.c LINK ctl_commands)
