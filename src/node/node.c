@@ -66,6 +66,7 @@ struct node {
     struct upkeep_selfcheck *selfcheck;
     struct upkeep_memory memory;
     uv_timer_t upkeep_timer;
+    struct cb_pending_watch pending;
     struct report report;
 
     bool is_loading; /* the loop runs on another thread, and must touch nothing above */
@@ -110,6 +111,12 @@ static void on_change_asked(void *data, const struct wire_change_request *q, str
 {
     const struct node *n = data;
     members_change(n->members, q, call);
+}
+
+static void on_watch(void *data, const struct wire_watch *who, bool is_open)
+{
+    struct node *n = data;
+    report_watch(&n->report, who, is_open);
 }
 
 /* ---- from the members ---- */
@@ -286,6 +293,7 @@ static void reload(struct node *n)
 {
     struct cb_buf error = CB_BUF_NULL;
     node_options_reload(n->options);
+    cb_pending_reloaded(&n->pending);
     if (!tls_reload(n->tls, &n->options->tls, &error)) {
         cb_config_refuse(&error);
     }
@@ -440,6 +448,7 @@ static void start_service(struct node *n)
         .state = on_state_asked,
         .change = on_change_asked,
         .cancel_state = on_state_cancelled,
+        .watch = on_watch,
     };
     struct cb_buf error = CB_BUF_NULL;
     n->rpc = rpc_create(&n->loop);
@@ -548,13 +557,21 @@ static void start_upkeep(struct node *n)
     n->selfcheck = n->tls == NULL ? upkeep_selfcheck_start(&check) : NULL;
 }
 
+static bool parse_options(void *options, int argc, char **argv, struct cb_buf *error)
+{
+    return node_options_parse(options, argc, argv, error) == CB_OPTIONS_OK;
+}
+
 static void say_ready(struct node *n)
 {
     const struct node_options *o = n->options;
+    n->pending = (struct cb_pending_watch){
+        .running = &o->config, .options_size = sizeof(*o), .parse = parse_options};
     n->report = (struct report){.clock = n->clock,
                                 .dir = &n->dir,
                                 .members = n->members,
                                 .core = n->core,
+                                .pending = &n->pending,
                                 .room = n->room,
                                 .scrub = n->scrub,
                                 .service = service_counters_get(n->service)};

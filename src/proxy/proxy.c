@@ -6,6 +6,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_pending.h"
 #include "common/sys/cb_service.h"
 #include "proxy/certs/proxy_tls.h"
 #include "proxy/cluster/proxy_cluster.h"
@@ -31,6 +32,7 @@ struct proxy {
     struct server *server;
     struct rpc *rpc;
     struct monitor *monitor;
+    struct cb_pending_watch pending;
     struct migrate *migrate; /* NULL without --migrate-from */
 };
 
@@ -69,6 +71,7 @@ static void on_signal(void *ctx, int number)
     struct proxy *p = ctx;
     if (number == SIGHUP) {
         proxy_options_reload(p->options);
+        cb_pending_reloaded(&p->pending);
         engine_set_job_size_max(p->cluster.engine, (uint32_t)p->options->job_size_max);
         if (p->migrate != NULL) {
             migrate_set_job_size_max(p->migrate, (uint32_t)p->options->job_size_max);
@@ -133,8 +136,16 @@ static uint32_t clients_max(const struct proxy_options *o)
     return limit < CB_CONNS_PER_SESSION_MAX ? (uint32_t)limit : CB_CONNS_PER_SESSION_MAX;
 }
 
+static bool parse_options(void *options, int argc, char **argv, struct cb_buf *error)
+{
+    return proxy_options_parse(options, argc, argv, error) == CB_OPTIONS_OK;
+}
+
 static void open_monitor(struct proxy *p)
 {
+    p->pending = (struct cb_pending_watch){.running = &p->options->config,
+                                           .options_size = sizeof(*p->options),
+                                           .parse = parse_options};
     const struct monitor_config config = {
         .http = p->options->http,
         .name = p->identity.name,
@@ -143,6 +154,9 @@ static void open_monitor(struct proxy *p)
         .clients_max = clients_max(p->options),
         .tls = p->tls.cluster,
         .client_tls = p->tls.clients,
+        .pending = &p->pending,
+        .job_size_max = &p->options->job_size_max,
+        .migrate_from = p->options->migrate_from,
         .engine = p->cluster.engine,
         .server = p->server,
     };

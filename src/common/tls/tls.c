@@ -415,6 +415,11 @@ bool tls_is_spoken(const struct tls *t)
     return t != NULL && t->mode != TLS_MODE_ALLOW;
 }
 
+const char *tls_mode_text(const struct tls *t)
+{
+    return t != NULL ? mode_names[t->mode] : "";
+}
+
 const struct tls_identity *tls_identity(const struct tls *t)
 {
     return &t->identity;

@@ -55,6 +55,8 @@ uint64_t tls_generation(const struct tls *t);
 
 /* Whether connections that this process makes are encrypted. `t` may be NULL. */
 bool tls_is_spoken(const struct tls *t);
+/* Returns the mode in effect, as in --tls-mode, or "" if `t` is NULL. */
+const char *tls_mode_text(const struct tls *t);
 const struct tls_identity *tls_identity(const struct tls *t);
 
 /* Unix time at which the certificate, or one that vouches for it, expires. 0 when `t` is NULL. */

@@ -19,6 +19,7 @@ static const struct wire_field change_request_fields[] = {
     [1] = WIRE_FIELD(wire_change_request, op),
     [2] = WIRE_FIELD(wire_change_request, name),
     [3] = WIRE_FIELD(wire_change_request, grpc),
+    [4] = WIRE_FIELD(wire_change_request, id),
 };
 static const struct wire_table change_request =
     WIRE_TABLE(change_request, change_request_fields, check_change_request);

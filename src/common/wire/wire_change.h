@@ -29,6 +29,7 @@ struct wire_change_request {
     uint32_t op;                     /* enum wire_change_op */
     char name[CB_NODE_NAME_MAX + 1]; /* "" for a transfer alone */
     char grpc[CB_ADDRESS_MAX];       /* to be added or moved; else "" */
+    uint64_t id;                     /* of the member to remove; 0: any with that name */
 };
 
 enum wire_change_result {

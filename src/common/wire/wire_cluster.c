@@ -5,6 +5,7 @@
 #include "common/base/cb_mem.h"
 #include "common/wire/wire_array.h"
 #include "common/wire/wire_table.h"
+#include "queue.pb-c.h"
 
 /* A number has ten bytes at most, and each field one before it. */
 #define STATE_REPLY_HEAD_MAX (7 * 11)
@@ -20,6 +21,8 @@ void wire_status_clear(struct wire_status *m)
         .cap_counters = m->cap_counters,
         .proxies = m->proxies,
         .cap_proxies = m->cap_proxies,
+        .locked_out = m->locked_out,
+        .cap_locked_out = m->cap_locked_out,
         .arena = m->arena,
     };
     wire_decode_arena_reset(m->arena);
@@ -32,6 +35,7 @@ void wire_status_fini(struct wire_status *m)
     cb_free(m->members);
     cb_free(m->counters);
     cb_free(m->proxies);
+    cb_free(m->locked_out);
     *m = (struct wire_status){0};
 }
 
@@ -56,7 +60,39 @@ struct wire_proxy *wire_status_add_proxy(struct wire_status *m)
     return WIRE_ARRAY_ADD(m, proxies);
 }
 
+struct wire_watch *wire_status_add_locked_out(struct wire_status *m)
+{
+    return WIRE_ARRAY_ADD(m, locked_out);
+}
+
 /* ---- Status ---- */
+
+static const struct wire_field watch_fields[] = {
+    [1] = WIRE_FIELD(wire_watch, name),
+    [2] = WIRE_FIELD(wire_watch, address),
+    [3] = WIRE_FIELD(wire_watch, host),
+    [4] = WIRE_FIELD(wire_watch, cluster),
+};
+static const struct wire_table watch = WIRE_TABLE(watch_request, watch_fields, NULL);
+static const struct wire_table locked_out = WIRE_TABLE(locked_out, watch_fields, NULL);
+
+void wire_watch_encode(const struct wire_watch *m, struct cb_buf *out)
+{
+    wire_table_encode(&watch, m, out);
+}
+
+enum wire_error wire_watch_decode(struct wire_watch *m, struct cb_span bytes)
+{
+    return wire_table_decode_value(&watch, m, sizeof(*m), bytes);
+}
+
+static const struct wire_field pending_fields[] = {
+    [1] = WIRE_FIELD(cb_pending, is_program_replaced),
+    [2] = WIRE_FIELD(cb_pending, restart_keys),
+    [3] = WIRE_FIELD(cb_pending, reload_keys),
+    [4] = WIRE_FIELD(cb_pending, config_error),
+};
+static const struct wire_table pending = WIRE_TABLE(pending, pending_fields, NULL);
 
 static const struct wire_field member_fields[] = {
     [1] = WIRE_FIELD(wire_member, id),
@@ -88,7 +124,13 @@ static const struct wire_field proxy_fields[] = {
     [11] = WIRE_LIST(wire_proxy, stale, n_stale, .table = NULL),
     [12] = WIRE_FIELD(wire_proxy, host),
     [13] = WIRE_FIELD(wire_proxy, certificate_renew_by_s),
+    [14] = WIRE_OPTIONAL(wire_proxy, pending, pending),
+    [15] = WIRE_FIELD(wire_proxy, tls_mode),
+    [16] = WIRE_FIELD(wire_proxy, max_job_size),
+    [17] = WIRE_FIELD(wire_proxy, migrate_from),
 };
+/* A proxy leaves the name and the address of its profile empty, which pays for the tags. */
+_Static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");
 static const struct wire_table proxy = WIRE_TABLE(proxy, proxy_fields, NULL);
 
 void wire_proxy_encode(const struct wire_proxy *m, struct cb_buf *out)
@@ -132,6 +174,9 @@ static const struct wire_field status_fields[] = {
     [27] = WIRE_GROWING(wire_status, proxies, CB_SESSIONS_MAX, proxy),
     [28] = WIRE_SPAN(wire_status, problem, CB_WAITS_TEXT_MAX),
     [29] = WIRE_SPAN(wire_status, trouble, CB_WAITS_TEXT_MAX),
+    [30] = WIRE_OPTIONAL(wire_status, pending, pending),
+    [31] = WIRE_FIELD(wire_status, tls_mode),
+    [32] = WIRE_GROWING(wire_status, locked_out, CB_SESSIONS_MAX, locked_out),
 };
 static const struct wire_table status = WIRE_TABLE(status_reply, status_fields, NULL);
 

@@ -16,6 +16,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
+#include "common/sys/cb_pending.h"
 #include "common/wire/wire_error.h"
 
 struct wire_arena;
@@ -34,6 +35,16 @@ struct wire_status_counter {
     uint64_t value;
 };
 
+#define WIRE_TLS_MODE_MAX 16
+
+/* WatchRequest of proto/queue.proto, and LockedOut. */
+struct wire_watch {
+    char name[CB_PROXY_NAME_MAX + 1];
+    char address[CB_ADDRESS_MAX + 1];
+    char host[CB_NODE_NAME_MAX + 1];
+    uint64_t cluster;
+};
+
 struct wire_proxy {
     char name[CB_PROXY_NAME_MAX + 1];
     char address[CB_ADDRESS_MAX + 1];
@@ -46,6 +57,10 @@ struct wire_proxy {
     char stale[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     uint32_t n_stale;
     char host[CB_NODE_NAME_MAX + 1];
+    struct cb_pending pending;
+    char tls_mode[WIRE_TLS_MODE_MAX];
+    uint64_t max_job_size;
+    char migrate_from[CB_ADDRESS_MAX];
 };
 
 /* StatusRequest has no fields: its bytes are none, and whatever comes is accepted. */
@@ -80,6 +95,10 @@ struct wire_status {
     uint32_t n_counters, cap_counters;
     struct wire_proxy *proxies;
     uint32_t n_proxies, cap_proxies;
+    struct cb_pending pending;
+    char tls_mode[WIRE_TLS_MODE_MAX];
+    struct wire_watch *locked_out;
+    uint32_t n_locked_out, cap_locked_out;
     struct wire_arena *arena; /* decode only */
 };
 
@@ -122,8 +141,10 @@ void wire_state_reply_fini(struct wire_state_reply *m);
 struct wire_member *wire_status_add_member(struct wire_status *m);
 struct wire_status_counter *wire_status_add_counter(struct wire_status *m);
 struct wire_proxy *wire_status_add_proxy(struct wire_status *m);
+struct wire_watch *wire_status_add_locked_out(struct wire_status *m);
 
 /* Append the message. */
+void wire_watch_encode(const struct wire_watch *m, struct cb_buf *out);
 void wire_proxy_encode(const struct wire_proxy *m, struct cb_buf *out);
 void wire_status_encode(const struct wire_status *m, struct cb_buf *out);
 void wire_state_request_encode(const struct wire_state_request *m, struct cb_buf *out);
@@ -131,6 +152,7 @@ void wire_state_reply_encode(const struct wire_state_reply *m, struct cb_buf *ou
 
 /* `m` of a status is zeroed or was decoded into before; of the others it is overwritten, so that a
  * state reply needs its _fini first. On an error it holds nothing to be used, or to be freed. */
+CB_MUST_USE enum wire_error wire_watch_decode(struct wire_watch *m, struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_proxy_decode(struct wire_proxy *m, struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_status_decode(struct wire_status *m, struct cb_span bytes);
 CB_MUST_USE enum wire_error wire_state_request_decode(struct wire_state_request *m,

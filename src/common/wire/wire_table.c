@@ -36,6 +36,11 @@ static size_t size_of(const ProtobufCFieldDescriptor *d)
 
 static void *put_message(struct wire_arena *a, const struct wire_table *t, const void *m);
 
+static bool is_zero(const uint8_t *bytes, size_t len)
+{
+    return bytes[0] == 0 && memcmp(bytes, bytes + 1, len - 1) == 0;
+}
+
 static void put_value(struct wire_arena *a,
                       const ProtobufCFieldDescriptor *d,
                       const struct wire_field *f,
@@ -44,7 +49,8 @@ static void put_value(struct wire_arena *a,
 {
     const struct cb_span *span = from;
     if (d->type == PROTOBUF_C_TYPE_MESSAGE) {
-        *(void **)to = put_message(a, f->table, from);
+        *(void **)to =
+            f->is_optional && is_zero(from, f->size) ? NULL : put_message(a, f->table, from);
     } else if (d->type == PROTOBUF_C_TYPE_STRING) {
         *(const char **)to = f->len_max != 0 ? wire_text(a, *span) : from;
     } else if (d->type == PROTOBUF_C_TYPE_BYTES) {

@@ -26,6 +26,7 @@ struct wire_field {
     size_t count_at, count_max;     /* of a list; the count is a uint32_t */
     size_t cap_at;                  /* not 0: the list is a pointer, as in wire_array.h */
     bool shares_count;              /* with the list before it, which must be as long */
+    bool is_optional;               /* a message that is left out while all its bytes are 0 */
 };
 
 struct wire_table {
@@ -46,6 +47,7 @@ struct wire_table {
 /* A text or bytes in a cb_span, which borrows from the arena. */
 #define WIRE_SPAN(T, m, max) {WIRE_AT(T, m), .len_max = (max)}
 #define WIRE_MESSAGE(T, m, of) {WIRE_AT(T, m), .table = &(of)}
+#define WIRE_OPTIONAL(T, m, of) {WIRE_AT(T, m), .table = &(of), .is_optional = true}
 /* An array of a fixed size, of which `n` elements are used; then further members of the row. */
 #define WIRE_LIST(T, m, n, ...) \
     {WIRE_ELEMENTS(T, m, n), .count_max = WIRE_SIZE(T, m) / WIRE_SIZE(T, m[0]), __VA_ARGS__}

@@ -182,15 +182,36 @@ static enum cli_exit given_up(const struct attempt *a, struct cb_buf *error)
     return CLI_FAILED;
 }
 
+/* A request whose outcome is unknown may still commit, so a refusal cannot be final then. */
+static enum ctl_guard_result consult(struct attempt *a,
+                                     struct ctl_guard *guard,
+                                     const struct ctl_status *s,
+                                     struct cb_buf *error)
+{
+    struct cb_buf why = CB_BUF_NULL;
+    enum ctl_guard_result result = guard != NULL ? guard->check(guard, s, &why) : CTL_GUARD_SEND;
+    result = result == CTL_GUARD_REFUSE && a->is_open ? CTL_GUARD_WAIT : result;
+    cb_buf_append(&why, "", 1);
+    if (result == CTL_GUARD_REFUSE) {
+        cb_buf_append_str(error, (const char *)why.base);
+    } else if (result == CTL_GUARD_WAIT) {
+        say(a, (const char *)why.base);
+    }
+    cb_buf_fini(&why);
+    return result;
+}
+
 enum cli_exit ctl_change(const struct ctl_targets *t,
                          const struct wire_change_request *q,
-                         ctl_guard_fn guard,
+                         struct ctl_guard *guard,
                          struct cb_buf *error)
 {
     struct attempt a = {.targets = t, .q = q, .until_ns = uv_hrtime() + t->timeout_ns};
-    for (; uv_hrtime() < a.until_ns; uv_sleep(PAUSE_MS)) {
+    for (unsigned pause_ms = 0; uv_hrtime() < a.until_ns + (guard != NULL ? guard->extra_ns : 0);
+         uv_sleep(pause_ms)) {
         struct ctl_status s;
         struct wire_change_reply r = {0};
+        pause_ms = PAUSE_MS;
         ctl_status_ask_closely(&s, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
         a.is_led = s.leader[0] != '\0';
         if (!a.is_led) {
@@ -203,8 +224,13 @@ enum cli_exit ctl_change(const struct ctl_targets *t,
         if (!a.is_open && !ctl_is_one_cluster(&s, error)) {
             return CLI_FAILED;
         }
-        if (guard != NULL && !a.is_open && !guard(&s, q->name, error)) {
-            return CLI_FAILED;
+        enum ctl_guard_result verdict = consult(&a, guard, &s, error);
+        if (verdict == CTL_GUARD_DONE || verdict == CTL_GUARD_REFUSE) {
+            return verdict == CTL_GUARD_DONE ? CLI_DONE : CLI_FAILED;
+        }
+        if (verdict != CTL_GUARD_SEND) {
+            pause_ms = verdict == CTL_GUARD_AGAIN ? 0 : PAUSE_MS;
+            continue;
         }
         ctl_change_send(s.leader, ctl_status_leader(&s)->dialed, q, &r);
         if (r.result == WIRE_CHANGE_DONE) {

@@ -39,14 +39,26 @@ enum rpc_code ctl_change_send(const char *name,
                               const struct wire_change_request *q,
                               struct wire_change_reply *r);
 
-/* May the member of that name be changed so, as things are? False: a sentence. */
-typedef bool (*ctl_guard_fn)(const struct ctl_status *s, const char *name, struct cb_buf *error);
+enum ctl_guard_result {
+    CTL_GUARD_SEND,
+    CTL_GUARD_AGAIN,  /* check again at once, with a new status */
+    CTL_GUARD_WAIT,   /* with a reason */
+    CTL_GUARD_REFUSE, /* with a reason */
+    CTL_GUARD_DONE,   /* the change has already been made */
+};
 
-/* Says on stderr what it waits for. The guard, which may be NULL, looks again after each wait:
- * another operator may have changed something too. */
+/* Runs before each attempt, because others may have changed something. `s` has a leader. */
+struct ctl_guard {
+    enum ctl_guard_result (*check)(struct ctl_guard *g,
+                                   const struct ctl_status *s,
+                                   struct cb_buf *why);
+    uint64_t extra_ns; /* the check may extend the timeout by this much */
+};
+
+/* Prints on stderr what it waits for. `guard` may be NULL. */
 CB_MUST_USE enum cli_exit ctl_change(const struct ctl_targets *t,
                                      const struct wire_change_request *q,
-                                     ctl_guard_fn guard,
+                                     struct ctl_guard *guard,
                                      struct cb_buf *error);
 /* The same for WIRE_CHANGE_MOVE, which any member takes. */
 CB_MUST_USE enum cli_exit ctl_change_move(const struct ctl_targets *t,

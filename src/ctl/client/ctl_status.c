@@ -4,6 +4,7 @@
 #include <uv.h>
 
 #include "common/sys/cb_clock.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_rpc.h"
 
 /* The leader knows by then that a member is silent. */
@@ -30,9 +31,26 @@ static void take_clock(struct ctl_member *m, uint64_t wall_ms, const struct ctl_
     m->clock_ms = (int64_t)wall_ms + (int64_t)m->clock_doubt_ms - (int64_t)here_ms;
 }
 
+/* Swapped bundles or host names put a node at the address that its own list gives to another. */
+static void check_place(struct ctl_member *m, const struct wire_status *r)
+{
+    for (const struct wire_member *w = r->members; w < r->members + r->n_members; w++) {
+        if (cb_span_eq(w->grpc, cb_span_str(m->dialed)) && !cb_span_eq(w->name, r->name)) {
+            (void)snprintf(m->misplaced, sizeof(m->misplaced),
+                           "%.*s runs at %s, which is the address of %.*s", CTL_TEXT(r->name),
+                           m->dialed, CTL_TEXT(w->name));
+        }
+    }
+}
+
 static void take_reply(struct ctl_member *m, const struct wire_status *r)
 {
     memcpy(m->dialed, m->grpc, sizeof(m->dialed));
+    if (r->n_members > 0) {
+        check_place(m, r);
+    }
+    m->pending = r->pending;
+    memcpy(m->tls_mode, r->tls_mode, sizeof(m->tls_mode));
     m->alive = true;
     m->id = m->is_member ? m->id : r->id; /* another node may have taken its place there */
     m->serving = r->serving;

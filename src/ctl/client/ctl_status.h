@@ -53,6 +53,9 @@ struct ctl_member {
     char problem[CB_WAITS_TEXT_MAX + 1]; /* leader only: why puts are refused or held back */
     char not_ready[CB_WAITS_TEXT_MAX + 1]; /* the node's own reason, as in /readyz */
     char tls_error[CB_WAITS_TEXT_MAX + 1]; /* why this tool's TLS handshake with it failed */
+    char misplaced[CB_WAITS_TEXT_MAX + 1]; /* it replied at another member's address: a message */
+    char tls_mode[WIRE_TLS_MODE_MAX];      /* empty: no TLS, or a release that does not report it */
+    struct cb_pending pending;
     bool clock_known;
     int64_t clock_ms;        /* of its wall clock before this machine's */
     uint64_t clock_doubt_ms; /* it may be that much more or less */
@@ -96,6 +99,15 @@ int ctl_status_margin(const struct ctl_status *s);
 int ctl_status_margin_without(const struct ctl_status *s, const struct ctl_member *m);
 /* NULL: nobody serves. */
 const struct ctl_member *ctl_status_leader(const struct ctl_status *s);
+/* Returns the member that others follow although it did not reply to this host, or NULL. `witness`
+ * receives one of those followers. */
+const struct ctl_member *ctl_status_hidden_leader(const struct ctl_status *s,
+                                                  const struct ctl_member **witness);
+/* Appends that the member with the id `member` has the maintenance lease. */
+void ctl_status_describe_lease(const struct ctl_status *s,
+                               uint64_t member,
+                               uint64_t left_s,
+                               struct cb_buf *out);
 /* By how much the clock of `m` is ahead of the leader's, or the first that is known; 0 when that is
  * less than a second, or in doubt. */
 int64_t ctl_status_clock_off_ms(const struct ctl_status *s, const struct ctl_member *m);

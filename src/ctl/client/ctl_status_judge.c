@@ -21,6 +21,35 @@ const struct ctl_member *ctl_status_leader(const struct ctl_status *s)
     return leader;
 }
 
+const struct ctl_member *ctl_status_hidden_leader(const struct ctl_status *s,
+                                                  const struct ctl_member **witness)
+{
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        for (const struct ctl_member *l = s->members; l < s->members + s->n; l++) {
+            if (m->alive && m->leader != 0 && l->id == m->leader && !l->alive) {
+                *witness = m;
+                return l;
+            }
+        }
+    }
+    return NULL;
+}
+
+void ctl_status_describe_lease(const struct ctl_status *s,
+                               uint64_t member,
+                               uint64_t left_s,
+                               struct cb_buf *out)
+{
+    const char *name = "a former member";
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        name = m->is_member && m->id == member ? m->name : name;
+    }
+    cb_buf_printf(out,
+                  "another command holds the maintenance lease to stop or remove %s; the lease "
+                  "expires in %" PRIu64 " s unless that command renews it",
+                  name, left_s);
+}
+
 const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const char *name)
 {
     for (unsigned i = 0; i < m->n_counters; i++) {

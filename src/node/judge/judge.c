@@ -106,9 +106,8 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
     case JUDGE_REPLACED:
         cb_buf_printf(out,
                       "the node at %s is another one, or has lost its directory: run "
-                      "'coolbeans replace %s %s=HOST:PORT' with one that was started with "
-                      "--join",
-                      m->grpc, m->name, m->name);
+                      "'coolbeans replace %s %s=%s'",
+                      m->grpc, m->name, m->name, m->grpc);
         return;
     case JUDGE_FULL:
         say_full(m, out);

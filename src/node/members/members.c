@@ -26,6 +26,7 @@ struct members {
     struct members_change change;
     void *change_call;
     struct peers_fetch fetch;
+    uint64_t parts_fetched;
     bool is_fetch_lost;   /* there was no address to ask at: the next round says so */
     uint64_t stranger_ns; /* when the others were last asked about one; 0: never */
 };
@@ -202,6 +203,7 @@ static void ask_state(void *data, uint64_t id, const struct core_state_ask *ask,
         peers_hurry(m->view.peers);
         return;
     }
+    m->parts_fetched = ask->part;
     m->fetch = (struct peers_fetch){m->view.core, m->me.cluster, m->me.id, id};
     peers_core_fetch(&m->fetch, &m->net, grpc, ask, late_ns);
 }
@@ -323,6 +325,11 @@ bool members_health(const struct members *m, struct members_health *out)
         members_watch_judge(&m->watch, &m->view, out);
     }
     return members_serves(&m->view);
+}
+
+uint64_t members_parts_fetched(const struct members *m)
+{
+    return m->parts_fetched;
 }
 
 void members_set_certificate_expired(struct members *m, bool is_expired)

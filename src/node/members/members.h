@@ -91,6 +91,8 @@ struct members_health {
 
 /* The leader's verdicts (node/judge). False: this node is not the leader that serves. */
 CB_MUST_USE bool members_health(const struct members *m, struct members_health *out);
+/* Returns how many parts of its latest state transfer this node has received. */
+uint64_t members_parts_fetched(const struct members *m);
 /* Records whether this node's certificate has expired. */
 void members_set_certificate_expired(struct members *m, bool is_expired);
 /* Returns why this node is not ready, by its own knowledge and the leader's last verdict, or NULL.

@@ -140,10 +140,11 @@ add(struct members_change *c, const struct members_view *v, const struct wire_id
 {
     const char *name = c->q.name, *at = c->q.grpc;
     if (who->cluster != v->me->cluster) {
-        answer(c, WIRE_CHANGE_REFUSED,
-               "%s at %s belongs to another cluster, or is about to make one: start it with --join "
-               "and an empty directory",
-               name, at);
+        answer(
+            c, WIRE_CHANGE_REFUSED,
+            "%s at %s belongs to another cluster, or is about to make one: give it an empty data "
+            "directory ('coolbeans install --fresh BUNDLE') and this cluster's addresses (--join)",
+            name, at);
     } else if ((who->level_max > 0 ? who->level_max : JSM_LEVEL_FIRST) <
                core_level_wanted(v->core)) {
         answer(c, WIRE_CHANGE_REFUSED,
@@ -152,10 +153,11 @@ add(struct members_change *c, const struct members_view *v, const struct wire_id
                name, at, core_level_version(v->core));
     } else if (who->state != WIRE_IDENTIFY_JOINING &&
                roster_find(&v->me->roster, who->id) == NULL) {
-        answer(c, WIRE_CHANGE_REFUSED,
-               "%s at %s was a member once, or was started with --cluster: start it with --join "
-               "and an empty directory",
-               name, at);
+        answer(
+            c, WIRE_CHANGE_REFUSED,
+            "%s at %s was a member once, or is starting a new cluster: give it an empty data "
+            "directory ('coolbeans install --fresh BUNDLE') and this cluster's addresses (--join)",
+            name, at);
     } else {
         c->member.id = who->id;
         const struct replica_member member = members_for_replica(&c->member);
@@ -207,9 +209,9 @@ static void look(struct members_change *c, const struct members_view *v)
         return;
     }
     if (p->missed > 0) {
-        answer(c, WIRE_CHANGE_REFUSED,
-               "no node answers at %s (%s): start coolbeans-node --name %s%s there first",
-               c->q.grpc, p->why, c->q.name, is_add ? " --join" : "");
+        answer(c, WIRE_CHANGE_REFUSED, "no node answers at %s (%s): start %s there first%s",
+               c->q.grpc, p->why, c->q.name,
+               is_add ? ", with 'coolbeans install BUNDLE' or 'coolbeans-node --join'" : "");
     } else if (strcmp(p->said.who.name, c->q.name) != 0) {
         answer(c, WIRE_CHANGE_REFUSED, "the node at %s is %s, not %s", c->q.grpc, p->said.who.name,
                c->q.name);
@@ -288,6 +290,9 @@ void members_change_begin(struct members_change *c,
                           const struct wire_change_request *q)
 {
     const struct roster_member *named = roster_find_name(&v->me->roster, q->name);
+    if (named != NULL && q->op == WIRE_CHANGE_REMOVE && q->id != 0 && q->id != named->id) {
+        named = NULL; /* its successor has the same name */
+    }
     bool is_unknown = named == NULL && q->name[0] != '\0' && q->op != WIRE_CHANGE_ADD;
     *c = (struct members_change){.q = *q, .member.id = named != NULL ? named->id : 0};
     if (q->op == WIRE_CHANGE_COMPACT) {
@@ -296,6 +301,8 @@ void members_change_begin(struct members_change *c,
         answer_not_leader(c, v);
     } else if (is_unknown && !replica_members_are_committed(v->replica)) {
         take_result(c, v, REPLICA_CHANGE_BUSY); /* its removal may yet be taken back */
+    } else if (is_unknown && q->op == WIRE_CHANGE_REMOVE && q->id != 0) {
+        answer(c, WIRE_CHANGE_DONE, "it has already been removed");
     } else if (is_unknown) {
         answer(c, WIRE_CHANGE_REFUSED, "there is no member %s: look at 'coolbeans members'",
                q->name);

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "common/rpc/rpc.h"
+#include "common/tls/tls.h"
 #include "node/store/store_meta.h"
 #include "node/upkeep/upkeep_room.h"
 
@@ -84,30 +86,6 @@ static void fill_members(struct report *r, const struct replica_status *s, struc
     }
 }
 
-static void
-fill_proxy(const struct proposer *proposer, const struct jsm_session *s, struct wire_proxy *out)
-{
-    struct cb_span name = jsm_session_name(s);
-    struct cb_span address = jsm_session_address(s);
-    struct cb_span profile;
-    bool is_attached = proposer_profile(proposer, jsm_session_id(s), &profile);
-    if (!is_attached || wire_proxy_decode(out, profile) != WIRE_OK) {
-        memset(out, 0, sizeof(*out));
-    }
-    out->is_attached = is_attached;
-    (void)snprintf(out->name, sizeof(out->name), "%.*s", (int)name.len, (const char *)name.ptr);
-    (void)snprintf(out->address, sizeof(out->address), "%.*s", (int)address.len,
-                   (const char *)address.ptr);
-}
-
-static void fill_proxies(struct core *core, struct wire_status *out)
-{
-    const struct jsm *m = core_machine(core);
-    for (struct jsm_session *s = jsm_session_next(m, NULL); s != NULL; s = jsm_session_next(m, s)) {
-        fill_proxy(core_proposer(core), s, wire_status_add_proxy(out));
-    }
-}
-
 void report_status(struct report *r, struct wire_status *out)
 {
     static const char *const roles[] = {[REPLICA_FOLLOWER] = "follower",
@@ -129,10 +107,14 @@ void report_status(struct report *r, struct wire_status *out)
     const char *trouble = report_trouble(r);
     out->trouble = cb_span_str(trouble != NULL ? trouble : "");
     out->waits = cb_span_str(waits_for_room(r));
+    if (r->pending != NULL) {
+        out->pending = *cb_pending_poll(r->pending);
+    }
+    (void)snprintf(out->tls_mode, sizeof(out->tls_mode), "%s", tls_mode_text(rpc_tls()));
     fill_core(r->core, out);
     fill_members(r, &s, out);
     if (out->serving) {
-        fill_proxies(r->core, out);
+        report_proxies(r, out);
     }
     report_counters(r, out);
 }

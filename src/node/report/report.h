@@ -1,6 +1,6 @@
 /* What a node says of itself to operators: Cluster.Status, and its pages over HTTP.
  *
- * Owns:     the texts of the last status; it only reads the parts that it is shown.
+ * Owns:     the texts of the last status and the list of watching proxies. It only reads the rest.
  * Threads:  the loop's.
  * Errors:   none. */
 #ifndef CB_NODE_REPORT_REPORT_H
@@ -12,6 +12,7 @@
 #include "node/members/members.h"
 
 struct link_counters;
+struct report_watcher;
 struct service_counters;
 struct upkeep_room;
 struct upkeep_scrub;
@@ -23,6 +24,7 @@ struct report {
     const struct members *members;
     struct core *core;
 
+    struct cb_pending_watch *pending;
     const struct upkeep_room *room;
     struct upkeep_scrub *scrub;
     struct replica *replica;
@@ -32,12 +34,18 @@ struct report {
     /* Private. */
     char waits[CB_WAITS_TEXT_MAX + 1];
     struct members_health health;
+    struct report_watcher *watchers;
+    size_t n_watchers;
 };
 
 /* Into an empty status, whose texts live until the next call. */
 void report_status(struct report *r, struct wire_status *out);
 /* The part of that which report_counters.def lists. */
 void report_counters(const struct report *r, struct wire_status *out);
+/* Adds the proxies to a status that has its cluster id. */
+void report_proxies(const struct report *r, struct wire_status *out);
+/* Records that a proxy has opened or closed a Queue.Watch stream. */
+void report_watch(struct report *r, const struct wire_watch *who, bool is_open);
 void report_metrics(struct report *r, struct cb_buf *out);
 /* Why this node is of no use now; NULL: nothing is wrong. It lives until the next call. */
 const char *report_trouble(struct report *r);

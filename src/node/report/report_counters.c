@@ -56,6 +56,9 @@ void report_counters(const struct report *r, struct wire_status *out)
     struct process_use descriptors = process_descriptors();
     struct upkeep_scrub_view scrub;
     struct store_usage db;
+    uint64_t lease_member;
+    uint64_t now_ns = proposer_clock_tell(core_proposer(r->core)).now_ns;
+    uint64_t lease_ns = jsm_read_lease(machine, now_ns, &lease_member);
     store_usage(r->dir->store, &db);
     upkeep_scrub_view(r->scrub, &scrub);
     if (r->replica != NULL) {

@@ -35,6 +35,8 @@ struct service_source {
     void (*change)(void *data, const struct wire_change_request *q, struct rpc_call *call);
     /* Drops the copy of the state that a backup was reading; see core_state_cancel. */
     void (*cancel_state)(void *data, uint64_t asker, uint64_t copy);
+    /* A proxy that identifies itself has opened or closed a Queue.Watch stream. May be NULL. */
+    void (*watch)(void *data, const struct wire_watch *who, bool is_open);
 };
 
 struct service_counters {

@@ -8,7 +8,8 @@ struct watcher {
     struct cb_list link; /* in service.watchers */
     struct service *service;
     struct rpc_stream *rpc;
-    bool is_behind; /* something was to be said while a message was on its way */
+    bool is_behind;        /* something was to be said while a message was on its way */
+    struct wire_watch who; /* has no name until the source was notified */
 };
 
 static void tell(struct watcher *w)
@@ -58,9 +59,13 @@ void service_set_leader(struct service *s, uint64_t term, const char *leader)
 
 static void on_message(void *ctx, struct rpc_stream *rpc, struct cb_span bytes)
 {
-    (void)ctx;
     (void)rpc;
-    (void)bytes; /* WatchRequest has no fields */
+    struct watcher *w = ctx;
+    const struct service_source *source = &w->service->source;
+    if (source->watch != NULL && w->who.name[0] == '\0' &&
+        wire_watch_decode(&w->who, bytes) == WIRE_OK && w->who.name[0] != '\0') {
+        source->watch(source->data, &w->who, true);
+    }
 }
 
 static void on_writable(void *ctx, struct rpc_stream *rpc)
@@ -84,6 +89,9 @@ static void on_closed(void *ctx, struct rpc_stream *rpc, const struct rpc_status
     (void)rpc;
     (void)status;
     struct watcher *w = ctx;
+    if (w->who.name[0] != '\0') {
+        w->service->source.watch(w->service->source.data, &w->who, false);
+    }
     cb_list_remove(&w->link);
     cb_free(w);
 }

@@ -1,6 +1,8 @@
 #include "proxy/cluster/proxy_cluster.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
 
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
@@ -60,7 +62,13 @@ static void stream_closed(void *ctx, uint32_t node, const char *text, const char
 
 static void watch_open(void *ctx, uint32_t node)
 {
-    upstream_watch(((struct proxy_cluster *)ctx)->upstream, node);
+    const struct proxy_cluster *p = ctx;
+    struct wire_watch who = {.cluster = p->engine != NULL ? engine_cluster(p->engine)
+                                                          : p->identity->state.cluster};
+    (void)snprintf(who.name, sizeof who.name, "%s", p->identity->name);
+    (void)snprintf(who.address, sizeof who.address, "%s", p->identity->address);
+    (void)!gethostname(who.host, sizeof who.host - 1); /* else it stays empty */
+    upstream_watch(p->upstream, node, &who);
 }
 
 static void watch_told(void *ctx, uint32_t node, const struct wire_leadership *m)

@@ -52,7 +52,12 @@ static void tell_profile(uv_timer_t *timer)
         .memory_limit_bytes = memory.limit,
         .certificate_expires_s = first_expiry_s(c),
         .certificate_renew_by_s = first_renewal_s(c),
+        .pending = *cb_pending_poll(c->pending),
+        .max_job_size = *c->job_size_max,
     };
+    (void)snprintf(profile.tls_mode, sizeof(profile.tls_mode), "%s", tls_mode_text(c->tls));
+    (void)snprintf(profile.migrate_from, sizeof(profile.migrate_from), "%s",
+                   c->migrate_from != NULL ? c->migrate_from : "");
     (void)!gethostname(profile.host, sizeof(profile.host) - 1); /* else it stays empty */
     for (uint32_t i = 0; i < c->n_nodes; i++) {
         if (engine_is_stale_address(c->engine, c->nodes[i])) {

@@ -9,6 +9,7 @@
 
 #include "proxy/server/server.h"
 
+struct cb_pending_watch;
 struct monitor;
 struct tls;
 
@@ -20,6 +21,9 @@ struct monitor_config {
     uint32_t n_nodes;
     uint32_t clients_max;
     const struct tls *tls, *client_tls; /* either may be NULL */
+    struct cb_pending_watch *pending;
+    const uint64_t *job_size_max; /* a reload changes it */
+    const char *migrate_from;     /* may be NULL */
     struct engine *engine;
     const struct server *server;
 };

@@ -264,11 +264,12 @@ void upstream_send(struct upstream *u, uint32_t node, const struct wire_to_node 
     cb_buf_fini(&bytes);
 }
 
-void upstream_watch(struct upstream *u, uint32_t node)
+void upstream_watch(struct upstream *u, uint32_t node, const struct wire_watch *who)
 {
     struct upstream_node *n = &u->nodes[node];
-    struct cb_buf request = CB_BUF_NULL; /* WatchRequest has no fields */
+    struct cb_buf request = CB_BUF_NULL;
     CB_ASSERT(n->watch == NULL);
+    wire_watch_encode(who, &request);
     n->watch = rpc_client_stream(n->client, WATCH_PATH, &watch_callbacks, n);
     rpc_stream_send(n->watch, &request);
     rpc_stream_end(n->watch);

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "common/rpc/rpc.h"
+#include "common/wire/wire_cluster.h"
 #include "common/wire/wire_queue.h"
 
 struct upstream;
@@ -42,7 +43,7 @@ void upstream_close(struct upstream *u, uint32_t node);
 void upstream_send(struct upstream *u, uint32_t node, const struct wire_to_node *m);
 
 /* Asks who leads: `told` with each change, until `unwatched`. Not while one is open. */
-void upstream_watch(struct upstream *u, uint32_t node);
+void upstream_watch(struct upstream *u, uint32_t node, const struct wire_watch *who);
 
 /* Ends all streams and channels, frees `u`, then calls `cb`. */
 void upstream_destroy(struct upstream *u, void (*cb)(void *ctx), void *ctx);

@@ -59,17 +59,22 @@ def fields(data):
 
 NUMBERS = {2: "id", 4: "term", 5: "leader", 6: "commit", 7: "applied", 13: "serving", 14: "durable", 23: "level"}
 TEXTS = {28: "problem", 29: "trouble"}
-COUNTER_FIELD = 15
+MEMBER_FIELD, COUNTER_FIELD = 12, 15
 
 
 def read_status(reply):
-    """Numbers of proto/cluster.proto's StatusReply, its counters as a dictionary."""
+    """Numbers of proto/cluster.proto's StatusReply, its counters as a dictionary, and names of members."""
     result = {name: 0 for name in NUMBERS.values()} | {"counters": {}, "problem": "", "trouble": ""}
+    result |= {"voters": [], "unhealthy": []}
     for number, value in fields(reply):
         if number in NUMBERS:
             result[NUMBERS[number]] = value
         elif number in TEXTS:
             result[TEXTS[number]] = value.decode()
+        elif number == MEMBER_FIELD:
+            member = dict(fields(value))
+            result["voters"] += [member[2].decode()] if member.get(5) == b"voter" else []
+            result["unhealthy"] += [member[2].decode()] if 6 in member else []
         elif number == COUNTER_FIELD:
             counter = dict(fields(value))
             result["counters"][counter[1].decode()] = counter.get(2, 0)

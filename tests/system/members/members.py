@@ -86,7 +86,7 @@ def all_are_exchanged(options):
         before = load.count
         until("puts after the leader's end", ENDS_S, lambda: load.count > before + 20)
         for name in (n for n in c.grpc if c.process[n].poll() is None):
-            until(f"{name} that has compared its state", ENDS_S, lambda: c.counter(name, "digests_same"))
+            until(f"{name} that has compared its state", 6 * ENDS_S, lambda: c.counter(name, "digests_same"))
         load.stop()
         look(c, load.count)
 

@@ -67,18 +67,23 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
     bool is_one_there = false;
     bool has_begun = false;
     bool has_tls_error = false;
-    for (unsigned i = 0; i < s->n; i++) {
-        const struct ctl_member *m = &s->members[i];
+    bool is_misplaced = false;
+    const struct ctl_member *witness;
+    const struct ctl_member *hidden = ctl_status_hidden_leader(s, &witness);
+    if (hidden != NULL) {
+        fprintf(out, "\n%s leads, as %s says, and does not answer here at %s.\n", hidden->name,
+                witness->name, hidden->grpc);
+        return;
+    }
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
         is_one_there |= m->alive;
         has_tls_error |= m->tls_error[0] != '\0';
         has_begun |= m->alive && strcmp(m->role, "starting") != 0;
-        for (unsigned k = 0; m->alive && m->leader != 0 && k < s->n; k++) {
-            if (s->members[k].id == m->leader && !s->members[k].alive) {
-                fprintf(out, "\n%s leads, as %s says, and does not answer here at %s.\n",
-                        s->members[k].name, m->name, s->members[k].grpc);
-                return;
-            }
-        }
+        is_misplaced |= m->misplaced[0] != '\0';
+    }
+    if (is_misplaced) {
+        fputs("\nNo leader: nodes run at the addresses of other members.\n", out);
+        return;
     }
     if (!is_one_there && has_tls_error) {
         fputs("\nThe state of the cluster is unknown: no TLS connection succeeded.\n", out);
@@ -87,8 +92,8 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
     fputs(!is_one_there
               ? "\nNobody answers: check the addresses, and that the nodes are running.\n"
                 "With TLS you need an operator certificate: see 'coolbeans install --help'.\n"
-          : has_begun ? "\nNo leader: clients wait until a majority of the members is up and has "
-                        "elected one.\n"
+          : has_begun ? "\nNo leader: a majority of the members must be up to elect one.\n"
+                        "Clients wait. In a long outage the proxies close their connections once.\n"
                       : "\nNo leader yet: a new cluster begins when all of its members are up.\n",
           out);
 }
@@ -118,9 +123,7 @@ static void print_summary(const struct ctl_status *s, FILE *out)
 static void print_other(const struct ctl_member *m, FILE *out)
 {
     if (strcmp(m->role, "starting") == 0) {
-        fprintf(out,
-                "\n%s at %s is not a member yet. Run 'coolbeans add %s=%s' if it was started with "
-                "--join.\n",
+        fprintf(out, "\n%s at %s is not a member yet. To admit it, run 'coolbeans add %s=%s'.\n",
                 m->name, m->grpc, m->name, m->grpc);
     } else {
         fprintf(out, "\n%s at %s is no member any more.\n", m->name, m->grpc);
@@ -135,6 +138,8 @@ static void print_troubles(const struct ctl_status *s, FILE *out)
         if (m->tls_error[0] != '\0') {
             fprintf(out, "\n%s at %s: %s.\n", m->name[0] != '\0' ? m->name : "The node", m->grpc,
                     m->tls_error);
+        } else if (m->misplaced[0] != '\0') {
+            fprintf(out, "\n%s: check that each host has its own bundle or name.\n", m->misplaced);
         } else if (m->trouble[0] != '\0') {
             fprintf(out, "\n%s does not count now: %s.\n", m->name, m->trouble);
         } else if (s->leader[0] != '\0' && m->voter && !m->alive) {

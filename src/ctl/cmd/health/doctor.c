@@ -81,7 +81,8 @@ const struct cli_command cmd_can_stop = {
 };
 
 struct stop_options {
-    bool restart, force;
+    bool restart, force, skip_config_check;
+    uint64_t lease_ns;
 };
 
 static enum cli_exit run_stop(struct cli *cli)
@@ -90,7 +91,9 @@ static enum cli_exit run_stop(struct cli *cli)
     const struct doctor_stop_request q = {.name = cli->operands[0],
                                           .command = cli->operands + 1,
                                           .restart = o->restart,
-                                          .force = o->force};
+                                          .force = o->force,
+                                          .skip_config_check = o->skip_config_check,
+                                          .lease_ns = o->lease_ns};
     const struct ctl_targets *t = ctl_resolve(cli);
     if (t == NULL || !doctor_stop(t, &q, &cli->error)) {
         return CLI_FAILED;
@@ -104,6 +107,11 @@ static const struct cb_option stop_safely_flags[] = {
      .help = "restart the member and wait until it is healthy; a COMMAND must do the restart"},
     {CLI_OPTION(stop_options, force, "force", FLAG, NULL),
      .help = "proceed even if the cluster loses quorum"},
+    {CLI_OPTION(stop_options, skip_config_check, "skip-config-check", FLAG, NULL),
+     .help = "proceed even if the member would not start with its configuration"},
+    {CLI_OPTION(stop_options, lease_ns, "lease", DURATION, "TIME"), .def = "30s",
+     .min = 3 * CB_NS_PER_S, .max = 3600 * CB_NS_PER_S,
+     .help = "keep other commands waiting this long if this one is interrupted"},
 };
 
 const struct cli_command cmd_stop_safely = {
@@ -112,8 +120,10 @@ const struct cli_command cmd_stop_safely = {
     .least = 1,
     .most = INT_MAX,
     .summary = "stop or restart a member without an outage",
-    .description = "Waits until the member can be stopped, transfers its leadership, and runs "
-                   "'systemctl stop coolbeans-node' or COMMAND. Use it for one member at a time.",
+    .description = "Checks the member's configuration, takes the cluster's maintenance lease, "
+                   "waits until the member can be stopped, transfers its leadership, and runs "
+                   "'systemctl stop coolbeans-node' or COMMAND. Other runs wait for the lease, so "
+                   "it can be started on all hosts at once.",
     .examples = "coolbeans stop-safely n2 --restart\n"
                 "coolbeans stop-safely n2 -- docker stop n2",
     .effect = CLI_CHANGES,

@@ -39,6 +39,9 @@ static struct doctor_member member_of(const struct ctl_member *m)
         COUNTER(certificate_expires_s),
         COUNTER(certificate_renew_by_s),
         COUNTER(scrub_damaged_segments),
+        .has_limits = ctl_status_counter(m, "configured_max_jobs") != NULL,
+        COUNTER(configured_max_jobs),
+        COUNTER(configured_max_bytes),
     };
 #undef COUNTER
 }
@@ -49,6 +52,10 @@ static void ask_for_proxies(struct doctor_facts *f, const struct ctl_member *lea
     if (ctl_status_fetch(leader->dialed, STATUS_TIMEOUT_NS, &s) && s.n_proxies > 0) {
         f->proxies = cb_memdup(s.proxies, s.n_proxies * sizeof(*s.proxies));
         f->n_proxies = s.n_proxies;
+    }
+    if (s.n_locked_out > 0) {
+        f->locked_out = cb_memdup(s.locked_out, s.n_locked_out * sizeof(*s.locked_out));
+        f->n_locked_out = s.n_locked_out;
     }
     wire_status_fini(&s);
 }
@@ -68,4 +75,5 @@ void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t)
 void doctor_facts_fini(struct doctor_facts *f)
 {
     cb_free(f->proxies);
+    cb_free(f->locked_out);
 }

@@ -1,6 +1,6 @@
 /* What can be learnt of a cluster: members are asked, and proxies have told their leader.
  *
- * Owns:     the list of proxies.
+ * Owns:     the lists of proxies.
  * Does not: judge anything.
  * Threads:  one; gathering blocks.
  * Errors:   none. A number is 0 when its process is down, or too old to tell it. */
@@ -20,6 +20,8 @@ struct doctor_member {
     uint64_t body_cache;
     uint64_t certificate_expires_s, certificate_renew_by_s;
     uint64_t scrub_damaged_segments;
+    bool has_limits; /* releases up to 0.2.0 do not report the next two */
+    uint64_t configured_max_jobs, configured_max_bytes;
 };
 
 struct doctor_facts {
@@ -28,6 +30,8 @@ struct doctor_facts {
     struct doctor_member members[CB_CLUSTER_NODES_MAX]; /* in the order of status.members */
     struct wire_proxy *proxies;
     uint32_t n_proxies;
+    struct wire_watch *locked_out;
+    uint32_t n_locked_out;
 };
 
 void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t);
@@ -42,12 +46,17 @@ static inline const char *doctor_name_of(const struct ctl_member *m)
 #define DOCTOR_LABEL_MAX (CB_ADDRESS_MAX + CB_NODE_NAME_MAX + 2)
 
 /* "HOST/ADDRESS", since the proxies of all hosts may listen at the same loopback address. */
+static inline const char *
+doctor_label(const char *host, const char *address, char out[static DOCTOR_LABEL_MAX])
+{
+    (void)snprintf(out, DOCTOR_LABEL_MAX, "%s%s%s", host, host[0] != '\0' ? "/" : "", address);
+    return out;
+}
+
 static inline const char *doctor_label_of(const struct wire_proxy *p,
                                           char out[static DOCTOR_LABEL_MAX])
 {
-    (void)snprintf(out, DOCTOR_LABEL_MAX, "%s%s%s", p->host, p->host[0] != '\0' ? "/" : "",
-                   p->address);
-    return out;
+    return doctor_label(p->host, p->address, out);
 }
 
 #endif

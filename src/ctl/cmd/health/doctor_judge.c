@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 
 /* Where the alerts of deploy/prometheus look at the same thing, they have the same bound. */
@@ -25,6 +26,8 @@ struct visit {
     const struct doctor_facts *facts;
     const struct ctl_member *leader; /* NULL: none serves */
     const char *subject;
+    const char *host;   /* of a proxy; NULL for other subjects */
+    const char *source; /* the beanstalkd from which that proxy migrates */
     struct doctor_report *report;
 };
 
@@ -51,7 +54,9 @@ static void found(const struct visit *v, const struct doctor_check *check, const
     va_end(args);
     for (const char *c = check->fix; *c != '\0'; c++) {
         if (*c == '@') {
-            cb_buf_append_str(&f->fix, v->subject);
+            cb_buf_append_str(&f->fix, v->host != NULL ? v->host : v->subject);
+        } else if (*c == '$') {
+            cb_buf_append_str(&f->fix, v->source);
         } else {
             cb_buf_append(&f->fix, c, 1);
         }
@@ -100,6 +105,26 @@ static void judge_version(const struct visit *v, const char *version)
     }
 }
 
+static void judge_pending(const struct visit *v, const struct cb_pending *p)
+{
+    bool is_proxy = v->host != NULL;
+    const struct doctor_check *restart =
+        is_proxy ? &check_proxy_restart_pending : &check_restart_pending;
+    if (p->config_error[0] != '\0') {
+        found(v, &check_config_invalid, "%s", p->config_error);
+    }
+    if (p->is_program_replaced) {
+        found(v, restart, "its program was replaced after it started");
+    }
+    if (p->restart_keys[0] != '\0') {
+        found(v, restart, "these settings have changed and need a restart: %s", p->restart_keys);
+    }
+    if (p->reload_keys[0] != '\0') {
+        found(v, is_proxy ? &check_proxy_reload_pending : &check_reload_pending,
+              "these settings have changed and need a reload: %s", p->reload_keys);
+    }
+}
+
 /* ---- the cluster ---- */
 
 static void judge_quorum(const struct visit *v)
@@ -117,6 +142,13 @@ static void judge_quorum(const struct visit *v)
         found(v, &check_no_answer, "%s",
               has_tls_error ? "no TLS connection to a node succeeded"
                             : "none of the nodes answers");
+        return;
+    }
+    const struct ctl_member *witness;
+    const struct ctl_member *hidden = ctl_status_hidden_leader(s, &witness);
+    if (v->leader == NULL && hidden != NULL) {
+        found(v, &check_leader_unreachable, "%s follows %s, which this host cannot query",
+              witness->name, hidden->name);
         return;
     }
     if (v->leader == NULL) {
@@ -142,7 +174,9 @@ static void judge_quorum(const struct visit *v)
 static void judge_standing(const struct visit *v, const struct ctl_member *m)
 {
     const char *trouble = m->trouble[0] != '\0' ? m->trouble : m->waits;
-    if (v->leader != NULL && !m->is_member) {
+    if (m->misplaced[0] != '\0') {
+        found(v, &check_misplaced, "%s", m->misplaced);
+    } else if (v->leader != NULL && !m->is_member) {
         found(v, &check_no_member, "%s is not a member's address", m->grpc);
     } else if (!m->alive && v->facts->status.is_judged && trouble[0] == '\0') {
         found(v, &check_unreachable, "the leader reaches it at %s, but this host does not",
@@ -207,6 +241,32 @@ static void judge_limits(const struct visit *v, const struct doctor_member *d)
     }
 }
 
+static void judge_equal(const struct visit *v, const char *key, uint64_t own, uint64_t leaders)
+{
+    if (own != leaders) {
+        found(v, &check_unequal_limits, "its %s is %" PRIu64 ", and the leader's is %" PRIu64 "%s",
+              key, own, leaders, own == 0 || leaders == 0 ? " (0 is no limit)" : "");
+    }
+}
+
+static void
+judge_settings(const struct visit *v, const struct ctl_member *m, const struct doctor_member *d)
+{
+    if (m->tls_mode[0] != '\0' && strcmp(m->tls_mode, "require") != 0) {
+        found(v, &check_tls_optional, "its tls-mode is %s", m->tls_mode);
+    }
+    judge_pending(v, &m->pending);
+    if (v->leader == NULL || !m->is_member) {
+        return;
+    }
+    const struct doctor_member *l = &v->facts->members[v->leader - v->facts->status.members];
+    judge_equal(v, "reserve-space", m->reserve, v->leader->reserve);
+    if (d->has_limits && l->has_limits) {
+        judge_equal(v, "max-jobs", d->configured_max_jobs, l->configured_max_jobs);
+        judge_equal(v, "max-bytes", d->configured_max_bytes, l->configured_max_bytes);
+    }
+}
+
 static void
 judge_member(const struct visit *v, const struct ctl_member *m, const struct doctor_member *d)
 {
@@ -226,10 +286,40 @@ judge_member(const struct visit *v, const struct ctl_member *m, const struct doc
     judge_clock(v, m);
     judge_disk(v, m, d);
     judge_limits(v, d);
+    judge_settings(v, m, d);
     judge_certificate(v, d->certificate_expires_s, d->certificate_renew_by_s);
 }
 
 /* ---- proxies ---- */
+
+static void judge_job_size(const struct visit *v, const struct wire_proxy *p)
+{
+    uint64_t largest = 0;
+    for (uint32_t i = 0; i < v->facts->n_proxies; i++) {
+        largest = cb_max(largest, v->facts->proxies[i].max_job_size);
+    }
+    if (p->max_job_size != 0 && p->max_job_size < largest) {
+        found(v, &check_unequal_job_size,
+              "its max-job-size is %" PRIu64 ", and another proxy's is %" PRIu64, p->max_job_size,
+              largest);
+    }
+}
+
+static const char *host_or_unknown(const char *host)
+{
+    return host[0] != '\0' ? host : "its host";
+}
+
+static void judge_locked_out(const struct visit *v, const struct wire_watch *w)
+{
+    char label[DOCTOR_LABEL_MAX];
+    struct visit of_proxy = *v;
+    of_proxy.subject = doctor_label(w->host, w->address, label);
+    of_proxy.host = host_or_unknown(w->host);
+    found(&of_proxy, &check_proxy_locked_out,
+          "this proxy belongs to cluster %016" PRIx64 ", but these nodes are cluster %016" PRIx64,
+          w->cluster, v->facts->status.cluster);
+}
 
 static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
 {
@@ -244,6 +334,15 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
         found(v, &check_proxy_stale_node, "this proxy names %s, which is not a member's address",
               p->stale[i]);
     }
+    if (p->migrate_from[0] != '\0') {
+        found(v, &check_migration_unfinished, "this proxy still has migrate-from = %s",
+              p->migrate_from);
+    }
+    if (strcmp(p->tls_mode, "allow") == 0) {
+        found(v, &check_proxy_tls_unused, "its tls-mode is allow");
+    }
+    judge_pending(v, &p->pending);
+    judge_job_size(v, p);
     judge_version(v, p->version);
     judge_use(v, &check_clients, p->clients, p->clients_limit, "connections for clients");
     judge_memory(v, p->memory_bytes, p->memory_limit_bytes);
@@ -268,7 +367,12 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
     for (uint32_t i = 0; i < f->n_proxies; i++) {
         char label[DOCTOR_LABEL_MAX];
         v.subject = doctor_label_of(&f->proxies[i], label);
+        v.host = host_or_unknown(f->proxies[i].host);
+        v.source = f->proxies[i].migrate_from;
         judge_proxy(&v, &f->proxies[i]);
+    }
+    for (uint32_t i = 0; i < f->n_locked_out; i++) {
+        judge_locked_out(&v, &f->locked_out[i]);
     }
 }
 

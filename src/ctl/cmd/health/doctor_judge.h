@@ -19,7 +19,7 @@ struct doctor_check {
     const char *name; /* scripts rely on it */
     enum doctor_severity severity;
     const char *why;
-    const char *fix; /* each @ stands for the subject */
+    const char *fix; /* @ is the member's name or the proxy's host; $ is its migrate-from */
 };
 
 struct doctor_finding {

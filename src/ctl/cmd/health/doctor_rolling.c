@@ -64,14 +64,22 @@ enum doctor_stop doctor_can_stop(const struct ctl_status *s, const char *name, s
         }
     }
     if (ctl_status_leader(s) == NULL) {
-        cb_buf_append_str(why, "no leader serves; see 'coolbeans doctor'");
+        cb_buf_append_str(why, "no leader replies to this host; see 'coolbeans doctor'");
         return DOCTOR_STOP_NOT_NOW;
     }
     if (m == NULL) {
         cb_buf_printf(why, "there is no member %s; see 'coolbeans members'", name);
         return DOCTOR_STOP_NOBODY;
     }
-    return count_others(s, m, why);
+    uint64_t leased = ctl_status_value(ctl_status_leader(s), "maintenance_member");
+    enum doctor_stop stop = count_others(s, m, why);
+    if (stop == DOCTOR_STOP_SAFE && leased != 0 && leased != m->id) {
+        cb_buf_append_str(why, ", but ");
+        ctl_status_describe_lease(
+            s, leased, ctl_status_value(ctl_status_leader(s), "maintenance_left_s"), why);
+        return DOCTOR_STOP_NOT_NOW;
+    }
+    return stop;
 }
 
 /* ---- an upgrade ---- */

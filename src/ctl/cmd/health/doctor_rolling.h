@@ -4,7 +4,7 @@
  * needed. The leader's word on the others may be a moment old, so each must also say itself that
  * it follows.
  * Owns:     nothing.
- * Does not: ask anybody, or keep two operators from stopping two members in the same moment.
+ * Does not: send requests. ctl_maintenance.h keeps two commands from acting on one answer.
  * Threads:  any.
  * Errors:   none. */
 #ifndef CB_CTL_CMD_HEALTH_DOCTOR_ROLLING_H

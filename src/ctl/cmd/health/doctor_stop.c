@@ -8,47 +8,70 @@
 
 #include "common/sys/cb_listen.h"
 #include "ctl/client/ctl_change.h"
+#include "ctl/client/ctl_maintenance.h"
+#include "ctl/cmd/health/doctor_config.h"
 #include "ctl/cmd/health/doctor_rolling.h"
 
 #define PAUSE_MS 200
+#define COMMAND_POLL_MS 20
 #define SAY_EACH_NS (5 * CB_NS_PER_S)
+/* Limits how long the lease is kept while the members find the leader after a transfer. */
+#define TRANSFER_NS (3 * CB_NS_PER_S)
+/* The lease remains this long after a failed command, which may yet have stopped the member. */
+#define AFTER_FAILURE_S 5
 
 struct stop {
     const struct doctor_stop_request *request;
     const struct ctl_targets *targets;
     struct ctl_status status; /* as last seen */
+    struct ctl_maintenance turn;
+    uint64_t transferred_ns;
+    uint64_t incarnation; /* of the process that is stopped; 0: unknown */
+    bool has_restarted;
 };
 
-enum step { STEP_DONE, STEP_WAIT, STEP_FAILED };
+enum step {
+    STEP_DONE,
+    STEP_AGAIN, /* at once, with a new status */
+    STEP_WAIT,
+    STEP_FAILED
+};
 
-/* Looks at st->status, and gives a reason unless it is done. */
+/* Checks st->status, and appends a reason unless it is done. */
 typedef enum step (*step_fn)(struct stop *st, struct cb_buf *why);
 
 static bool repeat(struct stop *st, step_fn step, struct cb_buf *why)
 {
     uint64_t until_ns = uv_hrtime() + st->targets->timeout_ns;
-    for (uint64_t say_ns = 0;; uv_sleep(PAUSE_MS)) {
+    for (uint64_t say_ns = 0;; cb_buf_clear(why)) {
         ctl_status_ask(&st->status, st->targets->v, st->targets->n, CTL_STATUS_TIMEOUT_MS);
         enum step result = step(st, why);
         if (result == STEP_DONE) {
             cb_buf_clear(why);
             return true;
         }
-        if (result == STEP_FAILED || uv_hrtime() >= until_ns) {
+        if (result == STEP_FAILED || uv_hrtime() >= until_ns + st->turn.slots_ns) {
             return false;
         }
-        if (uv_hrtime() >= say_ns) {
+        if (result == STEP_WAIT && uv_hrtime() >= say_ns) {
             fprintf(stderr, "waiting: %.*s\n", (int)cb_buf_len(why),
                     (const char *)cb_buf_span(why).ptr);
             say_ns = uv_hrtime() + SAY_EACH_NS;
         }
-        cb_buf_clear(why);
+        uv_sleep(result == STEP_WAIT ? PAUSE_MS : 0);
     }
+}
+
+/* Returns 0 if the member does not reply, or is of release 0.1.0. */
+static uint64_t incarnation_of(const struct ctl_member *m)
+{
+    struct wire_identify_reply who;
+    return m != NULL && m->alive && ctl_identify(m->dialed, &who) == RPC_OK ? who.incarnation : 0;
 }
 
 /* ---- before ---- */
 
-/* On another member's host, systemctl would stop a node that nobody has asked about. */
+/* On another member's host, systemctl would stop a node that was not checked. */
 static bool is_on_this_host(const struct ctl_member *m)
 {
     struct cb_addr a;
@@ -62,32 +85,26 @@ static bool is_on_this_host(const struct ctl_member *m)
     return is_here;
 }
 
-/* Afterwards everything is looked at again: another member may have failed meanwhile. */
-static enum step hand_over(const struct stop *st, struct cb_buf *why)
-{
-    const struct wire_change_request q = {.op = WIRE_CHANGE_TRANSFER};
-    cb_buf_clear(why);
-    if (ctl_change(st->targets, &q, NULL, why) != CLI_DONE) {
-        return STEP_FAILED;
-    }
-    cb_buf_printf(why, "%s has transferred leadership", st->request->name);
-    return STEP_WAIT;
-}
-
-static enum step prepare(struct stop *st, struct cb_buf *why)
+static bool check_host(const struct stop *st, const struct ctl_member *m, struct cb_buf *why)
 {
     const struct doctor_stop_request *q = st->request;
-    const struct ctl_member *m = ctl_find_member(&st->status, q->name);
-    if (m != NULL && q->command[0] == NULL && !is_on_this_host(m)) {
+    bool is_local = q->command[0] == NULL;
+    if (is_local && !is_on_this_host(m)) {
         cb_buf_printf(why,
                       "%s is at %s, which is not this host: run this there, or give the command "
                       "that stops it after '--'",
                       m->name, m->grpc);
-        return STEP_FAILED;
+        return false;
     }
+    return q->skip_config_check || doctor_config_check(m, is_local, why);
+}
+
+static enum step check_health(const struct stop *st, struct cb_buf *why)
+{
+    const struct doctor_stop_request *q = st->request;
     switch (doctor_can_stop(&st->status, q->name, why)) {
     case DOCTOR_STOP_SAFE:
-        return m == ctl_status_leader(&st->status) ? hand_over(st, why) : STEP_DONE;
+        return STEP_DONE;
     case DOCTOR_STOP_NOT_NOW:
         return q->force ? STEP_DONE : STEP_WAIT;
     case DOCTOR_STOP_NEVER:
@@ -99,50 +116,134 @@ static enum step prepare(struct stop *st, struct cb_buf *why)
     CB_UNREACHABLE("answer to a stop");
 }
 
+static enum step take_turn(struct stop *st, const struct ctl_member *m, struct cb_buf *why)
+{
+    if (ctl_maintenance_take(&st->turn, &st->status, m, why)) {
+        cb_buf_append_str(why, "the health check did not finish in time");
+        return STEP_AGAIN;
+    }
+    /* A cluster that cannot commit grants no lease, and a restart may be the cure. */
+    return st->request->force && st->turn.has_lease ? STEP_DONE : STEP_WAIT;
+}
+
+static enum step hand_over(struct stop *st, struct cb_buf *why)
+{
+    const struct wire_change_request q = {.op = WIRE_CHANGE_TRANSFER};
+    if (ctl_change(st->targets, &q, NULL, why) != CLI_DONE) {
+        return STEP_FAILED;
+    }
+    st->transferred_ns = uv_hrtime();
+    cb_buf_printf(why, "%s has transferred leadership", st->request->name);
+    return STEP_AGAIN;
+}
+
+/* Is done only on a status that was requested while the lease was held. The lease is not held while
+ * the cluster is unhealthy, because the command that repairs it may need the lease. */
+static enum step prepare(struct stop *st, struct cb_buf *why)
+{
+    const struct ctl_member *m = ctl_find_member(&st->status, st->request->name);
+    const struct ctl_member *leader = ctl_status_leader(&st->status);
+    if (m != NULL && !check_host(st, m, why)) {
+        return STEP_FAILED;
+    }
+    st->incarnation = incarnation_of(m);
+    enum step health = check_health(st, why);
+    if (health != STEP_DONE) {
+        if (uv_hrtime() - st->transferred_ns >= TRANSFER_NS) {
+            ctl_maintenance_end(&st->turn, 0);
+        }
+        return health;
+    }
+    if (leader == NULL) {
+        return STEP_DONE; /* with --force */
+    }
+    bool has_successor = doctor_can_stop(&st->status, m->name, why) == DOCTOR_STOP_SAFE;
+    cb_buf_clear(why);
+    if (!ctl_maintenance_is_held(&st->turn)) {
+        return take_turn(st, m, why);
+    }
+    return m == leader && has_successor ? hand_over(st, why) : STEP_DONE;
+}
+
 /* ---- the command ---- */
 
-static bool run(char **words, struct cb_buf *error)
+static bool run(struct stop *st, char **words, struct cb_buf *error)
 {
-    pid_t pid;
+    pid_t pid, ended;
     int status;
     int e = posix_spawnp(&pid, words[0], NULL, NULL, words, environ);
     if (e != 0) {
         cb_buf_printf(error, "cannot run %s: %s; nothing was stopped", words[0], strerror(e));
+        ctl_maintenance_end(&st->turn, 0);
         return false;
     }
-    if (waitpid(pid, &status, 0) != pid || !WIFEXITED(status) || WEXITSTATUS(status) != 0) {
+    while ((ended = waitpid(pid, &status, WNOHANG)) == 0) {
+        ctl_maintenance_renew(&st->turn);
+        uv_sleep(COMMAND_POLL_MS);
+    }
+    if (ended != pid || !WIFEXITED(status) || WEXITSTATUS(status) != 0) {
         cb_buf_printf(error, "%s failed: 'coolbeans status' shows whether the member runs",
                       words[0]);
+        ctl_maintenance_end(&st->turn, AFTER_FAILURE_S);
         return false;
     }
     return true;
 }
 
-static bool run_systemctl(bool restart, struct cb_buf *error)
+static bool run_systemctl(struct stop *st, struct cb_buf *error)
 {
-    char *words[] = {(char[]){"systemctl"}, restart ? (char[]){"restart"} : (char[]){"stop"},
+    char *words[] = {(char[]){"systemctl"},
+                     st->request->restart ? (char[]){"restart"} : (char[]){"stop"},
                      (char[]){"coolbeans-node"}, NULL};
-    return run(words, error);
+    return run(st, words, error);
 }
 
 /* ---- after ---- */
 
+/* A command may return before the old process has exited. */
+static bool is_new_process(const struct stop *st, const struct ctl_member *m)
+{
+    uint64_t now = incarnation_of(m);
+    return now != 0 && now != st->incarnation;
+}
+
 static enum step see_down(struct stop *st, struct cb_buf *why)
 {
-    const struct ctl_member *m = ctl_find_member(&st->status, st->request->name);
-    cb_buf_printf(why, "the command has run, but %s still answers", st->request->name);
-    return m != NULL && m->alive ? STEP_WAIT : STEP_DONE;
+    const char *name = st->request->name;
+    const struct ctl_member *m = ctl_find_member(&st->status, name);
+    ctl_maintenance_renew(&st->turn);
+    if (m != NULL && st->incarnation != 0 && is_new_process(st, m)) {
+        cb_buf_printf(why, "%s was stopped, but has been started again", name);
+        return STEP_FAILED;
+    }
+    if (m != NULL && m->alive) {
+        cb_buf_printf(why, "the command has run, but %s still answers", name);
+        return STEP_WAIT;
+    }
+    if (m != NULL && m->voter && m->trouble[0] == '\0' && st->status.is_judged) {
+        cb_buf_printf(why, "the command has run, but the leader still reports %s as healthy", name);
+        return STEP_WAIT;
+    }
+    return STEP_DONE;
 }
 
 static enum step see_back(struct stop *st, struct cb_buf *why)
 {
-    const struct ctl_member *m = ctl_find_member(&st->status, st->request->name);
+    const char *name = st->request->name;
+    const struct ctl_member *m = ctl_find_member(&st->status, name);
+    ctl_maintenance_renew(&st->turn);
+    if (!st->has_restarted && m != NULL && m->alive) {
+        /* After a rollback to 0.1.0 the node reports neither a feature level nor an incarnation. */
+        st->has_restarted = st->incarnation == 0 || m->level_max == 0 || is_new_process(st, m);
+        cb_buf_printf(why, "the command has run, but %s has not restarted", name);
+        return st->has_restarted ? STEP_AGAIN : STEP_WAIT;
+    }
     const char *doubt = m != NULL ? doctor_doubt(&st->status, m) : "it does not answer";
-    if (doubt == NULL) {
+    if (doubt == NULL && m->not_ready[0] == '\0') {
         return STEP_DONE;
     }
-    cb_buf_printf(why, "the command has run, but %s is not healthy yet: %s", st->request->name,
-                  doubt);
+    cb_buf_printf(why, "the command has run, but %s is not healthy yet: %s", name,
+                  doubt != NULL ? doubt : m->not_ready);
     return STEP_WAIT;
 }
 
@@ -151,11 +252,16 @@ bool doctor_stop(const struct ctl_targets *t,
                  struct cb_buf *error)
 {
     struct stop st = {.request = q, .targets = t};
+    ctl_maintenance_init(&st.turn, (uint32_t)(q->lease_ns / CB_NS_PER_S));
     if (!repeat(&st, prepare, error)) {
         cb_buf_append_str(error, "; nothing was stopped");
+        ctl_maintenance_end(&st.turn, 0);
         return false;
     }
-    bool has_run =
-        q->command[0] != NULL ? run(q->command, error) : run_systemctl(q->restart, error);
-    return has_run && repeat(&st, q->restart ? see_back : see_down, error);
+    if (!(q->command[0] != NULL ? run(&st, q->command, error) : run_systemctl(&st, error))) {
+        return false;
+    }
+    bool ok = repeat(&st, q->restart ? see_back : see_down, error);
+    ctl_maintenance_end(&st.turn, ok ? 0 : AFTER_FAILURE_S);
+    return ok;
 }

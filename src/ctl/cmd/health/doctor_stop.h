@@ -1,8 +1,8 @@
-/* Stopping or restarting a member so that clients do not notice.
+/* Stops or restarts a member without an outage, under the maintenance lease.
  *
  * Owns:     nothing.
- * Threads:  one; it blocks, and says on stderr what it waits for.
- * Errors:   a sentence, which says whether the command was run. */
+ * Threads:  one; it blocks, and prints on stderr what it waits for.
+ * Errors:   false with a message that states whether the command was run. */
 #ifndef CB_CTL_CMD_HEALTH_DOCTOR_STOP_H
 #define CB_CTL_CMD_HEALTH_DOCTOR_STOP_H
 
@@ -12,9 +12,11 @@
 
 struct doctor_stop_request {
     const char *name;
-    char **command; /* ended by NULL; without words it is systemctl, on the member's own host */
-    bool restart;   /* the command starts the member again, and it is waited for */
-    bool force;     /* also when the cluster does not survive it */
+    char **command; /* ends with NULL; if empty, systemctl runs, on the member's own host */
+    bool restart;   /* the command starts the member again; wait until it is healthy */
+    bool force;     /* proceed even if the cluster loses quorum */
+    bool skip_config_check;
+    uint64_t lease_ns; /* how long the lease outlives an interrupted run */
 };
 
 /* Each wait takes at most t->timeout_ns. */

@@ -56,10 +56,11 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
     }
     enum rpc_code code = identify_patiently(q->grpc, &r);
     if (code != RPC_OK) {
-        cb_buf_printf(error,
-                      "no node answers at %s (%s), so nothing was changed: check the address, or "
-                      "start coolbeans-node --name %s --join there first",
-                      q->grpc, rpc_code_name(code), q->name);
+        cb_buf_printf(
+            error,
+            "no node answers at %s (%s), so nothing was changed: check the address, or "
+            "start %s there first, with 'coolbeans install BUNDLE' or 'coolbeans-node --join'",
+            q->grpc, rpc_code_name(code), q->name);
     } else if (strcmp(r.name, q->name) != 0) {
         cb_buf_printf(error, "the node at %s is %s, not %s, so nothing was changed", q->grpc,
                       r.name, q->name);
@@ -67,8 +68,9 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
         return CTL_LOOK_IS_MEMBER;
     } else if (r.state != WIRE_IDENTIFY_JOINING || !is_of_cluster(s, r.cluster)) {
         cb_buf_printf(error,
-                      "%s at %s is not waiting to join this cluster, so nothing was changed: start "
-                      "it with --join, the addresses of members, and an empty directory",
+                      "%s at %s is not waiting to join this cluster, so nothing was changed: it "
+                      "needs an empty data directory ('coolbeans install --fresh BUNDLE') and the "
+                      "address of a member (--join)",
                       q->name, q->grpc);
     } else {
         return CTL_LOOK_WAITS;
@@ -116,10 +118,11 @@ static bool may_go(const struct ctl_status *s, const char *name, int least, stru
     if (other != NULL) {
         cb_buf_printf(error, ", since %s does not count (%s): repair or remove that member first",
                       other->name, other->trouble);
+        cb_buf_append_str(error, "; use --force to proceed anyway");
     } else {
-        cb_buf_append_str(error, ": add another member first");
+        cb_buf_append_str(error,
+                          ": use --force to shrink the cluster, or add another member first");
     }
-    cb_buf_append_str(error, "; use --force to proceed anyway");
     return false;
 }
 

@@ -23,7 +23,7 @@ enum ctl_look {
 CB_MUST_USE enum ctl_look
 ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, struct cb_buf *error);
 
-/* ctl_guard_fn. May that member go? Not when the cluster would survive less without it. */
+/* May that member go? Not when the cluster would survive less without it. */
 CB_MUST_USE bool
 ctl_look_removal(const struct ctl_status *s, const char *name, struct cb_buf *error);
 /* The same of one that another takes the place of at once: the others must be able to serve

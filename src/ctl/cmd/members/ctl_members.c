@@ -125,8 +125,10 @@ const struct cli_command cmd_member_add = {
     .least = 1,
     .most = 1,
     .summary = "add a node to the cluster",
-    .description = "Adds a node that was started with --join and listens at this gRPC address. The "
-                   "node becomes a voter once it has a copy of the data. If the command is "
+    .description = "Adds the empty node that waits at this gRPC address (default port 11301), "
+                   "after 'coolbeans install' or a start with --join. The "
+                   "node becomes a voter once it has a copy of the data. The command gives up if "
+                   "the copy makes no progress for the timeout. If it is "
                    "interrupted, run it again." EXITS,
     .examples = "coolbeans member add n4=host-d:11301",
     .effect = CLI_CHANGES,
@@ -212,7 +214,7 @@ const struct cli_command cmd_member_replace = {
     .most = 2,
     .summary = "replace a member by a new node",
     .description =
-        "Replaces a member by a node that was started with --join and an empty data directory. The "
+        "Replaces a member by an empty node, after 'coolbeans install' or a start with --join. The "
         "new node may have the same name and address. Nothing changes until it replies." EXITS,
     .examples = "coolbeans member replace n3 n3=host-c:11301",
     .effect = CLI_CHANGES,

@@ -4,9 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/cb_math.h"
+#include "common/sys/cb_addr.h"
 #include "ctl/cmd/members/ctl_look.h"
+#include "ctl/cmd/members/ctl_remove.h"
 
-#define PROGRESS_MS 500
+#define NODE_PORT 11301 /* as in a bundle */
+#define PROGRESS_MS 250
 
 /* ---- add ---- */
 
@@ -24,6 +28,11 @@ static bool split(const char *word, struct wire_change_request *q, struct cb_buf
     }
     memcpy(q->name, word, (size_t)(eq - word));
     memcpy(q->grpc, eq + 1, strlen(eq + 1) + 1);
+    struct cb_addr a;
+    if (cb_addr_parse(&a, q->grpc) != CB_ADDR_OK &&
+        cb_addr_from_host(&a, q->grpc, NODE_PORT) == CB_ADDR_OK) {
+        cb_addr_format(&a, q->grpc);
+    }
     return true;
 }
 
@@ -35,12 +44,34 @@ static void show_progress(const struct ctl_status *s, const struct ctl_member *m
             leader != NULL ? leader->applied : 0);
 }
 
+/* The best values seen of a new member. Each can improve only finitely often, so the wait ends. */
+struct progress {
+    uint64_t parts;      /* of the state that it has fetched */
+    uint64_t memory_mib; /* it grows while the state is loaded */
+    uint64_t behind;     /* log entries */
+};
+
+static bool
+has_progressed(struct progress *best, const struct ctl_status *s, const struct ctl_member *m)
+{
+    uint64_t applied = ctl_status_leader(s)->applied;
+    const struct progress before = *best;
+    if (m->alive) {
+        best->parts = cb_max(best->parts, ctl_status_value(m, "state_parts_fetched"));
+        best->memory_mib = cb_max(best->memory_mib, ctl_status_value(m, "memory_bytes") / CB_MIB);
+        best->behind = cb_min(best->behind, applied - cb_min(applied, m->applied));
+    }
+    return memcmp(&before, best, sizeof(before)) != 0;
+}
+
 /* It is a member by now, whatever comes. */
 static enum cli_exit wait_for_vote(const struct ctl_targets *t,
                                    const struct ctl_operate_options *o,
                                    const char *name,
                                    struct cb_buf *error)
 {
+    struct progress best = {.behind = UINT64_MAX};
+    uint64_t progressed_ns = uv_hrtime();
     for (unsigned i = 0;; i++) {
         struct ctl_status s;
         if (!ctl_find_leader(t, &s, error)) {
@@ -56,7 +87,21 @@ static enum cli_exit wait_for_vote(const struct ctl_targets *t,
             fprintf(o->notes, "%s is a member, and votes\n", name);
             return CLI_DONE;
         }
-        if (i % 4 == 0) {
+        if (has_progressed(&best, &s, m)) {
+            progressed_ns = uv_hrtime();
+        } else if (uv_hrtime() - progressed_ns >= t->timeout_ns) {
+            cb_buf_printf(error,
+                          "%s was added, but is not a voter and has made no progress for %" PRIu64
+                          " s (%s); check its log and that the members reach its Raft port, then "
+                          "run this command again, or run 'coolbeans remove %s'",
+                          name, t->timeout_ns / CB_NS_PER_S,
+                          !m->alive                 ? "it does not reply"
+                          : m->not_ready[0] != '\0' ? m->not_ready
+                                                    : "it does not catch up",
+                          name);
+            return CLI_UNKNOWN;
+        }
+        if (i % 8 == 0) {
             show_progress(&s, m);
         }
         uv_sleep(PROGRESS_MS);
@@ -157,17 +202,13 @@ take_name(struct wire_change_request *q, uint32_t op, const char *name, struct c
 
 static enum cli_exit take_out(const struct ctl_targets *t,
                               const struct ctl_operate_options *o,
-                              const char *name,
-                              ctl_guard_fn guard,
+                              const struct ctl_member *m,
+                              ctl_remove_check_fn check,
                               struct cb_buf *error)
 {
-    struct wire_change_request q;
-    if (!take_name(&q, WIRE_CHANGE_REMOVE, name, error)) {
-        return CLI_FAILED;
-    }
-    enum cli_exit outcome = ctl_change(t, &q, guard, error);
+    enum cli_exit outcome = ctl_remove(t, m, o->force ? NULL : check, error);
     if (outcome == CLI_DONE) {
-        fprintf(o->notes, "%s is no member any more\n", name);
+        fprintf(o->notes, "%s is no member any more\n", m->name);
     }
     return outcome;
 }
@@ -188,7 +229,10 @@ enum cli_exit ctl_operate_remove(const struct ctl_targets *t,
                                  char **words,
                                  struct cb_buf *error)
 {
-    return take_out(t, o, words[0], o->force ? NULL : ctl_look_removal, error);
+    struct ctl_status s;
+    const struct ctl_member *m =
+        ctl_find_leader(t, &s, error) ? member_of(&s, words[0], error) : NULL;
+    return m != NULL ? take_out(t, o, m, ctl_look_removal, error) : CLI_FAILED;
 }
 
 enum cli_exit ctl_operate_transfer(const struct ctl_targets *t,
@@ -237,7 +281,7 @@ static enum cli_exit replace_in_place(const struct ctl_targets *t,
     if (there == CTL_LOOK_NO) {
         return CLI_FAILED;
     }
-    enum cli_exit outcome = take_out(t, o, old->name, o->force ? NULL : ctl_look_replaced, error);
+    enum cli_exit outcome = take_out(t, o, old, ctl_look_replaced, error);
     if (outcome != CLI_DONE) {
         return outcome;
     }
@@ -253,13 +297,12 @@ static enum cli_exit replace_in_place(const struct ctl_targets *t,
 /* Nothing is in the way, so that the cluster never has fewer. */
 static enum cli_exit replace_beside(const struct ctl_targets *t,
                                     const struct ctl_operate_options *o,
-                                    const char *old,
+                                    const struct ctl_member *old,
                                     const struct wire_change_request *q,
                                     struct cb_buf *error)
 {
     enum cli_exit outcome = add(t, o, q, error);
-    return outcome == CLI_DONE ? take_out(t, o, old, o->force ? NULL : ctl_look_replaced, error)
-                               : outcome;
+    return outcome == CLI_DONE ? take_out(t, o, old, ctl_look_replaced, error) : outcome;
 }
 
 enum cli_exit ctl_operate_replace(const struct ctl_targets *t,
@@ -290,5 +333,5 @@ enum cli_exit ctl_operate_replace(const struct ctl_targets *t,
     }
     bool is_in_place = strcmp(q.name, old->name) == 0 || strcmp(q.grpc, old->grpc) == 0;
     return is_in_place ? replace_in_place(t, o, &s, old, &q, error)
-                       : replace_beside(t, o, old->name, &q, error);
+                       : replace_beside(t, o, old, &q, error);
 }

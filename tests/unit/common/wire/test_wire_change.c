@@ -63,17 +63,17 @@ static void a_request_is_whole(void **state)
         struct wire_change_request m;
         enum wire_error e;
     } rows[] = {
-        {{WIRE_CHANGE_ADD, "n4", "h:1"}, WIRE_OK},
-        {{WIRE_CHANGE_ADD, "n4", ""}, WIRE_BAD_RANGE},
-        {{WIRE_CHANGE_ADD, "", "h:1"}, WIRE_BAD_RANGE},
-        {{WIRE_CHANGE_REMOVE, "n4", ""}, WIRE_OK},
-        {{WIRE_CHANGE_REMOVE, "", ""}, WIRE_BAD_RANGE},
-        {{WIRE_CHANGE_REMOVE, "n4", "h:1"}, WIRE_BAD_RANGE},
-        {{WIRE_CHANGE_TRANSFER, "n4", ""}, WIRE_OK},
-        {{WIRE_CHANGE_TRANSFER, "", ""}, WIRE_OK},
-        {{0, "n4", ""}, WIRE_BAD_OP},
-        {{WIRE_CHANGE_OP_END, "n4", ""}, WIRE_BAD_OP},
-        {{WIRE_CHANGE_REMOVE, "n\n", ""}, WIRE_BAD_RANGE},
+        {{WIRE_CHANGE_ADD, "n4", "h:1", 0}, WIRE_OK},
+        {{WIRE_CHANGE_ADD, "n4", "", 0}, WIRE_BAD_RANGE},
+        {{WIRE_CHANGE_ADD, "", "h:1", 0}, WIRE_BAD_RANGE},
+        {{WIRE_CHANGE_REMOVE, "n4", "", 0}, WIRE_OK},
+        {{WIRE_CHANGE_REMOVE, "", "", 0}, WIRE_BAD_RANGE},
+        {{WIRE_CHANGE_REMOVE, "n4", "h:1", 0}, WIRE_BAD_RANGE},
+        {{WIRE_CHANGE_TRANSFER, "n4", "", 0}, WIRE_OK},
+        {{WIRE_CHANGE_TRANSFER, "", "", 0}, WIRE_OK},
+        {{0, "n4", "", 0}, WIRE_BAD_OP},
+        {{WIRE_CHANGE_OP_END, "n4", "", 0}, WIRE_BAD_OP},
+        {{WIRE_CHANGE_REMOVE, "n\n", "", 0}, WIRE_BAD_RANGE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         assert_int_equal(of_request(rows[i].m), rows[i].e);

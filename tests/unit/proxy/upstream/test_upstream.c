@@ -305,13 +305,13 @@ static void a_node_that_is_not_there_is_told(void **state)
 static void a_watch_tells_of_each_leader(void **state)
 {
     struct rig *r = *state;
-    upstream_watch(r->upstream, 0);
+    upstream_watch(r->upstream, 0, &(struct wire_watch){.name = "p"});
     wait_for(r, "told by 0: n1:1 leads 4; ");
     wait_for(r, "told by 0: n1:1 leads 5; ");
     wait_for(r, "unwatched 0; "); /* what came next was no message */
-    upstream_watch(r->upstream, 0);
+    upstream_watch(r->upstream, 0, &(struct wire_watch){.name = "p"});
     wait_for(r, "unwatched 0; "); /* it was refused */
-    upstream_watch(r->upstream, 1);
+    upstream_watch(r->upstream, 1, &(struct wire_watch){.name = "p"});
     wait_for(r, "unwatched 1; "); /* nobody is there */
 }
 

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "ctl/cmd/health/doctor_config.h"
 #include "ctl/cmd/health/doctor_judge.h"
 #include "ctl/cmd/health/doctor_rolling.h"
 
@@ -162,6 +163,84 @@ static void faults_of_proxies(void **state)
     expect("p:1 certificate_expired, p:1 clients");
 }
 
+static void settings_that_are_unsafe_unequal_or_pending(void **state)
+{
+    (void)state;
+    healthy(3);
+    strcpy(n1->tls_mode, "require");
+    strcpy(n2->tls_mode, "prefer");
+    strcpy(n3->tls_mode, "allow");
+    strcpy(proxy.tls_mode, "allow");
+    expect("n2 tls_optional, n3 tls_optional, p:1 proxy_tls_unused");
+    facts.members[0] = (struct doctor_member){.has_limits = true, .configured_max_jobs = 5};
+    facts.members[1] = (struct doctor_member){.has_limits = true};
+    expect("n2 unequal_limits"); /* n3 does not report its limits */
+    n3->reserve = 50;
+    expect("n3 unequal_limits");
+    n1->pending = (struct cb_pending){.is_program_replaced = true, .reload_keys = "max-jobs"};
+    n2->pending = (struct cb_pending){.restart_keys = "http"};
+    n3->pending = (struct cb_pending){.config_error = "unknown key"};
+    expect("n1 restart_pending, n1 reload_pending, n2 restart_pending, n3 config_invalid");
+    proxy.pending = (struct cb_pending){.restart_keys = "port", .reload_keys = "log-level"};
+    expect("p:1 proxy_restart_pending, p:1 proxy_reload_pending");
+    struct wire_proxy both[] = {proxy, proxy};
+    both[0].max_job_size = 100;
+    both[1].max_job_size = 200;
+    facts.proxies = both;
+    facts.n_proxies = 2;
+    expect("p:1 unequal_job_size");
+}
+
+static void expect_fix(const char *part)
+{
+    struct doctor_report r;
+    doctor_judge(&facts, &r);
+    assert_int_equal(r.n, 1);
+    assert_non_null(strstr(text_of(&r.findings[0].fix), part));
+    doctor_report_fini(&r);
+    healthy(3);
+}
+
+static void a_fix_names_the_host_of_a_proxy(void **state)
+{
+    (void)state;
+    healthy(3);
+    proxy = (struct wire_proxy){.address = "p:1", .host = "web"};
+    expect_fix("on web: systemctl status");
+    strcpy(proxy.migrate_from, "old:11300");
+    expect_fix("on its host: coolbeans migrate finish old:11300;");
+    facts.locked_out = &(struct wire_watch){.host = "web", .cluster = 7};
+    facts.n_locked_out = 1;
+    expect_fix("on web: rm ");
+}
+
+static void a_leader_that_rejects_the_handshake_is_not_missing(void **state)
+{
+    (void)state;
+    healthy(3);
+    n1->alive = n1->serving = false;
+    strcpy(n1->tls_error, "TLS handshake failed: certificate has expired");
+    expect("cluster leader_unreachable, n1 tls_handshake");
+}
+
+static void node_env_is_read_as_systemd_reads_it(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"", ""},
+        {"NODE_OPTIONS=--name a\n", "--name a"},
+        {"# NODE_OPTIONS=\"x\n; it's\n NODE_OPTIONS = \"--name a \\\n -V\"", "--name a  -V"},
+        {"NODE_OPTIONS=-x\nNODE_OPTIONS='-y'\nNODE_OPTIONS_OLD=-z\n", "-y"},
+        {"OTHER=\"a\nNODE_OPTIONS=-x\"\nstray\n", ""},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct cb_buf flags = CB_BUF_NULL;
+        doctor_config_node_options(cb_span_str(cases[i][0]), &flags);
+        assert_string_equal(text_of(&flags), cases[i][1]);
+        cb_buf_fini(&flags);
+    }
+}
+
 static enum doctor_stop can_stop(const char *name)
 {
     struct cb_buf why = CB_BUF_NULL;
@@ -203,6 +282,15 @@ static void the_leaders_word_alone_is_not_enough(void **state)
     assert_int_equal(can_stop("n2"), DOCTOR_STOP_NOT_NOW);
 }
 
+static void a_lease_for_another_member_forbids_a_stop(void **state)
+{
+    (void)state;
+    healthy(3);
+    n1->counters[n1->n_counters++] = (struct ctl_counter){"maintenance_member", n3->id};
+    assert_int_equal(can_stop("n2"), DOCTOR_STOP_NOT_NOW);
+    assert_int_equal(can_stop("n3"), DOCTOR_STOP_SAFE);
+}
+
 static void expect_plan(const char *version, bool can_begin, const char *part)
 {
     struct cb_buf plan = CB_BUF_NULL;
@@ -235,8 +323,13 @@ int main(void)
         cmocka_unit_test(faults_of_members),
         cmocka_unit_test(resources_on_both_sides_of_their_bounds),
         cmocka_unit_test(faults_of_proxies),
+        cmocka_unit_test(settings_that_are_unsafe_unequal_or_pending),
+        cmocka_unit_test(a_fix_names_the_host_of_a_proxy),
+        cmocka_unit_test(a_leader_that_rejects_the_handshake_is_not_missing),
+        cmocka_unit_test(node_env_is_read_as_systemd_reads_it),
         cmocka_unit_test(a_stop_leaves_a_majority_of_all_members),
         cmocka_unit_test(the_leaders_word_alone_is_not_enough),
+        cmocka_unit_test(a_lease_for_another_member_forbids_a_stop),
         cmocka_unit_test(an_upgrade_begins_with_the_weakest_and_ends_with_the_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,107 @@
+#include "common/sys/cb_pending.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/cb_hash.h"
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_config.h"
+
+#define DELETED " (deleted)" /* proc(5) */
+
+static bool is_program_replaced(void)
+{
+    char path[PATH_MAX + sizeof(DELETED)];
+    ssize_t len = readlink("/proc/self/exe", path, sizeof(path));
+    return len > (ssize_t)strlen(DELETED) &&
+           memcmp(path + len - strlen(DELETED), DELETED, strlen(DELETED)) == 0;
+}
+
+/* Returns a non-zero digest that changes with the file's content, owner and mode. */
+static uint64_t stamp_of(const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) != 0) {
+        return 1;
+    }
+    const uint64_t facts[] = {st.st_ino, (uint64_t)st.st_size, (uint64_t)st.st_ctim.tv_sec,
+                              (uint64_t)st.st_ctim.tv_nsec};
+    return cb_hash_seeded(facts, sizeof(facts), 0) | 2;
+}
+
+static bool same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static bool differs(const struct cb_option *o, const void *running, const void *fresh)
+{
+    const void *a = (const char *)running + o->offset;
+    const void *b = (const char *)fresh + o->offset;
+    if (o->long_name == NULL || o->flag_only || o->kind == CB_OPTION_HELP ||
+        o->kind == CB_OPTION_VERSION) {
+        return false;
+    }
+    if (o->kind == CB_OPTION_STRING || o->kind == CB_OPTION_ADDRESS) {
+        return !same_text(*(const char *const *)a, *(const char *const *)b);
+    }
+    if (o->kind != CB_OPTION_LIST) {
+        return memcmp(a, b, o->kind == CB_OPTION_FLAG ? sizeof(bool) : sizeof(uint64_t)) != 0;
+    }
+    const struct cb_option_list *x = a, *y = b;
+    bool same = x->len == y->len;
+    for (size_t i = 0; same && i < x->len; i++) {
+        same = same_text(x->items[i], y->items[i]);
+    }
+    return !same;
+}
+
+static void
+list_changes(const struct cb_config *running, const struct cb_config *fresh, struct cb_pending *out)
+{
+    const struct cb_options *spec = running->spec;
+    for (const struct cb_option *o = spec->options; o < spec->options + spec->count; o++) {
+        char *keys = o->reloads ? out->reload_keys : out->restart_keys;
+        size_t len = strlen(keys);
+        if (differs(o, running, fresh)) {
+            (void)snprintf(keys + len, CB_PENDING_KEYS_MAX - len, "%s%s", len > 0 ? ", " : "",
+                           o->long_name);
+        }
+    }
+}
+
+static void compare(struct cb_pending_watch *w)
+{
+    struct cb_buf error = CB_BUF_NULL;
+    struct cb_config *fresh = cb_calloc(1, w->options_size);
+    w->result = (struct cb_pending){.is_program_replaced = false};
+    if (w->parse(fresh, w->running->argc, w->running->argv, &error)) {
+        list_changes(w->running, fresh, &w->result);
+    } else {
+        struct cb_span text = cb_buf_span(&error);
+        for (size_t i = 0; i < text.len && i + 1 < CB_PENDING_ERROR_MAX; i++) {
+            w->result.config_error[i] =
+                text.ptr[i] >= ' ' && text.ptr[i] < 0x7f ? (char)text.ptr[i] : '?';
+        }
+    }
+    cb_free(fresh);
+    cb_buf_fini(&error);
+}
+
+const struct cb_pending *cb_pending_poll(struct cb_pending_watch *w)
+{
+    uint64_t stamp = w->running->path[0] != '\0' ? stamp_of(w->running->path) : 0;
+    if (stamp != w->stamp) {
+        w->stamp = stamp;
+        compare(w);
+    }
+    w->result.is_program_replaced = is_program_replaced();
+    return &w->result;
+}
+
+void cb_pending_reloaded(struct cb_pending_watch *w)
+{
+    w->stamp = 0;
+}

@@ -1,0 +1,157 @@
+#include "ctl/client/ctl_maintenance.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <uv.h>
+
+#include "common/base/cb_math.h"
+#include "common/sys/cb_clock.h"
+#include "common/sys/cb_random.h"
+#include "ctl/client/ctl_admin.h"
+
+/* Limits one search for the leader. Callers retry. */
+#define REQUEST_NS CB_NS_PER_S
+/* A slot can be taken in its first SLOT_OPEN_MS, and used until SLOT_VALID_MS. The rest is for the
+ * member to go down before the next slot begins. */
+#define SLOT_MS 7000
+#define SLOT_OPEN_MS 2000
+#define SLOT_VALID_MS 4000
+
+void ctl_maintenance_init(struct ctl_maintenance *m, uint32_t seconds)
+{
+    *m = (struct ctl_maintenance){.holder = cb_random() | 1, .seconds = seconds};
+}
+
+bool ctl_maintenance_has_leases(const struct ctl_status *s)
+{
+    bool all_support = true; /* then the leader is about to raise the feature level */
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        all_support &= !m->is_member || m->level_max >= CTL_MAINTENANCE_LEVEL;
+    }
+    return all_support || ctl_status_leader(s)->level >= CTL_MAINTENANCE_LEVEL;
+}
+
+bool ctl_maintenance_is_held(const struct ctl_maintenance *m)
+{
+    return uv_hrtime() < m->valid_ns;
+}
+
+/* ---- the lease ---- */
+
+static bool
+request(struct ctl_maintenance *m, uint32_t seconds, struct ctl_lease *out, struct cb_buf *error)
+{
+    struct ctl_targets t = {.v = {m->leader}, .n = 1, .timeout_ns = REQUEST_NS};
+    for (unsigned i = 0; t.n < CB_CLUSTER_NODES_MAX && m->others[i][0] != '\0'; i++) {
+        t.v[t.n++] = m->others[i];
+    }
+    struct ctl_leader *leader = ctl_leader_open(&t, error);
+    bool ok = ctl_admin_lease(leader, m->holder, m->member, seconds, out);
+    ctl_leader_close(leader);
+    return ok;
+}
+
+static void remember_addresses(struct ctl_maintenance *m, const struct ctl_status *s)
+{
+    const struct ctl_member *leader = ctl_status_leader(s);
+    unsigned n = 0;
+    memcpy(m->leader, leader->dialed, sizeof(m->leader));
+    memset(m->others, 0, sizeof(m->others));
+    for (const struct ctl_member *o = s->members; o < s->members + s->n; o++) {
+        if (o != leader && o->is_member && o->alive) {
+            memcpy(m->others[n++], o->dialed, CB_ADDRESS_MAX);
+        }
+    }
+}
+
+static bool take_lease(struct ctl_maintenance *m, const struct ctl_status *s, struct cb_buf *why)
+{
+    struct ctl_lease lease;
+    remember_addresses(m, s);
+    m->renewed_ns = uv_hrtime();
+    m->has_lease = true;
+    if (!request(m, m->seconds, &lease, why)) {
+        cb_buf_append_str(why, "; the maintenance lease was not granted");
+        return false;
+    }
+    m->has_lease = lease.is_granted;
+    if (!lease.is_granted) {
+        ctl_status_describe_lease(s, lease.member, lease.left_s, why);
+        return false;
+    }
+    m->valid_ns = m->renewed_ns + m->seconds * CB_NS_PER_S * 2 / 3;
+    return true;
+}
+
+void ctl_maintenance_renew(struct ctl_maintenance *m)
+{
+    struct cb_buf ignored = CB_BUF_NULL; /* the next call tries again */
+    struct ctl_lease lease;
+    uint64_t now_ns = uv_hrtime();
+    if (m->has_lease &&
+        now_ns - m->renewed_ns >= cb_min(m->seconds * CB_NS_PER_S / 6, REQUEST_NS) &&
+        request(m, m->seconds, &lease, &ignored)) {
+        m->renewed_ns = now_ns;
+        m->has_lease = lease.is_granted;
+        if (!lease.is_granted) {
+            fputs("warning: the maintenance lease expired, and another command has it now\n",
+                  stderr);
+        }
+    }
+    cb_buf_fini(&ignored);
+}
+
+void ctl_maintenance_end(struct ctl_maintenance *m, uint32_t seconds)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    struct ctl_lease lease;
+    if (m->has_lease) {
+        (void)!request(m, (uint32_t)cb_min(seconds, m->seconds), &lease,
+                       &ignored); /* or it expires */
+    }
+    m->has_lease = false;
+    m->valid_ns = 0;
+    cb_buf_fini(&ignored);
+}
+
+/* ---- time slots ---- */
+
+static bool take_slot(struct ctl_maintenance *m, const struct ctl_status *s, struct cb_buf *why)
+{
+    uint64_t members = 0;
+    uint64_t rank = 0;
+    for (const struct ctl_member *o = s->members; o < s->members + s->n; o++) {
+        members += o->is_member;
+        rank += o->is_member && o->id < m->member;
+    }
+    if (m->slots_ns == 0) {
+        fprintf(stderr,
+                "warning: there is no maintenance lease until all members are upgraded (feature "
+                "level %d). Members take turns by the clock instead, which protects only against "
+                "stops that take under %d s. Work on one member at a time.\n",
+                CTL_MAINTENANCE_LEVEL, (SLOT_MS - SLOT_VALID_MS) / 1000);
+    }
+    uint64_t round_ms = members * SLOT_MS;
+    uint64_t now_ms =
+        cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS +
+        (ctl_status_leader(s)->clock_known ? (uint64_t)ctl_status_leader(s)->clock_ms : 0);
+    /* Fewer than three members lose quorum with the first stop, so turns protect nothing. */
+    uint64_t into_ms = members < 3 ? 0 : (now_ms + round_ms - rank * SLOT_MS) % round_ms;
+    m->slots_ns = round_ms * CB_NS_PER_MS;
+    if (into_ms >= SLOT_OPEN_MS) {
+        cb_buf_printf(why, "this member's turn begins within %" PRIu64 " s", round_ms / 1000);
+        return false;
+    }
+    m->valid_ns = uv_hrtime() + (SLOT_VALID_MS - into_ms) * CB_NS_PER_MS;
+    return true;
+}
+
+bool ctl_maintenance_take(struct ctl_maintenance *m,
+                          const struct ctl_status *s,
+                          const struct ctl_member *member,
+                          struct cb_buf *why)
+{
+    m->member = member->id;
+    m->valid_ns = 0;
+    return ctl_maintenance_has_leases(s) ? take_lease(m, s, why) : take_slot(m, s, why);
+}

@@ -1,0 +1,136 @@
+#include "ctl/cmd/health/doctor_config.h"
+
+#include <fcntl.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "common/sys/cb_config.h"
+#include "common/sys/cb_file.h"
+
+#define PROGRAM "coolbeans-node"
+#define VARIABLE "NODE_OPTIONS"
+#define ARGUMENTS_MAX 128
+#define ADVICE "; fix that, or use --skip-config-check"
+
+/* ---- node.env, by systemd.exec(5) ---- */
+
+static const uint8_t *skip(const uint8_t *p, const uint8_t *end, const char *characters)
+{
+    while (p < end && *p != '\0' && strchr(characters, *p) != NULL) {
+        p++;
+    }
+    return p;
+}
+
+/* Appends a value without its quotes and line continuations. Returns its end. */
+static const uint8_t *read_value(const uint8_t *p, const uint8_t *end, struct cb_buf *out)
+{
+    uint8_t quote = p < end && (*p == '"' || *p == '\'') ? *p++ : 0;
+    for (; p < end && (quote != 0 || *p != '\n'); p++) {
+        bool is_escaped = *p == '\\' && quote != '\'' && p + 1 < end;
+        p += is_escaped;
+        if (!is_escaped && *p == quote) {
+            quote = 0;
+        } else if (!is_escaped || *p != '\n') {
+            cb_buf_append(out, p, 1);
+        }
+    }
+    return p;
+}
+
+void doctor_config_node_options(struct cb_span environment, struct cb_buf *out)
+{
+    struct cb_buf value = CB_BUF_NULL;
+    const uint8_t *p = environment.ptr;
+    const uint8_t *end = environment.len > 0 ? p + environment.len : p;
+    while ((p = skip(p, end, " \t\r\n")) != end) {
+        const uint8_t *key = p;
+        bool is_comment = *p == '#' || *p == ';';
+        while (p < end && *p != '\n' && (is_comment || *p != '=')) {
+            p++;
+        }
+        if (p < end && *p == '=') {
+            bool is_ours = (size_t)(p - key) >= strlen(VARIABLE) &&
+                           memcmp(key, VARIABLE, strlen(VARIABLE)) == 0 &&
+                           skip(key + strlen(VARIABLE), p, " \t") == p;
+            struct cb_buf *to = is_ours ? out : &value;
+            cb_buf_clear(to); /* the last assignment wins */
+            p = read_value(skip(p + 1, end, " \t"), end, to);
+        }
+    }
+    cb_buf_append(out, "", 1);
+    cb_buf_fini(&value);
+}
+
+/* ---- the installed program ---- */
+
+/* Prefers the program beside this tool to one in PATH. */
+static void find_program(char out[static PATH_MAX])
+{
+    size_t len = PATH_MAX - sizeof(PROGRAM);
+    if (uv_exepath(out, &len) == 0) {
+        memcpy(strrchr(out, '/') + 1, PROGRAM, sizeof(PROGRAM));
+        if (access(out, X_OK) == 0) {
+            return;
+        }
+    }
+    memcpy(out, PROGRAM, sizeof(PROGRAM));
+}
+
+static bool run_quietly(char **words)
+{
+    posix_spawn_file_actions_t actions;
+    pid_t pid;
+    int status;
+    CB_ASSERT(posix_spawn_file_actions_init(&actions) == 0 &&
+              posix_spawn_file_actions_addopen(&actions, 1, "/dev/null", O_WRONLY, 0) == 0);
+    int e = posix_spawnp(&pid, words[0], &actions, NULL, words, environ);
+    CB_ASSERT(posix_spawn_file_actions_destroy(&actions) == 0);
+    if (e != 0) {
+        fprintf(stderr, "cannot run %s: %s\n", words[0], strerror(e));
+    }
+    return e == 0 && waitpid(pid, &status, 0) == pid && status == 0;
+}
+
+/* Runs the check with the flags that the systemd unit passes. */
+static bool check_installed(void)
+{
+    struct cb_buf environment = CB_BUF_NULL;
+    struct cb_buf flags = CB_BUF_NULL;
+    char program[PATH_MAX];
+    char *words[ARGUMENTS_MAX + 1] = {program, (char[]){"--check-config"}};
+    char *rest;
+    bool is_installed =
+        cb_file_read(CB_CONFIG_DIR "/node.env", CB_CONFIG_SIZE_MAX, &environment) == 0 ||
+        access(CB_CONFIG_DIR "/node.conf", F_OK) == 0;
+    find_program(program);
+    doctor_config_node_options(cb_buf_span(&environment), &flags);
+    words[2] = strtok_r((char *)flags.base, " \t\r\n", &rest);
+    for (size_t i = 2; words[i] != NULL && i + 1 < ARGUMENTS_MAX; i++) {
+        words[i + 1] = strtok_r(NULL, " \t\r\n", &rest);
+    }
+    bool ok = !is_installed || run_quietly(words);
+    cb_buf_fini(&flags);
+    cb_buf_fini(&environment);
+    return ok;
+}
+
+bool doctor_config_check(const struct ctl_member *m, bool is_local_service, struct cb_buf *error)
+{
+    /* A newer program may accept keys that the running one does not know. */
+    bool is_superseded = is_local_service && m->pending.is_program_replaced;
+    if (m->pending.config_error[0] != '\0' && !is_superseded) {
+        cb_buf_printf(error, "%s would not start again: %s" ADVICE, m->name,
+                      m->pending.config_error);
+        return false;
+    }
+    if (is_local_service && !check_installed()) {
+        cb_buf_printf(error, "%s would not start again: '" PROGRAM " --check-config' failed" ADVICE,
+                      m->name);
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,19 @@
+/* Checks that a member could start again, before it is stopped.
+ *
+ * Owns:     nothing.
+ * Threads:  one; it may run coolbeans-node --check-config, whose errors go to stderr.
+ * Errors:   false with one line in `error`. */
+#ifndef CB_CTL_CMD_HEALTH_DOCTOR_CONFIG_H
+#define CB_CTL_CMD_HEALTH_DOCTOR_CONFIG_H
+
+#include "common/base/cb_assert.h"
+#include "ctl/client/ctl_status.h"
+
+/* Uses the running node's own check of its file. If the member is this host's service, also runs
+ * the installed program, which may be newer than the running one. */
+CB_MUST_USE bool
+doctor_config_check(const struct ctl_member *m, bool is_local_service, struct cb_buf *error);
+/* Appends the value of NODE_OPTIONS in the text of a systemd environment file, and a NUL. */
+void doctor_config_node_options(struct cb_span environment, struct cb_buf *out);
+
+#endif

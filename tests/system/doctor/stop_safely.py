@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""The maintenance lease keeps stops and removals apart; stop-safely and `member add` refuse what would go wrong."""
+
+import subprocess
+
+from cbtest import releases, testing
+from cbtest.cluster import PATIENCE_S, Cluster
+from cbtest.testing import check, equal, until
+
+# Announces itself, and runs until the test closes its input.
+COMMAND = ["--", "sh", "-c", "echo running; cat"]
+
+
+def wait_healthy(c, survives=1):
+    until("a healthy cluster", PATIENCE_S, lambda: c.report()["survives"] >= survives)
+
+
+def stopping(c, name, *flags):
+    return c.tool.running("stop-safely", name, c.via_nodes, *flags, *COMMAND, stdin=subprocess.PIPE)
+
+
+def wait_for_text(stream, text):
+    check(any(text in line for line in stream), f"the command ended without printing {text!r}")
+
+
+def finish(tool, code, text):
+    output = "".join(tool.communicate(timeout=PATIENCE_S))
+    check(tool.returncode == code and text in output, f"exit {tool.returncode}: {output}")
+
+
+def the_lease_excludes_other_commands(options):
+    with Cluster(options, "lease", proxies=0) as c:
+        wait_healthy(c)
+        first, second = c.followers()
+        with stopping(c, first) as tool:
+            wait_for_text(tool.stdout, "running")
+            held = f"maintenance lease to stop or remove {first}"
+            for words in (["stop-safely", second, "--force", *COMMAND], ["stop-safely", first, *COMMAND],
+                          ["remove", second, "--force"]):
+                c.tool.using(c.via_nodes, "--timeout", "1s").refuses(held, *words)
+            leader = c.leader()
+            c.kill(leader)
+            c.start(leader)
+            wait_healthy(c)
+            check(held in c.tool.text("can-stop", second, c.via_nodes, code=1), "the lease was lost in a failover")
+            c.stop(first)
+            finish(tool, 0, f"{first} is stopped")
+        status = c.status(c.leader())
+        check(first in status["unhealthy"], "the lease was released before the leader missed the member")
+        check("maintenance_member" not in status["counters"], "the lease was not released")
+
+
+def a_restart_waits_for_the_new_process(options):
+    """The command returns at once here, as `reboot` does."""
+    with Cluster(options, "restart", proxies=0) as c:
+        wait_healthy(c)
+        name = c.followers()[0]
+        with c.tool.running("stop-safely", name, "--restart", c.via_nodes, "--", "true") as tool:
+            wait_for_text(tool.stderr, "has not restarted")
+            c.stop(name)
+            c.start(name)
+            finish(tool, 0, "is back and healthy")
+
+
+def an_invalid_configuration_stops_nothing(options):
+    with Cluster(options, "config", proxies=0, tls=True) as c:
+        wait_healthy(c)
+        with c.tls.config("n2", "node").open("a") as conf:
+            conf.write("max-jbos = 5\n")
+        tool = c.tool.using(c.via_nodes)
+        done = tool.refuses("unknown key 'max-jbos'", "stop-safely", "n2", "--restart", "--force", *COMMAND)
+        equal(done.stdout, "", "the output of a command that must not run")
+        tool.refuses("false failed", "stop-safely", "n2", "--skip-config-check", "--", "false")
+
+
+def without_leases_members_take_turns(options):
+    """One member runs release 0.2.0."""
+    with Cluster(options, "turns", proxies=0, start=False) as c:
+        c.bins["n1"] = releases.programs(options, releases.SECOND)
+        c.start_all()
+        wait_healthy(c)
+        tool = c.tool.using(c.via_nodes, "--timeout", "1s")
+        kills = {name: ["--", "sh", "-c", f"sleep 1; kill {c.process[name].pid}"] for name in c.followers()}
+        one, other = kills
+        with tool.running("stop-safely", one, *kills[one]) as a, tool.running("stop-safely", other, *kills[other]) as b:
+            for process in a, b:
+                wait_for_text(process.stderr, "there is no maintenance lease")
+            until("a stopped member", 60, lambda: not all(map(c.is_alive, kills)))
+            wait_for_text((b if c.is_alive(other) else a).stderr, "does not count")
+            equal(sum(map(c.is_alive, kills)), 1, "followers that still run")
+
+
+def add_gives_up_without_progress(options):
+    """The new node never learns that it was added, because the only member that it knows is down."""
+    with Cluster(options, "add", proxies=0) as c:
+        known, tool = c.followers()[0], c.tool.using(c.via_nodes)
+        c.add_node("n4")
+        c.start_node("n4", "--join", c.grpc[known], "--listen", c.grpc["n4"])
+        c.wait_for_line("n4", "join.found")
+        c.stop(known)
+        tool.refuses("has made no progress", "add", c.members("n4"), "--timeout", "2s", code=4)
+        c.start(known)
+        tool("add", c.members("n4"))
+
+
+if __name__ == "__main__":
+    testing.main([the_lease_excludes_other_commands, a_restart_waits_for_the_new_process,
+                  an_invalid_configuration_stops_nothing, without_leases_members_take_turns,
+                  add_gives_up_without_progress])
