@@ -51,10 +51,10 @@ def import_against_puts(options):
         with source.beanstalkd("old", "-F") as client:
             put_all(client, options)
         source.kill("old")
-        puts, imports = [], []
+        binlog, puts, imports = source.dir / "old", [], []
         for _ in range(options.rounds):
             puts.append(measure(options, lambda _, client: put_all(client, options)))
-            imports.append(measure(options, lambda c, _: c.tool("import", source.dir / "old", c.via_nodes, timeout=3600)))
+            imports.append(measure(options, lambda c, _: c.tool("import", binlog, c.via_nodes, timeout=3600)))
             say(f"pipelined puts {puts[-1]:.2f} s, import {imports[-1]:.2f} s")
     ratio = statistics.median(imports) / statistics.median(puts)
     say(f"{options.jobs} jobs of {options.body} bytes: import takes {ratio:.2f} times as long as pipelined puts")

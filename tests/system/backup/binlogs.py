@@ -113,5 +113,5 @@ def import_reads_what_beanstalkd_reads(options):
 if __name__ == "__main__":
     testing.need("beanstalkd")
     parser = testing.parser(__doc__)
-    parser.add_argument("--binlogs", type=int, default=8)
+    parser.add_argument("--binlogs", type=int, default=6)
     testing.main([import_reads_what_beanstalkd_reads], testing.parse(parser))

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""restore and import load each job once: run again, at once, interrupted, and with overlapping tubes. They refuse a load
-that cannot complete before its first job, and no stored id comes to name a new job."""
+"""restore and import load each job once: run again, at once, interrupted, and with overlapping tubes.
+
+A load that cannot complete is refused before its first job, and no stored id comes to name a new job.
+"""
 
 import collections
 import contextlib
@@ -58,6 +60,7 @@ def overlapping_selections_load_each_job_once(options):
         mail = {job: fields for job, fields in jobs.items() if fields["tube"] == "mail"}
         restore = new.tool.using(new.via_nodes)
 
+        restore.refuses("overwrite", "restore", file, "--id-map", file, code=2)
         restore("restore", file, "--tube=mail")
         same_jobs(read_jobs(client, ids), mail, EVERYTHING)
         check(client.stats_tube("mail")["pause-time-left"] > 2700, "--tube lost the pause")
@@ -97,7 +100,18 @@ def only_used_ids_change(options):
         new_ids = read_map(cluster.dir / "map")
         equal(list(new_ids), own, "renumbered jobs")
         check(min(new_ids.values()) > 10 + GAP, "a renumbered job has an id that beanstalkd may have issued")
-        equal([client.peek(job)[1] for job in [*own, *range(4, 11), *new_ids.values()]], [b"own"] * 3 + [b"x"] * 10, "bodies")
+        bodies = [client.peek(job)[1] for job in [*own, *range(4, 11), *new_ids.values()]]
+        equal(bodies, [b"own"] * 3 + [b"x"] * 10, "bodies")
+
+        # beanstalkd came back and got one more job, after workers had finished the imported ones.
+        for job in *range(1, 11), *new_ids.values():
+            client.delete(job)
+        write_binlog(cluster, "old", ["mail"], 1)
+        cluster.tool.refuses("would run twice", "import", binlog, cluster.via_proxy)
+        equal(total(client), 0, "jobs after the refusal")
+        check("will run twice" in cluster.tool("import", binlog, "--add", cluster.via_proxy).stderr, "no warning")
+        with cluster.beanstalkd("other") as other:
+            cluster.tool.refuses("plain beanstalkd", "import", binlog, "--add", "--proxy", other.address)
 
 
 def a_new_cluster_remembers_its_source(options):
@@ -150,8 +164,9 @@ def interruptions_and_rivals(options):
 
 
 def refusals_come_before_the_first_job(options):
-    with Cluster(options, "refusals", "--max-jobs", 50, "--max-bytes", 3000, nodes=1, proxy_args=["-z", 1000]) as cluster, \
-            cluster.client() as client:
+    limits = ["--max-jobs", 50, "--max-bytes", 3000]
+    with Cluster(options, "refusals", *limits, nodes=1, proxy_args=["-z", 1000]) as cluster, cluster.client() as client:
+        client.stats()  # the proxy has attached
         tool = cluster.tool.using(cluster.via_nodes)
         tool.refuses("--max-jobs", "import", write_binlog(cluster, "many", ["a"], 51))
         tool.refuses("--max-bytes", "import", write_binlog(cluster, "heavy", ["a"], 4, body=bytes(1000)))

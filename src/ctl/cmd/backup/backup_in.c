@@ -1,5 +1,7 @@
 /* coolbeans restore and import, which differ in their source alone. */
 
+#include <sys/stat.h>
+
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/load.h"
@@ -24,6 +26,12 @@ static bool check_options(struct backup_run *r)
     if (r->data_dir != NULL && (r->again != NULL || r->id_map != NULL)) {
         return backup_run_misused(r, "--again and --id-map are for a running cluster; with "
                                      "--data-dir, all jobs are loaded and keep their ids");
+    }
+    struct stat map;
+    struct stat source;
+    if (r->id_map != NULL && stat(r->id_map, &map) == 0 && stat(r->operand, &source) == 0 &&
+        map.st_dev == source.st_dev && map.st_ino == source.st_ino) {
+        return backup_run_misused(r, "--id-map would overwrite the source; name another file");
     }
     return (r->data_dir == NULL) == (r->as == NULL) ||
            backup_run_misused(r, "--data-dir and --as must be used together");

@@ -47,14 +47,18 @@ static uint64_t tag_of(const struct ctl_source *record)
     return cb_load_le(record->note, TAG_LEN);
 }
 
+static bool must_be_empty(const struct backup_run *r)
+{
+    return !r->add && r->tubes.len == 0;
+}
+
 /* Creates the n-th record unless it exists. Only record 0 reserves ids, up to `next_id`. */
 static bool
 claim(const struct load *l, uint64_t n, uint64_t tag, uint64_t next_id, struct ctl_source *out)
 {
     uint8_t note[TAG_LEN];
     cb_store_le(note, tag, TAG_LEN);
-    bool must_be_empty = n == 0 && !l->r->add && l->r->tubes.len == 0;
-    return ctl_load_begin(l->leader, record_id(l, n), next_id, must_be_empty,
+    return ctl_load_begin(l->leader, record_id(l, n), next_id, n == 0 && must_be_empty(l->r),
                           cb_span(note, TAG_LEN), out);
 }
 
@@ -324,6 +328,23 @@ static bool send_parts(struct load *l)
 
 /* ---- the run ---- */
 
+static bool check_copies(const struct load *l)
+{
+    const struct backup_run *r = l->r;
+    const struct survey_tube *oldest = NULL;
+    CB_LIST_FOREACH(it, &l->survey.tubes)
+    {
+        const struct survey_tube *t = CB_CONTAINER(it, struct survey_tube, link);
+        if (t->jobs > 0 && is_selected(l, t->key) &&
+            (oldest == NULL || t->first_id < oldest->first_id)) {
+            oldest = t;
+        }
+    }
+    /* Whoever restores a backup expects finished jobs to run again; whoever imports does not. */
+    bool is_strict = r->binlog != NULL && must_be_empty(r) && r->again == NULL && !l->is_known;
+    return oldest == NULL || load_check_copies(l->leader, &l->survey, oldest, is_strict, r->error);
+}
+
 static bool check_cluster(struct load *l, const struct ctl_targets *t, const struct ctl_status *s)
 {
     const struct backup_run *r = l->r;
@@ -333,7 +354,7 @@ static bool check_cluster(struct load *l, const struct ctl_targets *t, const str
     if (!read_progress(l, &bytes)) {
         return false;
     }
-    if (!l->is_known && held > 0 && !r->add && r->tubes.len == 0) {
+    if (!l->is_known && held > 0 && must_be_empty(r)) {
         return archive_fail(
             r->error,
             "the cluster has %" PRIu64
@@ -347,7 +368,7 @@ static bool check_cluster(struct load *l, const struct ctl_targets *t, const str
               stderr);
     }
     return jobs == 0 || (load_check_proxy(t, s, &r->tally, r->error) &&
-                         load_check_limits(leader, jobs, bytes, r->error));
+                         load_check_limits(leader, jobs, bytes, r->error) && check_copies(l));
 }
 
 /* Creates record 0 unless it exists. Its ids cover those of the source, the gap, and one spare id

@@ -3,10 +3,12 @@
 #include <inttypes.h>
 #include <uv.h>
 
+#include "common/base/cb_bytes.h"
 #include "common/base/cb_command.h"
 #include "common/base/cb_math.h"
 #include "ctl/client/ctl_change.h"
 #include "ctl/client/ctl_installed.h"
+#include "ctl/client/ctl_load.h"
 #include "ctl/client/ctl_proxy.h"
 
 /* Limits the wait for a reply from any node, and from each proxy that the operator did not name. */
@@ -14,6 +16,10 @@
 #define PROXY_TIMEOUT_NS CB_NS_PER_S
 #define PROXIES_TRIED_MAX 4
 #define RETRY_MS 100
+#define OTHER_COPY                                                                                 \
+    "job %" PRIu64                                                                                 \
+    " of tube %s was part of an earlier load, from a different copy of this queue; "               \
+    "jobs that are in both copies"
 #define TLS_ADVICE                                                                                 \
     "With TLS, loading jobs needs the cluster's operator certificate: run the command with sudo "  \
     "on a node's host, or set " CTL_IDENTITY_VARIABLE " to an operator's bundle"
@@ -154,4 +160,29 @@ bool load_check_limits(const struct ctl_member *leader,
                         "the bodies need %.1f MiB of disk space, but the leader %s has %.1f MiB "
                         "beyond its --reserve-space; free disk space on the nodes",
                         (double)bytes / CB_MIB, leader->name, (double)available / CB_MIB);
+}
+
+bool load_check_copies(struct ctl_leader *leader,
+                       const struct survey *s,
+                       const struct survey_tube *tube,
+                       bool is_strict,
+                       struct cb_buf *error)
+{
+    uint8_t note[8];
+    struct ctl_source record;
+    cb_store_le(note, s->digest, sizeof(note));
+    if (!ctl_load_begin(leader, tube->first_digest, 0, false, cb_span(note, sizeof(note)),
+                        &record)) {
+        return false;
+    }
+    if (cb_load_le(record.note, sizeof(note)) == s->digest) {
+        return true;
+    }
+    if (is_strict) {
+        return archive_fail(error,
+                            OTHER_COPY " would run twice. To load this copy anyway, use --add",
+                            tube->first_id, tube->name);
+    }
+    fprintf(stderr, "warning: " OTHER_COPY " will run twice\n", tube->first_id, tube->name);
+    return true;
 }

@@ -6,8 +6,10 @@
 #ifndef CB_CTL_CMD_BACKUP_LOAD_CHECK_H
 #define CB_CTL_CMD_BACKUP_LOAD_CHECK_H
 
+#include "ctl/client/ctl_leader.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
+#include "ctl/cmd/backup/survey.h"
 #include "ctl/cmd/backup/tally.h"
 
 /* Checks that no job is larger than any cluster accepts. */
@@ -24,6 +26,14 @@ CB_MUST_USE bool load_check_proxy(const struct ctl_targets *t,
 CB_MUST_USE bool load_check_limits(const struct ctl_member *leader,
                                    uint64_t jobs,
                                    uint64_t bytes,
+                                   struct cb_buf *error);
+/* Detects that the cluster has loaded a different copy of the same queue, if the two share their
+ * oldest selected job, which is `tube`'s; and records this copy. It then fails if `is_strict`, and
+ * otherwise prints a warning. */
+CB_MUST_USE bool load_check_copies(struct ctl_leader *leader,
+                                   const struct survey *s,
+                                   const struct survey_tube *tube,
+                                   bool is_strict,
                                    struct cb_buf *error);
 
 #endif

@@ -50,6 +50,7 @@ static bool on_begin(struct archive_sink *sink, const struct archive_head *head)
 {
     struct survey *s = CB_CONTAINER(sink, struct survey, sink);
     struct archive_pause pause;
+    s->cluster = head->cluster;
     s->digest = mix_bytes(mix(mix(0, head->cluster), head->index), head->pauses);
     for (struct cb_span rest = head->pauses; archive_pause_next(&rest, &pause);) {
         find_or_add(s, pause.tube)->pauses++;
@@ -67,7 +68,13 @@ static bool on_job(struct archive_sink *sink, const struct archive_job *job)
     s->digest = mix(mix(mix(s->digest, job->id), job->created_ns), t->key);
     s->digest = mix(s->digest, job->state == ARCHIVE_BURIED ? job->rank + 1 : 0);
     s->digest = mix_bytes(s->digest, job->body);
-    t->jobs++;
+    if (t->jobs++ == 0) {
+        /* A cluster's creation times differ slightly between its backups, but its ids are
+         * unique. */
+        t->first_id = job->id;
+        t->first_digest =
+            mix(mix(t->key, job->id), s->cluster != 0 ? s->cluster : job->created_ns) | 1;
+    }
     t->bytes += job->body.len;
     s->first_id = s->jobs++ == 0 ? job->id : s->first_id;
     s->last_id = job->id;

@@ -17,6 +17,8 @@ struct survey_tube {
     struct cb_list link;
     uint64_t key;
     uint64_t jobs, pauses, bytes;
+    /* Its oldest job: the id, and a digest that is the same in other copies of the same queue. */
+    uint64_t first_id, first_digest;
     uint64_t part; /* for the survey's user */
     char name[CB_TUBE_NAME_MAX + 1];
 };
@@ -26,7 +28,7 @@ struct survey {
     struct archive_sink *next;
     /* Clusters store it, so its definition must not change: see docs/FORMATS.md. */
     uint64_t digest;
-    uint64_t jobs, pauses, first_id, last_id;
+    uint64_t cluster, jobs, pauses, first_id, last_id;
     struct cb_list tubes;
     struct cb_map by_key;
 };
