@@ -12,7 +12,8 @@ SOON_S = 30
 
 def days_ago(days):
     """Returns the command prefix that sets the clock back."""
-    return ["env", "LD_PRELOAD=" + glob.glob("/usr/lib/*/faketime/libfaketime.so.1")[0], f"FAKETIME=-{days}d"]
+    return ["env", "LD_PRELOAD=" + glob.glob("/usr/lib/*/faketime/libfaketime.so.1")[0], f"FAKETIME=-{days}d",
+            "ASAN_OPTIONS=verify_asan_link_order=0"]  # a sanitized program otherwise refuses a preloaded library
 
 
 class Bundles:

@@ -9,6 +9,7 @@ import itertools
 import random
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cbtest.beanstalk import Client, Closed, Refused, Unexpected
 from cbtest.history import Event, FOREVER, History, make_body, read_body
@@ -16,6 +17,7 @@ from cbtest.testing import Failure, check, until
 
 TUBES = ("default", "load-a", "load-b")
 TTR = 120
+DRAINERS = 16  # their commands share the disk's writes
 RECONNECT_S = 0.02
 ANSWER_S = 60  # longer than any fault of these tests: no answer by then is a failure
 
@@ -163,19 +165,26 @@ class Load:
 
     def drain(self, seconds=90):
         """Takes out all that is left, until stats say that nothing is; the whole history."""
-        worker = Worker(self, -1, None)
-        worker.client, worker.conn = Client(self.address, ANSWER_S), next(self.conns)
-        worker.client.watch_only(TUBES)
-        end = time.monotonic() + seconds
-        while _left(worker.client) > 0:
-            check(time.monotonic() < end, f"not drained within {seconds} s: {worker.client.stats()}")
-            for tube in TUBES:
-                worker.client.use(tube)
-                worker.do("kick", lambda: worker.client.kick(1000000))
-            while (got := worker.do("reserve", lambda: worker.client.reserve(1))).result == "ok":
-                worker.do("delete", lambda: worker.client.delete(got.id), id=got.id)
-        worker.client.close()
+        workers = [Worker(self, -1 - i, None) for i in range(DRAINERS)]
+        for worker in workers:
+            worker.client, worker.conn = Client(self.address, ANSWER_S), next(self.conns)
+            worker.client.watch_only(TUBES)
+        first, end = workers[0], time.monotonic() + seconds
+        with ThreadPoolExecutor(DRAINERS) as pool:
+            while _left(first.client) > 0:
+                check(time.monotonic() < end, f"not drained within {seconds} s: {first.client.stats()}")
+                for tube in TUBES:
+                    first.client.use(tube)
+                    first.do("kick", lambda: first.client.kick(1000000))
+                list(pool.map(_delete_ready, workers))
+        for worker in workers:
+            worker.client.close()
         return self.history
+
+
+def _delete_ready(w):
+    while (got := w.do("reserve", lambda: w.client.reserve(1))).result == "ok":
+        w.do("delete", lambda: w.client.delete(got.id), id=got.id)
 
 
 def _left(client):
