@@ -264,7 +264,7 @@ static void take_loose_jobs(struct salvage *v)
         salvage_note(v, "lost: the next job id; new jobs may get ids that deleted jobs had");
     }
     salvage_take_records(v, true);
-    v->head.next_id += SURVIVOR_ID_GAP;
+    v->head.next_id = archive_skip_ids(v->head.next_id, ARCHIVE_ID_GAP);
 }
 
 /* The wall-clock time belongs to the stored state, so it is set when the replay has passed that. */
@@ -354,7 +354,7 @@ static bool find_identity(struct salvage *v, const struct replica_remains *log, 
     return true;
 }
 
-static bool open_parts(struct salvage *v, const char *dir, const char *name)
+static bool read_directory(struct salvage *v, const char *dir, const char *name)
 {
     char state[PATH_MAX];
     char raft[PATH_MAX];
@@ -376,7 +376,7 @@ static bool open_parts(struct salvage *v, const char *dir, const char *name)
     if (members.is_corrupt) {
         salvage_note(v, "corrupt: the log in %s: %s", raft, why);
     }
-    return find_identity(v, &members, name);
+    return find_identity(v, &members, name) && take_jobs(v);
 }
 
 struct salvage *salvage_open(
@@ -389,7 +389,7 @@ struct salvage *salvage_open(
                           .now_ns = now_ns};
     *s = (struct survivor){.dir.path = dir, .machine = jsm_create()};
     jsm_keep_bodies(s->machine, MACHINE_NO_BODIES);
-    if (!open_parts(v, dir, name) || !take_jobs(v)) {
+    if (!read_directory(v, dir, name)) {
         salvage_close(v);
         return NULL;
     }

@@ -190,7 +190,8 @@ bool survivor_read(const struct survivor *s,
     const struct archive_head head = {.cluster = s->cluster,
                                       .index = s->last_index,
                                       .taken_ns = wall_ns,
-                                      .next_id = jsm_read_next_id(m) + SURVIVOR_ID_GAP};
+                                      .next_id =
+                                          archive_skip_ids(jsm_read_next_id(m), ARCHIVE_ID_GAP)};
     struct cb_buf list = CB_BUF_NULL;
     struct cb_buf body = CB_BUF_NULL;
     size_t n = list_ids(m, &list);

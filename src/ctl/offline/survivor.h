@@ -14,9 +14,6 @@
 #include "node/replica/replica_offline.h"
 #include "node/roster/roster.h"
 
-/* Lost entries may have given out ids that clients still hold, so this many are left unused. */
-#define SURVIVOR_ID_GAP 10000000
-
 /* The error for a directory, given as %s, without a node's data. */
 #define SURVIVOR_NO_DATA "%s holds no node's data; name the --data-dir of a member that is left"
 

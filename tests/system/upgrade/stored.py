@@ -128,9 +128,9 @@ def it_goes_on(options):
 
 
 def one_node_of_it_is_recovered(options):
-    for path in sorted(STORED.glob("*.tar.xz")):
+    for path, flags in ((p, f) for p in sorted(STORED.glob("*.tar.xz")) for f in ([], ["--salvage"])):
         c = stored_cluster(options, "stored-recover", path)
-        c.tool("recover", "--data-dir", c.dir / "n1", "--yes")
+        c.tool("recover", "--data-dir", c.dir / "n1", "--yes", *flags)
         c.names = ["n1"]
         with c:
             look(c.client(), pause=range(MAX // 2, MAX + 1))  # what is left of it
