@@ -123,4 +123,4 @@ machine_boot c
 flags_of_the_first_release
 containers
 three_hosts
-# operate.sh and disaster.sh follow the other sections.
+say passed # operate.sh and disaster.sh follow the other sections

@@ -24,6 +24,7 @@ beside_beanstalkd()
     expect 'the packages' "$(on a 'apt install ./coolbeans*.deb')" 'coolbeans-proxy: it was not started'
     on a 'coolbeans cluster new prod n1=a; coolbeans cluster new three n1=b n2=a n3=c' >"$WORK/said"
     refused a 'coolbeans install three/n1.bundle' 'is for the host b, but this is a'
+    on a 'coolbeans install --no-start prod/n1.bundle' >"$WORK/said" # as if it was interrupted
     expect 'the bundle' "$(on a 'coolbeans install prod/n1.bundle')" 'coolbeans-proxy was not started'
     refused a 'systemctl is-enabled coolbeans-proxy' disabled
     on a 'systemctl disable --now beanstalkd.socket beanstalkd; systemctl enable --now coolbeans-proxy' >"$WORK/said"
@@ -52,8 +53,8 @@ own_disk()
 {
     say 'the jobs move to another directory'
     echo 'data-dir = /mnt/ssd/node' >>"$WORK/a/etc/coolbeans/node.conf"
-    refused a 'coolbeans install prod/n1.bundle' 'Move it first'
-    on a "$(sed -n 's/.*Move it first: //p' "$WORK/said")"
+    refused a 'coolbeans install prod/n1.bundle' 'move it first'
+    on a "$(sed -n 's/.*move it first: //p' "$WORK/said")"
     on a 'coolbeans cluster renew --dir prod; coolbeans install prod/n1.bundle' >"$WORK/said"
     refused a 'systemctl is-active coolbeans-node' inactive
     on a 'systemctl start coolbeans-node' >"$WORK/said"

@@ -72,7 +72,8 @@ static bool check_data_dir(const struct install *in)
     }
     cb_buf_printf(
         in->error,
-        "data-dir %s is empty, but the node has data in %s. Move it first: sudo "
+        "data-dir %s is empty, but the node has data in %s. If that is an outdated copy, rename "
+        "it. Otherwise move it first: sudo "
         "systemctl stop coolbeans-node && sudo mkdir -p %s && sudo mv %s/state %s/raft %s",
         dir, usual.text, dir, usual.text, usual.text, dir);
     return false;
