@@ -8,6 +8,7 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_pending.h"
 #include "common/sys/cb_service.h"
+#include "common/wire/wire_cluster.h"
 #include "proxy/certs/proxy_tls.h"
 #include "proxy/cluster/proxy_cluster.h"
 #include "proxy/leave/proxy_leave.h"
@@ -141,6 +142,17 @@ static bool parse_options(void *options, int argc, char **argv, struct cb_buf *e
     return proxy_options_parse(options, argc, argv, error) == CB_OPTIONS_OK;
 }
 
+static void add_migration(void *ctx, struct wire_proxy *profile)
+{
+    const struct proxy *p = ctx;
+    if (p->migrate != NULL) {
+        struct migrate_report report = migrate_report(p->migrate);
+        profile->migrate_source = report.source;
+        profile->migrate_total_jobs = report.total_jobs;
+        profile->migrate_quiet_s = report.quiet_s;
+    }
+}
+
 static void open_monitor(struct proxy *p)
 {
     p->pending = (struct cb_pending_watch){.running = &p->options->config,
@@ -157,6 +169,8 @@ static void open_monitor(struct proxy *p)
         .pending = &p->pending,
         .job_size_max = &p->options->job_size_max,
         .migrate_from = p->options->migrate_from,
+        .add_to_profile = add_migration,
+        .ctx = p,
         .engine = p->cluster.engine,
         .server = p->server,
     };

@@ -128,6 +128,9 @@ static const struct wire_field proxy_fields[] = {
     [15] = WIRE_FIELD(wire_proxy, tls_mode),
     [16] = WIRE_FIELD(wire_proxy, max_job_size),
     [17] = WIRE_FIELD(wire_proxy, migrate_from),
+    [18] = WIRE_FIELD(wire_proxy, migrate_source),
+    [19] = WIRE_FIELD(wire_proxy, migrate_total_jobs),
+    [20] = WIRE_FIELD(wire_proxy, migrate_quiet_s),
 };
 /* A proxy leaves the name and the address of its profile empty, which pays for the tags. */
 _Static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");

@@ -61,6 +61,7 @@ struct wire_proxy {
     char tls_mode[WIRE_TLS_MODE_MAX];
     uint64_t max_job_size;
     char migrate_from[CB_ADDRESS_MAX];
+    uint64_t migrate_source, migrate_total_jobs, migrate_quiet_s;
 };
 
 /* StatusRequest has no fields: its bytes are none, and whatever comes is accepted. */

@@ -64,6 +64,9 @@ static void tell_profile(uv_timer_t *timer)
             (void)snprintf(profile.stale[profile.n_stale++], CB_ADDRESS_MAX, "%s", c->nodes[i]);
         }
     }
+    if (c->add_to_profile != NULL) {
+        c->add_to_profile(c->ctx, &profile);
+    }
     struct cb_buf bytes = CB_BUF_NULL;
     wire_proxy_encode(&profile, &bytes);
     engine_set_profile(c->engine, cb_buf_span(&bytes));

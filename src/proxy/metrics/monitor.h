@@ -12,6 +12,7 @@
 struct cb_pending_watch;
 struct monitor;
 struct tls;
+struct wire_proxy;
 
 /* What this points to must stay until monitor_close. */
 struct monitor_config {
@@ -22,8 +23,10 @@ struct monitor_config {
     uint32_t clients_max;
     const struct tls *tls, *client_tls; /* either may be NULL */
     struct cb_pending_watch *pending;
-    const uint64_t *job_size_max; /* a reload changes it */
-    const char *migrate_from;     /* may be NULL */
+    const uint64_t *job_size_max;                                  /* a reload changes it */
+    const char *migrate_from;                                      /* may be NULL */
+    void (*add_to_profile)(void *ctx, struct wire_proxy *profile); /* may be NULL */
+    void *ctx;
     struct engine *engine;
     const struct server *server;
 };

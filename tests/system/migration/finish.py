@@ -5,6 +5,7 @@ import collections
 import contextlib
 import random
 import select
+import signal
 import socket
 import time
 
@@ -30,6 +31,7 @@ def migration(options, *node_args, binlog=False, nodes=1):
         old = rig.beanstalkd("old", address=rig.old, binlog=binlog)
         rig.start_all()
         rig.tool = rig.tool.using(rig.via_nodes)
+        rig.client("p1").stats()  # the leader now has the proxy's profile
         until("feature level 3", 60, lambda: rig.client("p2").ask("coolbeans-source 1", ".*")[0] == "NOT_FOUND")
         yield rig, old
 
@@ -117,6 +119,8 @@ def jobs_keep_ids_states_and_counters(options):
         old.pause_tube("mail", DAY)
         rig.tool.refuses("is a coolbeans proxy", "migrate", "start", rig.listen)
         rig.tool.refuses("is a coolbeans proxy", "migrate", "finish", rig.proxies["p2"])
+        other = rig.beanstalkd("other", binlog=False).address
+        rig.tool.refuses("is not migrating from", "migrate", "finish", other)
         rig.tool.refuses("raise --ids-below", "migrate", "start", rig.old, "--ids-below", 600)
         started = rig.tool.json("migrate", "start", rig.old)
         equal(rig.tool.json("migrate", "start", rig.old), started, "a second start")
@@ -193,6 +197,16 @@ def a_job_that_is_cancelled_meanwhile_stays_deleted(options):
         equal([job[0] for job in facts(plain, ids)], [str(ids[0]), "", str(ids[2])], "the jobs")
 
 
+def a_draining_beanstalkd_can_be_emptied(options):
+    with migration(options, binlog=True) as (rig, old), rig.client("p2") as plain:
+        job = old.put(b"x", delay=DAY)
+        rig.signal("old", signal.SIGUSR1)
+        until("drain mode", 30, lambda: old.stats()["draining"] == "true")
+        rig.tool.refuses("--ids-below N", "migrate", "finish", rig.old)
+        rig.tool("migrate", "start", rig.old, "--ids-below", 1000)
+        equal((finish(rig)["moved"], plain.peek(job)[1], plain.put(b"new")), (1, b"x", 1000), "the jobs")
+
+
 def a_full_cluster_loses_nothing(options):
     with migration(options, "--max-jobs", 7) as (rig, old), rig.client("p2") as plain:
         ids = put_many(old, "mail", 10, DAY)
@@ -216,6 +230,7 @@ def beanstalkd_is_needed_while_it_is_used(options):
             old.put(b"from cron")
             check(tool.wait(60) == 1 and "still receives jobs" in tool.stderr.read(), "a producer went unnoticed")
         equal((count(old), count(plain), plain.stats_job(job)["state"]), (0, 2, "delayed"), "the jobs")
+        until("a quiet time that only the proxy can know", 60, lambda: finish(rig)["quiet_s"] >= 3, every=0.5)
 
 
 class Worker(Background):
@@ -274,5 +289,6 @@ if __name__ == "__main__":
     testing.main([jobs_keep_ids_states_and_counters, a_late_start_renumbers_only_what_collides,
                   an_interrupted_batch_is_not_doubled, a_restarted_beanstalkd_keeps_its_new_jobs,
                   a_job_that_is_cancelled_meanwhile_stays_deleted, a_full_cluster_loses_nothing,
+                  a_draining_beanstalkd_can_be_emptied,
                   beanstalkd_is_needed_while_it_is_used, kills_and_parallel_runs_lose_and_double_nothing,
                   *([speed] if "speed" in chosen.tests else [])], chosen)

@@ -123,8 +123,41 @@ static uint64_t quiet_ns(const struct quiet *q)
 static struct quiet begin_quiet(struct migration *m)
 {
     const struct beanstalk_source *s = &m->server;
+    const struct wire_status *status = ctl_leader_status(m->leader);
     uint64_t known_s = s->total_jobs == 0 ? s->uptime_s : 0;
+    for (uint32_t i = 0; status != NULL && i < status->n_proxies; i++) {
+        const struct wire_proxy *p = &status->proxies[i];
+        if (p->migrate_source == s->id && p->migrate_total_jobs == s->total_jobs) {
+            known_s = cb_max(known_s, cb_min(p->migrate_quiet_s, s->uptime_s));
+        }
+    }
     return (struct quiet){s->total_jobs, uv_hrtime(), known_s * CB_NS_PER_S};
+}
+
+/* A proxy reports its source only after a few seconds, so the port is compared instead. */
+static bool has_migrating_proxy(struct migration *m)
+{
+    const struct wire_status *status = ctl_leader_status(m->leader);
+    for (uint32_t i = 0; status != NULL && i < status->n_proxies; i++) {
+        const char *port = strrchr(status->proxies[i].migrate_from, ':');
+        const char *wanted = strrchr(m->address, ':');
+        if (port != NULL && wanted != NULL && strcmp(port, wanted) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Keeps a mistyped --nodes, or a running dev cluster, from taking beanstalkd's jobs. */
+static bool check_cluster_expects_jobs(struct migration *m)
+{
+    bool is_found;
+    return ctl_load_find(m->leader, m->server.id, &is_found, &m->record) &&
+           (is_found || has_migrating_proxy(m) ||
+            archive_fail(&m->cli->error,
+                         "this cluster is not migrating from %s. If it is the right cluster, run "
+                         "'coolbeans migrate start %s' first",
+                         m->address, m->address));
 }
 
 static bool run_pass(struct migration *m, const struct finish_options *o, struct quiet *q)
@@ -209,7 +242,7 @@ static enum cli_exit run_finish(struct cli *cli)
     const struct finish_options *o = cli->options;
     struct migration *m = migration_open(cli);
     struct quiet q = {.checked_ns = uv_hrtime()};
-    if (m == NULL) {
+    if (m == NULL || !check_cluster_expects_jobs(m)) {
         return CLI_FAILED;
     }
     bool ok = run_pass(m, o, &q) &&
