@@ -1,6 +1,8 @@
 #include "common/beanstalk/beanstalk.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -71,6 +73,17 @@ bool beanstalk_send(struct beanstalk *p, struct cb_span bytes)
         at += (size_t)n;
     }
     return true;
+}
+
+bool beanstalk_send_pipelined(struct beanstalk *p, struct cb_buf *lines)
+{
+    bool ok = beanstalk_send(p, cb_buf_span(lines));
+    cb_buf_fini(lines);
+    /* beanstalkd holds its second reply back until the first is acknowledged, which would otherwise
+     * take 40 ms. This fails harmlessly on a Unix socket. */
+    const int on = 1;
+    (void)setsockopt(p->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
+    return ok;
 }
 
 bool beanstalk_receive(struct beanstalk *p)

@@ -30,6 +30,8 @@ bool beanstalk_close(struct beanstalk *p);
 bool beanstalk_is_open(struct beanstalk *p);
 
 CB_MUST_USE bool beanstalk_send(struct beanstalk *p, struct cb_span bytes);
+/* Sends several commands at once, and frees `lines`. The caller then reads each reply. */
+CB_MUST_USE bool beanstalk_send_pipelined(struct beanstalk *p, struct cb_buf *lines);
 /* Waits for more bytes in `in`. */
 CB_MUST_USE bool beanstalk_receive(struct beanstalk *p);
 /* Waits for a whole reply. */

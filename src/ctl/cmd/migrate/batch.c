@@ -56,14 +56,6 @@ static void add_job(struct batch *b, const struct beanstalk *old)
     b->n++;
 }
 
-/* Frees `lines`. */
-static bool send_lines(struct beanstalk *old, struct cb_buf *lines)
-{
-    bool ok = beanstalk_send(old, cb_buf_span(lines));
-    cb_buf_fini(lines);
-    return ok;
-}
-
 bool batch_read_stats(struct batch *b, struct beanstalk *old, uint64_t first_id, uint32_t n_ids)
 {
     CB_ASSERT(n_ids <= BATCH_MAX);
@@ -71,7 +63,7 @@ bool batch_read_stats(struct batch *b, struct beanstalk *old, uint64_t first_id,
     for (uint32_t i = 0; i < n_ids; i++) {
         cb_buf_printf(&lines, "stats-job %" PRIu64 "\r\n", first_id + i);
     }
-    bool ok = send_lines(old, &lines);
+    bool ok = beanstalk_send_pipelined(old, &lines);
     b->n = 0;
     for (uint32_t i = 0; ok && i < n_ids; i++) {
         ok = beanstalk_read(old) &&
@@ -94,7 +86,7 @@ bool batch_read_bodies(struct batch *b, struct beanstalk *old)
         for (uint32_t i = at; i < end; i++) {
             cb_buf_printf(&lines, "peek %" PRIu64 "\r\n", b->jobs[i].id);
         }
-        for (ok = send_lines(old, &lines); ok && at < end; at++) {
+        for (ok = beanstalk_send_pipelined(old, &lines); ok && at < end; at++) {
             ok = beanstalk_read(old) &&
                  (beanstalk_said(old, "NOT_FOUND") || beanstalk_expect(old, "FOUND"));
             if (ok && beanstalk_said(old, "FOUND")) {

@@ -69,8 +69,7 @@ static bool delete_originals(struct move *v)
     for (uint32_t i = 0; i < j->n; i++) {
         cb_buf_printf(&lines, "delete %" PRIu64 "\r\n", j->ids[i]);
     }
-    bool ok = beanstalk_send(old, cb_buf_span(&lines));
-    cb_buf_fini(&lines);
+    bool ok = beanstalk_send_pipelined(old, &lines);
     for (uint32_t i = 0; ok && i < j->n; i++) {
         ok = beanstalk_read(old) &&
              (beanstalk_said(old, "NOT_FOUND") || beanstalk_expect(old, "DELETED"));
