@@ -27,6 +27,16 @@ def count_jobs(client):
     return sum(stats[f"current-jobs-{state}"] for state in STATES)
 
 
+def raw_replies(client, commands):
+    """Like client.pipelined, which refuses the body of a torn job because it lacks its CR LF."""
+    replies = []
+    for at in range(0, len(commands), 250):
+        batch = commands[at:at + 250]
+        client.send(b"\r\n".join(batch) + b"\r\n")
+        replies += [client.raw_reply() for _ in batch]
+    return replies
+
+
 def random_commands(rng, next_id, count, put_share):
     """Yields commands for a server whose next id is `next_id`. Most jobs are deleted soon, which causes compaction."""
     for _ in range(count):
@@ -50,8 +60,7 @@ def write_binlog(cluster, rng, seen):
     size = rng.choice((8192, 30000, 100000, 1000000))
     for _ in range(rng.randint(1, 4)):
         with cluster.beanstalkd("old", "-s", size, "-F") as client:
-            load = random_commands(rng, client.put(b"first") + 1, rng.randrange(1500), 0.5)
-            collections.deque(client.pipelined(load), 0)
+            raw_replies(client, list(random_commands(rng, client.put(b"first") + 1, rng.randrange(1500), 0.5)))
             seen["compacted"] += client.stats()["binlog-records-migrated"] > 0
             burst = b"\r\n".join(random_commands(rng, client.put(b"burst") + 1, 400, 0.8)) + b"\r\n"
             client.send(burst)
@@ -68,10 +77,9 @@ def read_with_beanstalkd(cluster):
     with cluster.beanstalkd("copy", "-F", "-s", 100000) as client:
         count = count_jobs(client)
         ids = range(1, client.put(b"last"))
-        # The strict client refuses a torn body, which lacks its CR LF.
         found = [job for job, (_, stats) in zip(ids, client.pipelined(b"stats-job %d" % job for job in ids)) if stats]
-        client.send(b"".join(b"peek %d\r\n" % job for job in found))
-        torn = {job for job in found if not client.raw_reply().endswith(b"\r\n")}
+        peeked = raw_replies(client, [b"peek %d" % job for job in found])
+        torn = {job for job, reply in zip(found, peeked) if not reply.endswith(b"\r\n")}
         jobs = read_jobs(client, [job for job in found if job not in torn])
     cluster.kill("copy")
     equal(len(found), count, "jobs that were found in beanstalkd")
