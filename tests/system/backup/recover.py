@@ -32,6 +32,8 @@ def a_restarted_survivor_is_judged_by_its_log(options):
         wait_for_log(c, better)
         c.tool.refuses(f"Stop {better}, and run", *recover(c, worse))
         c.tool.refuses(f"Stop {better}, and run", *recover(c, worse, "--assume-lost", better))
+        (c.data[lost] / "state/identity").unlink()
+        c.tool.refuses(f"Stop {better}, and run", *recover(c, lost, "--salvage"))
 
         file = c.dir / "backup"
         done = c.tool("backup", file, "--nodes", c.grpc[better], "--member", better, code=(0, 1))

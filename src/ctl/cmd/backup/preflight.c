@@ -53,11 +53,12 @@ static void read_member(const struct wire_status *s, struct finding *f)
     (void)snprintf(f->text, TEXT_MAX, "runs, but does not report its last entry");
 }
 
-/* The node at a member's address can be another one. Release 0.1.0 reports no cluster. */
+/* The node at a member's address can be another one. Release 0.1.0 reports no cluster,
+ * and a corrupt directory may have lost its own. */
 static void
 read_reply(const struct wire_status *s, uint64_t cluster, uint64_t id, struct finding *f)
 {
-    bool is_ours = s->cluster == 0 || s->cluster == cluster;
+    bool is_ours = s->cluster == 0 || cluster == 0 || s->cluster == cluster;
     if (is_ours && s->id == id) {
         read_member(s, f);
     } else if (s->serving || s->leader != 0) {
