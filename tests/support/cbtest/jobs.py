@@ -20,7 +20,10 @@ def fill(client, tubes, each, body=b"x"):
 
 
 def populate(client, count, seed):
-    """Leaves `count` jobs of every state in a new server, with gaps between their ids; the ids. The client holds the reserved ones."""
+    """Puts `count` jobs in all states into a new server, with gaps between their ids, and returns the ids.
+
+    The client holds the reserved jobs.
+    """
     rng = random.Random(seed)
     ids = range(1, count + count // 5 + 1)
     fates = [[], [b"reserve-job %d", b"bury %d 7"], [b"reserve-job %d", b"release %d 4294967295 9000"],
@@ -30,7 +33,8 @@ def populate(client, count, seed):
         for job in ids:
             body = b"" if job == 2 else b"\0\r\n" + rng.randbytes(65532 if job == 3 else rng.randrange(200))
             yield b"use " + rng.choice(TUBES).encode()
-            yield b"put %d %d %d %d\r\n%b" % (rng.getrandbits(32), rng.choice((0, 0, 5000)), rng.randrange(900, 9000), len(body), body)
+            pri, delay, ttr = rng.getrandbits(32), rng.choice((0, 0, 5000)), rng.randrange(900, 9000)
+            yield b"put %d %d %d %d\r\n%b" % (pri, delay, ttr, len(body), body)
         for job in rng.sample(ids, len(ids)):
             yield from (step % job for step in ([b"delete %d"] if job % 6 == 0 else rng.choice(fates)))
         # Few and last: beanstalkd goes through all that a client holds for each of its commands.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`coolbeans bench` tells what a server did: its delays, its errors, its time. It leaves no jobs, and those of others alone."""
+"""`coolbeans bench` reports a server's delays, errors and CPU time, and removes its own jobs and no others."""
 
 import json
 import os
@@ -50,7 +50,8 @@ def delays_of_a_known_server(options):
     check(put["rate"] <= 1 / DELAY_S, f"{put}: nor were all")
 
     # 20 a second: of 40 that were due, 10 were due while the server stood still, so that a quarter had to wait for it.
-    opened = generator.run(options.bin, Mock(stalls_at=5).address, "put", "--producers", 1, "--jobs", 40, "--rate", 20, "--keep")
+    opened = generator.run(options.bin, Mock(stalls_at=5).address, "put", "--producers", 1, "--jobs", 40,
+                           "--rate", 20, "--keep")
     put = opened["commands"]["put"]
     equal(put["count"], 40, "puts")
     check(put["max_us"] >= 0.99 * STALL_S * 1e6, f"{put}: the one that stalled")
@@ -58,7 +59,8 @@ def delays_of_a_known_server(options):
 
 
 def errors_are_counted(options):
-    words = generator.command(options.bin, Mock(refuses=True).address, "put", "--producers", 1, "--jobs", 3, "--keep", "--json")
+    words = generator.command(options.bin, Mock(refuses=True).address, "put", "--producers", 1, "--jobs", 3,
+                              "--keep", "--json")
     done = subprocess.run(words, capture_output=True, text=True, timeout=30, check=False)
     equal((done.returncode, json.loads(done.stdout)["replies"]), (1, {"put OUT_OF_MEMORY": 3}), "exit status, replies")
 
@@ -82,9 +84,10 @@ def run_loads(options, c):
     job = client.put(b"mine")
 
     waiting_costs_nothing(options.bin, address)
-    figures = generator.run(options.bin, address, "cycle", "-P", 8, "-C", 5, "--tubes", 7, "--jobs", 300, "--server", node.pid)
-    equal({n: r["count"] for n, r in figures["commands"].items()}, dict.fromkeys(("put", "reserve", "delete", "delivery"), 300),
-              "commands")
+    figures = generator.run(options.bin, address, "cycle", "-P", 8, "-C", 5, "--tubes", 7, "--jobs", 300,
+                            "--server", node.pid)
+    equal({n: r["count"] for n, r in figures["commands"].items()},
+          dict.fromkeys(("put", "reserve", "delete", "delivery"), 300), "commands")
     equal(len(figures["servers"]), 1, "processes whose time was taken")
     equal(client.list_tubes(), ["default"], "tubes")
 
@@ -94,11 +97,12 @@ def run_loads(options, c):
     generator.run(options.bin, address, "consume", "--jobs", 10, "-C", 2, "--tube", kept)
     equal(client.list_tubes(), ["default"], "tubes")
 
-    with subprocess.Popen(generator.command(options.bin, address, "put", "-t", "1h", "--warm-up", 0, "--json"), stdout=subprocess.PIPE) as load:
+    with c.tool.running("bench", "put", "-a", address, "-t", "1h", "--warm-up", 0, "--json") as load:
         until("jobs", 30, lambda: client.stats()["current-jobs-ready"] > 100)
         os.kill(load.pid, signal.SIGINT)
         figures = json.loads(load.communicate(timeout=60)[0])
-    check(load.returncode == 0 and figures["commands"]["put"]["count"] > 0, f"the figures so far: {figures['commands']}")
+    check(load.returncode == 0 and figures["commands"]["put"]["count"] > 0,
+          f"the figures so far: {figures['commands']}")
     equal(client.list_tubes(), ["default"], "tubes")
     equal(client.peek(job), (job, b"mine"), "the job that was there before")
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Mistakes on the command line of a first start are mended by another start; once a node has taken part it says whose its
-directory is, and is not to be started again like that."""
+"""A second start corrects mistakes on the command line of a first start. Once a node has taken part, it refuses
+another name and says whose directory it has."""
 
 from cbtest import testing
 from cbtest.cluster import Cluster

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-"""Members come and go under load: a new node is added, gets the state and leads; one is removed and says so; one that has
-lost its directory is refused under its old id and replaced. Proxies that were told of the first three find the others."""
+"""Adds, removes, replaces and moves members under load. A proxy that knows only the first three finds the others."""
 
 import shutil
 import signal

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Who a proxy is: on hosts that were cloned, in containers that are made anew, and when all nodes that it was told of have gone."""
+"""A proxy keeps a distinct identity on cloned hosts, in recreated containers, and after all nodes were replaced."""
 
 import contextlib
 import shutil

@@ -46,7 +46,8 @@ def draining(options):
         check(b"DRAINING" in same(both, JOB, "a put"), "a put is not answered DRAINING")
         same(both, b"put 5 0 600 2\r\nabcd\r\n", "a put without its CRLF")
         same(both, b"put 5 0 600 70000\r\n" + bytes(70000) + b"\r\n" + JOB, "a put that is too big")
-        same(both, b"reserve\r\nrelease 1 3 0\r\nreserve\r\nbury 1 9\r\nkick 7\r\npeek-ready\r\ndelete 1\r\n", "the rest goes on")
+        same(both, b"reserve\r\nrelease 1 3 0\r\nreserve\r\nbury 1 9\r\nkick 7\r\npeek-ready\r\ndelete 1\r\n",
+             "the rest goes on")
 
 
 def no_bodies(options):

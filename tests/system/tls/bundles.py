@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The commands of docs/SECURITY.md make a cluster, let it grow, renew its certificates and change its CA while it runs; the wrong
-bundle changes nothing."""
+"""The commands of docs/SECURITY.md create a cluster, grow it, renew its certificates and change its CA under load.
+A wrong bundle changes nothing."""
 
 import signal
 import socket
@@ -116,11 +116,14 @@ def make_mistakes(c):
     c.tls.install("n1")
     says((c.tls.etc("n1") / "node.conf").read_text(), "max-jobs = 5 # ours\n", "cluster = n1=")
     c.tls.install("web")
-    equal(set(files(c.dir / "web")), {c.tls.etc("web") / "proxy.conf", c.tls.identity("web", "proxy")}, "the files of a proxy's host")
-    subprocess.run([c.bin / "coolbeans-proxy", "--check-config", "--config", c.tls.etc("web") / "proxy.conf"], check=True)
+    equal(set(files(c.dir / "web")), {c.tls.etc("web") / "proxy.conf", c.tls.identity("web", "proxy")},
+          "the files of a proxy's host")
+    subprocess.run([c.bin / "coolbeans-proxy", "--check-config", "--config", c.tls.etc("web") / "proxy.conf"],
+                   check=True)
     for path, content in files(c.dir).items():
         if b"PRIVATE KEY" in content and path.name != "half":
-            equal(path.stat().st_mode & 0o777, 0o640 if path.parent.name in ("node", "proxy") else 0o600, f"the mode of {path}")
+            equal(path.stat().st_mode & 0o777, 0o640 if path.parent.name in ("node", "proxy") else 0o600,
+                  f"the mode of {path}")
         equal((c.tls.ca / "ca.key").read_bytes() in content, path.name == "ca.key", f"the CA's key is in {path}")
     with socket.create_server(("127.0.0.1", 0)) as silent:  # the tool ends while a handshake is under way
         c.tool("status", "--nodes", f"127.0.0.1:{silent.getsockname()[1]}", code=(1, 3))
