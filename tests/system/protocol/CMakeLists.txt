@@ -1,5 +1,6 @@
 cb_system_test(smoke short)
 cb_system_test(process short)
 cb_system_test(clients short)
+cb_system_test(examples short)
 cb_system_test(prompt e2e ALONE)
 cb_system_test(quiet e2e ALONE)

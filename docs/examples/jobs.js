@@ -1,0 +1,32 @@
+// A producer and a worker with jackd 2 (npm install jackd@2).
+// usage: node jobs.js put TEXT | work
+const Jackd = require('jackd').default ?? require('jackd')
+
+const MAX_ATTEMPTS = 3
+
+async function main(command, text) {
+    const [host, port] = (process.env.QUEUE ?? '127.0.0.1:11300').split(':')
+    const queue = new Jackd()
+    await queue.connect({ host, port: Number(port) })
+
+    if (command === 'put') {
+        await queue.use('emails')
+        console.log(`put ${await queue.put(text, { ttr: 60 })}`)
+        return queue.disconnect()
+    }
+
+    await queue.watch('emails')
+    await queue.ignore('default')
+    for (;;) {
+        const job = await queue.reserve()
+        const reserves = Number((await queue.statsJob(job.id)).match(/^reserves: (\d+)/m)[1])
+        if (reserves > MAX_ATTEMPTS) {
+            await queue.bury(job.id, 0) // it has crashed its workers
+            continue
+        }
+        console.log(`sending ${job.payload}`) // the work, which must be safe to repeat
+        await queue.delete(job.id)
+    }
+}
+
+main(...process.argv.slice(2))

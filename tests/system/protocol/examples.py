@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+"""The producers and workers in docs/examples and in the README work as described."""
+
+import pathlib
+import re
+
+from cbtest import testing
+from cbtest.cluster import Cluster
+from cbtest.testing import ROOT, equal, until
+
+MODULES = pathlib.Path(__file__).resolve().parent / "clients/node/node_modules"
+EXAMPLES = {"php": "jobs.php", "ruby": "jobs.rb", "node": "jobs.js"}
+
+
+def each_language(options):
+    with Cluster(options, "examples", nodes=1) as c, c.client() as client:
+        env = {"QUEUE": c.listen, "NODE_PATH": MODULES}
+        client.use("emails")
+        for program, name in EXAMPLES.items():
+            script = ROOT / "docs/examples" / name
+            poison = client.put(b"poison", pri=0)
+            for _ in range(3):
+                client.reserve_job(poison)
+                client.release(poison, 0)
+            equal(c.spawn(f"{program}-put", program, script, "put", "hello", env=env).wait(60), 0, "the producer")
+            c.spawn(program, program, script, "work", env=env)
+            until(f"{name} finishes its job", 60, lambda: client.stats()["cmd-delete"] % 2 == 1)
+            equal(c.log(program), "sending hello\n", "the worker's output")
+            equal(client.stats_job(poison)["state"], "buried", "a job with too many attempts")
+            c.kill(program)
+            client.delete(poison)
+
+
+def the_readme(options):
+    code = re.search(r"```ruby\n(.*?)```", (ROOT / "README.md").read_text(), re.S)[1]
+    with Cluster(options, "readme", nodes=1) as c:
+        equal(c.spawn("ruby", "ruby", "-e", code.replace("127.0.0.1:11300", c.listen)).wait(60), 0, "exit status")
+        equal(c.log("ruby"), '{"to": 7}\n', "its output")
+
+
+if __name__ == "__main__":
+    testing.main([each_language, the_readme])
