@@ -5,7 +5,7 @@ import signal
 
 import grpc
 
-from cbtest.testing import until
+from cbtest.testing import Failure, until
 
 SOON_S = 30
 
@@ -62,8 +62,13 @@ class Bundles:
 
     def whole(self, identity=None):
         """Returns the status once every member answers and the cluster survives the loss of one."""
+        seen = []
+
         def look():
-            status = self.cluster.report("--nodes", self.cluster.grpc["n1"], identity=identity)
+            seen[:] = [status := self.cluster.report("--nodes", self.cluster.grpc["n1"], identity=identity)]
             return status["survives"] >= 1 and all(m["role"] != "down" for m in status["members"]) and status
 
-        return until("a whole cluster", SOON_S, look, every=0.1)
+        try:
+            return until("a whole cluster", SOON_S, look, every=0.1)
+        except Failure as failure:
+            raise Failure(f"{failure}; the last status: {seen}") from failure

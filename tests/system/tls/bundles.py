@@ -72,7 +72,7 @@ def grow(c):
 
 def back_up(c):
     c.tool("backup", "jobs.backup")
-    says(c.tool("verify", "jobs.backup").output, "is whole")
+    says(c.tool("verify", "jobs.backup").output, "is intact")
     c.tool("backup", "stolen", "--nodes", c.grpc["n1"], identity=c.tls.identity("n1", "proxy"), code=(1, 2))
     check(not (c.dir / "stolen").exists(), "a proxy's certificate got a backup")
 
