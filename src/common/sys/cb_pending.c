@@ -31,33 +31,6 @@ static uint64_t stamp_of(const char *path)
     return cb_hash_seeded(facts, sizeof(facts), 0) | 2;
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
-}
-
-static bool differs(const struct cb_option *o, const void *running, const void *fresh)
-{
-    const void *a = (const char *)running + o->offset;
-    const void *b = (const char *)fresh + o->offset;
-    if (o->long_name == NULL || o->flag_only || o->kind == CB_OPTION_HELP ||
-        o->kind == CB_OPTION_VERSION) {
-        return false;
-    }
-    if (o->kind == CB_OPTION_STRING || o->kind == CB_OPTION_ADDRESS) {
-        return !same_text(*(const char *const *)a, *(const char *const *)b);
-    }
-    if (o->kind != CB_OPTION_LIST) {
-        return memcmp(a, b, o->kind == CB_OPTION_FLAG ? sizeof(bool) : sizeof(uint64_t)) != 0;
-    }
-    const struct cb_option_list *x = a, *y = b;
-    bool same = x->len == y->len;
-    for (size_t i = 0; same && i < x->len; i++) {
-        same = same_text(x->items[i], y->items[i]);
-    }
-    return !same;
-}
-
 static void
 list_changes(const struct cb_config *running, const struct cb_config *fresh, struct cb_pending *out)
 {
@@ -65,7 +38,7 @@ list_changes(const struct cb_config *running, const struct cb_config *fresh, str
     for (const struct cb_option *o = spec->options; o < spec->options + spec->count; o++) {
         char *keys = o->reloads ? out->reload_keys : out->restart_keys;
         size_t len = strlen(keys);
-        if (differs(o, running, fresh)) {
+        if (cb_config_differs(o, running, fresh)) {
             (void)snprintf(keys + len, CB_PENDING_KEYS_MAX - len, "%s%s", len > 0 ? ", " : "",
                            o->long_name);
         }

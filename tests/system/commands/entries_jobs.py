@@ -1,0 +1,114 @@
+"""Entries for the commands that change jobs."""
+
+import contextlib
+import http.client
+import urllib.request
+
+from cbtest.cluster import DIRECT
+from cbtest.testing import check
+from entry import KILLED, Entry, Result, WithJobs, expect, take_all
+
+
+class Put(Entry):
+    """Every run puts its own job; that of a killed run exists once or not at all."""
+
+    command = "put"
+
+    def arguments(self, nth):
+        return [self.name, f"run {nth}", self.c.via_proxy]
+
+    def verify(self, results):
+        found = take_all(self.c, self.name)
+        for nth, result in enumerate(results):
+            count = found["ready"].count(f"run {nth}".encode())
+            check(count == 1 or (count == 0 and result.code == KILLED), f"run {nth} has put {count} jobs")
+
+
+class Delete(WithJobs):
+    command, repeated, each = "delete", (0, 1), 10
+
+    def arguments(self, nth):
+        return [*self.jobs["ready"].values(), *self.jobs["delayed"].values(), self.c.via_proxy]
+
+    def verify(self, results):
+        expect(self.c, self.name, buried=self.buried)
+
+
+class Bury(WithJobs):
+    command, repeated, each = "bury", (0, 1), 20
+
+    def arguments(self, nth):
+        return [*self.jobs["ready"].values(), self.c.via_proxy]
+
+    def verify(self, results):
+        expect(self.c, self.name, buried=self.ready + self.buried, delayed=self.delayed)
+
+
+class Kick(WithJobs):
+    """A second plain kick would take the delayed jobs."""
+
+    command = "kick"
+
+    def arguments(self, nth):
+        return [self.name, self.c.via_proxy]
+
+    def verify(self, results):
+        expect(self.c, self.name, ready=self.ready + self.buried, delayed=self.delayed)
+
+
+class Pause(WithJobs):
+    command, each = "pause", 5
+
+    def arguments(self, nth):
+        return [self.name, "1h", self.c.via_proxy]
+
+    def verify(self, results):
+        with self.c.client() as client:
+            check(3000 < client.stats_tube(self.name)["pause-time-left"] <= 3600, "the tube is not paused for an hour")
+        expect(self.c, self.name, self.ready, self.buried, self.delayed)
+
+
+class Clear(WithJobs):
+    command, each = "clear", 600
+
+    def arguments(self, nth):
+        return [self.name, "--state", "buried", "--yes", self.c.via_proxy]
+
+    def verify(self, results):
+        expect(self.c, self.name, ready=self.ready, delayed=self.delayed)
+
+
+class Dashboard(Kick):
+    """Starts the server, clicks the button that kicks all buried jobs, and stops the server."""
+
+    command = "dashboard"
+
+    def arguments(self, nth):
+        return [self.c.via_proxy]
+
+    def drive(self, process):
+        url, code = process.stdout.readline().strip(), 1
+        with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
+            with DIRECT.open(urllib.request.Request(f"{url}kick-buried?tube={self.name}", b""), timeout=60):
+                code = 0
+        process.terminate()
+        result = super().drive(process)
+        return result if result.code == KILLED else Result(code, result.output)
+
+
+class Bench(Entry):
+    """It must leave no job behind unless it is killed."""
+
+    command = "bench"
+
+    def arguments(self, nth):
+        return ["cycle", "-n", 40, "-P", 2, "-C", 2, self.c.via_proxy]
+
+    def verify(self, results):
+        with self.c.client() as client:
+            tubes = [tube for tube in client.list_tubes() if tube.startswith("coolbeans-bench-")]
+        left = sum(len(bodies) for tube in tubes for bodies in take_all(self.c, tube).values())
+        check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
+
+
+ENTRIES = [Put, Delete, Bury, Kick, Pause, Clear, Dashboard, Bench]
