@@ -123,7 +123,6 @@ class Move(ChangesMembers):
         moved, others = c.followers()[0], c.via_nodes
         c.stop(moved)
         c.grpc[moved] = free_address()
-        c.joiners.add(moved)  # this gives it --listen; a member ignores --join
         c.start(moved)
         c.counter(moved, "descriptors")
         self.words = [c.members(moved), others]

@@ -64,7 +64,7 @@ class Quorum(Background):
                     break
         running = [name for name in self.voters if self.c.is_alive(name)]
         check(2 * len(running) > len(self.voters), f"quorum was lost: of {self.voters} only {running} run")
-        time.sleep(0.05)
+        time.sleep(0.1)
 
 
 def wait_healthy(c):
@@ -205,7 +205,7 @@ def run_group(options, name):
         before = states()
         wait_healthy(c)
         with Load(c.listen, options.seed, producers=2, consumers=3, pace=0.02) as load, Quorum(c) as quorum:
-            for kind in (kind for kind in entries if options.only in (None, kind.__name__)):
+            for kind in (kind for kind in entries if not options.only or kind.__name__ in options.only):
                 say(kind.__name__)
                 exercise(c, kind, random.Random(f"{options.seed}/{kind.__name__}"), options.rounds, after)
         expect(c, "bystanders", **bystanders)
@@ -224,5 +224,5 @@ if __name__ == "__main__":
     testing.need("beanstalkd")
     parser = testing.parser(__doc__)
     parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--only", metavar="ENTRY", help="run only the entry with this class name")
+    parser.add_argument("--only", action="append", metavar="ENTRY", help="run only these entries, by class name")
     testing.main([group(name) for name in GROUPS], testing.parse(parser))

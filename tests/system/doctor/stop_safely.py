@@ -75,6 +75,7 @@ def an_invalid_configuration_stops_nothing(options):
 
 def without_leases_members_take_turns(options):
     """One member runs release 0.2.0."""
+    releases.skip_without(releases.SECOND)
     with Cluster(options, "turns", proxies=0, start=False) as c:
         c.bins["n1"] = releases.programs(options, releases.SECOND)
         c.start_all()
