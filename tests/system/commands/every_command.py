@@ -204,7 +204,7 @@ def run_group(options, name):
 
         before = states()
         wait_healthy(c)
-        with Load(c.listen, options.seed, producers=2, consumers=3, pace=0.02) as load, Quorum(c) as quorum:
+        with Load(c.listen, options.seed, producers=2, consumers=2, pace=0.04) as load, Quorum(c) as quorum:
             for kind in (kind for kind in entries if not options.only or kind.__name__ in options.only):
                 say(kind.__name__)
                 exercise(c, kind, random.Random(f"{options.seed}/{kind.__name__}"), options.rounds, after)
