@@ -105,7 +105,6 @@ def add_gives_up_without_progress(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without(releases.SECOND)
     testing.main([the_lease_excludes_other_commands, a_restart_waits_for_the_new_process,
                   an_invalid_configuration_stops_nothing, without_leases_members_take_turns,
                   add_gives_up_without_progress])
