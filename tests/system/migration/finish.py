@@ -223,6 +223,10 @@ def beanstalkd_is_needed_while_it_is_used(options):
         job = old.put(b"x")
         old.reserve()
         rig.tool.refuses("workers have reserved 1", "migrate", "finish", rig.old, "--timeout", "2s")
+        with rig.tool.running("migrate", "finish", rig.old) as tool:
+            until("the wait for the worker", 30, lambda: "have reserved" in tool.stderr.readline())
+            tool.terminate()
+            check(tool.wait(30) != 0 and "stay paused" in tool.stderr.read(), "a silent interruption")
         with rig.tool.running("migrate", "finish", rig.old, "--quiet", "1h") as tool:
             until("the wait for the worker", 30, lambda: "have reserved" in tool.stderr.readline())
             old.release(job, delay=DAY)

@@ -1,5 +1,7 @@
 /* coolbeans migrate start and finish. */
 #include <inttypes.h>
+#include <signal.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "common/base/cb_math.h"
@@ -160,15 +162,39 @@ static bool check_cluster_expects_jobs(struct migration *m)
                          m->address, m->address));
 }
 
+#define STILL_HELD "beanstalkd's tubes stay paused until you run this command again"
+
+static void on_interrupt(int number)
+{
+    static const char text[] = "\ninterrupted: " STILL_HELD "\n";
+    (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
+    (void)raise(number);
+}
+
+/* A signal that is ignored, as in a background job, stays ignored. */
+static void set_interrupt_handler(void (*handler)(int number))
+{
+    static const int numbers[] = {SIGINT, SIGTERM};
+    const struct sigaction action = {.sa_handler = handler, .sa_flags = (int)SA_RESETHAND};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        struct sigaction before;
+        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN) {
+            (void)sigaction(numbers[i], &action, NULL);
+        }
+    }
+}
+
 static bool run_pass(struct migration *m, const struct finish_options *o, struct quiet *q)
 {
     if (!migration_lock(m) || !migration_reserve_ids(m, 0)) {
         return false;
     }
     *q = begin_quiet(m);
-    if (!move_all(m, o->reorders_buried)) {
-        cb_buf_append_str(&m->cli->error,
-                          ". beanstalkd's tubes stay paused until you run this command again");
+    set_interrupt_handler(on_interrupt);
+    bool is_moved = move_all(m, o->reorders_buried);
+    set_interrupt_handler(SIG_DFL);
+    if (!is_moved) {
+        cb_buf_append_str(&m->cli->error, ". " STILL_HELD);
         return false;
     }
     if (m->server.total_jobs != q->total_jobs) {
