@@ -1,6 +1,7 @@
 """Entries for the commands that stop, compact and change members."""
 
 import shutil
+import time
 
 from cbtest.ports import free_address
 from cbtest.testing import check, equal
@@ -8,6 +9,7 @@ from entry import Entry
 
 # The test is the service manager: the command leaves a request, and waits until that has been carried out.
 REQUEST = 'touch "$0.$$"; while [ -e "$0.$$" ]; do sleep 0.02; done'
+SLOW_STOP_S = 1  # as over ssh: the other run's health check finds the member still running
 
 
 class StopSafely(Entry):
@@ -17,7 +19,9 @@ class StopSafely(Entry):
 
     def __init__(self, c, way):
         super().__init__(c, way)
-        self.members, self.restarted = [c.leader(), c.followers()[0]], set()
+        # The leader's run would first transfer leadership, and so miss the other run.
+        self.members = c.followers() if way == "at once" else [c.leader(), c.followers()[0]]
+        self.restarted = set()
         self.requests = c.dir / self.name
         self.requests.mkdir()
 
@@ -31,6 +35,8 @@ class StopSafely(Entry):
 
     def tick(self):
         for request in self.requests.iterdir():
+            if self.way == "at once" and time.time() - request.stat().st_mtime < SLOW_STOP_S:
+                return
             self.c.stop(request.stem)
             stopping = {other.stem for other in self.requests.iterdir()}
             equal(stopping, {request.stem}, "members that are stopped at once")
