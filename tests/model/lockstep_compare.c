@@ -284,6 +284,7 @@ static bool same_session(struct diff *d,
            same(d, "last result", s->last_result, jsm_session_last_result(js)) &&
            same(d, "acked", s->acked, jsm_session_acked_result(js)) &&
            same(d, "suspended", s->suspended, jsm_session_is_suspended(js)) &&
+           same(d, "detached", s->detached, jsm_session_is_detached(js)) &&
            same_kept(d, s, js, depth);
 }
 

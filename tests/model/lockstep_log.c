@@ -15,7 +15,7 @@
                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 9, [CB_OP_BURY] = 6, [CB_OP_TOUCH] = 6, \
                 [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 4, [CB_OP_PAUSE_TUBE] = 2,                    \
                 [CB_OP_DELETE_IF] = 2, [CB_OP_KICK_IF] = 2, [CB_OP_BURY_IF] = 2,                   \
-                [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3}
+                [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3, [CB_OP_CONN_ABORT] = 2}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -240,6 +240,9 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.count = percent(rng, 30) ? 0 : below(rng, p->delay_max + 1);
         q.count = percent(rng, 2) ? CB_RESERVE_TIMEOUT_MAX : q.count;
         break;
+    case CB_OP_CONN_ABORT:
+        q.position = s != NULL ? s->last_request - below(rng, s->last_request / 4 + 1) : 0;
+        break;
     case CB_OP_DELETE_IF:
     case CB_OP_BURY_IF:
         q.id = pick_job(rng, m, c, q.op);
@@ -329,12 +332,13 @@ static struct jsm_item make_session_item(struct cb_rng *rng,
                                          bool may_open)
 {
     static const enum jsm_item_kind kinds[] = {
-        JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_EXPIRE, JSM_ITEM_RESUME,
-        JSM_ITEM_COUNTS,   JSM_ITEM_LIMITS,   JSM_ITEM_SPACE,    JSM_ITEM_CLOCK,  JSM_ITEM_LEVEL};
+        JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_EXPIRE,
+        JSM_ITEM_RESUME,   JSM_ITEM_COUNTS,   JSM_ITEM_LIMITS,   JSM_ITEM_SPACE,
+        JSM_ITEM_CLOCK,    JSM_ITEM_LEVEL,    JSM_ITEM_ATTACHED, JSM_ITEM_DETACHED};
     if (may_open && (m->n_sessions < p->proxies || percent(rng, 20))) {
         return make_open(rng, p);
     }
-    struct jsm_item it = {.kind = kinds[below(rng, 10)]};
+    struct jsm_item it = {.kind = kinds[below(rng, sizeof kinds / sizeof *kinds)]};
     if (it.kind == JSM_ITEM_LIMITS) {
         it.limits = some_limits(rng, m);
         return it;
@@ -491,9 +495,9 @@ static const char *op_name(enum cb_op op)
 
 void lockstep_print(const struct lockstep_entry *e)
 {
-    static const char *const kinds[] = {"",      "OPEN",   "EXPIRE",   "RESUME", "ATTACHED",
-                                        "ACK",   "COUNTS", "REQUEST",  "LIMITS", "SPACE",
-                                        "CLOCK", "LEVEL",  "OPERATION"};
+    static const char *const kinds[] = {"",      "OPEN",   "EXPIRE",    "RESUME",  "ATTACHED",
+                                        "ACK",   "COUNTS", "REQUEST",   "LIMITS",  "SPACE",
+                                        "CLOCK", "LEVEL",  "OPERATION", "DETACHED"};
     printf("entry %" PRIu64 " stamp %" PRIu64 "\n", e->index, e->entry.stamp_ns);
     for (uint32_t i = 0; i < e->entry.n_items && i < 400; i++) {
         const struct jsm_item *it = &e->numbered[i];

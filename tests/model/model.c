@@ -158,7 +158,7 @@ static struct event next_event(const struct model *m)
     }
     for (uint32_t i = 0; m->n_waiting > 0 && i < m->n_conns; i++) {
         struct model_conn *c = m->conns[i];
-        if (c->waiting) {
+        if (c->waiting && !c->session->detached) {
             earlier(&e, c->wait_end, WAIT_END, c->arrival, c);
         }
     }
@@ -222,6 +222,7 @@ static void suspend_all(struct model *m)
 {
     for (uint32_t i = 0; i < m->n_sessions; i++) {
         m->sessions[i]->suspended = true;
+        m->sessions[i]->detached = m->level >= JSM_LEVEL_OPERATOR;
     }
 }
 
@@ -250,6 +251,12 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
         session_end(m, s);
     } else if (it->kind == JSM_ITEM_ATTACHED && s != NULL) {
         s->suspended = false;
+        if (s->detached) {
+            s->detached = false;
+            serve_session(m, s);
+        }
+    } else if (it->kind == JSM_ITEM_DETACHED && s != NULL) {
+        s->detached = m->level >= JSM_LEVEL_OPERATOR;
     } else if (it->kind == JSM_ITEM_ACK && s != NULL) {
         session_ack(m, s, it->number);
     }

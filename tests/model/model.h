@@ -67,6 +67,7 @@ struct model_job {
     uint64_t deadline;         /* delayed, reserved */
     uint64_t order;            /* reserved, buried: when it became so */
     struct model_conn *holder; /* reserved */
+    uint64_t request;          /* reserved, from feature level 3 on */
     uint32_t reserves, timeouts, releases, buries, kicks;
     struct model_bytes body;
 };
@@ -88,7 +89,7 @@ struct model_session {
     struct jsm_incarnation incarnation;
     uint64_t last_request, last_result, acked;
     uint64_t kept_bytes; /* of bodies in unacknowledged results */
-    bool suspended, full;
+    bool suspended, full, detached;
     bool ended;       /* it is gone, but its connections and what they held are not */
     uint64_t *graves; /* numbers of its connections that had a release; never used again */
     uint32_t n_graves;

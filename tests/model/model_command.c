@@ -272,7 +272,7 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
 static void half_close(struct model *m, struct model_conn *c)
 {
     c->half_closed = true;
-    if (c->waiting && model_must_queue(c)) {
+    if (c->waiting && (model_must_queue(c) || c->session->detached)) {
         c->wait_end = m->now;
     } else if (c->waiting) {
         model_stop_waiting(m, c);
@@ -296,6 +296,13 @@ void model_request(struct model *m, const struct jsm_item *it)
     } else if (op == CB_OP_CONN_HALF_CLOSE && c != NULL) {
         half_close(m, c);
     } else if (op == CB_OP_CONN_CLOSE && c != NULL) {
+        model_conn_close(m, c);
+    } else if (op == CB_OP_CONN_ABORT && c != NULL) {
+        for (uint32_t i = 0; i < m->n_jobs; i++) {
+            struct model_job *j = m->jobs[i];
+            j->reserves -= j->state == JSM_JOB_RESERVED && j->holder == c && j->request != 0 &&
+                           j->request >= it->command.position;
+        }
         model_conn_close(m, c);
     } else if (op > CB_OP_CONN_CLOSE && c != NULL && !c->waiting) {
         command(m, c, it->number, &it->command);

@@ -118,6 +118,7 @@ void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *
 {
     j->state = JSM_JOB_RESERVED;
     j->holder = c;
+    j->request = m->level >= JSM_LEVEL_OPERATOR ? request : 0;
     j->order = ++m->last_order;
     j->deadline = m->now + j->ttr * CB_NS_PER_S;
     j->reserves++;
@@ -143,7 +144,7 @@ static struct model_conn *longest_waiter(const struct model *m, const struct mod
     struct model_conn *first = NULL;
     for (uint32_t i = 0; t->pause == 0 && m->n_waiting > 0 && i < m->n_conns; i++) {
         struct model_conn *c = m->conns[i];
-        if (c->waiting && !c->session->full && model_watches(c, t) &&
+        if (c->waiting && !c->session->full && !c->session->detached && model_watches(c, t) &&
             (first == NULL || c->arrival < first->arrival)) {
             first = c;
         }

@@ -153,6 +153,11 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
         break;
     case ENGINE_NOTE_BAD_MESSAGE:
         sim_fail(p->sim, "wire", "%s: node %u broke the protocol: %s", p->name, id, text);
+    case ENGINE_NOTE_PUTS_DROPPED:
+        sim_trace(p->sim, "%s drops %" PRIu64 " puts", p->name, number);
+        sim_calm_gives_up(p, "puts dropped");
+        sim_conns_given_up(p);
+        break;
     case ENGINE_NOTE_FENCED:
         sim_trace(p->sim, "%s is fenced: %" PRIu64 " clients", p->name, number);
         c->fences++;

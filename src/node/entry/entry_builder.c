@@ -46,6 +46,7 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
         break;
     case JSM_ITEM_EXPIRE:
     case JSM_ITEM_ATTACHED:
+    case JSM_ITEM_DETACHED:
         cb_put_varint(out, item->session);
         break;
     case JSM_ITEM_RESUME:

@@ -80,6 +80,7 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
         break;
     case JSM_ITEM_EXPIRE:
     case JSM_ITEM_ATTACHED:
+    case JSM_ITEM_DETACHED:
         item->session = get_id(r);
         break;
     case JSM_ITEM_RESUME:

@@ -159,6 +159,7 @@ static void resume_all(struct jsm *m)
     CB_LIST_FOREACH(it, &m->sessions)
     {
         jsm_session_suspend(CB_CONTAINER(it, struct jsm_session, link), true);
+        jsm_session_detach(CB_CONTAINER(it, struct jsm_session, link), true);
     }
 }
 
@@ -193,6 +194,12 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
     case JSM_ITEM_ATTACHED:
         if (s != NULL) {
             jsm_session_suspend(s, false);
+            jsm_session_detach(s, false);
+        }
+        return;
+    case JSM_ITEM_DETACHED:
+        if (s != NULL) {
+            jsm_session_detach(s, true);
         }
         return;
     case JSM_ITEM_ACK:

@@ -50,7 +50,7 @@ enum jsm_job_state { JSM_JOB_READY = 1, JSM_JOB_DELAYED, JSM_JOB_RESERVED, JSM_J
 enum {
     JSM_LEVEL_FIRST = 1, /* what the first version writes and reads */
     JSM_LEVEL_INDEXED,   /* the checksum of an entry's frame covers its index; JSM_ITEM_LEVEL */
-    JSM_LEVEL_OPERATOR,  /* conditional operations; JSM_ITEM_OPERATION and what it stores */
+    JSM_LEVEL_OPERATOR,  /* conditional operations, JSM_ITEM_OPERATION, JSM_ITEM_DETACHED */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
@@ -75,6 +75,8 @@ enum jsm_item_kind {
     JSM_ITEM_LEVEL,    /* number, name: that level from here on, and a program that understands it;
                           its bytes are the same for ever */
     JSM_ITEM_OPERATION, /* command: of the operator role; see jsm_replies */
+    JSM_ITEM_DETACHED,  /* session: its stream is gone, so its waiters get no jobs until ATTACHED.
+                           From JSM_LEVEL_OPERATOR on; RESUME then does this to all sessions */
     JSM_ITEM_KIND_END
 };
 
@@ -192,6 +194,8 @@ uint64_t jsm_session_last_result(const struct jsm_session *s);
 uint64_t jsm_session_acked_result(const struct jsm_session *s);
 /* True while its reservations do not expire (after RESUME, until ATTACHED). */
 bool jsm_session_is_suspended(const struct jsm_session *s);
+/* Returns true while its waiting connections neither get jobs nor time out. */
+bool jsm_session_is_detached(const struct jsm_session *s);
 
 /* The kept result with this number: false when it is not there (acknowledged, or not yet made). */
 bool jsm_session_result(const struct jsm_session *s, uint64_t number, struct jsm_result *out);

@@ -236,7 +236,7 @@ void jsm_conn_update_timer(struct jsm_conn *c)
         uint64_t d = soonest->deadline_ns;
         consider(&best, d > JSM_MARGIN_NS ? d - JSM_MARGIN_NS : 0, JSM_DUE_MARGIN, c->wait.arrival);
     }
-    if (c->wait.active && c->wait.has_deadline) {
+    if (c->wait.active && c->wait.has_deadline && !c->session->is_detached) {
         consider(&best, c->wait.deadline_ns, JSM_DUE_WAIT, c->wait.arrival);
     }
     jsm_timer_set(c->session->machine, &c->timer, best.at_ns, (enum jsm_due_kind)best.kind,

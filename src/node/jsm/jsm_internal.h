@@ -131,10 +131,11 @@ struct jsm_job {
     uint64_t id;
     struct jsm_tube *tube;
     struct jsm_body *body;
-    uint64_t created_ns;      /* wraps below 0 for a loaded job that is older than the cluster */
-    uint64_t deadline_ns;     /* delayed: when it is due; reserved: when the ttr ends; else 0 */
-    uint64_t seq;             /* rises with each change to buried, reserved or delayed; else 0 */
-    struct jsm_conn *holder;  /* reserved; else NULL */
+    uint64_t created_ns;     /* wraps below 0 for a loaded job that is older than the cluster */
+    uint64_t deadline_ns;    /* delayed: when it is due; reserved: when the ttr ends; else 0 */
+    uint64_t seq;            /* rises with each change to buried, reserved or delayed; else 0 */
+    struct jsm_conn *holder; /* reserved; else NULL */
+    uint64_t request; /* reserved: the holder's request that got it; 0 below JSM_LEVEL_OPERATOR */
     struct jsm_sheet *sheet;  /* in its tube's catalog */
     struct cb_heap_node node; /* in the queue of its state */
 #define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
@@ -222,8 +223,9 @@ struct jsm_session {
     uint64_t n_held;               /* by connections that have not ended */
     struct jsm_handback *handback; /* it has ended: nobody finds it any more */
     bool is_suspended;             /* its reservations do not expire */
-    bool is_blocked;               /* too many unacknowledged results: no grants */
-    bool is_hidden;                /* with a handback: only that knows of it */
+    bool is_detached; /* no stream could carry a result: no grants, and waits do not time out */
+    bool is_blocked;  /* too many unacknowledged results: no grants */
+    bool is_hidden;   /* with a handback: only that knows of it */
     uint16_t name_len;
     uint16_t address_len;
     char name[CB_PROXY_NAME_MAX];
@@ -334,6 +336,7 @@ void jsm_session_hide(struct jsm_session *s);
 void jsm_session_touch(struct jsm_session *s);
 void jsm_session_ack(struct jsm_session *s, uint64_t number);
 void jsm_session_suspend(struct jsm_session *s, bool suspended);
+void jsm_session_detach(struct jsm_session *s, bool detached);
 void jsm_session_keep(struct jsm_session *s, uint64_t number, struct jsm_kept *k);
 struct jsm_kept *jsm_session_kept(const struct jsm_session *s, uint64_t number);
 /* Makes the next result of the connection's session. `job` is set for RESERVED only. */
@@ -343,6 +346,11 @@ void jsm_result(struct jsm_conn *c,
                 uint64_t id,
                 uint32_t count,
                 const struct jsm_job *job);
+
+static inline bool jsm_session_gets_jobs(const struct jsm_session *s)
+{
+    return !s->is_blocked && !s->is_detached;
+}
 
 /* ---- jsm_conn.c ---- */
 struct jsm_conn *jsm_conn_create(struct jsm_session *s, uint64_t number, uint64_t seq);
@@ -400,7 +408,7 @@ struct jsm_job *jsm_job_get(const struct jsm *m, uint64_t id);
  */
 void jsm_job_to_ready(struct jsm_job *j);
 void jsm_job_to_delayed(struct jsm_job *j, uint32_t delay);
-void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c);
+void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c, uint64_t request);
 void jsm_job_to_buried(struct jsm_job *j);
 /* Moves the job to a tube. It has no state until the caller calls a jsm_job_to_* function. */
 void jsm_job_move(struct jsm_job *j, struct jsm_tube *to);

@@ -152,6 +152,7 @@ static bool load_session(struct jsm_load *l)
     s->last_result = acked_result;
     s->stored_to = last_result;
     s->is_suspended = (flags & JSM_SESSION_SUSPENDED) != 0;
+    s->is_detached = (flags & JSM_SESSION_DETACHED) != 0;
     s->is_blocked = (flags & JSM_SESSION_BLOCKED) != 0;
     jsm_load_stored(l, &s->stored);
     return true;

@@ -50,6 +50,7 @@ static bool load_job_queue(struct jsm_load *l, struct jsm_job *j, enum jsm_job_s
     if (state == JSM_JOB_RESERVED) {
         const struct jsm_session *s = jsm_session_get(l->m, cb_get_varint(r));
         uint64_t conn = cb_get_varint(r);
+        j->request = r->p != r->end ? cb_get_varint(r) : 0;
         j->holder = s != NULL ? jsm_conn_get(s, conn) : NULL;
         if (j->holder == NULL) {
             return false;

@@ -82,7 +82,7 @@ static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_co
         return;
     }
     jsm_conn_set_worker(c);
-    jsm_job_to_reserved(j, c);
+    jsm_job_to_reserved(j, c, request);
     jsm_result(c, request, JSM_RESERVED, j->id, 0, j);
 }
 
@@ -230,7 +230,7 @@ static void half_close(struct jsm_conn *c)
     if (!c->wait.active) {
         return;
     }
-    if (!jsm_must_queue(c)) {
+    if (!jsm_must_queue(c) && !c->session->is_detached) {
         jsm_wait_end(c, JSM_TIMED_OUT);
         return;
     }
@@ -238,6 +238,18 @@ static void half_close(struct jsm_conn *c)
     c->wait.has_deadline = true;
     c->wait.deadline_ns = c->session->machine->now_ns;
     jsm_conn_update_timer(c);
+}
+
+/* Frameworks read `reserves` as the number of attempts, and fail a job that has too many. */
+static void uncount_undelivered(struct jsm_conn *c, uint64_t first_request)
+{
+    for (uint32_t i = 0; i < c->held.len; i++) {
+        struct jsm_job *j = jsm_job_of(c->held.nodes[i]);
+        if (j->request != 0 && j->request >= first_request) {
+            j->reserves--;
+            jsm_mark(c->session->machine, &j->stored);
+        }
+    }
 }
 
 static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
@@ -326,7 +338,10 @@ void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command
     if (c == NULL || c->is_hidden) {
         return;
     }
-    if (cmd->op == CB_OP_CONN_CLOSE) {
+    if (cmd->op == CB_OP_CONN_ABORT) {
+        uncount_undelivered(c, cmd->position);
+    }
+    if (cmd->op == CB_OP_CONN_CLOSE || cmd->op == CB_OP_CONN_ABORT) {
         jsm_conn_close(c, JSM_REQUEUE_CONN_CLOSED);
     } else if (cmd->op == CB_OP_CONN_HALF_CLOSE) {
         half_close(c);

@@ -263,6 +263,7 @@ static void encode_session(const struct jsm_session *s, struct cb_buf *b)
     cb_put_varint(b, s->acked_result);
     cb_put_u8(b, (uint8_t)((s->is_suspended ? JSM_SESSION_SUSPENDED : 0) |
                            (s->is_blocked ? JSM_SESSION_BLOCKED : 0) |
+                           (s->is_detached ? JSM_SESSION_DETACHED : 0) |
                            (s->handback != NULL ? JSM_SESSION_ENDED : 0)));
     if (s->handback != NULL) {
         encode_handback(s->handback, b);
@@ -321,6 +322,9 @@ static void encode_job(const struct jsm_job *j, struct cb_buf *b)
     if (j->state == JSM_JOB_RESERVED) {
         cb_put_varint(b, j->holder->session->id);
         cb_put_varint(b, j->holder->number);
+        if (j->request != 0) {
+            cb_put_varint(b, j->request);
+        }
     }
 }
 

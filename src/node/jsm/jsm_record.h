@@ -12,8 +12,9 @@
 /* And the level, before all else, where each later format has it too. Written from
  * JSM_LEVEL_INDEXED on, and the one before until then: members compare their records. */
 #define JSM_RECORD_FORMAT_LEVEL 5
-#define JSM_RECORD_FORMAT_LEASE                                                                    \
-    6 /* from JSM_LEVEL_OPERATOR on: the lease, and records of sources */
+/* From JSM_LEVEL_OPERATOR on: the lease, sources, detached sessions, and the request that reserved
+ * a job. */
+#define JSM_RECORD_FORMAT_LEASE 6
 /* Since 3: splices of tubes, handbacks, hidden objects, the seq of delayed jobs. What a record of
  * before does not have is absent from one of now too when it is empty, so that one reader does. */
 
@@ -21,7 +22,8 @@ enum {
     JSM_SESSION_SUSPENDED = 1,
     JSM_SESSION_BLOCKED = 2,
     JSM_SESSION_ENDED = 4, /* a handback follows */
-    JSM_SESSION_FLAGS = 7
+    JSM_SESSION_DETACHED = 8,
+    JSM_SESSION_FLAGS = 15
 };
 
 enum {

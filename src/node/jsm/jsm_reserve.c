@@ -8,7 +8,7 @@
 
 static void grant(struct jsm_conn *c, uint64_t request, struct jsm_job *j)
 {
-    jsm_job_to_reserved(j, c);
+    jsm_job_to_reserved(j, c, request);
     jsm_result(c, request, JSM_RESERVED, j->id, 0, j);
 }
 
@@ -16,7 +16,8 @@ void jsm_wait_enter(struct jsm_conn *c)
 {
     struct jsm *m = c->session->machine;
     CB_ASSERT(c->wait.active);
-    uint64_t behind = c->session->is_blocked ? UINT64_C(1) << 63 : 0; /* no arrival is as great */
+    /* No arrival number has this bit. */
+    uint64_t behind = jsm_session_gets_jobs(c->session) ? 0 : UINT64_C(1) << 63;
     for (uint32_t i = 0; i < c->n_watches; i++) {
         c->watches[i]->order = behind | c->wait.arrival;
         cb_heap_insert(&c->watches[i]->tube->waiters, &c->watches[i]->node);
@@ -62,7 +63,7 @@ struct jsm_conn *jsm_first_waiter(const struct jsm_tube *t)
         return NULL;
     }
     struct jsm_conn *c = CB_CONTAINER(n, struct jsm_watch, node)->conn;
-    return c->session->is_blocked ? NULL : c;
+    return jsm_session_gets_jobs(c->session) ? c : NULL;
 }
 
 void jsm_offer(struct jsm_job *j)

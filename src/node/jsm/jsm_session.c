@@ -86,7 +86,7 @@ static bool is_over(const struct jsm_session *s, uint64_t share)
 
 /* The key of its waiters changes: blocked ones sort behind all others, keeping their arrival order.
  */
-static void set_blocked(struct jsm_session *s, bool blocked)
+static void set_gate(struct jsm_session *s, bool *flag, bool value)
 {
     CB_LIST_FOREACH(it, &s->conns)
     {
@@ -95,13 +95,14 @@ static void set_blocked(struct jsm_session *s, bool blocked)
             jsm_wait_leave(c);
         }
     }
-    s->is_blocked = blocked;
+    *flag = value;
     jsm_mark(s->machine, &s->stored);
     CB_LIST_FOREACH(it, &s->conns)
     {
         struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
         if (c->wait.active) {
             jsm_wait_enter(c);
+            jsm_conn_update_timer(c);
         }
     }
 }
@@ -119,6 +120,17 @@ static void serve_waiters(struct jsm_session *s)
     jsm_match(s->machine);
 }
 
+void jsm_session_detach(struct jsm_session *s, bool detached)
+{
+    if (s->is_detached == detached || s->machine->level < JSM_LEVEL_OPERATOR) {
+        return;
+    }
+    set_gate(s, &s->is_detached, detached);
+    if (!detached) {
+        serve_waiters(s);
+    }
+}
+
 void jsm_session_ack(struct jsm_session *s, uint64_t number)
 {
     if (number > s->last_result) {
@@ -132,7 +144,7 @@ void jsm_session_ack(struct jsm_session *s, uint64_t number)
     }
     jsm_mark(s->machine, &s->stored);
     if (s->is_blocked && !is_over(s, 2)) {
-        set_blocked(s, false);
+        set_gate(s, &s->is_blocked, false);
         serve_waiters(s);
     }
 }
@@ -161,7 +173,7 @@ void jsm_result(struct jsm_conn *c,
     const uint64_t words[] = {s->id, s->last_result, request, c->number, outcome, id, count};
     jsm_digest_fold(m, words, sizeof(words) / sizeof(words[0]));
     if (!s->is_blocked && is_over(s, 1)) {
-        set_blocked(s, true);
+        set_gate(s, &s->is_blocked, true);
     }
 }
 
@@ -341,6 +353,11 @@ uint64_t jsm_session_acked_result(const struct jsm_session *s)
 bool jsm_session_is_suspended(const struct jsm_session *s)
 {
     return s->is_suspended;
+}
+
+bool jsm_session_is_detached(const struct jsm_session *s)
+{
+    return s->is_detached;
 }
 
 bool jsm_session_result(const struct jsm_session *s, uint64_t number, struct jsm_result *out)

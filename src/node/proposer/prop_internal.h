@@ -23,6 +23,7 @@ struct prop_session {
     uint64_t heard_ns; /* CLOCK_BOOTTIME of its last message; its lease runs from here */
     bool is_expiring;  /* its EXPIRE is to be proposed, or was */
     bool expire_proposed;
+    bool is_detached;       /* once its queued items are applied */
     struct cb_buf items;    /* not yet proposed, each behind its u32 length */
     uint64_t next_request;  /* all below are applied, in the log or in `items` */
     uint64_t acked;         /* results that the proxy has, */
@@ -64,6 +65,7 @@ struct proposer_stream {
     uint64_t seq;           /* of its last message */
     uint64_t seq_confirmed; /* as sent */
     uint64_t sent_ns;       /* CLOCK_BOOTTIME of the last message to it */
+    bool has_resent;        /* the requests of earlier streams */
     bool attached_is_due;   /* Attached is to be sent */
     uint64_t expect;        /* request number to be asked for; 0: none */
     uint64_t cursor;        /* results up to here were sent */
@@ -191,7 +193,11 @@ struct cb_span prop_session_head(const struct prop_session *s);
 size_t prop_session_pop(struct prop_session *s);
 /* The proxy has every result up to `number`. */
 void prop_session_ack(struct proposer *p, struct prop_session *s, uint64_t number);
-/* Marks whose leases ended, and finds when to look again. */
+/* Stops new jobs for its waiting connections, until its proxy is heard again. */
+void prop_session_detach(struct proposer *p, struct prop_session *s);
+/* Its stream has delivered a message, and has resent its requests; `is_resend`: with this one. */
+void prop_session_heard(struct proposer *p, struct prop_session *s, bool is_resend);
+/* Marks whose leases ended, detaches silent sessions, and finds when to look again. */
 void prop_session_check_leases(struct proposer *p, uint64_t now_ns);
 
 /* ---- prop_attach.c ---- */

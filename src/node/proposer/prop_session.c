@@ -3,11 +3,22 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 
 #define ITEM_PREFIX 4u /* u32 length */
 /* A queue that was long gives its memory back when it is empty. */
 #define QUEUE_KEEP (16 * CB_KIB)
+/* A proxy sends a message at least once a second. When its host fails, the stream does not
+ * close. */
+#define SILENT_NS (3 * CB_NS_PER_S)
+
+/* Returns when the session is to be detached or to expire, unless its proxy is heard. */
+static uint64_t next_check_ns(const struct proposer *p, const struct prop_session *s)
+{
+    bool may_detach = !s->is_detached && jsm_level(p->machine) >= JSM_LEVEL_OPERATOR;
+    return s->heard_ns + cb_min(p->config.session_timeout_ns, may_detach ? SILENT_NS : JSM_NEVER);
+}
 
 struct prop_session *prop_session_get(const struct proposer *p, uint64_t id)
 {
@@ -32,10 +43,8 @@ struct prop_session *prop_session_get_or_make(struct proposer *p, const struct j
     cb_buf_init(&s->conns);
     cb_list_push_back(&p->sessions, &s->link);
     cb_map_put(&p->session_by_id, id, s);
-    uint64_t ends = s->heard_ns + p->config.session_timeout_ns;
-    if (ends < p->lease_check_ns) {
-        p->lease_check_ns = ends;
-    }
+    s->is_detached = jsm_session_is_detached(from);
+    p->lease_check_ns = cb_min(p->lease_check_ns, next_check_ns(p, s));
     return s;
 }
 
@@ -106,6 +115,25 @@ void prop_session_ack(struct proposer *p, struct prop_session *s, uint64_t numbe
     }
 }
 
+void prop_session_detach(struct proposer *p, struct prop_session *s)
+{
+    if (!s->is_detached && jsm_level(p->machine) >= JSM_LEVEL_OPERATOR) {
+        s->is_detached = true;
+        prop_session_push(p, s, &(struct jsm_item){.kind = JSM_ITEM_DETACHED, .session = s->id});
+    }
+}
+
+/* ATTACHED follows the resent requests, so no reservation expires before they are applied. */
+void prop_session_heard(struct proposer *p, struct prop_session *s, bool is_resend)
+{
+    const struct jsm_session *from = is_resend ? jsm_session_get(p->machine, s->id) : NULL;
+    if (s->is_detached || (from != NULL && jsm_session_is_suspended(from))) {
+        s->is_detached = false;
+        prop_session_push(p, s, &(struct jsm_item){.kind = JSM_ITEM_ATTACHED, .session = s->id});
+    }
+    p->lease_check_ns = cb_min(p->lease_check_ns, next_check_ns(p, s));
+}
+
 void prop_session_check_leases(struct proposer *p, uint64_t now_ns)
 {
     if (!p->is_serving || now_ns < p->lease_check_ns) {
@@ -118,13 +146,15 @@ void prop_session_check_leases(struct proposer *p, uint64_t now_ns)
         if (s->is_expiring) {
             continue;
         }
-        uint64_t ends = s->heard_ns + p->config.session_timeout_ns;
-        if (ends <= now_ns) {
+        if (s->heard_ns + p->config.session_timeout_ns <= now_ns) {
             s->is_expiring = true;
             p->n_expiring++;
-        } else if (ends < next) {
-            next = ends;
+            continue;
         }
+        if (s->heard_ns + SILENT_NS <= now_ns) {
+            prop_session_detach(p, s);
+        }
+        next = cb_min(next, next_check_ns(p, s));
     }
     p->lease_check_ns = next;
 }

@@ -38,6 +38,7 @@ void proposer_stream_closed(struct proposer *p, struct proposer_stream *st)
     }
     if (st->session != NULL) {
         st->session->stream = NULL;
+        prop_session_detach(p, st->session);
     }
     CB_LIST_FOREACH_SAFE(it, tmp, &st->reads)
     {
@@ -197,17 +198,6 @@ static bool take_ack(struct proposer *p, struct proposer_stream *st, uint64_t nu
     return true;
 }
 
-/* What it resent stands in front of this item: reservations may expire again once that is applied.
- */
-static void take_resent(struct proposer *p, struct prop_session *s)
-{
-    const struct jsm_session *from = jsm_session_get(p->machine, s->id);
-    if (from != NULL && jsm_session_is_suspended(from)) {
-        struct jsm_item item = {.kind = JSM_ITEM_ATTACHED, .session = s->id};
-        prop_session_push(p, s, &item);
-    }
-}
-
 static bool
 take_content(struct proposer *p, struct proposer_stream *st, const struct wire_to_node *m)
 {
@@ -224,8 +214,9 @@ take_content(struct proposer *p, struct proposer_stream *st, const struct wire_t
             return false;
         }
     }
-    if (m->resent) {
-        take_resent(p, st->session);
+    st->has_resent = st->has_resent || m->resent;
+    if (st->has_resent) {
+        prop_session_heard(p, st->session, m->resent);
     }
     if (m->has_conns) {
         prop_conns_told(p, st->session, &m->conns);

@@ -51,6 +51,11 @@ void proxy_log_note(
         cb_log(CB_LOG_ERROR, "upstream.bad_message",
                "node=%s effect=\"its stream was closed\" hint=\"do node and proxy fit?\"", name);
         break;
+    case ENGINE_NOTE_PUTS_DROPPED:
+        cb_log(CB_LOG_WARN, "proxy.puts_dropped",
+               "puts=%" PRIu64 " why=\"there is no leader, and their clients have disconnected\"",
+               number);
+        break;
     case ENGINE_NOTE_FENCED:
         cb_log(CB_LOG_ERROR, "proxy.fenced",
                "clients=%" PRIu64 " reason=\"no word from a leader within the lease\" "

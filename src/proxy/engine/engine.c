@@ -139,6 +139,9 @@ void engine_tick(struct engine *e, uint64_t now_ns)
     if (!e->link.fenced) {
         engine_fence(e);
     }
+    if (e->link.state != ENGINE_LINK_ATTACHED) {
+        engine_drop_abandoned(e, false);
+    }
     engine_cluster_tick(e);
     engine_watch_tick(e);
     engine_link_tick(e);

@@ -33,6 +33,7 @@ enum engine_note {
     ENGINE_NOTE_BAD_MESSAGE,   /* node: it broke the protocol and was left */
     ENGINE_NOTE_FENCED,        /* number: clients whose sockets were closed */
     ENGINE_NOTE_SESSION_LOST,  /* number: clients whose sockets were closed */
+    ENGINE_NOTE_PUTS_DROPPED,  /* number: unsent puts of clients that had left */
 };
 
 struct engine_ops {

@@ -44,6 +44,28 @@ void engine_conn_asks(struct engine_client *c)
     }
 }
 
+static bool reserves_a_job(const struct engine_slot *s)
+{
+    return s->kind == ENGINE_SLOT_REQUEST &&
+           (s->op == BS_OP_RESERVE || s->op == BS_OP_RESERVE_WITH_TIMEOUT ||
+            s->op == BS_OP_RESERVE_JOB);
+}
+
+/* A result that arrives from now on is dropped, so a pending reserve never delivers its job. */
+static void tell_end(struct engine_client *c)
+{
+    struct cb_command command = {.op = CB_OP_CONN_CLOSE};
+    CB_LIST_FOREACH(it, &c->slots)
+    {
+        const struct engine_slot *s = CB_CONTAINER(it, struct engine_slot, link);
+        if (reserves_a_job(s) && c->engine->levels.cluster >= cb_op_specs[CB_OP_CONN_ABORT].level) {
+            command = (struct cb_command){.op = CB_OP_CONN_ABORT, .position = s->request};
+            break;
+        }
+    }
+    (void)engine_request(c, &command, NULL);
+}
+
 void engine_conn_end(struct engine_client *c, bool tell)
 {
     struct engine *e = c->engine;
@@ -54,7 +76,7 @@ void engine_conn_end(struct engine_client *c, bool tell)
         e->conns_changed = true;
         e->passed_conn = c->conn;
     } else if (tell) {
-        (void)engine_request_op(c, CB_OP_CONN_CLOSE);
+        tell_end(c);
     }
 }
 

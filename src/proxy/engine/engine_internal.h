@@ -18,7 +18,8 @@
 struct engine_request {
     struct wire_request wire; /* `tube` lies in `name`, `body` in `bytes` */
     struct cb_buf bytes;
-    uint8_t name[]; /* the tube name */
+    uint64_t taken_ns; /* from its client; 0 if it has none */
+    uint8_t name[];    /* the tube name */
 };
 
 /* Requests in the order of their numbers, which have no gap. */
@@ -161,6 +162,8 @@ struct engine {
 
     uint64_t session;
     struct engine_queue queue;
+    uint64_t last_sent; /* the highest request number that any stream has carried */
+    uint64_t sweep_ns;  /* engine_drop_abandoned does nothing before this time */
     uint64_t seen_result;
     uint64_t acked_result; /* as told on this stream */
     size_t unacked_bytes;
@@ -201,9 +204,11 @@ void engine_queue_fini(struct engine_queue *q);
 /* Gives `command` the next number, copies its tube and takes `body`, which may be NULL. */
 uint64_t
 engine_queue_add(struct engine_queue *q, const struct cb_command *command, struct cb_buf *body);
-const struct engine_request *engine_queue_get(const struct engine_queue *q, uint64_t number);
+struct engine_request *engine_queue_get(const struct engine_queue *q, uint64_t number);
 /* Number of the next one to be added. */
 uint64_t engine_queue_next(const struct engine_queue *q);
+/* Turns a put that was never sent into a request that creates no job. */
+void engine_queue_cancel_put(struct engine_queue *q, struct engine_request *r);
 /* Frees those up to `number`. */
 void engine_queue_applied(struct engine_queue *q, uint64_t number);
 
@@ -231,6 +236,11 @@ void engine_session_reset(struct engine *e,
 bool engine_take_results(struct engine *e, const struct wire_to_proxy *m);
 bool engine_take_applied(struct engine *e, uint64_t number);
 void engine_take_reads(struct engine *e, const struct wire_to_proxy *m);
+
+/* --- engine_abandoned.c --- */
+/* During an outage: drops unsent puts whose clients have left. Unless `at_once`, it limits its
+ * rate. */
+void engine_drop_abandoned(struct engine *e, bool at_once);
 
 /* --- engine_conns.c --- */
 void engine_conn_begin(struct engine_client *c);

@@ -256,6 +256,7 @@ static bool take_attached(struct engine *e, const struct wire_attached *a)
     e->led_term = a->term;
     e->cluster = a->cluster != 0 ? a->cluster : e->cluster;
     engine_queue_applied(&e->queue, a->last_request);
+    engine_drop_abandoned(e, true);
     l->state = ENGINE_LINK_ATTACHED;
     l->attempts = 0;
     l->hints = 0;

@@ -74,10 +74,17 @@ engine_queue_add(struct engine_queue *q, const struct cb_command *command, struc
     return r->wire.number;
 }
 
-const struct engine_request *engine_queue_get(const struct engine_queue *q, uint64_t number)
+struct engine_request *engine_queue_get(const struct engine_queue *q, uint64_t number)
 {
     CB_ASSERT(number >= q->first && number - q->first < q->len);
     return q->ring[(q->head + (uint32_t)(number - q->first)) & (q->cap - 1)];
+}
+
+void engine_queue_cancel_put(struct engine_queue *q, struct engine_request *r)
+{
+    q->bytes -= r->wire.command.body.len;
+    r->wire.command = (struct cb_command){.op = CB_OP_PUT_REJECTED, .conn = r->wire.command.conn};
+    cb_buf_fini(&r->bytes);
 }
 
 uint64_t engine_queue_next(const struct engine_queue *q)

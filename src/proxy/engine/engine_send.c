@@ -1,4 +1,5 @@
 /* Packs what has gathered into the next message (design D4). */
+#include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
 
 #define HEARTBEAT_NS CB_NS_PER_S
@@ -94,7 +95,7 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
         }
         *wire_to_node_add_request(m) = r->wire;
         size += more;
-        l->next_send++;
+        e->last_sent = cb_max(e->last_sent, l->next_send++);
     }
 }
 

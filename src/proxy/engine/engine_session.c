@@ -15,7 +15,8 @@ bool engine_has_room(const struct engine *e)
 
 static bool is_of_its_life(uint32_t op)
 {
-    return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE;
+    return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE ||
+           op == CB_OP_CONN_ABORT;
 }
 
 uint64_t
@@ -27,6 +28,7 @@ engine_request(struct engine_client *c, const struct cb_command *command, struct
     }
     of_conn.conn = c->conn;
     c->last_request = engine_queue_add(&c->engine->queue, &of_conn, body);
+    engine_queue_get(&c->engine->queue, c->last_request)->taken_ns = c->engine->now_ns;
     return c->last_request;
 }
 
@@ -109,6 +111,8 @@ void engine_session_reset(struct engine *e,
 {
     e->session = session;
     engine_queue_clear(&e->queue, last_request + 1);
+    e->last_sent = last_request;
+    e->levels = (struct wire_levels){0}; /* the next leader may be of another cluster */
     e->seen_result = last_result;
     e->acked_result = last_result;
     e->unacked_bytes = 0;

@@ -7,3 +7,4 @@ cb_system_test(kill_leader_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_leade
 cb_system_test(kill_all_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_all --kills 20)
 cb_system_test(kill_proxy_long long SCRIPT kill.py TIMEOUT 3000 ARGS kill_proxy --kills 50)
 cb_system_test(pause_leader_long long SCRIPT kill.py TIMEOUT 3000 ARGS pause_leader --kills 50)
+cb_system_test(attempts e2e)

@@ -29,7 +29,7 @@ struct digests {
 static const struct digests recorded[JSM_LEVEL_END] = {
     [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf, 0xb21574df9ed3123d},
     [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0, 0xb21574df9ed3123d},
-    [3] = {0x051f6be220c8e43c, 0x971a7dbfb430b0f3, 0xb70fb511b9abec69, 0xc50cb23ac7a6680f},
+    [3] = {0x39beba4dc024ca50, 0x4fbd619174978077, 0x50baf92b53d3fb3e, 0xd9ea4dd5e36c883b},
 };
 
 struct run {
@@ -117,6 +117,9 @@ static void add_bookkeeping(struct run *r)
     struct jsm_item item = {.kind = kinds[below(r, sizeof kinds / sizeof *kinds)],
                             .session = r->session,
                             .limits = {.jobs = 5000, .bytes = 50000}};
+    if (r->level >= JSM_LEVEL_OPERATOR && item.kind == JSM_ITEM_CLOCK && below(r, 2) == 0) {
+        item.kind = JSM_ITEM_DETACHED;
+    }
     item.counter = below(r, cb_counter_count(r->level));
     item.number = item.kind == JSM_ITEM_SPACE ? below(r, 8) == 0 : r->request;
     add(r, item);

@@ -1,0 +1,77 @@
+/* An outage neither multiplies a producer's tries nor uses up a job's attempts. */
+#include "proxy/engine/engine_internal.h"
+#include "unit/proxy/engine/engine_rig.h"
+
+#define PUT "put 0 0 60 1\r\nx\r\n"
+
+/* Returns the number of queued requests with that operation. */
+static unsigned queued(const struct rig *r, enum cb_op op)
+{
+    const struct engine_queue *q = &r->engine->queue;
+    unsigned n = 0;
+    for (uint64_t number = q->first; number < engine_queue_next(q); number++) {
+        n += engine_queue_get(q, number)->wire.command.op == op;
+    }
+    return n;
+}
+
+static void only_unsent_puts_of_clients_that_left_are_dropped(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start(&r);
+    for (int i = 0; i < 3; i++) {
+        rig_connect(&r, i);
+    }
+    rig_write(&r, 0, PUT);
+    rig_flush(&r);
+    rig_closed(&r, "gone", NULL);
+    rig_write(&r, 1, PUT);
+    rig_write(&r, 2, PUT);
+    rig_eof(&r, 0);
+    rig_eof(&r, 1);
+    rig_sleep(&r, 4000);
+    rig_flush(&r);
+    assert_int_equal(queued(&r, CB_OP_PUT), 3); /* a failover stays invisible */
+    rig_sleep(&r, 1500);
+    rig_flush(&r);
+    assert_int_equal(queued(&r, CB_OP_PUT), 2);
+    assert_false(r.clients[0].close_asked); /* its put may have been applied */
+    assert_true(r.clients[1].close_asked);
+    assert_false(r.clients[2].close_asked);
+    rig_fini(&r);
+}
+
+static unsigned aborts_of_a_waiting_worker(uint32_t level)
+{
+    struct rig r;
+    rig_start(&r);
+    r.reply.has_levels = true;
+    r.reply.levels.cluster = level;
+    rig_deliver(&r, 2, 0);
+    rig_connect(&r, 0);
+    rig_connect(&r, 1);
+    rig_write(&r, 0, "reserve\r\n");
+    rig_gone(&r, 0);
+    rig_gone(&r, 1);
+    unsigned aborts = queued(&r, CB_OP_CONN_ABORT);
+    assert_int_equal(queued(&r, CB_OP_CONN_CLOSE), 2 - aborts);
+    rig_fini(&r);
+    return aborts;
+}
+
+static void a_pending_reserve_is_reported_from_feature_level_3_on(void **state)
+{
+    (void)state;
+    assert_int_equal(aborts_of_a_waiting_worker(2), 0);
+    assert_int_equal(aborts_of_a_waiting_worker(3), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_unsent_puts_of_clients_that_left_are_dropped),
+        cmocka_unit_test(a_pending_reserve_is_reported_from_feature_level_3_on),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
