@@ -5,6 +5,7 @@ The only module here that needs more than the standard library (python3-grpcio).
 import grpc
 
 CLUSTER_STATUS = "/coolbeans.v1.Cluster/Status"
+ADMIN_APPLY = "/coolbeans.v1.Admin/Apply"
 SESSION = "/coolbeans.v1.Queue/Session"
 # Connect directly, and retry soon while a node starts.
 OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1),
@@ -85,6 +86,12 @@ def status(address, credentials=None):
     """Over a connection of its own, which may take a while; Asker keeps one."""
     with Asker(address, credentials) as asker:
         return asker.status(wait=True)
+
+
+def call(address, path, request):
+    """Makes one unary call without TLS, and returns the reply's bytes."""
+    with grpc.insecure_channel(address, OPTIONS) as channel:
+        return channel.unary_unary(path)(request, timeout=30)
 
 
 class Asker:

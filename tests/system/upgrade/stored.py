@@ -12,7 +12,7 @@ import random
 import subprocess
 import time
 
-from cbtest import testing
+from cbtest import rpc, testing
 from cbtest.beanstalk import Refused
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
@@ -23,6 +23,7 @@ ADDRESSES = {f"n{i}": f"127.0.29.{i}:11301" for i in (1, 2, 3)}
 MAX = 4294967295
 LARGE = 65535
 GONE_BEFORE, GONE_LARGE = 540, 170
+LEASE, LOAD_FIND, LOAD_BEGIN = 23, 24, 25
 
 
 class Job:
@@ -79,6 +80,23 @@ def look(c, pause=range(MAX, MAX + 1)):
     check(c.stats_tube("paused")["pause"] in pause, "the pause has changed")
 
 
+def operate(c, **fields):
+    """Applies one operation of the operator role, and returns the fields of its reply by number."""
+    numbers = {"op": 3, "id": 4, "delay": 6, "count": 8, "token": 13, "note": 21}
+    request = b"".join(rpc.field(numbers[name], value) for name, value in fields.items())
+    return dict(rpc.fields(rpc.fields(rpc.call(c.grpc[c.leader()], rpc.ADMIN_APPLY, rpc.field(2, request)))[0][1]))
+
+
+def fill_level_3(c):
+    operate(c, op=LOAD_BEGIN, token=7, count=MAX, note=b"a source")
+    operate(c, op=LEASE, token=8, id=2, delay=MAX)
+
+
+def look_at_level_3(c):
+    equal(operate(c, op=LOAD_FIND, token=7).get(8), b"a source", "the source's note")
+    equal(operate(c, op=LEASE, token=9, id=3, delay=1).get(2), 2, "the member with the maintenance lease")
+
+
 def use(c):
     c.watch_only(["buried"])
     c.use("buried")
@@ -119,6 +137,8 @@ def go_on_with(options, path):
         c.start(*c.names)  # from files of both
         client = c.client()
         look(client)
+        if path.name.startswith("level-3"):
+            look_at_level_3(c)
         use(client)
 
 
@@ -162,6 +182,7 @@ def it_is_killed_at_its_first_start(options):
 
 def make(options):
     with stored_cluster(options, "make") as c:
+        fill_level_3(c)
         fill(c.client())
         for name in c.names:
             c.kill(name)

@@ -72,8 +72,24 @@ static void a_stream_cannot_send_operations_of_an_operator(void **state)
 {
     (void)state;
     start_at_level_3();
-    assert_false(is_logged(&a, CB_OP_RAISE_NEXT_ID));
+    struct wire_request r = {.number = 1, .command = {.op = CB_OP_RAISE_NEXT_ID, .id = 5000}};
+    desk_send(&d, &a, &(struct wire_to_node){.requests = &r, .n_requests = 1});
+    desk_apply_all(&d);
+    assert_int_equal(jsm_read_next_id(d.machine), 1);
     assert_string_equal(a.text, "RAISE_NEXT_ID needs the operator role");
+    stop();
+}
+
+static void a_session_is_detached_while_it_has_no_stream(void **state)
+{
+    (void)state;
+    start_at_level_3();
+    const struct jsm_session *session = jsm_session_find(d.machine, cb_span_str("p1"));
+    desk_close(&d, &a);
+    desk_ack(&d, &b, 0);
+    desk_apply_all(&d);
+    assert_true(jsm_session_is_detached(session));
+    assert_false(jsm_session_is_detached(jsm_session_find(d.machine, cb_span_str("p2"))));
     stop();
 }
 
@@ -169,6 +185,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_operation_waits_for_its_level),
         cmocka_unit_test(a_stream_cannot_send_operations_of_an_operator),
+        cmocka_unit_test(a_session_is_detached_while_it_has_no_stream),
         cmocka_unit_test(a_call_below_its_level_names_the_members),
         cmocka_unit_test(each_call_gets_its_own_replies),
         cmocka_unit_test(a_leader_that_steps_down_fails_its_calls),
