@@ -10,7 +10,8 @@ from cbtest.testing import check, say, until
 
 JOBS, BODY = 100, b"x" * 65000
 # Every layer that a body crosses checks it: link, log record, frame, entry, the two digests, the store's record.
-CAPS = {"proxy": {"copies": 6, "hashes": 0}, "leader": {"copies": 12, "hashes": 11}, "follower": {"copies": 6, "hashes": 8}}
+# The store also gives each page-sized chunk of a large body its own checksum (ADR 20).
+CAPS = {"proxy": {"copies": 6, "hashes": 0}, "leader": {"copies": 12, "hashes": 12}, "follower": {"copies": 6, "hashes": 9}}
 # A buffer that grows or moves up copies a part of a body, and a comparison of states hashes those not stored yet.
 SLACK = 0.95
 

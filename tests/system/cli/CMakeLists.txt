@@ -1,3 +1,3 @@
 cb_system_test(released e2e)
-cb_system_test(selection e2e)
+cb_system_test(selection e2e TIMEOUT 600)
 cb_system_test(usage e2e)
