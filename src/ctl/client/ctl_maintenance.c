@@ -41,7 +41,8 @@ bool ctl_maintenance_is_held(const struct ctl_maintenance *m)
 static bool
 request(struct ctl_maintenance *m, uint32_t seconds, struct ctl_lease *out, struct cb_buf *error)
 {
-    struct ctl_targets t = {.v = {m->leader}, .n = 1, .timeout_ns = REQUEST_NS};
+    struct ctl_targets t = {
+        .v = {m->leader}, .n = 1, .cluster = m->cluster, .timeout_ns = REQUEST_NS};
     for (unsigned i = 0; t.n < CB_CLUSTER_NODES_MAX && m->others[i][0] != '\0'; i++) {
         t.v[t.n++] = m->others[i];
     }
@@ -152,6 +153,7 @@ bool ctl_maintenance_take(struct ctl_maintenance *m,
                           struct cb_buf *why)
 {
     m->member = member->id;
+    m->cluster = s->cluster;
     m->valid_ns = 0;
     return ctl_maintenance_has_leases(s) ? take_lease(m, s, why) : take_slot(m, s, why);
 }

@@ -15,7 +15,7 @@
 #define CTL_MAINTENANCE_LEVEL 3 /* the feature level that has the lease */
 
 struct ctl_maintenance {
-    uint64_t holder, member;
+    uint64_t holder, member, cluster;
     uint32_t seconds;
     char leader[CB_ADDRESS_MAX]; /* where the last request went */
     char others[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
