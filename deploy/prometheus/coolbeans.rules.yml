@@ -29,15 +29,17 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }}: no node serves, clients wait"
+          summary: "{{ $labels.job }}: no leader, clients are waiting"
           description: "Run 'coolbeans status' on a host of the cluster: more than half of the members must be up and reach each other."
+          runbook: TROUBLESHOOTING.md#no-leader
       - alert: CoolbeansNodeDown
         expr: up == 0 and on (job) job:coolbeans:known
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is unreachable"
           description: "Run 'coolbeans status' to see the remaining fault tolerance."
+          runbook: TROUBLESHOOTING.md#a-member-is-down
       - alert: CoolbeansNodeNotReady
         expr: coolbeans_ready == 0
         for: 5m
@@ -45,27 +47,31 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running but unhealthy"
           description: "Its /readyz and 'coolbeans status' show the cause."
+          runbook: TROUBLESHOOTING.md#a-member-is-unhealthy
       - alert: CoolbeansNoFailureLeft
         expr: max by (job) (coolbeans_failures_survived) == 0 and count by (job) (coolbeans_member_counts) > 2
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }} survives no further failure"
-          description: "Stop no other host. 'coolbeans status' names the member that does not count, and why."
+          summary: "{{ $labels.job }} has no fault tolerance left"
+          description: "Stop no other host. 'coolbeans status' names the unhealthy member and the cause."
+          runbook: TROUBLESHOOTING.md#a-member-is-down
       - alert: CoolbeansMemberDoesNotCount
         expr: last_over_time(member:coolbeans:healthy[2m]) == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.member }} would not take over if others failed"
-          description: "'coolbeans status' says why."
+          summary: "{{ $labels.member }} is unhealthy and could not take over"
+          description: "'coolbeans status' shows the cause."
+          runbook: TROUBLESHOOTING.md#a-member-is-unhealthy
       - alert: CoolbeansDiskGetsFull
         expr: coolbeans_disk_free_bytes < 2 * coolbeans_disk_reserve_bytes
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left"
-          description: "With less than --reserve-space on too many members puts are answered OUT_OF_MEMORY."
+          description: "Puts fail with OUT_OF_MEMORY unless a majority of the members has --reserve-space free."
+          runbook: TROUBLESHOOTING.md#disk-space
       - alert: CoolbeansPutsRefused
         # Nodes of 0.2.0 export only the second metric.
         expr: max by (job) (coolbeans_puts_blocked or coolbeans_puts_refused) == 1
@@ -73,6 +79,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} refuses or holds back puts"
           description: "'coolbeans status' shows the cause: disk space, memory, a limit or a stall."
+          runbook: TROUBLESHOOTING.md#puts-fail
       - alert: CoolbeansLag
         expr: max by (job) (coolbeans_commit_index) - on (job) group_right () coolbeans_applied_index > 10000
         for: 2m
@@ -80,6 +87,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
           description: "Its disk or its network is too slow, or it has just come back."
+          runbook: TROUBLESHOOTING.md#a-member-is-unhealthy
       - alert: CoolbeansJobsBuried
         expr: last_over_time(tube:coolbeans:buried_jobs[2m]) > 0
         for: 10m
@@ -87,6 +95,7 @@ groups:
         annotations:
           summary: "{{ $value }} buried jobs in {{ or $labels.tube `the smaller tubes` }}"
           description: "Workers gave up on them. Fix the cause, then 'kick' them."
+          runbook: TROUBLESHOOTING.md#buried-jobs
       - alert: CoolbeansTubeNeverEmpty
         expr: last_over_time(tube:coolbeans:ready_jobs[2m]) > 100
         for: 30m
@@ -94,19 +103,22 @@ groups:
         annotations:
           summary: "The tube {{ $labels.tube }} has had more than 100 ready jobs for half an hour"
           description: "There are too few workers for it, or none."
+          runbook: TROUBLESHOOTING.md#jobs-wait
       - alert: CoolbeansJobTooOld
         expr: last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
-          description: "Its tube is paused or has too few workers, or more urgent jobs keep passing it: look at 'coolbeans tubes'."
+          description: "Its tube is paused or has too few workers, or more urgent jobs keep passing it: check 'coolbeans tubes'."
+          runbook: TROUBLESHOOTING.md#jobs-wait
       - alert: CoolbeansLeaderChangesOften
         expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} keeps electing leaders"
-          description: "Members stall or lose each other. Run 'coolbeans doctor'."
+          description: "Members stall or cannot reach each other. Run 'coolbeans doctor'."
+          runbook: TROUBLESHOOTING.md#frequent-elections
       - alert: CoolbeansDiskSlow
         expr: rate(coolbeans_log_write_duration_seconds_sum[5m]) / rate(coolbeans_log_write_duration_seconds_count[5m]) > 0.025
         for: 10m
@@ -114,13 +126,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} for a durable write"
           description: "Every command that changes a job waits for such a write on a majority of the members."
+          runbook: TROUBLESHOOTING.md#a-slow-disk
       - alert: CoolbeansMemoryGetsFull
         expr: coolbeans_memory_bytes / coolbeans_memory_limit_bytes > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
-          description: "Give it more, or lower body-cache and max-jobs."
+          description: "Raise its memory limit, or lower body-cache and max-jobs."
+          runbook: TROUBLESHOOTING.md#memory
       - alert: CoolbeansCertificateExpires
         # Daemons of 0.2.0 export no renewal time, and get 30 days.
         expr: >-
@@ -130,22 +144,26 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Run 'coolbeans cluster renew', and install the new bundle there."
+          runbook: TROUBLESHOOTING.md#certificates
       - alert: CoolbeansCertificateExpired
         expr: coolbeans_certificate_expiry_timestamp_seconds <= time()
         labels: { severity: critical }
         annotations:
           summary: "The certificate of {{ $labels.instance }} has expired, new connections fail"
           description: "Replace the certificate files. If that was done, look for config.refused in the log."
+          runbook: TROUBLESHOOTING.md#certificates
       - alert: CoolbeansProxyCutOff
         expr: coolbeans_proxy_attached == 0 and on (job) coolbeans_serving == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not reach the leader, its clients wait"
-          description: "Look at its log, and run 'coolbeans doctor' on its host."
+          summary: "{{ $labels.instance }} cannot reach the leader, its clients are waiting"
+          description: "Check its log, and run 'coolbeans doctor' on its host."
+          runbook: TROUBLESHOOTING.md#a-proxy-is-cut-off
       - alert: CoolbeansPutsFail
         expr: increase(coolbeans_proxy_commands_total{command="put",answer="OUT_OF_MEMORY"}[5m]) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} answers puts with OUT_OF_MEMORY"
+          summary: "{{ $labels.instance }} replies OUT_OF_MEMORY to puts"
           description: "The cluster has reached max-jobs or max-bytes, or its disks or memory are full."
+          runbook: TROUBLESHOOTING.md#puts-fail

@@ -1,6 +1,7 @@
 """What the lint scripts share: the list of files, the report, the frame of a self-test."""
 
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -24,6 +25,12 @@ def read(path):
     """The text of a file; None for a binary one."""
     data = path.read_bytes()
     return None if b"\0" in data else data.decode("utf-8", "replace")
+
+
+def anchors(markdown):
+    """Returns the link fragments of a page's headings, formed as GitHub forms them."""
+    prose = re.sub(r"^```.*?^```", "", markdown, flags=re.M | re.S)
+    return {re.sub(r"[^\w -]", "", h.lower()).replace(" ", "-") for h in re.findall(r"^#+ (.+)$", prose, re.M)}
 
 
 def self_test(check, good, bad):

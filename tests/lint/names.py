@@ -18,6 +18,7 @@ NAME = re.compile(rf"(?<![\w/.$*-])([\w*][\w./*-]*\.{SUFFIXES})(?![\w/-])")
 DECISION = re.compile(r"\bdesign (D\d+)")
 HEADING = re.compile(r"^\*\*(D\d+)\.", re.M)
 LINK = re.compile(r"\]\(([^)#:\s]+)(?:#[^)]*)?\)")
+SECTION = re.compile(r"\]\(([^)#:\s]+\.md)?#([^)]+)\)")
 
 
 def pages(root):
@@ -51,6 +52,10 @@ def check(root):
             found += [f"{page}:{number}: there is no file {n}" for n in NAME.findall(spans) if not is_there(n, names)]
             found += [f"{page}:{number}: the link {t} leads nowhere" for t in LINK.findall(line)
                       if not (path.parent / t).exists()]
+            for target, section in SECTION.findall(line):
+                other = path.parent / target if target else path
+                if other.exists() and section not in lintlib.anchors(lintlib.read(other)):
+                    found.append(f"{page}:{number}: {other.name} has no section {section}")
     return found + check_decisions(root)
 
 
@@ -59,6 +64,7 @@ BAD = [
     ("a file that is gone", {"docs/y.md": "see `a/cc.c`\n"}, "no file a/cc.c"),
     ("an unknown decision", {"src/a/dd.c": "/* design D2 */"}, "has no D2"),
     ("a link to nowhere", {"README.md": "[here](docs/z.md)\n"}, "docs/z.md leads nowhere"),
+    ("a link to a missing section", {"README.md": "# A `b`?\n[1](#a-b) [2](docs/x.md#c)\n"}, "x.md has no section c"),
 ]
 
 if __name__ == "__main__":

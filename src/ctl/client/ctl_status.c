@@ -266,3 +266,17 @@ bool ctl_status_fetch(const char *address, uint64_t timeout_ns, struct wire_stat
     ctl_rpc_close(&node);
     return ok;
 }
+
+void ctl_status_warn_of_migration(const struct wire_status *leader)
+{
+    for (uint32_t i = 0; i < leader->n_proxies; i++) {
+        const char *old = leader->proxies[i].migrate_from;
+        if (old[0] != '\0') {
+            fprintf(stderr,
+                    "warning: jobs that are still on beanstalkd at %s are not included; move them "
+                    "with 'coolbeans migrate finish %s'\n",
+                    old, old);
+            return;
+        }
+    }
+}

@@ -125,5 +125,8 @@ const struct ctl_counter *ctl_status_counter(const struct ctl_member *m, const c
 /* Requests one node's complete status. `out` is zeroed, and needs wire_status_fini either way. */
 CB_MUST_USE bool
 ctl_status_fetch(const char *address, uint64_t timeout_ns, struct wire_status *out);
+/* Warns on stderr if a proxy in the leader's status also serves jobs of a beanstalkd, which a
+ * command that reads the nodes cannot see. */
+void ctl_status_warn_of_migration(const struct wire_status *leader);
 
 #endif

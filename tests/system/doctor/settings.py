@@ -86,8 +86,12 @@ def an_unfinished_migration(options):
     with Cluster(options, "migration", nodes=1, start=False) as c, c.beanstalkd("old") as old:
         c.args["p1"] += ["--migrate-from", old.address]
         c.start_all()
-        fix = expect(c, "migration_unfinished proxy")["migration_unfinished"]["fix"]
-        check(f"coolbeans migrate finish {old.address}" in fix, fix)
+        finding = expect(c, "migration_unfinished proxy")["migration_unfinished"]
+        advice = f"coolbeans migrate finish {old.address}"
+        check(advice in finding["fix"] and finding["see"] == "TROUBLESHOOTING.md#an-unfinished-migration", finding)
+        for command in ("clear", "default", "--yes"), ("backup", "/dev/null"):
+            warning = c.tool(*command, c.via_nodes).stderr
+            check(advice in warning, warning)
 
 
 def nodes_at_each_others_address(options):

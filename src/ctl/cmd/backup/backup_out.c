@@ -20,6 +20,16 @@
         .def = "16m", .min = CB_MIB,                                                               \
         .help = "bytes to read per second; each job counts as at least 2k"
 
+static void warn_of_migration(const struct ctl_member *leader)
+{
+    struct wire_status s = {0};
+    if (leader != NULL &&
+        ctl_status_fetch(leader->dialed, CTL_STATUS_TIMEOUT_MS * CB_NS_PER_MS, &s)) {
+        ctl_status_warn_of_migration(&s);
+    }
+    wire_status_fini(&s);
+}
+
 static bool read_cluster(struct backup_run *r, struct archive_sink *sink)
 {
     struct ctl_status status;
@@ -34,6 +44,7 @@ static bool read_cluster(struct backup_run *r, struct archive_sink *sink)
         }
         return false;
     }
+    warn_of_migration(ctl_status_leader(&status));
     const struct ctl_member *from = fetch_choose(&status, r->member, r->error);
     return from != NULL && fetch_read(&status, from, r->rate, sink, r->error);
 }

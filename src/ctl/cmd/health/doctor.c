@@ -29,6 +29,8 @@ const struct cli_command cmd_doctor = {
     .summary = "find problems and suggest fixes",
     .description =
         "Checks every member and proxy. Prints each problem, why it matters and how to fix it.\n"
+        "The page that it names is in the manual: /usr/share/doc/coolbeans, or docs/ in the "
+        "source.\n"
         "Exit status: 0 healthy or only notes, 1 warnings, 3 errors.",
     .examples = "coolbeans doctor",
     .effect = CLI_READS,

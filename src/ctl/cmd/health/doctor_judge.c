@@ -16,8 +16,9 @@
 #define WRITE_MAX_US 25000
 #define WRITES_MIN 100
 
-#define X(name, severity, why, fix)                                                                \
-    static const struct doctor_check check_##name = {#name, severity, why, fix};
+#define X(name, severity, section, why, fix)                                                       \
+    static const struct doctor_check check_##name = {#name, severity,                              \
+                                                     "TROUBLESHOOTING.md#" section, why, fix};
 #include "ctl/cmd/health/doctor_check.def"
 #undef X
 

@@ -18,6 +18,7 @@ enum doctor_severity {
 struct doctor_check {
     const char *name; /* scripts rely on it */
     enum doctor_severity severity;
+    const char *see; /* a page and section of the manual */
     const char *why;
     const char *fix; /* @ is the member's name or the proxy's host; $ is its migrate-from */
 };

@@ -70,6 +70,7 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
         struct cb_span fix = cb_buf_span(&x->fix);
         fprintf(out, "\n%s: %s: %s\n  why: %s\n  fix: %.*s\n", severities[x->check->severity],
                 x->subject, x->seen, x->check->why, (int)fix.len, (const char *)fix.ptr);
+        fprintf(out, "  see: %s\n", x->check->see);
     }
     if (r->n == 0) {
         fputs("\nNothing wrong was found.\n", out);
@@ -139,6 +140,7 @@ static void set_finding(json_t *o, const struct doctor_finding *x)
     set_text(o, "seen", x->seen);
     set_text(o, "why", x->check->why);
     set(o, "fix", json_stringn((const char *)fix.ptr, fix.len));
+    set_text(o, "see", x->check->see);
 }
 
 void doctor_print_json(const struct doctor_facts *f, const struct doctor_report *r, FILE *out)

@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_status.h"
 #include "ctl/jobs/ctl_clear.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
@@ -305,8 +306,12 @@ static enum cli_exit run_clear(struct cli *cli)
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     struct ctl_clear c = {0};
-    bool ok = q != NULL && ctl_clear_list(&c, q, cli->operands[0], state) &&
-              (c.count == 0 || (is_confirmed(cli, &c) && clear_with_progress(q, &c)));
+    bool ok = q != NULL && ctl_clear_list(&c, q, cli->operands[0], state);
+    const struct wire_status *leader = ok ? ctl_leader_status(q->leader) : NULL;
+    if (leader != NULL) {
+        ctl_status_warn_of_migration(leader);
+    }
+    ok = ok && (c.count == 0 || (is_confirmed(cli, &c) && clear_with_progress(q, &c)));
     if (ok) {
         print_count(cli, "deleted", c.deleted);
     }
