@@ -93,7 +93,8 @@ static void levels(void **state)
     assert_int_equal(lines, 1);
     assert_true(cb_log_level_parse("error", &level) && level == CB_LOG_ERROR);
     assert_true(cb_log_level_parse("debug", &level) && level == CB_LOG_DEBUG);
-    assert_false(cb_log_level_parse("Debug", &level));
+    assert_true(cb_log_level_parse("Warning", &level) && level == CB_LOG_WARN);
+    assert_false(cb_log_level_parse("verbose", &level));
     assert_false(cb_log_level_parse("", &level));
 }
 
