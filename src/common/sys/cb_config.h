@@ -1,6 +1,6 @@
 /* A daemon's options from its command line and its configuration file, at start and on SIGHUP.
  *
- * The keys of the file are the long names in the table of options, and a flag wins over the file.
+ * The keys of the file are the long names in the table of options, and a flag overrides the file.
  * The file is that of --config. Without it, the daemon looks where the service manager says
  * ($CONFIGURATION_DIRECTORY), so that one started by hand never takes the service's settings.
  *
@@ -37,7 +37,7 @@ struct cb_config {
 #define CB_CONFIG_OPTIONS(file)                                                                    \
     {.long_name = "config", .kind = CB_OPTION_STRING, .arg = "FILE", .flag_only = true,            \
      .offset = offsetof(struct cb_config,        path_given),                                      \
-     .help = "read options from FILE, as lines of 'name = value'; a flag wins over the file "      \
+     .help = "read options from FILE, as lines of 'name = value'; a flag overrides the file "      \
              "(default for the service and for --check-config: " CB_CONFIG_DIR "/" file ")"},      \
     {.long_name = "check-config", .kind = CB_OPTION_FLAG, .flag_only = true,                       \
      .offset = offsetof(struct cb_config,        only_check),                                      \

@@ -16,10 +16,10 @@
 
 #define TLS_OPTIONS(at)                                                                            \
     TLS_OPTION(at, cert, "tls-cert", "FILE", "the certificate for mutual TLS in the cluster"),     \
-    TLS_OPTION(at, key, "tls-key", "FILE", "its key, unless that is in the same file"),            \
+    TLS_OPTION(at, key, "tls-key", "FILE", "its private key, unless that is in the same file"),    \
     TLS_OPTION(at, ca, "tls-ca", "FILE", "the cluster's CA, unless that is in the same file"),     \
     TLS_OPTION(at, mode, "tls-mode", "MODE",                                                       \
-               "allow, prefer or require: the steps by which a running cluster goes over to TLS "  \
+               "allow, prefer or require: the steps for turning on TLS in a running cluster "      \
                "(default: require)")
 /* clang-format on */
 
