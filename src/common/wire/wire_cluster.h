@@ -103,9 +103,10 @@ struct wire_status {
     struct wire_arena *arena; /* decode only */
 };
 
-/* Within a node, backups ask under so many ids, from one on that no member has. */
-#define WIRE_BACKUP_IDS 16
-#define WIRE_BACKUP_ID_FIRST (UINT64_MAX - WIRE_BACKUP_IDS + 1)
+/* A node sets this bit in a backup's id. No member's id has it. */
+#define WIRE_BACKUP_ID_FIRST (UINT64_C(1) << 63)
+/* Limits the backups that read from one node at once, since each holds an LMDB reader. */
+#define WIRE_BACKUPS_MAX 16
 
 struct wire_state_request {
     uint64_t cluster;

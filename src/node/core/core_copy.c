@@ -5,6 +5,7 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "common/wire/wire_cluster.h"
 #include "node/core/core_internal.h"
 
 #define LOOK_NS (5 * CB_NS_PER_S)
@@ -212,9 +213,27 @@ void core_copy_turn(struct core *c)
 
 /* ---- questions ---- */
 
+/* Returns the oldest backup if no further one may run, or NULL. */
+static struct copy *surplus_backup(const struct core *c)
+{
+    struct copy *oldest = NULL;
+    unsigned n = 0;
+    CB_LIST_FOREACH(it, &c->copies)
+    {
+        struct copy *k = CB_CONTAINER(it, struct copy, link);
+        if (k->member >= WIRE_BACKUP_ID_FIRST && !k->is_dropped && n++ == 0) {
+            oldest = k;
+        }
+    }
+    return n >= WIRE_BACKUPS_MAX ? oldest : NULL;
+}
+
 static void begin(struct core *c, uint64_t member, const struct core_state_ask *ask, void *call)
 {
     struct copy *old = copy_for(c, member);
+    if (old == NULL && member >= WIRE_BACKUP_ID_FIRST) {
+        old = surplus_backup(c);
+    }
     if (old != NULL) {
         drop(old, CORE_STATE_UNKNOWN);
     }

@@ -77,7 +77,7 @@ ask_state(struct service *s, bool is_backup, struct rpc_call *call, struct cb_sp
         return;
     }
     if (is_backup) {
-        q.id = WIRE_BACKUP_ID_FIRST + q.id % WIRE_BACKUP_IDS;
+        q.id |= WIRE_BACKUP_ID_FIRST;
     }
     if (service_takes_call(s, call, q.cluster) && !s->source.state(s->source.data, &q, call)) {
         rpc_call_fail(call, RPC_PERMISSION_DENIED, "the state is for other members alone");

@@ -19,7 +19,7 @@ static void on_message(void *ctx, struct rpc_stream *rpc, struct cb_span bytes)
         rpc_stream_finish(rpc, RPC_INVALID_ARGUMENT, wire_error_text(error), NULL);
         return;
     }
-    h->asker = WIRE_BACKUP_ID_FIRST + q.id % WIRE_BACKUP_IDS;
+    h->asker = WIRE_BACKUP_ID_FIRST | q.id;
     h->copy = q.copy;
 }
 

@@ -1,5 +1,6 @@
 /* The state to other members: a copy waits for its index and is of one state, parts come in order
  * and again when their answers were lost, and copies end. */
+#include "common/wire/wire_cluster.h"
 #include "unit/node/core/core_pair.h"
 
 /* An answer that came without a worker. */
@@ -70,6 +71,25 @@ static void a_cancelled_copy_is_dropped_at_once(void **state)
     core_state_cancel(r->core, FOLLOWER, first.part.copy);
     assert_false(core_is_busy(r->core));
     cb_buf_fini(&first.bytes);
+}
+
+static void only_a_surplus_backup_ends_another(void **state)
+{
+    struct core_rig *r = &((struct core_pair *)*state)->leader;
+    core_pair_fill(*state);
+    uint64_t copies[WIRE_BACKUPS_MAX + 1];
+    for (uint64_t i = 0; i <= WIRE_BACKUPS_MAX; i++) {
+        struct rig_answer first = begin_copy(r, WIRE_BACKUP_ID_FIRST + 16 * i);
+        copies[i] = first.part.copy;
+        cb_buf_fini(&first.bytes);
+    }
+    for (uint64_t i = 0; i <= WIRE_BACKUPS_MAX; i++) {
+        const struct core_state_ask again = {.copy = copies[i]};
+        core_pair_ask(r, WIRE_BACKUP_ID_FIRST + 16 * i, &again, CALL(1));
+        struct rig_answer a = core_rig_answer(r);
+        assert_int_equal(a.part.result, i == 0 ? CORE_STATE_UNKNOWN : CORE_STATE_PART);
+        cb_buf_fini(&a.bytes);
+    }
 }
 
 static void who_is_behind_says_so(void **state)
@@ -282,6 +302,7 @@ int main(void)
         T(a_copy_waits_for_its_index),
         T(a_copy_ends_before_it_fills_the_disk),
         T(a_cancelled_copy_is_dropped_at_once),
+        T(only_a_surplus_backup_ends_another),
         T(who_is_behind_says_so),
         T(parts_come_in_order_and_the_last_again),
         T(a_part_that_is_made_answers_the_newest_question),
