@@ -229,6 +229,11 @@ static bool lock(struct binlog *b, const char *dir)
     char path[PATH_MAX];
     archive_path(path, "%s/lock", dir);
     b->lock = open(path, O_RDONLY | O_CLOEXEC);
+    if (b->lock < 0 && errno == ENOTDIR) {
+        return archive_fail(
+            b->error,
+            "%s is not a binlog directory; to load a backup file, use 'coolbeans restore'", dir);
+    }
     if (b->lock < 0) {
         return errno == ENOENT || archive_fail_errno(b->error, "open", path);
     }

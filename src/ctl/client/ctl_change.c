@@ -41,8 +41,9 @@ bool ctl_is_one_cluster(const struct ctl_status *s, struct cb_buf *error)
         if (!m->is_member) {
             cb_buf_printf(
                 error,
-                "the given nodes belong to more than one cluster; omit %s at %s, or the others",
-                m->name, m->grpc);
+                "the given nodes belong to more than one cluster; omit %s at %s, or the others. To "
+                "add %s to their cluster, first restart it with an empty data directory",
+                m->name, m->grpc, m->name);
             return false;
         }
     }

@@ -228,29 +228,23 @@ static _Noreturn void become(char **argv, int log)
     _exit(127);
 }
 
-/* Returns when the program has replaced the child: until then /proc shows the child as this tool,
- * not as a daemon. The pipe's other end closes by that. */
-static pid_t spawn(char **argv, int log)
+/* The child starts only if it reads a byte from `gate`, so it exits if this tool is killed
+ * first. */
+static pid_t spawn(char **argv, int log, const int gate[2])
 {
-    int running[2];
-    if (pipe2(running, O_CLOEXEC) != 0) {
-        return -1;
-    }
     pid_t pid = fork();
     if (pid == 0) {
+        char go;
+        if (close(gate[1]) != 0 || read(gate[0], &go, 1) != 1) {
+            _exit(126);
+        }
         become(argv, log);
     }
-    int why = errno;
-    char none;
-    (void)close(running[1]); /* the child has its own */
-    while (pid > 0 && read(running[0], &none, 1) < 0 && errno == EINTR) {
-    }
-    (void)close(running[0]); /* nothing was written */
-    errno = why;
     return pid;
 }
 
-bool ctl_daemon_start(const struct ctl_cluster *c, struct ctl_daemon *d, struct cb_buf *error)
+static bool
+prepare(const struct ctl_cluster *c, struct ctl_daemon *d, const int gate[2], struct cb_buf *error)
 {
     char program[PATH_MAX];
     const char *name = d->is_proxy ? "coolbeans-proxy" : "coolbeans-node";
@@ -279,7 +273,7 @@ bool ctl_daemon_start(const struct ctl_cluster *c, struct ctl_daemon *d, struct 
     } else {
         add_node_options(&a, c, d);
     }
-    pid_t pid = spawn(a.v, log);
+    pid_t pid = spawn(a.v, log, gate);
     int why = errno;
     (void)close(log); /* the child has its own */
     args_fini(&a);
@@ -289,6 +283,34 @@ bool ctl_daemon_start(const struct ctl_cluster *c, struct ctl_daemon *d, struct 
     }
     d->pid = pid;
     return true;
+}
+
+bool ctl_daemons_start(const struct ctl_cluster *c,
+                       struct ctl_daemon *const *daemons,
+                       unsigned n,
+                       struct cb_buf *error)
+{
+    char bytes[CB_CLUSTER_NODES_MAX + CTL_PROXIES_MAX] = {0};
+    int gate[2] = {-1, -1};
+    int running[2] = {-1, -1}; /* reaches its end when every child has called exec or exited */
+    CB_ASSERT(n <= sizeof(bytes));
+    bool ok = pipe2(gate, O_CLOEXEC) == 0 && pipe2(running, O_CLOEXEC) == 0;
+    if (!ok) {
+        cb_buf_printf(error, "cannot create a pipe: %s", strerror(errno));
+    }
+    for (unsigned i = 0; ok && i < n; i++) {
+        ok = prepare(c, daemons[i], gate, error);
+    }
+    ok = ok && ctl_cluster_save(c, error);
+    CB_ASSERT(!ok || write(gate[1], bytes, n) == (ssize_t)n);
+    (void)close(gate[0]);
+    (void)close(gate[1]);
+    (void)close(running[1]);
+    /* Until its exec, /proc shows a child as this tool and not as a daemon. */
+    while (read(running[0], bytes, 1) < 0 && errno == EINTR) {
+    }
+    (void)close(running[0]);
+    return ok;
 }
 
 void ctl_daemon_log_tail(const struct ctl_cluster *c,

@@ -10,9 +10,12 @@
 
 #include "ctl/local/ctl_cluster.h"
 
-/* Starts the daemon with the options of its place in the cluster; sets d->pid. */
-CB_MUST_USE bool
-ctl_daemon_start(const struct ctl_cluster *c, struct ctl_daemon *d, struct cb_buf *error);
+/* Starts these daemons of `c`, and saves the cluster with their process ids. If this fails or the
+ * tool is killed, either all of them run and are recorded, or none runs. */
+CB_MUST_USE bool ctl_daemons_start(const struct ctl_cluster *c,
+                                   struct ctl_daemon *const *daemons,
+                                   unsigned n,
+                                   struct cb_buf *error);
 /* True when d->pid is a running process and is this daemon, not one that got its number later. */
 bool ctl_daemon_is_alive(const struct ctl_cluster *c, const struct ctl_daemon *d);
 bool ctl_daemon_is_paused(const struct ctl_cluster *c, const struct ctl_daemon *d);

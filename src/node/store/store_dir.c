@@ -80,7 +80,7 @@ static enum store_result take_lock(struct store_dir *d, struct store_error *err)
         return io_error(d, "lock", "lock it", err);
     }
     return store_fail(err, STORE_LOCKED,
-                      "%s is in use by another process: a directory belongs to one running node",
+                      "%s is in use by another process: stop the node that uses this directory",
                       d->path);
 }
 

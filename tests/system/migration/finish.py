@@ -4,6 +4,7 @@
 import collections
 import contextlib
 import random
+import re
 import select
 import signal
 import socket
@@ -161,6 +162,36 @@ def a_late_start_renumbers_only_what_collides(options):
         equal({plain.stats_job(new_ids.get(i, i))["tube"] for i in ids}, {"mail"}, "their tube")
 
 
+def ctrl_c_loses_no_new_id(options):
+    with migration(options) as (rig, old), rig.client("p2") as plain:
+        ids = bury_all(old, put_many(old, "mail", 4))
+        put_many(plain, "other", ids[-1])
+
+        def freeze_node():
+            rig.signal("n1", signal.SIGSTOP)
+            return True
+
+        def load_unnoticed(run):
+            """Lets the tool send a job, and then lets the node load it while the tool is frozen."""
+            freeze_node()
+            run.send_signal(signal.SIGCONT)
+            time.sleep(0.2)
+            run.send_signal(signal.SIGSTOP)
+            rig.signal("n1", signal.SIGCONT)
+            time.sleep(0.2)
+            return plain.stats()["current-jobs-buried"] >= 2
+
+        with Tap(rig.old, freeze_node) as tap, rig.tool.running("migrate", "finish", tap.address) as run:
+            until("the first job's move", 30, lambda: count(old) == len(ids) - 1)
+            until("the second job's arrival", 30, lambda: load_unnoticed(run))
+            run.send_signal(signal.SIGINT)
+            run.send_signal(signal.SIGCONT)
+            printed = run.communicate(timeout=60)[0]
+            equal(run.returncode, -signal.SIGINT, "how the command ended")
+        printed += rig.tool("migrate", "finish", rig.old, "--quiet", "0s").stdout
+        equal([int(i) for i in re.findall(r"^job (\d+) ", printed, re.M)], ids, "the jobs with a line")
+
+
 def an_interrupted_batch_is_not_doubled(options):
     with migration(options, binlog=True) as (rig, old), rig.client("p1") as worker, rig.client("p2") as plain:
         until("the proxy's probe", 30, lambda: "migrate.empty" in rig.log("p1"))
@@ -293,6 +324,6 @@ if __name__ == "__main__":
     testing.main([jobs_keep_ids_states_and_counters, a_late_start_renumbers_only_what_collides,
                   an_interrupted_batch_is_not_doubled, a_restarted_beanstalkd_keeps_its_new_jobs,
                   a_job_that_is_cancelled_meanwhile_stays_deleted, a_full_cluster_loses_nothing,
-                  a_draining_beanstalkd_can_be_emptied,
+                  a_draining_beanstalkd_can_be_emptied, ctrl_c_loses_no_new_id,
                   beanstalkd_is_needed_while_it_is_used, kills_and_parallel_runs_lose_and_double_nothing,
                   *([speed] if "speed" in chosen.tests else [])], chosen)

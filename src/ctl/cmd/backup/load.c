@@ -366,6 +366,10 @@ static bool check_cluster(struct load *l, const struct ctl_targets *t, const str
         fputs("warning: this is a backup of the same cluster; any of its jobs that the cluster "
               "still has will exist twice\n",
               stderr);
+    } else if (jobs > 0 && held > 0 && !l->is_known) {
+        fputs("warning: the cluster has jobs already; any that are also in this source, as after a "
+              "recovery, will exist twice\n",
+              stderr);
     }
     return jobs == 0 || (load_check_proxy(t, s, &r->tally, r->error) &&
                          load_check_limits(leader, jobs, bytes, r->error) && check_copies(l));
@@ -414,7 +418,10 @@ static void print_outcome(const struct load *l, const char *verb)
     } else {
         tally_print(&r->tally, verb, out);
         if (r->already_loaded > 0) {
-            fprintf(out, "an earlier run had loaded %" PRIu64 " of them\n", r->already_loaded);
+            fprintf(out,
+                    "this run loaded %" PRIu64 " of them, and skipped %" PRIu64
+                    " that an earlier run had loaded; --again LABEL would load all\n",
+                    r->tally.jobs - r->already_loaded, r->already_loaded);
         }
     }
     if (r->renumbered == 0) {

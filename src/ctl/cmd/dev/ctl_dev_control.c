@@ -55,8 +55,7 @@ static bool start(struct ctl_cluster *c, struct ctl_daemon *d, struct cb_buf *er
         return true;
     }
     (void)ctl_daemon_wait_dead(c, d, DEATH_WAIT_MS); /* its ports; without them the start says so */
-    return ctl_daemon_start(c, d, error) && ctl_cluster_save(c, error) &&
-           ctl_dev_wait_listening(c, d, error);
+    return ctl_daemons_start(c, &d, 1, error) && ctl_dev_wait_listening(c, d, error);
 }
 
 static bool control(struct ctl_cluster *c, const char *verb, const char *who, struct cb_buf *error)

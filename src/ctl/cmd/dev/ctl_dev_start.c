@@ -123,17 +123,15 @@ static bool take_up(struct ctl_cluster *c, const struct ctl_dev_options *o, stru
 
 static bool start_each(struct ctl_cluster *c, struct cb_buf *error)
 {
+    struct ctl_daemon *daemons[CB_CLUSTER_NODES_MAX + CTL_PROXIES_MAX];
+    unsigned n = 0;
     for (unsigned i = 0; i < c->n_nodes; i++) {
-        if (!ctl_daemon_start(c, &c->nodes[i], error)) {
-            return false;
-        }
+        daemons[n++] = &c->nodes[i];
     }
     for (unsigned i = 0; i < c->n_proxies; i++) {
-        if (!ctl_daemon_start(c, &c->proxies[i], error)) {
-            return false;
-        }
+        daemons[n++] = &c->proxies[i];
     }
-    return true;
+    return ctl_daemons_start(c, daemons, n, error);
 }
 
 bool ctl_dev_start_all(struct ctl_cluster *c, const struct ctl_dev_options *o, struct cb_buf *error)
@@ -146,12 +144,7 @@ bool ctl_dev_start_all(struct ctl_cluster *c, const struct ctl_dev_options *o, s
         return false;
     }
     bool ok = ctl_cluster_exists(o->dir) ? take_up(c, o, error) : plan(c, o, error);
-    if (ok) {
-        ok = start_each(c, error) && ctl_cluster_save(c, error);
-        if (!ok) {
-            ctl_dev_stop_all(c);
-        }
-    }
+    ok = ok && start_each(c, error);
     ctl_cluster_unlock(lock);
     return ok;
 }

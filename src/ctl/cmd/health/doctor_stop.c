@@ -119,7 +119,8 @@ static enum step check_health(const struct stop *st, struct cb_buf *why)
 static enum step take_turn(struct stop *st, const struct ctl_member *m, struct cb_buf *why)
 {
     if (ctl_maintenance_take(&st->turn, &st->status, m, why)) {
-        cb_buf_append_str(why, "the health check did not finish in time");
+        cb_buf_append_str(why,
+                          "the maintenance lease became free too late; use a longer --timeout");
         return STEP_AGAIN;
     }
     /* A cluster that cannot commit grants no lease, and a restart may be the cure. */

@@ -1,11 +1,10 @@
 /* coolbeans migrate start and finish. */
 #include <inttypes.h>
-#include <signal.h>
-#include <unistd.h>
 #include <uv.h>
 
 #include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/cmd/migrate/interrupt.h"
 #include "ctl/cmd/migrate/move.h"
 
 #define POLL_MS 200
@@ -162,39 +161,17 @@ static bool check_cluster_expects_jobs(struct migration *m)
                          m->address, m->address));
 }
 
-#define STILL_HELD "beanstalkd's tubes stay paused until you run this command again"
-
-static void on_interrupt(int number)
-{
-    static const char text[] = "\ninterrupted: " STILL_HELD "\n";
-    (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
-    (void)raise(number);
-}
-
-/* A signal that is ignored, as in a background job, stays ignored. */
-static void set_interrupt_handler(void (*handler)(int number))
-{
-    static const int numbers[] = {SIGINT, SIGTERM};
-    const struct sigaction action = {.sa_handler = handler, .sa_flags = (int)SA_RESETHAND};
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-        struct sigaction before;
-        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN) {
-            (void)sigaction(numbers[i], &action, NULL);
-        }
-    }
-}
-
 static bool run_pass(struct migration *m, const struct finish_options *o, struct quiet *q)
 {
     if (!migration_lock(m) || !migration_reserve_ids(m, 0)) {
         return false;
     }
     *q = begin_quiet(m);
-    set_interrupt_handler(on_interrupt);
+    interrupt_watch();
     bool is_moved = move_all(m, o->reorders_buried);
-    set_interrupt_handler(SIG_DFL);
+    interrupt_unwatch();
     if (!is_moved) {
-        cb_buf_append_str(&m->cli->error, ". " STILL_HELD);
+        cb_buf_append_str(&m->cli->error, ". " INTERRUPT_STILL_HELD);
         return false;
     }
     if (m->server.total_jobs != q->total_jobs) {

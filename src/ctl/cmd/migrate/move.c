@@ -8,6 +8,7 @@
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_proxy.h"
 #include "ctl/cmd/migrate/hold.h"
+#include "ctl/cmd/migrate/interrupt.h"
 #include "ctl/cmd/migrate/journal.h"
 
 #define POLL_MS 50
@@ -99,6 +100,19 @@ static bool keep_surviving_jobs(struct move *v)
     return true;
 }
 
+static void warn_of_unreported_ids(const struct move *v)
+{
+    const char *before =
+        "warning: if the last run was killed, it may not have printed the new ids of these jobs:";
+    for (uint32_t i = 0; i < v->journal.n; i++) {
+        if (!migration_keeps_id(v->m, v->journal.ids[i])) {
+            fprintf(stderr, "%s %" PRIu64, before, v->journal.ids[i]);
+            before = "";
+        }
+    }
+    fputs(before[0] == '\0' ? "\n" : "", stderr);
+}
+
 static bool finish_last_batch(struct move *v)
 {
     struct migration *m = v->m;
@@ -106,6 +120,7 @@ static bool finish_last_batch(struct move *v)
         return archive_fail(&m->cli->error,
                             "a newer release of coolbeans began this migration; use that release");
     }
+    warn_of_unreported_ids(v);
     return v->journal.n == 0 ||
            ((v->journal.instance == m->server.instance || keep_surviving_jobs(v)) &&
             delete_originals(v));
@@ -120,29 +135,33 @@ static bool close_journal(struct migration *m)
 
 /* ---- loading ---- */
 
+/* With --json the line is printed too, because an interrupted run prints no result. */
 static void report_new_id(struct migration *m, uint64_t id, uint64_t new_id)
 {
+    FILE *out = cli_notes(m->cli);
     m->renumbered++;
     if (m->cli->json) {
         json_array_append_new(m->new_ids, json_pack("[I,I]", (json_int_t)id, (json_int_t)new_id));
-    } else if (new_id != 0) {
-        cb_buf_printf(&m->cli->out, "job %" PRIu64 " is now job %" PRIu64 "\n", id, new_id);
+    }
+    if (new_id != 0) {
+        fprintf(out, "job %" PRIu64 " is now job %" PRIu64 "\n", id, new_id);
     } else {
-        cb_buf_printf(&m->cli->out, "job %" PRIu64 " has a new id, which is unknown\n", id);
+        fprintf(out, "job %" PRIu64 " has a new id, which is unknown\n", id);
     }
 }
 
-static void report_batch(struct move *v)
+/* After a failed load, only the jobs that are known to have arrived are reported. */
+static void report_batch(struct move *v, bool is_loaded)
 {
     struct migration *m = v->m;
     for (uint32_t i = 0; i < v->journal.n; i++) {
         uint64_t id = v->journal.ids[i];
-        if (v->new_ids[i] != 0 ? v->new_ids[i] != id : !migration_keeps_id(m, id)) {
+        if (v->new_ids[i] != 0 ? v->new_ids[i] != id : is_loaded && !migration_keeps_id(m, id)) {
             report_new_id(m, id, v->new_ids[i]);
         }
     }
     cli_flush(m->cli);
-    m->moved += v->journal.n;
+    m->moved += is_loaded ? v->journal.n : 0;
     if (uv_hrtime() - v->shown_ns >= PROGRESS_NS) {
         v->shown_ns = uv_hrtime();
         fprintf(stderr, "%" PRIu64 " jobs moved so far\n", m->moved);
@@ -172,6 +191,7 @@ static bool load_batch(struct move *v)
 {
     struct migration *m = v->m;
     const struct batch *b = &v->batch;
+    v->journal.n = 0;
     for (uint32_t i = 0; i < b->n; i++) {
         if (b->jobs[i].body.len > CB_JOB_SIZE_MAX) {
             return archive_fail(&m->cli->error,
@@ -224,11 +244,12 @@ static bool move_around(struct move *v, uint64_t id, enum archive_state state)
     if (b->n == 0) {
         return true;
     }
-    if (!load_batch(v)) {
-        return false;
-    }
-    report_batch(v);
-    return delete_originals(v);
+    /* The cluster does not keep the new ids, so they must be printed before the process ends. */
+    interrupt_defer();
+    bool is_loaded = load_batch(v);
+    report_batch(v, is_loaded);
+    interrupt_allow();
+    return is_loaded && delete_originals(v);
 }
 
 static bool move_tube(struct move *v, const char *tube, enum archive_state state)
