@@ -127,7 +127,7 @@ static void run_midway(void *data, const char *step)
     (void)data;
     if (strcmp(step, "compact.write") == 0 && midway != NULL) {
         midway();
-        midway = NULL;
+        midway = (void (*)(void))0;
     }
 }
 
