@@ -41,7 +41,9 @@ bool ctl_clear_list(struct ctl_clear *c, struct ctl_queue *q, const char *tube, 
 static uint64_t id_at(const struct ctl_clear *c, size_t i)
 {
     uint64_t id;
-    memcpy(&id, cb_buf_span(&c->ids).ptr + i * sizeof(id), sizeof(id));
+    struct cb_span ids = cb_buf_span(&c->ids);
+    CB_ASSERT(ids.ptr != NULL && i < ids.len / sizeof(id));
+    memcpy(&id, ids.ptr + i * sizeof(id), sizeof(id));
     return id;
 }
 
