@@ -55,7 +55,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no fault tolerance left"
           description: "Stop no other host. 'coolbeans status' names the unhealthy member and the cause."
-          runbook: TROUBLESHOOTING.md#a-member-is-down
+          runbook: TROUBLESHOOTING.md#no-fault-tolerance-left
       - alert: CoolbeansMemberDoesNotCount
         expr: last_over_time(member:coolbeans:healthy[2m]) == 0
         for: 5m
