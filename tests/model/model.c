@@ -151,7 +151,7 @@ static struct event next_event(const struct model *m)
             !model_is_released(j->holder)) {
             earlier(&e, j->deadline, TTR_END, j->id, j);
         }
-        if (j->state == JSM_JOB_RESERVED && j->holder->waiting) {
+        if (j->state == JSM_JOB_RESERVED && j->holder->waiting && !j->holder->session->detached) {
             struct model_conn *c = j->holder; /* what model_margin says, without a scan for each */
             earlier(&e, j->deadline - CB_NS_PER_S, DEADLINE_NEAR, c->arrival, c);
         }

@@ -232,11 +232,14 @@ void jsm_conn_update_timer(struct jsm_conn *c)
     if (soonest != NULL && !c->session->is_suspended) {
         consider(&best, soonest->deadline_ns, JSM_DUE_TTR, soonest->id);
     }
-    if (soonest != NULL && c->wait.active) {
+    /* A detached session gets no jobs, so ending its wait would wrongly imply that none is
+     * ready. */
+    bool may_end = c->wait.active && !c->session->is_detached;
+    if (soonest != NULL && may_end) {
         uint64_t d = soonest->deadline_ns;
         consider(&best, d > JSM_MARGIN_NS ? d - JSM_MARGIN_NS : 0, JSM_DUE_MARGIN, c->wait.arrival);
     }
-    if (c->wait.active && c->wait.has_deadline && !c->session->is_detached) {
+    if (may_end && c->wait.has_deadline) {
         consider(&best, c->wait.deadline_ns, JSM_DUE_WAIT, c->wait.arrival);
     }
     jsm_timer_set(c->session->machine, &c->timer, best.at_ns, (enum jsm_due_kind)best.kind,
