@@ -324,6 +324,13 @@ static void run_space(struct jsm_script *s)
     one_item(s, (struct jsm_item){.kind = JSM_ITEM_SPACE, .number = is_short});
 }
 
+static void run_level(struct jsm_script *s)
+{
+    one_item(s, (struct jsm_item){.kind = JSM_ITEM_LEVEL,
+                                  .number = jsm_script_number(s, 1),
+                                  .name = cb_span_str("test")});
+}
+
 static void run_steps(struct jsm_script *s)
 {
     s->steps = (uint32_t)jsm_script_number(s, 1);
@@ -342,7 +349,7 @@ static const struct {
     {"open", run_open},     {"expire", run_expire}, {"attached", run_attached},
     {"resume", run_resume}, {"ack", run_ack},       {"count", run_count},
     {"tick", run_tick},     {"limits", run_limits}, {"space", run_space},
-    {"steps", run_steps},
+    {"steps", run_steps},   {"level", run_level},
 };
 
 /* ---- running ---- */

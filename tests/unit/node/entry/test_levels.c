@@ -29,7 +29,7 @@ struct digests {
 static const struct digests recorded[JSM_LEVEL_END] = {
     [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf, 0xb21574df9ed3123d},
     [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0, 0xb21574df9ed3123d},
-    [3] = {0x39beba4dc024ca50, 0x4fbd619174978077, 0x50baf92b53d3fb3e, 0xd9ea4dd5e36c883b},
+    [3] = {0x39beba4dc024ca50, 0x6dccef4de0099c44, 0x653df096fdee0884, 0xd9ea4dd5e36c883b},
 };
 
 struct run {

@@ -73,6 +73,16 @@ JSM_SCRIPT_TEST(a_session_opened_after_resume_is_not_suspended,
                 "+5\n"
                 "job 1 state=ready timeouts=1\n")
 
+JSM_SCRIPT_TEST(a_detached_waiter_gets_a_ready_job_and_no_warning,
+                "level 3\n"
+                "c1> put 0 0 5 a; c1> reserve; c1> reserve\n"
+                "resume\n"
+                "d1> put 0 0 60 b\n"
+                "+4.5\n"
+                "job 2 state=ready\n"
+                "attached p1\n"
+                "c1< RESERVED 2 b\n")
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,6 +94,7 @@ int main(void)
         cmocka_unit_test(after_resume_a_lease_that_ends_gives_the_jobs_back),
         cmocka_unit_test(after_resume_delays_pauses_and_timeouts_go_on),
         cmocka_unit_test(a_session_opened_after_resume_is_not_suspended),
+        cmocka_unit_test(a_detached_waiter_gets_a_ready_job_and_no_warning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
