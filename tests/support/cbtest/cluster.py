@@ -24,7 +24,7 @@ from cbtest import rpc
 from cbtest.beanstalk import connect, parse_address
 from cbtest.bundles import Bundles
 from cbtest.ports import free_address
-from cbtest.small_disks import RESERVE_MIB, Disk
+from cbtest.small_disks import DISK_MIB, RESERVE_MIB, Disk
 from cbtest.testing import check, equal, say, until
 from cbtest.tool import Tool
 
@@ -47,7 +47,7 @@ class Cluster:
     start=False             the `with` block starts nothing; the test calls start_all, start or spawn
     http=True               every daemon serves HTTP; see get and samples
     tls=True                the daemons run from installed bundles; `tls` is the cbtest.bundles.Bundles
-    disks=True              each node has a small file system, `disks[name]`; needs testing.isolate()
+    disks=True              each node has a file system of `disk_mib`, `disks[name]`; needs testing.isolate()
     hosts, proxy_hosts      a cbtest.lab.Host for each node and each proxy, on the standard ports
 
     These dictionaries change how one process starts the next time. Their key is its name.
@@ -61,7 +61,7 @@ class Cluster:
     """
 
     def __init__(self, options, name, *node_args, nodes=3, proxies=1, proxy_args=(), start=True, http=False,
-                 tls=False, disks=False, hosts=(), proxy_hosts=()):
+                 tls=False, disks=False, disk_mib=DISK_MIB, hosts=(), proxy_hosts=()):
         self.bin, self.keep, self.starts = options.bin, options.keep, start
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix=name + "-", dir=options.work))
         self.node_args, self.proxy_args, self.has_http = list(node_args), list(proxy_args), http or disks
@@ -78,7 +78,7 @@ class Cluster:
         for i, host in enumerate(proxy_hosts or hosts[:proxies] or [None] * proxies, 1):
             self.add_proxy(f"p{i}", host=host)
         for node in self.names if disks else ():
-            self.disks[node] = self.cleanup.enter_context(Disk(self.dir, node))
+            self.disks[node] = self.cleanup.enter_context(Disk(self.dir, node, disk_mib))
             self.data[node] = self.disks[node].data
             self.args[node] += ["--reserve-space", f"{RESERVE_MIB}m"]
         self.tls = None

@@ -30,13 +30,13 @@ def flip_below(image, path, offset, bit=2):
 
 
 class Disk:
-    def __init__(self, directory, name):
+    def __init__(self, directory, name, mib=DISK_MIB):
         self.base = directory / name
         self.data = self.base / "data"
         self.image = directory / f"{name}.img"
         self.base.mkdir()
         with self.image.open("wb") as f:
-            f.truncate(DISK_MIB << 20)
+            f.truncate(mib << 20)
         subprocess.run(["mkfs.ext4", "-q", "-m", "0", self.image], check=True)
         subprocess.run(["mount", "-o", "loop", self.image, self.base], check=True)
 

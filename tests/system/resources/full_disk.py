@@ -48,7 +48,8 @@ def outgrow_the_log(c):
 
 def one_full_disk(options):
     """Of a follower, for so long that it has no file for its log left; then it goes on by itself. Of the leader, who hands over."""
-    with Cluster(options, "one", disks=True, proxy_args=("-z", 1 << 20)) as rig:
+    # The other disks must hold all jobs twice, in the log and in the database, or puts are rightly refused.
+    with Cluster(options, "one", disks=True, disk_mib=512, proxy_args=("-z", 1 << 20)) as rig:
         c = rig.client()
         full, other = rig.followers()
         rig.disks[full].fill()
