@@ -35,6 +35,8 @@ pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c>=1.4.1)
 find_program(PROTOC_C protoc-c REQUIRED)
 # XXH3: checksums of records and digests of the state; header-only use, so it adds no symbol.
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
+# SHA-256 of jobs that a policy compares. libmicrohttpd loads it already.
+pkg_check_modules(NETTLE REQUIRED IMPORTED_TARGET nettle)
 # uthash: maps keyed by strings. Header only; iterates in insertion order, never in hash order.
 find_path(UTHASH_INCLUDE_DIR uthash.h REQUIRED)
 # HTTP for operators' health checks; runs in the node's loop by its epoll descriptor.

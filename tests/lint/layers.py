@@ -116,7 +116,7 @@ THIRD_PARTY = [
     (r"lmdb\.h", ["node/store"]),
     (r"grpc/.*", ["common/rpc"]),
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
-    (r"xxhash\.h", ["common/base"]),
+    (r"xxhash\.h|nettle/.*", ["common/base"]),
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
     (r"jansson\.h", ["ctl/cli", "ctl/local", "ctl/jobs", "ctl/cmd/health", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),

@@ -1,9 +1,11 @@
 #include "common/base/cb_command.h"
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_extras.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
 
 _Static_assert(CB_OP_END <= UINT8_MAX + 1, "an entry stores the operation in one byte");
@@ -18,6 +20,19 @@ _Static_assert(CB_OP_END <= UINT8_MAX + 1, "an entry stores the operation in one
          : CB_COMMAND_BAD_RANGE)
 #define CHECK_TUBE(v) (cb_tube_name_is_valid(v) ? CB_COMMAND_OK : CB_COMMAND_BAD_TUBE)
 #define CHECK_BODY(v) ((v).len <= CB_JOB_SIZE_MAX ? CB_COMMAND_OK : CB_COMMAND_BAD_LENGTH)
+
+static bool are_texts_valid(const struct cb_command *c)
+{
+    if (c->op == CB_OP_CONN_SET) {
+        struct cb_tube_list tubes;
+        return cb_tube_list_parse(c->body, &tubes) && c->note.len <= CB_PEER_MAX;
+    }
+    if (c->op == CB_OP_LOAD_JOB) {
+        struct cb_extras extras;
+        return cb_extras_decode(c->extras, &extras);
+    }
+    return c->op != CB_OP_REDRIVE || c->note.len == 0 || cb_tube_name_is_valid(c->note);
+}
 
 static bool is_in_range(const struct cb_command *c)
 {
@@ -37,7 +52,7 @@ enum cb_command_error cb_command_check(const struct cb_command *c)
     if (!cb_op_is_known(c->op)) {
         return CB_COMMAND_BAD_OP;
     }
-    if (!is_in_range(c)) {
+    if (!is_in_range(c) || !are_texts_valid(c)) {
         return CB_COMMAND_BAD_RANGE;
     }
     uint64_t fields = cb_op_specs[c->op].fields;

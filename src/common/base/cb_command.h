@@ -50,8 +50,8 @@ struct cb_command {
 
 enum cb_reply_code {
     CB_REPLY_DONE = 1,
-    CB_REPLY_REPEATED,  /* the source or the position was applied before */
-    CB_REPLY_REFUSED,   /* the cluster is not empty, a position is missing, or the lease is held */
+    CB_REPLY_REPEATED,  /* the source, the position or the policies were applied before */
+    CB_REPLY_REFUSED,   /* the operation's condition does not hold */
     CB_REPLY_FULL,      /* a put would get OUT_OF_MEMORY */
     CB_REPLY_NO_SOURCE, /* no LOAD_BEGIN has named it */
     CB_REPLY_END
@@ -68,7 +68,8 @@ struct cb_progress {
 /* The result of an operator's operation. */
 struct cb_reply {
     uint32_t code;  /* enum cb_reply_code */
-    uint64_t id;    /* RAISE_NEXT_ID: the next id; LEASE: the member; LOAD_JOB: the job */
+    uint64_t id;    /* RAISE_NEXT_ID: the next id; LEASE: the member; LOAD_JOB: the job;
+                       POLICIES_SET: the version */
     uint64_t count; /* LEASE: the seconds left; a refused LOAD_BEGIN: the cluster's jobs */
     struct cb_progress progress; /* LOAD_FIND and LOAD_BEGIN */
 };

@@ -41,6 +41,16 @@
 /* Sources of loads that the cluster remembers. A further one replaces the least recently used. */
 #define CB_SOURCES_MAX 1024
 #define CB_SOURCE_NOTE_MAX 4096 /* bytes that the tool can store with each */
+
+/* Every change sends all policies in one command, which must not exceed CB_JOB_SIZE_MAX. */
+#define CB_POLICIES_MAX 4096
+/* Bounds the search for cycles. */
+#define CB_DEAD_LETTER_CHAIN_MAX 16
+/* Puts that dedup-window remembers, in about 35 MiB. Beyond it the entry that ends first is lost. */
+#define CB_RESENDS_MAX 250000
+/* A worker that disconnects with more jobs is not blamed for them: they are requeued in bulk. */
+#define CB_BLAMED_JOBS_MAX 10000
+#define CB_PEER_MAX 64 /* a client's address */
 /* Operations in one call of an operator. */
 #define CB_OPERATIONS_MAX 4096
 /* What a proxy tells of itself: a few numbers, and the addresses that it was given. */

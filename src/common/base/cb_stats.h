@@ -8,7 +8,8 @@
  * key:    in the reply to stats-job or stats-tube.
  * level:  the feature level that introduced the row. A stored value must stay 0 below that level.
  *         Replies omit rows above level 1 while they are 0.
- * tag:    0 in the fixed layout of level 1. A new row takes the next number (cb_tags.h). */
+ * tag:    0 in the fixed layout of level 1. A tube's new row takes the next number (cb_tags.h);
+ *         a job stores new fields in cb_extra.def. */
 #ifndef CB_COMMON_BASE_CB_STATS_H
 #define CB_COMMON_BASE_CB_STATS_H
 
@@ -25,7 +26,7 @@ struct cb_tube_stats {
 #include "common/base/cb_tube_stat.def"
 };
 
-/* The tagged members of these two structs. */
-extern const struct cb_tag cb_job_tags[], cb_tube_tags[];
+/* The tagged members of struct cb_tube_stats. */
+extern const struct cb_tag cb_tube_tags[];
 
 #endif

@@ -1,5 +1,6 @@
-/* Optional numbers in stored records and backups. A block lists the non-zero fields as pairs of
- * varints (tag, value) in rising order of tags, and ends with the tag 0. A record without such
+/* Optional fields in stored records and backups. A block lists the non-zero fields as pairs of
+ * varints (tag, value) in rising order of tags, and ends with the tag 0. The value of a span is its
+ * length, and its bytes follow. A record without such
  * fields has no block, so adding a field changes no existing record.
  *
  * Owns:     nothing.
@@ -11,7 +12,7 @@
 
 #include "common/base/cb_bytes.h"
 
-/* One uint32_t or uint64_t member of a struct. A table is sorted by tag and ends with a zeroed row.
+/* One uint32_t, uint64_t or cb_span member of a struct. A table is sorted by tag and ends with a zeroed row.
  * Rows with the tag 0 are skipped. */
 struct cb_tag {
     uint32_t tag;

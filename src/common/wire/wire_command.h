@@ -14,12 +14,14 @@
 #define TO_U64(v) (v)
 #define TO_NS(v) (v)
 #define TO_STATE(v) (v)
+#define TO_FAILURE(v) (v)
 #define TO_TUBE(v) wire_lend(v)
 #define TO_BODY(v) wire_lend(v)
 #define FROM_U32(v) (v)
 #define FROM_U64(v) (v)
 #define FROM_NS(v) (v)
 #define FROM_STATE(v) (v)
+#define FROM_FAILURE(v) ((v) < CB_FAILURE_END ? (v) : 0) /* a later release may know more */
 #define FROM_TUBE(v) wire_borrow(v)
 #define FROM_BODY(v) wire_borrow(v)
 

@@ -64,6 +64,7 @@ enum wire_read_kind {
     WIRE_READ_LIST_TUBES_WATCHED,
     WIRE_READ_RESERVE,
     WIRE_READ_SOURCE,
+    WIRE_READ_SET_TUBES,
     WIRE_READ_END
 };
 
@@ -118,6 +119,7 @@ struct wire_read {
     uint64_t after;
     bool takes_parts; /* lists */
     uint32_t before;
+    struct cb_span tubes; /* cb_tube_list.h */
 };
 
 struct wire_count {
@@ -144,6 +146,8 @@ struct wire_to_node {
     bool resent;
     bool has_conns;
     struct wire_conns conns;
+    uint64_t *closed;         /* borrowed */
+    uint32_t n_closed;
     struct cb_span profile;   /* up to CB_PROXY_PROFILE_MAX */
     struct wire_arena *arena; /* decode only */
 };

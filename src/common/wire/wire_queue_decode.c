@@ -1,6 +1,7 @@
 /* From the generated structs to ours, and what they say checked. */
 #include <stddef.h>
 
+#include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
 #include "common/wire/wire_array.h"
 #include "common/wire/wire_command.h"
@@ -42,6 +43,15 @@ static enum wire_error check_read(const struct wire_read *r)
     if (r->id != 0 && !read_has_id(r->kind)) {
         return WIRE_BAD_FIELD;
     }
+    if (r->kind == WIRE_READ_SET_TUBES || r->tubes.len > 0) {
+        struct cb_tube_list tubes;
+        if (r->kind != WIRE_READ_SET_TUBES && r->kind != WIRE_READ_RESERVE) {
+            return WIRE_BAD_FIELD;
+        }
+        if (!cb_tube_list_parse(r->tubes, &tubes)) {
+            return WIRE_BAD_TUBE_NAME;
+        }
+    }
     if (r->kind == WIRE_READ_STATS_TUBE) {
         return cb_tube_name_is_valid(r->tube) ? WIRE_OK : WIRE_BAD_TUBE_NAME;
     }
@@ -60,6 +70,7 @@ static enum wire_error add_read(struct wire_to_node *m, const Coolbeans__V1__Rea
         .after = p->after,
         .takes_parts = p->takes_parts != 0,
         .before = p->before,
+        .tubes = wire_borrow(p->tubes),
     };
     return check_read(r);
 }
@@ -117,7 +128,7 @@ static enum wire_error set_conns(struct wire_to_node *m, const Coolbeans__V1__Co
 
 static enum wire_error take_to_node(struct wire_to_node *m, const Coolbeans__V1__ToNode *p)
 {
-    if (p->n_requests > REQUESTS_MAX || p->n_reads > READS_MAX ||
+    if (p->n_requests > REQUESTS_MAX || p->n_reads > READS_MAX || p->n_closed > READS_MAX ||
         p->n_counts > WIRE_COUNTER_COUNT || p->profile.len > CB_PROXY_PROFILE_MAX) {
         return WIRE_BAD_LENGTH;
     }
@@ -125,6 +136,8 @@ static enum wire_error take_to_node(struct wire_to_node *m, const Coolbeans__V1_
     m->acked_result = p->acked_result;
     m->profile = wire_borrow(p->profile);
     m->resent = p->resent != 0;
+    m->closed = p->closed;
+    m->n_closed = (uint32_t)p->n_closed;
     enum wire_error e = p->attach != NULL ? set_attach(m, p->attach) : WIRE_OK;
     for (size_t i = 0; e == WIRE_OK && i < p->n_requests; i++) {
         e = add_request(m, p->requests[i]);
@@ -232,7 +245,7 @@ static enum wire_error set_job_stats(struct cb_job_stats *s, const Coolbeans__V1
 {
 #define CB_STAT(name, type, key, level) s->name = FROM_##type(p->name);
 #include "common/base/cb_job_stat.def"
-    if (!cb_tube_name_is_valid(s->tube)) {
+    if (!cb_tube_name_is_valid(s->tube) || (s->origin.len > 0 && !cb_tube_name_is_valid(s->origin))) {
         return WIRE_BAD_TUBE_NAME;
     }
     return s->state != 0 && s->state < WIRE_JOB_STATE_END ? WIRE_OK : WIRE_BAD_OP;

@@ -62,6 +62,7 @@ static Coolbeans__V1__Read *make_read(struct wire_arena *a, const struct wire_re
         .after = from->after,
         .takes_parts = from->takes_parts,
         .before = from->before,
+        .tubes = wire_lend(from->tubes),
     };
     return p;
 }
@@ -106,6 +107,8 @@ void wire_to_node_encode(const struct wire_to_node *m, struct cb_buf *out)
         .n_counts = m->n_counts,
         .counts = wire_arena_take(&a, m->n_counts * sizeof(*p.counts)),
         .resent = m->resent,
+        .n_closed = m->n_closed,
+        .closed = m->closed,
         .profile = wire_lend(m->profile),
         .conns = m->has_conns ? make_conns(&a, &m->conns) : NULL,
     };

@@ -20,6 +20,7 @@
 /* The contents of the queue. */
 struct budget_queue {
     uint64_t jobs, tubes, body_bytes;
+    uint64_t extras; /* jobs with optional fields, and puts that a policy remembers */
 };
 
 /* ---- memory ---- */

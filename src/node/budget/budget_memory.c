@@ -6,6 +6,8 @@
 #define PROCESS_BYTES (64 * CB_MIB)
 /* A job with its index entries, and a body too small to evict. */
 #define JOB_BYTES 320
+/* Optional fields with a unique key and its index entry. A remembered put takes less. */
+#define EXTRA_BYTES 224
 /* A tube with its first index block. */
 #define TUBE_BYTES 2048
 #define BODY_CACHE_MAX (256 * CB_MIB)
@@ -38,7 +40,7 @@ struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache)
 uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies)
 {
     /* Refusing puts would not remove the tubes that connections alone keep alive. */
-    return queue.jobs * JOB_BYTES + cb_min(queue.tubes, queue.jobs) * TUBE_BYTES +
+    return queue.jobs * JOB_BYTES + queue.extras * EXTRA_BYTES + cb_min(queue.tubes, queue.jobs) * TUBE_BYTES +
            (keeps_bodies ? queue.body_bytes : 0);
 }
 

@@ -70,7 +70,12 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
         cb_put_varint(out, item->limits.jobs);
         cb_put_varint(out, item->limits.bytes);
         break;
+    case JSM_ITEM_CONN:
+        cb_put_varint(out, item->session);
+        cb_command_encode(out, &item->command);
+        break;
     case JSM_ITEM_SPACE:
+    case JSM_ITEM_OVERDUE:
         cb_put_varint(out, item->number);
         break;
     case JSM_ITEM_LEVEL:

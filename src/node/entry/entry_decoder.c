@@ -112,6 +112,14 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     case JSM_ITEM_OPERATION:
         get_command(r, CB_ROLE_OPERATOR, &item->command);
         break;
+    case JSM_ITEM_CONN:
+        item->session = get_id(r);
+        cb_command_decode(r, &item->command);
+        r->failed |= item->command.op != CB_OP_CONN_SET && item->command.op != CB_OP_CONN_CLOSE;
+        break;
+    case JSM_ITEM_OVERDUE:
+        item->number = get_id(r);
+        break;
     case JSM_ITEM_KIND_END:
     default:
         r->failed = true;

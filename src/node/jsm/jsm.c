@@ -28,6 +28,7 @@ struct jsm *jsm_create(void)
     cb_heap_init(&m->settling, jsm_handback_less);
     cb_heap_init(&m->splices, jsm_splice_less);
     cb_buf_init(&m->gone);
+    jsm_policies_init(m);
     return m;
 }
 
@@ -82,6 +83,7 @@ void jsm_destroy(struct jsm *m)
             jsm_tube_destroy(m->tubes[i]);
         }
     }
+    jsm_policies_fini(m);
     cb_map_fini(&m->jobs);
     cb_pool_fini(&m->job_pool);
     jsm_bodies_fini(m);
@@ -235,6 +237,14 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
     case JSM_ITEM_OPERATION:
         jsm_operate(m, &item->command);
         return;
+    case JSM_ITEM_CONN:
+        if (s != NULL) {
+            jsm_request(s, 0, &item->command);
+        }
+        return;
+    case JSM_ITEM_OVERDUE:
+        jsm_expire(m, item->number);
+        return;
     case JSM_ITEM_KIND_END:
         break;
     }
@@ -277,8 +287,12 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
         CB_ASSERT(n_opens <= 1); /* the session id is the index */
         digest_item(m, &entry->items[i]);
         apply_item(m, &entry->items[i]);
+        jsm_gate_serve(m);
     }
+    jsm_gate_serve(m);
     jsm_lazy_finish(m);
+    jsm_resends_purge(m);
+    jsm_expiry_index_some(m);
     if (m->is_checkpoint) {
         const uint64_t state = jsm_digest_of_records(m);
         jsm_digest_fold(m, &state, 1);

@@ -16,7 +16,10 @@
 
 #include "common/base/cb_command.h"
 #include "common/base/cb_counter.h"
+#include "common/base/cb_extras.h"
+#include "common/base/cb_policy.h"
 #include "common/base/cb_span.h"
+#include "common/base/cb_tube_list.h"
 #include "common/metrics/histogram.h"
 
 #define JSM_NEVER UINT64_MAX
@@ -50,7 +53,7 @@ enum jsm_job_state { JSM_JOB_READY = 1, JSM_JOB_DELAYED, JSM_JOB_RESERVED, JSM_J
 enum {
     JSM_LEVEL_FIRST = 1, /* what the first version writes and reads */
     JSM_LEVEL_INDEXED,   /* the checksum of an entry's frame covers its index; JSM_ITEM_LEVEL */
-    JSM_LEVEL_OPERATOR,  /* conditional operations, JSM_ITEM_OPERATION, JSM_ITEM_DETACHED */
+    JSM_LEVEL_OPERATOR,  /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
@@ -77,6 +80,8 @@ enum jsm_item_kind {
     JSM_ITEM_OPERATION, /* command: of the operator role; see jsm_replies */
     JSM_ITEM_DETACHED,  /* session: its stream is gone, so its waiters get no jobs until ATTACHED.
                            From JSM_LEVEL_OPERATOR on; RESUME then does this to all sessions */
+    JSM_ITEM_CONN,      /* session, command: CONN_SET or CONN_CLOSE ahead of its request (ADR 23) */
+    JSM_ITEM_OVERDUE,   /* number: this job expires, if its tube's policy says so */
     JSM_ITEM_KIND_END
 };
 
@@ -220,12 +225,16 @@ struct jsm_job_view {
 #include "common/base/cb_job_stat.def"
     struct cb_span body; /* borrowed until the next jsm_apply or jsm_shed_bodies */
     bool is_away;        /* as of a result */
+    struct cb_extras extras;
+    struct cb_span holder, holder_proxy; /* if reserved: the client's and its proxy's address */
 };
 
 struct jsm_tube_view {
 #define CB_STAT(name, type, key, level) CB_TYPE_##type name;
 #include "common/base/cb_tube_stat.def"
     uint32_t place; /* in list order */
+    const struct cb_policy *policy; /* the most specific one, or NULL */
+    enum cb_throttle throttle;
 };
 
 struct jsm_view {
@@ -262,6 +271,8 @@ bool jsm_read_used(const struct jsm *m, uint64_t session, uint64_t conn, struct 
  * a line in which there may be one for it. */
 enum jsm_outcome
 jsm_read_reserve(const struct jsm *m, uint64_t session, uint64_t conn, uint64_t at_ns);
+/* The same for a connection that watches `tubes`, whatever the log says. */
+enum jsm_outcome jsm_read_reserve_in(const struct jsm *m, uint64_t session, uint64_t conn, const struct cb_tube_list *tubes, uint64_t at_ns);
 /* Tubes in list order: i in [0, count). */
 uint32_t jsm_read_tube_count(const struct jsm *m);
 struct cb_span jsm_read_tube_name(const struct jsm *m, uint32_t i);
@@ -282,6 +293,23 @@ uint64_t jsm_read_lease(const struct jsm *m, uint64_t at_ns, uint64_t *member);
 const struct cb_progress *jsm_read_source(const struct jsm *m, uint64_t token);
 /* The same for the source that has reserved the highest ids; NULL if none has reserved any. */
 const struct cb_progress *jsm_read_highest_source(const struct jsm *m);
+
+/* Borrowed until the next jsm_apply. */
+const struct cb_policies *jsm_read_policies(const struct jsm *m);
+/* Rises with each change of the policies; 0 before the first. */
+uint64_t jsm_read_policies_version(const struct jsm *m);
+/* Returns CB_ACTION_END counts of the policy with that index, since its pattern was first set. */
+const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index);
+/* Returns how many jobs have extras, and how many puts dedup-window remembers, together. */
+uint64_t jsm_read_extra_entries(const struct jsm *m);
+
+/* The leader expires jobs with JSM_ITEM_OVERDUE. These two tell it when and which. They come from
+ * an index that is not replicated state, and may lag behind it for some entries (ADR 24). */
+
+/* Returns the stamp from which an entry is useful for policies; JSM_NEVER if none is. */
+uint64_t jsm_next_chore_ns(const struct jsm *m);
+/* Fills `ids` with at most `max` jobs that are overdue at `at_ns`, and returns their number. */
+uint32_t jsm_read_overdue(const struct jsm *m, uint64_t at_ns, uint64_t *ids, uint32_t max);
 
 enum jsm_order {
     JSM_ORDER_OLDEST,

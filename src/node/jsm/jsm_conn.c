@@ -45,6 +45,7 @@ void jsm_conn_destroy(struct jsm_conn *c)
         cb_free(c->watches[i]);
     }
     cb_free(c->watches);
+    cb_free(c->peer);
     cb_map_fini(&c->watch_by_tube);
     cb_heap_fini(&c->held);
     cb_list_remove(&c->link);
@@ -196,6 +197,35 @@ void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w)
     t->n_watching--;
     jsm_mark(t->machine, &c->stored);
     jsm_tube_end_if_unused(t);
+}
+
+void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes)
+{
+    struct jsm *m = c->session->machine;
+    struct jsm_watch *watches[CB_TUBE_LIST_WATCHED_MAX];
+    jsm_conn_use(c, jsm_tube_get_or_make(m, tubes->used));
+    for (uint32_t i = 0; i < tubes->n_watched; i++) {
+        struct jsm_tube *t = jsm_tube_get_or_make(m, tubes->watched[i]);
+        jsm_conn_watch(c, t);
+        watches[i] = jsm_conn_find_watch(c, t);
+    }
+    for (uint32_t i = c->n_watches; i-- > 0;) {
+        const struct jsm_tube *t = c->watches[i]->tube;
+        if (cb_tube_list_find(tubes, cb_span(t->name, t->name_len)) == tubes->n_watched) {
+            jsm_conn_ignore(c, c->watches[i]);
+        }
+    }
+    memcpy(c->watches, watches, c->n_watches * sizeof(struct jsm_watch *));
+    jsm_mark(m, &c->stored);
+}
+
+void jsm_conn_set_peer(struct jsm_conn *c, struct cb_span peer)
+{
+    if (peer.len > 0 && peer.ptr[0] != '\0' && c->peer == NULL) {
+        c->peer = cb_calloc(peer.len + 1, 1);
+        memcpy(c->peer, peer.ptr, peer.len);
+        jsm_mark(c->session->machine, &c->stored);
+    }
 }
 
 void jsm_conn_set_producer(struct jsm_conn *c)

@@ -55,6 +55,9 @@ static void expire_reservation(struct jsm_conn *c)
 static void run_one(struct jsm_timer *timer)
 {
     switch ((enum jsm_due_kind)timer->kind) {
+    case JSM_DUE_RATE:
+        jsm_gate_refill(CB_CONTAINER(timer, struct jsm_tube, timer));
+        return;
     case JSM_DUE_PAUSE_END:
         jsm_tube_unpause(CB_CONTAINER(timer, struct jsm_tube, timer));
         return;
@@ -91,6 +94,7 @@ void jsm_run_due(struct jsm *m)
         }
         m->steps--;
         run_one(t);
+        jsm_gate_serve(m);
     }
 }
 

@@ -22,6 +22,7 @@
 #include "node/jsm/jsm_catalog.h"
 #include "node/jsm/jsm_lazy.h"
 #include "node/jsm/jsm_operator.h"
+#include "node/jsm/jsm_policy.h"
 #include "node/jsm/jsm_requeue.h"
 #include "node/jsm/jsm_row.h"
 
@@ -51,7 +52,10 @@ enum jsm_record_kind {
     JSM_RECORD_CONN = 4,    /* session id, connection number */
     JSM_RECORD_JOB = 5,     /* job id, 0; its body: job id, 1 */
     JSM_RECORD_RESULT = 6,  /* session id, result number */
-    JSM_RECORD_SOURCE = 7   /* token */
+    JSM_RECORD_SOURCE = 7,  /* token */
+    JSM_RECORD_POLICIES = 8,
+    JSM_RECORD_COUNTS = 9,  /* a policy's index */
+    JSM_RECORD_RESEND = 10  /* seq */
 };
 
 /* Part of every object that is one record. */
@@ -83,6 +87,7 @@ struct jsm_body {
 #define JSM_SHED_SLACK 1024
 
 enum jsm_due_kind { /* the order of what is due at the same time */
+                    JSM_DUE_RATE,
                     JSM_DUE_PAUSE_END,
                     JSM_DUE_DELAY,
                     JSM_DUE_TTR,
@@ -119,6 +124,11 @@ struct jsm_tube {
     uint64_t n_urgent;
     uint64_t n_using;
     uint64_t n_watching;
+    uint64_t body_bytes;
+    const struct cb_policy *policy; /* the most specific one, or NULL */
+    struct jsm_rate *rate;          /* NULL unless it has recent grants under a rate */
+    struct cb_list recheck;         /* in jsm.recheck */
+    struct jsm_expiry expiry;
 #define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
 #include "common/base/cb_tube_stat.def"
     UT_hash_handle hh; /* in jsm.tubes_by_name */
@@ -137,7 +147,9 @@ struct jsm_job {
     struct jsm_conn *holder; /* reserved; else NULL */
     uint64_t request; /* reserved: the holder's request that got it; 0 below JSM_LEVEL_OPERATOR */
     struct jsm_sheet *sheet;  /* in its tube's catalog */
+    struct jsm_extras *extras; /* NULL if they are empty */
     struct cb_heap_node node; /* in the queue of its state */
+    struct cb_heap_node expiry; /* in its tube's expiry index */
 #define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
 #include "common/base/cb_job_stat.def"
     uint32_t touched_ms; /* reserved for so long before its last touch; for jsm_times alone */
@@ -176,6 +188,8 @@ struct jsm_conn {
     struct cb_heap held;         /* reserved jobs by deadline, id */
     struct jsm_wait wait;
     struct jsm_handback *handback; /* it has ended, but its jobs are not all given back */
+    char *peer;                    /* the client's address; NULL if its proxy has not told it */
+    uint64_t undelivered_from;     /* while it closes: as CONN_ABORT says; else 0 */
     bool is_producer, is_worker, is_half_closed;
     bool is_hidden; /* it uses, watches and counts for nothing: its jobs alone name it */
 };
@@ -201,6 +215,29 @@ struct jsm_source {
     struct cb_buf note; /* which `progress` borrows */
 };
 
+struct jsm_policy_counts {
+    struct jsm_stored stored; /* has a record unless all are 0 */
+    uint32_t index;
+    uint64_t n[CB_ACTION_END];
+};
+
+struct jsm_policies {
+    struct jsm_stored stored;
+    uint64_t version;
+    struct cb_policies set;
+    struct jsm_policy_counts *counts; /* one for each of the set */
+};
+
+/* A put that dedup-window remembers. */
+struct jsm_resend {
+    struct jsm_stored stored;
+    uint64_t seq;
+    uint64_t id;
+    uint64_t put_ns, until_ns;
+    struct cb_heap_node node; /* in jsm.resends */
+    uint8_t digest[CB_SHA256_SIZE];
+};
+
 struct jsm_session {
     struct jsm_stored stored;
     struct jsm *machine;
@@ -221,6 +258,7 @@ struct jsm_session {
     struct cb_map conn_by_number;
     uint32_t n_conns;
     uint64_t n_held;               /* by connections that have not ended */
+    uint64_t attached_seq;         /* it was detached during reservations with a lower seq */
     struct jsm_handback *handback; /* it has ended: nobody finds it any more */
     bool is_suspended;             /* its reservations do not expire */
     bool is_detached; /* no stream could carry a result: no grants, and waits do not time out */
@@ -250,6 +288,15 @@ struct jsm {
     struct jsm_lease lease;
     struct cb_list sources; /* struct jsm_source, in no order */
     struct cb_map sources_by_token;
+
+    struct jsm_policies policies;
+    struct cb_list recheck;  /* tubes that may have opened during this item or timer */
+    struct cb_heap expiring; /* tubes, by the time at which their next job expires */
+    struct cb_list indexing; /* tubes whose expiry index is incomplete */
+    struct cb_map twins;     /* heaps of the jobs that share a tube and a unique key */
+    uint64_t n_extras;
+    struct cb_heap resends; /* by until_ns, seq */
+    struct cb_map resends_by_digest;
 
     struct cb_map jobs; /* id -> job */
     struct cb_pool job_pool;
@@ -371,6 +418,8 @@ void jsm_conn_use(struct jsm_conn *c, struct jsm_tube *t);
 struct jsm_watch *jsm_conn_find_watch(const struct jsm_conn *c, const struct jsm_tube *t);
 void jsm_conn_watch(struct jsm_conn *c, struct jsm_tube *t);
 void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w);
+void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes);
+void jsm_conn_set_peer(struct jsm_conn *c, struct cb_span peer);
 void jsm_conn_set_producer(struct jsm_conn *c);
 void jsm_conn_set_worker(struct jsm_conn *c);
 /* To be called when a held job, the wait or the session's suspension changed. */
@@ -407,7 +456,7 @@ struct jsm_job *jsm_job_get(const struct jsm *m, uint64_t id);
 /* From the queue of its state to another state's. READY does not look for waiters: who calls does.
  */
 void jsm_job_to_ready(struct jsm_job *j);
-void jsm_job_to_delayed(struct jsm_job *j, uint32_t delay);
+void jsm_job_to_delayed(struct jsm_job *j, uint64_t delay_ns);
 void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c, uint64_t request);
 void jsm_job_to_buried(struct jsm_job *j);
 /* Moves the job to a tube. It has no state until the caller calls a jsm_job_to_* function. */
@@ -461,6 +510,8 @@ const struct jsm_conn *jsm_read_conn(const struct jsm *m, uint64_t session, uint
 
 /* ---- jsm_reserve.c ---- */
 void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_t seconds);
+/* Grants the best job if there is one of at most `size_max` bytes, and replies NO_JOB otherwise. */
+void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max);
 /* Ends the wait with this outcome. */
 void jsm_wait_end(struct jsm_conn *c, enum jsm_outcome outcome);
 /* Enters the wait of `c`, whose fields are set, in the tubes that it watches. */
@@ -484,9 +535,12 @@ void jsm_timer_set(
 bool jsm_timer_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 void jsm_run_due(struct jsm *m);
 
-/* ---- jsm_ops.c ---- */
+/* ---- jsm_put.c ---- */
+void jsm_put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd);
 /* Returns false, and counts a refused put, if the cluster is too full for a job of that size. */
 bool jsm_admit(struct jsm *m, uint64_t body_len);
+
+/* ---- jsm_ops.c ---- */
 void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command *cmd);
 
 /* Older members cannot count a newer counter, so it stays 0 until the cluster has its level. */
@@ -495,6 +549,12 @@ static inline void jsm_count(struct jsm *m, enum jsm_counter counter, uint64_t n
     if (counter < cb_counter_count(m->level)) {
         m->counters[counter] += n;
     }
+}
+
+/* Returns true if the tube may hand out its best job now. */
+static inline bool jsm_tube_is_open(const struct jsm_tube *t)
+{
+    return t->pause == 0 && (t->policy == NULL || jsm_gate_throttle(t) == CB_THROTTLE_NONE);
 }
 
 /* a + b, or the greatest time short of JSM_NEVER. */

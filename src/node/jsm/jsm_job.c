@@ -28,6 +28,8 @@ struct jsm_job *jsm_job_create(struct jsm *m, uint64_t id, struct jsm_tube *t, s
     j->tube = t;
     j->body = b;
     m->body_bytes += b != NULL ? b->len : 0;
+    t->body_bytes += b != NULL ? b->len : 0;
+    cb_heap_node_init(&j->expiry);
     cb_heap_node_init(&j->node);
     cb_map_put(&m->jobs, id, j);
     jsm_catalog_add(&t->catalog, j);
@@ -42,7 +44,11 @@ struct jsm_job *jsm_job_get(const struct jsm *m, uint64_t id)
 void jsm_job_destroy(struct jsm_job *j)
 {
     struct jsm *m = j->tube->machine;
+    if (j->extras != NULL) {
+        jsm_extras_drop(j);
+    }
     if (j->body != NULL) { /* NULL only after a load that failed */
+        j->tube->body_bytes -= j->body->len;
         m->body_bytes -= j->body->len;
         jsm_body_unlist(m, j->body);
         jsm_body_unref(m, j->body, j->id);
@@ -139,6 +145,12 @@ static void leave(struct jsm_job *j)
     if (j->state == JSM_JOB_RESERVED) {
         histogram_add(&j->tube->machine->times.run, reserved_for_ns(j));
     }
+    if (cb_heap_node_is_in(&j->expiry)) {
+        jsm_expiry_remove(j);
+    }
+    if (j->tube->policy != NULL && j->tube->waiters.len > 0) {
+        jsm_gate_recheck(j->tube);
+    }
     leave_queue(j);
     count_state(j, (enum jsm_job_state)j->state, -1);
     update_timers(j);
@@ -146,6 +158,16 @@ static void leave(struct jsm_job *j)
     j->deadline_ns = 0;
     j->seq = 0;
     jsm_catalog_set_state(j, 0);
+}
+
+static void update_indexes(struct jsm_job *j)
+{
+    if (j->extras != NULL) {
+        jsm_extras_placed(j);
+    }
+    if (j->tube->policy != NULL) {
+        jsm_expiry_add(j);
+    }
 }
 
 void jsm_job_place(struct jsm_job *j, enum jsm_job_state state)
@@ -156,6 +178,7 @@ void jsm_job_place(struct jsm_job *j, enum jsm_job_state state)
     enter_queue(j);
     count_state(j, state, 1);
     update_timers(j);
+    update_indexes(j);
 }
 
 struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
@@ -165,6 +188,10 @@ struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, u
 #define CB_STORED(name, type, key, level, tag) j->name = job->name;
 #include "common/base/cb_job_stat.def"
     j->created_ns = m->now_ns - job->age_ns;
+    uint8_t key[CB_SHA256_SIZE];
+    struct cb_extras extras = job->extras;
+    extras.unique_key = jsm_unique_key(t, job->body, key);
+    jsm_extras_set(j, &extras);
     if (job->state == JSM_JOB_BURIED) {
         j->seq = rank;
         m->next_seq = rank < m->next_seq ? m->next_seq : rank + 1;
@@ -192,6 +219,7 @@ void jsm_job_settle_ready(struct jsm_job *j)
     jsm_catalog_set_state(j, JSM_JOB_READY);
     j->tube->n_lazy--;
     cb_heap_insert(&j->tube->ready, &j->node);
+    update_indexes(j);
     jsm_mark(j->tube->machine, &j->stored);
 }
 
@@ -201,11 +229,11 @@ void jsm_job_to_ready(struct jsm_job *j)
     jsm_job_place(j, JSM_JOB_READY);
 }
 
-void jsm_job_to_delayed(struct jsm_job *j, uint32_t delay)
+void jsm_job_to_delayed(struct jsm_job *j, uint64_t delay_ns)
 {
     leave(j);
     j->seq = j->tube->machine->next_seq++;
-    j->deadline_ns = jsm_time_add(j->tube->machine->now_ns, jsm_seconds(delay));
+    j->deadline_ns = jsm_time_add(j->tube->machine->now_ns, delay_ns);
     jsm_job_place(j, JSM_JOB_DELAYED);
 }
 
@@ -223,6 +251,9 @@ void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c, uint64_t request
     }
     j->reserves++;
     jsm_job_place(j, JSM_JOB_RESERVED);
+    if (j->tube->policy != NULL) {
+        jsm_gate_granted(j->tube);
+    }
 }
 
 void jsm_job_to_buried(struct jsm_job *j)
@@ -238,7 +269,9 @@ void jsm_job_move(struct jsm_job *j, struct jsm_tube *to)
     leave(j);
     if (to != from) {
         jsm_catalog_remove(&from->catalog, j);
-        j->tube = to;
+        from->body_bytes -= j->body->len;
+        to->body_bytes += j->body->len;
+        jsm_extras_move(j, to);
         jsm_catalog_add(&to->catalog, j);
         jsm_tube_end_if_unused(from);
     }

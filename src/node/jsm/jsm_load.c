@@ -132,6 +132,7 @@ static bool load_session(struct jsm_load *l)
     uint64_t last_result = cb_get_varint(r);
     uint64_t acked_result = cb_get_varint_max(r, last_result);
     uint8_t flags = cb_get_u8(r);
+    uint64_t attached_seq = (flags & JSM_SESSION_REATTACHED) != 0 ? cb_get_varint_max(r, m->next_seq) : 0;
     bool has_ended = (flags & JSM_SESSION_ENDED) != 0;
     struct jsm_handback_fields handback;
     if (!jsm_load_read_handback(l, has_ended, &handback) || !cb_reader_done(r) || name.len == 0 ||
@@ -146,6 +147,7 @@ static bool load_session(struct jsm_load *l)
         jsm_load_make_handback(m, NULL, s, handback);
     }
     s->incarnation = incarnation;
+    s->attached_seq = attached_seq;
     s->last_request = last_request;
     s->acked_result = acked_result;
     /* The kept results follow as records; jsm_load_done compares with what was promised. */
@@ -203,7 +205,7 @@ static bool load_hidden(struct jsm_load *l, struct jsm_conn *c, uint8_t flags)
     jsm_conn_retire(c);
     const struct jsm_handback *r = jsm_handback_of(c);
     bool is_own = c->handback != NULL;
-    return (flags & JSM_CONN_WAITING) == 0 && cb_reader_done(&l->r) && r != NULL &&
+    return (flags & JSM_CONN_WAITING) == 0 && r != NULL &&
            r->phase != (is_own ? JSM_HANDBACK_CLOSES : JSM_HANDBACK_PREPARES);
 }
 
@@ -216,8 +218,7 @@ static bool load_tubes_of(struct jsm_load *l, struct jsm_conn *c, uint8_t flags)
         return false;
     }
     jsm_conn_use(c, used);
-    return load_watches(l, c) && (!is_waiting || load_wait(l, c, (flags & JSM_CONN_TIMED) != 0)) &&
-           cb_reader_done(&l->r);
+    return load_watches(l, c) && (!is_waiting || load_wait(l, c, (flags & JSM_CONN_TIMED) != 0));
 }
 
 static bool load_conn(struct jsm_load *l)
@@ -227,7 +228,7 @@ static bool load_conn(struct jsm_load *l)
     uint64_t seq = cb_get_varint(&l->r);
     uint8_t flags = cb_get_u8(&l->r);
     struct jsm_handback_fields handback;
-    if (s == NULL || l->r.failed || flags > JSM_CONN_FLAGS || seq >= m->next_seq ||
+    if (s == NULL || l->r.failed || seq >= m->next_seq ||
         !jsm_load_read_handback(l, (flags & JSM_CONN_ENDED) != 0, &handback) ||
         jsm_conn_get(s, l->b) != NULL || s->n_conns >= CB_CONNS_PER_SESSION_MAX) {
         return false;
@@ -238,7 +239,11 @@ static bool load_conn(struct jsm_load *l)
     if (handback.phase != 0) {
         jsm_load_make_handback(m, c, NULL, handback);
     }
-    return (flags & JSM_CONN_HIDDEN) != 0 ? load_hidden(l, c, flags) : load_tubes_of(l, c, flags);
+    bool sound = (flags & JSM_CONN_HIDDEN) != 0 ? load_hidden(l, c, flags) : load_tubes_of(l, c, flags);
+    if ((flags & JSM_CONN_PEER) != 0) {
+        jsm_conn_set_peer(c, cb_get_bytes(&l->r, CB_PEER_MAX));
+    }
+    return sound && cb_reader_done(&l->r);
 }
 
 static bool load_record(struct jsm_load *l, uint8_t kind, struct cb_span value)
@@ -258,6 +263,12 @@ static bool load_record(struct jsm_load *l, uint8_t kind, struct cb_span value)
         return jsm_load_result(l);
     case JSM_RECORD_SOURCE:
         return load_source(l);
+    case JSM_RECORD_POLICIES:
+        return jsm_policies_load(l);
+    case JSM_RECORD_COUNTS:
+        return jsm_policy_counts_load(l);
+    case JSM_RECORD_RESEND:
+        return jsm_resend_load(l);
     }
     return false;
 }

@@ -36,9 +36,10 @@ struct jsm_tube_work {
     uint64_t n;
     struct {
         uint8_t from;
-        uint64_t seq;
+        uint64_t seq, restart_ns;
         struct jsm_key limit;
     } splices[JSM_SPLICES_MAX];
+    struct jsm_rate rate; /* empty if it has none */
 };
 bool jsm_load_read_tube_work(struct jsm_load *l, struct jsm_tube_work *w);
 void jsm_load_set_tube_work(struct jsm_tube *t, const struct jsm_tube_work *w);

@@ -16,6 +16,7 @@ bool jsm_load_body(struct jsm_load *l, struct cb_span value)
         j->body = b;
         b->refs = 1;
         m->body_bytes += b->len;
+        j->tube->body_bytes += b->len;
         jsm_body_list(m, j);
     } else {
         cb_map_put(&m->loading_bodies, l->a, b);
@@ -68,10 +69,11 @@ bool jsm_load_job(struct jsm_load *l)
     struct jsm *m = l->m;
     struct cb_reader *r = &l->r;
     struct cb_job_stats stats = {0};
-    jsm_tags_get(r, cb_job_tags, m->level, &stats);
+    struct cb_extras extras = {0};
+    jsm_tags_get_extras(r, m->level, &extras);
     uint8_t state = cb_get_u8(r);
     struct jsm_tube *t = cb_map_get(&m->tubes_by_id, cb_get_varint(r));
-    if (t == NULL || state < JSM_JOB_READY || state > JSM_JOB_BURIED ||
+    if (r->failed || t == NULL || state < JSM_JOB_READY || state > JSM_JOB_BURIED ||
         l->a <= t->catalog.last_id || l->a >= m->next_job_id || l->b != 0 ||
         jsm_job_get(m, l->a) != NULL) {
         return false;
@@ -88,6 +90,7 @@ bool jsm_load_job(struct jsm_load *l)
     stats.kicks = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
 #define CB_STORED(name, type, key, level, tag) j->name = stats.name;
 #include "common/base/cb_job_stat.def"
+    jsm_extras_set(j, &extras);
     jsm_load_stored(l, &j->stored);
     return j->ttr > 0 && jsm_job_age_ns(j) <= INT64_MAX &&
            load_job_queue(l, j, (enum jsm_job_state)state);

@@ -1,5 +1,6 @@
 /* Loading of what was half done over several entries (ADR 13). */
 #include "node/jsm/jsm_load.h"
+#include "node/jsm/jsm_record.h"
 
 static bool is_at_end(const struct cb_reader *r)
 {
@@ -14,20 +15,25 @@ bool jsm_load_read_tube_work(struct jsm_load *l, struct jsm_tube_work *w)
     if (is_at_end(r)) {
         return true;
     }
-    uint8_t unmatched = cb_get_u8(r);
-    w->is_unmatched = unmatched == 1;
+    uint8_t flags = cb_get_u8(r);
+    w->is_unmatched = (flags & JSM_TUBE_UNMATCHED) != 0;
     w->n = cb_get_varint_max(r, JSM_SPLICES_MAX);
-    bool sound = unmatched <= 1 && (w->is_unmatched || w->n > 0);
+    bool sound = flags <= JSM_TUBE_FLAGS && (flags != 0 || w->n > 0);
     for (uint64_t i = 0; i < w->n; i++) {
-        uint8_t from = w->splices[i].from = cb_get_u8(r);
+        uint8_t first = cb_get_u8(r);
+        uint8_t from = w->splices[i].from = first & (JSM_SPLICE_RESTARTS - 1);
         uint64_t seq = w->splices[i].seq = cb_get_varint(r);
         w->splices[i].limit.a = cb_get_u64(r);
         w->splices[i].limit.b = cb_get_varint_max(r, CB_ID_MAX);
+        if ((first & JSM_SPLICE_RESTARTS) != 0) {
+            w->splices[i].restart_ns = cb_get_varint_max(r, l->m->now_ns);
+            sound = sound && from == JSM_JOB_BURIED;
+        }
         sound = sound && (from == JSM_JOB_DELAYED || from == JSM_JOB_BURIED) && seq > last &&
                 seq < l->m->next_seq;
         last = seq;
     }
-    return sound;
+    return sound && ((flags & JSM_TUBE_RATE) == 0 || jsm_rate_decode(r, &w->rate));
 }
 
 void jsm_load_set_tube_work(struct jsm_tube *t, const struct jsm_tube_work *w)
@@ -39,6 +45,10 @@ void jsm_load_set_tube_work(struct jsm_tube *t, const struct jsm_tube_work *w)
         struct jsm_splice *s =
             jsm_splice_create(t, (enum jsm_job_state)w->splices[i].from, w->splices[i].seq);
         s->limit = w->splices[i].limit;
+        s->restart_ns = w->splices[i].restart_ns;
+    }
+    if (w->rate.n > 0) {
+        t->rate = cb_memdup(&w->rate, sizeof(w->rate));
     }
 }
 

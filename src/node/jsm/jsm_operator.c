@@ -25,6 +25,30 @@ static struct cb_reply lease(struct jsm *m, const struct cb_command *cmd)
                              .count = (l->until_ns - m->now_ns + CB_NS_PER_S - 1) / CB_NS_PER_S};
 }
 
+/* A redrive counts as a kick, so the same command cannot apply twice. */
+static struct cb_reply redrive(struct jsm *m, const struct cb_command *cmd)
+{
+    struct jsm_job *j = jsm_job_settled(m, cmd->id);
+    if (j == NULL || j->tube != jsm_tube_find(m, cmd->tube) || j->kicks != cmd->kicks || j->state == JSM_JOB_RESERVED) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    struct cb_extras x = jsm_extras_get(j);
+    if (j->state != JSM_JOB_BURIED && x.origin.len == 0) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    struct cb_span target = cmd->note.len > 0 ? cmd->note : x.origin.len > 0 ? x.origin : cmd->tube;
+    jsm_job_move(j, jsm_tube_get_or_make(m, target));
+    x.attempts = x.attempts_before = x.failure = 0;
+    x.origin = CB_SPAN_NULL;
+    jsm_extras_restart(j, m->now_ns, &x);
+    jsm_extras_set(j, &x);
+    j->reserves = j->releases = 0;
+    j->kicks++;
+    jsm_job_to_ready(j);
+    jsm_offer(j);
+    return (struct cb_reply){.code = CB_REPLY_DONE, .id = cmd->id};
+}
+
 static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
 {
     switch ((int)cmd->op) {
@@ -39,6 +63,10 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
     case CB_OP_LOAD_PAUSE:
     case CB_OP_LOAD_JOB:
         return jsm_source_load(m, cmd);
+    case CB_OP_POLICIES_SET:
+        return jsm_policies_set(m, cmd);
+    case CB_OP_REDRIVE:
+        return redrive(m, cmd);
     default:
         CB_UNREACHABLE("an operator's operation");
     }

@@ -13,47 +13,6 @@ static void answer(struct jsm_conn *c, uint64_t request, enum jsm_outcome outcom
     jsm_result(c, request, outcome, 0, 0, NULL);
 }
 
-bool jsm_is_within_limits(const struct jsm *m, uint64_t body_len)
-{
-    const struct jsm_limits *l = &m->limits;
-    bool fits =
-        l->bytes == 0 || (m->body_bytes <= l->bytes && body_len <= l->bytes - m->body_bytes);
-    return fits && (l->jobs == 0 || m->jobs.len < l->jobs);
-}
-
-bool jsm_admit(struct jsm *m, uint64_t body_len)
-{
-    bool fits = !m->is_short_of_space && jsm_is_within_limits(m, body_len);
-    m->puts_refused += !fits;
-    return fits;
-}
-
-static void put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
-{
-    struct jsm *m = c->session->machine;
-    jsm_conn_set_producer(c);
-    if (!jsm_admit(m, cmd->body.len)) {
-        answer(c, request, JSM_OUT_OF_MEMORY);
-        return;
-    }
-    struct jsm_tube *t = c->used;
-    struct jsm_job *j = jsm_job_create(m, m->next_job_id++, t, jsm_body_create(m, cmd->body));
-    j->pri = cmd->pri;
-    j->delay = cmd->delay;
-    j->ttr = cmd->ttr > 0 ? cmd->ttr : 1;
-    j->created_ns = m->now_ns > cmd->age_ns ? m->now_ns - cmd->age_ns : 0;
-    m->total_jobs++;
-    t->total_jobs++;
-    jsm_mark(m, &t->stored);
-    jsm_result(c, request, JSM_INSERTED, j->id, 0, NULL);
-    if (cmd->delay > 0) {
-        jsm_job_to_delayed(j, cmd->delay);
-    } else {
-        jsm_job_to_ready(j);
-        jsm_offer(j);
-    }
-}
-
 static void watch(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     jsm_conn_watch(c, jsm_tube_get_or_make(c->session->machine, cmd->tube));
@@ -120,6 +79,12 @@ static void release(struct jsm_conn *c, uint64_t request, const struct cb_comman
         answer(c, request, JSM_NOT_FOUND);
         return;
     }
+    if (cmd->delay != j->delay && c->session->machine->level >= JSM_LEVEL_OPERATOR) {
+        /* The delay tells when the job was first due, which `expire` may ask later. */
+        struct cb_extras x = jsm_extras_get(j);
+        x.due_age_ns = cb_max(jsm_extras_due_age_ns(j), 1);
+        jsm_extras_set(j, &x);
+    }
     j->pri = cmd->pri;
     j->delay = cmd->delay;
     j->releases++;
@@ -161,7 +126,7 @@ static void touch(struct jsm_conn *c, uint64_t request, const struct cb_command 
 
 static void kick_one(struct jsm_job *j)
 {
-    j->kicks++;
+    jsm_extras_kick(j, jsm_kick_restart_ns(j->tube, (enum jsm_job_state)j->state));
     jsm_job_to_ready(j);
     jsm_offer(j);
 }
@@ -223,6 +188,18 @@ static void open_conn(struct jsm_session *s, uint64_t number)
     m->total_connections++;
 }
 
+static void set_conn(struct jsm_session *s, const struct cb_command *cmd)
+{
+    struct cb_tube_list tubes;
+    CB_ASSERT(cb_tube_list_parse(cmd->body, &tubes));
+    open_conn(s, cmd->conn);
+    struct jsm_conn *c = jsm_conn_get(s, cmd->conn);
+    if (c != NULL && !c->is_hidden && !c->wait.active) {
+        jsm_conn_set_tubes(c, &tubes);
+        jsm_conn_set_peer(c, cmd->note);
+    }
+}
+
 static void half_close(struct jsm_conn *c)
 {
     c->is_half_closed = true;
@@ -243,9 +220,10 @@ static void half_close(struct jsm_conn *c)
 /* Frameworks read `reserves` as the number of attempts, and fail a job that has too many. */
 static void uncount_undelivered(struct jsm_conn *c, uint64_t first_request)
 {
+    c->undelivered_from = cb_max(first_request, 1);
     for (uint32_t i = 0; i < c->held.len; i++) {
         struct jsm_job *j = jsm_job_of(c->held.nodes[i]);
-        if (j->request != 0 && j->request >= first_request) {
+        if (j->request >= c->undelivered_from) {
             j->reserves--;
             jsm_mark(c->session->machine, &j->stored);
         }
@@ -258,7 +236,7 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
     switch ((int)cmd->op) {
     case CB_OP_PUT:
         count(m, JSM_CMD_PUT);
-        put(c, request, cmd);
+        jsm_put(c, request, cmd);
         return;
     case CB_OP_PUT_REJECTED:
         count(m, JSM_CMD_PUT);
@@ -334,15 +312,21 @@ void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command
         open_conn(s, cmd->conn);
         return;
     }
+    if (cmd->op == CB_OP_CONN_SET) {
+        set_conn(s, cmd);
+        return;
+    }
     struct jsm_conn *c = jsm_conn_get(s, cmd->conn);
     if (c == NULL || c->is_hidden) {
         return;
     }
-    if (cmd->op == CB_OP_CONN_ABORT) {
-        uncount_undelivered(c, cmd->position);
-    }
-    if (cmd->op == CB_OP_CONN_CLOSE || cmd->op == CB_OP_CONN_ABORT) {
+    if (cmd->op == CB_OP_CONN_CLOSE) {
         jsm_conn_close(c, JSM_REQUEUE_CONN_CLOSED);
+    } else if (cmd->op == CB_OP_CONN_ABORT || cmd->op == CB_OP_CONN_DROP) {
+        uncount_undelivered(c, cmd->position);
+        jsm_conn_close(c, cmd->op == CB_OP_CONN_DROP ? JSM_REQUEUE_PROXY : JSM_REQUEUE_CONN_CLOSED);
+    } else if (cmd->op == CB_OP_RESERVE_AHEAD) {
+        jsm_reserve_ahead(c, number, cmd->count);
     } else if (cmd->op == CB_OP_CONN_HALF_CLOSE) {
         half_close(c);
     } else if (!c->wait.active) {

@@ -44,6 +44,8 @@ void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out
     *out = (struct jsm_tube_view){
         .name = name_of(t),
         .place = i,
+        .policy = t->policy,
+        .throttle = t->policy != NULL ? jsm_gate_throttle(t) : CB_THROTTLE_NONE,
         .urgent = t->n_urgent,
         .ready = jsm_tube_n_ready(t),
         .reserved = t->n_reserved,
@@ -79,10 +81,18 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
         .left_ns = is_timed ? left_ns(m, j->deadline_ns) : 0,
         .body = jsm_body_bytes_of(j->body),
         .is_away = j->body->is_away,
+        .extras = jsm_extras_get(j),
 #define CB_STORED(name, type, key, level, tag) .name = j->name,
 #include "common/base/cb_job_stat.def"
     };
     out->kicks += is_lazy && j->state != JSM_JOB_RESERVED;
+    out->attempts = out->extras.attempts;
+    out->failure = out->extras.failure;
+    out->origin = out->extras.origin;
+    if (out->state == JSM_JOB_RESERVED) {
+        out->holder = cb_span_str(j->holder->peer != NULL ? j->holder->peer : "");
+        out->holder_proxy = jsm_session_address(j->holder->session);
+    }
 }
 
 bool jsm_read_job(const struct jsm *m, uint64_t id, struct jsm_job_view *out)

@@ -78,7 +78,14 @@ static void key_of(struct jsm_stored *s, uint8_t key[JSM_KEY_SIZE])
     case JSM_RECORD_SOURCE:
         a = as_source(s)->token;
         break;
+    case JSM_RECORD_COUNTS:
+        a = CB_CONTAINER(s, struct jsm_policy_counts, stored)->index;
+        break;
+    case JSM_RECORD_RESEND:
+        a = CB_CONTAINER(s, struct jsm_resend, stored)->seq;
+        break;
     case JSM_RECORD_GLOBALS:
+    case JSM_RECORD_POLICIES:
     case JSM_RECORD_RESULT: /* results have no jsm_stored: their session tracks them */
         break;
     }
@@ -94,6 +101,11 @@ static uint64_t estimate(struct jsm_stored *s)
     }
     case JSM_RECORD_CONN:
         return 96 + 4 * (uint64_t)as_conn(s)->n_watches;
+    case JSM_RECORD_POLICIES:
+        return cb_buf_len(&CB_CONTAINER(s, struct jsm_policies, stored)->set.bytes);
+    case JSM_RECORD_COUNTS:
+    case JSM_RECORD_RESEND:
+        return 96;
     case JSM_RECORD_GLOBALS:
     case JSM_RECORD_TUBE:
     case JSM_RECORD_SESSION:
@@ -216,18 +228,24 @@ static void encode_source(const struct jsm_source *s, struct cb_buf *b)
 static void encode_tube_work(const struct jsm_tube *t, struct cb_buf *b)
 {
     bool is_unmatched = cb_heap_node_is_in(&t->unmatched);
-    if (!is_unmatched && t->n_splices == 0) {
+    if (!is_unmatched && t->n_splices == 0 && t->rate == NULL) {
         return;
     }
-    cb_put_u8(b, is_unmatched);
+    cb_put_u8(b, (is_unmatched ? JSM_TUBE_UNMATCHED : 0) | (t->rate != NULL ? JSM_TUBE_RATE : 0));
     cb_put_varint(b, t->n_splices);
     CB_LIST_FOREACH(it, &t->splices)
     {
         const struct jsm_splice *s = CB_CONTAINER(it, const struct jsm_splice, link);
-        cb_put_u8(b, s->from);
+        cb_put_u8(b, s->from | (s->restart_ns != 0 ? JSM_SPLICE_RESTARTS : 0));
         cb_put_varint(b, s->seq);
         cb_put_u64(b, s->limit.a);
         cb_put_varint(b, s->limit.b);
+        if (s->restart_ns != 0) {
+            cb_put_varint(b, s->restart_ns);
+        }
+    }
+    if (t->rate != NULL) {
+        jsm_rate_encode(t->rate, b);
     }
 }
 
@@ -264,28 +282,18 @@ static void encode_session(const struct jsm_session *s, struct cb_buf *b)
     cb_put_u8(b, (uint8_t)((s->is_suspended ? JSM_SESSION_SUSPENDED : 0) |
                            (s->is_blocked ? JSM_SESSION_BLOCKED : 0) |
                            (s->is_detached ? JSM_SESSION_DETACHED : 0) |
+                           (s->attached_seq != 0 ? JSM_SESSION_REATTACHED : 0) |
                            (s->handback != NULL ? JSM_SESSION_ENDED : 0)));
+    if (s->attached_seq != 0) {
+        cb_put_varint(b, s->attached_seq);
+    }
     if (s->handback != NULL) {
         encode_handback(s->handback, b);
     }
 }
 
-static void encode_conn(const struct jsm_conn *c, struct cb_buf *b)
+static void encode_conn_tubes(const struct jsm_conn *c, struct cb_buf *b)
 {
-    cb_put_varint(b, c->seq);
-    cb_put_u8(b, (uint8_t)((c->is_producer ? JSM_CONN_PRODUCER : 0) |
-                           (c->is_worker ? JSM_CONN_WORKER : 0) |
-                           (c->is_half_closed ? JSM_CONN_HALF_CLOSED : 0) |
-                           (c->wait.active ? JSM_CONN_WAITING : 0) |
-                           (c->wait.active && c->wait.has_deadline ? JSM_CONN_TIMED : 0) |
-                           (c->is_hidden ? JSM_CONN_HIDDEN : 0) |
-                           (c->handback != NULL ? JSM_CONN_ENDED : 0)));
-    if (c->handback != NULL) {
-        encode_handback(c->handback, b);
-    }
-    if (c->is_hidden) {
-        return;
-    }
     cb_put_varint(b, c->used->id);
     cb_put_varint(b, c->n_watches);
     for (uint32_t i = 0; i < c->n_watches; i++) {
@@ -298,9 +306,31 @@ static void encode_conn(const struct jsm_conn *c, struct cb_buf *b)
     }
 }
 
+static void encode_conn(const struct jsm_conn *c, struct cb_buf *b)
+{
+    cb_put_varint(b, c->seq);
+    cb_put_u8(b, (uint8_t)((c->is_producer ? JSM_CONN_PRODUCER : 0) |
+                           (c->is_worker ? JSM_CONN_WORKER : 0) |
+                           (c->is_half_closed ? JSM_CONN_HALF_CLOSED : 0) |
+                           (c->wait.active ? JSM_CONN_WAITING : 0) |
+                           (c->wait.active && c->wait.has_deadline ? JSM_CONN_TIMED : 0) |
+                           (c->is_hidden ? JSM_CONN_HIDDEN : 0) |
+                           (c->peer != NULL ? JSM_CONN_PEER : 0) |
+                           (c->handback != NULL ? JSM_CONN_ENDED : 0)));
+    if (c->handback != NULL) {
+        encode_handback(c->handback, b);
+    }
+    if (!c->is_hidden) {
+        encode_conn_tubes(c, b);
+    }
+    if (c->peer != NULL) {
+        cb_put_bytes(b, cb_span_str(c->peer));
+    }
+}
+
 static void encode_job(const struct jsm_job *j, struct cb_buf *b)
 {
-    jsm_tags_put_job(b, j);
+    jsm_extras_encode(j, b);
     cb_put_u8(b, j->state);
     cb_put_varint(b, j->tube->id);
     cb_put_u32(b, j->pri);
@@ -414,6 +444,15 @@ static void drain_one(struct drain *d, struct jsm_stored *s)
         break;
     case JSM_RECORD_SOURCE:
         encode_source(as_source(s), &d->value);
+        break;
+    case JSM_RECORD_POLICIES:
+        jsm_policies_encode(d->m, &d->value);
+        break;
+    case JSM_RECORD_COUNTS:
+        jsm_policy_counts_encode(CB_CONTAINER(s, struct jsm_policy_counts, stored), &d->value);
+        break;
+    case JSM_RECORD_RESEND:
+        jsm_resend_encode(CB_CONTAINER(s, struct jsm_resend, stored), &d->value);
         break;
     case JSM_RECORD_RESULT:
         CB_UNREACHABLE("results are drained with their session");

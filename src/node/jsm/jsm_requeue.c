@@ -1,28 +1,117 @@
 #include "node/jsm/jsm_requeue.h"
 
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 
-void jsm_requeue(struct jsm_job *j, enum jsm_requeue_cause cause)
+/* Returns true if the worker had the job, and could reach the cluster all the time. */
+static bool had_its_chance(const struct jsm_job *j)
 {
-    struct jsm_destination to = jsm_destination_of(j, cause);
-    CB_ASSERT(j->state == JSM_JOB_RESERVED && to.state != JSM_JOB_RESERVED);
-    if (to.tube.len > 0) {
-        jsm_job_move(j, jsm_tube_get_or_make(j->tube->machine, to.tube));
+    const struct jsm_conn *c = j->holder;
+    return !c->session->is_detached && j->seq >= c->session->attached_seq &&
+           (c->undelivered_from == 0 || j->request < c->undelivered_from);
+}
+
+/* Returns how the attempt failed, or 0 if it does not count. */
+static uint32_t failure_of(const struct jsm_job *j, enum jsm_requeue_cause cause)
+{
+    const struct cb_policy *p = j->tube->policy;
+    if (cb_policy_get(p, CB_POLICY_MAX_ATTEMPTS) == NULL && cb_policy_get(p, CB_POLICY_BACKOFF) == NULL) {
+        return 0;
     }
-    if (to.state == JSM_JOB_BURIED) {
-        jsm_job_to_buried(j);
-    } else if (to.state == JSM_JOB_DELAYED) {
-        jsm_job_to_delayed(j, to.delay);
+    switch (cause) {
+    case JSM_REQUEUE_RELEASE:
+        return cb_policy_get(p, CB_POLICY_COUNT_RELEASES) == NULL ? CB_FAILURE_RELEASE : 0;
+    case JSM_REQUEUE_TTR:
+        return had_its_chance(j) ? CB_FAILURE_TTR : 0;
+    case JSM_REQUEUE_CONN_CLOSED:
+        return had_its_chance(j) ? CB_FAILURE_DISCONNECT : 0;
+    case JSM_REQUEUE_BURY:
+    case JSM_REQUEUE_PROXY:
+        break;
+    }
+    return 0;
+}
+
+/* Doubles with each attempt. The jitter of a quarter either way stays inside the range. */
+static uint64_t backoff_ns(const struct cb_policy_value *range, uint64_t id, uint32_t attempt)
+{
+    uint64_t min_ms = range->n * 1000;
+    uint64_t max_ms = range->second * 1000;
+    uint64_t ms = min_ms;
+    for (uint32_t i = 1; i < attempt && ms < max_ms; i++) {
+        ms = cb_min(2 * ms, max_ms);
+    }
+    uint64_t low = cb_max(ms - ms / 4, min_ms);
+    uint64_t high = cb_min(ms + ms / 4, max_ms);
+    return (low + cb_hash_u64(cb_hash_u64(id) + attempt) % (high - low + 1)) * CB_NS_PER_MS;
+}
+
+static void make_due_in(struct jsm_job *j, uint64_t delay_ns)
+{
+    if (delay_ns > 0) {
+        jsm_job_to_delayed(j, delay_ns);
     } else {
         jsm_job_to_ready(j);
         jsm_offer(j);
     }
 }
 
-static bool fits_bulk(const struct jsm_job *j, enum jsm_requeue_cause cause)
+void jsm_dead_letter(struct jsm_job *j, enum cb_failure failure)
 {
-    struct jsm_destination to = jsm_destination_of(j, cause);
-    return to.state == JSM_JOB_READY && to.tube.len == 0;
+    struct jsm *m = j->tube->machine;
+    const struct cb_policy_value *target = cb_policy_get(j->tube->policy, CB_POLICY_DEAD_LETTER);
+    char from[CB_TUBE_NAME_MAX]; /* the move may end the tube */
+    size_t from_len = j->tube->name_len;
+    memcpy(from, j->tube->name, from_len);
+    jsm_policy_count(m, target, CB_ACTION_DEAD_LETTERED);
+    jsm_job_move(j, jsm_tube_get_or_make(m, target->text));
+    struct cb_extras x = jsm_extras_get(j);
+    x.failure = failure;
+    x.attempts_before = x.attempts;
+    x.origin = x.origin.len > 0 ? x.origin : cb_span(from, from_len);
+    jsm_extras_restart(j, m->now_ns, &x);
+    jsm_extras_set(j, &x);
+    make_due_in(j, 0);
+}
+
+static void fail(struct jsm_job *j, enum cb_failure failure, uint64_t own_delay_ns)
+{
+    struct jsm *m = j->tube->machine;
+    const struct cb_policy_value *limit = cb_policy_get(j->tube->policy, CB_POLICY_MAX_ATTEMPTS);
+    const struct cb_policy_value *backoff = cb_policy_get(j->tube->policy, CB_POLICY_BACKOFF);
+    struct cb_extras x = jsm_extras_get(j);
+    x.attempts += x.attempts < UINT32_MAX;
+    x.failure = failure;
+    jsm_extras_set(j, &x);
+    uint32_t attempts = x.attempts - x.attempts_before;
+    if (limit != NULL && attempts >= limit->n) {
+        jsm_policy_count(m, limit, CB_ACTION_EXHAUSTED);
+        if (cb_policy_get(j->tube->policy, CB_POLICY_DEAD_LETTER) != NULL) {
+            jsm_dead_letter(j, failure);
+        } else {
+            j->buries++;
+            jsm_job_to_buried(j);
+        }
+    } else if (backoff != NULL && own_delay_ns == 0) {
+        jsm_policy_count(m, backoff, CB_ACTION_BACKED_OFF);
+        make_due_in(j, backoff_ns(backoff, j->id, attempts));
+    } else {
+        make_due_in(j, own_delay_ns);
+    }
+}
+
+void jsm_requeue(struct jsm_job *j, enum jsm_requeue_cause cause)
+{
+    CB_ASSERT(j->state == JSM_JOB_RESERVED);
+    uint64_t own_delay_ns = cause == JSM_REQUEUE_RELEASE ? jsm_seconds(j->delay) : 0;
+    uint32_t failure = failure_of(j, cause);
+    if (cause == JSM_REQUEUE_BURY) {
+        jsm_job_to_buried(j);
+    } else if (failure != 0) {
+        fail(j, (enum cb_failure)failure, own_delay_ns);
+    } else {
+        make_due_in(j, own_delay_ns);
+    }
 }
 
 static int compare_seq(const void *a, const void *b)
@@ -42,7 +131,7 @@ static void requeue_held(struct jsm_conn *c, enum jsm_requeue_cause cause, bool 
     uint32_t n = 0;
     for (uint32_t i = 0; i < c->held.len; i++) {
         struct jsm_job *j = jsm_job_of(c->held.nodes[i]);
-        if (!bulk_follows || !fits_bulk(j, cause)) {
+        if (!bulk_follows || failure_of(j, cause) != 0) {
             jobs[n++] = j;
         }
     }
@@ -60,8 +149,7 @@ void jsm_requeue_all(struct jsm_conn *c, enum jsm_requeue_cause cause)
 
 void jsm_requeue_before_bulk(struct jsm_conn *c, enum jsm_requeue_cause cause)
 {
-    /* Up to this level every job fits a bulk requeue, so the scan would find nothing. */
-    if (c->session->machine->level > JSM_LEVEL_OPERATOR) {
+    if (c->session->machine->policies.set.n > 0 && c->held.len <= CB_BLAMED_JOBS_MAX) {
         requeue_held(c, cause, true);
     }
 }

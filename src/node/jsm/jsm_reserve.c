@@ -59,7 +59,7 @@ static void grant_waiter(struct jsm_conn *c, struct jsm_job *j)
 struct jsm_conn *jsm_first_waiter(const struct jsm_tube *t)
 {
     struct cb_heap_node *n = cb_heap_top(&t->waiters);
-    if (n == NULL || t->pause > 0) {
+    if (n == NULL || !jsm_tube_is_open(t)) {
         return NULL;
     }
     struct jsm_conn *c = CB_CONTAINER(n, struct jsm_watch, node)->conn;
@@ -70,6 +70,10 @@ void jsm_offer(struct jsm_job *j)
 {
     CB_ASSERT(j->state == JSM_JOB_READY);
     if (cb_heap_node_is_in(&j->tube->unmatched)) {
+        return;
+    }
+    if (j->tube->policy != NULL && jsm_gate_exists(j->tube)) {
+        jsm_gate_recheck(j->tube); /* it may hold better jobs back */
         return;
     }
     struct jsm_conn *c = jsm_first_waiter(j->tube);
@@ -86,7 +90,7 @@ static struct jsm_job *best_job(const struct jsm_conn *c)
     for (uint32_t i = 0; i < c->n_watches; i++) {
         const struct jsm_tube *t = c->watches[i]->tube;
         struct jsm_job *j = jsm_tube_best(t);
-        if (j != NULL && t->pause == 0 && (best == NULL || jsm_ready_less(&j->node, &best->node))) {
+        if (j != NULL && (best == NULL || jsm_ready_less(&j->node, &best->node)) && jsm_tube_is_open(t)) {
             best = j;
         }
     }
@@ -122,7 +126,7 @@ bool jsm_must_queue(const struct jsm_conn *c)
     const struct jsm *m = c->session->machine;
     for (uint32_t i = 0; m->unmatched.len > 0 && i < c->n_watches; i++) {
         const struct jsm_tube *t = c->watches[i]->tube;
-        if (cb_heap_node_is_in(&t->unmatched) && t->pause == 0) {
+        if (cb_heap_node_is_in(&t->unmatched) && jsm_tube_is_open(t)) {
             return true;
         }
     }
@@ -139,7 +143,7 @@ static bool is_deadline_soon(const struct jsm_conn *c, uint64_t now_ns)
 /* Whoever watches this tube alone would get a job, or would have to queue for one. */
 static bool may_give(const struct jsm_tube *t)
 {
-    return t->pause == 0 && (cb_heap_node_is_in(&t->unmatched) || jsm_tube_best(t) != NULL);
+    return jsm_tube_is_open(t) && (cb_heap_node_is_in(&t->unmatched) || jsm_tube_best(t) != NULL);
 }
 
 enum jsm_outcome
@@ -153,6 +157,28 @@ jsm_read_reserve(const struct jsm *m, uint64_t session, uint64_t conn, uint64_t 
         return JSM_RESERVED;
     }
     return is_deadline_soon(c, at_ns) ? JSM_DEADLINE_SOON : JSM_TIMED_OUT;
+}
+
+enum jsm_outcome jsm_read_reserve_in(const struct jsm *m, uint64_t session, uint64_t conn, const struct cb_tube_list *tubes, uint64_t at_ns)
+{
+    for (uint32_t i = 0; i < tubes->n_watched; i++) {
+        const struct jsm_tube *t = jsm_tube_find(m, tubes->watched[i]);
+        if (t != NULL && may_give(t)) {
+            return JSM_RESERVED;
+        }
+    }
+    const struct jsm_conn *c = jsm_read_conn(m, session, conn);
+    return c != NULL && is_deadline_soon(c, at_ns) ? JSM_DEADLINE_SOON : JSM_TIMED_OUT;
+}
+
+void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max)
+{
+    struct jsm_job *j = c->wait.active || jsm_must_queue(c) ? NULL : best_job(c);
+    if (j != NULL && j->body->len <= size_max) {
+        grant(c, request, j);
+    } else {
+        jsm_result(c, request, JSM_NO_JOB, 0, 0, NULL);
+    }
 }
 
 void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_t seconds)

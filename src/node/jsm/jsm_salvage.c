@@ -33,7 +33,7 @@ static bool read_conn(struct cb_reader *r, struct jsm_salvaged *out)
 static bool read_job(struct cb_reader *r, struct jsm_salvaged *out)
 {
     struct cb_job_stats stats = {0};
-    jsm_tags_get(r, cb_job_tags, JSM_LEVEL_MAX, &stats);
+    jsm_tags_get_extras(r, JSM_LEVEL_MAX, &out->job.extras);
     uint8_t state = cb_get_u8(r);
     out->tube_id = cb_get_varint(r);
     stats.pri = cb_get_u32(r);

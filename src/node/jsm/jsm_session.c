@@ -127,6 +127,7 @@ void jsm_session_detach(struct jsm_session *s, bool detached)
     }
     set_gate(s, &s->is_detached, detached);
     if (!detached) {
+        s->attached_seq = s->machine->next_seq;
         serve_waiters(s);
     }
 }
@@ -275,13 +276,7 @@ void jsm_session_end(struct jsm_session *s)
         m->steps -= s->n_conns;
         CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)
         {
-            jsm_conn_close(CB_CONTAINER(it, struct jsm_conn, link), JSM_REQUEUE_SESSION_ENDED);
-        }
-    } else {
-        CB_LIST_FOREACH(it, &s->conns)
-        {
-            jsm_requeue_before_bulk(CB_CONTAINER(it, struct jsm_conn, link),
-                                    JSM_REQUEUE_SESSION_ENDED);
+            jsm_conn_close(CB_CONTAINER(it, struct jsm_conn, link), JSM_REQUEUE_PROXY);
         }
     }
     if (at_once && cb_list_is_empty(&s->hidden)) {

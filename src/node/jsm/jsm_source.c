@@ -140,7 +140,7 @@ static uint64_t choose_id(struct jsm *m, struct jsm_source *s, uint64_t id)
 
 static uint64_t load_job(struct jsm *m, struct jsm_source *s, const struct cb_command *cmd)
 {
-    const struct jsm_job_view view = {
+    struct jsm_job_view view = {
         .id = choose_id(m, s, cmd->id),
         .tube = cmd->tube,
         .state = cmd->state,
@@ -156,6 +156,7 @@ static uint64_t load_job(struct jsm *m, struct jsm_source *s, const struct cb_co
         .kicks = cmd->kicks,
         .body = cmd->body,
     };
+    CB_ASSERT(cb_extras_decode(cmd->extras, &view.extras));
     struct jsm_job *j = jsm_job_restore(m, &view, m->next_seq);
     if (j->state == JSM_JOB_READY) {
         jsm_offer(j);

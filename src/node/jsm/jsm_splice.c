@@ -38,6 +38,7 @@ void jsm_splice_make(struct jsm_tube *t, enum jsm_job_state from, uint64_t n)
 {
     struct jsm *m = t->machine;
     struct jsm_splice *s = jsm_splice_create(t, from, m->next_seq++);
+    s->restart_ns = jsm_kick_restart_ns(t, from);
     s->limit = jsm_row_cut(from == JSM_JOB_BURIED ? &t->buried : &t->delayed, n, &s->row);
     jsm_row_show(&s->row, &t->lots);
     uint64_t urgent = jsm_row_urgent(&s->row);
@@ -76,7 +77,7 @@ void jsm_splice_add(struct jsm_splice *s, struct jsm_job *j)
 void jsm_splice_settle(struct jsm_splice *s, struct jsm_job *j)
 {
     jsm_row_remove(&s->row, j);
-    j->kicks++;
+    jsm_extras_kick(j, s->restart_ns);
     jsm_job_settle_ready(j);
     if (s->row.len == 0) {
         jsm_splice_destroy(s);

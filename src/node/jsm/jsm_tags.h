@@ -1,4 +1,4 @@
-/* The tagged fields of job and tube records: the CB_STORED rows that have a tag (cb_stats.h).
+/* The tagged fields of records: a job's extras, and a tube's CB_STORED rows that have a tag.
  *
  * A record that has any starts with the byte JSM_TAGGED and a block of cb_tags.h. The fixed layout
  * follows. Its first byte, a job's state or the length of a tube's name, is never 0.
@@ -21,18 +21,11 @@ jsm_tags_get(struct cb_reader *r, const struct cb_tag *table, uint32_t level, vo
     }
 }
 
-static inline void jsm_tags_put_job(struct cb_buf *out, const struct jsm_job *job)
+static inline void jsm_tags_get_extras(struct cb_reader *r, uint32_t level, struct cb_extras *x)
 {
-    bool has_tags = false;
-#define CB_STORED(name, type, key, level, tag) has_tags |= (tag) != 0 && job->name != 0;
-#include "common/base/cb_job_stat.def"
-    if (has_tags) {
-        const struct cb_job_stats stats = {
-#define CB_STORED(name, type, key, level, tag) .name = job->name,
-#include "common/base/cb_job_stat.def"
-        };
-        cb_put_u8(out, JSM_TAGGED);
-        cb_tags_put(out, cb_job_tags, job->tube->machine->level, &stats);
+    if (r->p != r->end && *r->p == JSM_TAGGED) {
+        r->p++;
+        cb_extras_get(r, x, level);
     }
 }
 

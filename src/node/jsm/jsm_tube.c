@@ -41,6 +41,9 @@ struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name
     cb_list_init(&t->splices);
     cb_heap_node_init(&t->unmatched);
     cb_heap_init(&t->waiters, jsm_watch_less);
+    cb_list_init(&t->recheck);
+    jsm_expiry_init(t);
+    t->policy = cb_policies_match(&m->policies.set, name);
     put_in_place(m, t, place);
     m->n_tubes++;
     cb_map_put(&m->tubes_by_id, id, t);
@@ -66,6 +69,9 @@ void jsm_tube_destroy(struct jsm_tube *t)
     jsm_row_fini(&t->delayed);
     jsm_row_fini(&t->buried);
     cb_heap_fini(&t->waiters);
+    cb_list_remove(&t->recheck);
+    jsm_expiry_fini(t);
+    cb_free(t->rate);
     cb_free(t);
 }
 
@@ -148,7 +154,8 @@ static bool has_restored_pause(const struct jsm_tube *t)
 void jsm_tube_end_if_unused(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
-    if (t->place == 0 || t->n_using > 0 || t->n_watching > 0 || jsm_tube_n_jobs(t) > 0 ||
+    /* Its recent grants must outlive its workers, or they could evade a rate. */
+    if (t->place == 0 || t->rate != NULL || t->n_using > 0 || t->n_watching > 0 || jsm_tube_n_jobs(t) > 0 ||
         has_restored_pause(t)) {
         return;
     }
@@ -208,7 +215,10 @@ void jsm_tube_update_timer(struct jsm_tube *t)
     const struct jsm_job *soonest = jsm_row_first(&t->delayed);
     uint64_t delay_ns = soonest != NULL ? soonest->deadline_ns : JSM_NEVER;
     uint64_t pause_ns = t->pause > 0 ? t->pause_until_ns : JSM_NEVER;
-    if (pause_ns <= delay_ns) { /* the end of a pause comes first when both are due */
+    uint64_t rate_ns = t->rate != NULL ? t->rate->buckets[0].until_ns : JSM_NEVER;
+    if (rate_ns <= pause_ns && rate_ns <= delay_ns) {
+        jsm_timer_set(t->machine, &t->timer, rate_ns, JSM_DUE_RATE, t->id);
+    } else if (pause_ns <= delay_ns) { /* the end of a pause comes first when both are due */
         jsm_timer_set(t->machine, &t->timer, pause_ns, JSM_DUE_PAUSE_END, t->id);
     } else {
         jsm_timer_set(t->machine, &t->timer, delay_ns, JSM_DUE_DELAY, soonest->id);

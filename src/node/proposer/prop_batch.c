@@ -54,6 +54,18 @@ static uint64_t counts_due_ns(const struct proposer *p)
     return p->counts_ns == 0 ? JSM_NEVER : p->counts_ns + COUNTS_MAX_NS;
 }
 
+/* One entry of chores is in flight at a time, so that no job is named twice. */
+static uint64_t chore_due_ns(const struct proposer *p)
+{
+    return p->chore_batch > p->applied_batch ? JSM_NEVER : jsm_next_chore_ns(p->machine);
+}
+
+static bool is_chore_due(const struct proposer *p, uint64_t now_ns)
+{
+    uint64_t due = chore_due_ns(p);
+    return due != JSM_NEVER && due + PROPOSER_GRACE_NS <= prop_clock_now(&p->clock, now_ns);
+}
+
 static bool needs_entry(const struct proposer *p, uint64_t now_ns)
 {
     if (p->is_built || !p->resume_proposed) {
@@ -65,7 +77,7 @@ static bool needs_entry(const struct proposer *p, uint64_t now_ns)
     return !cb_list_is_empty(&p->queued) || !cb_list_is_empty(&p->opening) || p->n_expiring > 0 ||
            (p->reads_need_entry && p->reads_batch > p->batch) || p->ack_is_urgent ||
            p->clock_begins || limits_differ(p) || space_differs(p) || p->level > level_told(p) ||
-           is_due(p, now_ns) || counts_due_ns(p) <= now_ns;
+           is_due(p, now_ns) || counts_due_ns(p) <= now_ns || p->notes.wanted > p->notes.proposed || is_chore_due(p, now_ns);
 }
 
 static void add_clock(struct proposer *p)
@@ -168,6 +180,21 @@ static void add_expires(struct proposer *p)
     }
 }
 
+static void add_overdue(struct proposer *p, uint64_t now_ns)
+{
+    enum { OVERDUE_MAX = 1024 };
+    uint64_t ids[OVERDUE_MAX];
+    uint64_t stamp_ns = stamp_of_now(p, now_ns);
+    if (chore_due_ns(p) > stamp_ns || entry_builder_count(&p->builder) + OVERDUE_MAX >= CB_ENTRY_COMMANDS_MAX) {
+        return;
+    }
+    uint32_t n = jsm_read_overdue(p->machine, stamp_ns, ids, OVERDUE_MAX);
+    for (uint32_t i = 0; i < n; i++) {
+        entry_builder_add(&p->builder, &(struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = ids[i]});
+    }
+    p->chore_batch = p->freeing_batch = p->batch + 1;
+}
+
 /* One an entry: the session's id is the entry's index. */
 static void add_open(struct proposer *p)
 {
@@ -237,7 +264,7 @@ static void resume_reading(struct proposer *p)
     }
 }
 
-static void build(struct proposer *p)
+static void build(struct proposer *p, uint64_t now_ns)
 {
     entry_builder_reset(&p->builder);
     memset(p->building.counts, 0, sizeof(p->building.counts));
@@ -257,7 +284,12 @@ static void build(struct proposer *p)
     add_counts(p);
     add_expires(p);
     add_open(p);
-    add_requests(p);
+    /* A request must not overtake a note: its connection's tubes may be newer. */
+    p->is_full = !prop_notes_propose(p);
+    if (!p->is_full) {
+        add_overdue(p, now_ns);
+        add_requests(p);
+    }
     resume_reading(p);
 }
 
@@ -266,6 +298,7 @@ static void note_proposed(struct proposer *p, uint64_t stamp_ns)
     p->batch++;
     p->last_stamp_ns = stamp_ns;
     p->building.batch = p->batch;
+    p->building.notes = p->notes.proposed;
     p->flights[p->n_flights++] = p->building;
     p->is_built = false;
     p->reads_need_entry = false;
@@ -335,7 +368,7 @@ static void propose_what_waits(struct proposer *p, uint64_t now_ns)
             return;
         }
         if (!p->is_built) {
-            build(p);
+            build(p, now_ns);
         }
         if (!propose(p, now_ns)) {
             return;
@@ -367,6 +400,7 @@ void prop_batch_applied(struct proposer *p, uint64_t batch)
 {
     CB_ASSERT(p->n_flights > 0 && p->flights[0].batch == batch);
     histogram_add(&p->commit_times, prop_boottime(p) - p->flights[0].proposed_ns);
+    p->notes.applied = p->flights[0].notes;
     p->n_flights--;
     memmove(&p->flights[0], &p->flights[1], p->n_flights * sizeof(p->flights[0]));
     p->applied_batch = batch;
@@ -388,6 +422,8 @@ void prop_batch_reset(struct proposer *p)
     p->level_proposed = 0;
     p->n_flights = 0;
     p->applied_batch = 0;
+    p->chore_batch = 0;
+    prop_notes_reset(p);
     p->reads_batch = 0;
     p->reads_need_entry = false;
     p->confirmed = p->round; /* none is open: an answer that is late tells nothing */
@@ -416,7 +452,9 @@ static uint64_t next_entry_ns(const struct proposer *p)
     }
     uint64_t next = p->is_serving ? earlier(p->lease_check_ns, counts_due_ns(p)) : JSM_NEVER;
     uint64_t due = p->is_serving ? jsm_next_due_ns(p->machine) : JSM_NEVER;
-    if (due == JSM_NEVER || (p->n_flights > 0 && p->last_stamp_ns >= due)) {
+    due = p->n_flights > 0 && p->last_stamp_ns >= due ? JSM_NEVER : due;
+    due = p->is_serving ? earlier(due, chore_due_ns(p)) : due;
+    if (due == JSM_NEVER) {
         return next;
     }
     uint64_t boot = prop_boottime(p);

@@ -81,6 +81,8 @@ struct prop_read {
     uint64_t batch; /* answered when this own entry is applied; 0: to be asked again */
     uint64_t round; /* or when a later one than this is confirmed, if by the cluster's clock... */
     uint64_t since_ns; /* ...nothing was due when the read came */
+    uint64_t notes;    /* it must see the notes up to this number (prop_notes.c) */
+    struct cb_buf tubes; /* RESERVE: those of its connection, if the log may lack them */
     uint64_t read;
     uint64_t conn;
     uint32_t kind;
@@ -96,7 +98,17 @@ struct prop_read {
 struct prop_flight {
     uint64_t batch;
     uint64_t proposed_ns; /* CLOCK_BOOTTIME */
+    uint64_t notes;       /* the last note in it, or in an earlier entry */
     uint64_t counts[JSM_COUNTER_COUNT];
+};
+
+/* Changes of connections that wait for the next entry. They are numbered as they arrive. */
+struct prop_notes {
+    struct cb_buf waiting; /* oldest first */
+    size_t compacted_len;  /* of `waiting` after the last compaction */
+    uint64_t last;
+    uint64_t wanted; /* up to this one they need an entry */
+    uint64_t proposed, applied;
 };
 
 /* A sample of prop_delay.c. */
@@ -148,6 +160,8 @@ struct proposer {
     bool short_proposed;      /* ...and the log was told `short_told` */
     bool short_told;
     uint64_t freeing_batch; /* the last entry that may bring the state within the job limits */
+    uint64_t chore_batch;   /* the last entry that expired jobs or did other chores of policies */
+    struct prop_notes notes;
     struct prop_delay delay;
     uint32_t level;          /* all members understand it; 0: nobody has said so in this term... */
     uint32_t level_proposed; /* ...and this the log was told */
@@ -240,6 +254,16 @@ uint64_t prop_batch_count(const struct proposer *p, enum jsm_counter c);
 
 /* Something that makes no entry of its own. */
 void prop_batch_count_in(struct proposer *p, enum jsm_counter c, uint64_t n);
+
+/* ---- prop_notes.c ---- */
+
+/* Keeps a CONN_SET or CONN_CLOSE for the next entry. */
+void prop_notes_add(struct proposer *p, uint64_t session, const struct cb_command *command);
+/* Asks for an entry with all notes so far, and returns the number of the last. */
+uint64_t prop_notes_want(struct proposer *p);
+/* Adds notes to the entry being built. Returns false if some did not fit. */
+bool prop_notes_propose(struct proposer *p);
+void prop_notes_reset(struct proposer *p);
 
 /* ---- prop_refuse.c ---- */
 

@@ -104,7 +104,7 @@ bool prop_read_is_ready(struct proposer *p,
                         struct prop_held *held)
 {
     if (r->batch == 0 || prop_list_is_left(p, r)) {
-        return true; /* to be asked again */
+        return true; /* to be asked again, or SET_TUBES */
     }
     if (!prop_confirm_covers(p, r) || is_held(held, r->conn)) {
         return false;
@@ -224,7 +224,10 @@ static void answer_reserve(struct proposer *p,
                            const struct prop_read *r,
                            struct wire_read_result *out)
 {
-    enum jsm_outcome o = jsm_read_reserve(p->machine, st->session->id, r->conn, moment_ns(p));
+    struct cb_tube_list tubes;
+    enum jsm_outcome o = cb_tube_list_parse(cb_buf_span(&r->tubes), &tubes)
+        ? jsm_read_reserve_in(p->machine, st->session->id, r->conn, &tubes, moment_ns(p))
+        : jsm_read_reserve(p->machine, st->session->id, r->conn, moment_ns(p));
     out->found = true;
     if (o != JSM_RESERVED) {
         out->outcome = (uint32_t)o;
@@ -266,6 +269,10 @@ size_t prop_read_answer(struct proposer *p, struct proposer_stream *st, const st
 {
     struct wire_read_result *out = wire_to_proxy_add_read(&p->message);
     out->read = r->read;
+    if (r->kind == WIRE_READ_SET_TUBES) {
+        prop_list_of(r)->is_over = out->found = true;
+        return ANSWER_SIZE;
+    }
     if (r->batch == 0 || prop_list_is_left(p, r)) {
         prop_list_of(r)->is_over = true;
         out->again = true;
@@ -303,6 +310,7 @@ size_t prop_read_answer(struct proposer *p, struct proposer_stream *st, const st
     case WIRE_READ_SOURCE:
         answer_source(p, r, out);
         break;
+    case WIRE_READ_SET_TUBES:
     case WIRE_READ_END:
         CB_UNREACHABLE("kind of read");
     }

@@ -27,6 +27,7 @@ void prop_stream_drop_read(struct proposer_stream *st, struct prop_read *r)
     if (cb_buf_len(&list->names) > 0) {
         prop_lists_of(st)->is_begun = false; /* it ends before its last part */
     }
+    cb_buf_fini(&r->tubes);
     cb_buf_fini(&list->names);
     cb_free(list);
 }
@@ -140,6 +141,24 @@ take_request(struct proposer *p, struct proposer_stream *st, const struct wire_r
     return true;
 }
 
+static bool take_note(struct proposer *p, struct proposer_stream *st, const struct cb_command *note)
+{
+    if (cb_command_check(note) != CB_COMMAND_OK) {
+        prop_stream_end(p, st, PROPOSER_END_INVALID, "an invalid change of a connection");
+        return false;
+    }
+    if (!prop_level_admit(p, st, CB_OP_CONN_SET)) {
+        return false;
+    }
+    prop_notes_add(p, st->session->id, note);
+    return true;
+}
+
+static bool observes_notes(enum wire_read_kind kind)
+{
+    return kind != WIRE_READ_RESERVE && kind != WIRE_READ_PEEK && kind != WIRE_READ_STATS_JOB && kind != WIRE_READ_SOURCE;
+}
+
 static bool take_read(struct proposer *p, struct proposer_stream *st, const struct wire_read *w)
 {
     if (w->kind == 0 || w->kind >= WIRE_READ_END || w->tube.len > CB_TUBE_NAME_MAX) {
@@ -149,6 +168,10 @@ static bool take_read(struct proposer *p, struct proposer_stream *st, const stru
     if (w->before != 0) {
         prop_list_goes_on(p, st, w);
         return true;
+    }
+    const struct cb_command note = {.op = CB_OP_CONN_SET, .conn = w->conn, .body = w->tubes};
+    if (w->kind == WIRE_READ_SET_TUBES && !take_note(p, st, &note)) {
+        return false;
     }
     struct prop_list *list = cb_calloc(1, sizeof(*list));
     struct prop_read *r = &list->read;
@@ -162,7 +185,9 @@ static bool take_read(struct proposer *p, struct proposer_stream *st, const stru
     if (w->tube.len > 0) {
         memcpy(r->tube, w->tube.ptr, w->tube.len);
     }
-    if (w->after < st->session->next_request) {
+    if (w->kind != WIRE_READ_SET_TUBES && w->after < st->session->next_request) {
+        cb_buf_append(&r->tubes, w->tubes.ptr, w->tubes.len);
+        r->notes = observes_notes((enum wire_read_kind)w->kind) ? prop_notes_want(p) : 0;
         /* The next entry is proposed, and the next round asked for, after the read arrived: D5. */
         r->batch = p->batch + 1;
         r->round = p->round;
@@ -206,6 +231,11 @@ take_content(struct proposer *p, struct proposer_stream *st, const struct wire_t
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {
         if (!take_request(p, st, &m->requests[i])) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < m->n_closed; i++) {
+        if (!take_note(p, st, &(struct cb_command){.op = CB_OP_CONN_CLOSE, .conn = m->closed[i]})) {
             return false;
         }
     }

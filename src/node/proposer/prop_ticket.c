@@ -13,6 +13,7 @@ struct proposer_ticket proposer_ticket_take(struct proposer *p)
         .term = p->term,
         .batch = p->reads_batch,
         .round = p->reads_round,
+        .notes = prop_notes_want(p),
         .since_ns = prop_clock_now(&p->clock, prop_boottime(p)),
     };
 }
@@ -24,7 +25,7 @@ enum proposer_ticket_state proposer_ticket_check(const struct proposer *p,
     if (!p->is_serving || t->term != p->term) {
         return PROPOSER_TICKET_VOID;
     }
-    const struct prop_read r = {.batch = t->batch, .round = t->round, .since_ns = t->since_ns};
+    const struct prop_read r = {.batch = t->batch, .round = t->round, .since_ns = t->since_ns, .notes = t->notes};
     if (!prop_confirm_covers(p, &r)) {
         return PROPOSER_TICKET_WAITS;
     }

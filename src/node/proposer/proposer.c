@@ -73,6 +73,7 @@ void proposer_destroy(struct proposer *p)
         prop_session_destroy(p, CB_CONTAINER(it, struct prop_session, link));
     }
     prop_call_reset(p);
+    prop_notes_reset(p);
     cb_map_fini(&p->session_by_id);
     entry_builder_fini(&p->builder);
     wire_to_proxy_fini(&p->message);

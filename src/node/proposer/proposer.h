@@ -201,7 +201,7 @@ uint64_t proposer_delay_ns(const struct proposer *p);
 /* Linearizable reads without a stream: take a ticket when the question arrives, and read the
  * machine once the ticket is valid. The proposer keeps nothing of a ticket. */
 struct proposer_ticket {
-    uint64_t term, batch, round, since_ns;
+    uint64_t term, batch, round, since_ns, notes;
 };
 
 enum proposer_ticket_state {

@@ -71,6 +71,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     if (m->has_levels || m->has_attached) {
         e->levels = m->has_levels ? m->levels : (struct wire_levels){0};
     }
+    e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     engine_fence(e); /* before anything is answered */
     if (!engine_take_results(e, m) || !engine_take_applied(e, m->applied_request)) {
         return false;
@@ -125,6 +126,7 @@ void engine_stop(struct engine *e, uint64_t now_ns)
 {
     e->now_ns = now_ns;
     e->stopping = true;
+    engine_conns_tell_closed(e);
     (void)engine_abort_all(e, true);
 }
 

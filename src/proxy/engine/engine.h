@@ -108,6 +108,10 @@ void engine_destroy(struct engine *e);
 
 /* `user` comes back in the callbacks. Valid until engine_client_gone. */
 struct engine_client *engine_client_connected(struct engine *e, void *user, uint64_t now_ns);
+/* Names the client for operators. To be called once, before its first command. */
+void engine_client_set_peer(struct engine_client *c, const char *address);
+/* The proxy is about to close the client, so the jobs that it holds have not failed. */
+void engine_client_dismiss(struct engine_client *c);
 void engine_client_read(struct engine_client *c, struct cb_span bytes, uint64_t now_ns);
 /* The client sends no more; it may still read. */
 void engine_client_eof(struct engine_client *c, uint64_t now_ns);

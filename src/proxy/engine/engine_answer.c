@@ -154,6 +154,7 @@ static enum bs_reply word_of(enum wire_outcome outcome)
     case WIRE_DELETED:
         return BS_REPLY_DELETED;
     case WIRE_NOT_FOUND:
+    case WIRE_NO_JOB: /* only from a faulty node */
         return BS_REPLY_NOT_FOUND;
     case WIRE_RELEASED:
         return BS_REPLY_RELEASED;

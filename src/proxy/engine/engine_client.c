@@ -16,7 +16,7 @@ static bool can_take(struct engine_client *c)
     /* While the engine quiesces, only a command that is parsed already goes, and it must. */
     bool has_to_wait =
         c->engine->quiescing ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
-    if (c->finishing || c->closing || c->waits || c->n_slots >= CB_CLIENT_PIPELINE_MAX ||
+    if (c->finishing || c->closing || c->waits || c->ahead.left > 0 || c->n_slots >= CB_CLIENT_PIPELINE_MAX ||
         has_to_wait) {
         return false;
     }
@@ -68,7 +68,9 @@ static bool take_next(struct engine_client *c, struct cb_span *in)
 {
     struct bs_command command = {0};
     size_t used = 0;
+    bool is_whole_line = c->parser.state == BS_AT_LINE && c->parser.line_len == 0;
     enum bs_parse_result what = bs_parse(&c->parser, *in, &used, &command);
+    struct cb_span line = cb_span(in->ptr, used);
     in->ptr += used;
     in->len -= used;
     if (what == BS_PARSE_MORE) {
@@ -80,6 +82,9 @@ static bool take_next(struct engine_client *c, struct cb_span *in)
     }
     engine_command_take(c, what, &command);
     cb_buf_fini(&command.body);
+    if (c->waits && c->n_reads == 0 && is_whole_line && c->engine->has_notes) {
+        engine_ahead_begin(c, line, *in);
+    }
     return true;
 }
 
@@ -170,8 +175,19 @@ void engine_client_run(struct engine_client *c)
 void engine_client_abort(struct engine_client *c, bool tell)
 {
     if (!c->closing) {
+        c->is_dismissed = true;
         close_client(c, tell, false);
     }
+}
+
+void engine_client_dismiss(struct engine_client *c)
+{
+    c->is_dismissed = true;
+}
+
+void engine_client_set_peer(struct engine_client *c, const char *address)
+{
+    memcpy(c->peer, address, strnlen(address, CB_PEER_MAX));
 }
 
 uint32_t engine_abort_all(struct engine *e, bool tell)
@@ -277,5 +293,6 @@ void engine_client_gone(struct engine_client *c, uint64_t now_ns)
     e->n_clients--;
     cb_buf_fini(&c->out);
     bs_parser_fini(&c->parser);
+    cb_free(c->tubes.text);
     cb_free(c);
 }

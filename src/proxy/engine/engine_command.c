@@ -139,15 +139,40 @@ static bool only_looks(const struct engine_client *c, const struct bs_command *c
            c->engine->revision > 0 && !c->finds_jobs;
 }
 
-static void
+static struct engine_slot *
 take_read(struct engine_client *c, const struct bs_command *command, enum wire_read_kind kind)
 {
-    struct wire_read wire = {.kind = kind, .id = command->id, .tube = command->tube};
+    struct wire_read wire = {.kind = kind, .id = command->id};
+    wire.tube = kind != WIRE_READ_SET_TUBES ? command->tube : CB_SPAN_NULL;
+    if (kind == WIRE_READ_SET_TUBES || (kind == WIRE_READ_RESERVE && c->tubes.is_dirty)) {
+        wire.tubes = engine_tubes_text(c);
+    }
     struct engine_slot *s = engine_slot_add(c, ENGINE_SLOT_READ, command->op);
     s->big = routes[command->op].big;
     s->read = engine_read_add(c, &wire);
     s->read->slot = s;
     c->n_reads++;
+    return s;
+}
+
+static void take_tube_command(struct engine_client *c, struct bs_command *command)
+{
+    if (!engine_tubes_may_note(c, command)) {
+        take_request(c, command);
+        if (!c->tubes.is_untracked) {
+            (void)engine_tubes_change(c, command);
+        }
+        return;
+    }
+    const struct wire_result result = engine_tubes_change(c, command);
+    engine_conn_noted(c);
+    engine_count(c->engine, (enum wire_counter)bs_word_counter(command->op));
+    struct engine_slot *s = take_read(c, command, WIRE_READ_SET_TUBES);
+    s->outcome = result.outcome;
+    s->count = result.count;
+    if (command->op == BS_OP_USE) {
+        cb_buf_append(&s->text, command->tube.ptr, command->tube.len);
+    }
 }
 
 /* The leader closes the stream of all clients over one forbidden request. Feature level 1 is always
@@ -183,12 +208,14 @@ static void take_command(struct engine_client *c, struct bs_command *command)
     }
     c->big = c->big || r->big;
     if (only_looks(c, command)) {
-        take_read(c, command, WIRE_READ_RESERVE);
+        (void)take_read(c, command, WIRE_READ_RESERVE);
         c->waits = true;
+    } else if (r->op == CB_OP_USE || r->op == CB_OP_WATCH || r->op == CB_OP_IGNORE) {
+        take_tube_command(c, command);
     } else if (r->op != 0) {
         take_request(c, command);
     } else {
-        take_read(c, command, r->read);
+        (void)take_read(c, command, r->read);
     }
 }
 

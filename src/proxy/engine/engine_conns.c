@@ -4,13 +4,32 @@
  * release cannot be told so, and learns of each connection at once. */
 #include "proxy/engine/engine_internal.h"
 
+static void set_known(struct engine_client *c)
+{
+    c->engine->conns.unopened -= !c->is_known;
+    c->engine->conns_changed |= !c->is_known;
+    c->is_known = true;
+}
+
 static void make_known(struct engine_client *c)
 {
-    struct engine *e = c->engine;
-    c->is_known = true;
-    e->conns.unopened--;
-    e->conns_changed = true;
+    set_known(c);
     (void)engine_request_op(c, CB_OP_CONN_OPEN);
+}
+
+void engine_conn_noted(struct engine_client *c)
+{
+    set_known(c);
+    c->tubes.is_dirty = true;
+}
+
+void engine_conns_tell_closed(struct engine *e)
+{
+    for (uint32_t i = 0; i < e->n_closed; i++) {
+        const struct cb_command command = {.op = CB_OP_CONN_CLOSE, .conn = e->closed[i]};
+        (void)engine_queue_add(&e->queue, &command, NULL);
+    }
+    e->n_closed = e->n_closed_sent = 0;
 }
 
 void engine_conn_begin(struct engine_client *c)
@@ -36,7 +55,12 @@ static void tell_passed(struct engine *e)
 
 void engine_conn_asks(struct engine_client *c)
 {
-    if (!c->is_known) {
+    engine_conns_tell_closed(c->engine);
+    if (c->engine->has_notes && !c->tubes.is_untracked && (c->tubes.is_dirty || !c->tubes.is_announced)) {
+        set_known(c);
+        engine_tubes_request(c);
+        c->tubes.is_dirty = false;
+    } else if (!c->is_known) {
         make_known(c);
     }
     if (c->engine->conns.passed > 0) {
@@ -51,30 +75,53 @@ static bool reserves_a_job(const struct engine_slot *s)
             s->op == BS_OP_RESERVE_JOB);
 }
 
-/* A result that arrives from now on is dropped, so a pending reserve never delivers its job. */
-static void tell_end(struct engine_client *c)
+/* A result that arrives from now on is dropped, so a pending reserve never delivers its job.
+ * Returns the first such request, or 0. */
+static uint64_t first_undelivered(const struct engine_client *c)
 {
-    struct cb_command command = {.op = CB_OP_CONN_CLOSE};
     CB_LIST_FOREACH(it, &c->slots)
     {
         const struct engine_slot *s = CB_CONTAINER(it, struct engine_slot, link);
-        if (reserves_a_job(s) && c->engine->levels.cluster >= cb_op_specs[CB_OP_CONN_ABORT].level) {
-            command = (struct cb_command){.op = CB_OP_CONN_ABORT, .position = s->request};
-            break;
+        if (reserves_a_job(s)) {
+            return s->request;
         }
     }
+    return c->ahead.left > 0 ? c->ahead.next : 0;
+}
+
+static void tell_end(struct engine_client *c)
+{
+    struct cb_command command = {.op = CB_OP_CONN_CLOSE};
+    uint64_t undelivered = first_undelivered(c);
+    if (c->engine->has_notes && (c->is_dismissed || undelivered != 0)) {
+        command.op = c->is_dismissed ? CB_OP_CONN_DROP : CB_OP_CONN_ABORT;
+        command.position = undelivered != 0 ? undelivered : c->last_request + 1;
+    }
     (void)engine_request(c, &command, NULL);
+}
+
+/* The end of a connection that holds no job and waits for nothing can go as a note. */
+static bool may_note_end(const struct engine_client *c)
+{
+    const struct engine *e = c->engine;
+    return e->has_notes && !e->quiescing && !e->stopping && !c->is_worker && engine_client_is_applied(c) && first_undelivered(c) == 0;
 }
 
 void engine_conn_end(struct engine_client *c, bool tell)
 {
     struct engine *e = c->engine;
+    bool is_noted = may_note_end(c);
     engine_conn_reserves(c);
     if (!c->is_known) {
         e->conns.unopened--;
         e->conns.passed++;
         e->conns_changed = true;
         e->passed_conn = c->conn;
+    } else if (tell && is_noted) {
+        e->closed[e->n_closed++] = c->conn;
+        if (e->n_closed == ENGINE_CLOSED_MAX) {
+            engine_conns_tell_closed(e);
+        }
     } else if (tell) {
         tell_end(c);
     }
@@ -103,21 +150,23 @@ void engine_conns_attached(struct engine *e, uint32_t revision)
 {
     e->revision = revision;
     e->conns_changed = true;
-    if (revision > 0) {
-        return;
-    }
+    engine_conns_tell_closed(e);
     CB_LIST_FOREACH(it, &e->clients)
     {
         struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
-        if (!c->closing && !c->is_known) {
+        if (!c->closing && !c->is_known && revision == 0) {
             make_known(c);
+        }
+        /* This leader may lack its note. It stays dirty, as an unanswered note may follow. */
+        if (!c->closing && c->tubes.is_dirty) {
+            engine_tubes_request(c);
         }
     }
     CB_LIST_FOREACH_SAFE(it, tmp, &e->reads_unsent)
     {
         struct engine_read *r = CB_CONTAINER(it, struct engine_read, link);
-        r->wire.after = r->client->last_request; /* it may have become known just now */
-        if (r->wire.kind == WIRE_READ_RESERVE) {
+        r->wire.after = r->client->last_request; /* it may have got a request just now */
+        if (r->wire.kind == WIRE_READ_RESERVE && revision == 0) {
             engine_read_to_request(r);
         }
     }

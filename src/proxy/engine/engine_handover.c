@@ -1,11 +1,14 @@
 #include "proxy/engine/engine_handover.h"
 
+#include "common/base/cb_tube_list.h"
 #include "proxy/engine/engine_internal.h"
 #include "proxy/protocol/bs_save.h"
 
 /* Rises with any change to what is saved: here, in bs_save.c or in server_handover.c. An upgrade
  * from a layout that the new program does not read costs the clients their connections. */
 #define LAYOUT 1
+/* Adds each client's tubes. Written only in a cluster to which 0.2.0 cannot return. */
+#define LAYOUT_TUBES 2
 /* Added to the layout while puts are refused. 0.2.0 then takes over no client. */
 #define DRAINING UINT32_C(0x80000000)
 
@@ -49,7 +52,7 @@ bool engine_client_has_job(const struct engine_client *c)
 
 bool engine_client_only_waits(const struct engine_client *c)
 {
-    return c->waits && c->n_slots == 1 && c->out_pending == 0 && !engine_client_has_job(c);
+    return c->waits && c->n_slots == 1 && c->ahead.left == 0 && c->out_pending == 0 && !engine_client_has_job(c);
 }
 
 bool engine_client_would_reserve(const struct engine_client *c, struct cb_span input)
@@ -65,6 +68,7 @@ void engine_quiesce(struct engine *e, uint64_t now_ns)
 {
     e->now_ns = now_ns;
     e->quiescing = true;
+    engine_conns_tell_closed(e);
     CB_LIST_FOREACH(it, &e->clients)
     {
         engine_client_run(CB_CONTAINER(it, struct engine_client, link));
@@ -79,7 +83,7 @@ bool engine_is_quiescent(const struct engine *e)
     CB_LIST_FOREACH(it, &e->clients)
     {
         const struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
-        if (c->held != NULL || c->n_slots > (c->waits ? 1 : 0)) {
+        if (c->held != NULL || c->ahead.left > 0 || c->n_slots > (c->waits ? 1 : 0)) {
             return false;
         }
     }
@@ -104,7 +108,7 @@ static const size_t session_numbers[] = {
 void engine_save(const struct engine *e, struct cb_buf *out)
 {
     CB_ASSERT(engine_is_quiescent(e));
-    cb_put_u32(out, LAYOUT | (e->draining ? DRAINING : 0));
+    cb_put_u32(out, (e->has_notes ? LAYOUT_TUBES : LAYOUT) | (e->draining ? DRAINING : 0));
     cb_put_bytes(out, cb_span_str(e->config.name));
     cb_put_u32(out, e->revision);
     for (size_t i = 0; i < N_NUMBERS; i++) {
@@ -134,13 +138,14 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     for (size_t i = 0; i < N_NUMBERS; i++) {
         numbers[i] = cb_get_u64(in);
     }
-    if (in->failed || layout != LAYOUT || !cb_span_eq(name, cb_span_str(e->config.name))) {
+    if (in->failed || (layout != LAYOUT && layout != LAYOUT_TUBES) || !cb_span_eq(name, cb_span_str(e->config.name))) {
         return false;
     }
     for (size_t i = 0; i < N_NUMBERS; i++) {
         memcpy((char *)e + session_numbers[i], &numbers[i], sizeof numbers[i]);
     }
     e->revision = revision;
+    e->has_notes = layout == LAYOUT_TUBES;
     return true;
 }
 
@@ -175,6 +180,30 @@ void engine_client_save(const struct engine_client *c, struct cb_span unwritten,
     cb_put_bytes(out, unwritten);
     cb_put_bytes(out, cb_buf_span(&c->out));
     bs_save(&c->parser, out);
+    if (c->engine->has_notes) {
+        cb_put_bytes(out, c->tubes.is_untracked ? CB_SPAN_NULL : engine_tubes_text(c));
+        cb_put_u8(out, c->tubes.is_dirty);
+        cb_put_bytes(out, cb_span_str(c->peer));
+    }
+}
+
+static void read_tubes(struct engine_client *c, struct cb_reader *in)
+{
+    struct cb_tube_list list;
+    if (!c->engine->has_notes) {
+        c->tubes.is_untracked = c->is_known;
+        return;
+    }
+    struct cb_span text = cb_get_bytes(in, SIZE_MAX);
+    c->tubes.is_untracked = !cb_tube_list_parse(text, &list);
+    c->tubes.is_dirty = cb_get_varint_max(in, !c->tubes.is_untracked) != 0;
+    if (!c->tubes.is_untracked) {
+        engine_tubes_set(c, text);
+    }
+    struct cb_span peer = cb_get_bytes(in, CB_PEER_MAX);
+    if (peer.len > 0) {
+        memcpy(c->peer, peer.ptr, peer.len);
+    }
 }
 
 static void append_bytes(struct cb_buf *to, struct cb_reader *in)
@@ -206,6 +235,7 @@ static void read_client(struct engine_client *c, struct cb_reader *in)
     append_bytes(&c->out, in);
     c->out_pending = cb_buf_len(&c->out);
     bs_restore(&c->parser, in);
+    read_tubes(c, in);
 }
 
 struct engine_client *engine_client_restore(struct engine *e, void *user, struct cb_reader *in)

@@ -12,14 +12,15 @@
 #include "proxy/protocol/bs_reply.h"
 
 #define ENGINE_NEVER UINT64_MAX
+#define ENGINE_CLOSED_MAX 1024
 #define ENGINE_JOBS_TRACKED 4 /* nearly all workers hold one job at a time */
 
 /* A numbered request that is not known to be applied: it may have to be sent again. */
 struct engine_request {
-    struct wire_request wire; /* `tube` lies in `name`, `body` in `bytes` */
+    struct wire_request wire; /* `tube` and `note` lie in `name`, `body` in `bytes` */
     struct cb_buf bytes;
     uint64_t taken_ns; /* from its client; 0 if it has none */
-    uint8_t name[];    /* the tube name */
+    uint8_t name[];
 };
 
 /* Requests in the order of their numbers, which have no gap. */
@@ -56,6 +57,7 @@ struct engine_slot {
     bool big;                 /* the answer may be large (engine_client.big) */
     uint64_t request;         /* REQUEST: its number */
     struct engine_read *read; /* READ */
+    uint32_t outcome, count;  /* a note: its result, which waits for the leader's word */
     struct cb_buf text;       /* ANSWERED: the answer; before, for `use`: the tube */
 };
 
@@ -64,6 +66,24 @@ struct engine_held {
     enum bs_parse_result what;
     struct bs_command command; /* `tube` lies in `name` */
     uint8_t name[CB_TUBE_NAME_MAX];
+};
+
+/* The tubes that a client uses and watches (engine_tubes.c). */
+struct engine_tubes {
+    uint8_t *text; /* as in cb_tube_list.h; NULL: those of a new connection */
+    uint32_t len;
+    bool is_untracked; /* only the cluster knows them */
+    bool is_dirty;     /* they changed without a request */
+    bool is_announced; /* a request has opened the connection with its peer's address */
+};
+
+/* Requests for the reserves that stand behind the current one (engine_ahead.c). */
+struct engine_ahead {
+    uint64_t next;    /* no earlier request has a result outstanding */
+    uint32_t left;    /* without a result */
+    uint32_t granted; /* of the last round */
+    uint32_t limit;   /* for the next round; 0: none was limited yet */
+    uint32_t last_size;
 };
 
 struct engine_client {
@@ -86,7 +106,12 @@ struct engine_client {
     bool put_open;    /* between a put's line and its outcome */
     uint64_t put_line_ns;
     uint64_t last_request; /* number of its last one */
-    bool is_known;         /* to the cluster, by a request */
+    uint64_t last_answered; /* of those, the last one whose result has come */
+    struct engine_tubes tubes;
+    struct engine_ahead ahead;
+    char peer[CB_PEER_MAX + 1];
+    bool is_dismissed;     /* the proxy closes it; it has not left by itself */
+    bool is_known;         /* to the cluster, by a request or a note */
     bool is_worker;        /* the same: it has asked for jobs */
     bool looks_for_jobs;   /* that is not known: it is one of engine.conns.workers */
     bool finds_jobs;       /* its last reserve got one */
@@ -174,6 +199,10 @@ struct engine {
     struct wire_conns conns;   /* `after` is set when they are sent */
     bool conns_changed;        /* since they were */
     uint64_t passed_conn;      /* the last of conns.passed */
+    bool has_notes;            /* the cluster has the feature level of CONN_SET */
+    /* Connections whose end no request has told yet; the first `n_closed_sent` went as notes. */
+    uint64_t closed[ENGINE_CLOSED_MAX];
+    uint32_t n_closed, n_closed_sent;
 
     struct cb_list reads_unsent;
     struct cb_list reads_sent;
@@ -196,6 +225,12 @@ struct engine {
     struct cb_buf profile;
     bool is_profile_sent; /* on this stream */
 };
+
+/* Returns true if all of its requests are known to be applied. */
+static inline bool engine_client_is_applied(const struct engine_client *c)
+{
+    return c->last_request == c->last_answered || c->last_request < c->engine->queue.first;
+}
 
 /* --- engine_queue.c --- */
 void engine_queue_init(struct engine_queue *q, uint64_t first);
@@ -253,6 +288,26 @@ void engine_conn_looks_for_jobs(struct engine_client *c);
 void engine_conn_reserves(struct engine_client *c);
 /* The node that the stream is attached to understands this much. */
 void engine_conns_attached(struct engine *e, uint32_t revision);
+
+/* Turns the ends of connections that were only noted into requests. */
+void engine_conns_tell_closed(struct engine *e);
+/* The leader will hear of it by a note. */
+void engine_conn_noted(struct engine_client *c);
+
+/* --- engine_tubes.c --- */
+struct cb_span engine_tubes_text(const struct engine_client *c);
+void engine_tubes_set(struct engine_client *c, struct cb_span text);
+/* Returns true if this `use`, `watch` or `ignore` can go as a note. */
+bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command);
+/* Applies such a command to the proxy's copy, and returns the result that the cluster would. */
+struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_command *command);
+/* Adds a request that sets the connection's tubes. */
+void engine_tubes_request(struct engine_client *c);
+
+/* --- engine_ahead.c --- */
+/* `line` was a reserve and has become a request. `rest` is the input behind it. */
+void engine_ahead_begin(struct engine_client *c, struct cb_span line, struct cb_span rest);
+void engine_ahead_result(struct engine_client *c, const struct wire_result *r);
 
 /* --- engine_send.c --- */
 /* True when a message should go now, not only with the next one. */

@@ -59,7 +59,7 @@ engine_queue_add(struct engine_queue *q, const struct cb_command *command, struc
     if (q->len == q->cap) {
         grow(q);
     }
-    struct engine_request *r = cb_malloc(sizeof *r + command->tube.len);
+    struct engine_request *r = cb_malloc(sizeof *r + command->tube.len + command->note.len);
     r->wire.command = *command;
     r->wire.number = engine_queue_next(q);
     r->bytes = body != NULL ? cb_buf_take(body) : CB_BUF_NULL;
@@ -68,6 +68,9 @@ engine_queue_add(struct engine_queue *q, const struct cb_command *command, struc
         memcpy(r->name, command->tube.ptr, command->tube.len);
     }
     r->wire.command.tube = cb_span(r->name, command->tube.len);
+    if (command->note.len > 0) {
+        r->wire.command.note.ptr = memcpy(r->name + command->tube.len, command->note.ptr, command->note.len);
+    }
     q->ring[(q->head + q->len) & (q->cap - 1)] = r;
     q->len++;
     q->bytes += cost(r);

@@ -51,7 +51,7 @@ static bool has_to_ack(const struct engine *e)
 
 static bool has_conns(const struct engine *e)
 {
-    return e->revision > 0 && e->conns_changed;
+    return e->revision > 0 && (e->conns_changed || e->n_closed > e->n_closed_sent);
 }
 
 bool engine_has_to_send(const struct engine *e)
@@ -106,7 +106,7 @@ static void add_reads(struct engine *e, struct wire_to_node *m)
         struct engine_read *r =
             CB_CONTAINER(cb_list_first(&e->reads_unsent), struct engine_read, link);
         *wire_to_node_add_read(m) = r->wire;
-        size += ITEM_OVERHEAD + r->wire.tube.len;
+        size += ITEM_OVERHEAD + r->wire.tube.len + r->wire.tubes.len;
         cb_list_remove(&r->link);
         cb_list_push_back(&e->reads_sent, &r->link);
     }
@@ -130,6 +130,9 @@ static void add_conns(struct engine *e, struct wire_to_node *m)
         m->conns = e->conns;
         m->conns.after = engine_queue_next(&e->queue) - 1;
         e->conns_changed = false;
+        m->closed = e->closed + e->n_closed_sent;
+        m->n_closed = e->n_closed - e->n_closed_sent;
+        e->n_closed_sent = e->n_closed;
     }
 }
 

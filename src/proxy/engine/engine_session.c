@@ -16,7 +16,7 @@ bool engine_has_room(const struct engine *e)
 static bool is_of_its_life(uint32_t op)
 {
     return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE ||
-           op == CB_OP_CONN_ABORT;
+           op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP || op == CB_OP_CONN_SET;
 }
 
 uint64_t
@@ -41,7 +41,7 @@ uint64_t engine_request_op(struct engine_client *c, enum cb_op op)
 struct engine_read *engine_read_add(struct engine_client *c, const struct wire_read *wire)
 {
     struct engine *e = c->engine;
-    struct engine_read *r = cb_malloc(sizeof *r + wire->tube.len);
+    struct engine_read *r = cb_malloc(sizeof *r + wire->tube.len + wire->tubes.len);
     r->wire = *wire;
     r->wire.read = ++e->last_read;
     r->wire.conn = c->conn;
@@ -52,6 +52,9 @@ struct engine_read *engine_read_add(struct engine_client *c, const struct wire_r
         memcpy(r->name, wire->tube.ptr, wire->tube.len);
     }
     r->wire.tube = cb_span(r->name, wire->tube.len);
+    if (wire->tubes.len > 0) {
+        r->wire.tubes.ptr = memcpy(r->name + wire->tube.len, wire->tubes.ptr, wire->tubes.len);
+    }
     r->client = c;
     r->slot = NULL;
     cb_list_push_back(&e->reads_unsent, &r->link);
@@ -113,6 +116,8 @@ void engine_session_reset(struct engine *e,
     engine_queue_clear(&e->queue, last_request + 1);
     e->last_sent = last_request;
     e->levels = (struct wire_levels){0}; /* the next leader may be of another cluster */
+    e->has_notes = false;
+    e->n_closed = e->n_closed_sent = 0;
     e->seen_result = last_result;
     e->acked_result = last_result;
     e->unacked_bytes = 0;
@@ -138,10 +143,16 @@ static void take_result(struct engine *e, const struct wire_result *r)
         return; /* its CONN_CLOSE is on the way: the machine takes back what it was given */
     }
     struct engine_slot *s = find_slot(c, r->request);
+    c->last_answered = r->request;
+    if (r->outcome == WIRE_RESERVED) {
+        c->ahead.last_size = (uint32_t)r->body.len;
+    }
     if (s != NULL) {
         engine_answer_result(c, s, r);
-        engine_client_run(c);
+    } else if (c->ahead.left > 0) {
+        engine_ahead_result(c, r);
     }
+    engine_client_run(c);
 }
 
 bool engine_take_results(struct engine *e, const struct wire_to_proxy *m)
@@ -195,7 +206,9 @@ ask_for_more(struct engine *e, struct engine_read *r, const struct wire_read_res
 static void take_read(struct engine_read *r, const struct wire_read_result *answer)
 {
     struct engine_client *c = r->client;
-    if (r->wire.kind != WIRE_READ_RESERVE) {
+    if (r->wire.kind == WIRE_READ_SET_TUBES) {
+        engine_answer_result(c, r->slot, &(struct wire_result){.outcome = r->slot->outcome, .count = r->slot->count});
+    } else if (r->wire.kind != WIRE_READ_RESERVE) {
         engine_answer_read(c, r->slot, answer);
     } else if (answer->outcome == 0) {
         engine_read_to_request(r);

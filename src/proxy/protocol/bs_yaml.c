@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/cb_counter.h"
+#include "common/base/cb_extras.h"
 #include "common/base/cb_limits.h"
 
 #define US_PER_S UINT64_C(1000000)
@@ -180,6 +181,7 @@ static const char *state_name(uint32_t state)
 #define ADD_U64 add_number
 #define ADD_NS(out, key, v) add_number(out, key, (v) / CB_NS_PER_S)
 #define ADD_STATE(out, key, v) add_plain(out, key, state_name(v))
+#define ADD_FAILURE(out, key, v) add_plain(out, key, cb_failure_name(v))
 #define ADD_TUBE add_text
 
 /* Clients that use no newer feature see exactly the keys of beanstalkd. */

@@ -127,6 +127,15 @@ static struct server_conn *through_relay(struct server_conn *accepted)
     return c;
 }
 
+void server_conn_connect(struct server_conn *c)
+{
+    char peer[CB_ADDRESS_MAX];
+    c->client = engine_client_connected(c->server->engine, c, now(c));
+    if (server_socket_peer(server_handle_fd(&c->h), c->h.handle.type == UV_NAMED_PIPE, peer)) {
+        engine_client_set_peer(c->client, peer);
+    }
+}
+
 void server_conn_accept(struct server_listener *l)
 {
     struct server *s = l->server;
@@ -151,7 +160,7 @@ void server_conn_accept(struct server_listener *l)
         s->n_tls_conns++;
         server_tls_begin(c, l->port.tls);
     } else {
-        c->client = engine_client_connected(s->engine, c, now(c));
+        server_conn_connect(c);
     }
 }
 

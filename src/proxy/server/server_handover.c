@@ -87,6 +87,9 @@ void server_close_tls(struct server *s)
     CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)
     {
         struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        if (c->tls != NULL && c->client != NULL) {
+            engine_client_dismiss(c->client);
+        }
         if (c->tls != NULL) {
             server_conn_close(c);
         }
@@ -125,6 +128,9 @@ bool server_restore(struct server *s, int fd, struct cb_reader *in)
     bool ok = c->client != NULL;
     /* An operator who has closed a port, or put TLS on it, wants its clients gone. */
     if (!ok || e != 0 || server_listeners_get(s, c->port_key, listeners) == 0) {
+        if (ok) {
+            engine_client_dismiss(c->client);
+        }
         server_conn_close(c);
     } else {
         c->is_restored = true;

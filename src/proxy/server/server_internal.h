@@ -87,9 +87,13 @@ static inline int server_handle_fd(const union server_handle *h)
 int server_socket_open_unix(const char *path, struct cb_buf *error);
 /* What it is bound to, as clients write it. False when it is no listening stream socket. */
 bool server_socket_describe(int fd, char out[static CB_ADDRESS_MAX], bool *is_unix);
+/* Describes a client by its address, or by its process if it uses a unix socket. */
+bool server_socket_peer(int fd, bool is_unix, char out[static CB_ADDRESS_MAX]);
 
 /* --- server_conn.c --- */
 void server_conn_accept(struct server_listener *l);
+/* Makes it a client of the engine. */
+void server_conn_connect(struct server_conn *c);
 /* Its handle has no socket yet; once it has, server_conn_begin. */
 struct server_conn *server_conn_create(struct server *s, bool is_unix);
 void server_conn_begin(struct server_conn *c, uint64_t port_key);

@@ -93,3 +93,18 @@ bool server_socket_describe(int fd, char out[static CB_ADDRESS_MAX], bool *is_un
     (void)snprintf(out, CB_ADDRESS_MAX, "unix:%.*s", (int)sizeof at.sun_path, at.sun_path);
     return *is_unix;
 }
+
+bool server_socket_peer(int fd, bool is_unix, char out[static CB_ADDRESS_MAX])
+{
+    struct ucred peer;
+    socklen_t len = sizeof peer;
+    if (!is_unix) {
+        return cb_listen_peer(fd, out);
+    }
+    /* A migration's relay is this process, and hides the client. */
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0 || peer.pid == getpid()) {
+        return false;
+    }
+    (void)snprintf(out, CB_ADDRESS_MAX, "pid %ld", (long)peer.pid);
+    return true;
+}

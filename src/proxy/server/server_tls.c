@@ -47,7 +47,7 @@ void server_tls_read(struct server_conn *c, struct cb_span wire)
     }
     if (c->client == NULL) {
         cb_list_remove(&c->handshake);
-        c->client = engine_client_connected(s->engine, c, server_now(s));
+        server_conn_connect(c);
     }
     /* Closing a worker here would make it reconnect in a loop. */
     if (s->retires_tls_workers && engine_client_would_reserve(c->client, cb_buf_span(&s->plain))) {

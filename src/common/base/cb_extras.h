@@ -1,0 +1,30 @@
+/* The optional fields of a job, generated from cb_extra.def.
+ *
+ * Owns:     nothing; the spans are borrowed.
+ * Threads:  any. */
+#ifndef CB_COMMON_BASE_CB_EXTRAS_H
+#define CB_COMMON_BASE_CB_EXTRAS_H
+
+#include "common/base/cb_bytes.h"
+#include "common/base/cb_types.h"
+
+/* Upper bound of their encoding. */
+#define CB_EXTRAS_SIZE_MAX 512
+
+struct cb_extras {
+#define CB_EXTRA(name, type, level, tag) CB_TYPE_##type name;
+#include "common/base/cb_extra.def"
+};
+
+bool cb_extras_are_empty(const struct cb_extras *x);
+/* Appends a block of cb_tags.h, or nothing if they are empty. */
+void cb_extras_put(struct cb_buf *out, const struct cb_extras *x, uint32_t level);
+/* Reads a block into zeroed extras. An invalid value fails the reader. */
+void cb_extras_get(struct cb_reader *r, struct cb_extras *x, uint32_t level);
+/* Reads what cb_extras_put appended at any feature level. Returns false if it is invalid. */
+bool cb_extras_decode(struct cb_span bytes, struct cb_extras *x);
+
+/* Returns NULL unless `failure` is an enum cb_failure. */
+const char *cb_failure_name(uint32_t failure);
+
+#endif

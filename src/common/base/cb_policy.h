@@ -1,0 +1,110 @@
+/* Tube policies: their encoding, and which value applies to a tube (docs/POLICIES.md).
+ *
+ * Owns:     a set owns a copy of its encoding, from which its patterns and texts borrow.
+ * Does not: parse or print what users type; the tool does.
+ * Threads:  one per set.
+ * Errors:   decoding refuses every set that the state machine must not hold. */
+#ifndef CB_COMMON_BASE_CB_POLICY_H
+#define CB_COMMON_BASE_CB_POLICY_H
+
+#include "common/base/cb_buf.h"
+
+enum cb_policy_key {
+#define CB_POLICY_KEY(symbol, ...) CB_POLICY_##symbol,
+#include "common/base/cb_policy.def"
+    CB_POLICY_KEY_END
+};
+
+enum cb_policy_action {
+#define CB_POLICY_ACTION(symbol, name) CB_ACTION_##symbol,
+#include "common/base/cb_policy_action.def"
+    CB_ACTION_END
+};
+
+/* What a value's members mean. Times are seconds. */
+enum cb_policy_syntax {
+    CB_SYNTAX_COUNT,
+    CB_SYNTAX_YES_NO,     /* n is 1 for "no" */
+    CB_SYNTAX_TUBE,       /* n is 1, and `text` the name */
+    CB_SYNTAX_TIME_RANGE, /* from n to `second` */
+    CB_SYNTAX_UNIQUE,     /* n is 1, and `text` the JSON path, or empty for the whole body */
+    CB_SYNTAX_TIME,
+    CB_SYNTAX_SIZE,
+    CB_SYNTAX_RATE, /* n in a period of `second` */
+};
+
+/* Why a tube hands out no job although it is not paused. */
+enum cb_throttle {
+    CB_THROTTLE_NONE,
+    CB_THROTTLE_CONCURRENCY,
+    CB_THROTTLE_RATE,
+    CB_THROTTLE_EXPIRING, /* its next job has expired and is about to be removed */
+    CB_THROTTLE_END
+};
+
+#define CB_POLICY_SECONDS_MAX (UINT64_C(10) * 366 * 24 * 3600)
+
+struct cb_policy_spec {
+    const char *name, *placeholder, *help;
+    enum cb_policy_syntax syntax;
+};
+
+extern const struct cb_policy_spec cb_policy_specs[CB_POLICY_KEY_END];
+extern const char *const cb_policy_action_names[CB_ACTION_END];
+extern const char *const cb_throttle_names[CB_THROTTLE_END];
+
+/* A value with n == 0 turns its key off, and overrides a less specific pattern. */
+struct cb_policy_value {
+    uint64_t n, second;
+    struct cb_span text;
+    uint32_t owner; /* in a decoded set: the index of the policy that has it */
+    bool is_set;
+};
+
+struct cb_policy {
+    struct cb_span pattern; /* a tube name, or a prefix and '*' */
+    struct cb_policy_value values[CB_POLICY_KEY_END];
+    /* In a decoded set only. */
+    const struct cb_policy *parent; /* the next less specific pattern that covers this one */
+    const struct cb_policy_value *effective[CB_POLICY_KEY_END]; /* NULL: the key is off */
+};
+
+/* A zeroed set is empty. */
+struct cb_policies {
+    struct cb_buf bytes;
+    struct cb_policy *all; /* in the order of cb_policy_compare */
+    uint32_t n;
+    struct cb_span culprit; /* after CB_POLICIES_CYCLE or _CHAIN: a tube on the path */
+};
+
+enum cb_policies_error {
+    CB_POLICIES_OK,
+    CB_POLICIES_MALFORMED,
+    CB_POLICIES_TOO_MANY,
+    CB_POLICIES_CYCLE,
+    CB_POLICIES_CHAIN, /* longer than CB_DEAD_LETTER_CHAIN_MAX */
+};
+
+bool cb_policy_pattern_is_valid(struct cb_span pattern);
+bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_value *v);
+/* Orders two struct cb_policy, as qsort wants it. A pattern precedes those that it covers. */
+int cb_policy_compare(const void *a, const void *b);
+
+/* Appends a policy, or nothing if it has no key. A set is its policies in order. */
+void cb_policy_encode(struct cb_buf *out, const struct cb_policy *p);
+/* `set` needs cb_policies_fini after any result. */
+enum cb_policies_error cb_policies_decode(struct cb_policies *set, struct cb_span bytes);
+void cb_policies_fini(struct cb_policies *set);
+
+/* Returns the most specific policy that matches the tube, or NULL. */
+const struct cb_policy *cb_policies_match(const struct cb_policies *set, struct cb_span tube);
+/* Returns the policy with exactly that pattern, or NULL. */
+const struct cb_policy *cb_policies_find(const struct cb_policies *set, struct cb_span pattern);
+
+/* Returns the value that applies under `p`, which may be NULL. Returns NULL if the key is off. */
+static inline const struct cb_policy_value *cb_policy_get(const struct cb_policy *p, enum cb_policy_key key)
+{
+    return p != NULL ? p->effective[key] : NULL;
+}
+
+#endif

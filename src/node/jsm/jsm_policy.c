@@ -1,0 +1,161 @@
+/* The set of policies, which an operator replaces as a whole, and what each policy has done. */
+#include "node/jsm/jsm_load.h"
+
+void jsm_policies_init(struct jsm *m)
+{
+    jsm_stored_init(&m->policies.stored, JSM_RECORD_POLICIES);
+    cb_list_init(&m->recheck);
+    cb_list_init(&m->indexing);
+    cb_heap_init(&m->expiring, jsm_expiry_less);
+    cb_map_init(&m->twins);
+    jsm_resends_init(m);
+}
+
+void jsm_policies_fini(struct jsm *m)
+{
+    cb_policies_fini(&m->policies.set);
+    cb_free(m->policies.counts);
+    cb_heap_fini(&m->expiring);
+    cb_map_fini(&m->twins);
+    jsm_resends_fini(m);
+}
+
+static struct jsm_policy_counts *create_counts(uint32_t n)
+{
+    struct jsm_policy_counts *counts = cb_calloc(n + 1, sizeof(*counts));
+    for (uint32_t i = 0; i < n; i++) {
+        jsm_stored_init(&counts[i].stored, JSM_RECORD_COUNTS);
+        counts[i].index = i;
+    }
+    return counts;
+}
+
+/* Counts stay with their pattern, whose index may change. */
+static struct jsm_policy_counts *carry_counts(struct jsm *m, const struct cb_policies *to)
+{
+    static const uint64_t zeros[CB_ACTION_END];
+    struct jsm_policy_counts *counts = create_counts(to->n);
+    for (uint32_t i = 0; i < m->policies.set.n; i++) {
+        struct jsm_policy_counts *old = &m->policies.counts[i];
+        const struct cb_policy *kept = cb_policies_find(to, m->policies.set.all[i].pattern);
+        jsm_forget(m, &old->stored);
+        if (kept != NULL && memcmp(old->n, zeros, sizeof(zeros)) != 0) {
+            memcpy(counts[kept - to->all].n, old->n, sizeof(old->n));
+            jsm_mark(m, &counts[kept - to->all].stored);
+        }
+    }
+    return counts;
+}
+
+static void assign(struct jsm_tube *t, const struct cb_policies *set)
+{
+    bool had_expire = cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
+    t->policy = cb_policies_match(set, cb_span(t->name, t->name_len));
+    jsm_expiry_reset(t, had_expire);
+}
+
+struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
+{
+    struct jsm_policies *p = &m->policies;
+    struct cb_policies set = {0};
+    if (cb_span_eq(cmd->body, cb_buf_span(&p->set.bytes))) {
+        return (struct cb_reply){.code = CB_REPLY_REPEATED, .id = p->version};
+    }
+    if (cmd->position != p->version || cb_policies_decode(&set, cmd->body) != CB_POLICIES_OK) {
+        cb_policies_fini(&set);
+        return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = p->version};
+    }
+    struct jsm_policy_counts *counts = carry_counts(m, &set);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        if (m->tubes[i]->waiters.len > 0) {
+            jsm_gate_recheck(m->tubes[i]);
+        }
+        assign(m->tubes[i], &set);
+    }
+    cb_policies_fini(&p->set);
+    cb_free(p->counts);
+    p->set = set;
+    p->counts = counts;
+    p->version++;
+    jsm_mark(m, &p->stored);
+    m->n_news++;
+    return (struct cb_reply){.code = CB_REPLY_DONE, .id = p->version};
+}
+
+void jsm_policy_count(struct jsm *m, const struct cb_policy_value *cause, enum cb_policy_action action)
+{
+    struct jsm_policy_counts *counts = &m->policies.counts[cause->owner];
+    counts->n[action]++;
+    jsm_mark(m, &counts->stored);
+}
+
+/* ---- records ---- */
+
+void jsm_policies_encode(const struct jsm *m, struct cb_buf *out)
+{
+    cb_put_varint(out, m->policies.version);
+    cb_put_bytes(out, cb_buf_span(&m->policies.set.bytes));
+}
+
+bool jsm_policies_load(struct jsm_load *l)
+{
+    struct jsm *m = l->m;
+    struct jsm_policies *p = &m->policies;
+    if (m->level < JSM_LEVEL_OPERATOR || p->version != 0 || l->a != 0 || l->b != 0) {
+        return false;
+    }
+    p->version = cb_get_varint(&l->r);
+    struct cb_span bytes = cb_get_bytes(&l->r, CB_JOB_SIZE_MAX);
+    if (!cb_reader_done(&l->r) || p->version == 0 || cb_policies_decode(&p->set, bytes) != CB_POLICIES_OK) {
+        return false;
+    }
+    p->counts = create_counts(p->set.n);
+    jsm_load_stored(l, &p->stored);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        assign(m->tubes[i], &p->set);
+    }
+    return true;
+}
+
+void jsm_policy_counts_encode(const struct jsm_policy_counts *counts, struct cb_buf *out)
+{
+    for (unsigned action = 0; action < CB_ACTION_END; action++) {
+        cb_put_varint(out, counts->n[action]);
+    }
+}
+
+bool jsm_policy_counts_load(struct jsm_load *l)
+{
+    const struct jsm_policies *p = &l->m->policies;
+    if (l->a >= p->set.n || l->b != 0 || p->counts[l->a].stored.in_store) {
+        return false;
+    }
+    for (unsigned action = 0; action < CB_ACTION_END; action++) {
+        p->counts[l->a].n[action] = cb_get_varint(&l->r);
+    }
+    jsm_load_stored(l, &p->counts[l->a].stored);
+    return cb_reader_done(&l->r);
+}
+
+/* ---- reads ---- */
+
+const struct cb_policies *jsm_read_policies(const struct jsm *m)
+{
+    return &m->policies.set;
+}
+
+uint64_t jsm_read_policies_version(const struct jsm *m)
+{
+    return m->policies.version;
+}
+
+const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index)
+{
+    CB_ASSERT(index < m->policies.set.n);
+    return m->policies.counts[index].n;
+}
+
+uint64_t jsm_read_extra_entries(const struct jsm *m)
+{
+    return m->n_extras + m->resends.len;
+}

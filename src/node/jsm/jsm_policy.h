@@ -1,0 +1,125 @@
+/* Tube policies inside the state machine (docs/POLICIES.md, ADR 24). Internal to this folder.
+ *
+ * Owns:     each part names its file, which owns its objects.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_JSM_POLICY_H
+#define CB_NODE_JSM_JSM_POLICY_H
+
+#include "common/base/cb_heap.h"
+#include "common/base/cb_list.h"
+#include "common/base/cb_sha256.h"
+#include "node/jsm/jsm.h"
+
+struct jsm_job;
+struct jsm_load;
+struct jsm_policy_counts;
+struct jsm_resend;
+struct jsm_tube;
+
+/* ---- jsm_policy.c: the set and its counts ---- */
+
+void jsm_policies_init(struct jsm *m);
+void jsm_policies_fini(struct jsm *m);
+struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd);
+/* Counts an action for the pattern that supplied `cause`. */
+void jsm_policy_count(struct jsm *m, const struct cb_policy_value *cause, enum cb_policy_action action);
+void jsm_policies_encode(const struct jsm *m, struct cb_buf *out);
+void jsm_policy_counts_encode(const struct jsm_policy_counts *counts, struct cb_buf *out);
+bool jsm_policies_load(struct jsm_load *l);
+bool jsm_policy_counts_load(struct jsm_load *l);
+
+/* ---- jsm_extras.c: a job's optional fields, and the index of unique keys ---- */
+
+/* Returns them as a client may see them, borrowed until they change. */
+struct cb_extras jsm_extras_get(const struct jsm_job *j);
+/* Copies `x`, which may borrow from the job. `due_age_ns` may change only while the job is outside
+ * the expiry index. */
+void jsm_extras_set(struct jsm_job *j, const struct cb_extras *x);
+/* Frees them without marking the job. */
+void jsm_extras_drop(struct jsm_job *j);
+void jsm_extras_encode(const struct jsm_job *j, struct cb_buf *out);
+/* To be called after a job with extras has entered a state. */
+void jsm_extras_placed(struct jsm_job *j);
+/* Changes the job's tube, and moves its unique key along. */
+void jsm_extras_move(struct jsm_job *j, struct jsm_tube *to);
+/* Returns the job's age when it was first due. */
+uint64_t jsm_extras_due_age_ns(const struct jsm_job *j);
+/* Makes the job first due at the stamp `at_ns`. */
+void jsm_extras_restart(const struct jsm_job *j, uint64_t at_ns, struct cb_extras *x);
+/* Returns the stamp from which jobs expire that are kicked from that state now; 0: as before. */
+uint64_t jsm_kick_restart_ns(const struct jsm_tube *t, enum jsm_job_state from);
+/* Counts a kick, and resets the attempts. */
+void jsm_extras_kick(struct jsm_job *j, uint64_t restart_ns);
+
+/* Computes the key of a body under the tube's `unique`. Returns an empty span if it has none. */
+struct cb_span jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE]);
+/* Returns the ready or delayed job with that key and the lowest id, or NULL. */
+const struct jsm_job *jsm_unique_find(const struct jsm_tube *t, struct cb_span key);
+
+/* ---- jsm_gate.c: concurrency and rate ---- */
+
+#define JSM_RATE_BUCKETS 18
+
+/* The grants of the last period, oldest first. */
+struct jsm_rate {
+    uint64_t sum;
+    uint64_t opened_ns; /* of the last bucket */
+    uint32_t n;
+    struct {
+        uint64_t until_ns, count;
+    } buckets[JSM_RATE_BUCKETS];
+};
+
+enum cb_throttle jsm_gate_throttle(const struct jsm_tube *t);
+/* Returns true if the tube's policy can close it. */
+bool jsm_gate_exists(const struct jsm_tube *t);
+/* To be called after a job of a tube with a policy was reserved. */
+void jsm_gate_granted(struct jsm_tube *t);
+/* The first bucket is due. May end the tube. */
+void jsm_gate_refill(struct jsm_tube *t);
+/* The tube may have opened. Its waiters are served by the next jsm_gate_serve. */
+void jsm_gate_recheck(struct jsm_tube *t);
+/* To be called after each item and each timer. */
+void jsm_gate_serve(struct jsm *m);
+void jsm_rate_encode(const struct jsm_rate *rate, struct cb_buf *out);
+bool jsm_rate_decode(struct cb_reader *r, struct jsm_rate *rate);
+
+/* ---- jsm_expiry.c ---- */
+
+struct jsm_expiry {
+    struct cb_heap jobs; /* ready and delayed ones, by the time at which they were first due */
+    struct cb_heap_node node; /* in jsm.expiring */
+    uint64_t at_ns;           /* its key there */
+    struct cb_list link;      /* in jsm.indexing */
+    uint64_t next_id;         /* where indexing continues */
+};
+
+void jsm_expiry_init(struct jsm_tube *t);
+void jsm_expiry_fini(struct jsm_tube *t);
+bool jsm_expiry_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+/* Returns true if the job has waited for longer than its tube's `expire`. */
+bool jsm_is_overdue(const struct jsm_job *j);
+void jsm_expiry_add(struct jsm_job *j);
+void jsm_expiry_remove(struct jsm_job *j);
+/* To be called after the tube's policy has changed. */
+void jsm_expiry_reset(struct jsm_tube *t, bool had_expire);
+/* Indexes some jobs of the tubes that got `expire` after their jobs. */
+void jsm_expiry_index_some(struct jsm *m);
+/* Deletes or dead-letters the job if it is overdue. */
+void jsm_expire(struct jsm *m, uint64_t id);
+
+/* ---- jsm_resend.c: dedup-window ---- */
+
+void jsm_resends_init(struct jsm *m);
+void jsm_resends_fini(struct jsm *m);
+/* Returns the id that a put with this digest got less than `window_ns` ago, or 0. */
+uint64_t jsm_resend_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns);
+void jsm_resend_remember(struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns, uint64_t id);
+/* Forgets some of the puts whose window has ended. */
+void jsm_resends_purge(struct jsm *m);
+/* Returns the stamp at which purging is worth an entry of its own. */
+uint64_t jsm_resends_purge_ns(const struct jsm *m);
+void jsm_resend_encode(const struct jsm_resend *r, struct cb_buf *out);
+bool jsm_resend_load(struct jsm_load *l);
+
+#endif

@@ -1,0 +1,77 @@
+/* The proxy's copy of the tubes that a client uses and watches (ADR 23).
+ *
+ * With it `use`, `watch` and `ignore` need no log write: the leader gets the new tubes as a note,
+ * and the proxy computes the reply. A new leader may have lost the note, so the client's next
+ * request is preceded by one that sets the tubes. */
+#include "common/base/cb_mem.h"
+#include "common/base/cb_tube_list.h"
+#include "proxy/engine/engine_internal.h"
+
+struct cb_span engine_tubes_text(const struct engine_client *c)
+{
+    return c->tubes.text != NULL ? cb_span(c->tubes.text, c->tubes.len) : cb_span_str(CB_TUBE_LIST_DEFAULT);
+}
+
+void engine_tubes_set(struct engine_client *c, struct cb_span text)
+{
+    cb_free(c->tubes.text);
+    c->tubes.text = cb_memdup(text.ptr, text.len);
+    c->tubes.len = (uint32_t)text.len;
+}
+
+static struct cb_tube_list list_of(const struct engine_client *c)
+{
+    struct cb_tube_list list;
+    CB_ASSERT(cb_tube_list_parse(engine_tubes_text(c), &list));
+    return list;
+}
+
+static bool overflows(const struct cb_tube_list *list, const struct bs_command *command)
+{
+    return command->op == BS_OP_WATCH && cb_tube_list_find(list, command->tube) == CB_TUBE_LIST_WATCHED_MAX;
+}
+
+bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command)
+{
+    /* A note overtakes the requests that wait at the leader, so none may be the client's own. */
+    if (!c->engine->has_notes || c->tubes.is_untracked || !engine_client_is_applied(c)) {
+        return false;
+    }
+    const struct cb_tube_list list = list_of(c);
+    return !overflows(&list, command);
+}
+
+struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_command *command)
+{
+    struct cb_tube_list list = list_of(c);
+    uint32_t at = cb_tube_list_find(&list, command->tube);
+    if (overflows(&list, command)) {
+        c->tubes.is_untracked = true;
+        return (struct wire_result){0};
+    }
+    if (command->op == BS_OP_USE) {
+        list.used = command->tube;
+    } else if (command->op == BS_OP_WATCH && at == list.n_watched) {
+        list.watched[list.n_watched++] = command->tube;
+    } else if (command->op == BS_OP_IGNORE && at < list.n_watched) {
+        if (list.n_watched == 1) {
+            return (struct wire_result){.outcome = WIRE_NOT_IGNORED};
+        }
+        list.watched[at] = list.watched[--list.n_watched]; /* beanstalkd's order */
+    }
+    struct cb_buf text = CB_BUF_NULL;
+    cb_tube_list_format(&list, &text);
+    engine_tubes_set(c, cb_buf_span(&text));
+    cb_buf_fini(&text);
+    return (struct wire_result){.outcome = command->op == BS_OP_USE ? WIRE_USING : WIRE_WATCHING, .count = list.n_watched};
+}
+
+void engine_tubes_request(struct engine_client *c)
+{
+    const struct cb_command command = {.op = CB_OP_CONN_SET, .note = c->tubes.is_announced ? CB_SPAN_NULL : cb_span_str(c->peer)};
+    struct cb_span text = engine_tubes_text(c);
+    struct cb_buf body = CB_BUF_NULL;
+    cb_buf_append(&body, text.ptr, text.len);
+    (void)engine_request(c, &command, &body);
+    c->tubes.is_announced = true;
+}
