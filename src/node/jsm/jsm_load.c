@@ -200,7 +200,7 @@ static void set_flags(struct jsm_conn *c, uint8_t flags)
 }
 
 /* One that its jobs alone name: its own handback has them, or that of its session. */
-static bool load_hidden(struct jsm_load *l, struct jsm_conn *c, uint8_t flags)
+static bool load_hidden(struct jsm_conn *c, uint8_t flags)
 {
     jsm_conn_retire(c);
     const struct jsm_handback *r = jsm_handback_of(c);
@@ -239,7 +239,7 @@ static bool load_conn(struct jsm_load *l)
     if (handback.phase != 0) {
         jsm_load_make_handback(m, c, NULL, handback);
     }
-    bool sound = (flags & JSM_CONN_HIDDEN) != 0 ? load_hidden(l, c, flags) : load_tubes_of(l, c, flags);
+    bool sound = (flags & JSM_CONN_HIDDEN) != 0 ? load_hidden(c, flags) : load_tubes_of(l, c, flags);
     if ((flags & JSM_CONN_PEER) != 0) {
         jsm_conn_set_peer(c, cb_get_bytes(&l->r, CB_PEER_MAX));
     }
