@@ -84,14 +84,16 @@ static bool same_jobs(struct diff *d, const struct jsm_job_view *a, const struct
 {
     return SAME(id) && SAME_SPAN(tube) && SAME(state) && SAME(pri) && SAME(delay) && SAME(ttr) &&
            SAME(age_ns) && SAME(left_ns) && SAME(reserves) && SAME(timeouts) && SAME(releases) &&
-           SAME(buries) && SAME(kicks) && same_body(d, a->body, b->body, b->is_away);
+           SAME(buries) && SAME(kicks) && SAME(attempts) && SAME(failure) && SAME_SPAN(origin) &&
+           same_body(d, a->body, b->body, b->is_away);
 }
 
 static bool same_tubes(struct diff *d, const struct jsm_tube_view *a, const struct jsm_tube_view *b)
 {
     return SAME_SPAN(name) && SAME(urgent) && SAME(ready) && SAME(reserved) && SAME(delayed) &&
            SAME(buried) && SAME(total_jobs) && SAME(cmd_delete) && SAME(cmd_pause_tube) &&
-           SAME(using_) && SAME(watching) && SAME(waiting) && SAME(pause) && SAME(pause_left_ns);
+           SAME(using_) && SAME(watching) && SAME(waiting) && SAME(pause) && SAME(pause_left_ns) &&
+           SAME(throttle);
 }
 
 static bool same_results(struct diff *d, const struct jsm_result *a, const struct jsm_result *b)
@@ -354,6 +356,43 @@ static bool same_operator_state(struct diff *d, const struct model *m, const str
     return is_same;
 }
 
+/* The index may lag behind a bulk change, but it must never name a job too early. */
+static bool same_overdue(struct diff *d, const struct model *m, const struct jsm *j)
+{
+    uint64_t ids[16];
+    bool has_overdue = false;
+    for (uint32_t i = 0; m->policies.n > 0 && i < m->n_jobs; i++) {
+        has_overdue |= model_is_overdue(m, m->jobs[i]);
+    }
+    for (uint32_t n = jsm_read_overdue(j, m->now, ids, 16); n-- > 0;) {
+        about(d, "job in the expiry index", ids[n]);
+        if (!same(d, "overdue",
+                  model_job(m, ids[n]) != NULL && model_is_overdue(m, model_job(m, ids[n])),
+                  true)) {
+            return false;
+        }
+    }
+    about(d, "expiry index", 0);
+    return !has_overdue || jsm_is_settling(j) ||
+           same(d, "due", true, jsm_next_chore_ns(j) <= m->now);
+}
+
+static bool same_policies(struct diff *d, const struct model *m, const struct jsm *j)
+{
+    about(d, "policies", 0);
+    bool is_same = same(d, "version", m->policies_version, jsm_read_policies_version(j)) &&
+                   same_span(d, "set", cb_buf_span(&m->policies.bytes),
+                             cb_buf_span(&jsm_read_policies(j)->bytes));
+    for (uint32_t i = 0; is_same && i < m->policies.n; i++) {
+        about(d, "policy", i);
+        for (unsigned a = 0; is_same && a < CB_ACTION_END; a++) {
+            is_same = same(d, cb_policy_action_names[a], m->policy_counts[i][a],
+                           jsm_read_policy_counts(j, i)[a]);
+        }
+    }
+    return is_same && same_overdue(d, m, j);
+}
+
 bool lockstep_same_step(const struct model *m,
                         const struct jsm *j,
                         uint64_t index,
@@ -393,5 +432,6 @@ bool lockstep_same_state(const struct model *m,
     return lockstep_same_sessions(m, j, depth, why) && same_list(d, m, j) &&
            same_all_jobs(d, m, j) &&
            same(d, "bytes of bodies", model_body_bytes(m), jsm_body_bytes(j)) &&
-           same_conns(d, m, j) && same_stats(d, m, j) && same_operator_state(d, m, j);
+           same_conns(d, m, j) && same_stats(d, m, j) && same_operator_state(d, m, j) &&
+           same_policies(d, m, j);
 }

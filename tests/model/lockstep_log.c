@@ -1,7 +1,10 @@
 #include "model/lockstep_log.h"
 
+#include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
+#include "model/lockstep_policy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +19,16 @@
                 [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 4, [CB_OP_PAUSE_TUBE] = 2,                    \
                 [CB_OP_DELETE_IF] = 2, [CB_OP_KICK_IF] = 2, [CB_OP_BURY_IF] = 2,                   \
                 [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3, [CB_OP_CONN_ABORT] = 2}
+
+#define POLICIES                                                                                   \
+    .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 4, [CB_OP_CONN_ABORT] = 2,             \
+                [CB_OP_CONN_DROP] = 1, [CB_OP_CONN_SET] = 10, [CB_OP_PUT] = 40, [CB_OP_USE] = 3,   \
+                [CB_OP_WATCH] = 4, [CB_OP_IGNORE] = 2, [CB_OP_RESERVE] = 10,                       \
+                [CB_OP_RESERVE_WITH_TIMEOUT] = 14, [CB_OP_RESERVE_AHEAD] = 10,                     \
+                [CB_OP_RESERVE_JOB] = 6, [CB_OP_DELETE] = 8, [CB_OP_RELEASE] = 20,                 \
+                [CB_OP_BURY] = 8, [CB_OP_BURY_IF] = 6, [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 2,     \
+                [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3,              \
+                [CB_OP_POLICIES_SET] = 2, [CB_OP_REDRIVE] = 4}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -47,6 +60,8 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_KICK_IF] = 6, [CB_OP_BURY_IF] = 4, [CB_OP_PAUSE_TUBE] = 2,
                  [CB_OP_RAISE_NEXT_ID] = 1, [CB_OP_LEASE] = 6, [CB_OP_LOAD_FIND] = 2,
                  [CB_OP_LOAD_BEGIN] = 3, [CB_OP_LOAD_PAUSE] = 4, [CB_OP_LOAD_JOB] = 36}},
+    {"policies", 2, 8, 4, 10, 60, 4, 4, 30, 3, 0, 50, POLICIES},
+    {"policies, few workers", 2, 3, 2, 40, 80, 20, 3, 15, 2, 0, 50, POLICIES},
 };
 /* clang-format on */
 
@@ -161,6 +176,56 @@ make_loaded_job(struct cb_rng *rng, const struct lockstep_profile *p, struct cb_
     q->body = cb_span(bodies, below(rng, sizeof bodies));
 }
 
+/* Entries borrow their bytes, and a failing log is replayed, so equal bytes are kept once. */
+static struct cb_span keep(struct cb_buf *bytes)
+{
+    static struct cb_map kept;
+    uint64_t key = cb_hash(cb_buf_span(bytes).ptr, cb_buf_len(bytes));
+    size_t len = cb_buf_len(bytes);
+    if (len > 0 && cb_map_get(&kept, key) == NULL) {
+        cb_map_put(&kept, key, cb_memdup(cb_buf_span(bytes).ptr, len));
+    }
+    cb_buf_fini(bytes);
+    return cb_span(cb_map_get(&kept, key), len);
+}
+
+static struct cb_span make_tube_list(struct cb_rng *rng, const struct lockstep_profile *p)
+{
+    struct cb_tube_list list = {.used = tube_name(below(rng, p->tubes))};
+    struct cb_buf text = CB_BUF_NULL;
+    do {
+        struct cb_span tube = tube_name(below(rng, p->tubes));
+        if (cb_tube_list_find(&list, tube) == list.n_watched) {
+            list.watched[list.n_watched++] = tube;
+        }
+    } while (percent(rng, 60));
+    cb_tube_list_format(&list, &text);
+    return keep(&text);
+}
+
+static struct cb_command make_policy_operation(struct cb_rng *rng,
+                                               const struct lockstep_profile *p,
+                                               const struct model *m,
+                                               enum cb_op op)
+{
+    const struct model_job *j = lockstep_pick_job(rng, m, lockstep_has_failed);
+    struct cb_buf bytes = CB_BUF_NULL;
+    if (op == CB_OP_REDRIVE && j != NULL) {
+        cb_buf_append(&bytes, j->tube->name.ptr, j->tube->name.len);
+        return (struct cb_command){.op = op,
+                                   .id = j->id,
+                                   .tube = keep(&bytes),
+                                   .kicks = j->kicks + percent(rng, 5),
+                                   .note = percent(rng, 30) ? tube_name(below(rng, p->tubes))
+                                                            : CB_SPAN_NULL};
+    }
+    const struct cb_span tubes[] = {tube_name(0), tube_name(1), tube_name(2), tube_name(3)};
+    lockstep_policies(rng, tubes, 4, &bytes);
+    return (struct cb_command){.op = CB_OP_POLICIES_SET,
+                               .position = m->policies_version + percent(rng, 5),
+                               .body = keep(&bytes)};
+}
+
 static struct cb_command make_operation(struct cb_rng *rng,
                                         const struct lockstep_profile *p,
                                         const struct model *m,
@@ -184,6 +249,11 @@ static struct cb_command make_operation(struct cb_rng *rng,
     if (op == CB_OP_LOAD_JOB) {
         q.id = at.ids_from + below(rng, at.ids_below - at.ids_from + 2) - 1;
         make_loaded_job(rng, p, &q);
+        const struct cb_extras x = {
+            .attempts = 2, .failure = CB_FAILURE_TTR, .origin = q.tube, .due_age_ns = q.age_ns};
+        struct cb_buf bytes = CB_BUF_NULL;
+        cb_extras_put(&bytes, percent(rng, 50) ? &x : &(struct cb_extras){0}, JSM_LEVEL_MAX);
+        q.extras = keep(&bytes);
     }
     if (op == CB_OP_LOAD_JOB || op == CB_OP_LOAD_BEGIN) {
         q.note = cb_span(bodies + below(rng, 20), below(rng, 3));
@@ -200,6 +270,9 @@ static struct cb_command make_command(struct cb_rng *rng,
     bool adds_job = q.op == CB_OP_PUT || q.op == CB_OP_LOAD_JOB;
     if (m->n_jobs > p->jobs_soft_max && adds_job && percent(rng, 80)) {
         q.op = CB_OP_DELETE;
+    }
+    if (q.op == CB_OP_POLICIES_SET || q.op == CB_OP_REDRIVE) {
+        return make_policy_operation(rng, p, m, q.op);
     }
     if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
         return make_operation(rng, p, m, q.op);
@@ -220,6 +293,11 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.ttr = below(rng, p->ttr_max + 1);
         q.age_ns = percent(rng, 90) ? 0 : cb_rng_below(rng, 2 * m->now + 1);
         q.body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
+        if (m->policies.n > 0 && percent(rng, 70)) {
+            static const char *const few[] = {"{\"a\":{\"b\":1}}", "{\"a\":{\"b\":1},\"c\":2}",
+                                              "{\"a\":{\"b\":2}}", "{\"a\":1}"};
+            q.body = cb_span_str(few[below(rng, 4)]);
+        }
         __attribute__((fallthrough));
     case CB_OP_RELEASE:
         q.delay = percent(rng, 60) ? 0 : below(rng, p->delay_max + 1);
@@ -240,6 +318,14 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.count = percent(rng, 30) ? 0 : below(rng, p->delay_max + 1);
         q.count = percent(rng, 2) ? CB_RESERVE_TIMEOUT_MAX : q.count;
         break;
+    case CB_OP_CONN_SET:
+        q.body = make_tube_list(rng, p);
+        q.note = cb_span(bodies, below(rng, 3));
+        break;
+    case CB_OP_RESERVE_AHEAD:
+        q.count = below(rng, 2 * sizeof bodies);
+        break;
+    case CB_OP_CONN_DROP:
     case CB_OP_CONN_ABORT:
         q.position = s != NULL ? s->last_request - below(rng, s->last_request / 4 + 1) : 0;
         break;
@@ -285,6 +371,9 @@ make_request(struct cb_rng *rng, const struct lockstep_profile *p, const struct 
     struct cb_command command = make_command(rng, p, m, session);
     if (cb_op_specs[command.op].role == CB_ROLE_OPERATOR) {
         return (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = command};
+    }
+    if (command.op == CB_OP_CONN_SET && percent(rng, 50)) {
+        return (struct jsm_item){.kind = JSM_ITEM_CONN, .session = session, .command = command};
     }
     return (struct jsm_item){
         .kind = JSM_ITEM_REQUEST, .session = session, .number = number, .command = command};
@@ -426,6 +515,10 @@ static uint32_t make_items(struct cb_rng *rng,
         items[n++] = (struct jsm_item){
             .kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_OPERATOR, .name = cb_span_str("0.3")};
     }
+    while (m->policies.n > 0 && m->n_jobs > 0 && n < 20 && percent(rng, 60)) {
+        items[n++] = (struct jsm_item){.kind = JSM_ITEM_OVERDUE,
+                                       .number = lockstep_pick_job(rng, m, model_is_overdue)->id};
+    }
     bool may_open = true;
     while (n < wanted) {
         if (m->n_sessions == 0 || (m->n_sessions < p->proxies && percent(rng, 3)) ||
@@ -495,9 +588,9 @@ static const char *op_name(enum cb_op op)
 
 void lockstep_print(const struct lockstep_entry *e)
 {
-    static const char *const kinds[] = {"",      "OPEN",   "EXPIRE",    "RESUME",  "ATTACHED",
-                                        "ACK",   "COUNTS", "REQUEST",   "LIMITS",  "SPACE",
-                                        "CLOCK", "LEVEL",  "OPERATION", "DETACHED"};
+    static const char *const kinds[] = {
+        "",       "OPEN",  "EXPIRE", "RESUME", "ATTACHED",  "ACK",      "COUNTS", "REQUEST",
+        "LIMITS", "SPACE", "CLOCK",  "LEVEL",  "OPERATION", "DETACHED", "CONN",   "OVERDUE"};
     printf("entry %" PRIu64 " stamp %" PRIu64 "\n", e->index, e->entry.stamp_ns);
     for (uint32_t i = 0; i < e->entry.n_items && i < 400; i++) {
         const struct jsm_item *it = &e->numbered[i];

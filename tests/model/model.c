@@ -53,7 +53,7 @@ static void session_end(struct model *m, struct model_session *s)
     m->steps -= (uint32_t)n_conns;
     for (uint32_t i = 0; i < m->n_conns;) {
         if (m->conns[i]->session == s) {
-            model_conn_close(m, m->conns[i]);
+            model_conn_close(m, m->conns[i], 0);
         } else {
             i++;
         }
@@ -117,7 +117,7 @@ static void session_ack(struct model *m, struct model_session *s, uint64_t numbe
 
 /* ---- time ---- */
 
-enum event_kind { PAUSE_END, DELAY_END, TTR_END, DEADLINE_NEAR, WAIT_END };
+enum event_kind { REFILL, PAUSE_END, DELAY_END, TTR_END, DEADLINE_NEAR, WAIT_END };
 
 struct event {
     uint64_t at;
@@ -138,6 +138,9 @@ static struct event next_event(const struct model *m)
 {
     struct event e = {.at = JSM_NEVER};
     for (uint32_t i = 0; i < m->n_tubes; i++) {
+        if (m->tubes[i]->n_buckets > 0) {
+            earlier(&e, m->tubes[i]->buckets[0].until, REFILL, m->tubes[i]->number, m->tubes[i]);
+        }
         if (m->tubes[i]->pause != 0) {
             earlier(&e, m->tubes[i]->pause_end, PAUSE_END, m->tubes[i]->number, m->tubes[i]);
         }
@@ -171,6 +174,9 @@ static void happen(struct model *m, struct event e)
     struct model_job *j = e.what;
     struct model_conn *c = e.what;
     switch (e.kind) {
+    case REFILL:
+        model_refill(m, t);
+        break;
     case PAUSE_END:
         t->pause = 0;
         model_note(t, m);
@@ -183,7 +189,7 @@ static void happen(struct model *m, struct event e)
     case TTR_END:
         j->timeouts++;
         m->job_timeouts++;
-        model_make_ready(m, j);
+        model_give_back(m, j, CB_FAILURE_TTR, 0);
         break;
     case DEADLINE_NEAR:
     case WAIT_END:
@@ -208,11 +214,12 @@ static void run_due(struct model *m)
     while (m->steps > 0) {
         struct event e = next_event(m);
         if (e.at > m->now ||
-            ((e.kind == WAIT_END || e.kind == DEADLINE_NEAR) && model_must_queue(e.what))) {
+            ((e.kind == WAIT_END || e.kind == DEADLINE_NEAR) && model_must_queue(m, e.what))) {
             return;
         }
         m->steps--;
         happen(m, e);
+        model_serve_gates(m);
     }
 }
 
@@ -247,12 +254,20 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
         model_request(m, it);
     } else if (it->kind == JSM_ITEM_OPERATION) {
         model_operate(m, &it->command);
+    } else if (it->kind == JSM_ITEM_OVERDUE) {
+        model_expire(m, it->number);
+    } else if (it->kind == JSM_ITEM_CONN && s != NULL) {
+        model_conn_command(m, s, 0, &it->command);
     } else if (it->kind == JSM_ITEM_EXPIRE && s != NULL) {
         session_end(m, s);
     } else if (it->kind == JSM_ITEM_ATTACHED && s != NULL) {
         s->suspended = false;
         if (s->detached) {
             s->detached = false;
+            for (uint32_t i = 0; i < m->n_jobs; i++) {
+                struct model_job *j = m->jobs[i];
+                j->is_blameless |= j->state == JSM_JOB_RESERVED && j->holder->session == s;
+            }
             serve_session(m, s);
         }
     } else if (it->kind == JSM_ITEM_DETACHED && s != NULL) {
@@ -287,6 +302,7 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
     model_go_on(m);
     for (uint32_t i = 0; i < entry->n_items; i++) {
         item(m, index, &entry->items[i]);
+        model_serve_gates(m);
     }
 }
 
@@ -311,12 +327,14 @@ void model_destroy(struct model *m)
     }
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         cb_free(m->tubes[i]->name.ptr);
+        cb_free(m->tubes[i]->buckets);
         cb_free(m->tubes[i]);
     }
     while (m->n_sources > 0) {
         model_forget_source(m, 0);
     }
     model_forget_replies(m);
+    model_policies_fini(m);
     cb_free(m->sources);
     cb_free(m->replies);
     cb_free(m->tubes);

@@ -38,7 +38,10 @@
  *      jobs are ready at once, and the session's connections go, a step each. In a tube that is
  *      unmatched everybody waits in line, who wants to wait for no time or is half-closed too; and
  *      a tube becomes so where a job gets ready for one who stands in such a line. What time brings
- *      is never left less than half of the steps. */
+ *      is never left less than half of the steps.
+ *   L. A tube with `concurrency`, `rate` or `expire` hands a job to a waiter only at the end of an
+ *      item or of something due, by being matched as in K. The policies' encoding and the JSON
+ *      scanner are shared with the machine; keys are compared as bytes, not as hashes. */
 #ifndef CB_TESTS_MODEL_MODEL_H
 #define CB_TESTS_MODEL_MODEL_H
 
@@ -49,6 +52,15 @@ struct model_bytes {
     size_t len;
 };
 
+struct model_bucket {
+    uint64_t until, count;
+};
+
+struct model_resend {
+    struct model_bytes tube, body;
+    uint64_t id, at, until;
+};
+
 struct model_tube {
     struct model_bytes name;
     uint64_t number; /* rises with each creation */
@@ -56,6 +68,9 @@ struct model_tube {
     uint32_t pause; /* seconds, 0 when not paused */
     uint64_t pause_end;
     bool unmatched;
+    struct model_bucket *buckets; /* recent grants under a rate, oldest first */
+    uint32_t n_buckets;
+    uint64_t bucket_opened;
 };
 
 struct model_job {
@@ -70,6 +85,11 @@ struct model_job {
     uint64_t request;          /* reserved, from feature level 3 on */
     uint32_t reserves, timeouts, releases, buries, kicks;
     struct model_bytes body;
+    uint32_t attempts, attempts_before, failure;
+    uint64_t due_age;  /* when it was first due */
+    bool is_blameless; /* this reservation cannot fail by its TTR or by a disconnect */
+    struct model_bytes origin;
+    struct model_bytes key_path, key; /* `unique` at its put; key.ptr is NULL without one */
 };
 
 struct model_conn {
@@ -79,7 +99,8 @@ struct model_conn {
     struct model_tube **watched;
     uint32_t n_watched;
     bool producer, worker, half_closed, waiting;
-    bool ended; /* it is gone, but what it held is still reserved */
+    bool was_set; /* by a request: its proxy knows of feature level 3 */
+    bool ended;   /* it is gone, but what it held is still reserved */
     uint64_t wait_request, wait_end, arrival;
 };
 
@@ -133,6 +154,16 @@ struct model {
     struct cb_reply *replies; /* of the last entry; they own their notes */
     uint32_t n_sources, n_replies;
     uint64_t n_loaded; /* jobs */
+    struct cb_policies policies;
+    uint64_t policies_version;
+    uint64_t (*policy_counts)[CB_ACTION_END]; /* by policy */
+    uint64_t n_actions[CB_ACTION_END];        /* of all policies that ever were */
+    uint64_t n_expired_deleted;
+    struct model_resend *resends;
+    uint32_t n_resends;
+    bool is_by_id; /* during reserve-job, which no policy holds back */
+    /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */
+    void (*on_closed_grant)(void *data, uint64_t session, uint64_t request, bool counts);
     /* NULL, or told of each result when it is made: later in the same entry its session may end. */
     void (*on_answer)(void *data, uint64_t session, const struct jsm_result *r);
     void *on_answer_data;
@@ -160,12 +191,23 @@ struct cb_span model_span(struct model_bytes b);
 /* Of all jobs. */
 uint64_t model_body_bytes(const struct model *m);
 
+/* The value that applies to the tube; NULL if the key is off. */
+const struct cb_policy_value *
+model_policy(const struct model *m, const struct model_tube *t, enum cb_policy_key key);
+enum cb_throttle model_throttle(const struct model *m, const struct model_tube *t);
+bool model_is_overdue(const struct model *m, const struct model_job *j);
+
 /* The reads of jsm.h. */
 /* The connection had a release: its number is not used again. */
 bool model_is_grave(const struct model_session *s, uint64_t number);
 bool model_result(const struct model_session *s, uint64_t number, struct jsm_result *out);
 enum jsm_outcome
 model_read_reserve(const struct model *m, uint64_t session, uint64_t conn, uint64_t at_ns);
+enum jsm_outcome model_read_reserve_in(const struct model *m,
+                                       uint64_t session,
+                                       uint64_t conn,
+                                       const struct cb_tube_list *tubes,
+                                       uint64_t at_ns);
 void model_read_stats(const struct model *m, struct jsm_view *out);
 void model_view_tube(const struct model *m, const struct model_tube *t, struct jsm_tube_view *out);
 void model_view_job(const struct model *m, const struct model_job *j, struct jsm_job_view *out);

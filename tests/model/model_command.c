@@ -13,7 +13,13 @@ bool model_has_room(const struct model *m, const struct cb_command *q)
 static void put(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     c->producer = true;
-    if (!model_has_room(m, q)) {
+    uint64_t id = m->short_of_space ? 0 : model_absorb_put(m, c->used, q->body);
+    if (id != 0) {
+        model_answer(m, c,
+                     (struct jsm_result){.request = request, .outcome = JSM_INSERTED, .id = id});
+        return;
+    }
+    if (!model_has_room(m, q) || model_tube_is_full(m, c->used, q->body)) {
         model_answer_plain(m, c, request, JSM_OUT_OF_MEMORY);
         return;
     }
@@ -25,6 +31,9 @@ static void put(struct model *m, struct model_conn *c, uint64_t request, const s
     j->ttr = q->ttr == 0 ? 1 : q->ttr;
     j->created = q->age_ns > m->now ? 0 : m->now - q->age_ns;
     j->body = model_copy(q->body);
+    j->due_age = q->delay * CB_NS_PER_S;
+    model_set_key(m, j);
+    model_remember_put(m, j->tube, q->body, j->id);
     PUSH(m->jobs, m->n_jobs, j);
     j->tube->total_jobs++;
     m->total_jobs++;
@@ -58,7 +67,7 @@ static bool ignore(struct model *m, struct model_conn *c, struct cb_span name)
 static void reserve(struct model *m, struct model_conn *c, uint64_t request, uint64_t wait_end)
 {
     struct model_job *best = model_best_job(m, c);
-    bool queues = model_must_queue(c);
+    bool queues = model_must_queue(m, c);
     wait_end = c->half_closed ? m->now : wait_end;
     c->worker = true;
     if (best != NULL && !queues) {
@@ -84,7 +93,7 @@ static void kick_many(struct model *m, struct model_tube *t, enum jsm_job_state 
 {
     for (uint64_t i = 0; i < n; i++) {
         struct model_job *j = model_head(m, t, from);
-        j->kicks++;
+        model_count_kick(m, j);
         j->state = JSM_JOB_READY;
     }
     model_note(t, m);
@@ -136,10 +145,15 @@ release(struct model *m, struct model_conn *c, uint64_t request, const struct cb
     bool mine = j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c;
     model_answer_plain(m, c, request, mine ? JSM_RELEASED : JSM_NOT_FOUND);
     if (mine) {
+        if (m->level < JSM_LEVEL_OPERATOR) {
+            j->due_age = q->delay * CB_NS_PER_S; /* nothing else could be stored */
+        } else if (q->delay != j->delay && j->due_age == 0) {
+            j->due_age = 1; /* 0 cannot be stored */
+        }
         j->pri = q->pri;
         j->delay = q->delay;
         j->releases++;
-        model_make_ready_or_delayed(m, j, q->delay);
+        model_give_back(m, j, CB_FAILURE_RELEASE, q->delay);
     }
 }
 
@@ -167,7 +181,9 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
     }
     if (q->op == CB_OP_RESERVE_JOB && j != NULL && !reserved) {
         c->worker = true;
+        m->is_by_id = true;
         model_reserve_job(m, c, j, request);
+        m->is_by_id = false;
         return JSM_RESERVED;
     }
     if (q->op == CB_OP_KICK_JOB && j != NULL &&
@@ -272,11 +288,87 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
 static void half_close(struct model *m, struct model_conn *c)
 {
     c->half_closed = true;
-    if (c->waiting && (model_must_queue(c) || c->session->detached)) {
+    if (c->waiting && (model_must_queue(m, c) || c->session->detached)) {
         c->wait_end = m->now;
     } else if (c->waiting) {
         model_stop_waiting(m, c);
         model_answer_plain(m, c, c->wait_request, JSM_TIMED_OUT);
+    }
+}
+
+static void set_tubes(struct model *m, struct model_conn *c, const struct cb_command *q)
+{
+    struct cb_tube_list list;
+    CB_ASSERT(cb_tube_list_parse(q->body, &list));
+    use(m, c, list.used);
+    for (uint32_t i = 0; i < list.n_watched; i++) {
+        struct model_tube *t = model_tube_make(m, list.watched[i]);
+        if (!model_watches(c, t)) {
+            PUSH(c->watched, c->n_watched, t);
+        }
+    }
+    for (uint32_t i = c->n_watched; i-- > 0;) {
+        if (cb_tube_list_find(&list, model_span(c->watched[i]->name)) == list.n_watched) {
+            model_unwatch(m, c, i);
+        }
+    }
+    for (uint32_t i = 0; i < list.n_watched; i++) {
+        c->watched[i] = model_tube(m, list.watched[i]);
+    }
+}
+
+static void close_conn(struct model *m, struct model_conn *c, const struct cb_command *q)
+{
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        struct model_job *j = m->jobs[i];
+        if (j->state != JSM_JOB_RESERVED || j->holder != c || j->request == 0) {
+            continue;
+        }
+        bool is_undelivered = q->op != CB_OP_CONN_CLOSE && j->request >= q->position;
+        j->reserves -= is_undelivered;
+        j->is_blameless |= is_undelivered;
+        if (m->on_closed_grant != NULL && c->was_set) {
+            m->on_closed_grant(m->on_answer_data, c->session->id, j->request, !is_undelivered);
+        }
+    }
+    model_conn_close(m, c, q->op != CB_OP_CONN_DROP ? CB_FAILURE_DISCONNECT : 0);
+}
+
+static void
+reserve_ahead(struct model *m, struct model_conn *c, uint64_t request, uint32_t size_max)
+{
+    struct model_job *best = model_best_job(m, c);
+    if (c->waiting || model_must_queue(m, c) || best == NULL || best->body.len > size_max) {
+        model_answer_plain(m, c, request, JSM_NO_JOB);
+    } else {
+        model_reserve_job(m, c, best, request);
+    }
+}
+
+void model_conn_command(struct model *m,
+                        struct model_session *s,
+                        uint64_t request,
+                        const struct cb_command *q)
+{
+    bool opens = q->op == CB_OP_CONN_OPEN || q->op == CB_OP_CONN_SET;
+    if (opens && model_conn(m, s->id, q->conn) == NULL && !model_is_grave(s, q->conn)) {
+        model_conn_open(m, s, q->conn);
+    }
+    struct model_conn *c = model_conn(m, s->id, q->conn);
+    if (c == NULL || q->op == CB_OP_CONN_OPEN) {
+        return;
+    }
+    if (q->op == CB_OP_CONN_HALF_CLOSE) {
+        half_close(m, c);
+    } else if (q->op == CB_OP_CONN_CLOSE || q->op == CB_OP_CONN_ABORT || q->op == CB_OP_CONN_DROP) {
+        close_conn(m, c, q);
+    } else if (q->op == CB_OP_RESERVE_AHEAD) {
+        reserve_ahead(m, c, request, q->count);
+    } else if (q->op == CB_OP_CONN_SET && !c->waiting) {
+        c->was_set |= request != 0;
+        set_tubes(m, c, q);
+    } else if (!c->waiting) {
+        command(m, c, request, q);
     }
 }
 
@@ -289,22 +381,5 @@ void model_request(struct model *m, const struct jsm_item *it)
     }
     s->last_request = it->number;
     model_touch(m, s->id);
-    struct model_conn *c = model_conn(m, s->id, it->command.conn);
-    enum cb_op op = it->command.op;
-    if (op == CB_OP_CONN_OPEN && c == NULL && !model_is_grave(s, it->command.conn)) {
-        model_conn_open(m, s, it->command.conn);
-    } else if (op == CB_OP_CONN_HALF_CLOSE && c != NULL) {
-        half_close(m, c);
-    } else if (op == CB_OP_CONN_CLOSE && c != NULL) {
-        model_conn_close(m, c);
-    } else if (op == CB_OP_CONN_ABORT && c != NULL) {
-        for (uint32_t i = 0; i < m->n_jobs; i++) {
-            struct model_job *j = m->jobs[i];
-            j->reserves -= j->state == JSM_JOB_RESERVED && j->holder == c && j->request != 0 &&
-                           j->request >= it->command.position;
-        }
-        model_conn_close(m, c);
-    } else if (op > CB_OP_CONN_CLOSE && c != NULL && !c->waiting) {
-        command(m, c, it->number, &it->command);
-    }
+    model_conn_command(m, s, it->number, &it->command);
 }

@@ -101,6 +101,14 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
         .kicks = q->kicks,
         .body = model_copy(q->body),
     };
+    struct cb_extras x;
+    CB_ASSERT(cb_extras_decode(q->extras, &x));
+    j->attempts = x.attempts;
+    j->attempts_before = x.attempts_before;
+    j->failure = x.failure;
+    j->origin = x.origin.len > 0 ? model_copy(x.origin) : (struct model_bytes){0};
+    j->due_age = x.due_age_ns != 0 ? x.due_age_ns : q->delay * CB_NS_PER_S;
+    model_set_key(m, j);
     m->jobs = cb_realloc(m->jobs, (m->n_jobs + 1) * sizeof(struct model_job *));
     uint32_t at = m->n_jobs++;
     for (; at > 0 && m->jobs[at - 1]->id > j->id; at--) {
@@ -175,6 +183,9 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
     }
     if (q->op == CB_OP_LEASE) {
         return lease(m, q);
+    }
+    if (q->op == CB_OP_POLICIES_SET || q->op == CB_OP_REDRIVE) {
+        return q->op == CB_OP_REDRIVE ? model_redrive(m, q) : model_set_policies(m, q);
     }
     if (s == NULL) {
         return q->op == CB_OP_LOAD_BEGIN ? begin(m, q)

@@ -104,10 +104,29 @@ model_read_reserve(const struct model *m, uint64_t session, uint64_t conn, uint6
     const struct model_conn fresh = {.watched = &first, .n_watched = first != NULL};
     const struct model_conn *c = model_conn(m, session, conn);
     c = c != NULL ? c : &fresh;
-    if (c->waiting || model_must_queue(c) || model_best_job(m, c) != NULL) {
+    if (c->waiting || model_must_queue(m, c) || model_best_job(m, c) != NULL) {
         return JSM_RESERVED;
     }
     return model_margin(m, c) <= at_ns ? JSM_DEADLINE_SOON : JSM_TIMED_OUT;
+}
+
+enum jsm_outcome model_read_reserve_in(const struct model *m,
+                                       uint64_t session,
+                                       uint64_t conn,
+                                       const struct cb_tube_list *tubes,
+                                       uint64_t at_ns)
+{
+    struct model_tube *watched[CB_TUBE_LIST_WATCHED_MAX];
+    struct model_conn noted = {.watched = watched};
+    for (uint32_t i = 0; i < tubes->n_watched; i++) {
+        watched[noted.n_watched] = model_tube(m, tubes->watched[i]);
+        noted.n_watched += watched[noted.n_watched] != NULL;
+    }
+    const struct model_conn *c = model_conn(m, session, conn);
+    if (model_must_queue(m, &noted) || model_best_job(m, &noted) != NULL) {
+        return JSM_RESERVED;
+    }
+    return c != NULL && model_margin(m, c) <= at_ns ? JSM_DEADLINE_SOON : JSM_TIMED_OUT;
 }
 
 bool model_result(const struct model_session *s, uint64_t number, struct jsm_result *out)
@@ -136,6 +155,9 @@ void model_view_job(const struct model *m, const struct model_job *j, struct jsm
         .releases = j->releases,
         .buries = j->buries,
         .kicks = j->kicks,
+        .attempts = j->attempts,
+        .failure = j->failure,
+        .origin = model_span(j->origin),
         .body = model_span(j->body),
     };
 }
@@ -148,6 +170,7 @@ void model_view_tube(const struct model *m, const struct model_tube *t, struct j
         .cmd_delete = t->cmd_delete,
         .cmd_pause_tube = t->cmd_pause_tube,
         .pause = t->pause,
+        .throttle = m->policies.n > 0 ? model_throttle(m, t) : CB_THROTTLE_NONE,
         .pause_left_ns = t->pause != 0 && t->pause_end > m->now ? t->pause_end - m->now : 0,
     };
     for (uint32_t i = 0; i < m->n_jobs; i++) {

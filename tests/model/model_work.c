@@ -92,7 +92,7 @@ void model_tube_maybe_die(struct model *m, struct model_tube *t)
 {
     struct jsm_tube_view v;
     model_view_tube(m, t, &v);
-    if (t == m->tubes[0] || (t->pause > 0 && t->cmd_pause_tube == 0) ||
+    if (t == m->tubes[0] || t->n_buckets > 0 || (t->pause > 0 && t->cmd_pause_tube == 0) ||
         v.using_ + v.watching + v.ready + v.delayed + v.reserved + v.buried > 0) {
         return;
     }
@@ -102,6 +102,7 @@ void model_tube_maybe_die(struct model *m, struct model_tube *t)
         }
     }
     cb_free(t->name.ptr);
+    cb_free(t->buckets);
     cb_free(t);
 }
 
@@ -122,6 +123,8 @@ void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *
     j->order = ++m->last_order;
     j->deadline = m->now + j->ttr * CB_NS_PER_S;
     j->reserves++;
+    j->is_blameless = false;
+    model_count_grant(m, j->tube);
     struct model_bytes body = model_copy(model_span(j->body));
     model_answer(m, c,
                  (struct jsm_result){.request = request,
@@ -142,23 +145,24 @@ void model_stop_waiting(struct model *m, struct model_conn *c)
 static struct model_conn *longest_waiter(const struct model *m, const struct model_tube *t)
 {
     struct model_conn *first = NULL;
-    for (uint32_t i = 0; t->pause == 0 && m->n_waiting > 0 && i < m->n_conns; i++) {
+    for (uint32_t i = 0; m->n_waiting > 0 && i < m->n_conns; i++) {
         struct model_conn *c = m->conns[i];
         if (c->waiting && !c->session->full && !c->session->detached && model_watches(c, t) &&
             (first == NULL || c->arrival < first->arrival)) {
             first = c;
         }
     }
-    return first;
+    return first != NULL && model_is_open(m, t) ? first : NULL;
 }
 
 struct model_job *model_best_job(const struct model *m, const struct model_conn *c)
 {
     struct model_job *best = NULL;
-    for (uint32_t i = 0; i < m->n_jobs; i++) {
-        struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_READY && j->tube->pause == 0 && model_watches(c, j->tube) &&
-            (best == NULL || j->pri < best->pri)) {
+    for (uint32_t i = 0; i < c->n_watched; i++) {
+        struct model_job *j = model_head(m, c->watched[i], JSM_JOB_READY);
+        if (j != NULL &&
+            (best == NULL || j->pri < best->pri || (j->pri == best->pri && j->id < best->id)) &&
+            model_is_open(m, j->tube)) {
             best = j;
         }
     }
@@ -169,8 +173,9 @@ void model_make_ready(struct model *m, struct model_job *j)
 {
     j->state = JSM_JOB_READY;
     j->holder = NULL;
-    struct model_conn *c = j->tube->unmatched ? NULL : longest_waiter(m, j->tube);
-    if (c != NULL && model_must_queue(c)) {
+    struct model_conn *c =
+        j->tube->unmatched || model_has_gate(m, j->tube) ? NULL : longest_waiter(m, j->tube);
+    if (c != NULL && model_must_queue(m, c)) {
         j->tube->unmatched = true;
     } else if (c != NULL) {
         model_stop_waiting(m, c);
@@ -216,10 +221,10 @@ void model_match(struct model *m)
     }
 }
 
-bool model_must_queue(const struct model_conn *c)
+bool model_must_queue(const struct model *m, const struct model_conn *c)
 {
     for (uint32_t i = 0; i < c->n_watched; i++) {
-        if (c->watched[i]->unmatched && c->watched[i]->pause == 0) {
+        if (c->watched[i]->unmatched && model_is_open(m, c->watched[i])) {
             return true;
         }
     }
@@ -239,7 +244,7 @@ void model_make_ready_or_delayed(struct model *m, struct model_job *j, uint32_t 
 
 void model_kick_job(struct model *m, struct model_job *j)
 {
-    j->kicks++;
+    model_count_kick(m, j);
     model_make_ready(m, j);
 }
 
@@ -253,6 +258,9 @@ void model_delete_job(struct model *m, struct model_job *j)
         }
     }
     cb_free(j->body.ptr);
+    cb_free(j->origin.ptr);
+    cb_free(j->key_path.ptr);
+    cb_free(j->key.ptr);
     cb_free(j);
     model_tube_maybe_die(m, t);
 }
@@ -318,9 +326,32 @@ void model_conn_leave(struct model *m, struct model_conn *c)
     c->watched = NULL;
 }
 
-void model_conn_close(struct model *m, struct model_conn *c)
+/* Jobs whose attempt fails cannot be given back in bulk. */
+static void give_back_failed(struct model *m, const struct model_conn *c)
+{
+    struct model_job *first;
+    do {
+        first = NULL;
+        for (uint32_t i = 0; i < m->n_jobs; i++) {
+            struct model_job *j = m->jobs[i];
+            if (j->state == JSM_JOB_RESERVED && j->holder == c &&
+                (first == NULL || j->order < first->order) &&
+                model_failure(m, j, CB_FAILURE_DISCONNECT) != 0) {
+                first = j;
+            }
+        }
+        if (first != NULL) {
+            model_give_back(m, first, CB_FAILURE_DISCONNECT, 0);
+        }
+    } while (first != NULL);
+}
+
+void model_conn_close(struct model *m, struct model_conn *c, uint32_t how)
 {
     model_stop_waiting(m, c);
+    if (how != 0 && model_n_held(m, c) > m->steps) {
+        give_back_failed(m, c);
+    }
     uint32_t n = model_n_held(m, c);
     if (n > m->steps) {
         model_release_conn(m, c);
@@ -329,7 +360,7 @@ void model_conn_close(struct model *m, struct model_conn *c)
     }
     m->steps -= n;
     for (struct model_job *j = held(m, c, false); j != NULL; j = held(m, c, false)) {
-        model_make_ready(m, j);
+        model_give_back(m, j, how, 0);
     }
     model_conn_leave(m, c);
     cb_free(c);

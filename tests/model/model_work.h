@@ -47,7 +47,7 @@ void model_note(struct model_tube *t, const struct model *m);
 /* Serves the waiters of unmatched tubes, as long as there are steps. */
 void model_match(struct model *m);
 /* A tube of this connection is unmatched. */
-bool model_must_queue(const struct model_conn *c);
+bool model_must_queue(const struct model *m, const struct model_conn *c);
 /* The best job that this connection could reserve now. */
 struct model_job *model_best_job(const struct model *m, const struct model_conn *c);
 void model_make_ready(struct model *m, struct model_job *j);
@@ -59,7 +59,8 @@ void model_stop_waiting(struct model *m, struct model_conn *c);
 /* When this connection's soonest job enters its last second; JSM_NEVER when it holds none. */
 uint64_t model_margin(const struct model *m, const struct model_conn *c);
 void model_conn_open(struct model *m, struct model_session *s, uint64_t number);
-void model_conn_close(struct model *m, struct model_conn *c);
+/* `how` is as for model_give_back. */
+void model_conn_close(struct model *m, struct model_conn *c, uint32_t how);
 /* It leaves its tubes and the list of connections; what it holds stays. */
 void model_conn_leave(struct model *m, struct model_conn *c);
 uint32_t model_n_held(const struct model *m, const struct model_conn *c);
@@ -77,6 +78,36 @@ void model_operate(struct model *m, const struct cb_command *q);
 void model_forget_replies(struct model *m);
 void model_forget_source(struct model *m, uint32_t i);
 
+bool model_is_open(const struct model *m, const struct model_tube *t);
+bool model_has_gate(const struct model *m, const struct model_tube *t);
+/* Serves the waiters of tubes that have opened. */
+void model_serve_gates(struct model *m);
+void model_count_grant(struct model *m, struct model_tube *t);
+void model_refill(struct model *m, struct model_tube *t);
+/* Returns how the reservation fails if it ends so; 0 if it does not. */
+uint32_t model_failure(const struct model *m, const struct model_job *j, enum cb_failure how);
+/* Ends a reservation. `how` is 0 if its proxy ended it. */
+void model_give_back(struct model *m, struct model_job *j, uint32_t how, uint32_t delay);
+/* What any kick does to a job before it changes its state. */
+void model_count_kick(const struct model *m, struct model_job *j);
+/* Returns the id that a policy gives to a put in place of a new job; 0 if none does. */
+uint64_t model_absorb_put(struct model *m, const struct model_tube *t, struct cb_span body);
+bool model_tube_is_full(struct model *m, const struct model_tube *t, struct cb_span body);
+void model_remember_put(struct model *m,
+                        const struct model_tube *t,
+                        struct cb_span body,
+                        uint64_t id);
+void model_set_key(const struct model *m, struct model_job *j);
+void model_expire(struct model *m, uint64_t id);
+struct cb_reply model_set_policies(struct model *m, const struct cb_command *q);
+struct cb_reply model_redrive(struct model *m, const struct cb_command *q);
+void model_policies_fini(struct model *m);
+
+/* What a request or a note does to its connection. */
+void model_conn_command(struct model *m,
+                        struct model_session *s,
+                        uint64_t request,
+                        const struct cb_command *q);
 void model_request(struct model *m, const struct jsm_item *it);
 
 #endif

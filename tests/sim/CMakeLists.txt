@@ -16,7 +16,7 @@ target_include_directories(cb_test_sim_client
 target_link_libraries(cb_test_sim_client PUBLIC cb_base PRIVATE cb_warnings)
 
 # What watches the logs of all nodes.
-add_library(cb_test_sim_oracle STATIC sim_oracle.c sim_oracle_entry.c)
+add_library(cb_test_sim_oracle STATIC sim_oracle.c sim_oracle_entry.c sim_oracle_policy.c)
 target_link_libraries(cb_test_sim_oracle
   PUBLIC cb_test_model nd_jsm cb_base
   PRIVATE cb_test_lockstep nd_entry cb_warnings)
@@ -28,7 +28,7 @@ add_executable(coolbeans-sim
   sim_answers.c sim_args.c sim_call.c sim_calm.c sim_check.c sim_clock.c sim_conn.c sim_faults.c
   sim_faults_moments.c sim_faults_net.c sim_main.c sim_members.c
   sim_members_moments.c sim_node.c sim_notice.c
-  sim_operator.c sim_options.c sim_proxy.c sim_reads.c sim_run.c sim_space.c
+  sim_operator.c sim_options.c sim_policies.c sim_proxy.c sim_reads.c sim_run.c sim_space.c
   sim_disk.c sim_state.c sim_status.c sim_store.c sim_stream.c sim_twin.c
   ../support/fake_raft_io.c ../support/fake_raft_disk.c ../support/fake_raft_net.c ../support/fake_log_disk.c)
 set_target_properties(coolbeans-sim PROPERTIES CB_WHOLE_PROGRAM ON RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
@@ -36,7 +36,7 @@ target_include_directories(coolbeans-sim PRIVATE ${CMAKE_SOURCE_DIR}/src ${CMAKE
 target_link_options(coolbeans-sim PRIVATE -Wl,--as-needed)
 target_link_libraries(coolbeans-sim PRIVATE
   -Wl,--whole-archive ${CB_RAFT_ARCHIVE} -Wl,--no-whole-archive
-  cb_test_sim_client cb_test_sim_oracle cb_test_history cb_test_store_mem px_engine nd_members nd_core
+  cb_test_sim_client cb_test_sim_oracle cb_test_lockstep cb_test_history cb_test_store_mem px_engine nd_members nd_core
   ${CB_LZ4} cb_warnings)
 
 # Runs of it, from fixed seeds and as many on every machine, so that a red build means the change;

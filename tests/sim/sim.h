@@ -104,6 +104,19 @@ enum sim_fault {
     X(compactions, "compactions that finished")                                                    \
     X(jobs_loaded, "loaded jobs whose id the leader reported")                                     \
     X(loads_repeated, "positions of a load that were sent again, and skipped")                     \
+    X(policies_set, "changes of the policies")                                                     \
+    X(jobs_redriven, "jobs that a redrive returned to work")                                       \
+    X(policy_backoffs, "jobs delayed by backoff")                                                  \
+    X(policy_exhausted, "jobs that reached max-attempts")                                          \
+    X(policy_expired, "jobs that expired")                                                         \
+    X(policy_dead_letters, "jobs moved to a dead-letter tube")                                     \
+    X(policy_duplicates, "puts that unique matched")                                               \
+    X(policy_resends, "puts that dedup-window matched")                                            \
+    X(policy_refusals, "puts that a full tube refused")                                            \
+    X(policy_throttles, "reservations that reached a limit")                                       \
+    X(reserves_ahead, "pipelined reserves that found no job")                                      \
+    X(tubes_noted, "changes of tubes that went without a request")                                 \
+    X(grants_uncounted, "grants that reached no client and did not count")                         \
     X(leases_refused, "requests for the maintenance lease while another tool held it")             \
     X(calls_lost, "calls of an operator that a leader failed when it stepped down")                \
     X(conditional_requests, "requests that were made conditional on the job's state")              \
@@ -205,6 +218,7 @@ struct sim_options {
     /* They load jobs too, and some requests become conditional. A history of clients cannot explain
      * that, so only the oracle and the answers are checked. */
     bool has_loads;
+    bool has_policies; /* they change what clients see, so the history is not checked either */
 };
 
 struct sim;
@@ -454,6 +468,19 @@ void sim_disk_backup_replied(struct sim_node *n, const struct core_state_part *p
 /* ---- sim_operator.c ---- */
 
 void sim_operator_start(struct sim *s);
+/* An operator changes random policies and redrives jobs, and removes all policies at the end. */
+void sim_policies_start(struct sim *s);
+/* Makes bodies repeat, so that policies find duplicates. */
+void sim_policies_rewrite(struct sim *s, struct wire_to_node *m);
+void sim_policies_end(struct sim *s);
+/* The proxy has just taken the message. */
+void sim_answers_handed(struct sim_answers *a,
+                        const struct sim_proxy *p,
+                        const struct wire_to_proxy *m);
+/* For the oracle's on_closed_grant; `data` is the simulation. */
+void sim_answers_closed_grant(void *data, uint64_t session, uint64_t request, bool counts);
+/* Returns true if the proxy writes this connection's replies to its socket. */
+bool sim_conn_is_served(const struct sim_proxy *p, uint64_t conn);
 /* Makes some of the message's deletes, kicks and buries conditional. */
 void sim_operator_rewrite(struct sim_node *n, struct wire_to_node *m);
 

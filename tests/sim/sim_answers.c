@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_hash.h"
+#include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
 #include "sim/sim.h"
 
@@ -40,6 +41,7 @@ struct sim_answers {
     size_t n_bindings, cap_bindings;
     struct look *looks;
     size_t n_looks, cap_looks;
+    struct cb_map handed; /* the grants that a proxy has written to a socket */
 };
 
 static void *room(void *array, size_t n, size_t *cap, size_t size)
@@ -89,6 +91,11 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
 {
     struct sim *s = data;
     struct sim_answers *a = s->answers;
+    s->counters.reserves_ahead += r->outcome == JSM_NO_JOB;
+    if (r->outcome == JSM_NO_JOB || r->outcome == JSM_USING || r->outcome == JSM_WATCHING ||
+        r->outcome == JSM_NOT_IGNORED) {
+        return;
+    }
     s->counters.puts_refused += r->outcome == JSM_OUT_OF_MEMORY;
     a->results = room(a->results, a->n_results, &a->cap_results, sizeof a->results[0]);
     a->results[a->n_results++] = (struct result){
@@ -101,6 +108,40 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
         .body_len = (uint32_t)r->body.len,
         .body_hash = r->outcome == JSM_RESERVED ? cb_hash(r->body.ptr, r->body.len) : 0,
     };
+}
+
+static uint64_t grant_key(uint64_t instance, uint64_t request)
+{
+    return cb_hash_u64(instance) + request;
+}
+
+void sim_answers_handed(struct sim_answers *a,
+                        const struct sim_proxy *p,
+                        const struct wire_to_proxy *m)
+{
+    for (uint32_t i = 0; i < m->n_results; i++) {
+        const struct wire_result *r = &m->results[i];
+        uint64_t key = grant_key(p->instance, r->request);
+        if (r->outcome == WIRE_RESERVED && sim_conn_is_served(p, r->conn) &&
+            cb_map_get(&a->handed, key) == NULL) {
+            cb_map_put(&a->handed, key, a);
+        }
+    }
+}
+
+/* P21: `reserves` counts deliveries, and grants whose fate cannot be known. The proxy knows it of
+ * each job that a connection still holds at its end. */
+void sim_answers_closed_grant(void *data, uint64_t session, uint64_t request, bool counts)
+{
+    struct sim *s = data;
+    uint64_t key = grant_key(sim_answers_instance(s->answers, session), request);
+    bool was_handed = cb_map_get(&s->answers->handed, key) != NULL;
+    s->counters.grants_uncounted += !counts;
+    if (counts != was_handed) {
+        sim_fail(s, "P21", "the grant of request %" PRIu64 " in session %" PRIu64 " %s", request,
+                 session,
+                 counts ? "counts, but was not delivered" : "was delivered, but does not count");
+    }
 }
 
 static struct look *find_look(const struct sim_answers *a, uint64_t instance, uint64_t read)
@@ -148,6 +189,10 @@ void sim_answers_looked(struct sim_answers *a, uint64_t instance, const struct w
 
 static bool is_in_log(const struct hist_record *r)
 {
+    /* These may go as notes, which have no result. The client checks their replies by itself. */
+    if (r->op == HIST_USE || r->op == HIST_WATCH || r->op == HIST_IGNORE) {
+        return false;
+    }
     bool is_request = (r->op >= HIST_PUT && r->op <= HIST_PAUSE_TUBE) || r->op == HIST_OTHER;
     return is_request && r->complete_ns != HIST_NEVER && r->result != HIST_REJECTED;
 }
@@ -177,6 +222,7 @@ static enum hist_result expected(const struct result *x)
     case JSM_KICKED_JOB:
     case JSM_PAUSED:
         return HIST_OK;
+    case JSM_NO_JOB:
     case JSM_OUTCOME_END:
         break;
     }
@@ -198,12 +244,6 @@ static bool is_answer(const struct hist_record *r, const struct result *x)
         return r->id == x->id && r->body_len == x->body_len && r->body_hash == x->body_hash;
     case JSM_KICKED:
         return r->op == HIST_KICK && r->count == x->count;
-    case JSM_USING:
-        return r->op == HIST_USE;
-    case JSM_WATCHING:
-        return r->op == HIST_WATCH || r->op == HIST_IGNORE;
-    case JSM_NOT_IGNORED:
-        return r->op == HIST_IGNORE;
     case JSM_DELETED:
         return r->op == HIST_DELETE;
     case JSM_RELEASED:
@@ -221,6 +261,10 @@ static bool is_answer(const struct hist_record *r, const struct result *x)
         return r->op == HIST_RESERVE;
     case JSM_OUT_OF_MEMORY:
         return r->op == HIST_PUT;
+    case JSM_USING:
+    case JSM_WATCHING:
+    case JSM_NOT_IGNORED:
+    case JSM_NO_JOB:
     case JSM_NOT_FOUND:
     case JSM_OUTCOME_END:
         break;

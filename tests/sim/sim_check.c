@@ -164,6 +164,7 @@ void sim_check_start(struct sim *s)
         .is_durable = is_durable,
         .on_result = sim_answers_result,
         .on_given_away = given_away,
+        .on_closed_grant = sim_answers_closed_grant,
     };
     s->answers = sim_answers_create();
     s->check = cb_calloc(1, sizeof *s->check);
@@ -325,7 +326,8 @@ void sim_check_end(struct sim *s)
     }
     sim_space_end(s);
     sim_answers_check(s);
-    if (!s->options.has_loads) {
+    sim_policies_end(s);
+    if (!s->options.has_loads && !s->options.has_policies) {
         check_history(s);
     }
     count_commands(s);

@@ -100,6 +100,13 @@ bool sc_choose_ending(struct sim_client *c, uint64_t now_ns)
     return h != NULL;
 }
 
+/* The proxy sends equal reserves that are pipelined at once. */
+static bool repeats_reserve(struct sim_client *c)
+{
+    return c->n_sent < c->profile.depth_max && sc_may_send(c) &&
+           c->n_held + c->n_reserves < HELD_ENOUGH && cb_rng_chance(&c->rng, 1, 3);
+}
+
 static void choose_reserve(struct sim_client *c, uint64_t now_ns);
 
 static void choose_finish(struct sim_client *c, uint64_t now_ns)
@@ -132,9 +139,13 @@ static void choose_reserve(struct sim_client *c, uint64_t now_ns)
         sc_send_id(c, SC_RESERVE_JOB, pick_id(c), now_ns);
     } else if (per_mille(c, c->profile.with_timeout)) {
         uint32_t timeout_s = cb_rng_chance(&c->rng, 1, 2) ? 0 : pick_short(c, TIMEOUT_MAX_S);
-        sc_send_reserve_timeout(c, timeout_s, now_ns);
+        do {
+            sc_send_reserve_timeout(c, timeout_s, now_ns);
+        } while (repeats_reserve(c));
     } else {
-        sc_send_plain(c, SC_RESERVE, now_ns);
+        do {
+            sc_send_plain(c, SC_RESERVE, now_ns);
+        } while (repeats_reserve(c));
     }
 }
 

@@ -239,12 +239,22 @@ tube_or_none(const struct sim_client *c, const struct sc_sent *s, const struct s
 
 /* ---- all of them ---- */
 
+/* The oracle compares their values with the model. */
+static struct cb_span without_policy_keys(struct cb_span yaml)
+{
+    const uint8_t *kicks = memmem(yaml.ptr, yaml.len, "\nkicks: ", strlen("\nkicks: "));
+    const uint8_t *end =
+        kicks != NULL ? memchr(kicks + 1, '\n', yaml.len - (size_t)(kicks + 1 - yaml.ptr)) : NULL;
+    return end != NULL ? cb_span(yaml.ptr, (size_t)(end + 1 - yaml.ptr)) : yaml;
+}
+
 static const char *yaml_came(struct sim_client *c, const struct sc_sent *s, struct cb_span yaml)
 {
     struct hist_record *r = history_at(c->shared->history, s->place);
     switch ((unsigned)s->kind) {
     case SC_STATS_JOB:
-        return sc_yaml_stats_job(yaml, c->shared, r);
+        return sc_yaml_stats_job(c->shared->has_policies ? without_policy_keys(yaml) : yaml,
+                                 c->shared, r);
     case SC_STATS_TUBE:
         return sc_yaml_stats_tube(yaml, sc_tube_name(c->shared, s->tube), r);
     case SC_STATS:

@@ -85,6 +85,7 @@ struct sc_known {
 
 struct sim_client_shared {
     uint64_t flood_bytes;
+    bool has_policies; /* stats-job may have further keys */
     bool has_bury_if; /* a bury may be made conditional on its way, and then needs no reservation */
     struct history *history;
     uint64_t tokens; /* given out */

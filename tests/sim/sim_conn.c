@@ -512,6 +512,18 @@ bool sim_conn_holds(const struct sim_proxy *p, uint64_t conn, uint64_t job)
     return false;
 }
 
+bool sim_conn_is_served(const struct sim_proxy *p, uint64_t conn)
+{
+    CB_LIST_FOREACH(it, &p->conns)
+    {
+        const struct sim_conn *c = CB_CONTAINER(it, struct sim_conn, at_proxy);
+        if (c->engine_number == conn) {
+            return !c->server_closes || c->server_flushes;
+        }
+    }
+    return false;
+}
+
 /* By a fault: both ends find it closed. */
 void sim_conn_reset_one(struct sim *s)
 {

@@ -117,6 +117,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     }
     o->has_operator = cb_rng_chance(&rng, 1, 2);
     o->has_loads = o->has_operator && cb_rng_chance(&rng, 1, 5);
+    o->has_policies = cb_rng_chance(&rng, 1, 4) && !o->has_small_disks;
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -140,7 +141,7 @@ void sim_options_print(const struct sim_options *o)
             printf(" %s", fault_names[f]);
         }
     }
-    printf("%s%s\n", o->faults == 0 ? " none" : "",
+    printf("%s%s%s\n", o->faults == 0 ? " none" : "", o->has_policies ? "; policies" : "",
            o->has_loads      ? "; loads"
            : o->has_operator ? "; leases"
                              : "");

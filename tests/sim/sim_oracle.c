@@ -306,6 +306,7 @@ struct sim_oracle *sim_oracle_create(const struct sim_oracle_env *env)
     o->model = model_create();
     o->model->steps_max = env->steps != 0 ? env->steps : o->model->steps_max;
     o->model->on_answer = sim_oracle_answered;
+    o->model->on_closed_grant = sim_oracle_closed_grant;
     o->model->on_answer_data = o;
     entry_decoder_init(&o->decoder);
     append_mark(o, (struct sim_oracle_mark){.log_digest = jsm_log_digest(fresh)});
@@ -321,6 +322,7 @@ void sim_oracle_destroy(struct sim_oracle *o)
     cb_free(o->marks);
     cb_free(o->nodes);
     cb_free(o->answers);
+    cb_free(o->grants);
     cb_free(o);
 }
 

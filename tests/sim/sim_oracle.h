@@ -34,6 +34,8 @@ struct sim_oracle_env {
     /* The session ends by its lease, and the reservation of that connection with it. Of the first
      * application alone; may be NULL. */
     void (*on_given_away)(void *data, uint64_t session, uint64_t conn, uint64_t job);
+    /* NULL, or as the model's. */
+    void (*on_closed_grant)(void *data, uint64_t session, uint64_t request, bool counts);
 };
 
 struct sim_oracle_counters {

@@ -16,8 +16,17 @@ void sim_oracle_answered(void *data, uint64_t session, const struct jsm_result *
     o->answers[o->n_answers++] = (struct sim_oracle_answer){session, r->number};
     o->made += r->outcome == JSM_INSERTED;
     o->deleted += r->outcome == JSM_DELETED;
+    sim_oracle_check_policy(o, r);
     if (o->env.on_result != NULL) {
         o->env.on_result(o->env.data, session, r);
+    }
+}
+
+void sim_oracle_closed_grant(void *data, uint64_t session, uint64_t request, bool counts)
+{
+    const struct sim_oracle *o = data;
+    if (o->env.on_closed_grant != NULL) {
+        o->env.on_closed_grant(o->env.data, session, request, counts);
     }
 }
 
@@ -193,6 +202,12 @@ static void check_begin(struct sim_oracle *o,
     o->term = h->term;
 }
 
+/* Puts that were answered with the id of an earlier job. */
+static uint64_t count_absorbed(const struct model *m)
+{
+    return m->n_actions[CB_ACTION_DUPLICATE] + m->n_actions[CB_ACTION_RESEND];
+}
+
 void sim_oracle_apply_entry(struct sim_oracle *o,
                             uint64_t node,
                             uint64_t index,
@@ -211,9 +226,12 @@ void sim_oracle_apply_entry(struct sim_oracle *o,
     o->n_answers = 0;
     check_begin(o, node, index, &header, &entry);
     bool opens_known = count_before(o, &entry);
-    uint64_t loaded = o->model->n_loaded;
+    const struct model before = *o->model;
     model_apply(o->model, index, &entry);
-    o->made += o->model->n_loaded - loaded;
+    o->made += o->model->n_loaded - before.n_loaded;
+    o->made -= count_absorbed(o->model) - count_absorbed(&before);
+    o->deleted += o->model->n_expired_deleted - before.n_expired_deleted;
+    sim_oracle_check_overdue(o);
     o->counters.takeovers += opens_known && model_session(o->model, index) != NULL;
     o->counters.requests_dropped += o->model->dropped;
     compare_answers(o, node, index, machine);

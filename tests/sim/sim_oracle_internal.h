@@ -30,6 +30,10 @@ struct sim_oracle_answer {
     uint64_t session, number;
 };
 
+struct sim_oracle_grant {
+    uint64_t tube, version, at_ns;
+};
+
 struct sim_oracle {
     struct sim_oracle_env env;
     struct sim_oracle_counters counters;
@@ -41,14 +45,23 @@ struct sim_oracle {
     size_t n_nodes;
     struct sim_oracle_answer *answers; /* of the last entry, in the order of the log */
     size_t n_answers, cap_answers;
-    uint64_t made, deleted; /* jobs, by the answers alone */
-    uint64_t term;          /* of the proposer of the last entry */
+    uint64_t made, deleted;          /* jobs, by the answers alone */
+    uint64_t term;                   /* of the proposer of the last entry */
+    struct sim_oracle_grant *grants; /* under a rate */
+    size_t n_grants;
+    uint64_t overdue_id, overdue_entries;
 };
 
 _Noreturn void
 sim_oracle_violated(const struct sim_oracle *o, const char *property, const char *fmt, ...)
     CB_PRINTF(3, 4);
 
+/* Checks a result as the model makes it. */
+void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r);
+/* To be called after each entry. */
+void sim_oracle_check_overdue(struct sim_oracle *o);
+/* For the model's on_closed_grant. */
+void sim_oracle_closed_grant(void *data, uint64_t session, uint64_t request, bool counts);
 /* For the model's on_answer; `data` is the oracle. */
 void sim_oracle_answered(void *data, uint64_t session, const struct jsm_result *r);
 /* Applies to the model what `machine` of `node` has just applied as the first, and compares. */

@@ -189,6 +189,7 @@ void sim_proxy_message(struct sim_proxy *p, struct sim_stream *st, struct cb_spa
     sim_answers_looked(p->sim->answers, p->instance, &m);
     engine_stream_message(p->engine, sim_proxy_number_of(p, sim_stream_node_number(st) + 1), &m,
                           sim_proxy_now(p));
+    sim_answers_handed(p->sim->answers, p, &m);
 }
 
 void sim_proxy_writable(struct sim_proxy *p, struct sim_stream *st)

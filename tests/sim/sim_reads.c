@@ -11,6 +11,8 @@ struct sim_read {
     uint64_t read;
     uint64_t conn;
     uint64_t index; /* the newest applied anywhere when it was sent */
+    bool is_note;   /* it reads nothing, so any leader may confirm it */
+    struct cb_buf tubes;
 };
 
 void sim_reads_asked(struct sim *s, struct sim_reads *r, const struct wire_to_node *m)
@@ -20,8 +22,13 @@ void sim_reads_asked(struct sim *s, struct sim_reads *r, const struct wire_to_no
             r->cap = r->cap == 0 ? 16 : 2 * r->cap;
             r->asked = cb_realloc(r->asked, r->cap * sizeof r->asked[0]);
         }
-        r->asked[r->n++] =
-            (struct sim_read){m->reads[i].read, m->reads[i].conn, sim_oracle_index(s->oracle)};
+        struct sim_read *asked = &r->asked[r->n++];
+        *asked = (struct sim_read){.read = m->reads[i].read,
+                                   .conn = m->reads[i].conn,
+                                   .index = sim_oracle_index(s->oracle),
+                                   .is_note = m->reads[i].kind == WIRE_READ_SET_TUBES};
+        cb_buf_append(&asked->tubes, m->reads[i].tubes.ptr, m->reads[i].tubes.len);
+        s->counters.tubes_noted += asked->is_note;
     }
 }
 
@@ -41,9 +48,12 @@ static struct sim_read *find(struct sim_reads *r, uint64_t read)
 
 /* The model is at the newest index: an answer may be as of an earlier one, which another node has
  * gone beyond while it was made. */
-static void
-check_reserve(const struct sim_node *n, uint64_t session, uint64_t conn, uint32_t outcome)
+static void check_reserve(const struct sim_node *n,
+                          uint64_t session,
+                          const struct sim_read *asked,
+                          uint32_t outcome)
 {
+    uint64_t conn = asked->conn;
     const struct model *m = sim_oracle_model(n->sim->oracle);
     const struct prop_clock_word clock = proposer_clock_tell(core_proposer(n->core));
     if (outcome == 0 || core_applied(n->core)->index != sim_oracle_index(n->sim->oracle) ||
@@ -53,7 +63,11 @@ check_reserve(const struct sim_node *n, uint64_t session, uint64_t conn, uint32_
     /* What is left over of an entry is due at its stamp. */
     uint64_t due = jsm_is_settling(core_machine(n->core)) ? m->now : model_next_due_ns(m);
     uint64_t at = due < clock.now_ns ? due : clock.now_ns;
-    enum jsm_outcome expected = model_read_reserve(m, session, conn, at > m->now ? at : m->now);
+    struct cb_tube_list tubes;
+    at = at > m->now ? at : m->now;
+    enum jsm_outcome expected = cb_tube_list_parse(cb_buf_span(&asked->tubes), &tubes)
+                                    ? model_read_reserve_in(m, session, conn, &tubes, at)
+                                    : model_read_reserve(m, session, conn, at);
     n->sim->counters.reserves_compared++;
     if (outcome != (uint32_t)expected) {
         sim_fail(n->sim, "D5",
@@ -71,25 +85,29 @@ void sim_reads_answered(const struct sim_node *n,
         r->session = m->attached.session;
     }
     for (uint32_t i = 0; i < m->n_reads; i++) {
-        const struct sim_read *asked = find(r, m->reads[i].read);
+        struct sim_read *asked = find(r, m->reads[i].read);
         uint64_t index = core_applied(n->core)->index;
         if (asked == NULL) {
             sim_fail(n->sim, "D5", "node %" PRIu64 " answers read %" PRIu64 ", which nobody asked",
                      n->id, m->reads[i].read);
         }
         n->sim->counters.reads_compared++;
-        if (!m->reads[i].again && index < asked->index) {
+        if (!m->reads[i].again && !asked->is_note && index < asked->index) {
             sim_fail(n->sim, "D5",
                      "node %" PRIu64 " answers read %" PRIu64 " with what was at index %" PRIu64
                      ", but index %" PRIu64 " was applied before the read was sent",
                      n->id, m->reads[i].read, index, asked->index);
         }
-        check_reserve(n, r->session, asked->conn, m->reads[i].outcome);
+        check_reserve(n, r->session, asked, m->reads[i].outcome);
+        cb_buf_fini(&asked->tubes);
     }
 }
 
 void sim_reads_fini(struct sim_reads *r)
 {
+    for (size_t i = 0; i < r->n; i++) {
+        cb_buf_fini(&r->asked[i].tubes);
+    }
     cb_free(r->asked);
     *r = (struct sim_reads){0};
 }

@@ -167,6 +167,7 @@ static void start(struct sim *s)
     sim_faults_start(s);
     sim_members_start(s);
     sim_operator_start(s);
+    sim_policies_start(s);
 }
 
 static void bury(struct sim *s)

@@ -8,7 +8,8 @@
 #include "common/base/cb_tube_name.h"
 
 const struct cb_policy_spec cb_policy_specs[CB_POLICY_KEY_END] = {
-#define CB_POLICY_KEY(symbol, name, syntax, placeholder, help) {name, placeholder, help, CB_SYNTAX_##syntax},
+#define CB_POLICY_KEY(symbol, name, syntax, placeholder, help)                                     \
+    {name, placeholder, help, CB_SYNTAX_##syntax},
 #include "common/base/cb_policy.def"
 };
 
@@ -50,7 +51,8 @@ static int compare_patterns(struct cb_span a, struct cb_span b)
 
 int cb_policy_compare(const void *a, const void *b)
 {
-    return compare_patterns(((const struct cb_policy *)a)->pattern, ((const struct cb_policy *)b)->pattern);
+    return compare_patterns(((const struct cb_policy *)a)->pattern,
+                            ((const struct cb_policy *)b)->pattern);
 }
 
 /* `name` is a tube or another pattern. */
@@ -117,7 +119,8 @@ bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_val
     case CB_SYNTAX_SIZE:
         return v->n <= INT64_MAX && v->second == 0 && has_no_text;
     case CB_SYNTAX_RATE:
-        return v->n <= UINT32_MAX && has_no_text && (v->second == 1 || v->second == 60 || v->second == 3600);
+        return v->n <= UINT32_MAX && has_no_text &&
+               (v->second == 1 || v->second == 60 || v->second == 3600);
     }
     return false;
 }
@@ -199,7 +202,8 @@ static enum cb_policies_error follow_dead_letters(struct cb_policies *set, struc
 {
     struct cb_span path[CB_DEAD_LETTER_CHAIN_MAX];
     for (unsigned n = 0; n < CB_DEAD_LETTER_CHAIN_MAX; n++) {
-        const struct cb_policy_value *next = cb_policy_get(cb_policies_match(set, tube), CB_POLICY_DEAD_LETTER);
+        const struct cb_policy_value *next =
+            cb_policy_get(cb_policies_match(set, tube), CB_POLICY_DEAD_LETTER);
         if (next == NULL) {
             return CB_POLICIES_OK;
         }

@@ -102,7 +102,8 @@ const struct cb_policy *cb_policies_match(const struct cb_policies *set, struct 
 const struct cb_policy *cb_policies_find(const struct cb_policies *set, struct cb_span pattern);
 
 /* Returns the value that applies under `p`, which may be NULL. Returns NULL if the key is off. */
-static inline const struct cb_policy_value *cb_policy_get(const struct cb_policy *p, enum cb_policy_key key)
+static inline const struct cb_policy_value *cb_policy_get(const struct cb_policy *p,
+                                                          enum cb_policy_key key)
 {
     return p != NULL ? p->effective[key] : NULL;
 }

@@ -3,7 +3,8 @@
 #define CHECK_ROW(name, type, key, level, tag)                                                     \
     _Static_assert(((tag) == 0) == ((level) == 1), #name " needs a tag and a new feature level");
 
-#define CB_STORED(name, type, key, level, tag) _Static_assert((level) == 1, #name " belongs in cb_extra.def");
+#define CB_STORED(name, type, key, level, tag)                                                     \
+    _Static_assert((level) == 1, #name " belongs in cb_extra.def");
 #include "common/base/cb_job_stat.def"
 
 #define CB_STORED CHECK_ROW

@@ -16,8 +16,8 @@ enum cb_failure {
 
 #define CB_TYPE_U32 uint32_t
 #define CB_TYPE_U64 uint64_t
-#define CB_TYPE_NS uint64_t    /* a duration; clients see whole seconds */
-#define CB_TYPE_STATE uint32_t /* enum cb_state */
+#define CB_TYPE_NS uint64_t      /* a duration; clients see whole seconds */
+#define CB_TYPE_STATE uint32_t   /* enum cb_state */
 #define CB_TYPE_FAILURE uint32_t /* enum cb_failure */
 #define CB_TYPE_TUBE struct cb_span
 #define CB_TYPE_BODY struct cb_span

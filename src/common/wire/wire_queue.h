@@ -146,7 +146,7 @@ struct wire_to_node {
     bool resent;
     bool has_conns;
     struct wire_conns conns;
-    uint64_t *closed;         /* borrowed */
+    uint64_t *closed; /* borrowed */
     uint32_t n_closed;
     struct cb_span profile;   /* up to CB_PROXY_PROFILE_MAX */
     struct wire_arena *arena; /* decode only */

@@ -245,7 +245,8 @@ static enum wire_error set_job_stats(struct cb_job_stats *s, const Coolbeans__V1
 {
 #define CB_STAT(name, type, key, level) s->name = FROM_##type(p->name);
 #include "common/base/cb_job_stat.def"
-    if (!cb_tube_name_is_valid(s->tube) || (s->origin.len > 0 && !cb_tube_name_is_valid(s->origin))) {
+    if (!cb_tube_name_is_valid(s->tube) ||
+        (s->origin.len > 0 && !cb_tube_name_is_valid(s->origin))) {
         return WIRE_BAD_TUBE_NAME;
     }
     return s->state != 0 && s->state < WIRE_JOB_STATE_END ? WIRE_OK : WIRE_BAD_OP;

@@ -40,8 +40,8 @@ struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache)
 uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies)
 {
     /* Refusing puts would not remove the tubes that connections alone keep alive. */
-    return queue.jobs * JOB_BYTES + queue.extras * EXTRA_BYTES + cb_min(queue.tubes, queue.jobs) * TUBE_BYTES +
-           (keeps_bodies ? queue.body_bytes : 0);
+    return queue.jobs * JOB_BYTES + queue.extras * EXTRA_BYTES +
+           cb_min(queue.tubes, queue.jobs) * TUBE_BYTES + (keeps_bodies ? queue.body_bytes : 0);
 }
 
 bool budget_is_memory_low(uint64_t used, uint64_t limit, bool was_low)

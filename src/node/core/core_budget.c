@@ -6,7 +6,7 @@ struct budget_queue core_queue(const struct core *c)
     return (struct budget_queue){.jobs = jsm_job_count(c->machine),
                                  .tubes = jsm_read_tube_count(c->machine),
                                  .body_bytes = jsm_body_bytes(c->machine),
- .extras = jsm_read_extra_entries(c->machine)};
+                                 .extras = jsm_read_extra_entries(c->machine)};
 }
 
 struct budget_disk core_disk(const struct core *c)

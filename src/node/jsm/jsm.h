@@ -53,7 +53,7 @@ enum jsm_job_state { JSM_JOB_READY = 1, JSM_JOB_DELAYED, JSM_JOB_RESERVED, JSM_J
 enum {
     JSM_LEVEL_FIRST = 1, /* what the first version writes and reads */
     JSM_LEVEL_INDEXED,   /* the checksum of an entry's frame covers its index; JSM_ITEM_LEVEL */
-    JSM_LEVEL_OPERATOR,  /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
+    JSM_LEVEL_OPERATOR, /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
@@ -232,7 +232,7 @@ struct jsm_job_view {
 struct jsm_tube_view {
 #define CB_STAT(name, type, key, level) CB_TYPE_##type name;
 #include "common/base/cb_tube_stat.def"
-    uint32_t place; /* in list order */
+    uint32_t place;                 /* in list order */
     const struct cb_policy *policy; /* the most specific one, or NULL */
     enum cb_throttle throttle;
 };
@@ -272,7 +272,11 @@ bool jsm_read_used(const struct jsm *m, uint64_t session, uint64_t conn, struct 
 enum jsm_outcome
 jsm_read_reserve(const struct jsm *m, uint64_t session, uint64_t conn, uint64_t at_ns);
 /* The same for a connection that watches `tubes`, whatever the log says. */
-enum jsm_outcome jsm_read_reserve_in(const struct jsm *m, uint64_t session, uint64_t conn, const struct cb_tube_list *tubes, uint64_t at_ns);
+enum jsm_outcome jsm_read_reserve_in(const struct jsm *m,
+                                     uint64_t session,
+                                     uint64_t conn,
+                                     const struct cb_tube_list *tubes,
+                                     uint64_t at_ns);
 /* Tubes in list order: i in [0, count). */
 uint32_t jsm_read_tube_count(const struct jsm *m);
 struct cb_span jsm_read_tube_name(const struct jsm *m, uint32_t i);

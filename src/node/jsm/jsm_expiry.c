@@ -16,7 +16,8 @@ static const struct cb_policy_value *expire_of(const struct jsm_tube *t)
 bool jsm_is_overdue(const struct jsm_job *j)
 {
     const struct cb_policy_value *expire = expire_of(j->tube);
-    if (expire == NULL || !(j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED || jsm_is_lazy(j))) {
+    if (expire == NULL ||
+        !(j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED || jsm_is_lazy(j))) {
         return false;
     }
     uint64_t due_age_ns = jsm_extras_get(j).due_age_ns;
@@ -138,11 +139,13 @@ void jsm_expiry_reset(struct jsm_tube *t, bool had_expire)
 void jsm_expiry_index_some(struct jsm *m)
 {
     struct cb_list *link;
-    for (unsigned n = 0; n < SHEETS_PER_ENTRY && (link = cb_list_first(&m->indexing)) != NULL; n++) {
+    for (unsigned n = 0; n < SHEETS_PER_ENTRY && (link = cb_list_first(&m->indexing)) != NULL;
+         n++) {
         struct jsm_tube *t = CB_CONTAINER(link, struct jsm_tube, expiry.link);
         const struct jsm_job *next = jsm_job_get(m, t->expiry.next_id);
-        const struct jsm_sheet *s =
-            next != NULL && next->tube == t ? next->sheet : jsm_catalog_seek(&t->catalog, t->expiry.next_id);
+        const struct jsm_sheet *s = next != NULL && next->tube == t
+                                        ? next->sheet
+                                        : jsm_catalog_seek(&t->catalog, t->expiry.next_id);
         for (unsigned slot = 0; s != NULL && slot < s->n_used; slot++) {
             if (s->jobs[slot] != NULL) {
                 jsm_expiry_add(s->jobs[slot]);
@@ -165,7 +168,8 @@ uint64_t jsm_next_chore_ns(const struct jsm *m)
         return m->now_ns;
     }
     const struct cb_heap_node *first = cb_heap_top(&m->expiring);
-    return cb_min(first != NULL ? tube_of(first)->expiry.at_ns : JSM_NEVER, jsm_resends_purge_ns(m));
+    return cb_min(first != NULL ? tube_of(first)->expiry.at_ns : JSM_NEVER,
+                  jsm_resends_purge_ns(m));
 }
 
 /* Steps through a binary heap in preorder. `descends` is false to skip the subtree below `pos`.
@@ -181,7 +185,8 @@ static uint64_t next_in_heap(uint64_t pos, bool descends)
     return pos > 0 ? pos + 1 : 0;
 }
 
-static uint32_t read_overdue_jobs(const struct jsm_tube *t, uint64_t at_ns, uint64_t *ids, uint32_t max)
+static uint32_t
+read_overdue_jobs(const struct jsm_tube *t, uint64_t at_ns, uint64_t *ids, uint32_t max)
 {
     const struct cb_heap *jobs = &t->expiry.jobs;
     uint32_t n = 0;

@@ -79,7 +79,8 @@ void jsm_extras_placed(struct jsm_job *j)
     bool has_changed = x->is_waiting != is_waiting(j);
     x->is_waiting = is_waiting(j);
     if (has_changed && x->values.unique_key.len > 0) {
-        cb_heap_update(cb_map_get(&j->tube->machine->twins, slot_of(j->tube, x->values.unique_key)), &x->twin);
+        cb_heap_update(cb_map_get(&j->tube->machine->twins, slot_of(j->tube, x->values.unique_key)),
+                       &x->twin);
     }
 }
 
@@ -90,7 +91,8 @@ void jsm_extras_move(struct jsm_job *j, struct jsm_tube *to)
     add_twin(j);
 }
 
-struct cb_span jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE])
+struct cb_span
+jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE])
 {
     const struct cb_policy_value *unique = cb_policy_get(t->policy, CB_POLICY_UNIQUE);
     if (unique == NULL) {
@@ -116,8 +118,8 @@ const struct jsm_job *jsm_unique_find(const struct jsm_tube *t, struct cb_span k
     for (uint32_t i = 0; i < n; i++) {
         const struct jsm_extras *x = extras_of(twins->nodes[i]);
         const struct jsm_job *j = x->job;
-        if (j->tube == t && cb_span_eq(x->values.unique_key, key) && (is_waiting(j) || jsm_is_lazy(j)) &&
-            (found == NULL || j->id < found->id)) {
+        if (j->tube == t && cb_span_eq(x->values.unique_key, key) &&
+            (is_waiting(j) || jsm_is_lazy(j)) && (found == NULL || j->id < found->id)) {
             found = j;
         }
     }

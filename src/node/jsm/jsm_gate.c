@@ -33,7 +33,8 @@ enum cb_throttle jsm_gate_throttle(const struct jsm_tube *t)
 
 bool jsm_gate_exists(const struct jsm_tube *t)
 {
-    return cb_policy_get(t->policy, CB_POLICY_CONCURRENCY) != NULL || cb_policy_get(t->policy, CB_POLICY_RATE) != NULL ||
+    return cb_policy_get(t->policy, CB_POLICY_CONCURRENCY) != NULL ||
+           cb_policy_get(t->policy, CB_POLICY_RATE) != NULL ||
            cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
 }
 
@@ -45,8 +46,10 @@ static void add_grant(struct jsm_tube *t, uint64_t period_ns)
     }
     struct jsm_rate *r = t->rate;
     /* The period may have been longer for the earlier buckets, which must end first. */
-    uint64_t until_ns = cb_max(jsm_time_add(now_ns, period_ns), r->n > 0 ? r->buckets[r->n - 1].until_ns : 0);
-    if (r->n == 0 || (r->n < JSM_RATE_BUCKETS && now_ns - r->opened_ns >= period_ns / BUCKETS_PER_PERIOD)) {
+    uint64_t until_ns =
+        cb_max(jsm_time_add(now_ns, period_ns), r->n > 0 ? r->buckets[r->n - 1].until_ns : 0);
+    if (r->n == 0 ||
+        (r->n < JSM_RATE_BUCKETS && now_ns - r->opened_ns >= period_ns / BUCKETS_PER_PERIOD)) {
         r->buckets[r->n++].count = 0;
         r->opened_ns = now_ns;
     }

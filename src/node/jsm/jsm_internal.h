@@ -54,8 +54,8 @@ enum jsm_record_kind {
     JSM_RECORD_RESULT = 6,  /* session id, result number */
     JSM_RECORD_SOURCE = 7,  /* token */
     JSM_RECORD_POLICIES = 8,
-    JSM_RECORD_COUNTS = 9,  /* a policy's index */
-    JSM_RECORD_RESEND = 10  /* seq */
+    JSM_RECORD_COUNTS = 9, /* a policy's index */
+    JSM_RECORD_RESEND = 10 /* seq */
 };
 
 /* Part of every object that is one record. */
@@ -146,9 +146,9 @@ struct jsm_job {
     uint64_t seq;            /* rises with each change to buried, reserved or delayed; else 0 */
     struct jsm_conn *holder; /* reserved; else NULL */
     uint64_t request; /* reserved: the holder's request that got it; 0 below JSM_LEVEL_OPERATOR */
-    struct jsm_sheet *sheet;  /* in its tube's catalog */
-    struct jsm_extras *extras; /* NULL if they are empty */
-    struct cb_heap_node node; /* in the queue of its state */
+    struct jsm_sheet *sheet;    /* in its tube's catalog */
+    struct jsm_extras *extras;  /* NULL if they are empty */
+    struct cb_heap_node node;   /* in the queue of its state */
     struct cb_heap_node expiry; /* in its tube's expiry index */
 #define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
 #include "common/base/cb_job_stat.def"

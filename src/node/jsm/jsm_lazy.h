@@ -45,7 +45,7 @@ struct jsm_splice {
     uint64_t seq;
     struct jsm_key limit;
     uint64_t restart_ns; /* as jsm_kick_restart_ns returned at the kick */
-    uint8_t from; /* enum jsm_job_state */
+    uint8_t from;        /* enum jsm_job_state */
     struct jsm_row row;
 };
 

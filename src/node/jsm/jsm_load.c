@@ -132,7 +132,8 @@ static bool load_session(struct jsm_load *l)
     uint64_t last_result = cb_get_varint(r);
     uint64_t acked_result = cb_get_varint_max(r, last_result);
     uint8_t flags = cb_get_u8(r);
-    uint64_t attached_seq = (flags & JSM_SESSION_REATTACHED) != 0 ? cb_get_varint_max(r, m->next_seq) : 0;
+    uint64_t attached_seq =
+        (flags & JSM_SESSION_REATTACHED) != 0 ? cb_get_varint_max(r, m->next_seq) : 0;
     bool has_ended = (flags & JSM_SESSION_ENDED) != 0;
     struct jsm_handback_fields handback;
     if (!jsm_load_read_handback(l, has_ended, &handback) || !cb_reader_done(r) || name.len == 0 ||
@@ -239,7 +240,8 @@ static bool load_conn(struct jsm_load *l)
     if (handback.phase != 0) {
         jsm_load_make_handback(m, c, NULL, handback);
     }
-    bool sound = (flags & JSM_CONN_HIDDEN) != 0 ? load_hidden(c, flags) : load_tubes_of(l, c, flags);
+    bool sound =
+        (flags & JSM_CONN_HIDDEN) != 0 ? load_hidden(c, flags) : load_tubes_of(l, c, flags);
     if ((flags & JSM_CONN_PEER) != 0) {
         jsm_conn_set_peer(c, cb_get_bytes(&l->r, CB_PEER_MAX));
     }

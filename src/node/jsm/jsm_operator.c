@@ -29,7 +29,8 @@ static struct cb_reply lease(struct jsm *m, const struct cb_command *cmd)
 static struct cb_reply redrive(struct jsm *m, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_settled(m, cmd->id);
-    if (j == NULL || j->tube != jsm_tube_find(m, cmd->tube) || j->kicks != cmd->kicks || j->state == JSM_JOB_RESERVED) {
+    if (j == NULL || j->tube != jsm_tube_find(m, cmd->tube) || j->kicks != cmd->kicks ||
+        j->state == JSM_JOB_RESERVED) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     struct cb_extras x = jsm_extras_get(j);

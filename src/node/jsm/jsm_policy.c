@@ -82,7 +82,9 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = p->version};
 }
 
-void jsm_policy_count(struct jsm *m, const struct cb_policy_value *cause, enum cb_policy_action action)
+void jsm_policy_count(struct jsm *m,
+                      const struct cb_policy_value *cause,
+                      enum cb_policy_action action)
 {
     struct jsm_policy_counts *counts = &m->policies.counts[cause->owner];
     counts->n[action]++;
@@ -106,7 +108,8 @@ bool jsm_policies_load(struct jsm_load *l)
     }
     p->version = cb_get_varint(&l->r);
     struct cb_span bytes = cb_get_bytes(&l->r, CB_JOB_SIZE_MAX);
-    if (!cb_reader_done(&l->r) || p->version == 0 || cb_policies_decode(&p->set, bytes) != CB_POLICIES_OK) {
+    if (!cb_reader_done(&l->r) || p->version == 0 ||
+        cb_policies_decode(&p->set, bytes) != CB_POLICIES_OK) {
         return false;
     }
     p->counts = create_counts(p->set.n);

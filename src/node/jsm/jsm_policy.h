@@ -22,7 +22,9 @@ void jsm_policies_init(struct jsm *m);
 void jsm_policies_fini(struct jsm *m);
 struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd);
 /* Counts an action for the pattern that supplied `cause`. */
-void jsm_policy_count(struct jsm *m, const struct cb_policy_value *cause, enum cb_policy_action action);
+void jsm_policy_count(struct jsm *m,
+                      const struct cb_policy_value *cause,
+                      enum cb_policy_action action);
 void jsm_policies_encode(const struct jsm *m, struct cb_buf *out);
 void jsm_policy_counts_encode(const struct jsm_policy_counts *counts, struct cb_buf *out);
 bool jsm_policies_load(struct jsm_load *l);
@@ -52,7 +54,8 @@ uint64_t jsm_kick_restart_ns(const struct jsm_tube *t, enum jsm_job_state from);
 void jsm_extras_kick(struct jsm_job *j, uint64_t restart_ns);
 
 /* Computes the key of a body under the tube's `unique`. Returns an empty span if it has none. */
-struct cb_span jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE]);
+struct cb_span
+jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE]);
 /* Returns the ready or delayed job with that key and the lowest id, or NULL. */
 const struct jsm_job *jsm_unique_find(const struct jsm_tube *t, struct cb_span key);
 
@@ -87,7 +90,7 @@ bool jsm_rate_decode(struct cb_reader *r, struct jsm_rate *rate);
 /* ---- jsm_expiry.c ---- */
 
 struct jsm_expiry {
-    struct cb_heap jobs; /* ready and delayed ones, by the time at which they were first due */
+    struct cb_heap jobs;      /* ready and delayed ones, by the time at which they were first due */
     struct cb_heap_node node; /* in jsm.expiring */
     uint64_t at_ns;           /* its key there */
     struct cb_list link;      /* in jsm.indexing */
@@ -113,8 +116,12 @@ void jsm_expire(struct jsm *m, uint64_t id);
 void jsm_resends_init(struct jsm *m);
 void jsm_resends_fini(struct jsm *m);
 /* Returns the id that a put with this digest got less than `window_ns` ago, or 0. */
-uint64_t jsm_resend_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns);
-void jsm_resend_remember(struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns, uint64_t id);
+uint64_t
+jsm_resend_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns);
+void jsm_resend_remember(struct jsm *m,
+                         const uint8_t digest[CB_SHA256_SIZE],
+                         uint64_t window_ns,
+                         uint64_t id);
 /* Forgets some of the puts whose window has ended. */
 void jsm_resends_purge(struct jsm *m);
 /* Returns the stamp at which purging is worth an entry of its own. */

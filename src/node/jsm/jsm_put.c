@@ -22,8 +22,9 @@ static bool is_tube_full(struct jsm_tube *t, uint64_t body_len)
     const struct cb_policy_value *jobs = cb_policy_get(t->policy, CB_POLICY_MAX_JOBS);
     const struct cb_policy_value *bytes = cb_policy_get(t->policy, CB_POLICY_MAX_BYTES);
     const struct cb_policy_value *reached = jobs != NULL && jsm_tube_n_jobs(t) >= jobs->n ? jobs
-                                            : bytes != NULL && t->body_bytes + body_len > bytes->n ? bytes
-                                                                                                 : NULL;
+                                            : bytes != NULL && t->body_bytes + body_len > bytes->n
+                                                ? bytes
+                                                : NULL;
     if (reached != NULL) {
         jsm_policy_count(t->machine, reached, CB_ACTION_REFUSED);
     }
@@ -31,7 +32,10 @@ static bool is_tube_full(struct jsm_tube *t, uint64_t body_len)
 }
 
 /* Replies, and returns the id; 0 if the put was refused. */
-static uint64_t create_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd, struct cb_span unique_key)
+static uint64_t create_job(struct jsm_conn *c,
+                           uint64_t request,
+                           const struct cb_command *cmd,
+                           struct cb_span unique_key)
 {
     struct jsm_tube *t = c->used;
     struct jsm *m = t->machine;
@@ -75,7 +79,10 @@ static uint64_t put_unique(struct jsm_conn *c, uint64_t request, const struct cb
     return twin->id;
 }
 
-static void put_once(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd, const struct cb_policy_value *window)
+static void put_once(struct jsm_conn *c,
+                     uint64_t request,
+                     const struct cb_command *cmd,
+                     const struct cb_policy_value *window)
 {
     struct jsm *m = c->session->machine;
     uint8_t digest[CB_SHA256_SIZE];

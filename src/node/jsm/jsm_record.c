@@ -309,14 +309,14 @@ static void encode_conn_tubes(const struct jsm_conn *c, struct cb_buf *b)
 static void encode_conn(const struct jsm_conn *c, struct cb_buf *b)
 {
     cb_put_varint(b, c->seq);
-    cb_put_u8(b, (uint8_t)((c->is_producer ? JSM_CONN_PRODUCER : 0) |
-                           (c->is_worker ? JSM_CONN_WORKER : 0) |
-                           (c->is_half_closed ? JSM_CONN_HALF_CLOSED : 0) |
-                           (c->wait.active ? JSM_CONN_WAITING : 0) |
-                           (c->wait.active && c->wait.has_deadline ? JSM_CONN_TIMED : 0) |
-                           (c->is_hidden ? JSM_CONN_HIDDEN : 0) |
-                           (c->peer != NULL ? JSM_CONN_PEER : 0) |
-                           (c->handback != NULL ? JSM_CONN_ENDED : 0)));
+    cb_put_u8(
+        b,
+        (uint8_t)((c->is_producer ? JSM_CONN_PRODUCER : 0) | (c->is_worker ? JSM_CONN_WORKER : 0) |
+                  (c->is_half_closed ? JSM_CONN_HALF_CLOSED : 0) |
+                  (c->wait.active ? JSM_CONN_WAITING : 0) |
+                  (c->wait.active && c->wait.has_deadline ? JSM_CONN_TIMED : 0) |
+                  (c->is_hidden ? JSM_CONN_HIDDEN : 0) | (c->peer != NULL ? JSM_CONN_PEER : 0) |
+                  (c->handback != NULL ? JSM_CONN_ENDED : 0)));
     if (c->handback != NULL) {
         encode_handback(c->handback, b);
     }

@@ -15,7 +15,8 @@ static bool had_its_chance(const struct jsm_job *j)
 static uint32_t failure_of(const struct jsm_job *j, enum jsm_requeue_cause cause)
 {
     const struct cb_policy *p = j->tube->policy;
-    if (cb_policy_get(p, CB_POLICY_MAX_ATTEMPTS) == NULL && cb_policy_get(p, CB_POLICY_BACKOFF) == NULL) {
+    if (cb_policy_get(p, CB_POLICY_MAX_ATTEMPTS) == NULL &&
+        cb_policy_get(p, CB_POLICY_BACKOFF) == NULL) {
         return 0;
     }
     switch (cause) {

@@ -15,8 +15,8 @@ enum jsm_requeue_cause {
     JSM_REQUEUE_RELEASE,
     JSM_REQUEUE_BURY,
     JSM_REQUEUE_TTR,
-    JSM_REQUEUE_CONN_CLOSED,   /* the worker disconnected */
-    JSM_REQUEUE_PROXY, /* the worker's proxy failed, stopped or was replaced */
+    JSM_REQUEUE_CONN_CLOSED, /* the worker disconnected */
+    JSM_REQUEUE_PROXY,       /* the worker's proxy failed, stopped or was replaced */
 };
 
 /* Moves a reserved job to its destination, and offers it to a waiting worker if it is ready. */

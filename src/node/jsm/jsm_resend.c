@@ -37,7 +37,8 @@ void jsm_resends_fini(struct jsm *m)
     cb_map_fini(&m->resends_by_digest);
 }
 
-static struct jsm_resend *add(struct jsm *m, const struct jsm_resend *fields, const uint8_t digest[CB_SHA256_SIZE])
+static struct jsm_resend *
+add(struct jsm *m, const struct jsm_resend *fields, const uint8_t digest[CB_SHA256_SIZE])
 {
     struct jsm_resend *r = cb_memdup(fields, sizeof(*r));
     jsm_stored_init(&r->stored, JSM_RECORD_RESEND);
@@ -55,23 +56,29 @@ static void forget(struct jsm *m, struct jsm_resend *r)
     cb_free(cb_map_remove(&m->resends_by_digest, slot_of(r->digest)));
 }
 
-uint64_t jsm_resend_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns)
+uint64_t
+jsm_resend_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns)
 {
     const struct jsm_resend *r = cb_map_get(&m->resends_by_digest, slot_of(digest));
     /* The window may have changed since the first put. Both must cover this one. */
-    bool matches = r != NULL && memcmp(r->digest, digest, CB_SHA256_SIZE) == 0 && m->now_ns < r->until_ns &&
-                   m->now_ns - r->put_ns < window_ns;
+    bool matches = r != NULL && memcmp(r->digest, digest, CB_SHA256_SIZE) == 0 &&
+                   m->now_ns < r->until_ns && m->now_ns - r->put_ns < window_ns;
     return matches ? r->id : 0;
 }
 
-void jsm_resend_remember(struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns, uint64_t id)
+void jsm_resend_remember(struct jsm *m,
+                         const uint8_t digest[CB_SHA256_SIZE],
+                         uint64_t window_ns,
+                         uint64_t id)
 {
     struct jsm_resend *old = cb_map_get(&m->resends_by_digest, slot_of(digest));
     if (old != NULL || m->resends.len == CB_RESENDS_MAX) {
         forget(m, old != NULL ? old : resend_of(cb_heap_top(&m->resends)));
     }
-    const struct jsm_resend fields = {
-        .seq = m->next_seq++, .id = id, .put_ns = m->now_ns, .until_ns = jsm_time_add(m->now_ns, window_ns)};
+    const struct jsm_resend fields = {.seq = m->next_seq++,
+                                      .id = id,
+                                      .put_ns = m->now_ns,
+                                      .until_ns = jsm_time_add(m->now_ns, window_ns)};
     jsm_mark(m, &add(m, &fields, digest)->stored);
 }
 
@@ -107,8 +114,8 @@ bool jsm_resend_load(struct jsm_load *l)
     fields.put_ns = cb_get_varint_max(&l->r, m->now_ns);
     fields.until_ns = cb_get_varint_max(&l->r, JSM_NEVER - 1);
     struct cb_span digest = cb_get_bytes(&l->r, CB_SHA256_SIZE);
-    if (!cb_reader_done(&l->r) || m->level < JSM_LEVEL_OPERATOR || digest.len != CB_SHA256_SIZE || fields.id == 0 ||
-        l->a >= m->next_seq || l->b != 0 || m->resends.len == CB_RESENDS_MAX ||
+    if (!cb_reader_done(&l->r) || m->level < JSM_LEVEL_OPERATOR || digest.len != CB_SHA256_SIZE ||
+        fields.id == 0 || l->a >= m->next_seq || l->b != 0 || m->resends.len == CB_RESENDS_MAX ||
         cb_map_get(&m->resends_by_digest, slot_of(digest.ptr)) != NULL) {
         return false;
     }

@@ -90,7 +90,8 @@ static struct jsm_job *best_job(const struct jsm_conn *c)
     for (uint32_t i = 0; i < c->n_watches; i++) {
         const struct jsm_tube *t = c->watches[i]->tube;
         struct jsm_job *j = jsm_tube_best(t);
-        if (j != NULL && (best == NULL || jsm_ready_less(&j->node, &best->node)) && jsm_tube_is_open(t)) {
+        if (j != NULL && (best == NULL || jsm_ready_less(&j->node, &best->node)) &&
+            jsm_tube_is_open(t)) {
             best = j;
         }
     }
@@ -159,7 +160,11 @@ jsm_read_reserve(const struct jsm *m, uint64_t session, uint64_t conn, uint64_t 
     return is_deadline_soon(c, at_ns) ? JSM_DEADLINE_SOON : JSM_TIMED_OUT;
 }
 
-enum jsm_outcome jsm_read_reserve_in(const struct jsm *m, uint64_t session, uint64_t conn, const struct cb_tube_list *tubes, uint64_t at_ns)
+enum jsm_outcome jsm_read_reserve_in(const struct jsm *m,
+                                     uint64_t session,
+                                     uint64_t conn,
+                                     const struct cb_tube_list *tubes,
+                                     uint64_t at_ns)
 {
     for (uint32_t i = 0; i < tubes->n_watched; i++) {
         const struct jsm_tube *t = jsm_tube_find(m, tubes->watched[i]);

@@ -155,8 +155,8 @@ void jsm_tube_end_if_unused(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
     /* Its recent grants must outlive its workers, or they could evade a rate. */
-    if (t->place == 0 || t->rate != NULL || t->n_using > 0 || t->n_watching > 0 || jsm_tube_n_jobs(t) > 0 ||
-        has_restored_pause(t)) {
+    if (t->place == 0 || t->rate != NULL || t->n_using > 0 || t->n_watching > 0 ||
+        jsm_tube_n_jobs(t) > 0 || has_restored_pause(t)) {
         return;
     }
     CB_ASSERT(t->waiters.len == 0);

@@ -77,7 +77,8 @@ static bool needs_entry(const struct proposer *p, uint64_t now_ns)
     return !cb_list_is_empty(&p->queued) || !cb_list_is_empty(&p->opening) || p->n_expiring > 0 ||
            (p->reads_need_entry && p->reads_batch > p->batch) || p->ack_is_urgent ||
            p->clock_begins || limits_differ(p) || space_differs(p) || p->level > level_told(p) ||
-           is_due(p, now_ns) || counts_due_ns(p) <= now_ns || p->notes.wanted > p->notes.proposed || is_chore_due(p, now_ns);
+           is_due(p, now_ns) || counts_due_ns(p) <= now_ns || p->notes.wanted > p->notes.proposed ||
+           is_chore_due(p, now_ns);
 }
 
 static void add_clock(struct proposer *p)
@@ -185,12 +186,14 @@ static void add_overdue(struct proposer *p, uint64_t now_ns)
     enum { OVERDUE_MAX = 1024 };
     uint64_t ids[OVERDUE_MAX];
     uint64_t stamp_ns = stamp_of_now(p, now_ns);
-    if (chore_due_ns(p) > stamp_ns || entry_builder_count(&p->builder) + OVERDUE_MAX >= CB_ENTRY_COMMANDS_MAX) {
+    if (chore_due_ns(p) > stamp_ns ||
+        entry_builder_count(&p->builder) + OVERDUE_MAX >= CB_ENTRY_COMMANDS_MAX) {
         return;
     }
     uint32_t n = jsm_read_overdue(p->machine, stamp_ns, ids, OVERDUE_MAX);
     for (uint32_t i = 0; i < n; i++) {
-        entry_builder_add(&p->builder, &(struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = ids[i]});
+        entry_builder_add(&p->builder,
+                          &(struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = ids[i]});
     }
     p->chore_batch = p->freeing_batch = p->batch + 1;
 }

@@ -47,8 +47,9 @@ uint64_t prop_confirm_next_ns(const struct proposer *p)
 
 bool prop_confirm_covers(const struct proposer *p, const struct prop_read *r)
 {
-    return r->notes <= p->notes.applied && (r->batch <= p->applied_batch ||
-           (r->round < p->confirmed && jsm_next_due_ns(p->machine) > r->since_ns));
+    return r->notes <= p->notes.applied &&
+           (r->batch <= p->applied_batch ||
+            (r->round < p->confirmed && jsm_next_due_ns(p->machine) > r->since_ns));
 }
 
 void proposer_confirmed(struct proposer *p, uint64_t round)

@@ -80,8 +80,8 @@ struct prop_read {
     struct cb_list link;
     uint64_t batch; /* answered when this own entry is applied; 0: to be asked again */
     uint64_t round; /* or when a later one than this is confirmed, if by the cluster's clock... */
-    uint64_t since_ns; /* ...nothing was due when the read came */
-    uint64_t notes;    /* it must see the notes up to this number (prop_notes.c) */
+    uint64_t since_ns;   /* ...nothing was due when the read came */
+    uint64_t notes;      /* it must see the notes up to this number (prop_notes.c) */
     struct cb_buf tubes; /* RESERVE: those of its connection, if the log may lack them */
     uint64_t read;
     uint64_t conn;

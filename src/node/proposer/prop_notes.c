@@ -55,7 +55,9 @@ void prop_notes_add(struct proposer *p, uint64_t session, const struct cb_comman
     struct note n = {.number = ++notes->last, .key = cb_hash(key, sizeof(key))};
     size_t before = cb_buf_len(&notes->waiting);
     cb_buf_append(&notes->waiting, &n, sizeof(n));
-    entry_item_encode(&notes->waiting, &(struct jsm_item){.kind = JSM_ITEM_CONN, .session = session, .command = *command});
+    entry_item_encode(
+        &notes->waiting,
+        &(struct jsm_item){.kind = JSM_ITEM_CONN, .session = session, .command = *command});
     n.len = cb_buf_len(&notes->waiting) - before - sizeof(n);
     memcpy(notes->waiting.base + notes->waiting.start + before, &n, sizeof(n));
     if (cb_buf_len(&notes->waiting) >= cb_max(COMPACT_BYTES, 2 * notes->compacted_len)) {
@@ -75,7 +77,8 @@ bool prop_notes_propose(struct proposer *p)
 {
     struct prop_notes *notes = &p->notes;
     while (cb_buf_len(&notes->waiting) > 0) {
-        if (entry_builder_count(&p->builder) >= ENTRY_ITEMS_MAX || entry_builder_size(&p->builder) >= CB_ENTRY_SIZE_SOFT) {
+        if (entry_builder_count(&p->builder) >= ENTRY_ITEMS_MAX ||
+            entry_builder_size(&p->builder) >= CB_ENTRY_SIZE_SOFT) {
             return false;
         }
         const uint8_t *at = cb_buf_span(&notes->waiting).ptr;

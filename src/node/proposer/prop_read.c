@@ -225,9 +225,10 @@ static void answer_reserve(struct proposer *p,
                            struct wire_read_result *out)
 {
     struct cb_tube_list tubes;
-    enum jsm_outcome o = cb_tube_list_parse(cb_buf_span(&r->tubes), &tubes)
-        ? jsm_read_reserve_in(p->machine, st->session->id, r->conn, &tubes, moment_ns(p))
-        : jsm_read_reserve(p->machine, st->session->id, r->conn, moment_ns(p));
+    enum jsm_outcome o =
+        cb_tube_list_parse(cb_buf_span(&r->tubes), &tubes)
+            ? jsm_read_reserve_in(p->machine, st->session->id, r->conn, &tubes, moment_ns(p))
+            : jsm_read_reserve(p->machine, st->session->id, r->conn, moment_ns(p));
     out->found = true;
     if (o != JSM_RESERVED) {
         out->outcome = (uint32_t)o;

@@ -156,7 +156,8 @@ static bool take_note(struct proposer *p, struct proposer_stream *st, const stru
 
 static bool observes_notes(enum wire_read_kind kind)
 {
-    return kind != WIRE_READ_RESERVE && kind != WIRE_READ_PEEK && kind != WIRE_READ_STATS_JOB && kind != WIRE_READ_SOURCE;
+    return kind != WIRE_READ_RESERVE && kind != WIRE_READ_PEEK && kind != WIRE_READ_STATS_JOB &&
+           kind != WIRE_READ_SOURCE;
 }
 
 static bool take_read(struct proposer *p, struct proposer_stream *st, const struct wire_read *w)

@@ -25,7 +25,8 @@ enum proposer_ticket_state proposer_ticket_check(const struct proposer *p,
     if (!p->is_serving || t->term != p->term) {
         return PROPOSER_TICKET_VOID;
     }
-    const struct prop_read r = {.batch = t->batch, .round = t->round, .since_ns = t->since_ns, .notes = t->notes};
+    const struct prop_read r = {
+        .batch = t->batch, .round = t->round, .since_ns = t->since_ns, .notes = t->notes};
     if (!prop_confirm_covers(p, &r)) {
         return PROPOSER_TICKET_WAITS;
     }

@@ -14,15 +14,18 @@
 void engine_ahead_begin(struct engine_client *c, struct cb_span line, struct cb_span rest)
 {
     struct engine_ahead *a = &c->ahead;
-    uint64_t limit = cb_min(a->limit != 0 ? a->limit : ROUND_REQUESTS_MAX, ROUND_BYTES / (a->last_size + UINT64_C(1)));
+    uint64_t limit = cb_min(a->limit != 0 ? a->limit : ROUND_REQUESTS_MAX,
+                            ROUND_BYTES / (a->last_size + UINT64_C(1)));
     uint32_t n = 0;
-    while (n < limit && rest.len >= (n + 1) * line.len && memcmp(rest.ptr + n * line.len, line.ptr, line.len) == 0) {
+    while (n < limit && rest.len >= (n + 1) * line.len &&
+           memcmp(rest.ptr + n * line.len, line.ptr, line.len) == 0) {
         n++;
     }
     a->next = c->last_request + 1;
     a->granted = 0;
     for (; a->left < n && engine_has_room(c->engine); a->left++) {
-        const struct cb_command command = {.op = CB_OP_RESERVE_AHEAD, .count = (uint32_t)(ROUND_BYTES / n)};
+        const struct cb_command command = {.op = CB_OP_RESERVE_AHEAD,
+                                           .count = (uint32_t)(ROUND_BYTES / n)};
         (void)engine_request(c, &command, NULL);
     }
 }
@@ -48,6 +51,8 @@ void engine_ahead_result(struct engine_client *c, const struct wire_result *r)
     }
     /* Requests that find nothing still cost log space, so a starved worker sends few. */
     if (a->left == 0) {
-        a->limit = (uint32_t)cb_min(r->outcome == WIRE_RESERVED ? 8 * a->granted + 8 : 2 * a->granted + 1, ROUND_REQUESTS_MAX);
+        a->limit =
+            (uint32_t)cb_min(r->outcome == WIRE_RESERVED ? 8 * a->granted + 8 : 2 * a->granted + 1,
+                             ROUND_REQUESTS_MAX);
     }
 }

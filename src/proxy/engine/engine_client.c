@@ -16,8 +16,8 @@ static bool can_take(struct engine_client *c)
     /* While the engine quiesces, only a command that is parsed already goes, and it must. */
     bool has_to_wait =
         c->engine->quiescing ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
-    if (c->finishing || c->closing || c->waits || c->ahead.left > 0 || c->n_slots >= CB_CLIENT_PIPELINE_MAX ||
-        has_to_wait) {
+    if (c->finishing || c->closing || c->waits || c->ahead.left > 0 ||
+        c->n_slots >= CB_CLIENT_PIPELINE_MAX || has_to_wait) {
         return false;
     }
     if (!engine_has_room(c->engine)) {

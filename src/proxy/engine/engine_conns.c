@@ -56,7 +56,8 @@ static void tell_passed(struct engine *e)
 void engine_conn_asks(struct engine_client *c)
 {
     engine_conns_tell_closed(c->engine);
-    if (c->engine->has_notes && !c->tubes.is_untracked && (c->tubes.is_dirty || !c->tubes.is_announced)) {
+    if (c->engine->has_notes && !c->tubes.is_untracked &&
+        (c->tubes.is_dirty || !c->tubes.is_announced)) {
         set_known(c);
         engine_tubes_request(c);
         c->tubes.is_dirty = false;
@@ -104,7 +105,8 @@ static void tell_end(struct engine_client *c)
 static bool may_note_end(const struct engine_client *c)
 {
     const struct engine *e = c->engine;
-    return e->has_notes && !e->quiescing && !e->stopping && !c->is_worker && engine_client_is_applied(c) && first_undelivered(c) == 0;
+    return e->has_notes && !e->quiescing && !e->stopping && !c->is_worker &&
+           engine_client_is_applied(c) && first_undelivered(c) == 0;
 }
 
 void engine_conn_end(struct engine_client *c, bool tell)

@@ -52,7 +52,8 @@ bool engine_client_has_job(const struct engine_client *c)
 
 bool engine_client_only_waits(const struct engine_client *c)
 {
-    return c->waits && c->n_slots == 1 && c->ahead.left == 0 && c->out_pending == 0 && !engine_client_has_job(c);
+    return c->waits && c->n_slots == 1 && c->ahead.left == 0 && c->out_pending == 0 &&
+           !engine_client_has_job(c);
 }
 
 bool engine_client_would_reserve(const struct engine_client *c, struct cb_span input)
@@ -138,7 +139,8 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     for (size_t i = 0; i < N_NUMBERS; i++) {
         numbers[i] = cb_get_u64(in);
     }
-    if (in->failed || (layout != LAYOUT && layout != LAYOUT_TUBES) || !cb_span_eq(name, cb_span_str(e->config.name))) {
+    if (in->failed || (layout != LAYOUT && layout != LAYOUT_TUBES) ||
+        !cb_span_eq(name, cb_span_str(e->config.name))) {
         return false;
     }
     for (size_t i = 0; i < N_NUMBERS; i++) {

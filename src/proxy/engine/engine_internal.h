@@ -105,18 +105,18 @@ struct engine_client {
     bool paused;      /* its owner was told not to read */
     bool put_open;    /* between a put's line and its outcome */
     uint64_t put_line_ns;
-    uint64_t last_request; /* number of its last one */
+    uint64_t last_request;  /* number of its last one */
     uint64_t last_answered; /* of those, the last one whose result has come */
     struct engine_tubes tubes;
     struct engine_ahead ahead;
     char peer[CB_PEER_MAX + 1];
-    bool is_dismissed;     /* the proxy closes it; it has not left by itself */
-    bool is_known;         /* to the cluster, by a request or a note */
-    bool is_worker;        /* the same: it has asked for jobs */
-    bool looks_for_jobs;   /* that is not known: it is one of engine.conns.workers */
-    bool finds_jobs;       /* its last reserve got one */
-    size_t out_pending;    /* bytes of answers that have not left the process */
-    struct cb_buf in;      /* not yet parsed */
+    bool is_dismissed;   /* the proxy closes it; it has not left by itself */
+    bool is_known;       /* to the cluster, by a request or a note */
+    bool is_worker;      /* the same: it has asked for jobs */
+    bool looks_for_jobs; /* that is not known: it is one of engine.conns.workers */
+    bool finds_jobs;     /* its last reserve got one */
+    size_t out_pending;  /* bytes of answers that have not left the process */
+    struct cb_buf in;    /* not yet parsed */
     struct cb_buf out;
     struct bs_parser parser;
     /* What it has reserved and not given up, so that a proxy which drains can wait for that. */

@@ -69,7 +69,8 @@ engine_queue_add(struct engine_queue *q, const struct cb_command *command, struc
     }
     r->wire.command.tube = cb_span(r->name, command->tube.len);
     if (command->note.len > 0) {
-        r->wire.command.note.ptr = memcpy(r->name + command->tube.len, command->note.ptr, command->note.len);
+        r->wire.command.note.ptr =
+            memcpy(r->name + command->tube.len, command->note.ptr, command->note.len);
     }
     q->ring[(q->head + q->len) & (q->cap - 1)] = r;
     q->len++;

@@ -207,7 +207,9 @@ static void take_read(struct engine_read *r, const struct wire_read_result *answ
 {
     struct engine_client *c = r->client;
     if (r->wire.kind == WIRE_READ_SET_TUBES) {
-        engine_answer_result(c, r->slot, &(struct wire_result){.outcome = r->slot->outcome, .count = r->slot->count});
+        engine_answer_result(
+            c, r->slot,
+            &(struct wire_result){.outcome = r->slot->outcome, .count = r->slot->count});
     } else if (r->wire.kind != WIRE_READ_RESERVE) {
         engine_answer_read(c, r->slot, answer);
     } else if (answer->outcome == 0) {

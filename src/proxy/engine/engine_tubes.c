@@ -9,7 +9,8 @@
 
 struct cb_span engine_tubes_text(const struct engine_client *c)
 {
-    return c->tubes.text != NULL ? cb_span(c->tubes.text, c->tubes.len) : cb_span_str(CB_TUBE_LIST_DEFAULT);
+    return c->tubes.text != NULL ? cb_span(c->tubes.text, c->tubes.len)
+                                 : cb_span_str(CB_TUBE_LIST_DEFAULT);
 }
 
 void engine_tubes_set(struct engine_client *c, struct cb_span text)
@@ -28,7 +29,8 @@ static struct cb_tube_list list_of(const struct engine_client *c)
 
 static bool overflows(const struct cb_tube_list *list, const struct bs_command *command)
 {
-    return command->op == BS_OP_WATCH && cb_tube_list_find(list, command->tube) == CB_TUBE_LIST_WATCHED_MAX;
+    return command->op == BS_OP_WATCH &&
+           cb_tube_list_find(list, command->tube) == CB_TUBE_LIST_WATCHED_MAX;
 }
 
 bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command)
@@ -63,12 +65,14 @@ struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_
     cb_tube_list_format(&list, &text);
     engine_tubes_set(c, cb_buf_span(&text));
     cb_buf_fini(&text);
-    return (struct wire_result){.outcome = command->op == BS_OP_USE ? WIRE_USING : WIRE_WATCHING, .count = list.n_watched};
+    return (struct wire_result){.outcome = command->op == BS_OP_USE ? WIRE_USING : WIRE_WATCHING,
+                                .count = list.n_watched};
 }
 
 void engine_tubes_request(struct engine_client *c)
 {
-    const struct cb_command command = {.op = CB_OP_CONN_SET, .note = c->tubes.is_announced ? CB_SPAN_NULL : cb_span_str(c->peer)};
+    const struct cb_command command = {
+        .op = CB_OP_CONN_SET, .note = c->tubes.is_announced ? CB_SPAN_NULL : cb_span_str(c->peer)};
     struct cb_span text = engine_tubes_text(c);
     struct cb_buf body = CB_BUF_NULL;
     cb_buf_append(&body, text.ptr, text.len);

@@ -1,0 +1,95 @@
+#include "model/lockstep_policy.h"
+
+#include <stdlib.h>
+
+#include "common/base/cb_limits.h"
+
+#define POLICIES_MAX 4
+
+static struct cb_policy_value
+make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
+{
+    struct cb_policy_value v = {.is_set = true, .n = 1 + cb_rng_below(rng, 4)};
+    switch (cb_policy_specs[key].syntax) {
+    case CB_SYNTAX_COUNT:
+        v.n *= key == CB_POLICY_MAX_JOBS ? 5 : 1;
+        break;
+    case CB_SYNTAX_YES_NO:
+    case CB_SYNTAX_TUBE:
+        v.n = 1;
+        v.text = key == CB_POLICY_DEAD_LETTER ? tube : CB_SPAN_NULL;
+        break;
+    case CB_SYNTAX_TIME_RANGE:
+        v.second = v.n + cb_rng_below(rng, 8);
+        break;
+    case CB_SYNTAX_UNIQUE:
+        v.text = cb_span_str(v.n == 1 ? "a.b" : "");
+        v.n = 1;
+        break;
+    case CB_SYNTAX_TIME:
+        v.n *= 2;
+        break;
+    case CB_SYNTAX_SIZE:
+        v.n *= 300;
+        break;
+    case CB_SYNTAX_RATE:
+        v.second = cb_rng_chance(rng, 1, 8) ? 60 : 1;
+        v.n *= v.second > 1 ? 6 : 1;
+        break;
+    }
+    return cb_rng_chance(rng, 1, 8) ? (struct cb_policy_value){.is_set = true} : v;
+}
+
+void lockstep_policies(struct cb_rng *rng,
+                       const struct cb_span *tubes,
+                       uint32_t n_tubes,
+                       struct cb_buf *out)
+{
+    static const char *const prefixes[] = {"*", "t*", "tube-*", "tube-1*", "default*"};
+    struct cb_policy all[POLICIES_MAX] = {0};
+    uint32_t n = 0;
+    for (uint64_t tries = cb_rng_below(rng, POLICIES_MAX + 1); tries > 0; tries--) {
+        bool is_prefix = cb_rng_chance(rng, 1, 3);
+        struct cb_policy p = {.pattern = is_prefix ? cb_span_str(prefixes[cb_rng_below(rng, 5)])
+                                                   : tubes[cb_rng_below(rng, n_tubes)]};
+        for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
+            if (cb_rng_chance(rng, 1, 3)) {
+                p.values[key] =
+                    make_value(rng, (enum cb_policy_key)key, tubes[cb_rng_below(rng, n_tubes)]);
+            }
+        }
+        bool is_new = true;
+        for (uint32_t i = 0; i < n; i++) {
+            is_new = is_new && cb_policy_compare(&all[i], &p) != 0;
+        }
+        all[n] = p;
+        n += is_new;
+    }
+    qsort(all, n, sizeof(all[0]), cb_policy_compare);
+    for (uint32_t i = 0; i < n; i++) {
+        cb_policy_encode(out, &all[i]);
+    }
+}
+
+bool lockstep_has_failed(const struct model *m, const struct model_job *j)
+{
+    (void)m;
+    return j->state == JSM_JOB_BURIED || j->origin.len > 0;
+}
+
+const struct model_job *lockstep_pick_job(struct cb_rng *rng,
+                                          const struct model *m,
+                                          bool (*wanted)(const struct model *m,
+                                                         const struct model_job *j))
+{
+    if (m->n_jobs == 0) {
+        return NULL;
+    }
+    uint64_t start = cb_rng_below(rng, m->n_jobs);
+    for (uint32_t i = cb_rng_chance(rng, 1, 10) ? m->n_jobs : 0; i < m->n_jobs; i++) {
+        if (wanted(m, m->jobs[(start + i) % m->n_jobs])) {
+            return m->jobs[(start + i) % m->n_jobs];
+        }
+    }
+    return m->jobs[start];
+}

@@ -1,0 +1,20 @@
+/* Random policies and redrives, for the lock-step test and the simulator. */
+#ifndef CB_TESTS_MODEL_LOCKSTEP_POLICY_H
+#define CB_TESTS_MODEL_LOCKSTEP_POLICY_H
+
+#include "common/base/cb_rng.h"
+#include "model/model.h"
+
+/* Appends a set for these tubes. Now and then it has a cycle of dead-letter tubes. */
+void lockstep_policies(struct cb_rng *rng,
+                       const struct cb_span *tubes,
+                       uint32_t n_tubes,
+                       struct cb_buf *out);
+/* Returns a job for which `wanted` holds if there is one, mostly; NULL if there is no job. */
+const struct model_job *lockstep_pick_job(struct cb_rng *rng,
+                                          const struct model *m,
+                                          bool (*wanted)(const struct model *m,
+                                                         const struct model_job *j));
+bool lockstep_has_failed(const struct model *m, const struct model_job *j);
+
+#endif

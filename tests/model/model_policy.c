@@ -1,0 +1,378 @@
+/* Tube policies (model.h, L). Nothing is cached or indexed. */
+#include "common/base/cb_hash.h"
+#include "common/base/cb_json_path.h"
+#include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "model/model_work.h"
+
+/* Returns how specific the pattern is for the tube; 0 if it does not match. */
+static size_t specificity(struct cb_span pattern, struct model_bytes tube)
+{
+    size_t stem = pattern.len - 1;
+    if (pattern.ptr[stem] != '*') {
+        return cb_span_eq(pattern, model_span(tube)) ? SIZE_MAX : 0;
+    }
+    return stem <= tube.len && memcmp(pattern.ptr, tube.ptr, stem) == 0 ? stem + 1 : 0;
+}
+
+const struct cb_policy_value *
+model_policy(const struct model *m, const struct model_tube *t, enum cb_policy_key key)
+{
+    const struct cb_policy_value *found = NULL;
+    size_t best = 0;
+    for (uint32_t i = 0; i < m->policies.n; i++) {
+        const struct cb_policy *p = &m->policies.all[i];
+        if (p->values[key].is_set && specificity(p->pattern, t->name) > best) {
+            best = specificity(p->pattern, t->name);
+            found = &p->values[key];
+        }
+    }
+    return found != NULL && found->n != 0 ? found : NULL;
+}
+
+static void
+count(struct model *m, const struct cb_policy_value *cause, enum cb_policy_action action)
+{
+    m->policy_counts[cause->owner][action]++;
+    m->n_actions[action]++;
+}
+
+struct cb_reply model_set_policies(struct model *m, const struct cb_command *q)
+{
+    struct cb_policies set;
+    bool is_valid = cb_policies_decode(&set, q->body) == CB_POLICIES_OK;
+    bool is_same = cb_span_eq(q->body, cb_buf_span(&m->policies.bytes));
+    if (is_same || !is_valid || q->position != m->policies_version) {
+        cb_policies_fini(&set);
+        return (struct cb_reply){.code = is_same ? CB_REPLY_REPEATED : CB_REPLY_REFUSED,
+                                 .id = m->policies_version};
+    }
+    uint64_t(*counts)[CB_ACTION_END] = cb_calloc(set.n + 1, sizeof(*counts));
+    for (uint32_t i = 0; i < set.n; i++) {
+        for (uint32_t old = 0; old < m->policies.n; old++) {
+            if (cb_span_eq(set.all[i].pattern, m->policies.all[old].pattern)) {
+                memcpy(counts[i], m->policy_counts[old], sizeof(*counts));
+            }
+        }
+    }
+    cb_policies_fini(&m->policies);
+    cb_free(m->policy_counts);
+    m->policies = set;
+    m->policy_counts = counts;
+    return (struct cb_reply){.code = CB_REPLY_DONE, .id = ++m->policies_version};
+}
+
+static void forget_resend(struct model *m, uint32_t i)
+{
+    cb_free(m->resends[i].tube.ptr);
+    cb_free(m->resends[i].body.ptr);
+    m->resends[i] = m->resends[--m->n_resends];
+}
+
+void model_policies_fini(struct model *m)
+{
+    while (m->n_resends > 0) {
+        forget_resend(m, 0);
+    }
+    cb_free(m->resends);
+    cb_policies_fini(&m->policies);
+    cb_free(m->policy_counts);
+}
+
+/* ---- concurrency, rate and expire ---- */
+
+static bool is_waiting(const struct model_job *j)
+{
+    return j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED;
+}
+
+bool model_is_overdue(const struct model *m, const struct model_job *j)
+{
+    const struct cb_policy_value *expire = model_policy(m, j->tube, CB_POLICY_EXPIRE);
+    return expire != NULL && is_waiting(j) &&
+           m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S;
+}
+
+enum cb_throttle model_throttle(const struct model *m, const struct model_tube *t)
+{
+    const struct cb_policy_value *concurrency = model_policy(m, t, CB_POLICY_CONCURRENCY);
+    const struct cb_policy_value *rate = model_policy(m, t, CB_POLICY_RATE);
+    uint64_t reserved = 0;
+    uint64_t granted = 0;
+    for (uint32_t i = 0; concurrency != NULL && i < m->n_jobs; i++) {
+        reserved += m->jobs[i]->tube == t && m->jobs[i]->state == JSM_JOB_RESERVED;
+    }
+    for (uint32_t i = 0; i < t->n_buckets; i++) {
+        granted += t->buckets[i].count;
+    }
+    if (concurrency != NULL && reserved >= concurrency->n) {
+        return CB_THROTTLE_CONCURRENCY;
+    }
+    if (rate != NULL && granted >= rate->n) {
+        return CB_THROTTLE_RATE;
+    }
+    const struct model_job *head =
+        model_policy(m, t, CB_POLICY_EXPIRE) != NULL ? model_head(m, t, JSM_JOB_READY) : NULL;
+    return head != NULL && model_is_overdue(m, head) ? CB_THROTTLE_EXPIRING : CB_THROTTLE_NONE;
+}
+
+bool model_is_open(const struct model *m, const struct model_tube *t)
+{
+    return t->pause == 0 && (m->policies.n == 0 || model_throttle(m, t) == CB_THROTTLE_NONE);
+}
+
+bool model_has_gate(const struct model *m, const struct model_tube *t)
+{
+    return model_policy(m, t, CB_POLICY_CONCURRENCY) != NULL ||
+           model_policy(m, t, CB_POLICY_RATE) != NULL ||
+           model_policy(m, t, CB_POLICY_EXPIRE) != NULL;
+}
+
+void model_serve_gates(struct model *m)
+{
+    bool has_opened = false;
+    for (uint32_t i = 0; m->policies_version > 0 && m->n_waiting > 0 && i < m->n_tubes; i++) {
+        bool was_unmatched = m->tubes[i]->unmatched;
+        model_note(m->tubes[i], m);
+        has_opened |= m->tubes[i]->unmatched != was_unmatched;
+    }
+    if (has_opened) {
+        model_match(m);
+    }
+}
+
+void model_count_grant(struct model *m, struct model_tube *t)
+{
+    enum { BUCKETS_MAX = 18, BUCKETS_PER_PERIOD = 16 };
+    const struct cb_policy_value *rate = model_policy(m, t, CB_POLICY_RATE);
+    if (rate != NULL) {
+        uint64_t period = rate->second * CB_NS_PER_S;
+        uint64_t until =
+            cb_max(m->now + period, t->n_buckets > 0 ? t->buckets[t->n_buckets - 1].until : 0);
+        if (t->n_buckets == 0 || (t->n_buckets < BUCKETS_MAX &&
+                                  m->now >= t->bucket_opened + period / BUCKETS_PER_PERIOD)) {
+            PUSH(t->buckets, t->n_buckets, (struct model_bucket){0});
+            t->bucket_opened = m->now;
+        }
+        t->buckets[t->n_buckets - 1].until = until;
+        t->buckets[t->n_buckets - 1].count++;
+    }
+    enum cb_throttle why = m->policies.n > 0 ? model_throttle(m, t) : CB_THROTTLE_NONE;
+    if (why == CB_THROTTLE_CONCURRENCY || why == CB_THROTTLE_RATE) {
+        count(m, why == CB_THROTTLE_RATE ? rate : model_policy(m, t, CB_POLICY_CONCURRENCY),
+              CB_ACTION_THROTTLED);
+    }
+}
+
+void model_refill(struct model *m, struct model_tube *t)
+{
+    TAKE_OUT(t->buckets, t->n_buckets, 0);
+    model_tube_maybe_die(m, t);
+}
+
+/* ---- failed attempts ---- */
+
+static void restart_expiry(const struct model *m, struct model_job *j)
+{
+    j->due_age = cb_max(m->now - j->created, 1);
+}
+
+static void move(struct model *m, struct model_job *j, struct cb_span to)
+{
+    struct model_tube *from = j->tube;
+    j->tube = model_tube_make(m, to);
+    restart_expiry(m, j);
+    model_tube_maybe_die(m, from);
+}
+
+/* Returns false if the tube has no dead-letter tube. */
+static bool dead_letter(struct model *m, struct model_job *j, uint32_t failure)
+{
+    const struct cb_policy_value *target = model_policy(m, j->tube, CB_POLICY_DEAD_LETTER);
+    if (target == NULL) {
+        return false;
+    }
+    count(m, target, CB_ACTION_DEAD_LETTERED);
+    j->origin = j->origin.len > 0 ? j->origin : model_copy(model_span(j->tube->name));
+    j->failure = failure;
+    j->attempts_before = j->attempts;
+    move(m, j, target->text);
+    model_make_ready(m, j);
+    return true;
+}
+
+uint32_t model_failure(const struct model *m, const struct model_job *j, enum cb_failure how)
+{
+    bool is_counted = model_policy(m, j->tube, CB_POLICY_MAX_ATTEMPTS) != NULL ||
+                      model_policy(m, j->tube, CB_POLICY_BACKOFF) != NULL;
+    bool is_excused = how == CB_FAILURE_RELEASE
+                          ? model_policy(m, j->tube, CB_POLICY_COUNT_RELEASES) != NULL
+                          : j->is_blameless || j->holder->session->detached;
+    return is_counted && !is_excused ? how : 0;
+}
+
+static uint64_t backoff_ns(const struct cb_policy_value *range, uint64_t id, uint32_t attempt)
+{
+    uint64_t ms = cb_min(range->n * 1000 << cb_min(attempt - 1, 24), range->second * 1000);
+    uint64_t low = cb_max(ms - ms / 4, range->n * 1000);
+    uint64_t high = cb_min(ms + ms / 4, range->second * 1000);
+    return (low + cb_hash_u64(cb_hash_u64(id) + attempt) % (high - low + 1)) * CB_NS_PER_MS;
+}
+
+void model_give_back(struct model *m, struct model_job *j, uint32_t how, uint32_t delay)
+{
+    const struct cb_policy_value *limit = model_policy(m, j->tube, CB_POLICY_MAX_ATTEMPTS);
+    const struct cb_policy_value *backoff = model_policy(m, j->tube, CB_POLICY_BACKOFF);
+    if (how == 0 || model_failure(m, j, (enum cb_failure)how) == 0) {
+        model_make_ready_or_delayed(m, j, delay);
+        return;
+    }
+    j->failure = how;
+    uint32_t attempts = ++j->attempts - j->attempts_before;
+    if (limit != NULL && attempts >= limit->n) {
+        count(m, limit, CB_ACTION_EXHAUSTED);
+        if (!dead_letter(m, j, how)) {
+            j->state = JSM_JOB_BURIED;
+            j->holder = NULL;
+            j->buries++;
+            j->order = ++m->last_order;
+        }
+    } else if (backoff != NULL && delay == 0) {
+        count(m, backoff, CB_ACTION_BACKED_OFF);
+        j->state = JSM_JOB_DELAYED;
+        j->holder = NULL;
+        j->deadline = m->now + backoff_ns(backoff, j->id, attempts);
+    } else {
+        model_make_ready_or_delayed(m, j, delay);
+    }
+}
+
+void model_count_kick(const struct model *m, struct model_job *j)
+{
+    j->kicks++;
+    j->attempts = j->attempts_before = 0;
+    if (j->state == JSM_JOB_BURIED && model_policy(m, j->tube, CB_POLICY_EXPIRE) != NULL) {
+        restart_expiry(m, j);
+    }
+}
+
+void model_expire(struct model *m, uint64_t id)
+{
+    struct model_job *j = model_job(m, id);
+    if (j == NULL || !model_is_overdue(m, j)) {
+        return;
+    }
+    count(m, model_policy(m, j->tube, CB_POLICY_EXPIRE), CB_ACTION_EXPIRED);
+    if (!dead_letter(m, j, CB_FAILURE_EXPIRED)) {
+        m->n_expired_deleted++;
+        model_delete_job(m, j);
+    }
+}
+
+struct cb_reply model_redrive(struct model *m, const struct cb_command *q)
+{
+    struct model_job *j = model_job(m, q->id);
+    if (j == NULL || j->tube != model_tube(m, q->tube) || j->kicks != q->kicks ||
+        !(j->state == JSM_JOB_BURIED || (is_waiting(j) && j->origin.len > 0))) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    move(m, j, q->note.len > 0 ? q->note : j->origin.len > 0 ? model_span(j->origin) : q->tube);
+    cb_free(j->origin.ptr);
+    j->origin = (struct model_bytes){0};
+    j->attempts = j->attempts_before = j->failure = j->reserves = j->releases = 0;
+    j->kicks++;
+    model_make_ready(m, j);
+    return (struct cb_reply){.code = CB_REPLY_DONE, .id = q->id};
+}
+
+/* ---- puts ---- */
+
+static bool key_of(const struct cb_policy_value *unique, struct cb_span body, struct cb_span *key)
+{
+    *key = unique != NULL && unique->text.len > 0 ? cb_json_path_find(body, unique->text) : body;
+    return unique != NULL && (unique->text.len == 0 || key->len > 0);
+}
+
+void model_set_key(const struct model *m, struct model_job *j)
+{
+    const struct cb_policy_value *unique = model_policy(m, j->tube, CB_POLICY_UNIQUE);
+    struct cb_span key;
+    if (key_of(unique, model_span(j->body), &key)) {
+        j->key_path = model_copy(unique->text);
+        j->key = model_copy(key);
+    }
+}
+
+static bool is_resend(const struct model_resend *r, const struct model_tube *t, struct cb_span body)
+{
+    return cb_span_eq(model_span(r->tube), model_span(t->name)) &&
+           cb_span_eq(model_span(r->body), body);
+}
+
+void model_remember_put(struct model *m,
+                        const struct model_tube *t,
+                        struct cb_span body,
+                        uint64_t id)
+{
+    const struct cb_policy_value *window = model_policy(m, t, CB_POLICY_DEDUP_WINDOW);
+    if (window == NULL) {
+        return;
+    }
+    for (uint32_t i = m->n_resends; i-- > 0;) {
+        if (m->resends[i].until <= m->now || is_resend(&m->resends[i], t, body)) {
+            forget_resend(m, i);
+        }
+    }
+    const struct model_resend r = {model_copy(model_span(t->name)), model_copy(body), id, m->now,
+                                   m->now + window->n * CB_NS_PER_S};
+    PUSH(m->resends, m->n_resends, r);
+}
+
+uint64_t model_absorb_put(struct model *m, const struct model_tube *t, struct cb_span body)
+{
+    const struct cb_policy_value *window = model_policy(m, t, CB_POLICY_DEDUP_WINDOW);
+    const struct cb_policy_value *unique = model_policy(m, t, CB_POLICY_UNIQUE);
+    struct cb_span key;
+    for (uint32_t i = 0; window != NULL && i < m->n_resends; i++) {
+        const struct model_resend *r = &m->resends[i];
+        if (is_resend(r, t, body) && m->now < cb_min(r->until, r->at + window->n * CB_NS_PER_S)) {
+            count(m, window, CB_ACTION_RESEND);
+            return r->id;
+        }
+    }
+    bool has_key = key_of(unique, body, &key);
+    for (uint32_t i = 0; has_key && i < m->n_jobs; i++) {
+        const struct model_job *j = m->jobs[i];
+        if (j->tube == t && is_waiting(j) && j->key.ptr != NULL &&
+            cb_span_eq(model_span(j->key), key) &&
+            cb_span_eq(model_span(j->key_path), unique->text)) {
+            if (model_is_overdue(m, j)) {
+                return 0;
+            }
+            count(m, unique, CB_ACTION_DUPLICATE);
+            model_remember_put(m, t, body, j->id);
+            return j->id;
+        }
+    }
+    return 0;
+}
+
+bool model_tube_is_full(struct model *m, const struct model_tube *t, struct cb_span body)
+{
+    const struct cb_policy_value *jobs = model_policy(m, t, CB_POLICY_MAX_JOBS);
+    const struct cb_policy_value *bytes = model_policy(m, t, CB_POLICY_MAX_BYTES);
+    uint64_t n = 1;
+    uint64_t size = body.len;
+    for (uint32_t i = 0; (jobs != NULL || bytes != NULL) && i < m->n_jobs; i++) {
+        n += m->jobs[i]->tube == t;
+        size += m->jobs[i]->tube == t ? m->jobs[i]->body.len : 0;
+    }
+    const struct cb_policy_value *reached = jobs != NULL && n > jobs->n        ? jobs
+                                            : bytes != NULL && size > bytes->n ? bytes
+                                                                               : NULL;
+    if (reached != NULL) {
+        count(m, reached, CB_ACTION_REFUSED);
+    }
+    return reached != NULL;
+}

@@ -1,0 +1,88 @@
+/* P20: no policy's limit is exceeded, and overdue jobs go. These checks count for themselves, so
+ * they hold even if the machine and the model share a mistake. */
+#include <inttypes.h>
+
+#include "common/base/cb_hash.h"
+#include "common/base/cb_limits.h"
+#include "common/base/cb_mem.h"
+#include "sim/sim_oracle_internal.h"
+
+/* Far more than a leader needs: with one step for each entry, a bulk kick delays the index. */
+#define OVERDUE_ENTRIES_MAX 400
+
+static void check_limit(const struct sim_oracle *o,
+                        const struct model_job *j,
+                        enum cb_policy_key key,
+                        uint64_t value)
+{
+    const struct cb_policy_value *limit = model_policy(o->model, j->tube, key);
+    if (limit != NULL && value > limit->n) {
+        sim_oracle_violated(o, "P20", "job %" PRIu64 " makes %" PRIu64 " of %s=%" PRIu64, j->id,
+                            value, cb_policy_specs[key].name, limit->n);
+    }
+}
+
+/* Counts the tube's grants within the period, as long as the policies were the same. */
+static uint64_t count_grant(struct sim_oracle *o, const struct model_tube *t, uint64_t period_ns)
+{
+    const struct sim_oracle_grant now = {cb_hash(t->name.ptr, t->name.len),
+                                         o->model->policies_version, o->model->now};
+    uint64_t n = 0;
+    o->grants = cb_realloc(o->grants, (o->n_grants + 1) * sizeof(now));
+    o->grants[o->n_grants++] = now;
+    for (size_t i = o->n_grants; i-- > 0 && o->grants[i].version == now.version;) {
+        n += o->grants[i].tube == now.tube && now.at_ns - o->grants[i].at_ns < period_ns;
+    }
+    return n;
+}
+
+static void check_grant(struct sim_oracle *o, const struct model_job *j, uint64_t n_reserved)
+{
+    const struct model *m = o->model;
+    const struct cb_policy_value *rate = model_policy(m, j->tube, CB_POLICY_RATE);
+    const struct cb_policy_value *expire = model_policy(m, j->tube, CB_POLICY_EXPIRE);
+    uint64_t n_granted = rate != NULL ? count_grant(o, j->tube, rate->second * CB_NS_PER_S) : 0;
+    if (m->is_by_id) {
+        return;
+    }
+    check_limit(o, j, CB_POLICY_CONCURRENCY, n_reserved);
+    check_limit(o, j, CB_POLICY_RATE, n_granted);
+    if (expire != NULL && m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S) {
+        sim_oracle_violated(o, "P20", "job %" PRIu64 " was reserved after it had expired", j->id);
+    }
+}
+
+void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
+{
+    const struct model *m = o->model;
+    const struct model_job *j = m->policies.n > 0 && r->id != 0 ? model_job(m, r->id) : NULL;
+    uint64_t n_jobs = 0;
+    uint64_t n_bytes = 0;
+    uint64_t n_reserved = 0;
+    for (uint32_t i = 0; j != NULL && i < m->n_jobs; i++) {
+        const struct model_job *other = m->jobs[i];
+        n_jobs += other->tube == j->tube;
+        n_bytes += other->tube == j->tube ? other->body.len : 0;
+        n_reserved += other->tube == j->tube && other->state == JSM_JOB_RESERVED;
+    }
+    if (j != NULL && r->outcome == JSM_RESERVED) {
+        check_grant(o, j, n_reserved);
+    } else if (j != NULL && j->state == 0) { /* a put that has created it */
+        check_limit(o, j, CB_POLICY_MAX_JOBS, n_jobs);
+        check_limit(o, j, CB_POLICY_MAX_BYTES, n_bytes);
+    }
+}
+
+void sim_oracle_check_overdue(struct sim_oracle *o)
+{
+    const struct model *m = o->model;
+    uint64_t id = 0;
+    for (uint32_t i = 0; m->policies.n > 0 && id == 0 && i < m->n_jobs; i++) {
+        id = model_is_overdue(m, m->jobs[i]) ? m->jobs[i]->id : 0;
+    }
+    o->overdue_entries = id != 0 && id == o->overdue_id ? o->overdue_entries + 1 : 0;
+    o->overdue_id = id;
+    if (o->overdue_entries > OVERDUE_ENTRIES_MAX) {
+        sim_oracle_violated(o, "P20", "job %" PRIu64 " is overdue, and no leader expires it", id);
+    }
+}

@@ -1,0 +1,124 @@
+/* An operator who keeps changing the policies and redrives failed jobs, under all faults.
+ * sim_oracle_policy.c checks the limits. */
+#include "common/base/cb_mem.h"
+#include "model/lockstep_policy.h"
+#include "sim/sim_client_internal.h"
+#include "sim/sim_faults_internal.h"
+
+#define TUBES 4
+#define BODIES 4
+#define BODY_SIZE 100 /* long enough to be evicted from the body cache */
+
+struct call {
+    struct sim_node *node;
+    struct cb_command command;
+    struct cb_buf bytes; /* which the command borrows */
+};
+
+static void call_destroy(void *arg)
+{
+    struct call *c = arg;
+    cb_buf_fini(&c->bytes);
+    cb_free(c);
+}
+
+static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
+{
+    struct call *c = owner;
+    struct sim *s = c->node->sim;
+    if (replies != NULL && n == 1 && replies[0].code == CB_REPLY_DONE) {
+        s->counters.policies_set += c->command.op == CB_OP_POLICIES_SET;
+        s->counters.jobs_redriven += c->command.op == CB_OP_REDRIVE;
+    }
+    call_destroy(c);
+}
+
+static void on_arrival(void *arg)
+{
+    struct call *c = arg;
+    struct cb_buf why = CB_BUF_NULL;
+    if (proposer_call(core_proposer(c->node->core), &c->command, 1, on_replies, c, &why) !=
+        PROPOSER_CALL_TAKEN) {
+        call_destroy(c);
+    }
+    cb_buf_fini(&why);
+}
+
+static struct cb_span tube_name(struct sim *s, uint16_t i)
+{
+    (void)sc_tube_number(s->shared, i); /* clients may meet it, and the drain visits it */
+    return cb_span_str(sc_tube_name(s->shared, i));
+}
+
+static void fill(struct sim *s, struct call *c)
+{
+    const struct model *m = sim_oracle_model(s->oracle);
+    const struct model_job *j = lockstep_pick_job(&s->rng, m, lockstep_has_failed);
+    struct cb_span tubes[TUBES];
+    for (uint16_t i = 0; i < TUBES; i++) {
+        tubes[i] = tube_name(s, i);
+    }
+    if (!s->faults_are_over && j != NULL && m->policies.n > 0 && !sim_one_in(s, 8)) {
+        cb_buf_append(&c->bytes, j->tube->name.ptr, j->tube->name.len);
+        c->command = (struct cb_command){.op = CB_OP_REDRIVE,
+                                         .id = j->id,
+                                         .tube = cb_buf_span(&c->bytes),
+                                         .kicks = j->kicks,
+                                         .note = sim_one_in(s, 4) ? tubes[0] : CB_SPAN_NULL};
+        return;
+    }
+    if (!s->faults_are_over) {
+        lockstep_policies(&s->rng, tubes, TUBES, &c->bytes);
+    }
+    c->command = (struct cb_command){
+        .op = CB_OP_POLICIES_SET, .position = m->policies_version, .body = cb_buf_span(&c->bytes)};
+}
+
+static void on_tick(void *arg)
+{
+    struct sim *s = arg;
+    struct sim_node *leader = sim_leader(s);
+    if (leader != NULL && (!s->faults_are_over || sim_oracle_model(s->oracle)->policies.n > 0)) {
+        struct call *c = cb_calloc(1, sizeof(*c));
+        c->node = leader;
+        fill(s, c);
+        fake_at(&leader->fake->process, sim_now(s) + sim_latency(s), on_arrival, call_destroy, c);
+    }
+    sim_at(s, sim_now(s) + sim_between(s, MILLIS(100), SECONDS(2)), on_tick, s);
+}
+
+void sim_policies_start(struct sim *s)
+{
+    if (s->options.has_policies) {
+        s->shared->has_policies = true;
+        sim_at(s, sim_now(s), on_tick, s);
+    }
+}
+
+void sim_policies_rewrite(struct sim *s, struct wire_to_node *m)
+{
+    static struct cb_buf bodies[BODIES];
+    for (uint32_t i = 0; s->options.has_policies && i < m->n_requests; i++) {
+        struct cb_command *q = &m->requests[i].command;
+        if (q->op == CB_OP_PUT && sim_one_in(s, 2)) {
+            uint64_t which = sim_between(s, 0, BODIES - 1);
+            if (cb_buf_len(&bodies[which]) == 0) {
+                sc_body_append(&bodies[which], (uint64_t[]){BODIES, which}, BODY_SIZE);
+            }
+            q->body = cb_buf_span(&bodies[which]);
+        }
+    }
+}
+
+void sim_policies_end(struct sim *s)
+{
+    const uint64_t *n = sim_oracle_model(s->oracle)->n_actions;
+    s->counters.policy_backoffs += n[CB_ACTION_BACKED_OFF];
+    s->counters.policy_exhausted += n[CB_ACTION_EXHAUSTED];
+    s->counters.policy_expired += n[CB_ACTION_EXPIRED];
+    s->counters.policy_dead_letters += n[CB_ACTION_DEAD_LETTERED];
+    s->counters.policy_duplicates += n[CB_ACTION_DUPLICATE];
+    s->counters.policy_resends += n[CB_ACTION_RESEND];
+    s->counters.policy_refusals += n[CB_ACTION_REFUSED];
+    s->counters.policy_throttles += n[CB_ACTION_THROTTLED];
+}
