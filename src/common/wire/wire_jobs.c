@@ -34,7 +34,10 @@ static enum wire_error check_job_query(const void *message)
 static enum wire_error check_job_row(const void *message)
 {
     const struct wire_job_row *m = message;
-    return m->state >= WIRE_JOB_READY && m->state <= WIRE_JOB_BURIED ? WIRE_OK : WIRE_BAD_RANGE;
+    if (m->state < WIRE_JOB_READY || m->state > WIRE_JOB_BURIED) {
+        return WIRE_BAD_RANGE;
+    }
+    return m->origin.len == 0 ? WIRE_OK : check_name(m->origin);
 }
 
 /* clang-format off */
@@ -52,6 +55,7 @@ static const struct wire_table tube_query =
 static const struct wire_field tube_row_fields[] = {
     [1] = WIRE_SPAN(wire_tube_row, name, CB_TUBE_NAME_MAX),
     WIRE_TUBE_NUMBERS(TUBE_NUMBER)
+    [13] = WIRE_FIELD(wire_tube_row, throttle),
 };
 static const struct wire_table tube_row = WIRE_TABLE(tube_row, tube_row_fields, check_tube_row);
 
@@ -79,6 +83,11 @@ static const struct wire_field job_row_fields[] = {
     WIRE_JOB_NUMBERS(JOB_NUMBER)
     [13] = WIRE_FIELD(wire_job_row, state),
     [14] = WIRE_SPAN(wire_job_row, body, CB_JOB_SIZE_MAX),
+    [16] = WIRE_FIELD(wire_job_row, failure),
+    [17] = WIRE_SPAN(wire_job_row, origin, CB_TUBE_NAME_MAX),
+    [18] = WIRE_SPAN(wire_job_row, holder, CB_ADDRESS_MAX),
+    [19] = WIRE_SPAN(wire_job_row, holder_proxy, CB_ADDRESS_MAX),
+    [20] = WIRE_FIELD(wire_job_row, due_age_ms),
 };
 static const struct wire_table job_row = WIRE_TABLE(job_row, job_row_fields, check_job_row);
 
@@ -88,6 +97,24 @@ static const struct wire_field job_page_fields[] = {
     [3] = WIRE_FIELD(wire_job_page, is_behind),
 };
 static const struct wire_table job_page = WIRE_TABLE(job_page, job_page_fields, NULL);
+
+static const struct wire_field policy_query_fields[] = {
+    [1] = WIRE_FIELD(wire_policy_query, cluster),
+};
+static const struct wire_table policy_query = WIRE_TABLE(policy_query, policy_query_fields, NULL);
+
+static const struct wire_field policy_counts_fields[] = {
+    [1] = WIRE_LIST(wire_policy_counts, actions, n_actions, .table = NULL),
+};
+static const struct wire_table policy_counts =
+    WIRE_TABLE(policy_counts, policy_counts_fields, NULL);
+
+static const struct wire_field policy_page_fields[] = {
+    [1] = WIRE_FIELD(wire_policy_page, version),
+    [2] = WIRE_SPAN(wire_policy_page, policies, CB_JOB_SIZE_MAX),
+    [3] = WIRE_GROWING(wire_policy_page, counts, CB_POLICIES_MAX, policy_counts),
+};
+static const struct wire_table policy_page = WIRE_TABLE(policy_page, policy_page_fields, NULL);
 /* clang-format on */
 
 void wire_tube_query_encode(const struct wire_tube_query *m, struct cb_buf *out)
@@ -156,4 +183,37 @@ void wire_job_page_fini(struct wire_job_page *m)
     cb_free(m->jobs);
     wire_decode_arena_destroy(m->arena);
     *m = (struct wire_job_page){0};
+}
+
+void wire_policy_query_encode(const struct wire_policy_query *m, struct cb_buf *out)
+{
+    wire_table_encode(&policy_query, m, out);
+}
+
+enum wire_error wire_policy_query_decode(struct wire_policy_query *m, struct cb_span bytes)
+{
+    return wire_table_decode_value(&policy_query, m, sizeof(*m), bytes);
+}
+
+struct wire_policy_counts *wire_policy_page_add(struct wire_policy_page *m)
+{
+    return WIRE_ARRAY_ADD(m, counts);
+}
+
+void wire_policy_page_encode(const struct wire_policy_page *m, struct cb_buf *out)
+{
+    wire_table_encode(&policy_page, m, out);
+}
+
+enum wire_error wire_policy_page_decode(struct wire_policy_page *m, struct cb_span bytes)
+{
+    wire_policy_page_fini(m);
+    return wire_table_decode(&policy_page, m, &m->arena, bytes);
+}
+
+void wire_policy_page_fini(struct wire_policy_page *m)
+{
+    cb_free(m->counts);
+    wire_decode_arena_destroy(m->arena);
+    *m = (struct wire_policy_page){0};
 }

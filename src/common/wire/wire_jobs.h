@@ -14,12 +14,15 @@
 #define WIRE_JOBS_LIST_TUBES "/coolbeans.v1.Jobs/ListTubes"
 #define WIRE_JOBS_LIST_JOBS "/coolbeans.v1.Jobs/ListJobs"
 #define WIRE_JOBS_TAIL "/coolbeans.v1.Jobs/Tail"
+#define WIRE_JOBS_LIST_POLICIES "/coolbeans.v1.Jobs/ListPolicies"
 #define WIRE_JOBS_NOT_LEADER "not the leader" /* the message of that UNAVAILABLE */
 
 /* Rows of a page: making it keeps a node's loop for a few milliseconds. */
 #define WIRE_PAGE_ROWS_MAX 4096
 /* How far jobs can be listed by priority: each page has to pass all jobs in front of it. */
 #define WIRE_RANK_MAX 10000
+/* Leaves room for the actions of later releases. */
+#define WIRE_ACTIONS_MAX 32
 
 enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 
@@ -30,18 +33,22 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
     X(9, watching) X(10, waiting) X(11, pause_left_ms) X(12, oldest_ready_ms)
 #define WIRE_JOB_NUMBERS(X) \
     X(1, id) X(2, priority) X(3, age_ms) X(4, left_ms) X(5, delay) X(6, ttr) X(7, reserves) \
-    X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size)
+    X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts)
 /* clang-format on */
 
 #define X(number, name) uint64_t name;
 struct wire_tube_row {
     struct cb_span name;
+    uint32_t throttle; /* enum cb_throttle, or a value of a later release */
     WIRE_TUBE_NUMBERS(X)
 };
 
 struct wire_job_row {
-    uint32_t state; /* WIRE_JOB_READY ... */
+    uint32_t state;   /* WIRE_JOB_READY ... */
+    uint32_t failure; /* 0, enum cb_failure, or a value of a later release */
     struct cb_span body;
+    struct cb_span origin, holder, holder_proxy;
+    uint64_t due_age_ms;
     WIRE_JOB_NUMBERS(X)
 };
 #undef X
@@ -77,10 +84,30 @@ struct wire_job_page {
     struct wire_arena *arena;
 };
 
+struct wire_policy_query {
+    uint64_t cluster;
+};
+
+struct wire_policy_counts {
+    uint64_t actions[WIRE_ACTIONS_MAX];
+    uint32_t n_actions;
+};
+
+struct wire_policy_page {
+    uint64_t version;
+    struct cb_span policies;
+    struct wire_policy_counts *counts;
+    uint32_t n_counts, cap_counts;
+    struct wire_arena *arena;
+};
+
 void wire_tube_query_encode(const struct wire_tube_query *m, struct cb_buf *out);
 CB_MUST_USE enum wire_error wire_tube_query_decode(struct wire_tube_query *m, struct cb_span bytes);
 void wire_job_query_encode(const struct wire_job_query *m, struct cb_buf *out);
 CB_MUST_USE enum wire_error wire_job_query_decode(struct wire_job_query *m, struct cb_span bytes);
+void wire_policy_query_encode(const struct wire_policy_query *m, struct cb_buf *out);
+CB_MUST_USE enum wire_error wire_policy_query_decode(struct wire_policy_query *m,
+                                                     struct cb_span bytes);
 
 /* Decoding replaces what a page held; _fini leaves it empty. */
 struct wire_tube_row *wire_tube_page_add(struct wire_tube_page *m);
@@ -92,5 +119,11 @@ struct wire_job_row *wire_job_page_add(struct wire_job_page *m);
 void wire_job_page_encode(const struct wire_job_page *m, struct cb_buf *out);
 CB_MUST_USE enum wire_error wire_job_page_decode(struct wire_job_page *m, struct cb_span bytes);
 void wire_job_page_fini(struct wire_job_page *m);
+
+struct wire_policy_counts *wire_policy_page_add(struct wire_policy_page *m);
+void wire_policy_page_encode(const struct wire_policy_page *m, struct cb_buf *out);
+CB_MUST_USE enum wire_error wire_policy_page_decode(struct wire_policy_page *m,
+                                                    struct cb_span bytes);
+void wire_policy_page_fini(struct wire_policy_page *m);
 
 #endif

@@ -4,9 +4,6 @@
 
 #include "ctl/cli/ctl_text.h"
 
-#define TYPED_MAX 64 /* bytes of an unknown name that are compared and shown */
-#define TYPOS_MAX 2
-
 static bool is_in_group(const char *name, const char *group)
 {
     return strncmp(name, group, strlen(group)) == 0 && name[strlen(group)] == ' ';
@@ -63,35 +60,16 @@ static void list(const struct cli_entry *table, const char *group, FILE *out)
           out);
 }
 
-/* Returns the Levenshtein distance. */
-static size_t distance(const char typed[static TYPED_MAX], const char *name)
-{
-    size_t row[TYPED_MAX];
-    size_t len = strlen(typed);
-    for (size_t i = 0; i <= len; i++) {
-        row[i] = i;
-    }
-    for (; *name != '\0'; name++) {
-        size_t diagonal = row[0]++;
-        for (size_t i = 1; i <= len; i++) {
-            size_t replaced = diagonal + (typed[i - 1] != *name);
-            diagonal = row[i];
-            row[i] = MIN(replaced, MIN(row[i], row[i - 1]) + 1);
-        }
-    }
-    return row[len];
-}
-
-static const char *nearest(const struct cli_entry *table, const char typed[static TYPED_MAX])
+static const char *nearest(const struct cli_entry *table, const char typed[static CTL_TYPED_MAX])
 {
     const char *best = NULL;
-    size_t limit = MIN(TYPOS_MAX + 1, strlen(typed));
+    size_t limit = MIN(CTL_TYPOS_MAX + 1, strlen(typed));
     for (; table->command != NULL; table++) {
         const char *names[] = {table->command->name, table->command->alias};
         for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
-            if (distance(typed, names[i]) < limit) {
+            if (ctl_text_distance(typed, names[i]) < limit) {
                 best = names[i];
-                limit = distance(typed, best);
+                limit = ctl_text_distance(typed, best);
             }
         }
     }
@@ -100,7 +78,7 @@ static const char *nearest(const struct cli_entry *table, const char typed[stati
 
 static void print_unknown(const struct cli_entry *table, char **words)
 {
-    char typed[TYPED_MAX];
+    char typed[CTL_TYPED_MAX];
     (void)snprintf(typed, sizeof(typed), "%s %s", words[0], words[1] != NULL ? words[1] : "");
     const char *meant = nearest(table, typed);
     if ((meant == NULL || strchr(meant, ' ') == NULL) && !is_group(table, words[0])) {

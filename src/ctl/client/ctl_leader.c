@@ -134,6 +134,29 @@ bool ctl_leader_call(struct ctl_leader *l,
     return true;
 }
 
+bool ctl_leader_call_optional(struct ctl_leader *l,
+                              const char *path,
+                              struct cb_span request,
+                              struct cb_span *reply)
+{
+    l->n_tried = 0;
+    while (!ctl_rpc_call(&l->node, path, request)) {
+        if (l->node.code == RPC_UNIMPLEMENTED) {
+            const struct wire_status *status = ctl_leader_status(l);
+            if (status != NULL && status->serving) {
+                *reply = CB_SPAN_NULL;
+                return true;
+            }
+            l->node.code = RPC_UNIMPLEMENTED; /* the call for the status has replaced it */
+        }
+        if (!try_another(l)) {
+            return false;
+        }
+    }
+    *reply = cb_buf_span(&l->node.reply);
+    return true;
+}
+
 static bool on_message(void *ctx, struct cb_span message)
 {
     struct ctl_leader *l = ctx;

@@ -21,6 +21,11 @@ CB_MUST_USE bool ctl_leader_call(struct ctl_leader *l,
                                  const char *path,
                                  struct cb_span request,
                                  struct cb_span *reply);
+/* The same, but the reply is empty if the leader's release does not have the method. */
+CB_MUST_USE bool ctl_leader_call_optional(struct ctl_leader *l,
+                                          const char *path,
+                                          struct cb_span request,
+                                          struct cb_span *reply);
 /* Hands over the messages of a stream until `take` returns false. After a failover `*request` is
  * sent again, so `take` keeps it up to date. */
 CB_MUST_USE bool ctl_leader_follow(struct ctl_leader *l,

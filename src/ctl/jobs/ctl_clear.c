@@ -13,13 +13,14 @@ _Static_assert(BATCH <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply 
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_clear *c = data;
-    if (job->id < c->below_id && job->state != WIRE_JOB_RESERVED) {
+    if (job->state != WIRE_JOB_RESERVED) {
         cb_buf_append(&c->ids, &job->id, sizeof(job->id));
         c->count++;
     }
 }
 
-bool ctl_clear_list(struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state)
+bool ctl_clear_list(
+    struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state, const char *grep)
 {
     ctl_clear_fini(c);
     (void)snprintf(c->tube, sizeof(c->tube), "%s", tube);
@@ -31,11 +32,8 @@ bool ctl_clear_list(struct ctl_clear *c, struct ctl_queue *q, const char *tube, 
     struct wire_tube_row row;
     struct wire_job_query query = ctl_queue_query(tube);
     query.state = state;
-    bool ok = ctl_queue_tube(q, tube, &row, &c->below_id);
-    do { /* ends although producers keep putting */
-        ok = ok && ctl_queue_jobs(q, &query, (uint64_t)16 * BATCH, add, c);
-    } while (ok && query.from != 0 && query.from < c->below_id);
-    return ok;
+    return ctl_queue_tube(q, tube, &row, &c->below_id) &&
+           ctl_queue_select(q, query, grep, c->below_id, add, c);
 }
 
 static uint64_t id_at(const struct ctl_clear *c, size_t i)

@@ -18,9 +18,10 @@ struct ctl_clear {
     struct cb_buf ids; /* those not yet tried, rising */
 };
 
-/* Replaces `c` by the tube's jobs in that state. Changes nothing in the cluster. */
-CB_MUST_USE bool
-ctl_clear_list(struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state);
+/* Replaces `c` by the tube's jobs in that state that contain `grep`, which may be NULL. Changes
+ * nothing in the cluster. */
+CB_MUST_USE bool ctl_clear_list(
+    struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state, const char *grep);
 /* Deletes the next jobs of the list, except those that have left the state or are reserved. */
 CB_MUST_USE bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q);
 /* Returns the id of the next job to delete, or 0 at the end. */

@@ -1,6 +1,8 @@
 #include "ctl/jobs/ctl_json.h"
 
+#include "common/base/cb_extras.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_policy_text.h"
 
 void ctl_json_set(json_t *object, const char *key, json_t *value)
 {
@@ -44,6 +46,13 @@ static json_t *base64(struct cb_span bytes)
     return string;
 }
 
+/* Returns null for an empty text, and for one that is no UTF-8. */
+static json_t *text_or_null(struct cb_span text)
+{
+    json_t *string = text.len > 0 ? ctl_json_text(text) : NULL;
+    return string != NULL ? string : json_null();
+}
+
 json_t *ctl_json_tube(const struct wire_tube_row *tube)
 {
     json_t *object = json_object();
@@ -51,6 +60,8 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
 #define X(number, name) ctl_json_set_number(object, #name, tube->name);
     WIRE_TUBE_NUMBERS(X)
 #undef X
+    ctl_json_set(object, "throttle",
+                 text_or_null(cb_span_str(ctl_policy_throttle_name(tube->throttle))));
     return object;
 }
 
@@ -61,12 +72,72 @@ json_t *ctl_json_job(const struct wire_job_row *job)
     WIRE_JOB_NUMBERS(X)
 #undef X
     ctl_json_set(object, "state", json_string(ctl_text_state(job->state)));
+    const char *failure = cb_failure_name(job->failure);
+    ctl_json_set(object, "last_failure", failure != NULL ? json_string(failure) : json_null());
+    ctl_json_set(object, "origin", text_or_null(job->origin));
+    ctl_json_set(object, "holder", text_or_null(job->holder));
+    ctl_json_set(object, "holder_proxy", text_or_null(job->holder_proxy));
     ctl_json_set(object, "truncated", json_boolean(job->body.len < job->size));
     json_t *text = ctl_json_text(ctl_text_whole_characters(job->body, job->size));
     if (text != NULL) {
         ctl_json_set(object, "body", text);
     } else {
         ctl_json_set(object, "body_base64", base64(job->body));
+    }
+    return object;
+}
+
+static json_t *policy_value(enum cb_policy_key key, const struct cb_policy_value *v)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    ctl_policy_format_value(&text, key, v);
+    json_t *string = ctl_json_text(cb_buf_span(&text));
+    cb_buf_fini(&text);
+    return string;
+}
+
+json_t *ctl_json_policy_counts(const struct ctl_policies *all, uint32_t index)
+{
+    json_t *object = json_object();
+    for (unsigned action = 0; action < CB_ACTION_END; action++) {
+        ctl_json_set_number(object, cb_policy_action_names[action], all->counts[index][action]);
+    }
+    return object;
+}
+
+json_t *ctl_json_policies(const struct ctl_policies *all)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < all->set.n; i++) {
+        const struct cb_policy *p = &all->set.all[i];
+        json_t *values = json_object();
+        for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+            if (p->values[key].is_set) {
+                ctl_json_set(values, cb_policy_specs[key].name, policy_value(key, &p->values[key]));
+            }
+        }
+        json_t *policy = json_object();
+        ctl_json_set(policy, "pattern", ctl_json_text(p->pattern));
+        ctl_json_set(policy, "values", values);
+        ctl_json_set(policy, "counts", ctl_json_policy_counts(all, i));
+        CB_ASSERT(json_array_append_new(list, policy) == 0);
+    }
+    json_t *object = ctl_json_count("version", all->version);
+    ctl_json_set(object, "policies", list);
+    return object;
+}
+
+json_t *ctl_json_tube_policy(const struct cb_policies *set, struct cb_span tube)
+{
+    json_t *object = json_object();
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        const struct cb_policy *p = ctl_policies_supplier(set, tube, key);
+        if (p != NULL) {
+            json_t *entry = json_object();
+            ctl_json_set(entry, "value", policy_value(key, &p->values[key]));
+            ctl_json_set(entry, "pattern", ctl_json_text(p->pattern));
+            ctl_json_set(object, cb_policy_specs[key].name, entry);
+        }
     }
     return object;
 }

@@ -1,4 +1,4 @@
-/* Tubes and jobs as JSON, the same for --json and for the dashboard.
+/* Tubes, jobs and policies as JSON, the same for --json and for the dashboard.
  *
  * Owns:     nothing; what is returned is the caller's.
  * Threads:  any.
@@ -9,10 +9,18 @@
 #include <jansson.h>
 
 #include "common/wire/wire_jobs.h"
+#include "ctl/client/ctl_policies.h"
 
 json_t *ctl_json_tube(const struct wire_tube_row *tube);
 /* Has "body" if that is UTF-8, else "body_base64"; "truncated" if it is only the start. */
 json_t *ctl_json_job(const struct wire_job_row *job);
+/* {"version":N,"policies":[{"pattern":P,"values":{KEY:TEXT},"counts":{ACTION:N}}]}. TEXT is what
+ * `policy set` takes. */
+json_t *ctl_json_policies(const struct ctl_policies *all);
+/* {KEY:{"value":TEXT,"pattern":P}} for each key that a pattern gives the tube, also as "none". */
+json_t *ctl_json_tube_policy(const struct cb_policies *set, struct cb_span tube);
+/* {ACTION:N} of the policy with that index. */
+json_t *ctl_json_policy_counts(const struct ctl_policies *all, uint32_t index);
 /* NULL when it is no UTF-8. */
 json_t *ctl_json_text(struct cb_span text);
 /* Takes `value`. */

@@ -1,5 +1,6 @@
 #include "ctl/jobs/ctl_queue.h"
 
+#include "common/base/cb_math.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/offline/pages.h"
 
@@ -106,24 +107,135 @@ struct wire_job_query ctl_queue_query(const char *tube)
     return query;
 }
 
+static bool read_page(struct ctl_queue *q,
+                      struct wire_job_query query,
+                      uint64_t limit,
+                      struct wire_job_page *page)
+{
+    struct cb_buf request = CB_BUF_NULL;
+    struct cb_span reply;
+    query.cluster = q->cluster;
+    query.limit = (uint32_t)cb_min(limit, WIRE_PAGE_ROWS_MAX);
+    wire_job_query_encode(&query, &request);
+    return call(q, WIRE_JOBS_LIST_JOBS, &request, &reply) &&
+           is_sound(q, wire_job_page_decode(page, reply));
+}
+
+static bool contains(struct cb_span body, const char *text)
+{
+    return text == NULL || text[0] == '\0' ||
+           (body.len > 0 && memmem(body.ptr, body.len, text, strlen(text)) != NULL);
+}
+
+/* Makes `page->next` point behind its first `n` rows. */
+static bool
+cut_page(struct ctl_queue *q, struct wire_job_query query, uint32_t n, struct wire_job_page *page)
+{
+    if (query.order != WIRE_ORDER_PRIORITY) {
+        page->next = page->jobs[n].id;
+        return true;
+    }
+    query.body_bytes = 0; /* rows do not carry their rank, so the leader has to count again */
+    return read_page(q, query, n, page);
+}
+
+/* Visits at most `*limit` jobs of one page, and subtracts their number. */
+static bool visit_page(struct ctl_queue *q,
+                       struct wire_job_query *query,
+                       const char *text,
+                       uint64_t *limit,
+                       ctl_job_fn visit,
+                       void *data)
+{
+    struct wire_job_page page = {0};
+    struct wire_job_query sent = *query;
+    sent.body_bytes = text != NULL ? CB_JOB_SIZE_MAX : query->body_bytes;
+    bool ok = read_page(q, sent, text != NULL ? UINT64_MAX : *limit, &page);
+    uint32_t i = 0;
+    for (; ok && i<page.n_jobs && * limit> 0; i++) {
+        struct wire_job_row *job = &page.jobs[i];
+        if (contains(job->body, text)) {
+            job->body.len = cb_min(job->body.len, query->body_bytes);
+            visit(data, job);
+            --*limit;
+        }
+    }
+    ok = ok && (i == page.n_jobs || cut_page(q, sent, i, &page));
+    query->from = page.next;
+    wire_job_page_fini(&page);
+    return ok;
+}
+
+bool ctl_queue_grep(struct ctl_queue *q,
+                    struct wire_job_query *query,
+                    const char *text,
+                    uint64_t limit,
+                    ctl_job_fn visit,
+                    void *data)
+{
+    do {
+        if (!visit_page(q, query, text, &limit, visit, data)) {
+            return false;
+        }
+    } while (query->from != 0 && limit > 0);
+    return true;
+}
+
 bool ctl_queue_jobs(
     struct ctl_queue *q, struct wire_job_query *query, uint64_t limit, ctl_job_fn visit, void *data)
 {
-    struct wire_job_page page = {0};
-    bool ok = true;
-    query->cluster = q->cluster;
-    for (bool has_more = ok; has_more;) {
-        struct cb_buf request = CB_BUF_NULL;
-        struct cb_span reply;
-        query->limit = limit < WIRE_PAGE_ROWS_MAX ? (uint32_t)limit : WIRE_PAGE_ROWS_MAX;
-        wire_job_query_encode(query, &request);
-        ok = call(q, WIRE_JOBS_LIST_JOBS, &request, &reply) &&
-             is_sound(q, wire_job_page_decode(&page, reply));
-        for (uint32_t i = 0; ok && i < page.n_jobs && limit > 0; i++, limit--) {
-            visit(data, &page.jobs[i]);
+    return ctl_queue_grep(q, query, NULL, limit, visit, data);
+}
+
+struct selection {
+    uint64_t below_id;
+    ctl_job_fn visit;
+    void *data;
+};
+
+static void visit_if_older(void *data, const struct wire_job_row *job)
+{
+    const struct selection *s = data;
+    if (job->id < s->below_id) {
+        s->visit(s->data, job);
+    }
+}
+
+bool ctl_queue_select(struct ctl_queue *q,
+                      struct wire_job_query query,
+                      const char *text,
+                      uint64_t below_id,
+                      ctl_job_fn visit,
+                      void *data)
+{
+    struct selection s = {.below_id = below_id, .visit = visit, .data = data};
+    uint64_t limit = UINT64_MAX;
+    query.order = WIRE_ORDER_OLDEST;
+    do {
+        if (!visit_page(q, &query, text, &limit, visit_if_older, &s)) {
+            return false;
         }
-        query->from = page.next;
-        has_more = ok && page.next != 0 && limit > 0;
+    } while (query.from != 0 && query.from < below_id);
+    return true;
+}
+
+static struct cb_span keep(uint8_t to[static CB_ADDRESS_MAX], struct cb_span address)
+{
+    return address.len > 0 ? cb_span(memcpy(to, address.ptr, address.len), address.len)
+                           : CB_SPAN_NULL;
+}
+
+bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
+{
+    struct wire_job_query query = ctl_queue_query(job->tube);
+    struct wire_job_page page = {0};
+    query.from = job->row.id;
+    bool ok = read_page(q, query, 1, &page);
+    /* Another count of reserves means another holder than the one of the state that was read. */
+    if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id &&
+        page.jobs[0].reserves == job->row.reserves) {
+        job->row.holder = keep(job->holder, page.jobs[0].holder);
+        job->row.holder_proxy = keep(job->holder_proxy, page.jobs[0].holder_proxy);
     }
     wire_job_page_fini(&page);
     return ok;

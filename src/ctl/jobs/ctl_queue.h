@@ -46,6 +46,22 @@ CB_MUST_USE bool ctl_queue_jobs(struct ctl_queue *q,
                                 uint64_t limit,
                                 ctl_job_fn visit,
                                 void *data);
+/* The same for the jobs that have `text` anywhere in their body; NULL selects all. It fetches every
+ * body in full, and cuts it to the query's `body_bytes` for `visit`. */
+CB_MUST_USE bool ctl_queue_grep(struct ctl_queue *q,
+                                struct wire_job_query *query,
+                                const char *text,
+                                uint64_t limit,
+                                ctl_job_fn visit,
+                                void *data);
+/* Visits every such job with an id below `below_id`, oldest first. So it ends although producers
+ * keep putting. */
+CB_MUST_USE bool ctl_queue_select(struct ctl_queue *q,
+                                  struct wire_job_query query,
+                                  const char *text,
+                                  uint64_t below_id,
+                                  ctl_job_fn visit,
+                                  void *data);
 
 /* False: enough. */
 typedef bool (*ctl_page_fn)(void *data, const struct wire_job_page *page);
@@ -56,12 +72,15 @@ CB_MUST_USE bool ctl_queue_tail(struct ctl_queue *q,
                                 void *data);
 
 struct ctl_job {
-    struct wire_job_row row; /* its body is borrowed until the next call */
-    char tube[CB_TUBE_NAME_MAX + 1];
+    struct wire_job_row row; /* its body is borrowed until the next call, its texts from below */
+    char tube[CB_TUBE_NAME_MAX + 1], origin[CB_TUBE_NAME_MAX + 1];
+    uint8_t holder[CB_ADDRESS_MAX], holder_proxy[CB_ADDRESS_MAX];
 };
 
 /* With its whole body; times are whole seconds. */
 CB_MUST_USE bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out);
+/* Adds the holder of a reserved job, which only the leader knows. It needs `q->leader`. */
+CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
 
 /* ---- changing ---- */
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <signal.h>
 
+#include "common/base/cb_extras.h"
 #include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_queue.h"
@@ -40,7 +41,17 @@ static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
         .releases = beanstalk_stat_number(p, "releases"),
         .buries = beanstalk_stat_number(p, "buries"),
         .kicks = beanstalk_stat_number(p, "kicks"),
+        .attempts = beanstalk_stat_number(p, "attempts"),
     };
+    char failure[16];
+    beanstalk_stat(p, "last-failure", failure, sizeof(failure));
+    for (uint32_t f = CB_FAILURE_TTR; f < CB_FAILURE_END; f++) {
+        if (strcmp(failure, cb_failure_name(f)) == 0) {
+            out->row.failure = f;
+        }
+    }
+    beanstalk_stat(p, "origin", out->origin, sizeof(out->origin));
+    out->row.origin = cb_span_str(out->origin);
     char state[16];
     beanstalk_stat(p, "state", state, sizeof(state));
     beanstalk_stat(p, "tube", out->tube, sizeof(out->tube));
@@ -151,7 +162,8 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     } refusals[] = {
         {"JOB_TOO_BIG", "the body is larger than the proxy's -z allows"},
         {"DRAINING", "the proxy is draining; use another one"},
-        {"OUT_OF_MEMORY", "the cluster is full; see 'coolbeans status'"},
+        {"OUT_OF_MEMORY",
+         "the cluster or the tube is full; see 'coolbeans status' and 'coolbeans policy list'"},
     };
     struct cb_buf put = CB_BUF_NULL;
     cb_buf_printf(&put, "put %" PRIu64 " %" PRIu64 " %" PRIu64 " %zu\r\n", job->priority,

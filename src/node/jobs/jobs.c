@@ -25,7 +25,7 @@ struct reader {
     struct jobs *jobs;
     struct rpc_call *call;     /* NULL: it is a tail... */
     struct rpc_stream *stream; /* ...which lives until this is closed */
-    bool wants_tubes;
+    enum { WANTS_JOBS, WANTS_TUBES, WANTS_POLICIES } wants;
     struct wire_tube_query tubes;
     struct wire_job_query query;
     struct proposer_ticket ticket;
@@ -83,8 +83,10 @@ get_body(void *proposer, const struct proposer_body_ask *ask, struct cb_span *ou
 static void serve_call(struct reader *r, struct proposer *p, const struct proposer_reading *now)
 {
     struct cb_buf bytes = CB_BUF_NULL;
-    if (r->wants_tubes) {
+    if (r->wants == WANTS_TUBES) {
         jobs_page_of_tubes(now, &r->tubes, &bytes);
+    } else if (r->wants == WANTS_POLICIES) {
+        jobs_page_of_policies(now->machine, &bytes);
     } else {
         r->has_read = r->has_read || jobs_page_fill(&r->page, now, &r->query);
         if (!r->has_read || !jobs_page_fetch(&r->page, get_body, p)) {
@@ -162,11 +164,10 @@ static void on_turn(uv_check_t *check)
 
 /* ---- what arrives ---- */
 
-static void admit(struct reader *r, enum wire_error decoded)
+static void admit(struct reader *r, enum wire_error decoded, uint64_t cluster)
 {
     struct jobs *j = r->jobs;
     struct proposer *p = j->proposer;
-    uint64_t cluster = r->wants_tubes ? r->tubes.cluster : r->query.cluster;
     if (decoded != WIRE_OK) {
         refuse(r, RPC_INVALID_ARGUMENT, wire_error_text(decoded));
     } else if (j->is_stopped || !proposer_is_serving(p)) {
@@ -189,14 +190,25 @@ static void admit(struct reader *r, enum wire_error decoded)
 static void on_list_tubes(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     struct reader *r = reader_create(ctx, call);
-    r->wants_tubes = true;
-    admit(r, wire_tube_query_decode(&r->tubes, request));
+    r->wants = WANTS_TUBES;
+    enum wire_error decoded = wire_tube_query_decode(&r->tubes, request);
+    admit(r, decoded, r->tubes.cluster);
+}
+
+static void on_list_policies(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    struct reader *r = reader_create(ctx, call);
+    struct wire_policy_query query;
+    r->wants = WANTS_POLICIES;
+    enum wire_error decoded = wire_policy_query_decode(&query, request);
+    admit(r, decoded, query.cluster);
 }
 
 static void on_list_jobs(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     struct reader *r = reader_create(ctx, call);
-    admit(r, wire_job_query_decode(&r->query, request));
+    enum wire_error decoded = wire_job_query_decode(&r->query, request);
+    admit(r, decoded, r->query.cluster);
 }
 
 static void on_tail_query(void *ctx, struct rpc_stream *stream, struct cb_span request)
@@ -209,7 +221,7 @@ static void on_tail_query(void *ctx, struct rpc_stream *stream, struct cb_span r
     }
     enum wire_error decoded = wire_job_query_decode(&r->query, request);
     r->query.order = WIRE_ORDER_OLDEST;
-    admit(r, decoded);
+    admit(r, decoded, r->query.cluster);
 }
 
 static void on_tail_end(void *ctx, struct rpc_stream *stream)
@@ -254,6 +266,7 @@ struct jobs *jobs_create(uv_loop_t *loop,
     const struct rpc_method methods[] = {
         {.path = WIRE_JOBS_LIST_TUBES, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_tubes},
         {.path = WIRE_JOBS_LIST_JOBS, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_jobs},
+        {.path = WIRE_JOBS_LIST_POLICIES, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_policies},
         {.path = WIRE_JOBS_TAIL, .kind = RPC_BIDI, .ctx = j, .on_stream = on_tail},
     };
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]));

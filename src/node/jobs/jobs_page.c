@@ -25,6 +25,7 @@ static void add_tube(struct wire_tube_page *page, const struct proposer_reading 
     uint64_t age_ns = jsm_read_oldest_age_ns(r->machine, place);
     *wire_tube_page_add(page) = (struct wire_tube_row){
         .name = t.name,
+        .throttle = t.throttle,
         .ready = t.ready,
         .reserved = t.reserved,
         .delayed = t.delayed,
@@ -62,6 +63,25 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
     wire_tube_page_fini(&page);
 }
 
+/* ---- policies ---- */
+
+_Static_assert(CB_ACTION_END <= WIRE_ACTIONS_MAX, "every count is sent");
+
+void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out)
+{
+    const struct cb_policies *set = jsm_read_policies(machine);
+    struct wire_policy_page page = {.version = jsm_read_policies_version(machine),
+                                    .policies = cb_buf_span(&set->bytes)};
+    for (uint32_t i = 0; i < set->n; i++) {
+        struct wire_policy_counts *counts = wire_policy_page_add(&page);
+        counts->n_actions = CB_ACTION_END;
+        memcpy(counts->actions, jsm_read_policy_counts(machine, i),
+               CB_ACTION_END * sizeof(uint64_t));
+    }
+    wire_policy_page_encode(&page, out);
+    wire_policy_page_fini(&page);
+}
+
 /* ---- jobs ---- */
 
 struct filling {
@@ -81,6 +101,18 @@ static struct cb_span take_body(struct jobs_page *p, const struct jsm_job_view *
     return cb_span(job->is_away ? NULL : cb_memdup(job->body.ptr, len), len);
 }
 
+static struct cb_span take_text(struct jobs_page *p, struct cb_span text)
+{
+    p->bytes += text.len;
+    return text.len > 0 ? cb_span(cb_memdup(text.ptr, text.len), text.len) : CB_SPAN_NULL;
+}
+
+static uint64_t due_age_ms(const struct jsm_job_view *job)
+{
+    uint64_t ns = job->extras.due_age_ns != 0 ? job->extras.due_age_ns : job->delay * CB_NS_PER_S;
+    return ns / CB_NS_PER_MS;
+}
+
 static bool add_job(void *data, const struct jsm_job_view *job)
 {
     const struct filling *f = data;
@@ -96,7 +128,8 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         (p->rows.n_jobs > 0 && p->bytes + body_len > JOBS_PAGE_BYTES_MAX)) {
         return false;
     }
-    *wire_job_page_add(&p->rows) = (struct wire_job_row){
+    struct wire_job_row *row = wire_job_page_add(&p->rows);
+    *row = (struct wire_job_row){
         .id = job->id,
         .state = (uint32_t)job->state,
         .priority = job->pri,
@@ -111,7 +144,13 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         .kicks = job->kicks,
         .size = job->body.len,
         .body = take_body(p, job, q->body_bytes),
+        .attempts = job->attempts,
+        .failure = job->failure,
+        .due_age_ms = due_age_ms(job),
     };
+    row->origin = take_text(p, job->origin);
+    row->holder = take_text(p, job->holder);
+    row->holder_proxy = take_text(p, job->holder_proxy);
     return true;
 }
 
@@ -159,7 +198,11 @@ bool jobs_page_fetch(struct jobs_page *p, jobs_body_fn get, void *data)
 void jobs_page_fini(struct jobs_page *p)
 {
     for (uint32_t i = 0; i < p->rows.n_jobs; i++) {
-        cb_free((void *)(uintptr_t)p->rows.jobs[i].body.ptr);
+        const struct wire_job_row *job = &p->rows.jobs[i];
+        cb_free((void *)(uintptr_t)job->body.ptr);
+        cb_free((void *)(uintptr_t)job->origin.ptr);
+        cb_free((void *)(uintptr_t)job->holder.ptr);
+        cb_free((void *)(uintptr_t)job->holder_proxy.ptr);
     }
     wire_job_page_fini(&p->rows);
     *p = (struct jobs_page){0};

@@ -1,6 +1,6 @@
 /* Pages of tubes and of jobs, made from the job machine with a bounded amount of work each.
  *
- * Owns:     a page of jobs owns copies of their bodies, so it can wait while the machine goes on.
+ * Owns:     a page of jobs owns copies of their bodies and texts, so it can outlive a log entry.
  * Does not: decide whether the machine may be read.
  * Threads:  one.
  * Errors:   none; queries were checked when they were decoded. */
@@ -10,8 +10,8 @@
 #include "common/wire/wire_jobs.h"
 #include "node/proposer/proposer.h"
 
-/* A page ends once it has so many bytes of bodies. One that is not in memory counts in full, since
- * the disk that reads it also serves the workers. */
+/* A page ends once it has so many bytes of bodies and texts. A body that is not in memory counts
+ * in full, since the disk that reads it also serves the workers. */
 #define JOBS_PAGE_BYTES CB_MIB
 /* Limits the bodies of a page with several jobs. With the other fields of WIRE_PAGE_ROWS_MAX rows
  * it stays below 4 MiB, the default limit of gRPC clients. */
@@ -34,6 +34,7 @@ typedef enum proposer_body (*jobs_body_fn)(void *data,
 void jobs_page_of_tubes(const struct proposer_reading *r,
                         const struct wire_tube_query *q,
                         struct cb_buf *out);
+void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out);
 
 /* Adds jobs while there is room, and sets `rows.next`. False: ask again after the next entries. */
 bool jobs_page_fill(struct jobs_page *p,

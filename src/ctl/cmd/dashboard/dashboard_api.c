@@ -106,7 +106,7 @@ static json_t *get_job(struct ctl_queue *q, const struct args *a)
 
 static json_t *get_count(struct ctl_queue *q, const struct args *a)
 {
-    if (!ctl_clear_list(&counted, q, a->tube, a->state)) {
+    if (!ctl_clear_list(&counted, q, a->tube, a->state, NULL)) {
         ctl_clear_fini(&counted);
         return NULL;
     }

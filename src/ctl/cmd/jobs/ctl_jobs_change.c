@@ -265,7 +265,7 @@ const struct cli_command cmd_pause = {
 /* ---- clear ---- */
 
 struct clear_options {
-    const char *state;
+    const char *state, *grep;
 };
 
 static bool is_confirmed(struct cli *cli, const struct ctl_clear *c)
@@ -306,7 +306,7 @@ static enum cli_exit run_clear(struct cli *cli)
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     struct ctl_clear c = {0};
-    bool ok = q != NULL && ctl_clear_list(&c, q, cli->operands[0], state);
+    bool ok = q != NULL && ctl_clear_list(&c, q, cli->operands[0], state, o->grep);
     const struct wire_status *leader = ok ? ctl_leader_status(q->leader) : NULL;
     if (leader != NULL) {
         ctl_status_warn_of_migration(leader);

@@ -1,0 +1,199 @@
+#include "ctl/client/ctl_policies.h"
+
+#include <stdlib.h>
+
+#include "common/base/cb_mem.h"
+#include "common/wire/wire_jobs.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
+
+/* Each lost round means that another change has succeeded. */
+#define ROUNDS_MAX 100
+
+/* ---- reading ---- */
+
+bool ctl_policies_read(struct ctl_leader *l, struct ctl_policies *out)
+{
+    struct cb_buf request = CB_BUF_NULL;
+    struct cb_span reply;
+    struct wire_policy_page page = {0};
+    ctl_policies_fini(out);
+    wire_policy_query_encode(&(struct wire_policy_query){.cluster = ctl_leader_cluster(l)},
+                             &request);
+    bool ok = ctl_leader_call_optional(l, WIRE_JOBS_LIST_POLICIES, cb_buf_span(&request), &reply);
+    cb_buf_fini(&request);
+    if (ok && (wire_policy_page_decode(&page, reply) != WIRE_OK ||
+               cb_policies_decode(&out->set, page.policies) != CB_POLICIES_OK ||
+               page.n_counts != out->set.n)) {
+        cb_buf_append_str(ctl_leader_error(l),
+                          "cannot read the leader's policies; use the tool of its version");
+        ctl_policies_fini(out);
+        ok = false;
+    }
+    if (ok) {
+        out->version = page.version;
+        out->counts = cb_calloc(page.n_counts + 1, sizeof(*out->counts));
+        for (uint32_t i = 0; i < page.n_counts; i++) {
+            memcpy(out->counts[i], page.counts[i].actions, sizeof(*out->counts));
+        }
+    }
+    wire_policy_page_fini(&page);
+    return ok;
+}
+
+void ctl_policies_fini(struct ctl_policies *p)
+{
+    cb_policies_fini(&p->set);
+    cb_free(p->counts);
+    *p = (struct ctl_policies){0};
+}
+
+const struct cb_policy *
+ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum cb_policy_key key)
+{
+    const struct cb_policy *p = cb_policies_match(set, tube);
+    while (p != NULL && !p->values[key].is_set) {
+        p = p->parent;
+    }
+    return p;
+}
+
+/* ---- drafts ---- */
+
+static struct cb_policy *append(struct ctl_policy_draft *d, struct cb_span pattern)
+{
+    if (d->n == d->cap) {
+        d->cap = d->cap == 0 ? 8 : 2 * d->cap;
+        d->all = cb_realloc(d->all, d->cap * sizeof(*d->all));
+    }
+    d->all[d->n] = (struct cb_policy){.pattern = pattern};
+    return &d->all[d->n++];
+}
+
+struct cb_policy *ctl_policy_draft_get(struct ctl_policy_draft *d, struct cb_span pattern)
+{
+    for (uint32_t i = 0; i < d->n; i++) {
+        if (cb_span_eq(d->all[i].pattern, pattern)) {
+            return &d->all[i];
+        }
+    }
+    return append(d, pattern);
+}
+
+void ctl_policy_draft_assign(struct ctl_policy_draft *d, const struct cb_policies *set)
+{
+    d->n = 0;
+    for (uint32_t i = 0; i < set->n; i++) {
+        struct cb_policy *p = append(d, set->all[i].pattern);
+        memcpy(p->values, set->all[i].values, sizeof(p->values));
+    }
+}
+
+static void explain(enum cb_policies_error e, struct cb_span tube, struct cb_buf *error)
+{
+    switch (e) {
+    case CB_POLICIES_OK:
+        break;
+    case CB_POLICIES_MALFORMED:
+        cb_buf_append_str(error, "a policy has an invalid pattern or value");
+        break;
+    case CB_POLICIES_TOO_MANY:
+        cb_buf_printf(error, "a cluster holds at most %d policies; use patterns such as 'mail*'",
+                      CB_POLICIES_MAX);
+        break;
+    case CB_POLICIES_CYCLE:
+    case CB_POLICIES_CHAIN:
+        if (e == CB_POLICIES_CYCLE) {
+            cb_buf_printf(error, "dead letters would go in a cycle, from %.*s back to it",
+                          CTL_TEXT(tube));
+        } else {
+            cb_buf_printf(error, "dead letters would pass through more than %d tubes",
+                          CB_DEAD_LETTER_CHAIN_MAX);
+        }
+        /* Tube names may contain characters that a shell interprets. */
+        const char *quote = "";
+        for (size_t i = 0; i < tube.len; i++) {
+            quote = strchr(";$()", tube.ptr[i]) != NULL ? "'" : quote;
+        }
+        cb_buf_printf(error,
+                      "; end their path first: coolbeans policy set %s%.*s%s dead-letter=none",
+                      quote, CTL_TEXT(tube), quote);
+        break;
+    }
+}
+
+bool ctl_policy_draft_finish(struct ctl_policy_draft *d,
+                             struct cb_policies *out,
+                             struct cb_buf *error)
+{
+    struct cb_buf bytes = CB_BUF_NULL;
+    if (d->n > 0) {
+        qsort(d->all, d->n, sizeof(*d->all), cb_policy_compare);
+    }
+    for (uint32_t i = 0; i < d->n; i++) {
+        cb_policy_encode(&bytes, &d->all[i]);
+    }
+    cb_policies_fini(out);
+    enum cb_policies_error e = cb_policies_decode(out, cb_buf_span(&bytes));
+    explain(e, out->culprit, error);
+    cb_buf_fini(&bytes);
+    return e == CB_POLICIES_OK;
+}
+
+void ctl_policy_draft_fini(struct ctl_policy_draft *d)
+{
+    cb_free(d->all);
+    *d = (struct ctl_policy_draft){0};
+}
+
+/* ---- changing ---- */
+
+static bool prepare(struct ctl_leader *l, struct ctl_policy_change *c)
+{
+    if (!ctl_policies_read(l, &c->before)) {
+        return false;
+    }
+    struct ctl_policy_draft draft = {0};
+    ctl_policy_draft_assign(&draft, &c->before.set);
+    bool ok =
+        c->edit(c->data, &draft) && ctl_policy_draft_finish(&draft, &c->after, ctl_leader_error(l));
+    ctl_policy_draft_fini(&draft);
+    return ok;
+}
+
+bool ctl_policies_change(struct ctl_leader *l, struct ctl_policy_change *c)
+{
+    for (unsigned round = 0; round < ROUNDS_MAX; round++) {
+        if (!prepare(l, c)) {
+            return false;
+        }
+        const struct cb_command command = {.op = CB_OP_POLICIES_SET,
+                                           .position = c->before.version,
+                                           .body = cb_buf_span(&c->after.bytes)};
+        if (cb_span_eq(command.body, cb_buf_span(&c->before.set.bytes))) {
+            return true;
+        }
+        struct cb_reply reply = {0};
+        if ((c->approve != NULL && !c->approve(c->data, &c->before.set, &c->after)) ||
+            !ctl_admin_apply(l, &command, 1, &reply)) {
+            return false;
+        }
+        if (reply.code != CB_REPLY_REFUSED) {
+            return true;
+        }
+        if (reply.id == command.position) {
+            cb_buf_append_str(ctl_leader_error(l),
+                              "the leader refuses these policies; use the tool of its version");
+            return false;
+        }
+    }
+    cb_buf_append_str(ctl_leader_error(l),
+                      "another program keeps changing the policies; try again");
+    return false;
+}
+
+void ctl_policy_change_fini(struct ctl_policy_change *c)
+{
+    ctl_policies_fini(&c->before);
+    cb_policies_fini(&c->after);
+}

@@ -1,0 +1,356 @@
+#include "ctl/client/ctl_policy_text.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_options.h"
+#include "ctl/cli/ctl_text.h"
+
+#define OFF "none"
+#define JSON_PREFIX "json:"
+#define BLANKS " \t\r"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define SHOWN_MAX 60 /* characters of a wrong word in a message */
+
+struct unit {
+    const char *suffix;
+    uint64_t factor;
+};
+
+/* Largest first, down to a factor of 1. */
+static const struct unit time_units[] = {{"d", 86400}, {"h", 3600}, {"m", 60}, {"s", 1}};
+static const struct unit size_units[] = {
+    {"TiB", CB_MIB *CB_MIB}, {"GiB", CB_KIB *CB_MIB}, {"MiB", CB_MIB}, {"KiB", CB_KIB}, {"", 1}};
+
+static const char *const expected[] = {
+    [CB_SYNTAX_COUNT] = "a whole number from 1 to 4294967295",
+    [CB_SYNTAX_YES_NO] = "yes, no",
+    [CB_SYNTAX_TUBE] = "the name of one tube",
+    [CB_SYNTAX_TIME_RANGE] = "two rising times from 1s to 3660d, such as 10s..1h",
+    [CB_SYNTAX_UNIQUE] = "body, json: and up to 8 keys joined by dots (json:user.id)",
+    [CB_SYNTAX_TIME] = "a time from 1s to 3660d, such as 30s, 5m, 1h or 7d",
+    [CB_SYNTAX_SIZE] = "a size above 0, such as 4096, 64k or 1.5g",
+    [CB_SYNTAX_RATE] = "a rate above 0, such as 100/s, 20/m or 5/h",
+};
+
+static void quote(struct cb_buf *out, struct cb_span word)
+{
+    cb_buf_append_str(out, "'");
+    ctl_text_preview(out, word, 0, SHOWN_MAX);
+    cb_buf_append_str(out, "'");
+}
+
+/* ---- values ---- */
+
+/* The readers below advance `*at`. A number that is too large becomes UINT64_MAX. */
+static bool read_number(const char **at, uint64_t *out)
+{
+    size_t len = strspn(*at, "0123456789");
+    *out = strtoull(*at, NULL, 10);
+    *at += len;
+    return len > 0;
+}
+
+static bool skip(const char **at, const char *word)
+{
+    bool is_there = strncmp(*at, word, strlen(word)) == 0;
+    *at += is_there ? strlen(word) : 0;
+    return is_there;
+}
+
+/* Returns its seconds, or `otherwise` if there is no unit. */
+static uint64_t read_time_unit(const char **at, uint64_t otherwise)
+{
+    for (size_t i = 0; i < sizeof(time_units) / sizeof(time_units[0]); i++) {
+        if (skip(at, time_units[i].suffix)) {
+            return time_units[i].factor;
+        }
+    }
+    return otherwise;
+}
+
+static bool read_time(const char **at, uint64_t *out)
+{
+    return read_number(at, out) && !__builtin_mul_overflow(*out, read_time_unit(at, 1), out);
+}
+
+static bool read_size(const char *text, uint64_t *out)
+{
+    const struct cb_option size = {.long_name = "size", .kind = CB_OPTION_SIZE};
+    struct cb_buf ignored = CB_BUF_NULL;
+    bool ok = cb_option_set(&size, text, out, &ignored);
+    cb_buf_fini(&ignored);
+    return ok;
+}
+
+static bool read_value(enum cb_policy_syntax syntax, const char *at, struct cb_policy_value *v)
+{
+    v->n = 1;
+    switch (syntax) {
+    case CB_SYNTAX_COUNT:
+        return read_number(&at, &v->n) && *at == '\0';
+    case CB_SYNTAX_YES_NO:
+        return strcmp(at, "no") == 0;
+    case CB_SYNTAX_TUBE:
+        v->text = cb_span_str(at);
+        return true;
+    case CB_SYNTAX_TIME_RANGE:
+        return read_time(&at, &v->n) && skip(&at, "..") && read_time(&at, &v->second) &&
+               *at == '\0';
+    case CB_SYNTAX_UNIQUE:
+        if (!skip(&at, JSON_PREFIX)) {
+            return strcmp(at, "body") == 0;
+        }
+        v->text = cb_span_str(at);
+        return v->text.len > 0;
+    case CB_SYNTAX_TIME:
+        return read_time(&at, &v->n) && *at == '\0';
+    case CB_SYNTAX_SIZE:
+        return read_size(at, &v->n);
+    case CB_SYNTAX_RATE:
+        if (!read_number(&at, &v->n) || !skip(&at, "/")) {
+            return false;
+        }
+        v->second = read_time_unit(&at, 0);
+        return *at == '\0';
+    }
+    return false;
+}
+
+bool ctl_policy_parse_value(enum cb_policy_key key,
+                            const char *text,
+                            struct cb_policy_value *out,
+                            struct cb_buf *error)
+{
+    const struct cb_policy_spec *spec = &cb_policy_specs[key];
+    struct cb_policy_value v = {.is_set = true};
+    bool is_off =
+        strcmp(text, OFF) == 0 || (spec->syntax == CB_SYNTAX_YES_NO && strcmp(text, "yes") == 0);
+    /* 0 is refused: a user may mean "allow nothing", but it would turn the limit off. */
+    if (is_off ||
+        (read_value(spec->syntax, text, &v) && v.n != 0 && cb_policy_value_is_valid(key, &v))) {
+        *out = v;
+        return true;
+    }
+    cb_buf_printf(error, "%s cannot be ", spec->name);
+    quote(error, cb_span_str(text));
+    cb_buf_printf(error, "; give %s, or " OFF, expected[spec->syntax]);
+    return false;
+}
+
+static void format_scaled(struct cb_buf *out, uint64_t n, const struct unit *unit)
+{
+    while (n % unit->factor != 0) {
+        unit++;
+    }
+    cb_buf_printf(out, "%" PRIu64 "%s", n / unit->factor, unit->suffix);
+}
+
+void ctl_policy_format_value(struct cb_buf *out,
+                             enum cb_policy_key key,
+                             const struct cb_policy_value *v)
+{
+    enum cb_policy_syntax syntax = cb_policy_specs[key].syntax;
+    if (v->n == 0) {
+        cb_buf_append_str(out, syntax == CB_SYNTAX_YES_NO ? "yes" : OFF);
+        return;
+    }
+    switch (syntax) {
+    case CB_SYNTAX_COUNT:
+        cb_buf_printf(out, "%" PRIu64, v->n);
+        break;
+    case CB_SYNTAX_YES_NO:
+        cb_buf_append_str(out, "no");
+        break;
+    case CB_SYNTAX_TUBE:
+        cb_buf_append(out, v->text.ptr, v->text.len);
+        break;
+    case CB_SYNTAX_TIME_RANGE:
+        format_scaled(out, v->n, time_units);
+        cb_buf_append_str(out, "..");
+        format_scaled(out, v->second, time_units);
+        break;
+    case CB_SYNTAX_UNIQUE:
+        cb_buf_printf(out, "%s%.*s", v->text.len > 0 ? JSON_PREFIX : "body", CTL_TEXT(v->text));
+        break;
+    case CB_SYNTAX_TIME:
+        format_scaled(out, v->n, time_units);
+        break;
+    case CB_SYNTAX_SIZE:
+        format_scaled(out, v->n, size_units);
+        break;
+    case CB_SYNTAX_RATE:
+        cb_buf_printf(out, "%" PRIu64 "/%s", v->n,
+                      v->second == 1    ? "s"
+                      : v->second == 60 ? "m"
+                                        : "h");
+        break;
+    }
+}
+
+/* ---- patterns and keys ---- */
+
+bool ctl_policy_check_pattern(const char *text, struct cb_buf *error)
+{
+    if (cb_policy_pattern_is_valid(cb_span_str(text))) {
+        return true;
+    }
+    quote(error, cb_span_str(text));
+    cb_buf_append_str(error,
+                      " is not a pattern; give a tube's name, or the start of names and a *");
+    return false;
+}
+
+bool ctl_policy_parse_key(struct cb_span name, enum cb_policy_key *out, struct cb_buf *error)
+{
+    char typed[CTL_TYPED_MAX];
+    const char *meant = NULL;
+    size_t limit = CTL_TYPOS_MAX + 1;
+    (void)snprintf(typed, sizeof(typed), "%.*s", CTL_TEXT(name));
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        const char *known = cb_policy_specs[key].name;
+        if (cb_span_eq(name, cb_span_str(known))) {
+            *out = key;
+            return true;
+        }
+        if (ctl_text_distance(typed, known) < limit) {
+            meant = known;
+            limit = ctl_text_distance(typed, known);
+        }
+    }
+    cb_buf_append_str(error, "unknown key ");
+    quote(error, name);
+    if (meant != NULL) {
+        cb_buf_printf(error, "; did you mean '%s'?", meant);
+        return false;
+    }
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        cb_buf_printf(error, "%s %s", key == 0 ? "; the keys are" : ",", cb_policy_specs[key].name);
+    }
+    return false;
+}
+
+bool ctl_policy_parse_setting(const char *text, struct cb_policy *p, struct cb_buf *error)
+{
+    enum cb_policy_key key;
+    size_t len = strcspn(text, "=");
+    if (text[len] == '\0') {
+        quote(error, cb_span_str(text));
+        cb_buf_append_str(error, " is not KEY=VALUE");
+        return false;
+    }
+    if (!ctl_policy_parse_key(cb_span(text, len), &key, error)) {
+        return false;
+    }
+    if (p->values[key].is_set) {
+        cb_buf_printf(error, "%s is given twice", cb_policy_specs[key].name);
+        return false;
+    }
+    return ctl_policy_parse_value(key, text + len + 1, &p->values[key], error);
+}
+
+void ctl_policy_format_settings(struct cb_buf *out, const struct cb_policy *p)
+{
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        if (p->values[key].is_set) {
+            cb_buf_printf(out, " %s=", cb_policy_specs[key].name);
+            ctl_policy_format_value(out, key, &p->values[key]);
+        }
+    }
+}
+
+/* ---- files ---- */
+
+/* Returns NULL at the end of the line or at a comment. A word may be in quotes, as for a shell. */
+static const char *next_word(char **rest)
+{
+    char *word = *rest + strspn(*rest, BLANKS);
+    size_t len = strcspn(word, BLANKS);
+    if (len == 0 || word[0] == '#') {
+        return NULL;
+    }
+    *rest = word + len + (word[len] != '\0');
+    bool is_quoted = len >= 2 && (word[0] == '\'' || word[0] == '"') && word[len - 1] == word[0];
+    word[len - is_quoted] = '\0';
+    return word + is_quoted;
+}
+
+static bool parse_line(char *line, struct ctl_policy_draft *draft, struct cb_buf *error)
+{
+    const char *pattern = next_word(&line);
+    if (pattern == NULL) {
+        return true;
+    }
+    if (!ctl_policy_check_pattern(pattern, error)) {
+        return false;
+    }
+    uint32_t n_before = draft->n;
+    struct cb_policy *p = ctl_policy_draft_get(draft, cb_span_str(pattern));
+    const char *word = next_word(&line);
+    if (draft->n == n_before || word == NULL) {
+        cb_buf_printf(error, "'%s' has %s", pattern,
+                      word == NULL ? "no KEY=VALUE" : "an earlier line; join the two");
+        return false;
+    }
+    if (draft->n > CB_POLICIES_MAX) {
+        cb_buf_printf(error, "a cluster holds at most %d policies", CB_POLICIES_MAX);
+        return false;
+    }
+    while (word != NULL && ctl_policy_parse_setting(word, p, error)) {
+        word = next_word(&line);
+    }
+    return word == NULL;
+}
+
+bool ctl_policy_parse_file(const char *name,
+                           struct cb_span text,
+                           struct cb_policies *out,
+                           struct cb_buf *error)
+{
+    struct ctl_policy_draft draft = {0};
+    struct cb_buf why = CB_BUF_NULL;
+    char *copy = cb_calloc(text.len + 1, 1);
+    if (text.len > 0) {
+        memcpy(copy, text.ptr, text.len);
+    }
+    size_t at =
+        strncmp(copy, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
+    bool ok = true;
+    for (size_t line = 1; ok && at < text.len; line++) {
+        size_t end = at + strcspn(copy + at, "\n");
+        if (end < text.len && copy[end] == '\0') {
+            cb_buf_append_str(&why, "it has a NUL byte; save the file as UTF-8 text");
+            ok = false;
+        }
+        copy[end] = '\0';
+        ok = ok && parse_line(copy + at, &draft, &why);
+        if (!ok) {
+            cb_buf_printf(error, "%s:%zu: %.*s", name, line, CTL_TEXT(cb_buf_span(&why)));
+        }
+        at = end + 1;
+    }
+    if (ok && !ctl_policy_draft_finish(&draft, out, &why)) {
+        cb_buf_printf(error, "%s: %.*s", name, CTL_TEXT(cb_buf_span(&why)));
+        ok = false;
+    }
+    ctl_policy_draft_fini(&draft);
+    cb_buf_fini(&why);
+    cb_free(copy);
+    return ok;
+}
+
+void ctl_policy_format_file(struct cb_buf *out, const struct cb_policies *set)
+{
+    for (uint32_t i = 0; i < set->n; i++) {
+        cb_buf_append(out, set->all[i].pattern.ptr, set->all[i].pattern.len);
+        ctl_policy_format_settings(out, &set->all[i]);
+        cb_buf_append_str(out, "\n");
+    }
+}
+
+const char *ctl_policy_throttle_name(uint32_t throttle)
+{
+    return throttle < CB_THROTTLE_END ? cb_throttle_names[throttle] : "policy";
+}

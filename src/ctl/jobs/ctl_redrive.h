@@ -1,0 +1,40 @@
+/* Returns buried and dead-lettered jobs to work. The jobs are listed first, so one that fails again
+ * meanwhile is not redriven twice.
+ *
+ * Owns:     the list: 16 bytes for each job.
+ * Threads:  one; calls block.
+ * Errors:   false with one line in the queue's buffer. */
+#ifndef CB_CTL_JOBS_CTL_REDRIVE_H
+#define CB_CTL_JOBS_CTL_REDRIVE_H
+
+#include "ctl/jobs/ctl_queue.h"
+
+/* Other clients' commands wait behind no more than these. */
+#define CTL_REDRIVE_BATCH 1000
+
+/* A zeroed one has no jobs. */
+struct ctl_redrive {
+    char tube[CB_TUBE_NAME_MAX + 1];
+    uint64_t count;    /* jobs that were listed */
+    uint64_t below_id; /* they all have a lower id */
+    uint64_t redriven;
+    struct cb_buf jobs; /* those not yet tried, by rising id */
+};
+
+/* Returns whether the job is buried, or was dead-lettered and is not reserved. */
+bool ctl_redrive_applies(const struct wire_job_row *job);
+/* Replaces `r` by such jobs of the tube that contain `grep`, which may be NULL. Changes nothing. */
+CB_MUST_USE bool
+ctl_redrive_list(struct ctl_redrive *r, struct ctl_queue *q, const char *tube, const char *grep);
+/* Redrives the next `most` jobs of the list, up to CTL_REDRIVE_BATCH, unless they have changed.
+ * They go to the tube `to`. If that is NULL, they go to their origin or stay in their tube. */
+CB_MUST_USE bool
+ctl_redrive_batch(struct ctl_redrive *r, struct ctl_queue *q, const char *to, uint64_t most);
+/* Returns the id of the next job to redrive, or 0 at the end. */
+uint64_t ctl_redrive_next(const struct ctl_redrive *r);
+void ctl_redrive_fini(struct ctl_redrive *r);
+
+/* Redrives one job. It needs the proxy and the leader. */
+CB_MUST_USE bool ctl_redrive_job(struct ctl_queue *q, uint64_t id, const char *to);
+
+#endif
