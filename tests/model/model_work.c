@@ -158,11 +158,10 @@ static struct model_conn *longest_waiter(const struct model *m, const struct mod
 struct model_job *model_best_job(const struct model *m, const struct model_conn *c)
 {
     struct model_job *best = NULL;
-    for (uint32_t i = 0; i < c->n_watched; i++) {
-        struct model_job *j = model_head(m, c->watched[i], JSM_JOB_READY);
-        if (j != NULL &&
-            (best == NULL || j->pri < best->pri || (j->pri == best->pri && j->id < best->id)) &&
-            model_is_open(m, j->tube)) {
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        struct model_job *j = m->jobs[i];
+        if (j->state == JSM_JOB_READY && (best == NULL || j->pri < best->pri) &&
+            model_watches(c, j->tube) && model_is_open(m, j->tube)) {
             best = j;
         }
     }

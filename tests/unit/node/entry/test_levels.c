@@ -74,6 +74,17 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
         c->id = jsm_read_next_id(r->machine) + below(r, 8);
         c->count = below(r, 4) != 0 ? UINT32_MAX : 0;
     }
+    c->extras = below(r, 2) == 0 ? cb_span("\1\2\2\1\3\1a\4\1\5\7", 12) : CB_SPAN_NULL;
+    c->kicks = below(r, 2);
+    if (c->op == CB_OP_CONN_SET) {
+        c->body = cb_span_str(below(r, 2) == 0 ? "a b default" : "default a");
+    } else if (c->op == CB_OP_POLICIES_SET) {
+        /* Every key for the tube a, in the order of cb_policy.def. */
+        static const char policy[] = "\1a\377\17" "\2\0\0" "\0\0\0" "\1\0\1b" "\1\4\0" "\1\0\0" "\1\0\0"
+                                     "\50\0\0" "\170\0\0" "\3\0\0" "\2\0\0" "\2\1\0";
+        c->body = cb_span(policy, below(r, 8) != 0 ? sizeof(policy) - 1 : 0);
+        c->position = jsm_read_policies_version(r->machine);
+    }
 }
 
 /* Sets every field: the entry keeps only those of the operation. */
@@ -119,6 +130,10 @@ static void add_bookkeeping(struct run *r)
                             .limits = {.jobs = 5000, .bytes = 50000}};
     if (r->level >= JSM_LEVEL_OPERATOR && item.kind == JSM_ITEM_CLOCK && below(r, 2) == 0) {
         item.kind = JSM_ITEM_DETACHED;
+    }
+    if (r->level >= JSM_LEVEL_OPERATOR) {
+        add(r, (struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = 1 + below(r, (uint32_t)jsm_read_next_id(r->machine))});
+        add(r, (struct jsm_item){.kind = JSM_ITEM_CONN, .session = r->session, .command = {.op = CB_OP_CONN_SET, .conn = 2, .body = cb_span_str("a a")}});
     }
     item.counter = below(r, cb_counter_count(r->level));
     item.number = item.kind == JSM_ITEM_SPACE ? below(r, 8) == 0 : r->request;
@@ -198,6 +213,12 @@ static uint64_t digest_rows(uint32_t level)
 #define CB_STAT(name, type, key, level) {key #type, level},
 #define CB_STORED(name, type, key, level, tag) {key #type #tag, level},
 #include "common/base/cb_tube_stat.def"
+#define CB_EXTRA(name, type, level, tag) {#type #tag, level},
+#include "common/base/cb_extra.def"
+#define CB_POLICY_KEY(symbol, name, syntax, ...) {name #syntax, JSM_LEVEL_OPERATOR},
+#include "common/base/cb_policy.def"
+#define CB_POLICY_ACTION(symbol, name) {name, JSM_LEVEL_OPERATOR},
+#include "common/base/cb_policy_action.def"
     };
     uint64_t digest = 0;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
