@@ -191,16 +191,7 @@ def refusals_come_before_the_first_job(options):
         check(result["partial"] and 0 < result["jobs"] < 20 and total(client) == 2 + result["jobs"], str(result))
 
 
-def tls_needs_an_operator(options):
-    with Cluster(options, "tls", nodes=1, tls=True) as cluster, cluster.client() as client:
-        words = ["import", write_binlog(cluster, "old", ["a"], 2), cluster.via_proxy]
-        client.stats()
-        cluster.tool.refuses("operator certificate", *words, identity="none", timeout=30)
-        cluster.tool(*words)
-        equal(total(client), 2, "jobs")
-
-
 if __name__ == "__main__":
     testing.need("beanstalkd")
     testing.main([overlapping_selections_load_each_job_once, only_used_ids_change, a_new_cluster_remembers_its_source,
-                  interruptions_and_rivals, refusals_come_before_the_first_job, tls_needs_an_operator])
+                  interruptions_and_rivals, refusals_come_before_the_first_job])

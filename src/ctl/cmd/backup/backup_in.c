@@ -2,10 +2,37 @@
 
 #include <sys/stat.h>
 
+#include "common/base/cb_bytes.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/load.h"
 #include "ctl/cmd/backup/load_check.h"
+#include "ctl/offline/seed.h"
+
+/* Unless tubes are selected, the new cluster knows the source as loaded. */
+static bool load_into_directory(struct backup_run *r)
+{
+    uint8_t note[SURVEY_TAG_LEN];
+    struct seed_source source = {.note = cb_span(note, SURVEY_TAG_LEN)};
+    const struct seed_config config = {
+        .dir = r->data_dir, .member = r->as, .id_gap = r->id_gap, .source = &source};
+    struct archive_sink *sink = seed_sink(&config, r->error);
+    if (sink == NULL) {
+        return false;
+    }
+    if (r->tubes.len > 0) { /* no record: it would have no reserved ids for the other tubes */
+        return backup_run_pour(r, sink);
+    }
+    struct survey survey;
+    sink = survey_sink(&survey, tally_sink(&r->tally, &r->tubes, sink));
+    bool ok = r->read(r, sink);
+    cb_store_le(note, SURVEY_ALL_TUBES, SURVEY_TAG_LEN);
+    source.id = survey_record_id(&survey, NULL, 0);
+    source.position = survey.pauses + survey.jobs;
+    ok = sink->end(sink, ok);
+    survey_fini(&survey);
+    return ok;
+}
 
 static bool into_directory(struct backup_run *r, const char *verb)
 {

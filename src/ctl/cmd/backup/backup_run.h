@@ -34,6 +34,12 @@ struct backup_run {
     struct cb_buf *error;
 };
 
+/* Returns whether a load may go into a cluster that has jobs. */
+static inline bool backup_run_adds(const struct backup_run *r)
+{
+    return r->add || r->tubes.len > 0;
+}
+
 /* Runs a command whose options are a struct backup_run. With --json, prints the tally. */
 enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r));
 /* Returns false. */

@@ -8,18 +8,16 @@
 #include "common/base/cb_math.h"
 #include "ctl/archive/draft.h"
 #include "ctl/archive/kick_order.h"
-#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_load.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/backup/fill.h"
 #include "ctl/cmd/backup/load_check.h"
-#include "ctl/cmd/backup/survey.h"
-#include "ctl/offline/seed.h"
+#include "ctl/cmd/backup/proxy_load.h"
 
 /* Limits the ids that clients may take between reading the next id and reserving ids. */
 #define ID_MARGIN 100000
-#define TAG_LEN 8 /* a record's note is its tag */
 #define RESUME "run the same command again to load the remaining jobs"
 
 struct load {
@@ -44,22 +42,17 @@ static uint64_t record_id(const struct load *l, uint64_t n)
 
 static uint64_t tag_of(const struct ctl_source *record)
 {
-    return cb_load_le(record->note, TAG_LEN);
-}
-
-static bool must_be_empty(const struct backup_run *r)
-{
-    return !r->add && r->tubes.len == 0;
+    return cb_load_le(record->note, SURVEY_TAG_LEN);
 }
 
 /* Creates the n-th record unless it exists. Only record 0 reserves ids, up to `next_id`. */
 static bool
 claim(const struct load *l, uint64_t n, uint64_t tag, uint64_t next_id, struct ctl_source *out)
 {
-    uint8_t note[TAG_LEN];
-    cb_store_le(note, tag, TAG_LEN);
-    return ctl_load_begin(l->leader, record_id(l, n), next_id, n == 0 && must_be_empty(l->r),
-                          cb_span(note, TAG_LEN), out);
+    uint8_t note[SURVEY_TAG_LEN];
+    cb_store_le(note, tag, SURVEY_TAG_LEN);
+    return ctl_load_begin(l->leader, record_id(l, n), next_id, n == 0 && !backup_run_adds(l->r),
+                          cb_span(note, SURVEY_TAG_LEN), out);
 }
 
 static uint64_t key_of(const char *tube)
@@ -341,7 +334,7 @@ static bool check_copies(const struct load *l)
         }
     }
     /* Whoever restores a backup expects finished jobs to run again; whoever imports does not. */
-    bool is_strict = r->binlog != NULL && must_be_empty(r) && r->again == NULL && !l->is_known;
+    bool is_strict = r->binlog != NULL && !backup_run_adds(r) && r->again == NULL && !l->is_known;
     return oldest == NULL || load_check_copies(l->leader, &l->survey, oldest, is_strict, r->error);
 }
 
@@ -351,15 +344,8 @@ static bool check_cluster(struct load *l, const struct ctl_targets *t, const str
     const struct ctl_member *leader = ctl_status_leader(s);
     uint64_t held = ctl_status_value(leader, "jobs");
     uint64_t bytes;
-    if (!read_progress(l, &bytes)) {
+    if (!read_progress(l, &bytes) || (!l->is_known && !load_check_empty(r, held))) {
         return false;
-    }
-    if (!l->is_known && held > 0 && must_be_empty(r)) {
-        return archive_fail(
-            r->error,
-            "the cluster has %" PRIu64
-            " job%s already, possibly the same ones; to load these too, use --add or --tube",
-            held, ctl_text_plural(held));
     }
     uint64_t jobs = r->tally.jobs - r->already_loaded;
     if (jobs > 0 && held > 0 && r->tally.head.cluster == s->cluster) {
@@ -439,17 +425,39 @@ static void print_outcome(const struct load *l, const char *verb)
     }
 }
 
-static bool run(struct load *l)
+static bool has_unusable_identity(void)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    const struct ctl_identity identity = ctl_installed_identity();
+    bool ok = ctl_installed_use(&identity, &ignored);
+    cb_buf_fini(&ignored);
+    return !ok;
+}
+
+static bool run(struct load *l, const char *verb)
 {
     struct backup_run *r = l->r;
     struct ctl_status status;
     const struct ctl_targets *t = ctl_resolve(r->cli);
-    if (t == NULL || !load_check_leader(t, &status, r->error)) {
+    enum load_access access = t != NULL                 ? load_check_leader(t, &status, r->error)
+                              : has_unusable_identity() ? LOAD_NO_CERTIFICATE
+                                                        : LOAD_FAILED;
+    if (access != LOAD_POSSIBLE && access != LOAD_FAILED && proxy_load_is_allowed(r)) {
+        enum proxy_load_result result = proxy_load(r, verb, &l->survey, t, access);
+        if (result != PROXY_LOAD_NODES_ARE_BACK) {
+            return result == PROXY_LOAD_DONE;
+        }
+        access = load_check_leader(t, &status, r->error);
+    }
+    if (t == NULL || access != LOAD_POSSIBLE) {
         return false;
     }
     l->leader = ctl_leader_open(t, r->error);
     bool ok = check_cluster(l, t, &status) && begin(l, status.cluster) && send_parts(l);
     ctl_leader_close(l->leader);
+    if (ok) {
+        print_outcome(l, verb);
+    }
     return ok;
 }
 
@@ -458,35 +466,8 @@ bool load_into_cluster(struct backup_run *r, const char *verb)
     struct load l = {.r = r};
     /* A load cannot be undone, so the whole source is checked first. */
     struct archive_sink *first = survey_sink(&l.survey, tally_sink(&r->tally, &r->tubes, NULL));
-    bool ok =
-        backup_run_pour_chain(r, first) && load_check_job_size(&r->tally, r->error) && run(&l);
-    if (ok) {
-        print_outcome(&l, verb);
-    }
+    bool ok = backup_run_pour_chain(r, first) && load_check_job_size(&r->tally, r->error) &&
+              run(&l, verb);
     survey_fini(&l.survey);
-    return ok;
-}
-
-bool load_into_directory(struct backup_run *r)
-{
-    uint8_t note[TAG_LEN];
-    struct seed_source source = {.note = cb_span(note, TAG_LEN)};
-    const struct seed_config config = {
-        .dir = r->data_dir, .member = r->as, .id_gap = r->id_gap, .source = &source};
-    struct archive_sink *sink = seed_sink(&config, r->error);
-    if (sink == NULL) {
-        return false;
-    }
-    if (r->tubes.len > 0) { /* no record: it would have no reserved ids for the other tubes */
-        return backup_run_pour(r, sink);
-    }
-    struct survey survey;
-    sink = survey_sink(&survey, tally_sink(&r->tally, &r->tubes, sink));
-    bool ok = r->read(r, sink);
-    cb_store_le(note, SURVEY_ALL_TUBES, TAG_LEN);
-    source.id = survey_record_id(&survey, NULL, 0);
-    source.position = survey.pauses + survey.jobs;
-    ok = sink->end(sink, ok);
-    survey_fini(&survey);
     return ok;
 }

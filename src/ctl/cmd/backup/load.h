@@ -15,7 +15,5 @@
 
 /* Also prints the outcome; `verb` is "imported" or "restored". */
 CB_MUST_USE bool load_into_cluster(struct backup_run *r, const char *verb);
-/* Creates r->data_dir. Unless tubes are selected, the new cluster knows the source as loaded. */
-CB_MUST_USE bool load_into_directory(struct backup_run *r);
 
 #endif

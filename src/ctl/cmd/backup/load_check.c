@@ -6,6 +6,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_command.h"
 #include "common/base/cb_math.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_change.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_load.h"
@@ -14,6 +15,8 @@
 /* Limits the wait for a reply from any node, and from each proxy that the operator did not name. */
 #define NODE_TIMEOUT_NS (3 * CB_NS_PER_S)
 #define PROXY_TIMEOUT_NS CB_NS_PER_S
+/* Limits the wait for the leader to raise the feature level after a start or an upgrade. */
+#define LEVEL_TIMEOUT_NS (10 * CB_NS_PER_S)
 #define PROXIES_TRIED_MAX 4
 #define RETRY_MS 100
 #define OTHER_COPY                                                                                 \
@@ -34,9 +37,9 @@ bool load_check_job_size(const struct tally *jobs, struct cb_buf *error)
                         jobs->largest_id, jobs->largest, CB_JOB_SIZE_MAX);
 }
 
-static bool any_node_replies(const struct ctl_targets *t, struct ctl_status *s)
+static bool any_node_replies(const struct ctl_targets *t, uint64_t wait_ns, struct ctl_status *s)
 {
-    uint64_t until_ns = uv_hrtime() + cb_min(t->timeout_ns, NODE_TIMEOUT_NS);
+    uint64_t until_ns = uv_hrtime() + wait_ns;
     do {
         ctl_status_ask(s, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
         for (unsigned i = 0; i < s->n; i++) {
@@ -49,40 +52,93 @@ static bool any_node_replies(const struct ctl_targets *t, struct ctl_status *s)
     return false;
 }
 
-/* A leader of an old release cannot give this error itself. */
-static bool check_release(const struct ctl_status *s, struct cb_buf *error)
+bool load_check_any_node(const struct ctl_targets *t)
 {
-    uint32_t level = cb_op_specs[CB_OP_LOAD_JOB].level;
-    if (ctl_status_leader(s)->level_max >= level) {
-        return true;
-    }
-    cb_buf_printf(error, "loading jobs needs feature level %u; upgrade", level);
-    const char *separator = " ";
-    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        if (m->alive && m->level_max < level) {
-            cb_buf_printf(error, "%s%s", separator, m->name);
-            separator = ", ";
-        }
-    }
-    return archive_fail(error, " (see 'coolbeans upgrade-plan')");
+    struct ctl_status s;
+    return any_node_replies(t, 0, &s);
 }
 
-bool load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb_buf *error)
+/* Appends the running members that do not support `level`. Returns whether there are any. */
+static bool name_old_members(const struct ctl_status *s, uint32_t level, struct cb_buf *error)
 {
-    if (any_node_replies(t, out)) {
-        return ctl_find_leader(t, out, error) && check_release(out, error);
+    bool is_found = false;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (m->alive && m->level_max < level) {
+            if (!is_found) {
+                cb_buf_printf(error, "loading jobs needs feature level %u; upgrade", level);
+            }
+            cb_buf_printf(error, "%s %s", is_found ? "," : "", m->name);
+            is_found = true;
+        }
+    }
+    return is_found;
+}
+
+static enum load_access
+wait_for_level(const struct ctl_targets *t, struct ctl_status *s, struct cb_buf *error)
+{
+    uint32_t level = cb_op_specs[CB_OP_LOAD_JOB].level;
+    uint64_t until_ns = uv_hrtime() + cb_min(t->timeout_ns, LEVEL_TIMEOUT_NS);
+    while (ctl_find_leader(t, s, error)) {
+        if (ctl_status_leader(s)->level >= level) {
+            return LOAD_POSSIBLE;
+        }
+        if (name_old_members(s, level, error)) {
+            cb_buf_append_str(error, " (see 'coolbeans upgrade-plan')");
+            return LOAD_OLD_LEVEL;
+        }
+        if (uv_hrtime() >= until_ns) {
+            cb_buf_printf(error,
+                          "loading jobs needs feature level %u; start or upgrade the members that "
+                          "'coolbeans upgrade-plan' names",
+                          level);
+            return LOAD_OLD_LEVEL;
+        }
+        uv_sleep(RETRY_MS);
+    }
+    return LOAD_FAILED;
+}
+
+enum load_access
+load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb_buf *error)
+{
+    if (any_node_replies(t, cb_min(t->timeout_ns, NODE_TIMEOUT_NS), out)) {
+        return wait_for_level(t, out, error);
     }
     for (unsigned i = 0; i < out->n; i++) {
         if (out->members[i].tls_error[0] != '\0') {
-            return archive_fail(error, "cannot connect to the node at %s: %s. " TLS_ADVICE,
-                                out->members[i].grpc, out->members[i].tls_error);
+            archive_fail(error, "cannot connect to the node at %s: %s. " TLS_ADVICE,
+                         out->members[i].grpc, out->members[i].tls_error);
+            return LOAD_NO_CERTIFICATE;
         }
     }
-    return archive_fail(error,
-                        "the node at %s does not reply%s. Jobs are loaded through the nodes, not "
-                        "through a proxy; check 'coolbeans status', or give reachable addresses "
-                        "with --nodes. " TLS_ADVICE,
-                        t->text[0], t->n > 1 ? ", nor do the others" : "");
+    archive_fail(error,
+                 "the node at %s does not reply%s; check 'coolbeans status', or give reachable "
+                 "addresses with --nodes. " TLS_ADVICE,
+                 t->text[0], t->n > 1 ? ", nor do the others" : "");
+    return LOAD_UNREACHABLE;
+}
+
+bool load_check_empty(const struct backup_run *r, uint64_t held)
+{
+    return held == 0 || backup_run_adds(r) ||
+           archive_fail(
+               r->error,
+               "the cluster has %" PRIu64
+               " job%s already, possibly the same ones; to load these too, use --add or --tube",
+               held, ctl_text_plural(held));
+}
+
+bool load_check_proxy_size(const struct tally *jobs,
+                           const char *address,
+                           uint64_t size,
+                           struct cb_buf *error)
+{
+    return jobs->largest <= size ||
+           archive_fail(error,
+                        "job %" PRIu64 " has %" PRIu64 " bytes, but the proxy at %s takes %" PRIu64
+                        " at most; start the proxies with -z %" PRIu64 " (max-job-size)",
+                        jobs->largest_id, jobs->largest, address, size, jobs->largest);
 }
 
 /* Returns the max-job-size of t->proxy, or 0 if it does not reply or belongs to another cluster. */
@@ -118,12 +174,7 @@ bool load_check_proxy(const struct ctl_targets *t,
     struct ctl_targets proxy = {.cluster = s->cluster, .timeout_ns = PROXY_TIMEOUT_NS};
     bool is_named = t->proxy[0] != '\0';
     uint64_t size = is_named ? job_size_of(t) : job_size_of_attached(s, &proxy);
-    return size == 0 || jobs->largest <= size ||
-           archive_fail(error,
-                        "job %" PRIu64 " has %" PRIu64 " bytes, but the proxy at %s takes %" PRIu64
-                        " at most; start the proxies with -z %" PRIu64 " (max-job-size)",
-                        jobs->largest_id, jobs->largest, is_named ? t->proxy : proxy.proxy, size,
-                        jobs->largest);
+    return size == 0 || load_check_proxy_size(jobs, is_named ? t->proxy : proxy.proxy, size, error);
 }
 
 static bool check_limit(const struct ctl_member *leader,

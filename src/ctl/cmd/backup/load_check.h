@@ -9,14 +9,32 @@
 #include "ctl/client/ctl_leader.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
+#include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/survey.h"
-#include "ctl/cmd/backup/tally.h"
+
+/* Whether jobs can be loaded through the nodes. All but the first come with an error message. */
+enum load_access {
+    LOAD_POSSIBLE,
+    LOAD_FAILED,
+    LOAD_UNREACHABLE,
+    LOAD_NO_CERTIFICATE,
+    LOAD_OLD_LEVEL
+};
 
 /* Checks that no job is larger than any cluster accepts. */
 CB_MUST_USE bool load_check_job_size(const struct tally *jobs, struct cb_buf *error);
 /* Waits for a leader. Fails much sooner than the timeout if no node replies at all. */
-CB_MUST_USE bool
+enum load_access
 load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb_buf *error);
+/* Returns whether any node replies now. */
+bool load_check_any_node(const struct ctl_targets *t);
+/* Checks that the run may load into a cluster that has `held` jobs. */
+CB_MUST_USE bool load_check_empty(const struct backup_run *r, uint64_t held);
+/* Checks the largest job against `size`, the max-job-size of the proxy at `address`. */
+CB_MUST_USE bool load_check_proxy_size(const struct tally *jobs,
+                                       const char *address,
+                                       uint64_t size,
+                                       struct cb_buf *error);
 /* Checks the largest job against the max-job-size of one proxy, if this host can reach any. */
 CB_MUST_USE bool load_check_proxy(const struct ctl_targets *t,
                                   const struct ctl_status *s,

@@ -12,6 +12,8 @@
 
 /* No tube has this key. */
 #define SURVEY_ALL_TUBES 1
+/* The note of a load's record is a tag of this length: a tube's key, or SURVEY_ALL_TUBES. */
+#define SURVEY_TAG_LEN 8
 
 struct survey_tube {
     struct cb_list link;
