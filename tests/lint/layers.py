@@ -97,6 +97,7 @@ MAY_SEE = {
     "ctl/cmd/health": TOOL,
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
+    "ctl/cmd/policy": TOOL + ["ctl/jobs"],
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
     "ctl/cmd/migrate": TOOL + ["ctl/archive"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http"],

@@ -29,6 +29,7 @@ enum cli_needs {
     CLI_NODES = 1,
     CLI_PROXY = 2,
     CLI_ANY_SERVER = 4, /* with CLI_PROXY: --proxy may name a plain beanstalkd */
+    CLI_TRY_NODES = 8,  /* with CLI_PROXY: it also asks the nodes, if this user can reach them */
 };
 
 /* The resolver names the target cluster on stderr for every effect except CLI_READS. */

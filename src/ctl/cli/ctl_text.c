@@ -1,6 +1,7 @@
 #include "ctl/cli/ctl_text.h"
 
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -90,16 +91,30 @@ bool ctl_text_escape(struct cb_buf *out, struct cb_span bytes, size_t width)
     return true;
 }
 
+static bool is_json(struct cb_span bytes)
+{
+    const size_t flags = JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL;
+    json_t *value =
+        bytes.len > 0 ? json_loadb((const char *)bytes.ptr, bytes.len, flags, NULL) : NULL;
+    bool is_valid = value != NULL;
+    json_decref(value);
+    return is_valid;
+}
+
 void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes)
 {
-    const uint8_t *end;
-    while (bytes.len > 0 && (end = memchr(bytes.ptr, '\n', bytes.len)) != NULL) {
-        size_t len = (size_t)(end - bytes.ptr);
-        ctl_text_escape(out, cb_span(bytes.ptr, len), SIZE_MAX);
-        cb_buf_append_str(out, "\n");
-        bytes = cb_span(end + 1, bytes.len - len - 1);
+    bool keeps_backslashes = is_json(bytes);
+    size_t start = 0;
+    for (size_t i = 0; i < bytes.len; i++) {
+        if (bytes.ptr[i] == '\n' || (bytes.ptr[i] == '\\' && keeps_backslashes)) {
+            ctl_text_escape(out, cb_span(bytes.ptr + start, i - start), SIZE_MAX);
+            cb_buf_append(out, &bytes.ptr[i], 1);
+            start = i + 1;
+        }
     }
-    ctl_text_escape(out, bytes, SIZE_MAX);
+    if (start < bytes.len) {
+        ctl_text_escape(out, cb_span(bytes.ptr + start, bytes.len - start), SIZE_MAX);
+    }
 }
 
 struct cb_span ctl_text_whole_characters(struct cb_span start, uint64_t size)
@@ -224,4 +239,14 @@ bool ctl_text_check_tube(const char *text, struct cb_buf *error)
     return cb_tube_name_is_valid(cb_span_str(text)) ||
            is_not(text, "a tube's name: 1 to 200 of A-Z a-z 0-9 + / ; . $ _ ( ) and, not first, -",
                   error);
+}
+
+bool ctl_text_check_grep(const char *text, struct cb_buf *error)
+{
+    if (text != NULL && text[0] == '\0') {
+        cb_buf_append_str(error,
+                          "the text of --grep is empty; leave out --grep to select all jobs");
+        return false;
+    }
+    return true;
 }

@@ -15,7 +15,8 @@
  * are no UTF-8 and the backslash are escaped as in C. Stops before `width` characters are exceeded;
  * true when all was written. */
 bool ctl_text_escape(struct cb_buf *out, struct cb_span bytes, size_t width);
-/* The same for all of it, keeping its line ends. */
+/* The same for all of it, keeping its line ends. A JSON text also keeps its backslashes: JSON has
+ * no \x, so the escapes stay unambiguous. */
 void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes);
 /* The start of a body of `size` bytes, without a last character that was cut in two. */
 struct cb_span ctl_text_whole_characters(struct cb_span start, uint64_t size);
@@ -49,5 +50,7 @@ ctl_text_read_word(const char *text, const char *const *words, uint32_t *out, st
 CB_MUST_USE bool ctl_text_read_state(const char *text, uint32_t *out, struct cb_buf *error);
 CB_MUST_USE bool ctl_text_read_order(const char *text, uint32_t *out, struct cb_buf *error);
 CB_MUST_USE bool ctl_text_check_tube(const char *text, struct cb_buf *error);
+/* Accepts NULL, but no empty text: an unset shell variable must not select every job. */
+CB_MUST_USE bool ctl_text_check_grep(const char *text, struct cb_buf *error);
 
 #endif

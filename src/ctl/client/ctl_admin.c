@@ -1,6 +1,7 @@
 #include "ctl/client/ctl_admin.h"
 
 #include "common/wire/wire_admin.h"
+#include "ctl/client/ctl_status.h"
 
 bool ctl_admin_apply(struct ctl_leader *l,
                      const struct cb_command *commands,
@@ -19,6 +20,31 @@ bool ctl_admin_apply(struct ctl_leader *l,
         return false;
     }
     return ok;
+}
+
+bool ctl_admin_check_release(struct ctl_leader *l,
+                             const struct ctl_targets *targets,
+                             enum cb_op op,
+                             const char *what)
+{
+    uint32_t level = cb_op_specs[op].level;
+    const struct wire_status *leader = ctl_leader_status(l);
+    if (leader == NULL || leader->level_max >= level) {
+        return true;
+    }
+    struct ctl_status s;
+    struct cb_buf *error = ctl_leader_error(l);
+    ctl_status_ask(&s, targets->v, targets->n, CTL_STATUS_TIMEOUT_MS);
+    cb_buf_printf(error, "%s needs feature level %u; upgrade", what, level);
+    const char *separator = " ";
+    for (const struct ctl_member *m = s.members; m < s.members + s.n; m++) {
+        if (m->alive && m->level_max < level) {
+            cb_buf_printf(error, "%s%s", separator, m->name);
+            separator = ", ";
+        }
+    }
+    cb_buf_append_str(error, " (see 'coolbeans upgrade-plan')");
+    return false;
 }
 
 bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next)

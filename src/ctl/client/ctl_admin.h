@@ -16,6 +16,13 @@ CB_MUST_USE bool ctl_admin_apply(struct ctl_leader *l,
                                  uint32_t n,
                                  struct cb_reply *replies);
 
+/* A leader of a release without `op` cannot name the members to upgrade, so this does, in an error
+ * that begins with `what`. Call it after a request that the leader has answered. */
+CB_MUST_USE bool ctl_admin_check_release(struct ctl_leader *l,
+                                         const struct ctl_targets *targets,
+                                         enum cb_op op,
+                                         const char *what);
+
 /* Raises the id of the next job to at least `id`, and sets `*next` to the result. */
 CB_MUST_USE bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next);
 

@@ -198,6 +198,11 @@ struct ctl_leader *ctl_leader_open(const struct ctl_targets *targets, struct cb_
     return l;
 }
 
+bool ctl_leader_has_refused(const struct ctl_leader *l)
+{
+    return is_final(l->node.code);
+}
+
 uint64_t ctl_leader_cluster(const struct ctl_leader *l)
 {
     return l->cluster;

@@ -33,6 +33,8 @@ CB_MUST_USE bool ctl_leader_follow(struct ctl_leader *l,
                                    const struct cb_buf *request,
                                    bool (*take)(void *data, struct cb_span message),
                                    void *data);
+/* Returns whether the last call failed because a node refused it, not for lack of an answer. */
+bool ctl_leader_has_refused(const struct ctl_leader *l);
 /* Returns the targets' cluster id, which may be 0. */
 uint64_t ctl_leader_cluster(const struct ctl_leader *l);
 /* Returns the buffer that receives errors. */

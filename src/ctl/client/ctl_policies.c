@@ -102,22 +102,12 @@ static void explain(enum cb_policies_error e, struct cb_span tube, struct cb_buf
                       CB_POLICIES_MAX);
         break;
     case CB_POLICIES_CYCLE:
+        cb_buf_printf(error, "dead letters would go in a cycle, from %.*s back to it",
+                      CTL_TEXT(tube));
+        break;
     case CB_POLICIES_CHAIN:
-        if (e == CB_POLICIES_CYCLE) {
-            cb_buf_printf(error, "dead letters would go in a cycle, from %.*s back to it",
-                          CTL_TEXT(tube));
-        } else {
-            cb_buf_printf(error, "dead letters would pass through more than %d tubes",
-                          CB_DEAD_LETTER_CHAIN_MAX);
-        }
-        /* Tube names may contain characters that a shell interprets. */
-        const char *quote = "";
-        for (size_t i = 0; i < tube.len; i++) {
-            quote = strchr(";$()", tube.ptr[i]) != NULL ? "'" : quote;
-        }
-        cb_buf_printf(error,
-                      "; end their path first: coolbeans policy set %s%.*s%s dead-letter=none",
-                      quote, CTL_TEXT(tube), quote);
+        cb_buf_printf(error, "dead letters would pass through more than %d tubes",
+                      CB_DEAD_LETTER_CHAIN_MAX);
         break;
     }
 }
@@ -148,6 +138,20 @@ void ctl_policy_draft_fini(struct ctl_policy_draft *d)
 
 /* ---- changing ---- */
 
+static void suggest_an_end(struct cb_span tube, struct cb_buf *error)
+{
+    const char *quote = "";
+    for (size_t i = 0; i < tube.len; i++) {
+        quote = strchr(";$()", tube.ptr[i]) != NULL ? "'" : quote; /* for the shell */
+    }
+    if (tube.len > 0) {
+        cb_buf_printf(
+            error,
+            "; their path must end, as after: coolbeans policy set %s%.*s%s dead-letter=none",
+            quote, CTL_TEXT(tube), quote);
+    }
+}
+
 static bool prepare(struct ctl_leader *l, struct ctl_policy_change *c)
 {
     if (!ctl_policies_read(l, &c->before)) {
@@ -155,8 +159,11 @@ static bool prepare(struct ctl_leader *l, struct ctl_policy_change *c)
     }
     struct ctl_policy_draft draft = {0};
     ctl_policy_draft_assign(&draft, &c->before.set);
-    bool ok =
-        c->edit(c->data, &draft) && ctl_policy_draft_finish(&draft, &c->after, ctl_leader_error(l));
+    bool ok = c->edit(c->data, &draft);
+    if (ok && !ctl_policy_draft_finish(&draft, &c->after, ctl_leader_error(l))) {
+        suggest_an_end(c->after.culprit, ctl_leader_error(l));
+        ok = false;
+    }
     ctl_policy_draft_fini(&draft);
     return ok;
 }
@@ -173,9 +180,17 @@ bool ctl_policies_change(struct ctl_leader *l, struct ctl_policy_change *c)
         if (cb_span_eq(command.body, cb_buf_span(&c->before.set.bytes))) {
             return true;
         }
-        struct cb_reply reply = {0};
-        if ((c->approve != NULL && !c->approve(c->data, &c->before.set, &c->after)) ||
-            !ctl_admin_apply(l, &command, 1, &reply)) {
+        if (c->approve != NULL && !c->approve(c->data, &c->before.set, &c->after)) {
+            return false;
+        }
+        struct cb_reply reply = {.code = CB_REPLY_DONE};
+        if (!c->is_dry && !ctl_admin_apply(l, &command, 1, &reply)) {
+            c->is_unknown = !ctl_leader_has_refused(l);
+            if (c->is_unknown) {
+                cb_buf_append_str(
+                    ctl_leader_error(l),
+                    ". The change may still take effect; check with 'coolbeans policy list'");
+            }
             return false;
         }
         if (reply.code != CB_REPLY_REFUSED) {

@@ -48,10 +48,12 @@ struct ctl_policy_change {
     /* May be NULL. Runs if the result is valid and differs from `before`. */
     bool (*approve)(void *data, const struct cb_policies *before, const struct cb_policies *after);
     void *data;
+    bool is_dry; /* stop after `approve` */
 
     /* The results, which start zeroed and need ctl_policy_change_fini. */
     struct ctl_policies before;
     struct cb_policies after;
+    bool is_unknown; /* after a failure: the change was sent, and may still take effect */
 };
 
 /* Edits the policies atomically. Writes nothing if the edit changes nothing. */

@@ -237,6 +237,10 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
         ((c->needs & CLI_NODES) != 0 && !ctl_installed_use(&r->identity, &cli->error))) {
         return NULL;
     }
+    if ((c->needs & CLI_TRY_NODES) != 0 && r->targets.n > 0 &&
+        !ctl_installed_use(&r->identity, &r->ignored)) {
+        cb_buf_clear(&r->ignored); /* the proxy needs no certificate */
+    }
     if (r->targets.proxy[0] == '\0') {
         bool wants_proxy = (c->needs & CLI_PROXY) != 0 || cli->proxy != NULL;
         if (wants_proxy || c->effect != CLI_READS) {

@@ -96,6 +96,17 @@ static json_t *policy_value(enum cb_policy_key key, const struct cb_policy_value
     return string;
 }
 
+json_t *ctl_json_policy_values(const struct cb_policy *p)
+{
+    json_t *values = json_object();
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        if (p->values[key].is_set) {
+            ctl_json_set(values, cb_policy_specs[key].name, policy_value(key, &p->values[key]));
+        }
+    }
+    return values;
+}
+
 json_t *ctl_json_policy_counts(const struct ctl_policies *all, uint32_t index)
 {
     json_t *object = json_object();
@@ -110,15 +121,9 @@ json_t *ctl_json_policies(const struct ctl_policies *all)
     json_t *list = json_array();
     for (uint32_t i = 0; i < all->set.n; i++) {
         const struct cb_policy *p = &all->set.all[i];
-        json_t *values = json_object();
-        for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
-            if (p->values[key].is_set) {
-                ctl_json_set(values, cb_policy_specs[key].name, policy_value(key, &p->values[key]));
-            }
-        }
         json_t *policy = json_object();
         ctl_json_set(policy, "pattern", ctl_json_text(p->pattern));
-        ctl_json_set(policy, "values", values);
+        ctl_json_set(policy, "values", ctl_json_policy_values(p));
         ctl_json_set(policy, "counts", ctl_json_policy_counts(all, i));
         CB_ASSERT(json_array_append_new(list, policy) == 0);
     }

@@ -21,6 +21,7 @@ import time
 import entries_data
 import entries_jobs
 import entries_members
+import entries_policies
 import entries_setup
 from cbtest import checker, testing
 from cbtest.background import Background
@@ -36,6 +37,7 @@ ATTEMPTS = 12  # to interrupt a command before it finishes; each one is earlier
 # name: (entries, the cluster's options). Five members tolerate a lost one and a killed leader.
 GROUPS = {
     "jobs": (entries_jobs.ENTRIES, {}),
+    "policies": (entries_policies.ENTRIES, {}),
     "data": (entries_data.ENTRIES, {}),
     "maintenance": (entries_members.MAINTENANCE, {}),
     "members": (entries_members.MEMBERS, {"nodes": 5}),

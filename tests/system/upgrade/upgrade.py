@@ -53,6 +53,15 @@ def too_old_to_join(c, old):
     c.tool.refuses("is too old for this cluster", "add", c.members("n4"), members)
 
 
+def policies_wait_for(c, old_names):
+    """Whichever release leads, the tool names the members that lack policies."""
+    def names_them():
+        error = c.tool.refuses(f"needs feature level {LEVEL}", "policy", "set", "t", "max-jobs=1", c.via_nodes).stderr
+        return {name for name in c.names if name in error.rpartition("upgrade ")[2]} == old_names
+    until(f"policy set names {old_names}", 30, names_them)
+    equal(c.tool.json("policy", "list", c.via_nodes)["policies"], [], "policies")
+
+
 class Kept:
     """Jobs in every state that nobody touches while daemons are exchanged."""
 
@@ -183,12 +192,15 @@ def upgrade(options):
             go_back(c, first, old, refusal_status)
             say(f"{first} is back")
             for name in order:
+                if name in c.names:
+                    policies_wait_for(c, set(c.names) & set(c.bins))
                 exchange(c, kept, load, name)
             for name in c.names:  # every thousand entries
                 until(f"{name} has compared its state", 30, lambda: c.counter(name, "digests_same"))
                 equal(c.counter(name, "digests_differ"), 0, f"other states that {name} saw")
             for name in c.names:
                 until(f"{name} writes what all can read now", 10, lambda: c.status(name)["level"] == LEVEL)
+        c.tool("policy", "set", "t", "max-jobs=1", c.via_nodes)
         if old_level < LEVEL:
             too_old_to_join(c, old)
         check(load.longest_put() < PUT_MAX_S, f"a put took {load.longest_put():.3f} s")

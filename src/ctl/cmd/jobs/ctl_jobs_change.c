@@ -270,9 +270,10 @@ struct clear_options {
 
 static bool is_confirmed(struct cli *cli, const struct ctl_clear *c)
 {
-    fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s.\n", c->count,
+    bool has_grep = ((const struct clear_options *)cli->options)->grep != NULL;
+    fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s%s.\n", c->count,
             c->state != 0 ? ctl_text_state(c->state) : "ready, delayed or buried",
-            ctl_text_plural(c->count), c->tube);
+            ctl_text_plural(c->count), c->tube, has_grep ? ", selected by --grep" : "");
     return cli_confirm(cli, CLI_ASK, "Continue?");
 }
 
@@ -301,7 +302,8 @@ static enum cli_exit run_clear(struct cli *cli)
     const struct clear_options *o = cli->options;
     uint32_t state = 0;
     if (!ctl_text_check_tube(cli->operands[0], &cli->error) ||
-        !ctl_text_read_state(o->state, &state, &cli->error)) {
+        !ctl_text_read_state(o->state, &state, &cli->error) ||
+        !ctl_text_check_grep(o->grep, &cli->error)) {
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
@@ -326,6 +328,8 @@ static enum cli_exit run_clear(struct cli *cli)
 static const struct cb_option clear_flags[] = {
     {CLI_OPTION(clear_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, delayed or buried jobs"},
+    {CLI_OPTION(clear_options, grep, "grep", STRING, "TEXT"),
+     .help = "only jobs with TEXT anywhere in their body"},
 };
 
 const struct cli_command cmd_clear = {
@@ -336,7 +340,8 @@ const struct cli_command cmd_clear = {
     .summary = "delete the jobs of a tube",
     .description = "Counts the jobs of a tube, asks for confirmation, and deletes exactly those. "
                    "Keeps a job that is reserved by then, or has left the given state.",
-    .examples = "coolbeans clear emails --state buried",
+    .examples = "coolbeans clear emails --state buried\n"
+                "coolbeans clear emails --grep example.org",
     .effect = CLI_CHANGES,
     .needs = CLI_NODES | CLI_PROXY,
     .timeout = "5s",

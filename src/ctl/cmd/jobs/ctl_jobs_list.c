@@ -3,13 +3,16 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "common/base/cb_extras.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_policy_text.h"
+#include "ctl/client/ctl_status.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
 
 struct list_options {
-    const char *backup, *state, *sort, *older_than;
+    const char *backup, *state, *sort, *older_than, *grep;
     uint64_t limit, from, priority, body_bytes;
     bool raw;
 };
@@ -19,13 +22,14 @@ struct list_options {
 static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
 {
     struct cli_table table = {.align = "<>"};
-    cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "WATCHING\tWAITING\tPAUSED\n");
+    cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "WATCHING\tWAITING\tPAUSED\tTHROTTLED\n");
     for (size_t i = 0; i < tubes->n; i++) {
         const struct wire_tube_row *t = &tubes->rows[i];
         const struct ctl_time pause = ctl_text_time(t->pause_left_ms);
         ctl_tubes_append_cells(&table.rows, t);
-        cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\t%s\n", t->watching, t->waiting,
-                      t->pause_left_ms > 0 ? pause.text : "-");
+        cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\t%s\t%s\n", t->watching, t->waiting,
+                      t->pause_left_ms > 0 ? pause.text : "-",
+                      t->throttle != 0 ? ctl_policy_throttle_name(t->throttle) : "-");
     }
     cli_table_flush(&table, out);
 }
@@ -72,7 +76,7 @@ const struct cli_command cmd_tubes = {
     .most = 1,
     .summary = "list tubes and their job counts",
     .description = "Lists all tubes, or those with TEXT in their name. OLDEST is the age of the "
-                   "oldest ready job.",
+                   "oldest ready job. THROTTLED names the policy key that holds its jobs back.",
     .examples = "coolbeans tubes --sort buried",
     .effect = CLI_READS,
     .needs = CLI_NODES,
@@ -136,7 +140,8 @@ static bool read_query(struct cli *cli, struct wire_job_query *query)
     uint32_t age_s;
     if (!ctl_text_read_state(o->state, &query->state, error) ||
         !ctl_text_read_order(o->sort, &query->order, error) ||
-        !ctl_text_read_seconds(o->older_than, &age_s, error)) {
+        !ctl_text_read_seconds(o->older_than, &age_s, error) ||
+        !ctl_text_check_grep(o->grep, error)) {
         return false;
     }
     if (query->order == WIRE_ORDER_PRIORITY && query->state > WIRE_JOB_READY) {
@@ -170,7 +175,7 @@ static enum cli_exit run_jobs(struct cli *cli)
         cb_buf_append_str(&l.table.rows, JOBS_HEAD "BODY\n");
         cli_table_flush(&l.table, &cli->out);
     }
-    if (!ctl_queue_jobs(q, &query, o->limit > 0 ? o->limit : UINT64_MAX, print_job, &l)) {
+    if (!ctl_queue_grep(q, &query, o->grep, o->limit > 0 ? o->limit : UINT64_MAX, print_job, &l)) {
         return CLI_FAILED;
     }
     if (cli->json) {
@@ -189,6 +194,8 @@ static const struct cb_option jobs_flags[] = {
      .help = "only jobs of at least this age"},
     {CLI_OPTION(list_options, priority, "priority-below", NUMBER, "N"), .min = 1,
      .help = "only jobs that are more urgent than N"},
+    {CLI_OPTION(list_options, grep, "grep", STRING, "TEXT"),
+     .help = "only jobs with TEXT anywhere in their body"},
     {CLI_OPTION(list_options, sort, "sort", STRING, "ORDER"), .def = "oldest",
      .help = "oldest, newest, or priority (the next 10000 jobs to be reserved)"},
     {CLI_OPTION(list_options, limit, "limit", NUMBER, "N"), .short_name = 'n', .def = "50",
@@ -221,6 +228,59 @@ const struct cli_command cmd_jobs = {
 
 /* ---- show ---- */
 
+/* Only the leader knows the holder. `show` must also work where only a proxy can be reached. */
+static void find_holder(const struct ctl_queue *q, struct ctl_job *job)
+{
+    struct ctl_status status;
+    ctl_status_ask(&status, q->targets->v, q->targets->n, CTL_STATUS_TIMEOUT_MS);
+    const struct ctl_member *leader = ctl_status_leader(&status);
+    struct cb_buf ignored = CB_BUF_NULL;
+    struct ctl_targets targets = {0};
+    if (leader != NULL && ctl_targets_add(&targets, leader->dialed, &ignored)) {
+        struct ctl_queue nodes = {.leader = ctl_leader_open(&targets, &ignored),
+                                  .cluster = q->cluster,
+                                  .error = &ignored};
+        if (!ctl_queue_holder(&nodes, job)) {
+            job->row.holder = job->row.holder_proxy = CB_SPAN_NULL;
+        }
+        ctl_leader_close(nodes.leader);
+    }
+    cb_buf_fini(&ignored);
+}
+
+static void print_holder(struct cb_buf *out, const struct wire_job_row *j)
+{
+    if (j->holder.len == 0 && j->holder_proxy.len == 0) {
+        return;
+    }
+    cb_buf_append_str(out, "holder    ");
+    ctl_text_escape(out, j->holder.len > 0 ? j->holder : cb_span_str("a client"), SIZE_MAX);
+    if (j->holder_proxy.len > 0) {
+        cb_buf_append_str(out, ", through the proxy at ");
+        ctl_text_escape(out, j->holder_proxy, SIZE_MAX);
+    }
+    cb_buf_append_str(out, "\n");
+}
+
+static void print_failures(struct cb_buf *out, const struct wire_job_row *j)
+{
+    static const char *const causes[CB_FAILURE_END] = {
+        [CB_FAILURE_TTR] = "its worker ran out of time",
+        [CB_FAILURE_DISCONNECT] = "its worker disconnected",
+        [CB_FAILURE_RELEASE] = "its worker released it",
+        [CB_FAILURE_EXPIRED] = "it waited too long",
+    };
+    if (j->attempts > 0) {
+        cb_buf_printf(out, "attempts  %" PRIu64 " failed\n", j->attempts);
+    }
+    if (cb_failure_name(j->failure) != NULL) {
+        cb_buf_printf(out, "failure   %s (%s)\n", cb_failure_name(j->failure), causes[j->failure]);
+    }
+    if (j->origin.len > 0) {
+        cb_buf_printf(out, "origin    %.*s\n", CTL_TEXT(j->origin));
+    }
+}
+
 static void print_whole_job(struct cb_buf *out, const char *tube, const struct wire_job_row *j)
 {
     cb_buf_printf(out, "id        %" PRIu64 "\ntube      %s\nstate     %s", j->id, tube,
@@ -228,12 +288,15 @@ static void print_whole_job(struct cb_buf *out, const char *tube, const struct w
     if (j->state == WIRE_JOB_DELAYED || j->state == WIRE_JOB_RESERVED) {
         cb_buf_printf(out, ", %s left", ctl_text_time(j->left_ms).text);
     }
-    cb_buf_printf(out, "\npriority  %" PRIu64 "\nage       %s\nttr       %s\n", j->priority,
+    cb_buf_append_str(out, "\n");
+    print_holder(out, j);
+    cb_buf_printf(out, "priority  %" PRIu64 "\nage       %s\nttr       %s\n", j->priority,
                   ctl_text_time(j->age_ms).text, ctl_text_time(j->ttr * 1000).text);
     cb_buf_printf(out,
                   "history   reserves %" PRIu64 ", timeouts %" PRIu64 ", releases %" PRIu64
                   ", buries %" PRIu64 ", kicks %" PRIu64 "\n",
                   j->reserves, j->timeouts, j->releases, j->buries, j->kicks);
+    print_failures(out, j);
     cb_buf_printf(out, "size      %" PRIu64 " byte%s\n\n", j->size, ctl_text_plural(j->size));
     ctl_text_escape_lines(out, j->body);
     cb_buf_append_str(out, "\n");
@@ -255,6 +318,9 @@ static enum cli_exit run_show(struct cli *cli)
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     if (q == NULL || !ctl_queue_job(q, id, &job)) {
         return CLI_FAILED;
+    }
+    if (!o->raw && job.row.state == WIRE_JOB_RESERVED && q->targets->n > 0) {
+        find_holder(q, &job);
     }
     if (o->raw) {
         cb_buf_append(&cli->out, job.row.body.ptr, job.row.body.len);
@@ -279,11 +345,12 @@ const struct cli_command cmd_show = {
     .least = 1,
     .most = 1,
     .summary = "show one job with its body",
-    .description = "Shows a job's state, history and complete body.",
+    .description = "Shows a job's state, history, failures and complete body. If the nodes can be "
+                   "reached, it also shows which client holds a reserved job.",
     .examples = "coolbeans show 17\n"
                 "coolbeans show 17 --raw > body.bin",
     .effect = CLI_READS,
-    .needs = CLI_PROXY | CLI_ANY_SERVER,
+    .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_TRY_NODES,
     .timeout = "5s",
     .has_json = true,
     CLI_OPTIONS(list_options, show_flags),

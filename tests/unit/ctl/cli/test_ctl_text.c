@@ -28,6 +28,23 @@ static void previews_are_cut_between_characters(void **state)
     assert_preview("a\xe2\x82", 3, 99, "a\\xe2\\x82");
 }
 
+static void json_bodies_keep_their_backslashes(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"{\"job\":\"App\\\\Send\\n\",\n\"n\":1}", "{\"job\":\"App\\\\Send\\n\",\n\"n\":1}"},
+        {"[\"\\/\177\302\233\"]", "[\"\\/\\x7f\\xc2\\x9b\"]"},
+        {"{\"a\":\"\\x1b\033\"}", "{\"a\":\"\\\\x1b\\x1b\"}"}, /* no JSON */
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct cb_buf out = CB_BUF_NULL;
+        ctl_text_escape_lines(&out, cb_span_str(cases[i][0]));
+        cb_buf_append(&out, "", 1);
+        assert_string_equal(cb_buf_span(&out).ptr, cases[i][1]);
+        cb_buf_fini(&out);
+    }
+}
+
 /* The first two bytes decide whether a sequence is overlong, a surrogate, or too high. */
 static void whatever_comes_leaves_as_utf8_without_controls(void **state)
 {
@@ -81,6 +98,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(previews_are_cut_between_characters),
         cmocka_unit_test(whatever_comes_leaves_as_utf8_without_controls),
+        cmocka_unit_test(json_bodies_keep_their_backslashes),
         cmocka_unit_test(binary_bodies_are_base64),
         cmocka_unit_test(times),
     };

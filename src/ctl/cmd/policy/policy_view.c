@@ -1,0 +1,261 @@
+/* The commands that read policies: policy list, show and export. */
+#include <inttypes.h>
+
+#include "ctl/cli/cli_table.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_policy_text.h"
+#include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_queue.h"
+
+struct view {
+    struct ctl_queue *queue;
+    struct ctl_policies policies;
+    struct ctl_tubes tubes;
+};
+
+static void view_fini(void *data)
+{
+    struct view *v = data;
+    ctl_policies_fini(&v->policies);
+    ctl_tubes_fini(&v->tubes);
+}
+
+/* Returns NULL on failure. */
+static struct view *view_open(struct cli *cli)
+{
+    struct view *v = cli_own(cli, sizeof(*v), view_fini);
+    v->queue = ctl_queue_open(cli, NULL);
+    return v->queue != NULL && ctl_policies_read(v->queue->leader, &v->policies) ? v : NULL;
+}
+
+/* Appends "exhausted 3, expired 1", or "-". */
+static void append_counts(struct cb_buf *out, const uint64_t counts[CB_ACTION_END])
+{
+    const char *separator = "";
+    for (unsigned action = 0; action < CB_ACTION_END; action++) {
+        if (counts[action] > 0) {
+            cb_buf_printf(out, "%s%s %" PRIu64, separator, cb_policy_action_names[action],
+                          counts[action]);
+            separator = ", ";
+        }
+    }
+    cb_buf_append_str(out, separator[0] == '\0' ? "-" : "");
+}
+
+/* ---- list, export ---- */
+
+static void print_list(struct cb_buf *out, const struct ctl_policies *all)
+{
+    struct cli_table table = {.align = "<"};
+    cb_buf_append_str(&table.rows, "PATTERN\tKEYS\tACTIONS\n");
+    for (uint32_t i = 0; i < all->set.n; i++) {
+        struct cb_buf keys = CB_BUF_NULL;
+        ctl_policy_format_settings(&keys, &all->set.all[i]);
+        cb_buf_consume(&keys, strlen(" "));
+        cb_buf_printf(&table.rows, "%.*s\t%.*s\t", CTL_TEXT(all->set.all[i].pattern),
+                      CTL_TEXT(cb_buf_span(&keys)));
+        append_counts(&table.rows, all->counts[i]);
+        cb_buf_append_str(&table.rows, "\n");
+        cb_buf_fini(&keys);
+    }
+    cli_table_flush(&table, out);
+}
+
+static void print_export(struct cb_buf *out, const struct ctl_policies *all)
+{
+    cb_buf_append_str(
+        out, "# Tube policies, for 'coolbeans policy apply'. See 'coolbeans help policy set'.\n");
+    ctl_policy_format_file(out, &all->set);
+}
+
+static enum cli_exit print_all(struct cli *cli,
+                               void (*print)(struct cb_buf *out, const struct ctl_policies *all))
+{
+    const struct view *v = view_open(cli);
+    if (v == NULL) {
+        return CLI_FAILED;
+    }
+    if (cli->json) {
+        cli_print_json(cli, ctl_json_policies(&v->policies));
+    } else {
+        print(&cli->out, &v->policies);
+    }
+    return CLI_DONE;
+}
+
+static enum cli_exit run_list(struct cli *cli)
+{
+    return print_all(cli, print_list);
+}
+
+static enum cli_exit run_export(struct cli *cli)
+{
+    return print_all(cli, print_export);
+}
+
+const struct cli_command cmd_policy_list = {
+    .name = "policy list",
+    .summary = "list policies and count their actions",
+    .description = "Lists each pattern with its own keys. ACTIONS counts what those keys have done "
+                   "since the pattern was first set.",
+    .examples = "coolbeans policy list",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "5s",
+    .has_json = true,
+    .run = run_list,
+};
+
+const struct cli_command cmd_policy_export = {
+    .name = "policy export",
+    .summary = "print all policies as a file for 'policy apply'",
+    .description = "Prints one line for each pattern, as 'policy apply' reads it. With --json it "
+                   "prints the same as 'policy list'.",
+    .examples = "coolbeans policy export > policies.txt",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "5s",
+    .has_json = true,
+    .run = run_export,
+};
+
+/* ---- show ---- */
+
+/* Returns one word for why the tube's ready jobs are not handed out, or "" if it has none. */
+static const char *wait_reason(const struct wire_tube_row *t)
+{
+    if (t->ready == 0) {
+        return "";
+    }
+    if (t->pause_left_ms > 0) {
+        return "paused";
+    }
+    if (t->throttle != CB_THROTTLE_NONE) {
+        return ctl_policy_throttle_name(t->throttle);
+    }
+    return t->watching == 0 ? "unwatched" : "busy";
+}
+
+static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
+{
+    static const struct {
+        const char *reason, *text;
+    } texts[] = {
+        {"paused", "the tube is paused"},
+        {"concurrency", "workers hold as many jobs as concurrency allows"},
+        {"rate", "the tube has reached its rate"},
+        {"expire", "expired jobs are being removed"},
+        {"unwatched", "no worker watches the tube"},
+        {"busy", "no worker that watches the tube asks for a job"},
+        {"policy", "a policy holds them back"},
+    };
+    cb_buf_printf(out,
+                  "\nJobs: %" PRIu64 " ready, %" PRIu64 " reserved, %" PRIu64 " delayed, %" PRIu64
+                  " buried.\n",
+                  t->ready, t->reserved, t->delayed, t->buried);
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (strcmp(texts[i].reason, wait_reason(t)) == 0) {
+            cb_buf_printf(out, "Ready jobs wait because %s.\n", texts[i].text);
+        }
+    }
+}
+
+static bool
+supplies_a_key(const struct cb_policies *set, const struct cb_policy *p, struct cb_span tube)
+{
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        if (ctl_policies_supplier(set, tube, key) == p) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struct cb_span tube)
+{
+    const struct cb_policies *set = &all->set;
+    struct cli_table table = {.align = "<"};
+    cb_buf_append_str(&table.rows, "KEY\tVALUE\tPATTERN\n");
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        const struct cb_policy *p = ctl_policies_supplier(set, tube, key);
+        if (p != NULL) {
+            cb_buf_printf(&table.rows, "%s\t", cb_policy_specs[key].name);
+            ctl_policy_format_value(&table.rows, key, &p->values[key]);
+            cb_buf_printf(&table.rows, "\t%.*s\n", CTL_TEXT(p->pattern));
+        }
+    }
+    cli_table_flush(&table, out);
+    cb_buf_append_str(out, "\n");
+    table = (struct cli_table){.align = "<"};
+    cb_buf_append_str(&table.rows, "PATTERN\tACTIONS IN ALL ITS TUBES\n");
+    for (const struct cb_policy *p = cb_policies_match(set, tube); p != NULL; p = p->parent) {
+        if (supplies_a_key(set, p, tube)) {
+            cb_buf_printf(&table.rows, "%.*s\t", CTL_TEXT(p->pattern));
+            append_counts(&table.rows, all->counts[p - set->all]);
+            cb_buf_append_str(&table.rows, "\n");
+        }
+    }
+    cli_table_flush(&table, out);
+}
+
+static json_t *json_of(const struct ctl_policies *all, const struct wire_tube_row *t)
+{
+    const struct cb_policies *set = &all->set;
+    json_t *counts = json_object();
+    for (const struct cb_policy *p = cb_policies_match(set, t->name); p != NULL; p = p->parent) {
+        if (supplies_a_key(set, p, t->name)) {
+            char pattern[CB_TUBE_NAME_MAX + 2];
+            (void)snprintf(pattern, sizeof(pattern), "%.*s", CTL_TEXT(p->pattern));
+            ctl_json_set(counts, pattern, ctl_json_policy_counts(all, (uint32_t)(p - set->all)));
+        }
+    }
+    json_t *object = json_object();
+    ctl_json_set(object, "tube", ctl_json_tube(t));
+    ctl_json_set(object, "policy", ctl_json_tube_policy(set, t->name));
+    ctl_json_set(object, "counts", counts);
+    ctl_json_set(object, "waits", t->ready > 0 ? json_string(wait_reason(t)) : json_null());
+    return object;
+}
+
+static enum cli_exit run_show(struct cli *cli)
+{
+    const char *name = cli->operands[0];
+    if (!ctl_text_check_tube(name, &cli->error)) {
+        return CLI_USAGE;
+    }
+    struct view *v = view_open(cli);
+    if (v == NULL || !ctl_queue_tubes(v->queue, name, &v->tubes)) {
+        return CLI_FAILED;
+    }
+    /* A policy outlives its tube, and may precede it. */
+    const struct wire_tube_row absent = {.name = cb_span_str(name)};
+    const struct wire_tube_row *t = v->tubes.n > 0 ? &v->tubes.rows[0] : &absent;
+    if (cli->json) {
+        cli_print_json(cli, json_of(&v->policies, t));
+        return CLI_DONE;
+    }
+    if (cb_policies_match(&v->policies.set, t->name) != NULL) {
+        print_keys(&cli->out, &v->policies, t->name);
+    } else {
+        cb_buf_printf(&cli->out, "No policy applies to %s.\n", name);
+    }
+    print_state(&cli->out, t);
+    return CLI_DONE;
+}
+
+const struct cli_command cmd_policy_show = {
+    .name = "policy show",
+    .operands = "TUBE",
+    .least = 1,
+    .most = 1,
+    .summary = "show a tube's policy and why its jobs wait",
+    .description =
+        "Shows each key that applies to TUBE with the pattern that supplies it, the "
+        "actions of those patterns, and why the tube's ready jobs wait. The tube need not exist.",
+    .examples = "coolbeans policy show mail-eu",
+    .effect = CLI_READS,
+    .needs = CLI_NODES,
+    .timeout = "5s",
+    .has_json = true,
+    .run = run_show,
+};

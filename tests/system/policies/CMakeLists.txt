@@ -1,0 +1,1 @@
+cb_system_test(commands short)
