@@ -30,6 +30,11 @@ find_library(GPR_LIBRARY gpr REQUIRED)
 add_library(cb_grpc INTERFACE)
 target_include_directories(cb_grpc SYSTEM INTERFACE ${GRPC_INCLUDE_DIR})
 target_link_libraries(cb_grpc INTERFACE ${GRPC_LIBRARY} ${GPR_LIBRARY})
+# The mangled name of absl::SetMutexDeadlockDetectionMode differs between Abseil's releases. It may be empty.
+find_library(ABSL_SYNC_LIBRARY absl_synchronization)
+execute_process(COMMAND ${CMAKE_NM} -D ${ABSL_SYNC_LIBRARY} OUTPUT_VARIABLE absl_symbols ERROR_QUIET)
+string(REGEX MATCH "_ZN4absl[A-Za-z0-9_]*SetMutexDeadlockDetectionMode[A-Za-z0-9_]*" absl_set_mode "${absl_symbols}")
+target_compile_definitions(cb_grpc INTERFACE CB_ABSL_SET_DEADLOCK_MODE="${absl_set_mode}")
 # The messages in proto/. In 1.4.0 and before a hostile length overflows (CVE-2022-48468).
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c>=1.4.1)
 find_program(PROTOC_C protoc-c REQUIRED)

@@ -1,5 +1,6 @@
 #include "common/rpc/rpc.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <grpc/support/log.h>
 #include <grpc/support/time.h>
@@ -14,10 +15,13 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_internal.h"
+#include "common/rpc/rpc_poll.h"
 #include "common/sys/cb_log.h"
 #include "common/tls/tls.h"
 
 #define REMIND_MS 60000
+/* Limits how long gRPC's sockets can keep the loop from its other work. */
+#define EVENTS_PER_TURN 64
 
 _Static_assert((int)RPC_UNAUTHENTICATED == (int)GRPC_STATUS_UNAUTHENTICATED, "gRPC's numbers");
 _Static_assert((int)RPC_UNAVAILABLE == (int)GRPC_STATUS_UNAVAILABLE, "gRPC's numbers");
@@ -26,6 +30,11 @@ struct rpc {
     uv_loop_t *loop;
     grpc_completion_queue *queue;
     pthread_t thread;
+
+    /* If `poll` is open, the loop does the socket I/O. The thread then only forwards completions
+     * that the loop did not catch, such as those of gRPC's timers. */
+    struct rpc_poll poll;
+    uv_poll_t sockets;
 
     /* Pushed by the queue's thread, newest first; taken whole by the loop. */
     _Atomic(struct rpc_tag *) inbox;
@@ -139,20 +148,45 @@ static void on_check(uv_check_t *check)
     deliver(rpc, list);
 }
 
-void rpc_start_batch(
-    struct rpc *rpc, grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag)
+/* Returns the first completion that this thread has caused since the cache's init, or NULL. Any
+ * other completion goes through the queue's thread. */
+static struct rpc_tag *take_cached(struct rpc *rpc)
 {
     void *done = NULL;
     int ok = 0;
+    if (grpc_completion_queue_thread_local_cache_flush(rpc->queue, &done, &ok) != 1) {
+        return NULL;
+    }
+    struct rpc_tag *tag = done;
+    tag->ok = ok != 0;
+    tag->next = NULL;
+    return tag;
+}
+
+static void on_sockets(uv_poll_t *sockets, int status, int events)
+{
+    struct rpc *rpc = sockets->data;
+    unsigned steps = 0;
+    (void)events;
+    CB_ASSERT(status == 0);
+    do {
+        grpc_completion_queue_thread_local_cache_init(rpc->queue);
+        rpc_poll_step(&rpc->poll);
+        deliver(rpc, take_cached(rpc));
+    } while (++steps < EVENTS_PER_TURN && rpc_poll_is_ready(&rpc->poll));
+}
+
+void rpc_start_batch(
+    struct rpc *rpc, grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag)
+{
     rpc_tag_arm(rpc, tag);
     /* A send mostly completes within the call. Its completion is caught here instead of going round
      * by the queue's thread; one at most, and not always. */
     grpc_completion_queue_thread_local_cache_init(rpc->queue);
     grpc_call_error e = grpc_call_start_batch(call, ops, count, tag, NULL);
     CB_ASSERT(e == GRPC_CALL_OK);
-    if (grpc_completion_queue_thread_local_cache_flush(rpc->queue, &done, &ok) == 1) {
-        struct rpc_tag *cached = done;
-        cached->ok = ok != 0;
+    struct rpc_tag *cached = take_cached(rpc);
+    if (cached != NULL) {
         deferred_push(rpc, cached);
     }
 }
@@ -275,6 +309,10 @@ static void on_stopped(struct rpc_tag *tag, bool ok)
     int e = pthread_join(rpc->thread, NULL);
     CB_ASSERT(e == 0 && rpc->tags == 0 && rpc->deferred == NULL);
     grpc_completion_queue_destroy(rpc->queue);
+    if (rpc->poll.queue != NULL) {
+        uv_close((uv_handle_t *)&rpc->sockets, on_handle_closed);
+        rpc_poll_close(&rpc->poll);
+    }
     grpc_shutdown();
     uv_close((uv_handle_t *)&rpc->wakeup, on_handle_closed);
     uv_close((uv_handle_t *)&rpc->check, on_handle_closed);
@@ -315,7 +353,31 @@ static void choose_resolver(void)
     }
 }
 
-struct rpc *rpc_create(uv_loop_t *loop)
+/* Debian builds Abseil with its deadlock detector on, which updates a global graph for each of
+ * gRPC's locks. The function is C++, so the build looks up its mangled name. */
+static void disable_deadlock_detector(void)
+{
+    enum { ON_DEADLOCK_IGNORE = 0 };
+    void (*set_mode)(int mode);
+    *(void **)&set_mode = dlsym(RTLD_DEFAULT, CB_ABSL_SET_DEADLOCK_MODE);
+    if (set_mode != NULL) {
+        set_mode(ON_DEADLOCK_IGNORE);
+    }
+}
+
+static void poll_on_loop(struct rpc *rpc)
+{
+    const grpc_completion_queue_attributes kind = {
+        .version = 1, .cq_completion_type = GRPC_CQ_NEXT, .cq_polling_type = GRPC_CQ_NON_POLLING};
+    rpc->queue =
+        grpc_completion_queue_create(grpc_completion_queue_factory_lookup(&kind), &kind, NULL);
+    CB_ASSERT(uv_poll_init(rpc->loop, &rpc->sockets, rpc->poll.fd) == 0);
+    rpc->sockets.data = rpc;
+    CB_ASSERT(uv_poll_start(&rpc->sockets, UV_READABLE, on_sockets) == 0);
+    rpc->handles_open++;
+}
+
+static struct rpc *create(uv_loop_t *loop, bool is_loop_running)
 {
     struct rpc *rpc = cb_calloc(1, sizeof *rpc);
     rpc->loop = loop;
@@ -325,14 +387,29 @@ struct rpc *rpc_create(uv_loop_t *loop)
     ignore_sigpipe();
     choose_resolver();
     gpr_set_log_function(on_grpc_log);
+    disable_deadlock_detector();
     grpc_init();
-    rpc->queue = grpc_completion_queue_create_for_next(NULL);
     init_handles(rpc);
+    if (is_loop_running && rpc_poll_open(&rpc->poll)) {
+        poll_on_loop(rpc);
+    } else {
+        rpc->queue = grpc_completion_queue_create_for_next(NULL);
+    }
     int e = pthread_create(&rpc->thread, NULL, queue_main, rpc);
     if (e != 0) {
         cb_die("cannot start the gRPC thread (%s); raise the limit of processes", strerror(e));
     }
     return rpc;
+}
+
+struct rpc *rpc_create(uv_loop_t *loop)
+{
+    return create(loop, true);
+}
+
+struct rpc *rpc_create_threaded(uv_loop_t *loop)
+{
+    return create(loop, false);
 }
 
 static void stop_when_idle(struct rpc *rpc)
@@ -373,6 +450,14 @@ uv_loop_t *rpc_loop(struct rpc *rpc)
 grpc_completion_queue *rpc_queue(struct rpc *rpc)
 {
     return rpc->queue;
+}
+
+void rpc_register_queues(struct rpc *rpc, grpc_server *server)
+{
+    grpc_server_register_completion_queue(server, rpc->queue, NULL);
+    if (rpc->poll.queue != NULL) { /* a server only listens on polling queues */
+        grpc_server_register_completion_queue(server, rpc->poll.queue, NULL);
+    }
 }
 
 const char *rpc_code_name(enum rpc_code code)

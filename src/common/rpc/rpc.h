@@ -1,9 +1,9 @@
 /* The gRPC runtime of a process: its completion-queue thread and the bridge to the loop.
  *
- * Completions arrive on a thread of their own, reach the loop through a lock-free stack, and are
- * handled there: whoever uses this layer sees one thread. Payloads are bytes; this layer knows
- * none of our messages.
- * Owns:      the completion queue, its thread, five libuv handles.
+ * The loop does gRPC's socket I/O (rpc_poll.h) and catches most completions itself. The others
+ * arrive on a second thread and reach the loop through a lock-free stack, so users of this layer
+ * see one thread. Payloads are bytes; this layer knows none of our messages.
+ * Owns:      the completion queue, its thread, up to six libuv handles.
  * Threads:   every function of every rpc_*.h is called on the loop's thread, and every callback
  *            runs there, from the loop, never from within a call of this layer.
  * Errors:    enum rpc_code, numbered as gRPC's. What the environment refuses at start (a thread)
@@ -62,6 +62,9 @@ struct tls *rpc_tls(void);
 
 /* One per process. `loop` must outlive it. */
 struct rpc *rpc_create(uv_loop_t *loop);
+/* Like rpc_create, but the second thread does the socket I/O. Use it if the loop can pause for
+ * seconds: a server closes a connection whose socket stays full. */
+struct rpc *rpc_create_threaded(uv_loop_t *loop);
 
 /* Every server and client must have been told to close before. Waits for them, ends the thread and
  * frees `rpc`; then calls `cb`, from the loop. Nothing of this layer runs after that. */

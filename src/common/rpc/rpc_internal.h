@@ -43,6 +43,7 @@ void rpc_object_opened(struct rpc *rpc);
 void rpc_object_closed(struct rpc *rpc);
 uv_loop_t *rpc_loop(struct rpc *rpc);
 grpc_completion_queue *rpc_queue(struct rpc *rpc);
+void rpc_register_queues(struct rpc *rpc, grpc_server *server);
 
 /* Called every RPC_TICK_MS while it is on. */
 struct rpc_ticker {

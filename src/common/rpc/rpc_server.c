@@ -212,7 +212,7 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
     struct rpc_server *server = cb_calloc(1, sizeof *server);
     server->rpc = rpc;
     server->server = create_server(rpc_user_timeout_arg());
-    grpc_server_register_completion_queue(server->server, rpc_queue(rpc), NULL);
+    rpc_register_queues(rpc, server->server);
     if (rpc_tls() != NULL) {
         server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);
     }

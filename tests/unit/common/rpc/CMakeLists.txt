@@ -3,12 +3,13 @@ add_library(cb_rpc_fixture STATIC rpc_fixture.c)
 target_include_directories(cb_rpc_fixture PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_rpc_fixture PUBLIC cb_rpc cb_tls_kit PkgConfig::UV PRIVATE PkgConfig::CMOCKA cb_warnings)
 
-foreach(name unary stream shutdown death health slow tls)
+foreach(name unary stream shutdown death health slow tls poll)
   cb_test(test_rpc_${name} SOURCES test_rpc_${name}.c LINK cb_rpc_fixture cb_rpc)
   # The library has its own threads without instrumentation; every suppression has its reason.
   set_tests_properties(test_rpc_${name} PROPERTIES
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
 endforeach()
+target_link_libraries(test_rpc_poll PRIVATE cb_grpc)
 
 # What holds for calls, streams and their end holds through the gate as well.
 foreach(name unary stream shutdown)
@@ -24,3 +25,10 @@ add_test(NAME test_rpc_python COMMAND ${CB_PYTHON}
   ${CMAKE_CURRENT_SOURCE_DIR}/test_rpc_python.py $<TARGET_FILE:rpc_health_server>)
 set_tests_properties(test_rpc_python PROPERTIES LABELS unit TIMEOUT 60 SKIP_RETURN_CODE 77
   ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
+
+# Without epoll the loop cannot do gRPC's socket I/O, and the second thread takes over.
+foreach(name unary stream)
+  add_test(NAME test_rpc_${name}_threaded COMMAND test_rpc_${name})
+  set_tests_properties(test_rpc_${name}_threaded PROPERTIES LABELS unit TIMEOUT 120
+    ENVIRONMENT "GRPC_POLL_STRATEGY=poll;TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
+endforeach()

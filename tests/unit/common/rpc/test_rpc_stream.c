@@ -355,7 +355,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(unknown_method, setup, teardown),
         cmocka_unit_test_setup_teardown(streams_of_one_peer_are_bounded, setup, teardown),
     };
-    if (getenv("WITH_TLS") != NULL) {
+    if (getenv("WITH_TLS") != NULL || getenv("GRPC_POLL_STRATEGY") != NULL) {
         cmocka_set_skip_filter("echoes_single_messages"); /* long, and about the bridge alone */
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
