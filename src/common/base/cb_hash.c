@@ -1,23 +1,48 @@
 #include "common/base/cb_hash.h"
 
+#include <stdbool.h>
+
+#include "common/base/cb_hash_avx2.h"
+
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wpragmas"
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 #pragma GCC diagnostic pop
 
+/* XXH3 uses no vector instructions for shorter input. */
+#define VECTOR_LEN_MIN 241
+
+static bool has_avx2(void)
+{
+#ifdef __x86_64__
+    return __builtin_cpu_supports("avx2");
+#else
+    return false;
+#endif
+}
+
 uint64_t cb_hash(const void *p, size_t len)
 {
+    if (len >= VECTOR_LEN_MIN && has_avx2()) {
+        return cb_hash_avx2_seeded(p, len, 0); /* the default seed */
+    }
     return XXH3_64bits(p, len);
 }
 
 uint64_t cb_hash_seeded(const void *p, size_t len, uint64_t seed)
 {
+    if (len >= VECTOR_LEN_MIN && has_avx2()) {
+        return cb_hash_avx2_seeded(p, len, seed);
+    }
     return XXH3_64bits_withSeed(p, len, seed);
 }
 
 uint64_t cb_hash_pieces(const struct cb_span *pieces, size_t count)
 {
+    if (has_avx2()) {
+        return cb_hash_avx2_pieces(pieces, count);
+    }
     XXH3_state_t state;
     XXH3_64bits_reset(&state);
     for (size_t i = 0; i < count; i++) {
