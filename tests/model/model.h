@@ -163,7 +163,8 @@ struct model {
     uint32_t n_resends;
     bool is_by_id; /* during reserve-job, which no policy holds back */
     /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */
-    void (*on_closed_grant)(void *data, uint64_t session, uint64_t request, bool counts);
+    void (*on_closed_grant)(
+        void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
     /* NULL, or told of each result when it is made: later in the same entry its session may end. */
     void (*on_answer)(void *data, uint64_t session, const struct jsm_result *r);
     void *on_answer_data;

@@ -328,7 +328,8 @@ static void close_conn(struct model *m, struct model_conn *c, const struct cb_co
         j->reserves -= is_undelivered;
         j->is_blameless |= is_undelivered;
         if (m->on_closed_grant != NULL && c->was_set) {
-            m->on_closed_grant(m->on_answer_data, c->session->id, j->request, !is_undelivered);
+            m->on_closed_grant(m->on_answer_data, c->session->id, c->number, j->request,
+                               !is_undelivered);
         }
     }
     model_conn_close(m, c, q->op != CB_OP_CONN_DROP ? CB_FAILURE_DISCONNECT : 0);

@@ -182,6 +182,7 @@ static void move(struct model *m, struct model_job *j, struct cb_span to)
 {
     struct model_tube *from = j->tube;
     j->tube = model_tube_make(m, to);
+    j->tube->total_jobs += j->tube != from;
     restart_expiry(m, j);
     model_tube_maybe_die(m, from);
 }

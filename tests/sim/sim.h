@@ -478,7 +478,8 @@ void sim_answers_handed(struct sim_answers *a,
                         const struct sim_proxy *p,
                         const struct wire_to_proxy *m);
 /* For the oracle's on_closed_grant; `data` is the simulation. */
-void sim_answers_closed_grant(void *data, uint64_t session, uint64_t request, bool counts);
+void sim_answers_closed_grant(
+    void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
 /* Returns true if the proxy writes this connection's replies to its socket. */
 bool sim_conn_is_served(const struct sim_proxy *p, uint64_t conn);
 /* Makes some of the message's deletes, kicks and buries conditional. */

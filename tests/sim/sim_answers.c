@@ -110,9 +110,9 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
     };
 }
 
-static uint64_t grant_key(uint64_t instance, uint64_t request)
+static uint64_t grant_key(uint64_t instance, uint64_t conn, uint64_t request)
 {
-    return cb_hash_u64(instance) + request;
+    return cb_hash_u64(cb_hash_u64(instance) + conn) + request;
 }
 
 void sim_answers_handed(struct sim_answers *a,
@@ -121,7 +121,7 @@ void sim_answers_handed(struct sim_answers *a,
 {
     for (uint32_t i = 0; i < m->n_results; i++) {
         const struct wire_result *r = &m->results[i];
-        uint64_t key = grant_key(p->instance, r->request);
+        uint64_t key = grant_key(p->instance, r->conn, r->request);
         if (r->outcome == WIRE_RESERVED && sim_conn_is_served(p, r->conn) &&
             cb_map_get(&a->handed, key) == NULL) {
             cb_map_put(&a->handed, key, a);
@@ -131,10 +131,11 @@ void sim_answers_handed(struct sim_answers *a,
 
 /* P21: `reserves` counts deliveries, and grants whose fate cannot be known. The proxy knows it of
  * each job that a connection still holds at its end. */
-void sim_answers_closed_grant(void *data, uint64_t session, uint64_t request, bool counts)
+void sim_answers_closed_grant(
+    void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts)
 {
     struct sim *s = data;
-    uint64_t key = grant_key(sim_answers_instance(s->answers, session), request);
+    uint64_t key = grant_key(sim_answers_instance(s->answers, session), conn, request);
     bool was_handed = cb_map_get(&s->answers->handed, key) != NULL;
     s->counters.grants_uncounted += !counts;
     if (counts != was_handed) {

@@ -35,7 +35,8 @@ struct sim_oracle_env {
      * application alone; may be NULL. */
     void (*on_given_away)(void *data, uint64_t session, uint64_t conn, uint64_t job);
     /* NULL, or as the model's. */
-    void (*on_closed_grant)(void *data, uint64_t session, uint64_t request, bool counts);
+    void (*on_closed_grant)(
+        void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
 };
 
 struct sim_oracle_counters {

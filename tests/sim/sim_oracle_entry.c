@@ -22,11 +22,12 @@ void sim_oracle_answered(void *data, uint64_t session, const struct jsm_result *
     }
 }
 
-void sim_oracle_closed_grant(void *data, uint64_t session, uint64_t request, bool counts)
+void sim_oracle_closed_grant(
+    void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts)
 {
     const struct sim_oracle *o = data;
     if (o->env.on_closed_grant != NULL) {
-        o->env.on_closed_grant(o->env.data, session, request, counts);
+        o->env.on_closed_grant(o->env.data, session, conn, request, counts);
     }
 }
 

@@ -61,7 +61,8 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r);
 /* To be called after each entry. */
 void sim_oracle_check_overdue(struct sim_oracle *o);
 /* For the model's on_closed_grant. */
-void sim_oracle_closed_grant(void *data, uint64_t session, uint64_t request, bool counts);
+void sim_oracle_closed_grant(
+    void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
 /* For the model's on_answer; `data` is the oracle. */
 void sim_oracle_answered(void *data, uint64_t session, const struct jsm_result *r);
 /* Applies to the model what `machine` of `node` has just applied as the first, and compares. */

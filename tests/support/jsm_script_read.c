@@ -103,7 +103,8 @@ static void run_job(struct jsm_script *s)
         {"left", v.left_ns, true},       {"reserves", v.reserves, false},
         {"timeouts", v.timeouts, false}, {"releases", v.releases, false},
         {"buries", v.buries, false},     {"kicks", v.kicks, false},
-        {"size", v.body.len, false}, {"attempts", v.attempts, false}, {"failure", v.failure, false},
+        {"size", v.body.len, false},     {"attempts", v.attempts, false},
+        {"failure", v.failure, false},
     };
     compare_fields(s, from, fields, sizeof fields / sizeof *fields);
 }

@@ -271,6 +271,8 @@ void jsm_job_move(struct jsm_job *j, struct jsm_tube *to)
         jsm_catalog_remove(&from->catalog, j);
         from->body_bytes -= j->body->len;
         to->body_bytes += j->body->len;
+        to->total_jobs++; /* monitors expect it to cover the jobs that a tube holds */
+        jsm_mark(to->machine, &to->stored);
         jsm_extras_move(j, to);
         jsm_catalog_add(&to->catalog, j);
         jsm_tube_end_if_unused(from);

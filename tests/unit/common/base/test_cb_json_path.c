@@ -28,7 +28,8 @@ static void finds(void **state)
         {"id", "id", ""},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        if (!cb_span_eq(cb_json_path_find(cb_span_str(cases[i][0]), cb_span_str(cases[i][1])), cb_span_str(cases[i][2]))) {
+        if (!cb_span_eq(cb_json_path_find(cb_span_str(cases[i][0]), cb_span_str(cases[i][1])),
+                        cb_span_str(cases[i][2]))) {
             fail_msg("%s in %s", cases[i][1], cases[i][0]);
         }
     }
@@ -40,7 +41,8 @@ static void a_truncated_text_has_no_value(void **state)
     const struct cb_span text = cb_span_str("{\"id\":12,\"x\":[\"a\\\\\",{}]}");
     for (size_t len = 1; len <= text.len; len++) {
         uint8_t *copy = cb_memdup(text.ptr, len); /* so that a sanitizer sees an overrun */
-        assert_int_equal(cb_json_path_find(cb_span(copy, len), cb_span_str("id")).len, len == text.len ? 2 : 0);
+        assert_int_equal(cb_json_path_find(cb_span(copy, len), cb_span_str("id")).len,
+                         len == text.len ? 2 : 0);
         cb_free(copy);
     }
 }

@@ -8,7 +8,8 @@
 
 #include "common/base/cb_policy.h"
 
-static void add(struct cb_buf *bytes, const char *pattern, enum cb_policy_key key, uint64_t n, const char *text)
+static void
+add(struct cb_buf *bytes, const char *pattern, enum cb_policy_key key, uint64_t n, const char *text)
 {
     struct cb_policy p = {.pattern = cb_span_str(pattern)};
     p.values[key] = (struct cb_policy_value){.is_set = true, .n = n, .text = cb_span_str(text)};

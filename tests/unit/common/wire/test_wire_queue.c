@@ -70,8 +70,8 @@ static void to_node_is_frozen(void **state)
         {.number = 44, .command.conn = 50, .command.op = CB_OP_KICK, .command.count = 51},
     };
     struct wire_read reads[] = {
-        {11, 12, WIRE_READ_STATS_TUBE, 0, cb_span_str("name"), 15, false, 0},
-        {13, 14, WIRE_READ_PEEK, 16, CB_SPAN_NULL, 17, false, 0},
+        {11, 12, WIRE_READ_STATS_TUBE, 0, cb_span_str("name"), 15, false, 0, CB_SPAN_NULL},
+        {13, 14, WIRE_READ_PEEK, 16, CB_SPAN_NULL, 17, false, 0, CB_SPAN_NULL},
     };
     struct wire_count count = {WIRE_CMD_PAUSE_TUBE, 18};
     struct wire_to_node m = {
@@ -156,7 +156,7 @@ static void to_proxy_is_frozen(void **state)
 static void revision_1_is_frozen(void **state)
 {
     (void)state;
-    struct wire_read read = {11, 12, WIRE_READ_RESERVE, 0, CB_SPAN_NULL, 0, false, 0};
+    struct wire_read read = {11, 12, WIRE_READ_RESERVE, 0, CB_SPAN_NULL, 0, false, 0, CB_SPAN_NULL};
     const struct wire_to_node up = {
         .reads = &read, .n_reads = 1, .has_conns = true, .conns = {1, 2, 3, 4}};
     assert_to_node_is(&up, "2a06080b100c180b"
@@ -172,7 +172,8 @@ static void revision_1_is_frozen(void **state)
 static void revision_2_is_frozen(void **state)
 {
     (void)state;
-    struct wire_read read = {11, 12, WIRE_READ_LIST_TUBES, 0, CB_SPAN_NULL, 0, true, 5};
+    struct wire_read read = {11,   12, WIRE_READ_LIST_TUBES, 0, CB_SPAN_NULL, 0,
+                             true, 5,  CB_SPAN_NULL};
     const struct wire_to_node up = {.reads = &read, .n_reads = 1};
     assert_to_node_is(&up, "2a0a080b100c180838014005");
     struct wire_read_result result = {.before = 300, .more = true, .size = 7};
@@ -260,6 +261,9 @@ static void fill_request(struct wire_request *r, uint64_t number)
         r->command.pri = some_u32();
         r->command.delay = some_u32();
         break;
+    case CB_OP_CONN_SET:
+        r->command.body = cb_span_str("a b c");
+        break;
     case CB_OP_KICK:
         r->command.count = some_u32();
         break;
@@ -292,6 +296,7 @@ static void fill_to_node(struct wire_to_node *m)
         r->kind = 1 + (uint32_t)cb_rng_below(&rng, WIRE_READ_END - 1);
         r->id = r->kind == WIRE_READ_PEEK ? some_u64() : 0;
         r->tube = r->kind == WIRE_READ_STATS_TUBE ? some_name() : CB_SPAN_NULL;
+        r->tubes = r->kind == WIRE_READ_SET_TUBES ? cb_span_str("a b c") : CB_SPAN_NULL;
         r->after = some_u64();
     }
     for (uint64_t n = cb_rng_below(&rng, 5); n > 0; n--) {

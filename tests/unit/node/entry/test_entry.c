@@ -66,7 +66,7 @@ static uint32_t all_items(struct jsm_item *out)
             c->tube = cb_span_str("mail-queue");
         }
         if ((fields & CB_FIELD_BIT(body)) != 0) {
-            c->body = cb_span("a\0b", 3);
+            c->body = op == CB_OP_CONN_SET ? cb_span_str("a b") : cb_span("a\0b", 3);
         }
         out[n++] = item;
     }

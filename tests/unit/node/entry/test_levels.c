@@ -29,7 +29,7 @@ struct digests {
 static const struct digests recorded[JSM_LEVEL_END] = {
     [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf, 0xb21574df9ed3123d},
     [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0, 0xb21574df9ed3123d},
-    [3] = {0x39beba4dc024ca50, 0x6dccef4de0099c44, 0x653df096fdee0884, 0xd9ea4dd5e36c883b},
+    [3] = {0x14b34081fc5413b2, 0x067be15863d2f481, 0x4905ead387f5dd6a, 0x9294260ecf292cb1},
 };
 
 struct run {
@@ -80,8 +80,18 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
         c->body = cb_span_str(below(r, 2) == 0 ? "a b default" : "default a");
     } else if (c->op == CB_OP_POLICIES_SET) {
         /* Every key for the tube a, in the order of cb_policy.def. */
-        static const char policy[] = "\1a\377\17" "\2\0\0" "\0\0\0" "\1\0\1b" "\1\4\0" "\1\0\0" "\1\0\0"
-                                     "\50\0\0" "\170\0\0" "\3\0\0" "\2\0\0" "\2\1\0";
+        static const char policy[] = "\1a\377\17"
+                                     "\2\0\0"
+                                     "\0\0\0"
+                                     "\1\0\1b"
+                                     "\1\4\0"
+                                     "\1\0\0"
+                                     "\1\0\0"
+                                     "\50\0\0"
+                                     "\170\0\0"
+                                     "\3\0\0"
+                                     "\2\0\0"
+                                     "\2\1\0";
         c->body = cb_span(policy, below(r, 8) != 0 ? sizeof(policy) - 1 : 0);
         c->position = jsm_read_policies_version(r->machine);
     }
@@ -132,8 +142,12 @@ static void add_bookkeeping(struct run *r)
         item.kind = JSM_ITEM_DETACHED;
     }
     if (r->level >= JSM_LEVEL_OPERATOR) {
-        add(r, (struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = 1 + below(r, (uint32_t)jsm_read_next_id(r->machine))});
-        add(r, (struct jsm_item){.kind = JSM_ITEM_CONN, .session = r->session, .command = {.op = CB_OP_CONN_SET, .conn = 2, .body = cb_span_str("a a")}});
+        add(r, (struct jsm_item){.kind = JSM_ITEM_OVERDUE,
+                                 .number = 1 + below(r, (uint32_t)jsm_read_next_id(r->machine))});
+        add(r, (struct jsm_item){
+                   .kind = JSM_ITEM_CONN,
+                   .session = r->session,
+                   .command = {.op = CB_OP_CONN_SET, .conn = 2, .body = cb_span_str("a a")}});
     }
     item.counter = below(r, cb_counter_count(r->level));
     item.number = item.kind == JSM_ITEM_SPACE ? below(r, 8) == 0 : r->request;

@@ -123,6 +123,9 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     for (uint32_t i = 0; i < m->n_requests; i++) {
         trace_request(b, &m->requests[i]);
     }
+    for (uint32_t i = 0; i < m->n_closed; i++) {
+        cb_buf_printf(b, "closed c%ju; ", (uintmax_t)m->closed[i]);
+    }
     for (uint32_t i = 0; i < m->n_reads; i++) {
         trace_read(r, b, &m->reads[i]);
     }

@@ -1,0 +1,103 @@
+/* What the proxy sends at feature level 3 to save log writes and round trips: notes of a
+ * connection's tubes and of its end, and requests for pipelined reserves. */
+#include "unit/proxy/engine/engine_rig.h"
+
+#include <string.h>
+
+static int setup(void **state)
+{
+    static struct rig r;
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    r.reply.has_levels = true;
+    r.reply.levels = (struct wire_levels){.cluster = 3};
+    rig_deliver(&r, 2, 0);
+    rig_connect(&r, 0);
+    *state = &r;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    rig_fini(*state);
+    return 0;
+}
+
+/* The next message contains `wanted`, and not `unwanted`. */
+static void sends(struct rig *r, const char *wanted, const char *unwanted)
+{
+    rig_writable(r);
+    rig_flush(r);
+    cb_buf_append(&r->trace, "", 1);
+    const char *trace = (const char *)cb_buf_span(&r->trace).ptr;
+    if (strstr(trace, wanted) == NULL || strstr(trace, unwanted) != NULL) {
+        fail_msg("wanted '%s' without '%s' in: %s", wanted, unwanted, trace);
+    }
+    rig_forget_trace(r);
+}
+
+static void use_a(struct rig *r)
+{
+    rig_write(r, 0, "use a\r\n");
+    sends(r, "kind=13", "#");
+    rig_got(r, 0, "");
+    (void)rig_read_result(r, 1, true);
+    rig_deliver(r, 3, 0);
+    rig_got(r, 0, "USING a\r\n");
+}
+
+static void only_the_put_needs_requests(void **state)
+{
+    struct rig *r = *state;
+    use_a(r);
+    rig_write(r, 0, "put 0 0 1 1\r\nx\r\n");
+    sends(r, "#1 c1 CONN_SET body=a default; #2 c1 PUT", "USE");
+    rig_result(r, 1, 2, 1, WIRE_INSERTED);
+    rig_deliver(r, 4, 2);
+    rig_gone(r, 0);
+    sends(r, "closed c1", "#");
+    rig_connect(r, 1);
+    rig_write(r, 1, "kick 1\r\n");
+    sends(r, "#3 c1 CONN_CLOSE", "closed");
+}
+
+static void an_end_does_not_overtake_a_put(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "put 0 0 1 1\r\nx\r\nuse a\r\n");
+    rig_gone(r, 0);
+    sends(r, "#3 c1 USE tube=a; #4 c1 CONN_CLOSE", "closed");
+}
+
+static void a_new_leader_gets_the_tubes_as_a_request(void **state)
+{
+    struct rig *r = *state;
+    use_a(r);
+    rig_closed(r, "not the leader", NULL);
+    sends(r, "attach", "#");
+    rig_attached(r, 9, 0, 0);
+    rig_deliver(r, 1, 0);
+    sends(r, "#1 c1 CONN_SET body=a default", "kind=");
+}
+
+static void a_line_that_got_no_job_runs_later(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve\r\nreserve\r\nreserve\r\nkick 1\r\n");
+    sends(r, "#4 c1 RESERVE_AHEAD", "KICK");
+    rig_result(r, 1, 2, 1, WIRE_RESERVED);
+    rig_result(r, 2, 3, 1, WIRE_NO_JOB);
+    rig_result(r, 3, 4, 1, WIRE_RESERVED);
+    rig_deliver(r, 3, 4);
+    sends(r, "#5 c1 RESERVE;", "#6");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(only_the_put_needs_requests, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_end_does_not_overtake_a_put, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_leader_gets_the_tubes_as_a_request, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_line_that_got_no_job_runs_later, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
