@@ -46,7 +46,7 @@
 #define CB_POLICIES_MAX 4096
 /* Bounds the search for cycles. */
 #define CB_DEAD_LETTER_CHAIN_MAX 16
-/* Puts that dedup-window remembers, in about 35 MiB. Beyond it the entry that ends first is lost. */
+/* Puts that dedup-window remembers, in about 35 MiB. Beyond it the one that ends first goes. */
 #define CB_RESENDS_MAX 250000
 /* A worker that disconnects with more jobs is not blamed for them: they are requeued in bulk. */
 #define CB_BLAMED_JOBS_MAX 10000

@@ -12,8 +12,8 @@
 
 #include "common/base/cb_bytes.h"
 
-/* One uint32_t, uint64_t or cb_span member of a struct. A table is sorted by tag and ends with a zeroed row.
- * Rows with the tag 0 are skipped. */
+/* One uint32_t, uint64_t or cb_span member of a struct. A table is sorted by tag and ends with a
+ * zeroed row. Rows with the tag 0 are skipped. */
 struct cb_tag {
     uint32_t tag;
     uint32_t level; /* the feature level that introduced it */

@@ -1,4 +1,6 @@
 /* The set of policies, which an operator replaces as a whole, and what each policy has done. */
+#include "node/jsm/jsm_policy.h"
+
 #include "node/jsm/jsm_load.h"
 
 void jsm_policies_init(struct jsm *m)

@@ -5,6 +5,7 @@
 #ifndef CB_NODE_JSM_JSM_POLICY_H
 #define CB_NODE_JSM_JSM_POLICY_H
 
+#include "common/base/cb_bytes.h"
 #include "common/base/cb_heap.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_sha256.h"
