@@ -60,6 +60,7 @@ def quiet(options):
         workers = [Client(c.listen) for _ in range(WORKERS)]
         for worker in workers:
             worker.watch("work")
+        monitor.stats()  # the first read after a watch logs it
         until("rest", 30, lambda: at_rest(c))
         if written(c) == 0:
             say("this file system does not count what is written to it: entries alone are counted")
