@@ -1,27 +1,33 @@
 #!/usr/bin/env python3
-"""Other queues beside this one, on this machine, in one run: only the ratios count.
+"""Compares coolbeans with other queues on this host, in one run. Only the ratios are meaningful.
 
-    tests/run tests/bench/peers.py --bin build/release/bin [--rounds 5] [--seconds 3] [--peers redis,beanstalkd] [LOAD...]
+    tests/run tests/bench/peers.py [--rounds 5] [--seconds 3] [--tmpfs] [--peers valkey,waitaof] [LOAD...]
 
-    puts          64 clients that put
-    cycles        64 that put, 64 that reserve and delete
-    alone         one client that does all three in turn
-    8k, 65k       8 + 8 clients with bodies of 8,000 and 65,000 bytes
-    even          64 + 64 clients in an open loop, at 70 % of the cycles that Redis can do
+    puts          64 producers
+    cycles        64 producers, and 64 workers that reserve and delete
+    few           4 producers and 4 workers
+    8k, 65k       8 producers and 8 workers, with bodies of 8,000 and 65,000 bytes
+    alone         one client that puts, reserves and deletes in turn
+    deep          4 producers and 4 workers, each 100 commands deep (only beanstalkd and memory)
+    even          64 + 64 clients in an open loop, at 70 % of the cycles of Valkey or Redis
 
-All of them when no LOAD is given. A ratio is the figure of coolbeans divided by the peer's. CPU time is that of all its servers for
-each job; in a closed loop clients put about two jobs for each that is deleted. All servers run the whole time, each with folders of its own in
---work, on one disk, and are loaded in turns. What a peer promises when it has answered:
+The default is all loads. Each server starts once, with its files in --work, and the rounds alternate between the
+servers. A figure is the median of the rounds. The ratio in parentheses is coolbeans divided by the peer. CPU is the
+time of all of a queue's servers for each job; in a closed loop, producers put more jobs than workers delete.
 
-    coolbeans     three nodes and a proxy: a majority has it on disk
-    redis         three servers, lists: the first has it on disk (appendfsync always), a second one has received it (WAIT 1)
-    nats          three servers, a JetStream work queue: a majority has it in memory, on disk it is within two minutes
+A reply means:
+
+    coolbeans     three nodes and a proxy: a majority has the job on disk
+    valkey        three servers, lists: the primary has it on disk (appendfsync always), a replica in memory (WAIT 1)
+    waitaof       the same servers with WAITAOF 1 1: the primary and a replica have it on disk
+    redis         as valkey
+    nats          three servers, a JetStream work queue: a majority has it in memory
     rabbitmq      three servers, a quorum queue: a majority has it on disk (not in the load "alone")
     etcd          three servers, keys: a majority has it on disk (only in the load "puts")
-    beanstalkd    one server, -b -f0: it has it on disk; nobody else has it
-    memory        one beanstalkd without -b: nobody will have it after its end
+    beanstalkd    one server with -b -f0: it has the job on disk
+    memory        one beanstalkd without -b: it has the job in memory
 
-`scripts/setup --bench` installs the peers; one that is missing is named, and left out.
+README.md in this folder explains how to install the peers. A missing peer is reported and left out.
 """
 
 import json
@@ -33,21 +39,25 @@ import subprocess
 import time
 import typing
 
-from cbtest import generator, testing
+import rounds
+from cbtest import generator
 from cbtest.cluster import Cluster
 from cbtest.ports import free_port
 from cbtest.testing import check, say, until
 
 CYCLES = ["cycle", "-P", 64, "-C", 64]
-LOADS = {  # the words of the load, and the commands that are shown
-    "puts": (["put", "-P", 64], ["put"]),
-    "cycles": (CYCLES, ["delete"]),
-    "alone": (["cycle", "--alone"], ["put"]),
-    "8k": (["cycle", "-P", 8, "-C", 8, "--body", 8000], ["delete"]),
-    "65k": (["cycle", "-P", 8, "-C", 8, "--body", 65000], ["delete"]),
-    "even": (CYCLES, ["put", "delivery", "delete"]),
+LOADS = {  # the arguments of `coolbeans bench`
+    "puts": ["put", "-P", 64],
+    "cycles": CYCLES,
+    "few": ["cycle", "-P", 4, "-C", 4],
+    "8k": ["cycle", "-P", 8, "-C", 8, "--body", 8000],
+    "65k": ["cycle", "-P", 8, "-C", 8, "--body", 65000],
+    "alone": ["cycle", "--alone"],
+    "deep": ["cycle", "-P", 4, "-C", 4, "--pipeline", 100, "--batch", 100],
+    "even": CYCLES,
 }
-COLUMNS = {"rate": "a second", "p50_us": "p50 us", "p99_us": "p99 us", "p99_9_us": "p99.9 us", "cpu_us": "CPU us"}
+COLUMNS = ["jobs/s", "put p50 ms", "put p99 ms", "delete p99 ms", "CPU us"]
+EVEN_COLUMNS = [f"{command} {quantile} ms" for command in ("put", "delivery", "delete") for quantile in ("p99", "p99.9")]
 
 
 class Target(typing.NamedTuple):
@@ -73,7 +83,7 @@ def answer(port, question):
 class Peer:
     """Servers of one kind. They end with the cluster."""
 
-    program, package, load = None, None, None
+    program, install, load = None, None, None
 
     def __init__(self, cluster, name):
         self.cluster, self.name, self.folder = cluster, name, cluster.dir / name
@@ -97,7 +107,7 @@ class Peer:
 
 
 class Beanstalkd(Peer):
-    program, package = "beanstalkd", "beanstalkd"
+    program, install = "beanstalkd", "apt install beanstalkd"
 
     def begin(self, *words):
         port = free_port()
@@ -112,7 +122,7 @@ class Memory(Beanstalkd):
 
 
 class Redis(Peer):
-    program, package, load = "redis-server", "redis-server", "redis_load"
+    program, install, load = "redis-server", "apt install redis-server", "redis_load"
 
     def begin(self):
         ports = free_ports(3)
@@ -120,9 +130,9 @@ class Redis(Peer):
             folder = self.folder / str(port)
             folder.mkdir()
             follows = ["--replicaof", f"127.0.0.1 {ports[0]}"] if port != ports[0] else ["--repl-diskless-sync-delay", "0"]
-            self.start("redis-server", "--port", port, "--bind", "127.0.0.1", "--dir", folder, "--save", "", "--appendonly", "yes",
+            self.start(self.program, "--port", port, "--bind", "127.0.0.1", "--dir", folder, "--save", "", "--appendonly", "yes",
                        "--appendfsync", "always", *follows)
-            until("redis-server", 10, lambda port=port: self.is_up(port))
+            until(self.program, 10, lambda port=port: self.is_up(port))
         self.address = f"127.0.0.1:{ports[0]}"
         until("both replicas", 60, lambda: self.replicas(ports[0]) == 2)
 
@@ -130,8 +140,12 @@ class Redis(Peer):
         return answer(port, b"INFO replication\r\nQUIT\r\n").count(b"state=online")
 
 
+class Valkey(Redis):
+    program, install = "valkey-server", "see tests/bench/README.md"
+
+
 class Nats(Peer):
-    program, package, load = "nats-server", "nats-server", "nats_load"
+    program, install, load = "nats-server", "apt install nats-server", "nats_load"
     STREAM = "coolbeans-bench-peer"
     SETTINGS = """server_name: n%d
 listen: "127.0.0.1:%d"
@@ -185,7 +199,7 @@ cluster { name: peers, listen: "127.0.0.1:%d", routes: [%s] }
 
 
 class Rabbit(Peer):
-    program, package, load = "/usr/lib/rabbitmq/bin/rabbitmq-server", "rabbitmq-server", "rabbit_load"
+    program, install, load = "/usr/lib/rabbitmq/bin/rabbitmq-server", "apt install rabbitmq-server", "rabbit_load"
     QUEUE = "coolbeans-bench-peer"
     SETTINGS = """listeners.tcp.1 = 127.0.0.1:%d
 default_user = bench
@@ -221,7 +235,7 @@ cluster_formation.classic_config.nodes.1 = n0@localhost
 
 
 class Etcd(Peer):
-    program, package, load = "etcd", "etcd-server", "etcd_load"
+    program, install, load = "etcd", "apt install etcd-server", "etcd_load"
 
     def begin(self):
         ports = free_ports(6)
@@ -239,74 +253,66 @@ class Etcd(Peer):
         return super().target()._replace(words=("--keep",))
 
 
-PEERS = {"redis": Redis, "nats": Nats, "rabbitmq": Rabbit, "etcd": Etcd, "beanstalkd": Beanstalkd, "memory": Memory}
+PEERS = {"valkey": Valkey, "waitaof": Valkey, "redis": Redis, "nats": Nats, "rabbitmq": Rabbit, "etcd": Etcd,
+         "beanstalkd": Beanstalkd, "memory": Memory}
 
 
-def measure(options, target, words, seconds):
-    """The COLUMNS of each command."""
-    figures = generator.run(options.bin, target.address, *words, *target.words, "-t", seconds, "--warm-up", "300ms",
-                            "--server", ",".join(map(str, target.pids)), program=target.load, timeout=seconds + 600)
-    return {name: {**row, "cpu_us": generator.cpu_us(figures, name)} for name, row in figures["commands"].items()}
+def measure(options, target, words):
+    figures = rounds.load(options, target.address, *words, *target.words, "--server", ",".join(map(str, target.pids)),
+                          program=target.load)
+    return {**rounds.columns(figures), "CPU us": generator.cpu_us(figures, rounds.last_command(figures))}
 
 
-def show(title, command, rounds):
-    """Prints a line for each queue; a ratio is the median of those within a round."""
-    print(f"\n{title:16}", *(f"{head:>9} ratio" for head in COLUMNS.values()))
-    for name in rounds[0]:
-        cells = []
-        for key in COLUMNS:
-            pairs = [(r["coolbeans"][command][key], r[name][command][key]) for r in rounds]
-            ratio = statistics.median(ours / max(theirs, 1e-9) for ours, theirs in pairs)
-            cells.append(f"{statistics.median(theirs for _, theirs in pairs):9.0f} {ratio:5.2f}")
-        print(f"{name:16}", *cells, flush=True)
+def takes_part(name, load):
+    if load == "deep":
+        return name in ("coolbeans", "beanstalkd", "memory")
+    if load == "even":
+        return name in ("coolbeans", "valkey", "waitaof", "redis")
+    # RabbitMQ may push a message to a consumer before it confirms the publish.
+    return (name != "etcd" or load == "puts") and (name, load) != ("rabbitmq", "alone")
 
 
 def compare(options, targets, load):
-    words, commands = LOADS[load]
-    if load != "puts":
-        targets = {name: target for name, target in targets.items() if name != "etcd"}
-    if load == "alone":  # RabbitMQ may push a message to a consumer before it confirms the publish
-        targets = {name: target for name, target in targets.items() if name != "rabbitmq"}
+    words = LOADS[load]
+    targets = {name: target for name, target in targets.items() if takes_part(name, load)}
     if load == "even":
-        if "redis" not in targets:
-            say("even is left out: it takes its rate from Redis")
+        pacer = targets.get("valkey") or targets.get("redis")
+        if not pacer:
+            say("even is left out: it takes its rate from Valkey or Redis")
             return
-        targets = {name: targets[name] for name in ("coolbeans", "redis")}
-        most = statistics.median(measure(options, targets["redis"], words, 2)["delete"]["rate"] for _ in range(3))
-        words = [*words, "--rate", round(0.7 * most)]
-    rounds = []
-    for number in range(options.rounds):
-        names = list(targets)
-        names = names[number % len(names):] + names[:number % len(names)]  # nobody is always the first
-        rounds.append({name: measure(options, targets[name], words, options.seconds) for name in names})
-    for command in commands:
-        show(f"{load}, {command}", command, rounds)
+        words = [*words, "--rate", round(0.7 * statistics.median(measure(options, pacer, words)["jobs/s"] for _ in range(3)))]
+        rounds.header("load", "queue", *EVEN_COLUMNS)
+    results = rounds.alternate(options, targets, lambda target: measure(options, target, words))
+    for name in targets:
+        against = None if name == "coolbeans" else ("coolbeans", name)
+        rounds.row(load, name, *(rounds.cell(results, name, key, against) for key in (EVEN_COLUMNS if load == "even" else COLUMNS)))
 
 
 def present(options):
-    """The peers that were asked for and are there."""
+    """Returns the requested peers that are installed."""
     names = options.peers.split(",")
     check(set(names) <= set(PEERS), f"--peers takes some of {','.join(PEERS)}")
     for name in names:
         if not shutil.which(PEERS[name].program):
-            say(f"{name} is left out: {PEERS[name].program} is missing; apt install {PEERS[name].package}")
+            say(f"{name} is left out: {PEERS[name].program} is missing; {PEERS[name].install}")
     return [name for name in names if shutil.which(PEERS[name].program)]
 
 
 def main():
-    p = testing.parser(__doc__)
-    p.add_argument("--rounds", type=int, default=5)
-    p.add_argument("--seconds", type=int, default=3)
+    p = rounds.parser(__doc__)
     p.add_argument("--peers", default=",".join(PEERS))
-    options = testing.parse(p)
-    testing.end_by_sigterm()
-    check(set(options.tests) <= set(LOADS), f"there are the loads {', '.join(LOADS)}")
+    options = rounds.parse(p)
+    check(set(options.tests) <= set(LOADS), f"the loads are {', '.join(LOADS)}")
     names = present(options)
     with Cluster(options, "peers") as c:
         targets = {"coolbeans": Target(c.listen, list(c.pids().values()), None)}
+        started = {}
         for name in names:
-            targets[name] = PEERS[name](c, name).target()
-        for load in options.tests or LOADS:
+            kind = PEERS[name]
+            started[kind] = started.get(kind) or kind(c, name).target()
+            targets[name] = started[kind]._replace(load="waitaof_load") if name == "waitaof" else started[kind]
+        rounds.header("load", "queue", *COLUMNS)
+        for load in sorted(options.tests or LOADS, key=lambda load: load == "even"):  # it has a table of its own
             compare(options, targets, load)
 
 

@@ -1,14 +1,23 @@
 /* The load of 'coolbeans bench' for a queue made of Redis' lists, at equal cost for the generator.
  *
  * A put is LPUSH; a reserve moves the job to a list of those at work (BLMOVE), a delete removes it
- * there (LREM): no job is lost with a worker. After each of them WAIT 1: a replica has it too. */
+ * there (LREM): no job is lost with a worker. After each of them WAIT 1: a replica has it too.
+ * waitaof_load sends WAITAOF 1 1 instead: the primary and a replica have it on disk. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "common/base/cb_assert.h"
 #include "ctl/bench/bench.h"
 
+#ifdef WAITAOF
+#define PROGRAM "waitaof_load"
+#define WAIT_FOR_ONE "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$5\r\n10000\r\n"
+#define REPLY_PARTS 4 /* the command's reply, an array's header, and its two counts */
+#else
+#define PROGRAM "redis_load"
 #define WAIT_FOR_ONE "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$5\r\n10000\r\n"
+#define REPLY_PARTS 2
+#endif
 #define AT_WORK "-work"
 
 static void append_word(struct cb_buf *out, const char *word)
@@ -77,14 +86,14 @@ static enum bench_read
 read_answer(struct bench_reader *r, enum bench_op op, struct cb_span *in, struct bench_answer *out)
 {
     enum bench_read got = BENCH_READ_WHOLE;
-    for (; r->parts < 2; r->parts++) {
+    for (; r->parts < REPLY_PARTS; r->parts++) {
         got = bench_reader_take(r, in, body_len);
         if (got != BENCH_READ_WHOLE) {
             return got;
         }
         if (r->parts == 0) {
             read_first(r, op, out);
-        } else if (r->line[0] != ':' || r->line[1] == '0') {
+        } else if (strcmp(r->line, "*2") != 0 && (r->line[0] != ':' || r->line[1] == '0')) {
             bench_answer_refuse(out, "not-replicated");
         }
     }
@@ -113,7 +122,7 @@ static void init(struct bench_speech *s, const struct bench_plan *plan)
 int main(int argc, char **argv)
 {
     static const struct bench_dialect dialect = {
-        .program = "redis_load",
+        .program = PROGRAM,
         .summary = "Loads a queue made of Redis' lists, as 'coolbeans bench' loads beanstalkd's.",
         .init = init,
     };

@@ -96,6 +96,7 @@ void bench_client_fini(struct bench_client *c)
 {
     cb_buf_fini(&c->sent);
     cb_buf_fini(&c->out);
+    cb_buf_fini(&c->held);
 }
 
 static enum bench_op first_op(enum bench_role role)
@@ -137,8 +138,16 @@ static bool waits_for_jobs(const struct bench_client *c)
     return first_op(c->group->role) == BENCH_RESERVE;
 }
 
+static bool takes_batches(const struct bench_client *c)
+{
+    return c->group->role == BENCH_CONSUMER && c->load->speech->plan->batch > 1;
+}
+
 static bool has_room(const struct bench_client *c)
 {
+    if (takes_batches(c)) {
+        return c->turns < c->load->speech->plan->batch;
+    }
     return c->turns <
            (waits_for_jobs(c) || c->group->role == BENCH_ALTERNATOR ? 1 : c->group->depth);
 }
@@ -215,6 +224,24 @@ static void prepared(struct bench_client *c, uint64_t now_ns)
     }
 }
 
+/* Deletes follow the last reserve of the batch, since they would wait behind it anyway. */
+static void add_to_batch(struct bench_client *c, const struct bench_answer *a, uint64_t now_ns)
+{
+    struct bench_answer held;
+    cb_buf_append(&c->held, a, sizeof(*a));
+    if (cb_buf_len(&c->held) < c->turns * sizeof(held)) {
+        return;
+    }
+    for (; cb_buf_len(&c->held) > 0; cb_buf_consume(&c->held, sizeof(held))) {
+        memcpy(&held, cb_buf_span(&c->held).ptr, sizeof(held));
+        if (held.is_good) {
+            say(c, BENCH_DELETE, held.job.id, now_ns);
+        }
+    }
+    c->turns = 0;
+    bench_client_go(c, now_ns);
+}
+
 static void answered(struct bench_client *c,
                      const struct bench_sent *s,
                      const struct bench_answer *a,
@@ -226,6 +253,12 @@ static void answered(struct bench_client *c,
         return;
     }
     c->load->owed -= is_owed(s->op);
+    if (takes_batches(c)) {
+        if (s->op == BENCH_RESERVE) {
+            add_to_batch(c, a, now_ns);
+        }
+        return;
+    }
     if (s->op == BENCH_TAKE && a->is_none) {
         c->load->turns_left = 0; /* nothing is there any more, for the others too */
     }

@@ -41,6 +41,7 @@ struct bench_client {
     unsigned number;    /* in its group */
     struct cb_buf sent; /* struct bench_sent of each command without an answer, oldest first */
     struct cb_buf out;  /* to be sent */
+    struct cb_buf held; /* struct bench_answer of each answered reserve of a batch */
     struct bench_reader reader;
     struct bench_answer answer; /* as far as it has come */
     unsigned preparing;         /* answers that are missing before it may begin */

@@ -12,9 +12,10 @@
 
 const struct cb_option bench_option_table[] = {
     {.short_name = 'a',
-     ROW("address", CB_OPTION_ADDRESS, address),
+     ROW("address", CB_OPTION_STRING, address),
      .arg = "ADDR:PORT",
-     .help = "the server to load (or unix:/PATH)"},
+     .help = "the server to load (or unix:/PATH); several proxies, separated by commas, share the "
+             "connections"},
     {.short_name = 'P',
      ROW("producers", CB_OPTION_NUMBER, producers),
      .arg = "N",
@@ -34,6 +35,8 @@ const struct cb_option bench_option_table[] = {
     {ROW("pipeline", CB_OPTION_NUMBER, pipeline), .arg = "N", .def = "1", .min = 1,
      .max = PIPELINE_MAX,
      .help = "puts in flight per producer; above 1, consumers also pipeline delete and reserve"},
+    {ROW("batch", CB_OPTION_NUMBER, batch), .arg = "N", .def = "1", .min = 1, .max = PIPELINE_MAX,
+     .help = "with cycle: consumers pipeline N reserves, and then the N deletes"},
     {.short_name = 'b',
      ROW("body", CB_OPTION_SIZE, body_len),
      .arg = "SIZE",

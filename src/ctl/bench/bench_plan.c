@@ -6,6 +6,7 @@
 
 #include "common/base/cb_tube_name.h"
 #include "ctl/bench/bench_options.h"
+#include "ctl/bench/bench_socket.h"
 
 #define DEFAULT_NS UINT64_C(10000000000)
 #define DEFAULT_JOBS 100000
@@ -123,6 +124,18 @@ static bool check(const struct bench_plan *p,
         cb_buf_printf(error, "--alone works only with cycle");
         return false;
     }
+    /* The last jobs of a fixed number may never fill a batch. */
+    if (o->batch > 1 && (!m->is_cycle || o->is_alone || o->jobs > 0)) {
+        cb_buf_printf(error, "--batch works only with cycle, and not with --alone or --jobs");
+        return false;
+    }
+    if (o->address != NULL && !bench_socket_is_valid(o->address)) {
+        cb_buf_printf(error,
+                      "--address takes HOST:PORT, a list of those separated by commas, "
+                      "or unix:/PATH, but not '%s'",
+                      o->address);
+        return false;
+    }
     if (p->groups[0].role != BENCH_CONSUMER && p->tubes > p->groups[0].count) {
         cb_buf_printf(error, "--tubes must be at most the number of producers, %u: each has one",
                       p->groups[0].count);
@@ -154,6 +167,7 @@ bool bench_plan_make(struct bench_plan *p,
     }
     *p = (struct bench_plan){.address = o->address,
                              .tubes = (unsigned)o->tubes,
+                             .batch = (unsigned)o->batch,
                              .body_len = o->body_len,
                              .rate = o->rate,
                              .shown = m->shown,

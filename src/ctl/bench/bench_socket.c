@@ -18,6 +18,7 @@
 #define CONNECT_S 10
 
 #define ADDRESSES_MAX 8
+#define ADDRESS_LEN 512 /* more than any valid address */
 
 /* What an address stands for; a name may have several, of which the first that answers is kept. */
 struct target {
@@ -97,13 +98,37 @@ static int try_all(struct target *t)
     return -1;
 }
 
-int bench_socket_connect(const char *address)
+/* Copies the first address of a list. Returns the rest of the list, or NULL after the last. */
+static const char *split(const char *list, char out[static ADDRESS_LEN])
 {
-    static struct target t; /* asked for once: a run has thousands of connections to it */
-    static const char *known;
-    if (known != address) {
+    size_t len = strncmp(list, "unix:", 5) == 0 ? strlen(list) : strcspn(list, ",");
+    (void)snprintf(out, ADDRESS_LEN, "%.*s", len < ADDRESS_LEN ? (int)len : 0, list);
+    return list[len] == ',' ? list + len + 1 : NULL;
+}
+
+bool bench_socket_is_valid(const char *addresses)
+{
+    char address[ADDRESS_LEN];
+    struct cb_addr parsed;
+    while (addresses != NULL) {
+        addresses = split(addresses, address);
+        if (cb_addr_parse(&parsed, address) != CB_ADDR_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
+int bench_socket_connect(const char *addresses)
+{
+    static struct target t; /* resolved once: a run has thousands of connections to one address */
+    static char known[ADDRESS_LEN];
+    static const char *rest;
+    char address[ADDRESS_LEN];
+    rest = split(rest != NULL ? rest : addresses, address);
+    if (strcmp(known, address) != 0) {
         resolve(&t, address);
-        known = address;
+        memcpy(known, address, sizeof(known));
     }
     int fd = try_all(&t);
     if (fd < 0) {

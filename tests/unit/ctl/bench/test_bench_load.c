@@ -104,6 +104,23 @@ static void with_a_pipeline_the_next_reserve_goes_along(void **state)
     assert_said("");
 }
 
+static void a_batch_is_deleted_after_its_last_reserve(void **state)
+{
+    (void)state;
+    start((struct bench_group){BENCH_CONSUMER, 1, 1, false}, 0, 0);
+    f.plan.batch = 2;
+    bench_client_go(&f.c, MS);
+    assert_said("reserve\r\nreserve\r\n");
+    answer("RESERVED 7 1\r\nx\r\n", 2 * MS);
+    assert_said("");
+    answer("RESERVED 8 1\r\nx\r\n", 2 * MS);
+    assert_said("delete 7\r\ndelete 8\r\nreserve\r\nreserve\r\n");
+    answer("DELETED\r\nDELETED\r\n", 3 * MS);
+    assert_said("");
+    assert_int_equal(f.load.deletes, 2);
+    assert_int_equal(f.load.owed, 0);
+}
+
 static void one_client_does_it_all(void **state)
 {
     (void)state;
@@ -212,6 +229,7 @@ int main(void)
         TEST(a_closed_loop_goes_on_with_the_answer),
         TEST(a_consumer_deletes_what_it_got),
         TEST(with_a_pipeline_the_next_reserve_goes_along),
+        TEST(a_batch_is_deleted_after_its_last_reserve),
         TEST(one_client_does_it_all),
         TEST(latency_counts_from_when_it_was_due),
         TEST(cleaners_end_when_nothing_is_there),

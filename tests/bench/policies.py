@@ -1,0 +1,65 @@
+#!/usr/bin/env python3
+"""Measures what tube policies cost, with 64 producers and 64 workers.
+
+    tests/run tests/bench/policies.py [--rounds 5] [--seconds 3] [--tmpfs] [--other BIN]
+
+Each row is a cluster of its own, and the rounds alternate between them. No limit is reached, and every body is
+different because it starts with a timestamp. The ratio in parentheses compares with the first row. --other adds a
+first row for the programs of another build, such as a release without policies.
+"""
+
+import contextlib
+import pathlib
+
+import rounds
+from cbtest import generator
+from cbtest.cluster import Cluster
+from cbtest.testing import equal, until
+
+TUBE = "coolbeans-bench-policies"
+# The window is short, so that each round both adds and removes its entries.
+EVERY_KEY = ["max-attempts=5", "count-releases=no", "dead-letter=failed", "backoff=10s..1h", "unique=body",
+             "dedup-window=1s", "max-jobs=10000000", "max-bytes=4g", "expire=1h", "concurrency=100000",
+             "rate=1000000/s"]
+PATTERNS = {
+    "no policy": [],
+    "policies on other tubes": [*(f"other{i}*" for i in range(10)), f"{TUBE}-other"],
+    "every key": [TUBE],
+}
+COLUMNS = ["jobs/s", "put p99 ms", "delete p99 ms", "CPU us"]
+
+
+def measure(options, c):
+    with c.client() as client:
+        before = client.stats()
+        figures = rounds.load(options, c.listen, "cycle", "-P", 64, "-C", 64, "--tube", TUBE,
+                              "--server", ",".join(map(str, c.pids().values())))
+        after = client.stats()
+    equal(*(after[key] - before[key] for key in ("total-jobs", "cmd-put")), "new jobs, if no put was a duplicate")
+    return {**rounds.columns(figures), "CPU us": generator.cpu_us(figures, "delete")}
+
+
+def main():
+    p = rounds.parser(__doc__)
+    p.add_argument("--other", type=pathlib.Path, help="the folder of another build's programs")
+    options = rounds.parse(p)
+    with contextlib.ExitStack() as stack:
+        clusters = {}
+        if options.other:
+            c = clusters["other build"] = stack.enter_context(Cluster(options, "policies", start=False))
+            c.bin = options.other.resolve()
+            c.start_all()
+        for name, patterns in PATTERNS.items():
+            c = clusters[name] = stack.enter_context(Cluster(options, "policies"))
+            until("feature level 3", 30, lambda c=c: c.status(c.leader())["level"] >= 3)
+            for pattern in patterns:
+                c.tool("policy", "set", pattern, *EVERY_KEY, c.via_nodes)
+        results = rounds.alternate(options, clusters, lambda c: measure(options, c))
+    rounds.header("policies", *COLUMNS)
+    first = next(iter(clusters))
+    for name in clusters:
+        rounds.row(name, *(rounds.cell(results, name, key, None if name == first else (name, first)) for key in COLUMNS))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""Measures what many proxies cost the leader.
+
+    tests/run tests/bench/proxies.py [--rounds 5] [--seconds 3] [--proxies 1,8,200] [--clients 200] [--tmpfs]
+
+One cluster grows from each number of proxies to the next. The same producers and workers, --clients of each, are
+spread over the proxies. The leader is idle while one worker on each proxy waits in `reserve`. A failover lasts from
+the SIGKILL of the leader until a put through every proxy is acknowledged. The ratio in parentheses compares with the
+first row.
+"""
+
+import contextlib
+import statistics
+import time
+
+import rounds
+from cbtest.cluster import Cluster
+from cbtest.testing import until
+
+IDLE_S = 1
+
+
+@contextlib.contextmanager
+def client_on_each_proxy(c):
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(c.client(name)) for name in c.proxies]
+
+
+def put_through_all(clients):
+    for client in clients:
+        client.send(b"put 0 0 60 1\r\nx\r\n")
+    for client in clients:
+        client.reply(r"INSERTED \d+")
+
+
+def idle_percent(options, c):
+    with client_on_each_proxy(c) as workers, c.client() as observer:
+        for worker in workers:
+            worker.send(b"watch idle\r\nignore default\r\nreserve\r\n")
+        until("all workers wait", 60, lambda: observer.stats()["current-waiting"] == len(workers))
+        pid = c.pids()[c.leader()]
+        before, began = rounds.cpu_seconds(pid), time.monotonic()
+        time.sleep(IDLE_S * options.rounds)  # one long sample includes the infrequent timers
+        return 100 * (rounds.cpu_seconds(pid) - before) / (time.monotonic() - began)
+
+
+def cycles(options, c):
+    figures = rounds.load(options, ",".join(c.proxies.values()), "cycle", "-P", options.clients, "-C", options.clients,
+                          "--server", c.pids()[c.leader()])
+    puts, deletes = (figures["commands"][name]["count"] for name in ("put", "delete"))
+    leader = figures["servers"][0]
+    return {**rounds.columns(figures), "puts": puts / deletes,
+            "cpu": 1000 * (leader["user_ms"] + leader["system_ms"]) / deletes}
+
+
+def failover_seconds(c):
+    with client_on_each_proxy(c) as clients:
+        put_through_all(clients)
+        c.wait_caught_up()
+        leader = c.leader()
+        began, _ = c.kill(leader)
+        put_through_all(clients)
+        seconds = time.monotonic() - began
+    c.start(leader)
+    c.wait_caught_up()
+    return seconds
+
+
+def grow(c, count):
+    for i in range(len(c.proxies), count):
+        c.add_proxy(f"p{i + 1}")
+        c.start(f"p{i + 1}")
+
+
+def main():
+    p = rounds.parser(__doc__)
+    p.add_argument("--proxies", type=lambda text: sorted(map(int, text.split(","))), default=[1, 8, 200])
+    p.add_argument("--clients", type=int, default=200)
+    options = rounds.parse(p)
+    with Cluster(options, "proxies") as c:
+        rounds.header("proxies", "idle leader, % of a core", "cycles/s", "puts per cycle", "put p99 ms",
+                      "leader CPU per cycle, us", "failover s", "longest failover s")
+        first = None
+        for count in options.proxies:
+            grow(c, count)
+            idle = idle_percent(options, c)
+            loads = [cycles(options, c) for _ in range(options.rounds)]
+            failovers = [failover_seconds(c) for _ in range(options.rounds)]
+            *figures, cpu = (statistics.median(r[key] for r in loads) for key in ("jobs/s", "puts", "put p99 ms", "cpu"))
+            first = first or cpu
+            rounds.row(count, *map(rounds.number, [idle, *figures]), f"{rounds.number(cpu)} ({cpu / first:.2f})",
+                       rounds.number(statistics.median(failovers)), rounds.number(max(failovers)))
+
+
+if __name__ == "__main__":
+    main()

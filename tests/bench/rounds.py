@@ -1,0 +1,80 @@
+"""Shared by the benchmarks: options, alternating rounds, and Markdown tables of medians and ratios."""
+
+import pathlib
+import statistics
+import time
+
+from cbtest import generator, testing
+
+TMPFS = pathlib.Path("/dev/shm/coolbeans-bench")
+QUANTILES = {"p50": "p50_us", "p99": "p99_us", "p99.9": "p99_9_us"}
+
+
+def parser(description):
+    p = testing.parser(description)
+    p.add_argument("--rounds", type=int, default=5)
+    p.add_argument("--seconds", type=float, default=3, help="the length of one round of one server")
+    p.add_argument("--tmpfs", dest="work", action="store_const", const=TMPFS, help=f"keep all data in {TMPFS}")
+    return p
+
+
+def parse(p):
+    testing.end_by_sigterm()
+    return testing.parse(p)
+
+
+def load(options, address, *arguments, program=None):
+    """Runs a load generator for one round, and returns its JSON."""
+    return generator.run(options.bin, address, *arguments, "--time", f"{round(options.seconds * 1000)}ms",
+                         "--warm-up", "300ms", program=program, timeout=options.seconds + 600)
+
+
+def last_command(figures):
+    """Returns the command that completes a job in this load."""
+    return "put" if figures["command"] == "put" else "delete"
+
+
+def columns(figures):
+    """Returns {"jobs/s": N, "put p99 ms": N, ...} for the JSON of a load generator."""
+    commands = figures["commands"]
+    latencies = {f"{name} {quantile} ms": commands[name][key] / 1000
+                 for name in commands for quantile, key in QUANTILES.items()}
+    return {"jobs/s": commands[last_command(figures)]["rate"], **latencies}
+
+
+def cpu_seconds(pid):
+    """Returns the CPU time of all threads of a process. /proc has it only in steps of 10 ms."""
+    return time.clock_gettime(~pid << 3 | 2)  # the clock that clock_getcpuclockid(3) returns
+
+
+def alternate(options, subjects, measure):
+    """Returns {name: measure(subject)} for each round. The order rotates, so that no subject is always first."""
+    names, results = list(subjects), []
+    for _ in range(options.rounds):
+        results.append({name: measure(subjects[name]) for name in names})
+        names = names[1:] + names[:1]
+    return results
+
+
+def number(value):
+    return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
+
+
+def cell(results, name, key, against=None):
+    """Formats the median of a figure. For `against` = (a, b) it adds the median of a / b within each round."""
+    if key not in results[0][name]:
+        return ""
+    text = number(statistics.median(r[name][key] for r in results))
+    if against:
+        text += f" ({statistics.median(r[against[0]][key] / max(r[against[1]][key], 1e-9) for r in results):.2f})"
+    return text
+
+
+def row(*cells):
+    print("|", " | ".join(map(str, cells)), "|", flush=True)
+
+
+def header(*titles):
+    print()
+    row(*titles)
+    print("|" + "---|" * len(titles), flush=True)
