@@ -19,7 +19,7 @@ A reply means:
 
     coolbeans     three nodes and a proxy: a majority has the job on disk
     valkey        three servers, lists: the primary has it on disk (appendfsync always), a replica in memory (WAIT 1)
-    waitaof       the same servers with WAITAOF 1 1: the primary and a replica have it on disk
+    waitaof       the same servers with WAITAOF 1 1: the primary and a replica have it on disk (not in "alone")
     redis         as valkey
     nats          three servers, a JetStream work queue: a majority has it in memory
     rabbitmq      three servers, a quorum queue: a majority has it on disk (not in the load "alone")
@@ -268,8 +268,10 @@ def takes_part(name, load):
         return name in ("coolbeans", "beanstalkd", "memory")
     if load == "even":
         return name in ("coolbeans", "valkey", "waitaof", "redis")
-    # RabbitMQ may push a message to a consumer before it confirms the publish.
-    return (name != "etcd" or load == "puts") and (name, load) != ("rabbitmq", "alone")
+    # RabbitMQ may push a message before it confirms the publish. A lone client's WAITAOF waits up to a second.
+    if load == "alone" and name in ("rabbitmq", "waitaof"):
+        return False
+    return name != "etcd" or load == "puts"
 
 
 def compare(options, targets, load):

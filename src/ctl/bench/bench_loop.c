@@ -123,6 +123,9 @@ static void receive(struct loop *l, struct connection *c)
         lose(l, c, "lost");
     } else if (!bench_client_take(&c->client, cb_span(l->room, (size_t)n), l->heard_ns)) {
         lose(l, c, "made-no-sense");
+    } else if (l->plan->batch > 1 && cb_buf_len(&c->client.out) == 0) {
+        /* beanstalkd holds back the rest of a batch until it gets an ACK (Nagle's algorithm). */
+        bench_socket_acknowledge(c->fd);
     } else {
         flush(l, c);
     }

@@ -140,3 +140,9 @@ int bench_socket_connect(const char *addresses)
     }
     return fd;
 }
+
+void bench_socket_acknowledge(int fd)
+{
+    int one = 1;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &one, sizeof(one)); /* fails on a unix socket */
+}

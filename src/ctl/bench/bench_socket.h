@@ -13,5 +13,7 @@ bool bench_socket_is_valid(const char *addresses);
 /* Connects to the next of the addresses, in rotation. Returns a non-blocking descriptor. Every call
  * must pass the same valid list. */
 int bench_socket_connect(const char *addresses);
+/* Acknowledges the received bytes now, without the delay of TCP. */
+void bench_socket_acknowledge(int fd);
 
 #endif
