@@ -58,7 +58,8 @@ def main():
     rounds.header("policies", *COLUMNS)
     first = next(iter(clusters))
     for name in clusters:
-        rounds.row(name, *(rounds.cell(results, name, key, None if name == first else (name, first)) for key in COLUMNS))
+        against = None if name == first else (name, first)
+        rounds.row(name, *(rounds.cell(results, name, key, against) for key in COLUMNS))
 
 
 if __name__ == "__main__":

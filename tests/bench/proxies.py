@@ -7,6 +7,9 @@ One cluster grows from each number of proxies to the next. The same producers an
 spread over the proxies. The leader is idle while one worker on each proxy waits in `reserve`. A failover lasts from
 the SIGKILL of the leader until a put through every proxy is acknowledged. The ratio in parentheses compares with the
 first row.
+
+The proxies run at the lowest priority. On real hosts they take no CPU time from the nodes; here 200 of them would
+starve the nodes into elections. Run this script only on an idle host.
 """
 
 import contextlib
@@ -18,6 +21,7 @@ from cbtest.cluster import Cluster
 from cbtest.testing import until
 
 IDLE_S = 1
+KEYS = ["jobs/s", "puts", "put p99 ms", "cpu"]
 
 
 @contextlib.contextmanager
@@ -69,6 +73,7 @@ def failover_seconds(c):
 def grow(c, count):
     for i in range(len(c.proxies), count):
         c.add_proxy(f"p{i + 1}")
+        c.prefix[f"p{i + 1}"] = ["nice", "-n", 19]
         c.start(f"p{i + 1}")
 
 
@@ -77,7 +82,7 @@ def main():
     p.add_argument("--proxies", type=lambda text: sorted(map(int, text.split(","))), default=[1, 8, 200])
     p.add_argument("--clients", type=int, default=200)
     options = rounds.parse(p)
-    with Cluster(options, "proxies") as c:
+    with Cluster(options, "proxies", proxies=0) as c:
         rounds.header("proxies", "idle leader, % of a core", "cycles/s", "puts per cycle", "put p99 ms",
                       "leader CPU per cycle, us", "failover s", "longest failover s")
         first = None
@@ -86,7 +91,7 @@ def main():
             idle = idle_percent(options, c)
             loads = [cycles(options, c) for _ in range(options.rounds)]
             failovers = [failover_seconds(c) for _ in range(options.rounds)]
-            *figures, cpu = (statistics.median(r[key] for r in loads) for key in ("jobs/s", "puts", "put p99 ms", "cpu"))
+            *figures, cpu = (statistics.median(r[key] for r in loads) for key in KEYS)
             first = first or cpu
             rounds.row(count, *map(rounds.number, [idle, *figures]), f"{rounds.number(cpu)} ({cpu / first:.2f})",
                        rounds.number(statistics.median(failovers)), rounds.number(max(failovers)))

@@ -48,7 +48,8 @@ class Site:
         for name, blocks in WORKERS.items():
             if not self.c.is_alive(name):
                 queues = "emails" if blocks else "high,emails,low"
-                self.php(name, "queue:work", "--tries=1", "--sleep=0.05", f"--queue={queues}", address=self.proxy.address)
+                self.php(name, "queue:work", "--tries=1", "--sleep=0.05", f"--queue={queues}",
+                         address=self.proxy.address)
 
     def stats(self):
         with self.c.client() as client:
@@ -85,7 +86,8 @@ class Site:
         until("the workers finish", PATIENCE_S, self.is_idle, every=0.05)
         runs = self.runs()
         failed = [text for text in self.texts if not runs[text]]
-        say(f"{what}, {'busy' if busy else 'idle'} workers: {len(self.texts) - len(failed)} of {len(self.texts)} jobs ran")
+        total = len(self.texts)
+        say(f"{what}, {'busy' if busy else 'idle'} workers: {total - len(failed)} of {total} jobs ran")
         check(len(failed) <= may_fail, f"{what}: Laravel deleted these jobs without running them: {failed}")
         check(max(runs.values()) == 1, f"{what}: a job ran twice")
 
