@@ -122,6 +122,45 @@ tests:
         eval_time: 31m
         exp_samples:
           - { labels: '{alertname="CoolbeansTubeNeverEmpty"}', value: 1 }
+  - name: a throttled tube is not stuck, until its workers stop
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x120' }
+      - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x120' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="ready"}', values: '500x120' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="mail"}', values: '0x120' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '9000x120' }
+      - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="mail",reason="rate"}', values: '1x35 0x85' }
+      - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="mail",reason="concurrency"}', values: '0x35 1 0 0 1 0 0 1 0 0 1 0x74' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 48m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansJobTooOld"}', value: 1 }
+          - { labels: '{alertname="CoolbeansTubeNeverEmpty"}', value: 1 }
+  - name: no other throttle hides a stuck tube
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x120' }
+      - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x120' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="mail",state="ready"}', values: '500x120' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="mail"}', values: '0x120' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="mail"}', values: '9000x120' }
+      - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="mail",reason="expire"}', values: '1x120' }
+      - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="other",reason="rate"}', values: '1x120' }
+      - { series: 'coolbeans_tube_throttled{job="c",instance="n2",tube="mail",reason="rate"}', values: '1x120' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansJobTooOld"}', value: 1 }
+          - { labels: '{alertname="CoolbeansTubeNeverEmpty"}', value: 1 }
   - name: a follower's stale jobs are ignored
     interval: 1m
     input_series:

@@ -23,6 +23,11 @@ groups:
         expr: >-
           max by (job, tube) ((coolbeans_tube_oldest_ready_job_age_seconds or coolbeans_other_tubes_oldest_ready_job_age_seconds)
           and on (job, instance) coolbeans_serving == 1)
+      # A policy limits these tubes on purpose. A busy tube is below its limit in some scrapes, so alerts look back.
+      - record: tube:coolbeans:throttled
+        expr: >-
+          max by (job, tube) (coolbeans_tube_throttled{reason=~"concurrency|rate"} == 1
+          and on (job, instance) coolbeans_serving == 1)
 
       - alert: CoolbeansNoLeader
         expr: job:coolbeans:known unless on (job) coolbeans_serving == 1
@@ -94,10 +99,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} buried jobs in {{ or $labels.tube `the smaller tubes` }}"
-          description: "Workers gave up on them. Fix the cause, then 'kick' them."
+          description: "Workers gave up on them, or they reached max-attempts. Fix the cause, then run 'coolbeans redrive'."
           runbook: TROUBLESHOOTING.md#buried-jobs
       - alert: CoolbeansTubeNeverEmpty
-        expr: last_over_time(tube:coolbeans:ready_jobs[2m]) > 100
+        expr: last_over_time(tube:coolbeans:ready_jobs[2m]) > 100 unless last_over_time(tube:coolbeans:throttled[5m])
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -105,7 +110,7 @@ groups:
           description: "There are too few workers for it, or none."
           runbook: TROUBLESHOOTING.md#jobs-wait
       - alert: CoolbeansJobTooOld
-        expr: last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900
+        expr: last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900 unless last_over_time(tube:coolbeans:throttled[5m])
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -165,5 +170,5 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} replies OUT_OF_MEMORY to puts"
-          description: "The cluster has reached max-jobs or max-bytes, or its disks or memory are full."
+          description: "The cluster or a tube's policy has reached max-jobs or max-bytes, or disks or memory are full."
           runbook: TROUBLESHOOTING.md#puts-fail

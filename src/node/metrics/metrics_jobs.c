@@ -6,6 +6,7 @@
 #include "common/base/cb_mem.h"
 #include "common/metrics/metrics.h"
 #include "node/jsm/jsm.h"
+#include "node/metrics/metrics_policies.h"
 
 #define N_STATES 4
 static const char *const state_names[N_STATES] = {"ready", "reserved", "delayed", "buried"};
@@ -70,7 +71,12 @@ static void leave_out(struct tubes *t, const struct tube *v)
 {
     uint64_t jobs[N_STATES];
     states_of(&v->view, jobs);
-    t->others_age_ns = v->age_ns > t->others_age_ns ? v->age_ns : t->others_age_ns;
+    /* An alert could not tell that the old job is in a throttled tube, which has no series. */
+    bool is_limited =
+        v->view.throttle == CB_THROTTLE_CONCURRENCY || v->view.throttle == CB_THROTTLE_RATE;
+    if (!is_limited && v->age_ns > t->others_age_ns) {
+        t->others_age_ns = v->age_ns;
+    }
     t->left_out++;
     for (size_t i = 0; i < N_STATES; i++) {
         t->others[i] += jobs[i];
@@ -166,8 +172,30 @@ static void write_ages(struct cb_buf *out, const struct tubes *t)
         metrics_sample_ns(out, name, &tube, 1, t->named[i].age_ns);
     }
     metrics_gauge_ns_of(out, "coolbeans_other_tubes_oldest_ready_job_age_seconds",
-                        "Since the put of the oldest ready job in the tubes not named above.",
+                        "Since the put of the oldest ready job in the tubes not named above, "
+                        "except throttled ones.",
                         t->others_age_ns);
+}
+
+static void write_throttles(struct cb_buf *out, const struct tubes *t)
+{
+    static const enum cb_policy_key keys[CB_THROTTLE_END] = {
+        [CB_THROTTLE_CONCURRENCY] = CB_POLICY_CONCURRENCY,
+        [CB_THROTTLE_RATE] = CB_POLICY_RATE,
+        [CB_THROTTLE_EXPIRING] = CB_POLICY_EXPIRE,
+    };
+    const char *name = "coolbeans_tube_throttled";
+    metrics_gauge(out, name, "1 while this key of a tube's policy holds its jobs back.");
+    for (size_t i = 0; i < t->n; i++) {
+        const struct jsm_tube_view *v = &t->named[i].view;
+        for (unsigned reason = CB_THROTTLE_NONE + 1; reason < CB_THROTTLE_END; reason++) {
+            const struct metrics_label labels[] = {
+                {"tube", v->name}, {"reason", cb_span_str(cb_throttle_names[reason])}};
+            if (cb_policy_get(v->policy, keys[reason]) != NULL) {
+                metrics_sample(out, name, labels, 2, v->throttle == reason);
+            }
+        }
+    }
 }
 
 static void write_commands(struct cb_buf *out, const struct jsm_view *v)
@@ -233,5 +261,7 @@ void metrics_jobs(const struct jsm *m, uint64_t now_ns, struct cb_buf *out)
     struct tubes *t = choose(m, now_ns);
     write_tubes(out, t);
     write_ages(out, t);
+    write_throttles(out, t);
     cb_free(t);
+    metrics_policies(m, out);
 }

@@ -74,6 +74,20 @@ def check_numbers(c, client):
         promtool("check", "metrics", text=c.get(name, "/metrics")[1])
 
 
+def throttle_a_tube(c, client):
+    """Its ready job grows old, which must raise no alert."""
+    c.tool("policy", "set", "slow", "rate=1/h", c.via_nodes)
+    client.use("slow")
+    client.put(b"first")
+    client.watch("slow")
+    do_a_job(client)
+    client.use("default")
+    samples = c.samples(c.leader())
+    equal(samples['coolbeans_tube_throttled{tube="slow",reason="rate"}'], 1, "throttled")
+    equal(samples['coolbeans_policy_actions_total{pattern="slow",action="throttled"}'], 1, "actions")
+    promtool("check", "metrics", text=c.get(c.leader(), "/metrics")[1])
+
+
 def check_names(c):
     """A rule with a wrong name would be silent for ever. This cluster has no certificates."""
     told = {series.partition("{")[0] for name in DAEMONS for series in c.samples(name)}
@@ -95,9 +109,11 @@ def prometheus_follows_a_cluster(options):
         for name in DAEMONS:
             expect_probes(c, name, livez=200, readyz=200, healthz=200)
         check_numbers(c, client)
+        throttle_a_tube(c, client)
         check_names(c)
         until("four targets", PATIENCE_S, lambda: len(query(c, "up == 1")) == 4, every=0.1)
         check_dashboard(c, client)
+        until("an old job", PATIENCE_S, lambda: query(c, 'tube:coolbeans:job_age_seconds{tube="slow"} > 2'), every=0.1)
         expect_alerts(c)
 
         c.stop("n3")

@@ -110,6 +110,79 @@ static void many_tubes_are_bounded(void **state)
     jsm_script_destroy(s);
 }
 
+/* Returns a script whose tubes t000 to t149 each have these policy values. */
+static struct jsm_script *script_with_policies(struct cb_policy policy)
+{
+    struct jsm_script *s = jsm_script_create(false);
+    struct cb_buf set = CB_BUF_NULL;
+    for (int i = 0; i < 150; i++) {
+        char pattern[20];
+        (void)snprintf(pattern, sizeof(pattern), "t%03d", i);
+        policy.pattern = cb_span_str(pattern);
+        cb_policy_encode(&set, &policy);
+    }
+    const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
+                                  .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}};
+    jsm_script_run(s, "level 3\n");
+    jsm_script_apply(s, &item, 1);
+    cb_buf_fini(&set);
+    return s;
+}
+
+static void a_throttled_tube_gives_the_reason(void **state)
+{
+    (void)state;
+    struct jsm_script *s = script_with_policies(
+        (struct cb_policy){.values = {[CB_POLICY_CONCURRENCY] = {.n = 1, .is_set = true},
+                                      [CB_POLICY_RATE] = {.n = 2, .second = 60, .is_set = true}}});
+    struct cb_buf b = CB_BUF_NULL;
+    jsm_script_run(s, "c1> use t000; c1> put 0 0 60 a; c2> watch t000; c2> reserve\n"
+                      "c1> use t001; c1> put 0 0 60 b; c3> watch t001; c3> reserve\n"
+                      "c3> release 2 0 0; c3> reserve; c3> release 2 0 0\n");
+    metrics_jobs(jsm_script_machine(s), 0, &b);
+    const char *text = text_of(&b);
+    assert_has(text, "coolbeans_tube_throttled{tube=\"t000\",reason=\"concurrency\"} 1");
+    assert_has(text, "coolbeans_tube_throttled{tube=\"t000\",reason=\"rate\"} 0");
+    assert_has(text, "coolbeans_tube_throttled{tube=\"t001\",reason=\"concurrency\"} 0");
+    assert_has(text, "coolbeans_tube_throttled{tube=\"t001\",reason=\"rate\"} 1");
+    assert_null(strstr(text, "reason=\"expire\""));
+    assert_null(strstr(text, "coolbeans_tube_throttled{tube=\"default\""));
+    assert_has(text, "coolbeans_policy_actions_total{pattern=\"t001\",action=\"throttled\"} 2");
+    assert_null(strstr(text, "action=\"refused\""));
+    assert_null(strstr(text, "pattern=\"t002\""));
+    assert_families((char *)b.base);
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
+/* Every tube is throttled and has one ready job. Tubes from t050 on refuse one more put. */
+static void many_policies_are_bounded(void **state)
+{
+    (void)state;
+    struct jsm_script *s = script_with_policies(
+        (struct cb_policy){.values = {[CB_POLICY_CONCURRENCY] = {.n = 1, .is_set = true},
+                                      [CB_POLICY_MAX_JOBS] = {.n = 2, .is_set = true}}});
+    struct cb_buf b = CB_BUF_NULL;
+    for (int i = 0; i < 150; i++) {
+        char line[200];
+        (void)snprintf(line, sizeof(line),
+                       "c1> use t%03d; c1> put 0 0 60 a; c1> put 0 0 60 a; c1> put 0 0 60 a%s\n"
+                       "c2> watch t%03d; c2> reserve\n",
+                       i, i < 50 ? "" : "; c1> put 0 0 60 a", i);
+        jsm_script_run(s, line);
+    }
+    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + CB_NS_PER_S, &b);
+    const char *text = text_of(&b);
+    assert_has(text, "coolbeans_policy_actions_total{pattern=\"t050\",action=\"refused\"} 2");
+    assert_has(text, "coolbeans_policy_actions_total{pattern=\"t149\",action=\"refused\"} 2");
+    assert_null(strstr(text, "pattern=\"t049\""));
+    assert_has(text, "coolbeans_other_policies 50");
+    assert_has(text, "coolbeans_other_tubes_jobs{state=\"ready\"} 50");
+    assert_has(text, "coolbeans_other_tubes_oldest_ready_job_age_seconds 0");
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
 static void a_leader_tells_who_counts(void **state)
 {
     (void)state;
@@ -159,6 +232,8 @@ int main(void)
         cmocka_unit_test(times_of_a_job),
         cmocka_unit_test(jobs_by_tube_and_state),
         cmocka_unit_test(many_tubes_are_bounded),
+        cmocka_unit_test(a_throttled_tube_gives_the_reason),
+        cmocka_unit_test(many_policies_are_bounded),
         cmocka_unit_test(a_leader_tells_who_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
