@@ -1,19 +1,23 @@
 """Proves the dashboard in a real browser: it shows what the test made, as text; it changes nothing without a question;
-it works by keyboard and on a phone; it follows a failover without a reload."""
+it shows policies, and finds and redrives failed jobs; it works by keyboard and on a phone; it follows a failover
+without a reload."""
 
 import http.client
+import json
 import urllib.parse
 
 from browser import Browser
 from cbtest import testing
 from cbtest.beanstalk import Client
-from cbtest.cluster import Cluster
+from cbtest.cluster import DIRECT, Cluster
 from cbtest.jobs import NASTY, NASTY_SHOWN, fill
 from cbtest.testing import check, equal, say
 from cbtest.tool import Tool
 from selenium.webdriver.common.keys import Keys
 
 TUBE = "a+b/c;(d)$"  # every one of these means something in an address
+MARKUP = "<img src=x> &+%"
+JSON_BODY = json.dumps({"job": "App\\Mail", "to": MARKUP, "ids": [2**63 + 1, {}], "text": 'a, "b": {c}'}, separators=(",", ":")).encode()
 
 
 def others_are_kept_out(url):
@@ -54,12 +58,16 @@ def looking(page, _client):
     page.sees("#job-rows", NASTY_SHOWN)
 
 
+def check_fits(page):
+    check(page.value("[...document.querySelectorAll('html, section, dialog')].every(e => e.scrollWidth <= e.clientWidth)"), "too wide")
+
+
 def on_a_dark_phone(page, _client):
     background = "getComputedStyle(document.body).backgroundColor"
     light = page.value(background)
     page.screen(360, 740, "dark")
     check(page.value(background) != light, "it is not dark")
-    check(page.value("[...document.querySelectorAll('html, section')].every(e => e.scrollWidth <= e.clientWidth)"), "too wide")
+    check_fits(page)
     page.screen(1280, 720)
 
 
@@ -85,7 +93,98 @@ def steering(page, client):
     equal(page.get_log("browser"), [], "the browser's console")
 
 
+def open_tube(page, tube):
+    page.value("location.hash = arguments[0]", tube)
+    page.sees("#tube-title", tube)
+
+
+def open_first_job(page, job):
+    """Returns the facts that the dialog shows."""
+    page.sees("#job-rows tr:first-child button", str(job))
+    page.find("#job-rows button").click()
+    page.sees("#job-title", f"Job {job}")
+    return dict(zip(page.texts("#job-facts dt"), page.texts("#job-facts dd")))
+
+
+def search(page, text, jobs):
+    page.find("#grep").send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.BACKSPACE, text, Keys.ENTER)
+    page.sees("#jobs-note", "Search results" if jobs else f"No job here contains “{text}”")
+    equal(page.texts("#job-rows button"), list(map(str, jobs)), f"the jobs with {text!r}")
+
+
+def throttling(page, worker, tool):
+    tool("policy", "set", "mail*", "max-attempts=1", "dead-letter=failed")
+    tool("policy", "set", "mail", "concurrency=1")
+    worker.use("mail")
+    jobs = [worker.put(b"held"), worker.put(b"waiting")]
+    page.find("#filter").send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.BACKSPACE)
+    open_tube(page, "mail")
+    page.sees("#waiting", "no worker watches")
+    equal(page.texts("#policy li"), ["max-attempts=1", "dead-letter=failed", "concurrency=1"], "the policy")
+    equal(page.find("#policy li").get_attribute("title"), "Set for mail*", "the pattern")
+    worker.watch_only(["mail"])
+    worker.reserve()
+    page.sees("#waiting", "limit of concurrency=1")
+    page.sees("#tube-rows small", "throttled")
+    facts = open_first_job(page, jobs[0])
+    equal((facts["Held by client"], facts["Through proxy"]), ("{}:{}".format(*worker.sock.getsockname()), worker.address), "the holder")
+    check(page.value("document.getElementById('job-redrive').disabled"), "a reserved job can be redriven")
+    page.screen(360, 740)
+    check_fits(page)
+    page.screen(1280, 720)
+    page.press(Keys.ESCAPE)
+    for job in jobs:
+        worker.delete(job)
+
+
+def repairing(page, worker, url):
+    def tubes():
+        return [worker.stats_job(job)["tube"] for job in jobs]
+
+    # The markup of the second job lies beyond the start that the list shows.
+    jobs = [worker.put(body) for body in (JSON_BODY, b"x" * 300 + MARKUP.encode(), b"alone", b"junk", b"stays")]
+    for _ in jobs:
+        worker.release(worker.reserve()[0])
+    open_tube(page, "failed")
+    facts = open_first_job(page, jobs[0])
+    equal([facts[label] for label in ("Failed attempts", "Last failure", "Dead-lettered from")], ["1", "released", "mail"], "facts")
+    equal(page.texts("#job-body"), [json.dumps(json.loads(JSON_BODY), indent=2)], "the body as it is shown")
+    page.press(Keys.ESCAPE)
+    equal(page.texts("#policy li"), [], "the policy of a tube without one")
+
+    search(page, MARKUP + "?", [])
+    search(page, MARKUP, jobs[:2])
+    page.find("#redrive").click()
+    page.sees("#question", f"Redrive 2 jobs of failed with “{MARKUP}”?")
+    equal(page.value("document.querySelectorAll('body script, img').length"), 0, "markup")
+    page.press(Keys.ENTER)  # which cancels
+    page.find("#redrive").click()
+    page.sees("#question", "Redrive 2 jobs")
+    DIRECT.open(url + "redrive-count?tube=failed").close()  # another page counts all five
+    agree(page, "Redrive 2 jobs", "Redrove 0 of 2 jobs. Another page")
+    equal(tubes(), ["failed"] * 5, "tubes before the redrive")
+    equal([entry["level"] for entry in page.get_log("browser")], ["SEVERE"], "the refusal in the browser's console")
+    page.find("#redrive").click()
+    agree(page, "Redrive 2 jobs", "Redrove 2 jobs")
+    page.sees("#jobs-note", "No job here contains")
+    equal(tubes(), ["mail"] * 2 + ["failed"] * 3, "tubes after the redrive")
+    equal(worker.stats_job(jobs[0])["reserves"], 0, "reserves")
+
+    search(page, "alone", [jobs[2]])
+    open_first_job(page, jobs[2])
+    page.find("#job-redrive").click()
+    agree(page, "It becomes ready in mail", f"Redrove job {jobs[2]}")
+    equal(tubes(), ["mail"] * 3 + ["failed"] * 2, "tubes after redriving one job")
+
+    search(page, "junk", [jobs[3]])
+    page.find("#clear").click()
+    agree(page, "Delete 1 job of failed with “junk”?", "Deleted 1 job")
+    equal((worker.stats_tube("failed")["current-jobs-ready"], worker.peek(jobs[4])[1]), (1, b"stays"), "what is left")
+    equal(page.get_log("browser"), [], "the browser's console")
+
+
 def failing_over(page, client, cluster):
+    open_tube(page, TUBE)
     page.value("window.sameLoad = true")
     old = cluster.leader()
     page.sees("#members li", f"{old} leads")
@@ -111,6 +210,10 @@ def dashboard(options):
             for step in looking, on_a_dark_phone, steering:
                 say(step.__name__)
                 step(page, client)
+            with cluster.client() as worker:
+                say("policies")
+                throttling(page, worker, tool)
+                repairing(page, worker, url)
             failing_over(page, client, cluster)
 
 

@@ -1,8 +1,10 @@
 #include "ctl/cmd/dashboard/dashboard_api.h"
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
 #include "ctl/jobs/ctl_clear.h"
 #include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_redrive.h"
 
 #define TUBES_SHOWN 50
 #define JOBS_SHOWN 25
@@ -12,12 +14,18 @@
 /* The arguments of any request. */
 struct args {
     const char *tube, *filter;
+    const char *grep; /* NULL: all jobs */
     uint32_t state, order, sort, seconds;
-    uint64_t id, from, below_id;
+    uint64_t id, from, list;
 };
 
-/* The jobs that were counted last. Only these can be cleared. */
-static struct ctl_clear counted;
+/* The jobs that were counted last. Only these can be cleared or redriven, and only by the page that
+ * got this number with their count. */
+static struct {
+    uint64_t number;
+    struct ctl_clear clear;
+    struct ctl_redrive redrive;
+} counted;
 
 /* ---- reading ---- */
 
@@ -61,6 +69,16 @@ static json_t *get_overview(struct ctl_queue *q, const struct args *a)
     return answer;
 }
 
+static json_t *get_policy(struct ctl_queue *q, const struct args *a)
+{
+    struct ctl_policies policies = {0};
+    json_t *answer = ctl_policies_read(q->leader, &policies)
+                         ? ctl_json_tube_policy(&policies.set, cb_span_str(a->tube))
+                         : NULL;
+    ctl_policies_fini(&policies);
+    return answer;
+}
+
 /* With "text": the body as the terminal would show it. Frees `text`. */
 static json_t *job_with_text(const struct wire_job_row *job, struct cb_buf *text)
 {
@@ -85,7 +103,7 @@ static json_t *get_jobs(struct ctl_queue *q, const struct args *a)
     query.from = a->from;
     query.body_bytes = PREVIEW_BYTES;
     json_t *jobs = json_array();
-    if (!ctl_queue_jobs(q, &query, JOBS_SHOWN, add_job, jobs)) {
+    if (!ctl_queue_grep(q, &query, a->grep, JOBS_SHOWN, add_job, jobs)) {
         json_decref(jobs);
         return NULL;
     }
@@ -96,22 +114,52 @@ static json_t *get_job(struct ctl_queue *q, const struct args *a)
 {
     struct ctl_job job;
     struct cb_buf text = CB_BUF_NULL;
-    if (!ctl_queue_job(q, a->id, &job)) {
+    if (!ctl_queue_job(q, a->id, &job) ||
+        (job.row.state == WIRE_JOB_RESERVED && !ctl_queue_holder(q, &job))) {
         return NULL;
     }
     job.row.body.len = job.row.size < BODY_BYTES ? job.row.size : BODY_BYTES;
     ctl_text_escape_lines(&text, ctl_text_whole_characters(job.row.body, job.row.size));
-    return job_with_text(&job.row, &text);
+    json_t *answer = job_with_text(&job.row, &text);
+    ctl_json_set(answer, "can_redrive", json_boolean(ctl_redrive_applies(&job.row)));
+    return answer;
 }
 
-static json_t *get_count(struct ctl_queue *q, const struct args *a)
+static void forget_counted(void)
 {
-    if (!ctl_clear_list(&counted, q, a->tube, a->state, NULL)) {
-        ctl_clear_fini(&counted);
+    counted.number++;
+    ctl_clear_fini(&counted.clear);
+    ctl_redrive_fini(&counted.redrive);
+}
+
+static json_t *count_reply(uint64_t count)
+{
+    return json_pack("{s:I,s:I}", "count", (json_int_t)count, "list", (json_int_t)counted.number);
+}
+
+static json_t *get_clear_count(struct ctl_queue *q, const struct args *a)
+{
+    forget_counted();
+    if (!ctl_clear_list(&counted.clear, q, a->tube, a->state, a->grep)) {
+        forget_counted();
         return NULL;
     }
-    return json_pack("{s:I,s:I}", "count", (json_int_t)counted.count, "below_id",
-                     (json_int_t)counted.below_id);
+    return count_reply(counted.clear.count);
+}
+
+static bool supports_redrive(struct ctl_queue *q)
+{
+    return ctl_admin_check_release(q->leader, q->targets, CB_OP_REDRIVE, "redriving jobs");
+}
+
+static json_t *get_redrive_count(struct ctl_queue *q, const struct args *a)
+{
+    forget_counted();
+    if (!ctl_redrive_list(&counted.redrive, q, a->tube, a->grep) || !supports_redrive(q)) {
+        forget_counted();
+        return NULL;
+    }
+    return count_reply(counted.redrive.count);
 }
 
 /* ---- changing ---- */
@@ -138,20 +186,38 @@ static json_t *post_pause(struct ctl_queue *q, const struct args *a)
     return ctl_queue_pause(q, a->tube, a->seconds) ? json_object() : NULL;
 }
 
-/* One batch. The page asks for the next, so it can show progress, and stop. */
+static json_t *post_redrive_job(struct ctl_queue *q, const struct args *a)
+{
+    return supports_redrive(q) && ctl_redrive_job(q, a->id, NULL) ? json_object() : NULL;
+}
+
+static bool is_counted(struct ctl_queue *q, const struct args *a)
+{
+    if (a->list != counted.number) {
+        cb_buf_append_str(q->error, "another page has counted jobs meanwhile; start again");
+    }
+    return a->list == counted.number;
+}
+
+/* The page requests each batch, so it can show progress, and stop. */
+static json_t *batch_reply(uint64_t done, uint64_t next_id)
+{
+    return json_pack("{s:I,s:b}", "done", (json_int_t)done, "has_more", next_id != 0);
+}
+
 static json_t *post_clear(struct ctl_queue *q, const struct args *a)
 {
-    if (strcmp(a->tube, counted.tube) != 0 || a->state != counted.state ||
-        a->below_id != counted.below_id) {
-        cb_buf_append_str(q->error, "other jobs were counted meanwhile; start the clear again");
-        return NULL;
-    }
-    uint64_t before = counted.deleted;
-    if (!ctl_clear_batch(&counted, q)) {
-        return NULL;
-    }
-    return json_pack("{s:I,s:I}", "deleted", (json_int_t)(counted.deleted - before), "next",
-                     (json_int_t)ctl_clear_next(&counted));
+    struct ctl_clear *c = &counted.clear;
+    return is_counted(q, a) && ctl_clear_batch(c, q) ? batch_reply(c->deleted, ctl_clear_next(c))
+                                                     : NULL;
+}
+
+static json_t *post_redrive(struct ctl_queue *q, const struct args *a)
+{
+    struct ctl_redrive *r = &counted.redrive;
+    return is_counted(q, a) && ctl_redrive_batch(r, q, NULL, CTL_REDRIVE_BATCH)
+               ? batch_reply(r->redriven, ctl_redrive_next(r))
+               : NULL;
 }
 
 /* ---- requests ---- */
@@ -164,12 +230,16 @@ static const struct route {
     {"GET", "overview", get_overview, false, false},
     {"GET", "jobs", get_jobs, true, false},
     {"GET", "job", get_job, false, true},
-    {"GET", "count", get_count, true, false},
+    {"GET", "policy", get_policy, true, false},
+    {"GET", "clear-count", get_clear_count, true, false},
+    {"GET", "redrive-count", get_redrive_count, true, false},
     {"POST", "delete", post_delete, false, true},
     {"POST", "kick", post_kick, false, true},
     {"POST", "kick-buried", post_kick_buried, true, true},
     {"POST", "pause", post_pause, true, true},
-    {"POST", "clear", post_clear, true, true},
+    {"POST", "clear", post_clear, false, true},
+    {"POST", "redrive", post_redrive, false, false},
+    {"POST", "redrive-job", post_redrive_job, false, true},
 };
 
 static const struct route *find_route(const char *method, const char *name)
@@ -192,13 +262,14 @@ static bool read_args(const struct http_request *r, struct args *a, struct cb_bu
 {
     a->tube = arg(r, "tube", "");
     a->filter = arg(r, "filter", "");
+    a->grep = arg(r, "grep", "")[0] != '\0' ? arg(r, "grep", "") : NULL;
     return ctl_text_read_state(arg(r, "state", "any"), &a->state, error) &&
            ctl_text_read_order(arg(r, "order", "oldest"), &a->order, error) &&
            ctl_text_read_word(arg(r, "sort", "name"), ctl_tube_orders, &a->sort, error) &&
            ctl_text_read_seconds(arg(r, "time", "0"), &a->seconds, error) &&
            ctl_text_read_number(arg(r, "id", "0"), "a job's id", &a->id, error) &&
            ctl_text_read_number(arg(r, "from", "0"), "a number", &a->from, error) &&
-           ctl_text_read_number(arg(r, "below_id", "0"), "a job's id", &a->below_id, error);
+           ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
 
 void dashboard_api_answer(struct ctl_queue *q,

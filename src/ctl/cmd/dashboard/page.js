@@ -6,12 +6,15 @@ const REST_FACTOR = 40; // after a slow answer the page rests so many times as l
 const REST_MAX_MS = 10000;
 const SAMPLES = 120; // points of a graph
 const TOAST_MS = 8000;
+const INDENT_MAX = 12; // levels; without a limit, a deeply nested body would take gigabytes
 
 const $ = (id) => document.getElementById(id);
 
 const view = {
   tube: "", // the chosen tube's name; the address has it behind the #
   chosen: null, // its numbers, while it exists
+  grep: "", // the text that its jobs are searched for
+  found: null, // the promise of that search's page, which is too costly to load every second
   pages: [0], // where each page of its jobs begins, up to the one that is shown
   next: 0, // where the page after that begins; 0: there is none
   samples: [], // {at, total, tubes} of past answers, the oldest first
@@ -38,6 +41,23 @@ function time(ms) {
   if (d) return `${d}d ${h % 24}h`;
   if (h) return `${h}h ${m % 60}m`;
   return m ? `${m}m ${s % 60}s` : `${s}s`;
+}
+
+// Changes only the white space between tokens. JSON.stringify would also round large numbers.
+function indentJson(text) {
+  try {
+    JSON.parse(text);
+  } catch {
+    return text;
+  }
+  let depth = 0;
+  const newLine = (step) => `\n${"  ".repeat(Math.min((depth += step), INDENT_MAX))}`;
+  return text.replace(/"(?:\\.|[^"\\])*"|[{[][ \n]*[}\]]|[{}[\],: \n]/g, (token) => {
+    if (token.length > 1) return token;
+    if ("{[,".includes(token)) return token + newLine(token === "," ? 0 : 1);
+    if ("}]".includes(token)) return newLine(-1) + token;
+    return token === ":" ? ": " : "";
+  });
 }
 
 // ---- drawing ----
@@ -123,7 +143,7 @@ function drawTubes({ tubes, matches }) {
   drawRows($("tube-rows"), "tube-row", tubes, (tube) => tube.name, (row, tube) => {
     fill(row, {
       name: tube.name,
-      paused: tube.pause_left_ms ? "paused" : "",
+      held: tube.pause_left_ms ? "paused" : tube.ready && tube.throttle ? "throttled" : "",
       ready: number(tube.ready),
       reserved: number(tube.reserved),
       delayed: number(tube.delayed),
@@ -151,15 +171,34 @@ function factsOf(tube) {
   return facts.join(" · ");
 }
 
+function whyJobsWait(tube, policy) {
+  if (tube.pause_left_ms) return "the tube is paused";
+  if (tube.throttle === "expire") return "expired jobs are being removed first";
+  if (tube.throttle) return `the tube is at its limit of ${tube.throttle}=${policy[tube.throttle]?.value ?? "?"}`;
+  if (!tube.watching) return "no worker watches the tube";
+  return tube.waiting ? "" : "no worker is waiting for a job";
+}
+
+function drawPolicy(tube, policy) {
+  drawRows($("policy"), "setting", Object.entries(policy), ([key]) => key, (row, [key, { value, pattern }]) => {
+    fill(row, { setting: `${key}=${value}` });
+    row.title = `Set for ${pattern}`;
+  });
+  const cause = tube?.ready ? whyJobsWait(tube, policy) : "";
+  setText($("waiting"), cause && `Ready jobs wait because ${cause}.`);
+}
+
 function drawChosen(tube) {
   const state = $("state").value;
   view.chosen = tube;
   setText($("tube-facts"), tube ? factsOf(tube) : "");
   setText($("pause"), tube?.pause_left_ms ? "Resume" : "Pause");
-  setText($("clear"), state === "any" ? "Clear" : `Clear ${state}`);
+  setText($("clear"), `Clear${state === "any" ? "" : ` ${state}`}${view.grep && " matches"}`);
+  setText($("redrive"), view.grep ? "Redrive matches" : "Redrive");
   $("pause").disabled = !tube;
   $("clear").disabled = !tube || state === "reserved";
-  $("kick-buried").disabled = !tube?.buried;
+  $("kick-buried").disabled = !tube?.buried || Boolean(view.grep); // it would ignore the search
+  $("redrive").disabled = !tube;
 }
 
 function drawJobs({ jobs, next }, whenEmpty) {
@@ -169,7 +208,7 @@ function drawJobs({ jobs, next }, whenEmpty) {
     row.onclick = action(() => openJob(job.id));
   });
   view.next = next;
-  setText($("jobs-note"), jobs.length ? "" : whenEmpty);
+  setText($("jobs-note"), !jobs.length ? whenEmpty : view.grep && "Search results do not refresh. Press Enter to search again.");
   $("next").disabled = !next;
   $("previous").disabled = view.pages.length === 1;
   $("pages").hidden = $("next").disabled && $("previous").disabled;
@@ -186,18 +225,30 @@ function remember({ total, tubes, chosen }) {
   view.samples = [...view.samples, { at, total, tubes: byName }].slice(-SAMPLES);
 }
 
+function loadJobs() {
+  const { tube, grep } = view;
+  const query = { tube, grep, state: $("state").value, order: $("order").value, from: view.pages.at(-1) };
+  if (!grep) return api("GET", "jobs", query);
+  return (view.found ??= api("GET", "jobs", query).catch((error) => {
+    view.found = null;
+    throw error;
+  }));
+}
+
 async function load() {
-  const { tube } = view;
+  const { tube, grep } = view;
   const overview = await api("GET", "overview", { tube, filter: $("filter").value.trim(), sort: $("sort").value });
-  const query = { tube, state: $("state").value, order: $("order").value, from: view.pages.at(-1) };
-  const page = overview.chosen ? await api("GET", "jobs", query) : NO_JOBS;
-  if (tube !== view.tube) return;
+  const policy = overview.chosen ? await api("GET", "policy", { tube }) : {};
+  const page = overview.chosen && tube === view.tube ? await loadJobs() : NO_JOBS;
+  if (tube !== view.tube || grep !== view.grep) return;
   remember(overview);
   if (overview.cluster) drawCluster(overview.cluster);
   drawTotals(overview.total);
   drawTubes(overview);
   drawChosen(overview.chosen);
-  drawJobs(page, overview.chosen ? "No jobs here." : "There is no such tube now: it has neither jobs nor clients.");
+  drawPolicy(overview.chosen, policy);
+  const none = grep ? `No job here contains “${grep}”.` : "No jobs here.";
+  drawJobs(page, overview.chosen ? none : "There is no such tube now: it has neither jobs nor clients.");
 }
 
 // Cuts the rest between two loads short.
@@ -233,7 +284,9 @@ let toastTimer;
 // Makes a handler of `work`, which returns the sentence to show, if any.
 function action(work) {
   return async () => {
-    setText($("toast"), (await work().catch((error) => error.message)) ?? "");
+    const outcome = await work().catch((error) => error.message);
+    if (outcome) view.found = null;
+    setText($("toast"), outcome ?? "");
     clearTimeout(toastTimer);
     toastTimer = setTimeout(() => setText($("toast"), ""), TOAST_MS);
     refresh();
@@ -257,7 +310,16 @@ async function agrees(verb, what, effect) {
   return (await showDialog($("question"))) === "yes";
 }
 
+const FAILURES = { ttr: "TTR expired", disconnect: "worker disconnected", release: "released", expired: "job expired" };
+
 function drawJob(job) {
+  const long = {
+    "Failed attempts": job.attempts,
+    "Last failure": FAILURES[job.last_failure],
+    "Dead-lettered from": job.origin,
+    "Held by client": job.holder,
+    "Through proxy": job.holder_proxy,
+  };
   const facts = Object.entries({
     State: job.state,
     Priority: job.priority,
@@ -270,18 +332,28 @@ function drawJob(job) {
     Releases: job.releases,
     Buries: job.buries,
     Kicks: job.kicks,
+  }).concat(Object.entries(long).filter(([, value]) => value));
+  drawRows($("job-facts"), "fact", facts, ([label]) => label, (row, [label, value]) => {
+    fill(row, { label, value });
+    row.classList.toggle("long", label in long);
   });
-  drawRows($("job-facts"), "fact", facts, ([label]) => label, (row, [label, value]) => fill(row, { label, value }));
   setText($("job-title"), `Job ${job.id}`);
-  setText($("job-body"), job.text);
+  setText($("job-body"), indentJson(job.text));
   setText($("job-note"), job.truncated ? `This is the start; 'coolbeans show ${job.id}' has it all.` : "");
   $("job-kick").disabled = !["buried", "delayed"].includes(job.state);
+  $("job-redrive").disabled = !job.can_redrive;
   $("job-delete").disabled = job.state === "reserved";
 }
 
 async function openJob(id) {
-  drawJob(await api("GET", "job", { id }));
+  const job = await api("GET", "job", { id });
+  drawJob(job);
   const choice = await showDialog($("job"));
+  const effect = `It becomes ready in ${job.origin ?? "this tube"}, with its attempts, reserves and releases reset.`;
+  if (choice === "redrive" && (await agrees("Redrive", `job ${id}`, effect))) {
+    await api("POST", "redrive-job", { id });
+    return `Redrove job ${id}.`;
+  }
   if (choice === "kick" && (await agrees("Kick", `job ${id}`, "It becomes ready for a worker."))) {
     await api("POST", "kick", { id });
     return `Kicked job ${id}.`;
@@ -309,34 +381,58 @@ async function pauseOrResume() {
   }
 }
 
-async function clear() {
-  const which = { tube: view.chosen.name, state: $("state").value };
-  const { count: total, below_id } = await api("GET", "count", which);
-  const what = `${count(total, which.state === "any" ? "job" : `${which.state} job`)} of ${which.tube}`;
-  if (!total) return "There is nothing to delete.";
-  if (!(await agrees("Delete", what, "This cannot be undone. Reserved jobs and new ones stay."))) return;
-  let deleted = 0;
-  let from = 0;
-  setText($("clearing-title"), `Deleting ${what}`);
-  $("clearing").showModal();
+// Works through the jobs that the server has counted, until the person stops it. Returns the outcome.
+async function runBatches(name, { list, count: total }, title, verb) {
+  let batch = { done: 0 };
+  let failure = "";
+  setText($("working-title"), title);
+  $("working").showModal();
   try {
     do {
-      $("progress").value = deleted / total;
-      const batch = await api("POST", "clear", { ...which, below_id, from });
-      deleted += batch.deleted;
-      from = batch.next;
-    } while (from && $("clearing").open);
-  } finally {
-    $("clearing").close();
-    view.pages = [0];
+      $("progress").value = batch.done / total;
+      batch = await api("POST", name, { list });
+    } while (batch.has_more && $("working").open);
+  } catch (error) {
+    failure = ` ${error.message}`;
   }
-  return `Deleted ${count(deleted, "job")}.`;
+  $("working").close();
+  view.pages = [0];
+  return `${verb} ${batch.done < total ? `${number(batch.done)} of ` : ""}${count(total, "job")}.${failure}`;
+}
+
+const selection = ({ tube, grep }) => `of ${tube}${grep && ` with “${grep}”`}`;
+
+async function clear() {
+  const which = { tube: view.chosen.name, state: $("state").value, grep: view.grep };
+  const counted = await api("GET", "clear-count", which);
+  const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
+  if (!counted.count) return "There is nothing to delete.";
+  if (await agrees("Delete", what, "This cannot be undone. Reserved jobs and new ones stay.")) {
+    return runBatches("clear", counted, `Deleting ${what}`, "Deleted");
+  }
+}
+
+async function redrive() {
+  const which = { tube: view.chosen.name, grep: view.grep };
+  const counted = await api("GET", "redrive-count", which);
+  const what = `${count(counted.count, "job")} ${selection(which)}`;
+  const effect = "Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.";
+  if (!counted.count) return "There is no buried or dead-lettered job to redrive.";
+  if (await agrees("Redrive", what, effect)) return runBatches("redrive", counted, `Redriving ${what}`, "Redrove");
 }
 
 function turnTo(pages) {
   view.pages = pages;
   view.next = 0;
+  view.found = null;
   refresh();
+}
+
+function search() {
+  view.grep = $("grep").value;
+  turnTo([0]);
+  drawChosen(view.chosen);
+  drawJobs(NO_JOBS, "Loading…");
 }
 
 function chooseTube() {
@@ -346,8 +442,10 @@ function chooseTube() {
   document.body.classList.toggle("has-tube", Boolean(view.tube));
   $("tube").hidden = !view.tube;
   setText($("tube-title"), view.tube);
+  view.grep = $("grep").value = "";
   turnTo([0]);
   drawChosen(null);
+  drawPolicy(null, {});
   drawJobs(NO_JOBS, "Loading…");
   (view.tube ? $("tube-title") : link)?.focus();
 }
@@ -364,6 +462,13 @@ function onKey(event) {
 $("kick-buried").onclick = action(kickBuried);
 $("pause").onclick = action(pauseOrResume);
 $("clear").onclick = action(clear);
+$("redrive").onclick = action(redrive);
+$("grep").onkeydown = (event) => {
+  if (event.key === "Enter") search();
+};
+// A search reads every body, so typing alone starts none.
+$("grep").onchange = () => $("grep").value !== view.grep && search();
+$("grep").oninput = () => !$("grep").value && view.grep && search();
 $("next").onclick = () => view.next && turnTo([...view.pages, view.next]);
 $("previous").onclick = () => view.pages.length > 1 && turnTo(view.pages.slice(0, -1));
 // Only ready jobs have an order in which they run.
