@@ -2,8 +2,10 @@
 #ifndef CB_TESTS_FUZZ_STRICT_SINK_H
 #define CB_TESTS_FUZZ_STRICT_SINK_H
 
+#include "common/base/cb_extras.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_list.h"
+#include "common/base/cb_policy.h"
 #include "common/base/cb_tube_name.h"
 #include "ctl/archive/archive.h"
 
@@ -25,11 +27,25 @@ static inline bool strict_sink_job(struct archive_sink *sink, const struct archi
     CB_ASSERT(job->id > s->last_id && job->id < s->next_id && job->ttr_s > 0);
     CB_ASSERT(job->state >= ARCHIVE_READY && job->state <= ARCHIVE_BURIED);
     CB_ASSERT(cb_tube_name_is_valid(job->tube) && job->body.len <= CB_JOB_SIZE_MAX);
+    struct cb_extras extras;
+    CB_ASSERT(job->extras.len <= CB_EXTRAS_SIZE_MAX && cb_extras_decode(job->extras, &extras));
     s->last_id = job->id;
     s->digest += cb_hash(job->body.ptr, job->body.len);
     return true;
 }
 
-#define STRICT_SINK ((struct strict_sink){.sink = {strict_sink_begin, strict_sink_job, NULL}})
+static inline bool strict_sink_policies(struct archive_sink *sink, struct cb_span bytes)
+{
+    struct cb_policies set = {0};
+    CB_ASSERT(cb_policies_decode(&set, bytes) == CB_POLICIES_OK);
+    cb_policies_fini(&set);
+    CB_CONTAINER(sink, struct strict_sink, sink)->last_id = UINT64_MAX; /* no job may follow */
+    return true;
+}
+
+#define STRICT_SINK                                                                                \
+    ((struct strict_sink){.sink = {.begin = strict_sink_begin,                                     \
+                                   .job = strict_sink_job,                                         \
+                                   .policies = strict_sink_policies}})
 
 #endif

@@ -34,6 +34,7 @@ struct archive_job {
     uint64_t rank;   /* of a buried job: the lowest is kicked first */
     uint32_t counts[ARCHIVE_COUNTS];
     struct cb_span tube, body;
+    struct cb_span extras; /* valid bytes of cb_extras_put, without the unique key */
 };
 
 struct archive_head {
@@ -43,13 +44,21 @@ struct archive_head {
     struct cb_span pauses; /* see archive_pause_add */
 };
 
-/* A source calls `begin` once, then `job` in the order of the ids. Whoever made the sink calls
+/* A source calls `begin` once, then `job` in the order of the ids, then archive_give_policies. The
+ * policies come last because a node's dump has them there. Whoever made the sink calls
  * `end`, which frees it. Unless `is_whole` it takes back what it can, and returns false. */
 struct archive_sink {
     bool (*begin)(struct archive_sink *s, const struct archive_head *head);
     bool (*job)(struct archive_sink *s, const struct archive_job *job);
     bool (*end)(struct archive_sink *s, bool is_whole);
+    bool (*policies)(struct archive_sink *s, struct cb_span set); /* may be NULL */
 };
+
+/* `set` is the encoding of a valid set of cb_policy.h. */
+static inline bool archive_give_policies(struct archive_sink *s, struct cb_span set)
+{
+    return set.len == 0 || s == NULL || s->policies == NULL || s->policies(s, set);
+}
 
 struct archive_pause {
     struct cb_span tube;

@@ -1,20 +1,29 @@
 #include "ctl/archive/archive_file.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
+#include <unistd.h>
 #include <zlib.h>
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_policy.h"
 #include "common/base/cb_tube_name.h"
 
 #define MAGIC "CBBACKUP"
 #define MAGIC_LEN 8
-#define VERSION 1
+/* A file without notes has format 1, so that release 0.2.0 can restore it. */
+#define VERSION_PLAIN 1
+#define VERSION_NOTES 2
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
 /* Bounds what a damaged length can make a reader allocate. */
 #define PART_MAX (64 * CB_MIB)
+
+/* A note stands in place of a job, and begins with the id 0. */
+enum note { NOTE_EXTRAS = 1, NOTE_POLICIES };
 
 /* Either direction. */
 struct file {
@@ -25,6 +34,8 @@ struct file {
     struct cb_buf plain, packed;
     uLong crc;                  /* of all bytes so far but the checksums */
     uint64_t part, part_at, at; /* of a reader: where it is */
+    off_t start;                /* of a writer: the file's offset; negative for a pipe */
+    bool has_notes, omits_notes;
 };
 
 /* ---- writing ---- */
@@ -56,7 +67,7 @@ static bool write_head(struct archive_sink *s, const struct archive_head *head)
 {
     struct file *f = CB_CONTAINER(s, struct file, sink);
     cb_buf_append_str(&f->packed, MAGIC);
-    cb_put_u32(&f->packed, VERSION);
+    cb_put_u32(&f->packed, VERSION_PLAIN);
     cb_put_u64(&f->plain, head->cluster);
     cb_put_u64(&f->plain, head->index);
     cb_put_u64(&f->plain, head->taken_ns);
@@ -65,10 +76,40 @@ static bool write_head(struct archive_sink *s, const struct archive_head *head)
     return write_part(f);
 }
 
+static void write_note(struct file *f, enum note kind, struct cb_span bytes)
+{
+    if (bytes.len > 0 && !f->omits_notes) {
+        cb_put_u64(&f->plain, 0);
+        cb_put_u8(&f->plain, (uint8_t)kind);
+        cb_put_u32(&f->plain, (uint32_t)bytes.len);
+        cb_buf_append(&f->plain, bytes.ptr, bytes.len);
+        f->has_notes = true;
+    }
+}
+
+static bool write_policies(struct archive_sink *s, struct cb_span set)
+{
+    write_note(CB_CONTAINER(s, struct file, sink), NOTE_POLICIES, set);
+    return true;
+}
+
+/* The version is known only at the end. In a pipe it stays 1; 0.2.0 then refuses the first note. */
+static bool raise_version(const struct file *f)
+{
+    const uint8_t version = VERSION_NOTES;
+    int fd = fileno(f->stream);
+    if (!f->has_notes || f->start < 0 || fd < 0 || (fcntl(fd, F_GETFL) & O_APPEND) != 0) {
+        return true;
+    }
+    return pwrite(fd, &version, 1, f->start + MAGIC_LEN) == 1 ||
+           archive_fail_errno(f->error, "write", f->name);
+}
+
 static bool write_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct file *f = CB_CONTAINER(s, struct file, sink);
     struct cb_buf *b = &f->plain;
+    write_note(f, NOTE_EXTRAS, job->extras);
     cb_put_u64(b, job->id);
     cb_put_u64(b, job->created_ns);
     cb_put_u64(b, job->due_ns);
@@ -91,7 +132,8 @@ static bool write_job(struct archive_sink *s, const struct archive_job *job)
 static bool write_end(struct archive_sink *s, bool is_whole)
 {
     struct file *f = CB_CONTAINER(s, struct file, sink);
-    bool ok = is_whole && (cb_buf_len(&f->plain) == 0 || write_part(f)) && write_part(f);
+    bool ok = is_whole && (cb_buf_len(&f->plain) == 0 || write_part(f)) && write_part(f) &&
+              raise_version(f);
     cb_buf_fini(&f->plain);
     cb_buf_fini(&f->packed);
     cb_free(f);
@@ -101,9 +143,20 @@ static bool write_end(struct archive_sink *s, bool is_whole)
 struct archive_sink *archive_file_sink(FILE *out, const char *name, struct cb_buf *error)
 {
     struct file *f = cb_malloc(sizeof(*f));
-    *f = (struct file){
-        .sink = {write_head, write_job, write_end}, .stream = out, .name = name, .error = error};
+    *f = (struct file){.sink = {.begin = write_head,
+                                .job = write_job,
+                                .end = write_end,
+                                .policies = write_policies},
+                       .start = ftello(out),
+                       .stream = out,
+                       .name = name,
+                       .error = error};
     return &f->sink;
+}
+
+void archive_file_omit_policies(struct archive_sink *s)
+{
+    CB_CONTAINER(s, struct file, sink)->omits_notes = true;
 }
 
 /* ---- reading ---- */
@@ -136,8 +189,10 @@ static bool read_magic(struct file *f)
         return archive_fail(f->error, "%s is no backup of coolbeans, or is damaged in bytes 0 to 8",
                             f->name);
     }
+    uint64_t version = cb_load_le(start + MAGIC_LEN, 4);
+    cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
-    return cb_load_le(start + MAGIC_LEN, 4) == VERSION ||
+    return version == VERSION_PLAIN || version == VERSION_NOTES ||
            archive_fail(f->error,
                         "%s needs a later release of coolbeans, or is damaged in bytes 8 to 12",
                         f->name);
@@ -211,20 +266,66 @@ static bool decode_job(struct cb_reader *r, struct archive_job *job)
            job->rank <= INT64_MAX && cb_tube_name_is_valid(job->tube);
 }
 
+/* Takes the next record if it is a note of that kind. Returns its bytes, or an empty span. */
+static struct cb_span take_note(struct cb_reader *r, enum note kind)
+{
+    struct cb_reader note = *r;
+    bool is_note = cb_get_u64(&note) == 0 && cb_get_u8(&note) == kind;
+    size_t len = cb_get_u32(&note);
+    if (!is_note || note.failed || len == 0 || len > (size_t)(note.end - note.p)) {
+        return CB_SPAN_NULL;
+    }
+    r->p = note.p + len;
+    return cb_span(note.p, len);
+}
+
+static bool unreadable(const struct file *f, const char *what)
+{
+    return archive_fail(f->error,
+                        "%s has %s that this release cannot read, in bytes %" PRIu64 " to %" PRIu64
+                        "; use the release that made the backup",
+                        f->name, what, f->part_at, f->at);
+}
+
+static bool give_policies(const struct file *f, struct cb_span bytes, struct archive_sink *sink)
+{
+    struct cb_policies set = {0};
+    bool is_valid = cb_policies_decode(&set, bytes) == CB_POLICIES_OK;
+    cb_policies_fini(&set);
+    return is_valid ? archive_give_policies(sink, bytes) : unreadable(f, "policies");
+}
+
+/* `job` is the previous one, and becomes this one. */
+static bool
+read_job(const struct file *f, struct cb_reader *r, uint64_t next_id, struct archive_job *job)
+{
+    uint64_t last_id = job->id;
+    struct cb_extras extras;
+    job->extras = take_note(r, NOTE_EXTRAS);
+    if (!decode_job(r, job) || job->id <= last_id || job->id >= next_id) {
+        return damaged(f, "a job makes no sense");
+    }
+    return (job->extras.len <= CB_EXTRAS_SIZE_MAX && cb_extras_decode(job->extras, &extras)) ||
+           unreadable(f, "job fields");
+}
+
 static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sink)
 {
     struct cb_reader r = {0};
     struct archive_job job = {0};
+    bool has_policies = false;
     while (read_part(f, &r)) {
         if (cb_reader_done(&r)) {
             return fgetc(f->stream) == EOF || damaged(f, "it goes on after its end");
         }
         while (!cb_reader_done(&r)) {
-            uint64_t last_id = job.id;
-            if (!decode_job(&r, &job) || job.id <= last_id || job.id >= next_id) {
-                return damaged(f, "a job makes no sense");
+            if (has_policies) {
+                return damaged(f, "a record follows the policies");
             }
-            if (!sink->job(sink, &job)) {
+            struct cb_span policies = take_note(&r, NOTE_POLICIES);
+            has_policies = policies.len > 0;
+            if (has_policies ? !give_policies(f, policies, sink)
+                             : !read_job(f, &r, next_id, &job) || !sink->job(sink, &job)) {
                 return false;
             }
         }

@@ -13,6 +13,8 @@
 
 /* `name` is for messages. */
 struct archive_sink *archive_file_sink(FILE *out, const char *name, struct cb_buf *error);
+/* Makes that sink leave out policies and extras, so that it writes format 1. */
+void archive_file_omit_policies(struct archive_sink *s);
 /* Each part is checked before the sink sees it; that none is missing is known only at the end. */
 CB_MUST_USE bool
 archive_file_read(FILE *in, const char *name, struct archive_sink *sink, struct cb_buf *error);

@@ -82,6 +82,7 @@ static bool on_end(struct archive_sink *s, bool is_whole)
 struct archive_sink *binlog_sink(const char *dir, struct cb_buf *error)
 {
     struct writer *w = cb_malloc(sizeof(*w));
-    *w = (struct writer){.sink = {on_begin, on_job, on_end}, .dir = dir, .error = error};
+    *w = (struct writer){
+        .sink = {.begin = on_begin, .job = on_job, .end = on_end}, .dir = dir, .error = error};
     return kick_order_sink(&w->sink, error); /* beanstalkd kicks in the order of the file */
 }

@@ -17,7 +17,8 @@ struct kick_order {
     struct archive_sink sink;
     struct archive_sink *next;
     struct cb_buf *error;
-    FILE *file; /* of binlog records; NULL until the first buried job */
+    FILE
+        *file; /* of binlog records, each followed by the extras; NULL until the first buried job */
     size_t file_len;
     struct cb_buf record;
     struct cb_buf buried; /* of struct buried */
@@ -43,6 +44,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     }
     cb_buf_clear(&k->record);
     binlog_record_encode(job, &k->record);
+    cb_buf_append(&k->record, job->extras.ptr, job->extras.len);
     const struct buried b = {job->rank, job->id, k->file_len, cb_buf_len(&k->record)};
     cb_buf_append(&k->buried, &b, sizeof(b));
     k->file_len += b.len;
@@ -71,6 +73,7 @@ static bool pass_one(struct kick_order *k, const struct buried *b)
         return archive_fail_temporary(k->error);
     }
     job.rank = b->rank;
+    job.extras = record;
     return k->next->job(k->next, &job);
 }
 
@@ -102,6 +105,7 @@ static bool on_end(struct archive_sink *s, bool is_whole)
 struct archive_sink *kick_order_sink(struct archive_sink *next, struct cb_buf *error)
 {
     struct kick_order *k = cb_malloc(sizeof(*k));
-    *k = (struct kick_order){.sink = {on_begin, on_job, on_end}, .next = next, .error = error};
+    *k = (struct kick_order){
+        .sink = {.begin = on_begin, .job = on_job, .end = on_end}, .next = next, .error = error};
     return &k->sink;
 }

@@ -100,6 +100,7 @@ static struct cb_command command_of(const struct archive_job *job, uint64_t now_
         .buries = job->counts[ARCHIVE_BURIES],
         .kicks = job->counts[ARCHIVE_KICKS],
         .body = job->body,
+        .extras = job->extras,
     };
 }
 
@@ -124,7 +125,7 @@ bool ctl_load_jobs(struct ctl_leader *l,
             commands[count].token = source;
             commands[count].position = first + at + count;
             commands[count].note = at + count == 0 ? note : CB_SPAN_NULL;
-            bytes += commands[count].body.len;
+            bytes += commands[count].body.len + commands[count].extras.len;
         }
         ok = ctl_admin_apply(l, commands, count, replies);
         for (uint32_t i = 0; ok && i < count; i++) {

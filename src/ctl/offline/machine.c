@@ -32,11 +32,24 @@ bool machine_give_head(const struct jsm *m,
     return ok;
 }
 
+struct cb_span machine_policies(const struct jsm *m)
+{
+    return cb_buf_span(&jsm_read_policies(m)->bytes);
+}
+
+void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
+{
+    extras.unique_key = CB_SPAN_NULL; /* it depends on the policy where the job arrives */
+    cb_extras_put(out, &extras, JSM_LEVEL_MAX);
+}
+
 bool machine_give_job(const struct jsm *m,
                       uint64_t wall_ns,
                       const struct jsm_job_view *view,
                       struct archive_sink *sink)
 {
+    struct cb_buf extras = CB_BUF_NULL;
+    machine_put_extras(&extras, view->extras);
     const struct archive_job job = {
         .id = view->id,
         .state = (enum archive_state)view->state,
@@ -49,8 +62,11 @@ bool machine_give_job(const struct jsm *m,
         .counts = {view->reserves, view->timeouts, view->releases, view->buries, view->kicks},
         .tube = view->tube,
         .body = view->body,
+        .extras = cb_buf_span(&extras),
     };
-    return sink->job(sink, &job);
+    bool ok = sink->job(sink, &job);
+    cb_buf_fini(&extras);
+    return ok;
 }
 
 static bool on_begin(struct archive_sink *s, const struct archive_head *head)
@@ -65,7 +81,7 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
 {
     const struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
-    const struct jsm_job_view view = {
+    struct jsm_job_view view = {
         .id = job->id,
         .tube = job->tube,
         .state = (enum jsm_job_state)job->state,
@@ -81,7 +97,17 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
         .kicks = job->counts[ARCHIVE_KICKS],
         .body = job->body,
     };
+    CB_ASSERT(cb_extras_decode(job->extras, &view.extras));
+    if (job->extras.len > 0) {
+        jsm_seed_level(b->machine, CB_VERSION);
+    }
     jsm_seed_job(b->machine, &view, job->rank);
+    return true;
+}
+
+static bool on_policies(struct archive_sink *s, struct cb_span set)
+{
+    jsm_seed_policies(CB_CONTAINER(s, struct machine_builder, sink)->machine, set, CB_VERSION);
     return true;
 }
 
@@ -99,7 +125,9 @@ static bool on_end(struct archive_sink *s, bool is_whole)
 struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns, uint64_t body_cache)
 {
     *b = (struct machine_builder){
-        .sink = {on_begin, on_job, on_end}, .now_ns = now_ns, .body_cache = body_cache};
+        .sink = {.begin = on_begin, .job = on_job, .end = on_end, .policies = on_policies},
+        .now_ns = now_ns,
+        .body_cache = body_cache};
     return &b->sink;
 }
 

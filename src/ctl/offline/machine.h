@@ -26,6 +26,10 @@ CB_MUST_USE bool machine_give_job(const struct jsm *m,
                                   uint64_t wall_ns,
                                   const struct jsm_job_view *view,
                                   struct archive_sink *sink);
+/* Returns the encoding of the machine's policies. */
+struct cb_span machine_policies(const struct jsm *m);
+/* Appends a job's extras as an archive holds them. */
+void machine_put_extras(struct cb_buf *out, struct cb_extras extras);
 
 /* The other way. Its clock is the calendar, so that every job's age fits in. Its owner
  * destroys the machine. */

@@ -47,7 +47,11 @@ void salvage_use_tube(struct salvage *v, uint64_t session, uint64_t conn, char *
 
 void salvage_keep(struct salvage *v, const struct archive_job *job)
 {
-    cb_buf_append(&v->jobs, job, sizeof(*job));
+    struct archive_job kept = *job;
+    if (job->extras.len > 0) {
+        kept.extras = cb_span(salvage_keep_name(v, job->extras), job->extras.len);
+    }
+    cb_buf_append(&v->jobs, &kept, sizeof(kept));
     v->next_rank = cb_max(v->next_rank, job->rank + 1);
     v->head.next_id = cb_max(v->head.next_id, job->id + 1);
     v->report.kept++;
@@ -306,6 +310,8 @@ static bool take_jobs(struct salvage *v)
         if (!check_level(v) || !survivor_read(s, v->now_ns, &v->collector, v->error)) {
             return false;
         }
+        struct cb_span policies = machine_policies(s->machine);
+        cb_buf_append(&v->policies, policies.ptr, policies.len);
         salvage_take_records(v, false);
     }
     note_log_losses(v, next);
@@ -402,6 +408,11 @@ const struct salvage_report *salvage_report(const struct salvage *v)
     return &v->report;
 }
 
+struct cb_span salvage_policies(const struct salvage *v)
+{
+    return cb_buf_span(&v->policies);
+}
+
 bool salvage_read(struct salvage *v, struct archive_sink *sink)
 {
     const struct archive_job *jobs = (void *)v->jobs.base;
@@ -443,6 +454,7 @@ void salvage_close(struct salvage *v)
     cb_buf_fini(&v->names);
     cb_buf_fini(&v->jobs);
     cb_buf_fini(&v->pauses);
+    cb_buf_fini(&v->policies);
     cb_buf_fini(&v->report.text);
     cb_free(v);
 }

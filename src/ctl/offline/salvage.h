@@ -28,6 +28,8 @@ struct salvage_report {
 struct salvage *salvage_open(
     struct survivor *s, const char *dir, const char *name, uint64_t now_ns, struct cb_buf *error);
 const struct salvage_report *salvage_report(const struct salvage *v);
+/* Returns the encoding of the policies, which salvage_read leaves out. */
+struct cb_span salvage_policies(const struct salvage *v);
 CB_MUST_USE bool salvage_read(struct salvage *v, struct archive_sink *sink);
 /* Accepts NULL. */
 void salvage_close(struct salvage *v);

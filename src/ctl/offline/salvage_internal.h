@@ -18,7 +18,7 @@ struct salvage {
     struct log_remains log;
 
     struct archive_head head;
-    struct cb_buf pauses;
+    struct cb_buf pauses, policies;
     struct cb_buf jobs; /* struct archive_job by id; a body without a pointer is in the store */
     uint64_t next_rank;
 
@@ -33,7 +33,7 @@ void salvage_note(struct salvage *v, const char *fmt, ...) CB_PRINTF(2, 3);
 char *salvage_keep_name(struct salvage *v, struct cb_span name);
 /* Records the tube that a connection uses. `name` is from salvage_keep_name. */
 void salvage_use_tube(struct salvage *v, uint64_t session, uint64_t conn, char *name);
-/* Appends a job. Ids must rise from call to call. */
+/* Appends a job. It copies the extras. Ids must rise from call to call. */
 void salvage_keep(struct salvage *v, const struct archive_job *job);
 /* Like salvage_keep, but buries the job and reports why. */
 void salvage_bury(struct salvage *v, struct archive_job job, const char *why);
@@ -44,8 +44,8 @@ void salvage_lose(struct salvage *v, uint64_t id, struct cb_span tube);
 /* Loads the stored state into the survivor's state machine. Returns false unless at most bodies are
  * corrupt. */
 bool salvage_load_state(struct salvage *v);
-/* Records which tube each stored connection uses. With `with_jobs`, also takes the jobs and pauses
- * from the records one by one. */
+/* Records which tube each stored connection uses. With `with_jobs`, also takes the jobs, pauses and
+ * policies from the records one by one. */
 void salvage_take_records(struct salvage *v, bool with_jobs);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/cb_math.h"
+#include "ctl/offline/machine.h"
 #include "ctl/offline/salvage_internal.h"
 #include "node/jsm/jsm_salvage.h"
 #include "node/jsm/jsm_seed.h"
@@ -17,6 +18,8 @@ static void note_corrupt_record(struct salvage *v, struct cb_span key)
     if (id != 0) {
         salvage_note(v, "corrupt: the stored %s of job %" PRIu64,
                      jsm_seed_body_id(key) != 0 ? "body" : "record", id);
+    } else if (jsm_seed_is_policies_key(key)) {
+        salvage_note(v, "corrupt: the stored tube policies");
     } else {
         salvage_note(v, "corrupt: a stored record of type %u", key.ptr[0]);
     }
@@ -60,6 +63,7 @@ struct picker {
     struct salvage *v;
     struct cb_map tubes;         /* id -> name */
     struct jsm_salvaged pending; /* a job whose body has not come yet; id 0: none */
+    struct cb_buf extras;        /* of that job */
     uint64_t stamp_ns, wall_ns;  /* the same moment on the cluster's clock and the wall clock */
 };
 
@@ -99,6 +103,7 @@ static void take_job(struct picker *p, size_t body_len)
         .counts = {j->reserves, j->timeouts, j->releases, j->buries, j->kicks},
         .tube = tube_name(p, r->tube_id),
         .body = {.len = body_len},
+        .extras = cb_buf_span(&p->extras),
     };
     if (p->v->stored->has_old_records) {
         salvage_bury(p->v, job, "it may have been deleted or changed");
@@ -173,11 +178,17 @@ void salvage_take_records(struct salvage *v, bool with_jobs)
         } else if (r.kind == JSM_SALVAGED_JOB) {
             lose_pending(&p);
             p.pending = r;
+            cb_buf_clear(&p.extras);
+            machine_put_extras(&p.extras, r.job.extras);
         } else if (r.kind == JSM_SALVAGED_BODY) {
             take_body(&p, r.id, cb_buf_len(&value));
+        } else if (with_jobs && jsm_seed_is_policies_key(key)) {
+            struct cb_span set = jsm_seed_policies_of(cb_buf_span(&value));
+            cb_buf_append(&v->policies, set.ptr, set.len);
         }
     }
     lose_pending(&p);
     cb_map_fini(&p.tubes);
+    cb_buf_fini(&p.extras);
     cb_buf_fini(&value);
 }

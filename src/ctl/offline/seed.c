@@ -68,7 +68,8 @@ static bool on_begin(struct archive_sink *sink, const struct archive_head *head)
     struct seed *s = CB_CONTAINER(sink, struct seed, sink);
     struct archive_head with_gap = *head;
     with_gap.next_id = archive_skip_ids(head->next_id, s->config.id_gap);
-    return s->jobs.sink.begin(&s->jobs.sink, &with_gap);
+    return s->jobs.sink.begin(&s->jobs.sink, &with_gap) &&
+           archive_give_policies(&s->jobs.sink, s->config.policies);
 }
 
 static bool on_job(struct archive_sink *sink, const struct archive_job *job)
@@ -166,7 +167,9 @@ static bool prepare(struct seed *s)
 struct archive_sink *seed_sink(const struct seed_config *config, struct cb_buf *error)
 {
     struct seed *s = cb_malloc(sizeof(*s));
-    *s = (struct seed){.sink = {on_begin, on_job, on_end}, .config = *config, .error = error};
+    *s = (struct seed){.sink = {.begin = on_begin, .job = on_job, .end = on_end},
+                       .config = *config,
+                       .error = error};
     if (!prepare(s)) {
         cb_free(s);
         return NULL;

@@ -28,6 +28,7 @@ struct seed_config {
     const struct place *place;
     const char *attic;
     uint64_t id_gap;                  /* ids to skip after the source's next id */
+    struct cb_span policies;          /* a valid set; the source's come too late for unique keys */
     const struct seed_source *source; /* may be NULL; it is read when the sink ends */
 };
 

@@ -26,11 +26,28 @@ void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds)
     }
 }
 
+void jsm_seed_level(struct jsm *m, const char *version)
+{
+    if (m->level < JSM_LEVEL_OPERATOR) {
+        jsm_set_level(m, JSM_LEVEL_OPERATOR, cb_span_str(version));
+        jsm_mark(m, &m->stored);
+    }
+}
+
+void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version)
+{
+    if (set.len > 0) {
+        const struct cb_command command = {.position = m->policies.version, .body = set};
+        jsm_seed_level(m, version);
+        CB_ASSERT(jsm_policies_set(m, &command).code != CB_REPLY_REFUSED);
+    }
+}
+
 void jsm_seed_source(
     struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version)
 {
     const struct cb_command begin = {.token = token, .count = UINT32_MAX, .note = note};
-    jsm_set_level(m, JSM_LEVEL_OPERATOR, cb_span_str(version));
+    jsm_seed_level(m, version);
     (void)jsm_source_begin(m, &begin);
     struct jsm_source *s = cb_map_get(&m->sources_by_token, token);
     s->progress.position = position;
@@ -52,4 +69,22 @@ uint64_t jsm_seed_body_id(struct cb_span key)
     }
     jsm_body_key(id, of_body);
     return cb_span_eq(key, cb_span(of_body, sizeof(of_body))) ? id : 0;
+}
+
+bool jsm_seed_is_policies_key(struct cb_span key)
+{
+    return key.len > 0 && key.ptr[0] == JSM_RECORD_POLICIES;
+}
+
+/* The layout is that of jsm_policies_encode. */
+struct cb_span jsm_seed_policies_of(struct cb_span value)
+{
+    struct cb_reader r;
+    struct cb_policies set = {0};
+    cb_reader_init(&r, value);
+    (void)cb_get_varint(&r); /* version */
+    struct cb_span bytes = cb_get_bytes(&r, CB_JOB_SIZE_MAX);
+    bool is_valid = cb_reader_done(&r) && cb_policies_decode(&set, bytes) == CB_POLICIES_OK;
+    cb_policies_fini(&set);
+    return is_valid ? bytes : CB_SPAN_NULL;
 }

@@ -20,8 +20,12 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 /* After the jobs: a tube that has none does not exist, and is not paused. */
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds);
 
-/* Records a source as loaded up to `position`, so that the cluster does not load it again. This
- * raises the feature level to JSM_LEVEL_OPERATOR, which the program `version` supports. */
+/* Raises the feature level to JSM_LEVEL_OPERATOR, which the program `version` supports. Call it
+ * before the first job with extras. The next two functions call it themselves. */
+void jsm_seed_level(struct jsm *m, const char *version);
+/* Sets a valid set of policies. Only the jobs that are seeded afterwards get unique keys. */
+void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version);
+/* Records a source as loaded up to `position`, so that the cluster does not load it again. */
 void jsm_seed_source(
     struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version);
 
@@ -30,5 +34,9 @@ uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id);
 /* The id of the job whose body is stored under `key`; 0 for other records. Once that record is
  * loaded the job can be read, also before jsm_load_done. */
 uint64_t jsm_seed_body_id(struct cb_span key);
+/* Returns whether the policies are stored under `key`. */
+bool jsm_seed_is_policies_key(struct cb_span key);
+/* Returns the set in that record, or an empty span if it is invalid. */
+struct cb_span jsm_seed_policies_of(struct cb_span value);
 
 #endif

@@ -7,42 +7,50 @@
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/load.h"
 #include "ctl/cmd/backup/load_check.h"
+#include "ctl/cmd/backup/load_policies.h"
 #include "ctl/offline/seed.h"
 
-/* Unless tubes are selected, the new cluster knows the source as loaded. */
-static bool load_into_directory(struct backup_run *r)
+/* Unless tubes are selected, the new cluster knows the source as loaded. With a selection, the
+ * record would have no reserved ids for the other tubes. */
+static bool seed(struct backup_run *r, const struct survey *survey, struct cb_span policies)
 {
     uint8_t note[SURVEY_TAG_LEN];
-    struct seed_source source = {.note = cb_span(note, SURVEY_TAG_LEN)};
-    const struct seed_config config = {
-        .dir = r->data_dir, .member = r->as, .id_gap = r->id_gap, .source = &source};
-    struct archive_sink *sink = seed_sink(&config, r->error);
-    if (sink == NULL) {
-        return false;
-    }
-    if (r->tubes.len > 0) { /* no record: it would have no reserved ids for the other tubes */
-        return backup_run_pour(r, sink);
-    }
-    struct survey survey;
-    sink = survey_sink(&survey, tally_sink(&r->tally, &r->tubes, sink));
-    bool ok = r->read(r, sink);
     cb_store_le(note, SURVEY_ALL_TUBES, SURVEY_TAG_LEN);
-    source.id = survey_record_id(&survey, NULL, 0);
-    source.position = survey.pauses + survey.jobs;
-    ok = sink->end(sink, ok);
-    survey_fini(&survey);
-    return ok;
+    const struct seed_source source = {.id = survey_record_id(survey, NULL, 0),
+                                       .note = cb_span(note, SURVEY_TAG_LEN),
+                                       .position = survey->pauses + survey->jobs};
+    const struct seed_config config = {.dir = r->data_dir,
+                                       .member = r->as,
+                                       .id_gap = r->id_gap,
+                                       .policies = policies,
+                                       .source = r->tubes.len == 0 ? &source : NULL};
+    struct archive_sink *sink = seed_sink(&config, r->error);
+    return sink != NULL && backup_run_pour(r, sink);
 }
 
 static bool into_directory(struct backup_run *r, const char *verb)
 {
+    struct survey survey;
+    struct cb_policies policies = {0};
     fprintf(stderr, "Using a new cluster in %s\n", r->data_dir);
-    if (!backup_run_become_owner(r, r->data_dir) || !load_into_directory(r)) {
-        return false;
+    bool ok =
+        backup_run_pour_chain(r, survey_sink(&survey, tally_sink(&r->tally, &r->tubes, NULL))) &&
+        load_check_job_size(&r->tally, r->error) &&
+        load_policies_choose(r, cb_buf_span(&survey.policies), &policies) &&
+        backup_run_become_owner(r, r->data_dir) && seed(r, &survey, cb_buf_span(&policies.bytes));
+    cb_policies_fini(&policies);
+    survey_fini(&survey);
+    if (ok) {
+        tally_print_policies(r->policies, verb, cli_notes(r->cli));
+        tally_print(&r->tally, verb, cli_notes(r->cli));
+        backup_run_print_steps(r, r->as);
     }
-    tally_print(&r->tally, verb, cli_notes(r->cli));
-    backup_run_print_steps(r, r->as);
-    return true;
+    return ok;
+}
+
+static bool load(struct backup_run *r, const char *verb)
+{
+    return r->data_dir != NULL ? into_directory(r, verb) : load_into_cluster(r, verb);
 }
 
 static bool check_options(struct backup_run *r)
@@ -83,13 +91,8 @@ static bool spool(struct backup_run *r)
 
 static bool restore(struct backup_run *r)
 {
-    if (!check_options(r) || !backup_run_open(r, r->operand)) {
-        return false;
-    }
-    if (r->data_dir != NULL) {
-        return into_directory(r, "restored");
-    }
-    return (fseek(r->file, 0, SEEK_SET) == 0 || spool(r)) && load_into_cluster(r, "restored");
+    return check_options(r) && backup_run_open(r, r->operand) &&
+           (fseek(r->file, 0, SEEK_SET) == 0 || spool(r)) && load(r, "restored");
 }
 
 static enum cli_exit run_restore(struct cli *cli)
@@ -97,8 +100,10 @@ static enum cli_exit run_restore(struct cli *cli)
     return backup_run(cli, restore);
 }
 
-/* restore has all of these except the last. */
+/* restore has all of these except the last, and import all except the first. */
 static const struct cb_option load_flags[] = {
+    {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
+     .help = "do not restore the backup's tube policies"},
     {CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),
      .help = "create the data directory of a new cluster's first node"},
     {CLI_OPTION(backup_run, as, "as", STRING, "NAME=HOST:PORT"),
@@ -123,7 +128,8 @@ const struct cli_command cmd_restore = {
     .least = 1,
     .most = 1,
     .summary = "load the jobs of a backup",
-    .description = "Loads a backup's jobs into a running cluster. Running it again resumes an "
+    .description = "Loads a backup's jobs and tube policies into a running cluster. Running it "
+                   "again resumes an "
                    "interrupted load, and never loads a job twice. With --data-dir, creates a new "
                    "cluster from the jobs instead. FILE can be - for standard input.",
     .examples = "coolbeans restore jobs.backup --tube emails\n"
@@ -132,6 +138,7 @@ const struct cli_command cmd_restore = {
     .needs = CLI_NODES,
     .timeout = "60s", /* outlasts a failover */
     .has_json = true,
+    .has_yes = true,
     .options = load_flags,
     .n_options = sizeof(load_flags) / sizeof(load_flags[0]) - 1,
     .options_size = sizeof(struct backup_run),
@@ -160,11 +167,7 @@ static bool import_jobs(struct backup_run *r)
                             "copy, or add --allow-partial to import the readable jobs",
                             r->operand);
     }
-    if (r->data_dir == NULL) {
-        return load_into_cluster(r, "imported");
-    }
-    return backup_run_pour(r, NULL) && load_check_job_size(&r->tally, r->error) &&
-           into_directory(r, "imported");
+    return load(r, "imported");
 }
 
 static enum cli_exit run_import(struct cli *cli)
@@ -186,6 +189,9 @@ const struct cli_command cmd_import = {
     .needs = CLI_NODES,
     .timeout = "60s",
     .has_json = true,
-    CLI_OPTIONS(backup_run, load_flags),
+    .has_yes = true,
+    .options = load_flags + 1,
+    .n_options = sizeof(load_flags) / sizeof(load_flags[0]) - 1,
+    .options_size = sizeof(struct backup_run),
     .run = run_import,
 };

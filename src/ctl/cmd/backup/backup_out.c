@@ -99,12 +99,18 @@ static bool backup(struct backup_run *r)
         return false;
     }
     r->read = r->data_dir != NULL ? read_directory : read_cluster;
-    bool ok = backup_run_pour(r, is_output ? archive_file_sink(stdout, "the output", r->error)
-                                           : archive_file_sink(file.stream, r->operand, r->error));
+    struct archive_sink *sink = is_output ? archive_file_sink(stdout, "the output", r->error)
+                                          : archive_file_sink(file.stream, r->operand, r->error);
+    if (r->no_policies) {
+        archive_file_omit_policies(sink);
+    }
+    bool ok = backup_run_pour(r, sink);
     ok = is_output ? ok : draft_close(&file, ok, r->error);
     if (ok) {
-        tally_print(&r->tally, "saved",
-                    is_output || file.partial[0] == '\0' ? stderr : cli_notes(r->cli));
+        FILE *out = is_output || file.partial[0] == '\0' ? stderr : cli_notes(r->cli);
+        r->policies = r->no_policies ? 0 : r->tally.policies;
+        tally_print(&r->tally, "saved", out);
+        tally_print_policies(r->policies, "saved", out);
     }
     return ok;
 }
@@ -119,6 +125,8 @@ static const struct cb_option backup_flags[] = {
     {RATE_OPTION},
     {CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),
      .help = "read the data directory of a stopped node instead of a running cluster"},
+    {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
+     .help = "leave out tube policies and attempt counts, so that release 0.2.0 can restore it"},
 };
 
 const struct cli_command cmd_backup = {
@@ -127,7 +135,8 @@ const struct cli_command cmd_backup = {
     .least = 1,
     .most = 1,
     .summary = "save all jobs to a file",
-    .description = "Saves a consistent snapshot of all jobs while the cluster runs. FILE can be - "
+    .description = "Saves a consistent snapshot of all jobs and tube policies while the cluster "
+                   "runs. FILE can be - "
                    "for standard output.",
     .examples = "coolbeans backup jobs.backup\n"
                 "coolbeans backup - | ssh vault 'cat > jobs.backup'",
@@ -149,6 +158,8 @@ static bool verify(struct backup_run *r)
     fprintf(cli_notes(r->cli), "of the cluster %016" PRIx64 " at entry %" PRIu64 ", taken ",
             head->cluster, head->index);
     backup_run_print_time(head->taken_ns, cli_notes(r->cli));
+    r->policies = r->tally.policies;
+    tally_print_policies(r->policies, "it also has", cli_notes(r->cli));
     return true;
 }
 
@@ -186,6 +197,9 @@ static bool export_jobs(struct backup_run *r)
      * job. */
     uint64_t size = r->tally.largest + 2;
     tally_print(&r->tally, "exported", cli_notes(r->cli));
+    tally_print_policies(r->tally.policies,
+                         "warning: beanstalkd has no policies, so the export leaves behind",
+                         stderr);
     if (r->tally.pauses > 0) {
         fprintf(stderr,
                 "warning: a binlog cannot hold pauses; paused tubes that beanstalkd will serve: "

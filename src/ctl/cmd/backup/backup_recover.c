@@ -10,8 +10,10 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/cmd/backup/backup_run.h"
+#include "ctl/cmd/backup/overdue.h"
 #include "ctl/cmd/backup/preflight.h"
 #include "ctl/cmd/backup/steps.h"
+#include "ctl/offline/machine.h"
 #include "ctl/offline/salvage.h"
 #include "ctl/offline/seed.h"
 
@@ -25,7 +27,8 @@ struct recovery {
     struct backup_run *run;
     struct place place;
     struct survivor survivor;
-    struct salvage *salvage; /* NULL without --salvage */
+    struct salvage *salvage;     /* NULL without --salvage */
+    struct cb_policies policies; /* for the new cluster */
     char self[CB_NODE_NAME_MAX + 1 + CB_ADDRESS_MAX];
     char attic[PATH_MAX];
 };
@@ -129,7 +132,34 @@ static void print_outlook(const struct recovery *c)
     }
 }
 
-static bool check_and_confirm(const struct recovery *c)
+static bool read_jobs(const struct recovery *c, struct archive_sink *sink)
+{
+    return c->salvage != NULL
+               ? salvage_read(c->salvage, sink)
+               : survivor_read(&c->survivor, backup_run_now_ns(), sink, c->run->error);
+}
+
+/* Takes the survivor's policies, and warns of the jobs that they would expire at once. */
+static bool take_policies(struct recovery *c)
+{
+    struct cb_span set =
+        c->salvage != NULL ? salvage_policies(c->salvage) : machine_policies(c->survivor.machine);
+    CB_ASSERT(cb_policies_decode(&c->policies, c->run->no_policies ? CB_SPAN_NULL : set) ==
+              CB_POLICIES_OK);
+    tally_print_policies(c->policies.n, "kept:", stdout);
+    struct overdue overdue;
+    struct archive_sink *sink = overdue_sink(&overdue, &c->policies);
+    if (sink != NULL && !read_jobs(c, sink)) {
+        return false;
+    }
+    (void)fflush(stdout);
+    if (overdue_warn(&overdue, c->run->data_dir)) {
+        fputs("To recover the jobs without the policies, add --no-policies.\n", stderr);
+    }
+    return true;
+}
+
+static bool check_and_confirm(struct recovery *c)
 {
     struct backup_run *r = c->run;
     const struct preflight preflight = {.survivor = &c->survivor,
@@ -142,7 +172,8 @@ static bool check_and_confirm(const struct recovery *c)
     }
     print_outlook(c);
     /* Members can come back while the prompt waits. */
-    return cli_confirm(r->cli, CLI_ASK_STRICTLY, "Replace the cluster with a new one?") &&
+    return take_policies(c) &&
+           cli_confirm(r->cli, CLI_ASK_STRICTLY, "Replace the cluster with a new one?") &&
            (r->cli->yes || preflight_allows_recovery(&preflight, NULL, r->error));
 }
 
@@ -190,14 +221,14 @@ static bool create_cluster(struct recovery *c)
     const struct seed_config config = {.dir = r->data_dir,
                                        .member = r->as != NULL ? r->as : c->self,
                                        .place = &c->place,
-                                       .attic = c->attic};
+                                       .attic = c->attic,
+                                       .policies = cb_buf_span(&c->policies.bytes)};
     struct archive_sink *sink = seed_sink(&config, r->error);
     if (sink == NULL) {
         return false;
     }
     sink = tally_sink(&r->tally, &r->tubes, sink);
-    bool ok = c->salvage != NULL ? salvage_read(c->salvage, sink) && save_report(c)
-                                 : survivor_read(&c->survivor, backup_run_now_ns(), sink, r->error);
+    bool ok = read_jobs(c, sink) && (c->salvage == NULL || save_report(c));
     if (!sink->end(sink, ok)) {
         return false;
     }
@@ -251,6 +282,7 @@ static bool recover(struct backup_run *r)
     }
     bool ok = recover_locked(&c);
     place_close(&c.place); /* before the node's own lock is released */
+    cb_policies_fini(&c.policies);
     salvage_close(c.salvage);
     survivor_close(&c.survivor);
     return ok;
@@ -268,6 +300,8 @@ static const struct cb_option recover_flags[] = {
      .help = "that node's name and gRPC address (default: as before)"},
     {CLI_OPTION(backup_run, salvage, "salvage", FLAG, NULL),
      .help = "take what is intact from a corrupt directory; exits with 1 if anything is lost"},
+    {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
+     .help = "create the new cluster without tube policies"},
     {CLI_OPTION(backup_run, assume_lost, "assume-lost", LIST, "NAME"),
      .help = "count this member as lost although its state is unknown; can be repeated"},
 };

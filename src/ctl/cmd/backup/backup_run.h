@@ -18,7 +18,7 @@ struct backup_run {
     struct cb_option_list tubes;
     const char *again, *id_map;
     uint64_t rate, id_gap;
-    bool add, allow_partial;
+    bool add, allow_partial, no_policies;
     struct cb_option_list assume_lost;
     bool salvage;
 
@@ -31,6 +31,7 @@ struct backup_run {
     struct tally tally; /* of the last pouring */
     /* Of a load: how many of the tally's jobs an earlier run loaded, and how many have new ids. */
     uint64_t already_loaded, renumbered;
+    uint64_t policies; /* the number that the command saved, found or restored */
     struct cb_buf *error;
 };
 

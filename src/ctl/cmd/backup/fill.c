@@ -15,7 +15,7 @@ struct fill {
     struct archive_job jobs[BATCH_JOBS];
     uint64_t ids[BATCH_JOBS];
     uint32_t n;
-    struct cb_buf bytes; /* the tube and the body of each job in the batch */
+    struct cb_buf bytes; /* the tube, body and extras of each job in the batch */
 };
 
 static bool flush(struct fill *f)
@@ -25,7 +25,8 @@ static bool flush(struct fill *f)
     for (struct archive_job *job = f->jobs; job < f->jobs + n; job++) {
         job->tube.ptr = p;
         job->body.ptr = p + job->tube.len;
-        p += job->tube.len + job->body.len;
+        job->extras.ptr = job->body.ptr + job->body.len;
+        p = job->extras.ptr + job->extras.len;
     }
     bool ok = n == 0 || ctl_load_jobs(f->config.leader, f->config.source, f->position - n + 1,
                                       f->jobs, n, CB_SPAN_NULL, f->ids);
@@ -55,6 +56,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     f->jobs[f->n++] = *job;
     cb_buf_append(&f->bytes, job->tube.ptr, job->tube.len);
     cb_buf_append(&f->bytes, job->body.ptr, job->body.len);
+    cb_buf_append(&f->bytes, job->extras.ptr, job->extras.len);
     return (f->n < BATCH_JOBS && cb_buf_len(&f->bytes) < BATCH_BYTES) || flush(f);
 }
 
@@ -70,7 +72,7 @@ static bool on_end(struct archive_sink *s, bool is_whole)
 struct archive_sink *fill_sink(const struct fill_config *config)
 {
     struct fill *f = cb_calloc(1, sizeof(*f));
-    f->sink = (struct archive_sink){on_begin, on_job, on_end};
+    f->sink = (struct archive_sink){.begin = on_begin, .job = on_job, .end = on_end};
     f->config = *config;
     f->position = config->first - 1;
     return &f->sink;

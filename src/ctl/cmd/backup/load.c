@@ -14,6 +14,7 @@
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/backup/fill.h"
 #include "ctl/cmd/backup/load_check.h"
+#include "ctl/cmd/backup/load_policies.h"
 #include "ctl/cmd/backup/proxy_load.h"
 
 /* Limits the ids that clients may take between reading the next id and reserving ids. */
@@ -128,7 +129,7 @@ static bool map_job(struct archive_sink *s, const struct archive_job *job)
 /* Counts the jobs with new ids, and lists them in `out` unless that is NULL. */
 static bool map_ids(const struct load *l, FILE *out)
 {
-    struct id_map m = {.sink = {map_begin, map_job, NULL}, .load = l, .out = out};
+    struct id_map m = {.sink = {.begin = map_begin, .job = map_job}, .load = l, .out = out};
     return keeps_all_ids(l) || l->r->read(l->r, &m.sink);
 }
 
@@ -196,8 +197,10 @@ static bool send_part(const struct load *l, const struct part *p)
     struct tally progress;
     struct archive_sink *next =
         kick_order_sink(tally_sink(&progress, &all_tubes, fill_sink(&config)), l->r->error);
-    struct filter f = {
-        .sink = {filter_begin, filter_job, NULL}, .next = next, .load = l, .part = p->number};
+    struct filter f = {.sink = {.begin = filter_begin, .job = filter_job},
+                       .next = next,
+                       .load = l,
+                       .part = p->number};
     explain_signal(SIGINT);
     explain_signal(SIGTERM);
     return next->end(next, l->r->read(l->r, &f.sink)) ||
@@ -393,11 +396,17 @@ static bool begin(struct load *l, uint64_t cluster)
            draft_close(&map, reserve_ids(l, cluster) && map_ids(l, map.stream), r->error);
 }
 
+static bool is_repeated(const struct load *l)
+{
+    return l->is_known && l->r->already_loaded == l->r->tally.jobs;
+}
+
 static void print_outcome(const struct load *l, const char *verb)
 {
     const struct backup_run *r = l->r;
     FILE *out = cli_notes(r->cli);
-    if (l->is_known && r->already_loaded == r->tally.jobs) {
+    tally_print_policies(r->policies, verb, out);
+    if (is_repeated(l)) {
         fputs("nothing to do: an earlier run ", out);
         tally_print(&r->tally, verb, out);
         fputs("to load them once more, add --again LABEL with a new label\n", out);
@@ -453,7 +462,9 @@ static bool run(struct load *l, const char *verb)
         return false;
     }
     l->leader = ctl_leader_open(t, r->error);
-    bool ok = check_cluster(l, t, &status) && begin(l, status.cluster) && send_parts(l);
+    bool ok = check_cluster(l, t, &status) &&
+              load_policies(r, l->leader, cb_buf_span(&l->survey.policies), is_repeated(l)) &&
+              begin(l, status.cluster) && send_parts(l);
     ctl_leader_close(l->leader);
     if (ok) {
         print_outcome(l, verb);

@@ -398,8 +398,9 @@ enum proxy_load_result proxy_load(struct backup_run *r,
                                   enum load_access why)
 {
     struct proxy_load *l = cb_malloc(sizeof(*l));
-    *l = (struct proxy_load){
-        .sink = {on_begin, on_job, on_end}, .r = r, .proxy = {.fd = -1, .error = r->error}};
+    *l = (struct proxy_load){.sink = {.begin = on_begin, .job = on_job, .end = on_end},
+                             .r = r,
+                             .proxy = {.fd = -1, .error = r->error}};
     struct cb_buf cause = *r->error;
     cb_buf_init(r->error);
     const struct ctl_targets *via = t != NULL && t->proxy[0] != '\0' ? t : find_proxy(r->cli);

@@ -81,6 +81,13 @@ static bool on_job(struct archive_sink *sink, const struct archive_job *job)
     return s->next->job(s->next, job);
 }
 
+static bool on_policies(struct archive_sink *sink, struct cb_span set)
+{
+    struct survey *s = CB_CONTAINER(sink, struct survey, sink);
+    cb_buf_append(&s->policies, set.ptr, set.len);
+    return archive_give_policies(s->next, set);
+}
+
 static bool on_end(struct archive_sink *sink, bool is_whole)
 {
     const struct survey *s = CB_CONTAINER(sink, struct survey, sink);
@@ -89,7 +96,9 @@ static bool on_end(struct archive_sink *sink, bool is_whole)
 
 struct archive_sink *survey_sink(struct survey *s, struct archive_sink *next)
 {
-    *s = (struct survey){.sink = {on_begin, on_job, on_end}, .next = next};
+    *s = (struct survey){
+        .sink = {.begin = on_begin, .job = on_job, .end = on_end, .policies = on_policies},
+        .next = next};
     cb_list_init(&s->tubes);
     cb_map_init(&s->by_key);
     return &s->sink;
@@ -102,4 +111,5 @@ void survey_fini(struct survey *s)
         cb_free(CB_CONTAINER(it, struct survey_tube, link));
     }
     cb_map_fini(&s->by_key);
+    cb_buf_fini(&s->policies);
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_list.h"
+#include "common/base/cb_policy.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 
@@ -62,6 +63,15 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     return t->next == NULL || t->next->job(t->next, job);
 }
 
+static bool on_policies(struct archive_sink *s, struct cb_span bytes)
+{
+    struct tally *t = CB_CONTAINER(s, struct tally, sink);
+    struct cb_policies set = {0};
+    t->policies = cb_policies_decode(&set, bytes) == CB_POLICIES_OK ? set.n : 0;
+    cb_policies_fini(&set);
+    return archive_give_policies(t->next, bytes);
+}
+
 static bool on_end(struct archive_sink *s, bool is_whole)
 {
     const struct tally *t = CB_CONTAINER(s, struct tally, sink);
@@ -74,7 +84,10 @@ static bool on_end(struct archive_sink *s, bool is_whole)
 struct archive_sink *
 tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_sink *next)
 {
-    *t = (struct tally){.sink = {on_begin, on_job, on_end}, .next = next, .tubes = tubes};
+    *t = (struct tally){
+        .sink = {.begin = on_begin, .job = on_job, .end = on_end, .policies = on_policies},
+        .next = next,
+        .tubes = tubes};
     t->shown_ns = isatty(STDERR_FILENO) ? cb_clock_monotonic_ns(cb_clock_system()) : 0;
     return &t->sink;
 }
@@ -87,4 +100,11 @@ void tally_print(const struct tally *t, const char *lead, FILE *out)
                 ctl_text_state(state));
     }
     fprintf(out, "), %.1f MiB of bodies\n", (double)t->bytes / CB_MIB);
+}
+
+void tally_print_policies(uint64_t n, const char *lead, FILE *out)
+{
+    if (n > 0) {
+        fprintf(out, "%s %" PRIu64 " tube %s\n", lead, n, n == 1 ? "policy" : "policies");
+    }
 }

@@ -17,7 +17,7 @@ struct tally {
     const struct cb_option_list *tubes;
     bool is_found[CB_OPTION_LIST_MAX]; /* a job of that one of `tubes` has passed */
     struct archive_head head;          /* without its pauses */
-    uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, largest_id, pauses;
+    uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, largest_id, pauses, policies;
     uint64_t shown_ns; /* when progress was; 0: there is no terminal */
 };
 
@@ -26,5 +26,7 @@ struct archive_sink *
 tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_sink *next);
 /* One line: "LEAD 7 jobs (5 ready, ...), 0.1 MiB of bodies". */
 void tally_print(const struct tally *t, const char *lead, FILE *out);
+/* One line, "LEAD 2 tube policies", unless n is 0. */
+void tally_print_policies(uint64_t n, const char *lead, FILE *out);
 
 #endif

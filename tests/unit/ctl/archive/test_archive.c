@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/cb_extras.h"
+#include "common/base/cb_policy.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/binlog.h"
 #include "ctl/archive/draft.h"
@@ -67,6 +69,79 @@ static void a_backup_of_format_1_is_read(void **state)
     assert_int_equal(sample_seen, SAMPLE_JOBS);
 }
 
+static bool expect_head(struct archive_sink *s, const struct archive_head *head)
+{
+    (void)s;
+    assert_int_equal(head->next_id, 2);
+    sample_seen = 0;
+    return true;
+}
+
+static bool expect_dead_letter(struct archive_sink *s, const struct archive_job *job)
+{
+    (void)s;
+    struct cb_extras x;
+    assert_true(cb_extras_decode(job->extras, &x));
+    assert_true(x.attempts == 1 && x.failure == CB_FAILURE_RELEASE && x.unique_key.len == 0);
+    assert_true(cb_span_eq(x.origin, cb_span_str("mail")));
+    assert_true(cb_span_eq(job->body, cb_span_str("hello")));
+    sample_seen++;
+    return true;
+}
+
+static bool expect_policy(struct archive_sink *s, struct cb_span bytes)
+{
+    (void)s;
+    struct cb_policies set = {0};
+    assert_int_equal(cb_policies_decode(&set, bytes), CB_POLICIES_OK);
+    const struct cb_policy *p = cb_policies_match(&set, cb_span_str("mail-eu"));
+    assert_int_equal(cb_policy_get(p, CB_POLICY_MAX_ATTEMPTS)->n, 1);
+    assert_true(cb_span_eq(cb_policy_get(p, CB_POLICY_DEAD_LETTER)->text, cb_span_str("failed")));
+    cb_policies_fini(&set);
+    sample_seen++;
+    return true;
+}
+
+/* It has the policy "mail* max-attempts=1 dead-letter=failed unique=body", and one failed job. */
+static void a_backup_of_format_2_is_read(void **state)
+{
+    (void)state;
+    char bytes[] =
+        "\x43\x42\x42\x41\x43\x4b\x55\x50\x02\x00\x00\x00\x1f\x00\x00\x00\x20\x00\x00\x00\x78\x01"
+        "\x0b\x34\x5b\x7a\x5e\x61\xb2\xfe\x74\x76\x06\x08\x30\xb3\xaf\x2b\x2d\x5e\xf0\x45\x82\x09"
+        "\xca\x07\x00\x8d\x5b\x07\x05\xf7\xca\x38\xfc\x5c\x00\x00\x00\x93\x00\x00\x00\x78\x01\x63"
+        "\x60\x80\x00\x46\x21\x20\xcd\xc8\xc8\xc4\xcc\xcc\x92\x9b\x98\x99\xc3\xc2\xc8\x3a\xe3\xf2"
+        "\x1f\x1e\x06\x46\xa8\xf4\xe1\x2d\xfb\xd2\x8b\x17\x7c\x91\x80\x72\x31\xa8\x0a\x90\x6e\xa8"
+        "\x28\x8c\x06\x71\x19\xd9\x58\x81\x64\x1a\xd0\xc4\xd4\x94\x8c\xd4\x9c\x9c\x7c\xa8\x1a\x06"
+        "\x26\x31\x20\x8b\x15\x64\x95\x96\x28\x50\x03\x23\x03\x1b\x44\x11\x90\x0d\x00\x10\x88\x12"
+        "\x6a\x15\x4d\x53\x1c\x08\x00\x00\x00\x00\x00\x00\x00\x78\x01\x03\x00\x00\x00\x00\x01\x2d"
+        "\x0c\xa5\x68";
+    struct archive_sink sink = {
+        .begin = expect_head, .job = expect_dead_letter, .policies = expect_policy};
+    FILE *in = fmemopen(bytes, sizeof(bytes) - 1, "r");
+    assert_true(archive_file_read(in, "f", &sink, &error));
+    assert_int_equal(sample_seen, 2);
+    fclose(in);
+}
+
+static void invalid_notes_are_refused(void **state)
+{
+    (void)state;
+    for (int in_job = 0; in_job < 2; in_job++) {
+        FILE *file = tmpfile();
+        struct archive_sink *sink = archive_file_sink(file, "f", &error);
+        struct archive_job job = sample_job(0);
+        job.extras = in_job ? cb_span("\x7f\1\0", 3) : CB_SPAN_NULL; /* an unknown tag */
+        assert_true(sink->begin(sink, &(struct archive_head){.next_id = UINT64_C(1) << 40}));
+        assert_true(sink->job(sink, &job) && archive_give_policies(sink, cb_span_str("junk")));
+        assert_true(sink->end(sink, true));
+        rewind(file);
+        assert_false(archive_file_read(file, "f", SAMPLE_EXPECT, &error));
+        sample_assert_says(&error, in_job ? "has job fields that" : "has policies that");
+        fclose(file);
+    }
+}
+
 static void a_binlog_outlives_a_failed_draft_and_a_damaged_tail(void **state)
 {
     (void)state;
@@ -97,6 +172,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_backup_is_whole_or_refused),
         cmocka_unit_test(a_backup_of_format_1_is_read),
+        cmocka_unit_test(a_backup_of_format_2_is_read),
+        cmocka_unit_test(invalid_notes_are_refused),
         cmocka_unit_test(a_binlog_outlives_a_failed_draft_and_a_damaged_tail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -83,7 +83,8 @@ static bool read_without(int missing)
         assert_true(fclose(f) == 0 && (i != missing || unlink(path) == 0));
     }
     struct binlog *b = binlog_open(dir, &damage, &error);
-    assert_true(binlog_read(b, SAMPLE_NS, &(struct archive_sink){on_begin, on_job, NULL}));
+    assert_true(
+        binlog_read(b, SAMPLE_NS, &(struct archive_sink){.begin = on_begin, .job = on_job}));
     bool is_partial = binlog_is_partial(b);
     binlog_close(b);
     for (int i = 0; i < FILES; i++) {
@@ -186,7 +187,8 @@ static void an_export_continues_above_the_ids_of_its_source(void **state)
     struct archive_sink *sink = binlog_sink(dir, &error);
     assert_true(sink->end(sink, sink->begin(sink, &(struct archive_head){.next_id = 102})));
     struct binlog *b = binlog_open(dir, &damage, &error);
-    assert_true(binlog_read(b, SAMPLE_NS, &(struct archive_sink){on_begin, on_job, NULL}));
+    assert_true(
+        binlog_read(b, SAMPLE_NS, &(struct archive_sink){.begin = on_begin, .job = on_job}));
     assert_false(binlog_is_partial(b));
     assert_string_equal(ids, "");
     assert_int_equal(next_id, 102 + ARCHIVE_ID_GAP);

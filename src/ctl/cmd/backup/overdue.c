@@ -1,0 +1,73 @@
+#include "ctl/cmd/backup/overdue.h"
+
+#include <inttypes.h>
+
+#include "common/base/cb_extras.h"
+#include "common/base/cb_list.h"
+#include "common/base/cb_math.h"
+
+static bool on_begin(struct archive_sink *s, const struct archive_head *head)
+{
+    (void)s;
+    (void)head;
+    return true;
+}
+
+/* The rule is that of jsm_is_overdue. A reserved job counts, because it is loaded as ready. */
+static bool on_job(struct archive_sink *s, const struct archive_job *job)
+{
+    struct overdue *o = CB_CONTAINER(s, struct overdue, sink);
+    const struct cb_policy *policy = cb_policies_match(o->set, job->tube);
+    const struct cb_policy_value *expire = cb_policy_get(policy, CB_POLICY_EXPIRE);
+    struct cb_extras x;
+    if (expire == NULL || job->state == ARCHIVE_BURIED || !cb_extras_decode(job->extras, &x)) {
+        return true;
+    }
+    uint64_t due_age_ns = x.due_age_ns != 0 ? x.due_age_ns : job->delay_s * CB_NS_PER_S;
+    if (cb_excess(cb_excess(o->now_ns, job->created_ns), due_age_ns) >= expire->n * CB_NS_PER_S) {
+        bool is_moved = cb_policy_get(policy, CB_POLICY_DEAD_LETTER) != NULL;
+        o->dead_lettered += is_moved;
+        o->deleted += !is_moved;
+    }
+    return true;
+}
+
+struct archive_sink *overdue_sink(struct overdue *o, const struct cb_policies *set)
+{
+    *o = (struct overdue){
+        .sink = {.begin = on_begin, .job = on_job}, .set = set, .now_ns = backup_run_now_ns()};
+    for (uint32_t i = 0; i < set->n; i++) {
+        if (cb_policy_get(&set->all[i], CB_POLICY_EXPIRE) != NULL) {
+            return &o->sink;
+        }
+    }
+    return NULL;
+}
+
+bool overdue_count(struct overdue *o, const struct cb_policies *set, struct backup_run *r)
+{
+    struct tally selection;
+    struct archive_sink *sink = overdue_sink(o, set);
+    if (sink == NULL) {
+        return true;
+    }
+    sink = tally_sink(&selection, &r->tubes, sink);
+    selection.shown_ns = 0; /* no progress line, because this sink is not ended */
+    return r->read(r, sink);
+}
+
+bool overdue_warn(const struct overdue *o, const char *source)
+{
+    if (o->deleted + o->dead_lettered == 0) {
+        return false;
+    }
+    fprintf(stderr,
+            "warning: jobs in %s are past their tube's 'expire': %" PRIu64
+            " will be deleted at once",
+            source, o->deleted);
+    if (o->dead_lettered > 0) {
+        fprintf(stderr, ", and %" PRIu64 " dead-lettered", o->dead_lettered);
+    }
+    fputc('\n', stderr);
+    return true;
+}
