@@ -173,6 +173,23 @@ static void rescue_put(struct salvage *v, const struct jsm_item *item, uint64_t 
     salvage_bury(v, job, why);
 }
 
+/* Returns the tube that the item makes its connection use, or an empty span. */
+static struct cb_span tube_used_after(const struct jsm_item *item)
+{
+    const struct cb_command *c = &item->command;
+    struct cb_tube_list tubes;
+    if (item->kind != JSM_ITEM_REQUEST && item->kind != JSM_ITEM_CONN) {
+        return CB_SPAN_NULL;
+    }
+    if (c->op == CB_OP_CONN_SET) {
+        return cb_tube_list_parse(c->body, &tubes) ? tubes.used : CB_SPAN_NULL;
+    }
+    if (c->op == CB_OP_CONN_OPEN) {
+        return cb_span_str("default");
+    }
+    return c->op == CB_OP_USE ? c->tube : CB_SPAN_NULL;
+}
+
 /* Keeps the puts of the entries from position `from` on. Earlier entries only show which tube a
  * connection uses. */
 static void rescue_puts(struct salvage *v, size_t from)
@@ -188,12 +205,12 @@ static void rescue_puts(struct salvage *v, size_t from)
         }
         for (uint32_t k = 0; k < entry.n_items; k++) {
             const struct jsm_item *item = &entry.items[k];
-            enum cb_op op = item->kind == JSM_ITEM_REQUEST ? item->command.op : 0;
+            bool is_put = item->kind == JSM_ITEM_REQUEST && item->command.op == CB_OP_PUT;
             uint64_t request = pair(item->session, item->number);
-            if (op == CB_OP_USE || op == CB_OP_CONN_OPEN) {
-                struct cb_span name = op == CB_OP_USE ? item->command.tube : cb_span_str("default");
-                salvage_use_tube(v, item->session, item->command.conn, salvage_keep_name(v, name));
-            } else if (op == CB_OP_PUT && i >= from && cb_map_get(&taken, request) == NULL) {
+            struct cb_span used = tube_used_after(item);
+            if (used.len > 0) {
+                salvage_use_tube(v, item->session, item->command.conn, salvage_keep_name(v, used));
+            } else if (is_put && i >= from && cb_map_get(&taken, request) == NULL) {
                 cb_map_put(&taken, request, v);
                 rescue_put(v, item, v->log.entries[i].index);
             }
