@@ -2,7 +2,6 @@
 """backup, verify, restore, import, export and recover, with real nodes and Debian's beanstalkd. Every job is compared."""
 
 import json
-import os
 import shutil
 import time
 
@@ -42,7 +41,7 @@ def a_backup_comes_back(options):
         with Cluster(options, "restored", nodes=1, start=False) as new:
             there = ("--data-dir", new.dir / "n1", "--as", f"n1={old.grpc['n1']}")
             new.tool.refuses("ends too early", "restore", "-", *there, feed=whole[:-1])
-            equal(os.listdir(new.dir / "n1"), [], "what a failed restore leaves")
+            equal(list(new.dir.glob("n1/*")), [], "what a failed restore leaves")
             new.found("restore", "-", feed=whole)
             new.tool.refuses("holds a node's data", "restore", file, *there)
             new.grow("n2")
