@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Pipelined reserves share log entries, behave as if sent one by one, and count only jobs that left the proxy."""
 
+import contextlib
 import pathlib
 import signal
 import socket
@@ -94,23 +95,37 @@ def close_while_waiting(options):
         equal(reserves_of(producer, jobs), [1] * 30 + [0] * 70, "reserves")
 
 
+def server_socket(client):
+    """Returns the name that /proc/PID/fd has for the server's end of the connection."""
+    link = f":{client.sock.getpeername()[1]:04X} 0100007F:{client.sock.getsockname()[1]:04X} "
+    row = next(line.split() for line in pathlib.Path("/proc/self/net/tcp").read_text().splitlines() if link in line)
+    return f"socket:[{row[9]}]"
+
+
+def open_files(pid):
+    names = []
+    for fd in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            names.append(fd.readlink().name)
+    return names
+
+
 def close_before_the_commit(options):
     """The followers are frozen, so the jobs are granted after the proxy has seen the connection reset."""
     with Cluster(options, "commit") as c, c.client() as producer, c.client() as worker:
         jobs = put(producer, DEPTH)
         worker.stats()
-        followers = c.followers()
-        sockets = pathlib.Path(f"/proc/{c.pids()['p1']}/net/tcp")
-        link = f":{worker.sock.getpeername()[1]:04X} 0100007F:{worker.sock.getsockname()[1]:04X} "
-        row = next(line.split() for line in sockets.read_text().splitlines() if link in line)
-        descriptor = next(fd for fd in pathlib.Path(f"/proc/{c.pids()['p1']}/fd").iterdir()
-                          if fd.readlink().name == f"socket:[{row[9]}]")
+        leader, followers, proxy, name_of_socket = c.leader(), c.followers(), c.pids()["p1"], server_socket(worker)
+        check(name_of_socket in open_files(proxy), "the proxy does not have the worker's socket")
+        before = c.counter(leader, "proposer_requests")
         for name in followers:
             c.signal(name, signal.SIGSTOP)
         worker.send(RESERVES)
+        until("the leader has the reserves, or has stepped down", 30,
+              lambda: (s := c.status(leader)) and (s["counters"]["proposer_requests"] > before or not s["serving"]))
         worker.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         worker.close()
-        until("the proxy closes its socket", 30, lambda: not descriptor.is_symlink())
+        until("the proxy closes its socket", 30, lambda: name_of_socket not in open_files(proxy))
         for name in followers:
             c.signal(name, signal.SIGCONT)
         wait_until_ready(producer, jobs)
