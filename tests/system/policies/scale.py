@@ -43,6 +43,7 @@ class Probe(Background):
 
 
 def measure(c, what, work):
+    """Returns the longest wait during the work, in milliseconds."""
     c.wait_caught_up(seconds=120)
     with c.client() as client:
         began = time.monotonic()
@@ -54,7 +55,11 @@ def measure(c, what, work):
     say(f"{what} in {seconds:.1f} s: the longest of {beside.commands} commands took {beside.longest_ms:.0f} ms; "
         f"without that work, {alone.longest_ms:.0f} ms")
     check(beside.commands > 0, "the client sent no command")
-    check(beside.longest_ms <= WAIT_MS, f"a client waited for more than {WAIT_MS} ms")
+    return beside.longest_ms
+
+
+def check_wait(ms):
+    check(ms <= WAIT_MS, f"a client waited for more than {WAIT_MS} ms")
 
 
 def changing(options):
@@ -67,12 +72,12 @@ def changing(options):
         files = [c.dir / f"policies-{i}" for i in range(2)]
         for file, values in zip(files, VALUES):
             file.write_text("".join(f"group{i}-* {values}\n" for i in range(options.policies)))
-        measure(c, f"{options.changes} changes of {options.policies} policies over {options.tubes} tubes", change)
+        ms = measure(c, f"{options.changes} changes of {options.policies} policies over {options.tubes} tubes", change)
         equal(c.tool.text("policy", "export", c.via_nodes).count("group"), options.policies, "policies")
+    check_wait(ms)
 
 
-def expire_all(options, verb, *keys):
-    """Returns the number of jobs that are left."""
+def expire_all(options, verb, left, *keys):
     def expire():
         c.tool("policy", "set", "full", "expire=1s", *keys, "--yes", c.via_nodes, timeout=600)
         until("an empty tube", 600, lambda: client.stats_tube("full")["current-jobs-ready"] == 0, every=0.1)
@@ -80,16 +85,17 @@ def expire_all(options, verb, *keys):
     with Cluster(options, "expiring") as c, c.client() as client:
         fill(client, ["full"], options.jobs, BODY)
         until("the youngest job is overdue", 30, lambda: client.stats_job(options.jobs)["age"] >= 1)
-        measure(c, f"{options.jobs} jobs {verb}", expire)
-        return client.stats()["current-jobs-ready"]
+        ms = measure(c, f"{options.jobs} jobs {verb}", expire)
+        equal(client.stats()["current-jobs-ready"], left, "jobs left")
+    check_wait(ms)
 
 
 def expiring(options):
-    equal(expire_all(options, "expired"), 0, "jobs left")
+    expire_all(options, "expired", 0)
 
 
 def dead_lettering(options):
-    equal(expire_all(options, "were dead-lettered", "dead-letter=failed"), options.jobs, "jobs left")
+    expire_all(options, "were dead-lettered", options.jobs, "dead-letter=failed")
 
 
 if __name__ == "__main__":
