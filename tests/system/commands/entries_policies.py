@@ -60,10 +60,10 @@ class Apply(ChangesPolicies):
 
 
 class Redrive(WithJobs):
-    command, each = "redrive", 300
+    command, each = "redrive", 40
 
     def arguments(self, nth):
-        return [self.name, "--rate", 2000, self.c.via_nodes]
+        return [self.name, "--rate", 200, self.c.via_nodes]
 
     def verify(self, results):
         jobs = self.c.tool.json("jobs", self.name, "--limit", 0, self.c.via_nodes)["jobs"]
