@@ -10,7 +10,7 @@
 
 #define OFF "none"
 #define JSON_PREFIX "json:"
-#define BLANKS " \t\r"
+#define BLANKS " \t"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define SHOWN_MAX 60 /* characters of a wrong word in a message */
 
@@ -319,7 +319,8 @@ bool ctl_policy_parse_file(const char *name,
         strncmp(copy, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0 ? strlen(BYTE_ORDER_MARK) : 0;
     bool ok = true;
     for (size_t line = 1; ok && at < text.len; line++) {
-        size_t end = at + strcspn(copy + at, "\n");
+        size_t end = at + strcspn(copy + at, "\r\n");
+        size_t next = end + (strncmp(copy + end, "\r\n", 2) == 0 ? 2 : 1);
         if (end < text.len && copy[end] == '\0') {
             cb_buf_append_str(&why, "it has a NUL byte; save the file as UTF-8 text");
             ok = false;
@@ -329,7 +330,7 @@ bool ctl_policy_parse_file(const char *name,
         if (!ok) {
             cb_buf_printf(error, "%s:%zu: %.*s", name, line, CTL_TEXT(cb_buf_span(&why)));
         }
-        at = end + 1;
+        at = next;
     }
     if (ok && !ctl_policy_draft_finish(&draft, out, &why)) {
         cb_buf_printf(error, "%s: %.*s", name, CTL_TEXT(cb_buf_span(&why)));

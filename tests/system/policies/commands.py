@@ -12,8 +12,8 @@ POLICIES_MAX = 4096
 
 
 @contextlib.contextmanager
-def cluster(options, name):
-    with Cluster(options, name, nodes=1) as c, c.client() as client:
+def cluster(options, name, **how):
+    with Cluster(options, name, nodes=1, **how) as c, c.client() as client:
         yield c, c.tool.using(c.via_nodes), client
 
 
@@ -173,7 +173,7 @@ def grep_pages_through_whole_bodies(options):
 
 
 def holders_and_limits_are_shown(options):
-    with cluster(options, "holder") as (c, tool, client):
+    with cluster(options, "holder", tls=True) as (c, tool, client):
         tool("policy", "set", "default", "concurrency=1")
         job, _ = client.put(b"first"), client.put(b"second")
         client.reserve(30)
@@ -181,6 +181,8 @@ def holders_and_limits_are_shown(options):
         found = c.tool.json("show", job, c.via_proxy)
         equal((found["holder"], found["holder_proxy"]), (address, c.listen), "the holder")
         check(f"holder    {address}, through the proxy at {c.listen}" in tool.text("show", job), "the holder as text")
+        found = c.tool.json("show", job, c.via_proxy, identity="none")
+        equal((found["state"], found["holder"]), ("reserved", None), "show without access to the nodes")
         equal(tool.json("tubes")["tubes"][0]["throttle"], "concurrency", "the throttle")
         check(tool.text("tubes").split()[-1] == "concurrency", "the last column of tubes")
         check("as concurrency allows" in tool.text("policy", "show", "default"), "why the jobs wait")

@@ -1,11 +1,14 @@
 /* The commands that read policies: policy list, show and export. */
 #include <inttypes.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
+
+#define KEYS_WIDTH_MAX 100 /* a few keys exceed the width to which a table grows by itself */
 
 struct view {
     struct ctl_queue *queue;
@@ -52,6 +55,7 @@ static void print_list(struct cb_buf *out, const struct ctl_policies *all)
         struct cb_buf keys = CB_BUF_NULL;
         ctl_policy_format_settings(&keys, &all->set.all[i]);
         cb_buf_consume(&keys, strlen(" "));
+        table.widths[1] = cb_max(table.widths[1], cb_min(cb_buf_len(&keys), KEYS_WIDTH_MAX));
         cb_buf_printf(&table.rows, "%.*s\t%.*s\t", CTL_TEXT(all->set.all[i].pattern),
                       CTL_TEXT(cb_buf_span(&keys)));
         append_counts(&table.rows, all->counts[i]);

@@ -26,6 +26,7 @@ static void files_read_back(void **state)
     (void)state;
     static const char *const cases[][2] = {
         {"", ""},
+        {"# title\ra rate=1/s\rb rate=2/s\r", "a rate=1/s\nb rate=2/s\n"},
         {"t max-attempts=4294967295 count-releases=no",
          "t max-attempts=4294967295 count-releases=no\n"},
         {"t count-releases=none rate=none", "t count-releases=yes rate=none\n"},
@@ -74,7 +75,7 @@ static void mistakes_name_their_line(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        {"\n# c\nt max_jobs=1", "f:3: unknown key 'max_jobs'; did you mean 'max-jobs'?"},
+        {"\r\n# c\nt max_jobs=1", "f:3: unknown key 'max_jobs'; did you mean 'max-jobs'?"},
         {"t rate=1/s rate=2/s", "f:1: rate is given twice"},
         {"t rate = 1/s", "f:1: 'rate' is not KEY=VALUE"},
         {"t rate=1/s\nt expire=1h", "f:2: 't' has an earlier line; join the two"},
