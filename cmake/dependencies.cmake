@@ -38,6 +38,9 @@ target_compile_definitions(cb_grpc INTERFACE CB_ABSL_SET_DEADLOCK_MODE="${absl_s
 # The messages in proto/. In 1.4.0 and before a hostile length overflows (CVE-2022-48468).
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c>=1.4.1)
 find_program(PROTOC_C protoc-c REQUIRED)
+# Batches the proxy's writes to its clients.
+pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
+
 # XXH3: checksums of records and digests of the state; header-only use, so it adds no symbol.
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 # SHA-256 of jobs that a policy compares. libmicrohttpd loads it already.

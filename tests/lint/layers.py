@@ -114,6 +114,7 @@ THIRD_PARTY = [
     (r"raft(/.*)?\.h", ["node/replica"]),
     (r"openssl/.*", ["common/tls"]),
     (r"zlib\.h", ["common/rpc", "ctl/archive"]),
+    (r"liburing\.h", ["proxy/server"]),
     (r"lmdb\.h", ["node/store"]),
     (r"grpc/.*", ["common/rpc"]),
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),

@@ -13,6 +13,7 @@ struct server *server_create(uv_loop_t *loop, const struct cb_clock *clock, uint
     s->loop = loop;
     s->clock = clock;
     s->clients_max = clients_max;
+    s->ring = server_ring_create();
     cb_list_init(&s->listeners);
     cb_list_init(&s->conns);
     cb_list_init(&s->dirty);
@@ -32,6 +33,7 @@ static void free_if_done(struct server *s)
     }
     void (*cb)(void *) = s->destroyed;
     void *ctx = s->destroyed_ctx;
+    server_ring_destroy(s->ring);
     cb_buf_fini(&s->plain);
     cb_free(s);
     cb(ctx);
@@ -188,6 +190,9 @@ void server_stop_listening(struct server *s)
 void server_flush(struct server *s)
 {
     struct cb_list *first;
+    if (s->ring != NULL) {
+        server_conns_send(s);
+    }
     while ((first = cb_list_first(&s->dirty)) != NULL) {
         struct server_conn *c = CB_CONTAINER(first, struct server_conn, dirty);
         cb_list_remove(first);

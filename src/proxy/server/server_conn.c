@@ -214,6 +214,39 @@ static bool write_now(struct server_conn *c, struct cb_buf *out)
     return true;
 }
 
+void server_conns_send(struct server *s)
+{
+    struct server_conn *conns[SERVER_RING_SENDS];
+    struct server_send sends[SERVER_RING_SENDS];
+    unsigned n = 0;
+    CB_LIST_FOREACH(it, &s->dirty)
+    {
+        struct server_conn *c = CB_CONTAINER(it, struct server_conn, dirty);
+        if (c->close_now || c->tls != NULL || cb_buf_len(&c->writing) > 0) {
+            continue;
+        }
+        conns[n] = c;
+        sends[n] = (struct server_send){.fd = server_handle_fd(&c->h),
+                                        .bytes = cb_buf_span(engine_client_output(c->client))};
+        if (sends[n].bytes.len > 0 && ++n == SERVER_RING_SENDS) {
+            break;
+        }
+    }
+    if (n < 2) {
+        return;
+    }
+    server_ring_send(s->ring, sends, n);
+    /* Update all buffers first, because the engine can add output for any client. */
+    for (unsigned i = 0; i < n; i++) {
+        cb_buf_consume(engine_client_output(conns[i]->client), sends[i].sent);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (sends[i].sent > 0) {
+            engine_client_wrote(conns[i]->client, sends[i].sent, server_now(s));
+        }
+    }
+}
+
 void server_conn_flush(struct server_conn *c)
 {
     while (!c->close_now && cb_buf_len(&c->writing) == 0) {

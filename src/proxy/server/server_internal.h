@@ -5,6 +5,7 @@
 #include "common/base/cb_list.h"
 #include "common/tls/tls_stream.h"
 #include "proxy/server/server.h"
+#include "proxy/server/server_ring.h"
 
 #define SERVER_BACKLOG 1024    /* beanstalkd's */
 #define SERVER_READ_SIZE 65536 /* of the buffer that all connections share */
@@ -60,6 +61,7 @@ struct server {
     struct cb_list listeners;
     struct cb_list conns;
     struct cb_list dirty;
+    struct server_ring *ring; /* NULL: io_uring is not available */
     struct server_counters counters;
     uint32_t n_handles; /* listeners and connections that libuv still knows */
     bool destroying;
@@ -100,6 +102,8 @@ void server_conn_begin(struct server_conn *c, uint64_t port_key);
 /* It is to be flushed at the end of this turn. */
 void server_conn_mark(struct server_conn *c);
 void server_conn_flush(struct server_conn *c);
+/* Sends the output of several marked connections at once. They stay marked. */
+void server_conns_send(struct server *s);
 void server_conn_close(struct server_conn *c);
 
 /* --- server_tls.c --- */
