@@ -5,6 +5,7 @@ without a reload."""
 import http.client
 import json
 import urllib.parse
+import urllib.request
 
 from browser import Browser
 from cbtest import testing
@@ -35,6 +36,18 @@ def others_are_kept_out(url):
         equal(connection.getresponse().status, status, f"{method} {path} {headers}")
         connection.close()
 
+
+def released_clear(url, client):
+    """The requests and replies of 0.2.0."""
+    def call(method, path):
+        with DIRECT.open(urllib.request.Request(url + path, method=method), timeout=30) as reply:
+            return json.load(reply)
+
+    fill(client, ["released"], 3)
+    counted = call("GET", "count?tube=released&state=ready")
+    equal(counted["count"], 3, "the count")
+    batch = call("POST", f"clear?tube=released&state=ready&below_id={counted['below_id']}&from=0")
+    equal((batch["deleted"], batch["next"]), (3, 0), "the batch")
 
 def agree(page, question, outcome):
     page.sees("#question", question)
@@ -215,6 +228,7 @@ def dashboard(options):
                 throttling(page, worker, tool)
                 repairing(page, worker, url)
             failing_over(page, client, cluster)
+            released_clear(url, client)
 
 
 if __name__ == "__main__":

@@ -16,13 +16,14 @@ struct args {
     const char *tube, *filter;
     const char *grep; /* NULL: all jobs */
     uint32_t state, order, sort, seconds;
-    uint64_t id, from, list;
+    uint64_t id, from, list, below_id;
 };
 
 /* The jobs that were counted last. Only these can be cleared or redriven, and only by the page that
  * got this number with their count. */
 static struct {
     uint64_t number;
+    bool has_grep;
     struct ctl_clear clear;
     struct ctl_redrive redrive;
 } counted;
@@ -144,7 +145,10 @@ static json_t *get_clear_count(struct ctl_queue *q, const struct args *a)
         forget_counted();
         return NULL;
     }
-    return count_reply(counted.clear.count);
+    counted.has_grep = a->grep != NULL;
+    json_t *answer = count_reply(counted.clear.count);
+    ctl_json_set_number(answer, "below_id", counted.clear.below_id);
+    return answer;
 }
 
 static bool supports_redrive(struct ctl_queue *q)
@@ -208,8 +212,17 @@ static json_t *batch_reply(uint64_t done, uint64_t next_id)
 static json_t *post_clear(struct ctl_queue *q, const struct args *a)
 {
     struct ctl_clear *c = &counted.clear;
-    return is_counted(q, a) && ctl_clear_batch(c, q) ? batch_reply(c->deleted, ctl_clear_next(c))
-                                                     : NULL;
+    /* Callers written for 0.2.0 name the selection instead of its number. */
+    bool is_named = a->list == 0 && !counted.has_grep && strcmp(a->tube, c->tube) == 0 &&
+                    a->state == c->state && a->below_id == c->below_id;
+    uint64_t before = c->deleted;
+    if (!(is_named || is_counted(q, a)) || !ctl_clear_batch(c, q)) {
+        return NULL;
+    }
+    json_t *answer = batch_reply(c->deleted, ctl_clear_next(c));
+    ctl_json_set_number(answer, "deleted", c->deleted - before);
+    ctl_json_set_number(answer, "next", ctl_clear_next(c));
+    return answer;
 }
 
 static json_t *post_redrive(struct ctl_queue *q, const struct args *a)
@@ -231,7 +244,7 @@ static const struct route {
     {"GET", "jobs", get_jobs, true, false},
     {"GET", "job", get_job, false, true},
     {"GET", "policy", get_policy, true, false},
-    {"GET", "clear-count", get_clear_count, true, false},
+    {"GET", "count", get_clear_count, true, false},
     {"GET", "redrive-count", get_redrive_count, true, false},
     {"POST", "delete", post_delete, false, true},
     {"POST", "kick", post_kick, false, true},
@@ -269,6 +282,7 @@ static bool read_args(const struct http_request *r, struct args *a, struct cb_bu
            ctl_text_read_seconds(arg(r, "time", "0"), &a->seconds, error) &&
            ctl_text_read_number(arg(r, "id", "0"), "a job's id", &a->id, error) &&
            ctl_text_read_number(arg(r, "from", "0"), "a number", &a->from, error) &&
+           ctl_text_read_number(arg(r, "below_id", "0"), "a job's id", &a->below_id, error) &&
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
 

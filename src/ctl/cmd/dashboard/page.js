@@ -404,7 +404,7 @@ const selection = ({ tube, grep }) => `of ${tube}${grep && ` with “${grep}”`
 
 async function clear() {
   const which = { tube: view.chosen.name, state: $("state").value, grep: view.grep };
-  const counted = await api("GET", "clear-count", which);
+  const counted = await api("GET", "count", which);
   const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
   if (!counted.count) return "There is nothing to delete.";
   if (await agrees("Delete", what, "This cannot be undone. Reserved jobs and new ones stay.")) {
