@@ -49,6 +49,7 @@ def released_clear(url, client):
     batch = call("POST", f"clear?tube=released&state=ready&below_id={counted['below_id']}&from=0")
     equal((batch["deleted"], batch["next"]), (3, 0), "the batch")
 
+
 def agree(page, question, outcome):
     page.sees("#question", question)
     page.press(Keys.TAB, Keys.ENTER)
