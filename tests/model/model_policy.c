@@ -352,7 +352,6 @@ uint64_t model_absorb_put(struct model *m, const struct model_tube *t, struct cb
                 return 0;
             }
             count(m, unique, CB_ACTION_DUPLICATE);
-            model_remember_put(m, t, body, j->id);
             return j->id;
         }
     }

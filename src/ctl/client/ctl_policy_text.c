@@ -103,6 +103,7 @@ static bool read_value(enum cb_policy_syntax syntax, const char *at, struct cb_p
         if (!skip(&at, JSON_PREFIX)) {
             return strcmp(at, "body") == 0;
         }
+        (void)skip(&at, "$."); /* JSONPath's root; taken as a key it would match nothing */
         v->text = cb_span_str(at);
         return v->text.len > 0;
     case CB_SYNTAX_TIME:

@@ -64,6 +64,7 @@ static uint64_t create_job(struct jsm_conn *c,
     return j->id;
 }
 
+/* Replies, and returns the id of a new job; 0 if the put created none. */
 static uint64_t put_unique(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_tube *t = c->used;
@@ -76,7 +77,7 @@ static uint64_t put_unique(struct jsm_conn *c, uint64_t request, const struct cb
     }
     jsm_policy_count(t->machine, cb_policy_get(t->policy, CB_POLICY_UNIQUE), CB_ACTION_DUPLICATE);
     jsm_result(c, request, JSM_INSERTED, twin->id, 0, NULL);
-    return twin->id;
+    return 0;
 }
 
 static void put_once(struct jsm_conn *c,
@@ -93,6 +94,7 @@ static void put_once(struct jsm_conn *c,
         jsm_result(c, request, JSM_INSERTED, id, 0, NULL);
         return;
     }
+    /* A body that `unique` has absorbed never ran, so it must not block a later put. */
     id = put_unique(c, request, cmd);
     if (id != 0) {
         jsm_resend_remember(m, digest, window->n * CB_NS_PER_S, id);

@@ -56,7 +56,7 @@ static bool select_jobs(struct run *r, struct ctl_queue *q, const char *tube, co
                 tube, CTL_TEXT(target->text));
     }
     /* A dead-letter tube ends with its last job, so its absence does not mean a mistyped name. */
-    return (r->tube.n == 0 && takes_dead_letters(set, tube)) ||
+    return (r->tube.n == 0 && (target != NULL || takes_dead_letters(set, tube))) ||
            ctl_redrive_list(&r->jobs, q, tube, grep);
 }
 

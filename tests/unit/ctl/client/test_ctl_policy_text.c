@@ -35,6 +35,7 @@ static void files_read_back(void **state)
         {"a max-bytes=1.5m\nb max-bytes=1000\nc max-bytes=2GB",
          "a max-bytes=1536KiB\nb max-bytes=1000\nc max-bytes=2GiB\n"},
         {"a rate=1/s\nb rate=60/m\nc rate=7/h", "a rate=1/s\nb rate=60/m\nc rate=7/h\n"},
+        {"a unique=json:$.user.id", "a unique=json:user.id\n"},
         {"b unique=json:a#b.0 # note\na* unique=body", "a* unique=body\nb unique=json:a#b.0\n"},
         {"\xef\xbb\xbf# title\r\n\r\n  'm*'\tdead-letter=f;(x)\r\n", "m* dead-letter=f;(x)\n"},
     };

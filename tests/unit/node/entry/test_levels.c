@@ -29,7 +29,7 @@ struct digests {
 static const struct digests recorded[JSM_LEVEL_END] = {
     [1] = {0xe895040f91249939, 0x1e4242486875b0e8, 0x8b02122e0ce78cdf, 0xb21574df9ed3123d},
     [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0, 0xb21574df9ed3123d},
-    [3] = {0x14b34081fc5413b2, 0x067be15863d2f481, 0x4905ead387f5dd6a, 0x9294260ecf292cb1},
+    [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
 };
 
 struct run {

@@ -181,6 +181,13 @@ static void a_window_outlives_the_job_and_refuses_when_bodies_are_not_logged(voi
     assert_int_equal(jsm_read_extra_entries(jsm_script_machine(*state)), 0);
 }
 
+static void a_window_does_not_remember_an_absorbed_put(void **state)
+{
+    set(*state, POLICY(KEY(DEDUP_WINDOW) = N(10), KEY(UNIQUE) = TEXT("0")));
+    jsm_script_run(*state, "c1> put 0 0 5 [1,1]; c1> put 0 0 5 [1,2] => INSERTED 1; c1> reserve\n"
+                           "c1> put 0 0 5 [1,1] => INSERTED 1; c1> put 0 0 5 [1,2] => INSERTED 2");
+}
+
 static void the_memory_of_windows_is_bounded(void **state)
 {
     (void)state;
@@ -269,6 +276,7 @@ int main(void)
         TEST(backoff_doubles_within_its_range),
         TEST(unique_matches_waiting_jobs_only),
         TEST(a_window_outlives_the_job_and_refuses_when_bodies_are_not_logged),
+        TEST(a_window_does_not_remember_an_absorbed_put),
         cmocka_unit_test(the_memory_of_windows_is_bounded),
         TEST(caps_refuse_puts_to_their_tube_only),
         TEST_WITHOUT_RELOAD(only_waiting_jobs_expire_counted_from_when_they_were_first_due),
