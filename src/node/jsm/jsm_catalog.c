@@ -8,11 +8,81 @@
 void jsm_catalog_init(struct jsm_catalog *c)
 {
     cb_list_init(&c->sheets);
+    c->root = NULL;
     c->last_id = 0;
 }
 
-static void free_sheet(struct jsm_sheet *s)
+/* ---- the search tree ---- */
+
+/* Dead letters and redriven jobs enter a tube anywhere in its order of ids. A sheet's first_id may
+ * change while it is in the tree, because the order of the sheets stays the same. */
+
+static struct jsm_sheet **toward(struct jsm_sheet *from, const struct jsm_sheet *s)
 {
+    return s->first_id < from->first_id ? &from->lower : &from->higher;
+}
+
+static void tree_insert(struct jsm_catalog *c, struct jsm_sheet *s)
+{
+    struct jsm_sheet **at = &c->root;
+    s->priority = cb_hash_u64(s->first_id);
+    while (*at != NULL && (*at)->priority > s->priority) {
+        at = toward(*at, s);
+    }
+    /* Splits the subtree into the children of `s`. */
+    struct jsm_sheet **lower = &s->lower;
+    struct jsm_sheet **higher = &s->higher;
+    for (struct jsm_sheet *next = *at; next != NULL; next = *toward(next, s)) {
+        if (next->first_id < s->first_id) {
+            *lower = next;
+            lower = &next->higher;
+        } else {
+            *higher = next;
+            higher = &next->lower;
+        }
+    }
+    *lower = *higher = NULL;
+    *at = s;
+}
+
+static void tree_remove(struct jsm_catalog *c, const struct jsm_sheet *s)
+{
+    struct jsm_sheet **at = &c->root;
+    while (*at != s) {
+        CB_ASSERT(*at != NULL);
+        at = toward(*at, s);
+    }
+    /* Merges its children. */
+    struct jsm_sheet *lower = s->lower;
+    struct jsm_sheet *higher = s->higher;
+    while (lower != NULL && higher != NULL) {
+        if (lower->priority > higher->priority) {
+            *at = lower;
+            at = &lower->higher;
+            lower = lower->higher;
+        } else {
+            *at = higher;
+            at = &higher->lower;
+            higher = higher->lower;
+        }
+    }
+    *at = lower != NULL ? lower : higher;
+}
+
+struct jsm_sheet *jsm_catalog_seek(const struct jsm_catalog *c, uint64_t id)
+{
+    struct jsm_sheet *found = jsm_catalog_sheet(c, c->sheets.next);
+    for (struct jsm_sheet *s = c->root; s != NULL; s = s->first_id <= id ? s->higher : s->lower) {
+        found = s->first_id <= id ? s : found;
+    }
+    return found;
+}
+
+/* ---- sheets ---- */
+
+static void free_sheet(struct jsm_catalog *c, struct jsm_sheet *s)
+{
+    tree_remove(c, s);
     cb_list_remove(&s->link);
     cb_free(s);
 }
@@ -75,40 +145,22 @@ static void join_sparse(struct jsm_catalog *c, struct cb_list *link)
         make_blank(s);
         append_all(s, s->jobs, n_used); /* closes the holes */
         append_all(s, next->jobs, next->n_used);
-        free_sheet(next);
+        free_sheet(c, next);
     }
 }
 
-/* Most jobs come and go near the two ends of a catalog, so the search starts from both. */
-struct jsm_sheet *jsm_catalog_seek(const struct jsm_catalog *c, uint64_t id)
-{
-    if (cb_list_is_empty(&c->sheets)) {
-        return NULL;
-    }
-    struct jsm_sheet *low = CB_CONTAINER(c->sheets.next, struct jsm_sheet, link);
-    struct jsm_sheet *high = CB_CONTAINER(c->sheets.prev, struct jsm_sheet, link);
-    while (high != low && high->first_id > id) {
-        struct jsm_sheet *next = CB_CONTAINER(low->link.next, struct jsm_sheet, link);
-        if (next->first_id > id) {
-            return low;
-        }
-        low = next;
-        high = CB_CONTAINER(high->link.prev, struct jsm_sheet, link);
-    }
-    return high;
-}
-
-static struct jsm_sheet *add_sheet(struct cb_list *after, uint64_t first_id)
+static struct jsm_sheet *add_sheet(struct jsm_catalog *c, struct cb_list *after, uint64_t first_id)
 {
     struct jsm_sheet *s = cb_malloc(sizeof(*s));
     s->first_id = first_id;
     make_blank(s);
     cb_list_push_front(after, &s->link);
+    tree_insert(c, s);
     return s;
 }
 
 /* Rewrites the sheet with `j` in its place, and splits it if it is full. */
-static void insert(struct jsm_sheet *s, struct jsm_job *j)
+static void insert(struct jsm_catalog *c, struct jsm_sheet *s, struct jsm_job *j)
 {
     struct jsm_job *jobs[JSM_SHEET_SLOTS + 1];
     unsigned n = 0;
@@ -127,7 +179,7 @@ static void insert(struct jsm_sheet *s, struct jsm_job *j)
     make_blank(s);
     append_all(s, jobs, n_kept);
     if (n_kept < n) {
-        append_all(add_sheet(&s->link, jobs[n_kept]->id), jobs + n_kept, n - n_kept);
+        append_all(add_sheet(c, &s->link, jobs[n_kept]->id), jobs + n_kept, n - n_kept);
     }
 }
 
@@ -136,7 +188,7 @@ void jsm_catalog_add(struct jsm_catalog *c, struct jsm_job *j)
     CB_ASSERT(j->state == 0);
     struct jsm_sheet *last = jsm_catalog_sheet(c, c->sheets.prev);
     if (last != NULL && j->id <= c->last_id) {
-        insert(jsm_catalog_seek(c, j->id), j);
+        insert(c, jsm_catalog_seek(c, j->id), j);
         return;
     }
     c->last_id = j->id;
@@ -144,7 +196,7 @@ void jsm_catalog_add(struct jsm_catalog *c, struct jsm_job *j)
         append(last, j);
         return;
     }
-    append(add_sheet(c->sheets.prev, j->id), j);
+    append(add_sheet(c, c->sheets.prev, j->id), j);
     if (last != NULL) {
         join_sparse(c, last->link.prev);
     }
@@ -158,7 +210,7 @@ void jsm_catalog_remove(struct jsm_catalog *c, struct jsm_job *j)
     s->jobs[j->slot] = NULL;
     s->n_jobs--;
     if (s->n_jobs == 0) {
-        free_sheet(s);
+        free_sheet(c, s);
         join_sparse(c, before);
     } else if (s->n_jobs == SPARSE) {
         join_sparse(c, &s->link);

@@ -17,23 +17,25 @@
 struct jsm_job;
 
 struct jsm_sheet {
-    struct cb_list link; /* in the catalog */
-    uint64_t first_id;   /* no job here has a lower id, and all on earlier sheets have */
-    uint8_t n_used;      /* slots that were ever filled: a deleted job leaves a hole */
-    uint8_t n_jobs;      /* never 0 */
+    struct cb_list link;              /* in the catalog */
+    struct jsm_sheet *lower, *higher; /* in the catalog's search tree */
+    uint64_t priority;                /* there: no descendant has a higher one */
+    uint64_t first_id; /* no job here has a lower id, and all on earlier sheets have */
+    uint8_t n_used;    /* slots that were ever filled: a deleted job leaves a hole */
+    uint8_t n_jobs;    /* never 0 */
     uint64_t in_state[JSM_JOB_BURIED];     /* [state - 1]: the slots whose jobs' records say so */
     struct jsm_job *jobs[JSM_SHEET_SLOTS]; /* NULL: a hole */
 };
 
 struct jsm_catalog {
     struct cb_list sheets;
-    uint64_t last_id; /* no job here has a higher id */
+    struct jsm_sheet *root; /* of a treap by first_id */
+    uint64_t last_id;       /* no job here has a higher id */
 };
 
 void jsm_catalog_init(struct jsm_catalog *c);
 void jsm_catalog_fini(struct jsm_catalog *c);
-/* Returns the sheet where that id belongs, or NULL if there are no jobs. Takes one step for each
- * sheet between it and the nearer end. */
+/* Returns the sheet where that id belongs, or NULL if there are no jobs. */
 struct jsm_sheet *jsm_catalog_seek(const struct jsm_catalog *c, uint64_t id);
 /* Adds a job that is in no state yet. An id up to `last_id` costs a jsm_catalog_seek. */
 void jsm_catalog_add(struct jsm_catalog *c, struct jsm_job *j);

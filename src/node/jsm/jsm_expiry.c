@@ -130,7 +130,7 @@ void jsm_expiry_reset(struct jsm_tube *t, bool had_expire)
     update_tube(t);
     if (expire_of(t) == NULL) {
         cb_list_remove(&t->expiry.link);
-    } else if (!had_expire && jsm_tube_n_jobs(t) > 0) {
+    } else if (!had_expire && t->catalog.root != NULL) {
         t->expiry.next_id = 0;
         cb_list_push_back(&t->machine->indexing, &t->expiry.link);
     }

@@ -1,6 +1,7 @@
 /* The set of policies, which an operator replaces as a whole, and what each policy has done. */
 #include "node/jsm/jsm_policy.h"
 
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_load.h"
 
 void jsm_policies_init(struct jsm *m)
@@ -49,11 +50,56 @@ static struct jsm_policy_counts *carry_counts(struct jsm *m, const struct cb_pol
     return counts;
 }
 
-static void assign(struct jsm_tube *t, const struct cb_policies *set)
+/* What becomes of the tubes that had one policy. */
+struct successor {
+    const struct cb_policy *policy;
+    bool is_split; /* a new pattern matches some of them, so each needs a lookup */
+};
+
+static size_t index_of(const struct cb_policies *set, const struct cb_policy *p)
 {
-    bool had_expire = cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
-    t->policy = cb_policies_match(set, cb_span(t->name, t->name_len));
-    jsm_expiry_reset(t, had_expire);
+    return p != NULL ? (size_t)(p - set->all) : set->n;
+}
+
+static struct successor *find_successors(const struct cb_policies *from,
+                                         const struct cb_policies *to)
+{
+    struct successor *all = cb_calloc(from->n + 1, sizeof(*all));
+    for (uint32_t i = 0; i < from->n; i++) {
+        all[i].policy = cb_policies_match(to, from->all[i].pattern);
+    }
+    for (uint32_t i = 0; i < to->n; i++) {
+        if (cb_policies_find(from, to->all[i].pattern) == NULL) {
+            all[index_of(from, cb_policies_match(from, to->all[i].pattern))].is_split = true;
+        }
+    }
+    return all;
+}
+
+/* This visits every tube within one entry, so it avoids lookups and waits for memory. */
+static void
+reassign_tubes(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to)
+{
+    enum { PREFETCHED = 8 };
+    struct successor *successors = find_successors(from, to);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        struct jsm_tube *t = m->tubes[i];
+        const struct jsm_tube *later = m->tubes[cb_min(i + PREFETCHED, m->n_tubes - 1)];
+        __builtin_prefetch(&later->catalog);
+        __builtin_prefetch(&later->waiters);
+        __builtin_prefetch(&later->policy);
+        __builtin_prefetch(&later->expiry.link);
+        __builtin_prefetch(later->name);
+        const struct successor *next = &successors[index_of(from, t->policy)];
+        bool had_expire = cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
+        t->policy =
+            next->is_split ? cb_policies_match(to, cb_span(t->name, t->name_len)) : next->policy;
+        jsm_expiry_reset(t, had_expire);
+        if (t->waiters.len > 0) {
+            jsm_gate_recheck(t);
+        }
+    }
+    cb_free(successors);
 }
 
 struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
@@ -68,12 +114,7 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = p->version};
     }
     struct jsm_policy_counts *counts = carry_counts(m, &set);
-    for (uint32_t i = 0; i < m->n_tubes; i++) {
-        if (m->tubes[i]->waiters.len > 0) {
-            jsm_gate_recheck(m->tubes[i]);
-        }
-        assign(m->tubes[i], &set);
-    }
+    reassign_tubes(m, &p->set, &set);
     cb_policies_fini(&p->set);
     cb_free(p->counts);
     p->set = set;
@@ -116,9 +157,7 @@ bool jsm_policies_load(struct jsm_load *l)
     }
     p->counts = create_counts(p->set.n);
     jsm_load_stored(l, &p->stored);
-    for (uint32_t i = 0; i < m->n_tubes; i++) {
-        assign(m->tubes[i], &p->set);
-    }
+    reassign_tubes(m, &(struct cb_policies){0}, &p->set);
     return true;
 }
 

@@ -159,6 +159,9 @@ uint64_t engine_wake_ns(const struct engine *e)
     wake = watch < wake ? watch : wake;
     uint64_t choice = engine_cluster_wake_ns(e);
     wake = choice < wake ? choice : wake;
+    if (e->conns_due_ns > e->now_ns && e->conns_due_ns < wake) {
+        wake = e->conns_due_ns;
+    }
     bool retries_reads = e->reads_retry_ns != 0 && !cb_list_is_empty(&e->reads_unsent);
     if (e->link.state == ENGINE_LINK_ATTACHED && e->link.writable && retries_reads &&
         e->reads_retry_ns < wake) {

@@ -198,6 +198,7 @@ struct engine {
     uint32_t revision;         /* of the protocol at the last node that attached; 0 before */
     struct wire_conns conns;   /* `after` is set when they are sent */
     bool conns_changed;        /* since they were */
+    uint64_t conns_due_ns;     /* then they are worth a message of their own; 0: not set */
     uint64_t passed_conn;      /* the last of conns.passed */
     bool has_notes;            /* the cluster has the feature level of CONN_SET */
     /* Connections whose end no request has told yet; the first `n_closed_sent` went as notes. */
@@ -311,7 +312,7 @@ void engine_ahead_result(struct engine_client *c, const struct wire_result *r);
 
 /* --- engine_send.c --- */
 /* True when a message should go now, not only with the next one. */
-bool engine_has_to_send(const struct engine *e);
+bool engine_has_to_send(struct engine *e);
 void engine_send(struct engine *e);
 
 /* --- engine_link.c --- */

@@ -11,6 +11,8 @@
 /* Messages on their way to the leader or waiting there, unless so many requests are worth one. */
 #define UNCONFIRMED_MAX 2
 #define FULL_REQUESTS 128
+/* A client that has just connected is about to send a command, which can share the message. */
+#define CONNS_DELAY_NS (2 * CB_NS_PER_MS)
 
 static bool is_attached(const struct engine *e)
 {
@@ -54,7 +56,15 @@ static bool has_conns(const struct engine *e)
     return e->revision > 0 && (e->conns_changed || e->n_closed > e->n_closed_sent);
 }
 
-bool engine_has_to_send(const struct engine *e)
+static bool are_conns_due(struct engine *e)
+{
+    if (has_conns(e) && e->has_notes && e->conns_due_ns == 0) {
+        e->conns_due_ns = e->now_ns + CONNS_DELAY_NS;
+    }
+    return has_conns(e) && e->now_ns >= e->conns_due_ns;
+}
+
+bool engine_has_to_send(struct engine *e)
 {
     const struct engine_link *l = &e->link;
     if (l->state == ENGINE_LINK_DOWN || !l->writable) {
@@ -63,8 +73,8 @@ bool engine_has_to_send(const struct engine *e)
     if (!is_attached(e)) {
         return l->seq == 0;
     }
-    return ((has_requests(e) || has_reads(e) || has_conns(e)) && !holds_back(e)) || has_to_ack(e) ||
-           !l->resent || e->now_ns >= l->sent_ns + HEARTBEAT_NS;
+    return ((has_requests(e) || has_reads(e) || are_conns_due(e)) && !holds_back(e)) ||
+           has_to_ack(e) || !l->resent || e->now_ns >= l->sent_ns + HEARTBEAT_NS;
 }
 
 static void add_attach(struct engine *e, struct wire_to_node *m)
@@ -125,6 +135,7 @@ static void add_counts(struct engine *e, struct wire_to_node *m)
 
 static void add_conns(struct engine *e, struct wire_to_node *m)
 {
+    e->conns_due_ns = 0;
     if (has_conns(e)) {
         m->has_conns = true;
         m->conns = e->conns;
