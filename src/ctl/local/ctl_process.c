@@ -310,6 +310,12 @@ bool ctl_daemons_start(const struct ctl_cluster *c,
     while (read(running[0], bytes, 1) < 0 && errno == EINTR) {
     }
     (void)close(running[0]);
+    /* exec closes the pipe before it sets the command line, by which a daemon is recognized. */
+    for (unsigned i = 0; ok && i < n; i++) {
+        while (!ctl_daemon_is_alive(c, daemons[i]) && !is_gone(c, daemons[i])) {
+            uv_sleep(1);
+        }
+    }
     return ok;
 }
 
