@@ -12,6 +12,7 @@ The script runs in its own namespaces, and lab.main ends all processes after eac
 block here. The test itself is at 10.88.0.1. `net` also serves as the options for Cluster and Tool.
 """
 
+import contextlib
 import collections
 import os
 import pathlib
@@ -111,6 +112,8 @@ class Host:
               f"ip link set {plug} master lan up", f"ip link set {wire} arp off up")
         if os.fork() == 0:
             try:
+                with contextlib.suppress(PermissionError):
+                    os.nice(-19)  # a cable does not pause when the host is busy
                 delay_line([self.device, wire], round_trip_s / 2)
             finally:
                 os._exit(1)

@@ -228,8 +228,8 @@ def dashboard(options):
                 say("policies")
                 throttling(page, worker, tool)
                 repairing(page, worker, url)
-            failing_over(page, client, cluster)
             released_clear(url, client)
+            failing_over(page, client, cluster)
 
 
 if __name__ == "__main__":
