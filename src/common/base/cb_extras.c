@@ -1,6 +1,5 @@
 #include "common/base/cb_extras.h"
 
-#include "common/base/cb_limits.h"
 #include "common/base/cb_sha256.h"
 #include "common/base/cb_tags.h"
 #include "common/base/cb_tube_name.h"

@@ -6,6 +6,7 @@
 #define CB_COMMON_BASE_CB_EXTRAS_H
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_limits.h"
 #include "common/base/cb_types.h"
 
 /* Upper bound of their encoding. */
@@ -23,6 +24,12 @@ void cb_extras_put(struct cb_buf *out, const struct cb_extras *x, uint32_t level
 void cb_extras_get(struct cb_reader *r, struct cb_extras *x, uint32_t level);
 /* Reads what cb_extras_put appended at any feature level. Returns false if it is invalid. */
 bool cb_extras_decode(struct cb_span bytes, struct cb_extras *x);
+
+/* Returns the job's age when it was first due. `delay_s` is the job's current delay. */
+static inline uint64_t cb_extras_due_age_ns(const struct cb_extras *x, uint32_t delay_s)
+{
+    return x->due_age_ns != 0 ? x->due_age_ns : delay_s * CB_NS_PER_S;
+}
 
 /* Returns NULL unless `failure` is an enum cb_failure. */
 const char *cb_failure_name(uint32_t failure);

@@ -3,12 +3,7 @@
 #include <stdbool.h>
 
 #include "common/base/cb_hash_avx2.h"
-
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wpragmas"
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-#pragma GCC diagnostic pop
+#include "common/base/cb_xxh3.h"
 
 /* XXH3 uses no vector instructions for shorter input. */
 #define VECTOR_LEN_MIN 241
@@ -43,12 +38,5 @@ uint64_t cb_hash_pieces(const struct cb_span *pieces, size_t count)
     if (has_avx2()) {
         return cb_hash_avx2_pieces(pieces, count);
     }
-    XXH3_state_t state;
-    XXH3_64bits_reset(&state);
-    for (size_t i = 0; i < count; i++) {
-        if (pieces[i].len > 0) {
-            XXH3_64bits_update(&state, pieces[i].ptr, pieces[i].len);
-        }
-    }
-    return XXH3_64bits_digest(&state);
+    return cb_xxh3_pieces(pieces, count);
 }

@@ -33,17 +33,8 @@ bool ctl_admin_check_release(struct ctl_leader *l,
         return true;
     }
     struct ctl_status s;
-    struct cb_buf *error = ctl_leader_error(l);
     ctl_status_ask(&s, targets->v, targets->n, CTL_STATUS_TIMEOUT_MS);
-    cb_buf_printf(error, "%s needs feature level %u; upgrade", what, level);
-    const char *separator = " ";
-    for (const struct ctl_member *m = s.members; m < s.members + s.n; m++) {
-        if (m->alive && m->level_max < level) {
-            cb_buf_printf(error, "%s%s", separator, m->name);
-            separator = ", ";
-        }
-    }
-    cb_buf_append_str(error, " (see 'coolbeans upgrade-plan')");
+    ctl_status_advise_upgrade(&s, what, level, ctl_leader_error(l));
     return false;
 }
 

@@ -113,6 +113,11 @@ void ctl_status_describe_lease(const struct ctl_status *s,
 int64_t ctl_status_clock_off_ms(const struct ctl_status *s, const struct ctl_member *m);
 /* Returns why the leader refuses or holds back puts, or "" if it accepts them or there is none. */
 const char *ctl_status_problem(const struct ctl_status *s);
+/* Appends that `what` needs `level`, and names the running members that do not support it. */
+void ctl_status_advise_upgrade(const struct ctl_status *s,
+                               const char *what,
+                               uint32_t level,
+                               struct cb_buf *out);
 /* Returns the Raft role, or "down" or "tls-error" for a member that did not reply. */
 const char *ctl_status_role(const struct ctl_member *m);
 /* Returns why the member is unhealthy, or "" if no reason is known. */

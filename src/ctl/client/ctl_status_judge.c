@@ -66,6 +66,22 @@ uint64_t ctl_status_value(const struct ctl_member *m, const char *name)
     return c != NULL ? c->value : 0;
 }
 
+void ctl_status_advise_upgrade(const struct ctl_status *s,
+                               const char *what,
+                               uint32_t level,
+                               struct cb_buf *out)
+{
+    cb_buf_printf(out, "%s needs feature level %u; upgrade", what, level);
+    const char *separator = " ";
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (m->alive && m->level_max < level) {
+            cb_buf_printf(out, "%s%s", separator, m->name);
+            separator = ", ";
+        }
+    }
+    cb_buf_append_str(out, " (see 'coolbeans upgrade-plan')");
+}
+
 const char *ctl_status_problem(const struct ctl_status *s)
 {
     const struct ctl_member *leader = ctl_status_leader(s);

@@ -152,7 +152,7 @@ static bool visit_page(struct ctl_queue *q,
     sent.body_bytes = text != NULL ? CB_JOB_SIZE_MAX : query->body_bytes;
     bool ok = read_page(q, sent, text != NULL ? UINT64_MAX : *limit, &page);
     uint32_t i = 0;
-    for (; ok && i<page.n_jobs && * limit> 0; i++) {
+    for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
         if (contains(job->body, text)) {
             job->body.len = cb_min(job->body.len, query->body_bytes);

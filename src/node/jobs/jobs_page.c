@@ -107,12 +107,6 @@ static struct cb_span take_text(struct jobs_page *p, struct cb_span text)
     return text.len > 0 ? cb_span(cb_memdup(text.ptr, text.len), text.len) : CB_SPAN_NULL;
 }
 
-static uint64_t due_age_ms(const struct jsm_job_view *job)
-{
-    uint64_t ns = job->extras.due_age_ns != 0 ? job->extras.due_age_ns : job->delay * CB_NS_PER_S;
-    return ns / CB_NS_PER_MS;
-}
-
 static bool add_job(void *data, const struct jsm_job_view *job)
 {
     const struct filling *f = data;
@@ -146,7 +140,7 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         .body = take_body(p, job, q->body_bytes),
         .attempts = job->attempts,
         .failure = job->failure,
-        .due_age_ms = due_age_ms(job),
+        .due_age_ms = cb_extras_due_age_ns(&job->extras, job->delay) / CB_NS_PER_MS,
     };
     row->origin = take_text(p, job->origin);
     row->holder = take_text(p, job->holder);

@@ -16,12 +16,11 @@ static const struct cb_policy_value *expire_of(const struct jsm_tube *t)
 bool jsm_is_overdue(const struct jsm_job *j)
 {
     const struct cb_policy_value *expire = expire_of(j->tube);
-    if (expire == NULL ||
-        !(j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED || jsm_is_lazy(j))) {
+    if (expire == NULL || !(jsm_is_waiting(j) || jsm_is_lazy(j))) {
         return false;
     }
-    uint64_t due_age_ns = jsm_extras_get(j).due_age_ns;
-    due_age_ns = due_age_ns != 0 ? due_age_ns : jsm_seconds(j->delay);
+    const struct cb_extras x = jsm_extras_get(j);
+    uint64_t due_age_ns = cb_extras_due_age_ns(&x, j->delay);
     return cb_excess(jsm_job_age_ns(j), due_age_ns) >= expire->n * CB_NS_PER_S;
 }
 
@@ -111,8 +110,7 @@ void jsm_expiry_fini(struct jsm_tube *t)
 
 void jsm_expiry_add(struct jsm_job *j)
 {
-    bool is_waiting = j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED;
-    if (is_waiting && expire_of(j->tube) != NULL && !cb_heap_node_is_in(&j->expiry)) {
+    if (jsm_is_waiting(j) && expire_of(j->tube) != NULL && !cb_heap_node_is_in(&j->expiry)) {
         cb_heap_insert(&j->tube->expiry.jobs, &j->expiry);
         update_tube(j->tube);
     }

@@ -68,16 +68,11 @@ static void remove_twin(struct jsm_job *j)
     }
 }
 
-static bool is_waiting(const struct jsm_job *j)
-{
-    return j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED;
-}
-
 void jsm_extras_placed(struct jsm_job *j)
 {
     struct jsm_extras *x = j->extras;
-    bool has_changed = x->is_waiting != is_waiting(j);
-    x->is_waiting = is_waiting(j);
+    bool has_changed = x->is_waiting != jsm_is_waiting(j);
+    x->is_waiting = jsm_is_waiting(j);
     if (has_changed && x->values.unique_key.len > 0) {
         cb_heap_update(cb_map_get(&j->tube->machine->twins, slot_of(j->tube, x->values.unique_key)),
                        &x->twin);
@@ -119,7 +114,7 @@ const struct jsm_job *jsm_unique_find(const struct jsm_tube *t, struct cb_span k
         const struct jsm_extras *x = extras_of(twins->nodes[i]);
         const struct jsm_job *j = x->job;
         if (j->tube == t && cb_span_eq(x->values.unique_key, key) &&
-            (is_waiting(j) || jsm_is_lazy(j)) && (found == NULL || j->id < found->id)) {
+            (jsm_is_waiting(j) || jsm_is_lazy(j)) && (found == NULL || j->id < found->id)) {
             found = j;
         }
     }
@@ -146,7 +141,7 @@ static struct cb_span copy_to(uint8_t **at, struct cb_span bytes)
 static struct jsm_extras *create(struct jsm_job *j, const struct cb_extras *values)
 {
     struct jsm_extras *x = cb_malloc(sizeof(*x) + values->origin.len + values->unique_key.len);
-    *x = (struct jsm_extras){.values = *values, .job = j, .is_waiting = is_waiting(j)};
+    *x = (struct jsm_extras){.values = *values, .job = j, .is_waiting = jsm_is_waiting(j)};
     cb_heap_node_init(&x->twin);
     uint8_t *at = x->bytes;
     x->values.origin = copy_to(&at, values->origin);
@@ -183,8 +178,8 @@ void jsm_extras_encode(const struct jsm_job *j, struct cb_buf *out)
 
 uint64_t jsm_extras_due_age_ns(const struct jsm_job *j)
 {
-    bool is_stored = j->extras != NULL && j->extras->values.due_age_ns != 0;
-    return is_stored ? j->extras->values.due_age_ns : jsm_seconds(j->delay);
+    const struct cb_extras x = stored_values(j);
+    return cb_extras_due_age_ns(&x, j->delay);
 }
 
 void jsm_extras_restart(const struct jsm_job *j, uint64_t at_ns, struct cb_extras *x)

@@ -563,6 +563,11 @@ static inline uint64_t jsm_time_add(uint64_t a_ns, uint64_t b_ns)
     return b_ns > JSM_NEVER - 1 - a_ns ? JSM_NEVER - 1 : a_ns + b_ns;
 }
 
+static inline bool jsm_is_waiting(const struct jsm_job *j)
+{
+    return j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED;
+}
+
 static inline uint64_t jsm_seconds(uint32_t s)
 {
     return (uint64_t)s * CB_NS_PER_S;

@@ -58,20 +58,14 @@ bool load_check_any_node(const struct ctl_targets *t)
     return any_node_replies(t, 0, &s);
 }
 
-/* Appends the running members that do not support `level`. Returns whether there are any. */
-static bool name_old_members(const struct ctl_status *s, uint32_t level, struct cb_buf *error)
+static bool has_old_member(const struct ctl_status *s, uint32_t level)
 {
-    bool is_found = false;
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
         if (m->alive && m->level_max < level) {
-            if (!is_found) {
-                cb_buf_printf(error, "loading jobs needs feature level %u; upgrade", level);
-            }
-            cb_buf_printf(error, "%s %s", is_found ? "," : "", m->name);
-            is_found = true;
+            return true;
         }
     }
-    return is_found;
+    return false;
 }
 
 static enum load_access
@@ -83,8 +77,8 @@ wait_for_level(const struct ctl_targets *t, struct ctl_status *s, struct cb_buf 
         if (ctl_status_leader(s)->level >= level) {
             return LOAD_POSSIBLE;
         }
-        if (name_old_members(s, level, error)) {
-            cb_buf_append_str(error, " (see 'coolbeans upgrade-plan')");
+        if (has_old_member(s, level)) {
+            ctl_status_advise_upgrade(s, "loading jobs", level, error);
             return LOAD_OLD_LEVEL;
         }
         if (uv_hrtime() >= until_ns) {

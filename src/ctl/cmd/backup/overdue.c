@@ -23,7 +23,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     if (expire == NULL || job->state == ARCHIVE_BURIED || !cb_extras_decode(job->extras, &x)) {
         return true;
     }
-    uint64_t due_age_ns = x.due_age_ns != 0 ? x.due_age_ns : job->delay_s * CB_NS_PER_S;
+    uint64_t due_age_ns = cb_extras_due_age_ns(&x, job->delay_s);
     if (cb_excess(cb_excess(o->now_ns, job->created_ns), due_age_ns) >= expire->n * CB_NS_PER_S) {
         bool is_moved = cb_policy_get(policy, CB_POLICY_DEAD_LETTER) != NULL;
         o->dead_lettered += is_moved;
