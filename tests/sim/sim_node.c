@@ -497,9 +497,8 @@ struct replica_counters sim_node_counters(const struct sim_node *n)
 {
     struct replica_counters sum = n->counters;
     if (n->is_started && n->core != NULL) {
-        struct replica_status status;
-        replica_status(n->replica, &status);
-        add_counters(&sum, &status.counters);
+        /* Not the whole status: a node that died during a vote request has no valid members. */
+        add_counters(&sum, replica_counters_get(n->replica));
     }
     return sum;
 }
