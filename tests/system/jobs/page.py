@@ -48,6 +48,7 @@ def released_clear(url, client):
     equal(counted["count"], 3, "the count")
     batch = call("POST", f"clear?tube=released&state=ready&below_id={counted['below_id']}&from=0")
     equal((batch["deleted"], batch["next"]), (3, 0), "the batch")
+    client.use(TUBE)  # fill changed the tube, and the later steps put into this one
 
 
 def agree(page, question, outcome):

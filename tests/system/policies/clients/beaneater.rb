@@ -13,7 +13,7 @@ if role == 'produce'
       puts "put #{tube.put("beaneater-#{n}")[:id]} beaneater-#{n}"
     rescue StandardError
       tube = nil
-      sleep 0.02
+      sleep 0.02 # no busy loop while the proxy restarts
       retry
     end
   end

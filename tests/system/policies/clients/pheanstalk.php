@@ -18,7 +18,7 @@ if ($role === 'produce') {
                 break;
             } catch (Throwable $e) {
                 $queue = $e = null;
-                usleep(20000);
+                usleep(20000); // no busy loop while the proxy restarts
             }
         }
     }

@@ -55,7 +55,7 @@ static void only_the_put_needs_requests(void **state)
     rig_deliver(r, 4, 2);
     rig_gone(r, 0);
     sends(r, "", "closed"); /* it waits a moment for a message that goes anyway */
-    rig_sleep(r, 2);
+    rig_sleep(r, 2);        /* the rig's clock, past that moment */
     sends(r, "closed c1", "#");
     rig_connect(r, 1);
     rig_write(r, 1, "kick 1\r\n");
