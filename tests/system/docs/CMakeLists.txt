@@ -1,0 +1,2 @@
+cb_system_test(configuration short)
+cb_system_test(installed short)

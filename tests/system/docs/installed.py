@@ -1,0 +1,23 @@
+#!/usr/bin/env python3
+"""`cmake --install` lays down every page of the manual, and all links of that copy work."""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+from cbtest import ROOT, testing
+
+
+def the_installed_manual(options):
+    with tempfile.TemporaryDirectory(dir=options.work) as prefix:
+        subprocess.run(["cmake", "--install", options.bin.parent, "--component", "docs", "--prefix", prefix], check=True)
+        manual = pathlib.Path(prefix, "share/doc/coolbeans")
+        pages = [page.relative_to(ROOT / "docs") for page in (ROOT / "docs").rglob("*.md")]
+        testing.equal([page for page in pages if not (manual / page).exists()], [], "missing pages")
+        testing.check("](OPERATIONS.md" in (manual / "README.md").read_text(), "the README lost its links")
+        subprocess.run([sys.executable, ROOT / "tests/lint/links.py", manual], check=True)
+
+
+if __name__ == "__main__":
+    testing.main([the_installed_manual])
