@@ -56,12 +56,20 @@ def has_first_release():
     return run is not None and run.returncode == 0
 
 
+def has_kubernetes_tool(name):
+    """Searches where tests/system/kubernetes/chart.py does."""
+    installed = pathlib.Path(__file__).resolve().parents[1] / "build/kubernetes/bin" / name
+    return installed.exists() or shutil.which(name) is not None
+
+
 CONDITIONS = {
     "if-no-first-release": lambda: not has_first_release(),
     "if-no-clang-format-14": lambda: not has_clang_format_14(),
     "if-no-netns": lambda: not has_netns(),
     "if-no-netns-or-disks": lambda: not has_netns() or not has_test_disks(),
     "if-no-netns-or-libraries": lambda: not has_netns() or not has_client_libraries(),
+    "if-no-netns-or-helm": lambda: not has_netns() or not has_kubernetes_tool("helm"),
+    "if-no-netns-or-apiserver": lambda: not has_netns() or not has_kubernetes_tool("kube-apiserver"),
     "if-not-root": lambda: os.geteuid() != 0,
 }
 
