@@ -335,7 +335,7 @@ static void close_store(uv_timer_t *timer)
     } else if (uv_now(&n->loop) < n->stop_by_ms) {
         return;
     } else {
-        cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for a state on its way\"");
+        cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for the state transfer\"");
     }
     if (n->last_words[0] != '\0') {
         cb_die("%s", n->last_words);

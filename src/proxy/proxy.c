@@ -80,7 +80,7 @@ static void on_signal(void *ctx, int number)
         proxy_tls_reload(&p->tls, &p->options->tls, &p->options->client_tls);
     } else if (number == SIGUSR1) {
         engine_drain(p->cluster.engine);
-        cb_log(CB_LOG_INFO, "proxy.drains", "effect=\"puts are answered DRAINING\"");
+        cb_log(CB_LOG_INFO, "proxy.drains", "effect=\"puts fail with DRAINING\"");
     } else if (p->leave.phase != PROXY_GONE) {
         monitor_set_stopping(p->monitor);
         p->cluster.may_rename = false; /* the next process rightly uses the same name */
@@ -181,7 +181,7 @@ static void warn_about(const struct proxy_options *o)
 {
     if (o->ignores_binlog) {
         cb_log(CB_LOG_WARN, "proxy.options_ignored",
-               "options=\"-b -f -F -s -c -n\" reason=\"durability is the cluster's\"");
+               "options=\"-b -f -F -s -c -n\" reason=\"the nodes store the jobs\"");
     }
     if (o->job_size_clamped) {
         cb_log(CB_LOG_WARN, "proxy.job_size_clamped", "max=%" PRIu64, o->job_size_max);

@@ -232,7 +232,7 @@ static bool is_stuck(const struct sim_node *n, const char *sentence)
     const struct sim_node *leader = sim_leader(n->sim);
     bool is_alone = sim_is_safety(n->sim) || leader == NULL || !sim_is_member(n->sim, n->id) ||
                     fake_world_link_is_busy(n->sim->world, leader->id, n->id);
-    bool is_so = is_alone && strstr(sentence, "it begins anew with its next start") != NULL;
+    bool is_so = is_alone && strstr(sentence, "no reachable member has it") != NULL;
     n->sim->counters.installs_stuck += is_so;
     return is_so;
 }

@@ -412,7 +412,7 @@ feed(struct mem_store *s, struct cb_span bytes, bool *is_whole, struct store_err
         CB_ASSERT(s->disk->has_incoming);
         *is_whole = bytes.len == 0;
         return *is_whole ? STORE_OK
-                         : store_fail(err, STORE_BAD_DUMP, "the dump goes on after its end");
+                         : store_fail(err, STORE_BAD_DUMP, "the dump has data after its end");
     }
     if (s->disk->is_full) {
         return store_fail(err, STORE_FULL, "no room for an incoming state");

@@ -8,7 +8,7 @@
 
 static _Noreturn void out_of_memory(size_t size)
 {
-    cb_die("out of memory (%zu bytes asked for): give the machine or the unit more memory", size);
+    cb_die("out of memory (allocating %zu bytes): give the host or the service more memory", size);
 }
 
 void *cb_malloc(size_t size)

@@ -148,23 +148,24 @@ void process_write_metrics(struct cb_buf *out,
     struct process_use descriptors = process_descriptors();
     struct process_use memory = process_memory();
     CB_ASSERT(clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0);
-    metrics_counter(out, "process_cpu_seconds_total", "Processor time of all threads.");
+    metrics_counter(out, "process_cpu_seconds_total", "CPU time of all threads.");
     metrics_sample_ns(out, "process_cpu_seconds_total", NULL, 0,
                       (uint64_t)cpu.tv_sec * CB_NS_PER_S + (uint64_t)cpu.tv_nsec);
-    metrics_gauge_of(out, "process_open_fds", "Open descriptors.", descriptors.used);
-    metrics_gauge_of(out, "process_max_fds", "The limit of open descriptors.", descriptors.limit);
-    metrics_gauge_of(out, "process_resident_memory_bytes", "Memory in use, with mapped files.",
-                     resident_bytes().all);
-    metrics_gauge_of(out, "coolbeans_memory_bytes", "Memory in use, without mapped files.",
+    metrics_gauge_of(out, "process_open_fds", "Open file descriptors.", descriptors.used);
+    metrics_gauge_of(out, "process_max_fds", "Maximum number of open file descriptors.",
+                     descriptors.limit);
+    metrics_gauge_of(out, "process_resident_memory_bytes",
+                     "Resident memory, including mapped files.", resident_bytes().all);
+    metrics_gauge_of(out, "coolbeans_memory_bytes", "Resident memory, excluding mapped files.",
                      memory.used);
     metrics_gauge_of(out, "coolbeans_memory_limit_bytes",
-                     "Memory of the host, or of the control group if that has less.", memory.limit);
+                     "Memory of the host, or the cgroup's limit if that is lower.", memory.limit);
     if (certificate_expires_s != 0) {
         metrics_gauge_of(out, "coolbeans_certificate_expiry_timestamp_seconds",
-                         "When the certificate, or that of its CA, expires.",
+                         "Unix time at which the certificate or its CA expires.",
                          certificate_expires_s);
         metrics_gauge_of(out, "coolbeans_certificate_renewal_timestamp_seconds",
-                         "When the renewal of that certificate is overdue.",
+                         "Unix time after which renewal of the certificate is overdue.",
                          certificate_renew_by_s);
     }
 }

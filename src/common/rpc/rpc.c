@@ -325,7 +325,7 @@ static void init_handles(struct rpc *rpc)
 {
     int e = uv_async_init(rpc->loop, &rpc->wakeup, on_wakeup);
     if (e != 0) {
-        cb_die("cannot make an eventfd for gRPC (%s); raise the limit of open files",
+        cb_die("cannot create an eventfd for gRPC (%s); raise the limit of open files",
                uv_strerror(e));
     }
     (void)uv_check_init(rpc->loop, &rpc->check); /* these cannot fail */

@@ -199,7 +199,7 @@ static void tick_calls(const struct cb_list *calls, bool moves)
             struct rpc_unary *u = unary_of(c);
             u->moved_ns = moves ? now : u->moved_ns;
             if (u->silence_ns != 0 && now - u->moved_ns > u->silence_ns) {
-                abort_unary(u, RPC_DEADLINE_EXCEEDED, "nothing comes");
+                abort_unary(u, RPC_DEADLINE_EXCEEDED, "no data was received");
             }
         } else if (c->conn != NULL && !c->conn->is_encrypted &&
                    tls_is_spoken(c->conn->config->tls)) {
@@ -351,7 +351,7 @@ static void report_reply(struct rpc_unary *u)
 {
     grpc_slice reply;
     if (u->reply == NULL) {
-        report(u, RPC_INTERNAL, "the answer has no message", CB_SPAN_NULL);
+        report(u, RPC_INTERNAL, "the response has no message", CB_SPAN_NULL);
     } else if (!rpc_bytes_borrow(u->reply, &reply)) {
         report(u, RPC_INTERNAL, RPC_BAD_COMPRESSION, CB_SPAN_NULL);
     } else {

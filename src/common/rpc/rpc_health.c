@@ -166,7 +166,7 @@ static void watch_message(void *ctx, struct rpc_stream *s, struct cb_span messag
 {
     struct watcher *w = ctx;
     if (w->asked || !decode_request(message, w->name)) {
-        rpc_stream_finish(s, RPC_INVALID_ARGUMENT, "not one HealthCheckRequest", NULL);
+        rpc_stream_finish(s, RPC_INVALID_ARGUMENT, "expected exactly one HealthCheckRequest", NULL);
         return;
     }
     w->asked = true;

@@ -17,7 +17,9 @@ enum rpc_listen_result rpc_listen_explain(const char *address, struct cb_buf *er
     }
     switch (cb_listen_try(&a, error)) {
     case CB_LISTEN_OK:
-        cb_buf_printf(error, "cannot listen on %s: gRPC refused it, but it is free now", address);
+        cb_buf_printf(error,
+                      "cannot listen on %s: gRPC could not bind it, but it is free now; try again",
+                      address);
         return RPC_LISTEN_ERROR;
     case CB_LISTEN_BUSY:
         return RPC_LISTEN_BUSY;

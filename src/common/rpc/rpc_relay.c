@@ -63,7 +63,7 @@ static void on_ended(struct rpc_pump *p)
     if (tls_stream_state(p->tls) == TLS_STREAM_FAILED) {
         refuse(r, NULL);
     } else if (tls_stream_is_half_way(p->tls)) {
-        refuse(r, "it gave up the handshake: it may not trust this node's certificate");
+        refuse(r, "the peer aborted the handshake: it may not trust this node's certificate");
     } else {
         close_relay(r);
     }
@@ -133,7 +133,7 @@ void rpc_relay_accept(struct rpc_gate *g, uv_stream_t *listener)
     rpc_tcp_set_user_timeout(fd, RPC_USER_TIMEOUT_MS);
     rpc_pump_start(&r->pump, tls_stream_accept(g->tls, TLS_ROLE_PROXY));
     if (g->n_strangers > RPC_GATE_STRANGERS_MAX) {
-        refuse(oldest_stranger(g), "too many connections had not said who they are");
+        refuse(oldest_stranger(g), "too many connections have not identified themselves");
     }
 }
 
@@ -144,7 +144,7 @@ void rpc_relay_tick(struct rpc_ticker *ticker)
     {
         struct relay *r = CB_CONTAINER(link, struct relay, link);
         if (++r->ticks > RPC_GATE_HANDSHAKE_MS / RPC_TICK_MS) {
-            refuse(r, "it did not say in time who it is");
+            refuse(r, "the peer did not identify itself in time");
         }
     }
 }
@@ -166,7 +166,7 @@ enum rpc_code rpc_relay_authorize(grpc_call *call, const char *path, const char 
     const struct relay *r = find(alias);
     gpr_free(alias);
     if (r == NULL) {
-        *why = "the connection has ended";
+        *why = "the connection was closed";
         return RPC_UNAVAILABLE;
     }
     enum tls_role least = tls_access_least(path);
@@ -176,7 +176,7 @@ enum rpc_code rpc_relay_authorize(grpc_call *call, const char *path, const char 
     cb_log(CB_LOG_WARN, "tls.denied", "from=%s who=\"%s\" method=%s needs=%s", r->from,
            tls_stream_peer(r->pump.tls), path, tls_role_name(least));
     *why = least == TLS_ROLE_NODE ? "only nodes may call this"
-                                  : "this takes an operator's certificate";
+                                  : "this needs an operator's certificate";
     return RPC_PERMISSION_DENIED;
 }
 

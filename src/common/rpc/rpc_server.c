@@ -89,8 +89,7 @@ static void dispatch(struct accept *a, grpc_call *call)
         rpc_call_reject(server->rpc, call, RPC_RESOURCE_EXHAUSTED,
                         "too many calls are open on this server", call_ended, server);
     } else if (a->path == NULL) {
-        rpc_call_reject(server->rpc, call, RPC_UNIMPLEMENTED, "no such method here", call_ended,
-                        server);
+        rpc_call_reject(server->rpc, call, RPC_UNIMPLEMENTED, "unknown method", call_ended, server);
     } else if (a->method.kind == RPC_UNARY) {
         rpc_call_accept(server->rpc, call, &a->method, call_ended, server);
     } else {

@@ -71,7 +71,7 @@ static char *leader_of(const grpc_metadata_array *metadata)
 static void report_closed(struct rpc_stream *s)
 {
     bool lost = s->server && s->cancelled != 0;
-    char *message = lost ? cb_strdup("the client has gone") : rpc_slice_str(s->details);
+    char *message = lost ? cb_strdup("the client has disconnected") : rpc_slice_str(s->details);
     char *leader = leader_of(&s->trailing);
     struct rpc_status status = {
         .code = lost ? RPC_CANCELLED : (enum rpc_code)s->code,

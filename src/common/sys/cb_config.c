@@ -136,7 +136,8 @@ static bool take_setting(struct reader *r, const struct cb_config_text *t, struc
     }
     r->lines[i] = t->line;
     if (r->given[i]) {
-        cb_log(CB_LOG_INFO, "config.overridden", "key=%s effect=\"the flag counts\"", t->key);
+        cb_log(CB_LOG_INFO, "config.overridden", "key=%s effect=\"the flag overrides the file\"",
+               t->key);
         return true;
     }
     return set_value(o, t->value, r->values, error);
@@ -195,7 +196,7 @@ static bool load(struct cb_config *c, struct cb_buf *error)
     if (f == NULL || ferror(f)) {
         cb_buf_printf(error, "cannot read the configuration %s: %s", c->path, strerror(errno));
     } else if (len > CB_CONFIG_SIZE_MAX) {
-        cb_buf_printf(error, "%s is larger than the %d bytes that a configuration may have",
+        cb_buf_printf(error, "%s is larger than the limit of %d bytes for a configuration file",
                       c->path, CB_CONFIG_SIZE_MAX);
     } else if (!is_text(c->text, len)) {
         cb_buf_printf(error, "%s is UTF-16 or has control characters; save it as UTF-8 text",
@@ -377,6 +378,7 @@ void cb_config_take_up(const struct cb_options *spec,
 
 void cb_config_refuse(const struct cb_buf *error)
 {
-    cb_log(CB_LOG_ERROR, "config.refused", "err=\"%.*s\" effect=\"what was in use stays\"",
-           (int)cb_buf_len(error), (const char *)cb_buf_span(error).ptr);
+    cb_log(CB_LOG_ERROR, "config.refused",
+           "err=\"%.*s\" effect=\"the previous settings stay in use\"", (int)cb_buf_len(error),
+           (const char *)cb_buf_span(error).ptr);
 }

@@ -323,7 +323,7 @@ static void warn_of_another(const struct cb_option *o)
 {
     struct cb_buf name = CB_BUF_NULL;
     put_name(o, &name);
-    cb_log(CB_LOG_WARN, "options.twice", "option=%.*s effect=\"the last one counts\"",
+    cb_log(CB_LOG_WARN, "options.twice", "option=%.*s effect=\"the last value is used\"",
            (int)cb_buf_len(&name), (const char *)cb_buf_span(&name).ptr);
     cb_buf_fini(&name);
 }

@@ -11,7 +11,8 @@ uint64_t cb_random(void)
     uint64_t number = 0;
     while (number == 0) {
         if (getentropy(&number, sizeof(number)) != 0) {
-            cb_die("cannot draw a random number: %s; is getrandom(2) allowed?", strerror(errno));
+            cb_die("cannot get a random number: %s; check that getrandom(2) is allowed",
+                   strerror(errno));
         }
     }
     return number;

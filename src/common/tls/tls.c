@@ -357,7 +357,7 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
 {
     struct tls *fresh;
     if ((t == NULL) != (config->cert == NULL)) {
-        cb_buf_append_str(error, "to turn TLS on or off takes a restart");
+        cb_buf_append_str(error, "turning TLS on or off needs a restart");
         return false;
     }
     if (!tls_open(&fresh, config, t != NULL ? t->role : TLS_ROLE_NONE, error)) {
@@ -375,8 +375,8 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
     } else if (ok) {
         replace(t, fresh);
     } else {
-        cb_buf_printf(error, "%s is of the cluster %s, but this process belongs to %s", fresh->path,
-                      fresh->identity.cluster, t->identity.cluster);
+        cb_buf_printf(error, "%s belongs to the cluster %s, but this process belongs to %s",
+                      fresh->path, fresh->identity.cluster, t->identity.cluster);
     }
     tls_close(fresh);
     return ok;
@@ -401,7 +401,7 @@ void tls_remind(struct tls *t, uint64_t now_s)
     }
     if (is_optional) {
         cb_log(CB_LOG_WARN, "tls.optional", "mode=%s msg=\"%s\"", mode_names[t->mode],
-               "whoever reaches this node is let in until tls-mode is require");
+               "connections without TLS are accepted until tls-mode is require");
     }
 }
 

@@ -8,7 +8,7 @@ static EVP_PKEY *create_key(void)
 {
     EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
     if (key == NULL) {
-        cb_die("cannot make a key: %s", tls_x509_take_error());
+        cb_die("cannot generate a key: %s", tls_x509_take_error());
     }
     return key;
 }

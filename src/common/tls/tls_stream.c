@@ -87,10 +87,10 @@ static const char *judge(struct tls_stream *s, const X509 *cert)
     }
     tls_identity_format(&id, s->peer);
     if (strcmp(id.cluster, s->tls->identity.cluster) != 0) {
-        return "the certificate is of another cluster";
+        return "the certificate belongs to another cluster";
     }
     s->role = id.role;
-    return id.role < s->least ? "the certificate's role is not admitted here" : NULL;
+    return id.role < s->least ? "the certificate's role is not allowed here" : NULL;
 }
 
 static const char *explain(struct tls_stream *s, const X509_STORE_CTX *check)
@@ -208,7 +208,7 @@ static void decrypt(struct tls_stream *s, struct cb_buf *plain)
 static void pass_through(struct tls_stream *s, struct cb_span bytes, struct cb_buf *to)
 {
     if (s->tls->mode == TLS_MODE_REQUIRE) {
-        fail(s, "it does not speak TLS");
+        fail(s, "the peer does not use TLS");
         return;
     }
     s->state = TLS_STREAM_OPEN;

@@ -141,5 +141,5 @@ const char *tls_x509_take_error(void)
 {
     const char *reason = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
-    return reason != NULL ? reason : "OpenSSL gives no reason";
+    return reason != NULL ? reason : "OpenSSL reported no reason";
 }

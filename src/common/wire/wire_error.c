@@ -16,7 +16,7 @@ const char *wire_error_text(enum wire_error e)
     case WIRE_BAD_OP:
         return "unknown op, kind or outcome";
     case WIRE_BAD_FIELD:
-        return "field that does not belong there";
+        return "unexpected field";
     case WIRE_BAD_TUBE_NAME:
         return "bad tube name";
     case WIRE_BAD_ORDER:

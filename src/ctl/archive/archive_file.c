@@ -164,7 +164,7 @@ void archive_file_omit_policies(struct archive_sink *s)
 static bool damaged(const struct file *f, const char *how)
 {
     return archive_fail(f->error,
-                        "%s is damaged in part %" PRIu64 ", bytes %" PRIu64 " to %" PRIu64
+                        "%s is corrupt in part %" PRIu64 ", bytes %" PRIu64 " to %" PRIu64
                         ": %s; use another copy",
                         f->name, f->part, f->part_at, f->at, how);
 }
@@ -176,7 +176,7 @@ static bool read_bytes(struct file *f, uint8_t *out, size_t len)
     if (ferror(f->stream)) {
         return archive_fail_errno(f->error, "read", f->name);
     }
-    return got == len || damaged(f, "it ends too early");
+    return got == len || damaged(f, "it is truncated");
 }
 
 static bool read_magic(struct file *f)
@@ -186,7 +186,7 @@ static bool read_magic(struct file *f)
         return false;
     }
     if (memcmp(start, MAGIC, MAGIC_LEN) != 0) {
-        return archive_fail(f->error, "%s is no backup of coolbeans, or is damaged in bytes 0 to 8",
+        return archive_fail(f->error, "%s is not a coolbeans backup, or is corrupt in bytes 0 to 8",
                             f->name);
     }
     uint64_t version = cb_load_le(start + MAGIC_LEN, 4);
@@ -194,7 +194,7 @@ static bool read_magic(struct file *f)
     f->crc = crc32_z(0, start, sizeof(start));
     return version == VERSION_PLAIN || version == VERSION_NOTES ||
            archive_fail(f->error,
-                        "%s needs a later release of coolbeans, or is damaged in bytes 8 to 12",
+                        "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
                         f->name);
 }
 
@@ -209,7 +209,7 @@ static bool read_part(struct file *f, struct cb_reader *out)
     size_t packed_len = cb_load_le(lengths, 4);
     uLongf len = cb_load_le(lengths + 4, 4);
     if (packed_len > PART_MAX || len > PART_MAX) {
-        return damaged(f, "no part is that long");
+        return damaged(f, "the part's length is invalid");
     }
     uint8_t *packed = cb_buf_reserve(&f->packed, packed_len + 4);
     if (!read_bytes(f, packed, packed_len + 4)) {
@@ -222,7 +222,7 @@ static bool read_part(struct file *f, struct cb_reader *out)
     uint8_t *plain = cb_buf_reserve(&f->plain, len + 1);
     bool ok = uncompress(plain, &len, packed, packed_len) == Z_OK;
     cb_reader_init(out, cb_span(plain, len));
-    return ok || damaged(f, "it cannot be unpacked");
+    return ok || damaged(f, "it cannot be decompressed");
 }
 
 static bool decode_head(struct cb_reader *r, struct archive_head *head)
@@ -303,7 +303,7 @@ read_job(const struct file *f, struct cb_reader *r, uint64_t next_id, struct arc
     struct cb_extras extras;
     job->extras = take_note(r, NOTE_EXTRAS);
     if (!decode_job(r, job) || job->id <= last_id || job->id >= next_id) {
-        return damaged(f, "a job makes no sense");
+        return damaged(f, "a job is invalid");
     }
     return (job->extras.len <= CB_EXTRAS_SIZE_MAX && cb_extras_decode(job->extras, &extras)) ||
            unreadable(f, "job fields");
@@ -316,7 +316,7 @@ static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sin
     bool has_policies = false;
     while (read_part(f, &r)) {
         if (cb_reader_done(&r)) {
-            return fgetc(f->stream) == EOF || damaged(f, "it goes on after its end");
+            return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");
         }
         while (!cb_reader_done(&r)) {
             if (has_policies) {
@@ -339,7 +339,7 @@ bool archive_file_read(FILE *in, const char *name, struct archive_sink *sink, st
     struct cb_reader r = {0};
     struct archive_head head;
     bool ok = read_magic(&f) && read_part(&f, &r) &&
-              (decode_head(&r, &head) || damaged(&f, "its head makes no sense")) &&
+              (decode_head(&r, &head) || damaged(&f, "its header is invalid")) &&
               sink->begin(sink, &head) && read_jobs(&f, head.next_id, sink);
     cb_buf_fini(&f.plain);
     cb_buf_fini(&f.packed);

@@ -31,7 +31,7 @@ static bool make_room(const struct writer *w)
 {
     DIR *d = mkdir(w->dir, 0700) == 0 || errno == EEXIST ? opendir(w->dir) : NULL;
     if (d == NULL) {
-        return archive_fail_errno(w->error, "make the directory", w->dir);
+        return archive_fail_errno(w->error, "create the directory", w->dir);
     }
     bool is_used = false;
     for (const struct dirent *e = readdir(d); e != NULL; e = readdir(d)) {

@@ -73,7 +73,7 @@ static void report(const struct bench_report *r, const struct bench_options *o)
     } else {
         bench_report_text(r, &text);
         if (o->keeps) {
-            cb_buf_printf(&text, "\nWhat was not consumed is kept in %s\n", r->plan->tube);
+            cb_buf_printf(&text, "\nThe remaining jobs are kept in %s\n", r->plan->tube);
         }
     }
     print(stdout, &text);
@@ -118,7 +118,7 @@ static int run(const struct bench_dialect *d,
     bool is_good = true;
     if (strcmp(command, "consume") == 0 && o->tube == NULL) {
         uint64_t found;
-        fprintf(stderr, "making %" PRIu64 " jobs\n", plan->deletes);
+        fprintf(stderr, "creating %" PRIu64 " jobs\n", plan->deletes);
         is_good = run_beside(d, bench_plan_fill(plan), &found);
         if (!is_good) {
             fprintf(stderr, "%s: could not put all jobs\n", d->program);

@@ -264,9 +264,9 @@ static bool prepare(struct loop *l)
     uint64_t until_ns = now_ns() + PATIENCE_NS;
     while (l->load.unprepared > 0 && is_stopped == 0 && !is_broken(l)) {
         if (now_ns() >= until_ns) {
-            cb_die(
-                "%s does not answer within 30 s; is that a server of this kind, and does it serve?",
-                l->plan->address);
+            cb_die("%s did not reply within 30 s; check that it is a working beanstalkd or "
+                   "coolbeans proxy",
+                   l->plan->address);
         }
         turn(l, until_ns);
     }

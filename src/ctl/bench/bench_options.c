@@ -64,7 +64,7 @@ const struct cb_option bench_option_table[] = {
      .help = "schedule N operations per second and measure latency from the scheduled time "
              "(default: send after each reply)"},
     {ROW("server", CB_OPTION_STRING, servers), .arg = "PID,...",
-     .help = "show the CPU time of these processes of this machine"},
+     .help = "show the CPU time of these processes on this host"},
     {ROW("keep", CB_OPTION_FLAG, keeps), .help = "leave the jobs that are not consumed"},
     {ROW("tube", CB_OPTION_STRING, tube), .arg = "NAME",
      .help = "reuse the tube of a run with --keep; must start with " BENCH_TUBE_PREFIX},

@@ -41,8 +41,8 @@ static bool name_tube(struct bench_plan *p, const char *name, uint64_t random, s
     size_t len = strlen(name);
     if (strncmp(name, BENCH_TUBE_PREFIX, strlen(BENCH_TUBE_PREFIX)) != 0 ||
         len > CB_TUBE_NAME_MAX - SUFFIX_LEN || !cb_tube_name_is_valid(cb_span_str(name))) {
-        cb_buf_printf(error, "--tube must begin with " BENCH_TUBE_PREFIX
-                             " and be a tube's name: jobs of others are left alone");
+        cb_buf_printf(error, "--tube must be a valid tube name that begins with " BENCH_TUBE_PREFIX
+                             ", which protects the jobs of other tubes");
         return false;
     }
     memcpy(p->tube, name, len + 1);
@@ -106,7 +106,9 @@ static bool add_silent(struct bench_plan *p, uint64_t connections, struct cb_buf
 {
     uint64_t busy = p->groups[0].count + p->groups[1].count;
     if (connections > 0 && connections < busy) {
-        cb_buf_printf(error, "--connections must be at least %" PRIu64 ", which put or reserve",
+        cb_buf_printf(error,
+                      "--connections must be at least %" PRIu64
+                      ", the number of producers and consumers",
                       busy);
         return false;
     }
@@ -137,8 +139,10 @@ static bool check(const struct bench_plan *p,
         return false;
     }
     if (p->groups[0].role != BENCH_CONSUMER && p->tubes > p->groups[0].count) {
-        cb_buf_printf(error, "--tubes must be at most the number of producers, %u: each has one",
-                      p->groups[0].count);
+        cb_buf_printf(
+            error,
+            "--tubes must be at most the number of producers, %u: each producer uses one tube",
+            p->groups[0].count);
         return false;
     }
     return true;

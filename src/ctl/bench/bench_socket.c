@@ -58,7 +58,7 @@ static void resolve(struct target *t, const char *address)
     struct addrinfo *found = NULL;
     int error = getaddrinfo(a.host, port, &hints, &found);
     if (error != 0) {
-        cb_die("cannot find %s: %s; is the name right?", a.host, gai_strerror(error));
+        cb_die("cannot resolve %s: %s; check the name", a.host, gai_strerror(error));
     }
     for (const struct addrinfo *i = found; i != NULL; i = i->ai_next) {
         add(t, i->ai_addr, i->ai_addrlen);
@@ -132,8 +132,8 @@ int bench_socket_connect(const char *addresses)
     }
     int fd = try_all(&t);
     if (fd < 0) {
-        cb_die("cannot connect to %s: %s; does the server run there?", address,
-               errno == EINPROGRESS ? "no answer within 10 s" : strerror(errno));
+        cb_die("cannot connect to %s: %s; check that the server is running", address,
+               errno == EINPROGRESS ? "no reply within 10 s" : strerror(errno));
     }
     if (fcntl(fd, F_SETFL, O_NONBLOCK) != 0) {
         cb_die("cannot use the connection to %s: %s", address, strerror(errno));

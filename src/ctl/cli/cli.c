@@ -29,7 +29,7 @@ static const struct cb_option json_option = {CLI_OPTION(cli, json, "json", FLAG,
                                              .help = "print JSON"};
 static const struct cb_option yes_option = {CLI_OPTION(cli, yes, "yes", FLAG, NULL),
                                             .short_name = 'y',
-                                            .help = "do not ask for confirmation"};
+                                            .help = "do not prompt for confirmation"};
 static const struct cb_option help_option = {
     .short_name = 'h', .long_name = "help", .kind = CB_OPTION_HELP, .help = "show this help"};
 
@@ -146,7 +146,7 @@ static enum cli_exit parse_and_run(
         return CLI_USAGE;
     }
     if (argc - first < c->least || argc - first > c->most) {
-        cb_buf_append_str(&cli->error, "it takes ");
+        cb_buf_append_str(&cli->error, "expected ");
         return cli_usage(cli, c->operands);
     }
     if (cli->dir != NULL && (cli->nodes != NULL || cli->proxy != NULL)) {

@@ -272,7 +272,7 @@ enum cli_exit ctl_change_move(const struct ctl_targets *t,
 {
     struct attempt a = {.targets = t, .q = q, .until_ns = uv_hrtime() + t->timeout_ns};
     for (; uv_hrtime() < a.until_ns; uv_sleep(PAUSE_MS)) {
-        struct wire_change_reply r = {.text = "no member answers at --nodes"};
+        struct wire_change_reply r = {.text = "no member replies at --nodes"};
         const char *witness = find_witness(t, q->name);
         if (witness != NULL) {
             ctl_change_send(witness, witness, q, &r);

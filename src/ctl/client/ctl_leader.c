@@ -106,7 +106,7 @@ static bool try_another(struct ctl_leader *l)
     ctl_rpc_close(&l->node);
     connect_to(l, (l->at + 1) % l->n);
     if (l->n_tried >= l->n && uv_hrtime() >= l->until_ns) {
-        cb_buf_printf(l->error, "no leader answers%.*s; 'coolbeans status' shows the members",
+        cb_buf_printf(l->error, "no leader replies%.*s; 'coolbeans status' shows the members",
                       CTL_TEXT(cb_buf_span(&l->trouble)));
         if (rpc_tls() == NULL && l->status.n_members == 0) {
             cb_buf_append_str(l->error, ". If they use TLS, install an operator's bundle");

@@ -109,7 +109,7 @@ const char *ctl_status_trouble(const struct ctl_member *m)
 static const char *trouble_of(const struct ctl_member *m, const struct ctl_member *leader)
 {
     if (!m->alive) {
-        return "it does not answer: it is down, or cut off";
+        return "it does not reply: it is down or unreachable";
     }
     if (m->not_ready[0] != '\0') {
         return m->not_ready;

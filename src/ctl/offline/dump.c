@@ -72,7 +72,8 @@ static bool unsound(const struct dump *d)
         return archive_fail(d->error,
                             "the cluster is newer than this tool; use the tool of its release");
     }
-    return archive_fail(d->error, "the node's state contradicts itself; try another with --member");
+    return archive_fail(d->error,
+                        "the node's state is inconsistent; try another node with --member");
 }
 
 static bool take(struct dump *d, struct cb_span key, struct cb_span value)
@@ -104,7 +105,7 @@ uint64_t dump_jobs(const struct dump *d)
 
 bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)
 {
-    struct store_error err = {"the dump ends too early"};
+    struct store_error err = {"the dump is truncated"};
     enum store_result result = STORE_OK;
     store_dump_reader_feed(&d->reader, bytes);
     if (!d->has_meta) {
@@ -121,7 +122,7 @@ bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)
         }
     }
     if (result != (is_last ? STORE_NOT_FOUND : STORE_MORE)) {
-        return archive_fail(d->error, "what the node sent is of no use: %s; try again", err.text);
+        return archive_fail(d->error, "the node sent invalid data: %s; try again", err.text);
     }
     return !is_last || finish(d);
 }

@@ -54,7 +54,7 @@ static bool commit(struct seed *s)
     store_commit(s->dir.store, batch, &meta);
     while (store_pending_bytes(s->dir.store) > 0) {
         if (store_is_full(s->dir.store)) {
-            return archive_fail(s->error, "the disk of %s is full; make room, and try again",
+            return archive_fail(s->error, "the disk of %s is full; free disk space, and try again",
                                 s->config.dir);
         }
         (void)usleep(POLL_US);
@@ -96,7 +96,7 @@ static void write_identity(struct seed *s)
 static bool make_dir(const char *path, struct cb_buf *error)
 {
     return mkdir(path, 0700) == 0 || errno == EEXIST ||
-           archive_fail_errno(error, "make the directory", path);
+           archive_fail_errno(error, "create the directory", path);
 }
 
 static bool write_log(const struct seed *s)

@@ -15,7 +15,7 @@
 #include "node/roster/roster.h"
 
 /* The error for a directory, given as %s, without a node's data. */
-#define SURVIVOR_NO_DATA "%s holds no node's data; name the --data-dir of a member that is left"
+#define SURVIVOR_NO_DATA "%s holds no node's data; name the --data-dir of a surviving member"
 
 struct survivor {
     struct datadir dir; /* only its path is set after salvage_open */

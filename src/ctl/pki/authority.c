@@ -21,7 +21,7 @@ static bool take_name(char out[static TLS_NAME_MAX], struct cb_span name, struct
 {
     if (!tls_name_is_valid(name)) {
         cb_buf_printf(error,
-                      "'%.*s' will not do as a name; use up to %d letters, digits, and after the "
+                      "'%.*s' is not a valid name; use up to %d letters, digits, and after the "
                       "first also '.', '-' or '_'",
                       (int)name.len, (const char *)name.ptr, TLS_NAME_MAX - 1);
         return false;
@@ -44,8 +44,10 @@ static bool parse_node(struct holder *h, const char *text, struct cb_buf *error)
         (cb_addr_from_host(at, equals + 1, NODE_PORT) != CB_ADDR_OK &&
          cb_addr_parse(at, equals + 1) != CB_ADDR_OK) ||
         at->port == 0 || at->port > UINT16_MAX - 2 || cb_addr_is_wildcard(at)) {
-        cb_buf_printf(error, "'%s': a node is NAME=HOST or NAME=HOST:PORT, as the others reach it",
-                      text);
+        cb_buf_printf(
+            error,
+            "'%s': a node is NAME=HOST or NAME=HOST:PORT, with the address that other hosts use",
+            text);
         return false;
     }
     return take_name(h->name, cb_span(text, (size_t)(equals - text)), error);
@@ -71,7 +73,7 @@ authority_add(struct authority *a, enum tls_role role, const char *text, struct 
     }
     const struct holder *known = authority_find(a, h.name);
     if (known != NULL && (a->is_new || known->role != role)) {
-        cb_buf_printf(error, "there is the %s %s already: choose another name",
+        cb_buf_printf(error, "the %s %s already exists: choose another name",
                       tls_role_name(known->role), h.name);
         return NULL;
     }
@@ -116,7 +118,7 @@ static bool lock(const struct authority *a, struct cb_buf *error)
 bool authority_create(struct authority *a, struct cb_buf *error)
 {
     if (mkdir(a->dir, 0700) != 0 && errno != EEXIST) {
-        cb_buf_printf(error, "cannot make %s: %s", a->dir, strerror(errno));
+        cb_buf_printf(error, "cannot create %s: %s", a->dir, strerror(errno));
         return false;
     }
     if (!lock(a, error)) {
@@ -201,11 +203,11 @@ static void append_address(struct cb_buf *out, const struct cb_addr *address)
 bool authority_save(const struct authority *a, struct cb_buf *error)
 {
     struct cb_buf text = CB_BUF_NULL;
-    cb_buf_printf(
-        &text,
-        "# Whom 'coolbeans cluster renew' makes bundles for. Delete those that are gone.\n"
-        "cluster = %s\n",
-        a->cluster);
+    cb_buf_printf(&text,
+                  "# 'coolbeans cluster renew' creates bundles for these holders. Delete those "
+                  "that are gone.\n"
+                  "cluster = %s\n",
+                  a->cluster);
     for (const struct holder *h = a->holders; h < a->holders + a->count; h++) {
         cb_buf_printf(&text, "%s = %s", tls_role_name(h->role), h->name);
         if (h->role == TLS_ROLE_NODE) {
@@ -321,7 +323,8 @@ bool authority_issue(const struct authority *a,
     struct tls_validity validity = lasting(days);
     uint64_t ca_until_s = tls_issue_expires_s(cb_buf_span(&a->ca));
     validity.until_s = ca_until_s < validity.until_s ? ca_until_s : validity.until_s;
-    cb_buf_printf(&text, "# For 'coolbeans install'. Keep it secret: it opens the cluster %s.\n",
+    cb_buf_printf(&text,
+                  "# For 'coolbeans install'. Keep it secret: it gives access to the cluster %s.\n",
                   a->cluster);
     bool ok = ca_until_s > (uint64_t)time(NULL) && append_part(a, h, h->role, validity, &text);
     if (h->role == TLS_ROLE_NODE) { /* its host also runs a proxy, and the command line */

@@ -166,8 +166,8 @@ static void arrive(struct core *c, struct item *item)
     CB_ASSERT(b != NULL && b->state == BODY_READING);
     if (item->is_there && cb_buf_len(&item->bytes) != item->len) {
         core_die(c,
-                 "the body of job %" PRIu64 " has %zu bytes in %s/state, and it was put with "
-                 "%" PRIu32 ": the disk or the memory is faulty. %s",
+                 "the body of job %" PRIu64 " has %zu bytes in %s/state, but was put with %" PRIu32
+                 ": the disk or the memory is faulty. %s",
                  item->job, cb_buf_len(&item->bytes), c->config.data_dir, item->len,
                  cb_recovery_advice());
     }
@@ -267,8 +267,8 @@ core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_s
     }
     if (ask->is_kept) {
         core_die(c,
-                 "the body of job %" PRIu64 " is missing in %s/state, although a result that is "
-                 "not acknowledged carries it: the disk or the memory is faulty. %s",
+                 "the body of job %" PRIu64 " is missing in %s/state, although an unacknowledged "
+                                            "result needs it: the disk or the memory is faulty. %s",
                  ask->job, c->config.data_dir, cb_recovery_advice());
     }
     return PROPOSER_BODY_GONE; /* for ever: ids are not used again */

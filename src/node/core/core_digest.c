@@ -164,11 +164,11 @@ static void stop(struct core *c, const struct count *n, bool is_outvoted)
     uint64_t own = 0;
     const struct core_checkpoint *p = common(c, n->differ[0], &own);
     snprintf(sentence, sizeof sentence,
-             "the state of this node is not that of the others: at log entry %" PRIu64
+             "this node's state differs from the others': at log entry %" PRIu64
              " its digest is %016" PRIx64 ", that of member %" PRIu64 " is %016" PRIx64
-             "; %s. Its memory or its disk is damaged, or a node is of another version",
+             "; %s. Its memory or disk is faulty, or a node runs another version",
              p->index, own, n->differ[0]->id, p->digest,
-             is_outvoted ? "a majority agrees with that one" : "and no majority agrees");
+             is_outvoted ? "a majority agrees with that member" : "and no majority agrees");
     c->digests.is_told = true;
     c->env.differs(c->env.data, sentence);
 }

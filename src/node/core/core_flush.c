@@ -32,9 +32,7 @@ void core_flush_load(struct core *c)
     bool sound = r == STORE_OK && (meta.index == 0 || jsm_load_done(c->machine) == JSM_LOAD_OK);
     if (!sound || jsm_index(c->machine) != meta.index ||
         (meta.index > 0 && jsm_state_digest(c->machine) != meta.state_digest)) {
-        core_die(c,
-                 "the state in %s/state is not what was stored there: the disk or the memory is "
-                 "faulty. %s",
+        core_die(c, "the state in %s/state is corrupt: the disk or the memory is faulty. %s",
                  c->config.data_dir, cb_recovery_advice());
     }
     c->flushes.applied = c->flushes.durable = meta;

@@ -82,8 +82,8 @@ static void on_loaded(void *arg)
     core_level_check(c, in->machine);
     if (!in->is_sound) {
         core_die(c,
-                 "the state that member %" PRIu64 " sent cannot be used (%s); restart this node to "
-                 "fetch it anew",
+                 "the state that member %" PRIu64
+                 " sent cannot be used (%s); restart this node to fetch it again",
                  in->source,
                  in->result == STORE_OK || in->result == STORE_STOPPED
                      ? "its records contradict each other"
@@ -191,8 +191,9 @@ static void note_behind(struct core_install *in)
         in->behind_ns = now;
     } else if (is_gone && now - in->behind_ns > STUCK_NS) {
         core_die(in->c,
-                 "this node is to fetch the state at log entry %" PRIu64 " or above; the leader is "
-                 "gone, and no member that answers has it: it begins anew with its next start",
+                 "cannot fetch the state at log entry %" PRIu64
+                 " or later: the leader is gone, and no reachable member has it. Start this node "
+                 "again to retry",
                  in->at_least);
     }
 }
@@ -238,7 +239,7 @@ static void on_fed(void *arg)
         core_bodies_make_room(c);
         c->env.work(c->env.data, load_state, on_loaded, in);
     } else if (in->is_last) {
-        fail(in, "it has no end", RETRY_FULL_NS);
+        fail(in, "the transfer is incomplete", RETRY_FULL_NS);
     } else if (!in->is_anew) {
         feed_next(in);
     }
@@ -302,15 +303,15 @@ static void ask_again(struct core_install *in)
     if (is_kept && (replica_hears_leader(c->replica) || is_source_only_slow(in, now))) {
         wait_for(in, RETRY_NS);
     } else {
-        fail(in, "it does not answer", RETRY_NS);
+        fail(in, "it does not reply", RETRY_NS);
     }
 }
 
 static void refused(struct core_install *in, const struct core_state_part *p)
 {
     static const char *const words[] = {
-        [CORE_STATE_PART] = "the answer is to another question",
-        [CORE_STATE_BEHIND] = "its own state does not go as far",
+        [CORE_STATE_PART] = "the reply does not match the request",
+        [CORE_STATE_BEHIND] = "its own state is too old",
         [CORE_STATE_UNKNOWN] = "it has no such copy",
         [CORE_STATE_FAILED] = "it cannot read its own state",
     };

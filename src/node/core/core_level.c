@@ -12,8 +12,8 @@ void core_level_check(struct core *c, const struct jsm *m)
 {
     if (jsm_level(m) > c->config.level_max) {
         core_die(c,
-                 "the cluster writes level %u, and this program, coolbeans %s, understands level "
-                 "%u: start the node with coolbeans %s or a later one",
+                 "the cluster uses feature level %u, but this program, coolbeans %s, supports only "
+                 "feature level %u: start the node with coolbeans %s or a later one",
                  jsm_level(m), c->config.version, c->config.level_max, jsm_level_version(m));
     }
 }

@@ -14,8 +14,8 @@ static void on_apply(void *data, const struct replica_entry *e)
     if (result != ENTRY_OK) {
         core_die(c,
                  "log entry %" PRIu64
-                 " cannot be read: it is %s; this node stops before it could differ "
-                 "from the others. If a newer release wrote the entry, upgrade this node. %s",
+                 " cannot be read: it is %s. This node exits so that its state cannot diverge. If "
+                 "a newer release wrote the entry, upgrade this node. %s",
                  e->index, entry_strerror(result), cb_recovery_advice());
     }
     uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
@@ -228,7 +228,7 @@ static void log_space(bool is_short)
         cb_log(CB_LOG_ERROR, "space.short",
                "err=\"the cluster is out of disk space or memory; puts fail with OUT_OF_MEMORY\"");
     } else {
-        cb_log(CB_LOG_INFO, "space.enough", "msg=\"puts are taken again\"");
+        cb_log(CB_LOG_INFO, "space.enough", "msg=\"puts are accepted again\"");
     }
 }
 
@@ -244,10 +244,10 @@ static void on_log(void *data, enum proposer_log what, const char *text, uint64_
         return;
     case PROPOSER_LOG_NO_SPACE:
         cb_log(CB_LOG_ERROR, "log.full",
-               "err=\"a majority has no room on disk; requests wait until there is\"");
+               "err=\"a majority has no free disk space; requests wait until space is freed\"");
         return;
     case PROPOSER_LOG_SPACE_AGAIN:
-        cb_log(CB_LOG_INFO, "log.accepts", "msg=\"the log takes entries again\"");
+        cb_log(CB_LOG_INFO, "log.accepts", "msg=\"the log accepts entries again\"");
         return;
     case PROPOSER_LOG_PUTS_REFUSED:
         log_space(number != 0);
@@ -265,8 +265,9 @@ static void on_log(void *data, enum proposer_log what, const char *text, uint64_
         cb_log(CB_LOG_WARN, "clock.from-wall", "moved_s=%" PRIu64, number);
         return;
     case PROPOSER_LOG_CLOCK_STANDS:
-        cb_log(CB_LOG_WARN, "clock.stands",
-               "msg=\"too few members answer: the cluster's clock goes on from the last stamp\"");
+        cb_log(
+            CB_LOG_WARN, "clock.stands",
+            "msg=\"too few members reply: the cluster's clock continues from the last timestamp\"");
         return;
     case PROPOSER_LOG_CLOCK_DIFFERS:
         cb_log(CB_LOG_WARN, "clock.differs", "cluster=%s by_s=%" PRIu64, text, number);

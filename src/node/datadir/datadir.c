@@ -44,7 +44,8 @@ static void find_owner(struct datadir *d, const char *dir, const char *name)
     check(result, &err);
     d->cluster = strtoull(d->owner.cluster, &end, 16);
     if (*end != '\0') {
-        cb_die_for_good("%s/identity: \"%s\" is no cluster", dir, d->owner.cluster);
+        cb_die_for_good("%s/identity is corrupt: \"%s\" is not a cluster id", dir,
+                        d->owner.cluster);
     }
 }
 

@@ -204,11 +204,11 @@ const char *entry_strerror(enum entry_result r)
     case ENTRY_OK:
         return "no error";
     case ENTRY_TRUNCATED:
-        return "shorter than it says";
+        return "truncated";
     case ENTRY_VERSION:
-        return "of a format that this version does not know";
+        return "in a format that this version does not support";
     case ENTRY_CHECKSUM:
-        return "its checksum does not match";
+        return "corrupt (wrong checksum)";
     case ENTRY_MALFORMED:
         return "malformed";
     }

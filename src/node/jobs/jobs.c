@@ -175,9 +175,9 @@ static void admit(struct reader *r, enum wire_error decoded, uint64_t cluster)
     } else if (cluster != 0 && cluster != *j->cluster) {
         refuse(r, RPC_FAILED_PRECONDITION, "it belongs to another cluster than the proxy");
     } else if (r->query.order == WIRE_ORDER_PRIORITY && r->query.from > WIRE_RANK_MAX) {
-        refuse(r, RPC_OUT_OF_RANGE, "the order by priority ends here; list the jobs by age");
+        refuse(r, RPC_OUT_OF_RANGE, "no more jobs can be sorted by priority; list the jobs by age");
     } else if (j->n_readers == JOBS_READERS_MAX) {
-        refuse(r, RPC_RESOURCE_EXHAUSTED, "too many listings and tails at once; end one");
+        refuse(r, RPC_RESOURCE_EXHAUSTED, "too many listings and tails at once; stop one");
     } else {
         r->ticket = proposer_ticket_take(p);
         cb_list_push_back(&j->readers, &r->link);
@@ -278,6 +278,6 @@ void jobs_stop(struct jobs *j)
     j->is_stopped = true;
     CB_LIST_FOREACH_SAFE(it, tmp, &j->readers)
     {
-        refuse(CB_CONTAINER(it, struct reader, link), RPC_UNAVAILABLE, "the node stops");
+        refuse(CB_CONTAINER(it, struct reader, link), RPC_UNAVAILABLE, "the node is stopping");
     }
 }

@@ -95,17 +95,15 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
     case JUDGE_COUNTS:
         return;
     case JUDGE_NO_VOTE:
-        cb_buf_append_str(out, "it has no vote yet: it is sent the log or the state first");
+        cb_buf_append_str(out, "it is not a voter yet: it must first receive the log or the state");
         return;
     case JUDGE_DOWN:
-        cb_buf_printf(out,
-                      "it answers neither at %s nor at %s: it is down, stands still, or is "
-                      "cut off",
+        cb_buf_printf(out, "it does not reply at %s or at %s: it is down, frozen or unreachable",
                       m->grpc, m->raft);
         return;
     case JUDGE_REPLACED:
         cb_buf_printf(out,
-                      "the node at %s is another one, or has lost its directory: run "
+                      "the node at %s is a different node, or has lost its data directory: run "
                       "'coolbeans replace %s %s=%s'",
                       m->grpc, m->name, m->name, m->grpc);
         return;
@@ -113,18 +111,18 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
         say_full(m, out);
         return;
     case JUDGE_CUT_OFF:
-        cb_buf_printf(out,
-                      "it does not answer over Raft at %s: let the members reach that port, "
-                      "and look at its log",
-                      m->raft);
+        cb_buf_printf(
+            out,
+            "it does not reply over Raft at %s: let the members reach that port, and check its log",
+            m->raft);
         return;
     case JUDGE_FETCHES:
-        cb_buf_append_str(out, "it was away for too long, and fetches the state");
+        cb_buf_append_str(out, "it was offline for too long, and is fetching the state");
         return;
     case JUDGE_LATE:
         cb_buf_printf(out,
-                      "it is %" PRIu64 " entries behind and does not catch up: its disk or "
-                      "its network is too slow, or it has just come back",
+                      "it is %" PRIu64 " entries behind and does not catch up: its disk or its "
+                      "network is too slow, or it has just restarted",
                       m->behind);
         return;
     case JUDGE_LOW:
@@ -133,8 +131,7 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
         return;
     case JUDGE_UNREACHED:
         cb_buf_printf(out,
-                      "it does not answer over gRPC at %s: proxies would not reach it if it "
-                      "led",
+                      "it does not reply over gRPC at %s: proxies could not reach it as the leader",
                       m->grpc);
         return;
     case JUDGE_STALLED:

@@ -100,22 +100,22 @@ void link_flush(struct link *l);
 
 /* Why a connection was closed. X(name, what, what to do) */
 #define LINK_REFUSALS(X)                                                                           \
-    X(garbage, "what came is no frame of this protocol",                                           \
-      "find out what connects to this port and keep it away")                                      \
-    X(damaged, "a frame has a wrong checksum", "check the network between the two")                \
-    X(version, "it speaks another version of the protocol", "run one version on all nodes")        \
-    X(too_long, "a frame is longer than any can be", "run one version on all nodes")               \
-    X(nonsense, "a message makes no sense", "run one version on all nodes")                        \
-    X(late, "it did not say in time who it is",                                                    \
-      "find out what connects to this port and keep it away")                                      \
-    X(crowd, "too many connections had not said who they are",                                     \
-      "find out what connects to this port and keep it away")                                      \
-    X(no_hello, "its first frame is no hello", "run one version on all nodes")                     \
-    X(cluster, "it belongs to another cluster", "find out why it has this address")                \
-    X(receiver, "it looks for another member here", "compare with 'coolbeans members'")            \
-    X(stranger, "it is no member", "compare with 'coolbeans members'")                             \
-    X(silent, "nothing has come for too long", "none: it will connect again")                      \
-    X(replaced, "the member has connected anew", "none")
+    X(garbage, "the data is not a frame of this protocol",                                         \
+      "find out what connects to this port and block it")                                          \
+    X(damaged, "a frame has a wrong checksum", "check the network between the two nodes")          \
+    X(version, "it uses another version of the protocol", "run one version on all nodes")          \
+    X(too_long, "a frame exceeds the maximum length", "run one version on all nodes")              \
+    X(nonsense, "a message is malformed", "run one version on all nodes")                          \
+    X(late, "the peer did not identify itself in time",                                            \
+      "find out what connects to this port and block it")                                          \
+    X(crowd, "too many connections have not identified themselves",                                \
+      "find out what connects to this port and block it")                                          \
+    X(no_hello, "its first frame is not a hello", "run one version on all nodes")                  \
+    X(cluster, "it belongs to another cluster", "find out why that node connects to this address") \
+    X(receiver, "it expects another member at this address", "compare with 'coolbeans members'")   \
+    X(stranger, "it is not a member", "compare with 'coolbeans members'")                          \
+    X(silent, "the connection was idle for too long", "none: it will connect again")               \
+    X(replaced, "the member has reconnected", "none")
 
 /* X(name, what); refusals are counted as refused_NAME beside these. */
 #define LINK_COUNTERS(X)                                                                           \

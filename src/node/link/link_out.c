@@ -233,7 +233,7 @@ static void on_opened(void *data, int status)
 static void on_received(void *data, struct cb_span bytes)
 {
     (void)bytes;
-    fail(data, "it says something where it only has to listen");
+    fail(data, "it sent data on a send-only connection");
 }
 
 static void on_ended(void *data, int status)
@@ -333,8 +333,8 @@ void link_out_tick(struct link_peer *p)
     } else if (!o->is_connected && cb_resolve_has_moved(&o->address, &o->at)) {
         fail(o, "its name now resolves to another address");
     } else if (!o->is_connected && o->age_ticks > LINK_TICKS(CB_LINK_CONNECT_MS)) {
-        fail(o, "the connection is not made in time");
+        fail(o, "the connection attempt timed out");
     } else if (o->is_connected && o->stream.tls == NULL && tls_is_spoken(o->l->config.tls)) {
-        fail(o, "it is made again with TLS");
+        fail(o, "reconnecting with TLS");
     }
 }

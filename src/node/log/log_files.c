@@ -182,7 +182,7 @@ static void take_failure(struct log *l, const struct log_chore *c)
         drop_segment(l, c->segment);
         l->is_full = c->error == ENOSPC;
         if (c->error != ENOSPC) {
-            log_fail(l, "make the file", c->name, c->error);
+            log_fail(l, "create the file", c->name, c->error);
         }
         return;
     }

@@ -80,7 +80,7 @@ static bool read_batch(struct cb_span s, size_t *at, struct log_replay *r, bool 
 
 static bool damaged(struct log_reader *o, const struct log_image *g, size_t at)
 {
-    return log_reader_corrupt(o, "%s is not what was written, from byte %zu on", g->name, at);
+    return log_reader_corrupt(o, "%s is corrupt from byte %zu on", g->name, at);
 }
 
 /* A full one says what is in it. One that begins where another does, of which a cut had made a
@@ -222,7 +222,7 @@ bool log_old_replay(struct log_reader *o)
     struct snapshot s = {.reader = o};
     int error = o->disk->ops->list(o->disk, look_at_snapshot, &s);
     if (error != 0) {
-        o->result = log_error(o->disk, "read", "the folder", error, o->sentence);
+        o->result = log_error(o->disk, "read", "the directory", error, o->sentence);
         cb_buf_fini(&s.bytes);
         return false;
     }

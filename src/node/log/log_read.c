@@ -130,7 +130,7 @@ static void add_image(void *ctx, const char *name)
     } else if (log_record_may_begin(bytes)) {
         find_run(o, g);
     } else {
-        log_reader_corrupt(o, "%s does not begin like a file of the log", name);
+        log_reader_corrupt(o, "%s does not start with a valid log file header", name);
     }
     insert(&o->images, g);
 }
@@ -224,10 +224,9 @@ static void check_complete(struct log_reader *o, uint64_t proof)
     } else if (r->first > r->base.index + 1) {
         report_gap(o, r->base.index + 1, r->first);
     } else if (proof > end) {
-        log_reader_corrupt(o,
-                           "it ends with %s %" PRIu64 ", but this node had %" PRIu64
-                           " on disk and told others so",
-                           r->seq > 0 ? "record" : "entry", end, proof);
+        log_reader_corrupt(
+            o, "it ends with %s %" PRIu64 ", but this node had stored and acknowledged %" PRIu64,
+            r->seq > 0 ? "record" : "entry", end, proof);
         o->result = LOG_SHORTER;
     }
 }
@@ -241,9 +240,9 @@ void log_reader_init(struct log_reader *o,
     cb_list_init(&o->images);
     int error = disk->ops->list(disk, add_image, o);
     if (error == ENOENT) {
-        log_reader_corrupt(o, "its folder is missing");
+        log_reader_corrupt(o, "its directory is missing");
     } else if (error != 0) {
-        o->result = log_error(disk, "read", "the folder", error, sentence);
+        o->result = log_error(disk, "read", "the directory", error, sentence);
     } else if (!o->is_mixed && log_old_replay(o)) {
         replay_files(o);
     }

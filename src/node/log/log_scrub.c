@@ -93,7 +93,7 @@ static bool scrub_file(struct file *f, const struct log_scrub_env *env)
     if (r == READ_FAILED) {
         report(f, strerror(errno), f->len, env);
     } else if (r == READ_ALL && !is_whole(f, &at)) {
-        report(f, "this record is not what was written", at, env);
+        report(f, "this record is corrupt", at, env);
     }
     if (fd >= 0) {
         (void)close(fd); /* opened for reading */

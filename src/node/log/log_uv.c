@@ -355,11 +355,10 @@ static void open_queue(struct disk *d)
 {
     d->aio = log_aio_open(d->loop, on_aio_done, d);
     if (d->aio == NULL) {
-        cb_log(
-            CB_LOG_WARN, "raft.no-aio",
-            "err=\"%s\" msg=\"the log is written by threads, which takes longer; raise the sysctl "
-            "fs.aio-max-nr if it is used up\"",
-            strerror(errno));
+        cb_log(CB_LOG_WARN, "raft.no-aio",
+               "err=\"%s\" msg=\"the log is written by threads, which is slower; raise the sysctl "
+               "fs.aio-max-nr if it is used up\"",
+               strerror(errno));
     }
 }
 

@@ -32,16 +32,16 @@ static const char *fault_of(struct cb_span s)
         return NULL;
     }
     if (s.len < SIZE) {
-        return "is cut short";
+        return "is truncated";
     }
     if (cb_load_le(s.ptr + HASHED, 8) != cb_hash(s.ptr, HASHED)) {
         return "does not match its checksum";
     }
     if (!is_blank(cb_span(s.ptr + SIZE, s.len - SIZE))) {
-        return "has more than a term and a vote";
+        return "has unexpected data after the term and the vote";
     }
     bool is_known = memcmp(s.ptr, MAGIC, 8) == 0 && cb_load_le(s.ptr + 8, 8) == FORMAT;
-    return is_known ? NULL : "is of another version of coolbeans";
+    return is_known ? NULL : "was written by another version of coolbeans";
 }
 
 bool log_vote_load(struct log_disk *disk,

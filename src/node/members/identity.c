@@ -42,9 +42,9 @@ void identity_die(const struct identity *me, const char *fmt, ...)
 void identity_die_removed(const struct identity *me)
 {
     identity_die(me,
-                 "this node (%s, id %" PRIu64 ") was removed from its cluster; to use the machine "
-                 "again, move %s aside ('coolbeans install --fresh BUNDLE' does that), start the "
-                 "node, and run 'coolbeans add'",
+                 "this node (%s, id %" PRIu64
+                 ") was removed from its cluster; to use the host again, move %s aside ('coolbeans "
+                 "install --fresh BUNDLE' does that), start the node, and run 'coolbeans add'",
                  me->config.name, me->id, me->config.data_dir);
 }
 
@@ -95,7 +95,7 @@ static void set_note(const struct identity *me, const char *name, const char *te
 
 _Noreturn static void die_damaged(const struct identity *me, const char *note)
 {
-    identity_die(me, "the note \"%s\" in %s/state is corrupt or missing. %s", note,
+    identity_die(me, "the metadata record \"%s\" in %s/state is corrupt or missing. %s", note,
                  me->config.data_dir, cb_recovery_advice());
 }
 
@@ -174,7 +174,8 @@ static enum identity_phase load_phase(const struct identity *me)
         }
     }
     identity_die(me,
-                 "the note \"%s\" in %s/state is unknown: a later version wrote it; run that one",
+                 "the metadata record \"%s\" in %s/state is unknown: a later version wrote it; run "
+                 "that version",
                  NOTE_PHASE, me->config.data_dir);
 }
 
@@ -194,9 +195,10 @@ static void load_roster(struct identity *me)
     if (!get_note(me, NOTE_MEMBERS, text)) {
         me->roster = c->first;
         if (roster_find(&me->roster, me->id) == NULL) {
-            identity_die(
-                me, "%s is that of a node of a new cluster: give --cluster as at its first start",
-                c->data_dir);
+            identity_die(me,
+                         "%s belongs to a node of a new cluster: give the same --cluster as at its "
+                         "first start",
+                         c->data_dir);
         }
     } else if (!roster_parse(&me->roster, cb_span_str(text))) {
         die_damaged(me, NOTE_MEMBERS);
@@ -219,8 +221,7 @@ static void check_log(const struct identity *me)
     }
     if ((me->phase == IDENTITY_EMPTY || me->phase == IDENTITY_JOINING) && c->has_log) {
         identity_die(
-            me,
-            "%s has a raft log, but %s/state/db knows of no cluster: it is corrupt or missing. %s",
+            me, "%s has a raft log, but %s/state/db names no cluster: it is corrupt or missing. %s",
             c->data_dir, c->data_dir, cb_recovery_advice());
     }
 }
@@ -230,12 +231,12 @@ static void resume(struct identity *me)
     const struct identity_config *c = &me->config;
     char why[NOTE_MAX];
     if (strcmp(c->owner, c->name) != 0) {
-        identity_die(
-            me,
-            "%s is the directory of %s, which has taken part in its cluster, not of %s: if %s is "
-            "right, give --name %s; to call it %s give this node an empty --data-dir and --join, "
-            "and run 'coolbeans replace %s %s=HOST:PORT'",
-            c->data_dir, c->owner, c->name, c->owner, c->owner, c->name, c->owner, c->name);
+        identity_die(me,
+                     "%s is the data directory of the member %s, not of %s: if %s is right, give "
+                     "--name %s; to rename it to %s, give this node an empty --data-dir and "
+                     "--join, and run 'coolbeans replace %s %s=HOST:PORT'",
+                     c->data_dir, c->owner, c->name, c->owner, c->owner, c->name, c->owner,
+                     c->name);
     }
     if (get_note(me, NOTE_CONDEMNED, why)) {
         identity_die(me, "%s; this node must be rebuilt. %s", why, cb_recovery_advice());

@@ -186,7 +186,7 @@ static void on_stranger(void *data, uint64_t id, const char *raft)
     if (m->stranger_ns == 0 || now - m->stranger_ns >= STRANGER_EVERY_NS) {
         m->stranger_ns = now;
         cb_log(CB_LOG_INFO, "node.stranger",
-               "id=%" PRIu64 " at=%s effect=\"the members are asked\"", id,
+               "id=%" PRIu64 " at=%s effect=\"requesting the membership list\"", id,
                raft != NULL ? raft : "");
         ask_members(&m->view);
     }
@@ -307,9 +307,10 @@ static void finish_change(struct members *m)
 
 void members_change(struct members *m, const struct wire_change_request *q, void *call)
 {
-    static const struct wire_change_reply stops = {WIRE_CHANGE_NOT_LEADER, "", "this node stops"};
+    static const struct wire_change_reply stops = {WIRE_CHANGE_NOT_LEADER, "",
+                                                   "this node is stopping"};
     static const struct wire_change_reply busy = {WIRE_CHANGE_BUSY, "",
-                                                  "another change of the members is under way"};
+                                                  "another membership change is in progress"};
     if (m->is_stopped || m->change.step != MEMBERS_IDLE) {
         m->events.changed(m->events.data, call, m->is_stopped ? &stops : &busy);
         return;
@@ -342,7 +343,7 @@ const char *members_trouble(const struct members *m, char text[static CB_WAITS_T
     struct replica_status s;
     struct members_health health;
     if (m->me.phase == IDENTITY_JOINING) {
-        return m->me.cluster == 0 ? "waiting for an answer at --join"
+        return m->me.cluster == 0 ? "waiting for a reply from a --join address"
                                   : "waiting until it is added to the cluster";
     }
     if (m->view.replica == NULL) {
@@ -350,10 +351,10 @@ const char *members_trouble(const struct members *m, char text[static CB_WAITS_T
     }
     replica_status(m->view.replica, &s);
     if (s.installing) {
-        return "it was away for too long, and fetches the state";
+        return "it was offline for too long, and is fetching the state";
     }
     if (!replica_is_member(m->view.replica, m->me.id)) {
-        return "it is no member yet, as far as its log goes";
+        return "it is not a member yet, according to its log";
     }
     members_watch_judge(&m->watch, &m->view, &health);
     size_t self = place_of(m, m->me.id);
@@ -465,8 +466,8 @@ void members_set_replica(struct members *m, struct replica *replica)
 
 void members_stop(struct members *m)
 {
-    static const struct wire_change_reply stops = {WIRE_CHANGE_UNKNOWN, "",
-                                                   "this node stops: look, and ask again"};
+    static const struct wire_change_reply stops = {
+        WIRE_CHANGE_UNKNOWN, "", "this node is stopping: check 'coolbeans members', then retry"};
     m->is_stopped = true;
     m->fetch.core = NULL;
     peers_stop(m->view.peers);

@@ -45,7 +45,7 @@ static void answer_not_leader(struct members_change *c, const struct members_vie
 {
     (void)snprintf(c->reply.leader, sizeof(c->reply.leader), "%s",
                    roster_grpc_of(&v->me->roster, core_view(v->core)->leader_id));
-    answer(c, WIRE_CHANGE_NOT_LEADER, "this node does not lead");
+    answer(c, WIRE_CHANGE_NOT_LEADER, "this node is not the leader");
 }
 
 static void step_to(struct members_change *c, const struct members_view *v, enum members_step step)
@@ -65,22 +65,22 @@ static void take_result(struct members_change *c,
         step_to(c, v, MEMBERS_WAITING);
         break;
     case REPLICA_CHANGE_NEEDLESS:
-        answer(c, WIRE_CHANGE_DONE, "it is so already");
+        answer(c, WIRE_CHANGE_DONE, "no change is needed");
         break;
     case REPLICA_CHANGE_NOT_LEADER:
         answer_not_leader(c, v);
         break;
     case REPLICA_CHANGE_BUSY:
-        answer(c, WIRE_CHANGE_BUSY, "another change of the members is under way");
+        answer(c, WIRE_CHANGE_BUSY, "another membership change is in progress");
         break;
     case REPLICA_CHANGE_NO_SPACE:
         answer(c, WIRE_CHANGE_REFUSED,
-               "a majority of the members has no room on its disk: make some first");
+               "a majority of the members has no free disk space: free disk space, then retry");
         break;
     case REPLICA_CHANGE_TAKEN:
         answer(c, WIRE_CHANGE_REFUSED,
-               "a member has the name %s or the address %s already: look at 'coolbeans members'; a "
-               "new node in its place is for 'coolbeans replace'",
+               "a member has the name %s or the address %s already: check 'coolbeans members'; to "
+               "put a new node in its place, use 'coolbeans replace'",
                name, c->q.grpc);
         break;
     case REPLICA_CHANGE_TOO_MANY:
@@ -88,11 +88,10 @@ static void take_result(struct members_change *c,
                CB_CLUSTER_NODES_MAX);
         break;
     case REPLICA_CHANGE_UNSAFE:
-        answer(
-            c, WIRE_CHANGE_REFUSED,
-            "without %s there would be no majority of members that answer, and the cluster would "
-            "stop: bring back a member that is down first, or remove that one",
-            name);
+        answer(c, WIRE_CHANGE_REFUSED,
+               "without %s the cluster would lose quorum: first restart or remove a member that is "
+               "down",
+               name);
         break;
     case REPLICA_CHANGE_SELF:
         CB_UNREACHABLE("the leader removes itself");
@@ -124,12 +123,12 @@ static void wait_until_done(struct members_change *c, const struct members_view 
         answer_done(c);
     } else if (!is_transfer && !leads(v)) {
         answer(c, WIRE_CHANGE_UNKNOWN,
-               "the leader has changed meanwhile: look at 'coolbeans members', and ask again");
+               "the leader has changed meanwhile: check 'coolbeans members', then retry");
     } else if (members_now(v) - c->since_ns > WAIT_NS) {
         answer(c, WIRE_CHANGE_UNKNOWN, "%s",
-               is_transfer ? "no other member has taken over: look at 'coolbeans members'"
-                           : "a majority of the members does not answer: it will be so, or not, "
-                             "once they do; look at 'coolbeans members'");
+               is_transfer ? "no other member has taken over: check 'coolbeans members'"
+                           : "timed out waiting for quorum. The change may still commit when "
+                             "quorum returns; check with 'coolbeans members'");
     }
 }
 
@@ -142,7 +141,7 @@ add(struct members_change *c, const struct members_view *v, const struct wire_id
     if (who->cluster != v->me->cluster) {
         answer(
             c, WIRE_CHANGE_REFUSED,
-            "%s at %s belongs to another cluster, or is about to make one: give it an empty data "
+            "%s at %s belongs to another cluster, or is about to create one: give it an empty data "
             "directory ('coolbeans install --fresh BUNDLE') and this cluster's addresses (--join)",
             name, at);
     } else if ((who->level_max > 0 ? who->level_max : JSM_LEVEL_FIRST) <
@@ -181,11 +180,11 @@ static void move(struct members_change *c, const struct members_view *v, const s
     if (m == NULL || !members_answered(v->me, there, m->id) ||
         there->said.who.state != WIRE_IDENTIFY_BOOTSTRAPPED) {
         answer(c, WIRE_CHANGE_REFUSED,
-               "the node at %s has not the directory of the member %s: a new node in its place is "
-               "for 'coolbeans replace'",
+               "the node at %s does not have the data directory of the member %s: to put a new "
+               "node in its place, use 'coolbeans replace'",
                c->q.grpc, c->q.name);
     } else if (strcmp(m->grpc, c->member.grpc) == 0) {
-        answer(c, WIRE_CHANGE_DONE, "it is so already");
+        answer(c, WIRE_CHANGE_DONE, "no change is needed");
     } else if (old == NULL) {
         peers_ask(v->peers, m->grpc);
     } else if (members_answered(v->me, old, m->id) &&
@@ -209,7 +208,7 @@ static void look(struct members_change *c, const struct members_view *v)
         return;
     }
     if (p->missed > 0) {
-        answer(c, WIRE_CHANGE_REFUSED, "no node answers at %s (%s): start %s there first%s",
+        answer(c, WIRE_CHANGE_REFUSED, "no node replies at %s (%s): start %s there first%s",
                c->q.grpc, p->why, c->q.name,
                is_add ? ", with 'coolbeans install BUNDLE' or 'coolbeans-node --join'" : "");
     } else if (strcmp(p->said.who.name, c->q.name) != 0) {
@@ -233,7 +232,7 @@ static void begin_look(struct members_change *c, const struct members_view *v)
                c->q.name, c->q.grpc);
     } else if (c->q.op == WIRE_CHANGE_MOVE && core_level(v->core) == JSM_LEVEL_FIRST) {
         answer(c, WIRE_CHANGE_REFUSED,
-               "members of the first release cannot learn of a new address: upgrade all first");
+               "members that run 0.1.0 cannot learn of a new address: upgrade all first");
     } else {
         step_to(c, v, MEMBERS_LOOKING);
         members_change_round(c, v);
@@ -248,24 +247,24 @@ static void begin_remove(struct members_change *c, const struct members_view *v)
     if (c->member.id != v->me->id) {
         take_result(c, v, replica_remove(v->replica, c->member.id));
     } else if (v->me->roster.n == 1) {
-        answer(c, WIRE_CHANGE_REFUSED, "it is the only member: a cluster has at least one");
+        answer(c, WIRE_CHANGE_REFUSED, "it is the only member: a cluster needs at least one");
     } else if (replica_transfer(v->replica, 0)) {
-        answer(c, WIRE_CHANGE_BUSY, "it leads, and hands leadership over first");
+        answer(c, WIRE_CHANGE_BUSY, "it is the leader, and transfers leadership first");
     } else {
-        answer(c, WIRE_CHANGE_BUSY, "leadership is being handed over");
+        answer(c, WIRE_CHANGE_BUSY, "leadership is being transferred");
     }
 }
 
 static void begin_transfer(struct members_change *c, const struct members_view *v)
 {
     if (c->member.id == v->me->id) {
-        answer(c, WIRE_CHANGE_DONE, "it leads already");
+        answer(c, WIRE_CHANGE_DONE, "it is the leader already");
     } else if (v->me->roster.n == 1) {
-        answer(c, WIRE_CHANGE_REFUSED, "it is the only member: nobody else can lead");
+        answer(c, WIRE_CHANGE_REFUSED, "it is the only member: no other can be the leader");
     } else if (replica_transfer(v->replica, c->member.id)) {
         step_to(c, v, MEMBERS_WAITING);
     } else {
-        answer(c, WIRE_CHANGE_BUSY, "leadership is being handed over");
+        answer(c, WIRE_CHANGE_BUSY, "leadership is being transferred");
     }
 }
 
@@ -304,8 +303,7 @@ void members_change_begin(struct members_change *c,
     } else if (is_unknown && q->op == WIRE_CHANGE_REMOVE && q->id != 0) {
         answer(c, WIRE_CHANGE_DONE, "it has already been removed");
     } else if (is_unknown) {
-        answer(c, WIRE_CHANGE_REFUSED, "there is no member %s: look at 'coolbeans members'",
-               q->name);
+        answer(c, WIRE_CHANGE_REFUSED, "there is no member %s: see 'coolbeans members'", q->name);
     } else if (q->op == WIRE_CHANGE_REMOVE) {
         begin_remove(c, v);
     } else if (q->op == WIRE_CHANGE_TRANSFER) {

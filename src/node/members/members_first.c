@@ -17,7 +17,7 @@
 /* NULL: it has answered. */
 static const char *why_silent(const struct peer *p)
 {
-    return p == NULL ? "it has not answered yet" : p->why;
+    return p == NULL ? "it has not replied yet" : p->why;
 }
 
 static bool is_of_a_cluster(const struct peer *p)
@@ -60,7 +60,7 @@ static const char *why_useless(const struct identity *me,
         return "it waits to join an existing cluster; for a new one, restart it with --cluster";
     }
     if (strcmp(who->name, member->name) != 0 || who->id != member->id) {
-        (void)snprintf(text, WHY_MAX, "another node answers there: %s", who->name);
+        (void)snprintf(text, WHY_MAX, "another node replies there: %s", who->name);
         return text;
     }
     if (!is_of_list && m.state == FOUNDING_RUNNING) {
@@ -174,8 +174,8 @@ static void log_founding(struct members_first *f, const struct members_view *v, 
     }
     if (is_due && members_now(v) - f->missed_ns > WHOLE_NS) {
         cb_log(CB_LOG_WARN, "node.unreached",
-               "from=nobody why=\"the others answer this node, and wait: do they reach it at its "
-               "address in --cluster? See bootstrap.waits in their logs\"");
+               "from=nobody why=\"the other nodes reply to this node, but still wait: check that "
+               "they reach its address in --cluster, and see bootstrap.waits in their logs\"");
     }
 }
 
@@ -230,7 +230,7 @@ static void log_joining(const struct identity *me, const char *address, const st
     struct roster theirs;
     if (!is_of_a_cluster(p)) {
         cb_log(CB_LOG_INFO, "join.waits", "at=%s why=\"%s\"", address,
-               why_silent(p) != NULL ? why_silent(p) : "it is no member of a cluster yet itself");
+               why_silent(p) != NULL ? why_silent(p) : "it is not a member of a cluster yet");
         return;
     }
     const struct roster_member *old =

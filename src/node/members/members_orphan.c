@@ -31,7 +31,9 @@ static void say_unreached(struct members_orphan *o, const struct peer *leader)
     if (o->said_ns == 0 || leader->asked_ns >= o->said_ns + SAY_EVERY_NS) {
         o->said_ns = leader->asked_ns;
         cb_log(CB_LOG_WARN, "node.unreached", "from=%s why=\"%s\"", said->who.name,
-               said->trouble[0] != '\0' ? said->trouble : "it leads, and is not heard here");
+               said->trouble[0] != '\0'
+                   ? said->trouble
+                   : "it is the leader, but its Raft messages do not arrive here");
     }
 }
 

@@ -21,9 +21,9 @@ void members_twin_die(const struct identity *me, const char *other)
 {
     identity_die(me,
                  "%s is a copy: another process is member %s (id %" PRIu64
-                 ") of this cluster, and lives at %s; this one is at %s. If this one is to be a "
-                 "node of its own, give it an empty --data-dir, another --name and --join; if "
-                 "it is the right one, end the other first",
+                 ") of this cluster, and runs at %s; this one is at %s. To make this a separate "
+                 "node, give it an empty --data-dir, another --name and --join; if this is the "
+                 "real member, stop the other process first",
                  me->config.data_dir, me->config.name, me->id, other, me->config.listen);
 }
 
@@ -39,7 +39,8 @@ wait_for_silence(struct members_twin *t, const struct members_view *v, const str
     if (t->spoken_ns == 0) {
         t->spoken_ns = members_now(v);
         cb_log(CB_LOG_WARN, "node.twin",
-               "other=%s effect=\"this node waits until nobody speaks under its id\"", who->other);
+               "other=%s effect=\"this node waits until no other process uses its id\"",
+               who->other);
     }
 }
 

@@ -143,37 +143,39 @@ static void write_column(struct cb_buf *out, const struct tubes *t, const char *
 
 static void write_tubes(struct cb_buf *out, const struct tubes *t)
 {
-    metrics_gauge(out, "coolbeans_tube_jobs", "Jobs of a tube by state, of the largest tubes.");
+    metrics_gauge(out, "coolbeans_tube_jobs", "Jobs in a tube by state, for the largest tubes.");
     for (size_t i = 0; i < t->n; i++) {
         uint64_t jobs[N_STATES];
         states_of(&t->named[i].view, jobs);
         write_states(out, "coolbeans_tube_jobs", &t->named[i].view.name, jobs);
     }
-    metrics_counter(out, "coolbeans_tube_puts_total", "Jobs ever put into a tube.");
+    metrics_counter(out, "coolbeans_tube_puts_total", "Jobs put into a tube.");
     write_column(out, t, "coolbeans_tube_puts_total", offsetof(struct jsm_tube_view, total_jobs));
-    metrics_counter(out, "coolbeans_tube_deletes_total", "Jobs ever deleted from a tube.");
+    metrics_counter(out, "coolbeans_tube_deletes_total", "Jobs deleted from a tube.");
     write_column(out, t, "coolbeans_tube_deletes_total",
                  offsetof(struct jsm_tube_view, cmd_delete));
     metrics_gauge(out, "coolbeans_tube_watching", "Clients that watch a tube.");
     write_column(out, t, "coolbeans_tube_watching", offsetof(struct jsm_tube_view, watching));
-    metrics_gauge(out, "coolbeans_tube_waiting", "Clients that wait for a job of a tube.");
+    metrics_gauge(out, "coolbeans_tube_waiting", "Clients that wait for a job from a tube.");
     write_column(out, t, "coolbeans_tube_waiting", offsetof(struct jsm_tube_view, waiting));
-    metrics_gauge(out, "coolbeans_other_tubes_jobs", "Jobs by state in the tubes not named above.");
+    metrics_gauge(out, "coolbeans_other_tubes_jobs",
+                  "Jobs by state in the tubes that have no series of their own.");
     write_states(out, "coolbeans_other_tubes_jobs", NULL, t->others);
-    metrics_gauge_of(out, "coolbeans_other_tubes", "Tubes not named above.", t->left_out);
+    metrics_gauge_of(out, "coolbeans_other_tubes", "Tubes that have no series of their own.",
+                     t->left_out);
 }
 
 static void write_ages(struct cb_buf *out, const struct tubes *t)
 {
     const char *name = "coolbeans_tube_oldest_ready_job_age_seconds";
-    metrics_gauge(out, name, "Since the put of a tube's oldest ready job; 0 without one.");
+    metrics_gauge(out, name, "Age of a tube's oldest ready job; 0 if it has none.");
     for (size_t i = 0; i < t->n; i++) {
         const struct metrics_label tube = {"tube", t->named[i].view.name};
         metrics_sample_ns(out, name, &tube, 1, t->named[i].age_ns);
     }
     metrics_gauge_ns_of(out, "coolbeans_other_tubes_oldest_ready_job_age_seconds",
-                        "Since the put of the oldest ready job in the tubes not named above, "
-                        "except throttled ones.",
+                        "Age of the oldest ready job in the tubes that have no series of their "
+                        "own, except throttled tubes.",
                         t->others_age_ns);
 }
 
@@ -205,7 +207,7 @@ static void write_commands(struct cb_buf *out, const struct jsm_view *v)
 #include "common/base/cb_counter.def"
 #undef X
     };
-    metrics_counter(out, "coolbeans_commands_total", "Commands of clients.");
+    metrics_counter(out, "coolbeans_commands_total", "Client commands.");
     for (size_t i = 0; i < JSM_COUNTER_COUNT; i++) {
         const struct metrics_label command = {"command", cb_span_str(keys[i] + strlen("cmd-"))};
         metrics_sample(out, "coolbeans_commands_total", &command, 1, v->counters[i]);
@@ -215,19 +217,20 @@ static void write_commands(struct cb_buf *out, const struct jsm_view *v)
 static void write_clients(struct cb_buf *out, const struct jsm_view *v)
 {
     metrics_gauge_of(out, "coolbeans_clients", "Clients that have sent a command.", v->connections);
-    metrics_gauge_of(out, "coolbeans_clients_producers", "Those that have put a job.",
+    metrics_gauge_of(out, "coolbeans_clients_producers", "Clients that have put a job.",
                      v->producers);
-    metrics_gauge_of(out, "coolbeans_clients_workers", "Those that have asked for one.",
+    metrics_gauge_of(out, "coolbeans_clients_workers", "Clients that have sent a reserve.",
                      v->workers);
-    metrics_gauge_of(out, "coolbeans_clients_waiting", "Those that wait for one now.", v->waiting);
+    metrics_gauge_of(out, "coolbeans_clients_waiting", "Clients that are waiting in a reserve.",
+                     v->waiting);
 }
 
 static void write_times(struct cb_buf *out, const struct jsm_times *times)
 {
     metrics_histogram_of(out, "coolbeans_job_wait_seconds",
-                         "From a put, or the end of its delay, to the first reservation.",
+                         "Time from a put, or the end of its delay, to the first reservation.",
                          METRICS_LIFETIME, &times->wait);
-    metrics_histogram_of(out, "coolbeans_job_run_seconds", "From a reservation to its end.",
+    metrics_histogram_of(out, "coolbeans_job_run_seconds", "Duration of a reservation.",
                          METRICS_LIFETIME, &times->run);
 }
 
@@ -249,11 +252,12 @@ void metrics_jobs(const struct jsm *m, uint64_t now_ns, struct cb_buf *out)
     write_states(out, "coolbeans_jobs", NULL, jobs);
     metrics_gauge_of(out, "coolbeans_jobs_urgent", "Ready jobs with a priority below 1024.",
                      v.urgent);
-    metrics_counter_of(out, "coolbeans_puts_total", "Jobs ever put.", v.total_jobs);
-    metrics_counter_of(out, "coolbeans_job_timeouts_total",
-                       "Reservations that ran out of their ttr.", v.job_timeouts);
+    metrics_counter_of(out, "coolbeans_puts_total", "Jobs put.", v.total_jobs);
+    metrics_counter_of(out, "coolbeans_job_timeouts_total", "Reservations whose TTR expired.",
+                       v.job_timeouts);
     metrics_gauge_of(out, "coolbeans_tubes", "Tubes.", v.tubes);
-    metrics_gauge_of(out, "coolbeans_body_bytes", "The bodies of all jobs.", jsm_body_bytes(m));
+    metrics_gauge_of(out, "coolbeans_body_bytes", "Total size of all job bodies.",
+                     jsm_body_bytes(m));
     metrics_gauge_of(out, "coolbeans_sessions", "Proxies that have a session.", count_sessions(m));
     write_times(out, jsm_read_times(m));
     write_commands(out, &v);

@@ -7,38 +7,40 @@ static void write_info(const struct wire_status *s, struct cb_buf *out)
 {
     const struct metrics_label labels[] = {
         {"name", s->name}, {"role", s->role}, {"version", s->version}};
-    metrics_gauge(out, "coolbeans_node_info", "Always 1; the labels say which node this is.");
+    metrics_gauge(out, "coolbeans_node_info", "Always 1; the labels identify this node.");
     metrics_sample(out, "coolbeans_node_info", labels, 3, 1);
-    metrics_gauge_of(out, "coolbeans_serving", "1: this node leads and answers proxies.",
+    metrics_gauge_of(out, "coolbeans_serving", "1 if this node is the leader and serves proxies.",
                      s->serving);
     metrics_gauge_of(out, "coolbeans_ready", "Whether this node is healthy, as /readyz reports it.",
                      s->trouble.len == 0);
     metrics_gauge_of(out, "coolbeans_puts_blocked",
-                     "Whether this node leads and refuses or holds back puts.", s->problem.len > 0);
+                     "Whether this node is the leader and refuses or holds back puts.",
+                     s->problem.len > 0);
 }
 
 static void write_log(const struct wire_status *s, struct cb_buf *out)
 {
-    metrics_gauge_of(out, "coolbeans_term", "The term of the Raft log.", s->term);
-    metrics_gauge_of(out, "coolbeans_commit_index", "The last entry known to be committed.",
-                     s->commit);
-    metrics_gauge_of(out, "coolbeans_applied_index", "The last entry applied here.", s->applied);
-    metrics_gauge_of(out, "coolbeans_durable_index", "The last entry that the stored state has.",
-                     s->durable);
+    metrics_gauge_of(out, "coolbeans_term", "Current Raft term.", s->term);
+    metrics_gauge_of(out, "coolbeans_commit_index",
+                     "Index of the last log entry known to be committed.", s->commit);
+    metrics_gauge_of(out, "coolbeans_applied_index",
+                     "Index of the last log entry applied on this node.", s->applied);
+    metrics_gauge_of(out, "coolbeans_durable_index",
+                     "Index of the last log entry stored in the database.", s->durable);
 }
 
 static void write_disk(const struct wire_status *s, struct cb_buf *out)
 {
     if (s->free_known) {
-        metrics_gauge_of(out, "coolbeans_disk_free_bytes", "What can still be stored here.",
-                         s->free);
+        metrics_gauge_of(out, "coolbeans_disk_free_bytes",
+                         "Free disk space available to this node.", s->free);
     }
     metrics_gauge_of(out, "coolbeans_disk_reserve_bytes",
-                     "What is to be free, or puts are refused.", s->reserve);
-    metrics_gauge_of(out, "coolbeans_puts_refused", "1: too few members have that much.",
-                     s->puts_refused);
-    metrics_gauge_of(out, "coolbeans_waiting_for_room", "1: a full disk holds this node up.",
-                     s->waits.len > 0);
+                     "Minimum free disk space for puts (--reserve-space).", s->reserve);
+    metrics_gauge_of(out, "coolbeans_puts_refused",
+                     "1 if too few members have the minimum free disk space.", s->puts_refused);
+    metrics_gauge_of(out, "coolbeans_waiting_for_room",
+                     "1 if this node is waiting for free disk space.", s->waits.len > 0);
 }
 
 /* Known where the leader is. */
@@ -48,8 +50,10 @@ static void write_verdict(const struct wire_status *s, struct cb_buf *out)
         return;
     }
     metrics_gauge_of(out, "coolbeans_failures_survived",
-                     "So many further members may fail, and the cluster serves.", s->survives);
-    metrics_gauge(out, "coolbeans_member_counts", "1: the member would take over if others fail.");
+                     "Fault tolerance: how many more members can fail without loss of quorum.",
+                     s->survives);
+    metrics_gauge(out, "coolbeans_member_counts",
+                  "1 if the member is healthy and counts towards fault tolerance.");
     for (uint32_t i = 0; i < s->n_members; i++) {
         const struct metrics_label member = {"member", s->members[i].name};
         metrics_sample(out, "coolbeans_member_counts", &member, 1, s->members[i].trouble.len == 0);
@@ -59,7 +63,7 @@ static void write_verdict(const struct wire_status *s, struct cb_buf *out)
 static void write_counters(const struct wire_status *s, struct cb_buf *out)
 {
     metrics_gauge(out, "coolbeans_internal",
-                  "The counters of 'coolbeans status --json', for who looks for a cause.");
+                  "Diagnostic counters, as in 'coolbeans status --json'.");
     for (uint32_t i = 0; i < s->n_counters; i++) {
         const struct metrics_label name = {"name", s->counters[i].name};
         metrics_sample(out, "coolbeans_internal", &name, 1, s->counters[i].value);

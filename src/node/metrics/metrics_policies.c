@@ -66,7 +66,7 @@ void metrics_policies(const struct jsm *m, struct cb_buf *out)
     }
     /* A sum of their actions would fall whenever one of them gets its own series. */
     metrics_gauge_of(out, "coolbeans_other_policies",
-                     "Policies with actions that are not named above.",
+                     "Policies with actions that have no series of their own.",
                      cb_excess(n, METRICS_POLICIES_MAX));
     cb_free(active);
 }

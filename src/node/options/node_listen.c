@@ -56,7 +56,7 @@ static void listen_everywhere(struct node_options *o, const struct cb_addr *own,
 {
     struct cb_addr all = {.kind = CB_ADDR_IPV6, .host = "::", .port = own->port};
     cb_log(CB_LOG_INFO, "listen.all",
-           "msg=\"%s stands for %s here (see /etc/hosts), which no other host reaches: this node "
+           "msg=\"%s resolves to %s here (see /etc/hosts), which no other host reaches: this node "
            "listens on all addresses\"",
            own->host, first);
     cb_addr_format(&all, o->listen_grpc);
@@ -67,9 +67,9 @@ static void listen_everywhere(struct node_options *o, const struct cb_addr *own,
 static void explain(const struct cb_addr *own, const char *first, struct cb_buf *error)
 {
     cb_buf_printf(error,
-                  "--cluster: %s stands for %s on this host, where the other members do not reach "
-                  "it: see the line \"%s %s\" in /etc/hosts. Give --insecure if only trusted "
-                  "machines reach this host: then the node listens on all its addresses",
+                  "--cluster: %s resolves to %s on this host, where the other members cannot reach "
+                  "it: see the line \"%s %s\" in /etc/hosts. Give --insecure if only trusted hosts "
+                  "reach this host: then the node listens on all its addresses",
                   own->host, first, first, own->host);
 }
 

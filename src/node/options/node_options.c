@@ -203,8 +203,7 @@ static bool check_names(struct node_options *o, struct cb_buf *error)
     for (size_t i = 0; i < o->n_members; i++) {
         o->members[i].id = i + 1;
         if (i > 0 && strcmp(o->members[i].name, o->members[i - 1].name) == 0) {
-            cb_buf_printf(error, "--cluster: the name \"%s\" stands there twice",
-                          o->members[i].name);
+            cb_buf_printf(error, "--cluster: the name \"%s\" is listed twice", o->members[i].name);
             return false;
         }
         if (strcmp(o->members[i].name, o->name) == 0) {
@@ -298,7 +297,7 @@ static bool add_target(
     }
     (void)snprintf(address, sizeof(address), "%.*s", (int)len, text);
     if (len >= sizeof(address) || !roster_addresses(address, o->join[o->n_join++], raft)) {
-        cb_buf_printf(error, "--join: \"%.*s\" is not HOST:PORT, where a member's gRPC is",
+        cb_buf_printf(error, "--join: \"%.*s\" is not HOST:PORT, the gRPC address of a member",
                       (int)len, text);
         return false;
     }
@@ -309,8 +308,8 @@ static bool parse_members(struct node_options *o, struct cb_buf *error)
 {
     o->join_text = o->join_given.len > 0 ? o->join_given.items[0] : NULL;
     if (o->cluster_given.len == 0 && o->join_text == NULL) {
-        cb_buf_append_str(error, "give --cluster for a node of a new cluster, or --join for one "
-                                 "that is added to a cluster which exists");
+        cb_buf_append_str(error, "give --cluster for a node of a new cluster, or --join for a node "
+                                 "that joins an existing cluster");
         return false;
     }
     if (!is_name(o->name, strlen(o->name))) {
@@ -323,7 +322,8 @@ static bool parse_members(struct node_options *o, struct cb_buf *error)
         return false;
     }
     if (o->listen_text == NULL && o->n_members == 0) {
-        cb_buf_append_str(error, "--join: give --listen too: it says where this node listens");
+        cb_buf_append_str(error,
+                          "--join: give --listen too, with the address that this node listens on");
         return false;
     }
     return for_each_item(o, &o->join_given, add_target, error);
@@ -339,8 +339,7 @@ void node_options_explain_insecure(const char *address, struct cb_buf *error)
     cb_buf_printf(
         error,
         "%s is not a loopback address, and this node has no certificate: install a bundle of "
-        "'coolbeans cluster new', or "
-        "give --insecure if only trusted machines reach it",
+        "'coolbeans cluster new', or give --insecure if only trusted hosts reach it",
         address);
 }
 

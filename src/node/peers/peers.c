@@ -136,7 +136,7 @@ static void on_done(void *ctx, const struct peers_result *result)
     } else if (result->failure != NULL) {
         finish(s, result->failure);
     } else if (decode(s->method, &s->coming, result->bytes) != WIRE_OK) {
-        finish(s, "its answer is malformed");
+        finish(s, "its reply is malformed");
     } else if (s->method == PEERS_EXCHANGE || s->method == PEERS_CLOCK) {
         finish(s, NULL);
         if (result->reconnect != NULL && s->p->is_running) {

@@ -17,7 +17,8 @@ bool prop_attach_begin(struct proposer *p, struct proposer_stream *st, const str
         return false;
     }
     if (a->version != WIRE_PROTOCOL_VERSION) {
-        prop_stream_end(p, st, PROPOSER_END_VERSION, "this node speaks version 1 of the protocol");
+        prop_stream_end(p, st, PROPOSER_END_VERSION,
+                        "this node supports only version 1 of the protocol");
         return false;
     }
     st->seq = m->seq;
@@ -94,7 +95,8 @@ static bool attach(struct proposer *p, struct proposer_stream *st, const struct 
         return false;
     }
     if (st->attach_session == s->id && st->seen_result > jsm_session_last_result(from)) {
-        prop_stream_end(p, st, PROPOSER_END_INVALID, "has seen a result that was never made");
+        prop_stream_end(p, st, PROPOSER_END_INVALID,
+                        "the proxy claims a result that does not exist");
         return false;
     }
     bind(p, st, s);
@@ -137,7 +139,7 @@ void prop_attach_ended(struct proposer *p, struct prop_session *s)
         if (now != NULL && is_later(jsm_session_incarnation(now), st->incarnation)) {
             end_superseded(p, st, now);
         } else {
-            prop_stream_end(p, st, PROPOSER_END_REPLACED, "the session has ended");
+            prop_stream_end(p, st, PROPOSER_END_REPLACED, "the session is closed");
         }
     }
     prop_session_destroy(p, s);

@@ -128,7 +128,7 @@ take_request(struct proposer *p, struct proposer_stream *st, const struct wire_r
     }
     struct jsm_item item = item_of(s, r);
     if (cb_command_check(&item.command) != CB_COMMAND_OK || r->number > CB_ID_MAX) {
-        prop_stream_end(p, st, PROPOSER_END_INVALID, "a request that is none");
+        prop_stream_end(p, st, PROPOSER_END_INVALID, "an invalid request");
         return false;
     }
     if (!prop_level_admit(p, st, r->command.op)) {
@@ -163,7 +163,7 @@ static bool observes_notes(enum wire_read_kind kind)
 static bool take_read(struct proposer *p, struct proposer_stream *st, const struct wire_read *w)
 {
     if (w->kind == 0 || w->kind >= WIRE_READ_END || w->tube.len > CB_TUBE_NAME_MAX) {
-        prop_stream_end(p, st, PROPOSER_END_INVALID, "a read that is none");
+        prop_stream_end(p, st, PROPOSER_END_INVALID, "an invalid read");
         return false;
     }
     if (w->before != 0) {
@@ -206,7 +206,7 @@ take_counts(struct proposer *p, struct proposer_stream *st, const struct wire_to
 {
     for (uint32_t i = 0; i < m->n_counts; i++) {
         if (m->counts[i].counter >= JSM_COUNTER_COUNT) {
-            prop_stream_end(p, st, PROPOSER_END_INVALID, "a count of nothing");
+            prop_stream_end(p, st, PROPOSER_END_INVALID, "an invalid count");
             return false;
         }
         prop_batch_count_in(p, (enum jsm_counter)m->counts[i].counter, m->counts[i].increment);

@@ -237,10 +237,9 @@ static void check_layout(const struct replica *r)
         raft->max_inflight_entries != c->inflight_max || raft->capacity_threshold != 0 ||
         raft->legacy.snapshot_threshold != c->snapshot_threshold ||
         raft->legacy.snapshot_trailing != c->snapshot_trailing) {
-        cb_die(
-            "the library libraft.so.0 that was loaded is of another release than the one that this "
-            "program was built for, %d.%d.%d: install the package libraft0 that belongs to it",
-            RAFT_VERSION_MAJOR, RAFT_VERSION_MINOR, RAFT_VERSION_RELEASE);
+        cb_die("the loaded libraft.so.0 is not the release that this program was built for, "
+               "%d.%d.%d: install the matching libraft0 package",
+               RAFT_VERSION_MAJOR, RAFT_VERSION_MINOR, RAFT_VERSION_RELEASE);
     }
 }
 
@@ -288,7 +287,7 @@ void replica_configuration(const struct replica_config *c, struct raft_configura
 
 void replica_bootstrap(struct log_disk *disk, const struct replica_config *config)
 {
-    char sentence[LOG_SENTENCE_MAX] = "the disk does not take it";
+    char sentence[LOG_SENTENCE_MAX] = "the write failed";
     struct raft_configuration conf;
     struct raft_buffer bytes;
     struct log_vote vote = {0};

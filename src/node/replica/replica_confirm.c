@@ -136,10 +136,9 @@ static void check_own_log(struct replica *r, uint64_t leader, uint64_t had)
 {
     if (had > raft_last_index(&r->raft) && !r->raft.snapshot.installing) {
         replica_die(r,
-                    "the log here ends at entry %" PRIu64 ", but this node had entry %" PRIu64
-                    " on disk and told the leader, member %" PRIu64
-                    ", so: the data directory is an "
-                    "old copy. %s",
+                    "the log here ends at entry %" PRIu64
+                    ", but this node had acknowledged entry %" PRIu64
+                    " to the leader, member %" PRIu64 ": the data directory is an old copy. %s",
                     (uint64_t)raft_last_index(&r->raft), had, leader, cb_recovery_advice());
     }
 }

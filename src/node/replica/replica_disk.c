@@ -249,7 +249,7 @@ bool replica_disk_can_vote(struct replica *r)
     int error = log_vote_store(r->disk, &r->vote, r->vote.term, r->vote.vote);
     if (error == ENOSPC) {
         r->disk_full_ms = r->awake_ms;
-        cb_log(CB_LOG_ERROR, "raft.disk-full", "err=\"a vote waits for room on the disk\"");
+        cb_log(CB_LOG_ERROR, "raft.disk-full", "err=\"a vote waits for free disk space\"");
     }
     return error != ENOSPC; /* any other error ends the process when there is a vote */
 }
@@ -314,9 +314,8 @@ static bool fits_the_vote(struct replica *r)
         return true;
     }
     (void)snprintf(r->message, sizeof r->message,
-                   "the term that was stored is %" PRIu64 ", but the raft log has an entry of term "
-                   "%" PRIu64
-                   ": the one or the other is an old copy, so this node must not vote. %s",
+                   "the stored term is %" PRIu64 ", but the raft log has an entry of term %" PRIu64
+                   ": one of them is an old copy, so this node must not vote. %s",
                    r->vote.term, r->last_term, cb_recovery_advice());
     return false;
 }

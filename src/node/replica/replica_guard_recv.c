@@ -51,8 +51,8 @@ static void check_history(struct replica *r, const struct raft_message *m)
     }
     if (a->term == raft->current_term && raft->state == RAFT_LEADER) {
         replica_die(r,
-                    "member %llu leads in term %llu, as this node does: the cluster is split; stop "
-                    "all nodes and compare their logs",
+                    "member %llu and this node are both leader in term %llu: the cluster is split; "
+                    "stop all nodes and compare their logs",
                     m->server_id, a->term);
     }
     for (unsigned i = 0; i <= a->n_entries; i++) {
@@ -66,11 +66,12 @@ static void check_history(struct replica *r, const struct raft_message *m)
         }
         uint64_t ours = replica_trail_term(raft, index);
         if (ours != 0 && ours != theirs) {
-            replica_die(r,
-                        "leader %llu has another entry %" PRIu64 " (term %" PRIu64
-                        ") than the committed one here (term %" PRIu64 "): a node came back with "
-                        "an old disk; stop all nodes and compare their logs",
-                        m->server_id, index, theirs, ours);
+            replica_die(
+                r,
+                "leader %llu has a different entry %" PRIu64 " (term %" PRIu64
+                ") than the committed one here (term %" PRIu64
+                "): a node restarted with an old disk; stop all nodes and compare their logs",
+                m->server_id, index, theirs, ours);
         }
     }
 }

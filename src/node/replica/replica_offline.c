@@ -82,7 +82,7 @@ bool replica_offline_read(const char *folder,
     out->is_corrupt = !ok && result != LOG_DENIED;
     if (result == LOG_OK && !ok) {
         (void)snprintf(sentence, LOG_SENTENCE_MAX,
-                       "entry %" PRIu64 " is missing, damaged, or of a later release",
+                       "entry %" PRIu64 " is missing, corrupt, or from a later release",
                        out->last.index);
     }
     log_loaded_fini(&loaded);

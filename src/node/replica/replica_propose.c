@@ -36,7 +36,7 @@ uint64_t replica_backlog(struct replica *r)
 static enum replica_propose_result refused(struct replica *r, int rv, struct raft_buffer *buf)
 {
     if (rv != RAFT_NOTLEADER) {
-        replica_die(r, "libraft failed to take an entry: %s (%s); restart this node",
+        replica_die(r, "libraft failed to append an entry: %s (%s); restart this node",
                     raft_errmsg(&r->raft), raft_strerror(rv));
     }
     raft_free(buf->base);
@@ -120,8 +120,8 @@ static void check_skipped(struct replica *r, uint64_t index, uint64_t term)
 {
     if (index == r->applied.index && r->applied.term != 0 && r->applied.term != term) {
         replica_die(r,
-                    "entry %" PRIu64 " is of term %" PRIu64 " in the log, of term %" PRIu64
-                    " in the stored state: they are not of one history. %s",
+                    "entry %" PRIu64 " has term %" PRIu64 " in the log, but term %" PRIu64
+                    " in the stored state: their histories differ. %s",
                     index, term, r->applied.term, cb_recovery_advice());
     }
     r->counters.entries_skipped++;

@@ -86,7 +86,7 @@ bool replica_uv_is_empty(const char *dir)
 static void make_dir(const char *path)
 {
     if (mkdir(path, 0700) != 0 && errno != EEXIST) {
-        cb_die("cannot make the directory %s: %s", path, strerror(errno));
+        cb_die("cannot create the directory %s: %s", path, strerror(errno));
     }
 }
 
@@ -108,8 +108,8 @@ static int lock_dir(const char *dir)
         cb_die("cannot open %s: %s", path, strerror(errno));
     }
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        cb_die("the directory %s is in use by another process (%s: %s); stop that one first", dir,
-               path, strerror(errno));
+        cb_die("the directory %s is in use by another process (%s: %s); stop that process first",
+               dir, path, strerror(errno));
     }
     return fd;
 }

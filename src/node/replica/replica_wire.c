@@ -15,9 +15,9 @@ void *replica_wire_alloc(size_t size)
 {
     void *p = raft_malloc(size > 0 ? size : 1);
     if (p == NULL) {
-        cb_die("out of memory (%zu bytes of a raft message): give the machine or the unit more "
-               "memory",
-               size);
+        cb_die(
+            "out of memory (%zu bytes of a raft message): give the host or the service more memory",
+            size);
     }
     return p;
 }

@@ -12,8 +12,8 @@ static const char *waits_for_room(struct report *r)
 {
     const char *what;
     if (datadir_is_map_full(r->dir)) {
-        return "the database has the size that the address space of this process allows: raise the "
-               "limit (ulimit -v) and start the node again";
+        return "the database has reached the address space limit of this process: raise the limit "
+               "(ulimit -v) and start the node again";
     }
     if (upkeep_room_is_waiting(r->room)) {
         what = "before it can open its log";
@@ -24,8 +24,9 @@ static const char *waits_for_room(struct report *r)
     } else {
         return "";
     }
-    (void)snprintf(r->waits, sizeof(r->waits), "the disk of %s is full: it waits for room %s",
-                   r->dir->path, what); /* cut if the path is long */
+    (void)snprintf(r->waits, sizeof(r->waits),
+                   "the disk of %s is full: the node needs free disk space %s", r->dir->path,
+                   what); /* cut if the path is long */
     return r->waits;
 }
 

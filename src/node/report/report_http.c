@@ -116,6 +116,6 @@ void report_http(void *data, const char *path, struct http_reply *reply)
         report_metrics(r, &reply->body);
     } else {
         cb_buf_append_str(&reply->body,
-                          "there are /livez, /readyz, /healthz, /status and /metrics\n");
+                          "the paths are /livez, /readyz, /healthz, /status and /metrics\n");
     }
 }

@@ -12,7 +12,7 @@
 static void write_lags(const struct replica_status *s, struct cb_buf *out)
 {
     const char *name = "coolbeans_member_lag_entries";
-    metrics_gauge(out, name, "Committed entries that a member is not known to have.");
+    metrics_gauge(out, name, "Committed log entries that a member has not acknowledged.");
     for (size_t i = 0; i < s->peer_count; i++) {
         const struct replica_peer_status *p = &s->peers[i];
         const struct metrics_label member = {"member", cb_span_str(p->name)};
@@ -28,9 +28,9 @@ static void write_replica(struct replica *replica, struct cb_buf *out)
     struct replica_status s;
     replica_status(replica, &s);
     metrics_counter_of(out, "coolbeans_elections_total",
-                       "Elections whose winner this node has learnt of.", s.counters.leaders_seen);
+                       "Leader elections that this node has observed.", s.counters.leaders_seen);
     metrics_histogram_of(out, "coolbeans_log_write_duration_seconds",
-                         "Until a write of the log is durable.", METRICS_LATENCY,
+                         "Time until a write to the Raft log is durable.", METRICS_LATENCY,
                          replica_write_times(replica));
     if (s.view.role == REPLICA_LEADER) {
         write_lags(&s, out);
@@ -41,10 +41,10 @@ static void write_core(struct core *core, struct cb_buf *out)
 {
     const struct proposer *proposer = core_proposer(core);
     metrics_histogram_of(out, "coolbeans_commit_duration_seconds",
-                         "On the leader: until a majority has an entry and it is applied.",
+                         "On the leader: time until a log entry is committed and applied.",
                          METRICS_LATENCY, proposer_commit_times(proposer));
     metrics_histogram_of(out, "coolbeans_apply_duration_seconds",
-                         "The job machine's work on an entry.", METRICS_LATENCY,
+                         "Time that the state machine takes to apply a log entry.", METRICS_LATENCY,
                          core_apply_times(core));
     metrics_jobs(core_machine(core), proposer_clock_tell(proposer).now_ns, out);
 }

@@ -39,7 +39,7 @@ exchange(struct service *s, enum peers_method method, struct rpc_call *call, str
         return;
     }
     if (!s->source.exchange(s->source.data, &q, &reply)) {
-        rpc_call_fail(call, RPC_UNAVAILABLE, "this node still looks for the cluster to join");
+        rpc_call_fail(call, RPC_UNAVAILABLE, "this node has not joined a cluster yet");
         return;
     }
     peers_encode_answer(method, &reply, &bytes);
@@ -80,7 +80,7 @@ ask_state(struct service *s, bool is_backup, struct rpc_call *call, struct cb_sp
         q.id |= WIRE_BACKUP_ID_FIRST;
     }
     if (service_takes_call(s, call, q.cluster) && !s->source.state(s->source.data, &q, call)) {
-        rpc_call_fail(call, RPC_PERMISSION_DENIED, "the state is for other members alone");
+        rpc_call_fail(call, RPC_PERMISSION_DENIED, "only other members may fetch the state");
     }
 }
 

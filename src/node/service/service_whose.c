@@ -21,12 +21,13 @@ const char *service_refuses(struct service *s,
         return NULL;
     }
     (void)snprintf(text, CB_WAITS_TEXT_MAX,
-                   "this node is of the cluster %016" PRIx64 ", not of %016" PRIx64, own, cluster);
+                   "this node belongs to the cluster %016" PRIx64 ", not to %016" PRIx64, own,
+                   cluster);
     if (cluster != s->stranger) { /* it comes again and again */
         s->stranger = cluster;
         cb_log(CB_LOG_WARN, "service.stranger",
                "from=\"%s\" cluster=%016" PRIx64 " own=%016" PRIx64
-               " effect=\"it is refused\" todo=\"take this node's address out of its options\"",
+               " effect=\"it is refused\" todo=\"remove this node's address from its options\"",
                who, cluster, own);
     }
     return text;

@@ -185,7 +185,7 @@ static enum store_result check_identity(const struct store_dir *d,
     }
     cb_buf_fini(&expected);
     if (!is_sound) {
-        return store_fail(err, STORE_CORRUPT, "%s/" IDENTITY " is damaged", d->path);
+        return store_fail(err, STORE_CORRUPT, "%s/" IDENTITY " is corrupt", d->path);
     }
     memcpy(out->node, its_node, strlen(its_node) + 1);
     memcpy(out->cluster, its_cluster, strlen(its_cluster) + 1);
@@ -231,7 +231,7 @@ store_dir_peek_identity(const char *dir, struct store_identity *out, struct stor
     if (d.fd >= 0) {
         result = store_dir_read_identity(&d, out, err);
     } else if (errno == ENOENT) {
-        result = store_fail(err, STORE_NOT_FOUND, "%s is not there", dir);
+        result = store_fail(err, STORE_NOT_FOUND, "%s does not exist", dir);
     } else {
         result = store_fail_errno(err, errno, dir, "open the directory");
     }
@@ -308,7 +308,7 @@ enum store_result store_dir_rename(const struct store_dir *d,
     }
     store_dir_step(d, "rename");
     if (fsync(d->fd) != 0) {
-        return io_error(d, to, "make its name durable", err);
+        return io_error(d, to, "sync its directory", err);
     }
     store_dir_step(d, "rename.sync");
     return STORE_OK;
@@ -318,7 +318,7 @@ enum store_result
 store_dir_sync(const struct store_dir *d, const char *name, struct store_error *err)
 {
     if (sync_dir_at(d->fd, name) != 0 || fsync(d->fd) != 0) {
-        return io_error(d, name, "make it durable", err);
+        return io_error(d, name, "sync it", err);
     }
     store_dir_step(d, "sync");
     return STORE_OK;

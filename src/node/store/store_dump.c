@@ -124,7 +124,7 @@ static enum store_result check_header(struct store_dump_reader *r,
     size_t len = HEADER_FIXED + name_len + STORE_META_SIZE;
     r->digest = cb_hash(p, len);
     if (cb_load_le(p + len, 8) != r->digest) {
-        return bad(err, "has a damaged header");
+        return bad(err, "has a corrupt header");
     }
     if (!cb_span_eq(cb_span(p + HEADER_FIXED, name_len), cb_span_str(cluster))) {
         return store_fail(err, STORE_WRONG_IDENTITY, "the dump is the state of cluster '%.*s'",
@@ -153,7 +153,7 @@ enum store_result store_dump_read_header(struct store_dump_reader *r,
     uint32_t version = cb_get_u32(&head);
     uint32_t name_len = cb_get_u32(&head);
     if (magic != DUMP_MAGIC) {
-        return bad(err, "is not one of coolbeans");
+        return bad(err, "is not a coolbeans dump");
     }
     if (version > DUMP_VERSION) {
         return store_fail(err, STORE_NEWER_FORMAT,
@@ -161,7 +161,7 @@ enum store_result store_dump_read_header(struct store_dump_reader *r,
                           DUMP_VERSION);
     }
     if (version == 0 || name_len > CB_STORE_IDENTITY_MAX) {
-        return bad(err, "has a damaged header");
+        return bad(err, "has a corrupt header");
     }
     p = peek(r, HEADER_FIXED + name_len + STORE_META_SIZE + 8);
     return p != NULL ? check_header(r, p, name_len, cluster, meta, err) : STORE_MORE;
@@ -169,7 +169,7 @@ enum store_result store_dump_read_header(struct store_dump_reader *r,
 
 static enum store_result check_end(const struct store_dump_reader *r, struct store_error *err)
 {
-    return r->fed.len > 0 ? bad(err, "goes on after its end")
+    return r->fed.len > 0 ? bad(err, "has data after its end")
                           : store_fail(err, STORE_NOT_FOUND, "the dump has no more records");
 }
 
@@ -203,7 +203,7 @@ static enum store_result open_record(struct store_dump_reader *r,
     *key = cb_span(p + RECORD_HEAD, cb_load_le(p, 4));
     *value = cb_span(p + RECORD_HEAD + key->len, cb_load_le(p + 4, 4));
     if (store_record_checksum(*key, *value) != checksum) {
-        return bad(err, "has a damaged record");
+        return bad(err, "has a corrupt record");
     }
     r->used = RECORD_HEAD + key->len + value->len;
     r->count++;

@@ -125,7 +125,7 @@ enum store_result store_env_get_meta(struct store_env *e,
     enum store_result result = store_meta_decode_stored(store_span(v), e->path, out, &found, err);
     if (result == STORE_OK && found != STORE_META_NO_TXN && found != state_txn) {
         return store_fail(err, STORE_CORRUPT,
-                          "%s/data.mdb: the root page is of transaction %llu, its state of %llu",
+                          "%s/data.mdb: the meta page has transaction %llu, but its state has %llu",
                           e->path, (unsigned long long)state_txn, (unsigned long long)found);
     }
     return result;
@@ -154,7 +154,7 @@ int store_env_write_error(const struct store_env *e, int rc)
 static void on_lmdb_assert(MDB_env *env, const char *what)
 {
     const struct store_env *e = mdb_env_get_userctx(env);
-    cb_die("database %s is damaged (%s). %s", e->path, what, cb_recovery_advice());
+    cb_die("database %s is corrupt (%s). %s", e->path, what, cb_recovery_advice());
 }
 
 /* NOTLS: a read transaction belongs to its caller, not to the thread. NOLOCK: see store_env.h. */
@@ -290,7 +290,7 @@ check_file(const struct store_env *e, size_t map_size, bool is_ours, struct stor
     if (page_size == 0 && errno != 0) {
         result = store_fail_errno(err, errno, file, "read it");
     } else if (page_size == 0) {
-        result = store_fail(err, STORE_CORRUPT, "%s is no database any more", file);
+        result = store_fail(err, STORE_CORRUPT, "%s is no longer a database", file);
     } else if (!is_ours) {
         result = store_free_check(fd, page_size, map_size, file, err);
     }

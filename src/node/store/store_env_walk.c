@@ -137,8 +137,9 @@ static enum store_result verify_end(const struct store_env_walk *w, struct store
 {
     if (w->count != w->expected_count || w->sum != w->expected_sum) {
         return store_fail(
-            err, STORE_CORRUPT, "%s: %llu records where %llu were written, or not the same ones",
-            w->e->path, (unsigned long long)w->count, (unsigned long long)w->expected_count);
+            err, STORE_CORRUPT,
+            "%s: found %llu records where %llu were written, or their contents differ", w->e->path,
+            (unsigned long long)w->count, (unsigned long long)w->expected_count);
     }
     return store_fail(err, STORE_NOT_FOUND, "%s: there are no more records", w->e->path);
 }

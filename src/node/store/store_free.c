@@ -55,7 +55,7 @@ static enum store_result check_root(const struct check *c, const uint8_t *b)
     if (store_u64(b) != c->root_page || store_u16(b + PAGE_FLAGS_AT) != PAGE_META ||
         store_u16(b + META_FREE_AT + TABLE_FLAGS_AT) != FREE_FLAGS ||
         store_u16(b + META_MAIN_AT + TABLE_FLAGS_AT) != MAIN_FLAGS) {
-        return store_page_damaged(c->p, c->root_page, "is no root page of ours", c->err);
+        return store_page_damaged(c->p, c->root_page, "is not a coolbeans meta page", c->err);
     }
     if (c->txn % ROOTS != c->root_page) {
         return store_page_damaged(c->p, c->root_page, "has the number of another transaction",
@@ -90,7 +90,8 @@ static enum store_result mark(struct check *c, uint64_t first, uint64_t count)
     for (uint64_t page = first; page < first + count; page++) {
         uint8_t bit = (uint8_t)(1u << page % 8);
         if ((c->is_seen[page / 8] & bit) != 0) {
-            return store_page_damaged(c->p, page, "is in two places, or in use and free", c->err);
+            return store_page_damaged(c->p, page, "is referenced twice, or is both in use and free",
+                                      c->err);
         }
         c->is_seen[page / 8] |= bit;
     }
@@ -145,7 +146,7 @@ check_big_list(struct check *c, uint64_t page, const struct store_page_node *n)
     enum store_result r = store_page_read(c->p, first, count, b, c->err);
     if (r == STORE_OK && (store_u64(b) != first || store_u16(b + PAGE_FLAGS_AT) != PAGE_OVERFLOW ||
                           store_u32(b + PAGE_PAGES_AT) < count)) {
-        r = store_page_damaged(c->p, first, "is not the list that it should be", c->err);
+        r = store_page_damaged(c->p, first, "is not the expected list", c->err);
     }
     r = r == STORE_OK ? mark(c, first, store_u32(b + PAGE_PAGES_AT)) : r;
     r = r == STORE_OK ? check_list(c, first, cb_span(b + PAGE_HEAD, n->size)) : r;

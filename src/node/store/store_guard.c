@@ -39,7 +39,7 @@ void store_guard_begin(struct store_guard *g, const char *dir)
 {
     (void)snprintf(g->sentence, /* cut if it is too long: it is for people */
                    sizeof(g->sentence),
-                   "fatal: the database in %s is damaged: reading it faults. If the "
+                   "fatal: the database in %s is corrupt: reading it caused a memory fault. If the "
                    "kernel log shows I/O errors, repair the disk first. %s\n",
                    dir, cb_recovery_advice());
     g->outer = innermost;

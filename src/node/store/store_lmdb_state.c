@@ -290,7 +290,8 @@ feed_whole(struct lmdb_store *s, struct cb_span bytes, bool *is_whole, struct st
     CB_ASSERT(s->incoming != NULL);
     lmdb_unlock(s);
     *is_whole = bytes.len == 0;
-    return *is_whole ? STORE_OK : store_fail(err, STORE_BAD_DUMP, "the dump goes on after its end");
+    return *is_whole ? STORE_OK
+                     : store_fail(err, STORE_BAD_DUMP, "the dump has data after its end");
 }
 
 enum store_result lmdb_incoming_feed(struct store *base,
@@ -395,7 +396,7 @@ enum store_result lmdb_swap(struct store *base, struct store_error *err)
     bool is_idle = store_writer_wait_idle(s);
     lmdb_unlock(s);
     if (!is_idle) {
-        return store_fail(err, STORE_FULL, "%s: commits wait for room", s->dir.path);
+        return store_fail(err, STORE_FULL, "%s: commits wait for free disk space", s->dir.path);
     }
     (void)pthread_mutex_lock(&s->swap_mu);
     enum store_result result = swap_in(s, err != NULL ? err : &local);

@@ -148,8 +148,8 @@ static int make(struct store_locks *l, const char *path, const char *memory, enu
             return 0;
         }
         cb_log(CB_LOG_WARN, "store.locks",
-               "dir=%s err=\"cannot keep LMDB's locks at %s: %s; when this disk gets full the node "
-               "may end by SIGBUS\"",
+               "dir=%s err=\"cannot keep LMDB's locks at %s: %s; if this disk fills up, SIGBUS may "
+               "kill the node\"",
                path, memory, strerror(code));
     }
     return make_beside(l->dir_fd);
@@ -175,7 +175,7 @@ enum store_result store_locks_open(struct store_locks *l, const char *path, stru
     store_locks_close(l);
     char file[PATH_MAX];
     (void)snprintf(file, sizeof(file), "%s/" FILE_NAME, path);
-    return store_fail_errno(err, code, file, "make it");
+    return store_fail_errno(err, code, file, "create it");
 }
 
 /* The next start may have to do without a new link. */

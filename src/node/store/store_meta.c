@@ -57,7 +57,7 @@ static enum store_result decode(struct cb_span bytes,
 {
     /* Every version ends with the checksum of what is before it and begins with its number. */
     if (bytes.len < 12 || !checksum_matches(bytes)) {
-        return store_fail(err, STORE_CORRUPT, "%s: the meta record is damaged", where);
+        return store_fail(err, STORE_CORRUPT, "%s: the meta record is corrupt", where);
     }
     struct cb_reader r;
     cb_reader_init(&r, cb_span(bytes.ptr, bytes.len - 8));
@@ -83,7 +83,7 @@ static enum store_result decode(struct cb_span bytes,
     *txn = version > STORE_META_VERSION ? cb_get_u64(&r) : STORE_META_NO_TXN;
     bool has_txn = *txn != STORE_META_NO_TXN;
     if (version == 0 || has_txn != (version > STORE_META_VERSION) || !cb_reader_done(&r)) {
-        return store_fail(err, STORE_CORRUPT, "%s: the meta record has no known form", where);
+        return store_fail(err, STORE_CORRUPT, "%s: the meta record has an unknown format", where);
     }
     return STORE_OK;
 }

@@ -99,7 +99,7 @@ enum store_result store_page_read(
     struct store_pages *p, uint64_t page, size_t count, uint8_t *to, struct store_error *err)
 {
     if (page > (uint64_t)INT64_MAX / p->page_size - count) {
-        return store_page_damaged(p, page, "can not be in any file", err);
+        return store_page_damaged(p, page, "has an impossible page number", err);
     }
     size_t len = count * p->page_size;
     size_t got = 0;
@@ -115,7 +115,7 @@ enum store_result store_page_read(
                               p->name, page, page * p->page_size, strerror(errno));
         }
         if (n == 0) {
-            return store_page_damaged(p, page, "lies behind the end of the file", err);
+            return store_page_damaged(p, page, "is past the end of the file", err);
         }
         got += (size_t)n;
     }
@@ -128,7 +128,7 @@ enum store_result
 store_page_level(struct store_pages *p, uint64_t page, unsigned depth, struct store_error *err)
 {
     if (depth >= STORE_PAGE_DEPTH_MAX) {
-        return store_page_damaged(p, page, "lies deeper than a tree can be", err);
+        return store_page_damaged(p, page, "exceeds the maximum tree depth", err);
     }
     if (p->levels[depth] == NULL) {
         p->levels[depth] = store_page_buffer(p->page_size);
@@ -143,7 +143,7 @@ store_page_level(struct store_pages *p, uint64_t page, unsigned depth, struct st
     uint16_t upper = store_u16(b + PAGE_UPPER_AT);
     bool is_sound = store_u64(b) == page && (kind == PAGE_BRANCH || kind == PAGE_LEAF) &&
                     lower >= PAGE_HEAD && lower % 2 == 0 && lower <= upper && upper <= p->page_size;
-    return is_sound ? STORE_OK : store_page_damaged(p, page, "is no page of a tree", err);
+    return is_sound ? STORE_OK : store_page_damaged(p, page, "is not a B-tree page", err);
 }
 
 /* ---- the nodes of a page ---- */

@@ -46,7 +46,7 @@ read_big(struct walk *w, uint64_t page, const struct store_page_node *n, struct 
     }
     if (store_u64(p->big) != first || store_u16(p->big + PAGE_FLAGS_AT) != PAGE_OVERFLOW ||
         store_u32(p->big + PAGE_PAGES_AT) != count) {
-        return store_page_damaged(p, first, "is not the value that it should be", w->err);
+        return store_page_damaged(p, first, "is not the expected value", w->err);
     }
     *value = cb_span(p->big + PAGE_HEAD, n->size);
     return STORE_OK;
@@ -184,10 +184,10 @@ enum store_result store_pages_table(struct store_pages *p,
     CB_ASSERT(p->page_size >= META_END);
     if (store_u16(b + PAGE_FLAGS_AT) != PAGE_META || store_u32(b + META_MAGIC_AT) != META_MAGIC ||
         store_u32(b + META_VERSION_AT) != META_VERSION) {
-        return store_page_damaged(p, root_page, "is no root page", err);
+        return store_page_damaged(p, root_page, "is not a meta page", err);
     }
     if (store_u64(b + META_TXN_AT) != txn) {
-        return store_fail(err, STORE_NOT_FOUND, "%s: transaction %" PRIu64 " has no root page",
+        return store_fail(err, STORE_NOT_FOUND, "%s: transaction %" PRIu64 " has no meta page",
                           p->name, txn);
     }
     const struct store_pages_table names = {.root = store_u64(b + META_MAIN_AT + TABLE_ROOT_AT)};

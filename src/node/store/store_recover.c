@@ -78,7 +78,7 @@ find_database(const struct store_dir *d, size_t map_size, struct store_error *er
     if (store_dir_has(d, STORE_DB_OLD)) {
         return store_dir_rename(d, STORE_DB_OLD, STORE_DB, err);
     }
-    return store_fail(err, STORE_CORRUPT, "%s has no database any more", d->path);
+    return store_fail(err, STORE_CORRUPT, "%s no longer has a database", d->path);
 }
 
 enum store_result store_adopt(const struct store_dir *d, const char *name, struct store_error *err)

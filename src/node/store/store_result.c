@@ -116,7 +116,7 @@ store_fail_errno(struct store_error *err, int code, const char *path, const char
 void store_die(enum store_result result, const struct store_error *err)
 {
     if (result == STORE_CORRUPT) {
-        cb_die("%s; the disk or the memory is damaged. %s", err->text, cb_recovery_advice());
+        cb_die("%s; the disk or the memory is faulty. %s", err->text, cb_recovery_advice());
     }
     if (result == STORE_DENIED || result == STORE_NEWER_FORMAT) {
         cb_die("%s", err->text);

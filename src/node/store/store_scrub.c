@@ -117,7 +117,7 @@ static enum store_result begin(struct store_scrub *c,
             return r;
         }
         if (i == TRIES_MAX) {
-            return store_fail(err, STORE_CORRUPT, "%s: the newest root page is not on the disk",
+            return store_fail(err, STORE_CORRUPT, "%s: the newest meta page is not on the disk",
                               c->env->path);
         }
     }

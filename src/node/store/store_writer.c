@@ -354,7 +354,7 @@ static void *run_writer(void *arg)
     (void)pthread_cond_signal(&s->clean);
     lmdb_unlock(s);
     if (!cb_list_is_empty(&s->queue)) {
-        cb_log(CB_LOG_WARN, "store.dropped", "dir=%s err=\"closed while there is no room\"",
+        cb_log(CB_LOG_WARN, "store.dropped", "dir=%s err=\"closed while the disk is full\"",
                s->dir.path);
         destroy_batches(&s->queue);
     }
@@ -401,8 +401,8 @@ void store_writer_stop(struct lmdb_store *s)
     s->is_closing = true;
     (void)pthread_cond_signal(&s->wake);
     (void)pthread_mutex_unlock(&s->mu);
-    must(pthread_join(s->writer, NULL), "end the store's thread");
-    must(pthread_join(s->cleaner, NULL), "end the store's thread");
+    must(pthread_join(s->writer, NULL), "stop the store's thread");
+    must(pthread_join(s->cleaner, NULL), "stop the store's thread");
     (void)pthread_mutex_destroy(&s->swap_mu);
     (void)pthread_cond_destroy(&s->clean);
     (void)pthread_cond_destroy(&s->idle);

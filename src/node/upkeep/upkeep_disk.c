@@ -55,21 +55,21 @@ static void check_room(const char *data_dir)
         (void)close(fd); /* and it is gone */
     }
     if (code == ENOSPC || code == EDQUOT) {
-        cb_die("the disk of %s is full: a new node needs %d MiB there; make room, then start it "
-               "again",
+        cb_die("the disk of %s is full: a new node needs %d MiB there; free disk space, then start "
+               "it again",
                data_dir, (int)(FIRST_ROOM / CB_MIB));
     }
     if (code != 0) {
-        cb_die("cannot write to %s: %s: check the disk and who may write there, then start the "
-               "node again",
-               data_dir, strerror(code));
+        cb_die(
+            "cannot write to %s: %s: check the disk and the permissions, then start the node again",
+            data_dir, strerror(code));
     }
 }
 
 void upkeep_disk_check(const char *data_dir)
 {
     if (mkdir(data_dir, 0700) != 0 && errno != EEXIST) {
-        cb_die("cannot make the directory %s: %s", data_dir, strerror(errno));
+        cb_die("cannot create the directory %s: %s", data_dir, strerror(errno));
     }
     check_log(data_dir);
     if (is_new(data_dir)) {

@@ -32,7 +32,7 @@ void upkeep_ready_check_port(const char *address, const char *what)
     enum cb_listen_result r = cb_listen_try(&a, &error);
     if (r != CB_LISTEN_OK) {
         cb_die("%.*s (%s)%s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr, what,
-               r == CB_LISTEN_ERROR ? "; --listen says where else" : "");
+               r == CB_LISTEN_ERROR ? "; use --listen to choose another address" : "");
     }
     if (a.kind == CB_ADDR_IPV4 && cb_addr_is_wildcard(&a)) {
         keep_ipv6_closed(a.port);

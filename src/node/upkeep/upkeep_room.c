@@ -77,7 +77,9 @@ void upkeep_room_prepare(const char *data_dir)
 {
     if (access(data_dir, F_OK) == 0 && !has_room(data_dir) && give_ballast_up(data_dir)) {
         cb_log(CB_LOG_ERROR, "space.none",
-               "dir=%s err=\"the disk is full; the ballast is given up to start\"", data_dir);
+               "dir=%s err=\"the disk is full; the ballast file is released so that the node can "
+               "start\"",
+               data_dir);
     }
 }
 
@@ -118,12 +120,14 @@ static void on_retry(uv_timer_t *timer)
 {
     struct upkeep_room *r = timer->data;
     if (has_room(r->data_dir)) {
-        cb_log(CB_LOG_INFO, "space.enough", "msg=\"there is room on the disk: the node goes on\"");
+        cb_log(CB_LOG_INFO, "space.enough",
+               "msg=\"disk space is available again: the node continues\"");
         begin(r);
         return;
     }
     cb_log(CB_LOG_ERROR, "space.none",
-           "dir=%s err=\"the disk is full; the node waits for room before it opens its log\"",
+           "dir=%s err=\"the disk is full; the node waits for free disk space before it opens its "
+           "log\"",
            r->data_dir);
 }
 

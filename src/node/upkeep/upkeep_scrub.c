@@ -98,8 +98,8 @@ static void on_damaged_segment(void *data, const char *sentence)
     struct upkeep_scrub *s = data;
     s->damaged_now++;
     cb_log(CB_LOG_ERROR, "raft.damaged",
-           "err=\"%s; this node goes on, but cannot start again while it needs that file: replace "
-           "it, or let it run until a snapshot has taken the file away\"",
+           "err=\"%s; this node continues, but cannot restart while it needs that file: replace "
+           "the node, or let it run until a snapshot has removed the file\"",
            sentence);
 }
 

@@ -55,10 +55,9 @@ struct upkeep_selfcheck {
 static _Noreturn void die(const struct upkeep_selfcheck *s)
 {
     struct cb_service_descriptors d = cb_service_descriptors();
-    cb_die("no new gRPC connection to %s was answered %u times in a row, although this node "
-           "listens there: it ends so that it can be started again; descriptors in use: %" PRIu64
-           " of %" PRIu64 " (once they run out gRPC stops accepting: raise LimitNOFILE, and see "
-           "who connects)",
+    cb_die("new gRPC connections to %s failed %u times in a row, although this node listens there: "
+           "it exits so that it can be restarted; descriptors in use: %" PRIu64 " of %" PRIu64
+           " (once they run out gRPC stops accepting: raise LimitNOFILE, and check what connects)",
            s->target, s->failures, d.used, d.limit);
 }
 
@@ -271,7 +270,7 @@ struct upkeep_selfcheck *upkeep_selfcheck_start(const struct upkeep_selfcheck_co
     s->config.deadline_ms = config->deadline_ms != 0 ? config->deadline_ms : DEADLINE_MS;
     if (!find_target(s, config->listen)) {
         cb_log(CB_LOG_WARN, "selfcheck.off", "address=%s why=\"%s\"", config->listen,
-               "this machine does not reach its own port: let it through the packet filter");
+               "this host cannot reach its own port: allow it in the firewall");
         cb_free(s);
         return NULL;
     }

@@ -86,7 +86,7 @@ static bool node_found(void *ctx, uint32_t node, const char *address)
     struct proxy_cluster *p = ctx;
     struct cb_addr a;
     if (cb_addr_parse(&a, address) != CB_ADDR_OK || a.kind == CB_ADDR_UNIX || a.port == 0) {
-        cb_log(CB_LOG_WARN, "upstream.node", "node=%s err=\"that is no address\"", address);
+        cb_log(CB_LOG_WARN, "upstream.node", "node=%s err=\"invalid address\"", address);
         return false;
     }
     cb_log(CB_LOG_INFO, "upstream.node", "node=%s", address);
@@ -98,7 +98,7 @@ static void other_cluster(void *ctx, uint32_t node, uint64_t cluster, uint64_t o
 {
     const struct proxy_cluster *p = ctx;
     cb_log(CB_LOG_WARN, "upstream.other_cluster",
-           "node=%s cluster=%016" PRIx64 " own=%016" PRIx64 " effect=\"it is not followed\"%s%s%s",
+           "node=%s cluster=%016" PRIx64 " own=%016" PRIx64 " effect=\"the node is ignored\"%s%s%s",
            engine_node_address(p->engine, node), cluster, own,
            p->identity->state_dir != NULL ? " remembered=\"" : "",
            p->identity->state_dir != NULL ? p->identity->state_dir : "",
@@ -117,7 +117,7 @@ static _Noreturn void superseded(void *ctx, struct cb_span address)
     struct proxy_cluster *p = ctx;
     if (p->may_rename && proxy_identity_rename(p->identity)) {
         cb_die("coolbeans-proxy: a newer proxy with the name %s serves at %.*s, from a copy of %s: "
-               "start this one again, it has another name now",
+               "start this proxy again, and it will use a new name",
                p->identity->name, (int)address.len, (const char *)address.ptr,
                p->identity->state_dir);
     }

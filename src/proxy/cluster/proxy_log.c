@@ -41,15 +41,17 @@ void proxy_log_note(
         ended(p, name, number != 0, text);
         break;
     case ENGINE_NOTE_STREAM_SILENT:
-        ended(p, name, true, "does not answer");
+        ended(p, name, true, "does not reply");
         break;
     case ENGINE_NOTE_STREAM_LEFT:
-        cb_log(CB_LOG_INFO, "upstream.left", "node=%s reason=\"another one leads\" term=%" PRIu64,
-               name, number);
+        cb_log(CB_LOG_INFO, "upstream.left",
+               "node=%s reason=\"another node is the leader\" term=%" PRIu64, name, number);
         break;
     case ENGINE_NOTE_BAD_MESSAGE:
         cb_log(CB_LOG_ERROR, "upstream.bad_message",
-               "node=%s effect=\"its stream was closed\" hint=\"do node and proxy fit?\"", name);
+               "node=%s effect=\"its stream was closed\" hint=\"check that the versions of node "
+               "and proxy are compatible\"",
+               name);
         break;
     case ENGINE_NOTE_PUTS_DROPPED:
         cb_log(CB_LOG_WARN, "proxy.puts_dropped",
@@ -58,15 +60,16 @@ void proxy_log_note(
         break;
     case ENGINE_NOTE_FENCED:
         cb_log(CB_LOG_ERROR, "proxy.fenced",
-               "clients=%" PRIu64 " reason=\"no word from a leader within the lease\" "
-               "effect=\"their connections were closed\"",
+               "clients=%" PRIu64 " reason=\"no contact with a leader within the lease\" "
+                                  "effect=\"their connections were closed\"",
                number);
         break;
     case ENGINE_NOTE_SESSION_LOST:
-        cb_log(CB_LOG_ERROR, "proxy.session_lost",
-               "clients=%" PRIu64 " reason=\"the cluster had given this proxy up\" "
-               "effect=\"their connections were closed\"",
-               number);
+        cb_log(
+            CB_LOG_ERROR, "proxy.session_lost",
+            "clients=%" PRIu64
+            " reason=\"this proxy's session had expired\" effect=\"their connections were closed\"",
+            number);
         break;
     }
 }

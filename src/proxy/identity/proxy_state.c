@@ -110,7 +110,7 @@ bool proxy_state_read(struct proxy_state *s, const char *directory, struct cb_bu
     if (err != 0 && err != ENOENT) {
         cb_buf_printf(error, "cannot read %s: %s", name, strerror(err));
     } else if (err == 0 && !proxy_state_parse(s, cb_buf_span(&text))) {
-        cb_buf_printf(error, "%s is damaged, or of another program: it is not looked at", name);
+        cb_buf_printf(error, "%s is corrupt, or belongs to another program: it is ignored", name);
     }
     cb_buf_fini(&path);
     cb_buf_fini(&text);

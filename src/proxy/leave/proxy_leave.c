@@ -147,7 +147,7 @@ bool proxy_leave_step(struct proxy_leave *p)
     } else if (was == PROXY_QUIESCING && engine_is_quiescent(p->engine)) {
         hand_over(p);
     } else if (was == PROXY_QUIESCING && is_late) {
-        log_loss("the cluster has not answered the last commands");
+        log_loss("the cluster has not replied to the last commands");
         close_clients(p);
     } else if (was == PROXY_CLOSING && (is_late || engine_is_stopped(p->engine))) {
         p->phase = PROXY_GONE;
@@ -166,14 +166,15 @@ static void restore(struct proxy_leave *p, const struct cb_parcel *parcel)
         if (!fits) {
             (void)close(parcel->fds[i]);
         } else if (!server_restore(p->server, parcel->fds[i], &in)) {
-            cb_die("coolbeans-proxy: what the last process has handed over is damaged: start this "
-                   "one again, it will do without");
+            cb_die("coolbeans-proxy: the state that the previous process handed over is corrupt: "
+                   "start the proxy again; clients must reconnect");
         }
     }
     if (fits) {
         cb_log(CB_LOG_INFO, "proxy.takes_over", "clients=%zu", parcel->n_fds);
     } else if (parcel->n_fds > 0) {
-        log_loss("the last process had another name or first listener, or is too different");
+        log_loss(
+            "the previous process had another name or first listener, or an incompatible version");
     }
 }
 

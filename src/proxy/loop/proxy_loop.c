@@ -44,7 +44,7 @@ void proxy_loop_init(struct proxy_loop *p)
     *p = (struct proxy_loop){.timer_ns = 0};
     int e = uv_loop_init(&p->uv);
     if (e != 0) {
-        cb_die("coolbeans-proxy: no event loop: %s", uv_strerror(e));
+        cb_die("coolbeans-proxy: cannot create the event loop: %s", uv_strerror(e));
     }
 }
 

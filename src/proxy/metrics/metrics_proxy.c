@@ -18,7 +18,7 @@ static bool is_written(const struct engine_tally *commands, size_t op, size_t wo
 static void write_answers(const struct engine_tally *commands, struct cb_buf *out)
 {
     const char *name = "coolbeans_proxy_commands_total";
-    metrics_counter(out, name, "Commands that were answered, by the first word of the answer.");
+    metrics_counter(out, name, "Completed commands, by the keyword of their reply.");
     for (size_t op = 0; op < BS_OP_COUNT; op++) {
         for (size_t word = 0; word < BS_REPLY_COUNT; word++) {
             if (is_written(commands, op, word)) {
@@ -33,7 +33,8 @@ static void write_answers(const struct engine_tally *commands, struct cb_buf *ou
 static void write_times(const struct engine_tally *commands, struct cb_buf *out)
 {
     const char *name = "coolbeans_proxy_command_duration_seconds";
-    metrics_histogram(out, name, "From a command to its answer; a reserve includes its wait.");
+    metrics_histogram(out, name,
+                      "Time from a command to its reply, including the wait of a reserve.");
     for (size_t op = BS_OP_NONE + 1; op < BS_OP_COUNT; op++) {
         if (histogram_count(&commands[op].times) > 0) {
             const struct metrics_label label = label_of(op);
@@ -49,21 +50,21 @@ void metrics_proxy(const char *name,
 {
     const struct metrics_label info[] = {{"name", cb_span_str(name)},
                                          {"version", cb_span_str(CB_VERSION)}};
-    metrics_gauge(out, "coolbeans_proxy_info", "Always 1; the labels say which proxy this is.");
+    metrics_gauge(out, "coolbeans_proxy_info", "Always 1; the labels identify this proxy.");
     metrics_sample(out, "coolbeans_proxy_info", info, 2, 1);
-    metrics_gauge_of(out, "coolbeans_proxy_attached", "1: a leader serves this proxy.",
+    metrics_gauge_of(out, "coolbeans_proxy_attached", "1 if this proxy is connected to a leader.",
                      engine->is_attached);
-    metrics_gauge_of(out, "coolbeans_proxy_draining", "1: puts are answered DRAINING.",
+    metrics_gauge_of(out, "coolbeans_proxy_draining", "1 if puts fail with DRAINING.",
                      engine->is_draining);
-    metrics_gauge_of(out, "coolbeans_proxy_clients", "Open connections of clients.",
-                     engine->clients);
+    metrics_gauge_of(out, "coolbeans_proxy_clients", "Open client connections.", engine->clients);
     metrics_counter_of(out, "coolbeans_proxy_clients_accepted_total", "Connections accepted.",
                        server->accepted);
     metrics_counter_of(out, "coolbeans_proxy_clients_refused_total",
-                       "Connections closed at once, because there were too many.", server->refused);
+                       "Connections rejected because there were too many.", server->refused);
     metrics_gauge_of(out, "coolbeans_proxy_pending_requests",
                      "Requests that the cluster has not applied yet.", engine->requests);
-    metrics_gauge_of(out, "coolbeans_proxy_pending_bytes", "The size of those requests.",
+    metrics_gauge_of(out, "coolbeans_proxy_pending_bytes",
+                     "Size of the requests that the cluster has not applied yet.",
                      engine->request_bytes);
     write_answers(engine->commands, out);
     write_times(engine->commands, out);

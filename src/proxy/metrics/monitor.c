@@ -87,7 +87,7 @@ static const char *why_unready(const struct monitor *m, const struct engine_repo
     if (expires_s != 0 && expires_s <= (uint64_t)time(NULL)) {
         return "a certificate of this proxy has expired";
     }
-    return engine->is_draining ? "it drains, and takes no puts" : why_unhealthy(engine);
+    return engine->is_draining ? "it is in drain mode, and refuses puts" : why_unhealthy(engine);
 }
 
 static void answer(void *data, const char *path, struct http_reply *reply)
@@ -108,7 +108,7 @@ static void answer(void *data, const char *path, struct http_reply *reply)
         metrics_proxy(c->name, &engine, &server, &reply->body);
         process_write_metrics(&reply->body, first_expiry_s(c), first_renewal_s(c));
     } else {
-        cb_buf_append_str(&reply->body, "there are /livez, /readyz, /healthz and /metrics\n");
+        cb_buf_append_str(&reply->body, "the paths are /livez, /readyz, /healthz and /metrics\n");
     }
 }
 

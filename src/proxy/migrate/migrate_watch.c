@@ -95,8 +95,8 @@ static void log_state(const struct watch *w, enum migrate_state state)
                from, beanstalk_stat_number(&w->old, "current-producers"), quiet_s, from);
     } else {
         cb_log(CB_LOG_WARN, "migrate.unreached",
-               "from=%s why=\"%s\" effect=\"workers get the cluster's jobs alone\"", from,
-               state == MIGRATE_WRONG ? "it is no beanstalkd" : "it does not answer");
+               "from=%s why=\"%s\" effect=\"workers get only the cluster's jobs\"", from,
+               state == MIGRATE_WRONG ? "it is not a beanstalkd" : "it does not reply");
     }
 }
 

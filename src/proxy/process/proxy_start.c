@@ -23,7 +23,7 @@ void proxy_start_become_user(const char *user)
         cb_die("coolbeans-proxy: -u %s: there is no such user", user);
     }
     if (initgroups(user, pw->pw_gid) != 0 || setgid(pw->pw_gid) != 0 || setuid(pw->pw_uid) != 0) {
-        cb_die("coolbeans-proxy: cannot become %s: %s; start it as root for -u", user,
+        cb_die("coolbeans-proxy: cannot switch to user %s: %s; start it as root for -u", user,
                strerror(errno));
     }
 }

@@ -73,7 +73,7 @@ bool server_listen_fd(struct server *s, int fd, struct server_port port, struct 
     l->server = s;
     l->port = port;
     if (!server_socket_describe(fd, l->address, &l->is_unix)) {
-        cb_buf_printf(error, "descriptor %d is no listening stream socket", fd);
+        cb_buf_printf(error, "descriptor %d is not a listening stream socket", fd);
         cb_free(l);
         return false;
     }

@@ -28,9 +28,10 @@ static bool make_way(const struct sockaddr_un *at, struct cb_buf *error)
         return true; /* bind says what else is wrong */
     }
     if (!S_ISSOCK(st.st_mode)) {
-        cb_buf_printf(error,
-                      "cannot listen on unix:%s: a file that is no socket is there; move it away",
-                      at->sun_path);
+        cb_buf_printf(
+            error,
+            "cannot listen on unix:%s: the path exists and is not a socket; remove or rename it",
+            at->sun_path);
         return false;
     }
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -39,7 +40,8 @@ static bool make_way(const struct sockaddr_un *at, struct cb_buf *error)
         (void)close(fd);
     }
     if (is_served) {
-        cb_buf_printf(error, "cannot listen on unix:%s: another process does", at->sun_path);
+        cb_buf_printf(error, "cannot listen on unix:%s: another process listens there",
+                      at->sun_path);
         return false;
     }
     (void)unlink(at->sun_path);

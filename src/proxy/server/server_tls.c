@@ -38,7 +38,7 @@ void server_tls_read(struct server_conn *c, struct cb_span wire)
         return;
     }
     if (cb_buf_len(tls_stream_output(c->tls)) > CB_CLIENT_OUTPUT_MAX) {
-        refuse(c, "it does not read the messages of TLS that it asks for");
+        refuse(c, "the client does not read the TLS messages that it requests");
         return;
     }
     server_conn_mark(c);
@@ -92,6 +92,6 @@ void server_tick(struct server *s)
         if (server_now(s) < c->handshake_by_ns) {
             return;
         }
-        refuse(c, "its handshake took too long");
+        refuse(c, "the TLS handshake timed out");
     }
 }

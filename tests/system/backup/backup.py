@@ -40,7 +40,7 @@ def a_backup_comes_back(options):
         whole = old.tool("backup", "-", old.via_nodes, binary=True).stdout
         with Cluster(options, "restored", nodes=1, start=False) as new:
             there = ("--data-dir", new.dir / "n1", "--as", f"n1={old.grpc['n1']}")
-            new.tool.refuses("ends too early", "restore", "-", *there, feed=whole[:-1])
+            new.tool.refuses("is truncated", "restore", "-", *there, feed=whole[:-1])
             equal(list(new.dir.glob("n1/*")), [], "what a failed restore leaves")
             new.found("restore", "-", feed=whole)
             new.tool.refuses("holds a node's data", "restore", file, *there)
@@ -49,7 +49,7 @@ def a_backup_comes_back(options):
             has_all(new, EVERYTHING)
 
         with Cluster(options, "filled", nodes=1) as new, new.client() as c:
-            new.tool.refuses("ends too early", "restore", "-", new.via_proxy, feed=whole[:-1])
+            new.tool.refuses("is truncated", "restore", "-", new.via_proxy, feed=whole[:-1])
             new.tool("restore", "-", new.via_proxy, feed=whole)
             has_all(new, EVERYTHING)
             new.tool.refuses("--add", "restore", file, "--again=1", new.via_proxy)

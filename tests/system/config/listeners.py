@@ -52,7 +52,7 @@ def durability_options(options):
     words = "-b", "/nowhere", "-f", 50, "-s", 1000000, "-z", 2 * LARGEST
     with Cluster(options, "options", nodes=1, proxy_args=words) as c:
         log = c.log("p1")
-        check("durability is the cluster's" in log, f"no warning about -b in: {log}")
+        check("the nodes store the jobs" in log, f"no warning about -b in: {log}")
         check(f"max={LARGEST}" in log, f"no warning about -z in: {log}")
         c.stop("p1")
 

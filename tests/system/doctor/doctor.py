@@ -102,7 +102,7 @@ def a_stop_waits_until_it_is_safe(options):
         finish(begin(c, "stop-safely", "n9"), 1, "no member n9")
         finish(begin(c, "stop-safely", "n3", "--", "/bin/false"), 1, "/bin/false failed")
         c.kill("n3")
-        finish(begin(c, "can-stop", "n1"), 1, "n3 does not count")  # even before the leader has noticed
+        finish(begin(c, "can-stop", "n1"), 1, "n3 is unhealthy")  # even before the leader has noticed
         finish(begin(c, "stop-safely", "n1", "--timeout", "1s"), 1, "nothing was stopped")
         tool = begin(c, "stop-safely", "n1")
         check(tool.stderr.readline().startswith("Using cluster "), "it does not name the cluster")

@@ -79,7 +79,7 @@ def a_leader_without_a_verdict(options):
     nodes[2].values["leader"] = 0
     found = status(options, nodes)
     equal([found["survives"], [m["counts"] for m in found["members"]]], [0, [True, True, False]], "one that follows nobody")
-    check("n3 does not count now" in tool(options, nodes, "status"), "the table says so")
+    check("n3 is unhealthy" in tool(options, nodes, "status"), "the table says so")
     tool(options, nodes, "status", "--survives", "1", code=1)
 
 
@@ -93,9 +93,9 @@ def two_clusters_in_one_list(options):
     equal([m["grpc"] for m in found["other_clusters"]], [others[1].address], "who belongs to another cluster")
     check("more than one cluster" in tool(options, [ours[0], others[1]], "remove", "n3", "--force", code=1), "no change then")
     ours[2].values["cluster"] = 6  # it has another one's place
-    check("n3 does not count now" in tool(options, ours, "status"), "one of another cluster at a member's address")
+    check("n3 is unhealthy" in tool(options, ours, "status"), "one of another cluster at a member's address")
     ours[0].change = lambda: (DONE, "")
-    check("no member any more" in tool(options, ours, "remove", "n3"), "and it can be removed")
+    check("no longer a member" in tool(options, ours, "remove", "n3"), "and it can be removed")
 
 
 def one_node_by_two_names(options):
@@ -138,14 +138,14 @@ def what_became_of_a_request(options):
     for n in nodes:
         n.values["leader"] = 1
     nodes[0].change = taken_and_done
-    check("n3 is no member any more" in tool(options, nodes, *remove), "it was done after all")
+    check("n3 is no longer a member" in tool(options, nodes, *remove), "it was done after all")
 
 
 def nobody_answers(options):
     nodes = cluster()
     for n in nodes:
         n.server.stop(None)
-    check("Nobody answers" in tool(options, nodes, "status", code=3), "the table says so")
+    check("No node replies" in tool(options, nodes, "status", code=3), "the table says so")
     check("none of the nodes" in tool(options, nodes, "members", code=1), "that is no empty cluster")
 
 

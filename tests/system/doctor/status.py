@@ -53,13 +53,13 @@ def the_raft_port(c):
 def wrong_words(c):
     check("nothing was changed" in c.tool("replace", "n3", f"n3={lab.SUBNET}77:11301", code=1), "nobody is there")
     check("is another member" in c.tool("replace", "n3", f"n3={c.hosts[1].address}:11301", code=1), "another one is there")
-    check("survives 0 further failures" in c.tool("remove", "n3", code=1), "without n3 it survives less")
+    check("fault tolerance would be 0 failures" in c.tool("remove", "n3", code=1), "without n3 it survives less")
     c.expect(1)
 
 
 def the_process(c):
     c.cluster.signal("n3", signal.SIGSTOP)
-    c.expect(0, "stands still")
+    c.expect(0, "frozen")
     c.cluster.kill("n3")
 
 
@@ -69,7 +69,7 @@ def the_directory(c):
     c.cluster.start_node("n3", "--join", c.cluster.addresses(), "--listen", f"{third.address}:11301")
     c.expect(0, "coolbeans replace n3")
     check("'coolbeans replace'" in c.tool("add", f"n3={third.address}:11301", code=1), "it is in the place of a member")
-    for said in ("n3 is no member any more", "nothing is left to replace"):
+    for said in ("n3 is no longer a member", "nothing is left to replace"):
         check(said in c.tool("replace", "n3", f"n3={third.address}:11301"), said)
         c.expect(1)
 

@@ -87,7 +87,7 @@ def without_leases_members_take_turns(options):
             for process in a, b:
                 wait_for_text(process.stderr, "there is no maintenance lease")
             until("a stopped member", 60, lambda: not all(map(c.is_alive, kills)))
-            wait_for_text((b if c.is_alive(other) else a).stderr, "does not count")
+            wait_for_text((b if c.is_alive(other) else a).stderr, "is unhealthy")
             equal(sum(map(c.is_alive, kills)), 1, "followers that still run")
 
 

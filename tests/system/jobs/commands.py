@@ -49,8 +49,8 @@ def listing_and_steering(tool, client):
 
 def bad_input(tool, _client):
     tool.refuses(r"'a\r\nkick 1' is not a tube's name", "put", "a\r\nkick 1", "x", code=2)
-    tool.refuses("it takes TUBE", "clear", code=2)
-    tool.refuses("it takes ids", "kick", code=2)
+    tool.refuses("expected TUBE", "clear", code=2)
+    tool.refuses("expected job ids", "kick", code=2)
     tool.refuses("not one of", "clear", "mail", "--state", "burried", "--yes", code=2)
     tool.refuses("there is no tube nosuch", "jobs", "nosuch")
     tool.refuses("-z", "put", "mail", feed=bytes(70000))
@@ -118,7 +118,7 @@ def three_nodes(options):
         tail_through_a_failover(tool, client, cluster)
         cluster.kill(*cluster.followers())
         # It may still believe that it leads, but must not answer from that belief.
-        Tool(options, "--proxy", cluster.listen).refuses("no leader answers", "tubes", "--patience", "1s")
+        Tool(options, "--proxy", cluster.listen).refuses("no leader replies", "tubes", "--patience", "1s")
 
 
 def bodies_from_the_disk(options):

@@ -114,13 +114,13 @@ def what_cannot_be_is_refused(options):
         with socket.socket() as nobody:
             nobody.bind(("127.0.0.1", 0))  # and does not listen
             said = run(c, "add", f"n4=127.0.0.1:{nobody.getsockname()[1]}", code=1)
-        check("no node answers" in said, "an address where nobody is")
+        check("no node replies" in said, "an address where nobody is")
         check("there is no member" in run(c, "remove", "n9", code=1), "a name that nobody has")
         leader = c.leader()
         dead, alive = (n for n in c.founders if n != leader)
         c.kill(dead)
-        check(f"{dead} does not count" in run(c, "remove", alive, code=1), "a removal that would stop the cluster")
-        check("there would be no majority" in run(c, "remove", alive, "--force", code=1), "it, by force")
+        check(f"{dead} is unhealthy" in run(c, "remove", alive, code=1), "a removal that would stop the cluster")
+        check("would lose quorum: first restart" in run(c, "remove", alive, "--force", code=1), "it, by force")
         start_to_join(c, "n4")
         check("is n4, not n5" in run(c, "add", f"n5={c.grpc['n4']}", code=1), "a node of another name")
         run(c, "add", f"n4={c.grpc['n4']}")

@@ -70,7 +70,7 @@ def clients_see_one_queue(options):
 
         rig.args["p1"] = ["--migrate-from", rig.listen]
         rig.start("p1")
-        until("that the proxy knows itself", 30, lambda: "it is no beanstalkd" in rig.log("p1"))
+        until("that the proxy knows itself", 30, lambda: "it is not a beanstalkd" in rig.log("p1"))
 
 
 def steps(rig, word):

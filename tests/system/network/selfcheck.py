@@ -49,7 +49,7 @@ def selfcheck(options):
         say(f"ended {time.monotonic() - since:.1f} s after its listener")
         said = deaf.log("n1").splitlines()[-1]
         say(said)
-        for words in (f"fatal: no new gRPC connection to {deaf.grpc['n1']} was answered 3 times in a row",
+        for words in (f"fatal: new gRPC connections to {deaf.grpc['n1']} failed 3 times in a row",
                       "LimitNOFILE"):
             check(words in said, f"its last words are {said!r}, without {words!r}")
         deaf.start("n1")

@@ -102,7 +102,7 @@ def two_full_disks(options):
         for _ in range(3):
             c.delete(c.reserve(0)[0])
         said = status_text(rig)
-        for word in ["OUT_OF_MEMORY", f"{RESERVE_MIB} MiB"] + [f"{n} does not count now: it has too little" for n in low]:
+        for word in ["OUT_OF_MEMORY", f"{RESERVE_MIB} MiB"] + [f"{n} is unhealthy: it has too little" for n in low]:
             check(word in said, f"status does not say {word!r}: {said}")
         check(rig.http_status(rig.leader())["puts_refused"], "/status does not say that puts are refused")
         equal(rig.get(rig.leader(), "/healthz")[0], 200, "readiness of the leader of a full cluster")
@@ -137,7 +137,7 @@ def start_on_a_full_disk(options):
         until("it follows", 10, lambda: rig.http_status(node)["role"] == "follower")
         rig.wait_caught_up(node)  # a small file is room enough for that
         equal(put(c), "INSERTED", "a put")
-        check("the ballast is given up" in rig.log(node), "no word of the ballast in the log")
+        check("the ballast file is released" in rig.log(node), "no word of the ballast in the log")
 
         say("without a ballast")
         rig.kill(node)

@@ -103,12 +103,12 @@ def make_mistakes(c):
     c.tls.etc("n3").mkdir(parents=True)
     (c.tls.etc("n3") / "node.env").write_text('NODE_OPTIONS="--data-dir /elsewhere"\n')
     before = files(c.dir)
-    for words, why in [("new shop a=h", "has a CA already"), ("new ../x a=h", "will not do"), ("new x a", "NAME=HOST"),
+    for words, why in [("new shop a=h", "has a CA already"), ("new ../x a=h", "is not a valid name"), ("new x a", "NAME=HOST"),
                        ("new x a=h a=i", "already"), ("new x a=h b=h", "three ports"), ("new x a=0.0.0.0", "NAME=HOST"),
                        ("bundle --dir shop operator n1", "already"), ("bundle --dir shop king x", "not 'king'"),
                        ("renew", "--dir"), ("renew --dir shop nobody", "has no bundle")]:
         says(c.tool("cluster", *words.split(), code=(1, 2)).output, why)
-    says(c.tls.install("n1", bundle=c.dir / "half", code=1), "not all of one")
+    says(c.tls.install("n1", bundle=c.dir / "half", code=1), "is not a complete bundle")
     says(c.tls.install("n1", "--tls-mode", "maybe", code=1), "allow, prefer or require")
     says(c.tls.install("n3", code=1), "--tls-mode allow", "--fresh")
     equal(files(c.dir), before, "the files after commands that were refused")

@@ -65,7 +65,7 @@ def certificates(options):
         c.tool("cluster", "new", "shop", "n1=127.0.0.1", "--dir", "other")
         c.tool("cluster", "bundle", "--dir", c.tls.ca, "node", f"late={free_address()}", "--days", 1, prefix=days_ago(9))
         for node, port in ("n1", grpc_port(c, "n1")), ("n2", grpc_port(c, "n2") + 1):
-            refused(c, node, port, None, "does not speak TLS")
+            refused(c, node, port, None, "the peer does not use TLS")
             refused(c, node, port, context(c), "did not return a certificate")
             refused(c, node, port, context(c, c.dir / "other/admin.bundle"), "operator/admin", "not signed by a CA")
             refused(c, node, port, context(c, c.tls.bundle("late")), "node/late", "has expired")

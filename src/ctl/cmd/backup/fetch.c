@@ -33,7 +33,7 @@ fetch_choose(const struct ctl_status *s, const char *name, struct cb_buf *error)
         }
     }
     if (name != NULL) {
-        archive_fail(error, "no member named %s answers; 'coolbeans status' shows who does", name);
+        archive_fail(error, "no member named %s replies; see 'coolbeans status'", name);
     } else if (best == NULL) {
         archive_fail(
             error,
@@ -46,8 +46,8 @@ static const char *why_not(enum rpc_code code, uint32_t result)
 {
     if (code != RPC_OK) {
         return code == RPC_UNIMPLEMENTED       ? "its release does not support backups"
-               : code == RPC_PERMISSION_DENIED ? "it refuses"
-                                               : "it does not answer";
+               : code == RPC_PERMISSION_DENIED ? "permission was denied"
+                                               : "it does not reply";
     }
     return result == WIRE_STATE_BEHIND ? "it has not applied all acknowledged changes"
            : result == WIRE_STATE_UNKNOWN

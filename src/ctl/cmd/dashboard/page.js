@@ -22,7 +22,7 @@ const view = {
 
 async function api(method, name, args) {
   const response = await fetch(`${name}?${new URLSearchParams(args)}`, { method }).catch(() => {
-    throw new Error("'coolbeans dashboard' does not answer. Start it again and open its new address.");
+    throw new Error("'coolbeans dashboard' does not reply. Start it again and open its new address.");
   });
   if (!response.ok) {
     const text = await response.text();
@@ -119,7 +119,7 @@ function drawCluster({ members, survives, puts_refused, problem }) {
   else drawVerdict(survives ? "good" : "weak", verdict, troubles);
   drawRows($("members"), "member", members, (m) => m.name, (row, m) => {
     const role = m.role === "voter" ? "follows" : m.role;
-    fill(row, { name: m.name, role: m.leads ? "leads" : m.trouble ? "does not count" : role });
+    fill(row, { name: m.name, role: m.leads ? "leads" : m.trouble ? "unhealthy" : role });
     row.className = m.trouble ? "bad" : "good";
   });
 }
@@ -375,7 +375,7 @@ async function kickBuried() {
 async function pauseOrResume() {
   const { name: tube, pause_left_ms: isPaused } = view.chosen;
   const verb = isPaused ? "Resume" : "Pause";
-  if (await agrees(verb, tube, isPaused ? "Workers get its jobs again." : "Workers get none of its jobs. Puts go on.")) {
+  if (await agrees(verb, tube, isPaused ? "Workers get its jobs again." : "Workers get none of its jobs. Puts are still accepted.")) {
     await api("POST", "pause", { tube, time: isPaused ? 0 : $("pause-time").value });
     return `${verb}d ${tube}.`;
   }

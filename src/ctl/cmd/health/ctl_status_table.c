@@ -36,10 +36,11 @@ static void print_space(const struct ctl_status *s, const struct ctl_member *lea
     if (!leader->puts_refused || leader->problem[0] != '\0') {
         return;
     }
-    fprintf(out,
-            "\nPuts are answered OUT_OF_MEMORY: too few members have %s (--reserve-space) free "
-            "on their disks.\n",
-            size_text(leader->reserve, text));
+    fprintf(
+        out,
+        "\nPuts fail with OUT_OF_MEMORY: too few members have %s (--reserve-space) free on their "
+        "disks.\n",
+        size_text(leader->reserve, text));
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
         if (m->voter && !m->alive) {
@@ -71,8 +72,8 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
     const struct ctl_member *witness;
     const struct ctl_member *hidden = ctl_status_hidden_leader(s, &witness);
     if (hidden != NULL) {
-        fprintf(out, "\n%s leads, as %s says, and does not answer here at %s.\n", hidden->name,
-                witness->name, hidden->grpc);
+        fprintf(out, "\n%s is the leader according to %s, but does not reply to this host at %s.\n",
+                hidden->name, witness->name, hidden->grpc);
         return;
     }
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
@@ -90,11 +91,12 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
         return;
     }
     fputs(!is_one_there
-              ? "\nNobody answers: check the addresses, and that the nodes are running.\n"
+              ? "\nNo node replies: check the addresses, and that the nodes are running.\n"
                 "With TLS you need an operator certificate: see 'coolbeans install --help'.\n"
-          : has_begun ? "\nNo leader: a majority of the members must be up to elect one.\n"
-                        "Clients wait. In a long outage the proxies close their connections once.\n"
-                      : "\nNo leader yet: a new cluster begins when all of its members are up.\n",
+          : has_begun
+              ? "\nNo leader: a majority of the members (a quorum) must be up to elect one.\n"
+                "Clients wait. In a long outage the proxies close their connections once.\n"
+              : "\nNo leader yet: a new cluster begins when all of its members are up.\n",
           out);
 }
 
@@ -126,7 +128,7 @@ static void print_other(const struct ctl_member *m, FILE *out)
         fprintf(out, "\n%s at %s is not a member yet. To admit it, run 'coolbeans add %s=%s'.\n",
                 m->name, m->grpc, m->name, m->grpc);
     } else {
-        fprintf(out, "\n%s at %s is no member any more.\n", m->name, m->grpc);
+        fprintf(out, "\n%s at %s is no longer a member.\n", m->name, m->grpc);
     }
 }
 
@@ -141,7 +143,7 @@ static void print_troubles(const struct ctl_status *s, FILE *out)
         } else if (m->misplaced[0] != '\0') {
             fprintf(out, "\n%s: check that each host has its own bundle or name.\n", m->misplaced);
         } else if (m->trouble[0] != '\0') {
-            fprintf(out, "\n%s does not count now: %s.\n", m->name, m->trouble);
+            fprintf(out, "\n%s is unhealthy: %s.\n", m->name, m->trouble);
         } else if (s->leader[0] != '\0' && m->voter && !m->alive) {
             fprintf(out, "\n%s is unreachable from this host at %s, but the leader reaches it.\n",
                     m->name, m->grpc);

@@ -142,7 +142,7 @@ static void judge_quorum(const struct visit *v)
     if (alive == 0) {
         found(v, &check_no_answer, "%s",
               has_tls_error ? "no TLS connection to a node succeeded"
-                            : "none of the nodes answers");
+                            : "none of the nodes replies");
         return;
     }
     const struct ctl_member *witness;
@@ -153,14 +153,14 @@ static void judge_quorum(const struct visit *v)
         return;
     }
     if (v->leader == NULL) {
-        found(v, &check_no_leader, "no leader serves; nodes that answer: %u of %u", alive, s->n);
+        found(v, &check_no_leader, "no leader serves; nodes that reply: %u of %u", alive, s->n);
         return;
     }
     if (voters < 3) {
         found(v, &check_too_few_members, "it has only %s",
               voters == 1 ? "one member" : "two members");
     } else if (s->survives == 0) {
-        found(v, &check_no_failure_left, "it serves, but survives no further failure");
+        found(v, &check_no_failure_left, "it is available, but its fault tolerance is 0");
     } else if (voters % 2 == 0) {
         found(v, &check_even_members, "it has %u members", voters);
     }
@@ -183,7 +183,7 @@ static void judge_standing(const struct visit *v, const struct ctl_member *m)
         found(v, &check_unreachable, "the leader reaches it at %s, but this host does not",
               m->grpc);
     } else if (!m->alive) {
-        found(v, &check_down, "it does not answer at %s", m->grpc);
+        found(v, &check_down, "it does not reply at %s", m->grpc);
     } else if (trouble[0] != '\0') {
         found(v, &check_does_not_count, "%s", trouble);
     } else if (v->leader != NULL && v->leader->applied > m->applied + LAG_MAX) {

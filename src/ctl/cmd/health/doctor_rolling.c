@@ -19,7 +19,7 @@ const char *doctor_doubt(const struct ctl_status *s, const struct ctl_member *m)
         return m->trouble;
     }
     if (!m->alive) {
-        return "it does not answer this host";
+        return "it does not reply to this host";
     }
     bool follows = m->leader == leader->id && m->term == leader->term;
     return m == leader || follows ? NULL : "it does not follow the leader yet";
@@ -44,7 +44,7 @@ count_others(const struct ctl_status *s, const struct ctl_member *stopped, struc
                   stopped->name, left, voters, needed);
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
         if (m->voter && m != stopped && doctor_doubt(s, m) != NULL) {
-            cb_buf_printf(why, "; %s does not count (%s)", m->name, doctor_doubt(s, m));
+            cb_buf_printf(why, "; %s is unhealthy (%s)", m->name, doctor_doubt(s, m));
         }
     }
     if (ctl_status_problem(s)[0] != '\0') {
@@ -58,7 +58,7 @@ enum doctor_stop doctor_can_stop(const struct ctl_status *s, const char *name, s
     const struct ctl_member *m = ctl_find_member(s, name);
     for (unsigned i = 0; i < s->n_strangers; i++) {
         if (!s->strangers[i].is_member) {
-            cb_buf_printf(why, "%s belongs to another cluster: name nodes of one only",
+            cb_buf_printf(why, "%s belongs to another cluster: give the nodes of only one cluster",
                           s->strangers[i].grpc);
             return DOCTOR_STOP_NOBODY;
         }

@@ -32,7 +32,7 @@ struct put_options {
 static bool read_body(struct cb_buf *body, struct cb_buf *error)
 {
     if (isatty(STDIN_FILENO)) {
-        fputs("Type the body; Ctrl-D ends it.\n", stderr);
+        fputs("Type the body, then press Ctrl-D.\n", stderr);
     }
     const size_t too_much = CB_JOB_SIZE_MAX + 1;
     cb_buf_commit(body, fread(cb_buf_reserve(body, too_much), 1, too_much, stdin));
@@ -148,7 +148,7 @@ static enum cli_exit run_kick(struct cli *cli)
     const char *tube = o->tube != NULL ? o->tube : *rest++;
     uint32_t is_delayed;
     if (tube == NULL || *rest != NULL) {
-        cb_buf_append_str(&cli->error, "it takes ids, or one tube");
+        cb_buf_append_str(&cli->error, "expected job ids, or one tube");
         return CLI_USAGE;
     }
     if (!ctl_text_check_tube(tube, &cli->error) ||
@@ -338,8 +338,8 @@ const struct cli_command cmd_clear = {
     .least = 1,
     .most = 1,
     .summary = "delete the jobs of a tube",
-    .description = "Counts the jobs of a tube, asks for confirmation, and deletes exactly those. "
-                   "Keeps a job that is reserved by then, or has left the given state.",
+    .description = "Counts the jobs of a tube, prompts for confirmation, and deletes exactly "
+                   "those. Keeps a job that is reserved by then, or has left the given state.",
     .examples = "coolbeans clear emails --state buried\n"
                 "coolbeans clear emails --grep example.org",
     .effect = CLI_CHANGES,

@@ -265,7 +265,7 @@ static void print_holder(struct cb_buf *out, const struct wire_job_row *j)
 static void print_failures(struct cb_buf *out, const struct wire_job_row *j)
 {
     static const char *const causes[CB_FAILURE_END] = {
-        [CB_FAILURE_TTR] = "its worker ran out of time",
+        [CB_FAILURE_TTR] = "its TTR expired",
         [CB_FAILURE_DISCONNECT] = "its worker disconnected",
         [CB_FAILURE_RELEASE] = "its worker released it",
         [CB_FAILURE_EXPIRED] = "it waited too long",

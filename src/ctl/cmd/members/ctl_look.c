@@ -58,8 +58,8 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
     if (code != RPC_OK) {
         cb_buf_printf(
             error,
-            "no node answers at %s (%s), so nothing was changed: check the address, or "
-            "start %s there first, with 'coolbeans install BUNDLE' or 'coolbeans-node --join'",
+            "no node replies at %s (%s), so nothing was changed: check the address, or start %s "
+            "there first, with 'coolbeans install BUNDLE' or 'coolbeans-node --join'",
             q->grpc, rpc_code_name(code), q->name);
     } else if (strcmp(r.name, q->name) != 0) {
         cb_buf_printf(error, "the node at %s is %s, not %s, so nothing was changed", q->grpc,
@@ -112,11 +112,12 @@ static bool may_go(const struct ctl_status *s, const char *name, int least, stru
     if (then < 0) {
         cb_buf_printf(error, "without %s the cluster would lose quorum", name);
     } else {
-        cb_buf_printf(error, "without %s the cluster survives %d further failure%s instead of %d",
-                      name, then, then == 1 ? "" : "s", ctl_status_margin(s));
+        cb_buf_printf(
+            error, "without %s the cluster's fault tolerance would be %d failure%s instead of %d",
+            name, then, then == 1 ? "" : "s", ctl_status_margin(s));
     }
     if (other != NULL) {
-        cb_buf_printf(error, ", since %s does not count (%s): repair or remove that member first",
+        cb_buf_printf(error, ", since %s is unhealthy (%s): repair or remove that member first",
                       other->name, other->trouble);
         cb_buf_append_str(error, "; use --force to proceed anyway");
     } else {

@@ -20,9 +20,7 @@ static bool split(const char *word, struct wire_change_request *q, struct cb_buf
     *q = (struct wire_change_request){.op = WIRE_CHANGE_ADD};
     if (eq == NULL || eq == word || (size_t)(eq - word) >= sizeof(q->name) || eq[1] == '\0' ||
         strlen(eq + 1) >= sizeof(q->grpc)) {
-        cb_buf_printf(error,
-                      "\"%s\" is not NAME=HOST:PORT, the name of the node and where the "
-                      "others reach its gRPC port",
+        cb_buf_printf(error, "\"%s\" is not NAME=HOST:PORT, the node's name and its gRPC address",
                       word);
         return false;
     }
@@ -118,7 +116,8 @@ static enum cli_exit add(const struct ctl_targets *t,
         return outcome;
     }
     if (o->no_wait) {
-        fprintf(o->notes, "%s is a member; it votes once it has the state\n", q->name);
+        fprintf(o->notes, "%s is a member; it becomes a voter once it has a copy of the data\n",
+                q->name);
         return CLI_DONE;
     }
     return wait_for_vote(t, o, q->name, error);
@@ -208,7 +207,7 @@ static enum cli_exit take_out(const struct ctl_targets *t,
 {
     enum cli_exit outcome = ctl_remove(t, m, o->force ? NULL : check, error);
     if (outcome == CLI_DONE) {
-        fprintf(o->notes, "%s is no member any more\n", m->name);
+        fprintf(o->notes, "%s is no longer a member\n", m->name);
     }
     return outcome;
 }

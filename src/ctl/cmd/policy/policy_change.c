@@ -225,11 +225,10 @@ static enum cli_exit run_set(struct cli *cli)
 static const char set_description[] =
     "Sets keys of the policy for PATTERN, and keeps its other keys. PATTERN is a tube's name, or "
     "the start of names and a *. For each key, the most specific pattern that has it applies. "
-    "KEY=none turns a key off although a less specific pattern has it.\n"
-    "\n"
+    "KEY=none turns a key off although a less specific pattern has it.\n\n"
     "A TIME is whole seconds, such as 30s, 5m, 1h or 7d. A SIZE is bytes, such as 64k or 1.5g. If "
-    "the change would delete existing jobs at once, the command counts them and asks.\n"
-    "\n"
+    "the change would delete existing jobs at once, the command counts them and prompts for "
+    "confirmation.\n\n"
     "Keys:"
 #include "common/base/cb_policy.def"
     ;
@@ -294,10 +293,9 @@ const struct cli_command cmd_policy_unset = {
     .least = 1,
     .most = INT_MAX,
     .summary = "remove a policy or some of its keys",
-    .description =
-        "Removes keys from the policy for exactly this PATTERN, or without KEY the whole "
-        "policy. Less specific patterns then apply again. If that would delete existing "
-        "jobs at once, the command counts them and asks.",
+    .description = "Removes keys from the policy for exactly this PATTERN, or without KEY the "
+                   "whole policy. Less specific patterns then apply again. If that would delete "
+                   "existing jobs at once, the command counts them and prompts for confirmation.",
     .examples = "coolbeans policy unset reindex rate\n"
                 "coolbeans policy unset 'mail*'",
     .effect = CLI_CHANGES,
@@ -366,10 +364,10 @@ const struct cli_command cmd_policy_apply = {
     .most = 1,
     .summary = "replace all policies by those of a file",
     .description =
-        "Replaces all policies by those of FILE in one step, and prints the differences. "
-        "Each line has a pattern and its KEY=VALUE words, as for 'policy set'; # starts a "
-        "comment. A FILE of - is standard input. A mistake in FILE changes nothing. The "
-        "command asks first if it would delete jobs at once, or if FILE has no policies.",
+        "Replaces all policies by those of FILE in one step, and prints the differences. Each line "
+        "has a pattern and its KEY=VALUE settings, as for 'policy set'; # starts a comment. A FILE "
+        "of - is standard input. A mistake in FILE changes nothing. The command prompts for "
+        "confirmation if it would delete jobs at once, or if FILE has no policies.",
     .examples = "coolbeans policy apply policies.txt --dry-run\n"
                 "coolbeans policy apply policies.txt",
     .effect = CLI_CHANGES,

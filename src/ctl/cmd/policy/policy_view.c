@@ -150,7 +150,7 @@ static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
         {"rate", "the tube has reached its rate"},
         {"expire", "expired jobs are being removed"},
         {"unwatched", "no worker watches the tube"},
-        {"busy", "no worker that watches the tube asks for a job"},
+        {"busy", "no worker that watches the tube is waiting for a job"},
         {"policy", "a policy holds them back"},
     };
     cb_buf_printf(out,

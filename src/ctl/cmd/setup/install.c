@@ -340,7 +340,7 @@ static enum cli_exit run_install(struct cli *cli)
     in->bundle_path = cli->operands[0];
     bool ok = files_read(in->bundle_path, &text, in->error);
     if (ok && !bundle_parse(&in->bundle, cb_buf_span(&text))) {
-        cb_buf_printf(in->error, "%s is not a bundle from 'coolbeans cluster', or not all of one",
+        cb_buf_printf(in->error, "%s is not a complete bundle from 'coolbeans cluster'",
                       in->bundle_path);
         ok = false;
     }
@@ -358,7 +358,7 @@ static const struct cb_option install_flags[] = {
          "to enable TLS in a running cluster, use allow on every host, then prefer, then require"},
     {CLI_OPTION(install_options, is_fresh, "fresh", FLAG, NULL),
      .help = "set the node's data aside and start empty, after showing the number of jobs and "
-             "asking for confirmation; ignored for a working member of the bundle's cluster"},
+             "prompting for confirmation; ignored for a working member of the bundle's cluster"},
     {CLI_OPTION(install_options, no_start, "no-start", FLAG, NULL),
      .help = "do not start or reload the services"},
     {CLI_OPTION(install_options, root, "root", STRING, "DIR"),

@@ -102,7 +102,7 @@ expect_refusal(struct tls *of_server, struct tls *of_client, const char *logged,
 static void the_wrong_peer_gets_no_call_through(void **state)
 {
     (void)state;
-    expect_refusal(kit_open(KIT_NODE, NULL), NULL, "does not speak TLS", "requires TLS");
+    expect_refusal(kit_open(KIT_NODE, NULL), NULL, "the peer does not use TLS", "requires TLS");
     expect_refusal(NULL, kit_open(KIT_PROXY, NULL), NULL, "does not use TLS");
     expect_refusal(kit_open(KIT_NODE, NULL), kit_open_foreign(KIT_NODE), "not signed by a CA",
                    "rejected this client's certificate");

@@ -70,8 +70,8 @@ static void what_cannot_work_is_refused_and_changes_nothing(void **state)
         {{.cert = kit_ca_file(KIT_OURS), .ca = good}, "URI:coolbeans://CLUSTER/node/NAME"},
         {{.cert = kit_issue(KIT_OURS, KIT_NODE, -1)}, "has expired"},
         {{.cert = kit_issue(KIT_OURS, KIT_PROXY, 9)}, "has the role proxy"},
-        {{.cert = kit_issue(KIT_OURS, "coolbeans://bank/node/n1", 9)}, "of the cluster bank"},
-        {{.cert = NULL}, "takes a restart"},
+        {{.cert = kit_issue(KIT_OURS, "coolbeans://bank/node/n1", 9)}, "to the cluster bank"},
+        {{.cert = NULL}, "needs a restart"},
     };
     struct tls *t = kit_open(KIT_NODE, NULL);
     uint64_t expires_s = tls_expires_s(t);

@@ -97,7 +97,7 @@ static void the_wrong_client_is_not_heard(void **state)
 {
     (void)state;
     say_hello_as(kit_open(KIT_OPERATOR, NULL));
-    expect_refusal(&server, KIT_OPERATOR, "role is not admitted");
+    expect_refusal(&server, KIT_OPERATOR, "role is not allowed");
     say_hello_as(kit_open_foreign(KIT_NODE));
     expect_refusal(&server, KIT_NODE, "not signed by a CA");
 }

@@ -60,7 +60,7 @@ static void its_dump_has_the_jobs(void **state)
 
     d = dump_create(survivor.dir.cluster, 0, SAMPLE_EXPECT, &error);
     assert_false(dump_feed(d, cb_span(bytes.base, bytes.end - 1), true));
-    sample_assert_says(&error, "ends too early");
+    sample_assert_says(&error, "is truncated");
     dump_destroy(d);
     cb_buf_fini(&bytes);
 }

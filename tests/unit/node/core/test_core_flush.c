@@ -290,8 +290,7 @@ static void a_state_with_another_digest_ends_the_process(void **state)
     begin(r);
     core_rig_crash(r);
     store_another_digest(r);
-    core_rig_assert_dies(r, core_rig_boot,
-                         "the state in /the/dir/state is not what was stored there");
+    core_rig_assert_dies(r, core_rig_boot, "the state in /the/dir/state is corrupt");
 }
 
 static void store_a_damaged_record(struct core_rig *r)

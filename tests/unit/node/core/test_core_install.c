@@ -399,7 +399,7 @@ static void who_finds_the_state_nowhere_starts_anew(void **state)
 {
     struct core_pair *t = dying = *state;
     core_pair_fill(t);
-    core_rig_assert_dies(&t->follower, behind, "no member that answers has it");
+    core_rig_assert_dies(&t->follower, behind, "no reachable member has it");
 }
 
 static void deliver_changed(struct core_pair *t, void (*change)(struct rig_answer *a))

@@ -58,7 +58,7 @@ static void one_without_a_vote_does_not(void **state)
     (void)state;
     struct judge_member m = well;
     m.is_voter = false;
-    expect(&m, JUDGE_NO_VOTE, "no vote yet");
+    expect(&m, JUDGE_NO_VOTE, "not a voter yet");
 }
 
 static void silence_has_a_cause(void **state)
@@ -72,7 +72,7 @@ static void silence_has_a_cause(void **state)
     m.word = JUDGE_WORD_OTHER; /* its directory was wiped, or it waits to join */
     expect(&m, JUDGE_REPLACED, "coolbeans replace n3 n3=");
     m.word = JUDGE_WORD_NONE; /* its process is dead, or stopped */
-    expect(&m, JUDGE_DOWN, "neither at c:11301 nor at c:11302");
+    expect(&m, JUDGE_DOWN, "not reply at c:11301 or at c:11302");
     m.word = JUDGE_WORD_UNKNOWN;
     m.silent_ms = JUDGE_NEVER;
     expect(&m, JUDGE_CUT_OFF, "over Raft");
@@ -88,7 +88,7 @@ static void one_that_does_not_follow_does_not_count(void **state)
     m.free = 0;
     expect(&m, JUDGE_FULL, "disk is full");
     m.is_fetching = true;
-    expect(&m, JUDGE_FETCHES, "fetches the state");
+    expect(&m, JUDGE_FETCHES, "is fetching the state");
     m = well;
     m.is_log_full = true;
     expect(&m, JUDGE_FULL, "disk is full");

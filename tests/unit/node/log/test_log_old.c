@@ -273,7 +273,7 @@ static void only_the_last_one_may(void **state)
     cb_buf_fini(&whole);
     put_torn(0, len - 9, len);
     put("open-4", segment(14, 15));
-    assert_refused(LOG_DAMAGED, 0, "open-3 is not what was written");
+    assert_refused(LOG_DAMAGED, 0, "open-3 is corrupt from byte");
 }
 
 static void what_lies_before_a_hole_was_to_be_removed(void **state)

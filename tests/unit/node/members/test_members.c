@@ -237,7 +237,7 @@ static void a_directory_that_will_not_do_is_refused(void **state)
     static struct identity me;
     have_taken_part();
     config.identity.name = "n2";
-    ASSERT_DIES("is the directory of n1", identity_load(&me, &config.identity));
+    ASSERT_DIES("is the data directory of the member n1", identity_load(&me, &config.identity));
     config.identity.name = "n1";
     note("members", "2 n2 b:1\n");
     ASSERT_DIES("was removed", identity_load(&me, &config.identity));

@@ -89,7 +89,7 @@ static void the_last_answer_outlives_failures(void **state)
     fake_peers_net_end(&net, "a:1", (struct peers_result){.bytes = cb_span_str("\xff")});
     const struct peer *p = peers_get(peers, "a:1");
     assert_true(n_heard == 3 && p->missed == 2 && p->said.clock.now_ns == 7);
-    assert_string_equal(p->why, "its answer is malformed");
+    assert_string_equal(p->why, "its reply is malformed");
 }
 
 static void the_first_release_is_asked_in_parts(void **state)

@@ -180,7 +180,7 @@ static void a_state_of_another_history_is_named(void **state)
     member_crash(follower);
     follower->stored.applied.term += 3;
     assert_int_equal(member_boot(follower), REPLICA_STARTED);
-    assert_dies("not of one history");
+    assert_dies("their histories differ");
 }
 
 static void a_log_that_lost_entries_must_not_vote(void **state)
@@ -190,7 +190,7 @@ static void a_log_that_lost_entries_must_not_vote(void **state)
     follower->stored_appended.index += 3;
     assert_int_equal(member_boot(follower), REPLICA_LOG_SHORTER);
     char text[64];
-    snprintf(text, sizeof text, "had %llu on disk",
+    snprintf(text, sizeof text, "acknowledged %llu",
              (unsigned long long)follower->stored_appended.index);
     assert_non_null(strstr(replica_message(follower->r), text));
     /* It takes no part. */

@@ -68,7 +68,7 @@ static void is_not_healthy_and_says_why(void **state)
     struct http_reply r = ask("/healthz");
     assert_int_equal(r.status, 503);
     assert_string_equal((const char *)cb_buf_span(&r.body).ptr,
-                        "waiting for an answer at --join\n");
+                        "waiting for a reply from a --join address\n");
     cb_buf_fini(&r.body);
 }
 

@@ -116,7 +116,7 @@ static void assert_says(void (*fn)(void), const char *dir)
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 1);
     assert_non_null(strstr(said, dir));
-    assert_non_null(strstr(said, "is damaged"));
+    assert_non_null(strstr(said, "is corrupt"));
 }
 
 static void assert_says_nothing(void (*fn)(void))
@@ -125,7 +125,7 @@ static void assert_says_nothing(void (*fn)(void))
     int status = run(fn, said, sizeof(said));
     assert_true(WIFSIGNALED(status));
     assert_int_equal(WTERMSIG(status), SIGSEGV);
-    assert_null(strstr(said, "is damaged"));
+    assert_null(strstr(said, "is corrupt"));
 }
 
 static void test_fault_within_a_guard_is_said(void **state)

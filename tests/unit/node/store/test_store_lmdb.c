@@ -142,7 +142,7 @@ static void test_lost_parts_are_refused(void **state)
     assert_int_equal(rename(to, from), 0);
     (void)snprintf(from, sizeof(from), "%s/db", r.dir);
     assert_int_equal(rename(from, to), 0);
-    assert_refused(&r, STORE_CORRUPT, "no database");
+    assert_refused(&r, STORE_CORRUPT, "no longer has a database");
     assert_int_equal(rename(to, from), 0);
     rig_open(&r);
     rig_assert_contents(&r, "a=1;");

@@ -306,7 +306,7 @@ static void a_file_cut_short_is_found(void **state)
     int fd = open_file(r, &len);
     assert_int_equal(ftruncate(fd, 50 * (off_t)PAGE), 0);
     assert_int_equal(scrub(r), STORE_CORRUPT);
-    assert_non_null(strstr(r->err.text, "behind the end of the file"));
+    assert_non_null(strstr(r->err.text, "past the end of the file"));
     assert_int_equal(close(fd), 0);
 }
 

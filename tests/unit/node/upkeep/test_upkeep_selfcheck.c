@@ -214,8 +214,8 @@ static void dies_of_three_failures(void **state)
     (void)state;
     assert_int_equal(run(nobody_accepts, NULL), 1);
     assert_int_equal(count("selfcheck.failed"), 3);
-    assert_int_equal(count("no new gRPC connection to 127.0.0.1:"), 1);
-    assert_int_equal(count("was answered 3 times in a row"), 1);
+    assert_int_equal(count("new gRPC connections to 127.0.0.1:"), 1);
+    assert_int_equal(count("failed 3 times in a row"), 1);
 }
 
 static void count_round(struct child *c)

@@ -266,7 +266,7 @@ static void replaces_a_stale_unix_socket_only(void **state)
     int file = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
     assert_true(file >= 0);
     (void)close(file);
-    refused(r, address, 0, "no socket");
+    refused(r, address, 0, "is not a socket");
     assert_int_equal(unlink(path), 0);
 
     struct sockaddr_un at = {.sun_family = AF_UNIX};

@@ -183,7 +183,7 @@ static void the_table_says_what_is_wrong(void **state)
 {
     (void)state;
     struct ctl_status s = judged();
-    expect_in_table(&s, "n3 does not count now: Raft does not reach it.\n", true);
+    expect_in_table(&s, "n3 is unhealthy: Raft does not reach it.\n", true);
     expect_in_table(&s, "One more failure stops the cluster: repair", true);
     expect_in_table(&s, "clock", false);
     s.members[0].clock_known = s.members[1].clock_known = true;
@@ -197,7 +197,7 @@ static void the_table_says_what_is_wrong(void **state)
     expect_in_table(&s, "No leader", true);
     s.members[0].alive = false;
     s.members[0].id = s.members[1].leader = 1;
-    expect_in_table(&s, "n1 leads, as n2 says, and does not answer here", true);
+    expect_in_table(&s, "n1 is the leader according to n2, but does not reply", true);
 }
 
 int main(void)
