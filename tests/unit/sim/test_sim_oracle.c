@@ -151,7 +151,7 @@ static void test_unreadable(void **state)
     (void)state;
     uint32_t place = append_request(4, 3, put(5, 0));
     struct cb_span cut = {fixture.log[place].bytes.ptr, fixture.log[place].bytes.len - 1};
-    VIOLATES("P15", "whose entry is shorter than it says",
+    VIOLATES("P15", "whose entry is truncated",
              sim_oracle_applied(fixture.oracle, 1, 4, 1, cut, fixture.nodes[0].machine));
 }
 

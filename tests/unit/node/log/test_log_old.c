@@ -360,7 +360,7 @@ static void each_bit_of_an_open_one_counts_or_is_an_end(void **state)
         put_closed(1, 4);
         fake_log_disk_put(&disk, "open-1", cb_buf_span(&file));
         assert_refused(bit < 64 ? LOG_DAMAGED : LOG_SHORTER, 8,
-                       bit < 64 ? "open-1" : "had 8 on disk");
+                       bit < 64 ? "open-1" : "acknowledged 8");
         p[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
     cb_buf_fini(&file);
