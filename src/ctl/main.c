@@ -1,11 +1,12 @@
 /* coolbeans: the command-line tool. Its commands are listed in cmd/commands.def. */
+#include "common/version/cb_version.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/cmd/commands.h"
 
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], "--version") == 0) {
-        puts(CLI_TOOL " " CB_VERSION);
+        cb_version_print(CLI_TOOL);
         return CLI_DONE;
     }
     int status = cli_dispatch(ctl_commands, argc, argv);

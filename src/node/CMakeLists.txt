@@ -3,7 +3,6 @@ cb_library(nd_node SOURCES node.c
   PRIVATE PkgConfig::UV)
 target_compile_definitions(nd_node PRIVATE CB_VERSION="${PROJECT_VERSION}")
 
-cb_program(coolbeans-node SOURCES main.c LINK nd_node)
-target_compile_definitions(coolbeans-node PRIVATE CB_VERSION="${PROJECT_VERSION}")
+cb_program(coolbeans-node SOURCES main.c LINK nd_node cb_version)
 set_target_properties(coolbeans-node PROPERTIES CB_WHOLE_PROGRAM ON)
 install(TARGETS coolbeans-node RUNTIME)

@@ -5,8 +5,12 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_service.h"
+#include "common/version/cb_version.h"
+#include "node/jsm/jsm.h"
 #include "node/node.h"
 #include "node/options/node_listen.h"
+
+_Static_assert(CB_VERSION_FEATURE_LEVEL == JSM_LEVEL_MAX, "update cb_version.h");
 
 static int refuse(struct cb_buf *why)
 {
@@ -49,7 +53,7 @@ int main(int argc, char **argv)
         cb_buf_fini(&text);
         return EXIT_SUCCESS;
     case CB_OPTIONS_VERSION:
-        printf("coolbeans-node %s\n", CB_VERSION);
+        cb_version_print("coolbeans-node");
         return EXIT_SUCCESS;
     case CB_OPTIONS_ERROR:
         return refuse(&text);

@@ -4,6 +4,5 @@ cb_library(px_proxy
        px_metrics px_server px_migrate px_upstream px_engine cb_rpc cb_wire cb_tls cb_sys cb_base
   PRIVATE PkgConfig::UV)
 
-cb_program(coolbeans-proxy SOURCES main.c LINK px_proxy)
-target_compile_definitions(coolbeans-proxy PRIVATE CB_VERSION="${PROJECT_VERSION}")
+cb_program(coolbeans-proxy SOURCES main.c LINK px_proxy cb_version)
 set_target_properties(coolbeans-proxy PROPERTIES CB_WHOLE_PROGRAM ON)

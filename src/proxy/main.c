@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
+#include "common/version/cb_version.h"
 #include "proxy/proxy.h"
 
 static int refuse(struct cb_buf *why)
@@ -25,7 +26,7 @@ int main(int argc, char **argv)
         cb_buf_fini(&text);
         return EXIT_SUCCESS;
     case CB_OPTIONS_VERSION:
-        printf("coolbeans-proxy %s\n", CB_VERSION);
+        cb_version_print("coolbeans-proxy");
         return EXIT_SUCCESS;
     case CB_OPTIONS_ERROR:
         return refuse(&text);

@@ -14,10 +14,9 @@ set_target_properties(bench_jsm bench_apply bench_wire redis_load waitaof_load n
 # Daemons that count what they copy and hash. A sanitizer has a memcpy of its own.
 if(NOT CB_SANITIZE)
   set_source_files_properties(passes.c PROPERTIES COMPILE_OPTIONS -fno-builtin)
-  cb_program(passes_node SOURCES passes.c ${CMAKE_SOURCE_DIR}/src/node/main.c LINK nd_node)
-  cb_program(passes_proxy SOURCES passes.c ${CMAKE_SOURCE_DIR}/src/proxy/main.c LINK px_proxy)
+  cb_program(passes_node SOURCES passes.c ${CMAKE_SOURCE_DIR}/src/node/main.c LINK nd_node cb_version)
+  cb_program(passes_proxy SOURCES passes.c ${CMAKE_SOURCE_DIR}/src/proxy/main.c LINK px_proxy cb_version)
   foreach(daemon node proxy)
-    target_compile_definitions(passes_${daemon} PRIVATE CB_VERSION="${PROJECT_VERSION}")
     target_link_options(passes_${daemon} PRIVATE -Wl,--wrap=cb_hash,--wrap=cb_hash_seeded,--wrap=cb_hash_pieces)
     set_target_properties(passes_${daemon} PROPERTIES OUTPUT_NAME coolbeans-${daemon}
       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench/passes)

@@ -23,6 +23,7 @@ PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "pro
 TOOL = BASE + ["common/sys", "common/wire", "common/beanstalk", "ctl/cli", "ctl/client"]
 MAY_SEE = {
     "common/base": [],
+    "common/version": [],
     "common/sys": BASE,
     "common/wire": BASE + ["common/sys"],
     "common/tls": BASE + ["common/sys"],
@@ -76,8 +77,8 @@ MAY_SEE = {
     "proxy/cluster": BASE + ["common/sys", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/identity",
                              "proxy/process"],
     # Composition: the only places that know everything of their daemon.
-    "node": COMMON + NODE,
-    "proxy": COMMON + PROXY,
+    "node": COMMON + NODE + ["common/version"],
+    "proxy": COMMON + PROXY + ["common/version"],
     # Load for servers of the protocol: it must not know more of coolbeans than their clients do.
     "ctl/bench": BASE + ["common/sys", "ctl/cli"],
     "ctl/cli": BASE + ["common/sys", "common/wire"],
@@ -101,7 +102,7 @@ MAY_SEE = {
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
     "ctl/cmd/migrate": TOOL + ["ctl/archive"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http"],
-    "ctl": ["ctl/client", "ctl/cmd"],
+    "ctl": ["common/version", "ctl/client", "ctl/cmd"],
 }
 
 # Third-party headers, by pattern -> the only folders that may include them.
