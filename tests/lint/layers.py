@@ -99,9 +99,10 @@ MAY_SEE = {
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],
+    "ctl/cmd/serve": TOOL + ["common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
     "ctl/cmd/migrate": TOOL + ["ctl/archive"],
-    "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http"],
+    "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http", "common/version"],
     "ctl": ["common/version", "ctl/client", "ctl/cmd"],
 }
 

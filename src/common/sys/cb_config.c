@@ -106,6 +106,45 @@ static bool set_value(const struct cb_option *o, char *value, void *values, stru
     return cb_option_set(o, value, values, error);
 }
 
+/* ---- the environment ---- */
+
+static bool
+take_variable(const struct cb_option *o, const char *prefix, void *values, struct cb_buf *error)
+{
+    char name[2 * KEY_MAX];
+    (void)snprintf(name, sizeof name, "%s%s", prefix, o->long_name);
+    for (char *c = name; *c != '\0'; c++) {
+        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+    }
+    const char *value = getenv(name);
+    /* For a Service called NAME, Kubernetes sets NAME_PORT=tcp://ADDRESS in every pod. */
+    if (value == NULL || value[0] == '\0' || strncmp(value, "tcp://", strlen("tcp://")) == 0) {
+        return true;
+    }
+    bool is_switch = o->kind == CB_OPTION_FLAG || o->kind == CB_OPTION_COUNT;
+    bool ok =
+        is_switch ? set_switch(o, value, values, error) : cb_option_set(o, value, values, error);
+    if (!ok) {
+        cb_buf_printf(error, " (from the environment variable %s)", name);
+    }
+    return ok;
+}
+
+bool cb_config_take_environment(const struct cb_options *spec,
+                                const char *prefix,
+                                const bool *given,
+                                void *values,
+                                struct cb_buf *error)
+{
+    for (size_t i = 0; i < spec->count; i++) {
+        const struct cb_option *o = &spec->options[i];
+        if (is_key(o) && !given[i] && !take_variable(o, prefix, values, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- the file ---- */
 
 struct reader {

@@ -57,6 +57,14 @@ CB_MUST_USE enum cb_options_result cb_config_parse(struct cb_config *c,
 
                                                    struct cb_buf *text);
 
+/* Sets each key that `given` does not mark from its environment variable, if that is not empty.
+ * With the prefix "APP_", APP_DATA_DIR sets --data-dir. */
+CB_MUST_USE bool cb_config_take_environment(const struct cb_options *spec,
+                                            const char *prefix,
+                                            const bool *given,
+                                            void *values,
+                                            struct cb_buf *error);
+
 /* Parses the value of --http, in which ":PORT" means all addresses. `formatted` gets ADDR:PORT. */
 CB_MUST_USE bool cb_config_http(const char *text,
                                 struct cb_addr *out,

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/base/cb_assert.h"
@@ -114,6 +116,67 @@ static enum cb_listen_result explain(const char *where, int err, struct cb_buf *
     return CB_LISTEN_ERROR;
 }
 
+static int fail(int fd, struct cb_buf *error, const char *where, const char *what)
+{
+    cb_buf_printf(error, "cannot listen on %s: %s: %s", where, what, strerror(errno));
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return -1;
+}
+
+/* True when nothing stands in the way: no file, or a socket that nobody listens on, which is
+ * removed. */
+static bool make_way(const struct sockaddr_un *at, struct cb_buf *error)
+{
+    struct stat st;
+    if (lstat(at->sun_path, &st) != 0) {
+        return true; /* bind says what else is wrong */
+    }
+    if (!S_ISSOCK(st.st_mode)) {
+        cb_buf_printf(
+            error,
+            "cannot listen on unix:%s: the path exists and is not a socket; remove or rename it",
+            at->sun_path);
+        return false;
+    }
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool is_served = fd >= 0 && connect(fd, (const struct sockaddr *)at, sizeof *at) == 0;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    if (is_served) {
+        cb_buf_printf(error, "cannot listen on unix:%s: another process listens there",
+                      at->sun_path);
+        return false;
+    }
+    (void)unlink(at->sun_path);
+    return true;
+}
+
+static int open_unix(const char *path, int backlog, struct cb_buf *error)
+{
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
+    size_t len = strlen(path);
+    if (len >= sizeof at.sun_path) {
+        cb_buf_printf(error, "cannot listen on unix:%s: the path is longer than %zu bytes", path,
+                      sizeof at.sun_path - 1);
+        return -1;
+    }
+    memcpy(at.sun_path, path, len);
+    if (!make_way(&at, error)) {
+        return -1;
+    }
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0) {
+        return fail(fd, error, path, "socket");
+    }
+    if (bind(fd, (const struct sockaddr *)&at, sizeof at) != 0) {
+        return fail(fd, error, path, "bind");
+    }
+    return listen(fd, backlog) != 0 ? fail(fd, error, path, "listen") : fd;
+}
+
 enum cb_listen_result
 cb_listen_open(struct cb_listen *out, const struct cb_addr *a, int backlog, struct cb_buf *error)
 {
@@ -122,8 +185,12 @@ cb_listen_open(struct cb_listen *out, const struct cb_addr *a, int backlog, stru
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
                                    .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
     struct addrinfo *found = NULL;
-    CB_ASSERT(a->kind != CB_ADDR_UNIX);
     out->count = 0;
+    if (a->kind == CB_ADDR_UNIX) {
+        out->fds[0] = open_unix(a->host, backlog, error);
+        out->count = out->fds[0] >= 0;
+        return out->count > 0 ? CB_LISTEN_OK : CB_LISTEN_ERROR;
+    }
     cb_addr_format(a, where);
     (void)snprintf(port, sizeof port, "%u", a->port);
     int e = getaddrinfo(a->host, port, &hints, &found);
@@ -190,6 +257,17 @@ bool cb_listen_where(int fd, char out[static CB_ADDRESS_MAX])
 {
     union address at = {.v6 = {0}};
     return get_address(fd, &at) && format(&at, out);
+}
+
+bool cb_listen_describe(int fd, char out[static CB_ADDRESS_MAX])
+{
+    struct sockaddr_un at = {.sun_family = AF_UNSPEC};
+    socklen_t len = sizeof at;
+    if (getsockname(fd, (struct sockaddr *)&at, &len) != 0 || at.sun_family != AF_UNIX) {
+        return cb_listen_where(fd, out);
+    }
+    (void)snprintf(out, CB_ADDRESS_MAX, "unix:%.*s", (int)sizeof at.sun_path, at.sun_path);
+    return true;
 }
 
 bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX])

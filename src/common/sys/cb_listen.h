@@ -2,10 +2,10 @@
  *
  *     0.0.0.0    all IPv4 addresses of this host;
  *     [::]       all its addresses, of both families (of IPv4 where the system has no IPv6);
- *     a name     each address that it stands for and this host has.
+ *     a name     each address that it stands for and this host has;
+ *     unix:PATH  a unix socket, which replaces one that nobody listens on.
  *
  * Owns:     nothing; the descriptors are the caller's.
- * Does not: know unix sockets.
  * Threads:  any. A name may take as long as the resolver does.
  * Errors:   a sentence. */
 #ifndef CB_COMMON_SYS_CB_LISTEN_H
@@ -39,7 +39,9 @@ void cb_listen_close(struct cb_listen *l);
 
 /* Where a socket is bound, as cb_addr_parse reads it; false: no TCP address. */
 CB_MUST_USE bool cb_listen_where(int fd, char out[static CB_ADDRESS_MAX]);
-/* The same for the other end of a connection. */
+/* Like cb_listen_where, but also for a unix socket. */
+CB_MUST_USE bool cb_listen_describe(int fd, char out[static CB_ADDRESS_MAX]);
+/* Like cb_listen_where, for the other end of a connection. */
 CB_MUST_USE bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX]);
 /* Where this process listens at that port, with a blank between: for libraries that do not tell. */
 void cb_listen_find(uint16_t port, struct cb_buf *out);

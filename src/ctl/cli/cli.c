@@ -1,6 +1,7 @@
 #include "ctl/cli/cli.h"
 
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_config.h"
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
 
@@ -23,7 +24,8 @@ static const struct cb_option cluster_options[] = {
      .help = "use the cluster of these nodes (gRPC addresses)"},
     {CLI_OPTION(cli, proxy, "proxy", ADDRESS, "HOST:PORT"), .short_name = 'a',
      .help = "use the cluster of this proxy (or unix:/PATH)"},
-    {CLI_OPTION(cli, dir, "dir", STRING, "DIR"), .help = "use the 'coolbeans dev' cluster in DIR"},
+    {CLI_OPTION(cli, dir, "dir", STRING, "DIR"),
+     .help = "use the 'coolbeans dev' or 'serve' in DIR"},
 };
 static const struct cb_option json_option = {CLI_OPTION(cli, json, "json", FLAG, NULL),
                                              .help = "print JSON"};
@@ -132,12 +134,27 @@ enum cli_exit cli_usage(struct cli *cli, const char *message)
     return CLI_USAGE;
 }
 
+static enum cb_options_result
+parse(struct cli *cli, const struct cb_options *spec, int argc, char **argv, int *first)
+{
+    bool given[CLI_OPTIONS_MAX] = {false};
+    if (!cli->command->reads_environment) {
+        return cb_options_parse(spec, argc, argv, cli, first, &cli->error);
+    }
+    enum cb_options_result r = cb_options_parse_flags(spec, argc, argv, cli, given, &cli->error);
+    if (r == CB_OPTIONS_OK &&
+        !cb_config_take_environment(spec, "COOLBEANS_", given, cli, &cli->error)) {
+        return CB_OPTIONS_ERROR;
+    }
+    return r;
+}
+
 static enum cli_exit parse_and_run(
     struct cli *cli, const char *tool, const struct cb_options *spec, int argc, char **argv)
 {
     const struct cli_command *c = cli->command;
     int first = argc;
-    enum cb_options_result parsed = cb_options_parse(spec, argc, argv, cli, &first, &cli->error);
+    enum cb_options_result parsed = parse(cli, spec, argc, argv, &first);
     if (parsed == CB_OPTIONS_HELP) {
         cli_print_help(tool, c);
         return CLI_DONE;

@@ -53,6 +53,7 @@ struct cli_command {
     unsigned needs;      /* bits of enum cli_needs */
     const char *timeout; /* the default of --timeout; required with `needs` */
     bool has_json, has_yes;
+    bool reads_environment;          /* COOLBEANS_NAME sets --name; only without operands */
     const struct cb_option *options; /* set these three with CLI_OPTIONS */
     size_t n_options, options_size;
     enum cli_exit (*run)(struct cli *cli);

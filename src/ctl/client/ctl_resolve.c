@@ -9,6 +9,7 @@
 #include "ctl/client/ctl_proxy.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/local/ctl_cluster.h"
+#include "ctl/local/ctl_served.h"
 
 #define DEFAULT_PROXY "127.0.0.1:11300"
 #define NODE_TIMEOUT_NS (CTL_STATUS_TIMEOUT_MS * CB_NS_PER_MS)
@@ -20,6 +21,7 @@ struct resolver {
     struct ctl_identity identity;
     struct ctl_services services;
     struct ctl_cluster dev;
+    struct ctl_served served; /* its addresses are empty unless it was selected */
     bool is_dev, is_service;
     struct cb_buf ignored; /* errors of attempts that are allowed to fail */
 };
@@ -49,6 +51,12 @@ static bool select_dev(struct resolver *r, const char *dir)
         ok = select_nodes(r, r->dev.nodes[i].grpc, r->dev.dir);
     }
     return ok;
+}
+
+static bool select_served(struct resolver *r, const char *dir)
+{
+    return ctl_served_load(&r->served, dir, &r->cli->error) &&
+           select_nodes(r, r->served.node, r->served.dir);
 }
 
 static enum ctl_server select_proxy(struct resolver *r, const char *address, const char *origin)
@@ -81,10 +89,16 @@ static bool select_on_this_host(struct resolver *r, const char *dev_dir)
     if (select_proxy(r, DEFAULT_PROXY, "the default port") == CTL_SERVER_PROXY) {
         return true;
     }
-    if (ctl_cluster_exists(dev_dir)) {
+    char served_dir[PATH_MAX];
+    unsigned n_served = ctl_served_find(served_dir);
+    if (n_served > 1) {
+        cb_buf_append_str(error, ". " CTL_SERVED_SEVERAL " --dir");
+        return false;
+    }
+    if (n_served == 1 || ctl_cluster_exists(dev_dir)) {
         cb_buf_clear(error);
         r->targets = (struct ctl_targets){.timeout_ns = r->cli->timeout_ns};
-        return select_dev(r, dev_dir);
+        return n_served == 1 ? select_served(r, served_dir) : select_dev(r, dev_dir);
     }
     cb_buf_append_str(error, ". No cluster was found: select one with --proxy or --nodes, or start "
                              "one with 'coolbeans dev'");
@@ -100,7 +114,7 @@ static bool select_cluster(struct resolver *r)
     char dev_dir[PATH_MAX];
     ctl_default_dir(dev_dir);
     if (cli->dir != NULL) {
-        return select_dev(r, cli->dir);
+        return ctl_served_exists(cli->dir) ? select_served(r, cli->dir) : select_dev(r, cli->dir);
     }
     if (cli->nodes != NULL) {
         cli->is_misused = !select_nodes(r, cli->nodes, "--nodes");
@@ -192,7 +206,9 @@ static bool try_attached_proxies(struct resolver *r)
 static bool find_proxy(struct resolver *r)
 {
     struct cli *cli = r->cli;
-    const char *local = r->services.proxy[0] != '\0' ? r->services.proxy : DEFAULT_PROXY;
+    const char *local = r->served.proxy[0] != '\0'     ? r->served.proxy
+                        : r->services.proxy[0] != '\0' ? r->services.proxy
+                                                       : DEFAULT_PROXY;
     const char *first = cli->proxy != NULL ? cli->proxy
                         : r->is_dev        ? r->dev.proxies[0].listen
                                            : local;

@@ -10,5 +10,5 @@ file(GENERATE OUTPUT generated/ctl/cmd/dashboard/dashboard_page.h CONTENT "${arr
 
 # The commands, with one folder for each topic. A new file needs no line here.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
-cb_library(ctl_commands SOURCES ${sources} LINK ctl_bench ctl_client ctl_jobs ctl_offline cb_http)
+cb_library(ctl_commands SOURCES ${sources} LINK ctl_bench ctl_client ctl_jobs ctl_offline cb_http cb_version)
 target_include_directories(ctl_commands PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)

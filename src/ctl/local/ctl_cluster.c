@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/sys/cb_file.h"
@@ -34,16 +35,44 @@ bool ctl_path_in(char out[PATH_MAX], const char *dir, const char *name, struct c
     return ok;
 }
 
-void ctl_default_dir(char out[PATH_MAX])
+bool ctl_make_dir(const char *dir, struct cb_buf *error)
+{
+    char path[PATH_MAX];
+    if ((size_t)snprintf(path, sizeof(path), "%s", dir) >= sizeof(path)) {
+        cb_buf_printf(error, "the path %s is too long", dir);
+        return false;
+    }
+    for (char *p = path + 1;; p++) {
+        bool is_end = *p == '\0';
+        if (!is_end && *p != '/') {
+            continue;
+        }
+        *p = '\0';
+        if (mkdir(path, 0700) != 0 && errno != EEXIST) {
+            cb_buf_printf(error, "cannot create the directory %s: %s", path, strerror(errno));
+            return false;
+        }
+        if (is_end) {
+            return true;
+        }
+        *p = '/';
+    }
+}
+
+void ctl_state_dir(char out[PATH_MAX], const char *name)
 {
     const char *state = getenv("XDG_STATE_HOME");
     const char *home = getenv("HOME");
     if (state != NULL && state[0] == '/') {
-        (void)snprintf(out, PATH_MAX, "%s/coolbeans-dev", state); /* checked when it is made */
+        (void)snprintf(out, PATH_MAX, "%s/%s", state, name); /* checked when it is made */
     } else {
-        (void)snprintf(out, PATH_MAX, "%s/.local/state/coolbeans-dev",
-                       home != NULL ? home : "/tmp");
+        (void)snprintf(out, PATH_MAX, "%s/.local/state/%s", home != NULL ? home : "/tmp", name);
     }
+}
+
+void ctl_default_dir(char out[PATH_MAX])
+{
+    ctl_state_dir(out, "coolbeans-dev");
 }
 
 bool ctl_cluster_exists(const char *dir)

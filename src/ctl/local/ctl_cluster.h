@@ -36,6 +36,10 @@ struct ctl_cluster {
     unsigned n_proxies;
 };
 
+/* Writes the path of `name` in the user's state directory. */
+void ctl_state_dir(char out[PATH_MAX], const char *name);
+/* Creates `dir` and its missing parents, for this user alone. */
+CB_MUST_USE bool ctl_make_dir(const char *dir, struct cb_buf *error);
 /* The directory that is used when no --dir is given. */
 void ctl_default_dir(char out[PATH_MAX]);
 

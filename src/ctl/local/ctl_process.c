@@ -12,8 +12,8 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
+#include "ctl/local/ctl_args.h"
 
-#define ARGS_MAX 32
 #define LOG_TAIL 2048
 
 /* ---- identity ---- */
@@ -134,33 +134,9 @@ bool ctl_daemon_wait_dead(const struct ctl_cluster *c, const struct ctl_daemon *
 
 /* ---- starting ---- */
 
-struct args {
-    char *v[ARGS_MAX];
-    unsigned n;
-};
-
-static void add(struct args *a, const char *word)
-{
-    CB_ASSERT(a->n < ARGS_MAX - 1);
-    a->v[a->n++] = cb_strdup(word);
-}
-
-static void add_pair(struct args *a, const char *option, const char *value)
-{
-    add(a, option);
-    add(a, value);
-}
-
-static void args_fini(struct args *a)
-{
-    for (unsigned i = 0; i < a->n; i++) {
-        cb_free(a->v[i]);
-    }
-}
-
 /* "n1=HOST:PORT,n2=..." for nodes, "HOST:PORT,..." for proxies. */
 static void
-add_node_list(struct args *a, const struct ctl_cluster *c, const char *option, bool named)
+add_node_list(struct ctl_args *a, const struct ctl_cluster *c, const char *option, bool named)
 {
     struct cb_buf list = CB_BUF_NULL;
     for (unsigned i = 0; i < c->n_nodes; i++) {
@@ -168,43 +144,29 @@ add_node_list(struct args *a, const struct ctl_cluster *c, const char *option, b
                       named ? "=" : "", c->nodes[i].grpc);
     }
     cb_buf_append(&list, "", 1);
-    add_pair(a, option, (const char *)cb_buf_span(&list).ptr);
+    ctl_args_add_pair(a, option, (const char *)cb_buf_span(&list).ptr);
     cb_buf_fini(&list);
 }
 
 static void
-add_proxy_options(struct args *a, const struct ctl_cluster *c, const struct ctl_daemon *d)
+add_proxy_options(struct ctl_args *a, const struct ctl_cluster *c, const struct ctl_daemon *d)
 {
     struct cb_addr at;
     CB_ASSERT(cb_addr_parse(&at, d->listen) == CB_ADDR_OK); /* this tool wrote it */
     char port[8];
     (void)snprintf(port, sizeof(port), "%u", at.port); /* always fits */
     add_node_list(a, c, "--nodes", false);
-    add_pair(a, "-l", at.host);
-    add_pair(a, "-p", port);
+    ctl_args_add_pair(a, "-l", at.host);
+    ctl_args_add_pair(a, "-p", port);
 }
 
 static void
-add_node_options(struct args *a, const struct ctl_cluster *c, const struct ctl_daemon *d)
+add_node_options(struct ctl_args *a, const struct ctl_cluster *c, const struct ctl_daemon *d)
 {
-    add_pair(a, "--data-dir", d->dir);
+    ctl_args_add_pair(a, "--data-dir", d->dir);
     add_node_list(a, c, "--cluster", true);
-    add_pair(a, "--listen", d->grpc);
-    add_pair(a, "--http", d->http);
-}
-
-/* The program `name` that lies beside this one. */
-static bool sibling(char out[PATH_MAX], const char *name)
-{
-    char self[PATH_MAX];
-    ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-    if (n <= 0) {
-        return false;
-    }
-    self[n] = '\0';
-    *strrchr(self, '/') = '\0';
-    int len = snprintf(out, PATH_MAX, "%s/%s", self, name);
-    return len > 0 && len < PATH_MAX;
+    ctl_args_add_pair(a, "--listen", d->grpc);
+    ctl_args_add_pair(a, "--http", d->http);
 }
 
 static void log_path(const struct ctl_cluster *c, const struct ctl_daemon *d, char out[PATH_MAX])
@@ -246,14 +208,6 @@ static pid_t spawn(char **argv, int log, const int gate[2])
 static bool
 prepare(const struct ctl_cluster *c, struct ctl_daemon *d, const int gate[2], struct cb_buf *error)
 {
-    char program[PATH_MAX];
-    const char *name = d->is_proxy ? "coolbeans-proxy" : "coolbeans-node";
-    if (!sibling(program, name) || access(program, X_OK) != 0) {
-        cb_buf_printf(error,
-                      "%s is not in this program's directory: build or install all of coolbeans",
-                      name);
-        return false;
-    }
     char ready[PATH_MAX];
     char log_file[PATH_MAX];
     ready_file(c, d, ready);
@@ -264,10 +218,13 @@ prepare(const struct ctl_cluster *c, struct ctl_daemon *d, const int gate[2], st
         cb_buf_printf(error, "cannot write %s: %s", log_file, strerror(errno));
         return false;
     }
-    struct args a = {.n = 0};
-    add(&a, program);
-    add_pair(&a, "--name", d->name);
-    add_pair(&a, "--ready-file", ready);
+    struct ctl_args a;
+    if (!ctl_args_init(&a, d->is_proxy ? "coolbeans-proxy" : "coolbeans-node", error)) {
+        (void)close(log);
+        return false;
+    }
+    ctl_args_add_pair(&a, "--name", d->name);
+    ctl_args_add_pair(&a, "--ready-file", ready);
     if (d->is_proxy) {
         add_proxy_options(&a, c, d);
     } else {
@@ -276,7 +233,7 @@ prepare(const struct ctl_cluster *c, struct ctl_daemon *d, const int gate[2], st
     pid_t pid = spawn(a.v, log, gate);
     int why = errno;
     (void)close(log); /* the child has its own */
-    args_fini(&a);
+    ctl_args_fini(&a);
     if (pid < 0) {
         cb_buf_printf(error, "cannot start %s: %s", d->name, strerror(why));
         return false;

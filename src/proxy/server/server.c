@@ -86,26 +86,12 @@ bool server_listen_fd(struct server *s, int fd, struct server_port port, struct 
     return true;
 }
 
-static bool
-listen_unix(struct server *s, const char *path, struct server_port port, struct cb_buf *error)
-{
-    int fd = server_socket_open_unix(path, error);
-    bool ok = fd >= 0 && server_listen_fd(s, fd, port, error);
-    if (fd >= 0 && !ok) {
-        (void)close(fd);
-    }
-    return ok;
-}
-
 bool server_listen(struct server *s,
                    const struct cb_addr *address,
                    struct server_port port,
                    struct cb_buf *error)
 {
     struct cb_listen sockets;
-    if (address->kind == CB_ADDR_UNIX) {
-        return listen_unix(s, address->host, port, error);
-    }
     if (cb_listen_open(&sockets, address, SERVER_BACKLOG, error) != CB_LISTEN_OK) {
         return false;
     }

@@ -84,9 +84,6 @@ static inline int server_handle_fd(const union server_handle *h)
 }
 
 /* --- server_socket.c: sockets that listen, without libuv --- */
-
-/* Returns a listening descriptor, or -1 with a sentence in `error`. */
-int server_socket_open_unix(const char *path, struct cb_buf *error);
 /* What it is bound to, as clients write it. False when it is no listening stream socket. */
 bool server_socket_describe(int fd, char out[static CB_ADDRESS_MAX], bool *is_unix);
 /* Describes a client by its address, or by its process if it uses a unix socket. */

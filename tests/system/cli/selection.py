@@ -27,6 +27,7 @@ ENDLESS = None
 
 # name: (arguments, exit statuses, text in the output). Tube and member names differ between the servers.
 ROWS = {
+    "serve": ("--health -b missing", [1], "missing"),
     "dev": ("stop --dir missing", [1], "no cluster"),
     "cluster new": ("ca n1=127.0.0.1", [0], "n1.bundle"),
     "cluster bundle": ("--dir ca proxy web", [0], "web.bundle"),

@@ -1,11 +1,13 @@
 """Entries for the commands that write certificates, configuration and local clusters."""
 
 import re
+import shutil
 import subprocess
 
-from cbtest import dev
+from cbtest import dev, serve
+from cbtest.beanstalk import connect
 from cbtest.testing import check, equal
-from entry import Entry, expect, fill
+from entry import Entry, Result, expect, fill
 
 PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.S)
 
@@ -104,4 +106,34 @@ class Dev(Entry):
         expect(self.local, self.name, **self.jobs)
 
 
-ENTRIES = [ClusterNew, ClusterBundle, ClusterRenew, Install, Dev]
+class Serve(Entry):
+    """Starts on a new copy of a binlog, and is stopped as soon as it is ready."""
+
+    command, repeated, jobs = "serve", (0, 1), None
+
+    def __init__(self, c, way):
+        super().__init__(c, way)
+        if not Serve.jobs:
+            with c.beanstalkd("binlog", "-s", 65536) as client:
+                Serve.jobs = fill(client, "old", 50, is_beanstalkd=True)
+            c.kill("binlog")
+        self.words = ["-b", shutil.copytree(c.dir / "binlog", c.dir / self.name), "-l", "127.0.0.1", "-p", 0]
+
+    def drive(self, process):
+        log = ""
+        for line in process.stderr:
+            log += line
+            if line.startswith("serve.ready"):
+                process.terminate()
+        return Result(process.wait(), log)
+
+    def verify(self, results):
+        check(any(result.code == 0 for result in results), "no run has succeeded")
+        with connect(serve.start(self.c, self.name, *self.words)) as client:
+            counts = client.stats_tube("old")
+        self.c.stop(self.name)
+        for state, jobs in self.jobs.items():
+            equal(counts[f"current-jobs-{state}"], len(jobs), f"{state} jobs")
+
+
+ENTRIES = [ClusterNew, ClusterBundle, ClusterRenew, Install, Dev, Serve]

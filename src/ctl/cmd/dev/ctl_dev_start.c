@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -11,38 +10,13 @@
 #include "common/sys/cb_addr.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/cmd/dev/ctl_dev.h"
-#include "ctl/cmd/dev/ctl_net.h"
+#include "ctl/local/ctl_net.h"
 #include "ctl/local/ctl_process.h"
 
 #define PORT_DEFAULT 11300
 #define LISTEN_WAIT_MS 30000
 #define SERVE_WAIT_MS 60000
 #define TERM_WAIT_MS 5000
-
-/* mkdir -p, for the user alone. */
-static bool make_dir(const char *dir, struct cb_buf *error)
-{
-    char path[PATH_MAX];
-    if ((size_t)snprintf(path, sizeof(path), "%s", dir) >= sizeof(path)) {
-        cb_buf_printf(error, "the path %s is too long", dir);
-        return false;
-    }
-    for (char *p = path + 1;; p++) {
-        bool is_end = *p == '\0';
-        if (!is_end && *p != '/') {
-            continue;
-        }
-        *p = '\0';
-        if (mkdir(path, 0700) != 0 && errno != EEXIST) {
-            cb_buf_printf(error, "cannot create the directory %s: %s", path, strerror(errno));
-            return false;
-        }
-        if (is_end) {
-            return true;
-        }
-        *p = '/';
-    }
-}
 
 static bool no_port(struct cb_buf *error)
 {
@@ -136,7 +110,7 @@ static bool start_each(struct ctl_cluster *c, struct cb_buf *error)
 
 bool ctl_dev_start_all(struct ctl_cluster *c, const struct ctl_dev_options *o, struct cb_buf *error)
 {
-    if (!make_dir(o->dir, error)) {
+    if (!ctl_make_dir(o->dir, error)) {
         return false;
     }
     int lock = ctl_cluster_lock(o->dir, error);

@@ -3,8 +3,8 @@
  * Owns:     nothing.
  * Threads:  one; calls block, for a bounded time.
  * Errors:   values. */
-#ifndef CB_CTL_CMD_DEV_CTL_NET_H
-#define CB_CTL_CMD_DEV_CTL_NET_H
+#ifndef CB_CTL_LOCAL_CTL_NET_H
+#define CB_CTL_LOCAL_CTL_NET_H
 
 #include <stdbool.h>
 #include <stdint.h>

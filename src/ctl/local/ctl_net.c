@@ -1,4 +1,4 @@
-#include "ctl/cmd/dev/ctl_net.h"
+#include "ctl/local/ctl_net.h"
 
 #include <arpa/inet.h>
 #include <sys/socket.h>

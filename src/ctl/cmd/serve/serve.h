@@ -1,0 +1,50 @@
+/* `coolbeans serve`: a node and a proxy in the place of one beanstalkd process. The directory is
+ *
+ *     DIR/binlog.N, DIR/lock       beanstalkd's files, which are only read
+ *     DIR/coolbeans/serve.lock     see ctl/local/ctl_served.h
+ *     DIR/coolbeans/imported       identifies the binlog that was imported; see serve_import.c
+ *     DIR/coolbeans/node, proxy    the daemons' data
+ *
+ * Owns:     the locks and listening sockets, until the command ends.
+ * Threads:  one.
+ * Errors:   false with one line in `error`. After a stop signal, false with no error. */
+#ifndef CB_CTL_CMD_SERVE_SERVE_H
+#define CB_CTL_CMD_SERVE_SERVE_H
+
+#include "ctl/cmd/serve/supervisor.h"
+#include "ctl/local/ctl_served.h"
+#include "ctl/pki/files.h"
+
+struct serve_options {
+    const char *data_dir, *listen, *job_size_max, *user, *log_level;
+    uint64_t port, verbose;
+    const char *name, *cluster, *tls_cert, *tls_key, *tls_ca;
+    const char *node_options, *proxy_options;
+    bool insecure, allow_partial, health, version;
+    bool ignored_flag;
+    const char *ignored_value;
+};
+
+struct serve {
+    const struct serve_options *options;
+    struct cb_buf *error;
+    struct supervisor supervisor;
+    struct ctl_served served;
+    struct path home, node_dir; /* DIR/coolbeans and DIR/coolbeans/node */
+    const char *name;
+    struct path self;  /* NAME=HOST:PORT */
+    struct path nodes; /* the HOST:PORT of all members, with commas */
+    unsigned n_members;
+    int beanstalkd_lock; /* -1: none */
+};
+
+/* Creates and locks the directory, and keeps beanstalkd from starting on it. `served` then has the
+ * absolute path, and the addresses of the last run. */
+CB_MUST_USE bool serve_dir_open(struct serve *s, const char *dir);
+/* Sets the error for a file that this user cannot `verb`, from errno. Returns false. */
+bool serve_dir_fail(const struct serve *s, const char *verb, const char *path);
+
+/* Imports the directory's binlog, unless there is none or it was imported before. */
+CB_MUST_USE bool serve_import(struct serve *s, bool *has_imported);
+
+#endif

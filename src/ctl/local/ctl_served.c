@@ -1,0 +1,200 @@
+#include "ctl/local/ctl_served.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "common/base/cb_math.h"
+#include "common/sys/cb_file.h"
+#include "ctl/local/ctl_cluster.h"
+
+#define LOCK_FILE CTL_SERVED_FOLDER "/serve.lock"
+#define TEXT_MAX (2 * CB_ADDRESS_MAX + 64)
+/* Limits the wait for the children of a serve that was killed. The kernel kills them too. */
+#define CHILDREN_WAIT_MS 30000
+#define POLL_MS 10
+#define COMMAND_LINE_MAX (16 * CB_KIB)
+
+static struct flock lock_of_byte(off_t byte)
+{
+    return (struct flock){.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = byte, .l_len = 1};
+}
+
+/* Returns 0 if /proc is not mounted. */
+static uint64_t own_network(void)
+{
+    struct stat st;
+    return stat("/proc/self/ns/net", &st) == 0 ? st.st_ino : 0;
+}
+
+/* Copies what follows `key` on the next line of `*rest`. `out` is empty if that line has no such
+ * key. */
+static void take_line(char **rest, const char *key, char out[static CB_ADDRESS_MAX])
+{
+    const char *line = strsep(rest, "\n");
+    bool has_key = line != NULL && *rest != NULL && strncmp(line, key, strlen(key)) == 0;
+    (void)snprintf(out, CB_ADDRESS_MAX, "%s", has_key ? line + strlen(key) : "");
+}
+
+/* Returns the network namespace. */
+static uint64_t read_addresses(struct ctl_served *out, int fd)
+{
+    char text[TEXT_MAX + 1];
+    char network[CB_ADDRESS_MAX];
+    char *rest = text;
+    ssize_t n = pread(fd, text, TEXT_MAX, 0);
+    text[n > 0 ? n : 0] = '\0';
+    take_line(&rest, "node ", out->node);
+    take_line(&rest, "network ", network);
+    take_line(&rest, "proxy ", out->proxy);
+    return strtoull(network, NULL, 10);
+}
+
+static int open_lock(struct ctl_served *out, const char *dir, int flags, struct cb_buf *error)
+{
+    char path[PATH_MAX];
+    if (!ctl_path_in(path, dir, LOCK_FILE, error)) {
+        return -1;
+    }
+    (void)snprintf(out->dir, sizeof(out->dir), "%s", dir);
+    int fd = open(path, flags | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        cb_buf_printf(error, "cannot open %s: %s", path, strerror(errno));
+    }
+    return fd;
+}
+
+static bool take_locks(int fd)
+{
+    struct flock of_serve = lock_of_byte(0);
+    struct flock of_children = lock_of_byte(1);
+    if (fcntl(fd, F_SETLK, &of_serve) != 0) {
+        return false;
+    }
+    for (unsigned waited = 0; fcntl(fd, F_OFD_SETLK, &of_children) != 0; waited += POLL_MS) {
+        if (errno != EAGAIN || waited >= CHILDREN_WAIT_MS) {
+            return false;
+        }
+        uv_sleep(POLL_MS);
+    }
+    return true;
+}
+
+int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *error)
+{
+    int fd = open_lock(out, dir, O_RDWR | O_CREAT, error);
+    if (fd < 0) {
+        return -1;
+    }
+    if (take_locks(fd)) {
+        (void)read_addresses(out, fd);
+        return fd;
+    }
+    if (errno == EAGAIN || errno == EACCES) {
+        cb_buf_printf(error,
+                      "another 'coolbeans serve' is using %s; stop it, or give this one its own "
+                      "directory with -b DIR",
+                      dir);
+    } else {
+        cb_buf_printf(error, "cannot lock %s/" LOCK_FILE ": %s", dir, strerror(errno));
+    }
+    (void)close(fd);
+    return -1;
+}
+
+bool ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error)
+{
+    char text[TEXT_MAX];
+    int len = snprintf(text, sizeof(text), "node %s\nnetwork %" PRIu64 "\nproxy %s\n", s->node,
+                       own_network(), s->proxy);
+    errno = ENOSPC; /* for a short write */
+    if (pwrite(lock, text, (size_t)len, 0) != len || ftruncate(lock, len) != 0 ||
+        fsync(lock) != 0) {
+        cb_buf_printf(error, "cannot write %s/" LOCK_FILE ": %s", s->dir, strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+bool ctl_served_exists(const char *dir)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/" LOCK_FILE, dir);
+    return access(path, F_OK) == 0 || (errno == EACCES && access(dir, X_OK) == 0);
+}
+
+bool ctl_served_load(struct ctl_served *out, const char *dir, struct cb_buf *error)
+{
+    struct flock holder = lock_of_byte(0);
+    int fd = open_lock(out, dir, O_RDONLY, error);
+    if (fd < 0) {
+        return false;
+    }
+    uint64_t network = read_addresses(out, fd);
+    bool is_running = fcntl(fd, F_GETLK, &holder) == 0 && holder.l_type != F_UNLCK;
+    (void)close(fd);
+    if (!is_running) {
+        cb_buf_printf(error, "no server is running on %s; start it with 'coolbeans serve -b %s'",
+                      dir, dir);
+    } else if (out->proxy[0] == '\0') {
+        cb_buf_printf(error, "the server on %s is still starting; try again", dir);
+    } else if (network != own_network()) {
+        cb_buf_printf(error,
+                      "the server on %s runs in another network namespace; run this command in "
+                      "its container",
+                      dir);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Writes DIR if the process has the arguments "--data-dir DIR/coolbeans/node". */
+static bool read_dir_of(const char *pid, char dir[static PATH_MAX])
+{
+    static const char option[] = "\0--data-dir";
+    static const char suffix[] = "/" CTL_SERVED_NODE_DIR;
+    char path[PATH_MAX];
+    struct cb_buf line = CB_BUF_NULL;
+    (void)snprintf(path, sizeof(path), "/proc/%s/cmdline", pid);
+    bool is_read = cb_file_read(path, COMMAND_LINE_MAX, &line) == 0;
+    size_t line_len = cb_buf_len(&line);
+    cb_buf_append(&line, "", 1);
+    const char *at = is_read ? memmem(line.base, line_len, option, sizeof(option)) : NULL;
+    const char *value = at != NULL ? at + sizeof(option) : "";
+    size_t len = cb_excess(strlen(value), strlen(suffix));
+    bool is_found = len > 0 && strcmp(value + len, suffix) == 0;
+    (void)snprintf(dir, PATH_MAX, "%.*s", (int)len, value);
+    cb_buf_fini(&line);
+    return is_found;
+}
+
+/* The list of processes needs no writable place, which a read-only container may not have. */
+unsigned ctl_served_find(char dir[static PATH_MAX])
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    struct ctl_served served;
+    char candidate[PATH_MAX];
+    unsigned n = 0;
+    DIR *processes = opendir("/proc");
+    if (processes == NULL) {
+        return 0;
+    }
+    for (const struct dirent *e; (e = readdir(processes)) != NULL;) {
+        if (e->d_name[0] >= '1' && e->d_name[0] <= '9' && read_dir_of(e->d_name, candidate) &&
+            (n == 0 || strcmp(candidate, dir) != 0) &&
+            ctl_served_load(&served, candidate, &ignored)) {
+            memcpy(dir, candidate, strlen(candidate) + 1);
+            n++;
+        }
+    }
+    (void)closedir(processes);
+    cb_buf_fini(&ignored);
+    return n;
+}

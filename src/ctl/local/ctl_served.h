@@ -1,0 +1,47 @@
+/* DIR/coolbeans/serve.lock: the lock of a `coolbeans serve`, and the addresses at which other
+ * commands reach it. The file has three lines, and is overwritten in place so that a restart needs
+ * no free disk space:
+ *
+ *     node HOST:PORT
+ *     network NUMBER      the inode of the network namespace, in which the addresses are valid
+ *     proxy ADDRESS
+ *
+ * Byte 0 has a POSIX lock, which ends with serve. Byte 1 has an open file description lock, which
+ * its children inherit and which therefore ends with the last of them.
+ * Owns:     nothing; the lock is the caller's.
+ * Threads:  one.
+ * Errors:   false or -1, with one line in `error`. */
+#ifndef CB_CTL_LOCAL_CTL_SERVED_H
+#define CB_CTL_LOCAL_CTL_SERVED_H
+
+#include <limits.h>
+
+#include "common/base/cb_buf.h"
+#include "common/base/cb_limits.h"
+
+/* Everything that serve writes is in this folder of DIR, apart from beanstalkd's files. */
+#define CTL_SERVED_FOLDER "coolbeans"
+#define CTL_SERVED_NODE_DIR CTL_SERVED_FOLDER "/node"
+#define CTL_SERVED_SEVERAL                                                                         \
+    "Several 'coolbeans serve' are running; name the data directory of one with"
+
+struct ctl_served {
+    char dir[PATH_MAX];
+    char node[CB_ADDRESS_MAX];
+    char proxy[CB_ADDRESS_MAX];
+};
+
+/* Locks `dir`, and returns the descriptor. `out` gets the last run's addresses, if any. */
+int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *error);
+CB_MUST_USE bool ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error);
+
+/* The rest is for other processes: closing the file would release the POSIX lock. */
+
+/* Returns whether a serve has ever used `dir`. */
+bool ctl_served_exists(const char *dir);
+/* Fails unless a serve runs on `dir` in this network namespace. */
+CB_MUST_USE bool ctl_served_load(struct ctl_served *out, const char *dir, struct cb_buf *error);
+/* Returns the number of running serves that this user can load, and the directory of one. */
+unsigned ctl_served_find(char dir[static PATH_MAX]);
+
+#endif

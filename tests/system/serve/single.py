@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+"""Checks `coolbeans serve` as a replacement for one beanstalkd: options, supervision and the import of a binlog."""
+
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import subprocess
+
+from cbtest import jobs, serve, testing
+from cbtest.beanstalk import connect
+from cbtest.testing import check, equal, until
+
+
+def takes_the_options_of_beanstalkd(options):
+    with serve.rig(options, "options") as c:
+        c.tool.refuses("no 'coolbeans serve'", "serve", "--health")
+        # Kubernetes sets COOLBEANS_PORT like this for a Service called coolbeans.
+        serve.start(c, "first", "-b", c.dir / "a", "-l127.0.0.1", "-z5", "-f0", "-F", "-s", 4096, "-cn", "-u", "root",
+                    env={"COOLBEANS_MAX_JOB_SIZE": 9, "COOLBEANS_PORT": "tcp://10.0.0.1:11300"})
+        serve.start(c, "second", "-V", env={"COOLBEANS_DATA_DIR": c.dir / "b", "COOLBEANS_PORT": 11301,
+                                            "COOLBEANS_NODE_OPTIONS": " --max-jobs 1\n--scrub=0"})
+        serve.start(c, "third", "-l", f"unix:{c.dir}/socket", "-b", c.dir / "c")
+        with connect("127.0.0.1:11300") as first, connect("127.0.0.1:11301") as second:
+            equal(int(first.stats()["max-job-size"]), 5, "-z beside its variable")
+            equal(second.put(b"one"), 1, "the first id")
+            second.ask("put 0 0 1 0\r\n", "OUT_OF_MEMORY")
+            c.signal("first", signal.SIGUSR1)
+            until("drain mode", 30, lambda: c.lines("first", "proxy.drains"))
+            first.ask("put 0 0 1 0\r\n", "DRAINING")
+        serve.kill_daemon(c, "first", "proxy")
+        until("drain mode in the new proxy", 30, lambda: len(c.lines("first", "proxy.drains")) == 2)
+        c.signal("first", signal.SIGHUP)
+        until("both daemons reload", 30, lambda: len(c.lines("first", "config.reloaded")) == 2)
+
+        c.tool.refuses("is using", "serve", "-b", c.dir / "a", "-p", 0)
+        c.tool.refuses("another process has that port", "serve", "-b", c.dir / "unused")
+        check(not (c.dir / "unused").exists(), "a start without its port has created the directory")
+        c.stop("first")
+        c.tool.refuses("Several", "status")
+        c.tool.refuses("no server is running", "status", "--dir", c.dir / "a")
+        equal(c.tool.json("show", 1, "--dir", c.dir / "b")["body"], "one", "the job, by --dir")
+        c.stop("second")
+        c.tool("put", "default", "by socket")  # the only server is found without flags
+        equal(c.tool.json("backup", "saved")["jobs"], 1, "jobs in the backup")
+        equal(c.tool.text("serve", "--health"), f"serving at unix:{c.dir}/socket\n", "the health check")
+        c.stop("third")
+        equal(c.tool.text("serve", "-v"), c.tool.text("--version"), "-v")
+
+
+def configuration_errors_end_it(options):
+    with serve.rig(options, "errors") as c, socket.create_server(("127.0.0.1", 12000)):
+        tool = c.tool.using("-b", c.dir / "data")
+        for words, code, reason in [
+                (["-p", "many"], 2, "--port"), (["-l", "a b"], 2, "-l"), (["--cluster", "n1=a:1"], 2, "needs --name"),
+                (["--name", "x", "--cluster", "n1=a:1"], 2, "not in --cluster"),
+                (["--name", "n1", "--cluster", "n1"], 2, "NAME=HOST:PORT"),
+                (["--proxy-options", "--nodes=a:1"], 2, "cannot set --nodes"), (["-u", "no-one"], 1, "no such user"),
+                (["--name", "n1", "--cluster", "n1=192.0.2.1:11301"], 2, "--insecure"),
+                (["--name", "n1", "--cluster", "n1=127.0.0.1:12000"], 1, "could not start"),
+                (["--node-options", "--nonsense"], 2, "--nonsense"), (["-z", "large"], 2, "--max-job-size")]:
+            check("serve.restarting" not in tool.refuses(reason, "serve", *words, code=code).stderr, f"{words} loops")
+        tool.using(COOLBEANS_INSECURE="perhaps").refuses("COOLBEANS_INSECURE", "serve", code=2)
+        tool.refuses("belongs to the member n1", "serve", "--name", "x", "--cluster", "x=127.0.0.1:11301")
+        shutil.rmtree(c.dir / "data/coolbeans/node/raft")
+        tool.refuses("a restart cannot fix", "serve", code=78)
+
+
+def is_process_1(options):
+    with serve.rig(options, "init") as c:
+        c.prefix["serve"] = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+        address = serve.start(c, "serve", "-b", c.dir / "data", "-l", "127.0.0.1", "-p", 0)
+        [pid] = serve.children(c.process["serve"].pid)
+        with connect(address) as client:
+            job = client.put(b"kept")
+            equal(client.reserve()[0], job, "the reserved job")
+            serve.kill_daemon(c, "serve", "node")
+            client.touch(job)  # the connection and its reservation have survived
+            serve.kill_daemon(c, "serve", "proxy")
+        with socket.create_connection(("127.0.0.1", int(address.split(":")[1]))), connect(address) as client:
+            equal(client.reserve(30), (job, b"kept"), "the job after the proxy's restart")
+        subprocess.run(["nsenter", "--target", str(pid), "--pid", "sh", "-c", "true &"], check=True)
+        until("the orphan is reaped", 30, lambda: len(serve.children(pid)) == 2)
+        os.kill(pid, signal.SIGTERM)
+        equal(c.process["serve"].wait(60), 0, "the exit status")
+        log = c.log("serve")
+        check(log.index("serve.stopping") < log.rindex("proxy.stops") < log.rindex("node.stops"), "the order of the stop")
+
+
+def gives_up_on_a_daemon_that_keeps_dying(options):
+    with serve.rig(options, "dying") as c:
+        serve.start(c, "serve", "-b", c.dir / "data")
+        node = serve.daemon(c.process["serve"].pid, "node")
+        for _ in range(6):
+            serve.kill_daemon(c, "serve", "proxy")
+        equal(c.process["serve"].wait(60), 1, "the exit status")
+        check(c.lines("serve", "keeps exiting") and not serve.command_line(node), "the node still runs")
+
+
+def takes_a_socket_from_the_service_manager(options):
+    with serve.rig(options, "activated") as c, socket.create_server(("127.0.0.1", 12001)) as listener:
+        script = 'LISTEN_PID=$$ LISTEN_FDS=1 exec "$0" serve 3<&0 <&-'
+        address = serve.start(c, "serve", program=("sh", "-c", script, c.bin / "coolbeans"), stdin=listener,
+                              env={"STATE_DIRECTORY": c.dir / "state"})
+        equal(address, "127.0.0.1:12001", "the address")
+        with connect(address) as client:
+            client.put(b"job")
+        check((c.dir / "state/coolbeans/node").exists(), "$STATE_DIRECTORY is not used")
+        c.stop("serve")
+
+
+def imports_a_binlog_once(options):
+    with serve.rig(options, "import") as c:
+        data, home = c.dir / "old", c.dir / "old/coolbeans"
+        tool = c.tool.using("-b", data)
+        ids, wanted = serve.fill_beanstalkd(c, "old", 100, options.seed)
+        tool.refuses("a beanstalkd is running", "serve")
+        c.kill("old")
+        files = serve.beanstalkd_files(data)
+        tool.refuses("only a single instance", "serve", "--name", "a", "--cluster", "a=127.0.0.1:1,b=127.0.0.1:3")
+        (data / "binlog.4").write_bytes(b"")
+        tool.refuses("--allow-partial", "serve")  # binlog.3 is missing
+        (data / "binlog.4").unlink()
+
+        def check_start(imports):
+            with connect(serve.start(c, "serve", "-b", data, "-l", "127.0.0.1")) as client:
+                jobs.same_jobs(jobs.read_jobs(client, ids), wanted, jobs.SETTINGS)
+                equal(int(client.stats()["current-jobs-ready"]), sum(j["state"] == "ready" for j in wanted.values()),
+                      "ready jobs")
+                client.delete(wanted.popitem()[0])
+            equal(len(c.lines("serve", "serve.imported")), imports, "imports")
+
+        check_start(1)
+        equal(c.spawn("again", "beanstalkd", "-b", data, "-p", 0).wait(30), 10, "beanstalkd's status for a held lock")
+        daemons = serve.children(c.process["serve"].pid)
+        c.kill("serve")
+        until("the daemons die with serve", 30, lambda: not any(map(serve.command_line, daemons)))
+        name, _ = (home / "imported").read_text().split()
+        equal(name, "binlog.2", "the marker")
+        (home / "imported").rename(home / "importing")  # as if it was killed right after the import
+        check_start(1)
+        c.stop("serve")
+        equal(serve.beanstalkd_files(data), files, "beanstalkd's files")
+
+        (home / "node").rename(c.dir / "aside")
+        with connect(serve.start(c, "serve", "-b", data, "-l", "127.0.0.1")) as client:
+            equal(int(client.stats()["current-jobs-ready"]), 0, "jobs of a node whose data was moved aside")
+        c.stop("serve")
+        with c.beanstalkd("old") as client:
+            client.put(b"after a rollback")
+        c.kill("old")
+        tool.refuses("a binlog that was not imported", "serve")
+        (home / "imported").unlink()
+        tool.refuses("a binlog that was not imported", "serve")
+
+
+def switches_to_another_user(options):
+    with serve.rig(options, "user") as c:
+        # The checkout may be below a folder that only root can enter.
+        shared = pathlib.Path("/mnt")
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", shared], check=True)
+        c.cleanup.callback(subprocess.run, ["umount", "--lazy", shared], check=True)
+        for name in "coolbeans", "coolbeans-node", "coolbeans-proxy":
+            shutil.copy(c.bin / name, shared)
+        (shared / "of-root").mkdir(0o755)
+        c.bins["serve"] = shared
+        c.tool.refuses('user: "0"', "serve", "-u", "nobody", "-b", shared / "of-root")
+        with connect(serve.start(c, "serve", "-u", "nobody", "-b", shared / "data", "-l", "127.0.0.1", "-p", 80)) as client:
+            client.put(b"job")
+        owners = {path.owner() for path in (shared / "data").rglob("*") if path.exists()}
+        equal(owners, {"nobody"}, "the owners of the files")
+        c.stop("serve")
+
+
+if __name__ == "__main__":
+    testing.need("beanstalkd", "nsenter")
+    testing.isolate()
+    testing.main([takes_the_options_of_beanstalkd, configuration_errors_end_it, is_process_1,
+                  gives_up_on_a_daemon_that_keeps_dying, takes_a_socket_from_the_service_manager, imports_a_binlog_once,
+                  switches_to_another_user])
