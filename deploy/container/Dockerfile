@@ -1,17 +1,30 @@
-# One image for nodes, proxies and the tool, from the Debian packages. At the root of the tree:
+# One image that replaces a beanstalkd image, and also runs nodes, proxies and the tool. See docs/SERVE.md.
 #
-#   docker build -f deploy/container/Dockerfile -t coolbeans .
+#   docker build -f deploy/container/Dockerfile --build-arg CB_COMMIT=$(git rev-parse --short HEAD) -t coolbeans .
 FROM debian:13-slim AS build
 WORKDIR /coolbeans
 COPY . .
+ARG CB_COMMIT
 RUN ./scripts/package
 
 FROM debian:13-slim
 COPY --from=build /coolbeans/build/packages/*.deb /packages/
-# Options come with the command here, so the files of the services would only mislead.
-RUN apt-get update \
+# The uid is fixed because volumes outlive images. A new volume inherits the mode of its mount point, so any uid can
+# use the usual places of a binlog. The services' files in /etc would only mislead the tool.
+RUN groupadd --gid 999 coolbeans \
+    && useradd --uid 999 --gid 999 --system --home-dir /var/lib/coolbeans --shell /usr/sbin/nologin coolbeans \
+    && apt-get update \
     && apt-get install -y --no-install-recommends systemd-standalone-sysusers /packages/coolbeans*.deb \
-    && install -d -o coolbeans -g coolbeans -m 700 /var/lib/coolbeans/node /var/lib/coolbeans-proxy \
+    && install -d -m 1777 /data /binlog /var/lib/beanstalkd \
+    && install -d -o 999 -g 999 -m 700 /var/lib/coolbeans/node /var/lib/coolbeans-proxy \
+    && apt-get clean \
     && rm -r /packages /var/lib/apt/lists /etc/coolbeans
-USER coolbeans
-CMD ["coolbeans", "--help"]
+COPY deploy/container/bin/ /usr/bin/
+
+ENV COOLBEANS_DATA_DIR=/data
+USER 999:999
+VOLUME /data
+EXPOSE 11300
+HEALTHCHECK --interval=10s --timeout=5s --start-period=5m CMD ["coolbeans-healthcheck"]
+ENTRYPOINT ["coolbeans-entrypoint"]
+CMD ["serve"]

@@ -6,5 +6,9 @@ foreach(name IN ITEMS install operate going_over disaster)
   set_tests_properties(package_${name} PROPERTIES LABELS long TIMEOUT 3600 RESOURCE_LOCK cluster SKIP_RETURN_CODE 77)
 endforeach()
 
+# The container image's commands, on the built programs. image.sh builds the real image, and needs buildah.
+add_test(NAME package_image_quick COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/image.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+set_tests_properties(package_image_quick PROPERTIES LABELS e2e TIMEOUT 300 SKIP_RETURN_CODE 77 ENVIRONMENT "${CB_TEST_ENVIRONMENT}")
+
 add_test(NAME beanstalkd_defaults COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/defaults.sh)
 set_tests_properties(beanstalkd_defaults PROPERTIES LABELS unit TIMEOUT 60)

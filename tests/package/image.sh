@@ -1,0 +1,58 @@
+#!/bin/bash
+# Builds the container image with buildah, and runs image.py on it. It needs root and a Debian mirror, but no registry.
+#
+#   tests/package/image.sh WORK [BASE.tar]
+#
+# BASE.tar is a Debian 13 root that stands in for debian:13-slim; mmdebstrap makes one if it is not given. The image
+# stays in WORK/store. With KEEP_IMAGE=1, an image that is there already is not built again.
+set -euo pipefail
+ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+
+for program in buildah mmdebstrap; do
+    command -v $program >/dev/null || { echo "skipped: $program is missing" && exit 77; }
+done
+unshare --mount true || { echo 'skipped: cannot create namespaces' && exit 77; }
+# buildah's mounts then end with this script.
+[ -n "${OWN_MOUNTS-}" ] || OWN_MOUNTS=1 exec unshare --mount "$0" "$@"
+
+mkdir -p "${1:?usage: image.sh WORK [BASE.tar]}"
+WORK=$(realpath "$1")
+BASE=${2-$WORK/base.tar}
+
+store()
+{
+    buildah --root "$WORK/store" --runroot "$WORK/run" --storage-driver vfs "$@"
+}
+
+build()
+{
+    local base commit
+    if [ ! -s "$BASE" ]; then
+        mmdebstrap --quiet --variant=minbase --format=tar --dpkgopt='path-exclude=/usr/share/'{doc,man,locale}'/*' \
+            trixie "$BASE.new"
+        mv "$BASE.new" "$BASE"
+    fi
+    base=$(store from scratch)
+    store add --quiet "$base" "$BASE" /
+    store config --env PATH=/usr/sbin:/usr/bin "$base"
+    store commit --quiet --rm "$base" docker.io/library/debian:13-slim
+    commit=$(git -C "$ROOT" rev-parse --short HEAD) || commit=
+    store bud --pull-never --isolation chroot --format docker --build-arg "CB_COMMIT=$commit" \
+        -f "$ROOT/deploy/container/Dockerfile" -t coolbeans "$ROOT"
+}
+
+if [ -z "${KEEP_IMAGE-}" ] || ! store inspect --type image coolbeans >/dev/null; then
+    build
+fi
+store images
+store inspect --type image coolbeans >"$WORK/image.json"
+container=$(store from --pull-never coolbeans)
+trap 'store rm "$container" >/dev/null' EXIT
+for program in coolbeans-node coolbeans-proxy beanstalkd; do
+    store run --isolation chroot --user 12345:0 "$container" $program --version | grep ' (commit .*, feature level '
+done
+
+# The chroot isolation of 'buildah run' has no process 1, so image.py starts the containers from the mounted root.
+root=$(store mount "$container")
+touch "$root/etc/hosts"
+"$ROOT/tests/run" "$ROOT/tests/package/image.py" --root "$root" --config "$WORK/image.json" --work "$WORK" --jobs 20000
