@@ -8,14 +8,21 @@ pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv>=1.44)
 # structs, whose fields lie elsewhere in another release, under the same soname; 0.15 (Debian 12's own)
 # even loses acknowledged jobs (Raft paper, figure 8). A node looks at the library that it loads as well.
 set(CB_RAFT_VERSION 0.22.1)
+# scripts/setup builds libraft into build/deps if the distribution lacks this version.
+if(NOT CMAKE_CROSSCOMPILING)
+  set(ENV{PKG_CONFIG_PATH} "${CMAKE_SOURCE_DIR}/build/deps/lib/pkgconfig:$ENV{PKG_CONFIG_PATH}")
+endif()
 pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft)
 file(STRINGS ${RAFT_INCLUDEDIR}/raft.h CB_RAFT_LINES REGEX "^#define RAFT_VERSION_(MAJOR|MINOR|RELEASE) ")
 string(REGEX REPLACE "[^0-9;]" "" CB_RAFT_FOUND "${CB_RAFT_LINES}")
 string(REPLACE ";" "." CB_RAFT_FOUND "${CB_RAFT_FOUND}")
 if(NOT CB_RAFT_FOUND STREQUAL CB_RAFT_VERSION)
+  # Forget this library, so that the next run searches again.
+  unset(__pkg_config_checked_RAFT CACHE)
+  unset(pkgcfg_lib_RAFT_raft CACHE)
   message(FATAL_ERROR
-    "coolbeans needs libraft ${CB_RAFT_VERSION}, which Debian 13 and the backports of Debian 12 have; "
-    "here is ${RAFT_VERSION} (${CB_RAFT_FOUND}). Run scripts/setup, which installs it.")
+    "coolbeans needs libraft ${CB_RAFT_VERSION}, but ${RAFT_INCLUDEDIR}/raft.h is version ${CB_RAFT_FOUND}. "
+    "Run scripts/setup, which installs or builds the right version.")
 endif()
 # The durable state behind the job state machine.
 find_path(LMDB_INCLUDE_DIR lmdb.h REQUIRED)
@@ -27,9 +34,23 @@ target_link_libraries(cb_lmdb INTERFACE ${LMDB_LIBRARY})
 find_path(GRPC_INCLUDE_DIR grpc/grpc.h REQUIRED)
 find_library(GRPC_LIBRARY grpc REQUIRED)
 find_library(GPR_LIBRARY gpr REQUIRED)
+# The C core has its own version numbers, which are in the library's file name: 29 is gRPC 1.51, and 56 is 1.83.
+file(REAL_PATH ${GRPC_LIBRARY} grpc_file)
+string(REGEX MATCH "[.]so[.]([0-9]+)" grpc_suffix ${grpc_file})
+set(CB_GRPC_CORE "${CMAKE_MATCH_1}")
+if(NOT grpc_suffix OR CB_GRPC_CORE LESS 29)
+  message(FATAL_ERROR
+    "coolbeans needs the shared library of gRPC 1.51 or later (libgrpc.so.29), but found ${grpc_file}. "
+    "Install a later gRPC and set CMAKE_PREFIX_PATH, or use the tarball: see docs/PLATFORMS.md.")
+elseif(NOT CB_GRPC_CORE MATCHES "^(29|56)$")
+  message(WARNING
+    "${grpc_file} is neither gRPC 1.51 nor 1.83, the tested versions. With some others, a node refuses all calls over TLS. "
+    "Check this one with: ctest -R '^test_rpc_'")
+endif()
 add_library(cb_grpc INTERFACE)
 target_include_directories(cb_grpc SYSTEM INTERFACE ${GRPC_INCLUDE_DIR})
 target_link_libraries(cb_grpc INTERFACE ${GRPC_LIBRARY} ${GPR_LIBRARY})
+target_compile_definitions(cb_grpc INTERFACE CB_GRPC_IS_1_51=$<EQUAL:${CB_GRPC_CORE},29>)
 # The mangled name of absl::SetMutexDeadlockDetectionMode differs between Abseil's releases. It may be empty.
 find_library(ABSL_SYNC_LIBRARY absl_synchronization)
 execute_process(COMMAND ${CMAKE_NM} -D ${ABSL_SYNC_LIBRARY} OUTPUT_VARIABLE absl_symbols ERROR_QUIET)

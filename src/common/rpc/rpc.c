@@ -268,7 +268,8 @@ static void on_remind(uv_timer_t *timer)
 
 /* --- start and end --- */
 
-/* Runs on any thread of the library. */
+#if CB_GRPC_IS_1_51
+/* Runs on any thread of the library. Later versions have no such hook, and log to stderr. */
 static void on_grpc_log(gpr_log_func_args *args)
 {
     char message[CB_LOG_LINE_MAX];
@@ -282,6 +283,7 @@ static void on_grpc_log(gpr_log_func_args *args)
     cb_log(level, "grpc.log", "at=%s:%d msg=\"%s\"", file != NULL ? file + 1 : args->file,
            args->line, message);
 }
+#endif
 
 static void ignore_sigpipe(void)
 {
@@ -386,11 +388,16 @@ static struct rpc *create(uv_loop_t *loop, bool is_loop_running)
     rpc_tag_init(&rpc->stopped, on_stopped);
     ignore_sigpipe();
     choose_resolver();
+#if CB_GRPC_IS_1_51
     gpr_set_log_function(on_grpc_log);
+#else
+    (void)setenv("GRPC_VERBOSITY", "ERROR", 0); /* or it logs every closed connection */
+#endif
     disable_deadlock_detector();
     grpc_init();
     init_handles(rpc);
-    if (is_loop_running && rpc_poll_open(&rpc->poll)) {
+    /* Later versions do the socket I/O on their own threads, whoever polls. */
+    if (CB_GRPC_IS_1_51 && is_loop_running && rpc_poll_open(&rpc->poll)) {
         poll_on_loop(rpc);
     } else {
         rpc->queue = grpc_completion_queue_create_for_next(NULL);

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grpc/grpc_posix.h>
-#include <grpc/grpc_security.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -114,6 +113,9 @@ static void open_channel(struct rpc_conn *c, int fd, enum rpc_conn_state state)
         rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
         rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
         rpc_int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+#if !CB_GRPC_IS_1_51
+        rpc_int_arg(RPC_ARG_PING_TIMEOUT_MS, KEEPALIVE_TIMEOUT_MS),
+#endif
     };
     grpc_channel_args list = {.num_args = sizeof args / sizeof args[0], .args = args};
     grpc_channel_credentials *none = grpc_insecure_credentials_create();

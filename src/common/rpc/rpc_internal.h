@@ -3,8 +3,12 @@
 #define CB_COMMON_RPC_RPC_INTERNAL_H
 
 #include <grpc/grpc.h>
+#include <grpc/grpc_security.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#if __has_include(<grpc/credentials.h>) /* later versions moved part of grpc_security.h there */
+#include <grpc/credentials.h>
+#endif
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_list.h"
@@ -60,10 +64,10 @@ void rpc_ticker_stop(struct rpc *rpc, struct rpc_ticker *t);
 
 /* The kernel ends a connection on which it gets no answer for so long. */
 #define RPC_USER_TIMEOUT_MS 5000
+/* Later versions of gRPC limit the wait for a ping's reply by this argument too. */
+#define RPC_ARG_PING_TIMEOUT_MS "grpc.http2.ping_timeout_ms"
 
 grpc_arg rpc_int_arg(const char *key, int value);
-/* Sets RPC_USER_TIMEOUT_MS on a server's sockets, which also aborts a write to a frozen peer. */
-grpc_arg rpc_user_timeout_arg(void);
 
 /* --- rpc_bytes.c --- */
 

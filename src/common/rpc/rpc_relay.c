@@ -1,9 +1,12 @@
 /* One connection through the gate: its admission, and the identity of its peer. */
 #include <errno.h>
 #include <grpc/grpc_posix.h>
-#include <grpc/grpc_security.h>
 #include <grpc/support/alloc.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <sys/random.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_gate.h"
@@ -20,7 +23,7 @@ struct relay {
     bool is_admitted;
     unsigned ticks;
     char from[CB_ADDRESS_MAX];
-    char alias[16]; /* what gRPC calls the peer: "fd:" and its descriptor of the pair */
+    char alias[64]; /* gRPC's name for the peer: see set_alias */
 };
 
 /* Of the whole process, as descriptors are. */
@@ -83,6 +86,30 @@ static struct relay *find(const char *alias)
     return NULL;
 }
 
+/* gRPC 1.51 names a peer after its descriptor `fd`, and keeps that open as long as a call of the
+ * connection exists; test_rpc_tls.c checks that. Later versions close it earlier, so its number may
+ * pass to another peer. They report the address of our end of the pair, which therefore gets a
+ * unique one. Returns false with errno set. */
+static bool set_alias(struct relay *r, int fd)
+{
+    if (CB_GRPC_IS_1_51) {
+        (void)snprintf(r->alias, sizeof r->alias, "fd:%d", fd);
+        return true;
+    }
+    uint64_t id[2];
+    uv_os_fd_t own;
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
+    if (getrandom(id, sizeof id, 0) != (ssize_t)sizeof id) {
+        return false;
+    }
+    int len = snprintf(at.sun_path + 1, sizeof at.sun_path - 1, "%016" PRIx64 "%016" PRIx64, id[0],
+                       id[1]);
+    (void)snprintf(r->alias, sizeof r->alias, "unix-abstract:%.32s", at.sun_path + 1);
+    CB_ASSERT(uv_fileno(&r->pump.inner.handle, &own) == 0);
+    return bind(own, (struct sockaddr *)&at, (socklen_t)(sizeof at.sun_family + 1 + (size_t)len)) ==
+           0;
+}
+
 static void admit(struct rpc_pump *p)
 {
     struct relay *r = CB_CONTAINER(p, struct relay, pump);
@@ -91,7 +118,11 @@ static void admit(struct rpc_pump *p)
         refuse(r, strerror(errno));
         return;
     }
-    (void)snprintf(r->alias, sizeof r->alias, "fd:%d", fd);
+    if (!set_alias(r, fd)) {
+        refuse(r, strerror(errno));
+        (void)close(fd);
+        return;
+    }
     struct relay *earlier = find(r->alias);
     if (earlier != NULL) {
         earlier->alias[0] = '\0'; /* gRPC has closed that one, which has yet to notice */
@@ -158,8 +189,6 @@ void rpc_relay_close_strangers(struct rpc_gate *g)
 
 /* --- who calls --- */
 
-/* gRPC keeps a descriptor open for as long as a call of that connection exists, so the alias cannot
- * have passed to another peer. test_rpc_tls.c holds the library to that. */
 enum rpc_code rpc_relay_authorize(grpc_call *call, const char *path, const char **why)
 {
     char *alias = grpc_call_get_peer(call);

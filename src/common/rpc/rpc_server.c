@@ -1,6 +1,5 @@
 #include "common/rpc/rpc_server.h"
 
-#include <grpc/grpc_security.h>
 #include <grpc/slice.h>
 #include <grpc/support/time.h>
 #include <stdio.h>
@@ -10,6 +9,7 @@
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_gate.h"
 #include "common/rpc/rpc_internal.h"
+#include "common/rpc/rpc_tcp.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
 
@@ -179,7 +179,7 @@ static void free_accept(struct accept *a)
 
 /* --- start --- */
 
-static grpc_server *create_server(grpc_arg sockets)
+static grpc_server *create_server(void)
 {
     grpc_arg args[] = {
         /* Else a second daemon binds the same port without an error and takes half the calls. */
@@ -187,11 +187,10 @@ static grpc_server *create_server(grpc_arg sockets)
         /* Clients look after their connections by pings; the default would call them abusive. */
         rpc_int_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 100),
         rpc_int_arg(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0),
-        /* Hosts that are gone are found within 10 s, not 2 h: by the kernel (`sockets`), which gets
-         * no answer to a ping. That of the peer itself may stand behind all that it is sent. */
+        /* The kernel detects a lost host within 10 s, by a ping that is not acknowledged
+         * (RPC_USER_TIMEOUT_MS). The peer's own reply may queue behind large messages. */
         rpc_int_arg(GRPC_ARG_KEEPALIVE_TIME_MS, 5000),
         rpc_int_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 600000),
-        sockets,
         rpc_int_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
         rpc_int_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0), /* as many as it takes */
         rpc_int_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, (int)CB_STREAM_MESSAGE_MAX),
@@ -199,6 +198,14 @@ static grpc_server *create_server(grpc_arg sockets)
         rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
         rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
         rpc_int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+#if !CB_GRPC_IS_1_51
+        rpc_int_arg(RPC_ARG_PING_TIMEOUT_MS, 600000),
+        /* gRPC would cancel part of a burst before `dispatch` can apply CB_RPC_CALLS_MAX. */
+        rpc_int_arg("grpc.server.max_pending_requests", 2 * CB_RPC_CALLS_MAX),
+        rpc_int_arg("grpc.server.max_pending_requests_hard_limit", 2 * CB_RPC_CALLS_MAX),
+        /* This also counts closed streams, and so refuses a client that obeys the limit. */
+        rpc_int_arg("grpc.http.overload_protection", 0),
+#endif
     };
     grpc_channel_args list = {.num_args = sizeof args / sizeof args[0], .args = args};
     return grpc_server_create(&list, NULL);
@@ -210,7 +217,7 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 {
     struct rpc_server *server = cb_calloc(1, sizeof *server);
     server->rpc = rpc;
-    server->server = create_server(rpc_user_timeout_arg());
+    server->server = create_server();
     rpc_register_queues(rpc, server->server);
     if (rpc_tls() != NULL) {
         server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);
@@ -255,6 +262,7 @@ enum rpc_listen_result rpc_server_listen(struct rpc_server *server,
     }
     server->listeners++;
     *port = (uint16_t)bound;
+    rpc_tcp_set_listeners_user_timeout(*port, RPC_USER_TIMEOUT_MS);
     return RPC_LISTEN_OK;
 }
 

@@ -28,5 +28,8 @@ bool rpc_tcp_peer(int fd, char out[static CB_ADDRESS_MAX]);
 /* The kernel ends a connection on which nothing is acknowledged for so long. No effect on what is
  * no TCP. */
 void rpc_tcp_set_user_timeout(int fd, unsigned ms);
+/* Sets that timeout on this process's sockets that listen on `port`. Accepted connections inherit
+ * it. gRPC's public interface gives no access to its listeners. */
+void rpc_tcp_set_listeners_user_timeout(uint16_t port, unsigned ms);
 
 #endif

@@ -3,13 +3,16 @@ add_library(cb_rpc_fixture STATIC rpc_fixture.c)
 target_include_directories(cb_rpc_fixture PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_rpc_fixture PUBLIC cb_rpc cb_tls_kit PkgConfig::UV PRIVATE PkgConfig::CMOCKA cb_warnings)
 
-foreach(name unary stream shutdown death health slow tls poll)
-  cb_test(test_rpc_${name} SOURCES test_rpc_${name}.c LINK cb_rpc_fixture cb_rpc)
+set(names unary stream shutdown death health slow tls)
+if(CB_GRPC_CORE EQUAL 29) # with a later gRPC the loop does no socket I/O
+  list(APPEND names poll)
+endif()
+foreach(name IN LISTS names)
+  cb_test(test_rpc_${name} SOURCES test_rpc_${name}.c LINK cb_rpc_fixture cb_rpc PRIVATE cb_grpc)
   # The library has its own threads without instrumentation; every suppression has its reason.
   set_tests_properties(test_rpc_${name} PROPERTIES
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
 endforeach()
-target_link_libraries(test_rpc_poll PRIVATE cb_grpc)
 
 # What holds for calls, streams and their end holds through the gate as well.
 foreach(name unary stream shutdown)

@@ -331,6 +331,10 @@ static void streams_of_one_peer_are_bounded(void **state)
     struct fixture *f = *state;
     static struct end ends[STREAMS];
     memset(ends, 0, sizeof ends);
+    /* A later gRPC refuses the excess if it was sent before the client learned the limit. */
+    if (!CB_GRPC_IS_1_51) {
+        unknown_method(state);
+    }
     for (int i = 0; i < STREAMS; i++) {
         ends[i].stream = rpc_client_stream(f->client, "/t/Nothing2", &client_callbacks, &ends[i]);
     }

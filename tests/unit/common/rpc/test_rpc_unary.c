@@ -1,6 +1,7 @@
 /* Proves that a unary call gets its answer, at once, later or never, exactly once; and that what is
  * wrong with a call, a message or an address is a status or a sentence. */
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -337,6 +338,29 @@ static void silent_listener(void **state)
     close(fd);
 }
 
+/* Without this timeout a server keeps the connection of a lost host for ten minutes. */
+static void accepted_sockets_have_a_user_timeout(void **state)
+{
+    struct fixture *f = *state;
+    struct outcome o = {0};
+    unsigned accepted = 0;
+    call_and_wait(f, "/t/Echo", "x", &o);
+    for (int fd = 0; fd < FD_SETSIZE; fd++) {
+        struct sockaddr_in6 at = {0}; /* IPv4 has its port at the same offset */
+        socklen_t len = sizeof at;
+        unsigned ms = 0;
+        if (getsockname(fd, (struct sockaddr *)&at, &len) == 0 && at.sin6_family != AF_UNIX &&
+            ntohs(at.sin6_port) == f->port && getpeername(fd, (struct sockaddr *)&at, &len) == 0) {
+            len = sizeof ms;
+            assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, &len), 0);
+            assert_int_equal(ms, 5000);
+            accepted++;
+        }
+    }
+    assert_int_equal(accepted, 1);
+    outcome_fini(&o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +374,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(oversize, setup, teardown),
         cmocka_unit_test_setup_teardown(busy_port, setup, teardown),
         cmocka_unit_test_setup_teardown(reconnects, setup, teardown),
+        cmocka_unit_test_setup_teardown(accepted_sockets_have_a_user_timeout, setup, teardown),
         cmocka_unit_test(refused),
         cmocka_unit_test(silent_listener),
     };
