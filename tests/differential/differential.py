@@ -91,13 +91,14 @@ def exceptions():
     return found
 
 
-def unexplained(saw, arguments):
+def unexplained(saw, version, arguments):
     """Complains about items that differ without being in the list, and those listed that do not differ."""
     if arguments.beanstalkd_twice:
         return 0
     listed = exceptions()
     new = sorted(saw - set(listed))
-    gone = sorted(set(listed) - saw)
+    expected = {item for item, reason in listed.items() if version == "1.12" or not reason.startswith("(1.12 only)")}
+    gone = sorted(expected - saw)
     for item in new:
         print("item %d differs and is not in exceptions.txt" % item)
     whole = arguments.scenarios == [] and arguments.seeds
@@ -122,7 +123,7 @@ def main():
         if arguments.seeds:
             fails, saw_there = random_scripts(left, right, arguments)
             failed, saw = failed + fails, saw | saw_there
-    return 1 if failed + unexplained(saw, arguments) else 0
+    return 1 if failed + unexplained(saw, left.version, arguments) else 0
 
 
 if __name__ == "__main__":

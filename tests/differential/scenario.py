@@ -16,6 +16,7 @@ r"""Runs scenarios/*.bt: one behaviour each, as a dialogue, against both sides.
   sleep 1.1
   beanstalkd[54]: c1< X    a line for one side only, and the item of exceptions.txt that it belongs to
   coolbeans[54]: c1< Y
+  beanstalkd-1.12[9]: ...  a line for that version of beanstalkd only; without [N] it marks no difference
 
 Connections open at their first use. `waiting 2` waits for current-waiting to be 2."""
 
@@ -27,7 +28,7 @@ from cbtest.beanstalk import Closed
 from mask import yaml_body
 
 REPLY_SECONDS = 5.0
-SIDE = re.compile(r"^(beanstalkd|coolbeans)\[(\d+)\]: (.*)$")
+SIDE = re.compile(r"^(beanstalkd(?:-[\d.]+)?|coolbeans)(?:\[(\d+)\])?: (.*)$")
 ACTION = re.compile(r"^(c\d+)(>>|>|<list|<yaml|<keys|<| )\s?(.*)$")
 
 
@@ -53,7 +54,11 @@ class Scenario:
             raise ValueError("%s: no '# items:' line" % path)
         self.items = [int(word) for word in header[0].split(":")[1].split()]
         self.fresh = "# fresh" in self.lines
-        self.differs = {int(m.group(2)) for m in map(SIDE.match, self.lines) if m}
+
+    def differs(self, *servers):
+        """Returns the items of the lines that apply to these servers."""
+        sides = [m for m in map(SIDE.match, self.lines) if m and m.group(2)]
+        return {int(m.group(2)) for m in sides if any(m.group(1) in server.names for server in servers)}
 
 
 class Player:
@@ -170,7 +175,7 @@ class Player:
         """None, or what went wrong."""
         for line in self.scenario.lines:
             side = SIDE.match(line)
-            if side and side.group(1) != self.server.kind:
+            if side and side.group(1) not in self.server.names:
                 continue
             line = side.group(3) if side else line
             if not line.strip() or line.startswith("#"):
@@ -222,6 +227,6 @@ def run_all(folder, names, left, right):
             print("scenario %s (items %s): %s" % (
                 scenario.name, " ".join(map(str, scenario.items)), what), flush=True)
         if wrong == [None, None]:
-            saw |= scenario.differs
+            saw |= scenario.differs(left, right)
     print("%d scenarios, %d failures" % (played, failed), flush=True)
     return failed, saw

@@ -12,6 +12,8 @@ class Server:
 
     def __init__(self, kind, control, another=None):
         self.kind, self.control, self.address, self.another = kind, control, control.address, another
+        self.version = str(control.stats()["version"])
+        self.names = (kind, f"{kind}-{self.version}")
 
     def connect(self):
         return Client(self.address)

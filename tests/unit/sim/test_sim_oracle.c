@@ -150,7 +150,8 @@ static void test_unreadable(void **state)
 {
     (void)state;
     uint32_t place = append_request(4, 3, put(5, 0));
-    struct cb_span cut = {fixture.log[place].bytes.ptr, fixture.log[place].bytes.len - 1};
+    static struct cb_span cut; /* gcc 14 warns that longjmp may clobber a local */
+    cut = cb_span(fixture.log[place].bytes.ptr, fixture.log[place].bytes.len - 1);
     VIOLATES("P15", "whose entry is truncated",
              sim_oracle_applied(fixture.oracle, 1, 4, 1, cut, fixture.nodes[0].machine));
 }

@@ -14,7 +14,7 @@ static void assert_preview(const char *start, uint64_t size, size_t width, const
     struct cb_buf out = CB_BUF_NULL;
     ctl_text_preview(&out, cb_span_str(start), size, width);
     cb_buf_append(&out, "", 1);
-    assert_string_equal(cb_buf_span(&out).ptr, wanted);
+    assert_string_equal((const char *)cb_buf_span(&out).ptr, wanted);
     cb_buf_fini(&out);
 }
 
@@ -40,7 +40,7 @@ static void json_bodies_keep_their_backslashes(void **state)
         struct cb_buf out = CB_BUF_NULL;
         ctl_text_escape_lines(&out, cb_span_str(cases[i][0]));
         cb_buf_append(&out, "", 1);
-        assert_string_equal(cb_buf_span(&out).ptr, cases[i][1]);
+        assert_string_equal((const char *)cb_buf_span(&out).ptr, cases[i][1]);
         cb_buf_fini(&out);
     }
 }

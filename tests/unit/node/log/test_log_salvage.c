@@ -64,7 +64,7 @@ static void check(const struct row *rows, size_t n, const char *expected)
                       (unsigned)f->entry.term);
     }
     cb_buf_append(&text, remains.is_cut ? "?" : "", 1 + remains.is_cut);
-    assert_string_equal(text.base, expected);
+    assert_string_equal((const char *)text.base, expected);
     cb_buf_fini(&text);
     log_remains_fini(&remains);
     assert_true(unlink(path) == 0 && rmdir(dir) == 0);
