@@ -1,6 +1,7 @@
 #include "ctl/bench/bench_loop.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -131,6 +132,23 @@ static void receive(struct loop *l, struct connection *c)
     }
 }
 
+/* epoll_pwait2 needs glibc 2.35 and Linux 5.11. Instead, epoll_pwait waits for whole milliseconds,
+ * and ppoll for the remainder in the next turn. */
+static int wait_for_events(const struct loop *l, struct epoll_event *events, uint64_t ns)
+{
+    uint64_t ms = (ns < NS_PER_S ? ns : NS_PER_S) / (NS_PER_S / 1000);
+    sigset_t none;
+    sigemptyset(&none);
+    if (ms == 0 && ns > 0) {
+        struct pollfd set = {.fd = l->epoll_fd, .events = POLLIN};
+        int n = ppoll(&set, 1, &(struct timespec){.tv_nsec = (long)ns}, &none);
+        if (n <= 0) {
+            return n;
+        }
+    }
+    return epoll_pwait(l->epoll_fd, events, EVENTS, (int)ms, &none);
+}
+
 /* One wait, of at most until then. */
 static void turn(struct loop *l, uint64_t until_ns)
 {
@@ -139,10 +157,7 @@ static void turn(struct loop *l, uint64_t until_ns)
     uint64_t wake_ns = bench_load_next_ns(&l->load);
     wake_ns = wake_ns < until_ns ? wake_ns : until_ns;
     uint64_t ns = wake_ns > now ? wake_ns - now : 0;
-    struct timespec wait = {(time_t)(ns / NS_PER_S), (long)(ns % NS_PER_S)};
-    sigset_t none;
-    sigemptyset(&none);
-    int n = epoll_pwait2(l->epoll_fd, events, EVENTS, &wait, &none);
+    int n = wait_for_events(l, events, ns);
     if (n < 0 && errno != EINTR) {
         cb_die("cannot wait for connections: %s", strerror(errno));
     }
