@@ -1,4 +1,5 @@
 # What the tests of the packages share. Sourced with their arguments, after PAGE was set to the page of docs/ that they follow.
+# With CBTEST_KEEP=1 their directory stays.
 # shellcheck shell=bash
 set -Eeuo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -10,7 +11,7 @@ if [ "$(id -u)" != 0 ] || ! unshare --mount --pid --net true; then
 fi
 WORK=$(mktemp -d "$KEPT/run.XXXXXX")
 . "$ROOT/tests/package/machine.sh"
-trap '[ $? = 0 ] || machines_tell >&4; machines_end; rm -rf "$WORK"' EXIT
+trap '[ $? = 0 ] || machines_tell >&4; machines_end; [ -n "${CBTEST_KEEP-}" ] || rm -rf "$WORK"' EXIT
 exec 4>&1 # what fails may have its output in a file
 trap '{ echo "line $LINENO of ${FUNCNAME[*]-main} failed, after:"; tail -n 30 "$WORK/said" 2>/dev/null; } >&4' ERR
 trap 'exit 130' INT TERM HUP
