@@ -3,6 +3,7 @@
 # grow back to three. Every command comes from the docs or from the tool's output. No job may be missing or doubled.
 #
 # usage: disaster.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
+# runs: docs/INSTALL.md#a-host-that-lost-its-disk
 PAGE=INSTALL.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

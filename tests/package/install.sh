@@ -3,6 +3,7 @@
 # the page.
 #
 # usage: install.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
+# runs: docs/INSTALL.md#one-host #beside-beanstalkd #from-one-host-to-three #remove
 PAGE=INSTALL.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

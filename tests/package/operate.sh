@@ -4,6 +4,7 @@
 # connect again, and no job may be lost or done twice.
 #
 # usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
+# runs: docs/INSTALL.md#three-hosts #a-host-with-only-a-proxy #jobs-on-their-own-disk #configuration
 PAGE=OPERATIONS.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"

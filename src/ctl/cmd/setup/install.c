@@ -45,15 +45,22 @@ static bool find_root(struct install *in)
     return true;
 }
 
+static bool check_privileges(const struct install *in)
+{
+    if (in->options->root == NULL && geteuid() != 0) {
+        cb_buf_append_str(in->error, "only root can install a host's bundle; use sudo");
+        return false;
+    }
+    return true;
+}
+
 static bool find_group(struct install *in)
 {
     const struct group *group = geteuid() == 0 ? getgrnam(INSTALL_USER) : NULL;
     in->group = group != NULL ? group->gr_gid : FILES_OWN_GROUP;
     if (group == NULL && in->options->root == NULL) {
-        cb_buf_append_str(in->error, geteuid() != 0
-                                         ? "only root can install a host's bundle; use sudo"
-                                         : "the group " INSTALL_USER
-                                           " does not exist; install the packages first");
+        cb_buf_append_str(in->error,
+                          "the group " INSTALL_USER " does not exist; install the packages first");
         return false;
     }
     return true;
@@ -95,7 +102,9 @@ static bool read_daemon(struct install *in, enum tls_role role, const char *stat
     struct setting chosen = install_current(d, role == TLS_ROLE_NODE ? "data-dir" : "state-dir");
     d->state_path = chosen.value[0] != '\0' ? files_path("%s", chosen.value)
                                             : files_path("%s%s", in->root.text, state);
-    d->has_unit = in->options->root == NULL && install_units_have(role);
+    d->has_unit = in->tarball.text[0] != '\0'
+                      ? install_units_is_systemd_running()
+                      : in->options->root == NULL && install_units_have(role);
     d->was_active = d->has_unit && install_units_test("is-active", role);
     d->has_tls = install_current(d, "tls-cert").value[0] != '\0';
     return true;
@@ -277,7 +286,9 @@ static void print_next_step(const struct install *in)
 static bool install_on_host(struct install *in)
 {
     struct install_daemon *end = in->daemons;
-    bool ok = find_group(in) && lock(in) && read_daemon(in, TLS_ROLE_NODE, INSTALL_NODE_STATE) &&
+    bool ok = check_privileges(in) && install_tarball_find(in) &&
+              (in->tarball.text[0] != '\0' || find_group(in)) && lock(in) &&
+              read_daemon(in, TLS_ROLE_NODE, INSTALL_NODE_STATE) &&
               read_daemon(in, TLS_ROLE_PROXY, INSTALL_PROXY_STATE) && install_plan(in);
     end += in->count;
     for (struct install_daemon *d = in->daemons; ok && d < end; d++) {
@@ -285,6 +296,7 @@ static bool install_on_host(struct install *in)
         d->is_port_claimed = d->role == TLS_ROLE_PROXY && install_host_is_port_claimed(d);
         ok = install_conf_check(in, d);
     }
+    ok = ok && (in->tarball.text[0] == '\0' || (install_tarball_apply(in) && find_group(in)));
     for (struct install_daemon *d = in->daemons; ok && d < end; d++) {
         ok = write_daemon(in, d);
     }
@@ -376,6 +388,7 @@ const struct cli_command cmd_install = {
         "replaces "
         "the cluster of one that the package starts, unless that holds jobs. Running it again "
         "changes nothing.\n"
+        "Run from an unpacked tarball, it also creates the user coolbeans and the systemd units.\n"
         "An operator's bundle goes to ~/.config/coolbeans, where all commands find it. "
         "Set COOLBEANS_IDENTITY=FILE to use another bundle, or COOLBEANS_IDENTITY=none to connect "
         "without TLS.",

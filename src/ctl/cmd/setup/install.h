@@ -52,6 +52,7 @@ struct install {
     const char *bundle_path;
     struct bundle bundle;
     struct path root, config_dir;
+    struct path tarball; /* where this program's tarball is unpacked, or empty */
     gid_t group;
     struct install_daemon daemons[2];
     size_t count;
@@ -91,6 +92,14 @@ struct install_data install_data_inspect(const struct install *in);
 CB_MUST_USE bool install_data_set_aside(const struct install_daemon *d, struct cb_buf *error);
 /* Creates a data-dir outside the unit's own directory, and allows the unit to write there. */
 CB_MUST_USE bool install_data_allow(struct install *in);
+
+/* ---- install_tarball.c ---- */
+
+/* Sets in->tarball if this program is part of a tarball. Returns false if the services cannot run
+ * from there. Changes nothing. */
+CB_MUST_USE bool install_tarball_find(struct install *in);
+/* Does the work of the Debian packages: creates the user, and writes the daemons' units. */
+CB_MUST_USE bool install_tarball_apply(struct install *in);
 
 /* ---- install_host.c ---- */
 

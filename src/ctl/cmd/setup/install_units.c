@@ -7,8 +7,8 @@
 
 #include "ctl/pki/files.h"
 
-/* `unit` may be NULL. */
-static bool systemctl(const char *verb, const char *unit, bool is_silent)
+/* `second` may be NULL. */
+static bool run(const char *program, const char *first, const char *second, bool is_silent)
 {
     int status;
     (void)fflush(stdout);
@@ -19,10 +19,15 @@ static bool systemctl(const char *verb, const char *unit, bool is_silent)
             (void)dup2(null, STDOUT_FILENO);
             (void)dup2(null, STDERR_FILENO);
         }
-        execlp("systemctl", "systemctl", verb, unit, (char *)NULL);
+        execlp(program, program, first, second, (char *)NULL);
         _exit(127);
     }
     return child > 0 && waitpid(child, &status, 0) == child && status == 0;
+}
+
+static bool systemctl(const char *verb, const char *unit, bool is_silent)
+{
+    return run("systemctl", verb, unit, is_silent);
 }
 
 static struct path unit_of(enum tls_role role)
@@ -35,9 +40,14 @@ bool install_units_test(const char *verb, enum tls_role role)
     return systemctl(verb, unit_of(role).text, true);
 }
 
+bool install_units_is_systemd_running(void)
+{
+    return files_exist("/run/systemd/system");
+}
+
 bool install_units_have(enum tls_role role)
 {
-    return files_exist("/run/systemd/system") && install_units_test("cat", role);
+    return install_units_is_systemd_running() && install_units_test("cat", role);
 }
 
 bool install_units_have_beanstalkd(void)
@@ -66,4 +76,9 @@ bool install_units_reload_files(struct cb_buf *error)
         return false;
     }
     return true;
+}
+
+bool install_units_create_user(const char *sysusers_path)
+{
+    return run("systemd-sysusers", sysusers_path, NULL, false);
 }
