@@ -144,6 +144,7 @@ enum sim_fault {
     X(messages_cut, "messages lost with a stream")                                                 \
     X(messages_left_out, "messages to a node left out of a stream")                                \
     X(requests_left_out, "requests left out of a message to a node")                               \
+    X(proxy_stops, "proxies stopped cleanly")                                                      \
     X(proxy_crashes, "proxies killed")                                                             \
     X(fences, "proxies that closed their clients because of silence")                              \
     X(sessions_lost, "proxies whose session had ended")                                            \
@@ -267,6 +268,7 @@ struct sim_node {
     uint32_t level_max;        /* of the program that it runs */
     bool was_old;              /* it began with one of the first level */
     bool is_started;           /* its replica takes part */
+    bool is_stopping;          /* it accepts no connection */
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
     bool installs;             /* a state is on its way in */
     uint64_t db_file;          /* size of the database's file */
@@ -378,6 +380,7 @@ struct sim {
 /* ---- sim_options.c ---- */
 
 void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without);
+void sim_options_use_small_disks(struct sim_options *o);
 void sim_options_print(const struct sim_options *o);
 const char *sim_fault_name(enum sim_fault f);
 static inline bool sim_has(const struct sim *s, enum sim_fault f)
@@ -483,7 +486,7 @@ void sim_answers_closed_grant(
 /* Returns true if the proxy writes this connection's replies to its socket. */
 bool sim_conn_is_served(const struct sim_proxy *p, uint64_t conn);
 /* Makes some of the message's deletes, kicks and buries conditional. */
-void sim_operator_rewrite(struct sim_node *n, struct wire_to_node *m);
+void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, struct wire_to_node *m);
 
 /* ---- sim_status.c ---- */
 
@@ -541,6 +544,8 @@ void sim_notice_links_changed(struct sim *s);
 void sim_proxy_init(struct sim *s, uint32_t number);
 void sim_proxy_boot(struct sim_proxy *p);
 void sim_proxy_crash(struct sim_proxy *p);
+/* Begins a clean stop, as after SIGTERM. The process stays until sim_proxy_crash. */
+void sim_proxy_stop(struct sim_proxy *p);
 uint64_t sim_proxy_now(const struct sim_proxy *p);
 /* The engine's number of a node. */
 uint32_t sim_proxy_number_of(const struct sim_proxy *p, uint64_t node);
@@ -565,6 +570,7 @@ void sim_conn_reset_one(struct sim *s);
 /* `conn`, as the proxy's engine numbers them, is open at both ends, and its client knows that it
  * holds the job. */
 bool sim_conn_holds(const struct sim_proxy *p, uint64_t conn, uint64_t job);
+bool sim_conn_is_reserving(const struct sim_proxy *p, uint64_t conn);
 /* The engine's wishes. */
 void sim_conn_ops(struct engine_ops *ops);
 void sim_conns_turn(struct sim_proxy *p);

@@ -83,6 +83,8 @@ enum sim_client_wish {
 enum sim_client_wish sim_client_wish(const struct sim_client *c);
 /* It was told that it holds the job, and has not ended that since. */
 bool sim_client_holds(const struct sim_client *c, uint64_t job);
+/* Returns true if a reserve that it has sent has no reply yet. */
+bool sim_client_is_reserving(const struct sim_client *c);
 /* The connection has ended; by itself, or the server closed it. Records HIST_CLOSE. */
 void sim_client_closed(struct sim_client *c, uint64_t now_ns);
 

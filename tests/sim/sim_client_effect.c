@@ -26,6 +26,11 @@ bool sim_client_holds(const struct sim_client *c, uint64_t job)
     return held_place(c, job) < c->n_held;
 }
 
+bool sim_client_is_reserving(const struct sim_client *c)
+{
+    return c->n_reserves > 0;
+}
+
 static void held_end(struct sim_client *c, uint64_t id)
 {
     struct sc_held *h = sc_held_find(c, id);

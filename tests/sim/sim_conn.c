@@ -380,10 +380,22 @@ static void broken(void *data, const char *sentence)
     sim_fail(c->sim, "answers", "connection %u at %s: %s", c->number, c->proxy->name, sentence);
 }
 
+static void on_accept_dropped(void *arg)
+{
+    struct piece *p = arg;
+    sim_calm_excuse(p->conn->sim, p->conn->number);
+    send_down(p->conn, piece_make(p->conn, PIECE_CLOSE)); /* nobody listens any more */
+    piece_free(p);
+}
+
 static void on_accept(void *arg)
 {
     struct piece *p = arg;
     struct sim_conn *c = p->conn;
+    if (c->proxy->is_stopping) {
+        on_accept_dropped(arg);
+        return;
+    }
     if (c->client != NULL) {
         c->server_reads = true;
         cb_list_push_back(&c->proxy->conns, &c->at_proxy);
@@ -394,20 +406,12 @@ static void on_accept(void *arg)
     piece_free(p);
 }
 
-static void on_accept_dropped(void *arg)
-{
-    struct piece *p = arg;
-    sim_calm_excuse(p->conn->sim, p->conn->number);
-    send_down(p->conn, piece_make(p->conn, PIECE_CLOSE)); /* nobody listens any more */
-    piece_free(p);
-}
-
 static struct sim_proxy *pick_proxy(struct sim *s)
 {
     uint32_t first = (uint32_t)sim_between(s, 0, s->options.proxies - 1);
     for (uint32_t i = 0; i < s->options.proxies; i++) {
         struct sim_proxy *p = &s->proxies[(first + i) % s->options.proxies];
-        if (p->engine != NULL) {
+        if (p->engine != NULL && !p->is_stopping) {
             return p;
         }
     }
@@ -499,17 +503,29 @@ void sim_conns_wind_down(struct sim *s)
     }
 }
 
-bool sim_conn_holds(const struct sim_proxy *p, uint64_t conn, uint64_t job)
+static const struct sim_conn *find_conn(const struct sim_proxy *p, uint64_t conn)
 {
     CB_LIST_FOREACH(it, &p->conns)
     {
         const struct sim_conn *c = CB_CONTAINER(it, struct sim_conn, at_proxy);
         if (c->engine_number == conn) {
-            return c->client != NULL && !c->client_half_closed && c->server != NULL &&
-                   sim_client_holds(c->client, job);
+            return c;
         }
     }
-    return false;
+    return NULL;
+}
+
+bool sim_conn_holds(const struct sim_proxy *p, uint64_t conn, uint64_t job)
+{
+    const struct sim_conn *c = find_conn(p, conn);
+    return c != NULL && c->client != NULL && !c->client_half_closed && c->server != NULL &&
+           sim_client_holds(c->client, job);
+}
+
+bool sim_conn_is_reserving(const struct sim_proxy *p, uint64_t conn)
+{
+    const struct sim_conn *c = find_conn(p, conn);
+    return c != NULL && c->client != NULL && sim_client_is_reserving(c->client);
 }
 
 bool sim_conn_is_served(const struct sim_proxy *p, uint64_t conn)

@@ -126,11 +126,26 @@ static void boot_proxy(struct sim *s, unsigned who, uint64_t what)
     }
 }
 
+/* The stop may be complete by now, or at any step of it. */
+static void restart_proxy(struct sim *s, unsigned who, uint64_t instance)
+{
+    struct sim_proxy *p = &s->proxies[who];
+    if (p->engine != NULL && p->instance == instance) {
+        sim_proxy_crash(p);
+        sim_proxy_boot(p);
+    }
+}
+
 /* Comes back at once: so that what it has forgotten matters in the same term. */
 static void do_proxy(struct sim *s)
 {
     struct sim_proxy *p = sim_fault_any_proxy(s);
-    if (p->engine != NULL) {
+    if (p->engine != NULL && !p->is_stopping && s->options.seed % 3 == 1 && sim_one_in(s, 2)) {
+        s->counters.proxy_stops++;
+        sim_proxy_stop(p);
+        sim_fault_mend_in(s, sim_between(s, 0, sim_one_in(s, 2) ? MILLIS(20) : SECONDS(2)),
+                          restart_proxy, p->number, p->instance);
+    } else if (p->engine != NULL) {
         s->counters.proxy_crashes++;
         sim_proxy_crash(p);
         uint64_t ns = sim_one_in(s, 2) ? 0 : sim_between(s, 0, 2 * s->options.session_timeout_ns);

@@ -99,6 +99,9 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     const struct rlimit cpu = {SEED_CPU_MAX_S, SEED_CPU_MAX_S};
     (void)setrlimit(RLIMIT_CPU, &cpu);
     sim_options_draw(&o, seed, a->without);
+    if (a->has_small_disks) {
+        sim_options_use_small_disks(&o);
+    }
     o.has_policies |= a->has_policies && !o.has_small_disks;
     reduce(a, &o);
     if (a->is_verbose) {

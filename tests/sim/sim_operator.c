@@ -172,10 +172,11 @@ void sim_operator_start(struct sim *s)
     }
 }
 
-void sim_operator_rewrite(struct sim_node *n, struct wire_to_node *m)
+void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, struct wire_to_node *m)
 {
     struct sim *s = n->sim;
-    if (!s->options.has_loads || !sim_is_safety(s) || core_level(n->core) < JSM_LEVEL_OPERATOR) {
+    if (from == NULL || !s->options.has_loads || !sim_is_safety(s) ||
+        core_level(n->core) < JSM_LEVEL_OPERATOR) {
         return;
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {
@@ -185,9 +186,10 @@ void sim_operator_rewrite(struct sim_node *n, struct wire_to_node *m)
                         : q->op == CB_OP_BURY ? CB_OP_BURY_IF
                                               : q->op;
         /* A client forgets a job that it has sent a delete or a bury for, so it must not hold
-         * it. */
+         * it, nor get it from a reserve that is still in flight. */
         const struct model_job *job = model_job(sim_oracle_model(s->oracle), q->id);
-        bool is_free = op == CB_OP_KICK_IF || job == NULL || job->reserves == 0;
+        bool is_free = op == CB_OP_KICK_IF || ((job == NULL || job->reserves == 0) &&
+                                               !sim_conn_is_reserving(from, q->conn));
         if (op != q->op && is_free && sim_one_in(s, 2)) {
             q->op = op;
             q->pri = 0;

@@ -83,6 +83,18 @@ static void draw_cluster(struct sim_options *o, struct cb_rng *rng)
     o->job_size_max = CB_JOB_SIZE_DEFAULT; /* what the clients count on */
 }
 
+void sim_options_use_small_disks(struct sim_options *o)
+{
+    o->has_small_disks = true;
+    o->job_size_max = CB_JOB_SIZE_MAX;
+    o->log_bytes = CB_RAFT_LOG_BYTES;
+    o->part_size = CB_STATE_PART_SIZE;
+    o->faults &= ~(1u << SIM_FAULT_SLOW_LINK); /* one job would take minutes */
+    o->lmdb = false;                           /* the files' sizes are modelled */
+    o->faults |= 1u << SIM_FAULT_SMALL_DISK;
+    o->has_policies = false;
+}
+
 void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
 {
     struct cb_rng rng;
@@ -108,12 +120,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     o->steps = (uint32_t[]){0, 1, 2, 7}[cb_rng_below(&rng, 4)];
     /* Rare, because such a run moves gigabytes. */
     if ((o->faults >> SIM_FAULT_SMALL_DISK & 1) != 0 && cb_rng_chance(&rng, 1, 24)) {
-        o->has_small_disks = true;
-        o->job_size_max = CB_JOB_SIZE_MAX;
-        o->log_bytes = CB_RAFT_LOG_BYTES;
-        o->part_size = CB_STATE_PART_SIZE;
-        o->faults &= ~(1u << SIM_FAULT_SLOW_LINK); /* one job would take minutes */
-        o->lmdb = false;                           /* the files' sizes are modelled */
+        sim_options_use_small_disks(o);
     }
     o->has_operator = cb_rng_chance(&rng, 1, 2);
     o->has_loads = o->has_operator && cb_rng_chance(&rng, 1, 5);

@@ -247,11 +247,19 @@ void sim_proxy_boot(struct sim_proxy *p)
     sim_conn_ops(&ops);
     sim_trace(s, "%s boots", p->name);
     fake_process_start(&p->process);
-    p->turn_is_due = p->is_turn = false;
+    p->turn_is_due = p->is_turn = p->is_stopping = false;
     p->timer.at_ns = UINT64_MAX;
     p->instance = ++s->last_instance;
     p->conns_opened = 0;
     p->engine = engine_create(&config, &ops, sim_proxy_now(p));
+    after_event(p);
+}
+
+void sim_proxy_stop(struct sim_proxy *p)
+{
+    sim_trace(p->sim, "%s stops", p->name);
+    p->is_stopping = true;
+    engine_stop(p->engine, sim_proxy_now(p));
     after_event(p);
 }
 

@@ -242,7 +242,7 @@ static void up_message(struct sim_stream *st, struct cb_span bytes)
     }
     check_known(st, &m);
     omit_request(st, &m);
-    sim_operator_rewrite(st->node, &m);
+    sim_operator_rewrite(st->node, st->proxy, &m);
     sim_policies_rewrite(st->sim, &m);
     /* Whether it ended the stream is known by st->st: sim_stream_end was called then. */
     struct proposer *proposer = core_proposer(st->node->core);

@@ -144,6 +144,7 @@ struct wire_to_node {
     struct wire_count *counts;
     uint32_t n_counts, cap_counts;
     bool resent;
+    bool leaves;
     bool has_conns;
     struct wire_conns conns;
     uint64_t *closed; /* borrowed */

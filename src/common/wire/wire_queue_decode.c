@@ -136,6 +136,7 @@ static enum wire_error take_to_node(struct wire_to_node *m, const Coolbeans__V1_
     m->acked_result = p->acked_result;
     m->profile = wire_borrow(p->profile);
     m->resent = p->resent != 0;
+    m->leaves = p->leaves != 0;
     m->closed = p->closed;
     m->n_closed = (uint32_t)p->n_closed;
     enum wire_error e = p->attach != NULL ? set_attach(m, p->attach) : WIRE_OK;

@@ -107,6 +107,7 @@ void wire_to_node_encode(const struct wire_to_node *m, struct cb_buf *out)
         .n_counts = m->n_counts,
         .counts = wire_arena_take(&a, m->n_counts * sizeof(*p.counts)),
         .resent = m->resent,
+        .leaves = m->leaves,
         .n_closed = m->n_closed,
         .closed = m->closed,
         .profile = wire_lend(m->profile),

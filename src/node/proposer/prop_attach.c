@@ -138,6 +138,8 @@ void prop_attach_ended(struct proposer *p, struct prop_session *s)
             jsm_session_find(p->machine, cb_span(st->name, st->name_len));
         if (now != NULL && is_later(jsm_session_incarnation(now), st->incarnation)) {
             end_superseded(p, st, now);
+        } else if (s->has_left) {
+            prop_stream_end(p, st, PROPOSER_END_LEFT, "the proxy has left");
         } else {
             prop_stream_end(p, st, PROPOSER_END_REPLACED, "the session is closed");
         }

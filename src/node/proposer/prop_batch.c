@@ -175,8 +175,10 @@ static void add_expires(struct proposer *p)
             entry_builder_add(&p->builder, &item);
             s->expire_proposed = true;
             p->n_expiring--;
-            p->counters.sessions_expired++;
-            p->env.log(p->env.data, PROPOSER_LOG_SESSION_EXPIRED, "", s->id);
+            if (!s->has_left) {
+                p->counters.sessions_expired++;
+                p->env.log(p->env.data, PROPOSER_LOG_SESSION_EXPIRED, "", s->id);
+            }
         }
     }
 }

@@ -23,6 +23,7 @@ struct prop_session {
     uint64_t heard_ns; /* CLOCK_BOOTTIME of its last message; its lease runs from here */
     bool is_expiring;  /* its EXPIRE is to be proposed, or was */
     bool expire_proposed;
+    bool has_left;          /* it expires because its proxy has stopped cleanly */
     bool is_detached;       /* once its queued items are applied */
     struct cb_buf items;    /* not yet proposed, each behind its u32 length */
     uint64_t next_request;  /* all below are applied, in the log or in `items` */
@@ -211,6 +212,8 @@ void prop_session_ack(struct proposer *p, struct prop_session *s, uint64_t numbe
 void prop_session_detach(struct proposer *p, struct prop_session *s);
 /* Its stream has delivered a message, and has resent its requests; `is_resend`: with this one. */
 void prop_session_heard(struct proposer *p, struct prop_session *s, bool is_resend);
+/* Ends the session without waiting for its lease. */
+void prop_session_leave(struct proposer *p, struct prop_session *s);
 /* Marks whose leases ended, detaches silent sessions, and finds when to look again. */
 void prop_session_check_leases(struct proposer *p, uint64_t now_ns);
 

@@ -134,6 +134,14 @@ void prop_session_heard(struct proposer *p, struct prop_session *s, bool is_rese
     p->lease_check_ns = cb_min(p->lease_check_ns, next_check_ns(p, s));
 }
 
+void prop_session_leave(struct proposer *p, struct prop_session *s)
+{
+    if (!s->is_expiring) {
+        s->is_expiring = s->has_left = true;
+        p->n_expiring++;
+    }
+}
+
 void prop_session_check_leases(struct proposer *p, uint64_t now_ns)
 {
     if (!p->is_serving || now_ns < p->lease_check_ns) {

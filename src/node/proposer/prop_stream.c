@@ -57,7 +57,7 @@ void prop_stream_end(struct proposer *p,
                      enum proposer_end why,
                      const char *text)
 {
-    if (why != PROPOSER_END_NOT_LEADER) {
+    if (why != PROPOSER_END_NOT_LEADER && why != PROPOSER_END_LEFT) {
         p->counters.streams_refused++;
         p->env.log(p->env.data, PROPOSER_LOG_STREAM_REFUSED, text, 0);
     }
@@ -251,6 +251,9 @@ take_content(struct proposer *p, struct proposer_stream *st, const struct wire_t
     }
     if (m->has_conns) {
         prop_conns_told(p, st->session, &m->conns);
+    }
+    if (m->leaves) {
+        prop_session_leave(p, st->session);
     }
     prop_stream_pace(p, st);
     prop_stream_mark(p, st);

@@ -40,6 +40,7 @@ enum proposer_end {
     PROPOSER_END_SUPERSEDED, /* a larger incarnation of the name has the session */
     PROPOSER_END_REPLACED,   /* a later attach of the same session, or its lease ended: attach again
                               */
+    PROPOSER_END_LEFT,       /* the proxy asked to end its session */
     PROPOSER_END_INVALID,    /* what it sent breaks the protocol */
     PROPOSER_END_VERSION,    /* it speaks another version of the protocol */
     PROPOSER_END_FULL,       /* CB_SESSIONS_MAX */

@@ -17,6 +17,7 @@ static enum rpc_code code_of(enum proposer_end why)
     case PROPOSER_END_SUPERSEDED:
         return RPC_FAILED_PRECONDITION;
     case PROPOSER_END_REPLACED:
+    case PROPOSER_END_LEFT:
         return RPC_ABORTED;
     case PROPOSER_END_INVALID:
         return RPC_INVALID_ARGUMENT;

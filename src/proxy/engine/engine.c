@@ -130,9 +130,16 @@ void engine_stop(struct engine *e, uint64_t now_ns)
     (void)engine_abort_all(e, true);
 }
 
-bool engine_is_stopped(const struct engine *e)
+bool engine_is_done(const struct engine *e)
 {
     return e->stopping && e->n_clients == 0 && e->queue.len == 0;
+}
+
+/* Without a leader the session is left to expire. */
+bool engine_is_stopped(const struct engine *e)
+{
+    return engine_is_done(e) && (e->link.state != ENGINE_LINK_ATTACHED ||
+                                 (e->leave_seq != 0 && e->link.confirmed_seq >= e->leave_seq));
 }
 
 void engine_tick(struct engine *e, uint64_t now_ns)

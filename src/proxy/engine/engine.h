@@ -150,7 +150,7 @@ void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns);
 void engine_drain(struct engine *e);
 /* For the puts that begin from now on. */
 void engine_set_job_size_max(struct engine *e, uint32_t size);
-/* Closes all clients and takes no more; done when engine_is_stopped. */
+/* Closes all clients, takes no more, and ends the session; done when engine_is_stopped. */
 void engine_stop(struct engine *e, uint64_t now_ns);
 bool engine_is_stopped(const struct engine *e);
 /* To be called at engine_wake_ns or later. */

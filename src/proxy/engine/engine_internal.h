@@ -138,6 +138,7 @@ struct engine_link {
     uint32_t attempts; /* since the last success: without a pause while there are nodes untried */
     uint32_t hints;    /* followed since the last success or pause */
     uint64_t retry_ns;
+    uint64_t failing_ns; /* when the first attempt since the last success began */
     uint64_t attach_number;
     bool writable;
     uint64_t seq;           /* of the last message sent on this stream */
@@ -161,8 +162,9 @@ struct engine_node {
     bool is_member; /* as the newest list of members says; until there is one: it is configured */
     /* Its word on who leads. */
     bool is_watched;
-    uint64_t retry_ns; /* of the watch */
-    bool is_answering; /* on the present watch */
+    uint64_t retry_ns;   /* of the watch */
+    uint64_t failing_ns; /* when its last working watch closed, or the first one did; 0: never */
+    bool is_answering;   /* on the present watch */
     bool has_told;
     uint64_t cluster;                /* that it belongs to, as it told last; 0: it does not say */
     uint64_t noted;                  /* the same, as the log was told */
@@ -177,6 +179,7 @@ struct engine {
     bool draining;
     bool quiescing; /* engine_handover.h */
     bool stopping;
+    uint64_t leave_seq; /* the message that asked the leader to end the session; 0: none */
     bool is_superseded;
 
     struct cb_list clients;
@@ -317,6 +320,8 @@ void engine_send(struct engine *e);
 
 /* --- engine_link.c --- */
 void engine_link_init(struct engine *e);
+/* Returns a random pause before the next try of something that has failed since `since_ns`. */
+uint64_t engine_backoff_ns(struct engine *e, uint64_t since_ns, uint64_t first_ns);
 void engine_link_tick(struct engine *e);
 uint64_t engine_link_wake_ns(const struct engine *e);
 /* Gives the stream up and tries another node. `number`: of the note. */
@@ -378,6 +383,8 @@ void engine_client_run(struct engine_client *c);
 /* At once; with `tell` the machine is told that the connection is closed. */
 void engine_client_abort(struct engine_client *c, bool tell);
 uint32_t engine_abort_all(struct engine *e, bool tell);
+/* Returns true after engine_stop, once no client and no request is left. */
+bool engine_is_done(const struct engine *e);
 /* Clients that waited for room go on. */
 void engine_unblock(struct engine *e);
 

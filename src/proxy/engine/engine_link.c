@@ -1,10 +1,15 @@
 /* Which node to talk to, the attach, and the lease (design D3). */
+#include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
 
 #define HEARTBEAT_NS CB_NS_PER_S
 /* Pauses between attempts once every node has been tried: an election takes about half a second. */
 #define RETRY_MIN_NS (50 * CB_NS_PER_MS)
 #define RETRY_JITTER_NS (150 * CB_NS_PER_MS)
+/* Hundreds of proxies that retry at a fixed rate can keep overloaded nodes from ever electing a
+ * leader. The pauses therefore grow to this share of the outage so far, up to this limit. */
+#define BACKOFF_SHARE 8
+#define BACKOFF_MAX_NS (2 * CB_NS_PER_S)
 /* A node that takes the stream and says nothing: it may wait for an entry to be committed, or it
  * has lost its majority and does not know yet. */
 #define ATTACH_PATIENCE_NS (2 * CB_NS_PER_S)
@@ -21,7 +26,7 @@ static void open_stream(struct engine *e)
     struct engine_link *l = &e->link;
     l->state = ENGINE_LINK_ATTACHING;
     l->attach_number++;
-    l->attempts++;
+    l->failing_ns = l->attempts++ == 0 ? e->now_ns : l->failing_ns;
     l->writable = true;
     l->seq = 0;
     l->confirmed_seq = 0;
@@ -39,6 +44,12 @@ void engine_link_init(struct engine *e)
     e->link.retry_ns = e->now_ns;
 }
 
+uint64_t engine_backoff_ns(struct engine *e, uint64_t since_ns, uint64_t first_ns)
+{
+    uint64_t share_ns = (e->now_ns - since_ns) / BACKOFF_SHARE;
+    return cb_rng_below(&e->rng, cb_clamp(share_ns, first_ns, BACKOFF_MAX_NS));
+}
+
 /* Opens now or after a pause, so that a cluster without a leader is not asked in a tight loop. */
 static void schedule(struct engine *e, uint32_t node)
 {
@@ -48,7 +59,7 @@ static void schedule(struct engine *e, uint32_t node)
     l->retry_ns = e->now_ns;
     if (l->attempts >= engine_nodes_count(e)) {
         l->hints = 0;
-        l->retry_ns += RETRY_MIN_NS + cb_rng_below(&e->rng, RETRY_JITTER_NS);
+        l->retry_ns += RETRY_MIN_NS + engine_backoff_ns(e, l->failing_ns, RETRY_JITTER_NS);
     }
 }
 
@@ -121,7 +132,9 @@ void engine_stream_closed(
     }
     engine_reads_unsend(e);
     uint32_t hinted = leader != NULL ? engine_node_find(e, leader) : e->n_nodes;
-    note(e, ENGINE_NOTE_STREAM_ENDED, was_attached, text);
+    if (e->leave_seq == 0) {
+        note(e, ENGINE_NOTE_STREAM_ENDED, was_attached, text);
+    }
     if (hinted < e->n_nodes && hinted != node && l->hints < engine_nodes_count(e)) {
         l->hints++;
         l->node = hinted;
@@ -149,7 +162,7 @@ void engine_link_tick(struct engine *e)
 {
     check_patience(e);
     if (e->link.state == ENGINE_LINK_DOWN && e->now_ns >= e->link.retry_ns && e->has_cluster &&
-        !e->is_superseded) {
+        !e->is_superseded && e->leave_seq == 0) {
         open_stream(e);
     }
 }
@@ -170,7 +183,7 @@ uint64_t engine_link_wake_ns(const struct engine *e)
     uint64_t wake = ENGINE_NEVER;
     switch (l->state) {
     case ENGINE_LINK_DOWN:
-        wake = e->has_cluster ? l->retry_ns : ENGINE_NEVER;
+        wake = e->has_cluster && e->leave_seq == 0 ? l->retry_ns : ENGINE_NEVER;
         break;
     case ENGINE_LINK_ATTACHING:
         wake = l->sent_ns + ATTACH_PATIENCE_NS;

@@ -64,6 +64,11 @@ static bool are_conns_due(struct engine *e)
     return has_conns(e) && e->now_ns >= e->conns_due_ns;
 }
 
+static bool has_to_leave(const struct engine *e)
+{
+    return engine_is_done(e) && e->leave_seq == 0;
+}
+
 bool engine_has_to_send(struct engine *e)
 {
     const struct engine_link *l = &e->link;
@@ -74,7 +79,7 @@ bool engine_has_to_send(struct engine *e)
         return l->seq == 0;
     }
     return ((has_requests(e) || has_reads(e) || are_conns_due(e)) && !holds_back(e)) ||
-           has_to_ack(e) || !l->resent || e->now_ns >= l->sent_ns + HEARTBEAT_NS;
+           has_to_ack(e) || has_to_leave(e) || !l->resent || e->now_ns >= l->sent_ns + HEARTBEAT_NS;
 }
 
 static void add_attach(struct engine *e, struct wire_to_node *m)
@@ -171,6 +176,8 @@ void engine_send(struct engine *e)
         m->profile = e->is_profile_sent ? CB_SPAN_NULL : cb_buf_span(&e->profile);
         m->resent = !l->resent && l->next_send > l->resend_end;
         l->resent = l->resent || m->resent;
+        m->leaves = has_to_leave(e);
+        e->leave_seq = m->leaves ? m->seq : e->leave_seq;
     } else {
         add_attach(e, m);
     }

@@ -57,7 +57,9 @@ void engine_watch_told(struct engine *e,
 void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns)
 {
     e->now_ns = now_ns;
-    e->nodes[node].is_watched = false;
-    e->nodes[node].is_answering = false;
-    e->nodes[node].retry_ns = now_ns + RETRY_MIN_NS + cb_rng_below(&e->rng, RETRY_JITTER_NS);
+    struct engine_node *n = &e->nodes[node];
+    n->failing_ns = n->is_answering || n->failing_ns == 0 ? now_ns : n->failing_ns;
+    n->is_watched = false;
+    n->is_answering = false;
+    n->retry_ns = now_ns + RETRY_MIN_NS + engine_backoff_ns(e, n->failing_ns, RETRY_JITTER_NS);
 }

@@ -304,6 +304,7 @@ static void fill_to_node(struct wire_to_node *m)
             (struct wire_count){(uint32_t)cb_rng_below(&rng, WIRE_COUNTER_COUNT), some_u32()};
     }
     m->resent = cb_rng_chance(&rng, 1, 2);
+    m->leaves = cb_rng_chance(&rng, 1, 2);
     m->has_conns = cb_rng_chance(&rng, 1, 2);
     if (m->has_conns) {
         m->conns = (struct wire_conns){some_u64(), some_u32(), some_u32(), some_u32()};

@@ -134,6 +134,21 @@ static void the_silent_expire(void **state)
     assert_int_equal(a.got[0].m.attached.last_request, 0);
 }
 
+static void a_proxy_that_leaves_ends_its_session_at_once(void **state)
+{
+    (void)state;
+    uint64_t leaves = desk_join(&d, &a, "p1");
+    uint64_t stays = desk_join(&d, &b, "p2");
+    desk_send(&d, &a, &(struct wire_to_node){.leaves = true});
+    desk_apply_all(&d);
+    assert_null(jsm_session_get(d.machine, leaves));
+    assert_non_null(jsm_session_get(d.machine, stays));
+    assert_int_equal(a.why, PROPOSER_END_LEFT);
+    /* Neither counter may raise an alert. */
+    assert_int_equal(proposer_counters_get(d.p)->sessions_expired, 0);
+    assert_int_equal(proposer_counters_get(d.p)->streams_refused, 0);
+}
+
 static void comes_back_while_it_expires(void **state)
 {
     (void)state;
@@ -380,6 +395,7 @@ int main(void)
         T(who_came_before_the_clock_is_attached_with_it),
         T(a_leader_without_a_clock_does_not_wait_for_ever),
         T(what_the_log_says_of_the_clock_comes_first),
+        T(a_proxy_that_leaves_ends_its_session_at_once),
         T(comes_back_while_it_expires),
         T(a_new_leader_gives_everybody_time),
         T(what_was_lost_is_sent_again),

@@ -141,6 +141,7 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     if (m->acked_result != 0) {
         cb_buf_printf(b, "ack=%ju; ", (uintmax_t)m->acked_result);
     }
+    cb_buf_append_str(b, m->leaves ? "leaves" : "");
     cb_buf_append_str(b, m->resent ? "resent\n" : "\n");
 }
 
