@@ -268,7 +268,6 @@ struct sim_node {
     uint32_t level_max;        /* of the program that it runs */
     bool was_old;              /* it began with one of the first level */
     bool is_started;           /* its replica takes part */
-    bool is_stopping;          /* it accepts no connection */
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
     bool installs;             /* a state is on its way in */
     uint64_t db_file;          /* size of the database's file */
@@ -313,6 +312,7 @@ struct sim_proxy {
     uint64_t node_of[ENGINE_NODES_MAX];          /* by the engine's number of it */
     uint64_t started;
     struct sim_timer timer;
+    bool is_stopping;          /* it accepts no connection */
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
     char name[16];
     char address[32];

@@ -260,6 +260,7 @@ void sim_proxy_stop(struct sim_proxy *p)
     sim_trace(p->sim, "%s stops", p->name);
     p->is_stopping = true;
     engine_stop(p->engine, sim_proxy_now(p));
+    sim_conns_given_up(p);
     after_event(p);
 }
 
