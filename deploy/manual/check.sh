@@ -1,5 +1,5 @@
 #!/bin/bash
-# Each option and command of --help stands in the manual page, and no other does; the completions and the configuration files
+# Each option and command of --help is in the manual page, and no other does; the completions and the configuration files
 # know them too.
 #
 # usage: check.sh PROGRAMS_DIR PAGES_DIR

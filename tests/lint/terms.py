@@ -73,7 +73,7 @@ AMBIGUOUS = {
 
 GLOSSARY = "docs/GLOSSARY.md"
 OLDER_TERMS = re.compile(r"^## Older terms.*?(?=^## |\Z)", re.M | re.S)
-C_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|^#\s*include[^\n]*|'(?:\\.|[^'\\\n])+'|"""
+C_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|^#\s*include[^\n]*|_Static_assert.*?\);|'(?:\\.|[^'\\\n])+'|"""
                      r"""((?:"(?:\\.|[^"\\\n])*"[\s\\]*)+)""", re.M | re.S)
 CODE_SPAN = re.compile(r"(?<!`)`[^`\n]+`(?!`)|\]\([^)\s]*\)")
 # A word is part of a name if a character of a flag, path, key or variable touches it.
@@ -106,6 +106,8 @@ def prose(name: str, text: str) -> str:
     elif not (name.endswith((".md", ".man", ".proto")) or name.startswith("deploy/")
               or (name.startswith("src/") and name.endswith((".html", ".js")))):
         return ""
+    elif name.endswith(".js"):
+        text = re.sub(r"(?:^|(?<= ))// .*", "", text, flags=re.M)
     elif name.endswith(".proto"):
         text = re.sub(r"^(?:(?!//).)*", "", text, flags=re.M).replace("//", " ")
     return CODE_SPAN.sub(blank, text)
@@ -133,12 +135,15 @@ GOOD = {
     GLOSSARY: "# Glossary\n\n## Older terms in the source\n\n| room | free disk space |\n",
     "src/a.c": '#include "a room.h"\n/* "no room" */\nint room = f(\'"\', "room", "a b room=%d", "{\\"room\\": 1}");\n',
     "proto/a.proto": "uint32 room = 1; // Free disk space.\n",
+    "src/b.h": '_Static_assert(A, "no room");\n',
+    "src/a.js": "f(); // no room\n",
     "tests/a.c": 'char *s = "no room";\n',
 }
 BAD = [
     ("Markdown", {"docs/b.md": "# B\n\nThe node goes\non.\n"}, "docs/b.md:3: 'goes on': write continue"),
     ("a literal", {"src/b.c": '/* a\n */\nf("disk:\\nroom is low");\n'}, "src/b.c:3: 'room'"),
     ("a split literal", {"src/b.c": 'f("it is on its "\n  "way");\n'}, "src/b.c:1: 'on its way'"),
+    ("the dashboard", {"src/b.js": "show('no room');\n"}, "src/b.js:1: 'room'"),
     ("a man page", {"deploy/manual/b.man": "Damaged files\n"}, "'Damaged'"),
     ("a proto comment", {"proto/b.proto": "\nbool a = 1; // The roster.\n"}, "b.proto:2: 'roster'"),
     ("the glossary's first part", {GLOSSARY: "anew\n" + GOOD[GLOSSARY]}, "'anew'"),

@@ -74,7 +74,7 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
             return jsm_job_age_ns(take_first(s, &slots, false));
         }
     }
-    CB_UNREACHABLE("a ready job that is on no sheet");
+    CB_UNREACHABLE("a ready job is in no index block");
 }
 
 /* ---- by priority ---- */

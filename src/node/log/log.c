@@ -32,7 +32,7 @@ _Noreturn void log_fail(struct log *l, const char *what, const char *name, int e
                    "cannot %s %s of the raft log: %s; check the disk, then restart this node", what,
                    name, strerror(error));
     l->config.failed(l->config.data, sentence);
-    CB_UNREACHABLE("the owner of a log that failed goes on");
+    CB_UNREACHABLE("the log's failure callback returned");
 }
 
 void log_take_base(struct log *l, const struct log_base *base, uint64_t keep)
