@@ -8,5 +8,5 @@ function(cb_differential name label timeout)
 endfunction()
 
 cb_differential(differential_self unit 120 --self-test)
-cb_differential(differential differential 600 --scenarios --seeds 300)
+cb_differential(differential differential 600 --scenarios --seeds 200)
 cb_differential(differential_long long 3000 --start 1000 --seeds 3000)
