@@ -3,6 +3,7 @@
 #
 # Programs that are built with a later glibc's headers need that glibc, so the host's libraries cannot be used. The packages are only
 # unpacked; none of their scripts runs. An empty $SYSROOT stands for the host.
+SOURCE_FORMAT='${Package} ${source:Package}=${source:Version}\n'
 
 # Prints the libraries in the section [build] of scripts/packages.
 sysroot_packages()
@@ -27,7 +28,7 @@ sysroot_make()
         --setup-hook='cd "$1/etc/apt" && sed -n "1s/ bookworm / bookworm-backports /p" sources.list >sources.list.d/backports.list' \
         --extract-hook='mkdir "$1/debs" && cp "$1"/var/cache/apt/archives/*.deb "$1/debs"' bookworm "$SYSROOT" || exit 1
     for deb in "$SYSROOT"/debs/lib*.deb "$SYSROOT"/debs/{zlib,uthash}*.deb; do
-        dpkg-deb --show --showformat='${Package} ${source:Package}=${source:Version}\n' "$deb" >>"$SYSROOT/sources"
+        dpkg-deb --show --showformat="$SOURCE_FORMAT" "$deb" >>"$SYSROOT/sources"
         deb=${deb##*/}
         dpkg-deb --fsys-tarfile "$SYSROOT/debs/$deb" | tar -t | sed "s|^\.|${deb%%_*}: |" >>"$SYSROOT/files"
     done
@@ -54,12 +55,12 @@ sysroot_owners()
     done
 }
 
-# sysroot_source_of PACKAGE: prints "source-package=version".
-sysroot_source_of()
+# Prints "package source-package=version" for each package.
+sysroot_sources()
 {
     if [ -n "$SYSROOT" ]; then
-        awk -v package="$1" '$1 == package { print $2 }' "$SYSROOT/sources"
+        cat "$SYSROOT/sources"
     else
-        dpkg-query --show --showformat='${source:Package}=${source:Version}\n' "$1" | sed -n 1p
+        dpkg-query --show --showformat="$SOURCE_FORMAT"
     fi
 }

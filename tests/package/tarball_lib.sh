@@ -21,7 +21,7 @@ tarball_in()
 # The first process of the namespaces of `serves`. All others end with it.
 serve_one_job()
 {
-    local root=$1 client=$2 began
+    local root=$1 client=$2 began pid
     shift 2
     ip link set lo up
     mkdir -p "$root"/{proc,dev,data}
@@ -29,14 +29,15 @@ serve_one_job()
     mount --rbind /dev "$root/dev"
     began=${EPOCHREALTIME/./}
     "$@" >"$root/serve.log" 2>&1 &
+    pid=$!
     until (: </dev/tcp/127.0.0.1/11300) 2>/dev/null; do
-        kill -0 $! || return 1
+        kill -0 "$pid" || return 1
         sleep 0.01
     done
     /usr/bin/ruby "$client" <(echo '{"listen": "127.0.0.1:11300"}') >&2
     echo $(((${EPOCHREALTIME/./} - began) / 1000))
-    kill $!
-    wait $!
+    kill "$pid"
+    wait "$pid"
 }
 
 # serves ROOT COMMAND...: runs a `coolbeans serve` command, sends a job through it with a client library, and stops it.
