@@ -25,7 +25,7 @@ static const struct cb_option cluster_options[] = {
     {CLI_OPTION(cli, proxy, "proxy", ADDRESS, "HOST:PORT"), .short_name = 'a',
      .help = "use the cluster of this proxy (or unix:/PATH)"},
     {CLI_OPTION(cli, dir, "dir", STRING, "DIR"),
-     .help = "use the 'coolbeans dev' or 'serve' in DIR"},
+     .help = "use the dev cluster or the server in DIR"},
 };
 static const struct cb_option json_option = {CLI_OPTION(cli, json, "json", FLAG, NULL),
                                              .help = "print JSON"};
