@@ -5,6 +5,8 @@ image.sh passes the root and the configuration of a real image. Without them, th
 and the root consists of this host's /usr, the built programs and deploy/container/bin.
 """
 
+# runs: docs/SERVE.md#containers
+
 import json
 import os
 import pathlib
@@ -16,11 +18,13 @@ import time
 
 import yaml
 
-from cbtest import ROOT, jobs, lab, serve, testing
+from cbtest import ROOT, jobs, lab, manual, serve, testing
 from cbtest.beanstalk import connect
 from cbtest.testing import check, equal, say, until
 
 SOURCES = ROOT / "deploy/container"
+DOCKERFILE = (SOURCES / "Dockerfile").read_text()
+CLEAN_ENV = ["/usr/bin/env", "-i"]
 ANY_USER = "12345:54321"
 # Arguments: the root, the user, pairs of a source and a target to mount, "--", the command.
 RUNTIME = """set -e
@@ -34,7 +38,7 @@ RUNTIME = """set -e
 
 def read_dockerfile():
     """Returns the last stage's settings, in the form of an image's configuration."""
-    stage = (SOURCES / "Dockerfile").read_text().rpartition("\nFROM ")[2]
+    stage = DOCKERFILE.rpartition("\nFROM ")[2]
     lines = dict(re.findall(r"(?m)^([A-Z]+) (.*)", stage))
     return {"User": lines["USER"], "Env": re.findall(r"(?m)^ENV (.*)", stage), "Volumes": [lines["VOLUME"]],
             "ExposedPorts": [lines["EXPOSE"] + "/tcp"], "Entrypoint": json.loads(lines["ENTRYPOINT"]),
@@ -58,7 +62,7 @@ class Engine:
         self.mounts = {"/dev": "/dev", **{str(path): str(path) for path in shared if path.exists()}}
         for folder in *self.mounts, "/proc":
             (self.root / folder[1:]).mkdir(parents=True, exist_ok=True)
-        for flags, folders in re.findall(r"&& install -d ((?:-\w \w+ )+)([^\\]*)", (SOURCES / "Dockerfile").read_text()):
+        for flags, folders in re.findall(r"&& install -d ((?:-\w \w+ )+)([^\\]*)", DOCKERFILE):
             subprocess.run(["install", "-d", *flags.split(), *(self.root / f[1:] for f in folders.split())], check=True)
         self.config["Env"] += [f"PATH={SOURCES}/bin:{net.bin}:/usr/bin:/bin"]
         self.config["Env"] += [f"{key}={value}" for key, value in os.environ.items() if key.endswith("SAN_OPTIONS")]
@@ -77,8 +81,8 @@ class Engine:
                  **dict(reversed(volume.split(":")) for volume in volumes)}
         mounts = [*self.mounts.items(), *((self.volume(volume, target), target) for target, volume in named.items())]
         self.users[name] = user or self.config["User"]
-        self.c.spawn(name, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", RUNTIME, "sh", self.root,
-                     self.users[name], *(path for pair in mounts for path in pair), "--", "/usr/bin/env", "-i",
+        self.c.spawn(name, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", RUNTIME, "sh",
+                     self.root, self.users[name], *(path for pair in mounts for path in pair), "--", *CLEAN_ENV,
                      *self.config["Env"], *environment, *self.config["Entrypoint"],
                      *(shlex.split(command) if command else self.config["Cmd"]), host=host)
 
@@ -87,8 +91,8 @@ class Engine:
 
     def exec(self, name, *words):
         uid, gid = self.users[name].split(":")
-        return subprocess.run(["nsenter", "--target", str(self.first_process(name)), "--mount", "--net", "--pid", "--root",
-                               "--wd", "--setuid", uid, "--setgid", gid, "/usr/bin/env", "-i", *self.config["Env"], *words],
+        enter = ["nsenter", "--target", str(self.first_process(name)), "--mount", "--net", "--pid", "--root", "--wd"]
+        return subprocess.run([*enter, "--setuid", uid, "--setgid", gid, *CLEAN_ENV, *self.config["Env"], *words],
                               capture_output=True, check=False, timeout=120)
 
     def output(self, name, *words):
@@ -118,7 +122,8 @@ def replaces_a_beanstalkd_image(net):
 
     ids, wanted = serve.fill_beanstalkd(c, "binlog", OPTIONS.jobs, net.seed)
     c.kill("binlog")
-    engine.run("denied", host, "beanstalkd -b /data", ["binlog:/data"])
+    service = yaml.safe_load(manual.block("docs/SERVE.md#containers").text)["services"]["queue"]
+    engine.run("denied", host, service["command"], service["volumes"])
     check(c.process["denied"].wait(60) == 1 and 'user: "0"' in c.log("denied"), "no advice for a volume of root")
     subprocess.run(["chown", "-R", ANY_USER, c.dir / "binlog"], check=True)
     files = serve.beanstalkd_files(c.dir / "binlog")
@@ -133,7 +138,7 @@ def replaces_a_beanstalkd_image(net):
         say(f"{when}: first reply after {seconds:.2f} s; all {len(wanted)} jobs are there")
 
     began = time.monotonic()
-    engine.run("queue", host, "beanstalkd -p 11300 -b /data", ["binlog:/data"], ANY_USER)
+    engine.run("queue", host, service["command"], service["volumes"], ANY_USER)
     check_jobs("first start", began)
     status = pathlib.Path(f"/proc/{engine.first_process('queue')}/status").read_text()
     check(re.search(r"(?s)Name:\tcoolbeans\n.*Uid:\t12345\t.*NSpid:[^\n]*\t1\n", status), status)
@@ -160,6 +165,7 @@ def replaces_a_beanstalkd_image(net):
     check_jobs("restored into the default command", time.monotonic())
     engine.stop("new")
     c.end(False)
+    manual.check_all_run()
 
 
 def the_compose_file_survives_a_reboot(net):

@@ -25,7 +25,10 @@ def start(c, name, *args, program=("coolbeans", "serve"), **how):
 
 
 def children(pid):
-    return [int(child) for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+    try:
+        return [int(child) for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+    except OSError:  # it has just exited
+        return []
 
 
 def command_line(pid):
@@ -41,7 +44,7 @@ def daemon(pid, kind):
     for child in children(pid):
         if command_line(child).split(b"\0")[0].endswith(f"/coolbeans-{kind}".encode()):
             return child
-        if command_line(child) and (found := daemon(child, kind)):
+        if found := daemon(child, kind):
             return found
     return None
 

@@ -62,6 +62,9 @@ def configuration_errors_end_it(options):
                 (["--node-options", "--nonsense"], 2, "--nonsense"), (["-z", "large"], 2, "--max-job-size")]:
             check("serve.restarting" not in tool.refuses(reason, "serve", *words, code=code).stderr, f"{words} loops")
         tool.using(COOLBEANS_INSECURE="perhaps").refuses("COOLBEANS_INSECURE", "serve", code=2)
+        with connect(serve.start(c, "serve", "-b", c.dir / "data", "-l", "127.0.0.1")) as client:
+            client.put(b"job")
+        c.stop("serve")
         tool.refuses("belongs to the member n1", "serve", "--name", "x", "--cluster", "x=127.0.0.1:11301")
         shutil.rmtree(c.dir / "data/coolbeans/node/raft")
         tool.refuses("a restart cannot fix", "serve", code=78)
@@ -85,7 +88,7 @@ def is_process_1(options):
         os.kill(pid, signal.SIGTERM)
         equal(c.process["serve"].wait(60), 0, "the exit status")
         log = c.log("serve")
-        check(log.index("serve.stopping") < log.rindex("proxy.stops") < log.rindex("node.stops"), "the order of the stop")
+        check(log.index("serve.stopping") < log.rindex("proxy.stops") < log.rindex("node.stops"), "the stop's order")
 
 
 def gives_up_on_a_daemon_that_keeps_dying(options):
@@ -136,8 +139,6 @@ def imports_a_binlog_once(options):
         daemons = serve.children(c.process["serve"].pid)
         c.kill("serve")
         until("the daemons die with serve", 30, lambda: not any(map(serve.command_line, daemons)))
-        name, _ = (home / "imported").read_text().split()
-        equal(name, "binlog.2", "the marker")
         (home / "imported").rename(home / "importing")  # as if it was killed right after the import
         check_start(1)
         c.stop("serve")
@@ -155,6 +156,19 @@ def imports_a_binlog_once(options):
         tool.refuses("a binlog that was not imported", "serve")
 
 
+def reads_the_files_of_version_0_3_0(options):
+    """A marker that no longer matched its binlog would keep the server from starting after an upgrade."""
+    with serve.rig(options, "stored") as c:
+        (c.dir / "coolbeans").mkdir()
+        (c.dir / "binlog.9").write_bytes(b"")
+        (c.dir / "binlog.10").write_bytes(bytes(range(256)) * 300)
+        (c.dir / "coolbeans/imported").write_text("binlog.10 9a1db56d610a5516\n")
+        (c.dir / "coolbeans/serve.lock").write_text("node 127.0.0.1:12345\nnetwork 1\nproxy 127.0.0.1:1\n")
+        serve.start(c, "serve", "-b", c.dir)
+        check(c.lines("serve", "node.listens", "grpc=127.0.0.1:12345"), "the node has not kept its port")
+        c.stop("serve")
+
+
 def switches_to_another_user(options):
     with serve.rig(options, "user") as c:
         # The checkout may be below a folder that only root can enter.
@@ -166,7 +180,8 @@ def switches_to_another_user(options):
         (shared / "of-root").mkdir(0o755)
         c.bins["serve"] = shared
         c.tool.refuses('user: "0"', "serve", "-u", "nobody", "-b", shared / "of-root")
-        with connect(serve.start(c, "serve", "-u", "nobody", "-b", shared / "data", "-l", "127.0.0.1", "-p", 80)) as client:
+        address = serve.start(c, "serve", "-u", "nobody", "-b", shared / "data", "-l", "127.0.0.1", "-p", 80)
+        with connect(address) as client:
             client.put(b"job")
         owners = {path.owner() for path in (shared / "data").rglob("*") if path.exists()}
         equal(owners, {"nobody"}, "the owners of the files")
@@ -178,4 +193,4 @@ if __name__ == "__main__":
     testing.isolate()
     testing.main([takes_the_options_of_beanstalkd, configuration_errors_end_it, is_process_1,
                   gives_up_on_a_daemon_that_keeps_dying, takes_a_socket_from_the_service_manager, imports_a_binlog_once,
-                  switches_to_another_user])
+                  reads_the_files_of_version_0_3_0, switches_to_another_user])

@@ -3,7 +3,7 @@
  *     DIR/binlog.N, DIR/lock       beanstalkd's files, which are only read
  *     DIR/coolbeans/serve.lock     see ctl/local/ctl_served.h
  *     DIR/coolbeans/imported       identifies the binlog that was imported; see serve_import.c
- *     DIR/coolbeans/node, proxy    the daemons' data
+ *     DIR/coolbeans/node, proxy    the daemons' data; a single instance has no `proxy`
  *
  * Owns:     the locks and listening sockets, until the command ends.
  * Threads:  one.
