@@ -39,7 +39,7 @@ def parts(file):
         packed = file.read(int.from_bytes(lengths[:4], "little"))
         crc = zlib.crc32(lengths + packed, crc)
         if file.read(4) != crc.to_bytes(4, "little"):
-            sys.exit("the backup is damaged or cut short")
+            sys.exit("the backup is corrupt or truncated")
         plain = zlib.decompress(packed)
         yield plain
 

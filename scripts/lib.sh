@@ -56,7 +56,7 @@ logged()
     wait "$signs" 2>/dev/null || true
     if ((status != 0)); then
         tail -n 40 "$log" >&2
-        printf '%s: "%s" failed (status %d); the whole output is in %s\n' \
+        printf '%s: "%s" failed (status %d); the complete output is in %s\n' \
             "$(basename "$0")" "$name" "$status" "${log#"$ROOT"/}" >&2
     fi
     return "$status"

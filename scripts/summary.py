@@ -126,8 +126,8 @@ def check_skips(text, cases, known):
         return [str(error)]
     skipped = {name for _, name in cases["skipped"]}
     ran = {name for _, name in cases["passed"] + cases["failed"]}
-    return ([f"{name} was skipped and is not in the list for this machine" for name in sorted(skipped - expected)]
-            + [f"{name} ran, yet the list says that it is skipped here" for name in sorted(ran & expected)]
+    return ([f"{name} was skipped and is not in the list for this host" for name in sorted(skipped - expected)]
+            + [f"{name} ran, but is listed as skipped on this host" for name in sorted(ran & expected)]
             + [f"{name} is in the list and there is no such test" for name in sorted(listed - known)])
 
 

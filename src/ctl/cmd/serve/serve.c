@@ -132,7 +132,7 @@ static bool become_user(const char *user, struct cb_buf *error)
     gid_t gid = pw->pw_gid;
     if (setenv("HOME", pw->pw_dir, 1) != 0 || initgroups(user, gid) != 0 || setgid(gid) != 0 ||
         setuid(uid) != 0) {
-        cb_buf_printf(error, "cannot become %s: %s; start as root, or leave out -u", user,
+        cb_buf_printf(error, "cannot switch to user %s: %s; start as root, or leave out -u", user,
                       strerror(errno));
         return false;
     }
