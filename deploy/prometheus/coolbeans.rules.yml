@@ -74,7 +74,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left"
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           description: "Puts fail with OUT_OF_MEMORY unless a majority of the members has --reserve-space free."
           runbook: TROUBLESHOOTING.md#disk-space
       - alert: CoolbeansPutsRefused
@@ -91,7 +91,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} entries behind"
-          description: "Its disk or its network is too slow, or it has just come back."
+          description: "The node has just restarted, or its disk or network is too slow."
           runbook: TROUBLESHOOTING.md#a-member-is-unhealthy
       - alert: CoolbeansJobsBuried
         expr: last_over_time(tube:coolbeans:buried_jobs[2m]) > 0
@@ -107,7 +107,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The tube {{ $labels.tube }} has had more than 100 ready jobs for half an hour"
-          description: "There are too few workers for it, or none."
+          description: "The tube has too few workers, or none."
           runbook: TROUBLESHOOTING.md#jobs-wait
       - alert: CoolbeansJobTooOld
         expr: last_over_time(tube:coolbeans:job_age_seconds[2m]) > 900 unless last_over_time(tube:coolbeans:throttled[5m])
@@ -115,7 +115,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
-          description: "Its tube is paused or has too few workers, or more urgent jobs keep passing it: check 'coolbeans tubes'."
+          description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it: check 'coolbeans tubes'."
           runbook: TROUBLESHOOTING.md#jobs-wait
       - alert: CoolbeansLeaderChangesOften
         expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
@@ -148,14 +148,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Run 'coolbeans cluster renew', and install the new bundle there."
+          description: "Run 'coolbeans cluster renew', and install the new bundle on that host."
           runbook: TROUBLESHOOTING.md#certificates
       - alert: CoolbeansCertificateExpired
         expr: coolbeans_certificate_expiry_timestamp_seconds <= time()
         labels: { severity: critical }
         annotations:
           summary: "The certificate of {{ $labels.instance }} has expired, new connections fail"
-          description: "Replace the certificate files. If that was done, look for config.refused in the log."
+          description: "Replace the certificate files. If that was done, search the log for config.refused."
           runbook: TROUBLESHOOTING.md#certificates
       - alert: CoolbeansProxyCutOff
         expr: coolbeans_proxy_attached == 0 and on (job) coolbeans_serving == 1

@@ -18,6 +18,7 @@ cb_lint(troubleshooting ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/troubleshooting
 cb_lint(troubleshooting_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/troubleshooting.py --self-test)
 cb_lint(links ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/links.py)
 cb_lint(links_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/links.py --self-test)
+cb_lint(procedures ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/procedures.py)
 cb_lint(procedures_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/procedures.py --self-test)
 cb_lint(policies ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/policies.py)
 cb_lint(policies_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/policies.py --self-test)

@@ -4,6 +4,7 @@
 # finish before its programs are exchanged; the others work on.
 #
 # usage: going_over.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
+# runs: docs/SECURITY.md#from---insecure-to-tls-without-downtime
 PAGE=SECURITY.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"

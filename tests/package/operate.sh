@@ -5,6 +5,9 @@
 #
 # usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
 # runs: docs/INSTALL.md#three-hosts #a-host-with-only-a-proxy #jobs-on-their-own-disk #configuration
+# runs: docs/OPERATIONS.md#configure #restart-a-proxy #replace-a-host #certificates #tls-for-clients
+# runs: docs/METRICS.md#prometheus
+# runs: docs/SECURITY.md#changing-the-ca
 PAGE=OPERATIONS.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"
@@ -77,11 +80,11 @@ upgrade()
 {
     say 'an upgrade of every node and proxy'
     local node proxy
-    follow a Upgrade 1
+    on a 'coolbeans upgrade-plan' >"$WORK/said"
     for host in a b c; do
         node=$(pid_of "$host" node) proxy=$(pid_of "$host" proxy)
         cp "$WORK"/new/*.deb "$WORK/$host/srv/packages/"
-        follow "$host" Upgrade 2
+        follow "$host" Upgrade 1
         [ "$(pid_of "$host" node)" != "$node" ] && [ "$(pid_of "$host" proxy)" != "$proxy" ] || fail "an old daemon runs on $host"
         check_workers
     done
@@ -156,8 +159,8 @@ change_ca()
 # A busy test machine may earn a warning, for a slow disk, but no error.
 look()
 {
-    on a "$(page 'Check health' 1 | sed 's/doctor$/& >doctor.txt || [ $? = 1 ]/')" >"$WORK/said"
-    cat "$WORK/a/srv/packages/doctor.txt"
+    on a 'coolbeans doctor || [ $? = 1 ]'
+    follow a 'Check health' 1
 }
 
 prepare "${@:2}"

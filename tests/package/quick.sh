@@ -67,6 +67,7 @@ make a
 machine_boot a
 machines_connect a
 beside_beanstalkd
+python3 "$ROOT/tests/lint/links.py" "$WORK/a/usr/share/doc/coolbeans"
 again
 own_disk
 say passed

@@ -20,6 +20,7 @@ from cbtest.testing import check, say
 CLAIM = re.compile(r"^\s*(?:#|//) runs: (\S+\.md)((?: ?#[\w-]+)*) *$", re.M)
 NOT_RUN = re.compile(r"\s*<!-- not run: \S.* -->")
 VARIES = re.compile(r"\b[0-9a-f]{16}\b|\d(?:[\w.:-]*\w)?")  # ids, counts, sizes, durations, dates and addresses
+CLUSTER_LINE = re.compile(r"^Using cluster .*\n", re.M)  # most examples leave it out
 
 _followed, _mismatches = set(), []
 
@@ -88,6 +89,8 @@ def block(place, number=1):
 
 def matches(documented, printed):
     """Compares two outputs, apart from numbers and spacing. `...` in the documented one matches any text."""
+    if not CLUSTER_LINE.search(documented):
+        printed = CLUSTER_LINE.sub("", printed)
     documented, printed = (" ".join(VARIES.sub("#", text).split()) for text in (documented, printed))
     return re.fullmatch(".*".join(re.escape(part.strip()) for part in documented.split("...")), printed) is not None
 

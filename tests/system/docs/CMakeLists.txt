@@ -1,2 +1,18 @@
 cb_system_test(configuration short)
 cb_system_test(installed short)
+cb_system_test(reference e2e)
+cb_system_test(developers e2e)
+cb_system_test(readme e2e)
+
+# cb_manual_on_hosts(NAME HOST...) runs NAME.py on hosts that have their own systemd.
+function(cb_manual_on_hosts name)
+  add_test(NAME docs_on_hosts_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/hosts.sh ${CMAKE_BINARY_DIR} ${name} ${ARGN})
+  set_tests_properties(docs_on_hosts_${name} PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77
+    RESOURCE_LOCK "cluster;cmake_install")
+endfunction()
+
+cb_manual_on_hosts(operations a b c d e)
+cb_manual_on_hosts(rollback a b c)
+cb_manual_on_hosts(backup a b c)
+cb_manual_on_hosts(migration a)
+cb_manual_on_hosts(from_source a b c)

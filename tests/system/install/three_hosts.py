@@ -3,6 +3,7 @@
 
 What is run is read from README.md, from deploy/examples/three-hosts and from the units that `cmake --install` lays down.
 """
+# runs: README.md#three-hosts
 
 import pathlib
 import re
@@ -84,6 +85,8 @@ def the_readme(net):
         hosts.append(host)
     for host in hosts:
         try_on(host, ROOT / "README.md")
+    _, *status = re.search(r"^ {4}(coolbeans status --nodes .*)$", page, re.M)[1].split()
+    until("the README's status command", 20, lambda: hosts[0].run(net.bin / "coolbeans", *status)[0] == 0, every=0.2)
 
 
 lab.main([the_example, the_readme])

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The producers and workers in docs/examples and in the README work as described."""
+# runs: README.md#use-it
 
 import pathlib
 import re

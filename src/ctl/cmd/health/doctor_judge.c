@@ -73,7 +73,7 @@ static void judge_use(const struct visit *v,
                       const char *unit)
 {
     if (limit > 0 && used * 100 / limit >= FULL_PERCENT) {
-        found(v, check, "it uses %" PRIu64 " of %" PRIu64 " %s", used, limit, unit);
+        found(v, check, "%" PRIu64 " of %" PRIu64 " %s are in use", used, limit, unit);
     }
 }
 
@@ -101,7 +101,7 @@ static void judge_certificate(const struct visit *v, uint64_t expires_s, uint64_
 static void judge_version(const struct visit *v, const char *version)
 {
     if (v->leader != NULL && version[0] != '\0' && strcmp(version, v->leader->version) != 0) {
-        found(v, &check_version, "it runs version %s, and the leader %s", version,
+        found(v, &check_version, "its version is %s, and the leader's is %s", version,
               v->leader->version);
     }
 }
@@ -141,8 +141,7 @@ static void judge_quorum(const struct visit *v)
     }
     if (alive == 0) {
         found(v, &check_no_answer, "%s",
-              has_tls_error ? "no TLS connection to a node succeeded"
-                            : "none of the nodes replies");
+              has_tls_error ? "no TLS connection to a node succeeded" : "no node is reachable");
         return;
     }
     const struct ctl_member *witness;
@@ -153,16 +152,16 @@ static void judge_quorum(const struct visit *v)
         return;
     }
     if (v->leader == NULL) {
-        found(v, &check_no_leader, "no leader serves; nodes that reply: %u of %u", alive, s->n);
+        found(v, &check_no_leader, "there is no leader; %u of %u nodes are reachable", alive, s->n);
         return;
     }
     if (voters < 3) {
-        found(v, &check_too_few_members, "it has only %s",
+        found(v, &check_too_few_members, "the cluster has only %s",
               voters == 1 ? "one member" : "two members");
     } else if (s->survives == 0) {
-        found(v, &check_no_failure_left, "it is available, but its fault tolerance is 0");
+        found(v, &check_no_failure_left, "the cluster is serving, but has no fault tolerance left");
     } else if (voters % 2 == 0) {
-        found(v, &check_even_members, "it has %u members", voters);
+        found(v, &check_even_members, "the cluster has %u members", voters);
     }
     if (ctl_status_problem(s)[0] != '\0') {
         found(v, &check_puts_refused, "%s", ctl_status_problem(s));
@@ -180,14 +179,14 @@ static void judge_standing(const struct visit *v, const struct ctl_member *m)
     } else if (v->leader != NULL && !m->is_member) {
         found(v, &check_no_member, "%s is not a member's address", m->grpc);
     } else if (!m->alive && v->facts->status.is_judged && trouble[0] == '\0') {
-        found(v, &check_unreachable, "the leader reaches it at %s, but this host does not",
+        found(v, &check_unreachable, "the leader can reach this member at %s, but this host cannot",
               m->grpc);
     } else if (!m->alive) {
-        found(v, &check_down, "it does not reply at %s", m->grpc);
+        found(v, &check_down, "the member is unreachable at %s", m->grpc);
     } else if (trouble[0] != '\0') {
         found(v, &check_does_not_count, "%s", trouble);
     } else if (v->leader != NULL && v->leader->applied > m->applied + LAG_MAX) {
-        found(v, &check_lag, "it is %" PRIu64 " entries behind the leader",
+        found(v, &check_lag, "the member is %" PRIu64 " log entries behind the leader",
               v->leader->applied - m->applied);
     }
 }
@@ -198,7 +197,7 @@ static void judge_level(const struct visit *v, const struct ctl_member *m)
     uint32_t own = m->level_max > 0 ? m->level_max : 1;
     for (const struct ctl_member *o = s->members; o < s->members + s->n; o++) {
         if (o->is_member && o->level_max > own) {
-            found(v, &check_level, "it supports feature levels up to %u, and %s up to %u", own,
+            found(v, &check_level, "its highest feature level is %u, but %s supports %u", own,
                   o->name, o->level_max);
             return;
         }
@@ -223,21 +222,22 @@ judge_disk(const struct visit *v, const struct ctl_member *m, const struct docto
               m->reserve / CB_MIB);
     }
     if (d->log_writes >= WRITES_MIN && d->log_write_mean_us > WRITE_MAX_US) {
-        found(v, &check_disk_slow,
-              "since its start a durable write has taken %" PRIu64 " ms on average",
+        found(v, &check_disk_slow, "its mean fsync time since startup is %" PRIu64 " ms",
               d->log_write_mean_us / 1000);
     }
     if (d->scrub_damaged_segments > 0) {
-        found(v, &check_disk_damaged, "corrupt log files: %" PRIu64, d->scrub_damaged_segments);
+        found(v, &check_disk_damaged, "corrupt Raft log files: %" PRIu64,
+              d->scrub_damaged_segments);
     }
 }
 
 static void judge_limits(const struct visit *v, const struct doctor_member *d)
 {
-    judge_use(v, &check_descriptors, d->descriptors, d->descriptors_limit, "descriptors");
+    judge_use(v, &check_descriptors, d->descriptors, d->descriptors_limit, "file descriptors");
     judge_memory(v, d->memory_bytes, d->memory_limit_bytes);
     if (d->memory_limit_bytes > 0 && d->body_cache >= d->memory_limit_bytes) {
-        found(v, &check_body_cache, "body-cache is %" PRIu64 " MiB, and it may use %" PRIu64 " MiB",
+        found(v, &check_body_cache,
+              "body-cache is %" PRIu64 " MiB, and the memory limit is %" PRIu64 " MiB",
               d->body_cache / CB_MIB, d->memory_limit_bytes / CB_MIB);
     }
 }
@@ -332,7 +332,7 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
         found(v, &check_proxy_draining, "this proxy is in drain mode");
     }
     for (uint32_t i = 0; i < p->n_stale; i++) {
-        found(v, &check_proxy_stale_node, "this proxy names %s, which is not a member's address",
+        found(v, &check_proxy_stale_node, "this proxy lists %s, which is not a member's address",
               p->stale[i]);
     }
     if (p->migrate_from[0] != '\0') {
@@ -345,7 +345,7 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
     judge_pending(v, &p->pending);
     judge_job_size(v, p);
     judge_version(v, p->version);
-    judge_use(v, &check_clients, p->clients, p->clients_limit, "connections for clients");
+    judge_use(v, &check_clients, p->clients, p->clients_limit, "client connections");
     judge_memory(v, p->memory_bytes, p->memory_limit_bytes);
     judge_certificate(v, p->certificate_expires_s, p->certificate_renew_by_s);
 }

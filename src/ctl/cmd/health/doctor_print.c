@@ -28,7 +28,7 @@ static void print_member(FILE *out, const struct ctl_member *m, const struct doc
 {
     fprintf(out, "node %s: ", doctor_name_of(m));
     if (!m->alive) {
-        fprintf(out, "%s\n", m->tls_error[0] != '\0' ? m->tls_error : "no reply");
+        fprintf(out, "%s\n", m->tls_error[0] != '\0' ? m->tls_error : "unreachable");
         return;
     }
     fprintf(out, "%s, version %s", m->role, m->version);
@@ -63,7 +63,7 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
         print_proxy(out, &f->proxies[i]);
     }
     if (f->n_proxies == 0) {
-        fputs("no proxy is known\n", out);
+        fputs("no proxy was found\n", out);
     }
     for (size_t i = 0; i < r->n; i++) {
         const struct doctor_finding *x = &r->findings[i];
@@ -73,7 +73,7 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
         fprintf(out, "  see: %s\n", x->check->see);
     }
     if (r->n == 0) {
-        fputs("\nNothing wrong was found.\n", out);
+        fputs("\nNo problems were found.\n", out);
     }
 }
 

@@ -1,0 +1,56 @@
+#!/usr/bin/env python3
+"""A cluster of 0.2.0 is upgraded and rolled back by the manual: once half-way, and once after the feature level rose."""
+# runs: docs/OPERATIONS.md#upgrade #roll-back
+
+import hosts
+from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs
+from cbtest.testing import check, equal
+
+ROLL_BACK = "OPERATIONS.md#roll-back"
+jobs = {}
+
+
+def check_old_release(*cluster):
+    hosts.wait_healthy(cluster[0])
+    equal(cluster[0]("coolbeans doctor || true").count("version 0.2.0"), 2 * len(cluster), "daemons of the old release")
+    with cluster[0].client() as client:
+        same_jobs(read_jobs(client, jobs), jobs, SETTINGS)
+    equal(cluster[0].job_count(), len(jobs), "jobs")
+
+
+def upgrade(host):
+    host.follow("OPERATIONS.md#upgrade", 2, replace={r"\bn1\b": host.member})
+
+
+def set_up(a, b, c):
+    hosts.install_cluster([a, b, c], hosts.OLD)
+    with a.client() as client:
+        jobs.update(read_jobs(client, populate(client, 100, 1)))
+
+
+def half_way(a, b, c):
+    upgrade(a)
+    hosts.lead(b)
+    a.follow("OPERATIONS.md#upgrade", 1)  # on the upgraded host, because the page shows today's output
+    a.follow(ROLL_BACK, 1)
+    hosts.lead(a)
+    check_old_release(a, b, c)
+
+
+def after_the_upgrade(a, b, c):
+    for host in a, b, c:
+        upgrade(host)
+    a.wait_for("coolbeans policy set mail max-attempts=5")  # needs the new feature level
+    a.follow(ROLL_BACK, 2)
+    for host in a, b, c:
+        host.follow(ROLL_BACK, 3)
+    check("join" in a("cat /etc/coolbeans/node.conf"), "the first rollback left no join line to put back")
+    a("sed -i 's/^join = .*/cluster = n1=a:11301,n2=b:11301,n3=c:11301/' /etc/coolbeans/node.conf")
+    for host in a, b, c:
+        host.follow(ROLL_BACK, 4)
+    a.follow(ROLL_BACK, 5)
+    check_old_release(a, b, c)
+
+
+if __name__ == "__main__":
+    hosts.main([set_up, half_way, after_the_upgrade])

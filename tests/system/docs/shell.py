@@ -1,0 +1,30 @@
+"""A reader's shell on a computer without the packages, for commands that name no cluster."""
+
+import os
+import subprocess
+
+from cbtest import ROOT, testing
+from cbtest.testing import until
+
+RUN_UNTIL_STOPPED = {" work": 1, "coolbeans dashboard": 3}  # a part of the command: the lines to wait for
+
+
+def isolate():
+    """Hides this host's network and configuration, where the commands would otherwise find a cluster."""
+    testing.isolate()
+    if os.path.isdir("/etc/coolbeans"):
+        subprocess.run(["mount", "-t", "tmpfs", "none", "/etc/coolbeans"], check=True)
+
+
+def run(cluster, script):
+    """Returns the exit status and the output. A command that does not exit stays as the process "foreground"."""
+    env = {**os.environ, "PATH": f"{cluster.bin}:{os.environ['PATH']}", "QUEUE": "", **cluster.tool.env}
+    how = {"env": {key: str(value) for key, value in env.items()}, "cwd": ROOT / "docs/examples"}
+    for part, lines in RUN_UNTIL_STOPPED.items():
+        if part in script:
+            cluster.spawn("foreground", "bash", "-c", f"exec {script}", **how)
+            until("its output", 60, lambda n=lines: cluster.log("foreground").count("\n") >= n)
+            return 0, cluster.log("foreground")
+    done = subprocess.run(["bash", "-ec", script], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=60, check=False, **how)
+    return done.returncode, done.stdout
