@@ -61,7 +61,7 @@ enum judge_verdict judge_member(const struct judge_member *m)
 
 static void say_room(const struct judge_member *m, struct cb_buf *out)
 {
-    cb_buf_printf(out, "%" PRIu64 " MiB free, and --reserve-space is %" PRIu64 " MiB",
+    cb_buf_printf(out, "%" PRIu64 " MiB free, and puts need %" PRIu64 " MiB (see --reserve-space)",
                   m->free / CB_MIB, m->reserve / CB_MIB);
 }
 

@@ -27,9 +27,10 @@ static const struct cb_option table[] = {
      .kind = CB_OPTION_STRING,
      .arg = "DIR",
      .offset = AT(data_dir),
-     .help = "directory for the Raft log and the database; created if missing (required; the "
-             "service has "
-             "$STATE_DIRECTORY as its default)"},
+     .help =
+         "directory for the Raft log and the database; created if its parent exists (required; the "
+         "service has "
+         "$STATE_DIRECTORY as its default)"},
     {.long_name = "cluster",
      .kind = CB_OPTION_LIST,
      .arg = "NAME=HOST:PORT,...",

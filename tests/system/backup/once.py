@@ -83,6 +83,8 @@ def overlapping_selections_load_each_job_once(options):
             again = read_jobs(client, new_ids.values())
             same_jobs({job: again[new_id] for job, new_id in new_ids.items()}, mail, EVERYTHING)
             equal(total(client), held + 1 + len(mail), "jobs after --again")
+        old.tool("restore", file, "--tube=mail", old.via_nodes)
+        old.tool.refuses("jobs already", "restore", file, old.via_nodes)  # one tube does not open the way for the rest
         check("exist twice" in old.tool("restore", file, "--add", old.via_nodes).stderr, "no warning of duplicates")
         check("pauses" in old.tool("export", "exported", "--from", file).stderr, "export drops pauses silently")
         with old.beanstalkd("exported", "-z", 65537) as back:
@@ -109,7 +111,9 @@ def only_used_ids_change(options):
         write_binlog(cluster, "old", ["mail"], 1)
         cluster.tool.refuses("would run twice", "import", binlog, cluster.via_proxy)
         equal(total(client), 0, "jobs after the refusal")
-        check("will run twice" in cluster.tool("import", binlog, "--add", cluster.via_proxy).stderr, "no warning")
+        cluster.tool.refuses("would run twice", "import", binlog, "--add", cluster.via_proxy)
+        forced = cluster.tool("import", binlog, "--again=second", cluster.via_proxy)
+        check("will run twice" in forced.stderr, "no warning")
         with cluster.beanstalkd("other") as other:
             cluster.tool.refuses("plain beanstalkd", "import", binlog, "--add", "--proxy", other.address)
 

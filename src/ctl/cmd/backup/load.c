@@ -25,7 +25,8 @@ struct load {
     struct backup_run *r;
     struct survey survey;
     struct ctl_leader *leader;
-    bool is_known; /* the cluster has record 0 */
+    bool is_known;   /* the cluster has record 0 */
+    bool is_resumed; /* it has the records of all parts that the selection needs */
     struct ctl_source record;
 };
 
@@ -46,13 +47,21 @@ static uint64_t tag_of(const struct ctl_source *record)
     return cb_load_le(record->note, SURVEY_TAG_LEN);
 }
 
+/* Returns true unless the load began in a cluster that had never had a job. An earlier part may
+ * have been added with --tube, and the jobs of the other tubes may still be there. */
+static bool may_meet_its_jobs(const struct load *l, bool has_record)
+{
+    return !has_record || l->record.ids_from > 1;
+}
+
 /* Creates the n-th record unless it exists. Only record 0 reserves ids, up to `next_id`. */
 static bool
 claim(const struct load *l, uint64_t n, uint64_t tag, uint64_t next_id, struct ctl_source *out)
 {
     uint8_t note[SURVEY_TAG_LEN];
     cb_store_le(note, tag, SURVEY_TAG_LEN);
-    return ctl_load_begin(l->leader, record_id(l, n), next_id, n == 0 && !backup_run_adds(l->r),
+    bool must_be_empty = !backup_run_adds(l->r) && may_meet_its_jobs(l, n > 0);
+    return ctl_load_begin(l->leader, record_id(l, n), next_id, must_be_empty,
                           cb_span(note, SURVEY_TAG_LEN), out);
 }
 
@@ -300,6 +309,7 @@ static bool read_progress(struct load *l, uint64_t *bytes)
         l->r->already_loaded += jobs;
         *bytes -= jobs > 0 ? p.selected_bytes : 0;
     }
+    l->is_resumed = next_tag(l, &p) == 0;
     forget_parts(l);
     return true;
 }
@@ -337,7 +347,7 @@ static bool check_copies(const struct load *l)
         }
     }
     /* Whoever restores a backup expects finished jobs to run again; whoever imports does not. */
-    bool is_strict = r->binlog != NULL && !backup_run_adds(r) && r->again == NULL && !l->is_known;
+    bool is_strict = r->binlog != NULL && r->again == NULL && !l->is_known;
     return oldest == NULL || load_check_copies(l->leader, &l->survey, oldest, is_strict, r->error);
 }
 
@@ -347,7 +357,8 @@ static bool check_cluster(struct load *l, const struct ctl_targets *t, const str
     const struct ctl_member *leader = ctl_status_leader(s);
     uint64_t held = ctl_status_value(leader, "jobs");
     uint64_t bytes;
-    if (!read_progress(l, &bytes) || (!l->is_known && !load_check_empty(r, held))) {
+    if (!read_progress(l, &bytes) ||
+        (!l->is_resumed && may_meet_its_jobs(l, l->is_known) && !load_check_empty(r, held))) {
         return false;
     }
     uint64_t jobs = r->tally.jobs - r->already_loaded;
@@ -420,7 +431,7 @@ static void print_outcome(const struct load *l, const char *verb)
         }
     }
     if (r->renumbered == 0) {
-        fputs("they have kept their ids\n", out);
+        fputs(is_repeated(l) ? "" : "they have kept their ids\n", out);
         return;
     }
     fprintf(out,

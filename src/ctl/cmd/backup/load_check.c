@@ -224,9 +224,9 @@ bool load_check_copies(struct ctl_leader *leader,
         return true;
     }
     if (is_strict) {
-        return archive_fail(error,
-                            OTHER_COPY " would run twice. To load this copy anyway, use --add",
-                            tube->first_id, tube->name);
+        return archive_fail(
+            error, OTHER_COPY " would run twice. To load this copy anyway, add --again LABEL",
+            tube->first_id, tube->name);
     }
     fprintf(stderr, "warning: " OTHER_COPY " will run twice\n", tube->first_id, tube->name);
     return true;

@@ -218,8 +218,9 @@ judge_disk(const struct visit *v, const struct ctl_member *m, const struct docto
 {
     if (m->free_known && m->free / 2 < m->reserve) {
         found(v, &check_disk_space,
-              "%" PRIu64 " MiB are free, and reserve-space is %" PRIu64 " MiB", m->free / CB_MIB,
-              m->reserve / CB_MIB);
+              "%" PRIu64 " MiB are free, which is less than twice the reserve-space of %" PRIu64
+              " MiB",
+              m->free / CB_MIB, m->reserve / CB_MIB);
     }
     if (d->log_writes >= WRITES_MIN && d->log_write_mean_us > WRITE_MAX_US) {
         found(v, &check_disk_slow, "its mean fsync time since startup is %" PRIu64 " ms",

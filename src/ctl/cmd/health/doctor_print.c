@@ -63,7 +63,7 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
         print_proxy(out, &f->proxies[i]);
     }
     if (f->n_proxies == 0) {
-        fputs("no proxy was found\n", out);
+        fputs("no proxy was found; clients cannot connect until a coolbeans-proxy runs\n", out);
     }
     for (size_t i = 0; i < r->n; i++) {
         const struct doctor_finding *x = &r->findings[i];

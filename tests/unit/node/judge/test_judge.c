@@ -99,7 +99,7 @@ static void one_that_could_not_stand_in_does_not_count(void **state)
     (void)state;
     struct judge_member m = well;
     m.free = 255 * CB_MIB;
-    expect(&m, JUDGE_LOW, "255 MiB free, and --reserve-space is 256 MiB");
+    expect(&m, JUDGE_LOW, "255 MiB free, and puts need 256 MiB (see --reserve-space)");
     m = well;
     m.word = JUDGE_WORD_NONE;
     m.missed = JUDGE_MISSED - 1;
