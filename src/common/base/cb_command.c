@@ -4,6 +4,7 @@
 #include "common/base/cb_extras.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
@@ -63,6 +64,13 @@ enum cb_command_error cb_command_check(const struct cb_command *c)
     }
 #include "common/base/cb_field.def"
     return error;
+}
+
+uint32_t cb_command_level(const struct cb_command *c)
+{
+    struct cb_extras extras;
+    CB_ASSERT(cb_extras_decode(c->extras, &extras));
+    return (uint32_t)cb_max(cb_op_specs[c->op].level, cb_extras_level(&extras));
 }
 
 bool cb_command_has_stray_field(const struct cb_command *c)

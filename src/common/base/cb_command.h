@@ -88,6 +88,9 @@ enum cb_command_error {
 
 /* Validates the operation, the connection and the fields that the operation has. */
 enum cb_command_error cb_command_check(const struct cb_command *c);
+/* Returns the feature level that a valid command needs: a job's field can be newer than its
+ * operation. */
+uint32_t cb_command_level(const struct cb_command *c);
 /* Returns true if a field is set that the operation, a known one, does not have. */
 bool cb_command_has_stray_field(const struct cb_command *c);
 

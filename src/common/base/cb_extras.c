@@ -1,5 +1,6 @@
 #include "common/base/cb_extras.h"
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_sha256.h"
 #include "common/base/cb_tags.h"
 #include "common/base/cb_tube_name.h"
@@ -16,6 +17,15 @@ bool cb_extras_are_empty(const struct cb_extras *x)
 #define CB_EXTRA(name, type, level, tag) is_set |= CB_IS_SET_##type(x->name);
 #include "common/base/cb_extra.def"
     return !is_set;
+}
+
+uint32_t cb_extras_level(const struct cb_extras *x)
+{
+    uint64_t needed = 0;
+#define CB_EXTRA(name, type, level, tag)                                                           \
+    needed = cb_max(needed, CB_IS_SET_##type(x->name) ? (level) : 0);
+#include "common/base/cb_extra.def"
+    return (uint32_t)needed;
 }
 
 void cb_extras_put(struct cb_buf *out, const struct cb_extras *x, uint32_t level)

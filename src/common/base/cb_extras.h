@@ -18,6 +18,8 @@ struct cb_extras {
 };
 
 bool cb_extras_are_empty(const struct cb_extras *x);
+/* Returns the feature level that the fields that are set need; 0 if there are none. */
+uint32_t cb_extras_level(const struct cb_extras *x);
 /* Appends a block of cb_tags.h, or nothing if they are empty. */
 void cb_extras_put(struct cb_buf *out, const struct cb_extras *x, uint32_t level);
 /* Reads a block into zeroed extras. An invalid value fails the reader. */

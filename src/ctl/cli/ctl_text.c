@@ -237,7 +237,8 @@ bool ctl_text_read_order(const char *text, uint32_t *out, struct cb_buf *error)
 bool ctl_text_check_tube(const char *text, struct cb_buf *error)
 {
     return cb_tube_name_is_valid(cb_span_str(text)) ||
-           is_not(text, "a tube's name: 1 to 200 of A-Z a-z 0-9 + / ; . $ _ ( ) and, not first, -",
+           is_not(text,
+                  "a tube's name: 1 to 200 of A-Z a-z 0-9 + / ; . $ _ ( ) -, not starting with -",
                   error);
 }
 

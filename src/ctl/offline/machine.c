@@ -98,9 +98,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
         .body = job->body,
     };
     CB_ASSERT(cb_extras_decode(job->extras, &view.extras));
-    if (job->extras.len > 0) {
-        jsm_seed_level(b->machine, CB_VERSION);
-    }
+    jsm_seed_level(b->machine, cb_extras_level(&view.extras), CB_VERSION);
     jsm_seed_job(b->machine, &view, job->rank);
     return true;
 }

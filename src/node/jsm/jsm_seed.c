@@ -26,10 +26,10 @@ void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds)
     }
 }
 
-void jsm_seed_level(struct jsm *m, const char *version)
+void jsm_seed_level(struct jsm *m, uint32_t level, const char *version)
 {
-    if (m->level < JSM_LEVEL_OPERATOR) {
-        jsm_set_level(m, JSM_LEVEL_OPERATOR, cb_span_str(version));
+    if (m->level < level) {
+        jsm_set_level(m, level, cb_span_str(version));
         jsm_mark(m, &m->stored);
     }
 }
@@ -38,7 +38,7 @@ void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version)
 {
     if (set.len > 0) {
         const struct cb_command command = {.position = m->policies.version, .body = set};
-        jsm_seed_level(m, version);
+        jsm_seed_level(m, JSM_LEVEL_OPERATOR, version);
         CB_ASSERT(jsm_policies_set(m, &command).code != CB_REPLY_REFUSED);
     }
 }
@@ -47,7 +47,7 @@ void jsm_seed_source(
     struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version)
 {
     const struct cb_command begin = {.token = token, .count = UINT32_MAX, .note = note};
-    jsm_seed_level(m, version);
+    jsm_seed_level(m, JSM_LEVEL_OPERATOR, version);
     (void)jsm_source_begin(m, &begin);
     struct jsm_source *s = cb_map_get(&m->sources_by_token, token);
     s->progress.position = position;

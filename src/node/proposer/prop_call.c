@@ -28,7 +28,7 @@ admit(struct proposer *p, const struct cb_command *commands, uint32_t n, struct 
         if (commands[i].op == CB_OP_LOAD_JOB && prop_refuse_is_on(p)) {
             return PROPOSER_CALL_FULL; /* before its body takes space in the log */
         }
-        level = (uint32_t)cb_max(level, cb_op_specs[commands[i].op].level);
+        level = (uint32_t)cb_max(level, cb_command_level(&commands[i]));
     }
     return prop_level_check(p, level, why);
 }
