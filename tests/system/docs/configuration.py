@@ -43,7 +43,8 @@ def the_tables_are_current(options):
         PAGE.write_text(new)
         return
     changes = "".join(difflib.unified_diff(old.splitlines(True), new.splitlines(True), n=0))
-    testing.check(not changes, f"{PAGE.name} is stale; run tests/run tests/system/docs/configuration.py --update\n{changes}")
+    fix = "tests/run tests/system/docs/configuration.py --update"
+    testing.check(not changes, f"{PAGE.name} is stale; run {fix}\n{changes}")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of the pages on clients, jobs, policies and the tool work as written, against a proxy at the default address."""
+"""The commands of the pages on clients, jobs, policies and the tool work as written."""
 # runs: docs/CLIENTS.md
 # runs: docs/JOBS.md
 # runs: docs/POLICIES.md
@@ -95,7 +95,8 @@ def policies(options):
         r.follow("POLICIES.md#resend-a-put-safely")
         equal(r.put("orders", b"7"), r.put("orders", b"7"), "the ids of a put and its resend")
         r.follow("POLICIES.md#keep-one-waiting-job-for-each-key")
-        equal(r.put("sync", b'{"user":{"id":7},"n":1}'), r.put("sync", b'{"user":{"id":7},"n":2}'), "the ids for one key")
+        first, second = (r.put("sync", b'{"user":{"id":7},"n":%d}' % n) for n in (1, 2))
+        equal(second, first, "the id of a second job with the same key")
         # tests/system/policies shows the effects of these keys, with values that take less time to reach.
         r.follow("POLICIES.md#cap-a-tube")
         r.has_policy("tenant-*", "max-jobs=100000")

@@ -19,7 +19,8 @@ def outside(host, *prefix):
     """The hosts have neither cmake nor nft, so those run here, aimed at the host's files or network."""
     def run(script):
         done = subprocess.run([*prefix, "bash", "-ec", script.replace("sudo ", "")], cwd=ROOT, text=True, check=False,
-                              env={**os.environ, "DESTDIR": host.root}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                              env={**os.environ, "DESTDIR": host.root},
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         return done.returncode, done.stdout
     return run
 

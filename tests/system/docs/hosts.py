@@ -24,9 +24,9 @@ class Host:
     def run(self, script, typed=None):
         """Returns the exit status and the output. With `typed`, the script has a terminal, and that is its input."""
         shell = ["bash", "-ec", script] if typed is None else ["script", "--echo=never", "-qec", script, "/dev/null"]
-        done = subprocess.run(["nsenter", "--target", self.pid, "--all", "env", "-i", "-C", "/srv/packages", *ENVIRONMENT, *shell],
-                              input=typed or "", stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              errors="replace", timeout=PATIENCE_S, check=False)
+        enter = ["nsenter", "--target", self.pid, "--all", "env", "-i", "-C", "/srv/packages", *ENVIRONMENT]
+        done = subprocess.run([*enter, *shell], input=typed or "", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors="replace", timeout=PATIENCE_S, check=False)
         return done.returncode, done.stdout.replace("\x1b[K", "")  # on a terminal, the tool clears its progress line
 
     def __call__(self, script):

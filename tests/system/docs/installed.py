@@ -11,7 +11,8 @@ from cbtest import ROOT, testing
 
 def the_installed_manual(options):
     with tempfile.TemporaryDirectory(dir=options.work) as prefix:
-        subprocess.run(["cmake", "--install", options.bin.parent, "--component", "docs", "--prefix", prefix], check=True)
+        subprocess.run(["cmake", "--install", options.bin.parent, "--component", "docs", "--prefix", prefix],
+                       check=True)
         manual = pathlib.Path(prefix, "share/doc/coolbeans")
         pages = [page.relative_to(ROOT / "docs") for page in (ROOT / "docs").rglob("*.md")]
         testing.equal([page for page in pages if not (manual / page).exists()], [], "missing pages")

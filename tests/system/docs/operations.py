@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Daily operation and troubleshooting by the manual, on five hosts. tests/package/operate.sh runs more of it under load."""
+"""Daily operation and troubleshooting by the manual, on five hosts. tests/package/operate.sh runs the rest."""
 # runs: docs/OPERATIONS.md#check-health #maintenance #grow-and-shrink #change-a-hosts-address
 # runs: docs/TROUBLESHOOTING.md
 # runs: docs/CAPACITY.md

@@ -29,9 +29,10 @@ def example_files(options):
         shutil.copy(ROOT / "deploy/prometheus/coolbeans.rules.yml", folder)
         series = {'coolbeans_serving{instance="a"}': 1, 'coolbeans_tube_jobs{instance="a"}': 7,
                   'coolbeans_serving{instance="b"}': 0, 'coolbeans_tube_jobs{instance="b"}': 6}
+        leaders = {"labels": 'coolbeans_tube_jobs{instance="a"}', "value": 7}
         (folder / "query.yml").write_text(json.dumps({"tests": [{
             "interval": "1m", "input_series": [{"series": s, "values": str(v)} for s, v in series.items()],
-            "promql_expr_test": [{"expr": query, "exp_samples": [{"labels": 'coolbeans_tube_jobs{instance="a"}', "value": 7}]}]}]}))
+            "promql_expr_test": [{"expr": query, "exp_samples": [leaders]}]}]}))
         for command in ([options.bin / "coolbeans-node", "--check-config", "--config", "node.conf"],
                         ["promtool", "check", "config", "prometheus.yml"], ["promtool", "test", "rules", "query.yml"]):
             subprocess.run(command, cwd=folder, check=True)
@@ -39,7 +40,8 @@ def example_files(options):
 
 def host_sizes(options):
     """Extrapolates from a sample of jobs. A row is left out if this host has less memory than it names."""
-    rows = re.findall(r"^\| ([\d,]+) jobs \| (\d+) (\w+) \| (\d+) GiB \|$", (ROOT / "docs/CAPACITY.md").read_text(), re.M)
+    page = (ROOT / "docs/CAPACITY.md").read_text()
+    rows = re.findall(r"^\| ([\d,]+) jobs \| (\d+) (\w+) \| (\d+) GiB \|$", page, re.M)
     equal(len(rows), 3, "rows of the table")
     for count, memory, unit, disk_gib in rows:
         count, limit = int(count.replace(",", "")), int(memory) * UNITS[unit]

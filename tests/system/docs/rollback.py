@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster of 0.2.0 is upgraded and rolled back by the manual: once half-way, and once after the feature level rose."""
+"""A cluster of 0.2.0 is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
 # runs: docs/OPERATIONS.md#upgrade #roll-back
 
 import hosts
