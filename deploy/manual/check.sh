@@ -6,10 +6,10 @@
 set -euo pipefail
 bin=$1 pages=$2 status=0
 
-# Option names at the beginning of the rows of --help.
+# Option names at the beginning of the rows of --help. The continuation of an example is not a row.
 of_help()
 {
-    sed -nE 's/^ {2,6}(-[^ ].*)/\1/p' | sed -E 's/ {2,}.*//' | grep -oE -- '(^|[ ,])--?[a-zA-Z][a-z-]*' | tr -d ' ,' | sort
+    sed -nE '/\\$/{N;d}; s/^ {2,6}(-[^ ].*)/\1/p' | sed -E 's/ {2,}.*//' | grep -oE -- '(^|[ ,])--?[a-zA-Z][a-z-]*' | tr -d ' ,' | sort
 }
 
 # The same in the rows of a page, of the sub-command $1 if there is one.
