@@ -162,6 +162,12 @@ static int write_synced(struct log_file *f, uint64_t offset, struct cb_span byte
         /* It only reads. */
         const struct iovec iov = {(void *)(uintptr_t)bytes.ptr, bytes.len};
         ssize_t n = pwritev2(f->fd, &iov, 1, (off_t)offset, RWF_DSYNC);
+        if (n < 0 && errno == EOPNOTSUPP) { /* qemu-user lacks this call */
+            n = pwrite(f->fd, bytes.ptr, bytes.len, (off_t)offset);
+            if (n > 0 && fdatasync(f->fd) != 0) {
+                return error_of(errno);
+            }
+        }
         if (n < 0 && errno != EINTR) {
             return error_of(errno);
         }
