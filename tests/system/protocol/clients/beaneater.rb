@@ -7,14 +7,14 @@ def same(got, wanted, what)
 end
 
 queue = Beaneater.new(ARGV.fetch(0))
-tube = queue.tubes['ruby-tube']
+tube = queue.tubes['ruby_tube'] # a later beaneater turns a hyphen in a value of stats into an underscore
 body = "ruby \x00\r\n end".b
 
 id = tube.put(body, pri: 7, delay: 0, ttr: 90)[:id]
 job = tube.reserve(5)
 same([job.id.to_s, job.body.b], [id.to_s, body], 'reserve after put')
 stats = job.stats
-same([stats.state, stats.pri, stats.ttr, stats.tube], ['reserved', 7, 90, 'ruby-tube'], 'stats-job')
+same([stats.state, stats.pri, stats.ttr, stats.tube], ['reserved', 7, 90, 'ruby_tube'], 'stats-job')
 job.touch
 job.release(pri: 5, delay: 0)
 same(tube.peek(:ready).id.to_s, id.to_s, 'peek-ready after release')
