@@ -160,9 +160,10 @@ def replaces_a_beanstalkd_image(net):
 
     engine.run("new", host, None, ["anonymous-queue:/data"], ANY_USER, ["COOLBEANS_PORT=11400"])
     until("a healthy container", 60, lambda: engine.health("new") == 0)
+    began = time.monotonic()
     engine.output("new", "TMPDIR=/data", "coolbeans", "restore", "/data/saved")
     address = f"{host.address}:11400"
-    check_jobs("restored into the default command", time.monotonic())
+    check_jobs("restored into the default command", began)
     engine.stop("new")
     c.end(False)
     manual.check_all_run()
