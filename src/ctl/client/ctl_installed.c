@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "common/rpc/rpc.h"
 #include "common/sys/cb_addr.h"
@@ -26,11 +27,29 @@ struct ctl_identity ctl_installed_identity(void)
                                  path};
 }
 
+/* Reads a file, or joins the files of a directory that is laid out as a Kubernetes TLS Secret. */
+static bool read_file_or_directory(const char *path, struct cb_buf *text, struct cb_buf *error)
+{
+    static const char *const parts[] = {"tls.key", "tls.crt", "ca.crt"};
+    struct stat st;
+    if (stat(path, &st) != 0 || !S_ISDIR(st.st_mode)) {
+        return files_read(path, text, error);
+    }
+    struct path settings = files_path("%s/tool.conf", path);
+    bool ok = !files_exist(settings.text) || files_read(settings.text, text, error);
+    for (size_t i = 0; ok && i < sizeof(parts) / sizeof(parts[0]); i++) {
+        struct path part = files_path("%s/%s", path, parts[i]);
+        cb_buf_append_str(text, "\n");
+        ok = files_read(part.text, text, error);
+    }
+    return ok;
+}
+
 /* Reads the file only once, because it may be a pipe. */
 static bool read_identity(const struct ctl_identity *id, struct cb_span *out, struct cb_buf *error)
 {
     static struct cb_buf text;
-    if (cb_buf_len(&text) == 0 && !files_read(id->path.text, &text, error)) {
+    if (cb_buf_len(&text) == 0 && !read_file_or_directory(id->path.text, &text, error)) {
         cb_buf_clear(&text);
         if (id->kind == CTL_IDENTITY_HOST) {
             cb_buf_append_str(error, "; use sudo, or install your own operator bundle");

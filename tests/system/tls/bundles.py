@@ -77,6 +77,24 @@ def back_up(c):
     check(not (c.dir / "stolen").exists(), "a proxy's certificate got a backup")
 
 
+def a_directory(options):
+    with Cluster(options, "directory", nodes=1, proxies=0, tls=True) as c:
+        use_a_directory(c)
+
+
+def use_a_directory(c):
+    """An identity in the layout of a Kubernetes Secret, whose files may lack the final newline."""
+    secret = c.dir / "secret"
+    secret.mkdir()
+    for name, kind in ("tls.key", "pkey"), ("tls.crt", "x509"):
+        (secret / name).write_bytes(subprocess.check_output(["openssl", kind, "-in", c.tls.bundle("admin")]).strip())
+    c.tool.refuses("secret/ca.crt", "members", c.via_nodes, identity=secret)
+    (secret / "ca.crt").write_bytes((c.tls.ca / "ca.crt").read_bytes())
+    c.tool.refuses("lists no nodes", "members", identity=secret)
+    (secret / "tool.conf").write_text(f"nodes = {c.grpc['n1']}")
+    says(c.tool("members", "--timeout=10s", identity=secret).output, "n1")
+
+
 def life(options):
     with Cluster(options, "bundles", start=False) as c:
         c.use_tls(Bundles(c, age_days=80))
@@ -130,4 +148,4 @@ def make_mistakes(c):
 
 
 if __name__ == "__main__":
-    testing.main([life, mistakes])
+    testing.main([life, a_directory, mistakes])
