@@ -1,0 +1,45 @@
+{{- if .Values.backup.enabled }}
+{{- $name := include "coolbeans.name" . }}
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}-backup
+  labels:
+    {{- include "coolbeans.labels" (list $ "backup") | nindent 4 }}
+spec:
+  schedule: {{ quote .Values.backup.schedule }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      activeDeadlineSeconds: {{ int64 .Values.backup.timeoutSeconds }}
+      template:
+        metadata:
+          labels:
+            {{- include "coolbeans.selector" (list $ "backup") | nindent 12 }}
+        spec:
+          {{- include "coolbeans.pod" (list $ .Values.proxy) | nindent 10 }}
+          restartPolicy: Never
+          containers:
+            - name: backup
+              {{- include "coolbeans.container" (list $ .Values.toolResources) | nindent 14 }}
+              command:
+                - /bin/sh
+                - -ec
+                - |
+                  mkdir -p /backups/{{ $name }}
+                  cd /backups/{{ $name }}
+                  file=$(date -u +%Y%m%dT%H%M%SZ).backup
+                  coolbeans backup --timeout 30s "$file"
+                  coolbeans verify "$file"
+                  ls -r [0-9]*T*Z.backup | tail -n +{{ add1 .Values.backup.keep }} | xargs -r rm -v
+              env:
+                {{- include "coolbeans.identityVariable" . | nindent 16 }}
+              volumeMounts:
+                - {name: backups, mountPath: /backups}
+                - {name: identity, mountPath: /etc/coolbeans, readOnly: true}
+          volumes:
+            - name: backups
+              persistentVolumeClaim: {claimName: {{ quote .Values.backup.claimName }}}
+            {{- include "coolbeans.identityVolume" (list $ "operator") | nindent 12 }}
+{{- end }}

@@ -1,0 +1,24 @@
+{{- /* The checks that values.schema.json cannot express with a clear message. */}}
+{{- $name := include "coolbeans.name" . }}
+{{- if not .Values.image.repository }}
+{{- fail "image.repository is not set. Build deploy/container/Dockerfile, push the image, and add --set image.repository=REPOSITORY" }}
+{{- end }}
+{{- if not .Values.tls.source }}
+{{- fail "tls.source is not set. Choose cert-manager, secret, or insecure if every pod that reaches the nodes is trusted" }}
+{{- end }}
+{{- if or (gt (len $name) 45) (not (regexMatch "^[a-z][-a-z0-9]*$" $name)) }}
+{{- fail (printf "%s is not a valid prefix for the names of Services and CronJobs. Choose a release name of at most 35 characters that starts with a letter and has no dot" $name) }}
+{{- end }}
+{{- $secrets := list }}
+{{- range list "node" "proxy" "operator" }}
+{{- $secrets = append $secrets (include "coolbeans.secret" (list $ .)) }}
+{{- end }}
+{{- if ne (len (uniq $secrets)) 3 }}
+{{- fail "tls.secrets names one Secret for two roles, which gives a pod more rights than it needs. Use one Secret for each role" }}
+{{- end }}
+{{- if and (eq .Values.tls.source "insecure") (or .Values.tls.certManager.issuerRef (compact (values .Values.tls.secrets))) }}
+{{- fail "tls.source is insecure, so tls.secrets and tls.certManager.issuerRef would have no effect. Remove them, or change tls.source" }}
+{{- end }}
+{{- if and .Values.backup.enabled (not .Values.backup.claimName) }}
+{{- fail "backup.claimName is not set. Create a PersistentVolumeClaim for the backups, and add --set backup.claimName=NAME" }}
+{{- end }}

@@ -1,0 +1,91 @@
+{{- $name := include "coolbeans.name" . }}
+{{- $selector := include "coolbeans.selector" (list $ "proxy") }}
+{{- $labels := include "coolbeans.labels" (list $ "proxy") }}
+# The beanstalkd port has no authentication, so the chart never exposes it outside Kubernetes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  selector:
+    {{- $selector | nindent 4 }}
+  ports:
+    - {name: tcp-beanstalk, port: 11300, targetPort: beanstalk}
+    - {name: http, port: 11304, targetPort: http}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}-proxy
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      {{- $selector | nindent 6 }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-proxy
+  labels:
+    {{- $labels | nindent 4 }}
+spec:
+  replicas: {{ .Values.proxy.replicas }}
+  strategy:
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  selector:
+    matchLabels:
+      {{- $selector | nindent 6 }}
+  template:
+    metadata:
+      {{- include "coolbeans.podMetadata" (list $ "proxy") | nindent 6 }}
+    spec:
+      {{- include "coolbeans.pod" (list $ .Values.proxy) | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.proxy.stopDelaySeconds .Values.proxy.drainSeconds 5 }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- $selector | nindent 14 }}
+      containers:
+        - name: proxy
+          {{- include "coolbeans.container" (list $ .Values.proxy.resources) | nindent 10 }}
+          command:
+            - coolbeans-proxy
+            - --name=$(POD_NAME)
+            - --nodes=$(NODES)
+            - --http=:11304
+            - --drain-timeout={{ .Values.proxy.drainSeconds }}s
+            {{- include "coolbeans.flags" (list $ "proxy") | trim | nindent 12 }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NODES, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: nodes}}}
+          ports:
+            - {name: beanstalk, containerPort: 11300}
+            - {name: http, containerPort: 11304}
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # An election must not take every proxy out of the Service: clients wait through it.
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 5
+          lifecycle:
+            preStop:
+              exec:
+                command: [sleep, {{ quote .Values.proxy.stopDelaySeconds }}]
+          volumeMounts:
+            - {name: identity, mountPath: /etc/coolbeans, readOnly: true}
+      volumes:
+        {{- include "coolbeans.identityVolume" (list $ "proxy") | nindent 8 }}

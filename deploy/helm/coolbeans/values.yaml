@@ -1,0 +1,90 @@
+# docs/KUBERNETES.md explains the chart. values.schema.json rejects unknown keys.
+
+image:
+  repository: ""          # required: where you pushed the image of deploy/container/Dockerfile
+  tag: ""                 # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: []         # such as [{name: registry}]
+
+# The number of members: 3, 5 or 7. They tolerate 1, 2 or 3 failures.
+replicas: 3
+
+clusterDomain: cluster.local
+
+# Mutual TLS between nodes, proxies and the command line. The beanstalkd port is always plain text.
+tls:
+  source: ""              # required: cert-manager, secret or insecure
+  mode: require           # allow, prefer, require: the steps for turning on TLS in a running cluster
+  # One Secret for each role, with the keys tls.crt, tls.key and ca.crt. Default: RELEASE-coolbeans-ROLE-tls.
+  secrets:
+    node: ""
+    proxy: ""
+    operator: ""
+  certManager:
+    # Default: the chart creates a CA for this cluster. Whoever can use the issuer can act as a node.
+    issuerRef: {}
+    duration: 2160h
+
+node:
+  # The size and class cannot be changed by an upgrade.
+  storage:
+    size: 10Gi
+    className: ""         # default: the default StorageClass
+  # Options of coolbeans-node, such as {max-jobs: 1000000}.
+  options: {}
+  # required: one member on each host. preferred: members may share a host, and then fail together.
+  antiAffinity: required
+  # The pause between two members in a rolling update. Keep it at least as long as DNS caches an address.
+  minReadySeconds: 30
+  # A member that the quorum needs delays its stop for up to this time, less 10 seconds.
+  terminationGracePeriodSeconds: 120
+  # The node sizes its caches from the memory limit, and refuses puts before it reaches the limit.
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+    limits: {memory: 1Gi}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+
+proxy:
+  replicas: 2
+  # Options of coolbeans-proxy, such as {max-job-size: 1048576}.
+  options: {}
+  # A terminating proxy accepts connections for this long, until the Service no longer routes to it.
+  stopDelaySeconds: 5
+  # Workers then get this long to finish their reserved jobs.
+  drainSeconds: 20
+  resources:
+    requests: {cpu: 100m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+
+# Any uid works. On OpenShift, set these three to null.
+podSecurityContext:
+  runAsUser: 11300
+  runAsGroup: 11300
+  fsGroup: 11300
+
+# For the containers that run the command line: `admit`, the check before an upgrade, and backups.
+toolResources:
+  requests: {cpu: 10m, memory: 32Mi}
+  limits: {memory: 256Mi}
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+
+backup:
+  enabled: false
+  claimName: ""           # an existing PersistentVolumeClaim
+  schedule: "0 * * * *"
+  keep: 24                # older files are deleted after a successful backup
+  timeoutSeconds: 3000

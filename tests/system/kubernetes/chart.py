@@ -1,0 +1,40 @@
+"""Finds helm and the Kubernetes programs, and renders the chart."""
+
+import os
+import shutil
+import subprocess
+
+import yaml
+
+from cbtest import ROOT, testing
+from cbtest.testing import check
+
+CHART = ROOT / "deploy/helm/coolbeans"
+NAME = "q-coolbeans"  # of the release `q`
+IMAGE = "image.repository=IMAGE"
+EVERYTHING = "backup.enabled=true,backup.claimName=backups,serviceMonitor.enabled=true"
+
+
+def need(program):
+    """Puts the programs of scripts/kubernetes-tools on the PATH. Skips the test if this one is missing."""
+    os.environ["PATH"] = f"{ROOT}/build/kubernetes/bin:{os.environ['PATH']}"
+    if not shutil.which(program):
+        testing.skip(f"{program} is missing; see scripts/kubernetes-tools --help")
+
+
+def template(*settings, release="q"):
+    """Runs `helm template`, and returns the CompletedProcess."""
+    flags = [f"--set={setting}" for setting in settings]
+    return subprocess.run(["helm", "template", release, CHART, "--namespace=queue", "--kube-version=1.29.0", *flags],
+                          capture_output=True, text=True, check=False)
+
+
+def render(*settings):
+    """Returns {(kind, name): object}."""
+    done = template(IMAGE, *settings)
+    check(done.returncode == 0, done.stderr)
+    return {(o["kind"], o["metadata"]["name"]): o for o in yaml.safe_load_all(done.stdout) if o}
+
+
+def sidecar_example():
+    return yaml.safe_load((CHART / "examples/sidecar.yaml").read_text())

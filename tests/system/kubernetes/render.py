@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""The chart rejects bad values, and the pods that it renders form a cluster with TLS and store a job."""
+
+import copy
+import re
+import subprocess
+
+import chart
+from chart import IMAGE, NAME
+from pod import Pod, Site
+from cbtest import ROOT, lab
+from cbtest.beanstalk import connect
+from cbtest.testing import check, equal, until
+
+REJECTED = {
+    "replicas=2": "replicas",
+    "node.storage.sise=1Gi": "sise",
+    "node.options.cluster=a=b:1": "cluster",
+    "node.resources.limits.memory=512m": "memory",  # a Kubernetes quantity of half a byte
+    "podSecurityContext.runAsUser=0": "runAsUser",
+    "tls.source=": "tls.source is not set",
+    "tls.secrets.node=one,tls.secrets.proxy=one": "one Secret for two roles",
+    "backup.enabled=true": "backup.claimName is not set",
+}
+
+
+def bad_values(_net):
+    for setting, message in REJECTED.items():
+        done = chart.template(IMAGE, "tls.source=secret", setting)
+        check(done.returncode != 0 and message in done.stderr, f"{setting}: exit {done.returncode}: {done.stderr}")
+
+
+def versions(_net):
+    version = re.search(r"project\(coolbeans\s+VERSION ([\d.]+)", (ROOT / "CMakeLists.txt").read_text())[1]
+    check(f"\nappVersion: {version}\n" in (chart.CHART / "Chart.yaml").read_text(), f"appVersion is not {version}")
+
+
+def issue(folder, certificates):
+    """Does with openssl what the Certificates request from cert-manager. Returns {Secret's name: its files}."""
+    usages = {"client auth": "clientAuth", "server auth": "serverAuth"}
+    secrets, ca = {}, next(spec["secretName"] for spec in certificates if spec.get("isCA"))
+    for spec in sorted(certificates, key=lambda spec: not spec.get("isCA")):
+        name = spec["secretName"]
+        extensions = [] if name == ca else [
+            "-CA", f"{ca}.crt", "-CAkey", f"{ca}.key", "-addext", "basicConstraints=CA:FALSE",
+            "-addext", "keyUsage=digitalSignature", "-addext", f"subjectAltName=URI:{spec['uris'][0]}",
+            "-addext", "extendedKeyUsage=" + ",".join(usages[u] for u in spec["usages"] if u in usages)]
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
+                        "-subj", f"/CN={spec['commonName']}", "-keyout", f"{name}.key", "-out", f"{name}.crt",
+                        *extensions], cwd=folder, check=True, capture_output=True)
+        files = {"tls.key": f"{name}.key", "tls.crt": f"{name}.crt", "ca.crt": f"{ca}.crt"}
+        secrets[name] = {key: (folder / path).read_text() for key, path in files.items()}
+    return secrets
+
+
+def bootstrap(net):
+    objects = chart.render("tls.source=cert-manager", chart.EVERYTHING)
+    secrets = issue(net.dir, [o["spec"] for (kind, _), o in objects.items() if kind == "Certificate"])
+    finders = {"Secret": secrets.get, "ConfigMap": lambda name: objects["ConfigMap", name]["data"],
+               "PersistentVolumeClaim": lambda name: name}
+    site = Site(net, lambda kind, name: finders[kind](name))
+    stateful, pods = objects["StatefulSet", NAME]["spec"], []
+    for ordinal in range(stateful["replicas"]):
+        spec = {**copy.deepcopy(stateful["template"]["spec"]), "subdomain": stateful["serviceName"]}
+        spec["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": f"data-{ordinal}"}})
+        pods.append(Pod(site, f"{NAME}-{ordinal}", spec))
+    pods.append(proxy := Pod(site, "proxy", objects["Deployment", f"{NAME}-proxy"]["spec"]["template"]["spec"]))
+    for pod in pods:
+        until(f"{pod.name} is ready", 60, lambda: pod.passes("readinessProbe") and pod.passes("livenessProbe"), 0.1)
+    connect(f"{proxy.host.address}:11300").put(b"job")
+
+    job = objects["CronJob", f"{NAME}-backup"]["spec"]["jobTemplate"]["spec"]
+    backup = Pod(site, "backup", job["template"]["spec"])
+    equal(backup.processes["backup"].wait(60), 0, "the backup's exit status")
+    check("1 job" in backup.log("backup"), backup.log("backup"))
+    code, output = proxy.exec("proxy", "env", "COOLBEANS_IDENTITY=/etc/coolbeans", "coolbeans", "member", "list")
+    check(code == 1 and "has the role proxy" in output, f"a proxy's certificate acts as an operator's: {output}")
+
+
+chart.need("helm")
+lab.main([bad_values, versions, bootstrap])
