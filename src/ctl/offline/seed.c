@@ -126,8 +126,8 @@ static void close_place(struct seed *s)
 static bool on_end(struct archive_sink *sink, bool is_whole)
 {
     struct seed *s = CB_CONTAINER(sink, struct seed, sink);
-    const struct seed_source *source = s->config.source;
-    if (is_whole && source != NULL && source->id != 0) {
+    for (const struct seed_source *source = s->config.sources;
+         is_whole && source != NULL && source->id != 0; source++) {
         jsm_seed_source(s->jobs.machine, source->id, source->note, source->position, CB_VERSION);
     }
     bool ok = s->jobs.sink.end(&s->jobs.sink, is_whole) && commit(s);

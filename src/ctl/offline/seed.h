@@ -27,9 +27,9 @@ struct seed_config {
      * NULL: `dir` must hold no data. */
     const struct place *place;
     const char *attic;
-    uint64_t id_gap;                  /* ids to skip after the source's next id */
-    struct cb_span policies;          /* a valid set; the source's come too late for unique keys */
-    const struct seed_source *source; /* may be NULL; it is read when the sink ends */
+    uint64_t id_gap;                   /* ids to skip after the source's next id */
+    struct cb_span policies;           /* a valid set; the source's come too late for unique keys */
+    const struct seed_source *sources; /* up to one with the id 0; may be NULL */
 };
 
 /* NULL: see `error`. */

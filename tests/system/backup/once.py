@@ -130,6 +130,8 @@ def a_new_cluster_remembers_its_source(options):
             result = cluster.tool.json("import", binlog, cluster.via_nodes)
             equal((result["already_loaded"], result["ids_kept"], total(client)), (3, True, 0), "the second import")
             check(client.put(b"new") > 3 + GAP, "--data-dir left no gap")
+            write_binlog(cluster, "old", ["mail"], 1)
+            cluster.tool.refuses("would run twice", "import", binlog, "--add", cluster.via_nodes)
 
 
 def interruptions_and_rivals(options):

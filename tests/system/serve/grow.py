@@ -4,6 +4,7 @@
 # runs: docs/SERVE.md#start #grow-to-three
 
 import shlex
+import shutil
 
 from cbtest import lab, manual, serve
 from cbtest.beanstalk import connect
@@ -53,6 +54,16 @@ def grow(net, uses_tls):
         client.put(b"last")
     c.tool.refuses("another network namespace", "status", "--dir", c.dir / "n1")
     c.stop("n1", "n3")
+    # Two members are lost, and all three start with their usual command lines.
+    c.tool("recover", "--data-dir", c.dir / "n1/coolbeans/node", "--yes", host=hosts["n1"])
+    for name in "n2", "n3":
+        shutil.rmtree(c.dir / name)
+    for name in hosts:
+        start(name, "grow-to-three")
+    follow("grow-to-three", "n3")
+    with connect(addresses["n2"]) as client:
+        equal(client.stats()["current-jobs-ready"], len(jobs) + 1, "ready jobs after the recovery")
+    c.stop(*hosts)
     c.end(False)
     manual.check_all_run()
 

@@ -145,8 +145,10 @@ def imports_a_binlog_once(options):
         equal(serve.beanstalkd_files(data), files, "beanstalkd's files")
 
         (home / "node").rename(c.dir / "aside")
+        c.tool.refuses("is a node's data directory", "serve", "-b", c.dir / "aside")
         with connect(serve.start(c, "serve", "-b", data, "-l", "127.0.0.1")) as client:
             equal(int(client.stats()["current-jobs-ready"]), 0, "jobs of a node whose data was moved aside")
+        check(c.lines("serve", "serve.empty"), "no warning of the empty queue")
         c.stop("serve")
         with c.beanstalkd("old") as client:
             client.put(b"after a rollback")

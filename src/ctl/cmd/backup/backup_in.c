@@ -16,14 +16,22 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
 {
     uint8_t note[SURVEY_TAG_LEN];
     cb_store_le(note, SURVEY_ALL_TUBES, SURVEY_TAG_LEN);
-    const struct seed_source source = {.id = survey_record_id(survey, NULL, 0),
-                                       .note = cb_span(note, SURVEY_TAG_LEN),
-                                       .position = survey->pauses + survey->jobs};
+    /* The second record lets load_check_copies recognize a later copy of the same queue. */
+    uint8_t digest[sizeof(survey->digest)];
+    cb_store_le(digest, survey->digest, sizeof(digest));
+    const struct survey_tube *oldest = survey_oldest_tube(survey, &r->tubes);
+    const struct seed_source sources[] = {
+        {.id = survey_record_id(survey, NULL, 0),
+         .note = cb_span(note, SURVEY_TAG_LEN),
+         .position = survey->pauses + survey->jobs},
+        {.id = oldest != NULL ? oldest->first_digest : 0, .note = cb_span(digest, sizeof(digest))},
+        {0},
+    };
     const struct seed_config config = {.dir = r->data_dir,
                                        .member = r->as,
                                        .id_gap = r->id_gap,
                                        .policies = policies,
-                                       .source = r->tubes.len == 0 ? &source : NULL};
+                                       .sources = r->tubes.len == 0 ? sources : NULL};
     struct archive_sink *sink = seed_sink(&config, r->error);
     return sink != NULL && backup_run_pour(r, sink);
 }

@@ -72,13 +72,7 @@ static uint64_t key_of(const char *tube)
 
 static bool is_selected(const struct load *l, uint64_t key)
 {
-    const struct cb_option_list *tubes = &l->r->tubes;
-    for (size_t i = 0; i < tubes->len; i++) {
-        if (key_of(tubes->items[i]) == key) {
-            return true;
-        }
-    }
-    return tubes->len == 0;
+    return survey_is_selected(&l->r->tubes, key);
 }
 
 /* ---- ids ---- */
@@ -337,15 +331,7 @@ static bool send_parts(struct load *l)
 static bool check_copies(const struct load *l)
 {
     const struct backup_run *r = l->r;
-    const struct survey_tube *oldest = NULL;
-    CB_LIST_FOREACH(it, &l->survey.tubes)
-    {
-        const struct survey_tube *t = CB_CONTAINER(it, struct survey_tube, link);
-        if (t->jobs > 0 && is_selected(l, t->key) &&
-            (oldest == NULL || t->first_id < oldest->first_id)) {
-            oldest = t;
-        }
-    }
+    const struct survey_tube *oldest = survey_oldest_tube(&l->survey, &r->tubes);
     /* Whoever restores a backup expects finished jobs to run again; whoever imports does not. */
     bool is_strict = r->binlog != NULL && r->again == NULL && !l->is_known;
     return oldest == NULL || load_check_copies(l->leader, &l->survey, oldest, is_strict, r->error);

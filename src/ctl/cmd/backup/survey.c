@@ -113,3 +113,28 @@ void survey_fini(struct survey *s)
     cb_map_fini(&s->by_key);
     cb_buf_fini(&s->policies);
 }
+
+bool survey_is_selected(const struct cb_option_list *tubes, uint64_t key)
+{
+    for (size_t i = 0; i < tubes->len; i++) {
+        if (survey_key(cb_span_str(tubes->items[i])) == key) {
+            return true;
+        }
+    }
+    return tubes->len == 0;
+}
+
+const struct survey_tube *survey_oldest_tube(const struct survey *s,
+                                             const struct cb_option_list *tubes)
+{
+    const struct survey_tube *oldest = NULL;
+    CB_LIST_FOREACH(it, &s->tubes)
+    {
+        const struct survey_tube *t = CB_CONTAINER(it, struct survey_tube, link);
+        if (t->jobs > 0 && survey_is_selected(tubes, t->key) &&
+            (oldest == NULL || t->first_id < oldest->first_id)) {
+            oldest = t;
+        }
+    }
+    return oldest;
+}

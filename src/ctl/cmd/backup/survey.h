@@ -8,6 +8,7 @@
 
 #include "common/base/cb_list.h"
 #include "common/base/cb_map.h"
+#include "common/sys/cb_options.h"
 #include "ctl/archive/archive.h"
 
 /* No tube has this key. */
@@ -42,6 +43,11 @@ void survey_fini(struct survey *s);
 uint64_t survey_key(struct cb_span tube);
 /* Returns NULL if the source has no such tube. */
 struct survey_tube *survey_tube(const struct survey *s, uint64_t key);
+/* An empty list selects every tube. */
+bool survey_is_selected(const struct cb_option_list *tubes, uint64_t key);
+/* Returns the selected tube that has the oldest job, or NULL. */
+const struct survey_tube *survey_oldest_tube(const struct survey *s,
+                                             const struct cb_option_list *tubes);
 /* Returns the id of the source's n-th record in a cluster. `label` is that of --again, or NULL. */
 uint64_t survey_record_id(const struct survey *s, const char *label, uint64_t n);
 

@@ -221,11 +221,8 @@ static void add_args(struct serve *s)
     add_shared_args(o, node);
 
     ctl_args_add_pair(proxy, "--nodes", s->nodes.text);
-    if (o->cluster != NULL) {
-        ctl_args_add_pair(proxy, "--state-dir", files_path("%s/proxy", s->home.text).text);
-    } else { /* it must not remember a cluster that a restore or a recovery has replaced */
-        ctl_args_add_pair(proxy, "--name", s->name);
-    }
+    /* No --state-dir: it must not remember a cluster that a restore or a recovery has replaced. */
+    ctl_args_add_pair(proxy, "--name", s->name);
     ctl_args_add_pair(proxy, "-z", o->job_size_max);
     add_shared_args(o, proxy);
 }
@@ -246,7 +243,14 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
     s->supervisor.config_dir = s->home.text;
     cb_log(CB_LOG_INFO, "serve.starting", "dir=\"%s\" name=%s node=%s", s->served.dir, s->name,
            own);
-    return serve_import(s, &has_imported) && (has_imported || !has_moved || update_address(s)) &&
+    if (!serve_import(s, &has_imported)) {
+        return false;
+    }
+    if (!census_has_log(s->node_dir.text)) {
+        cb_log(CB_LOG_WARN, "serve.empty", "dir=\"%s\" effect=\"the node starts without data\"",
+               s->served.dir);
+    }
+    return (has_imported || !has_moved || update_address(s)) &&
            ctl_served_save(&s->served, s->supervisor.lock, s->error);
 }
 

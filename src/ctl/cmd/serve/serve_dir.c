@@ -7,6 +7,7 @@
 
 #include "ctl/cmd/serve/serve.h"
 #include "ctl/local/ctl_cluster.h"
+#include "ctl/offline/census.h"
 
 /* A volume often belongs to the user of the container that had it before. */
 bool serve_dir_fail(const struct serve *s, const char *verb, const char *path)
@@ -46,6 +47,19 @@ static bool exclude_beanstalkd(struct serve *s)
     return false;
 }
 
+/* `restore --data-dir DIR` writes a node's data to DIR itself. An empty queue would hide it. */
+static bool check_is_no_node(const struct serve *s)
+{
+    if (!census_has_log(s->served.dir)) {
+        return true;
+    }
+    cb_buf_printf(s->error,
+                  "%s is a node's data directory, but serve keeps its node's data in %s; move the "
+                  "contents there while no node uses them",
+                  s->served.dir, s->node_dir.text);
+    return false;
+}
+
 static bool make_home(const struct serve *s)
 {
     if (mkdir(s->home.text, 0700) != 0 && errno != EEXIST) {
@@ -68,7 +82,7 @@ bool serve_dir_open(struct serve *s, const char *dir)
     memcpy(s->served.dir, absolute, strlen(absolute) + 1);
     if (!ctl_path_in(s->home.text, absolute, CTL_SERVED_FOLDER, s->error) ||
         !ctl_path_in(s->node_dir.text, absolute, CTL_SERVED_NODE_DIR, s->error) ||
-        !exclude_beanstalkd(s) || !make_home(s)) {
+        !check_is_no_node(s) || !exclude_beanstalkd(s) || !make_home(s)) {
         return false;
     }
     s->supervisor.lock = ctl_served_lock(&s->served, absolute, s->error);

@@ -123,9 +123,9 @@ static bool refuse_other_binlog(const struct serve *s)
     const char *dir = s->served.dir;
     cb_buf_printf(s->error,
                   "%s has both coolbeans data and a binlog that was not imported, probably because "
-                  "beanstalkd ran there since. To continue with beanstalkd's jobs, move %s aside. "
-                  "To continue with the jobs of coolbeans, move %s/binlog.* to another directory; "
-                  "'coolbeans import DIR --add' can add them later",
+                  "beanstalkd ran there since. Either move %s aside, which discards all changes "
+                  "made with coolbeans, or move %s/binlog.* to another directory, which discards "
+                  "the changes that beanstalkd made since",
                   dir, s->home.text, dir);
     return false;
 }
