@@ -180,7 +180,7 @@ static void update_state(struct rpc_conn *c, struct rpc_tcp_info *info)
     if (c->channel == NULL || c->pump.is_closing || !rpc_tcp_read(socket_of(c), info)) {
         return;
     }
-    if (c->state == RPC_CONN_OPEN && info->received >= HTTP2_FRAME_MIN) {
+    if (c->state == RPC_CONN_OPEN && (info->received >= HTTP2_FRAME_MIN || info->lacks_counters)) {
         c->state = RPC_CONN_ESTABLISHED;
     }
     if (info->is_connected) {
@@ -219,7 +219,7 @@ static uint64_t check_silence(struct rpc_conn *c, const struct rpc_tcp_info *inf
         bytes += info->acked - c->seen.acked;
     }
     c->seen = *info;
-    c->silent_ticks = bytes > 0 ? 0 : c->silent_ticks + 1;
+    c->silent_ticks = bytes > 0 || info->lacks_counters ? 0 : c->silent_ticks + 1;
     uint64_t network_ms = (2 * info->rtt_us + 4 * info->rttvar_us) / 1000;
     uint32_t ping_ms = c->config->keepalive_ms > PING_MS ? c->config->keepalive_ms : PING_MS;
     if (c->silent_ticks >= (ping_ms + PING_GRACE_MS + network_ms) / RPC_TICK_MS) {

@@ -4,6 +4,7 @@
 #include <linux/tcp.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -23,6 +24,7 @@ bool rpc_tcp_read(int fd, struct rpc_tcp_info *out)
     }
     *out = (struct rpc_tcp_info){
         .is_connected = info.tcpi_state == STATE_ESTABLISHED,
+        .lacks_counters = len <= offsetof(struct tcp_info, tcpi_bytes_received),
         .received = info.tcpi_bytes_received,
         .acked = info.tcpi_bytes_acked,
         .unsent = info.tcpi_notsent_bytes,

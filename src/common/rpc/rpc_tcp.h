@@ -14,6 +14,8 @@
 
 struct rpc_tcp_info {
     bool is_connected;
+    /* qemu-user reports only the state. The other fields are then 0. */
+    bool lacks_counters;
     uint64_t received; /* bytes */
     uint64_t acked;    /* bytes that the other end's kernel has */
     uint64_t unsent;   /* bytes that wait for the network */
