@@ -21,6 +21,7 @@ CLAIM = re.compile(r"^\s*(?:#|//) runs: (\S+\.md)((?: ?#[\w-]+)*) *$", re.M)
 NOT_RUN = re.compile(r"\s*<!-- not run: \S.* -->")
 VARIES = re.compile(r"\b[0-9a-f]{16}\b|\d(?:[\w.:-]*\w)?")  # ids, counts, sizes, durations, dates and addresses
 CLUSTER_LINE = re.compile(r"^Using cluster .*\n", re.M)  # most examples leave it out
+PROGRESS_LINE = re.compile(r"^.* so far\n", re.M)  # only a slow run prints it
 
 _followed, _mismatches = set(), []
 
@@ -89,6 +90,7 @@ def block(place, number=1):
 
 def matches(documented, printed):
     """Compares two outputs, apart from numbers and spacing. `...` in the documented one matches any text."""
+    printed = PROGRESS_LINE.sub("", printed)
     if not CLUSTER_LINE.search(documented):
         printed = CLUSTER_LINE.sub("", printed)
     documented, printed = (" ".join(VARIES.sub("#", text).split()) for text in (documented, printed))
