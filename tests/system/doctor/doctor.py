@@ -69,7 +69,7 @@ def the_doctor_finds_what_is_wrong(options):
         c.stop("n3")
         report = expect_findings(c, "no_failure_left", "down", "proxy_stale_node")
         equal(report["members"][0]["descriptors_limit"], 777, "limit of n1")
-        print(finish(begin(c, "doctor"), 3, f"names {stale}"))
+        print(finish(begin(c, "doctor"), 3, f"lists {stale}"))
         check_counters(c)
         c.kill("n2")
         expect_findings(c, "no_leader", "down", "does_not_count")  # n1 reports why it is not ready
