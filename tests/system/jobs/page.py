@@ -209,7 +209,7 @@ def failing_over(page, client, cluster):
     page.sees("#members li", f"{cluster.leader()} leads")
     page.sees("#verdict", "Survives no failure")
     cluster.kill(cluster.leader())
-    page.sees("#trouble", "No leader answers")
+    page.sees("#trouble", "No leader replies")
     check(page.value("window.sameLoad"), "the page was loaded again")
 
 
