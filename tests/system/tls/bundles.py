@@ -121,7 +121,8 @@ def make_mistakes(c):
     c.tls.etc("n3").mkdir(parents=True)
     (c.tls.etc("n3") / "node.env").write_text('NODE_OPTIONS="--data-dir /elsewhere"\n')
     before = files(c.dir)
-    for words, why in [("new shop a=h", "has a CA already"), ("new ../x a=h", "is not a valid name"), ("new x a", "NAME=HOST"),
+    for words, why in [("new shop a=h", "has a CA already"), ("new ../x a=h", "is not a valid name"),
+                       ("new x a", "NAME=HOST"),
                        ("new x a=h a=i", "already"), ("new x a=h b=h", "three ports"), ("new x a=0.0.0.0", "NAME=HOST"),
                        ("bundle --dir shop operator n1", "already"), ("bundle --dir shop king x", "not 'king'"),
                        ("renew", "--dir"), ("renew --dir shop nobody", "has no bundle")]:
