@@ -268,7 +268,7 @@ core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_s
     if (ask->is_kept) {
         core_die(c,
                  "the body of job %" PRIu64 " is missing in %s/state, although an unacknowledged "
-                                            "result needs it: the disk or the memory is faulty. %s",
+                 "result needs it: the disk or the memory is faulty. %s",
                  ask->job, c->config.data_dir, cb_recovery_advice());
     }
     return PROPOSER_BODY_GONE; /* for ever: ids are not used again */

@@ -61,7 +61,7 @@ void proxy_log_note(
     case ENGINE_NOTE_FENCED:
         cb_log(CB_LOG_ERROR, "proxy.fenced",
                "clients=%" PRIu64 " reason=\"no contact with a leader within the lease\" "
-                                  "effect=\"their connections were closed\"",
+               "effect=\"their connections were closed\"",
                number);
         break;
     case ENGINE_NOTE_SESSION_LOST:
