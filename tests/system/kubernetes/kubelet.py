@@ -40,7 +40,7 @@ class Kubelet(Background):
             if pod["metadata"]["uid"] not in self.workers and name not in self.held:
                 self.workers[pod["metadata"]["uid"]] = threading.Thread(target=self._guarded, args=[pod], daemon=True)
                 self.workers[pod["metadata"]["uid"]].start()
-        time.sleep(POLL_S)
+        time.sleep(POLL_S)  # the API server is polled, not watched
 
     def service(self, name):
         """Returns the address to which the Service routes a new connection."""
@@ -68,7 +68,7 @@ class Kubelet(Background):
             try:
                 pod = self.pods[name] = Pod(self.site, name, description["spec"])
             except Missing:
-                time.sleep(POLL_S)
+                time.sleep(POLL_S)  # an object that the pod needs does not exist yet
         if pod:
             self._supervise(pod, metadata)
             threading.Timer(ENDPOINT_LAG_S, self.endpoints.pop, [pod.host.address, None]).start()
@@ -106,7 +106,7 @@ class Kubelet(Background):
             if status != reported:
                 self._report(pod, metadata, *status)
                 reported = status
-            time.sleep(POLL_S)
+            time.sleep(POLL_S)  # the interval between checks of the pod
 
     def _report(self, pod, metadata, phase, is_ready):
         now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
