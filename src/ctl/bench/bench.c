@@ -45,12 +45,14 @@ static bool run_beside(const struct bench_dialect *d, struct bench_plan plan, ui
     return is_good;
 }
 
-/* A tube without jobs does not exist once nobody uses it. */
+/* A tube without jobs does not exist once nobody uses it. The cleaners use it too, and a busy proxy
+ * reports their closes late, so each pass is followed by twice as many looks as the one before. */
 static bool clean(const struct bench_dialect *d, const struct bench_plan *plan)
 {
     for (unsigned i = 0; i < CLEAN_ROUNDS; i++) {
         uint64_t found = 0;
-        if (!run_beside(d, bench_plan_clean(plan), &found) ||
+        bool is_pass_due = (i & (i - 1)) == 0;
+        if ((is_pass_due && !run_beside(d, bench_plan_clean(plan), &found)) ||
             !run_beside(d, bench_plan_look(plan), &found)) {
             break;
         }

@@ -65,6 +65,39 @@ def errors_are_counted(options):
     equal((done.returncode, json.loads(done.stdout)["replies"]), (1, {"put OUT_OF_MEMORY": 3}), "exit status, replies")
 
 
+class LateCloser(Mock):
+    """Has no jobs, but keeps the tube for LOOKS `stats-tube` commands after each `watch`, like a distant proxy."""
+
+    LOOKS = 3
+
+    def __init__(self):
+        self.looks_left = 0
+        super().__init__()
+
+    def serve(self):
+        while True:
+            threading.Thread(target=self.talk, args=[self.listener.accept()[0]], daemon=True).start()
+
+    def talk(self, client):
+        with client, client.makefile("rb") as lines:
+            for line in lines:
+                client.sendall(self.answer(line.split(), lines))
+
+    def answer(self, words, lines):
+        if words[0] in (b"watch", b"ignore"):
+            self.looks_left = self.LOOKS
+            return b"WATCHING 1\r\n"
+        if words[0] == b"stats-tube":
+            self.looks_left -= 1
+            return b"OK 4\r\n---\n\r\n" if self.looks_left >= 0 else b"NOT_FOUND\r\n"
+        return b"TIMED_OUT\r\n" if words[0] == b"reserve-with-timeout" else super().answer(words, lines)
+
+
+def cleaning_waits_for_its_own_connections_to_close(options):
+    figures = generator.run(options.bin, LateCloser().address, "put", "--producers", 1, "--jobs", 1)
+    equal(figures["errors"], 0, "errors")
+
+
 def waiting_costs_nothing(binaries, address):
     """Not on a terminal, where nothing wakes it each second."""
     before = os.times()
@@ -107,4 +140,5 @@ def run_loads(options, c):
     equal(client.peek(job), (job, b"mine"), "the job that was there before")
 
 
-testing.main([delays_of_a_known_server, errors_are_counted, a_cluster_is_left_as_it_was])
+testing.main([delays_of_a_known_server, errors_are_counted, cleaning_waits_for_its_own_connections_to_close,
+              a_cluster_is_left_as_it_was])
