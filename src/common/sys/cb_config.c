@@ -6,8 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_typo.h"
 #include "common/sys/cb_config_text.h"
 #include "common/sys/cb_log.h"
 
@@ -21,38 +24,14 @@ static bool is_key(const struct cb_option *o)
            o->kind != CB_OPTION_VERSION;
 }
 
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
-/* Levenshtein's distance, without regard to case. */
-static size_t distance(const char *written, const char *known)
-{
-    size_t len = strnlen(written, KEY_MAX);
-    size_t row[KEY_MAX + 1];
-    for (size_t i = 0; i <= len; i++) {
-        row[i] = i;
-    }
-    for (; *known != '\0'; known++) {
-        size_t diagonal = row[0]++;
-        for (size_t i = 1; i <= len; i++) {
-            size_t replaced = diagonal + (tolower((unsigned char)written[i - 1]) != *known);
-            diagonal = row[i];
-            row[i] = smaller(replaced, smaller(row[i], row[i - 1]) + 1);
-        }
-    }
-    return row[len];
-}
-
 static const struct cb_option *nearest(const struct cb_options *spec, const char *key)
 {
     const struct cb_option *best = NULL;
     size_t least = SIZE_MAX;
     for (const struct cb_option *o = spec->options; o < spec->options + spec->count; o++) {
-        size_t d = is_key(o) ? distance(key, o->long_name) : SIZE_MAX;
+        size_t d = is_key(o) ? cb_typo_distance(key, o->long_name) : SIZE_MAX;
         best = d < least ? o : best;
-        least = smaller(d, least);
+        least = cb_min(d, least);
     }
     CB_ASSERT(best != NULL);
     return best;
@@ -108,14 +87,44 @@ static bool set_value(const struct cb_option *o, char *value, void *values, stru
 
 /* ---- the environment ---- */
 
-static bool
-take_variable(const struct cb_option *o, const char *prefix, void *values, struct cb_buf *error)
+#define VARIABLE_MAX ((size_t)2 * KEY_MAX)
+#define LETTERS_PER_TYPO 4
+
+static void name_variable(char name[static VARIABLE_MAX], const char *prefix, const char *key)
 {
-    char name[2 * KEY_MAX];
-    (void)snprintf(name, sizeof name, "%s%s", prefix, o->long_name);
+    (void)snprintf(name, VARIABLE_MAX, "%s%s", prefix, key);
     for (char *c = name; *c != '\0'; c++) {
         *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
     }
+}
+
+/* Other programs and Kubernetes use the prefix too, so only a close match is worth a warning. */
+static void
+warn_if_misspelt(const struct cb_options *spec, const char *prefix, const char *assignment)
+{
+    const char *rest = assignment + strlen(prefix);
+    char key[KEY_MAX];
+    (void)snprintf(key, sizeof key, "%.*s", (int)strcspn(rest, "="), rest);
+    for (char *c = key; *c != '\0'; c++) {
+        *c = (char)(isalnum((unsigned char)*c) ? *c : '-');
+    }
+    const char *meant = nearest(spec, key)->long_name;
+    size_t typos = cb_typo_distance(key, meant);
+    if (typos > 0 && typos * LETTERS_PER_TYPO <= strlen(meant)) {
+        char typed_name[VARIABLE_MAX];
+        char meant_name[VARIABLE_MAX];
+        name_variable(typed_name, prefix, key);
+        name_variable(meant_name, prefix, meant);
+        cb_log(CB_LOG_WARN, "config.unknown_variable", "name=%s nearest=%s", typed_name,
+               meant_name);
+    }
+}
+
+static bool
+take_variable(const struct cb_option *o, const char *prefix, void *values, struct cb_buf *error)
+{
+    char name[VARIABLE_MAX];
+    name_variable(name, prefix, o->long_name);
     const char *value = getenv(name);
     /* For a Service called NAME, Kubernetes sets NAME_PORT=tcp://ADDRESS in every pod. */
     if (value == NULL || value[0] == '\0' || strncmp(value, "tcp://", strlen("tcp://")) == 0) {
@@ -136,6 +145,11 @@ bool cb_config_take_environment(const struct cb_options *spec,
                                 void *values,
                                 struct cb_buf *error)
 {
+    for (char **assignment = environ; *assignment != NULL; assignment++) {
+        if (strncmp(*assignment, prefix, strlen(prefix)) == 0) {
+            warn_if_misspelt(spec, prefix, *assignment);
+        }
+    }
     for (size_t i = 0; i < spec->count; i++) {
         const struct cb_option *o = &spec->options[i];
         if (is_key(o) && !given[i] && !take_variable(o, prefix, values, error)) {

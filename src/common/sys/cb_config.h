@@ -58,7 +58,7 @@ CB_MUST_USE enum cb_options_result cb_config_parse(struct cb_config *c,
                                                    struct cb_buf *text);
 
 /* Sets each key that `given` does not mark from its environment variable, if that is not empty.
- * With the prefix "APP_", APP_DATA_DIR sets --data-dir. */
+ * With the prefix "APP_", APP_DATA_DIR sets --data-dir. Logs a warning for APP_DATADIR. */
 CB_MUST_USE bool cb_config_take_environment(const struct cb_options *spec,
                                             const char *prefix,
                                             const bool *given,

@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "common/base/cb_typo.h"
 #include "ctl/cli/ctl_text.h"
 
 static bool is_in_group(const char *name, const char *group)
@@ -67,9 +68,9 @@ static const char *nearest(const struct cli_entry *table, const char typed[stati
     for (; table->command != NULL; table++) {
         const char *names[] = {table->command->name, table->command->alias};
         for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
-            if (ctl_text_distance(typed, names[i]) < limit) {
+            if (cb_typo_distance(typed, names[i]) < limit) {
                 best = names[i];
-                limit = ctl_text_distance(typed, best);
+                limit = cb_typo_distance(typed, best);
             }
         }
     }

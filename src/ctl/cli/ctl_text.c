@@ -160,24 +160,6 @@ const char *ctl_text_state(uint32_t state)
     return states[state];
 }
 
-size_t ctl_text_distance(const char typed[static CTL_TYPED_MAX], const char *name)
-{
-    size_t row[CTL_TYPED_MAX];
-    size_t len = strlen(typed);
-    for (size_t i = 0; i <= len; i++) {
-        row[i] = i;
-    }
-    for (; *name != '\0'; name++) {
-        size_t diagonal = row[0]++;
-        for (size_t i = 1; i <= len; i++) {
-            size_t replaced = diagonal + (typed[i - 1] != *name);
-            diagonal = row[i];
-            row[i] = MIN(replaced, MIN(row[i], row[i - 1]) + 1);
-        }
-    }
-    return row[len];
-}
-
 static bool is_not(const char *text, const char *what, struct cb_buf *error)
 {
     cb_buf_append_str(error, "'");

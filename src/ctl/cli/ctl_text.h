@@ -36,8 +36,6 @@ static inline const char *ctl_text_plural(uint64_t n)
 
 #define CTL_TYPED_MAX 64 /* bytes of an unknown name that are compared and shown */
 #define CTL_TYPOS_MAX 2  /* the largest distance of a name that is suggested */
-/* Returns the Levenshtein distance. */
-size_t ctl_text_distance(const char typed[static CTL_TYPED_MAX], const char *name);
 
 CB_MUST_USE bool
 ctl_text_read_number(const char *text, const char *what, uint64_t *out, struct cb_buf *error);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
+#include "common/base/cb_typo.h"
 #include "common/sys/cb_options.h"
 #include "ctl/cli/ctl_text.h"
 
@@ -216,9 +217,9 @@ bool ctl_policy_parse_key(struct cb_span name, enum cb_policy_key *out, struct c
             *out = key;
             return true;
         }
-        if (ctl_text_distance(typed, known) < limit) {
+        if (cb_typo_distance(typed, known) < limit) {
             meant = known;
-            limit = ctl_text_distance(typed, known);
+            limit = cb_typo_distance(typed, known);
         }
     }
     cb_buf_append_str(error, "unknown key ");

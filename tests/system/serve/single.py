@@ -62,8 +62,11 @@ def configuration_errors_end_it(options):
                 (["--node-options", "--nonsense"], 2, "--nonsense"), (["-z", "large"], 2, "--max-job-size")]:
             check("serve.restarting" not in tool.refuses(reason, "serve", *words, code=code).stderr, f"{words} loops")
         tool.using(COOLBEANS_INSECURE="perhaps").refuses("COOLBEANS_INSECURE", "serve", code=2)
-        with connect(serve.start(c, "serve", "-b", c.dir / "data", "-l", "127.0.0.1")) as client:
+        others = dict.fromkeys(["COOLBEANS_DATADIR", "COOLBEANS_HOST", "COOLBEANS_SERVICE_PORT", "COOLBEANS_"], "x")
+        with connect(serve.start(c, "serve", "-b", c.dir / "data", "-l", "127.0.0.1", env=others)) as client:
             client.put(b"job")
+        equal([line.split()[-2:] for line in c.lines("serve", "config.unknown_variable")],
+              [["name=COOLBEANS_DATADIR", "nearest=COOLBEANS_DATA_DIR"]], "warnings about variables")
         c.stop("serve")
         tool.refuses("belongs to the member n1", "serve", "--name", "x", "--cluster", "x=127.0.0.1:11301")
         shutil.rmtree(c.dir / "data/coolbeans/node/raft")
