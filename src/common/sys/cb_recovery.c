@@ -30,6 +30,13 @@ void cb_recovery_set(const struct cb_recovery_member *member)
     pthread_mutex_unlock(&lock);
 }
 
+void cb_recovery_replace(const char *text)
+{
+    pthread_mutex_lock(&lock);
+    (void)snprintf(advice, sizeof(advice), "%s", text);
+    pthread_mutex_unlock(&lock);
+}
+
 const char *cb_recovery_advice(void)
 {
     static _Thread_local char copy[CB_RECOVERY_MAX];

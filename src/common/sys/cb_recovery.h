@@ -2,7 +2,7 @@
  * message about lost data ends with this advice, so that there is one procedure.
  *
  * Owns:     the advice of this process.
- * Threads:  cb_recovery_set on one thread; cb_recovery_advice on any.
+ * Threads:  any.
  * Errors:   none. */
 #ifndef CB_COMMON_SYS_CB_RECOVERY_H
 #define CB_COMMON_SYS_CB_RECOVERY_H
@@ -22,6 +22,9 @@ struct cb_recovery_member {
 
 /* Sets the values that the advice uses. The strings are copied. */
 void cb_recovery_set(const struct cb_recovery_member *member);
+
+/* Replaces the advice, for a command that is itself a step of the recovery. */
+void cb_recovery_replace(const char *text);
 
 /* Returns the advice as sentences without a final period, valid until this thread's next call. It
  * never suggests deleting the directory, which may hold the last copy of the jobs. Use it for

@@ -94,7 +94,7 @@ def a_member_is_left_alone_and_rejoins(options):
         c.stop("n2")
         says(c.tls.install("n2", "--fresh", "--yes", code=1), "n2/etc/coolbeans/node.conf:", "unknown key 'max-job'")
         (c.tls.data("n2") / "state" / "identity").write_text("corrupt")
-        says(c.tls.install("n2", "--fresh", code=1), "an unknown number of jobs")
+        says(c.tls.install("n2", "--fresh", code=1), "an unknown number of jobs", "moves the directory aside")
         for name in "n2", "n3", "n1":  # the last one finds only members with new ids
             c.kill(name)
             shutil.rmtree(c.dir / name)

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/sys/cb_recovery.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/cmd/setup/install.h"
@@ -88,6 +89,8 @@ struct install_data install_data_inspect(const struct install *in)
         cb_die("cannot start a process: %s", strerror(errno));
     }
     if (child == 0) {
+        cb_recovery_replace("Installing deletes nothing: --fresh moves the directory aside. If it "
+                            "is the last copy of the jobs, run 'coolbeans recover --salvage'");
         if (!ask_node(in, &found) && !d->was_active) {
             read_directory(d->state_path.text, &found);
         }
