@@ -2,11 +2,15 @@
 """Measures what many proxies cost the leader.
 
     tests/run tests/bench/proxies.py [--rounds 5] [--seconds 3] [--proxies 1,8,200] [--clients 200] [--tmpfs]
+                                     [--settle 360]
 
 One cluster grows from each number of proxies to the next. The same producers and workers, --clients of each, are
 spread over the proxies. The leader is idle while one worker on each proxy waits in `reserve`. A failover lasts from
 the SIGKILL of the leader until a put through every proxy is acknowledged. The ratio in parentheses compares with the
 first row.
+
+gRPC probes the bandwidth of a new connection often, and slows down to every 10 s within about six minutes. The idle
+leader is therefore measured twice: at once, and --settle seconds later (only for the largest number of proxies).
 
 The proxies run at the lowest priority. On real hosts they take no CPU time from the nodes; here 200 of them would
 starve the nodes into elections. Run this script only on an idle host.
@@ -81,6 +85,7 @@ def main():
     p = rounds.parser(__doc__)
     p.add_argument("--proxies", type=lambda text: sorted(map(int, text.split(","))), default=[1, 8, 200])
     p.add_argument("--clients", type=int, default=200)
+    p.add_argument("--settle", type=float, default=360)
     options = rounds.parse(p)
     with Cluster(options, "proxies", proxies=0) as c:
         rounds.header("proxies", "idle leader, % of a core", "cycles/s", "puts per cycle", "put p99 ms",
@@ -88,12 +93,15 @@ def main():
         first = None
         for count in options.proxies:
             grow(c, count)
-            idle = idle_percent(options, c)
+            idle = rounds.number(idle_percent(options, c))
+            if count == options.proxies[-1]:
+                time.sleep(options.settle)  # gRPC does not tell when its probes have slowed down
+                idle += f", then {rounds.number(idle_percent(options, c))}"
             loads = [cycles(options, c) for _ in range(options.rounds)]
             failovers = [failover_seconds(c) for _ in range(options.rounds)]
             *figures, cpu = (statistics.median(r[key] for r in loads) for key in KEYS)
             first = first or cpu
-            rounds.row(count, *map(rounds.number, [idle, *figures]), f"{rounds.number(cpu)} ({cpu / first:.2f})",
+            rounds.row(count, idle, *map(rounds.number, figures), f"{rounds.number(cpu)} ({cpu / first:.2f})",
                        rounds.number(statistics.median(failovers)), rounds.number(max(failovers)))
 
 
