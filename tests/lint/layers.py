@@ -91,7 +91,7 @@ MAY_SEE = {
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
                            "node/datadir", "node/members", "node/roster", "node/jobs"],
     # Commands do not include each other.
-    "ctl/cmd/backup": TOOL + ["ctl/archive", "ctl/jobs", "ctl/pki", "ctl/offline"],
+    "ctl/cmd/backup": TOOL + ["ctl/archive", "ctl/jobs", "ctl/local", "ctl/pki", "ctl/offline"],
     "ctl/cmd/bench": TOOL + ["ctl/bench"],
     "ctl/cmd/dashboard": TOOL + ["ctl/jobs", "common/http"],
     "ctl/cmd/dev": TOOL + ["ctl/local"],

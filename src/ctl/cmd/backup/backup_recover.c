@@ -13,6 +13,7 @@
 #include "ctl/cmd/backup/overdue.h"
 #include "ctl/cmd/backup/preflight.h"
 #include "ctl/cmd/backup/steps.h"
+#include "ctl/local/ctl_served.h"
 #include "ctl/offline/machine.h"
 #include "ctl/offline/salvage.h"
 #include "ctl/offline/seed.h"
@@ -276,6 +277,11 @@ static bool recover(struct backup_run *r)
     }
     if (access(r->data_dir, F_OK) != 0 && errno == ENOENT) {
         return archive_fail(r->error, SURVIVOR_NO_DATA, r->data_dir);
+    }
+    if (ctl_served_exists(r->data_dir)) {
+        return archive_fail(
+            r->error, "%s belongs to 'coolbeans serve'; use --data-dir %s/" CTL_SERVED_NODE_DIR,
+            r->data_dir, r->data_dir);
     }
     if (!place_open(&c.place, r->data_dir, r->error)) {
         return false;

@@ -5,6 +5,7 @@
 
 #include "common/sys/cb_config.h"
 #include "common/sys/cb_file.h"
+#include "ctl/local/ctl_served.h"
 #include "ctl/pki/files.h"
 #include "ctl/pki/settings.h"
 
@@ -24,6 +25,7 @@ struct plan {
     const char *address;
     struct cb_span conf;
     bool is_service; /* coolbeans-node.service uses the directory */
+    bool is_served;  /* `coolbeans serve` does */
     bool has_bundles;
     char owner[64]; /* of the directory */
     unsigned number;
@@ -49,15 +51,22 @@ static struct path quote(const char *text)
     return quoted;
 }
 
+static bool is_at(const struct stat *dir, const char *path)
+{
+    struct stat other;
+    return stat(path, &other) == 0 && dir->st_dev == other.st_dev && dir->st_ino == other.st_ino;
+}
+
 static void inspect(struct plan *p)
 {
     struct stat ours = {0};
-    struct stat theirs;
+    struct path above = files_path("%s/../..", p->steps->dir);
     struct setting dir = settings_get(p->conf, "data-dir");
     bool is_installed = p->conf.len > 0 || files_exist(CB_CONFIG_DIR "/node.env");
     p->is_service = stat(p->steps->dir, &ours) == 0 && is_installed &&
-                    stat(dir.value[0] != '\0' ? dir.value : NODE_DIR, &theirs) == 0 &&
-                    ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
+                    is_at(&ours, dir.value[0] != '\0' ? dir.value : NODE_DIR);
+    p->is_served = ctl_served_exists(above.text) &&
+                   is_at(&ours, files_path("%s/" CTL_SERVED_NODE_DIR, above.text).text);
     p->has_bundles = p->is_service && settings_get(p->conf, "tls-cert").value[0] != '\0';
     const struct passwd *user = getpwuid(ours.st_uid);
     if (user != NULL) {
@@ -151,6 +160,17 @@ static void print_members(struct plan *p)
     }
 }
 
+/* The proxy of `serve` remembers no cluster, and its empty node waits to be added. */
+static void print_serve(struct plan *p)
+{
+    begin_step(p);
+    fputs("Start 'coolbeans serve' with its usual command line.\n", p->out);
+    begin_step(p);
+    fputs("For each other member, if any: stop it, move its DIR/" CTL_SERVED_NODE_DIR
+          " aside, start it,\n     and run 'coolbeans member add NAME=HOST:PORT'.\n",
+          p->out);
+}
+
 void steps_print(const struct steps *s, FILE *out)
 {
     struct cb_buf conf = CB_BUF_NULL;
@@ -161,9 +181,13 @@ void steps_print(const struct steps *s, FILE *out)
     }
     inspect(&p);
     fprintf(out, "%s holds a new cluster of one member. Next:\n", s->dir);
-    print_start(&p);
-    print_proxies(&p);
-    print_members(&p);
+    if (p.is_served) {
+        print_serve(&p);
+    } else {
+        print_start(&p);
+        print_proxies(&p);
+        print_members(&p);
+    }
     if (s->attic != NULL) {
         begin_step(&p);
         fprintf(out, "When the cluster is healthy and backed up, remove the old data in %s.\n",
