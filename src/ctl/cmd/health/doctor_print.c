@@ -62,7 +62,9 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
     for (uint32_t i = 0; i < f->n_proxies; i++) {
         print_proxy(out, &f->proxies[i]);
     }
-    if (f->n_proxies == 0) {
+    if (f->n_proxies == 0 && ctl_status_leader(&f->status) == NULL) {
+        fputs("the proxies cannot be listed without a leader\n", out);
+    } else if (f->n_proxies == 0) {
         fputs("no proxy was found; clients cannot connect until a coolbeans-proxy runs\n", out);
     }
     for (size_t i = 0; i < r->n; i++) {
