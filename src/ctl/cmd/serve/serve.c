@@ -391,8 +391,8 @@ const struct cli_command cmd_serve = {
         "\n"
         "SIGTERM and SIGINT stop the server. SIGUSR1 makes it refuse puts. SIGHUP reloads the "
         "daemons' configuration.\n"
-        "Exit status: 0 stopped by a signal, 1 failed, 2 invalid options, 78 the node's data needs "
-        "an operator.",
+        "Exit status: 0 stopped by a signal, 1 failed, 2 invalid options, 78 the node's data is "
+        "incomplete or another node's.",
     .examples = "coolbeans serve -l 127.0.0.1 -p 11300 -b /var/lib/beanstalkd\n"
                 "coolbeans serve -b data --insecure --name n1 \\\n"
                 "    --cluster n1=a:11301,n2=b:11301,n3=c:11301",
