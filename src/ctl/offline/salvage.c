@@ -157,7 +157,9 @@ static size_t replay(struct salvage *v)
 static void rescue_put(struct salvage *v, const struct jsm_item *item, uint64_t index)
 {
     const struct cb_command *c = &item->command;
-    const char *tube = cb_map_get(&v->used_tubes, pair(item->session, c->conn));
+    bool is_load = c->op == CB_OP_LOAD_JOB;
+    const char *tube = is_load ? salvage_keep_name(v, c->tube)
+                               : cb_map_get(&v->used_tubes, pair(item->session, c->conn));
     const struct archive_job job = {
         .id = v->head.next_id,
         .pri = c->pri,
@@ -166,11 +168,30 @@ static void rescue_put(struct salvage *v, const struct jsm_item *item, uint64_t 
         .created_ns = v->head.taken_ns,
         .tube = cb_span_str(tube != NULL ? tube : SALVAGE_TUBE),
         .body = c->body.len > 0 ? c->body : cb_span_str(""),
+        .extras = c->extras,
     };
-    char why[96];
-    (void)snprintf(why, sizeof(why), "put in entry %" PRIu64 " under another id; it may be done",
-                   index);
+    char id[32] = "another id";
+    char why[112];
+    if (is_load) {
+        (void)snprintf(id, sizeof(id), "the id %" PRIu64, c->id);
+    }
+    (void)snprintf(why, sizeof(why), "%s in entry %" PRIu64 " under %s; it may be done",
+                   is_load ? "loaded" : "put", index, id);
     salvage_bury(v, job, why);
+}
+
+/* Returns a key that is the same for each resend of a new job, or 0 if the item creates none. The
+ * id is part of it, because another job can take the position of a load that was refused. */
+static uint64_t new_job_key(const struct salvage *v, const struct jsm_item *item)
+{
+    const struct cb_command *c = &item->command;
+    if (item->kind == JSM_ITEM_OPERATION && c->op == CB_OP_LOAD_JOB) {
+        const struct cb_progress *source = jsm_read_source(v->survivor->machine, c->token);
+        bool is_applied = source != NULL && c->position <= source->position;
+        return is_applied ? 0 : pair(pair(c->token, c->position), c->id);
+    }
+    bool is_put = item->kind == JSM_ITEM_REQUEST && c->op == CB_OP_PUT;
+    return is_put ? pair(item->session, item->number) : 0;
 }
 
 /* Returns the tube that the item makes its connection use, or an empty span. */
@@ -190,7 +211,7 @@ static struct cb_span tube_used_after(const struct jsm_item *item)
     return c->op == CB_OP_USE ? c->tube : CB_SPAN_NULL;
 }
 
-/* Keeps the puts of the entries from position `from` on. Earlier entries only show which tube a
+/* Keeps the new jobs of the entries from position `from` on. Earlier entries only show which tube a
  * connection uses. */
 static void rescue_puts(struct salvage *v, size_t from)
 {
@@ -205,12 +226,11 @@ static void rescue_puts(struct salvage *v, size_t from)
         }
         for (uint32_t k = 0; k < entry.n_items; k++) {
             const struct jsm_item *item = &entry.items[k];
-            bool is_put = item->kind == JSM_ITEM_REQUEST && item->command.op == CB_OP_PUT;
-            uint64_t request = pair(item->session, item->number);
+            uint64_t request = i >= from ? new_job_key(v, item) : 0;
             struct cb_span used = tube_used_after(item);
             if (used.len > 0) {
                 salvage_use_tube(v, item->session, item->command.conn, salvage_keep_name(v, used));
-            } else if (is_put && i >= from && cb_map_get(&taken, request) == NULL) {
+            } else if (request != 0 && cb_map_get(&taken, request) == NULL) {
                 cb_map_put(&taken, request, v);
                 rescue_put(v, item, v->log.entries[i].index);
             }

@@ -7,7 +7,7 @@ import shutil
 from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.jobs import EVERYTHING, populate, read_jobs, same_jobs
-from cbtest.testing import check, equal
+from cbtest.testing import check, equal, until
 
 PAGE = 4096
 
@@ -127,6 +127,26 @@ def puts_behind_a_gap_are_buried(options):
             check(last < min(buried) and max(buried) < client.put(b"new"), "an id is used again")
 
 
+def loads_behind_a_gap_are_buried(options):
+    with Cluster(options, "loads", nodes=1) as c:
+        with c.client() as client:
+            client.use("orders")
+            ids = [client.put(b"loaded %d" % i, pri=i) for i in range(3)]
+            c.tool("backup", "backup", c.via_nodes)
+            for job in ids:
+                client.delete(job)
+            client.put(b"in the gap")
+            until("feature level 3", 60, lambda: client.ask("coolbeans-source 1", ".*")[0] == "NOT_FOUND")
+            c.tool("restore", "backup", "--add", c.via_nodes)
+        c.stop_all()
+        (c.data["n1"] / "state/db/data.mdb").unlink()
+        corrupt(c.data["n1"] / "raft", b"in the gap")
+        buried = [int(line.split()[2]) for line in salvage(c, 1).splitlines() if "loaded in entry" in line]
+        with c.client() as client:
+            equal([(j["tube"], j["state"], int(j["pri"]), j["body"]) for j in read_jobs(client, buried).values()],
+                  [("orders", "buried", i, b"loaded %d" % i) for i in range(3)], "the rescued jobs")
+
+
 def is_leaf_with(page, text):
     """The unused middle of an LMDB page can hold bytes of another page. Its end is stored at offset 14."""
     return page[10] == 2 and text in page[int.from_bytes(page[14:16], "little"):]
@@ -153,4 +173,5 @@ def a_lost_page_costs_only_its_jobs(options):
 if __name__ == "__main__":
     testing.main([a_corrupt_body_costs_one_job, a_corrupt_entry_that_was_applied_costs_nothing,
                   a_complete_log_replaces_a_lost_database, puts_behind_a_gap_are_buried,
-                  a_lost_page_costs_only_its_jobs], testing.parse(testing.parser(__doc__)))
+                  loads_behind_a_gap_are_buried, a_lost_page_costs_only_its_jobs],
+                 testing.parse(testing.parser(__doc__)))
