@@ -110,14 +110,16 @@ bool ctl_load_jobs(struct ctl_leader *l,
                    const struct archive_job *jobs,
                    uint32_t n,
                    struct cb_span note,
-                   uint64_t *ids)
+                   uint64_t *ids,
+                   uint32_t *n_loaded)
 {
     uint32_t most = (uint32_t)cb_min(n, CB_OPERATIONS_MAX);
     struct cb_command *commands = cb_calloc(most + 1, sizeof(*commands));
     struct cb_reply *replies = cb_calloc(most + 1, sizeof(*replies));
     memset(ids, 0, n * sizeof(*ids));
     bool ok = true;
-    for (uint32_t at = 0; ok && at < n;) {
+    uint32_t at = 0;
+    while (ok && at < n) {
         uint64_t now_ns = cb_clock_wall_ns(cb_clock_system());
         uint32_t count = 0;
         for (size_t bytes = 0; at + count < n && count < most && bytes < CALL_BYTES; count++) {
@@ -130,8 +132,12 @@ bool ctl_load_jobs(struct ctl_leader *l,
         ok = ctl_admin_apply(l, commands, count, replies);
         for (uint32_t i = 0; ok && i < count; i++) {
             ok = is_loaded(l, &replies[i]);
-            ids[at++] = replies[i].id;
+            ids[at] = replies[i].id;
+            at += ok;
         }
+    }
+    if (n_loaded != NULL) {
+        *n_loaded = at;
     }
     cb_free(commands);
     cb_free(replies);

@@ -38,14 +38,16 @@ CB_MUST_USE bool ctl_load_begin(struct ctl_leader *l,
 /* Loads the jobs at the positions from `first` on. Buried jobs are kicked in load order, and a
  * reserved job becomes ready. Sets ids[i] to the job's id in the cluster, or to 0 if this call did
  * not load it or cannot tell, as after a failover. `ids` is also set after a failure. A `note` that
- * is not empty replaces the source's, in the operation that loads the first job. */
+ * is not empty replaces the source's, in the operation that loads the first job. `n_loaded`,
+ * unless NULL, is set to the number of leading positions that are known to be applied. */
 CB_MUST_USE bool ctl_load_jobs(struct ctl_leader *l,
                                uint64_t source,
                                uint64_t first,
                                const struct archive_job *jobs,
                                uint32_t n,
                                struct cb_span note,
-                               uint64_t *ids);
+                               uint64_t *ids,
+                               uint32_t *n_loaded);
 /* Pauses a tube unless it is paused for longer already. The tube need not exist yet. */
 CB_MUST_USE bool ctl_load_pause(struct ctl_leader *l,
                                 uint64_t source,

@@ -16,6 +16,7 @@ from cbtest.beanstalk import Refused, connect, parse_address
 from cbtest.cluster import Cluster
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, say, until
+from cbtest.tool import Tool
 
 OFFSET = 10 ** 12
 DAY = 86400
@@ -100,6 +101,37 @@ class Tap(Background):
         super().stop()
         for s in self.listener, *self.peers:
             s.close()
+
+
+class LostReply(Tap):
+    """Stands between the tool and a node. After passing on the first load of the body "resent", it calls
+    `at_load` and disconnects."""
+
+    def __init__(self, address, at_load):
+        super().__init__(address, None)
+        self.at_load = at_load
+
+    def forward(self, source):
+        data = source.recv(65536)
+        self.peers[source].sendall(data)
+        if b"resent" in data and self.at_load:
+            hook, self.at_load = self.at_load, None
+            hook()
+            return False
+        return bool(data)
+
+
+class OtherHost(Tap):
+    """Shows beanstalkd under a random host name, as if it were another one with the same port."""
+
+    def __init__(self, address):
+        super().__init__(address, None)
+        self.name = random.randbytes(100).hex().encode()
+
+    def forward(self, source):
+        data = source.recv(65536)
+        self.peers[source].sendall(re.sub(rb"(?<=\nhostname: ).*", lambda name: self.name[:len(name[0])], data))
+        return bool(data)
 
 
 def interrupt(rig):
@@ -228,6 +260,48 @@ def a_job_that_is_cancelled_meanwhile_stays_deleted(options):
         equal([job[0] for job in facts(plain, ids)], [str(ids[0]), "", str(ids[2])], "the jobs")
 
 
+def a_cancelled_job_of_a_resent_load_is_deleted_or_named(options):
+    with migration(options) as (rig, old), rig.client("p2") as plain:
+        def finish_and_cancel(ids, code):
+            total = count(old) + count(plain)
+
+            def cancel():
+                until("the load", 30, lambda: count(plain) == total)
+                for i in ids:
+                    old.delete(i)
+
+            with LostReply(rig.via_nodes.split("=")[1], cancel) as tap:
+                done = Tool(options)("migrate", "finish", rig.old, "--quiet", "0s", "--nodes", tap.address,
+                                     "--proxy", rig.proxies["p2"], code=code)
+            return [int(i) for i in re.findall(r"a client deleted job (\d+) of tube default", done.stderr)]
+
+        own = plain.put(b"own", delay=DAY)
+        rig.tool("migrate", "start", rig.old)
+        ids = [old.put(b"resent", delay=DAY) for _ in range(3)]
+        equal(finish_and_cancel([own, ids[2]], 1), [own], "the named jobs")
+        equal([job[0] for job in facts(plain, ids)], [str(own), str(ids[1]), ""], "the jobs")
+        equal(finish_and_cancel([old.put(b"resent", delay=DAY)], 0), [], "the named jobs if all keep their ids")
+        equal(count(plain), 3, "jobs")
+
+        rig.kill("old")
+        old = rig.beanstalkd("old", address=rig.old, binlog=False)
+        equal([old.put(b"resent again", delay=DAY) for _ in range(2)], ids[:2], "the ids after a restart")
+        equal((finish_and_cancel([ids[1]], 1), plain.peek(ids[1])[1]), ([ids[1]], b"resent"), "a reused id")
+
+
+def another_beanstalkd_with_the_same_port_is_refused(options):
+    with migration(options) as (rig, _):
+        def is_refused():
+            with OtherHost(rig.old) as tap:
+                done = rig.tool("migrate", "finish", tap.address, "--quiet", "0s", code=None)
+            return done.returncode == 1 and "is not migrating from" in done.stderr
+
+        until("a refusal, once the proxy has reported its beanstalkd", 30, is_refused, every=0.5)
+        rig.kill("old")
+        rig.beanstalkd("old", address=rig.old, binlog=False).put(b"x", delay=DAY)
+        equal(finish(rig)["moved"], 1, "jobs of the proxy's beanstalkd after its restart")
+
+
 def a_draining_beanstalkd_can_be_emptied(options):
     with migration(options, binlog=True) as (rig, old), rig.client("p2") as plain:
         job = old.put(b"x", delay=DAY)
@@ -244,6 +318,7 @@ def a_full_cluster_loses_nothing(options):
         old.pause_tube("mail", DAY)
         for _ in range(2):
             rig.tool.refuses("the cluster is full", "migrate", "finish", rig.old)
+            equal((count(old), count(plain)), (3, 7), "jobs left and arrived")
         for i in ids[:7]:
             plain.delete(i)
         equal((finish(rig)["moved"], count(old), count(plain)), (3, 0, 3), "moved, left and arrived")
@@ -324,6 +399,8 @@ if __name__ == "__main__":
     testing.main([jobs_keep_ids_states_and_counters, a_late_start_renumbers_only_what_collides,
                   an_interrupted_batch_is_not_doubled, a_restarted_beanstalkd_keeps_its_new_jobs,
                   a_job_that_is_cancelled_meanwhile_stays_deleted, a_full_cluster_loses_nothing,
+                  a_cancelled_job_of_a_resent_load_is_deleted_or_named,
+                  another_beanstalkd_with_the_same_port_is_refused,
                   a_draining_beanstalkd_can_be_emptied, ctrl_c_loses_no_new_id,
                   beanstalkd_is_needed_while_it_is_used, kills_and_parallel_runs_lose_and_double_nothing,
                   *([speed] if "speed" in chosen.tests else [])], chosen)

@@ -29,7 +29,7 @@ static bool flush(struct fill *f)
         p = job->extras.ptr + job->extras.len;
     }
     bool ok = n == 0 || ctl_load_jobs(f->config.leader, f->config.source, f->position - n + 1,
-                                      f->jobs, n, CB_SPAN_NULL, f->ids);
+                                      f->jobs, n, CB_SPAN_NULL, f->ids, NULL);
     f->n = 0;
     cb_buf_clear(&f->bytes);
     return ok;

@@ -135,18 +135,26 @@ static struct quiet begin_quiet(struct migration *m)
     return (struct quiet){s->total_jobs, uv_hrtime(), known_s * CB_NS_PER_S};
 }
 
-/* A proxy reports its source only after a few seconds, so the port is compared instead. */
+/* A proxy reports its source only after a few seconds. Until one does, the port is compared. The
+ * source survives a restart of beanstalkd, unless its host name changes. */
 static bool has_migrating_proxy(struct migration *m)
 {
     const struct wire_status *status = ctl_leader_status(m->leader);
+    const char *wanted = strrchr(m->address, ':');
+    bool has_port = false;
+    bool has_other_source = false;
     for (uint32_t i = 0; status != NULL && i < status->n_proxies; i++) {
-        const char *port = strrchr(status->proxies[i].migrate_from, ':');
-        const char *wanted = strrchr(m->address, ':');
-        if (port != NULL && wanted != NULL && strcmp(port, wanted) == 0) {
+        const struct wire_proxy *p = &status->proxies[i];
+        const char *port = strrchr(p->migrate_from, ':');
+        if (p->migrate_source == m->server.id) {
             return true;
         }
+        if (port != NULL && wanted != NULL && strcmp(port, wanted) == 0) {
+            has_port = true;
+            has_other_source |= p->migrate_source != 0;
+        }
     }
-    return false;
+    return has_port && !has_other_source;
 }
 
 /* Keeps a mistyped --nodes, or a running dev cluster, from taking beanstalkd's jobs. */
@@ -240,6 +248,16 @@ static bool check_done(struct migration *m, bool has_producers)
                                      left);
 }
 
+static bool check_cancelled(const struct migration *m)
+{
+    return m->uncancelled == 0 ||
+           archive_fail(&m->cli->error,
+                        "the cluster still has %" PRIu64 " job%s that clients deleted, as listed "
+                        "above. Find each with 'coolbeans jobs TUBE', delete it with 'coolbeans "
+                        "delete ID', and run this command again",
+                        m->uncancelled, ctl_text_plural(m->uncancelled));
+}
+
 static enum cli_exit run_finish(struct cli *cli)
 {
     const struct finish_options *o = cli->options;
@@ -248,10 +266,11 @@ static enum cli_exit run_finish(struct cli *cli)
     if (m == NULL || !check_cluster_expects_jobs(m)) {
         return CLI_FAILED;
     }
-    bool ok = run_pass(m, o, &q) &&
-              (beanstalk_source_jobs(&m->server) > 0 || await_quiet(m, &q, o->quiet_ns));
+    bool ok = run_pass(m, o, &q) && (beanstalk_source_jobs(&m->server) > 0 || m->uncancelled > 0 ||
+                                     await_quiet(m, &q, o->quiet_ns));
     bool has_producers = ok && m->server.total_jobs != q.total_jobs;
-    ok = ok && (!has_producers || run_pass(m, o, &q)) && check_done(m, has_producers);
+    ok = ok && (!has_producers || run_pass(m, o, &q)) && check_cancelled(m) &&
+         check_done(m, has_producers);
     if (ok || m->moved > 0 || cli->json) {
         print_finish(cli, m, &q, ok);
     }

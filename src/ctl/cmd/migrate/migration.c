@@ -18,6 +18,7 @@ static void fini(void *data)
     struct migration *m = data;
     beanstalk_close(&m->old);
     beanstalk_close(&m->proxy);
+    cb_buf_fini(&m->proxy_error);
     ctl_leader_close(m->leader);
     json_decref(m->new_ids);
 }
@@ -47,7 +48,8 @@ struct migration *migration_open(struct cli *cli)
     struct migration *m = cli_own(cli, sizeof(*m), fini);
     m->cli = cli;
     m->address = cli->operands[0];
-    m->old = m->proxy = (struct beanstalk){.fd = -1, .error = &cli->error};
+    m->old = (struct beanstalk){.fd = -1, .error = &cli->error};
+    m->proxy = (struct beanstalk){.fd = -1, .error = &m->proxy_error};
     m->new_ids = json_array();
     if (!connect_old(m) || (m->targets = ctl_resolve(cli)) == NULL) {
         return NULL;

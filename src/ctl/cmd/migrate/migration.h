@@ -16,12 +16,14 @@ struct migration {
     const struct ctl_targets *targets;
     struct ctl_leader *leader;
     struct beanstalk old, proxy;
+    struct cb_buf proxy_error;
     struct beanstalk_source server; /* as last read */
     struct ctl_source record;
     uint64_t highest_id; /* on beanstalkd, as of migration_reserve_ids; may be too high */
     bool knows_highest_id;
     uint64_t moved, renumbered, pauses;
-    json_t *new_ids; /* with --json: [old, new] for each renumbered job */
+    uint64_t uncancelled; /* copies that remain of jobs that clients deleted */
+    json_t *new_ids;      /* with --json: [old, new] for each renumbered job */
 };
 
 /* Connects to the beanstalkd that the first operand names, and to the cluster. */

@@ -6,7 +6,8 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
-#include "ctl/client/ctl_proxy.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/cmd/migrate/cancel.h"
 #include "ctl/cmd/migrate/hold.h"
 #include "ctl/cmd/migrate/interrupt.h"
 #include "ctl/cmd/migrate/journal.h"
@@ -27,20 +28,30 @@ struct move {
     uint64_t shown_ns;
 };
 
-/* ---- deleting the originals ---- */
-
-/* A client deleted the original while it was being copied, so the copy must go too. */
-static bool delete_copy(struct migration *m, uint64_t id)
+/* Lets a step run after a failure. restore_error then joins the two messages. */
+static struct cb_buf set_error_aside(struct migration *m)
 {
-    return id == 0 ||
-           (ctl_proxy_connect(&m->proxy, m->targets) &&
-            beanstalk_ask(&m->proxy, "delete %" PRIu64, id) &&
-            (beanstalk_said(&m->proxy, "NOT_FOUND") || beanstalk_expect(&m->proxy, "DELETED")));
+    struct cb_buf first = m->cli->error;
+    cb_buf_init(&m->cli->error);
+    return first;
 }
+
+static void restore_error(struct migration *m, struct cb_buf first)
+{
+    struct cb_buf *error = &m->cli->error;
+    if (cb_buf_len(error) > 0) {
+        cb_buf_printf(&first, "%s%.*s", cb_buf_len(&first) > 0 ? "; " : "",
+                      CTL_TEXT(cb_buf_span(error)));
+    }
+    cb_buf_fini(error);
+    *error = first;
+}
+
+/* ---- deleting the originals ---- */
 
 /* Handles a delete that got NOT_FOUND: the job is gone, or a client has reserved it by its id. In
  * that case the copy must stay, because the journal makes a later run delete the original. */
-static bool delete_contended(struct migration *m, uint64_t id, uint64_t new_id)
+static bool delete_contended(struct migration *m, uint64_t id, bool *is_gone)
 {
     struct beanstalk *old = &m->old;
     for (uint64_t began_ns = uv_hrtime(); uv_hrtime() - began_ns < m->cli->timeout_ns;) {
@@ -48,7 +59,8 @@ static bool delete_contended(struct migration *m, uint64_t id, uint64_t new_id)
             return false;
         }
         if (beanstalk_said(old, "NOT_FOUND")) {
-            return delete_copy(m, new_id);
+            *is_gone = true;
+            return true;
         }
         uv_sleep(POLL_MS);
         if (!beanstalk_ask(old, "delete %" PRIu64, id) || beanstalk_said(old, "DELETED")) {
@@ -61,7 +73,9 @@ static bool delete_contended(struct migration *m, uint64_t id, uint64_t new_id)
                         id, m->address);
 }
 
-static bool delete_originals(struct move *v)
+/* `jobs` are the journal's jobs if this run has loaded them. Otherwise it is NULL, and a missing
+ * original says nothing about its copy, because the earlier run may have deleted it. */
+static bool delete_originals(struct move *v, const struct archive_job *jobs)
 {
     const struct journal *j = &v->journal;
     struct beanstalk *old = &v->m->old;
@@ -77,7 +91,11 @@ static bool delete_originals(struct move *v)
         is_deleted[i] = beanstalk_said(old, "DELETED");
     }
     for (uint32_t i = 0; ok && i < j->n; i++) {
-        ok = is_deleted[i] || delete_contended(v->m, j->ids[i], v->new_ids[i]);
+        bool is_gone = false;
+        ok = is_deleted[i] || delete_contended(v->m, j->ids[i], &is_gone);
+        if (is_gone && jobs != NULL) {
+            cancel_copy(v->m, &jobs[i], v->new_ids[i]);
+        }
     }
     return ok;
 }
@@ -123,7 +141,7 @@ static bool finish_last_batch(struct move *v)
     warn_of_unreported_ids(v);
     return v->journal.n == 0 ||
            ((v->journal.instance == m->server.instance || keep_surviving_jobs(v)) &&
-            delete_originals(v));
+            delete_originals(v, NULL));
 }
 
 /* Loads a pause of no length, which makes the journal obsolete. */
@@ -151,21 +169,31 @@ static void report_new_id(struct migration *m, uint64_t id, uint64_t new_id)
 }
 
 /* After a failed load, only the jobs that are known to have arrived are reported. */
-static void report_batch(struct move *v, bool is_loaded)
+static void report_batch(struct move *v)
 {
     struct migration *m = v->m;
-    for (uint32_t i = 0; i < v->journal.n; i++) {
-        uint64_t id = v->journal.ids[i];
-        if (v->new_ids[i] != 0 ? v->new_ids[i] != id : is_loaded && !migration_keeps_id(m, id)) {
+    for (uint32_t i = 0; i < v->batch.n; i++) {
+        uint64_t id = v->batch.jobs[i].id;
+        if (v->new_ids[i] != 0 ? v->new_ids[i] != id
+                               : i < v->journal.n && !migration_keeps_id(m, id)) {
             report_new_id(m, id, v->new_ids[i]);
         }
     }
     cli_flush(m->cli);
-    m->moved += is_loaded ? v->journal.n : 0;
+    m->moved += v->journal.n;
     if (uv_hrtime() - v->shown_ns >= PROGRESS_NS) {
         v->shown_ns = uv_hrtime();
         fprintf(stderr, "%" PRIu64 " jobs moved so far\n", m->moved);
     }
+}
+
+static uint32_t count_known_ids(const struct move *v)
+{
+    uint32_t n = 0;
+    while (n < v->journal.n && v->new_ids[n] != 0) {
+        n++;
+    }
+    return n;
 }
 
 /* The cluster reports a position as loaded without saying by whom. It was this command's resend
@@ -173,10 +201,7 @@ static void report_batch(struct move *v, bool is_loaded)
 static bool check_journal_is_ours(struct move *v, struct cb_span note)
 {
     struct migration *m = v->m;
-    bool is_certain = true;
-    for (uint32_t i = 0; i < v->journal.n; i++) {
-        is_certain = is_certain && v->new_ids[i] != 0;
-    }
+    bool is_certain = count_known_ids(v) == v->journal.n;
     struct ctl_source record;
     bool is_found;
     if (is_certain || !ctl_load_find(m->leader, m->record.id, &is_found, &record)) {
@@ -187,11 +212,13 @@ static bool check_journal_is_ours(struct move *v, struct cb_span note)
                         m->address);
 }
 
+/* Afterwards, also after a failure, the journal lists the jobs that are known to have arrived. */
 static bool load_batch(struct move *v)
 {
     struct migration *m = v->m;
     const struct batch *b = &v->batch;
     v->journal.n = 0;
+    memset(v->new_ids, 0, sizeof(v->new_ids));
     for (uint32_t i = 0; i < b->n; i++) {
         if (b->jobs[i].body.len > CB_JOB_SIZE_MAX) {
             return archive_fail(&m->cli->error,
@@ -209,8 +236,13 @@ static bool load_batch(struct move *v)
     struct cb_buf note = CB_BUF_NULL;
     journal_encode(&v->journal, &note);
     bool ok = ctl_load_jobs(m->leader, m->record.id, v->journal.first, b->jobs, b->n,
-                            cb_buf_span(&note), v->new_ids) &&
-              check_journal_is_ours(v, cb_buf_span(&note));
+                            cb_buf_span(&note), v->new_ids, &v->journal.n);
+    struct cb_buf cause = set_error_aside(m);
+    if (!check_journal_is_ours(v, cb_buf_span(&note))) {
+        v->journal.n = count_known_ids(v);
+        ok = false;
+    }
+    restore_error(m, cause);
     cb_buf_fini(&note);
     m->record.position += b->n;
     return ok;
@@ -247,9 +279,13 @@ static bool move_around(struct move *v, uint64_t id, enum archive_state state)
     /* The cluster does not keep the new ids, so they must be printed before the process ends. */
     interrupt_defer();
     bool is_loaded = load_batch(v);
-    report_batch(v, is_loaded);
+    report_batch(v);
     interrupt_allow();
-    return is_loaded && delete_originals(v);
+    /* A job that stayed on both servers would survive a client's delete of the original. */
+    struct cb_buf cause = set_error_aside(v->m);
+    bool is_deleted = v->journal.n == 0 || delete_originals(v, b->jobs);
+    restore_error(v->m, cause);
+    return is_loaded && is_deleted;
 }
 
 static bool move_tube(struct move *v, const char *tube, enum archive_state state)
