@@ -121,7 +121,9 @@ def only_used_ids_change(options):
 def a_new_cluster_remembers_its_source(options):
     with Cluster(options, "seeded", nodes=1, start=False) as cluster:
         binlog = write_binlog(cluster, "old", ["mail"], 3)
-        cluster.found("import", binlog)
+        part = cluster.tool("import", binlog, "--tube=mail", "--data-dir=part", "--as=d=127.0.0.1:1")
+        check("does not record this load" in part.stderr, "no warning that --tube leaves no record")
+        check("does not record" not in cluster.found("import", binlog).stderr, "a warning without --tube")
         with cluster.client() as client:
             for job in 1, 2, 3:
                 client.delete(job)

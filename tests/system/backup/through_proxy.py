@@ -57,6 +57,26 @@ def without_a_certificate(net):
         equal((result["jobs"], result["ids_kept"]), (in_mail, False), "the result")
 
 
+def a_put_that_a_deleted_job_absorbs_is_an_error(net):
+    with Cluster(net, "dedup", nodes=1) as cluster, cluster.client() as client:
+        until("feature level 3", 60, lambda: client.ask("coolbeans-source 1", ".*")[0] == "NOT_FOUND")
+        cluster.tool("policy", "set", "mail", "dedup-window=1h", cluster.via_nodes)
+        client.use("mail")
+        ids = [client.put(b"job %d" % i) for i in range(3)]
+        cluster.tool("backup", "backup", cluster.via_nodes)
+        (cluster.dir / "unusable").write_text("no certificate\n")
+        tool = cluster.tool.using(cluster.via_proxy, COOLBEANS_IDENTITY=cluster.dir / "unusable")
+
+        check("as duplicates: 3" in tool("restore", "backup", "--add").stderr, "no warning of jobs that exist")
+        client.delete(ids[0])
+        tool.refuses("1 of 3 jobs were not restored", "restore", "backup", "--add")
+        for job in ids[1:]:
+            client.delete(job)
+        tool.refuses("3 of 3 jobs were not restored", "restore", "backup")
+        cluster.tool("restore", "backup", cluster.via_nodes)
+        equal(client.stats()["current-jobs-ready"], 3, "jobs after a load through the nodes")
+
+
 def with_unreachable_nodes(net):
     """The node listens on its host's loopback, and only the proxy can be reached from outside."""
     host = net.host(11)
@@ -102,4 +122,5 @@ def a_stalled_node_is_no_reason(net):
 
 if __name__ == "__main__":
     testing.need("beanstalkd")
-    lab.main([without_a_certificate, with_unreachable_nodes, a_stalled_node_is_no_reason])
+    lab.main([without_a_certificate, a_put_that_a_deleted_job_absorbs_is_an_error, with_unreachable_nodes,
+              a_stalled_node_is_no_reason])

@@ -53,6 +53,13 @@ static bool into_directory(struct backup_run *r, const char *verb)
         tally_print(&r->tally, verb, cli_notes(r->cli));
         backup_run_print_steps(r, r->as);
     }
+    if (ok && r->tubes.len > 0) {
+        fprintf(stderr,
+                "warning: the new cluster does not record this load, because --tube was given. To "
+                "load more of %s later, select only other tubes with --tube; otherwise these jobs "
+                "will exist twice.\n",
+                r->operand);
+    }
     return ok;
 }
 

@@ -28,7 +28,7 @@ struct placed {
     uint64_t id; /* in the source; after the put, in the cluster */
     uint64_t rank;
     uint32_t pri, delay_s;
-    bool is_buried, is_gap;
+    bool is_buried, is_gap, is_twin;
     bool needs_kick; /* it is ready, but is put with its original delay */
     char tube[CB_TUBE_NAME_MAX + 1];
 };
@@ -41,11 +41,13 @@ struct proxy_load {
     struct cb_buf commands;
     struct placed batch[BATCH_JOBS];
     size_t n_batch;
-    struct cb_buf buried;      /* of struct placed */
-    uint64_t last_sent;        /* the source's id */
-    uint64_t n_put, last_put;  /* acknowledged jobs, and the source's id of the last one */
-    uint64_t highest, n_twins; /* the highest id received, and the puts that created no job */
-    uint64_t n_unknown;        /* puts that were sent but have no reply */
+    struct cb_buf buried;     /* of struct placed */
+    uint64_t last_sent;       /* the source's id */
+    uint64_t n_put, last_put; /* acknowledged jobs, and the source's id of the last one */
+    uint64_t highest;         /* the highest id received */
+    uint64_t n_twins;         /* puts that an existing job absorbed */
+    uint64_t n_missing;       /* puts that a deleted job absorbed */
+    uint64_t n_unknown;       /* puts that were sent but have no reply */
 };
 
 static volatile sig_atomic_t is_interrupted;
@@ -99,11 +101,12 @@ static size_t note_put(struct proxy_load *l, struct placed *p)
     l->keeps_ids = l->keeps_ids && id == p->id;
     l->n_put += !p->is_gap;
     l->last_put = p->is_gap ? l->last_put : p->id;
-    if (id <= l->highest) { /* a policy returned an existing job, which must stay as it is */
-        l->n_twins += !p->is_gap;
+    p->id = id;
+    if (id <= l->highest) { /* a policy returned an earlier job, which must stay as it is */
+        p->is_twin = !p->is_gap;
         return 0;
     }
-    p->id = l->highest = id;
+    l->highest = id;
     if (p->is_buried) {
         cb_buf_append(&l->buried, p, sizeof(*p));
     } else if (p->is_gap || p->needs_kick) {
@@ -111,6 +114,25 @@ static size_t note_put(struct proxy_load *l, struct placed *p)
         return 1;
     }
     return 0;
+}
+
+/* dedup-window also returns the id of a job that has been deleted since. */
+static bool count_twins(struct proxy_load *l)
+{
+    size_t n = 0;
+    for (const struct placed *p = l->batch; p < l->batch + l->n_batch; p++) {
+        if (p->is_twin) {
+            cb_buf_printf(&l->commands, "stats-job %" PRIu64 "\r\n", p->id);
+            n++;
+        }
+    }
+    bool ok = send_commands(l);
+    for (; ok && n > 0; n--) {
+        ok = beanstalk_read(&l->proxy);
+        l->n_twins += ok && beanstalk_said(&l->proxy, "OK");
+        l->n_missing += ok && !beanstalk_said(&l->proxy, "OK");
+    }
+    return ok;
 }
 
 static bool flush(struct proxy_load *l)
@@ -131,8 +153,9 @@ static bool flush(struct proxy_load *l)
             cb_buf_append_str(l->r->error, "; check its limits and its free disk space");
         }
     }
+    ok = ok && run_commands(l, n_more) && !l->is_refused && count_twins(l);
     l->n_batch = 0;
-    return ok && run_commands(l, n_more) && !l->is_refused;
+    return ok;
 }
 
 static bool put(struct proxy_load *l, const struct archive_job *job, bool is_gap)
@@ -177,8 +200,8 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
                       CTL_TEXT(p.tube), seconds_until(p.until_ns));
         ok = run_commands(l, 2);
     }
-    /* The id of this put distinguishes new jobs from those that the cluster has. */
-    return ok && (!l->may_have_policies || !backup_run_adds(l->r) || put_gap(l, 0));
+    /* The id of this put distinguishes new jobs from those that the cluster has or had. */
+    return ok && (!l->may_have_policies || l->keeps_ids || (put_gap(l, 0) && flush(l)));
 }
 
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
@@ -367,6 +390,21 @@ static bool send_jobs(struct proxy_load *l, const char *verb)
         fprintf(stderr,
                 "warning: jobs that the cluster's policies dropped as duplicates: %" PRIu64 "\n",
                 l->n_twins);
+    }
+    if (l->n_missing > 0) {
+        uint64_t n_new = total - l->n_missing - l->n_twins;
+        cb_buf_printf(r->error,
+                      "%" PRIu64 " of %" PRIu64 " jobs were not %s, because a tube's dedup-window "
+                      "remembers their bodies from jobs that no longer exist. Repeat the command "
+                      "with --nodes HOST:PORT, or after the window has passed",
+                      l->n_missing, total, verb);
+        if (n_new > 0) {
+            cb_buf_printf(r->error,
+                          ". First delete the %" PRIu64 " job%s that this run has put, to avoid "
+                          "duplicates",
+                          n_new, ctl_text_plural(n_new));
+        }
+        return false;
     }
     r->renumbered = l->keeps_ids ? 0 : total;
     tally_print(&r->tally, verb, cli_notes(r->cli));
