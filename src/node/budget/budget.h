@@ -20,7 +20,8 @@
 /* The contents of the queue. */
 struct budget_queue {
     uint64_t jobs, tubes, body_bytes;
-    uint64_t extras; /* jobs with optional fields, and puts that a policy remembers */
+    uint64_t extras;  /* jobs with optional fields */
+    uint64_t resends; /* puts that dedup-window remembers; they outlive their jobs */
 };
 
 /* ---- memory ---- */
@@ -42,8 +43,9 @@ struct budget_memory {
 
 /* Returns the limits for a process that may use `total` bytes. */
 struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache);
-/* Returns an upper estimate of the memory that the queue needs. It is 0 for an empty queue. */
-uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies);
+/* Returns the memory that the queue is charged on a member whose limit for jobs is `limit`. An
+ * empty queue is charged at most half of it. BUDGET_UNLIMITED gives an upper estimate. */
+uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies, uint64_t limit);
 /* Returns true if a member whose limit for jobs is `limit` cannot take more. */
 bool budget_is_memory_low(uint64_t used, uint64_t limit, bool was_low);
 

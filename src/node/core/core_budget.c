@@ -6,7 +6,8 @@ struct budget_queue core_queue(const struct core *c)
     return (struct budget_queue){.jobs = jsm_job_count(c->machine),
                                  .tubes = jsm_read_tube_count(c->machine),
                                  .body_bytes = jsm_body_bytes(c->machine),
-                                 .extras = jsm_read_extra_entries(c->machine)};
+                                 .extras = jsm_read_extras_count(c->machine),
+                                 .resends = jsm_read_resend_count(c->machine)};
 }
 
 struct budget_disk core_disk(const struct core *c)
@@ -39,14 +40,15 @@ const struct budget_memory *core_memory_budget(const struct core *c)
 
 uint64_t core_memory_free(const struct core *c)
 {
-    return cb_excess(c->memory.jobs, budget_queue_memory(core_queue(c), c->memory.body_cache == 0));
+    return cb_excess(c->memory.jobs,
+                     budget_queue_memory(core_queue(c), c->memory.body_cache == 0, c->memory.jobs));
 }
 
 uint64_t core_memory_in_use(const struct core *c)
 {
-    return budget_queue_memory(core_queue(c), false) + jsm_body_use(c->machine).resident_bytes +
-           c->bodies.here_bytes + store_pending_bytes(c->store) +
-           (c->replica != NULL ? replica_log_bytes(c->replica) : 0);
+    return budget_queue_memory(core_queue(c), false, BUDGET_UNLIMITED) +
+           jsm_body_use(c->machine).resident_bytes + c->bodies.here_bytes +
+           store_pending_bytes(c->store) + (c->replica != NULL ? replica_log_bytes(c->replica) : 0);
 }
 
 void core_budget_check(struct core *c)

@@ -63,7 +63,7 @@ static void evaluate(const struct core *c, struct core_voter *v, struct budget_q
         cb_log(is_low ? CB_LOG_WARN : CB_LOG_INFO, is_low ? "space.low" : "space.room",
                "member=%" PRIu64 " free_mib=%" PRIu64, v->id, free_bytes / CB_MIB);
     }
-    uint64_t used = budget_queue_memory(queue, v->load.keeps_bodies);
+    uint64_t used = budget_queue_memory(queue, v->load.keeps_bodies, v->load.job_memory);
     bool lacks_memory =
         v->load.job_memory != 0 && budget_is_memory_low(used, v->load.job_memory, v->lacks_memory);
     if (lacks_memory != v->lacks_memory) {

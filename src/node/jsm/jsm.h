@@ -304,8 +304,10 @@ const struct cb_policies *jsm_read_policies(const struct jsm *m);
 uint64_t jsm_read_policies_version(const struct jsm *m);
 /* Returns CB_ACTION_END counts of the policy with that index, since its pattern was first set. */
 const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index);
-/* Returns how many jobs have extras, and how many puts dedup-window remembers, together. */
-uint64_t jsm_read_extra_entries(const struct jsm *m);
+/* Returns how many jobs have extras. */
+uint64_t jsm_read_extras_count(const struct jsm *m);
+/* Returns how many puts dedup-window remembers. */
+uint64_t jsm_read_resend_count(const struct jsm *m);
 
 /* The leader expires jobs with JSM_ITEM_OVERDUE. These two tell it when and which. They come from
  * an index that is not replicated state, and may lag behind it for some entries (ADR 24). */

@@ -199,7 +199,12 @@ const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index)
     return m->policies.counts[index].n;
 }
 
-uint64_t jsm_read_extra_entries(const struct jsm *m)
+uint64_t jsm_read_extras_count(const struct jsm *m)
 {
-    return m->n_extras + m->resends.len;
+    return m->n_extras;
+}
+
+uint64_t jsm_read_resend_count(const struct jsm *m)
+{
+    return m->resends.len;
 }

@@ -37,8 +37,28 @@ static void only_jobs_count_towards_memory(void **state)
 {
     (void)state;
     const struct budget_queue queue = {.jobs = 10, .tubes = 1, .body_bytes = MIB(40)};
-    assert_int_equal(budget_queue_memory((struct budget_queue){.tubes = 1000000}, true), 0);
-    assert_int_equal(budget_queue_memory(queue, true) - budget_queue_memory(queue, false), MIB(40));
+    assert_int_equal(budget_queue_memory((struct budget_queue){.tubes = 1000000}, true, MIB(56)),
+                     0);
+    assert_int_equal(budget_queue_memory(queue, true, MIB(56)) -
+                         budget_queue_memory(queue, false, MIB(56)),
+                     MIB(40));
+}
+
+static void remembered_puts_neither_refuse_puts_nor_exceed_the_limit(void **state)
+{
+    (void)state;
+    /* Allocations of 96 bytes, the heap's array, and the map's two tables while it grows. */
+    const uint64_t table = CB_RESENDS_MAX * UINT64_C(96) + MIB(2) + MIB(8 + 4);
+    const struct budget_queue emptied = {.tubes = 1, .resends = CB_RESENDS_MAX};
+    for (uint64_t total = MIB(192); total <= MIB(1024); total += MIB(32)) {
+        const struct budget_memory m = budget_plan_memory(total, BUDGET_CACHE_AUTO);
+        uint64_t charged = budget_queue_memory(emptied, true, m.jobs);
+        assert_false(budget_is_memory_low(charged, m.jobs, true));
+        /* The plan has room for two states of m.jobs each. docs/POLICIES.md gives these limits. */
+        uint64_t fullest = m.jobs - charged + table;
+        assert_true(fullest + m.pinned_log <= 2 * m.jobs);
+        assert_true(total < MIB(320) || fullest <= m.jobs);
+    }
 }
 
 static void free_pages_count_while_the_log_can_work(void **state)
@@ -125,6 +145,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_parts_of_memory_fit_the_limit),
         cmocka_unit_test(only_jobs_count_towards_memory),
+        cmocka_unit_test(remembered_puts_neither_refuse_puts_nor_exceed_the_limit),
         cmocka_unit_test(free_pages_count_while_the_log_can_work),
         cmocka_unit_test(an_emptied_queue_accepts_puts),
         cmocka_unit_test(the_log_stays_within_the_disk),

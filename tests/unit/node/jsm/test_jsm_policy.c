@@ -178,7 +178,7 @@ static void a_window_outlives_the_job_and_refuses_when_bodies_are_not_logged(voi
         "c1> put 0 0 5 a; c1> delete 1; +9; c1> put 0 0 5 a => INSERTED 1; tube default ready=0\n"
         "space short; c1> put 0 0 5 a => OUT_OF_MEMORY; space enough\n"
         "+1; c1> put 0 0 5 a => INSERTED 2; +10");
-    assert_int_equal(jsm_read_extra_entries(jsm_script_machine(*state)), 0);
+    assert_int_equal(jsm_read_resend_count(jsm_script_machine(*state)), 0);
 }
 
 static void a_window_does_not_remember_an_absorbed_put(void **state)
@@ -214,7 +214,8 @@ static void the_memory_of_windows_is_bounded(void **state)
         jsm_script_apply(s, items, BATCH + 1);
     }
     assert_int_equal(jsm_job_count(m), 1 + CB_RESENDS_MAX + BATCH);
-    assert_int_equal(jsm_read_extra_entries(m), CB_RESENDS_MAX);
+    assert_int_equal(jsm_read_resend_count(m), CB_RESENDS_MAX);
+    assert_int_equal(jsm_read_extras_count(m), 0);
     jsm_script_destroy(s);
 }
 
