@@ -246,11 +246,24 @@ static int open_tables(struct store_env *e, enum store_env_mode mode)
     return mdb_txn_commit(txn); /* of a read transaction too: it keeps the handles */
 }
 
-int store_env_connect(struct store_env *e, enum store_env_mode mode)
+static int connect_first(struct store_env *e, enum store_env_mode mode)
 {
     int rc = open_with_fallback(e, mode);
     rc = rc == 0 ? extend_file(e) : rc;
     return rc == 0 ? open_tables(e, mode) : rc;
+}
+
+/* The file is not extended: a full disk can refuse that, and it is as long as it was for the
+ * environment that has just been closed. */
+int store_env_reconnect(struct store_env *e)
+{
+    if (e->env != NULL) {
+        mdb_env_close(e->env);
+        e->env = NULL;
+    }
+    int rc = store_locks_restore(&e->locks);
+    rc = rc == 0 ? open_with_fallback(e, STORE_ENV_FILLED) : rc;
+    return rc == 0 ? open_tables(e, STORE_ENV_FILLED) : rc;
 }
 
 /* The page size that the root page at `at` claims, 0 when it has none that can be. LMDB divides by
@@ -317,7 +330,7 @@ enum store_result store_env_open(const char *path,
         result = store_locks_open(&e->locks, path, err);
     }
     if (result == STORE_OK) {
-        int rc = store_env_connect(e, mode);
+        int rc = connect_first(e, mode);
         rc = exists ? rc : store_env_write_error(e, rc);
         result = store_env_result(e, rc, "open the database", err);
     }

@@ -60,7 +60,8 @@ void store_env_unref(struct store_env *e);
 /* Call after its directory was renamed, while no other thread uses it. */
 void store_env_set_path(struct store_env *e, const char *path);
 /* LMDB keeps the page buffers of its largest transaction until it is closed. This reopens it to
- * free them. Returns false, and does nothing, while a transaction is open. */
+ * free them. Returns false, and leaves it open, while a transaction is open or something that
+ * the reopening needs is missing. */
 bool store_env_trim(struct store_env *e);
 
 CB_MUST_USE enum store_result

@@ -5,9 +5,17 @@
  * others. LMDB then gives the environment up: each further transaction is refused with MDB_PANIC,
  * and the state is that of the commit before. So whoever gets that opens the database anew, when
  * all others have left. Walks are over then: their transactions were of the old environment. */
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/store/store_env_internal.h"
+
+/* LMDB needs three. The rest is for other threads, which open files and accept connections. */
+#define SPARE_DESCRIPTORS 32
+/* A closed database cannot wait long for descriptors or memory: the node's loop may wait for it. */
+#define REOPEN_TRIES 500
+#define REOPEN_PAUSE_US 10000
 
 static void must(int rc)
 {
@@ -61,8 +69,11 @@ static void replace(struct store_env *e)
     {
         store_env_walk_end(it);
     }
-    mdb_env_close(e->env);
-    int rc = store_env_connect(e, STORE_ENV_FILLED);
+    int rc = store_env_reconnect(e);
+    for (int tries = 1; rc > 0 && tries < REOPEN_TRIES; tries++) { /* above 0: an errno */
+        (void)usleep(REOPEN_PAUSE_US);
+        rc = store_env_reconnect(e);
+    }
     if (rc != 0) {
         cb_die("%s: cannot open the database again: %s: check the disk, "
                "then start the node again",
@@ -73,15 +84,37 @@ static void replace(struct store_env *e)
     must(pthread_cond_broadcast(&e->changed));
 }
 
+static bool has_spare_descriptors(const char *path)
+{
+    int fds[SPARE_DESCRIPTORS];
+    size_t n = 0;
+    while (n < SPARE_DESCRIPTORS && (fds[n] = open(path, O_RDONLY | O_CLOEXEC)) >= 0) {
+        n++;
+    }
+    for (size_t i = 0; i < n; i++) {
+        (void)close(fds[i]);
+    }
+    return n == SPARE_DESCRIPTORS;
+}
+
+/* A failure after the close is fatal, so everything that can be missing is checked before it. */
+static bool can_reopen(const struct store_env *e)
+{
+    return store_locks_restore(&e->locks) == 0 && store_locks_exist(&e->locks) &&
+           faccessat(e->locks.dir_fd, "data.mdb", R_OK | W_OK, 0) == 0 &&
+           has_spare_descriptors(e->path);
+}
+
 bool store_env_trim(struct store_env *e)
 {
     must(pthread_mutex_lock(&e->mu));
-    bool is_unused = e->n_inside == 0 && !e->is_reopening && cb_list_is_empty(&e->walks);
-    if (is_unused) {
+    bool can_trim =
+        e->n_inside == 0 && !e->is_reopening && cb_list_is_empty(&e->walks) && can_reopen(e);
+    if (can_trim) {
         replace(e);
     }
     must(pthread_mutex_unlock(&e->mu));
-    return is_unused;
+    return can_trim;
 }
 
 int store_env_begin(struct store_env *e, unsigned flags, MDB_txn **txn)

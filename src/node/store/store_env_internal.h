@@ -34,8 +34,9 @@ struct store_env {
     struct cb_list walks; /* of struct store_env_walk: their transactions outlast a call */
 };
 
-/* Opens `path` in LMDB; an LMDB code. */
-int store_env_connect(struct store_env *e, enum store_env_mode mode);
+/* Closes LMDB's environment and opens it again, without using disk space. Returns an LMDB code.
+ * After a failure, it can be called again. */
+int store_env_reconnect(struct store_env *e);
 
 /* ---- store_env_gate.c ---- */
 

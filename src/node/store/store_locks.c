@@ -178,6 +178,27 @@ enum store_result store_locks_open(struct store_locks *l, const char *path, stru
     return store_fail_errno(err, code, file, "create it");
 }
 
+int store_locks_restore(const struct store_locks *l)
+{
+    char table[MEMORY_MAX + 8];
+    struct stat st;
+    if (l->memory == NULL) {
+        return 0;
+    }
+    name_table(l->memory, table);
+    int code = make_memory(l->memory);
+    /* A table that is in use must not be opened: closing it would release LMDB's locks. */
+    if (code != 0 || (lstat(table, &st) == 0 && st.st_size >= TABLE_SIZE)) {
+        return code;
+    }
+    return fill_table(AT_FDCWD, table);
+}
+
+bool store_locks_exist(const struct store_locks *l)
+{
+    return faccessat(l->dir_fd, FILE_NAME, R_OK | W_OK, 0) == 0;
+}
+
 /* The next start may have to do without a new link. */
 static bool is_disk_full(int dir_fd)
 {

@@ -24,6 +24,11 @@ struct store_locks {
  * second descriptor of the table, when closed, takes all locks with it. */
 CB_MUST_USE enum store_result
 store_locks_open(struct store_locks *l, const char *path, struct store_error *err);
+/* Creates the table in memory again if it was removed, as systemd's RemoveIPC does. LMDB may have
+ * the database open. Returns an errno. */
+int store_locks_restore(const struct store_locks *l);
+/* Returns whether LMDB can open the table without creating it. */
+bool store_locks_exist(const struct store_locks *l);
 /* After LMDB has closed it. */
 void store_locks_close(struct store_locks *l);
 

@@ -4,14 +4,19 @@
  * that gets full, is in tests/system/resources/full_disk_cow.py. */
 #include "unit/node/store/store_reader.h"
 
+#include <errno.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "node/store/store_env.h"
 
 static long magic = BTRFS_SUPER_MAGIC;
 static bool has_no_room;
@@ -28,6 +33,12 @@ int fstatvfs(int fd, struct statvfs *s)
     (void)fd;
     *s = (struct statvfs){.f_frsize = 4096, .f_bavail = has_no_room ? 0 : 1 << 20};
     return 0;
+}
+
+int ftruncate(int fd, off_t length)
+{
+    errno = ENOSPC;
+    return has_no_room ? -1 : (int)syscall(SYS_ftruncate, fd, length);
 }
 
 /* Of `dir`, a database of the rig; "": it is no link. */
@@ -195,6 +206,77 @@ static void test_crash_and_copy(void **state)
     rig_fini(&r);
 }
 
+/* Opens the database of a new store by itself, so that the test decides when it is trimmed. */
+static struct store_env *start_env(struct rig *r, char table[static RIG_PATH_MAX])
+{
+    struct store_env *e;
+    char path[RIG_PATH_MAX + 32];
+    start(r, table);
+    rig_close(r);
+    (void)snprintf(path, sizeof(path), "%s/db", r->dir);
+    assert_int_equal(store_env_open(path, 64 * CB_MIB, STORE_ENV_EXISTING, &e, &r->err), STORE_OK);
+    return e;
+}
+
+static void write_and_finish(struct rig *r, struct store_env *e)
+{
+    assert_int_equal(store_env_set_local(e, "note", cb_span_str("x"), &r->err), STORE_OK);
+    store_env_unref(e);
+    rig_open(r);
+    rig_assert_contents(r, "a=1;");
+    rig_fini(r);
+}
+
+static void test_trim_on_a_full_disk(void **state)
+{
+    (void)state;
+    static const char filler[CB_STORE_LOCAL_MAX / 2];
+    struct rig r;
+    char table[RIG_PATH_MAX];
+    struct store_env *e = start_env(&r, table);
+    for (char name[] = "a"; name[0] <= 'z'; name[0]++) { /* an open would now extend the file */
+        assert_int_equal(store_env_set_local(e, name, cb_span(filler, sizeof(filler)), &r.err),
+                         STORE_OK);
+    }
+    has_no_room = true;
+    assert_true(store_env_trim(e));
+    has_no_room = false;
+    write_and_finish(&r, e);
+}
+
+static void test_trim_after_the_table_was_removed(void **state)
+{
+    (void)state;
+    struct rig r;
+    char table[RIG_PATH_MAX];
+    struct store_env *e = start_env(&r, table);
+    assert_int_equal(unlink(table), 0);
+    *strrchr(table, '/') = '\0';
+    assert_int_equal(rmdir(table), 0);
+    assert_int_equal(mkdir(table, 0700), 0);
+    assert_int_equal(chmod(table, 0755), 0); /* not this user's alone */
+    assert_false(store_env_trim(e));
+    assert_int_equal(rmdir(table), 0);
+    assert_true(store_env_trim(e));
+    write_and_finish(&r, e);
+}
+
+static void test_trim_waits_for_descriptors(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct rlimit before;
+    char table[RIG_PATH_MAX];
+    struct store_env *e = start_env(&r, table);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, before.rlim_max}), 0);
+    bool is_trimmed = store_env_trim(e);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_false(is_trimmed);
+    assert_true(store_env_trim(e));
+    write_and_finish(&r, e);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +286,9 @@ int main(void)
         cmocka_unit_test(test_other_process_finds_it_over_a_restart),
         cmocka_unit_test(test_swap),
         cmocka_unit_test(test_crash_and_copy),
+        cmocka_unit_test(test_trim_on_a_full_disk),
+        cmocka_unit_test(test_trim_after_the_table_was_removed),
+        cmocka_unit_test(test_trim_waits_for_descriptors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
