@@ -89,7 +89,7 @@ MAY_SEE = {
     # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
     "ctl/archive": BASE,
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
-                           "node/datadir", "node/members", "node/roster", "node/jobs"],
+                           "node/datadir", "node/members", "node/roster", "node/jobs", "node/upkeep"],
     # Commands do not include each other.
     "ctl/cmd/backup": TOOL + ["ctl/archive", "ctl/jobs", "ctl/local", "ctl/pki", "ctl/offline"],
     "ctl/cmd/bench": TOOL + ["ctl/bench"],

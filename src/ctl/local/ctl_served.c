@@ -15,7 +15,7 @@
 #include "ctl/local/ctl_cluster.h"
 
 #define LOCK_FILE CTL_SERVED_FOLDER "/serve.lock"
-#define TEXT_MAX (2 * CB_ADDRESS_MAX + 64)
+#define TEXT_MAX (2 * CB_ADDRESS_MAX + 96)
 /* Limits the wait for the children of a serve that was killed. The kernel kills them too. */
 #define CHILDREN_WAIT_MS 30000
 #define POLL_MS 10
@@ -47,12 +47,15 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
 {
     char text[TEXT_MAX + 1];
     char network[CB_ADDRESS_MAX];
+    char cluster[CB_ADDRESS_MAX];
     char *rest = text;
     ssize_t n = pread(fd, text, TEXT_MAX, 0);
     text[n > 0 ? n : 0] = '\0';
     take_line(&rest, "node ", out->node);
     take_line(&rest, "network ", network);
     take_line(&rest, "proxy ", out->proxy);
+    take_line(&rest, "cluster ", cluster);
+    out->cluster = strtoull(cluster, NULL, 16);
     return strtoull(network, NULL, 10);
 }
 
@@ -108,18 +111,24 @@ int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *erro
     return -1;
 }
 
-bool ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error)
+int ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error)
 {
     char text[TEXT_MAX];
-    int len = snprintf(text, sizeof(text), "node %s\nnetwork %" PRIu64 "\nproxy %s\n", s->node,
-                       own_network(), s->proxy);
-    errno = ENOSPC; /* for a short write */
-    if (pwrite(lock, text, (size_t)len, 0) != len || ftruncate(lock, len) != 0 ||
-        fsync(lock) != 0) {
-        cb_buf_printf(error, "cannot write %s/" LOCK_FILE ": %s", s->dir, strerror(errno));
-        return false;
+    char old[TEXT_MAX];
+    int len = snprintf(text, sizeof(text),
+                       "node %s\nnetwork %" PRIu64 "\nproxy %s\ncluster %016" PRIx64 "\n", s->node,
+                       own_network(), s->proxy, s->cluster);
+    if (pread(lock, old, sizeof(old), 0) == len && memcmp(old, text, (size_t)len) == 0) {
+        return 0;
     }
-    return true;
+    errno = ENOSPC; /* for a short write */
+    if (pwrite(lock, text, (size_t)len, 0) == len && ftruncate(lock, len) == 0 &&
+        fsync(lock) == 0) {
+        return 0;
+    }
+    int code = errno;
+    cb_buf_printf(error, "cannot write %s/" LOCK_FILE ": %s", s->dir, strerror(code));
+    return code;
 }
 
 bool ctl_served_exists(const char *dir)

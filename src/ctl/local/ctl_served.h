@@ -1,10 +1,11 @@
 /* DIR/coolbeans/serve.lock: the lock of a `coolbeans serve`, and the addresses at which other
- * commands reach it. The file has three lines, and is overwritten in place so that a restart needs
- * no free disk space:
+ * commands reach it. The file is overwritten in place, and only when it changes, so that a restart
+ * rarely needs free disk space:
  *
  *     node HOST:PORT
  *     network NUMBER      the inode of the network namespace, in which the addresses are valid
  *     proxy ADDRESS
+ *     cluster HEX         the cluster whose data is known to have the node's address; 0: none
  *
  * Byte 0 has a POSIX lock, which ends with serve. Byte 1 has an open file description lock, which
  * its children inherit and which therefore ends with the last of them.
@@ -29,11 +30,13 @@ struct ctl_served {
     char dir[PATH_MAX];
     char node[CB_ADDRESS_MAX];
     char proxy[CB_ADDRESS_MAX];
+    uint64_t cluster;
 };
 
 /* Locks `dir`, and returns the descriptor. `out` gets the last run's addresses, if any. */
 int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *error);
-CB_MUST_USE bool ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error);
+/* Returns 0, or an errno. */
+CB_MUST_USE int ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error);
 
 /* The rest is for other processes: closing the file would release the POSIX lock. */
 

@@ -1,11 +1,23 @@
 #include "ctl/offline/census.h"
 
+#include <stdlib.h>
+
 #include "ctl/offline/survivor.h"
 #include "node/replica/replica_uv.h"
 
 bool census_has_log(const char *dir)
 {
     return !replica_uv_is_empty(dir);
+}
+
+uint64_t census_cluster(const char *dir)
+{
+    char path[PATH_MAX];
+    struct store_identity owner;
+    struct store_error err;
+    datadir_path(dir, "state", path);
+    bool is_known = census_has_log(dir) && store_lmdb_identity(path, &owner, &err) == STORE_OK;
+    return is_known ? strtoull(owner.cluster, NULL, 16) : 0;
 }
 
 static bool has_applied_entries(const char *dir)

@@ -15,6 +15,9 @@ struct census {
 
 /* Returns whether the node has a Raft log, which it creates when it becomes a member. */
 bool census_has_log(const char *dir);
+/* Returns the id of the node's cluster, or 0 if it has none or no log. Does not open the database,
+ * so the node may be running. */
+uint64_t census_cluster(const char *dir);
 CB_MUST_USE bool census_take(const char *dir, struct census *out, struct cb_buf *error);
 
 #endif

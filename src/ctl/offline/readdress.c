@@ -2,6 +2,7 @@
 
 #include "ctl/offline/survivor.h"
 #include "node/members/identity.h"
+#include "node/upkeep/upkeep_room.h"
 
 static bool move(const struct survivor *s, const char *address, struct cb_buf *error)
 {
@@ -24,6 +25,12 @@ static bool move(const struct survivor *s, const char *address, struct cb_buf *e
         identity_load(&me, &config);
         CB_ASSERT(roster_move(&moved, self->id, grpc, self->move + 1));
         identity_set_roster(&me, &moved);
+        identity_load(&me, &config); /* a full disk is only a warning there */
+        if (!roster_equal(&me.roster, &moved)) {
+            return archive_fail(
+                error, "cannot store the address %s in %s: the disk is full; free some space",
+                address, s->dir.path);
+        }
     }
     return true;
 }
@@ -32,6 +39,7 @@ bool readdress_only_member(
     const char *dir, const char *name, const char *address, size_t *members, struct cb_buf *error)
 {
     struct survivor s;
+    upkeep_room_prepare(dir); /* as the node does when it starts */
     bool ok = survivor_open(&s, dir, error);
     *members = s.roster.n;
     if (ok && strcmp(s.dir.owner.node, name) != 0) {

@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -174,6 +175,57 @@ def reads_the_files_of_version_0_3_0(options):
         c.stop("serve")
 
 
+def failing_writes(c, error, when):
+    """Returns a prefix that makes these writes of serve to its lock file fail."""
+    return ["strace", "-D", "-o", os.devnull, "-P", c.dir / "coolbeans/serve.lock",
+            "-e", f"inject=pwrite64:error={error}:when={when}"]
+
+
+def await_cluster(c):
+    lock = c.dir / "coolbeans/serve.lock"
+    until("serve records its cluster", 30, lambda: re.search("cluster 0*[^0\n]", lock.read_text()))
+
+
+def starts_on_a_full_disk(options):
+    with serve.rig(options, "full") as c:
+        serve.start(c, "serve", "-b", c.dir)
+        await_cluster(c)
+        c.stop("serve")
+        c.prefix["serve"] = failing_writes(c, "EIO", "1+")
+        serve.start(c, "serve", "-b", c.dir)  # nothing has changed, so nothing is written
+        c.stop("serve")
+        c.prefix["serve"] = failing_writes(c, "ENOSPC", 1)
+        serve.start(c, "serve", "-b", c.dir, "-p", 12002)
+        check(c.lines("serve", "serve.unrecorded"), "no warning")
+        check(":12002" in c.tool.text("serve", "--health"), "the write was not retried")
+        c.stop("serve")
+
+
+def corrects_the_address_in_its_data(options):
+    with serve.rig(options, "address") as c:
+        def args(port):
+            return "-b", c.dir, "--name", "n1", "--cluster", f"n1=127.0.0.1:{port}"
+
+        def check_start():
+            serve.start(c, "serve", *args(12010))
+            listing = c.tool.text("member", "list")
+            equal(re.findall(r"\S+:\d+", listing), ["127.0.0.1:12010"], "the members")
+            await_cluster(c)
+            c.stop("serve")
+
+        check_start()
+        # The second write follows the change of the address.
+        c.prefix["moving"] = failing_writes(c, "EIO", 2)
+        equal(c.spawn("moving", "coolbeans", "serve", *args(12020)).wait(30), 1, "the exit status")
+        check(c.lines("moving", "node.member", ":12020"), "the address was not changed")
+        check_start()
+        node = c.dir / "coolbeans/node"
+        c.tool("backup", "saved", "--data-dir", node)
+        shutil.rmtree(node)
+        c.tool("restore", "saved", "--data-dir", node, "--as", "n1=127.0.0.1:12030")
+        check_start()
+
+
 def switches_to_another_user(options):
     with serve.rig(options, "user") as c:
         # The checkout may be below a folder that only root can enter.
@@ -194,8 +246,9 @@ def switches_to_another_user(options):
 
 
 if __name__ == "__main__":
-    testing.need("beanstalkd", "nsenter")
+    testing.need("beanstalkd", "nsenter", "strace")
     testing.isolate()
     testing.main([takes_the_options_of_beanstalkd, configuration_errors_end_it, is_process_1,
                   gives_up_on_a_daemon_that_keeps_dying, takes_a_socket_from_the_service_manager, imports_a_binlog_once,
-                  reads_the_files_of_version_0_3_0, switches_to_another_user])
+                  reads_the_files_of_version_0_3_0, starts_on_a_full_disk, corrects_the_address_in_its_data,
+                  switches_to_another_user])

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
 #include "common/beanstalk/beanstalk.h"
 #include "common/sys/cb_log.h"
@@ -187,10 +188,23 @@ static int readdress(void *data)
     return CLI_DONE;
 }
 
-/* New members learn the first one's address from it, so it must know its own. */
-static bool update_address(struct serve *s)
+/* New members learn the first one's address from it, so it must know its own. Checking that loads
+ * the whole state, so it is skipped if serve.lock has the same address for the same cluster.
+ * Restore, recover and import all create a new cluster. */
+static bool update_address(struct serve *s, const struct ctl_served *last, bool has_imported)
 {
-    if (!census_has_log(s->node_dir.text) ||
+    bool has_moved = strcmp(last->node, s->served.node) != 0;
+    if (has_moved && last->cluster != 0) {
+        /* After an interruption, the data may have either address. */
+        struct ctl_served unknown = *last;
+        unknown.cluster = 0;
+        if (ctl_served_save(&unknown, s->supervisor.lock, s->error) != 0) {
+            return false;
+        }
+    }
+    bool is_known =
+        !has_moved && last->cluster != 0 && last->cluster == census_cluster(s->node_dir.text);
+    if (is_known || has_imported || !census_has_log(s->node_dir.text) ||
         supervisor_run_task(&s->supervisor, readdress, s) == CLI_DONE) {
         return true;
     }
@@ -199,6 +213,36 @@ static bool update_address(struct serve *s)
                       s->node_dir.text, s->self.text);
     }
     return false;
+}
+
+/* Call only when the node's data has the current address. Returns an errno. */
+static int record(struct serve *s, struct cb_buf *error)
+{
+    s->served.cluster = census_cluster(s->node_dir.text);
+    return ctl_served_save(&s->served, s->supervisor.lock, error);
+}
+
+/* The node can start on a full disk, because it releases its ballast. */
+static bool record_before_start(struct serve *s, const struct ctl_served *last)
+{
+    int code = record(s, s->error);
+    if ((code != ENOSPC && code != EDQUOT) || strcmp(last->node, s->served.node) != 0) {
+        return code == 0;
+    }
+    cb_log(CB_LOG_WARN, "serve.unrecorded", "err=\"%.*s\"", (int)cb_buf_len(s->error),
+           cb_buf_span(s->error).ptr);
+    cb_buf_clear(s->error);
+    return true;
+}
+
+/* A new node gets its cluster only after it has started, and a full disk may get space. */
+static bool record_after_start(struct supervisor *supervisor)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    struct serve *s = CB_CONTAINER(supervisor, struct serve, supervisor);
+    int code = record(s, &ignored);
+    cb_buf_fini(&ignored);
+    return code == 0 && s->served.cluster != 0;
 }
 
 static void add_shared_args(const struct serve_options *o, struct ctl_args *a)
@@ -236,11 +280,12 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
         !open_dir(s) || (own[0] == '\0' && !choose_loopback_address(s, own))) {
         return false;
     }
-    bool has_moved = strcmp(s->served.node, own) != 0;
+    const struct ctl_served last = s->served;
     memcpy(s->served.node, own, CB_ADDRESS_MAX);
     ctl_installed_address(bound, 0, s->served.proxy);
     s->self = files_path("%s=%s", s->name, own);
     s->supervisor.config_dir = s->home.text;
+    s->supervisor.after_ready = record_after_start;
     cb_log(CB_LOG_INFO, "serve.starting", "dir=\"%s\" name=%s node=%s", s->served.dir, s->name,
            own);
     if (!serve_import(s, &has_imported)) {
@@ -250,8 +295,7 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
         cb_log(CB_LOG_WARN, "serve.empty", "dir=\"%s\" effect=\"the node starts without data\"",
                s->served.dir);
     }
-    return (has_imported || !has_moved || update_address(s)) &&
-           ctl_served_save(&s->served, s->supervisor.lock, s->error);
+    return update_address(s, &last, has_imported) && record_before_start(s, &last);
 }
 
 /* ---- the command ---- */

@@ -392,6 +392,9 @@ int supervisor_run(struct supervisor *s)
         timeout_ns = start_if_due(s, &s->node);
         /* The proxy's first attempt to connect then succeeds, without a backoff. */
         if (s->node.was_ever_ready) {
+            if (s->after_ready != NULL && s->after_ready(s)) {
+                s->after_ready = NULL;
+            }
             timeout_ns = cb_min(timeout_ns, start_if_due(s, &s->proxy));
         }
     }

@@ -26,11 +26,13 @@ struct supervisor_child {
 };
 
 struct supervisor {
-    /* The caller sets these four, and the `args` of both daemons. */
+    /* The caller sets these, and the `args` of both daemons. */
     struct cb_listen listeners;
     int lock; /* every child inherits it; -1: none */
     const char *config_dir;
     char address[CB_ADDRESS_MAX]; /* of the first listener, for the log */
+    /* Called when the node is first ready, and then every second until it returns true. */
+    bool (*after_ready)(struct supervisor *s);
 
     struct supervisor_child node, proxy, task;
     int signals, notifications;
