@@ -28,7 +28,8 @@
                 [CB_OP_RESERVE_JOB] = 6, [CB_OP_DELETE] = 8, [CB_OP_RELEASE] = 20,                 \
                 [CB_OP_BURY] = 8, [CB_OP_BURY_IF] = 6, [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 2,     \
                 [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3,              \
-                [CB_OP_POLICIES_SET] = 2, [CB_OP_REDRIVE] = 4}
+                [CB_OP_POLICIES_SET] = 2, [CB_OP_REDRIVE] = 4, [CB_OP_DELETE_HERE] = 3,            \
+                [CB_OP_DELETE_HERE_IF] = 3}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -329,6 +330,7 @@ static struct cb_command make_command(struct cb_rng *rng,
     case CB_OP_CONN_ABORT:
         q.position = s != NULL ? s->last_request - below(rng, s->last_request / 4 + 1) : 0;
         break;
+    case CB_OP_DELETE_HERE_IF:
     case CB_OP_DELETE_IF:
     case CB_OP_BURY_IF:
         q.id = pick_job(rng, m, c, q.op);
@@ -343,7 +345,7 @@ static struct cb_command make_command(struct cb_rng *rng,
     default:
         break;
     }
-    if (q.op == CB_OP_RELEASE || q.op == CB_OP_BURY ||
+    if (q.op == CB_OP_RELEASE || q.op == CB_OP_BURY || q.op == CB_OP_DELETE_HERE ||
         (q.op >= CB_OP_RESERVE_JOB && q.op <= CB_OP_TOUCH) || q.op == CB_OP_KICK_JOB) {
         q.id = pick_job(rng, m, c, q.op);
     }

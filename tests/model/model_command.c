@@ -173,8 +173,11 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         }
         return JSM_BURIED;
     }
+    bool here = j != NULL && j->tube == c->used;
     if ((q->op == CB_OP_DELETE && j != NULL && (mine || !reserved)) ||
-        (q->op == CB_OP_DELETE_IF && in_state)) {
+        (q->op == CB_OP_DELETE_HERE && here && (mine || !reserved)) ||
+        (q->op == CB_OP_DELETE_IF && in_state) ||
+        (q->op == CB_OP_DELETE_HERE_IF && here && in_state)) {
         j->tube->cmd_delete++;
         model_delete_job(m, j);
         return JSM_DELETED;
@@ -224,6 +227,8 @@ static const struct {
     {CB_OP_KICK, JSM_CMD_KICK},
     {CB_OP_PAUSE_TUBE, JSM_CMD_PAUSE_TUBE},
     {CB_OP_DELETE_IF, JSM_CMD_DELETE},
+    {CB_OP_DELETE_HERE, JSM_CMD_DELETE},
+    {CB_OP_DELETE_HERE_IF, JSM_CMD_DELETE},
     {CB_OP_KICK_IF, JSM_CMD_KICK},
     {CB_OP_BURY_IF, JSM_CMD_BURY},
 };

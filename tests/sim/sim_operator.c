@@ -195,6 +195,10 @@ void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, stru
             q->pri = 0;
             q->state = (uint32_t[]){CB_STATE_READY, CB_STATE_DELAYED,
                                     CB_STATE_BURIED}[sim_between(s, 0, 2)];
+            if (op == CB_OP_DELETE_IF && core_level(n->core) >= JSM_LEVEL_DELETE_HERE &&
+                sim_one_in(s, 2)) {
+                q->op = CB_OP_DELETE_HERE_IF;
+            }
             s->counters.conditional_requests++;
         }
     }

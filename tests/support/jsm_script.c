@@ -157,6 +157,7 @@ static const struct {
     {"reserve-with-timeout", CB_OP_RESERVE_WITH_TIMEOUT, "c"},
     {"reserve-job", CB_OP_RESERVE_JOB, "i"},
     {"delete", CB_OP_DELETE, "i"},
+    {"delete-here", CB_OP_DELETE_HERE, "i"},
     {"release", CB_OP_RELEASE, "ipd"},
     {"bury", CB_OP_BURY, "ip"},
     {"touch", CB_OP_TOUCH, "i"},

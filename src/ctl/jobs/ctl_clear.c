@@ -8,7 +8,7 @@
 
 /* Deletes in flight. Other clients' commands wait behind no more than these. */
 #define BATCH 1000
-_Static_assert(BATCH <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply is read");
+_Static_assert(BATCH + 2 <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply is read");
 
 static void add(void *data, const struct wire_job_row *job)
 {
@@ -56,41 +56,75 @@ static bool count_reply(struct ctl_clear *c, struct beanstalk *p)
     return beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "DELETED");
 }
 
-/* For a cluster without delete-if: the state can still change between the two commands. */
-static bool check_then_delete(struct ctl_clear *c, struct beanstalk *p, uint64_t id)
+/* For a cluster without delete-here: a job can still change between its check and its delete. */
+static bool
+check_then_delete(struct ctl_clear *c, struct beanstalk *p, const uint64_t *ids, size_t n)
 {
-    char state[16];
-    if (!beanstalk_ask(p, "stats-job %" PRIu64, id)) {
-        return false;
+    struct cb_buf commands = CB_BUF_NULL;
+    for (size_t i = 0; i < n; i++) {
+        cb_buf_printf(&commands, "stats-job %" PRIu64 "\r\n", ids[i]);
     }
-    beanstalk_stat(p, "state", state, sizeof(state));
-    return strcmp(state, ctl_text_state(c->state)) != 0 ||
-           (beanstalk_ask(p, "delete %" PRIu64, id) && count_reply(c, p));
+    bool ok = beanstalk_send(p, cb_buf_span(&commands));
+    size_t n_deletes = 0;
+    cb_buf_clear(&commands);
+    for (size_t i = 0; ok && i < n && (ok = beanstalk_read(p)); i++) {
+        char tube[sizeof(c->tube)];
+        char state[16];
+        beanstalk_stat(p, "tube", tube, sizeof(tube));
+        beanstalk_stat(p, "state", state, sizeof(state));
+        ok = beanstalk_said(p, "NOT_FOUND") || beanstalk_expect(p, "OK");
+        if (strcmp(tube, c->tube) == 0 &&
+            (c->state == 0 || strcmp(state, ctl_text_state(c->state)) == 0)) {
+            cb_buf_printf(&commands, "delete %" PRIu64 "\r\n", ids[i]);
+            n_deletes++;
+        }
+    }
+    ok = ok && beanstalk_send(p, cb_buf_span(&commands));
+    cb_buf_fini(&commands);
+    for (; ok && n_deletes > 0; n_deletes--) {
+        ok = beanstalk_read(p) && count_reply(c, p);
+    }
+    return ok;
+}
+
+/* The last `use` lets the emptied tube disappear although the connection stays open. */
+static bool send_batch(const struct ctl_clear *c, struct beanstalk *p, size_t n)
+{
+    struct cb_buf commands = CB_BUF_NULL;
+    cb_buf_printf(&commands, "use %s\r\n", c->tube);
+    for (size_t i = 0; i < n; i++) {
+        if (c->state == 0) {
+            cb_buf_printf(&commands, "delete-here %" PRIu64 "\r\n", id_at(c, i));
+        } else {
+            cb_buf_printf(&commands, "delete-here-if %" PRIu64 " %s\r\n", id_at(c, i),
+                          ctl_text_state(c->state));
+        }
+    }
+    cb_buf_append_str(&commands, "use default\r\n");
+    bool ok = beanstalk_send(p, cb_buf_span(&commands));
+    cb_buf_fini(&commands);
+    return ok;
 }
 
 bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
 {
     struct beanstalk *p = &q->proxy;
     size_t n = cb_min(BATCH, cb_buf_len(&c->ids) / sizeof(uint64_t));
-    struct cb_buf commands = CB_BUF_NULL;
-    for (size_t i = 0; i < n; i++) {
-        if (c->state == 0) {
-            cb_buf_printf(&commands, "delete %" PRIu64 "\r\n", id_at(c, i));
+    uint64_t unsupported[BATCH];
+    size_t n_unsupported = 0;
+    bool ok = send_batch(c, p, n) && beanstalk_read(p) && beanstalk_expect(p, "USING");
+    for (size_t i = 0; ok && i < n && (ok = beanstalk_read(p)); i++) {
+        if (ctl_queue_is_unsupported(q)) {
+            unsupported[n_unsupported++] = id_at(c, i);
         } else {
-            cb_buf_printf(&commands, "delete-if %" PRIu64 " %s\r\n", id_at(c, i),
-                          ctl_text_state(c->state));
+            ok = count_reply(c, p);
         }
     }
-    bool ok = beanstalk_send(p, cb_buf_span(&commands));
-    cb_buf_fini(&commands);
-    bool is_unsupported[BATCH] = {false};
-    for (size_t i = 0; ok && i < n; i++) {
-        ok = beanstalk_read(p);
-        is_unsupported[i] = ok && ctl_queue_is_unsupported(q);
-        ok = ok && (is_unsupported[i] || count_reply(c, p));
-    }
-    for (size_t i = 0; ok && i < n; i++) {
-        ok = !is_unsupported[i] || check_then_delete(c, p, id_at(c, i));
+    ok = ok && beanstalk_read(p) && beanstalk_expect(p, "USING");
+    /* Workers change states all the time, so a state is checked right before its job's delete. */
+    size_t step = c->state != 0 ? 1 : n_unsupported;
+    for (size_t i = 0; ok && i < n_unsupported; i += step) {
+        ok = check_then_delete(c, p, unsupported + i, step);
     }
     cb_buf_consume(&c->ids, ok ? n * sizeof(uint64_t) : 0);
     return ok;

@@ -55,7 +55,9 @@ static struct jsm_job *job_in_state(const struct jsm_conn *c, const struct cb_co
 static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm_job *j = job_in_state(c, cmd);
-    if (j == NULL || (j->state == JSM_JOB_RESERVED && j->holder != c)) {
+    bool is_limited = cmd->op == CB_OP_DELETE_HERE || cmd->op == CB_OP_DELETE_HERE_IF;
+    if (j == NULL || (j->state == JSM_JOB_RESERVED && j->holder != c) ||
+        (is_limited && j->tube != c->used)) {
         answer(c, request, JSM_NOT_FOUND);
         return;
     }
@@ -268,6 +270,8 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
         return;
     case CB_OP_DELETE:
     case CB_OP_DELETE_IF:
+    case CB_OP_DELETE_HERE:
+    case CB_OP_DELETE_HERE_IF:
         count(m, JSM_CMD_DELETE);
         delete_job(c, request, cmd);
         return;

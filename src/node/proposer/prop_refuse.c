@@ -26,6 +26,12 @@ static void add_space_item(struct proposer *p, bool is_short)
     entry_builder_add(&p->builder, &(struct jsm_item){.kind = JSM_ITEM_SPACE, .number = is_short});
 }
 
+static bool is_delete(uint32_t op)
+{
+    return op == CB_OP_DELETE || op == CB_OP_DELETE_IF || op == CB_OP_DELETE_HERE ||
+           op == CB_OP_DELETE_HERE_IF;
+}
+
 bool prop_refuse_add(struct proposer *p, struct cb_span encoded)
 {
     struct jsm_item item;
@@ -34,7 +40,7 @@ bool prop_refuse_add(struct proposer *p, struct cb_span encoded)
         return false;
     }
     entry_item_decode(encoded, &item);
-    if (item.command.op == CB_OP_DELETE || item.command.op == CB_OP_DELETE_IF) {
+    if (is_delete(item.command.op)) {
         p->freeing_batch = p->batch + 1;
     }
     if (item.command.op != CB_OP_PUT) {

@@ -39,6 +39,8 @@ static const struct route routes[BS_OP_COUNT] = {
     [BS_OP_DELETE_IF] = {.op = CB_OP_DELETE_IF},
     [BS_OP_KICK_IF] = {.op = CB_OP_KICK_IF},
     [BS_OP_BURY_IF] = {.op = CB_OP_BURY_IF},
+    [BS_OP_DELETE_HERE] = {.op = CB_OP_DELETE_HERE},
+    [BS_OP_DELETE_HERE_IF] = {.op = CB_OP_DELETE_HERE_IF},
 };
 
 bool engine_command_may_go(const struct engine_client *c,
@@ -122,7 +124,8 @@ static void take_request(struct engine_client *c, struct bs_command *command)
         BS_OP_USE) { /* the answer names it, and may come long after the request went */
         cb_buf_append(&s->text, command->tube.ptr, command->tube.len);
     }
-    if (command->op == BS_OP_DELETE || command->op == BS_OP_RELEASE || command->op == BS_OP_BURY) {
+    if (command->op == BS_OP_DELETE || command->op == BS_OP_DELETE_HERE ||
+        command->op == BS_OP_RELEASE || command->op == BS_OP_BURY) {
         engine_client_lets_go(c, command->id);
     }
     if (command->op == BS_OP_RESERVE || command->op == BS_OP_RESERVE_WITH_TIMEOUT) {

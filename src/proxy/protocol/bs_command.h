@@ -29,7 +29,7 @@ struct bs_command {
     uint32_t body_len;   /* put: as announced */
     uint32_t timeout_s;  /* reserve-with-timeout; at most CB_RESERVE_TIMEOUT_MAX */
     uint32_t count;      /* kick */
-    uint32_t state;      /* delete-if, kick-if, bury-if: enum cb_state */
+    uint32_t state;      /* the commands that end in -if: enum cb_state */
     uint64_t id;         /* commands on one job; any number that a client may write */
     struct cb_span tube; /* borrowed from the input or the parser until the next bs_parse */
     struct cb_buf body;  /* put, with BS_PARSE_COMMAND only: `body_len` bytes, now the caller's */

@@ -2,6 +2,8 @@
 """The commands policy and redrive, --grep, and what show and tubes tell about policies."""
 
 import contextlib
+import os
+import pty
 import time
 
 from cbtest import testing
@@ -136,7 +138,12 @@ def failed_jobs_are_found_and_redriven(options):
         equal(tool.json("redrive", "failed", "--grep", "user1", "--to", "slow"), {"redriven": 1}, "redrive --to")
         equal(ids(tool, "slow"), [jobs[1]], "the jobs of the target")
         check("are in failed" in tool("redrive", "mail", code=(0, 1)).stderr, "the note on dead letters")
-        equal(tool.text("redrive", "failed"), "redrove 2 jobs\n", "redrive")
+        keyboard, terminal = pty.openpty()
+        with tool.running("clear", "failed", "--grep", "user", stdin=terminal) as clear:
+            next(line for line in clear.stderr if "This deletes 2 " in line)
+            equal(tool.text("redrive", "failed"), "redrove 2 jobs\n", "redrive")
+            os.write(keyboard, b"y\n")
+            equal(clear.stdout.read(), "deleted 0 jobs\n", "a clear that was confirmed after the redrive")
         equal((ids(tool, "mail"), ids(tool, "failed")), ([jobs[0], jobs[2]], [native]), "the tubes' jobs")
         found = tool.json("show", jobs[0])
         equal([found[key] for key in ("attempts", "reserves", "releases", "origin")], [0, 0, 0, None], "the history")

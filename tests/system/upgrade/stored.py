@@ -64,7 +64,7 @@ def fill(c):
     c.pause_tube("paused", MAX)
     c.use("default")
     for _ in range(GONE_LARGE):
-        c.delete(c.put(bytes(LARGE)))
+        c.ask(f"delete-here {c.put(bytes(LARGE))}", "DELETED")  # the log then holds the newest operation
 
 
 def look(c, pause=range(MAX, MAX + 1)):
@@ -137,7 +137,7 @@ def go_on_with(options, path):
         c.start(*c.names)  # from files of both
         client = c.client()
         look(client)
-        if path.name.startswith("level-3"):
+        if path.name.startswith(("level-3", "level-4")):
             look_at_level_3(c)
         use(client)
 

@@ -16,7 +16,7 @@ from cbtest.testing import check, equal, say, until
 PUT_MAX_S = 2
 FOLLOWS_S = 30
 PROXIES = 2
-LEVEL = 3  # of the present programs
+LEVEL = 4  # of the present programs
 # commit: (its feature level, its exit status on a newer data directory)
 RELEASES = {releases.FIRST: (1, 1), releases.SECOND: (2, 78)}
 DAY_S = 86400
@@ -56,7 +56,7 @@ def too_old_to_join(c, old):
 def policies_wait_for(c, old_names):
     """Whichever release leads, the tool names the members that lack policies."""
     def names_them():
-        error = c.tool.refuses(f"needs feature level {LEVEL}", "policy", "set", "t", "max-jobs=1", c.via_nodes).stderr
+        error = c.tool.refuses("needs feature level 3", "policy", "set", "t", "max-jobs=1", c.via_nodes).stderr
         return {name for name in c.names if name in error.rpartition("upgrade ")[2]} == old_names
     until(f"policy set names {old_names}", 30, names_them)
     equal(c.tool.json("policy", "list", c.via_nodes)["policies"], [], "policies")

@@ -236,6 +236,7 @@ static void fill_request(struct wire_request *r, uint64_t number)
     } while (cb_op_specs[r->command.op].role != CB_ROLE_CLIENT);
     switch ((int)r->command.op) {
     case CB_OP_DELETE_IF:
+    case CB_OP_DELETE_HERE_IF:
     case CB_OP_KICK_IF:
     case CB_OP_BURY_IF:
         r->command.state = CB_STATE_BURIED;

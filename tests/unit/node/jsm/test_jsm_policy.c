@@ -170,6 +170,14 @@ static void unique_matches_waiting_jobs_only(void **state)
         "c1> put 0 0 5 {\"x\":1} => INSERTED 5; c1> put 0 0 5 {\"x\":1} => INSERTED 6");
 }
 
+static void delete_here_spares_a_job_that_has_left_the_tube(void **state)
+{
+    set(*state, POLICY(KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("failed")));
+    jsm_script_run(*state, "level 4; c1> put 0 0 5 a; c1> reserve; c1> release 1 0 0\n"
+                           "c1> delete-here 1 => NOT_FOUND; c1> use failed\n"
+                           "c1> delete-here 1 => DELETED");
+}
+
 static void a_window_outlives_the_job_and_refuses_when_bodies_are_not_logged(void **state)
 {
     set(*state, POLICY(KEY(DEDUP_WINDOW) = N(10)));
@@ -276,6 +284,7 @@ int main(void)
         TEST_WITHOUT_RELOAD(a_dead_letter_keeps_its_id_and_a_redrive_returns_it_once),
         TEST(backoff_doubles_within_its_range),
         TEST(unique_matches_waiting_jobs_only),
+        TEST(delete_here_spares_a_job_that_has_left_the_tube),
         TEST(a_window_outlives_the_job_and_refuses_when_bodies_are_not_logged),
         TEST(a_window_does_not_remember_an_absorbed_put),
         cmocka_unit_test(the_memory_of_windows_is_bounded),
