@@ -143,7 +143,8 @@ static void close_if_done(struct engine_client *c, bool all_taken)
 static void pace_reading(struct engine_client *c)
 {
     struct engine *e = c->engine;
-    bool pause = c->eof || c->finishing || cb_buf_len(&c->in) >= CB_CLIENT_READ_SIZE;
+    /* Reading continues after a quit, to notice a client that leaves without its replies. */
+    bool pause = c->eof || cb_buf_len(&c->in) >= CB_CLIENT_READ_SIZE;
     if (pause != c->paused) {
         c->paused = pause;
         e->ops.client_reading(e->ops.ctx, c->user, !pause);

@@ -259,6 +259,8 @@ uint64_t
 engine_request(struct engine_client *c, const struct cb_command *command, struct cb_buf *body);
 /* A request with no more than an op. */
 uint64_t engine_request_op(struct engine_client *c, enum cb_op op);
+/* Returns whether the operation opens, sets up or closes a connection. */
+bool engine_is_of_conn_life(uint32_t op);
 struct engine_read *engine_read_add(struct engine_client *c, const struct wire_read *wire);
 void engine_read_remove(struct engine_read *r);
 /* One that asks what a reserve would be answered: it is to be one. */

@@ -13,7 +13,7 @@ bool engine_has_room(const struct engine *e)
            e->n_reads < CB_PROXY_IN_FLIGHT_MAX;
 }
 
-static bool is_of_its_life(uint32_t op)
+bool engine_is_of_conn_life(uint32_t op)
 {
     return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE ||
            op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP || op == CB_OP_CONN_SET;
@@ -23,7 +23,7 @@ uint64_t
 engine_request(struct engine_client *c, const struct cb_command *command, struct cb_buf *body)
 {
     struct cb_command of_conn = *command;
-    if (!is_of_its_life(command->op)) {
+    if (!engine_is_of_conn_life(command->op)) {
         engine_conn_asks(c);
     }
     of_conn.conn = c->conn;

@@ -302,7 +302,7 @@ static void quit_closes_after_the_answers(void **state)
     rig_connect(&r, 0);
     rig_write(&r, 0, "delete 1\r\nquit\r\ndelete 2\r\n");
     rig_flush(&r);
-    rig_traced(&r, "client 0 reading off\nsend 3 #1 c1 CONN_OPEN; #2 c1 DELETE id=1; \n");
+    rig_traced(&r, "send 3 #1 c1 CONN_OPEN; #2 c1 DELETE id=1; \n");
     rig_result(&r, 1, 2, 1, WIRE_DELETED);
     rig_deliver(&r, 3, 2);
     rig_got(&r, 0, "DELETED\r\n");

@@ -32,7 +32,7 @@ static void one_that_only_reads_makes_no_request(void **state)
     rig_connect(&r, 0);
     rig_write(&r, 0, "peek 7\r\nquit\r\n");
     rig_flush(&r);
-    rig_traced(&r, "client 0 reading off\nsend 3 ?1 c1 kind=4 after=0; conns=1/0/0 after=0; \n");
+    rig_traced(&r, "send 3 ?1 c1 kind=4 after=0; conns=1/0/0 after=0; \n");
     (void)rig_read_result(&r, 1, false);
     rig_deliver(&r, 3, 0);
     rig_got(&r, 0, "NOT_FOUND\r\n");

@@ -42,6 +42,42 @@ static void only_unsent_puts_of_clients_that_left_are_dropped(void **state)
     rig_fini(&r);
 }
 
+/* Returns how many puts are left of a client that sends these bytes in a long outage, and
+ * leaves. */
+static unsigned puts_left_of(const char *bytes)
+{
+    struct rig r;
+    rig_start(&r);
+    r.reply.has_levels = true;
+    r.reply.levels.cluster = 3;
+    rig_deliver(&r, 2, 0);
+    rig_connect(&r, 0);
+    rig_closed(&r, "gone", NULL);
+    rig_write(&r, 0, bytes);
+    assert_false(CB_CONTAINER(r.engine->clients.next, struct engine_client, link)->paused);
+    rig_eof(&r, 0);
+    rig_sleep(&r, 5500);
+    rig_flush(&r);
+    unsigned left = queued(&r, CB_OP_PUT);
+    assert_int_equal(r.clients[0].close_asked, left == 0);
+    rig_fini(&r);
+    return left;
+}
+
+static void a_put_stays_if_a_later_command_may_depend_on_it(void **state)
+{
+    (void)state;
+    assert_int_equal(puts_left_of(PUT PUT "delete 7\r\n"), 2);
+    assert_int_equal(puts_left_of(PUT "use a\r\n" PUT), 0);
+}
+
+static void a_put_is_dropped_before_a_quit_and_behind_a_use(void **state)
+{
+    (void)state;
+    assert_int_equal(puts_left_of(PUT "quit\r\n"), 0);
+    assert_int_equal(puts_left_of("use a\r\n" PUT), 0);
+}
+
 static unsigned aborts_of_a_waiting_worker(uint32_t level)
 {
     struct rig r;
@@ -71,6 +107,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_unsent_puts_of_clients_that_left_are_dropped),
+        cmocka_unit_test(a_put_stays_if_a_later_command_may_depend_on_it),
+        cmocka_unit_test(a_put_is_dropped_before_a_quit_and_behind_a_use),
         cmocka_unit_test(a_pending_reserve_is_reported_from_feature_level_3_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
