@@ -44,7 +44,7 @@ struct budget_memory {
 /* Returns the limits for a process that may use `total` bytes. */
 struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache);
 /* Returns the memory that the queue is charged on a member whose limit for jobs is `limit`. An
- * empty queue is charged at most half of it. BUDGET_UNLIMITED gives an upper estimate. */
+ * empty queue is charged at most 3/4 of it. BUDGET_UNLIMITED gives an upper estimate. */
 uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies, uint64_t limit);
 /* Returns true if a member whose limit for jobs is `limit` cannot take more. */
 bool budget_is_memory_low(uint64_t used, uint64_t limit, bool was_low);

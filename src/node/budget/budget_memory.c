@@ -41,7 +41,7 @@ uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies, uint6
 {
     /* Workers cannot free remembered puts, so these alone must never refuse puts. CB_RESENDS_MAX
      * bounds the part that is not charged. */
-    uint64_t resends = cb_min(queue.resends * EXTRA_BYTES, limit / 2);
+    uint64_t resends = cb_min(queue.resends * EXTRA_BYTES, limit / 4 * 3);
     /* Refusing puts would not remove the tubes that connections alone keep alive. */
     return queue.jobs * JOB_BYTES + queue.extras * EXTRA_BYTES + resends +
            cb_min(queue.tubes, queue.jobs) * TUBE_BYTES + (keeps_bodies ? queue.body_bytes : 0);

@@ -57,7 +57,7 @@ static void remembered_puts_neither_refuse_puts_nor_exceed_the_limit(void **stat
         /* The plan has room for two states of m.jobs each. docs/POLICIES.md gives these limits. */
         uint64_t fullest = m.jobs - charged + table;
         assert_true(fullest + m.pinned_log <= 2 * m.jobs);
-        assert_true(total < MIB(320) || fullest <= m.jobs);
+        assert_true(total < MIB(256) || fullest <= m.jobs);
     }
 }
 
