@@ -118,6 +118,8 @@ def what_cannot_be_is_refused(options):
         check("there is no member" in run(c, "remove", "n9", code=1), "a name that nobody has")
         leader = c.leader()
         dead, alive = (n for n in c.founders if n != leader)
+        until("fault tolerance", ENDS_S, lambda: c.report()["survives"])
+        check("would be 0" in run(c, "replace", dead, c.members(alive), code=1), "a replacement by another member")
         c.kill(dead)
         check(f"{dead} is unhealthy" in run(c, "remove", alive, code=1), "a removal that would stop the cluster")
         check("would lose quorum: first restart" in run(c, "remove", alive, "--force", code=1), "it, by force")
@@ -127,6 +129,9 @@ def what_cannot_be_is_refused(options):
         run(c, "add", f"n4={c.grpc['n4']}")  # again: it is so
         run(c, "remove", dead)
         equal(set(members(c)), {leader, alive, "n4"}, "the members")
+        start_to_join(c, "n5")
+        said = run(c, "replace", alive, c.members("n5"), "--no-wait")
+        check("becomes a voter once" not in said and members(c)["n5"][0] == "voter", f"it did not wait: {said}")
 
 
 def a_joined_node_restarts(options):

@@ -200,7 +200,8 @@ static enum cli_exit run_replace(struct cli *cli)
 
 static const struct cb_option member_replace_flags[] = {
     {CLI_OPTION(ctl_operate_options, no_wait, "no-wait", FLAG, NULL),
-     .help = "do not wait until the new member is a voter"},
+     .help = "do not wait until the new member is a voter; with a new name and address, this "
+             "needs --force too"},
     {CLI_OPTION(ctl_operate_options, force, "force", FLAG, NULL),
      .help =
          "proceed even if fault tolerance drops; a change that would lose quorum is still refused"},

@@ -293,15 +293,21 @@ static enum cli_exit replace_in_place(const struct ctl_targets *t,
     return outcome;
 }
 
-/* Nothing is in the way, so that the cluster never has fewer. */
+/* Nothing is in the way, so that the cluster never has fewer. If the new member is a voter already,
+ * it may be one of the original members, and the rest is judged like any removal. */
 static enum cli_exit replace_beside(const struct ctl_targets *t,
                                     const struct ctl_operate_options *o,
+                                    const struct ctl_status *s,
                                     const struct ctl_member *old,
                                     const struct wire_change_request *q,
                                     struct cb_buf *error)
 {
-    enum cli_exit outcome = add(t, o, q, error);
-    return outcome == CLI_DONE ? take_out(t, o, old, ctl_look_replaced, error) : outcome;
+    const struct ctl_member *added = ctl_find_member(s, q->name);
+    ctl_remove_check_fn check = added != NULL && added->voter ? ctl_look_removal : ctl_look_replaced;
+    struct ctl_operate_options waiting = *o;
+    waiting.no_wait = o->no_wait && o->force; /* the old member's vote is needed until then */
+    enum cli_exit outcome = add(t, &waiting, q, error);
+    return outcome == CLI_DONE ? take_out(t, o, old, check, error) : outcome;
 }
 
 enum cli_exit ctl_operate_replace(const struct ctl_targets *t,
@@ -332,5 +338,5 @@ enum cli_exit ctl_operate_replace(const struct ctl_targets *t,
     }
     bool is_in_place = strcmp(q.name, old->name) == 0 || strcmp(q.grpc, old->grpc) == 0;
     return is_in_place ? replace_in_place(t, o, &s, old, &q, error)
-                       : replace_beside(t, o, old, &q, error);
+                       : replace_beside(t, o, &s, old, &q, error);
 }
