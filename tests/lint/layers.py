@@ -95,7 +95,7 @@ MAY_SEE = {
     "ctl/cmd/bench": TOOL + ["ctl/bench"],
     "ctl/cmd/dashboard": TOOL + ["ctl/jobs", "common/http"],
     "ctl/cmd/dev": TOOL + ["ctl/local"],
-    "ctl/cmd/health": TOOL,
+    "ctl/cmd/health": TOOL + ["ctl/pki"],
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],

@@ -25,6 +25,10 @@ def the_host_matters(net):
     expect(other, "stop-safely n1 --force", "not this host")
     expect(own, "stop-safely n1", "needs every member")
     expect(own, "stop-safely n1 --force", "cannot run systemctl")
+    own.shell(f"cp -a /etc {own.dir}/etc", f"mount --bind {own.dir}/etc /etc", "mkdir -p /etc/coolbeans")
+    for port, said in (11401, "not this host's coolbeans-node service"), (11301, "cannot run systemctl"):
+        own.shell(f"printf '# n1=a:11301\\ncluster = n1=queue-a:{port}\\n' >/etc/coolbeans/node.conf")
+        expect(own, "stop-safely n1 --force --skip-config-check", said)
     other.write("hosts", "")
     expect(other, "doctor", "queue-a:11301 does not resolve here")
 

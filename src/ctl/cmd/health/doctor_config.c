@@ -7,8 +7,10 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "common/sys/cb_addr.h"
 #include "common/sys/cb_config.h"
 #include "common/sys/cb_file.h"
+#include "ctl/pki/settings.h"
 
 #define PROGRAM "coolbeans-node"
 #define VARIABLE "NODE_OPTIONS"
@@ -116,6 +118,45 @@ static bool check_installed(void)
     cb_buf_fini(&flags);
     cb_buf_fini(&environment);
     return ok;
+}
+
+/* Appends the lines of a configuration file that are not comments. */
+static void append_settings(struct cb_buf *out, struct cb_span text)
+{
+    while (text.len > 0) {
+        struct cb_span line = settings_take_line(&text);
+        const uint8_t *first = skip(line.ptr, line.ptr + line.len, " \t");
+        if (first < line.ptr + line.len && *first != '#') {
+            cb_buf_printf(out, " %.*s", (int)line.len, (const char *)line.ptr);
+        }
+    }
+}
+
+bool doctor_config_may_be_service(const struct ctl_member *m)
+{
+    struct cb_buf file = CB_BUF_NULL;
+    struct cb_buf text = CB_BUF_NULL;
+    struct cb_addr wanted;
+    bool has_address = false;
+    bool has_port = cb_addr_parse(&wanted, m->grpc) != CB_ADDR_OK;
+    if (cb_file_read(CB_CONFIG_DIR "/node.conf", CB_CONFIG_SIZE_MAX, &file) == 0) {
+        append_settings(&text, cb_buf_span(&file));
+    }
+    cb_buf_clear(&file);
+    if (cb_file_read(CB_CONFIG_DIR "/node.env", CB_CONFIG_SIZE_MAX, &file) == 0) {
+        append_settings(&text, cb_buf_span(&file));
+    }
+    cb_buf_append(&text, "", 1);
+    char *rest = (char *)text.base;
+    for (const char *word; !has_port && (word = strsep(&rest, " \t\r\n,=\"'\\")) != NULL;) {
+        struct cb_addr a;
+        bool is_address = cb_addr_parse(&a, word) == CB_ADDR_OK && a.port != 0;
+        has_address |= is_address;
+        has_port = is_address && a.port == wanted.port;
+    }
+    cb_buf_fini(&text);
+    cb_buf_fini(&file);
+    return has_port || !has_address;
 }
 
 bool doctor_config_check(const struct ctl_member *m, bool is_local_service, struct cb_buf *error)

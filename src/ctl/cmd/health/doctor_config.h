@@ -16,4 +16,8 @@ doctor_config_check(const struct ctl_member *m, bool is_local_service, struct cb
 /* Appends the value of NODE_OPTIONS in the text of a systemd environment file, and a NUL. */
 void doctor_config_node_options(struct cb_span environment, struct cb_buf *out);
 
+/* Returns false if the installed node's configuration has no address with the member's port. The
+ * member is then another node on this host, such as one of `coolbeans dev`. */
+bool doctor_config_may_be_service(const struct ctl_member *m);
+
 #endif

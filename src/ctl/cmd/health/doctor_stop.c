@@ -96,6 +96,13 @@ static bool check_host(const struct stop *st, const struct ctl_member *m, struct
                       m->name, m->grpc);
         return false;
     }
+    if (is_local && !doctor_config_may_be_service(m)) {
+        cb_buf_printf(why,
+                      "%s at %s is not this host's coolbeans-node service: select the service's "
+                      "cluster with --nodes, or give the command that stops %s after '--'",
+                      m->name, m->grpc, m->name);
+        return false;
+    }
     return q->skip_config_check || doctor_config_check(m, is_local, why);
 }
 

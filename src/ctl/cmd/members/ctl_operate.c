@@ -303,7 +303,8 @@ static enum cli_exit replace_beside(const struct ctl_targets *t,
                                     struct cb_buf *error)
 {
     const struct ctl_member *added = ctl_find_member(s, q->name);
-    ctl_remove_check_fn check = added != NULL && added->voter ? ctl_look_removal : ctl_look_replaced;
+    bool was_voter = added != NULL && added->voter;
+    ctl_remove_check_fn check = was_voter ? ctl_look_removal : ctl_look_replaced;
     struct ctl_operate_options waiting = *o;
     waiting.no_wait = o->no_wait && o->force; /* the old member's vote is needed until then */
     enum cli_exit outcome = add(t, &waiting, q, error);
