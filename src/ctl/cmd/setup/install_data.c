@@ -71,16 +71,22 @@ static void read_directory(const char *dir, struct install_data *out)
     cb_buf_fini(&error);
 }
 
+static bool flags_have(const struct install_daemon *d, const char *text)
+{
+    struct cb_span flags = cb_buf_span(&d->env);
+    return flags.len > 0 && memmem(flags.ptr, flags.len, text, strlen(text)) != NULL;
+}
+
 /* Works in a child process, because a corrupt directory makes its reader exit. */
 struct install_data install_data_inspect(const struct install *in)
 {
     const struct install_daemon *d = in->node;
     struct install_data found = {0};
+    /* If flags name another directory, this one is outdated. */
+    bool is_elsewhere = flags_have(d, "--data-dir") && !flags_have(d, d->state_path.text);
     int ends[2];
     if (!install_data_exists(d->state_path.text)) {
-        /* Flags may name another directory. */
-        found.is_known = memmem(d->env.base != NULL ? (const void *)d->env.base : "",
-                                cb_buf_len(&d->env), "--data-dir", strlen("--data-dir")) == NULL;
+        found.is_known = !flags_have(d, "--data-dir");
         return found;
     }
     (void)fflush(stdout);
@@ -91,7 +97,7 @@ struct install_data install_data_inspect(const struct install *in)
     if (child == 0) {
         cb_recovery_replace("Installing deletes nothing: --fresh moves the directory aside. If it "
                             "is the last copy of the jobs, run 'coolbeans recover --salvage'");
-        if (!ask_node(in, &found) && !d->was_active) {
+        if (!ask_node(in, &found) && !d->was_active && !is_elsewhere) {
             read_directory(d->state_path.text, &found);
         }
         _exit(write(ends[1], &found, sizeof found) == (ssize_t)sizeof found ? 0 : 1);

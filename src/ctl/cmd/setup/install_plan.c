@@ -145,10 +145,14 @@ static bool plan_node(struct install *in)
     if (is_renewal(node) && !is_fresh) {
         return true;
     }
-    if (!is_fresh && in->options->mode != NULL && has_bundles_name(node) && may_be_member(node)) {
+    struct install_data data = install_data_inspect(in);
+    /* The package's cluster of one can have the bundle's name. If each host kept its own, there
+     * would be several clusters. */
+    bool is_alone = !node->has_tls && data.is_known && data.members == 1;
+    if (!is_fresh && in->options->mode != NULL && has_bundles_name(node) && may_be_member(node) &&
+        !is_alone) {
         return install_host_check(in);
     }
-    struct install_data data = install_data_inspect(in);
     if (is_renewal(node) && data.has_leader) {
         printf("--fresh is ignored, because %s is a working member of its cluster. To rebuild it, "
                "stop it first.\n",
@@ -167,6 +171,22 @@ static bool plan_node(struct install *in)
                                                                : refuse(in, &data);
 }
 
+/* Until now the proxy may have served the package's cluster of one. */
+static void warn_of_local_node(const struct install *in)
+{
+    struct path dir = files_path("%s" INSTALL_NODE_STATE, in->root.text);
+    const struct install_daemon *proxy = &in->daemons[0];
+    struct setting nodes = install_current(proxy, "nodes");
+    if (!proxy->has_tls && install_data_exists(dir.text) && nodes.value[0] != '\0' &&
+        strcmp(nodes.value, install_bundled(proxy, "nodes").value) != 0) {
+        fprintf(
+            stderr,
+            "warning: the proxy now uses the bundle's cluster. Any jobs of this host's own node "
+            "stay in %s; 'coolbeans tubes --nodes %s' lists them\n",
+            dir.text, nodes.value);
+    }
+}
+
 bool install_plan(struct install *in)
 {
     for (size_t i = 0; i < in->count && !in->options->is_fresh; i++) {
@@ -176,6 +196,9 @@ bool install_plan(struct install *in)
     }
     if (in->node != NULL && !plan_node(in)) {
         return false;
+    }
+    if (in->node == NULL && in->count > 0) {
+        warn_of_local_node(in);
     }
     bool is_reset = in->node != NULL ? in->node->is_reset : in->options->is_fresh;
     for (size_t i = 0; i < in->count && is_reset; i++) {
