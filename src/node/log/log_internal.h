@@ -88,6 +88,9 @@ bool log_reader_corrupt(struct log_reader *o, const char *fmt, ...) CB_PRINTF(2,
 
 /* log_old.c: what there is of the first release. */
 CB_MUST_USE bool log_old_replay(struct log_reader *o);
+/* Names the open files that stay in use by their entries. They do not record their first index, and
+ * the files that tell it are removed before them. Returns 0, or an errno. */
+CB_MUST_USE int log_old_close(struct log_reader *o);
 /* What of it is not needed from now on, beside files of the log. */
 void log_old_remove(struct log_disk *disk);
 

@@ -102,7 +102,8 @@ static bool replay_closed(struct log_reader *o, struct log_image *g)
     is_whole = log_replay_entries(r, g->low, NULL, 0);
     while (at < s.len && read_batch(s, &at, r, &is_whole)) {
     }
-    return (at >= s.len && log_replay_next(r) == g->last + 1 && is_whole) || damaged(o, g, at);
+    /* A file that log_old_close has renamed can have a torn batch after its last entry. */
+    return (log_replay_next(r) == g->last + 1 && is_whole) || damaged(o, g, at);
 }
 
 static bool is_followed(const struct log_image *g, const struct cb_list *images)
@@ -238,6 +239,28 @@ bool log_old_replay(struct log_reader *o)
         log_replay_restart(r, s.index + 1);
     }
     return is_sound;
+}
+
+int log_old_close(struct log_reader *o)
+{
+    CB_LIST_FOREACH(it, &o->images)
+    {
+        struct log_image *g = CB_CONTAINER(it, struct log_image, link);
+        if (g->kind != LOG_OLD_OPEN || !g->is_used || g->last < g->low) {
+            continue;
+        }
+        char name[LOG_NAME_MAX];
+        log_name_full(name, g->low, g->last);
+        /* Open files are replayed after closed ones, so the renames must be durable in order. */
+        int error = o->disk->ops->rename(o->disk, g->name, name);
+        error = error != 0 ? error : o->disk->ops->sync(o->disk);
+        if (error != 0) {
+            return error;
+        }
+        memcpy(g->name, name, sizeof g->name);
+        g->kind = LOG_OLD_CLOSED;
+    }
+    return 0;
 }
 
 static void remove_old(void *ctx, const char *name)

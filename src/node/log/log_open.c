@@ -207,6 +207,7 @@ go_on(struct log_reader *o, const struct log_config *config, struct log **out)
     measure_files(o);
     int error = first_file(l, o, s);
     error = error != 0 ? error : begin(l, o, s);
+    error = error != 0 ? error : log_old_close(o);
     if (error == 0) {
         take_files(l, o, s);
         /* One that came back later would be taken for the beginning of a log that has gone on. */

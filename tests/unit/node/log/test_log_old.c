@@ -233,6 +233,35 @@ static void a_crash_at_any_step_changes_nothing(void **state)
     assert_true(steps > 8);
 }
 
+/* Too large to be copied into the new file, and with a torn end. */
+static void put_large_open_files(void)
+{
+    struct cb_buf last = segment(2001, 4000);
+    cb_buf_append_str(&last, "the beginning of a batch that was never finished");
+    put_snapshot(20, 100, true);
+    put("open-7", segment(21, 2000));
+    put("open-8", last);
+}
+
+/* The snapshot, which told their first index, is removed by the first start. */
+static void large_open_files_keep_their_indexes(void **state)
+{
+    uint64_t steps = 1;
+    for (uint64_t step = 0; step <= 2 * steps; step++) {
+        (void)tear_down(state);
+        (void)set_up(state);
+        put_large_open_files();
+        disk.die_at = (step + 1) / 2;
+        disk.die_behind = step % 2 == 0;
+        (void)open_log(4000);
+        log_loaded_fini(&loaded);
+        steps = step == 0 ? disk.steps : steps;
+        fake_log_disk_crash(&disk);
+        assert_has(20, 21, 4000);
+        assert_has(20, 21, 4000);
+    }
+}
+
 /* ---- what a crash has left ---- */
 
 /* Entries 1 to 9, and an open file with 10 to 13 in two batches of the same size: `len` bytes of
@@ -373,6 +402,7 @@ int main(void)
         TEST(as_libraft_wrote_it),
         TEST(all_of_it_is_taken_over),
         TEST(a_crash_at_any_step_changes_nothing),
+        TEST(large_open_files_keep_their_indexes),
         TEST(the_last_batch_may_be_torn),
         TEST(only_the_last_one_may),
         TEST(what_lies_before_a_hole_was_to_be_removed),
