@@ -5,6 +5,7 @@
 
 #include "common/rpc/rpc.h"
 #include "common/sys/cb_config.h"
+#include "ctl/client/ctl_change.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_proxy.h"
 #include "ctl/client/ctl_status.h"
@@ -150,19 +151,39 @@ static bool select_cluster(struct resolver *r)
 
 /* ---- finding its id and a proxy ---- */
 
-/* The id stays unknown if this user cannot reach the nodes, as on a host with only a proxy. */
-static void learn_cluster_id(struct resolver *r)
+static bool lists_all(const struct wire_status *status, const struct ctl_targets *t)
+{
+    unsigned n_listed = 0;
+    for (unsigned i = 0; i < t->n; i++) {
+        for (uint32_t k = 0; k < status->n_members; k++) {
+            n_listed += cb_span_eq(status->members[k].grpc, cb_span_str(t->v[i]));
+        }
+    }
+    return n_listed >= t->n;
+}
+
+/* The id stays unknown if this user cannot reach the nodes, as on a host with only a proxy. Fails
+ * for a change if the list has nodes of two clusters, as an outdated one can. */
+static bool learn_cluster_id(struct resolver *r)
 {
     struct ctl_targets *t = &r->targets;
     struct wire_status status = {0};
     if (!ctl_installed_use(&r->identity, &r->ignored) ||
         (r->is_service && r->services.has_tls && rpc_tls() == NULL)) {
-        return;
+        return true;
     }
     for (unsigned i = 0; i < t->n && t->cluster == 0; i++) {
         t->cluster = ctl_status_fetch(t->v[i], NODE_TIMEOUT_NS, &status) ? status.cluster : 0;
     }
+    /* Querying every node would make each command wait for one that is unreachable. */
+    bool is_doubtful = t->cluster != 0 && t->n > 1 && !lists_all(&status, t);
     wire_status_fini(&status);
+    if (!is_doubtful || r->cli->command->effect == CLI_READS) {
+        return true;
+    }
+    struct ctl_status all;
+    ctl_status_ask(&all, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
+    return ctl_is_one_cluster(&all, &r->cli->error);
 }
 
 /* Accepts the proxy if it has the cluster's id or, while an id is unknown, one of its nodes. */
@@ -259,8 +280,8 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
     }
     if (r->targets.proxy[0] == '\0') {
         bool wants_proxy = (c->needs & CLI_PROXY) != 0 || cli->proxy != NULL;
-        if (wants_proxy || c->effect != CLI_READS) {
-            learn_cluster_id(r);
+        if ((wants_proxy || c->effect != CLI_READS) && !learn_cluster_id(r)) {
+            return NULL;
         }
         if (wants_proxy && !find_proxy(r)) {
             return NULL;

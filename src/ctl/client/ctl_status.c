@@ -52,13 +52,15 @@ static void take_reply(struct ctl_member *m, const struct wire_status *r)
     m->pending = r->pending;
     memcpy(m->tls_mode, r->tls_mode, sizeof(m->tls_mode));
     m->alive = true;
-    m->id = m->is_member ? m->id : r->id; /* another node may have taken its place there */
+    if (!m->is_member) { /* another node may have taken a member's place there */
+        m->id = r->id;
+        copy_text(m->name, sizeof(m->name), r->name);
+    }
     m->serving = r->serving;
     m->leader = r->leader;
     m->term = r->term;
     m->commit = r->commit;
     m->applied = r->applied;
-    copy_text(m->name, sizeof(m->name), r->name);
     copy_text(m->role, sizeof(m->role), r->role);
     copy_text(m->version, sizeof(m->version), r->version);
     m->level = r->level;
@@ -135,6 +137,9 @@ static void learn(struct ctl_status *s, const struct wire_status *r)
     for (uint32_t i = 0; i < r->n_members; i++) {
         const struct wire_member *w = &r->members[i];
         struct ctl_member *m = find(s, w->id, w->grpc);
+        if (m != NULL && m->is_member && s->led_term != 0 && !leads) {
+            continue; /* a follower's list may be older than the leader's */
+        }
         if (m == NULL) {
             if (s->n == CB_CLUSTER_NODES_MAX) {
                 continue;

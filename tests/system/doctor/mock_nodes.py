@@ -4,6 +4,7 @@
 import json
 import threading
 import time
+import types
 from concurrent import futures
 
 import grpc
@@ -83,6 +84,16 @@ def a_leader_without_a_verdict(options):
     tool(options, nodes, "status", "--survives", "1", code=1)
 
 
+def the_leader_names_the_members(options):
+    nodes = cluster()
+    members = [types.SimpleNamespace(id=n.id, name=n.name, address=n.address) for n in nodes]
+    nodes[0].members = members
+    nodes[1].members = [*members[:2], types.SimpleNamespace(id=9, name="former", address=nodes[2].address)]
+    nodes[2].name, nodes[2].id, nodes[2].members = "n4", 4, []  # it waits to replace n3
+    for given in nodes[:1], nodes[:2]:
+        equal([m["name"] for m in status(options, given)["members"]], ["n1", "n2", "n3"], "the names")
+
+
 def two_clusters_in_one_list(options):
     ours, others = cluster(), cluster()
     for nodes, number in ((ours, 5), (others, 6)):
@@ -92,6 +103,7 @@ def two_clusters_in_one_list(options):
     equal([m["grpc"] for m in found["members"]], [n.address for n in ours], "the members")
     equal([m["grpc"] for m in found["other_clusters"]], [others[1].address], "who belongs to another cluster")
     check("more than one cluster" in tool(options, [ours[0], others[1]], "remove", "n3", "--force", code=1), "no change then")
+    check("more than one cluster" in tool(options, [others[1], ours[0]], "delete", "1", code=1), "nor of a job")
     ours[2].values["cluster"] = 6  # it has another one's place
     check("n3 is unhealthy" in tool(options, ours, "status"), "one of another cluster at a member's address")
     ours[0].change = lambda: (DONE, "")
@@ -198,5 +210,6 @@ def compaction(options):
 
 
 if __name__ == "__main__":
-    testing.main([a_leader_without_a_verdict, two_clusters_in_one_list, one_node_by_two_names, clocks_that_differ, what_became_of_a_request,
-                  nobody_answers, health_as_the_nodes_report_it, a_failed_handshake, compaction])
+    testing.main([a_leader_without_a_verdict, the_leader_names_the_members, two_clusters_in_one_list,
+                  one_node_by_two_names, clocks_that_differ, what_became_of_a_request, nobody_answers,
+                  health_as_the_nodes_report_it, a_failed_handshake, compaction])
