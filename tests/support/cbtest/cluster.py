@@ -318,7 +318,8 @@ class Cluster:
             return None
 
     def counter(self, name, counter):
-        return until(f"the status of {name}", PATIENCE_S, lambda: self.status(name))["counters"][counter]
+        """A node that is still loading replies without counters."""
+        return until(f"the counters of {name}", PATIENCE_S, lambda: (s := self.status(name)) and s["counters"])[counter]
 
     def leader(self, seconds=PATIENCE_S):
         return until("a leader that serves", seconds,

@@ -133,7 +133,7 @@ def state_fetched(options):
         c.stop(away)
         jobs = put_all(c, LARGE, LARGE_JOBS)
         c.start(away)
-        until("the state of another", AWAY_S, lambda: (s := c.status(away)) and s["counters"]["replica_installs"] > 0)
+        until("the state of another", AWAY_S, lambda: c.counter(away, "replica_installs") > 0)
         until("all entries", AWAY_S, lambda: (s := c.status(away)) and s["applied"] >= c.status(c.leader())["commit"])
         check(c.counter(away, "bodies_resident_bytes") <= CACHE, "it keeps more than it may")
         c.kill(c.leader())
