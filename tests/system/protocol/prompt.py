@@ -3,6 +3,8 @@
 ends in time, a reservation that lasts for its whole ttr. Other work on the machine may hold up a few of them, not half; with
 --strict, for an idle machine, none."""
 
+import pathlib
+import shutil
 import statistics
 import time
 
@@ -12,6 +14,7 @@ from cbtest.cluster import Cluster
 from cbtest.measure import TRACING, slow_steps
 from cbtest.testing import check, say
 
+TMPFS = pathlib.Path("/dev/shm")
 PUTS = 40
 SLOW_MS = 20
 LATE_MS = 10
@@ -37,19 +40,22 @@ def explain(cluster, took, since):
 
 
 def puts(cluster, client, count, strict):
-    row = sorted(timed_put(client) for _ in range(10 * count))
-    apart = []
+    row, apart = [], []
     for i in range(count):
+        row += [timed_put(client) for _ in range(10)]  # in turns, so that a slow period of the host affects both
         time.sleep(0.2 + 0.017 * (i % 10))  # at no pace that a heartbeat has
         since = time.time()
         apart.append(timed_put(client))
         if apart[-1] > SLOW_MS:
             explain(cluster, apart[-1], since)
+    row.sort()
     apart.sort()
     usual, slow = statistics.median(row), row[len(row) * 99 // 100]
     say(f"puts in a row: {usual:.1f} ms, 99 % within {slow:.1f}; apart: {statistics.median(apart):.1f}, "
         f"99 % within {apart[count * 99 // 100]:.1f}, at most {apart[-1]:.1f}")
-    check(statistics.median(apart) <= 3 * usual + 1, f"a put after a pause takes {statistics.median(apart):.1f} ms, in a row {usual:.1f}")
+    # A busy hypervisor takes milliseconds to wake an idle core. Waiting for a heartbeat takes tens.
+    check(statistics.median(apart) <= 3 * usual + (1 if strict else LATE_MS),
+          f"a put after a pause takes {statistics.median(apart):.1f} ms, in a row {usual:.1f}")
     if strict:
         check(apart[-1] <= SLOW_MS, f"a put took {apart[-1]:.1f} ms")
         check(apart[count * 99 // 100] <= 3 * slow, "the 99th percentile is over 3 times that of puts in a row")
@@ -91,6 +97,9 @@ def ttrs(first, second, strict):
 
 
 def prompt(options):
+    # A shared disk's stalls would hide the daemons' own delays, which are the subject here.
+    if not options.strict and shutil.disk_usage(TMPFS).free > 1 << 30:
+        options.work = TMPFS
     with Cluster(options, "prompt", *TRACING, proxy_args=TRACING) as c, Client(c.listen) as one, Client(c.listen) as other:
         c.wait_caught_up()
         puts(c, one, options.puts, options.strict)
