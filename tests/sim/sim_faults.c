@@ -394,6 +394,9 @@ void sim_faults_end(struct sim *s)
         mend_node(&s->nodes[id]);
     }
     for (uint32_t i = 0; i < s->options.proxies; i++) {
+        if (s->proxies[i].is_stopping) {
+            restart_proxy(s, i, s->proxies[i].instance);
+        }
         boot_proxy(s, i, 0);
     }
     sim_fault_links_changed(s);
