@@ -56,7 +56,7 @@ static unsigned puts_left_of(const char *bytes)
     rig_write(&r, 0, bytes);
     assert_false(CB_CONTAINER(r.engine->clients.next, struct engine_client, link)->paused);
     rig_eof(&r, 0);
-    rig_sleep(&r, 5500);
+    rig_sleep(&r, 5500); /* simulated time, past the 5 s that an abandoned put is kept */
     rig_flush(&r);
     unsigned left = queued(&r, CB_OP_PUT);
     assert_int_equal(r.clients[0].close_asked, left == 0);
