@@ -226,6 +226,9 @@ static void die(void *data, const char *sentence)
     if (r->die_fd < 0) {
         fail_msg("died: %s", sentence);
     }
+    if (r->at_death != NULL) {
+        r->at_death(r);
+    }
     (void)!write(r->die_fd, sentence, strlen(sentence));
     _exit(1);
 }
@@ -285,6 +288,7 @@ copy_open(struct store *s, struct store_copy **out, struct store_error *err)
 
 /* What is read is not what was written. */
 struct bad_read {
+    struct core_rig *rig;
     enum rig_reads how;
     store_value_fn fn;
     void *data;
@@ -298,6 +302,10 @@ static void give_bad_value(void *data, size_t i, bool is_there, struct cb_span v
         is_there = false;
         value = CB_SPAN_NULL;
     }
+    if (b->how == RIG_READS_SLOWLY) {
+        b->rig->mono_ns += RIG_SLOW_READ_MS * CB_NS_PER_MS;
+        b->rig->read_delay_ms = core_disk_delay_ms(b->rig->core);
+    }
     b->fn(b->data, i, is_there, cb_span(value.ptr, value.len - missing));
 }
 
@@ -309,7 +317,7 @@ static enum store_result read_many(struct store *s,
                                    struct store_error *err)
 {
     struct core_rig *r = rig_of(s);
-    struct bad_read bad = {r->reads, fn, data};
+    struct bad_read bad = {r, r->reads, fn, data};
     r->n_reads++;
     if (r->reads == RIG_READS_DAMAGE) {
         return store_fail(err, STORE_CORRUPT, "a body is damaged");

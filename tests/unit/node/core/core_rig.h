@@ -61,8 +61,11 @@ struct rig_answer {
 };
 
 /* What reading bodies from the store comes to. */
+#define RIG_SLOW_READ_MS 20
+
 enum rig_reads {
     RIG_READS_WELL,
+    RIG_READS_SLOWLY,
     RIG_READS_DAMAGE,  /* STORE_CORRUPT */
     RIG_READS_SHORTER, /* a byte is missing at the end */
     RIG_READS_NOTHING, /* no such record */
@@ -115,7 +118,9 @@ struct core_rig {
     uint64_t asked_late_ns;
     struct rig_answer answers[RIG_ANSWERS_MAX]; /* oldest first */
     unsigned n_answers;
-    int die_fd; /* where a sentence goes */
+    uint64_t read_delay_ms;                     /* the disk's delay during the last slow read */
+    int die_fd;                                 /* where a sentence goes */
+    void (*at_death)(const struct core_rig *r); /* may be NULL */
     struct entry_builder builder;
     uint64_t index; /* of the last entry */
     uint64_t requests;

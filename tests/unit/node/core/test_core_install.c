@@ -1,6 +1,8 @@
 /* The state from another member: what was fetched takes the place of the old one, lost answers and
  * bad bytes are fetched again, a full disk is waited out, and whatever is under way may be cut off.
  */
+#include <unistd.h>
+
 #include "common/base/cb_mem.h"
 #include "unit/node/core/core_pair.h"
 
@@ -516,6 +518,17 @@ static void install_all(struct core_rig *f)
     core_pair_carry(dying);
 }
 
+static void exit_unless_the_old_state_reopens(const struct core_rig *f)
+{
+    const struct store_mem_options options = {.disk = f->disk, .is_immediate = true};
+    struct store_meta meta;
+    store_mem_crash(f->store);
+    store_durable(store_mem_open(&options), &meta);
+    if (meta.index == dying->leader.index) {
+        _exit(2);
+    }
+}
+
 /* As a leader with bad memory would send it: each record is right, the whole is not. */
 static void a_state_with_another_digest_ends_the_process(void **state)
 {
@@ -526,6 +539,7 @@ static void a_state_with_another_digest_ends_the_process(void **state)
     meta.state_digest ^= 1;
     store_commit(t->leader.store, store_batch_create(), &meta);
     assert_int_equal(store_mem_step(t->leader.store, 1), 1);
+    t->follower.at_death = exit_unless_the_old_state_reopens;
     core_rig_assert_dies(&t->follower, install_all, "its records contradict each other");
 }
 
