@@ -34,6 +34,7 @@ struct item {
 struct core_fetch {
     struct core *c;
     uint64_t generation;
+    _Atomic uint64_t progress_ns; /* when it began or last read a body; the loop reads this */
     size_t n;
     struct item items[CB_BODY_FETCH_MAX];
     enum store_result result;
@@ -128,9 +129,12 @@ void core_bodies_expire(struct core *c)
     }
 }
 
+/* Covers one read, not the whole fetch. Only the leader fetches, so a long series of ordinary reads
+ * would make every leader look slower than its followers. */
 uint64_t core_bodies_delay_ms(const struct core *c)
 {
-    return c->bodies.fetch != NULL ? (core_now(c) - c->bodies.fetched_ns) / CB_NS_PER_MS : 0;
+    const struct core_fetch *f = c->bodies.fetch;
+    return f != NULL ? cb_excess(core_now(c), f->progress_ns) / CB_NS_PER_MS : 0;
 }
 
 bool core_bodies_is_busy(const struct core *c)
@@ -145,6 +149,7 @@ static void take_value(void *data, size_t i, bool is_there, struct cb_span value
     struct core_fetch *f = data;
     f->items[i].is_there = is_there;
     cb_buf_append(&f->items[i].bytes, value.ptr, value.len);
+    f->progress_ns = core_now(f->c);
 }
 
 static void run_fetch(void *arg)
@@ -233,7 +238,7 @@ void core_bodies_turn(struct core *c)
         add_item(f, b);
     }
     s->fetch = f;
-    s->fetched_ns = core_now(c);
+    f->progress_ns = core_now(c);
     c->env.work(c->env.data, run_fetch, on_fetched, f);
 }
 

@@ -41,7 +41,7 @@ struct core_bodies {
     struct cb_list here;      /* that were read, in that order */
     size_t here_bytes;        /* what these take */
     struct core_fetch *fetch; /* under way; NULL: none */
-    uint64_t fetched_ns;      /* CLOCK_MONOTONIC: when the last fetch began or ended */
+    uint64_t fetched_ns;      /* CLOCK_MONOTONIC: when the last fetch ended */
     uint64_t generation;      /* of the state: a fetch from an earlier one counts for nothing */
 };
 

@@ -173,6 +173,18 @@ static void many_are_fetched_at_once(void **state)
 }
 
 /* What has come waits too. */
+static void a_long_fetch_is_not_a_stalled_disk(void **state)
+{
+    struct core_rig *r = *state;
+    put_away(r, CB_BODY_FETCH_MAX, LEN);
+    lead(r);
+    reserve(r, CB_BODY_FETCH_MAX);
+    core_rig_store(r);
+    r->reads = RIG_READS_SLOWLY;
+    core_rig_work(r);
+    assert_int_equal(r->read_delay_ms, RIG_SLOW_READ_MS);
+}
+
 static void a_stream_may_be_full_when_they_come(void **state)
 {
     struct core_rig *r = *state;
@@ -322,6 +334,7 @@ int main(void)
         TEST(a_start_keeps_no_more_than_it_may),
         TEST(a_result_waits_for_its_body),
         TEST(many_are_fetched_at_once),
+        TEST(a_long_fetch_is_not_a_stalled_disk),
         TEST(a_stream_may_be_full_when_they_come),
         TEST(fetches_are_bounded_in_bytes),
         TEST(what_came_is_kept_within_a_bound),
