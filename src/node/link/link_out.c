@@ -56,7 +56,7 @@ void link_out_drop(struct link_out *o)
 static void plan_next(struct link_peer *p, const struct link_out *o)
 {
     bool was_good = o->is_connected && o->age_ticks >= GOOD_TICKS;
-    if (was_good || (!o->is_connected && ++p->next_address < o->n_addresses)) {
+    if (was_good || ++p->next_address < o->n_addresses) {
         p->wait_ticks = 0;
         link_wake(p->l);
         return;

@@ -14,6 +14,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_rng.h"
+#include "common/sys/cb_resolve.h"
 #include "support/seed.h"
 #include "unit/node/link/link_rig.h"
 
@@ -96,6 +97,29 @@ static void a_host_name_is_looked_up(void **state)
     rig_run_until(r, r->m[0].sent_ok + r->m[0].sent_lost == 1);
     rig_run_until(r, r->m[1].received > 0 || rig_poke(&r->m[0], &named));
     rig_run_until(r, r->m[1].received > 0);
+}
+
+static void look_up_two_addresses(const char *host, struct cb_resolved *out)
+{
+    (void)host;
+    (void)uv_ip4_addr("127.0.0.2", 0, &out->at[0].v4);
+    (void)uv_ip4_addr("127.0.0.1", 0, &out->at[1].v4);
+    out->count = 2;
+}
+
+/* The first address belongs to another member, which accepts the connection and then closes it. */
+static void a_stale_address_does_not_hide_the_next(void **state)
+{
+    struct rig *r = *state;
+    cb_resolve_set_lookup(look_up_two_addresses);
+    rig_start(&r->m[0], "127.0.0.1");
+    rig_start(&r->m[1], "127.0.0.1");
+    unsigned port = link_port(r->m[1].link);
+    (void)snprintf(r->m[2].address, sizeof r->m[2].address, "127.0.0.2:%u", port);
+    rig_restart(&r->m[2]);
+    (void)snprintf(r->m[1].address, sizeof r->m[1].address, "two.test:%u", port);
+    rig_run_until(r, r->m[1].received > 0 || (rig_poke(&r->m[0], &r->m[1]), false));
+    assert_true(rig_counters(&r->m[0])->connects > 1);
 }
 
 static void a_listener_on_a_host_name(void **state)
@@ -427,6 +451,7 @@ int main(int argc, char **argv)
         TEST(who_is_no_member_any_more_is_dropped),
         TEST(stopping_calls_everything_back),
         TEST(random_days),
+        TEST(a_stale_address_does_not_hide_the_next), /* last: it replaces the lookup */
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
