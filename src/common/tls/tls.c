@@ -144,11 +144,13 @@ static void depend_on(struct tls *t, const X509 *cert)
  * must not make the proxy unready. */
 static void find_client_facing_validity(struct tls *t, const struct material *m)
 {
+    uint64_t now_s = (uint64_t)time(NULL);
     const X509 *last = sk_X509_value(m->cas, 0);
     for (int i = 1; i < sk_X509_num(m->cas); i++) {
         const X509 *ca = sk_X509_value(m->cas, i);
-        if (tls_x509_valid_from_s(ca) <= (uint64_t)time(NULL) &&
-            tls_x509_expires_s(ca) > tls_x509_expires_s(last)) {
+        if (tls_x509_valid_from_s(ca) <= now_s &&
+            (tls_x509_valid_from_s(last) > now_s ||
+             tls_x509_expires_s(ca) > tls_x509_expires_s(last))) {
             last = ca;
         }
     }

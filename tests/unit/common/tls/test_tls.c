@@ -7,9 +7,11 @@
 
 #include <cmocka.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "common/sys/cb_file.h"
 #include "common/tls/tls_access.h"
+#include "common/tls/tls_issue.h"
 #include "unit/common/tls/tls_kit.h"
 
 static void identities_have_one_form(void **state)
@@ -134,6 +136,24 @@ static void a_certificate_ends_with_its_ca(void **state)
     tls_close(ca);
 }
 
+static void the_next_client_ca_may_be_listed_first(void **state)
+{
+    (void)state;
+    struct tls *t;
+    struct cb_buf cas = CB_BUF_NULL;
+    struct cb_buf error = CB_BUF_NULL;
+    uint64_t now_s = (uint64_t)time(NULL);
+    tls_issue_ca("next", (struct tls_validity){now_s + TLS_DAY_S, now_s + 99 * TLS_DAY_S}, &cas);
+    tls_issue_ca("current", (struct tls_validity){now_s - TLS_DAY_S, now_s + 9 * TLS_DAY_S}, &cas);
+    const struct tls_config config = {.cert = kit_issue(KIT_OURS, KIT_NODE, 90),
+                                      .ca = kit_file(cb_buf_span(&cas))};
+    assert_true(tls_open(&t, &config, TLS_ROLE_NONE, &error));
+    assert_true(tls_reload(t, &config, &error));
+    assert_int_equal(tls_expires_s(t), now_s + 9 * TLS_DAY_S);
+    tls_close(t);
+    cb_buf_fini(&cas);
+}
+
 static void warnings_follow_the_lifetime(void **state)
 {
     (void)state;
@@ -195,6 +215,7 @@ int main(void)
         cmocka_unit_test(a_mode_without_a_certificate_is_not_silently_plain),
         cmocka_unit_test(an_expiry_is_announced_daily_for_30_days),
         cmocka_unit_test(a_certificate_ends_with_its_ca),
+        cmocka_unit_test(the_next_client_ca_may_be_listed_first),
         cmocka_unit_test(warnings_follow_the_lifetime),
         cmocka_unit_test(changed_files_are_reloaded_once_they_are_valid),
     };
