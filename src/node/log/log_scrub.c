@@ -89,6 +89,9 @@ static bool scrub_file(struct file *f, const struct log_scrub_env *env)
     size_t at = 0;
     int fd = open(f->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
     fd = fd < 0 && errno == EINVAL ? open(f->path, O_RDONLY | O_CLOEXEC) : fd;
+    if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {
+        return true; /* says nothing about the file; the next pass reads it */
+    }
     enum read_result r = fd < 0 ? READ_FAILED : read_file(f, fd, env);
     if (r == READ_FAILED) {
         report(f, strerror(errno), f->len, env);

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -224,6 +225,24 @@ static void other_files_are_left_alone(void **state)
     remove_file("0000000000000001-0000000000000004");
 }
 
+static void a_lack_of_descriptors_is_not_damage(void **state)
+{
+    (void)state;
+    static const char name[] = "0000000000000001-0000000000000004";
+    struct rlimit before;
+    write_file(name, (const uint8_t *)"x", 1);
+    int next = dup(STDERR_FILENO);
+    assert_int_equal(close(next), 0);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    const struct rlimit only_the_directory = {(rlim_t)next + 1, before.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &only_the_directory), 0);
+    struct found f = scrub();
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(f.bytes, 0);
+    assert_int_equal(f.damaged, 0);
+    remove_file(name);
+}
+
 static void there_may_be_no_log(void **state)
 {
     (void)state;
@@ -243,6 +262,7 @@ int main(void)
         TEST(a_file_has_the_records_of_its_name),
         TEST(a_large_one_is_read_in_pieces),
         TEST(other_files_are_left_alone),
+        TEST(a_lack_of_descriptors_is_not_damage),
         TEST(there_may_be_no_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
