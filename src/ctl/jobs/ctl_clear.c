@@ -101,9 +101,7 @@ static bool send_batch(const struct ctl_clear *c, struct beanstalk *p, size_t n)
         }
     }
     cb_buf_append_str(&commands, "use default\r\n");
-    bool ok = beanstalk_send(p, cb_buf_span(&commands));
-    cb_buf_fini(&commands);
-    return ok;
+    return beanstalk_send_pipelined(p, &commands);
 }
 
 bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)

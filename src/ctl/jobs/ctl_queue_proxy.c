@@ -98,7 +98,9 @@ bool ctl_queue_kick(struct ctl_queue *q, uint64_t id)
 
 bool ctl_queue_is_unsupported(const struct ctl_queue *q)
 {
-    return beanstalk_said(&q->proxy, "UNKNOWN_COMMAND") || beanstalk_said(&q->proxy, "UNSUPPORTED");
+    /* A proxy without a leader does not know yet, which is no reason to use weaker commands. */
+    return beanstalk_said(&q->proxy, "UNKNOWN_COMMAND") ||
+           (beanstalk_said(&q->proxy, "UNSUPPORTED") && strstr(q->proxy.line, "; retry") == NULL);
 }
 
 /* If the connection closed between the two commands, the job would become ready. Signals therefore
