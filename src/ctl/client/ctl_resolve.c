@@ -99,6 +99,12 @@ static bool select_on_this_host(struct resolver *r, const char *dev_dir)
     if (n_served == 1 || ctl_cluster_exists(dev_dir)) {
         cb_buf_clear(error);
         r->targets = (struct ctl_targets){.timeout_ns = r->cli->timeout_ns};
+        if (n_served == 0) {
+            fprintf(stderr,
+                    "No running cluster was found, so this uses the stopped dev cluster in %s. "
+                    "Start it with 'coolbeans dev', or select another with --proxy or --nodes.\n",
+                    dev_dir);
+        }
         return n_served == 1 ? select_served(r, served_dir) : select_dev(r, dev_dir);
     }
     cb_buf_append_str(error, ". No cluster was found: select one with --proxy or --nodes, or start "

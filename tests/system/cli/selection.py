@@ -189,6 +189,8 @@ def with_an_identity(site, prod, trial, local):
         site.servers.remove(trial)
         dev.stop(local)
         site.selects("user bundle", prod)
+    done = subprocess.run([site.tool, "status"], capture_output=True, text=True, timeout=60, check=False)
+    check(done.returncode != 0 and "the stopped dev cluster in" in done.stderr, done.stderr)
     with installed(ETC / "tls/operator/identity.pem", bundle.read_text()):
         site.selects("host bundle", prod)
 
