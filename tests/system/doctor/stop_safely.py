@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The maintenance lease keeps stops and removals apart; stop-safely and `member add` refuse what would go wrong."""
 
+import contextlib
 import subprocess
 
 from cbtest import releases, testing
@@ -48,6 +49,20 @@ def the_lease_excludes_other_commands(options):
         status = c.status(c.leader())
         check(first in status["unhealthy"], "the lease was released before the leader missed the member")
         check("maintenance_member" not in status["counters"], "the lease was not released")
+
+
+def only_one_of_several_hooks_passes(options):
+    with Cluster(options, "prepare", proxies=0) as c:
+        wait_healthy(c)
+        tool, names = c.tool.using(c.via_nodes, "--timeout", "5s"), [c.leader(), *c.followers()]
+        tool.refuses("stops nothing", "stop-safely", "n1", "--prepare", *COMMAND, code=2)
+        with contextlib.ExitStack() as stack:
+            hooks = {name: stack.enter_context(tool.running("stop-safely", name, "--prepare", "--lease", "5m"))
+                     for name in names}
+            passed = [name for name, hook in hooks.items() if hook.wait(PATIENCE_S) == 0]
+        equal(len(passed), 1, f"hooks that passed, of {passed}")
+        check(all(map(c.is_alive, names)), "a member was stopped")
+        check(c.leader() != passed[0], "the member that is to stop still leads")
 
 
 def a_restart_waits_for_the_new_process(options):
@@ -105,6 +120,6 @@ def add_gives_up_without_progress(options):
 
 
 if __name__ == "__main__":
-    testing.main([the_lease_excludes_other_commands, a_restart_waits_for_the_new_process,
-                  an_invalid_configuration_stops_nothing, without_leases_members_take_turns,
-                  add_gives_up_without_progress])
+    testing.main([the_lease_excludes_other_commands, only_one_of_several_hooks_passes,
+                  a_restart_waits_for_the_new_process, an_invalid_configuration_stops_nothing,
+                  without_leases_members_take_turns, add_gives_up_without_progress])

@@ -83,7 +83,7 @@ const struct cli_command cmd_can_stop = {
 };
 
 struct stop_options {
-    bool restart, force, skip_config_check;
+    bool restart, prepare, force, skip_config_check;
     uint64_t lease_ns;
 };
 
@@ -95,25 +95,35 @@ static enum cli_exit run_stop(struct cli *cli)
                                           .restart = o->restart,
                                           .force = o->force,
                                           .skip_config_check = o->skip_config_check,
+                                          .prepare = o->prepare,
                                           .lease_ns = o->lease_ns};
+    if (q.prepare && (q.restart || q.command[0] != NULL)) {
+        return cli_usage(cli,
+                         "--prepare stops nothing, so it takes neither --restart nor a COMMAND");
+    }
     const struct ctl_targets *t = ctl_resolve(cli);
     if (t == NULL || !doctor_stop(t, &q, &cli->error)) {
         return CLI_FAILED;
     }
-    printf("%s %s\n", q.name, q.restart ? "is back and healthy" : "is stopped");
+    printf("%s %s\n", q.name,
+           q.prepare   ? "can be stopped now"
+           : q.restart ? "is back and healthy"
+                       : "is stopped");
     return CLI_DONE;
 }
 
 static const struct cb_option stop_safely_flags[] = {
     {CLI_OPTION(stop_options, restart, "restart", FLAG, NULL),
      .help = "restart the member and wait until it is healthy; a COMMAND must do the restart"},
+    {CLI_OPTION(stop_options, prepare, "prepare", FLAG, NULL),
+     .help = "stop nothing: exit once the member can be stopped, and keep the lease for --lease"},
     {CLI_OPTION(stop_options, force, "force", FLAG, NULL),
      .help = "proceed even if the cluster loses quorum"},
     {CLI_OPTION(stop_options, skip_config_check, "skip-config-check", FLAG, NULL),
      .help = "proceed even if the member would not start with its configuration"},
     {CLI_OPTION(stop_options, lease_ns, "lease", DURATION, "TIME"), .def = "30s",
      .min = 3 * CB_NS_PER_S, .max = 3600 * CB_NS_PER_S,
-     .help = "keep other commands waiting this long if this one is interrupted"},
+     .help = "keep other commands waiting this long after --prepare or an interruption"},
 };
 
 const struct cli_command cmd_stop_safely = {

@@ -144,7 +144,10 @@ bool doctor_config_may_be_service(const struct ctl_member *m)
     }
     cb_buf_clear(&file);
     if (cb_file_read(CB_CONFIG_DIR "/node.env", CB_CONFIG_SIZE_MAX, &file) == 0) {
-        append_settings(&text, cb_buf_span(&file));
+        struct cb_buf flags = CB_BUF_NULL;
+        doctor_config_node_options(cb_buf_span(&file), &flags);
+        cb_buf_printf(&text, " %s", (const char *)flags.base);
+        cb_buf_fini(&flags);
     }
     cb_buf_append(&text, "", 1);
     char *rest = (char *)text.base;

@@ -88,7 +88,7 @@ static bool is_on_this_host(const struct ctl_member *m)
 static bool check_host(const struct stop *st, const struct ctl_member *m, struct cb_buf *why)
 {
     const struct doctor_stop_request *q = st->request;
-    bool is_local = q->command[0] == NULL;
+    bool is_local = q->command[0] == NULL && !q->prepare;
     if (is_local && !is_on_this_host(m)) {
         cb_buf_printf(why,
                       "%s is at %s, which is not this host: run this there, or give the command "
@@ -265,6 +265,10 @@ bool doctor_stop(const struct ctl_targets *t,
         cb_buf_append_str(error, "; nothing was stopped");
         ctl_maintenance_end(&st.turn, 0);
         return false;
+    }
+    if (q->prepare) {
+        ctl_maintenance_end(&st.turn, st.turn.seconds);
+        return true;
     }
     if (!(q->command[0] != NULL ? run(&st, q->command, error) : run_systemctl(&st, error))) {
         return false;

@@ -16,6 +16,7 @@ struct doctor_stop_request {
     bool restart;   /* the command starts the member again; wait until it is healthy */
     bool force;     /* proceed even if the cluster loses quorum */
     bool skip_config_check;
+    bool prepare;      /* run nothing, and keep the lease: the caller stops the member */
     uint64_t lease_ns; /* how long the lease outlives an interrupted run */
 };
 
