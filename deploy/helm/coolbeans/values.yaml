@@ -34,9 +34,9 @@ node:
   options: {}
   # required: one member on each host. preferred: members may share a host, and then fail together.
   antiAffinity: required
-  # The pause between two members in a rolling update. Keep it at least as long as DNS caches an address.
-  minReadySeconds: 30
-  # A member that the quorum needs delays its stop for up to this time, less 10 seconds.
+  # A new pod is not ready before this time, so updates and drains wait. Keep it as long as DNS caches an address.
+  readyDelaySeconds: 30
+  # A member that the quorum needs delays its stop for up to this time, less 20 seconds.
   terminationGracePeriodSeconds: 120
   # The node sizes its caches from the memory limit, and refuses puts before it reaches the limit.
   resources:

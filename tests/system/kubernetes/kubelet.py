@@ -36,6 +36,9 @@ class Kubelet(Background):
         # Pods come first, so that the objects which they use are at least as new.
         kinds = "pods", "configmaps", "secrets", "persistentvolumeclaims", "services"
         self.objects = {plural: self.api.list(plural) for plural in kinds}
+        for pod in self.pods.copy().values():
+            if pod.dns_name and pod.spec["subdomain"] not in self.objects["services"]:
+                self.site.publish(pod.dns_name, None)  # the names of pods belong to their Service
         for name, pod in self.objects["pods"].items():
             if pod["metadata"]["uid"] not in self.workers and name not in self.held:
                 self.workers[pod["metadata"]["uid"]] = threading.Thread(target=self._guarded, args=[pod], daemon=True)
@@ -75,17 +78,19 @@ class Kubelet(Background):
             if name in self.crashing:
                 self.crashing.remove(name)
                 pod.remove()
-            else:
-                pod.stop()
+                del self.pods[name]
+                return  # a dead host confirms no deletion
+            pod.stop()
             del self.pods[name]
         self.api.request("DELETE", f"pods/{name}", {"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}})
 
     def _supervise(self, pod, metadata):
         """Probes the pod and reports its status until it is deleted. An exited container is not restarted."""
         first, reported, last_passed = next(iter(pod.containers.values())), None, {"livenessProbe": time.monotonic()}
+        began = time.monotonic()
 
         def holds(kind):
-            if pod.passes(kind):
+            if time.monotonic() - began >= first[kind].get("initialDelaySeconds", 0) and pod.passes(kind):
                 last_passed[kind] = time.monotonic()
                 return True
             tolerance_s = first[kind]["periodSeconds"] * (first[kind]["failureThreshold"] - 1)

@@ -29,7 +29,7 @@ PUT_LIMIT_S = 3
 DNS_LAG_S = 5
 CERTIFICATE_S = 120
 # The default pause between two members suits a DNS lag of 30 s.
-SHORTER = f"--set node.minReadySeconds={DNS_LAG_S}"
+SHORTER = f"--set node.readyDelaySeconds={DNS_LAG_S}"
 PATIENT = "--timeout=10s"  # for a busy host
 UPGRADE = "helm upgrade q deploy/helm/coolbeans --reset-then-reuse-values --wait --set "
 CLAIM = {"metadata": {"name": "backups"},
@@ -68,8 +68,10 @@ class Release:
         pod = [pod for name, pod in self.pods.copy().items() if name.startswith(match[1])][-1]
         return shlex.join(["printf", "%s", pod.log(match[2] or next(iter(pod.containers)))])
 
-    def follow(self, section, number=1, **how):
+    def follow(self, section, number=1, host_is_dead=False, **how):
         replace = {"helm install q ": rf"\g<0>{SHORTER} ", "coolbeans status": rf"\g<0> {PATIENT}"}
+        if host_is_dead:
+            replace["kubectl delete "] = r"\g<0>--force "
         return manual.follow(PAGE + section, self.run, number, replace, **how)
 
     def node(self, ordinal):
@@ -132,21 +134,33 @@ def rolling_update(r):
     equal(r.ids(), ids, "the members")
 
 
-def lost_volume(r):
-    """The volume is the leader's, and its host fails without notice."""
+def replace_volume(r, host_is_dead):
+    """The volume is the leader's."""
     r.tool("transfer-leader", f"{NAME}-1")
     equal(r.status()["leader"], f"{NAME}-1", "the leader")
     old, ids = r.node(1), r.ids()
     r.kubelet.held.add(old.name)
-    r.kubelet.crashing.add(old.name)
-    until("the pod is gone", 60, lambda: r.node(1) is None)
-    r.follow("replace-a-lost-volume")
+    if host_is_dead:
+        r.kubelet.crashing.add(old.name)
+        until("the pod is gone", 60, lambda: r.node(1) is None)
+        check(r.api.run(UPGRADE + "image.tag=other")[0] != 0, "an upgrade that would stop the quorum was not refused")
+        output = r.run(f"kubectl logs job/{NAME}-upgrade-check")[1]
+        check(f"{old.name} is unhealthy" in output, output)
+    r.follow("replace-a-lost-volume", host_is_dead=host_is_dead)
     r.kubelet.held.clear()
     r.replaced(1, old)
     r.healthy(3)
     equal([name for name, number in r.ids().items() if number != ids[name]], [old.name], "the replaced members")
     until("admit has finished", 30, lambda: "vote" in r.node(1).log("admit").splitlines()[-1], 0.2)
     r.follow("replace-a-lost-volume", 2)
+
+
+def lost_volume(r):
+    replace_volume(r, host_is_dead=False)
+
+
+def lost_host(r):
+    replace_volume(r, host_is_dead=True)
 
 
 def grow_to_five(r):
@@ -212,6 +226,15 @@ def stop_waits_for_quorum(r):
     r.healthy(3)
 
 
+def all_pods_deleted_at_once(r):
+    """The members must restart one after the other. The load would notice a lost quorum."""
+    old = [r.node(i) for i in range(3)]
+    r.api.must("kubectl delete pod --wait=false " + " ".join(pod.name for pod in old))
+    for ordinal, pod in enumerate(old):
+        r.replaced(ordinal, pod)
+    r.healthy(3)
+
+
 def sidecar(r):
     spec = chart.sidecar_example()["spec"]["template"]["spec"]
     spec["containers"][0]["command"] = ["true"]
@@ -228,7 +251,7 @@ def lose_volumes(r, ordinals):
     r.kubelet.held.update(pod.name for pod in old.values())
     r.kubelet.crashing.update(pod.name for pod in old.values())
     until("the pods are gone", 60, lambda: not any(map(r.node, ordinals)))
-    r.api.must("kubectl delete --ignore-not-found " + " ".join(f"pvc/data-{p.name} pod/{p.name}" for p in old.values()))
+    r.api.must("kubectl delete --force " + " ".join(f"pvc/data-{p.name} pod/{p.name}" for p in old.values()))
     r.kubelet.held.clear()
     for i, pod in old.items():
         r.replaced(i, pod)
@@ -261,8 +284,8 @@ def with_tls(net):
             r.follow("install", number)
         cluster = r.healthy(3)["cluster"]
         with r.under_load(net.seed) as measure:
-            for step in (rolling_update, lost_volume, grow_to_five, backup, certificate_renewal, shrink_to_three,
-                         certificate_expiry, stop_waits_for_quorum):
+            for step in (rolling_update, lost_volume, lost_host, grow_to_five, backup, certificate_renewal,
+                         shrink_to_three, certificate_expiry, stop_waits_for_quorum, all_pods_deleted_at_once):
                 measure(step)
         equal(r.healthy(3)["cluster"], cluster, "the cluster's id")
         sidecar(r)

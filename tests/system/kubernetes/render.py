@@ -77,5 +77,18 @@ def bootstrap(net):
     check(code == 1 and "has the role proxy" in output, f"a proxy's certificate acts as an operator's: {output}")
 
 
+def shrinking_while_no_member_replies(net):
+    """The hook is rendered without a cluster, as that of a rollback's target was rendered long before."""
+    hook = chart.render("tls.source=insecure")["Job", f"{NAME}-upgrade-check"]["spec"]["template"]["spec"]
+    running, pods = {}, {}
+    site = Site(net, lambda kind, name: running[kind, name]["data"])
+    for replicas in 3, 5:
+        running.update(chart.render("tls.source=insecure", f"replicas={replicas}"))
+        pods[replicas] = Pod(site, f"check-{replicas}", hook)
+    for replicas, code, text in (3, 0, "nothing was checked"), (5, 1, "Cannot lower replicas to 3"):
+        equal(pods[replicas].processes["check"].wait(60), code, f"the hook's exit status at {replicas} replicas")
+        check(text in pods[replicas].log("check"), pods[replicas].log("check"))
+
+
 chart.need("helm")
-lab.main([bad_values, versions, bootstrap])
+lab.main([bad_values, versions, bootstrap, shrinking_while_no_member_replies])

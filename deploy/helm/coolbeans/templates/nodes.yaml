@@ -40,7 +40,6 @@ spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
   podManagementPolicy: Parallel
-  minReadySeconds: {{ .Values.node.minReadySeconds }}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels:
@@ -92,22 +91,26 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Before Kubernetes 1.34, a Parallel StatefulSet ignores minReadySeconds.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
+            initialDelaySeconds: {{ .Values.node.readyDelaySeconds }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
           lifecycle:
             # Rolling updates and `kubectl delete pod` ignore the disruption budget. This delays them while the
-            # cluster has a leader and would lose quorum without this member.
+            # cluster has a leader and would lose quorum without this member. The maintenance lease lets only one
+            # of several deleted pods pass, and lasts until the others see that it is down.
             preStop:
               exec:
                 command:
                   - /bin/sh
                   - -c
                   - |
-                    end=$(($(date +%s) + {{ sub .Values.node.terminationGracePeriodSeconds 10 }}))
-                    while [ "$(date +%s)" -lt "$end" ] && ! coolbeans can-stop "$POD_NAME" &&
+                    end=$(($(date +%s) + {{ sub .Values.node.terminationGracePeriodSeconds 20 }}))
+                    while [ "$(date +%s)" -lt "$end" ] &&
+                      ! coolbeans stop-safely "$POD_NAME" --prepare --skip-config-check --lease 15s --timeout 5s &&
                       coolbeans status --timeout 3s >/dev/null && coolbeans member list --timeout 3s | grep -q "^$POD_NAME "; do
                       sleep 1
                     done

@@ -1,0 +1,64 @@
+{{- $name := include "coolbeans.name" . }}
+# Fails an upgrade or a rollback that would delete the pod of a member, or restart one that the quorum needs.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-upgrade-check
+  labels:
+    {{- include "coolbeans.labels" (list $ "upgrade-check") | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 240
+  template:
+    metadata:
+      labels:
+        {{- include "coolbeans.selector" (list $ "upgrade-check") | nindent 8 }}
+    spec:
+      {{- include "coolbeans.pod" (list $ .Values.proxy) | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: check
+          {{- include "coolbeans.container" (list $ .Values.toolResources) | nindent 10 }}
+          command:
+            - /bin/sh
+            - -c
+            - |
+              if ! members=$(coolbeans member list --timeout 5s); then
+                # The mounted list is still that of the running release. Helm does not render a rollback's hook anew.
+                if grep -qs '[ ,]{{ $name }}-{{ .Values.replicas }}\.' /etc/coolbeans/*.conf; then
+                  echo "Cannot lower replicas to {{ .Values.replicas }}: no member replies. Repair the cluster first."
+                  exit 1
+                fi
+                echo "No member replies, so nothing was checked. The change continues, because it may be the repair."
+                exit 0
+              fi
+              extra=$(echo "$members" | grep -o '^{{ $name }}-[{{ .Values.replicas }}-9] ' | sort -r)
+              if [ -n "$extra" ]; then
+                echo "replicas={{ .Values.replicas }} would delete the pods of members. Keep the current value, or remove these members first:"
+                for member in $extra; do
+                  echo "  kubectl exec -n {{ .Release.Namespace }} {{ $name }}-0 -c node -- coolbeans member remove --force $member"
+                done
+                exit 1
+              fi
+              # A rolling update begins with the last pod, even if another one is down.
+              first=$(echo "$members" | grep -o '^{{ $name }}-[0-9]' | sort | tail -n 1)
+              end=$(($(date +%s) + 30))
+              until reason=$(coolbeans can-stop "$first" --timeout 3s) || ! coolbeans status --timeout 3s >/dev/null; do
+                if [ "$(date +%s)" -ge "$end" ]; then
+                  echo "An update restarts $first first. Can it be stopped? $reason"
+                  echo "Repair the cluster, or add --no-hooks if this change is the repair."
+                  exit 1
+                fi
+                sleep 1
+              done
+          env:
+            {{- include "coolbeans.identityVariable" . | nindent 12 }}
+          volumeMounts:
+            - {name: identity, mountPath: /etc/coolbeans, readOnly: true}
+      volumes:
+        {{- /* The upgrade that turns on TLS creates the Secret only after this hook. */}}
+        {{- include "coolbeans.identityVolume" (list $ "operator" "optional") | nindent 8 }}
