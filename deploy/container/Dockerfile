@@ -20,6 +20,8 @@ RUN groupadd --gid 999 coolbeans \
     && apt-get clean \
     && rm -r /packages /var/lib/apt/lists /etc/coolbeans
 COPY deploy/container/bin/ /usr/bin/
+# A checkout with a strict umask makes them unreadable for other users.
+RUN cd /usr/bin && chmod 755 beanstalkd coolbeans-entrypoint coolbeans-healthcheck
 
 ENV COOLBEANS_DATA_DIR=/data
 USER 999:999

@@ -1,14 +1,13 @@
 # Three nodes and a proxy on one host. Clients connect to 127.0.0.1:11300.
 #
-#   docker compose -f deploy/container/compose.yaml up --build --detach
+#   docker build -f deploy/container/Dockerfile -t coolbeans .
+#   docker compose -f deploy/container/compose.yaml up --detach
 #   docker compose -f deploy/container/compose.yaml exec proxy coolbeans status
 #
 # The nodes do not use TLS. Only the services of this file can reach them.
 x-coolbeans: &coolbeans
   image: coolbeans
-  build:
-    context: ../..
-    dockerfile: deploy/container/Dockerfile
+  pull_policy: never
   # on-failure would not start the containers after a reboot.
   restart: unless-stopped
   read_only: true
