@@ -3,6 +3,15 @@
 const Jackd = require('jackd').default ?? require('jackd')
 
 const MAX_ATTEMPTS = 3
+const RETRY_SECONDS = 5
+
+// The work, which must be safe to repeat.
+async function sendEmail(text) {
+    if (text === 'fail') {
+        throw new Error('the mail server refused it')
+    }
+    console.log(`sending ${text}`)
+}
 
 async function main(command, text) {
     const [host, port] = (process.env.QUEUE ?? '127.0.0.1:11300').split(':')
@@ -21,10 +30,16 @@ async function main(command, text) {
         const job = await queue.reserve()
         const reserves = Number((await queue.statsJob(job.id)).match(/^reserves: (\d+)/m)[1])
         if (reserves > MAX_ATTEMPTS) {
-            await queue.bury(job.id, 0) // it has crashed its workers
+            await queue.bury(job.id, 0) // it has failed, or crashed its worker, too often
             continue
         }
-        console.log(`sending ${job.payload}`) // the work, which must be safe to repeat
+        try {
+            await sendEmail(String(job.payload))
+        } catch (error) {
+            console.log(`job ${job.id} failed: ${error.message}`)
+            await queue.release(job.id, { delay: RETRY_SECONDS })
+            continue
+        }
         await queue.delete(job.id)
     }
 }

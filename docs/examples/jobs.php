@@ -6,6 +6,16 @@ require_once 'Pheanstalk/autoload.php';
 use Pheanstalk\Pheanstalk;
 
 const MAX_ATTEMPTS = 3;
+const RETRY_SECONDS = 5;
+
+// The work, which must be safe to repeat.
+function send_email(string $text): void
+{
+    if ($text === 'fail') {
+        throw new RuntimeException('the mail server refused it');
+    }
+    echo "sending $text\n";
+}
 
 [$host, $port] = explode(':', getenv('QUEUE') ?: '127.0.0.1:11300');
 $queue = Pheanstalk::create($host, (int) $port);
@@ -23,9 +33,15 @@ while (true) {
         continue;
     }
     if ((int) $queue->statsJob($job)['reserves'] > MAX_ATTEMPTS) {
-        $queue->bury($job); // it has crashed its workers
+        $queue->bury($job); // it has failed, or crashed its worker, too often
         continue;
     }
-    echo "sending {$job->getData()}\n"; // the work, which must be safe to repeat
+    try {
+        send_email($job->getData());
+    } catch (Exception $e) {
+        echo "job {$job->getId()} failed: {$e->getMessage()}\n";
+        $queue->release($job, Pheanstalk::DEFAULT_PRIORITY, RETRY_SECONDS);
+        continue;
+    }
     $queue->delete($job);
 }

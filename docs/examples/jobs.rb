@@ -3,6 +3,14 @@
 require 'beaneater'
 
 MAX_ATTEMPTS = 3
+RETRY_SECONDS = 5
+
+# The work, which must be safe to repeat.
+def send_email(text)
+  raise 'the mail server refused it' if text == 'fail'
+
+  puts "sending #{text}"
+end
 
 $stdout.sync = true
 emails = Beaneater.new(ENV.fetch('QUEUE', '127.0.0.1:11300')).tubes['emails']
@@ -15,9 +23,15 @@ end
 loop do
   job = emails.reserve
   if job.stats.reserves > MAX_ATTEMPTS
-    job.bury # it has crashed its workers
+    job.bury # it has failed, or crashed its worker, too often
     next
   end
-  puts "sending #{job.body}" # the work, which must be safe to repeat
+  begin
+    send_email(job.body)
+  rescue StandardError => e
+    puts "job #{job.id} failed: #{e.message}"
+    job.release(delay: RETRY_SECONDS)
+    next
+  end
   job.delete
 end

@@ -18,6 +18,9 @@ class SendEmail implements ShouldQueue
 
     public function handle(): void
     {
+        if ($this->text === 'fail') {
+            throw new RuntimeException('the mail server refused it'); // Laravel retries up to --tries
+        }
         echo "sending {$this->text}\n"; // the work, which must be safe to repeat
     }
 }

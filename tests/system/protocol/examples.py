@@ -7,7 +7,7 @@ import re
 
 from cbtest import testing
 from cbtest.cluster import Cluster
-from cbtest.testing import ROOT, equal, until
+from cbtest.testing import ROOT, check, equal, until
 
 MODULES = pathlib.Path(__file__).resolve().parent / "clients/node/node_modules"
 EXAMPLES = {"php": "jobs.php", "ruby": "jobs.rb", "node": "jobs.js"}
@@ -24,11 +24,18 @@ def each_language(options):
                 client.reserve_job(poison)
                 client.release(poison, 0)
             equal(c.spawn(f"{program}-put", program, script, "put", "hello", env=env).wait(60), 0, "the producer")
+            deletes = client.stats()["cmd-delete"]
             c.spawn(program, program, script, "work", env=env)
-            until(f"{name} finishes its job", 60, lambda: client.stats()["cmd-delete"] % 2 == 1)
+            until(f"{name} finishes its job", 60, lambda: client.stats()["cmd-delete"] > deletes)
             equal(c.log(program), "sending hello\n", "the worker's output")
             equal(client.stats_job(poison)["state"], "buried", "a job with too many attempts")
+            failing = client.put(b"fail")
+            until(f"{name} releases a failed job", 60, lambda: client.stats_job(failing)["releases"] > 0)
+            equal(client.stats_job(failing)["delay"], 5, "the delay of a failed job")
+            check(f"job {failing} failed" in c.log(program), c.log(program))
             c.kill(program)
+            until("the job is not reserved", 60, lambda: client.stats_job(failing)["state"] != "reserved")
+            client.delete(failing)
             client.delete(poison)
 
 
