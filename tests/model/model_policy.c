@@ -60,6 +60,13 @@ struct cb_reply model_set_policies(struct model *m, const struct cb_command *q)
     cb_free(m->policy_counts);
     m->policies = set;
     m->policy_counts = counts;
+    for (uint32_t i = 0; m->level >= JSM_LEVEL_RENEWAL && i < m->n_tubes; i++) {
+        struct model_tube *t = m->tubes[i];
+        const struct cb_policy_value *rate = model_policy(m, t, CB_POLICY_RATE);
+        for (uint32_t k = 0; rate != NULL && k < t->n_buckets; k++) {
+            t->buckets[k].until = cb_min(t->buckets[k].until, m->now + rate->second * CB_NS_PER_S);
+        }
+    }
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = ++m->policies_version};
 }
 
@@ -344,12 +351,17 @@ uint64_t model_absorb_put(struct model *m, const struct model_tube *t, struct cb
     }
     bool has_key = key_of(unique, body, &key);
     for (uint32_t i = 0; has_key && i < m->n_jobs; i++) {
-        const struct model_job *j = m->jobs[i];
+        struct model_job *j = m->jobs[i];
         if (j->tube == t && is_waiting(j) && j->key.ptr != NULL &&
             cb_span_eq(model_span(j->key), key) &&
             cb_span_eq(model_span(j->key_path), unique->text)) {
             if (model_is_overdue(m, j)) {
                 return 0;
+            }
+            if (m->level >= JSM_LEVEL_RENEWAL && model_policy(m, t, CB_POLICY_EXPIRE) != NULL) {
+                uint64_t due = j->state == JSM_JOB_DELAYED ? j->deadline : m->now;
+                j->due_age =
+                    cb_max(j->due_age, cb_clamp(due - j->created, 1, CB_CLUSTER_CLOCK_MAX));
             }
             count(m, unique, CB_ACTION_DUPLICATE);
             return j->id;

@@ -55,6 +55,7 @@ enum {
     JSM_LEVEL_INDEXED,   /* the checksum of an entry's frame covers its index; JSM_ITEM_LEVEL */
     JSM_LEVEL_OPERATOR, /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_DELETE_HERE, /* deletes that are limited to the used tube */
+    JSM_LEVEL_RENEWAL, /* a duplicate put renews an expiry; a shorter rate period applies at once */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */

@@ -38,6 +38,24 @@ void jsm_expire(struct jsm *m, uint64_t id)
     }
 }
 
+void jsm_expiry_renew(struct jsm_tube *t, uint64_t id)
+{
+    struct jsm *m = t->machine;
+    if (expire_of(t) == NULL || m->level < JSM_LEVEL_RENEWAL) {
+        return;
+    }
+    struct jsm_job *j = jsm_job_settled(m, id);
+    struct cb_extras x = jsm_extras_get(j);
+    jsm_extras_restart(j, j->state == JSM_JOB_DELAYED ? j->deadline_ns : m->now_ns, &x);
+    x.due_age_ns = cb_max(x.due_age_ns, jsm_extras_due_age_ns(j));
+    if (cb_heap_node_is_in(&j->expiry)) {
+        jsm_expiry_remove(j);
+    }
+    jsm_extras_set(j, &x);
+    jsm_expiry_add(j);
+    jsm_mark(m, &j->stored);
+}
+
 /* ---- the index ---- */
 
 static const struct jsm_job *job_of(const struct cb_heap_node *n)

@@ -75,6 +75,23 @@ void jsm_gate_granted(struct jsm_tube *t)
     }
 }
 
+void jsm_gate_shorten(struct jsm_tube *t)
+{
+    const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_RATE);
+    if (rate == NULL || t->rate == NULL) {
+        return;
+    }
+    uint64_t last_ns = jsm_time_add(t->machine->now_ns, rate->second * CB_NS_PER_S);
+    struct jsm_rate *r = t->rate;
+    if (r->buckets[r->n - 1].until_ns > last_ns) {
+        for (uint32_t i = 0; i < r->n; i++) {
+            r->buckets[i].until_ns = cb_min(r->buckets[i].until_ns, last_ns);
+        }
+        jsm_mark(t->machine, &t->stored);
+        jsm_tube_update_timer(t);
+    }
+}
+
 void jsm_gate_refill(struct jsm_tube *t)
 {
     struct jsm_rate *r = t->rate;

@@ -77,8 +77,10 @@ static struct successor *find_successors(const struct cb_policies *from,
 }
 
 /* This visits every tube within one entry, so it avoids lookups and waits for memory. */
-static void
-reassign_tubes(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to)
+static void reassign_tubes(struct jsm *m,
+                           const struct cb_policies *from,
+                           const struct cb_policies *to,
+                           bool shortens_rates)
 {
     enum { PREFETCHED = 8 };
     struct successor *successors = find_successors(from, to);
@@ -95,6 +97,9 @@ reassign_tubes(struct jsm *m, const struct cb_policies *from, const struct cb_po
         t->policy =
             next->is_split ? cb_policies_match(to, cb_span(t->name, t->name_len)) : next->policy;
         jsm_expiry_reset(t, had_expire);
+        if (shortens_rates) {
+            jsm_gate_shorten(t);
+        }
         if (t->waiters.len > 0) {
             jsm_gate_recheck(t);
         }
@@ -114,7 +119,7 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = p->version};
     }
     struct jsm_policy_counts *counts = carry_counts(m, &set);
-    reassign_tubes(m, &p->set, &set);
+    reassign_tubes(m, &p->set, &set, m->level >= JSM_LEVEL_RENEWAL);
     cb_policies_fini(&p->set);
     cb_free(p->counts);
     p->set = set;
@@ -157,7 +162,7 @@ bool jsm_policies_load(struct jsm_load *l)
     }
     p->counts = create_counts(p->set.n);
     jsm_load_stored(l, &p->stored);
-    reassign_tubes(m, &(struct cb_policies){0}, &p->set);
+    reassign_tubes(m, &(struct cb_policies){0}, &p->set, false);
     return true;
 }
 

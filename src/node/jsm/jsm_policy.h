@@ -79,6 +79,8 @@ enum cb_throttle jsm_gate_throttle(const struct jsm_tube *t);
 bool jsm_gate_exists(const struct jsm_tube *t);
 /* To be called after a job of a tube with a policy was reserved. */
 void jsm_gate_granted(struct jsm_tube *t);
+/* Frees earlier grants within one period of the tube's present rate, which may be shorter. */
+void jsm_gate_shorten(struct jsm_tube *t);
 /* The first bucket is due. May end the tube. */
 void jsm_gate_refill(struct jsm_tube *t);
 /* The tube may have opened. Its waiters are served by the next jsm_gate_serve. */
@@ -109,6 +111,9 @@ void jsm_expiry_remove(struct jsm_job *j);
 void jsm_expiry_reset(struct jsm_tube *t, bool had_expire);
 /* Indexes some jobs of the tubes that got `expire` after their jobs. */
 void jsm_expiry_index_some(struct jsm *m);
+/* Gives a waiting job of `t` its whole time again, from when it is next ready. A job that stands in
+ * for a new put would otherwise expire before that put's work was offered. */
+void jsm_expiry_renew(struct jsm_tube *t, uint64_t id);
 /* Deletes or dead-letters the job if it is overdue. */
 void jsm_expire(struct jsm *m, uint64_t id);
 

@@ -76,6 +76,7 @@ static uint64_t put_unique(struct jsm_conn *c, uint64_t request, const struct cb
         return create_job(c, request, cmd, key);
     }
     jsm_policy_count(t->machine, cb_policy_get(t->policy, CB_POLICY_UNIQUE), CB_ACTION_DUPLICATE);
+    jsm_expiry_renew(t, twin->id);
     jsm_result(c, request, JSM_INSERTED, twin->id, 0, NULL);
     return 0;
 }

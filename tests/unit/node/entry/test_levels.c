@@ -31,6 +31,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [2] = {0xa0b56afa0357c5bd, 0xd1f6a1026f435517, 0x278a93af44fd8ab0, 0xb21574df9ed3123d},
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
+    [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
 };
 
 struct run {

@@ -270,6 +270,25 @@ static void a_rate_holds_in_every_window(void **state)
                    "+0.25; c1< RESERVED 3 c; c1> reserve; c1< -; +0.5; c1< RESERVED 4 d");
 }
 
+static void a_shorter_rate_period_applies_at_once(void **state)
+{
+    set(*state, POLICY(KEY(RATE) = PAIR(1, 3600)));
+    jsm_script_run(*state, "level 5; c1> put 0 0 9 a; c1> put 0 0 9 b; c1> reserve; c1> reserve");
+    set(*state, POLICY(KEY(RATE) = PAIR(1, 1)));
+    jsm_script_run(*state, "c1< -; +1; c1< RESERVED 2 b");
+}
+
+static void a_duplicate_put_renews_the_expiry(void **state)
+{
+    set(*state, POLICY(KEY(UNIQUE) = TEXT(""), KEY(EXPIRE) = N(10)));
+    jsm_script_run(*state, "level 5; c1> put 0 0 9 a; +9; c1> put 0 0 9 a => INSERTED 1; +9");
+    assert_int_equal(expire(*state), 0);
+    jsm_script_run(*state, "c1> reserve; c1> release 1 0 60; c1> put 0 0 9 a => INSERTED 1; +69");
+    assert_int_equal(expire(*state), 0);
+    jsm_script_run(*state, "job 1 state=ready; +1");
+    assert_int_equal(expire(*state), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 #define TEST_WITHOUT_RELOAD(name)                                                                  \
     cmocka_unit_test_setup_teardown(name, setup_without_reload, teardown)
@@ -292,6 +311,8 @@ int main(void)
         TEST_WITHOUT_RELOAD(only_waiting_jobs_expire_counted_from_when_they_were_first_due),
         TEST(concurrency_makes_workers_wait_but_not_for_other_tubes),
         TEST(a_rate_holds_in_every_window),
+        TEST(a_shorter_rate_period_applies_at_once),
+        TEST_WITHOUT_RELOAD(a_duplicate_put_renews_the_expiry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
