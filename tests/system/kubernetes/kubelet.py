@@ -90,7 +90,7 @@ class Kubelet(Background):
         began = time.monotonic()
 
         def holds(kind):
-            if time.monotonic() - began >= first[kind].get("initialDelaySeconds", 0) and pod.passes(kind):
+            if time.monotonic() - began >= first.get(kind, {}).get("initialDelaySeconds", 0) and pod.passes(kind):
                 last_passed[kind] = time.monotonic()
                 return True
             tolerance_s = first[kind]["periodSeconds"] * (first[kind]["failureThreshold"] - 1)

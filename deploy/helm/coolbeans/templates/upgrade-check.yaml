@@ -28,7 +28,7 @@ spec:
             - -c
             - |
               if ! members=$(coolbeans member list --timeout 5s); then
-                # The mounted list is still that of the running release. Helm does not render a rollback's hook anew.
+                # The mounted list is still that of the running release. A rollback uses this hook as it was first rendered.
                 if grep -qs '[ ,]{{ $name }}-{{ .Values.replicas }}\.' /etc/coolbeans/*.conf; then
                   echo "Cannot lower replicas to {{ .Values.replicas }}: no member replies. Repair the cluster first."
                   exit 1
