@@ -34,7 +34,7 @@ upgrade()
     node=$(pid_of a node) proxy=$(pid_of a proxy)
     cp "$WORK"/new/*.deb "$WORK/a/srv/packages/"
     said=$(on a "$(page 'One host' 3 | head -n 1)")
-    expect upgrade "$said" 'the node runs on'
+    expect upgrade "$said" 'the node is still running'
     expect needrestart "$said" 'deferred|not (being )?restarted'
     [ "$(pid_of a node)" = "$node" ]
     [ "$(pid_of a proxy)" != "$proxy" ]

@@ -98,6 +98,6 @@ void wire_levels_explain(const struct wire_levels *l, uint32_t needed, struct cb
         }
     }
     if (n_named == 0) {
-        cb_buf_append_str(out, "the level is being raised, retry in a few seconds");
+        cb_buf_append_str(out, "the feature level is being raised, retry in a few seconds");
     }
 }

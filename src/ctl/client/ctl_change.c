@@ -13,7 +13,7 @@
 /* The leader answers within 11 s. */
 #define CHANGE_TIMEOUT_NS (15 * CB_NS_PER_S)
 #define PAUSE_MS 250
-#define NO_LEADER "no leader serves; the cluster needs a quorum, see 'coolbeans status'"
+#define NO_LEADER "there is no leader; the cluster needs a quorum, see 'coolbeans status'"
 
 /* ---- who is there ---- */
 
@@ -216,7 +216,7 @@ enum cli_exit ctl_change(const struct ctl_targets *t,
         ctl_status_ask_closely(&s, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
         a.is_led = s.leader[0] != '\0';
         if (!a.is_led) {
-            say(&a, "no leader serves");
+            say(&a, "there is no leader");
             continue;
         }
         if (is_handed_over(&a, &s)) {

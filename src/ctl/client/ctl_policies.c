@@ -25,8 +25,9 @@ bool ctl_policies_read(struct ctl_leader *l, struct ctl_policies *out)
     if (ok && (wire_policy_page_decode(&page, reply) != WIRE_OK ||
                cb_policies_decode(&out->set, page.policies) != CB_POLICIES_OK ||
                page.n_counts != out->set.n)) {
-        cb_buf_append_str(ctl_leader_error(l),
-                          "cannot read the leader's policies; use the tool of its version");
+        cb_buf_append_str(
+            ctl_leader_error(l),
+            "cannot read the leader's policies; use the coolbeans tool of its release");
         ctl_policies_fini(out);
         ok = false;
     }
@@ -146,8 +147,7 @@ static void suggest_an_end(struct cb_span tube, struct cb_buf *error)
     }
     if (tube.len > 0) {
         cb_buf_printf(
-            error,
-            "; their path must end, as after: coolbeans policy set %s%.*s%s dead-letter=none",
+            error, "; to end the chain, first run: coolbeans policy set %s%.*s%s dead-letter=none",
             quote, CTL_TEXT(tube), quote);
     }
 }
@@ -197,8 +197,9 @@ bool ctl_policies_change(struct ctl_leader *l, struct ctl_policy_change *c)
             return true;
         }
         if (reply.id == command.position) {
-            cb_buf_append_str(ctl_leader_error(l),
-                              "the leader refuses these policies; use the tool of its version");
+            cb_buf_append_str(
+                ctl_leader_error(l),
+                "the leader refuses these policies; use the coolbeans tool of its release");
             return false;
         }
     }

@@ -337,7 +337,7 @@ bool ctl_policy_parse_file(const char *name,
     if (ok && !ctl_policy_draft_finish(&draft, out, &why)) {
         cb_buf_printf(error, "%s: %.*s", name, CTL_TEXT(cb_buf_span(&why)));
         if (out->culprit.len > 0) {
-            cb_buf_printf(error, "; their path must end, as with the line: %.*s dead-letter=none",
+            cb_buf_printf(error, "; to end the chain, add the line: %.*s dead-letter=none",
                           CTL_TEXT(out->culprit));
         }
         ok = false;

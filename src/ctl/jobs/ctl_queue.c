@@ -41,7 +41,8 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
 static bool is_sound(struct ctl_queue *q, enum wire_error decoded)
 {
     if (decoded != WIRE_OK) {
-        cb_buf_printf(q->error, "cannot read the leader's reply: %s; use the tool of its version",
+        cb_buf_printf(q->error,
+                      "cannot read the leader's reply: %s; use the coolbeans tool of its release",
                       wire_error_text(decoded));
     }
     return decoded == WIRE_OK;

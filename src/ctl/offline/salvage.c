@@ -175,7 +175,8 @@ static void rescue_put(struct salvage *v, const struct jsm_item *item, uint64_t 
     if (is_load) {
         (void)snprintf(id, sizeof(id), "the id %" PRIu64, c->id);
     }
-    (void)snprintf(why, sizeof(why), "%s in entry %" PRIu64 " under %s; it may be done",
+    (void)snprintf(why, sizeof(why),
+                   "%s in entry %" PRIu64 " with %s; a worker may have finished it",
                    is_load ? "loaded" : "put", index, id);
     salvage_bury(v, job, why);
 }

@@ -75,7 +75,7 @@ static void tell_profile(uv_timer_t *timer)
 
 static const char *why_unhealthy(const struct engine_report *engine)
 {
-    return engine->is_attached ? NULL : "no leader serves this proxy";
+    return engine->is_attached ? NULL : "this proxy is not connected to a leader";
 }
 
 static const char *why_unready(const struct monitor *m, const struct engine_report *engine)

@@ -140,7 +140,7 @@ def what_became_of_a_request(options):
         return None
     nodes[0].change = taken
     check("outcome is not known" in tool(options, nodes, *remove, code=4), "nobody knows")
-    check("no leader serves" in tool(options, nodes, *remove, code=1), "nobody was asked")
+    check("there is no leader" in tool(options, nodes, *remove, code=1), "nobody was asked")
     check("cannot be listed" in tool(options, nodes, "doctor", code=3), "doctor does not claim that no proxy runs")
 
     def taken_and_done():

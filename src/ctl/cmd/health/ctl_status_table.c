@@ -95,7 +95,7 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
                 "With TLS you need an operator certificate: see 'coolbeans install --help'.\n"
           : has_begun
               ? "\nNo leader: a majority of the members (a quorum) must be up to elect one.\n"
-                "Clients wait. In a long outage the proxies close their connections once.\n"
+                "Clients wait. If the outage continues, the proxies close their connections.\n"
               : "\nNo leader yet: a new cluster begins when all of its members are up.\n",
           out);
 }

@@ -10,7 +10,7 @@ const char *doctor_doubt(const struct ctl_status *s, const struct ctl_member *m)
 {
     const struct ctl_member *leader = ctl_status_leader(s);
     if (leader == NULL) {
-        return "no leader serves";
+        return "there is no leader";
     }
     if (m->tls_error[0] != '\0') {
         return m->tls_error;
