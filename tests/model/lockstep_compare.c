@@ -85,6 +85,8 @@ static bool same_jobs(struct diff *d, const struct jsm_job_view *a, const struct
     return SAME(id) && SAME_SPAN(tube) && SAME(state) && SAME(pri) && SAME(delay) && SAME(ttr) &&
            SAME(age_ns) && SAME(left_ns) && SAME(reserves) && SAME(timeouts) && SAME(releases) &&
            SAME(buries) && SAME(kicks) && SAME(attempts) && SAME(failure) && SAME_SPAN(origin) &&
+           same(d, "first due", cb_extras_due_age_ns(&a->extras, a->delay),
+                cb_extras_due_age_ns(&b->extras, b->delay)) &&
            same_body(d, a->body, b->body, b->is_away);
 }
 

@@ -3,7 +3,6 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_map.h"
-#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/lockstep_policy.h"
 
@@ -516,7 +515,8 @@ static uint32_t make_items(struct cb_rng *rng,
     }
     if (p->weights[CB_OP_LOAD_JOB] > 0 && m->level < JSM_LEVEL_MAX && percent(rng, 5)) {
         items[n++] = (struct jsm_item){.kind = JSM_ITEM_LEVEL,
-                                       .number = cb_max(m->level + 1, JSM_LEVEL_OPERATOR),
+                                       .number = m->level < JSM_LEVEL_OPERATOR ? JSM_LEVEL_OPERATOR
+                                                                               : JSM_LEVEL_MAX,
                                        .name = cb_span_str("0.3")};
     }
     while (m->policies.n > 0 && m->n_jobs > 0 && n < 20 && percent(rng, 60)) {

@@ -52,8 +52,9 @@ void lockstep_policies(struct cb_rng *rng,
         bool is_prefix = cb_rng_chance(rng, 1, 3);
         struct cb_policy p = {.pattern = is_prefix ? cb_span_str(prefixes[cb_rng_below(rng, 5)])
                                                    : tubes[cb_rng_below(rng, n_tubes)]};
+        uint32_t keys_in_six = cb_rng_chance(rng, 1, 3) ? 5 : 2; /* some show how keys interact */
         for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
-            if (cb_rng_chance(rng, 1, 3)) {
+            if (cb_rng_chance(rng, keys_in_six, 6)) {
                 p.values[key] =
                     make_value(rng, (enum cb_policy_key)key, tubes[cb_rng_below(rng, n_tubes)]);
             }

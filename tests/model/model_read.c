@@ -157,6 +157,7 @@ void model_view_job(const struct model *m, const struct model_job *j, struct jsm
         .kicks = j->kicks,
         .attempts = j->attempts,
         .failure = j->failure,
+        .extras.due_age_ns = j->due_age,
         .origin = model_span(j->origin),
         .body = model_span(j->body),
     };
