@@ -30,7 +30,7 @@ class Worker(threading.Thread):
         self.load, self.work = load, work
         self.random = random.Random(f"{load.seed}/{number}")
         self.failure = None
-        self.client = self.conn = self.last_reply = None
+        self.client = self.conn = self.last_open = None
 
     def run(self):
         try:
@@ -46,13 +46,13 @@ class Worker(threading.Thread):
             self.load.stopping.wait(RECONNECT_S)
             return
         self.conn = next(self.load.conns)
-        self.last_reply = time.monotonic()
+        self.last_open = time.monotonic()
         try:
             self.work(self)
             # Jobs that this connection still holds go back when it ends: by us, from now on.
-            self.load.history.lost[self.conn] = self.last_reply
+            self.load.history.lost[self.conn] = self.last_open
         except Closed:
-            self.load.history.lost[self.conn] = self.last_reply
+            self.load.history.lost[self.conn] = self.last_open
             self.load.closed += 1
         finally:
             self.client.close()
@@ -67,7 +67,8 @@ class Worker(threading.Thread):
             value, result = None, "none" if op != "put" else error.word
         except Unexpected as error:
             value, result = None, f"illegal reply: {error}"
-        event.end = self.last_reply = time.monotonic()
+        event.end = time.monotonic()
+        self.last_open = event.start  # not its end: the reply can be read after the proxy has closed the connection
         if op == "put" and result == "ok":
             event.id = value
         elif op == "reserve" and result == "ok":
