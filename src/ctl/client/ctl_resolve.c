@@ -56,8 +56,20 @@ static bool select_dev(struct resolver *r, const char *dir)
 
 static bool select_served(struct resolver *r, const char *dir)
 {
-    return ctl_served_load(&r->served, dir, &r->cli->error) &&
-           select_nodes(r, r->served.node, r->served.dir);
+    if (!ctl_served_load(&r->served, dir, &r->cli->error)) {
+        return false;
+    }
+    /* A node that waits to be added cannot name the members, but its proxy can. */
+    struct ctl_targets listed = {.timeout_ns = NODE_TIMEOUT_NS};
+    memcpy(listed.proxy, r->served.proxy, sizeof(listed.proxy));
+    if (ctl_proxy_identify(&listed, &r->ignored) != CTL_SERVER_PROXY || listed.n < 2) {
+        return select_nodes(r, r->served.node, r->served.dir);
+    }
+    bool ok = true;
+    for (unsigned i = 0; ok && i < listed.n; i++) {
+        ok = select_nodes(r, listed.v[i], r->served.dir);
+    }
+    return ok;
 }
 
 static enum ctl_server select_proxy(struct resolver *r, const char *address, const char *origin)

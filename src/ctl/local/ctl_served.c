@@ -149,8 +149,10 @@ bool ctl_served_load(struct ctl_served *out, const char *dir, struct cb_buf *err
     bool is_running = fcntl(fd, F_GETLK, &holder) == 0 && holder.l_type != F_UNLCK;
     (void)close(fd);
     if (!is_running) {
-        cb_buf_printf(error, "no server is running on %s; start it with 'coolbeans serve -b %s'",
-                      dir, dir);
+        cb_buf_printf(
+            error,
+            "no server is running on %s; start 'coolbeans serve -b %s' with its usual options", dir,
+            dir);
     } else if (out->proxy[0] == '\0') {
         cb_buf_printf(error, "the server on %s is still starting; try again", dir);
     } else if (network != own_network()) {

@@ -43,6 +43,9 @@ def grow(net, uses_tls):
     follow("start", "n1", identity="none")
     c.stop("n1")
     addresses = {name: start(name, "grow-to-three") for name in ("n2", "n1", "n3")}
+    waiting = c.tool.using("--dir", c.dir / "n3")
+    until("a leader, seen from a node that waits to be added", 30,
+          lambda: waiting("status", code=None, host=hosts["n3"]).returncode == 0)
     follow("grow-to-three", "n3")
     c.stop("n1")
     c.tool.refuses("one of 3 members", "serve", "-b", c.dir / "n1", host=hosts["n1"])
