@@ -64,6 +64,10 @@ void replica_link_ended(struct replica *r, uint64_t id)
     if (follows(r, id)) {
         r->link_ended = id;
     }
+    /* It may have restarted, however quickly, so it counts again only once it has caught up. */
+    if (r->raft.state == RAFT_LEADER && replica_is_member(r, id)) {
+        replica_peer_of(r, id)->follow_term = 0;
+    }
 }
 
 void replica_gone_heard_leader(struct replica *r, uint64_t term)

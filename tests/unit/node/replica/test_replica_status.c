@@ -112,6 +112,17 @@ static void one_that_comes_back_is_late_until_it_has_the_log(void **state)
     expect_well();
 }
 
+static void a_quick_restart_is_noticed(void **state)
+{
+    (void)state;
+    fake_world_run(c.world, 1000);
+    expect_well();
+    replica_link_ended(leader->r, status_of(follower).id);
+    assert_int_equal(status_of(follower).late_ms, UINT64_MAX);
+    fake_world_run(c.world, 1000);
+    expect_well();
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -120,6 +131,7 @@ int main(void)
         TEST(one_that_follows_is_neither),
         TEST(one_that_is_cut_off_is_silent),
         TEST(one_that_stores_nothing_is_late),
+        TEST(a_quick_restart_is_noticed),
         TEST(one_that_comes_back_is_late_until_it_has_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
