@@ -79,9 +79,11 @@ static void on_loaded(void *arg)
     struct core_install *in = arg;
     struct core *c = in->c;
     in->is_loading = false;
-    core_level_check(c, in->machine);
     if (!in->is_sound) {
         store_discard_incoming(c->store); /* or the next start would adopt it */
+    }
+    core_level_check(c, in->machine);
+    if (!in->is_sound) {
         core_die(c,
                  "the state that member %" PRIu64
                  " sent cannot be used (%s); restart this node to fetch it again",
