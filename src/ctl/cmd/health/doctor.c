@@ -1,6 +1,4 @@
 /* The commands doctor, can-stop, stop-safely and upgrade-plan. */
-#include <inttypes.h>
-
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/health/doctor_print.h"
@@ -107,12 +105,10 @@ static enum cli_exit run_stop(struct cli *cli)
     if (t == NULL || !doctor_stop(t, &q, &cli->error)) {
         return CLI_FAILED;
     }
-    if (q.prepare) {
-        printf("%s can be stopped within the next %" PRIu64 " s\n", q.name,
-               q.lease_ns / CB_NS_PER_S);
-        return CLI_DONE;
-    }
-    printf("%s %s\n", q.name, q.restart ? "is back and healthy" : "is stopped");
+    printf("%s %s\n", q.name,
+           q.prepare   ? "can be stopped now"
+           : q.restart ? "is back and healthy"
+                       : "is stopped");
     return CLI_DONE;
 }
 

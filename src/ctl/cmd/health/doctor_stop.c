@@ -267,6 +267,10 @@ bool doctor_stop(const struct ctl_targets *t,
         return false;
     }
     if (q->prepare) {
+        if (st.turn.has_lease) {
+            fprintf(stderr, "the maintenance lease expires in %u s: stop %s before then\n",
+                    st.turn.seconds, q->name);
+        }
         ctl_maintenance_end(&st.turn, st.turn.seconds);
         return true;
     }
