@@ -143,6 +143,7 @@ def replace_volume(r, host_is_dead):
     if host_is_dead:
         r.kubelet.crashing.add(old.name)
         until("the pod is gone", 60, lambda: r.node(1) is None)
+        r.api.must(UPGRADE.replace("--wait ", "") + "backup.claimName=backups")  # restarts no node
         check(r.api.run(UPGRADE + "image.tag=other")[0] != 0, "an upgrade that would stop the quorum was not refused")
         output = r.run(f"kubectl logs job/{NAME}-upgrade-check")[1]
         check(f"{old.name} is unhealthy" in output, output)

@@ -119,3 +119,13 @@ line reads them from proxy.conf. A third argument makes the sources optional.
 {{- define "coolbeans.identityVariable" -}}
 - {name: COOLBEANS_IDENTITY, value: {{ eq .Values.tls.source "insecure" | ternary "none" "/etc/coolbeans" }}}
 {{- end }}
+
+{{/* A shell function. It tries twice, because an election is no reason to skip a check. */}}
+{{- define "coolbeans.hasLeader" -}}
+has_leader() { coolbeans status --timeout 3s || { sleep 3 && coolbeans status --timeout 3s; }; } >/dev/null
+{{- end }}
+
+{{/* A digest of what the nodes' pod template is made from. Takes $. */}}
+{{- define "coolbeans.nodeDigest" -}}
+{{ list .Chart.Version .Chart.AppVersion (omit .Values "replicas" "proxy" "backup" "serviceMonitor") | toJson | sha256sum }}
+{{- end }}

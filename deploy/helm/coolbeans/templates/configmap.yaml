@@ -18,6 +18,7 @@ data:
   cluster: {{ join "," $members }}
   nodes: {{ join "," $nodes }}
   tool.conf: |
+    # For the upgrade check: {{ include "coolbeans.nodeDigest" . }}
     nodes = {{ join "," $nodes }}
     {{- if ne .Values.tls.source "insecure" }}
     tls-mode = {{ .Values.tls.mode }}

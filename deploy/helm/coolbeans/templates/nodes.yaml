@@ -108,10 +108,11 @@ spec:
                   - /bin/sh
                   - -c
                   - |
+                    {{ include "coolbeans.hasLeader" . }}
                     end=$(($(date +%s) + {{ sub .Values.node.terminationGracePeriodSeconds 20 }}))
                     while [ "$(date +%s)" -lt "$end" ] &&
                       ! coolbeans stop-safely "$POD_NAME" --prepare --skip-config-check --lease 15s --timeout 5s &&
-                      coolbeans status --timeout 3s >/dev/null && coolbeans member list --timeout 3s | grep -q "^$POD_NAME "; do
+                      has_leader && coolbeans member list --timeout 3s | grep -q "^$POD_NAME "; do
                       sleep 1
                     done
           volumeMounts:

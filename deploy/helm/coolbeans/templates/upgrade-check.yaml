@@ -44,10 +44,14 @@ spec:
                 done
                 exit 1
               fi
+              if grep -qs {{ include "coolbeans.nodeDigest" . }} /etc/coolbeans/*.conf; then
+                exit 0 # no node restarts
+              fi
+              {{ include "coolbeans.hasLeader" . }}
               # A rolling update begins with the last pod, even if another one is down.
               first=$(echo "$members" | grep -o '^{{ $name }}-[0-9]' | sort | tail -n 1)
               end=$(($(date +%s) + 30))
-              until reason=$(coolbeans can-stop "$first" --timeout 3s) || ! coolbeans status --timeout 3s >/dev/null; do
+              until reason=$(coolbeans can-stop "$first" --timeout 3s) || ! has_leader; do
                 if [ "$(date +%s)" -ge "$end" ]; then
                   echo "An update restarts $first first. Can it be stopped? $reason"
                   echo "Repair the cluster, or add --no-hooks if this change is the repair."
