@@ -52,7 +52,9 @@ void replica_gone_vote_asked(struct replica *r)
 {
     struct raft *raft = &r->raft;
     uint64_t leader = raft->state == RAFT_FOLLOWER ? raft->follower_state.current_leader.id : 0;
-    bool is_silent = replica_now_ms(r) >= raft->election_timer_start + raft->election_timeout;
+    /* The timer of a member that does not know itself as a voter yet restarts at every expiry. */
+    bool is_silent = replica_now_ms(r) >= raft->election_timer_start + raft->election_timeout ||
+                     !replica_hears_leader(r);
     if (follows(r, leader) && (is_silent || r->link_ended == leader)) {
         forget_leader(raft);
         r->counters.g15_silent_leader++;
