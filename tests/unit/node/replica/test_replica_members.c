@@ -373,9 +373,8 @@ static bool the_last_one_knows_nothing_of_its_vote(struct cluster *c)
 /* The one that is to have a vote has the log by then, but not the entry that says so; and the only
  * voter has it alone, and dies. Neither can be elected without the vote of the one that has none by
  * its own list (g18). */
-static void one_without_a_vote_grants_one(void **state)
+static void restart_the_only_voter(uint64_t down_ms)
 {
-    (void)state;
     struct cluster c;
     cluster_init(&c, 13);
     struct member *only = left_alone(&c);
@@ -386,12 +385,23 @@ static void one_without_a_vote_grants_one(void **state)
     member_crash(only);
     assert_int_equal(voters_of(n4), 1);
     only->node->cut_to[n4->node->id] = false;
+    fake_world_run(c.world, down_ms);
     boot(only);
     assert_int_equal(voters_of(only), 2);
+    fake_world_run(c.world, 5 * (uint64_t)c.config.election_ms / 2); /* its first election */
+    assert_int_equal(only->view.role, REPLICA_LEADER);
     assert_ptr_equal(settled_leader(&c), only);
     assert_true(member_counters(n4).g18_asked_without_vote > 0);
     assert_int_equal(voters_of(n4), 2);
     cluster_fini(&c);
+}
+
+static void one_without_a_vote_grants_one(void **state)
+{
+    (void)state;
+    for (uint64_t down_ms = 0; down_ms < 1500; down_ms += 100) {
+        restart_the_only_voter(down_ms);
+    }
 }
 
 static void the_members_survive_a_restart_of_all(void **state)
