@@ -83,8 +83,8 @@ static void mistakes_name_their_line(void **state)
         {"t # rate=1/s", "f:1: 't' has no KEY=VALUE"},
         {"\033 rate=1/s",
          "f:1: '\\x1b' is not a pattern; give a tube's name, or the start of names and a *"},
-        {"* dead-letter=f", "f: dead letters would go in a cycle, from f back to it; their path "
-                            "must end, as with the line: f dead-letter=none"},
+        {"* dead-letter=f", "f: dead letters would go in a cycle, from f back to it; to end the "
+                            "chain, add the line: f dead-letter=none"},
     };
     struct cb_buf out = CB_BUF_NULL;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
