@@ -66,9 +66,10 @@ void replica_link_ended(struct replica *r, uint64_t id)
     if (follows(r, id)) {
         r->link_ended = id;
     }
-    /* It may have restarted, however quickly, so it counts again only once it has caught up. */
-    if (r->raft.state == RAFT_LEADER && replica_is_member(r, id)) {
-        replica_peer_of(r, id)->follow_term = 0;
+    if (replica_is_member(r, id)) {
+        struct replica_peer *p = replica_peer_of(r, id);
+        p->heard_ms = 0;    /* it may be dead, so no change of the members may rely on it */
+        p->follow_term = 0; /* it may have restarted, so it counts again once it has caught up */
     }
 }
 

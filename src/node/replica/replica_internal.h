@@ -35,7 +35,7 @@ struct replica_sizes {
 /* Another member. */
 struct replica_peer {
     uint64_t id;         /* 0: the slot is free */
-    uint64_t heard_ms;   /* when something came from it; 0: never */
+    uint64_t heard_ms;   /* when something came from it; 0: nothing has since its link ended */
     uint64_t told_ms;    /* when it was last told to fetch the state; 0: never, or in vain */
     uint64_t wanted_ms;  /* told, or asked for a part of it here, or had more of the log */
     uint64_t told_index; /* of the snapshot */

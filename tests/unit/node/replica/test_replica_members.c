@@ -287,6 +287,22 @@ static void a_change_that_would_stop_the_group_is_refused(void **state)
     cluster_fini(&c);
 }
 
+static void a_member_whose_link_ended_is_not_counted_on(void **state)
+{
+    (void)state;
+    struct cluster c;
+    cluster_init(&c, 8);
+    struct member *leader = settled_leader(&c);
+    struct member *dead = cluster_other(&c, leader);
+    struct member *alive = cluster_other(&c, dead);
+    member_crash(dead);
+    fake_node_enter(leader->node);
+    replica_link_ended(leader->r, dead->node->id);
+    fake_node_leave(leader->node);
+    assert_int_equal(take_out(leader, alive->node->id), REPLICA_CHANGE_UNSAFE);
+    cluster_fini(&c);
+}
+
 /* A member was down while another was added and became the leader: of that one it has never heard,
  * and has the news from it alone. */
 static void a_leader_that_is_not_known_is_followed(void **state)
@@ -484,6 +500,7 @@ int main(void)
         cmocka_unit_test(a_change_that_was_not_committed_is_taken_back),
         cmocka_unit_test(one_that_goes_is_heard_no_more),
         cmocka_unit_test(a_change_that_would_stop_the_group_is_refused),
+        cmocka_unit_test(a_member_whose_link_ended_is_not_counted_on),
         cmocka_unit_test(a_leader_that_is_not_known_is_followed),
         cmocka_unit_test(the_only_voter_begins_a_term),
         cmocka_unit_test(one_without_a_vote_grants_one),
