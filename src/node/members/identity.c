@@ -9,6 +9,7 @@
 #include "common/sys/cb_recovery.h"
 
 #define NOTE_ID "id"
+#define NOTE_JOINER_ID "joiner"
 #define NOTE_PHASE "bootstrap"
 #define NOTE_FOUNDING "founding"
 #define NOTE_MEMBERS "members"
@@ -101,11 +102,16 @@ _Noreturn static void die_damaged(const struct identity *me, const char *note)
 
 /* ---- changes ---- */
 
-static void set_id(struct identity *me, uint64_t id)
+static void note_id(const struct identity *me, const char *name, uint64_t id)
 {
     char text[24];
     (void)snprintf(text, sizeof(text), "%" PRIu64, id);
-    set_note(me, NOTE_ID, text);
+    set_note(me, name, text);
+}
+
+static void set_id(struct identity *me, uint64_t id)
+{
+    note_id(me, NOTE_ID, id);
     me->id = id;
 }
 
@@ -254,7 +260,8 @@ void identity_become_joiner(struct identity *me)
 {
     CB_ASSERT(!identity_has_taken_part(me) && !me->config.has_log);
     me->roster = (struct roster){0};
-    set_id(me, me->config.drawn_id);
+    uint64_t earlier = get_number(me, NOTE_JOINER_ID, 10);
+    set_id(me, earlier != 0 ? earlier : me->config.drawn_id);
     identity_set_phase(me, IDENTITY_JOINING);
 }
 
@@ -273,7 +280,7 @@ static void begin_founding(struct identity *me)
 {
     if (me->phase == IDENTITY_JOINING) {
         load_id(me);
-        me->config.drawn_id = me->id;
+        note_id(me, NOTE_JOINER_ID, me->id);
         identity_set_phase(me, IDENTITY_EMPTY);
     }
     me->roster = me->config.first;

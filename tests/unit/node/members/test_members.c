@@ -184,6 +184,7 @@ static void a_lost_directory_joins_under_a_new_id(void **state)
     assert_int_equal(members_identity(members)->phase, IDENTITY_JOINING);
     assert_int_equal(members_identity(members)->id, DRAWN_ID);
     config.identity.drawn_id++;
+    start(); /* and ends before any member answers */
     start();
     reply.members[1].id = DRAWN_ID;
     answer(reply);
