@@ -38,6 +38,7 @@ struct link_peer {
     unsigned wait_ticks;          /* until the next attempt at a connection */
     unsigned retry_ticks;         /* what that is set to after the next failure */
     unsigned next_address;        /* of those that its name has */
+    bool was_refused;             /* at one of the addresses before `next_address` */
     bool is_down;                 /* as last logged */
     unsigned idle_ticks;          /* that it is not there, and nothing was to be said to it */
 };

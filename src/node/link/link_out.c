@@ -67,6 +67,17 @@ static void plan_next(struct link_peer *p, const struct link_out *o)
     p->retry_ticks = 2 * p->retry_ticks < most ? 2 * p->retry_ticks : most;
 }
 
+/* After the last of its addresses has failed. Some may be unreachable from here at all times. */
+static void tell_refused(struct link_peer *p)
+{
+    const struct link_events *e = &p->l->events;
+    bool is_gone = p->was_refused && p->in == NULL;
+    p->was_refused = false;
+    if (is_gone) {
+        e->gone(e->data, p->id);
+    }
+}
+
 /* One line when a member goes, none for each attempt after that. */
 static void fail(struct link_out *o, const char *why)
 {
@@ -81,6 +92,9 @@ static void fail(struct link_out *o, const char *why)
                why);
     }
     link_out_drop(o);
+    if (p->wait_ticks > 0) {
+        tell_refused(p);
+    }
 }
 
 /* --- writing --- */
@@ -206,24 +220,16 @@ static void push_hello(struct link_peer *p)
     cb_buf_fini(&bytes);
 }
 
-/* At the last of its addresses. */
-static void tell_refused(const struct link_peer *p, int status)
-{
-    const struct link_events *e = &p->l->events;
-    if (status == UV_ECONNREFUSED && p->in == NULL && p->wait_ticks > 0) {
-        e->gone(e->data, p->id);
-    }
-}
-
 static void on_opened(void *data, int status)
 {
     struct link_out *o = data;
     struct link_peer *p = o->peer;
     if (status != 0) {
+        p->was_refused |= status == UV_ECONNREFUSED;
         fail(o, uv_strerror(status));
-        tell_refused(p, status);
         return;
     }
+    p->was_refused = false;
     o->is_connected = true;
     o->age_ticks = 0;
     o->l->counters.connects++;

@@ -239,6 +239,29 @@ static void a_member_that_is_gone_is_seen_at_once(void **state)
     }
 }
 
+static void look_up_an_unreachable_address_last(const char *host, struct cb_resolved *out)
+{
+    (void)host;
+    (void)uv_ip4_addr("127.0.0.1", 0, &out->at[0].v4);
+    (void)uv_ip4_addr("127.255.255.255", 0, &out->at[1].v4); /* TCP refuses to broadcast */
+    out->count = 2;
+}
+
+/* As with an IPv6 address on a host that has no IPv6 route. */
+static void an_unreachable_address_does_not_hide_a_refusal(void **state)
+{
+    struct rig *r = *state;
+    cb_resolve_set_lookup(look_up_an_unreachable_address_last);
+    rig_start(&r->m[0], "127.0.0.1");
+    rig_start(&r->m[1], "127.0.0.1");
+    (void)snprintf(r->m[1].address, sizeof r->m[1].address, "dual.test:%u",
+                   link_port(r->m[1].link));
+    rig_stop(&r->m[1]);
+    rig_run_until(r, rig_poke(&r->m[0], &r->m[1]));
+    rig_run_until(r, rig_counters(&r->m[0])->connects_failed >= 2);
+    assert_true(r->m[0].gone > 0);
+}
+
 /* One whose connection to here stands is not gone, whatever its port says. */
 static void a_member_that_is_connected_is_not_gone(void **state)
 {
@@ -442,6 +465,7 @@ int main(int argc, char **argv)
         TEST(several_frames_go_as_one),
         TEST(it_connects_again_when_the_member_is_back),
         TEST(a_member_that_is_gone_is_seen_at_once),
+        TEST(an_unreachable_address_does_not_hide_a_refusal),
         TEST(a_member_that_is_connected_is_not_gone),
         TEST(it_connects_at_once_to_who_connects),
         TEST(what_waits_is_bounded),
