@@ -157,10 +157,15 @@ static void on_lmdb_assert(MDB_env *env, const char *what)
     cb_die("database %s is corrupt (%s). %s", e->path, what, cb_recovery_advice());
 }
 
+static bool has_locks(enum store_env_mode mode)
+{
+    return mode != STORE_ENV_NEW_BULK && mode != STORE_ENV_UNLOCKED;
+}
+
 /* NOTLS: a read transaction belongs to its caller, not to the thread. NOLOCK: see store_env.h. */
 static unsigned environment_flags(enum store_env_mode mode)
 {
-    return mode == STORE_ENV_NEW_BULK ? MDB_NOTLS | MDB_NOLOCK : MDB_NOTLS;
+    return has_locks(mode) ? MDB_NOTLS : MDB_NOTLS | MDB_NOLOCK;
 }
 
 static int open_environment(struct store_env *e, size_t map_size, enum store_env_mode mode)
@@ -323,10 +328,10 @@ enum store_result store_env_open(const char *path,
     e->locks.dir_fd = -1;
     atomic_init(&e->refs, 1);
     store_env_gate_init(e);
-    bool exists = mode == STORE_ENV_EXISTING || mode == STORE_ENV_FILLED;
+    bool exists = mode != STORE_ENV_NEW && mode != STORE_ENV_NEW_BULK;
     enum store_result result =
         exists ? check_file(e, map_size, mode == STORE_ENV_FILLED, err) : STORE_OK;
-    if (result == STORE_OK && mode != STORE_ENV_NEW_BULK) {
+    if (result == STORE_OK && has_locks(mode)) {
         result = store_locks_open(&e->locks, path, err);
     }
     if (result == STORE_OK) {

@@ -27,6 +27,16 @@ static enum store_result open_named(const struct store_dir *d,
     return result;
 }
 
+static bool is_unfinished(const struct store_dir *d, size_t map_size)
+{
+    struct store_env *e;
+    enum store_result result = open_named(d, STORE_DB_NEW, map_size, STORE_ENV_UNLOCKED, &e, NULL);
+    if (result == STORE_OK) {
+        store_env_unref(e);
+    }
+    return result == STORE_CORRUPT;
+}
+
 /* `*out` is NULL when STORE_DB_NEW is not there or not whole; that is no failure. */
 static enum store_result open_incoming(const struct store_dir *d,
                                        size_t map_size,
@@ -38,7 +48,10 @@ static enum store_result open_incoming(const struct store_dir *d,
         return STORE_OK;
     }
     enum store_result result = open_named(d, STORE_DB_NEW, map_size, STORE_ENV_EXISTING, out, err);
-    return result == STORE_CORRUPT ? STORE_OK : result;
+    /* An unfinished one has no lock table yet, and may itself be what fills the disk. */
+    bool is_useless =
+        result == STORE_CORRUPT || (result == STORE_FULL && is_unfinished(d, map_size));
+    return is_useless ? STORE_OK : result;
 }
 
 static enum store_result create(const struct store_dir *d,

@@ -370,6 +370,30 @@ static void test_full_disk_while_an_incoming_state_is_fed(void **state)
     rig_fini(&r);
 }
 
+/* The database that was being filled has no lock table, and there is no room to make one. */
+static void test_full_disk_opens_beside_an_unfinished_incoming_state(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_init(&r, false);
+    rig_open(&r);
+    rig_put(&r, 9, "x", "9");
+    rig_wait(&r, 9);
+    assert_int_equal(store_incoming_begin(r.store, NULL), STORE_OK);
+    rig_close(&r);
+    assert_int_equal(access_incoming(&r), 0);
+
+    atomic_store(&root_error, ENOSPC);
+    atomic_store(&write_error, ENOSPC);
+    enum store_result result = store_lmdb_open(&r.options, &r.store, &r.err);
+    atomic_store(&root_error, 0);
+    atomic_store(&write_error, 0);
+    assert_int_equal(result, STORE_OK);
+    assert_int_equal(access_incoming(&r), -1);
+    rig_assert_contents(&r, "x=9;");
+    rig_fini(&r);
+}
+
 /* Commits with the errors set; the process must end with status 1 and say which file. */
 static void
 assert_commit_ends_process(int write_code, int root_code, int fdatasync_code, bool is_short)
@@ -427,6 +451,7 @@ int main(void)
         cmocka_unit_test(test_full_map_recovers_by_deletes),
         cmocka_unit_test(test_full_disk_refuses_local_values_and_swaps),
         cmocka_unit_test(test_full_disk_while_an_incoming_state_is_fed),
+        cmocka_unit_test(test_full_disk_opens_beside_an_unfinished_incoming_state),
         cmocka_unit_test(test_failing_disk_ends_the_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
