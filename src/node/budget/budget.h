@@ -88,6 +88,8 @@ uint64_t budget_copy_floor(const struct budget_disk *disk);
 
 /* Returns true if compaction would return enough space to be worth its writes. */
 bool budget_wants_compaction(const struct budget_disk *disk);
+/* Returns true if compaction would return enough space to help a member that has run out. */
+bool budget_compaction_helps(const struct budget_disk *disk);
 /* Returns the free space on the file system that compaction needs. */
 uint64_t budget_compaction_space(const struct budget_disk *disk);
 /* Returns the free space on the file system at which a compaction that starts now is cancelled. */

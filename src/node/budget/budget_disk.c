@@ -81,6 +81,11 @@ bool budget_wants_compaction(const struct budget_disk *disk)
     return waste >= cb_max(least, WASTE_FACTOR * disk->db_live);
 }
 
+bool budget_compaction_helps(const struct budget_disk *disk)
+{
+    return cb_excess(disk->db_file, disk->db_live) >= WASTE_MIN_WHEN_LOW;
+}
+
 uint64_t budget_compaction_space(const struct budget_disk *disk)
 {
     return disk->db_live + disk->db_live / 8 + cb_min(disk->db_live, COMPACTION_MARGIN);

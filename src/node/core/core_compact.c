@@ -46,7 +46,8 @@ static bool all_flags_are_down(const struct core *c)
 
 static bool is_possible(const struct core *c, const struct budget_disk *disk)
 {
-    return c->install == NULL && disk->fs_free >= budget_compaction_space(disk);
+    return (c->install == NULL || core_install_waits_for_room(c)) &&
+           disk->fs_free >= budget_compaction_space(disk);
 }
 
 static void start(struct core *c, const struct budget_disk *disk)
@@ -96,6 +97,14 @@ void core_compact_check(struct core *c, const struct budget_disk *disk)
     } else if (all_flags_are_down(c)) {
         start(c, disk);
     }
+}
+
+bool core_compact_for_room(struct core *c)
+{
+    const struct budget_disk disk = core_disk(c);
+    bool helps = budget_compaction_helps(&disk) && is_possible(c, &disk);
+    c->compaction.is_requested |= helps;
+    return helps;
 }
 
 bool core_compact(struct core *c, struct cb_buf *error)

@@ -37,6 +37,8 @@ struct core_install {
     uint32_t turn;    /* the next of the others */
     bool is_behind;   /* who answered since then has no such state */
     uint64_t behind_ns;
+    bool waits_for_room;
+    bool has_compacted; /* once is enough: the old state does not change any more */
 
     /* What has come. */
     struct cb_buf next; /* a part that waits until the one before is fed */
@@ -143,6 +145,7 @@ static uint64_t next_source(struct core_install *in)
 static void begin_anew(struct core_install *in)
 {
     in->is_anew = false;
+    in->waits_for_room = false;
     in->source = next_source(in);
     in->copy = 0;
     in->part = 0;
@@ -163,7 +166,8 @@ void core_install_retry(struct core *c)
         return;
     }
     in->is_waiting = false;
-    if (in->is_asking || (in->is_anew && in->is_feeding)) {
+    bool makes_room = in->waits_for_room && core_compaction_is_pending(c);
+    if (in->is_asking || (in->is_anew && in->is_feeding) || makes_room) {
         wait_for(in, RETRY_NS);
     } else if (in->is_anew) {
         begin_anew(in);
@@ -225,6 +229,8 @@ static void on_fed(void *arg)
     }
     if (in->result == STORE_FULL) {
         cb_log(CB_LOG_ERROR, "install.waits", "err=\"%s\"", in->err.text);
+        in->waits_for_room = true;
+        in->has_compacted = in->has_compacted || core_compact_for_room(c);
         fail(in, "the disk is full", RETRY_FULL_NS);
         return;
     }
@@ -451,6 +457,11 @@ void core_install_finish(struct core *c, struct replica_mark mark)
 bool core_install_is_busy(const struct core *c)
 {
     return c->install != NULL && (c->install->is_feeding || c->install->is_loading);
+}
+
+bool core_install_waits_for_room(const struct core *c)
+{
+    return c->install != NULL && c->install->waits_for_room;
 }
 
 void core_install_drop_all(struct core *c)

@@ -240,6 +240,8 @@ void core_monitor_timer_fired(struct core *c);
 struct budget_queue core_queue(const struct core *c);
 void core_budget_check(struct core *c);
 void core_compact_check(struct core *c, const struct budget_disk *disk);
+/* Requests a compaction, and returns true, if one is possible and would free disk space. */
+bool core_compact_for_room(struct core *c);
 
 /* ---- core_space.c ---- */
 
@@ -286,5 +288,7 @@ void core_install_turn(struct core *c);
 void core_install_finish(struct core *c, struct replica_mark mark);
 void core_install_drop_all(struct core *c);
 bool core_install_is_busy(const struct core *c);
+/* Returns true between a fetch that found the disk full and the next one. */
+bool core_install_waits_for_room(const struct core *c);
 
 #endif

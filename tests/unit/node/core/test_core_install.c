@@ -6,7 +6,7 @@
 #include "common/base/cb_mem.h"
 #include "unit/node/core/core_pair.h"
 
-static struct core_pair *dying; /* for what runs in another process */
+static struct core_pair *dying; /* for what runs in another process, or in a callback */
 
 struct seen {
     unsigned n;
@@ -202,6 +202,55 @@ static void a_full_disk_is_tried_again_after_a_second(void **state)
     core_pair_carry(t);
     f->events.installed(f->events.data, core_pair_mark(&t->leader));
     assert_int_equal(jsm_index(core_machine(f->core)), t->leader.index);
+}
+
+static void wasteful_usage(struct store *s, struct store_usage *out)
+{
+    dying->follower.real->usage(s, out);
+    out->file_bytes = out->live_bytes + 32 * CB_MIB;
+}
+
+static void turn_for(struct core_rig *f, unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds; i++) {
+        core_rig_advance(f, CB_NS_PER_S);
+        core_turn(f->core);
+    }
+}
+
+static void find_no_room(struct core_pair *t)
+{
+    core_pair_carry_one(t);
+    core_rig_work(&t->follower);
+    core_rig_came(&t->follower, NULL);
+    turn_for(&t->follower, 8); /* its claim waits 5 s for the silent members */
+}
+
+static void a_full_disk_is_compacted_once_before_the_next_try(void **state)
+{
+    struct core_pair *t = dying = *state;
+    struct core_rig *f = &t->follower;
+    struct store_usage db;
+    core_pair_fill(t);
+    f->store_ops.usage = wasteful_usage;
+    f->free_space = 100 * CB_MIB;
+    f->no_room_for_state = true;
+    core_pair_start(t);
+    find_no_room(t);
+    store_usage(f->store, &db);
+    assert_true(db.is_compacting);
+    assert_false(f->asks_state); /* a new fetch would cancel it */
+
+    store_mem_finish_compaction(f->store);
+    turn_for(f, 2);
+    assert_true(f->asks_state);
+    find_no_room(t);
+    assert_true(f->asks_state);
+    f->no_room_for_state = false;
+    core_pair_carry(t);
+    store_usage(f->store, &db);
+    assert_int_equal(db.compactions, 1);
+    assert_int_equal(db.compactions_failed, 0);
 }
 
 static void a_lost_answer_is_asked_for_again(void **state)
@@ -602,6 +651,7 @@ int main(void)
         T(a_state_below_its_mark_is_taken),
         T(a_state_that_goes_as_far_is_kept),
         T(a_full_disk_is_tried_again_after_a_second),
+        T(a_full_disk_is_compacted_once_before_the_next_try),
         T(a_lost_answer_is_asked_for_again),
         T(who_is_silent_for_a_minute_is_left),
         T(a_copy_that_is_gone_is_begun_anew),
