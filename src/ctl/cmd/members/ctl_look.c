@@ -137,3 +137,23 @@ bool ctl_look_replaced(const struct ctl_status *s, const char *name, struct cb_b
     int now = ctl_status_margin(s);
     return may_go(s, name, now > 0 ? 0 : now, error);
 }
+
+bool ctl_look_forced(const struct ctl_status *s, const char *name, struct cb_buf *error)
+{
+    const struct ctl_member *removed = ctl_find_member(s, name);
+    unsigned voters = 0;
+    unsigned down = 0;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        bool stays = m->voter && m != removed;
+        voters += stays;
+        down += stays && !m->alive && m->trouble[0] != '\0';
+    }
+    if (down == 0 || voters - down > voters / 2) {
+        return true;
+    }
+    cb_buf_printf(
+        error,
+        "without %s the cluster would lose quorum: first restart or remove a member that is down",
+        name);
+    return false;
+}

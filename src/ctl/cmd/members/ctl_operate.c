@@ -205,7 +205,7 @@ static enum cli_exit take_out(const struct ctl_targets *t,
                               ctl_remove_check_fn check,
                               struct cb_buf *error)
 {
-    enum cli_exit outcome = ctl_remove(t, m, o->force ? NULL : check, error);
+    enum cli_exit outcome = ctl_remove(t, m, o->force ? ctl_look_forced : check, error);
     if (outcome == CLI_DONE) {
         fprintf(o->notes, "%s is no longer a member\n", m->name);
     }

@@ -30,7 +30,7 @@ guard(struct ctl_guard *g, const struct ctl_status *s, struct cb_buf *why)
                    ? CTL_GUARD_SEND
                    : CTL_GUARD_DONE;
     }
-    if (r->check != NULL && !r->check(s, m->name, why)) {
+    if (!r->check(s, m->name, why)) {
         return CTL_GUARD_REFUSE;
     }
     /* Time slots would only delay the removal of a member on which no health check relies. */

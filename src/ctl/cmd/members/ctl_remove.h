@@ -13,7 +13,7 @@ typedef bool (*ctl_remove_check_fn)(const struct ctl_status *s,
                                     const char *name,
                                     struct cb_buf *error);
 
-/* Removes the member with the id of `m`, never a successor with its name. `check` may be NULL. */
+/* Removes the member with the id of `m`, never a successor with its name. */
 CB_MUST_USE enum cli_exit ctl_remove(const struct ctl_targets *t,
                                      const struct ctl_member *m,
                                      ctl_remove_check_fn check,
