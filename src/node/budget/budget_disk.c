@@ -83,7 +83,7 @@ bool budget_wants_compaction(const struct budget_disk *disk)
 
 bool budget_compaction_helps(const struct budget_disk *disk)
 {
-    return cb_excess(disk->db_file, disk->db_live) >= WASTE_MIN_WHEN_LOW;
+    return cb_excess(disk->db_file, disk->db_live) >= cb_max(WASTE_MIN_WHEN_LOW, disk->db_live / 4);
 }
 
 uint64_t budget_compaction_space(const struct budget_disk *disk)

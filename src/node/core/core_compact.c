@@ -70,7 +70,8 @@ static void check_running(struct core *c)
         return;
     }
     bool succeeded = db.compactions > k->before.compactions;
-    *k = (struct core_compaction){.due_ns = core_now(c) + (succeeded ? IDLE_SPACE_NS : RETRY_NS)};
+    uint64_t next_ns = core_now(c) + (succeeded ? IDLE_SPACE_NS : RETRY_NS);
+    *k = (struct core_compaction){.due_ns = next_ns, .rests_until_ns = next_ns};
 }
 
 void core_compact_check(struct core *c, const struct budget_disk *disk)
@@ -99,12 +100,12 @@ void core_compact_check(struct core *c, const struct budget_disk *disk)
     }
 }
 
-bool core_compact_for_room(struct core *c)
+void core_compact_for_room(struct core *c)
 {
+    struct core_compaction *k = &c->compaction;
     const struct budget_disk disk = core_disk(c);
-    bool helps = budget_compaction_helps(&disk) && is_possible(c, &disk);
-    c->compaction.is_requested |= helps;
-    return helps;
+    k->is_requested |=
+        core_now(c) >= k->rests_until_ns && budget_compaction_helps(&disk) && is_possible(c, &disk);
 }
 
 bool core_compact(struct core *c, struct cb_buf *error)

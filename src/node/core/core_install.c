@@ -38,7 +38,6 @@ struct core_install {
     bool is_behind;   /* who answered since then has no such state */
     uint64_t behind_ns;
     bool waits_for_room;
-    bool has_compacted; /* once is enough: the old state does not change any more */
 
     /* What has come. */
     struct cb_buf next; /* a part that waits until the one before is fed */
@@ -230,7 +229,7 @@ static void on_fed(void *arg)
     if (in->result == STORE_FULL) {
         cb_log(CB_LOG_ERROR, "install.waits", "err=\"%s\"", in->err.text);
         in->waits_for_room = true;
-        in->has_compacted = in->has_compacted || core_compact_for_room(c);
+        core_compact_for_room(c);
         fail(in, "the disk is full", RETRY_FULL_NS);
         return;
     }

@@ -96,8 +96,9 @@ struct core_stall {
 
 struct core_compaction {
     enum { CORE_COMPACTION_IDLE, CORE_COMPACTION_CLAIMED, CORE_COMPACTION_RUNNING } phase;
-    bool is_requested;           /* by an operator */
+    bool is_requested;           /* by an operator, or for a state that does not fit */
     uint64_t due_ns, claimed_ns; /* CLOCK_MONOTONIC */
+    uint64_t rests_until_ns;     /* after the last one */
     uint64_t floor;              /* budget_compaction_floor */
     struct store_usage before;
 };
@@ -240,8 +241,8 @@ void core_monitor_timer_fired(struct core *c);
 struct budget_queue core_queue(const struct core *c);
 void core_budget_check(struct core *c);
 void core_compact_check(struct core *c, const struct budget_disk *disk);
-/* Requests a compaction, and returns true, if one is possible and would free disk space. */
-bool core_compact_for_room(struct core *c);
+/* Requests a compaction if one is possible, would help, and does not follow another at once. */
+void core_compact_for_room(struct core *c);
 
 /* ---- core_space.c ---- */
 

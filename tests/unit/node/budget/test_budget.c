@@ -130,6 +130,9 @@ static void compaction_must_be_worth_its_writes(void **state)
     d.db_file = MIB(1000);
     d.db_live = MIB(500);
     assert_false(budget_wants_compaction(&d));
+    assert_true(budget_compaction_helps(&d));
+    d.db_live = MIB(900);
+    assert_false(budget_compaction_helps(&d));
     d.db_live = MIB(200);
     assert_true(budget_wants_compaction(&d));
     d.db_file = MIB(30);

@@ -226,31 +226,39 @@ static void find_no_room(struct core_pair *t)
     turn_for(&t->follower, 8); /* its claim waits 5 s for the silent members */
 }
 
-static void a_full_disk_is_compacted_once_before_the_next_try(void **state)
+static bool is_compacting(const struct core_rig *f)
+{
+    struct store_usage db;
+    store_usage(f->store, &db);
+    return db.is_compacting;
+}
+
+static void a_full_disk_is_compacted_before_the_next_try(void **state)
 {
     struct core_pair *t = dying = *state;
     struct core_rig *f = &t->follower;
-    struct store_usage db;
     core_pair_fill(t);
     f->store_ops.usage = wasteful_usage;
     f->free_space = 100 * CB_MIB;
     f->no_room_for_state = true;
     core_pair_start(t);
     find_no_room(t);
-    store_usage(f->store, &db);
-    assert_true(db.is_compacting);
+    assert_true(is_compacting(f));
     assert_false(f->asks_state); /* a new fetch would cancel it */
 
-    store_mem_finish_compaction(f->store);
+    store_compact_cancel(f->store);
     turn_for(f, 2);
-    assert_true(f->asks_state);
     find_no_room(t);
-    assert_true(f->asks_state);
+    assert_false(is_compacting(f)); /* a failed one is repeated, but not at once */
+    turn_for(f, 60);
+    find_no_room(t);
+    assert_true(is_compacting(f));
+
+    store_mem_finish_compaction(f->store);
     f->no_room_for_state = false;
+    turn_for(f, 2);
     core_pair_carry(t);
-    store_usage(f->store, &db);
-    assert_int_equal(db.compactions, 1);
-    assert_int_equal(db.compactions_failed, 0);
+    assert_int_equal(f->replica.installs, 1);
 }
 
 static void a_lost_answer_is_asked_for_again(void **state)
@@ -651,7 +659,7 @@ int main(void)
         T(a_state_below_its_mark_is_taken),
         T(a_state_that_goes_as_far_is_kept),
         T(a_full_disk_is_tried_again_after_a_second),
-        T(a_full_disk_is_compacted_once_before_the_next_try),
+        T(a_full_disk_is_compacted_before_the_next_try),
         T(a_lost_answer_is_asked_for_again),
         T(who_is_silent_for_a_minute_is_left),
         T(a_copy_that_is_gone_is_begun_anew),
