@@ -70,9 +70,10 @@ struct core_report {
 /* A voter's space, as this leader knows it. */
 struct core_voter {
     uint64_t id;
-    uint64_t heard_ns; /* CLOCK_MONOTONIC of the last answer, or of when this term began for it */
-    bool is_known;     /* it has answered in this term */
-    uint64_t free;     /* on its disk... */
+    uint64_t heard_ns;  /* CLOCK_MONOTONIC of the last answer, or of when this term began for it */
+    uint64_t stored_ns; /* the same for when it last kept up with the log */
+    bool is_known;      /* it has answered in this term */
+    uint64_t free;      /* on its disk... */
     uint64_t queue_bytes; /* ...when the queue had this size */
     struct core_load load;
     bool is_low, lacks_memory;

@@ -1,8 +1,8 @@
 /* The leader's admission control: decides from the members' reports whether puts are refused.
  *
- * Disk: entries need a quorum, so a quorum must have --reserve-space free. A silent member offers
- * no space, but silence alone refuses nothing. While members that have not reported in this term
- * could decide it either way, the log's last decision stands.
+ * Disk: entries need a quorum, so a quorum must have --reserve-space free. A member that is silent
+ * or stores no entries offers no space, but that alone refuses nothing. While members that have not
+ * reported in this term could decide it either way, the log's last decision stands.
  *
  * Memory: a member that runs out is killed, so the smallest voter sets the limit.
  *
@@ -12,6 +12,9 @@
 
 #include "common/sys/cb_log.h"
 #include "node/core/core_internal.h"
+
+/* Long enough for the members to catch up with a new leader. */
+#define NOT_STORING_NS (3 * CB_NS_PER_S)
 
 static struct core_voter *voter_of(struct core_space *s, uint64_t id)
 {
@@ -30,16 +33,20 @@ static bool is_current(const struct core *c)
 
 static void update_voters(struct core *c)
 {
-    struct replica_member members[CB_CLUSTER_NODES_MAX];
-    size_t n = replica_members(c->replica, members);
+    struct replica_status s;
+    replica_status(c->replica, &s);
     struct core_space old = is_current(c) ? c->space : (struct core_space){0};
     c->space.term = c->view.term;
     c->space.n_voters = 0;
-    for (size_t i = 0; i < n; i++) {
-        const struct core_voter *known = voter_of(&old, members[i].id);
-        const struct core_voter fresh = {.id = members[i].id, .heard_ns = core_now(c)};
-        if (members[i].role == REPLICA_VOTER) {
-            c->space.voters[c->space.n_voters++] = known != NULL ? *known : fresh;
+    for (const struct replica_peer_status *p = s.peers; p < s.peers + s.peer_count; p++) {
+        const struct core_voter *known = voter_of(&old, p->id);
+        struct core_voter v = {.id = p->id, .heard_ns = core_now(c), .stored_ns = core_now(c)};
+        v = known != NULL ? *known : v;
+        if (p->late_ms < CORE_STALLED_MS && v.load.disk_delay_ms < CORE_STALLED_MS) {
+            v.stored_ns = core_now(c);
+        }
+        if (p->role == REPLICA_VOTER) {
+            c->space.voters[c->space.n_voters++] = v;
         }
     }
 }
@@ -98,7 +105,7 @@ void core_space_decide(struct core *c)
         }
         evaluate(c, v, queue);
         low += v->is_low;
-        with_space += !v->is_low;
+        with_space += !v->is_low && cb_excess(c->checked_ns, v->stored_ns) < NOT_STORING_NS;
         s->lacks_memory = v->lacks_memory ? v->id : s->lacks_memory;
     }
     size_t quorum = s->n_voters / 2 + 1;

@@ -32,8 +32,10 @@ struct replica {
     uint64_t leader_silent_ms;
     bool waits_for_room, is_over_limit;
     uint64_t write_delay_ms, last_index;
-    uint64_t match[CB_CLUSTER_NODES_MAX]; /* of `members`; 0: not known */
+    uint64_t match[CB_CLUSTER_NODES_MAX];   /* of `members`; 0: not known */
+    uint64_t late_ms[CB_CLUSTER_NODES_MAX]; /* of `members` */
     /* What it was told. */
+    uint64_t log_limit, pinned_limit;
     uint64_t durable;
     bool holds_appends;
     uint64_t confirms;      /* what replica_confirm gives */

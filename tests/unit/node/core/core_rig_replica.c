@@ -44,7 +44,8 @@ void replica_status(struct replica *r, struct replica_status *out)
         out->peers[i] = (struct replica_peer_status){.id = r->members[i].id,
                                                      .role = r->members[i].role,
                                                      .match_known = r->match[i] != 0,
-                                                     .match_index = r->match[i]};
+                                                     .match_index = r->match[i],
+                                                     .late_ms = r->late_ms[i]};
     }
 }
 
@@ -65,9 +66,8 @@ bool replica_log_is_over_limit(const struct replica *r)
 
 void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes)
 {
-    (void)r;
-    (void)bytes;
-    (void)pinned_bytes;
+    r->log_limit = bytes;
+    r->pinned_limit = pinned_bytes;
 }
 
 uint64_t replica_log_bytes(const struct replica *r)

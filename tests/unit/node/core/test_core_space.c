@@ -147,6 +147,34 @@ static void who_is_silent_for_long_has_no_room(void **state)
     assert_false(is_short_after(r, 30));
 }
 
+static void who_stores_no_entries_has_no_room(void **state)
+{
+    struct core_rig *r = *state;
+    lead(r);
+    loads[1].disk_delay_ms = CORE_STALLED_MS;
+    assert_false(is_short_after(r, 10));
+    said[3] = 0;
+    assert_true(is_short_after(r, 2));
+    loads[1].disk_delay_ms = 0;
+    assert_false(is_short_after(r, 3));
+    r->replica.late_ms[0] = UINT64_MAX; /* as after an election, at first */
+    assert_false(is_short_after(r, 2));
+    assert_true(is_short_after(r, 3));
+}
+
+static void a_leader_without_space_keeps_no_log_for_others(void **state)
+{
+    struct core_rig *r = *state;
+    said[RIG_SELF] = 1000 * CB_MIB;
+    lead(r);
+    uint64_t spacious = r->replica.log_limit;
+    assert_true(r->replica.pinned_limit > 0);
+    said[RIG_SELF] = RESERVE;
+    (void)is_short_after(r, 2);
+    assert_int_equal(r->replica.pinned_limit, 0);
+    assert_in_range(r->replica.log_limit, 1, spacious - 1);
+}
+
 /* No disk has said that it is low: for example a leader of two whose other one stood still. */
 static void silence_alone_refuses_nothing(void **state)
 {
@@ -285,6 +313,8 @@ int main(void)
         T(growth_since_a_report_is_subtracted),
         T(one_voter_without_memory_refuses_puts),
         T(who_is_silent_for_long_has_no_room),
+        T(who_stores_no_entries_has_no_room),
+        T(a_leader_without_space_keeps_no_log_for_others),
         T(silence_alone_refuses_nothing),
         T(one_that_does_not_know_counts_as_room),
         T(a_new_leader_keeps_what_the_log_says),
