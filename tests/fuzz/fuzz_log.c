@@ -1,9 +1,10 @@
-/* Any folder opens as a log or is refused with a message, and log_read agrees with log_open. Each
- * piece of the input is a byte that selects a file, a byte that selects a checksum for this target
- * to fill in, and bytes to append to the file. */
+/* Any folder opens as a log or is refused with a message, and log_read and log_salvage agree with
+ * log_open. Each piece of the input is a byte that selects a file, a byte that selects a checksum
+ * for this target to fill in, and bytes to append to the file. */
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
 #include "fuzz/pieces.h"
+#include "node/log/log_salvage.h"
 #include "node/log/log_vote.h"
 #include "support/fake_log_disk.h"
 
@@ -57,6 +58,9 @@ static void check(struct fake_log_disk *disk)
     struct log *l;
     uint64_t steps = disk->steps;
     enum log_result result = log_read(&disk->base, 0, &seen, sentence);
+    struct log_remains remains;
+    CB_ASSERT(log_salvage(&disk->base, 0, &remains, sentence) == result);
+    log_remains_fini(&remains);
     CB_ASSERT(log_open(&disk->base, &config, &l, &opened, sentence) == result);
     CB_ASSERT(seen.first == opened.first && seen.count == opened.count);
     if (result == LOG_OK) {

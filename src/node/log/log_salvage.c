@@ -11,6 +11,7 @@
 struct sighting {
     struct log_record record;
     struct cb_span bytes;
+    size_t at; /* in its file */
 };
 
 struct scan {
@@ -67,6 +68,7 @@ static void find_records(struct scan *s, struct cb_span file)
     bool is_unsalted = log_record_read_salted(file, 0, &found.record, &size);
     for (size_t at = 0; at < file.len; at += size) {
         found.bytes = cb_span(file.ptr + at, file.len - at);
+        found.at = at;
         if (!s->has_salt) {
             find_salt(s, found.bytes);
         }
@@ -118,6 +120,26 @@ static void apply_record(struct log_remains *r, const struct sighting *s, bool i
     cb_free(entries);
 }
 
+/* Without a salt, a job body can hold a record. Each record that is missing before a true one took
+ * at least a block of its file. */
+static bool is_impossible(const struct sighting *s, const struct log_record *before)
+{
+    return s->record.salt == 0 && s->at > 0 && s->record.after != before->seq &&
+           s->record.seq > before->seq + 1 + s->at / LOG_BLOCK;
+}
+
+/* Returns how many of the sorted sightings remain. */
+static size_t drop_impossible(struct sighting *all, size_t n)
+{
+    size_t kept = 1;
+    for (size_t i = 1; i < n; i++) {
+        if (!is_impossible(&all[i], &all[kept - 1].record)) {
+            all[kept++] = all[i];
+        }
+    }
+    return kept;
+}
+
 /* Returns false if there is no record. */
 static bool apply_records(const struct scan *s, uint64_t proof)
 {
@@ -128,6 +150,9 @@ static bool apply_records(const struct scan *s, uint64_t proof)
         return false;
     }
     qsort(all, n, sizeof(*all), compare_seq);
+    size_t seen = n;
+    n = drop_impossible(all, n);
+    r->is_cut = r->is_cut || n < seen; /* a lost file can make true records look impossible */
     bool is_linked = false;
     for (size_t i = 0; i < n; i++) {
         is_linked = is_linked && all[i].record.after == all[i - 1].record.seq;

@@ -282,6 +282,20 @@ static bool mark_free(struct store_salvage *s, uint64_t page, unsigned depth)
     return ok;
 }
 
+/* Marks the pages that continue a large value, because a job body can imitate a leaf. */
+static void mark_overflow(struct store_salvage *s, uint64_t page)
+{
+    struct store_error err;
+    const uint8_t *b = s->pages->levels[0];
+    if (b != NULL && store_page_read(s->pages, page, 1, s->pages->levels[0], &err) == STORE_OK &&
+        store_u64(b) == page && store_u16(b + PAGE_FLAGS_AT) == PAGE_OVERFLOW) {
+        uint64_t count = store_u32(b + PAGE_PAGES_AT);
+        bool fits =
+            count <= s->n_pages - page && count <= CB_STORE_VALUE_MAX / s->pages->page_size + 2;
+        memset(s->is_seen + page, 1, fits ? count : 0);
+    }
+}
+
 /* Rebuilds the index from all unmarked leaves, which also finds those below a corrupt branch. */
 static void scan_leaves(struct store_salvage *s, uint64_t last_page)
 {
@@ -289,7 +303,12 @@ static void scan_leaves(struct store_salvage *s, uint64_t last_page)
     cb_buf_clear(&s->notes);
     for (uint64_t page = META_PAGES; page < s->n_pages && page <= last_page; page++) {
         struct store_error err;
+        /* Without the free list, a large value may be deleted and its pages used again. */
+        bool is_live = !s->is_seen[page] && !s->remains.has_old_records;
         const uint8_t *b = enter(s, page, 0, &err);
+        if (b == NULL && is_live) {
+            mark_overflow(s, page);
+        }
         bool is_leaf = b != NULL && store_u16(b + PAGE_FLAGS_AT) == PAGE_LEAF;
         for (size_t i = 0; is_leaf && i < store_page_count(b); i++) {
             struct store_page_node n;

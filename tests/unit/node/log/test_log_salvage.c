@@ -20,6 +20,7 @@ struct row {
     uint64_t first, count, term;
     bool is_corrupt;
     uint64_t salt; /* 0: SALT */
+    uint64_t seq;  /* of a record without a salt; 0: it has one, and its place is its number */
 };
 
 static void write_log(const char *path, const struct row *rows, size_t n)
@@ -28,10 +29,12 @@ static void write_log(const char *path, const struct row *rows, size_t n)
     for (size_t i = 0; i < n; i++) {
         const struct log_entry e = {.term = rows[i].term, .bytes = cb_span_str("entry")};
         const struct log_entry entries[] = {e, e, e};
-        const struct log_record r = {.salt = rows[i].salt != 0 ? rows[i].salt : SALT,
-                                     .seq = i + 1,
-                                     .after = i,
-                                     .durable = i,
+        uint64_t salt = rows[i].salt != 0 ? rows[i].salt : SALT;
+        uint64_t seq = rows[i].seq != 0 ? rows[i].seq : i + 1;
+        const struct log_record r = {.salt = rows[i].seq != 0 ? 0 : salt,
+                                     .seq = seq,
+                                     .after = seq - 1,
+                                     .durable = seq - 1,
                                      .first = rows[i].first,
                                      .count = (uint32_t)rows[i].count,
                                      .entries = entries,
@@ -110,6 +113,15 @@ static void a_record_with_another_salt_is_ignored(void **state)
     CHECK("|1/1|3/1", ROW(1, 1, 1), {.first = 2, .count = 1, .term = 9, .salt = 5}, ROW(3, 1, 1));
 }
 
+static void a_record_in_a_body_of_format_2_replaces_nothing(void **state)
+{
+    (void)state;
+    CHECK("|1/1|3/1?", {.first = 1, .count = 1, .term = 1, .seq = 1},
+          {.first = 2, .count = 1, .term = 1, .seq = 2, .is_corrupt = true},
+          {.first = 3, .count = 1, .term = 1, .seq = 3},
+          {.first = 1, .count = 1, .term = 9, .seq = 4009});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +129,7 @@ int main(void)
         cmocka_unit_test(a_lost_end_is_reported),
         cmocka_unit_test(a_lost_record_may_have_replaced_entries),
         cmocka_unit_test(a_record_with_another_salt_is_ignored),
+        cmocka_unit_test(a_record_in_a_body_of_format_2_replaces_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
