@@ -284,8 +284,10 @@ uint32_t jsm_read_tube_count(const struct jsm *m);
 struct cb_span jsm_read_tube_name(const struct jsm *m, uint32_t i);
 /* For a walk over all tubes, which lookups by name would make several times as long. */
 void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out);
-/* Returns the age of the oldest ready job of that tube, or JSM_NEVER if it has none. It costs a
- * step for every 64 older jobs. The jobs of a long kick or handback count once they are settled. */
+#define JSM_OLDEST_JOBS_MAX 64
+/* Returns the highest age, less its delay, of the first JSM_OLDEST_JOBS_MAX ready jobs of that
+ * tube, or JSM_NEVER if it has none. It costs a step for every 64 older jobs. The jobs of a long
+ * kick or handback count once they are settled. */
 uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i);
 uint32_t jsm_read_watched_count(const struct jsm *m, uint64_t session, uint64_t conn);
 struct cb_span

@@ -1,4 +1,5 @@
 /* Listing the jobs of a tube: by age from its catalog, by priority from its heap of ready jobs. */
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 
 /* False: the visitor has had enough. */
@@ -66,12 +67,17 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
     if (t->ready.len == 0) {
         return JSM_NEVER;
     }
+    uint64_t longest_ns = 0;
+    uint64_t left = cb_min(t->ready.len, JSM_OLDEST_JOBS_MAX);
     CB_LIST_FOREACH(it, &t->catalog.sheets)
     {
         const struct jsm_sheet *s = CB_CONTAINER(it, struct jsm_sheet, link);
-        uint64_t slots = slots_in(s, JSM_STATE_BIT(JSM_JOB_READY));
-        if (slots != 0) {
-            return jsm_job_age_ns(take_first(s, &slots, false));
+        for (uint64_t slots = slots_in(s, JSM_STATE_BIT(JSM_JOB_READY)); slots != 0;) {
+            const struct jsm_job *j = take_first(s, &slots, false);
+            longest_ns = cb_max(longest_ns, cb_excess(jsm_job_age_ns(j), jsm_seconds(j->delay)));
+            if (longest_ns >= jsm_job_age_ns(j) || --left == 0) {
+                return longest_ns; /* the jobs that follow were put later */
+            }
         }
     }
     CB_UNREACHABLE("a ready job is in no index block");

@@ -168,7 +168,8 @@ static void write_tubes(struct cb_buf *out, const struct tubes *t)
 static void write_ages(struct cb_buf *out, const struct tubes *t)
 {
     const char *name = "coolbeans_tube_oldest_ready_job_age_seconds";
-    metrics_gauge(out, name, "Age of a tube's oldest ready job; 0 if it has none.");
+    metrics_gauge(out, name,
+                  "Age of a tube's oldest ready job, without its delay; 0 if it has none.");
     for (size_t i = 0; i < t->n; i++) {
         const struct metrics_label tube = {"tube", t->named[i].view.name};
         metrics_sample_ns(out, name, &tube, 1, t->named[i].age_ns);

@@ -76,7 +76,8 @@ const struct cli_command cmd_tubes = {
     .most = 1,
     .summary = "list tubes and their job counts",
     .description = "Lists all tubes, or those with TEXT in their name. OLDEST is the age of the "
-                   "oldest ready job. THROTTLED names the policy key that holds its jobs back.",
+                   "oldest ready job, without its delay. THROTTLED names the policy key that holds "
+                   "its jobs back.",
     .examples = "coolbeans tubes --sort buried",
     .effect = CLI_READS,
     .needs = CLI_NODES,

@@ -159,6 +159,18 @@ static void the_oldest_ready_job_need_not_be_the_next(void **state)
     jsm_script_destroy(s);
 }
 
+static void a_delay_is_no_part_of_the_age(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    const struct jsm *m = jsm_script_machine(s);
+    jsm_script_run(s, "c1> put 1 99 60 a; +100");
+    assert_int_equal(jsm_read_oldest_age_ns(m, 0), CB_NS_PER_S);
+    jsm_script_run(s, "c1> delete 1; c1> put 1 99 60 b; +50; c1> put 1 0 60 c; +50");
+    assert_int_equal(jsm_read_oldest_age_ns(m, 0), 50 * CB_NS_PER_S);
+    jsm_script_destroy(s);
+}
+
 int main(int argc, char **argv)
 {
     cb_rng_init(&rng, seed_of_test(argc, argv));
@@ -167,6 +179,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(jobs_enter_a_tube_in_any_order),
         cmocka_unit_test(few_old_jobs_keep_few_sheets),
         cmocka_unit_test(the_oldest_ready_job_need_not_be_the_next),
+        cmocka_unit_test(a_delay_is_no_part_of_the_age),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
