@@ -45,6 +45,18 @@ list_changes(const struct cb_config *running, const struct cb_config *fresh, str
     }
 }
 
+void cb_pending_add_error(struct cb_pending *p, struct cb_span text)
+{
+    if (p->config_error[0] != '\0') {
+        return;
+    }
+    size_t i = 0;
+    for (; i < text.len && i + 1 < CB_PENDING_ERROR_MAX; i++) {
+        p->config_error[i] = text.ptr[i] >= ' ' && text.ptr[i] < 0x7f ? (char)text.ptr[i] : '?';
+    }
+    p->config_error[i] = '\0';
+}
+
 static void compare(struct cb_pending_watch *w)
 {
     struct cb_buf error = CB_BUF_NULL;
@@ -53,11 +65,7 @@ static void compare(struct cb_pending_watch *w)
     if (w->parse(fresh, w->running->argc, w->running->argv, &error)) {
         list_changes(w->running, fresh, &w->result);
     } else {
-        struct cb_span text = cb_buf_span(&error);
-        for (size_t i = 0; i < text.len && i + 1 < CB_PENDING_ERROR_MAX; i++) {
-            w->result.config_error[i] =
-                text.ptr[i] >= ' ' && text.ptr[i] < 0x7f ? (char)text.ptr[i] : '?';
-        }
+        cb_pending_add_error(&w->result, cb_buf_span(&error));
     }
     cb_free(fresh);
     cb_buf_fini(&error);

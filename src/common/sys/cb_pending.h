@@ -23,6 +23,9 @@ struct cb_pending {
     char config_error[CB_PENDING_ERROR_MAX]; /* why the daemon would not start with the file */
 };
 
+/* Sets `config_error`, unless there is one: for a fault in a file that the configuration names. */
+void cb_pending_add_error(struct cb_pending *p, struct cb_span text);
+
 struct cb_config;
 
 /* The owner sets the first three members and zeroes the rest. */

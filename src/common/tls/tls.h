@@ -50,6 +50,8 @@ CB_MUST_USE bool tls_reload(struct tls *t, const struct tls_config *config, stru
 /* Reloads the files once they have changed and two calls in a row found the same content. Call it
  * once a second. An invalid replacement is logged once and retried. `t` may be NULL. */
 void tls_poll(struct tls *t);
+/* Returns why tls_poll rejects the present files, or "". `t` may be NULL. */
+const char *tls_rejection(const struct tls *t);
 /* Grows with each reload. */
 uint64_t tls_generation(const struct tls *t);
 

@@ -8,11 +8,14 @@
 
 #include "common/tls/tls.h"
 
+#define TLS_REJECTION_MAX 400
+
 /* The state of tls_poll. Each number is a digest of the content of all files. */
 struct tls_watch {
     uint64_t loaded;
-    uint64_t seen;     /* by the previous poll */
-    uint64_t rejected; /* and logged */
+    uint64_t seen;                        /* by the previous poll */
+    uint64_t rejected;                    /* and logged */
+    char why_rejected[TLS_REJECTION_MAX]; /* empty while the files are the loaded ones */
 };
 
 struct tls {

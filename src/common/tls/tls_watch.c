@@ -1,5 +1,6 @@
 /* Reloads certificate files that have changed. Comparing their content works for every way to
  * replace a file: a write in place, a rename, or a swapped symbolic link anywhere in the path. */
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "common/base/cb_hash.h"
@@ -35,6 +36,10 @@ void tls_poll(struct tls *t)
     /* A half-written chain or list of CAs can be valid, so wait until the writer is done. */
     bool is_stable = digest == t->watch.seen;
     t->watch.seen = digest;
+    if (digest == t->watch.loaded) {
+        t->watch.rejected = 0;
+        t->watch.why_rejected[0] = '\0';
+    }
     if (!is_stable || digest == t->watch.loaded) {
         return;
     }
@@ -43,7 +48,14 @@ void tls_poll(struct tls *t)
     struct cb_buf error = CB_BUF_NULL;
     if (!tls_reload(t, &config, &error) && t->watch.rejected != digest) {
         t->watch.rejected = digest;
+        (void)snprintf(t->watch.why_rejected, sizeof(t->watch.why_rejected), "%.*s",
+                       (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
         cb_config_refuse(&error);
     }
     cb_buf_fini(&error);
+}
+
+const char *tls_rejection(const struct tls *t)
+{
+    return t != NULL ? t->watch.why_rejected : "";
 }

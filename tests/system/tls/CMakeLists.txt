@@ -1,5 +1,6 @@
 cb_system_test(bundles short)
 cb_system_test(client_tls short)
+cb_system_test(running e2e)
 cb_system_test(strangers e2e ARGS --connections 600 --ports grpc raft)
 cb_system_test(going_over e2e RELEASES 29a3497)
 cb_system_test(garbage long SCRIPT strangers.py TIMEOUT 600 ARGS garbage --ports grpc raft)

@@ -11,7 +11,7 @@ from cbtest.bundles import Bundles
 from cbtest.checker import check as violations
 from cbtest.cluster import Cluster
 from cbtest.load import Load
-from cbtest.testing import check, equal
+from cbtest.testing import check, equal, until
 
 
 def files(folder):
@@ -29,6 +29,8 @@ def renew(c):
     c.process["n1"].send_signal(signal.SIGHUP)
     c.wait_for_line("n1", "holds no certificate")
     c.tls.whole()
+    until("doctor names the file", 20, lambda: "holds no certificate" in c.tool("doctor", code=(0, 1, 3)).output)
+    says(c.tool("stop-safely", "n1", "--", "true", code=1).output, "n1 would not start again", "holds no certificate")
     c.tool("cluster", "renew", "--dir", "shop")
     for name in c.names:
         before = (c.tls.etc(name) / "node.conf").read_text()

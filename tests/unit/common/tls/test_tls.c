@@ -195,7 +195,12 @@ static void changed_files_are_reloaded_once_they_are_valid(void **state)
         assert_true(kit_log_has("truncated"));
         assert_int_equal(reloads_after_copy(t, renewed, path, 100), 0);
         assert_false(kit_log_has("truncated"));
+        assert_non_null(strstr(tls_rejection(t), "truncated"));
         assert_int_equal(reloads_after_copy(t, renewed, path, 0), 1);
+        assert_string_equal(tls_rejection(t), "");
+        assert_int_equal(reloads_after_copy(t, renewed, path, 100), 0);
+        assert_int_equal(reloads_after_copy(t, renewed, path, 0), 0); /* put back */
+        assert_string_equal(tls_rejection(t), "");
         tls_close(t);
     }
 }

@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""A running cluster reports a certificate that expires, and works with an issuing CA whose root it does not know."""
+
+import subprocess
+
+from cbtest import testing
+from cbtest.bundles import SOON_S, Bundles, days_ago
+from cbtest.cluster import Cluster
+from cbtest.testing import equal, until
+
+LIFE_S = 20
+DAY_S = 86400
+
+
+def an_expiry(options):
+    with Cluster(options, "expiry", start=False) as c:
+        c.use_tls(Bundles(c, age_days=2))
+        c.start_all()
+        c.tls.whole()
+        c.tool("cluster", "renew", "--dir", "shop", "--days", 1, "n3", prefix=days_ago(1 - LIFE_S / DAY_S))
+        c.tls.install("n3")
+        c.wait_for_line("n3", "tls.reloaded")
+
+        def is_reported():
+            status = c.report("--nodes", c.grpc["n1"])
+            n3 = next(m for m in status["members"] if m["name"] == "n3")
+            return status["survives"] == 0 and "expired" in (n3["trouble"] or "")
+
+        until("status names the expiry", LIFE_S + SOON_S, is_reported, every=0.5)
+        equal(c.get("n3", "/readyz")[0], 503, "/readyz of n3")
+        c.tool("cluster", "renew", "--dir", "shop", "n3")
+        c.tls.install("n3")
+        c.tls.whole()
+
+
+def an_issuing_ca_without_its_root(options):
+    with Cluster(options, "issuing", tls=True, start=False) as c:
+        for words in ("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=root -out root.crt -keyout root.key",
+                      "x509 -in shop/ca.crt -CA root.crt -CAkey root.key -days 100 -out issuing.crt"):
+            subprocess.run(["openssl", *words.split()], cwd=c.dir, check=True, capture_output=True)
+        for name in c.names:
+            for role in "node", "proxy":
+                with c.tls.config(name, role).open("a") as conf:
+                    conf.write(f"tls-ca = {c.dir / 'issuing.crt'}\n")
+        c.start_all()
+        c.client().put(b"job")
+        c.tls.whole()
+
+
+if __name__ == "__main__":
+    testing.main([an_expiry, an_issuing_ca_without_its_root])
