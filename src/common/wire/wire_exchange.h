@@ -96,6 +96,8 @@ struct wire_exchange_reply {
     bool keeps_bodies;
     bool is_compacting;
     bool is_certificate_expired;
+    uint64_t unreached[CB_CLUSTER_NODES_MAX];
+    uint32_t n_unreached;
 };
 
 /* Append the message. */

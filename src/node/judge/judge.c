@@ -55,8 +55,10 @@ enum judge_verdict judge_member(const struct judge_member *m)
     if (is_low(m)) {
         return JUDGE_LOW;
     }
-    bool is_unreached = m->word == JUDGE_WORD_OTHER || m->missed >= JUDGE_MISSED;
-    return is_unreached ? JUDGE_UNREACHED : JUDGE_COUNTS;
+    if (m->word == JUDGE_WORD_OTHER || m->missed >= JUDGE_MISSED) {
+        return JUDGE_UNREACHED;
+    }
+    return m->unreached_name != NULL ? JUDGE_APART : JUDGE_COUNTS;
 }
 
 static void say_room(const struct judge_member *m, struct cb_buf *out)
@@ -84,6 +86,12 @@ static void say_fault(const struct judge_member *m, enum judge_verdict verdict, 
             m->stalled_ms / 1000);
     } else if (verdict == JUDGE_HANDSHAKE) {
         cb_buf_append_str(out, m->handshake_error);
+    } else if (verdict == JUDGE_APART) {
+        cb_buf_printf(
+            out,
+            "it cannot reach %s, so the two could not elect a leader: check its DNS and the "
+            "network between them",
+            m->unreached_name);
     } else {
         cb_buf_append_str(out, "its certificate has expired, so new connections fail: renew it");
     }
@@ -137,6 +145,7 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
     case JUDGE_STALLED:
     case JUDGE_HANDSHAKE:
     case JUDGE_EXPIRED:
+    case JUDGE_APART:
         say_fault(m, verdict, out);
         return;
     case JUDGE_VERDICTS:
@@ -147,7 +156,7 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
 
 bool judge_is_ready(enum judge_verdict verdict)
 {
-    return verdict == JUDGE_COUNTS || verdict == JUDGE_LOW;
+    return verdict == JUDGE_COUNTS || verdict == JUDGE_LOW || verdict == JUDGE_APART;
 }
 
 void judge_say_problem(const struct judge_service *service, struct cb_buf *out)

@@ -53,7 +53,8 @@ struct judge_member {
     const char *handshake_error; /* of the last request; NULL: it did not fail that way */
     uint64_t stalled_ms;         /* how long its disk has stalled; 0: it has not */
     bool is_certificate_expired;
-    bool free_known; /* of JUDGE_WORD_ITS alone */
+    const char *unreached_name; /* of one that answers the leader but not this member; or NULL */
+    bool free_known;            /* of JUDGE_WORD_ITS alone */
     uint64_t free;
     uint64_t reserve; /* what is to be free: below that it keeps puts from being taken */
 };
@@ -72,6 +73,7 @@ enum judge_verdict {
     JUDGE_STALLED,   /* its log or database does not complete operations */
     JUDGE_HANDSHAKE, /* it runs, and TLS connections to it fail */
     JUDGE_EXPIRED,   /* its certificate: only existing connections still work */
+    JUDGE_APART,     /* it could not elect a leader together with another follower */
     JUDGE_VERDICTS
 };
 
@@ -81,7 +83,8 @@ void judge_say(const struct judge_member *m, enum judge_verdict verdict, struct 
 /* So many further members may fail, whichever, and the others serve. */
 unsigned judge_survives(const struct judge_member *members, size_t n);
 /* Returns true if the member should pass its readiness probe. Low disk space does not fail it:
- * workers must still reach a full cluster to drain it. */
+ * workers must still reach a full cluster to drain it. Nor does a follower that it cannot reach,
+ * which may be the one at fault. */
 bool judge_is_ready(enum judge_verdict verdict);
 
 /* How the leader serves puts. */

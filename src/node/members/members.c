@@ -260,7 +260,7 @@ bool members_exchange(struct members *m,
     out->who.incarnation = m->incarnation;
     out->term = core_view(m->view.core)->term;
     out->is_serving = members_serves(&m->view);
-    out->is_certificate_expired = m->watch.is_certificate_expired;
+    members_watch_tell(&m->watch, &m->view, out);
     out->n_members = members_list_tell(&me->roster, out->members);
     peers_core_tell(m->view.core, out);
     if (q->who.cluster != me->cluster || q->who.id == 0 || m->is_stopped) {

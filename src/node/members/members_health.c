@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/base/cb_math.h"
 #include "common/sys/cb_log.h"
 #include "node/judge/judge.h"
 
@@ -10,6 +11,8 @@
 #define SURE_NS (5 * CB_NS_PER_S)
 /* How long a follower polls a new leader quickly for its verdict. */
 #define NEW_TERM_NS (2 * CB_NS_PER_S)
+/* How long a follower may take to find a member that the leader has found. */
+#define FIND_NS (5 * CB_NS_PER_S)
 
 static uint64_t stalled_ms(uint64_t disk_delay_ms)
 {
@@ -44,6 +47,36 @@ static void take_raft(struct judge_member *m, const struct replica_status *s, ui
     }
 }
 
+void members_watch_tell(const struct members_watch *w,
+                        const struct members_view *v,
+                        struct wire_exchange_reply *out)
+{
+    const struct roster *roster = &v->me->roster;
+    out->is_certificate_expired = w->is_certificate_expired;
+    for (const struct roster_member *m = roster->members; m < roster->members + roster->n; m++) {
+        const struct peer *p = m->id != v->me->id ? peers_get(v->peers, m->grpc) : NULL;
+        if (p != NULL && !members_answered(v->me, p, m->id) &&
+            (p->missed == 0 || p->missed >= JUDGE_MISSED)) {
+            out->unreached[out->n_unreached++] = m->id;
+        }
+    }
+}
+
+/* Returns the name of a member that does not answer `follower`, although it answers this node. */
+static const char *unreached_by(const struct members_view *v, const struct peer *follower)
+{
+    for (uint32_t i = 0; i < follower->said.n_unreached; i++) {
+        const struct roster_member *m = roster_find(&v->me->roster, follower->said.unreached[i]);
+        const struct peer *p =
+            m != NULL && m->id != v->me->id ? peers_get(v->peers, m->grpc) : NULL;
+        if (p != NULL && members_answered(v->me, p, m->id) &&
+            cb_excess(cb_min(follower->asked_ns, p->asked_ns), p->answers_since_ns) >= FIND_NS) {
+            return m->name;
+        }
+    }
+    return NULL;
+}
+
 static void take_answer(struct judge_member *m, const struct members_view *v, uint64_t id)
 {
     const struct peer *p = peers_get(v->peers, m->grpc);
@@ -59,6 +92,7 @@ static void take_answer(struct judge_member *m, const struct members_view *v, ui
         m->free = p->said.who.free;
         m->stalled_ms = stalled_ms(p->said.disk_delay_ms);
         m->is_certificate_expired = p->said.is_certificate_expired;
+        m->unreached_name = unreached_by(v, p);
     } else {
         /* One that is about to take part in a new cluster names it in another field. */
         bool is_late = p->said.who.founding == v->me->cluster && p->said.who.id == id;

@@ -119,6 +119,10 @@ struct members_watch {
     struct members_told told[CB_CLUSTER_NODES_MAX]; /* as the roster */
 };
 
+/* Adds what only this node knows of its own health. */
+void members_watch_tell(const struct members_watch *w,
+                        const struct members_view *v,
+                        struct wire_exchange_reply *out);
 void members_watch_judge(const struct members_watch *w,
                          const struct members_view *v,
                          struct members_health *out);

@@ -107,6 +107,10 @@ static bool is_wrong_node(const struct slot *s)
 static void finish(struct slot *s, const char *failure)
 {
     struct peer *peer = &s->peer;
+    if (!s->is_known || peer->missed > 0 ||
+        s->coming.who.incarnation != peer->said.who.incarnation) {
+        peer->answers_since_ns = now_of(s->p);
+    }
     s->is_known = true;
     (void)snprintf(s->why, sizeof(s->why), "%s", failure != NULL ? failure : "");
     peer->why = failure != NULL ? s->why : NULL;

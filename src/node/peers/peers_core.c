@@ -91,7 +91,11 @@ static void on_part(void *ctx, const struct peers_result *result)
         .is_last = m.is_last,
         .bytes = m.bytes,
     };
-    core_state_came(f->core, m.cluster == f->cluster && m.id == f->from ? &part : NULL);
+    bool is_source = m.cluster == f->cluster && m.id == f->from;
+    if (result->reconnect != NULL) {
+        *result->reconnect = !is_source;
+    }
+    core_state_came(f->core, is_source ? &part : NULL);
     wire_state_reply_fini(&m);
 }
 

@@ -5,7 +5,7 @@ import re
 
 from cbtest import lab
 from cbtest.cluster import Cluster
-from cbtest.testing import say, until
+from cbtest.testing import check, equal, say, until
 
 RULES = "table inet field {{ chain in {{ type filter hook input priority 0; tcp dport {{ {} }} drop; }}; }}"
 
@@ -29,4 +29,27 @@ def a_packet_filter(net):
     until("it says what the leader says", 20, lambda: "over Raft" in c.log("n3"))
 
 
-lab.main([a_packet_filter])
+def followers_that_do_not_reach_each_other(net):
+    hosts = net.hosts()
+    c = Cluster(net, "apart", hosts=hosts).start_all()
+
+    def status():
+        return c.report(host=hosts[0])
+
+    def can_stop_the_leader(code):
+        return c.tool("can-stop", "n1", c.via_nodes, host=hosts[0], code=code).output
+
+    until("a healthy cluster", 20, lambda: status()["survives"] == 1)
+    if status()["leader"] != "n1":
+        c.tool("transfer-leader", "n1", c.via_nodes, host=hosts[0])
+    rule = f"type filter hook input priority 0; ip saddr {hosts[1].address} drop;"
+    hosts[2].shell(f"nft 'table inet field {{ chain in {{ {rule} }}; }}'")
+    until("n2 is named", 30, lambda: any("cannot reach n3" in (m["trouble"] or "") for m in status()["members"]), every=0.2)
+    equal(status()["survives"], 0, "the fault tolerance")
+    check("could not elect a leader" in can_stop_the_leader(1), "can-stop does not give the cause")
+    hosts[2].shell("nft delete table inet field")
+    until("the cluster is healthy again", 30, lambda: status()["survives"] == 1, every=0.2)
+    can_stop_the_leader(0)
+
+
+lab.main([a_packet_filter, followers_that_do_not_reach_each_other])

@@ -112,6 +112,9 @@ static void partial_failures_are_named(void **state)
 {
     (void)state;
     struct judge_member m = well;
+    m.unreached_name = "n3";
+    expect(&m, JUDGE_APART, "cannot reach n3");
+    assert_true(judge_is_ready(JUDGE_APART));
     m.stalled_ms = 7000;
     expect(&m, JUDGE_STALLED, "waited 7 s");
     m.is_certificate_expired = true;

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "common/wire/wire_cluster.h"
+#include "node/peers/peers_core.h"
 #include "support/fake_peers_net.h"
 
 static struct fake_peers_net net;
@@ -164,10 +165,61 @@ static void the_wrong_node_causes_a_reconnect(void **state)
     assert_true(reconnects_after(6, 2));
 }
 
+static bool has_part;
+
+__typeof__(core_state_came) __wrap_core_state_came;
+
+void __wrap_core_state_came(struct core *c, const struct core_state_part *part)
+{
+    (void)c;
+    has_part = part != NULL;
+}
+
+static void a_fetch_from_the_wrong_node_causes_a_reconnect(void **state)
+{
+    for (uint64_t id = 2; id <= 3; id++) {
+        struct peers_fetch fetch = {.core = (void *)state, .cluster = 5, .self = 1, .from = 2};
+        const struct wire_state_reply m = {.cluster = 5, .id = id, .result = WIRE_STATE_BEHIND};
+        struct cb_buf bytes = CB_BUF_NULL;
+        bool reconnect = false;
+        wire_state_reply_encode(&m, &bytes);
+        peers_core_fetch(&fetch, &net.net, "b:1", &(struct core_state_ask){0}, CB_NS_PER_S);
+        fake_peers_net_end(
+            &net, "b:1",
+            (struct peers_result){.bytes = cb_buf_span(&bytes), .reconnect = &reconnect});
+        assert_int_equal(has_part, id == 2);
+        assert_int_equal(reconnect, id != 2);
+        cb_buf_fini(&bytes);
+    }
+}
+
+static uint64_t has_answered_for(const struct wire_exchange_reply *answer)
+{
+    fake_peers_net_answer(&net, "a:1", answer);
+    uint64_t for_ns = net.now_ns - peers_get(peers, "a:1")->answers_since_ns;
+    (void)next_round();
+    return for_ns;
+}
+
+static void a_miss_or_a_restart_ends_a_run_of_answers(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply restarted = reply;
+    restarted.who.incarnation++;
+    assert_int_equal(has_answered_for(&reply), 0);
+    assert_int_equal(has_answered_for(&reply), PEERS_ROUND_NS);
+    (void)has_answered_for(NULL);
+    assert_int_equal(has_answered_for(&reply), 0);
+    assert_int_equal(has_answered_for(&restarted), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_wrong_node_causes_a_reconnect, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_fetch_from_the_wrong_node_causes_a_reconnect, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_miss_or_a_restart_ends_a_run_of_answers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_hurry_is_for_one_round, setup, teardown),
         cmocka_unit_test_setup_teardown(the_last_answer_outlives_failures, setup, teardown),
         cmocka_unit_test_setup_teardown(the_first_release_is_asked_in_parts, setup, teardown),
