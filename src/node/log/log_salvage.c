@@ -121,19 +121,20 @@ static void apply_record(struct log_remains *r, const struct sighting *s, bool i
 }
 
 /* Without a salt, a job body can hold a record. Each record that is missing before a true one took
- * at least a block of its file. */
-static bool is_impossible(const struct sighting *s, const struct log_record *before)
+ * at least a block of its file, unless a restart has skipped numbers. */
+static bool is_suspect(const struct sighting *s, const struct log_record *before)
 {
     return s->record.salt == 0 && s->at > 0 && s->record.after != before->seq &&
            s->record.seq > before->seq + 1 + s->at / LOG_BLOCK;
 }
 
-/* Returns how many of the sorted sightings remain. */
-static size_t drop_impossible(struct sighting *all, size_t n)
+/* Drops suspect records that no other one continues. Returns how many sightings remain. */
+static size_t drop_imitations(struct sighting *all, size_t n)
 {
     size_t kept = 1;
     for (size_t i = 1; i < n; i++) {
-        if (!is_impossible(&all[i], &all[kept - 1].record)) {
+        bool is_continued = i + 1 < n && all[i + 1].record.after == all[i].record.seq;
+        if (is_continued || !is_suspect(&all[i], &all[kept - 1].record)) {
             all[kept++] = all[i];
         }
     }
@@ -151,8 +152,8 @@ static bool apply_records(const struct scan *s, uint64_t proof)
     }
     qsort(all, n, sizeof(*all), compare_seq);
     size_t seen = n;
-    n = drop_impossible(all, n);
-    r->is_cut = r->is_cut || n < seen; /* a lost file can make true records look impossible */
+    n = drop_imitations(all, n);
+    r->is_cut = r->is_cut || n < seen; /* one of them may have been true */
     bool is_linked = false;
     for (size_t i = 0; i < n; i++) {
         is_linked = is_linked && all[i].record.after == all[i - 1].record.seq;

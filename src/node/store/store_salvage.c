@@ -35,6 +35,7 @@ struct store_salvage {
     struct store_pages *pages;
     uint64_t n_pages;
     uint8_t *is_seen;             /* one byte per page */
+    uint8_t *is_in_tree;          /* the same: a branch points there, whatever it holds */
     struct cb_buf records, notes; /* struct slot, of the tables "records" and "node" */
     bool has_bad_page;
     struct cb_buf stored; /* scratch */
@@ -303,8 +304,8 @@ static void scan_leaves(struct store_salvage *s, uint64_t last_page)
     cb_buf_clear(&s->notes);
     for (uint64_t page = META_PAGES; page < s->n_pages && page <= last_page; page++) {
         struct store_error err;
-        /* Without the free list, a large value may be deleted and its pages used again. */
-        bool is_live = !s->is_seen[page] && !s->remains.has_old_records;
+        /* The pages of a deleted value are used again, and a lost write can keep its header. */
+        bool is_live = !s->is_seen[page] && !s->remains.has_old_records && !s->is_in_tree[page];
         const uint8_t *b = enter(s, page, 0, &err);
         if (b == NULL && is_live) {
             mark_overflow(s, page);
@@ -368,6 +369,7 @@ static void build_index(struct store_salvage *s)
         if (finish_index(s) && !s->has_bad_page) {
             return;
         }
+        memcpy(s->is_in_tree, s->is_seen, s->n_pages);
         memset(s->is_seen, 0, s->n_pages);
         if (mark_free(s, store_u64(meta + META_FREE_AT + TABLE_ROOT_AT), 0)) {
             scan_leaves(s, store_u64(meta + META_LAST_PAGE_AT));
@@ -402,6 +404,7 @@ static enum store_result open_file(struct store_salvage *s, struct store_error *
         size_t page_size = find_page_size(s->fd);
         s->n_pages = (uint64_t)st.st_size / page_size;
         s->is_seen = cb_calloc(1, s->n_pages + 1);
+        s->is_in_tree = cb_calloc(1, s->n_pages + 1);
         result = store_pages_open(s->fd, page_size, path, STORE_PAGES_CACHE, &s->pages, err);
     }
     cb_free(path);
@@ -457,6 +460,7 @@ void store_salvage_close(struct store_salvage *s)
     cb_buf_fini(&s->notes);
     cb_buf_fini(&s->stored);
     cb_free(s->is_seen);
+    cb_free(s->is_in_tree);
     cb_free(s);
 }
 

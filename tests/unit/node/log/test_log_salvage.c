@@ -122,6 +122,15 @@ static void a_record_in_a_body_of_format_2_replaces_nothing(void **state)
           {.first = 1, .count = 1, .term = 9, .seq = 4009});
 }
 
+static void records_of_format_2_may_skip_numbers(void **state)
+{
+    (void)state;
+    CHECK("|1/1|3/1 4/1", {.first = 1, .count = 1, .term = 1, .seq = 1},
+          {.first = 2, .count = 1, .term = 1, .seq = 900, .is_corrupt = true},
+          {.first = 3, .count = 1, .term = 1, .seq = 901},
+          {.first = 4, .count = 1, .term = 1, .seq = 902});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -130,6 +139,7 @@ int main(void)
         cmocka_unit_test(a_lost_record_may_have_replaced_entries),
         cmocka_unit_test(a_record_with_another_salt_is_ignored),
         cmocka_unit_test(a_record_in_a_body_of_format_2_replaces_nothing),
+        cmocka_unit_test(records_of_format_2_may_skip_numbers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,14 +45,14 @@ static void on_fault(void *data, const char *message, struct cb_span from, struc
     (void)until;
 }
 
-/* Page 2, the root, is corrupt. A value starts on page 3 and claims `value_pages`. */
-static size_t count_salvaged(uint32_t value_pages)
+/* Page 2 is empty. A value starts on page 3 and claims `value_pages`. */
+static size_t count_salvaged(uint64_t root, uint32_t value_pages)
 {
     struct rig r;
     struct store_salvage *s;
     char path[RIG_PATH_MAX + 16];
-    put_meta(0, 2);
-    put_meta(1, 2);
+    put_meta(0, root);
+    put_meta(1, root);
     put_head(3, PAGE_OVERFLOW);
     cb_store_le(file[3] + PAGE_PAGES_AT, value_pages, 4);
     put_leaf(4, 'a');
@@ -74,21 +74,22 @@ static size_t count_salvaged(uint32_t value_pages)
 static void a_leaf_inside_a_large_value_is_no_leaf(void **state)
 {
     (void)state;
-    assert_int_equal(count_salvaged(1), 2);
-    assert_int_equal(count_salvaged(2), 1);
+    assert_int_equal(count_salvaged(2, 1), 2);
+    assert_int_equal(count_salvaged(2, 2), 1);
 }
 
-static void a_value_of_an_impossible_size_hides_nothing(void **state)
+static void an_impossible_value_hides_nothing(void **state)
 {
     (void)state;
-    assert_int_equal(count_salvaged(PAGES), 2);
+    assert_int_equal(count_salvaged(2, PAGES), 2);
+    assert_int_equal(count_salvaged(3, 2), 2); /* the write of the root was lost */
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leaf_inside_a_large_value_is_no_leaf),
-        cmocka_unit_test(a_value_of_an_impossible_size_hides_nothing),
+        cmocka_unit_test(an_impossible_value_hides_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
