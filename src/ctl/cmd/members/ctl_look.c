@@ -6,6 +6,7 @@
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_exchange.h"
 #include "ctl/client/ctl_change.h"
+#include "ctl/client/ctl_maintenance.h"
 
 #define PATIENCE_NS (3 * CB_NS_PER_S)
 #define PAUSE_MS 200
@@ -140,6 +141,9 @@ bool ctl_look_replaced(const struct ctl_status *s, const char *name, struct cb_b
 
 bool ctl_look_forced(const struct ctl_status *s, const char *name, struct cb_buf *error)
 {
+    if (ctl_status_leader(s)->level_max >= CTL_MAINTENANCE_LEVEL) {
+        return true;
+    }
     const struct ctl_member *removed = ctl_find_member(s, name);
     unsigned voters = 0;
     unsigned down = 0;
