@@ -45,16 +45,21 @@ list_changes(const struct cb_config *running, const struct cb_config *fresh, str
     }
 }
 
-void cb_pending_add_error(struct cb_pending *p, struct cb_span text)
+static void set_error(struct cb_pending *p, struct cb_span text)
 {
-    if (p->config_error[0] != '\0') {
-        return;
-    }
     size_t i = 0;
     for (; i < text.len && i + 1 < CB_PENDING_ERROR_MAX; i++) {
         p->config_error[i] = text.ptr[i] >= ' ' && text.ptr[i] < 0x7f ? (char)text.ptr[i] : '?';
     }
     p->config_error[i] = '\0';
+}
+
+void cb_pending_note_tls(struct cb_pending *p, const char *rejection)
+{
+    if (rejection[0] != '\0') {
+        set_error(p, cb_span_str(rejection));
+        p->is_error_in_tls = true;
+    }
 }
 
 static void compare(struct cb_pending_watch *w)
@@ -65,7 +70,7 @@ static void compare(struct cb_pending_watch *w)
     if (w->parse(fresh, w->running->argc, w->running->argv, &error)) {
         list_changes(w->running, fresh, &w->result);
     } else {
-        cb_pending_add_error(&w->result, cb_buf_span(&error));
+        set_error(&w->result, cb_buf_span(&error));
     }
     cb_free(fresh);
     cb_buf_fini(&error);

@@ -21,10 +21,11 @@ struct cb_pending {
     char restart_keys[CB_PENDING_KEYS_MAX];  /* changed keys that need a restart, as "a, b" */
     char reload_keys[CB_PENDING_KEYS_MAX];   /* changed keys that a reload applies */
     char config_error[CB_PENDING_ERROR_MAX]; /* why the daemon would not start with the file */
+    bool is_error_in_tls;                    /* or with its certificate files */
 };
 
-/* Sets `config_error`, unless there is one: for a fault in a file that the configuration names. */
-void cb_pending_add_error(struct cb_pending *p, struct cb_span text);
+/* Makes the rejection of the certificate files the error, unless it is empty. */
+void cb_pending_note_tls(struct cb_pending *p, const char *rejection);
 
 struct cb_config;
 

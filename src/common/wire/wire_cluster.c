@@ -87,10 +87,9 @@ enum wire_error wire_watch_decode(struct wire_watch *m, struct cb_span bytes)
 }
 
 static const struct wire_field pending_fields[] = {
-    [1] = WIRE_FIELD(cb_pending, is_program_replaced),
-    [2] = WIRE_FIELD(cb_pending, restart_keys),
-    [3] = WIRE_FIELD(cb_pending, reload_keys),
-    [4] = WIRE_FIELD(cb_pending, config_error),
+    [1] = WIRE_FIELD(cb_pending, is_program_replaced), [2] = WIRE_FIELD(cb_pending, restart_keys),
+    [3] = WIRE_FIELD(cb_pending, reload_keys),         [4] = WIRE_FIELD(cb_pending, config_error),
+    [5] = WIRE_FIELD(cb_pending, is_error_in_tls),
 };
 static const struct wire_table pending = WIRE_TABLE(pending, pending_fields, NULL);
 

@@ -110,7 +110,7 @@ void report_status(struct report *r, struct wire_status *out)
     out->waits = cb_span_str(waits_for_room(r));
     if (r->pending != NULL) {
         out->pending = *cb_pending_poll(r->pending);
-        cb_pending_add_error(&out->pending, cb_span_str(tls_rejection(rpc_tls())));
+        cb_pending_note_tls(&out->pending, tls_rejection(rpc_tls()));
     }
     (void)snprintf(out->tls_mode, sizeof(out->tls_mode), "%s", tls_mode_text(rpc_tls()));
     fill_core(r->core, out);

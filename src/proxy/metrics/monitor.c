@@ -55,8 +55,8 @@ static void tell_profile(uv_timer_t *timer)
         .pending = *cb_pending_poll(c->pending),
         .max_job_size = *c->job_size_max,
     };
-    cb_pending_add_error(&profile.pending, cb_span_str(tls_rejection(c->tls)));
-    cb_pending_add_error(&profile.pending, cb_span_str(tls_rejection(c->client_tls)));
+    cb_pending_note_tls(&profile.pending, tls_rejection(c->tls));
+    cb_pending_note_tls(&profile.pending, tls_rejection(c->client_tls));
     (void)snprintf(profile.tls_mode, sizeof(profile.tls_mode), "%s", tls_mode_text(c->tls));
     (void)snprintf(profile.migrate_from, sizeof(profile.migrate_from), "%s",
                    c->migrate_from != NULL ? c->migrate_from : "");

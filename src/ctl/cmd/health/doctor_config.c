@@ -165,7 +165,8 @@ bool doctor_config_may_be_service(const struct ctl_member *m)
 bool doctor_config_check(const struct ctl_member *m, bool is_local_service, struct cb_buf *error)
 {
     /* A newer program may accept keys that the running one does not know. */
-    bool is_superseded = is_local_service && m->pending.is_program_replaced;
+    bool is_superseded =
+        is_local_service && m->pending.is_program_replaced && !m->pending.is_error_in_tls;
     if (m->pending.config_error[0] != '\0' && !is_superseded) {
         cb_buf_printf(error, "%s would not start again: %s" ADVICE, m->name,
                       m->pending.config_error);

@@ -191,6 +191,17 @@ static void settings_that_are_unsafe_unequal_or_pending(void **state)
     expect("p:1 unequal_job_size");
 }
 
+static void a_newer_program_does_not_mend_a_certificate(void **state)
+{
+    (void)state;
+    struct ctl_member m = {.name = "n1", .pending = {.is_program_replaced = true}};
+    struct cb_buf error = CB_BUF_NULL;
+    cb_pending_note_tls(&m.pending, "the certificate has expired");
+    assert_false(doctor_config_check(&m, true, &error));
+    assert_non_null(strstr(text_of(&error), "has expired"));
+    cb_buf_fini(&error);
+}
+
 static void expect_fix(const char *part)
 {
     struct doctor_report r;
@@ -319,6 +330,7 @@ static void an_upgrade_begins_with_the_weakest_and_ends_with_the_leader(void **s
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_newer_program_does_not_mend_a_certificate),
         cmocka_unit_test(faults_of_the_cluster),
         cmocka_unit_test(faults_of_members),
         cmocka_unit_test(resources_on_both_sides_of_their_bounds),
