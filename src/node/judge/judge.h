@@ -53,7 +53,7 @@ struct judge_member {
     const char *handshake_error; /* of the last request; NULL: it did not fail that way */
     uint64_t stalled_ms;         /* how long its disk has stalled; 0: it has not */
     bool is_certificate_expired;
-    const char *unreached_name; /* of one that answers the leader but not this member; or NULL */
+    const char *unreached_name; /* a voter that answers the leader but not this member; or NULL */
     bool free_known;            /* of JUDGE_WORD_ITS alone */
     uint64_t free;
     uint64_t reserve; /* what is to be free: below that it keeps puts from being taken */

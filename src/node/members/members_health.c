@@ -62,21 +62,6 @@ void members_watch_tell(const struct members_watch *w,
     }
 }
 
-/* Returns the name of a member that does not answer `follower`, although it answers this node. */
-static const char *unreached_by(const struct members_view *v, const struct peer *follower)
-{
-    for (uint32_t i = 0; i < follower->said.n_unreached; i++) {
-        const struct roster_member *m = roster_find(&v->me->roster, follower->said.unreached[i]);
-        const struct peer *p =
-            m != NULL && m->id != v->me->id ? peers_get(v->peers, m->grpc) : NULL;
-        if (p != NULL && members_answered(v->me, p, m->id) &&
-            cb_excess(cb_min(follower->asked_ns, p->asked_ns), p->answers_since_ns) >= FIND_NS) {
-            return m->name;
-        }
-    }
-    return NULL;
-}
-
 static void take_answer(struct judge_member *m, const struct members_view *v, uint64_t id)
 {
     const struct peer *p = peers_get(v->peers, m->grpc);
@@ -92,7 +77,6 @@ static void take_answer(struct judge_member *m, const struct members_view *v, ui
         m->free = p->said.who.free;
         m->stalled_ms = stalled_ms(p->said.disk_delay_ms);
         m->is_certificate_expired = p->said.is_certificate_expired;
-        m->unreached_name = unreached_by(v, p);
     } else {
         /* One that is about to take part in a new cluster names it in another field. */
         bool is_late = p->said.who.founding == v->me->cluster && p->said.who.id == id;
@@ -120,6 +104,26 @@ static struct judge_member facts_of(const struct members_view *v,
     return m;
 }
 
+/* Returns the name of a voter that answers this node, but not the i-th member. */
+static const char *
+unreached_by(const struct members_view *v, const struct judge_member *facts, size_t i)
+{
+    const struct roster *roster = &v->me->roster;
+    const struct peer *asker = peers_get(v->peers, facts[i].grpc);
+    for (uint32_t k = 0; facts[i].word == JUDGE_WORD_ITS && k < asker->said.n_unreached; k++) {
+        const struct roster_member *m = roster_find(roster, asker->said.unreached[k]);
+        const struct judge_member *other = m != NULL ? &facts[m - roster->members] : NULL;
+        if (other == NULL || !other->is_voter || other->word != JUDGE_WORD_ITS) {
+            continue;
+        }
+        const struct peer *p = peers_get(v->peers, other->grpc);
+        if (cb_excess(cb_min(asker->asked_ns, p->asked_ns), p->answers_since_ns) >= FIND_NS) {
+            return other->name;
+        }
+    }
+    return NULL;
+}
+
 static void say_problem(const struct members_view *v, struct cb_buf *out)
 {
     const struct core_service s = core_service(v->core);
@@ -142,6 +146,9 @@ void members_watch_judge(const struct members_watch *w,
     replica_status(v->replica, &s);
     for (size_t i = 0; i < roster->n; i++) {
         facts[i] = facts_of(v, &roster->members[i], &s);
+    }
+    for (size_t i = 0; i < roster->n; i++) {
+        facts[i].unreached_name = unreached_by(v, facts, i);
         facts[i].election_ms = w->election_ms;
         facts[i].is_certificate_expired |= facts[i].is_self && w->is_certificate_expired;
         enum judge_verdict verdict = judge_member(&facts[i]);
