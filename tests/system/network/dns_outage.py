@@ -1,21 +1,29 @@
 #!/usr/bin/env python3
 """Nodes and proxies recover from a wrong DNS record, and then survive losing DNS and the leader together."""
 
+import time
+
 from cbtest import lab
 from cbtest.cluster import Cluster
 from cbtest.dns_stub import DnsStub
 from cbtest.testing import equal, until
 
 NAMES = ["n1", "n2", "n3"]
+SELFCHECKS_S = 26  # three checks that time out
 
 
-def wrong_record_then_no_dns(net):
+def named_cluster(net):
     server = lab.SUBNET + "1"
     dns = DnsStub(server)
     hosts = {name: net.host(11 + i, dns=server) for i, name in enumerate(NAMES)}
     dns.records = {f"{name}.test": host.address for name, host in hosts.items()}
     c = Cluster(net, "dns", "--listen", "0.0.0.0:11301", hosts=list(hosts.values()))
     c.grpc = {name: f"{name}.test:11301" for name in NAMES}
+    return dns, hosts, c
+
+
+def wrong_record_then_no_dns(net):
+    dns, hosts, c = named_cluster(net)
 
     def succeeds(*words):
         until(" ".join(words), 60, lambda: c.tool(*words, c.via_nodes, host=hosts["n1"], code=None).returncode == 0,
@@ -41,4 +49,20 @@ def wrong_record_then_no_dns(net):
     equal(client.reserve(5), (second, b"two"), "the second job")
 
 
-lab.main([wrong_record_then_no_dns])
+def the_first_election_without_dns(net):
+    """The followers have had no reason yet to connect to each other over Raft."""
+    dns, hosts, c = named_cluster(net)
+    c.start(*NAMES, "p1")
+    client = c.client()
+    client.put(b"before")
+    until("a healthy cluster", 60, lambda: c.report(host=hosts["n1"])["survives"] == 1, every=0.2)
+    leader = c.report(host=hosts["n1"])["leader"]
+    dns.silent = True
+    c.kill(leader)
+    client.put(b"after")
+    time.sleep(SELFCHECKS_S)  # a node must not take the silence for a fault of its own port
+    equal([c.process[name].poll() for name in NAMES if name != leader], [None, None], "how the others have ended")
+    client.put(b"later")
+
+
+lab.main([wrong_record_then_no_dns, the_first_election_without_dns])

@@ -52,4 +52,15 @@ def followers_that_do_not_reach_each_other(net):
     can_stop_the_leader(0)
 
 
-lab.main([a_packet_filter, followers_that_do_not_reach_each_other])
+def a_follower_takes_the_leaders_word(net):
+    hosts = net.hosts()
+    c = Cluster(net, "word", hosts=hosts, http=True).start_all()
+    i = 2 if c.report(host=hosts[0])["leader"] != "n3" else 1
+    name = c.names[i]
+    until("it is ready", 20, lambda: c.get(name, "/readyz")[0] == 200)
+    hosts[i].shell(f"nft '{RULES.format('11301')}'")
+    until("only the leader can see the fault", 30, lambda: "proxies could not reach it" in c.get(name, "/readyz")[1])
+    equal(c.get(name, "/readyz")[0], 503, "its /readyz")
+
+
+lab.main([a_packet_filter, a_follower_takes_the_leaders_word, followers_that_do_not_reach_each_other])

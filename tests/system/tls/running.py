@@ -6,7 +6,7 @@ import subprocess
 from cbtest import testing
 from cbtest.bundles import SOON_S, Bundles, days_ago
 from cbtest.cluster import Cluster
-from cbtest.testing import equal, until
+from cbtest.testing import until
 
 LIFE_S = 20
 DAY_S = 86400
@@ -27,7 +27,7 @@ def an_expiry(options):
             return status["survives"] == 0 and "expired" in (n3["trouble"] or "")
 
         until("status names the expiry", LIFE_S + SOON_S, is_reported, every=0.5)
-        equal(c.get("n3", "/readyz")[0], 503, "/readyz of n3")
+        until("n3 is not ready", SOON_S, lambda: c.get("n3", "/readyz")[0] == 503)
         c.tool("cluster", "renew", "--dir", "shop", "n3")
         c.tls.install("n3")
         c.tls.whole()

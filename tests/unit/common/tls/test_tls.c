@@ -136,6 +136,23 @@ static void a_certificate_ends_with_its_ca(void **state)
     tls_close(ca);
 }
 
+static void a_certificate_ends_with_its_chain(void **state)
+{
+    (void)state;
+    struct tls *t;
+    struct cb_buf pem = CB_BUF_NULL;
+    struct cb_buf error = CB_BUF_NULL;
+    uint64_t now_s = (uint64_t)time(NULL);
+    assert_int_equal(cb_file_read(kit_issue(KIT_OURS, KIT_NODE, 90), TLS_FILE_MAX, &pem), 0);
+    tls_issue_ca("between", (struct tls_validity){now_s - TLS_DAY_S, now_s + TLS_DAY_S}, &pem);
+    const struct tls_config config = {.cert = kit_file(cb_buf_span(&pem)),
+                                      .ca = kit_ca_file(KIT_OURS)};
+    assert_true(tls_open(&t, &config, TLS_ROLE_NONE, &error));
+    assert_int_equal(tls_expires_s(t), now_s + TLS_DAY_S);
+    tls_close(t);
+    cb_buf_fini(&pem);
+}
+
 static void the_next_client_ca_may_be_listed_first(void **state)
 {
     (void)state;
@@ -220,6 +237,7 @@ int main(void)
         cmocka_unit_test(a_mode_without_a_certificate_is_not_silently_plain),
         cmocka_unit_test(an_expiry_is_announced_daily_for_30_days),
         cmocka_unit_test(a_certificate_ends_with_its_ca),
+        cmocka_unit_test(a_certificate_ends_with_its_chain),
         cmocka_unit_test(the_next_client_ca_may_be_listed_first),
         cmocka_unit_test(warnings_follow_the_lifetime),
         cmocka_unit_test(changed_files_are_reloaded_once_they_are_valid),

@@ -9,3 +9,5 @@ cb_test(test_log_uv SOURCES test_log_uv.c LINK nd_log cb_sys cb_base PRIVATE Pkg
 cb_test(test_log_vote SOURCES test_log_vote.c LINK nd_log cb_sys cb_base)
 cb_test(test_log_salt SOURCES test_log_salt.c ${disk} LINK nd_log cb_sys cb_base)
 cb_test(test_log_salvage SOURCES test_log_salvage.c LINK nd_log)
+cb_test(test_log_sectors SOURCES test_log_sectors.c LINK nd_log)
+target_link_options(test_log_sectors PRIVATE -Wl,--wrap=statx,--wrap=fcntl)
