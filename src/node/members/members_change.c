@@ -90,7 +90,7 @@ static void take_result(struct members_change *c,
     case REPLICA_CHANGE_UNSAFE:
         answer(c, WIRE_CHANGE_REFUSED,
                "without %s the cluster would lose quorum: first restart or remove a member that is "
-               "down",
+               "down or unhealthy",
                name);
         break;
     case REPLICA_CHANGE_SELF:

@@ -7,8 +7,9 @@
 #include "common/sys/cb_log.h"
 #include "node/replica/replica_internal.h"
 
-/* A new member may have to be sent the state within one round of catching up. */
-#define CATCH_UP_ROUND_MS 600000
+/* No other change of the members is possible during a promotion. One starts only when the member
+ * has nearly the whole log, and is repeated if it times out. */
+#define CATCH_UP_ROUND_MS 5000
 /* Between the ticks of one member and the next; seven members stay under half as much again. */
 #define TICK_SPREAD_PERCENT 7
 
@@ -94,6 +95,7 @@ static void tell_view(struct replica *r)
     }
     if (now.leader_id != 0 && now.term > r->led_term) {
         r->led_term = now.term;
+        r->led_since_ms = replica_now_ms(r);
         r->counters.leaders_seen++;
     }
     r->view = now;

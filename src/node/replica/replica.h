@@ -196,7 +196,7 @@ enum replica_change_result {
     REPLICA_CHANGE_NO_SPACE, /* a majority has no room on disk */
     REPLICA_CHANGE_TAKEN,    /* the id, the name or the address is another member's */
     REPLICA_CHANGE_TOO_MANY, /* there are CB_CLUSTER_NODES_MAX members */
-    REPLICA_CHANGE_UNSAFE,   /* of those who would vote then, a majority does not answer now */
+    REPLICA_CHANGE_UNSAFE,   /* of those who would vote then, a majority does not keep up now */
     REPLICA_CHANGE_SELF,     /* the leader itself is to go: it must hand over first */
 };
 

@@ -114,6 +114,7 @@ struct replica {
     uint64_t live_above;         /* what the log held at start */
     struct replica_view view;    /* as last told */
     uint64_t led_term;           /* the last one that is known to have had a leader */
+    uint64_t led_since_ms;       /* when that leader became known */
     struct raft_transfer transfer;
 
     /* replica_disk.c */

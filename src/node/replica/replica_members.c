@@ -14,6 +14,8 @@
 
 /* After a change that libraft did not take. */
 #define RETRY_MS 5000
+/* Election timeouts after which a member that lacks a committed entry is not counted on. */
+#define LATE_ELECTIONS 2
 
 /* ---- names ---- */
 
@@ -125,6 +127,19 @@ bool replica_hears(struct replica *r, uint64_t id)
            (p->heard_ms != 0 && replica_now_ms(r) - p->heard_ms < r->raft.election_timeout);
 }
 
+/* A member whose disk is hung or full still answers, but helps to commit nothing. */
+static bool keeps_up(struct replica *r, uint64_t id)
+{
+    if (id == r->raft.id) {
+        return true;
+    }
+    const struct replica_peer *p = replica_peer_of(r, id);
+    return replica_hears(r, id) && p->follow_term == raft_current_term(&r->raft) &&
+           p->reached_ms != 0 &&
+           replica_now_ms(r) - p->reached_ms < LATE_ELECTIONS * r->raft.election_timeout &&
+           !replica_is_log_full(r, id);
+}
+
 /* A change that the new majority cannot commit stops the cluster. */
 static bool is_safe(struct replica *r, uint64_t without, uint64_t with)
 {
@@ -135,7 +150,7 @@ static bool is_safe(struct replica *r, uint64_t without, uint64_t with)
         const struct raft_server *s = &c->servers[i];
         if (s->id != without && (s->role == RAFT_VOTER || s->id == with)) {
             voters++;
-            there += replica_hears(r, s->id);
+            there += keeps_up(r, s->id);
         }
     }
     return there > voters / 2;
@@ -216,7 +231,9 @@ enum replica_change_result replica_remove(struct replica *r, uint64_t id)
         return REPLICA_CHANGE_SELF;
     }
     if (!is_safe(r, id, 0)) {
-        return REPLICA_CHANGE_UNSAFE;
+        /* A new leader does not know yet who keeps up. */
+        bool is_new = replica_now_ms(r) - r->led_since_ms < r->raft.election_timeout;
+        return is_new ? REPLICA_CHANGE_BUSY : REPLICA_CHANGE_UNSAFE;
     }
     replica_enter(r);
     result = outcome(r, raft_remove(&r->raft, &r->change, id, NULL));
@@ -230,7 +247,7 @@ enum replica_change_result replica_remove(struct replica *r, uint64_t id)
 static bool has_the_log(struct replica *r, uint64_t id)
 {
     raft_index match;
-    return replica_hears(r, id) && raft_match_index(&r->raft, id, &match) == 0 &&
+    return keeps_up(r, id) && raft_match_index(&r->raft, id, &match) == 0 &&
            match + r->config.inflight_max >= raft_last_index(&r->raft);
 }
 

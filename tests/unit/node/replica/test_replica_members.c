@@ -295,12 +295,64 @@ static void a_member_whose_link_ended_is_not_counted_on(void **state)
     struct member *leader = settled_leader(&c);
     struct member *dead = cluster_other(&c, leader);
     struct member *alive = cluster_other(&c, dead);
+    fake_world_run(c.world, 2 * c.config.election_ms);
     member_crash(dead);
     fake_node_enter(leader->node);
     replica_link_ended(leader->r, dead->node->id);
     fake_node_leave(leader->node);
     assert_int_equal(take_out(leader, alive->node->id), REPLICA_CHANGE_UNSAFE);
     cluster_fini(&c);
+}
+
+static void a_member_whose_disk_hangs_is_not_counted_on(void **state)
+{
+    (void)state;
+    struct cluster c;
+    cluster_init(&c, 8);
+    struct member *leader = settled_leader(&c);
+    struct member *hung = cluster_other(&c, leader);
+    struct member *alive = cluster_other(&c, hung);
+    hung->node->files.is_stalled = true;
+    cluster_write(&c, leader, 3);
+    fake_world_run(c.world, 3 * c.config.election_ms);
+    assert_int_equal(take_out(leader, alive->node->id), REPLICA_CHANGE_UNSAFE);
+    assert_int_equal(take_out(leader, hung->node->id), REPLICA_CHANGE_BEGUN);
+    cluster_fini(&c);
+}
+
+static void a_new_leader_refuses_no_removal_for_lack_of_answers(void **state)
+{
+    (void)state;
+    struct cluster c;
+    cluster_init(&c, 8);
+    struct member *leader = settled_leader(&c);
+    enum replica_change_result result;
+    while ((result = take_out(leader, cluster_other(&c, leader)->node->id)) ==
+           REPLICA_CHANGE_BUSY) {
+        assert_true(fake_world_step(c.world) && fake_now_ms(c.world) < JOIN_DEADLINE_MS);
+    }
+    assert_int_equal(result, REPLICA_CHANGE_BEGUN);
+    cluster_fini(&c);
+}
+
+/* The disk hangs at each moment from the addition on, so also during the promotion. */
+static void a_new_member_whose_disk_hangs_can_be_removed(void **state)
+{
+    (void)state;
+    for (unsigned ms = 0; ms < 400; ms += 4) {
+        struct cluster c;
+        cluster_init(&c, 8);
+        struct member *leader = settled_leader(&c);
+        struct member *n4 = cluster_add_machine(&c);
+        boot(n4);
+        assert_int_equal(add(leader, n4), REPLICA_CHANGE_BEGUN);
+        fake_world_run(c.world, ms);
+        n4->node->files.is_stalled = true;
+        cluster_write(&c, leader, 3);
+        fake_world_run(c.world, 8000);
+        assert_int_equal(take_out(leader, n4->node->id), REPLICA_CHANGE_BEGUN);
+        cluster_fini(&c);
+    }
 }
 
 /* A member was down while another was added and became the leader: of that one it has never heard,
@@ -379,7 +431,10 @@ static bool the_last_one_knows_nothing_of_its_vote(struct cluster *c)
         const struct member *m = &c->m[i];
         if (m->r != NULL) {
             uint64_t more = fake_disk_last(&m->node->disk) - fake_disk_last(&last->node->disk);
-            m->node->cut_to[last->node->id] |= last->state.count > 0 && more == 0;
+            struct replica_status s;
+            replica_status(m->r, &s);
+            bool is_due = s.peers[s.peer_count - 1].late_ms != UINT64_MAX; /* to be promoted */
+            m->node->cut_to[last->node->id] |= is_due && last->state.count > 0 && more == 0;
             return voters_of(m) == 2 && voters_of(last) == 1 && more == 1;
         }
     }
@@ -501,6 +556,9 @@ int main(void)
         cmocka_unit_test(one_that_goes_is_heard_no_more),
         cmocka_unit_test(a_change_that_would_stop_the_group_is_refused),
         cmocka_unit_test(a_member_whose_link_ended_is_not_counted_on),
+        cmocka_unit_test(a_member_whose_disk_hangs_is_not_counted_on),
+        cmocka_unit_test(a_new_leader_refuses_no_removal_for_lack_of_answers),
+        cmocka_unit_test(a_new_member_whose_disk_hangs_can_be_removed),
         cmocka_unit_test(a_leader_that_is_not_known_is_followed),
         cmocka_unit_test(the_only_voter_begins_a_term),
         cmocka_unit_test(one_without_a_vote_grants_one),
