@@ -144,10 +144,11 @@ void identity_set_roster(struct identity *me, const struct roster *roster)
     struct cb_buf text = CB_BUF_NULL;
     struct store_error err;
     CB_ASSERT(roster_find(roster, me->id) != NULL);
-    if (roster_equal(&me->roster, roster)) {
+    if (me->is_roster_noted && roster_equal(&me->roster, roster)) {
         return;
     }
     me->roster = *roster;
+    me->is_roster_noted = true;
     roster_format(roster, &text);
     enum store_result r = store_set_local(me->config.store, NOTE_MEMBERS, cb_buf_span(&text), &err);
     cb_buf_fini(&text);
@@ -193,12 +194,13 @@ static void load_id(struct identity *me)
     }
 }
 
-/* Without a note the members are still those of the first start. */
+/* Release 0.2.0 wrote no note while the members were still those of the first start. */
 static void load_roster(struct identity *me)
 {
     char text[NOTE_MAX];
     const struct identity_config *c = &me->config;
-    if (!get_note(me, NOTE_MEMBERS, text)) {
+    me->is_roster_noted = get_note(me, NOTE_MEMBERS, text);
+    if (!me->is_roster_noted) {
         me->roster = c->first;
         if (roster_find(&me->roster, me->id) == NULL) {
             identity_die(me,

@@ -47,6 +47,7 @@ struct identity {
     uint64_t cluster;     /* 0: not known yet */
     uint64_t founding;    /* while PREPARED: what `cluster` is to be */
     struct roster roster; /* has this node, unless that is JOINING: then it is empty */
+    bool is_roster_noted; /* or that was tried on a full disk */
 };
 
 /* An id from random bits: larger than any of a first list, and exact as a number in JSON. */

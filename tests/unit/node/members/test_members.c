@@ -192,6 +192,18 @@ static void a_lost_directory_joins_under_a_new_id(void **state)
     assert_int_equal(members_identity(members)->id, DRAWN_ID);
 }
 
+static void a_founder_needs_its_first_list_only_once(void **state)
+{
+    (void)state;
+    struct identity me;
+    have_taken_part();
+    identity_load(&me, &config.identity);
+    identity_set_roster(&me, &config.identity.first); /* as the log has it */
+    config.identity.first.n = 0;
+    identity_load(&me, &config.identity);
+    assert_int_equal(me.roster.n, 2);
+}
+
 static void only_its_own_cluster_makes_a_node_a_joiner(void **state)
 {
     (void)state;
@@ -327,6 +339,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_new_cluster_waits_until_all_are_prepared, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_founder_needs_its_first_list_only_once, setup, teardown),
         cmocka_unit_test_setup_teardown(a_lost_directory_joins_under_a_new_id, setup, teardown),
         cmocka_unit_test_setup_teardown(only_its_own_cluster_makes_a_node_a_joiner, setup,
                                         teardown),
