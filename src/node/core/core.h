@@ -242,6 +242,9 @@ struct core_service {
 };
 struct core_service core_service(const struct core *c);
 
+/* On a leader: transfers leadership to that voter once it has the whole log. It may fail. */
+void core_hand_over(struct core *c, uint64_t id);
+
 /* Compacts the database as soon as it is this member's turn. Returns false, with the reason in
  * `error`, if that is not possible. */
 CB_MUST_USE bool core_compact(struct core *c, struct cb_buf *error);

@@ -104,6 +104,12 @@ static void begin_transfer(struct core *c)
     }
 }
 
+void core_hand_over(struct core *c, uint64_t id)
+{
+    c->stall.successor = id;
+    c->stall.attempt_ns = core_now(c);
+}
+
 /* libraft notifies the successor only once, and the successor ignores that unless it has the whole
  * log on disk. */
 static bool has_whole_log(const struct core *c, uint64_t id)

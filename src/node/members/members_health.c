@@ -206,15 +206,58 @@ static void tell(const char *name, const char *trouble)
     }
 }
 
+/* Returns true if some followers answer this node, and none of those can reach it in turn. */
+static bool is_unreachable(const struct members_view *v)
+{
+    const struct roster *roster = &v->me->roster;
+    unsigned answering = 0;
+    unsigned failing = 0;
+    for (const struct roster_member *m = roster->members; m < roster->members + roster->n; m++) {
+        const struct peer *p = peers_get(v->peers, m->grpc);
+        if (m->id == v->me->id || !members_answered(v->me, p, m->id)) {
+            continue;
+        }
+        answering++;
+        for (uint32_t i = 0; i < p->said.n_unreached; i++) {
+            failing += p->said.unreached[i] == v->me->id;
+        }
+    }
+    return answering > 0 && failing >= answering;
+}
+
+/* Raft's own connections can work while no proxy can connect, so no election would follow. */
+static void step_aside_if_unreachable(struct members_watch *w,
+                                      const struct members_view *v,
+                                      const struct members_health *health)
+{
+    const struct roster *roster = &v->me->roster;
+    if (!w->is_certificate_expired && !is_unreachable(v)) {
+        w->reachable_ns = members_now(v);
+    }
+    for (size_t i = 0; i < roster->n && members_now(v) - w->reachable_ns >= SURE_NS; i++) {
+        const struct roster_member *m = &roster->members[i];
+        if (m->id != v->me->id && health->is_ready[i] &&
+            members_answered(v->me, peers_get(v->peers, m->grpc), m->id)) {
+            cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", m->name,
+                   w->is_certificate_expired ? "this node's certificate has expired"
+                                             : "no follower reaches this node's gRPC port");
+            core_hand_over(v->core, m->id);
+            w->reachable_ns = members_now(v); /* a failed attempt is repeated after the same time */
+        }
+    }
+}
+
 void members_watch_round(struct members_watch *w, const struct members_view *v)
 {
     struct members_health health;
     uint64_t now = members_now(v);
     if (!members_serves(v)) {
         memset(w->told, 0, sizeof(w->told));
+        w->reachable_ns = now;
         return;
     }
     members_watch_judge(w, v, &health);
+    step_aside_if_unreachable(w, v, &health);
     for (size_t i = 0; i < v->me->roster.n; i++) {
         const struct roster_member *m = &v->me->roster.members[i];
         struct members_told *told = &w->told[i];

@@ -115,6 +115,7 @@ struct members_told {
 struct members_watch {
     uint64_t election_ms;
     bool is_certificate_expired;
+    uint64_t reachable_ns;  /* when this node last did not lead, or could be reached */
     uint64_t term, term_ns; /* the last term with a leader, and since when it is known here */
     struct members_told told[CB_CLUSTER_NODES_MAX]; /* as the roster */
 };
@@ -130,7 +131,8 @@ void members_watch_judge(const struct members_watch *w,
 const char *members_watch_leaders_verdict(const struct members_view *v);
 /* Requests a new leader's verdict sooner than the next round would. */
 void members_watch_turn(struct members_watch *w, const struct members_view *v);
-/* Tells the log when a member has ceased to count, or counts again. */
+/* Tells the log when a member has ceased to count, or counts again. A leader that takes no new
+ * connections transfers leadership. */
 void members_watch_round(struct members_watch *w, const struct members_view *v);
 
 /* ---- members_change.c: what an operator asks for ---- */

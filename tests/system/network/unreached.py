@@ -63,4 +63,15 @@ def a_follower_takes_the_leaders_word(net):
     equal(c.get(name, "/readyz")[0], 503, "its /readyz")
 
 
-lab.main([a_packet_filter, a_follower_takes_the_leaders_word, followers_that_do_not_reach_each_other])
+def a_leader_that_nobody_reaches(net):
+    hosts = net.hosts()
+    c = Cluster(net, "closed", hosts=hosts, proxy_hosts=[net.host(21)]).start_all()
+    client = c.client(timeout=60)
+    client.put(b"before")
+    leader = c.report(host=hosts[0])["leader"]
+    hosts[c.names.index(leader)].shell(f"nft '{RULES.format('11301')}'")
+    client.put(b"after")
+    check("leadership.unreachable" in c.log(leader), "the leader does not say why it stepped aside")
+
+
+lab.main([a_packet_filter, a_leader_that_nobody_reaches, a_follower_takes_the_leaders_word, followers_that_do_not_reach_each_other])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A running cluster reports a certificate that expires, and works with an issuing CA whose root it does not know."""
+"""A running cluster replaces a leader whose certificate expires, and works with an issuing CA whose root it does not know."""
 
 import subprocess
 
@@ -17,6 +17,7 @@ def an_expiry(options):
         c.use_tls(Bundles(c, age_days=2))
         c.start_all()
         c.tls.whole()
+        c.tool("transfer-leader", "n3", c.via_nodes)
         c.tool("cluster", "renew", "--dir", "shop", "--days", 1, "n3", prefix=days_ago(1 - LIFE_S / DAY_S))
         c.tls.install("n3")
         c.wait_for_line("n3", "tls.reloaded")
@@ -24,9 +25,9 @@ def an_expiry(options):
         def is_reported():
             status = c.report("--nodes", c.grpc["n1"])
             n3 = next(m for m in status["members"] if m["name"] == "n3")
-            return status["survives"] == 0 and "expired" in (n3["trouble"] or "")
+            return status["leader"] in ("n1", "n2") and status["survives"] == 0 and "expired" in (n3["trouble"] or "")
 
-        until("status names the expiry", LIFE_S + SOON_S, is_reported, every=0.5)
+        until("another leader names the expiry", LIFE_S + SOON_S, is_reported, every=0.5)
         until("n3 is not ready", SOON_S, lambda: c.get("n3", "/readyz")[0] == 503)
         c.tool("cluster", "renew", "--dir", "shop", "n3")
         c.tls.install("n3")
