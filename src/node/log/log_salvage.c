@@ -128,13 +128,16 @@ static bool is_suspect(const struct sighting *s, const struct log_record *before
            s->record.seq > before->seq + 1 + s->at / LOG_BLOCK;
 }
 
-/* Drops suspect records that no other one continues. Returns how many sightings remain. */
-static size_t drop_imitations(struct sighting *all, size_t n)
+/* Drops suspect records that no other one continues. Either choice can be wrong, which sets
+ * `is_cut`. Returns how many sightings remain. */
+static size_t drop_imitations(struct log_remains *r, struct sighting *all, size_t n)
 {
     size_t kept = 1;
     for (size_t i = 1; i < n; i++) {
         bool is_continued = i + 1 < n && all[i + 1].record.after == all[i].record.seq;
-        if (is_continued || !is_suspect(&all[i], &all[kept - 1].record)) {
+        bool is_doubtful = is_suspect(&all[i], &all[kept - 1].record);
+        r->is_cut = r->is_cut || is_doubtful;
+        if (is_continued || !is_doubtful) {
             all[kept++] = all[i];
         }
     }
@@ -151,9 +154,7 @@ static bool apply_records(const struct scan *s, uint64_t proof)
         return false;
     }
     qsort(all, n, sizeof(*all), compare_seq);
-    size_t seen = n;
-    n = drop_imitations(all, n);
-    r->is_cut = r->is_cut || n < seen; /* one of them may have been true */
+    n = drop_imitations(r, all, n);
     bool is_linked = false;
     for (size_t i = 0; i < n; i++) {
         is_linked = is_linked && all[i].record.after == all[i - 1].record.seq;

@@ -125,7 +125,7 @@ static void a_record_in_a_body_of_format_2_replaces_nothing(void **state)
 static void records_of_format_2_may_skip_numbers(void **state)
 {
     (void)state;
-    CHECK("|1/1|3/1 4/1", {.first = 1, .count = 1, .term = 1, .seq = 1},
+    CHECK("|1/1|3/1 4/1?", {.first = 1, .count = 1, .term = 1, .seq = 1},
           {.first = 2, .count = 1, .term = 1, .seq = 900, .is_corrupt = true},
           {.first = 3, .count = 1, .term = 1, .seq = 901},
           {.first = 4, .count = 1, .term = 1, .seq = 902});
