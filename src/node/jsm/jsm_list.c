@@ -60,6 +60,13 @@ static uint64_t list_by_age(const struct jsm_tube *t, const struct jsm_listing *
     return 0;
 }
 
+/* A ready job that is younger than its delay was kicked, at a time that is not recorded. */
+static uint64_t age_without_delay_ns(const struct jsm_job *j)
+{
+    uint64_t age_ns = jsm_job_age_ns(j);
+    return age_ns >= jsm_seconds(j->delay) ? age_ns - jsm_seconds(j->delay) : age_ns;
+}
+
 uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
 {
     CB_ASSERT(i < m->n_tubes);
@@ -74,7 +81,7 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
         const struct jsm_sheet *s = CB_CONTAINER(it, struct jsm_sheet, link);
         for (uint64_t slots = slots_in(s, JSM_STATE_BIT(JSM_JOB_READY)); slots != 0;) {
             const struct jsm_job *j = take_first(s, &slots, false);
-            longest_ns = cb_max(longest_ns, cb_excess(jsm_job_age_ns(j), jsm_seconds(j->delay)));
+            longest_ns = cb_max(longest_ns, age_without_delay_ns(j));
             if (longest_ns >= jsm_job_age_ns(j) || --left == 0) {
                 return longest_ns; /* the jobs that follow were put later */
             }

@@ -168,6 +168,8 @@ static void a_delay_is_no_part_of_the_age(void **state)
     assert_int_equal(jsm_read_oldest_age_ns(m, 0), CB_NS_PER_S);
     jsm_script_run(s, "c1> delete 1; c1> put 1 99 60 b; +50; c1> put 1 0 60 c; +50");
     assert_int_equal(jsm_read_oldest_age_ns(m, 0), 50 * CB_NS_PER_S);
+    jsm_script_run(s, "c1> delete 2; c1> delete 3; c1> put 1 99 60 d; c1> kick 1; +7");
+    assert_int_equal(jsm_read_oldest_age_ns(m, 0), 7 * CB_NS_PER_S);
     jsm_script_destroy(s);
 }
 
