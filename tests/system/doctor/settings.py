@@ -43,7 +43,7 @@ def settings_and_programs(options):
         c.tool("transfer-leader", "n1", c.via_nodes, "--force")
         expect(c)
         n2, proxy = c.tls.config("n2", "node"), c.tls.config("n1", "proxy")
-        append(n2, "max-jobs = 5\ntls-mode = allow\nbody-cache = 1m")
+        append(n2, "max-jobs = 5\ntls-mode = prefer\nbody-cache = 1m")
         append(proxy, "max-job-size = 100")
         (c.dir / "coolbeans-node").unlink()
         found = expect(c, "reload_pending n2", "restart_pending n2", "restart_pending n3", "proxy_reload_pending proxy")
