@@ -30,6 +30,7 @@ def renew(c):
     c.wait_for_line("n1", "holds no certificate")
     c.tls.whole()
     until("doctor names the file", 20, lambda: "holds no certificate" in c.tool("doctor", code=(0, 1, 3)).output)
+    says(c.tool("can-stop", "n1").output, "yes", "but n1 would not start again")
     says(c.tool("stop-safely", "n1", "--", "true", code=1).output, "n1 would not start again", "holds no certificate")
     c.tool("cluster", "renew", "--dir", "shop")
     for name in c.names:

@@ -79,6 +79,9 @@ enum doctor_stop doctor_can_stop(const struct ctl_status *s, const char *name, s
             s, leased, ctl_status_value(ctl_status_leader(s), "maintenance_left_s"), why);
         return DOCTOR_STOP_NOT_NOW;
     }
+    if (stop == DOCTOR_STOP_SAFE && m->pending.config_error[0] != '\0') {
+        cb_buf_printf(why, ", but %s would not start again: %s", name, m->pending.config_error);
+    }
     return stop;
 }
 
