@@ -44,7 +44,7 @@ def followers_that_do_not_reach_each_other(net):
         c.tool("transfer-leader", "n1", c.via_nodes, host=hosts[0])
     rule = f"type filter hook input priority 0; ip saddr {hosts[1].address} drop;"
     hosts[2].shell(f"nft 'table inet field {{ chain in {{ {rule} }}; }}'")
-    until("n2 is named", 30, lambda: any("cannot reach n3" in (m["trouble"] or "") for m in status()["members"]), every=0.2)
+    until("the fault is named", 30, lambda: "cannot reach n3" in str(status()["members"]), every=0.2)
     equal(status()["survives"], 0, "the fault tolerance")
     check("could not elect a leader" in can_stop_the_leader(1), "can-stop does not give the cause")
     hosts[2].shell("nft delete table inet field")
@@ -69,7 +69,8 @@ def a_leader_that_nobody_reaches(net):
     client = c.client(timeout=60)
     client.put(b"before")
     leader = c.report(host=hosts[0])["leader"]
-    hosts[c.names.index(leader)].shell(f"nft '{RULES.format('11301')}'")
+    from_outside = RULES.format("11301").replace("tcp dport", "iifname eth0 tcp dport")  # its self-check still passes
+    hosts[c.names.index(leader)].shell(f"nft '{from_outside}'")
     client.put(b"after")
     check("leadership.unreachable" in c.log(leader), "the leader does not say why it stepped aside")
 

@@ -36,7 +36,8 @@ def an_expiry(options):
 
 def an_issuing_ca_without_its_root(options):
     with Cluster(options, "issuing", tls=True, start=False) as c:
-        for words in ("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=root -out root.crt -keyout root.key",
+        for words in ("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=root "
+                      "-out root.crt -keyout root.key",
                       "x509 -in shop/ca.crt -CA root.crt -CAkey root.key -days 100 -out issuing.crt"):
             subprocess.run(["openssl", *words.split()], cwd=c.dir, check=True, capture_output=True)
         for name in c.names:

@@ -325,10 +325,18 @@ static void a_new_leader_refuses_no_removal_for_lack_of_answers(void **state)
     (void)state;
     struct cluster c;
     cluster_init(&c, 8);
-    struct member *leader = settled_leader(&c);
+    struct member *former = settled_leader(&c);
+    struct member *leader = cluster_other(&c, former);
+    fake_world_run(c.world, c.config.election_ms);
+    fake_node_enter(former->node);
+    assert_true(replica_transfer(former->r, leader->node->id));
+    fake_node_leave(former->node);
+    while (leader->view.role != REPLICA_LEADER) {
+        assert_true(fake_world_step(c.world) && fake_now_ms(c.world) < JOIN_DEADLINE_MS);
+    }
+    (void)member_propose(leader, "first");
     enum replica_change_result result;
-    while ((result = take_out(leader, cluster_other(&c, leader)->node->id)) ==
-           REPLICA_CHANGE_BUSY) {
+    while ((result = take_out(leader, former->node->id)) == REPLICA_CHANGE_BUSY) {
         assert_true(fake_world_step(c.world) && fake_now_ms(c.world) < JOIN_DEADLINE_MS);
     }
     assert_int_equal(result, REPLICA_CHANGE_BEGUN);
