@@ -75,4 +75,5 @@ def a_leader_that_nobody_reaches(net):
     check("leadership.unreachable" in c.log(leader), "the leader does not say why it stepped aside")
 
 
-lab.main([a_packet_filter, a_leader_that_nobody_reaches, a_follower_takes_the_leaders_word, followers_that_do_not_reach_each_other])
+lab.main([a_packet_filter, a_leader_that_nobody_reaches, a_follower_takes_the_leaders_word,
+          followers_that_do_not_reach_each_other])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A running cluster replaces a leader whose certificate expires, and works with an issuing CA whose root it does not know."""
+"""A cluster replaces a leader whose certificate expires, and works with an issuing CA without its root."""
 
 import subprocess
 
