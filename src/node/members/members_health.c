@@ -13,6 +13,7 @@
 #define NEW_TERM_NS (2 * CB_NS_PER_S)
 /* How long a follower may take to find a member that the leader has found. */
 #define FIND_NS (5 * CB_NS_PER_S)
+#define SLOW_DISK_MS 500
 
 static uint64_t stalled_ms(uint64_t disk_delay_ms)
 {
@@ -225,6 +226,15 @@ static bool is_unreachable(const struct members_view *v)
     return answering > 0 && failing >= answering;
 }
 
+/* A member with a slow disk would hand leadership back, and one of release 0.2.0 does not report
+ * that its certificate has expired too. */
+static bool may_succeed(const struct members_view *v, const struct roster_member *m)
+{
+    const struct peer *p = peers_get(v->peers, m->grpc);
+    return m->id != v->me->id && members_answered(v->me, p, m->id) &&
+           p->said.disk_delay_ms < SLOW_DISK_MS && p->said.who.level_max >= JSM_LEVEL_OPERATOR;
+}
+
 /* Raft's own connections can work while no proxy can connect, so no election would follow. */
 static void step_aside_if_unreachable(struct members_watch *w,
                                       const struct members_view *v,
@@ -236,8 +246,7 @@ static void step_aside_if_unreachable(struct members_watch *w,
     }
     for (size_t i = 0; i < roster->n && members_now(v) - w->reachable_ns >= SURE_NS; i++) {
         const struct roster_member *m = &roster->members[i];
-        if (m->id != v->me->id && health->is_ready[i] &&
-            members_answered(v->me, peers_get(v->peers, m->grpc), m->id)) {
+        if (health->is_ready[i] && may_succeed(v, m)) {
             cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", m->name,
                    w->is_certificate_expired ? "this node's certificate has expired"
                                              : "no follower reaches this node's gRPC port");
