@@ -14,7 +14,7 @@ KEYS = "src/common/base/cb_policy.def"
 
 
 def defined_rows(root):
-    keys = re.findall(r'^CB_POLICY_KEY\(\w+,\s*"(.*?)",\s*\w+,\s*"(.*?)",\s*"(.*?)"\)', (root / KEYS).read_text(), re.M)
+    keys = re.findall(r'^CB_POLICY_KEY\(\w+,\s*"(.*?)",\s*\w+,\s*\d+,\s*"(.*?)",\s*"(.*?)"\)', (root / KEYS).read_text(), re.M)
     return [f"| `{name}={value}` | {text} |" for name, value, text in
             ([field.replace("|", r"\|") for field in key] for key in keys)]
 
@@ -36,7 +36,7 @@ A, B = "| `a=N` | One. |\n", "| `b=x\\|y` | Two. |\n"
 HEAD = "# Policies\n\n## Keys\n\n| key | meaning |\n|---|---|\n"
 GOOD = {
     PAGE: HEAD + A + B + "\n## Other\n\n| `c` | d |\n",
-    KEYS: 'CB_POLICY_KEY(A, "a", COUNT, "N",\n  "One.")\nCB_POLICY_KEY(B, "b", UNIQUE, "x|y", "Two.")\n',
+    KEYS: 'CB_POLICY_KEY(A, "a", COUNT, 3, "N",\n  "One.")\nCB_POLICY_KEY(B, "b", UNIQUE, 3, "x|y", "Two.")\n',
 }
 BAD = [
     ("an undocumented key", {PAGE: HEAD + A}, "found no more keys"),

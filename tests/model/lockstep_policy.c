@@ -15,6 +15,7 @@ make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
         v.n *= key == CB_POLICY_MAX_JOBS ? 5 : 1;
         break;
     case CB_SYNTAX_YES_NO:
+    case CB_SYNTAX_KEEP_UPDATE:
     case CB_SYNTAX_TUBE:
         v.n = 1;
         v.text = key == CB_POLICY_DEAD_LETTER ? tube : CB_SPAN_NULL;

@@ -41,7 +41,8 @@ count(struct model *m, const struct cb_policy_value *cause, enum cb_policy_actio
 struct cb_reply model_set_policies(struct model *m, const struct cb_command *q)
 {
     struct cb_policies set;
-    bool is_valid = cb_policies_decode(&set, q->body) == CB_POLICIES_OK;
+    bool is_valid =
+        cb_policies_decode(&set, q->body) == CB_POLICIES_OK && cb_policies_level(&set) <= m->level;
     bool is_same = cb_span_eq(q->body, cb_buf_span(&m->policies.bytes));
     if (is_same || !is_valid || q->position != m->policies_version) {
         cb_policies_fini(&set);

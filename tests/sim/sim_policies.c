@@ -100,7 +100,7 @@ void sim_policies_rewrite(struct sim *s, struct wire_to_node *m)
     static struct cb_buf bodies[BODIES];
     for (uint32_t i = 0; s->options.has_policies && i < m->n_requests; i++) {
         struct cb_command *q = &m->requests[i].command;
-        if (q->op == CB_OP_PUT && sim_one_in(s, 2)) {
+        if (cb_op_is_put(q->op) && sim_one_in(s, 2)) {
             uint64_t which = sim_between(s, 0, BODIES - 1);
             if (cb_buf_len(&bodies[which]) == 0) {
                 sc_body_append(&bodies[which], (uint64_t[]){BODIES, which}, BODY_SIZE);

@@ -8,7 +8,7 @@
 void sim_status_accepted(struct sim_node *n, uint64_t session, const struct wire_to_node *m)
 {
     for (uint32_t i = 0; i < m->n_requests && n->put.session == 0; i++) {
-        if (m->requests[i].command.op == CB_OP_PUT) {
+        if (cb_op_is_put(m->requests[i].command.op)) {
             n->put = (struct sim_put){session, m->requests[i].number, sim_now(n->sim)};
         }
     }

@@ -6,6 +6,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_policy.h"
 #include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
 
@@ -70,7 +71,14 @@ uint32_t cb_command_level(const struct cb_command *c)
 {
     struct cb_extras extras;
     CB_ASSERT(cb_extras_decode(c->extras, &extras));
-    return (uint32_t)cb_max(cb_op_specs[c->op].level, cb_extras_level(&extras));
+    uint64_t level = cb_max(cb_op_specs[c->op].level, cb_extras_level(&extras));
+    if (c->op == CB_OP_POLICIES_SET) {
+        struct cb_policies set;
+        bool is_valid = cb_policies_decode(&set, c->body) == CB_POLICIES_OK;
+        level = cb_max(level, is_valid ? cb_policies_level(&set) : 0);
+        cb_policies_fini(&set);
+    }
+    return (uint32_t)level;
 }
 
 bool cb_command_has_stray_field(const struct cb_command *c)

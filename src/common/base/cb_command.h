@@ -40,6 +40,11 @@ static inline bool cb_op_is_known(uint32_t op)
     return op > 0 && op < CB_OP_END;
 }
 
+static inline bool cb_op_is_put(uint32_t op)
+{
+    return op == CB_OP_PUT || op == CB_OP_PUT_TRACKED;
+}
+
 /* Fields that the operation does not have are 0. */
 struct cb_command {
     enum cb_op op;
@@ -88,8 +93,8 @@ enum cb_command_error {
 
 /* Validates the operation, the connection and the fields that the operation has. */
 enum cb_command_error cb_command_check(const struct cb_command *c);
-/* Returns the feature level that a valid command needs: a job's field can be newer than its
- * operation. */
+/* Returns the feature level that a valid command needs: a job's field or a policy key can be newer
+ * than its operation. */
 uint32_t cb_command_level(const struct cb_command *c);
 /* Returns true if a field is set that the operation, a known one, does not have. */
 bool cb_command_has_stray_field(const struct cb_command *c);

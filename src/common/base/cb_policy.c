@@ -8,13 +8,13 @@
 #include "common/base/cb_tube_name.h"
 
 const struct cb_policy_spec cb_policy_specs[CB_POLICY_KEY_END] = {
-#define CB_POLICY_KEY(symbol, name, syntax, placeholder, help)                                     \
-    {name, placeholder, help, CB_SYNTAX_##syntax},
+#define CB_POLICY_KEY(symbol, name, syntax, level, placeholder, help)                              \
+    {name, placeholder, help, CB_SYNTAX_##syntax, level},
 #include "common/base/cb_policy.def"
 };
 
 const char *const cb_policy_action_names[CB_ACTION_END] = {
-#define CB_POLICY_ACTION(symbol, name) name,
+#define CB_POLICY_ACTION(symbol, name, level) name,
 #include "common/base/cb_policy_action.def"
 };
 
@@ -55,8 +55,7 @@ int cb_policy_compare(const void *a, const void *b)
                             ((const struct cb_policy *)b)->pattern);
 }
 
-/* `name` is a tube or another pattern. */
-static bool covers(struct cb_span pattern, struct cb_span name)
+bool cb_policy_covers(struct cb_span pattern, struct cb_span name)
 {
     struct cb_span stem = stem_of(pattern);
     if (!is_prefix(pattern)) {
@@ -68,7 +67,7 @@ static bool covers(struct cb_span pattern, struct cb_span name)
 /* Every pattern that covers `name` is the policy just before it in the order, or an ancestor. */
 static const struct cb_policy *climb(const struct cb_policy *before, struct cb_span name)
 {
-    while (before != NULL && !covers(before->pattern, name)) {
+    while (before != NULL && !cb_policy_covers(before->pattern, name)) {
         before = before->parent;
     }
     return before;
@@ -107,6 +106,7 @@ bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_val
     case CB_SYNTAX_COUNT:
         return v->n <= UINT32_MAX && v->second == 0 && has_no_text;
     case CB_SYNTAX_YES_NO:
+    case CB_SYNTAX_KEEP_UPDATE:
         return v->n == 1 && v->second == 0 && has_no_text;
     case CB_SYNTAX_TUBE:
         return v->n == 1 && v->second == 0 && cb_tube_name_is_valid(v->text);
@@ -119,10 +119,18 @@ bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_val
     case CB_SYNTAX_SIZE:
         return v->n <= INT64_MAX && v->second == 0 && has_no_text;
     case CB_SYNTAX_RATE:
-        return v->n <= UINT32_MAX && has_no_text &&
-               (v->second == 1 || v->second == 60 || v->second == 3600);
+        return v->n <= UINT32_MAX && has_no_text && v->second > 0 &&
+               v->second <= CB_POLICY_SECONDS_MAX;
     }
     return false;
+}
+
+uint32_t cb_policy_value_level(enum cb_policy_key key, const struct cb_policy_value *v)
+{
+    enum { LEVEL_OF_ANY_PERIOD = 6 };
+    bool has_new_period = key == CB_POLICY_RATE && v->n != 0 && v->second != 1 && v->second != 60 &&
+                          v->second != 3600;
+    return has_new_period ? LEVEL_OF_ANY_PERIOD : cb_policy_specs[key].level;
 }
 
 void cb_policy_encode(struct cb_buf *out, const struct cb_policy *p)
@@ -239,4 +247,16 @@ void cb_policies_fini(struct cb_policies *set)
     cb_buf_fini(&set->bytes);
     cb_free(set->all);
     *set = (struct cb_policies){0};
+}
+
+uint32_t cb_policies_level(const struct cb_policies *set)
+{
+    uint64_t level = 0;
+    for (uint32_t i = 0; i < set->n; i++) {
+        for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+            const struct cb_policy_value *v = &set->all[i].values[key];
+            level = cb_max(level, v->is_set ? cb_policy_value_level(key, v) : 0);
+        }
+    }
+    return (uint32_t)level;
 }

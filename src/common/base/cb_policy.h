@@ -16,7 +16,7 @@ enum cb_policy_key {
 };
 
 enum cb_policy_action {
-#define CB_POLICY_ACTION(symbol, name) CB_ACTION_##symbol,
+#define CB_POLICY_ACTION(symbol, ...) CB_ACTION_##symbol,
 #include "common/base/cb_policy_action.def"
     CB_ACTION_END
 };
@@ -30,7 +30,8 @@ enum cb_policy_syntax {
     CB_SYNTAX_UNIQUE,     /* n is 1, and `text` the JSON path, or empty for the whole body */
     CB_SYNTAX_TIME,
     CB_SYNTAX_SIZE,
-    CB_SYNTAX_RATE, /* n in a period of `second` */
+    CB_SYNTAX_RATE,        /* n in a period of `second` */
+    CB_SYNTAX_KEEP_UPDATE, /* n is 1 for "update" */
 };
 
 /* Why a tube hands out no job although it is not paused. */
@@ -47,6 +48,7 @@ enum cb_throttle {
 struct cb_policy_spec {
     const char *name, *placeholder, *help;
     enum cb_policy_syntax syntax;
+    uint32_t level;
 };
 
 extern const struct cb_policy_spec cb_policy_specs[CB_POLICY_KEY_END];
@@ -87,6 +89,10 @@ enum cb_policies_error {
 
 bool cb_policy_pattern_is_valid(struct cb_span pattern);
 bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_value *v);
+/* Returns the feature level that a valid value needs. */
+uint32_t cb_policy_value_level(enum cb_policy_key key, const struct cb_policy_value *v);
+/* Returns true if the pattern matches `name`, which is a tube or another pattern. */
+bool cb_policy_covers(struct cb_span pattern, struct cb_span name);
 /* Orders two struct cb_policy, as qsort wants it. A pattern precedes those that it covers. */
 int cb_policy_compare(const void *a, const void *b);
 
@@ -95,6 +101,8 @@ void cb_policy_encode(struct cb_buf *out, const struct cb_policy *p);
 /* `set` needs cb_policies_fini after any result. */
 enum cb_policies_error cb_policies_decode(struct cb_policies *set, struct cb_span bytes);
 void cb_policies_fini(struct cb_policies *set);
+/* Returns the feature level that a decoded set needs; 0 if it is empty. */
+uint32_t cb_policies_level(const struct cb_policies *set);
 
 /* Returns the most specific policy that matches the tube, or NULL. */
 const struct cb_policy *cb_policies_match(const struct cb_policies *set, struct cb_span tube);

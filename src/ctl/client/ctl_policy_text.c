@@ -34,6 +34,7 @@ static const char *const expected[] = {
     [CB_SYNTAX_TIME] = "a time from 1s to 3660d, such as 30s, 5m, 1h or 7d",
     [CB_SYNTAX_SIZE] = "a size above 0, such as 4096, 64k or 1.5g",
     [CB_SYNTAX_RATE] = "a rate above 0, such as 100/s, 20/m or 5/h",
+    [CB_SYNTAX_KEEP_UPDATE] = "keep, update",
 };
 
 static void quote(struct cb_buf *out, struct cb_span word)
@@ -44,6 +45,11 @@ static void quote(struct cb_buf *out, struct cb_span word)
 }
 
 /* ---- values ---- */
+
+static const char *off_word(enum cb_policy_syntax syntax)
+{
+    return syntax == CB_SYNTAX_YES_NO ? "yes" : syntax == CB_SYNTAX_KEEP_UPDATE ? "keep" : OFF;
+}
 
 /* The readers below advance `*at`. A number that is too large becomes UINT64_MAX. */
 static bool read_number(const char **at, uint64_t *out)
@@ -94,6 +100,8 @@ static bool read_value(enum cb_policy_syntax syntax, const char *at, struct cb_p
         return read_number(&at, &v->n) && *at == '\0';
     case CB_SYNTAX_YES_NO:
         return strcmp(at, "no") == 0;
+    case CB_SYNTAX_KEEP_UPDATE:
+        return strcmp(at, "update") == 0;
     case CB_SYNTAX_TUBE:
         v->text = cb_span_str(at);
         return true;
@@ -128,8 +136,7 @@ bool ctl_policy_parse_value(enum cb_policy_key key,
 {
     const struct cb_policy_spec *spec = &cb_policy_specs[key];
     struct cb_policy_value v = {.is_set = true};
-    bool is_off =
-        strcmp(text, OFF) == 0 || (spec->syntax == CB_SYNTAX_YES_NO && strcmp(text, "yes") == 0);
+    bool is_off = strcmp(text, OFF) == 0 || strcmp(text, off_word(spec->syntax)) == 0;
     /* 0 is refused: a user may mean "allow nothing", but it would turn the limit off. */
     if (is_off ||
         (read_value(spec->syntax, text, &v) && v.n != 0 && cb_policy_value_is_valid(key, &v))) {
@@ -156,7 +163,7 @@ void ctl_policy_format_value(struct cb_buf *out,
 {
     enum cb_policy_syntax syntax = cb_policy_specs[key].syntax;
     if (v->n == 0) {
-        cb_buf_append_str(out, syntax == CB_SYNTAX_YES_NO ? "yes" : OFF);
+        cb_buf_append_str(out, off_word(syntax));
         return;
     }
     switch (syntax) {
@@ -165,6 +172,9 @@ void ctl_policy_format_value(struct cb_buf *out,
         break;
     case CB_SYNTAX_YES_NO:
         cb_buf_append_str(out, "no");
+        break;
+    case CB_SYNTAX_KEEP_UPDATE:
+        cb_buf_append_str(out, "update");
         break;
     case CB_SYNTAX_TUBE:
         cb_buf_append(out, v->text.ptr, v->text.len);

@@ -191,7 +191,7 @@ static uint64_t new_job_key(const struct salvage *v, const struct jsm_item *item
         bool is_applied = source != NULL && c->position <= source->position;
         return is_applied ? 0 : pair(pair(c->token, c->position), c->id);
     }
-    bool is_put = item->kind == JSM_ITEM_REQUEST && c->op == CB_OP_PUT;
+    bool is_put = item->kind == JSM_ITEM_REQUEST && cb_op_is_put(c->op);
     return is_put ? pair(item->session, item->number) : 0;
 }
 

@@ -56,6 +56,7 @@ enum {
     JSM_LEVEL_OPERATOR, /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_DELETE_HERE, /* deletes that are limited to the used tube */
     JSM_LEVEL_RENEWAL, /* a duplicate put renews an expiry; a shorter rate period applies at once */
+    JSM_LEVEL_RECEIPTS, /* resend-window, on-duplicate, and the policy rules of ADR 26 */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */

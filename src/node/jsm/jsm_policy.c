@@ -4,6 +4,9 @@
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_load.h"
 
+/* Every record of counts has this many. Later ones are left out while they are 0. */
+#define FIRST_ACTIONS (CB_ACTION_THROTTLED + 1)
+
 void jsm_policies_init(struct jsm *m)
 {
     jsm_stored_init(&m->policies.stored, JSM_RECORD_POLICIES);
@@ -114,7 +117,8 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
     if (cb_span_eq(cmd->body, cb_buf_span(&p->set.bytes))) {
         return (struct cb_reply){.code = CB_REPLY_REPEATED, .id = p->version};
     }
-    if (cmd->position != p->version || cb_policies_decode(&set, cmd->body) != CB_POLICIES_OK) {
+    if (cmd->position != p->version || cb_policies_decode(&set, cmd->body) != CB_POLICIES_OK ||
+        cb_policies_level(&set) > m->level) {
         cb_policies_fini(&set);
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = p->version};
     }
@@ -168,7 +172,11 @@ bool jsm_policies_load(struct jsm_load *l)
 
 void jsm_policy_counts_encode(const struct jsm_policy_counts *counts, struct cb_buf *out)
 {
-    for (unsigned action = 0; action < CB_ACTION_END; action++) {
+    unsigned n = CB_ACTION_END;
+    while (n > FIRST_ACTIONS && counts->n[n - 1] == 0) {
+        n--;
+    }
+    for (unsigned action = 0; action < n; action++) {
         cb_put_varint(out, counts->n[action]);
     }
 }
@@ -179,7 +187,9 @@ bool jsm_policy_counts_load(struct jsm_load *l)
     if (l->a >= p->set.n || l->b != 0 || p->counts[l->a].stored.in_store) {
         return false;
     }
-    for (unsigned action = 0; action < CB_ACTION_END; action++) {
+    unsigned n = l->m->level < JSM_LEVEL_RECEIPTS ? FIRST_ACTIONS : CB_ACTION_END;
+    for (unsigned action = 0; action < n && (action < FIRST_ACTIONS || l->r.p != l->r.end);
+         action++) {
         p->counts[l->a].n[action] = cb_get_varint(&l->r);
     }
     jsm_load_stored(l, &p->counts[l->a].stored);

@@ -37,8 +37,9 @@ void jsm_seed_level(struct jsm *m, uint32_t level, const char *version)
 void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version)
 {
     if (set.len > 0) {
-        const struct cb_command command = {.position = m->policies.version, .body = set};
-        jsm_seed_level(m, JSM_LEVEL_OPERATOR, version);
+        const struct cb_command command = {
+            .op = CB_OP_POLICIES_SET, .position = m->policies.version, .body = set};
+        jsm_seed_level(m, cb_command_level(&command), version);
         CB_ASSERT(jsm_policies_set(m, &command).code != CB_REPLY_REFUSED);
     }
 }

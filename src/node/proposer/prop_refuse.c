@@ -43,7 +43,7 @@ bool prop_refuse_add(struct proposer *p, struct cb_span encoded)
     if (is_delete(item.command.op)) {
         p->freeing_batch = p->batch + 1;
     }
-    if (item.command.op != CB_OP_PUT) {
+    if (!cb_op_is_put(item.command.op)) {
         return false;
     }
     size_t body_len = item.command.body.len;

@@ -36,6 +36,12 @@ enum engine_note {
     ENGINE_NOTE_PUTS_DROPPED,  /* number: unsent puts of clients that had left */
 };
 
+/* What the kernel knows about the bytes that were written to a client's socket. */
+struct engine_delivery {
+    size_t unacknowledged; /* the last of those bytes, which the client's host has not confirmed */
+    bool was_reset;        /* the connection failed, or the client closed it with unread bytes */
+};
+
 struct engine_ops {
     void *ctx;
     /* There are bytes in engine_client_output. May be called again before they are written. */
@@ -45,6 +51,9 @@ struct engine_ops {
     /* Close the socket, with `flush` once what is in engine_client_output is written; then, or when
      * that fails, engine_client_gone. Called at most once for a client. */
     void (*client_close)(void *ctx, void *user, bool flush);
+    /* Returns the state of the socket, also from within engine_client_gone. If this is NULL, every
+     * written byte counts as received. */
+    struct engine_delivery (*client_delivery)(void *ctx, void *user);
 
     /* At most one stream is open at a time. A message may be sent at once, the next one after
      * engine_stream_writable. */

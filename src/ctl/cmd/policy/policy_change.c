@@ -220,7 +220,7 @@ static enum cli_exit run_set(struct cli *cli)
     return change(r, edit_set);
 }
 
-#define CB_POLICY_KEY(symbol, name, syntax, placeholder, help)                                     \
+#define CB_POLICY_KEY(symbol, name, syntax, level, placeholder, help)                              \
     "\n  " name "=" placeholder "\n      " help
 static const char set_description[] =
     "Sets keys of the policy for PATTERN, and keeps its other keys. PATTERN is a tube's name, or "

@@ -231,9 +231,9 @@ static uint64_t digest_rows(uint32_t level)
 #include "common/base/cb_tube_stat.def"
 #define CB_EXTRA(name, type, level, tag) {#type #tag, level},
 #include "common/base/cb_extra.def"
-#define CB_POLICY_KEY(symbol, name, syntax, ...) {name #syntax, JSM_LEVEL_OPERATOR},
+#define CB_POLICY_KEY(symbol, name, syntax, level, ...) {name #syntax, level},
 #include "common/base/cb_policy.def"
-#define CB_POLICY_ACTION(symbol, name) {name, JSM_LEVEL_OPERATOR},
+#define CB_POLICY_ACTION(symbol, name, level) {name, level},
 #include "common/base/cb_policy_action.def"
     };
     uint64_t digest = 0;
