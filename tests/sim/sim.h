@@ -4,7 +4,7 @@
  * simulator's. See tests/sim/README.md.
  *
  *     sim_options.c   what a seed is like          sim_proxy.c   proxies
- *     sim_node.c      nodes: their processes       sim_conn.c    sockets of clients
+ *     sim_node.c      nodes: their processes       sim_socket.c  sockets of clients
  *     sim_store.c     their stores                 sim_faults.c  what goes wrong, and when
  *     sim_answers.c   what clients read, and the log
  *     sim_clock.c     the cluster's clock          sim_state.c   states in parts
@@ -151,6 +151,8 @@ enum sim_fault {
     X(connections, "connections of clients")                                                       \
     X(connections_cut, "connections reset by a fault")                                             \
     X(connections_refused, "connections closed by the server")                                     \
+    X(closes_with_unread, "closes that were resets, because bytes were unread")                    \
+    X(writes_to_closed, "writes to a client that had closed, which brought a reset")               \
     X(commands, "commands of clients")                                                             \
     X(answers, "answers to clients")                                                               \
     X(answers_compared, "answers held against the log")                                            \
@@ -225,6 +227,7 @@ struct sim_options {
 struct sim;
 struct sim_call;
 struct sim_calm;
+struct sim_delivery;
 struct sim_node;
 struct sim_proxy;
 struct sim_stream;
@@ -306,11 +309,13 @@ struct sim_proxy {
     struct engine *engine; /* NULL: down */
     struct sim_stream *stream;
     struct sim_watch watches[SIM_NODES_MAX + 1]; /* by node */
-    struct cb_list conns;                        /* struct sim_conn.at_proxy */
+    struct cb_list conns;                        /* struct sim_socket.at_proxy */
     uint64_t conns_opened;                       /* as the engine numbers them */
     uint64_t instance;                           /* of the process, among all of the run */
     uint64_t node_of[ENGINE_NODES_MAX];          /* by the engine's number of it */
     uint64_t started;
+    uint32_t last_left;               /* the connection whose client left last */
+    uint64_t left_ns, left_before_ns; /* when it left, and when the one before it left */
     struct sim_timer timer;
     bool is_stopping;          /* it accepts no connection */
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
@@ -342,7 +347,7 @@ struct sim {
     struct fake_process outside;              /* clients, faults, the end: what never dies */
     struct sim_node nodes[SIM_NODES_MAX + 1]; /* by id, from 1 */
     struct sim_proxy proxies[SIM_PROXIES_MAX];
-    struct cb_list conns; /* struct sim_conn.link */
+    struct cb_list conns; /* struct sim_socket.link */
     uint32_t n_conns;
     struct cb_list streams;
     /* Who cannot send to whom: nodes by id, then proxies. */
@@ -476,15 +481,9 @@ void sim_policies_start(struct sim *s);
 /* Makes bodies repeat, so that policies find duplicates. */
 void sim_policies_rewrite(struct sim *s, struct wire_to_node *m);
 void sim_policies_end(struct sim *s);
-/* The proxy has just taken the message. */
-void sim_answers_handed(struct sim_answers *a,
-                        const struct sim_proxy *p,
-                        const struct wire_to_proxy *m);
 /* For the oracle's on_closed_grant; `data` is the simulation. */
 void sim_answers_closed_grant(
     void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);
-/* Returns true if the proxy writes this connection's replies to its socket. */
-bool sim_conn_is_served(const struct sim_proxy *p, uint64_t conn);
 /* Makes some of the message's deletes, kicks and buries conditional. */
 void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, struct wire_to_node *m);
 
@@ -562,18 +561,22 @@ uint32_t sim_stream_node_number(const struct sim_stream *st);
 
 void sim_conn_open(struct sim *s);
 void sim_conn_drain(struct sim *s);
-void sim_conns_of_proxy_lost(struct sim_proxy *p);
-/* The proxy has just closed all of them. */
-void sim_conns_given_up(struct sim_proxy *p);
 void sim_conns_wind_down(struct sim *s);
-void sim_conn_reset_one(struct sim *s);
 /* `conn`, as the proxy's engine numbers them, is open at both ends, and its client knows that it
  * holds the job. */
 bool sim_conn_holds(const struct sim_proxy *p, uint64_t conn, uint64_t job);
 bool sim_conn_is_reserving(const struct sim_proxy *p, uint64_t conn);
-/* The engine's wishes. */
-void sim_conn_ops(struct engine_ops *ops);
-void sim_conns_turn(struct sim_proxy *p);
+
+/* ---- sim_socket.c: the proxy's side; sim_socket.h has the client's ---- */
+
+/* Sets the engine's callbacks for clients. */
+void sim_sockets_ops(struct engine_ops *ops);
+void sim_sockets_turn(struct sim_proxy *p);
+void sim_sockets_of_proxy_lost(struct sim_proxy *p);
+/* The proxy has just closed all of them. */
+void sim_sockets_given_up(struct sim_proxy *p);
+/* A fault: both ends find a random connection reset. */
+void sim_sockets_reset_one(struct sim *s);
 
 /* ---- sim_faults.c ---- */
 
@@ -643,7 +646,11 @@ void sim_answers_session(struct sim_answers *a, uint64_t session, uint64_t insta
 /* 0: no proxy has that session. */
 uint64_t sim_answers_instance(const struct sim_answers *a, uint64_t session);
 /* The history's connection `number` is `conn` to that process. */
-void sim_answers_bind(struct sim_answers *a, uint64_t instance, uint64_t conn, uint32_t number);
+void sim_answers_bind(struct sim_answers *a,
+                      uint64_t instance,
+                      uint64_t conn,
+                      uint32_t number,
+                      const struct sim_delivery *delivery);
 /* That process asks what a reserve would be answered, and was told: for its client that is an
  * answer as any other. */
 void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wire_to_node *m);

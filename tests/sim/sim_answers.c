@@ -6,7 +6,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
-#include "sim/sim.h"
+#include "sim/sim_socket.h"
 
 /* A proxy's process, a connection of it, and what the log made of one of its requests. */
 struct result {
@@ -17,11 +17,19 @@ struct result {
     uint32_t count;
     uint32_t body_len;
     uint64_t body_hash;
+    bool is_compared;
 };
 
 struct binding {
     uint64_t instance, conn;
     uint32_t number; /* the history's */
+};
+
+/* The grants of one connection. Their replies are written in this order. */
+struct grants {
+    const struct sim_delivery *delivery;
+    uint64_t *requests;
+    size_t n, cap;
 };
 
 /* A read that asks what a reserve would be answered. */
@@ -41,7 +49,7 @@ struct sim_answers {
     size_t n_bindings, cap_bindings;
     struct look *looks;
     size_t n_looks, cap_looks;
-    struct cb_map handed; /* the grants that a proxy has written to a socket */
+    struct cb_map grants; /* by conn_key */
 };
 
 static void *room(void *array, size_t n, size_t *cap, size_t size)
@@ -81,10 +89,27 @@ uint64_t sim_answers_instance(const struct sim_answers *a, uint64_t session)
     return i > 0 ? a->instance_of[2 * (i - 1) + 1] : 0;
 }
 
-void sim_answers_bind(struct sim_answers *a, uint64_t instance, uint64_t conn, uint32_t number)
+static uint64_t conn_key(uint64_t instance, uint64_t conn)
 {
+    return instance << 32 | conn;
+}
+
+void sim_answers_bind(struct sim_answers *a,
+                      uint64_t instance,
+                      uint64_t conn,
+                      uint32_t number,
+                      const struct sim_delivery *delivery)
+{
+    struct grants *g = cb_calloc(1, sizeof *g);
+    g->delivery = delivery;
+    cb_map_put(&a->grants, conn_key(instance, conn), g);
     a->bindings = room(a->bindings, a->n_bindings, &a->cap_bindings, sizeof a->bindings[0]);
     a->bindings[a->n_bindings++] = (struct binding){instance, conn, number};
+}
+
+static struct grants *grants_of(const struct sim_answers *a, uint64_t session, uint64_t conn)
+{
+    return cb_map_get(&a->grants, conn_key(sim_answers_instance(a, session), conn));
 }
 
 void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r)
@@ -95,6 +120,11 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
     if (r->outcome == JSM_NO_JOB || r->outcome == JSM_USING || r->outcome == JSM_WATCHING ||
         r->outcome == JSM_NOT_IGNORED) {
         return;
+    }
+    if (r->outcome == JSM_RESERVED) {
+        struct grants *g = grants_of(a, session, r->conn);
+        g->requests = room(g->requests, g->n, &g->cap, sizeof g->requests[0]);
+        g->requests[g->n++] = r->request;
     }
     s->counters.puts_refused += r->outcome == JSM_OUT_OF_MEMORY;
     a->results = room(a->results, a->n_results, &a->cap_results, sizeof a->results[0]);
@@ -110,35 +140,35 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
     };
 }
 
-static uint64_t grant_key(uint64_t instance, uint64_t conn, uint64_t request)
+/* Returns the offset at which the grant's reply ends; UINT64_MAX if none of it was written. */
+static uint64_t end_of_grant(const struct grants *g, uint64_t request)
 {
-    return cb_hash_u64(cb_hash_u64(instance) + conn) + request;
-}
-
-void sim_answers_handed(struct sim_answers *a,
-                        const struct sim_proxy *p,
-                        const struct wire_to_proxy *m)
-{
-    for (uint32_t i = 0; i < m->n_results; i++) {
-        const struct wire_result *r = &m->results[i];
-        uint64_t key = grant_key(p->instance, r->conn, r->request);
-        if (r->outcome == WIRE_RESERVED && sim_conn_is_served(p, r->conn) &&
-            cb_map_get(&a->handed, key) == NULL) {
-            cb_map_put(&a->handed, key, a);
-        }
+    size_t i = 0;
+    while (i < g->n && g->requests[i] != request) {
+        i++;
     }
+    return i < g->delivery->n_grants ? g->delivery->grant_ends[i] : UINT64_MAX;
 }
 
-/* P21: `reserves` counts deliveries, and grants whose fate cannot be known. The proxy knows it of
- * each job that a connection still holds at its end. */
+static bool must_count(const struct sim_delivery *d, uint64_t end)
+{
+    if (d->was_reset) {
+        /* The connection may belong to the same dying process as the one that ended before it. */
+        return end <= d->acknowledged && !d->follows_an_end;
+    }
+    return end <= (d->was_dismissed ? d->acknowledged : d->read);
+}
+
+/* P21: `reserves` counts the grants that can have reached a client. The proxy reports that for each
+ * job that a connection still holds at its end. */
 void sim_answers_closed_grant(
     void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts)
 {
     struct sim *s = data;
-    uint64_t key = grant_key(sim_answers_instance(s->answers, session), conn, request);
-    bool was_handed = cb_map_get(&s->answers->handed, key) != NULL;
+    const struct grants *g = grants_of(s->answers, session, conn);
+    uint64_t end = end_of_grant(g, request);
     s->counters.grants_uncounted += !counts;
-    if (counts != was_handed) {
+    if (!counts && must_count(g->delivery, end)) {
         sim_fail(s, "P21", "the grant of request %" PRIu64 " in session %" PRIu64 " %s", request,
                  session,
                  counts ? "counts, but was not delivered" : "was delivered, but does not count");
@@ -291,8 +321,7 @@ static int compare_results(const void *pa, const void *pb)
 }
 
 /* The results of one connection lie together: `*n` of them from here on. */
-static const struct result *
-results_of(const struct sim_answers *a, const struct binding *b, size_t *n)
+static struct result *results_of(const struct sim_answers *a, const struct binding *b, size_t *n)
 {
     size_t lo = 0;
     size_t hi = a->n_results;
@@ -335,24 +364,50 @@ static void index_records(const struct sim *s, struct records *x)
     }
 }
 
+static bool may_overtake(const struct result *x)
+{
+    return x->outcome == JSM_DELETED || x->outcome == JSM_RELEASED || x->outcome == JSM_BURIED ||
+           x->outcome == JSM_TOUCHED || x->outcome == JSM_NOT_FOUND;
+}
+
+/* Returns the place of the record's result, or `n`. Under `concurrency`, a command on a held job
+ * gets its request number before the reserves that it overtakes. It overtakes nothing else. */
+static size_t place_of_result(const struct sim *s,
+                              const struct hist_record *r,
+                              const struct result *results,
+                              size_t at,
+                              size_t n)
+{
+    while (at < n && r->op == HIST_RESERVE && s->options.has_policies &&
+           (results[at].is_compared || may_overtake(&results[at]))) {
+        at++;
+    }
+    return at;
+}
+
 static void check_conn(struct sim *s, const struct records *x, const struct binding *b)
 {
     size_t n;
-    const struct result *results = results_of(s->answers, b, &n);
-    size_t at = 0;
+    struct result *results = results_of(s->answers, b, &n);
+    size_t first = 0; /* that is not compared yet */
     for (size_t i = x->of_conn[b->number]; i != NO_RECORD; i = x->next[i]) {
         const struct hist_record *r = history_at(s->history, i);
         if (!is_in_log(r)) {
             continue;
         }
         s->counters.answers_compared++;
+        while (first < n && results[first].is_compared) {
+            first++;
+        }
+        size_t at = place_of_result(s, r, results, first, n);
         if (at == n) {
             sim_fail(s, "answer",
                      "connection %u was answered op %d with result %d, which the log "
                      "does not have",
                      b->number, (int)r->op, (int)r->result);
         }
-        const struct result *e = &results[at++];
+        struct result *e = &results[at];
+        e->is_compared = true;
         if (!is_answer(r, e)) {
             sim_fail(s, "answer",
                      "connection %u: op %d was answered with result %d, id %" PRIu64

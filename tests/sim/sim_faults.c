@@ -257,7 +257,7 @@ static void do_torn(struct sim *s)
 
 static void do_client(struct sim *s)
 {
-    sim_conn_reset_one(s);
+    sim_sockets_reset_one(s);
 }
 
 static void (*const what_to_do[SIM_FAULT_COUNT])(struct sim *s) = {

@@ -37,9 +37,9 @@ static void on_turn(void *arg)
     struct sim_proxy *p = arg;
     p->turn_is_due = false;
     p->is_turn = true;
-    sim_conns_turn(p);
+    sim_sockets_turn(p);
     engine_flush(p->engine, sim_proxy_now(p));
-    sim_conns_turn(p); /* what a fence has closed */
+    sim_sockets_turn(p); /* what a fence has closed */
     set_timer(p);
 }
 
@@ -156,20 +156,20 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
     case ENGINE_NOTE_PUTS_DROPPED:
         sim_trace(p->sim, "%s drops %" PRIu64 " puts", p->name, number);
         sim_calm_gives_up(p, "puts dropped");
-        sim_conns_given_up(p);
+        sim_sockets_given_up(p);
         break;
     case ENGINE_NOTE_FENCED:
         sim_trace(p->sim, "%s is fenced: %" PRIu64 " clients", p->name, number);
         c->fences++;
         sim_calm_gives_up(p, "fenced");
-        sim_conns_given_up(p);
+        sim_sockets_given_up(p);
         break;
     case ENGINE_NOTE_SESSION_LOST:
         sim_trace(p->sim, "%s lost its session: %" PRIu64 " clients", p->name, number);
         c->sessions_lost++;
         if (number > 0) {
             sim_calm_gives_up(p, "session lost");
-            sim_conns_given_up(p);
+            sim_sockets_given_up(p);
         }
         break;
     }
@@ -189,7 +189,6 @@ void sim_proxy_message(struct sim_proxy *p, struct sim_stream *st, struct cb_spa
     sim_answers_looked(p->sim->answers, p->instance, &m);
     engine_stream_message(p->engine, sim_proxy_number_of(p, sim_stream_node_number(st) + 1), &m,
                           sim_proxy_now(p));
-    sim_answers_handed(p->sim->answers, p, &m);
 }
 
 void sim_proxy_writable(struct sim_proxy *p, struct sim_stream *st)
@@ -244,7 +243,7 @@ void sim_proxy_boot(struct sim_proxy *p)
         .facts = facts,
         .note = note,
     };
-    sim_conn_ops(&ops);
+    sim_sockets_ops(&ops);
     sim_trace(s, "%s boots", p->name);
     fake_process_start(&p->process);
     p->turn_is_due = p->is_turn = p->is_stopping = false;
@@ -260,7 +259,7 @@ void sim_proxy_stop(struct sim_proxy *p)
     sim_trace(p->sim, "%s stops", p->name);
     p->is_stopping = true;
     engine_stop(p->engine, sim_proxy_now(p));
-    sim_conns_given_up(p);
+    sim_sockets_given_up(p);
     after_event(p);
 }
 
@@ -271,7 +270,7 @@ void sim_proxy_crash(struct sim_proxy *p)
     p->engine = NULL; /* as by kill -9: what it held is gone with the process */
     sim_stream_of_proxy_lost(p);
     sim_notice_proxy_lost(p);
-    sim_conns_of_proxy_lost(p);
+    sim_sockets_of_proxy_lost(p);
 }
 
 void sim_proxy_init(struct sim *s, uint32_t number)
