@@ -22,6 +22,7 @@
 #include "node/report/report.h"
 #include "node/service/service.h"
 #include "node/service/service_dial.h"
+#include "node/upkeep/upkeep_anchor.h"
 #include "node/upkeep/upkeep_disk.h"
 #include "node/upkeep/upkeep_memory.h"
 #include "node/upkeep/upkeep_ready.h"
@@ -65,6 +66,7 @@ struct node {
     struct upkeep_scrub *scrub;
     struct upkeep_selfcheck *selfcheck;
     struct upkeep_memory memory;
+    struct upkeep_anchor *anchor;
     uv_timer_t upkeep_timer;
     struct cb_pending_watch pending;
     struct report report;
@@ -239,12 +241,23 @@ static void on_differs(void *data, const char *sentence)
 
 /* ---- from the loop ---- */
 
+static void keep_anchor(struct node *n)
+{
+    const struct prop_clock_word clock = proposer_clock_tell(core_proposer(n->core));
+    if (clock.knows) {
+        const struct upkeep_anchor_point now = {clock.index, clock.now_ns,
+                                                cb_clock_boottime_ns(n->clock)};
+        upkeep_anchor_keep(n->anchor, &n->loop, &now, clock.begun);
+    }
+}
+
 static void on_before_sleep(uv_prepare_t *prepare)
 {
     struct node *n = prepare->loop->data;
     members_turn(n->members);
     core_turn(n->core);
     core_before_sleep(n->core);
+    keep_anchor(n);
     cb_trace_turn(&n->turn_cpu_ns);
 }
 
@@ -536,11 +549,21 @@ static void load_state(struct node *n)
     n->core = members_create_core(n->members, &config, &env);
 }
 
+static void load_anchor(struct node *n)
+{
+    struct upkeep_anchor_point p;
+    n->anchor = upkeep_anchor_open(n->options->data_dir, upkeep_anchor_boot_id("/proc"),
+                                   cb_clock_boottime_ns(n->clock), &p);
+    proposer_clock_set_anchor(core_proposer(n->core),
+                              &(struct prop_clock_anchor){p.index, p.cluster_ns, p.boot_ns});
+}
+
 static void load(void *data)
 {
     open_directory(data);
     load_identity(data);
     load_state(data);
+    load_anchor(data);
 }
 
 static void start_upkeep(struct node *n)

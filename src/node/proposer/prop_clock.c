@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_math.h"
 
 void prop_clock_init(struct prop_clock *c, const struct prop_clock_entry *last, uint64_t wall_ns)
 {
@@ -13,6 +14,11 @@ void prop_clock_init(struct prop_clock *c, const struct prop_clock_entry *last, 
         .stored_ns = last->stamp_ns,
         .stored_wall_ns = wall_ns,
     };
+}
+
+void prop_clock_set_anchor(struct prop_clock *c, const struct prop_clock_anchor *anchor)
+{
+    c->anchor = *anchor;
 }
 
 static struct prop_clock_other *other_of(struct prop_clock *c, uint64_t id)
@@ -75,6 +81,19 @@ uint64_t prop_clock_by_wall(const struct prop_clock *c, uint64_t wall_ns)
     return now > c->last_ns ? now : c->last_ns;
 }
 
+/* Returns this node's estimate for rule 3. */
+static struct prop_clock_word
+estimate(const struct prop_clock *c, uint64_t boot_ns, uint64_t wall_ns)
+{
+    const struct prop_clock_anchor *a = &c->anchor;
+    if (a->index != 0 && a->index >= c->begun) {
+        uint64_t now = cb_max(a->now_ns + since(a->boot_ns, boot_ns), c->last_ns);
+        return (struct prop_clock_word){.now_ns = now, .index = a->index};
+    }
+    uint64_t now = prop_clock_by_wall(c, wall_ns);
+    return (struct prop_clock_word){.now_ns = now, .index = now == 0 ? 0 : c->stored_index};
+}
+
 /* ---- entries ---- */
 
 /* What it knew follows from a time of which some was lost since. */
@@ -130,8 +149,7 @@ struct prop_clock_word
 prop_clock_tell(const struct prop_clock *c, uint64_t boot_ns, uint64_t wall_ns)
 {
     if (!c->is_known || c->is_guess) {
-        uint64_t now = prop_clock_by_wall(c, wall_ns);
-        return (struct prop_clock_word){.now_ns = now, .index = now == 0 ? 0 : c->stored_index};
+        return estimate(c, boot_ns, wall_ns);
     }
     return (struct prop_clock_word){
         .knows = true,
@@ -213,7 +231,7 @@ static void
 read_all(const struct prop_clock *c, uint64_t boot_ns, uint64_t wall_ns, struct readings *r)
 {
     r->n = 0;
-    add(r, prop_clock_by_wall(c, wall_ns));
+    add(r, estimate(c, boot_ns, wall_ns).now_ns);
     for (uint32_t i = 0; i < c->n_others; i++) {
         const struct prop_clock_other *o = &c->others[i];
         uint64_t age = since(o->boot_ns, boot_ns);

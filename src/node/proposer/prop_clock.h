@@ -40,6 +40,10 @@
  *      the next entry says so; if that one is never applied, the guess is forgotten with the
  *      leadership.
  *
+ * A member that restarted without a reboot has a better source than its wall clock: an anchor, which
+ * is a reading of the cluster clock at a known CLOCK_BOOTTIME. Its estimate in rule 3 then comes
+ * from the anchor. An anchor from before the clock began anew is ignored, like a stamp.
+ *
  * What a member says is believed up to CB_CLUSTER_CLOCK_MAX: one whose clock is wrong would stamp
  * entries with it when it leads. Where it is over a minute away from this node's wall clock, a line
  * in the log says so.
@@ -80,6 +84,13 @@ struct prop_clock_entry {
                        it never has */
 };
 
+/* The cluster clock as an earlier process of this node knew it, since the host's last boot. */
+struct prop_clock_anchor {
+    uint64_t index; /* as in prop_clock_word; 0: there is no anchor */
+    uint64_t now_ns;
+    uint64_t boot_ns;
+};
+
 enum prop_clock_how {
     PROP_CLOCK_REPLAYED, /* it lay in the log when the process started, or came within a state */
     PROP_CLOCK_LIVE,     /* as it was committed */
@@ -110,6 +121,7 @@ struct prop_clock {
     uint64_t stored_index;   /* of the entry whose... */
     uint64_t stored_ns;      /* ...stamp was stored... */
     uint64_t stored_wall_ns; /* ...when the wall clock showed this; 0: unknown */
+    struct prop_clock_anchor anchor;
     uint32_t n_others;
     struct prop_clock_other others[CB_CLUSTER_NODES_MAX];
 };
@@ -117,6 +129,7 @@ struct prop_clock {
 /* `last`, whose term does not matter, was stored when this node's wall clock showed `wall_ns`.
  * There is no other member. */
 void prop_clock_init(struct prop_clock *c, const struct prop_clock_entry *last, uint64_t wall_ns);
+void prop_clock_set_anchor(struct prop_clock *c, const struct prop_clock_anchor *anchor);
 /* These are the other members; what those that stay have answered stays. */
 void prop_clock_members(struct prop_clock *c, const uint64_t *ids, uint32_t count);
 void prop_clock_applied(struct prop_clock *c,

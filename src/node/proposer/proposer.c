@@ -115,6 +115,17 @@ void proposer_role(struct proposer *p, bool leading, uint64_t term, const char *
     }
 }
 
+static void compare_with_wall(struct proposer *p)
+{
+    uint64_t now = prop_clock_now(&p->clock, prop_boottime(p));
+    uint64_t wall = prop_clock_by_wall(&p->clock, cb_clock_wall_ns(p->env.clock));
+    uint64_t apart = now > wall ? now - wall : wall - now;
+    if (wall != 0 && apart > PROP_CLOCK_LOG_NS) {
+        p->env.log(p->env.data, PROPOSER_LOG_CLOCK_DIFFERS, now > wall ? "ahead" : "behind",
+                   apart / CB_NS_PER_S);
+    }
+}
+
 /* RESUME is applied, and nothing else of this term. False: the clock is not known yet. */
 static bool get_clock(struct proposer *p, uint64_t boot_ns)
 {
@@ -130,6 +141,9 @@ static bool get_clock(struct proposer *p, uint64_t boot_ns)
         p->env.log(p->env.data, PROPOSER_LOG_CLOCK_FROM_WALL, "", moved / CB_NS_PER_S);
     } else if (r == PROP_CLOCK_STANDS) {
         p->env.log(p->env.data, PROPOSER_LOG_CLOCK_STANDS, "", 0);
+    }
+    if (r == PROP_CLOCK_FROM_WALL) {
+        compare_with_wall(p);
     }
     return true;
 }
@@ -249,15 +263,9 @@ struct prop_clock_word proposer_clock_tell(const struct proposer *p)
     return prop_clock_tell(&p->clock, prop_boottime(p), cb_clock_wall_ns(p->env.clock));
 }
 
-static void compare_with_wall(struct proposer *p)
+void proposer_clock_set_anchor(struct proposer *p, const struct prop_clock_anchor *anchor)
 {
-    uint64_t now = prop_clock_now(&p->clock, prop_boottime(p));
-    uint64_t wall = prop_clock_by_wall(&p->clock, cb_clock_wall_ns(p->env.clock));
-    uint64_t apart = now > wall ? now - wall : wall - now;
-    if (wall != 0 && apart > PROP_CLOCK_LOG_NS) {
-        p->env.log(p->env.data, PROPOSER_LOG_CLOCK_DIFFERS, now > wall ? "ahead" : "behind",
-                   apart / CB_NS_PER_S);
-    }
+    prop_clock_set_anchor(&p->clock, anchor);
 }
 
 void proposer_members(struct proposer *p, const uint64_t *others, uint32_t count)

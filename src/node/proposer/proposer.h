@@ -238,6 +238,8 @@ void proposer_clock_heard(struct proposer *p,
                           uint64_t log_term);
 /* ...and whether nobody needs to be asked any more. */
 bool proposer_clock_is_synced(const struct proposer *p);
+/* Call it before the log is replayed. */
+void proposer_clock_set_anchor(struct proposer *p, const struct prop_clock_anchor *anchor);
 /* In place of those of the config. A turn follows. */
 void proposer_set_limits(struct proposer *p, struct jsm_limits limits);
 

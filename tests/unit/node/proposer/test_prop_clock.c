@@ -115,6 +115,30 @@ static void a_node_alone_has_its_wall_clock(void **state)
     assert_int_equal(prop_clock_now(&c, 10), 1200);
 }
 
+static void an_anchor_replaces_the_wall_clock(void **state)
+{
+    (void)state;
+    static const uint64_t walls[] = {1, 5000 * S, 9000 * S};
+    for (size_t i = 0; i < sizeof(walls) / sizeof(walls[0]); i++) {
+        start(0, 100 * S, 5000 * S);
+        prop_clock_set_anchor(&c, &(struct prop_clock_anchor){10, 40 * S, 7 * S});
+        assert_int_equal(prop_clock_tell(&c, 97 * S, walls[i]).now_ns, 130 * S);
+        assert_int_equal(lead(true, 97 * S, walls[i]), PROP_CLOCK_FROM_WALL);
+        assert_int_equal(prop_clock_now(&c, 97 * S), 130 * S);
+    }
+}
+
+/* As after a rollback to a release that does not update the anchor. */
+static void an_anchor_from_before_the_clock_began_is_ignored(void **state)
+{
+    (void)state;
+    prop_clock_init(&c, &(struct prop_clock_entry){.stamp_ns = 100 * S, .index = 50, .begun = 11},
+                    5000 * S);
+    prop_clock_set_anchor(&c, &(struct prop_clock_anchor){10, 900 * S, 7 * S});
+    assert_int_equal(lead(true, 97 * S, 5003 * S), PROP_CLOCK_FROM_WALL);
+    assert_int_equal(prop_clock_now(&c, 97 * S), 103 * S);
+}
+
 static void a_live_node_ignores_the_wall(void **state)
 {
     (void)state;
@@ -460,6 +484,8 @@ int main(void)
         cmocka_unit_test(never_goes_back),
         cmocka_unit_test(does_not_stand_still_behind_a_state),
         cmocka_unit_test(a_node_alone_has_its_wall_clock),
+        cmocka_unit_test(an_anchor_replaces_the_wall_clock),
+        cmocka_unit_test(an_anchor_from_before_the_clock_began_is_ignored),
         cmocka_unit_test(a_live_node_ignores_the_wall),
         cmocka_unit_test(a_member_that_knows_is_believed),
         cmocka_unit_test(no_answer_sets_it_back),
