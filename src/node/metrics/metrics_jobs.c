@@ -114,6 +114,20 @@ static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
     return t;
 }
 
+static void add_watchers(struct tubes *t, const struct metrics_unlogged *unlogged)
+{
+    struct cb_span names[METRICS_TUBES_MAX];
+    uint64_t watching[METRICS_TUBES_MAX];
+    for (size_t i = 0; i < t->n; i++) {
+        names[i] = t->named[i].view.name;
+        watching[i] = t->named[i].view.watching;
+    }
+    unlogged->add_watchers(unlogged->data, names, watching, t->n);
+    for (size_t i = 0; i < t->n; i++) {
+        t->named[i].view.watching = watching[i];
+    }
+}
+
 /* ---- text ---- */
 
 static void write_states(struct cb_buf *out,
@@ -244,7 +258,10 @@ static uint64_t count_sessions(const struct jsm *m)
     return n;
 }
 
-void metrics_jobs(const struct jsm *m, uint64_t now_ns, struct cb_buf *out)
+void metrics_jobs(const struct jsm *m,
+                  uint64_t now_ns,
+                  const struct metrics_unlogged *unlogged,
+                  struct cb_buf *out)
 {
     struct jsm_view v;
     jsm_read_stats(m, &v);
@@ -262,8 +279,12 @@ void metrics_jobs(const struct jsm *m, uint64_t now_ns, struct cb_buf *out)
     metrics_gauge_of(out, "coolbeans_sessions", "Proxies that have a session.", count_sessions(m));
     write_times(out, jsm_read_times(m));
     write_commands(out, &v);
-    write_clients(out, &v);
     struct tubes *t = choose(m, now_ns);
+    if (unlogged != NULL) {
+        v.workers += unlogged->workers;
+        add_watchers(t, unlogged);
+    }
+    write_clients(out, &v);
     write_tubes(out, t);
     write_ages(out, t);
     write_throttles(out, t);

@@ -15,7 +15,19 @@
 
 struct jsm;
 
-/* `now_ns` is the cluster's clock: the machine's own stands still while nothing is written. */
-void metrics_jobs(const struct jsm *m, uint64_t now_ns, struct cb_buf *out);
+/* Clients that the leader knows and the log does not (ADR 23). */
+struct metrics_unlogged {
+    void *data;
+    /* Corrects the numbers of clients that watch the `n` tubes. */
+    void (*add_watchers)(void *data, const struct cb_span *tubes, uint64_t *watching, size_t n);
+    uint64_t workers;
+};
+
+/* `now_ns` is the cluster's clock: the machine's own stands still while nothing is written.
+ * `unlogged` may be NULL. */
+void metrics_jobs(const struct jsm *m,
+                  uint64_t now_ns,
+                  const struct metrics_unlogged *unlogged,
+                  struct cb_buf *out);
 
 #endif

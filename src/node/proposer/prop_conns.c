@@ -56,3 +56,8 @@ struct wire_conns prop_conns_sum(struct proposer *p)
     }
     return sum;
 }
+
+uint64_t proposer_unlogged_workers(struct proposer *p)
+{
+    return prop_conns_sum(p).workers;
+}

@@ -110,6 +110,7 @@ struct prop_notes {
     uint64_t last;
     uint64_t wanted; /* up to this one they need an entry */
     uint64_t proposed, applied;
+    uint64_t scrape_ns; /* CLOCK_BOOTTIME from which a scrape may cause an entry again */
 };
 
 /* A sample of prop_delay.c. */

@@ -5,6 +5,8 @@
  * asks for that entry. If the leader fails first, the proxies repeat the notes as requests. */
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
+#include "common/base/cb_tube_list.h"
+#include "node/entry/entry_decoder.h"
 #include "node/proposer/prop_internal.h"
 
 /* Fewer notes are kept as they came. Then tubes begin and end exactly as in beanstalkd. */
@@ -12,6 +14,8 @@
 #define WAITING_BYTES_MAX CB_MIB
 /* Leaves room in an entry for the items that follow the notes. */
 #define ENTRY_ITEMS_MAX (CB_ENTRY_COMMANDS_MAX / 2)
+/* Limits the entries that scrapes cause, however many servers scrape. */
+#define SCRAPE_ENTRY_NS (10 * CB_NS_PER_S)
 
 struct note {
     uint64_t number;
@@ -96,4 +100,91 @@ void prop_notes_reset(struct proposer *p)
 {
     cb_buf_fini(&p->notes.waiting);
     p->notes = (struct prop_notes){0};
+}
+
+/* ---- scrapes, which cannot wait for an entry ---- */
+
+void proposer_scraped(struct proposer *p)
+{
+    uint64_t now_ns = prop_boottime(p);
+    if (p->notes.last > cb_max(p->notes.wanted, p->notes.proposed) &&
+        now_ns >= p->notes.scrape_ns) {
+        p->notes.scrape_ns = now_ns + SCRAPE_ENTRY_NS;
+        (void)prop_notes_want(p);
+    }
+}
+
+static void count_watcher(const struct cb_map *counts, struct cb_span tube, int change)
+{
+    uint64_t *watching = cb_map_get(counts, cb_hash(tube.ptr, tube.len));
+    if (watching != NULL) {
+        *watching = change > 0 ? *watching + 1 : cb_excess(*watching, 1);
+    }
+}
+
+/* Replaces the connection's logged tubes with those of its last note. */
+static void
+count_note(const struct jsm *m, const struct jsm_item *note, const struct cb_map *counts)
+{
+    uint64_t conn = note->command.conn;
+    struct cb_tube_list tubes;
+    for (uint32_t i = 0; i < jsm_read_watched_count(m, note->session, conn); i++) {
+        count_watcher(counts, jsm_read_watched_name(m, note->session, conn, i), -1);
+    }
+    if (note->command.op == CB_OP_CONN_SET && cb_tube_list_parse(note->command.body, &tubes)) {
+        for (uint32_t i = 0; i < tubes.n_watched; i++) {
+            count_watcher(counts, tubes.watched[i], +1);
+        }
+    }
+}
+
+/* Decodes the note at `at`, and returns a key for its connection. */
+static uint64_t decode(const uint8_t *at, struct jsm_item *item)
+{
+    entry_item_decode(cb_span(at + sizeof(struct note), note_at(at).len), item);
+    const uint64_t key[] = {item->session, item->command.conn};
+    return cb_hash(key, sizeof(key));
+}
+
+static void count_notes(struct proposer *p, const struct cb_map *counts)
+{
+    uint8_t *begin = p->notes.waiting.base + p->notes.waiting.start;
+    uint8_t *end = p->notes.waiting.base + p->notes.waiting.end;
+    struct jsm_item item;
+    struct cb_map latest;
+    cb_map_init(&latest);
+    for (uint8_t *at = begin; at < end; at += sizeof(struct note) + note_at(at).len) {
+        uint64_t key = decode(at, &item);
+        (void)cb_map_remove(&latest, key);
+        cb_map_put(&latest, key, at);
+    }
+    for (uint8_t *at = begin; at < end; at += sizeof(struct note) + note_at(at).len) {
+        if (cb_map_get(&latest, decode(at, &item)) == at) {
+            count_note(p->machine, &item, counts);
+        }
+    }
+    cb_map_fini(&latest);
+}
+
+void proposer_add_watchers(struct proposer *p,
+                           const struct cb_span *tubes,
+                           uint64_t *watching,
+                           size_t n)
+{
+    struct cb_map counts;
+    cb_map_init(&counts);
+    for (size_t i = 0; i < n; i++) {
+        uint64_t key = cb_hash(tubes[i].ptr, tubes[i].len);
+        /* The state machine reports `default` also for a connection that it does not count. Notes
+         * would therefore make that number wrong. */
+        if (cb_span_eq(tubes[i], cb_span_str("default"))) {
+            watching[i] += prop_conns_sum(p).unopened;
+        } else if (cb_map_get(&counts, key) == NULL) {
+            cb_map_put(&counts, key, &watching[i]);
+        }
+    }
+    if (cb_buf_len(&p->notes.waiting) > 0) {
+        count_notes(p, &counts);
+    }
+    cb_map_fini(&counts);
 }

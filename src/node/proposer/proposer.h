@@ -226,6 +226,17 @@ enum proposer_ticket_state proposer_ticket_check(const struct proposer *p,
 enum proposer_body
 proposer_body_get(struct proposer *p, const struct proposer_body_ask *ask, struct cb_span *out);
 
+/* Asks for an entry with the unlogged changes of connections (ADR 23), unless a scrape did so
+ * recently. A turn follows. */
+void proposer_scraped(struct proposer *p);
+/* Corrects `watching`, the state machine's numbers for the `n` tubes, by what only a leader knows. */
+void proposer_add_watchers(struct proposer *p,
+                           const struct cb_span *tubes,
+                           uint64_t *watching,
+                           size_t n);
+/* Returns the number of workers that have only polled, which the log does not record. */
+uint64_t proposer_unlogged_workers(struct proposer *p);
+
 /* The clocks of members (prop_clock.h): what this one says when it is asked... */
 struct prop_clock_word proposer_clock_tell(const struct proposer *p);
 /* ...which others there are, none at first... */

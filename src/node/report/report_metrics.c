@@ -37,16 +37,24 @@ static void write_replica(struct replica *replica, struct cb_buf *out)
     }
 }
 
+static void add_watchers(void *proposer, const struct cb_span *tubes, uint64_t *watching, size_t n)
+{
+    proposer_add_watchers(proposer, tubes, watching, n);
+}
+
 static void write_core(struct core *core, struct cb_buf *out)
 {
-    const struct proposer *proposer = core_proposer(core);
+    struct proposer *proposer = core_proposer(core);
     metrics_histogram_of(out, "coolbeans_commit_duration_seconds",
                          "On the leader: time until a log entry is committed and applied.",
                          METRICS_LATENCY, proposer_commit_times(proposer));
     metrics_histogram_of(out, "coolbeans_apply_duration_seconds",
                          "Time that the state machine takes to apply a log entry.", METRICS_LATENCY,
                          core_apply_times(core));
-    metrics_jobs(core_machine(core), proposer_clock_tell(proposer).now_ns, out);
+    const struct metrics_unlogged unlogged = {proposer, add_watchers,
+                                              proposer_unlogged_workers(proposer)};
+    metrics_jobs(core_machine(core), proposer_clock_tell(proposer).now_ns, &unlogged, out);
+    proposer_scraped(proposer);
 }
 
 void report_metrics(struct report *r, struct cb_buf *out)

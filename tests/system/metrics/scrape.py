@@ -134,6 +134,25 @@ def prometheus_follows_a_cluster(options):
         c.stop("p1")
 
 
+def a_scrape_sees_polling_workers(options):
+    with Cluster(options, "pollers", http=True) as c, c.client() as producer:
+        producer.use("mail")
+        producer.put(b"later", delay=3600)
+        leader = c.leader()
+
+        def watching(tube):
+            return c.samples(leader)[f'coolbeans_tube_watching{{tube="{tube}"}}']
+
+        with c.client() as worker, c.client() as default_worker:
+            worker.watch_only(["mail"])
+            for poller in worker, default_worker:
+                poller.ask("reserve-with-timeout 0", "TIMED_OUT")
+            equal(watching("mail"), 1, "watchers at the first scrape")
+            until("both workers", 5, lambda: c.samples(leader)["coolbeans_clients_workers"] == 2)
+            until("the producer and one worker watch default", 5, lambda: watching("default") == 2)
+        until("the worker is gone", 5, lambda: watching("mail") == 0)
+
+
 def each_rule_fires(_):
     tests = RULES.with_name("alerts.test.yml")
     promtool("check", "rules", RULES)
@@ -142,4 +161,4 @@ def each_rule_fires(_):
         check(name in tests.read_text(), f"{name} has no test")
 
 
-testing.main([each_rule_fires, prometheus_follows_a_cluster])
+testing.main([each_rule_fires, a_scrape_sees_polling_workers, prometheus_follows_a_cluster])

@@ -52,7 +52,7 @@ static void jobs_by_tube_and_state(void **state)
     jsm_script_run(s, "c1> use mail; c1> put 0 0 60 a; c1> put 0 0 60 b; c1> put 0 9 60 c\n"
                       "c2> watch mail; c2> reserve\n"
                       "d1> reserve\n");
-    metrics_jobs(jsm_script_machine(s), 0, &b);
+    metrics_jobs(jsm_script_machine(s), 0, NULL, &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_jobs{state=\"ready\"} 1");
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"mail\"} 1");
@@ -76,7 +76,7 @@ static void times_of_a_job(void **state)
     jsm_script_run(s, "c1> put 0 5 60 a; +7; c2> reserve; +3; c2> touch 1; +4; c2> release 1 0 0\n"
                       "+9; c2> reserve; +0.5; c2> release 1 0 0\n");
     const struct jsm *m = jsm_script_machine(s);
-    metrics_jobs(m, jsm_stamp_ns(m) + 100 * CB_NS_PER_S, &b);
+    metrics_jobs(m, jsm_stamp_ns(m) + 100 * CB_NS_PER_S, NULL, &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_job_wait_seconds_sum 2\ncoolbeans_job_wait_seconds_count 1");
     assert_has(text, "coolbeans_job_run_seconds_sum 7.5\ncoolbeans_job_run_seconds_count 2");
@@ -97,7 +97,8 @@ static void many_tubes_are_bounded(void **state)
                        i < 50 ? "" : "; c1> put 0 0 60 a");
         jsm_script_run(s, line);
     }
-    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + CB_NS_PER_S, &b);
+    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + CB_NS_PER_S, NULL,
+                 &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"t050\"} 2");
     assert_has(text, "coolbeans_tube_jobs{state=\"ready\",tube=\"t149\"} 2");
@@ -139,7 +140,7 @@ static void a_throttled_tube_gives_the_reason(void **state)
     jsm_script_run(s, "c1> use t000; c1> put 0 0 60 a; c2> watch t000; c2> reserve\n"
                       "c1> use t001; c1> put 0 0 60 b; c3> watch t001; c3> reserve\n"
                       "c3> release 2 0 0; c3> reserve; c3> release 2 0 0\n");
-    metrics_jobs(jsm_script_machine(s), 0, &b);
+    metrics_jobs(jsm_script_machine(s), 0, NULL, &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_tube_throttled{tube=\"t000\",reason=\"concurrency\"} 1");
     assert_has(text, "coolbeans_tube_throttled{tube=\"t000\",reason=\"rate\"} 0");
@@ -171,7 +172,8 @@ static void many_policies_are_bounded(void **state)
                        i, i < 50 ? "" : "; c1> put 0 0 60 a", i);
         jsm_script_run(s, line);
     }
-    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + CB_NS_PER_S, &b);
+    metrics_jobs(jsm_script_machine(s), jsm_stamp_ns(jsm_script_machine(s)) + CB_NS_PER_S, NULL,
+                 &b);
     const char *text = text_of(&b);
     assert_has(text, "coolbeans_policy_actions_total{pattern=\"t050\",action=\"refused\"} 2");
     assert_has(text, "coolbeans_policy_actions_total{pattern=\"t149\",action=\"refused\"} 2");

@@ -56,10 +56,63 @@ static void a_read_through_another_proxy_sees_the_last_note(void **state)
     desk_fini(&d);
 }
 
+static void expect_watchers(uint64_t of_mail, uint64_t of_sms)
+{
+    const struct cb_span tubes[] = {cb_span_str("mail"), cb_span_str("sms")};
+    uint64_t watching[2];
+    for (size_t i = 0; i < 2; i++) {
+        struct jsm_tube_view v;
+        watching[i] = jsm_read_tube(d.machine, tubes[i], &v) ? v.watching : 0;
+    }
+    proposer_add_watchers(d.p, tubes, watching, 2);
+    assert_int_equal(watching[0], of_mail);
+    assert_int_equal(watching[1], of_sms);
+}
+
+/* Returns the number of entries that it caused. */
+static unsigned scrape_after(uint64_t seconds)
+{
+    unsigned entries = d.n_log;
+    for (uint64_t i = 0; i < seconds; i++) {
+        desk_advance(&d, CB_NS_PER_S);
+        desk_send(&d, &a, &(struct wire_to_node){0}); /* a silent session would be detached */
+    }
+    proposer_scraped(d.p);
+    proposer_turn(d.p);
+    desk_apply_all(&d);
+    return d.n_log - entries;
+}
+
+static void a_scrape_counts_unlogged_watchers_and_causes_few_entries(void **state)
+{
+    (void)state;
+    uint64_t conn = 5;
+    desk_init(&d);
+    desk_serve(&d, 3);
+    proposer_raise_level(d.p, 3);
+    desk_join(&d, &a, "p1");
+    assert_int_equal(scrape_after(0), 0);
+    note(1, "default sms");
+    note(2, "default mail");
+    expect_watchers(1, 0);
+    assert_int_equal(scrape_after(0), 1);
+    expect_watchers(1, 0);
+    note(3, "default mail sms");
+    assert_int_equal(scrape_after(9), 0);
+    expect_watchers(1, 1);
+    desk_send(&d, &a, &(struct wire_to_node){.closed = &conn, .n_closed = 1});
+    expect_watchers(0, 0);
+    assert_int_equal(scrape_after(1), 1);
+    assert_int_equal(scrape_after(10), 0);
+    desk_close(&d, &a);
+    desk_fini(&d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_through_another_proxy_sees_the_last_note),
+        cmocka_unit_test(a_scrape_counts_unlogged_watchers_and_causes_few_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
