@@ -40,9 +40,9 @@
  *      the next entry says so; if that one is never applied, the guess is forgotten with the
  *      leadership.
  *
- * A member that restarted without a reboot has a better source than its wall clock: an anchor, which
- * is a reading of the cluster clock at a known CLOCK_BOOTTIME. Its estimate in rule 3 then comes
- * from the anchor. An anchor from before the clock began anew is ignored, like a stamp.
+ * A member that restarted without a reboot has a better source than its wall clock: an anchor,
+ * which is a reading of the cluster clock at a known CLOCK_BOOTTIME. Its estimate in rule 3 then
+ * comes from the anchor. An anchor from before the clock began anew is ignored, like a stamp.
  *
  * What a member says is believed up to CB_CLUSTER_CLOCK_MAX: one whose clock is wrong would stamp
  * entries with it when it leads. Where it is over a minute away from this node's wall clock, a line

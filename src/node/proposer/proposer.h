@@ -229,7 +229,7 @@ proposer_body_get(struct proposer *p, const struct proposer_body_ask *ask, struc
 /* Asks for an entry with the unlogged changes of connections (ADR 23), unless a scrape did so
  * recently. A turn follows. */
 void proposer_scraped(struct proposer *p);
-/* Corrects `watching`, the state machine's numbers for the `n` tubes, by what only a leader knows. */
+/* Adds the unlogged changes to `watching`, the state machine's numbers for the `n` tubes. */
 void proposer_add_watchers(struct proposer *p,
                            const struct cb_span *tubes,
                            uint64_t *watching,

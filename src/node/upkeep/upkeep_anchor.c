@@ -2,8 +2,8 @@
  *
  *     u32 version | u64 boot id, index, cluster_ns, boot_ns | u64 checksum of all before
  *
- * It is overwritten in place, which needs no free space. It is never synced: only a reboot loses the
- * page cache, and a reboot makes the content void. It is inside `state`, so that `restore` and
+ * It is overwritten in place, which needs no free space. It is never synced: only a reboot loses
+ * the page cache, and a reboot voids the content. It is inside `state`, so that `restore` and
  * `recover` remove it together with the cluster that it belongs to. */
 #include "node/upkeep/upkeep_anchor.h"
 
@@ -24,7 +24,7 @@
 #define CHECKED_SIZE (4 + 4 * 8)
 #define FILE_SIZE (CHECKED_SIZE + 8)
 #define PROC_FILE_MAX 256
-/* Limits the saved point's error. A follower's cluster clock runs at the rate of the leader's host. */
+/* Limits the saved point's error. A follower's cluster clock runs at the leader's rate. */
 #define DRIFT_MAX_NS (100 * CB_NS_PER_MS)
 /* Limits the rate of writes that correct drift or repeat a failed write. */
 #define REWRITE_NS CB_NS_PER_S

@@ -1,5 +1,5 @@
-/* The file DATA/state/clock, which relates the cluster clock to CLOCK_BOOTTIME. With it, a node that
- * restarts without a reboot measures its downtime without the wall clock (ADR 9).
+/* The file DATA/state/clock, which relates the cluster clock to CLOCK_BOOTTIME. With it, a node
+ * that restarts without a reboot measures its downtime without the wall clock (ADR 9).
  *
  * Owns:     the open file, and one write at a time.
  * Threads:  one at a time; writes run on a worker, so that a stalled disk does not stop the loop.
