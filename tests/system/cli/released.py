@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Checks that the commands, flags, JSON keys and exit codes of release 0.2.0 still work.
+"""Checks that the commands, flags, JSON keys and exit codes of releases 0.2.0 and 0.3.0 still work.
 
-released-0.2.0.json was written by this script, with --record and that release's programs as --bin.
+released-VERSION.json was written by this script, with --record VERSION and that release's programs as --bin.
 """
 
 import json
@@ -15,9 +15,10 @@ from cbtest import testing
 from cbtest.dev import dev_cluster
 from cbtest.testing import check, equal, until
 
-RECORD = pathlib.Path(__file__).with_name("released-0.2.0.json")
+HERE = pathlib.Path(__file__).parent
 
-# Run in this order. DEV selects a cluster of three; nothing listens at DEAD.
+# Run in this order, and only append: the records of all releases are checked in one run.
+# DEV selects a cluster of three; nothing listens at DEAD.
 SCRIPT = """
 --version; --help; nonsense; cluster; cluster --help; cluster nonsense; status --nonsense; status extra
 cluster new ca n1=127.0.0.1; cluster new ca n1=127.0.0.1; cluster new ca; cluster new ca2 n1
@@ -43,6 +44,10 @@ bench cycle -a PROXY -n 20 -P 1 -C 1 --json; bench nonsense -a PROXY; bench put 
 add n4 DEV; add DEV; move n1 DEV; replace n9 n8=DEAD DEV; remove n9 DEV; remove n3 DEV; transfer-leader n9 DEV
 transfer-leader n1 DEV --force; dev kill n3 DEV; doctor DEV --json; remove n3 DEV --force
 dev kill n9 DEV; dev nonsense DEV; dev --nodes 2 DEV; dev DEV
+policy set p max-attempts=1 dead-letter=failed unique=body DEV --json; policy set p nonsense=1 DEV; policy set p DEV
+policy list DEV --json; put p a DEV --json; policy show p DEV --json; policy export DEV; policy apply missing DEV
+policy unset p unique DEV --json; policy unset missing DEV; policy list --nodes DEAD; redrive p DEV --json; redrive DEV
+member list DEV --json; member remove n9 DEV; member add DEV; serve --health -b missing; serve --nonsense; help serve
 """
 
 
@@ -58,8 +63,8 @@ def flags_in_help(options, *command):
     if rows:
         yield " ".join(command), " ".join(f + "=" * bool(value) for *names, value in rows for f in names if f)
         return
-    for name in re.findall(r"(?m)^  ([a-z-]+) ", text):
-        yield from flags_in_help(options, *command, name)
+    for name in re.findall(r"(?m)^  ([a-z-]+(?: [a-z]+)?)  ", text):
+        yield from flags_in_help(options, *name.split())
 
 
 def keys_of(value, path=""):
@@ -84,31 +89,38 @@ def play(options, lines):
             yield line, done.returncode, " ".join(sorted(keys))
 
 
+def records():
+    return [json.loads(path.read_text()) for path in sorted(HERE.glob("released-*.json"))]
+
+
 def record(options):
     lines = re.split(r"; |\n", SCRIPT.strip())
     runs = ",\n".join("  " + json.dumps(result) for result in play(options, lines))
-    RECORD.write_text(f'{{"flags": {json.dumps(dict(flags_in_help(options)), indent=2)},\n"runs": [\n{runs}\n]}}\n')
+    flags = json.dumps(dict(flags_in_help(options)), indent=2)
+    (HERE / f"released-{options.record}.json").write_text(f'{{"flags": {flags},\n"runs": [\n{runs}\n]}}\n')
 
 
 def commands_and_flags(options):
-    for command, flags in json.loads(RECORD.read_text())["flags"].items():
+    commands = sorted({item for release in records() for item in release["flags"].items()})
+    for command, flags in commands:
         switches = [f for f in flags.split() if not f.endswith("=")]
         equal(run(options, *command.split(), *switches).returncode, 0, f"{command} {switches}")  # the last is --help
-        for flag in (f[:-1] for f in flags.split() if f.endswith("=")):
-            error = run(options, *command.split(), flag).stderr
-            check("needs an argument" in error, f"{command} {flag}: {error}")
+    for command, flag in {(command, f[:-1]) for command, flags in commands for f in flags.split() if f.endswith("=")}:
+        error = run(options, *command.split(), flag).stderr
+        check("needs an argument" in error, f"{command} {flag}: {error}")
 
 
 def exit_codes_and_json_keys(options):
-    recorded = json.loads(RECORD.read_text())["runs"]
-    results = list(play(options, [line for line, _, _ in recorded]))
-    for (line, status, keys), (_, old_status, old_keys) in zip(results, recorded, strict=True):
-        equal(status, old_status, f"exit status of {line}")
-        equal(set(old_keys.split()) - set(keys.split()), set(), f"JSON keys that {line} no longer prints")
+    releases = [release["runs"] for release in records()]
+    results = list(play(options, [line for line, _, _ in max(releases, key=len)]))
+    for recorded in releases:
+        for (line, status, keys), (old_line, old_status, old_keys) in zip(results, recorded):
+            equal((line, status), (old_line, old_status), "the exit status")
+            equal(set(old_keys.split()) - set(keys.split()), set(), f"JSON keys that {line} no longer prints")
 
 
 if __name__ == "__main__":
     parser = testing.parser(__doc__)
-    parser.add_argument("--record", action="store_true", help="write the record instead of checking it")
+    parser.add_argument("--record", metavar="VERSION", help="write that record instead of checking any")
     arguments = testing.parse(parser)
     testing.main([record] if arguments.record else [commands_and_flags, exit_codes_and_json_keys], arguments)
