@@ -26,13 +26,15 @@ void core_flush_load(struct core *c)
     enum store_result r = store_load(c->store, load_record, c, &meta, &err);
     if (r != STORE_OK && r != STORE_STOPPED) {
         core_die(c, "%s. %s", err.text,
-                 r == STORE_CORRUPT ? cb_recovery_advice() : "Check the disk, then restart");
+                 r == STORE_CORRUPT ? cb_recovery_advice() : "Fix that cause, then restart");
     }
     core_level_check(c, c->machine);
     bool sound = r == STORE_OK && (meta.index == 0 || jsm_load_done(c->machine) == JSM_LOAD_OK);
     if (!sound || jsm_index(c->machine) != meta.index ||
         (meta.index > 0 && jsm_state_digest(c->machine) != meta.state_digest)) {
-        core_die(c, "the state in %s/state is corrupt: the disk or the memory is faulty. %s",
+        core_die(c,
+                 "the state in %s/state is corrupt: its records do not match their digest or each "
+                 "other. %s",
                  c->config.data_dir, cb_recovery_advice());
     }
     c->flushes.applied = c->flushes.durable = meta;

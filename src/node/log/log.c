@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_errno.h"
 #include "node/log/log_internal.h"
 
 /* Writes under way: the next ones wait, and go together when one has ended. */
@@ -29,8 +30,8 @@ _Noreturn void log_fail(struct log *l, const char *what, const char *name, int e
 {
     char sentence[LOG_SENTENCE_MAX];
     (void)snprintf(sentence, sizeof sentence,
-                   "cannot %s %s of the raft log: %s; check the disk, then restart this node", what,
-                   name, strerror(error));
+                   "cannot %s %s of the raft log: %s; %s, then restart this node", what, name,
+                   strerror(error), cb_errno_advice(error));
     l->config.failed(l->config.data, sentence);
     CB_UNREACHABLE("the log's failure callback returned");
 }

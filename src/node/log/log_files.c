@@ -6,6 +6,7 @@
  * full: the scrub goes by that, nothing else. A file of an earlier process is overwritten
  * completely before it is reused: a copy of the folder may share its blocks, and then a write needs
  * space. */
+#include "common/sys/cb_errno.h"
 #include "node/log/log_internal.h"
 
 #include <errno.h>
@@ -181,7 +182,10 @@ static void take_failure(struct log *l, const struct log_chore *c)
         l->disk->ops->after(l->disk, REST_MS, resume_growth, l);
         drop_segment(l, c->segment);
         l->is_full = c->error == ENOSPC;
-        if (c->error != ENOSPC) {
+        if (cb_errno_is_shortage(c->error)) {
+            cb_log(CB_LOG_WARN, "raft.file-postponed", "file=%s err=\"%s\"", c->name,
+                   strerror(c->error));
+        } else if (c->error != ENOSPC) {
             log_fail(l, "create the file", c->name, c->error);
         }
         return;

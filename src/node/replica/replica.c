@@ -299,7 +299,7 @@ void replica_bootstrap(struct log_disk *disk, const struct replica_config *confi
     const struct log_entry first = {1, RAFT_CHANGE, cb_span(bytes.base, bytes.len)};
     if (!log_create(disk, &first, 1, sentence) || log_vote_store(disk, &vote, 1, 0) != 0) {
         cb_die(
-            "cannot write the first configuration: %s; check the disk, then start the node again",
+            "cannot write the first configuration: %s; fix that cause, then start the node again",
             sentence);
     }
     disk->ops->close(disk, vote.file);

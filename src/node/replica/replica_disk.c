@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "node/log/log_disk.h"
 #include "node/log/log_vote.h"
@@ -259,9 +260,9 @@ static void store_vote(struct replica *r, raft_term term, raft_id vote)
     int error = log_vote_store(r->disk, &r->vote, term, vote);
     if (error != 0) {
         replica_die(r,
-                    "storing term %llu and the vote in it failed: %s; check the disk, then "
+                    "storing term %llu and the vote in it failed: %s; %s, then "
                     "restart this node",
-                    term, strerror(error));
+                    term, strerror(error), cb_errno_advice(error));
     }
 }
 
@@ -333,7 +334,7 @@ static enum replica_start_result open_log(struct replica *r, struct log_loaded *
     }
     result = result == LOG_OK ? r->vote.result : result;
     const char *advice = result == LOG_FULL     ? "Free disk space, then start the node again"
-                         : result == LOG_IO     ? "Check the disk, then start the node again"
+                         : result == LOG_IO     ? "Fix that cause, then start the node again"
                          : result == LOG_DENIED ? "Then start the node again"
                                                 : cb_recovery_advice();
     (void)snprintf(r->message, sizeof r->message, "cannot start from the raft log: %s. %s",

@@ -5,15 +5,11 @@
 /* Called with `mu` held, which it unlocks meanwhile. `env` may be NULL. */
 static void remove_database(struct lmdb_store *s, struct store_env *env, const char *name)
 {
-    struct store_error err;
     lmdb_unlock(s);
     if (env != NULL) {
         store_env_unref(env);
     }
-    enum store_result result = store_dir_remove(&s->dir, name, &err);
-    if (result != STORE_OK) {
-        store_die(result, &err);
-    }
+    store_dir_remove(&s->dir, name);
     lmdb_lock(s);
 }
 

@@ -11,11 +11,13 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 
 #define IDENTITY "identity"
 #define IDENTITY_NEW "identity.new"
 #define IDENTITY_MAX 4096
+#define LEFTOVERS_MAX 10000
 #define SHRINK_BYTES ((off_t)(16 * CB_MIB))
 #define SHRINK_PAUSE_US 10000
 #define SHRINK_WAITS 100 /* pauses until readers, such as the scrub, have closed the file */
@@ -369,16 +371,30 @@ static int unlink_data(const struct store_dir *d, const char *name)
     return rc;
 }
 
-enum store_result
-store_dir_remove(const struct store_dir *d, const char *name, struct store_error *err)
+/* Frees `name` for the next database. */
+static void set_aside(const struct store_dir *d, const char *name, int cause)
+{
+    char aside[32];
+    unsigned number = 0;
+    do {
+        (void)snprintf(aside, sizeof(aside), STORE_LEFTOVER "%u", ++number);
+    } while (number < LEFTOVERS_MAX && store_dir_has(d, aside));
+    bool is_moved = number < LEFTOVERS_MAX && renameat(d->fd, name, d->fd, aside) == 0;
+    cb_log(CB_LOG_WARN, "store.leftover", "path=\"%s/%s\" err=\"cannot remove %s: %s\"", d->path,
+           is_moved ? aside : name, name, strerror(cause));
+}
+
+void store_dir_remove(const struct store_dir *d, const char *name)
 {
     if (!store_dir_has(d, name)) {
-        return STORE_OK;
+        return;
     }
     int rc = unlink_data(d, name);
     store_dir_step(d, "remove.data");
     rc = rc == 0 ? unlink_in(d, name, "lock.mdb") : rc;
     rc = rc == 0 ? unlinkat(d->fd, name, AT_REMOVEDIR) : rc;
+    if (rc != 0) {
+        set_aside(d, name, errno);
+    }
     store_dir_step(d, "remove");
-    return rc == 0 ? STORE_OK : io_error(d, name, "remove it", err);
 }

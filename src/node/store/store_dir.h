@@ -6,6 +6,7 @@
  *     db.new/    one that is coming in, or is being created; swapped in when it is whole
  *     db.old/    the one before a swap; goes at once
  *     db.compact/  the copy that a compaction is writing; a start always removes it
+ *     leftover.N   one of the last three that could not be removed; never read again
  *
  * A swap is two renames: db -> db.old, db.new -> db. Whatever moment the machine stops at, what is
  * there says which came last (store_lmdb_open.c).
@@ -26,6 +27,7 @@
 #define STORE_DB_NEW "db.new"
 #define STORE_DB_OLD "db.old"
 #define STORE_DB_COMPACT "db.compact"
+#define STORE_LEFTOVER "leftover."
 
 struct store_dir {
     char *path;
@@ -73,9 +75,10 @@ CB_MUST_USE enum store_result store_dir_rename(const struct store_dir *d,
 /* Makes the names in the directory of a database durable. */
 CB_MUST_USE enum store_result
 store_dir_sync(const struct store_dir *d, const char *name, struct store_error *err);
-/* A database and its directory, whole or in part; nothing when it is not there. */
-CB_MUST_USE enum store_result
-store_dir_remove(const struct store_dir *d, const char *name, struct store_error *err);
+/* Removes a database and its directory, if they exist. It deletes only LMDB's two files. Whatever
+ * remains, such as a foreign file or a symbolic link, is renamed aside with a warning. If that
+ * fails too, the next use of `name` fails. */
+void store_dir_remove(const struct store_dir *d, const char *name);
 void store_dir_step(const struct store_dir *d, const char *step);
 
 #endif

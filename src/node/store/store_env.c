@@ -27,6 +27,9 @@ enum store_result
 store_env_result(const struct store_env *e, int rc, const char *what, struct store_error *err)
 {
     enum store_result result = STORE_IO;
+    if (rc > 0) {
+        return store_fail_errno(err, rc, e->path, what);
+    }
     switch (rc) {
     case MDB_SUCCESS:
         return STORE_OK;
@@ -34,8 +37,6 @@ store_env_result(const struct store_env *e, int rc, const char *what, struct sto
         result = STORE_NOT_FOUND;
         break;
     case MDB_MAP_FULL:
-    case ENOSPC:
-    case EDQUOT:
         result = STORE_FULL;
         break;
     case MDB_CORRUPTED:
@@ -47,9 +48,6 @@ store_env_result(const struct store_env *e, int rc, const char *what, struct sto
     case MDB_BAD_TXN: /* every failed call ends its transaction here: LMDB met damage on its own */
         result = STORE_CORRUPT;
         break;
-    case EACCES:
-    case EPERM:
-        return store_fail_errno(err, rc, e->path, what);
     case MDB_VERSION_MISMATCH:
         result = STORE_NEWER_FORMAT;
         break;

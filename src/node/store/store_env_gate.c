@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/sys/cb_errno.h"
 #include "node/store/store_env_internal.h"
 
 /* LMDB needs three. The rest is for other threads, which open files and accept connections. */
@@ -75,9 +76,8 @@ static void replace(struct store_env *e)
         rc = store_env_reconnect(e);
     }
     if (rc != 0) {
-        cb_die("%s: cannot open the database again: %s: check the disk, "
-               "then start the node again",
-               e->path, mdb_strerror(rc));
+        cb_die("%s: cannot open the database again: %s: %s, then start the node again", e->path,
+               mdb_strerror(rc), cb_errno_advice(rc));
     }
     e->generation++;
     e->is_reopening = false;

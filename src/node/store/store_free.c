@@ -327,7 +327,7 @@ enum store_result store_free_check(
     struct stat st;
     bool is_found;
     if (fstat(fd, &st) != 0) {
-        return store_fail(err, STORE_IO, "%s: %s", name, strerror(errno));
+        return store_fail_errno(err, errno, name, "check its free pages");
     }
     enum store_result r = store_pages_open(fd, page_size, name, STORE_PAGES_CACHE, &c.p, err);
     if (r != STORE_OK) {

@@ -1,4 +1,6 @@
 /* The state's way to another node and from it (design D7): copies, incoming states, the swap. */
+#include <errno.h>
+
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "node/store/store_bulk.h"
@@ -167,10 +169,7 @@ static void drop_incoming(struct lmdb_store *s)
     if (e != NULL) {
         store_env_unref(e);
     }
-    struct store_error err;
-    if (store_dir_remove(&s->dir, STORE_DB_NEW, &err) != STORE_OK) {
-        store_die(STORE_IO, &err);
-    }
+    store_dir_remove(&s->dir, STORE_DB_NEW);
     lmdb_lock(s);
     s->is_receiving = false;
     lmdb_unlock(s);
@@ -341,8 +340,9 @@ enum store_result lmdb_replace_env(struct lmdb_store *s,
 {
     struct store_env_room room;
     enum store_result result = store_adopt(&s->dir, name, err);
-    if (result == STORE_FULL && !store_dir_has(&s->dir, STORE_DB_OLD)) {
-        return result;
+    if (result != STORE_OK && err->code != EIO && store_dir_has(&s->dir, STORE_DB) &&
+        store_dir_has(&s->dir, name)) {
+        return result; /* nothing was renamed, for example because the database is a mount point */
     }
     if (result != STORE_OK) {
         store_die(result, err); /* the next start finishes or undoes it */

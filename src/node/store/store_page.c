@@ -45,8 +45,7 @@ enum store_result store_pages_open(int fd,
     bool is_direct = own >= 0;
     own = is_direct ? own : open_again(fd, 0);
     if (own < 0) {
-        return store_fail(err, STORE_IO, "%s: cannot open it to be checked: %s", name,
-                          strerror(errno));
+        return store_fail_errno(err, errno, name, "open it to be checked");
     }
     struct store_pages *p = cb_calloc(1, sizeof(*p));
     p->fd = own;

@@ -64,8 +64,8 @@ static enum store_result create(const struct store_dir *d,
                           "%s has a database but its file 'identity' is missing", d->path);
     }
     struct store_env *e;
-    enum store_result result = store_dir_remove(d, STORE_DB_NEW, err);
-    result = result == STORE_OK ? store_dir_make(d, STORE_DB_NEW, err) : result;
+    store_dir_remove(d, STORE_DB_NEW);
+    enum store_result result = store_dir_make(d, STORE_DB_NEW, err);
     result =
         result == STORE_OK ? open_named(d, STORE_DB_NEW, map_size, STORE_ENV_NEW, &e, err) : result;
     if (result != STORE_OK) {
@@ -126,8 +126,8 @@ finish_swap(const struct store_dir *d, size_t map_size, struct store_error *err)
     if (result != STORE_OK) {
         return result;
     }
-    result = store_dir_remove(d, STORE_DB_OLD, err);
-    result = result == STORE_OK ? open_incoming(d, map_size, &incoming, err) : result;
+    store_dir_remove(d, STORE_DB_OLD);
+    result = open_incoming(d, map_size, &incoming, err);
     if (result == STORE_OK && incoming != NULL) {
         result = adopt_if_newer(d, present, incoming, err);
         store_env_unref(incoming);
@@ -151,7 +151,10 @@ enum store_result store_recover(const struct store_dir *d,
     if (result == STORE_OK && store_dir_has(d, STORE_DB_NEW)) {
         result = finish_swap(d, map_size, err);
     }
-    result = result == STORE_OK ? store_dir_remove(d, STORE_DB_NEW, err) : result;
-    result = result == STORE_OK ? store_dir_remove(d, STORE_DB_COMPACT, err) : result;
-    return result == STORE_OK ? store_dir_remove(d, STORE_DB_OLD, err) : result;
+    if (result == STORE_OK) {
+        store_dir_remove(d, STORE_DB_NEW);
+        store_dir_remove(d, STORE_DB_COMPACT);
+        store_dir_remove(d, STORE_DB_OLD);
+    }
+    return result;
 }

@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/cb_errno.h"
+
 #define USER_MAX 64
 
 const char *store_result_name(enum store_result result)
@@ -53,6 +55,7 @@ store_fail(struct store_error *err, enum store_result result, const char *fmt, .
         va_start(ap, fmt);
         (void)vsnprintf(err->text, sizeof(err->text), fmt, ap); /* a cut sentence is still one */
         va_end(ap);
+        err->code = 0;
     }
     return result;
 }
@@ -110,16 +113,20 @@ store_fail_errno(struct store_error *err, int code, const char *path, const char
         return fail_denied(err, code, path, what);
     }
     enum store_result result = code == ENOSPC || code == EDQUOT ? STORE_FULL : STORE_IO;
-    return store_fail(err, result, "%s: cannot %s: %s", path, what, strerror(code));
+    (void)store_fail(err, result, "%s: cannot %s: %s", path, what, strerror(code));
+    if (err != NULL) {
+        err->code = code;
+    }
+    return result;
 }
 
 void store_die(enum store_result result, const struct store_error *err)
 {
     if (result == STORE_CORRUPT) {
-        cb_die("%s; the disk or the memory is faulty. %s", err->text, cb_recovery_advice());
+        cb_die("%s. %s", err->text, cb_recovery_advice());
     }
     if (result == STORE_DENIED || result == STORE_NEWER_FORMAT) {
         cb_die("%s", err->text);
     }
-    cb_die("%s: check the disk and its file system, then start the node again", err->text);
+    cb_die("%s: %s, then start the node again", err->text, cb_errno_advice(err->code));
 }

@@ -27,6 +27,7 @@ enum store_result {
 
 struct store_error {
     char text[STORE_ERROR_MAX]; /* one line, no newline; set unless STORE_OK */
+    int code;                   /* the errno that caused it, or 0 */
 };
 
 /* "corrupt", "locked", ...: for logs. */

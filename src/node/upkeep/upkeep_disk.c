@@ -9,6 +9,7 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
+#include "common/sys/cb_errno.h"
 #include "node/datadir/datadir.h"
 #include "node/store/store_lmdb.h"
 
@@ -21,7 +22,7 @@ static int open_unnamed(const char *dir)
     int fd = open(dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
     if (fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR || errno == EINVAL)) {
         cb_die("the file system of %s has no unnamed files (O_TMPFILE), which the raft log needs; "
-               "put the data directory on ext4, xfs, btrfs or tmpfs",
+               "put the data directory on a local file system such as ext4, xfs or btrfs",
                dir);
     }
     return fd;
@@ -60,9 +61,8 @@ static void check_room(const char *data_dir)
                data_dir, (int)(FIRST_ROOM / CB_MIB));
     }
     if (code != 0) {
-        cb_die(
-            "cannot write to %s: %s: check the disk and the permissions, then start the node again",
-            data_dir, strerror(code));
+        cb_die("cannot write to %s: %s: %s, then start the node again", data_dir, strerror(code),
+               cb_errno_advice(code));
     }
 }
 

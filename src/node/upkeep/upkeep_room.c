@@ -11,6 +11,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "node/datadir/datadir.h"
 
@@ -60,8 +61,8 @@ static bool has_room(const char *data_dir)
                "ReadWritePaths=%s with 'systemctl edit coolbeans-node'",
                data_dir, strerror(err), data_dir);
     } else if (!is_full_error(err)) {
-        cb_die("cannot write to %s: %s: check the disk, then start the node again", data_dir,
-               strerror(err));
+        cb_die("cannot write to %s: %s: %s, then start the node again", data_dir, strerror(err),
+               cb_errno_advice(err));
     }
     return err == 0;
 }
@@ -94,8 +95,7 @@ static void keep_ballast(const char *data_dir)
     }
     int err = make_file(path, CB_BALLAST_SIZE);
     if (err != 0 && !is_full_error(err)) {
-        cb_die("cannot write %s: %s: check the disk, then start the node again", path,
-               strerror(err));
+        cb_log(CB_LOG_WARN, "space.no_ballast", "path=\"%s\" err=\"%s\"", path, strerror(err));
     }
 }
 

@@ -6,6 +6,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_trace.h"
 #include "node/log/log_scrub.h"
@@ -82,6 +83,13 @@ static bool scrub_store(struct upkeep_scrub *s, struct store_scrub *c)
         uint64_t begun_ns = uv_hrtime();
         enum store_result result =
             store_scrub_step(c, step / part_now(s) + 1, &read, &is_pass, &err);
+        if (result == STORE_DENIED || (result == STORE_IO && cb_errno_is_shortage(err.code))) {
+            cb_log(CB_LOG_WARN, "scrub.postponed", "err=\"%s\"", err.text);
+            if (!wait_for(s, REST_NS)) {
+                return false;
+            }
+            continue;
+        }
         if (result != STORE_OK) {
             store_die(result, &err);
         }

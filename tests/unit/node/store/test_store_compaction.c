@@ -5,10 +5,12 @@
 #include "unit/node/store/store_rig.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -206,6 +208,59 @@ static void test_space_is_returned_and_readers_continue(void **state)
     store_scrub_destroy(scrub);
     cb_buf_fini(&dump);
     assert_int_equal(check_state(), KEYS);
+}
+
+static int open_store_dir(void)
+{
+    int dir = open(rig.dir, O_RDONLY | O_DIRECTORY);
+    assert_true(dir >= 0);
+    return dir;
+}
+
+static void test_foreign_files_are_kept_aside(void **state)
+{
+    (void)state;
+    int dir = open_store_dir();
+    assert_int_equal(mknodat(dir, "db/data.mdb.sha256", S_IFREG | 0600, 0), 0);
+    compact(1, 0);
+    assert_true(has("leftover.1/data.mdb.sha256") && !has("leftover.1/data.mdb"));
+    rig_close(&rig);
+    assert_int_equal(mknodat(dir, "db.compact", S_IFREG | 0600, 0), 0);
+    assert_int_equal(mkdirat(dir, "db.old", 0700), 0);
+    assert_int_equal(mkdirat(dir, "db.old/notes", 0700), 0);
+    rig_open(&rig);
+    compact(1, 0);
+    assert_true(has("leftover.1/data.mdb.sha256") && has("leftover.2") && has("leftover.3/notes"));
+    assert_int_equal(check_state(), KEYS);
+    assert_int_equal(close(dir), 0);
+}
+
+static void test_a_linked_database_is_compacted(void **state)
+{
+    (void)state;
+    int dir = open_store_dir();
+    rig_close(&rig);
+    assert_int_equal(renameat(dir, "db", dir, "../elsewhere"), 0);
+    assert_int_equal(symlinkat("../elsewhere", dir, "db"), 0);
+    rig_open(&rig);
+    compact(1, 0);
+    assert_true(has("leftover.1") && !has("../elsewhere/data.mdb"));
+    rig_reopen(&rig);
+    assert_int_equal(check_state(), KEYS);
+    assert_int_equal(close(dir), 0);
+}
+
+static void test_a_refused_swap_only_fails_the_compaction(void **state)
+{
+    (void)state;
+    int dir = open_store_dir();
+    assert_int_equal(mknodat(dir, "db.old", S_IFREG | 0600, 0), 0);
+    compact(0, 1);
+    commit(KEYS + 1);
+    rig_wait(&rig, KEYS + 1);
+    rig_reopen(&rig);
+    assert_int_equal(check_state(), KEYS + 1);
+    assert_int_equal(close(dir), 0);
 }
 
 static void change_every_key(void)
@@ -424,6 +479,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_space_is_returned_and_readers_continue),
+        TEST(test_foreign_files_are_kept_aside),
+        TEST(test_a_linked_database_is_compacted),
+        TEST(test_a_refused_swap_only_fails_the_compaction),
         TEST(test_commits_reach_the_copy),
         TEST(test_it_overtakes_constant_appends),
         TEST(test_it_gives_up_and_frees_its_space),
