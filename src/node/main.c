@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
+#include "common/base/cb_stderr.h"
 #include "common/sys/cb_service.h"
 #include "common/version/cb_version.h"
 #include "node/jsm/jsm.h"
@@ -14,8 +15,8 @@ _Static_assert(CB_VERSION_FEATURE_LEVEL == JSM_LEVEL_MAX, "update cb_version.h")
 
 static int refuse(struct cb_buf *why)
 {
-    fprintf(stderr, "coolbeans-node: %.*s\n", (int)cb_buf_len(why),
-            (const char *)cb_buf_span(why).ptr);
+    cb_stderr_fatal("coolbeans-node: %.*s", (int)cb_buf_len(why),
+                    (const char *)cb_buf_span(why).ptr);
     cb_buf_fini(why);
     return 2;
 }

@@ -4,12 +4,13 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
+#include "common/base/cb_stderr.h"
 #include "common/version/cb_version.h"
 #include "proxy/proxy.h"
 
 static int refuse(struct cb_buf *why)
 {
-    fprintf(stderr, "coolbeans-proxy: %.*s\n", (int)cb_buf_len(why), (const char *)why->base);
+    cb_stderr_fatal("coolbeans-proxy: %.*s", (int)cb_buf_len(why), (const char *)why->base);
     cb_buf_fini(why);
     return 2;
 }

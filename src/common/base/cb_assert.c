@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/cb_stderr.h"
+
 void cb_assert_failed(const char *expr, const char *file, int line, const char *func)
 {
-    fprintf(stderr, "BUG: %s:%d: %s: assertion failed: %s\n", file, line, func, expr);
-    fflush(stderr);
+    cb_stderr_fatal("BUG: %s:%d: %s: assertion failed: %s", file, line, func, expr);
     abort();
 }
 
@@ -17,10 +18,9 @@ static _Noreturn void end(int status, const char *fmt, va_list ap) CB_PRINTF(2, 
 
 static _Noreturn void end(int status, const char *fmt, va_list ap)
 {
-    fputs("fatal: ", stderr);
-    vfprintf(stderr, fmt, ap);
-    fputc('\n', stderr);
-    fflush(stderr);
+    char text[CB_STDERR_FATAL_MAX];
+    (void)vsnprintf(text, sizeof(text), fmt, ap);
+    cb_stderr_fatal("fatal: %s", text);
     _exit(status);
 }
 

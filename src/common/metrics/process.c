@@ -142,7 +142,8 @@ struct process_use process_descriptors(void)
 
 void process_write_metrics(struct cb_buf *out,
                            uint64_t certificate_expires_s,
-                           uint64_t certificate_renew_by_s)
+                           uint64_t certificate_renew_by_s,
+                           uint64_t log_lines_dropped)
 {
     struct timespec cpu;
     struct process_use descriptors = process_descriptors();
@@ -160,6 +161,9 @@ void process_write_metrics(struct cb_buf *out,
                      memory.used);
     metrics_gauge_of(out, "coolbeans_memory_limit_bytes",
                      "Memory of the host, or the cgroup's limit if that is lower.", memory.limit);
+    metrics_counter(out, "coolbeans_log_lines_dropped_total",
+                    "Log lines that were dropped because stderr did not accept them.");
+    metrics_sample(out, "coolbeans_log_lines_dropped_total", NULL, 0, log_lines_dropped);
     if (certificate_expires_s != 0) {
         metrics_gauge_of(out, "coolbeans_certificate_expiry_timestamp_seconds",
                          "Unix time at which the certificate or its CA expires.",

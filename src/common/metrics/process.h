@@ -26,6 +26,7 @@ struct process_use process_descriptors(void);
 /* Writes the metrics that both daemons have. The times are Unix time, or 0 without TLS. */
 void process_write_metrics(struct cb_buf *out,
                            uint64_t certificate_expires_s,
-                           uint64_t certificate_renew_by_s);
+                           uint64_t certificate_renew_by_s,
+                           uint64_t log_lines_dropped);
 
 #endif

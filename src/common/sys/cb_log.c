@@ -14,6 +14,7 @@
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_stderr.h"
 
 struct event_slot {
     const char *event; /* NULL: free */
@@ -27,6 +28,9 @@ static struct {
     pthread_once_t once;
     struct cb_log_config config;
     atomic_int level;
+    atomic_uint_fast64_t dropped;
+    uint64_t dropped_reported;
+    bool is_mid_line; /* stderr accepted only a part of the last line */
     struct event_slot slots[CB_LOG_EVENTS_MAX];
 } state = {
     .lock = PTHREAD_MUTEX_INITIALIZER,
@@ -59,14 +63,6 @@ static bool stderr_is_journal(void)
     return dev == (uint64_t)st.st_dev && ino == (uint64_t)st.st_ino;
 }
 
-static void sink_stderr(void *ctx, const char *line, size_t len)
-{
-    (void)ctx;
-    /* A log that cannot be written has nowhere to say so. */
-    ssize_t n = write(STDERR_FILENO, line, len);
-    (void)n;
-}
-
 struct cb_log_config cb_log_config_default(void)
 {
     return (struct cb_log_config){
@@ -78,9 +74,6 @@ struct cb_log_config cb_log_config_default(void)
 static void apply_config(const struct cb_log_config *config)
 {
     state.config = *config;
-    if (state.config.sink == NULL) {
-        state.config.sink = sink_stderr;
-    }
     if (state.config.clock == NULL) {
         state.config.clock = cb_clock_system();
     }
@@ -171,7 +164,18 @@ static void replace_control(char *line, size_t len)
     }
 }
 
-static void emit(enum cb_log_level level, const char *event, const char *text)
+static bool write_to_stderr(const char *line, size_t len)
+{
+    if (state.is_mid_line && cb_stderr_write("\n", 1, 0) == 0) {
+        return false;
+    }
+    size_t written = cb_stderr_write(line, len, 0);
+    state.is_mid_line = written > 0 && written < len;
+    return written == len;
+}
+
+/* Returns false if stderr did not accept the line. */
+static bool write_line(enum cb_log_level level, const char *event, const char *text)
 {
     char line[CB_LOG_LINE_MAX + 1]; /* and the newline, in the place of the NUL */
     size_t len = format_head(line, CB_LOG_LINE_MAX, level, event);
@@ -180,7 +184,36 @@ static void emit(enum cb_log_level level, const char *event, const char *text)
     len = (size_t)n < CB_LOG_LINE_MAX - len ? len + (size_t)n : CB_LOG_LINE_MAX - 1;
     replace_control(line, len);
     line[len] = '\n';
+    if (state.config.sink == NULL) {
+        return write_to_stderr(line, len + 1);
+    }
     state.config.sink(state.config.sink_ctx, line, len + 1);
+    return true;
+}
+
+static bool report_dropped(void)
+{
+    char text[32];
+    uint64_t count = cb_log_dropped() - state.dropped_reported;
+    if (count == 0) {
+        return true;
+    }
+    (void)snprintf(text, sizeof text, "count=%" PRIu64, count);
+    bool is_written = write_line(CB_LOG_WARN, "log.dropped", text);
+    state.dropped_reported += is_written ? count : 0;
+    return is_written;
+}
+
+static void emit(enum cb_log_level level, const char *event, const char *text)
+{
+    if (!report_dropped() || !write_line(level, event, text)) {
+        atomic_fetch_add(&state.dropped, 1);
+    }
+}
+
+uint64_t cb_log_dropped(void)
+{
+    return atomic_load(&state.dropped);
 }
 
 /* True when the event may have its line now; says before it what was cut off. */

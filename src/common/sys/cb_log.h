@@ -14,12 +14,14 @@
  *
  * Owns:     a process-wide table of event names.
  * Threads:  any may log; cb_log_init is called before there is a second thread.
- * Errors:   a line that stderr does not take is lost. */
+ * Errors:   a line that stderr does not accept at once is dropped. The next one that it accepts is
+ *           preceded by `log.dropped count=...`. */
 #ifndef CB_COMMON_SYS_CB_LOG_H
 #define CB_COMMON_SYS_CB_LOG_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/cb_assert.h"
 #include "common/sys/cb_clock.h"
@@ -56,5 +58,7 @@ bool cb_log_level_parse(const char *text, enum cb_log_level *out);
 
 /* `event` is a string literal: it is kept. Control characters in the line become '?'. */
 void cb_log(enum cb_log_level level, const char *event, const char *fmt, ...) CB_PRINTF(3, 4);
+/* Returns the number of lines that stderr did not accept. */
+uint64_t cb_log_dropped(void);
 
 #endif

@@ -1,5 +1,6 @@
 /* A node's page for Prometheus: what node/metrics makes of its status and its jobs, and what only
  * the running parts know. */
+#include "common/sys/cb_log.h"
 #include "node/report/report.h"
 
 #include "common/metrics/metrics.h"
@@ -67,5 +68,6 @@ void report_metrics(struct report *r, struct cb_buf *out)
         write_replica(r->replica, out);
     }
     write_core(r->core, out);
-    process_write_metrics(out, tls_expires_s(rpc_tls()), tls_renew_by_s(rpc_tls()));
+    process_write_metrics(out, tls_expires_s(rpc_tls()), tls_renew_by_s(rpc_tls()),
+                          cb_log_dropped());
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_stderr.h"
 
 static _Thread_local const struct store_guard *volatile innermost; /* read by the handler */
 
@@ -24,7 +25,7 @@ static void on_fault(int signal_number)
         return;
     }
     /* There is nobody to tell of a failure. */
-    (void)!write(STDERR_FILENO, g->sentence, strlen(g->sentence));
+    (void)cb_stderr_write(g->sentence, strlen(g->sentence), CB_STDERR_FATAL_WAIT_MS);
     _exit(1);
 }
 

@@ -9,6 +9,7 @@
 #include "common/http/http.h"
 #include "common/metrics/metrics.h"
 #include "common/metrics/process.h"
+#include "common/sys/cb_log.h"
 #include "common/tls/tls.h"
 #include "common/wire/wire_cluster.h"
 #include "proxy/metrics/metrics_proxy.h"
@@ -108,7 +109,8 @@ static void answer(void *data, const char *path, struct http_reply *reply)
         reply->status = 200;
         reply->content_type = METRICS_CONTENT_TYPE;
         metrics_proxy(c->name, &engine, &server, &reply->body);
-        process_write_metrics(&reply->body, first_expiry_s(c), first_renewal_s(c));
+        process_write_metrics(&reply->body, first_expiry_s(c), first_renewal_s(c),
+                              cb_log_dropped());
     } else {
         cb_buf_append_str(&reply->body, "the paths are /livez, /readyz, /healthz and /metrics\n");
     }

@@ -8,6 +8,7 @@
 
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
+#include "common/base/cb_stderr.h"
 #include "common/beanstalk/beanstalk.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
@@ -177,12 +178,12 @@ static int readdress(void *data)
     const struct serve *s = data;
     size_t members;
     if (!readdress_only_member(s->node_dir.text, s->name, s->served.node, &members, s->error)) {
-        fprintf(stderr, "%.*s\n", (int)cb_buf_len(s->error), cb_buf_span(s->error).ptr);
+        cb_stderr_fatal("%.*s", (int)cb_buf_len(s->error), cb_buf_span(s->error).ptr);
         return CLI_FAILED;
     }
     if (members > 1 && s->options->cluster == NULL) {
-        fprintf(stderr, "%s is one of %zu members; start it with --name and --cluster\n", s->name,
-                members);
+        cb_stderr_fatal("%s is one of %zu members; start it with --name and --cluster", s->name,
+                        members);
         return CLI_FAILED;
     }
     return CLI_DONE;
@@ -309,6 +310,15 @@ static void serve_fini(void *data)
     }
 }
 
+/* The tool's own way to print an error waits for the reader, while stop signals are blocked. */
+static enum cli_exit fail(struct cli *cli)
+{
+    cb_stderr_fatal("%s: %.*s", cli->program, (int)cb_buf_len(&cli->error),
+                    cb_buf_span(&cli->error).ptr);
+    cb_buf_clear(&cli->error);
+    return CLI_FAILED;
+}
+
 static enum cli_exit serve(struct cli *cli)
 {
     const struct serve_options *o = cli->options;
@@ -330,7 +340,7 @@ static enum cli_exit serve(struct cli *cli)
         return cli_usage(cli, "");
     }
     if (!prepare(s, &listen, own)) {
-        return cb_buf_len(s->error) > 0 ? CLI_FAILED : CLI_DONE;
+        return cb_buf_len(s->error) > 0 ? fail(cli) : CLI_DONE;
     }
     add_args(s);
     return (enum cli_exit)supervisor_run(&s->supervisor);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_math.h"
+#include "common/base/cb_stderr.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "ctl/cli/cli.h"
@@ -163,7 +164,7 @@ static _Noreturn void become_daemon(const struct supervisor *s, const struct sup
         (c != &s->proxy || pass_listeners(s->listeners))) {
         execv(c->args.v[0], c->args.v);
     }
-    fprintf(stderr, "cannot run %s: %s\n", c->args.v[0], strerror(errno));
+    cb_stderr_fatal("cannot run %s: %s", c->args.v[0], strerror(errno));
     _exit(STATUS_CANNOT_RUN);
 }
 

@@ -60,10 +60,11 @@ static void an_expiry_is_told_only_of_a_certificate(void **state)
 {
     (void)state;
     struct cb_buf b = CB_BUF_NULL;
-    process_write_metrics(&b, 0, 0);
+    process_write_metrics(&b, 0, 0, 0);
     assert_null(strstr(text_of(&b), "certificate"));
     cb_buf_clear(&b);
-    process_write_metrics(&b, 77, 55);
+    process_write_metrics(&b, 77, 55, 3);
+    assert_has(text_of(&b), "coolbeans_log_lines_dropped_total 3");
     assert_has(text_of(&b), "coolbeans_certificate_expiry_timestamp_seconds 77");
     cb_buf_fini(&b);
 }
