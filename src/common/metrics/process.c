@@ -85,9 +85,18 @@ static void lower_limit(uint64_t *limit, const char *root, const char *mount, co
     }
 }
 
+/* In a system container lxcfs shows the limit as MemTotal. sysconf gives the host's RAM, and the
+ * cgroup with the limit may be outside the container's namespace. */
+static uint64_t total_memory(const char *root)
+{
+    uint64_t kib = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) / CB_KIB;
+    read_limit(&kib, root, "proc/meminfo", "MemTotal:");
+    return kib * CB_KIB;
+}
+
 uint64_t process_memory_limit(const char *root)
 {
-    uint64_t limit = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    uint64_t limit = total_memory(root);
     char line[PATH_MAX];
     (void)snprintf(line, sizeof(line), "%s/proc/self/cgroup", root); /* it fits */
     FILE *f = fopen(line, "re");

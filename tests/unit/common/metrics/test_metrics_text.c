@@ -96,6 +96,7 @@ static void the_memory_limit_is_found_in_each_cgroup_layout(void **state)
     static const char *const layouts[][3] = {
         {"0::/a/b\n", "sys/fs/cgroup/a/memory.max", "4096\n"},
         {"0::/a/b\n", "sys/fs/cgroup/a/b/memory.high", "4096\n"},
+        {"0::/\n", "proc/meminfo", "MemTotal:        4 kB\nMemFree:         1 kB\n"},
         {"0::/\n", "sys/fs/cgroup/memory.max", "4096\n"},
         {"4:cpu,memory:/a\n0::/\n", "sys/fs/cgroup/memory/a/memory.limit_in_bytes", "4096\n"},
         {"4:memory:/docker/1/a\n", "sys/fs/cgroup/memory/a/memory.limit_in_bytes", "4096\n"},
