@@ -193,6 +193,9 @@ static void open_server(struct proxy *p)
     const struct proxy_options *o = p->options;
     struct cb_buf error = CB_BUF_NULL;
     p->server = server_create(&p->loop.uv, p->clock, clients_max(o));
+    if (!o->no_io_uring) {
+        server_use_io_uring(p->server);
+    }
     if (!proxy_tls_open(&p->tls, &o->tls, &o->client_tls, &error)) {
         cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(&error),
                (const char *)cb_buf_span(&error).ptr);

@@ -13,12 +13,16 @@ struct server *server_create(uv_loop_t *loop, const struct cb_clock *clock, uint
     s->loop = loop;
     s->clock = clock;
     s->clients_max = clients_max;
-    s->ring = server_ring_create();
     cb_list_init(&s->listeners);
     cb_list_init(&s->conns);
     cb_list_init(&s->dirty);
     cb_list_init(&s->handshakes);
     return s;
+}
+
+void server_use_io_uring(struct server *s)
+{
+    s->ring = server_ring_create();
 }
 
 void server_handle_opened(struct server *s)

@@ -41,6 +41,8 @@ struct server_counters {
 
 /* `clients_max` is the number of connections at once. */
 struct server *server_create(uv_loop_t *loop, const struct cb_clock *clock, uint32_t clients_max);
+/* Batches the replies through io_uring, if the kernel allows it. Call it at most once. */
+void server_use_io_uring(struct server *s);
 
 /* Binds and listens, as cb_listen.h says; clients are accepted from server_start on. On failure
  * `error` gets one sentence, and the server is of no use. */

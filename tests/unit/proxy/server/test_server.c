@@ -83,6 +83,7 @@ static int setup(void **state)
     assert_non_null(mkdtemp(r.dir));
     assert_int_equal(uv_loop_init(&r.loop), 0);
     r.server = server_create(&r.loop, &r.clock, CLIENTS_MAX);
+    server_use_io_uring(r.server);
     r.engine = engine_create(&config, &ops, cb_clock_boottime_ns(cb_clock_system()));
     *state = &r;
     return 0;
