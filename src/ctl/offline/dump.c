@@ -105,7 +105,7 @@ uint64_t dump_jobs(const struct dump *d)
 
 bool dump_feed(struct dump *d, struct cb_span bytes, bool is_last)
 {
-    struct store_error err = {"the dump is truncated"};
+    struct store_error err = {.text = "the dump is truncated"};
     enum store_result result = STORE_OK;
     store_dump_reader_feed(&d->reader, bytes);
     if (!d->has_meta) {

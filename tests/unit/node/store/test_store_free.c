@@ -242,7 +242,7 @@ static void make_free_list(struct rig *r)
 
 static bool is_found(int fd, const struct map *m, size_t at, unsigned bit, const char *path)
 {
-    struct store_error err = {""};
+    struct store_error err = {.text = ""};
     uint8_t changed = (uint8_t)(m->bytes[at] ^ 1u << bit);
     assert_int_equal(pwrite(fd, &changed, 1, (off_t)at), 1);
     enum store_result result = store_free_check(fd, PAGE, MAP_SIZE, path, &err);
