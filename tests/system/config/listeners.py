@@ -2,6 +2,9 @@
 """A proxy listens on IPv4, IPv6 and a unix socket at once, carries jobs up to the largest -z, skips larger ones,
 and takes beanstalkd's durability options with a warning."""
 
+import contextlib
+import os
+import pathlib
 import random
 import socket
 
@@ -71,5 +74,23 @@ def sockets_of_the_service_manager(options):
         c.stop("handed")
 
 
+def count_rings(pid):
+    count = 0
+    for fd in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            count += "io_uring" in os.readlink(fd)
+    return count
+
+
+def without_io_uring(options):
+    """libuv may have rings of its own, and the kernel may refuse all."""
+    with Cluster(options, "no-io-uring", nodes=1, proxies=2, start=False) as c:
+        c.args["p2"] = ["--no-io-uring"]
+        c.start_all()
+        with c.client(1) as client:
+            equal(cycle(client, b"x"), "INSERTED", "a put")
+        equal(count_rings(c.process["p2"].pid), max(count_rings(c.process["p1"].pid) - 1, 0), "rings")
+
+
 if __name__ == "__main__":
-    testing.main([listeners, sockets_of_the_service_manager, durability_options])
+    testing.main([listeners, sockets_of_the_service_manager, durability_options, without_io_uring])
