@@ -19,7 +19,7 @@ function(cb_system_test name label)
     SKIP_RETURN_CODE 77 ENVIRONMENT "${CB_TEST_ENVIRONMENT}" FIXTURES_REQUIRED "${A_RELEASES}")
 endfunction()
 
-foreach(commit 29a3497 4865a57)
+foreach(commit 29a3497 4865a57 2f245bae)
   add_test(NAME release_${commit} COMMAND ${CB_PYTHON} -m cbtest.releases ${commit}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
   set_tests_properties(release_${commit} PROPERTIES LABELS e2e TIMEOUT 900 SKIP_RETURN_CODE 77 RUN_SERIAL ON

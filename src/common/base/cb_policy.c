@@ -260,3 +260,12 @@ uint32_t cb_policies_level(const struct cb_policies *set)
     }
     return (uint32_t)level;
 }
+
+bool cb_policies_spare(const struct cb_policies *set,
+                       const struct cb_policy *p,
+                       struct cb_span origin)
+{
+    const struct cb_policy_value *expire = cb_policy_get(p, CB_POLICY_EXPIRE);
+    return origin.len > 0 && expire != NULL && cb_policy_get(p, CB_POLICY_DEAD_LETTER) == NULL &&
+           cb_policy_covers(set->all[expire->owner].pattern, origin);
+}

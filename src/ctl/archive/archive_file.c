@@ -14,9 +14,11 @@
 
 #define MAGIC "CBBACKUP"
 #define MAGIC_LEN 8
-/* A file without notes has format 1, so that release 0.2.0 can restore it. */
+/* A file has the lowest format that its contents allow, so that older releases can restore it. */
 #define VERSION_PLAIN 1
 #define VERSION_NOTES 2
+#define VERSION_NEWER_POLICIES 3
+#define LEVEL_OF_NEWER_POLICIES 6
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
 /* Bounds what a damaged length can make a reader allocate. */
@@ -35,8 +37,26 @@ struct file {
     uLong crc;                  /* of all bytes so far but the checksums */
     uint64_t part, part_at, at; /* of a reader: where it is */
     off_t start;                /* of a writer: the file's offset; negative for a pipe */
-    bool has_notes, omits_notes;
+    uint64_t stated_version;    /* of a reader */
+    bool has_notes, has_newer_policies, omits_notes;
 };
+
+static uint8_t version_of_contents(const struct file *f)
+{
+    return !f->has_notes           ? VERSION_PLAIN
+           : f->has_newer_policies ? VERSION_NEWER_POLICIES
+                                   : VERSION_NOTES;
+}
+
+/* Records which format the policies need. Returns false if they are invalid. */
+static bool inspect_policies(struct file *f, struct cb_span bytes)
+{
+    struct cb_policies set = {0};
+    bool is_valid = cb_policies_decode(&set, bytes) == CB_POLICIES_OK;
+    f->has_newer_policies = is_valid && cb_policies_level(&set) >= LEVEL_OF_NEWER_POLICIES;
+    cb_policies_fini(&set);
+    return is_valid;
+}
 
 /* ---- writing ---- */
 
@@ -89,14 +109,17 @@ static void write_note(struct file *f, enum note kind, struct cb_span bytes)
 
 static bool write_policies(struct archive_sink *s, struct cb_span set)
 {
-    write_note(CB_CONTAINER(s, struct file, sink), NOTE_POLICIES, set);
+    struct file *f = CB_CONTAINER(s, struct file, sink);
+    (void)inspect_policies(f, set);
+    write_note(f, NOTE_POLICIES, set);
     return true;
 }
 
-/* The version is known only at the end. In a pipe it stays 1; 0.2.0 then refuses the first note. */
+/* The version is known only at the end. In a pipe it stays 1; an older release then refuses the
+ * first note that it cannot read. */
 static bool raise_version(const struct file *f)
 {
-    const uint8_t version = VERSION_NOTES;
+    const uint8_t version = version_of_contents(f);
     int fd = fileno(f->stream);
     if (!f->has_notes || f->start < 0 || fd < 0 || (fcntl(fd, F_GETFL) & O_APPEND) != 0) {
         return true;
@@ -189,10 +212,10 @@ static bool read_magic(struct file *f)
         return archive_fail(f->error, "%s is not a coolbeans backup, or is corrupt in bytes 0 to 8",
                             f->name);
     }
-    uint64_t version = cb_load_le(start + MAGIC_LEN, 4);
+    f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
-    return version == VERSION_PLAIN || version == VERSION_NOTES ||
+    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_NEWER_POLICIES) ||
            archive_fail(f->error,
                         "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
                         f->name);
@@ -287,12 +310,19 @@ static bool unreadable(const struct file *f, const char *what)
                         f->name, what, f->part_at, f->at);
 }
 
-static bool give_policies(const struct file *f, struct cb_span bytes, struct archive_sink *sink)
+static bool give_policies(struct file *f, struct cb_span bytes, struct archive_sink *sink)
 {
-    struct cb_policies set = {0};
-    bool is_valid = cb_policies_decode(&set, bytes) == CB_POLICIES_OK;
-    cb_policies_fini(&set);
-    return is_valid ? archive_give_policies(sink, bytes) : unreadable(f, "policies");
+    return inspect_policies(f, bytes) ? archive_give_policies(sink, bytes)
+                                      : unreadable(f, "policies");
+}
+
+/* No checksum covers the version, so it is compared with the contents. */
+static bool read_end(struct file *f)
+{
+    if (f->stated_version == VERSION_NEWER_POLICIES && !f->has_newer_policies) {
+        return archive_fail(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
+    }
+    return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");
 }
 
 /* `job` is the previous one, and becomes this one. */
@@ -316,7 +346,7 @@ static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sin
     bool has_policies = false;
     while (read_part(f, &r)) {
         if (cb_reader_done(&r)) {
-            return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");
+            return read_end(f);
         }
         while (!cb_reader_done(&r)) {
             if (has_policies) {

@@ -27,15 +27,28 @@ bool ctl_admin_check_release(struct ctl_leader *l,
                              enum cb_op op,
                              const char *what)
 {
-    uint32_t level = cb_op_specs[op].level;
+    return ctl_admin_check_level(l, targets, cb_op_specs[op].level, what);
+}
+
+bool ctl_admin_check_level(struct ctl_leader *l,
+                           const struct ctl_targets *targets,
+                           uint32_t level,
+                           const char *what)
+{
     const struct wire_status *leader = ctl_leader_status(l);
-    if (leader == NULL || leader->level_max >= level) {
+    if (leader == NULL || leader->level >= level) {
         return true;
     }
     struct ctl_status s;
     ctl_status_ask(&s, targets->v, targets->n, CTL_STATUS_TIMEOUT_MS);
-    ctl_status_advise_upgrade(&s, what, level, ctl_leader_error(l));
-    return false;
+    bool is_too_old = leader->level_max < level;
+    for (const struct ctl_member *m = s.members; m < s.members + s.n; m++) {
+        is_too_old |= m->alive && m->is_member && m->level_max < level;
+    }
+    if (is_too_old) {
+        ctl_status_advise_upgrade(&s, what, level, ctl_leader_error(l));
+    }
+    return !is_too_old;
 }
 
 bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next)

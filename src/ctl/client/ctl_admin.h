@@ -23,6 +23,13 @@ CB_MUST_USE bool ctl_admin_check_release(struct ctl_leader *l,
                                          enum cb_op op,
                                          const char *what);
 
+/* The same for a feature level. It also fails if another running member is too old, so that a
+ * command can stop before it prompts or changes anything. */
+CB_MUST_USE bool ctl_admin_check_level(struct ctl_leader *l,
+                                       const struct ctl_targets *targets,
+                                       uint32_t level,
+                                       const char *what);
+
 /* Raises the id of the next job to at least `id`, and sets `*next` to the result. */
 CB_MUST_USE bool ctl_admin_raise_next_id(struct ctl_leader *l, uint64_t id, uint64_t *next);
 

@@ -65,6 +65,12 @@ const struct wire_status *ctl_leader_status(struct ctl_leader *l)
     return &l->status;
 }
 
+uint32_t ctl_leader_level(struct ctl_leader *l)
+{
+    const struct wire_status *status = ctl_leader_status(l);
+    return status != NULL ? status->level : 0;
+}
+
 /* ---- looking for the leader ---- */
 
 static void describe_failure(const struct ctl_leader *l, struct cb_buf *out)

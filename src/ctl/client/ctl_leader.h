@@ -42,5 +42,7 @@ struct cb_buf *ctl_leader_error(const struct ctl_leader *l);
 /* Of the node that answered last; NULL, without an error, when it no longer does. Borrowed until
  * the next call. */
 const struct wire_status *ctl_leader_status(struct ctl_leader *l);
+/* Returns the cluster's feature level as that node reports it, or 0. */
+uint32_t ctl_leader_level(struct ctl_leader *l);
 
 #endif

@@ -59,6 +59,18 @@ ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum c
     return p;
 }
 
+bool ctl_policies_supplies_a_key(const struct cb_policies *set,
+                                 const struct cb_policy *p,
+                                 struct cb_span tube)
+{
+    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
+        if (ctl_policies_supplier(set, tube, key) == p) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- drafts ---- */
 
 static struct cb_policy *append(struct ctl_policy_draft *d, struct cb_span pattern)
@@ -131,6 +143,14 @@ bool ctl_policy_draft_finish(struct ctl_policy_draft *d,
     return e == CB_POLICIES_OK;
 }
 
+const char *ctl_policies_chain_end(const struct cb_policies *refused)
+{
+    /* Without dead-letter, expire deletes jobs instead of moving them. */
+    const struct cb_policy *p = cb_policies_match(refused, refused->culprit);
+    return cb_policy_get(p, CB_POLICY_EXPIRE) != NULL ? "dead-letter=none expire=none"
+                                                      : "dead-letter=none";
+}
+
 void ctl_policy_draft_fini(struct ctl_policy_draft *d)
 {
     cb_free(d->all);
@@ -139,16 +159,16 @@ void ctl_policy_draft_fini(struct ctl_policy_draft *d)
 
 /* ---- changing ---- */
 
-static void suggest_an_end(struct cb_span tube, struct cb_buf *error)
+static void suggest_an_end(const struct cb_policies *refused, struct cb_buf *error)
 {
+    struct cb_span tube = refused->culprit;
     const char *quote = "";
     for (size_t i = 0; i < tube.len; i++) {
         quote = strchr(";$()", tube.ptr[i]) != NULL ? "'" : quote; /* for the shell */
     }
     if (tube.len > 0) {
-        cb_buf_printf(
-            error, "; to end the chain, first run: coolbeans policy set %s%.*s%s dead-letter=none",
-            quote, CTL_TEXT(tube), quote);
+        cb_buf_printf(error, "; to end the chain, first run: coolbeans policy set %s%.*s%s %s",
+                      quote, CTL_TEXT(tube), quote, ctl_policies_chain_end(refused));
     }
 }
 
@@ -161,7 +181,7 @@ static bool prepare(struct ctl_leader *l, struct ctl_policy_change *c)
     ctl_policy_draft_assign(&draft, &c->before.set);
     bool ok = c->edit(c->data, &draft);
     if (ok && !ctl_policy_draft_finish(&draft, &c->after, ctl_leader_error(l))) {
-        suggest_an_end(c->after.culprit, ctl_leader_error(l));
+        suggest_an_end(&c->after, ctl_leader_error(l));
         ok = false;
     }
     ctl_policy_draft_fini(&draft);

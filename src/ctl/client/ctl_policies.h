@@ -10,6 +10,9 @@
 #include "common/base/cb_policy.h"
 #include "ctl/client/ctl_leader.h"
 
+/* In an error message: what needs a higher feature level than other policies. */
+#define CTL_POLICIES_NEWER "resend-window, on-duplicate or a rate period other than s, m and h"
+
 /* A zeroed one is empty. */
 struct ctl_policies {
     struct cb_policies set;
@@ -23,6 +26,10 @@ void ctl_policies_fini(struct ctl_policies *p);
 /* Returns the most specific policy that gives the tube this key, also as "none"; or NULL. */
 const struct cb_policy *
 ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum cb_policy_key key);
+/* Returns true if `p` is the supplier of any key of the tube. */
+bool ctl_policies_supplies_a_key(const struct cb_policies *set,
+                                 const struct cb_policy *p,
+                                 struct cb_span tube);
 
 /* Policies in any order. One without a key is left out of the result. A zeroed draft is empty. */
 struct ctl_policy_draft {
@@ -38,6 +45,8 @@ void ctl_policy_draft_assign(struct ctl_policy_draft *d, const struct cb_policie
 /* Sorts the draft and replaces `*out` by it. Fails if a cluster would refuse that set. */
 CB_MUST_USE bool
 ctl_policy_draft_finish(struct ctl_policy_draft *d, struct cb_policies *out, struct cb_buf *error);
+/* Returns the settings that make the culprit of a refused set keep its dead letters. */
+const char *ctl_policies_chain_end(const struct cb_policies *refused);
 void ctl_policy_draft_fini(struct ctl_policy_draft *d);
 
 /* The callbacks run again if someone else changes the policies meanwhile. They return false, after

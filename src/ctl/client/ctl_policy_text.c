@@ -1,5 +1,6 @@
 #include "ctl/client/ctl_policy_text.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #include "common/base/cb_typo.h"
 #include "common/sys/cb_options.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_policy_path.h"
 
 #define OFF "none"
 #define JSON_PREFIX "json:"
@@ -22,6 +24,9 @@ struct unit {
 
 /* Largest first, down to a factor of 1. */
 static const struct unit time_units[] = {{"d", 86400}, {"h", 3600}, {"m", 60}, {"s", 1}};
+static const struct unit long_time_units[] = {{"w", 604800},  {"week", 604800}, {"day", 86400},
+                                              {"hour", 3600}, {"hr", 3600},     {"minute", 60},
+                                              {"min", 60},    {"second", 1},    {"sec", 1}};
 static const struct unit size_units[] = {
     {"TiB", CB_MIB *CB_MIB}, {"GiB", CB_KIB *CB_MIB}, {"MiB", CB_MIB}, {"KiB", CB_KIB}, {"", 1}};
 
@@ -29,11 +34,11 @@ static const char *const expected[] = {
     [CB_SYNTAX_COUNT] = "a whole number from 1 to 4294967295",
     [CB_SYNTAX_YES_NO] = "yes, no",
     [CB_SYNTAX_TUBE] = "the name of one tube",
-    [CB_SYNTAX_TIME_RANGE] = "two rising times from 1s to 3660d, such as 10s..1h",
-    [CB_SYNTAX_UNIQUE] = "body, json: and up to 8 keys joined by dots (json:user.id)",
-    [CB_SYNTAX_TIME] = "a time from 1s to 3660d, such as 30s, 5m, 1h or 7d",
+    [CB_SYNTAX_TIME_RANGE] = "a time or two rising times from 1s to 3660d, such as 30s or 10s..1h",
+    [CB_SYNTAX_UNIQUE] = "body, json: and a path such as json:user.id",
+    [CB_SYNTAX_TIME] = "a time from 1s to 3660d, such as 30s, 5m, 1h30m or 7d",
     [CB_SYNTAX_SIZE] = "a size above 0, such as 4096, 64k or 1.5g",
-    [CB_SYNTAX_RATE] = "a rate above 0, such as 100/s, 20/m or 5/h",
+    [CB_SYNTAX_RATE] = "a rate above 0, such as 100/s, 20/m, 1000/d or 1/5s",
     [CB_SYNTAX_KEEP_UPDATE] = "keep, update",
 };
 
@@ -67,20 +72,55 @@ static bool skip(const char **at, const char *word)
     return is_there;
 }
 
-/* Returns its seconds, or `otherwise` if there is no unit. */
-static uint64_t read_time_unit(const char **at, uint64_t otherwise)
+/* Returns the unit's seconds, or 0 if there is none or it is unknown. */
+static uint64_t read_time_unit(const char **at)
 {
+    struct cb_span word = cb_span(*at, strspn(*at, "abcdefghijklmnopqrstuvwxyz"));
+    *at += word.len;
     for (size_t i = 0; i < sizeof(time_units) / sizeof(time_units[0]); i++) {
-        if (skip(at, time_units[i].suffix)) {
+        if (cb_span_eq(word, cb_span_str(time_units[i].suffix))) {
             return time_units[i].factor;
         }
     }
-    return otherwise;
+    word.len -= word.len > 2 && word.ptr[word.len - 1] == 's'; /* a plural */
+    for (size_t i = 0; i < sizeof(long_time_units) / sizeof(long_time_units[0]); i++) {
+        if (cb_span_eq(word, cb_span_str(long_time_units[i].suffix))) {
+            return long_time_units[i].factor;
+        }
+    }
+    return 0;
 }
 
+/* Reads numbers with ever smaller units, such as 1h30m. */
+static bool read_time_with_units(const char **at, uint64_t *out)
+{
+    uint64_t last_unit = UINT64_MAX;
+    *out = 0;
+    for (uint64_t n; read_number(at, &n);) {
+        uint64_t unit = read_time_unit(at);
+        if (unit == 0 || unit >= last_unit || n > CB_POLICY_SECONDS_MAX) {
+            return false;
+        }
+        *out += n * unit;
+        last_unit = unit;
+    }
+    return last_unit != UINT64_MAX;
+}
+
+/* A number alone is seconds. */
 static bool read_time(const char **at, uint64_t *out)
 {
-    return read_number(at, out) && !__builtin_mul_overflow(*out, read_time_unit(at, 1), out);
+    bool has_unit = islower((unsigned char)(*at)[strspn(*at, "0123456789")]);
+    return has_unit ? read_time_with_units(at, out) : read_number(at, out);
+}
+
+static bool read_period(const char **at, uint64_t *out)
+{
+    if (isdigit((unsigned char)**at)) {
+        return read_time_with_units(at, out);
+    }
+    *out = read_time_unit(at);
+    return true;
 }
 
 static bool read_size(const char *text, uint64_t *out)
@@ -106,35 +146,57 @@ static bool read_value(enum cb_policy_syntax syntax, const char *at, struct cb_p
         v->text = cb_span_str(at);
         return true;
     case CB_SYNTAX_TIME_RANGE:
-        return read_time(&at, &v->n) && skip(&at, "..") && read_time(&at, &v->second) &&
-               *at == '\0';
-    case CB_SYNTAX_UNIQUE:
-        if (!skip(&at, JSON_PREFIX)) {
-            return strcmp(at, "body") == 0;
+        if (!read_time(&at, &v->n)) {
+            return false;
         }
-        (void)skip(&at, "$."); /* JSONPath's root; taken as a key it would match nothing */
-        v->text = cb_span_str(at);
-        return v->text.len > 0;
+        v->second = v->n;
+        return (!skip(&at, "..") || read_time(&at, &v->second)) && *at == '\0';
+    case CB_SYNTAX_UNIQUE:
+        return strcmp(at, "body") == 0;
     case CB_SYNTAX_TIME:
         return read_time(&at, &v->n) && *at == '\0';
     case CB_SYNTAX_SIZE:
         return read_size(at, &v->n);
     case CB_SYNTAX_RATE:
-        if (!read_number(&at, &v->n) || !skip(&at, "/")) {
-            return false;
-        }
-        v->second = read_time_unit(&at, 0);
-        return *at == '\0';
+        return read_number(&at, &v->n) && skip(&at, "/") && read_period(&at, &v->second) &&
+               *at == '\0';
     }
     return false;
 }
 
-bool ctl_policy_parse_value(enum cb_policy_key key,
-                            const char *text,
-                            struct cb_policy_value *out,
-                            struct cb_buf *error)
+static void refuse_value(enum cb_policy_key key, const char *text, struct cb_buf *error)
+{
+    cb_buf_printf(error, "%s cannot be ", cb_policy_specs[key].name);
+    quote(error, cb_span_str(text));
+}
+
+/* Overwrites the path in `text` with its stored form, from which the value borrows. */
+static bool parse_path(char *text, struct cb_policy_value *out, struct cb_buf *error)
+{
+    char *path = text + strlen(JSON_PREFIX);
+    struct cb_buf stored = CB_BUF_NULL;
+    const char *why = ctl_policy_path_parse(path, &stored);
+    if (why == NULL) {
+        size_t len = cb_buf_len(&stored);
+        CB_ASSERT(len <= strlen(path));
+        memcpy(path, cb_buf_span(&stored).ptr, len);
+        path[len] = '\0';
+        *out = (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span(path, len)};
+    } else {
+        refuse_value(CB_POLICY_UNIQUE, text, error);
+        cb_buf_printf(error, ": %s", why);
+    }
+    cb_buf_fini(&stored);
+    return why == NULL;
+}
+
+static bool
+parse_value(enum cb_policy_key key, char *text, struct cb_policy_value *out, struct cb_buf *error)
 {
     const struct cb_policy_spec *spec = &cb_policy_specs[key];
+    if (spec->syntax == CB_SYNTAX_UNIQUE && strncmp(text, JSON_PREFIX, strlen(JSON_PREFIX)) == 0) {
+        return parse_path(text, out, error);
+    }
     struct cb_policy_value v = {.is_set = true};
     bool is_off = strcmp(text, OFF) == 0 || strcmp(text, off_word(spec->syntax)) == 0;
     /* 0 is refused: a user may mean "allow nothing", but it would turn the limit off. */
@@ -143,18 +205,33 @@ bool ctl_policy_parse_value(enum cb_policy_key key,
         *out = v;
         return true;
     }
-    cb_buf_printf(error, "%s cannot be ", spec->name);
-    quote(error, cb_span_str(text));
+    refuse_value(key, text, error);
     cb_buf_printf(error, "; give %s, or " OFF, expected[spec->syntax]);
     return false;
 }
 
-static void format_scaled(struct cb_buf *out, uint64_t n, const struct unit *unit)
+static const struct unit *largest_unit(uint64_t n, const struct unit *unit)
 {
     while (n % unit->factor != 0) {
         unit++;
     }
+    return unit;
+}
+
+static void format_scaled(struct cb_buf *out, uint64_t n, const struct unit *units)
+{
+    const struct unit *unit = largest_unit(n, units);
     cb_buf_printf(out, "%" PRIu64 "%s", n / unit->factor, unit->suffix);
+}
+
+static void format_period(struct cb_buf *out, uint64_t seconds)
+{
+    const struct unit *unit = largest_unit(seconds, time_units);
+    if (seconds == unit->factor) {
+        cb_buf_append_str(out, unit->suffix);
+    } else {
+        format_scaled(out, seconds, time_units);
+    }
 }
 
 void ctl_policy_format_value(struct cb_buf *out,
@@ -185,7 +262,8 @@ void ctl_policy_format_value(struct cb_buf *out,
         format_scaled(out, v->second, time_units);
         break;
     case CB_SYNTAX_UNIQUE:
-        cb_buf_printf(out, "%s%.*s", v->text.len > 0 ? JSON_PREFIX : "body", CTL_TEXT(v->text));
+        cb_buf_append_str(out, v->text.len > 0 ? JSON_PREFIX : "body");
+        ctl_policy_path_format(out, v->text);
         break;
     case CB_SYNTAX_TIME:
         format_scaled(out, v->n, time_units);
@@ -194,10 +272,8 @@ void ctl_policy_format_value(struct cb_buf *out,
         format_scaled(out, v->n, size_units);
         break;
     case CB_SYNTAX_RATE:
-        cb_buf_printf(out, "%" PRIu64 "/%s", v->n,
-                      v->second == 1    ? "s"
-                      : v->second == 60 ? "m"
-                                        : "h");
+        cb_buf_printf(out, "%" PRIu64 "/", v->n);
+        format_period(out, v->second);
         break;
     }
 }
@@ -244,7 +320,7 @@ bool ctl_policy_parse_key(struct cb_span name, enum cb_policy_key *out, struct c
     return false;
 }
 
-bool ctl_policy_parse_setting(const char *text, struct cb_policy *p, struct cb_buf *error)
+bool ctl_policy_parse_setting(char *text, struct cb_policy *p, struct cb_buf *error)
 {
     enum cb_policy_key key;
     size_t len = strcspn(text, "=");
@@ -260,7 +336,7 @@ bool ctl_policy_parse_setting(const char *text, struct cb_policy *p, struct cb_b
         cb_buf_printf(error, "%s is given twice", cb_policy_specs[key].name);
         return false;
     }
-    return ctl_policy_parse_value(key, text + len + 1, &p->values[key], error);
+    return parse_value(key, text + len + 1, &p->values[key], error);
 }
 
 void ctl_policy_format_settings(struct cb_buf *out, const struct cb_policy *p)
@@ -276,7 +352,7 @@ void ctl_policy_format_settings(struct cb_buf *out, const struct cb_policy *p)
 /* ---- files ---- */
 
 /* Returns NULL at the end of the line or at a comment. A word may be in quotes, as for a shell. */
-static const char *next_word(char **rest)
+static char *next_word(char **rest)
 {
     char *word = *rest + strspn(*rest, BLANKS);
     size_t len = strcspn(word, BLANKS);
@@ -300,7 +376,7 @@ static bool parse_line(char *line, struct ctl_policy_draft *draft, struct cb_buf
     }
     uint32_t n_before = draft->n;
     struct cb_policy *p = ctl_policy_draft_get(draft, cb_span_str(pattern));
-    const char *word = next_word(&line);
+    char *word = next_word(&line);
     if (draft->n == n_before || word == NULL) {
         cb_buf_printf(error, "'%s' has %s", pattern,
                       word == NULL ? "no KEY=VALUE" : "an earlier line; join the two");
@@ -347,8 +423,8 @@ bool ctl_policy_parse_file(const char *name,
     if (ok && !ctl_policy_draft_finish(&draft, out, &why)) {
         cb_buf_printf(error, "%s: %.*s", name, CTL_TEXT(cb_buf_span(&why)));
         if (out->culprit.len > 0) {
-            cb_buf_printf(error, "; to end the chain, add the line: %.*s dead-letter=none",
-                          CTL_TEXT(out->culprit));
+            cb_buf_printf(error, "; to end the chain, add the line: %.*s %s",
+                          CTL_TEXT(out->culprit), ctl_policies_chain_end(out));
         }
         ok = false;
     }

@@ -1,6 +1,6 @@
 /* Policies as people type them: `PATTERN KEY=VALUE...`, by the table in cb_policy.def.
  *
- * Owns:     nothing; what is parsed borrows from the text.
+ * Owns:     nothing; what is parsed borrows from the text, in which a JSON path is rewritten.
  * Threads:  any.
  * Errors:   false with one line in `error`. */
 #ifndef CB_CTL_CLIENT_CTL_POLICY_TEXT_H
@@ -12,14 +12,8 @@
 CB_MUST_USE bool ctl_policy_check_pattern(const char *text, struct cb_buf *error);
 CB_MUST_USE bool
 ctl_policy_parse_key(struct cb_span name, enum cb_policy_key *out, struct cb_buf *error);
-/* "none" turns the key off. */
-CB_MUST_USE bool ctl_policy_parse_value(enum cb_policy_key key,
-                                        const char *text,
-                                        struct cb_policy_value *out,
-                                        struct cb_buf *error);
-/* Adds KEY=VALUE to `p`. Fails if `p` has that key. */
-CB_MUST_USE bool
-ctl_policy_parse_setting(const char *text, struct cb_policy *p, struct cb_buf *error);
+/* Adds KEY=VALUE to `p`; "none" turns the key off. Fails if `p` has that key. */
+CB_MUST_USE bool ctl_policy_parse_setting(char *text, struct cb_policy *p, struct cb_buf *error);
 /* Replaces `*out` by the policies of a file: one line for each pattern, and # comments. Errors
  * begin with `name` and the line's number. */
 CB_MUST_USE bool ctl_policy_parse_file(const char *name,
@@ -27,7 +21,7 @@ CB_MUST_USE bool ctl_policy_parse_file(const char *name,
                                        struct cb_policies *out,
                                        struct cb_buf *error);
 
-/* Appends text that ctl_policy_parse_value accepts. */
+/* Appends the VALUE that ctl_policy_parse_setting accepts. */
 void ctl_policy_format_value(struct cb_buf *out,
                              enum cb_policy_key key,
                              const struct cb_policy_value *v);

@@ -107,7 +107,7 @@ json_t *ctl_json_policy_values(const struct cb_policy *p)
     return values;
 }
 
-json_t *ctl_json_policy_counts(const struct ctl_policies *all, uint32_t index)
+static json_t *policy_counts(const struct ctl_policies *all, uint32_t index)
 {
     json_t *object = json_object();
     for (unsigned action = 0; action < CB_ACTION_END; action++) {
@@ -124,12 +124,26 @@ json_t *ctl_json_policies(const struct ctl_policies *all)
         json_t *policy = json_object();
         ctl_json_set(policy, "pattern", ctl_json_text(p->pattern));
         ctl_json_set(policy, "values", ctl_json_policy_values(p));
-        ctl_json_set(policy, "counts", ctl_json_policy_counts(all, i));
+        ctl_json_set(policy, "counts", policy_counts(all, i));
         CB_ASSERT(json_array_append_new(list, policy) == 0);
     }
     json_t *object = ctl_json_count("version", all->version);
     ctl_json_set(object, "policies", list);
     return object;
+}
+
+json_t *ctl_json_tube_counts(const struct ctl_policies *all, struct cb_span tube)
+{
+    const struct cb_policies *set = &all->set;
+    json_t *counts = json_object();
+    for (const struct cb_policy *p = cb_policies_match(set, tube); p != NULL; p = p->parent) {
+        if (ctl_policies_supplies_a_key(set, p, tube)) {
+            char pattern[CB_TUBE_NAME_MAX + 2];
+            (void)snprintf(pattern, sizeof(pattern), "%.*s", CTL_TEXT(p->pattern));
+            ctl_json_set(counts, pattern, policy_counts(all, (uint32_t)(p - set->all)));
+        }
+    }
+    return counts;
 }
 
 json_t *ctl_json_tube_policy(const struct cb_policies *set, struct cb_span tube)

@@ -19,10 +19,10 @@ json_t *ctl_json_job(const struct wire_job_row *job);
 json_t *ctl_json_policies(const struct ctl_policies *all);
 /* {KEY:{"value":TEXT,"pattern":P}} for each key that a pattern gives the tube, also as "none". */
 json_t *ctl_json_tube_policy(const struct cb_policies *set, struct cb_span tube);
+/* {PATTERN:{ACTION:N}} for each pattern that gives the tube a key. */
+json_t *ctl_json_tube_counts(const struct ctl_policies *all, struct cb_span tube);
 /* {KEY:TEXT} of the keys that `p` itself has. */
 json_t *ctl_json_policy_values(const struct cb_policy *p);
-/* {ACTION:N} of the policy with that index. */
-json_t *ctl_json_policy_counts(const struct ctl_policies *all, uint32_t index);
 /* NULL when it is no UTF-8. */
 json_t *ctl_json_text(struct cb_span text);
 /* Takes `value`. */

@@ -24,15 +24,44 @@ static bool deletes_jobs(const struct cb_policies *set)
     return false;
 }
 
-struct tally {
-    uint64_t lifetime_ms, jobs;
+/* A tube's policy before or after the change. */
+struct rule {
+    const struct cb_policies *set;
+    const struct cb_policy *policy;
 };
+
+struct tally {
+    struct rule before, after;
+    bool spares; /* the cluster's feature level spares dead letters */
+    uint64_t jobs;
+};
+
+static uint64_t job_lifetime_ms(const struct tally *t, struct rule r, struct cb_span origin)
+{
+    return t->spares && cb_policies_spare(r.set, r.policy, origin) ? NEVER : lifetime_ms(r.policy);
+}
+
+static struct cb_span pattern_of_expire(struct rule r)
+{
+    return r.set->all[cb_policy_get(r.policy, CB_POLICY_EXPIRE)->owner].pattern;
+}
+
+/* The same `expire` from a narrower pattern spares fewer dead letters. */
+static bool may_delete_more(const struct tally *t)
+{
+    uint64_t after_ms = lifetime_ms(t->after.policy);
+    return after_ms != NEVER &&
+           (after_ms < lifetime_ms(t->before.policy) ||
+            !cb_policy_covers(pattern_of_expire(t->after), pattern_of_expire(t->before)));
+}
 
 static void count(void *data, const struct wire_job_row *job)
 {
     struct tally *t = data;
     bool waits = job->state == WIRE_JOB_READY || job->state == WIRE_JOB_DELAYED;
-    t->jobs += waits && job->age_ms >= job->due_age_ms + t->lifetime_ms;
+    uint64_t after_ms = job_lifetime_ms(t, t->after, job->origin);
+    t->jobs += waits && after_ms < job_lifetime_ms(t, t->before, job->origin) &&
+               job->age_ms >= job->due_age_ms + after_ms;
 }
 
 bool ctl_overdue_count(struct ctl_queue *q,
@@ -43,14 +72,16 @@ bool ctl_overdue_count(struct ctl_queue *q,
     struct ctl_tubes tubes = {0};
     *out = (struct ctl_overdue){0};
     bool ok = !deletes_jobs(after) || ctl_queue_tubes(q, NULL, &tubes);
+    bool spares = tubes.n > 0 && ctl_leader_level(q->leader) >= CB_POLICY_LEVEL_SPARES;
     for (size_t i = 0; ok && i < tubes.n; i++) {
         const struct wire_tube_row *row = &tubes.rows[i];
-        struct tally t = {.lifetime_ms = lifetime_ms(cb_policies_match(after, row->name))};
-        if (row->ready + row->delayed == 0 ||
-            t.lifetime_ms >= lifetime_ms(cb_policies_match(before, row->name))) {
+        struct tally t = {.before = {before, cb_policies_match(before, row->name)},
+                          .after = {after, cb_policies_match(after, row->name)},
+                          .spares = spares};
+        if (row->ready + row->delayed == 0 || !may_delete_more(&t)) {
             continue;
         }
-        struct wire_job_query query = {.min_age_ms = t.lifetime_ms};
+        struct wire_job_query query = {.min_age_ms = lifetime_ms(t.after.policy)};
         (void)snprintf(query.tube, sizeof(query.tube), "%.*s", CTL_TEXT(row->name));
         ok = ctl_queue_select(q, query, NULL, tubes.next_id, count, &t);
         if (t.jobs > 0 && out->tubes++ == 0) {

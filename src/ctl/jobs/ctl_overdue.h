@@ -14,7 +14,7 @@ struct ctl_overdue {
     char first_tube[CB_TUBE_NAME_MAX + 1];
 };
 
-/* Leaves out the tubes whose overdue jobs `before` deletes too. */
+/* Leaves out the jobs that `before` deletes at least as early. */
 CB_MUST_USE bool ctl_overdue_count(struct ctl_queue *q,
                                    const struct cb_policies *before,
                                    const struct cb_policies *after,

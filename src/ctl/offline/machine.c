@@ -40,6 +40,9 @@ struct cb_span machine_policies(const struct jsm *m)
 void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
 {
     extras.unique_key = CB_SPAN_NULL; /* it depends on the policy where the job arrives */
+    /* Like a reservation, this refers to a worker of the source. Without it, the copy needs no
+     * higher feature level. */
+    extras.is_abandoned = 0;
     cb_extras_put(out, &extras, JSM_LEVEL_MAX);
 }
 
@@ -99,6 +102,11 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     };
     CB_ASSERT(cb_extras_decode(job->extras, &view.extras));
     jsm_seed_level(b->machine, cb_extras_level(&view.extras), CB_VERSION);
+    /* The leader would raise the feature level only after `expire` has deleted the job. */
+    const struct cb_policies *set = jsm_read_policies(b->machine);
+    if (cb_policies_spare(set, cb_policies_match(set, job->tube), view.extras.origin)) {
+        jsm_seed_level(b->machine, CB_POLICY_LEVEL_SPARES, CB_VERSION);
+    }
     jsm_seed_job(b->machine, &view, job->rank);
     return true;
 }

@@ -141,6 +141,7 @@ def throttling(page, worker, tool):
     worker.reserve()
     page.sees("#waiting", "limit of concurrency=1")
     page.sees("#tube-rows small", "throttled")
+    page.sees("#policy-actions", "mail: throttled 1")
     facts = open_first_job(page, jobs[0])
     equal((facts["Held by client"], facts["Through proxy"]), ("{}:{}".format(*worker.sock.getsockname()), worker.address), "the holder")
     check(page.value("document.getElementById('job-redrive').disabled"), "a reserved job can be redriven")

@@ -149,7 +149,7 @@ static bool take_policies(struct recovery *c)
               CB_POLICIES_OK);
     tally_print_policies(c->policies.n, "kept:", stdout);
     struct overdue overdue;
-    struct archive_sink *sink = overdue_sink(&overdue, &c->policies);
+    struct archive_sink *sink = overdue_sink(&overdue, &c->policies, OVERDUE_ANY_LEVEL);
     if (sink != NULL && !read_jobs(c, sink)) {
         return false;
     }

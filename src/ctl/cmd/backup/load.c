@@ -460,7 +460,7 @@ static bool run(struct load *l, const char *verb)
     }
     l->leader = ctl_leader_open(t, r->error);
     bool ok = check_cluster(l, t, &status) &&
-              load_policies(r, l->leader, cb_buf_span(&l->survey.policies), is_repeated(l)) &&
+              load_policies(r, l->leader, t, cb_buf_span(&l->survey.policies), is_repeated(l)) &&
               begin(l, status.cluster) && send_parts(l);
     ctl_leader_close(l->leader);
     if (ok) {

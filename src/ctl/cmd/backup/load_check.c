@@ -6,6 +6,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_command.h"
 #include "common/base/cb_math.h"
+#include "common/base/cb_policy.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_change.h"
 #include "ctl/client/ctl_installed.h"
@@ -133,6 +134,36 @@ bool load_check_proxy_size(const struct tally *jobs,
                         "job %" PRIu64 " has %" PRIu64 " bytes, but the proxy at %s takes %" PRIu64
                         " at most; start the proxies with -z %" PRIu64 " (max-job-size)",
                         jobs->largest_id, jobs->largest, address, size, jobs->largest);
+}
+
+bool load_check_updates(const struct backup_run *r, const struct survey *s, struct beanstalk *p)
+{
+    struct cb_policies set;
+    bool ok = true;
+    CB_ASSERT(cb_policies_decode(&set, cb_buf_span(&s->policies)) == CB_POLICIES_OK);
+    CB_LIST_FOREACH(it, &s->tubes)
+    {
+        const struct survey_tube *t = CB_CONTAINER(it, const struct survey_tube, link);
+        const struct cb_policy *policy = cb_policies_match(&set, cb_span_str(t->name));
+        if (!ok || t->jobs == 0 || !survey_is_selected(&r->tubes, t->key) ||
+            cb_policy_get(policy, CB_POLICY_ON_DUPLICATE) == NULL) {
+            continue;
+        }
+        ok = beanstalk_ask(p, "stats-tube %s", t->name);
+        if (ok && beanstalk_said(p, "OK") &&
+            beanstalk_stat_number(p, "current-jobs-ready") +
+                    beanstalk_stat_number(p, "current-jobs-delayed") >
+                0) {
+            ok =
+                archive_fail(r->error,
+                             "%s has on-duplicate=update for the tube %s, so a load through a "
+                             "proxy could overwrite the jobs that wait there. Nothing was loaded. "
+                             "Repeat the command with --nodes HOST:PORT, or when the tube is empty",
+                             r->operand, t->name);
+        }
+    }
+    cb_policies_fini(&set);
+    return ok;
 }
 
 /* Returns the max-job-size of t->proxy, or 0 if it does not reply or belongs to another cluster. */

@@ -7,6 +7,7 @@
 #define CB_CTL_CMD_BACKUP_LOAD_CHECK_H
 
 #include "ctl/client/ctl_leader.h"
+#include "ctl/client/ctl_proxy.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
 #include "ctl/cmd/backup/backup_run.h"
@@ -53,5 +54,9 @@ CB_MUST_USE bool load_check_copies(struct ctl_leader *leader,
                                    const struct survey_tube *tube,
                                    bool is_strict,
                                    struct cb_buf *error);
+/* For a load through a proxy: with on-duplicate=update, an old body from the source would replace
+ * that of a waiting job. A proxy does not report policies, so the source's are checked instead. */
+CB_MUST_USE bool
+load_check_updates(const struct backup_run *r, const struct survey *s, struct beanstalk *p);
 
 #endif

@@ -1,6 +1,7 @@
 #include "ctl/cmd/backup/load_policies.h"
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/backup/overdue.h"
@@ -9,6 +10,7 @@
 struct merge {
     struct backup_run *r;
     struct ctl_leader *leader;
+    const struct ctl_targets *targets;
     struct cb_policies saved; /* the selected policies of the backup */
     bool is_approved;
 };
@@ -63,7 +65,7 @@ static bool confirm(struct backup_run *r, bool adds_policies)
 bool load_policies_choose(struct backup_run *r, struct cb_span saved, struct cb_policies *out)
 {
     struct overdue overdue;
-    bool ok = select_saved(r, saved, out) && overdue_count(&overdue, out, r) &&
+    bool ok = select_saved(r, saved, out) && overdue_count(&overdue, out, OVERDUE_ANY_LEVEL, r) &&
               (!overdue_warn(&overdue, r->operand) || confirm(r, true));
     r->policies = out->n;
     return ok;
@@ -89,7 +91,12 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
     struct ctl_overdue own;
     struct ctl_queue queue = {
         .leader = m->leader, .cluster = ctl_leader_cluster(m->leader), .error = m->r->error};
-    if (!overdue_count(&saved, after, m->r) || !ctl_overdue_count(&queue, before, after, &own)) {
+    if (!ctl_admin_check_level(m->leader, m->targets, cb_policies_level(after),
+                               "a policy with " CTL_POLICIES_NEWER)) {
+        return archive_fail(m->r->error, ", or add --no-policies. Nothing was loaded");
+    }
+    if (!overdue_count(&saved, after, ctl_leader_level(m->leader), m->r) ||
+        !ctl_overdue_count(&queue, before, after, &own)) {
         return false;
     }
     bool must_ask = overdue_warn(&saved, m->r->operand);
@@ -123,10 +130,11 @@ static void note_differences(const struct merge *m, const struct cb_policies *ac
 
 bool load_policies(struct backup_run *r,
                    struct ctl_leader *leader,
+                   const struct ctl_targets *targets,
                    struct cb_span saved,
                    bool is_repeated)
 {
-    struct merge m = {.r = r, .leader = leader};
+    struct merge m = {.r = r, .leader = leader, .targets = targets};
     struct ctl_policy_change c = {.edit = edit, .approve = approve, .data = &m};
     bool ok = select_saved(r, saved, &m.saved);
     if (is_repeated) {

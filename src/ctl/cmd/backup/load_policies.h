@@ -17,6 +17,7 @@
  * jobs; missing policies are then only listed, because an operator may have removed them since. */
 CB_MUST_USE bool load_policies(struct backup_run *r,
                                struct ctl_leader *leader,
+                               const struct ctl_targets *targets,
                                struct cb_span saved,
                                bool is_repeated);
 /* Sets `*out`, which needs cb_policies_fini, to the policies for a new cluster. */

@@ -20,7 +20,8 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     const struct cb_policy *policy = cb_policies_match(o->set, job->tube);
     const struct cb_policy_value *expire = cb_policy_get(policy, CB_POLICY_EXPIRE);
     struct cb_extras x;
-    if (expire == NULL || job->state == ARCHIVE_BURIED || !cb_extras_decode(job->extras, &x)) {
+    if (expire == NULL || job->state == ARCHIVE_BURIED || !cb_extras_decode(job->extras, &x) ||
+        (o->level >= CB_POLICY_LEVEL_SPARES && cb_policies_spare(o->set, policy, x.origin))) {
         return true;
     }
     uint64_t due_age_ns = cb_extras_due_age_ns(&x, job->delay_s);
@@ -32,10 +33,12 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     return true;
 }
 
-struct archive_sink *overdue_sink(struct overdue *o, const struct cb_policies *set)
+struct archive_sink *overdue_sink(struct overdue *o, const struct cb_policies *set, uint32_t level)
 {
-    *o = (struct overdue){
-        .sink = {.begin = on_begin, .job = on_job}, .set = set, .now_ns = backup_run_now_ns()};
+    *o = (struct overdue){.sink = {.begin = on_begin, .job = on_job},
+                          .set = set,
+                          .level = level,
+                          .now_ns = backup_run_now_ns()};
     for (uint32_t i = 0; i < set->n; i++) {
         if (cb_policy_get(&set->all[i], CB_POLICY_EXPIRE) != NULL) {
             return &o->sink;
@@ -44,10 +47,13 @@ struct archive_sink *overdue_sink(struct overdue *o, const struct cb_policies *s
     return NULL;
 }
 
-bool overdue_count(struct overdue *o, const struct cb_policies *set, struct backup_run *r)
+bool overdue_count(struct overdue *o,
+                   const struct cb_policies *set,
+                   uint32_t level,
+                   struct backup_run *r)
 {
     struct tally selection;
-    struct archive_sink *sink = overdue_sink(o, set);
+    struct archive_sink *sink = overdue_sink(o, set, level);
     if (sink == NULL) {
         return true;
     }

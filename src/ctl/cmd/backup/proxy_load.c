@@ -26,7 +26,7 @@
 
 struct placed {
     uint64_t id; /* in the source; after the put, in the cluster */
-    uint64_t rank;
+    uint64_t rank, due_ns;
     uint32_t pri, delay_s;
     bool is_buried, is_gap, is_twin;
     bool needs_kick; /* it is ready, but is put with its original delay */
@@ -94,6 +94,28 @@ static uint32_t seconds_until(uint64_t then_ns)
 
 /* ---- puts ---- */
 
+static int by_id(const void *a, const void *b)
+{
+    const struct placed *x = a;
+    const struct placed *y = b;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+/* A job that waits for its burial can absorb a put. It must then run in place of that put's job.
+ * Returns the number of commands that it appends. */
+static size_t cancel_burial(struct proxy_load *l, const struct placed *twin)
+{
+    size_t n = cb_buf_len(&l->buried) / sizeof(*twin);
+    struct placed *p = n > 0 ? bsearch(twin, l->buried.base, n, sizeof(*p), by_id) : NULL;
+    if (p == NULL || !p->is_buried || twin->is_buried) {
+        return 0;
+    }
+    p->is_buried = false;
+    cb_buf_printf(&l->commands, "reserve-job %" PRIu64 "\r\nrelease %" PRIu64 " %u %u\r\n", p->id,
+                  p->id, twin->pri, seconds_until(twin->due_ns));
+    return 2;
+}
+
 /* Returns the number of follow-up commands that it appends. */
 static size_t note_put(struct proxy_load *l, struct placed *p)
 {
@@ -102,9 +124,9 @@ static size_t note_put(struct proxy_load *l, struct placed *p)
     l->n_put += !p->is_gap;
     l->last_put = p->is_gap ? l->last_put : p->id;
     p->id = id;
-    if (id <= l->highest) { /* a policy returned an earlier job, which must stay as it is */
+    if (id <= l->highest) { /* a policy returned an earlier job */
         p->is_twin = !p->is_gap;
-        return 0;
+        return p->is_twin ? cancel_burial(l, p) : 0;
     }
     l->highest = id;
     if (p->is_buried) {
@@ -116,7 +138,7 @@ static size_t note_put(struct proxy_load *l, struct placed *p)
     return 0;
 }
 
-/* dedup-window also returns the id of a job that has been deleted since. */
+/* dedup-window and resend-window also return the id of a job that has been deleted since. */
 static bool count_twins(struct proxy_load *l)
 {
     size_t n = 0;
@@ -163,6 +185,7 @@ static bool put(struct proxy_load *l, const struct archive_job *job, bool is_gap
     struct placed *p = &l->batch[l->n_batch++];
     *p = (struct placed){.id = job->id,
                          .rank = job->rank,
+                         .due_ns = job->due_ns,
                          .pri = job->pri,
                          .delay_s = job->delay_s,
                          .is_buried = job->state == ARCHIVE_BURIED,
@@ -250,7 +273,12 @@ static int by_tube_and_rank(const void *a, const void *b)
 static bool bury_all(struct proxy_load *l)
 {
     struct placed *jobs = (void *)l->buried.base;
-    size_t n = cb_buf_len(&l->buried) / sizeof(*jobs);
+    size_t n = 0;
+    for (size_t i = 0; i < cb_buf_len(&l->buried) / sizeof(*jobs); i++) {
+        if (jobs[i].is_buried) {
+            jobs[n++] = jobs[i];
+        }
+    }
     bool ok = true;
     if (n > 0) {
         qsort(jobs, n, sizeof(*jobs), by_tube_and_rank);
@@ -345,7 +373,8 @@ static bool check_cluster(struct proxy_load *l, const struct survey *s)
                    s->last_id - s->jobs <= GAPS_MAX;
     return load_check_empty(r, held) &&
            load_check_proxy_size(&r->tally, p->address, beanstalk_stat_number(p, "max-job-size"),
-                                 r->error);
+                                 r->error) &&
+           load_check_updates(r, s, p);
 }
 
 /* ---- the run ---- */
@@ -387,15 +416,18 @@ static bool send_jobs(struct proxy_load *l, const char *verb)
         return false;
     }
     if (l->n_twins > 0) {
-        fprintf(stderr,
-                "warning: jobs that the cluster's policies dropped as duplicates: %" PRIu64 "\n",
-                l->n_twins);
+        fprintf(
+            stderr,
+            "warning: jobs that the cluster's policies dropped as duplicates: %" PRIu64 "\n"
+            "  In a tube with on-duplicate=update, each has replaced the body of a waiting job.\n",
+            l->n_twins);
     }
     if (l->n_missing > 0) {
         uint64_t n_new = total - l->n_missing - l->n_twins;
         cb_buf_printf(r->error,
                       "%" PRIu64 " of %" PRIu64 " jobs were not %s, because a tube's dedup-window "
-                      "remembers their bodies from jobs that no longer exist. Repeat the command "
+                      "or resend-window remembers their bodies from jobs that no longer exist. "
+                      "Repeat the command "
                       "with --nodes HOST:PORT, or after the window has passed",
                       l->n_missing, total, verb);
         if (n_new > 0) {

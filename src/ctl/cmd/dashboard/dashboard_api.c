@@ -73,9 +73,12 @@ static json_t *get_overview(struct ctl_queue *q, const struct args *a)
 static json_t *get_policy(struct ctl_queue *q, const struct args *a)
 {
     struct ctl_policies policies = {0};
-    json_t *answer = ctl_policies_read(q->leader, &policies)
-                         ? ctl_json_tube_policy(&policies.set, cb_span_str(a->tube))
-                         : NULL;
+    json_t *answer = NULL;
+    if (ctl_policies_read(q->leader, &policies)) {
+        answer = json_object();
+        ctl_json_set(answer, "policy", ctl_json_tube_policy(&policies.set, cb_span_str(a->tube)));
+        ctl_json_set(answer, "counts", ctl_json_tube_counts(&policies, cb_span_str(a->tube)));
+    }
     ctl_policies_fini(&policies);
     return answer;
 }

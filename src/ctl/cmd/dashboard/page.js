@@ -179,7 +179,13 @@ function whyJobsWait(tube, policy) {
   return tube.waiting ? "" : "no worker is waiting for a job";
 }
 
-function drawPolicy(tube, policy) {
+function describeActions([pattern, counts]) {
+  const actions = Object.entries(counts).filter(([, n]) => n > 0).map(([action, n]) => `${action} ${number(n)}`);
+  return actions.length ? [`Actions of the policy ${pattern}: ${actions.join(", ")}.`] : [];
+}
+
+function drawPolicy(tube, { policy = {}, counts = {} }) {
+  setText($("policy-actions"), Object.entries(counts).flatMap(describeActions).join(" "));
   drawRows($("policy"), "setting", Object.entries(policy), ([key]) => key, (row, [key, { value, pattern }]) => {
     fill(row, { setting: `${key}=${value}` });
     row.title = `Set for ${pattern}`;

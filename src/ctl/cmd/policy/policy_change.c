@@ -3,8 +3,10 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_overdue.h"
@@ -124,6 +126,12 @@ static void report(struct run *r)
     if (has_new_unique) {
         fputs("Note: unique covers only the jobs that are put from now on.\n", stderr);
     }
+    struct cb_buf advice = CB_BUF_NULL;
+    ctl_policy_advise_pattern(&advice, &r->change.after,
+                              r->is_apply ? cb_span_str("*") : r->given.pattern,
+                              ctl_leader_level(r->queue->leader));
+    fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&advice)));
+    cb_buf_fini(&advice);
 }
 
 /* ---- the change ---- */
@@ -159,9 +167,12 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
     struct run *r = data;
     struct cb_buf losses = CB_BUF_NULL;
     struct cb_buf differences = CB_BUF_NULL;
-    bool ok = ctl_admin_check_release(r->queue->leader, r->queue->targets, CB_OP_POLICIES_SET,
-                                      "setting policies") &&
-              find_losses(r, before, after, &losses);
+    uint32_t first_level = cb_op_specs[CB_OP_POLICIES_SET].level;
+    uint32_t level = (uint32_t)cb_max(first_level, cb_policies_level(after));
+    bool ok =
+        ctl_admin_check_level(r->queue->leader, r->queue->targets, level,
+                              level > first_level ? CTL_POLICIES_NEWER : "setting policies") &&
+        find_losses(r, before, after, &losses);
     if (ok && cb_buf_len(&losses) > 0) {
         if (!r->cli->yes && !r->is_dry) {
             visit_differences(&r->change, append_difference, &differences);
@@ -226,9 +237,10 @@ static const char set_description[] =
     "Sets keys of the policy for PATTERN, and keeps its other keys. PATTERN is a tube's name, or "
     "the start of names and a *. For each key, the most specific pattern that has it applies. "
     "KEY=none turns a key off although a less specific pattern has it.\n\n"
-    "A TIME is whole seconds, such as 30s, 5m, 1h or 7d. A SIZE is bytes, such as 64k or 1.5g. If "
-    "the change would delete existing jobs at once, the command counts them and prompts for "
-    "confirmation.\n\n"
+    "A TIME is whole seconds, such as 30s, 5m, 1h30m or 7d. A SIZE is bytes, such as 64k or 1.5g. "
+    "A PATH selects one field, such as user.id, items[0].id or /user/id.\n\n"
+    "If the change would delete existing jobs at once, the command counts them and prompts for "
+    "confirmation. It prints a warning for keys that cannot work together.\n\n"
     "Keys:"
 #include "common/base/cb_policy.def"
     ;

@@ -4,6 +4,7 @@
 #include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
@@ -164,17 +165,6 @@ static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
     }
 }
 
-static bool
-supplies_a_key(const struct cb_policies *set, const struct cb_policy *p, struct cb_span tube)
-{
-    for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
-        if (ctl_policies_supplier(set, tube, key) == p) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struct cb_span tube)
 {
     const struct cb_policies *set = &all->set;
@@ -193,7 +183,7 @@ static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struc
     table = (struct cli_table){.align = "<"};
     cb_buf_append_str(&table.rows, "PATTERN\tACTIONS IN ALL ITS TUBES\n");
     for (const struct cb_policy *p = cb_policies_match(set, tube); p != NULL; p = p->parent) {
-        if (supplies_a_key(set, p, tube)) {
+        if (ctl_policies_supplies_a_key(set, p, tube)) {
             cb_buf_printf(&table.rows, "%.*s\t", CTL_TEXT(p->pattern));
             append_counts(&table.rows, all->counts[p - set->all]);
             cb_buf_append_str(&table.rows, "\n");
@@ -205,20 +195,21 @@ static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struc
 static json_t *json_of(const struct ctl_policies *all, const struct wire_tube_row *t)
 {
     const struct cb_policies *set = &all->set;
-    json_t *counts = json_object();
-    for (const struct cb_policy *p = cb_policies_match(set, t->name); p != NULL; p = p->parent) {
-        if (supplies_a_key(set, p, t->name)) {
-            char pattern[CB_TUBE_NAME_MAX + 2];
-            (void)snprintf(pattern, sizeof(pattern), "%.*s", CTL_TEXT(p->pattern));
-            ctl_json_set(counts, pattern, ctl_json_policy_counts(all, (uint32_t)(p - set->all)));
-        }
-    }
     json_t *object = json_object();
     ctl_json_set(object, "tube", ctl_json_tube(t));
     ctl_json_set(object, "policy", ctl_json_tube_policy(set, t->name));
-    ctl_json_set(object, "counts", counts);
+    ctl_json_set(object, "counts", ctl_json_tube_counts(all, t->name));
     ctl_json_set(object, "waits", t->ready > 0 ? json_string(wait_reason(t)) : json_null());
     return object;
+}
+
+static void print_advice(struct cli *cli, const struct view *v, struct cb_span tube)
+{
+    struct cb_buf advice = CB_BUF_NULL;
+    ctl_policy_advise_tube(&advice, &v->policies.set, tube, ctl_leader_level(v->queue->leader));
+    cli_flush(cli);
+    fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&advice)));
+    cb_buf_fini(&advice);
 }
 
 static enum cli_exit run_show(struct cli *cli)
@@ -236,14 +227,15 @@ static enum cli_exit run_show(struct cli *cli)
     const struct wire_tube_row *t = v->tubes.n > 0 ? &v->tubes.rows[0] : &absent;
     if (cli->json) {
         cli_print_json(cli, json_of(&v->policies, t));
-        return CLI_DONE;
-    }
-    if (cb_policies_match(&v->policies.set, t->name) != NULL) {
-        print_keys(&cli->out, &v->policies, t->name);
     } else {
-        cb_buf_printf(&cli->out, "No policy applies to %s.\n", name);
+        if (cb_policies_match(&v->policies.set, t->name) != NULL) {
+            print_keys(&cli->out, &v->policies, t->name);
+        } else {
+            cb_buf_printf(&cli->out, "No policy applies to %s.\n", name);
+        }
+        print_state(&cli->out, t);
     }
-    print_state(&cli->out, t);
+    print_advice(cli, v, t->name);
     return CLI_DONE;
 }
 
@@ -255,7 +247,8 @@ const struct cli_command cmd_policy_show = {
     .summary = "show a tube's policy and why its jobs wait",
     .description =
         "Shows each key that applies to TUBE with the pattern that supplies it, the "
-        "actions of those patterns, and why the tube's ready jobs wait. The tube need not exist.",
+        "actions of those patterns, and why the tube's ready jobs wait. It prints a warning for "
+        "keys that cannot work together. The tube need not exist.",
     .examples = "coolbeans policy show mail-eu",
     .effect = CLI_READS,
     .needs = CLI_NODES,

@@ -124,6 +124,38 @@ static void a_backup_of_format_2_is_read(void **state)
     fclose(in);
 }
 
+static bool expect_newer_policy(struct archive_sink *s, struct cb_span bytes)
+{
+    (void)s;
+    struct cb_policies set = {0};
+    assert_int_equal(cb_policies_decode(&set, bytes), CB_POLICIES_OK);
+    const struct cb_policy *p = cb_policies_match(&set, cb_span_str("mail-eu"));
+    assert_int_equal(cb_policy_get(p, CB_POLICY_RESEND_WINDOW)->n, 300);
+    assert_int_equal(cb_policy_get(p, CB_POLICY_RATE)->second, 86400);
+    assert_non_null(cb_policy_get(p, CB_POLICY_ON_DUPLICATE));
+    cb_policies_fini(&set);
+    sample_seen++;
+    return true;
+}
+
+/* It has no job, and "mail* unique=body rate=1000/d resend-window=5m on-duplicate=update". */
+static void a_backup_of_format_3_is_read(void **state)
+{
+    (void)state;
+    char bytes[] =
+        "\x43\x42\x42\x41\x43\x4b\x55\x50\x03\x00\x00\x00\x1f\x00\x00\x00\x20\x00\x00\x00\x78\x01"
+        "\x2b\xd5\x2e\xba\x9b\xf6\x74\x09\x33\x3b\x03\x04\xe8\x6f\x35\xb2\x5d\x71\xff\x8b\x04\x13"
+        "\x94\x0f\x00\x9e\x89\x07\xd1\xc7\x48\x23\x2a\x26\x00\x00\x00\x25\x00\x00\x00\x78\x01\x63"
+        "\x60\x80\x00\x26\x09\x20\xcd\x9a\x9b\x98\x99\xa3\x35\xc1\x82\x91\x81\xe1\x05\x7b\xc3\x62"
+        "\x56\x86\x35\x4c\x0c\x0c\x40\x0e\x00\x54\x95\x05\x7c\x2b\x77\x7b\x1d\x08\x00\x00\x00\x00"
+        "\x00\x00\x00\x78\x01\x03\x00\x00\x00\x00\x01\xc9\xdc\x3c\x31";
+    struct archive_sink sink = {.begin = expect_head, .policies = expect_newer_policy};
+    FILE *in = fmemopen(bytes, sizeof(bytes) - 1, "r");
+    assert_true(archive_file_read(in, "f", &sink, &error));
+    assert_int_equal(sample_seen, 1);
+    fclose(in);
+}
+
 static void invalid_notes_are_refused(void **state)
 {
     (void)state;
@@ -173,6 +205,7 @@ int main(void)
         cmocka_unit_test(a_backup_is_whole_or_refused),
         cmocka_unit_test(a_backup_of_format_1_is_read),
         cmocka_unit_test(a_backup_of_format_2_is_read),
+        cmocka_unit_test(a_backup_of_format_3_is_read),
         cmocka_unit_test(invalid_notes_are_refused),
         cmocka_unit_test(a_binlog_outlives_a_failed_draft_and_a_damaged_tail),
     };

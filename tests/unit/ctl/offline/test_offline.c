@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "ctl/offline/dump.h"
+#include "ctl/offline/machine.h"
 #include "ctl/offline/salvage.h"
 #include "ctl/offline/seed.h"
 #include "ctl/offline/survivor.h"
@@ -96,12 +97,49 @@ static void a_corrupt_log_leaves_the_stored_jobs(void **state)
     salvage_close(v);
 }
 
+/* Returns the feature level of a state with the policy, and a dead letter of `origin` in "mail". */
+static uint32_t seeded_level(enum cb_policy_key key, const char *origin)
+{
+    struct cb_buf set = CB_BUF_NULL;
+    struct cb_buf extras = CB_BUF_NULL;
+    struct cb_policy policy = {.pattern = cb_span_str("m*")};
+    policy.values[key] = (struct cb_policy_value){.is_set = true, .n = 60};
+    cb_policy_encode(&set, &policy);
+    machine_put_extras(&extras,
+                       (struct cb_extras){.origin = cb_span_str(origin), .is_abandoned = 1});
+    const struct archive_job job = {.id = 1,
+                                    .state = ARCHIVE_READY,
+                                    .ttr_s = 1,
+                                    .tube = cb_span_str("mail"),
+                                    .body = cb_span_str("x"),
+                                    .extras = cb_buf_span(&extras)};
+    struct machine_builder b;
+    struct archive_sink *sink = machine_sink(&b, SAMPLE_NS, 0);
+    assert_true(sink->begin(sink, &(struct archive_head){.next_id = 2}) &&
+                archive_give_policies(sink, cb_buf_span(&set)) && sink->job(sink, &job) &&
+                sink->end(sink, true));
+    uint32_t level = jsm_level(b.machine);
+    jsm_destroy(b.machine);
+    cb_buf_fini(&set);
+    cb_buf_fini(&extras);
+    return level;
+}
+
+static void a_copy_has_the_lowest_feature_level_that_keeps_its_jobs(void **state)
+{
+    (void)state;
+    assert_int_equal(seeded_level(CB_POLICY_EXPIRE, "other"), JSM_LEVEL_OPERATOR);
+    assert_int_equal(seeded_level(CB_POLICY_EXPIRE, "more"), JSM_LEVEL_RECEIPTS);
+    assert_int_equal(seeded_level(CB_POLICY_RESEND_WINDOW, "other"), JSM_LEVEL_RECEIPTS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_is_a_cluster_of_one_with_the_jobs),
         cmocka_unit_test(its_dump_has_the_jobs),
         cmocka_unit_test(nothing_is_seeded_over_it_or_for_nobody),
+        cmocka_unit_test(a_copy_has_the_lowest_feature_level_that_keeps_its_jobs),
         cmocka_unit_test(a_corrupt_log_leaves_the_stored_jobs),
     };
     return cmocka_run_group_tests(tests, seed, clean_up);

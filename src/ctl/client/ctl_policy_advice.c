@@ -1,0 +1,231 @@
+#include "ctl/client/ctl_policy_advice.h"
+
+#include <inttypes.h>
+
+#include "common/base/cb_math.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_policy_path.h"
+#include "ctl/client/ctl_policy_text.h"
+
+/* Limits the warnings of one command, since a file can have thousands of similar policies. */
+#define WARNINGS_MAX 20
+
+struct advice {
+    struct cb_buf *out;
+    const struct cb_policies *set;
+    uint32_t level;
+    struct cb_span subject; /* a pattern or a tube */
+    const struct cb_policy *policy;
+    bool is_tube;
+    unsigned n_warnings;
+    struct cb_buf overflow; /* the warnings beyond WARNINGS_MAX */
+    bool has_dedup_window;
+};
+
+static const struct cb_policy_value *get(const struct advice *a, enum cb_policy_key key)
+{
+    return cb_policy_get(a->policy, key);
+}
+
+/* A pattern that only inherits the key would repeat the warning of a wider pattern. */
+static bool is_own(const struct advice *a, enum cb_policy_key key)
+{
+    return a->is_tube || a->policy->values[key].is_set;
+}
+
+/* Starts a warning about the key. Returns the buffer for the rest of the line. */
+static struct cb_buf *warn(struct advice *a, enum cb_policy_key key)
+{
+    struct cb_buf *out = a->n_warnings++ < WARNINGS_MAX ? a->out : &a->overflow;
+    cb_buf_printf(out, "warning: %.*s: %s=", CTL_TEXT(a->subject), cb_policy_specs[key].name);
+    ctl_policy_format_value(out, key, get(a, key));
+    return out;
+}
+
+/* ---- keys without effect ---- */
+
+static const struct dependency {
+    enum cb_policy_key key, needs, or_needs;
+} dependencies[] = {
+    {CB_POLICY_COUNT_RELEASES, CB_POLICY_MAX_ATTEMPTS, CB_POLICY_BACKOFF},
+    {CB_POLICY_DEAD_LETTER, CB_POLICY_MAX_ATTEMPTS, CB_POLICY_EXPIRE},
+    {CB_POLICY_ON_DUPLICATE, CB_POLICY_UNIQUE, CB_POLICY_UNIQUE},
+};
+
+/* A wide pattern may set a key for narrower ones, which follow it in the set. */
+static bool has_effect(const struct advice *a, const struct dependency *d)
+{
+    const struct cb_policy *end = a->is_tube ? a->policy + 1 : a->set->all + a->set->n;
+    for (const struct cb_policy *p = a->policy;
+         p < end && cb_policy_covers(a->policy->pattern, p->pattern); p++) {
+        if (cb_policy_get(p, d->key) == get(a, d->key) &&
+            (cb_policy_get(p, d->needs) != NULL || cb_policy_get(p, d->or_needs) != NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_dependency(struct advice *a, const struct dependency *d)
+{
+    if (get(a, d->key) != NULL && is_own(a, d->key) && !has_effect(a, d)) {
+        bool has_two = d->or_needs != d->needs;
+        cb_buf_printf(warn(a, d->key), " has no effect without %s%s%s\n",
+                      cb_policy_specs[d->needs].name, has_two ? " or " : "",
+                      has_two ? cb_policy_specs[d->or_needs].name : "");
+    }
+}
+
+static void check_path(struct advice *a)
+{
+    const struct cb_policy_value *unique = get(a, CB_POLICY_UNIQUE);
+    struct cb_span key = unique != NULL ? ctl_policy_path_odd_key(unique->text) : CB_SPAN_NULL;
+    if (key.len > 0 && is_own(a, CB_POLICY_UNIQUE)) {
+        cb_buf_printf(warn(a, CB_POLICY_UNIQUE),
+                      " matches only bodies with a key that is literally named \"%.*s\"; if they "
+                      "have none, set a path such as json:items[0].id\n",
+                      CTL_TEXT(key));
+    }
+}
+
+/* ---- retries and expiry ---- */
+
+/* Returns a lower limit for the delays of `retries` retries together, in seconds. */
+static uint64_t least_delay_s(const struct cb_policy_value *backoff, uint64_t retries)
+{
+    uint64_t sum = 0;
+    for (uint64_t delay = backoff->n; retries > 0; delay = cb_min(2 * delay, backoff->second)) {
+        uint64_t times = delay == backoff->second ? retries : 1;
+        sum += times * cb_max(delay * 3 / 4, backoff->n); /* the jitter is a quarter */
+        retries -= times;
+    }
+    return sum;
+}
+
+static void check_backoff(struct advice *a)
+{
+    const struct cb_policy_value *backoff = get(a, CB_POLICY_BACKOFF);
+    const struct cb_policy_value *attempts = get(a, CB_POLICY_MAX_ATTEMPTS);
+    const struct cb_policy_value *expire = get(a, CB_POLICY_EXPIRE);
+    if (backoff == NULL || !(is_own(a, CB_POLICY_BACKOFF) || is_own(a, CB_POLICY_MAX_ATTEMPTS) ||
+                             is_own(a, CB_POLICY_EXPIRE))) {
+        return;
+    }
+    if (attempts != NULL && attempts->n == 1) {
+        if (is_own(a, CB_POLICY_BACKOFF)) {
+            cb_buf_append_str(warn(a, CB_POLICY_BACKOFF), " has no effect with max-attempts=1\n");
+        }
+    } else if (expire != NULL && expire->n <= backoff->n) {
+        cb_buf_append_str(warn(a, CB_POLICY_EXPIRE),
+                          " is not longer than the first backoff, so a failed job expires before "
+                          "its retry; raise expire, or lower backoff\n");
+    } else if (expire != NULL && attempts != NULL && get(a, CB_POLICY_DEAD_LETTER) == NULL &&
+               expire->n <= least_delay_s(backoff, attempts->n - 1)) {
+        cb_buf_printf(warn(a, CB_POLICY_EXPIRE),
+                      " passes during the backoff of %" PRIu64 " attempts, so a failing job is "
+                      "deleted and not buried; raise expire, or set dead-letter\n",
+                      attempts->n);
+    }
+}
+
+static void check_rate(struct advice *a)
+{
+    const struct cb_policy_value *rate = get(a, CB_POLICY_RATE);
+    const struct cb_policy_value *expire = get(a, CB_POLICY_EXPIRE);
+    if (rate != NULL && expire != NULL && expire->n <= rate->second &&
+        (is_own(a, CB_POLICY_RATE) || is_own(a, CB_POLICY_EXPIRE))) {
+        cb_buf_printf(warn(a, CB_POLICY_EXPIRE),
+                      " is not longer than the period of rate, so all but %" PRIu64
+                      " job%s of a burst expire; raise expire, or use a shorter period\n",
+                      rate->n, ctl_text_plural(rate->n));
+    }
+}
+
+/* An `expire` that is set for dead-letter tubes alone is their intended retention. */
+static void check_dead_letters(struct advice *a)
+{
+    const struct cb_policy_value *target = get(a, CB_POLICY_DEAD_LETTER);
+    const struct cb_policy *there = target != NULL ? cb_policies_match(a->set, target->text) : NULL;
+    const struct cb_policy_value *expire = cb_policy_get(there, CB_POLICY_EXPIRE);
+    if (expire == NULL || cb_policy_get(there, CB_POLICY_DEAD_LETTER) != NULL ||
+        !is_own(a, CB_POLICY_DEAD_LETTER)) {
+        return;
+    }
+    const struct cb_policy *owner = &a->set->all[expire->owner];
+    bool is_shared = cb_policy_covers(owner->pattern, a->subject);
+    if (is_shared ? a->level < CB_POLICY_LEVEL_SPARES
+                  : cb_policy_get(owner, CB_POLICY_DEAD_LETTER) != NULL) {
+        struct cb_buf *out = warn(a, CB_POLICY_DEAD_LETTER);
+        cb_buf_printf(out,
+                      " inherits expire from '%.*s', which deletes the dead letters%s; to keep "
+                      "them, run: coolbeans policy set '%.*s' expire=none\n",
+                      CTL_TEXT(owner->pattern), is_shared ? " until all members are upgraded" : "",
+                      CTL_TEXT(target->text));
+    }
+}
+
+/* ---- all checks ---- */
+
+static void check(struct advice *a)
+{
+    for (size_t i = 0; i < sizeof(dependencies) / sizeof(dependencies[0]); i++) {
+        check_dependency(a, &dependencies[i]);
+    }
+    check_path(a);
+    check_backoff(a);
+    check_rate(a);
+    check_dead_letters(a);
+    a->has_dedup_window |= get(a, CB_POLICY_DEDUP_WINDOW) != NULL;
+}
+
+static void finish(struct advice *a)
+{
+    if (a->n_warnings > WARNINGS_MAX) {
+        cb_buf_printf(a->out,
+                      "warning: and %u more; 'coolbeans policy show TUBE' checks one tube\n",
+                      a->n_warnings - WARNINGS_MAX);
+    }
+    if (a->has_dedup_window) {
+        cb_buf_printf(a->out,
+                      "note: dedup-window also drops a put that repeats a body on purpose, such as "
+                      "a framework's retry; resend-window%s drops only resent puts\n",
+                      a->level < cb_policy_specs[CB_POLICY_RESEND_WINDOW].level
+                          ? ", once all members are upgraded,"
+                          : "");
+    }
+    cb_buf_fini(&a->overflow);
+}
+
+void ctl_policy_advise_pattern(struct cb_buf *out,
+                               const struct cb_policies *set,
+                               struct cb_span pattern,
+                               uint32_t level)
+{
+    struct advice a = {.out = out, .set = set, .level = level};
+    for (uint32_t i = 0; i < set->n; i++) {
+        a.policy = &set->all[i];
+        a.subject = a.policy->pattern;
+        const struct cb_policy_value *target = get(&a, CB_POLICY_DEAD_LETTER);
+        if (cb_policy_covers(pattern, a.subject) || cb_policy_covers(a.subject, pattern)) {
+            check(&a);
+        } else if (target != NULL && cb_policy_covers(pattern, target->text)) {
+            check_dead_letters(&a);
+        }
+    }
+    finish(&a);
+}
+
+void ctl_policy_advise_tube(struct cb_buf *out,
+                            const struct cb_policies *set,
+                            struct cb_span tube,
+                            uint32_t level)
+{
+    struct advice a = {.out = out,
+                       .set = set,
+                       .level = level,
+                       .subject = tube,
+                       .policy = cb_policies_match(set, tube),
+                       .is_tube = true};
+    check(&a);
+    finish(&a);
+}
