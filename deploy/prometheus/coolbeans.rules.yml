@@ -172,3 +172,12 @@ groups:
           summary: "{{ $labels.instance }} replies OUT_OF_MEMORY to puts"
           description: "The cluster or a tube's policy has reached max-jobs or max-bytes, or disks or memory are full."
           runbook: TROUBLESHOOTING.md#puts-fail
+      - alert: CoolbeansPutsForgotten
+        expr: >-
+          max by (job, pattern) (increase(coolbeans_policy_actions_total{action="forgotten"}[10m])
+          and on (job, instance) coolbeans_serving == 1) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Puts of {{ $labels.pattern }} are forgotten before their window ends"
+          description: "A resend of such a put creates a second job. Shorten the window, or replace dedup-window by resend-window."
+          runbook: TROUBLESHOOTING.md#duplicate-jobs

@@ -68,5 +68,8 @@ void metrics_policies(const struct jsm *m, struct cb_buf *out)
     metrics_gauge_of(out, "coolbeans_other_policies",
                      "Policies with actions that have no series of their own.",
                      cb_excess(n, METRICS_POLICIES_MAX));
+    metrics_gauge_of(out, "coolbeans_remembered_puts",
+                     "Puts that dedup-window and resend-window remember.",
+                     jsm_read_resend_count(m));
     cb_free(active);
 }

@@ -1,6 +1,7 @@
 #include "ctl/cmd/health/doctor_facts.h"
 
 #include <netdb.h>
+#include <uv.h>
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
@@ -8,6 +9,8 @@
 
 /* Generous, since it has answered a moment ago. */
 #define STATUS_TIMEOUT_NS (5 * CB_NS_PER_S)
+/* The time between two reads of the policies' counts. */
+#define SAMPLE_MS 1000
 
 static const char *why_unresolved(const char *address)
 {
@@ -39,6 +42,7 @@ static struct doctor_member member_of(const struct ctl_member *m)
         COUNTER(certificate_expires_s),
         COUNTER(certificate_renew_by_s),
         COUNTER(scrub_damaged_segments),
+        COUNTER(remembered_puts),
         .has_limits = ctl_status_counter(m, "configured_max_jobs") != NULL,
         COUNTER(configured_max_jobs),
         COUNTER(configured_max_bytes),
@@ -60,6 +64,30 @@ static void ask_for_proxies(struct doctor_facts *f, const struct ctl_member *lea
     wire_status_fini(&s);
 }
 
+static uint64_t count_forgotten(const struct ctl_policies *all)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < all->set.n; i++) {
+        sum += all->counts[i][CB_ACTION_FORGOTTEN];
+    }
+    return sum;
+}
+
+static void ask_for_policies(struct doctor_facts *f, const struct ctl_member *leader)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    const struct ctl_targets only = {.v = {leader->dialed}, .n = 1, .cluster = f->status.cluster};
+    struct ctl_leader *l = ctl_leader_open(&only, &ignored);
+    f->forgotten_puts = ctl_policies_read(l, &f->policies) ? count_forgotten(&f->policies) : 0;
+    if (f->forgotten_puts > 0) {
+        uv_sleep(SAMPLE_MS);
+        f->is_forgetting =
+            ctl_policies_read(l, &f->policies) && count_forgotten(&f->policies) > f->forgotten_puts;
+    }
+    ctl_leader_close(l);
+    cb_buf_fini(&ignored);
+}
+
 void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t)
 {
     *f = (struct doctor_facts){.now_s = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S};
@@ -69,6 +97,7 @@ void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t)
     }
     if (ctl_status_leader(&f->status) != NULL) {
         ask_for_proxies(f, ctl_status_leader(&f->status));
+        ask_for_policies(f, ctl_status_leader(&f->status));
     }
 }
 
@@ -76,4 +105,5 @@ void doctor_facts_fini(struct doctor_facts *f)
 {
     cb_free(f->proxies);
     cb_free(f->locked_out);
+    ctl_policies_fini(&f->policies);
 }

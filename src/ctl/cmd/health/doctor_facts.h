@@ -1,6 +1,6 @@
 /* What can be learnt of a cluster: members are asked, and proxies have told their leader.
  *
- * Owns:     the lists of proxies.
+ * Owns:     the lists of proxies, and the policies.
  * Does not: judge anything.
  * Threads:  one; gathering blocks.
  * Errors:   none. A number is 0 when its process is down, or too old to tell it. */
@@ -8,6 +8,7 @@
 #define CB_CTL_CMD_HEALTH_DOCTOR_FACTS_H
 
 #include "common/wire/wire_cluster.h"
+#include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
 
@@ -20,6 +21,7 @@ struct doctor_member {
     uint64_t body_cache;
     uint64_t certificate_expires_s, certificate_renew_by_s;
     uint64_t scrub_damaged_segments;
+    uint64_t remembered_puts;
     bool has_limits; /* releases up to 0.2.0 do not report the next two */
     uint64_t configured_max_jobs, configured_max_bytes;
 };
@@ -32,6 +34,9 @@ struct doctor_facts {
     uint32_t n_proxies;
     struct wire_watch *locked_out;
     uint32_t n_locked_out;
+    struct ctl_policies policies; /* empty if they cannot be read */
+    uint64_t forgotten_puts;      /* by all policies together */
+    bool is_forgetting;           /* that number rose while it was watched */
 };
 
 void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t);

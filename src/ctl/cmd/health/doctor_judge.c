@@ -6,6 +6,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "ctl/cli/ctl_text.h"
 
 /* Where the alerts of deploy/prometheus look at the same thing, they have the same bound. */
 #define LAG_MAX 10000
@@ -15,6 +16,8 @@
 /* Slower than a turning disk. The first few writes compete with the start, and prove nothing. */
 #define WRITE_MAX_US 25000
 #define WRITES_MIN 100
+/* A full table of remembered puts is a little below its limit just after some have expired. */
+#define REMEMBERED_FULL (CB_RESENDS_MAX / 100 * 95)
 
 #define X(name, severity, section, why, fix)                                                       \
     static const struct doctor_check check_##name = {#name, severity,                              \
@@ -165,6 +168,29 @@ static void judge_quorum(const struct visit *v)
     }
     if (ctl_status_problem(s)[0] != '\0') {
         found(v, &check_puts_refused, "%s", ctl_status_problem(s));
+    }
+}
+
+/* The counts never fall, so each finding also depends on something that can change back. */
+static void judge_policies(const struct visit *v)
+{
+    const struct doctor_facts *f = v->facts;
+    const struct ctl_policies *all = &f->policies;
+    uint64_t remembered = f->members[v->leader - f->status.members].remembered_puts;
+    for (uint32_t i = 0; i < all->set.n; i++) {
+        const struct cb_policy *p = &all->set.all[i];
+        const uint64_t *counts = all->counts[i];
+        if (p->values[CB_POLICY_UNIQUE].text.len > 0 && counts[CB_ACTION_KEY_MISSING] > 0 &&
+            counts[CB_ACTION_DUPLICATE] == 0) {
+            found(v, &check_unique_key_missing,
+                  "unique of '%.*s' has found no duplicate; bodies without its field: %" PRIu64,
+                  CTL_TEXT(p->pattern), counts[CB_ACTION_KEY_MISSING]);
+        }
+    }
+    if (f->is_forgetting || remembered >= REMEMBERED_FULL) {
+        found(v, &check_puts_forgotten,
+              "%" PRIu64 " of at most %d puts are remembered, and %" PRIu64 " were forgotten early",
+              remembered, CB_RESENDS_MAX, f->forgotten_puts);
     }
 }
 
@@ -358,6 +384,9 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
         .facts = f, .leader = ctl_status_leader(s), .subject = "cluster", .report = out};
     *out = (struct doctor_report){.n = 0};
     judge_quorum(&v);
+    if (v.leader != NULL) {
+        judge_policies(&v);
+    }
     for (unsigned i = 0; i < s->n; i++) {
         v.subject = doctor_name_of(&s->members[i]);
         judge_member(&v, &s->members[i], &f->members[i]);

@@ -185,6 +185,19 @@ static void many_policies_are_bounded(void **state)
     jsm_script_destroy(s);
 }
 
+static void remembered_puts_are_counted(void **state)
+{
+    (void)state;
+    struct jsm_script *s = script_with_policies(
+        (struct cb_policy){.values = {[CB_POLICY_DEDUP_WINDOW] = {.n = 60, .is_set = true}}});
+    struct cb_buf b = CB_BUF_NULL;
+    jsm_script_run(s, "c1> use t000; c1> put 0 0 60 a; c1> put 0 0 60 a; c1> put 0 0 60 b\n");
+    metrics_jobs(jsm_script_machine(s), 0, &b);
+    assert_has(text_of(&b), "coolbeans_remembered_puts 2");
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
 static void a_leader_tells_who_counts(void **state)
 {
     (void)state;
@@ -236,6 +249,7 @@ int main(void)
         cmocka_unit_test(many_tubes_are_bounded),
         cmocka_unit_test(a_throttled_tube_gives_the_reason),
         cmocka_unit_test(many_policies_are_bounded),
+        cmocka_unit_test(remembered_puts_are_counted),
         cmocka_unit_test(a_leader_tells_who_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -98,6 +98,29 @@ static void faults_of_the_cluster(void **state)
     expect("x:1 other_cluster, y:1 no_member");
 }
 
+static void findings_about_policies_end_with_their_cause(void **state)
+{
+    (void)state;
+    struct cb_policy policy = {.pattern = cb_span_str("t")};
+    policy.values[CB_POLICY_UNIQUE].text = cb_span_str("id");
+    uint64_t counts[1][CB_ACTION_END] = {{0}};
+    const struct ctl_policies policies = {.set = {.all = &policy, .n = 1}, .counts = counts};
+    healthy(3);
+    facts.is_forgetting = true;
+    expect("cluster puts_forgotten");
+    facts.members[0].remembered_puts = CB_RESENDS_MAX;
+    expect("cluster puts_forgotten");
+    facts.forgotten_puts = 7;
+    facts.members[0].remembered_puts = CB_RESENDS_MAX / 2;
+    expect("");
+    facts.policies = policies;
+    counts[0][CB_ACTION_KEY_MISSING] = 1;
+    expect("cluster unique_key_missing");
+    facts.policies = policies;
+    counts[0][CB_ACTION_DUPLICATE] = 1;
+    expect("");
+}
+
 static void faults_of_members(void **state)
 {
     (void)state;
@@ -332,6 +355,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_newer_program_does_not_mend_a_certificate),
         cmocka_unit_test(faults_of_the_cluster),
+        cmocka_unit_test(findings_about_policies_end_with_their_cause),
         cmocka_unit_test(faults_of_members),
         cmocka_unit_test(resources_on_both_sides_of_their_bounds),
         cmocka_unit_test(faults_of_proxies),
