@@ -63,6 +63,14 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_LOAD_BEGIN] = 3, [CB_OP_LOAD_PAUSE] = 4, [CB_OP_LOAD_JOB] = 36}},
     {"policies", 2, 8, 4, 10, 60, 4, 4, 30, 3, 0, 50, POLICIES},
     {"policies, few workers", 2, 3, 2, 40, 80, 20, 3, 15, 2, 0, 50, POLICIES},
+    {"resends", 3, 4, 2, 12, 60, 3, 3, 5, 12, 0, 50,
+     .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 8, [CB_OP_CONN_HALF_CLOSE] = 4,
+                 [CB_OP_CONN_ABORT] = 2, [CB_OP_CONN_SET] = 3, [CB_OP_PUT] = 4,
+                 [CB_OP_PUT_TRACKED] = 60, [CB_OP_CONN_RECEIVED] = 4, [CB_OP_CONN_DOUBT] = 6,
+                 [CB_OP_RESERVE] = 6, [CB_OP_RESERVE_WITH_TIMEOUT] = 8, [CB_OP_RESERVE_JOB] = 6,
+                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_BURY] = 3, [CB_OP_TOUCH] = 2,
+                 [CB_OP_KICK] = 2, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1,
+                 [CB_OP_REDRIVE] = 1, [CB_OP_DELETE_HERE] = 2}},
 };
 /* clang-format on */
 
@@ -124,7 +132,7 @@ static uint64_t pick_conn(struct cb_rng *rng,
     for (uint32_t tries = 0; tries < 8; tries++) {
         number = 1 + below(rng, p->conns);
         const struct model_conn *c = model_conn(m, session, number);
-        if (c != NULL && (!c->waiting || percent(rng, 3))) {
+        if (c != NULL && (!c->waiting || percent(rng, m->policies.n > 0 ? 15 : 3))) {
             break;
         }
     }
@@ -204,6 +212,16 @@ static struct cb_span make_tube_list(struct cb_rng *rng, const struct lockstep_p
     return keep(&text);
 }
 
+static bool has_resend_window(struct cb_span policies)
+{
+    struct cb_policies set;
+    bool has =
+        cb_policies_decode(&set, policies) == CB_POLICIES_OK &&
+        cb_policy_get(cb_policies_match(&set, tube_name(0)), CB_POLICY_RESEND_WINDOW) != NULL;
+    cb_policies_fini(&set);
+    return has;
+}
+
 static struct cb_command make_policy_operation(struct cb_rng *rng,
                                                const struct lockstep_profile *p,
                                                const struct model *m,
@@ -221,7 +239,12 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
                                                             : CB_SPAN_NULL};
     }
     const struct cb_span tubes[] = {tube_name(0), tube_name(1), tube_name(2), tube_name(3)};
-    lockstep_policies(rng, tubes, 4, &bytes);
+    bool wants_resends =
+        p->weights[CB_OP_PUT_TRACKED] > 0 && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 80);
+    do {
+        cb_buf_clear(&bytes);
+        lockstep_policies(rng, tubes, 4, (uint32_t)m->level, &bytes);
+    } while (wants_resends && !has_resend_window(cb_buf_span(&bytes)));
     return (struct cb_command){.op = CB_OP_POLICIES_SET,
                                .position = m->policies_version + percent(rng, 5),
                                .body = keep(&bytes)};
@@ -268,7 +291,7 @@ static struct cb_command make_command(struct cb_rng *rng,
                                       uint64_t session)
 {
     struct cb_command q = {.op = pick_op(rng, p)};
-    bool adds_job = q.op == CB_OP_PUT || q.op == CB_OP_LOAD_JOB;
+    bool adds_job = cb_op_is_put(q.op) || q.op == CB_OP_LOAD_JOB;
     if (m->n_jobs > p->jobs_soft_max && adds_job && percent(rng, 80)) {
         q.op = CB_OP_DELETE;
     }
@@ -291,6 +314,7 @@ static struct cb_command make_command(struct cb_rng *rng,
     }
     switch ((int)q.op) {
     case CB_OP_PUT:
+    case CB_OP_PUT_TRACKED:
         q.ttr = below(rng, p->ttr_max + 1);
         q.age_ns = percent(rng, 90) ? 0 : cb_rng_below(rng, 2 * m->now + 1);
         q.body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
@@ -328,6 +352,8 @@ static struct cb_command make_command(struct cb_rng *rng,
         break;
     case CB_OP_CONN_DROP:
     case CB_OP_CONN_ABORT:
+    case CB_OP_CONN_RECEIVED:
+    case CB_OP_CONN_DOUBT:
         q.position = s != NULL ? s->last_request - below(rng, s->last_request / 4 + 1) : 0;
         break;
     case CB_OP_DELETE_HERE_IF:
@@ -344,6 +370,14 @@ static struct cb_command make_command(struct cb_rng *rng,
         break;
     default:
         break;
+    }
+    if (q.op == CB_OP_PUT_TRACKED) {
+        q.position = s != NULL && percent(rng, 50) ? s->last_request : 0;
+    }
+    if (q.op == CB_OP_PUT_TRACKED && percent(rng, 80)) { /* a resend repeats these too */
+        q.pri = 5;
+        q.delay = 0;
+        q.ttr = 1;
     }
     if (q.op == CB_OP_RELEASE || q.op == CB_OP_BURY || q.op == CB_OP_DELETE_HERE ||
         (q.op >= CB_OP_RESERVE_JOB && q.op <= CB_OP_TOUCH) || q.op == CB_OP_KICK_JOB) {

@@ -44,6 +44,7 @@ make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
 void lockstep_policies(struct cb_rng *rng,
                        const struct cb_span *tubes,
                        uint32_t n_tubes,
+                       uint32_t level,
                        struct cb_buf *out)
 {
     static const char *const prefixes[] = {"*", "t*", "tube-*", "tube-1*", "default*"};
@@ -55,7 +56,8 @@ void lockstep_policies(struct cb_rng *rng,
                                                    : tubes[cb_rng_below(rng, n_tubes)]};
         uint32_t keys_in_six = cb_rng_chance(rng, 1, 3) ? 5 : 2; /* some show how keys interact */
         for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
-            if (cb_rng_chance(rng, keys_in_six, 6)) {
+            bool is_known = cb_policy_specs[key].level <= level || cb_rng_chance(rng, 1, 20);
+            if (is_known && cb_rng_chance(rng, keys_in_six, 6)) {
                 p.values[key] =
                     make_value(rng, (enum cb_policy_key)key, tubes[cb_rng_below(rng, n_tubes)]);
             }

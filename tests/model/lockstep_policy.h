@@ -5,10 +5,11 @@
 #include "common/base/cb_rng.h"
 #include "model/model.h"
 
-/* Appends a set for these tubes. Now and then it has a cycle of dead-letter tubes. */
+/* Appends a set for these tubes. Now and then it has a cycle of dead-letter tubes, or a key above `level`. */
 void lockstep_policies(struct cb_rng *rng,
                        const struct cb_span *tubes,
                        uint32_t n_tubes,
+                       uint32_t level,
                        struct cb_buf *out);
 /* Returns a job for which `wanted` holds if there is one, mostly; NULL if there is no job. */
 const struct model_job *lockstep_pick_job(struct cb_rng *rng,

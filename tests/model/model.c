@@ -36,6 +36,7 @@ static void session_end(struct model *m, struct model_session *s)
     for (uint32_t i = 0; i < m->n_conns; i++) {
         if (m->conns[i]->session == s) {
             model_stop_waiting(m, m->conns[i]);
+            model_doubt(m, m->conns[i]);
         }
     }
     for (uint32_t i = 0; i < m->n_sessions; i++) {
@@ -117,7 +118,7 @@ static void session_ack(struct model *m, struct model_session *s, uint64_t numbe
 
 /* ---- time ---- */
 
-enum event_kind { REFILL, PAUSE_END, DELAY_END, TTR_END, DEADLINE_NEAR, WAIT_END };
+enum event_kind { REFILL, PAUSE_END, STANDBY_END, DELAY_END, TTR_END, DEADLINE_NEAR, WAIT_END };
 
 struct event {
     uint64_t at;
@@ -162,8 +163,11 @@ static struct event next_event(const struct model *m)
     for (uint32_t i = 0; m->n_waiting > 0 && i < m->n_conns; i++) {
         struct model_conn *c = m->conns[i];
         if (c->waiting && !c->session->detached) {
-            earlier(&e, c->wait_end, WAIT_END, c->arrival, c);
+            earlier(&e, c->wait_end, c->ends_soon ? DEADLINE_NEAR : WAIT_END, c->arrival, c);
         }
+    }
+    for (uint32_t i = 0; i < m->n_standbys; i++) {
+        earlier(&e, m->standbys[i].put.until, STANDBY_END, m->standbys[i].order, &m->standbys[i]);
     }
     return e;
 }
@@ -183,12 +187,16 @@ static void happen(struct model *m, struct event e)
         model_match(m);
         model_tube_maybe_die(m, t);
         break;
+    case STANDBY_END:
+        model_run_standby(m, e.what);
+        break;
     case DELAY_END:
         model_make_ready(m, j);
         break;
     case TTR_END:
         j->timeouts++;
         m->job_timeouts++;
+        model_note_timeout(m, j);
         model_give_back(m, j, CB_FAILURE_TTR, 0);
         break;
     case DEADLINE_NEAR:
@@ -264,6 +272,7 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
         s->suspended = false;
         if (s->detached) {
             s->detached = false;
+            model_reattached(m, s);
             for (uint32_t i = 0; i < m->n_jobs; i++) {
                 struct model_job *j = m->jobs[i];
                 j->is_blameless |= j->state == JSM_JOB_RESERVED && j->holder->session == s;
@@ -304,6 +313,7 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
         item(m, index, &entry->items[i]);
         model_serve_gates(m);
     }
+    model_serve_gates(m);
 }
 
 struct model *model_create(void)

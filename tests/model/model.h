@@ -59,6 +59,19 @@ struct model_bucket {
 struct model_resend {
     struct model_bytes tube, body;
     uint64_t id, at, until;
+    uint64_t late[8]; /* the `order` of connections whose TTR for the job expired */
+    uint32_t n_late;
+    bool is_old;     /* from before feature level 6 */
+    bool is_tracked; /* of resend-window, and the rest is set */
+    uint32_t pri, delay, ttr;
+    struct model_conn *conn; /* NULL: it is in doubt */
+    uint64_t request;
+};
+
+/* A put that becomes a job at `until`, unless the connection of `put` fails before. */
+struct model_standby {
+    struct model_resend put;
+    uint64_t order;
 };
 
 struct model_tube {
@@ -86,8 +99,9 @@ struct model_job {
     uint32_t reserves, timeouts, releases, buries, kicks;
     struct model_bytes body;
     uint32_t attempts, attempts_before, failure;
-    uint64_t due_age;  /* when it was first due */
-    bool is_blameless; /* this reservation cannot fail by its TTR or by a disconnect */
+    uint32_t open_runs; /* with a key: reservations that their worker has not ended */
+    uint64_t due_age;   /* when it was first due */
+    bool is_blameless;  /* this reservation cannot fail by its TTR or by a disconnect */
     struct model_bytes origin;
     struct model_bytes key_path, key; /* `unique` at its put; key.ptr is NULL without one */
 };
@@ -99,9 +113,11 @@ struct model_conn {
     struct model_tube **watched;
     uint32_t n_watched;
     bool producer, worker, half_closed, waiting;
-    bool was_set; /* by a request: its proxy knows of feature level 3 */
-    bool ended;   /* it is gone, but what it held is still reserved */
+    bool was_set;   /* by a request: its proxy knows of feature level 3 */
+    bool ended;     /* it is gone, but what it held is still reserved */
+    uint64_t order; /* of opening */
     uint64_t wait_request, wait_end, arrival;
+    bool ends_soon; /* the wait ends with DEADLINE_SOON, because a command has overtaken it */
 };
 
 struct model_session {
@@ -153,15 +169,19 @@ struct model {
     struct model_source **sources;
     struct cb_reply *replies; /* of the last entry; they own their notes */
     uint32_t n_sources, n_replies;
-    uint64_t n_loaded; /* jobs */
+    uint64_t n_loaded; /* jobs that were created without a reply to a client */
     struct cb_policies policies;
     uint64_t policies_version;
     uint64_t (*policy_counts)[CB_ACTION_END]; /* by policy */
     uint64_t n_actions[CB_ACTION_END];        /* of all policies that ever were */
-    uint64_t n_expired_deleted;
-    struct model_resend *resends;
-    uint32_t n_resends;
-    bool is_by_id; /* during reserve-job, which no policy holds back */
+    uint64_t n_removed;                       /* jobs that a policy has deleted */
+    uint64_t n_absorbed;                      /* puts that got INSERTED and no new job */
+    uint64_t n_standbys_kept, n_standbys_run;
+    struct model_resend *resends; /* oldest first */
+    struct model_standby *standbys;
+    uint32_t n_resends, n_standbys;
+    const struct model_tube *kept_tube; /* a standby is being put into it */
+    bool is_by_id;                      /* during reserve-job, which no policy holds back */
     /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */
     void (*on_closed_grant)(
         void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);

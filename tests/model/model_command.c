@@ -2,45 +2,8 @@
 #include "model/model_work.h"
 
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
-
-bool model_has_room(const struct model *m, const struct cb_command *q)
-{
-    return !m->short_of_space && (m->limits.jobs == 0 || m->n_jobs + 1 <= m->limits.jobs) &&
-           (m->limits.bytes == 0 || model_body_bytes(m) + q->body.len <= m->limits.bytes);
-}
-
-static void put(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
-{
-    c->producer = true;
-    uint64_t id = m->short_of_space ? 0 : model_absorb_put(m, c->used, q->body);
-    if (id != 0) {
-        model_answer(m, c,
-                     (struct jsm_result){.request = request, .outcome = JSM_INSERTED, .id = id});
-        return;
-    }
-    if (!model_has_room(m, q) || model_tube_is_full(m, c->used, q->body)) {
-        model_answer_plain(m, c, request, JSM_OUT_OF_MEMORY);
-        return;
-    }
-    struct model_job *j = cb_calloc(1, sizeof *j);
-    j->id = ++m->last_id;
-    j->tube = c->used;
-    j->pri = q->pri;
-    j->delay = q->delay;
-    j->ttr = q->ttr == 0 ? 1 : q->ttr;
-    j->created = q->age_ns > m->now ? 0 : m->now - q->age_ns;
-    j->body = model_copy(q->body);
-    j->due_age = q->delay * CB_NS_PER_S;
-    model_set_key(m, j);
-    model_remember_put(m, j->tube, q->body, j->id);
-    PUSH(m->jobs, m->n_jobs, j);
-    j->tube->total_jobs++;
-    m->total_jobs++;
-    model_answer(m, c,
-                 (struct jsm_result){.request = request, .outcome = JSM_INSERTED, .id = j->id});
-    model_make_ready_or_delayed(m, j, q->delay);
-}
 
 static void use(struct model *m, struct model_conn *c, struct cb_span name)
 {
@@ -67,7 +30,8 @@ static bool ignore(struct model *m, struct model_conn *c, struct cb_span name)
 static void reserve(struct model *m, struct model_conn *c, uint64_t request, uint64_t wait_end)
 {
     struct model_job *best = model_best_job(m, c);
-    bool queues = model_must_queue(m, c);
+    bool meets_overdue = !model_must_queue(m, c) && best != NULL && model_is_overdue(m, best);
+    bool queues = meets_overdue || model_must_queue(m, c);
     wait_end = c->half_closed ? m->now : wait_end;
     c->worker = true;
     if (best != NULL && !queues) {
@@ -81,9 +45,13 @@ static void reserve(struct model *m, struct model_conn *c, uint64_t request, uin
         c->arrival = ++m->last_order;
         c->wait_request = request;
         c->wait_end = wait_end;
+        c->ends_soon = false;
         m->n_waiting++;
         for (uint32_t i = 0; queues && i < c->n_watched; i++) {
             model_note(c->watched[i], m);
+        }
+        if (meets_overdue) {
+            model_match(m);
         }
     }
 }
@@ -153,6 +121,7 @@ release(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         j->pri = q->pri;
         j->delay = q->delay;
         j->releases++;
+        model_end_run(m, j);
         model_give_back(m, j, CB_FAILURE_RELEASE, q->delay);
     }
 }
@@ -167,9 +136,7 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
     bool in_state = j != NULL && j->state == q->state;
     if (q->op == CB_OP_BURY_IF && in_state) {
         if (j->state != JSM_JOB_BURIED) {
-            j->state = JSM_JOB_BURIED;
-            j->buries++;
-            j->order = ++m->last_order;
+            model_bury_job(m, j);
         }
         return JSM_BURIED;
     }
@@ -178,6 +145,9 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         (q->op == CB_OP_DELETE_HERE && here && (mine || !reserved)) ||
         (q->op == CB_OP_DELETE_IF && in_state) ||
         (q->op == CB_OP_DELETE_HERE_IF && here && in_state)) {
+        if (q->op == CB_OP_DELETE_HERE || q->op == CB_OP_DELETE_HERE_IF) {
+            model_forget_job(m, j->id, false);
+        }
         j->tube->cmd_delete++;
         model_delete_job(m, j);
         return JSM_DELETED;
@@ -195,11 +165,9 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         return JSM_KICKED_JOB;
     }
     if (q->op == CB_OP_BURY && mine) {
-        j->state = JSM_JOB_BURIED;
-        j->holder = NULL;
         j->pri = q->pri;
-        j->buries++;
-        j->order = ++m->last_order;
+        model_end_run(m, j);
+        model_bury_job(m, j);
         return JSM_BURIED;
     }
     if (q->op == CB_OP_TOUCH && mine) {
@@ -214,6 +182,7 @@ static const struct {
     enum jsm_counter counter;
 } counted[] = {
     {CB_OP_PUT, JSM_CMD_PUT},
+    {CB_OP_PUT_TRACKED, JSM_CMD_PUT},
     {CB_OP_PUT_REJECTED, JSM_CMD_PUT},
     {CB_OP_USE, JSM_CMD_USE},
     {CB_OP_WATCH, JSM_CMD_WATCH},
@@ -245,7 +214,10 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         c->producer = true;
         return;
     case CB_OP_PUT:
-        put(m, c, request, q);
+    case CB_OP_PUT_TRACKED:
+        c->producer = true;
+        model_received(m, c, q->position);
+        model_put(m, c, c->used, request, q);
         return;
     case CB_OP_RELEASE:
         release(m, c, request, q);
@@ -295,6 +267,7 @@ static void half_close(struct model *m, struct model_conn *c)
     c->half_closed = true;
     if (c->waiting && (model_must_queue(m, c) || c->session->detached)) {
         c->wait_end = m->now;
+        c->ends_soon = false;
     } else if (c->waiting) {
         model_stop_waiting(m, c);
         model_answer_plain(m, c, c->wait_request, JSM_TIMED_OUT);
@@ -332,6 +305,9 @@ static void close_conn(struct model *m, struct model_conn *c, const struct cb_co
         bool is_undelivered = q->op != CB_OP_CONN_CLOSE && j->request >= q->position;
         j->reserves -= is_undelivered;
         j->is_blameless |= is_undelivered;
+        if (is_undelivered) {
+            model_end_run(m, j);
+        }
         if (m->on_closed_grant != NULL && c->was_set) {
             m->on_closed_grant(m->on_answer_data, c->session->id, c->number, j->request,
                                !is_undelivered);
@@ -344,7 +320,8 @@ static void
 reserve_ahead(struct model *m, struct model_conn *c, uint64_t request, uint32_t size_max)
 {
     struct model_job *best = model_best_job(m, c);
-    if (c->waiting || model_must_queue(m, c) || best == NULL || best->body.len > size_max) {
+    if (c->waiting || model_must_queue(m, c) || best == NULL || best->body.len > size_max ||
+        model_is_overdue(m, best)) {
         model_answer_plain(m, c, request, JSM_NO_JOB);
     } else {
         model_reserve_job(m, c, best, request);
@@ -373,7 +350,17 @@ void model_conn_command(struct model *m,
     } else if (q->op == CB_OP_CONN_SET && !c->waiting) {
         c->was_set |= request != 0;
         set_tubes(m, c, q);
+    } else if (q->op == CB_OP_CONN_RECEIVED) {
+        model_received(m, c, q->position);
+    } else if (q->op == CB_OP_CONN_DOUBT) {
+        model_received(m, c, q->position);
+        model_doubt(m, c);
     } else if (!c->waiting) {
+        command(m, c, request, q);
+    } else if (m->level >= JSM_LEVEL_RECEIPTS && q->op >= CB_OP_DELETE && q->op <= CB_OP_TOUCH) {
+        uint64_t soon = cb_max(model_n_held(m, c) > 0 ? model_margin(m, c) : m->now, 1);
+        c->ends_soon |= soon < c->wait_end;
+        c->wait_end = cb_min(c->wait_end, soon);
         command(m, c, request, q);
     }
 }

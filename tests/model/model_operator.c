@@ -66,7 +66,7 @@ static struct cb_reply begin(struct model *m, const struct cb_command *q)
     return (struct cb_reply){.code = CB_REPLY_DONE, .progress = s->progress};
 }
 
-static bool is_taken(const struct model *m, uint64_t id)
+bool model_is_in_result(const struct model *m, uint64_t id)
 {
     for (uint32_t i = 0; i < m->n_sessions; i++) {
         const struct model_session *s = m->sessions[i];
@@ -76,13 +76,13 @@ static bool is_taken(const struct model *m, uint64_t id)
             }
         }
     }
-    return model_job(m, id) != NULL;
+    return false;
 }
 
 static uint64_t load_job(struct model *m, const struct model_source *s, const struct cb_command *q)
 {
-    bool keeps_id =
-        q->id >= s->progress.ids_from && q->id < s->progress.ids_below && !is_taken(m, q->id);
+    bool keeps_id = q->id >= s->progress.ids_from && q->id < s->progress.ids_below &&
+                    !model_is_in_result(m, q->id) && model_job(m, q->id) == NULL;
     struct model_job *j = cb_malloc(sizeof *j);
     *j = (struct model_job){
         .id = keeps_id ? q->id : ++m->last_id,
@@ -106,6 +106,7 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     j->attempts = x.attempts;
     j->attempts_before = x.attempts_before;
     j->failure = x.failure;
+    j->open_runs = x.open_runs;
     j->origin = x.origin.len > 0 ? model_copy(x.origin) : (struct model_bytes){0};
     j->due_age = x.due_age_ns != 0 ? x.due_age_ns : q->delay * CB_NS_PER_S;
     model_set_key(m, j);

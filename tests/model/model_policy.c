@@ -17,22 +17,27 @@ static size_t specificity(struct cb_span pattern, struct model_bytes tube)
 }
 
 const struct cb_policy_value *
-model_policy(const struct model *m, const struct model_tube *t, enum cb_policy_key key)
+model_policy_in(const struct cb_policies *set, struct model_bytes tube, enum cb_policy_key key)
 {
     const struct cb_policy_value *found = NULL;
     size_t best = 0;
-    for (uint32_t i = 0; i < m->policies.n; i++) {
-        const struct cb_policy *p = &m->policies.all[i];
-        if (p->values[key].is_set && specificity(p->pattern, t->name) > best) {
-            best = specificity(p->pattern, t->name);
+    for (uint32_t i = 0; i < set->n; i++) {
+        const struct cb_policy *p = &set->all[i];
+        if (p->values[key].is_set && specificity(p->pattern, tube) > best) {
+            best = specificity(p->pattern, tube);
             found = &p->values[key];
         }
     }
     return found != NULL && found->n != 0 ? found : NULL;
 }
 
-static void
-count(struct model *m, const struct cb_policy_value *cause, enum cb_policy_action action)
+const struct cb_policy_value *
+model_policy(const struct model *m, const struct model_tube *t, enum cb_policy_key key)
+{
+    return model_policy_in(&m->policies, t->name, key);
+}
+
+void model_count(struct model *m, const struct cb_policy_value *cause, enum cb_policy_action action)
 {
     m->policy_counts[cause->owner][action]++;
     m->n_actions[action]++;
@@ -57,9 +62,11 @@ struct cb_reply model_set_policies(struct model *m, const struct cb_command *q)
             }
         }
     }
-    cb_policies_fini(&m->policies);
-    cb_free(m->policy_counts);
+    struct cb_policies before = m->policies;
     m->policies = set;
+    model_forget_removed_windows(m, &before);
+    cb_policies_fini(&before);
+    cb_free(m->policy_counts);
     m->policy_counts = counts;
     for (uint32_t i = 0; m->level >= JSM_LEVEL_RENEWAL && i < m->n_tubes; i++) {
         struct model_tube *t = m->tubes[i];
@@ -71,19 +78,9 @@ struct cb_reply model_set_policies(struct model *m, const struct cb_command *q)
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = ++m->policies_version};
 }
 
-static void forget_resend(struct model *m, uint32_t i)
-{
-    cb_free(m->resends[i].tube.ptr);
-    cb_free(m->resends[i].body.ptr);
-    m->resends[i] = m->resends[--m->n_resends];
-}
-
 void model_policies_fini(struct model *m)
 {
-    while (m->n_resends > 0) {
-        forget_resend(m, 0);
-    }
-    cb_free(m->resends);
+    model_windows_fini(m);
     cb_policies_fini(&m->policies);
     cb_free(m->policy_counts);
 }
@@ -98,7 +95,10 @@ static bool is_waiting(const struct model_job *j)
 bool model_is_overdue(const struct model *m, const struct model_job *j)
 {
     const struct cb_policy_value *expire = model_policy(m, j->tube, CB_POLICY_EXPIRE);
-    return expire != NULL && is_waiting(j) &&
+    bool is_exempt = expire != NULL && m->level >= JSM_LEVEL_RECEIPTS && j->origin.len > 0 &&
+                     model_policy(m, j->tube, CB_POLICY_DEAD_LETTER) == NULL &&
+                     specificity(m->policies.all[expire->owner].pattern, j->origin) > 0;
+    return expire != NULL && is_waiting(j) && !is_exempt &&
            m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S;
 }
 
@@ -121,7 +121,9 @@ enum cb_throttle model_throttle(const struct model *m, const struct model_tube *
         return CB_THROTTLE_RATE;
     }
     const struct model_job *head =
-        model_policy(m, t, CB_POLICY_EXPIRE) != NULL ? model_head(m, t, JSM_JOB_READY) : NULL;
+        m->level < JSM_LEVEL_RECEIPTS && model_policy(m, t, CB_POLICY_EXPIRE) != NULL
+            ? model_head(m, t, JSM_JOB_READY)
+            : NULL;
     return head != NULL && model_is_overdue(m, head) ? CB_THROTTLE_EXPIRING : CB_THROTTLE_NONE;
 }
 
@@ -147,6 +149,7 @@ void model_serve_gates(struct model *m)
     }
     if (has_opened) {
         model_match(m);
+        model_serve_gates(m); /* an expired job may have moved to another such tube */
     }
 }
 
@@ -168,8 +171,8 @@ void model_count_grant(struct model *m, struct model_tube *t)
     }
     enum cb_throttle why = m->policies.n > 0 ? model_throttle(m, t) : CB_THROTTLE_NONE;
     if (why == CB_THROTTLE_CONCURRENCY || why == CB_THROTTLE_RATE) {
-        count(m, why == CB_THROTTLE_RATE ? rate : model_policy(m, t, CB_POLICY_CONCURRENCY),
-              CB_ACTION_THROTTLED);
+        model_count(m, why == CB_THROTTLE_RATE ? rate : model_policy(m, t, CB_POLICY_CONCURRENCY),
+                    CB_ACTION_THROTTLED);
     }
 }
 
@@ -202,8 +205,9 @@ static bool dead_letter(struct model *m, struct model_job *j, uint32_t failure)
     if (target == NULL) {
         return false;
     }
-    count(m, target, CB_ACTION_DEAD_LETTERED);
+    model_count(m, target, CB_ACTION_DEAD_LETTERED);
     j->origin = j->origin.len > 0 ? j->origin : model_copy(model_span(j->tube->name));
+    model_forget_job(m, j->id, false);
     j->failure = failure;
     j->attempts_before = j->attempts;
     move(m, j, target->text);
@@ -240,15 +244,12 @@ void model_give_back(struct model *m, struct model_job *j, uint32_t how, uint32_
     j->failure = how;
     uint32_t attempts = ++j->attempts - j->attempts_before;
     if (limit != NULL && attempts >= limit->n) {
-        count(m, limit, CB_ACTION_EXHAUSTED);
+        model_count(m, limit, CB_ACTION_EXHAUSTED);
         if (!dead_letter(m, j, how)) {
-            j->state = JSM_JOB_BURIED;
-            j->holder = NULL;
-            j->buries++;
-            j->order = ++m->last_order;
+            model_bury_job(m, j);
         }
     } else if (backoff != NULL && delay == 0) {
-        count(m, backoff, CB_ACTION_BACKED_OFF);
+        model_count(m, backoff, CB_ACTION_BACKED_OFF);
         j->state = JSM_JOB_DELAYED;
         j->holder = NULL;
         j->deadline = m->now + backoff_ns(backoff, j->id, attempts);
@@ -261,7 +262,8 @@ void model_count_kick(const struct model *m, struct model_job *j)
 {
     j->kicks++;
     j->attempts = j->attempts_before = 0;
-    if (j->state == JSM_JOB_BURIED && model_policy(m, j->tube, CB_POLICY_EXPIRE) != NULL) {
+    if ((j->state == JSM_JOB_BURIED || m->level >= JSM_LEVEL_RECEIPTS) &&
+        model_policy(m, j->tube, CB_POLICY_EXPIRE) != NULL) {
         restart_expiry(m, j);
     }
 }
@@ -272,9 +274,10 @@ void model_expire(struct model *m, uint64_t id)
     if (j == NULL || !model_is_overdue(m, j)) {
         return;
     }
-    count(m, model_policy(m, j->tube, CB_POLICY_EXPIRE), CB_ACTION_EXPIRED);
+    model_count(m, model_policy(m, j->tube, CB_POLICY_EXPIRE), CB_ACTION_EXPIRED);
     if (!dead_letter(m, j, CB_FAILURE_EXPIRED)) {
-        m->n_expired_deleted++;
+        m->n_removed++;
+        model_forget_job(m, id, false);
         model_delete_job(m, j);
     }
 }
@@ -297,7 +300,7 @@ struct cb_reply model_redrive(struct model *m, const struct cb_command *q)
 
 /* ---- puts ---- */
 
-static bool key_of(const struct cb_policy_value *unique, struct cb_span body, struct cb_span *key)
+bool model_key_of(const struct cb_policy_value *unique, struct cb_span body, struct cb_span *key)
 {
     *key = unique != NULL && unique->text.len > 0 ? cb_json_path_find(body, unique->text) : body;
     return unique != NULL && (unique->text.len == 0 || key->len > 0);
@@ -307,85 +310,24 @@ void model_set_key(const struct model *m, struct model_job *j)
 {
     const struct cb_policy_value *unique = model_policy(m, j->tube, CB_POLICY_UNIQUE);
     struct cb_span key;
-    if (key_of(unique, model_span(j->body), &key)) {
+    if (model_key_of(unique, model_span(j->body), &key)) {
         j->key_path = model_copy(unique->text);
         j->key = model_copy(key);
     }
 }
 
-static bool is_resend(const struct model_resend *r, const struct model_tube *t, struct cb_span body)
+const struct cb_policy_value *
+model_cap(const struct model *m, const struct model_tube *t, uint64_t jobs, uint64_t bytes)
 {
-    return cb_span_eq(model_span(r->tube), model_span(t->name)) &&
-           cb_span_eq(model_span(r->body), body);
-}
-
-void model_remember_put(struct model *m,
-                        const struct model_tube *t,
-                        struct cb_span body,
-                        uint64_t id)
-{
-    const struct cb_policy_value *window = model_policy(m, t, CB_POLICY_DEDUP_WINDOW);
-    if (window == NULL) {
-        return;
-    }
-    for (uint32_t i = m->n_resends; i-- > 0;) {
-        if (m->resends[i].until <= m->now || is_resend(&m->resends[i], t, body)) {
-            forget_resend(m, i);
-        }
-    }
-    const struct model_resend r = {model_copy(model_span(t->name)), model_copy(body), id, m->now,
-                                   m->now + window->n * CB_NS_PER_S};
-    PUSH(m->resends, m->n_resends, r);
-}
-
-uint64_t model_absorb_put(struct model *m, const struct model_tube *t, struct cb_span body)
-{
-    const struct cb_policy_value *window = model_policy(m, t, CB_POLICY_DEDUP_WINDOW);
-    const struct cb_policy_value *unique = model_policy(m, t, CB_POLICY_UNIQUE);
-    struct cb_span key;
-    for (uint32_t i = 0; window != NULL && i < m->n_resends; i++) {
-        const struct model_resend *r = &m->resends[i];
-        if (is_resend(r, t, body) && m->now < cb_min(r->until, r->at + window->n * CB_NS_PER_S)) {
-            count(m, window, CB_ACTION_RESEND);
-            return r->id;
-        }
-    }
-    bool has_key = key_of(unique, body, &key);
-    for (uint32_t i = 0; has_key && i < m->n_jobs; i++) {
-        struct model_job *j = m->jobs[i];
-        if (j->tube == t && is_waiting(j) && j->key.ptr != NULL &&
-            cb_span_eq(model_span(j->key), key) &&
-            cb_span_eq(model_span(j->key_path), unique->text)) {
-            if (model_is_overdue(m, j)) {
-                return 0;
-            }
-            if (m->level >= JSM_LEVEL_RENEWAL && model_policy(m, t, CB_POLICY_EXPIRE) != NULL) {
-                uint64_t due = j->state == JSM_JOB_DELAYED ? j->deadline : m->now;
-                j->due_age =
-                    cb_max(j->due_age, cb_clamp(due - j->created, 1, CB_CLUSTER_CLOCK_MAX));
-            }
-            count(m, unique, CB_ACTION_DUPLICATE);
-            return j->id;
-        }
-    }
-    return 0;
-}
-
-bool model_tube_is_full(struct model *m, const struct model_tube *t, struct cb_span body)
-{
-    const struct cb_policy_value *jobs = model_policy(m, t, CB_POLICY_MAX_JOBS);
-    const struct cb_policy_value *bytes = model_policy(m, t, CB_POLICY_MAX_BYTES);
-    uint64_t n = 1;
-    uint64_t size = body.len;
-    for (uint32_t i = 0; (jobs != NULL || bytes != NULL) && i < m->n_jobs; i++) {
+    const struct cb_policy_value *max_jobs = model_policy(m, t, CB_POLICY_MAX_JOBS);
+    const struct cb_policy_value *max_bytes = model_policy(m, t, CB_POLICY_MAX_BYTES);
+    uint64_t n = jobs;
+    for (uint32_t i = 0; (max_jobs != NULL || max_bytes != NULL) && i < m->n_jobs; i++) {
         n += m->jobs[i]->tube == t;
-        size += m->jobs[i]->tube == t ? m->jobs[i]->body.len : 0;
+        bytes += m->jobs[i]->tube == t ? m->jobs[i]->body.len : 0;
     }
-    const struct cb_policy_value *reached = jobs != NULL && n > jobs->n        ? jobs
-                                            : bytes != NULL && size > bytes->n ? bytes
-                                                                               : NULL;
-    if (reached != NULL) {
-        count(m, reached, CB_ACTION_REFUSED);
+    if (max_jobs != NULL && jobs > 0 && n > max_jobs->n) {
+        return max_jobs;
     }
-    return reached != NULL;
+    return max_bytes != NULL && bytes > max_bytes->n ? max_bytes : NULL;
 }

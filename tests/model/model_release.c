@@ -50,15 +50,19 @@ static bool has_job(const struct model_release *r, const struct model_job *j)
 
 static void make_ready(struct model *m, const struct model_release *r)
 {
-    for (uint32_t i = 0; i < m->n_jobs; i++) {
-        struct model_job *j = m->jobs[i];
-        if (has_job(r, j)) {
-            j->state = JSM_JOB_READY;
-            j->holder = NULL;
+    for (uint32_t t = 0; t < m->n_tubes; t++) {
+        bool has_jobs = false;
+        for (uint32_t i = 0; i < m->n_jobs; i++) {
+            struct model_job *j = m->jobs[i];
+            if (j->tube == m->tubes[t] && has_job(r, j)) {
+                j->state = JSM_JOB_READY;
+                j->holder = NULL;
+                has_jobs = true;
+            }
         }
-    }
-    for (uint32_t i = 0; i < m->n_tubes; i++) {
-        model_note(m->tubes[i], m);
+        if (has_jobs) {
+            model_note(m->tubes[t], m);
+        }
     }
 }
 

@@ -92,7 +92,8 @@ void model_tube_maybe_die(struct model *m, struct model_tube *t)
 {
     struct jsm_tube_view v;
     model_view_tube(m, t, &v);
-    if (t == m->tubes[0] || t->n_buckets > 0 || (t->pause > 0 && t->cmd_pause_tube == 0) ||
+    if (t == m->tubes[0] || t == m->kept_tube || t->n_buckets > 0 ||
+        (t->pause > 0 && t->cmd_pause_tube == 0) ||
         v.using_ + v.watching + v.ready + v.delayed + v.reserved + v.buried > 0) {
         return;
     }
@@ -124,12 +125,16 @@ void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *
     j->deadline = m->now + j->ttr * CB_NS_PER_S;
     j->reserves++;
     j->is_blameless = false;
+    j->open_runs += j->key.ptr != NULL && m->level >= JSM_LEVEL_RECEIPTS;
+    bool is_limited =
+        m->level >= JSM_LEVEL_RECEIPTS && model_policy(m, j->tube, CB_POLICY_CONCURRENCY) != NULL;
     model_count_grant(m, j->tube);
     struct model_bytes body = model_copy(model_span(j->body));
     model_answer(m, c,
                  (struct jsm_result){.request = request,
                                      .outcome = JSM_RESERVED,
                                      .id = j->id,
+                                     .count = is_limited,
                                      .body = {body.ptr, body.len}});
 }
 
@@ -215,8 +220,13 @@ void model_match(struct model *m)
             continue;
         }
         m->steps -= m->steps < MODEL_MATCH_STEPS ? m->steps : MODEL_MATCH_STEPS;
+        struct model_job *j = model_best_job(m, c);
+        if (model_is_overdue(m, j)) {
+            model_expire(m, j->id);
+            continue;
+        }
         model_stop_waiting(m, c);
-        model_reserve_job(m, c, model_best_job(m, c), c->wait_request);
+        model_reserve_job(m, c, j, c->wait_request);
     }
 }
 
@@ -245,6 +255,20 @@ void model_kick_job(struct model *m, struct model_job *j)
 {
     model_count_kick(m, j);
     model_make_ready(m, j);
+}
+
+void model_bury_job(struct model *m, struct model_job *j)
+{
+    j->state = JSM_JOB_BURIED;
+    j->holder = NULL;
+    j->buries++;
+    j->order = ++m->last_order;
+    model_forget_job(m, j->id, false);
+}
+
+void model_end_run(const struct model *m, struct model_job *j)
+{
+    j->open_runs -= j->open_runs > 0 && j->key.ptr != NULL && m->level >= JSM_LEVEL_RECEIPTS;
 }
 
 void model_delete_job(struct model *m, struct model_job *j)
@@ -292,6 +316,7 @@ void model_conn_open(struct model *m, struct model_session *s, uint64_t number)
     struct model_conn *c = cb_calloc(1, sizeof *c);
     c->session = s;
     c->number = number;
+    c->order = ++m->last_order;
     c->used = m->tubes[0];
     PUSH(c->watched, c->n_watched, m->tubes[0]);
     PUSH(m->conns, m->n_conns, c);
@@ -348,6 +373,7 @@ static void give_back_failed(struct model *m, const struct model_conn *c)
 void model_conn_close(struct model *m, struct model_conn *c, uint32_t how)
 {
     model_stop_waiting(m, c);
+    model_received(m, c, UINT64_MAX);
     if (how != 0 && model_n_held(m, c) > m->steps) {
         give_back_failed(m, c);
     }

@@ -53,6 +53,9 @@ struct model_job *model_best_job(const struct model *m, const struct model_conn 
 void model_make_ready(struct model *m, struct model_job *j);
 void model_make_ready_or_delayed(struct model *m, struct model_job *j, uint32_t delay);
 void model_kick_job(struct model *m, struct model_job *j);
+void model_bury_job(struct model *m, struct model_job *j);
+/* Its worker has ended the reservation, or never got the job. */
+void model_end_run(const struct model *m, struct model_job *j);
 void model_delete_job(struct model *m, struct model_job *j);
 
 void model_stop_waiting(struct model *m, struct model_conn *c);
@@ -73,11 +76,16 @@ bool model_is_released(const struct model_conn *c);
 void model_go_on(struct model *m);
 void model_session_free(struct model_session *s);
 
+/* Returns true if an unacknowledged result carries the job's body. */
+bool model_is_in_result(const struct model *m, uint64_t id);
 bool model_has_room(const struct model *m, const struct cb_command *q);
 void model_operate(struct model *m, const struct cb_command *q);
 void model_forget_replies(struct model *m);
 void model_forget_source(struct model *m, uint32_t i);
 
+/* The value for a tube that need not exist. */
+const struct cb_policy_value *
+model_policy_in(const struct cb_policies *set, struct model_bytes tube, enum cb_policy_key key);
 bool model_is_open(const struct model *m, const struct model_tube *t);
 bool model_has_gate(const struct model *m, const struct model_tube *t);
 /* Serves the waiters of tubes that have opened. */
@@ -90,18 +98,50 @@ uint32_t model_failure(const struct model *m, const struct model_job *j, enum cb
 void model_give_back(struct model *m, struct model_job *j, uint32_t how, uint32_t delay);
 /* What any kick does to a job before it changes its state. */
 void model_count_kick(const struct model *m, struct model_job *j);
-/* Returns the id that a policy gives to a put in place of a new job; 0 if none does. */
-uint64_t model_absorb_put(struct model *m, const struct model_tube *t, struct cb_span body);
-bool model_tube_is_full(struct model *m, const struct model_tube *t, struct cb_span body);
-void model_remember_put(struct model *m,
-                        const struct model_tube *t,
-                        struct cb_span body,
-                        uint64_t id);
+void model_count(struct model *m,
+                 const struct cb_policy_value *cause,
+                 enum cb_policy_action action);
+/* Returns the tube's cap that so many more jobs and bytes would exceed, or NULL. */
+const struct cb_policy_value *
+model_cap(const struct model *m, const struct model_tube *t, uint64_t jobs, uint64_t bytes);
+/* Returns false if the body has no key under `unique`, which may be NULL. */
+bool model_key_of(const struct cb_policy_value *unique, struct cb_span body, struct cb_span *key);
 void model_set_key(const struct model *m, struct model_job *j);
 void model_expire(struct model *m, uint64_t id);
 struct cb_reply model_set_policies(struct model *m, const struct cb_command *q);
 struct cb_reply model_redrive(struct model *m, const struct cb_command *q);
 void model_policies_fini(struct model *m);
+
+/* `c` is NULL for a standby. */
+void model_put(struct model *m,
+               struct model_conn *c,
+               struct model_tube *t,
+               uint64_t request,
+               const struct cb_command *q);
+
+/* model_window.c: the puts that dedup-window and resend-window remember. */
+void model_remember(struct model *m,
+                    struct model_resend r,
+                    const struct model_tube *t,
+                    struct cb_span body);
+/* These two return the remembered put that absorbs a put, or NULL. */
+struct model_resend *model_find_duplicate(struct model *m,
+                                          const struct model_conn *c,
+                                          const struct model_tube *t,
+                                          struct cb_span body);
+struct model_resend *
+model_find_resend(struct model *m, const struct model_conn *c, const struct cb_command *q);
+void model_forget(struct model *m, const struct model_resend *r);
+void model_forget_job(struct model *m, uint64_t id, bool only_dedup);
+void model_forget_removed_windows(struct model *m, const struct cb_policies *before);
+void model_note_timeout(struct model *m, const struct model_job *j);
+/* Turns `first` into a standby. */
+void model_stand_by(struct model *m, struct model_resend *first);
+void model_run_standby(struct model *m, struct model_standby *s);
+void model_received(struct model *m, const struct model_conn *c, uint64_t position);
+void model_doubt(struct model *m, const struct model_conn *c);
+void model_reattached(struct model *m, const struct model_session *s);
+void model_windows_fini(struct model *m);
 
 /* What a request or a note does to its connection. */
 void model_conn_command(struct model *m,

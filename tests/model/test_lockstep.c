@@ -60,6 +60,7 @@ static struct {
     uint64_t outcomes[JSM_OUTCOME_END], replies[CB_REPLY_END];
     uint64_t starved, suspended, dropped;
     uint64_t bodies_away, results_away;
+    uint64_t superseded, standbys_run, standbys_dropped;
 } reached;
 
 /* A session over its bound has a waiter that would get a job without it. */
@@ -77,6 +78,9 @@ static bool is_starved(const struct model *m, const struct model_session *s)
 static void note_reached(const struct model *m)
 {
     reached.dropped += m->dropped;
+    reached.superseded += m->n_actions[CB_ACTION_SUPERSEDED] > 0;
+    reached.standbys_run += m->n_standbys_run > 0;
+    reached.standbys_dropped += m->n_standbys_kept > m->n_standbys_run + m->n_standbys;
     for (uint32_t i = 0; i < m->n_replies; i++) {
         reached.replies[m->replies[i].code]++;
     }
@@ -342,6 +346,7 @@ static void test_lockstep(void **state)
     for (int i = CB_REPLY_DONE; i < CB_REPLY_END; i++) {
         assert_true(reached.replies[i] > 0);
     }
+    assert_true(reached.superseded > 0 && reached.standbys_run > 0 && reached.standbys_dropped > 0);
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);
 }

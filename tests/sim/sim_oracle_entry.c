@@ -203,12 +203,6 @@ static void check_begin(struct sim_oracle *o,
     o->term = h->term;
 }
 
-/* Puts that were answered with the id of an earlier job. */
-static uint64_t count_absorbed(const struct model *m)
-{
-    return m->n_actions[CB_ACTION_DUPLICATE] + m->n_actions[CB_ACTION_RESEND];
-}
-
 void sim_oracle_apply_entry(struct sim_oracle *o,
                             uint64_t node,
                             uint64_t index,
@@ -230,8 +224,8 @@ void sim_oracle_apply_entry(struct sim_oracle *o,
     const struct model before = *o->model;
     model_apply(o->model, index, &entry);
     o->made += o->model->n_loaded - before.n_loaded;
-    o->made -= count_absorbed(o->model) - count_absorbed(&before);
-    o->deleted += o->model->n_expired_deleted - before.n_expired_deleted;
+    o->made -= o->model->n_absorbed - before.n_absorbed;
+    o->deleted += o->model->n_removed - before.n_removed;
     sim_oracle_check_overdue(o);
     o->counters.takeovers += opens_known && model_session(o->model, index) != NULL;
     o->counters.requests_dropped += o->model->dropped;

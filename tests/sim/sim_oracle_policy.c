@@ -47,7 +47,9 @@ static void check_grant(struct sim_oracle *o, const struct model_job *j, uint64_
     }
     check_limit(o, j, CB_POLICY_CONCURRENCY, n_reserved);
     check_limit(o, j, CB_POLICY_RATE, n_granted);
-    if (expire != NULL && m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S) {
+    bool is_kept_dead_letter = j->origin.len > 0 && !model_is_overdue(m, j);
+    if (expire != NULL && !is_kept_dead_letter &&
+        m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S) {
         sim_oracle_violated(o, "P20", "job %" PRIu64 " was reserved after it had expired", j->id);
     }
 }

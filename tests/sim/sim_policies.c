@@ -68,7 +68,7 @@ static void fill(struct sim *s, struct call *c)
         return;
     }
     if (!s->faults_are_over) {
-        lockstep_policies(&s->rng, tubes, TUBES, &c->bytes);
+        lockstep_policies(&s->rng, tubes, TUBES, (uint32_t)m->level, &c->bytes);
     }
     c->command = (struct cb_command){
         .op = CB_OP_POLICIES_SET, .position = m->policies_version, .body = cb_buf_span(&c->bytes)};

@@ -148,6 +148,10 @@ static const struct {
     {"half-close", CB_OP_CONN_HALF_CLOSE, ""},
     {"close", CB_OP_CONN_CLOSE, ""},
     {"put", CB_OP_PUT, "pdtb"},
+    {"tracked", CB_OP_PUT_TRACKED, "pdtb"},
+    {"received", CB_OP_CONN_RECEIVED, "R"},
+    {"doubt", CB_OP_CONN_DOUBT, ""},
+    {"abort", CB_OP_CONN_ABORT, ""},
     {"put-aged", CB_OP_PUT, "apdtb"},
     {"put-rejected", CB_OP_PUT_REJECTED, ""},
     {"use", CB_OP_USE, "n"},
@@ -183,6 +187,9 @@ static void set_field(struct jsm_script *s, struct cb_command *q, char field, in
         break;
     case 'c':
         q->count = (uint32_t)jsm_script_number(s, i);
+        break;
+    case 'R':
+        q->position = CB_ID_MAX;
         break;
     case 'a':
         q->age_ns = jsm_script_seconds(jsm_script_word(s, i));

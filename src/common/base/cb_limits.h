@@ -46,8 +46,14 @@
 #define CB_POLICIES_MAX 4096
 /* Bounds the search for cycles. */
 #define CB_DEAD_LETTER_CHAIN_MAX 16
-/* Puts that dedup-window remembers, in about 35 MiB. Beyond it the one that ends first goes. */
+/* Puts that dedup-window and resend-window remember. Beyond it the largest window loses one. */
 #define CB_RESENDS_MAX 250000
+/* Of those, the puts whose reply has an unknown fate. One entry may visit them all. Beyond it a
+ * connection's new put replaces its oldest. */
+#define CB_OPEN_PUTS_MAX 32768
+/* Puts that are kept until it is known whether they were resends. A further one creates a job. */
+#define CB_STANDBYS_MAX 1024
+#define CB_STANDBY_BYTES_MAX (8 * CB_MIB)
 /* A worker that disconnects with more jobs is not blamed for them: they are requeued in bulk. */
 #define CB_BLAMED_JOBS_MAX 10000
 #define CB_PEER_MAX 64 /* a client's address */

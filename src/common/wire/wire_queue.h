@@ -185,6 +185,12 @@ struct wire_result {
     struct cb_span body;
 };
 
+/* Returns true if `count` is a flag, which has its own field in the message. */
+static inline bool wire_result_has_flag(const struct wire_result *r)
+{
+    return r->outcome == WIRE_INSERTED || r->outcome == WIRE_RESERVED;
+}
+
 struct wire_stats {
     uint64_t urgent, ready, reserved, delayed, buried;
     uint64_t counters[WIRE_COUNTER_COUNT];

@@ -206,6 +206,9 @@ static enum wire_error add_result(struct wire_to_proxy *m, const Coolbeans__V1__
         .body = wire_borrow(p->body),
     };
     enum wire_error e = check_result(r);
+    if (wire_result_has_flag(r)) {
+        r->count = p->flag != 0;
+    }
     if (e == WIRE_OK && m->n_results > 1 && r->number - 1 != r[-1].number) {
         e = WIRE_BAD_ORDER;
     }

@@ -176,8 +176,9 @@ static Coolbeans__V1__Result *make_result(struct wire_arena *a, const struct wir
         .conn = from->conn,
         .outcome = from->outcome,
         .id = from->id,
-        .count = from->count,
+        .count = wire_result_has_flag(from) ? 0 : from->count,
         .body = wire_lend(from->body),
+        .flag = wire_result_has_flag(from) && from->count != 0,
     };
     return p;
 }

@@ -42,7 +42,7 @@ void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
     extras.unique_key = CB_SPAN_NULL; /* it depends on the policy where the job arrives */
     /* Like a reservation, this refers to a worker of the source. Without it, the copy needs no
      * higher feature level. */
-    extras.is_abandoned = 0;
+    extras.open_runs = 0;
     cb_extras_put(out, &extras, JSM_LEVEL_MAX);
 }
 

@@ -2,7 +2,7 @@
  * read transaction, when the proposer wants to send them; what has come is kept for a while. The
  * loop and the machine never wait for one.
  *
- * A body that is gone is no error to a read: its job was deleted meanwhile. One that an
+ * A body that is gone is no error to a read: its job was deleted or got a new body meanwhile. One that an
  * unacknowledged result carries is in the store: otherwise the store is not what was written. */
 #include <inttypes.h>
 
@@ -19,12 +19,12 @@ struct body {
     uint64_t job;
     uint32_t len;
     enum state state;
+    bool is_stale;       /* READING: the job has got another body since */
     struct cb_buf bytes; /* HERE */
 };
 
 struct item {
     uint64_t job;
-    uint32_t len; /* as the machine has it */
     uint8_t key[JSM_BODY_KEY_SIZE];
     bool is_there;
     struct cb_buf bytes;
@@ -79,6 +79,21 @@ static void drop_reading(struct core_bodies *s)
         struct body *b = cb_map_get(&s->by_job, s->fetch->items[i].job);
         if (b != NULL && b->state == BODY_READING) {
             drop(s, b);
+        }
+    }
+}
+
+void core_bodies_applied(struct core *c)
+{
+    uint32_t n;
+    const uint64_t *jobs = jsm_replaced_bodies(c->machine, &n);
+    for (uint32_t i = 0; i < n; i++) {
+        struct body *b = cb_map_get(&c->bodies.by_job, jobs[i]);
+        if (b != NULL && b->state == BODY_READING) {
+            b->is_stale = true;
+        } else if (b != NULL) {
+            drop(&c->bodies, b);
+            proposer_bodies_came(c->proposer); /* a read may wait for it */
         }
     }
 }
@@ -169,12 +184,9 @@ static void arrive(struct core *c, struct item *item)
     struct core_bodies *s = &c->bodies;
     struct body *b = cb_map_get(&s->by_job, item->job);
     CB_ASSERT(b != NULL && b->state == BODY_READING);
-    if (item->is_there && cb_buf_len(&item->bytes) != item->len) {
-        core_die(c,
-                 "the body of job %" PRIu64 " has %zu bytes in %s/state, but was put with %" PRIu32
-                 ": the disk or the memory is faulty. %s",
-                 item->job, cb_buf_len(&item->bytes), c->config.data_dir, item->len,
-                 cb_recovery_advice());
+    if (b->is_stale) {
+        drop(s, b);
+        return;
     }
     b->state = item->is_there ? BODY_HERE : BODY_GONE;
     b->bytes = cb_buf_take(&item->bytes);
@@ -214,7 +226,7 @@ static void on_fetched(void *arg)
 static void add_item(struct core_fetch *f, struct body *b)
 {
     struct item *item = &f->items[f->n++];
-    *item = (struct item){.job = b->job, .len = b->len};
+    *item = (struct item){.job = b->job};
     jsm_body_key(b->job, item->key);
     cb_buf_init(&item->bytes);
     cb_list_remove(&b->link);
@@ -259,9 +271,23 @@ core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_s
 {
     struct core_bodies *s = &c->bodies;
     struct body *b = cb_map_get(&s->by_job, ask->job);
+    struct jsm_job_view job;
+    if (b == NULL && !ask->is_kept && jsm_read_job(c->machine, ask->job, &job) && !job.is_away) {
+        return PROPOSER_BODY_GONE; /* it was replaced, and the store may still have the old one */
+    }
     if (b == NULL) {
         want(s, ask);
         return PROPOSER_BODY_COMES;
+    }
+    if (b->state == BODY_HERE && cb_buf_len(&b->bytes) != ask->len) {
+        if (!ask->is_kept) {
+            return PROPOSER_BODY_GONE; /* it was replaced */
+        }
+        core_die(c,
+                 "the body of job %" PRIu64 " has %zu bytes in %s/state, but was put with %" PRIu32
+                 ": the disk or the memory is faulty. %s",
+                 ask->job, cb_buf_len(&b->bytes), c->config.data_dir, ask->len,
+                 cb_recovery_advice());
     }
     if (b->state == BODY_HERE) {
         *out = cb_buf_span(&b->bytes);

@@ -205,6 +205,8 @@ enum proposer_body
 core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_span *out);
 /* Reads what is wanted, if nothing is being read. */
 void core_bodies_turn(struct core *c);
+/* Forgets the fetched bodies that the last entry has replaced. */
+void core_bodies_applied(struct core *c);
 /* Another machine is going to be loaded beside the present one, which nobody is served from: if
  * there is a bound, its bodies leave. */
 void core_bodies_make_room(struct core *c);

@@ -20,6 +20,7 @@ static void on_apply(void *data, const struct replica_entry *e)
     }
     uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
     jsm_apply(c->machine, e->index, &entry);
+    core_bodies_applied(c);
     core_level_check(c, c->machine);
     uint64_t took_ns = core_note_longest(c, &c->longest.apply_ns, begun_ns);
     histogram_add(&c->apply_times, took_ns);

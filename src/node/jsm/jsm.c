@@ -2,6 +2,7 @@
 
 #include "common/base/cb_hash.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 struct jsm *jsm_create(void)
 {
@@ -29,6 +30,7 @@ struct jsm *jsm_create(void)
     cb_heap_init(&m->splices, jsm_splice_less);
     cb_buf_init(&m->gone);
     jsm_policies_init(m);
+    jsm_windows_init(m);
     return m;
 }
 
@@ -68,6 +70,7 @@ void jsm_destroy(struct jsm *m)
         return;
     }
     destroy_unclaimed_bodies(m); /* before the results that claimed others free those */
+    jsm_windows_fini(m);         /* before the connections that list its puts */
     CB_LIST_FOREACH_SAFE(it, tmp, &m->sessions)
     {
         jsm_session_destroy(CB_CONTAINER(it, struct jsm_session, link));
@@ -98,6 +101,7 @@ void jsm_destroy(struct jsm *m)
     cb_buf_fini(&m->gone);
     jsm_replies_clear(m);
     cb_buf_fini(&m->replies);
+    cb_buf_fini(&m->replaced);
     cb_free(m->tubes);
     cb_free(m->touched);
     cb_free(m->dirty);
@@ -231,6 +235,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
     case JSM_ITEM_LEVEL:
         if (item->number > m->level) {
             jsm_set_level(m, item->number, item->name);
+            jsm_gate_level_raised(m);
             m->n_news++;
         }
         return;
@@ -270,6 +275,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     m->n_touched = 0;
     m->dropped_requests = 0;
     jsm_replies_clear(m);
+    cb_buf_clear(&m->replaced);
     if (entry->stamp_ns > m->now_ns) {
         m->now_ns = entry->stamp_ns;
     }
@@ -291,7 +297,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     }
     jsm_gate_serve(m);
     jsm_lazy_finish(m);
-    jsm_resends_purge(m);
+    jsm_windows_purge(m);
     jsm_expiry_index_some(m);
     if (m->is_checkpoint) {
         const uint64_t state = jsm_digest_of_records(m);
@@ -390,4 +396,10 @@ const uint64_t *jsm_touched_sessions(const struct jsm *m, uint32_t *n)
 {
     *n = m->n_touched;
     return m->touched;
+}
+
+const uint64_t *jsm_replaced_bodies(const struct jsm *m, uint32_t *n)
+{
+    *n = (uint32_t)(cb_buf_len(&m->replaced) / sizeof(uint64_t));
+    return (const void *)cb_buf_span(&m->replaced).ptr;
 }

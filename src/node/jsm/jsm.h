@@ -181,7 +181,7 @@ struct jsm_result {
     uint64_t conn;
     enum jsm_outcome outcome;
     uint64_t id;         /* INSERTED, RESERVED */
-    uint32_t count;      /* WATCHING, KICKED */
+    uint32_t count;      /* WATCHING, KICKED; a flag of INSERTED and RESERVED (cb_outcome.def) */
     struct cb_span body; /* RESERVED; borrowed until the result is acknowledged */
     bool is_away;        /* the store has the body's bytes: `body` is NULL and their length */
 };
@@ -215,6 +215,9 @@ const uint64_t *jsm_touched_sessions(const struct jsm *m, uint32_t *n);
 /* Returns one reply for each JSM_ITEM_OPERATION of the last jsm_apply, in order. They are not
  * stored, and are borrowed until the next one. */
 const struct cb_reply *jsm_replies(const struct jsm *m, uint32_t *n);
+
+/* Returns the ids of the jobs that got a new body in the last jsm_apply, until the next one. */
+const uint64_t *jsm_replaced_bodies(const struct jsm *m, uint32_t *n);
 
 /* How many requests of the last jsm_apply had no effect because their number was not last + 1. */
 uint64_t jsm_dropped_requests(const struct jsm *m);
@@ -311,7 +314,7 @@ uint64_t jsm_read_policies_version(const struct jsm *m);
 const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index);
 /* Returns how many jobs have extras. */
 uint64_t jsm_read_extras_count(const struct jsm *m);
-/* Returns how many puts dedup-window remembers. */
+/* Returns how many puts dedup-window and resend-window remember. */
 uint64_t jsm_read_resend_count(const struct jsm *m);
 
 /* The leader expires jobs with JSM_ITEM_OVERDUE. These two tell it when and which. They come from

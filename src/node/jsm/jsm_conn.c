@@ -1,5 +1,6 @@
 /* Connections of clients: the tube they use, the tubes they watch, what they hold. */
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 struct jsm_conn *jsm_conn_create(struct jsm_session *s, uint64_t number, uint64_t seq)
 {
@@ -11,6 +12,8 @@ struct jsm_conn *jsm_conn_create(struct jsm_session *s, uint64_t number, uint64_
     jsm_timer_init(&c->timer);
     cb_map_init(&c->watch_by_tube);
     cb_heap_init(&c->held, jsm_held_less);
+    cb_list_init(&c->tracked);
+    cb_list_init(&c->standbys);
     cb_list_push_back(&s->conns, &c->link);
     cb_map_put(&s->conn_by_number, number, c);
     s->n_conns++;
@@ -104,6 +107,7 @@ void jsm_conn_close(struct jsm_conn *c, enum jsm_requeue_cause cause)
         jsm_wait_leave(c);
         c->wait.active = false;
     }
+    jsm_resend_received(c, UINT64_MAX); /* the proxy would have reported a doubt */
     if (c->held.len > m->steps) {
         jsm_requeue_before_bulk(c, cause);
     }
@@ -269,8 +273,9 @@ void jsm_conn_update_timer(struct jsm_conn *c)
         uint64_t d = soonest->deadline_ns;
         consider(&best, d > JSM_MARGIN_NS ? d - JSM_MARGIN_NS : 0, JSM_DUE_MARGIN, c->wait.arrival);
     }
-    if (may_end && c->wait.has_deadline) {
-        consider(&best, c->wait.deadline_ns, JSM_DUE_WAIT, c->wait.arrival);
+    if (may_end && (c->wait.has_deadline || c->wait.deadline_ns != 0)) {
+        consider(&best, c->wait.deadline_ns, c->wait.has_deadline ? JSM_DUE_WAIT : JSM_DUE_MARGIN,
+                 c->wait.arrival);
     }
     jsm_timer_set(c->session->machine, &c->timer, best.at_ns, (enum jsm_due_kind)best.kind,
                   best.id);

@@ -1,5 +1,6 @@
 /* What happens by time alone, in one total order: time, kind, id (design D2). */
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 bool jsm_timer_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
@@ -49,10 +50,11 @@ static void expire_reservation(struct jsm_conn *c)
     struct jsm_job *j = jsm_job_of(cb_heap_top(&c->held));
     j->timeouts++;
     c->session->machine->job_timeouts++;
+    jsm_windows_note_timeout(j);
     jsm_requeue(j, JSM_REQUEUE_TTR);
 }
 
-static void run_one(struct jsm_timer *timer)
+static void run_one(struct jsm *m, struct jsm_timer *timer)
 {
     switch ((enum jsm_due_kind)timer->kind) {
     case JSM_DUE_RATE:
@@ -60,6 +62,9 @@ static void run_one(struct jsm_timer *timer)
         return;
     case JSM_DUE_PAUSE_END:
         jsm_tube_unpause(CB_CONTAINER(timer, struct jsm_tube, timer));
+        return;
+    case JSM_DUE_STANDBY:
+        jsm_standby_run(m, CB_CONTAINER(timer, struct jsm_standby, timer));
         return;
     case JSM_DUE_DELAY:
         promote_delayed(CB_CONTAINER(timer, struct jsm_tube, timer));
@@ -93,7 +98,7 @@ void jsm_run_due(struct jsm *m)
             return;
         }
         m->steps--;
-        run_one(t);
+        run_one(m, t);
         jsm_gate_serve(m);
     }
 }

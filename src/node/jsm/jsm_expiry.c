@@ -1,16 +1,31 @@
 /* Expiry of waiting jobs.
  *
- * Only JSM_ITEM_OVERDUE removes a job, and it checks the job itself. The index merely tells the
+ * JSM_ITEM_OVERDUE removes a job, and it checks the job itself. The index merely tells the
  * leader which jobs to name, so it can be built over many entries and may differ between members.
- * Until an overdue job is gone, its tube does not hand it out (jsm_gate.c). */
+ * A reserve that meets an overdue job removes it too (jsm_reserve.c). */
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 #define SHEETS_PER_ENTRY 256
 
 static const struct cb_policy_value *expire_of(const struct jsm_tube *t)
 {
     return cb_policy_get(t->policy, CB_POLICY_EXPIRE);
+}
+
+/* A dead-letter tube often matches the pattern of the tubes that it serves, and so inherits an
+ * `expire` that was meant for them. */
+static bool is_exempt(const struct jsm_job *j)
+{
+    const struct jsm *m = j->tube->machine;
+    if (j->extras == NULL || m->level < JSM_LEVEL_RECEIPTS ||
+        cb_policy_get(j->tube->policy, CB_POLICY_DEAD_LETTER) != NULL) {
+        return false;
+    }
+    struct cb_span origin = jsm_extras_get(j).origin;
+    return origin.len > 0 &&
+           cb_policy_covers(m->policies.set.all[expire_of(j->tube)->owner].pattern, origin);
 }
 
 bool jsm_is_overdue(const struct jsm_job *j)
@@ -21,19 +36,27 @@ bool jsm_is_overdue(const struct jsm_job *j)
     }
     const struct cb_extras x = jsm_extras_get(j);
     uint64_t due_age_ns = cb_extras_due_age_ns(&x, j->delay);
-    return cb_excess(jsm_job_age_ns(j), due_age_ns) >= expire->n * CB_NS_PER_S;
+    return cb_excess(jsm_job_age_ns(j), due_age_ns) >= expire->n * CB_NS_PER_S && !is_exempt(j);
 }
 
 void jsm_expire(struct jsm *m, uint64_t id)
 {
     struct jsm_job *j = jsm_job_get(m, id);
-    if (j == NULL || !jsm_is_overdue(j)) {
+    if (j == NULL) {
+        return;
+    }
+    if (!jsm_is_overdue(j)) {
+        if (cb_heap_node_is_in(&j->expiry)) { /* it has become exempt, or was kicked in bulk */
+            jsm_expiry_remove(j);
+            jsm_expiry_add(j);
+        }
         return;
     }
     jsm_policy_count(m, expire_of(j->tube), CB_ACTION_EXPIRED);
     if (cb_policy_get(j->tube->policy, CB_POLICY_DEAD_LETTER) != NULL) {
         jsm_dead_letter(j, CB_FAILURE_EXPIRED);
     } else {
+        jsm_windows_forget_job(m, id);
         jsm_job_delete(j);
     }
 }
@@ -128,7 +151,14 @@ void jsm_expiry_fini(struct jsm_tube *t)
 
 void jsm_expiry_add(struct jsm_job *j)
 {
-    if (jsm_is_waiting(j) && expire_of(j->tube) != NULL && !cb_heap_node_is_in(&j->expiry)) {
+    /* A lazy job is added when it is settled, which can restart its time. */
+    if (!jsm_is_waiting(j) || expire_of(j->tube) == NULL || cb_heap_node_is_in(&j->expiry) ||
+        jsm_is_lazy(j)) {
+        return;
+    }
+    if (is_exempt(j)) {
+        j->tube->expiry.has_exempt = true;
+    } else {
         cb_heap_insert(&j->tube->expiry.jobs, &j->expiry);
         update_tube(j->tube);
     }
@@ -146,8 +176,10 @@ void jsm_expiry_reset(struct jsm_tube *t, bool had_expire)
     update_tube(t);
     if (expire_of(t) == NULL) {
         cb_list_remove(&t->expiry.link);
-    } else if (!had_expire && t->catalog.root != NULL) {
+    } else if ((!had_expire || t->expiry.has_exempt) && t->catalog.root != NULL) {
         t->expiry.next_id = 0;
+        t->expiry.has_exempt = false;
+        cb_list_remove(&t->expiry.link);
         cb_list_push_back(&t->machine->indexing, &t->expiry.link);
     }
 }
@@ -185,7 +217,7 @@ uint64_t jsm_next_chore_ns(const struct jsm *m)
     }
     const struct cb_heap_node *first = cb_heap_top(&m->expiring);
     return cb_min(first != NULL ? tube_of(first)->expiry.at_ns : JSM_NEVER,
-                  jsm_resends_purge_ns(m));
+                  jsm_windows_purge_ns(m));
 }
 
 /* Steps through a binary heap in preorder. `descends` is false to skip the subtree below `pos`.

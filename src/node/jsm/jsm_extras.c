@@ -7,11 +7,14 @@
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_tags.h"
 
+/* The order of twins. */
+enum rank { RANK_WAITING, RANK_ABANDONED, RANK_OTHER };
+
 struct jsm_extras {
     struct cb_extras values; /* its spans point into `bytes` */
     struct jsm_job *job;
     struct cb_heap_node twin;
-    bool is_waiting; /* ready or delayed when it was last placed */
+    uint8_t rank; /* enum rank, when it was last placed */
     uint8_t bytes[];
 };
 
@@ -26,7 +29,30 @@ static bool twin_less(const struct cb_heap_node *a, const struct cb_heap_node *b
 {
     const struct jsm_extras *x = extras_of(a);
     const struct jsm_extras *y = extras_of(b);
-    return x->is_waiting != y->is_waiting ? x->is_waiting : x->job->id < y->job->id;
+    return x->rank != y->rank ? x->rank < y->rank : x->job->id < y->job->id;
+}
+
+static enum rank rank_of(const struct jsm_extras *x, bool is_waiting)
+{
+    if (!is_waiting) {
+        return RANK_OTHER;
+    }
+    /* `timeouts` covers the runs from before JSM_LEVEL_RECEIPTS. */
+    return x->values.open_runs > 0 || x->job->timeouts > 0 ? RANK_ABANDONED : RANK_WAITING;
+}
+
+bool jsm_is_abandoned(const struct jsm_job *j)
+{
+    return rank_of(j->extras, true) == RANK_ABANDONED;
+}
+
+void jsm_unique_count_run(struct jsm_job *j, bool begins)
+{
+    if (j->extras != NULL && j->extras->values.unique_key.len > 0 &&
+        j->tube->machine->level >= JSM_LEVEL_RECEIPTS) {
+        uint32_t *n = &j->extras->values.open_runs;
+        *n = begins ? *n + (*n < UINT32_MAX) : *n - (*n > 0);
+    }
 }
 
 /* Different keys can share a slot. That can hide a duplicate, but never makes one up. */
@@ -71,8 +97,9 @@ static void remove_twin(struct jsm_job *j)
 void jsm_extras_placed(struct jsm_job *j)
 {
     struct jsm_extras *x = j->extras;
-    bool has_changed = x->is_waiting != jsm_is_waiting(j);
-    x->is_waiting = jsm_is_waiting(j);
+    enum rank rank = rank_of(x, jsm_is_waiting(j));
+    bool has_changed = x->rank != rank;
+    x->rank = (uint8_t)rank;
     if (has_changed && x->values.unique_key.len > 0) {
         cb_heap_update(cb_map_get(&j->tube->machine->twins, slot_of(j->tube, x->values.unique_key)),
                        &x->twin);
@@ -104,18 +131,30 @@ jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA
     return cb_span(key, CB_SHA256_SIZE);
 }
 
-const struct jsm_job *jsm_unique_find(const struct jsm_tube *t, struct cb_span key)
+struct jsm_job *
+jsm_unique_find(const struct jsm_tube *t, struct cb_span key, const struct jsm_job *except)
 {
+    enum { TOP_AND_CHILDREN = 3 };
     const struct cb_heap *twins = cb_map_get(&t->machine->twins, slot_of(t, key));
-    const struct jsm_job *found = NULL;
+    bool has_ranks = t->machine->level >= JSM_LEVEL_RECEIPTS;
+    struct jsm_job *found = NULL;
+    enum rank best = RANK_OTHER;
+    uint64_t n = twins != NULL ? twins->len : 0;
     /* Lazy jobs are ready, but the heap does not know that yet. */
-    uint32_t n = twins == NULL ? 0 : t->n_lazy > 0 ? twins->len : 1;
+    if (has_ranks && t->n_lazy == 0) {
+        n = cb_min(n, except != NULL ? TOP_AND_CHILDREN : 1);
+    }
     for (uint32_t i = 0; i < n; i++) {
         const struct jsm_extras *x = extras_of(twins->nodes[i]);
-        const struct jsm_job *j = x->job;
-        if (j->tube == t && cb_span_eq(x->values.unique_key, key) &&
-            (jsm_is_waiting(j) || jsm_is_lazy(j)) && (found == NULL || j->id < found->id)) {
+        struct jsm_job *j = x->job;
+        if (j == except || j->tube != t || !cb_span_eq(x->values.unique_key, key) ||
+            !(jsm_is_waiting(j) || jsm_is_lazy(j))) {
+            continue;
+        }
+        enum rank rank = has_ranks ? rank_of(x, true) : RANK_WAITING;
+        if (found == NULL || rank < best || (rank == best && j->id < found->id)) {
             found = j;
+            best = rank;
         }
     }
     return found;
@@ -141,7 +180,8 @@ static struct cb_span copy_to(uint8_t **at, struct cb_span bytes)
 static struct jsm_extras *create(struct jsm_job *j, const struct cb_extras *values)
 {
     struct jsm_extras *x = cb_malloc(sizeof(*x) + values->origin.len + values->unique_key.len);
-    *x = (struct jsm_extras){.values = *values, .job = j, .is_waiting = jsm_is_waiting(j)};
+    *x = (struct jsm_extras){.values = *values, .job = j};
+    x->rank = (uint8_t)rank_of(x, jsm_is_waiting(j));
     cb_heap_node_init(&x->twin);
     uint8_t *at = x->bytes;
     x->values.origin = copy_to(&at, values->origin);
@@ -191,8 +231,9 @@ void jsm_extras_restart(const struct jsm_job *j, uint64_t at_ns, struct cb_extra
 
 uint64_t jsm_kick_restart_ns(const struct jsm_tube *t, enum jsm_job_state from)
 {
-    /* Otherwise the kick of an old job would only make it expire. */
-    bool restarts = from == JSM_JOB_BURIED && cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
+    /* Otherwise a buried job would expire at once, and a delayed one only after its old delay. */
+    bool restarts = (from == JSM_JOB_BURIED || t->machine->level >= JSM_LEVEL_RECEIPTS) &&
+                    cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
     return restarts ? t->machine->now_ns : 0;
 }
 
@@ -209,6 +250,9 @@ static struct cb_extras after_kick(const struct jsm_job *j, uint64_t restart_ns)
 void jsm_extras_kick(struct jsm_job *j, uint64_t restart_ns)
 {
     j->kicks++;
+    if (restart_ns != 0 && cb_heap_node_is_in(&j->expiry)) {
+        jsm_expiry_remove(j); /* its key changes; it is added again when it becomes ready */
+    }
     if (j->extras != NULL || restart_ns != 0) {
         const struct cb_extras x = after_kick(j, restart_ns);
         jsm_extras_set(j, &x);

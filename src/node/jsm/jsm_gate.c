@@ -27,7 +27,8 @@ enum cb_throttle jsm_gate_throttle(const struct jsm_tube *t)
     if (reached_rate(t) != NULL) {
         return CB_THROTTLE_RATE;
     }
-    const struct jsm_job *best = jsm_tube_best(t);
+    /* From this feature level on, a reserve removes the overdue jobs that it meets. */
+    const struct jsm_job *best = t->machine->level < JSM_LEVEL_RECEIPTS ? jsm_tube_best(t) : NULL;
     return best != NULL && jsm_is_overdue(best) ? CB_THROTTLE_EXPIRING : CB_THROTTLE_NONE;
 }
 
@@ -111,6 +112,15 @@ void jsm_gate_recheck(struct jsm_tube *t)
 {
     if (!cb_list_is_linked(&t->recheck)) {
         cb_list_push_back(&t->machine->recheck, &t->recheck);
+    }
+}
+
+void jsm_gate_level_raised(struct jsm *m)
+{
+    for (uint32_t i = 0; m->level >= JSM_LEVEL_RECEIPTS && i < m->n_tubes; i++) {
+        if (m->tubes[i]->policy != NULL && m->tubes[i]->waiters.len > 0) {
+            jsm_gate_recheck(m->tubes[i]);
+        }
     }
 }
 

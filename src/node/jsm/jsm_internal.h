@@ -54,8 +54,11 @@ enum jsm_record_kind {
     JSM_RECORD_RESULT = 6,  /* session id, result number */
     JSM_RECORD_SOURCE = 7,  /* token */
     JSM_RECORD_POLICIES = 8,
-    JSM_RECORD_COUNTS = 9, /* a policy's index */
-    JSM_RECORD_RESEND = 10 /* seq */
+    JSM_RECORD_COUNTS = 9,   /* a policy's index */
+    JSM_RECORD_OLD_PUT = 10, /* seq; remembered before JSM_LEVEL_RECEIPTS */
+    JSM_RECORD_WINDOW = 11,  /* its id */
+    JSM_RECORD_PUT = 12,     /* seq */
+    JSM_RECORD_STANDBY = 13  /* seq */
 };
 
 /* Part of every object that is one record. */
@@ -89,6 +92,7 @@ struct jsm_body {
 enum jsm_due_kind { /* the order of what is due at the same time */
                     JSM_DUE_RATE,
                     JSM_DUE_PAUSE_END,
+                    JSM_DUE_STANDBY,
                     JSM_DUE_DELAY,
                     JSM_DUE_TTR,
                     JSM_DUE_MARGIN,
@@ -170,7 +174,8 @@ struct jsm_wait {
     bool has_deadline;
     uint64_t request;
     uint64_t arrival; /* earlier arrivals are served first */
-    uint64_t deadline_ns;
+    uint64_t
+        deadline_ns; /* without `has_deadline`: 0, or the time of DEADLINE_SOON (jsm_wait_overtake) */
 };
 
 struct jsm_conn {
@@ -187,9 +192,10 @@ struct jsm_conn {
     struct cb_map watch_by_tube; /* tube id -> watch; used above JSM_WATCH_SCAN_MAX */
     struct cb_heap held;         /* reserved jobs by deadline, id */
     struct jsm_wait wait;
-    struct jsm_handback *handback; /* it has ended, but its jobs are not all given back */
-    char *peer;                    /* the client's address; NULL if its proxy has not told it */
-    uint64_t undelivered_from;     /* while it closes: as CONN_ABORT says; else 0 */
+    struct cb_list tracked, standbys; /* its open puts, and the puts that may repeat them */
+    struct jsm_handback *handback;    /* it has ended, but its jobs are not all given back */
+    char *peer;                       /* the client's address; NULL if its proxy has not told it */
+    uint64_t undelivered_from;        /* while it closes: as CONN_ABORT says; else 0 */
     bool is_producer, is_worker, is_half_closed;
     bool is_hidden; /* it uses, watches and counts for nothing: its jobs alone name it */
 };
@@ -228,14 +234,20 @@ struct jsm_policies {
     struct jsm_policy_counts *counts; /* one for each of the set */
 };
 
-/* A put that dedup-window remembers. */
-struct jsm_resend {
-    struct jsm_stored stored;
-    uint64_t seq;
-    uint64_t id;
-    uint64_t put_ns, until_ns;
-    struct cb_heap_node node; /* in jsm.resends */
-    uint8_t digest[CB_SHA256_SIZE];
+/* The table of remembered puts (jsm_window.h). */
+struct jsm_windows {
+    struct cb_list all;
+    struct cb_heap by_size;
+    struct cb_map open_by_name;
+    struct cb_map loading;    /* windows by id, until jsm_load_done */
+    struct cb_heap by_end;    /* all puts */
+    struct cb_map by_job;     /* one put of each job */
+    struct cb_map by_body;    /* the puts of dedup-window */
+    struct cb_map candidates; /* heaps of the puts of resend-window that can absorb a resend */
+    uint32_t n_open;
+    struct cb_list released; /* standbys that are about to become jobs */
+    uint32_t n_standbys;
+    uint64_t standby_bytes;
 };
 
 struct jsm_session {
@@ -295,8 +307,7 @@ struct jsm {
     struct cb_list indexing; /* tubes whose expiry index is incomplete */
     struct cb_map twins;     /* heaps of the jobs that share a tube and a unique key */
     uint64_t n_extras;
-    struct cb_heap resends; /* by until_ns, seq */
-    struct cb_map resends_by_digest;
+    struct jsm_windows windows;
 
     struct cb_map jobs; /* id -> job */
     struct cb_pool job_pool;
@@ -338,7 +349,8 @@ struct jsm {
     uint64_t *touched;
     uint32_t n_touched, touched_cap;
     uint64_t dropped_requests;
-    struct cb_buf replies; /* struct cb_reply */
+    struct cb_buf replies;  /* struct cb_reply */
+    struct cb_buf replaced; /* as jsm_replaced_bodies */
     bool is_checkpoint;
 
     /* Changes since the last drain. */
@@ -369,6 +381,8 @@ void jsm_forget(struct jsm *m, struct jsm_stored *s);
 void jsm_forget_key(
     struct jsm *m, uint64_t hash, enum jsm_record_kind kind, uint64_t a, uint64_t b);
 uint64_t jsm_record_hash(struct cb_span key, struct cb_span value);
+/* Appends a request of a connection, which may be NULL. jsm_load_request reads it. */
+void jsm_request_encode(const struct jsm_conn *c, uint64_t request, struct cb_buf *out);
 
 /* ---- jsm_session.c ---- */
 struct jsm_session *
@@ -468,6 +482,8 @@ void jsm_job_place(struct jsm_job *j, enum jsm_job_state state);
 struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 /* A lazy job, out of its lot, goes among the ready ones, as which it is counted already. */
 void jsm_job_settle_ready(struct jsm_job *j);
+/* No result may carry the old body. */
+void jsm_job_replace_body(struct jsm_job *j, struct cb_span bytes);
 void jsm_job_touch(struct jsm_job *j);
 void jsm_job_delete(struct jsm_job *j);
 void jsm_job_destroy(struct jsm_job *j);
@@ -509,11 +525,16 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
 const struct jsm_conn *jsm_read_conn(const struct jsm *m, uint64_t session, uint64_t conn);
 
 /* ---- jsm_reserve.c ---- */
+/* Reserves the job for the connection, and replies. */
+void jsm_grant(struct jsm_conn *c, uint64_t request, struct jsm_job *j);
 void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_t seconds);
 /* Grants the best job if there is one of at most `size_max` bytes, and replies NO_JOB otherwise. */
 void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max);
 /* Ends the wait with this outcome. */
 void jsm_wait_end(struct jsm_conn *c, enum jsm_outcome outcome);
+/* A command on a held job is about to run ahead of the reserve, so its reply waits for the reserve's.
+ * Ends the wait no later than it would have ended without that command. */
+void jsm_wait_overtake(struct jsm_conn *c);
 /* Enters the wait of `c`, whose fields are set, in the tubes that it watches. */
 void jsm_wait_enter(struct jsm_conn *c);
 /* Takes `c` off the tubes' waiters, without an answer. */
@@ -537,6 +558,8 @@ void jsm_run_due(struct jsm *m);
 
 /* ---- jsm_put.c ---- */
 void jsm_put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd);
+/* Applies a put to `cmd->tube` that has had its reply. No limit refuses it. */
+void jsm_put_acknowledged(struct jsm *m, const struct cb_command *cmd);
 /* Returns false, and counts a refused put, if the cluster is too full for a job of that size. */
 bool jsm_admit(struct jsm *m, uint64_t body_len);
 

@@ -1,6 +1,7 @@
 /* Jobs: the four states, and the one place that moves a job between them. */
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 /* ---- orders of the queues; each is total ---- */
 
@@ -250,6 +251,7 @@ void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c, uint64_t request
         histogram_add(&m->times.wait, cb_excess(jsm_job_age_ns(j), jsm_seconds(j->delay)));
     }
     j->reserves++;
+    jsm_unique_count_run(j, true);
     jsm_job_place(j, JSM_JOB_RESERVED);
     if (j->tube->policy != NULL) {
         jsm_gate_granted(j->tube);
@@ -261,6 +263,7 @@ void jsm_job_to_buried(struct jsm_job *j)
     leave(j);
     j->seq = j->tube->machine->next_seq++;
     jsm_job_place(j, JSM_JOB_BURIED);
+    jsm_windows_forget_job(j->tube->machine, j->id);
 }
 
 void jsm_job_move(struct jsm_job *j, struct jsm_tube *to)
@@ -277,6 +280,20 @@ void jsm_job_move(struct jsm_job *j, struct jsm_tube *to)
         jsm_catalog_add(&to->catalog, j);
         jsm_tube_end_if_unused(from);
     }
+}
+
+void jsm_job_replace_body(struct jsm_job *j, struct cb_span bytes)
+{
+    struct jsm *m = j->tube->machine;
+    CB_ASSERT(j->body->refs == 1);
+    m->body_bytes += bytes.len - j->body->len;
+    j->tube->body_bytes += bytes.len - j->body->len;
+    jsm_mark(m, &j->stored);
+    m->dirty_bytes += bytes.len; /* the mark counted the old body */
+    jsm_body_unlist(m, j->body);
+    jsm_body_unref(m, j->body, j->id);
+    j->body = jsm_body_create(m, bytes);
+    cb_buf_append(&m->replaced, &j->id, sizeof(j->id));
 }
 
 void jsm_job_touch(struct jsm_job *j)

@@ -32,8 +32,8 @@
 struct jsm_tube;
 struct jsm_conn;
 
-/* Splices of one tube; a further long kick moves one job. Each is a long kick of jobs that came
- * while the one before was not done. */
+/* Splices of one tube; a further long kick first settles the smallest. Below JSM_LEVEL_RECEIPTS it
+ * moves one job. */
 #define JSM_SPLICES_MAX 64
 
 /* Jobs that were kicked together. A job of the tube is one of them when its state is `from`, it
@@ -89,6 +89,8 @@ void jsm_splice_make(struct jsm_tube *t, enum jsm_job_state from, uint64_t n);
 /* NULL: the job is in none. */
 struct jsm_splice *jsm_splice_of(const struct jsm_job *j);
 void jsm_splice_settle(struct jsm_splice *s, struct jsm_job *j);
+/* Settles all jobs of the tube's smallest splice, so that the tube can take another. */
+void jsm_splice_settle_smallest(struct jsm_tube *t);
 /* For loading: one without jobs, and a job that is in it. */
 struct jsm_splice *jsm_splice_create(struct jsm_tube *t, enum jsm_job_state from, uint64_t seq);
 void jsm_splice_add(struct jsm_splice *s, struct jsm_job *j);

@@ -3,6 +3,7 @@
 #include "node/jsm/jsm_load.h"
 #include "common/base/cb_tube_name.h"
 #include "node/jsm/jsm_record.h"
+#include "node/jsm/jsm_window.h"
 
 static uint64_t read_be64(const uint8_t *p)
 {
@@ -248,6 +249,20 @@ static bool load_conn(struct jsm_load *l)
     return sound && cb_reader_done(&l->r);
 }
 
+struct jsm_conn *jsm_load_request(struct jsm_load *l, uint64_t *request)
+{
+    uint64_t session = cb_get_varint(&l->r);
+    if (session == 0) {
+        return NULL;
+    }
+    const struct jsm_session *s = jsm_session_get(l->m, session);
+    uint64_t number = cb_get_varint(&l->r);
+    struct jsm_conn *c = s != NULL && !s->is_hidden ? jsm_conn_get(s, number) : NULL;
+    *request = cb_get_varint(&l->r);
+    l->r.failed |= c == NULL || c->is_hidden;
+    return l->r.failed ? NULL : c;
+}
+
 static bool load_record(struct jsm_load *l, uint8_t kind, struct cb_span value)
 {
     switch ((enum jsm_record_kind)kind) {
@@ -269,8 +284,13 @@ static bool load_record(struct jsm_load *l, uint8_t kind, struct cb_span value)
         return jsm_policies_load(l);
     case JSM_RECORD_COUNTS:
         return jsm_policy_counts_load(l);
-    case JSM_RECORD_RESEND:
-        return jsm_resend_load(l);
+    case JSM_RECORD_OLD_PUT:
+    case JSM_RECORD_PUT:
+        return jsm_remembered_load(l, (enum jsm_record_kind)kind);
+    case JSM_RECORD_WINDOW:
+        return jsm_window_load(l);
+    case JSM_RECORD_STANDBY:
+        return jsm_standby_load(l);
     }
     return false;
 }
@@ -384,7 +404,7 @@ static bool are_jobs_whole(struct jsm *m)
 enum jsm_load_result jsm_load_done(struct jsm *m)
 {
     if (m->index == 0 || !order_tubes(m) || !are_jobs_whole(m) || !finish_sessions(m) ||
-        !jsm_load_work_done(m)) {
+        !jsm_load_work_done(m) || !jsm_windows_load_done(m)) {
         return JSM_LOAD_BAD_RECORD;
     }
     cb_map_fini(&m->loading_bodies);

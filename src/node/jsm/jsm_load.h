@@ -23,6 +23,9 @@ static inline void jsm_load_stored(const struct jsm_load *l, struct jsm_stored *
     s->in_store = true;
 }
 
+/* Reads what jsm_request_encode wrote. A connection that has ended or is unknown fails the reader. */
+struct jsm_conn *jsm_load_request(struct jsm_load *l, uint64_t *request);
+
 /* ---- jsm_load_job.c: false when the record is not sound ---- */
 bool jsm_load_body(struct jsm_load *l, struct cb_span value);
 bool jsm_load_job(struct jsm_load *l);

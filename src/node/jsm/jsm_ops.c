@@ -2,6 +2,7 @@
  */
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 static void count(struct jsm *m, enum jsm_counter counter)
 {
@@ -41,8 +42,7 @@ static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_co
         return;
     }
     jsm_conn_set_worker(c);
-    jsm_job_to_reserved(j, c, request);
-    jsm_result(c, request, JSM_RESERVED, j->id, 0, j);
+    jsm_grant(c, request, j);
 }
 
 /* Returns the command's job; NULL if there is none, or if the command names another state. */
@@ -60,6 +60,9 @@ static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_com
         (is_limited && j->tube != c->used)) {
         answer(c, request, JSM_NOT_FOUND);
         return;
+    }
+    if (is_limited) { /* `coolbeans clear` */
+        jsm_windows_forget_job(c->session->machine, j->id);
     }
     j->tube->cmd_delete++;
     jsm_mark(c->session->machine, &j->tube->stored);
@@ -145,6 +148,9 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
     struct jsm_row *row = takes_buried ? &t->buried : &t->delayed;
     uint64_t n = cmd->state == JSM_JOB_READY ? 0 : cb_min(cmd->count, row->len);
     uint64_t steps = jsm_first_waiter(t) != NULL ? n * JSM_MATCH_STEPS : n;
+    if (steps > m->steps && t->n_splices == JSM_SPLICES_MAX && m->level >= JSM_LEVEL_RECEIPTS) {
+        jsm_splice_settle_smallest(t);
+    }
     if (steps > m->steps && t->n_splices < JSM_SPLICES_MAX) {
         jsm_splice_make(t, from, n);
         jsm_match(m);
@@ -206,6 +212,7 @@ static void half_close(struct jsm_conn *c)
 {
     c->is_half_closed = true;
     jsm_mark(c->session->machine, &c->stored);
+    jsm_resend_review(c);
     if (!c->wait.active) {
         return;
     }
@@ -227,6 +234,7 @@ static void uncount_undelivered(struct jsm_conn *c, uint64_t first_request)
         struct jsm_job *j = jsm_job_of(c->held.nodes[i]);
         if (j->request >= c->undelivered_from) {
             j->reserves--;
+            jsm_unique_count_run(j, false);
             jsm_mark(c->session->machine, &j->stored);
         }
     }
@@ -237,6 +245,7 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
     struct jsm *m = c->session->machine;
     switch ((int)cmd->op) {
     case CB_OP_PUT:
+    case CB_OP_PUT_TRACKED:
         count(m, JSM_CMD_PUT);
         jsm_put(c, request, cmd);
         return;
@@ -308,8 +317,15 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
     }
 }
 
-/* A proxy sends nothing on a connection that waits but its end, and nothing on an unknown one; if
- * one does, the request takes its number and has no effect. */
+/* Under `concurrency` a reserve can wait for the end of the worker's own jobs. */
+static bool may_run_while_waiting(const struct jsm *m, enum cb_op op)
+{
+    return m->level >= JSM_LEVEL_RECEIPTS &&
+           (op == CB_OP_DELETE || op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH);
+}
+
+/* A proxy sends no other command on a connection that waits, and nothing on an unknown one; if one
+ * does, the request takes its number and has no effect. */
 void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command *cmd)
 {
     if (cmd->op == CB_OP_CONN_OPEN) {
@@ -333,7 +349,15 @@ void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command
         jsm_reserve_ahead(c, number, cmd->count);
     } else if (cmd->op == CB_OP_CONN_HALF_CLOSE) {
         half_close(c);
+    } else if (cmd->op == CB_OP_CONN_RECEIVED || cmd->op == CB_OP_CONN_DOUBT) {
+        jsm_resend_received(c, cmd->position);
+        if (cmd->op == CB_OP_CONN_DOUBT) {
+            jsm_resend_doubt(c);
+        }
     } else if (!c->wait.active) {
+        run_command(c, number, cmd);
+    } else if (may_run_while_waiting(s->machine, cmd->op)) {
+        jsm_wait_overtake(c);
         run_command(c, number, cmd);
     }
 }

@@ -3,6 +3,7 @@
 
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_load.h"
+#include "node/jsm/jsm_window.h"
 
 /* Every record of counts has this many. Later ones are left out while they are 0. */
 #define FIRST_ACTIONS (CB_ACTION_THROTTLED + 1)
@@ -14,7 +15,6 @@ void jsm_policies_init(struct jsm *m)
     cb_list_init(&m->indexing);
     cb_heap_init(&m->expiring, jsm_expiry_less);
     cb_map_init(&m->twins);
-    jsm_resends_init(m);
 }
 
 void jsm_policies_fini(struct jsm *m)
@@ -23,7 +23,6 @@ void jsm_policies_fini(struct jsm *m)
     cb_free(m->policies.counts);
     cb_heap_fini(&m->expiring);
     cb_map_fini(&m->twins);
-    jsm_resends_fini(m);
 }
 
 static struct jsm_policy_counts *create_counts(uint32_t n)
@@ -123,6 +122,7 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = p->version};
     }
     struct jsm_policy_counts *counts = carry_counts(m, &set);
+    jsm_windows_close(m, &p->set, &set);
     reassign_tubes(m, &p->set, &set, m->level >= JSM_LEVEL_RENEWAL);
     cb_policies_fini(&p->set);
     cb_free(p->counts);
@@ -217,9 +217,4 @@ const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index)
 uint64_t jsm_read_extras_count(const struct jsm *m)
 {
     return m->n_extras;
-}
-
-uint64_t jsm_read_resend_count(const struct jsm *m)
-{
-    return m->resends.len;
 }

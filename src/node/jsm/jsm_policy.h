@@ -14,7 +14,6 @@
 struct jsm_job;
 struct jsm_load;
 struct jsm_policy_counts;
-struct jsm_resend;
 struct jsm_tube;
 
 /* ---- jsm_policy.c: the set and its counts ---- */
@@ -57,8 +56,14 @@ void jsm_extras_kick(struct jsm_job *j, uint64_t restart_ns);
 /* Computes the key of a body under the tube's `unique`. Returns an empty span if it has none. */
 struct cb_span
 jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE]);
-/* Returns the ready or delayed job with that key and the lowest id, or NULL. */
-const struct jsm_job *jsm_unique_find(const struct jsm_tube *t, struct cb_span key);
+/* Returns a ready or delayed job with that key other than `except`, or NULL. It prefers a job that
+ * is not abandoned, and then the lowest id. `except` is NULL or the result of such a call. */
+struct jsm_job *
+jsm_unique_find(const struct jsm_tube *t, struct cb_span key, const struct jsm_job *except);
+/* Counts the start of a run, or the end of one whose worker will send no delete. */
+void jsm_unique_count_run(struct jsm_job *j, bool begins);
+/* Returns true if a worker has lost this waiting job, and may still delete it. */
+bool jsm_is_abandoned(const struct jsm_job *j);
 
 /* ---- jsm_gate.c: concurrency and rate ---- */
 
@@ -85,6 +90,8 @@ void jsm_gate_shorten(struct jsm_tube *t);
 void jsm_gate_refill(struct jsm_tube *t);
 /* The tube may have opened. Its waiters are served by the next jsm_gate_serve. */
 void jsm_gate_recheck(struct jsm_tube *t);
+/* Rechecks the tubes that an overdue job has closed below JSM_LEVEL_RECEIPTS. */
+void jsm_gate_level_raised(struct jsm *m);
 /* To be called after each item and each timer. */
 void jsm_gate_serve(struct jsm *m);
 void jsm_rate_encode(const struct jsm_rate *rate, struct cb_buf *out);
@@ -98,6 +105,7 @@ struct jsm_expiry {
     uint64_t at_ns;           /* its key there */
     struct cb_list link;      /* in jsm.indexing */
     uint64_t next_id;         /* where indexing continues */
+    bool has_exempt; /* a dead letter was left out, so a change of policies needs a new index */
 };
 
 void jsm_expiry_init(struct jsm_tube *t);
@@ -116,23 +124,5 @@ void jsm_expiry_index_some(struct jsm *m);
 void jsm_expiry_renew(struct jsm_tube *t, uint64_t id);
 /* Deletes or dead-letters the job if it is overdue. */
 void jsm_expire(struct jsm *m, uint64_t id);
-
-/* ---- jsm_resend.c: dedup-window ---- */
-
-void jsm_resends_init(struct jsm *m);
-void jsm_resends_fini(struct jsm *m);
-/* Returns the id that a put with this digest got less than `window_ns` ago, or 0. */
-uint64_t
-jsm_resend_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns);
-void jsm_resend_remember(struct jsm *m,
-                         const uint8_t digest[CB_SHA256_SIZE],
-                         uint64_t window_ns,
-                         uint64_t id);
-/* Forgets some of the puts whose window has ended. */
-void jsm_resends_purge(struct jsm *m);
-/* Returns the stamp at which purging is worth an entry of its own. */
-uint64_t jsm_resends_purge_ns(const struct jsm *m);
-void jsm_resend_encode(const struct jsm_resend *r, struct cb_buf *out);
-bool jsm_resend_load(struct jsm_load *l);
 
 #endif

@@ -10,6 +10,7 @@
 #include "common/base/cb_hash.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_tags.h"
+#include "node/jsm/jsm_window.h"
 
 static void write_be64(uint8_t *p, uint64_t v)
 {
@@ -81,8 +82,15 @@ static void key_of(struct jsm_stored *s, uint8_t key[JSM_KEY_SIZE])
     case JSM_RECORD_COUNTS:
         a = CB_CONTAINER(s, struct jsm_policy_counts, stored)->index;
         break;
-    case JSM_RECORD_RESEND:
-        a = CB_CONTAINER(s, struct jsm_resend, stored)->seq;
+    case JSM_RECORD_OLD_PUT:
+    case JSM_RECORD_PUT:
+        a = CB_CONTAINER(s, struct jsm_remembered, stored)->seq;
+        break;
+    case JSM_RECORD_WINDOW:
+        a = CB_CONTAINER(s, struct jsm_window, stored)->id;
+        break;
+    case JSM_RECORD_STANDBY:
+        a = CB_CONTAINER(s, struct jsm_standby, stored)->seq;
         break;
     case JSM_RECORD_GLOBALS:
     case JSM_RECORD_POLICIES:
@@ -103,8 +111,12 @@ static uint64_t estimate(struct jsm_stored *s)
         return 96 + 4 * (uint64_t)as_conn(s)->n_watches;
     case JSM_RECORD_POLICIES:
         return cb_buf_len(&CB_CONTAINER(s, struct jsm_policies, stored)->set.bytes);
+    case JSM_RECORD_STANDBY:
+        return 256 + CB_CONTAINER(s, struct jsm_standby, stored)->put.body.len;
     case JSM_RECORD_COUNTS:
-    case JSM_RECORD_RESEND:
+    case JSM_RECORD_OLD_PUT:
+    case JSM_RECORD_WINDOW:
+    case JSM_RECORD_PUT:
         return 96;
     case JSM_RECORD_GLOBALS:
     case JSM_RECORD_TUBE:
@@ -181,7 +193,9 @@ static void encode_format(const struct jsm *m, struct cb_buf *b)
         cb_put_u8(b, JSM_RECORD_FORMAT_CLOCK);
         return;
     }
-    cb_put_u8(b, m->level == JSM_LEVEL_INDEXED ? JSM_RECORD_FORMAT_LEVEL : JSM_RECORD_FORMAT);
+    cb_put_u8(b, m->level == JSM_LEVEL_INDEXED   ? JSM_RECORD_FORMAT_LEVEL
+                 : m->level < JSM_LEVEL_RECEIPTS ? JSM_RECORD_FORMAT_LEASE
+                                                 : JSM_RECORD_FORMAT);
     cb_put_varint(b, m->level);
     cb_put_bytes(b, cb_span_str(m->level_version));
 }
@@ -358,6 +372,15 @@ static void encode_job(const struct jsm_job *j, struct cb_buf *b)
     }
 }
 
+void jsm_request_encode(const struct jsm_conn *c, uint64_t request, struct cb_buf *out)
+{
+    cb_put_varint(out, c != NULL ? c->session->id : 0);
+    if (c != NULL) {
+        cb_put_varint(out, c->number);
+        cb_put_varint(out, request);
+    }
+}
+
 static void encode_result(const struct jsm_kept *k, struct cb_buf *b)
 {
     cb_put_varint(b, k->request);
@@ -451,8 +474,15 @@ static void drain_one(struct drain *d, struct jsm_stored *s)
     case JSM_RECORD_COUNTS:
         jsm_policy_counts_encode(CB_CONTAINER(s, struct jsm_policy_counts, stored), &d->value);
         break;
-    case JSM_RECORD_RESEND:
-        jsm_resend_encode(CB_CONTAINER(s, struct jsm_resend, stored), &d->value);
+    case JSM_RECORD_OLD_PUT:
+    case JSM_RECORD_PUT:
+        jsm_remembered_encode(CB_CONTAINER(s, struct jsm_remembered, stored), &d->value);
+        break;
+    case JSM_RECORD_WINDOW:
+        jsm_window_encode(CB_CONTAINER(s, struct jsm_window, stored), &d->value);
+        break;
+    case JSM_RECORD_STANDBY:
+        jsm_standby_encode(CB_CONTAINER(s, struct jsm_standby, stored), &d->value);
         break;
     case JSM_RECORD_RESULT:
         CB_UNREACHABLE("results are drained with their session");

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 /* Returns true if the worker had the job, and could reach the cluster all the time. */
 static bool had_its_chance(const struct jsm_job *j)
@@ -47,7 +48,7 @@ static uint64_t backoff_ns(const struct cb_policy_value *range, uint64_t id, uin
     return (low + cb_hash_u64(cb_hash_u64(id) + attempt) % (high - low + 1)) * CB_NS_PER_MS;
 }
 
-static void make_due_in(struct jsm_job *j, uint64_t delay_ns)
+void jsm_make_due_in(struct jsm_job *j, uint64_t delay_ns)
 {
     if (delay_ns > 0) {
         jsm_job_to_delayed(j, delay_ns);
@@ -65,6 +66,7 @@ void jsm_dead_letter(struct jsm_job *j, enum cb_failure failure)
     size_t from_len = j->tube->name_len;
     memcpy(from, j->tube->name, from_len);
     jsm_policy_count(m, target, CB_ACTION_DEAD_LETTERED);
+    jsm_windows_forget_job(m, j->id);
     jsm_job_move(j, jsm_tube_get_or_make(m, target->text));
     struct cb_extras x = jsm_extras_get(j);
     x.failure = failure;
@@ -72,7 +74,7 @@ void jsm_dead_letter(struct jsm_job *j, enum cb_failure failure)
     x.origin = x.origin.len > 0 ? x.origin : cb_span(from, from_len);
     jsm_extras_restart(j, m->now_ns, &x);
     jsm_extras_set(j, &x);
-    make_due_in(j, 0);
+    jsm_make_due_in(j, 0);
 }
 
 static void fail(struct jsm_job *j, enum cb_failure failure, uint64_t own_delay_ns)
@@ -95,9 +97,9 @@ static void fail(struct jsm_job *j, enum cb_failure failure, uint64_t own_delay_
         }
     } else if (backoff != NULL && own_delay_ns == 0) {
         jsm_policy_count(m, backoff, CB_ACTION_BACKED_OFF);
-        make_due_in(j, backoff_ns(backoff, j->id, attempts));
+        jsm_make_due_in(j, backoff_ns(backoff, j->id, attempts));
     } else {
-        make_due_in(j, own_delay_ns);
+        jsm_make_due_in(j, own_delay_ns);
     }
 }
 
@@ -106,12 +108,15 @@ void jsm_requeue(struct jsm_job *j, enum jsm_requeue_cause cause)
     CB_ASSERT(j->state == JSM_JOB_RESERVED);
     uint64_t own_delay_ns = cause == JSM_REQUEUE_RELEASE ? jsm_seconds(j->delay) : 0;
     uint32_t failure = failure_of(j, cause);
+    if (cause == JSM_REQUEUE_RELEASE || cause == JSM_REQUEUE_BURY) {
+        jsm_unique_count_run(j, false);
+    }
     if (cause == JSM_REQUEUE_BURY) {
         jsm_job_to_buried(j);
     } else if (failure != 0) {
         fail(j, (enum cb_failure)failure, own_delay_ns);
     } else {
-        make_due_in(j, own_delay_ns);
+        jsm_make_due_in(j, own_delay_ns);
     }
 }
 

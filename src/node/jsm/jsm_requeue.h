@@ -26,6 +26,8 @@ void jsm_requeue_all(struct jsm_conn *c, enum jsm_requeue_cause cause);
 /* A bulk requeue can only make jobs ready in their own tube. This requeues the connection's failed
  * jobs first, unless it holds more than CB_BLAMED_JOBS_MAX. */
 void jsm_requeue_before_bulk(struct jsm_conn *c, enum jsm_requeue_cause cause);
+/* Delays the job, or makes it ready and offers it to a waiting worker if the delay is 0. */
+void jsm_make_due_in(struct jsm_job *j, uint64_t delay_ns);
 /* Makes the job ready in its tube's dead-letter tube, which it must have. */
 void jsm_dead_letter(struct jsm_job *j, enum cb_failure failure);
 

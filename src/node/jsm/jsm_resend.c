@@ -1,124 +1,195 @@
-/* The puts that dedup-window remembers. They outlive their jobs and their tubes. */
+/* resend-window: which earlier put a new one may repeat.
+ *
+ * A put is open from its reply until the proxy reports that reply's fate. Receipt makes the state
+ * machine forget the put, and a failed connection leaves it in doubt. A resend can overtake the
+ * report, so an open put is a candidate too once its connection shows signs of a failure. */
 #include "node/jsm/jsm_load.h"
+#include "node/jsm/jsm_window.h"
 
-/* A busy cluster purges with the entries that it writes anyway. */
-#define PURGE_DELAY_NS (10 * CB_NS_PER_S)
+/* A resend is matched with the most doubtful of its candidates. */
+enum doubt {
+    DOUBT_NONE,
+    DOUBT_DETACHED,    /* the proxy may have crashed */
+    DOUBT_HALF_CLOSED, /* the client may have closed its socket */
+    DOUBT_FAILED,
+};
 
-static struct jsm_resend *resend_of(const struct cb_heap_node *n)
+/* ---- candidates: a heap for each digest ---- */
+
+static struct jsm_tracked *tracked_of(const struct cb_heap_node *n)
 {
-    return n != NULL ? CB_CONTAINER(n, struct jsm_resend, node) : NULL;
+    return CB_CONTAINER(n, struct jsm_tracked, node);
 }
 
-static bool resend_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+static bool candidate_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
-    const struct jsm_resend *x = CB_CONTAINER(a, const struct jsm_resend, node);
-    const struct jsm_resend *y = CB_CONTAINER(b, const struct jsm_resend, node);
-    return x->until_ns != y->until_ns ? x->until_ns < y->until_ns : x->seq < y->seq;
+    const struct jsm_tracked *x = tracked_of(a);
+    const struct jsm_tracked *y = tracked_of(b);
+    return x->doubt != y->doubt ? x->doubt > y->doubt : x->put.seq < y->put.seq;
 }
 
-/* A put replaces another digest in its slot. That can hide a resend, but never makes one up. */
-static uint64_t slot_of(const uint8_t digest[CB_SHA256_SIZE])
+static void set_doubt(struct jsm *m, struct jsm_tracked *t, enum doubt doubt)
 {
-    return cb_load_le(digest, sizeof(uint64_t));
-}
-
-void jsm_resends_init(struct jsm *m)
-{
-    cb_heap_init(&m->resends, resend_less);
-    cb_map_init(&m->resends_by_digest);
-}
-
-void jsm_resends_fini(struct jsm *m)
-{
-    for (uint32_t i = 0; i < m->resends.len; i++) {
-        cb_free(resend_of(m->resends.nodes[i]));
+    if (t->doubt == doubt) {
+        return;
     }
-    cb_heap_fini(&m->resends);
-    cb_map_fini(&m->resends_by_digest);
-}
-
-static struct jsm_resend *
-add(struct jsm *m, const struct jsm_resend *fields, const uint8_t digest[CB_SHA256_SIZE])
-{
-    struct jsm_resend *r = cb_memdup(fields, sizeof(*r));
-    jsm_stored_init(&r->stored, JSM_RECORD_RESEND);
-    memcpy(r->digest, digest, CB_SHA256_SIZE);
-    cb_heap_node_init(&r->node);
-    cb_heap_insert(&m->resends, &r->node);
-    cb_map_put(&m->resends_by_digest, slot_of(digest), r);
-    return r;
-}
-
-static void forget(struct jsm *m, struct jsm_resend *r)
-{
-    jsm_forget(m, &r->stored);
-    cb_heap_remove(&m->resends, &r->node);
-    cb_free(cb_map_remove(&m->resends_by_digest, slot_of(r->digest)));
-}
-
-uint64_t
-jsm_resend_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE], uint64_t window_ns)
-{
-    const struct jsm_resend *r = cb_map_get(&m->resends_by_digest, slot_of(digest));
-    /* The window may have changed since the first put. Both must cover this one. */
-    bool matches = r != NULL && memcmp(r->digest, digest, CB_SHA256_SIZE) == 0 &&
-                   m->now_ns < r->until_ns && m->now_ns - r->put_ns < window_ns;
-    return matches ? r->id : 0;
-}
-
-void jsm_resend_remember(struct jsm *m,
-                         const uint8_t digest[CB_SHA256_SIZE],
-                         uint64_t window_ns,
-                         uint64_t id)
-{
-    struct jsm_resend *old = cb_map_get(&m->resends_by_digest, slot_of(digest));
-    if (old != NULL || m->resends.len == CB_RESENDS_MAX) {
-        forget(m, old != NULL ? old : resend_of(cb_heap_top(&m->resends)));
+    uint64_t slot = jsm_digest_slot(t->put.digest);
+    struct cb_heap *heap = cb_map_get(&m->windows.candidates, slot);
+    if (heap == NULL) {
+        heap = cb_malloc(sizeof(*heap));
+        cb_heap_init(heap, candidate_less);
+        cb_map_put(&m->windows.candidates, slot, heap);
     }
-    const struct jsm_resend fields = {.seq = m->next_seq++,
-                                      .id = id,
-                                      .put_ns = m->now_ns,
-                                      .until_ns = jsm_time_add(m->now_ns, window_ns)};
-    jsm_mark(m, &add(m, &fields, digest)->stored);
+    if (t->doubt != DOUBT_NONE) {
+        cb_heap_remove(heap, &t->node);
+    }
+    t->doubt = (uint8_t)doubt;
+    if (doubt != DOUBT_NONE) {
+        cb_heap_node_init(&t->node);
+        cb_heap_insert(heap, &t->node);
+    } else if (heap->len == 0) {
+        cb_heap_fini(heap);
+        cb_free(cb_map_remove(&m->windows.candidates, slot));
+    }
 }
 
-void jsm_resends_purge(struct jsm *m)
+static enum doubt doubt_of(const struct jsm_conn *c)
 {
-    for (uint32_t n = 0; n < m->steps_max; n++) {
-        struct jsm_resend *first = resend_of(cb_heap_top(&m->resends));
-        if (first == NULL || first->until_ns > m->now_ns) {
-            return;
+    if (c == NULL) {
+        return DOUBT_FAILED;
+    }
+    if (c->is_half_closed) {
+        return DOUBT_HALF_CLOSED;
+    }
+    return c->session->is_detached ? DOUBT_DETACHED : DOUBT_NONE;
+}
+
+void jsm_resend_digest(const struct jsm_tube *t,
+                       const struct cb_command *put,
+                       uint8_t digest[CB_SHA256_SIZE])
+{
+    enum { NUMBERS_SIZE = 3 * sizeof(uint32_t) };
+    uint8_t label[NUMBERS_SIZE + CB_TUBE_NAME_MAX];
+    cb_store_le(label, put->pri, sizeof(uint32_t));
+    cb_store_le(label + sizeof(uint32_t), put->delay, sizeof(uint32_t));
+    cb_store_le(label + 2 * sizeof(uint32_t), put->ttr, sizeof(uint32_t));
+    memcpy(label + NUMBERS_SIZE, t->name, t->name_len);
+    cb_sha256_labelled(cb_span(label, NUMBERS_SIZE + t->name_len), put->body, digest);
+}
+
+/* The put of `c` proves that its own connection and its own proxy are alive. */
+static bool may_have_failed(const struct jsm_tracked *t, const struct jsm_conn *c)
+{
+    return t->conn != c && (t->doubt != DOUBT_DETACHED || t->conn->session != c->session);
+}
+
+struct jsm_tracked *jsm_resend_find(const struct jsm_conn *c, const uint8_t digest[CB_SHA256_SIZE])
+{
+    enum { STALE_MAX = 256 }; /* limits the work of one put; purging removes the others */
+    struct jsm *m = c->session->machine;
+    for (unsigned n = 0; n < STALE_MAX; n++) {
+        const struct cb_heap *heap = cb_map_get(&m->windows.candidates, jsm_digest_slot(digest));
+        if (heap == NULL) {
+            return NULL;
         }
-        forget(m, first);
+        struct jsm_tracked *t = tracked_of(cb_heap_top(heap));
+        if (jsm_remembered_is_valid(m, &t->put)) {
+            bool matches = memcmp(t->put.digest, digest, CB_SHA256_SIZE) == 0 &&
+                           may_have_failed(t, c) && jsm_remembered_absorbs(&t->put, c->used, c);
+            return matches ? t : NULL;
+        }
+        jsm_remembered_forget(m, &t->put);
+    }
+    return NULL;
+}
+
+/* ---- a connection's open puts, oldest first ---- */
+
+static struct jsm_tracked *first_open(const struct jsm_conn *c)
+{
+    struct cb_list *first = cb_list_first(&c->tracked);
+    return first != NULL ? CB_CONTAINER(first, struct jsm_tracked, link) : NULL;
+}
+
+static void set_conn(struct jsm *m, struct jsm_tracked *t, struct jsm_conn *c)
+{
+    if (t->conn != NULL) {
+        cb_list_remove(&t->link);
+        m->windows.n_open--;
+    }
+    t->conn = c;
+    if (c != NULL) {
+        cb_list_push_back(&c->tracked, &t->link);
+        m->windows.n_open++;
     }
 }
 
-uint64_t jsm_resends_purge_ns(const struct jsm *m)
+void jsm_tracked_unlink(struct jsm *m, struct jsm_tracked *t)
 {
-    const struct jsm_resend *first = resend_of(cb_heap_top(&m->resends));
-    return first != NULL ? jsm_time_add(first->until_ns, PURGE_DELAY_NS) : JSM_NEVER;
+    set_doubt(m, t, DOUBT_NONE);
+    set_conn(m, t, NULL);
 }
 
-void jsm_resend_encode(const struct jsm_resend *r, struct cb_buf *out)
+void jsm_resend_track(struct jsm_conn *c,
+                      uint64_t request,
+                      const uint8_t digest[CB_SHA256_SIZE],
+                      uint64_t id)
 {
-    cb_put_varint(out, r->id);
-    cb_put_varint(out, r->put_ns);
-    cb_put_varint(out, r->until_ns);
-    cb_put_bytes(out, cb_span(r->digest, CB_SHA256_SIZE));
-}
-
-bool jsm_resend_load(struct jsm_load *l)
-{
-    struct jsm *m = l->m;
-    struct jsm_resend fields = {.seq = l->a, .id = cb_get_varint_max(&l->r, m->next_job_id - 1)};
-    fields.put_ns = cb_get_varint_max(&l->r, m->now_ns);
-    fields.until_ns = cb_get_varint_max(&l->r, JSM_NEVER - 1);
-    struct cb_span digest = cb_get_bytes(&l->r, CB_SHA256_SIZE);
-    if (!cb_reader_done(&l->r) || m->level < JSM_LEVEL_OPERATOR || digest.len != CB_SHA256_SIZE ||
-        fields.id == 0 || l->a >= m->next_seq || l->b != 0 || m->resends.len == CB_RESENDS_MAX ||
-        cb_map_get(&m->resends_by_digest, slot_of(digest.ptr)) != NULL) {
-        return false;
+    struct jsm *m = c->session->machine;
+    if (m->windows.n_open >= CB_OPEN_PUTS_MAX && first_open(c) != NULL) {
+        jsm_remembered_evict(m, &first_open(c)->put);
     }
-    jsm_load_stored(l, &add(m, &fields, digest.ptr)->stored);
-    return true;
+    struct jsm_tracked *t = cb_calloc(1, sizeof(*t));
+    t->request = request;
+    jsm_remember(&t->put, c->used, CB_POLICY_RESEND_WINDOW, digest, id);
+    set_conn(m, t, c);
+    set_doubt(m, t, doubt_of(c));
+}
+
+void jsm_resend_received(struct jsm_conn *c, uint64_t position)
+{
+    struct jsm_tracked *t;
+    while ((t = first_open(c)) != NULL && t->request < position) {
+        jsm_remembered_forget(c->session->machine, &t->put);
+    }
+    jsm_standbys_release(c, position);
+}
+
+void jsm_resend_doubt(struct jsm_conn *c)
+{
+    struct jsm *m = c->session->machine;
+    struct jsm_tracked *t;
+    while ((t = first_open(c)) != NULL) {
+        set_conn(m, t, NULL);
+        set_doubt(m, t, DOUBT_FAILED);
+        jsm_mark(m, &t->put.stored);
+    }
+    jsm_standbys_drop(c);
+}
+
+void jsm_resend_review(struct jsm_conn *c)
+{
+    CB_LIST_FOREACH(it, &c->tracked)
+    {
+        set_doubt(c->session->machine, CB_CONTAINER(it, struct jsm_tracked, link), doubt_of(c));
+    }
+    /* The proxy is back and has reported no failure, so the client is still connected. */
+    if (doubt_of(c) == DOUBT_NONE) {
+        jsm_standbys_release(c, UINT64_MAX);
+    }
+}
+
+/* ---- records ---- */
+
+void jsm_tracked_encode(const struct jsm_tracked *t, struct cb_buf *out)
+{
+    jsm_request_encode(t->conn, t->request, out);
+}
+
+bool jsm_tracked_load(struct jsm_load *l, struct jsm_tracked *t)
+{
+    struct jsm_conn *c = jsm_load_request(l, &t->request);
+    set_conn(l->m, t, c);
+    set_doubt(l->m, t, doubt_of(c));
+    return !l->r.failed;
 }

@@ -4,12 +4,16 @@
  * those that are unmatched: they got so many at once that an entry's steps were too few. In all
  * others a job that becomes ready goes to the longest waiter at once, in the same entry; in these
  * everybody waits in line until the next entries have brought it up to date (ADR 13). */
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 
-static void grant(struct jsm_conn *c, uint64_t request, struct jsm_job *j)
+void jsm_grant(struct jsm_conn *c, uint64_t request, struct jsm_job *j)
 {
     jsm_job_to_reserved(j, c, request);
-    jsm_result(c, request, JSM_RESERVED, j->id, 0, j);
+    /* The proxy then lets this worker's deletes overtake its reserves, which may wait for them. */
+    bool is_limited = j->tube->machine->level >= JSM_LEVEL_RECEIPTS &&
+                      cb_policy_get(j->tube->policy, CB_POLICY_CONCURRENCY) != NULL;
+    jsm_result(c, request, JSM_RESERVED, j->id, is_limited, j);
 }
 
 void jsm_wait_enter(struct jsm_conn *c)
@@ -49,11 +53,26 @@ void jsm_wait_end(struct jsm_conn *c, enum jsm_outcome outcome)
     jsm_result(c, request, outcome, 0, 0, NULL);
 }
 
+void jsm_wait_overtake(struct jsm_conn *c)
+{
+    const struct jsm_job *soonest = jsm_job_of(cb_heap_top(&c->held));
+    struct jsm *m = c->session->machine;
+    /* Without a job the command is a late one, and its reply is overdue already. */
+    uint64_t at_ns = cb_max(soonest != NULL ? soonest->deadline_ns - JSM_MARGIN_NS : m->now_ns, 1);
+    bool has_end = c->wait.has_deadline || c->wait.deadline_ns != 0;
+    if (!has_end || at_ns < c->wait.deadline_ns) {
+        c->wait.has_deadline = false;
+        c->wait.deadline_ns = at_ns;
+        jsm_mark(m, &c->stored);
+        jsm_conn_update_timer(c);
+    }
+}
+
 static void grant_waiter(struct jsm_conn *c, struct jsm_job *j)
 {
     uint64_t request = c->wait.request;
     stop_waiting(c);
-    grant(c, request, j);
+    jsm_grant(c, request, j);
 }
 
 struct jsm_conn *jsm_first_waiter(const struct jsm_tube *t)
@@ -105,7 +124,12 @@ static bool match_one(struct jsm_tube *t)
     if (c == NULL || jsm_tube_best(t) == NULL) {
         return false;
     }
-    grant_waiter(c, best_job(c));
+    struct jsm_job *j = best_job(c);
+    if (jsm_is_overdue(j)) {
+        jsm_expire(t->machine, j->id);
+    } else {
+        grant_waiter(c, j);
+    }
     return true;
 }
 
@@ -179,8 +203,8 @@ enum jsm_outcome jsm_read_reserve_in(const struct jsm *m,
 void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max)
 {
     struct jsm_job *j = c->wait.active || jsm_must_queue(c) ? NULL : best_job(c);
-    if (j != NULL && j->body->len <= size_max) {
-        grant(c, request, j);
+    if (j != NULL && j->body->len <= size_max && !jsm_is_overdue(j)) {
+        jsm_grant(c, request, j);
     } else {
         jsm_result(c, request, JSM_NO_JOB, 0, 0, NULL);
     }
@@ -195,10 +219,13 @@ void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_
         seconds = 0;
     }
     bool queues = jsm_must_queue(c);
+    struct jsm_job *j = queues ? NULL : best_job(c);
+    /* Fresh jobs may lie behind any number of overdue ones, so even a poll waits in line. */
+    bool meets_overdue = j != NULL && jsm_is_overdue(j);
+    queues = queues || meets_overdue;
     if (!queues) {
-        struct jsm_job *j = best_job(c);
         if (j != NULL) {
-            grant(c, request, j);
+            jsm_grant(c, request, j);
             return;
         }
         if (is_deadline_soon(c, m->now_ns)) {
@@ -222,5 +249,8 @@ void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_
     jsm_conn_update_timer(c);
     for (uint32_t i = 0; queues && i < c->n_watches; i++) {
         jsm_tube_note(c->watches[i]->tube); /* another one may have had a job for it */
+    }
+    if (meets_overdue) {
+        jsm_match(m);
     }
 }

@@ -1,6 +1,7 @@
 /* Sessions of proxies: numbered requests in, numbered results kept until acknowledged (design D3).
  */
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 #define KEPT_CAP_MIN 16u
 
@@ -126,6 +127,10 @@ void jsm_session_detach(struct jsm_session *s, bool detached)
         return;
     }
     set_gate(s, &s->is_detached, detached);
+    CB_LIST_FOREACH(it, &s->conns)
+    {
+        jsm_resend_review(CB_CONTAINER(it, struct jsm_conn, link));
+    }
     if (!detached) {
         s->attached_seq = s->machine->next_seq;
         serve_waiters(s);
@@ -270,6 +275,7 @@ void jsm_session_end(struct jsm_session *s)
             c->wait.active = false;
             jsm_mark(m, &c->stored);
         }
+        jsm_resend_doubt(c);
     }
     bool at_once = s->n_held + s->n_conns <= m->steps;
     if (at_once) {

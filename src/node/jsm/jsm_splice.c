@@ -83,3 +83,16 @@ void jsm_splice_settle(struct jsm_splice *s, struct jsm_job *j)
         jsm_splice_destroy(s);
     }
 }
+
+void jsm_splice_settle_smallest(struct jsm_tube *t)
+{
+    struct jsm_splice *smallest = CB_CONTAINER(t->splices.next, struct jsm_splice, link);
+    CB_LIST_FOREACH(it, &t->splices)
+    {
+        struct jsm_splice *s = CB_CONTAINER(it, struct jsm_splice, link);
+        smallest = s->row.len < smallest->row.len ? s : smallest;
+    }
+    for (uint64_t n = smallest->row.len; n > 0; n--) {
+        jsm_splice_settle(smallest, jsm_row_first(&smallest->row));
+    }
+}

@@ -287,11 +287,12 @@ static void build(struct proposer *p, uint64_t now_ns)
     add_level(p);
     add_acks(p);
     add_counts(p);
-    add_expires(p);
-    add_open(p);
-    /* A request must not overtake a note: its connection's tubes may be newer. */
+    /* A request must not overtake a note: its connection's tubes may be newer. Nor must the end of a
+     * session, which would put the last put of a cleanly closed connection in doubt. */
     p->is_full = !prop_notes_propose(p);
     if (!p->is_full) {
+        add_expires(p);
+        add_open(p);
         add_overdue(p, now_ns);
         add_requests(p);
     }

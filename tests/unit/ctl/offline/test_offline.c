@@ -105,8 +105,7 @@ static uint32_t seeded_level(enum cb_policy_key key, const char *origin)
     struct cb_policy policy = {.pattern = cb_span_str("m*")};
     policy.values[key] = (struct cb_policy_value){.is_set = true, .n = 60};
     cb_policy_encode(&set, &policy);
-    machine_put_extras(&extras,
-                       (struct cb_extras){.origin = cb_span_str(origin), .is_abandoned = 1});
+    machine_put_extras(&extras, (struct cb_extras){.origin = cb_span_str(origin), .open_runs = 1});
     const struct archive_job job = {.id = 1,
                                     .state = ARCHIVE_READY,
                                     .ttr_s = 1,

@@ -32,6 +32,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
+    [6] = {0x364f58d90a8067f4, 0x872bd9138cba2403, 0x44e73054035ff20b, 0x71ba3fb4c66c73c8},
 };
 
 struct run {
@@ -94,7 +95,20 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
                                      "\3\0\0"
                                      "\2\0\0"
                                      "\2\1\0";
+        /* For the tube a: max-attempts, unique, dedup-window, resend-window, on-duplicate. For the
+ * tube default: resend-window. */
+        static const char later[] = "\1a\261\60"
+                                    "\2\0\0"
+                                    "\1\0\0"
+                                    "\1\0\0"
+                                    "\74\0\0"
+                                    "\1\0\0"
+                                    "\7default\200\20"
+                                    "\74\0\0";
         c->body = cb_span(policy, below(r, 8) != 0 ? sizeof(policy) - 1 : 0);
+        if (r->level >= JSM_LEVEL_RECEIPTS && below(r, 3) != 0) {
+            c->body = cb_span(later, sizeof(later) - 1);
+        }
         c->position = jsm_read_policies_version(r->machine);
     }
 }
@@ -117,6 +131,10 @@ static void add_request(struct run *r)
     c.body = cb_span("0123456789", below(r, 11));
     if (r->level >= JSM_LEVEL_OPERATOR) {
         set_operator_fields(r, &c);
+    }
+    if (c.op == CB_OP_PUT_TRACKED) { /* so that some are equal */
+        c.pri = c.delay = c.ttr = 1;
+        c.body.len %= 2;
     }
     if (cb_op_specs[c.op].role == CB_ROLE_OPERATOR) {
         c.conn = 0;

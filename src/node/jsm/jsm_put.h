@@ -1,0 +1,32 @@
+/* A put while the policies decide on it. Internal to jsm_put.c and jsm_unique.c.
+ *
+ * Owns:     nothing.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_JSM_PUT_H
+#define CB_NODE_JSM_JSM_PUT_H
+
+#include "node/jsm/jsm_internal.h"
+
+struct jsm_put {
+    struct jsm_conn *conn; /* NULL: it was acknowledged earlier, so nothing may refuse it */
+    uint64_t request;
+    bool is_tracked; /* resend-window waits for the fate of its reply */
+    struct jsm_tube *tube;
+    struct cb_span body, unique_key;
+    uint32_t pri, ttr;
+    uint64_t delay_ns, age_ns;
+    uint64_t id;      /* that it was given; 0 if it was refused */
+    bool is_absorbed; /* no job got its body */
+};
+
+/* Replies INSERTED. */
+void jsm_put_reply(struct jsm_put *p, uint64_t id);
+/* Returns true if the limits allow that many more jobs and bytes. Refuses the put otherwise. */
+bool jsm_put_admit(struct jsm_put *p, uint64_t jobs, uint64_t bytes);
+/* Creates the job of an admitted put, and replies. */
+void jsm_put_create(struct jsm_put *p);
+
+/* Applies `unique`. Returns false if the put needs no more than a job of its own. */
+bool jsm_unique_put(struct jsm_put *p);
+
+#endif

@@ -1,0 +1,135 @@
+/* `unique`: a put whose key a waiting job has already.
+ *
+ * After such a put a run of the key must start, with all its attempts. A job that a worker has lost
+ * cannot promise that, because the worker may still finish and delete it. */
+#include "common/base/cb_math.h"
+#include "node/jsm/jsm_put.h"
+#include "node/jsm/jsm_window.h"
+
+static void count(const struct jsm_tube *t, enum cb_policy_action action)
+{
+    jsm_policy_count(t->machine, cb_policy_get(t->policy, CB_POLICY_UNIQUE), action);
+}
+
+/* Frameworks count attempts by `reserves` or `releases`, so these start again too. */
+static void reset_attempts(struct jsm_job *j)
+{
+    struct cb_extras x = jsm_extras_get(j);
+    if (x.attempts > 0 || j->reserves > 0 || j->releases > 0) {
+        x.attempts = x.attempts_before = 0;
+        jsm_extras_set(j, &x);
+        j->reserves = j->releases = 0;
+        jsm_mark(j->tube->machine, &j->stored);
+    }
+}
+
+/* Deletes a job whose work a newer job of its key will do. */
+static void supersede(struct jsm_job *j)
+{
+    count(j->tube, CB_ACTION_SUPERSEDED);
+    jsm_windows_forget_job(j->tube->machine, j->id);
+    jsm_job_delete(j);
+}
+
+/* ---- on-duplicate=keep ---- */
+
+static void absorb(struct jsm_put *p, uint64_t id)
+{
+    struct jsm *m = p->tube->machine;
+    count(p->tube, CB_ACTION_DUPLICATE);
+    jsm_expiry_renew(p->tube, id);
+    if (m->level >= JSM_LEVEL_RECEIPTS) {
+        reset_attempts(jsm_job_settled(m, id));
+    }
+    p->is_absorbed = true;
+    jsm_put_reply(p, id);
+}
+
+/* Without a limit, a worker that keeps timing out would leave one more job with each put. */
+static void put_beside(struct jsm_put *p, struct jsm_job *abandoned)
+{
+    bool replaces = jsm_unique_find(p->tube, p->unique_key, abandoned) != NULL;
+    uint64_t freed = replaces ? abandoned->body->len : 0;
+    if (jsm_put_admit(p, !replaces, cb_excess(p->body.len, freed))) {
+        if (replaces) {
+            supersede(abandoned);
+        }
+        jsm_put_create(p);
+    }
+}
+
+/* ---- on-duplicate=update ---- */
+
+/* Makes the put at least as early and as urgent as the waiting job. */
+static void merge(struct jsm_put *p, const struct jsm_job *j)
+{
+    bool is_delayed = j->state == JSM_JOB_DELAYED && !jsm_is_lazy(j);
+    uint64_t left_ns = is_delayed ? cb_excess(j->deadline_ns, j->tube->machine->now_ns) : 0;
+    p->delay_ns = cb_min(p->delay_ns, left_ns);
+    p->pri = (uint32_t)cb_min(p->pri, j->pri);
+    p->ttr = (uint32_t)cb_max(p->ttr, j->ttr);
+}
+
+/* The job keeps its id, and therefore its place among the ready jobs of its priority. */
+static void update_in_place(struct jsm_put *p, struct jsm_job *j)
+{
+    struct jsm *m = p->tube->machine;
+    count(p->tube, CB_ACTION_DUPLICATE);
+    jsm_job_move(j, j->tube);
+    reset_attempts(j);
+    struct cb_extras x = jsm_extras_get(j);
+    jsm_extras_restart(j, jsm_time_add(m->now_ns, p->delay_ns), &x);
+    jsm_extras_set(j, &x);
+    j->pri = p->pri;
+    j->ttr = p->ttr;
+    jsm_job_replace_body(j, p->body);
+    jsm_windows_forget_body(m, j->id);
+    jsm_put_reply(p, j->id);
+    jsm_make_due_in(j, p->delay_ns);
+}
+
+static void update(struct jsm_put *p, struct jsm_job *twin)
+{
+    /* A release can leave a second job, whose older body must not run after this one. */
+    struct jsm_job *second = jsm_unique_find(p->tube, p->unique_key, twin);
+    if (!jsm_put_admit(p, 0, cb_excess(p->body.len, twin->body->len))) {
+        return;
+    }
+    merge(p, twin);
+    if (second != NULL) {
+        merge(p, second);
+        supersede(second);
+    }
+    /* An id has one body record, which an unacknowledged result may still need. */
+    if (jsm_is_abandoned(twin) || twin->body->refs > 1) {
+        supersede(twin);
+        jsm_put_create(p);
+    } else {
+        update_in_place(p, twin);
+    }
+}
+
+bool jsm_unique_put(struct jsm_put *p)
+{
+    struct jsm_tube *t = p->tube;
+    bool has_new_rules = t->machine->level >= JSM_LEVEL_RECEIPTS;
+    if (p->unique_key.len == 0) {
+        if (has_new_rules && cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL) {
+            count(t, CB_ACTION_KEY_MISSING);
+        }
+        return false;
+    }
+    struct jsm_job *twin = jsm_unique_find(t, p->unique_key, NULL);
+    /* An overdue job will never run, so it cannot stand in for this one. */
+    if (twin == NULL || jsm_is_overdue(twin)) {
+        return false;
+    }
+    if (cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL) {
+        update(p, twin);
+    } else if (has_new_rules && jsm_is_abandoned(twin)) {
+        put_beside(p, twin);
+    } else {
+        absorb(p, twin->id);
+    }
+    return true;
+}

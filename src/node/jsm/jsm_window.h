@@ -1,0 +1,146 @@
+/* The puts that dedup-window and resend-window remember (ADR 26). Internal to this folder.
+ *
+ * Owns:     jsm_window.c owns the remembered puts and their windows, and jsm_standby.c the
+ *           standbys. All of them outlive their jobs and their tubes.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_JSM_WINDOW_H
+#define CB_NODE_JSM_JSM_WINDOW_H
+
+#include "node/jsm/jsm_internal.h"
+
+/* The remembered puts of one tube under one policy key. */
+struct jsm_window {
+    struct jsm_stored stored;
+    uint64_t id;         /* 0: the puts from before JSM_LEVEL_RECEIPTS, whose tube is unknown */
+    struct cb_list link; /* in jsm_windows.all */
+    struct cb_list puts; /* oldest first; never empty */
+    struct cb_heap_node node; /* in jsm_windows.by_size */
+    uint32_t n_puts;
+    uint8_t key;    /* CB_POLICY_DEDUP_WINDOW or CB_POLICY_RESEND_WINDOW */
+    bool is_closed; /* the key was removed, so the puts only wait to be purged */
+    uint8_t tube_len;
+    char tube[];
+};
+
+struct jsm_remembered {
+    struct jsm_stored stored;
+    uint64_t seq;
+    uint64_t id; /* that the put was given */
+    uint64_t put_ns, until_ns;
+    struct jsm_window *window;
+    struct cb_list link;      /* in its window */
+    struct cb_list same_job;  /* a ring of the puts with this id */
+    uint64_t *late;           /* the seq of each connection whose TTR for the job expired */
+    struct cb_heap_node node; /* in jsm_windows.by_end */
+    uint8_t n_late;
+    uint8_t digest[CB_SHA256_SIZE];
+};
+
+/* A put under resend-window. It is open until its proxy reports whether the reply arrived. */
+struct jsm_tracked {
+    struct jsm_remembered put;
+    struct jsm_conn *conn; /* NULL: it is in doubt */
+    uint64_t request;
+    struct cb_list link;      /* in conn->tracked */
+    struct cb_heap_node node; /* among the candidates of its digest, unless `doubt` is none */
+    uint8_t doubt;            /* enum doubt in jsm_resend.c */
+};
+
+/* A put that is a resend only if the reply to an open put was lost. It becomes a job otherwise. */
+struct jsm_standby {
+    struct jsm_stored stored;
+    uint64_t seq;
+    struct jsm_timer timer; /* when it becomes a job */
+    struct jsm_conn *conn;  /* of the open put; NULL once that reply is known to have arrived */
+    uint64_t request;       /* the open put */
+    struct cb_list link;    /* in conn->standbys, or in jsm_windows.released */
+    struct cb_command put;  /* its tube and body point into `bytes` */
+    uint8_t bytes[];
+};
+
+/* ---- jsm_window.c ---- */
+
+void jsm_windows_init(struct jsm *m);
+void jsm_windows_fini(struct jsm *m);
+/* Remembers a put to `t` in zeroed memory from cb_calloc, which it takes. */
+void jsm_remember(struct jsm_remembered *r,
+                  const struct jsm_tube *t,
+                  enum cb_policy_key key,
+                  const uint8_t digest[CB_SHA256_SIZE],
+                  uint64_t id);
+void jsm_remembered_forget(struct jsm *m, struct jsm_remembered *r);
+/* Forgets it because of a limit, and counts that. */
+void jsm_remembered_evict(struct jsm *m, struct jsm_remembered *r);
+/* Returns true if its window has neither ended nor been removed. */
+bool jsm_remembered_is_valid(const struct jsm *m, const struct jsm_remembered *r);
+/* Returns true if a valid one can stand for a put of `c` to `t`. `c` may be NULL. */
+bool jsm_remembered_absorbs(const struct jsm_remembered *r,
+                            const struct jsm_tube *t,
+                            const struct jsm_conn *c);
+/* The job's work will not be done, so an equal put is new work. */
+void jsm_windows_forget_job(struct jsm *m, uint64_t id);
+/* The job has a new body, so dedup-window must accept the old one again. */
+void jsm_windows_forget_body(struct jsm *m, uint64_t id);
+/* The TTR of this reserved job expires. */
+void jsm_windows_note_timeout(const struct jsm_job *j);
+/* Closes the windows whose key is off in `to`. */
+void jsm_windows_close(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to);
+/* Forgets some of the puts that are not valid. */
+void jsm_windows_purge(struct jsm *m);
+/* Returns the stamp at which purging is worth an entry of its own. */
+uint64_t jsm_windows_purge_ns(const struct jsm *m);
+
+void jsm_window_encode(const struct jsm_window *w, struct cb_buf *out);
+void jsm_remembered_encode(const struct jsm_remembered *r, struct cb_buf *out);
+bool jsm_window_load(struct jsm_load *l);
+/* Loads a record of JSM_RECORD_OLD_PUT or JSM_RECORD_PUT. */
+bool jsm_remembered_load(struct jsm_load *l, enum jsm_record_kind kind);
+/* Returns false if a window has no put. */
+bool jsm_windows_load_done(struct jsm *m);
+
+/* Different digests can share a slot. That can hide a duplicate, but never makes one up. */
+static inline uint64_t jsm_digest_slot(const uint8_t digest[CB_SHA256_SIZE])
+{
+    return cb_load_le(digest, sizeof(uint64_t));
+}
+
+/* ---- jsm_resend.c: resend-window ---- */
+
+void jsm_resend_digest(const struct jsm_tube *t,
+                       const struct cb_command *put,
+                       uint8_t digest[CB_SHA256_SIZE]);
+/* Returns the earlier put that a put of `c` may repeat, or NULL. */
+struct jsm_tracked *jsm_resend_find(const struct jsm_conn *c, const uint8_t digest[CB_SHA256_SIZE]);
+/* Remembers a put of `c` until its proxy reports on the reply. */
+void jsm_resend_track(struct jsm_conn *c,
+                      uint64_t request,
+                      const uint8_t digest[CB_SHA256_SIZE],
+                      uint64_t id);
+/* The client has the replies to its requests below `position`. */
+void jsm_resend_received(struct jsm_conn *c, uint64_t position);
+/* The connection has failed, so all of its open puts are in doubt. */
+void jsm_resend_doubt(struct jsm_conn *c);
+/* To be called after the connection was half-closed, or its session was detached or attached. */
+void jsm_resend_review(struct jsm_conn *c);
+/* For jsm_window.c, which is about to free it. */
+void jsm_tracked_unlink(struct jsm *m, struct jsm_tracked *t);
+void jsm_tracked_encode(const struct jsm_tracked *t, struct cb_buf *out);
+bool jsm_tracked_load(struct jsm_load *l, struct jsm_tracked *t);
+
+/* ---- jsm_standby.c ---- */
+
+/* Keeps `put` until the fate of `first` is known. Returns false if a limit forbids that. */
+bool jsm_standby_create(const struct jsm_tracked *first,
+                        const struct jsm_tube *t,
+                        const struct cb_command *put);
+/* Lets the standbys of the connection's requests below `position` become jobs. */
+void jsm_standbys_release(struct jsm_conn *c, uint64_t position);
+/* Drops the connection's standbys, which were resends. */
+void jsm_standbys_drop(struct jsm_conn *c);
+/* Its timer is due. */
+void jsm_standby_run(struct jsm *m, struct jsm_standby *s);
+void jsm_standbys_fini(struct jsm *m);
+void jsm_standby_encode(const struct jsm_standby *s, struct cb_buf *out);
+bool jsm_standby_load(struct jsm_load *l);
+
+#endif

@@ -1,0 +1,264 @@
+/* A put, and the policies that can refuse or absorb it. */
+#include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "model/model_work.h"
+
+struct put {
+    struct model_conn *conn;
+    struct model_tube *tube;
+    uint64_t request;
+    struct cb_command q;
+    uint64_t delay_ns;
+    bool is_tracked;
+    uint64_t id;
+    bool has_job; /* some job got its body */
+};
+
+static bool fits(const struct model *m, uint64_t jobs, uint64_t bytes)
+{
+    return !m->short_of_space &&
+           (m->limits.jobs == 0 || jobs == 0 || m->n_jobs + jobs <= m->limits.jobs) &&
+           (m->limits.bytes == 0 || model_body_bytes(m) + bytes <= m->limits.bytes);
+}
+
+bool model_has_room(const struct model *m, const struct cb_command *q)
+{
+    return fits(m, 1, q->body.len);
+}
+
+static bool admit(struct model *m, const struct put *p, uint64_t jobs, uint64_t bytes)
+{
+    const struct cb_policy_value *cap = model_cap(m, p->tube, jobs, bytes);
+    if (p->conn == NULL || jobs + bytes == 0 || (fits(m, jobs, bytes) && cap == NULL)) {
+        return true;
+    }
+    if (fits(m, jobs, bytes)) {
+        model_count(m, cap, CB_ACTION_REFUSED);
+    }
+    model_answer_plain(m, p->conn, p->request, JSM_OUT_OF_MEMORY);
+    return false;
+}
+
+static void reply(struct model *m, struct put *p, uint64_t id, bool is_new)
+{
+    p->id = id;
+    if (p->conn == NULL) {
+        m->n_loaded += is_new;
+        return;
+    }
+    m->n_absorbed += !is_new;
+    const struct jsm_result r = {
+        .request = p->request, .outcome = JSM_INSERTED, .id = id, .count = p->is_tracked};
+    model_answer(m, p->conn, r);
+}
+
+static void make_due(struct model *m, struct model_job *j, uint64_t delay_ns)
+{
+    if (delay_ns == 0) {
+        model_make_ready(m, j);
+    } else {
+        j->state = JSM_JOB_DELAYED;
+        j->deadline = m->now + delay_ns;
+    }
+}
+
+static void create(struct model *m, struct put *p)
+{
+    struct model_job *j = cb_calloc(1, sizeof *j);
+    j->id = ++m->last_id;
+    j->tube = p->tube;
+    j->pri = p->q.pri;
+    j->delay = (uint32_t)((p->delay_ns + CB_NS_PER_S - 1) / CB_NS_PER_S);
+    j->ttr = p->q.ttr;
+    j->created = cb_excess(m->now, p->q.age_ns);
+    j->body = model_copy(p->q.body);
+    j->due_age = j->delay * CB_NS_PER_S;
+    model_set_key(m, j);
+    PUSH(m->jobs, m->n_jobs, j);
+    j->tube->total_jobs++;
+    m->total_jobs++;
+    p->has_job = true;
+    reply(m, p, j->id, true);
+    make_due(m, j, p->delay_ns);
+}
+
+/* ---- unique ---- */
+
+static bool is_abandoned(const struct model *m, const struct model_job *j)
+{
+    return m->level >= JSM_LEVEL_RECEIPTS && (j->open_runs > 0 || j->timeouts > 0);
+}
+
+static struct model_job *
+find_twin(const struct model *m, const struct put *p, const struct model_job *except)
+{
+    const struct cb_policy_value *unique = model_policy(m, p->tube, CB_POLICY_UNIQUE);
+    struct model_job *found = NULL;
+    struct cb_span key;
+    bool has_key = model_key_of(unique, p->q.body, &key);
+    for (uint32_t i = 0; has_key && i < m->n_jobs; i++) {
+        struct model_job *j = m->jobs[i];
+        if (j != except && j->tube == p->tube && j->key.ptr != NULL &&
+            (j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED) &&
+            cb_span_eq(model_span(j->key), key) &&
+            cb_span_eq(model_span(j->key_path), unique->text) &&
+            (found == NULL || (is_abandoned(m, found) && !is_abandoned(m, j)))) {
+            found = j;
+        }
+    }
+    return found;
+}
+
+static void count_unique(struct model *m, const struct put *p, enum cb_policy_action action)
+{
+    model_count(m, model_policy(m, p->tube, CB_POLICY_UNIQUE), action);
+}
+
+static void supersede(struct model *m, const struct put *p, struct model_job *j)
+{
+    count_unique(m, p, CB_ACTION_SUPERSEDED);
+    m->n_removed++;
+    model_forget_job(m, j->id, false);
+    model_delete_job(m, j);
+}
+
+static void absorb(struct model *m, struct put *p, struct model_job *j)
+{
+    if (m->level >= JSM_LEVEL_RECEIPTS) {
+        j->attempts = j->attempts_before = j->reserves = j->releases = 0;
+    }
+    count_unique(m, p, CB_ACTION_DUPLICATE);
+    reply(m, p, j->id, false);
+}
+
+static void merge(const struct model *m, struct put *p, const struct model_job *j)
+{
+    uint64_t left_ns = j->state == JSM_JOB_DELAYED ? cb_excess(j->deadline, m->now) : 0;
+    p->delay_ns = cb_min(p->delay_ns, left_ns);
+    p->q.pri = (uint32_t)cb_min(p->q.pri, j->pri);
+    p->q.ttr = (uint32_t)cb_max(p->q.ttr, j->ttr);
+}
+
+static void update(struct model *m, struct put *p, struct model_job *j, struct model_job *second)
+{
+    merge(m, p, j);
+    if (second != NULL) {
+        merge(m, p, second);
+        supersede(m, p, second);
+    }
+    if (is_abandoned(m, j) || model_is_in_result(m, j->id)) {
+        supersede(m, p, j);
+        create(m, p);
+        return;
+    }
+    cb_free(j->body.ptr);
+    j->body = model_copy(p->q.body);
+    j->pri = p->q.pri;
+    j->ttr = p->q.ttr;
+    j->due_age = cb_clamp(m->now + p->delay_ns - j->created, 1, CB_CLUSTER_CLOCK_MAX);
+    model_forget_job(m, j->id, true);
+    p->has_job = true;
+    absorb(m, p, j);
+    make_due(m, j, p->delay_ns);
+}
+
+static void keep(struct model *m, struct put *p, struct model_job *j)
+{
+    if (m->level >= JSM_LEVEL_RENEWAL && model_policy(m, p->tube, CB_POLICY_EXPIRE) != NULL) {
+        uint64_t due = j->state == JSM_JOB_DELAYED ? j->deadline : m->now;
+        j->due_age = cb_max(j->due_age, cb_clamp(due - j->created, 1, CB_CLUSTER_CLOCK_MAX));
+    }
+    absorb(m, p, j);
+}
+
+static void put_unique(struct model *m, struct put *p)
+{
+    const struct cb_policy_value *unique = model_policy(m, p->tube, CB_POLICY_UNIQUE);
+    struct model_job *twin = find_twin(m, p, NULL);
+    struct model_job *second = twin != NULL ? find_twin(m, p, twin) : NULL;
+    struct cb_span key;
+    if (unique != NULL && m->level >= JSM_LEVEL_RECEIPTS &&
+        !model_key_of(unique, p->q.body, &key)) {
+        count_unique(m, p, CB_ACTION_KEY_MISSING);
+    }
+    bool is_live = twin != NULL && !model_is_overdue(m, twin);
+    uint64_t growth = is_live ? cb_excess(p->q.body.len, twin->body.len) : 0;
+    if (is_live && model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL) {
+        if (admit(m, p, 0, growth)) {
+            update(m, p, twin, second);
+        }
+    } else if (is_live && !is_abandoned(m, twin)) {
+        keep(m, p, twin);
+    } else if (is_live && second != NULL) {
+        if (admit(m, p, 0, growth)) {
+            supersede(m, p, twin);
+            create(m, p);
+        }
+    } else if (admit(m, p, 1, p->q.body.len)) {
+        create(m, p);
+    }
+}
+
+/* ---- windows ---- */
+
+static void put_deduplicated(struct model *m, struct put *p)
+{
+    const struct cb_policy_value *window = model_policy(m, p->tube, CB_POLICY_DEDUP_WINDOW);
+    const struct model_resend *first = model_find_duplicate(m, p->conn, p->tube, p->q.body);
+    if (first != NULL) {
+        model_count(m, window, CB_ACTION_RESEND);
+        reply(m, p, first->id, false);
+        return;
+    }
+    put_unique(m, p);
+    if (window != NULL && p->has_job) {
+        model_remember(m, (struct model_resend){.id = p->id}, p->tube, p->q.body);
+    }
+}
+
+static void put_resendable(struct model *m, struct put *p, const struct cb_command *q)
+{
+    struct model_resend *first = model_find_resend(m, p->conn, q);
+    bool has_room = fits(m, 1, q->body.len) && model_cap(m, p->tube, 1, q->body.len) == NULL;
+    p->is_tracked = q->op == CB_OP_PUT_TRACKED;
+    if (first == NULL || (first->conn != NULL && !has_room)) {
+        put_deduplicated(m, p);
+    } else {
+        if (first->conn == NULL) {
+            model_count(m, model_policy(m, p->tube, CB_POLICY_RESEND_WINDOW), CB_ACTION_RESEND);
+        } else {
+            model_stand_by(m, first);
+        }
+        reply(m, p, first->id, false);
+        model_forget(m, first);
+    }
+    const struct model_resend r = {.id = p->id,
+                                   .is_tracked = true,
+                                   .pri = q->pri,
+                                   .delay = q->delay,
+                                   .ttr = q->ttr,
+                                   .conn = p->conn,
+                                   .request = p->request};
+    if (p->id != 0 && p->is_tracked) {
+        model_remember(m, r, p->tube, q->body);
+    }
+}
+
+void model_put(struct model *m,
+               struct model_conn *c,
+               struct model_tube *t,
+               uint64_t request,
+               const struct cb_command *q)
+{
+    struct put p = {
+        .conn = c, .tube = t, .request = request, .q = *q, .delay_ns = q->delay * CB_NS_PER_S};
+    p.q.ttr = q->ttr == 0 ? 1 : q->ttr;
+    if (c != NULL && m->short_of_space) {
+        model_answer_plain(m, c, request, JSM_OUT_OF_MEMORY);
+    } else if (c != NULL && model_policy(m, t, CB_POLICY_RESEND_WINDOW) != NULL) {
+        put_resendable(m, &p, q);
+    } else {
+        put_deduplicated(m, &p);
+    }
+}

@@ -1,0 +1,259 @@
+/* The puts that dedup-window and resend-window remember: one array, searched each time. The limits
+ * of the table are left out, because no random log reaches them. */
+#include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "model/model_work.h"
+
+static void free_put(const struct model_resend *r)
+{
+    cb_free(r->tube.ptr);
+    cb_free(r->body.ptr);
+}
+
+void model_forget(struct model *m, const struct model_resend *r)
+{
+    uint32_t i = (uint32_t)(r - m->resends);
+    free_put(r);
+    TAKE_OUT(m->resends, m->n_resends, i);
+}
+
+static void drop_standby(struct model *m, uint32_t i)
+{
+    free_put(&m->standbys[i].put);
+    TAKE_OUT(m->standbys, m->n_standbys, i);
+}
+
+void model_windows_fini(struct model *m)
+{
+    while (m->n_resends > 0) {
+        model_forget(m, &m->resends[m->n_resends - 1]);
+    }
+    while (m->n_standbys > 0) {
+        drop_standby(m, 0);
+    }
+    cb_free(m->resends);
+    cb_free(m->standbys);
+}
+
+static enum cb_policy_key key_of(const struct model_resend *r)
+{
+    return r->is_tracked ? CB_POLICY_RESEND_WINDOW : CB_POLICY_DEDUP_WINDOW;
+}
+
+static bool has_body(const struct model_resend *r, const struct model_tube *t, struct cb_span body)
+{
+    return cb_span_eq(model_span(r->tube), model_span(t->name)) &&
+           cb_span_eq(model_span(r->body), body);
+}
+
+void model_remember(struct model *m,
+                    struct model_resend r,
+                    const struct model_tube *t,
+                    struct cb_span body)
+{
+    for (uint32_t i = m->n_resends; i-- > 0;) {
+        const struct model_resend *old = &m->resends[i];
+        if (old->until <= m->now || (!r.is_tracked && !old->is_tracked && has_body(old, t, body))) {
+            model_forget(m, old);
+        }
+    }
+    r.tube = model_copy(model_span(t->name));
+    r.body = model_copy(body);
+    r.at = m->now;
+    r.until = m->now + model_policy(m, t, key_of(&r))->n * CB_NS_PER_S;
+    r.is_old = m->level < JSM_LEVEL_RECEIPTS;
+    PUSH(m->resends, m->n_resends, r);
+}
+
+/* ---- matching ---- */
+
+static bool is_late(const struct model_resend *r, const struct model_conn *c)
+{
+    for (uint32_t i = 0; i < r->n_late; i++) {
+        if (r->late[i] == c->order) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool absorbs(const struct model *m,
+                    const struct model_resend *r,
+                    const struct model_conn *c,
+                    const struct model_tube *t)
+{
+    const struct model_job *j = model_job(m, r->id);
+    bool has_failed = j != NULL && (j->tube != t || j->state == JSM_JOB_BURIED);
+    bool is_own = c != NULL &&
+                  ((j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c) || is_late(r, c));
+    return m->level < JSM_LEVEL_RECEIPTS || !(has_failed || is_own);
+}
+
+struct model_resend *model_find_duplicate(struct model *m,
+                                          const struct model_conn *c,
+                                          const struct model_tube *t,
+                                          struct cb_span body)
+{
+    const struct cb_policy_value *window = model_policy(m, t, CB_POLICY_DEDUP_WINDOW);
+    for (uint32_t i = 0; window != NULL && i < m->n_resends; i++) {
+        struct model_resend *r = &m->resends[i];
+        if (!r->is_tracked && has_body(r, t, body) && absorbs(m, r, c, t) &&
+            m->now < cb_min(r->until, r->at + window->n * CB_NS_PER_S)) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+static unsigned doubt_of(const struct model_conn *c)
+{
+    return c == NULL ? 3 : c->half_closed ? 2 : c->session->detached;
+}
+
+struct model_resend *
+model_find_resend(struct model *m, const struct model_conn *c, const struct cb_command *q)
+{
+    struct model_resend *best = NULL;
+    for (uint32_t i = 0; i < m->n_resends; i++) {
+        struct model_resend *r = &m->resends[i];
+        if (r->is_tracked && has_body(r, c->used, q->body) && r->pri == q->pri &&
+            r->delay == q->delay && r->ttr == q->ttr && m->now < r->until &&
+            doubt_of(r->conn) > (best != NULL ? doubt_of(best->conn) : 0)) {
+            best = r;
+        }
+    }
+    if (best == NULL || best->conn == c ||
+        (doubt_of(best->conn) == 1 && best->conn->session == c->session)) {
+        return NULL;
+    }
+    return absorbs(m, best, c, c->used) ? best : NULL;
+}
+
+/* ---- forgetting ---- */
+
+void model_forget_job(struct model *m, uint64_t id, bool only_dedup)
+{
+    for (uint32_t i = m->n_resends; m->level >= JSM_LEVEL_RECEIPTS && i-- > 0;) {
+        if (m->resends[i].id == id && !(only_dedup && m->resends[i].is_tracked)) {
+            model_forget(m, &m->resends[i]);
+        }
+    }
+}
+
+void model_note_timeout(struct model *m, const struct model_job *j)
+{
+    for (uint32_t i = m->n_resends; m->level >= JSM_LEVEL_RECEIPTS && i-- > 0;) {
+        struct model_resend *r = &m->resends[i];
+        if (r->id != j->id || is_late(r, j->holder)) {
+            continue;
+        }
+        if (r->n_late == sizeof(r->late) / sizeof(r->late[0])) {
+            model_forget(m, r);
+        } else {
+            r->late[r->n_late++] = j->holder->order;
+        }
+    }
+}
+
+static bool loses_dedup_window(const struct cb_policies *from,
+                               const struct cb_policies *to,
+                               const struct cb_policies *patterns)
+{
+    for (uint32_t i = 0; i < patterns->n; i++) {
+        struct cb_span name = patterns->all[i].pattern;
+        if (cb_policy_get(cb_policies_match(from, name), CB_POLICY_DEDUP_WINDOW) != NULL &&
+            cb_policy_get(cb_policies_match(to, name), CB_POLICY_DEDUP_WINDOW) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void model_forget_removed_windows(struct model *m, const struct cb_policies *before)
+{
+    /* The tube of an old put is not stored, so all of them go when any tube loses the key. */
+    bool drops_old = loses_dedup_window(before, &m->policies, before) ||
+                     loses_dedup_window(before, &m->policies, &m->policies);
+    for (uint32_t i = m->n_resends; m->level >= JSM_LEVEL_RECEIPTS && i-- > 0;) {
+        const struct model_resend *r = &m->resends[i];
+        if (r->is_old ? drops_old : model_policy_in(&m->policies, r->tube, key_of(r)) == NULL) {
+            model_forget(m, r);
+        }
+    }
+}
+
+/* ---- the fate of replies ---- */
+
+void model_stand_by(struct model *m, struct model_resend *first)
+{
+    struct model_standby s = {.put = *first, .order = ++m->last_order};
+    s.put.until = m->now + 600 * CB_NS_PER_S;
+    first->tube = first->body = (struct model_bytes){0};
+    PUSH(m->standbys, m->n_standbys, s);
+    m->n_standbys_kept++;
+}
+
+void model_run_standby(struct model *m, struct model_standby *s)
+{
+    const struct cb_command q = {.pri = s->put.pri,
+                                 .delay = s->put.delay,
+                                 .ttr = s->put.ttr,
+                                 .body = model_span(s->put.body)};
+    struct model_tube *t = model_tube_make(m, model_span(s->put.tube));
+    m->n_standbys_run++;
+    m->kept_tube = t;
+    model_put(m, NULL, t, 0, &q);
+    m->kept_tube = NULL;
+    model_tube_maybe_die(m, t);
+    drop_standby(m, (uint32_t)(s - m->standbys));
+}
+
+static void release_standbys(struct model *m, const struct model_conn *c, uint64_t position)
+{
+    for (uint32_t i = 0; i < m->n_standbys; i++) {
+        struct model_resend *put = &m->standbys[i].put;
+        if (put->conn == c && put->request < position) {
+            put->conn = NULL;
+            put->until = m->now;
+        }
+    }
+}
+
+void model_received(struct model *m, const struct model_conn *c, uint64_t position)
+{
+    for (uint32_t i = m->n_resends; i-- > 0;) {
+        if (m->resends[i].conn == c && m->resends[i].request < position) {
+            model_forget(m, &m->resends[i]);
+        }
+    }
+    release_standbys(m, c, position);
+}
+
+void model_doubt(struct model *m, const struct model_conn *c)
+{
+    for (uint32_t i = 0; i < m->n_resends; i++) {
+        m->resends[i].conn = m->resends[i].conn != c ? m->resends[i].conn : NULL;
+    }
+    for (uint32_t i = m->n_standbys; i-- > 0;) {
+        const struct model_resend *put = &m->standbys[i].put;
+        if (put->conn != c) {
+            continue;
+        }
+        const struct cb_policy_value *window =
+            model_policy_in(&m->policies, put->tube, CB_POLICY_RESEND_WINDOW);
+        if (window != NULL) {
+            model_count(m, window, CB_ACTION_RESEND);
+        }
+        drop_standby(m, i);
+    }
+}
+
+void model_reattached(struct model *m, const struct model_session *s)
+{
+    for (uint32_t i = 0; m->n_standbys > 0 && i < m->n_conns; i++) {
+        if (m->conns[i]->session == s && !m->conns[i]->half_closed) {
+            release_standbys(m, m->conns[i], UINT64_MAX);
+        }
+    }
+}
