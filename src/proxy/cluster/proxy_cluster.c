@@ -160,6 +160,7 @@ static void create_engine(struct proxy_cluster *p, uint32_t job_size_max)
         .client_output = server_client_output,
         .client_reading = server_client_reading,
         .client_close = server_client_close,
+        .client_delivery = server_client_delivery,
         .stream_open = stream_open,
         .stream_close = stream_close,
         .stream_send = stream_send,

@@ -1,5 +1,6 @@
 #include "proxy/engine/engine.h"
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -30,6 +31,7 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     cb_rng_init(&e->rng, config->seed);
     cb_list_init(&e->clients);
     cb_list_init(&e->blocked);
+    cb_list_init(&e->lingering);
     cb_map_init(&e->by_conn);
     cb_list_init(&e->reads_unsent);
     cb_list_init(&e->reads_sent);
@@ -72,6 +74,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
         e->levels = m->has_levels ? m->levels : (struct wire_levels){0};
     }
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
+    e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
     engine_fence(e); /* before anything is answered */
     if (!engine_take_results(e, m) || !engine_take_applied(e, m->applied_request)) {
         return false;
@@ -151,6 +154,7 @@ void engine_tick(struct engine *e, uint64_t now_ns)
     if (e->link.state != ENGINE_LINK_ATTACHED) {
         engine_drop_abandoned(e, false);
     }
+    engine_receipts_tick(e);
     engine_cluster_tick(e);
     engine_watch_tick(e);
     engine_link_tick(e);
@@ -166,6 +170,7 @@ uint64_t engine_wake_ns(const struct engine *e)
     wake = watch < wake ? watch : wake;
     uint64_t choice = engine_cluster_wake_ns(e);
     wake = choice < wake ? choice : wake;
+    wake = cb_min(wake, engine_receipts_wake_ns(e));
     if (e->conns_due_ns > e->now_ns && e->conns_due_ns < wake) {
         wake = e->conns_due_ns;
     }

@@ -20,6 +20,30 @@ static bool is_independent(uint32_t op)
            op == CB_OP_WATCH || op == CB_OP_IGNORE;
 }
 
+static bool depends_on_puts(enum bs_op op)
+{
+    return op != BS_OP_PUT && engine_command_op(op) != 0 && !is_independent(engine_command_op(op));
+}
+
+/* Returns true if a command that is not yet a request must not run without the earlier puts. */
+static bool has_dependent_input(const struct engine_client *c)
+{
+    bool is_found = c->held != NULL && depends_on_puts(c->held->command.op);
+    struct cb_span in = c->parser.state == BS_AT_LINE ? cb_buf_span(&c->in) : CB_SPAN_NULL;
+    struct bs_parser parser;
+    bs_parser_init(&parser, 0); /* it skips the bodies */
+    while (!is_found && in.len > 0) {
+        struct bs_command command = {0};
+        size_t used = 0;
+        is_found = bs_parse(&parser, in, &used, &command) == BS_PARSE_COMMAND &&
+                   depends_on_puts(command.op);
+        cb_buf_fini(&command.body);
+        in = cb_span(in.ptr + used, in.len - used);
+    }
+    bs_parser_fini(&parser);
+    return is_found;
+}
+
 /* A put behind a `use` is not in the queue until the leader has confirmed the tube. */
 static uint64_t drop_held_puts(struct engine *e, uint64_t wait_ns)
 {
@@ -28,7 +52,7 @@ static uint64_t drop_held_puts(struct engine *e, uint64_t wait_ns)
     {
         struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
         if (c->eof && c->held != NULL && c->held->command.op == BS_OP_PUT &&
-            e->now_ns - c->put_line_ns >= wait_ns) {
+            e->now_ns - c->put_line_ns >= wait_ns && !has_dependent_input(c)) {
             engine_client_abort(c, true);
             dropped++;
         }
@@ -49,7 +73,7 @@ static uint64_t drop_queued_puts(struct engine *e, uint64_t wait_ns)
         }
         struct engine_client *c = cb_map_get(&e->by_conn, conn);
         if (r->wire.command.op != CB_OP_PUT || e->now_ns - r->taken_ns < wait_ns ||
-            (c != NULL && !c->eof)) {
+            (c != NULL && (!c->eof || has_dependent_input(c)))) {
             cb_map_put(&kept, conn, r);
             continue;
         }

@@ -38,6 +38,7 @@ void engine_slots_drop(struct engine_client *c)
         slot_remove(c, CB_CONTAINER(it, struct engine_slot, link));
     }
     c->n_reads = 0;
+    c->overtaking.n_deferred = 0;
 }
 
 static struct engine_slot *first_slot(const struct engine_client *c)
@@ -53,7 +54,7 @@ static struct cb_buf *begin(struct engine_client *c, struct engine_slot *s)
 }
 
 /* What is answered at the front of the order goes out. */
-static void emit(struct engine_client *c)
+static void emit(struct engine_client *c, size_t out_before)
 {
     struct engine_slot *s;
     while ((s = first_slot(c)) != NULL && s->kind == ENGINE_SLOT_ANSWERED) {
@@ -64,6 +65,7 @@ static void emit(struct engine_client *c)
         } else {
             cb_buf_append(&c->out, text.ptr, text.len);
         }
+        engine_receipt_expect(c, s, cb_buf_len(&c->out) - out_before);
         slot_remove(c, s);
     }
 }
@@ -86,10 +88,11 @@ end(struct engine_client *c, struct engine_slot *s, enum bs_reply word, size_t o
         c->waits = false;
     }
     s->kind = ENGINE_SLOT_ANSWERED;
-    emit(c);
+    emit(c, out_before);
     size_t written = cb_buf_len(&c->out) - out_before;
     if (written > 0) {
         c->out_pending += written;
+        c->receipts.output_end += written;
         c->engine->ops.client_output(c->engine->ops.ctx, c->user);
     }
 }
@@ -190,7 +193,11 @@ void engine_answer_result(struct engine_client *c,
     size_t before = cb_buf_len(&c->out);
     struct cb_buf tube = cb_buf_take(&s->text);
     struct cb_buf *out = begin(c, s);
-    enum bs_reply word = word_of((enum wire_outcome)r->outcome);
+    enum bs_reply word = word_of((enum wire_outcome)engine_overtake_result(c, s, r));
+    s->request = r->request;
+    s->reply = r->outcome == WIRE_RESERVED                    ? ENGINE_REPLY_GRANT
+               : r->outcome == WIRE_INSERTED && r->count != 0 ? ENGINE_REPLY_PUT
+                                                              : ENGINE_REPLY_OTHER;
     switch (r->outcome) {
     case WIRE_INSERTED:
         bs_reply_number(out, BS_REPLY_INSERTED, r->id);

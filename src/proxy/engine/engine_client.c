@@ -16,7 +16,8 @@ static bool can_take(struct engine_client *c)
     /* While the engine quiesces, only a command that is parsed already goes, and it must. */
     bool has_to_wait =
         c->engine->quiescing ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
-    if (c->finishing || c->closing || c->waits || c->ahead.left > 0 ||
+    bool is_held_up = c->waits && !(c->overtaking.is_allowed && c->n_reads == 0);
+    if (c->finishing || c->closing || is_held_up || c->ahead.left > 0 ||
         c->n_slots >= CB_CLIENT_PIPELINE_MAX || has_to_wait) {
         return false;
     }
@@ -91,7 +92,13 @@ static bool take_next(struct engine_client *c, struct cb_span *in)
 static void take_all(struct engine_client *c, struct cb_span *in)
 {
     while (can_take(c)) {
-        if (c->held != NULL) {
+        if (c->waits) {
+            if (!engine_overtake(c, in)) {
+                return;
+            }
+        } else if (c->overtaking.n_deferred > 0) {
+            engine_overtake_resume(c);
+        } else if (c->held != NULL) {
             if (!take_held(c)) {
                 return;
             }
@@ -107,6 +114,7 @@ static void drop_pipeline(struct engine_client *c)
 {
     drop_held(c);
     engine_slots_drop(c);
+    engine_receipt_fini(c);
     cb_list_remove(&c->blocked);
     cb_buf_fini(&c->in);
 }
@@ -118,7 +126,7 @@ static void close_client(struct engine_client *c, bool tell, bool flush)
     if (c->put_open) {
         engine_count(e, WIRE_CMD_PUT);
     }
-    engine_conn_end(c, tell);
+    engine_conn_end(c, tell, flush);
     drop_pipeline(c);
     (void)cb_map_remove(&e->by_conn, c->conn);
     c->closing = true;
@@ -127,16 +135,17 @@ static void close_client(struct engine_client *c, bool tell, bool flush)
 
 static void close_if_done(struct engine_client *c, bool all_taken)
 {
-    /* What only looks for a job (a read) has its answer soon. */
-    if (c->eof && c->waits && c->n_reads == 0 && !c->half_closed) {
-        c->half_closed = true;
-        (void)engine_request_op(c, CB_OP_CONN_HALF_CLOSE);
-    }
     if (c->eof && all_taken) {
         c->finishing = true;
     }
-    if (c->finishing && c->n_slots == 0) {
+    if (c->finishing && c->n_slots == 0 && !engine_receipt_lingers(c)) {
         close_client(c, true, true);
+        return;
+    }
+    /* What only looks for a job (a read) has its answer soon. */
+    if (c->eof && !c->half_closed && ((c->waits && c->n_reads == 0) || engine_receipt_is_open(c))) {
+        c->half_closed = true;
+        (void)engine_request_op(c, CB_OP_CONN_HALF_CLOSE);
     }
 }
 
@@ -153,8 +162,9 @@ static void pace_reading(struct engine_client *c)
 
 static void after_input(struct engine_client *c)
 {
-    close_if_done(c, cb_buf_len(&c->in) == 0 && c->held == NULL);
+    close_if_done(c, cb_buf_len(&c->in) == 0 && c->held == NULL && c->overtaking.n_deferred == 0);
     if (!c->closing) {
+        engine_receipt_report(c);
         pace_reading(c);
     }
 }
@@ -223,6 +233,7 @@ struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t c
     cb_list_push_back(&e->clients, &c->link);
     cb_list_init(&c->blocked);
     cb_list_init(&c->slots);
+    cb_list_init(&c->receipts.linger);
     bs_parser_init(&c->parser, e->config.job_size_max);
     cb_map_put(&e->by_conn, c->conn, c);
     e->n_clients++;
@@ -243,6 +254,7 @@ void engine_client_read(struct engine_client *c, struct cb_span bytes, uint64_t 
     if (c->closing || c->finishing) {
         return;
     }
+    engine_receipt_input(c);
     if (cb_buf_len(&c->in) > 0) {
         cb_buf_append(&c->in, bytes.ptr, bytes.len);
         engine_client_run(c);
@@ -286,12 +298,13 @@ void engine_client_gone(struct engine_client *c, uint64_t now_ns)
         if (c->put_open) {
             engine_count(e, WIRE_CMD_PUT);
         }
-        engine_conn_end(c, true);
+        engine_conn_end(c, true, false);
         drop_pipeline(c);
         (void)cb_map_remove(&e->by_conn, c->conn);
     }
     cb_list_remove(&c->link);
     e->n_clients--;
+    engine_receipt_fini(c);
     cb_buf_fini(&c->out);
     bs_parser_fini(&c->parser);
     cb_free(c->tubes.text);

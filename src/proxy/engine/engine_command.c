@@ -43,6 +43,11 @@ static const struct route routes[BS_OP_COUNT] = {
     [BS_OP_DELETE_HERE_IF] = {.op = CB_OP_DELETE_HERE_IF},
 };
 
+enum cb_op engine_command_op(enum bs_op op)
+{
+    return routes[op].op;
+}
+
 bool engine_command_may_go(const struct engine_client *c,
                            enum bs_parse_result what,
                            const struct bs_command *command)
@@ -115,7 +120,12 @@ static void take_request(struct engine_client *c, struct bs_command *command)
         .age_ns = is_put ? c->engine->now_ns - c->put_line_ns : 0,
         .tube = command->tube,
         .state = command->state,
+        .position = is_put ? c->receipts.received_below : 0,
     };
+    if (is_put) {
+        c->receipts.reported_below = request.position;
+        c->receipts.n_unanswered++;
+    }
     uint64_t number = engine_request(c, &request, is_put ? &command->body : NULL);
     struct engine_slot *s = engine_slot_add(c, ENGINE_SLOT_REQUEST, command->op);
     s->request = number;

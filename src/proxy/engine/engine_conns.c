@@ -71,9 +71,10 @@ void engine_conn_asks(struct engine_client *c)
 
 static bool reserves_a_job(const struct engine_slot *s)
 {
-    return s->kind == ENGINE_SLOT_REQUEST &&
-           (s->op == BS_OP_RESERVE || s->op == BS_OP_RESERVE_WITH_TIMEOUT ||
-            s->op == BS_OP_RESERVE_JOB);
+    return s->reply == ENGINE_REPLY_GRANT ||
+           (s->kind == ENGINE_SLOT_REQUEST &&
+            (s->op == BS_OP_RESERVE || s->op == BS_OP_RESERVE_WITH_TIMEOUT ||
+             s->op == BS_OP_RESERVE_JOB));
 }
 
 /* A result that arrives from now on is dropped, so a pending reserve never delivers its job.
@@ -90,10 +91,10 @@ static uint64_t first_undelivered(const struct engine_client *c)
     return c->ahead.left > 0 ? c->ahead.next : 0;
 }
 
-static void tell_end(struct engine_client *c)
+static void tell_end(struct engine_client *c, uint64_t undelivered)
 {
     struct cb_command command = {.op = CB_OP_CONN_CLOSE};
-    uint64_t undelivered = first_undelivered(c);
+    undelivered = undelivered != 0 ? undelivered : first_undelivered(c);
     if (c->engine->has_notes && (c->is_dismissed || undelivered != 0)) {
         command.op = c->is_dismissed ? CB_OP_CONN_DROP : CB_OP_CONN_ABORT;
         command.position = undelivered != 0 ? undelivered : c->last_request + 1;
@@ -109,9 +110,10 @@ static bool may_note_end(const struct engine_client *c)
            engine_client_is_applied(c) && first_undelivered(c) == 0;
 }
 
-void engine_conn_end(struct engine_client *c, bool tell)
+void engine_conn_end(struct engine_client *c, bool tell, bool flush)
 {
     struct engine *e = c->engine;
+    uint64_t undelivered = tell ? engine_receipt_close(c, flush) : 0;
     bool is_noted = may_note_end(c);
     engine_conn_reserves(c);
     if (!c->is_known) {
@@ -125,7 +127,7 @@ void engine_conn_end(struct engine_client *c, bool tell)
             engine_conns_tell_closed(e);
         }
     } else if (tell) {
-        tell_end(c);
+        tell_end(c, undelivered);
     }
 }
 

@@ -9,6 +9,8 @@
 #define LAYOUT 1
 /* Adds each client's tubes. Written only in a cluster to which 0.2.0 cannot return. */
 #define LAYOUT_TUBES 2
+/* Adds unconfirmed replies and overtaken reserves. Written from feature level 6 on. */
+#define LAYOUT_RECEIPTS 3
 /* Added to the layout while puts are refused. 0.2.0 then takes over no client. */
 #define DRAINING UINT32_C(0x80000000)
 
@@ -22,6 +24,16 @@ void engine_client_holds(struct engine_client *c, uint64_t job)
     } else {
         c->may_hold_more = true;
     }
+}
+
+bool engine_client_may_hold(const struct engine_client *c, uint64_t job)
+{
+    for (uint32_t i = 0; i < c->n_jobs; i++) {
+        if (c->jobs[i] == job) {
+            return true;
+        }
+    }
+    return c->may_hold_more;
 }
 
 void engine_client_lets_go(struct engine_client *c, uint64_t job)
@@ -76,6 +88,20 @@ void engine_quiesce(struct engine *e, uint64_t now_ns)
     }
 }
 
+/* Returns true if a result is outstanding, other than that of a waiting reserve. */
+static bool awaits_result(const struct engine_client *c)
+{
+    CB_LIST_FOREACH(it, &c->slots)
+    {
+        bool is_waiting_reserve = c->waits && it == c->slots.next;
+        if (CB_CONTAINER(it, struct engine_slot, link)->kind == ENGINE_SLOT_REQUEST &&
+            !is_waiting_reserve) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool engine_is_quiescent(const struct engine *e)
 {
     if (!e->quiescing || e->queue.len > 0 || e->n_reads > 0) {
@@ -84,7 +110,7 @@ bool engine_is_quiescent(const struct engine *e)
     CB_LIST_FOREACH(it, &e->clients)
     {
         const struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
-        if (c->held != NULL || c->ahead.left > 0 || c->n_slots > (c->waits ? 1 : 0)) {
+        if (c->held != NULL || c->ahead.left > 0 || awaits_result(c)) {
             return false;
         }
     }
@@ -109,7 +135,8 @@ static const size_t session_numbers[] = {
 void engine_save(const struct engine *e, struct cb_buf *out)
 {
     CB_ASSERT(engine_is_quiescent(e));
-    cb_put_u32(out, (e->has_notes ? LAYOUT_TUBES : LAYOUT) | (e->draining ? DRAINING : 0));
+    uint32_t layout = e->has_receipts ? LAYOUT_RECEIPTS : e->has_notes ? LAYOUT_TUBES : LAYOUT;
+    cb_put_u32(out, layout | (e->draining ? DRAINING : 0));
     cb_put_bytes(out, cb_span_str(e->config.name));
     cb_put_u32(out, e->revision);
     for (size_t i = 0; i < N_NUMBERS; i++) {
@@ -139,7 +166,7 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     for (size_t i = 0; i < N_NUMBERS; i++) {
         numbers[i] = cb_get_u64(in);
     }
-    if (in->failed || (layout != LAYOUT && layout != LAYOUT_TUBES) ||
+    if (in->failed || layout < LAYOUT || layout > LAYOUT_RECEIPTS ||
         !cb_span_eq(name, cb_span_str(e->config.name))) {
         return false;
     }
@@ -147,7 +174,8 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
         memcpy((char *)e + session_numbers[i], &numbers[i], sizeof numbers[i]);
     }
     e->revision = revision;
-    e->has_notes = layout == LAYOUT_TUBES;
+    e->has_notes = layout >= LAYOUT_TUBES;
+    e->has_receipts = layout >= LAYOUT_RECEIPTS;
     return true;
 }
 
@@ -186,6 +214,10 @@ void engine_client_save(const struct engine_client *c, struct cb_span unwritten,
         cb_put_bytes(out, c->tubes.is_untracked ? CB_SPAN_NULL : engine_tubes_text(c));
         cb_put_u8(out, c->tubes.is_dirty);
         cb_put_bytes(out, cb_span_str(c->peer));
+    }
+    if (c->engine->has_receipts) {
+        engine_receipts_save(c, out);
+        engine_overtaking_save(c, out);
     }
 }
 
@@ -235,9 +267,13 @@ static void read_client(struct engine_client *c, struct cb_reader *in)
     append_bytes(&c->in, in);
     append_bytes(&c->out, in);
     append_bytes(&c->out, in);
-    c->out_pending = cb_buf_len(&c->out);
+    c->receipts.output_end = c->out_pending = cb_buf_len(&c->out);
     bs_restore(&c->parser, in);
     read_tubes(c, in);
+    if (c->engine->has_receipts) {
+        engine_receipts_restore(c, in);
+        engine_overtaking_restore(c, in);
+    }
 }
 
 struct engine_client *engine_client_restore(struct engine *e, void *user, struct cb_reader *in)

@@ -2,6 +2,7 @@
 #ifndef CB_PROXY_ENGINE_ENGINE_INTERNAL_H
 #define CB_PROXY_ENGINE_ENGINE_INTERNAL_H
 
+#include "common/base/cb_bytes.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_map.h"
@@ -46,7 +47,11 @@ enum engine_slot_kind {
     ENGINE_SLOT_REQUEST,
     ENGINE_SLOT_READ,
     ENGINE_SLOT_ANSWERED, /* `text` waits for the answers before it */
+    ENGINE_SLOT_DEFERRED, /* a reserve that was overtaken before it became a request */
 };
+
+/* A reply whose fate the cluster must learn (engine_receipt.c). */
+enum engine_reply_kind { ENGINE_REPLY_OTHER, ENGINE_REPLY_PUT, ENGINE_REPLY_GRANT };
 
 /* The place of an answer in the order of one client's answers. */
 struct engine_slot {
@@ -54,11 +59,13 @@ struct engine_slot {
     enum engine_slot_kind kind;
     enum bs_op op;
     uint64_t taken_ns;
-    bool big;                 /* the answer may be large (engine_client.big) */
-    uint64_t request;         /* REQUEST: its number */
-    struct engine_read *read; /* READ */
-    uint32_t outcome, count;  /* a note: its result, which waits for the leader's word */
-    struct cb_buf text;       /* ANSWERED: the answer; before, for `use`: the tube */
+    bool big;                     /* the answer may be large (engine_client.big) */
+    uint64_t request;             /* REQUEST: its number */
+    struct engine_read *read;     /* READ */
+    uint32_t outcome, count;      /* a note: its result, which waits for the leader's word */
+    uint32_t timeout_s;           /* DEFERRED */
+    enum engine_reply_kind reply; /* ANSWERED */
+    struct cb_buf text;           /* ANSWERED: the answer; before, for `use`: the tube */
 };
 
 /* A parsed command that may not go yet. */
@@ -86,6 +93,28 @@ struct engine_ahead {
     uint32_t last_size;
 };
 
+/* The replies that a client may not have received. Offsets count all bytes of its output. */
+struct engine_receipts {
+    struct cb_buf puts, grants; /* oldest first */
+    uint64_t output_end;        /* offset of the next reply */
+    uint64_t written_at_input; /* offset up to which output was written when a command last began */
+    uint64_t received_below;   /* the replies to the puts below this request were received... */
+    uint64_t reported_below;   /* ...as a request has reported */
+    uint32_t n_unanswered;     /* puts that have a slot */
+    uint64_t suspect_grant;    /* the request of a grant that followed a crash; 0: none */
+    uint64_t suspect_until_ns;
+    struct cb_list linger;    /* in engine.lingering */
+    uint64_t linger_until_ns; /* 0: it has not begun to linger */
+};
+
+/* Commands on held jobs that run ahead of waiting reserves (engine_overtake.c). */
+struct engine_overtaking {
+    uint32_t n_deferred;
+    bool is_allowed;       /* it may hold a job of a tube with `concurrency` */
+    bool is_deadline_soon; /* that was the reply to its last reserve */
+    bool polls;            /* its current reserve was deferred, and does not wait for that reason */
+};
+
 struct engine_client {
     struct engine *engine;
     void *user;
@@ -109,6 +138,8 @@ struct engine_client {
     uint64_t last_answered; /* of those, the last one whose result has come */
     struct engine_tubes tubes;
     struct engine_ahead ahead;
+    struct engine_receipts receipts;
+    struct engine_overtaking overtaking;
     char peer[CB_PEER_MAX + 1];
     bool is_dismissed;   /* the proxy closes it; it has not left by itself */
     bool is_known;       /* to the cluster, by a request or a note */
@@ -204,6 +235,10 @@ struct engine {
     uint64_t conns_due_ns;     /* then they are worth a message of their own; 0: not set */
     uint64_t passed_conn;      /* the last of conns.passed */
     bool has_notes;            /* the cluster has the feature level of CONN_SET */
+    bool has_receipts;         /* ...and that of PUT_TRACKED */
+    struct cb_list lingering;  /* clients whose close waits for the fate of their replies */
+    uint64_t linger_poll_ns;
+    uint64_t crash_ns; /* when a worker last disconnected with a job; 0: none has */
     /* Connections whose end no request has told yet; the first `n_closed_sent` went as notes. */
     uint64_t closed[ENGINE_CLOSED_MAX];
     uint32_t n_closed, n_closed_sent;
@@ -287,7 +322,8 @@ void engine_drop_abandoned(struct engine *e, bool at_once);
 void engine_conn_begin(struct engine_client *c);
 /* Before a request of it. */
 void engine_conn_asks(struct engine_client *c);
-void engine_conn_end(struct engine_client *c, bool tell);
+/* With `flush` the client's remaining output will still be written. */
+void engine_conn_end(struct engine_client *c, bool tell, bool flush);
 /* It was told that there is no job, without a request... */
 void engine_conn_looks_for_jobs(struct engine_client *c);
 /* ...and here with one, or it ends. */
@@ -314,6 +350,42 @@ void engine_tubes_request(struct engine_client *c);
 /* `line` was a reserve and has become a request. `rest` is the input behind it. */
 void engine_ahead_begin(struct engine_client *c, struct cb_span line, struct cb_span rest);
 void engine_ahead_result(struct engine_client *c, const struct wire_result *r);
+
+/* --- engine_receipt.c --- */
+/* The reply of `s` is in the client's output, and ends `len` bytes behind receipts.output_end. */
+void engine_receipt_expect(struct engine_client *c, const struct engine_slot *s, size_t len);
+/* To be called before new input is taken. */
+void engine_receipt_input(struct engine_client *c);
+/* Reports new receipts, unless a put is about to carry them. */
+void engine_receipt_report(struct engine_client *c);
+/* Returns true if the cluster should know that the client is at the end of its input. */
+bool engine_receipt_is_open(const struct engine_client *c);
+/* Returns true if the close of a client that has all its replies must wait. */
+bool engine_receipt_lingers(struct engine_client *c);
+/* Reports the puts of a closing client that are in doubt. Returns the request of the first reply
+ * with a job that did not reach the client, or 0. */
+uint64_t engine_receipt_close(struct engine_client *c, bool flush);
+void engine_receipt_fini(struct engine_client *c);
+void engine_receipts_tick(struct engine *e);
+uint64_t engine_receipts_wake_ns(const struct engine *e);
+/* Turns a request into the form that the cluster's feature level allows. */
+void engine_receipt_adapt(const struct engine *e, struct cb_command *command);
+void engine_receipts_save(const struct engine_client *c, struct cb_buf *out);
+void engine_receipts_restore(struct engine_client *c, struct cb_reader *in);
+
+/* --- engine_overtake.c --- */
+/* While a reserve waits: takes the next command on a held job from `in`, if only reserves precede
+ * it. Returns false if there is none. */
+bool engine_overtake(struct engine_client *c, struct cb_span *in);
+/* Sends the first deferred reserve. */
+void engine_overtake_resume(struct engine_client *c);
+/* To be called with each result before it is answered. Returns the outcome for the client. */
+uint32_t engine_overtake_result(struct engine_client *c,
+                                const struct engine_slot *s,
+                                const struct wire_result *r);
+/* These cover all slots but a first one that is a request. */
+void engine_overtaking_save(const struct engine_client *c, struct cb_buf *out);
+void engine_overtaking_restore(struct engine_client *c, struct cb_reader *in);
 
 /* --- engine_send.c --- */
 /* True when a message should go now, not only with the next one. */
@@ -376,6 +448,7 @@ uint64_t engine_watch_wake_ns(const struct engine *e);
 
 /* --- engine_handover.c --- */
 void engine_client_holds(struct engine_client *c, uint64_t job);
+bool engine_client_may_hold(const struct engine_client *c, uint64_t job);
 void engine_client_lets_go(struct engine_client *c, uint64_t job);
 
 /* --- engine_client.c --- */
@@ -395,6 +468,8 @@ void engine_unblock(struct engine *e);
 bool engine_command_may_go(const struct engine_client *c,
                            enum bs_parse_result what,
                            const struct bs_command *command);
+/* Returns the operation of a request for that command; 0 if the command makes none. */
+enum cb_op engine_command_op(enum bs_op op);
 /* Takes the body of `command`. */
 void engine_command_take(struct engine_client *c,
                          enum bs_parse_result what,

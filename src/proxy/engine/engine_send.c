@@ -108,7 +108,9 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
         if (size > 0 && size + more > wire_queue_size_soft(m->n_requests)) {
             break; /* a larger one goes alone */
         }
-        *wire_to_node_add_request(m) = r->wire;
+        struct wire_request *sent = wire_to_node_add_request(m);
+        *sent = r->wire;
+        engine_receipt_adapt(e, &sent->command);
         size += more;
         e->last_sent = cb_max(e->last_sent, l->next_send++);
     }

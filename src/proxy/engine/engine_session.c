@@ -16,7 +16,8 @@ bool engine_has_room(const struct engine *e)
 bool engine_is_of_conn_life(uint32_t op)
 {
     return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE ||
-           op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP || op == CB_OP_CONN_SET;
+           op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP || op == CB_OP_CONN_SET ||
+           op == CB_OP_CONN_RECEIVED || op == CB_OP_CONN_DOUBT;
 }
 
 uint64_t
@@ -116,7 +117,7 @@ void engine_session_reset(struct engine *e,
     engine_queue_clear(&e->queue, last_request + 1);
     e->last_sent = last_request;
     e->levels = (struct wire_levels){0}; /* the next leader may be of another cluster */
-    e->has_notes = false;
+    e->has_notes = e->has_receipts = false;
     e->n_closed = e->n_closed_sent = 0;
     e->seen_result = last_result;
     e->acked_result = last_result;
@@ -129,8 +130,8 @@ static struct engine_slot *find_slot(struct engine_client *c, uint64_t request)
     CB_LIST_FOREACH(it, &c->slots)
     {
         struct engine_slot *s = CB_CONTAINER(it, struct engine_slot, link);
-        if (s->kind == ENGINE_SLOT_REQUEST && s->request >= request) {
-            return s->request == request ? s : NULL;
+        if (s->kind == ENGINE_SLOT_REQUEST && s->request == request) {
+            return s;
         }
     }
     return NULL;

@@ -99,6 +99,7 @@ CB_MUST_USE bool server_restore(struct server *s, int fd, struct cb_reader *in);
 /* The engine's callbacks about clients (struct engine_ops); `ctx` is not used. */
 void server_client_output(void *ctx, void *user);
 void server_client_reading(void *ctx, void *user, bool on);
+struct engine_delivery server_client_delivery(void *ctx, void *user);
 void server_client_close(void *ctx, void *user, bool flush);
 
 #endif

@@ -1,6 +1,7 @@
 /* One client's socket. */
 #include <errno.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "proxy/server/server_internal.h"
 
@@ -67,7 +68,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     } else if (n == UV_EOF && c->client != NULL) {
         engine_client_eof(c->client, now(c));
     } else if (n < 0) {
-        c->close_now = true;
+        c->close_now = c->has_failed = true;
         server_conn_mark(c);
     }
 }
@@ -175,7 +176,7 @@ static void on_written(uv_write_t *write, int status)
         return;
     }
     if (status != 0) {
-        c->close_now = true;
+        c->close_now = c->has_failed = true;
     } else if (c->tls == NULL) {
         engine_client_wrote(c->client, len, now(c));
     }
@@ -190,7 +191,7 @@ static void write_later(struct server_conn *c, struct cb_buf *out)
     c->write.data = c;
     if (uv_write(&c->write, &c->h.stream, &buf, 1, on_written) != 0) {
         cb_buf_fini(&c->writing);
-        c->close_now = true;
+        c->close_now = c->has_failed = true;
     }
 }
 
@@ -204,7 +205,7 @@ static bool write_now(struct server_conn *c, struct cb_buf *out)
         return false;
     }
     if (n < 0) {
-        c->close_now = true;
+        c->close_now = c->has_failed = true;
         return false;
     }
     cb_buf_consume(out, (size_t)n);
@@ -282,6 +283,22 @@ void server_client_reading(void *ctx, void *user, bool on)
     } else {
         (void)uv_read_stop(&c->h.stream);
     }
+}
+
+struct engine_delivery server_client_delivery(void *ctx, void *user)
+{
+    enum { TLS_RECORD_OVERHEAD_MAX = 29 };
+    struct server_conn *c = user;
+    uv_os_fd_t fd = -1;
+    (void)ctx;
+    (void)uv_fileno(&c->h.handle, &fd); /* a socket that a handover could not open has none */
+    /* A write to a closed unix socket fails at once, so it needs no acknowledgement. */
+    size_t n = c->h.handle.type == UV_TCP ? server_socket_unacknowledged(fd) : 0;
+    c->has_failed |= server_socket_take_error(fd);
+    if (c->tls != NULL && n > 0) {
+        n = cb_max(cb_excess(n, TLS_RECORD_OVERHEAD_MAX), 1);
+    }
+    return (struct engine_delivery){.unacknowledged = n, .was_reset = c->has_failed};
 }
 
 /* Not from within: the engine is in the middle of something. */

@@ -36,6 +36,7 @@ struct server_conn {
     uv_write_t write;
     struct cb_buf writing; /* what `write` sends; empty: none is under way */
     bool close_now;
+    bool has_failed; /* a read or a write, or the kernel has reported a reset */
     bool close_flushed;
     bool is_restored;         /* the previous process has handed it over */
     struct tls_stream *tls;   /* NULL: none, and the rest is unused */
@@ -88,6 +89,11 @@ static inline int server_handle_fd(const union server_handle *h)
 bool server_socket_describe(int fd, char out[static CB_ADDRESS_MAX], bool *is_unix);
 /* Describes a client by its address, or by its process if it uses a unix socket. */
 bool server_socket_peer(int fd, bool is_unix, char out[static CB_ADDRESS_MAX]);
+
+/* Returns true if the socket has an error, which this clears. */
+bool server_socket_take_error(int fd);
+/* Returns the bytes written to a TCP socket that the peer has not acknowledged, also after a reset. */
+size_t server_socket_unacknowledged(int fd);
 
 /* --- server_conn.c --- */
 void server_conn_accept(struct server_listener *l);

@@ -1,6 +1,8 @@
 #include <errno.h>
+#include <linux/sockios.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -37,4 +39,17 @@ bool server_socket_peer(int fd, bool is_unix, char out[static CB_ADDRESS_MAX])
     }
     (void)snprintf(out, CB_ADDRESS_MAX, "pid %ld", (long)peer.pid);
     return true;
+}
+
+bool server_socket_take_error(int fd)
+{
+    int error = 0;
+    socklen_t len = sizeof error;
+    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 && error != 0;
+}
+
+size_t server_socket_unacknowledged(int fd)
+{
+    int n = 0;
+    return ioctl(fd, SIOCOUTQ, &n) == 0 && n > 0 ? (size_t)n : 0;
 }

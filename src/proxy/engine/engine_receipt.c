@@ -1,0 +1,265 @@
+/* Whether a reply reached its client (ADR 26).
+ *
+ * The cluster needs that for two replies. resend-window remembers a put until its reply is known to
+ * have arrived, and a job that never reached a worker must not count as an attempt.
+ *
+ * A command that begins after a reply was written shows that the client is still there. At the end
+ * of a connection the kernel decides. A closed socket and a half-closed one look alike until a
+ * reply is written to them: the first responds with a reset, the second with an acknowledgement. */
+#include "common/base/cb_math.h"
+#include "proxy/engine/engine_handover.h"
+#include "proxy/engine/engine_internal.h"
+
+/* Limits each client's lists. An older reply counts as received. */
+#define REPLIES_MAX (4 * (size_t)CB_CLIENT_PIPELINE_MAX)
+/* How long a close waits for an acknowledgement or a reset. Then the replies count as received. */
+#define LINGER_NS CB_NS_PER_S
+#define LINGER_POLL_NS (2 * CB_NS_PER_MS)
+/* How long a dying process may take to close all its connections. */
+#define CRASH_NS CB_NS_PER_S
+
+struct reply {
+    uint64_t request;
+    uint64_t end; /* offset in the client's output */
+};
+
+static size_t count(const struct cb_buf *list)
+{
+    return cb_buf_len(list) / sizeof(struct reply);
+}
+
+static struct reply reply_at(const struct cb_buf *list, size_t i)
+{
+    struct reply r;
+    memcpy(&r, cb_buf_span(list).ptr + i * sizeof(r), sizeof(r));
+    return r;
+}
+
+/* Removes the replies that end at or before `offset`. Returns the last one's request, or 0. */
+static uint64_t remove_up_to(struct cb_buf *list, uint64_t offset)
+{
+    uint64_t request = 0;
+    while (count(list) > 0 && reply_at(list, 0).end <= offset) {
+        request = reply_at(list, 0).request;
+        cb_buf_consume(list, sizeof(struct reply));
+    }
+    return request;
+}
+
+static void receive_puts(struct engine_receipts *r, uint64_t offset)
+{
+    uint64_t request = remove_up_to(&r->puts, offset);
+    r->received_below = request != 0 ? request + 1 : r->received_below;
+}
+
+static uint64_t written_end(const struct engine_client *c)
+{
+    return cb_excess(c->receipts.output_end, c->out_pending);
+}
+
+/* Before the first session the cluster's feature level is unknown; engine_receipt_adapt follows. */
+static bool may_report(const struct engine *e)
+{
+    return e->has_receipts || e->session == 0;
+}
+
+void engine_receipt_adapt(const struct engine *e, struct cb_command *command)
+{
+    if (command->op == CB_OP_PUT && e->has_receipts) {
+        command->op = CB_OP_PUT_TRACKED;
+    } else if (command->op == CB_OP_PUT) {
+        command->position = 0;
+    } else if (command->op == CB_OP_CONN_DOUBT && !e->has_receipts) {
+        *command = (struct cb_command){.op = CB_OP_CONN_OPEN, .conn = command->conn}; /* a no-op */
+    }
+}
+
+/* ---- while the client is connected ---- */
+
+void engine_receipt_expect(struct engine_client *c, const struct engine_slot *s, size_t len)
+{
+    struct engine_receipts *r = &c->receipts;
+    const struct engine *e = c->engine;
+    const struct reply reply = {.request = s->request, .end = r->output_end + len};
+    r->n_unanswered -= s->op == BS_OP_PUT && s->request != 0;
+    if (s->reply == ENGINE_REPLY_PUT) {
+        if (count(&r->puts) == REPLIES_MAX) {
+            receive_puts(r, reply_at(&r->puts, 0).end);
+        }
+        cb_buf_append(&r->puts, &reply, sizeof(reply));
+    } else if (s->reply == ENGINE_REPLY_GRANT) {
+        if (count(&r->grants) == REPLIES_MAX) {
+            cb_buf_consume(&r->grants, sizeof(reply));
+        }
+        cb_buf_append(&r->grants, &reply, sizeof(reply));
+        bool was_waiting_at_crash = e->crash_ns != 0 && s->taken_ns <= e->crash_ns;
+        r->suspect_grant = was_waiting_at_crash ? s->request : 0;
+        r->suspect_until_ns = e->crash_ns + CRASH_NS;
+    }
+}
+
+void engine_receipt_input(struct engine_client *c)
+{
+    struct engine_receipts *r = &c->receipts;
+    /* The rest of a long write says nothing about the replies to its beginning. */
+    if (cb_buf_len(&c->in) > 0 || c->parser.state != BS_AT_LINE || c->parser.line_len > 0) {
+        return;
+    }
+    receive_puts(r, written_end(c));
+    /* The last command of a dying worker can cross a job, so the kernel still decides on that. */
+    (void)remove_up_to(&r->grants, r->written_at_input);
+    r->written_at_input = written_end(c);
+    r->suspect_grant = 0;
+    cb_buf_shrink(&r->puts, CB_KIB);
+    cb_buf_shrink(&r->grants, CB_KIB);
+}
+
+static void report(struct engine_client *c, enum cb_op op)
+{
+    const struct cb_command command = {.op = op, .position = c->receipts.received_below};
+    (void)engine_request(c, &command, NULL);
+    c->receipts.reported_below = command.position;
+}
+
+void engine_receipt_report(struct engine_client *c)
+{
+    if (c->receipts.received_below > c->receipts.reported_below && !c->put_open) {
+        report(c, CB_OP_CONN_RECEIVED);
+    }
+}
+
+bool engine_receipt_is_open(const struct engine_client *c)
+{
+    return may_report(c->engine) && c->receipts.n_unanswered + count(&c->receipts.puts) > 0;
+}
+
+/* ---- its end ---- */
+
+static bool has_replies_at_stake(const struct engine_client *c)
+{
+    return count(&c->receipts.puts) > 0 ||
+           (count(&c->receipts.grants) > 0 && engine_client_has_job(c));
+}
+
+static struct engine_delivery delivery_of(const struct engine_client *c)
+{
+    const struct engine_ops *ops = &c->engine->ops;
+    return ops->client_delivery != NULL && has_replies_at_stake(c)
+               ? ops->client_delivery(ops->ctx, c->user)
+               : (struct engine_delivery){0};
+}
+
+bool engine_receipt_lingers(struct engine_client *c)
+{
+    struct engine *e = c->engine;
+    struct engine_receipts *r = &c->receipts;
+    if (e->ops.client_delivery == NULL || !has_replies_at_stake(c)) {
+        return false;
+    }
+    const struct engine_delivery d = delivery_of(c);
+    if (d.was_reset || d.unacknowledged + c->out_pending == 0) {
+        return false;
+    }
+    if (r->linger_until_ns == 0) {
+        if (cb_list_is_empty(&e->lingering)) {
+            e->linger_poll_ns = e->now_ns + LINGER_POLL_NS;
+        }
+        r->linger_until_ns = e->now_ns + LINGER_NS;
+        cb_list_push_back(&e->lingering, &r->linger);
+    }
+    return e->now_ns < r->linger_until_ns;
+}
+
+void engine_receipts_tick(struct engine *e)
+{
+    if (e->now_ns < engine_receipts_wake_ns(e)) {
+        return;
+    }
+    e->linger_poll_ns = e->now_ns + LINGER_POLL_NS;
+    CB_LIST_FOREACH_SAFE(it, tmp, &e->lingering)
+    {
+        engine_client_run(CB_CONTAINER(it, struct engine_client, receipts.linger));
+    }
+}
+
+uint64_t engine_receipts_wake_ns(const struct engine *e)
+{
+    return cb_list_is_empty(&e->lingering) ? ENGINE_NEVER : e->linger_poll_ns;
+}
+
+/* A dying process closes its sockets one by one, so its job can reach another of them, which is
+ * then closed with the job unread. A reset alone does not prove that: some hosts and load balancers
+ * end every connection with one, and their poison jobs must still be counted. */
+static uint64_t grant_to_dying_process(const struct engine_client *c)
+{
+    return c->engine->now_ns < c->receipts.suspect_until_ns ? c->receipts.suspect_grant : 0;
+}
+
+uint64_t engine_receipt_close(struct engine_client *c, bool flush)
+{
+    struct engine_receipts *r = &c->receipts;
+    const struct engine_delivery d = delivery_of(c);
+    uint64_t arrived = d.was_reset ? cb_excess(written_end(c), d.unacknowledged)
+                       : flush     ? r->output_end
+                                   : written_end(c);
+    /* After a reset, a reply that arrived may have been discarded unread. */
+    if (!d.was_reset) {
+        receive_puts(r, arrived);
+    }
+    if (engine_receipt_is_open(c)) {
+        report(c, CB_OP_CONN_DOUBT);
+    }
+    (void)remove_up_to(&r->grants, arrived);
+    uint64_t undelivered = count(&r->grants) > 0 ? reply_at(&r->grants, 0).request
+                           : d.was_reset         ? grant_to_dying_process(c)
+                                                 : 0;
+    if (undelivered == 0 && !c->is_dismissed && engine_client_has_job(c)) {
+        c->engine->crash_ns = c->engine->now_ns;
+    }
+    return engine_client_has_job(c) ? undelivered : 0;
+}
+
+void engine_receipt_fini(struct engine_client *c)
+{
+    cb_list_remove(&c->receipts.linger);
+    cb_buf_fini(&c->receipts.puts);
+    cb_buf_fini(&c->receipts.grants);
+}
+
+/* ---- handover ---- */
+
+static void save_list(const struct cb_buf *list, struct cb_buf *out)
+{
+    cb_put_varint(out, count(list));
+    for (size_t i = 0; i < count(list); i++) {
+        cb_put_varint(out, reply_at(list, i).request);
+        cb_put_varint(out, reply_at(list, i).end);
+    }
+}
+
+void engine_receipts_save(const struct engine_client *c, struct cb_buf *out)
+{
+    cb_put_varint(out, c->receipts.output_end);
+    cb_put_varint(out, c->receipts.received_below);
+    cb_put_varint(out, c->receipts.reported_below);
+    save_list(&c->receipts.puts, out);
+    save_list(&c->receipts.grants, out);
+}
+
+static void restore_list(const struct engine_client *c, struct cb_buf *list, struct cb_reader *in)
+{
+    for (uint64_t n = cb_get_varint_max(in, REPLIES_MAX); n > 0; n--) {
+        struct reply reply = {.request = cb_get_varint_max(in, c->last_request)};
+        reply.end = cb_get_varint_max(in, c->receipts.output_end);
+        cb_buf_append(list, &reply, sizeof(reply));
+    }
+}
+
+void engine_receipts_restore(struct engine_client *c, struct cb_reader *in)
+{
+    c->receipts.output_end = cb_get_varint(in);
+    c->receipts.received_below = cb_get_varint(in);
+    c->receipts.reported_below = cb_get_varint(in);
+    restore_list(c, &c->receipts.puts, in);
+    restore_list(c, &c->receipts.grants, in);
+}
