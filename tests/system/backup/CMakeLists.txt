@@ -5,7 +5,8 @@ cb_system_test(once short)
 cb_system_test(binlogs short)
 cb_system_test(binlogs_200 long SCRIPT binlogs.py TIMEOUT 1800 ARGS --binlogs 200)
 cb_system_test(through_proxy e2e
-  ARGS without_a_certificate a_put_that_a_deleted_job_absorbs_is_an_error with_unreachable_nodes)
+  ARGS without_a_certificate a_put_that_a_deleted_job_absorbs_is_an_error policies_lose_no_restored_job
+       with_unreachable_nodes)
 cb_system_test(through_proxy_stalled long SCRIPT through_proxy.py ARGS a_stalled_node_is_no_reason)
 cb_system_test(old_member e2e RELEASES 4865a57)
 cb_system_test(policies e2e RELEASES 4865a57)

@@ -138,6 +138,21 @@ def overdue_jobs_need_a_confirmation(options):
         new.tool.refuses("policy unset", "restore", file, "--add", "--again=x", "--no-policies", new.via_nodes)
 
 
+def a_new_cluster_keeps_dead_letters_that_expire_spares(options):
+    with Cluster(options, "spared", nodes=1) as c:
+        set_policies(c, "mail-failed dead-letter=none resend-window=1m", "mail* max-attempts=1 dead-letter=mail-failed")
+        with c.client() as client:
+            client.use("mail")
+            client.release(client.reserve_job(job := client.put(b"fails"))[0])
+            set_policies(c, "mail* expire=1s")
+            c.tool("policy", "unset", "mail-failed", "resend-window", c.via_nodes)  # it has waited for feature level 6
+            client.put(b"expires")
+            until("the expiry", 30, lambda: client.stats_tube("mail-failed")["current-jobs-ready"] == 2)
+        c.stop_all()
+        check("will be deleted" not in recover(c, "--salvage").stderr, "a warning about the dead letter")
+        equal(c.tool.json("show", job, c.via_proxy)["tube"], "mail-failed", "the dead letter's tube")
+
+
 def the_last_release_reads_a_backup_without_them(options):
     with Cluster(options, "back", nodes=1) as c:
         old = c.tool.using()
@@ -154,4 +169,4 @@ def the_last_release_reads_a_backup_without_them(options):
 if __name__ == "__main__":
     releases.skip_without(releases.SECOND)
     testing.main([they_survive_every_copy, the_clusters_patterns_stay, overdue_jobs_need_a_confirmation,
-                  the_last_release_reads_a_backup_without_them])
+                  a_new_cluster_keeps_dead_letters_that_expire_spares, the_last_release_reads_a_backup_without_them])

@@ -77,6 +77,30 @@ def a_put_that_a_deleted_job_absorbs_is_an_error(net):
         equal(client.stats()["current-jobs-ready"], 3, "jobs after a load through the nodes")
 
 
+def policies_lose_no_restored_job(net):
+    with Cluster(net, "merge", nodes=1) as cluster, cluster.client() as client:
+        cluster.tool("policy", "apply", "-", cluster.via_nodes,
+                     feed=b"default unique=json:id on-duplicate=update\nmail resend-window=1h")
+        ids = [client.put(b'{"id":1,"v":1}')]
+        client.bury(client.reserve_job(ids[0])[0])
+        ids.append(client.put(b'{"id":1,"v":2}'))
+        client.use("mail")
+        ids += [client.put(b"equal") for _ in range(3)]
+        cluster.tool("backup", "backup", cluster.via_nodes)
+        (cluster.dir / "unusable").write_text("no certificate\n")
+        tool = cluster.tool.using(cluster.via_proxy, COOLBEANS_IDENTITY=cluster.dir / "unusable")
+
+        client.use("default")
+        newer = client.put(b'{"id":1,"v":3}')
+        tool.refuses("on-duplicate=update", "restore", "backup", "--add")
+        equal(client.peek(newer)[1], b'{"id":1,"v":3}', "the waiting job after the refusal")
+        for job in {*ids, newer}:
+            client.delete(job)
+        check("as duplicates: 1" in tool("restore", "backup").stderr, "no warning of the merged job")
+        equal(client.stats_tube("mail")["current-jobs-ready"], 3, "equal jobs")
+        equal(client.reserve(0)[1], b'{"id":1,"v":2}', "the job that its buried twin absorbed")
+
+
 def with_unreachable_nodes(net):
     """The node listens on its host's loopback, and only the proxy can be reached from outside."""
     host = net.host(11)
@@ -122,5 +146,5 @@ def a_stalled_node_is_no_reason(net):
 
 if __name__ == "__main__":
     testing.need("beanstalkd")
-    lab.main([without_a_certificate, a_put_that_a_deleted_job_absorbs_is_an_error, with_unreachable_nodes,
-              a_stalled_node_is_no_reason])
+    lab.main([without_a_certificate, a_put_that_a_deleted_job_absorbs_is_an_error, policies_lose_no_restored_job,
+              with_unreachable_nodes, a_stalled_node_is_no_reason])

@@ -113,6 +113,34 @@ def deleting_jobs_needs_confirmation(options):
         until("both deletions are counted", 30, lambda: "expired 2" in tool.text("policy", "list"))
 
 
+def dead_letters_count_only_where_expire_deletes_them(options):
+    with cluster(options, "spared") as (_, tool, client):
+        lines = b"* max-attempts=1 dead-letter=mail-failed resend-window=1m\nmail-failed dead-letter=none"
+        tool("policy", "apply", "-", feed=lines)
+        for tube in "mail", "other":
+            client.use(tube)
+            fail(client, client.put(b"fails"))
+        until("both dead letters are a second old", 30, lambda: "deletes 2 " in tool(
+            "policy", "apply", "-", "--dry-run", feed=b"mail-failed expire=1s").stderr)
+        done = tool("policy", "set", "mail*", "expire=1s", "--yes")
+        check("deletes 1 expired job of mail-failed" in done.stderr, done.stderr)
+        until("the other tube's dead letter is deleted", 30, lambda: len(ids(tool, "mail-failed")) == 1)
+        tool.refuses("deletes 1 expired job of mail-failed", "policy", "set", "mail-failed", "expire=1s")
+
+
+def policies_that_cannot_work_get_a_warning(options):
+    with cluster(options, "advice") as (_, tool, client):
+        equal(tool("policy", "set", "a*", "backoff=30s").stderr.count("warning"), 0, "warnings about a sound policy")
+        for words in (("set", "ab", "expire=10s"), ("show", "ab"), ("show", "ab", "--json")):
+            check("warning: ab: expire=10s" in tool("policy", *words).stderr, words)
+        done = tool("policy", "apply", "-", feed=b"default unique=json:items[0].id resend-window=1m count-releases=no")
+        check("warning: default: count-releases=no" in done.stderr, done.stderr)
+        client.put(b"{}")
+        equal(tool.json("policy", "show", "default")["counts"]["default"]["key_missing"], 1, "bodies without the field")
+        check("unique_key_missing" in tool("doctor", "--json", code=(0, 1)).stdout, "doctor has no note")
+        equal(client.put(b'{"items":[{"id":4}]}'), client.put(b'{"items":[{"id":4},5]}'), "the id for a duplicate")
+
+
 def failed_jobs_are_found_and_redriven(options):
     with cluster(options, "redrive") as (_, tool, client):
         tool("policy", "set", "mail", "max-attempts=2", "dead-letter=failed")
@@ -199,4 +227,5 @@ def holders_and_limits_are_shown(options):
 
 if __name__ == "__main__":
     testing.main([keys_are_set_inherited_and_removed, files_replace_all_policies, deleting_jobs_needs_confirmation,
+                  dead_letters_count_only_where_expire_deletes_them, policies_that_cannot_work_get_a_warning,
                   failed_jobs_are_found_and_redriven, grep_pages_through_whole_bodies, holders_and_limits_are_shown])
