@@ -192,7 +192,7 @@ static void remembered_puts_are_counted(void **state)
         (struct cb_policy){.values = {[CB_POLICY_DEDUP_WINDOW] = {.n = 60, .is_set = true}}});
     struct cb_buf b = CB_BUF_NULL;
     jsm_script_run(s, "c1> use t000; c1> put 0 0 60 a; c1> put 0 0 60 a; c1> put 0 0 60 b\n");
-    metrics_jobs(jsm_script_machine(s), 0, &b);
+    metrics_jobs(jsm_script_machine(s), 0, NULL, &b);
     assert_has(text_of(&b), "coolbeans_remembered_puts 2");
     cb_buf_fini(&b);
     jsm_script_destroy(s);
