@@ -6,7 +6,8 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
-#include "sim/sim_socket.h"
+#include "sim/sim.h"
+#include "sim/sim_delivery.h"
 
 /* A proxy's process, a connection of it, and what the log made of one of its requests. */
 struct result {
@@ -140,25 +141,6 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
     };
 }
 
-/* Returns the offset at which the grant's reply ends; UINT64_MAX if none of it was written. */
-static uint64_t end_of_grant(const struct grants *g, uint64_t request)
-{
-    size_t i = 0;
-    while (i < g->n && g->requests[i] != request) {
-        i++;
-    }
-    return i < g->delivery->n_grants ? g->delivery->grant_ends[i] : UINT64_MAX;
-}
-
-static bool must_count(const struct sim_delivery *d, uint64_t end)
-{
-    if (d->was_reset) {
-        /* The connection may belong to the same dying process as the one that ended before it. */
-        return end <= d->acknowledged && !d->follows_an_end;
-    }
-    return end <= (d->was_dismissed ? d->acknowledged : d->read);
-}
-
 /* P21: `reserves` counts the grants that can have reached a client. The proxy reports that for each
  * job that a connection still holds at its end. */
 void sim_answers_closed_grant(
@@ -166,9 +148,13 @@ void sim_answers_closed_grant(
 {
     struct sim *s = data;
     const struct grants *g = grants_of(s->answers, session, conn);
-    uint64_t end = end_of_grant(g, request);
+    size_t i = 0;
+    while (i < g->n && g->requests[i] != request) {
+        i++;
+    }
     s->counters.grants_uncounted += !counts;
-    if (!counts && must_count(g->delivery, end)) {
+    if (counts ? !sim_delivery_may_count(g->delivery, i)
+               : sim_delivery_must_count(g->delivery, i)) {
         sim_fail(s, "P21", "the grant of request %" PRIu64 " in session %" PRIu64 " %s", request,
                  session,
                  counts ? "counts, but was not delivered" : "was delivered, but does not count");
@@ -260,8 +246,13 @@ static enum hist_result expected(const struct result *x)
     CB_UNREACHABLE("outcome of a result");
 }
 
-static bool is_answer(const struct hist_record *r, const struct result *x)
+static bool
+is_answer(const struct hist_record *r, const struct result *x, bool follows_deadline_soon)
 {
+    /* An overtaken reserve only polls if the one before it ended with DEADLINE_SOON. */
+    if (follows_deadline_soon && r->result == HIST_DEADLINE_SOON && x->outcome == JSM_TIMED_OUT) {
+        return true;
+    }
     if (r->result != expected(x)) {
         return false;
     }
@@ -390,6 +381,7 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
     size_t n;
     struct result *results = results_of(s->answers, b, &n);
     size_t first = 0; /* that is not compared yet */
+    bool follows_deadline_soon = false;
     for (size_t i = x->of_conn[b->number]; i != NO_RECORD; i = x->next[i]) {
         const struct hist_record *r = history_at(s->history, i);
         if (!is_in_log(r)) {
@@ -408,12 +400,15 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
         }
         struct result *e = &results[at];
         e->is_compared = true;
-        if (!is_answer(r, e)) {
+        if (!is_answer(r, e, follows_deadline_soon)) {
             sim_fail(s, "answer",
                      "connection %u: op %d was answered with result %d, id %" PRIu64
                      "; the log has outcome %d, id %" PRIu64 ", count %u for request %" PRIu64,
                      b->number, (int)r->op, (int)r->result, r->id, (int)e->outcome, e->id, e->count,
                      e->request);
+        }
+        if (r->op == HIST_RESERVE) {
+            follows_deadline_soon = s->options.has_policies && r->result == HIST_DEADLINE_SOON;
         }
     }
 }

@@ -327,7 +327,8 @@ void sim_check_end(struct sim *s)
     sim_space_end(s);
     sim_answers_check(s);
     sim_policies_end(s);
-    if (!s->options.has_loads && !s->options.has_policies) {
+    sim_apps_check(s);
+    if (!s->options.has_loads && !s->options.has_policies && !s->options.has_apps) {
         check_history(s);
     }
     count_commands(s);

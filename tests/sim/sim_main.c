@@ -103,6 +103,10 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
         sim_options_use_small_disks(&o);
     }
     o.has_policies |= a->has_policies && !o.has_small_disks;
+    o.has_apps &= !o.has_policies;
+    if (a->has_apps) {
+        sim_options_use_apps(&o);
+    }
     reduce(a, &o);
     if (a->is_verbose) {
         sim_options_print(&o);

@@ -451,10 +451,12 @@ static void make_members(struct sim_node *n)
 
 /* ---- starts and crashes ---- */
 
-/* One in four of those that make the cluster is old at first, and upgraded at one of its starts. */
+/* One in four of those that make the cluster is old at first, and upgraded at one of its starts.
+ * Applications need the newest feature level from the start. */
 static void choose_program(struct sim_node *n)
 {
-    if (n->level_max == 0 && n->id <= n->sim->options.first && sim_one_in(n->sim, 4)) {
+    if (n->level_max == 0 && n->id <= n->sim->options.first && !n->sim->options.has_apps &&
+        sim_one_in(n->sim, 4)) {
         n->was_old = true;
         n->level_max = JSM_LEVEL_FIRST;
     } else if (n->level_max == 0 || sim_one_in(n->sim, 2)) {

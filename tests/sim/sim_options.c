@@ -92,7 +92,13 @@ void sim_options_use_small_disks(struct sim_options *o)
     o->faults &= ~(1u << SIM_FAULT_SLOW_LINK); /* one job would take minutes */
     o->lmdb = false;                           /* the files' sizes are modelled */
     o->faults |= 1u << SIM_FAULT_SMALL_DISK;
-    o->has_policies = false;
+    o->has_policies = o->has_apps = false;
+}
+
+void sim_options_use_apps(struct sim_options *o)
+{
+    o->has_apps = !o->has_small_disks;
+    o->has_policies = o->has_loads = false;
 }
 
 void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
@@ -125,6 +131,9 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     o->has_operator = cb_rng_chance(&rng, 1, 2);
     o->has_loads = o->has_operator && cb_rng_chance(&rng, 1, 5);
     o->has_policies = cb_rng_chance(&rng, 1, 4) && !o->has_small_disks;
+    if (cb_rng_chance(&rng, 1, 3) && !o->has_policies && !o->has_loads) {
+        sim_options_use_apps(o);
+    }
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -148,7 +157,10 @@ void sim_options_print(const struct sim_options *o)
             printf(" %s", fault_names[f]);
         }
     }
-    printf("%s%s%s\n", o->faults == 0 ? " none" : "", o->has_policies ? "; policies" : "",
+    printf("%s%s%s\n", o->faults == 0 ? " none" : "",
+           o->has_policies ? "; policies"
+           : o->has_apps   ? "; applications"
+                           : "",
            o->has_loads      ? "; loads"
            : o->has_operator ? "; leases"
                              : "");

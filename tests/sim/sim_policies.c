@@ -29,6 +29,7 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
     if (replies != NULL && n == 1 && replies[0].code == CB_REPLY_DONE) {
         s->counters.policies_set += c->command.op == CB_OP_POLICIES_SET;
         s->counters.jobs_redriven += c->command.op == CB_OP_REDRIVE;
+        sim_apps_begin(s);
     }
     call_destroy(c);
 }
@@ -50,7 +51,7 @@ static struct cb_span tube_name(struct sim *s, uint16_t i)
     return cb_span_str(sc_tube_name(s->shared, i));
 }
 
-static void fill(struct sim *s, struct call *c)
+static void fill_random(struct sim *s, struct call *c)
 {
     const struct model *m = sim_oracle_model(s->oracle);
     const struct model_job *j = lockstep_pick_job(&s->rng, m, lockstep_has_failed);
@@ -74,22 +75,37 @@ static void fill(struct sim *s, struct call *c)
         .op = CB_OP_POLICIES_SET, .position = m->policies_version, .body = cb_buf_span(&c->bytes)};
 }
 
+/* Returns false if the operator has nothing to do now. */
+static bool fill(struct sim *s, struct call *c)
+{
+    const struct model *m = sim_oracle_model(s->oracle);
+    if (s->options.has_apps) {
+        bool is_due = sim_apps_policies(s, &c->bytes);
+        c->command = (struct cb_command){.op = CB_OP_POLICIES_SET,
+                                         .position = m->policies_version,
+                                         .body = cb_buf_span(&c->bytes)};
+        return is_due;
+    }
+    fill_random(s, c);
+    return !s->faults_are_over || m->policies.n > 0;
+}
+
 static void on_tick(void *arg)
 {
     struct sim *s = arg;
-    struct sim_node *leader = sim_leader(s);
-    if (leader != NULL && (!s->faults_are_over || sim_oracle_model(s->oracle)->policies.n > 0)) {
-        struct call *c = cb_calloc(1, sizeof(*c));
-        c->node = leader;
-        fill(s, c);
-        fake_at(&leader->fake->process, sim_now(s) + sim_latency(s), on_arrival, call_destroy, c);
+    struct call *c = cb_calloc(1, sizeof(*c));
+    c->node = sim_leader(s);
+    if (c->node != NULL && fill(s, c)) {
+        fake_at(&c->node->fake->process, sim_now(s) + sim_latency(s), on_arrival, call_destroy, c);
+    } else {
+        call_destroy(c);
     }
     sim_at(s, sim_now(s) + sim_between(s, MILLIS(100), SECONDS(2)), on_tick, s);
 }
 
 void sim_policies_start(struct sim *s)
 {
-    if (s->options.has_policies) {
+    if (s->options.has_policies || s->options.has_apps) {
         s->shared->has_policies = true;
         sim_at(s, sim_now(s), on_tick, s);
     }

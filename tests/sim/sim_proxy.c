@@ -167,6 +167,7 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
     case ENGINE_NOTE_SESSION_LOST:
         sim_trace(p->sim, "%s lost its session: %" PRIu64 " clients", p->name, number);
         c->sessions_lost++;
+        sim_apps_session_ended(p);
         if (number > 0) {
             sim_calm_gives_up(p, "session lost");
             sim_sockets_given_up(p);
@@ -271,6 +272,7 @@ void sim_proxy_crash(struct sim_proxy *p)
     sim_stream_of_proxy_lost(p);
     sim_notice_proxy_lost(p);
     sim_sockets_of_proxy_lost(p);
+    sim_apps_session_ended(p);
 }
 
 void sim_proxy_init(struct sim *s, uint32_t number)

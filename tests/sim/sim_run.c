@@ -130,6 +130,7 @@ static void make_world(struct sim *s)
     s->shared = sim_client_shared_create(s->history);
     sim_check_start(s);
     sim_calm_start(s);
+    sim_apps_start(s);
 }
 
 void sim_lmdb_dir_remove(int pid)
@@ -161,7 +162,7 @@ static void start(struct sim *s)
         sim_proxy_init(s, i);
         sim_proxy_boot(&s->proxies[i]);
     }
-    for (uint32_t i = 0; i < o->clients; i++) {
+    for (uint32_t i = 0; i < o->clients && !o->has_apps; i++) {
         sim_conn_open(s);
     }
     sim_faults_start(s);
@@ -198,7 +199,7 @@ static bool run_until(struct sim *s, uint64_t end_ns, bool (*is_done)(struct sim
 
 static bool is_quiet(struct sim *s)
 {
-    return s->n_conns == 0 && sim_has_converged(s);
+    return s->n_conns == 0 && !sim_apps_are_draining(s) && sim_has_converged(s);
 }
 
 static void must_become_quiet(struct sim *s, uint64_t within_ns, const char *what)
@@ -236,12 +237,17 @@ void sim_run(struct sim *s, const struct sim_options *o, bool verbose)
     s->faults_are_over = true;
     sim_faults_end(s);
     sim_conns_wind_down(s);
+    sim_apps_stop(s);
     must_become_quiet(s, CONVERGE_NS, "after the faults");
     if (o->left_down > 0) {
         sim_faults_boot_rest(s);
         must_become_quiet(s, CONVERGE_NS, "after the last nodes came back");
     }
-    sim_conn_drain(s);
+    if (o->has_apps) {
+        sim_apps_drain(s);
+    } else {
+        sim_conn_drain(s);
+    }
     must_become_quiet(s, DRAIN_NS, "after the drain");
     sim_check_end(s);
     sim_note(s, history_count(s->history), sim_oracle_index(s->oracle));

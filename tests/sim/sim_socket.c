@@ -1,9 +1,8 @@
 #include "sim/sim_socket.h"
 
-#include <stdlib.h>
-
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "sim/sim_delivery.h"
 
 #define SOCKET_BUFFER (32 * CB_KIB)
 #define DELAYED_ACK_NS (40 * CB_NS_PER_MS)
@@ -11,13 +10,8 @@
 /* The proxy's second, and the time that it may take to notice the other client's end. */
 #define JUST_LEFT_NS (2200 * CB_NS_PER_MS)
 #define SAID_MAX 200 /* bytes of a piece */
-#define NEVER UINT64_MAX
 
 enum piece_kind { PIECE_BYTES, PIECE_EOF, PIECE_RESET };
-
-struct ack {
-    uint64_t at_ns, offset;
-};
 
 struct sim_socket {
     struct cb_list link;     /* in sim.conns */
@@ -39,14 +33,6 @@ struct sim_socket {
     struct engine_client *server; /* NULL: not accepted yet, or gone */
     struct cb_buf server_unread;
     bool server_reads, server_closes, server_flushes, server_eof, server_error;
-    /* The proxy's kernel also works while the proxy is paused, so these go by time. */
-    struct ack *acks; /* in flight */
-    size_t n_acks;
-    uint64_t acknowledged;
-    uint64_t reset_ns;
-
-    struct cb_buf line; /* of the reply that is being written */
-    uint64_t line_at;   /* the offset at which that line begins */
 };
 
 struct piece {
@@ -63,8 +49,6 @@ static void release(struct sim_socket *k)
     cb_list_remove(&k->link);
     cb_buf_fini(&k->client_unread);
     cb_buf_fini(&k->server_unread);
-    cb_buf_fini(&k->line);
-    cb_free(k->acks);
     cb_free(k);
 }
 
@@ -106,46 +90,24 @@ static void say_piece(const struct piece *p, const char *where)
             (int)cb_min(s.len, SAID_MAX), s.len > 0 ? (const char *)s.ptr : "");
 }
 
-/* ---- the proxy's kernel ---- */
-
-static void take_acks(struct sim_socket *k)
+/* P21 needs to know what was acknowledged when the proxy closed its end. */
+static void update(struct sim_socket *k)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < k->n_acks; i++) {
-        if (k->acks[i].at_ns <= sim_now(k->sim) && k->acks[i].at_ns < k->reset_ns) {
-            k->acknowledged = cb_max(k->acknowledged, k->acks[i].offset);
-        } else {
-            k->acks[kept++] = k->acks[i];
-        }
+    if (!k->server_closes) {
+        sim_delivery_update(k->delivery, sim_now(k->sim));
     }
-    k->n_acks = kept;
-}
-
-static void acknowledge(struct sim_socket *k, uint64_t at_ns)
-{
-    take_acks(k);
-    k->acks = cb_realloc(k->acks, (k->n_acks + 1) * sizeof k->acks[0]);
-    k->acks[k->n_acks++] = (struct ack){at_ns, k->delivery->arrived};
 }
 
 static bool is_reset(const struct sim_socket *k)
 {
-    return k->reset_ns <= sim_now(k->sim);
+    return k->delivery->reset_ns <= sim_now(k->sim);
 }
 
 /* ---- from the client to the proxy ---- */
 
-static void note_server_end(struct sim_socket *k)
-{
-    if (!k->server_closes) {
-        take_acks(k);
-        k->delivery->acknowledged = k->acknowledged;
-    }
-}
-
 static void server_gone(struct sim_socket *k)
 {
-    note_server_end(k);
+    update(k);
     cb_list_remove(&k->at_proxy);
     engine_client_gone(k->server, sim_proxy_now(k->proxy));
     k->server = NULL;
@@ -186,8 +148,9 @@ static void on_up(void *arg)
             k->proxy->last_left = k->number;
             k->proxy->left_ns = sim_now(k->sim);
         }
-        k->delivery->follows_an_end |= p->kind == PIECE_RESET && k->proxy->left_before_ns != 0 &&
-                                       k->reset_ns < k->proxy->left_before_ns + JUST_LEFT_NS;
+        k->delivery->follows_an_end |=
+            p->kind == PIECE_RESET && k->proxy->left_before_ns != 0 &&
+            k->delivery->reset_ns < k->proxy->left_before_ns + JUST_LEFT_NS;
         server_read(k);
     }
     piece_free(p);
@@ -198,17 +161,16 @@ static void send_up(struct sim_socket *k, struct piece *p)
 {
     uint64_t at_ns = arrival_ns(k->sim, &k->up_last_ns);
     if (p->kind == PIECE_RESET) {
-        k->reset_ns = at_ns;
-        k->delivery->was_reset = true;
+        k->delivery->reset_ns = at_ns;
     } else {
-        acknowledge(k, at_ns);
+        sim_delivery_acknowledge(k->delivery, at_ns);
     }
     fake_at(&k->proxy->process, at_ns, on_up, piece_free, p);
 }
 
 static void send_reset(struct sim_socket *k)
 {
-    if (k->reset_ns == NEVER) {
+    if (k->delivery->reset_ns == SIM_NO_RESET) {
         send_up(k, piece_make(k, PIECE_RESET));
     }
 }
@@ -283,7 +245,8 @@ static void arrive(struct sim_socket *k, struct cb_span bytes)
     struct sim *s = k->sim;
     cb_buf_append(&k->client_unread, bytes.ptr, bytes.len);
     k->delivery->arrived += bytes.len;
-    acknowledge(k, sim_now(s) + latency_ns(s) + (sim_one_in(s, 2) ? DELAYED_ACK_NS : 0));
+    sim_delivery_acknowledge(k->delivery,
+                             sim_now(s) + latency_ns(s) + (sim_one_in(s, 2) ? DELAYED_ACK_NS : 0));
     if (sim_one_in(s, 8)) {
         sim_at(s, sim_now(s) + sim_between(s, 0, READ_LATE_MAX_NS), on_late_read,
                piece_make(k, PIECE_BYTES));
@@ -305,7 +268,7 @@ static void on_down(void *arg)
     } else if (k->ops != NULL) {
         arrive(k, cb_buf_span(&p->bytes));
     } else {
-        k->sim->counters.writes_to_closed += k->reset_ns == NEVER;
+        k->sim->counters.writes_to_closed += k->delivery->reset_ns == SIM_NO_RESET;
         send_reset(k);
     }
     piece_free(p);
@@ -326,49 +289,17 @@ struct cb_span sim_socket_unread(const struct sim_socket *k)
     return cb_buf_span(&k->client_unread);
 }
 
-/* The first line of a reply has been written. Finds the end of the reply. */
-static void end_line(struct sim_socket *k)
-{
-    k->line_at += cb_buf_len(&k->line);
-    cb_buf_append(&k->line, "", 1);
-    const char *line = (const char *)cb_buf_span(&k->line).ptr;
-    bool is_grant = strncmp(line, "RESERVED ", 9) == 0;
-    if (is_grant || strncmp(line, "FOUND ", 6) == 0 || strncmp(line, "OK ", 3) == 0) {
-        k->line_at += strtoull(strrchr(line, ' '), NULL, 10) + 2;
-    }
-    if (is_grant) {
-        struct sim_delivery *d = k->delivery;
-        d->grant_ends = cb_realloc(d->grant_ends, (d->n_grants + 1) * sizeof d->grant_ends[0]);
-        d->grant_ends[d->n_grants++] = k->line_at;
-    }
-    cb_buf_consume(&k->line, cb_buf_len(&k->line));
-}
-
-static void find_grants(struct sim_socket *k, struct cb_span bytes)
-{
-    uint64_t from = k->delivery->written;
-    uint64_t at;
-    while ((at = k->line_at + cb_buf_len(&k->line) - from) < bytes.len) {
-        const uint8_t *end = memchr(bytes.ptr + at, '\n', bytes.len - at);
-        cb_buf_append(&k->line, bytes.ptr + at,
-                      end != NULL ? (size_t)(end + 1 - bytes.ptr) - at : bytes.len - at);
-        if (end != NULL) {
-            end_line(k);
-        }
-    }
-}
-
 static void write_output(struct sim_socket *k)
 {
     struct cb_buf *out = engine_client_output(k->server);
     while (cb_buf_len(out) > 0) {
+        update(k);
         size_t len = cb_buf_len(out);
         size_t take = sim_one_in(k->sim, 6) ? (size_t)sim_between(k->sim, 1, len) : len;
         struct piece *p = piece_make(k, PIECE_BYTES);
         cb_buf_append(&p->bytes, cb_buf_span(out).ptr, take);
         cb_buf_consume(out, take);
-        find_grants(k, cb_buf_span(&p->bytes));
-        k->delivery->written += take;
+        sim_delivery_write(k->delivery, cb_buf_span(&p->bytes));
         send_down(k, p);
         engine_client_wrote(k->server, take, sim_proxy_now(k->proxy));
     }
@@ -424,7 +355,7 @@ static void client_close(void *ctx, void *user, bool flush)
 {
     struct sim_socket *k = user;
     (void)ctx;
-    note_server_end(k);
+    update(k);
     k->delivery->was_dismissed = !flush;
     k->server_closes = true;
     k->server_flushes = flush;
@@ -435,8 +366,9 @@ static struct engine_delivery client_delivery(void *ctx, void *user)
 {
     struct sim_socket *k = user;
     (void)ctx;
-    take_acks(k);
-    return (struct engine_delivery){.unacknowledged = k->delivery->written - k->acknowledged,
+    update(k);
+    return (struct engine_delivery){.unacknowledged =
+                                        k->delivery->written - k->delivery->acknowledged,
                                     .was_reset = is_reset(k)};
 }
 
@@ -497,8 +429,8 @@ sim_socket_open(struct sim_proxy *p, const struct sim_socket_ops *ops, void *use
                              .delivery = cb_calloc(1, sizeof *k->delivery),
                              .ops = ops,
                              .user = user,
-                             .client_reads = true,
-                             .reset_ns = NEVER};
+                             .client_reads = true};
+    k->delivery->reset_ns = SIM_NO_RESET;
     cb_list_init(&k->link);
     cb_list_init(&k->at_proxy);
     cb_list_push_back(&s->conns, &k->link);

@@ -23,19 +23,6 @@ struct sim_socket_ops {
     void (*writable)(void *user);
 };
 
-/* The fate of the bytes that the proxy sent, as offsets in their stream. It outlives the socket. */
-struct sim_delivery {
-    uint64_t written;
-    uint64_t arrived;      /* at the client's host, while the client's end was open */
-    uint64_t read;         /* by the client */
-    uint64_t acknowledged; /* as the proxy's host knew when the proxy closed its end */
-    uint64_t *grant_ends;  /* of the RESERVED replies that were written */
-    size_t n_grants;
-    bool was_reset;
-    bool was_dismissed;  /* the proxy closed it without waiting for its output */
-    bool follows_an_end; /* another client of the proxy had just left when it was reset */
-};
-
 /* Returns a random proxy that accepts connections, or NULL. */
 struct sim_proxy *sim_socket_pick_proxy(struct sim *s);
 struct sim_socket *

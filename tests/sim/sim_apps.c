@@ -1,0 +1,194 @@
+/* A run with applications (sim_app.h): its tubes, their policies, and who uses them. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/cb_mem.h"
+#include "sim/sim_app.h"
+
+/* A proxy may wait a second for a closed client's acknowledgement before it reports the close. */
+#define CLOSE_REPORTED_NS MILLIS(1200)
+
+/* Two jobs of a key may wait. The worker may hold one more through each proxy, because a proxy that
+ * is cut off cannot report that the worker has left. */
+#define POISONED_JOBS_MAX (3 + SIM_PROXIES_MAX)
+
+static struct cb_policy_value *set(struct seen_tube *t, enum cb_policy_key key, uint64_t n)
+{
+    t->policy.values[key] = (struct cb_policy_value){.is_set = true, .n = n};
+    return &t->policy.values[key];
+}
+
+static void draw_duplicates(struct sim *s, struct seen_tube *t)
+{
+    if (sim_one_in(s, 2)) {
+        set(t, CB_POLICY_RESEND_WINDOW, sim_between(s, 2, 30));
+    }
+    if (sim_one_in(s, 4)) {
+        set(t, CB_POLICY_DEDUP_WINDOW, sim_between(s, 1, 10));
+    }
+    if (sim_one_in(s, 3)) {
+        set(t, CB_POLICY_UNIQUE, 1)->text = cb_span_str(sim_one_in(s, 4) ? "" : "key");
+        if (sim_one_in(s, 2)) {
+            set(t, CB_POLICY_ON_DUPLICATE, 1);
+        }
+    }
+}
+
+/* The checks do not depend on these, so an operator may change them during the run. */
+static void draw_retries(struct sim *s, struct seen_tube *t)
+{
+    set(t, CB_POLICY_MAX_ATTEMPTS, t->is_poisoned ? 0 : sim_between(s, 0, 3));
+    set(t, CB_POLICY_BACKOFF, 0);
+    if (sim_one_in(s, 3)) {
+        set(t, CB_POLICY_BACKOFF, 1)->second = sim_between(s, 1, 4);
+    }
+}
+
+static void draw_tube(struct sim *s, struct seen_tube *t, uint32_t number)
+{
+    snprintf(t->name, sizeof t->name, "app%u", number);
+    snprintf(t->failed_name, sizeof t->failed_name, "app%u-failed", number);
+    t->ttr_s = (uint32_t[]){1, 1, 2, 8}[sim_between(s, 0, 3)];
+    draw_duplicates(s, t);
+    t->is_poisoned = t->policy.values[CB_POLICY_UNIQUE].text.len > 0 && sim_one_in(s, 6);
+    draw_retries(s, t);
+    if (t->is_poisoned) {
+        return;
+    }
+    if (sim_one_in(s, 2)) {
+        set(t, CB_POLICY_DEAD_LETTER, 1)->text = cb_span_str(t->failed_name);
+    }
+    /* P22 cannot see what `expire` deletes, so few tubes have it without a dead-letter tube. */
+    if (sim_one_in(s, seen_policy(t, CB_POLICY_DEAD_LETTER) > 0 ? 2 : 10)) {
+        set(t, CB_POLICY_EXPIRE, sim_between(s, 1, 4));
+    }
+    if (sim_one_in(s, t->ttr_s > 2 ? 2 : 4)) {
+        set(t, CB_POLICY_CONCURRENCY, sim_between(s, 1, 3));
+    }
+}
+
+void sim_apps_start(struct sim *s)
+{
+    s->apps = cb_calloc(1, sizeof *s->apps);
+    s->apps->n_tubes = s->options.has_apps ? (uint32_t)sim_between(s, 2, APP_TUBES_MAX) : 0;
+    for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
+        draw_tube(s, &s->apps->tubes[i], i);
+    }
+}
+
+/* The pattern also matches the dead-letter tube, which has the exception that the tool advises. */
+bool sim_apps_policies(struct sim *s, struct cb_buf *out)
+{
+    if (s->faults_are_over || (s->apps->have_begun && !sim_one_in(s, 30))) {
+        return false;
+    }
+    for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
+        struct seen_tube *t = &s->apps->tubes[i];
+        char pattern[sizeof t->name + 1];
+        snprintf(pattern, sizeof pattern, "%s*", t->name);
+        draw_retries(s, t);
+        struct cb_policy all[2] = {t->policy, {.pattern = cb_span_str(t->failed_name)}};
+        all[0].pattern = cb_span_str(pattern);
+        all[1].values[CB_POLICY_DEAD_LETTER].is_set = true;
+        qsort(all, 2, sizeof all[0], cb_policy_compare);
+        cb_policy_encode(out, &all[0]);
+        cb_policy_encode(out, &all[1]);
+    }
+    return true;
+}
+
+static void say_tube(struct sim *s, const struct seen_tube *t)
+{
+    for (int key = 0; key < CB_POLICY_KEY_END; key++) {
+        const struct cb_policy_value *v = &t->policy.values[key];
+        if (v->n > 0) {
+            sim_say(s, "policy of %s: %s %u %.*s", t->name, cb_policy_specs[key].name,
+                    (unsigned)v->n, (int)v->text.len,
+                    v->text.len > 0 ? (const char *)v->text.ptr : "");
+        }
+    }
+}
+
+static void populate(struct sim *s, struct seen_tube *t)
+{
+    say_tube(s, t);
+    for (uint64_t n = sim_between(s, 1, 3); n > 0; n--) {
+        app_start_producer(s, t);
+    }
+    if (t->is_poisoned) {
+        app_start_workers(s, t, 1);
+        return;
+    }
+    for (uint64_t n = sim_between(s, 1, 2); n > 0; n--) {
+        app_start_workers(s, t, (uint32_t)sim_between(s, 1, 3));
+    }
+    if (sim_one_in(s, seen_policy(t, CB_POLICY_CONCURRENCY) > 0 ? 2 : 6)) {
+        app_start_multi_worker(s, t);
+    }
+    if (!sim_one_in(s, 4)) {
+        app_start_console(s, t);
+    }
+    if (sim_one_in(s, 3)) {
+        app_start_clearer(s, t);
+    }
+}
+
+void sim_apps_begin(struct sim *s)
+{
+    for (uint32_t i = 0; i < s->apps->n_tubes && !s->apps->have_begun && !s->winding_down; i++) {
+        populate(s, &s->apps->tubes[i]);
+    }
+    s->apps->have_begun = true;
+}
+
+void sim_apps_session_ended(const struct sim_proxy *p)
+{
+    struct sim_apps *apps = p->sim->apps;
+    uint64_t confirmed_ns = apps->proxies[p->number].confirmed_ns;
+    for (struct seen_conn *c = apps->proxies[p->number].conns; c != NULL; c = c->next) {
+        c->is_orphaned |=
+            c->closed_ns == SEEN_NEVER || c->closed_ns + CLOSE_REPORTED_NS > confirmed_ns;
+    }
+    apps->proxies[p->number].conns = NULL;
+}
+
+void sim_apps_stop(struct sim *s)
+{
+    for (struct app *a = s->apps->all; a != NULL; a = a->next) {
+        app_close(a);
+        a->is_stopped = true;
+    }
+}
+
+void sim_apps_drain(struct sim *s)
+{
+    for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
+        app_start_drain(s, &s->apps->tubes[i]);
+    }
+}
+
+bool sim_apps_are_draining(const struct sim *s)
+{
+    return s->apps->drains > 0;
+}
+
+static void check_bounded(struct sim *s, const struct seen_tube *t)
+{
+    unsigned drained = 0;
+    for (const struct seen_job *j = t->jobs; j != NULL && t->is_poisoned; j = j->next) {
+        drained += j->how == SEEN_CLEARED && j->id != 0;
+    }
+    s->counters.app_poisoned_tubes += drained > 0;
+    if (drained > POISONED_JOBS_MAX) {
+        sim_fail(s, "P20", "%s has %u jobs of one unique key", t->name, drained);
+    }
+}
+
+void sim_apps_check(struct sim *s)
+{
+    for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
+        check_bounded(s, &s->apps->tubes[i]);
+        seen_check_puts(s, &s->apps->tubes[i]);
+        seen_check_attempts(s, &s->apps->tubes[i]);
+    }
+}

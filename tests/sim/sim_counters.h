@@ -1,0 +1,137 @@
+/* What a run counts.
+ *
+ * Owns:     nothing.
+ * Threads:  one. */
+#ifndef CB_TESTS_SIM_SIM_COUNTERS_H
+#define CB_TESTS_SIM_SIM_COUNTERS_H
+
+#include <stdint.h>
+
+/* What has to have happened in a long run, or the simulator does not reach what it is for. */
+#define SIM_COUNTERS(X)                                                                            \
+    X(elections, "leaders that began a term")                                                      \
+    X(crashes, "nodes killed")                                                                     \
+    X(crashes_all, "all nodes killed at once")                                                     \
+    X(deaths, "nodes that ended themselves because of a fault")                                    \
+    X(starts_refused, "starts refused: a log that is damaged or has lost its end")                 \
+    X(partitions, "cuts of the network")                                                           \
+    X(pauses, "nodes or proxies that stood still")                                                 \
+    X(lags, "nodes kept away for long")                                                            \
+    X(transfers, "handovers asked for")                                                            \
+    X(disks_full, "times a disk was full")                                                         \
+    X(disks_low, "times a disk had less room than is to be kept free")                             \
+    X(disks_hung, "times a log or a database hung")                                                \
+    X(floods, "floods of large jobs on small disks")                                               \
+    X(full_clusters_drained, "clusters that filled their small disks and were drained")            \
+    X(backup_parts, "parts that backups read")                                                     \
+    X(compactions, "compactions that finished")                                                    \
+    X(jobs_loaded, "loaded jobs whose id the leader reported")                                     \
+    X(loads_repeated, "positions of a load that were sent again, and skipped")                     \
+    X(policies_set, "changes of the policies")                                                     \
+    X(jobs_redriven, "jobs that a redrive returned to work")                                       \
+    X(policy_backoffs, "jobs delayed by backoff")                                                  \
+    X(policy_exhausted, "jobs that reached max-attempts")                                          \
+    X(policy_expired, "jobs that expired")                                                         \
+    X(policy_dead_letters, "jobs moved to a dead-letter tube")                                     \
+    X(policy_duplicates, "puts that unique matched")                                               \
+    X(policy_resends, "puts that dedup-window matched")                                            \
+    X(policy_refusals, "puts that a full tube refused")                                            \
+    X(policy_throttles, "reservations that reached a limit")                                       \
+    X(app_resends, "puts that an application resent")                                              \
+    X(app_retries, "jobs that a worker retried by put and delete")                                 \
+    X(app_moves, "failed jobs that a console moved by put and delete")                             \
+    X(app_cleared, "jobs that an operator cleared")                                                \
+    X(app_late_runs, "runs that outlasted their TTR")                                              \
+    X(app_deletes_behind, "deletes that a worker sent behind its reserve")                         \
+    X(app_deletes_probed, "deletes of which another connection checked the effect")                \
+    X(app_doomed_grants, "jobs that went to another connection of a dying worker")                 \
+    X(app_poisoned_tubes, "unique tubes whose worker always died")                                 \
+    X(p22_puts, "acknowledged puts of applications")                                               \
+    X(p22_other_id, "of those, puts that ran under another id")                                    \
+    X(p22_duplicates, "excused as duplicates within dedup-window")                                 \
+    X(p22_after_unanswered, "excused by an equal put that got no reply")                           \
+    X(p22_after_unconfirmed, "excused by an equal put whose receipt was lost")                     \
+    X(p22_expired, "excused because expire deletes jobs of the tube")                              \
+    X(p23_stats, "statistics of jobs that were compared with their runs")                          \
+    X(p23_unread, "of those, excused by a reply that arrived and was not read")                    \
+    X(p23_session_ended, "excused by a reserve whose session ended")                               \
+    X(p23_timed_out, "excused by a TTR that expired before the close was reported")                \
+    X(reserves_ahead, "pipelined reserves that found no job")                                      \
+    X(tubes_noted, "changes of tubes that went without a request")                                 \
+    X(grants_uncounted, "grants that reached no client and did not count")                         \
+    X(leases_refused, "requests for the maintenance lease while another tool held it")             \
+    X(calls_lost, "calls of an operator that a leader failed when it stepped down")                \
+    X(conditional_requests, "requests that were made conditional on the job's state")              \
+    X(held_puts_reported, "statuses checked while a put was held back")                            \
+    X(refused_puts_reported, "statuses checked while puts were refused")                           \
+    X(spaces_short, "times that the log said that too few disks have room")                        \
+    X(levels_raised, "clusters that began with an older program and were raised")                  \
+    X(puts_refused, "puts that were refused because of it")                                        \
+    X(parts_told, "parts of a state that a node had from another")                                 \
+    X(parts_flipped, "parts of a state that were damaged on their way")                            \
+    X(clock_steps, "steps of a wall clock")                                                        \
+    X(clocks_told, "times a node told another the cluster's clock")                                \
+    X(digests_told, "digests of its state that a node told another")                               \
+    X(digests_equal, "times a node found that it has the state of another")                        \
+    X(clocks_begun_late, "times the cluster's clock began anew and had lost a second or more")     \
+    X(clocks_by_wall, "times that wall clocks, put forward, led the cluster's clock ahead")        \
+    X(clocks_late_ms, "milliseconds that the clusters' clocks had lost at the end")                \
+    X(torn_appends, "appends torn by a crash")                                                     \
+    X(store_crashes_early, "crashes before a commit of the store that was under way")              \
+    X(store_crashes_late, "crashes after a commit of the store, before it was told")               \
+    X(installs_cut, "crashes while a state was being installed")                                   \
+    X(streams, "streams opened")                                                                   \
+    X(streams_left, "streams that a proxy left because another node leads")                        \
+    X(streams_cut, "streams broken by a fault")                                                    \
+    X(messages_cut, "messages lost with a stream")                                                 \
+    X(messages_left_out, "messages to a node left out of a stream")                                \
+    X(requests_left_out, "requests left out of a message to a node")                               \
+    X(proxy_stops, "proxies stopped cleanly")                                                      \
+    X(proxy_crashes, "proxies killed")                                                             \
+    X(fences, "proxies that closed their clients because of silence")                              \
+    X(sessions_lost, "proxies whose session had ended")                                            \
+    X(connections, "connections of clients")                                                       \
+    X(connections_cut, "connections reset by a fault")                                             \
+    X(connections_refused, "connections closed by the server")                                     \
+    X(closes_with_unread, "closes that were resets, because bytes were unread")                    \
+    X(writes_to_closed, "writes to a client that had closed, which brought a reset")               \
+    X(commands, "commands of clients")                                                             \
+    X(answers, "answers to clients")                                                               \
+    X(answers_compared, "answers held against the log")                                            \
+    X(acks_compared, "confirmations of entries held against the disk")                             \
+    X(reads_compared, "answers to reads, whose machine was new enough")                            \
+    X(reserves_compared, "reserves answered without the log, held against the model")              \
+    X(ends_compared, "jobs given away by the end of a session, whose holder was gone")             \
+    X(links_held, "connections to members that lag whose socket was full for a while")             \
+    X(installs_stuck, "times a node gave up to fetch the state of a leader that was gone")         \
+    X(deaf_leaders, "leaders that did not hear of the one they handed over to")                    \
+    X(switches, "times that no node reached another")                                              \
+    X(votes_split, "terms that nobody led")                                                        \
+    X(splits, "times that a node and a proxy reached each other alone")                            \
+    X(links_reset, "connections between nodes that broke without a fault that lasts")              \
+    X(leaders_told, "times that a node told a proxy who leads")                                    \
+    X(others_told, "times that one of another cluster did")                                        \
+    X(members_added, "nodes added to a cluster")                                                   \
+    X(changes_done, "changes of the members that were asked for as the tool does, and done")       \
+    X(removals_noticed, "nodes that learnt from others that they were removed")                    \
+    X(copies_refused, "copies of a directory that ended before they took part")                    \
+    X(exchanges_unknown, "questions that an old program wanted in parts")                          \
+    X(links_slow, "times the links of a node carried few bytes")                                   \
+    X(members_voting, "those of them that got a vote")                                             \
+    X(members_removed, "members removed")                                                          \
+    X(members_changed_twice, "changes asked for while one lay in the log of the leader before")    \
+    X(only_voters_crashed, "crashes of the only voter while another member joined it")             \
+    X(logs_from_zero, "times a member that had joined was sent the log from its beginning")        \
+    X(removals_refused, "removals refused because the rest had no majority")                       \
+    X(nodes_found, "times a proxy was told of a node that was added")                              \
+    X(calm_ms, "milliseconds in which nothing kept a proxy from serving")                          \
+    X(left_down, "nodes that the others had to do without at the end")                             \
+    X(events, "events")
+
+struct sim_counters {
+#define X(name, what) uint64_t name;
+    SIM_COUNTERS(X)
+#undef X
+};
+
+#endif

@@ -1,0 +1,94 @@
+/* What the applications of a run sent and read, and the two properties that follow from that alone.
+ * Neither check reads the log, the state machine or the reference model.
+ *
+ * Owns:     the records, which last until the run ends. Each list has its newest record first.
+ * Threads:  one. */
+#ifndef CB_TESTS_SIM_SIM_SEEN_H
+#define CB_TESTS_SIM_SIM_SEEN_H
+
+#include "sim/sim.h"
+
+#define SEEN_NEVER UINT64_MAX
+
+/* The body {"key":KEY,"version":VERSION}. */
+struct seen_body {
+    uint32_t key, version;
+};
+
+struct seen_conn {
+    struct seen_conn *next;
+    uint64_t closed_ns;
+    uint64_t confirmed_ns; /* when its last answered put or delete was sent */
+    bool has_failed;       /* it was lost, or closed with a reply outstanding */
+    bool is_orphaned;      /* its proxy's session may have ended before the log had its close */
+};
+
+/* One transmission of a put. A resend is another record, with the same `first_ns`. */
+struct seen_put {
+    struct seen_put *next;
+    const struct seen_conn *conn;
+    struct seen_body body;
+    uint64_t first_ns, sent_ns, answered_ns;
+    uint64_t id;      /* 0: refused, or not answered */
+    uint64_t held_id; /* the job that the connection had reserved and not finished */
+    bool is_settled;  /* P22 has found its job */
+    bool has_excused; /* P22 has let it absorb another put */
+};
+
+enum seen_how {
+    SEEN_RUN,     /* a worker read it from a reserve */
+    SEEN_UNREAD,  /* a worker's host accepted it, but the worker ended before it read it */
+    SEEN_FAILED,  /* it was found buried or dead-lettered */
+    SEEN_CLEARED, /* a clear or the final drain deleted it, or may have */
+};
+
+/* A job that a client has seen. */
+struct seen_job {
+    struct seen_job *next;
+    enum seen_how how;
+    uint64_t id;
+    struct seen_body body;
+    uint64_t asked_ns, at_ns;
+};
+
+/* A reserve whose connection ended before its reply was read. */
+struct seen_reserve {
+    struct seen_reserve *next;
+    const struct seen_conn *conn;
+    uint64_t sent_ns;
+    uint64_t blamed_id; /* the job whose extra reservation P23 has explained by it */
+};
+
+/* A reply to stats-job. */
+struct seen_stats {
+    struct seen_stats *next;
+    uint64_t id, asked_ns, at_ns;
+    uint64_t reserves, attempts, timeouts;
+    bool is_reserved;
+    bool is_own; /* a later touch has shown that the client held the job */
+};
+
+/* A tube together with its dead-letter tube. */
+struct seen_tube {
+    char name[16], failed_name[24];
+    struct cb_policy policy;
+    uint32_t ttr_s;
+    bool is_poisoned; /* all its puts have one unique key, and its only worker always dies */
+    struct seen_put *puts;
+    struct seen_job *jobs;
+    struct seen_reserve *unanswered;
+    struct seen_stats *stats;
+};
+
+/* Returns the key's number, or 0 if it is off. */
+static inline uint64_t seen_policy(const struct seen_tube *t, enum cb_policy_key key)
+{
+    return t->policy.values[key].n;
+}
+
+/* P22: each acknowledged put is followed by a run. */
+void seen_check_puts(struct sim *s, struct seen_tube *t);
+/* P23: attempts never exceed the runs that can have started. */
+void seen_check_attempts(struct sim *s, struct seen_tube *t);
+
+#endif

@@ -1,0 +1,193 @@
+/* P22: each acknowledged put is followed by a run, unless its job is still there or was cleared.
+ *
+ * A put and its resends are one put, which begins with the first transmission. In most tubes each
+ * put needs a job of its own. Under `unique` or `dedup-window`, puts may share a job. Each excuse
+ * has a counter. */
+#include <inttypes.h>
+
+#include "common/base/cb_map.h"
+#include "common/base/cb_math.h"
+#include "sim/sim_seen.h"
+
+static bool is_equal(struct seen_body a, struct seen_body b)
+{
+    return a.key == b.key && a.version == b.version;
+}
+
+static bool is_after(const struct seen_job *j, const struct seen_put *p)
+{
+    return j->id != 0 && j->how != SEEN_UNREAD && j->at_ns > p->first_ns;
+}
+
+/* Returns the first time that a client saw the put's job with the put's body, or SEEN_NEVER. */
+static uint64_t first_seen_ns(const struct seen_tube *t, const struct seen_put *p)
+{
+    uint64_t ns = SEEN_NEVER;
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        ns = j->id == p->id && is_equal(j->body, p->body) ? cb_min(ns, j->at_ns) : ns;
+    }
+    return ns;
+}
+
+/* ---- a job for each put ---- */
+
+static bool claim(struct cb_map *claimed, uint64_t id)
+{
+    if (id == 0 || cb_map_get(claimed, id) != NULL) {
+        return false;
+    }
+    cb_map_put(claimed, id, claimed);
+    return true;
+}
+
+static bool has_own_job(const struct seen_tube *t, const struct seen_put *p, struct cb_map *claimed)
+{
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (j->id == p->id && is_equal(j->body, p->body) && is_after(j, p)) {
+            return claim(claimed, j->id);
+        }
+    }
+    return false;
+}
+
+/* A put that was taken for a resend at first becomes a job whose id no reply has carried. Puts come
+ * here newest first, so any such job that fits this put also fits those that follow. */
+static bool
+has_other_job(const struct seen_tube *t, const struct seen_put *p, struct cb_map *claimed)
+{
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (is_equal(j->body, p->body) && is_after(j, p) && claim(claimed, j->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- a job for several puts ---- */
+
+/* Returns true if the body is that of `p`, or of a put that may have been applied after it. */
+static bool is_as_new(const struct seen_tube *t, const struct seen_put *p, struct seen_body body)
+{
+    const struct seen_put *q = t->puts;
+    while (q != NULL && !(is_equal(q->body, body) && q->answered_ns > p->first_ns)) {
+        q = q->next;
+    }
+    return q != NULL;
+}
+
+static bool
+stands_for(const struct seen_tube *t, const struct seen_job *j, const struct seen_put *p)
+{
+    if (t->policy.values[CB_POLICY_UNIQUE].text.len == 0 || j->body.key != p->body.key) {
+        return is_equal(j->body, p->body);
+    }
+    /* A clear deletes the job some time after it has read the body. */
+    return seen_policy(t, CB_POLICY_ON_DUPLICATE) == 0 || j->how == SEEN_CLEARED ||
+           is_as_new(t, p, j->body);
+}
+
+static bool has_shared_job(const struct seen_tube *t, const struct seen_put *p)
+{
+    const struct seen_job *j = t->jobs;
+    while (j != NULL && !(is_after(j, p) && stands_for(t, j, p))) {
+        j = j->next;
+    }
+    return j != NULL;
+}
+
+/* ---- puts that an earlier put has absorbed ---- */
+
+/* The cluster's clock drifts, and stands still while no member can keep it. */
+static bool is_within(const struct sim *s, uint64_t from_ns, uint64_t until_ns, uint64_t window_s)
+{
+    uint64_t error_ns = cb_excess(s->stamped_ns + s->clock_ahead_ns, s->stamp_ns) + 4 * CB_NS_PER_S;
+    return window_s > 0 && cb_excess(until_ns, from_ns) <= window_s * CB_NS_PER_S + error_ns;
+}
+
+/* Returns true if a window can have returned the put's id: that job was seen with this body, and
+ * was neither held by the put's connection nor known to have failed or been cleared. */
+static bool may_be_remembered(const struct sim *s,
+                              const struct seen_tube *t,
+                              const struct seen_put *p,
+                              enum cb_policy_key window)
+{
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (j->id == p->id && (j->how == SEEN_FAILED || j->how == SEEN_CLEARED) &&
+            j->at_ns < p->first_ns) {
+            return false;
+        }
+    }
+    uint64_t seen_ns = first_seen_ns(t, p);
+    bool is_by_key = t->policy.values[CB_POLICY_UNIQUE].text.len > 0;
+    /* A resend returns the id of the job that `unique` chose, which may have another body. */
+    bool is_seen = seen_ns != SEEN_NEVER || (is_by_key && window == CB_POLICY_RESEND_WINDOW);
+    return p->id != p->held_id && is_seen &&
+           is_within(s, seen_ns, p->first_ns, seen_policy(t, window));
+}
+
+/* Returns true if the proxy cannot have known that the client read the reply. */
+static bool is_in_doubt(const struct seen_put *q)
+{
+    return q->answered_ns == SEEN_NEVER || (q->conn->confirmed_ns < q->answered_ns &&
+                                            (q->conn->has_failed || q->conn->is_orphaned));
+}
+
+/* Nobody can tell an equal put from the resend of a put in doubt. Each of those excuses one. Puts
+ * come here newest first, and take the newest that fits. */
+static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_put *p)
+{
+    for (struct seen_put *q = t->puts; q != NULL; q = q->next) {
+        if (q->first_ns != p->first_ns && !q->has_excused && is_equal(q->body, p->body) &&
+            is_in_doubt(q) && q->sent_ns < p->answered_ns) {
+            q->has_excused = true;
+            return q;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the counter of the put's excuse, or NULL. */
+static uint64_t *excuse(struct sim *s, struct seen_tube *t, const struct seen_put *p)
+{
+    if (may_be_remembered(s, t, p, CB_POLICY_DEDUP_WINDOW)) {
+        return &s->counters.p22_duplicates;
+    }
+    const struct seen_put *q =
+        may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW) ? take_doubt(t, p) : NULL;
+    if (q != NULL) {
+        return q->answered_ns == SEEN_NEVER ? &s->counters.p22_after_unanswered
+                                            : &s->counters.p22_after_unconfirmed;
+    }
+    bool deletes =
+        seen_policy(t, CB_POLICY_EXPIRE) > 0 && seen_policy(t, CB_POLICY_DEAD_LETTER) == 0;
+    return deletes ? &s->counters.p22_expired : NULL;
+}
+
+void seen_check_puts(struct sim *s, struct seen_tube *t)
+{
+    struct cb_map claimed = {0};
+    bool shares =
+        seen_policy(t, CB_POLICY_UNIQUE) > 0 || seen_policy(t, CB_POLICY_DEDUP_WINDOW) > 0;
+    bool has_window = seen_policy(t, CB_POLICY_RESEND_WINDOW) > 0;
+    for (struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        s->counters.p22_puts += p->id != 0;
+        p->is_settled = p->id == 0 || (shares ? has_shared_job(t, p) : has_own_job(t, p, &claimed));
+    }
+    for (struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        if (p->is_settled) {
+            continue;
+        }
+        uint64_t *counter = !shares && has_window && has_other_job(t, p, &claimed)
+                                ? &s->counters.p22_other_id
+                                : excuse(s, t, p);
+        if (counter == NULL) {
+            sim_fail(
+                s, "P22",
+                "no run follows the put of key %u, version %u in %s, which was sent at %" PRIu64
+                " ms and returned job %" PRIu64,
+                p->body.key, p->body.version, t->name, p->sent_ns / CB_NS_PER_MS, p->id);
+        }
+        ++*counter;
+    }
+    cb_map_fini(&claimed);
+}
