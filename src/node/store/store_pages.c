@@ -16,6 +16,7 @@ struct walk {
     store_pages_fn fn;
     void *data;
     struct store_error *err;
+    bool has_given;
     size_t last_len; /* 0: no key yet */
     uint8_t last[CB_STORE_KEY_MAX];
 };
@@ -64,6 +65,7 @@ static enum store_result give(struct walk *w, uint64_t page, const struct store_
     r = r == STORE_OK ? w->fn(w->data, n->key, value, w->err) : r;
     memcpy(w->last, n->key.ptr, n->key.len);
     w->last_len = n->key.len;
+    w->has_given = true;
     return r;
 }
 
@@ -93,7 +95,8 @@ walk_leaf(struct walk *w, uint64_t page, const uint8_t *b, struct cb_span low, s
             }
         }
     }
-    return w->p->bytes >= w->until ? STORE_MORE : STORE_OK;
+    /* Without a new key, the next walk would read the same pages and stop here again. */
+    return w->has_given && w->p->bytes >= w->until ? STORE_MORE : STORE_OK;
 }
 
 static enum store_result
