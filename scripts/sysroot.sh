@@ -40,6 +40,12 @@ sysroot_make()
     echo "$packages" >"$SYSROOT/complete"
 }
 
+# Prints the URI of the mirror that the libraries came from.
+sysroot_mirror()
+{
+    sed -n '1s|.* \([^ ]*://[^ ]*\) .*|\1|p' "$SYSROOT/etc/apt/sources.list"
+}
+
 # sysroot_owners LIBRARY...: prints "file-name package" for each.
 sysroot_owners()
 {

@@ -20,6 +20,8 @@
  * calls that read. */
 #define READERS_MAX 126
 _Static_assert(2 * CB_STORE_COPIES_MAX <= READERS_MAX, "half of the slots are for short calls");
+/* Limits the page size with an LMDB before 0.9.30, which cannot split some larger pages (ITS#9806). */
+#define OLD_LMDB_PAGE_MAX 4096
 #define ROOT_PAGE_SIZE_AT 40
 #define PAGE_REACH (256 * CB_KIB) /* offsets within a page have 16 bits, lengths of keys too */
 
@@ -314,6 +316,24 @@ check_file(const struct store_env *e, size_t map_size, bool is_ours, struct stor
     return result;
 }
 
+/* Asks the loaded library, which may be another one than the build has seen. */
+static enum store_result check_page_size(const struct store_env *e, struct store_error *err)
+{
+    int major;
+    int minor;
+    int patch;
+    (void)mdb_version(&major, &minor, &patch);
+    if (e->page_size <= OLD_LMDB_PAGE_MAX ||
+        MDB_VERINT(major, minor, patch) >= MDB_VERINT(0, 9, 30)) {
+        return STORE_OK;
+    }
+    return store_fail(err, STORE_NEWER_FORMAT,
+                      "%s has pages of %zu KiB, with which commits of LMDB %d.%d.%d can fail. The "
+                      "data is intact. Use the packages or the tarball of coolbeans, or build it "
+                      "with LMDB 0.9.30 or later, which scripts/setup provides",
+                      e->path, (size_t)(e->page_size / CB_KIB), major, minor, patch);
+}
+
 enum store_result store_env_open(const char *path,
                                  size_t map_size,
                                  enum store_env_mode mode,
@@ -337,6 +357,7 @@ enum store_result store_env_open(const char *path,
         rc = exists ? rc : store_env_write_error(e, rc);
         result = store_env_result(e, rc, "open the database", err);
     }
+    result = result == STORE_OK ? check_page_size(e, err) : result;
     struct store_meta meta;
     if (result == STORE_OK && mode != STORE_ENV_NEW_BULK) {
         result = store_env_meta(e, &meta, err);

@@ -14,7 +14,7 @@ enum store_result {
     STORE_STOPPED,        /* the caller's own function said so */
     STORE_LOCKED,         /* another process has the directory */
     STORE_WRONG_IDENTITY, /* the directory belongs to another node or cluster */
-    STORE_NEWER_FORMAT,   /* written by a later version of coolbeans */
+    STORE_NEWER_FORMAT,   /* needs a later version of coolbeans, or of LMDB */
     STORE_CORRUPT,        /* what lies on disk is not what was written */
     STORE_BAD_DUMP,       /* a dump that is cut short, damaged, or not one */
     STORE_FULL,           /* no room on the disk, or in the map */

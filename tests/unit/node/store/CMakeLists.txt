@@ -1,4 +1,4 @@
-set(rig store_rig.c)
+set(rig store_rig.c large_pages.c)
 cb_test(test_store_batch SOURCES test_store_batch.c LINK nd_store)
 cb_test(test_store_meta SOURCES test_store_meta.c LINK nd_store)
 cb_test(test_store_dump SOURCES test_store_dump.c ${rig} LINK nd_store cb_test_store_mem)
@@ -29,3 +29,21 @@ cb_test(test_store_result SOURCES test_store_result.c ${rig} LINK nd_store cb_te
 cb_test(test_store_values SOURCES test_store_values.c ${rig} LINK nd_store cb_test_store_mem)
 target_compile_definitions(test_store_values PRIVATE STORED="${CMAKE_CURRENT_SOURCE_DIR}/stored")
 cb_test(test_store_salvage SOURCES test_store_salvage.c ${rig} LINK nd_store cb_test_store_mem)
+cb_test(test_store_page_size SOURCES test_store_page_size.c ${rig} LINK nd_store cb_test_store_mem PRIVATE cb_lmdb)
+target_link_options(test_store_page_size PRIVATE -Wl,--wrap=mdb_version)
+
+# The same programs with the pages of many arm64 kernels. An old LMDB makes them skips, which CI does not accept.
+foreach(kib 16 64)
+  foreach(name compaction contract crash damage disk free lmdb locks page_size parts parts_random readers room salvage scrub swap values)
+    set(test test_store_${name}_${kib}k)
+    if(CB_LMDB_HAS_LARGE_PAGES)
+      add_test(NAME ${test} COMMAND test_store_${name})
+    else()
+      add_test(NAME ${test} COMMAND sh -c "echo 'LMDB is older than 0.9.30; run scripts/setup'; exit 77")
+    endif()
+    math(EXPR bytes "${kib} * 1024")
+    set_tests_properties(${test} PROPERTIES LABELS e2e TIMEOUT 300 SKIP_RETURN_CODE 77
+      ENVIRONMENT "CB_TEST_PAGE_SIZE=${bytes};ROUNDS=100;COMMITS=100")
+  endforeach()
+endforeach()
+set_tests_properties(test_store_damage_16k PROPERTIES LABELS long) # it has many more branch keys to try

@@ -18,6 +18,13 @@
 
 #define RIG_PATH_MAX 512
 
+/* Returns the page size of a new database. LMDB takes the kernel's, up to 32 KiB. */
+static inline size_t rig_page_size(void)
+{
+    long size = sysconf(_SC_PAGESIZE);
+    return size < 32768 ? (size_t)size : 32768;
+}
+
 struct rig {
     struct store *store;         /* NULL: closed */
     struct store_mem_disk *disk; /* NULL: it lies in `dir` */

@@ -16,8 +16,9 @@
 #include "common/base/cb_mem.h"
 
 #define ROUNDS_DEFAULT 600
-#define RECORDS 400
-#define ROOT_PAGES 8192
+#define PAGE rig_page_size()
+#define RECORDS (PAGE <= 16384 ? 400u : 800u) /* enough for a branch page */
+#define ROOT_PAGES (2 * PAGE)
 #define FIRST_STATUS 10 /* a child's status is this and its outcome; 1 is that of cb_die */
 
 enum outcome {
@@ -264,7 +265,7 @@ static void test_flipped_bits(void **state)
 static void test_flipped_branch_keys(void **state)
 {
     (void)state;
-    enum { PAGE = 4096, IS_BRANCH = 1, FLAGS_AT = 10 };
+    enum { IS_BRANCH = 1, FLAGS_AT = 10 };
     static const uint8_t key[] = {'k', 'e', 'y', '0', '0', '0'};
     struct rig r;
     struct image img;

@@ -21,7 +21,8 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 
-#define ROOT_PAGES 8192 /* the two pages at the start of an LMDB file, written last */
+/* The two pages at the start of an LMDB file, written last. */
+#define ROOT_PAGES ((off_t)(2 * rig_page_size()))
 
 /* 0: none. */
 static atomic_int write_error; /* of all pages but the root pages */

@@ -17,7 +17,7 @@
 #include "common/base/cb_mem.h"
 #include "node/store/store_free.h"
 
-#define PAGE ((size_t)4096)
+#define PAGE rig_page_size()
 #define MAP_SIZE (512 * CB_MIB)
 #define COMMITS_DEFAULT 400
 #define KEYS 300
@@ -261,6 +261,9 @@ static void test_each_byte_of_the_list_counts(void **state)
     unsigned found = 0;
     unsigned missed = 0;
     unsigned between = 0;
+    if (PAGE > 4096) {
+        skip(); /* a list with a branch would need too many bytes to try each */
+    }
     cb_rng_init(&rng, rig_seed("list"));
     open_rig(&r, path);
     make_free_list(&r);

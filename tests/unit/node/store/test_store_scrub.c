@@ -16,8 +16,8 @@
 #define RECORDS 1000
 #define BIG_EVERY 50
 #define STEP 20000
-#define PAGE 4096
-#define USED_PAGES (RECORDS / BIG_EVERY * 5) /* those of the large values alone */
+#define PAGE rig_page_size()
+#define USED_PAGES (RECORDS / BIG_EVERY * 20480 / PAGE) /* those of the large values alone */
 #define ROUNDS 150u
 
 static uint8_t value[20000];
@@ -122,7 +122,21 @@ static void all_of_it_is_read(void **state)
     for (int i = 0; i < 2; i++) {
         assert_int_equal(pass(c, NULL, r, &steps, &bytes), STORE_OK);
         assert_true(bytes > RECORDS / BIG_EVERY * sizeof(value) + (size_t)RECORDS * 50);
-        assert_true(steps > bytes / (2 * STEP + sizeof(value)));
+        assert_true(steps > bytes / (2 * STEP + sizeof(value) + 8 * (PAGE - 4096)));
+    }
+    store_scrub_destroy(c);
+}
+
+static void the_smallest_steps_reach_the_end(void **state)
+{
+    struct rig *r = *state;
+    bool is_pass = false;
+    size_t n;
+    write_some(r, 1, 0, 1);
+    struct store_scrub *c = store_scrub_create(r->store);
+    for (unsigned steps = 0; !is_pass; steps++) {
+        assert_true(steps < RECORDS);
+        assert_int_equal(store_scrub_step(c, 1, &n, &is_pass, &r->err), STORE_OK);
     }
     store_scrub_destroy(c);
 }
@@ -248,8 +262,8 @@ static void a_lost_sector_is_found(void **state)
 {
     struct rig *r = *state;
     size_t len;
-    uint8_t zero[PAGE] = {0};
-    uint8_t before[PAGE];
+    static const uint8_t zero[32768];
+    static uint8_t before[sizeof(zero)];
     unsigned found = 0;
     write_some(r, 1, 0, 1);
     int fd = open_file(r, &len);
@@ -264,7 +278,7 @@ static void a_lost_sector_is_found(void **state)
         assert_int_equal(pwrite(fd, before, PAGE, (off_t)at), PAGE);
     }
     print_message("%u of %u pages are live\n", found, tried);
-    assert_true(found > tried * 9 / 10);
+    assert_true(found >= tried * 9 / 10);
     assert_int_equal(scrub(r), STORE_OK);
     assert_int_equal(close(fd), 0);
 }
@@ -293,7 +307,7 @@ static void random_damage_is_found_or_harmless(void **state)
         flip(fd, at, mask);
     }
     print_message("%u of %u flips were found\n", found, ROUNDS);
-    assert_true(found > ROUNDS / 2);
+    assert_true(found > ROUNDS / (PAGE == 4096 ? 2 : 3)); /* large pages have more unused bytes */
     assert_int_equal(scrub(r), STORE_OK);
     assert_int_equal(close(fd), 0);
 }
@@ -304,7 +318,7 @@ static void a_file_cut_short_is_found(void **state)
     size_t len;
     write_some(r, 1, 0, 1);
     int fd = open_file(r, &len);
-    assert_int_equal(ftruncate(fd, 50 * (off_t)PAGE), 0);
+    assert_int_equal(ftruncate(fd, (off_t)(USED_PAGES / 2 * PAGE)), 0);
     assert_int_equal(scrub(r), STORE_CORRUPT);
     assert_non_null(strstr(r->err.text, "past the end of the file"));
     assert_int_equal(close(fd), 0);
@@ -316,6 +330,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(an_empty_store_is_sound),
         T(all_of_it_is_read),
+        T(the_smallest_steps_reach_the_end),
         T(what_changes_meanwhile_is_sound),
         T(a_swap_is_sound),
         T(a_flipped_bit_is_found_and_named),

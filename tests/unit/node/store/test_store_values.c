@@ -53,7 +53,7 @@ static void test_every_size_replaces_another(void **state)
         check_only_value(sizes[i]);
     }
     rig_reopen(&rig);
-    assert_int_equal(rig_usage(&rig).live_bytes, 2 * getpagesize()); /* no chunk is left */
+    assert_int_equal(rig_usage(&rig).live_bytes, 2 * rig_page_size()); /* no chunk is left */
 }
 
 static void test_scattered_free_pages_take_large_values(void **state)
