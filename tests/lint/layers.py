@@ -99,7 +99,7 @@ MAY_SEE = {
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],
-    "ctl/cmd/serve": TOOL + ["common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],
+    "ctl/cmd/serve": TOOL + ["common/tls", "common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
     "ctl/cmd/migrate": TOOL + ["ctl/archive"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http", "common/version"],

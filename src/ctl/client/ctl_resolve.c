@@ -59,6 +59,10 @@ static bool select_served(struct resolver *r, const char *dir)
     if (!ctl_served_load(&r->served, dir, &r->cli->error)) {
         return false;
     }
+    if (r->served.is_private) {
+        r->identity = (struct ctl_identity){CTL_IDENTITY_USER,
+                                            files_path("%s/" CTL_SERVED_IDENTITY, r->served.dir)};
+    }
     /* A node that waits to be added cannot name the members, but its proxy can. */
     struct ctl_targets listed = {.timeout_ns = NODE_TIMEOUT_NS};
     memcpy(listed.proxy, r->served.proxy, sizeof(listed.proxy));

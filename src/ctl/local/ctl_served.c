@@ -15,7 +15,7 @@
 #include "ctl/local/ctl_cluster.h"
 
 #define LOCK_FILE CTL_SERVED_FOLDER "/serve.lock"
-#define TEXT_MAX (2 * CB_ADDRESS_MAX + 96)
+#define TEXT_MAX (2 * CB_ADDRESS_MAX + 128)
 /* Limits the wait for the children of a serve that was killed. The kernel kills them too. */
 #define CHILDREN_WAIT_MS 30000
 #define POLL_MS 10
@@ -48,6 +48,7 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
     char text[TEXT_MAX + 1];
     char network[CB_ADDRESS_MAX];
     char cluster[CB_ADDRESS_MAX];
+    char is_private[CB_ADDRESS_MAX];
     char *rest = text;
     ssize_t n = pread(fd, text, TEXT_MAX, 0);
     text[n > 0 ? n : 0] = '\0';
@@ -55,6 +56,8 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
     take_line(&rest, "network ", network);
     take_line(&rest, "proxy ", out->proxy);
     take_line(&rest, "cluster ", cluster);
+    take_line(&rest, "private ", is_private);
+    out->is_private = strcmp(is_private, "yes") == 0;
     out->cluster = strtoull(cluster, NULL, 16);
     return strtoull(network, NULL, 10);
 }
@@ -115,9 +118,9 @@ int ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error)
 {
     char text[TEXT_MAX];
     char old[TEXT_MAX];
-    int len = snprintf(text, sizeof(text),
-                       "node %s\nnetwork %" PRIu64 "\nproxy %s\ncluster %016" PRIx64 "\n", s->node,
-                       own_network(), s->proxy, s->cluster);
+    int len = snprintf(
+        text, sizeof(text), "node %s\nnetwork %" PRIu64 "\nproxy %s\ncluster %016" PRIx64 "\n%s",
+        s->node, own_network(), s->proxy, s->cluster, s->is_private ? "private yes\n" : "");
     if (pread(lock, old, sizeof(old), 0) == len && memcmp(old, text, (size_t)len) == 0) {
         return 0;
     }

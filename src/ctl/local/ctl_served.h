@@ -6,6 +6,7 @@
  *     network NUMBER      the inode of the network namespace, in which the addresses are valid
  *     proxy ADDRESS
  *     cluster HEX         the cluster whose data is known to have the node's address; 0: none
+ *     private yes         optional: the node accepts only the identity in CTL_SERVED_IDENTITY
  *
  * Byte 0 has a POSIX lock, which ends with serve. Byte 1 has an open file description lock, which
  * its children inherit and which therefore ends with the last of them.
@@ -23,6 +24,7 @@
 /* Everything that serve writes is in this folder of DIR, apart from beanstalkd's files. */
 #define CTL_SERVED_FOLDER "coolbeans"
 #define CTL_SERVED_NODE_DIR CTL_SERVED_FOLDER "/node"
+#define CTL_SERVED_IDENTITY CTL_SERVED_FOLDER "/local.pem"
 #define CTL_SERVED_SEVERAL                                                                         \
     "Several 'coolbeans serve' are running; name the data directory of one with"
 
@@ -31,6 +33,7 @@ struct ctl_served {
     char node[CB_ADDRESS_MAX];
     char proxy[CB_ADDRESS_MAX];
     uint64_t cluster;
+    bool is_private;
 };
 
 /* Locks `dir`, and returns the descriptor. `out` gets the last run's addresses, if any. */

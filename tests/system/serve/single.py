@@ -226,6 +226,35 @@ def corrects_the_address_in_its_data(options):
         check_start()
 
 
+def a_unix_socket_keeps_other_users_out(options):
+    with serve.rig(options, "private") as c:
+        args = "-b", c.dir, "-l", f"unix:{c.dir}/socket"
+        owner = c.tool.using("--dir", c.dir)
+
+        def start(*more):
+            """Returns the result of listing the jobs at the node's port, without the owner's files."""
+            serve.start(c, "serve", *args, *more)
+            port = re.search(r"grpc=(\S+)", c.lines("serve", "node.listens")[-1])[1]
+            return c.tool("jobs", "default", "--nodes", port, "--timeout", "1s", identity="none", code=None)
+
+        equal(start("--insecure").returncode, 0, "the status with --insecure")  # as version 0.3.0 ran
+        owner("put", "default", "secret")
+        c.stop("serve")
+        for _ in range(2):
+            refused = start()
+            check(refused.returncode != 0 and "secret" not in refused.stdout, f"the node has replied: {refused}")
+            equal((c.dir / "coolbeans/local.pem").stat().st_mode & 0o777, 0o600, "the key's mode")
+            equal(owner.json("show", 1)["body"], "secret", "the job")
+            check("secret" in owner.text("jobs", "default"), "the owner cannot list the job")
+            owner("status")
+            c.stop("serve")
+        serve.start(c, "serve", *args, "--name", "n1", "--cluster", "n1=127.0.0.1:12040,n2=127.0.0.1:12050")
+        serve.start(c, "n2", "-b", c.dir / "n2", "-p", 0, "--name", "n2", "--cluster",
+                    "n1=127.0.0.1:12040,n2=127.0.0.1:12050")
+        owner("member", "add", "n2=127.0.0.1:12050")
+        equal(c.tool.json("show", 1, "--dir", c.dir / "n2")["body"], "secret", "the job after growing")
+
+
 def switches_to_another_user(options):
     with serve.rig(options, "user") as c:
         # The checkout may be below a folder that only root can enter.
@@ -251,4 +280,4 @@ if __name__ == "__main__":
     testing.main([takes_the_options_of_beanstalkd, configuration_errors_end_it, is_process_1,
                   gives_up_on_a_daemon_that_keeps_dying, takes_a_socket_from_the_service_manager, imports_a_binlog_once,
                   reads_the_files_of_version_0_3_0, starts_on_a_full_disk, corrects_the_address_in_its_data,
-                  switches_to_another_user])
+                  a_unix_socket_keeps_other_users_out, switches_to_another_user])

@@ -246,10 +246,11 @@ static bool record_after_start(struct supervisor *supervisor)
     return code == 0 && s->served.cluster != 0;
 }
 
-static void add_shared_args(const struct serve_options *o, struct ctl_args *a)
+static void add_shared_args(const struct serve *s, struct ctl_args *a)
 {
+    const struct serve_options *o = s->options;
     ctl_args_add_pair(a, "--log-level", o->verbose > 0 ? "debug" : o->log_level);
-    ctl_args_add_pair(a, "--tls-cert", o->tls_cert);
+    ctl_args_add_pair(a, "--tls-cert", s->served.is_private ? s->identity.text : o->tls_cert);
     ctl_args_add_pair(a, "--tls-key", o->tls_key);
     ctl_args_add_pair(a, "--tls-ca", o->tls_ca);
 }
@@ -263,13 +264,13 @@ static void add_args(struct serve *s)
     ctl_args_add_pair(node, "--name", s->name);
     ctl_args_add_pair(node, "--cluster", o->cluster != NULL ? o->cluster : s->self.text);
     ctl_args_add_split(node, o->insecure ? "--insecure" : NULL);
-    add_shared_args(o, node);
+    add_shared_args(s, node);
 
     ctl_args_add_pair(proxy, "--nodes", s->nodes.text);
     /* No --state-dir: it must not remember a cluster that a restore or a recovery has replaced. */
     ctl_args_add_pair(proxy, "--name", s->name);
     ctl_args_add_pair(proxy, "-z", o->job_size_max);
-    add_shared_args(o, proxy);
+    add_shared_args(s, proxy);
 }
 
 static bool prepare(struct serve *s, const struct cb_addr *listen, char own[static CB_ADDRESS_MAX])
@@ -289,7 +290,7 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
     s->supervisor.after_ready = record_after_start;
     cb_log(CB_LOG_INFO, "serve.starting", "dir=\"%s\" name=%s node=%s", s->served.dir, s->name,
            own);
-    if (!serve_import(s, &has_imported)) {
+    if (!serve_private_prepare(s) || !serve_import(s, &has_imported)) {
         return false;
     }
     if (!census_has_log(s->node_dir.text)) {
@@ -409,7 +410,8 @@ static const struct cb_option serve_flags[] = {
      .help = "all members, the same list on each; a node uses PORT and the next one (default: a "
              "single node on loopback)"},
     {OPTION(insecure, "insecure", FLAG, NULL),
-     .help = "allow node addresses other than loopback without TLS"},
+     .help = "allow node addresses other than loopback without TLS; with -l unix:PATH, let all "
+             "local users reach the node"},
     {OPTION(tls_cert, "tls-cert", STRING, "FILE"),
      .help = "the node certificate for mutual TLS in the cluster; the proxy uses it too"},
     {OPTION(tls_key, "tls-key", STRING, "FILE"),

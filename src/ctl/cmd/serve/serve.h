@@ -3,6 +3,7 @@
  *     DIR/binlog.N, DIR/lock       beanstalkd's files, which are only read
  *     DIR/coolbeans/serve.lock     see ctl/local/ctl_served.h
  *     DIR/coolbeans/imported       identifies the binlog that was imported; see serve_import.c
+ *     DIR/coolbeans/local.pem      the key and certificate of serve_private.c
  *     DIR/coolbeans/node, proxy    the daemons' data; a single instance has no `proxy`
  *
  * Owns:     the locks and listening sockets, until the command ends.
@@ -31,6 +32,7 @@ struct serve {
     struct supervisor supervisor;
     struct ctl_served served;
     struct path home, node_dir; /* DIR/coolbeans and DIR/coolbeans/node */
+    struct path identity;       /* DIR/coolbeans/local.pem */
     const char *name;
     struct path self;  /* NAME=HOST:PORT */
     struct path nodes; /* the HOST:PORT of all members, with commas */
@@ -43,6 +45,9 @@ struct serve {
 CB_MUST_USE bool serve_dir_open(struct serve *s, const char *dir);
 /* Sets the error for a file that this user cannot `verb`, from errno. Returns false. */
 bool serve_dir_fail(const struct serve *s, const char *verb, const char *path);
+
+/* Sets `served.is_private`, and creates the identity if that is needed. */
+CB_MUST_USE bool serve_private_prepare(struct serve *s);
 
 /* Imports the directory's binlog, unless there is none or it was imported before. */
 CB_MUST_USE bool serve_import(struct serve *s, bool *has_imported);
