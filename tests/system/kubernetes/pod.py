@@ -25,7 +25,7 @@ SEARCH = "queue.svc.cluster.local"
 
 
 class Missing(Exception):
-    """A ConfigMap, Secret or claim that the pod needs does not exist yet."""
+    """An image, ConfigMap, Secret or claim that the pod needs does not exist yet."""
 
 
 class Site:
@@ -39,6 +39,7 @@ class Site:
         self.net, self.find, self.dns_lag_s = net, find, dns_lag_s
         self.launcher = Cluster(net, "pods", nodes=0, proxies=0)
         self.dns, self.numbers = DnsStub(DNS_SERVER), itertools.count(11)
+        self.missing_images = set()  # repositories that cannot be pulled
 
     def publish(self, name, address):
         """Sets a DNS record after the lag. The address None removes it."""
@@ -70,6 +71,8 @@ class Pod:
     def __init__(self, site, name, spec):
         self.site, self.name, self.spec, self.user = site, name, spec, spec["securityContext"]
         self.containers = {c["name"]: c for c in spec.get("initContainers", []) + spec["containers"]}
+        if any(c["image"].split(":")[0] in site.missing_images for c in self.containers.values()):
+            raise Missing("the image")
         self.environments = {key: self._environment(c) for key, c in self.containers.items()}
         claims = {v["name"]: site.require("PersistentVolumeClaim", v["persistentVolumeClaim"]["claimName"])
                   for v in spec["volumes"] if "persistentVolumeClaim" in v}

@@ -77,9 +77,19 @@ def bootstrap(net):
     check(code == 1 and "has the role proxy" in output, f"a proxy's certificate acts as an operator's: {output}")
 
 
+def hook_job(*settings):
+    return next(o for (kind, _), o in chart.render(*settings).items() if kind == "Job")
+
+
+def a_changed_job_has_a_new_name(_net):
+    """kubectl cannot apply a change to the spec of a Job."""
+    names = [hook_job("tls.source=insecure", f"image.tag={tag}")["metadata"]["name"] for tag in ("a", "a", "b")]
+    check(names[0] == names[1] != names[2], f"the names: {names}")
+
+
 def shrinking_while_no_member_replies(net):
     """The hook is rendered without a cluster, as that of a rollback's target was rendered long before."""
-    hook = chart.render("tls.source=insecure")["Job", f"{NAME}-upgrade-check"]["spec"]["template"]["spec"]
+    hook = hook_job("tls.source=insecure")["spec"]["template"]["spec"]
     running, pods = {}, {}
     site = Site(net, lambda kind, name: running[kind, name]["data"])
     for replicas in 3, 5:
@@ -91,4 +101,4 @@ def shrinking_while_no_member_replies(net):
 
 
 chart.need("helm")
-lab.main([bad_values, versions, bootstrap, shrinking_while_no_member_replies])
+lab.main([bad_values, versions, bootstrap, a_changed_job_has_a_new_name, shrinking_while_no_member_replies])

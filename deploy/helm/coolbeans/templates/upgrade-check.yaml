@@ -1,15 +1,21 @@
 {{- $name := include "coolbeans.name" . }}
+{{- $spec := include "coolbeans.upgradeCheck" . }}
 # Fails an upgrade or a rollback that would delete the pod of a member, or restart one that the quorum needs.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-upgrade-check
+  {{- /* `helm template` renders an installation. kubectl then applies this as an ordinary Job, whose spec cannot change. */}}
+  name: {{ $name }}-{{ .Release.IsInstall | ternary (printf "check-%s" (sha256sum $spec | trunc 8)) "upgrade-check" }}
   labels:
     {{- include "coolbeans.labels" (list $ "upgrade-check") | nindent 4 }}
   annotations:
     helm.sh/hook: pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+{{ $spec }}
+
+{{- define "coolbeans.upgradeCheck" -}}
+{{- $name := include "coolbeans.name" . -}}
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: 240
@@ -34,6 +40,7 @@ spec:
                   exit 1
                 fi
                 echo "No member replies, so nothing was checked. The change continues, because it may be the repair."
+                echo "Without quorum the update replaces only the last pod. Delete the other node pods afterwards."
                 exit 0
               fi
               extra=$(echo "$members" | grep -o '^{{ $name }}-[{{ .Values.replicas }}-9] ' | sort -r)
@@ -54,7 +61,7 @@ spec:
               until reason=$(coolbeans can-stop "$first" --timeout 3s) || ! has_leader; do
                 if [ "$(date +%s)" -ge "$end" ]; then
                   echo "An update restarts $first first. Can it be stopped? $reason"
-                  echo "Repair the cluster, or add --no-hooks if this change is the repair."
+                  echo "Repair the cluster, or add --no-hooks if this change is the repair, and then delete the broken pod."
                   exit 1
                 fi
                 sleep 1
@@ -66,3 +73,4 @@ spec:
       volumes:
         {{- /* The upgrade that turns on TLS creates the Secret only after this hook. */}}
         {{- include "coolbeans.identityVolume" (list $ "operator" "optional") | nindent 8 }}
+{{- end }}

@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+"""The manual's procedure repairs a release whose pods cannot start, and rendered manifests can be applied again."""
+
+# runs: docs/KUBERNETES.md#repair-a-release #without-helm-releases
+
+import chart
+from chart import NAME
+from control_plane import ControlPlane
+from kubelet import Kubelet
+from cbtest import lab, manual
+from cbtest.beanstalk import connect
+from cbtest.testing import equal, until
+
+PAGE = "docs/KUBERNETES.md#"
+
+
+def after_a_wrong_image(net):
+    api = ControlPlane(net)
+    with Kubelet(net, api, 0) as kubelet:
+        kubelet.site.missing_images.add("wrong")
+        api.must("helm install q deploy/helm/coolbeans "
+                 "--set image.repository=wrong,tls.source=insecure,node.readyDelaySeconds=1")
+        until("the pods exist", 120, lambda: all(f"{NAME}-{i}" in api.list("pods") for i in range(3)), 0.5)
+        manual.follow(PAGE + "repair-a-release", api.run)
+        api.must(f"kubectl rollout status deployment/{NAME}-proxy --timeout 5m")
+        with connect(kubelet.service(NAME)) as client:
+            job = client.put(b"job")
+            equal(client.peek(job), (job, b"job"), "the job")
+
+
+def applied_again(net):
+    api = ControlPlane(net)
+    for tag in "one", "one", "two":
+        manual.follow(PAGE + "without-helm-releases", api.run, replace={"=IMAGE": f"=IMAGE,image.tag={tag}"})
+        api.must(f"helm template r deploy/helm/coolbeans --set {chart.IMAGE},image.tag={tag},tls.source=secret |"
+                 "kubectl apply -f -")  # with the hook
+    image = api.must(f"kubectl get statefulset {NAME} -o jsonpath={{.spec.template.spec.containers[0].image}}")
+    equal(image, "IMAGE:two", "the image")
+
+
+chart.need("kube-apiserver")
+lab.main([after_a_wrong_image, applied_again])
