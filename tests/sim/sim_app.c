@@ -182,15 +182,26 @@ static void record_end(struct app *a)
     a->progress++;
 }
 
-void app_close(struct app *a)
+static void end_with(struct app *a, void (*close_socket)(struct sim_socket *k))
 {
     struct sim_socket *k = a->socket;
     if (k != NULL) {
         cb_buf_append(&a->in, sim_socket_unread(k).ptr, sim_socket_unread(k).len);
+        a->conn->has_failed = close_socket == sim_socket_abort;
         record_end(a);
-        sim_socket_close(k);
+        close_socket(k);
     }
     a->is_frozen = false;
+}
+
+void app_close(struct app *a)
+{
+    end_with(a, sim_socket_close);
+}
+
+void app_abort(struct app *a)
+{
+    end_with(a, sim_socket_abort);
 }
 
 void app_half_close(struct app *a)

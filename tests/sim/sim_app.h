@@ -108,6 +108,7 @@ void app_put(
 /* These do nothing without a connection. */
 void app_half_close(struct app *a);
 void app_close(struct app *a);
+void app_abort(struct app *a);
 void app_quit(struct app *a);
 /* Cancels the timer, and reads no more replies until app_close. */
 void app_freeze(struct app *a);

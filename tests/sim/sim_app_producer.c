@@ -27,6 +27,8 @@ static void on_put(struct app *a, const struct app_reply *r)
         app_close(a);
     } else if (a->style == QUITS) {
         app_quit(a);
+    } else if (sim_one_in(a->sim, 50)) {
+        app_abort(a);
     }
     rest(a);
 }

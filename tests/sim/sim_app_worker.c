@@ -150,6 +150,9 @@ static void on_reserved(struct app *a, const struct app_reply *r)
     a->recover = work;
     if (is_piped) {
         app_after(a, 0, MILLIS(500), delete_job);
+    } else if (sim_one_in(a->sim, 12) && !a->tube->is_poisoned) {
+        app_abort(a); /* perhaps before its host has acknowledged the job */
+        app_after(a, 0, SECONDS(1), delete_job);
     } else if (sim_one_in(a->sim, 4)) {
         work(a);
     } else { /* as Laravel reads `reserves` before a run */

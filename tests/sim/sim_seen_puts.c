@@ -132,13 +132,22 @@ static bool is_in_doubt(const struct seen_put *q)
                                             (q->conn->has_failed || q->conn->is_orphaned));
 }
 
-/* Nobody can tell an equal put from the resend of a put in doubt. Each of those excuses one. Puts
- * come here newest first, and take the newest that fits. */
+static bool shares_id(const struct seen_tube *t, const struct seen_put *p)
+{
+    const struct seen_put *q = t->puts;
+    while (q != NULL && (q == p || q->id != p->id || !is_equal(q->body, p->body))) {
+        q = q->next;
+    }
+    return q != NULL;
+}
+
+/* Nobody can tell an equal put from the resend of a put in doubt, so each of those excuses one put.
+ * Equal puts claim each other's jobs, so the one that is left over can be any of them. */
 static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_put *p)
 {
     for (struct seen_put *q = t->puts; q != NULL; q = q->next) {
-        if (q->first_ns != p->first_ns && !q->has_excused && is_equal(q->body, p->body) &&
-            is_in_doubt(q) && q->sent_ns < p->answered_ns) {
+        bool fits = q == p ? shares_id(t, p) : q->first_ns != p->first_ns;
+        if (fits && !q->has_excused && is_equal(q->body, p->body) && is_in_doubt(q)) {
             q->has_excused = true;
             return q;
         }

@@ -202,14 +202,21 @@ static void client_end(struct sim_socket *k)
     k->sim->n_conns--;
 }
 
+void sim_socket_abort(struct sim_socket *k)
+{
+    send_reset(k);
+    client_end(k);
+    release(k);
+}
+
 void sim_socket_close(struct sim_socket *k)
 {
     if (cb_buf_len(&k->client_unread) > 0) {
         k->sim->counters.closes_with_unread++;
-        send_reset(k);
-    } else {
-        sim_socket_half_close(k);
+        sim_socket_abort(k);
+        return;
     }
+    sim_socket_half_close(k);
     client_end(k);
     release(k);
 }

@@ -37,6 +37,8 @@ void sim_socket_stop_reading(struct sim_socket *k);
 struct cb_span sim_socket_unread(const struct sim_socket *k);
 /* Ends the client's use of `k`. */
 void sim_socket_close(struct sim_socket *k);
+/* The same with a reset, as from SO_LINGER or a load balancer. */
+void sim_socket_abort(struct sim_socket *k);
 
 /* Returns the user of the proxy's connection `conn` if it has these `ops`, and both ends are open.
  * Otherwise returns NULL. */
