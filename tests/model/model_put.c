@@ -221,8 +221,10 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
 {
     struct model_resend *first = model_find_resend(m, p->conn, q);
     bool has_room = fits(m, 1, q->body.len) && model_cap(m, p->tube, 1, q->body.len) == NULL;
+    bool updates = model_policy(m, p->tube, CB_POLICY_UNIQUE) != NULL &&
+                   model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL;
     p->is_tracked = q->op == CB_OP_PUT_TRACKED;
-    if (first == NULL || (first->conn != NULL && !has_room)) {
+    if (first == NULL || (first->conn != NULL && (updates || !has_room))) {
         put_deduplicated(m, p);
     } else {
         if (first->conn == NULL) {

@@ -139,6 +139,16 @@ static void put_deduplicated(struct jsm_put *p)
     }
 }
 
+/* A standby becomes a put after later ones, so it must not be able to replace their body. */
+static bool may_stand_by(const struct jsm_put *p)
+{
+    const struct jsm_tube *t = p->tube;
+    bool updates = cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL &&
+                   cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL;
+    return !updates && is_within(t->machine, 1, p->body.len) &&
+           exceeded_cap(t, 1, p->body.len) == NULL;
+}
+
 /* Replies with the id of `first`, unless the put might be new work and cannot be kept. */
 static bool
 take_as_resend(struct jsm_put *p, const struct cb_command *cmd, struct jsm_tracked *first)
@@ -147,8 +157,7 @@ take_as_resend(struct jsm_put *p, const struct cb_command *cmd, struct jsm_track
     struct jsm *m = t->machine;
     if (first->conn == NULL) {
         jsm_policy_count(m, cb_policy_get(t->policy, CB_POLICY_RESEND_WINDOW), CB_ACTION_RESEND);
-    } else if (!is_within(m, 1, p->body.len) || exceeded_cap(t, 1, p->body.len) != NULL ||
-               !jsm_standby_create(first, t, cmd)) {
+    } else if (!may_stand_by(p) || !jsm_standby_create(first, t, cmd)) {
         return false;
     }
     jsm_put_reply(p, first->put.id);
