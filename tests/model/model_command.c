@@ -305,9 +305,6 @@ static void close_conn(struct model *m, struct model_conn *c, const struct cb_co
         bool is_undelivered = q->op != CB_OP_CONN_CLOSE && j->request >= q->position;
         j->reserves -= is_undelivered;
         j->is_blameless |= is_undelivered;
-        if (is_undelivered) {
-            model_end_run(m, j);
-        }
         if (m->on_closed_grant != NULL && c->was_set) {
             m->on_closed_grant(m->on_answer_data, c->session->id, c->number, j->request,
                                !is_undelivered);

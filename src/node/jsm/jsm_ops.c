@@ -226,7 +226,8 @@ static void half_close(struct jsm_conn *c)
     jsm_conn_update_timer(c);
 }
 
-/* Frameworks read `reserves` as the number of attempts, and fail a job that has too many. */
+/* Frameworks read `reserves` as the number of attempts, and fail a job that has too many. The run
+ * stays open for `unique`: a worker can have read a job that its host never acknowledged. */
 static void uncount_undelivered(struct jsm_conn *c, uint64_t first_request)
 {
     c->undelivered_from = cb_max(first_request, 1);
@@ -234,7 +235,6 @@ static void uncount_undelivered(struct jsm_conn *c, uint64_t first_request)
         struct jsm_job *j = jsm_job_of(c->held.nodes[i]);
         if (j->request >= c->undelivered_from) {
             j->reserves--;
-            jsm_unique_count_run(j, false);
             jsm_mark(c->session->machine, &j->stored);
         }
     }
