@@ -39,7 +39,9 @@ static void draw_retries(struct sim *s, struct seen_tube *t)
 {
     set(t, CB_POLICY_MAX_ATTEMPTS, t->is_poisoned ? 0 : sim_between(s, 0, 3));
     set(t, CB_POLICY_BACKOFF, 0);
-    if (sim_one_in(s, 3)) {
+    if (t->is_poisoned) { /* so that the worker always takes the newest job */
+        set(t, CB_POLICY_BACKOFF, 60)->second = 60;
+    } else if (sim_one_in(s, 3)) {
         set(t, CB_POLICY_BACKOFF, 1)->second = sim_between(s, 1, 4);
     }
 }
