@@ -52,7 +52,7 @@ static void draw_tube(struct sim *s, struct seen_tube *t, uint32_t number)
     snprintf(t->failed_name, sizeof t->failed_name, "app%u-failed", number);
     t->ttr_s = (uint32_t[]){1, 1, 2, 8}[sim_between(s, 0, 3)];
     draw_duplicates(s, t);
-    t->is_poisoned = t->policy.values[CB_POLICY_UNIQUE].text.len > 0 && sim_one_in(s, 6);
+    t->is_poisoned = t->policy.values[CB_POLICY_UNIQUE].text.len > 0 && sim_one_in(s, 4);
     draw_retries(s, t);
     if (t->is_poisoned) {
         return;

@@ -58,6 +58,9 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
 {
     const struct model *m = o->model;
     const struct model_job *j = m->policies.n > 0 && r->id != 0 ? model_job(m, r->id) : NULL;
+    /* A put that replaces a job adds none, so a tube that is above a lowered cap accepts it. */
+    bool replaces = m->n_actions[CB_ACTION_SUPERSEDED] != o->n_superseded;
+    o->n_superseded = m->n_actions[CB_ACTION_SUPERSEDED];
     uint64_t n_jobs = 0;
     uint64_t n_bytes = 0;
     uint64_t n_reserved = 0;
@@ -69,7 +72,7 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
     }
     if (j != NULL && r->outcome == JSM_RESERVED) {
         check_grant(o, j, n_reserved);
-    } else if (j != NULL && j->state == 0) { /* a put that has created it */
+    } else if (j != NULL && j->state == 0 && !replaces) { /* a put that has created it */
         check_limit(o, j, CB_POLICY_MAX_JOBS, n_jobs);
         check_limit(o, j, CB_POLICY_MAX_BYTES, n_bytes);
     }
