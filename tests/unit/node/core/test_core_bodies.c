@@ -259,6 +259,67 @@ static void one_that_is_gone_is_gone(void **state)
     assert_int_equal(get(r, 1, LEN, &body), PROPOSER_BODY_GONE);
 }
 
+static void put_text(struct core_rig *r, const char *text)
+{
+    const struct jsm_item put = {
+        .kind = JSM_ITEM_REQUEST,
+        .session = 1,
+        .number = ++r->requests,
+        .command = {.op = CB_OP_PUT, .conn = 1, .body = cb_span_str(text)}};
+    core_rig_apply(r, core_rig_entry(r, &put, 1), true);
+}
+
+static void update_duplicates(struct core_rig *r)
+{
+    const struct cb_policy policy = {
+        .pattern = cb_span_str("default"),
+        .values = {[CB_POLICY_UNIQUE] = {.is_set = true, .n = 1, .text = cb_span_str("0")},
+                   [CB_POLICY_ON_DUPLICATE] = {.is_set = true, .n = 1}}};
+    struct cb_buf set = CB_BUF_NULL;
+    cb_policy_encode(&set, &policy);
+    store(r);
+    core_rig_crash(r);
+    r->level_max = JSM_LEVEL_RECEIPTS;
+    core_rig_boot(r);
+    const struct jsm_item items[] = {
+        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_RECEIPTS, .name = cb_span_str("test")},
+        {.kind = JSM_ITEM_OPERATION,
+         .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
+    core_rig_apply(r, core_rig_entry(r, items, 2), true);
+    cb_buf_fini(&set);
+}
+
+#define LONG_BODY(version)                                                                         \
+    "[1,\"" version ": a body that is long enough to be evicted from the memory of a node\"]"
+
+static void a_replaced_body_is_never_served(void **state)
+{
+    struct core_rig *r = *state;
+    const uint32_t len = sizeof(LONG_BODY("a")) - 1;
+    struct cb_span body;
+    update_duplicates(r);
+    put_text(r, LONG_BODY("a"));
+    store(r);
+    (void)get(r, 1, len, &body);
+    core_turn(r->core);
+    core_rig_work(r);
+    assert_int_equal(get(r, 1, len, &body), PROPOSER_BODY_HERE);
+    put_text(r, LONG_BODY("b"));
+    assert_int_equal(get(r, 1, len, &body), PROPOSER_BODY_GONE); /* the store has the old one */
+    store(r);
+    assert_int_equal(get(r, 1, len, &body), PROPOSER_BODY_COMES);
+    core_turn(r->core);
+    put_text(r, LONG_BODY("cc")); /* while the fetch is in flight */
+    core_rig_work(r);
+    store(r);
+    assert_int_equal(get(r, 1, len, &body), PROPOSER_BODY_COMES);
+    core_turn(r->core);
+    core_rig_work(r);
+    assert_int_equal(get(r, 1, len, &body), PROPOSER_BODY_GONE);
+    assert_int_equal(get(r, 1, len + 1, &body), PROPOSER_BODY_HERE);
+    assert_memory_equal(body.ptr, LONG_BODY("cc"), len + 1);
+}
+
 /* Its bytes are of the state before. */
 static void a_fetch_from_before_a_swap_counts_for_nothing(void **state)
 {
@@ -339,6 +400,7 @@ int main(void)
         TEST(fetches_are_bounded_in_bytes),
         TEST(what_came_is_kept_within_a_bound),
         TEST(one_that_is_gone_is_gone),
+        TEST(a_replaced_body_is_never_served),
         TEST(a_fetch_from_before_a_swap_counts_for_nothing),
         TEST(a_crash_forgets_what_is_under_way),
         TEST(nothing_is_fetched_at_the_end),

@@ -8,64 +8,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_limits.h"
-#include "support/jsm_script.h"
-
-#define N(number)                                                                                  \
-    {                                                                                              \
-        .is_set = true, .n = (number)                                                              \
-    }
-#define PAIR(number, other)                                                                        \
-    {                                                                                              \
-        .is_set = true, .n = (number), .second = (other)                                           \
-    }
-#define TEXT(string)                                                                               \
-    {                                                                                              \
-        .is_set = true, .n = 1, .text = {(const uint8_t *)(string), sizeof(string) - 1 }           \
-    }
-#define POLICY(...)                                                                                \
-    (&(const struct cb_policy){.pattern = cb_span_str("default"), .values = {__VA_ARGS__}})
-#define KEY(name) [CB_POLICY_##name]
-
-static struct cb_reply operate(struct jsm_script *s, struct cb_command command)
-{
-    uint32_t n;
-    jsm_script_apply(s, &(struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = command}, 1);
-    const struct cb_reply *replies = jsm_replies(jsm_script_machine(s), &n);
-    return n > 0 ? replies[0] : (struct cb_reply){0};
-}
-
-static uint32_t set_at(struct jsm_script *s, uint64_t version, const struct cb_policy *p)
-{
-    struct cb_buf bytes = CB_BUF_NULL;
-    cb_policy_encode(&bytes, p);
-    struct cb_reply reply =
-        operate(s, (struct cb_command){
-                       .op = CB_OP_POLICIES_SET, .position = version, .body = cb_buf_span(&bytes)});
-    cb_buf_fini(&bytes);
-    return reply.code;
-}
-
-static void set(struct jsm_script *s, const struct cb_policy *p)
-{
-    uint64_t version = jsm_read_policies_version(jsm_script_machine(s));
-    (void)set_at(s, version, p);
-    assert_int_equal(jsm_read_policies_version(jsm_script_machine(s)), version + 1);
-}
-
-/* Acts as the leader, and returns how many jobs it named. */
-static uint32_t expire(struct jsm_script *s)
-{
-    uint64_t ids[8];
-    struct jsm_item items[8];
-    jsm_script_apply(s, NULL, 0); /* builds the index */
-    const struct jsm *m = jsm_script_machine(s);
-    uint32_t n = jsm_read_overdue(m, jsm_stamp_ns(m), ids, 8);
-    for (uint32_t i = 0; i < n; i++) {
-        items[i] = (struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = ids[i]};
-    }
-    jsm_script_apply(s, items, n);
-    return n;
-}
+#include "unit/node/jsm/policy_rig.h"
 
 static int setup(void **state)
 {

@@ -1,5 +1,7 @@
 #include "unit/proxy/engine/engine_rig.h"
 
+#include "proxy/engine/engine_handover.h"
+
 #include <stdio.h>
 
 static const char *const op_names[CB_OP_END] = {
@@ -43,6 +45,12 @@ static void client_close(void *ctx, void *user, bool flush)
     assert_false(c->close_asked);
     c->close_asked = true;
     cb_buf_printf(&r->trace, "client %d close%s\n", index_of(r, user), flush ? " flush" : "");
+}
+
+static struct engine_delivery client_delivery(void *ctx, void *user)
+{
+    (void)ctx;
+    return ((struct rig_client *)user)->delivery;
 }
 
 static void stream_open(void *ctx, uint32_t node)
@@ -89,6 +97,9 @@ static void trace_request(struct cb_buf *b, const struct wire_request *q)
             cb_buf_printf(b, " age=%jums", (uintmax_t)(q->command.age_ns / CB_NS_PER_MS));
         }
     }
+    if (q->command.position != 0 && q->command.op >= CB_OP_PUT_TRACKED) {
+        cb_buf_printf(b, " below=%ju", (uintmax_t)q->command.position);
+    }
     if (q->command.count != 0) {
         cb_buf_printf(b, " count=%u", q->command.count);
     }
@@ -113,6 +124,7 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     struct rig *r = ctx;
     struct cb_buf *b = &r->trace;
     assert_true(r->is_open && r->node == node);
+    r->last_seq = m->seq;
     cb_buf_printf(b, "send %ju ", (uintmax_t)m->seq);
     if (m->has_attach) {
         assert_true(cb_span_eq(m->attach.name, cb_span_str("proxy")));
@@ -201,6 +213,7 @@ void rig_init_of(struct rig *r, uint64_t cluster)
         .client_output = client_output,
         .client_reading = client_reading,
         .client_close = client_close,
+        .client_delivery = client_delivery,
         .stream_open = stream_open,
         .stream_close = stream_close,
         .stream_send = stream_send,
@@ -240,6 +253,7 @@ void rig_connect(struct rig *r, int i)
     assert_null(c->engine_client);
     c->close_asked = false;
     c->reading = true;
+    c->delivery = (struct engine_delivery){0};
     cb_buf_clear(&c->got);
     c->engine_client = engine_client_connected(r->engine, c, r->now_ns);
 }
@@ -300,6 +314,34 @@ void rig_traced(struct rig *r, const char *expected)
     cb_buf_append(&r->trace, "", 1);
     assert_string_equal((const char *)cb_buf_span(&r->trace).ptr, expected);
     cb_buf_clear(&r->trace);
+}
+
+void rig_sends(struct rig *r, const char *wanted, const char *unwanted)
+{
+    rig_writable(r);
+    rig_flush(r);
+    cb_buf_append(&r->trace, "", 1);
+    const char *trace = (const char *)cb_buf_span(&r->trace).ptr;
+    if (strstr(trace, wanted) == NULL || strstr(trace, unwanted) != NULL) {
+        fail_msg("wanted '%s' without '%s' in: %s", wanted, unwanted, trace);
+    }
+    rig_forget_trace(r);
+}
+
+void rig_hand_over(struct rig *r)
+{
+    struct cb_buf saved = CB_BUF_NULL;
+    struct cb_reader in;
+    engine_quiesce(r->engine, r->now_ns);
+    engine_save(r->engine, &saved);
+    engine_client_save(r->clients[0].engine_client, CB_SPAN_NULL, &saved);
+    rig_fini(r);
+    rig_init_of(r, RIG_CLUSTER);
+    cb_reader_init(&in, cb_buf_span(&saved));
+    assert_true(engine_restore(r->engine, &in));
+    r->clients[0].engine_client = engine_client_restore(r->engine, &r->clients[0], &in);
+    assert_true(r->clients[0].engine_client != NULL && cb_reader_done(&in));
+    cb_buf_fini(&saved);
 }
 
 void rig_forget_trace(struct rig *r)

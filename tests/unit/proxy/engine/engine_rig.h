@@ -29,6 +29,7 @@ struct rig_client {
     bool close_asked;
     bool reading;
     struct cb_buf got;
+    struct engine_delivery delivery; /* as its socket reports */
 };
 
 struct rig {
@@ -40,6 +41,7 @@ struct rig {
     uint64_t term;              /* of the leader that attaches; never below what was told */
     uint32_t revision;          /* of the protocol, as that understands it */
     uint32_t node;              /* with the open stream */
+    uint64_t last_seq;          /* of the last message sent */
     bool is_open;
     bool hold_output;                  /* clients do not read */
     bool is_watched[ENGINE_NODES_MAX]; /* asked who leads; not in the trace */
@@ -63,6 +65,8 @@ void rig_writable(struct rig *r);
 void rig_sleep(struct rig *r, uint64_t ms);
 /* The trace since the last call is this. */
 void rig_traced(struct rig *r, const char *expected);
+/* The next message contains `wanted`, and not `unwanted`. */
+void rig_sends(struct rig *r, const char *wanted, const char *unwanted);
 void rig_forget_trace(struct rig *r);
 
 /* Build the node's next message, then send it. */
@@ -77,6 +81,9 @@ void rig_told(struct rig *r, uint32_t node, uint64_t term, const char *leader);
 /* With the members. */
 void rig_told_members(struct rig *r, uint32_t node, const struct wire_leadership *m);
 void rig_unwatched(struct rig *r, uint32_t node);
+
+/* Replaces the engine by one that takes over its session and client 0. */
+void rig_hand_over(struct rig *r);
 
 /* Attached as session 9 to a fresh node of the first release, trace forgotten. */
 void rig_start(struct rig *r);

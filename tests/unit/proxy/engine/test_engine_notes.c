@@ -22,23 +22,10 @@ static int teardown(void **state)
     return 0;
 }
 
-/* The next message contains `wanted`, and not `unwanted`. */
-static void sends(struct rig *r, const char *wanted, const char *unwanted)
-{
-    rig_writable(r);
-    rig_flush(r);
-    cb_buf_append(&r->trace, "", 1);
-    const char *trace = (const char *)cb_buf_span(&r->trace).ptr;
-    if (strstr(trace, wanted) == NULL || strstr(trace, unwanted) != NULL) {
-        fail_msg("wanted '%s' without '%s' in: %s", wanted, unwanted, trace);
-    }
-    rig_forget_trace(r);
-}
-
 static void use_a(struct rig *r)
 {
     rig_write(r, 0, "use a\r\n");
-    sends(r, "kind=13", "#");
+    rig_sends(r, "kind=13", "#");
     rig_got(r, 0, "");
     (void)rig_read_result(r, 1, true);
     rig_deliver(r, 3, 0);
@@ -50,16 +37,16 @@ static void only_the_put_needs_requests(void **state)
     struct rig *r = *state;
     use_a(r);
     rig_write(r, 0, "put 0 0 1 1\r\nx\r\n");
-    sends(r, "#1 c1 CONN_SET body=a default; #2 c1 PUT", "USE");
+    rig_sends(r, "#1 c1 CONN_SET body=a default; #2 c1 PUT", "USE");
     rig_result(r, 1, 2, 1, WIRE_INSERTED);
     rig_deliver(r, 4, 2);
     rig_gone(r, 0);
-    sends(r, "", "closed"); /* it waits a moment for a message that goes anyway */
-    rig_sleep(r, 2);        /* the rig's clock, past that moment */
-    sends(r, "closed c1", "#");
+    rig_sends(r, "", "closed"); /* it waits a moment for a message that goes anyway */
+    rig_sleep(r, 2);            /* the rig's clock, past that moment */
+    rig_sends(r, "closed c1", "#");
     rig_connect(r, 1);
     rig_write(r, 1, "kick 1\r\n");
-    sends(r, "#3 c1 CONN_CLOSE", "closed");
+    rig_sends(r, "#3 c1 CONN_CLOSE", "closed");
 }
 
 static void an_end_does_not_overtake_a_put(void **state)
@@ -67,7 +54,7 @@ static void an_end_does_not_overtake_a_put(void **state)
     struct rig *r = *state;
     rig_write(r, 0, "put 0 0 1 1\r\nx\r\nuse a\r\n");
     rig_gone(r, 0);
-    sends(r, "#3 c1 USE tube=a; #4 c1 CONN_CLOSE", "closed");
+    rig_sends(r, "#3 c1 USE tube=a; #4 c1 CONN_CLOSE", "closed");
 }
 
 static void a_new_leader_gets_the_tubes_as_a_request(void **state)
@@ -75,22 +62,22 @@ static void a_new_leader_gets_the_tubes_as_a_request(void **state)
     struct rig *r = *state;
     use_a(r);
     rig_closed(r, "not the leader", NULL);
-    sends(r, "attach", "#");
+    rig_sends(r, "attach", "#");
     rig_attached(r, 9, 0, 0);
     rig_deliver(r, 1, 0);
-    sends(r, "#1 c1 CONN_SET body=a default", "kind=");
+    rig_sends(r, "#1 c1 CONN_SET body=a default", "kind=");
 }
 
 static void a_line_that_got_no_job_runs_later(void **state)
 {
     struct rig *r = *state;
     rig_write(r, 0, "reserve\r\nreserve\r\nreserve\r\nkick 1\r\n");
-    sends(r, "#4 c1 RESERVE_AHEAD", "KICK");
+    rig_sends(r, "#4 c1 RESERVE_AHEAD", "KICK");
     rig_result(r, 1, 2, 1, WIRE_RESERVED);
     rig_result(r, 2, 3, 1, WIRE_NO_JOB);
     rig_result(r, 3, 4, 1, WIRE_RESERVED);
     rig_deliver(r, 3, 4);
-    sends(r, "#5 c1 RESERVE;", "#6");
+    rig_sends(r, "#5 c1 RESERVE;", "#6");
 }
 
 int main(void)

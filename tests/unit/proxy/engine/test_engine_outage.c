@@ -71,6 +71,24 @@ static void a_put_stays_if_a_later_command_may_depend_on_it(void **state)
     assert_int_equal(puts_left_of(PUT "use a\r\n" PUT), 0);
 }
 
+static void a_put_behind_a_use_stays_for_a_later_delete(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start(&r);
+    r.reply.has_levels = true;
+    r.reply.levels.cluster = 3;
+    rig_deliver(&r, 2, 0);
+    rig_connect(&r, 0);
+    rig_closed(&r, "gone", NULL);
+    rig_write(&r, 0, "use a\r\n" PUT PUT "delete 7\r\n");
+    rig_eof(&r, 0);
+    rig_sleep(&r, 5500);
+    rig_flush(&r);
+    assert_false(r.clients[0].close_asked);
+    rig_fini(&r);
+}
+
 static void a_put_is_dropped_before_a_quit_and_behind_a_use(void **state)
 {
     (void)state;
@@ -108,6 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_unsent_puts_of_clients_that_left_are_dropped),
         cmocka_unit_test(a_put_stays_if_a_later_command_may_depend_on_it),
+        cmocka_unit_test(a_put_behind_a_use_stays_for_a_later_delete),
         cmocka_unit_test(a_put_is_dropped_before_a_quit_and_behind_a_use),
         cmocka_unit_test(a_pending_reserve_is_reported_from_feature_level_3_on),
     };

@@ -2,6 +2,7 @@
  * be had, half-close, a client that does not read, the bound of connections. The engine behind has
  * no cluster: it answers what it answers alone. */
 #include "proxy/server/server.h"
+#include "proxy/server/server_internal.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -218,6 +219,37 @@ static void refused(struct rig *r, const char *text, uint16_t port, const char *
 
 /* ---- the tests ---- */
 
+/* Writes a reply to the only client, and returns what its socket then reports. */
+static struct engine_delivery deliver_reply(struct rig *r)
+{
+    uint64_t end = cb_clock_monotonic_ns(cb_clock_system()) + PATIENCE_NS;
+    struct server_conn *c = CB_CONTAINER(r->server->conns.next, struct server_conn, link);
+    struct engine_delivery d;
+    assert_int_equal(send(server_handle_fd(&c->h), "reply", 5, MSG_NOSIGNAL), 5);
+    do {
+        assert_true(cb_clock_monotonic_ns(cb_clock_system()) < end);
+        d = server_client_delivery(NULL, c);
+    } while (d.unacknowledged > 0 && !d.was_reset);
+    return d;
+}
+
+static void a_closed_socket_differs_from_a_half_closed_one(void **state)
+{
+    struct rig *r = *state;
+    start_on(r, "127.0.0.1");
+    int fd = connect_v4(r);
+    send_text(fd, "bad\r\n");
+    expect_text(r, fd, "UNKNOWN_COMMAND\r\n");
+    assert_int_equal(shutdown(fd, SHUT_WR), 0);
+    assert_false(deliver_reply(r).was_reset);
+    char reply[5];
+    assert_int_equal(read(fd, reply, sizeof(reply)), sizeof(reply));
+    assert_int_equal(close(fd), 0);
+    const struct engine_delivery d = deliver_reply(r);
+    assert_true(d.was_reset);
+    assert_int_equal(d.unacknowledged, sizeof(reply));
+}
+
 static void serves_tcp(void **state)
 {
     struct rig *r = *state;
@@ -410,6 +442,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(serves_tcp),
+        TEST(a_closed_socket_differs_from_a_half_closed_one),
         TEST(serves_both_families_on_one_socket),
         TEST(replaces_a_stale_unix_socket_only),
         TEST(says_why_it_cannot_listen),

@@ -1,0 +1,217 @@
+/* resend-window absorbs a put only after a failed connection, and both windows forget a put whose
+ * work would otherwise be lost. The machine is reloaded from its records after every step. */
+#include "common/base/cb_limits.h"
+#include "unit/node/jsm/policy_rig.h"
+
+#define RESEND POLICY(KEY(RESEND_WINDOW) = N(100))
+#define DEDUP POLICY(KEY(DEDUP_WINDOW) = N(100))
+
+static int setup(void **state)
+{
+    *state = jsm_script_create(true);
+    jsm_script_run(*state, "level 6");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    jsm_script_destroy(*state);
+    return 0;
+}
+
+static uint64_t remembered(struct jsm_script *s)
+{
+    return jsm_read_resend_count(jsm_script_machine(s));
+}
+
+static void equal_puts_stay_separate_without_a_failure(void **state)
+{
+    set(*state, RESEND);
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; c1> tracked 0 0 5 a => INSERTED 2\n"
+                           "d1> tracked 0 0 5 a => INSERTED 3; c1> received; d1> close");
+    assert_int_equal(remembered(*state), 0);
+    jsm_script_run(*state, "expire p1; d2> tracked 0 0 5 a => INSERTED 4");
+}
+
+static void a_put_in_doubt_absorbs_one_equal_put(void **state)
+{
+    set(*state, RESEND);
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; c1> doubt; c1> close; c2> reserve; c2> delete 1\n"
+                           "d1> tracked 1 0 5 a => INSERTED 2; d1> tracked 0 1 5 a => INSERTED 3\n"
+                           "d1> tracked 0 0 6 a => INSERTED 4; d1> tracked 0 0 5 b => INSERTED 5\n"
+                           "d2> tracked 0 0 5 a => INSERTED 1; d2> doubt; d2> close\n"
+                           "d3> tracked 0 0 5 a => INSERTED 1; d3> tracked 0 0 5 a => INSERTED 6");
+    assert_int_equal(counted(*state, 0, CB_ACTION_RESEND), 2);
+}
+
+static void a_lost_proxy_leaves_its_open_puts_in_doubt_for_the_window(void **state)
+{
+    set(*state, RESEND);
+    jsm_script_run(*state,
+                   "c1> tracked 0 0 5 a; c1> tracked 0 0 5 b; c2> put 0 0 5 old; expire p1\n"
+                   "d1> tracked 0 0 5 old => INSERTED 4; +99\n"
+                   "d1> tracked 0 0 5 a => INSERTED 1; +1; d1> tracked 0 0 5 b => INSERTED 5");
+}
+
+static void a_resend_may_overtake_the_report_of_a_failure(void **state)
+{
+    set(*state, RESEND);
+    jsm_script_run(*state,
+                   "c1> tracked 0 0 5 a; c1> half-close; c2> tracked 0 0 5 a => INSERTED 1\n"
+                   "c1> doubt; c1> close; tick; stats total-jobs=1\n"
+                   "d1> tracked 0 0 5 b; resume; attached p1; c2> tracked 0 0 5 b => INSERTED 2\n"
+                   "expire p2; tick; stats total-jobs=2; due never");
+}
+
+static void a_put_that_was_no_resend_becomes_a_job_after_all(void **state)
+{
+    set(*state, RESEND);
+    jsm_script_run(*state,
+                   "c1> tracked 7 0 5 a; c1> half-close; c2> tracked 7 0 5 a => INSERTED 1\n"
+                   "c1> close; tick; job 2 state=ready pri=7 ttr=5 size=1\n"
+                   "d1> tracked 0 0 5 b; resume; attached p1; c2> tracked 0 0 5 b => INSERTED 3\n"
+                   "stats total-jobs=3; attached p2; tick; job 4 state=ready");
+    assert_int_equal(counted(*state, 0, CB_ACTION_RESEND), 0);
+}
+
+static void a_proxy_that_reattaches_does_not_doubt_itself(void **state)
+{
+    set(*state, RESEND);
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; resume; c2> tracked 0 0 5 a => INSERTED 2");
+}
+
+static void a_full_tube_keeps_no_standby(void **state)
+{
+    set(*state, POLICY(KEY(RESEND_WINDOW) = N(100), KEY(MAX_JOBS) = N(1)));
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; c1> half-close\n"
+                           "c2> tracked 0 0 5 a => OUT_OF_MEMORY; c1> doubt\n"
+                           "c2> tracked 0 0 5 a => INSERTED 1");
+}
+
+static void a_job_that_will_not_run_is_forgotten(void **state)
+{
+    set(*state,
+        POLICY(KEY(DEDUP_WINDOW) = N(100), KEY(RESEND_WINDOW) = N(100), KEY(MAX_ATTEMPTS) = N(1),
+               KEY(DEAD_LETTER) = TEXT("failed"), KEY(EXPIRE) = N(10)));
+    jsm_script_run(*state,
+                   "c1> tracked 0 0 5 a; c1> doubt; d1> reserve; d1> bury 1 0\n"
+                   "c1> tracked 0 0 5 a => INSERTED 2; c1> doubt; d1> reserve; d1> release 2 0 0\n"
+                   "c1> tracked 0 0 5 a => INSERTED 3; c1> doubt; d1> delete-here 3\n"
+                   "c1> tracked 0 0 5 a => INSERTED 4; c1> doubt");
+    set(*state,
+        POLICY(KEY(DEDUP_WINDOW) = N(100), KEY(RESEND_WINDOW) = N(100), KEY(EXPIRE) = N(10)));
+    jsm_script_run(*state,
+                   "+10; d1> reserve-with-timeout 0; job 4 -; c1> tracked 0 0 5 a => INSERTED 5");
+}
+
+static void a_worker_can_put_its_own_job_again(void **state)
+{
+    set(*state, DEDUP);
+    jsm_script_run(*state, "c1> put 0 0 5 a; d1> reserve; c1> put 0 0 5 a => INSERTED 1\n"
+                           "d1> put 0 50 5 a => INSERTED 2; d1> delete 1\n"
+                           "c1> put 0 0 5 b; d1> reserve; +5; d2> reserve; d2> delete 3\n"
+                           "c1> put 0 0 5 b => INSERTED 3; d1> put 0 0 5 b => INSERTED 4");
+}
+
+static void removing_the_key_forgets_that_tube_only(void **state)
+{
+    const struct cb_policy *other = POLICY_OF("other", KEY(DEDUP_WINDOW) = N(100));
+    set_two(*state, DEDUP, other);
+    jsm_script_run(*state,
+                   "steps 1; c1> put 0 0 5 a; c1> put 0 0 5 b; c1> put 0 0 5 c; c1> put 0 0 5 d\n"
+                   "c2> use other; c2> put 0 0 5 a");
+    set(*state, other);
+    set_two(*state, DEDUP, other);
+    jsm_script_run(*state, "c1> put 0 0 5 d => INSERTED 6; c2> put 0 0 5 a => INSERTED 5");
+}
+
+static void puts_of_an_earlier_feature_level_still_match(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(true);
+    jsm_script_run(s, "level 5");
+    set(s, DEDUP);
+    jsm_script_run(s,
+                   "c1> put 0 0 5 a; c1> put 0 0 5 b; c1> put 0 0 5 c; d1> reserve; d1> bury 1 0\n"
+                   "c1> put 0 0 5 a => INSERTED 1; level 6; c1> put 0 0 5 a => INSERTED 4\n"
+                   "c1> put 0 0 5 b => INSERTED 2; steps 1");
+    set(s, POLICY(KEY(MAX_JOBS) = N(9)));
+    set(s, DEDUP);
+    jsm_script_run(s, "c1> put 0 0 5 c => INSERTED 5");
+    jsm_script_destroy(s);
+}
+
+/* Puts different bodies through connection 1 of the first proxy. */
+static void flood(struct jsm_script *s, enum cb_op op, uint64_t n_puts)
+{
+    enum { BATCH = 1000 };
+    static struct jsm_item items[BATCH + 1];
+    static uint64_t bodies[BATCH];
+    uint64_t id = jsm_script_session(s, 1);
+    for (uint64_t n = 0; n < n_puts; n += BATCH) {
+        uint64_t last = jsm_session_last_request(jsm_session_get(jsm_script_machine(s), id));
+        for (uint64_t i = 0; i < BATCH; i++) {
+            bodies[i] = n + i;
+            items[i] = (struct jsm_item){
+                .kind = JSM_ITEM_REQUEST,
+                .session = id,
+                .number = last + 1 + i,
+                .command = {.op = op, .conn = 1, .body = cb_span(&bodies[i], sizeof(bodies[i]))}};
+        }
+        items[BATCH] = (struct jsm_item){.kind = JSM_ITEM_ACK, .session = id, .number = CB_ID_MAX};
+        jsm_script_apply(s, items, BATCH + 1);
+    }
+}
+
+static void a_full_table_evicts_from_the_largest_window(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "level 6; c1> use events");
+    set_two(s, DEDUP, POLICY_OF("events", KEY(DEDUP_WINDOW) = N(100000)));
+    jsm_script_run(s, "d1> put 0 0 5 a");
+    flood(s, CB_OP_PUT, CB_RESENDS_MAX);
+    jsm_script_run(s, "d1> put 0 0 5 a => INSERTED 1");
+    assert_int_equal(remembered(s), CB_RESENDS_MAX);
+    assert_int_equal(counted(s, 0, CB_ACTION_FORGOTTEN), 0);
+    assert_int_equal(counted(s, 1, CB_ACTION_FORGOTTEN), 1);
+    jsm_script_destroy(s);
+}
+
+static void a_connection_that_reports_nothing_pays_for_its_own_puts(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "level 6; c1> use default");
+    set(s, RESEND);
+    jsm_script_run(s, "d1> tracked 0 0 5 a");
+    flood(s, CB_OP_PUT_TRACKED, 2 * (uint64_t)CB_OPEN_PUTS_MAX);
+    assert_int_equal(remembered(s), CB_OPEN_PUTS_MAX);
+    jsm_script_run(s, "d1> doubt; d2> tracked 0 0 5 a => INSERTED 1");
+    jsm_script_destroy(s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(equal_puts_stay_separate_without_a_failure, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_put_in_doubt_absorbs_one_equal_put, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_lost_proxy_leaves_its_open_puts_in_doubt_for_the_window,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_resend_may_overtake_the_report_of_a_failure, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_put_that_was_no_resend_becomes_a_job_after_all, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_proxy_that_reattaches_does_not_doubt_itself, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_full_tube_keeps_no_standby, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_job_that_will_not_run_is_forgotten, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_worker_can_put_its_own_job_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(removing_the_key_forgets_that_tube_only, setup, teardown),
+        cmocka_unit_test(puts_of_an_earlier_feature_level_still_match),
+        cmocka_unit_test(a_full_table_evicts_from_the_largest_window),
+        cmocka_unit_test(a_connection_that_reports_nothing_pays_for_its_own_puts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
