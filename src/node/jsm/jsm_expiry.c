@@ -19,13 +19,8 @@ static const struct cb_policy_value *expire_of(const struct jsm_tube *t)
 static bool is_exempt(const struct jsm_job *j)
 {
     const struct jsm *m = j->tube->machine;
-    if (j->extras == NULL || m->level < JSM_LEVEL_RECEIPTS ||
-        cb_policy_get(j->tube->policy, CB_POLICY_DEAD_LETTER) != NULL) {
-        return false;
-    }
-    struct cb_span origin = jsm_extras_get(j).origin;
-    return origin.len > 0 &&
-           cb_policy_covers(m->policies.set.all[expire_of(j->tube)->owner].pattern, origin);
+    return j->extras != NULL && m->level >= CB_POLICY_LEVEL_SPARES &&
+           cb_policies_spare(&m->policies.set, j->tube->policy, jsm_extras_get(j).origin);
 }
 
 bool jsm_is_overdue(const struct jsm_job *j)
