@@ -88,6 +88,15 @@ static void a_full_tube_keeps_no_standby(void **state)
                            "c2> tracked 0 0 5 a => INSERTED 1");
 }
 
+static void a_standby_never_replaces_a_newer_body(void **state)
+{
+    set(*state,
+        POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = TEXT("0"), KEY(ON_DUPLICATE) = N(1)));
+    jsm_script_run(*state, "c1> tracked 0 0 5 [1,1]; c1> half-close; c2> tracked 0 0 5 [1,1]\n"
+                           "c2> tracked 0 0 5 [1,2]; c1> close; tick\n"
+                           "d1> reserve => RESERVED 1 [1,2]; tube default ready=0");
+}
+
 static void a_job_that_will_not_run_is_forgotten(void **state)
 {
     set(*state,
@@ -206,6 +215,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_proxy_that_reattaches_does_not_doubt_itself, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_full_tube_keeps_no_standby, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_standby_never_replaces_a_newer_body, setup, teardown),
         cmocka_unit_test_setup_teardown(a_job_that_will_not_run_is_forgotten, setup, teardown),
         cmocka_unit_test_setup_teardown(a_worker_can_put_its_own_job_again, setup, teardown),
         cmocka_unit_test_setup_teardown(removing_the_key_forgets_that_tube_only, setup, teardown),
