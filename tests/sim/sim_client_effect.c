@@ -168,6 +168,17 @@ job_came(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
     return NULL;
 }
 
+/* Under `concurrency`, a command on a job ends the reserves before it, even if it is late. */
+static bool may_be_overtaken(const struct sim_client *c)
+{
+    bool is_found = false;
+    for (uint32_t i = 0; i < c->n_sent && c->shared->has_policies; i++) {
+        enum sc_kind kind = c->sent[(c->sent_first + i) % SC_PIPELINE_MAX].kind;
+        is_found |= kind == SC_DELETE || kind == SC_RELEASE || kind == SC_BURY || kind == SC_TOUCH;
+    }
+    return is_found;
+}
+
 static const char *
 reserved(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a, uint64_t now_ns)
 {
@@ -178,7 +189,7 @@ reserved(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
         }
         return wrong;
     }
-    if (a->result == HIST_DEADLINE_SOON && c->n_held == 0) {
+    if (a->result == HIST_DEADLINE_SOON && c->n_held == 0 && !may_be_overtaken(c)) {
         return "it holds no job";
     }
     if (a->result == HIST_TIMED_OUT && s->kind == SC_RESERVE && c->wish != SIM_CLIENT_HALF_CLOSES) {
