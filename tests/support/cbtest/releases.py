@@ -13,7 +13,7 @@ import subprocess
 
 from cbtest import ROOT, testing
 
-FIRST, SECOND = "29a3497", "4865a57"  # 0.1.0 and 0.2.0
+FIRST, SECOND, THIRD = "29a3497", "4865a57", "2f245bae"  # 0.1.0, 0.2.0 and 0.3.0
 GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
 # The last -O wins. The tests need an old release's behaviour, not its speed, and this halves the build time.
