@@ -21,10 +21,12 @@ TUBE = "coolbeans-bench-policies"
 EVERY_KEY = ["max-attempts=5", "count-releases=no", "dead-letter=failed", "backoff=10s..1h", "unique=body",
              "dedup-window=1s", "max-jobs=10000000", "max-bytes=4g", "expire=1h", "concurrency=100000",
              "rate=1000000/s"]
-PATTERNS = {
-    "no policy": [],
-    "policies on other tubes": [*(f"other{i}*" for i in range(10)), f"{TUBE}-other"],
-    "every key": [TUBE],
+# row: (patterns, their keys)
+POLICIES = {
+    "no policy": ([], []),
+    "policies on other tubes": ([*(f"other{i}*" for i in range(10)), f"{TUBE}-other"], EVERY_KEY),
+    "resend-window": ([TUBE], ["resend-window=5m"]),
+    "every key": ([TUBE], EVERY_KEY),
 }
 COLUMNS = ["jobs/s", "put p99 ms", "delete p99 ms", "CPU us"]
 
@@ -49,11 +51,11 @@ def main():
             c = clusters["other build"] = stack.enter_context(Cluster(options, "policies", start=False))
             c.bin = options.other.resolve()
             c.start_all()
-        for name, patterns in PATTERNS.items():
+        for name, (patterns, keys) in POLICIES.items():
             c = clusters[name] = stack.enter_context(Cluster(options, "policies"))
-            until("feature level 3", 30, lambda c=c: c.status(c.leader())["level"] >= 3)
+            until("feature level 6", 30, lambda c=c: c.status(c.leader())["level"] >= 6)
             for pattern in patterns:
-                c.tool("policy", "set", pattern, *EVERY_KEY, c.via_nodes)
+                c.tool("policy", "set", pattern, *keys, c.via_nodes)
         results = rounds.alternate(options, clusters, lambda c: measure(options, c))
     rounds.header("policies", *COLUMNS)
     first = next(iter(clusters))

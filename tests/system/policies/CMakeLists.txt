@@ -1,5 +1,6 @@
 cb_system_test(commands short)
 cb_system_test(clients e2e)
-cb_system_test(resends long SCRIPT clients.py TIMEOUT 600 ARGS resent_puts --kills 50)
+cb_system_test(resends e2e)
+cb_system_test(resends_long long SCRIPT resends.py TIMEOUT 1800 ARGS --long)
 cb_system_test(scale long ALONE TIMEOUT 900)
 cb_system_test(old_release e2e RELEASES 2f245bae)

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Proves that policies work for unmodified pheanstalk and beaneater: a poison job is dead-lettered after exactly
-max-attempts, the cluster's own failures use up no attempt, and dedup-window makes a resent put safe.
+max-attempts, and the cluster's own failures use up no attempt. resends.py uses the same client programs.
 
 A client has one role. `work` deletes jobs until its tube is empty; `crash` does the same, but a poison job kills it;
-`hold` reserves a job and waits; `produce` puts jobs, and resends them after errors, until its input is closed.
+`hold` reserves a job and waits; `produce` puts jobs, and resends them after errors, until its input is closed. After an
+error or a timeout it connects to the next of its addresses.
 """
 
 import pathlib
@@ -12,17 +13,17 @@ import subprocess
 
 from cbtest import testing
 from cbtest.cluster import PATIENCE_S, Cluster
-from cbtest.testing import check, equal, say, until
+from cbtest.testing import equal, say, until
 
 HERE = pathlib.Path(__file__).resolve().parent / "clients"
 LIBRARIES = {"pheanstalk": ["php", HERE / "pheanstalk.php"], "beaneater": ["ruby", HERE / "beaneater.rb"]}
 ATTEMPTS = 3
-EXTRA_KILLS = 50
 
 
-def start(c, library, tube, role):
+def start(c, library, tube, role, *timeout_s, addresses=None):
     (c.dir / f"{library}.log").unlink(missing_ok=True)
-    process = c.spawn(library, *LIBRARIES[library], c.listen, tube, role, stdin=subprocess.PIPE)
+    process = c.spawn(library, *LIBRARIES[library], addresses or c.listen, tube, role, *timeout_s,
+                      stdin=subprocess.PIPE)
     c.cleanup.callback(process.stdin.close)
     return process
 
@@ -101,39 +102,5 @@ def outages_use_no_attempt(options):
                 equal(requeued(c, job), wanted, f"{library}'s job")
 
 
-def resent_puts(options):
-    def both_make_progress():
-        sizes = {library: (c.dir / f"{library}.log").stat().st_size for library in LIBRARIES}
-        until("new puts of both producers", PATIENCE_S,
-              lambda: all((c.dir / f"{library}.log").stat().st_size > size + 100 for library, size in sizes.items()))
-
-    def resends():
-        return int(c.samples(c.leader()).get('coolbeans_policy_actions_total{pattern="orders",action="resend"}', 0))
-
-    with Cluster(options, "resends", http=True) as c:
-        c.tool("policy", "set", "orders", "dedup-window=1h", c.via_nodes)
-        producers = [start(c, library, "orders", "produce") for library in LIBRARIES]
-        both_make_progress()
-        kills = 0
-        # A kill proves something only if it comes between a put's commit and its reply.
-        while kills < options.kills or not resends():
-            check(kills < options.kills + EXTRA_KILLS, f"no resent put was recognized in {kills} kills")
-            c.kill("p1")
-            c.start("p1")
-            kills += 1
-            both_make_progress()
-        for producer in producers:
-            producer.stdin.close()
-        equal([producer.wait(PATIENCE_S) for producer in producers], [0, 0], "the producers' exit statuses")
-        puts = [(int(job), body.encode()) for library in LIBRARIES for job, body in printed(c, library, "put")]
-        with c.client() as client:
-            equal(client.stats()["total-jobs"], len(puts), "jobs created")
-            stored = client.pipelined(b"peek %d" % job for job, _ in puts)
-            equal([put for put, (_, body) in zip(puts, stored) if body != put[1]], [], "ids with another body")
-        say(f"{kills} proxy kills, {len(puts)} jobs, each created once; {resends()} resent puts got their first id")
-
-
 if __name__ == "__main__":
-    parser = testing.parser(__doc__)
-    parser.add_argument("--kills", type=int, default=5, help="of the proxy, in resent_puts")
-    testing.main([poison_job, outages_use_no_attempt, resent_puts], testing.parse(parser))
+    testing.main([poison_job, outages_use_no_attempt])

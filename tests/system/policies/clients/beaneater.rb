@@ -1,25 +1,35 @@
-# The roles of clients.py, with beaneater. usage: ruby beaneater.rb HOST:PORT TUBE work|crash|hold|produce
+# The roles of clients.py, with beaneater.
+# usage: ruby beaneater.rb HOST:PORT[,...] TUBE work|crash|hold|produce [TIMEOUT]
 require 'beaneater'
+require 'io/wait'
 
-address, name, role = ARGV
+addresses, name, role, timeout = ARGV
+addresses = addresses.split(',')
 $stdout.sync = true
 
+# A read timeout, as IO#timeout is from Ruby 3.2 on. Timeout.timeout could also fire after the reply was read, and no
+# server can tell that from a receipt.
+TCPSocket.define_method(:readline) { wait_readable(timeout.to_i) ? super() : raise(IOError, 'timed out') } if timeout
+
 if role == 'produce'
-  tube = nil
+  queue = nil
   (0..).each do |n|
     exit if IO.select([$stdin], nil, nil, 0)
     begin
-      tube ||= Beaneater.new(address).tubes[name]
-      puts "put #{tube.put("beaneater-#{n}")[:id]} beaneater-#{n}"
+      puts 'connect ' unless queue
+      queue ||= Beaneater.new(addresses.first)
+      puts "put #{queue.tubes[name].put("beaneater-#{n}")[:id]} beaneater-#{n}"
     rescue StandardError
-      tube = nil
+      queue&.close
+      queue = nil
+      addresses.rotate!
       sleep 0.02 # no busy loop while the proxy restarts
       retry
     end
   end
 end
 
-tube = Beaneater.new(address).tubes[name]
+tube = Beaneater.new(addresses.first).tubes[name]
 begin
   loop do
     job = tube.reserve(0)
