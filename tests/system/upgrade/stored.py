@@ -6,11 +6,14 @@ there; also when all nodes are killed again and again during their first start.
 --make NAME writes such a file, from a cluster of the programs in --bin.
 """
 
+import glob
 import lzma
 import pathlib
 import random
 import subprocess
 import time
+
+import stored_policies
 
 from cbtest import rpc, testing
 from cbtest.beanstalk import Refused
@@ -57,17 +60,21 @@ def make_job(c, job):
 
 
 def fill(c):
-    for _ in range(GONE_BEFORE):
+    for _ in range(GONE_BEFORE - stored_policies.FIRST_IDS):
         c.delete(c.put(b"gone"))
     for job in JOBS:
         make_job(c, job)
     c.pause_tube("paused", MAX)
     c.use("default")
-    for _ in range(GONE_LARGE):
+    for _ in range(GONE_LARGE - stored_policies.LAST_IDS):
         c.ask(f"delete-here {c.put(bytes(LARGE))}", "DELETED")  # the log then holds the newest operation
 
 
-def look(c, pause=range(MAX, MAX + 1)):
+def has_level(path, level):
+    return path.name.startswith("level-") and int(path.name.split("-")[1].split(".")[0]) >= level
+
+
+def look(c, path, pause=range(MAX, MAX + 1)):
     for number, job in enumerate(JOBS, GONE_BEFORE + 1):
         equal(c.peek(number), (number, job.body), "a job")
         if job.tube == "held":
@@ -76,7 +83,8 @@ def look(c, pause=range(MAX, MAX + 1)):
         wanted = {"tube": job.tube, "state": job.state, "pri": job.pri, "delay": job.delay, "ttr": job.ttr, **job.numbers}
         equal({key: stats[key] for key in wanted}, wanted, f"job {number}")
     counts = [c.stats()[f"current-jobs-{state}"] for state in ("ready", "reserved", "delayed", "buried")]
-    equal(counts, [sum(j.state == "ready" for j in JOBS), 0, 5, 5], "jobs by state")
+    ready = sum(j.state == "ready" for j in JOBS) + (stored_policies.READY if has_level(path, 6) else 0)
+    equal(counts, [ready, 0, 5, 5], "jobs by state")
     check(c.stats_tube("paused")["pause"] in pause, "the pause has changed")
 
 
@@ -127,7 +135,7 @@ def go_on_with(options, path):
     c = stored_cluster(options, "stored", path)
     with c:
         client = c.client()
-        look(client)
+        look(client, path)
         for name in c.names:  # one may start later than the others
             until(f"{name} has no files that nobody reads", 20,
                   lambda: not any(f.startswith(("snapshot-", "metadata")) for f in files(c, name)))
@@ -136,9 +144,11 @@ def go_on_with(options, path):
         c.kill(*c.names)
         c.start(*c.names)  # from files of both
         client = c.client()
-        look(client)
-        if path.name.startswith(("level-3", "level-4")):
+        look(client, path)
+        if has_level(path, 3):
             look_at_level_3(c)
+        if has_level(path, 6):
+            stored_policies.use(c, NEXT_ID)
         use(client)
 
 
@@ -153,7 +163,7 @@ def one_node_of_it_is_recovered(options):
         c.tool("recover", "--data-dir", c.dir / "n1", "--yes", *flags)
         c.names = ["n1"]
         with c:
-            look(c.client(), pause=range(MAX // 2, MAX + 1))  # what is left of it
+            look(c.client(), path, pause=range(MAX // 2, MAX + 1))  # what is left of it
 
 
 def kill_at_its_first_start(c, name, rng):
@@ -172,20 +182,27 @@ def kill_at_its_first_start(c, name, rng):
 
 def it_is_killed_at_its_first_start(options):
     rng = random.Random(options.seed)
+    path = STORED / "first-release.tar.xz"
     for _ in range(options.rounds):
-        c = stored_cluster(options, "stored-kill", STORED / "first-release.tar.xz")
+        c = stored_cluster(options, "stored-kill", path)
         kills = [kill_at_its_first_start(c, name, rng) for name in c.names * 2]
         say(f"new and missing files after each kill: {kills}")
         with c:
-            look(c.client())
+            look(c.client(), path)
 
 
 def make(options):
-    with stored_cluster(options, "make") as c:
+    """The nodes' wall clocks are decades ahead, so that no window of a policy ends while the archive is in use."""
+    c = stored_cluster(options, "make")
+    for name in c.names:
+        c.env[name] = {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME": "+30y",
+                       "FAKETIME_DONT_FAKE_MONOTONIC": 1}
+    with c:
         fill_level_3(c)
+        stored_policies.fill_first(c)
         fill(c.client())
-        for name in c.names:
-            c.kill(name)
+        stored_policies.fill_last(c)
+        c.kill(*c.names)
         tar = subprocess.run(["tar", "-cS", "--exclude=ballast", "--sort=name", "--owner=0", "--group=0", "-C", c.dir, *c.names],
                              stdout=subprocess.PIPE, check=True).stdout
     (STORED / f"{options.make}.tar.xz").write_bytes(lzma.compress(tar, preset=9 | lzma.PRESET_EXTREME))

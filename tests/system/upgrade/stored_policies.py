@@ -1,0 +1,81 @@
+"""The part of a stored cluster that needs feature level 6: what stored.py --make adds, and how it must behave later."""
+
+import select
+
+from cbtest.cluster import PATIENCE_S
+from cbtest.testing import check, equal, until
+
+LONGEST = "3660d"
+POLICIES = {
+    "once": [f"dedup-window={LONGEST}"],
+    "resent": [f"resend-window={LONGEST}"],
+    "latest": ["unique=json:id", "on-duplicate=update"],
+    "lost": ["unique=body"],
+    "slow": ["rate=1/5s"],
+}
+REMEMBERED, IN_DOUBT, RECEIVED, WAITING, ABANDONED = range(1, 6)
+FIRST_IDS, LAST_IDS = 5, 2  # the job ids that fill_first and fill_last take
+READY = 2  # WAITING and ABANDONED
+
+
+def put(c, tube, body):
+    with c.client() as client:
+        client.use(tube)
+        return client.put(body)
+
+
+def put_unread(c, body):
+    """Returns a client whose reply has arrived. Closing it resets the connection."""
+    client = c.client()
+    client.use("resent")
+    client.send(b"put 1000 0 120 %d\r\n%s\r\n" % (len(body), body))
+    check(select.select([client.sock], [], [], PATIENCE_S)[0], "no reply to a put")
+    return client
+
+
+def delete_resent(c, count):
+    with c.client() as client:
+        client.use("resent")
+        for _ in range(count):
+            client.delete(client.peek_state("ready")[0])
+
+
+def fill_first(c):
+    """These reach the database."""
+    for pattern, keys in POLICIES.items():
+        c.tool("policy", "set", pattern, *keys, c.via_nodes)
+    put(c, "once", b"remembered")
+    put_unread(c, b"in doubt").close()
+    put(c, "resent", b"received")
+    put(c, "latest", b'{"id":1,"v":1}')
+    equal(put(c, "lost", b"abandoned"), ABANDONED, "the last of the first ids")
+    with c.client() as worker:
+        for job in REMEMBERED, IN_DOUBT, RECEIVED:
+            worker.delete(job)
+        worker.reserve_job(ABANDONED)
+    with c.client() as client:
+        until("the worker's end", PATIENCE_S, lambda: client.stats_job(ABANDONED)["state"] == "ready")
+
+
+def fill_last(c):
+    """These are at the end of the log. One connection stays open, so its put is in doubt once its session ends."""
+    put_unread(c, b"reset").close()
+    c.cleanup.enter_context(put_unread(c, b"open"))
+    delete_resent(c, LAST_IDS)
+
+
+def use(c, next_id):
+    """`next_id` followed the stored ids."""
+    equal(put(c, "once", b"remembered"), REMEMBERED, "the id from dedup-window")
+    resent = [put(c, "resent", body) for body in (b"in doubt", b"reset", b"open")]
+    equal(resent, [IN_DOUBT, next_id - 2, next_id - 1], "the ids from resend-window")
+    check(put(c, "resent", b"received") > next_id, "a put whose reply was received absorbed another")
+    check(put(c, "lost", b"abandoned") > next_id, "an abandoned job absorbed a put")
+    equal(put(c, "latest", b'{"id":1,"v":2}'), WAITING, "the id from unique")
+    with c.client() as client:
+        equal(client.peek(WAITING)[1], b'{"id":1,"v":2}', "the updated body")
+        put(c, "slow", b"first")
+        put(c, "slow", b"second")
+        client.watch_only(["slow"])
+        replies = [words[0] for words, _ in client.pipelined([b"reserve-with-timeout 0", b"reserve-with-timeout 2"])]
+        equal(replies, ["RESERVED", "TIMED_OUT"], "two reserves within the rate's period")
