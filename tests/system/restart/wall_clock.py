@@ -48,7 +48,7 @@ class Timed:
         stats = self.start()
         passed, most = HOUR_S - stats["time-left"], time.monotonic() - self.before
         equal(stats["state"], "delayed", "the job's state")
-        check(least - 1 <= passed <= most + 1, f"{passed} s passed on the cluster clock, but {least:.1f} to {most:.1f} s really")
+        check(least - 1 <= passed <= most + 1, f"the cluster counted {passed} s instead of {least:.1f} to {most:.1f}")
 
 
 def a_single_node(options):
