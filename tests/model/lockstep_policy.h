@@ -5,7 +5,8 @@
 #include "common/base/cb_rng.h"
 #include "model/model.h"
 
-/* Appends a set for these tubes. Now and then it has a cycle of dead-letter tubes, or a key above `level`. */
+/* Appends a set for these tubes. Now and then it has a cycle of dead-letter tubes, or a key above
+ * `level`. */
 void lockstep_policies(struct cb_rng *rng,
                        const struct cb_span *tubes,
                        uint32_t n_tubes,

@@ -2,8 +2,9 @@
  * read transaction, when the proposer wants to send them; what has come is kept for a while. The
  * loop and the machine never wait for one.
  *
- * A body that is gone is no error to a read: its job was deleted or got a new body meanwhile. One that an
- * unacknowledged result carries is in the store: otherwise the store is not what was written. */
+ * A body that is gone is no error to a read: its job was deleted or got a new body meanwhile. One
+ * that an unacknowledged result carries is in the store: otherwise the store is not what was
+ * written. */
 #include <inttypes.h>
 
 #include "common/base/cb_mem.h"

@@ -174,8 +174,8 @@ struct jsm_wait {
     bool has_deadline;
     uint64_t request;
     uint64_t arrival; /* earlier arrivals are served first */
-    uint64_t
-        deadline_ns; /* without `has_deadline`: 0, or the time of DEADLINE_SOON (jsm_wait_overtake) */
+    /* Without `has_deadline` it is 0, or the time of DEADLINE_SOON (jsm_wait_overtake). */
+    uint64_t deadline_ns;
 };
 
 struct jsm_conn {
@@ -532,7 +532,7 @@ void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_
 void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max);
 /* Ends the wait with this outcome. */
 void jsm_wait_end(struct jsm_conn *c, enum jsm_outcome outcome);
-/* A command on a held job is about to run ahead of the reserve, so its reply waits for the reserve's.
+/* A command on a held job is about to run ahead of the reserve, and its reply will wait for that.
  * Ends the wait no later than it would have ended without that command. */
 void jsm_wait_overtake(struct jsm_conn *c);
 /* Enters the wait of `c`, whose fields are set, in the tubes that it watches. */

@@ -23,7 +23,7 @@ static inline void jsm_load_stored(const struct jsm_load *l, struct jsm_stored *
     s->in_store = true;
 }
 
-/* Reads what jsm_request_encode wrote. A connection that has ended or is unknown fails the reader. */
+/* Reads what jsm_request_encode wrote. An ended or unknown connection fails the reader. */
 struct jsm_conn *jsm_load_request(struct jsm_load *l, uint64_t *request);
 
 /* ---- jsm_load_job.c: false when the record is not sound ---- */

@@ -287,8 +287,8 @@ static void build(struct proposer *p, uint64_t now_ns)
     add_level(p);
     add_acks(p);
     add_counts(p);
-    /* A request must not overtake a note: its connection's tubes may be newer. Nor must the end of a
-     * session, which would put the last put of a cleanly closed connection in doubt. */
+    /* A request must not overtake a note: its connection's tubes may be newer. Nor must the end of
+     * a session, which would put the last put of a cleanly closed connection in doubt. */
     p->is_full = !prop_notes_propose(p);
     if (!p->is_full) {
         add_expires(p);

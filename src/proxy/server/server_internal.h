@@ -92,7 +92,7 @@ bool server_socket_peer(int fd, bool is_unix, char out[static CB_ADDRESS_MAX]);
 
 /* Returns true if the socket has an error, which this clears. */
 bool server_socket_take_error(int fd);
-/* Returns the bytes written to a TCP socket that the peer has not acknowledged, also after a reset. */
+/* Returns the written bytes that a TCP socket's peer has not acknowledged, also after a reset. */
 size_t server_socket_unacknowledged(int fd);
 
 /* --- server_conn.c --- */
