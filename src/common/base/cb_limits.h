@@ -63,6 +63,8 @@
 #define CB_PROXY_PROFILE_MAX (4 * CB_KIB)
 /* Connections of one session; a proxy has fewer descriptors than that. */
 #define CB_CONNS_PER_SESSION_MAX 1000000
+/* Tubes that one connection watches. They are stored in one record. */
+#define CB_WATCHES_MAX 250000
 /* Results a session has not acknowledged: beyond it its waiters get no grants (design D3). */
 #define CB_RESULTS_UNACKED_MAX 65536
 #define CB_RESULT_BYTES_UNACKED_MAX (64 * CB_MIB)

@@ -314,6 +314,11 @@ uint64_t jsm_read_policies_version(const struct jsm *m);
 const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index);
 /* Returns how many jobs have extras. */
 uint64_t jsm_read_extras_count(const struct jsm *m);
+/* Returns the steps that a request would take to visit its connection's watches. The state machine
+ * cannot defer a request, so the leader must limit their sum in an entry. */
+uint32_t jsm_read_request_steps(const struct jsm *m, const struct jsm_item *item);
+/* Returns false if that is 0 for every request. */
+bool jsm_has_costly_requests(const struct jsm *m);
 /* Returns how many puts dedup-window and resend-window remember. */
 uint64_t jsm_read_resend_count(const struct jsm *m);
 

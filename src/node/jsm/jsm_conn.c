@@ -1,4 +1,5 @@
 /* Connections of clients: the tube they use, the tubes they watch, what they hold. */
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_window.h"
 
@@ -62,16 +63,33 @@ void jsm_conn_destroy(struct jsm_conn *c)
     cb_free(c);
 }
 
+static uint32_t varint_size(uint64_t v)
+{
+    uint32_t size = 1;
+    while ((v >>= 7) != 0) {
+        size++;
+    }
+    return size;
+}
+
+/* The last watch moves into the hole. That is beanstalkd's order of watches, and of dying tubes. */
+static void remove_watch(struct jsm_conn *c, struct jsm_watch *w)
+{
+    struct jsm_tube *t = w->tube;
+    t->machine->n_wide -= c->n_watches == JSM_WATCHES_PER_STEP;
+    c->watches[w->place] = c->watches[--c->n_watches];
+    c->watches[w->place]->place = w->place;
+    c->watch_bytes -= varint_size(t->id);
+    cb_free(w);
+    t->n_watching--;
+    jsm_tube_end_if_unused(t);
+}
+
 static void leave_tubes(struct jsm_conn *c)
 {
+    jsm_conn_charge_watches(c);
     while (c->n_watches > 0) {
-        /* The first goes, the last takes its place: the order in which beanstalkd's tubes die. */
-        struct jsm_watch *w = c->watches[0];
-        struct jsm_tube *t = w->tube;
-        c->watches[0] = c->watches[--c->n_watches];
-        cb_free(w);
-        t->n_watching--;
-        jsm_tube_end_if_unused(t);
+        remove_watch(c, c->watches[0]);
     }
     struct jsm_tube *used = c->used;
     used->n_using--;
@@ -170,37 +188,53 @@ void jsm_conn_watch(struct jsm_conn *c, struct jsm_tube *t)
         return;
     }
     struct jsm_watch *w = cb_malloc(sizeof(*w));
-    *w = (struct jsm_watch){.conn = c, .tube = t};
+    *w = (struct jsm_watch){.conn = c, .tube = t, .place = c->n_watches};
     cb_heap_node_init(&w->node);
+    cb_list_init(&w->parked);
     if (c->n_watches == c->watches_cap) {
         c->watches_cap = c->watches_cap == 0 ? 1 : c->watches_cap * 2;
         c->watches = cb_realloc(c->watches, c->watches_cap * sizeof(struct jsm_watch *));
     }
     c->watches[c->n_watches++] = w;
+    c->watch_bytes += varint_size(t->id);
+    t->machine->n_wide += c->n_watches == JSM_WATCHES_PER_STEP;
     map_added(c);
     t->n_watching++;
     jsm_mark(t->machine, &c->stored);
 }
 
+bool jsm_conn_may_watch_more(const struct jsm_conn *c)
+{
+    /* Older releases have no limit, and exit when the record outgrows the store. Refusing only
+     * there keeps their results, and lets this release replay the log that stopped them. */
+    enum { OTHER_FIELDS_MAX = 128 + CB_PEER_MAX };
+    return c->session->machine->level >= JSM_LEVEL_RECEIPTS
+               ? c->n_watches < CB_WATCHES_MAX
+               : c->watch_bytes + OTHER_FIELDS_MAX < CB_STORE_VALUE_MAX;
+}
+
+uint32_t jsm_conn_watch_steps(const struct jsm_conn *c)
+{
+    return c->session->machine->level >= JSM_LEVEL_RECEIPTS ? c->n_watches / JSM_WATCHES_PER_STEP
+                                                            : 0;
+}
+
+void jsm_conn_charge_watches(const struct jsm_conn *c)
+{
+    struct jsm *m = c->session->machine;
+    m->steps = (uint32_t)cb_excess(m->steps, jsm_conn_watch_steps(c));
+}
+
 void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w)
 {
     CB_ASSERT(!c->wait.active && c->n_watches > 1);
-    struct jsm_tube *t = w->tube;
-    uint32_t i = 0;
-    while (c->watches[i] != w) {
-        i++;
-    }
     if (c->n_watches > JSM_WATCH_SCAN_MAX + 1) {
-        (void)cb_map_remove(&c->watch_by_tube, t->id); /* above the limit each watch is in it */
+        (void)cb_map_remove(&c->watch_by_tube, w->tube->id); /* above the limit each is in it */
     } else {
         cb_map_fini(&c->watch_by_tube);
     }
-    /* beanstalkd's list order: the last one moves into the hole. */
-    c->watches[i] = c->watches[--c->n_watches];
-    cb_free(w);
-    t->n_watching--;
-    jsm_mark(t->machine, &c->stored);
-    jsm_tube_end_if_unused(t);
+    jsm_mark(c->session->machine, &c->stored);
+    remove_watch(c, w);
 }
 
 void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes)
@@ -219,7 +253,11 @@ void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes)
             jsm_conn_ignore(c, c->watches[i]);
         }
     }
-    memcpy(c->watches, watches, c->n_watches * sizeof(struct jsm_watch *));
+    CB_ASSERT(c->n_watches == tubes->n_watched);
+    for (uint32_t i = 0; i < tubes->n_watched; i++) {
+        c->watches[i] = watches[i];
+        watches[i]->place = i;
+    }
     jsm_mark(m, &c->stored);
 }
 

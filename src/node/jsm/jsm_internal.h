@@ -41,6 +41,8 @@
 #define JSM_MATCH_STEPS 4
 /* Above this many watched tubes a connection finds one by map instead of by scan. */
 #define JSM_WATCH_SCAN_MAX 16
+/* Visiting this many watches of a connection costs one step. */
+#define JSM_WATCHES_PER_STEP 32
 
 /* ---- what lies in the store ---- */
 
@@ -166,7 +168,9 @@ struct jsm_watch {
     struct jsm_conn *conn;
     struct jsm_tube *tube;
     struct cb_heap_node node; /* in tube->waiters while the connection waits */
-    uint64_t order;           /* there: by arrival, who may not be served behind all others */
+    uint64_t order;           /* there: by arrival, but behind all others while it is parked */
+    struct cb_list parked;    /* in session->parked */
+    uint32_t place;           /* in conn->watches */
 };
 
 struct jsm_wait {
@@ -189,6 +193,7 @@ struct jsm_conn {
     struct jsm_watch **watches; /* in list order */
     uint32_t n_watches;
     uint32_t watches_cap;
+    uint32_t watch_bytes;        /* that they take in its record */
     struct cb_map watch_by_tube; /* tube id -> watch; used above JSM_WATCH_SCAN_MAX */
     struct cb_heap held;         /* reserved jobs by deadline, id */
     struct jsm_wait wait;
@@ -267,6 +272,7 @@ struct jsm_session {
     uint64_t touched_at; /* index of the entry that touched it last */
     struct cb_list conns;
     struct cb_list hidden; /* connections, as jsm_conn.is_hidden */
+    struct cb_list parked; /* watches that were passed over because it gets no jobs */
     struct cb_map conn_by_number;
     uint32_t n_conns;
     uint64_t n_held;               /* by connections that have not ended */
@@ -331,6 +337,7 @@ struct jsm {
     struct cb_map sessions_by_id;
     uint32_t n_sessions;
     uint64_t n_conns, n_producers, n_workers, n_waiting;
+    uint64_t n_wide;      /* connections whose watches cost a step */
     struct cb_list ended; /* sessions with a handback */
     struct cb_heap due;   /* timers */
 
@@ -431,6 +438,12 @@ void jsm_conn_destroy(struct jsm_conn *c);
 void jsm_conn_use(struct jsm_conn *c, struct jsm_tube *t);
 struct jsm_watch *jsm_conn_find_watch(const struct jsm_conn *c, const struct jsm_tube *t);
 void jsm_conn_watch(struct jsm_conn *c, struct jsm_tube *t);
+/* Returns false if it has reached the limit of watches. */
+bool jsm_conn_may_watch_more(const struct jsm_conn *c);
+/* Returns the steps that an entry is charged for a visit of its watches. */
+uint32_t jsm_conn_watch_steps(const struct jsm_conn *c);
+/* Takes these from the entry's steps, as far as there are any. */
+void jsm_conn_charge_watches(const struct jsm_conn *c);
 void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w);
 void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes);
 void jsm_conn_set_peer(struct jsm_conn *c, struct cb_span peer);
@@ -542,7 +555,9 @@ void jsm_wait_leave(struct jsm_conn *c);
 /* The job became ready in its tube: it goes to the longest waiter, if one may have it. */
 void jsm_offer(struct jsm_job *j);
 /* The longest waiter that may be served; NULL when there is none. */
-struct jsm_conn *jsm_first_waiter(const struct jsm_tube *t);
+struct jsm_conn *jsm_first_waiter(struct jsm_tube *t);
+/* The session gets jobs again: returns its parked watches to their places in line. */
+void jsm_waiters_unpark(struct jsm_session *s);
 /* Matches ready jobs and waiters of the unmatched tubes, a step each, as long as there are some. */
 void jsm_match(struct jsm *m);
 /* Others that wait in a tube of this connection are to be served first. */

@@ -16,7 +16,15 @@ static void answer(struct jsm_conn *c, uint64_t request, enum jsm_outcome outcom
 
 static void watch(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
-    jsm_conn_watch(c, jsm_tube_get_or_make(c->session->machine, cmd->tube));
+    struct jsm *m = c->session->machine;
+    if (!jsm_conn_may_watch_more(c)) {
+        const struct jsm_tube *t = jsm_tube_find(m, cmd->tube);
+        if (t == NULL || jsm_conn_find_watch(c, t) == NULL) {
+            answer(c, request, JSM_OUT_OF_MEMORY);
+            return;
+        }
+    }
+    jsm_conn_watch(c, jsm_tube_get_or_make(m, cmd->tube));
     jsm_result(c, request, JSM_WATCHING, 0, c->n_watches, NULL);
 }
 

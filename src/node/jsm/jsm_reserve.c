@@ -20,10 +20,8 @@ void jsm_wait_enter(struct jsm_conn *c)
 {
     struct jsm *m = c->session->machine;
     CB_ASSERT(c->wait.active);
-    /* No arrival number has this bit. */
-    uint64_t behind = jsm_session_gets_jobs(c->session) ? 0 : UINT64_C(1) << 63;
     for (uint32_t i = 0; i < c->n_watches; i++) {
-        c->watches[i]->order = behind | c->wait.arrival;
+        c->watches[i]->order = c->wait.arrival;
         cb_heap_insert(&c->watches[i]->tube->waiters, &c->watches[i]->node);
     }
     m->n_waiting++;
@@ -34,8 +32,10 @@ void jsm_wait_leave(struct jsm_conn *c)
     CB_ASSERT(c->wait.active);
     for (uint32_t i = 0; i < c->n_watches; i++) {
         cb_heap_remove(&c->watches[i]->tube->waiters, &c->watches[i]->node);
+        cb_list_remove(&c->watches[i]->parked);
     }
     c->session->machine->n_waiting--;
+    jsm_conn_charge_watches(c);
 }
 
 static void stop_waiting(struct jsm_conn *c)
@@ -75,14 +75,42 @@ static void grant_waiter(struct jsm_conn *c, struct jsm_job *j)
     jsm_grant(c, request, j);
 }
 
-struct jsm_conn *jsm_first_waiter(const struct jsm_tube *t)
+static void set_order(struct jsm_watch *w, uint64_t order)
 {
-    struct cb_heap_node *n = cb_heap_top(&t->waiters);
-    if (n == NULL || !jsm_tube_is_open(t)) {
+    cb_heap_remove(&w->tube->waiters, &w->node);
+    w->order = order;
+    cb_heap_insert(&w->tube->waiters, &w->node);
+}
+
+/* Every failover detaches every session, so its watches are parked only when they are in the way.
+ * Which ones are parked differs between members, and has no effect on any result. */
+struct jsm_conn *jsm_first_waiter(struct jsm_tube *t)
+{
+    const uint64_t behind_all = UINT64_MAX;
+    if (t->waiters.len == 0 || !jsm_tube_is_open(t)) {
         return NULL;
     }
-    struct jsm_conn *c = CB_CONTAINER(n, struct jsm_watch, node)->conn;
-    return jsm_session_gets_jobs(c->session) ? c : NULL;
+    for (;;) {
+        struct jsm_watch *w = CB_CONTAINER(cb_heap_top(&t->waiters), struct jsm_watch, node);
+        if (w->order == behind_all) {
+            return NULL;
+        }
+        if (jsm_session_gets_jobs(w->conn->session)) {
+            return w->conn;
+        }
+        set_order(w, behind_all);
+        cb_list_push_back(&w->conn->session->parked, &w->parked);
+    }
+}
+
+void jsm_waiters_unpark(struct jsm_session *s)
+{
+    struct cb_list *link;
+    while ((link = cb_list_first(&s->parked)) != NULL) {
+        struct jsm_watch *w = CB_CONTAINER(link, struct jsm_watch, parked);
+        cb_list_remove(link);
+        set_order(w, w->conn->wait.arrival);
+    }
 }
 
 void jsm_offer(struct jsm_job *j)
@@ -96,9 +124,13 @@ void jsm_offer(struct jsm_job *j)
         return;
     }
     struct jsm_conn *c = jsm_first_waiter(j->tube);
-    if (c != NULL && jsm_must_queue(c)) {
+    if (c == NULL) {
+        return;
+    }
+    bool is_too_costly = j->tube->machine->steps == 0 && jsm_conn_watch_steps(c) > 0;
+    if (is_too_costly || jsm_must_queue(c)) {
         jsm_tube_note(j->tube); /* a better one may wait for it in another tube */
-    } else if (c != NULL) {
+    } else {
         grant_waiter(c, j);
     }
 }
@@ -126,6 +158,7 @@ static bool match_one(struct jsm_tube *t)
     }
     struct jsm_job *j = best_job(c);
     if (jsm_is_overdue(j)) {
+        jsm_conn_charge_watches(c);
         jsm_expire(t->machine, j->id);
     } else {
         grant_waiter(c, j);
@@ -149,13 +182,34 @@ void jsm_match(struct jsm *m)
 bool jsm_must_queue(const struct jsm_conn *c)
 {
     const struct jsm *m = c->session->machine;
-    for (uint32_t i = 0; m->unmatched.len > 0 && i < c->n_watches; i++) {
-        const struct jsm_tube *t = c->watches[i]->tube;
-        if (cb_heap_node_is_in(&t->unmatched) && jsm_tube_is_open(t)) {
+    bool are_fewer = m->unmatched.len < c->n_watches; /* the shorter list is searched */
+    for (uint32_t i = 0; i < cb_min(m->unmatched.len, c->n_watches); i++) {
+        const struct jsm_tube *t =
+            are_fewer ? CB_CONTAINER(m->unmatched.nodes[i], struct jsm_tube, unmatched)
+                      : c->watches[i]->tube;
+        bool is_in_both =
+            are_fewer ? jsm_conn_find_watch(c, t) != NULL : cb_heap_node_is_in(&t->unmatched);
+        if (is_in_both && jsm_tube_is_open(t)) {
             return true;
         }
     }
     return false;
+}
+
+bool jsm_has_costly_requests(const struct jsm *m)
+{
+    return m->n_wide > 0;
+}
+
+uint32_t jsm_read_request_steps(const struct jsm *m, const struct jsm_item *item)
+{
+    enum cb_op op = item->command.op;
+    bool visits_watches = op == CB_OP_RESERVE || op == CB_OP_RESERVE_WITH_TIMEOUT ||
+                          op == CB_OP_RESERVE_AHEAD || op == CB_OP_CONN_HALF_CLOSE ||
+                          op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP;
+    const struct jsm_conn *c =
+        visits_watches ? jsm_read_conn(m, item->session, item->command.conn) : NULL;
+    return c != NULL ? c->n_watches / JSM_WATCHES_PER_STEP : 0;
 }
 
 /* A held job has at most a second left. */

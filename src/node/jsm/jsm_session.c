@@ -21,6 +21,7 @@ jsm_session_create(struct jsm *m, uint64_t id, struct cb_span name, struct cb_sp
     }
     cb_list_init(&s->conns);
     cb_list_init(&s->hidden);
+    cb_list_init(&s->parked);
     cb_map_init(&s->conn_by_number);
     cb_list_push_back(&m->sessions, &s->link);
     cb_map_put(&m->sessions_by_id, id, s);
@@ -85,40 +86,42 @@ static bool is_over(const struct jsm_session *s, uint64_t share)
            s->kept_bytes > CB_RESULT_BYTES_UNACKED_MAX / share;
 }
 
-/* The key of its waiters changes: blocked ones sort behind all others, keeping their arrival order.
- */
 static void set_gate(struct jsm_session *s, bool *flag, bool value)
 {
-    CB_LIST_FOREACH(it, &s->conns)
-    {
-        struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
-        if (c->wait.active) {
-            jsm_wait_leave(c);
-        }
-    }
     *flag = value;
     jsm_mark(s->machine, &s->stored);
+    if (jsm_session_gets_jobs(s)) {
+        jsm_waiters_unpark(s);
+    }
     CB_LIST_FOREACH(it, &s->conns)
     {
         struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
         if (c->wait.active) {
-            jsm_wait_enter(c);
             jsm_conn_update_timer(c);
         }
     }
 }
 
-/* Its waiters may be served again. */
+/* Its waiters may be served again. Many workers can watch the same tubes, so after as many watches
+ * as there are tubes it is cheaper to check every tube. */
 static void serve_waiters(struct jsm_session *s)
 {
+    struct jsm *m = s->machine;
+    uint64_t n_visits = 0;
+    bool checks_all = false;
     CB_LIST_FOREACH(it, &s->conns)
     {
         const struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
-        for (uint32_t i = 0; c->wait.active && i < c->n_watches; i++) {
+        n_visits += c->wait.active ? c->n_watches : 0;
+        checks_all = n_visits > m->n_tubes && m->level >= JSM_LEVEL_RECEIPTS;
+        for (uint32_t i = 0; c->wait.active && !checks_all && i < c->n_watches; i++) {
             jsm_tube_note(c->watches[i]->tube);
         }
     }
-    jsm_match(s->machine);
+    for (uint32_t i = 0; checks_all && i < m->n_tubes; i++) {
+        jsm_tube_note(m->tubes[i]);
+    }
+    jsm_match(m);
 }
 
 void jsm_session_detach(struct jsm_session *s, bool detached)
@@ -266,10 +269,12 @@ void jsm_session_finish(struct jsm_session *s)
 void jsm_session_end(struct jsm_session *s)
 {
     struct jsm *m = s->machine;
+    uint64_t steps = s->n_held + s->n_conns;
     /* Its own waiters must not be granted what its connections give back. */
     CB_LIST_FOREACH(it, &s->conns)
     {
         struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
+        steps += jsm_conn_watch_steps(c);
         if (c->wait.active) {
             jsm_wait_leave(c);
             c->wait.active = false;
@@ -277,7 +282,7 @@ void jsm_session_end(struct jsm_session *s)
         }
         jsm_resend_doubt(c);
     }
-    bool at_once = s->n_held + s->n_conns <= m->steps;
+    bool at_once = steps <= m->steps;
     if (at_once) {
         m->steps -= s->n_conns;
         CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)

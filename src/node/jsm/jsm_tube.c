@@ -137,8 +137,8 @@ void jsm_tube_set_unmatched(struct jsm_tube *t)
 
 void jsm_tube_note(struct jsm_tube *t)
 {
-    if (!cb_heap_node_is_in(&t->unmatched) && jsm_first_waiter(t) != NULL &&
-        jsm_tube_best(t) != NULL) {
+    if (!cb_heap_node_is_in(&t->unmatched) && jsm_tube_best(t) != NULL &&
+        jsm_first_waiter(t) != NULL) {
         jsm_tube_set_unmatched(t);
     }
 }

@@ -3,6 +3,7 @@
 #include "node/proposer/prop_internal.h"
 
 #include "common/base/cb_assert.h"
+#include "node/entry/entry_decoder.h"
 
 /* Of one session, before the next one has its turn. */
 #define TURN_BYTES (8 * CB_KIB)
@@ -230,20 +231,32 @@ static bool has_room(const struct proposer *p, size_t len, bool alone)
     return alone || entry_builder_size(&p->builder) + len <= limit;
 }
 
+static uint32_t steps_of(const struct proposer *p, struct cb_span encoded)
+{
+    struct jsm_item item;
+    if (!jsm_has_costly_requests(p->machine)) {
+        return 0;
+    }
+    entry_item_decode(encoded, &item);
+    return jsm_read_request_steps(p->machine, &item);
+}
+
 /* Round robin over the sessions; who is next when the entry is full is first in the next one. */
 static void add_requests(struct proposer *p)
 {
     bool alone = true;
+    uint32_t steps = 0;
     struct cb_list *it;
     while ((it = cb_list_first(&p->queued)) != NULL) {
         struct prop_session *s = CB_CONTAINER(it, struct prop_session, queued);
         size_t taken = 0;
         while (cb_list_is_linked(&s->queued) && taken < TURN_BYTES) {
             struct cb_span item = prop_session_head(s);
-            if (!has_room(p, item.len, alone)) {
+            if (!has_room(p, item.len, alone) || steps >= CB_DUE_PER_ENTRY_MAX) {
                 p->is_full = true;
                 return;
             }
+            steps += steps_of(p, item);
             if (!prop_refuse_add(p, item)) {
                 entry_builder_add_encoded(&p->builder, item);
             }
