@@ -75,7 +75,8 @@ static bool needs_entry(const struct proposer *p, uint64_t now_ns)
     if (!p->is_serving) {
         return false; /* RESUME stands alone */
     }
-    return !cb_list_is_empty(&p->queued) || !cb_list_is_empty(&p->opening) || p->n_expiring > 0 ||
+    bool has_requests = !cb_list_is_empty(&p->queued) && p->order.hold_ns == 0;
+    return has_requests || !cb_list_is_empty(&p->opening) || p->n_expiring > 0 ||
            (p->reads_need_entry && p->reads_batch > p->batch) || p->ack_is_urgent ||
            p->clock_begins || limits_differ(p) || space_differs(p) || p->level > level_told(p) ||
            is_due(p, now_ns) || counts_due_ns(p) <= now_ns || p->notes.wanted > p->notes.proposed ||
@@ -241,34 +242,54 @@ static uint32_t steps_of(const struct proposer *p, struct cb_span encoded)
     return jsm_read_request_steps(p->machine, &item);
 }
 
-/* Round robin over the sessions; who is next when the entry is full is first in the next one. */
-static void add_requests(struct proposer *p)
+/* The requests in the entry that is being built. */
+struct filling {
+    size_t bytes;
+    uint32_t steps;
+};
+
+/* Moves the session's first item into the entry. Returns false if the entry is full. */
+static bool add_request(struct proposer *p, struct prop_session *s, struct filling *f)
 {
-    bool alone = true;
-    uint32_t steps = 0;
+    struct cb_span item = prop_session_head(s);
+    if (!has_room(p, item.len, f->bytes == 0) || f->steps >= CB_DUE_PER_ENTRY_MAX) {
+        return false;
+    }
+    if (!prop_refuse_add(p, item)) {
+        entry_builder_add_encoded(&p->builder, item);
+    }
+    f->steps += steps_of(p, item);
+    f->bytes += item.len;
+    prop_delay_taken(p, prop_session_pop(s));
+    return true;
+}
+
+/* Round robin over the sessions; who is next when the entry is full is first in the next one.
+ * Returns false if it is full. */
+static bool add_requests(struct proposer *p)
+{
+    struct filling f = {0};
+    struct prop_session *s;
+    while ((s = prop_order_first(p)) != NULL) {
+        if (!add_request(p, s, &f)) {
+            return false;
+        }
+    }
     struct cb_list *it;
     while ((it = cb_list_first(&p->queued)) != NULL) {
-        struct prop_session *s = CB_CONTAINER(it, struct prop_session, queued);
-        size_t taken = 0;
-        while (cb_list_is_linked(&s->queued) && taken < TURN_BYTES) {
-            struct cb_span item = prop_session_head(s);
-            if (!has_room(p, item.len, alone) || steps >= CB_DUE_PER_ENTRY_MAX) {
-                p->is_full = true;
-                return;
+        s = CB_CONTAINER(it, struct prop_session, queued);
+        size_t turn_end = f.bytes + TURN_BYTES;
+        while (cb_list_is_linked(&s->queued) && f.bytes < turn_end) {
+            if (!add_request(p, s, &f)) {
+                return false;
             }
-            steps += steps_of(p, item);
-            if (!prop_refuse_add(p, item)) {
-                entry_builder_add_encoded(&p->builder, item);
-            }
-            alone = false;
-            taken += item.len;
-            prop_delay_taken(p, prop_session_pop(s));
         }
         if (cb_list_is_linked(&s->queued)) {
             cb_list_remove(&s->queued);
             cb_list_push_back(&p->queued, &s->queued);
         }
     }
+    return true;
 }
 
 static void resume_reading(struct proposer *p)
@@ -307,7 +328,7 @@ static void build(struct proposer *p, uint64_t now_ns)
         add_expires(p);
         add_open(p);
         add_overdue(p, now_ns);
-        add_requests(p);
+        p->is_full = p->order.hold_ns == 0 && !add_requests(p);
     }
     resume_reading(p);
 }
@@ -401,6 +422,7 @@ void prop_batch_run(struct proposer *p)
         return;
     }
     uint64_t now = prop_boottime(p);
+    prop_order_check(p, now);
     propose_what_waits(p, now);
     if (!prop_confirm_run(p, now)) {
         p->reads_need_entry = true;
@@ -443,6 +465,8 @@ void prop_batch_reset(struct proposer *p)
     p->applied_batch = 0;
     p->chore_batch = 0;
     prop_notes_reset(p);
+    cb_buf_fini(&p->order.marks);
+    p->order.hold_ns = 0;
     p->reads_batch = 0;
     p->reads_need_entry = false;
     p->confirmed = p->round; /* none is open: an answer that is late tells nothing */
@@ -470,6 +494,7 @@ static uint64_t next_entry_ns(const struct proposer *p)
         return JSM_NEVER; /* an entry applied or records stored are turns of their own */
     }
     uint64_t next = p->is_serving ? earlier(p->lease_check_ns, counts_due_ns(p)) : JSM_NEVER;
+    next = p->order.hold_ns != 0 ? earlier(next, p->order.hold_ns) : next;
     uint64_t due = p->is_serving ? jsm_next_due_ns(p->machine) : JSM_NEVER;
     due = p->n_flights > 0 && p->last_stamp_ns >= due ? JSM_NEVER : due;
     due = p->is_serving ? earlier(due, chore_due_ns(p)) : due;

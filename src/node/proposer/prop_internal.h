@@ -26,6 +26,8 @@ struct prop_session {
     bool has_left;          /* it expires because its proxy has stopped cleanly */
     bool is_detached;       /* once its queued items are applied */
     struct cb_buf items;    /* not yet proposed, each behind its u32 length */
+    uint64_t pushed_bytes;  /* to `items`, ever */
+    uint64_t marked_bytes;  /* of those, the ones whose place prop_order.c has fixed */
     uint64_t next_request;  /* all below are applied, in the log or in `items` */
     uint64_t acked;         /* results that the proxy has, */
     uint64_t ack_proposed;  /* ...of these in an entry already, */
@@ -113,6 +115,11 @@ struct prop_notes {
     uint64_t scrape_ns; /* CLOCK_BOOTTIME from which a scrape may cause an entry again */
 };
 
+struct prop_order {
+    struct cb_buf marks; /* oldest first */
+    uint64_t hold_ns;    /* CLOCK_BOOTTIME until which requests wait for other proxies; 0: none */
+};
+
 /* A sample of prop_delay.c. */
 struct prop_delay {
     uint64_t since_ns;     /* CLOCK_BOOTTIME */
@@ -164,6 +171,7 @@ struct proposer {
     uint64_t freeing_batch; /* the last entry that may bring the state within the job limits */
     uint64_t chore_batch;   /* the last entry that expired jobs or did other chores of policies */
     struct prop_notes notes;
+    struct prop_order order;
     struct prop_delay delay;
     uint32_t level;          /* all members understand it; 0: nobody has said so in this term... */
     uint32_t level_proposed; /* ...and this the log was told */
@@ -217,6 +225,17 @@ void prop_session_heard(struct proposer *p, struct prop_session *s, bool is_rese
 void prop_session_leave(struct proposer *p, struct prop_session *s);
 /* Marks whose leases ended, detaches silent sessions, and finds when to look again. */
 void prop_session_check_leases(struct proposer *p, uint64_t now_ns);
+
+/* ---- prop_order.c ---- */
+
+/* This node begins to serve. */
+void prop_order_begin(struct proposer *p);
+/* Ends the hold once all proxies have resent their requests, or its time is over. */
+void prop_order_check(struct proposer *p, uint64_t now_ns);
+/* A request with this op was appended to the session's queue. */
+void prop_order_pushed(struct proposer *p, struct prop_session *s, enum cb_op op);
+/* Returns the session whose first item must be proposed next, or NULL if they may take turns. */
+struct prop_session *prop_order_first(struct proposer *p);
 
 /* ---- prop_attach.c ---- */
 

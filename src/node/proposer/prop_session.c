@@ -69,6 +69,7 @@ void prop_session_push(struct proposer *p, struct prop_session *s, const struct 
     entry_item_encode(&s->items, item);
     uint64_t len = cb_buf_len(&s->items) - before - ITEM_PREFIX;
     cb_store_le(s->items.base + s->items.start + before, len, ITEM_PREFIX);
+    s->pushed_bytes += ITEM_PREFIX + len;
     if (!cb_list_is_linked(&s->queued)) {
         cb_list_push_back(&p->queued, &s->queued);
     }

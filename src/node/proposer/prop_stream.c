@@ -135,6 +135,7 @@ take_request(struct proposer *p, struct proposer_stream *st, const struct wire_r
         return false;
     }
     prop_session_push(p, s, &item);
+    prop_order_pushed(p, s, r->command.op);
     s->next_request++;
     st->expect = 0;
     p->counters.requests++;

@@ -155,6 +155,7 @@ static void serve(struct proposer *p)
         return;
     }
     p->is_serving = true;
+    prop_order_begin(p);
     if (!p->clock_begins) {
         clock_applied(p, p->term, PROP_CLOCK_OWN); /* it goes on from RESUME */
     }

@@ -178,6 +178,7 @@ struct engine_link {
     uint64_t probe_seq;     /* the message whose confirmation is awaited for the lease; 0: none */
     uint64_t probe_ns;
     uint64_t next_send;  /* number of the request to send next */
+    uint64_t last_close; /* the last request that reports the end of a client's input */
     uint64_t resend_end; /* the last number that existed when the stream attached */
     bool resent;         /* the node was told that all of these were sent */
     uint64_t expect_seq; /* an EXPECT about messages before this one was already followed */

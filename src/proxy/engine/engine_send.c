@@ -25,11 +25,13 @@ static bool has_requests(const struct engine *e)
 }
 
 /* The leader makes two entries at a time of what is not much: a third small message would only wait
- * there, so what gathers here meanwhile shares it. */
+ * there, so what gathers here meanwhile shares it. A close does not wait, because it must reach the
+ * leader before the resend that its client makes through another proxy. */
 static bool holds_back(const struct engine *e)
 {
     const struct engine_link *l = &e->link;
     return l->resent && l->seq - l->confirmed_seq >= UNCONFIRMED_MAX &&
+           l->last_close < l->next_send &&
            engine_queue_next(&e->queue) - l->next_send < FULL_REQUESTS;
 }
 

@@ -30,6 +30,9 @@ engine_request(struct engine_client *c, const struct cb_command *command, struct
     of_conn.conn = c->conn;
     c->last_request = engine_queue_add(&c->engine->queue, &of_conn, body);
     engine_queue_get(&c->engine->queue, c->last_request)->taken_ns = c->engine->now_ns;
+    if (command->op == CB_OP_CONN_HALF_CLOSE || command->op == CB_OP_CONN_DOUBT) {
+        c->engine->link.last_close = c->last_request;
+    }
     return c->last_request;
 }
 

@@ -1,0 +1,84 @@
+/* Keeps a resent put behind the failure that caused it (ADR 26).
+ *
+ * resend-window recognizes a resend only if the first put and the close of its connection are
+ * earlier in the log. Sessions take turns, so a resend through another proxy could get ahead of
+ * both. Two rules prevent that, and both apply only while a policy has resend-window. */
+#include "node/proposer/prop_internal.h"
+
+/* How long a new leader waits for the other proxies. They retry within 300 ms. */
+#define REATTACH_NS (400 * CB_NS_PER_MS)
+
+/* The items of a session below this offset go before all that are not marked, or marked later. */
+struct mark {
+    uint64_t session;
+    uint64_t offset;
+};
+
+static bool has_resend_window(const struct proposer *p)
+{
+    const struct cb_policies *set = jsm_read_policies(p->machine);
+    for (uint32_t i = 0; i < set->n; i++) {
+        if (cb_policy_get(&set->all[i], CB_POLICY_RESEND_WINDOW) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_mark(struct proposer *p, struct prop_session *s)
+{
+    if (s->marked_bytes < s->pushed_bytes) {
+        const struct mark mark = {.session = s->id, .offset = s->pushed_bytes};
+        s->marked_bytes = s->pushed_bytes;
+        cb_buf_append(&p->order.marks, &mark, sizeof(mark));
+    }
+}
+
+void prop_order_pushed(struct proposer *p, struct prop_session *s, enum cb_op op)
+{
+    if ((op != CB_OP_CONN_HALF_CLOSE && op != CB_OP_CONN_DOUBT) || !has_resend_window(p)) {
+        return;
+    }
+    add_mark(p, s);
+    /* The others follow, or a proxy that keeps closing connections would starve them. */
+    CB_LIST_FOREACH(it, &p->queued)
+    {
+        add_mark(p, CB_CONTAINER(it, struct prop_session, queued));
+    }
+}
+
+struct prop_session *prop_order_first(struct proposer *p)
+{
+    while (cb_buf_len(&p->order.marks) > 0) {
+        struct mark mark;
+        memcpy(&mark, cb_buf_span(&p->order.marks).ptr, sizeof(mark));
+        struct prop_session *s =
+            mark.session == 0 ? &p->operator_queue : prop_session_get(p, mark.session);
+        if (s != NULL && s->pushed_bytes - cb_buf_len(&s->items) < mark.offset) {
+            return s;
+        }
+        cb_buf_consume(&p->order.marks, sizeof(mark));
+    }
+    return NULL;
+}
+
+void prop_order_begin(struct proposer *p)
+{
+    p->order.hold_ns = has_resend_window(p) ? prop_boottime(p) + REATTACH_NS : 0;
+}
+
+void prop_order_check(struct proposer *p, uint64_t now_ns)
+{
+    if (p->order.hold_ns == 0) {
+        return;
+    }
+    bool are_all_back = true;
+    CB_LIST_FOREACH(it, &p->sessions)
+    {
+        const struct proposer_stream *st = CB_CONTAINER(it, struct prop_session, link)->stream;
+        are_all_back = are_all_back && st != NULL && st->has_resent;
+    }
+    if (are_all_back || now_ns >= p->order.hold_ns) {
+        p->order.hold_ns = 0;
+    }
+}
