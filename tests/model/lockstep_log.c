@@ -67,6 +67,7 @@ const struct lockstep_profile lockstep_profiles[] = {
      .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 8, [CB_OP_CONN_HALF_CLOSE] = 4,
                  [CB_OP_CONN_ABORT] = 2, [CB_OP_CONN_SET] = 3, [CB_OP_PUT] = 4,
                  [CB_OP_PUT_TRACKED] = 60, [CB_OP_CONN_RECEIVED] = 4, [CB_OP_CONN_DOUBT] = 6,
+                 [CB_OP_PUT_RECEIVED] = 1,
                  [CB_OP_RESERVE] = 6, [CB_OP_RESERVE_WITH_TIMEOUT] = 8, [CB_OP_RESERVE_JOB] = 6,
                  [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_BURY] = 3, [CB_OP_TOUCH] = 2,
                  [CB_OP_KICK] = 2, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1,
@@ -380,7 +381,8 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.ttr = 1;
     }
     if (q.op == CB_OP_RELEASE || q.op == CB_OP_BURY || q.op == CB_OP_DELETE_HERE ||
-        (q.op >= CB_OP_RESERVE_JOB && q.op <= CB_OP_TOUCH) || q.op == CB_OP_KICK_JOB) {
+        q.op == CB_OP_PUT_RECEIVED || (q.op >= CB_OP_RESERVE_JOB && q.op <= CB_OP_TOUCH) ||
+        q.op == CB_OP_KICK_JOB) {
         q.id = pick_job(rng, m, c, q.op);
     }
     return q;

@@ -334,8 +334,13 @@ void model_conn_command(struct model *m,
     if (opens && model_conn(m, s->id, q->conn) == NULL && !model_is_grave(s, q->conn)) {
         model_conn_open(m, s, q->conn);
     }
+    for (uint32_t i = m->n_resends; q->op == CB_OP_PUT_RECEIVED && i-- > 0;) {
+        if (m->resends[i].id == q->id && m->resends[i].is_tracked) {
+            model_forget(m, &m->resends[i]);
+        }
+    }
     struct model_conn *c = model_conn(m, s->id, q->conn);
-    if (c == NULL || q->op == CB_OP_CONN_OPEN) {
+    if (c == NULL || q->op == CB_OP_CONN_OPEN || q->op == CB_OP_PUT_RECEIVED) {
         return;
     }
     if (q->op == CB_OP_CONN_HALF_CLOSE) {

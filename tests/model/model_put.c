@@ -119,7 +119,7 @@ static void supersede(struct model *m, const struct put *p, struct model_job *j)
 {
     count_unique(m, p, CB_ACTION_SUPERSEDED);
     m->n_removed++;
-    model_forget_job(m, j->id, false);
+    model_forget_job(m, j->id, true);
     model_delete_job(m, j);
 }
 
@@ -172,6 +172,20 @@ static void keep(struct model *m, struct put *p, struct model_job *j)
     absorb(m, p, j);
 }
 
+static bool holds_twin(const struct model *m, const struct put *p, const struct model_job *twin)
+{
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        const struct model_job *j = m->jobs[i];
+        if (j->state == JSM_JOB_RESERVED && p->conn != NULL && j->holder == p->conn &&
+            j->tube == p->tube && j->key.ptr != NULL &&
+            cb_span_eq(model_span(j->key), model_span(twin->key)) &&
+            cb_span_eq(model_span(j->key_path), model_span(twin->key_path))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void put_unique(struct model *m, struct put *p)
 {
     const struct cb_policy_value *unique = model_policy(m, p->tube, CB_POLICY_UNIQUE);
@@ -182,9 +196,11 @@ static void put_unique(struct model *m, struct put *p)
         !model_key_of(unique, p->q.body, &key)) {
         count_unique(m, p, CB_ACTION_KEY_MISSING);
     }
-    bool is_live = twin != NULL && !model_is_overdue(m, twin);
+    bool updates = model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL;
+    bool is_live = twin != NULL && !model_is_overdue(m, twin) &&
+                   !(updates && second == NULL && holds_twin(m, p, twin));
     uint64_t growth = is_live ? cb_excess(p->q.body.len, twin->body.len) : 0;
-    if (is_live && model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL) {
+    if (is_live && updates) {
         if (admit(m, p, 0, growth)) {
             update(m, p, twin, second);
         }

@@ -151,6 +151,7 @@ static const struct {
     {"tracked", CB_OP_PUT_TRACKED, "pdtb"},
     {"received", CB_OP_CONN_RECEIVED, "R"},
     {"doubt", CB_OP_CONN_DOUBT, ""},
+    {"put-received", CB_OP_PUT_RECEIVED, "i"},
     {"abort", CB_OP_CONN_ABORT, ""},
     {"put-aged", CB_OP_PUT, "apdtb"},
     {"put-rejected", CB_OP_PUT_REJECTED, ""},

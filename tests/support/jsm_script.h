@@ -4,6 +4,7 @@
  *   c1> reserve                          put: pri delay ttr body; release: id pri delay; ...
  *   c1> half-close                       also close, put-rejected; abort: no job was delivered
  *   c1> tracked 10 0 60 body             PUT_TRACKED; then received or doubt, of all such puts
+ *   c1> put-received 1                   the receipt of a put of an earlier session
  *   c1< RESERVED 1 body                  the next answer of c1, `-` when there is none
  *   +2.5                                 time goes on by 2.5 s and what is due happens
  *   tick                                 an empty entry at the same time

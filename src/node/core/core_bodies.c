@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_errno.h"
 #include "node/core/core_internal.h"
 
 /* How long fetched bodies are kept after the last fetch. */
@@ -211,8 +212,8 @@ static void on_fetched(void *arg)
     c->bodies.fetch = NULL;
     c->bodies.fetched_ns = core_now(c);
     if (f->result != STORE_OK) {
-        core_die(c, "cannot read the bodies of jobs: %s: check the disk and its file system",
-                 f->err.text);
+        core_die(c, "cannot read the bodies of jobs: %s: %s", f->err.text,
+                 cb_errno_advice(f->err.code));
     }
     if (f->generation == c->bodies.generation) { /* else of a state that was replaced */
         for (size_t i = 0; i < f->n; i++) {

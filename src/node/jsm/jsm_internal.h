@@ -246,7 +246,7 @@ struct jsm_windows {
     struct cb_map open_by_name;
     struct cb_map loading;    /* windows by id, until jsm_load_done */
     struct cb_heap by_end;    /* all puts */
-    struct cb_map by_job;     /* one put of each job */
+    struct cb_map by_job;     /* one put of each job and key */
     struct cb_map by_body;    /* the puts of dedup-window */
     struct cb_map candidates; /* heaps of the puts of resend-window that can absorb a resend */
     uint32_t n_open;

@@ -344,6 +344,10 @@ void jsm_request(struct jsm_session *s, uint64_t number, const struct cb_command
         set_conn(s, cmd);
         return;
     }
+    if (cmd->op == CB_OP_PUT_RECEIVED) {
+        jsm_windows_forget_resends(s->machine, cmd->id);
+        return;
+    }
     struct jsm_conn *c = jsm_conn_get(s, cmd->conn);
     if (c == NULL || c->is_hidden) {
         return;

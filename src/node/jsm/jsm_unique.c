@@ -23,11 +23,12 @@ static void reset_attempts(struct jsm_job *j)
     }
 }
 
-/* Deletes a job whose work a newer job of its key will do. */
+/* Deletes a job whose work a newer job of its key will do. A resend of its put is still recognized,
+ * or it would replace the newer body. */
 static void supersede(struct jsm_job *j)
 {
     count(j->tube, CB_ACTION_SUPERSEDED);
-    jsm_windows_forget_job(j->tube->machine, j->id);
+    jsm_windows_forget_body(j->tube->machine, j->id);
     jsm_job_delete(j);
 }
 
@@ -88,10 +89,34 @@ static void update_in_place(struct jsm_put *p, struct jsm_job *j)
     jsm_make_due_in(j, p->delay_ns);
 }
 
+/* Returns true if the put may be a worker's retry of a job that it holds. */
+static bool is_from_holder(const struct jsm_put *p)
+{
+    enum { HELD_MAX = 1024 }; /* limits the work of one put */
+    const struct cb_heap *held = p->conn != NULL ? &p->conn->held : NULL;
+    if (held == NULL || held->len > HELD_MAX) {
+        return held != NULL;
+    }
+    for (uint32_t i = 0; i < held->len; i++) {
+        const struct jsm_job *j = jsm_job_of(held->nodes[i]);
+        if (j->tube == p->tube && cb_span_eq(jsm_extras_get(j).unique_key, p->unique_key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void update(struct jsm_put *p, struct jsm_job *twin)
 {
     /* A release can leave a second job, whose older body must not run after this one. */
     struct jsm_job *second = jsm_unique_find(p->tube, p->unique_key, twin);
+    /* A retry carries an older body than the waiting job, so both must run. */
+    if (second == NULL && is_from_holder(p)) {
+        if (jsm_put_admit(p, 1, p->body.len)) {
+            jsm_put_create(p);
+        }
+        return;
+    }
     if (!jsm_put_admit(p, 0, cb_excess(p->body.len, twin->body->len))) {
         return;
     }

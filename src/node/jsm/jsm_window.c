@@ -33,9 +33,16 @@ static struct cb_span tube_of(const struct jsm_window *w)
     return cb_span(w->tube, w->tube_len);
 }
 
+/* The two keys remember puts of different types, so they must never share a slot of a map. */
+static uint64_t slot_of(uint64_t value, unsigned key)
+{
+    return value << 1 | (key == CB_POLICY_RESEND_WINDOW);
+}
+
+/* Tubes whose hashes collide share a window, which can only make it forget early. */
 static uint64_t name_slot(struct cb_span tube, unsigned key)
 {
-    return cb_hash_seeded(tube.ptr, tube.len, key);
+    return slot_of(cb_hash(tube.ptr, tube.len), key);
 }
 
 static struct jsm_window *
@@ -170,7 +177,7 @@ static struct jsm_tracked *as_tracked(const struct jsm_remembered *r)
 static void add(struct jsm *m, struct jsm_remembered *r, struct jsm_window *w)
 {
     struct jsm_windows *all = &m->windows;
-    struct jsm_remembered *sibling = cb_map_get(&all->by_job, r->id);
+    struct jsm_remembered *sibling = cb_map_get(&all->by_job, slot_of(r->id, w->key));
     jsm_stored_init(&r->stored, w->id == 0 ? JSM_RECORD_OLD_PUT : JSM_RECORD_PUT);
     r->window = w;
     cb_list_push_back(&w->puts, &r->link);
@@ -182,7 +189,7 @@ static void add(struct jsm *m, struct jsm_remembered *r, struct jsm_window *w)
         cb_list_insert_before(&sibling->same_job, &r->same_job);
     } else {
         cb_list_init(&r->same_job);
-        cb_map_put(&all->by_job, r->id, r);
+        cb_map_put(&all->by_job, slot_of(r->id, w->key), r);
     }
     if (w->key == CB_POLICY_DEDUP_WINDOW) {
         cb_map_put(&all->by_body, jsm_digest_slot(r->digest), r);
@@ -191,10 +198,11 @@ static void add(struct jsm *m, struct jsm_remembered *r, struct jsm_window *w)
 
 static void leave_job(struct jsm *m, struct jsm_remembered *r)
 {
-    if (cb_map_get(&m->windows.by_job, r->id) == r) {
-        (void)cb_map_remove(&m->windows.by_job, r->id);
+    uint64_t slot = slot_of(r->id, r->window->key);
+    if (cb_map_get(&m->windows.by_job, slot) == r) {
+        (void)cb_map_remove(&m->windows.by_job, slot);
         if (next_of_job(r) != r) {
-            cb_map_put(&m->windows.by_job, r->id, next_of_job(r));
+            cb_map_put(&m->windows.by_job, slot, next_of_job(r));
         }
     }
     cb_list_remove(&r->same_job);
@@ -294,14 +302,15 @@ bool jsm_remembered_absorbs(const struct jsm_remembered *r,
 
 /* ---- events of jobs ---- */
 
-/* Forgets those of the job's puts for which `keeps` returns false. */
+/* Forgets those of the job's puts under one key for which `keeps` returns false. */
 static void filter_puts(struct jsm *m,
                         uint64_t id,
+                        enum cb_policy_key key,
                         bool (*keeps)(struct jsm_remembered *r, const struct jsm_conn *c),
                         const struct jsm_conn *c)
 {
     struct jsm_remembered *r =
-        m->level >= JSM_LEVEL_RECEIPTS ? cb_map_get(&m->windows.by_job, id) : NULL;
+        m->level >= JSM_LEVEL_RECEIPTS ? cb_map_get(&m->windows.by_job, slot_of(id, key)) : NULL;
     const struct cb_list *last = r != NULL ? r->same_job.prev : NULL;
     while (r != NULL) {
         struct jsm_remembered *next = &r->same_job != last ? next_of_job(r) : NULL;
@@ -312,20 +321,20 @@ static void filter_puts(struct jsm *m,
     }
 }
 
-void jsm_windows_forget_job(struct jsm *m, uint64_t id)
-{
-    filter_puts(m, id, NULL, NULL);
-}
-
-static bool is_of_resend_window(struct jsm_remembered *r, const struct jsm_conn *c)
-{
-    (void)c;
-    return as_tracked(r) != NULL;
-}
-
 void jsm_windows_forget_body(struct jsm *m, uint64_t id)
 {
-    filter_puts(m, id, is_of_resend_window, NULL);
+    filter_puts(m, id, CB_POLICY_DEDUP_WINDOW, NULL, NULL);
+}
+
+void jsm_windows_forget_resends(struct jsm *m, uint64_t id)
+{
+    filter_puts(m, id, CB_POLICY_RESEND_WINDOW, NULL, NULL);
+}
+
+void jsm_windows_forget_job(struct jsm *m, uint64_t id)
+{
+    jsm_windows_forget_body(m, id);
+    jsm_windows_forget_resends(m, id);
 }
 
 static bool add_late(struct jsm_remembered *r, const struct jsm_conn *c)
@@ -344,7 +353,8 @@ static bool add_late(struct jsm_remembered *r, const struct jsm_conn *c)
 
 void jsm_windows_note_timeout(const struct jsm_job *j)
 {
-    filter_puts(j->tube->machine, j->id, add_late, j->holder);
+    filter_puts(j->tube->machine, j->id, CB_POLICY_DEDUP_WINDOW, add_late, j->holder);
+    filter_puts(j->tube->machine, j->id, CB_POLICY_RESEND_WINDOW, add_late, j->holder);
 }
 
 /* ---- the table ---- */

@@ -29,7 +29,7 @@ struct jsm_remembered {
     uint64_t put_ns, until_ns;
     struct jsm_window *window;
     struct cb_list link;      /* in its window */
-    struct cb_list same_job;  /* a ring of the puts with this id */
+    struct cb_list same_job;  /* a ring of the puts with this id and key */
     uint64_t *late;           /* the seq of each connection whose TTR for the job expired */
     struct cb_heap_node node; /* in jsm_windows.by_end */
     uint8_t n_late;
@@ -79,7 +79,9 @@ bool jsm_remembered_absorbs(const struct jsm_remembered *r,
                             const struct jsm_conn *c);
 /* The job's work will not be done, so an equal put is new work. */
 void jsm_windows_forget_job(struct jsm *m, uint64_t id);
-/* The job has a new body, so dedup-window must accept the old one again. */
+/* Some client has this id, so none of its puts will be resent. */
+void jsm_windows_forget_resends(struct jsm *m, uint64_t id);
+/* A newer body replaces the job's, so dedup-window must accept the old one again. */
 void jsm_windows_forget_body(struct jsm *m, uint64_t id);
 /* The TTR of this reserved job expires. */
 void jsm_windows_note_timeout(const struct jsm_job *j);

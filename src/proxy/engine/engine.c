@@ -51,6 +51,7 @@ void engine_destroy(struct engine *e)
     cb_map_fini(&e->by_conn);
     cb_map_fini(&e->by_read);
     cb_buf_fini(&e->profile);
+    cb_buf_fini(&e->received_jobs);
     wire_to_node_fini(&e->message);
     free_const(e->config.name);
     free_const(e->config.address);

@@ -195,6 +195,7 @@ void engine_answer_result(struct engine_client *c,
     struct cb_buf *out = begin(c, s);
     enum bs_reply word = word_of((enum wire_outcome)engine_overtake_result(c, s, r));
     s->request = r->request;
+    s->job = r->id;
     s->reply = r->outcome == WIRE_RESERVED                    ? ENGINE_REPLY_GRANT
                : r->outcome == WIRE_INSERTED && r->count != 0 ? ENGINE_REPLY_PUT
                                                               : ENGINE_REPLY_OTHER;

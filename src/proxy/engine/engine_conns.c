@@ -102,11 +102,12 @@ static void tell_end(struct engine_client *c, uint64_t undelivered)
     (void)engine_request(c, &command, NULL);
 }
 
-/* The end of a connection that holds no job and waits for nothing can go as a note. */
+/* The end of a connection that holds no job and waits for nothing can go as a note. After a
+ * half-close a standby may wait for it. */
 static bool may_note_end(const struct engine_client *c)
 {
     const struct engine *e = c->engine;
-    return e->has_notes && !e->quiescing && !e->stopping && !c->is_worker &&
+    return e->has_notes && !e->quiescing && !e->stopping && !c->is_worker && !c->half_closed &&
            engine_client_is_applied(c) && first_undelivered(c) == 0;
 }
 
@@ -114,6 +115,9 @@ void engine_conn_end(struct engine_client *c, bool tell, bool flush)
 {
     struct engine *e = c->engine;
     uint64_t undelivered = tell ? engine_receipt_close(c, flush) : 0;
+    if (!tell) {
+        engine_receipt_abandon(c);
+    }
     bool is_noted = may_note_end(c);
     engine_conn_reserves(c);
     if (!c->is_known) {

@@ -65,6 +65,7 @@ struct engine_slot {
     uint32_t outcome, count;      /* a note: its result, which waits for the leader's word */
     uint32_t timeout_s;           /* DEFERRED */
     enum engine_reply_kind reply; /* ANSWERED */
+    uint64_t job;                 /* ANSWERED: the id in the reply */
     struct cb_buf text;           /* ANSWERED: the answer; before, for `use`: the tube */
 };
 
@@ -229,15 +230,16 @@ struct engine {
     size_t unacked_bytes;
     uint32_t counts[WIRE_COUNTER_COUNT];
     bool has_counts;
-    struct wire_levels levels; /* from the leader; zeroed if it has sent none */
-    uint32_t revision;         /* of the protocol at the last node that attached; 0 before */
-    struct wire_conns conns;   /* `after` is set when they are sent */
-    bool conns_changed;        /* since they were */
-    uint64_t conns_due_ns;     /* then they are worth a message of their own; 0: not set */
-    uint64_t passed_conn;      /* the last of conns.passed */
-    bool has_notes;            /* the cluster has the feature level of CONN_SET */
-    bool has_receipts;         /* ...and that of PUT_TRACKED */
-    struct cb_list lingering;  /* clients whose close waits for the fate of their replies */
+    struct wire_levels levels;   /* from the leader; zeroed if it has sent none */
+    uint32_t revision;           /* of the protocol at the last node that attached; 0 before */
+    struct wire_conns conns;     /* `after` is set when they are sent */
+    bool conns_changed;          /* since they were */
+    uint64_t conns_due_ns;       /* then they are worth a message of their own; 0: not set */
+    uint64_t passed_conn;        /* the last of conns.passed */
+    bool has_notes;              /* the cluster has the feature level of CONN_SET */
+    bool has_receipts;           /* ...and that of PUT_TRACKED */
+    struct cb_buf received_jobs; /* the ids of the latest puts whose replies were received */
+    struct cb_list lingering;    /* clients whose close waits for the fate of their replies */
     uint64_t linger_poll_ns;
     uint64_t crash_ns; /* when a worker last disconnected with a job; 0: none has */
     /* Connections whose end no request has told yet; the first `n_closed_sent` went as notes. */
@@ -366,6 +368,10 @@ bool engine_receipt_lingers(struct engine_client *c);
 /* Reports the puts of a closing client that are in doubt. Returns the request of the first reply
  * with a job that did not reach the client, or 0. */
 uint64_t engine_receipt_close(struct engine_client *c, bool flush);
+/* Its session has ended, so its close cannot be reported. */
+void engine_receipt_abandon(struct engine_client *c);
+/* Begins a new session with the receipts that the old one may not have reported. */
+void engine_receipts_repeat(struct engine *e);
 void engine_receipt_fini(struct engine_client *c);
 void engine_receipts_tick(struct engine *e);
 uint64_t engine_receipts_wake_ns(const struct engine *e);

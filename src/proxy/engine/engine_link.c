@@ -237,6 +237,7 @@ static void lose_session(struct engine *e, const struct wire_attached *a)
     uint32_t closed = engine_abort_all(e, false);
     note(e, ENGINE_NOTE_SESSION_LOST, closed, "");
     engine_session_reset(e, a->session, a->last_request, a->last_result);
+    engine_receipts_repeat(e);
 }
 
 void engine_link_forget(struct engine *e)

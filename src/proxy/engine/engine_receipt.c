@@ -21,6 +21,7 @@
 struct reply {
     uint64_t request;
     uint64_t end; /* offset in the client's output */
+    uint64_t job; /* of a put; 0 after a handover */
 };
 
 static size_t count(const struct cb_buf *list)
@@ -46,8 +47,21 @@ static uint64_t remove_up_to(struct cb_buf *list, uint64_t offset)
     return request;
 }
 
-static void receive_puts(struct engine_receipts *r, uint64_t offset)
+/* The report of a receipt is lost if the session ends first, so the latest ones are kept. */
+static void keep_receipt(struct engine *e, uint64_t job)
 {
+    if (cb_buf_len(&e->received_jobs) == CB_OPEN_PUTS_MAX * sizeof(job)) {
+        cb_buf_consume(&e->received_jobs, sizeof(job));
+    }
+    cb_buf_append(&e->received_jobs, &job, sizeof(job));
+}
+
+static void receive_puts(struct engine_client *c, uint64_t offset)
+{
+    struct engine_receipts *r = &c->receipts;
+    for (size_t i = 0; i < count(&r->puts) && reply_at(&r->puts, i).end <= offset; i++) {
+        keep_receipt(c->engine, reply_at(&r->puts, i).job);
+    }
     uint64_t request = remove_up_to(&r->puts, offset);
     r->received_below = request != 0 ? request + 1 : r->received_below;
 }
@@ -71,6 +85,9 @@ void engine_receipt_adapt(const struct engine *e, struct cb_command *command)
         command->position = 0;
     } else if (command->op == CB_OP_CONN_DOUBT && !e->has_receipts) {
         *command = (struct cb_command){.op = CB_OP_CONN_OPEN, .conn = command->conn}; /* a no-op */
+    } else if (command->op == CB_OP_PUT_RECEIVED && !e->has_receipts) {
+        *command =
+            (struct cb_command){.op = CB_OP_CONN_CLOSE, .conn = command->conn}; /* the same */
     }
 }
 
@@ -80,11 +97,11 @@ void engine_receipt_expect(struct engine_client *c, const struct engine_slot *s,
 {
     struct engine_receipts *r = &c->receipts;
     const struct engine *e = c->engine;
-    const struct reply reply = {.request = s->request, .end = r->output_end + len};
+    const struct reply reply = {.request = s->request, .end = r->output_end + len, .job = s->job};
     r->n_unanswered -= s->op == BS_OP_PUT && s->request != 0;
     if (s->reply == ENGINE_REPLY_PUT) {
         if (count(&r->puts) == REPLIES_MAX) {
-            receive_puts(r, reply_at(&r->puts, 0).end);
+            receive_puts(c, reply_at(&r->puts, 0).end);
         }
         cb_buf_append(&r->puts, &reply, sizeof(reply));
     } else if (s->reply == ENGINE_REPLY_GRANT) {
@@ -105,7 +122,7 @@ void engine_receipt_input(struct engine_client *c)
     if (cb_buf_len(&c->in) > 0 || c->parser.state != BS_AT_LINE || c->parser.line_len > 0) {
         return;
     }
-    receive_puts(r, written_end(c));
+    receive_puts(c, written_end(c));
     /* The last command of a dying worker can cross a job, so the kernel still decides on that. */
     (void)remove_up_to(&r->grants, r->written_at_input);
     r->written_at_input = written_end(c);
@@ -204,7 +221,7 @@ uint64_t engine_receipt_close(struct engine_client *c, bool flush)
                                    : written_end(c);
     /* After a reset, a reply that arrived may have been discarded unread. */
     if (!d.was_reset) {
-        receive_puts(r, arrived);
+        receive_puts(c, arrived);
     }
     if (engine_receipt_is_open(c)) {
         report(c, CB_OP_CONN_DOUBT);
@@ -217,6 +234,23 @@ uint64_t engine_receipt_close(struct engine_client *c, bool flush)
         c->engine->crash_ns = c->engine->now_ns;
     }
     return engine_client_has_job(c) ? undelivered : 0;
+}
+
+void engine_receipt_abandon(struct engine_client *c)
+{
+    if (!delivery_of(c).was_reset) {
+        receive_puts(c, written_end(c));
+    }
+}
+
+void engine_receipts_repeat(struct engine *e)
+{
+    const struct cb_span jobs = cb_buf_span(&e->received_jobs);
+    struct cb_command command = {.op = CB_OP_PUT_RECEIVED, .conn = CB_ID_MAX}; /* of no client */
+    for (size_t at = 0; at < jobs.len; at += sizeof(command.id)) {
+        memcpy(&command.id, jobs.ptr + at, sizeof(command.id));
+        (void)engine_queue_add(&e->queue, &command, NULL);
+    }
 }
 
 void engine_receipt_fini(struct engine_client *c)

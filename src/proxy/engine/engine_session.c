@@ -17,7 +17,7 @@ bool engine_is_of_conn_life(uint32_t op)
 {
     return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE ||
            op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP || op == CB_OP_CONN_SET ||
-           op == CB_OP_CONN_RECEIVED || op == CB_OP_CONN_DOUBT;
+           op == CB_OP_CONN_RECEIVED || op == CB_OP_CONN_DOUBT || op == CB_OP_PUT_RECEIVED;
 }
 
 uint64_t

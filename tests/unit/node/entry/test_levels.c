@@ -32,7 +32,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0xe8a648827e1e356d, 0x76145243c1e5481b, 0x4e16c6e1577e16c5, 0x71ba3fb4c66c73c8},
+    [6] = {0xd7afdd430fd447a9, 0xd572d739cc37036d, 0xc237e17b69a3ca28, 0xb8a25ef414a58d14},
 };
 
 struct run {

@@ -1,5 +1,7 @@
 /* resend-window absorbs a put only after a failed connection, and both windows forget a put whose
  * work would otherwise be lost. The machine is reloaded from its records after every step. */
+#include <stdio.h>
+
 #include "common/base/cb_limits.h"
 #include "unit/node/jsm/policy_rig.h"
 
@@ -42,6 +44,41 @@ static void a_put_in_doubt_absorbs_one_equal_put(void **state)
                            "d2> tracked 0 0 5 a => INSERTED 1; d2> doubt; d2> close\n"
                            "d3> tracked 0 0 5 a => INSERTED 1; d3> tracked 0 0 5 a => INSERTED 6");
     assert_int_equal(counted(*state, 0, CB_ACTION_RESEND), 2);
+}
+
+static void a_receipt_can_follow_the_end_of_its_session(void **state)
+{
+    set(*state, RESEND);
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; c2> tracked 0 0 5 b; expire p1\n"
+                           "d1> put-received 1; d1> tracked 0 0 5 a => INSERTED 3\n"
+                           "d1> tracked 0 0 5 b => INSERTED 2");
+}
+
+static void a_resend_does_not_replace_the_job_that_superseded_it(void **state)
+{
+    set(*state,
+        POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = TEXT("0"), KEY(ON_DUPLICATE) = N(1)));
+    jsm_script_run(
+        *state, "c1> tracked 0 0 5 [1,old]; c1> doubt; c1> close; d1> reserve; d1> close\n"
+                "c2> tracked 0 0 5 [1,new] => INSERTED 2; c3> tracked 0 0 5 [1,old] => INSERTED 1\n"
+                "d2> reserve => RESERVED 2 [1,new]");
+}
+
+/* Short names that differ in one character collide under hashes that differ only in the seed. */
+static void many_tubes_can_have_both_windows(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    jsm_script_run(s, "level 6");
+    set(s, POLICY_OF("*", KEY(RESEND_WINDOW) = N(100), KEY(DEDUP_WINDOW) = N(100)));
+    for (unsigned i = 0; i < 1200; i++) {
+        char line[64];
+        snprintf(line, sizeof(line), "c1> use t%u; c1> tracked 0 0 5 a => INSERTED %u", i, i + 1);
+        jsm_script_run(s, line);
+    }
+    jsm_script_run(s, "c1> doubt; c1> close; +200");
+    assert_int_equal(remembered(s), 0);
+    jsm_script_destroy(s);
 }
 
 static void a_lost_proxy_leaves_its_open_puts_in_doubt_for_the_window(void **state)
@@ -200,28 +237,28 @@ static void a_connection_that_reports_nothing_pays_for_its_own_puts(void **state
     jsm_script_destroy(s);
 }
 
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(equal_puts_stay_separate_without_a_failure, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_put_in_doubt_absorbs_one_equal_put, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_lost_proxy_leaves_its_open_puts_in_doubt_for_the_window,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(a_resend_may_overtake_the_report_of_a_failure, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_put_that_was_no_resend_becomes_a_job_after_all, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_proxy_that_reattaches_does_not_doubt_itself, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_full_tube_keeps_no_standby, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_standby_never_replaces_a_newer_body, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_job_that_will_not_run_is_forgotten, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_worker_can_put_its_own_job_again, setup, teardown),
-        cmocka_unit_test_setup_teardown(removing_the_key_forgets_that_tube_only, setup, teardown),
-        cmocka_unit_test(puts_of_an_earlier_feature_level_still_match),
-        cmocka_unit_test(a_full_table_evicts_from_the_largest_window),
-        cmocka_unit_test(a_connection_that_reports_nothing_pays_for_its_own_puts),
+        TEST(equal_puts_stay_separate_without_a_failure),
+        TEST(a_put_in_doubt_absorbs_one_equal_put),
+        TEST(a_receipt_can_follow_the_end_of_its_session),
+        TEST(a_resend_does_not_replace_the_job_that_superseded_it),
+        TEST(many_tubes_can_have_both_windows),
+        TEST(a_lost_proxy_leaves_its_open_puts_in_doubt_for_the_window),
+        TEST(a_resend_may_overtake_the_report_of_a_failure),
+        TEST(a_put_that_was_no_resend_becomes_a_job_after_all),
+        TEST(a_proxy_that_reattaches_does_not_doubt_itself),
+        TEST(a_full_tube_keeps_no_standby),
+        TEST(a_standby_never_replaces_a_newer_body),
+        TEST(a_job_that_will_not_run_is_forgotten),
+        TEST(a_worker_can_put_its_own_job_again),
+        TEST(removing_the_key_forgets_that_tube_only),
+        TEST(puts_of_an_earlier_feature_level_still_match),
+        TEST(a_full_table_evicts_from_the_largest_window),
+        TEST(a_connection_that_reports_nothing_pays_for_its_own_puts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

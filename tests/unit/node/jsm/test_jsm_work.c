@@ -35,6 +35,15 @@ static void an_unacknowledged_job_does_not_absorb(void **state)
                    "c1> put 0 0 5 [1]; d1> reserve; d1> abort; c1> put 0 0 5 [1] => INSERTED 2");
 }
 
+static void a_workers_retry_does_not_replace_a_newer_body(void **state)
+{
+    set(*state, POLICY(UPDATE));
+    jsm_script_run(*state,
+                   "c1> put 0 0 5 [1,old]; d1> reserve; c1> put 0 0 5 [1,new] => INSERTED 2\n"
+                   "d1> put 0 0 5 [1,old] => INSERTED 3; d1> delete 1\n"
+                   "d2> reserve => RESERVED 2 [1,new]");
+}
+
 static void waiting_jobs_stay_bounded_while_workers_time_out(void **state)
 {
     set(*state, POLICY(UNIQUE, KEY(BACKOFF) = PAIR(1000, 1000)));
@@ -153,26 +162,25 @@ static void a_delete_runs_while_its_connection_waits(void **state)
                    "d1> reserve; d1> delete 2 => DELETED; +3.5; d1< -; +0.5; d1< DEADLINE_SOON");
 }
 
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_late_delete_does_not_remove_a_later_put, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_unacknowledged_job_does_not_absorb, setup, teardown),
-        cmocka_unit_test_setup_teardown(waiting_jobs_stay_bounded_while_workers_time_out, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(an_absorbed_put_gets_all_attempts, setup, teardown),
-        cmocka_unit_test_setup_teardown(bodies_without_the_field_are_counted, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_update_takes_the_new_body_and_never_postpones, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(an_update_leaves_no_older_body_waiting, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_update_respects_the_cap_and_dedup_window, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(an_inherited_expire_keeps_dead_letters, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_poll_gets_a_fresh_job_behind_overdue_ones, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_kick_starts_the_time, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_delete_runs_while_its_connection_waits, setup, teardown),
-        cmocka_unit_test(every_bulk_kick_kicks_its_number),
+        TEST(a_late_delete_does_not_remove_a_later_put),
+        TEST(an_unacknowledged_job_does_not_absorb),
+        TEST(a_workers_retry_does_not_replace_a_newer_body),
+        TEST(waiting_jobs_stay_bounded_while_workers_time_out),
+        TEST(an_absorbed_put_gets_all_attempts),
+        TEST(bodies_without_the_field_are_counted),
+        TEST(an_update_takes_the_new_body_and_never_postpones),
+        TEST(an_update_leaves_no_older_body_waiting),
+        TEST(an_update_respects_the_cap_and_dedup_window),
+        TEST(an_inherited_expire_keeps_dead_letters),
+        TEST(a_poll_gets_a_fresh_job_behind_overdue_ones),
+        TEST(a_kick_starts_the_time),
+        TEST(every_bulk_kick_kicks_its_number),
+        TEST(a_delete_runs_while_its_connection_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

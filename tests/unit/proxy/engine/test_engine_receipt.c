@@ -182,6 +182,32 @@ static void a_silent_socket_is_closed_without_a_doubt(void **state)
     rig_sends(r, "close flush", "DOUBT");
 }
 
+static void a_new_session_repeats_the_receipts_of_the_lost_one(void **state)
+{
+    struct rig *r = *state;
+    put(r);
+    rig_closed(r, "gone", NULL);
+    rig_flush(r);
+    rig_attached(r, 10, 0, 0);
+    r->reply.has_levels = true;
+    r->reply.levels = (struct wire_levels){.cluster = 6};
+    rig_deliver(r, 1, 0);
+    rig_sends(r, "PUT_RECEIVED", "DOUBT");
+}
+
+static void a_close_is_not_held_back_while_the_leader_is_slow(void **state)
+{
+    struct rig *r = *state;
+    for (int i = 1; i <= 2; i++) {
+        rig_connect(r, i);
+        rig_write(r, i, PUT);
+        rig_sends(r, "PUT_TRACKED", "CLOSE");
+    }
+    rig_write(r, 0, PUT);
+    rig_eof(r, 0);
+    rig_sends(r, "c1 CONN_HALF_CLOSE", "DOUBT");
+}
+
 static void a_handover_keeps_the_open_puts(void **state)
 {
     struct rig *r = *state;
@@ -316,6 +342,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_closed_socket_responds_with_a_reset, setup, teardown),
         cmocka_unit_test_setup_teardown(a_half_closed_socket_acknowledges, setup, teardown),
         cmocka_unit_test_setup_teardown(a_silent_socket_is_closed_without_a_doubt, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_session_repeats_the_receipts_of_the_lost_one, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_close_is_not_held_back_while_the_leader_is_slow, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_handover_keeps_the_open_puts, setup, teardown),
         cmocka_unit_test_setup_teardown(a_job_that_the_host_rejected_is_not_counted, setup,
                                         teardown),
