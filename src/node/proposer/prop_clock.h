@@ -42,7 +42,7 @@
  *
  * A member that restarted without a reboot has a better source than its wall clock: an anchor,
  * which is a reading of the cluster clock at a known CLOCK_BOOTTIME. Its estimate in rule 3 then
- * comes from the anchor. An anchor from before the clock began anew is ignored, like a stamp.
+ * comes from the anchor. An anchor from before the clock restarted is ignored, like a stamp.
  *
  * What a member says is believed up to CB_CLUSTER_CLOCK_MAX: one whose clock is wrong would stamp
  * entries with it when it leads. Where it is over a minute away from this node's wall clock, a line

@@ -33,7 +33,7 @@ struct upkeep_anchor *upkeep_anchor_open(const char *data_dir,
 void upkeep_anchor_close(struct upkeep_anchor *a);
 
 /* Saves `now` if the saved point is from before entry `begun`, with which the cluster clock last
- * began anew, or if the two clocks have drifted apart. Cheap enough for every turn of the loop. */
+ * restarted, or if the two clocks have drifted apart. Cheap enough for every turn of the loop. */
 void upkeep_anchor_keep(struct upkeep_anchor *a,
                         struct uv_loop_s *loop,
                         const struct upkeep_anchor_point *now,

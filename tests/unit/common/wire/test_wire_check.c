@@ -172,6 +172,10 @@ static void results_are_checked(void **state)
     r.id = 0;
     assert_int_equal(decode_result(r), WIRE_BAD_FIELD);
     r = ok;
+    r.count = 1; /* is sent as its flag */
+    assert_int_equal(decode_result(r), WIRE_OK);
+    r = (struct wire_result){.number = 1, .request = 1, .conn = 1, .outcome = WIRE_DELETED};
+    assert_int_equal(decode_result(r), WIRE_OK);
     r.count = 1;
     assert_int_equal(decode_result(r), WIRE_BAD_FIELD);
 }
