@@ -10,7 +10,7 @@
 #include "node/jsm/jsm_internal.h"
 #include "support/jsm_script.h"
 
-enum { WIDE = 4 * JSM_WATCHES_PER_STEP };
+enum { WIDE = 4 * JSM_WATCHES_PER_STEP, BATCH = 2000 };
 
 static int setup(void **state)
 {
@@ -24,37 +24,36 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Applies a command of a connection of p1, and returns its outcome, or 0 if it waits. */
-static enum jsm_outcome request(struct jsm_script *s, const struct cb_command *command)
+/* Lets c1 watch or ignore `n` tubes in one entry. Returns the last outcome. */
+static enum jsm_outcome
+change_watches(struct jsm_script *s, enum cb_op op, unsigned first, unsigned n)
 {
+    static struct jsm_item items[1 + BATCH];
+    static char names[BATCH][16];
+    struct jsm *m = jsm_script_machine(s);
     const uint64_t id = jsm_script_session(s, 1);
-    const struct jsm_session *session = jsm_session_get(jsm_script_machine(s), id);
-    const uint64_t last = jsm_session_last_result(session);
-    const struct jsm_item items[] = {{.kind = JSM_ITEM_ACK, .session = id, .number = last},
-                                     {.kind = JSM_ITEM_REQUEST,
-                                      .session = id,
-                                      .number = jsm_session_last_request(session) + 1,
-                                      .command = *command}};
-    jsm_apply(jsm_script_machine(s), jsm_index(jsm_script_machine(s)) + 1,
-              &(struct jsm_entry){.items = items, .n_items = 2});
-    struct jsm_result result = {0};
-    (void)jsm_session_result(session, last + 1, &result);
+    const struct jsm_session *session = jsm_session_get(m, id);
+    items[0] = (struct jsm_item){
+        .kind = JSM_ITEM_ACK, .session = id, .number = jsm_session_last_result(session)};
+    for (unsigned i = 0; i < n; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "t%u", first + i);
+        items[1 + i] =
+            (struct jsm_item){.kind = JSM_ITEM_REQUEST,
+                              .session = id,
+                              .number = jsm_session_last_request(session) + 1 + i,
+                              .command = {.op = op, .conn = 1, .tube = cb_span_str(names[i])}};
+    }
+    jsm_apply(m, jsm_index(m) + 1, &(struct jsm_entry){.items = items, .n_items = 1 + n});
+    struct jsm_result result;
+    assert_true(jsm_session_result(session, jsm_session_last_result(session), &result));
     return result.outcome;
 }
 
-static enum jsm_outcome change_watch(struct jsm_script *s, enum cb_op op, unsigned tube)
-{
-    char name[16];
-    snprintf(name, sizeof(name), "t%u", tube);
-    return request(s, &(struct cb_command){.op = op, .conn = 1, .tube = cb_span_str(name)});
-}
-
-/* Returns the number of watches that c1 has when one more is refused. */
+/* Returns the number of watches that c1 has when further ones are refused. */
 static uint32_t watch_until_refused(struct jsm_script *s)
 {
-    unsigned n = 1;
-    while (change_watch(s, CB_OP_WATCH, n) == JSM_WATCHING) {
-        assert_true(++n <= CB_STORE_VALUE_MAX / 8);
+    for (unsigned n = 1; change_watches(s, CB_OP_WATCH, n, BATCH) == JSM_WATCHING; n += BATCH) {
+        assert_true(n <= CB_STORE_VALUE_MAX / 8);
     }
     return jsm_read_watched_count(jsm_script_machine(s), jsm_script_session(s, 1), 1);
 }
@@ -74,10 +73,10 @@ static void a_watch_beyond_the_limit_is_refused(void **state)
     jsm_script_run(s, "level 6; c1> use default");
     assert_int_equal(watch_until_refused(s), CB_WATCHES_MAX);
     assert_int_equal(jsm_read_tube_count(jsm_script_machine(s)), CB_WATCHES_MAX);
-    assert_int_equal(change_watch(s, CB_OP_WATCH, CB_WATCHES_MAX), JSM_OUT_OF_MEMORY);
-    assert_int_equal(change_watch(s, CB_OP_WATCH, 7), JSM_WATCHING); /* it has that one */
-    assert_int_equal(change_watch(s, CB_OP_IGNORE, 7), JSM_WATCHING);
-    assert_int_equal(change_watch(s, CB_OP_WATCH, CB_WATCHES_MAX), JSM_WATCHING);
+    assert_int_equal(change_watches(s, CB_OP_WATCH, CB_WATCHES_MAX, 1), JSM_OUT_OF_MEMORY);
+    assert_int_equal(change_watches(s, CB_OP_WATCH, 7, 1), JSM_WATCHING); /* it has that one */
+    assert_int_equal(change_watches(s, CB_OP_IGNORE, 7, 1), JSM_WATCHING);
+    assert_int_equal(change_watches(s, CB_OP_WATCH, CB_WATCHES_MAX, 1), JSM_WATCHING);
 }
 
 static void an_older_log_is_refused_only_what_cannot_be_stored(void **state)
