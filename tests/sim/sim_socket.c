@@ -134,6 +134,15 @@ static void server_read(struct sim_socket *k)
     }
 }
 
+static void note_departure(struct sim_socket *k)
+{
+    if (k->proxy->last_left != k->number) {
+        k->proxy->left_before_ns = k->proxy->left_ns;
+        k->proxy->last_left = k->number;
+    }
+    k->proxy->left_ns = sim_now(k->sim);
+}
+
 static void on_up(void *arg)
 {
     struct piece *p = arg;
@@ -143,10 +152,8 @@ static void on_up(void *arg)
         cb_buf_append(&k->server_unread, cb_buf_span(&p->bytes).ptr, cb_buf_len(&p->bytes));
         k->server_eof |= p->kind == PIECE_EOF;
         k->server_error |= p->kind == PIECE_RESET;
-        if (p->kind != PIECE_BYTES && k->proxy->last_left != k->number) {
-            k->proxy->left_before_ns = k->proxy->left_ns;
-            k->proxy->last_left = k->number;
-            k->proxy->left_ns = sim_now(k->sim);
+        if (p->kind != PIECE_BYTES) {
+            note_departure(k);
         }
         k->delivery->follows_an_end |=
             p->kind == PIECE_RESET && k->proxy->left_before_ns != 0 &&
@@ -364,6 +371,7 @@ static void client_close(void *ctx, void *user, bool flush)
     (void)ctx;
     update(k);
     k->delivery->was_dismissed = !flush;
+    note_departure(k); /* this can be long after its end of input */
     k->server_closes = true;
     k->server_flushes = flush;
     k->server_reads = false;
