@@ -14,7 +14,8 @@ KEYS = "src/common/base/cb_policy.def"
 
 
 def defined_rows(root):
-    keys = re.findall(r'^CB_POLICY_KEY\(\w+,\s*"(.*?)",\s*\w+,\s*\d+,\s*"(.*?)",\s*"(.*?)"\)', (root / KEYS).read_text(), re.M)
+    keys = re.findall(r'^CB_POLICY_KEY\(\w+,\s*"(.*?)",\s*\w+,\s*\d+,\s*"(.*?)",\s*"(.*?)"\)',
+                      (root / KEYS).read_text(), re.M)
     return [f"| `{name}={value}` | {text} |" for name, value, text in
             ([field.replace("|", r"\|") for field in key] for key in keys)]
 

@@ -31,8 +31,10 @@ static size_t count(const struct cb_buf *list)
 
 static struct reply reply_at(const struct cb_buf *list, size_t i)
 {
+    const struct cb_span all = cb_buf_span(list);
     struct reply r;
-    memcpy(&r, cb_buf_span(list).ptr + i * sizeof(r), sizeof(r));
+    CB_ASSERT(all.ptr != NULL);
+    memcpy(&r, all.ptr + i * sizeof(r), sizeof(r));
     return r;
 }
 
