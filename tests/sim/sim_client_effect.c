@@ -179,6 +179,15 @@ static bool may_be_overtaken(const struct sim_client *c)
     return is_found;
 }
 
+/* A release that overtook this reserve can have given it the job, and its reply comes later. */
+static void note_regrant(struct sim_client *c, uint64_t id)
+{
+    for (uint32_t i = 0; i < c->n_sent && c->shared->has_policies; i++) {
+        struct sc_sent *s = &c->sent[(c->sent_first + i) % SC_PIPELINE_MAX];
+        s->may_stay_held |= s->kind == SC_RELEASE && s->id == id;
+    }
+}
+
 static const char *
 reserved(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a, uint64_t now_ns)
 {
@@ -186,6 +195,7 @@ reserved(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
         const char *wrong = job_came(c, s, a);
         if (wrong == NULL) {
             held_begin(c, a->number, now_ns);
+            note_regrant(c, a->number);
         }
         return wrong;
     }
@@ -234,7 +244,9 @@ static const char *
 given_back(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a)
 {
     bool may = sc_held_find(c, s->id) != NULL || (s->kind == SC_BURY && c->shared->has_bury_if);
-    held_end(c, s->id);
+    if (!s->may_stay_held) {
+        held_end(c, s->id);
+    }
     return a->result != HIST_NOT_FOUND && !may ? "it does not hold that job" : NULL;
 }
 
