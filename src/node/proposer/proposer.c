@@ -74,6 +74,7 @@ void proposer_destroy(struct proposer *p)
     }
     prop_call_reset(p);
     prop_notes_reset(p);
+    cb_buf_fini(&p->order.marks);
     cb_map_fini(&p->session_by_id);
     entry_builder_fini(&p->builder);
     wire_to_proxy_fini(&p->message);
