@@ -62,6 +62,7 @@ static struct sc_sent *begin(struct sim_client *c, enum sc_kind kind)
     s->tube = 0;
     s->bound = 0;
     s->id = 0;
+    s->may_stay_held = false;
     s->expect = NULL;
     (void)snprintf(s->line, sizeof s->line, "%s", word_of[kind]);
     return s;
