@@ -179,12 +179,12 @@ static bool may_be_overtaken(const struct sim_client *c)
     return is_found;
 }
 
-/* A release that overtook this reserve can have given it the job, and its reply comes later. */
+/* The job can have come back after a release or bury that overtook this reserve. */
 static void note_regrant(struct sim_client *c, uint64_t id)
 {
     for (uint32_t i = 0; i < c->n_sent && c->shared->has_policies; i++) {
         struct sc_sent *s = &c->sent[(c->sent_first + i) % SC_PIPELINE_MAX];
-        s->may_stay_held |= s->kind == SC_RELEASE && s->id == id;
+        s->may_stay_held |= (s->kind == SC_RELEASE || s->kind == SC_BURY) && s->id == id;
     }
 }
 
