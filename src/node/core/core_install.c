@@ -3,6 +3,7 @@
  * fed, so that two are in memory. */
 #include <inttypes.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 #include "node/core/core_internal.h"
@@ -300,13 +301,21 @@ static bool is_source_only_slow(const struct core_install *in, uint64_t now)
     return report != NULL && report->asked_ns > in->came_ns && now - in->came_ns < SLOW_SOURCE_NS;
 }
 
+/* A leader that has lost the source may need this member for its quorum. */
+static bool is_source_gone(const struct core_install *in, uint64_t now)
+{
+    const struct core_report *report = core_report_of(in->c, in->source);
+    uint64_t heard_ns = cb_max(in->came_ns, report != NULL ? report->asked_ns : 0);
+    return in->source != replica_leader(in->c->replica) && now - heard_ns >= SLOW_SOURCE_NS;
+}
+
 /* The question or its answer was lost. While the cluster has its leader the copy is worth a wait;
  * without, this member is needed, as soon as it can have the state. */
 static void ask_again(struct core_install *in)
 {
     struct core *c = in->c;
     uint64_t now = cb_clock_monotonic_ns(c->env.clock);
-    bool is_kept = in->copy != 0 && now - in->came_ns <= RESUME_NS;
+    bool is_kept = in->copy != 0 && now - in->came_ns <= RESUME_NS && !is_source_gone(in, now);
     in->silent++;
     if (is_kept && (replica_hears_leader(c->replica) || is_source_only_slow(in, now))) {
         wait_for(in, RETRY_NS);
