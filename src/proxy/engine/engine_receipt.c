@@ -53,7 +53,8 @@ static uint64_t remove_up_to(struct cb_buf *list, uint64_t offset)
 static void keep_receipt(struct engine *e, uint64_t job)
 {
     if (cb_buf_len(&e->received_jobs) == CB_OPEN_PUTS_MAX * sizeof(job)) {
-        cb_buf_consume(&e->received_jobs, sizeof(job));
+        /* With space for only one more, every append would copy the entire buffer. */
+        cb_buf_consume(&e->received_jobs, cb_buf_len(&e->received_jobs) / 2);
     }
     cb_buf_append(&e->received_jobs, &job, sizeof(job));
 }
