@@ -73,7 +73,7 @@ int main(int argc, char **argv)
     }
     (void)signal(SIGHUP, SIG_IGN); /* a reload that comes during the start must not end it */
     cb_mem_tune();
-    /* Each connection costs a descriptor, and gRPC's listener does not survive running out. */
+    /* Each connection costs a descriptor. */
     (void)cb_service_raise_descriptor_limit(); /* what it could not raise stays as it was */
     node_run(&options);
 }

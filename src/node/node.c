@@ -28,7 +28,6 @@
 #include "node/upkeep/upkeep_ready.h"
 #include "node/upkeep/upkeep_room.h"
 #include "node/upkeep/upkeep_scrub.h"
-#include "node/upkeep/upkeep_selfcheck.h"
 
 /* For the next leader to take over, and for a worker that has the store. */
 #define HANDOVER_MS 1000
@@ -64,7 +63,6 @@ struct node {
     struct replica_uv *raft; /* NULL until the node takes part */
     struct upkeep_room *room;
     struct upkeep_scrub *scrub;
-    struct upkeep_selfcheck *selfcheck;
     struct upkeep_memory memory;
     struct upkeep_anchor *anchor;
     uv_timer_t upkeep_timer;
@@ -401,7 +399,6 @@ static void stop(struct node *n, const char *why)
     core_state_stop(n->core);
     jobs_stop(n->jobs);
     jobs_admin_stop(&n->admin);
-    upkeep_selfcheck_stop(n->selfcheck);
     poll_for(n, HANDOVER_MS, hand_over);
 }
 
@@ -445,7 +442,7 @@ static void take_ports(struct node *n)
         cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
     }
     rpc_use_tls(n->tls);
-    upkeep_ready_check_port(o->listen_grpc, "gRPC"); /* whose own complaint takes a screen */
+    upkeep_ready_check_port(o->listen_grpc, "gRPC");
     upkeep_ready_check_port(o->listen_raft, "raft, the port after gRPC's");
     if (o->http != NULL && http_open(&n->loop, o->http, report_http, &n->report, &error) == NULL) {
         cb_die("--http: %.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
@@ -571,13 +568,9 @@ static void start_upkeep(struct node *n)
     const struct node_options *o = n->options;
     const struct upkeep_scrub_config scrub = {
         .store = n->dir.store, .clock = n->clock, .data_dir = o->data_dir, .rate = o->scrub_rate};
-    const struct upkeep_selfcheck_config check = {
-        .loop = &n->loop, .rpc = n->rpc, .clock = n->clock, .listen = o->listen_grpc};
     CB_ASSERT(uv_timer_start(&n->upkeep_timer, on_upkeep, UPKEEP_MS, UPKEEP_MS) == 0);
     n->room = upkeep_room_create(&n->loop, o->data_dir);
     n->scrub = upkeep_scrub_start(&scrub);
-    /* It guards gRPC's own listener, which is not used with TLS. */
-    n->selfcheck = n->tls == NULL ? upkeep_selfcheck_start(&check) : NULL;
 }
 
 static bool parse_options(void *options, int argc, char **argv, struct cb_buf *error)
@@ -602,7 +595,7 @@ static void say_ready(struct node *n)
     catch_signal(&n->loop, &n->sigint, SIGINT);
     cb_log(CB_LOG_INFO, "node.listens", "name=%s id=%" PRIu64 " grpc=%s raft=%s", o->name,
            members_identity(n->members)->id, o->listen_grpc, o->listen_raft);
-    upkeep_ready_tell(o->listen_grpc, o->ready_file);
+    upkeep_ready_tell(o->ready_file);
 }
 
 /* Once the members have let this node in, and the disk has room. */

@@ -3,11 +3,12 @@
 #include <errno.h>
 #include <microhttpd.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
-#include "common/sys/cb_listen.h"
+#include "common/sys/cb_acceptor.h"
 
 #define TICK_MS 1000
 #define BACKLOG 128
@@ -16,6 +17,7 @@
 
 struct http {
     struct MHD_Daemon *daemon;
+    struct cb_acceptor *acceptor;
     uv_poll_t poll;
     uv_timer_t timer;
     struct cb_list senders; /* the least recently used first */
@@ -227,8 +229,8 @@ static void point_out_ends(struct http *h)
     }
 }
 
-/* Closes the connections that have been idle longest. At its limit the library accepts nothing,
- * and a liveness probe would time out. */
+/* Closes the connections that have been idle longest. At its limit the library closes new ones,
+ * and a liveness probe would fail. */
 static void evict_idle(struct http *h)
 {
     unsigned count = 0;
@@ -249,8 +251,8 @@ static void evict_idle(struct http *h)
     }
 }
 
-/* The library's descriptor does not show all that it has left to do: half-sent replies, idle
- * connections to close, a listener to take up again after the limit of connections. */
+/* The library's descriptor does not show all that it has left to do: half-sent replies, and idle
+ * connections to close. */
 static void run(struct http *h)
 {
     MHD_UNSIGNED_LONG_LONG ms;
@@ -274,6 +276,19 @@ static void on_tick(uv_timer_t *timer)
     run(timer->data);
 }
 
+static void on_accepted(void *ctx, int fd)
+{
+    struct http *h = ctx;
+    struct sockaddr_storage peer;
+    socklen_t len = sizeof peer;
+    if (getpeername(fd, (struct sockaddr *)&peer, &len) != 0) {
+        (void)close(fd); /* the client has gone */
+        return;
+    }
+    (void)MHD_add_connection(h->daemon, fd, (struct sockaddr *)&peer, len); /* or it closes `fd` */
+    run(h);
+}
+
 static bool open_socket(const char *address, struct cb_listen *out, struct cb_buf *error)
 {
     struct cb_addr a;
@@ -287,7 +302,8 @@ static bool open_socket(const char *address, struct cb_listen *out, struct cb_bu
     return cb_listen_open(out, &a, BACKLOG, error) == CB_LISTEN_OK;
 }
 
-static struct MHD_Daemon *start_daemon(struct http *h, const char *address, struct cb_buf *error)
+static struct MHD_Daemon *
+start_daemon(struct http *h, uv_loop_t *loop, const char *address, struct cb_buf *error)
 {
     struct cb_listen l;
     if (!open_socket(address, &l, error)) {
@@ -295,15 +311,16 @@ static struct MHD_Daemon *start_daemon(struct http *h, const char *address, stru
     }
     CB_ASSERT(cb_listen_where(l.fds[0], h->address));
     errno = 0;
-    struct MHD_Daemon *daemon =
-        MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, on_request, h,
-                         MHD_OPTION_LISTEN_SOCKET, l.fds[0], MHD_OPTION_CONNECTION_LIMIT,
-                         (unsigned)CB_HTTP_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-                         (unsigned)CB_HTTP_TIMEOUT_S, MHD_OPTION_NOTIFY_COMPLETED, on_request_over,
-                         h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
+    struct MHD_Daemon *daemon = MHD_start_daemon(
+        MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL,
+        on_request, h, MHD_OPTION_CONNECTION_LIMIT, (unsigned)CB_HTTP_CONNECTIONS_MAX,
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CB_HTTP_TIMEOUT_S, MHD_OPTION_NOTIFY_COMPLETED,
+        on_request_over, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
     if (daemon == NULL) {
         cb_buf_printf(error, "cannot serve HTTP at %s: %s", address, strerror(errno));
         cb_listen_close(&l);
+    } else {
+        h->acceptor = cb_acceptor_open(loop, &l, on_accepted, h);
     }
     return daemon;
 }
@@ -315,7 +332,7 @@ struct http *http_serve(
     cb_list_init(&h->senders);
     h->handle = handle;
     h->data = data;
-    h->daemon = start_daemon(h, address, error);
+    h->daemon = start_daemon(h, loop, address, error);
     if (h->daemon == NULL) {
         cb_free(h);
         return NULL;
@@ -361,6 +378,7 @@ static void on_closed(uv_handle_t *handle)
 void http_close(struct http *h)
 {
     CB_ASSERT(h->n_unanswered == 0);
+    cb_acceptor_close(h->acceptor);
     uv_close((uv_handle_t *)&h->poll, on_closed);
     uv_close((uv_handle_t *)&h->timer, on_closed);
 }

@@ -123,9 +123,4 @@ void rpc_call_reject(struct rpc *rpc,
 /* The address of the other end of any call, also of one that came through a gate. */
 void rpc_relay_peer(grpc_call *call, char out[static CB_ADDRESS_MAX]);
 
-/* --- rpc_listen.c --- */
-
-/* Why `address` could not be bound, found by trying it again with a plain socket. */
-enum rpc_listen_result rpc_listen_explain(const char *address, struct cb_buf *error);
-
 #endif

@@ -1,9 +1,9 @@
 /* One connection through the gate: its admission, and the identity of its peer. */
 #include <errno.h>
-#include <grpc/grpc_posix.h>
 #include <grpc/support/alloc.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -11,7 +11,6 @@
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_gate.h"
 #include "common/rpc/rpc_pump.h"
-#include "common/rpc/rpc_tcp.h"
 #include "common/sys/cb_log.h"
 #include "common/tls/tls_access.h"
 #include "common/tls/tls_stream.h"
@@ -130,9 +129,7 @@ static void admit(struct rpc_pump *p)
     unlist(r);
     r->is_admitted = true;
     cb_list_push_front(&admitted, &r->link);
-    grpc_server_credentials *none = grpc_insecure_server_credentials_create();
-    grpc_server_add_channel_from_fd(r->gate->server, fd, none);
-    grpc_server_credentials_release(none);
+    rpc_gate_pass(r->gate, fd);
 }
 
 /* --- strangers --- */
@@ -142,26 +139,23 @@ static struct relay *oldest_stranger(const struct rpc_gate *g)
     return CB_CONTAINER(cb_list_first(&g->strangers), struct relay, link);
 }
 
-void rpc_relay_accept(struct rpc_gate *g, uv_stream_t *listener)
+void rpc_relay_accept(struct rpc_gate *g, int fd)
 {
     static const struct rpc_pump_events events = {
         .opened = admit, .ended = on_ended, .closed = on_closed};
-    uv_os_fd_t fd;
     struct relay *r = cb_malloc(sizeof *r);
     *r = (struct relay){.gate = g};
-    rpc_pump_init(&r->pump, listener->loop, &events);
+    rpc_pump_init(&r->pump, rpc_loop(g->rpc), &events);
     g->refs++;
     cb_list_push_back(&g->strangers, &r->link);
     if (g->n_strangers++ == 0) {
         rpc_ticker_start(g->rpc, &g->ticker);
     }
-    if (uv_accept(listener, &r->pump.outer.stream) != 0 ||
-        uv_fileno(&r->pump.outer.handle, &fd) != 0 || !rpc_tcp_peer(fd, r->from)) {
+    CB_ASSERT(uv_tcp_open(&r->pump.outer.tcp, fd) == 0);
+    if (!cb_listen_peer(fd, r->from)) {
         close_relay(r); /* it is gone already */
         return;
     }
-    (void)uv_tcp_nodelay(&r->pump.outer.tcp, 1); /* slower without it, and still right */
-    rpc_tcp_set_user_timeout(fd, RPC_USER_TIMEOUT_MS);
     rpc_pump_start(&r->pump, tls_stream_accept(g->tls, TLS_ROLE_PROXY));
     if (g->n_strangers > RPC_GATE_STRANGERS_MAX) {
         refuse(oldest_stranger(g), "too many connections have not identified themselves");
@@ -213,6 +207,10 @@ void rpc_relay_peer(grpc_call *call, char out[static CB_ADDRESS_MAX])
 {
     char *peer = grpc_call_get_peer(call);
     const struct relay *r = find(peer);
-    (void)snprintf(out, CB_ADDRESS_MAX, "%s", r != NULL ? r->from : peer);
+    /* gRPC 1.51 names the peer of a plain socket after its descriptor too: see set_alias. */
+    bool is_plain = r == NULL && CB_GRPC_IS_1_51 && strncmp(peer, "fd:", 3) == 0;
+    if (!is_plain || !cb_listen_peer((int)strtol(peer + 3, NULL, 10), out)) {
+        (void)snprintf(out, CB_ADDRESS_MAX, "%s", r != NULL ? r->from : peer);
+    }
     gpr_free(peer);
 }

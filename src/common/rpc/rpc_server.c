@@ -9,8 +9,6 @@
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_gate.h"
 #include "common/rpc/rpc_internal.h"
-#include "common/rpc/rpc_tcp.h"
-#include "common/sys/cb_addr.h"
 #include "common/sys/cb_log.h"
 
 /* One for each method, and one without a method for all other paths: the call that is awaited. An
@@ -30,15 +28,15 @@ struct accept {
 struct rpc_server {
     struct rpc *rpc;
     grpc_server *server;
-    struct rpc_gate *gate;                          /* NULL: no TLS, the library listens itself */
+    struct rpc_gate *gate;
     struct accept *accepts[CB_RPC_METHODS_MAX + 1]; /* the last is the one without a method */
     size_t count;
-    size_t listeners;
     size_t posted; /* accepts that wait for a call */
     size_t calls;  /* not yet ended */
     struct cb_list streams;
     char leader[CB_ADDRESS_MAX];
 
+    bool has_tls;
     bool started;
     bool closing;
     bool shut_down;
@@ -79,8 +77,8 @@ static void dispatch(struct accept *a, grpc_call *call)
     struct rpc_server *server = a->server;
     bool full = server->calls >= CB_RPC_CALLS_MAX;
     const char *why = NULL;
-    enum rpc_code verdict =
-        server->gate != NULL && a->path != NULL ? rpc_relay_authorize(call, a->path, &why) : RPC_OK;
+    bool is_checked = server->has_tls && a->path != NULL;
+    enum rpc_code verdict = is_checked ? rpc_relay_authorize(call, a->path, &why) : RPC_OK;
     server->calls++;
     if (verdict != RPC_OK) {
         rpc_call_reject(server->rpc, call, verdict, why, call_ended, server);
@@ -182,8 +180,6 @@ static void free_accept(struct accept *a)
 static grpc_server *create_server(void)
 {
     grpc_arg args[] = {
-        /* Else a second daemon binds the same port without an error and takes half the calls. */
-        rpc_int_arg(GRPC_ARG_ALLOW_REUSEPORT, 0),
         /* Clients look after their connections by pings; the default would call them abusive. */
         rpc_int_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 100),
         rpc_int_arg(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0),
@@ -219,9 +215,8 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
     server->rpc = rpc;
     server->server = create_server();
     rpc_register_queues(rpc, server->server);
-    if (rpc_tls() != NULL) {
-        server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);
-    }
+    server->has_tls = rpc_tls() != NULL;
+    server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);
     cb_list_init(&server->streams);
     rpc_tag_init(&server->shutdown, on_shutdown);
     (void)uv_timer_init(rpc_loop(rpc), &server->grace); /* cannot fail */
@@ -243,41 +238,20 @@ enum rpc_listen_result rpc_server_listen(struct rpc_server *server,
                                          uint16_t *port,
                                          struct cb_buf *error)
 {
-    struct cb_addr parsed;
     CB_ASSERT(!server->started);
-    /* The library would take forms that ours does not have. */
-    if (cb_addr_parse(&parsed, address) != CB_ADDR_OK || parsed.kind == CB_ADDR_UNIX) {
-        return rpc_listen_explain(address, error);
-    }
-    if (server->gate != NULL) {
-        enum rpc_listen_result result = rpc_gate_listen(server->gate, &parsed, port, error);
-        server->listeners += result == RPC_LISTEN_OK;
-        return result;
-    }
-    grpc_server_credentials *creds = grpc_insecure_server_credentials_create();
-    int bound = grpc_server_add_http2_port(server->server, address, creds);
-    grpc_server_credentials_release(creds);
-    if (bound == 0) {
-        return rpc_listen_explain(address, error);
-    }
-    server->listeners++;
-    *port = (uint16_t)bound;
-    rpc_tcp_set_listeners_user_timeout(*port, RPC_USER_TIMEOUT_MS);
-    return RPC_LISTEN_OK;
+    return rpc_gate_listen(server->gate, address, port, error);
 }
 
 void rpc_server_start(struct rpc_server *server)
 {
-    CB_ASSERT(!server->started && server->listeners > 0);
+    CB_ASSERT(!server->started);
     add_accept(server, NULL);
     server->started = true;
     grpc_server_start(server->server);
     for (size_t i = 0; i < server->count; i++) {
         post(server->accepts[i]);
     }
-    if (server->gate != NULL) {
-        rpc_gate_start(server->gate);
-    }
+    rpc_gate_start(server->gate);
 }
 
 void rpc_server_set_leader(struct rpc_server *server, const char *leader)
@@ -347,9 +321,7 @@ void rpc_server_close(struct rpc_server *server,
     server->closing = true;
     server->close_cb = cb;
     server->close_ctx = ctx;
-    if (server->gate != NULL) {
-        rpc_gate_close(server->gate);
-    }
+    rpc_gate_close(server->gate);
     rpc_tag_arm(server->rpc, &server->shutdown);
     grpc_server_shutdown_and_notify(server->server, rpc_queue(server->rpc), &server->shutdown);
     CB_LIST_FOREACH(link, &server->streams)

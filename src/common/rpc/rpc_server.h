@@ -56,7 +56,7 @@ enum rpc_listen_result {
 struct rpc_server *rpc_server_create(struct rpc *rpc);
 /* Before rpc_server_start. A path may be added once. */
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count);
-/* Before rpc_server_start, once for each address. `*port` becomes the port that was
+/* Before rpc_server_start, until it succeeds. `*port` becomes the port that was
  * bound; on failure `error` (empty before) holds one sentence. Looks up a host name: may block. */
 CB_MUST_USE enum rpc_listen_result rpc_server_listen(struct rpc_server *server,
                                                      const char *address,

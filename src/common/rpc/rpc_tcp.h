@@ -10,8 +10,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/base/cb_limits.h"
-
 struct rpc_tcp_info {
     bool is_connected;
     /* qemu-user reports only the state. The other fields are then 0. */
@@ -25,13 +23,8 @@ struct rpc_tcp_info {
 
 /* Returns false if `fd` is not a TCP socket. */
 bool rpc_tcp_read(int fd, struct rpc_tcp_info *out);
-/* The address of the other end. False: it is gone. */
-bool rpc_tcp_peer(int fd, char out[static CB_ADDRESS_MAX]);
 /* The kernel ends a connection on which nothing is acknowledged for so long. No effect on what is
  * no TCP. */
 void rpc_tcp_set_user_timeout(int fd, unsigned ms);
-/* Sets that timeout on this process's sockets that listen on `port`. Accepted connections inherit
- * it. gRPC's public interface gives no access to its listeners. */
-void rpc_tcp_set_listeners_user_timeout(uint16_t port, unsigned ms);
 
 #endif

@@ -4,3 +4,5 @@ cb_library(cb_sys
           cb_manual.c cb_options.c cb_parcel.c cb_pending.c cb_random.c cb_recovery.c cb_resolve.c cb_service.c cb_trace.c
   LINK cb_base
   PRIVATE Threads::Threads)
+# Separate, so that cb_sys does not need libuv.
+cb_library(cb_acceptor SOURCES cb_acceptor.c LINK cb_sys cb_base PRIVATE PkgConfig::UV)

@@ -1,12 +1,10 @@
 #include "common/sys/cb_listen.h"
 
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -259,6 +257,13 @@ bool cb_listen_where(int fd, char out[static CB_ADDRESS_MAX])
     return get_address(fd, &at) && format(&at, out);
 }
 
+uint16_t cb_listen_port(const struct cb_listen *l)
+{
+    union address at = {.v6 = {0}};
+    CB_ASSERT(l->count > 0 && get_address(l->fds[0], &at));
+    return ntohs(at.any.sa_family == AF_INET6 ? at.v6.sin6_port : at.v4.sin_port);
+}
+
 bool cb_listen_describe(int fd, char out[static CB_ADDRESS_MAX])
 {
     struct sockaddr_un at = {.sun_family = AF_UNSPEC};
@@ -275,28 +280,4 @@ bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX])
     union address at = {.v6 = {0}};
     socklen_t len = sizeof at;
     return getpeername(fd, &at.any, &len) == 0 && format(&at, out);
-}
-
-static bool is_listening(int fd)
-{
-    int on = 0;
-    socklen_t len = sizeof on;
-    return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &on, &len) == 0 && on != 0;
-}
-
-void cb_listen_find(uint16_t port, struct cb_buf *out)
-{
-    DIR *dir = opendir("/proc/self/fd");
-    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
-        char where[CB_ADDRESS_MAX];
-        struct cb_addr a;
-        int fd = (int)strtol(e->d_name, NULL, 10); /* 0 for "." too: no listener */
-        if (is_listening(fd) && cb_listen_where(fd, where) &&
-            cb_addr_parse(&a, where) == CB_ADDR_OK && a.port == port) {
-            cb_buf_printf(out, "%s%s", cb_buf_len(out) > 0 ? " " : "", where);
-        }
-    }
-    if (dir != NULL) {
-        (void)closedir(dir);
-    }
 }

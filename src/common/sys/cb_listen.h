@@ -39,11 +39,11 @@ void cb_listen_close(struct cb_listen *l);
 
 /* Where a socket is bound, as cb_addr_parse reads it; false: no TCP address. */
 CB_MUST_USE bool cb_listen_where(int fd, char out[static CB_ADDRESS_MAX]);
+/* Returns the port of the first socket, which must be a TCP socket. */
+uint16_t cb_listen_port(const struct cb_listen *l);
 /* Like cb_listen_where, but also for a unix socket. */
 CB_MUST_USE bool cb_listen_describe(int fd, char out[static CB_ADDRESS_MAX]);
 /* Like cb_listen_where, for the other end of a connection. */
 CB_MUST_USE bool cb_listen_peer(int fd, char out[static CB_ADDRESS_MAX]);
-/* Where this process listens at that port, with a blank between: for libraries that do not tell. */
-void cb_listen_find(uint16_t port, struct cb_buf *out);
 
 #endif

@@ -248,7 +248,6 @@ link_create(struct uv_loop_s *loop, const struct link_config *config, const stru
     snprintf(l->address, sizeof l->address, "%s", config->address);
     l->config.address = l->address;
     l->config.queue_max = config->queue_max == 0 ? CB_LINK_QUEUE_MAX : config->queue_max;
-    cb_list_init(&l->listeners);
     cb_list_init(&l->unknown);
     cb_list_init(&l->lost);
     unsigned tick_ms = config->tick_ms == 0 ? CB_LINK_TICK_MS : config->tick_ms;
@@ -300,10 +299,7 @@ void link_destroy(struct link *l, void (*destroyed)(void *ctx), void *ctx)
     {
         link_in_close(CB_CONTAINER(it, struct link_in, link));
     }
-    CB_LIST_FOREACH_SAFE(it, tmp, &l->listeners)
-    {
-        link_listener_close(CB_CONTAINER(it, struct link_listener, link));
-    }
+    cb_acceptor_close(l->acceptor);
     uv_close((uv_handle_t *)&l->flush, on_own_closed);
     uv_close((uv_handle_t *)&l->tick, on_own_closed);
 }

@@ -205,9 +205,9 @@ static const struct link_stream_events events = {
     .closed = on_closed,
 };
 
-void link_in_accept(struct link_listener *listener)
+void link_in_accept(void *link, int fd)
 {
-    struct link *l = listener->l;
+    struct link *l = link;
     struct link_in *in = cb_calloc(1, sizeof *in);
     in->l = l;
     in->stream = (struct link_stream){.events = &events, .data = in, .buffer = link_read_buffer(l)};
@@ -218,8 +218,7 @@ void link_in_accept(struct link_listener *listener)
     cb_list_push_back(&l->unknown, &in->link);
     l->n_unknown++;
     link_handle_opened(l);
-    uv_stream_t *stream = (uv_stream_t *)&listener->tcp;
-    if (link_stream_accept(&in->stream, l->loop, stream, in->from) != 0) {
+    if (link_stream_accept(&in->stream, l->loop, fd, in->from) != 0) {
         link_in_close(in); /* it is gone already */
     } else if (l->n_unknown > CB_LINK_UNKNOWN_MAX) {
         refuse(CB_CONTAINER(cb_list_first(&l->unknown), struct link_in, link), LINK_REFUSED_crowd);

@@ -8,6 +8,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
+#include "common/sys/cb_acceptor.h"
 #include "common/sys/cb_resolve.h"
 #include "node/link/link.h"
 #include "node/link/link_frame.h"
@@ -72,19 +73,14 @@ struct link_in {
     char address[CB_ADDRESS_MAX];
 };
 
-struct link_listener {
-    struct cb_list link; /* in `listeners` of the link */
-    struct link *l;
-    uv_tcp_t tcp;
-};
-
 struct link {
     uv_loop_t *loop;
     struct link_config config;
     char address[CB_ADDRESS_MAX];
     struct link_events events;
     struct link_counters counters;
-    struct cb_list listeners;
+    struct cb_acceptor *acceptor; /* NULL until link_listen */
+    uint16_t port;
     struct link_peer peers[CB_LINK_PEERS_MAX];
     struct cb_list unknown; /* struct link_in, oldest first */
     size_t n_unknown;
@@ -114,9 +110,6 @@ void link_waiting_lose(struct link *l, struct link_waiting *w);
 void link_handle_opened(struct link *l);
 void link_handle_closed(struct link *l);
 
-/* --- link_listen.c --- */
-void link_listener_close(struct link_listener *listener);
-
 /* --- link_out.c --- */
 void link_out_open(struct link_peer *p);
 void link_out_flush(struct link_peer *p);
@@ -130,7 +123,7 @@ enum link_refusal {
     LINK_REFUSALS(X)
 #undef X
 };
-void link_in_accept(struct link_listener *listener);
+void link_in_accept(void *link, int fd);
 void link_in_tick(struct link *l);
 /* Without a log line. */
 void link_in_close(struct link_in *in);

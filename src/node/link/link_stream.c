@@ -152,15 +152,12 @@ static void name_peer(const struct link_stream *s, char from[static LINK_FROM_MA
 
 int link_stream_accept(struct link_stream *s,
                        uv_loop_t *loop,
-                       uv_stream_t *listener,
+                       int fd,
                        char from[static LINK_FROM_MAX])
 {
     CB_ASSERT(uv_tcp_init(loop, &s->tcp) == 0);
     s->tcp.data = s;
-    int rv = uv_accept(listener, (uv_stream_t *)&s->tcp);
-    if (rv != 0) {
-        return rv;
-    }
+    CB_ASSERT(uv_tcp_open(&s->tcp, fd) == 0);
     tune(s);
     name_peer(s, from);
     return begin(s);

@@ -44,10 +44,8 @@ struct link_stream {
  * handle is to be closed all the same. */
 CB_MUST_USE int
 link_stream_connect(struct link_stream *s, uv_loop_t *loop, const struct sockaddr *to);
-CB_MUST_USE int link_stream_accept(struct link_stream *s,
-                                   uv_loop_t *loop,
-                                   uv_stream_t *listener,
-                                   char from[static LINK_FROM_MAX]);
+CB_MUST_USE int
+link_stream_accept(struct link_stream *s, uv_loop_t *loop, int fd, char from[static LINK_FROM_MAX]);
 /* One at a time; the array is used up. When `is_writing` after it, the bytes live until `written`;
  * else the write is over, and this is its result. */
 CB_MUST_USE int link_stream_write(struct link_stream *s, uv_buf_t *bufs, unsigned n);

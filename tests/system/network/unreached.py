@@ -69,7 +69,7 @@ def a_leader_that_nobody_reaches(net):
     client = c.client(timeout=60)
     client.put(b"before")
     leader = c.report(host=hosts[0])["leader"]
-    from_outside = RULES.format("11301").replace("tcp dport", "iifname eth0 tcp dport")  # its self-check still passes
+    from_outside = RULES.format("11301").replace("tcp dport", "iifname eth0 tcp dport")
     hosts[c.names.index(leader)].shell(f"nft '{from_outside}'")
     client.put(b"after")
     check("leadership.unreachable" in c.log(leader), "the leader does not say why it stepped aside")

@@ -219,6 +219,9 @@ static void pause_stops_the_sender(void **state)
     struct fixture *f = *state;
     open_stream(f, "/t/Count");
     WAIT_FOR(f, server.stream != NULL);
+    char peer[CB_ADDRESS_MAX];
+    rpc_stream_peer(server.stream, peer);
+    assert_non_null(strstr(peer, "127.0.0.1:"));
     rpc_stream_pause_reading(server.stream);
     memset(cb_buf_reserve(&client.out, (size_t)MESSAGES * SIZE), 'x', (size_t)MESSAGES * SIZE);
     cb_buf_commit(&client.out, (size_t)MESSAGES * SIZE);

@@ -118,7 +118,6 @@ static void what_is_bound_is_found(void **state)
 {
     (void)state;
     struct cb_listen l;
-    struct cb_buf found = CB_BUF_NULL;
     struct cb_addr a = address("[::ffff:127.0.0.1]:0");
     if (!has_ipv6()) {
         a = address("127.0.0.1:0");
@@ -126,10 +125,7 @@ static void what_is_bound_is_found(void **state)
     assert_int_equal(open_at(&l, &a), CB_LISTEN_OK);
     char where[CB_ADDRESS_MAX];
     assert_true(cb_listen_where(l.fds[0], where));
-    cb_listen_find(port_of(&l, 0), &found);
     assert_int_equal(strncmp(where, "127.0.0.1:", 10), 0);
-    assert_true(cb_span_eq(cb_buf_span(&found), cb_span_str(where)));
-    cb_buf_fini(&found);
     cb_listen_close(&l);
 }
 

@@ -1,0 +1,107 @@
+#include "common/sys/cb_acceptor.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <uv.h>
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_log.h"
+
+#define RETRY_MS 100
+/* Limits how long a flood of connections keeps the loop from its other work. */
+#define ACCEPTS_PER_TURN 32
+
+struct cb_acceptor {
+    struct cb_listen sockets;
+    uv_poll_t polls[CB_LINK_LISTENERS_MAX]; /* one for each socket */
+    uv_timer_t retry;
+    size_t open_handles;
+    bool is_failing; /* since the last successful accept */
+    cb_acceptor_fn accepted;
+    void *ctx;
+};
+
+static void on_readable(uv_poll_t *poll, int status, int events);
+
+static void resume(uv_timer_t *retry)
+{
+    struct cb_acceptor *a = retry->data;
+    for (size_t i = 0; i < a->sockets.count; i++) {
+        CB_ASSERT(uv_poll_start(&a->polls[i], UV_READABLE, on_readable) == 0);
+    }
+}
+
+static void postpone(struct cb_acceptor *a, size_t i, int error)
+{
+    char at[CB_ADDRESS_MAX];
+    if (!a->is_failing && cb_listen_describe(a->sockets.fds[i], at)) {
+        cb_log(CB_LOG_WARN, "link.accept", "at=%s err=\"%s\"", at, strerror(error));
+    }
+    a->is_failing = true;
+    CB_ASSERT(uv_poll_stop(&a->polls[i]) == 0);
+    CB_ASSERT(uv_timer_start(&a->retry, resume, RETRY_MS, 0) == 0);
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    struct cb_acceptor *a = poll->data;
+    size_t i = (size_t)(poll - a->polls);
+    (void)status; /* accept4 reports the socket's error */
+    (void)events;
+    for (unsigned n = 0; n < ACCEPTS_PER_TURN; n++) {
+        int fd = accept4(a->sockets.fds[i], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd >= 0) {
+            a->is_failing = false;
+            a->accepted(a->ctx, fd);
+        } else if (errno == EAGAIN) {
+            return;
+        } else if (errno != ECONNABORTED && errno != EINTR) {
+            postpone(a, i, errno);
+            return;
+        }
+    }
+}
+
+static void adopt(struct cb_acceptor *a, uv_handle_t *handle)
+{
+    handle->data = a;
+    uv_unref(handle);
+    a->open_handles++;
+}
+
+struct cb_acceptor *
+cb_acceptor_open(uv_loop_t *loop, struct cb_listen *sockets, cb_acceptor_fn accepted, void *ctx)
+{
+    struct cb_acceptor *a = cb_malloc(sizeof *a);
+    *a = (struct cb_acceptor){.sockets = *sockets, .accepted = accepted, .ctx = ctx};
+    sockets->count = 0;
+    for (size_t i = 0; i < a->sockets.count; i++) {
+        CB_ASSERT(uv_poll_init(loop, &a->polls[i], a->sockets.fds[i]) == 0);
+        adopt(a, (uv_handle_t *)&a->polls[i]);
+    }
+    CB_ASSERT(uv_timer_init(loop, &a->retry) == 0);
+    adopt(a, (uv_handle_t *)&a->retry);
+    resume(&a->retry);
+    return a;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct cb_acceptor *a = handle->data;
+    if (--a->open_handles == 0) {
+        cb_free(a);
+    }
+}
+
+void cb_acceptor_close(struct cb_acceptor *a)
+{
+    if (a == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < a->sockets.count; i++) {
+        uv_close((uv_handle_t *)&a->polls[i], on_closed);
+    }
+    uv_close((uv_handle_t *)&a->retry, on_closed);
+    cb_listen_close(&a->sockets);
+}
