@@ -9,6 +9,7 @@
 #include "common/wire/wire_cluster.h"
 #include "common/wire/wire_exchange.h"
 #include "common/wire/wire_queue.h"
+#include "common/wire/wire_standard.h"
 
 static void try_change(struct cb_span in)
 {
@@ -108,6 +109,16 @@ static void try_state_reply(struct cb_span in)
     cb_buf_fini(&once);
 }
 
+static void try_standard(struct cb_span in)
+{
+    static const char files[] = "\x0a\x0b\x0a\x01n\x12\x01p\x32\x03\x0a\x01S"; /* n defines p.S */
+    char service[CB_RPC_SERVICE_NAME_MAX + 1];
+    struct cb_buf reply = CB_BUF_NULL;
+    (void)wire_health_request_decode(in, service);
+    CB_ASSERT(wire_reflection_reply(cb_span_str(files), in, &reply) == (cb_buf_len(&reply) > 0));
+    cb_buf_fini(&reply);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct cb_span in = cb_span(data, size);
@@ -130,6 +141,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_state_reply(in);
     try_change(in);
     try_admin(in);
+    try_standard(in);
     if (wire_identify_reply_decode(&reply, in) == WIRE_OK) {
         CB_ASSERT(reply.state < WIRE_IDENTIFY_STATE_END);
     }

@@ -3,4 +3,4 @@ cb_library(cb_rpc
   SOURCES rpc.c rpc_args.c rpc_bytes.c rpc_call.c rpc_client.c rpc_conn.c rpc_dialer.c rpc_gate.c rpc_health.c
     rpc_poll.c rpc_pump.c rpc_relay.c rpc_server.c rpc_stream.c rpc_tcp.c
   LINK cb_base cb_sys cb_tls
-  PRIVATE cb_acceptor cb_grpc PkgConfig::UV PkgConfig::ZLIB Threads::Threads ${CMAKE_DL_LIBS})
+  PRIVATE cb_acceptor cb_wire cb_grpc PkgConfig::UV PkgConfig::ZLIB Threads::Threads ${CMAKE_DL_LIBS})

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "common/base/cb_assert.h"
-#include "common/base/cb_bytes.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
+#include "common/wire/wire_standard.h"
 
 struct service {
     char name[CB_RPC_SERVICE_NAME_MAX + 1];
@@ -28,97 +28,6 @@ struct watcher {
     int told; /* the last status sent; 0: none */
 };
 
-/* --- the two messages --- */
-
-/* Protobuf wire format: key = field << 3 | type; type 0 varint, 1 eight bytes, 2 length and bytes,
- * 5 four bytes. Fields that are not known are skipped, the last of a repeated one counts. Unlike
- * ours, a varint may be written longer than needed. */
-static uint64_t read_varint(struct cb_reader *r)
-{
-    uint64_t v = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = cb_get_u8(r);
-        if (shift == 63 && byte > 1) {
-            break;
-        }
-        v |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            return v;
-        }
-    }
-    r->failed = true;
-    return 0;
-}
-
-static struct cb_span read_bytes(struct cb_reader *r)
-{
-    uint64_t len = read_varint(r);
-    if (r->failed || len > (size_t)(r->end - r->p)) {
-        r->failed = true;
-        return CB_SPAN_NULL;
-    }
-    struct cb_span s = cb_span(r->p, (size_t)len);
-    r->p += len;
-    return s;
-}
-
-static void skip_field(struct cb_reader *r, unsigned type)
-{
-    switch (type) {
-    case 0:
-        (void)read_varint(r);
-        return;
-    case 1:
-        (void)cb_get_u64(r);
-        return;
-    case 2:
-        (void)read_bytes(r);
-        return;
-    case 5:
-        (void)cb_get_u32(r);
-        return;
-    default: /* groups, which nobody uses, and types that do not exist */
-        r->failed = true;
-        return;
-    }
-}
-
-/* HealthCheckRequest { string service = 1; } as a C string. */
-static bool decode_request(struct cb_span message, char name[static CB_RPC_SERVICE_NAME_MAX + 1])
-{
-    struct cb_span service = CB_SPAN_NULL;
-    struct cb_reader r;
-    cb_reader_init(&r, message);
-    while (!r.failed && r.p != r.end) {
-        uint64_t key = read_varint(&r);
-        if (key >> 3 == 0 || key >> 3 > UINT32_MAX >> 3) {
-            r.failed = true;
-        } else if (key == (1 << 3 | 2)) {
-            service = read_bytes(&r);
-        } else {
-            skip_field(&r, (unsigned)(key & 7));
-        }
-    }
-    if (!cb_reader_done(&r) || service.len > CB_RPC_SERVICE_NAME_MAX ||
-        (service.len > 0 && memchr(service.ptr, '\0', service.len) != NULL)) {
-        return false;
-    }
-    memset(name, 0, CB_RPC_SERVICE_NAME_MAX + 1);
-    if (service.len > 0) {
-        memcpy(name, service.ptr, service.len);
-    }
-    return true;
-}
-
-/* HealthCheckResponse { ServingStatus status = 1; } */
-static struct cb_buf encode_response(enum rpc_health_status status)
-{
-    struct cb_buf b = CB_BUF_NULL;
-    cb_put_u8(&b, 1 << 3 | 0);
-    cb_put_varint(&b, (uint64_t)status);
-    return b;
-}
-
 /* --- Check --- */
 
 static struct service *find(struct rpc_health *h, const char *name)
@@ -134,7 +43,7 @@ static struct service *find(struct rpc_health *h, const char *name)
 static void on_check(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     char name[CB_RPC_SERVICE_NAME_MAX + 1];
-    if (!decode_request(request, name)) {
+    if (!wire_health_request_decode(request, name)) {
         rpc_call_fail(call, RPC_INVALID_ARGUMENT, "not a HealthCheckRequest");
         return;
     }
@@ -143,7 +52,7 @@ static void on_check(void *ctx, struct rpc_call *call, struct cb_span request)
         rpc_call_fail(call, RPC_NOT_FOUND, "unknown service");
         return;
     }
-    struct cb_buf reply = encode_response(service->status);
+    struct cb_buf reply = wire_health_response_encode(service->status);
     rpc_call_reply(call, &reply);
 }
 
@@ -158,14 +67,14 @@ static void tell(struct watcher *w)
         return;
     }
     w->told = (int)status;
-    struct cb_buf message = encode_response(status);
+    struct cb_buf message = wire_health_response_encode(status);
     rpc_stream_send(w->stream, &message);
 }
 
 static void watch_message(void *ctx, struct rpc_stream *s, struct cb_span message)
 {
     struct watcher *w = ctx;
-    if (w->asked || !decode_request(message, w->name)) {
+    if (w->asked || !wire_health_request_decode(message, w->name)) {
         rpc_stream_finish(s, RPC_INVALID_ARGUMENT, "expected exactly one HealthCheckRequest", NULL);
         return;
     }

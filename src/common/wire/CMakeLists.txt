@@ -2,6 +2,7 @@
 cb_library(cb_wire
   SOURCES wire_arena.c wire_change.c wire_cluster.c wire_error.c wire_exchange.c wire_pack.c wire_table.c
           wire_admin.c wire_command.c wire_jobs.c wire_queue.c wire_queue_decode.c wire_queue_encode.c
+          wire_standard.c
   LINK cb_base
   PRIVATE cb_wire_pb)
 
@@ -10,13 +11,14 @@ cb_library(cb_wire
 set(proto_dir ${CMAKE_SOURCE_DIR}/proto)
 set(generated ${CMAKE_CURRENT_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated})
-add_custom_command(
-  OUTPUT ${generated}/queue.pb-c.c ${generated}/queue.pb-c.h
-         ${generated}/cluster.pb-c.c ${generated}/cluster.pb-c.h
-         ${generated}/jobs.pb-c.c ${generated}/jobs.pb-c.h
-  COMMAND ${PROTOC_C} --c_out=${generated} --proto_path=${proto_dir} queue.proto cluster.proto jobs.proto
-  DEPENDS ${proto_dir}/queue.proto ${proto_dir}/cluster.proto ${proto_dir}/jobs.proto
+set(protos ${proto_dir}/queue.proto ${proto_dir}/cluster.proto ${proto_dir}/jobs.proto
+           ${CMAKE_CURRENT_SOURCE_DIR}/standard.proto)
+list(TRANSFORM protos REPLACE "^.*/(.*)proto$" "${generated}/\\1pb-c.c" OUTPUT_VARIABLE sources)
+list(TRANSFORM sources REPLACE "c$" "h" OUTPUT_VARIABLE headers)
+add_custom_command(OUTPUT ${sources} ${headers}
+  COMMAND ${PROTOC_C} --c_out=${generated} -I${proto_dir} -I${CMAKE_CURRENT_SOURCE_DIR} ${protos}
+  DEPENDS ${protos}
   VERBATIM)
-add_library(cb_wire_pb STATIC ${generated}/queue.pb-c.c ${generated}/cluster.pb-c.c ${generated}/jobs.pb-c.c)
+add_library(cb_wire_pb STATIC ${sources})
 target_include_directories(cb_wire_pb SYSTEM PUBLIC ${generated})
 target_link_libraries(cb_wire_pb PUBLIC PkgConfig::PROTOBUF_C)

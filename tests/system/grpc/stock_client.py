@@ -19,10 +19,12 @@ def check_reflection(channel, version):
         text(4, b"coolbeans.v1.Jobs.ListJobs"): b"jobs.proto",
         text(3, b"queue.proto"): b"WatchRequest",
         text(4, b"coolbeans.v1.Jobsx"): b"no such",
-        b"\x22\x7f": b"no such",
+        text(4, b"coolbeans.v1.StatusReply"): b"cluster.proto",
+        text(6, b"coolbeans.v1.Request"): b"no such",
     }
     for (request, expected), reply in zip(cases.items(), call(iter(cases), timeout=30), strict=True):
         check(expected in reply, f"the reply to {request} lacks {expected}")
+    equal(call(iter([b"\x22\x7f"]), timeout=30).code(), grpc.StatusCode.INVALID_ARGUMENT, "a truncated request")
 
 
 def stock_client(net):
