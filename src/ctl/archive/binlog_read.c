@@ -1,4 +1,4 @@
-/* Replaying a binlog. Bodies stay in the mapped files. */
+/* Replaying a binlog. Jobs stay in the mapped files, and memory has only an index of them. */
 #include "ctl/archive/binlog.h"
 
 #include <errno.h>
@@ -21,8 +21,11 @@
 
 struct living {
     struct cb_list link;
-    struct archive_job job;
-    bool is_broken; /* no record has its complete body */
+    uint64_t id;
+    uint64_t rank;          /* 0 unless it is buried */
+    struct cb_span content; /* the record with its tube and body */
+    struct cb_span latest;  /* the record with its state */
+    bool is_broken;         /* no record has its complete body */
 };
 
 /* How a file ends. beanstalkd fills a new file with zeros and then writes the version. It cuts off
@@ -48,15 +51,34 @@ struct binlog {
 
 static void drop(struct binlog *b, struct living *l)
 {
-    (void)cb_map_remove(&b->by_id, l->job.id);
+    (void)cb_map_remove(&b->by_id, l->id);
     cb_list_remove(&l->link);
     cb_free(l);
 }
 
-static void apply(struct binlog *b, enum binlog_record kind, struct archive_job job)
+/* Returns false if the records are no longer valid, because a file was changed. */
+static bool decode(const struct living *l, struct archive_job *job)
 {
-    struct living *l = cb_map_get(&b->by_id, job.id);
-    b->last_id = job.id > b->last_id ? job.id : b->last_id;
+    struct cb_span latest = l->latest;
+    struct cb_span content = l->content;
+    struct archive_job full;
+    if (binlog_record_decode(&latest, job) == BINLOG_NONE ||
+        binlog_record_decode(&content, &full) == BINLOG_NONE) {
+        return false;
+    }
+    job->tube = full.tube;
+    job->body = full.body;
+    job->rank = l->rank;
+    return job->id == l->id && job->state != 0 && job->tube.len > 0;
+}
+
+static void apply(struct binlog *b,
+                  enum binlog_record kind,
+                  const struct archive_job *job,
+                  struct cb_span record)
+{
+    struct living *l = cb_map_get(&b->by_id, job->id);
+    b->last_id = cb_max(b->last_id, job->id);
     bool is_full = kind == BINLOG_JOB || kind == BINLOG_BROKEN_JOB;
     if (l == NULL && !is_full) {
         return; /* its first file is gone: it was deleted, or is written again further on */
@@ -67,22 +89,20 @@ static void apply(struct binlog *b, enum binlog_record kind, struct archive_job 
     }
     if (l == NULL) {
         l = cb_calloc(1, sizeof(*l));
+        l->id = job->id;
         l->is_broken = true;
         cb_list_init(&l->link);
         cb_list_push_back(&b->jobs, &l->link);
-        cb_map_put(&b->by_id, job.id, l);
+        cb_map_put(&b->by_id, job->id, l);
     }
-    if (kind == BINLOG_JOB) {
-        l->is_broken = false;
-    } else if (!is_full || !l->is_broken) { /* a torn copy by compaction keeps the earlier body */
-        job.tube = l->job.tube;
-        job.body = l->job.body;
+    /* A torn copy by compaction keeps the earlier body. */
+    if (kind == BINLOG_JOB || (is_full && l->is_broken)) {
+        l->content = record;
+        l->is_broken = kind != BINLOG_JOB;
     }
-    if (job.state == ARCHIVE_BURIED) {
-        bool is_compaction = is_full && l->job.state == ARCHIVE_BURIED;
-        job.rank = is_compaction ? l->job.rank : ++b->last_rank;
-    }
-    l->job = job;
+    bool is_compaction = is_full && l->rank != 0;
+    l->rank = job->state != ARCHIVE_BURIED ? 0 : is_compaction ? l->rank : ++b->last_rank;
+    l->latest = record;
 }
 
 static size_t len_without_zeros(struct cb_span s)
@@ -99,14 +119,15 @@ static void replay_records(struct binlog *b, const char *path, struct cb_span fi
     struct archive_job job;
     enum binlog_record kind;
     size_t largest = 0;
-    while ((kind = binlog_record_decode(&rest, &job)) != BINLOG_NONE) {
+    for (struct cb_span from = rest; (kind = binlog_record_decode(&rest, &job)) != BINLOG_NONE;
+         from = rest) {
         largest = cb_max(largest, job.body.len);
         if (kind == BINLOG_BROKEN_JOB && !binlog_record_is_torn(&job)) {
             b->is_partial = true;
             cb_buf_printf(b->damage, "%s is corrupt at byte %zu, in the body of job %" PRIu64 "\n",
                           path, file.len - rest.len - 2, job.id);
         }
-        apply(b, kind, job);
+        apply(b, kind, &job, cb_span(from.ptr, from.len - rest.len));
     }
     size_t at = file.len - rest.len;
     size_t unread = len_without_zeros(rest);
@@ -249,10 +270,11 @@ static void drop_broken_jobs(struct binlog *b)
     CB_LIST_FOREACH_SAFE(it, tmp, &b->jobs)
     {
         struct living *l = CB_CONTAINER(it, struct living, link);
-        if (l->is_broken) {
-            cb_buf_printf(b->damage, "job %" PRIu64 " of tube %.*s is left out: %s\n", l->job.id,
-                          (int)l->job.tube.len, (const char *)l->job.tube.ptr,
-                          binlog_record_is_torn(&l->job)
+        struct archive_job job;
+        if (l->is_broken && decode(l, &job)) {
+            cb_buf_printf(b->damage, "job %" PRIu64 " of tube %.*s is left out: %s\n", job.id,
+                          (int)job.tube.len, (const char *)job.tube.ptr,
+                          binlog_record_is_torn(&job)
                               ? "it is torn; beanstalkd was stopped before it had written the body"
                               : "its body is corrupt");
             drop(b, l);
@@ -281,47 +303,57 @@ bool binlog_is_partial(const struct binlog *b)
 
 static int by_rank(const void *a, const void *b)
 {
-    const struct archive_job *const *x = a;
-    const struct archive_job *const *y = b;
+    const struct living *const *x = a;
+    const struct living *const *y = b;
     return ((*x)->rank > (*y)->rank) - ((*x)->rank < (*y)->rank);
 }
 
 /* Removes the gaps between ranks. They depend on old files, which beanstalkd may remove when it
  * starts, and the same jobs must remain the same source. */
-static void compact_ranks(struct archive_job **jobs, size_t n)
+static void compact_ranks(struct living **jobs, size_t n)
 {
     uint64_t rank = 0;
     qsort(jobs, n, sizeof(*jobs), by_rank);
     for (size_t i = 0; i < n; i++) {
-        jobs[i]->rank = jobs[i]->state == ARCHIVE_BURIED ? ++rank : 0;
+        jobs[i]->rank = jobs[i]->rank != 0 ? ++rank : 0;
     }
 }
 
 static int by_id(const void *a, const void *b)
 {
-    const struct archive_job *const *x = a;
-    const struct archive_job *const *y = b;
+    const struct living *const *x = a;
+    const struct living *const *y = b;
     return ((*x)->id > (*y)->id) - ((*x)->id < (*y)->id);
+}
+
+static bool
+give(const struct binlog *b, const struct living *l, uint64_t now_ns, struct archive_sink *sink)
+{
+    struct archive_job job;
+    if (!decode(l, &job)) {
+        return archive_fail(b->error, "the binlog changed while it was read; stop the program "
+                                      "that writes to it, and try again");
+    }
+    if (job.state == ARCHIVE_DELAYED && job.due_ns <= now_ns) {
+        job.state = ARCHIVE_READY; /* the end of a delay leaves no record */
+    }
+    return sink->job(sink, &job);
 }
 
 bool binlog_read(const struct binlog *b, uint64_t now_ns, struct archive_sink *sink)
 {
-    struct archive_job **jobs = cb_calloc(b->by_id.len + 1, sizeof(*jobs));
+    struct living **jobs = cb_calloc(b->by_id.len + 1, sizeof(*jobs));
     size_t n = 0;
     CB_LIST_FOREACH(it, &b->jobs)
     {
-        jobs[n++] = &CB_CONTAINER(it, struct living, link)->job;
+        jobs[n++] = CB_CONTAINER(it, struct living, link);
     }
     compact_ranks(jobs, n);
     qsort(jobs, n, sizeof(*jobs), by_id);
     bool ok =
         sink->begin(sink, &(struct archive_head){.taken_ns = now_ns, .next_id = b->last_id + 1});
     for (size_t i = 0; ok && i < n; i++) {
-        struct archive_job job = *jobs[i];
-        if (job.state == ARCHIVE_DELAYED && job.due_ns <= now_ns) {
-            job.state = ARCHIVE_READY; /* the end of a delay leaves no record */
-        }
-        ok = sink->job(sink, &job);
+        ok = give(b, jobs[i], now_ns, sink);
     }
     cb_free(jobs);
     return ok;

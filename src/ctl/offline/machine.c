@@ -76,7 +76,7 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
 {
     struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
     b->now_ns = b->now_ns != 0 ? b->now_ns : head->taken_ns;
-    b->machine = jsm_seed_create(MACHINE_INDEX, b->now_ns, head->next_id, b->body_cache);
+    b->machine = jsm_seed_create(MACHINE_INDEX, b->now_ns, head->next_id);
     cb_buf_append(&b->pauses, head->pauses.ptr, head->pauses.len);
     return true;
 }
@@ -128,12 +128,11 @@ static bool on_end(struct archive_sink *s, bool is_whole)
     return is_whole;
 }
 
-struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns, uint64_t body_cache)
+struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns)
 {
     *b = (struct machine_builder){
         .sink = {.begin = on_begin, .job = on_job, .end = on_end, .policies = on_policies},
-        .now_ns = now_ns,
-        .body_cache = body_cache};
+        .now_ns = now_ns};
     return &b->sink;
 }
 
@@ -145,7 +144,7 @@ struct jsm *machine_of_file(const char *path, struct cb_buf *error)
         return NULL;
     }
     struct machine_builder b;
-    struct archive_sink *sink = machine_sink(&b, 0, 0);
+    struct archive_sink *sink = machine_sink(&b, 0);
     bool ok = sink->end(sink, archive_file_read(in, path, sink, error));
     (void)fclose(in);
     if (!ok && b.machine != NULL) {

@@ -35,13 +35,13 @@ void machine_put_extras(struct cb_buf *out, struct cb_extras extras);
  * destroys the machine. */
 struct machine_builder {
     struct archive_sink sink;
-    uint64_t now_ns, body_cache;
+    uint64_t now_ns;
     struct jsm *machine; /* NULL until the sink has begun */
     struct cb_buf pauses;
 };
 
 /* `now_ns` 0: the moment of the archive. */
-struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns, uint64_t body_cache);
+struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns);
 /* A backup file as of its moment, bodies included. NULL: see `error`. */
 struct jsm *machine_of_file(const char *path, struct cb_buf *error);
 

@@ -15,8 +15,9 @@
 #include "node/replica/replica_offline.h"
 
 #define TERM 1
-/* Records are committed in batches of this size, which bounds the memory for bodies. */
-#define BATCH_BYTES (16 * CB_MIB)
+/* Records are committed in batches of this size, and only one batch of jobs is in memory. A batch
+ * of small jobs takes five times this size until it is stored. */
+#define BATCH_BYTES (2 * CB_MIB)
 #define POLL_US 1000
 
 struct seed {
@@ -28,6 +29,7 @@ struct seed {
     const char *work;
     struct datadir dir;
     struct machine_builder jobs;
+    struct cb_buf batch_ids; /* uint64_t */
 };
 
 /* ---- the state ---- */
@@ -59,7 +61,11 @@ static bool commit(struct seed *s)
         }
         (void)usleep(POLL_US);
     }
-    jsm_shed_bodies(m);
+    const uint64_t *ids = (void *)s->batch_ids.base;
+    for (size_t i = 0; i < cb_buf_len(&s->batch_ids) / sizeof(*ids); i++) {
+        jsm_seed_unload(m, ids[i]);
+    }
+    cb_buf_clear(&s->batch_ids);
     return true;
 }
 
@@ -75,6 +81,7 @@ static bool on_begin(struct archive_sink *sink, const struct archive_head *head)
 static bool on_job(struct archive_sink *sink, const struct archive_job *job)
 {
     struct seed *s = CB_CONTAINER(sink, struct seed, sink);
+    cb_buf_append(&s->batch_ids, &job->id, sizeof(job->id));
     return s->jobs.sink.job(&s->jobs.sink, job) &&
            (jsm_dirty_bytes(s->jobs.machine) < BATCH_BYTES || commit(s));
 }
@@ -137,6 +144,7 @@ static bool on_end(struct archive_sink *sink, bool is_whole)
     if (s->jobs.machine != NULL) {
         jsm_destroy(s->jobs.machine);
     }
+    cb_buf_fini(&s->batch_ids);
     cb_free(s);
     return ok;
 }
@@ -174,7 +182,7 @@ struct archive_sink *seed_sink(const struct seed_config *config, struct cb_buf *
         cb_free(s);
         return NULL;
     }
-    (void)machine_sink(&s->jobs, cb_clock_wall_ns(cb_clock_system()), MACHINE_NO_BODIES);
+    (void)machine_sink(&s->jobs, cb_clock_wall_ns(cb_clock_system()));
     datadir_open(&s->dir, s->work, s->roster.members[0].name, NULL, NULL);
     write_identity(s);
     return &s->sink;

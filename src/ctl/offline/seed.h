@@ -2,7 +2,7 @@
  * It grows like any other, and whoever joins fetches the state.
  *
  * The work is done in a folder beside the node's own, and moved into place when it is whole.
- * Owns:     that folder, a store in it, and a job machine without bodies.
+ * Owns:     that folder, a store in it, and a state machine with the tubes and one batch of jobs.
  * Threads:  one.
  * Errors:   as archive.h; a disk that fails ends the process, as it ends a node. */
 #ifndef CB_CTL_OFFLINE_SEED_H

@@ -2,11 +2,9 @@
 
 #include "node/jsm/jsm_internal.h"
 
-struct jsm *
-jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id, uint64_t body_cache)
+struct jsm *jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id)
 {
     struct jsm *m = jsm_create();
-    jsm_keep_bodies(m, body_cache);
     m->next_job_id = next_id;
     jsm_apply(m, index, &(struct jsm_entry){.stamp_ns = stamp_ns});
     return m;
@@ -16,6 +14,19 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
 {
     CB_ASSERT(job->id < m->next_job_id && job->age_ns <= m->now_ns && job->ttr > 0);
     (void)jsm_job_restore(m, job, rank);
+}
+
+void jsm_seed_unload(struct jsm *m, uint64_t id)
+{
+    struct jsm_job *j = jsm_job_get(m, id);
+    struct jsm_tube *t = j->tube;
+    CB_ASSERT(j->stored.in_store && j->stored.dirty_pos == JSM_CLEAN);
+    /* Deleting a job that was never stored changes neither the records nor the digest. */
+    j->stored.in_store = false;
+    j->body->in_store = false;
+    t->n_using++; /* keeps the tube, whose stored jobs refer to it */
+    jsm_job_delete(j);
+    t->n_using--;
 }
 
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds)

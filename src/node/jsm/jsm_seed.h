@@ -11,12 +11,14 @@
 #include "node/jsm/jsm.h"
 
 /* A machine that has applied one empty entry, at `index` and `stamp_ns`. */
-struct jsm *
-jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id, uint64_t body_cache);
+struct jsm *jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id);
 /* Ids rise from call to call, and stay below `next_id`. The age is at most the stamp. A reserved
  * job becomes ready, since nobody holds it here. A tube's buried jobs are kicked in the order of
  * their `rank`, which no two share. */
 void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
+/* Frees a job that jsm_drain has written. Its records remain part of the state digest, so the
+ * machine is then good only for further seeding and draining. */
+void jsm_seed_unload(struct jsm *m, uint64_t id);
 /* After the jobs: a tube that has none does not exist, and is not paused. */
 void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds);
 

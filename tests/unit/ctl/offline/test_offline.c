@@ -113,7 +113,7 @@ static uint32_t seeded_level(enum cb_policy_key key, const char *origin)
                                     .body = cb_span_str("x"),
                                     .extras = cb_buf_span(&extras)};
     struct machine_builder b;
-    struct archive_sink *sink = machine_sink(&b, SAMPLE_NS, 0);
+    struct archive_sink *sink = machine_sink(&b, SAMPLE_NS);
     assert_true(sink->begin(sink, &(struct archive_head){.next_id = 2}) &&
                 archive_give_policies(sink, cb_buf_span(&set)) && sink->job(sink, &job) &&
                 sink->end(sink, true));
