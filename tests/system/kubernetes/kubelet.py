@@ -66,7 +66,9 @@ class Kubelet(Background):
 
     def _live(self, description):
         metadata, name, pod = description["metadata"], description["metadata"]["name"], None
-        self.api.request("POST", f"pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": "host"}})
+        binding = {"metadata": {"name": name, "uid": metadata["uid"]}, "target": {"name": "host"}}
+        if self.api.request("POST", f"pods/{name}/binding", binding) is None:
+            return  # it was deleted while unbound, so its successor may already use the volume
         while pod is None and not self._is_deleted(metadata):
             try:
                 pod = self.pods[name] = Pod(self.site, name, description["spec"])

@@ -12,19 +12,32 @@ from cbtest.beanstalk import connect
 from cbtest.testing import equal, until
 
 PAGE = "docs/KUBERNETES.md#"
+NODES = [f"{NAME}-{i}" for i in range(3)]
+
+
+def repair(api, kubelet, replace=None):
+    """Returns a client of the repaired cluster."""
+    manual.follow(PAGE + "repair-a-release", api.run, replace=replace)
+    api.must(f"kubectl rollout status deployment/{NAME}-proxy --timeout 5m")
+    return connect(kubelet.service(NAME))
 
 
 def after_a_wrong_image(net):
+    """An upgrade repairs the installation. Then the new image disappears, and a rollback brings the job back."""
     api = ControlPlane(net)
     with Kubelet(net, api, 0) as kubelet:
-        kubelet.site.missing_images.add("wrong")
+        kubelet.site.missing_images = {"first"}
         api.must("helm install q deploy/helm/coolbeans "
-                 "--set image.repository=wrong,tls.source=insecure,node.readyDelaySeconds=1")
-        until("the pods exist", 120, lambda: all(f"{NAME}-{i}" in api.list("pods") for i in range(3)), 0.5)
-        manual.follow(PAGE + "repair-a-release", api.run)
-        api.must(f"kubectl rollout status deployment/{NAME}-proxy --timeout 5m")
-        with connect(kubelet.service(NAME)) as client:
+                 "--set image.repository=first,tls.source=insecure,node.readyDelaySeconds=1")
+        until("the pods exist", 120, lambda: set(NODES) <= set(api.list("pods")), 0.5)
+        with repair(api, kubelet) as client:
             job = client.put(b"job")
+
+        kubelet.site.missing_images = {"IMAGE"}
+        kubelet.crashing.update(NODES)
+        until("no node runs", 60, lambda: not set(NODES) & set(kubelet.pods.copy()))
+        api.must("kubectl delete pod --force --wait=false " + " ".join(NODES))
+        with repair(api, kubelet, {"helm upgrade .*": "helm rollback q --no-hooks"}) as client:
             equal(client.peek(job), (job, b"job"), "the job")
 
 
