@@ -10,7 +10,7 @@ import urllib.parse
 from promtool import promtool
 
 from cbtest import ROOT, testing
-from cbtest.cluster import Cluster, http_get
+from cbtest.cluster import PATIENCE_S, Cluster, http_get
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
 
@@ -148,9 +148,9 @@ def a_scrape_sees_polling_workers(options):
             for poller in worker, default_worker:
                 poller.ask("reserve-with-timeout 0", "TIMED_OUT")
             equal(watching("mail"), 1, "watchers at the first scrape")
-            until("both workers", 5, lambda: c.samples(leader)["coolbeans_clients_workers"] == 2)
-            until("the producer and one worker watch default", 5, lambda: watching("default") == 2)
-        until("the worker is gone", 5, lambda: watching("mail") == 0)
+            until("both workers", PATIENCE_S, lambda: c.samples(leader)["coolbeans_clients_workers"] == 2)
+            until("the producer and one worker watch default", PATIENCE_S, lambda: watching("default") == 2)
+        until("the worker is gone", PATIENCE_S, lambda: watching("mail") == 0)
 
 
 def each_rule_fires(_):

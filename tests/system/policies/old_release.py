@@ -45,6 +45,7 @@ def an_old_member_is_named(options):
         tool = c.tool.using(c.via_nodes)
         old_tool(c, options)("policy", "set", "old", "unique=json:items[0].id", c.via_nodes)
         for leader in "n3", "n1":
+            c.wait_caught_up()
             if c.leader() != leader:
                 tool("transfer-leader", leader)
             for setting in NEWER:

@@ -5,7 +5,7 @@ import glob
 import time
 
 from cbtest import testing
-from cbtest.cluster import Cluster
+from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.testing import check, equal, until
 
 HOUR_S = 3600
@@ -28,7 +28,8 @@ class Timed:
             self.job = client.put(b"later", delay=HOUR_S)
             self.after = time.monotonic()
         for name in c.names:
-            until(f"the anchor of {name}", 10, lambda: self.anchor(name).stat().st_size == ANCHOR_SIZE)
+            until(f"the anchor of {name}", PATIENCE_S,
+                  lambda: self.anchor(name).exists() and self.anchor(name).stat().st_size == ANCHOR_SIZE)
 
     def anchor(self, name):
         return self.c.data[name] / "state/clock"

@@ -231,13 +231,14 @@ def a_unix_socket_keeps_other_users_out(options):
         args = "-b", c.dir, "-l", f"unix:{c.dir}/socket"
         owner = c.tool.using("--dir", c.dir)
 
-        def start(*more):
+        def start(*more, timeout="1s"):
             """Returns the result of listing the jobs at the node's port, without the owner's files."""
             serve.start(c, "serve", *args, *more)
+            owner("jobs", "default", "--timeout", "30s")  # the node serves, so a failure below is a refusal
             port = re.search(r"grpc=(\S+)", c.lines("serve", "node.listens")[-1])[1]
-            return c.tool("jobs", "default", "--nodes", port, "--timeout", "1s", identity="none", code=None)
+            return c.tool("jobs", "default", "--nodes", port, "--timeout", timeout, identity="none", code=None)
 
-        equal(start("--insecure").returncode, 0, "the status with --insecure")  # as version 0.3.0 ran
+        equal(start("--insecure", timeout="30s").returncode, 0, "the status with --insecure")  # as 0.3.0 ran
         owner("put", "default", "secret")
         c.stop("serve")
         for _ in range(2):
