@@ -166,7 +166,7 @@ static void stop(struct core *c, const struct count *n, bool is_outvoted)
     snprintf(sentence, sizeof sentence,
              "this node's state differs from the others': at log entry %" PRIu64
              " its digest is %016" PRIx64 ", that of member %" PRIu64 " is %016" PRIx64
-             "; %s. Its memory or disk is faulty, or a node runs another version",
+             "; %s. The cause can be faulty hardware or a bug in coolbeans",
              p->index, own, n->differ[0]->id, p->digest,
              is_outvoted ? "a majority agrees with that member" : "and no majority agrees");
     c->digests.is_told = true;
