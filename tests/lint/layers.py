@@ -133,6 +133,9 @@ PURE = ["node/jsm", "node/entry", "node/proposer", "node/judge", "node/budget", 
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)
+# The members of libraft's struct raft are used in one file, which checks their layout at startup.
+RAFT_PRIVATE = "src/node/replica/replica_private.c"
+RAFT_MEMBER = re.compile(r"(?:->|\.)raft\.\w|\braft->|struct raft \*(?!raft\b)\w")
 LIBRARY = re.compile(r"cb_library\(\s*(\w+)(.*?)\)", re.S)
 
 
@@ -181,6 +184,8 @@ def check_sources(root):
         for match in INCLUDE.finditer(text):
             line = text.count("\n", 0, match.start()) + 1
             found += check_include(f"{name}:{line}", folder, match[1] == '"', match[2])
+        if name != RAFT_PRIVATE and RAFT_MEMBER.search(text):
+            found.append(f"{name}: only {RAFT_PRIVATE} may use the members of struct raft")
     return found
 
 
@@ -224,6 +229,7 @@ BAD = [
     ("a clock in the machine", {"src/node/jsm/a.c": "#include <time.h>\n"}, "may not include <time.h>"),
     ("a library elsewhere", {"src/node/service/a.c": "# include <lmdb.h>\n"}, "belongs to node/store"),
     ("raft in the proposer", {"src/node/proposer/a.h": "#include <raft/uv.h>\n"}, "belongs to node/replica"),
+    ("a member of struct raft", {"src/node/replica/a.c": "f(r->raft.state);\n"}, "members of struct raft"),
     ("libuv in the core", {"src/node/core/a.c": "#include <uv.h>\n"}, "not to node/core"),
     ("the store in the proposer", {"src/node/proposer/a.c": '#include "node/store/store_key.h"\n'},
      "may not see node/store"),

@@ -7,9 +7,6 @@
 #include "common/sys/cb_log.h"
 #include "node/replica/replica_internal.h"
 
-/* No other change of the members is possible during a promotion. One starts only when the member
- * has nearly the whole log, and is repeated if it times out. */
-#define CATCH_UP_ROUND_MS 5000
 /* Between the ticks of one member and the next; seven members stay under half as much again. */
 #define TICK_SPREAD_PERCENT 7
 
@@ -228,23 +225,6 @@ static const struct replica_member *self_of(const struct replica *r)
     return &r->members[r->config.self];
 }
 
-/* This layer looks into libraft's structs, and another release has other ones under the same
- * soname: what was set through libraft's functions must be where this program looks for it. */
-static void check_layout(const struct replica *r)
-{
-    const struct raft *raft = &r->raft;
-    const struct replica_config *c = &r->config;
-    if (raft->id != self_of(r)->id || raft->election_timeout != c->election_ms ||
-        raft->heartbeat_timeout != c->heartbeat_ms || !raft->pre_vote ||
-        raft->max_inflight_entries != c->inflight_max || raft->capacity_threshold != 0 ||
-        raft->legacy.snapshot_threshold != c->snapshot_threshold ||
-        raft->legacy.snapshot_trailing != c->snapshot_trailing) {
-        cb_die("the loaded libraft.so.0 is not the release that this program was built for, "
-               "%d.%d.%d: install the matching libraft0 package",
-               RAFT_VERSION_MAJOR, RAFT_VERSION_MINOR, RAFT_VERSION_RELEASE);
-    }
-}
-
 static bool init_raft(struct replica *r)
 {
     int rv = raft_init(&r->raft, r->raft_io, &r->fsm, self_of(r)->id, self_of(r)->address);
@@ -253,20 +233,8 @@ static bool init_raft(struct replica *r)
                  raft_errmsg(&r->raft), raft_strerror(rv));
         return false;
     }
-    const struct replica_config *c = &r->config;
-    r->raft.tracer = NULL; /* it would format every message even when nobody listens */
-    raft_set_election_timeout(&r->raft, c->election_ms);
-    raft_set_heartbeat_timeout(&r->raft, c->heartbeat_ms);
-    raft_set_max_catch_up_round_duration(&r->raft, CATCH_UP_ROUND_MS);
-    raft_set_pre_vote(&r->raft, true);
-    raft_set_max_inflight_entries(&r->raft, c->inflight_max);
-    raft_set_snapshot_threshold(&r->raft, c->snapshot_threshold);
-    raft_set_snapshot_trailing(&r->raft, c->snapshot_trailing);
-    raft_set_capacity_threshold(&r->raft, 0); /* replica_has_room does that */
-    check_layout(r);
-    if (c->seed != 0) {
-        raft_seed(&r->raft, c->seed);
-    }
+    r->id = self_of(r)->id;
+    replica_configure_raft(r);
     return true;
 }
 

@@ -6,30 +6,29 @@
  * matching). So it leads a term of its own. */
 #include "node/replica/replica_internal.h"
 
-static bool is_alone(const struct raft *raft)
+static bool is_alone(const struct raft_configuration *c)
 {
     unsigned voters = 0;
-    for (unsigned i = 0; i < raft->configuration.n; i++) {
-        voters += raft->configuration.servers[i].role == RAFT_VOTER;
+    for (unsigned i = 0; i < c->n; i++) {
+        voters += c->servers[i].role == RAFT_VOTER;
     }
     return voters == 1;
 }
 
 bool replica_alone_must_wait(const struct replica *r)
 {
-    return r->raft.state == RAFT_LEADER && !r->leads && is_alone(&r->raft);
+    return !r->leads && replica_peek(r).is_leader && is_alone(replica_peek(r).configuration);
 }
 
 void replica_alone_check(struct replica *r)
 {
     if (replica_alone_must_wait(r)) {
-        raft_term term = r->raft.current_term + 1;
+        raft_term term = raft_current_term(&r->raft) + 1;
         /* Both end the process when they fail. */
         CB_ASSERT(replica_io_set_term(r->raft_io, term) == 0);
-        CB_ASSERT(replica_io_set_vote(r->raft_io, r->raft.id) == 0);
-        r->raft.current_term = term;
-        r->raft.voted_for = r->raft.id;
+        CB_ASSERT(replica_io_set_vote(r->raft_io, r->id) == 0);
+        replica_enter_term(r, term);
         r->counters.g17_term_of_its_own++;
     }
-    r->leads = r->raft.state == RAFT_LEADER;
+    r->leads = raft_state(&r->raft) == RAFT_LEADER;
 }

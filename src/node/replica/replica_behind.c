@@ -120,7 +120,7 @@ static bool has_caught_up(const struct replica *r, const struct replica_peer *p)
 static bool is_still_behind(struct replica *r, struct replica_peer *p)
 {
     raft_index match;
-    if (r->raft.state != RAFT_LEADER || raft_match_index(&r->raft, p->id, &match) != 0) {
+    if (raft_state(&r->raft) != RAFT_LEADER || raft_match_index(&r->raft, p->id, &match) != 0) {
         return false;
     }
     if (match > p->had) {

@@ -44,7 +44,7 @@ static void ask(struct replica *r, uint64_t id)
  * be asked when `round` is 0. */
 static unsigned voices(struct replica *r, uint64_t round, unsigned *voters)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     unsigned n = 0;
     *voters = 0;
     for (unsigned i = 0; i < c->n; i++) {
@@ -52,7 +52,7 @@ static unsigned voices(struct replica *r, uint64_t round, unsigned *voters)
             continue;
         }
         (*voters)++;
-        if (c->servers[i].id == r->raft.id) {
+        if (c->servers[i].id == r->id) {
             n++;
             continue;
         }
@@ -72,13 +72,13 @@ static bool has_majority(struct replica *r, uint64_t round)
 
 uint64_t replica_confirm(struct replica *r)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     if (raft_state(&r->raft) != RAFT_LEADER || replica_alone_must_wait(r) || !has_majority(r, 0)) {
         return 0;
     }
     r->confirm_asked++;
     for (unsigned i = 0; i < c->n; i++) {
-        if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->raft.id &&
+        if (c->servers[i].role == RAFT_VOTER && c->servers[i].id != r->id &&
             replica_peer_of(r, c->servers[i].id)->confirms) {
             ask(r, c->servers[i].id);
         }
@@ -134,7 +134,7 @@ void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *featur
 /* Entries that a member has told its leader of are never cut in that leader's term. */
 static void check_own_log(struct replica *r, uint64_t leader, uint64_t had)
 {
-    if (had > raft_last_index(&r->raft) && !r->raft.snapshot.installing) {
+    if (had > raft_last_index(&r->raft) && !replica_peek(r).is_installing) {
         replica_die(r,
                     "the log here ends at entry %" PRIu64
                     ", but this node had acknowledged entry %" PRIu64

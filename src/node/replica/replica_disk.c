@@ -63,7 +63,7 @@ static bool is_held(struct replica *r, const struct append *a)
 {
     return (r->hold_appends || replica_log_is_over_limit(r)) &&
            !(r->put.submitted && a->first <= r->put.mark.index) &&
-           raft_state(&r->raft) != RAFT_LEADER && !r->raft.snapshot.installing;
+           raft_state(&r->raft) != RAFT_LEADER && !replica_peek(r).is_installing;
 }
 
 void replica_disk_report(struct replica *r)
@@ -100,7 +100,7 @@ static void note_capacity(struct replica *r)
 bool replica_is_log_full(struct replica *r, uint64_t id)
 {
     size_t needed_kib = log_segment_size(r->log) / 2 / CB_KIB;
-    const struct replica_peer *p = id == r->raft.id ? NULL : replica_peer_of(r, id);
+    const struct replica_peer *p = id == r->id ? NULL : replica_peer_of(r, id);
     return p == NULL ? r->raft_io->capacity < needed_kib
                      : p->has_capacity && p->capacity < needed_kib;
 }
@@ -110,7 +110,7 @@ bool replica_is_log_full(struct replica *r, uint64_t id)
  * are used when they are gone, and entries of earlier terms are never committed. */
 bool replica_has_room(struct replica *r)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     unsigned voters = 0;
     unsigned full = 0;
     for (unsigned i = 0; i < c->n; i++) {

@@ -12,16 +12,8 @@
 
 static bool follows(const struct replica *r, uint64_t id)
 {
-    const struct raft *raft = &r->raft;
-    return r->started && id != 0 && raft->state == RAFT_FOLLOWER &&
-           raft->follower_state.current_leader.id == id && !raft->snapshot.installing;
-}
-
-static void forget_leader(struct raft *raft)
-{
-    raft_free(raft->follower_state.current_leader.address);
-    raft->follower_state.current_leader.address = NULL;
-    raft->follower_state.current_leader.id = 0;
+    return r->started && id != 0 && replica_peek(r).followed == id &&
+           !replica_peek(r).is_installing;
 }
 
 /* libraft's own timer does not tell: it starts anew while a snapshot is installed. */
@@ -32,7 +24,7 @@ bool replica_has_heard_leader(struct replica *r)
 
 uint64_t replica_leader_silent_ms(struct replica *r)
 {
-    if (r->raft.state == RAFT_LEADER) {
+    if (raft_state(&r->raft) == RAFT_LEADER) {
         return 0;
     }
     return r->heard_term == 0 ? UINT64_MAX : replica_now_ms(r) - r->heard_ms;
@@ -40,8 +32,8 @@ uint64_t replica_leader_silent_ms(struct replica *r)
 
 bool replica_hears_leader(struct replica *r)
 {
-    bool is_of_now = r->raft.state == RAFT_LEADER || replica_has_heard_leader(r);
-    return is_of_now && replica_leader_silent_ms(r) < r->raft.election_timeout;
+    bool is_of_now = raft_state(&r->raft) == RAFT_LEADER || replica_has_heard_leader(r);
+    return is_of_now && replica_leader_silent_ms(r) < r->config.election_ms;
 }
 
 /* g15: libraft refuses a vote while it knows a leader, however long that has said nothing, so that
@@ -50,13 +42,12 @@ bool replica_hears_leader(struct replica *r)
  */
 void replica_gone_vote_asked(struct replica *r)
 {
-    struct raft *raft = &r->raft;
-    uint64_t leader = raft->state == RAFT_FOLLOWER ? raft->follower_state.current_leader.id : 0;
+    struct replica_private now = replica_peek(r);
     /* The timer of a member that does not know itself as a voter yet restarts at every expiry. */
-    bool is_silent = replica_now_ms(r) >= raft->election_timer_start + raft->election_timeout ||
+    bool is_silent = replica_now_ms(r) >= now.election_timer_start_ms + r->config.election_ms ||
                      !replica_hears_leader(r);
-    if (follows(r, leader) && (is_silent || r->link_ended == leader)) {
-        forget_leader(raft);
+    if (follows(r, now.followed) && (is_silent || r->link_ended == now.followed)) {
+        replica_forget_leader(r);
         r->counters.g15_silent_leader++;
     }
 }
@@ -86,11 +77,11 @@ void replica_gone_heard_leader(struct replica *r, uint64_t term)
 /* Voters that are left and come before this member. */
 static unsigned rank_without(const struct replica *r, uint64_t gone)
 {
-    const struct raft_configuration *conf = &r->raft.configuration;
+    const struct raft_configuration *conf = replica_peek(r).configuration;
     unsigned rank = 0;
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *s = &conf->servers[i];
-        rank += s->role == RAFT_VOTER && s->id != gone && s->id < r->raft.id;
+        rank += s->role == RAFT_VOTER && s->id != gone && s->id < r->id;
     }
     return rank;
 }
@@ -101,7 +92,7 @@ void replica_member_gone(struct replica *r, uint64_t id)
         return;
     }
     replica_enter(r);
-    forget_leader(&r->raft);
+    replica_forget_leader(r);
     r->counters.leaders_gone++;
     r->stands_in_term = raft_current_term(&r->raft);
     r->stands_at_ms = replica_now_ms(r) + rank_without(r, id) * SUCCESSION_STEP_MS;
@@ -111,7 +102,7 @@ void replica_member_gone(struct replica *r, uint64_t id)
 /* What is being written counts for the votes: libraft would begin to wait anew instead. */
 static bool has_all_on_disk(struct replica *r)
 {
-    return r->raft.last_stored >= raft_last_index(&r->raft);
+    return replica_peek(r).last_stored >= raft_last_index(&r->raft);
 }
 
 void replica_gone_check(struct replica *r)
@@ -120,18 +111,17 @@ void replica_gone_check(struct replica *r)
     if (r->stands_in_term == 0) {
         return;
     }
-    if (raft->state != RAFT_FOLLOWER || raft->follower_state.current_leader.id != 0 ||
+    if (raft_state(raft) != RAFT_FOLLOWER || replica_peek(r).followed != 0 ||
         raft_current_term(raft) != r->stands_in_term) {
         r->stands_in_term = 0; /* there is a leader again, or an election */
         return;
     }
     uint64_t now = replica_now_ms(r);
-    if (now < r->stands_at_ms || raft->snapshot.installing || !has_all_on_disk(r)) {
+    if (now < r->stands_at_ms || replica_peek(r).is_installing || !has_all_on_disk(r)) {
         return;
     }
     r->stands_in_term = 0;
     r->counters.successions++;
-    raft->election_timer_start = now;
-    raft->follower_state.randomized_election_timeout = 0; /* libraft draws the next one */
+    replica_expire_election_timer(r);
     r->raft_tick(r->raft_io);
 }

@@ -33,23 +33,16 @@ static bool drop_install(struct raft_install_snapshot *s, uint64_t *counter)
     return false;
 }
 
-static bool is_busy_with_snapshot(const struct replica *r)
-{
-    const struct raft *raft = &r->raft;
-    return raft->legacy.snapshot_taking || raft->legacy.snapshot_install ||
-           raft->snapshot.installing;
-}
-
 /* Only one leader can exist in a term, and a committed entry never changes. libraft asserts both,
  * and Debian builds it without assertions: it would go on with memory that it has misread. */
 static void check_history(struct replica *r, const struct raft_message *m)
 {
     const struct raft_append_entries *a = &m->append_entries;
     const struct raft *raft = &r->raft;
-    if (a->term < raft->current_term || raft->snapshot.installing) {
+    if (a->term < raft_current_term(raft) || replica_peek(r).is_installing) {
         return;
     }
-    if (a->term == raft->current_term && raft->state == RAFT_LEADER) {
+    if (a->term == raft_current_term(raft) && raft_state(&r->raft) == RAFT_LEADER) {
         replica_die(r,
                     "member %llu and this node are both leader in term %llu: the cluster is split; "
                     "stop all nodes and compare their logs",
@@ -61,7 +54,7 @@ static void check_history(struct replica *r, const struct raft_message *m)
         if (index == 0) {
             continue;
         }
-        if (index > raft->commit_index) {
+        if (index > raft_commit_index(raft)) {
             return;
         }
         uint64_t ours = replica_trail_term(raft, index);
@@ -94,16 +87,16 @@ static void cut_before_change(struct replica *r, struct raft_append_entries *a)
  * match the leader's, so acknowledge the snapshot instead. */
 static void mend_from_zero(struct replica *r, struct raft_append_entries *a)
 {
-    const struct raft *raft = &r->raft;
-    bool is_compacted = a->prev_log_index == 0 ? a->n_entries > 0 && raft->trail.offset > 0
-                                               : a->prev_log_index <= raft->trail.offset &&
-                                                     a->prev_log_index < raft->trail.snapshot.index;
-    if (!is_compacted || a->term < raft->current_term || raft->snapshot.installing) {
+    struct replica_private now = replica_peek(r);
+    bool is_compacted = a->prev_log_index == 0 ? a->n_entries > 0 && now.log_offset > 0
+                                               : a->prev_log_index <= now.log_offset &&
+                                                     a->prev_log_index < now.snapshot.index;
+    if (!is_compacted || a->term < raft_current_term(&r->raft) || now.is_installing) {
         return;
     }
     free_entries(a);
-    a->prev_log_index = raft->trail.snapshot.index;
-    a->prev_log_term = raft->trail.snapshot.term;
+    a->prev_log_index = now.snapshot.index;
+    a->prev_log_term = now.snapshot.term;
     r->counters.g14_from_zero++;
 }
 
@@ -116,7 +109,7 @@ static void clamp_commit(struct replica *r, struct raft_append_entries *a)
     if (a->prev_log_index + a->n_entries < ci) { /* g3: it would be lowered to that */
         a->leader_commit = ci;
         r->counters.g3_commit_would_go_back++;
-    } else if (r->raft.snapshot.installing) { /* g10 */
+    } else if (replica_peek(r).is_installing) { /* g10 */
         a->leader_commit = ci;
         r->counters.g10_commit_while_installing++;
     }
@@ -142,7 +135,7 @@ static bool guard_install(struct replica *r, struct raft_install_snapshot *s)
         return drop_install(s, &r->counters.g9_stale_leader);
     }
     /* g2: libraft dereferences NULL, or applies entries that were never committed. */
-    if (is_busy_with_snapshot(r)) {
+    if (replica_peek(r).is_snapshotting) {
         return drop_install(s, &r->counters.g2_install_while_busy);
     }
     uint64_t index;
@@ -161,8 +154,9 @@ static bool guard_append_result(struct replica *r, const struct raft_message *m)
     const struct raft_append_entries_result *a = &m->append_entries_result;
     raft_index match;
     replica_peer_of(r, m->server_id)->has_rejected |= a->rejected > 0;
-    if (r->raft.state == RAFT_LEADER && a->term == r->raft.current_term && a->rejected > 0 &&
-        raft_match_index(&r->raft, m->server_id, &match) == 0 && a->rejected <= match) {
+    if (raft_state(&r->raft) == RAFT_LEADER && a->term == raft_current_term(&r->raft) &&
+        a->rejected > 0 && raft_match_index(&r->raft, m->server_id, &match) == 0 &&
+        a->rejected <= match) {
         r->counters.g4_rejected_below_match++;
         replica_confirm_look(r, m->server_id);
         return false;
@@ -173,7 +167,7 @@ static bool guard_append_result(struct replica *r, const struct raft_message *m)
 /* g11: libraft reads a field of the candidate's state in whatever state it is. */
 static bool guard_vote_result(struct replica *r)
 {
-    if (r->raft.state != RAFT_CANDIDATE) {
+    if (raft_state(&r->raft) != RAFT_CANDIDATE) {
         r->counters.g11_vote_not_candidate++;
         return false;
     }
@@ -223,7 +217,7 @@ static bool may_need_vote(const struct replica *r, const struct raft_message *m)
 
 bool replica_guard_recv(struct replica *r, struct raft_message *m)
 {
-    if (m->server_id == r->raft.id || !note_sender(r, m)) {
+    if (m->server_id == r->id || !note_sender(r, m)) {
         return drop_message(m, &r->counters.g0_unknown_sender);
     }
     if (replica_confirm_recv(r, m)) {

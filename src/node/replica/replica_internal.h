@@ -1,6 +1,6 @@
 /* What the files of this folder share. How the pieces lie around libraft:
  *
- *     owner -> replica_propose -> libraft -> r->raft.io: send wrapped, the disk's functions ours
+ *     owner -> replica_propose -> libraft -> its raft_io: send wrapped, the disk's functions ours
  *     wire  -> wrapped recv (replica_guard_recv.c) -> libraft -> fsm -> owner's apply
  *
  * The raft_io that was handed in has a network and time; its functions are kept in `io`. */
@@ -88,7 +88,8 @@ struct replica_put {
 };
 
 struct replica {
-    struct raft raft;
+    struct raft raft; /* only replica_private.c may use its members */
+    uint64_t id;      /* this member's, once libraft is initialized */
     struct raft_fsm fsm;
     struct raft_io io;       /* the functions as handed in */
     struct raft_io *raft_io; /* what was handed in, now with ours */
@@ -169,10 +170,38 @@ void replica_leave(struct replica *r);
 _Noreturn void replica_die(struct replica *r, const char *fmt, ...) CB_PRINTF(2, 3);
 struct replica *replica_of_io(const struct raft_io *io);
 uint64_t replica_now_ms(struct replica *r);
-/* The term of the entry at `index` as libraft has it in memory, 0 when it has none. */
-uint64_t replica_trail_term(const struct raft *raft, uint64_t index);
 /* One voter per member; `out` is to be closed. */
 void replica_configuration(const struct replica_config *c, struct raft_configuration *out);
+
+/* replica_private.c */
+/* The state for which libraft has no function. */
+struct replica_private {
+    const struct raft_configuration *configuration; /* the newest, also if it is uncommitted */
+    struct replica_conf_mark configuration_index;
+    struct replica_mark snapshot; /* the last entry of the last snapshot */
+    uint64_t log_offset;          /* the log starts after this index */
+    uint64_t last_stored;
+    uint64_t followed; /* the leader that a follower knows, or 0 */
+    uint64_t election_timer_start_ms;
+    bool is_leader;
+    bool is_installing;   /* a snapshot */
+    bool is_snapshotting; /* taking or installing one, or about to install one */
+    bool is_transferring; /* a call of raft_transfer has not finished */
+    bool is_changing;     /* a membership change or a promotion has not finished */
+};
+struct replica_private replica_peek(const struct replica *r);
+/* Returns the term of the entry at `index` in libraft's memory, or 0 if there is none. */
+uint64_t replica_trail_term(const struct raft *raft, uint64_t index);
+/* Applies the options after raft_init. Exits if the library has another layout than its header. */
+void replica_configure_raft(struct replica *r);
+void replica_forget_leader(struct replica *r);
+void replica_expire_election_timer(struct replica *r);
+/* Enters `term` with a vote for this member. The caller has stored both. */
+void replica_enter_term(struct replica *r, uint64_t term);
+/* Withdraws r->change, which raft_assign leaves behind when it fails. */
+void replica_withdraw_change(struct replica *r);
+/* Passes `m` to libraft while `c` stands in for its configuration. `m` must not change that. */
+void replica_recv_with(struct replica *r, struct raft_configuration c, struct raft_message *m);
 
 /* replica_propose.c */
 int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result);

@@ -56,7 +56,7 @@ void replica_member_of(const struct raft_server *s, struct replica_member *out)
 
 size_t replica_members(const struct replica *r, struct replica_member *out)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     size_t n = 0;
     if (c->n == 0) {
         for (; n < r->config.member_count; n++) {
@@ -73,21 +73,19 @@ size_t replica_members(const struct replica *r, struct replica_member *out)
 
 uint64_t replica_members_index(const struct replica *r)
 {
-    const struct raft *raft = &r->raft;
-    return raft->configuration_uncommitted_index != 0 ? raft->configuration_uncommitted_index
-                                                      : raft->configuration_committed_index;
+    struct replica_conf_mark index = replica_peek(r).configuration_index;
+    return index.uncommitted != 0 ? index.uncommitted : index.committed;
 }
 
 bool replica_members_are_committed(const struct replica *r)
 {
-    return r->raft.configuration_uncommitted_index == 0;
+    return replica_peek(r).configuration_index.uncommitted == 0;
 }
 
 /* A configuration changes with an entry, with its commit, when it is rolled back or installed. */
 void replica_members_tell(struct replica *r)
 {
-    const struct replica_conf_mark now = {.committed = r->raft.configuration_committed_index,
-                                          .uncommitted = r->raft.configuration_uncommitted_index};
+    const struct replica_conf_mark now = replica_peek(r).configuration_index;
     if (now.committed == r->told.committed && now.uncommitted == r->told.uncommitted) {
         return;
     }
@@ -104,17 +102,15 @@ void replica_members_tell(struct replica *r)
  * at that (the defect of single-server changes that Ongaro published in 2015). */
 static bool has_committed(const struct replica *r)
 {
-    return replica_trail_term(&r->raft, r->raft.commit_index) == r->raft.current_term;
+    return replica_trail_term(&r->raft, raft_commit_index(&r->raft)) == raft_current_term(&r->raft);
 }
 
 static enum replica_change_result may_change(struct replica *r)
 {
-    const struct raft *raft = &r->raft;
-    if (raft->state != RAFT_LEADER || raft->leader_state.transferee != 0) {
+    if (raft_state(&r->raft) != RAFT_LEADER || raft_transferee(&r->raft) != 0) {
         return REPLICA_CHANGE_NOT_LEADER;
     }
-    if (raft->configuration_uncommitted_index != 0 || raft->leader_state.promotee_id != 0 ||
-        raft->legacy.change != NULL || !has_committed(r)) {
+    if (replica_peek(r).is_changing || !has_committed(r)) {
         return REPLICA_CHANGE_BUSY;
     }
     return replica_has_room(r) ? REPLICA_CHANGE_BEGUN : REPLICA_CHANGE_NO_SPACE;
@@ -122,28 +118,28 @@ static enum replica_change_result may_change(struct replica *r)
 
 bool replica_hears(struct replica *r, uint64_t id)
 {
-    const struct replica_peer *p = id == r->raft.id ? NULL : replica_peer_of(r, id);
+    const struct replica_peer *p = id == r->id ? NULL : replica_peer_of(r, id);
     return p == NULL ||
-           (p->heard_ms != 0 && replica_now_ms(r) - p->heard_ms < r->raft.election_timeout);
+           (p->heard_ms != 0 && replica_now_ms(r) - p->heard_ms < r->config.election_ms);
 }
 
 /* A member whose disk is hung or full still answers, but helps to commit nothing. */
 static bool keeps_up(struct replica *r, uint64_t id)
 {
-    if (id == r->raft.id) {
+    if (id == r->id) {
         return true;
     }
     const struct replica_peer *p = replica_peer_of(r, id);
     return replica_hears(r, id) && p->follow_term == raft_current_term(&r->raft) &&
            p->reached_ms != 0 &&
-           replica_now_ms(r) - p->reached_ms < LATE_ELECTIONS * r->raft.election_timeout &&
+           replica_now_ms(r) - p->reached_ms < LATE_ELECTIONS * r->config.election_ms &&
            !replica_is_log_full(r, id);
 }
 
 /* A change that the new majority cannot commit stops the cluster. */
 static bool is_safe(struct replica *r, uint64_t without, uint64_t with)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     unsigned voters = 0;
     unsigned there = 0;
     for (unsigned i = 0; i < c->n; i++) {
@@ -163,10 +159,7 @@ static enum replica_change_result outcome(struct replica *r, int rv)
         r->counters.members_changed++;
         return REPLICA_CHANGE_BEGUN;
     }
-    /* raft_assign leaves it behind when it fails. */
-    if (r->raft.legacy.change == &r->change) {
-        r->raft.legacy.change = NULL;
-    }
+    replica_withdraw_change(r);
     r->counters.members_change_failed++;
     switch (rv) {
     case RAFT_NOTLEADER:
@@ -227,12 +220,12 @@ enum replica_change_result replica_remove(struct replica *r, uint64_t id)
     if (!replica_is_member(r, id)) {
         return REPLICA_CHANGE_NEEDLESS;
     }
-    if (id == r->raft.id) {
+    if (id == r->id) {
         return REPLICA_CHANGE_SELF;
     }
     if (!is_safe(r, id, 0)) {
         /* A new leader does not know yet who keeps up. */
-        bool is_new = replica_now_ms(r) - r->led_since_ms < r->raft.election_timeout;
+        bool is_new = replica_now_ms(r) - r->led_since_ms < r->config.election_ms;
         return is_new ? REPLICA_CHANGE_BUSY : REPLICA_CHANGE_UNSAFE;
     }
     replica_enter(r);
@@ -265,7 +258,7 @@ static int next_role(struct replica *r, const struct raft_server *s)
 
 void replica_members_tick(struct replica *r)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     if (r->depth > 0 || !r->started || replica_now_ms(r) < r->promote_at_ms ||
         may_change(r) != REPLICA_CHANGE_BEGUN) {
         return;

@@ -106,7 +106,7 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
 bool replica_transfer(struct replica *r, uint64_t id)
 {
     CB_ASSERT(r->started && r->depth == 0);
-    if (raft_state(&r->raft) != RAFT_LEADER || r->raft.transfer != NULL) {
+    if (raft_state(&r->raft) != RAFT_LEADER || replica_peek(r).is_transferring) {
         return false;
     }
     replica_enter(r);

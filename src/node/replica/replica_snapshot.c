@@ -49,16 +49,16 @@ int replica_fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsig
 static void mend_members(struct replica *r)
 {
     struct replica_put *p = &r->put;
-    const struct raft *raft = &r->raft;
-    uint64_t change = raft->configuration_uncommitted_index;
+    const struct raft_configuration *c = replica_peek(r).configuration;
+    uint64_t change = replica_peek(r).configuration_index.uncommitted;
     if (change == 0 || change > p->snapshot->index) {
         return;
     }
     p->mended = *p->snapshot;
     p->mended.configuration_index = change;
     raft_configuration_init(&p->mended.configuration);
-    for (unsigned i = 0; i < raft->configuration.n; i++) {
-        const struct raft_server *s = &raft->configuration.servers[i];
+    for (unsigned i = 0; i < c->n; i++) {
+        const struct raft_server *s = &c->servers[i];
         if (raft_configuration_add(&p->mended.configuration, s->id, s->address, s->role) != 0) {
             replica_die(r, "out of memory for the members in a snapshot");
         }

@@ -1,25 +1,9 @@
-/* What others may know of a replica, and look-ups in libraft's public structs. */
+/* What others may know of a replica. */
 #include "common/base/cb_mem.h"
 #include "node/replica/replica_internal.h"
 
 /* A member that was silent for so many election timeouts was away. */
 #define AWAY_ELECTIONS 3
-
-/* libraft has this function and does not export it; struct raft_trail is public. */
-uint64_t replica_trail_term(const struct raft *raft, uint64_t index)
-{
-    const struct raft_trail *t = &raft->trail;
-    unsigned n = t->front <= t->back ? t->back - t->front : t->size - t->front + t->back;
-    uint64_t first = t->offset + 1;
-    for (unsigned i = 0; i < n; i++) {
-        uint64_t last = t->records[(t->front + i) % t->size].index;
-        if (index >= first && index <= last) {
-            return t->records[(t->front + i) % t->size].term;
-        }
-        first = last + 1;
-    }
-    return index != 0 && index == t->snapshot.index ? t->snapshot.term : 0;
-}
 
 void replica_set_moved(struct replica *r, const struct replica_member *moved, size_t count)
 {
@@ -30,7 +14,7 @@ void replica_set_moved(struct replica *r, const struct replica_member *moved, si
 
 const char *replica_address_of(const struct replica *r, uint64_t id)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     for (size_t i = 0; i < r->n_moved; i++) {
         if (r->moved[i].id == id) {
             return r->moved[i].address;
@@ -47,7 +31,7 @@ const char *replica_address_of(const struct replica *r, uint64_t id)
 
 bool replica_is_member(const struct replica *r, uint64_t id)
 {
-    const struct raft_configuration *c = &r->raft.configuration;
+    const struct raft_configuration *c = replica_peek(r).configuration;
     for (unsigned i = 0; i < c->n; i++) {
         if (c->servers[i].id == id) {
             return true;
@@ -77,13 +61,13 @@ void replica_destroy(struct replica *r)
 void replica_follows(struct replica *r, uint64_t id)
 {
     raft_index match;
-    if (r->raft.state != RAFT_LEADER || raft_match_index(&r->raft, id, &match) != 0) {
+    if (raft_state(&r->raft) != RAFT_LEADER || raft_match_index(&r->raft, id, &match) != 0) {
         return;
     }
     struct replica_peer *p = replica_peer_of(r, id);
     uint64_t now = replica_now_ms(r);
     bool comes_back = p->follow_term != raft_current_term(&r->raft) ||
-                      now - p->answered_ms >= AWAY_ELECTIONS * r->raft.election_timeout;
+                      now - p->answered_ms >= AWAY_ELECTIONS * r->config.election_ms;
     p->follow_term = raft_current_term(&r->raft);
     p->answered_ms = now;
     if (comes_back) {
@@ -115,10 +99,10 @@ peer_status(struct replica *r, const struct replica_member *m, struct replica_pe
     *out = (struct replica_peer_status){.id = m->id, .role = m->role};
     memcpy(out->name, m->name, sizeof out->name);
     memcpy(out->address, m->address, sizeof out->address);
-    if (r->raft.state == RAFT_LEADER && m->id != r->raft.id) {
+    if (raft_state(&r->raft) == RAFT_LEADER && m->id != r->id) {
         follower_status(r, out);
     }
-    out->is_log_full = r->raft.state == RAFT_LEADER && replica_is_log_full(r, m->id);
+    out->is_log_full = raft_state(&r->raft) == RAFT_LEADER && replica_is_log_full(r, m->id);
 }
 
 uint64_t replica_commit_index(struct replica *r)
@@ -138,9 +122,9 @@ void replica_status(struct replica *r, struct replica_status *out)
         .commit_index = raft_commit_index(&r->raft),
         .applied_index = r->applied.index,
         .last_index = raft_last_index(&r->raft),
-        .snapshot_index = r->raft.trail.snapshot.index,
+        .snapshot_index = replica_peek(r).snapshot.index,
         .appended = replica_appended(r),
-        .installing = r->raft.snapshot.installing,
+        .installing = replica_peek(r).is_installing,
         .counters = r->counters,
     };
     struct replica_member members[CB_CLUSTER_NODES_MAX];

@@ -61,10 +61,10 @@ unsigned replica_trailing_at(const struct replica *r, uint64_t index)
 static void note_snapshot(struct replica *r)
 {
     struct replica_sizes *s = &r->sizes;
-    if (s->snapshot != r->raft.trail.snapshot.index) {
-        s->snapshot = r->raft.trail.snapshot.index;
+    if (s->snapshot != replica_peek(r).snapshot.index) {
+        s->snapshot = replica_peek(r).snapshot.index;
         s->before = bytes_to(s, s->snapshot);
-        s->removed = bytes_to(s, r->raft.trail.offset);
+        s->removed = bytes_to(s, replica_peek(r).log_offset);
     }
 }
 
