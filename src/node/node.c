@@ -290,7 +290,7 @@ static void on_upkeep(uv_timer_t *timer)
     struct node *n = timer->loop->data;
     uint64_t now_s = cb_clock_wall_ns(n->clock) / CB_NS_PER_S;
     tls_poll(n->tls);
-    members_set_certificate_expired(n->members, n->tls != NULL && tls_expires_s(n->tls) < now_s);
+    core_set_certificate_expired(n->core, n->tls != NULL && tls_expires_s(n->tls) < now_s);
     upkeep_memory_check(&n->memory, &n->loop, core_memory_in_use(n->core),
                         core_memory_budget(n->core)->total);
 }
@@ -336,7 +336,7 @@ static void poll_for(struct node *n, uint64_t ms, uv_timer_cb look)
 static void close_store(uv_timer_t *timer)
 {
     struct node *n = timer->loop->data;
-    if (core_disk_delay_ms(n->core) >= CORE_STALLED_MS && !store_is_full(n->dir.store)) {
+    if (core_disk_delay_ms(n->core) >= HEALTH_STALLED_MS && !store_is_full(n->dir.store)) {
         cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for the stalled disk\"");
     } else if (!core_is_busy(n->core)) {
         core_commit_rest(n->core);
@@ -367,8 +367,8 @@ static void on_service_closed(void *ctx)
     rpc_close(n->rpc, on_rpc_closed, n);
 }
 
-/* A member takes over only when it has the whole log on disk, and is asked only once: so nothing is
- * proposed any more, and what was is waited for. */
+/* Nothing is proposed any more. The transfer waits until the last entries are committed, so that
+ * this node can still reply to them. At the deadline the stop continues without a successor. */
 static void hand_over(uv_timer_t *timer)
 {
     struct node *n = timer->loop->data;
@@ -378,8 +378,8 @@ static void hand_over(uv_timer_t *timer)
         CB_ASSERT(uv_timer_stop(timer) == 0);
         service_dial_destroy(n->dial);
         service_close(n->service, on_service_closed, n);
-    } else if (replica_backlog(replica) == 0 && replica_transfer(replica, 0)) {
-        cb_log(CB_LOG_INFO, "node.hands-over", "term=%" PRIu64, core_view(n->core)->term);
+    } else if (replica_backlog(replica) == 0) {
+        (void)core_hand_over(n->core, HANDOVER_STOP, 0);
     }
 }
 

@@ -15,7 +15,7 @@ import lintlib
 BASE = ["common/base"]
 COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
-        "node/service", "node/judge", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
+        "node/service", "node/health", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
         "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget"]
 PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics",
          "proxy/options", "proxy/loop", "proxy/certs", "proxy/process", "proxy/identity", "proxy/listen", "proxy/leave",
@@ -34,7 +34,6 @@ MAY_SEE = {
     # The pure machines: what they need comes as arguments, what they want leaves as values.
     "node/jsm": BASE + ["common/metrics"],
     "node/entry": BASE + ["node/jsm"],
-    "node/judge": BASE,
     "node/budget": BASE,
     # The messages of a stream are plain structs of common/wire, which alone knows of protobuf; both
     # ends of it are pure. Of common/sys the proposer has the type of a clock: purity.sh sees that nothing is linked.
@@ -46,6 +45,7 @@ MAY_SEE = {
     "node/link": BASE + ["common/sys", "common/tls"],
     "node/log": BASE + ["common/metrics", "common/sys", "node/loop"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log"],
+    "node/health": BASE + ["common/sys", "node/replica"],
     "node/roster": BASE + ["common/sys"],
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
     "node/loop": BASE + ["common/sys"],
@@ -56,10 +56,9 @@ MAY_SEE = {
     "node/service": COMMON + ["node/proposer", "node/jsm", "node/peers"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
-                         "node/proposer", "node/budget"],
+                         "node/proposer", "node/budget", "node/health"],
     "node/peers": BASE + ["common/sys", "common/wire", "node/core"],
-    "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster",
-                            "node/judge"],
+    "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster"],
     # Reads the other rooms, and changes none.
     "node/report": COMMON + ["node/store", "node/link", "node/core", "node/members", "node/datadir", "node/upkeep",
                              "node/service", "node/metrics"],
@@ -129,7 +128,7 @@ THIRD_PARTY = [
 ]
 
 # All that a pure folder may include of the system: no clock, no file, no thread, no errno.
-PURE = ["node/jsm", "node/entry", "node/proposer", "node/judge", "node/budget", "proxy/protocol", "proxy/engine"]
+PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "proxy/protocol", "proxy/engine"]
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)

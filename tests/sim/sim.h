@@ -173,7 +173,9 @@ struct sim_node {
     bool db_is_hung;
     struct core_state_ask backup; /* the next request; its address stands for the call */
     struct sim_put put;
-    uint64_t status_ns; /* when its status was last checked */
+    uint64_t successor;  /* to which it has sent TimeoutNow in this event; 0: none */
+    uint64_t blind_term; /* in which it let libraft choose a successor */
+    uint64_t status_ns;  /* when its status was last checked */
     bool disk_is_full;
     bool disk_is_low;            /* it has less than SIM_RESERVE_SPACE free */
     bool was_member, was_voter;  /* it was once */
@@ -403,6 +405,7 @@ void sim_apps_check(struct sim *s);
 /* The node has accepted every request of this message. */
 void sim_status_accepted(struct sim_node *n, uint64_t session, const struct wire_to_node *m);
 void sim_status_check(struct sim_node *n);
+void sim_status_check_successor(struct sim_node *n);
 
 /* ---- sim_state.c ---- */
 

@@ -102,6 +102,7 @@ static void on_send(void *ctx, raft_id from, const struct raft_message *m)
     if (m->type == RAFT_INSTALL_SNAPSHOT) {
         sim_faults_state_sent(s);
     } else if (m->type == RAFT_TIMEOUT_NOW) {
+        s->nodes[from].successor = m->server_id;
         sim_faults_handed_over(&s->nodes[from]);
     } else if (m->type == RAFT_APPEND_ENTRIES) {
         sim_faults_entries_sent(&s->nodes[from], m);

@@ -62,6 +62,7 @@
     X(leases_refused, "requests for the maintenance lease while another tool held it")             \
     X(calls_lost, "calls of an operator that a leader failed when it stepped down")                \
     X(conditional_requests, "requests that were made conditional on the job's state")              \
+    X(unhealthy_passed_over, "unhealthy members that a transfer of leadership passed over")        \
     X(held_puts_reported, "statuses checked while a put was held back")                            \
     X(refused_puts_reported, "statuses checked while puts were refused")                           \
     X(spaces_short, "times that the log said that too few disks have room")                        \

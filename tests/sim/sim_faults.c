@@ -234,11 +234,16 @@ static void do_clock(struct sim *s)
     n->wall_stepped_on_ns += is_back ? 0 : by;
 }
 
+/* Releases up to 0.3.0 let libraft choose, and do not wait for the successor's log. */
 static void on_transfer(void *arg)
 {
     struct sim_node *n = arg;
-    if (n->is_started && replica_transfer(n->replica, 0)) {
-        n->sim->counters.transfers++;
+    enum handover_reason reason = sim_one_in(n->sim, 2) ? HANDOVER_STOP : HANDOVER_OPERATOR;
+    if (n->is_started && sim_one_in(n->sim, 2)) {
+        n->blind_term = core_view(n->core)->term;
+        n->sim->counters.transfers += replica_transfer(n->replica, 0);
+    } else if (n->is_started) {
+        n->sim->counters.transfers += core_hand_over(n->core, reason, 0);
     }
 }
 

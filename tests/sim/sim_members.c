@@ -94,7 +94,8 @@ static void remove_one(struct sim_node *leader, uint64_t id)
         s->counters.members_removed++;
         sim_trace(s, "n%u is to be no member any more", (unsigned)id);
         sim_members_begun(leader);
-    } else if (result == REPLICA_CHANGE_SELF && replica_transfer(leader->replica, 0)) {
+    } else if (result == REPLICA_CHANGE_SELF &&
+               core_hand_over(leader->core, HANDOVER_OPERATOR, 0)) {
         s->counters.transfers++;
     }
 }

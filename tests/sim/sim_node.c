@@ -116,6 +116,7 @@ static void after_event(void *ctx)
     }
     look_at_members(n);
     sim_check_node(n);
+    sim_status_check_successor(n);
     if (!n->turn_is_due && !n->is_turn) {
         n->turn_is_due = true;
         fake_at(&n->fake->process, sim_now(n->sim) + sim_between(n->sim, 0, TURN_MAX_NS), on_turn,
@@ -475,7 +476,7 @@ void sim_node_boot(struct sim_node *n)
     n->is_started = false;
     n->turn_is_due = n->is_turn = false;
     n->installs = false;
-    n->commit_index = n->steps = n->members_mark = 0;
+    n->commit_index = n->steps = n->members_mark = n->successor = 0;
     for (int i = 0; i < SIM_TIMER_COUNT; i++) {
         n->timers[i].at_ns = JSM_NEVER;
         n->timers[i].number++;

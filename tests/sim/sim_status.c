@@ -45,3 +45,28 @@ void sim_status_check(struct sim_node *n)
                  is_held ? "held back" : "refused");
     }
 }
+
+/* No transfer goes to a member that the status reports as unhealthy while it reports a healthy one.
+ * A slow disk or an old release excuses that: such a member may have the leader's own problem. */
+void sim_status_check_successor(struct sim_node *n)
+{
+    const struct roster *roster = &members_identity(n->members)->roster;
+    struct members_health health;
+    uint64_t successor = n->successor;
+    n->successor = 0;
+    if (successor == 0 || n->blind_term == core_view(n->core)->term ||
+        !members_health(n->members, &health)) {
+        return;
+    }
+    const char *trouble = health.trouble[roster_find(roster, successor) - roster->members];
+    for (size_t i = 0; i < roster->n; i++) {
+        const struct health_row *row = health_row_of(core_health(n->core), roster->members[i].id);
+        bool is_other = row->raft.id != n->id && row->raft.id != successor;
+        bool is_excused = row->report.disk_delay_ms >= HANDOVER_SLOW_MS || row->report.omits_expiry;
+        n->sim->counters.unhealthy_passed_over += is_other && health.trouble[i][0] != '\0';
+        if (trouble[0] != '\0' && is_other && health.trouble[i][0] == '\0' && !is_excused) {
+            sim_fail(n->sim, "successor", "%s passes over the healthy %s for node %u: %s", n->name,
+                     row->raft.name, (unsigned)successor, trouble);
+        }
+    }
+}

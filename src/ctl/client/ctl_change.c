@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "ctl/client/ctl_rpc.h"
+#include "ctl/client/older.h"
 
 #define IDENTIFY_PATH "/coolbeans.v1.Cluster/Identify"
 #define IDENTIFY_TIMEOUT_NS CB_NS_PER_S
@@ -233,7 +234,8 @@ enum cli_exit ctl_change(const struct ctl_targets *t,
             pause_ms = verdict == CTL_GUARD_AGAIN ? 0 : PAUSE_MS;
             continue;
         }
-        ctl_change_send(s.leader, ctl_status_leader(&s)->dialed, q, &r);
+        const struct wire_change_request sent = ctl_older_name_successor(&s, *q);
+        ctl_change_send(s.leader, ctl_status_leader(&s)->dialed, &sent, &r);
         if (r.result == WIRE_CHANGE_DONE) {
             return CLI_DONE;
         }

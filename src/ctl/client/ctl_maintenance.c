@@ -1,21 +1,15 @@
 #include "ctl/client/ctl_maintenance.h"
 
-#include <inttypes.h>
 #include <string.h>
 #include <uv.h>
 
 #include "common/base/cb_math.h"
-#include "common/sys/cb_clock.h"
 #include "common/sys/cb_random.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/older.h"
 
 /* Limits one search for the leader. Callers retry. */
 #define REQUEST_NS CB_NS_PER_S
-/* A slot can be taken in its first SLOT_OPEN_MS, and used until SLOT_VALID_MS. The rest is for the
- * member to go down before the next slot begins. */
-#define SLOT_MS 7000
-#define SLOT_OPEN_MS 2000
-#define SLOT_VALID_MS 4000
 
 void ctl_maintenance_init(struct ctl_maintenance *m, uint32_t seconds)
 {
@@ -35,8 +29,6 @@ bool ctl_maintenance_is_held(const struct ctl_maintenance *m)
 {
     return uv_hrtime() < m->valid_ns;
 }
-
-/* ---- the lease ---- */
 
 static bool
 request(struct ctl_maintenance *m, uint32_t seconds, struct ctl_lease *out, struct cb_buf *error)
@@ -115,38 +107,6 @@ void ctl_maintenance_end(struct ctl_maintenance *m, uint32_t seconds)
     cb_buf_fini(&ignored);
 }
 
-/* ---- time slots ---- */
-
-static bool take_slot(struct ctl_maintenance *m, const struct ctl_status *s, struct cb_buf *why)
-{
-    uint64_t members = 0;
-    uint64_t rank = 0;
-    for (const struct ctl_member *o = s->members; o < s->members + s->n; o++) {
-        members += o->is_member;
-        rank += o->is_member && o->id < m->member;
-    }
-    if (m->slots_ns == 0) {
-        fprintf(stderr,
-                "warning: there is no maintenance lease until all members are upgraded (feature "
-                "level %d). Members take turns by the clock instead, which protects only against "
-                "stops that take under %d s. Work on one member at a time.\n",
-                CTL_MAINTENANCE_LEVEL, (SLOT_MS - SLOT_VALID_MS) / 1000);
-    }
-    uint64_t round_ms = members * SLOT_MS;
-    uint64_t now_ms =
-        cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_MS +
-        (ctl_status_leader(s)->clock_known ? (uint64_t)ctl_status_leader(s)->clock_ms : 0);
-    /* Fewer than three members lose quorum with the first stop, so turns protect nothing. */
-    uint64_t into_ms = members < 3 ? 0 : (now_ms + round_ms - rank * SLOT_MS) % round_ms;
-    m->slots_ns = round_ms * CB_NS_PER_MS;
-    if (into_ms >= SLOT_OPEN_MS) {
-        cb_buf_printf(why, "this member's turn begins within %" PRIu64 " s", round_ms / 1000);
-        return false;
-    }
-    m->valid_ns = uv_hrtime() + (SLOT_VALID_MS - into_ms) * CB_NS_PER_MS;
-    return true;
-}
-
 bool ctl_maintenance_take(struct ctl_maintenance *m,
                           const struct ctl_status *s,
                           const struct ctl_member *member,
@@ -155,5 +115,5 @@ bool ctl_maintenance_take(struct ctl_maintenance *m,
     m->member = member->id;
     m->cluster = s->cluster;
     m->valid_ns = 0;
-    return ctl_maintenance_has_leases(s) ? take_lease(m, s, why) : take_slot(m, s, why);
+    return ctl_maintenance_has_leases(s) ? take_lease(m, s, why) : ctl_older_take_slot(m, s, why);
 }

@@ -242,7 +242,7 @@ void ctl_status_ask(struct ctl_status *s,
 static bool is_in_dispute(const struct ctl_status *s)
 {
     for (unsigned i = 0; i < s->n && s->is_judged; i++) {
-        if (s->members[i].voter && !s->members[i].alive && s->members[i].trouble[0] == '\0') {
+        if (ctl_status_is_healthy(&s->members[i]) && !s->members[i].alive) {
             return true;
         }
     }

@@ -4,8 +4,7 @@
  * Threads:  one; ctl_status_ask blocks up to its timeout.
  * Errors:   a node that does not answer in time is a member that is not alive.
  *
- * What a member is good for is the leader's word (node/judge). Where nobody gives one, the leader
- * being of an older release, only who provably follows it counts (ctl_status_judge.c). */
+ * The leader evaluates each member's health (node/health). For 0.1.0, older.h does. */
 #ifndef CB_CTL_CLIENT_CTL_STATUS_H
 #define CB_CTL_CLIENT_CTL_STATUS_H
 
@@ -93,6 +92,11 @@ void ctl_status_ask_closely(struct ctl_status *s,
 /* Fills in who leads and, unless the leader has said it, who does not count and how many failures
  * are survived. */
 void ctl_status_conclude(struct ctl_status *s);
+/* Returns the leader's verdict. Meaningful only if there is a leader. */
+bool ctl_status_is_healthy(const struct ctl_member *m);
+/* Returns why a command must not rely on the member, or NULL. The leader's verdict can be seconds
+ * old, so the member must also reply to this host and follow that leader. */
+const char *ctl_status_doubt(const struct ctl_status *s, const struct ctl_member *m);
 /* So many members with a vote count, beyond the majority that is needed; less than 0: too few. */
 int ctl_status_margin(const struct ctl_status *s);
 /* The same without that member. */

@@ -1,12 +1,10 @@
-/* What follows from the members' answers. The leader has judged them itself; what stands here for
- * one of an older release takes nobody's word but that of who provably follows it. */
+/* Conclusions from the members' replies. The verdict on a member is the leader's (node/health). */
 #include <inttypes.h>
 #include <string.h>
 
 #include "ctl/client/ctl_status.h"
+#include "ctl/client/older.h"
 
-/* Entries that a member which gets along may be behind between two heartbeats. */
-#define BEHIND_MAX 1024
 #define CLOCK_OFF_MS 1000
 
 const struct ctl_member *ctl_status_leader(const struct ctl_status *s)
@@ -88,10 +86,7 @@ const char *ctl_status_problem(const struct ctl_status *s)
     if (leader == NULL) {
         return "";
     }
-    /* Release 0.2.0 reports only the flag. */
-    return leader->problem[0] == '\0' && leader->puts_refused
-               ? "too few members have enough free disk space"
-               : leader->problem;
+    return leader->problem[0] != '\0' ? leader->problem : ctl_older_problem(leader);
 }
 
 const char *ctl_status_role(const struct ctl_member *m)
@@ -105,38 +100,25 @@ const char *ctl_status_trouble(const struct ctl_member *m)
     return m->trouble[0] != '\0' && m->tls_error[0] != '\0' ? m->tls_error : m->trouble;
 }
 
-/* NULL: nothing is wrong that can be seen from here. */
-static const char *trouble_of(const struct ctl_member *m, const struct ctl_member *leader)
+bool ctl_status_is_healthy(const struct ctl_member *m)
 {
-    if (!m->alive) {
-        return "it does not reply: it is down or unreachable";
-    }
-    if (m->not_ready[0] != '\0') {
-        return m->not_ready;
-    }
-    if (m->waits[0] != '\0') {
-        return "it is waiting for free disk space";
-    }
-    if (m != leader && (m->leader != leader->id || m->term != leader->term)) {
-        return "it does not follow the leader";
-    }
-    if (m->commit + BEHIND_MAX < leader->commit) {
-        return "it is far behind the leader";
-    }
-    return m->free_known && m->free < leader->reserve ? "it has too little free disk space for puts"
-                                                      : NULL;
+    return m->voter && m->trouble[0] == '\0';
 }
 
-static void judge(struct ctl_status *s, const struct ctl_member *leader)
+const char *ctl_status_doubt(const struct ctl_status *s, const struct ctl_member *m)
 {
-    for (unsigned i = 0; i < s->n; i++) {
-        struct ctl_member *m = &s->members[i];
-        const char *trouble = m->voter ? trouble_of(m, leader) : NULL;
-        trouble = trouble != NULL ? trouble : "";
-        memcpy(m->trouble, trouble, strlen(trouble) + 1);
+    const struct ctl_member *leader = ctl_status_leader(s);
+    if (leader == NULL) {
+        return "there is no leader";
     }
-    int margin = ctl_status_margin(s);
-    s->survives = margin > 0 ? (unsigned)margin : 0;
+    if (m->trouble[0] != '\0' || m->tls_error[0] != '\0') {
+        return m->tls_error[0] != '\0' ? m->tls_error : m->trouble;
+    }
+    if (!m->alive) {
+        return "it does not reply to this host";
+    }
+    bool follows = m->leader == leader->id && m->term == leader->term;
+    return m == leader || follows ? NULL : "it does not follow the leader yet";
 }
 
 void ctl_status_conclude(struct ctl_status *s)
@@ -153,7 +135,7 @@ void ctl_status_conclude(struct ctl_status *s)
     }
     memcpy(s->leader, leader->name, sizeof(s->leader));
     if (!s->is_judged) {
-        judge(s, leader);
+        ctl_older_evaluate(s);
     }
 }
 
@@ -165,7 +147,7 @@ int ctl_status_margin_without(const struct ctl_status *s, const struct ctl_membe
         const struct ctl_member *m = &s->members[i];
         if (m->voter && m != without) {
             voters++;
-            counting += m->trouble[0] == '\0';
+            counting += ctl_status_is_healthy(m);
         }
     }
     return counting - (voters / 2 + 1);

@@ -89,6 +89,8 @@ core_create(const struct core_config *config, const struct core_env *env, struct
     c->config.level_max = config->level_max == 0 ? JSM_LEVEL_MAX : config->level_max;
     c->memory = budget_plan_memory(
         config->memory_limit != 0 ? config->memory_limit : BUDGET_UNLIMITED, config->body_cache);
+    c->health.self = config->self;
+    c->health.election_ms = config->election_ms;
     c->env = *env;
     c->store = store;
     cb_list_init(&c->copies);
@@ -122,7 +124,7 @@ bool core_is_busy(const struct core *c)
 void core_become_joiner(struct core *c, uint64_t id)
 {
     CB_ASSERT(c->replica == NULL);
-    c->config.self = id;
+    c->config.self = c->health.self = id;
     proposer_set_self(c->proposer, id);
     core_take_members(c, NULL, 0);
 }

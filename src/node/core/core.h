@@ -14,6 +14,7 @@
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_clock.h"
 #include "node/budget/budget.h"
+#include "node/health/handover.h"
 #include "node/proposer/proposer.h"
 #include "node/replica/replica.h"
 #include "node/store/store.h"
@@ -31,15 +32,10 @@ struct core;
 /* A member's clock that was on its way for longer is not used: it would set this one back. */
 #define CORE_CLOCK_LATE_NS (500 * CB_NS_PER_MS)
 
-/* Between two looks of a leader at the free space of the members' disks (design D9), and how long
- * an answer counts. One who is silent for longer is down, or as good as that: it can take no entry.
- */
+/* Between two looks of a leader at the free space of the members' disks (design D9). */
 #define CORE_SPACE_NS CB_NS_PER_S
-#define CORE_SPACE_SILENT_NS (10 * CB_NS_PER_S)
 /* What nobody can say of a disk: it counts as room. */
 #define CORE_SPACE_UNKNOWN BUDGET_UNLIMITED
-/* A disk that takes this long for one operation has stalled. */
-#define CORE_STALLED_MS 3000
 
 /* So long a part of a state is waited for at most. */
 #define CORE_STATE_LATE_NS (5 * CB_NS_PER_S)
@@ -82,22 +78,12 @@ struct core_checkpoint {
     uint64_t digest;
 };
 
-/* A member's resources. Releases up to 0.2.0 report zeroes. */
-struct core_load {
-    uint64_t disk_delay_ms; /* core_disk_delay_ms */
-    uint64_t job_memory;    /* budget_memory.jobs */
-    bool keeps_bodies;      /* all of them in memory */
-    bool is_compacting;     /* or it has claimed the next turn */
-};
-
 /* What a member tells the others of itself, about once a second (node/peers). */
 struct core_word {
     struct prop_clock_word clock;
     struct core_checkpoint checkpoints[CB_DIGESTS_TOLD]; /* the newest ones, rising */
     uint32_t n_checkpoints;
-    struct core_load load;
-    uint64_t free;      /* core_free_space */
-    uint32_t level_max; /* that its program understands; 0: that is the first release */
+    struct health_report report;
 };
 
 struct core_digest_counters {
@@ -163,6 +149,7 @@ struct core_config {
     /* Ids of those who belong to the cluster, until the replica knows better. */
     uint64_t members[CB_CLUSTER_NODES_MAX];
     size_t n_members;
+    uint64_t election_ms;
     uint64_t session_timeout_ns;
     struct jsm_limits limits;
     const char *version;        /* of this program; lives as long as the core */
@@ -223,8 +210,6 @@ struct core_longest core_longest(const struct core *c);
 struct budget_disk core_disk(const struct core *c);
 /* Returns the disk space available to jobs (budget_free). */
 uint64_t core_free_space(const struct core *c);
-/* What a disk must have free to count as having room, as things are now. */
-uint64_t core_space_wanted(const struct core *c);
 /* Returns the longest time that an operation on the log or the database has waited lately. */
 uint64_t core_disk_delay_ms(const struct core *c);
 const struct budget_memory *core_memory_budget(const struct core *c);
@@ -233,17 +218,13 @@ uint64_t core_memory_free(const struct core *c);
 /* Returns an estimate of the memory that jobs, caches and the log use now. */
 uint64_t core_memory_in_use(const struct core *c);
 
-/* How a leader serves puts. */
-struct core_service {
-    bool is_short;         /* puts are refused for lack of disk space or memory */
-    uint64_t lacks_memory; /* the member that is the cause; 0: disk space is */
-    bool is_at_limits;     /* --max-jobs or --max-bytes refuses puts */
-    uint64_t delay_ms;     /* of the requests that wait */
-};
-struct core_service core_service(const struct core *c);
+struct health_service core_service(const struct core *c);
 
-/* On a leader: transfers leadership to that voter once it has the whole log. It may fail. */
-void core_hand_over(struct core *c, uint64_t id);
+/* Brings the health table up to date, and returns it. After core_set_replica. */
+struct health_table *core_health(struct core *c);
+void core_set_certificate_expired(struct core *c, bool is_expired);
+/* As handover_begin. */
+bool core_hand_over(struct core *c, enum handover_reason reason, uint64_t target);
 
 /* Compacts the database as soon as it is this member's turn. Returns false, with the reason in
  * `error`, if that is not possible. */

@@ -15,16 +15,16 @@
 /* How long a claim waits for a member that does not reply. */
 #define CLAIM_TIMEOUT_NS (5 * CB_NS_PER_S)
 
-static bool has_flag(const struct core_report *report)
+static bool has_flag(const struct health_row *row)
 {
-    return report != NULL && report->load.is_compacting &&
-           report->load.disk_delay_ms < CORE_STALLED_MS;
+    return row != NULL && row->report.is_compacting &&
+           row->report.disk_delay_ms < HEALTH_STALLED_MS;
 }
 
 static bool lower_id_has_flag(const struct core *c)
 {
     for (uint32_t i = 0; i < c->n_others; i++) {
-        if (c->others[i] < c->config.self && has_flag(core_report_of(c, c->others[i]))) {
+        if (c->others[i] < c->config.self && has_flag(health_reported(&c->health, c->others[i]))) {
             return true;
         }
     }
@@ -35,9 +35,9 @@ static bool all_flags_are_down(const struct core *c)
 {
     uint64_t claimed_ns = c->compaction.claimed_ns;
     for (uint32_t i = 0; i < c->n_others; i++) {
-        const struct core_report *report = core_report_of(c, c->others[i]);
-        bool is_current = report != NULL && report->asked_ns > claimed_ns;
-        if (has_flag(report) || (!is_current && core_now(c) - claimed_ns < CLAIM_TIMEOUT_NS)) {
+        const struct health_row *row = health_reported(&c->health, c->others[i]);
+        bool is_current = row != NULL && row->contact.asked_ns > claimed_ns;
+        if (has_flag(row) || (!is_current && core_now(c) - claimed_ns < CLAIM_TIMEOUT_NS)) {
             return false;
         }
     }

@@ -297,15 +297,15 @@ static void take(struct core_install *in, const struct core_state_part *p)
 /* Starting over after each slow read would never finish a large state. */
 static bool is_source_only_slow(const struct core_install *in, uint64_t now)
 {
-    const struct core_report *report = core_report_of(in->c, in->source);
-    return report != NULL && report->asked_ns > in->came_ns && now - in->came_ns < SLOW_SOURCE_NS;
+    uint64_t asked_ns = health_row_of(&in->c->health, in->source)->contact.asked_ns;
+    return asked_ns > in->came_ns && now - in->came_ns < SLOW_SOURCE_NS;
 }
 
 /* A leader that has lost the source may need this member for its quorum. */
 static bool is_source_gone(const struct core_install *in, uint64_t now)
 {
-    const struct core_report *report = core_report_of(in->c, in->source);
-    uint64_t heard_ns = cb_max(in->came_ns, report != NULL ? report->asked_ns : 0);
+    uint64_t asked_ns = health_row_of(&in->c->health, in->source)->contact.asked_ns;
+    uint64_t heard_ns = cb_max(in->came_ns, asked_ns);
     return in->source != replica_leader(in->c->replica) && now - heard_ns >= SLOW_SOURCE_NS;
 }
 

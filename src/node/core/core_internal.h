@@ -60,39 +60,11 @@ struct core_digests {
     bool is_told; /* that this node differs */
 };
 
-/* Another member's last report. */
-struct core_report {
-    uint64_t id;       /* 0: the slot is free */
-    uint64_t asked_ns; /* CLOCK_MONOTONIC: the report is newer than this */
-    struct core_load load;
-};
-
-/* A voter's space, as this leader knows it. */
-struct core_voter {
-    uint64_t id;
-    uint64_t heard_ns;  /* CLOCK_MONOTONIC of the last answer, or of when this term began for it */
-    uint64_t stored_ns; /* the same for when it last kept up with the log */
-    bool is_known;      /* it has answered in this term */
-    uint64_t free;      /* on its disk... */
-    uint64_t queue_bytes; /* ...when the queue had this size */
-    struct core_load load;
-    bool is_low, lacks_memory;
-};
-
-struct core_space {
-    uint64_t term; /* of what is known; another one: nothing is */
-    struct core_voter voters[CB_CLUSTER_NODES_MAX];
-    size_t n_voters;
-    uint64_t lacks_memory; /* id of a voter; 0: none does */
-};
-
 /* Times are CLOCK_MONOTONIC. */
 struct core_stall {
     uint64_t peak_ms[2]; /* highest delay in the current window and the one before */
     uint64_t window_ns;
     bool is_logged;
-    uint64_t successor; /* leadership goes there once it has the whole log; 0: none */
-    uint64_t attempt_ns;
 };
 
 struct core_compaction {
@@ -109,13 +81,6 @@ struct core_refusals {
     uint64_t count;
     struct jsm_limits limits;
     uint64_t reported_until_ns; /* CLOCK_MONOTONIC */
-};
-
-/* What a member last said that it understands. */
-struct core_level_of {
-    uint64_t id; /* 0: the slot is free */
-    uint32_t max;
-    uint64_t heard_ns; /* CLOCK_MONOTONIC */
 };
 
 struct core {
@@ -137,14 +102,15 @@ struct core {
     uint32_t n_others;
     struct core_digests digests;
     struct budget_memory memory;
-    struct core_report reports[CB_RAFT_CONF_MAX];
-    struct core_space space;
+    struct health_table health;
+    struct handover handover;
+    bool is_certificate_expired;
+    uint64_t lacks_memory; /* id of the voter for which puts are refused; 0: none */
     struct core_stall stall;
     struct core_compaction compaction;
     struct core_refusals refusals;
     uint64_t checked_ns; /* CLOCK_MONOTONIC: core_monitor.c's last checks */
     bool is_started;
-    struct core_level_of levels[CB_RAFT_CONF_MAX];
     struct core_longest longest;
     struct histogram apply_times;
     struct cb_list copies;        /* struct copy: states on their way to other members */
@@ -229,9 +195,9 @@ void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word
 
 /* ---- core_word.c ---- */
 
-struct core_load core_load(const struct core *c);
-/* Returns NULL if the member has not reported lately. */
-const struct core_report *core_report_of(const struct core *c, uint64_t id);
+struct health_report core_own_report(const struct core *c);
+/* Copies Raft's progress to the health table. Unlike core_health, it makes no system call. */
+void core_update_progress(struct core *c);
 
 /* ---- core_monitor.c ---- */
 
@@ -249,8 +215,8 @@ void core_compact_for_room(struct core *c);
 
 /* ---- core_space.c ---- */
 
-void core_space_check(struct core *c);
-void core_space_heard(struct core *c, uint64_t id, uint64_t free_bytes, struct core_load load);
+/* Records a member's report in the health table, and evaluates its disk space and memory. */
+void core_space_heard(struct core *c, uint64_t id, const struct health_report *r, uint64_t age_ns);
 /* Tells the proposer whether puts are refused. */
 void core_space_decide(struct core *c);
 bool core_space_wants_reports(const struct core *c);
@@ -258,15 +224,12 @@ bool core_space_wants_reports(const struct core *c);
 /* ---- core_stall.c ---- */
 
 void core_stall_check(struct core *c);
-/* Continues a transfer of leadership. */
-void core_stall_turn(struct core *c);
 bool core_stall_wants_reports(const struct core *c);
 
 /* ---- core_level.c ---- */
 
 /* Ends the process when that machine is of a level that this program does not understand. */
 void core_level_check(struct core *c, const struct jsm *m);
-void core_level_heard(struct core *c, uint64_t id, uint32_t level_max);
 /* Raises it, if they all can; while this member leads. */
 void core_level_turn(struct core *c);
 

@@ -18,49 +18,15 @@ void core_level_check(struct core *c, const struct jsm *m)
     }
 }
 
-static struct core_level_of *level_of(struct core *c, uint64_t id)
-{
-    for (size_t i = 0; i < CB_RAFT_CONF_MAX; i++) {
-        if (c->levels[i].id == id) {
-            return &c->levels[i];
-        }
-    }
-    return NULL;
-}
-
-/* Members come and go. */
-static struct core_level_of *slot_for(struct core *c, uint64_t id)
-{
-    struct core_level_of *l = level_of(c, id);
-    for (size_t i = 0; i < CB_RAFT_CONF_MAX && l == NULL; i++) {
-        bool is_left = c->levels[i].id == 0 || !replica_is_member(c->replica, c->levels[i].id);
-        l = is_left ? &c->levels[i] : NULL;
-    }
-    return l;
-}
-
-void core_level_heard(struct core *c, uint64_t id, uint32_t level_max)
-{
-    struct core_level_of *l = slot_for(c, id);
-    if (l != NULL) {
-        *l = (struct core_level_of){.id = id,
-                                    .max = level_max > 0 ? level_max : JSM_LEVEL_FIRST,
-                                    .heard_ns = cb_clock_monotonic_ns(c->env.clock)};
-    }
-    if (c->view.role == REPLICA_LEADER && !c->is_stopped) {
-        core_level_turn(c);
-    }
-}
-
 /* 0: not known. */
 static uint32_t understands(struct core *c, uint64_t id)
 {
     if (id == c->config.self) {
         return c->config.level_max;
     }
-    const struct core_level_of *l = level_of(c, id);
-    uint64_t now = cb_clock_monotonic_ns(c->env.clock);
-    return l != NULL && now - l->heard_ns < FRESH_NS ? l->max : 0;
+    const struct health_row *row = health_reported(&c->health, id);
+    bool is_fresh = row != NULL && core_now(c) - row->contact.asked_ns < FRESH_NS;
+    return is_fresh ? (uint32_t)cb_max(row->report.level_max, JSM_LEVEL_FIRST) : 0;
 }
 
 void core_level_turn(struct core *c)

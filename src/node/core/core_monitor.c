@@ -21,21 +21,37 @@ static void note_refusals(struct core *c)
     r->limits = limits;
 }
 
+static void continue_handover(struct core *c)
+{
+    if (c->handover.reason != HANDOVER_NONE) {
+        core_update_progress(c);
+        handover_continue(&c->handover, &c->health, c->replica);
+    }
+}
+
+bool core_hand_over(struct core *c, enum handover_reason reason, uint64_t target)
+{
+    bool has_begun = handover_begin(&c->handover, core_health(c), reason, target);
+    continue_handover(c);
+    return has_begun;
+}
+
 void core_monitor_turn(struct core *c)
 {
     if (!c->is_started || c->is_stopped) {
+        continue_handover(c);
         return;
     }
     uint64_t now = core_now(c);
     if (now - c->checked_ns >= CHECK_NS) {
         c->checked_ns = now;
+        (void)core_health(c);
         core_budget_check(c);
         core_stall_check(c);
-        core_space_check(c);
         note_refusals(c);
     }
     core_space_decide(c);
-    core_stall_turn(c);
+    continue_handover(c);
 }
 
 /* The turn that follows runs the checks. */
@@ -47,12 +63,12 @@ void core_monitor_timer_fired(struct core *c)
     c->env.set_timer(c->env.data, CORE_TIMER_SPACE, core_now(c) + CORE_SPACE_NS);
 }
 
-struct core_service core_service(const struct core *c)
+struct health_service core_service(const struct core *c)
 {
     bool is_short = jsm_is_short_of_space(c->machine);
-    return (struct core_service){
+    return (struct health_service){
         .is_short = is_short,
-        .lacks_memory = is_short ? c->space.lacks_memory : 0,
+        .lacks_memory = is_short ? c->lacks_memory : 0,
         .is_at_limits =
             !jsm_is_within_limits(c->machine, 1) || core_now(c) < c->refusals.reported_until_ns,
         /* Replies to a proxy are sent in order, so they all wait for a body that is being read. */

@@ -18,34 +18,35 @@ bool core_wants_word(const struct core *c)
            core_space_wants_reports(c);
 }
 
-const struct core_report *core_report_of(const struct core *c, uint64_t id)
+struct health_report core_own_report(const struct core *c)
 {
-    for (const struct core_report *r = c->reports; r < c->reports + CB_RAFT_CONF_MAX; r++) {
-        if (r->id == id && core_now(c) - r->asked_ns < CORE_SPACE_SILENT_NS) {
-            return r;
-        }
-    }
-    return NULL;
+    return (struct health_report){.free = core_free_space(c),
+                                  .disk_delay_ms = core_disk_delay_ms(c),
+                                  .job_memory = c->memory.jobs,
+                                  .keeps_bodies = c->memory.body_cache == 0,
+                                  .is_compacting = c->compaction.phase != CORE_COMPACTION_IDLE,
+                                  .level_max = c->config.level_max,
+                                  .is_certificate_expired = c->is_certificate_expired};
 }
 
-/* Replaces the member's last report, or else the oldest one. */
-static void keep_report(struct core *c, const struct core_report *report)
+void core_set_certificate_expired(struct core *c, bool is_expired)
 {
-    struct core_report *slot = &c->reports[0];
-    for (size_t i = 1; i < CB_RAFT_CONF_MAX && slot->id != report->id; i++) {
-        if (c->reports[i].id == report->id || c->reports[i].asked_ns < slot->asked_ns) {
-            slot = &c->reports[i];
-        }
-    }
-    *slot = *report;
+    c->is_certificate_expired = is_expired;
 }
 
-struct core_load core_load(const struct core *c)
+void core_update_progress(struct core *c)
 {
-    return (struct core_load){.disk_delay_ms = core_disk_delay_ms(c),
-                              .job_memory = c->memory.jobs,
-                              .keeps_bodies = c->memory.body_cache == 0,
-                              .is_compacting = c->compaction.phase != CORE_COMPACTION_IDLE};
+    struct replica_status s;
+    replica_status(c->replica, &s);
+    s.view = c->view; /* the role on which the rest of the core acts */
+    health_update(&c->health, &s, core_now(c));
+}
+
+struct health_table *core_health(struct core *c)
+{
+    const struct health_report own = core_own_report(c);
+    core_space_heard(c, c->config.self, &own, 0);
+    return &c->health;
 }
 
 static void clock_heard(struct core *c, uint64_t id, const struct prop_clock_word *word)
@@ -63,17 +64,16 @@ void core_heard(struct core *c, uint64_t id, const struct core_word *word, uint6
         clock_heard(c, id, &word->clock);
     }
     core_flush_redate(c, &word->clock);
-    core_level_heard(c, id, word->level_max);
-    keep_report(c, &(struct core_report){id, cb_excess(core_now(c), age_ns), word->load});
-    core_space_heard(c, id, word->free, word->load);
+    core_space_heard(c, id, &word->report, age_ns);
+    if (c->view.role == REPLICA_LEADER && !c->is_stopped) {
+        core_level_turn(c);
+    }
     core_digest_heard(c, id, word);
 }
 
 void core_tell(const struct core *c, struct core_word *out)
 {
     out->clock = proposer_clock_tell(c->proposer);
-    out->load = core_load(c);
-    out->free = core_free_space(c);
-    out->level_max = c->config.level_max;
+    out->report = core_own_report(c);
     core_digest_tell(c, out);
 }

@@ -15,14 +15,14 @@ struct members {
     struct peers_net net;
     struct identity me;
     struct members_view view;
-    uint64_t incarnation;
+    uint64_t incarnation, election_ms;
     bool is_admitted; /* `take_part` was told */
     bool is_stopped;
 
     struct members_first first;
     struct members_twin twin;
     struct members_orphan orphan;
-    struct members_watch watch;
+    struct members_status status;
     struct members_change change;
     void *change_call;
     struct peers_fetch fetch;
@@ -126,7 +126,7 @@ static void on_round(void *data)
         seek_admission(m);
     } else if (m->view.replica != NULL) {
         members_orphan_round(&m->orphan, &m->view);
-        members_watch_round(&m->watch, &m->view);
+        members_status_round(&m->status, &m->view);
         members_change_round(&m->change, &m->view);
     }
     if (m->is_fetch_lost) {
@@ -171,6 +171,7 @@ static void on_heard(void *data, const struct peer *p)
     if (p->missed == 0 && p->said.who.cluster == m->me.cluster) {
         take_answer(m, p);
     }
+    members_status_heard(&m->view, p);
 }
 
 /* It may be a leader that was added while this node was away. It is asked too, since all whom this
@@ -260,7 +261,7 @@ bool members_exchange(struct members *m,
     out->who.incarnation = m->incarnation;
     out->term = core_view(m->view.core)->term;
     out->is_serving = members_serves(&m->view);
-    members_watch_tell(&m->watch, &m->view, out);
+    members_status_tell(&m->view, out);
     out->n_members = members_list_tell(&me->roster, out->members);
     peers_core_tell(m->view.core, out);
     if (q->who.cluster != me->cluster || q->who.id == 0 || m->is_stopped) {
@@ -323,7 +324,7 @@ void members_change(struct members *m, const struct wire_change_request *q, void
 bool members_health(const struct members *m, struct members_health *out)
 {
     if (members_serves(&m->view)) {
-        members_watch_judge(&m->watch, &m->view, out);
+        members_status_describe(&m->view, out);
     }
     return members_serves(&m->view);
 }
@@ -331,11 +332,6 @@ bool members_health(const struct members *m, struct members_health *out)
 uint64_t members_parts_fetched(const struct members *m)
 {
     return m->parts_fetched;
-}
-
-void members_set_certificate_expired(struct members *m, bool is_expired)
-{
-    m->watch.is_certificate_expired = is_expired;
 }
 
 const char *members_trouble(const struct members *m, char text[static CB_WAITS_TEXT_MAX + 1])
@@ -356,7 +352,7 @@ const char *members_trouble(const struct members *m, char text[static CB_WAITS_T
     if (!replica_is_member(m->view.replica, m->me.id)) {
         return "it is not a member yet, according to its log";
     }
-    members_watch_judge(&m->watch, &m->view, &health);
+    members_status_describe(&m->view, &health);
     size_t self = place_of(m, m->me.id);
     const char *trouble = NULL;
     if (!health.is_ready[self]) {
@@ -364,7 +360,7 @@ const char *members_trouble(const struct members *m, char text[static CB_WAITS_T
     } else if (s.view.leader_id == 0) {
         trouble = "no leader is known";
     } else if (s.view.role != REPLICA_LEADER) {
-        trouble = members_watch_leaders_verdict(&m->view);
+        trouble = members_status_leaders_verdict(&m->view);
     } else if (!members_serves(&m->view)) {
         trouble = "it was elected leader and has not committed an entry yet";
     }
@@ -392,7 +388,7 @@ struct members *members_create(const struct members_config *config,
     m->first.drawn_cluster = config->drawn_cluster;
     m->first.n_join = config->n_join;
     memcpy(m->first.join, config->join, sizeof(m->first.join));
-    m->watch.election_ms = config->election_ms;
+    m->election_ms = config->election_ms;
     return m;
 }
 
@@ -418,6 +414,7 @@ members_create_core(struct members *m, const struct core_config *config, const s
     struct core_config c = *config;
     struct core_env e = *env;
     c.self = m->me.id;
+    c.election_ms = m->election_ms;
     c.n_members = m->me.roster.n;
     for (size_t i = 0; i < c.n_members; i++) {
         c.members[i] = m->me.roster.members[i].id;
@@ -445,7 +442,7 @@ members_replica_config(const struct members *m,
     c.members = list;
     c.member_count = m->me.roster.n;
     c.self = place_of(m, m->me.id);
-    c.election_ms = (unsigned)m->watch.election_ms;
+    c.election_ms = (unsigned)m->election_ms;
     c.log_bytes = core_memory_budget(m->view.core)->log;
     c.applied = core_stored_applied(m->view.core);
     c.appended = core_stored_appended(m->view.core);
@@ -482,7 +479,7 @@ void members_turn(struct members *m)
     if (m->view.replica != NULL && core_wants_word(m->view.core)) {
         peers_hurry(m->view.peers);
     }
-    members_watch_turn(&m->watch, &m->view);
+    members_status_turn(&m->status, &m->view);
     members_change_turn(&m->change, &m->view);
     finish_change(m);
 }

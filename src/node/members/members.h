@@ -89,12 +89,10 @@ struct members_health {
     unsigned survives;                   /* further failures */
 };
 
-/* The leader's verdicts (node/judge). False: this node is not the leader that serves. */
+/* The leader's verdicts (node/health). False: this node is not the leader that serves. */
 CB_MUST_USE bool members_health(const struct members *m, struct members_health *out);
 /* Returns how many parts of its latest state transfer this node has received. */
 uint64_t members_parts_fetched(const struct members *m);
-/* Records whether this node's certificate has expired. */
-void members_set_certificate_expired(struct members *m, bool is_expired);
 /* Returns why this node is not ready, by its own knowledge and the leader's last verdict, or NULL.
  * The result is `text` or a literal. */
 const char *members_trouble(const struct members *m, char text[static CB_WAITS_TEXT_MAX + 1]);

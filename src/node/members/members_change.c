@@ -15,6 +15,7 @@
 #define LOOK_NS (3 * CB_NS_PER_S)
 /* Below the deadline that the tool has for the call. */
 #define WAIT_NS (8 * CB_NS_PER_S)
+#define NO_SUCCESSOR "no other member can be the leader now: see 'coolbeans status'"
 
 /* ---- answers ---- */
 
@@ -248,10 +249,10 @@ static void begin_remove(struct members_change *c, const struct members_view *v)
         take_result(c, v, replica_remove(v->replica, c->member.id));
     } else if (v->me->roster.n == 1) {
         answer(c, WIRE_CHANGE_REFUSED, "it is the only member: a cluster needs at least one");
-    } else if (replica_transfer(v->replica, 0)) {
+    } else if (core_hand_over(v->core, HANDOVER_OPERATOR, 0)) {
         answer(c, WIRE_CHANGE_BUSY, "it is the leader, and transfers leadership first");
     } else {
-        answer(c, WIRE_CHANGE_BUSY, "leadership is being transferred");
+        answer(c, WIRE_CHANGE_BUSY, NO_SUCCESSOR);
     }
 }
 
@@ -261,10 +262,11 @@ static void begin_transfer(struct members_change *c, const struct members_view *
         answer(c, WIRE_CHANGE_DONE, "it is the leader already");
     } else if (v->me->roster.n == 1) {
         answer(c, WIRE_CHANGE_REFUSED, "it is the only member: no other can be the leader");
-    } else if (replica_transfer(v->replica, c->member.id)) {
+    } else if (core_hand_over(v->core, HANDOVER_OPERATOR, c->member.id)) {
         step_to(c, v, MEMBERS_WAITING);
     } else {
-        answer(c, WIRE_CHANGE_BUSY, "leadership is being transferred");
+        answer(c, WIRE_CHANGE_BUSY, "%s",
+               c->member.id != 0 ? "it is not a voter yet" : NO_SUCCESSOR);
     }
 }
 

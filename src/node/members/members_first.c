@@ -36,7 +36,7 @@ static struct founding_member word_of(const struct wire_identify_reply *who)
         [WIRE_IDENTIFY_BOOTSTRAPPED] = FOUNDING_RUNNING,
         [WIRE_IDENTIFY_JOINING] = FOUNDING_UNKNOWN,
     };
-    struct founding_member m = {.state = states[who->state], .is_old = who->incarnation == 0};
+    struct founding_member m = {.state = states[who->state], .is_old = peers_older_is_0_1_0(who)};
     bool is_prepared = m.state == FOUNDING_PREPARED && !m.is_old;
     m.identity = m.state == FOUNDING_EMPTY ? 0 : is_prepared ? who->founding : who->cluster;
     return m;

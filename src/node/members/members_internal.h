@@ -4,6 +4,7 @@
 #define CB_NODE_MEMBERS_MEMBERS_INTERNAL_H
 
 #include "node/members/members.h"
+#include "node/peers/older.h"
 
 /* What a part looks at. */
 struct members_view {
@@ -103,37 +104,31 @@ void members_orphan_heard(struct members_orphan *o,
                           const struct peer *p);
 void members_orphan_round(struct members_orphan *o, const struct members_view *v);
 
-/* ---- members_health.c: the facts for node/judge ---- */
+/* ---- members_status.c: between the status exchange and node/health ---- */
 
-/* What the log was last told of a member. */
-struct members_told {
+/* The last logged health of a member. */
+struct members_logged {
     uint64_t id;
-    bool is_useless;
-    uint64_t agreed_ns; /* when the verdict last was that */
+    bool is_unhealthy;
+    uint64_t agreed_ns; /* when the verdict last matched it */
 };
 
-struct members_watch {
-    uint64_t election_ms;
-    bool is_certificate_expired;
-    uint64_t reachable_ns;  /* when this node last did not lead, or could be reached */
+struct members_status {
     uint64_t term, term_ns; /* the last term with a leader, and since when it is known here */
-    struct members_told told[CB_CLUSTER_NODES_MAX]; /* as the roster */
+    struct members_logged logged[CB_CLUSTER_NODES_MAX]; /* as the roster */
 };
 
-/* Adds what only this node knows of its own health. */
-void members_watch_tell(const struct members_watch *w,
-                        const struct members_view *v,
-                        struct wire_exchange_reply *out);
-void members_watch_judge(const struct members_watch *w,
-                         const struct members_view *v,
-                         struct members_health *out);
+/* Records in the health table an exchange that brought no report from the member at its address. */
+void members_status_heard(const struct members_view *v, const struct peer *p);
+/* Adds the members that do not reply to this node. */
+void members_status_tell(const struct members_view *v, struct wire_exchange_reply *out);
+void members_status_describe(const struct members_view *v, struct members_health *out);
 /* On a follower: returns why the leader considers it not ready, or NULL. */
-const char *members_watch_leaders_verdict(const struct members_view *v);
+const char *members_status_leaders_verdict(const struct members_view *v);
 /* Requests a new leader's verdict sooner than the next round would. */
-void members_watch_turn(struct members_watch *w, const struct members_view *v);
-/* Tells the log when a member has ceased to count, or counts again. A leader that takes no new
- * connections transfers leadership. */
-void members_watch_round(struct members_watch *w, const struct members_view *v);
+void members_status_turn(struct members_status *s, const struct members_view *v);
+/* On a leader: logs the members that have become unhealthy, or healthy again. */
+void members_status_round(struct members_status *s, const struct members_view *v);
 
 /* ---- members_change.c: what an operator asks for ---- */
 

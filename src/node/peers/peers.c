@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/cb_mem.h"
-#include "common/wire/wire_cluster.h"
+#include "node/peers/older.h"
 
 struct slot {
     struct peers *p;
@@ -35,46 +35,11 @@ static uint64_t now_of(const struct peers *p)
 
 /* ---- answers ---- */
 
-static void copy_text(char *out, size_t cap, struct cb_span s)
-{
-    (void)snprintf(out, cap, "%.*s", (int)s.len, (const char *)s.ptr);
-}
-
-static enum wire_error decode_status(struct wire_exchange_reply *to, struct cb_span bytes)
-{
-    struct wire_status s = {0};
-    enum wire_error e = wire_status_decode(&s, bytes);
-    to->term = s.term;
-    to->is_serving = s.serving;
-    to->n_members = s.n_members;
-    for (uint32_t i = 0; i < s.n_members; i++) {
-        struct wire_place *place = &to->members[i];
-        place->id = s.members[i].id;
-        copy_text(place->name, sizeof(place->name), s.members[i].name);
-        copy_text(place->grpc, sizeof(place->grpc), s.members[i].grpc);
-    }
-    wire_status_fini(&s);
-    return e;
-}
-
 static enum wire_error
 decode(enum peers_method method, struct wire_exchange_reply *to, struct cb_span bytes)
 {
-    switch (method) {
-    case PEERS_EXCHANGE:
-        return wire_exchange_reply_decode(to, bytes);
-    case PEERS_IDENTIFY:
-        return wire_identify_reply_decode(&to->who, bytes);
-    case PEERS_STATUS:
-        return decode_status(to, bytes);
-    case PEERS_DIGESTS:
-        return wire_digests_reply_decode(&to->digests, bytes);
-    case PEERS_CLOCK:
-        return wire_clock_reply_decode(&to->clock, bytes);
-    case PEERS_STATE:
-        break;
-    }
-    CB_UNREACHABLE("method of an exchange");
+    return method == PEERS_EXCHANGE ? wire_exchange_reply_decode(to, bytes)
+                                    : peers_older_decode(method, to, bytes);
 }
 
 static bool lists_another(const struct wire_place *members, uint32_t count, const struct peer *peer)
@@ -107,10 +72,6 @@ static bool is_wrong_node(const struct slot *s)
 static void finish(struct slot *s, const char *failure)
 {
     struct peer *peer = &s->peer;
-    if (!s->is_known || peer->missed > 0 ||
-        s->coming.who.incarnation != peer->said.who.incarnation) {
-        peer->answers_since_ns = now_of(s->p);
-    }
     s->is_known = true;
     (void)snprintf(s->why, sizeof(s->why), "%s", failure != NULL ? failure : "");
     peer->why = failure != NULL ? s->why : NULL;
@@ -192,7 +153,7 @@ static struct slot *take_slot(struct peers *p, const char *address)
     }
     if (oldest != NULL) {
         *oldest = (struct slot){.p = p};
-        copy_text(oldest->peer.address, sizeof(oldest->peer.address), cb_span_str(address));
+        (void)snprintf(oldest->peer.address, sizeof(oldest->peer.address), "%s", address);
     }
     return oldest;
 }
@@ -213,41 +174,6 @@ const struct peer *peers_get(const struct peers *p, const char *address)
 {
     size_t i = find(p, address);
     return i < PEERS_MAX && p->slots[i].is_known ? &p->slots[i].peer : NULL;
-}
-
-/* ---- the other side ---- */
-
-enum wire_error peers_decode_question(enum peers_method method,
-                                      struct wire_exchange_request *q,
-                                      struct cb_span bytes)
-{
-    q->n_members = 0;
-    return method == PEERS_EXCHANGE ? wire_exchange_request_decode(q, bytes)
-                                    : wire_identify_request_decode(&q->who, bytes);
-}
-
-void peers_encode_answer(enum peers_method method,
-                         const struct wire_exchange_reply *reply,
-                         struct cb_buf *out)
-{
-    switch (method) {
-    case PEERS_EXCHANGE:
-        wire_exchange_reply_encode(reply, out);
-        return;
-    case PEERS_IDENTIFY:
-        wire_identify_reply_encode(&reply->who, out);
-        return;
-    case PEERS_DIGESTS:
-        wire_digests_reply_encode(&reply->digests, out);
-        return;
-    case PEERS_CLOCK:
-        wire_clock_reply_encode(&reply->clock, out);
-        return;
-    case PEERS_STATUS:
-    case PEERS_STATE:
-        break;
-    }
-    CB_UNREACHABLE("part of an exchange");
 }
 
 /* ---- rounds ---- */

@@ -30,7 +30,6 @@ struct peer {
     char address[CB_ADDRESS_MAX];
     unsigned missed;                 /* questions in a row without an answer; 0: it answered */
     const char *why;                 /* it did not; valid until the next result */
-    uint64_t answers_since_ns;       /* CLOCK_BOOTTIME: without a miss, and from one process */
     uint64_t asked_ns;               /* CLOCK_BOOTTIME: the whole answer is younger than this... */
     uint64_t clock_age_ns;           /* ...and its clock was at most so old when it came */
     struct wire_exchange_reply said; /* the last answer there was; zeroes before the first */

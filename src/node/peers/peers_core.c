@@ -1,18 +1,21 @@
 #include "node/peers/peers_core.h"
 
+#include "node/peers/older.h"
+
 /* ---- the exchange ---- */
 
 void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
 {
     struct core_word w;
     core_tell(c, &w);
-    out->who.free_known = w.free != CORE_SPACE_UNKNOWN;
-    out->who.free = out->who.free_known ? w.free : 0;
-    out->who.level_max = w.level_max;
-    out->disk_delay_ms = w.load.disk_delay_ms;
-    out->job_memory = w.load.job_memory;
-    out->keeps_bodies = w.load.keeps_bodies;
-    out->is_compacting = w.load.is_compacting;
+    out->who.free_known = w.report.free != CORE_SPACE_UNKNOWN;
+    out->who.free = out->who.free_known ? w.report.free : 0;
+    out->who.level_max = w.report.level_max;
+    out->disk_delay_ms = w.report.disk_delay_ms;
+    out->job_memory = w.report.job_memory;
+    out->keeps_bodies = w.report.keeps_bodies;
+    out->is_compacting = w.report.is_compacting;
+    out->is_certificate_expired = w.report.is_certificate_expired;
     out->clock = (struct wire_clock_reply){
         .cluster = out->who.cluster,
         .id = out->who.id,
@@ -31,13 +34,6 @@ void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
     }
 }
 
-/* Parts that were asked for one by one may be of two nodes that had the address in turn. */
-static bool is_of_one_node(const struct wire_exchange_reply *m)
-{
-    return m->clock.cluster == m->who.cluster && m->clock.id == m->who.id &&
-           m->digests.cluster == m->who.cluster && m->digests.id == m->who.id;
-}
-
 void peers_core_heard(struct core *c, const struct peer *peer)
 {
     const struct wire_exchange_reply *m = &peer->said;
@@ -47,18 +43,23 @@ void peers_core_heard(struct core *c, const struct peer *peer)
                   .index = m->clock.index,
                   .term = m->clock.term,
                   .begun = m->clock.begun},
-        .load = {.disk_delay_ms = m->disk_delay_ms,
-                 .job_memory = m->job_memory,
-                 .keeps_bodies = m->keeps_bodies,
-                 .is_compacting = m->is_compacting},
+        .report = {.incarnation = m->who.incarnation,
+                   .free = m->who.free_known ? m->who.free : CORE_SPACE_UNKNOWN,
+                   .disk_delay_ms = m->disk_delay_ms,
+                   .job_memory = m->job_memory,
+                   .keeps_bodies = m->keeps_bodies,
+                   .is_compacting = m->is_compacting,
+                   .level_max = m->who.level_max,
+                   .is_certificate_expired = m->is_certificate_expired,
+                   .omits_expiry = peers_older_omits_expiry(&m->who),
+                   .n_unreached = m->n_unreached},
         .n_checkpoints = m->digests.n,
-        .free = m->who.free_known ? m->who.free : CORE_SPACE_UNKNOWN,
-        .level_max = m->who.level_max,
     };
+    memcpy(w.report.unreached, m->unreached, sizeof(w.report.unreached));
     for (uint32_t i = 0; i < m->digests.n; i++) {
         w.checkpoints[i] = (struct core_checkpoint){m->digests.index[i], m->digests.digest[i]};
     }
-    if (is_of_one_node(m)) {
+    if (peers_older_is_of_one_node(m)) {
         core_heard(c, m->who.id, &w, peer->clock_age_ns);
     }
 }

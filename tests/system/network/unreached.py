@@ -75,5 +75,27 @@ def a_leader_that_nobody_reaches(net):
     check("leadership.unreachable" in c.log(leader), "the leader does not say why it stepped aside")
 
 
-lab.main([a_packet_filter, a_leader_that_nobody_reaches, a_follower_takes_the_leaders_word,
-          followers_that_do_not_reach_each_other])
+def an_unreached_member_never_succeeds(net):
+    hosts = net.hosts(5)
+    c = Cluster(net, "successor", hosts=hosts, proxies=0).start_all()
+    tool, here = c.tool.using(c.via_nodes), hosts[0]  # only its own host reaches n1, which libraft would choose
+
+    def leader_with(tolerance):
+        return until("the leader's verdicts", 30,
+                     lambda: (s := c.report(host=here))["survives"] == tolerance and s["leader"], every=0.1)
+
+    leader_with(2)
+    tool("transfer-leader", "n2", host=here)
+    here.shell(f"nft '{RULES.format('11301').replace('tcp dport', 'iifname eth0 tcp dport')}'")
+    leader_with(1)
+    terms = len(c.lines("n1", "role=leader"))
+    tool("transfer-leader", host=here)
+    leader = leader_with(1)
+    tool("stop-safely", leader, "--timeout", "20s", "--", "kill", c.process[leader].pid, host=here)
+    c.stop(leader_with(0))
+    leader_with(0)
+    equal(len(c.lines("n1", "role=leader")), terms, "the terms that n1 has led")
+
+
+lab.main([an_unreached_member_never_succeeds, a_packet_filter, a_leader_that_nobody_reaches,
+          a_follower_takes_the_leaders_word, followers_that_do_not_reach_each_other])

@@ -26,8 +26,7 @@ fetch_choose(const struct ctl_status *s, const char *name, struct cb_buf *error)
         if (name != NULL && m->alive && strcmp(m->name, name) == 0) {
             return m;
         }
-        bool follows =
-            leader != NULL && m != leader && m->alive && m->voter && m->trouble[0] == '\0';
+        bool follows = leader != NULL && m != leader && m->alive && ctl_status_is_healthy(m);
         if (follows && (best == leader || m->applied > best->applied)) {
             best = m;
         }

@@ -104,7 +104,7 @@ static void print_summary(const struct ctl_status *s, FILE *out)
 {
     bool all_count = true;
     for (unsigned i = 0; i < s->n; i++) {
-        all_count &= !s->members[i].voter || s->members[i].trouble[0] == '\0';
+        all_count &= !s->members[i].voter || ctl_status_is_healthy(&s->members[i]);
     }
     if (s->leader[0] == '\0') {
         print_no_leader(s, out);
@@ -293,7 +293,7 @@ static json_t *cluster_json(uint64_t cluster)
 static json_t *member_json(const struct ctl_status *s, const struct ctl_member *m)
 {
     json_t *space = m->free_known ? json_integer((json_int_t)m->free) : json_null();
-    bool counts = s->leader[0] != '\0' && m->voter && m->trouble[0] == '\0';
+    bool counts = s->leader[0] != '\0' && ctl_status_is_healthy(m);
     return json_pack("{s:s, s:I, s:s, s:b, s:I, s:I, s:I, s:o, s:I, s:b, s:o, s:s, s:s, s:o, s:b, "
                      "s:o, s:o, s:o, s:I, s:I, s:I, s:o}",
                      "name", m->name, "id", (json_int_t)m->id, "role", ctl_status_role(m), "alive",

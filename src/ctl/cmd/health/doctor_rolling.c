@@ -6,25 +6,6 @@
 
 #define INSTALL "apt install ./coolbeans*.deb"
 
-const char *doctor_doubt(const struct ctl_status *s, const struct ctl_member *m)
-{
-    const struct ctl_member *leader = ctl_status_leader(s);
-    if (leader == NULL) {
-        return "there is no leader";
-    }
-    if (m->tls_error[0] != '\0') {
-        return m->tls_error;
-    }
-    if (m->trouble[0] != '\0') {
-        return m->trouble;
-    }
-    if (!m->alive) {
-        return "it does not reply to this host";
-    }
-    bool follows = m->leader == leader->id && m->term == leader->term;
-    return m == leader || follows ? NULL : "it does not follow the leader yet";
-}
-
 static enum doctor_stop
 count_others(const struct ctl_status *s, const struct ctl_member *stopped, struct cb_buf *why)
 {
@@ -32,7 +13,7 @@ count_others(const struct ctl_status *s, const struct ctl_member *stopped, struc
     unsigned left = 0;
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
         voters += m->voter;
-        left += m->voter && m != stopped && doctor_doubt(s, m) == NULL;
+        left += m->voter && m != stopped && ctl_status_doubt(s, m) == NULL;
     }
     unsigned needed = voters / 2 + 1;
     if (stopped->voter && voters == needed) {
@@ -43,8 +24,8 @@ count_others(const struct ctl_status *s, const struct ctl_member *stopped, struc
     cb_buf_printf(why, "without %s the cluster has %u of its %u members, and it needs %u",
                   stopped->name, left, voters, needed);
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        if (m->voter && m != stopped && doctor_doubt(s, m) != NULL) {
-            cb_buf_printf(why, "; %s is unhealthy (%s)", m->name, doctor_doubt(s, m));
+        if (m->voter && m != stopped && ctl_status_doubt(s, m) != NULL) {
+            cb_buf_printf(why, "; %s is unhealthy (%s)", m->name, ctl_status_doubt(s, m));
         }
     }
     if (ctl_status_problem(s)[0] != '\0') {
@@ -92,7 +73,7 @@ enum turn { TURN_IN_DOUBT, TURN_FOLLOWER, TURN_LEADER, TURN_END };
 
 static enum turn turn_of(const struct ctl_status *s, const struct ctl_member *m)
 {
-    if (doctor_doubt(s, m) != NULL) {
+    if (ctl_status_doubt(s, m) != NULL) {
         return TURN_IN_DOUBT;
     }
     return m == ctl_status_leader(s) ? TURN_LEADER : TURN_FOLLOWER;

@@ -23,8 +23,6 @@ enum doctor_stop {
 
 /* Appends the reason, for a yes too. */
 enum doctor_stop doctor_can_stop(const struct ctl_status *s, const char *name, struct cb_buf *why);
-/* Why the cluster cannot rely on that member; NULL: it can. */
-const char *doctor_doubt(const struct ctl_status *s, const struct ctl_member *m);
 
 /* Appends the steps of an upgrade, leaving out who runs `version` already. `nodes` is the --nodes
  * of its commands. Either may be NULL. A leader serves. False: the first step must wait.

@@ -228,7 +228,7 @@ static enum step see_down(struct stop *st, struct cb_buf *why)
         cb_buf_printf(why, "the command has run, but %s still replies", name);
         return STEP_WAIT;
     }
-    if (m != NULL && m->voter && m->trouble[0] == '\0' && st->status.is_judged) {
+    if (m != NULL && ctl_status_is_healthy(m) && st->status.is_judged) {
         cb_buf_printf(why, "the command has run, but the leader still reports %s as healthy", name);
         return STEP_WAIT;
     }
@@ -246,7 +246,7 @@ static enum step see_back(struct stop *st, struct cb_buf *why)
         cb_buf_printf(why, "the command has run, but %s has not restarted", name);
         return st->has_restarted ? STEP_AGAIN : STEP_WAIT;
     }
-    const char *doubt = m != NULL ? doctor_doubt(&st->status, m) : "it does not reply";
+    const char *doubt = m != NULL ? ctl_status_doubt(&st->status, m) : "it does not reply";
     if (doubt == NULL && m->not_ready[0] == '\0') {
         return STEP_DONE;
     }

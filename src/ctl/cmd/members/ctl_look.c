@@ -6,7 +6,6 @@
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_exchange.h"
 #include "ctl/client/ctl_change.h"
-#include "ctl/client/ctl_maintenance.h"
 
 #define PATIENCE_NS (3 * CB_NS_PER_S)
 #define PAUSE_MS 200
@@ -86,7 +85,7 @@ static const struct ctl_member *useless(const struct ctl_status *s, const struct
 {
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
-        if (m != but && m->voter && m->trouble[0] != '\0') {
+        if (m != but && m->voter && !ctl_status_is_healthy(m)) {
             return m;
         }
     }
@@ -137,27 +136,4 @@ bool ctl_look_replaced(const struct ctl_status *s, const char *name, struct cb_b
 {
     int now = ctl_status_margin(s);
     return may_go(s, name, now > 0 ? 0 : now, error);
-}
-
-bool ctl_look_forced(const struct ctl_status *s, const char *name, struct cb_buf *error)
-{
-    if (ctl_status_leader(s)->level_max >= CTL_MAINTENANCE_LEVEL) {
-        return true;
-    }
-    const struct ctl_member *removed = ctl_find_member(s, name);
-    unsigned voters = 0;
-    unsigned down = 0;
-    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        bool stays = m->voter && m != removed;
-        voters += stays;
-        down += stays && !m->alive && m->trouble[0] != '\0';
-    }
-    if (down == 0 || voters - down > voters / 2) {
-        return true;
-    }
-    cb_buf_printf(
-        error,
-        "without %s the cluster would lose quorum: first restart or remove a member that is down",
-        name);
-    return false;
 }

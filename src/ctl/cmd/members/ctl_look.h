@@ -30,9 +30,5 @@ ctl_look_removal(const struct ctl_status *s, const char *name, struct cb_buf *er
  * meanwhile. */
 CB_MUST_USE bool
 ctl_look_replaced(const struct ctl_status *s, const char *name, struct cb_buf *error);
-/* With --force, only the quorum must remain. The leader checks that, but one of release 0.2.0
- * notices a dead member up to an election timeout late, so it is checked here for that release. */
-CB_MUST_USE bool
-ctl_look_forced(const struct ctl_status *s, const char *name, struct cb_buf *error);
 
 #endif

@@ -34,7 +34,7 @@ guard(struct ctl_guard *g, const struct ctl_status *s, struct cb_buf *why)
         return CTL_GUARD_REFUSE;
     }
     /* Time slots would only delay the removal of a member on which no health check relies. */
-    bool needs_turn = ctl_maintenance_has_leases(s) || (m->voter && m->trouble[0] == '\0');
+    bool needs_turn = ctl_maintenance_has_leases(s) || ctl_status_is_healthy(m);
     if (!needs_turn || ctl_maintenance_is_held(&r->turn)) {
         r->has_sent = true;
         return CTL_GUARD_SEND;

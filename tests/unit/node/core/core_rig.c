@@ -380,6 +380,9 @@ static void reset_replica(struct core_rig *r)
 {
     cb_buf_fini(&r->replica.proposed);
     r->replica = (struct replica){.appended = core_stored_appended(r->core)};
+    for (uint64_t id = 1; id <= 3 && r->n_others > 0; id++) {
+        r->replica.members[r->replica.n_members++].id = id; /* a voter */
+    }
 }
 
 void core_rig_boot(struct core_rig *r)
@@ -387,6 +390,7 @@ void core_rig_boot(struct core_rig *r)
     const struct core_config config = {.self = RIG_SELF,
                                        .members = {1, 3},
                                        .n_members = r->n_others,
+                                       .election_ms = 500,
                                        .session_timeout_ns = 30 * CB_NS_PER_S,
                                        .reserve_space = r->reserve_space,
                                        .version = "9.8",

@@ -9,10 +9,6 @@ static int init(void **state)
     rig.n_others = 2;
     core_rig_crash(&rig);
     core_rig_boot(&rig);
-    for (uint64_t id = 1; id <= 3; id++) {
-        rig.replica.members[id - 1] = (struct replica_member){.id = id, .role = REPLICA_VOTER};
-    }
-    rig.replica.n_members = 3;
     core_rig_open_session(&rig);
     *state = &rig;
     return 0;

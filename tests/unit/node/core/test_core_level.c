@@ -12,10 +12,8 @@ static int init(void **state)
     rig.n_others = 2;
     rig.level_max = JSM_LEVEL_MAX;
     core_rig_boot(&rig);
-    rig.replica.n_members = 3;
+    rig.replica.members[2].role = REPLICA_STANDBY;
     for (uint64_t id = 1; id <= 3; id++) {
-        rig.replica.members[id - 1] =
-            (struct replica_member){.id = id, .role = id == 3 ? REPLICA_STANDBY : REPLICA_VOTER};
         said[id] = JSM_LEVEL_MAX;
     }
     is_silent = false;
@@ -31,9 +29,9 @@ static int fini(void **state)
 
 static void answer_all(struct core_rig *r)
 {
-    core_heard(r->core, 1, &(struct core_word){.level_max = said[1]}, 0);
+    core_heard(r->core, 1, &(struct core_word){.report.level_max = said[1]}, 0);
     if (!is_silent) {
-        core_heard(r->core, 3, &(struct core_word){.level_max = said[3]}, 0);
+        core_heard(r->core, 3, &(struct core_word){.report.level_max = said[3]}, 0);
     }
 }
 

@@ -4,7 +4,7 @@
 
 #define STEP_MS 100
 
-static struct core_load loads[4]; /* by id */
+static struct health_report loads[4]; /* by id */
 static bool is_silent[4];
 static bool log_hangs, all_hang;
 static struct store_usage db;
@@ -37,10 +37,8 @@ static int init(void **state)
     r.store_ops.usage = fake_usage;
     r.store_ops.compact = fake_compact;
     r.store_ops.compact_cancel = fake_cancel;
-    r.replica.n_members = 3;
     for (uint64_t id = 1; id <= 3; id++) {
-        r.replica.members[id - 1] = (struct replica_member){.id = id, .role = REPLICA_VOTER};
-        loads[id] = (struct core_load){0};
+        loads[id] = (struct health_report){0};
         is_silent[id] = false;
     }
     r.replica.match[0] = 70;
@@ -65,7 +63,7 @@ static void run(struct core_rig *r, unsigned ms)
         for (uint64_t id = 1; id <= 3; id += 2) {
             loads[id].disk_delay_ms += all_hang ? STEP_MS : 0;
             if (!is_silent[id]) {
-                core_heard(r->core, id, &(struct core_word){.load = loads[id]}, 0);
+                core_heard(r->core, id, &(struct core_word){.report = loads[id]}, 0);
             }
         }
         core_turn(r->core);
@@ -125,11 +123,11 @@ static void a_pause_of_all_disks_is_waited_out_and_reported(void **state)
     run(r, 60000);
     assert_int_equal(r->replica.transfers, 0);
     assert_true(core_service(r->core).delay_ms >= 60000);
-    assert_int_equal(core_rig_word(r).load.disk_delay_ms, 60000);
+    assert_int_equal(core_rig_word(r).report.disk_delay_ms, 60000);
     all_hang = false;
     r->replica.write_delay_ms = 0;
     run(r, 2100);
-    assert_int_equal(core_rig_word(r).load.disk_delay_ms, 0);
+    assert_int_equal(core_rig_word(r).report.disk_delay_ms, 0);
 }
 
 static void unused_space_is_returned_after_a_while(void **state)
@@ -157,10 +155,10 @@ static void members_compact_in_turn(void **state)
     loads[1].is_compacting = loads[3].is_compacting = true;
     assert_true(core_compact(r->core, &error));
     run(r, 30000);
-    assert_false(core_rig_word(r).load.is_compacting); /* it yields to the lower id */
+    assert_false(core_rig_word(r).report.is_compacting); /* it yields to the lower id */
     loads[1].is_compacting = false;
     run(r, 30000);
-    assert_true(core_rig_word(r).load.is_compacting);
+    assert_true(core_rig_word(r).report.is_compacting);
     assert_false(db.is_compacting);
     is_silent[3] = true;
     run(r, 11000);

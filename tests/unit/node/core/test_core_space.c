@@ -7,7 +7,7 @@
 #define SILENT UINT64_C(12345) /* does not answer */
 
 static uint64_t said[4]; /* by id: what each member answers, this one too */
-static struct core_load loads[4];
+static struct health_report loads[4];
 static uint64_t term;
 
 static void set_role(struct core_rig *r, enum replica_role role)
@@ -24,11 +24,9 @@ static int init(void **state)
     rig.reserve_space = RESERVE;
     rig.n_others = 2;
     core_rig_boot(&rig);
-    rig.replica.n_members = 3;
     for (uint64_t id = 1; id <= 3; id++) {
-        rig.replica.members[id - 1] = (struct replica_member){.id = id, .role = REPLICA_VOTER};
         said[id] = 10 * RESERVE;
-        loads[id] = (struct core_load){0};
+        loads[id] = (struct health_report){0};
     }
     core_rig_open_session(&rig);
     core_rig_put(&rig, RESERVE); /* a smaller queue has a smaller margin */
@@ -49,7 +47,8 @@ static void answer_all(struct core_rig *r)
 {
     for (uint64_t id = 1; id <= 3; id++) {
         if (id != RIG_SELF && said[id] != SILENT) {
-            core_heard(r->core, id, &(struct core_word){.free = said[id], .load = loads[id]}, 0);
+            loads[id].free = said[id];
+            core_heard(r->core, id, &(struct core_word){.report = loads[id]}, 0);
         }
     }
 }
@@ -151,7 +150,7 @@ static void who_stores_no_entries_has_no_room(void **state)
 {
     struct core_rig *r = *state;
     lead(r);
-    loads[1].disk_delay_ms = CORE_STALLED_MS;
+    loads[1].disk_delay_ms = HEALTH_STALLED_MS;
     assert_false(is_short_after(r, 10));
     said[3] = 0;
     assert_true(is_short_after(r, 2));
@@ -264,13 +263,10 @@ static void without_a_reserve_nothing_is_refused(void **state)
     lead(r);
     said[1] = said[3] = 0;
     assert_true(is_short_after(r, 3));
-    struct replica old = r->replica;
     (void)core_rig_store(r);
     core_rig_crash(r);
     r->reserve_space = 0;
     core_rig_boot(r);
-    memcpy(r->replica.members, old.members, sizeof(old.members));
-    r->replica.n_members = old.n_members;
     assert_true(jsm_is_short_of_space(core_machine(r->core))); /* it was stored */
     lead(r);
     assert_false(is_short_after(r, 3));

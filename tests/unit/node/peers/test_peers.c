@@ -193,33 +193,12 @@ static void a_fetch_from_the_wrong_node_causes_a_reconnect(void **state)
     }
 }
 
-static uint64_t has_answered_for(const struct wire_exchange_reply *answer)
-{
-    fake_peers_net_answer(&net, "a:1", answer);
-    uint64_t for_ns = net.now_ns - peers_get(peers, "a:1")->answers_since_ns;
-    (void)next_round();
-    return for_ns;
-}
-
-static void a_miss_or_a_restart_ends_a_run_of_answers(void **state)
-{
-    (void)state;
-    struct wire_exchange_reply restarted = reply;
-    restarted.who.incarnation++;
-    assert_int_equal(has_answered_for(&reply), 0);
-    assert_int_equal(has_answered_for(&reply), PEERS_ROUND_NS);
-    (void)has_answered_for(NULL);
-    assert_int_equal(has_answered_for(&reply), 0);
-    assert_int_equal(has_answered_for(&restarted), 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_wrong_node_causes_a_reconnect, setup, teardown),
         cmocka_unit_test_setup_teardown(a_fetch_from_the_wrong_node_causes_a_reconnect, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_miss_or_a_restart_ends_a_run_of_answers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_hurry_is_for_one_round, setup, teardown),
         cmocka_unit_test_setup_teardown(the_last_answer_outlives_failures, setup, teardown),
         cmocka_unit_test_setup_teardown(the_first_release_is_asked_in_parts, setup, teardown),

@@ -1,0 +1,193 @@
+#include "node/health/handover.h"
+
+#include <inttypes.h>
+
+#include "common/base/cb_math.h"
+#include "common/sys/cb_log.h"
+
+/* A leader steps aside at this disk delay, for a member whose delay is FASTER_BY times shorter.
+ * When all disks pause together, or are equally busy, an election would not help. */
+#define TRANSFER_MS 1000
+#define FASTER_BY 4
+/* Limits the wait for the successor's log, during which clients wait too. */
+#define CATCH_UP_MS 500
+#define RETRY_NS (5 * CB_NS_PER_S)
+#define RETRY_WHILE_CLIENTS_WAIT_NS CB_NS_PER_S
+
+/* ---- the successor ---- */
+
+/* Excludes the members that would not improve on this leader, or would hand leadership back. */
+static bool is_candidate(const struct health_table *t,
+                         const struct health_row *row,
+                         enum handover_reason reason)
+{
+    bool can_lead = health_verdict(t, row).can_lead;
+    switch (reason) {
+    case HANDOVER_STOP: /* the alternative is an election, which any voter may win */
+        return row->raft.role == REPLICA_VOTER && row->raft.silent_ms != UINT64_MAX;
+    case HANDOVER_OPERATOR:
+        return can_lead;
+    case HANDOVER_DISK:
+        return can_lead && row->report.disk_delay_ms < TRANSFER_MS;
+    case HANDOVER_UNREACHABLE: /* certificates tend to expire together */
+        return can_lead && row->report.disk_delay_ms < HANDOVER_SLOW_MS &&
+               !row->report.omits_expiry;
+    case HANDOVER_NONE:
+        break;
+    }
+    CB_UNREACHABLE("reason for a handover");
+}
+
+/* Compares the member's report with the leader's delay at the time of that report. */
+static bool is_faster(const struct health_table *t, const struct health_row *row, uint64_t delay_ms)
+{
+    uint64_t then_ms = cb_excess(delay_ms, (t->now_ns - row->contact.asked_ns) / CB_NS_PER_MS);
+    return health_reported(t, row->raft.id) != NULL && then_ms >= HANDOVER_SLOW_MS &&
+           row->report.disk_delay_ms < then_ms / FASTER_BY;
+}
+
+/* A verdict changes only after seconds, so a member that has just failed is still healthy. */
+static bool
+is_prompt(const struct handover *h, const struct health_table *t, const struct health_row *row)
+{
+    return row->raft.silent_ms < HANDOVER_SLOW_MS && row->contact.reply == HEALTH_REPLY_MEMBER &&
+           row->raft.match_index + CB_ENTRIES_IN_FLIGHT_MAX >= t->commit_index &&
+           (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk.delay_ms)
+                                       : row->report.disk_delay_ms < HANDOVER_SLOW_MS);
+}
+
+/* Health comes first, then whether the member can take over at once. */
+static unsigned
+rank_of(const struct handover *h, const struct health_table *t, const struct health_row *row)
+{
+    const struct health_verdict v = health_verdict(t, row);
+    return 4U * v.is_healthy + 2U * v.can_lead + is_prompt(h, t, row);
+}
+
+/* Within a rank, the longest log catches up first, and the latest reply proves the most. */
+static bool is_better(const struct handover *h,
+                      const struct health_table *t,
+                      const struct health_row *a,
+                      const struct health_row *b)
+{
+    if (rank_of(h, t, a) != rank_of(h, t, b)) {
+        return rank_of(h, t, a) > rank_of(h, t, b);
+    }
+    return a->raft.match_index != b->raft.match_index ? a->raft.match_index > b->raft.match_index
+                                                      : a->raft.silent_ms < b->raft.silent_ms;
+}
+
+/* Returns the successor, or NULL if there is none for now. */
+static const struct health_row *choose(const struct handover *h, const struct health_table *t)
+{
+    if (h->target != 0) {
+        const struct health_row *row = health_row_of(t, h->target);
+        return row->raft.role == REPLICA_VOTER ? row : NULL;
+    }
+    const struct health_row *best = NULL;
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        if (row->raft.id != t->self && is_candidate(t, row, h->reason) &&
+            (best == NULL || is_better(h, t, row, best))) {
+            best = row;
+        }
+    }
+    /* A leader that steps aside by itself can wait until its successor is sure to do better. */
+    if (best != NULL &&
+        ((h->reason == HANDOVER_DISK && !is_prompt(h, t, best)) ||
+         (h->reason == HANDOVER_UNREACHABLE && best->contact.reply != HEALTH_REPLY_MEMBER))) {
+        return NULL;
+    }
+    return best;
+}
+
+/* ---- the transfer ---- */
+
+bool handover_begin(struct handover *h,
+                    const struct health_table *t,
+                    enum handover_reason reason,
+                    uint64_t target)
+{
+    if (h->reason == reason && h->target == target) {
+        return true; /* a repeated request must not prolong the pause */
+    }
+    struct handover next = *h;
+    next.reason = reason;
+    next.target = target;
+    next.begun_ns = t->now_ns;
+    if (t->led_term == 0 || choose(&next, t) == NULL) {
+        return false;
+    }
+    *h = next;
+    return true;
+}
+
+static void
+log_transfer(const struct handover *h, const struct health_table *t, const struct health_row *to)
+{
+    if (h->reason == HANDOVER_STOP) {
+        cb_log(CB_LOG_INFO, "node.hands-over", "term=%" PRIu64 " successor=%s", t->led_term,
+               to->raft.name);
+    } else if (h->reason == HANDOVER_DISK) {
+        cb_log(CB_LOG_WARN, h->disk.is_full ? "space.hands-over" : "disk.leadership_transfer",
+               "member=%" PRIu64 " why=\"this disk is %s\"", to->raft.id,
+               h->disk.is_full ? "full" : "slow");
+    } else if (h->reason == HANDOVER_UNREACHABLE) {
+        cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", to->raft.name,
+               health_row_of(t, t->self)->report.is_certificate_expired
+                   ? "this node's certificate has expired"
+                   : "no follower reaches this node's gRPC port");
+    }
+}
+
+void handover_continue(struct handover *h, const struct health_table *t, struct replica *replica)
+{
+    /* The dissertation allows an election timeout. Only an operator's transfer takes that long. */
+    uint64_t limit_ms = cb_max(CATCH_UP_MS, h->reason == HANDOVER_OPERATOR ? t->election_ms : 0);
+    if (t->led_term == 0 || t->now_ns - h->begun_ns >= limit_ms * CB_NS_PER_MS) {
+        h->reason = HANDOVER_NONE;
+        return;
+    }
+    /* The choice is repeated, because a member can fail during the wait. libraft sends TimeoutNow
+     * only once, and the successor ignores it unless the whole log is on its disk. */
+    const struct health_row *to = choose(h, t);
+    if (to != NULL && to->raft.match_index >= t->last_index &&
+        replica_transfer(replica, to->raft.id)) {
+        log_transfer(h, t, to);
+        h->reason = HANDOVER_NONE;
+    }
+}
+
+/* ---- when a leader steps aside by itself ---- */
+
+/* Returns true if this member's certificate has expired, or if some followers reply and none of
+ * them can reach it in turn. Raft's connections may still work, so no election would follow. */
+static bool is_unreachable(const struct health_table *t)
+{
+    unsigned replying = 0;
+    unsigned failing = 0;
+    for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
+        if (row->raft.id != t->self && row->contact.reply == HEALTH_REPLY_MEMBER) {
+            replying++;
+            failing += health_cannot_reach(row, t->self);
+        }
+    }
+    return health_row_of(t, t->self)->report.is_certificate_expired ||
+           (replying > 0 && failing == replying);
+}
+
+void handover_check(struct handover *h, const struct health_table *t, struct handover_disk disk)
+{
+    uint64_t retry_ns = disk.clients_wait ? RETRY_WHILE_CLIENTS_WAIT_NS : RETRY_NS;
+    bool may_retry = h->begun_ns == 0 || t->now_ns - h->begun_ns >= retry_ns;
+    h->disk = disk;
+    if (t->led_term == 0 || h->reachable_ns == 0 || !is_unreachable(t)) {
+        h->reachable_ns = t->now_ns;
+    }
+    if (h->reason == HANDOVER_NONE && disk.delay_ms >= TRANSFER_MS && may_retry) {
+        (void)handover_begin(h, t, HANDOVER_DISK, 0);
+    }
+    if (h->reason == HANDOVER_NONE && t->now_ns - h->reachable_ns >= HEALTH_SURE_NS &&
+        handover_begin(h, t, HANDOVER_UNREACHABLE, 0)) {
+        h->reachable_ns = t->now_ns; /* a failed attempt is repeated after the same time */
+    }
+}

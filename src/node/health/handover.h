@@ -1,0 +1,51 @@
+/* Transfers leadership, as in section 3.10 of Ongaro's dissertation: the leader stops proposing,
+ * waits until the successor has the whole log, and sends it TimeoutNow.
+ *
+ * libraft would choose any voter with a complete log. This module ranks them by the health table.
+ * Owns:      nothing. The state is in the caller's memory, and starts zeroed.
+ * Threads:   the loop's, and never from inside libraft.
+ * Errors:    a transfer can fail without notice. The member then stays the leader. */
+#ifndef CB_NODE_HEALTH_HANDOVER_H
+#define CB_NODE_HEALTH_HANDOVER_H
+
+#include "node/health/health.h"
+
+/* A leader polls the others quickly once its disk is this slow. */
+#define HANDOVER_SLOW_MS 500
+
+enum handover_reason {
+    HANDOVER_NONE,
+    HANDOVER_STOP,
+    HANDOVER_OPERATOR, /* transfer-leader, or the leader's removal (dissertation, section 4.2.2) */
+    HANDOVER_DISK,
+    HANDOVER_UNREACHABLE,
+};
+
+/* The leader's own disk. */
+struct handover_disk {
+    uint64_t delay_ms; /* the part of its delay that harms clients */
+    bool is_full;
+    bool clients_wait;
+};
+
+struct handover {
+    enum handover_reason reason; /* of the transfer that waits for its successor's log */
+    uint64_t target;             /* 0: the best successor */
+    uint64_t begun_ns;           /* of the last attempt; 0: there was none */
+    uint64_t reachable_ns;       /* when this member last did not lead, or could be reached */
+    struct handover_disk disk;
+};
+
+/* Begins a transfer to the voter `target`, whatever its health, or with 0 to the best successor.
+ * Returns false if this member does not lead, or if no member is suitable. */
+bool handover_begin(struct handover *h,
+                    const struct health_table *t,
+                    enum handover_reason reason,
+                    uint64_t target);
+/* Begins a transfer if the leader's disk is slow or proxies cannot reach it. Call it several times
+ * a second, on followers too. */
+void handover_check(struct handover *h, const struct health_table *t, struct handover_disk disk);
+/* Completes or abandons the transfer. Until then the caller must not propose entries. */
+void handover_continue(struct handover *h, const struct health_table *t, struct replica *replica);
+
+#endif

@@ -1,0 +1,157 @@
+/* The health table has one row for each member: its Raft progress and its last report. One verdict
+ * on a row serves status, readiness probes, metrics, admission of puts and the choice of a leader.
+ *
+ * Raft's progress alone is not enough. A member that acknowledges every heartbeat may still have a
+ * stalled database, no space for puts, or a gRPC port that proxies cannot reach.
+ *
+ * Only a leader knows the others' progress (Raft paper, figure 2), so a follower's verdict is valid
+ * only for its own row. Followers keep reports too, so a new leader has them at once.
+ * Owns:      nothing. The table is in the caller's memory, and starts zeroed but for `self` and
+ *            `election_ms`. Times are CLOCK_MONOTONIC.
+ * Threads:   any.
+ * Errors:    none. */
+#ifndef CB_NODE_HEALTH_HEALTH_H
+#define CB_NODE_HEALTH_HEALTH_H
+
+#include "node/replica/replica.h"
+
+/* A disk that takes this long for one operation has stalled. */
+#define HEALTH_STALLED_MS 3000
+/* A member that misses this many status exchanges in a row is unreachable. */
+#define HEALTH_MISSED 3
+/* A report is outdated after this time. */
+#define HEALTH_REPORT_NS (10 * CB_NS_PER_S)
+/* A member must be unhealthy for this long before others act on it. A restart takes less. */
+#define HEALTH_SURE_NS (5 * CB_NS_PER_S)
+
+/* A member's report on itself. Fields that its release does not have are 0. */
+struct health_report {
+    uint64_t incarnation;   /* identifies the process */
+    uint64_t free;          /* disk space for jobs; UINT64_MAX: unknown */
+    uint64_t disk_delay_ms; /* the longest recent wait for its log or database */
+    uint64_t job_memory;    /* budget_memory.jobs */
+    bool keeps_bodies;      /* all of them in memory */
+    bool is_compacting;     /* or it has claimed the next turn */
+    uint32_t level_max;     /* the highest feature level that it supports */
+    bool is_certificate_expired;
+    bool omits_expiry;                        /* its release does not report that */
+    uint64_t unreached[CB_CLUSTER_NODES_MAX]; /* ids of the members that do not reply to it */
+    uint32_t n_unreached;
+};
+
+/* The result of the last status exchange with a member's gRPC address. */
+enum health_reply {
+    HEALTH_REPLY_UNKNOWN,
+    HEALTH_REPLY_NONE,
+    HEALTH_REPLY_OTHER, /* from an empty data directory, or from another cluster */
+    HEALTH_REPLY_MEMBER,
+};
+
+struct health_contact {
+    enum health_reply reply;
+    unsigned missed;                       /* exchanges in a row without a reply */
+    char tls_error[CB_WAITS_TEXT_MAX + 1]; /* why the last handshake failed, or "" */
+    bool has_report;
+    uint64_t asked_ns; /* the report is newer than this */
+    uint64_t since_ns; /* the same process has replied to every exchange since then */
+};
+
+/* The state of admission control (core_space.c). It starts again in each term. */
+struct health_space {
+    bool is_known;         /* the voter has reported to this leader in this term */
+    uint64_t heard_ns;     /* its last report, or the start of the term */
+    uint64_t stored_ns;    /* when it last kept up with the log, or the start of the term */
+    uint64_t queue_bytes;  /* the size of the queue at its last report */
+    uint64_t free, wanted; /* its estimated free disk space, and how much puts need */
+    bool lacks_memory;
+};
+
+struct health_row {
+    struct replica_peer_status raft;
+    struct health_report report;
+    struct health_contact contact;
+    struct health_space space;
+};
+
+struct health_table {
+    uint64_t self;
+    uint64_t election_ms;
+    uint64_t now_ns;   /* of the last update */
+    uint64_t led_term; /* the term in which this member leads; 0: it does not */
+    uint64_t commit_index, last_index;
+    struct health_row rows[CB_CLUSTER_NODES_MAX]; /* in the order of Raft's configuration */
+    size_t n;
+};
+
+/* ---- table.c ---- */
+
+/* Copies Raft's progress, and adds and removes rows to match its configuration. */
+void health_update(struct health_table *t, const struct replica_status *s, uint64_t now_ns);
+/* Returns the member's row, or an empty row of a non-voter if `id` is not a member. */
+const struct health_row *health_row_of(const struct health_table *t, uint64_t id);
+/* Records a report that is at most `age_ns` old. Returns its row, or NULL for a non-member. */
+struct health_row *health_record_report(struct health_table *t,
+                                        uint64_t id,
+                                        const struct health_report *report,
+                                        uint64_t age_ns);
+/* Records an exchange that brought no report. `error` is NULL if some node replied. */
+void health_record_failure(struct health_table *t,
+                           uint64_t id,
+                           enum health_reply reply,
+                           const char *error);
+/* Returns the member's row if it has a report that is not outdated, or NULL. */
+const struct health_row *health_reported(const struct health_table *t, uint64_t id);
+/* Returns true if the last report of `row` lists the member `id` as unreachable. */
+bool health_cannot_reach(const struct health_row *row, uint64_t id);
+
+/* ---- verdict.c ---- */
+
+enum health_state {
+    HEALTH_OK,
+    HEALTH_NON_VOTER,
+    HEALTH_DOWN,
+    HEALTH_REPLACED,  /* another node replies at its address */
+    HEALTH_CUT_OFF,   /* it runs, but Raft does not reach it */
+    HEALTH_TLS_ERROR, /* it runs, but TLS handshakes with it fail */
+    HEALTH_EXPIRED,   /* its certificate has expired, so only existing connections work */
+    HEALTH_STALLED,   /* its log or database does not complete operations */
+    HEALTH_FULL,      /* it cannot store entries for lack of disk space */
+    HEALTH_FETCHING,  /* it is fetching the state */
+    HEALTH_LAGGING,   /* it replies, but does not catch up */
+    HEALTH_UNREACHED, /* it keeps up, but proxies would not reach it as the leader */
+    HEALTH_LOW_SPACE, /* it keeps up, but has too little disk space for puts */
+    HEALTH_APART,     /* it keeps up, but cannot reach another follower */
+};
+
+struct health_verdict {
+    enum health_state state;
+    bool is_healthy; /* it counts toward the fault tolerance */
+    bool can_store;  /* it counts toward the quorum that a put needs */
+    bool can_lead;   /* it could serve proxies, so it also passes its readiness probe */
+};
+
+struct health_verdict health_verdict(const struct health_table *t, const struct health_row *row);
+/* Returns the number of further members that can fail without loss of quorum. */
+unsigned health_fault_tolerance(const struct health_table *t);
+/* Appends why the member at these addresses is unhealthy, and the fix. Appends nothing if it is
+ * healthy. */
+void health_describe(const struct health_table *t,
+                     const struct health_row *row,
+                     const char *grpc,
+                     const char *raft,
+                     struct cb_buf *out);
+
+/* How a leader serves puts. */
+struct health_service {
+    bool is_short;         /* puts are refused for lack of disk space or memory */
+    uint64_t lacks_memory; /* the member that is the cause; 0: disk space is */
+    bool is_at_limits;     /* --max-jobs or --max-bytes refuses puts */
+    uint64_t delay_ms;     /* of the requests that wait */
+};
+
+/* Appends why the cluster refuses or holds back puts, or nothing if it accepts them. */
+void health_describe_service(const struct health_table *t,
+                             const struct health_service *service,
+                             struct cb_buf *out);
+
+#endif

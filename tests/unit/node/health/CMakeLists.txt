@@ -1,0 +1,1 @@
+cb_test(test_health SOURCES test_health.c LINK nd_handover)

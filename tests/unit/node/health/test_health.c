@@ -1,0 +1,137 @@
+/* Proves the verdict for each way in which a member can fail, and the choice of a successor. */
+#include "node/health/handover.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static struct health_table t;
+static struct health_row *const b = &t.rows[1], *const c = &t.rows[2];
+static uint64_t successor;
+
+bool replica_transfer(struct replica *r, uint64_t id)
+{
+    (void)r;
+    successor = id;
+    return true;
+}
+
+/* Member 1 leads `n` healthy voters. */
+static void lead(size_t n)
+{
+    struct replica_status s = {.view = {.role = REPLICA_LEADER, .term = 1}, .peer_count = n};
+    t = (struct health_table){.self = 1, .election_ms = 500};
+    for (size_t i = 0; i < n; i++) {
+        s.peers[i].id = i + 1;
+    }
+    health_update(&t, &s, CB_NS_PER_S);
+    for (size_t i = 0; i < n; i++) {
+        health_record_report(&t, i + 1, &(struct health_report){0}, 0);
+    }
+}
+
+static void check(enum health_state state, bool can_lead)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    health_describe(&t, b, "b:1", "b:2", &text);
+    assert_int_equal(health_verdict(&t, b).state, state);
+    assert_int_equal(health_verdict(&t, b).can_lead, can_lead);
+    assert_int_equal(health_fault_tolerance(&t), state == HEALTH_OK);
+    assert_int_equal(cb_buf_len(&text) == 0, state == HEALTH_OK);
+    cb_buf_fini(&text);
+}
+
+/* Changes the row of one of three healthy members, and checks its verdict. */
+#define EXPECT(change, state, can_lead) (lead(3), (void)(change), check(state, can_lead))
+
+static void miss(unsigned times, enum health_reply reply, const char *error)
+{
+    while (times-- > 0) {
+        health_record_failure(&t, 2, reply, error);
+    }
+}
+
+/* Member 2 reports that it cannot reach member 3, after both have replied for `ns`. */
+static void apart(uint64_t ns, uint64_t incarnation)
+{
+    t.now_ns += ns;
+    health_record_report(&t, 2, &(struct health_report){.unreached = {3}, .n_unreached = 1}, 0);
+    health_record_report(&t, 3, &(struct health_report){.incarnation = incarnation}, 0);
+}
+
+static void each_failure_has_its_verdict(void **state)
+{
+    (void)state;
+    EXPECT((b->raft.silent_ms = 1499, b->raft.late_ms = 2999), HEALTH_OK, true);
+    EXPECT(b->raft.role = REPLICA_STANDBY, HEALTH_NON_VOTER, false);
+    EXPECT(b->raft.silent_ms = 1500, HEALTH_CUT_OFF, false);
+    EXPECT((b->raft.silent_ms = 1500, b->space.wanted = 1), HEALTH_FULL, false);
+    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_NONE, "")), HEALTH_DOWN, false);
+    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_OTHER, NULL)), HEALTH_REPLACED, false);
+    EXPECT(b->raft.late_ms = 3000, HEALTH_LAGGING, false);
+    EXPECT((b->raft.late_ms = 3000, b->space.wanted = 1), HEALTH_FULL, false);
+    EXPECT((b->raft.late_ms = 3000, b->raft.is_fetching = true), HEALTH_FETCHING, false);
+    EXPECT(b->raft.is_log_full = true, HEALTH_FULL, false);
+    EXPECT(b->report.disk_delay_ms = 3000, HEALTH_STALLED, false);
+    EXPECT(b->report.is_certificate_expired = true, HEALTH_EXPIRED, false);
+    EXPECT(miss(1, HEALTH_REPLY_NONE, "TLS handshake failed: unknown CA"), HEALTH_TLS_ERROR, false);
+    EXPECT(miss(2, HEALTH_REPLY_NONE, ""), HEALTH_OK, true);
+    EXPECT(miss(3, HEALTH_REPLY_NONE, ""), HEALTH_UNREACHED, false);
+    EXPECT(b->space.wanted = 1, HEALTH_LOW_SPACE, true);
+    EXPECT(apart(HEALTH_SURE_NS, 0), HEALTH_APART, true);
+    EXPECT(apart(HEALTH_SURE_NS - 1, 0), HEALTH_OK, true);
+    EXPECT(apart(HEALTH_SURE_NS, 7), HEALTH_OK, true); /* member 3 has just restarted */
+}
+
+static void the_quorum_is_that_of_all_voters(void **state)
+{
+    (void)state;
+    static const unsigned rows[][3] = {{1, 0, 0}, {2, 0, 0}, {3, 2, 0}, {4, 0, 1},
+                                       {4, 1, 0}, {5, 0, 2}, {5, 1, 1}, {7, 1, 2}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        lead(rows[i][0]);
+        for (unsigned down = 1; down <= rows[i][1]; down++) {
+            t.rows[down].raft.silent_ms = UINT64_MAX;
+        }
+        assert_int_equal(health_fault_tolerance(&t), rows[i][2]);
+    }
+}
+
+static uint64_t hand_over(enum handover_reason reason, uint64_t target)
+{
+    struct handover h = {0};
+    successor = 0;
+    if (handover_begin(&h, &t, reason, target)) {
+        handover_continue(&h, &t, NULL);
+    }
+    return successor;
+}
+
+static void the_healthiest_member_succeeds(void **state)
+{
+    (void)state;
+    lead(3);
+    b->raft.silent_ms = 200;
+    assert_int_equal(hand_over(HANDOVER_STOP, 0), 3);
+    c->space.wanted = 1;
+    assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 2);
+    b->report.omits_expiry = true;
+    assert_int_equal(hand_over(HANDOVER_UNREACHABLE, 0), 3);
+    miss(3, HEALTH_REPLY_NONE, "");
+    assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 3);
+    assert_int_equal(hand_over(HANDOVER_OPERATOR, 2), 2);
+    c->raft.silent_ms = UINT64_MAX;
+    assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 0);
+    assert_int_equal(hand_over(HANDOVER_STOP, 0), 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_failure_has_its_verdict),
+        cmocka_unit_test(the_quorum_is_that_of_all_voters),
+        cmocka_unit_test(the_healthiest_member_succeeds),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
