@@ -54,7 +54,7 @@ def followers_that_do_not_reach_each_other(net):
 
 def a_follower_takes_the_leaders_word(net):
     hosts = net.hosts()
-    c = Cluster(net, "word", hosts=hosts, http=True).start_all()
+    c = Cluster(net, "word", hosts=hosts, proxies=0, http=True).start_all()  # a proxy's HTTP port would be 11302
     i = 2 if c.report(host=hosts[0])["leader"] != "n3" else 1
     name = c.names[i]
     until("it is ready", 20, lambda: c.get(name, "/readyz")[0] == 200)
