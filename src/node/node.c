@@ -202,12 +202,6 @@ static void on_led(void *data, uint64_t term, const char *leader)
     }
 }
 
-static bool is_stopping(void *data)
-{
-    const struct node *n = data;
-    return n->is_stopping;
-}
-
 static void answer_state(void *data, void *call, const struct core_state_part *part)
 {
     const struct node *n = data;
@@ -537,7 +531,6 @@ static void load_state(struct node *n)
         .stream_set_reading = service_stream_set_reading,
         .serving = on_serving,
         .led = on_led,
-        .must_wait = is_stopping,
         .differs = on_differs,
         .free_space = free_space,
         .map_space = map_space,

@@ -206,12 +206,6 @@ static void led(void *data, uint64_t term, const char *leader)
     }
 }
 
-static bool must_wait(void *data)
-{
-    (void)data;
-    return false;
-}
-
 const char *sim_node_address(const struct sim_node *n)
 {
     static const char *const addresses[SIM_NODES_MAX + 1] = {"",     "n1:1", "n2:1", "n3:1",
@@ -331,7 +325,6 @@ static void make_core(struct sim_node *n)
         .stream_set_reading = stream_set_reading,
         .serving = serving,
         .led = led,
-        .must_wait = must_wait,
         .differs = on_differs,
         .free_space = sim_space_free,
         .answer_state = sim_state_answer,

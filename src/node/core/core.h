@@ -129,8 +129,6 @@ struct core_env {
     void (*serving)(void *data, bool serving);
     /* The leader of `term` is known: the gRPC address of it, this member's own if it is that. */
     void (*led)(void *data, uint64_t term, const char *leader);
-    /* True while the owner wants nothing proposed, e.g. because it hands leadership over. */
-    bool (*must_wait)(void *data);
     /* The state of this member is not that of the others: it must hand over what it leads, and end
      * with that sentence, and not come back with this state. */
     void (*differs)(void *data, const char *sentence);
@@ -218,7 +216,8 @@ uint64_t core_memory_free(const struct core *c);
 /* Returns an estimate of the memory that jobs, caches and the log use now. */
 uint64_t core_memory_in_use(const struct core *c);
 
-struct health_service core_service(const struct core *c);
+/* On a leader: appends why puts are refused or held back, or nothing if they are accepted. */
+void core_describe_problem(const struct core *c, struct cb_buf *out);
 
 /* Brings the health table up to date, and returns it. After core_set_replica. */
 struct health_table *core_health(struct core *c);
@@ -245,7 +244,7 @@ void core_state_asked(struct core *c, uint64_t from, const struct core_state_ask
 void core_state_cancel(struct core *c, uint64_t from, uint64_t copy);
 /* What a member answered to the question that is open, checked by its decoder; NULL: nothing. */
 void core_state_came(struct core *c, const struct core_state_part *part);
-/* Before the service is closed. No question goes out any more. */
+/* Before the service is closed. No question goes out any more, and nothing is proposed. */
 void core_state_stop(struct core *c);
 /* A worker has the store, which must not be closed meanwhile. After core_state_stop that ends soon,
  * but for a state that is being loaded. */

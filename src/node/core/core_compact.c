@@ -15,16 +15,17 @@
 /* How long a claim waits for a member that does not reply. */
 #define CLAIM_TIMEOUT_NS (5 * CB_NS_PER_S)
 
-static bool has_flag(const struct health_row *row)
+static bool has_flag(const struct core *c, uint64_t id)
 {
-    return row != NULL && row->report.is_compacting &&
-           row->report.disk_delay_ms < HEALTH_STALLED_MS;
+    const struct health_row *row = health_row_of(&c->health, id);
+    return row->report.is_compacting && row->report.disk_delay_ms < HEALTH_STALLED_MS &&
+           core_now(c) - row->contact.asked_ns < HEALTH_REPORT_NS;
 }
 
 static bool lower_id_has_flag(const struct core *c)
 {
     for (uint32_t i = 0; i < c->n_others; i++) {
-        if (c->others[i] < c->config.self && has_flag(health_reported(&c->health, c->others[i]))) {
+        if (c->others[i] < c->config.self && has_flag(c, c->others[i])) {
             return true;
         }
     }
@@ -35,9 +36,9 @@ static bool all_flags_are_down(const struct core *c)
 {
     uint64_t claimed_ns = c->compaction.claimed_ns;
     for (uint32_t i = 0; i < c->n_others; i++) {
-        const struct health_row *row = health_reported(&c->health, c->others[i]);
-        bool is_current = row != NULL && row->contact.asked_ns > claimed_ns;
-        if (has_flag(row) || (!is_current && core_now(c) - claimed_ns < CLAIM_TIMEOUT_NS)) {
+        uint64_t id = c->others[i];
+        bool is_current = health_row_of(&c->health, id)->contact.asked_ns > claimed_ns;
+        if (has_flag(c, id) || (!is_current && core_now(c) - claimed_ns < CLAIM_TIMEOUT_NS)) {
             return false;
         }
     }

@@ -193,12 +193,6 @@ void core_digest_swapped(struct core *c);
 void core_digest_tell(const struct core *c, struct core_word *out);
 void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word);
 
-/* ---- core_word.c ---- */
-
-struct health_report core_own_report(const struct core *c);
-/* Copies Raft's progress to the health table. Unlike core_health, it makes no system call. */
-void core_update_progress(struct core *c);
-
 /* ---- core_monitor.c ---- */
 
 /* Runs the _check functions below when they are due. Call it before anything is proposed. */
@@ -224,7 +218,6 @@ bool core_space_wants_reports(const struct core *c);
 /* ---- core_stall.c ---- */
 
 void core_stall_check(struct core *c);
-bool core_stall_wants_reports(const struct core *c);
 
 /* ---- core_level.c ---- */
 

@@ -18,28 +18,18 @@ void core_level_check(struct core *c, const struct jsm *m)
     }
 }
 
-/* 0: not known. */
-static uint32_t understands(struct core *c, uint64_t id)
-{
-    if (id == c->config.self) {
-        return c->config.level_max;
-    }
-    const struct health_row *row = health_reported(&c->health, id);
-    bool is_fresh = row != NULL && core_now(c) - row->contact.asked_ns < FRESH_NS;
-    return is_fresh ? (uint32_t)cb_max(row->report.level_max, JSM_LEVEL_FIRST) : 0;
-}
-
 void core_level_turn(struct core *c)
 {
-    struct replica_member members[CB_CLUSTER_NODES_MAX];
-    size_t n = replica_members(c->replica, members);
-    struct wire_levels levels = {.n_members = (uint32_t)n};
+    const struct health_table *t = core_health(c);
+    struct wire_levels levels = {.n_members = (uint32_t)t->n};
     uint32_t common = c->config.level_max;
-    for (size_t i = 0; i < n; i++) {
-        uint32_t level = understands(c, members[i].id);
+    for (size_t i = 0; i < t->n; i++) {
+        const struct health_row *row = &t->rows[i];
+        bool is_fresh = row->contact.has_report && t->now_ns - row->contact.asked_ns < FRESH_NS;
+        uint32_t level = is_fresh ? (uint32_t)cb_max(row->report.level_max, JSM_LEVEL_FIRST) : 0;
         common = level < common ? level : common;
         levels.members[i].max = level;
-        memcpy(levels.members[i].name, members[i].name, sizeof(members[i].name));
+        memcpy(levels.members[i].name, row->raft.name, sizeof(row->raft.name));
     }
     proposer_member_levels(c->proposer, &levels);
     proposer_raise_level(c->proposer, common);

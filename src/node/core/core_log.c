@@ -179,8 +179,7 @@ static uint64_t confirm(void *data)
 static bool must_wait(void *data)
 {
     const struct core *c = data;
-    return c->env.must_wait(c->env.data) || core_flush_is_behind(c) ||
-           c->handover.reason != HANDOVER_NONE;
+    return c->is_stopped || core_flush_is_behind(c) || c->handover.reason != HANDOVER_NONE;
 }
 
 static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)

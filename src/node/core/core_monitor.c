@@ -1,10 +1,14 @@
 /* The periodic checks of a member's resources, and their result for operators. */
+#include <inttypes.h>
+
 #include "node/core/core_internal.h"
 
 /* Shortest interval between checks. An idle member checks every CORE_SPACE_NS at least. */
 #define CHECK_NS (100 * CB_NS_PER_MS)
 /* How long a put that the job limits refused is reported. */
 #define REFUSAL_NS (5 * CB_NS_PER_S)
+/* Requests that wait this long in the leader are reported as held back. */
+#define HELD_MS 2000
 
 static void note_refusals(struct core *c)
 {
@@ -24,8 +28,7 @@ static void note_refusals(struct core *c)
 static void continue_handover(struct core *c)
 {
     if (c->handover.reason != HANDOVER_NONE) {
-        core_update_progress(c);
-        handover_continue(&c->handover, &c->health, c->replica);
+        handover_continue(&c->handover, core_health(c), c->replica);
     }
 }
 
@@ -63,15 +66,29 @@ void core_monitor_timer_fired(struct core *c)
     c->env.set_timer(c->env.data, CORE_TIMER_SPACE, core_now(c) + CORE_SPACE_NS);
 }
 
-struct health_service core_service(const struct core *c)
+void core_describe_problem(const struct core *c, struct cb_buf *out)
 {
+    const char *full = "the cluster is full, and puts fail with OUT_OF_MEMORY";
+    const char *lacks_memory = health_row_of(&c->health, c->lacks_memory)->raft.name;
     bool is_short = jsm_is_short_of_space(c->machine);
-    return (struct health_service){
-        .is_short = is_short,
-        .lacks_memory = is_short ? c->lacks_memory : 0,
-        .is_at_limits =
-            !jsm_is_within_limits(c->machine, 1) || core_now(c) < c->refusals.reported_until_ns,
-        /* Replies to a proxy are sent in order, so they all wait for a body that is being read. */
-        .delay_ms = cb_max(proposer_delay_ns(c->proposer) / CB_NS_PER_MS, core_bodies_delay_ms(c)),
-    };
+    /* Replies to a proxy are sent in order, so they all wait for a body that is being read. */
+    uint64_t delay_ms =
+        cb_max(proposer_delay_ns(c->proposer) / CB_NS_PER_MS, core_bodies_delay_ms(c));
+    if (delay_ms >= HELD_MS) {
+        cb_buf_printf(out,
+                      "commands have waited %" PRIu64 " s: too many members have a stalled or full "
+                      "disk, or a slow network",
+                      delay_ms / 1000);
+    } else if (is_short && lacks_memory[0] != '\0') {
+        cb_buf_printf(out, "%s: %s has no memory for more jobs; delete jobs or give it more memory",
+                      full, lacks_memory);
+    } else if (is_short) {
+        cb_buf_printf(
+            out, "%s: too few members have --reserve-space free; delete jobs or free disk space",
+            full);
+    } else if (!jsm_is_within_limits(c->machine, 1) ||
+               core_now(c) < c->refusals.reported_until_ns) {
+        cb_buf_printf(
+            out, "%s: --max-jobs or --max-bytes is reached; delete jobs or raise the limit", full);
+    }
 }

@@ -83,7 +83,10 @@ void core_space_decide(struct core *c)
 
 void core_space_heard(struct core *c, uint64_t id, const struct health_report *r, uint64_t age_ns)
 {
-    core_update_progress(c);
+    struct replica_status s;
+    replica_status(c->replica, &s);
+    s.view = c->view; /* the role on which the rest of the core acts */
+    health_update(&c->health, &s, core_now(c));
     struct health_row *row = health_record_report(&c->health, id, r, age_ns);
     if (row != NULL) {
         row->space.queue_bytes = budget_queue_disk(core_queue(c));

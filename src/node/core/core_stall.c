@@ -29,22 +29,6 @@ uint64_t core_disk_delay_ms(const struct core *c)
                   cb_max(c->stall.peak_ms[0], c->stall.peak_ms[1]));
 }
 
-static bool is_blocked(const struct core *c)
-{
-    return core_flush_is_behind(c) || replica_log_is_over_limit(c->replica);
-}
-
-static uint64_t harmful_delay_ms(const struct core *c)
-{
-    uint64_t grace_ms = is_blocked(c) ? 0 : COMMIT_GRACE_MS;
-    return cb_max(log_and_read_delay_ms(c), cb_excess(commit_delay_ms(c), grace_ms));
-}
-
-bool core_stall_wants_reports(const struct core *c)
-{
-    return c->view.role == REPLICA_LEADER && harmful_delay_ms(c) >= HANDOVER_SLOW_MS;
-}
-
 static void sample_delay(struct core *c)
 {
     struct core_stall *s = &c->stall;
@@ -65,11 +49,13 @@ static void sample_delay(struct core *c)
 void core_stall_check(struct core *c)
 {
     sample_delay(c);
+    bool is_blocked = core_flush_is_behind(c) || replica_log_is_over_limit(c->replica);
+    uint64_t commit_ms = cb_excess(commit_delay_ms(c), is_blocked ? 0 : COMMIT_GRACE_MS);
     const struct handover_disk disk = {
-        .delay_ms = harmful_delay_ms(c),
+        .delay_ms = cb_max(log_and_read_delay_ms(c), commit_ms),
         .is_full = replica_waits_for_room(c->replica) || store_is_full(c->store),
         .clients_wait =
-            is_blocked(c) || proposer_delay_ns(c->proposer) >= HANDOVER_SLOW_MS * CB_NS_PER_MS,
+            is_blocked || proposer_delay_ns(c->proposer) >= HANDOVER_SLOW_MS * CB_NS_PER_MS,
     };
     handover_check(&c->handover, &c->health, disk);
 }

@@ -14,11 +14,11 @@ static uint64_t newest_term(const struct core *c)
 
 bool core_wants_word(const struct core *c)
 {
-    return !proposer_clock_is_synced(c->proposer) || core_stall_wants_reports(c) ||
-           core_space_wants_reports(c);
+    bool is_slow = c->view.role == REPLICA_LEADER && c->handover.disk.delay_ms >= HANDOVER_SLOW_MS;
+    return !proposer_clock_is_synced(c->proposer) || is_slow || core_space_wants_reports(c);
 }
 
-struct health_report core_own_report(const struct core *c)
+static struct health_report own_report(const struct core *c)
 {
     return (struct health_report){.free = core_free_space(c),
                                   .disk_delay_ms = core_disk_delay_ms(c),
@@ -34,17 +34,9 @@ void core_set_certificate_expired(struct core *c, bool is_expired)
     c->is_certificate_expired = is_expired;
 }
 
-void core_update_progress(struct core *c)
-{
-    struct replica_status s;
-    replica_status(c->replica, &s);
-    s.view = c->view; /* the role on which the rest of the core acts */
-    health_update(&c->health, &s, core_now(c));
-}
-
 struct health_table *core_health(struct core *c)
 {
-    const struct health_report own = core_own_report(c);
+    const struct health_report own = own_report(c);
     core_space_heard(c, c->config.self, &own, 0);
     return &c->health;
 }
@@ -74,6 +66,6 @@ void core_heard(struct core *c, uint64_t id, const struct core_word *word, uint6
 void core_tell(const struct core *c, struct core_word *out)
 {
     out->clock = proposer_clock_tell(c->proposer);
-    out->report = core_own_report(c);
+    out->report = own_report(c);
     core_digest_tell(c, out);
 }

@@ -42,8 +42,7 @@ static bool is_candidate(const struct health_table *t,
 static bool is_faster(const struct health_table *t, const struct health_row *row, uint64_t delay_ms)
 {
     uint64_t then_ms = cb_excess(delay_ms, (t->now_ns - row->contact.asked_ns) / CB_NS_PER_MS);
-    return health_reported(t, row->raft.id) != NULL && then_ms >= HANDOVER_SLOW_MS &&
-           row->report.disk_delay_ms < then_ms / FASTER_BY;
+    return then_ms >= HANDOVER_SLOW_MS && row->report.disk_delay_ms < then_ms / FASTER_BY;
 }
 
 /* A verdict changes only after seconds, so a member that has just failed is still healthy. */

@@ -99,32 +99,12 @@ void health_record_failure(struct health_table *t,
                            uint64_t id,
                            enum health_reply reply,
                            const char *error);
-/* Returns the member's row if it has a report that is not outdated, or NULL. */
-const struct health_row *health_reported(const struct health_table *t, uint64_t id);
 /* Returns true if the last report of `row` lists the member `id` as unreachable. */
 bool health_cannot_reach(const struct health_row *row, uint64_t id);
 
 /* ---- verdict.c ---- */
 
-enum health_state {
-    HEALTH_OK,
-    HEALTH_NON_VOTER,
-    HEALTH_DOWN,
-    HEALTH_REPLACED,  /* another node replies at its address */
-    HEALTH_CUT_OFF,   /* it runs, but Raft does not reach it */
-    HEALTH_TLS_ERROR, /* it runs, but TLS handshakes with it fail */
-    HEALTH_EXPIRED,   /* its certificate has expired, so only existing connections work */
-    HEALTH_STALLED,   /* its log or database does not complete operations */
-    HEALTH_FULL,      /* it cannot store entries for lack of disk space */
-    HEALTH_FETCHING,  /* it is fetching the state */
-    HEALTH_LAGGING,   /* it replies, but does not catch up */
-    HEALTH_UNREACHED, /* it keeps up, but proxies would not reach it as the leader */
-    HEALTH_LOW_SPACE, /* it keeps up, but has too little disk space for puts */
-    HEALTH_APART,     /* it keeps up, but cannot reach another follower */
-};
-
 struct health_verdict {
-    enum health_state state;
     bool is_healthy; /* it counts toward the fault tolerance */
     bool can_store;  /* it counts toward the quorum that a put needs */
     bool can_lead;   /* it could serve proxies, so it also passes its readiness probe */
@@ -140,18 +120,5 @@ void health_describe(const struct health_table *t,
                      const char *grpc,
                      const char *raft,
                      struct cb_buf *out);
-
-/* How a leader serves puts. */
-struct health_service {
-    bool is_short;         /* puts are refused for lack of disk space or memory */
-    uint64_t lacks_memory; /* the member that is the cause; 0: disk space is */
-    bool is_at_limits;     /* --max-jobs or --max-bytes refuses puts */
-    uint64_t delay_ms;     /* of the requests that wait */
-};
-
-/* Appends why the cluster refuses or holds back puts, or nothing if it accepts them. */
-void health_describe_service(const struct health_table *t,
-                             const struct health_service *service,
-                             struct cb_buf *out);
 
 #endif

@@ -88,13 +88,6 @@ void health_record_failure(struct health_table *t,
     }
 }
 
-const struct health_row *health_reported(const struct health_table *t, uint64_t id)
-{
-    const struct health_row *row = health_row_of(t, id);
-    bool is_recent = t->now_ns - row->contact.asked_ns < HEALTH_REPORT_NS;
-    return row->contact.has_report && is_recent ? row : NULL;
-}
-
 bool health_cannot_reach(const struct health_row *row, uint64_t id)
 {
     for (uint32_t i = 0; i < row->report.n_unreached; i++) {

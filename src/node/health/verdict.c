@@ -11,8 +11,10 @@
 /* A member that has not kept up for this long offers no space. After an election it catches up
  * sooner. */
 #define NOT_STORING_NS (3 * CB_NS_PER_S)
-/* Requests that wait this long in the leader are reported as held back. */
-#define HELD_MS 2000
+
+#define FULL "its disk is full, so it cannot store committed entries; free disk space"
+/* Is true, and appends the cause and its fix to `out` unless that is NULL. */
+#define FAULT(out, ...) ((out) != NULL ? cb_buf_printf(out, __VA_ARGS__) : (void)0, true)
 
 static bool is_low(const struct health_row *row)
 {
@@ -38,73 +40,114 @@ static const struct health_row *unreached_by(const struct health_table *t,
     return NULL;
 }
 
-/* The status exchange shows why Raft gets no reply. */
-static enum health_state cause_of_silence(const struct health_row *row)
+static bool lacks_space(const struct health_row *row, const char *effect, struct cb_buf *out)
 {
-    switch (row->contact.reply) {
-    case HEALTH_REPLY_NONE:
-        return HEALTH_DOWN;
-    case HEALTH_REPLY_OTHER:
-        return HEALTH_REPLACED;
-    case HEALTH_REPLY_MEMBER:
-        return is_low(row) ? HEALTH_FULL : HEALTH_CUT_OFF; /* it cannot open its log */
-    case HEALTH_REPLY_UNKNOWN:
-        break;
-    }
-    return HEALTH_CUT_OFF;
+    return is_low(row) &&
+           FAULT(out,
+                 "%s: %" PRIu64 " MiB free, and puts need %" PRIu64 " MiB (see --reserve-space)",
+                 effect, row->space.free / CB_MIB, row->space.wanted / CB_MIB);
 }
 
-/* Causes come before their effects, so that the operator is sent to the cause. */
-static enum health_state state_of(const struct health_table *t, const struct health_row *row)
+/* The status exchange shows why Raft gets no reply. */
+static bool explain_silence(const struct health_row *row,
+                            const char *grpc,
+                            const char *raft,
+                            struct cb_buf *out)
 {
-    const struct replica_peer_status *raft = &row->raft;
+    if (row->contact.reply == HEALTH_REPLY_NONE) {
+        return FAULT(out, "it does not reply at %s or at %s: it is down, frozen or unreachable",
+                     grpc, raft);
+    }
+    if (row->contact.reply == HEALTH_REPLY_OTHER) {
+        return FAULT(out,
+                     "the node at %s is a different node, or has lost its data directory: run "
+                     "'coolbeans replace %s %s=%s'",
+                     grpc, row->raft.name, row->raft.name, grpc);
+    }
+    return (row->contact.reply == HEALTH_REPLY_MEMBER && lacks_space(row, FULL, out)) ||
+           FAULT(out,
+                 "it does not reply over Raft at %s: let the members reach that port, and check "
+                 "its log",
+                 raft);
+}
+
+/* Returns true if the member could not serve proxies as the leader. Causes are checked before their
+ * effects, so that the operator is sent to the cause. */
+static bool has_failed(const struct health_table *t,
+                       const struct health_row *row,
+                       const char *grpc,
+                       const char *raft,
+                       struct cb_buf *out)
+{
     bool has_replied = row->contact.reply == HEALTH_REPLY_MEMBER;
-    if (raft->role != REPLICA_VOTER) {
-        return HEALTH_NON_VOTER; /* it counts toward no majority (dissertation, section 4.2.1) */
+    if (row->raft.role != REPLICA_VOTER) { /* dissertation, section 4.2.1 */
+        return FAULT(out, "it is not a voter yet: it must first receive the log or the state");
     }
     if (row->contact.tls_error[0] != '\0') {
-        return HEALTH_TLS_ERROR;
+        return FAULT(out, "%s", row->contact.tls_error);
     }
     if (has_replied && row->report.is_certificate_expired) {
-        return HEALTH_EXPIRED;
+        return FAULT(out, "its certificate has expired, so new connections fail: renew it");
     }
     if (has_replied && row->report.disk_delay_ms >= HEALTH_STALLED_MS) {
-        return is_low(row) && row->space.free < CB_RAFT_SEGMENT_SIZE ? HEALTH_FULL : HEALTH_STALLED;
+        return (row->space.free < CB_RAFT_SEGMENT_SIZE && lacks_space(row, FULL, out)) ||
+               FAULT(out,
+                     "its disk has stalled (an operation has waited %" PRIu64 " s): check the disk",
+                     row->report.disk_delay_ms / 1000);
     }
-    if (raft->silent_ms >= SILENT_ELECTIONS * t->election_ms) {
-        return cause_of_silence(row);
+    if (row->raft.silent_ms >= SILENT_ELECTIONS * t->election_ms) {
+        return explain_silence(row, grpc, raft, out);
     }
-    if (raft->is_log_full) {
-        return HEALTH_FULL;
+    if (row->raft.is_log_full) {
+        return lacks_space(row, FULL, out) || FAULT(out, FULL);
     }
-    if (raft->is_fetching) {
-        return HEALTH_FETCHING;
+    if (row->raft.is_fetching) {
+        return FAULT(out, "it was offline for too long, and is fetching the state");
     }
-    if (raft->late_ms >= LATE_ELECTIONS * t->election_ms) {
-        return is_low(row) ? HEALTH_FULL : HEALTH_LAGGING;
+    if (row->raft.late_ms >= LATE_ELECTIONS * t->election_ms) {
+        return lacks_space(row, FULL, out) ||
+               FAULT(out,
+                     "it is %" PRIu64 " entries behind and does not catch up: its disk or its "
+                     "network is too slow, or it has just restarted",
+                     cb_excess(t->commit_index, row->raft.match_index));
     }
-    if (row->contact.reply == HEALTH_REPLY_OTHER || row->contact.missed >= HEALTH_MISSED) {
-        return HEALTH_UNREACHED;
-    }
-    if (is_low(row)) {
-        return HEALTH_LOW_SPACE;
-    }
-    return unreached_by(t, row) != NULL ? HEALTH_APART : HEALTH_OK;
+    return (row->contact.reply == HEALTH_REPLY_OTHER || row->contact.missed >= HEALTH_MISSED) &&
+           FAULT(out, "it does not reply over gRPC at %s: proxies could not reach it as the leader",
+                 grpc);
+}
+
+/* Returns true if the member is unhealthy although it could lead. Workers must reach a full cluster
+ * to drain it, and of two followers that cannot reach each other, either may be at fault. */
+static bool
+is_degraded(const struct health_table *t, const struct health_row *row, struct cb_buf *out)
+{
+    const struct health_row *other = unreached_by(t, row);
+    return lacks_space(row, "it has too little free disk space for puts", out) ||
+           (other != NULL && FAULT(out,
+                                   "it cannot reach %s, so the two could not elect a leader: check "
+                                   "its DNS and the network between them",
+                                   other->raft.name));
 }
 
 struct health_verdict health_verdict(const struct health_table *t, const struct health_row *row)
 {
-    enum health_state state = state_of(t, row);
+    bool can_lead = !has_failed(t, row, "", "", NULL);
     return (struct health_verdict){
-        .state = state,
-        .is_healthy = state == HEALTH_OK,
+        .is_healthy = can_lead && !is_degraded(t, row, NULL),
         /* A member that proxies cannot reach still stores entries. */
         .can_store = row->space.is_known && !is_low(row) &&
                      t->now_ns - row->space.stored_ns < NOT_STORING_NS,
-        /* Workers must reach a full cluster to drain it. Of two followers that are apart, either
-         * may be at fault. */
-        .can_lead = state == HEALTH_OK || state == HEALTH_LOW_SPACE || state == HEALTH_APART,
+        .can_lead = can_lead,
     };
+}
+
+void health_describe(const struct health_table *t,
+                     const struct health_row *row,
+                     const char *grpc,
+                     const char *raft,
+                     struct cb_buf *out)
+{
+    (void)(has_failed(t, row, grpc, raft, out) || is_degraded(t, row, out));
 }
 
 unsigned health_fault_tolerance(const struct health_table *t)
@@ -116,112 +159,4 @@ unsigned health_fault_tolerance(const struct health_table *t)
         healthy += health_verdict(t, row).is_healthy;
     }
     return (unsigned)cb_excess(healthy, voters / 2 + 1);
-}
-
-/* ---- messages ---- */
-
-static void describe_space(const struct health_row *row,
-                           const char *before,
-                           const char *after,
-                           struct cb_buf *out)
-{
-    if (is_low(row)) {
-        cb_buf_printf(
-            out, "%s%" PRIu64 " MiB free, and puts need %" PRIu64 " MiB (see --reserve-space)%s",
-            before, row->space.free / CB_MIB, row->space.wanted / CB_MIB, after);
-    }
-}
-
-void health_describe(const struct health_table *t,
-                     const struct health_row *row,
-                     const char *grpc,
-                     const char *raft,
-                     struct cb_buf *out)
-{
-    switch (state_of(t, row)) {
-    case HEALTH_OK:
-        break;
-    case HEALTH_NON_VOTER:
-        cb_buf_append_str(out, "it is not a voter yet: it must first receive the log or the state");
-        break;
-    case HEALTH_DOWN:
-        cb_buf_printf(out, "it does not reply at %s or at %s: it is down, frozen or unreachable",
-                      grpc, raft);
-        break;
-    case HEALTH_REPLACED:
-        cb_buf_printf(out,
-                      "the node at %s is a different node, or has lost its data directory: run "
-                      "'coolbeans replace %s %s=%s'",
-                      grpc, row->raft.name, row->raft.name, grpc);
-        break;
-    case HEALTH_CUT_OFF:
-        cb_buf_printf(
-            out,
-            "it does not reply over Raft at %s: let the members reach that port, and check its log",
-            raft);
-        break;
-    case HEALTH_TLS_ERROR:
-        cb_buf_append_str(out, row->contact.tls_error);
-        break;
-    case HEALTH_EXPIRED:
-        cb_buf_append_str(out, "its certificate has expired, so new connections fail: renew it");
-        break;
-    case HEALTH_STALLED:
-        cb_buf_printf(
-            out, "its disk has stalled (an operation has waited %" PRIu64 " s): check the disk",
-            row->report.disk_delay_ms / 1000);
-        break;
-    case HEALTH_FULL:
-        cb_buf_append_str(
-            out, "its disk is full, so it cannot store committed entries: free disk space");
-        describe_space(row, " (", ")", out);
-        break;
-    case HEALTH_FETCHING:
-        cb_buf_append_str(out, "it was offline for too long, and is fetching the state");
-        break;
-    case HEALTH_LAGGING:
-        cb_buf_printf(out,
-                      "it is %" PRIu64 " entries behind and does not catch up: its disk or its "
-                      "network is too slow, or it has just restarted",
-                      cb_excess(t->commit_index, row->raft.match_index));
-        break;
-    case HEALTH_UNREACHED:
-        cb_buf_printf(out,
-                      "it does not reply over gRPC at %s: proxies could not reach it as the leader",
-                      grpc);
-        break;
-    case HEALTH_LOW_SPACE:
-        describe_space(row, "it has too little free disk space for puts: ", "", out);
-        break;
-    case HEALTH_APART:
-        cb_buf_printf(out,
-                      "it cannot reach %s, so the two could not elect a leader: check its DNS and "
-                      "the network between them",
-                      unreached_by(t, row)->raft.name);
-        break;
-    }
-}
-
-void health_describe_service(const struct health_table *t,
-                             const struct health_service *service,
-                             struct cb_buf *out)
-{
-    const char *full = "the cluster is full, and puts fail with OUT_OF_MEMORY";
-    const char *lacks_memory = health_row_of(t, service->lacks_memory)->raft.name;
-    if (service->delay_ms >= HELD_MS) {
-        cb_buf_printf(out,
-                      "commands have waited %" PRIu64 " s: too many members have a stalled or full "
-                      "disk, or a slow network",
-                      service->delay_ms / 1000);
-    } else if (service->is_short && lacks_memory[0] != '\0') {
-        cb_buf_printf(out, "%s: %s has no memory for more jobs; delete jobs or give it more memory",
-                      full, lacks_memory);
-    } else if (service->is_short) {
-        cb_buf_printf(
-            out, "%s: too few members have --reserve-space free; delete jobs or free disk space",
-            full);
-    } else if (service->is_at_limits) {
-        cb_buf_printf(
-            out, "%s: --max-jobs or --max-bytes is reached; delete jobs or raise the limit", full);
-    }
 }

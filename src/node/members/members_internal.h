@@ -4,7 +4,6 @@
 #define CB_NODE_MEMBERS_MEMBERS_INTERNAL_H
 
 #include "node/members/members.h"
-#include "node/peers/older.h"
 
 /* What a part looks at. */
 struct members_view {

@@ -48,7 +48,6 @@ static void take_text(struct cb_buf *text, char out[static CB_WAITS_TEXT_MAX + 1
 void members_status_describe(const struct members_view *v, struct members_health *out)
 {
     const struct health_table *t = core_health(v->core);
-    const struct health_service service = core_service(v->core);
     struct cb_buf text = CB_BUF_NULL;
     for (size_t i = 0; i < v->me->roster.n; i++) {
         const struct roster_member *m = &v->me->roster.members[i];
@@ -57,7 +56,7 @@ void members_status_describe(const struct members_view *v, struct members_health
         health_describe(t, row, m->grpc, m->raft, &text);
         take_text(&text, out->trouble[i]);
     }
-    health_describe_service(t, &service, &text);
+    core_describe_problem(v->core, &text);
     take_text(&text, out->problem);
     cb_buf_fini(&text);
     out->survives = health_fault_tolerance(t);

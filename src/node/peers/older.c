@@ -1,4 +1,6 @@
-#include "node/peers/older.h"
+/* The status exchange with earlier releases. Release 0.1.0 has no Cluster.Exchange: it returns the
+ * same values from four calls, and makes those calls itself. */
+#include "node/peers/peers.h"
 
 #include <stdio.h>
 
@@ -25,9 +27,11 @@ static enum wire_error decode_status(struct wire_exchange_reply *to, struct cb_s
 }
 
 enum wire_error
-peers_older_decode(enum peers_method method, struct wire_exchange_reply *to, struct cb_span bytes)
+peers_decode_answer(enum peers_method method, struct wire_exchange_reply *to, struct cb_span bytes)
 {
     switch (method) {
+    case PEERS_EXCHANGE:
+        return wire_exchange_reply_decode(to, bytes);
     case PEERS_IDENTIFY:
         return wire_identify_reply_decode(&to->who, bytes);
     case PEERS_STATUS:
@@ -36,7 +40,6 @@ peers_older_decode(enum peers_method method, struct wire_exchange_reply *to, str
         return wire_digests_reply_decode(&to->digests, bytes);
     case PEERS_CLOCK:
         return wire_clock_reply_decode(&to->clock, bytes);
-    case PEERS_EXCHANGE:
     case PEERS_STATE:
         break;
     }
@@ -58,8 +61,6 @@ bool peers_older_omits_expiry(const struct wire_identify_reply *who)
 {
     return who->level_max < JSM_LEVEL_OPERATOR;
 }
-
-/* ---- serving the four calls beside Exchange ---- */
 
 enum wire_error peers_decode_question(enum peers_method method,
                                       struct wire_exchange_request *q,

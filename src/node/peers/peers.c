@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/cb_mem.h"
-#include "node/peers/older.h"
 
 struct slot {
     struct peers *p;
@@ -34,13 +33,6 @@ static uint64_t now_of(const struct peers *p)
 }
 
 /* ---- answers ---- */
-
-static enum wire_error
-decode(enum peers_method method, struct wire_exchange_reply *to, struct cb_span bytes)
-{
-    return method == PEERS_EXCHANGE ? wire_exchange_reply_decode(to, bytes)
-                                    : peers_older_decode(method, to, bytes);
-}
 
 static bool lists_another(const struct wire_place *members, uint32_t count, const struct peer *peer)
 {
@@ -100,7 +92,7 @@ static void on_done(void *ctx, const struct peers_result *result)
         call(s, PEERS_IDENTIFY);
     } else if (result->failure != NULL) {
         finish(s, result->failure);
-    } else if (decode(s->method, &s->coming, result->bytes) != WIRE_OK) {
+    } else if (peers_decode_answer(s->method, &s->coming, result->bytes) != WIRE_OK) {
         finish(s, "its reply is malformed");
     } else if (s->method == PEERS_EXCHANGE || s->method == PEERS_CLOCK) {
         finish(s, NULL);

@@ -1,7 +1,5 @@
 #include "node/peers/peers_core.h"
 
-#include "node/peers/older.h"
-
 /* ---- the exchange ---- */
 
 void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)

@@ -80,33 +80,18 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
 
 /* ---- may it go? ---- */
 
-/* Another member with a vote that does not count; NULL: all do. */
-static const struct ctl_member *useless(const struct ctl_status *s, const struct ctl_member *but)
-{
-    for (unsigned i = 0; i < s->n; i++) {
-        const struct ctl_member *m = &s->members[i];
-        if (m != but && m->voter && !ctl_status_is_healthy(m)) {
-            return m;
-        }
-    }
-    return NULL;
-}
-
-static bool has_other_voter(const struct ctl_status *s, const struct ctl_member *but)
-{
-    bool has = false;
-    for (unsigned i = 0; i < s->n; i++) {
-        has |= &s->members[i] != but && s->members[i].voter;
-    }
-    return has;
-}
-
 static bool may_go(const struct ctl_status *s, const char *name, int least, struct cb_buf *error)
 {
     const struct ctl_member *m = ctl_find_member(s, name);
     int then = ctl_status_margin_without(s, m);
-    const struct ctl_member *other = useless(s, m);
-    if (m == NULL || !has_other_voter(s, m) || then >= least) {
+    const struct ctl_member *other = NULL; /* an unhealthy voter that stays */
+    bool has_other_voter = false;
+    for (const struct ctl_member *o = s->members; o < s->members + s->n; o++) {
+        bool stays = o != m && o->voter;
+        has_other_voter |= stays;
+        other = other == NULL && stays && !ctl_status_is_healthy(o) ? o : other;
+    }
+    if (m == NULL || !has_other_voter || then >= least) {
         return true; /* the leader says that there is no such member, or no other */
     }
     if (then < 0) {

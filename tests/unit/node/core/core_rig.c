@@ -151,11 +151,6 @@ static void on_members(void *data)
     ((struct core_rig *)data)->members_told++;
 }
 
-static bool must_wait(void *data)
-{
-    return ((struct core_rig *)data)->must_wait;
-}
-
 static const char *address_of(void *data, uint64_t id)
 {
     struct core_rig *r = data;
@@ -409,7 +404,6 @@ void core_rig_boot(struct core_rig *r)
         .stream_set_reading = stream_set_reading,
         .serving = on_serving,
         .led = on_led,
-        .must_wait = must_wait,
         .others = {r, on_members, on_stranger, address_of, ask_state},
         .differs = differs,
         .free_space = free_space,
@@ -537,6 +531,16 @@ void core_rig_assert_dies(struct core_rig *r, void (*fn)(struct core_rig *r), co
     if (!WIFEXITED(status) || WEXITSTATUS(status) != 1 || strstr(said, text) == NULL) {
         fail_msg("expected a death with \"%s\", got status %d and: %s", text, status, said);
     }
+}
+
+bool core_rig_reports(const struct core_rig *r, const char *text)
+{
+    struct cb_buf problem = CB_BUF_NULL;
+    core_describe_problem(r->core, &problem);
+    cb_buf_append(&problem, "", 1);
+    bool has = strstr((const char *)cb_buf_span(&problem).ptr, text) != NULL;
+    cb_buf_fini(&problem);
+    return has;
 }
 
 struct core_word core_rig_word(const struct core_rig *r)

@@ -102,7 +102,6 @@ struct core_rig {
     uint64_t timers[CORE_TIMER_COUNT];
     struct rig_work works[RIG_WORKS_MAX]; /* oldest first */
     unsigned n_works;
-    bool must_wait;
     bool is_serving;
     uint64_t led_term;
     char led_by[32];
@@ -160,6 +159,8 @@ void core_rig_apply(struct core_rig *r, struct cb_span entry, bool live);
 void core_rig_open_session(struct core_rig *r);
 void core_rig_put(struct core_rig *r, size_t len);
 void core_rig_role(struct core_rig *r, enum replica_role role);
+/* Returns true if the problem that the core reports contains `text`. */
+bool core_rig_reports(const struct core_rig *r, const char *text);
 /* What the core tells others. */
 struct core_word core_rig_word(const struct core_rig *r);
 

@@ -42,6 +42,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     *out = (struct replica_status){.peer_count = r->n_members, .last_index = r->last_index};
     for (size_t i = 0; i < r->n_members; i++) {
         out->peers[i] = (struct replica_peer_status){.id = r->members[i].id,
+                                                     .name = {'n', (char)('1' + i)},
                                                      .role = r->members[i].role,
                                                      .match_known = r->match[i] != 0,
                                                      .match_index = r->match[i],

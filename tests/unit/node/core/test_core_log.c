@@ -36,16 +36,13 @@ static void a_leader_serves_once_its_first_entry_is_applied(void **state)
     assert_false(r->is_serving);
 }
 
-static void nothing_is_proposed_while_the_owner_says_so(void **state)
+static void nothing_is_proposed_after_a_stop(void **state)
 {
     struct core_rig *r = *state;
-    r->must_wait = true;
+    core_state_stop(r->core);
     core_rig_role(r, REPLICA_LEADER);
     core_turn(r->core);
     assert_int_equal(r->replica.n_proposed, 0);
-    r->must_wait = false;
-    core_turn(r->core);
-    assert_int_equal(r->replica.n_proposed, 1);
 }
 
 static void what_the_log_refuses_is_proposed_again(void **state)
@@ -167,7 +164,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_leader_serves_once_its_first_entry_is_applied),
-        T(nothing_is_proposed_while_the_owner_says_so),
+        T(nothing_is_proposed_after_a_stop),
         T(what_the_log_refuses_is_proposed_again),
         T(who_leads_is_told),
         T(a_role_that_comes_while_proposing_is_told_later),

@@ -122,7 +122,7 @@ static void a_pause_of_all_disks_is_waited_out_and_reported(void **state)
     all_hang = true;
     run(r, 60000);
     assert_int_equal(r->replica.transfers, 0);
-    assert_true(core_service(r->core).delay_ms >= 60000);
+    assert_true(core_rig_reports(r, "60 s"));
     assert_int_equal(core_rig_word(r).report.disk_delay_ms, 60000);
     all_hang = false;
     r->replica.write_delay_ms = 0;

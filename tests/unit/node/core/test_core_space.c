@@ -294,7 +294,7 @@ static void one_voter_without_memory_refuses_puts(void **state)
     assert_false(is_short_after(r, 3));
     loads[3].keeps_bodies = true;
     assert_true(is_short_after(r, 1));
-    assert_int_equal(core_service(r->core).lacks_memory, 3);
+    assert_true(core_rig_reports(r, "n3 has"));
     loads[3].job_memory = 2 * RESERVE;
     assert_false(is_short_after(r, 1));
 }

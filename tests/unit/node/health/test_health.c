@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -31,19 +32,20 @@ static void lead(size_t n)
     }
 }
 
-static void check(enum health_state state, bool can_lead)
+/* An empty `cause` means healthy. */
+static void check(const char *cause, bool can_lead)
 {
     struct cb_buf text = CB_BUF_NULL;
     health_describe(&t, b, "b:1", "b:2", &text);
-    assert_int_equal(health_verdict(&t, b).state, state);
+    cb_buf_append(&text, "", 1);
+    assert_non_null(strstr((const char *)cb_buf_span(&text).ptr, cause));
     assert_int_equal(health_verdict(&t, b).can_lead, can_lead);
-    assert_int_equal(health_fault_tolerance(&t), state == HEALTH_OK);
-    assert_int_equal(cb_buf_len(&text) == 0, state == HEALTH_OK);
+    assert_int_equal(health_fault_tolerance(&t), cause[0] == '\0');
     cb_buf_fini(&text);
 }
 
 /* Changes the row of one of three healthy members, and checks its verdict. */
-#define EXPECT(change, state, can_lead) (lead(3), (void)(change), check(state, can_lead))
+#define EXPECT(change, cause, can_lead) (lead(3), (void)(change), check(cause, can_lead))
 
 static void miss(unsigned times, enum health_reply reply, const char *error)
 {
@@ -63,25 +65,25 @@ static void apart(uint64_t ns, uint64_t incarnation)
 static void each_failure_has_its_verdict(void **state)
 {
     (void)state;
-    EXPECT((b->raft.silent_ms = 1499, b->raft.late_ms = 2999), HEALTH_OK, true);
-    EXPECT(b->raft.role = REPLICA_STANDBY, HEALTH_NON_VOTER, false);
-    EXPECT(b->raft.silent_ms = 1500, HEALTH_CUT_OFF, false);
-    EXPECT((b->raft.silent_ms = 1500, b->space.wanted = 1), HEALTH_FULL, false);
-    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_NONE, "")), HEALTH_DOWN, false);
-    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_OTHER, NULL)), HEALTH_REPLACED, false);
-    EXPECT(b->raft.late_ms = 3000, HEALTH_LAGGING, false);
-    EXPECT((b->raft.late_ms = 3000, b->space.wanted = 1), HEALTH_FULL, false);
-    EXPECT((b->raft.late_ms = 3000, b->raft.is_fetching = true), HEALTH_FETCHING, false);
-    EXPECT(b->raft.is_log_full = true, HEALTH_FULL, false);
-    EXPECT(b->report.disk_delay_ms = 3000, HEALTH_STALLED, false);
-    EXPECT(b->report.is_certificate_expired = true, HEALTH_EXPIRED, false);
-    EXPECT(miss(1, HEALTH_REPLY_NONE, "TLS handshake failed: unknown CA"), HEALTH_TLS_ERROR, false);
-    EXPECT(miss(2, HEALTH_REPLY_NONE, ""), HEALTH_OK, true);
-    EXPECT(miss(3, HEALTH_REPLY_NONE, ""), HEALTH_UNREACHED, false);
-    EXPECT(b->space.wanted = 1, HEALTH_LOW_SPACE, true);
-    EXPECT(apart(HEALTH_SURE_NS, 0), HEALTH_APART, true);
-    EXPECT(apart(HEALTH_SURE_NS - 1, 0), HEALTH_OK, true);
-    EXPECT(apart(HEALTH_SURE_NS, 7), HEALTH_OK, true); /* member 3 has just restarted */
+    EXPECT((b->raft.silent_ms = 1499, b->raft.late_ms = 2999), "", true);
+    EXPECT(b->raft.role = REPLICA_STANDBY, "voter", false);
+    EXPECT(b->raft.silent_ms = 1500, "Raft", false);
+    EXPECT((b->raft.silent_ms = 1500, b->space.wanted = 1), "full", false);
+    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_NONE, "")), "down", false);
+    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_OTHER, NULL)), "replace", false);
+    EXPECT(b->raft.late_ms = 3000, "behind", false);
+    EXPECT((b->raft.late_ms = 3000, b->space.wanted = 1), "full", false);
+    EXPECT((b->raft.late_ms = 3000, b->raft.is_fetching = true), "fetching", false);
+    EXPECT(b->raft.is_log_full = true, "full", false);
+    EXPECT(b->report.disk_delay_ms = 3000, "stalled", false);
+    EXPECT(b->report.is_certificate_expired = true, "expired", false);
+    EXPECT(miss(1, HEALTH_REPLY_NONE, "TLS handshake failed: unknown CA"), "CA", false);
+    EXPECT(miss(2, HEALTH_REPLY_NONE, ""), "", true);
+    EXPECT(miss(3, HEALTH_REPLY_NONE, ""), "gRPC", false);
+    EXPECT(b->space.wanted = 1, "--reserve-space", true);
+    EXPECT(apart(HEALTH_SURE_NS, 0), "elect", true);
+    EXPECT(apart(HEALTH_SURE_NS - 1, 0), "", true);
+    EXPECT(apart(HEALTH_SURE_NS, 7), "", true); /* member 3 has just restarted */
 }
 
 static void the_quorum_is_that_of_all_voters(void **state)
