@@ -29,7 +29,7 @@ void core_level_turn(struct core *c)
         uint32_t level = is_fresh ? (uint32_t)cb_max(row->report.level_max, JSM_LEVEL_FIRST) : 0;
         common = level < common ? level : common;
         levels.members[i].max = level;
-        memcpy(levels.members[i].name, row->raft.name, sizeof(row->raft.name));
+        memcpy(levels.members[i].name, row->progress.name, sizeof(row->progress.name));
     }
     proposer_member_levels(c->proposer, &levels);
     proposer_raise_level(c->proposer, common);

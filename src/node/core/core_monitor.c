@@ -69,7 +69,7 @@ void core_monitor_timer_fired(struct core *c)
 void core_describe_problem(const struct core *c, struct cb_buf *out)
 {
     const char *full = "the cluster is full, and puts fail with OUT_OF_MEMORY";
-    const char *lacks_memory = health_row_of(&c->health, c->lacks_memory)->raft.name;
+    const char *lacks_memory = health_row_of(&c->health, c->lacks_memory)->progress.name;
     bool is_short = jsm_is_short_of_space(c->machine);
     /* Replies to a proxy are sent in order, so they all wait for a body that is being read. */
     uint64_t delay_ms =

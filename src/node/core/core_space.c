@@ -26,12 +26,12 @@ static void evaluate(const struct core *c, struct health_row *row, struct budget
     v->wanted = budget_free_wanted(c->config.reserve_space, queue_bytes,
                                    v->is_known ? was_low : jsm_is_short_of_space(c->machine));
     v->free = cb_excess(row->report.free, cb_excess(queue_bytes, v->queue_bytes));
-    if (!is_current(c) || row->raft.role != REPLICA_VOTER) {
+    if (!is_current(c) || row->progress.role != REPLICA_VOTER) {
         return;
     }
     if (was_low != (v->free < v->wanted)) {
         cb_log(was_low ? CB_LOG_INFO : CB_LOG_WARN, was_low ? "space.room" : "space.low",
-               "member=%" PRIu64 " free_mib=%" PRIu64, row->raft.id, v->free / CB_MIB);
+               "member=%" PRIu64 " free_mib=%" PRIu64, row->progress.id, v->free / CB_MIB);
     }
     uint64_t used = budget_queue_memory(queue, row->report.keeps_bodies, row->report.job_memory);
     bool lacks_memory = row->report.job_memory != 0 &&
@@ -39,7 +39,7 @@ static void evaluate(const struct core *c, struct health_row *row, struct budget
     if (lacks_memory != v->lacks_memory) {
         cb_log(lacks_memory ? CB_LOG_WARN : CB_LOG_INFO,
                lacks_memory ? "memory.low" : "memory.available",
-               "member=%" PRIu64 " used_mib=%" PRIu64 " limit_mib=%" PRIu64, row->raft.id,
+               "member=%" PRIu64 " used_mib=%" PRIu64 " limit_mib=%" PRIu64, row->progress.id,
                used / CB_MIB, row->report.job_memory / CB_MIB);
     }
     v->is_known = true;
@@ -59,8 +59,8 @@ void core_space_decide(struct core *c)
     size_t unknown = 0;
     c->lacks_memory = 0;
     for (struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        voters += row->raft.role == REPLICA_VOTER;
-        if (row->raft.role != REPLICA_VOTER ||
+        voters += row->progress.role == REPLICA_VOTER;
+        if (row->progress.role != REPLICA_VOTER ||
             t->now_ns - row->space.heard_ns >= HEALTH_REPORT_NS) {
             continue;
         }
@@ -71,7 +71,7 @@ void core_space_decide(struct core *c)
         evaluate(c, row, queue);
         low += row->space.free < row->space.wanted;
         with_space += health_verdict(t, row).can_store;
-        c->lacks_memory = row->space.lacks_memory ? row->raft.id : c->lacks_memory;
+        c->lacks_memory = row->space.lacks_memory ? row->progress.id : c->lacks_memory;
     }
     size_t quorum = voters / 2 + 1;
     if (c->lacks_memory != 0 || (low > 0 && with_space + unknown < quorum)) {

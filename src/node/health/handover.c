@@ -24,7 +24,7 @@ static bool is_candidate(const struct health_table *t,
     bool can_lead = health_verdict(t, row).can_lead;
     switch (reason) {
     case HANDOVER_STOP: /* the alternative is an election, which any voter may win */
-        return row->raft.role == REPLICA_VOTER && row->raft.silent_ms != UINT64_MAX;
+        return row->progress.role == REPLICA_VOTER && row->progress.silent_ms != UINT64_MAX;
     case HANDOVER_OPERATOR:
         return can_lead;
     case HANDOVER_DISK:
@@ -49,8 +49,9 @@ static bool is_faster(const struct health_table *t, const struct health_row *row
 static bool
 is_prompt(const struct handover *h, const struct health_table *t, const struct health_row *row)
 {
-    return row->raft.silent_ms < HANDOVER_SLOW_MS && row->contact.reply == HEALTH_REPLY_MEMBER &&
-           row->raft.match_index + CB_ENTRIES_IN_FLIGHT_MAX >= t->commit_index &&
+    return row->progress.silent_ms < HANDOVER_SLOW_MS &&
+           row->contact.reply == HEALTH_REPLY_MEMBER &&
+           row->progress.match_index + CB_ENTRIES_IN_FLIGHT_MAX >= t->commit_index &&
            (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk.delay_ms)
                                        : row->report.disk_delay_ms < HANDOVER_SLOW_MS);
 }
@@ -72,8 +73,9 @@ static bool is_better(const struct handover *h,
     if (rank_of(h, t, a) != rank_of(h, t, b)) {
         return rank_of(h, t, a) > rank_of(h, t, b);
     }
-    return a->raft.match_index != b->raft.match_index ? a->raft.match_index > b->raft.match_index
-                                                      : a->raft.silent_ms < b->raft.silent_ms;
+    return a->progress.match_index != b->progress.match_index
+               ? a->progress.match_index > b->progress.match_index
+               : a->progress.silent_ms < b->progress.silent_ms;
 }
 
 /* Returns the successor, or NULL if there is none for now. */
@@ -81,11 +83,11 @@ static const struct health_row *choose(const struct handover *h, const struct he
 {
     if (h->target != 0) {
         const struct health_row *row = health_row_of(t, h->target);
-        return row->raft.role == REPLICA_VOTER ? row : NULL;
+        return row->progress.role == REPLICA_VOTER ? row : NULL;
     }
     const struct health_row *best = NULL;
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        if (row->raft.id != t->self && is_candidate(t, row, h->reason) &&
+        if (row->progress.id != t->self && is_candidate(t, row, h->reason) &&
             (best == NULL || is_better(h, t, row, best))) {
             best = row;
         }
@@ -125,13 +127,13 @@ log_transfer(const struct handover *h, const struct health_table *t, const struc
 {
     if (h->reason == HANDOVER_STOP) {
         cb_log(CB_LOG_INFO, "node.hands-over", "term=%" PRIu64 " successor=%s", t->led_term,
-               to->raft.name);
+               to->progress.name);
     } else if (h->reason == HANDOVER_DISK) {
         cb_log(CB_LOG_WARN, h->disk.is_full ? "space.hands-over" : "disk.leadership_transfer",
-               "member=%" PRIu64 " why=\"this disk is %s\"", to->raft.id,
+               "member=%" PRIu64 " why=\"this disk is %s\"", to->progress.id,
                h->disk.is_full ? "full" : "slow");
     } else if (h->reason == HANDOVER_UNREACHABLE) {
-        cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", to->raft.name,
+        cb_log(CB_LOG_WARN, "leadership.unreachable", "successor=%s why=\"%s\"", to->progress.name,
                health_row_of(t, t->self)->report.is_certificate_expired
                    ? "this node's certificate has expired"
                    : "no follower reaches this node's gRPC port");
@@ -149,8 +151,8 @@ void handover_continue(struct handover *h, const struct health_table *t, struct 
     /* The choice is repeated, because a member can fail during the wait. libraft sends TimeoutNow
      * only once, and the successor ignores it unless the whole log is on its disk. */
     const struct health_row *to = choose(h, t);
-    if (to != NULL && to->raft.match_index >= t->last_index &&
-        replica_transfer(replica, to->raft.id)) {
+    if (to != NULL && to->progress.match_index >= t->last_index &&
+        replica_transfer(replica, to->progress.id)) {
         log_transfer(h, t, to);
         h->reason = HANDOVER_NONE;
     }
@@ -165,7 +167,7 @@ static bool is_unreachable(const struct health_table *t)
     unsigned replying = 0;
     unsigned failing = 0;
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        if (row->raft.id != t->self && row->contact.reply == HEALTH_REPLY_MEMBER) {
+        if (row->progress.id != t->self && row->contact.reply == HEALTH_REPLY_MEMBER) {
             replying++;
             failing += health_cannot_reach(row, t->self);
         }

@@ -67,7 +67,7 @@ struct health_space {
 };
 
 struct health_row {
-    struct replica_peer_status raft;
+    struct replica_peer_status progress;
     struct health_report report;
     struct health_contact contact;
     struct health_space space;

@@ -10,7 +10,7 @@
 static size_t index_of(const struct health_table *t, uint64_t id)
 {
     size_t i = 0;
-    while (i < t->n && t->rows[i].raft.id != id) {
+    while (i < t->n && t->rows[i].progress.id != id) {
         i++;
     }
     return i;
@@ -18,7 +18,7 @@ static size_t index_of(const struct health_table *t, uint64_t id)
 
 const struct health_row *health_row_of(const struct health_table *t, uint64_t id)
 {
-    static const struct health_row none = {.raft.role = REPLICA_SPARE};
+    static const struct health_row none = {.progress.role = REPLICA_SPARE};
     size_t i = index_of(t, id);
     return i < t->n ? &t->rows[i] : &none;
 }
@@ -35,12 +35,12 @@ void health_update(struct health_table *t, const struct replica_status *s, uint6
         struct health_row *row = &t->rows[i];
         *row = *health_row_of(&old, s->peers[i].id);
         /* An earlier report lacks the entries that other leaders have added since. */
-        if (t->led_term != old.led_term || row->raft.role != REPLICA_VOTER) {
+        if (t->led_term != old.led_term || row->progress.role != REPLICA_VOTER) {
             row->space.is_known = row->space.lacks_memory = false;
             row->space.heard_ns = row->space.stored_ns = now_ns;
         }
-        row->raft = s->peers[i];
-        if (cb_max(row->raft.late_ms, row->report.disk_delay_ms) < HEALTH_STALLED_MS) {
+        row->progress = s->peers[i];
+        if (cb_max(row->progress.late_ms, row->report.disk_delay_ms) < HEALTH_STALLED_MS) {
             row->space.stored_ns = now_ns;
         }
     }

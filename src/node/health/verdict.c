@@ -31,8 +31,8 @@ static const struct health_row *unreached_by(const struct health_table *t,
     }
     for (const struct health_row *o = t->rows; o < t->rows + t->n; o++) {
         uint64_t asked_ns = cb_min(row->contact.asked_ns, o->contact.asked_ns);
-        if (health_cannot_reach(row, o->raft.id) && o->raft.id != t->self &&
-            o->raft.role == REPLICA_VOTER && o->contact.reply == HEALTH_REPLY_MEMBER &&
+        if (health_cannot_reach(row, o->progress.id) && o->progress.id != t->self &&
+            o->progress.role == REPLICA_VOTER && o->contact.reply == HEALTH_REPLY_MEMBER &&
             cb_excess(asked_ns, o->contact.since_ns) >= HEALTH_SURE_NS) {
             return o;
         }
@@ -62,7 +62,7 @@ static bool explain_silence(const struct health_row *row,
         return FAULT(out,
                      "the node at %s is a different node, or has lost its data directory: run "
                      "'coolbeans replace %s %s=%s'",
-                     grpc, row->raft.name, row->raft.name, grpc);
+                     grpc, row->progress.name, row->progress.name, grpc);
     }
     return (row->contact.reply == HEALTH_REPLY_MEMBER && lacks_space(row, FULL, out)) ||
            FAULT(out,
@@ -80,7 +80,7 @@ static bool has_failed(const struct health_table *t,
                        struct cb_buf *out)
 {
     bool has_replied = row->contact.reply == HEALTH_REPLY_MEMBER;
-    if (row->raft.role != REPLICA_VOTER) { /* dissertation, section 4.2.1 */
+    if (row->progress.role != REPLICA_VOTER) { /* dissertation, section 4.2.1 */
         return FAULT(out, "it is not a voter yet: it must first receive the log or the state");
     }
     if (row->contact.tls_error[0] != '\0') {
@@ -95,21 +95,21 @@ static bool has_failed(const struct health_table *t,
                      "its disk has stalled (an operation has waited %" PRIu64 " s): check the disk",
                      row->report.disk_delay_ms / 1000);
     }
-    if (row->raft.silent_ms >= SILENT_ELECTIONS * t->election_ms) {
+    if (row->progress.silent_ms >= SILENT_ELECTIONS * t->election_ms) {
         return explain_silence(row, grpc, raft, out);
     }
-    if (row->raft.is_log_full) {
+    if (row->progress.is_log_full) {
         return lacks_space(row, FULL, out) || FAULT(out, FULL);
     }
-    if (row->raft.is_fetching) {
+    if (row->progress.is_fetching) {
         return FAULT(out, "it was offline for too long, and is fetching the state");
     }
-    if (row->raft.late_ms >= LATE_ELECTIONS * t->election_ms) {
+    if (row->progress.late_ms >= LATE_ELECTIONS * t->election_ms) {
         return lacks_space(row, FULL, out) ||
                FAULT(out,
                      "it is %" PRIu64 " entries behind and does not catch up: its disk or its "
                      "network is too slow, or it has just restarted",
-                     cb_excess(t->commit_index, row->raft.match_index));
+                     cb_excess(t->commit_index, row->progress.match_index));
     }
     return (row->contact.reply == HEALTH_REPLY_OTHER || row->contact.missed >= HEALTH_MISSED) &&
            FAULT(out, "it does not reply over gRPC at %s: proxies could not reach it as the leader",
@@ -126,7 +126,7 @@ is_degraded(const struct health_table *t, const struct health_row *row, struct c
            (other != NULL && FAULT(out,
                                    "it cannot reach %s, so the two could not elect a leader: check "
                                    "its DNS and the network between them",
-                                   other->raft.name));
+                                   other->progress.name));
 }
 
 struct health_verdict health_verdict(const struct health_table *t, const struct health_row *row)
@@ -155,7 +155,7 @@ unsigned health_fault_tolerance(const struct health_table *t)
     unsigned voters = 0;
     unsigned healthy = 0;
     for (const struct health_row *row = t->rows; row < t->rows + t->n; row++) {
-        voters += row->raft.role == REPLICA_VOTER;
+        voters += row->progress.role == REPLICA_VOTER;
         healthy += health_verdict(t, row).is_healthy;
     }
     return (unsigned)cb_excess(healthy, voters / 2 + 1);

@@ -65,16 +65,16 @@ static void apart(uint64_t ns, uint64_t incarnation)
 static void each_failure_has_its_verdict(void **state)
 {
     (void)state;
-    EXPECT((b->raft.silent_ms = 1499, b->raft.late_ms = 2999), "", true);
-    EXPECT(b->raft.role = REPLICA_STANDBY, "voter", false);
-    EXPECT(b->raft.silent_ms = 1500, "Raft", false);
-    EXPECT((b->raft.silent_ms = 1500, b->space.wanted = 1), "full", false);
-    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_NONE, "")), "down", false);
-    EXPECT((b->raft.silent_ms = 1500, miss(1, HEALTH_REPLY_OTHER, NULL)), "replace", false);
-    EXPECT(b->raft.late_ms = 3000, "behind", false);
-    EXPECT((b->raft.late_ms = 3000, b->space.wanted = 1), "full", false);
-    EXPECT((b->raft.late_ms = 3000, b->raft.is_fetching = true), "fetching", false);
-    EXPECT(b->raft.is_log_full = true, "full", false);
+    EXPECT((b->progress.silent_ms = 1499, b->progress.late_ms = 2999), "", true);
+    EXPECT(b->progress.role = REPLICA_STANDBY, "voter", false);
+    EXPECT(b->progress.silent_ms = 1500, "Raft", false);
+    EXPECT((b->progress.silent_ms = 1500, b->space.wanted = 1), "full", false);
+    EXPECT((b->progress.silent_ms = 1500, miss(1, HEALTH_REPLY_NONE, "")), "down", false);
+    EXPECT((b->progress.silent_ms = 1500, miss(1, HEALTH_REPLY_OTHER, NULL)), "replace", false);
+    EXPECT(b->progress.late_ms = 3000, "behind", false);
+    EXPECT((b->progress.late_ms = 3000, b->space.wanted = 1), "full", false);
+    EXPECT((b->progress.late_ms = 3000, b->progress.is_fetching = true), "fetching", false);
+    EXPECT(b->progress.is_log_full = true, "full", false);
     EXPECT(b->report.disk_delay_ms = 3000, "stalled", false);
     EXPECT(b->report.is_certificate_expired = true, "expired", false);
     EXPECT(miss(1, HEALTH_REPLY_NONE, "TLS handshake failed: unknown CA"), "CA", false);
@@ -94,7 +94,7 @@ static void the_quorum_is_that_of_all_voters(void **state)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         lead(rows[i][0]);
         for (unsigned down = 1; down <= rows[i][1]; down++) {
-            t.rows[down].raft.silent_ms = UINT64_MAX;
+            t.rows[down].progress.silent_ms = UINT64_MAX;
         }
         assert_int_equal(health_fault_tolerance(&t), rows[i][2]);
     }
@@ -114,7 +114,7 @@ static void the_healthiest_member_succeeds(void **state)
 {
     (void)state;
     lead(3);
-    b->raft.silent_ms = 200;
+    b->progress.silent_ms = 200;
     assert_int_equal(hand_over(HANDOVER_STOP, 0), 3);
     c->space.wanted = 1;
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 2);
@@ -123,7 +123,7 @@ static void the_healthiest_member_succeeds(void **state)
     miss(3, HEALTH_REPLY_NONE, "");
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 3);
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 2), 2);
-    c->raft.silent_ms = UINT64_MAX;
+    c->progress.silent_ms = UINT64_MAX;
     assert_int_equal(hand_over(HANDOVER_OPERATOR, 0), 0);
     assert_int_equal(hand_over(HANDOVER_STOP, 0), 2);
 }
