@@ -252,7 +252,8 @@ def lose_volumes(r, ordinals):
     r.kubelet.held.update(pod.name for pod in old.values())
     r.kubelet.crashing.update(pod.name for pod in old.values())
     until("the pods are gone", 60, lambda: not any(map(r.node, ordinals)))
-    r.api.must("kubectl delete --force " + " ".join(f"pvc/data-{p.name} pod/{p.name}" for p in old.values()))
+    objects = " ".join(f"pvc/data-{p.name} pod/{p.name}" for p in old.values())
+    r.api.must(f"kubectl delete --force --wait=false {objects}")  # it could wait forever for their successors
     r.kubelet.held.clear()
     for i, pod in old.items():
         r.replaced(i, pod)
