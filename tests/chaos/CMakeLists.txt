@@ -35,7 +35,7 @@ add_test(NAME chaos_lossfs COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test
   $<TARGET_FILE:lossfs> $<TARGET_FILE:chaos_tmpfile> $<TARGET_FILE:coolbeans-node>)
 set_tests_properties(chaos_lossfs PROPERTIES LABELS chaos TIMEOUT 60 RUN_SERIAL ON SKIP_RETURN_CODE 77)
 add_test(NAME chaos_relay COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_relay.py
-  $<TARGET_FILE:chaos_relay>)
+  --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 set_tests_properties(chaos_relay PROPERTIES LABELS chaos TIMEOUT 60 RUN_SERIAL ON SKIP_RETURN_CODE 77)
 add_test(NAME chaos_tool_fence COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_fence.py)
 set_tests_properties(chaos_tool_fence PROPERTIES LABELS unit TIMEOUT 60)

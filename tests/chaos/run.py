@@ -15,12 +15,12 @@ import json
 import os
 import pathlib
 import random
-import signal
 import sys
 import traceback
 
-from rig import ledger, libraries, net
-from cbtest.testing import Failure, say
+from cbtest.lab import end_others
+from cbtest.testing import Failure, isolate, need, say
+from rig import ledger, libraries
 from rig.experiments import EXPERIMENTS, run
 from rig.faults import FAULTS
 from rig.shell import Failed
@@ -69,6 +69,7 @@ def run_one(name, options):
         return False, None
     finally:
         options.keep = keep
+        end_others()  # also of a rig that was only partly built
     if options.ledger:
         ledger.add(result)
     return not result["problems"], result
@@ -85,8 +86,7 @@ def cannot_run(options):
         return f"its disks need {', '.join(missing)}"
     if any(EXPERIMENTS[name].has_libraries for name in options.experiments) and libraries.missing():
         return f"these client libraries are not here: {', '.join(libraries.missing())}"
-    why_not = net.can_make()
-    return why_not and f"network namespaces cannot be made here: {why_not}"
+    return None
 
 
 def main():
@@ -105,8 +105,8 @@ def main():
     if why_not:
         print(f"skipped: {why_not}")
         return SKIPPED
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda *_: sys.exit(130))
+    need("nsenter", "tc", "nft")
+    isolate()
     options.work.mkdir(parents=True, exist_ok=True)
     print(f"SEED={options.seed}", flush=True)
     done = [run_one(name, options) for name in options.experiments]

@@ -1,25 +1,18 @@
 #!/usr/bin/env python3
-"""chaos_relay delays what it is told to, loses and changes nothing, and keeps the order unless told.
-
-usage: test_relay.py RELAY
-"""
+"""chaos_relay delays what it is told to, loses and changes nothing, and keeps the order unless told."""
 
 import contextlib
 import ctypes
 import hashlib
 import os
-import pathlib
 import socket
-import subprocess
-import sys
 import threading
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-from rig import net
+from cbtest import lab
 from rig.relay import Relay
 
-SKIPPED, PORT, LENGTH = 77, 7000, 16 << 20
+PORT, LENGTH = 7000, 16 << 20
 DATA = hashlib.shake_256(b"relay").digest(LENGTH)
 QUIET_S, LOST_S = 0.2, 5
 libc = ctypes.CDLL(None, use_errno=True)
@@ -41,25 +34,21 @@ def in_thread(act):
 class Pair:
     """Two hosts, h1 with the relay in its link."""
 
-    def __init__(self, program):
-        self.net, self.program = net.Net(), program
-
-    def make(self):
-        self.net.make()
-        for name, number in (("h1", 11), ("h2", 12)):
-            self.net.add(name, number)
+    def __init__(self, net):
+        self.program = net.bin.parent / "chaos/chaos_relay"
+        self.hosts = {"h1": net.host(11), "h2": net.host(12)}
 
     def socket(self, host, kind):
         """A thread may be on another host than its process, and a socket stays where it was made."""
         def make():
-            with (net.NETNS / self.net.space(host)).open() as space:
+            with open(f"/proc/{self.hosts[host].first.pid}/ns/net") as space:
                 assert libc.setns(space.fileno(), 0) == 0, os.strerror(ctypes.get_errno())
             return socket.socket(socket.AF_INET, kind)
         return in_thread(make)()
 
     @contextlib.contextmanager
     def relay(self, *words):
-        between = Relay(self.net, self.program, "h1", words)
+        between = Relay(self.program, self.hosts["h1"], words)
         between.begin()
         try:
             yield
@@ -70,7 +59,7 @@ class Pair:
         """That many packets at once: seconds until the first was there, their numbers in their order. A while after the
         last of them for those that come twice."""
         with self.socket("h1", socket.SOCK_DGRAM) as near, self.socket("h2", socket.SOCK_DGRAM) as far:
-            far.bind((self.net.hosts["h2"], PORT))
+            far.bind((self.hosts["h2"].address, PORT))
             near.connect(far.getsockname())
             begin, first, got = time.monotonic(), None, []
             for i in range(count):
@@ -85,7 +74,7 @@ class Pair:
     def carry(self):
         """One stream of all the data: seconds."""
         with self.socket("h1", socket.SOCK_STREAM) as near, self.socket("h2", socket.SOCK_STREAM) as server:
-            server.bind((self.net.hosts["h2"], PORT))
+            server.bind((self.hosts["h2"].address, PORT))
             server.listen()
 
             def take():
@@ -103,7 +92,8 @@ class Pair:
         return time.monotonic() - begin
 
 
-def check(pair):
+def the_relay(net):
+    pair = Pair(net)
     everything = list(range(100))
     plain, numbers = pair.ask(100)
     assert numbers == everything, numbers
@@ -124,19 +114,4 @@ def check(pair):
     assert pair.ask(100)[1] == everything  # it left nothing behind
 
 
-def main():
-    why_not = "network namespaces need root" if os.geteuid() != 0 else net.can_make()
-    if why_not:
-        print(f"skipped: {why_not}")
-        return SKIPPED
-    pair = Pair(sys.argv[1])
-    guard = subprocess.Popen([sys.executable, HERE / "rig/teardown.py", pair.net.prefix, "/nonexistent"],
-                             stdin=subprocess.PIPE)
-    guard.wait()  # it goes on in a session of its own, and removes all that is left when this ends in whatever way
-    pair.make()
-    check(pair)
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+lab.main([the_relay])

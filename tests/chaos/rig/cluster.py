@@ -1,106 +1,73 @@
-"""Three nodes and two proxies, each on a host of its own, and a host for clients.
+"""A cbtest Cluster of three nodes and two proxies, each on its own host. The script must call testing.isolate() first.
 
     with Rig(options, "leader-kills", disks={"loss"}) as rig:
         rig.start()
 """
 
-import json
-import pathlib
+import os
 import shutil
 import subprocess
-import sys
-import tempfile
 import time
 
-from cbtest.testing import check, say, until
+from cbtest import lab
+from cbtest.cluster import Cluster
+from cbtest.testing import Failure, check, say, until
 from rig.daemon import Daemon
 from rig.disk import Disk
 from rig.names import DOMAIN, Names
 from rig.net import Net
-from rig.shell import Failed, run
-from rig.teardown import tear_down
+from rig.shell import run
 
-GRPC, RAFT, CLIENTS, HTTP = 11301, 11302, 11300, 11380
+GRPC, HTTP = 11301, 11380
 NODE_NUMBERS = {"n1": 11, "n2": 12, "n3": 13}
 PROXY_NUMBERS = {"p1": 21, "p2": 22}
-CLIENT_NUMBER = 31
 RESERVE_MIB = 32  # their disks have 512 MiB in all where they can get full
 
 
 class Rig:
-    """`disks`: what the nodes' disks must be able to do, see disk.py; `clocks`: their wall clocks can be set;
+    """`disks`: what the nodes' disks must be able to do, see disk.py;
     `node_words`, `proxy_words`: more options of each; `has_names`: members are addressed through DNS."""
 
-    def __init__(self, options, name, disks=(), clocks=False, node_words=(), proxy_words=(), has_names=False):
-        self.options = options
-        self.bin = options.bin
-        self.net = Net()
-        self.dir = pathlib.Path(tempfile.mkdtemp(prefix=f"{name}-", dir=options.work))
-        self.disk_kinds, self.clocks = frozenset(disks), clocks
-        self.session_timeout, self.node_words = options.session_timeout, node_words
-        self.nodes, self.proxies, self.disks = {}, {}, {}
+    def __init__(self, options, name, disks=(), node_words=(), proxy_words=(), has_names=False):
+        check(os.getpid() == 1, "the rig is not in its own namespaces")
+        run("mount", "--make-rshared", "/")  # the hosts must see disks that are mounted again
+        c = self.cluster = Cluster(options, name, nodes=0, proxies=0)
+        self.options, self.bin, self.session_timeout = options, options.bin, options.session_timeout
+        self.dir = options.dir = c.dir
         self.expected = set()  # lines of logs that a fault has brought about
-        self.proxy_words, self.has_names = proxy_words, has_names
-        self.guard = self.names = None
+        self.net = Net(options, {**NODE_NUMBERS, **PROXY_NUMBERS}, dns=lab.SUBNET + "1")
+        self.names = Names(self) if has_names else None
+        self.disks = {node: Disk(self, node, frozenset(disks)) for node in NODE_NUMBERS}
+        for node, disk in self.disks.items():
+            c.add_node(node, self.net.lab[node])
+            c.data[node] = disk.data
+            c.args[node] = ["--http", f"{self.net.hosts[node]}:{HTTP}", "--reserve-space", f"{RESERVE_MIB}m",
+                            "--session-timeout", f"{self.session_timeout}s", *node_words]
+            if has_names:
+                c.grpc[node] = f"{node}.{DOMAIN}:{GRPC}"
+                c.args[node] += ["--listen", f"0.0.0.0:{GRPC}"]
+        c.founders, c.joiners = list(c.names), set()
+        for proxy in PROXY_NUMBERS:
+            c.add_proxy(proxy, *proxy_words, host=self.net.lab[proxy])
+        self.nodes = {node: Daemon(c, node) for node in c.names}
+        self.proxies = {proxy: Daemon(c, proxy) for proxy in c.proxies}
 
     # ---- life ----
 
     def __enter__(self):
-        here = pathlib.Path(__file__).resolve().parent
-        self.guard = subprocess.Popen([sys.executable, here / "teardown.py", self.net.prefix, self.dir],
-                                      stdin=subprocess.PIPE)
-        self.guard.wait()  # it goes on in a session of its own
-        try:
-            self._make()
-        except BaseException:
-            self._end()
-            raise
         return self
 
     def __exit__(self, kind, *_):
-        self._end()
+        lab.end_others()
+        self.cluster.cleanup.close()
         if kind is None and not self.options.keep:
             shutil.rmtree(self.dir, ignore_errors=True)
         else:
             say(f"kept: {self.dir}")
 
-    def _end(self):
-        tear_down(self.net.prefix, self.dir)
-        self.guard.stdin.write(b"ended\n")
-        self.guard.stdin.close()
-
-    def _make(self):
-        self.net.make()
-        hosts = {**NODE_NUMBERS, **PROXY_NUMBERS, "client": CLIENT_NUMBER}
-        for name, number in hosts.items():
-            self.net.add(name, number)
-        self.names = Names(self) if self.has_names else None
-        members = ",".join(f"{n}={self.address(n)}" for n in NODE_NUMBERS)
-        for name in NODE_NUMBERS:
-            disk = self.disks[name] = Disk(self, name, self.disk_kinds)
-            disk.make()
-            listen = ["--listen", f"0.0.0.0:{GRPC}"] if self.names else []
-            self.nodes[name] = Daemon(self, name, self.words_of(name, ["--cluster", members, *listen]))
-        for name in PROXY_NUMBERS:
-            self.proxies[name] = Daemon(self, name, [self.bin / "coolbeans-proxy", "--nodes", self.grpc(), "--name",
-                                                     name, "-l", self.net.hosts[name], "-p", CLIENTS, *self.proxy_words])
-
-    def words_of(self, name, how):
-        """Of a node's command; `how` it comes to its cluster."""
-        return [self.bin / "coolbeans-node", "--name", name, "--data-dir", self.disks[name].data, *how, "--insecure",
-                "--http", f"{self.net.hosts[name]}:{HTTP}",
-                "--reserve-space", f"{RESERVE_MIB}m", "--session-timeout", f"{self.session_timeout}s", *self.node_words]
-
-    def join(self, name):
-        """From its next start on, with an empty folder, it is a new node that wants to be taken up."""
-        others = ",".join(self.address(n) for n in self.nodes if n != name)
-        self.nodes[name].words = self.words_of(name, ["--join", others, "--listen", f"{self.net.hosts[name]}:{GRPC}"])
-
     def start(self):
         for daemon in self.daemons():
             daemon.start()
-        for daemon in self.daemons():
-            daemon.wait_ready()
         self.wait_whole()
 
     def stop(self):
@@ -116,18 +83,11 @@ class Rig:
     def daemon(self, name):
         return self.nodes.get(name) or self.proxies[name]
 
-    def within(self, name):
-        """Like Net.within, for a command that may resolve the names of members."""
-        return self.net.within(name) + (self.names.prefix(name) if self.names else [])
-
-    def address(self, name):
-        return f"{name}.{DOMAIN}:{GRPC}" if self.names else f"{self.net.hosts[name]}:{GRPC}"
-
     def grpc(self):
-        return ",".join(self.address(n) for n in NODE_NUMBERS)
+        return self.cluster.addresses()
 
     def listen(self):
-        return [f"{self.net.hosts[p]}:{CLIENTS}" for p in PROXY_NUMBERS]
+        return list(self.cluster.proxies.values())
 
     def watch(self):
         for daemon in self.daemons():
@@ -137,10 +97,8 @@ class Rig:
 
     def status(self):
         try:
-            text = run(*self.within("client"), self.bin / "coolbeans", "status", "--json", "--nodes", self.grpc(),
-                       check=False, timeout=20)
-            return json.loads(text)
-        except (Failed, ValueError):
+            return self.cluster.report(timeout=20)
+        except (Failure, ValueError, subprocess.TimeoutExpired):
             return {"leader": None, "members": []}
 
     def leader(self, seconds=30):

@@ -1,13 +1,9 @@
-"""A program on a host of the rig, with a log file, that is started again and again."""
+"""Supervises a node or proxy of the rig's cluster, as systemd would."""
 
-import os
 import signal
 import subprocess
 import time
 
-from cbtest.testing import until
-
-READY_S = 60
 RESTART_NS = 300_000_000  # as RestartSec= of a unit would be
 START_NS = 2_000_000_000
 
@@ -15,14 +11,11 @@ START_NS = 2_000_000_000
 class Daemon:
     """`wanted` is whether it should run: one that has ended while it should is started again, as systemd would."""
 
-    def __init__(self, rig, name, words):
-        self.rig, self.name, self.words = rig, name, words
-        self.log = rig.dir / f"{name}.log"
-        self.ready_file = rig.dir / f"{name}.ready"
-        self.environment = {}
+    def __init__(self, cluster, name):
+        self.cluster, self.name = cluster, name
+        self.log = cluster.dir / f"{name}.log"
         self.process = None
         self.wanted = False
-        self.is_stopped = False  # by SIGSTOP
         self.may_die = 0         # faults under way that are a reason to end,
         self.may_not_start = 0   # or to end right after the start
         self.excused_until_ns = 0
@@ -31,38 +24,30 @@ class Daemon:
         self.starts = 0
 
     def start(self):
-        """Without waiting for it."""
         if self.is_alive():
             return
-        self.wanted, self.is_stopped, self.again_ns = True, False, 0
+        self.wanted, self.again_ns = True, 0
         self.starts += 1
         self.started_ns = time.monotonic_ns()
-        self.ready_file.unlink(missing_ok=True)
         with self.log.open("ab") as log:
             log.write(f"--- start {self.starts} at {time.monotonic():.3f}\n".encode())
-            log.flush()
-            self.process = subprocess.Popen(
-                self.rig.within(self.name) + [str(w) for w in self.words] + ["--ready-file", str(self.ready_file)],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, **self.environment})
+        self.cluster.start(self.name)
+        self.process = self.cluster.process[self.name]
 
     def start_at(self, when_ns):
         """By a later watch()."""
         if not self.is_alive():
             self.wanted, self.again_ns = True, when_ns
 
-    def wait_ready(self, seconds=READY_S):
-        until(f"{self.name} is ready", seconds, lambda: self.ready_file.exists() or not self.is_alive())
-
     def is_alive(self):
-        return self.process is not None and self.process.poll() is None
+        return self.cluster.is_alive(self.name)
 
     def kill(self):
         """SIGKILL; waits until the kernel has let go of it. The moment before."""
         self.wanted = False
         before = time.monotonic_ns()
         if self.is_alive():
-            self.process.kill()
-            self.process.wait(30)
+            self.cluster.kill(self.name)
         return before
 
     def terminate(self, seconds=30):
@@ -74,20 +59,15 @@ class Daemon:
             try:
                 self.process.wait(seconds)
             except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait(30)
+                self.kill()
                 return "SIGTERM had no effect"
         return self.process.returncode if self.process else 0
 
     def pause(self):
-        if self.is_alive():
-            self.process.send_signal(signal.SIGSTOP)
-            self.is_stopped = True
+        self.cluster.signal(self.name, signal.SIGSTOP)
 
     def resume(self):
-        if self.is_alive() and self.is_stopped:
-            self.process.send_signal(signal.SIGCONT)
-        self.is_stopped = False
+        self.cluster.signal(self.name, signal.SIGCONT)
 
     def watch(self):
         """Starts it again, soon, when it has ended by itself, and notes that."""

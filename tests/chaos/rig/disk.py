@@ -6,67 +6,35 @@ forgets what was not synced.
     slow   a preloaded library delays writes
 """
 
-import errno
 import os
-import subprocess
 
 from cbtest import small_disks
 from cbtest.testing import check, until
 from rig.shell import run
 
 SIZE_MIB = 512
-BLOCK = 4096
 
 
-class Disk:
+class Disk(small_disks.Disk):
+    """Only a disk of the kind "full" has the inherited methods' file system."""
+
     def __init__(self, rig, name, kinds):
         self.rig, self.name, self.kinds = rig, name, kinds
-        self.base = rig.dir / f"{name}.disk"
-        self.data = rig.dir / f"{name}.data" if "loss" in kinds else self.base / "data"
-        self.image = rig.dir / f"{name}.img"
-        self.lossfs = None
         self.speed = rig.dir / f"{name}.speed"
-        self.slowdowns = {}
-
-    def make(self):
-        self.base.mkdir()
         self.speed.write_bytes(bytes(2))
-        if "full" in self.kinds:
-            self._mount_ext4()
-        if "loss" in self.kinds:
+        self.slowdowns = {}
+        if "full" in kinds:
+            super().__init__(rig.dir, name, SIZE_MIB)
+            rig.cluster.cleanup.enter_context(self)
+        else:
+            self.base = rig.dir / name
+            self.base.mkdir()
+        self.data = rig.dir / f"{name}.data" if "loss" in kinds else self.base / "data"
+        if "loss" in kinds:
             (self.base / "data").mkdir()
             self.data.mkdir()
+            rig.cluster.cleanup.callback(run, "umount", "-l", self.data, check=False)
             self.mount_lossfs()
-
-    def _mount_ext4(self):
-        with self.image.open("wb") as f:
-            f.truncate(SIZE_MIB << 20)
-        run("mkfs.ext4", "-q", "-m", "0", self.image)
-        run("mount", "-o", "loop", self.image, self.base)
-
-    # ---- full ----
-
-    def fill(self, leave_bytes):
-        """Takes all but that much. The filler lies beside the node's folder. How much there really is shows only when it
-        is taken: the file system keeps some for itself."""
-        with (self.base / "filler").open("wb") as f:
-            end, piece = 0, SIZE_MIB << 20
-            while piece >= BLOCK:
-                try:
-                    os.posix_fallocate(f.fileno(), end, piece)
-                    end += piece
-                except OSError as error:
-                    if error.errno != errno.ENOSPC:
-                        raise
-                    piece //= 2
-            f.truncate(max(0, end - leave_bytes))
-
-    def empty(self):
-        (self.base / "filler").unlink(missing_ok=True)
-
-    def flip_below(self, path, offset, bit):
-        """On the disk, not in the page cache."""
-        small_disks.flip_below(self.image, path, offset, bit)
 
     # ---- slow ----
 
@@ -88,11 +56,8 @@ class Disk:
         return [str(path) for path in needed]
 
     def mount_lossfs(self):
-        log = (self.rig.dir / f"{self.name}.lossfs.log").open("ab")
-        self.lossfs = subprocess.Popen(
-            self.rig.net.within(self.name) + [self.rig.options.tools / "lossfs", str(self.base / "data"), str(self.data)],
-            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        log.close()
+        self.lossfs = self.rig.cluster.spawn(f"{self.name}.lossfs", self.rig.options.tools / "lossfs",
+                                             self.base / "data", self.data)
         until(f"lossfs of {self.name}", 10, lambda: os.path.ismount(self.data))
 
     def lose(self, number):

@@ -125,7 +125,7 @@ def make_rig(options, name, e):
     clocks = any(c.CLOCKS for c in classes)
     for c in classes:
         check(e.count or not c.BLOCKS, f"{c.NAME} cannot be mixed with other faults: run small-disks")
-    rig = Rig(options, name, disks={d for c in classes for d in c.DISKS}, clocks=clocks, node_words=e.node,
+    rig = Rig(options, name, disks={d for c in classes for d in c.DISKS}, node_words=e.node,
               proxy_words=[w for words in {c.PROXY_WORDS for c in classes} for w in words],
               has_names=any(c.NAMES for c in classes))
     return rig, clocks
@@ -220,7 +220,7 @@ def run(name, options):
     act = quiet if e.is_quiet else repeat if e.count else mixed
     with rig:
         for node in rig.nodes.values():
-            node.environment = environment(rig, node.name, clocks)
+            rig.cluster.env[node.name] = environment(rig, node.name, clocks)
         say(f"--- {name}: {e.text}; seed {options.seed}; {rig.dir}")
         rig.start()
         load = Load(rig, options.seed, options.rate, load_words(e))

@@ -4,6 +4,7 @@ A thread samples every node's /status. The history then shows between which samp
 
 import bisect
 import collections
+import concurrent.futures
 import http.client
 import itertools
 import json
@@ -26,7 +27,7 @@ class Monitor:
         self.rig, self.samples, self.over = rig, [], threading.Event()
 
     def __enter__(self):
-        self.sampling = self.rig.net.submit("client", self._sample)
+        self.sampling = concurrent.futures.ThreadPoolExecutor(1).submit(self._sample)
         return self
 
     def __exit__(self, *_):

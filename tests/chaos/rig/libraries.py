@@ -40,7 +40,7 @@ class Client:
         self.file = rig.dir / f"history.{name}-{number}"
         self.log = rig.dir / f"{name}-{number}.log"
         host, port = rig.listen()[number % len(rig.proxies)].split(":")
-        words = [*rig.net.within("client"), *PROGRAMS[name][0], host, port, FIRST_CONN + number, seed + number]
+        words = [*PROGRAMS[name][0], host, port, FIRST_CONN + number, seed + number]
         with self.file.open("wb") as out, self.log.open("wb") as log:
             self.process = subprocess.Popen([str(w) for w in words], stdin=subprocess.PIPE, stdout=out, stderr=log)
 

@@ -24,7 +24,7 @@ class Load:
 
     def start(self):
         with self.errors.open("wb") as log:
-            self.process = subprocess.Popen(self.rig.net.within("client") + [str(w) for w in self.words],
+            self.process = subprocess.Popen([str(w) for w in self.words],
                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
         self.reader = threading.Thread(target=self._read, daemon=True)
         self.reader.start()

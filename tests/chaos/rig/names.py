@@ -1,28 +1,28 @@
-"""DNS for the daemons: a stub on the clients' host, and a resolv.conf that only the daemons see."""
+"""DNS for the daemons. The rig's own commands use /etc/hosts, so they find the members during an outage."""
+
+import functools
 
 from cbtest.dns_stub import DnsStub
+from rig.shell import run
 
 DOMAIN = "chaos.test"
 
 
+@functools.cache
+def stub():
+    """A stub keeps its port until the process exits, so all experiments share one."""
+    return DnsStub("0.0.0.0")
+
+
 class Names:
     def __init__(self, rig):
-        server = rig.net.hosts["client"]
         self.records = {f"{name}.{DOMAIN}": address for name, address in rig.net.hosts.items()}
         self.failures = []
-        self.config = rig.dir / "resolv.conf"
-        self.config.write_text(f"nameserver {server}\n")
-        # The rig's own commands must find the members during an outage.
-        self.hosts = rig.dir / "hosts"
-        self.hosts.write_text("".join(f"{address} {name}\n" for name, address in self.records.items()))
-        self.stub = rig.net.call("client", DnsStub, server)
+        hosts = rig.dir / "hosts"
+        hosts.write_text("".join(f"{address} {name}\n" for name, address in self.records.items()))
+        run("mount", "--bind", hosts, "/etc/hosts")
+        rig.cluster.cleanup.callback(run, "umount", "/etc/hosts")
         self._update()
-
-    def prefix(self, host):
-        """Runs a command with that host's resolver files, in a private mount namespace."""
-        files = [self.config, self.hosts] if host == "client" else [self.config]
-        script = "".join(f'mount --bind "$0/{file.name}" /etc/{file.name} && ' for file in files) + 'exec "$@"'
-        return ["unshare", "--mount", "--propagation", "slave", "sh", "-c", script, str(self.config.parent)]
 
     def fail(self, mode):
         self.failures.append(mode)
@@ -33,5 +33,5 @@ class Names:
         self._update()
 
     def _update(self):
-        self.stub.silent = "silent" in self.failures
-        self.stub.records = {} if "nxdomain" in self.failures else self.records
+        stub().silent = "silent" in self.failures
+        stub().records = {} if "nxdomain" in self.failures else self.records

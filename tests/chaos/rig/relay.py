@@ -2,6 +2,7 @@
 
 import subprocess
 
+from cbtest.lab import shell
 from cbtest.testing import check
 
 END_S = 10
@@ -11,23 +12,24 @@ class Relay:
     """`words`: options of chaos_relay. The host keeps its connections; in the moments when the relay comes and goes a few
     of its packets are lost."""
 
-    def __init__(self, net, program, host, words):
-        self.net, self.host = net, host
-        self.words = [str(program), host, f"d-{host}", *words]
+    def __init__(self, program, host, words):
+        self.device, self.wire = host.device, f"to-{host.device}"
+        self.words = [str(program), self.device, self.wire, *words]
         self.process = None
 
     def begin(self):
-        self.net.split_link(f"d-{self.host}", f"e-{self.host}")
-        self.process = subprocess.Popen(self.net.within_switch() + self.words, stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, text=True)
+        plug = f"{self.device}000"
+        shell(f"ip link add {plug} type veth peer name {self.wire}", f"ip link set {plug} master lan up",
+              f"ip link set {self.wire} arp off up")
+        self.process = subprocess.Popen(self.words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self._expect("ready")
-        self.net.unplug(self.host)
+        shell(f"ip link set {self.device} arp off nomaster")
         self.process.stdin.write("go\n")
         self.process.stdin.flush()
         self._expect("on")
 
     def _expect(self, word):
-        check(self.process.stdout.readline() == f"{word}\n", f"chaos_relay of {self.host} does not say '{word}'")
+        check(self.process.stdout.readline() == f"{word}\n", f"chaos_relay of {self.device} does not say '{word}'")
 
     def end(self):
         """What still waits is sent first."""
@@ -37,6 +39,5 @@ class Relay:
         status = self.process.wait(END_S)
         self.process.stdout.close()
         self.process = None
-        self.net.plug(self.host)
-        self.net.join_link(f"d-{self.host}")
-        check(status == 0, f"chaos_relay of {self.host} ended with {status}")
+        shell(f"ip link set {self.device} master lan", f"ip link del {self.wire}")
+        check(status == 0, f"chaos_relay of {self.device} ended with {status}")

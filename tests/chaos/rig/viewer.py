@@ -14,7 +14,7 @@ class Viewer:
 
     def __init__(self, rig, program="view.py", what="what clients use, watch, wait for and hold"):
         self.program, self.what = program, what
-        words = rig.net.within("client") + [sys.executable, str(HERE / program), rig.listen()[0]]
+        words = [sys.executable, str(HERE / program), rig.listen()[0]]
         self.process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self._expect("ready")
         self.ask()

@@ -74,8 +74,8 @@ class Host:
         self.write("resolv.conf", f"nameserver {dns}\n")
         self.write("machine-id", f"{number:032x}\n")
         pathlib.Path("/etc/machine-id").touch()  # what is mounted needs a place
-        self.first = subprocess.Popen(["unshare", "--net", "--uts", "--mount", "sh", "-c", self.SETUP, "sh", name, self.dir],
-                                      stdout=subprocess.PIPE)
+        self.first = subprocess.Popen(["unshare", "--net", "--uts", "--mount", "--propagation=slave", "sh", "-c",
+                                       self.SETUP, "sh", name, self.dir], stdout=subprocess.PIPE)
         check(self.first.stdout.readline() == b"ready\n", f"host {name} has no namespaces")
         self.enter = [shutil.which("nsenter"), "--target", str(self.first.pid), "--net", "--uts", "--mount", "--"]
         shell(f"ip link add {self.device} type veth peer name eth0 netns {self.first.pid}",
@@ -129,7 +129,9 @@ class Net:
     def __init__(self, options):
         self.bin, self.keep, self.seed = options.bin, options.keep, options.seed
         self.dir = self.work = options.dir
-        shell("ip link set lo up", "ip link add lan type bridge", f"ip addr add {SUBNET}1/24 dev lan", "ip link set lan up")
+        # Without its own MAC address, a bridge changes it when a port comes or goes.
+        shell("ip link set lo up", "ip link add lan address 02:00:00:00:00:01 type bridge",
+              f"ip addr add {SUBNET}1/24 dev lan", "ip link set lan up")
 
     def host(self, number, name=None, names="", dns="127.0.0.1"):
         return Host(self, number, name or f"host-{number}", names, dns)

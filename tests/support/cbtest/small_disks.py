@@ -63,5 +63,5 @@ class Disk:
     def empty(self):
         (self.base / "filler").unlink(missing_ok=True)
 
-    def flip_below(self, path, offset):
-        flip_below(self.image, path, offset)
+    def flip_below(self, path, offset, bit=2):
+        flip_below(self.image, path, offset, bit)

@@ -187,9 +187,9 @@ class Damage(Base):
         """By a new node of the same name at the same address, with a new id and nothing on its disk."""
         self.node.kill()
         shutil.rmtree(self.data)
-        rig.join(self.target)
+        rig.cluster.joiners.add(self.target)
         self.node.start()
-        words = [*rig.net.within("client"), rig.bin / "coolbeans", "replace", self.target,
+        words = [rig.bin / "coolbeans", "replace", self.target,
                  f"{self.target}={rig.net.hosts[self.target]}:{GRPC}", "--nodes", rig.grpc()]
 
         def is_replaced():

@@ -22,10 +22,10 @@ class Fault(Base):
         return ", ".join([f"{self.ms} ms and up to {self.jitter} more", *more])
 
     def harm(self, rig):
-        self.is_mine = (rig.net.prefix, self.target) not in self.busy
+        self.is_mine = (rig.net, self.target) not in self.busy
         if self.is_mine:
-            self.busy.add((rig.net.prefix, self.target))
-            self.relay = Relay(rig.net, rig.options.tools / "chaos_relay", self.target,
+            self.busy.add((rig.net, self.target))
+            self.relay = Relay(rig.options.tools / "chaos_relay", rig.net.lab[self.target],
                                [f"--delay={self.ms * 1000}", f"--jitter={self.jitter * 1000}",
                                 f"--overtake={self.overtake}", f"--twice={self.twice}", f"--seed={self.pick}"])
             self.relay.begin()
@@ -33,4 +33,4 @@ class Fault(Base):
     def mend(self, rig):
         if self.is_mine:
             self.relay.end()
-            self.busy.discard((rig.net.prefix, self.target))
+            self.busy.discard((rig.net, self.target))

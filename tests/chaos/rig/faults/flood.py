@@ -43,7 +43,7 @@ class Flood(Base):
                 f"in {self.free_mib} MiB, with {self.companion}")
 
     def connect(self, rig):
-        client = rig.net.call("client", Client, rig.listen()[0], REPLY_S)
+        client = Client(rig.listen()[0], REPLY_S)
         client.use(TUBE)
         client.watch_only([TUBE])
         return client

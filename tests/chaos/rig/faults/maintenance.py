@@ -27,7 +27,7 @@ class Maintenance(Base):
     def repeat(self, rig):
         with (rig.dir / f"{self.NAME}.log").open("ab") as log:
             while not self.over.is_set():
-                with subprocess.Popen(rig.within("client") + self.command(rig), stdin=subprocess.DEVNULL,
+                with subprocess.Popen(self.command(rig), stdin=subprocess.DEVNULL,
                                       stdout=subprocess.DEVNULL, stderr=log) as process:
                     while not self.over.wait(PAUSE_S) and process.poll() is None:
                         pass

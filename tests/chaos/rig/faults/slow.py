@@ -16,13 +16,13 @@ class Fault(Base):
         return f"{self.mbit} Mbit/s"
 
     def harm(self, rig):
-        self.is_mine = (rig.net.prefix, self.target) not in self.busy
+        self.is_mine = (rig.net, self.target) not in self.busy
         if self.is_mine:
-            self.busy.add((rig.net.prefix, self.target))
+            self.busy.add((rig.net, self.target))
             rig.net.tc(self.target, "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", f"{self.mbit}mbit",
                        "burst", "32kb", "latency", "300ms")
 
     def mend(self, rig):
         if self.is_mine:
             rig.net.tc(self.target, "qdisc", "del", "dev", "eth0", "root")
-            self.busy.discard((rig.net.prefix, self.target))
+            self.busy.discard((rig.net, self.target))
