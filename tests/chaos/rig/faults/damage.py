@@ -26,13 +26,14 @@ not well is replaced, so that later rounds do not meet its damage again.
 """
 
 import json
+import os
 import random
 import shutil
 import time
 from typing import NamedTuple
 
 from cbtest.testing import check, until
-from rig.cluster import GRPC
+from rig.cluster import GRPC, HTTP
 from rig.faults.base import Base
 from rig.shell import Failed, run
 from rig.stored import log, piece
@@ -41,8 +42,7 @@ from rig.stored.state import BIG_VALUE, BRANCH_KEY, State
 FOUND = ["refused", "unnamed", "ended", "torn", "older"]
 MISSED, STUCK, CRASHED = "MISSED", "STUCK", "CRASHED"
 BAD = [MISSED, STUCK, CRASHED]
-HTTP = "127.0.0.1:11380"  # in each node's own namespace
-NODE_WORDS = ("--http", HTTP, "--scrub", "64m")
+NODE_WORDS = ("--scrub", "64m")
 STARTS_S, PASS_S = 60, 90
 LOOK_EVERY_S = 0.1
 REPLACE_S, REPLACE_ONCE_S = 180, 30
@@ -151,7 +151,7 @@ class Damage(Base):
 
     def passed(self, rig):
         try:
-            status = json.loads(run(*rig.net.within(self.target), "curl", "-s", f"http://{HTTP}/status"))
+            status = json.loads(run("curl", "-s", "--noproxy", "*", f"http://{rig.net.hosts[self.target]}:{HTTP}/status"))
             return status["counters"]["scrub_passes"] > 0
         except (Failed, ValueError):
             return False
@@ -163,7 +163,7 @@ class Damage(Base):
 
     def word_of_end(self, lines, took_part):
         said = [line for line in lines if line.startswith(SENTENCE)]
-        if self.node.process.returncode != 1 or not said:
+        if self.node.process.returncode not in (1, os.EX_CONFIG) or not said:
             self.said = f"exit {self.node.process.returncode}: {lines[-1]}"
             return CRASHED
         self.said = said[-1]
