@@ -88,8 +88,6 @@ pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 # SHA-256 of jobs that a policy compares. libmicrohttpd loads it already.
 pkg_check_modules(NETTLE REQUIRED IMPORTED_TARGET nettle)
-# uthash: maps keyed by strings. Header only; iterates in insertion order, never in hash order.
-find_path(UTHASH_INCLUDE_DIR uthash.h REQUIRED)
 # HTTP for operators' health checks; runs in the node's loop by its epoll descriptor.
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 # TLS and certificates. Debian's gRPC loads it already.

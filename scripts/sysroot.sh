@@ -27,7 +27,7 @@ sysroot_make()
         --aptopt='Acquire::Retries "3"' --skip=check/qemu,chroot/mount \
         --setup-hook='cd "$1/etc/apt" && sed -n "1s/ bookworm / bookworm-backports /p" sources.list >sources.list.d/backports.list' \
         --extract-hook='mkdir "$1/debs" && cp "$1"/var/cache/apt/archives/*.deb "$1/debs"' bookworm "$SYSROOT" || exit 1
-    for deb in "$SYSROOT"/debs/lib*.deb "$SYSROOT"/debs/{zlib,uthash}*.deb; do
+    for deb in "$SYSROOT"/debs/lib*.deb "$SYSROOT"/debs/zlib*.deb; do
         dpkg-deb --show --showformat="$SOURCE_FORMAT" "$deb" >>"$SYSROOT/sources"
         deb=${deb##*/}
         dpkg-deb --fsys-tarfile "$SYSROOT/debs/$deb" | tar -t | sed "s|^\.|${deb%%_*}: |" >>"$SYSROOT/files"

@@ -54,6 +54,10 @@ tests:
       - { series: 'coolbeans_disk_free_bytes{job="c",instance="n1"}', values: '300x200' }
       - { series: 'coolbeans_disk_reserve_bytes{job="c",instance="n1"}', values: '256x200' }
       - { series: 'coolbeans_puts_refused{job="c",instance="n1"}', values: '1x200' }
+      - { series: 'coolbeans_clients_refused{job="c",instance="n1"}', values: '1x200' }
+      - { series: 'coolbeans_limit_reached_total{job="c",instance="n1",limit="watches"}', values: '0+1x200' }
+      - { series: 'coolbeans_limit_reached_total{job="c",instance="n2",limit="watches"}', values: '0+1x200' }
+      - { series: 'coolbeans_limit_reached_total{job="c",instance="n1",limit="results"}', values: '0+1x200' }
       - { series: 'coolbeans_commit_index{job="c",instance="n1"}', values: '50000x200' }
       - { series: 'coolbeans_applied_index{job="c",instance="n1"}', values: '50000x200' }
       - { series: 'coolbeans_applied_index{job="c",instance="n2"}', values: '100x200' }
@@ -66,6 +70,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="CoolbeansDiskGetsFull"}', value: 1 }
           - { labels: '{alertname="CoolbeansPutsRefused"}', value: 1 }
+          - { labels: '{alertname="CoolbeansClientsRefused"}', value: 2 }
           - { labels: '{alertname="CoolbeansLag"}', value: 1 }
           - { labels: '{alertname="CoolbeansJobsBuried"}', value: 1 }
           - { labels: '{alertname="CoolbeansTubeNeverEmpty"}', value: 1 }

@@ -85,6 +85,13 @@ groups:
           summary: "{{ $labels.job }} refuses or holds back puts"
           description: "'coolbeans status' shows the cause: disk space, memory, a limit or a stall."
           runbook: TROUBLESHOOTING.md#puts-fail
+      - alert: CoolbeansClientsRefused
+        expr: coolbeans_clients_refused == 1 or increase(coolbeans_limit_reached_total{limit=~"watches.*|tubes"}[5m]) > 0 and on (job, instance) coolbeans_serving == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} refuses new connections, watches or tubes"
+          description: "A client probably leaks them. Workers that are connected continue."
+          runbook: TROUBLESHOOTING.md#connections-or-watches-are-refused
       - alert: CoolbeansLag
         expr: max by (job) (coolbeans_commit_index) - on (job) group_right () coolbeans_applied_index > 10000
         for: 2m

@@ -1,6 +1,6 @@
 # Load generators and micro benchmarks; docs/PERFORMANCE.md says how they are run.
 cb_program(bench_jsm SOURCES bench_jsm.c LINK nd_jsm cb_base)
-cb_program(bench_apply SOURCES bench_apply.c LINK nd_jsm cb_base)
+cb_program(bench_apply SOURCES bench_apply.c LINK cb_test_jsm_driver nd_jsm cb_base)
 cb_program(bench_wire SOURCES bench_wire.c LINK cb_wire)
 cb_program(redis_load SOURCES redis_load.c LINK ctl_bench)
 cb_program(waitaof_load SOURCES redis_load.c LINK ctl_bench)

@@ -1,498 +1,364 @@
-/* The longest turn of the loop that one command, or one moment, can cost (design D1: none over
- * 50 ms).
+/* Grows each thing that clients can grow, at a large size and at ten times that.
  *
- *   bench_apply [JOBS [CONNS]]     (default 1,000,000 and 65,536)
+ *   bench_apply [PART_OF_A_NAME]
  *
- * Each case builds a state, then applies the one entry that matters and empty ones until nothing is
- * left to do, as a leader would. It prints how long the longest of these applies took, how many
- * there were, and the longest drain of changed records, made whenever a node would make one. */
+ * For each case it prints the CPU time of all entries and the state machine's peak memory, as the
+ * factor between the two sizes. It also prints the longest entry, which should stay below 50 ms
+ * (design D1), and the longest drain of changed records. */
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <time.h>
 
-#include "common/base/cb_assert.h"
-#include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
-#include "node/jsm/jsm.h"
+#include "support/jsm_driver.h"
 
-#define SPAN_BYTES (4 * CB_MIB) /* CORE_FLUSH_BYTES: a node drains when so much has changed */
-#define BATCH 1000
+enum { PRODUCERS, WORKERS };
+enum { TTR = 3600, DELAY = 1000 };
 
-static struct jsm *m;
-static uint64_t next_index;
-static uint64_t stamp_ns;
-static uint64_t sessions[2];
-static uint64_t next_request[2];
-static unsigned n_jobs, n_conns;
+static struct jsm_driver driver;
+static struct jsm_driver *const d = &driver;
 
-struct longest {
-    double apply_s, drain_s;
-    uint64_t first_us;
-    unsigned applies;
-};
-static struct longest longest;
+/* ---- building blocks ---- */
 
-static double now_s(void)
+#define PRODUCE(...) jsm_driver_request(d, PRODUCERS, (struct cb_command){.conn = 1, __VA_ARGS__})
+#define WORK(number, ...)                                                                          \
+    jsm_driver_request(d, WORKERS, (struct cb_command){.conn = (number), __VA_ARGS__})
+#define SET(key, ...) [CB_POLICY_##key] = {.is_set = true, __VA_ARGS__}
+#define POLICY(...)                                                                                \
+    set_policy(&(struct cb_policy){.pattern = cb_span_str("*"), .values = {__VA_ARGS__}})
+
+static void set_policy(const struct cb_policy *p)
 {
-    struct timespec ts;
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts); /* cannot fail: others run here too */
-    return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+    struct cb_buf set = CB_BUF_NULL;
+    cb_policy_encode(&set, p);
+    jsm_driver_set_policies(d, cb_buf_span(&set));
+    cb_buf_fini(&set);
 }
 
-static void copy_put(void *data, struct cb_span key, struct cb_span value)
-{
-    static uint8_t sink[64 * 1024];
-    memcpy(sink, value.ptr, value.len < sizeof(sink) ? value.len : sizeof(sink));
-    *(uint64_t *)data += key.len + value.len;
-}
-
-static void ignore_del(void *data, struct cb_span key)
-{
-    *(uint64_t *)data += key.len;
-}
-
-static void drain(void)
-{
-    uint64_t bytes = 0;
-    const struct jsm_record_sink sink = {.data = &bytes, .put = copy_put, .del = ignore_del};
-    double start = now_s();
-    jsm_drain(m, &sink);
-    double took = now_s() - start;
-    longest.drain_s = took > longest.drain_s ? took : longest.drain_s;
-}
-
-static void apply(const struct jsm_item *items, uint32_t n)
-{
-    const struct jsm_entry e = {.stamp_ns = stamp_ns, .items = items, .n_items = n};
-    double start = now_s();
-    jsm_apply(m, next_index++, &e);
-    double took = now_s() - start;
-    longest.apply_s = took > longest.apply_s ? took : longest.apply_s;
-    longest.applies++;
-    if (jsm_dirty_bytes(m) >= SPAN_BYTES) {
-        drain();
-    }
-}
-
-/* ---- building states ---- */
-
-static struct jsm_item batch[BATCH];
-static uint32_t n_batch;
-
-static void acknowledge(unsigned s)
-{
-    if (sessions[s] == 0) {
-        return;
-    }
-    const struct jsm_item ack = {
-        .kind = JSM_ITEM_ACK,
-        .session = sessions[s],
-        .number = jsm_session_last_result(jsm_session_get(m, sessions[s])),
-    };
-    apply(&ack, 1);
-}
-
-static void flush(void)
-{
-    apply(batch, n_batch);
-    n_batch = 0;
-    acknowledge(0);
-    acknowledge(1);
-}
-
-static struct jsm_item request(unsigned s, enum cb_op op, uint64_t conn)
-{
-    return (struct jsm_item){
-        .kind = JSM_ITEM_REQUEST,
-        .session = sessions[s],
-        .number = next_request[s]++,
-        .command = {.op = op, .conn = conn, .ttr = 3600, .pri = 1000},
-    };
-}
-
-static void add(struct jsm_item item)
-{
-    batch[n_batch++] = item;
-    if (n_batch == BATCH) {
-        flush();
-    }
-}
-
-static void open_session(unsigned s)
-{
-    const struct jsm_item open = {
-        .kind = JSM_ITEM_OPEN, .name = cb_span_str(s == 0 ? "a" : "b"), .incarnation = {1, 1}};
-    sessions[s] = next_index;
-    next_request[s] = 1;
-    apply(&open, 1);
-    add(request(s, CB_OP_CONN_OPEN, 1));
-    flush();
-}
-
-static void begin(void)
-{
-    m = jsm_create();
-    sessions[0] = sessions[1] = 0;
-    next_index = 1;
-    stamp_ns = CB_NS_PER_S;
-    open_session(0);
-    open_session(1);
-}
-
-/* Priorities and order of ids are at odds, as in a queue that has been used. */
-static uint32_t some_pri(unsigned i)
-{
-    return (i * 2654435761u) >> 21; /* below 2,048: half of them urgent */
-}
-
-static void put_jobs(unsigned n, uint32_t delay)
+/* The priorities differ from the order of the ids, as in a queue that has been used. */
+static void put(unsigned i, uint32_t delay)
 {
     static const char body[100] = "x";
-    for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, CB_OP_PUT, 1);
-        item.command.pri = some_pri(i);
-        item.command.delay = delay;
-        item.command.body = cb_span(body, sizeof(body));
-        add(item);
-    }
-    flush();
+    PRODUCE(.op = CB_OP_PUT, .pri = (i * 2654435761U) >> 21, .delay = delay, .ttr = TTR,
+            .body = cb_span(body, sizeof(body)));
 }
 
-static void open_conns(unsigned s, unsigned n)
+static void put_many(unsigned n, uint32_t delay)
 {
     for (unsigned i = 0; i < n; i++) {
-        add(request(s, CB_OP_CONN_OPEN, 2 + i));
+        put(i, delay);
     }
-    flush();
 }
 
-/* Each of the connections [2, 2 + conns) of the session reserves, in turn, n times in all. */
-static void reserve(unsigned s, unsigned conns, unsigned n)
+static void put_in_tubes(unsigned n, uint32_t delay)
 {
     for (unsigned i = 0; i < n; i++) {
-        add(request(s, CB_OP_RESERVE, 2 + i % conns));
+        jsm_driver_tube(d, PRODUCERS, 1, CB_OP_USE, i);
+        put(i, delay);
     }
-    flush();
 }
 
-static void bury_all(unsigned n)
+/* Sends the command on each of the workers' connections 1 to `n`. */
+static void on_each(unsigned n, enum cb_op op)
 {
-    open_conns(0, 1);
+    for (unsigned conn = 1; conn <= n; conn++) {
+        WORK(conn, .op = op, .count = DELAY);
+    }
+}
+
+static void on_each_job(unsigned n, enum cb_op op)
+{
+    for (unsigned id = 1; id <= n; id++) {
+        WORK(1, .op = op, .id = id);
+    }
+}
+
+static void tell(enum jsm_item_kind kind, unsigned session)
+{
+    jsm_driver_flush(d);
+    jsm_driver_add(d, (struct jsm_item){.kind = kind, .session = d->sessions[session]});
+    jsm_driver_wait(d, 0);
+}
+
+static void fail_over(uint64_t seconds)
+{
+    tell(JSM_ITEM_RESUME, 0);
+    jsm_driver_wait(d, seconds);
+    tell(JSM_ITEM_ATTACHED, PRODUCERS);
+    tell(JSM_ITEM_ATTACHED, WORKERS);
+}
+
+/* ---- jobs ---- */
+
+static void delays_end(unsigned n)
+{
+    put_many(n, DELAY);
+    jsm_driver_wait(d, DELAY);
+}
+
+static void kick_buried(unsigned n)
+{
+    put_many(n, 0);
+    for (unsigned id = 1; id <= n; id++) {
+        WORK(1, .op = CB_OP_RESERVE_JOB, .id = id);
+        WORK(1, .op = CB_OP_BURY, .id = id);
+    }
+    PRODUCE(.op = CB_OP_KICK, .count = n);
+}
+
+static void pipelined_kicks(unsigned n)
+{
+    enum { KICKS = 200 };
+    put_many(n, DELAY);
+    for (unsigned i = 0; i < KICKS; i++) {
+        PRODUCE(.op = CB_OP_KICK, .count = n / KICKS);
+    }
+}
+
+static void holder_closes(unsigned n)
+{
+    put_many(n, 0);
+    on_each_job(n, CB_OP_RESERVE_JOB);
+    WORK(1, .op = CB_OP_CONN_ABORT, .position = n);
+}
+
+static void blamed_holders_close(unsigned n)
+{
+    unsigned conns = n / CB_BLAMED_JOBS_MAX;
+    POLICY(SET(MAX_ATTEMPTS, .n = 5));
+    put_many(n, 0);
+    on_each(conns, CB_OP_CONN_OPEN);
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, CB_OP_RESERVE_JOB, 2);
-        item.command.id = i + 1;
-        add(item);
-        item = request(0, CB_OP_BURY, 2);
-        item.command.id = i + 1;
-        item.command.pri = some_pri(i);
-        add(item);
+        WORK(1 + i % conns, .op = CB_OP_RESERVE);
     }
-    flush();
+    jsm_driver_flush(d);
+    on_each(conns, CB_OP_CONN_CLOSE);
 }
 
-/* Puts a job into each of `n` tubes; connection 2 of the other session may watch them. */
-static void use_tubes(unsigned n, bool watched)
+static void jobs_expire(unsigned n)
 {
-    static char names[BATCH][16];
+    put_many(n, 0);
+    POLICY(SET(EXPIRE, .n = DELAY));
+    jsm_driver_wait(d, DELAY);
+}
+
+/* ---- connections ---- */
+
+static void waiters_time_out(unsigned n)
+{
+    on_each(n, CB_OP_CONN_OPEN);
+    on_each(n, CB_OP_RESERVE_WITH_TIMEOUT);
+    fail_over(0);
+    jsm_driver_wait(d, DELAY);
+}
+
+static void waiters_get_jobs(unsigned n)
+{
+    on_each(n, CB_OP_CONN_OPEN);
+    on_each(n, CB_OP_RESERVE);
+    put_many(n, DELAY);
+    fail_over(DELAY);
+    fail_over(0);
+    jsm_driver_wait(d, TTR);
+}
+
+static void session_ends(unsigned n)
+{
+    on_each(n, CB_OP_CONN_OPEN);
+    put_many(n / 2, 0);
+    on_each(n, CB_OP_RESERVE);
+    tell(JSM_ITEM_EXPIRE, WORKERS);
+}
+
+static void results_pile_up(unsigned n)
+{
+    on_each(n, CB_OP_CONN_OPEN);
+    put_many(n, 0);
+    d->holds_acks = true;
+    on_each(n, CB_OP_RESERVE);
+    on_each(n, CB_OP_RESERVE);
+    jsm_driver_wait(d, 0);
+    d->holds_acks = false;
+}
+
+/* ---- watches and tubes ---- */
+
+static void one_watcher(unsigned n)
+{
+    enum { JOBS = 100 };
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, CB_OP_USE, 1);
-        (void)snprintf(names[n_batch], sizeof(names[0]), "t%u", i);
-        item.command.tube = cb_span_str(names[n_batch]);
-        add(item);
-        item = request(0, CB_OP_PUT, 1);
-        add(item);
+        jsm_driver_tube(d, WORKERS, 1, CB_OP_WATCH, i);
     }
-    flush();
-    for (unsigned i = 0; watched && i < n; i++) {
-        struct jsm_item item = request(1, CB_OP_WATCH, 2);
-        (void)snprintf(names[n_batch], sizeof(names[0]), "t%u", i);
-        item.command.tube = cb_span_str(names[n_batch]);
-        add(item);
+    put_many(JOBS, 0);
+    for (unsigned i = 0; i <= JOBS; i++) {
+        WORK(1, .op = CB_OP_RESERVE);
     }
-    flush();
+    fail_over(0);
+    WORK(1, .op = CB_OP_CONN_CLOSE);
 }
 
-static struct jsm_item kick(void)
+static void many_watchers(unsigned n)
 {
-    struct jsm_item item = request(0, CB_OP_KICK, 1);
-    item.command.count = UINT32_MAX;
-    return item;
-}
-
-static struct jsm_item pause_tube(uint32_t seconds)
-{
-    struct jsm_item item = request(0, CB_OP_PAUSE_TUBE, 1);
-    item.command.tube = cb_span_str("default");
-    item.command.delay = seconds;
-    return item;
-}
-
-static struct jsm_item of_session(enum jsm_item_kind kind, unsigned s)
-{
-    return (struct jsm_item){.kind = kind, .session = sessions[s]};
-}
-
-/* ---- cases ---- */
-
-static void measure(const char *what, const struct jsm_item *items, uint32_t n)
-{
-    drain();
-    longest = (struct longest){0};
-    apply(items, n);
-    double first_s = longest.apply_s;
-    while (jsm_next_due_ns(m) <= jsm_stamp_ns(m)) {
-        apply(NULL, 0);
-    }
-    double apply_s = longest.apply_s;
-    drain();
-    printf("%-58s first %8.2f ms, longest %8.2f ms of %4u; drain %8.2f ms\n", what, first_s * 1e3,
-           apply_s * 1e3, longest.applies, longest.drain_s * 1e3);
-    (void)fflush(stdout); /* a lost line shows */
-    jsm_destroy(m);
-}
-
-static void measure_one(const char *what, struct jsm_item item)
-{
-    measure(what, &item, 1);
-}
-
-static void delays_end(void)
-{
-    begin();
-    put_jobs(n_jobs, 1000);
-    stamp_ns += 1001 * CB_NS_PER_S;
-    measure("delays of all jobs end at one stamp", NULL, 0);
-}
-
-static void kick_buried(void)
-{
-    begin();
-    put_jobs(n_jobs, 0);
-    bury_all(n_jobs);
-    measure_one("kick of all jobs, buried", kick());
-}
-
-static void kick_delayed(void)
-{
-    begin();
-    put_jobs(n_jobs, 1000);
-    measure_one("kick of all jobs, delayed", kick());
-}
-
-static void kick_for_waiters(void)
-{
-    begin();
-    put_jobs(n_jobs, 1000);
-    open_conns(1, n_conns);
-    reserve(1, n_conns, n_conns);
-    measure_one("kick of all jobs, with waiters", kick());
-}
-
-static void hold(unsigned conns, unsigned n)
-{
-    begin();
-    put_jobs(n, 0);
-    open_conns(1, conns);
-    reserve(1, conns, n);
-}
-
-static void close_holder(void)
-{
-    hold(1, n_jobs / 10);
-    measure_one("a connection ends that holds a tenth of the jobs",
-                request(1, CB_OP_CONN_CLOSE, 2));
-    hold(1, n_jobs);
-    measure_one("a connection ends that holds all jobs", request(1, CB_OP_CONN_CLOSE, 2));
-}
-
-static void session_ends(void)
-{
-    hold(1, n_jobs / 10);
-    measure_one("a session ends, one connection holds a tenth of the jobs",
-                of_session(JSM_ITEM_EXPIRE, 1));
-    hold(n_conns, n_jobs / 10);
-    measure_one("a session ends, all connections hold a tenth", of_session(JSM_ITEM_EXPIRE, 1));
-    hold(n_conns, n_jobs);
-    measure_one("a session ends, all connections hold all jobs", of_session(JSM_ITEM_EXPIRE, 1));
-    begin();
-    open_conns(1, n_conns);
-    measure_one("a session ends with all connections, idle", of_session(JSM_ITEM_EXPIRE, 1));
-    begin();
-    open_conns(1, n_conns);
-    reserve(1, n_conns, n_conns);
-    measure_one("a session ends with all connections, waiting", of_session(JSM_ITEM_EXPIRE, 1));
-}
-
-static void many_tubes(void)
-{
-    begin();
-    open_conns(1, 1);
-    use_tubes(n_jobs / 10, false);
-    for (unsigned i = 0; i < n_jobs / 10; i++) {
-        struct jsm_item item = request(1, CB_OP_RESERVE_JOB, 2);
-        item.command.id = i + 1;
-        add(item);
-    }
-    flush();
-    measure_one("a connection ends that holds jobs of as many tubes",
-                request(1, CB_OP_CONN_CLOSE, 2));
-}
-
-static void reservations_end(void)
-{
-    hold(n_conns, n_jobs);
-    stamp_ns += 3601 * CB_NS_PER_S;
-    measure("ttr of all jobs ends at one stamp, all connections", NULL, 0);
-}
-
-static void waits_end(void)
-{
-    begin();
-    open_conns(1, n_conns);
-    for (unsigned i = 0; i < n_conns; i++) {
-        struct jsm_item item = request(1, CB_OP_RESERVE_WITH_TIMEOUT, 2 + i);
-        item.command.count = 100;
-        add(item);
-    }
-    flush();
-    stamp_ns += 101 * CB_NS_PER_S;
-    measure("waits of all connections end at one stamp", NULL, 0);
-}
-
-static void pause_ends(void)
-{
-    begin();
-    const struct jsm_item pause = pause_tube(100);
-    add(pause);
-    flush();
-    put_jobs(n_jobs, 0);
-    open_conns(1, n_conns);
-    reserve(1, n_conns, n_conns);
-    stamp_ns += 101 * CB_NS_PER_S;
-    measure("a pause ends, all connections wait", NULL, 0);
-}
-
-static void acknowledgement(void)
-{
-    begin();
-    open_conns(1, n_conns);
-    put_jobs(n_conns, 0);
-    for (unsigned i = 0; i <= CB_RESULTS_UNACKED_MAX; i++) {
-        batch[n_batch++] = request(1, CB_OP_DELETE, 1); /* NOT_FOUND */
-        if (n_batch == BATCH) {
-            apply(batch, n_batch);
-            n_batch = 0;
-        }
-    }
-    apply(batch, n_batch);
-    n_batch = 0;
-    struct jsm_item ack = of_session(JSM_ITEM_ACK, 1);
-    ack.number = UINT64_MAX;
-    measure_one("all results are acknowledged", ack);
-}
-
-static void unblocked(void)
-{
-    begin();
-    open_conns(1, n_conns);
-    reserve(1, n_conns, n_conns);
-    for (unsigned i = 0; i < CB_RESULTS_UNACKED_MAX; i++) {
-        batch[n_batch++] = request(1, CB_OP_DELETE, 1); /* NOT_FOUND */
-        if (n_batch == BATCH) {
-            apply(batch, n_batch);
-            n_batch = 0;
-        }
-    }
-    apply(batch, n_batch);
-    n_batch = 0;
-    drain();
-    longest = (struct longest){0};
-    struct jsm_item one = request(1, CB_OP_DELETE, 1);
-    apply(&one, 1);
-    printf("%-58s first %8.2f ms\n", "the bound of results is reached, all connections wait",
-           longest.apply_s * 1e3);
-    for (unsigned i = 0; i < n_conns; i++) {
-        batch[n_batch++] = request(0, CB_OP_PUT, 1);
-        if (n_batch == BATCH) {
-            apply(batch, n_batch);
-            n_batch = 0;
-            acknowledge(0);
-        }
-    }
-    apply(batch, n_batch);
-    n_batch = 0;
-    struct jsm_item ack = of_session(JSM_ITEM_ACK, 1);
-    ack.number = UINT64_MAX;
-    measure_one("all results are acknowledged, waiters get jobs", ack);
-}
-
-static void resume(void)
-{
-    hold(n_conns, n_conns);
-    measure_one("RESUME, all connections hold a job", of_session(JSM_ITEM_RESUME, 1));
-    hold(n_conns, n_conns);
-    const struct jsm_item item = of_session(JSM_ITEM_RESUME, 1);
-    apply(&item, 1);
-    measure_one("ATTACHED, all connections hold a job", of_session(JSM_ITEM_ATTACHED, 1));
-}
-
-static void growth(void)
-{
-    begin();
-    drain();
-    longest = (struct longest){0};
-    put_jobs(4 * n_jobs, 0);
-    printf("%-58s longest %8.2f ms; drain %8.2f ms\n",
-           "put of four times as many jobs, 1,000 an entry", longest.apply_s * 1e3,
-           longest.drain_s * 1e3);
-    jsm_destroy(m);
-}
-
-static void many_watches(void)
-{
-    begin();
-    open_conns(1, 1);
-    unsigned n = n_jobs / 10;
-    use_tubes(n, true);
+    enum { TUBES = 1000 };
+    unsigned conns = n / TUBES;
+    on_each(conns, CB_OP_CONN_OPEN);
     for (unsigned i = 0; i < n; i++) {
-        struct jsm_item item = request(0, CB_OP_DELETE, 1);
-        item.command.id = i + 1;
-        add(item);
+        jsm_driver_tube(d, WORKERS, 1 + i / TUBES, CB_OP_WATCH, i % TUBES);
     }
-    flush();
-    measure_one("a reserve that waits in as many tubes as a tenth of jobs",
-                request(1, CB_OP_RESERVE, 2));
+    jsm_driver_flush(d);
+    on_each(conns, CB_OP_RESERVE);
+    put_in_tubes(conns / 2, DELAY);
+    fail_over(DELAY);
+    tell(JSM_ITEM_DETACHED, WORKERS);
+    put_in_tubes(TUBES, 0);
+    on_each(conns, CB_OP_TOUCH);
+    tell(JSM_ITEM_ATTACHED, WORKERS);
+    on_each_job(conns / 2 + TUBES, CB_OP_DELETE);
+    on_each(conns, CB_OP_RESERVE);
+    tell(JSM_ITEM_EXPIRE, WORKERS);
+}
+
+static void tubes_get_policies(unsigned n)
+{
+    put_in_tubes(n, 0);
+    POLICY(SET(EXPIRE, .n = TTR));
+    jsm_driver_wait(d, 0);
+    on_each_job(n, CB_OP_DELETE);
+}
+
+static void holder_of_many_tubes(unsigned n)
+{
+    put_in_tubes(n, 0);
+    on_each_job(n, CB_OP_RESERVE_JOB);
+    WORK(1, .op = CB_OP_CONN_CLOSE);
+}
+
+static void idle_tubes(unsigned n)
+{
+    POLICY(SET(RATE, .n = 10, .second = DELAY));
+    for (unsigned i = 0; i < n; i++) {
+        jsm_driver_tube(d, PRODUCERS, 1, CB_OP_USE, i);
+        put(i, 0);
+        WORK(1, .op = CB_OP_RESERVE_JOB, .id = i + 1);
+        WORK(1, .op = CB_OP_DELETE, .id = i + 1);
+    }
+    jsm_driver_wait(d, DELAY);
+}
+
+/* ---- policies ---- */
+
+static void put_numbered(unsigned n, enum cb_op op)
+{
+    static char bodies[JSM_DRIVER_ITEMS][32];
+    for (unsigned i = 0; i < n; i++) {
+        char *body = bodies[i % JSM_DRIVER_ITEMS];
+        (void)snprintf(body, sizeof(bodies[0]), "{\"a\":1,\"b\":%u}", i);
+        PRODUCE(.op = op, .ttr = 1, .body = cb_span_str(body));
+    }
+}
+
+static void remembered_puts(unsigned n)
+{
+    POLICY(SET(DEDUP_WINDOW, .n = DELAY));
+    put_numbered(n, CB_OP_PUT);
+    POLICY(SET(MAX_ATTEMPTS, .n = 1));
+}
+
+static void open_puts_of_one_job(unsigned n)
+{
+    POLICY(SET(RESEND_WINDOW, .n = DELAY), SET(UNIQUE, .n = 1, .text = cb_span_str("a")));
+    put_numbered(n, CB_OP_PUT_TRACKED);
+    fail_over(0);
+    PRODUCE(.op = CB_OP_CONN_DOUBT);
+    WORK(1, .op = CB_OP_RESERVE);
+    jsm_driver_wait(d, 1);
+    WORK(1, .op = CB_OP_RESERVE);
+    WORK(1, .op = CB_OP_BURY, .id = 1);
+}
+
+static void jobs_of_one_key(unsigned n)
+{
+    POLICY(SET(UNIQUE, .n = 1));
+    for (unsigned id = 1; id <= n; id++) {
+        put(0, 0);
+        WORK(1, .op = CB_OP_RESERVE);
+        WORK(1, .op = CB_OP_BURY, .id = id);
+    }
+    for (unsigned i = 0; i < 10; i++) {
+        PRODUCE(.op = CB_OP_KICK, .count = n / 10);
+        put_many(100, 0);
+    }
+}
+
+/* The deepest path, to a value that fills the body. */
+static void large_bodies(unsigned n)
+{
+    struct cb_buf body = CB_BUF_NULL;
+    POLICY(SET(RESEND_WINDOW, .n = DELAY), SET(DEDUP_WINDOW, .n = DELAY),
+           SET(UNIQUE, .n = 1, .text = cb_span_str("a.a.a.a.a.a.a.a")));
+    cb_buf_append_str(&body, "{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":{\"a\":[");
+    while (cb_buf_len(&body) < n - 64) {
+        cb_buf_append_str(&body, "{\"id\":12345,\"name\":\"some text\"},");
+    }
+    cb_buf_append_str(&body, "0]}}}}}}}}");
+    PRODUCE(.op = CB_OP_PUT_TRACKED, .ttr = 1, .body = cb_buf_span(&body));
+    jsm_driver_flush(d);
+    cb_buf_fini(&body);
+}
+
+/* ---- the table ---- */
+
+static const struct bench {
+    const char *name;
+    void (*run)(unsigned n);
+    unsigned size;
+} benches[] = {
+    {"jobs: delays end at once", delays_end, 200000},
+    {"jobs: one kick", kick_buried, 200000},
+    {"jobs: pipelined kicks", pipelined_kicks, 200000},
+    {"jobs: their holder closes", holder_closes, 100000},
+    {"jobs: blamed holders close", blamed_holders_close, 100000},
+    {"jobs: all expire", jobs_expire, 200000},
+    {"connections: failover, timeouts", waiters_time_out, 10000},
+    {"connections: failover, grants", waiters_get_jobs, 10000},
+    {"connections: the session ends", session_ends, 10000},
+    {"connections: results pile up", results_pile_up, 10000},
+    {"watches: of one connection", one_watcher, 10000},
+    {"watches: 1,000 for each worker", many_watchers, 100000},
+    {"tubes: policies change", tubes_get_policies, 100000},
+    {"tubes: one holder closes", holder_of_many_tubes, 10000},
+    {"tubes: idle under a rate", idle_tubes, 100000},
+    {"puts: remembered", remembered_puts, 25000},
+    {"puts: in doubt, of one job", open_puts_of_one_job, 3000},
+    {"jobs: of one unique key", jobs_of_one_key, 10000},
+    {"bytes: of a body, three keys", large_bodies, CB_JOB_SIZE_MAX / 10},
+};
+
+static void run(const struct bench *b, unsigned n)
+{
+    jsm_driver_init(d, 0);
+    b->run(n);
+    jsm_driver_wait(d, 0);
+    jsm_driver_fini(d);
+    cb_mem_give_back();
 }
 
 int main(int argc, char **argv)
 {
-    static const struct {
-        const char *name;
-        void (*run)(void);
-    } cases[] = {
-        {"delays_end", delays_end},
-        {"kick_buried", kick_buried},
-        {"kick_delayed", kick_delayed},
-        {"kick_for_waiters", kick_for_waiters},
-        {"close_holder", close_holder},
-        {"session_ends", session_ends},
-        {"many_tubes", many_tubes},
-        {"reservations_end", reservations_end},
-        {"waits_end", waits_end},
-        {"pause_ends", pause_ends},
-        {"acknowledgement", acknowledgement},
-        {"unblocked", unblocked},
-        {"resume", resume},
-        {"growth", growth},
-        {"many_watches", many_watches},
-    };
-    n_jobs = argc > 1 ? (unsigned)strtoul(argv[1], NULL, 10) : 1000000;
-    n_conns = argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : 65536;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        if (argc < 4 || strcmp(argv[3], cases[i].name) == 0) {
-            cases[i].run();
+    cb_mem_tune();
+    printf("%-34s %9s %6s %8s  %17s  %8s\n", "", "size", "time", "memory", "longest entry, ms",
+           "drain, ms");
+    for (const struct bench *b = benches; b < benches + sizeof(benches) / sizeof(*b); b++) {
+        if (argc > 1 && strstr(b->name, argv[1]) == NULL) {
+            continue;
         }
+        run(b, b->size);
+        const double total_ns = (double)d->total_ns;
+        const double peak_bytes = (double)d->peak_bytes;
+        const double apply_ns = (double)d->apply_ns;
+        run(b, 10 * b->size);
+        printf("%-34s %9u %5.1fx %7.1fx  %8.1f %8.1f  %8.1f\n", b->name, b->size,
+               (double)d->total_ns / total_ns, (double)d->peak_bytes / peak_bytes, apply_ns / 1e6,
+               (double)d->apply_ns / 1e6, (double)d->drain_ns / 1e6);
+        (void)fflush(stdout);
     }
     return 0;
 }

@@ -34,10 +34,10 @@ MAY_SEE = {
     # The pure machines: what they need comes as arguments, what they want leaves as values.
     "node/jsm": BASE + ["common/metrics"],
     "node/entry": BASE + ["node/jsm"],
-    "node/budget": BASE,
+    "node/budget": BASE + ["node/jsm"],
     # The messages of a stream are plain structs of common/wire, which alone knows of protobuf; both
     # ends of it are pure. Of common/sys the proposer has the type of a clock: purity.sh sees that nothing is linked.
-    "node/proposer": BASE + ["common/sys", "common/metrics", "common/wire", "node/jsm", "node/entry"],
+    "node/proposer": BASE + ["common/sys", "common/metrics", "common/wire", "node/jsm", "node/entry", "node/budget"],
     "proxy/protocol": BASE,
     "proxy/engine": BASE + ["common/metrics", "common/wire", "proxy/protocol"],
     # The glue: each owns one library.

@@ -1,5 +1,5 @@
 # The oracle of the job state machine, and the two in lock-step.
-add_library(cb_test_model STATIC model.c model_work.c model_command.c model_operator.c model_read.c
+add_library(cb_test_model STATIC model.c model_work.c model_command.c model_limits.c model_operator.c model_read.c
   model_policy.c model_put.c model_window.c model_release.c)
 target_include_directories(cb_test_model PUBLIC ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_test_model PUBLIC cb_base PRIVATE cb_warnings)
@@ -8,9 +8,9 @@ target_link_libraries(cb_test_model PUBLIC cb_base PRIVATE cb_warnings)
 add_library(cb_test_lockstep STATIC lockstep_log.c lockstep_compare.c lockstep_policy.c)
 target_link_libraries(cb_test_lockstep PUBLIC cb_test_model nd_jsm cb_base PRIVATE cb_warnings)
 
-# The sanitizers make it ten times as slow: then each profile once, instead of five times.
+# The sanitizers make it ten times as slow: then each profile once, instead of four times.
 if(CB_SANITIZE)
-  set(lockstep_args seeds=13)
+  set(lockstep_args first=8 seeds=14)
 endif()
 cb_test(test_lockstep
   SOURCES test_lockstep.c

@@ -412,6 +412,7 @@ bool lockstep_same_step(const struct model *m,
         !same(d, "limit of jobs", m->limits.jobs, limits.jobs) ||
         !same(d, "limit of bytes", m->limits.bytes, limits.bytes) ||
         !same(d, "short of space", m->short_of_space, jsm_is_short_of_space(j)) ||
+        !same(d, "remembered puts", m->n_resends, jsm_read_resend_count(j)) ||
         !same(d, "the clock's entry", m->clock_index, jsm_clock_index(j)) ||
         !same(d, "level", m->level > 1 ? m->level : 1, jsm_level(j)) ||
         !same(d, "next due", jsm_is_settling(j) ? m->now : model_next_due_ns(m),

@@ -63,6 +63,12 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_LOAD_BEGIN] = 3, [CB_OP_LOAD_PAUSE] = 4, [CB_OP_LOAD_JOB] = 36}},
     {"policies", 2, 8, 4, 10, 60, 4, 4, 30, 3, 0, 50, POLICIES},
     {"policies, few workers", 2, 3, 2, 40, 80, 20, 3, 15, 2, 0, 50, POLICIES},
+    {"many tubes", 3, 5, 30, 20, 60, 4, 4, 20, 6, 0, 50,
+     .weights = {[CB_OP_CONN_OPEN] = 2, [CB_OP_CONN_CLOSE] = 1, [CB_OP_PUT] = 20, [CB_OP_USE] = 12,
+                 [CB_OP_WATCH] = 60, [CB_OP_IGNORE] = 12, [CB_OP_RESERVE] = 4,
+                 [CB_OP_RESERVE_WITH_TIMEOUT] = 12, [CB_OP_RESERVE_JOB] = 8, [CB_OP_DELETE] = 25,
+                 [CB_OP_RELEASE] = 3, [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1,
+                 [CB_OP_LOAD_PAUSE] = 1, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1}},
     {"resends", 3, 4, 2, 12, 60, 3, 3, 5, 12, 0, 50,
      .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 8, [CB_OP_CONN_HALF_CLOSE] = 4,
                  [CB_OP_CONN_ABORT] = 2, [CB_OP_CONN_SET] = 3, [CB_OP_PUT] = 4,
@@ -459,15 +465,23 @@ static struct jsm_item make_session_item(struct cb_rng *rng,
                                          bool may_open)
 {
     static const enum jsm_item_kind kinds[] = {
-        JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_EXPIRE,
-        JSM_ITEM_RESUME,   JSM_ITEM_COUNTS,   JSM_ITEM_LIMITS,   JSM_ITEM_SPACE,
-        JSM_ITEM_CLOCK,    JSM_ITEM_LEVEL,    JSM_ITEM_ATTACHED, JSM_ITEM_DETACHED};
+        JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_EXPIRE, JSM_ITEM_RESUME,
+        JSM_ITEM_COUNTS,   JSM_ITEM_LIMITS,   JSM_ITEM_SPACE,    JSM_ITEM_CLOCK,  JSM_ITEM_LEVEL,
+        JSM_ITEM_ATTACHED, JSM_ITEM_DETACHED, JSM_ITEM_QUOTAS};
     if (may_open && (m->n_sessions < p->proxies || percent(rng, 20))) {
         return make_open(rng, p);
     }
     struct jsm_item it = {.kind = kinds[below(rng, sizeof kinds / sizeof *kinds)]};
     if (it.kind == JSM_ITEM_LIMITS) {
         it.limits = some_limits(rng, m);
+        return it;
+    }
+    if (it.kind == JSM_ITEM_QUOTAS) {
+        if (percent(rng, 50)) {
+            it.quotas.watches = below(rng, 30);
+            it.quotas.remembered = below(rng, 10);
+            it.quotas.idle_tubes = below(rng, 3);
+        }
         return it;
     }
     if (it.kind == JSM_ITEM_SPACE) {
@@ -629,8 +643,8 @@ static const char *op_name(enum cb_op op)
 void lockstep_print(const struct lockstep_entry *e)
 {
     static const char *const kinds[] = {
-        "",       "OPEN",  "EXPIRE", "RESUME", "ATTACHED",  "ACK",      "COUNTS", "REQUEST",
-        "LIMITS", "SPACE", "CLOCK",  "LEVEL",  "OPERATION", "DETACHED", "CONN",   "OVERDUE"};
+        "",      "OPEN",  "EXPIRE", "RESUME",    "ATTACHED", "ACK",  "COUNTS",  "REQUEST", "LIMITS",
+        "SPACE", "CLOCK", "LEVEL",  "OPERATION", "DETACHED", "CONN", "OVERDUE", "QUOTAS"};
     printf("entry %" PRIu64 " stamp %" PRIu64 "\n", e->index, e->entry.stamp_ns);
     for (uint32_t i = 0; i < e->entry.n_items && i < 400; i++) {
         const struct jsm_item *it = &e->numbered[i];

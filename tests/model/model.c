@@ -33,9 +33,17 @@ steps_to_end(const struct model *m, const struct model_session *s, uint64_t *n_c
 static void session_end(struct model *m, struct model_session *s)
 {
     model_touch(m, s->id);
+    uint64_t watch_steps = 0;
+    for (uint32_t i = 0; i < m->n_conns; i++) {
+        watch_steps += m->conns[i]->session == s ? model_watch_steps(m, m->conns[i]) : 0;
+    }
+    bool keeps_waits = watch_steps > m->steps;
+    s->detached |= keeps_waits;
     for (uint32_t i = 0; i < m->n_conns; i++) {
         if (m->conns[i]->session == s) {
-            model_stop_waiting(m, m->conns[i]);
+            if (!keeps_waits) {
+                model_stop_waiting(m, m->conns[i]);
+            }
             model_doubt(m, m->conns[i]);
         }
     }
@@ -47,7 +55,7 @@ static void session_end(struct model *m, struct model_session *s)
     }
     uint64_t n_conns = 0;
     uint64_t steps = steps_to_end(m, s, &n_conns);
-    if (steps > m->steps) {
+    if (steps + MODEL_CLOSE_WEIGHT * watch_steps > m->steps) {
         model_release_session(m, s, steps);
         return;
     }
@@ -110,7 +118,7 @@ static void session_ack(struct model *m, struct model_session *s, uint64_t numbe
         return;
     }
     model_forget_results(s, number);
-    if (s->full && !model_is_over(s, 2)) {
+    if (s->full && !model_is_over(m, s, 2)) {
         s->full = false;
         serve_session(m, s);
     }
@@ -250,6 +258,8 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
         suspend_all(m);
     } else if (it->kind == JSM_ITEM_LIMITS) {
         m->limits = it->limits;
+    } else if (it->kind == JSM_ITEM_QUOTAS && m->level >= JSM_LEVEL_RECEIPTS) {
+        m->quotas = it->quotas;
     } else if (it->kind == JSM_ITEM_SPACE) {
         m->short_of_space = it->number == 1;
     } else if (it->kind == JSM_ITEM_CLOCK) {
@@ -314,12 +324,15 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
         model_serve_gates(m);
     }
     model_serve_gates(m);
+    model_purge_windows(m);
+    model_forget_idle_tubes(m);
 }
 
 struct model *model_create(void)
 {
     struct model *m = cb_calloc(1, sizeof *m);
     m->steps_max = CB_DUE_PER_ENTRY_MAX;
+    m->bounds = jsm_default_bounds;
     (void)model_tube_make(m, cb_span_str("default"));
     return m;
 }

@@ -41,10 +41,14 @@
  *      is never left less than half of the steps.
  *   L. A tube with `concurrency`, `rate` or `expire` hands a job to a waiter only at the end of an
  *      item or of something due, by being matched as in K. The policies' encoding and the JSON
- *      scanner are shared with the machine; keys are compared as bytes, not as hashes. */
+ *      scanner are shared with the machine; keys are compared as bytes, not as hashes.
+ *   M. Of the watches of one connection, each `watches_per_step` cost a step when its wait ends,
+ *      and eight when it goes. Remembered puts that have ended, and whatever exceeds a limit, go at
+ *      the end of an entry, steps_max of each kind. */
 #ifndef CB_TESTS_MODEL_MODEL_H
 #define CB_TESTS_MODEL_MODEL_H
 
+#include "common/base/cb_rng.h"
 #include "node/jsm/jsm.h"
 
 struct model_bytes {
@@ -61,7 +65,8 @@ struct model_resend {
     uint64_t id, at, until;
     uint64_t late[8]; /* the `order` of connections whose TTR for the job expired */
     uint32_t n_late;
-    bool is_old;     /* from before feature level 6 */
+    uint64_t window; /* shared by the puts of a tube and key; 0: from before feature level 6 */
+    bool is_closed;  /* the key was removed */
     bool is_tracked; /* of resend-window, and the rest is set */
     uint32_t pri, delay, ttr;
     struct model_conn *conn; /* NULL: it is in doubt */
@@ -148,7 +153,9 @@ struct model_source {
 };
 
 struct model {
-    uint32_t steps_max;              /* CB_DUE_PER_ENTRY_MAX, unless a test says otherwise */
+    uint32_t steps_max; /* CB_DUE_PER_ENTRY_MAX, unless a test says otherwise */
+    struct jsm_bounds bounds;
+    struct jsm_quotas quotas;
     uint32_t steps;                  /* left of this entry's */
     struct model_release **releases; /* oldest first */
     uint32_t n_releases;
@@ -176,11 +183,13 @@ struct model {
     uint64_t n_actions[CB_ACTION_END];        /* of all policies that ever were */
     uint64_t n_removed;                       /* jobs that a policy has deleted */
     uint64_t n_absorbed;                      /* puts that got INSERTED and no new job */
+    uint64_t n_rates_forgotten;
     uint64_t n_standbys_kept, n_standbys_run;
     struct model_resend *resends; /* oldest first */
     struct model_standby *standbys;
     uint32_t n_resends, n_standbys;
     const struct model_tube *kept_tube; /* a standby is being put into it */
+    bool is_watching;                   /* while a watch is refused */
     bool is_by_id;                      /* during reserve-job, which no policy holds back */
     /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */
     void (*on_closed_grant)(
@@ -190,6 +199,8 @@ struct model {
     void *on_answer_data;
 };
 
+/* Limits that a few clients reach. Each is lowered with a chance of three in four. */
+struct jsm_bounds model_small_bounds(struct cb_rng *rng);
 struct model *model_create(void);
 void model_destroy(struct model *m);
 void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry);

@@ -236,6 +236,12 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         r.outcome = JSM_USING;
         break;
     case CB_OP_WATCH: {
+        if (!model_may_watch(m, c, q->tube)) {
+            m->is_watching = true;
+            model_answer_plain(m, c, request, JSM_OUT_OF_MEMORY);
+            m->is_watching = false;
+            return;
+        }
         struct model_tube *t = model_tube_make(m, q->tube);
         if (!model_watches(c, t)) {
             PUSH(c->watched, c->n_watched, t);

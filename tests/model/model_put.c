@@ -30,10 +30,13 @@ bool model_has_room(const struct model *m, const struct cb_command *q)
 static bool admit(struct model *m, const struct put *p, uint64_t jobs, uint64_t bytes)
 {
     const struct cb_policy_value *cap = model_cap(m, p->tube, jobs, bytes);
-    if (p->conn == NULL || jobs + bytes == 0 || (fits(m, jobs, bytes) && cap == NULL)) {
+    if (p->conn == NULL || jobs + bytes == 0) {
         return true;
     }
-    if (fits(m, jobs, bytes)) {
+    if (fits(m, jobs, bytes) && !model_has_too_many_tubes(m, p->tube)) {
+        if (cap == NULL) {
+            return true;
+        }
         model_count(m, cap, CB_ACTION_REFUSED);
     }
     model_answer_plain(m, p->conn, p->request, JSM_OUT_OF_MEMORY);
@@ -236,7 +239,8 @@ static void put_deduplicated(struct model *m, struct put *p)
 static void put_resendable(struct model *m, struct put *p, const struct cb_command *q)
 {
     struct model_resend *first = model_find_resend(m, p->conn, q);
-    bool has_room = fits(m, 1, q->body.len) && model_cap(m, p->tube, 1, q->body.len) == NULL;
+    bool has_room = fits(m, 1, q->body.len) && model_cap(m, p->tube, 1, q->body.len) == NULL &&
+                    model_may_stand_by(m, q->body.len);
     bool updates = model_policy(m, p->tube, CB_POLICY_UNIQUE) != NULL &&
                    model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL;
     p->is_tracked = q->op == CB_OP_PUT_TRACKED;

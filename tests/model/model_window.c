@@ -1,5 +1,4 @@
-/* The puts that dedup-window and resend-window remember: one array, searched each time. The limits
- * of the table are left out, because no random log reaches them. */
+/* The puts that dedup-window and resend-window remember: one array, searched each time. */
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
@@ -47,22 +46,125 @@ static bool has_body(const struct model_resend *r, const struct model_tube *t, s
            cb_span_eq(model_span(r->body), body);
 }
 
+/* ---- the limits ---- */
+
+static bool is_valid(const struct model *m, const struct model_resend *r)
+{
+    return m->now < r->until && !r->is_closed;
+}
+
+static void evict(struct model *m, const struct model_resend *r)
+{
+    const struct cb_policy_value *cause = model_policy_in(&m->policies, r->tube, key_of(r));
+    if (r->window != 0 && is_valid(m, r) && cause != NULL) {
+        model_count(m, cause, CB_ACTION_FORGOTTEN);
+    }
+    model_forget(m, r);
+}
+
+static const struct model_resend *first_to_end(const struct model *m)
+{
+    const struct model_resend *first = &m->resends[0];
+    for (uint32_t i = 1; i < m->n_resends; i++) {
+        first = m->resends[i].until < first->until ? &m->resends[i] : first;
+    }
+    return first;
+}
+
+static uint64_t window_size(const struct model *m, uint64_t window)
+{
+    uint64_t n = 0;
+    for (uint32_t i = 0; i < m->n_resends; i++) {
+        n += m->resends[i].window == window;
+    }
+    return n;
+}
+
+/* Returns the oldest put of the largest of the windows that are closed, or else of all. */
+static const struct model_resend *oldest_of_largest(const struct model *m)
+{
+    const struct model_resend *best = &m->resends[0];
+    uint64_t best_size = window_size(m, best->window);
+    for (uint32_t i = 1; i < m->n_resends; i++) {
+        const struct model_resend *r = &m->resends[i];
+        if (r->window == m->resends[i - 1].window || r->is_closed < best->is_closed) {
+            continue;
+        }
+        uint64_t size = window_size(m, r->window);
+        if (r->is_closed > best->is_closed || size > best_size ||
+            (size == best_size && r->window < best->window)) {
+            best = r;
+            best_size = size;
+        }
+    }
+    return best;
+}
+
+static void evict_one(struct model *m)
+{
+    const struct model_resend *first = first_to_end(m);
+    evict(m,
+          m->level < JSM_LEVEL_RECEIPTS || first->until <= m->now ? first : oldest_of_largest(m));
+}
+
+void model_purge_windows(struct model *m)
+{
+    for (uint32_t step = 0; step < m->steps_max; step++) {
+        bool has_invalid = false;
+        for (uint32_t i = 0; i < m->n_resends; i++) {
+            has_invalid |= !is_valid(m, &m->resends[i]);
+        }
+        if (!has_invalid && !model_exceeds(m, JSM_BOUND_REMEMBERED, m->n_resends)) {
+            return;
+        }
+        evict_one(m);
+    }
+}
+
+static void make_room(struct model *m, const struct model_resend *r)
+{
+    const struct model_resend *own = NULL;
+    uint64_t n_open = 0;
+    for (uint32_t i = m->n_resends; i-- > 0;) {
+        n_open += m->resends[i].conn != NULL;
+        own = r->conn != NULL && m->resends[i].conn == r->conn ? &m->resends[i] : own;
+    }
+    if (own != NULL && model_exceeds(m, JSM_BOUND_OPEN_PUTS, n_open + 1)) {
+        evict(m, own);
+    }
+    if (model_exceeds(m, JSM_BOUND_REMEMBERED, m->n_resends + 1)) {
+        evict_one(m);
+    }
+}
+
+static uint64_t window_of(struct model *m, const struct model_resend *r)
+{
+    for (uint32_t i = 0; i < m->n_resends; i++) {
+        const struct model_resend *other = &m->resends[i];
+        if (other->window != 0 && !other->is_closed && other->is_tracked == r->is_tracked &&
+            cb_span_eq(model_span(other->tube), model_span(r->tube))) {
+            return other->window;
+        }
+    }
+    return ++m->last_order;
+}
+
 void model_remember(struct model *m,
                     struct model_resend r,
                     const struct model_tube *t,
                     struct cb_span body)
 {
     for (uint32_t i = m->n_resends; i-- > 0;) {
-        const struct model_resend *old = &m->resends[i];
-        if (old->until <= m->now || (!r.is_tracked && !old->is_tracked && has_body(old, t, body))) {
-            model_forget(m, old);
+        if (!r.is_tracked && !m->resends[i].is_tracked && has_body(&m->resends[i], t, body)) {
+            model_forget(m, &m->resends[i]);
         }
     }
+    make_room(m, &r);
     r.tube = model_copy(model_span(t->name));
     r.body = model_copy(body);
     r.at = m->now;
     r.until = m->now + model_policy(m, t, key_of(&r))->n * CB_NS_PER_S;
-    r.is_old = m->level < JSM_LEVEL_RECEIPTS;
+    r.window = m->level < JSM_LEVEL_RECEIPTS ? 0 : window_of(m, &r);
     PUSH(m->resends, m->n_resends, r);
 }
 
@@ -98,8 +200,8 @@ struct model_resend *model_find_duplicate(struct model *m,
     const struct cb_policy_value *window = model_policy(m, t, CB_POLICY_DEDUP_WINDOW);
     for (uint32_t i = 0; window != NULL && i < m->n_resends; i++) {
         struct model_resend *r = &m->resends[i];
-        if (!r->is_tracked && has_body(r, t, body) && absorbs(m, r, c, t) &&
-            m->now < cb_min(r->until, r->at + window->n * CB_NS_PER_S)) {
+        if (!r->is_tracked && has_body(r, t, body) && absorbs(m, r, c, t) && is_valid(m, r) &&
+            m->now < r->at + window->n * CB_NS_PER_S) {
             return r;
         }
     }
@@ -118,10 +220,14 @@ model_find_resend(struct model *m, const struct model_conn *c, const struct cb_c
     for (uint32_t i = 0; i < m->n_resends; i++) {
         struct model_resend *r = &m->resends[i];
         if (r->is_tracked && has_body(r, c->used, q->body) && r->pri == q->pri &&
-            r->delay == q->delay && r->ttr == q->ttr && m->now < r->until &&
+            r->delay == q->delay && r->ttr == q->ttr &&
             doubt_of(r->conn) > (best != NULL ? doubt_of(best->conn) : 0)) {
             best = r;
         }
+    }
+    if (best != NULL && !is_valid(m, best)) {
+        model_forget(m, best);
+        return model_find_resend(m, c, q);
     }
     if (best == NULL || best->conn == c ||
         (doubt_of(best->conn) == 1 && best->conn->session == c->session)) {
@@ -176,14 +282,22 @@ void model_forget_removed_windows(struct model *m, const struct cb_policies *bef
     bool drops_old = loses_dedup_window(before, &m->policies, before) ||
                      loses_dedup_window(before, &m->policies, &m->policies);
     for (uint32_t i = m->n_resends; m->level >= JSM_LEVEL_RECEIPTS && i-- > 0;) {
-        const struct model_resend *r = &m->resends[i];
-        if (r->is_old ? drops_old : model_policy_in(&m->policies, r->tube, key_of(r)) == NULL) {
-            model_forget(m, r);
-        }
+        struct model_resend *r = &m->resends[i];
+        r->is_closed |=
+            r->window == 0 ? drops_old : model_policy_in(&m->policies, r->tube, key_of(r)) == NULL;
     }
 }
 
 /* ---- the fate of replies ---- */
+
+bool model_may_stand_by(const struct model *m, uint64_t body_len)
+{
+    for (uint32_t i = 0; i < m->n_standbys; i++) {
+        body_len += m->standbys[i].put.body.len;
+    }
+    return !model_exceeds(m, JSM_BOUND_STANDBYS, m->n_standbys + 1) &&
+           !model_exceeds(m, JSM_BOUND_STANDBY_BYTES, body_len);
+}
 
 void model_stand_by(struct model *m, struct model_resend *first)
 {

@@ -24,10 +24,10 @@ void model_touch(struct model *m, uint64_t id)
 
 /* ---- results ---- */
 
-bool model_is_over(const struct model_session *s, uint64_t share)
+bool model_is_over(const struct model *m, const struct model_session *s, uint64_t share)
 {
-    return s->last_result - s->acked > CB_RESULTS_UNACKED_MAX / share ||
-           s->kept_bytes > CB_RESULT_BYTES_UNACKED_MAX / share;
+    return s->last_result - s->acked > m->bounds.max[JSM_BOUND_RESULTS] / share ||
+           s->kept_bytes > m->bounds.max[JSM_BOUND_RESULT_BYTES] / share;
 }
 
 enum { RESULTS_STEP = 1024 };
@@ -43,7 +43,7 @@ void model_answer(struct model *m, struct model_conn *c, struct jsm_result r)
     }
     s->results[kept] = r;
     s->kept_bytes += r.body.len;
-    s->full = s->full || model_is_over(s, 1);
+    s->full = s->full || model_is_over(m, s, 1);
     model_touch(m, s->id);
     if (m->on_answer != NULL) {
         m->on_answer(m->on_answer_data, s->id, &r);
@@ -143,6 +143,7 @@ void model_stop_waiting(struct model *m, struct model_conn *c)
     if (c->waiting) {
         c->waiting = false;
         m->n_waiting--;
+        model_charge_watches(m, c, 1);
     }
 }
 
@@ -179,7 +180,7 @@ void model_make_ready(struct model *m, struct model_job *j)
     j->holder = NULL;
     struct model_conn *c =
         j->tube->unmatched || model_has_gate(m, j->tube) ? NULL : longest_waiter(m, j->tube);
-    if (c != NULL && model_must_queue(m, c)) {
+    if (c != NULL && (model_must_queue(m, c) || (m->steps == 0 && model_watch_steps(m, c) > 0))) {
         j->tube->unmatched = true;
     } else if (c != NULL) {
         model_stop_waiting(m, c);
@@ -222,6 +223,7 @@ void model_match(struct model *m)
         m->steps -= m->steps < MODEL_MATCH_STEPS ? m->steps : MODEL_MATCH_STEPS;
         struct model_job *j = model_best_job(m, c);
         if (model_is_overdue(m, j)) {
+            model_charge_watches(m, c, 1);
             model_expire(m, j->id);
             continue;
         }
@@ -334,6 +336,8 @@ uint32_t model_n_held(const struct model *m, const struct model_conn *c)
 
 void model_conn_leave(struct model *m, struct model_conn *c)
 {
+    model_stop_waiting(m, c);
+    model_charge_watches(m, c, MODEL_CLOSE_WEIGHT);
     while (c->n_watched > 0) {
         model_unwatch(m, c, 0);
     }
@@ -374,7 +378,8 @@ void model_conn_close(struct model *m, struct model_conn *c, uint32_t how)
 {
     model_stop_waiting(m, c);
     model_received(m, c, UINT64_MAX);
-    if (how != 0 && model_n_held(m, c) > m->steps) {
+    if (how != 0 && model_n_held(m, c) > m->steps &&
+        !model_exceeds(m, JSM_BOUND_BLAMED_JOBS, model_n_held(m, c))) {
         give_back_failed(m, c);
     }
     uint32_t n = model_n_held(m, c);

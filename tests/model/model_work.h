@@ -24,7 +24,7 @@ void model_touch(struct model *m, uint64_t session);
 /* Gives the result its number and keeps it; r.body is owned by it from here. */
 void model_answer(struct model *m, struct model_conn *c, struct jsm_result r);
 /* More is unacknowledged than the bound divided by `share`. */
-bool model_is_over(const struct model_session *s, uint64_t share);
+bool model_is_over(const struct model *m, const struct model_session *s, uint64_t share);
 void model_answer_plain(struct model *m,
                         struct model_conn *c,
                         uint64_t request,
@@ -135,6 +135,7 @@ void model_forget(struct model *m, const struct model_resend *r);
 void model_forget_job(struct model *m, uint64_t id, bool only_dedup);
 void model_forget_removed_windows(struct model *m, const struct cb_policies *before);
 void model_note_timeout(struct model *m, const struct model_job *j);
+bool model_may_stand_by(const struct model *m, uint64_t body_len);
 /* Turns `first` into a standby. */
 void model_stand_by(struct model *m, struct model_resend *first);
 void model_run_standby(struct model *m, struct model_standby *s);
@@ -142,6 +143,20 @@ void model_received(struct model *m, const struct model_conn *c, uint64_t positi
 void model_doubt(struct model *m, const struct model_conn *c);
 void model_reattached(struct model *m, const struct model_session *s);
 void model_windows_fini(struct model *m);
+
+void model_purge_windows(struct model *m);
+
+/* model_limits.c */
+/* Returns true if `n` is above the limit or its quota. */
+bool model_exceeds(const struct model *m, enum jsm_bound bound, uint64_t n);
+bool model_may_watch(const struct model *m, const struct model_conn *c, struct cb_span tube);
+/* Returns the steps for one visit of its watches. */
+uint32_t model_watch_steps(const struct model *m, const struct model_conn *c);
+#define MODEL_CLOSE_WEIGHT 8
+void model_charge_watches(struct model *m, const struct model_conn *c, uint32_t times);
+/* Returns true if a put to this tube is refused because too many others have jobs. */
+bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t);
+void model_forget_idle_tubes(struct model *m);
 
 /* What a request or a note does to its connection. */
 void model_conn_command(struct model *m,

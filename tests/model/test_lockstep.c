@@ -23,7 +23,7 @@
 
 #include <cmocka.h>
 
-enum { DEFAULT_SEEDS = 45, DEFAULT_ENTRIES = 700, SHRINK_TRIES = 3000 };
+enum { DEFAULT_SEEDS = 56, DEFAULT_ENTRIES = 700, SHRINK_TRIES = 3000 };
 
 static struct {
     uint64_t seeds, first, entries, profile;
@@ -32,6 +32,7 @@ static struct {
 
 /* Of the seed that runs: steps of an entry. */
 static uint32_t steps;
+static struct jsm_bounds bounds;
 
 /* Mostly few, so that much is left over to the next entries; sometimes as in a node. */
 static uint32_t steps_of(uint64_t seed)
@@ -43,6 +44,7 @@ static uint32_t steps_of(uint64_t seed)
 static struct jsm *with_steps(struct jsm *m)
 {
     jsm_set_steps(m, steps);
+    jsm_set_bounds(m, &bounds);
     return m;
 }
 
@@ -112,6 +114,7 @@ static void run_init(struct run *r)
     *r = (struct run){
         .model = model_create(), .a = with_steps(jsm_create()), .b = with_steps(jsm_create())};
     r->model->steps_max = steps;
+    r->model->bounds = bounds;
     jsm_keep_bodies(r->b, options.kept);
 }
 
@@ -313,6 +316,7 @@ static bool run_seed(uint64_t seed)
     cb_rng_init(&rng, seed);
     options.kept = (uint64_t[]){1, 150, 1000}[seed / lockstep_profile_count % 3];
     steps = steps_of(seed);
+    bounds = seed / lockstep_profile_count % 2 == 1 ? model_small_bounds(&rng) : jsm_default_bounds;
     run_init(&r);
     for (uint64_t i = 0; i < options.entries && good; i++) {
         lockstep_generate(&log, &rng, profile, r.model);

@@ -115,7 +115,12 @@ struct sim_options {
      * that, so only the oracle and the answers are checked. */
     bool has_loads;
     bool has_policies; /* they change what clients see, so the history is not checked either */
-    bool has_apps;     /* applications (sim_app.h) run instead of the random clients */
+    bool draws_small_limits;
+    bool has_small_limits; /* in the state machine; it has policies or applications too */
+    bool has_small_memory; /* the same, and without applications */
+    bool keeps_much;       /* the same, and its policies have long periods */
+    struct jsm_bounds bounds;
+    bool has_apps; /* applications (sim_app.h) run instead of the random clients */
 };
 
 struct sim;
@@ -173,9 +178,10 @@ struct sim_node {
     bool db_is_hung;
     struct core_state_ask backup; /* the next request; its address stands for the call */
     struct sim_put put;
-    uint64_t successor;  /* to which it has sent TimeoutNow in this event; 0: none */
-    uint64_t blind_term; /* in which it let libraft choose a successor */
-    uint64_t status_ns;  /* when its status was last checked */
+    uint64_t successor;                 /* to which it has sent TimeoutNow in this event; 0: none */
+    uint64_t blind_term;                /* in which it let libraft choose a successor */
+    uint64_t status_ns;                 /* when its status was last checked */
+    uint64_t bound_hits[JSM_BOUND_END]; /* of its machine, as last counted */
     bool disk_is_full;
     bool disk_is_low;            /* it has less than SIM_RESERVE_SPACE free */
     bool was_member, was_voter;  /* it was once */
@@ -285,6 +291,7 @@ struct sim {
 void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without);
 void sim_options_use_small_disks(struct sim_options *o);
 void sim_options_use_apps(struct sim_options *o);
+void sim_options_use_small_limits(struct sim_options *o);
 void sim_options_print(const struct sim_options *o);
 const char *sim_fault_name(enum sim_fault f);
 static inline bool sim_has(const struct sim *s, enum sim_fault f)
@@ -362,6 +369,14 @@ void sim_space_applied(struct sim *s, bool is_short);
 void sim_level_applied(struct sim *s, uint32_t level);
 /* After the faults. */
 void sim_space_end(struct sim *s);
+
+/* ---- sim_limits.c ---- */
+
+#define SIM_SMALL_MEMORY (256 * CB_MIB)
+/* For core_env. */
+void sim_limits_scale_memory(void *data, struct jsm_memory *state);
+/* The node has applied these bytes. */
+void sim_limits_applied(struct sim_node *n, struct cb_span bytes, const struct jsm *machine);
 
 /* ---- sim_disk.c ---- */
 

@@ -6,6 +6,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
+#include "model/model.h"
 #include "sim/sim.h"
 #include "sim/sim_delivery.h"
 
@@ -119,7 +120,7 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
     struct sim_answers *a = s->answers;
     s->counters.reserves_ahead += r->outcome == JSM_NO_JOB;
     if (r->outcome == JSM_NO_JOB || r->outcome == JSM_USING || r->outcome == JSM_WATCHING ||
-        r->outcome == JSM_NOT_IGNORED) {
+        r->outcome == JSM_NOT_IGNORED || sim_oracle_model(s->oracle)->is_watching) {
         return;
     }
     if (r->outcome == JSM_RESERVED) {
@@ -392,6 +393,10 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
             first++;
         }
         size_t at = place_of_result(s, r, results, first, n);
+        if (n == 0 && s->options.has_small_memory &&
+            (r->result == HIST_NO_ROOM || r->result == HIST_ERROR)) {
+            continue; /* the proxy has refused a new connection */
+        }
         if (at == n) {
             sim_fail(s, "answer",
                      "connection %u was answered op %d with result %d, which the log "

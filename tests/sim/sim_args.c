@@ -20,6 +20,7 @@ const char sim_args_usage[] =
     "  --policies     every seed sets policies, instead of one in four\n"
     "  --apps         every seed runs applications, instead of about one in four\n"
     "  --small-disks  every seed has small disks and large jobs\n"
+    "  --small-limits every seed has small limits, instead of about one in six\n"
     "  --json FILE    writes what was counted\n"
     "  --stop-at-first ends a series at the first seed that fails\n"
     "  --history FILE what the clients saw (with --seed): for history_check\n"
@@ -36,15 +37,25 @@ static const struct {
     enum kind kind;
     size_t at;
 } table[] = {
-    {"seed", SEED, AT(seed)},         {"first", NUMBER, AT(first)},
-    {"count", NUMBER, AT(count)},     {"seconds", NUMBER, AT(seconds)},
-    {"seeds", TEXT, AT(seeds_file)},  {"jobs", NUMBER, AT(jobs)},
-    {"without", FAULTS, AT(without)}, {"skip", SKIP, AT(skip)},
-    {"cut", NUMBER, AT(cut_ms)},      {"clients", NUMBER, AT(clients)},
-    {"proxies", NUMBER, AT(proxies)}, {"policies", FLAG, AT(has_policies)},
-    {"apps", FLAG, AT(has_apps)},     {"small-disks", FLAG, AT(has_small_disks)},
-    {"json", TEXT, AT(json)},         {"stop-at-first", FLAG, AT(stops_at_first)},
-    {"history", TEXT, AT(history)},   {"here", FLAG, AT(is_here)},
+    {"seed", SEED, AT(seed)},
+    {"first", NUMBER, AT(first)},
+    {"count", NUMBER, AT(count)},
+    {"seconds", NUMBER, AT(seconds)},
+    {"seeds", TEXT, AT(seeds_file)},
+    {"jobs", NUMBER, AT(jobs)},
+    {"without", FAULTS, AT(without)},
+    {"skip", SKIP, AT(skip)},
+    {"cut", NUMBER, AT(cut_ms)},
+    {"clients", NUMBER, AT(clients)},
+    {"proxies", NUMBER, AT(proxies)},
+    {"policies", FLAG, AT(has_policies)},
+    {"apps", FLAG, AT(has_apps)},
+    {"small-disks", FLAG, AT(has_small_disks)},
+    {"json", TEXT, AT(json)},
+    {"stop-at-first", FLAG, AT(stops_at_first)},
+    {"small-limits", FLAG, AT(has_small_limits)},
+    {"history", TEXT, AT(history)},
+    {"here", FLAG, AT(is_here)},
 };
 
 #define OPTIONS (sizeof table / sizeof table[0])

@@ -52,12 +52,16 @@ struct sim_client *sim_client_create(struct sim_client_shared *s,
 struct sim_client *sim_client_create_drain(struct sim_client_shared *s,
                                            const struct sim_client_env *env,
                                            uint32_t conn,
+                                           uint16_t first,
+                                           uint16_t end,
                                            uint64_t quiet_ns,
                                            uint64_t now_ns)
 {
     struct sim_client *c = create(s, env, conn, now_ns);
     c->phase = SC_DRAINS;
     c->wake_ns = UINT64_MAX;
+    c->drain_first = first;
+    c->drain_end = end < SC_TUBES_MAX ? end : SC_TUBES_MAX;
     c->quiet_ns = quiet_ns;
     c->last_ns = now_ns;
     sc_drain_start(c, now_ns);

@@ -36,6 +36,7 @@ struct sim_client_profile {
     uint32_t delayed, with_timeout, reserve_job; /* of the puts, of the reserves */
     uint32_t priorities;                         /* how many different ones */
     uint32_t guessed; /* of the ids it asks for: those that nobody has seen yet */
+    bool hoards;      /* it rarely ignores a tube */
     bool too_big;     /* some of the nonsense are jobs over the server's limit of 65,535 bytes */
 };
 
@@ -90,11 +91,13 @@ void sim_client_closed(struct sim_client *c, uint64_t now_ns);
 
 /* From now on: no new work but what ends what it holds; then it closes. For the end of a run. */
 void sim_client_wind_down(struct sim_client *c, uint64_t now_ns);
-/* A client that drains instead: kicks every tube known to `s`, reserves and deletes until nothing
- * has come for `quiet_ns`, looks at stats once, then closes. */
+/* A client that drains instead: kicks the tubes from `first` below `end` that are known to `s`,
+ * reserves and deletes until nothing has come for `quiet_ns`, looks at stats once, then closes. */
 struct sim_client *sim_client_create_drain(struct sim_client_shared *s,
                                            const struct sim_client_env *env,
                                            uint32_t conn,
+                                           uint16_t first,
+                                           uint16_t end,
                                            uint64_t quiet_ns,
                                            uint64_t now_ns);
 

@@ -142,7 +142,7 @@ read_line(const struct sc_sent *s, struct cb_span line, struct sc_answer *a, uin
 {
     if (s->kind == SC_OTHER) {
         struct form f = {s->expect, SC_TEXT, result_of_other(s->expect)};
-        return line_has_form(line, &f, a, body_len);
+        return line_has_form(line, &f, a, body_len) || line_has_form(line, &errors[0], a, body_len);
     }
     for (unsigned i = 0; i < FORMS_MAX && forms[s->kind][i].word != NULL; i++) {
         if (line_has_form(line, &forms[s->kind][i], a, body_len)) {

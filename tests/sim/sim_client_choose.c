@@ -218,7 +218,7 @@ static void choose_tubes(struct sim_client *c, uint64_t now_ns)
     uint32_t what = below(c, 100);
     if (what < 30) {
         sc_send_tube(c, SC_USE, pick_tube(c), now_ns);
-    } else if (what < 65) {
+    } else if (what < (c->profile.hoards ? 95U : 65U)) {
         sc_send_tube(c, SC_WATCH, pick_tube(c), now_ns);
     } else {
         bool is_watched = cb_rng_chance(&c->rng, 3, 4);

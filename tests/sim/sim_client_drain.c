@@ -27,16 +27,16 @@ static void reserve(struct sim_client *c, uint64_t now_ns)
 /* The next tube that somebody named, from drain_tube on; false at the end. */
 static bool find_named(struct sim_client *c)
 {
-    while (c->drain_tube < SC_TUBES_MAX && !c->shared->tube_named[c->drain_tube]) {
+    while (c->drain_tube < c->drain_end && !c->shared->tube_named[c->drain_tube]) {
         c->drain_tube++;
     }
-    return c->drain_tube < SC_TUBES_MAX;
+    return c->drain_tube < c->drain_end;
 }
 
 void sc_drain_start(struct sim_client *c, uint64_t now_ns)
 {
     c->drain_stage = SC_DRAIN_KICK;
-    c->drain_tube = 0;
+    c->drain_tube = c->drain_first;
     kick_tube(c, now_ns);
 }
 
@@ -64,7 +64,7 @@ static void kicked(struct sim_client *c, uint32_t count, uint64_t now_ns)
         reserve(c, now_ns);
     } else {
         c->drain_stage = SC_DRAIN_WATCH;
-        c->drain_tube = 0;
+        c->drain_tube = c->drain_first;
         watch_next(c, now_ns);
     }
 }

@@ -346,6 +346,9 @@ const char *sc_take_effect(struct sim_client *c,
     if (sc_brings_job(s->kind)) {
         c->n_reserves--;
     }
+    if (a->result == HIST_ERROR && c->shared->has_policies && !c->shared->has_small_limits) {
+        return "an error"; /* no history is checked that would report it */
+    }
     if (a->result == HIST_ERROR || a->result == HIST_NO_ROOM) {
         return NULL; /* nothing was done */
     }

@@ -86,7 +86,8 @@ struct sc_known {
 
 struct sim_client_shared {
     uint64_t flood_bytes;
-    bool has_policies; /* stats-job may have further keys */
+    bool has_policies;     /* stats-job may have further keys */
+    bool has_small_limits; /* watches and connections may be refused */
     bool has_bury_if; /* a bury may be made conditional on its way, and then needs no reservation */
     struct history *history;
     uint64_t tokens; /* given out */
@@ -141,7 +142,8 @@ struct sim_client {
 
     enum sc_drain_stage drain_stage;
     uint16_t drain_tube;
-    bool drain_watches; /* all tubes already */
+    uint16_t drain_first, drain_end; /* the tubes that it drains */
+    bool drain_watches;              /* all tubes already */
     bool drain_burst;
     uint32_t drain_outstanding; /* reserves and deletes without an answer */
     uint64_t quiet_ns;

@@ -1,6 +1,7 @@
 /* Runs a random client (sim_client.h) on a socket: it writes the client's bytes in pieces of any
  * size, wakes the client, and replaces it when its connection ends. */
 #include "common/base/cb_mem.h"
+#include "sim/sim_client_internal.h"
 #include "sim/sim_socket.h"
 
 #define RECONNECT_MAX_NS (500 * CB_NS_PER_MS)
@@ -11,12 +12,14 @@ struct sim_conn {
     struct sim_socket *socket;
     struct sim_client *client; /* NULL: it has closed */
     bool is_half_closed, is_drain;
+    uint16_t first_tube; /* of a drain */
     bool wake_is_due, take_is_due;
     uint64_t wake_ns;
     unsigned events; /* that refer to it */
 };
 
 static void client_look(struct sim_conn *c);
+static void open_drain(struct sim *s, uint16_t first_tube);
 
 static void release(struct sim_conn *c)
 {
@@ -41,7 +44,7 @@ static void client_end(void *user, bool by_proxy)
     sim_client_destroy(c->client);
     c->client = NULL;
     if (c->is_drain && by_proxy) {
-        sim_conn_drain(s); /* it has to come to its end */
+        open_drain(s, c->first_tube); /* it has to come to its end */
     } else {
         sim_at(s, sim_now(s) + sim_between(s, 0, RECONNECT_MAX_NS), reconnect, s);
     }
@@ -174,23 +177,39 @@ void sim_conn_open(struct sim *s)
     struct sim_client_profile profile =
         *sim_client_profile((uint32_t)sim_between(s, 0, sim_client_profile_count - 1));
     profile.too_big = profile.too_big && s->options.job_size_max == CB_JOB_SIZE_DEFAULT;
+    profile.hoards = s->options.has_small_limits && profile.tubes == SC_TUBES_MAX;
     profile.think_ns_max *= s->options.pace;
     c->client = sim_client_create(s->shared, &profile, &env, sim_socket_number(c->socket),
                                   sim_between(s, 0, UINT64_MAX - 1), sim_now(s));
     client_look(c);
 }
 
-void sim_conn_drain(struct sim *s)
+/* With small limits a connection is only sure to get a few watches, and `default` is one. */
+static uint16_t tubes_of_a_drain(const struct sim *s)
+{
+    return (uint16_t)(s->options.has_small_limits ? s->options.bounds.few_watches - 1
+                                                  : SC_TUBES_MAX);
+}
+
+static void open_drain(struct sim *s, uint16_t first_tube)
 {
     struct sim_proxy *p = sim_socket_pick_proxy(s);
     CB_ASSERT(p != NULL);
     struct sim_conn *c = conn_make(s, p);
     const struct sim_client_env env = {.data = c, .broken = broken};
     c->is_drain = true;
+    c->first_tube = first_tube;
     uint64_t quiet = 4 * CB_NS_PER_S + s->options.session_timeout_ns;
-    c->client =
-        sim_client_create_drain(s->shared, &env, sim_socket_number(c->socket), quiet, sim_now(s));
+    c->client = sim_client_create_drain(s->shared, &env, sim_socket_number(c->socket), first_tube,
+                                        first_tube + tubes_of_a_drain(s), quiet, sim_now(s));
     client_look(c);
+}
+
+void sim_conn_drain(struct sim *s)
+{
+    for (uint16_t first = 0; first < SC_TUBES_MAX; first += tubes_of_a_drain(s)) {
+        open_drain(s, first);
+    }
 }
 
 static void wind_down(void *user)

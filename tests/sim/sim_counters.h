@@ -37,6 +37,23 @@
     X(policy_resends, "puts that dedup-window matched")                                            \
     X(policy_refusals, "puts that a full tube refused")                                            \
     X(policy_throttles, "reservations that reached a limit")                                       \
+    X(limit_WATCHES, "times the limit of watches of one connection was reached")                   \
+    X(limit_ALL_WATCHES, "times the limit of watches of all connections was reached")              \
+    X(limit_TUBES, "times the limit of tubes with jobs was reached")                               \
+    X(limit_IDLE_TUBES, "times the limit of idle tubes was reached")                               \
+    X(limit_REMEMBERED, "times the limit of remembered puts was reached")                          \
+    X(limit_OPEN_PUTS, "times the limit of open puts was reached")                                 \
+    X(limit_STANDBYS, "times the limit of standbys was reached")                                   \
+    X(limit_STANDBY_BYTES, "times the limit of bytes of standbys was reached")                     \
+    X(limit_RESULTS, "times the limit of unacknowledged results was reached")                      \
+    X(limit_RESULT_BYTES, "times the limit of bytes of unacknowledged results was reached")        \
+    X(limit_BLAMED_JOBS, "times the limit of jobs that a disconnect is blamed for was reached")    \
+    X(limit_BULK_KICKS, "times the limit of bulk kicks of a tube was reached")                     \
+    X(quota_watches, "entries applied under a quota of watches")                                   \
+    X(quota_remembered, "entries applied under a quota of remembered puts")                        \
+    X(quota_idle_tubes, "entries applied under a quota of idle tubes")                             \
+    X(clients_refused, "entries applied while new clients were refused")                           \
+    X(memory_short, "times that puts were refused for lack of memory")                             \
     X(app_resends, "puts that an application resent")                                              \
     X(app_retries, "jobs that a worker retried by put and delete")                                 \
     X(app_moves, "failed jobs that a console moved by put and delete")                             \

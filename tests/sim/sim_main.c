@@ -107,6 +107,9 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     if (a->has_apps) {
         sim_options_use_apps(&o);
     }
+    if (a->has_small_limits || o.draws_small_limits) {
+        sim_options_use_small_limits(&o);
+    }
     reduce(a, &o);
     if (a->is_verbose) {
         sim_options_print(&o);

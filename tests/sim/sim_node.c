@@ -286,6 +286,7 @@ static void watch(void *data, const struct replica_entry *e, const struct jsm *m
             (unsigned long long)e->term);
     bool is_first = e->index > sim_oracle_index(n->sim->oracle);
     sim_oracle_applied(n->sim->oracle, n->id, e->index, e->term, e->bytes, machine);
+    sim_limits_applied(n, e->bytes, machine);
     if (is_first) {
         sim_clock_stamped(n->sim, e->term, machine);
         sim_space_applied(n->sim, jsm_is_short_of_space(machine));
@@ -312,6 +313,8 @@ static void make_core(struct sim_node *n)
         .session_queue_bytes = n->sim->options.queue_bytes,
         .body_cache = n->sim->options.body_cache,
         .steps = n->sim->options.steps,
+        .bounds = &n->sim->options.bounds,
+        .memory_limit = n->sim->options.has_small_memory ? SIM_SMALL_MEMORY : 0,
         .data_dir = n->dir,
     };
     const struct core_env env = {
@@ -327,6 +330,7 @@ static void make_core(struct sim_node *n)
         .led = led,
         .differs = on_differs,
         .free_space = sim_space_free,
+        .scale_memory = n->sim->options.has_small_memory ? sim_limits_scale_memory : NULL,
         .answer_state = sim_state_answer,
         .die = die,
     };

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "model/model.h"
 #include "sim/sim.h"
 
 static const char *const fault_names[SIM_FAULT_COUNT] = {
@@ -101,11 +102,24 @@ void sim_options_use_apps(struct sim_options *o)
     o->has_policies = o->has_loads = false;
 }
 
+void sim_options_use_small_limits(struct sim_options *o)
+{
+    struct cb_rng rng;
+    cb_rng_init(&rng, ~o->seed);
+    if (!o->has_small_disks) {
+        o->has_small_limits = true;
+        o->has_policies = !o->has_apps; /* the history cannot explain refusals either */
+        o->has_small_memory = !o->has_apps && cb_rng_chance(&rng, 1, 2);
+        o->keeps_much = !o->has_apps && cb_rng_chance(&rng, 1, 2);
+        o->bounds = model_small_bounds(&rng);
+    }
+}
+
 void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
 {
     struct cb_rng rng;
     cb_rng_init(&rng, seed);
-    *o = (struct sim_options){.seed = seed};
+    *o = (struct sim_options){.seed = seed, .bounds = jsm_default_bounds};
     o->drawn = draw_faults(&rng);
     o->faults = o->drawn & ~without;
     draw_cluster(o, &rng);
@@ -134,6 +148,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     if (cb_rng_chance(&rng, 1, 3) && !o->has_policies && !o->has_loads) {
         sim_options_use_apps(o);
     }
+    o->draws_small_limits = (o->has_policies || o->has_apps) && cb_rng_chance(&rng, 1, 3);
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -157,7 +172,10 @@ void sim_options_print(const struct sim_options *o)
             printf(" %s", fault_names[f]);
         }
     }
-    printf("%s%s%s\n", o->faults == 0 ? " none" : "",
+    printf("%s%s%s%s\n", o->faults == 0 ? " none" : "",
+           o->has_small_memory   ? "; small limits and memory"
+           : o->has_small_limits ? "; small limits"
+                                 : "",
            o->has_policies ? "; policies"
            : o->has_apps   ? "; applications"
                            : "",

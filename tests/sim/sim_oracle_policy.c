@@ -22,11 +22,13 @@ static void check_limit(const struct sim_oracle *o,
     }
 }
 
-/* Counts the tube's grants within the period, as long as the policies were the same. */
+/* Counts the tube's grants within the period, as long as the policies were the same and no rate
+ * was forgotten. */
 static uint64_t count_grant(struct sim_oracle *o, const struct model_tube *t, uint64_t period_ns)
 {
     const struct sim_oracle_grant now = {cb_hash(t->name.ptr, t->name.len),
-                                         o->model->policies_version, o->model->now};
+                                         o->model->policies_version + o->model->n_rates_forgotten,
+                                         o->model->now};
     uint64_t n = 0;
     o->grants = cb_realloc(o->grants, (o->n_grants + 1) * sizeof(now));
     o->grants[o->n_grants++] = now;

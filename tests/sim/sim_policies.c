@@ -51,6 +51,17 @@ static struct cb_span tube_name(struct sim *s, uint16_t i)
     return cb_span_str(sc_tube_name(s->shared, i));
 }
 
+/* Random policies change too often to keep many idle tubes or remembered puts. */
+static void encode_long_periods(struct cb_buf *out)
+{
+    const struct cb_policy p = {
+        .pattern = cb_span_str("*"),
+        .values = {[CB_POLICY_RATE] = {.is_set = true, .n = 1000, .second = 30},
+                   [CB_POLICY_DEDUP_WINDOW] = {.is_set = true, .n = 60},
+                   [CB_POLICY_EXPIRE] = {.is_set = true, .n = 3}}};
+    cb_policy_encode(out, &p);
+}
+
 static void fill_random(struct sim *s, struct call *c)
 {
     const struct model *m = sim_oracle_model(s->oracle);
@@ -68,7 +79,9 @@ static void fill_random(struct sim *s, struct call *c)
                                          .note = sim_one_in(s, 4) ? tubes[0] : CB_SPAN_NULL};
         return;
     }
-    if (!s->faults_are_over) {
+    if (!s->faults_are_over && s->options.keeps_much && m->level >= JSM_LEVEL_RECEIPTS) {
+        encode_long_periods(&c->bytes);
+    } else if (!s->faults_are_over) {
         lockstep_policies(&s->rng, tubes, TUBES, (uint32_t)m->level, &c->bytes);
     }
     c->command = (struct cb_command){
@@ -107,6 +120,7 @@ void sim_policies_start(struct sim *s)
 {
     if (s->options.has_policies || s->options.has_apps) {
         s->shared->has_policies = true;
+        s->shared->has_small_limits = s->options.has_small_limits;
         sim_at(s, sim_now(s), on_tick, s);
     }
 }

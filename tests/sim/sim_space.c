@@ -57,7 +57,8 @@ void sim_space_applied(struct sim *s, bool is_short)
     if (is_short && !s->is_short) {
         s->counters.spaces_short++;
         s->refused_since_ns = sim_now(s);
-        if (!any_is_short(s)) {
+        s->counters.memory_short += s->options.has_small_memory && !any_is_short(s);
+        if (!any_is_short(s) && !s->options.has_small_memory) {
             sim_fail(s, "D9", "puts are refused, and no disk was short of space for %u s",
                      (unsigned)(WORD_LATE_NS / CB_NS_PER_S));
         }

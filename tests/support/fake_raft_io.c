@@ -395,7 +395,7 @@ void fake_world_on_vote(struct fake_world *w, fake_vote_hook hook, void *ctx)
 struct fake_world *fake_world_create(uint64_t seed)
 {
     struct fake_world *w = cb_calloc(1, sizeof *w);
-    cb_heap_init(&w->events, event_less);
+    cb_heap_init(&w->events, event_less, NULL);
     cb_rng_init(&w->rng, seed);
     w->heap = (struct raft_heap){
         .data = w,

@@ -23,7 +23,8 @@ static void grow(struct cb_buf *b, size_t len)
 {
     size_t used = cb_buf_len(b);
     size_t cap = b->cap < BUF_CAP_MIN ? BUF_CAP_MIN : b->cap;
-    while (cap - used < len) {
+    /* A queue needs room for half as much again, or each append would copy all of it. */
+    while (cap - used < len + (b->start > 0 ? used / 2 : 0)) {
         CB_ASSERT(cap <= SIZE_MAX / 2);
         cap *= 2;
     }

@@ -45,4 +45,13 @@ bool cb_reader_done(const struct cb_reader *r);
 void cb_store_le(uint8_t *p, uint64_t v, size_t len);
 uint64_t cb_load_le(const uint8_t *p, size_t len);
 
+static inline uint32_t cb_varint_size(uint64_t v)
+{
+    uint32_t size = 1;
+    while ((v >>= 7) != 0) {
+        size++;
+    }
+    return size;
+}
+
 #endif

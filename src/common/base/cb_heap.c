@@ -1,26 +1,28 @@
 #include "common/base/cb_heap.h"
 
 #include "common/base/cb_assert.h"
-#include "common/base/cb_mem.h"
 
 /* Arrays shrink when three quarters are unused, down to this. */
 #define HEAP_CAP_MIN 8u
+/* Most heaps of a tube or a unique key never hold more. */
+#define HEAP_CAP_FIRST 2u
 
-void cb_heap_init(struct cb_heap *h, cb_heap_less_fn less)
+void cb_heap_init(struct cb_heap *h, cb_heap_less_fn less, struct cb_account *account)
 {
-    *h = (struct cb_heap){.less = less};
-}
-
-void cb_heap_fini(struct cb_heap *h)
-{
-    cb_free(h->nodes);
-    *h = (struct cb_heap){.less = h->less};
+    *h = (struct cb_heap){.less = less, .account = account};
 }
 
 static void set_capacity(struct cb_heap *h, uint32_t cap)
 {
-    h->nodes = cb_realloc(h->nodes, (size_t)cap * sizeof(*h->nodes));
+    h->nodes = cb_account_realloc(h->account, h->nodes, h->cap * sizeof(*h->nodes),
+                                  cap * sizeof(*h->nodes));
     h->cap = cap;
+}
+
+void cb_heap_fini(struct cb_heap *h)
+{
+    set_capacity(h, 0);
+    h->len = 0;
 }
 
 static void place(struct cb_heap *h, uint32_t pos, struct cb_heap_node *n)
@@ -80,7 +82,7 @@ void cb_heap_insert(struct cb_heap *h, struct cb_heap_node *n)
     CB_ASSERT(!cb_heap_node_is_in(n));
     CB_ASSERT(h->len < CB_HEAP_NONE / 2);
     if (h->len == h->cap) {
-        set_capacity(h, h->cap == 0 ? HEAP_CAP_MIN : h->cap * 2);
+        set_capacity(h, h->cap == 0 ? HEAP_CAP_FIRST : h->cap * 2);
     }
     place(h, h->len, n);
     h->len++;
@@ -108,4 +110,11 @@ void cb_heap_update(struct cb_heap *h, struct cb_heap_node *n)
     CB_ASSERT(n->pos < h->len && h->nodes[n->pos] == n);
     sift_up(h, n->pos);
     sift_down(h, n->pos);
+}
+
+void cb_heap_rebuild(struct cb_heap *h)
+{
+    for (uint32_t pos = h->len / 2; pos-- > 0;) {
+        sift_down(h, pos);
+    }
 }

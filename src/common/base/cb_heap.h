@@ -11,6 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/base/cb_account.h"
+
 #define CB_HEAP_NONE UINT32_MAX
 
 struct cb_heap_node {
@@ -25,9 +27,12 @@ struct cb_heap {
     uint32_t len;
     uint32_t cap;
     cb_heap_less_fn less;
+    struct cb_account *account;
 };
 
-void cb_heap_init(struct cb_heap *h, cb_heap_less_fn less);
+/* The array is charged to `account`, which may be NULL. */
+void cb_heap_init(struct cb_heap *h, cb_heap_less_fn less, struct cb_account *account);
+/* Leaves it empty and usable. */
 void cb_heap_fini(struct cb_heap *h);
 
 static inline void cb_heap_node_init(struct cb_heap_node *n)
@@ -52,5 +57,7 @@ void cb_heap_insert(struct cb_heap *h, struct cb_heap_node *n);
 void cb_heap_remove(struct cb_heap *h, struct cb_heap_node *n);
 /* To be called after the key of `n`, which is in this heap, has changed. */
 void cb_heap_update(struct cb_heap *h, struct cb_heap_node *n);
+/* To be called after the keys of any number of nodes have changed. O(n). */
+void cb_heap_rebuild(struct cb_heap *h);
 
 #endif

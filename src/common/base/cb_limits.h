@@ -65,6 +65,22 @@
 #define CB_CONNS_PER_SESSION_MAX 1000000
 /* Tubes that one connection watches. They are stored in one record. */
 #define CB_WATCHES_MAX 250000
+/* Watches of all connections. Beyond it no connection gets more than CB_FEW_WATCHES, so that one
+ * faulty client cannot keep workers from their tubes. */
+#define CB_ALL_WATCHES_MAX 2500000
+#define CB_FEW_WATCHES 256
+/* A visit of so many watches costs an entry one step. */
+#define CB_WATCHES_PER_STEP 32
+/* Connections of all proxies that have changed anything. A failover visits each of them. */
+#define CB_CONNECTIONS_MAX 250000
+/* Tubes that exist only for their jobs. Beyond it a put to an empty tube is refused. A change of
+ * the policies visits each tube. */
+#define CB_TUBES_MAX 2000000
+/* Tubes that exist only for their recent grants under a rate. Beyond it some are forgotten. */
+#define CB_IDLE_TUBES_MAX 1000000
+/* Unfinished bulk kicks of one tube; a further one first finishes the smallest. Below feature level
+ * 6 it moves one job. */
+#define CB_BULK_KICKS_MAX 64
 /* Results a session has not acknowledged: beyond it its waiters get no grants (design D3). */
 #define CB_RESULTS_UNACKED_MAX 65536
 #define CB_RESULT_BYTES_UNACKED_MAX (64 * CB_MIB)

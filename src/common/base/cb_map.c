@@ -2,7 +2,6 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_hash.h"
-#include "common/base/cb_mem.h"
 
 #define MAP_CAP_MIN 8u
 /* A table of more slots is not moved at once but a few slots with each change, so that no single
@@ -21,11 +20,16 @@ void cb_map_init(struct cb_map *m)
     *m = (struct cb_map){0};
 }
 
+void cb_map_init_charged(struct cb_map *m, struct cb_account *account)
+{
+    *m = (struct cb_map){.account = account};
+}
+
 void cb_map_fini(struct cb_map *m)
 {
-    cb_free(m->slots);
-    cb_free(m->old);
-    cb_map_init(m);
+    cb_account_free(m->account, m->slots, m->cap * sizeof(*m->slots));
+    cb_account_free(m->account, m->old, m->old_cap * sizeof(*m->old));
+    cb_map_init_charged(m, m->account);
 }
 
 static size_t home(size_t cap, uint64_t key)
@@ -72,7 +76,7 @@ static void move_slots(struct cb_map *m, size_t slots)
         }
     }
     if (m->old_at == m->old_cap) {
-        cb_free(m->old);
+        cb_account_free(m->account, m->old, m->old_cap * sizeof(*m->old));
         m->old = NULL;
     }
 }
@@ -97,7 +101,7 @@ static void rehash(struct cb_map *m, size_t cap)
     m->old = m->slots;
     m->old_cap = m->cap;
     m->old_at = 0;
-    m->slots = cb_calloc(cap, sizeof(*m->slots));
+    m->slots = cb_account_calloc(m->account, cap * sizeof(*m->slots));
     m->cap = cap;
     if (m->old_cap <= MAP_MOVE_AT_ONCE) {
         cb_map_finish_resize(m);

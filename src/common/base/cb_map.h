@@ -11,6 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/base/cb_account.h"
+
 struct cb_map_slot {
     uint64_t key;
     void *value; /* NULL: the slot is free */
@@ -24,9 +26,12 @@ struct cb_map {
     struct cb_map_slot *old; /* NULL: none */
     size_t old_cap;
     size_t old_at; /* all slots below are moved */
+    struct cb_account *account;
 };
 
 void cb_map_init(struct cb_map *m);
+/* The same, and charges its tables to `account`. */
+void cb_map_init_charged(struct cb_map *m, struct cb_account *account);
 void cb_map_fini(struct cb_map *m);
 /* NULL when there is none. */
 void *cb_map_get(const struct cb_map *m, uint64_t key);

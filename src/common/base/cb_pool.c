@@ -18,29 +18,30 @@ struct block {
 
 #define HEADER_SIZE ((sizeof(struct block) + 15) & ~(size_t)15)
 
-void cb_pool_init(struct cb_pool *p, size_t size)
+void cb_pool_init(struct cb_pool *p, size_t size, struct cb_account *account)
 {
     CB_ASSERT(size >= sizeof(void *) && size <= BLOCK_SIZE / 64);
     p->size = (size + 7) & ~(size_t)7;
     p->per_block = (uint32_t)((BLOCK_SIZE - HEADER_SIZE) / p->size);
     p->n_blocks = 0;
+    p->account = account;
     cb_list_init(&p->partial);
     cb_list_init(&p->full);
 }
 
-static void free_all(struct cb_list *blocks)
+static void free_all(const struct cb_pool *p, struct cb_list *blocks)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, blocks)
     {
-        cb_free(CB_CONTAINER(it, struct block, link));
+        cb_account_free(p->account, CB_CONTAINER(it, struct block, link), BLOCK_SIZE);
     }
 }
 
 void cb_pool_fini(struct cb_pool *p)
 {
-    free_all(&p->partial);
-    free_all(&p->full);
-    cb_pool_init(p, p->size);
+    free_all(p, &p->partial);
+    free_all(p, &p->full);
+    cb_pool_init(p, p->size, p->account);
 }
 
 static struct block *new_block(struct cb_pool *p)
@@ -48,6 +49,7 @@ static struct block *new_block(struct cb_pool *p)
     struct block *b = cb_aligned_malloc(BLOCK_SIZE, BLOCK_SIZE);
     *b = (struct block){.n_fresh = p->per_block};
     cb_list_push_front(&p->partial, &b->link);
+    cb_account_charge(p->account, 0, BLOCK_SIZE);
     p->n_blocks++;
     return b;
 }
@@ -86,7 +88,7 @@ void cb_pool_give(struct cb_pool *p, void *object)
     bool has_other = p->partial.next != p->partial.prev;
     if (b->n_used == 0 && has_other) {
         cb_list_remove(&b->link);
-        cb_free(b);
+        cb_account_free(p->account, b, BLOCK_SIZE);
         p->n_blocks--;
     }
 }

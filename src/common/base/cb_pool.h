@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/base/cb_account.h"
 #include "common/base/cb_list.h"
 
 struct cb_pool {
@@ -19,10 +20,12 @@ struct cb_pool {
     struct cb_list partial; /* blocks with a free object */
     struct cb_list full;    /* blocks without one */
     size_t n_blocks;
+    struct cb_account *account;
 };
 
-/* `size` is at most a 64th of a block (1 KiB). */
-void cb_pool_init(struct cb_pool *p, size_t size);
+/* `size` is at most a 64th of a block (1 KiB). The blocks are charged to `account`, which may be
+ * NULL. */
+void cb_pool_init(struct cb_pool *p, size_t size, struct cb_account *account);
 void cb_pool_fini(struct cb_pool *p);
 /* Zeroed. */
 void *cb_pool_take(struct cb_pool *p) __attribute__((returns_nonnull));

@@ -36,6 +36,7 @@ void wire_to_proxy_clear(struct wire_to_proxy *m)
     m->confirmed_seq = 0;
     m->has_attached = false;
     m->attached = (struct wire_attached){0};
+    m->refuses_clients = false;
     m->has_levels = false;
     m->applied_request = 0;
     m->expect = 0;

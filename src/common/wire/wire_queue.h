@@ -225,6 +225,7 @@ struct wire_to_proxy {
     uint64_t confirmed_seq;
     bool has_attached;
     struct wire_attached attached;
+    bool refuses_clients;
     bool has_levels;
     struct wire_levels levels;
     uint64_t applied_request;

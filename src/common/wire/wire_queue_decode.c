@@ -367,6 +367,7 @@ static enum wire_error take_to_proxy(struct wire_to_proxy *m, const Coolbeans__V
     if (p->attached != NULL) {
         set_attached(m, p->attached);
     }
+    m->refuses_clients = p->refuses_clients;
     if (p->levels != NULL) {
         e = set_levels(m, p->levels);
     }

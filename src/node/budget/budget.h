@@ -10,9 +10,11 @@
 #define CB_NODE_BUDGET_BUDGET_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/cb_limits.h"
+#include "node/jsm/jsm_limits.h"
 
 /* A size that is unknown or has no limit. */
 #define BUDGET_UNLIMITED UINT64_MAX
@@ -20,7 +22,6 @@
 /* The contents of the queue. */
 struct budget_queue {
     uint64_t jobs, tubes, body_bytes;
-    uint64_t extras;  /* jobs with optional fields */
     uint64_t resends; /* puts that dedup-window remembers; they outlive their jobs */
 };
 
@@ -32,7 +33,7 @@ struct budget_queue {
 /* Limits in bytes. */
 struct budget_memory {
     uint64_t total;
-    uint64_t jobs;          /* for budget_queue_memory; puts are refused beyond it */
+    uint64_t jobs;          /* for budget_memory_used; puts are refused beyond it */
     uint64_t body_cache;    /* 0: all bodies stay in memory and count as `jobs` */
     uint64_t fetched;       /* bodies that were read from disk to be sent */
     uint64_t dirty;         /* changes that the database has not committed */
@@ -43,9 +44,27 @@ struct budget_memory {
 
 /* Returns the limits for a process that may use `total` bytes. */
 struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache);
-/* Returns the memory that the queue is charged on a member whose limit for jobs is `limit`. An
- * empty queue is charged at most 3/4 of it. BUDGET_UNLIMITED gives an upper estimate. */
-uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies, uint64_t limit);
+
+/* A member's `jobs`, or 0 if it does not report that, and whether its body cache is 0. */
+struct budget_member {
+    uint64_t limit;
+    bool keeps_bodies;
+};
+
+/* Returns the memory that a state, as one member has counted it, is charged on `member`. */
+uint64_t budget_memory_used(const struct jsm_memory *state, struct budget_member member);
+
+/* What keeps the state that workers cannot free within a member's memory. */
+struct budget_kept {
+    struct jsm_quotas quotas;
+    bool refuses_clients;  /* new connections and watches */
+    uint64_t client_bytes; /* until it does */
+};
+
+/* Returns the strictest limits that any of `n` members needs. A quota is 0 while it is far from
+ * being reached. */
+struct budget_kept
+budget_limit_kept(const struct jsm_memory *state, const struct budget_member *members, size_t n);
 /* Returns true if a member whose limit for jobs is `limit` cannot take more. */
 bool budget_is_memory_low(uint64_t used, uint64_t limit, bool was_low);
 

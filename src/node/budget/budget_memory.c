@@ -4,16 +4,14 @@
 
 /* Libraries, threads, and the buffers that the largest jobs pass through. */
 #define PROCESS_BYTES (64 * CB_MIB)
-/* A job with its index entries, and a body too small to evict. */
-#define JOB_BYTES 320
-/* Optional fields with a unique key and its index entry. A remembered put takes less. */
-#define EXTRA_BYTES 224
-/* A tube with its first index block. */
-#define TUBE_BYTES 2048
+/* Of those buffers, the part that is idle while puts are refused. */
+#define PUT_BUFFER_BYTES (32 * CB_MIB)
 #define BODY_CACHE_MAX (256 * CB_MIB)
 #define LOG_MIN (12 * CB_MIB)
 /* An uncommitted body exists in the state machine, in the batch and in LMDB's dirty pages. */
 #define DIRTY_COPIES 3
+/* A connection with a tube of its own. No `use` is refused, so each must have room for that. */
+#define CONNECTION_BYTES (2 * CB_KIB)
 
 struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache)
 {
@@ -30,24 +28,104 @@ struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache)
     /* The log exceeds its limit by a third while a snapshot waits for the disk. */
     uint64_t fixed =
         PROCESS_BYTES + m.body_cache + m.fetched + DIRTY_COPIES * m.dirty + m.log + m.log / 3;
-    /* A follower that fetches the state holds two states for a moment. A leader never does, so it
-     * can use part of the second half for the log. */
-    m.jobs = cb_max(cb_excess(total, fixed) / 2, total / 16);
+    /* The state still grows once puts are refused: by an eighth for connections, and by up to a
+     * third if every job fails and gets its optional fields. */
+    uint64_t state = cb_excess(total, fixed);
+    m.jobs = cb_max(cb_min(state / 8 * 7, (state + PUT_BUFFER_BYTES) / 10 * 7), total / 16);
     m.pinned_log = m.jobs / 4;
     return m;
 }
 
-uint64_t budget_queue_memory(struct budget_queue queue, bool keeps_bodies, uint64_t limit)
+/* All shares below are sixteenths of a member's limit. */
+enum {
+    /* Each kind of kept state can always have this much, whatever the others take. The share of
+     * connections is not charged, so workers can connect to a full cluster. */
+    SHARE_OWN = 1,
+    SHARE_OWN_CLIENTS = 2,
+    /* Beyond that, a kind may grow until all kept state has this much. A flood of watches stops
+     * before it can keep other clients out, and no flood leaves an empty queue without room. */
+    SHARE_WATCHES = 8,
+    SHARE_POLICIES = 10,
+    SHARE_CLIENTS = 12,
+    SHARE_ALL = 16,
+};
+
+static uint64_t share(struct budget_member member, unsigned sixteenths)
 {
-    /* Workers cannot free remembered puts, so these alone must never refuse puts. CB_RESENDS_MAX
-     * bounds the part that is not charged. */
-    uint64_t resends = cb_min(queue.resends * EXTRA_BYTES, limit / 4 * 3);
-    /* Refusing puts would not remove the tubes that connections alone keep alive. */
-    return queue.jobs * JOB_BYTES + queue.extras * EXTRA_BYTES + resends +
-           cb_min(queue.tubes, queue.jobs) * TUBE_BYTES + (keeps_bodies ? queue.body_bytes : 0);
+    return member.limit / SHARE_ALL * sixteenths;
+}
+
+static uint64_t job_bytes(const struct jsm_memory *s, struct budget_member member)
+{
+    return s->jobs - s->cached_bodies + (member.keeps_bodies ? s->large_bodies : 0);
+}
+
+uint64_t budget_memory_used(const struct jsm_memory *s, struct budget_member member)
+{
+    return job_bytes(s, member) + s->remembered.bytes + s->idle_tubes.bytes +
+           cb_excess(s->watches.bytes, share(member, SHARE_OWN));
 }
 
 bool budget_is_memory_low(uint64_t used, uint64_t limit, bool was_low)
 {
     return used >= (was_low ? limit - limit / 16 : limit);
+}
+
+/* Returns how many objects of their present mean size fit into `allowed` bytes. */
+static uint64_t quota_of(struct jsm_kept_use use, uint64_t allowed)
+{
+    if (use.bytes < allowed / 4 * 3 || use.count == 0) {
+        return 0;
+    }
+    return cb_max(allowed / cb_max(use.bytes / use.count, 1), 1);
+}
+
+static uint64_t
+policy_bytes_max(struct jsm_kept_use use, uint64_t kept, struct budget_member member)
+{
+    return cb_max(cb_excess(share(member, SHARE_POLICIES), kept - use.bytes),
+                  share(member, SHARE_OWN));
+}
+
+/* Unlike the state of policies, connections grow without puts, so the jobs limit them too. */
+static uint64_t connection_bytes_max(const struct jsm_memory *s,
+                                     struct budget_member member,
+                                     unsigned own,
+                                     unsigned all_kept)
+{
+    uint64_t policies = s->remembered.bytes + s->idle_tubes.bytes;
+    uint64_t unused = cb_excess(member.limit, job_bytes(s, member) + policies);
+    return cb_clamp(cb_excess(share(member, all_kept), policies), share(member, own),
+                    share(member, own) + unused);
+}
+
+struct budget_kept
+budget_limit_kept(const struct jsm_memory *s, const struct budget_member *members, size_t n)
+{
+    uint64_t kept = s->watches.bytes + s->remembered.bytes + s->idle_tubes.bytes;
+    uint64_t watches = BUDGET_UNLIMITED;
+    uint64_t clients = BUDGET_UNLIMITED;
+    uint64_t remembered = BUDGET_UNLIMITED;
+    uint64_t idle_tubes = BUDGET_UNLIMITED;
+    uint64_t connections = CB_CONNECTIONS_MAX;
+    for (const struct budget_member *m = members; m < members + n; m++) {
+        if (m->limit != 0) {
+            watches = cb_min(watches, connection_bytes_max(s, *m, SHARE_OWN, SHARE_WATCHES));
+            clients =
+                cb_min(clients, connection_bytes_max(s, *m, SHARE_OWN_CLIENTS, SHARE_CLIENTS));
+            remembered = cb_min(remembered, policy_bytes_max(s->remembered, kept, *m));
+            idle_tubes = cb_min(idle_tubes, policy_bytes_max(s->idle_tubes, kept, *m));
+            connections = cb_min(connections, m->limit / CONNECTION_BYTES);
+        }
+    }
+    /* Connections with few watches can exceed CB_ALL_WATCHES_MAX. */
+    bool has_too_many = s->n_connections >= connections ||
+                        s->watches.count >= CB_ALL_WATCHES_MAX + CB_ALL_WATCHES_MAX / 4;
+    return (struct budget_kept){
+        .quotas = {.watches = quota_of(s->watches, watches),
+                   .remembered = quota_of(s->remembered, remembered),
+                   .idle_tubes = quota_of(s->idle_tubes, idle_tubes)},
+        .refuses_clients = has_too_many || s->watches.bytes >= clients,
+        .client_bytes = cb_excess(clients, s->watches.bytes),
+    };
 }

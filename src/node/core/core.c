@@ -23,6 +23,9 @@ struct jsm *core_make_machine(const struct core *c)
 {
     struct jsm *m = jsm_create();
     jsm_keep_bodies(m, c->memory.body_cache);
+    if (c->config.bounds != NULL) {
+        jsm_set_bounds(m, c->config.bounds);
+    }
     if (c->config.steps != 0) {
         jsm_set_steps(m, c->config.steps);
     }
@@ -95,7 +98,6 @@ core_create(const struct core_config *config, const struct core_env *env, struct
     c->store = store;
     cb_list_init(&c->copies);
     c->copy_number = cb_clock_boottime_ns(env->clock); /* none of a process before this one */
-    cb_list_init(&c->graves);
     core_take_members(c, config->members, config->n_members);
     entry_decoder_init(&c->decoder);
     core_bodies_init(c);

@@ -121,6 +121,8 @@ struct core_env {
     void (*set_timer)(void *data, enum core_timer which, uint64_t at_ns);
     /* `run(arg)` on another thread, then `done(arg)` on the loop. */
     void (*work)(void *data, void (*run)(void *arg), void (*done)(void *arg), void *arg);
+    /* NULL, or lets a simulation reach the limits of memory with a small state. */
+    void (*scale_memory)(void *data, struct jsm_memory *state);
     /* As in proposer_env. */
     void (*stream_send)(void *data, void *owner, const struct wire_to_proxy *message);
     bool (*stream_can_send)(void *data, void *owner);
@@ -158,7 +160,8 @@ struct core_config {
     size_t state_part_size;     /* 0: CB_STATE_PART_SIZE, which is the most */
     size_t session_queue_bytes; /* as the proposer's */
     uint32_t steps;             /* as jsm_set_steps; 0: as in a daemon */
-    const char *data_dir;       /* for sentences alone; lives as long as the core */
+    const struct jsm_bounds *bounds; /* NULL: as in a daemon; lives as long as the core */
+    const char *data_dir;            /* for sentences alone; lives as long as the core */
 };
 
 /* Loads the machine from the store, which the caller opened and closes after core_destroy; ends the
@@ -213,6 +216,8 @@ uint64_t core_disk_delay_ms(const struct core *c);
 const struct budget_memory *core_memory_budget(const struct core *c);
 /* Returns the memory left for jobs. */
 uint64_t core_memory_free(const struct core *c);
+/* Whether this member leads, and has no memory for more connections or watches. */
+bool core_refuses_clients(const struct core *c);
 /* Returns an estimate of the memory that jobs, caches and the log use now. */
 uint64_t core_memory_in_use(const struct core *c);
 

@@ -100,18 +100,6 @@ void core_bodies_applied(struct core *c)
     }
 }
 
-void core_bodies_make_room(struct core *c)
-{
-    drop_list(&c->bodies, &c->bodies.here);
-    if (c->memory.body_cache == 0) {
-        return;
-    }
-    jsm_keep_bodies(c->machine, 1);
-    if (!c->flushes.is_committing) { /* else once that is durable */
-        jsm_shed_bodies(c->machine);
-    }
-}
-
 void core_bodies_reset(struct core *c)
 {
     struct core_bodies *s = &c->bodies;
@@ -287,7 +275,7 @@ core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_s
         }
         core_die(c,
                  "the body of job %" PRIu64 " has %zu bytes in %s/state, but was put with %" PRIu32
-                 ": the disk or the memory is faulty. %s",
+                 ". The stored state is corrupt. %s",
                  ask->job, cb_buf_len(&b->bytes), c->config.data_dir, ask->len,
                  cb_recovery_advice());
     }
@@ -301,7 +289,7 @@ core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_s
     if (ask->is_kept) {
         core_die(c,
                  "the body of job %" PRIu64 " is missing in %s/state, although an unacknowledged "
-                 "result needs it: the disk or the memory is faulty. %s",
+                 "result needs it. The stored state is corrupt. %s",
                  ask->job, c->config.data_dir, cb_recovery_advice());
     }
     return PROPOSER_BODY_GONE; /* for ever: ids are not used again */

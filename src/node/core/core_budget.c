@@ -6,7 +6,6 @@ struct budget_queue core_queue(const struct core *c)
     return (struct budget_queue){.jobs = jsm_job_count(c->machine),
                                  .tubes = jsm_read_tube_count(c->machine),
                                  .body_bytes = jsm_body_bytes(c->machine),
-                                 .extras = jsm_read_extras_count(c->machine),
                                  .resends = jsm_read_resend_count(c->machine)};
 }
 
@@ -38,24 +37,53 @@ const struct budget_memory *core_memory_budget(const struct core *c)
     return &c->memory;
 }
 
+static struct jsm_memory state_memory(const struct core *c)
+{
+    struct jsm_memory state = jsm_read_memory(c->machine);
+    if (c->env.scale_memory != NULL) {
+        c->env.scale_memory(c->env.data, &state);
+    }
+    return state;
+}
+
+uint64_t core_memory_used(const struct core *c, struct budget_member member)
+{
+    const struct jsm_memory state = state_memory(c);
+    return budget_memory_used(&state, member);
+}
+
 uint64_t core_memory_free(const struct core *c)
 {
-    return cb_excess(c->memory.jobs,
-                     budget_queue_memory(core_queue(c), c->memory.body_cache == 0, c->memory.jobs));
+    const struct budget_member self = {c->memory.jobs, c->memory.body_cache == 0};
+    return cb_excess(self.limit, core_memory_used(c, self));
+}
+
+void core_memory_limit_kept(struct core *c, const struct budget_member *members, size_t n)
+{
+    const struct jsm_memory state = state_memory(c);
+    const struct budget_kept kept = budget_limit_kept(&state, members, n);
+    proposer_limit_kept(c->proposer, &kept);
+}
+
+bool core_refuses_clients(const struct core *c)
+{
+    return c->view.role == REPLICA_LEADER && proposer_refuses_clients(c->proposer);
 }
 
 uint64_t core_memory_in_use(const struct core *c)
 {
-    return budget_queue_memory(core_queue(c), false, BUDGET_UNLIMITED) +
-           jsm_body_use(c->machine).resident_bytes + c->bodies.here_bytes +
-           store_pending_bytes(c->store) + (c->replica != NULL ? replica_log_bytes(c->replica) : 0);
+    const struct jsm_memory state = state_memory(c);
+    return jsm_memory_total(&state) + c->bodies.here_bytes + store_pending_bytes(c->store) +
+           (c->replica != NULL ? replica_log_bytes(c->replica) : 0);
 }
 
 void core_budget_check(struct core *c)
 {
     const struct budget_disk disk = core_disk(c);
     const struct budget_log log = budget_log(&disk, &c->memory);
-    replica_limit_log(c->replica, log.bytes, log.pinned_bytes);
+    /* The log for a member that fetches the state uses memory that jobs have left. */
+    uint64_t unused = core_memory_free(c) + c->memory.jobs / 8;
+    replica_limit_log(c->replica, log.bytes, cb_min(log.pinned_bytes, unused));
     c->flushes.changes_max = budget_changes(&disk, &c->memory);
     core_copy_check_space(c, budget_free(&disk));
     core_compact_check(c, &disk);

@@ -144,7 +144,8 @@ static uint64_t due_ns(const struct core *c)
 void core_flush_turn(struct core *c)
 {
     struct core_flushes *s = &c->flushes;
-    if (s->is_committing || (s->applied.index == s->durable.index && !s->is_redated)) {
+    if (s->is_committing || s->is_suspended ||
+        (s->applied.index == s->durable.index && !s->is_redated)) {
         return;
     }
     uint64_t due = due_ns(c);
@@ -199,6 +200,7 @@ void core_flush_swapped(struct core *c)
      * never early (design D2). */
     s->applied.wall_ns = cb_clock_wall_ns(c->env.clock);
     s->is_committing = false;
+    s->is_suspended = false;
     s->since_ns = 0;
     core_digest_swapped(c);
     replica_durable(c->replica, s->durable.index);
@@ -206,7 +208,7 @@ void core_flush_swapped(struct core *c)
 
 void core_commit_rest(struct core *c)
 {
-    if (c->flushes.applied.index != c->flushes.durable.index) {
+    if (c->flushes.applied.index != c->flushes.durable.index && !c->flushes.is_suspended) {
         commit(c);
     }
 }

@@ -51,6 +51,7 @@ struct core_install {
     bool is_whole;
 
     bool is_loading; /* the worker has what follows */
+    struct jsm *old_machine;
     struct jsm *machine;
     struct store_meta meta;
     enum store_result result;
@@ -68,7 +69,9 @@ static bool load_record(void *data, struct cb_span key, struct cb_span value)
 static void load_state(void *arg)
 {
     struct core_install *in = arg;
-    cb_mem_give_back(); /* the bodies of the old machine */
+    jsm_destroy(in->old_machine);
+    in->old_machine = NULL;
+    cb_mem_give_back();
     in->machine = core_make_machine(in->c);
     in->result = store_load_incoming(in->c->store, load_record, in, &in->meta, &in->err);
     in->is_sound = in->result == STORE_OK && jsm_load_done(in->machine) == JSM_LOAD_OK &&
@@ -97,6 +100,21 @@ static void on_loaded(void *arg)
     cb_log(CB_LOG_INFO, "install.loaded", "index=%" PRIu64, in->meta.index);
     replica_install_done(c->replica,
                          (struct replica_mark){.index = in->meta.index, .term = in->meta.term});
+}
+
+/* Two states would not fit into memory, so the old one goes first. Its database stays until the new
+ * one is verified, and the log still has the changes that were not flushed. If the new state is not
+ * sound, the node exits and loads the old one at its next start. */
+static void begin_load(struct core_install *in)
+{
+    struct core *c = in->c;
+    in->is_loading = true;
+    in->old_machine = c->machine;
+    c->machine = jsm_create_summary(in->old_machine);
+    c->flushes.is_suspended = true;
+    proposer_set_machine(c->proposer, c->machine);
+    core_bodies_reset(c);
+    c->env.work(c->env.data, load_state, on_loaded, in);
 }
 
 /* ---- asking ---- */
@@ -244,9 +262,7 @@ static void on_fed(void *arg)
                  in->err.text);
     }
     if (in->is_whole) {
-        in->is_loading = true;
-        core_bodies_make_room(c);
-        c->env.work(c->env.data, load_state, on_loaded, in);
+        begin_load(in);
     } else if (in->is_last) {
         fail(in, "the transfer is incomplete", RETRY_FULL_NS);
     } else if (!in->is_anew) {
@@ -395,48 +411,16 @@ void core_install_turn(struct core *c)
                          (struct replica_mark){.index = s->applied.index, .term = s->applied.term});
 }
 
-/* ---- the machine that was replaced ---- */
-
-struct grave {
-    struct cb_list link; /* in core.graves */
-    struct jsm *machine; /* NULL: gone */
-};
-
-static void free_machine(void *arg)
-{
-    struct grave *g = arg;
-    jsm_destroy(g->machine);
-    g->machine = NULL;
-    cb_mem_give_back();
-}
-
-static void on_freed(void *arg)
-{
-    struct grave *g = arg;
-    cb_list_remove(&g->link);
-    cb_free(g);
-}
-
-/* Millions of jobs take a while. */
-static void destroy_machine(struct core *c, struct jsm *machine)
-{
-    struct grave *g = cb_calloc(1, sizeof(*g));
-    g->machine = machine;
-    cb_list_push_back(&c->graves, &g->link);
-    c->env.work(c->env.data, free_machine, on_freed, g);
-}
-
 static void swap(struct core *c, struct core_install *in)
 {
     struct store_error err;
     if (store_swap(c->store, &err) != STORE_OK) {
         core_die(c, "%s", err.text); /* the next start goes on with the swap */
     }
-    struct jsm *old = c->machine;
+    struct jsm *summary = c->machine;
     c->machine = in->machine;
     proposer_set_machine(c->proposer, c->machine);
-    destroy_machine(c, old);
-    core_bodies_reset(c);
+    jsm_destroy(summary);
     core_flush_swapped(c);
     cb_log(CB_LOG_INFO, "install.done", "index=%" PRIu64, c->flushes.durable.index);
     if (c->watch != NULL) {
@@ -475,13 +459,8 @@ bool core_install_waits_for_room(const struct core *c)
 void core_install_drop_all(struct core *c)
 {
     if (c->install != NULL) {
+        jsm_destroy(c->install->old_machine);
         jsm_destroy(c->install->machine);
         free_install(c->install);
-    }
-    CB_LIST_FOREACH_SAFE(it, tmp, &c->graves)
-    {
-        struct grave *g = CB_CONTAINER(it, struct grave, link);
-        jsm_destroy(g->machine);
-        cb_free(g);
     }
 }

@@ -23,7 +23,8 @@ struct core_flushes {
     struct store_meta committing; /* on its way */
     struct store_meta durable;
     bool is_committing;
-    bool is_redated;      /* applied.wall_ns was corrected since the last commit began */
+    bool is_suspended; /* the machine is only a summary, until another member's state is loaded */
+    bool is_redated;   /* applied.wall_ns was corrected since the last commit began */
     uint64_t changes_max; /* budget_changes */
     uint64_t timer_ns;    /* of CORE_TIMER_FLUSH; 0: it is not set */
     uint64_t wanted;      /* index that must become durable soon */
@@ -117,7 +118,6 @@ struct core {
     uint64_t copy_number;         /* of the last one */
     bool is_stopped;              /* core_state_stop */
     struct core_install *install; /* the state of another member, on its way in */
-    struct cb_list graves;        /* struct grave: machines that are being destroyed */
     core_watch_fn watch;
     void *watch_data;
 };
@@ -173,10 +173,7 @@ core_bodies_get(struct core *c, const struct proposer_body_ask *ask, struct cb_s
 void core_bodies_turn(struct core *c);
 /* Forgets the fetched bodies that the last entry has replaced. */
 void core_bodies_applied(struct core *c);
-/* Another machine is going to be loaded beside the present one, which nobody is served from: if
- * there is a bound, its bodies leave. */
-void core_bodies_make_room(struct core *c);
-/* The store has another member's state now. */
+/* Forgets all bodies, because another member's state replaces this one. */
 void core_bodies_reset(struct core *c);
 /* Frees the fetched bodies once no fetch has run for a while. */
 void core_bodies_expire(struct core *c);
@@ -202,6 +199,10 @@ void core_monitor_timer_fired(struct core *c);
 /* ---- core_budget.c, core_compact.c ---- */
 
 struct budget_queue core_queue(const struct core *c);
+/* Returns the memory that the state is charged on `member`. */
+uint64_t core_memory_used(const struct core *c, struct budget_member member);
+/* Tells the proposer the limits that keep connections and policies within the members' memory. */
+void core_memory_limit_kept(struct core *c, const struct budget_member *members, size_t n);
 void core_budget_check(struct core *c);
 void core_compact_check(struct core *c, const struct budget_disk *disk);
 /* Requests a compaction if one is possible, would help, and does not follow another at once. */

@@ -233,6 +233,16 @@ static void log_space(bool is_short)
     }
 }
 
+static void log_clients(bool are_refused)
+{
+    if (are_refused) {
+        cb_log(CB_LOG_ERROR, "clients.refused",
+               "err=\"too many connections or watches; new ones get OUT_OF_MEMORY\"");
+    } else {
+        cb_log(CB_LOG_INFO, "clients.accepted", "msg=\"new connections are accepted again\"");
+    }
+}
+
 static void on_log(void *data, enum proposer_log what, const char *text, uint64_t number)
 {
     (void)data;
@@ -252,6 +262,9 @@ static void on_log(void *data, enum proposer_log what, const char *text, uint64_
         return;
     case PROPOSER_LOG_PUTS_REFUSED:
         log_space(number != 0);
+        return;
+    case PROPOSER_LOG_CLIENTS_REFUSED:
+        log_clients(number != 0);
         return;
     case PROPOSER_LOG_LEVEL:
         cb_log(CB_LOG_INFO, "cluster.level", "level=%" PRIu64, number);

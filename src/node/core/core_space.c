@@ -18,6 +18,11 @@ static bool is_current(const struct core *c)
     return c->view.role == REPLICA_LEADER && c->health.led_term == c->view.term;
 }
 
+static struct budget_member member_of(const struct health_row *row)
+{
+    return (struct budget_member){row->report.job_memory, row->report.keeps_bodies};
+}
+
 static void evaluate(const struct core *c, struct health_row *row, struct budget_queue queue)
 {
     struct health_space *v = &row->space;
@@ -33,7 +38,7 @@ static void evaluate(const struct core *c, struct health_row *row, struct budget
         cb_log(was_low ? CB_LOG_INFO : CB_LOG_WARN, was_low ? "space.room" : "space.low",
                "member=%" PRIu64 " free_mib=%" PRIu64, row->progress.id, v->free / CB_MIB);
     }
-    uint64_t used = budget_queue_memory(queue, row->report.keeps_bodies, row->report.job_memory);
+    uint64_t used = core_memory_used(c, member_of(row));
     bool lacks_memory = row->report.job_memory != 0 &&
                         budget_is_memory_low(used, row->report.job_memory, v->lacks_memory);
     if (lacks_memory != v->lacks_memory) {
@@ -57,6 +62,8 @@ void core_space_decide(struct core *c)
     size_t with_space = 0;
     size_t low = 0;
     size_t unknown = 0;
+    struct budget_member members[CB_CLUSTER_NODES_MAX];
+    size_t n_members = 0;
     c->lacks_memory = 0;
     for (struct health_row *row = t->rows; row < t->rows + t->n; row++) {
         voters += row->progress.role == REPLICA_VOTER;
@@ -69,10 +76,12 @@ void core_space_decide(struct core *c)
             continue;
         }
         evaluate(c, row, queue);
+        members[n_members++] = member_of(row);
         low += row->space.free < row->space.wanted;
         with_space += health_verdict(t, row).can_store;
         c->lacks_memory = row->space.lacks_memory ? row->progress.id : c->lacks_memory;
     }
+    core_memory_limit_kept(c, members, n_members);
     size_t quorum = voters / 2 + 1;
     if (c->lacks_memory != 0 || (low > 0 && with_space + unknown < quorum)) {
         proposer_short_of_space(c->proposer, true);

@@ -66,6 +66,11 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
         cb_put_varint(out, item->number);
         cb_command_encode(out, &item->command);
         break;
+    case JSM_ITEM_QUOTAS:
+        cb_put_varint(out, item->quotas.watches);
+        cb_put_varint(out, item->quotas.remembered);
+        cb_put_varint(out, item->quotas.idle_tubes);
+        break;
     case JSM_ITEM_LIMITS:
         cb_put_varint(out, item->limits.jobs);
         cb_put_varint(out, item->limits.bytes);

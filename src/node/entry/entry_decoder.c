@@ -98,6 +98,11 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
         item->number = get_id(r);
         get_command(r, CB_ROLE_CLIENT, &item->command);
         break;
+    case JSM_ITEM_QUOTAS:
+        item->quotas.watches = cb_get_varint(r);
+        item->quotas.remembered = cb_get_varint(r);
+        item->quotas.idle_tubes = cb_get_varint(r);
+        break;
     case JSM_ITEM_LIMITS:
         item->limits.jobs = cb_get_varint(r);
         item->limits.bytes = cb_get_varint(r);

@@ -11,27 +11,48 @@ struct jsm *jsm_create(void)
     m->next_job_id = 1;
     m->next_tube_id = 1;
     m->next_seq = 1;
-    cb_map_init(&m->jobs);
-    cb_pool_init(&m->job_pool, sizeof(struct jsm_job));
+    m->steps_max = CB_DUE_PER_ENTRY_MAX;
+    m->bounds = jsm_default_bounds;
+    m->level = JSM_LEVEL_FIRST;
+    struct cb_account *memory = &m->memory.jobs;
+    cb_map_init_charged(&m->jobs, memory);
+    cb_pool_init(&m->job_pool, sizeof(struct jsm_job), memory);
     jsm_bodies_init(m);
-    cb_map_init(&m->tubes_by_id);
-    cb_map_init(&m->sessions_by_id);
-    cb_map_init(&m->loading_bodies);
+    jsm_tubes_init(m);
+    cb_map_init_charged(&m->sessions_by_id, memory);
+    cb_map_init_charged(&m->loading_bodies, memory);
     cb_list_init(&m->sessions);
     cb_list_init(&m->ended);
     cb_list_init(&m->sources);
-    cb_map_init(&m->sources_by_token);
-    cb_heap_init(&m->due, jsm_timer_less);
-    m->steps_max = CB_DUE_PER_ENTRY_MAX;
-    m->level = JSM_LEVEL_FIRST;
-    cb_heap_init(&m->unmatched, jsm_unmatched_less);
-    cb_heap_init(&m->handbacks, jsm_handback_less);
-    cb_heap_init(&m->settling, jsm_handback_less);
-    cb_heap_init(&m->splices, jsm_splice_less);
+    cb_map_init_charged(&m->sources_by_token, memory);
+    cb_heap_init(&m->due, jsm_timer_less, memory);
+    cb_heap_init(&m->handbacks, jsm_handback_less, memory);
+    cb_heap_init(&m->settling, jsm_handback_less, memory);
+    cb_heap_init(&m->splices, jsm_splice_less, memory);
     cb_buf_init(&m->gone);
     jsm_policies_init(m);
     jsm_windows_init(m);
     return m;
+}
+
+struct jsm *jsm_create_summary(const struct jsm *m)
+{
+    struct jsm *s = jsm_create();
+    s->index = m->index;
+    s->now_ns = m->now_ns;
+    s->clock_index = m->clock_index;
+    s->log_digest = m->log_digest;
+    s->next_job_id = m->next_job_id;
+    s->limits = m->limits;
+    s->is_short_of_space = m->is_short_of_space;
+    s->body_bytes = m->body_bytes;
+    s->total_jobs = m->total_jobs;
+    s->job_timeouts = m->job_timeouts;
+    s->total_connections = m->total_connections;
+    memcpy(s->n_state, m->n_state, sizeof(s->n_state));
+    memcpy(s->counters, m->counters, sizeof(s->counters));
+    jsm_set_level(s, m->level, cb_span_str(m->level_version));
+    return s;
 }
 
 /* The first entry finds a machine without the default tube unless one was loaded. */
@@ -81,20 +102,14 @@ void jsm_destroy(struct jsm *m)
     }
     destroy_jobs(m);
     jsm_sources_fini(m);
-    for (uint32_t i = 0; i < m->tubes_cap; i++) {
-        if (m->tubes[i] != NULL) {
-            jsm_tube_destroy(m->tubes[i]);
-        }
-    }
+    jsm_tubes_fini(m);
     jsm_policies_fini(m);
     cb_map_fini(&m->jobs);
     cb_pool_fini(&m->job_pool);
     jsm_bodies_fini(m);
-    cb_map_fini(&m->tubes_by_id);
     cb_map_fini(&m->sessions_by_id);
     cb_map_fini(&m->loading_bodies);
     cb_heap_fini(&m->due);
-    cb_heap_fini(&m->unmatched);
     cb_heap_fini(&m->handbacks);
     cb_heap_fini(&m->settling);
     cb_heap_fini(&m->splices);
@@ -102,9 +117,9 @@ void jsm_destroy(struct jsm *m)
     jsm_replies_clear(m);
     cb_buf_fini(&m->replies);
     cb_buf_fini(&m->replaced);
-    cb_free(m->tubes);
-    cb_free(m->touched);
-    cb_free(m->dirty);
+    cb_account_free(&m->memory.jobs, m->touched, m->touched_cap * sizeof(*m->touched));
+    cb_account_free(&m->memory.jobs, m->dirty, m->dirty_cap * sizeof(*m->dirty));
+    CB_ASSERT(memcmp(&m->memory, &(struct jsm_accounts){0}, sizeof(m->memory)) == 0);
     cb_free(m);
 }
 
@@ -133,6 +148,10 @@ static void digest_item(struct jsm *m, const struct jsm_item *item)
     if (item->kind == JSM_ITEM_LIMITS) {
         const uint64_t limits[] = {item->limits.jobs, item->limits.bytes};
         jsm_digest_fold(m, limits, sizeof(limits) / sizeof(limits[0]));
+    } else if (item->kind == JSM_ITEM_QUOTAS) {
+        const uint64_t quotas[] = {item->quotas.watches, item->quotas.remembered,
+                                   item->quotas.idle_tubes};
+        jsm_digest_fold(m, quotas, sizeof(quotas) / sizeof(quotas[0]));
     }
 }
 
@@ -164,8 +183,7 @@ static void resume_all(struct jsm *m)
 {
     CB_LIST_FOREACH(it, &m->sessions)
     {
-        jsm_session_suspend(CB_CONTAINER(it, struct jsm_session, link), true);
-        jsm_session_detach(CB_CONTAINER(it, struct jsm_session, link), true);
+        jsm_session_set_link(CB_CONTAINER(it, struct jsm_session, link), true, true);
     }
 }
 
@@ -199,13 +217,12 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         return;
     case JSM_ITEM_ATTACHED:
         if (s != NULL) {
-            jsm_session_suspend(s, false);
-            jsm_session_detach(s, false);
+            jsm_session_set_link(s, false, false);
         }
         return;
     case JSM_ITEM_DETACHED:
         if (s != NULL) {
-            jsm_session_detach(s, true);
+            jsm_session_set_link(s, s->is_suspended, true);
         }
         return;
     case JSM_ITEM_ACK:
@@ -250,6 +267,11 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
     case JSM_ITEM_OVERDUE:
         jsm_expire(m, item->number);
         return;
+    case JSM_ITEM_QUOTAS:
+        if (m->level >= JSM_LEVEL_RECEIPTS) { /* no leader logs one earlier */
+            m->quotas = item->quotas;
+        }
+        return;
     case JSM_ITEM_KIND_END:
         break;
     }
@@ -274,6 +296,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     m->index = index;
     m->n_touched = 0;
     m->dropped_requests = 0;
+    m->work = (struct jsm_work){0};
     jsm_replies_clear(m);
     cb_buf_clear(&m->replaced);
     if (entry->stamp_ns > m->now_ns) {
@@ -298,6 +321,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     jsm_gate_serve(m);
     jsm_lazy_finish(m);
     jsm_windows_purge(m);
+    jsm_gate_forget_idle(m);
     jsm_expiry_index_some(m);
     if (m->is_checkpoint) {
         const uint64_t state = jsm_digest_of_records(m);

@@ -21,6 +21,7 @@
 #include "common/base/cb_span.h"
 #include "common/base/cb_tube_list.h"
 #include "common/metrics/histogram.h"
+#include "node/jsm/jsm_limits.h"
 
 #define JSM_NEVER UINT64_MAX
 
@@ -56,7 +57,7 @@ enum {
     JSM_LEVEL_OPERATOR, /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_DELETE_HERE, /* deletes that are limited to the used tube */
     JSM_LEVEL_RENEWAL, /* a duplicate put renews an expiry; a shorter rate period applies at once */
-    JSM_LEVEL_RECEIPTS, /* resend-window, on-duplicate, and the policy rules of ADR 26 */
+    JSM_LEVEL_RECEIPTS, /* resend-window, on-duplicate, and the rules of ADR 26 and 27 */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
@@ -85,6 +86,7 @@ enum jsm_item_kind {
                            From JSM_LEVEL_OPERATOR on; RESUME then does this to all sessions */
     JSM_ITEM_CONN,      /* session, command: CONN_SET or CONN_CLOSE ahead of its request (ADR 23) */
     JSM_ITEM_OVERDUE,   /* number: this job expires, if its tube's policy says so */
+    JSM_ITEM_QUOTAS,    /* quotas: from here on. Needs JSM_LEVEL_RECEIPTS */
     JSM_ITEM_KIND_END
 };
 
@@ -112,6 +114,7 @@ struct jsm_item {
     struct cb_span address;
     struct cb_command command;
     struct jsm_limits limits;
+    struct jsm_quotas quotas;
 };
 
 struct jsm_entry {
@@ -129,6 +132,9 @@ struct jsm *jsm_create(void);
  * first entry or after loading; the same on all replicas. */
 void jsm_set_steps(struct jsm *m, uint32_t steps);
 void jsm_destroy(struct jsm *m);
+/* Returns a new machine that can stand in for `m` while that is destroyed. It reports the same log
+ * position, feature level, limits and statistics. It must not apply entries or be drained. */
+struct jsm *jsm_create_summary(const struct jsm *m);
 
 /* Applies the entry at `index`, which is above every earlier one: first what is due at the stamp,
  * then the items in order. At most one JSM_ITEM_OPEN an entry (the session id is the index). */
@@ -312,13 +318,6 @@ const struct cb_policies *jsm_read_policies(const struct jsm *m);
 uint64_t jsm_read_policies_version(const struct jsm *m);
 /* Returns CB_ACTION_END counts of the policy with that index, since its pattern was first set. */
 const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index);
-/* Returns how many jobs have extras. */
-uint64_t jsm_read_extras_count(const struct jsm *m);
-/* Returns the steps that a request would take to visit its connection's watches. The state machine
- * cannot defer a request, so the leader must limit their sum in an entry. */
-uint32_t jsm_read_request_steps(const struct jsm *m, const struct jsm_item *item);
-/* Returns false if that is 0 for every request. */
-bool jsm_has_costly_requests(const struct jsm *m);
 /* Returns how many puts dedup-window and resend-window remember. */
 uint64_t jsm_read_resend_count(const struct jsm *m);
 

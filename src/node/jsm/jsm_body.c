@@ -10,6 +10,8 @@
  * Each is a look into the map of jobs: a million at once would stop the loop for 0.2 s. */
 #define SIFT_STEP 16
 #define PASS_MAX 32768
+/* The memory that an empty line keeps. */
+#define LINE_KEEP (64 * CB_KIB)
 
 /* Away. It lies in the pool, where it takes no header. */
 struct away {
@@ -22,7 +24,7 @@ _Static_assert(JSM_BODY_KEY_SIZE == JSM_KEY_SIZE, "jsm.h says it without the int
 
 void jsm_bodies_init(struct jsm *m)
 {
-    cb_pool_init(&m->away_pool, sizeof(struct away));
+    cb_pool_init(&m->away_pool, sizeof(struct away), &m->memory.jobs);
     cb_buf_init(&m->sifted);
     cb_buf_init(&m->sheddable);
 }
@@ -50,9 +52,10 @@ static uint8_t *bytes_of(const struct jsm_body *b)
 struct jsm_body *jsm_body_create(struct jsm *m, struct cb_span bytes)
 {
     CB_ASSERT(bytes.len <= CB_JOB_SIZE_MAX);
-    struct jsm_body *b = cb_malloc(sizeof(*b) + bytes.len);
+    struct jsm_body *b = cb_account_malloc(&m->memory.jobs, sizeof(*b) + bytes.len);
     *b = (struct jsm_body){.refs = 1, .len = (uint32_t)bytes.len};
     m->resident_bytes += bytes.len;
+    m->small_bytes += bytes.len < JSM_BODY_AWAY_MIN ? bytes.len : 0;
     if (bytes.len > 0) {
         memcpy(bytes_of(b), bytes.ptr, bytes.len);
     }
@@ -76,7 +79,8 @@ void jsm_body_free(struct jsm *m, struct jsm_body *b)
         return;
     }
     m->resident_bytes -= b->len;
-    cb_free(b);
+    m->small_bytes -= b->len < JSM_BODY_AWAY_MIN ? b->len : 0;
+    cb_account_free(&m->memory.jobs, b, sizeof(*b) + b->len);
 }
 
 struct jsm_body *jsm_body_ref(struct jsm_body *b)
@@ -180,6 +184,10 @@ void jsm_body_unlist(struct jsm *m, struct jsm_body *b)
 {
     m->n_listed -= b->is_listed;
     b->is_listed = false;
+    if (m->n_listed == 0 && m->sifted.cap + m->sheddable.cap > LINE_KEEP) {
+        cb_buf_fini(&m->sifted);
+        cb_buf_fini(&m->sheddable);
+    }
 }
 
 /* A result that carries it as well keeps it: soon it is acknowledged. */
@@ -198,8 +206,8 @@ void jsm_shed_bodies(struct jsm *m)
         return;
     }
     size_t passed = 0;
-    for (size_t n = line_len(m); n > 0 && passed < PASS_MAX && m->resident_bytes > m->body_cache;
-         n--) {
+    for (size_t n = line_len(m);
+         n > 0 && m->n_listed > 0 && passed < PASS_MAX && m->resident_bytes > m->body_cache; n--) {
         uint64_t job_id = pop(cb_buf_len(&m->sifted) > 0 ? &m->sifted : &m->sheddable);
         struct jsm_job *j = job_in_line(m, job_id);
         if (j == NULL) {
@@ -210,7 +218,7 @@ void jsm_shed_bodies(struct jsm *m)
             shed(m, j);
         }
     }
-    cb_buf_shrink(&m->sheddable, 64 * 1024);
+    cb_buf_shrink(&m->sheddable, LINE_KEEP);
 }
 
 struct jsm_body *jsm_body_load(struct jsm *m, struct cb_span bytes, uint64_t hash)

@@ -5,8 +5,9 @@
 /* Two neighbours with so few jobs each become one, so that old jobs do not keep a sheet apiece. */
 #define SPARSE (JSM_SHEET_SLOTS / 2)
 
-void jsm_catalog_init(struct jsm_catalog *c)
+void jsm_catalog_init(struct jsm_catalog *c, struct cb_account *memory)
 {
+    c->memory = memory;
     cb_list_init(&c->sheets);
     c->root = NULL;
     c->last_id = 0;
@@ -84,14 +85,15 @@ static void free_sheet(struct jsm_catalog *c, struct jsm_sheet *s)
 {
     tree_remove(c, s);
     cb_list_remove(&s->link);
-    cb_free(s);
+    cb_account_free(c->memory, s, sizeof(*s));
 }
 
 void jsm_catalog_fini(struct jsm_catalog *c)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &c->sheets)
     {
-        cb_free(CB_CONTAINER(it, struct jsm_sheet, link));
+        cb_account_free(c->memory, CB_CONTAINER(it, struct jsm_sheet, link),
+                        sizeof(struct jsm_sheet));
     }
 }
 
@@ -151,7 +153,7 @@ static void join_sparse(struct jsm_catalog *c, struct cb_list *link)
 
 static struct jsm_sheet *add_sheet(struct jsm_catalog *c, struct cb_list *after, uint64_t first_id)
 {
-    struct jsm_sheet *s = cb_malloc(sizeof(*s));
+    struct jsm_sheet *s = cb_account_malloc(c->memory, sizeof(*s));
     s->first_id = first_id;
     make_blank(s);
     cb_list_push_front(after, &s->link);

@@ -9,6 +9,7 @@
 #ifndef CB_NODE_JSM_JSM_CATALOG_H
 #define CB_NODE_JSM_JSM_CATALOG_H
 
+#include "common/base/cb_account.h"
 #include "common/base/cb_list.h"
 #include "node/jsm/jsm.h"
 
@@ -31,9 +32,10 @@ struct jsm_catalog {
     struct cb_list sheets;
     struct jsm_sheet *root; /* of a treap by first_id */
     uint64_t last_id;       /* no job here has a higher id */
+    struct cb_account *memory;
 };
 
-void jsm_catalog_init(struct jsm_catalog *c);
+void jsm_catalog_init(struct jsm_catalog *c, struct cb_account *memory);
 void jsm_catalog_fini(struct jsm_catalog *c);
 /* Returns the sheet where that id belongs, or NULL if there are no jobs. */
 struct jsm_sheet *jsm_catalog_seek(const struct jsm_catalog *c, uint64_t id);

@@ -5,14 +5,15 @@
 
 struct jsm_conn *jsm_conn_create(struct jsm_session *s, uint64_t number, uint64_t seq)
 {
-    struct jsm_conn *c = cb_calloc(1, sizeof(*c));
+    struct cb_account *memory = &s->machine->memory.connections;
+    struct jsm_conn *c = cb_account_calloc(memory, sizeof(*c));
     jsm_stored_init(&c->stored, JSM_RECORD_CONN);
     c->session = s;
     c->number = number;
     c->seq = seq;
     jsm_timer_init(&c->timer);
-    cb_map_init(&c->watch_by_tube);
-    cb_heap_init(&c->held, jsm_held_less);
+    cb_map_init_charged(&c->watch_by_tube, memory);
+    cb_heap_init(&c->held, jsm_held_less, memory);
     cb_list_init(&c->tracked);
     cb_list_init(&c->standbys);
     cb_list_push_back(&s->conns, &c->link);
@@ -37,19 +38,26 @@ static void leave_counts(struct jsm_conn *c)
     m->n_workers -= c->is_worker;
 }
 
+static void set_watches_cap(struct jsm_conn *c, uint32_t cap)
+{
+    c->watches = cb_account_realloc(&c->session->machine->memory.connections, c->watches,
+                                    c->watches_cap * sizeof(struct jsm_watch *),
+                                    cap * sizeof(struct jsm_watch *));
+    c->watches_cap = cap;
+}
+
 void jsm_conn_destroy(struct jsm_conn *c)
 {
     struct jsm_session *s = c->session;
     struct jsm *m = s->machine;
-    if (c->wait.active) {
-        jsm_wait_leave(c);
-    }
+    struct cb_account *memory = &m->memory.connections;
+    jsm_wait_cancel(c);
     jsm_timer_set(m, &c->timer, JSM_NEVER, JSM_DUE_TTR, 0);
     for (uint32_t i = 0; i < c->n_watches; i++) {
-        cb_free(c->watches[i]);
+        cb_account_free(memory, c->watches[i], sizeof(struct jsm_watch));
     }
-    cb_free(c->watches);
-    cb_free(c->peer);
+    set_watches_cap(c, 0);
+    cb_account_free(memory, c->peer, c->peer != NULL ? strlen(c->peer) + 1 : 0);
     cb_map_fini(&c->watch_by_tube);
     cb_heap_fini(&c->held);
     cb_list_remove(&c->link);
@@ -60,34 +68,26 @@ void jsm_conn_destroy(struct jsm_conn *c)
     if (c->handback != NULL) {
         jsm_handback_destroy(m, c->handback);
     }
-    cb_free(c);
-}
-
-static uint32_t varint_size(uint64_t v)
-{
-    uint32_t size = 1;
-    while ((v >>= 7) != 0) {
-        size++;
-    }
-    return size;
+    cb_account_free(memory, c, sizeof(*c));
 }
 
 /* The last watch moves into the hole. That is beanstalkd's order of watches, and of dying tubes. */
 static void remove_watch(struct jsm_conn *c, struct jsm_watch *w)
 {
     struct jsm_tube *t = w->tube;
-    t->machine->n_wide -= c->n_watches == JSM_WATCHES_PER_STEP;
+    t->machine->n_watches--;
+    t->machine->work.watches++;
     c->watches[w->place] = c->watches[--c->n_watches];
     c->watches[w->place]->place = w->place;
-    c->watch_bytes -= varint_size(t->id);
-    cb_free(w);
+    c->watch_bytes -= cb_varint_size(t->id);
+    cb_account_free(&t->machine->memory.connections, w, sizeof(*w));
     t->n_watching--;
     jsm_tube_end_if_unused(t);
 }
 
 static void leave_tubes(struct jsm_conn *c)
 {
-    jsm_conn_charge_watches(c);
+    jsm_conn_charge_watches(c, JSM_CLOSE_WEIGHT);
     while (c->n_watches > 0) {
         remove_watch(c, c->watches[0]);
     }
@@ -108,6 +108,7 @@ void jsm_conn_retire(struct jsm_conn *c)
 
 void jsm_conn_hide(struct jsm_conn *c)
 {
+    jsm_wait_cancel(c);
     leave_tubes(c);
     jsm_conn_retire(c);
 }
@@ -121,10 +122,7 @@ void jsm_conn_finish(struct jsm_conn *c)
 void jsm_conn_close(struct jsm_conn *c, enum jsm_requeue_cause cause)
 {
     struct jsm *m = c->session->machine;
-    if (c->wait.active) {
-        jsm_wait_leave(c);
-        c->wait.active = false;
-    }
+    jsm_wait_cancel(c);
     jsm_resend_received(c, UINT64_MAX); /* the proxy would have reported a doubt */
     if (c->held.len > m->steps) {
         jsm_requeue_before_bulk(c, cause);
@@ -148,6 +146,7 @@ void jsm_conn_use(struct jsm_conn *c, struct jsm_tube *t)
     }
     t->n_using++;
     c->used = t;
+    jsm_tube_review(t);
     if (old != NULL) {
         old->n_using--;
         jsm_tube_end_if_unused(old);
@@ -187,19 +186,19 @@ void jsm_conn_watch(struct jsm_conn *c, struct jsm_tube *t)
     if (jsm_conn_find_watch(c, t) != NULL) {
         return;
     }
-    struct jsm_watch *w = cb_malloc(sizeof(*w));
+    struct jsm_watch *w = cb_account_malloc(&t->machine->memory.connections, sizeof(*w));
     *w = (struct jsm_watch){.conn = c, .tube = t, .place = c->n_watches};
     cb_heap_node_init(&w->node);
     cb_list_init(&w->parked);
     if (c->n_watches == c->watches_cap) {
-        c->watches_cap = c->watches_cap == 0 ? 1 : c->watches_cap * 2;
-        c->watches = cb_realloc(c->watches, c->watches_cap * sizeof(struct jsm_watch *));
+        set_watches_cap(c, c->watches_cap == 0 ? 1 : c->watches_cap * 2);
     }
     c->watches[c->n_watches++] = w;
-    c->watch_bytes += varint_size(t->id);
-    t->machine->n_wide += c->n_watches == JSM_WATCHES_PER_STEP;
+    c->watch_bytes += cb_varint_size(t->id);
+    t->machine->n_watches++;
     map_added(c);
     t->n_watching++;
+    jsm_tube_review(t);
     jsm_mark(t->machine, &c->stored);
 }
 
@@ -208,21 +207,26 @@ bool jsm_conn_may_watch_more(const struct jsm_conn *c)
     /* Older releases have no limit, and exit when the record outgrows the store. Refusing only
      * there keeps their results, and lets this release replay the log that stopped them. */
     enum { OTHER_FIELDS_MAX = 128 + CB_PEER_MAX };
-    return c->session->machine->level >= JSM_LEVEL_RECEIPTS
-               ? c->n_watches < CB_WATCHES_MAX
-               : c->watch_bytes + OTHER_FIELDS_MAX < CB_STORE_VALUE_MAX;
+    struct jsm *m = c->session->machine;
+    if (m->level < JSM_LEVEL_RECEIPTS) {
+        return c->watch_bytes + OTHER_FIELDS_MAX < CB_STORE_VALUE_MAX;
+    }
+    return c->n_watches < m->bounds.few_watches ||
+           !(jsm_exceeds(m, JSM_BOUND_WATCHES, c->n_watches + 1) ||
+             jsm_exceeds(m, JSM_BOUND_ALL_WATCHES, m->n_watches + 1));
 }
 
 uint32_t jsm_conn_watch_steps(const struct jsm_conn *c)
 {
-    return c->session->machine->level >= JSM_LEVEL_RECEIPTS ? c->n_watches / JSM_WATCHES_PER_STEP
-                                                            : 0;
+    return c->n_watches / c->session->machine->bounds.watches_per_step;
 }
 
-void jsm_conn_charge_watches(const struct jsm_conn *c)
+void jsm_conn_charge_watches(const struct jsm_conn *c, uint32_t times)
 {
     struct jsm *m = c->session->machine;
-    m->steps = (uint32_t)cb_excess(m->steps, jsm_conn_watch_steps(c));
+    if (m->level >= JSM_LEVEL_RECEIPTS) {
+        m->steps = (uint32_t)cb_excess(m->steps, (uint64_t)times * jsm_conn_watch_steps(c));
+    }
 }
 
 void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w)
@@ -235,6 +239,9 @@ void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w)
     }
     jsm_mark(c->session->machine, &c->stored);
     remove_watch(c, w);
+    if (c->n_watches < c->watches_cap / 8) {
+        set_watches_cap(c, c->watches_cap / 2);
+    }
 }
 
 void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes)
@@ -264,8 +271,9 @@ void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes)
 void jsm_conn_set_peer(struct jsm_conn *c, struct cb_span peer)
 {
     if (peer.len > 0 && peer.ptr[0] != '\0' && c->peer == NULL) {
-        c->peer = cb_calloc(peer.len + 1, 1);
-        memcpy(c->peer, peer.ptr, peer.len);
+        size_t len = strnlen((const char *)peer.ptr, peer.len);
+        c->peer = cb_account_calloc(&c->session->machine->memory.connections, len + 1);
+        memcpy(c->peer, peer.ptr, len);
         jsm_mark(c->session->machine, &c->stored);
     }
 }

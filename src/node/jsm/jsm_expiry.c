@@ -130,7 +130,7 @@ static void update_tube(struct jsm_tube *t)
 
 void jsm_expiry_init(struct jsm_tube *t)
 {
-    cb_heap_init(&t->expiry.jobs, due_less);
+    cb_heap_init(&t->expiry.jobs, due_less, &t->machine->memory.jobs);
     cb_heap_node_init(&t->expiry.node);
     cb_list_init(&t->expiry.link);
 }

@@ -11,12 +11,21 @@
 enum rank { RANK_WAITING, RANK_ABANDONED, RANK_OTHER };
 
 struct jsm_extras {
-    struct cb_extras values; /* its spans point into `bytes` */
+    struct cb_extras values; /* its key points into `bytes`, its origin into a struct origin */
     struct jsm_job *job;
     struct cb_heap_node twin;
-    uint8_t rank; /* enum rank, when it was last placed */
+    uint8_t rank; /* enum rank, when it was last placed or ranked */
     uint8_t bytes[];
 };
+
+/* The jobs of one slot. */
+struct twins {
+    struct cb_heap heap;
+    uint64_t lazy_batch; /* the ranks cover the lazy jobs up to this batch */
+};
+
+/* With so many jobs, a visit of all is worth the leader's attention (jsm_limits.c). */
+#define CROWDED 256
 
 /* ---- twins ---- */
 
@@ -61,36 +70,42 @@ static uint64_t slot_of(const struct jsm_tube *t, struct cb_span key)
     return cb_load_le(key.ptr, sizeof(uint64_t)) ^ cb_hash_u64(t->id);
 }
 
+static struct twins *twins_of(const struct jsm_tube *t, struct cb_span key)
+{
+    return cb_map_get(&t->machine->twins, slot_of(t, key));
+}
+
 static void add_twin(struct jsm_job *j)
 {
     struct jsm_extras *x = j->extras;
-    struct cb_map *index = &j->tube->machine->twins;
+    struct jsm *m = j->tube->machine;
     if (x == NULL || x->values.unique_key.len == 0) {
         return;
     }
-    uint64_t slot = slot_of(j->tube, x->values.unique_key);
-    struct cb_heap *twins = cb_map_get(index, slot);
+    struct twins *twins = twins_of(j->tube, x->values.unique_key);
     if (twins == NULL) {
-        twins = cb_malloc(sizeof(*twins));
-        cb_heap_init(twins, twin_less);
-        cb_map_put(index, slot, twins);
+        twins = cb_account_calloc(&m->memory.jobs, sizeof(*twins));
+        cb_heap_init(&twins->heap, twin_less, &m->memory.jobs);
+        cb_map_put(&m->twins, slot_of(j->tube, x->values.unique_key), twins);
     }
-    cb_heap_insert(twins, &x->twin);
+    cb_heap_insert(&twins->heap, &x->twin);
+    m->n_crowded_keys += twins->heap.len == CROWDED;
 }
 
 static void remove_twin(struct jsm_job *j)
 {
     struct jsm_extras *x = j->extras;
-    struct cb_map *index = &j->tube->machine->twins;
+    struct jsm *m = j->tube->machine;
     if (x == NULL || x->values.unique_key.len == 0) {
         return;
     }
-    uint64_t slot = slot_of(j->tube, x->values.unique_key);
-    struct cb_heap *twins = cb_map_get(index, slot);
-    cb_heap_remove(twins, &x->twin);
-    if (twins->len == 0) {
-        cb_heap_fini(twins);
-        cb_free(cb_map_remove(index, slot));
+    struct twins *twins = twins_of(j->tube, x->values.unique_key);
+    m->n_crowded_keys -= twins->heap.len == CROWDED;
+    cb_heap_remove(&twins->heap, &x->twin);
+    if (twins->heap.len == 0) {
+        (void)cb_map_remove(&m->twins, slot_of(j->tube, x->values.unique_key));
+        cb_heap_fini(&twins->heap);
+        cb_account_free(&m->memory.jobs, twins, sizeof(*twins));
     }
 }
 
@@ -101,9 +116,24 @@ void jsm_extras_placed(struct jsm_job *j)
     bool has_changed = x->rank != rank;
     x->rank = (uint8_t)rank;
     if (has_changed && x->values.unique_key.len > 0) {
-        cb_heap_update(cb_map_get(&j->tube->machine->twins, slot_of(j->tube, x->values.unique_key)),
-                       &x->twin);
+        cb_heap_update(&twins_of(j->tube, x->values.unique_key)->heap, &x->twin);
     }
+}
+
+/* Lazy jobs are ready, but were not placed. This ranks them once for each batch. */
+static void rank_lazy_jobs(const struct jsm *m, struct twins *twins)
+{
+    if (twins->lazy_batch == m->n_lazy_batches || !jsm_is_settling(m)) {
+        return;
+    }
+    twins->lazy_batch = m->n_lazy_batches;
+    for (uint32_t i = 0; i < twins->heap.len; i++) {
+        struct jsm_extras *x = CB_CONTAINER(twins->heap.nodes[i], struct jsm_extras, twin);
+        if (x->rank == RANK_OTHER && jsm_is_lazy(x->job)) {
+            x->rank = (uint8_t)rank_of(x, true);
+        }
+    }
+    cb_heap_rebuild(&twins->heap);
 }
 
 void jsm_extras_move(struct jsm_job *j, struct jsm_tube *to)
@@ -131,33 +161,44 @@ jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA
     return cb_span(key, CB_SHA256_SIZE);
 }
 
-struct jsm_job *
-jsm_unique_find(const struct jsm_tube *t, struct cb_span key, const struct jsm_job *except)
+static bool
+is_waiting_twin(const struct jsm_extras *x, const struct jsm_tube *t, struct cb_span key)
 {
-    enum { TOP_AND_CHILDREN = 3 };
-    const struct cb_heap *twins = cb_map_get(&t->machine->twins, slot_of(t, key));
-    bool has_ranks = t->machine->level >= JSM_LEVEL_RECEIPTS;
+    const struct jsm_job *j = x->job;
+    return j->tube == t && cb_span_eq(x->values.unique_key, key) &&
+           (jsm_is_waiting(j) || jsm_is_lazy(j));
+}
+
+/* Older releases take the lowest id whatever its rank, and so visit all twins. */
+static struct jsm_job *
+find_oldest(const struct cb_heap *twins, const struct jsm_tube *t, struct cb_span key)
+{
     struct jsm_job *found = NULL;
-    enum rank best = RANK_OTHER;
-    uint64_t n = twins != NULL ? twins->len : 0;
-    /* Lazy jobs are ready, but the heap does not know that yet. */
-    if (has_ranks && t->n_lazy == 0) {
-        n = cb_min(n, except != NULL ? TOP_AND_CHILDREN : 1);
-    }
-    for (uint32_t i = 0; i < n; i++) {
+    for (uint32_t i = 0; i < twins->len; i++) {
         const struct jsm_extras *x = extras_of(twins->nodes[i]);
-        struct jsm_job *j = x->job;
-        if (j == except || j->tube != t || !cb_span_eq(x->values.unique_key, key) ||
-            !(jsm_is_waiting(j) || jsm_is_lazy(j))) {
-            continue;
-        }
-        enum rank rank = has_ranks ? rank_of(x, true) : RANK_WAITING;
-        if (found == NULL || rank < best || (rank == best && j->id < found->id)) {
-            found = j;
-            best = rank;
+        if (is_waiting_twin(x, t, key) && (found == NULL || x->job->id < found->id)) {
+            found = x->job;
         }
     }
     return found;
+}
+
+struct jsm_job *
+jsm_unique_find(const struct jsm_tube *t, struct cb_span key, const struct jsm_job *except)
+{
+    struct twins *twins = twins_of(t, key);
+    if (twins == NULL || (except != NULL && twins->heap.len == 1)) {
+        return NULL;
+    }
+    if (t->machine->level < JSM_LEVEL_RECEIPTS) {
+        return find_oldest(&twins->heap, t, key);
+    }
+    rank_lazy_jobs(t->machine, twins);
+    /* `except` is the top, so the next one is its lesser child. */
+    struct cb_heap_node *const *nodes = twins->heap.nodes;
+    unsigned at = except == NULL ? 0 : twins->heap.len > 2 && twin_less(nodes[2], nodes[1]) ? 2 : 1;
+    const struct jsm_extras *x = extras_of(nodes[at]);
+    return is_waiting_twin(x, t, key) ? x->job : NULL;
 }
 
 /* ---- storage ---- */
@@ -167,35 +208,71 @@ static struct cb_extras stored_values(const struct jsm_job *j)
     return j->extras != NULL ? j->extras->values : (struct cb_extras){0};
 }
 
-static struct cb_span copy_to(uint8_t **at, struct cb_span bytes)
+/* Jobs share the name of their origin. Nothing can refuse to dead-letter a job, so that must not
+ * take more memory than the budget has left for it. */
+struct origin {
+    uint64_t refs;
+    size_t len;
+    uint8_t name[];
+};
+
+static struct cb_span share_origin(struct jsm *m, struct cb_span name)
 {
-    if (bytes.len == 0) {
+    if (name.len == 0) {
         return CB_SPAN_NULL;
     }
-    memcpy(*at, bytes.ptr, bytes.len);
-    *at += bytes.len;
-    return cb_span(*at - bytes.len, bytes.len);
+    uint64_t hash = cb_hash(name.ptr, name.len);
+    struct origin *listed = cb_map_get(&m->origins, hash);
+    struct origin *o = listed;
+    if (o == NULL || !cb_span_eq(cb_span(o->name, o->len), name)) {
+        o = cb_account_calloc(&m->memory.jobs, sizeof(*o) + name.len);
+        o->len = name.len;
+        memcpy(o->name, name.ptr, name.len);
+    }
+    if (listed == NULL) {
+        cb_map_put(&m->origins, hash, o);
+    }
+    o->refs++;
+    return cb_span(o->name, o->len);
+}
+
+static void release_origin(struct jsm *m, struct cb_span name)
+{
+    struct origin *o = name.len > 0 ? CB_CONTAINER(name.ptr, struct origin, name) : NULL;
+    if (o == NULL || --o->refs > 0) {
+        return;
+    }
+    uint64_t hash = cb_hash(name.ptr, name.len);
+    if (cb_map_get(&m->origins, hash) == o) {
+        (void)cb_map_remove(&m->origins, hash);
+    }
+    cb_account_free(&m->memory.jobs, o, sizeof(*o) + o->len);
 }
 
 static struct jsm_extras *create(struct jsm_job *j, const struct cb_extras *values)
 {
-    struct jsm_extras *x = cb_malloc(sizeof(*x) + values->origin.len + values->unique_key.len);
+    struct jsm *m = j->tube->machine;
+    struct cb_span key = values->unique_key;
+    struct jsm_extras *x = cb_account_malloc(&m->memory.jobs, sizeof(*x) + key.len);
     *x = (struct jsm_extras){.values = *values, .job = j};
     x->rank = (uint8_t)rank_of(x, jsm_is_waiting(j));
     cb_heap_node_init(&x->twin);
-    uint8_t *at = x->bytes;
-    x->values.origin = copy_to(&at, values->origin);
-    x->values.unique_key = copy_to(&at, values->unique_key);
-    j->tube->machine->n_extras++;
+    x->values.origin = share_origin(m, values->origin);
+    x->values.unique_key =
+        key.len > 0 ? cb_span(memcpy(x->bytes, key.ptr, key.len), key.len) : CB_SPAN_NULL;
     return x;
 }
 
 void jsm_extras_drop(struct jsm_job *j)
 {
-    remove_twin(j);
-    j->tube->machine->n_extras -= j->extras != NULL;
-    cb_free(j->extras);
-    j->extras = NULL;
+    struct jsm *m = j->tube->machine;
+    struct jsm_extras *x = j->extras;
+    if (x != NULL) {
+        remove_twin(j);
+        release_origin(m, x->values.origin);
+        cb_account_free(&m->memory.jobs, x, sizeof(*x) + x->values.unique_key.len);
+        j->extras = NULL;
+    }
 }
 
 void jsm_extras_set(struct jsm_job *j, const struct cb_extras *x)

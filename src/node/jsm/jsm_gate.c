@@ -43,7 +43,7 @@ static void add_grant(struct jsm_tube *t, uint64_t period_ns)
 {
     uint64_t now_ns = t->machine->now_ns;
     if (t->rate == NULL) {
-        t->rate = cb_calloc(1, sizeof(*t->rate));
+        t->rate = cb_account_calloc(&t->machine->memory.rates, sizeof(*t->rate));
     }
     struct jsm_rate *r = t->rate;
     /* The period may have been longer for the earlier buckets, which must end first. */
@@ -93,19 +93,59 @@ void jsm_gate_shorten(struct jsm_tube *t)
     }
 }
 
-void jsm_gate_refill(struct jsm_tube *t)
+/* Frees the first `n` buckets. May end the tube. */
+static void free_buckets(struct jsm_tube *t, uint32_t n)
 {
+    struct jsm *m = t->machine;
     struct jsm_rate *r = t->rate;
-    r->sum -= r->buckets[0].count;
-    memmove(&r->buckets[0], &r->buckets[1], --r->n * sizeof(r->buckets[0]));
-    if (r->n == 0) {
-        cb_free(r);
-        t->rate = NULL;
+    for (uint32_t i = 0; i < n; i++) {
+        r->sum -= r->buckets[i].count;
     }
-    jsm_mark(t->machine, &t->stored);
+    r->n -= n;
+    memmove(&r->buckets[0], &r->buckets[n], r->n * sizeof(r->buckets[0]));
+    if (cb_heap_node_is_in(&t->idle)) {
+        cb_heap_update(&m->idle_tubes, &t->idle);
+    }
+    if (r->n == 0) {
+        t->rate = NULL;
+        jsm_tube_review(t);
+        cb_account_free(&m->memory.rates, r, sizeof(*r));
+    }
+    jsm_mark(m, &t->stored);
     jsm_tube_update_timer(t);
     jsm_gate_recheck(t);
     jsm_tube_end_if_unused(t);
+}
+
+void jsm_gate_refill(struct jsm_tube *t)
+{
+    free_buckets(t, 1);
+}
+
+/* The tube with the fewest grants goes first, because its rate can be exceeded by the least. */
+bool jsm_gate_idle_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    const struct jsm_tube *x = CB_CONTAINER(a, const struct jsm_tube, idle);
+    const struct jsm_tube *y = CB_CONTAINER(b, const struct jsm_tube, idle);
+    if (x->rate->sum != y->rate->sum) {
+        return x->rate->sum < y->rate->sum;
+    }
+    return x->rate->opened_ns != y->rate->opened_ns ? x->rate->opened_ns < y->rate->opened_ns
+                                                    : x->id < y->id;
+}
+
+void jsm_gate_forget_idle(struct jsm *m)
+{
+    for (uint32_t n = 0; n < m->steps_max && m->level >= JSM_LEVEL_RECEIPTS &&
+                         jsm_exceeds(m, JSM_BOUND_IDLE_TUBES, m->idle_tubes.len);
+         n++) {
+        struct jsm_tube *t = CB_CONTAINER(cb_heap_top(&m->idle_tubes), struct jsm_tube, idle);
+        const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_RATE);
+        if (rate != NULL) {
+            jsm_policy_count(m, rate, CB_ACTION_RATE_FORGOTTEN);
+        }
+        free_buckets(t, t->rate->n);
+    }
 }
 
 void jsm_gate_recheck(struct jsm_tube *t)

@@ -36,11 +36,11 @@ static struct part *part_of(struct jsm_handback *r, struct jsm_tube *t)
 {
     struct part *p = cb_map_get(&r->part_by_tube, t->id);
     if (p == NULL) {
-        p = cb_calloc(1, sizeof(*p));
+        p = cb_account_calloc(&t->machine->memory.jobs, sizeof(*p));
         p->tube = t;
         cb_heap_node_init(&p->lot.node);
         cb_heap_node_init(&p->node);
-        cb_heap_init(&p->jobs, jsm_ready_less);
+        cb_heap_init(&p->jobs, jsm_ready_less, &t->machine->memory.jobs);
         cb_heap_insert(&r->parts, &p->node);
         cb_map_put(&r->part_by_tube, t->id, p);
     }
@@ -52,7 +52,7 @@ static void free_part(struct jsm_handback *r, struct part *p)
     cb_heap_remove(&r->parts, &p->node);
     (void)cb_map_remove(&r->part_by_tube, p->tube->id); /* it is there: part_of put it */
     cb_heap_fini(&p->jobs);
-    cb_free(p);
+    cb_account_free(&p->tube->machine->memory.jobs, p, sizeof(*p));
 }
 
 static void add_to_part(struct part *p, struct jsm_job *j)
@@ -112,13 +112,13 @@ struct jsm_handback *jsm_handback_create(struct jsm *m,
                                          enum jsm_handback_phase phase,
                                          uint64_t seq)
 {
-    struct jsm_handback *r = cb_calloc(1, sizeof(*r));
+    struct jsm_handback *r = cb_account_calloc(&m->memory.jobs, sizeof(*r));
     r->conn = c;
     r->session = s;
     r->phase = phase;
     r->seq = seq;
-    cb_heap_init(&r->parts, part_less);
-    cb_map_init(&r->part_by_tube);
+    cb_heap_init(&r->parts, part_less, &m->memory.jobs);
+    cb_map_init_charged(&r->part_by_tube, &m->memory.jobs);
     cb_heap_node_init(&r->node);
     cb_heap_insert(heap_of(m, r), &r->node);
     if (c != NULL) {
@@ -137,7 +137,7 @@ void jsm_handback_destroy(struct jsm *m, struct jsm_handback *r)
     }
     cb_heap_fini(&r->parts);
     cb_map_fini(&r->part_by_tube);
-    cb_free(r);
+    cb_account_free(&m->memory.jobs, r, sizeof(*r));
 }
 
 /* Where the preparing of a session begins: it goes through its connections in order of opening. */

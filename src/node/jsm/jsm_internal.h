@@ -5,10 +5,12 @@
  * Threads:  one.
  * Errors:   none; a broken invariant asserts.
  *
- * Whoever changes a stored field of an object calls jsm_mark on it, before or after. */
+ * Whoever changes a stored field of an object calls jsm_mark on it, before or after. Whoever keeps
+ * memory charges it to one of jsm.memory. */
 #ifndef CB_NODE_JSM_JSM_INTERNAL_H
 #define CB_NODE_JSM_JSM_INTERNAL_H
 
+#include "common/base/cb_account.h"
 #include "common/base/cb_assert.h"
 #include "common/base/cb_buf.h"
 #include "common/base/cb_hash.h"
@@ -26,13 +28,6 @@
 #include "node/jsm/jsm_requeue.h"
 #include "node/jsm/jsm_row.h"
 
-/* uthash ends the process by itself when memory runs out; ours says why. */
-#define uthash_malloc(size) cb_malloc(size)
-#define uthash_free(ptr, size) cb_free(ptr)
-#define uthash_fatal(msg) CB_UNREACHABLE(msg) /* cb_malloc does not return NULL */
-#define HASH_FUNCTION(keyptr, keylen, hashv) ((hashv) = (unsigned)cb_hash(keyptr, keylen))
-#include <uthash.h>
-
 /* A job is "urgent" below this priority (protocol, "stats"). */
 #define JSM_URGENT_BELOW 1024
 /* A holder is warned in the last second of its reservation (protocol, DEADLINE_SOON). */
@@ -41,8 +36,8 @@
 #define JSM_MATCH_STEPS 4
 /* Above this many watched tubes a connection finds one by map instead of by scan. */
 #define JSM_WATCH_SCAN_MAX 16
-/* Visiting this many watches of a connection costs one step. */
-#define JSM_WATCHES_PER_STEP 32
+/* Removing a watch, and perhaps its tube, costs as much as so many visits. */
+#define JSM_CLOSE_WEIGHT 8
 
 /* ---- what lies in the store ---- */
 
@@ -109,6 +104,14 @@ struct jsm_timer {
     uint64_t id; /* breaks ties: tube id, job id or arrival number */
 };
 
+/* Why a tube exists. The first reason that applies counts. */
+enum jsm_keeper {
+    JSM_KEPT_BY_CLIENTS,
+    JSM_KEPT_BY_JOBS, /* or by the pause of a load, or it is the default tube */
+    JSM_KEPT_BY_RATE, /* it is idle */
+    JSM_KEPT_BY_NOTHING
+};
+
 struct jsm_tube {
     struct jsm_stored stored;
     struct jsm *machine;
@@ -137,9 +140,11 @@ struct jsm_tube {
     struct jsm_expiry expiry;
 #define CB_STORED(name, type, key, level, tag) CB_TYPE_##type name;
 #include "common/base/cb_tube_stat.def"
-    UT_hash_handle hh; /* in jsm.tubes_by_name */
+    struct jsm_tube *same_hash; /* the next one in its slot of jsm.tubes_by_name */
+    struct cb_heap_node idle;   /* in jsm.idle_tubes */
+    uint8_t keeper;             /* enum jsm_keeper */
     uint8_t name_len;
-    char name[CB_TUBE_NAME_MAX];
+    char name[];
 };
 
 struct jsm_job {
@@ -260,7 +265,6 @@ struct jsm_session {
     struct jsm *machine;
     uint64_t id;
     struct cb_list link; /* jsm.sessions, in order of opening */
-    UT_hash_handle hh;   /* in jsm.sessions_by_name */
     struct jsm_incarnation incarnation;
     uint64_t last_request;
     uint64_t last_result;
@@ -288,6 +292,11 @@ struct jsm_session {
     char address[CB_ADDRESS_MAX];
 };
 
+struct jsm_accounts {
+    struct cb_account jobs; /* and everything that has no account of its own */
+    struct cb_account tubes, connections, windows, rates;
+};
+
 struct jsm {
     struct jsm_stored stored; /* the globals record */
     uint64_t index;
@@ -299,6 +308,7 @@ struct jsm {
     uint64_t counters[JSM_COUNTER_COUNT];
     uint64_t job_timeouts, total_jobs, total_connections;
     struct jsm_limits limits;
+    struct jsm_quotas quotas;
     bool is_short_of_space;
     uint64_t clock_index; /* as jsm_clock_index */
     uint32_t level;       /* as jsm_level */
@@ -312,13 +322,16 @@ struct jsm {
     struct cb_heap expiring; /* tubes, by the time at which their next job expires */
     struct cb_list indexing; /* tubes whose expiry index is incomplete */
     struct cb_map twins;     /* heaps of the jobs that share a tube and a unique key */
-    uint64_t n_extras;
+    uint64_t n_crowded_keys; /* of these, the large ones */
+    uint64_t n_lazy_batches; /* rises whenever jobs become lazy */
+    struct cb_map origins;   /* the names of the tubes that jobs were dead-lettered from */
     struct jsm_windows windows;
 
     struct cb_map jobs; /* id -> job */
     struct cb_pool job_pool;
     uint64_t body_bytes;     /* of all jobs */
     uint64_t resident_bytes; /* of the bodies in memory, those of results too */
+    uint64_t small_bytes;    /* of these, the bodies that are too small to evict */
     uint64_t body_cache;     /* as many of them stay there; 0: all */
     uint64_t n_away;
     struct cb_pool away_pool;
@@ -330,14 +343,15 @@ struct jsm {
     struct jsm_tube **tubes; /* in list order; the first is default, which never dies */
     uint32_t n_tubes;
     uint32_t tubes_cap;
-    struct jsm_tube *tubes_by_name;
+    uint32_t n_kept_by[JSM_KEPT_BY_NOTHING + 1];
+    struct cb_heap idle_tubes;   /* by the order in which they are forgotten */
+    struct cb_map tubes_by_name; /* by its hash */
     struct cb_map tubes_by_id;
     struct cb_list sessions;
-    struct jsm_session *sessions_by_name;
     struct cb_map sessions_by_id;
     uint32_t n_sessions;
-    uint64_t n_conns, n_producers, n_workers, n_waiting;
-    uint64_t n_wide;      /* connections whose watches cost a step */
+    uint32_t n_detached; /* of the sessions in sessions_by_id */
+    uint64_t n_conns, n_producers, n_workers, n_waiting, n_watches;
     struct cb_list ended; /* sessions with a handback */
     struct cb_heap due;   /* timers */
 
@@ -351,6 +365,9 @@ struct jsm {
 
     struct jsm_times times;
     uint64_t puts_refused;
+    struct jsm_accounts memory;
+    struct jsm_bounds bounds;
+    uint64_t bound_hits[JSM_BOUND_END];
 
     /* Of the last apply. */
     uint64_t *touched;
@@ -359,6 +376,7 @@ struct jsm {
     struct cb_buf replies;  /* struct cb_reply */
     struct cb_buf replaced; /* as jsm_replaced_bodies */
     bool is_checkpoint;
+    struct jsm_work work;
 
     /* Changes since the last drain. */
     struct jsm_stored **dirty;
@@ -375,6 +393,10 @@ struct jsm {
 /* ---- jsm.c ---- */
 void jsm_digest_fold(struct jsm *m, const uint64_t *words, uint32_t n);
 void jsm_set_level(struct jsm *m, uint64_t level, struct cb_span version);
+
+/* ---- jsm_limits.c ---- */
+/* Returns true, and counts that, if `n` is above the limit. */
+bool jsm_exceeds(struct jsm *m, enum jsm_bound bound, uint64_t n);
 
 /* ---- jsm_record.c: dirty tracking ---- */
 /* What jsm_state_digest would be after a drain now. Takes as long as one. */
@@ -401,10 +423,11 @@ void jsm_session_end(struct jsm_session *s);
 void jsm_session_finish(struct jsm_session *s);
 /* Nobody finds it any more, but its connections and jobs are there. */
 void jsm_session_hide(struct jsm_session *s);
+/* Its id no longer finds it. */
+void jsm_session_unlist(struct jsm_session *s);
 void jsm_session_touch(struct jsm_session *s);
 void jsm_session_ack(struct jsm_session *s, uint64_t number);
-void jsm_session_suspend(struct jsm_session *s, bool suspended);
-void jsm_session_detach(struct jsm_session *s, bool detached);
+void jsm_session_set_link(struct jsm_session *s, bool is_suspended, bool is_detached);
 void jsm_session_keep(struct jsm_session *s, uint64_t number, struct jsm_kept *k);
 struct jsm_kept *jsm_session_kept(const struct jsm_session *s, uint64_t number);
 /* Makes the next result of the connection's session. `job` is set for RESERVED only. */
@@ -438,12 +461,12 @@ void jsm_conn_destroy(struct jsm_conn *c);
 void jsm_conn_use(struct jsm_conn *c, struct jsm_tube *t);
 struct jsm_watch *jsm_conn_find_watch(const struct jsm_conn *c, const struct jsm_tube *t);
 void jsm_conn_watch(struct jsm_conn *c, struct jsm_tube *t);
-/* Returns false if it has reached the limit of watches. */
+/* Returns false if it has reached a limit of watches. */
 bool jsm_conn_may_watch_more(const struct jsm_conn *c);
 /* Returns the steps that an entry is charged for a visit of its watches. */
 uint32_t jsm_conn_watch_steps(const struct jsm_conn *c);
-/* Takes these from the entry's steps, as far as there are any. */
-void jsm_conn_charge_watches(const struct jsm_conn *c);
+/* Takes these `times` times from the entry's steps, as far as there are any. */
+void jsm_conn_charge_watches(const struct jsm_conn *c, uint32_t times);
 void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w);
 void jsm_conn_set_tubes(struct jsm_conn *c, const struct cb_tube_list *tubes);
 void jsm_conn_set_peer(struct jsm_conn *c, struct cb_span peer);
@@ -453,10 +476,14 @@ void jsm_conn_set_worker(struct jsm_conn *c);
 void jsm_conn_update_timer(struct jsm_conn *c);
 
 /* ---- jsm_tube.c ---- */
-struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name, uint32_t place);
-void jsm_tube_destroy(struct jsm_tube *t);
+void jsm_tubes_init(struct jsm *m);
+void jsm_tubes_fini(struct jsm *m);
+/* It takes the last place. */
+struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name);
 struct jsm_tube *jsm_tube_find(const struct jsm *m, struct cb_span name);
 struct jsm_tube *jsm_tube_get_or_make(struct jsm *m, struct cb_span name);
+/* To be called after the tube may have got another keeper. It never ends the tube. */
+void jsm_tube_review(struct jsm_tube *t);
 /* Ends the tube when nothing refers to it any more. */
 void jsm_tube_end_if_unused(struct jsm_tube *t);
 void jsm_tube_pause(struct jsm_tube *t, uint32_t seconds);
@@ -474,8 +501,6 @@ void jsm_tube_add_lazy(struct jsm_tube *t, uint64_t n, uint64_t urgent);
 /* To be called when several jobs or waiters came: they are to be matched if they can be. */
 void jsm_tube_note(struct jsm_tube *t);
 void jsm_tube_set_unmatched(struct jsm_tube *t);
-bool jsm_unmatched_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
-bool jsm_watch_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 
 /* ---- jsm_job.c ---- */
 struct jsm_job *jsm_job_create(struct jsm *m, uint64_t id, struct jsm_tube *t, struct jsm_body *b);
@@ -543,6 +568,8 @@ void jsm_grant(struct jsm_conn *c, uint64_t request, struct jsm_job *j);
 void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_t seconds);
 /* Grants the best job if there is one of at most `size_max` bytes, and replies NO_JOB otherwise. */
 void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max);
+/* Ends the wait, if there is one, without a result. */
+void jsm_wait_cancel(struct jsm_conn *c);
 /* Ends the wait with this outcome. */
 void jsm_wait_end(struct jsm_conn *c, enum jsm_outcome outcome);
 /* A command on a held job is about to run ahead of the reserve, and its reply will wait for that.
@@ -550,8 +577,6 @@ void jsm_wait_end(struct jsm_conn *c, enum jsm_outcome outcome);
 void jsm_wait_overtake(struct jsm_conn *c);
 /* Enters the wait of `c`, whose fields are set, in the tubes that it watches. */
 void jsm_wait_enter(struct jsm_conn *c);
-/* Takes `c` off the tubes' waiters, without an answer. */
-void jsm_wait_leave(struct jsm_conn *c);
 /* The job became ready in its tube: it goes to the longest waiter, if one may have it. */
 void jsm_offer(struct jsm_job *j);
 /* The longest waiter that may be served; NULL when there is none. */

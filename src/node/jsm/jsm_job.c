@@ -143,6 +143,7 @@ static void leave(struct jsm_job *j)
     if (j->state == 0) {
         return;
     }
+    j->tube->machine->work.jobs++;
     if (j->state == JSM_JOB_RESERVED) {
         histogram_add(&j->tube->machine->times.run, reserved_for_ns(j));
     }
@@ -219,6 +220,7 @@ void jsm_job_settle_ready(struct jsm_job *j)
     j->seq = 0;
     jsm_catalog_set_state(j, JSM_JOB_READY);
     j->tube->n_lazy--;
+    j->tube->machine->work.jobs++;
     cb_heap_insert(&j->tube->ready, &j->node);
     update_indexes(j);
     jsm_mark(j->tube->machine, &j->stored);

@@ -32,10 +32,6 @@
 struct jsm_tube;
 struct jsm_conn;
 
-/* Splices of one tube; a further long kick first settles the smallest. Below JSM_LEVEL_RECEIPTS it
- * moves one job. */
-#define JSM_SPLICES_MAX 64
-
 /* Jobs that were kicked together. A job of the tube is one of them when its state is `from`, it
  * got there before number `seq`, and its key is at most `limit`; the oldest such splice counts. */
 struct jsm_splice {
@@ -103,7 +99,7 @@ bool jsm_splice_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 struct jsm_handback *jsm_handback_of(const struct jsm_conn *c);
 /* The connection has left everything but what it holds. */
 void jsm_handback_conn(struct jsm_conn *c);
-/* The session's waits have ended, its results are gone. */
+/* The session gets no more jobs, and its results are gone. */
 void jsm_handback_session(struct jsm_session *s);
 /* A reserved job of it is ready to others. */
 static inline bool jsm_handback_is_open(const struct jsm_handback *r)

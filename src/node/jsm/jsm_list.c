@@ -123,8 +123,8 @@ static void add_candidate(struct frontier *f, uint64_t pos)
 static uint64_t list_by_priority(const struct jsm_tube *t, const struct jsm_listing *l)
 {
     struct frontier f = {.ready = &t->ready};
-    cb_heap_init(&f.candidates, candidate_less);
-    cb_pool_init(&f.pool, sizeof(struct candidate));
+    cb_heap_init(&f.candidates, candidate_less, NULL);
+    cb_pool_init(&f.pool, sizeof(struct candidate), NULL);
     add_candidate(&f, 0);
     uint64_t rank = 1;
     for (; f.candidates.len > 0; rank++) {

@@ -1,6 +1,7 @@
 /* Loading stored records. They come from a disk: every field is checked before it is used, and what
  * contradicts another record is refused, never repaired. */
 #include "node/jsm/jsm_load.h"
+#include "common/base/cb_sort.h"
 #include "common/base/cb_tube_name.h"
 #include "node/jsm/jsm_record.h"
 #include "node/jsm/jsm_window.h"
@@ -65,6 +66,11 @@ static bool load_globals(struct jsm_load *l)
         m->lease.member = cb_get_varint(r);
         m->lease.until_ns = cb_get_varint_max(r, JSM_NEVER - 1);
     }
+    if (m->level >= JSM_LEVEL_RECEIPTS && r->p != r->end) {
+        m->quotas.watches = cb_get_varint(r);
+        m->quotas.remembered = cb_get_varint(r);
+        m->quotas.idle_tubes = cb_get_varint(r);
+    }
     jsm_load_stored(l, &m->stored);
     return cb_reader_done(r) && m->index > 0 && m->next_job_id > 0;
 }
@@ -84,7 +90,7 @@ static bool load_source(struct jsm_load *l)
     s->progress.ids_from = cb_get_varint(r);
     s->progress.ids_below = cb_get_varint_max(r, m->next_job_id);
     s->high_id = cb_get_varint(r);
-    jsm_source_set_note(s, cb_get_bytes(r, CB_SOURCE_NOTE_MAX));
+    jsm_source_set_note(m, s, cb_get_bytes(r, CB_SOURCE_NOTE_MAX));
     jsm_load_stored(l, &s->stored);
     return cb_reader_done(r) && s->seq < m->next_seq && s->progress.ids_from > 0;
 }
@@ -110,7 +116,7 @@ static bool load_tube(struct jsm_load *l)
         return false;
     }
     /* order_tubes moves it to its place: a stored number must not size an allocation. */
-    struct jsm_tube *t = jsm_tube_create(m, l->a, name, m->n_tubes);
+    struct jsm_tube *t = jsm_tube_create(m, l->a, name);
     t->place = (uint32_t)place;
     t->pause_until_ns = pause_until_ns;
 #define CB_STORED(name, type, key, level, tag) t->name = stats.name;
@@ -157,6 +163,7 @@ static bool load_session(struct jsm_load *l)
     s->stored_to = last_result;
     s->is_suspended = (flags & JSM_SESSION_SUSPENDED) != 0;
     s->is_detached = (flags & JSM_SESSION_DETACHED) != 0;
+    m->n_detached += s->is_detached;
     s->is_blocked = (flags & JSM_SESSION_BLOCKED) != 0;
     jsm_load_stored(l, &s->stored);
     return true;
@@ -216,7 +223,7 @@ static bool load_tubes_of(struct jsm_load *l, struct jsm_conn *c, uint8_t flags)
     struct jsm_tube *used = cb_map_get(&l->m->tubes_by_id, cb_get_varint(&l->r));
     bool is_waiting = (flags & JSM_CONN_WAITING) != 0;
     if (used == NULL || (flags & JSM_CONN_ENDED) != 0 ||
-        (is_waiting && c->session->handback != NULL)) {
+        (is_waiting && c->session->handback != NULL && !c->session->is_detached)) {
         return false;
     }
     jsm_conn_use(c, used);
@@ -330,7 +337,7 @@ static void order_list(struct cb_list *list, size_t max)
     {
         conns[n++] = CB_CONTAINER(it, struct jsm_conn, link);
     }
-    qsort(conns, n, sizeof(*conns), compare_conn_seq);
+    cb_sort(conns, n, sizeof(*conns), compare_conn_seq);
     for (size_t i = 0; i < n; i++) {
         cb_list_remove(&conns[i]->link);
         cb_list_push_back(list, &conns[i]->link);
@@ -357,7 +364,7 @@ static bool finish_sessions(struct jsm *m)
     CB_LIST_FOREACH(it, &m->ended)
     {
         struct jsm_session *s = CB_CONTAINER(it, struct jsm_session, link);
-        (void)cb_map_remove(&m->sessions_by_id, s->id); /* it is there: loading put it */
+        jsm_session_unlist(s);
         if (!finish_session(s) || s->last_result != s->acked_result) {
             return false;
         }
@@ -408,6 +415,9 @@ enum jsm_load_result jsm_load_done(struct jsm *m)
         return JSM_LOAD_BAD_RECORD;
     }
     cb_map_fini(&m->loading_bodies);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        jsm_tube_review(m->tubes[i]);
+    }
     /* What loading marked is what the store has. */
     for (uint32_t i = 0; i < m->n_dirty; i++) {
         m->dirty[i]->dirty_pos = JSM_CLEAN;

@@ -41,7 +41,7 @@ struct jsm_tube_work {
         uint8_t from;
         uint64_t seq, restart_ns;
         struct jsm_key limit;
-    } splices[JSM_SPLICES_MAX];
+    } splices[CB_BULK_KICKS_MAX];
     struct jsm_rate rate; /* empty if it has none */
 };
 bool jsm_load_read_tube_work(struct jsm_load *l, struct jsm_tube_work *w);

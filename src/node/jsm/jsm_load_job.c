@@ -124,7 +124,7 @@ bool jsm_load_result(struct jsm_load *l)
     if (outcome == JSM_RESERVED && body == NULL) {
         return false;
     }
-    struct jsm_kept *k = cb_malloc(sizeof(*k));
+    struct jsm_kept *k = cb_account_malloc(&l->m->memory.jobs, sizeof(*k));
     *k = (struct jsm_kept){
         .hash = l->hash,
         .request = request,

@@ -17,7 +17,7 @@ bool jsm_load_read_tube_work(struct jsm_load *l, struct jsm_tube_work *w)
     }
     uint8_t flags = cb_get_u8(r);
     w->is_unmatched = (flags & JSM_TUBE_UNMATCHED) != 0;
-    w->n = cb_get_varint_max(r, JSM_SPLICES_MAX);
+    w->n = cb_get_varint_max(r, CB_BULK_KICKS_MAX);
     bool sound = flags <= JSM_TUBE_FLAGS && (flags != 0 || w->n > 0);
     for (uint64_t i = 0; i < w->n; i++) {
         uint8_t first = cb_get_u8(r);
@@ -48,7 +48,8 @@ void jsm_load_set_tube_work(struct jsm_tube *t, const struct jsm_tube_work *w)
         s->restart_ns = w->splices[i].restart_ns;
     }
     if (w->rate.n > 0) {
-        t->rate = cb_memdup(&w->rate, sizeof(w->rate));
+        t->rate = cb_account_malloc(&t->machine->memory.rates, sizeof(w->rate));
+        *t->rate = w->rate;
     }
 }
 

@@ -25,7 +25,7 @@ void jsm_replies_clear(struct jsm *m);
 
 struct jsm_source *jsm_source_create(struct jsm *m, uint64_t token);
 /* Replaces the note, unless the new one is empty. */
-void jsm_source_set_note(struct jsm_source *s, struct cb_span note);
+void jsm_source_set_note(struct jsm *m, struct jsm_source *s, struct cb_span note);
 void jsm_sources_fini(struct jsm *m);
 struct cb_reply jsm_source_find(const struct jsm *m, const struct cb_command *cmd);
 struct cb_reply jsm_source_begin(struct jsm *m, const struct cb_command *cmd);

@@ -17,12 +17,10 @@ static void answer(struct jsm_conn *c, uint64_t request, enum jsm_outcome outcom
 static void watch(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm *m = c->session->machine;
-    if (!jsm_conn_may_watch_more(c)) {
-        const struct jsm_tube *t = jsm_tube_find(m, cmd->tube);
-        if (t == NULL || jsm_conn_find_watch(c, t) == NULL) {
-            answer(c, request, JSM_OUT_OF_MEMORY);
-            return;
-        }
+    const struct jsm_tube *t = jsm_tube_find(m, cmd->tube);
+    if ((t == NULL || jsm_conn_find_watch(c, t) == NULL) && !jsm_conn_may_watch_more(c)) {
+        answer(c, request, JSM_OUT_OF_MEMORY);
+        return;
     }
     jsm_conn_watch(c, jsm_tube_get_or_make(m, cmd->tube));
     jsm_result(c, request, JSM_WATCHING, 0, c->n_watches, NULL);
@@ -156,10 +154,11 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
     struct jsm_row *row = takes_buried ? &t->buried : &t->delayed;
     uint64_t n = cmd->state == JSM_JOB_READY ? 0 : cb_min(cmd->count, row->len);
     uint64_t steps = jsm_first_waiter(t) != NULL ? n * JSM_MATCH_STEPS : n;
-    if (steps > m->steps && t->n_splices == JSM_SPLICES_MAX && m->level >= JSM_LEVEL_RECEIPTS) {
+    if (steps > m->steps && m->level >= JSM_LEVEL_RECEIPTS &&
+        jsm_exceeds(m, JSM_BOUND_BULK_KICKS, t->n_splices + 1)) {
         jsm_splice_settle_smallest(t);
     }
-    if (steps > m->steps && t->n_splices < JSM_SPLICES_MAX) {
+    if (steps > m->steps && t->n_splices < CB_BULK_KICKS_MAX) {
         jsm_splice_make(t, from, n);
         jsm_match(m);
     } else {

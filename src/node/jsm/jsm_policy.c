@@ -13,21 +13,30 @@ void jsm_policies_init(struct jsm *m)
     jsm_stored_init(&m->policies.stored, JSM_RECORD_POLICIES);
     cb_list_init(&m->recheck);
     cb_list_init(&m->indexing);
-    cb_heap_init(&m->expiring, jsm_expiry_less);
-    cb_map_init(&m->twins);
+    cb_heap_init(&m->expiring, jsm_expiry_less, &m->memory.jobs);
+    cb_map_init_charged(&m->twins, &m->memory.jobs);
+    cb_map_init_charged(&m->origins, &m->memory.jobs);
+}
+
+static void free_set(struct jsm *m)
+{
+    struct jsm_policies *p = &m->policies;
+    cb_account_free(&m->memory.jobs, p->counts, (p->set.n + 1) * sizeof(*p->counts));
+    cb_policies_fini(&p->set);
 }
 
 void jsm_policies_fini(struct jsm *m)
 {
-    cb_policies_fini(&m->policies.set);
-    cb_free(m->policies.counts);
+    free_set(m);
     cb_heap_fini(&m->expiring);
     cb_map_fini(&m->twins);
+    cb_map_fini(&m->origins);
 }
 
-static struct jsm_policy_counts *create_counts(uint32_t n)
+static struct jsm_policy_counts *create_counts(struct jsm *m, uint32_t n)
 {
-    struct jsm_policy_counts *counts = cb_calloc(n + 1, sizeof(*counts));
+    struct jsm_policy_counts *counts =
+        cb_account_calloc(&m->memory.jobs, (n + 1) * sizeof(*counts));
     for (uint32_t i = 0; i < n; i++) {
         jsm_stored_init(&counts[i].stored, JSM_RECORD_COUNTS);
         counts[i].index = i;
@@ -39,7 +48,7 @@ static struct jsm_policy_counts *create_counts(uint32_t n)
 static struct jsm_policy_counts *carry_counts(struct jsm *m, const struct cb_policies *to)
 {
     static const uint64_t zeros[CB_ACTION_END];
-    struct jsm_policy_counts *counts = create_counts(to->n);
+    struct jsm_policy_counts *counts = create_counts(m, to->n);
     for (uint32_t i = 0; i < m->policies.set.n; i++) {
         struct jsm_policy_counts *old = &m->policies.counts[i];
         const struct cb_policy *kept = cb_policies_find(to, m->policies.set.all[i].pattern);
@@ -124,8 +133,7 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
     struct jsm_policy_counts *counts = carry_counts(m, &set);
     jsm_windows_close(m, &p->set, &set);
     reassign_tubes(m, &p->set, &set, m->level >= JSM_LEVEL_RENEWAL);
-    cb_policies_fini(&p->set);
-    cb_free(p->counts);
+    free_set(m);
     p->set = set;
     p->counts = counts;
     p->version++;
@@ -164,7 +172,7 @@ bool jsm_policies_load(struct jsm_load *l)
         cb_policies_decode(&p->set, bytes) != CB_POLICIES_OK) {
         return false;
     }
-    p->counts = create_counts(p->set.n);
+    p->counts = create_counts(m, p->set.n);
     jsm_load_stored(l, &p->stored);
     reassign_tubes(m, &(struct cb_policies){0}, &p->set, false);
     return true;
@@ -212,9 +220,4 @@ const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index)
 {
     CB_ASSERT(index < m->policies.set.n);
     return m->policies.counts[index].n;
-}
-
-uint64_t jsm_read_extras_count(const struct jsm *m)
-{
-    return m->n_extras;
 }

@@ -88,6 +88,9 @@ void jsm_gate_granted(struct jsm_tube *t);
 void jsm_gate_shorten(struct jsm_tube *t);
 /* The first bucket is due. May end the tube. */
 void jsm_gate_refill(struct jsm_tube *t);
+bool jsm_gate_idle_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+/* Ends some of the idle tubes that exceed their limit. */
+void jsm_gate_forget_idle(struct jsm *m);
 /* The tube may have opened. Its waiters are served by the next jsm_gate_serve. */
 void jsm_gate_recheck(struct jsm_tube *t);
 /* Rechecks the tubes that an overdue job has closed below JSM_LEVEL_RECEIPTS. */

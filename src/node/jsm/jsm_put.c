@@ -43,13 +43,20 @@ exceeded_cap(const struct jsm_tube *t, uint64_t jobs, uint64_t bytes)
     return max_bytes != NULL && t->body_bytes + bytes > max_bytes->n ? max_bytes : NULL;
 }
 
+static bool exceeds_tubes(const struct jsm_tube *t)
+{
+    struct jsm *m = t->machine;
+    return t->catalog.root == NULL && m->level >= JSM_LEVEL_RECEIPTS &&
+           jsm_exceeds(m, JSM_BOUND_TUBES, m->n_kept_by[JSM_KEPT_BY_JOBS] + 1);
+}
+
 bool jsm_put_admit(struct jsm_put *p, uint64_t jobs, uint64_t bytes)
 {
     struct jsm *m = p->tube->machine;
     if (p->conn == NULL || jobs + bytes == 0) {
         return true;
     }
-    if (admit(m, jobs, bytes)) {
+    if (admit(m, jobs, bytes) && !exceeds_tubes(p->tube)) {
         const struct cb_policy_value *cap = exceeded_cap(p->tube, jobs, bytes);
         if (cap == NULL) {
             return true;
@@ -135,7 +142,7 @@ static void put_deduplicated(struct jsm_put *p)
         if (r != NULL) {
             jsm_remembered_forget(m, r);
         }
-        jsm_remember(cb_calloc(1, sizeof(*r)), t, CB_POLICY_DEDUP_WINDOW, digest, p->id);
+        (void)jsm_remember(t, CB_POLICY_DEDUP_WINDOW, digest, p->id);
     }
 }
 

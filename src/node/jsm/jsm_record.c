@@ -140,14 +140,20 @@ static bool is_news(const struct jsm_stored *s)
            (!s->in_store && s->kind != JSM_RECORD_GLOBALS);
 }
 
+static void set_dirty_cap(struct jsm *m, uint32_t cap)
+{
+    m->dirty = cb_account_realloc(&m->memory.jobs, m->dirty, m->dirty_cap * sizeof(*m->dirty),
+                                  cap * sizeof(*m->dirty));
+    m->dirty_cap = cap;
+}
+
 void jsm_mark(struct jsm *m, struct jsm_stored *s)
 {
     if (s->dirty_pos != JSM_CLEAN) {
         return;
     }
     if (m->n_dirty == m->dirty_cap) {
-        m->dirty_cap = m->dirty_cap == 0 ? 64 : m->dirty_cap * 2;
-        m->dirty = cb_realloc(m->dirty, m->dirty_cap * sizeof(*m->dirty));
+        set_dirty_cap(m, m->dirty_cap == 0 ? 64 : m->dirty_cap * 2);
     }
     s->dirty_pos = m->n_dirty;
     m->dirty[m->n_dirty++] = s;
@@ -224,6 +230,11 @@ static void encode_globals(const struct jsm *m, struct cb_buf *b)
         cb_put_varint(b, m->lease.token);
         cb_put_varint(b, m->lease.member);
         cb_put_varint(b, m->lease.until_ns);
+    }
+    if ((m->quotas.watches | m->quotas.remembered | m->quotas.idle_tubes) != 0) {
+        cb_put_varint(b, m->quotas.watches);
+        cb_put_varint(b, m->quotas.remembered);
+        cb_put_varint(b, m->quotas.idle_tubes);
     }
 }
 
@@ -532,6 +543,9 @@ void jsm_drain(struct jsm *m, const struct jsm_record_sink *sink)
     cb_buf_shrink(&m->gone, 64 * 1024);
     for (uint32_t i = 0; i < m->n_dirty; i++) {
         drain_one(&d, m->dirty[i]);
+    }
+    if (m->n_dirty < m->dirty_cap / 8) {
+        set_dirty_cap(m, m->dirty_cap / 2);
     }
     m->n_dirty = 0;
     m->dirty_bytes = 0;

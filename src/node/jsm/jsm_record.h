@@ -5,7 +5,7 @@
 #ifndef CB_NODE_JSM_JSM_RECORD_H
 #define CB_NODE_JSM_JSM_RECORD_H
 
-#define JSM_RECORD_FORMAT 7        /* from JSM_LEVEL_RECEIPTS on: the records of jsm_window.h */
+#define JSM_RECORD_FORMAT 7        /* from JSM_LEVEL_RECEIPTS on: jsm_window.h, and quotas */
 #define JSM_RECORD_FORMAT_LIMITS 2 /* since when the globals hold the limits */
 #define JSM_RECORD_FORMAT_SPACE 3  /* and whether the disks are short of space */
 #define JSM_RECORD_FORMAT_CLOCK 4  /* and with which entry the clock began */

@@ -1,6 +1,7 @@
 #include "node/jsm/jsm_requeue.h"
 
 #include "common/base/cb_math.h"
+#include "common/base/cb_sort.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_window.h"
 
@@ -141,7 +142,7 @@ static void requeue_held(struct jsm_conn *c, enum jsm_requeue_cause cause, bool 
             jobs[n++] = j;
         }
     }
-    qsort(jobs, n, sizeof(struct jsm_job *), compare_seq);
+    cb_sort(jobs, n, sizeof(struct jsm_job *), compare_seq);
     for (uint32_t i = 0; i < n; i++) {
         jsm_requeue(jobs[i], cause);
     }
@@ -155,7 +156,8 @@ void jsm_requeue_all(struct jsm_conn *c, enum jsm_requeue_cause cause)
 
 void jsm_requeue_before_bulk(struct jsm_conn *c, enum jsm_requeue_cause cause)
 {
-    if (c->session->machine->policies.set.n > 0 && c->held.len <= CB_BLAMED_JOBS_MAX) {
+    struct jsm *m = c->session->machine;
+    if (m->policies.set.n > 0 && !jsm_exceeds(m, JSM_BOUND_BLAMED_JOBS, c->held.len)) {
         requeue_held(c, cause, true);
     }
 }

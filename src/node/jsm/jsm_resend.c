@@ -36,8 +36,8 @@ static void set_doubt(struct jsm *m, struct jsm_tracked *t, enum doubt doubt)
     uint64_t slot = jsm_digest_slot(t->put.digest);
     struct cb_heap *heap = cb_map_get(&m->windows.candidates, slot);
     if (heap == NULL) {
-        heap = cb_malloc(sizeof(*heap));
-        cb_heap_init(heap, candidate_less);
+        heap = cb_account_malloc(&m->memory.windows, sizeof(*heap));
+        cb_heap_init(heap, candidate_less, &m->memory.windows);
         cb_map_put(&m->windows.candidates, slot, heap);
     }
     if (t->doubt != DOUBT_NONE) {
@@ -49,7 +49,8 @@ static void set_doubt(struct jsm *m, struct jsm_tracked *t, enum doubt doubt)
         cb_heap_insert(heap, &t->node);
     } else if (heap->len == 0) {
         cb_heap_fini(heap);
-        cb_free(cb_map_remove(&m->windows.candidates, slot));
+        cb_account_free(&m->memory.windows, cb_map_remove(&m->windows.candidates, slot),
+                        sizeof(*heap));
     }
 }
 
@@ -136,12 +137,12 @@ void jsm_resend_track(struct jsm_conn *c,
                       uint64_t id)
 {
     struct jsm *m = c->session->machine;
-    if (m->windows.n_open >= CB_OPEN_PUTS_MAX && first_open(c) != NULL) {
+    if (first_open(c) != NULL && jsm_exceeds(m, JSM_BOUND_OPEN_PUTS, m->windows.n_open + 1)) {
         jsm_remembered_evict(m, &first_open(c)->put);
     }
-    struct jsm_tracked *t = cb_calloc(1, sizeof(*t));
+    struct jsm_remembered *r = jsm_remember(c->used, CB_POLICY_RESEND_WINDOW, digest, id);
+    struct jsm_tracked *t = CB_CONTAINER(r, struct jsm_tracked, put);
     t->request = request;
-    jsm_remember(&t->put, c->used, CB_POLICY_RESEND_WINDOW, digest, id);
     set_conn(m, t, c);
     set_doubt(m, t, doubt_of(c));
 }

@@ -27,21 +27,26 @@ void jsm_wait_enter(struct jsm_conn *c)
     m->n_waiting++;
 }
 
-void jsm_wait_leave(struct jsm_conn *c)
+void jsm_wait_cancel(struct jsm_conn *c)
 {
-    CB_ASSERT(c->wait.active);
+    struct jsm *m = c->session->machine;
+    if (!c->wait.active) {
+        return;
+    }
     for (uint32_t i = 0; i < c->n_watches; i++) {
         cb_heap_remove(&c->watches[i]->tube->waiters, &c->watches[i]->node);
         cb_list_remove(&c->watches[i]->parked);
     }
-    c->session->machine->n_waiting--;
-    jsm_conn_charge_watches(c);
+    c->wait.active = false;
+    m->n_waiting--;
+    m->work.watches += c->n_watches;
+    jsm_conn_charge_watches(c, 1);
 }
 
 static void stop_waiting(struct jsm_conn *c)
 {
-    jsm_wait_leave(c);
-    c->wait.active = false;
+    CB_ASSERT(c->wait.active);
+    jsm_wait_cancel(c);
     jsm_mark(c->session->machine, &c->stored);
     jsm_conn_update_timer(c);
 }
@@ -77,9 +82,8 @@ static void grant_waiter(struct jsm_conn *c, struct jsm_job *j)
 
 static void set_order(struct jsm_watch *w, uint64_t order)
 {
-    cb_heap_remove(&w->tube->waiters, &w->node);
     w->order = order;
-    cb_heap_insert(&w->tube->waiters, &w->node);
+    cb_heap_update(&w->tube->waiters, &w->node);
 }
 
 /* Every failover detaches every session, so its watches are parked only when they are in the way.
@@ -87,7 +91,8 @@ static void set_order(struct jsm_watch *w, uint64_t order)
 struct jsm_conn *jsm_first_waiter(struct jsm_tube *t)
 {
     const uint64_t behind_all = UINT64_MAX;
-    if (t->waiters.len == 0 || !jsm_tube_is_open(t)) {
+    if (t->waiters.len == 0 || t->machine->n_detached == t->machine->sessions_by_id.len ||
+        !jsm_tube_is_open(t)) {
         return NULL;
     }
     for (;;) {
@@ -127,7 +132,9 @@ void jsm_offer(struct jsm_job *j)
     if (c == NULL) {
         return;
     }
-    bool is_too_costly = j->tube->machine->steps == 0 && jsm_conn_watch_steps(c) > 0;
+    const struct jsm *m = j->tube->machine;
+    bool is_too_costly =
+        m->steps == 0 && m->level >= JSM_LEVEL_RECEIPTS && jsm_conn_watch_steps(c) > 0;
     if (is_too_costly || jsm_must_queue(c)) {
         jsm_tube_note(j->tube); /* a better one may wait for it in another tube */
     } else {
@@ -158,7 +165,7 @@ static bool match_one(struct jsm_tube *t)
     }
     struct jsm_job *j = best_job(c);
     if (jsm_is_overdue(j)) {
-        jsm_conn_charge_watches(c);
+        jsm_conn_charge_watches(c, 1);
         jsm_expire(t->machine, j->id);
     } else {
         grant_waiter(c, j);
@@ -194,22 +201,6 @@ bool jsm_must_queue(const struct jsm_conn *c)
         }
     }
     return false;
-}
-
-bool jsm_has_costly_requests(const struct jsm *m)
-{
-    return m->n_wide > 0;
-}
-
-uint32_t jsm_read_request_steps(const struct jsm *m, const struct jsm_item *item)
-{
-    enum cb_op op = item->command.op;
-    bool visits_watches = op == CB_OP_RESERVE || op == CB_OP_RESERVE_WITH_TIMEOUT ||
-                          op == CB_OP_RESERVE_AHEAD || op == CB_OP_CONN_HALF_CLOSE ||
-                          op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP;
-    const struct jsm_conn *c =
-        visits_watches ? jsm_read_conn(m, item->session, item->command.conn) : NULL;
-    return c != NULL ? c->n_watches / JSM_WATCHES_PER_STEP : 0;
 }
 
 /* A held job has at most a second left. */

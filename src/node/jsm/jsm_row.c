@@ -23,9 +23,9 @@ bool jsm_lot_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
     return jsm_ready_less(&x->node, &y->node);
 }
 
-void jsm_row_init(struct jsm_row *r)
+void jsm_row_init(struct jsm_row *r, struct cb_account *memory)
 {
-    *r = (struct jsm_row){0};
+    *r = (struct jsm_row){.memory = memory};
 }
 
 static struct jsm_place *place_at(const struct jsm_row *r, uint32_t i)
@@ -36,10 +36,10 @@ static struct jsm_place *place_at(const struct jsm_row *r, uint32_t i)
 void jsm_row_fini(struct jsm_row *r)
 {
     for (uint32_t i = 0; i < r->n; i++) {
-        cb_free(place_at(r, i)->chunk);
+        cb_account_free(r->memory, place_at(r, i)->chunk, sizeof(struct jsm_chunk));
     }
-    cb_free(r->places);
-    jsm_row_init(r);
+    cb_account_free(r->memory, r->places, r->cap * sizeof(*r->places));
+    jsm_row_init(r, r->memory);
 }
 
 /* ---- chunks ---- */
@@ -70,9 +70,9 @@ static void look_over(struct jsm_chunk *c)
     choose_best(c);
 }
 
-static struct jsm_chunk *new_chunk(struct jsm_job *const *jobs, uint32_t n)
+static struct jsm_chunk *new_chunk(const struct jsm_row *r, struct jsm_job *const *jobs, uint32_t n)
 {
-    struct jsm_chunk *c = cb_malloc(sizeof(*c));
+    struct jsm_chunk *c = cb_account_malloc(r->memory, sizeof(*c));
     cb_heap_node_init(&c->lot.node);
     c->n = (uint16_t)n;
     memcpy(c->jobs, jobs, n * sizeof(struct jsm_job *));
@@ -122,11 +122,11 @@ static uint32_t find_place(const struct jsm_row *r, struct jsm_key k)
 
 static void move_places(struct jsm_row *r, uint32_t cap)
 {
-    struct jsm_place *places = cb_malloc(cap * sizeof(*places));
+    struct jsm_place *places = cb_account_malloc(r->memory, cap * sizeof(*places));
     if (r->n > 0) {
         memcpy(places, place_at(r, 0), r->n * sizeof(*places));
     }
-    cb_free(r->places);
+    cb_account_free(r->memory, r->places, r->cap * sizeof(*r->places));
     r->places = places;
     r->first = 0;
     r->cap = cap;
@@ -152,15 +152,15 @@ static void remove_place(struct jsm_row *r, uint32_t i)
     if (r->lots != NULL) {
         cb_heap_remove(r->lots, &p->chunk->lot.node);
     }
-    cb_free(p->chunk);
+    cb_account_free(r->memory, p->chunk, sizeof(*p->chunk));
     if (i == 0) {
         r->first++;
     } else {
         memmove(p, p + 1, (r->n - i - 1) * sizeof(*p));
     }
     r->n--;
-    if (r->n == 0) {
-        cb_free(r->places); /* most rows are empty most of the time */
+    if (r->n == 0) { /* most rows are empty most of the time */
+        cb_account_free(r->memory, r->places, r->cap * sizeof(*r->places));
         r->places = NULL;
         r->first = r->cap = 0;
     } else if (r->n < r->cap / 4 && r->cap > PLACES_MIN) {
@@ -182,7 +182,7 @@ static uint32_t split(struct jsm_row *r, uint32_t i, struct jsm_key k)
 {
     struct jsm_chunk *c = place_at(r, i)->chunk;
     const uint32_t half = JSM_CHUNK_JOBS / 2;
-    struct jsm_chunk *behind = new_chunk(&c->jobs[half], JSM_CHUNK_JOBS - half);
+    struct jsm_chunk *behind = new_chunk(r, &c->jobs[half], JSM_CHUNK_JOBS - half);
     c->n = (uint16_t)half;
     look_over(c);
     best_changed(r, c);
@@ -197,7 +197,8 @@ void jsm_row_insert(struct jsm_row *r, struct jsm_job *j)
     struct jsm_chunk *c = r->n == 0 ? NULL : place_at(r, i)->chunk;
     r->len++;
     if (c == NULL || (c->n == JSM_CHUNK_JOBS && i == r->n - 1 && find_slot(c, k) == c->n)) {
-        insert_place(r, r->n, new_chunk(&j, 1)); /* at the end: full chunks, one behind the other */
+        insert_place(r, r->n,
+                     new_chunk(r, &j, 1)); /* at the end: full chunks, one behind the other */
         return;
     }
     if (c->n == JSM_CHUNK_JOBS) {
@@ -273,7 +274,7 @@ struct jsm_job *jsm_row_first(const struct jsm_row *r)
 static void cut_chunk(struct jsm_row *r, uint32_t n, struct jsm_row *out)
 {
     struct jsm_chunk *c = place_at(r, 0)->chunk;
-    insert_place(out, out->n, new_chunk(c->jobs, n));
+    insert_place(out, out->n, new_chunk(r, c->jobs, n));
     c->n = (uint16_t)(c->n - n);
     memmove(c->jobs, &c->jobs[n], c->n * sizeof(struct jsm_job *));
     look_over(c);

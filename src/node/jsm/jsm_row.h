@@ -48,13 +48,14 @@ struct jsm_row {
     uint32_t first, n, cap;
     uint64_t len;         /* jobs */
     struct cb_heap *lots; /* the heap that the chunks are in, NULL: none */
+    struct cb_account *memory;
 };
 
 struct jsm_key jsm_key_of(const struct jsm_job *j);
 bool jsm_key_less(struct jsm_key x, struct jsm_key y);
 bool jsm_lot_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 
-void jsm_row_init(struct jsm_row *r);
+void jsm_row_init(struct jsm_row *r, struct cb_account *memory);
 /* Frees the chunks, which must be in no heap that is used any more. */
 void jsm_row_fini(struct jsm_row *r);
 /* The job's state, deadline and seq are set. */

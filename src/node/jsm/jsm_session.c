@@ -4,12 +4,14 @@
 #include "node/jsm/jsm_window.h"
 
 #define KEPT_CAP_MIN 16u
+/* A larger ring shrinks once it is nearly empty. */
+#define KEPT_CAP_USUAL 4096u
 
 struct jsm_session *
 jsm_session_create(struct jsm *m, uint64_t id, struct cb_span name, struct cb_span address)
 {
     CB_ASSERT(name.len <= CB_PROXY_NAME_MAX && address.len <= CB_ADDRESS_MAX);
-    struct jsm_session *s = cb_calloc(1, sizeof(*s));
+    struct jsm_session *s = cb_account_calloc(&m->memory.jobs, sizeof(*s));
     jsm_stored_init(&s->stored, JSM_RECORD_SESSION);
     s->machine = m;
     s->id = id;
@@ -22,10 +24,9 @@ jsm_session_create(struct jsm *m, uint64_t id, struct cb_span name, struct cb_sp
     cb_list_init(&s->conns);
     cb_list_init(&s->hidden);
     cb_list_init(&s->parked);
-    cb_map_init(&s->conn_by_number);
+    cb_map_init_charged(&s->conn_by_number, &m->memory.connections);
     cb_list_push_back(&m->sessions, &s->link);
     cb_map_put(&m->sessions_by_id, id, s);
-    HASH_ADD(hh, m->sessions_by_name, name[0], s->name_len, s);
     m->n_sessions++;
     return s;
 }
@@ -38,14 +39,14 @@ struct jsm_kept *jsm_session_kept(const struct jsm_session *s, uint64_t number)
     return s->kept[number & (s->kept_cap - 1)];
 }
 
-static void grow_kept(struct jsm_session *s)
+static void set_kept_cap(struct jsm_session *s, uint32_t cap)
 {
-    uint32_t cap = s->kept_cap == 0 ? KEPT_CAP_MIN : s->kept_cap * 2;
-    struct jsm_kept **kept = cb_calloc(cap, sizeof(*kept));
+    struct cb_account *memory = &s->machine->memory.jobs;
+    struct jsm_kept **kept = cb_account_calloc(memory, cap * sizeof(*kept));
     for (uint64_t n = s->acked_result + 1; n <= s->last_result; n++) {
         kept[n & (cap - 1)] = s->kept[n & (s->kept_cap - 1)];
     }
-    cb_free(s->kept);
+    cb_account_free(memory, s->kept, s->kept_cap * sizeof(*kept));
     s->kept = kept;
     s->kept_cap = cap;
 }
@@ -54,7 +55,7 @@ void jsm_session_keep(struct jsm_session *s, uint64_t number, struct jsm_kept *k
 {
     CB_ASSERT(number == s->last_result + 1);
     if (s->last_result - s->acked_result == s->kept_cap) {
-        grow_kept(s);
+        set_kept_cap(s, s->kept_cap == 0 ? KEPT_CAP_MIN : s->kept_cap * 2);
     }
     s->last_result = number;
     s->kept[number & (s->kept_cap - 1)] = k;
@@ -74,32 +75,28 @@ static void drop_oldest(struct jsm_session *s)
         s->kept_bytes -= k->body->len;
         jsm_body_unref(m, k->body, k->id);
     }
-    cb_free(k);
+    cb_account_free(&m->memory.jobs, k, sizeof(*k));
     s->acked_result = number;
 }
 
 /* ---- the bound on unacknowledged results ---- */
 
-static bool is_over(const struct jsm_session *s, uint64_t share)
+static bool is_over(const struct jsm_session *s)
 {
-    return s->last_result - s->acked_result > CB_RESULTS_UNACKED_MAX / share ||
-           s->kept_bytes > CB_RESULT_BYTES_UNACKED_MAX / share;
+    return jsm_exceeds(s->machine, JSM_BOUND_RESULTS, s->last_result - s->acked_result) ||
+           jsm_exceeds(s->machine, JSM_BOUND_RESULT_BYTES, s->kept_bytes);
 }
 
-static void set_gate(struct jsm_session *s, bool *flag, bool value)
+static bool is_half_free(const struct jsm_session *s)
 {
-    *flag = value;
+    return s->last_result - s->acked_result <= jsm_bound_now(s->machine, JSM_BOUND_RESULTS) / 2 &&
+           s->kept_bytes <= jsm_bound_now(s->machine, JSM_BOUND_RESULT_BYTES) / 2;
+}
+
+static void set_blocked(struct jsm_session *s, bool is_blocked)
+{
+    s->is_blocked = is_blocked;
     jsm_mark(s->machine, &s->stored);
-    if (jsm_session_gets_jobs(s)) {
-        jsm_waiters_unpark(s);
-    }
-    CB_LIST_FOREACH(it, &s->conns)
-    {
-        struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
-        if (c->wait.active) {
-            jsm_conn_update_timer(c);
-        }
-    }
 }
 
 /* Its waiters may be served again. Many workers can watch the same tubes, so after as many watches
@@ -109,8 +106,10 @@ static void serve_waiters(struct jsm_session *s)
     struct jsm *m = s->machine;
     uint64_t n_visits = 0;
     bool checks_all = false;
-    CB_LIST_FOREACH(it, &s->conns)
-    {
+    if (jsm_session_gets_jobs(s)) {
+        jsm_waiters_unpark(s);
+    }
+    for (const struct cb_list *it = s->conns.next; it != &s->conns && !checks_all; it = it->next) {
         const struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
         n_visits += c->wait.active ? c->n_watches : 0;
         checks_all = n_visits > m->n_tubes && m->level >= JSM_LEVEL_RECEIPTS;
@@ -124,18 +123,30 @@ static void serve_waiters(struct jsm_session *s)
     jsm_match(m);
 }
 
-void jsm_session_detach(struct jsm_session *s, bool detached)
+/* One pass for both changes, because a failover makes it for every connection. */
+void jsm_session_set_link(struct jsm_session *s, bool is_suspended, bool is_detached)
 {
-    if (s->is_detached == detached || s->machine->level < JSM_LEVEL_OPERATOR) {
+    struct jsm *m = s->machine;
+    bool toggles = s->is_detached != is_detached && m->level >= JSM_LEVEL_OPERATOR;
+    if (!toggles && s->is_suspended == is_suspended) {
         return;
     }
-    set_gate(s, &s->is_detached, detached);
+    s->is_suspended = is_suspended;
+    if (toggles) {
+        s->is_detached = is_detached;
+        m->n_detached = is_detached ? m->n_detached + 1 : m->n_detached - 1;
+    }
+    jsm_mark(m, &s->stored);
     CB_LIST_FOREACH(it, &s->conns)
     {
-        jsm_resend_review(CB_CONTAINER(it, struct jsm_conn, link));
+        struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
+        jsm_conn_update_timer(c);
+        if (toggles) {
+            jsm_resend_review(c);
+        }
     }
-    if (!detached) {
-        s->attached_seq = s->machine->next_seq;
+    if (toggles && !is_detached) {
+        s->attached_seq = m->next_seq;
         serve_waiters(s);
     }
 }
@@ -152,8 +163,11 @@ void jsm_session_ack(struct jsm_session *s, uint64_t number)
         drop_oldest(s);
     }
     jsm_mark(s->machine, &s->stored);
-    if (s->is_blocked && !is_over(s, 2)) {
-        set_gate(s, &s->is_blocked, false);
+    if (s->kept_cap > KEPT_CAP_USUAL && s->last_result - number < KEPT_CAP_USUAL / 8) {
+        set_kept_cap(s, KEPT_CAP_USUAL);
+    }
+    if (s->is_blocked && is_half_free(s)) {
+        set_blocked(s, false);
         serve_waiters(s);
     }
 }
@@ -167,7 +181,7 @@ void jsm_result(struct jsm_conn *c,
 {
     struct jsm_session *s = c->session;
     struct jsm *m = s->machine;
-    struct jsm_kept *k = cb_malloc(sizeof(*k));
+    struct jsm_kept *k = cb_account_malloc(&m->memory.jobs, sizeof(*k));
     *k = (struct jsm_kept){
         .request = request,
         .conn = c->number,
@@ -181,8 +195,8 @@ void jsm_result(struct jsm_conn *c,
     jsm_session_touch(s);
     const uint64_t words[] = {s->id, s->last_result, request, c->number, outcome, id, count};
     jsm_digest_fold(m, words, sizeof(words) / sizeof(words[0]));
-    if (!s->is_blocked && is_over(s, 1)) {
-        set_gate(s, &s->is_blocked, true);
+    if (!s->is_blocked && is_over(s)) {
+        set_blocked(s, true);
     }
 }
 
@@ -196,32 +210,26 @@ void jsm_session_touch(struct jsm_session *s)
     }
     s->touched_at = m->index;
     if (m->n_touched == m->touched_cap) {
-        m->touched_cap = m->touched_cap == 0 ? 16 : m->touched_cap * 2;
-        m->touched = cb_realloc(m->touched, m->touched_cap * sizeof(*m->touched));
+        uint32_t cap = m->touched_cap == 0 ? 16 : m->touched_cap * 2;
+        m->touched =
+            cb_account_realloc(&m->memory.jobs, m->touched, m->touched_cap * sizeof(*m->touched),
+                               cap * sizeof(*m->touched));
+        m->touched_cap = cap;
     }
     m->touched[m->n_touched++] = s->id;
-}
-
-void jsm_session_suspend(struct jsm_session *s, bool suspended)
-{
-    if (s->is_suspended == suspended) {
-        return;
-    }
-    s->is_suspended = suspended;
-    jsm_mark(s->machine, &s->stored);
-    CB_LIST_FOREACH(it, &s->conns)
-    {
-        struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
-        if (c->held.len > 0) {
-            jsm_conn_update_timer(c);
-        }
-    }
 }
 
 static void drop_results(struct jsm_session *s)
 {
     while (s->acked_result < s->last_result) {
         drop_oldest(s);
+    }
+}
+
+void jsm_session_unlist(struct jsm_session *s)
+{
+    if (cb_map_remove(&s->machine->sessions_by_id, s->id) != NULL) {
+        s->machine->n_detached -= s->is_detached;
     }
 }
 
@@ -240,20 +248,19 @@ void jsm_session_destroy(struct jsm_session *s)
     if (!s->is_hidden) {
         jsm_session_hide(s);
     }
-    (void)cb_map_remove(&m->sessions_by_id, s->id); /* while loading, hidden ones are there too */
+    jsm_session_unlist(s); /* while loading, hidden ones are listed too */
     if (s->handback != NULL) {
         jsm_handback_destroy(m, s->handback);
     }
     cb_list_remove(&s->link);
     cb_map_fini(&s->conn_by_number);
-    cb_free(s->kept);
-    cb_free(s);
+    cb_account_free(&m->memory.jobs, s->kept, s->kept_cap * sizeof(*s->kept));
+    cb_account_free(&m->memory.jobs, s, sizeof(*s));
 }
 
 void jsm_session_hide(struct jsm_session *s)
 {
     struct jsm *m = s->machine;
-    HASH_DELETE(hh, m->sessions_by_name, s);
     cb_list_remove(&s->link);
     cb_list_push_back(&m->ended, &s->link);
     m->n_sessions--;
@@ -266,22 +273,39 @@ void jsm_session_finish(struct jsm_session *s)
     jsm_session_destroy(s);
 }
 
-void jsm_session_end(struct jsm_session *s)
+/* Its own waiters must not be granted what its connections give back. If they watch too many tubes
+ * for this entry, it is detached, and each wait ends when its connection closes. Returns the steps
+ * that closing the connections takes. */
+static uint64_t end_waits(struct jsm_session *s)
 {
     struct jsm *m = s->machine;
-    uint64_t steps = s->n_held + s->n_conns;
-    /* Its own waiters must not be granted what its connections give back. */
+    uint64_t steps = 0;
+    CB_LIST_FOREACH(it, &s->conns)
+    {
+        steps += jsm_conn_watch_steps(CB_CONTAINER(it, struct jsm_conn, link));
+    }
+    steps = m->level >= JSM_LEVEL_RECEIPTS ? steps : 0;
+    bool defers = steps > m->steps;
+    if (defers && !s->is_detached) {
+        s->is_detached = true;
+        m->n_detached++;
+    }
     CB_LIST_FOREACH(it, &s->conns)
     {
         struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
-        steps += jsm_conn_watch_steps(c);
-        if (c->wait.active) {
-            jsm_wait_leave(c);
-            c->wait.active = false;
+        if (c->wait.active && !defers) {
+            jsm_wait_cancel(c);
             jsm_mark(m, &c->stored);
         }
         jsm_resend_doubt(c);
     }
+    return s->n_held + s->n_conns + JSM_CLOSE_WEIGHT * steps;
+}
+
+void jsm_session_end(struct jsm_session *s)
+{
+    struct jsm *m = s->machine;
+    uint64_t steps = end_waits(s);
     bool at_once = steps <= m->steps;
     if (at_once) {
         m->steps -= s->n_conns;
@@ -296,7 +320,7 @@ void jsm_session_end(struct jsm_session *s)
     }
     drop_results(s);
     jsm_session_hide(s);
-    (void)cb_map_remove(&m->sessions_by_id, s->id); /* it is there: create put it */
+    jsm_session_unlist(s);
     /* If `at_once`, this only waits for the handbacks of the session's connections. */
     jsm_handback_session(s);
 }
@@ -310,8 +334,10 @@ struct jsm_session *jsm_session_get(const struct jsm *m, uint64_t id)
 
 struct jsm_session *jsm_session_find(const struct jsm *m, struct cb_span name)
 {
-    struct jsm_session *s = NULL;
-    HASH_FIND(hh, m->sessions_by_name, name.ptr, (unsigned)name.len, s);
+    struct jsm_session *s = jsm_session_next(m, NULL);
+    while (s != NULL && !cb_span_eq(jsm_session_name(s), name)) {
+        s = jsm_session_next(m, s);
+    }
     return s;
 }
 

@@ -12,7 +12,7 @@ static struct jsm_source *source_of(struct cb_list *link)
 
 struct jsm_source *jsm_source_create(struct jsm *m, uint64_t token)
 {
-    struct jsm_source *s = cb_calloc(1, sizeof(*s));
+    struct jsm_source *s = cb_account_calloc(&m->memory.jobs, sizeof(*s));
     jsm_stored_init(&s->stored, JSM_RECORD_SOURCE);
     s->token = token;
     cb_list_push_back(&m->sources, &s->link);
@@ -20,27 +20,30 @@ struct jsm_source *jsm_source_create(struct jsm *m, uint64_t token)
     return s;
 }
 
-void jsm_source_set_note(struct jsm_source *s, struct cb_span note)
+void jsm_source_set_note(struct jsm *m, struct jsm_source *s, struct cb_span note)
 {
     if (note.len > 0) {
+        size_t old_cap = s->note.cap;
         cb_buf_clear(&s->note);
         cb_buf_append(&s->note, note.ptr, note.len);
+        cb_account_charge(&m->memory.jobs, old_cap, s->note.cap);
         s->progress.note = cb_buf_span(&s->note);
     }
 }
 
-static void destroy(struct jsm_source *s)
+static void destroy(struct jsm *m, struct jsm_source *s)
 {
     cb_list_remove(&s->link);
+    cb_account_charge(&m->memory.jobs, s->note.cap, 0);
     cb_buf_fini(&s->note);
-    cb_free(s);
+    cb_account_free(&m->memory.jobs, s, sizeof(*s));
 }
 
 void jsm_sources_fini(struct jsm *m)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &m->sources)
     {
-        destroy(source_of(it));
+        destroy(m, source_of(it));
     }
     cb_map_fini(&m->sources_by_token);
 }
@@ -54,12 +57,12 @@ static void forget_least_recently_used(struct jsm *m)
     }
     jsm_forget(m, &oldest->stored);
     CB_ASSERT(cb_map_remove(&m->sources_by_token, oldest->token) == oldest);
-    destroy(oldest);
+    destroy(m, oldest);
 }
 
 static void use(struct jsm *m, struct jsm_source *s, struct cb_span note)
 {
-    jsm_source_set_note(s, note);
+    jsm_source_set_note(m, s, note);
     s->seq = m->next_seq++;
     jsm_mark(m, &s->stored);
 }

@@ -10,11 +10,11 @@ bool jsm_splice_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 
 struct jsm_splice *jsm_splice_create(struct jsm_tube *t, enum jsm_job_state from, uint64_t seq)
 {
-    struct jsm_splice *s = cb_calloc(1, sizeof(*s));
+    struct jsm_splice *s = cb_account_calloc(&t->machine->memory.jobs, sizeof(*s));
     s->tube = t;
     s->seq = seq;
     s->from = (uint8_t)from;
-    jsm_row_init(&s->row);
+    jsm_row_init(&s->row, &t->machine->memory.jobs);
     cb_heap_node_init(&s->node);
     cb_list_push_back(&t->splices, &s->link);
     t->n_splices++;
@@ -31,7 +31,7 @@ void jsm_splice_destroy(struct jsm_splice *s)
     t->n_splices--;
     jsm_mark(t->machine, &t->stored);
     jsm_row_fini(&s->row);
-    cb_free(s);
+    cb_account_free(&t->machine->memory.jobs, s, sizeof(*s));
 }
 
 void jsm_splice_make(struct jsm_tube *t, enum jsm_job_state from, uint64_t n)

@@ -11,16 +11,17 @@
 /* A standby becomes a job after this time even without a report, which takes a lease at most. */
 #define WAIT_MAX_NS (600 * CB_NS_PER_S)
 
-static bool has_room(const struct jsm *m, size_t body_len)
+static bool has_room(struct jsm *m, size_t body_len)
 {
-    return m->windows.n_standbys < CB_STANDBYS_MAX &&
-           m->windows.standby_bytes + body_len <= CB_STANDBY_BYTES_MAX;
+    return !jsm_exceeds(m, JSM_BOUND_STANDBYS, m->windows.n_standbys + 1) &&
+           !jsm_exceeds(m, JSM_BOUND_STANDBY_BYTES, m->windows.standby_bytes + body_len);
 }
 
 static struct jsm_standby *add(struct jsm *m, const struct jsm_standby *fields, uint64_t due_ns)
 {
     const struct cb_command *put = &fields->put;
-    struct jsm_standby *s = cb_malloc(sizeof(*s) + put->tube.len + put->body.len);
+    struct jsm_standby *s =
+        cb_account_malloc(&m->memory.jobs, sizeof(*s) + put->tube.len + put->body.len);
     *s = *fields;
     s->put.tube.ptr = memcpy(s->bytes, put->tube.ptr, put->tube.len);
     s->put.body.ptr = s->bytes + put->tube.len;
@@ -43,7 +44,7 @@ static void destroy(struct jsm *m, struct jsm_standby *s)
     cb_list_remove(&s->link);
     m->windows.n_standbys--;
     m->windows.standby_bytes -= s->put.body.len;
-    cb_free(s);
+    cb_account_free(&m->memory.jobs, s, sizeof(*s) + s->put.tube.len + s->put.body.len);
 }
 
 bool jsm_standby_create(const struct jsm_tracked *first,

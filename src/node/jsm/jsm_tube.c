@@ -1,61 +1,107 @@
 /* Tubes: named queues that live while used, watched or holding a job; pause. */
 #include "node/jsm/jsm_internal.h"
 
-bool jsm_watch_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+static bool watch_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
     return CB_CONTAINER(a, const struct jsm_watch, node)->order <
            CB_CONTAINER(b, const struct jsm_watch, node)->order;
 }
 
-static void put_in_place(struct jsm *m, struct jsm_tube *t, uint32_t place)
+static bool unmatched_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
-    if (place >= m->tubes_cap) {
-        uint32_t cap = m->tubes_cap == 0 ? 16 : m->tubes_cap;
-        while (cap <= place) {
-            cap *= 2;
-        }
-        m->tubes = cb_realloc(m->tubes, cap * sizeof(struct jsm_tube *));
-        memset(m->tubes + m->tubes_cap, 0, (cap - m->tubes_cap) * sizeof(struct jsm_tube *));
-        m->tubes_cap = cap;
-    }
-    CB_ASSERT(m->tubes[place] == NULL);
-    m->tubes[place] = t;
-    t->place = place;
+    return CB_CONTAINER(a, const struct jsm_tube, unmatched)->id <
+           CB_CONTAINER(b, const struct jsm_tube, unmatched)->id;
 }
 
-struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name, uint32_t place)
+static void set_tubes_cap(struct jsm *m, uint32_t cap)
+{
+    m->tubes =
+        cb_account_realloc(&m->memory.tubes, m->tubes, m->tubes_cap * sizeof(struct jsm_tube *),
+                           cap * sizeof(struct jsm_tube *));
+    m->tubes_cap = cap;
+}
+
+static void add_to_tables(struct jsm *m, struct jsm_tube *t)
+{
+    if (m->n_tubes == m->tubes_cap) {
+        set_tubes_cap(m, m->tubes_cap == 0 ? 16 : m->tubes_cap * 2);
+    }
+    t->place = m->n_tubes++;
+    m->tubes[t->place] = t;
+    cb_map_put(&m->tubes_by_id, t->id, t);
+    uint64_t hash = cb_hash(t->name, t->name_len);
+    t->same_hash = cb_map_remove(&m->tubes_by_name, hash);
+    cb_map_put(&m->tubes_by_name, hash, t);
+}
+
+static void remove_from_maps(struct jsm *m, const struct jsm_tube *t)
+{
+    (void)cb_map_remove(&m->tubes_by_id, t->id);
+    uint64_t hash = cb_hash(t->name, t->name_len);
+    struct jsm_tube *first = cb_map_remove(&m->tubes_by_name, hash);
+    struct jsm_tube **at = &first;
+    while (*at != t) {
+        at = &(*at)->same_hash;
+    }
+    *at = t->same_hash;
+    if (first != NULL) {
+        cb_map_put(&m->tubes_by_name, hash, first);
+    }
+}
+
+static void set_keeper(struct jsm_tube *t, enum jsm_keeper keeper)
+{
+    struct jsm *m = t->machine;
+    if (t->keeper == keeper) {
+        return;
+    }
+    if (t->keeper == JSM_KEPT_BY_RATE) {
+        cb_heap_remove(&m->idle_tubes, &t->idle);
+    } else if (t->keeper == JSM_KEPT_BY_CLIENTS) {
+        cb_heap_fini(&t->waiters);
+    }
+    m->n_kept_by[t->keeper]--;
+    m->n_kept_by[keeper]++;
+    t->keeper = (uint8_t)keeper;
+    if (keeper == JSM_KEPT_BY_RATE) {
+        cb_heap_insert(&m->idle_tubes, &t->idle);
+    }
+}
+
+struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name)
 {
     CB_ASSERT(name.len > 0 && name.len <= CB_TUBE_NAME_MAX);
-    struct jsm_tube *t = cb_calloc(1, sizeof(*t));
+    struct jsm_tube *t = cb_account_calloc(&m->memory.tubes, sizeof(*t) + name.len);
     jsm_stored_init(&t->stored, JSM_RECORD_TUBE);
     t->machine = m;
     t->id = id;
     t->name_len = (uint8_t)name.len;
     memcpy(t->name, name.ptr, name.len);
     jsm_timer_init(&t->timer);
-    jsm_catalog_init(&t->catalog);
-    cb_heap_init(&t->ready, jsm_ready_less);
-    cb_heap_init(&t->lots, jsm_lot_less);
-    jsm_row_init(&t->delayed);
-    jsm_row_init(&t->buried);
+    jsm_catalog_init(&t->catalog, &m->memory.jobs);
+    cb_heap_init(&t->ready, jsm_ready_less, &m->memory.jobs);
+    cb_heap_init(&t->lots, jsm_lot_less, &m->memory.jobs);
+    jsm_row_init(&t->delayed, &m->memory.jobs);
+    jsm_row_init(&t->buried, &m->memory.jobs);
     cb_list_init(&t->splices);
     cb_heap_node_init(&t->unmatched);
-    cb_heap_init(&t->waiters, jsm_watch_less);
+    cb_heap_node_init(&t->idle);
+    cb_heap_init(&t->waiters, watch_less, &m->memory.connections);
     cb_list_init(&t->recheck);
     jsm_expiry_init(t);
     t->policy = cb_policies_match(&m->policies.set, name);
-    put_in_place(m, t, place);
-    m->n_tubes++;
-    cb_map_put(&m->tubes_by_id, id, t);
-    HASH_ADD(hh, m->tubes_by_name, name[0], t->name_len, t);
+    t->keeper = JSM_KEPT_BY_JOBS;
+    m->n_kept_by[t->keeper]++;
+    add_to_tables(m, t);
     return t;
 }
 
-void jsm_tube_destroy(struct jsm_tube *t)
+static void destroy(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
-    HASH_DELETE(hh, m->tubes_by_name, t);
-    (void)cb_map_remove(&m->tubes_by_id, t->id); /* it is there: create put it */
+    remove_from_maps(m, t);
+    set_keeper(t, JSM_KEPT_BY_NOTHING);
+    m->n_kept_by[t->keeper]--;
     jsm_timer_set(m, &t->timer, JSM_NEVER, JSM_DUE_DELAY, 0);
     jsm_catalog_fini(&t->catalog);
     cb_heap_fini(&t->ready);
@@ -71,14 +117,36 @@ void jsm_tube_destroy(struct jsm_tube *t)
     cb_heap_fini(&t->waiters);
     cb_list_remove(&t->recheck);
     jsm_expiry_fini(t);
-    cb_free(t->rate);
-    cb_free(t);
+    cb_account_free(&m->memory.rates, t->rate, sizeof(*t->rate));
+    cb_account_free(&m->memory.tubes, t, sizeof(*t) + t->name_len);
+}
+
+void jsm_tubes_init(struct jsm *m)
+{
+    cb_map_init_charged(&m->tubes_by_id, &m->memory.tubes);
+    cb_map_init_charged(&m->tubes_by_name, &m->memory.tubes);
+    cb_heap_init(&m->unmatched, unmatched_less, &m->memory.jobs);
+    cb_heap_init(&m->idle_tubes, jsm_gate_idle_less, &m->memory.rates);
+}
+
+void jsm_tubes_fini(struct jsm *m)
+{
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        destroy(m->tubes[i]);
+    }
+    set_tubes_cap(m, 0);
+    cb_map_fini(&m->tubes_by_id);
+    cb_map_fini(&m->tubes_by_name);
+    cb_heap_fini(&m->unmatched);
+    cb_heap_fini(&m->idle_tubes);
 }
 
 struct jsm_tube *jsm_tube_find(const struct jsm *m, struct cb_span name)
 {
-    struct jsm_tube *t = NULL;
-    HASH_FIND(hh, m->tubes_by_name, name.ptr, (unsigned)name.len, t);
+    struct jsm_tube *t = cb_map_get(&m->tubes_by_name, cb_hash(name.ptr, name.len));
+    while (t != NULL && !cb_span_eq(cb_span(t->name, t->name_len), name)) {
+        t = t->same_hash;
+    }
     return t;
 }
 
@@ -86,8 +154,10 @@ struct jsm_tube *jsm_tube_get_or_make(struct jsm *m, struct cb_span name)
 {
     struct jsm_tube *t = jsm_tube_find(m, name);
     if (t == NULL) {
-        t = jsm_tube_create(m, m->next_tube_id++, name, m->n_tubes);
+        t = jsm_tube_create(m, m->next_tube_id++, name);
         jsm_mark(m, &t->stored);
+    } else if (t->keeper == JSM_KEPT_BY_RATE) {
+        set_keeper(t, JSM_KEPT_BY_JOBS); /* a caller that adds none reviews it */
     }
     return t;
 }
@@ -115,6 +185,7 @@ struct jsm_job *jsm_tube_best(const struct jsm_tube *t)
 
 void jsm_tube_add_lazy(struct jsm_tube *t, uint64_t n, uint64_t urgent)
 {
+    t->machine->n_lazy_batches++;
     t->n_lazy += n;
     t->n_urgent += urgent;
     t->machine->n_urgent += urgent;
@@ -122,12 +193,6 @@ void jsm_tube_add_lazy(struct jsm_tube *t, uint64_t n, uint64_t urgent)
 }
 
 /* ---- what is to be matched ---- */
-
-bool jsm_unmatched_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
-{
-    return CB_CONTAINER(a, const struct jsm_tube, unmatched)->id <
-           CB_CONTAINER(b, const struct jsm_tube, unmatched)->id;
-}
 
 void jsm_tube_set_unmatched(struct jsm_tube *t)
 {
@@ -151,26 +216,49 @@ static bool has_restored_pause(const struct jsm_tube *t)
     return t->pause > 0 && t->cmd_pause_tube == 0;
 }
 
+static enum jsm_keeper keeper_of(const struct jsm_tube *t)
+{
+    if (t->n_using > 0 || t->n_watching > 0) {
+        return JSM_KEPT_BY_CLIENTS;
+    }
+    if (t->place == 0 || jsm_tube_n_jobs(t) > 0 || has_restored_pause(t)) {
+        return JSM_KEPT_BY_JOBS;
+    }
+    /* Its recent grants must outlive its workers, or they could evade a rate. */
+    return t->rate != NULL ? JSM_KEPT_BY_RATE : JSM_KEPT_BY_NOTHING;
+}
+
+void jsm_tube_review(struct jsm_tube *t)
+{
+    set_keeper(t, keeper_of(t));
+}
+
 void jsm_tube_end_if_unused(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
-    /* Its recent grants must outlive its workers, or they could evade a rate. */
-    if (t->place == 0 || t->rate != NULL || t->n_using > 0 || t->n_watching > 0 ||
-        jsm_tube_n_jobs(t) > 0 || has_restored_pause(t)) {
+    jsm_tube_review(t);
+    if (t->catalog.root == NULL) { /* workers cannot free what an empty tube keeps */
+        cb_heap_fini(&t->ready);
+        cb_heap_fini(&t->lots);
+        cb_heap_fini(&t->expiry.jobs);
+    }
+    if (t->keeper != JSM_KEPT_BY_NOTHING) {
         return;
     }
     CB_ASSERT(t->waiters.len == 0);
     /* beanstalkd's list order: the last tube moves into the hole. */
     uint32_t last = --m->n_tubes;
     struct jsm_tube *moved = m->tubes[last];
-    m->tubes[last] = NULL;
     if (moved != t) {
         m->tubes[t->place] = moved;
         moved->place = t->place;
         jsm_mark(m, &moved->stored);
     }
     jsm_forget(m, &t->stored);
-    jsm_tube_destroy(t);
+    destroy(t);
+    if (m->n_tubes < m->tubes_cap / 8) {
+        set_tubes_cap(m, m->tubes_cap / 2);
+    }
 }
 
 void jsm_tube_unpause(struct jsm_tube *t)
@@ -199,6 +287,7 @@ void jsm_tube_pause(struct jsm_tube *t, uint32_t seconds)
         jsm_tube_unpause(t);
     } else {
         set_pause(t, seconds);
+        jsm_tube_review(t); /* the pause of a load may have kept it */
     }
 }
 
@@ -208,6 +297,7 @@ void jsm_tube_restore_pause(struct jsm_tube *t, uint32_t seconds)
     if (t->pause_until_ns < jsm_time_add(t->machine->now_ns, jsm_seconds(seconds))) {
         set_pause(t, seconds);
     }
+    jsm_tube_review(t);
 }
 
 void jsm_tube_update_timer(struct jsm_tube *t)

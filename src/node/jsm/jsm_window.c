@@ -48,7 +48,7 @@ static uint64_t name_slot(struct cb_span tube, unsigned key)
 static struct jsm_window *
 create_window(struct jsm *m, uint64_t id, struct cb_span tube, unsigned key, bool is_closed)
 {
-    struct jsm_window *w = cb_malloc(sizeof(*w) + tube.len);
+    struct jsm_window *w = cb_account_malloc(&m->memory.windows, sizeof(*w) + tube.len);
     *w = (struct jsm_window){
         .id = id, .key = (uint8_t)key, .is_closed = is_closed, .tube_len = (uint8_t)tube.len};
     memcpy(w->tube, tube.ptr, tube.len);
@@ -104,7 +104,7 @@ static void destroy_window(struct jsm *m, struct jsm_window *w)
     jsm_forget(m, &w->stored);
     cb_heap_remove(&m->windows.by_size, &w->node);
     cb_list_remove(&w->link);
-    cb_free(w);
+    cb_account_free(&m->memory.windows, w, sizeof(*w) + w->tube_len);
 }
 
 static const struct cb_policy_value *
@@ -174,6 +174,19 @@ static struct jsm_tracked *as_tracked(const struct jsm_remembered *r)
     return is_tracked ? CB_CONTAINER(r, struct jsm_tracked, put) : NULL;
 }
 
+static size_t size_of(unsigned key)
+{
+    return key == CB_POLICY_RESEND_WINDOW ? sizeof(struct jsm_tracked)
+                                          : sizeof(struct jsm_remembered);
+}
+
+static void append_late(struct jsm *m, struct jsm_remembered *r, uint64_t seq)
+{
+    size_t size = r->n_late * sizeof(*r->late);
+    r->late = cb_account_realloc(&m->memory.windows, r->late, size, size + sizeof(*r->late));
+    r->late[r->n_late++] = seq;
+}
+
 static void add(struct jsm *m, struct jsm_remembered *r, struct jsm_window *w)
 {
     struct jsm_windows *all = &m->windows;
@@ -220,8 +233,8 @@ void jsm_remembered_forget(struct jsm *m, struct jsm_remembered *r)
     leave_job(m, r);
     cb_heap_remove(&m->windows.by_end, &r->node);
     cb_list_remove(&r->link);
-    cb_free(r->late);
-    cb_free(r);
+    cb_account_free(&m->memory.windows, r->late, r->n_late * sizeof(*r->late));
+    cb_account_free(&m->memory.windows, r, size_of(w->key));
     w->n_puts--;
     cb_heap_update(&m->windows.by_size, &w->node);
     if (w->n_puts == 0) {
@@ -255,16 +268,16 @@ static struct jsm_remembered *first_to_evict(const struct jsm *m)
                : oldest_of(window_of(cb_heap_top(&m->windows.by_size)));
 }
 
-void jsm_remember(struct jsm_remembered *r,
-                  const struct jsm_tube *t,
-                  enum cb_policy_key key,
-                  const uint8_t digest[CB_SHA256_SIZE],
-                  uint64_t id)
+struct jsm_remembered *jsm_remember(const struct jsm_tube *t,
+                                    enum cb_policy_key key,
+                                    const uint8_t digest[CB_SHA256_SIZE],
+                                    uint64_t id)
 {
     struct jsm *m = t->machine;
-    if (m->windows.by_end.len == CB_RESENDS_MAX) {
+    if (jsm_exceeds(m, JSM_BOUND_REMEMBERED, m->windows.by_end.len + 1)) {
         jsm_remembered_evict(m, first_to_evict(m));
     }
+    struct jsm_remembered *r = cb_account_calloc(&m->memory.windows, size_of(key));
     r->seq = m->next_seq++;
     r->id = id;
     r->put_ns = m->now_ns;
@@ -272,6 +285,7 @@ void jsm_remember(struct jsm_remembered *r,
     memcpy(r->digest, digest, CB_SHA256_SIZE);
     add(m, r, window_for(t, key));
     jsm_mark(m, &r->stored);
+    return r;
 }
 
 static bool is_late(const struct jsm_remembered *r, const struct jsm_conn *c)
@@ -345,8 +359,7 @@ static bool add_late(struct jsm_remembered *r, const struct jsm_conn *c)
     if (r->n_late == LATE_MAX) {
         return false;
     }
-    r->late = cb_realloc(r->late, (r->n_late + 1U) * sizeof(*r->late));
-    r->late[r->n_late++] = c->seq;
+    append_late(c->session->machine, r, c->seq);
     jsm_mark(c->session->machine, &r->stored);
     return true;
 }
@@ -361,10 +374,17 @@ void jsm_windows_note_timeout(const struct jsm_job *j)
 
 void jsm_windows_init(struct jsm *m)
 {
-    cb_list_init(&m->windows.all);
-    cb_list_init(&m->windows.released);
-    cb_heap_init(&m->windows.by_size, window_less);
-    cb_heap_init(&m->windows.by_end, put_less);
+    struct jsm_windows *all = &m->windows;
+    struct cb_account *memory = &m->memory.windows;
+    cb_list_init(&all->all);
+    cb_list_init(&all->released);
+    cb_heap_init(&all->by_size, window_less, memory);
+    cb_heap_init(&all->by_end, put_less, memory);
+    cb_map_init_charged(&all->open_by_name, memory);
+    cb_map_init_charged(&all->by_job, memory);
+    cb_map_init_charged(&all->by_body, memory);
+    cb_map_init_charged(&all->candidates, memory);
+    cb_map_init_charged(&all->loading, memory);
 }
 
 void jsm_windows_fini(struct jsm *m)
@@ -397,10 +417,10 @@ void jsm_windows_purge(struct jsm *m)
     for (uint32_t n = 0; n < m->steps_max && m->windows.by_end.len > 0; n++) {
         struct jsm_remembered *r = put_of(cb_heap_top(&m->windows.by_end));
         r = r->until_ns <= m->now_ns ? r : first_of_closed(m);
-        if (r == NULL) {
+        if (r == NULL && !jsm_exceeds(m, JSM_BOUND_REMEMBERED, m->windows.by_end.len)) {
             return;
         }
-        jsm_remembered_forget(m, r);
+        jsm_remembered_evict(m, r != NULL ? r : first_to_evict(m));
     }
 }
 
@@ -471,8 +491,7 @@ void jsm_remembered_encode(const struct jsm_remembered *r, struct cb_buf *out)
 static bool load_late(struct jsm_load *l, struct jsm_remembered *r)
 {
     while (!l->r.failed && l->r.p != l->r.end && r->n_late < LATE_MAX) {
-        r->late = cb_realloc(r->late, (r->n_late + 1U) * sizeof(*r->late));
-        r->late[r->n_late++] = cb_get_varint_max(&l->r, l->m->next_seq);
+        append_late(l->m, r, cb_get_varint_max(&l->r, l->m->next_seq));
     }
     return cb_reader_done(&l->r) && (r->n_late == 0 || l->m->level >= JSM_LEVEL_RECEIPTS);
 }
@@ -497,7 +516,7 @@ bool jsm_remembered_load(struct jsm_load *l, enum jsm_record_kind kind)
     if (!is_tracked && cb_map_get(&m->windows.by_body, jsm_digest_slot(digest.ptr)) != NULL) {
         return false;
     }
-    struct jsm_remembered *r = cb_calloc(1, is_tracked ? sizeof(struct jsm_tracked) : sizeof(*r));
+    struct jsm_remembered *r = cb_account_calloc(&m->memory.windows, size_of(w->key));
     *r = fields;
     memcpy(r->digest, digest.ptr, CB_SHA256_SIZE);
     add(m, r, w);

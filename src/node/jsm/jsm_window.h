@@ -62,12 +62,11 @@ struct jsm_standby {
 
 void jsm_windows_init(struct jsm *m);
 void jsm_windows_fini(struct jsm *m);
-/* Remembers a put to `t` in zeroed memory from cb_calloc, which it takes. */
-void jsm_remember(struct jsm_remembered *r,
-                  const struct jsm_tube *t,
-                  enum cb_policy_key key,
-                  const uint8_t digest[CB_SHA256_SIZE],
-                  uint64_t id);
+/* Remembers a put to `t`. Under resend-window the result is part of a zeroed struct jsm_tracked. */
+struct jsm_remembered *jsm_remember(const struct jsm_tube *t,
+                                    enum cb_policy_key key,
+                                    const uint8_t digest[CB_SHA256_SIZE],
+                                    uint64_t id);
 void jsm_remembered_forget(struct jsm *m, struct jsm_remembered *r);
 /* Forgets it because of a limit, and counts that. */
 void jsm_remembered_evict(struct jsm *m, struct jsm_remembered *r);
@@ -87,7 +86,7 @@ void jsm_windows_forget_body(struct jsm *m, uint64_t id);
 void jsm_windows_note_timeout(const struct jsm_job *j);
 /* Closes the windows whose key is off in `to`. */
 void jsm_windows_close(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to);
-/* Forgets some of the puts that are not valid. */
+/* Forgets some of the puts that are not valid, or that exceed a lowered limit. */
 void jsm_windows_purge(struct jsm *m);
 /* Returns the stamp at which purging is worth an entry of its own. */
 uint64_t jsm_windows_purge_ns(const struct jsm *m);

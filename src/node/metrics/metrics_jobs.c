@@ -6,6 +6,7 @@
 #include "common/base/cb_mem.h"
 #include "common/metrics/metrics.h"
 #include "node/jsm/jsm.h"
+#include "node/metrics/metrics_limits.h"
 #include "node/metrics/metrics_policies.h"
 
 #define N_STATES 4
@@ -290,4 +291,5 @@ void metrics_jobs(const struct jsm *m,
     write_throttles(out, t);
     cb_free(t);
     metrics_policies(m, out);
+    metrics_limits(m, out);
 }

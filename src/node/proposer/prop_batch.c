@@ -232,34 +232,21 @@ static bool has_room(const struct proposer *p, size_t len, bool alone)
     return alone || entry_builder_size(&p->builder) + len <= limit;
 }
 
-static uint32_t steps_of(const struct proposer *p, struct cb_span encoded)
+/* Moves the session's first item into the entry, and adds its size to `bytes`. Returns false if the
+ * entry is full. */
+static bool add_request(struct proposer *p, struct prop_session *s, size_t *bytes)
 {
+    struct cb_span encoded = prop_session_head(s);
     struct jsm_item item;
-    if (!jsm_has_costly_requests(p->machine)) {
-        return 0;
-    }
-    entry_item_decode(encoded, &item);
-    return jsm_read_request_steps(p->machine, &item);
-}
-
-/* The requests in the entry that is being built. */
-struct filling {
-    size_t bytes;
-    uint32_t steps;
-};
-
-/* Moves the session's first item into the entry. Returns false if the entry is full. */
-static bool add_request(struct proposer *p, struct prop_session *s, struct filling *f)
-{
-    struct cb_span item = prop_session_head(s);
-    if (!has_room(p, item.len, f->bytes == 0) || f->steps >= CB_DUE_PER_ENTRY_MAX) {
+    if (!has_room(p, encoded.len, *bytes == 0) || p->building.steps >= CB_DUE_PER_ENTRY_MAX) {
         return false;
     }
-    if (!prop_refuse_add(p, item)) {
-        entry_builder_add_encoded(&p->builder, item);
+    entry_item_decode(encoded, &item);
+    if (!prop_refuse_add(p, &item)) {
+        entry_builder_add_encoded(&p->builder, encoded);
     }
-    f->steps += steps_of(p, item);
-    f->bytes += item.len;
+    p->building.steps += jsm_read_item_steps(p->machine, &item);
+    *bytes += encoded.len;
     prop_delay_taken(p, prop_session_pop(s));
     return true;
 }
@@ -268,19 +255,19 @@ static bool add_request(struct proposer *p, struct prop_session *s, struct filli
  * Returns false if it is full. */
 static bool add_requests(struct proposer *p)
 {
-    struct filling f = {0};
+    size_t bytes = 0;
     struct prop_session *s;
     while ((s = prop_order_first(p)) != NULL) {
-        if (!add_request(p, s, &f)) {
+        if (!add_request(p, s, &bytes)) {
             return false;
         }
     }
     struct cb_list *it;
     while ((it = cb_list_first(&p->queued)) != NULL) {
         s = CB_CONTAINER(it, struct prop_session, queued);
-        size_t turn_end = f.bytes + TURN_BYTES;
-        while (cb_list_is_linked(&s->queued) && f.bytes < turn_end) {
-            if (!add_request(p, s, &f)) {
+        size_t turn_end = bytes + TURN_BYTES;
+        while (cb_list_is_linked(&s->queued) && bytes < turn_end) {
+            if (!add_request(p, s, &bytes)) {
                 return false;
             }
         }
@@ -307,6 +294,7 @@ static void build(struct proposer *p, uint64_t now_ns)
 {
     entry_builder_reset(&p->builder);
     memset(p->building.counts, 0, sizeof(p->building.counts));
+    p->building.steps = 0;
     p->is_built = true;
     p->is_full = false;
     if (!p->resume_proposed) {
@@ -319,6 +307,7 @@ static void build(struct proposer *p, uint64_t now_ns)
     add_limits(p);
     add_space(p);
     add_level(p);
+    prop_quota_add(p);
     add_acks(p);
     add_counts(p);
     /* A request must not overtake a note: its connection's tubes may be newer. Nor must the end of
@@ -457,6 +446,7 @@ void prop_batch_reset(struct proposer *p)
     p->clock_begins = false;
     p->limits_proposed = false;
     p->knows_space = false;
+    p->quota = (struct prop_quota){0};
     p->short_proposed = false;
     p->delay = (struct prop_delay){0};
     p->level = 0;

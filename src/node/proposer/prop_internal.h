@@ -102,6 +102,7 @@ struct prop_flight {
     uint64_t batch;
     uint64_t proposed_ns; /* CLOCK_BOOTTIME */
     uint64_t notes;       /* the last note in it, or in an earlier entry */
+    uint32_t steps;       /* of its items, by jsm_read_item_steps */
     uint64_t counts[JSM_COUNTER_COUNT];
 };
 
@@ -115,9 +116,17 @@ struct prop_notes {
     uint64_t scrape_ns; /* CLOCK_BOOTTIME from which a scrape may cause an entry again */
 };
 
+struct prop_quota {
+    struct budget_kept kept;    /* as the owner last said in this term */
+    struct jsm_quotas proposed; /* as the log was last told in this term */
+    bool is_known, is_proposed;
+};
+
 struct prop_order {
-    struct cb_buf marks; /* oldest first */
-    uint64_t hold_ns;    /* CLOCK_BOOTTIME until which requests wait for other proxies; 0: none */
+    struct cb_buf marks;       /* oldest first */
+    uint64_t policies_version; /* for which `is_needed` holds */
+    bool is_needed;
+    uint64_t hold_ns; /* CLOCK_BOOTTIME until which requests wait for other proxies; 0: none */
 };
 
 /* A sample of prop_delay.c. */
@@ -171,6 +180,7 @@ struct proposer {
     uint64_t freeing_batch; /* the last entry that may bring the state within the job limits */
     uint64_t chore_batch;   /* the last entry that expired jobs or did other chores of policies */
     struct prop_notes notes;
+    struct prop_quota quota;
     struct prop_order order;
     struct prop_delay delay;
     uint32_t level;          /* all members understand it; 0: nobody has said so in this term... */
@@ -282,6 +292,8 @@ void prop_batch_count_in(struct proposer *p, enum jsm_counter c, uint64_t n);
 
 /* Keeps a CONN_SET or CONN_CLOSE for the next entry. */
 void prop_notes_add(struct proposer *p, uint64_t session, const struct cb_command *command);
+/* Returns true if so many notes wait that the reply to a further one must wait for its entry. */
+bool prop_notes_are_behind(const struct proposer *p);
 /* Asks for an entry with all notes so far, and returns the number of the last. */
 uint64_t prop_notes_want(struct proposer *p);
 /* Adds notes to the entry being built. Returns false if some did not fit. */
@@ -293,7 +305,14 @@ void prop_notes_reset(struct proposer *p);
 /* Returns true if the state machine will refuse puts at the end of the entry being built. */
 bool prop_refuse_is_on(const struct proposer *p);
 /* Adds the item without its body and returns true if it is a put that will be refused. */
-bool prop_refuse_add(struct proposer *p, struct cb_span encoded);
+bool prop_refuse_add(struct proposer *p, const struct jsm_item *request);
+
+/* ---- prop_quota.c ---- */
+
+/* Adds JSM_ITEM_QUOTAS to the entry being built, if they have changed. */
+void prop_quota_add(struct proposer *p);
+/* Returns the bytes of notes whose tubes surely fit into the memory for clients. */
+uint64_t prop_quota_note_bytes(const struct proposer *p);
 
 /* ---- prop_delay.c ---- */
 

@@ -67,9 +67,16 @@ void prop_notes_add(struct proposer *p, uint64_t session, const struct cb_comman
     if (cb_buf_len(&notes->waiting) >= cb_max(COMPACT_BYTES, 2 * notes->compacted_len)) {
         compact(notes);
     }
-    if (notes->compacted_len > WAITING_BYTES_MAX) {
+    if (prop_notes_are_behind(p)) {
         (void)prop_notes_want(p);
     }
+}
+
+/* The memory that notes will take is not counted yet, so they must not run far ahead of the log. */
+bool prop_notes_are_behind(const struct proposer *p)
+{
+    return p->notes.compacted_len >
+           cb_clamp(prop_quota_note_bytes(p), COMPACT_BYTES, WAITING_BYTES_MAX);
 }
 
 uint64_t prop_notes_want(struct proposer *p)
@@ -82,11 +89,15 @@ bool prop_notes_propose(struct proposer *p)
     struct prop_notes *notes = &p->notes;
     while (cb_buf_len(&notes->waiting) > 0) {
         if (entry_builder_count(&p->builder) >= ENTRY_ITEMS_MAX ||
-            entry_builder_size(&p->builder) >= CB_ENTRY_SIZE_SOFT) {
+            entry_builder_size(&p->builder) >= CB_ENTRY_SIZE_SOFT ||
+            p->building.steps >= CB_DUE_PER_ENTRY_MAX) {
             return false;
         }
         const uint8_t *at = cb_buf_span(&notes->waiting).ptr;
         const struct note n = note_at(at);
+        struct jsm_item item;
+        entry_item_decode(cb_span(at + sizeof(n), n.len), &item);
+        p->building.steps += jsm_read_item_steps(p->machine, &item);
         entry_builder_add_encoded(&p->builder, cb_span(at + sizeof(n), n.len));
         cb_buf_consume(&notes->waiting, sizeof(n) + n.len);
         notes->proposed = n.number;

@@ -14,15 +14,17 @@ struct mark {
     uint64_t offset;
 };
 
-static bool has_resend_window(const struct proposer *p)
+static bool has_resend_window(struct proposer *p)
 {
     const struct cb_policies *set = jsm_read_policies(p->machine);
-    for (uint32_t i = 0; i < set->n; i++) {
-        if (cb_policy_get(&set->all[i], CB_POLICY_RESEND_WINDOW) != NULL) {
-            return true;
+    if (p->order.policies_version != jsm_read_policies_version(p->machine)) {
+        p->order.policies_version = jsm_read_policies_version(p->machine);
+        p->order.is_needed = false;
+        for (uint32_t i = 0; i < set->n; i++) {
+            p->order.is_needed |= cb_policy_get(&set->all[i], CB_POLICY_RESEND_WINDOW) != NULL;
         }
     }
-    return false;
+    return p->order.is_needed;
 }
 
 static void add_mark(struct proposer *p, struct prop_session *s)

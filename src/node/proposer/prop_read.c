@@ -104,7 +104,7 @@ bool prop_read_is_ready(struct proposer *p,
                         struct prop_held *held)
 {
     if (r->batch == 0 || prop_list_is_left(p, r)) {
-        return true; /* to be asked again, or SET_TUBES */
+        return r->batch != 0 || r->notes <= p->notes.applied; /* to be asked again, or SET_TUBES */
     }
     if (!prop_confirm_covers(p, r) || is_held(held, r->conn)) {
         return false;

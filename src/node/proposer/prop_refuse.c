@@ -3,7 +3,6 @@
  * A refused put still needs a log item, because it has a request number and a result. The state
  * machine refuses every put while JSM_ITEM_SPACE is set, so at such a position the body can be left
  * out. Members of every feature level apply these items alike. */
-#include "node/entry/entry_decoder.h"
 #include "node/proposer/prop_internal.h"
 
 /* Smallest body that is worth two more items. */
@@ -32,20 +31,19 @@ static bool is_delete(uint32_t op)
            op == CB_OP_DELETE_HERE_IF;
 }
 
-bool prop_refuse_add(struct proposer *p, struct cb_span encoded)
+bool prop_refuse_add(struct proposer *p, const struct jsm_item *request)
 {
-    struct jsm_item item;
     bool is_short = prop_refuse_is_on(p);
     if (!is_short && p->config.limits.jobs == 0 && p->config.limits.bytes == 0) {
         return false;
     }
-    entry_item_decode(encoded, &item);
-    if (is_delete(item.command.op)) {
+    if (is_delete(request->command.op)) {
         p->freeing_batch = p->batch + 1;
     }
-    if (!cb_op_is_put(item.command.op)) {
+    if (!cb_op_is_put(request->command.op)) {
         return false;
     }
+    struct jsm_item item = *request;
     size_t body_len = item.command.body.len;
     item.command.body = CB_SPAN_NULL;
     if (is_short) {

@@ -137,6 +137,7 @@ static void fill(struct proposer *p, struct proposer_stream *st, const struct js
     m->confirmed_seq = st->seq;
     m->applied_request = jsm_session_last_request(from);
     m->expect = st->expect;
+    m->refuses_clients = proposer_refuses_clients(p);
     prop_level_send(p, st);
     if (st->attached_is_due) {
         m->has_attached = true;

@@ -196,6 +196,8 @@ static bool take_read(struct proposer *p, struct proposer_stream *st, const stru
         r->since_ns = prop_clock_now(&p->clock, prop_boottime(p));
         p->reads_batch = r->batch;
         p->reads_round = r->round;
+    } else if (w->kind == WIRE_READ_SET_TUBES && prop_notes_are_behind(p)) {
+        r->notes = p->notes.last;
     }
     cb_list_push_back(&st->reads, &r->link);
     st->n_reads++;

@@ -20,6 +20,7 @@
 #include "common/metrics/histogram.h"
 #include "common/sys/cb_clock.h"
 #include "common/wire/wire_queue.h"
+#include "node/budget/budget.h"
 #include "node/entry/entry.h"
 #include "node/jsm/jsm.h"
 #include "node/proposer/prop_clock.h"
@@ -51,8 +52,9 @@ enum proposer_log {
     PROPOSER_LOG_STEPS_DOWN,
     PROPOSER_LOG_NO_SPACE,
     PROPOSER_LOG_SPACE_AGAIN,
-    PROPOSER_LOG_PUTS_REFUSED, /* number: 1: from here on; 0: no more */
-    PROPOSER_LOG_LEVEL,        /* number: it is raised to that */
+    PROPOSER_LOG_PUTS_REFUSED,    /* number: 1: from here on; 0: no more */
+    PROPOSER_LOG_CLIENTS_REFUSED, /* number: 1: from now on; 0: no more */
+    PROPOSER_LOG_LEVEL,           /* number: it is raised to that */
     PROPOSER_LOG_SESSION_OPENED,
     PROPOSER_LOG_SESSION_EXPIRED,
     PROPOSER_LOG_CLOCK_FROM_WALL, /* number: seconds that the cluster clock was moved by */
@@ -135,6 +137,9 @@ void proposer_set_self(struct proposer *p, uint64_t id);
  * told so (design D9). Until it is called for the first time as leader, what the log says stays. A
  * turn follows. */
 void proposer_short_of_space(struct proposer *p, bool is_short);
+/* While it leads: sets the limits on the state that workers cannot free. */
+void proposer_limit_kept(struct proposer *p, const struct budget_kept *kept);
+bool proposer_refuses_clients(const struct proposer *p);
 
 /* All members understand that level: while this node leads, the log raises the cluster to it. A
  * turn follows. */

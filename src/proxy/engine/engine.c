@@ -74,6 +74,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     if (m->has_levels || m->has_attached) {
         e->levels = m->has_levels ? m->levels : (struct wire_levels){0};
     }
+    e->refuses_clients = m->refuses_clients;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
     engine_fence(e); /* before anything is answered */

@@ -196,6 +196,19 @@ static bool may_request(const struct engine *e, enum cb_op op)
     return level == 1 || level <= e->levels.cluster;
 }
 
+/* A new connection is closed too: after a refused `use`, its next put would go to the wrong tube.
+ * Returns false if the cluster has room for the command. */
+static bool refuse_for_memory(struct engine_client *c, const struct bs_command *command)
+{
+    bool opens = !c->is_known && routes[command->op].op != 0;
+    if (!c->engine->refuses_clients || !(opens || engine_tubes_may_grow(c, command))) {
+        return false;
+    }
+    answer_word(c, command->op, BS_REPLY_OUT_OF_MEMORY);
+    c->finishing = opens;
+    return true;
+}
+
 static void take_command(struct engine_client *c, struct bs_command *command)
 {
     if (command->op == BS_OP_QUIT) {
@@ -212,6 +225,9 @@ static void take_command(struct engine_client *c, struct bs_command *command)
             reject_put(c, BS_REPLY_DRAINING);
             return;
         }
+    }
+    if (refuse_for_memory(c, command)) {
+        return;
     }
     const struct route *r = &routes[command->op];
     enum cb_op op = r->op != 0 ? r->op : r->level_of;

@@ -237,6 +237,7 @@ struct engine {
     uint64_t conns_due_ns;       /* then they are worth a message of their own; 0: not set */
     uint64_t passed_conn;        /* the last of conns.passed */
     bool has_notes;              /* the cluster has the feature level of CONN_SET */
+    bool refuses_clients;        /* the cluster has no memory for more connections or watches */
     bool has_receipts;           /* ...and that of PUT_TRACKED */
     struct cb_buf received_jobs; /* the ids of the latest puts whose replies were received */
     struct cb_list lingering;    /* clients whose close waits for the fate of their replies */
@@ -344,6 +345,8 @@ struct cb_span engine_tubes_text(const struct engine_client *c);
 void engine_tubes_set(struct engine_client *c, struct cb_span text);
 /* Returns true if this `use`, `watch` or `ignore` can go as a note. */
 bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command);
+/* Returns true if the command is a `watch` that may add a tube. */
+bool engine_tubes_may_grow(const struct engine_client *c, const struct bs_command *command);
 /* Applies such a command to the proxy's copy, and returns the result that the cluster would. */
 struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_command *command);
 /* Adds a request that sets the connection's tubes. */

@@ -33,6 +33,15 @@ static bool overflows(const struct cb_tube_list *list, const struct bs_command *
            cb_tube_list_find(list, command->tube) == CB_TUBE_LIST_WATCHED_MAX;
 }
 
+bool engine_tubes_may_grow(const struct engine_client *c, const struct bs_command *command)
+{
+    if (command->op != BS_OP_WATCH) {
+        return false;
+    }
+    const struct cb_tube_list list = list_of(c);
+    return c->tubes.is_untracked || cb_tube_list_find(&list, command->tube) == list.n_watched;
+}
+
 bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command)
 {
     /* A note overtakes the requests that wait at the leader, so none may be the client's own. */

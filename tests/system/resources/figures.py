@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
-"""Measures the figures of docs/CAPACITY.md. Needs an idle machine, 10 GiB of disk space, and root for cgroups."""
+"""Measures the figures of docs/CAPACITY.md. Needs an idle machine and 10 GiB of disk space."""
 
 import random
 import statistics
 import time
 
-from cbtest import memory_group, testing
+from cbtest import testing
 from cbtest.cluster import Cluster
-from cbtest.measure import Peaks
 from cbtest.testing import check, equal, say, until
 from workload import HUNG, MIB, Traffic, delete_many, disk_mib, drain, put_many, slow, slowable_cluster, wait_healthy
 
@@ -81,27 +80,5 @@ def kills_during_compaction(options):
         drain(client, ids, 9000)
 
 
-def floods_in_256_mib(options):
-    """Large bodies are evicted to disk, so --max-bytes ends their floods."""
-    groups = memory_group.groups({n: f"coolbeans-{options.seed}-{n}" for n in ("n1", "n2", "n3")}, 256 * MIB)
-    try:
-        with Cluster(options, "flood", "--max-bytes", "1g", proxy_args=("-z", 4 * MIB), start=False) as c:
-            c.prefix.update({name: group.command() for name, group in groups.items()})
-            c.start_all()
-            for size in (100, 60000, 4 * MIB):
-                with Peaks(c) as peaks:
-                    client = c.client()
-                    ids = put_many(client, 10 ** 9, size)
-                    drain(client, ids[:5000], size)
-                    delete_many(client, ids[5000:])
-                    delete_many(client, until("a put", 20, lambda: put_many(client, 1, size)))
-                    wait_healthy(c)
-                say(f"{size} bytes: refused after {len(ids)} jobs; at most {peaks.most() // MIB} MiB anonymous")
-            equal(sum(group.killed() for group in groups.values()), 0, "processes killed by the kernel")
-    finally:
-        for group in groups.values():
-            group.remove()
-
-
 if __name__ == "__main__":
-    testing.main([slow_leader, slow_follower, after_a_backlog, kills_during_compaction, floods_in_256_mib])
+    testing.main([slow_leader, slow_follower, after_a_backlog, kills_during_compaction])

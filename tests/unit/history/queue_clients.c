@@ -453,7 +453,7 @@ struct history *queue_sim(uint64_t seed, enum queue_fault fault, uint64_t *fault
 {
     struct queue_sim q = {.h = history_create(), .fault = fault};
     cb_rng_init(&q.rng, seed);
-    cb_heap_init(&q.events, event_less);
+    cb_heap_init(&q.events, event_less, NULL);
     history_tube(q.h, "a");
     history_tube(q.h, "b");
     static const uint64_t latencies[] = {MS_, 20 * MS_, 20 * MS_, 100 * MS_, QUEUE_LATENCY_NS};

@@ -144,7 +144,8 @@ static void conn_open(struct conn *c, bool drains)
     assert_true(c->fd >= 0);
     uint32_t number = ++r->n_conns;
     if (drains) {
-        c->client = sim_client_create_drain(r->shared, &env, number, QUIET_NS, now_ns());
+        c->client =
+            sim_client_create_drain(r->shared, &env, number, 0, UINT16_MAX, QUIET_NS, now_ns());
     } else {
         struct sim_client_profile profile = *sim_client_profile(c->profile);
         /* beanstalkd 1.12 shows by its id a job whose body is still on its way, garbage and all. */

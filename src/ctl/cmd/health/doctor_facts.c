@@ -43,6 +43,8 @@ static struct doctor_member member_of(const struct ctl_member *m)
         COUNTER(certificate_renew_by_s),
         COUNTER(scrub_damaged_segments),
         COUNTER(remembered_puts),
+        COUNTER(remembered_puts_limit),
+        COUNTER(clients_refused),
         .has_limits = ctl_status_counter(m, "configured_max_jobs") != NULL,
         COUNTER(configured_max_jobs),
         COUNTER(configured_max_bytes),

@@ -17,7 +17,7 @@
 #define WRITE_MAX_US 25000
 #define WRITES_MIN 100
 /* A full table of remembered puts is a little below its limit just after some have expired. */
-#define REMEMBERED_FULL (CB_RESENDS_MAX / 100 * 95)
+#define REMEMBERED_FULL_PERCENT 95
 
 #define X(name, severity, section, why, fix)                                                       \
     static const struct doctor_check check_##name = {#name, severity,                              \
@@ -169,6 +169,9 @@ static void judge_quorum(const struct visit *v)
     if (ctl_status_problem(s)[0] != '\0') {
         found(v, &check_puts_refused, "%s", ctl_status_problem(s));
     }
+    if (v->facts->members[v->leader - s->members].clients_refused != 0) {
+        found(v, &check_clients_refused, "the cluster has no memory for more connections");
+    }
 }
 
 /* The counts never fall, so each finding also depends on something that can change back. */
@@ -176,7 +179,10 @@ static void judge_policies(const struct visit *v)
 {
     const struct doctor_facts *f = v->facts;
     const struct ctl_policies *all = &f->policies;
-    uint64_t remembered = f->members[v->leader - f->status.members].remembered_puts;
+    const struct doctor_member *leader = &f->members[v->leader - f->status.members];
+    uint64_t remembered = leader->remembered_puts;
+    uint64_t limit =
+        leader->remembered_puts_limit != 0 ? leader->remembered_puts_limit : CB_RESENDS_MAX;
     for (uint32_t i = 0; i < all->set.n; i++) {
         const struct cb_policy *p = &all->set.all[i];
         const uint64_t *counts = all->counts[i];
@@ -187,10 +193,11 @@ static void judge_policies(const struct visit *v)
                   CTL_TEXT(p->pattern), counts[CB_ACTION_KEY_MISSING]);
         }
     }
-    if (f->is_forgetting || remembered >= REMEMBERED_FULL) {
+    if (f->is_forgetting || remembered * 100 >= limit * REMEMBERED_FULL_PERCENT) {
         found(v, &check_puts_forgotten,
-              "%" PRIu64 " of at most %d puts are remembered, and %" PRIu64 " were forgotten early",
-              remembered, CB_RESENDS_MAX, f->forgotten_puts);
+              "%" PRIu64 " of at most %" PRIu64 " puts are remembered, and %" PRIu64
+              " were forgotten early",
+              remembered, limit, f->forgotten_puts);
     }
 }
 

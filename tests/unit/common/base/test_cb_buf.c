@@ -168,14 +168,35 @@ static void a_short_queue_stays_small(void **state)
     cb_buf_fini(&b);
 }
 
+static void a_queue_of_any_length_is_seldom_moved(void **state)
+{
+    (void)state;
+    for (size_t len = 1000; len < 1100; len++) {
+        struct cb_buf b = CB_BUF_NULL;
+        size_t moves = 0;
+        for (size_t i = 0; i < 11 * len; i++) {
+            cb_buf_consume(&b, i >= len);
+            const uint8_t *first = cb_buf_span(&b).ptr;
+            cb_buf_append_str(&b, "x");
+            moves += cb_buf_span(&b).ptr != first;
+        }
+        assert_in_range(moves, 1, 40);
+        cb_buf_fini(&b);
+    }
+}
+
 int main(int argc, char **argv)
 {
     seed = seed_of_test(argc, argv);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(random_operations),         cmocka_unit_test(text),
-        cmocka_unit_test(printf_fills_to_the_brim),  cmocka_unit_test(an_empty_buffer),
-        cmocka_unit_test(take_moves_the_bytes),      cmocka_unit_test(shrink_wants_an_empty_buffer),
+        cmocka_unit_test(random_operations),
+        cmocka_unit_test(text),
+        cmocka_unit_test(printf_fills_to_the_brim),
+        cmocka_unit_test(an_empty_buffer),
+        cmocka_unit_test(take_moves_the_bytes),
+        cmocka_unit_test(shrink_wants_an_empty_buffer),
         cmocka_unit_test(a_short_queue_stays_small),
+        cmocka_unit_test(a_queue_of_any_length_is_seldom_moved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

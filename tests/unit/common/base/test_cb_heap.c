@@ -78,13 +78,19 @@ static void random_operations(void **state)
     struct cb_rng rng;
     struct cb_heap h;
     cb_rng_init(&rng, seed);
-    cb_heap_init(&h, less);
+    cb_heap_init(&h, less, NULL);
     for (size_t i = 0; i < ITEMS; i++) {
         cb_heap_node_init(&items[i].node);
     }
     for (unsigned i = 0; i < 40000; i++) {
         unsigned grow = i / 10000 % 2 == 0 ? 90 : 10; /* the array grows and shrinks */
         step(&h, &items[cb_rng_below(&rng, ITEMS)], &rng, grow);
+        if (i % 1000 == 0) {
+            for (size_t k = 0; k < ITEMS; k++) {
+                items[k].key = cb_rng_below(&rng, 50);
+            }
+            cb_heap_rebuild(&h);
+        }
         check(&h, items);
     }
     while (cb_heap_top(&h) != NULL) {
@@ -101,7 +107,7 @@ static void memory_follows_the_contents(void **state)
     (void)state;
     static struct item items[ITEMS];
     struct cb_heap h;
-    cb_heap_init(&h, less);
+    cb_heap_init(&h, less, NULL);
     for (size_t i = 0; i < ITEMS; i++) {
         items[i].key = i;
         cb_heap_node_init(&items[i].node);

@@ -29,7 +29,7 @@ static void objects_are_distinct_and_zeroed(void **state)
     struct cb_rng r;
     memset(live, 0, sizeof(live));
     cb_rng_init(&r, seed);
-    cb_pool_init(&p, sizeof(struct object));
+    cb_pool_init(&p, sizeof(struct object), NULL);
     for (unsigned step = 0; step < 40 * N; step++) {
         size_t i = (size_t)cb_rng_below(&r, N);
         if (live[i] == NULL) {
@@ -57,7 +57,7 @@ static void empty_blocks_go_back_but_for_one(void **state)
     (void)state;
     static struct object *all[N];
     struct cb_pool p;
-    cb_pool_init(&p, sizeof(struct object));
+    cb_pool_init(&p, sizeof(struct object), NULL);
     for (size_t i = 0; i < N; i++) {
         all[i] = cb_pool_take(&p);
     }

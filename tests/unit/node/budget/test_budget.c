@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 
+#include "common/base/cb_math.h"
 #include "node/budget/budget.h"
 
 #include <cmocka.h>
@@ -25,39 +26,70 @@ static void the_parts_of_memory_fit_the_limit(void **state)
     (void)state;
     for (uint64_t total = MIB(192); total < MIB(1 << 20); total += total / 7) {
         const struct budget_memory m = budget_plan_memory(total, BUDGET_CACHE_AUTO);
-        assert_true(2 * m.jobs + m.body_cache + m.fetched + 3 * m.dirty + m.log + MIB(64) < total);
-        assert_true(m.jobs > total / 8);
+        uint64_t buffers = m.body_cache + m.fetched + 3 * m.dirty + m.log;
+        assert_true(m.jobs + m.jobs / 8 + buffers + MIB(64) < total);
+        assert_true(m.jobs + m.jobs / 5 * 2 + buffers + MIB(32) < total); /* every job has failed */
+        assert_true(m.jobs > total / 4);
         assert_true(m.fetched > CB_JOB_SIZE_MAX + CB_BODY_FETCH_BYTES);
     }
     assert_int_equal(budget_plan_memory(MIB(4096), BUDGET_CACHE_AUTO).body_cache, MIB(256));
     assert_int_equal(budget_plan_memory(MIB(512), MIB(4096)).body_cache, MIB(256));
 }
 
-static void only_jobs_count_towards_memory(void **state)
+static const struct budget_member member = {.limit = MIB(160)};
+
+static void bodies_count_only_where_they_stay_in_memory(void **state)
 {
     (void)state;
-    const struct budget_queue queue = {.jobs = 10, .tubes = 1, .body_bytes = MIB(40)};
-    assert_int_equal(budget_queue_memory((struct budget_queue){.tubes = 1000000}, true, MIB(56)),
-                     0);
-    assert_int_equal(budget_queue_memory(queue, true, MIB(56)) -
-                         budget_queue_memory(queue, false, MIB(56)),
-                     MIB(40));
+    const struct jsm_memory s = {
+        .jobs = MIB(30), .cached_bodies = MIB(16), .large_bodies = MIB(40)};
+    assert_int_equal(budget_memory_used(&s, member), MIB(14));
+    assert_int_equal(budget_memory_used(&s, (struct budget_member){MIB(160), true}), MIB(54));
 }
 
-static void remembered_puts_neither_refuse_puts_nor_exceed_the_limit(void **state)
+enum flood { JOBS, WATCHES, CONNECTIONS, REMEMBERED, IDLE_TUBES, FLOODS };
+enum { OBJECT = 1024, BATCH = 100 };
+
+static bool grow(struct jsm_kept_use *use, uint64_t quota)
+{
+    if (quota != 0 && use->count >= quota) {
+        *use = (struct jsm_kept_use){quota * OBJECT, quota};
+        return false;
+    }
+    *use = (struct jsm_kept_use){use->bytes + BATCH * OBJECT, use->count + BATCH};
+    return true;
+}
+
+/* Returns false once the flood can take no more memory. */
+static bool flood_once(struct jsm_memory *s, enum flood flood)
+{
+    const struct budget_member members[] = {{.limit = 4 * member.limit}, member, {0}};
+    const struct budget_kept kept = budget_limit_kept(s, members, 3);
+    bool takes_puts = !budget_is_memory_low(budget_memory_used(s, member), member.limit, false);
+    uint64_t watches = kept.quotas.watches != 0 ? cb_max(kept.quotas.watches, s->watches.count) : 0;
+    s->jobs += flood == JOBS && takes_puts ? BATCH * OBJECT : 0;
+    return flood == JOBS          ? takes_puts
+           : flood == WATCHES     ? !kept.refuses_clients && grow(&s->watches, watches)
+           : flood == CONNECTIONS ? !kept.refuses_clients && grow(&s->watches, 0)
+           : flood == REMEMBERED  ? takes_puts && grow(&s->remembered, kept.quotas.remembered)
+                                  : takes_puts && grow(&s->idle_tubes, kept.quotas.idle_tubes);
+}
+
+static void no_order_of_floods_exceeds_the_limit_or_locks_out_workers(void **state)
 {
     (void)state;
-    /* Allocations of 96 bytes, the heap's array, and the map's two tables while it grows. */
-    const uint64_t table = CB_RESENDS_MAX * UINT64_C(96) + MIB(2) + MIB(8 + 4);
-    const struct budget_queue emptied = {.tubes = 1, .resends = CB_RESENDS_MAX};
-    for (uint64_t total = MIB(192); total <= MIB(1024); total += MIB(32)) {
-        const struct budget_memory m = budget_plan_memory(total, BUDGET_CACHE_AUTO);
-        uint64_t charged = budget_queue_memory(emptied, true, m.jobs);
-        assert_false(budget_is_memory_low(charged, m.jobs, true));
-        /* The plan has room for two states of m.jobs each. docs/POLICIES.md gives these limits. */
-        uint64_t fullest = m.jobs - charged + table;
-        assert_true(fullest + m.pinned_log <= 2 * m.jobs);
-        assert_true(total < MIB(256) || fullest <= m.jobs);
+    for (unsigned order = 0; order < FLOODS * FLOODS * FLOODS * FLOODS * FLOODS; order++) {
+        struct jsm_memory s = {0};
+        bool has_connection_flood = false;
+        for (unsigned i = 0, rest = order; i < FLOODS; i++, rest /= FLOODS) {
+            has_connection_flood |= rest % FLOODS == CONNECTIONS;
+            while (flood_once(&s, (enum flood)(rest % FLOODS))) {
+            }
+        }
+        assert_in_range(jsm_memory_total(&s), 0, member.limit + member.limit / 8 + MIB(1));
+        assert_true(has_connection_flood || !budget_limit_kept(&s, &member, 1).refuses_clients);
+        s.jobs = 0;
+        assert_false(budget_is_memory_low(budget_memory_used(&s, member), member.limit, true));
     }
 }
 
@@ -147,8 +179,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_parts_of_memory_fit_the_limit),
-        cmocka_unit_test(only_jobs_count_towards_memory),
-        cmocka_unit_test(remembered_puts_neither_refuse_puts_nor_exceed_the_limit),
+        cmocka_unit_test(bodies_count_only_where_they_stay_in_memory),
+        cmocka_unit_test(no_order_of_floods_exceeds_the_limit_or_locks_out_workers),
         cmocka_unit_test(free_pages_count_while_the_log_can_work),
         cmocka_unit_test(an_emptied_queue_accepts_puts),
         cmocka_unit_test(the_log_stays_within_the_disk),

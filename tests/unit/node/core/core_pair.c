@@ -94,5 +94,4 @@ void core_pair_install(struct core_pair *t)
     core_pair_start(t);
     assert_in_range(core_pair_carry(t), 4, 10);
     t->follower.events.installed(t->follower.events.data, core_pair_mark(&t->leader));
-    core_rig_work(&t->follower); /* the old machine */
 }

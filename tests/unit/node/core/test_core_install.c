@@ -29,7 +29,8 @@ static void an_installed_state_takes_the_place_of_the_old_one(void **state)
     struct seen seen = {.n = 0};
     core_pair_fill(t);
     core_watch(f->core, see, &seen);
-    const struct jsm *old = core_machine(f->core);
+    const uint64_t old_index = jsm_index(core_machine(f->core));
+    assert_true(jsm_read_memory(core_machine(f->core)).cached_bodies > 0);
     struct replica_mark appended = f->replica.appended;
 
     core_pair_start(t);
@@ -37,7 +38,9 @@ static void an_installed_state_takes_the_place_of_the_old_one(void **state)
     assert_int_equal(f->replica.installs, 1);
     assert_int_equal(f->replica.install_applied.index, t->leader.index);
     assert_int_equal(f->replica.install_applied.term, RIG_TERM);
-    assert_ptr_equal(core_machine(f->core), old); /* until the log begins there */
+    /* The old jobs are freed, but the member reports the old position until its log is replaced. */
+    assert_int_equal(jsm_index(core_machine(f->core)), old_index);
+    assert_true(jsm_read_memory(core_machine(f->core)).cached_bodies == 0);
     assert_int_equal(seen.n, 0);
 
     f->events.installed(f->events.data, core_pair_mark(&t->leader));
@@ -52,7 +55,6 @@ static void an_installed_state_takes_the_place_of_the_old_one(void **state)
     assert_int_equal(core_durable(f->core)->index, t->leader.index);
     assert_int_equal(f->replica.durable, t->leader.index);
     assert_int_equal(core_stored_appended(f->core).index, appended.index); /* its own pair */
-    core_rig_work(f);                                                      /* the old machine */
     assert_int_equal(f->n_works, 0);
 }
 
@@ -73,7 +75,6 @@ static void an_installed_state_keeps_few_bodies(void **state)
     /* The old machine makes room. */
     assert_int_equal(jsm_body_use(core_machine(f->core)).resident_bytes, 0);
     f->events.installed(f->events.data, core_pair_mark(&t->leader));
-    core_rig_work(f);
     struct jsm_body_use use = jsm_body_use(core_machine(f->core));
     assert_in_range(use.resident_bytes, 2 * JOB_SIZE, 3 * JOB_SIZE);
     assert_true(use.n_away >= JOBS - 3);
@@ -634,16 +635,19 @@ static void a_crash_at_any_step_leaves_one_of_two_states(void **state)
     }
 }
 
-static void a_crash_frees_the_machine_that_was_replaced(void **state)
+static void a_crash_after_the_old_state_was_freed_loads_it_again(void **state)
 {
     struct core_pair *t = *state;
     struct core_rig *f = &t->follower;
     core_pair_fill(t);
+    const uint64_t jobs = jsm_job_count(core_machine(f->core));
+    const uint64_t digest = jsm_state_digest(core_machine(f->core));
     core_pair_start(t);
     core_pair_carry(t);
-    f->events.installed(f->events.data, core_pair_mark(&t->leader));
-    assert_int_equal(f->n_works, 1);
     core_rig_crash(f);
+    core_rig_boot(f);
+    assert_int_equal(jsm_job_count(core_machine(f->core)), jobs);
+    assert_int_equal(jsm_state_digest(core_machine(f->core)), digest);
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, core_pair_init, core_pair_fini)
@@ -677,7 +681,7 @@ int main(void)
         T(a_swap_without_room_ends_the_process),
         T(a_state_with_another_digest_ends_the_process),
         T(a_crash_at_any_step_leaves_one_of_two_states),
-        T(a_crash_frees_the_machine_that_was_replaced),
+        T(a_crash_after_the_old_state_was_freed_loads_it_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,7 +32,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0xd7afdd430fd447a9, 0xd572d739cc37036d, 0xc237e17b69a3ca28, 0xb8a25ef414a58d14},
+    [6] = {0x19a90c5d163ccefa, 0xe3b48144ad57ad81, 0x32282b629551c70c, 0x9edd8fed1a28e38d},
 };
 
 struct run {
@@ -168,6 +168,10 @@ static void add_bookkeeping(struct run *r)
                    .kind = JSM_ITEM_CONN,
                    .session = r->session,
                    .command = {.op = CB_OP_CONN_SET, .conn = 2, .body = cb_span_str("a a")}});
+    }
+    if (r->level >= JSM_LEVEL_RECEIPTS && below(r, 4) == 0) {
+        add(r, (struct jsm_item){.kind = JSM_ITEM_QUOTAS,
+                                 .quotas = {below(r, 1000), below(r, 20), below(r, 3)}});
     }
     item.counter = below(r, cb_counter_count(r->level));
     item.number = item.kind == JSM_ITEM_SPACE ? below(r, 8) == 0 : r->request;

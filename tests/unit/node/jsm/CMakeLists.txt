@@ -1,10 +1,7 @@
-foreach(name put tube reserve job time conn stats session limits records lazy level source policy window work)
+foreach(name put tube reserve job time conn stats session limits records lazy level source policy window work
+    bodies list watches idle)
   cb_test(test_jsm_${name}
     SOURCES test_jsm_${name}.c
     LINK cb_test_jsm nd_jsm cb_base)
 endforeach()
-# These look inside the machine.
-foreach(name bodies list watches)
-  cb_test(test_jsm_${name} SOURCES test_jsm_${name}.c LINK cb_test_jsm nd_jsm cb_base)
-  target_include_directories(test_jsm_${name} SYSTEM PRIVATE ${UTHASH_INCLUDE_DIR})
-endforeach()
+cb_test(test_jsm_memory SOURCES test_jsm_memory.c LINK cb_test_jsm_driver cb_test_lockstep nd_jsm cb_base)

@@ -166,7 +166,6 @@ static void the_memory_of_windows_is_bounded(void **state)
     }
     assert_int_equal(jsm_job_count(m), 1 + CB_RESENDS_MAX + BATCH);
     assert_int_equal(jsm_read_resend_count(m), CB_RESENDS_MAX);
-    assert_int_equal(jsm_read_extras_count(m), 0);
     jsm_script_destroy(s);
 }
 

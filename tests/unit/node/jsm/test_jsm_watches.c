@@ -10,7 +10,7 @@
 #include "node/jsm/jsm_internal.h"
 #include "support/jsm_script.h"
 
-enum { WIDE = 4 * JSM_WATCHES_PER_STEP, BATCH = 2000 };
+enum { WIDE = 4 * CB_WATCHES_PER_STEP, BATCH = 2000 };
 
 static int setup(void **state)
 {

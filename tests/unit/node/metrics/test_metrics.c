@@ -198,6 +198,24 @@ static void remembered_puts_are_counted(void **state)
     jsm_script_destroy(s);
 }
 
+static void a_limit_shows_its_value_and_how_often_it_was_reached(void **state)
+{
+    (void)state;
+    struct jsm_script *s = script_with_policies(
+        (struct cb_policy){.values = {[CB_POLICY_DEDUP_WINDOW] = {.n = 60, .is_set = true}}});
+    struct jsm_bounds bounds = jsm_default_bounds;
+    bounds.max[JSM_BOUND_REMEMBERED] = 2;
+    jsm_set_bounds(jsm_script_machine(s), &bounds);
+    struct cb_buf b = CB_BUF_NULL;
+    jsm_script_run(s, "c1> use t000; c1> put 0 0 60 a; c1> put 0 0 60 b; c1> put 0 0 60 c\n");
+    metrics_jobs(jsm_script_machine(s), 0, NULL, &b);
+    assert_has(text_of(&b), "coolbeans_limit{limit=\"remembered_puts\"} 2");
+    assert_has(text_of(&b), "coolbeans_limit_reached_total{limit=\"remembered_puts\"} 1");
+    assert_has(text_of(&b), "coolbeans_limit_reached_total{limit=\"tubes\"} 0");
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
 static void a_leader_tells_who_counts(void **state)
 {
     (void)state;
@@ -250,6 +268,7 @@ int main(void)
         cmocka_unit_test(a_throttled_tube_gives_the_reason),
         cmocka_unit_test(many_policies_are_bounded),
         cmocka_unit_test(remembered_puts_are_counted),
+        cmocka_unit_test(a_limit_shows_its_value_and_how_often_it_was_reached),
         cmocka_unit_test(a_leader_tells_who_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

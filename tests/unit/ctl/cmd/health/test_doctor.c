@@ -110,6 +110,10 @@ static void findings_about_policies_end_with_their_cause(void **state)
     expect("cluster puts_forgotten");
     facts.members[0].remembered_puts = CB_RESENDS_MAX;
     expect("cluster puts_forgotten");
+    facts.members[0].remembered_puts = facts.members[0].remembered_puts_limit = 1000;
+    expect("cluster puts_forgotten");
+    facts.members[0].clients_refused = 1;
+    expect("cluster clients_refused");
     facts.forgotten_puts = 7;
     facts.members[0].remembered_puts = CB_RESENDS_MAX / 2;
     expect("");

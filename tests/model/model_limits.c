@@ -1,0 +1,138 @@
+/* Limits on what clients can grow (model.h, M). */
+#include "common/base/cb_math.h"
+#include "common/base/cb_tube_list.h"
+#include "model/model_work.h"
+
+struct jsm_bounds model_small_bounds(struct cb_rng *rng)
+{
+    static const uint64_t range[JSM_BOUND_END][2] = {
+        [JSM_BOUND_WATCHES] = {17, 20},   [JSM_BOUND_ALL_WATCHES] = {10, 40},
+        [JSM_BOUND_TUBES] = {2, 8},       [JSM_BOUND_IDLE_TUBES] = {0, 1},
+        [JSM_BOUND_REMEMBERED] = {1, 12}, [JSM_BOUND_OPEN_PUTS] = {1, 4},
+        [JSM_BOUND_STANDBYS] = {0, 1},    [JSM_BOUND_STANDBY_BYTES] = {0, 100},
+        [JSM_BOUND_RESULTS] = {4, 16},    [JSM_BOUND_RESULT_BYTES] = {200, 4000},
+        [JSM_BOUND_BLAMED_JOBS] = {1, 3}, [JSM_BOUND_BULK_KICKS] = {1, 2},
+    };
+    struct jsm_bounds b = jsm_default_bounds;
+    for (unsigned i = 0; i < JSM_BOUND_END; i++) {
+        if (cb_rng_chance(rng, 3, 4)) {
+            b.max[i] = range[i][0] + cb_rng_below(rng, range[i][1] - range[i][0] + 1);
+        }
+    }
+    b.few_watches = CB_TUBE_LIST_WATCHED_MAX; /* a proxy accepts so many by itself */
+    b.watches_per_step = 2 + (uint32_t)cb_rng_below(rng, 4);
+    return b;
+}
+
+bool model_exceeds(const struct model *m, enum jsm_bound bound, uint64_t n)
+{
+    const uint64_t quotas[JSM_BOUND_END] = {[JSM_BOUND_ALL_WATCHES] = m->quotas.watches,
+                                            [JSM_BOUND_REMEMBERED] = m->quotas.remembered,
+                                            [JSM_BOUND_IDLE_TUBES] = m->quotas.idle_tubes};
+    return n > m->bounds.max[bound] || (quotas[bound] != 0 && n > quotas[bound]);
+}
+
+/* ---- watches ---- */
+
+bool model_may_watch(const struct model *m, const struct model_conn *c, struct cb_span tube)
+{
+    uint64_t all = 0;
+    for (uint32_t i = 0; i < m->n_conns; i++) {
+        all += m->conns[i]->n_watched;
+    }
+    return m->level < JSM_LEVEL_RECEIPTS || model_watches(c, model_tube(m, tube)) ||
+           c->n_watched < m->bounds.few_watches ||
+           !(model_exceeds(m, JSM_BOUND_WATCHES, c->n_watched + 1) ||
+             model_exceeds(m, JSM_BOUND_ALL_WATCHES, all + 1));
+}
+
+uint32_t model_watch_steps(const struct model *m, const struct model_conn *c)
+{
+    return m->level >= JSM_LEVEL_RECEIPTS ? c->n_watched / m->bounds.watches_per_step : 0;
+}
+
+void model_charge_watches(struct model *m, const struct model_conn *c, uint32_t times)
+{
+    m->steps = (uint32_t)cb_excess(m->steps, (uint64_t)times * model_watch_steps(m, c));
+}
+
+/* ---- tubes ---- */
+
+static bool has_clients(const struct model *m, const struct model_tube *t)
+{
+    struct jsm_tube_view v;
+    model_view_tube(m, t, &v);
+    return v.using_ + v.watching > 0;
+}
+
+static bool has_jobs(const struct model *m, const struct model_tube *t)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        has |= m->jobs[i]->tube == t;
+    }
+    return has;
+}
+
+static bool is_idle(const struct model *m, const struct model_tube *t)
+{
+    return t->n_buckets > 0 && t != m->tubes[0] && !(t->pause > 0 && t->cmd_pause_tube == 0) &&
+           !has_jobs(m, t) && !has_clients(m, t);
+}
+
+bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t)
+{
+    if (m->level < JSM_LEVEL_RECEIPTS || !model_exceeds(m, JSM_BOUND_TUBES, m->n_tubes) ||
+        has_jobs(m, t)) {
+        return false;
+    }
+    uint64_t n = 0;
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        n += !has_clients(m, m->tubes[i]) && !is_idle(m, m->tubes[i]);
+    }
+    return model_exceeds(m, JSM_BOUND_TUBES, n + 1);
+}
+
+static uint64_t grants_of(const struct model_tube *t)
+{
+    uint64_t n = 0;
+    for (uint32_t i = 0; i < t->n_buckets; i++) {
+        n += t->buckets[i].count;
+    }
+    return n;
+}
+
+static bool goes_before(const struct model_tube *a, const struct model_tube *b)
+{
+    if (grants_of(a) != grants_of(b)) {
+        return grants_of(a) < grants_of(b);
+    }
+    return a->bucket_opened != b->bucket_opened ? a->bucket_opened < b->bucket_opened
+                                                : a->number < b->number;
+}
+
+void model_forget_idle_tubes(struct model *m)
+{
+    for (uint32_t step = 0; m->level >= JSM_LEVEL_RECEIPTS && step < m->steps_max &&
+                            model_exceeds(m, JSM_BOUND_IDLE_TUBES, m->n_tubes);
+         step++) {
+        struct model_tube *first = NULL;
+        uint64_t n = 0;
+        for (uint32_t i = 0; i < m->n_tubes; i++) {
+            struct model_tube *t = m->tubes[i];
+            if (is_idle(m, t)) {
+                n++;
+                first = first == NULL || goes_before(t, first) ? t : first;
+            }
+        }
+        if (first == NULL || !model_exceeds(m, JSM_BOUND_IDLE_TUBES, n)) {
+            return;
+        }
+        if (model_policy(m, first, CB_POLICY_RATE) != NULL) {
+            model_count(m, model_policy(m, first, CB_POLICY_RATE), CB_ACTION_RATE_FORGOTTEN);
+        }
+        m->n_rates_forgotten++;
+        first->n_buckets = 0;
+        model_tube_maybe_die(m, first);
+    }
+}

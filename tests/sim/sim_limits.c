@@ -1,0 +1,90 @@
+/* Seeds with small limits: which limits they reach, and that no entry exceeds its steps. */
+#include <inttypes.h>
+
+#include "common/base/cb_math.h"
+#include "node/entry/entry_decoder.h"
+#include "sim/sim_client_internal.h"
+#include "sim/sim_faults_internal.h"
+
+/* A few dozen tubes or remembered puts then fill their share of SIM_SMALL_MEMORY. */
+#define KEPT_SCALE 3000
+#define JOB_SCALE 500
+/* An empty state machine keeps up to so much in pools and buffers. */
+#define EMPTY_BYTES (400 * CB_KIB)
+
+void sim_limits_scale_memory(void *data, struct jsm_memory *state)
+{
+    const struct sim *s = ((const struct sim_node *)data)->sim;
+    state->jobs = cb_excess(state->jobs - state->cached_bodies, EMPTY_BYTES) * JOB_SCALE;
+    state->cached_bodies = 0;
+    state->large_bodies *= JOB_SCALE;
+    state->remembered.bytes *= KEPT_SCALE;
+    state->idle_tubes.bytes *= 8 * KEPT_SCALE;                   /* few tubes have a rate */
+    state->watches.bytes *= s->faults_are_over ? 1 : KEPT_SCALE; /* the drain watches all tubes */
+}
+
+static void count_hits(struct sim_node *n, const struct jsm *machine)
+{
+    struct sim_counters *c = &n->sim->counters;
+    uint64_t *const counters[JSM_BOUND_END] = {
+#define JSM_BOUND(symbol, name, value) &c->limit_##symbol,
+#include "node/jsm/jsm_bound.def"
+    };
+    for (enum jsm_bound b = 0; b < JSM_BOUND_END; b++) {
+        *counters[b] += cb_excess(jsm_bound_hits(machine, b), n->bound_hits[b]);
+        n->bound_hits[b] = jsm_bound_hits(machine, b);
+    }
+    const struct jsm_quotas q = jsm_quotas_now(machine);
+    c->quota_watches += q.watches != 0;
+    c->quota_remembered += q.remembered != 0;
+    c->quota_idle_tubes += q.idle_tubes != 0;
+    c->clients_refused += proposer_refuses_clients(core_proposer(n->core));
+}
+
+/* Returns the changes of jobs that an item may cause without steps. The leader limits the items
+ * that can cause many, so those are excused. */
+static uint64_t job_allowance(const struct jsm_item *item)
+{
+    enum { CHANGES_OF_A_COMMAND = 8, EXCUSED = 1000000 };
+    enum cb_op op = item->command.op;
+    bool closes = op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP;
+    return op == CB_OP_KICK || op == CB_OP_KICK_IF ? EXCUSED
+           : closes                                ? SC_HELD_MAX * 3
+                                                   : CHANGES_OF_A_COMMAND;
+}
+
+/* The state machine counts its work apart from its steps, so this finds work that it does not
+ * charge. A step can settle a job, move it, and grant it. Work that begins with the last step is
+ * finished, which can visit one connection's watches twice. */
+static void check_work(struct sim_node *n, const struct jsm_entry *e, const struct jsm *machine)
+{
+    enum { CHANGES_OF_A_STEP = 4 };
+    const struct sim_options *o = &n->sim->options;
+    const struct jsm_work work = jsm_read_work(machine);
+    uint64_t steps = o->steps != 0 ? o->steps : CB_DUE_PER_ENTRY_MAX;
+    uint64_t jobs = steps * CHANGES_OF_A_STEP;
+    uint64_t widest = cb_min(o->bounds.max[JSM_BOUND_WATCHES], SC_TUBES_MAX);
+    uint64_t watches = 2 * (steps * o->bounds.watches_per_step + 2 * widest);
+    for (uint32_t i = 0; i < e->n_items; i++) {
+        jobs += job_allowance(&e->items[i]);
+        watches += 2 * widest;
+    }
+    if (work.jobs > jobs || work.watches > watches) {
+        sim_fail(n->sim, "steps",
+                 "an entry of %u items and %" PRIu64 " steps changed %" PRIu64
+                 " jobs and visited %" PRIu64 " watches",
+                 e->n_items, steps, work.jobs, work.watches);
+    }
+}
+
+void sim_limits_applied(struct sim_node *n, struct cb_span bytes, const struct jsm *machine)
+{
+    static struct entry_decoder decoder;
+    struct entry_header header;
+    struct jsm_entry entry;
+    if (n->sim->options.has_small_limits && jsm_level(machine) >= JSM_LEVEL_RECEIPTS) {
+        CB_ASSERT(entry_decode(&decoder, bytes, &header, &entry) == ENTRY_OK);
+        check_work(n, &entry, machine);
+        count_hits(n, machine);
+    }
+}

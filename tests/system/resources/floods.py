@@ -1,0 +1,184 @@
+#!/usr/bin/env python3
+"""Floods three nodes of 256 MiB with everything that clients can grow. Needs root for cgroups."""
+
+import contextlib
+import itertools
+import multiprocessing
+
+from cbtest import memory_group, testing
+from cbtest.beanstalk import connect
+from cbtest.cluster import Cluster
+from cbtest.measure import Peaks
+from cbtest.testing import check, equal, say, until
+from workload import MIB, delete_many, drain, put_many, wait_healthy
+
+LIMIT = 256 * MIB
+SMALL_JOBS = 350_000
+PROXIES = 4
+CLIENTS_PER_PROXY = 15_000  # within a limit of 20,000 descriptors
+
+
+@contextlib.contextmanager
+def small_cluster(options, name, *node_args, **how):
+    groups = memory_group.groups({n: f"coolbeans-{options.seed}-{name}-{n}" for n in ("n1", "n2", "n3")}, LIMIT)
+    try:
+        with Cluster(options, name, *node_args, start=False, **how) as c:
+            c.prefix.update({node: group.command() for node, group in groups.items()})
+            c.start_all()
+            with Peaks(c) as peaks:
+                yield c
+                wait_healthy(c)
+            say(f"{name}: at most {peaks.most() // MIB} MiB anonymous")
+            equal(sum(group.killed() for group in groups.values()), 0, "processes killed by the kernel")
+            check(all(map(c.is_alive, c.names)), "a node has exited")
+    finally:
+        for group in groups.values():
+            group.remove()
+
+
+def serves_a_new_worker(c):
+    with c.client() as worker:
+        worker.use("work")
+        worker.watch_only(["work"])
+        drain(worker, until("a put", 30, lambda: put_many(worker, 1, 100)), 100)
+
+
+def put_each(client, command_of, numbers):
+    """Pipelines a `use` and a put for each number. Returns the ids, and stops after a batch with a refusal."""
+    ids, numbers = [], iter(numbers)
+    while batch := list(itertools.islice(numbers, 1000)):
+        client.send(b"".join(map(command_of, batch)))
+        replies = [client.reply(r"USING .*") and client.reply(r"INSERTED (\d+)|OUT_OF_MEMORY")[1] for _ in batch]
+        ids += [int(job) for job in replies if job]
+        if not all(replies):
+            break
+    return ids
+
+
+def watch_until_refused(client, prefix):
+    for start in itertools.count(0, 1000):
+        client.send(b"".join(b"watch %s%d\r\n" % (prefix, n) for n in range(start, start + 1000)))
+        if not all([client.reply(r"WATCHING (\d+)|OUT_OF_MEMORY")[1] for _ in range(1000)]):
+            return start
+
+
+def remember_puts(c, count):
+    c.tool("policy", "set", "once", "dedup-window=1h", c.via_nodes)
+    with c.client() as client:
+        for start in range(0, count, 10_000):
+            ids = put_each(client, lambda n: b"use once\r\nput 0 0 60 9\r\n%09d\r\n" % n, range(start, start + 10_000))
+            equal(len(ids), 10_000, "puts accepted by an empty queue")
+            delete_many(client, ids)
+
+
+def fetch_state(c, client, ids):
+    """Replaces jobs while a follower is down, so that it must load a full state over its own."""
+    follower = c.followers()[0]
+    c.stop(follower)
+    for _ in range(60):
+        delete_many(client, ids[-10_000:])
+        ids[-10_000:] = put_many(client, len(ids[-10_000:]), 100)
+    c.start(follower)
+    wait_healthy(c, 180)
+    check(c.lines(follower, "install.done"), "the follower has fetched the state")
+
+
+def jobs(options):
+    """Large bodies are evicted to disk, so --max-bytes ends their floods."""
+    with small_cluster(options, "jobs", "--max-bytes", "1g", proxy_args=("-z", 4 * MIB)) as c:
+        for size in (100, 60000, 4 * MIB):
+            client = c.client()
+            ids = put_many(client, 10 ** 9, size)
+            say(f"{size} bytes: refused after {len(ids)} jobs")
+            check(size > 100 or len(ids) >= SMALL_JOBS, "too few small jobs fit")
+            drain(client, ids[:5000], size)
+            delete_many(client, ids[5000:])
+            serves_a_new_worker(c)
+
+
+def state_transfer(options):
+    with small_cluster(options, "transfer") as c:
+        client = c.client()
+        ids = put_many(client, 10 ** 9, 100)
+        delete_many(client, ids[-20_000:])
+        del ids[-20_000:]
+        until("room", 30, lambda: not c.status(c.leader())["puts_refused"])
+        fetch_state(c, client, ids)
+        say(f"a member has fetched {len(ids)} jobs")
+        equal(int(client.stats()["current-jobs-ready"]), len(ids), "jobs")
+
+
+def tubes(options):
+    with small_cluster(options, "tubes") as c:
+        client = c.client()
+        ids = put_each(client, lambda n: b"use t%d\r\nput 0 0 60 1\r\nx\r\n" % n, itertools.count())
+        say(f"refused after {len(ids)} tubes")
+        delete_many(client, ids)
+        serves_a_new_worker(c)
+
+
+def watches(options):
+    with small_cluster(options, "watches") as c:
+        clients = [c.client() for _ in range(3)]
+        say(f"refused after {[watch_until_refused(client, b'w%d-' % i) for i, client in enumerate(clients)]} watches")
+        serves_a_new_worker(c)
+        c.kill(leader := c.leader())
+        c.start(leader)
+        serves_a_new_worker(c)
+
+
+def hold_connections(address, name, accepted, done):
+    """Runs in a process of its own, for its descriptors."""
+    held = []
+    while len(held) < CLIENTS_PER_PROXY:
+        batch = [connect(address, 120) for _ in range(500)]
+        for i, client in enumerate(batch, len(held)):
+            client.send(b"use %s-%d\r\nstats-tube default\r\n" % (name.encode(), i))
+        good = [client for client in batch if client.reply(r"(USING) .*|OUT_OF_MEMORY")[1]]
+        held += good
+        if len(good) < len(batch):
+            break
+    accepted.put(len(held))
+    done.wait()
+
+
+def connections(options):
+    with small_cluster(options, "connections", proxies=PROXIES) as c:
+        worker = c.client()
+        ids = put_many(worker, 1000, 100)
+        context = multiprocessing.get_context("spawn")
+        accepted, done = context.Queue(), context.Event()
+        holders = [context.Process(target=hold_connections, args=(address, name, accepted, done), daemon=True)
+                   for name, address in c.proxies.items()]
+        for holder in holders:
+            holder.start()
+        total = sum(accepted.get(timeout=300) for _ in holders)
+        say(f"refused after {total} connections")
+        check(total < PROXIES * CLIENTS_PER_PROXY, "no connection was refused")
+        drain(worker, ids, 100)
+        done.set()
+        for holder in holders:
+            holder.join()
+        until("accepted clients", 60, lambda: c.counter(c.leader(), "clients_refused") == 0)
+        serves_a_new_worker(c)
+
+
+def everything(options):
+    """Remembered puts, then watches, then jobs, and a member that fetches all of it."""
+    with small_cluster(options, "everything") as c:
+        remember_puts(c, 400_000)
+        say(f"{c.counter(c.leader(), 'remembered_puts')} puts are remembered")
+        watcher, client = c.client(), c.client()
+        say(f"refused after {watch_until_refused(watcher, b'w')} watches")
+        ids = put_many(client, 10 ** 9, 100)
+        say(f"refused after {len(ids)} jobs")
+        delete_many(client, ids[-20_000:])
+        del ids[-20_000:]
+        until("room", 30, lambda: not c.status(c.leader())["puts_refused"])
+        fetch_state(c, client, ids)
+        delete_many(client, ids)
+        serves_a_new_worker(c)
+
+
+if __name__ == "__main__":
+    testing.main([jobs, state_transfer, tubes, watches, connections, everything])

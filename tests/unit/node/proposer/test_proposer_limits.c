@@ -1,0 +1,110 @@
+/* The leader logs quotas, tells proxies to refuse clients, and ends an entry at its steps. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/budget/budget.h"
+#include "unit/node/proposer/desk.h"
+
+static struct desk d;
+static struct desk_stream a;
+static uint64_t n_requests;
+
+static void start(uint32_t level)
+{
+    desk_init(&d);
+    desk_serve(&d, 3);
+    proposer_raise_level(d.p, level);
+    desk_join(&d, &a, "p1");
+    desk_request(&d, &a, n_requests = 1, NULL);
+    desk_apply_all(&d);
+}
+
+static void finish(void)
+{
+    desk_close(&d, &a);
+    desk_fini(&d);
+}
+
+/* Returns the quota that applies after the next put. */
+static uint64_t want_quota(uint64_t watches)
+{
+    unsigned entries = d.n_log;
+    proposer_limit_kept(d.p, &(struct budget_kept){.quotas.watches = watches});
+    proposer_turn(d.p);
+    assert_int_equal(d.n_log, entries);
+    desk_request(&d, &a, ++n_requests, "x");
+    desk_apply_all(&d);
+    return jsm_quotas_now(d.machine).watches;
+}
+
+static void a_quota_is_logged_with_the_next_request_if_it_has_changed_enough(void **state)
+{
+    (void)state;
+    start(JSM_LEVEL_RECEIPTS);
+    assert_int_equal(want_quota(1000), 1000);
+    assert_int_equal(want_quota(1001), 1000);
+    assert_int_equal(want_quota(900), 900);
+    assert_int_equal(want_quota(0), 0);
+    finish();
+}
+
+static void older_members_are_sent_no_quota(void **state)
+{
+    (void)state;
+    start(JSM_LEVEL_RECEIPTS - 1);
+    assert_int_equal(want_quota(1000), 0);
+    assert_int_equal(desk_last_items(&d), 1);
+    finish();
+}
+
+static void proxies_learn_that_clients_are_refused(void **state)
+{
+    (void)state;
+    start(JSM_LEVEL_RECEIPTS);
+    for (int refuses = 1; refuses >= 0; refuses--) {
+        proposer_limit_kept(d.p, &(struct budget_kept){.refuses_clients = refuses});
+        desk_send(&d, &a, &(struct wire_to_node){0});
+        assert_int_equal(desk_last(&a)->refuses_clients, refuses);
+    }
+    finish();
+}
+
+static void an_entry_ends_when_its_requests_need_all_steps(void **state)
+{
+    (void)state;
+    enum { JOBS = 500, KICKS = 40 };
+    static struct wire_request requests[JOBS];
+    start(JSM_LEVEL_RECEIPTS);
+    for (unsigned i = 0; i < JOBS; i++) {
+        requests[i] = (struct wire_request){++n_requests,
+                                            {.op = CB_OP_PUT, .conn = 1, .ttr = 1, .delay = 100}};
+    }
+    desk_send(&d, &a, &(struct wire_to_node){.requests = requests, .n_requests = JOBS});
+    desk_apply_all(&d);
+    for (unsigned i = 0; i < KICKS; i++) {
+        requests[i] =
+            (struct wire_request){++n_requests, {.op = CB_OP_KICK, .conn = 1, .count = JOBS}};
+    }
+    unsigned first = d.n_log;
+    desk_send(&d, &a, &(struct wire_to_node){.requests = requests, .n_requests = KICKS});
+    struct entry_header header;
+    assert_int_equal(desk_entry(&d, first, &header).n_items, CB_DUE_PER_ENTRY_MAX / JOBS + 1);
+    desk_apply_all(&d);
+    assert_int_equal(desk_count_results(&a), JOBS + KICKS);
+    finish();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_quota_is_logged_with_the_next_request_if_it_has_changed_enough),
+        cmocka_unit_test(older_members_are_sent_no_quota),
+        cmocka_unit_test(proxies_learn_that_clients_are_refused),
+        cmocka_unit_test(an_entry_ends_when_its_requests_need_all_steps),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

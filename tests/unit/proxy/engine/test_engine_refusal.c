@@ -1,0 +1,61 @@
+/* While the leader has no memory for more connections, those that exist keep working. */
+#include "unit/proxy/engine/engine_rig.h"
+
+static void set_refusal(struct rig *r, bool refuses)
+{
+    rig_flush(r);
+    r->reply.refuses_clients = refuses;
+    rig_deliver(r, r->last_seq, 0);
+    rig_writable(r);
+    rig_forget_trace(r);
+}
+
+static void a_new_connection_is_closed_before_its_put_can_reach_the_wrong_tube(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    set_refusal(&r, true);
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "use mail\r\nput 0 0 1 1\r\nx\r\n");
+    rig_flush(&r);
+    rig_got(&r, 0, "OUT_OF_MEMORY\r\n");
+    assert_true(r.clients[0].close_asked);
+    rig_sends(&r, "send", "PUT");
+
+    set_refusal(&r, false);
+    rig_connect(&r, 1);
+    rig_write(&r, 1, "put 0 0 1 1\r\nx\r\n");
+    rig_sends(&r, "c2 PUT", "mail");
+    rig_fini(&r);
+}
+
+static void a_known_connection_is_refused_only_more_watches(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "delete 1\r\n");
+    rig_flush(&r);
+    rig_result(&r, 1, 2, 1, WIRE_NOT_FOUND);
+    rig_deliver(&r, r.last_seq, 2);
+    rig_got(&r, 0, "NOT_FOUND\r\n");
+    set_refusal(&r, true);
+    rig_write(&r, 0, "watch mail\r\n");
+    rig_flush(&r);
+    rig_got(&r, 0, "OUT_OF_MEMORY\r\n");
+    rig_write(&r, 0, "delete 2\r\n");
+    rig_sends(&r, "DELETE id=2", "mail");
+    assert_false(r.clients[0].close_asked);
+    rig_fini(&r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_new_connection_is_closed_before_its_put_can_reach_the_wrong_tube),
+        cmocka_unit_test(a_known_connection_is_refused_only_more_watches),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
