@@ -100,7 +100,7 @@ MAY_SEE = {
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],
     "ctl/cmd/serve": TOOL + ["common/tls", "common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
-    "ctl/cmd/migrate": TOOL + ["ctl/archive"],
+    "ctl/cmd/migrate": TOOL + ["ctl/archive", "ctl/jobs"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http", "common/version"],
     "ctl": ["common/version", "ctl/client", "ctl/cmd"],
 }

@@ -7,6 +7,7 @@ A load that cannot complete is refused before its first job, and no stored id co
 import collections
 import contextlib
 import signal
+import time
 
 from cbtest import testing
 from cbtest.cluster import Cluster
@@ -199,7 +200,21 @@ def refusals_come_before_the_first_job(options):
         check(result["partial"] and 0 < result["jobs"] < 20 and total(client) == 2 + result["jobs"], str(result))
 
 
+def a_declined_import_records_nothing(options):
+    with Cluster(options, "declined", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_nodes)
+        tool("policy", "set", "a", "expire=1s")
+        binlog = write_binlog(c, "old", ["a"], 1)
+        written = time.monotonic()
+        until("the job is old", 30, lambda: time.monotonic() > written + 1)
+        tool.refuses("--yes", "import", binlog)
+        tool("policy", "unset", "a")
+        write_binlog(c, "old", ["a"], 1)  # beanstalkd runs again, so this is another copy
+        result = tool.json("import", binlog)
+        equal((result["jobs"], result["ids_kept"], total(client)), (2, True, 2), "the second import")
+
+
 if __name__ == "__main__":
     testing.need("beanstalkd")
     testing.main([overlapping_selections_load_each_job_once, only_used_ids_change, a_new_cluster_remembers_its_source,
-                  interruptions_and_rivals, refusals_come_before_the_first_job])
+                  interruptions_and_rivals, refusals_come_before_the_first_job, a_declined_import_records_nothing])

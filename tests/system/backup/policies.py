@@ -166,7 +166,22 @@ def the_last_release_reads_a_backup_without_them(options):
         check("4 jobs" in old.text("verify", "without"), "jobs are missing")
 
 
+def a_full_rollback_keeps_ids(options):
+    """The manual's way, `restore --data-dir`, on ids with a gap that a restore through a proxy of 0.2.0 would close."""
+    with Cluster(options, "new", nodes=1) as c, Cluster(options, "back", nodes=1, start=False) as back:
+        c.tool("migrate", "start", c.beanstalkd("old").address, c.via_nodes)
+        job = c.client().put(b"body")
+        file = c.dir / "backup"
+        c.tool("backup", file, "--no-policies", c.via_nodes)
+        back.bin = back.tool.bin = releases.programs(options, releases.SECOND)
+        back.found("restore", file)
+        with back.client() as client:
+            equal(client.peek(job), (job, b"body"), "the job")
+            check(client.put(b"new") > job, "an id was issued again")
+
+
 if __name__ == "__main__":
     releases.skip_without(releases.SECOND)
     testing.main([they_survive_every_copy, the_clusters_patterns_stay, overdue_jobs_need_a_confirmation,
-                  a_new_cluster_keeps_dead_letters_that_expire_spares, the_last_release_reads_a_backup_without_them])
+                  a_new_cluster_keeps_dead_letters_that_expire_spares, the_last_release_reads_a_backup_without_them,
+                  a_full_rollback_keeps_ids])

@@ -4,7 +4,7 @@
 
 import hosts
 from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs
-from cbtest.testing import check, equal
+from cbtest.testing import equal
 
 ROLL_BACK = "OPERATIONS.md#roll-back"
 jobs = {}
@@ -44,11 +44,9 @@ def after_the_upgrade(a, b, c):
     a.follow(ROLL_BACK, 2)
     for host in a, b, c:
         host.follow(ROLL_BACK, 3)
-    check("join" in a("cat /etc/coolbeans/node.conf"), "the first rollback left no join line to put back")
-    a("sed -i 's/^join = .*/cluster = n1=a:11301,n2=b:11301,n3=c:11301/' /etc/coolbeans/node.conf")
-    for host in a, b, c:
-        host.follow(ROLL_BACK, 4)
-    a.follow(ROLL_BACK, 5)
+    a.follow(ROLL_BACK, 4)
+    for host in b, c:
+        host.follow(ROLL_BACK, 5, replace={"n2=b": f"{host.member}={host.name}"})
     check_old_release(a, b, c)
 
 

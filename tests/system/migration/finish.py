@@ -6,6 +6,7 @@ import contextlib
 import random
 import re
 import select
+import shutil
 import signal
 import socket
 import time
@@ -343,6 +344,53 @@ def beanstalkd_is_needed_while_it_is_used(options):
         until("a quiet time that only the proxy can know", 60, lambda: finish(rig)["quiet_s"] >= 3, every=0.5)
 
 
+def overdue_jobs_need_a_confirmation(options):
+    with migration(options) as (rig, old), rig.client("p2") as plain:
+        rig.tool("policy", "set", "push", "expire=1s")
+        rig.tool("policy", "set", "mail", "expire=1h")
+        first = put_many(old, "push", 1) + put_many(old, "mail", 600) + put_many(old, "push", 2)
+        put_many(old, "push", 1, DAY)
+        until("the jobs are old", 30, lambda: old.stats_job(first[-1])["age"] >= 1)
+        errors = rig.tool.refuses("--yes", "migrate", "finish", rig.old, "--quiet", "0s").stderr
+        equal(re.findall(r"(\d+) (?:will be deleted|job)", errors), ["3"], "the numbers in the warnings")
+        equal((count(old), old.stats_tube("push")["pause"], plain.put(b"")), (604, 0, 1), "jobs, pause and next id")
+        equal(finish(rig, "--yes")["moved"], 604, "moved")
+        put_many(old, "mail", 1)
+        equal(finish(rig)["moved"], 1, "moved without a prompt")
+
+
+def exported_jobs_do_not_come_back_twice(options):
+    with migration(options) as (rig, _):
+        rig.args["p2"] = ["-z", 1000000]
+        rig.stop("p1", "p2")  # p1 would probe each new beanstalkd
+        rig.start("p2")
+        plain = rig.client("p2")
+        rig.tool("policy", "set", "mail", "expire=1h")
+        for binlog in "before any migration", "after a migration":
+            ids = put_many(plain, "mail", 3)
+            size = rig.tool.text("export", binlog).split()[-1]
+            equal(size, "1000002", "the advised -z")
+            rig.kill("old")
+            shutil.rmtree(rig.dir / "old")
+            (rig.dir / binlog).rename(rig.dir / "old")
+            old = rig.beanstalkd("old", address=rig.old)
+            old.delete(ids[0])
+            rig.tool.refuses("coolbeans clear", "migrate", "start", rig.old)
+            rig.tool("migrate", "finish", rig.old, "--quiet", "0s", code=1)
+            equal((count(old), count(plain)), (2, 3), f"jobs after the refusals {binlog}")
+            rig.tool("clear", "mail", "--yes", "--proxy", rig.proxies["p2"])
+            rig.tool("migrate", "start", rig.old)
+            plain.put(b"new")
+            rig.tool("migrate", "start", rig.old, *["--add"] * (binlog == "after a migration"))
+            if binlog == "before any migration":
+                far, = put_many(old, "mail", 1)  # its id is out of reach for the check of `expire`
+                rig.tool.refuses("up to 1 job", "migrate", "finish", rig.old, "--quiet", "0s")
+                old.delete(far)
+            finish(rig)
+            equal((count(old), count(plain)), (0, 3), f"jobs {binlog}")
+            rig.tool("clear", "mail", "--yes", "--proxy", rig.proxies["p2"])
+
+
 class Worker(Background):
     def __init__(self, client):
         super().__init__()
@@ -402,5 +450,6 @@ if __name__ == "__main__":
                   a_cancelled_job_of_a_resent_load_is_deleted_or_named,
                   another_beanstalkd_with_the_same_port_is_refused,
                   a_draining_beanstalkd_can_be_emptied, ctrl_c_loses_no_new_id,
+                  overdue_jobs_need_a_confirmation, exported_jobs_do_not_come_back_twice,
                   beanstalkd_is_needed_while_it_is_used, kills_and_parallel_runs_lose_and_double_nothing,
                   *([speed] if "speed" in chosen.tests else [])], chosen)

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/cb_math.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/draft.h"
 #include "ctl/client/ctl_change.h"
@@ -20,12 +21,15 @@
         .def = "16m", .min = CB_MIB,                                                               \
         .help = "bytes to read per second; each job counts as at least 2k"
 
-static void warn_of_migration(const struct ctl_member *leader)
+static void inspect_proxies(struct backup_run *r, const struct ctl_member *leader)
 {
     struct wire_status s = {0};
     if (leader != NULL &&
         ctl_status_fetch(leader->dialed, CTL_STATUS_TIMEOUT_MS * CB_NS_PER_MS, &s)) {
         ctl_status_warn_of_migration(&s);
+        for (uint32_t i = 0; i < s.n_proxies; i++) {
+            r->job_size_max = cb_max(r->job_size_max, s.proxies[i].max_job_size);
+        }
     }
     wire_status_fini(&s);
 }
@@ -44,7 +48,7 @@ static bool read_cluster(struct backup_run *r, struct archive_sink *sink)
         }
         return false;
     }
-    warn_of_migration(ctl_status_leader(&status));
+    inspect_proxies(r, ctl_status_leader(&status));
     const struct ctl_member *from = fetch_choose(&status, r->member, r->error);
     return from != NULL && fetch_read(&status, from, r->rate, sink, r->error);
 }
@@ -195,7 +199,7 @@ static bool export_jobs(struct backup_run *r)
     }
     /* When it loads, beanstalkd counts the CR LF too, and drops the rest of a file with a larger
      * job. */
-    uint64_t size = r->tally.largest + 2;
+    uint64_t size = cb_max(r->tally.largest, r->job_size_max) + 2;
     tally_print(&r->tally, "exported", cli_notes(r->cli));
     tally_print_policies(r->tally.policies,
                          "warning: beanstalkd has no policies, so the export leaves behind",
@@ -205,6 +209,15 @@ static bool export_jobs(struct backup_run *r)
                 "warning: a binlog cannot hold pauses; paused tubes that beanstalkd will serve: "
                 "%" PRIu64 "\n",
                 r->tally.pauses);
+    }
+    if (r->job_size_max == 0) {
+        fputs("note: the proxies' max-job-size is unknown; raise -z if producers put larger jobs\n",
+              stderr);
+    }
+    if (r->from == NULL && r->tally.jobs > 0) {
+        fputs("note: the cluster keeps these jobs. Before clients use it again, delete them with "
+              "'coolbeans clear TUBE', or they run twice\n",
+              stderr);
     }
     fprintf(cli_notes(r->cli),
             "give the files to beanstalkd's user, then: beanstalkd -b %s -z %" PRIu64 "\n",

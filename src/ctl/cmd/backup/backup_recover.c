@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "common/sys/cb_file.h"
+#include "ctl/archive/overdue.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/cmd/backup/backup_run.h"
-#include "ctl/cmd/backup/overdue.h"
 #include "ctl/cmd/backup/preflight.h"
 #include "ctl/cmd/backup/steps.h"
 #include "ctl/local/ctl_served.h"
@@ -149,7 +149,8 @@ static bool take_policies(struct recovery *c)
               CB_POLICIES_OK);
     tally_print_policies(c->policies.n, "kept:", stdout);
     struct overdue overdue;
-    struct archive_sink *sink = overdue_sink(&overdue, &c->policies, OVERDUE_ANY_LEVEL);
+    struct archive_sink *sink =
+        overdue_sink(&overdue, &c->policies, OVERDUE_ANY_LEVEL, backup_run_now_ns());
     if (sink != NULL && !read_jobs(c, sink)) {
         return false;
     }

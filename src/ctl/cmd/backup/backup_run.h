@@ -31,7 +31,8 @@ struct backup_run {
     struct tally tally; /* of the last pouring */
     /* Of a load: how many of the tally's jobs an earlier run loaded, and how many have new ids. */
     uint64_t already_loaded, renumbered;
-    uint64_t policies; /* the number that the command saved, found or restored */
+    uint64_t job_size_max; /* the highest of the source cluster's proxies; 0 if unknown */
+    uint64_t policies;     /* the number that the command saved, found or restored */
     struct cb_buf *error;
 };
 

@@ -28,6 +28,7 @@ struct load {
     bool is_known;   /* the cluster has record 0 */
     bool is_resumed; /* it has the records of all parts that the selection needs */
     struct ctl_source record;
+    const struct survey_tube *oldest; /* has the oldest selected job; NULL if all are loaded */
 };
 
 struct part {
@@ -328,13 +329,10 @@ static bool send_parts(struct load *l)
 
 /* ---- the run ---- */
 
-static bool check_copies(const struct load *l)
+/* Whoever restores a backup expects finished jobs to run again; whoever imports does not. */
+static bool refuses_copies(const struct load *l)
 {
-    const struct backup_run *r = l->r;
-    const struct survey_tube *oldest = survey_oldest_tube(&l->survey, &r->tubes);
-    /* Whoever restores a backup expects finished jobs to run again; whoever imports does not. */
-    bool is_strict = r->binlog != NULL && r->again == NULL && !l->is_known;
-    return oldest == NULL || load_check_copies(l->leader, &l->survey, oldest, is_strict, r->error);
+    return l->r->binlog != NULL && l->r->again == NULL && !l->is_known;
 }
 
 static bool check_cluster(struct load *l, const struct ctl_targets *t, const struct ctl_status *s)
@@ -357,12 +355,15 @@ static bool check_cluster(struct load *l, const struct ctl_targets *t, const str
               "recovery, will exist twice\n",
               stderr);
     }
-    return jobs == 0 || (load_check_proxy(t, s, &r->tally, r->error) &&
-                         load_check_limits(leader, jobs, bytes, r->error) && check_copies(l));
+    l->oldest = jobs > 0 ? survey_oldest_tube(&l->survey, &r->tubes) : NULL;
+    return l->oldest == NULL ||
+           (load_check_proxy(t, s, &r->tally, r->error) &&
+            load_check_limits(leader, jobs, bytes, r->error) &&
+            load_check_copies(l->leader, &l->survey, l->oldest, refuses_copies(l)));
 }
 
-/* Creates record 0 unless it exists. Its ids cover those of the source, the gap, and one spare id
- * for each job. */
+/* Records the copy, and creates record 0 unless it exists. Its ids cover those of the source, the
+ * gap, and one spare id for each job. */
 static bool reserve_ids(struct load *l, uint64_t cluster)
 {
     const struct backup_run *r = l->r;
@@ -370,7 +371,9 @@ static bool reserve_ids(struct load *l, uint64_t cluster)
     uint64_t above_source =
         archive_skip_ids(head->next_id, head->cluster == cluster ? 0 : r->id_gap);
     uint64_t next;
-    if (!ctl_admin_raise_next_id(l->leader, 0, &next)) {
+    if ((l->oldest != NULL &&
+         !load_check_record_copy(l->leader, &l->survey, l->oldest, refuses_copies(l))) ||
+        !ctl_admin_raise_next_id(l->leader, 0, &next)) {
         return false;
     }
     next =

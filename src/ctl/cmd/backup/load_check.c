@@ -120,8 +120,11 @@ bool load_check_empty(const struct backup_run *r, uint64_t held)
            archive_fail(
                r->error,
                "the cluster has %" PRIu64
-               " job%s already, possibly the same ones; to load these too, use --add or --tube",
-               held, ctl_text_plural(held));
+               " job%s already, possibly the same ones; to load these too, use --add or --tube%s",
+               held, ctl_text_plural(held),
+               r->binlog != NULL ? ". If this binlog began as an export of the cluster, delete the "
+                                   "cluster's jobs first, or they run twice"
+                                 : "");
 }
 
 bool load_check_proxy_size(const struct tally *jobs,
@@ -238,27 +241,48 @@ bool load_check_limits(const struct ctl_member *leader,
                         (double)bytes / CB_MIB, leader->name, (double)available / CB_MIB);
 }
 
+static bool is_other_copy(const struct ctl_source *record, const struct survey *s)
+{
+    return cb_load_le(record->note, sizeof(s->digest)) != s->digest;
+}
+
+static bool refuse_other_copy(const struct survey_tube *tube, struct cb_buf *error)
+{
+    return archive_fail(error,
+                        OTHER_COPY " would run twice. To load this copy anyway, add --again LABEL",
+                        tube->first_id, tube->name);
+}
+
 bool load_check_copies(struct ctl_leader *leader,
                        const struct survey *s,
                        const struct survey_tube *tube,
-                       bool is_strict,
-                       struct cb_buf *error)
+                       bool is_strict)
 {
-    uint8_t note[8];
     struct ctl_source record;
-    cb_store_le(note, s->digest, sizeof(note));
-    if (!ctl_load_begin(leader, tube->first_digest, 0, false, cb_span(note, sizeof(note)),
-                        &record)) {
+    bool found;
+    if (!ctl_load_find(leader, tube->first_digest, &found, &record)) {
         return false;
     }
-    if (cb_load_le(record.note, sizeof(note)) == s->digest) {
+    if (!found || !is_other_copy(&record, s)) {
         return true;
     }
     if (is_strict) {
-        return archive_fail(
-            error, OTHER_COPY " would run twice. To load this copy anyway, add --again LABEL",
-            tube->first_id, tube->name);
+        return refuse_other_copy(tube, ctl_leader_error(leader));
     }
     fprintf(stderr, "warning: " OTHER_COPY " will run twice\n", tube->first_id, tube->name);
     return true;
+}
+
+bool load_check_record_copy(struct ctl_leader *leader,
+                            const struct survey *s,
+                            const struct survey_tube *tube,
+                            bool is_strict)
+{
+    uint8_t note[sizeof(s->digest)];
+    struct ctl_source record;
+    cb_store_le(note, s->digest, sizeof(note));
+    return ctl_load_begin(leader, tube->first_digest, 0, false, cb_span(note, sizeof(note)),
+                          &record) &&
+           (!is_strict || !is_other_copy(&record, s) ||
+            refuse_other_copy(tube, ctl_leader_error(leader)));
 }

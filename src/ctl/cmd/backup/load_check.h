@@ -47,13 +47,17 @@ CB_MUST_USE bool load_check_limits(const struct ctl_member *leader,
                                    uint64_t bytes,
                                    struct cb_buf *error);
 /* Detects that the cluster has loaded a different copy of the same queue, if the two share their
- * oldest selected job, which is `tube`'s; and records this copy. It then fails if `is_strict`, and
- * otherwise prints a warning. */
+ * oldest selected job, which is `tube`'s. It then fails if `is_strict`, and otherwise prints a
+ * warning. It changes nothing. */
 CB_MUST_USE bool load_check_copies(struct ctl_leader *leader,
                                    const struct survey *s,
                                    const struct survey_tube *tube,
-                                   bool is_strict,
-                                   struct cb_buf *error);
+                                   bool is_strict);
+/* Records this copy for that check. If `is_strict`, it fails if another copy has come first. */
+CB_MUST_USE bool load_check_record_copy(struct ctl_leader *leader,
+                                        const struct survey *s,
+                                        const struct survey_tube *tube,
+                                        bool is_strict);
 /* For a load through a proxy: with on-duplicate=update, an old body from the source would replace
  * that of a waiting job. A proxy does not report policies, so the source's are checked instead. */
 CB_MUST_USE bool

@@ -1,10 +1,10 @@
 #include "ctl/cmd/backup/load_policies.h"
 
+#include "ctl/archive/overdue.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_policy_text.h"
-#include "ctl/cmd/backup/overdue.h"
 #include "ctl/jobs/ctl_overdue.h"
 
 struct merge {
@@ -54,6 +54,22 @@ static bool select_saved(struct backup_run *r, struct cb_span saved, struct cb_p
     return ok;
 }
 
+/* Counts the selected jobs of the run's source. */
+static bool count_overdue(struct overdue *o,
+                          const struct cb_policies *set,
+                          uint32_t level,
+                          struct backup_run *r)
+{
+    struct tally selection;
+    struct archive_sink *sink = overdue_sink(o, set, level, backup_run_now_ns());
+    if (sink == NULL) {
+        return true;
+    }
+    sink = tally_sink(&selection, &r->tubes, sink);
+    selection.shown_ns = 0; /* no progress line, because this sink is not ended */
+    return r->read(r, sink);
+}
+
 static bool confirm(struct backup_run *r, bool adds_policies)
 {
     fputs(adds_policies ? "To restore the jobs without the backup's policies, add --no-policies.\n"
@@ -65,7 +81,7 @@ static bool confirm(struct backup_run *r, bool adds_policies)
 bool load_policies_choose(struct backup_run *r, struct cb_span saved, struct cb_policies *out)
 {
     struct overdue overdue;
-    bool ok = select_saved(r, saved, out) && overdue_count(&overdue, out, OVERDUE_ANY_LEVEL, r) &&
+    bool ok = select_saved(r, saved, out) && count_overdue(&overdue, out, OVERDUE_ANY_LEVEL, r) &&
               (!overdue_warn(&overdue, r->operand) || confirm(r, true));
     r->policies = out->n;
     return ok;
@@ -95,7 +111,7 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
                                "a policy with " CTL_POLICIES_NEWER)) {
         return archive_fail(m->r->error, ", or add --no-policies. Nothing was loaded");
     }
-    if (!overdue_count(&saved, after, ctl_leader_level(m->leader), m->r) ||
+    if (!count_overdue(&saved, after, ctl_leader_level(m->leader), m->r) ||
         !ctl_overdue_count(&queue, before, after, &own)) {
         return false;
     }

@@ -6,6 +6,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/migrate/interrupt.h"
 #include "ctl/cmd/migrate/move.h"
+#include "ctl/cmd/migrate/precheck.h"
 
 #define POLL_MS 200
 
@@ -13,6 +14,7 @@
 
 struct start_options {
     uint64_t ids_below;
+    bool add;
 };
 
 static void warn_about_ids(const struct migration *m)
@@ -59,11 +61,25 @@ static void print_start(struct cli *cli, const struct migration *m)
                   m->address, m->address);
 }
 
+/* A repeated start finds the jobs that clients have put since the first. But if beanstalkd's ids
+ * have passed the reserved ones, the record is that of an earlier migration: `export` skips ids. */
+static bool check_start(struct migration *m, const struct start_options *o)
+{
+    bool is_found;
+    if (!ctl_load_find(m->leader, m->server.id, &is_found, &m->record) ||
+        (is_found && !migration_find_highest_id(m))) {
+        return false;
+    }
+    bool is_repeated = is_found && m->highest_id < m->record.ids_below;
+    return o->add || is_repeated || precheck_empty(m);
+}
+
 static enum cli_exit run_start(struct cli *cli)
 {
     const struct start_options *o = cli->options;
     struct migration *m = migration_open(cli);
-    if (m == NULL || !migration_lock(m) || !migration_reserve_ids(m, o->ids_below)) {
+    if (m == NULL || !migration_lock(m) || !check_start(m, o) ||
+        !migration_reserve_ids(m, o->ids_below)) {
         return CLI_FAILED;
     }
     if (o->ids_below > m->record.ids_below) {
@@ -81,6 +97,8 @@ static enum cli_exit run_start(struct cli *cli)
 static const struct cb_option start_flags[] = {
     {CLI_OPTION(start_options, ids_below, "ids-below", NUMBER, "N"),
      .help = "reserve the ids below N (default: up to 100 million above beanstalkd's highest id)"},
+    {CLI_OPTION(start_options, add, "add", FLAG, NULL),
+     .help = "start even if the cluster has jobs that may have been exported to this beanstalkd"},
 };
 
 const struct cli_command cmd_migrate_start = {
@@ -106,7 +124,7 @@ const struct cli_command cmd_migrate_start = {
 
 struct finish_options {
     uint64_t quiet_ns;
-    bool reorders_buried;
+    bool reorders_buried, add;
 };
 
 /* For how long beanstalkd has accepted no job. */
@@ -263,7 +281,8 @@ static enum cli_exit run_finish(struct cli *cli)
     const struct finish_options *o = cli->options;
     struct migration *m = migration_open(cli);
     struct quiet q = {.checked_ns = uv_hrtime()};
-    if (m == NULL || !check_cluster_expects_jobs(m)) {
+    if (m == NULL || !migration_lock(m) || !check_cluster_expects_jobs(m) ||
+        (!o->add && !precheck_copies(m)) || !precheck_expiry(m)) {
         return CLI_FAILED;
     }
     bool ok = run_pass(m, o, &q) && (beanstalk_source_jobs(&m->server) > 0 || m->uncancelled > 0 ||
@@ -284,6 +303,8 @@ static const struct cb_option finish_flags[] = {
     {CLI_OPTION(finish_options, reorders_buried, "reorder-buried", FLAG, NULL),
      .help = "move buried jobs in batches, which is much faster but changes the order in which "
              "they are kicked"},
+    {CLI_OPTION(finish_options, add, "add", FLAG, NULL),
+     .help = "move the jobs even if the cluster has copies of them, which then run twice"},
 };
 
 const struct cli_command cmd_migrate_finish = {
@@ -296,7 +317,8 @@ const struct cli_command cmd_migrate_finish = {
         "Moves all jobs and pauses from the running beanstalkd at HOST:PORT into the cluster, with "
         "their ids, states, due times and counters. It waits up to --timeout for jobs that workers "
         "have reserved. If it is interrupted, run it again: beanstalkd's tubes stay paused until "
-        "then, and no job is lost or duplicated.\n"
+        "then, and no job is lost or duplicated. It prompts if a tube's 'expire' would remove jobs "
+        "as soon as they are moved.\n"
         "Exit status: 0 if beanstalkd can be disabled, otherwise 1.",
     .examples = "coolbeans migrate finish 127.0.0.1:11300\n"
                 "coolbeans migrate finish old-host:11300 --quiet 24h",
@@ -304,6 +326,7 @@ const struct cli_command cmd_migrate_finish = {
     .needs = CLI_NODES | CLI_PROXY,
     .timeout = "30s",
     .has_json = true,
+    .has_yes = true,
     CLI_OPTIONS(finish_options, finish_flags),
     .run = run_finish,
 };

@@ -114,7 +114,7 @@ static uint64_t default_ids_below(uint64_t highest_id)
     return highest_id + 1 + cb_clamp(half, MARGIN_MIN, MARGIN_MAX);
 }
 
-static bool find_highest_id(struct migration *m)
+bool migration_find_highest_id(struct migration *m)
 {
     uint64_t base;
     m->knows_highest_id = beanstalk_source_find_id_base(&m->old, &m->server, &base);
@@ -133,7 +133,7 @@ bool migration_reserve_ids(struct migration *m, uint64_t ids_below)
         return false;
     }
     /* With a binlog the search puts a job, which would look like a producer that is still there. */
-    if ((!is_found || !m->server.has_binlog) && !find_highest_id(m)) {
+    if ((!is_found || !m->server.has_binlog) && !migration_find_highest_id(m)) {
         return false;
     }
     if (is_found) {

@@ -19,7 +19,7 @@ struct migration {
     struct cb_buf proxy_error;
     struct beanstalk_source server; /* as last read */
     struct ctl_source record;
-    uint64_t highest_id; /* on beanstalkd, as of migration_reserve_ids; may be too high */
+    uint64_t highest_id; /* on beanstalkd, as last found; may be too high */
     bool knows_highest_id;
     uint64_t moved, renumbered, pauses;
     uint64_t uncancelled; /* copies that remain of jobs that clients deleted */
@@ -33,6 +33,8 @@ CB_MUST_USE bool migration_refresh(struct migration *m);
  * with the connection, and a command that has lost it cannot change beanstalkd any more. */
 CB_MUST_USE bool migration_lock(struct migration *m);
 CB_MUST_USE bool migration_unlock(struct migration *m);
+/* Sets highest_id. With a binlog, this puts and deletes a job on beanstalkd. */
+CB_MUST_USE bool migration_find_highest_id(struct migration *m);
 /* Reads the record, or creates it and reserves the ids below `ids_below`. 0 chooses a default. */
 CB_MUST_USE bool migration_reserve_ids(struct migration *m, uint64_t ids_below);
 

@@ -3,11 +3,11 @@
  * Owns:     nothing; it needs no call of `end`.
  * Threads:  one.
  * Errors:   none. */
-#ifndef CB_CTL_CMD_BACKUP_OVERDUE_H
-#define CB_CTL_CMD_BACKUP_OVERDUE_H
+#ifndef CB_CTL_ARCHIVE_OVERDUE_H
+#define CB_CTL_ARCHIVE_OVERDUE_H
 
 #include "common/base/cb_policy.h"
-#include "ctl/cmd/backup/backup_run.h"
+#include "ctl/archive/archive.h"
 
 /* For a new cluster, which gets the feature level that its jobs need. */
 #define OVERDUE_ANY_LEVEL UINT32_MAX
@@ -22,12 +22,8 @@ struct overdue {
 
 /* Returns NULL if no policy of `set` has `expire`; the counts are then 0. `level` is the feature
  * level of the cluster that gets the jobs. */
-struct archive_sink *overdue_sink(struct overdue *o, const struct cb_policies *set, uint32_t level);
-/* Counts the selected jobs of the run's source. */
-CB_MUST_USE bool overdue_count(struct overdue *o,
-                               const struct cb_policies *set,
-                               uint32_t level,
-                               struct backup_run *r);
+struct archive_sink *
+overdue_sink(struct overdue *o, const struct cb_policies *set, uint32_t level, uint64_t now_ns);
 /* Prints a warning about the jobs of `source`. Returns false if no job is overdue. */
 bool overdue_warn(const struct overdue *o, const char *source);
 

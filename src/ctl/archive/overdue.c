@@ -1,6 +1,7 @@
-#include "ctl/cmd/backup/overdue.h"
+#include "ctl/archive/overdue.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
@@ -33,33 +34,17 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     return true;
 }
 
-struct archive_sink *overdue_sink(struct overdue *o, const struct cb_policies *set, uint32_t level)
+struct archive_sink *
+overdue_sink(struct overdue *o, const struct cb_policies *set, uint32_t level, uint64_t now_ns)
 {
-    *o = (struct overdue){.sink = {.begin = on_begin, .job = on_job},
-                          .set = set,
-                          .level = level,
-                          .now_ns = backup_run_now_ns()};
+    *o = (struct overdue){
+        .sink = {.begin = on_begin, .job = on_job}, .set = set, .level = level, .now_ns = now_ns};
     for (uint32_t i = 0; i < set->n; i++) {
         if (cb_policy_get(&set->all[i], CB_POLICY_EXPIRE) != NULL) {
             return &o->sink;
         }
     }
     return NULL;
-}
-
-bool overdue_count(struct overdue *o,
-                   const struct cb_policies *set,
-                   uint32_t level,
-                   struct backup_run *r)
-{
-    struct tally selection;
-    struct archive_sink *sink = overdue_sink(o, set, level);
-    if (sink == NULL) {
-        return true;
-    }
-    sink = tally_sink(&selection, &r->tubes, sink);
-    selection.shown_ns = 0; /* no progress line, because this sink is not ended */
-    return r->read(r, sink);
 }
 
 bool overdue_warn(const struct overdue *o, const char *source)
