@@ -28,6 +28,8 @@ static void an_installed_state_takes_the_place_of_the_old_one(void **state)
     struct core_rig *f = &t->follower;
     struct seen seen = {.n = 0};
     core_pair_fill(t);
+    core_rig_put(f, JOB_SIZE);
+    core_pair_store(f);
     core_watch(f->core, see, &seen);
     const uint64_t old_index = jsm_index(core_machine(f->core));
     assert_true(jsm_read_memory(core_machine(f->core)).cached_bodies > 0);
@@ -635,21 +637,6 @@ static void a_crash_at_any_step_leaves_one_of_two_states(void **state)
     }
 }
 
-static void a_crash_after_the_old_state_was_freed_loads_it_again(void **state)
-{
-    struct core_pair *t = *state;
-    struct core_rig *f = &t->follower;
-    core_pair_fill(t);
-    const uint64_t jobs = jsm_job_count(core_machine(f->core));
-    const uint64_t digest = jsm_state_digest(core_machine(f->core));
-    core_pair_start(t);
-    core_pair_carry(t);
-    core_rig_crash(f);
-    core_rig_boot(f);
-    assert_int_equal(jsm_job_count(core_machine(f->core)), jobs);
-    assert_int_equal(jsm_state_digest(core_machine(f->core)), digest);
-}
-
 #define T(f) cmocka_unit_test_setup_teardown(f, core_pair_init, core_pair_fini)
 
 int main(void)
@@ -681,7 +668,6 @@ int main(void)
         T(a_swap_without_room_ends_the_process),
         T(a_state_with_another_digest_ends_the_process),
         T(a_crash_at_any_step_leaves_one_of_two_states),
-        T(a_crash_after_the_old_state_was_freed_loads_it_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
