@@ -12,7 +12,8 @@ struct put {
     uint64_t delay_ns;
     bool is_tracked;
     uint64_t id;
-    bool has_job; /* some job got its body */
+    bool has_job;               /* some job got its body */
+    struct model_resend source; /* the remembered put that gave it its id */
 };
 
 static bool fits(const struct model *m, uint64_t jobs, uint64_t bytes)
@@ -227,6 +228,7 @@ static void put_deduplicated(struct model *m, struct put *p)
     const struct model_resend *first = model_find_duplicate(m, p->conn, p->tube, p->q.body);
     if (first != NULL) {
         model_count(m, window, CB_ACTION_RESEND);
+        p->source = *first;
         reply(m, p, first->id, false);
         return;
     }
@@ -252,16 +254,19 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
         } else {
             model_stand_by(m, first);
         }
+        p->source = *first;
         reply(m, p, first->id, false);
         model_forget(m, first);
     }
-    const struct model_resend r = {.id = p->id,
-                                   .is_tracked = true,
-                                   .pri = q->pri,
-                                   .delay = q->delay,
-                                   .ttr = q->ttr,
-                                   .conn = p->conn,
-                                   .request = p->request};
+    struct model_resend r = {.id = p->id,
+                             .n_late = p->source.n_late,
+                             .is_tracked = true,
+                             .pri = q->pri,
+                             .delay = q->delay,
+                             .ttr = q->ttr,
+                             .conn = p->conn,
+                             .request = p->request};
+    memcpy(r.late, p->source.late, sizeof(r.late));
     if (p->id != 0 && p->is_tracked) {
         model_remember(m, r, p->tube, q->body);
     }

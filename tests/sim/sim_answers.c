@@ -393,9 +393,9 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
             first++;
         }
         size_t at = place_of_result(s, r, results, first, n);
-        if (n == 0 && s->options.has_small_memory &&
+        if (at == n && s->options.has_small_memory &&
             (r->result == HIST_NO_ROOM || r->result == HIST_ERROR)) {
-            continue; /* the proxy has refused a new connection */
+            continue; /* the proxy has refused a connection that had only read */
         }
         if (at == n) {
             sim_fail(s, "answer",

@@ -132,6 +132,7 @@ static void put_deduplicated(struct jsm_put *p)
         jsm_remembered_is_valid(m, r) && m->now_ns - r->put_ns < window->n * CB_NS_PER_S &&
         jsm_remembered_absorbs(r, t, p->conn)) {
         jsm_policy_count(m, window, CB_ACTION_RESEND);
+        p->late = jsm_remembered_late(r);
         jsm_put_reply(p, r->id);
         return;
     }
@@ -167,6 +168,7 @@ take_as_resend(struct jsm_put *p, const struct cb_command *cmd, struct jsm_track
     } else if (!may_stand_by(p) || !jsm_standby_create(first, t, cmd)) {
         return false;
     }
+    p->late = jsm_remembered_late(&first->put);
     jsm_put_reply(p, first->put.id);
     jsm_remembered_forget(m, &first->put);
     return true;
@@ -183,7 +185,7 @@ static void put_resendable(struct jsm_put *p, const struct cb_command *cmd)
         put_deduplicated(p);
     }
     if (p->id != 0 && p->is_tracked) {
-        jsm_resend_track(p->conn, p->request, digest, p->id);
+        jsm_resend_track(p->conn, p->request, &p->late, digest, p->id);
     }
 }
 

@@ -5,7 +5,7 @@
 #ifndef CB_NODE_JSM_JSM_PUT_H
 #define CB_NODE_JSM_JSM_PUT_H
 
-#include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_window.h"
 
 struct jsm_put {
     struct jsm_conn *conn; /* NULL: it was acknowledged earlier, so nothing may refuse it */
@@ -15,8 +15,9 @@ struct jsm_put {
     struct cb_span body, unique_key;
     uint32_t pri, ttr;
     uint64_t delay_ns, age_ns;
-    uint64_t id;      /* that it was given; 0 if it was refused */
-    bool is_absorbed; /* no job got its body */
+    uint64_t id;          /* that it was given; 0 if it was refused */
+    bool is_absorbed;     /* no job got its body */
+    struct jsm_late late; /* of the remembered put that gave it its id */
 };
 
 /* Replies INSERTED. */

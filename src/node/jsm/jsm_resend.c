@@ -133,6 +133,7 @@ void jsm_tracked_unlink(struct jsm *m, struct jsm_tracked *t)
 
 void jsm_resend_track(struct jsm_conn *c,
                       uint64_t request,
+                      const struct jsm_late *late,
                       const uint8_t digest[CB_SHA256_SIZE],
                       uint64_t id)
 {
@@ -142,6 +143,7 @@ void jsm_resend_track(struct jsm_conn *c,
     }
     struct jsm_remembered *r = jsm_remember(c->used, CB_POLICY_RESEND_WINDOW, digest, id);
     struct jsm_tracked *t = CB_CONTAINER(r, struct jsm_tracked, put);
+    jsm_remembered_inherit(m, r, late);
     t->request = request;
     set_conn(m, t, c);
     set_doubt(m, t, doubt_of(c));

@@ -7,8 +7,6 @@
 
 /* A busy cluster purges with the entries that it writes anyway. */
 #define PURGE_DELAY_NS (10 * CB_NS_PER_S)
-/* Slow workers that one put remembers. With a further one it is forgotten. */
-#define LATE_MAX 8
 
 /* ---- windows ---- */
 
@@ -298,6 +296,22 @@ static bool is_late(const struct jsm_remembered *r, const struct jsm_conn *c)
     return false;
 }
 
+struct jsm_late jsm_remembered_late(const struct jsm_remembered *r)
+{
+    struct jsm_late late = {.n = r->n_late};
+    for (unsigned i = 0; i < late.n; i++) {
+        late.seqs[i] = r->late[i];
+    }
+    return late;
+}
+
+void jsm_remembered_inherit(struct jsm *m, struct jsm_remembered *r, const struct jsm_late *late)
+{
+    for (unsigned i = 0; i < late->n; i++) {
+        append_late(m, r, late->seqs[i]);
+    }
+}
+
 bool jsm_remembered_absorbs(const struct jsm_remembered *r,
                             const struct jsm_tube *t,
                             const struct jsm_conn *c)
@@ -356,7 +370,7 @@ static bool add_late(struct jsm_remembered *r, const struct jsm_conn *c)
     if (is_late(r, c)) {
         return true;
     }
-    if (r->n_late == LATE_MAX) {
+    if (r->n_late == JSM_LATE_MAX) {
         return false;
     }
     append_late(c->session->machine, r, c->seq);
@@ -490,7 +504,7 @@ void jsm_remembered_encode(const struct jsm_remembered *r, struct cb_buf *out)
 
 static bool load_late(struct jsm_load *l, struct jsm_remembered *r)
 {
-    while (!l->r.failed && l->r.p != l->r.end && r->n_late < LATE_MAX) {
+    while (!l->r.failed && l->r.p != l->r.end && r->n_late < JSM_LATE_MAX) {
         append_late(l->m, r, cb_get_varint_max(&l->r, l->m->next_seq));
     }
     return cb_reader_done(&l->r) && (r->n_late == 0 || l->m->level >= JSM_LEVEL_RECEIPTS);

@@ -22,6 +22,15 @@ struct jsm_window {
     char tube[];
 };
 
+/* Slow workers that one put remembers. With a further one it is forgotten. */
+#define JSM_LATE_MAX 8
+
+/* A copy of jsm_remembered.late. */
+struct jsm_late {
+    uint64_t seqs[JSM_LATE_MAX];
+    unsigned n;
+};
+
 struct jsm_remembered {
     struct jsm_stored stored;
     uint64_t seq;
@@ -72,6 +81,10 @@ void jsm_remembered_forget(struct jsm *m, struct jsm_remembered *r);
 void jsm_remembered_evict(struct jsm *m, struct jsm_remembered *r);
 /* Returns true if its window has neither ended nor been removed. */
 bool jsm_remembered_is_valid(const struct jsm *m, const struct jsm_remembered *r);
+/* A put that gets the id of an earlier one inherits its slow workers. Otherwise it would absorb such
+ * a worker's retry, and that worker would then delete the job. */
+struct jsm_late jsm_remembered_late(const struct jsm_remembered *r);
+void jsm_remembered_inherit(struct jsm *m, struct jsm_remembered *r, const struct jsm_late *late);
 /* Returns true if a valid one can stand for a put of `c` to `t`. `c` may be NULL. */
 bool jsm_remembered_absorbs(const struct jsm_remembered *r,
                             const struct jsm_tube *t,
@@ -115,6 +128,7 @@ struct jsm_tracked *jsm_resend_find(const struct jsm_conn *c, const uint8_t dige
 /* Remembers a put of `c` until its proxy reports on the reply. */
 void jsm_resend_track(struct jsm_conn *c,
                       uint64_t request,
+                      const struct jsm_late *late,
                       const uint8_t digest[CB_SHA256_SIZE],
                       uint64_t id);
 /* The client has the replies to its requests below `position`. */

@@ -159,6 +159,15 @@ static void a_worker_can_put_its_own_job_again(void **state)
                            "c1> put 0 0 5 b => INSERTED 3; d1> put 0 0 5 b => INSERTED 4");
 }
 
+static void a_later_put_in_doubt_does_not_absorb_the_retry_of_a_slow_worker(void **state)
+{
+    set(*state, POLICY(KEY(RESEND_WINDOW) = N(100), KEY(DEDUP_WINDOW) = N(100)));
+    jsm_script_run(*state, "c1> put 0 0 5 a; d1> reserve; +5\n"
+                           "c2> tracked 0 0 5 a => INSERTED 1; c2> doubt; c2> close\n"
+                           "c3> tracked 0 0 5 a => INSERTED 1; c3> doubt; c3> close\n"
+                           "d1> tracked 0 0 5 a => INSERTED 2");
+}
+
 static void removing_the_key_forgets_that_tube_only(void **state)
 {
     const struct cb_policy *other = POLICY_OF("other", KEY(DEDUP_WINDOW) = N(100));
@@ -255,6 +264,7 @@ int main(void)
         TEST(a_standby_never_replaces_a_newer_body),
         TEST(a_job_that_will_not_run_is_forgotten),
         TEST(a_worker_can_put_its_own_job_again),
+        TEST(a_later_put_in_doubt_does_not_absorb_the_retry_of_a_slow_worker),
         TEST(removing_the_key_forgets_that_tube_only),
         TEST(puts_of_an_earlier_feature_level_still_match),
         TEST(a_full_table_evicts_from_the_largest_window),
