@@ -81,8 +81,8 @@ void jsm_remembered_forget(struct jsm *m, struct jsm_remembered *r);
 void jsm_remembered_evict(struct jsm *m, struct jsm_remembered *r);
 /* Returns true if its window has neither ended nor been removed. */
 bool jsm_remembered_is_valid(const struct jsm *m, const struct jsm_remembered *r);
-/* A put that gets the id of an earlier one inherits its slow workers. Otherwise it would absorb such
- * a worker's retry, and that worker would then delete the job. */
+/* A put that gets the id of an earlier one inherits its slow workers. Otherwise it would absorb
+ * such a worker's retry, and that worker would then delete the job. */
 struct jsm_late jsm_remembered_late(const struct jsm_remembered *r);
 void jsm_remembered_inherit(struct jsm *m, struct jsm_remembered *r, const struct jsm_late *late);
 /* Returns true if a valid one can stand for a put of `c` to `t`. `c` may be NULL. */
