@@ -89,7 +89,7 @@ static void look_up(struct wire_arena *a,
     Standard__Named *list[CB_RPC_METHODS_MAX];
     Standard__Services services = STANDARD__SERVICES__INIT;
     Standard__Files found = STANDARD__FILES__INIT;
-    Standard__Error error = STANDARD__ERROR__INIT;
+    Standard__Error error;
     services.service = list;
     for (size_t i = 0; i < set->n_file && found.n_file == 0; i++) {
         const Standard__File *file =
@@ -97,7 +97,7 @@ static void look_up(struct wire_arena *a,
         for (size_t k = 0; k < file->n_service; k++) {
             size_t n = services.n_service++;
             CB_ASSERT(n < CB_RPC_METHODS_MAX);
-            names[n] = (Standard__Named)STANDARD__NAMED__INIT;
+            standard__named__init(&names[n]);
             names[n].name = full_name(a, file, file->service[k]);
             list[n] = &names[n];
         }
@@ -109,6 +109,7 @@ static void look_up(struct wire_arena *a,
     } else if (found.n_file > 0) {
         response.files = &found;
     } else {
+        standard__error__init(&error);
         error.code = GRPC_NOT_FOUND;
         error.message = wire_text(a, cb_span_str("no such file, symbol or extension"));
         response.error = &error;
