@@ -10,7 +10,7 @@ import urllib.parse
 from promtool import promtool
 
 from cbtest import ROOT, testing
-from cbtest.cluster import PATIENCE_S, Cluster, http_get
+from cbtest.cluster import Cluster, http_get
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
 
