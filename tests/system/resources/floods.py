@@ -100,9 +100,9 @@ def state_transfer(options):
     with small_cluster(options, "transfer") as c:
         client = c.client()
         ids = put_many(client, 10 ** 9, 100)
-        delete_many(client, ids[-20_000:])
-        del ids[-20_000:]
-        until("room", 30, lambda: not c.status(c.leader())["puts_refused"])
+        delete_many(client, ids[-40_000:])
+        del ids[-40_000:]
+        until("room", 30, lambda: not c.status(c.leader())["problem"])
         fetch_state(c, client, ids)
         say(f"a member has fetched {len(ids)} jobs")
         equal(int(client.stats()["current-jobs-ready"]), len(ids), "jobs")
@@ -172,9 +172,9 @@ def everything(options):
         say(f"refused after {watch_until_refused(watcher, b'w')} watches")
         ids = put_many(client, 10 ** 9, 100)
         say(f"refused after {len(ids)} jobs")
-        delete_many(client, ids[-20_000:])
-        del ids[-20_000:]
-        until("room", 30, lambda: not c.status(c.leader())["puts_refused"])
+        delete_many(client, ids[-40_000:])
+        del ids[-40_000:]
+        until("room", 30, lambda: not c.status(c.leader())["problem"])
         fetch_state(c, client, ids)
         delete_many(client, ids)
         serves_a_new_worker(c)
