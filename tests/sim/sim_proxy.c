@@ -164,6 +164,13 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
         sim_calm_gives_up(p, "fenced");
         sim_sockets_given_up(p);
         break;
+    case ENGINE_NOTE_OLDER_MEMBERS:
+        sim_trace(p->sim, "%s leaves n%u, whose member list is older", p->name, id);
+        break;
+    case ENGINE_NOTE_WENT_BACK:
+        sim_trace(p->sim, "%s goes back to term %" PRIu64 " of %s", p->name, number, text);
+        break;
+    case ENGINE_NOTE_HISTORY_LOST:
     case ENGINE_NOTE_SESSION_LOST:
         sim_trace(p->sim, "%s lost its session: %" PRIu64 " clients", p->name, number);
         c->sessions_lost++;

@@ -164,6 +164,7 @@ struct wire_attached {
     uint64_t term;
     uint32_t revision;
     uint64_t cluster;
+    uint64_t members_index;
 };
 
 struct wire_levels {

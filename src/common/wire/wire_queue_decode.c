@@ -323,6 +323,7 @@ static void set_attached(struct wire_to_proxy *m, const Coolbeans__V1__Attached 
         .term = p->term,
         .revision = p->revision,
         .cluster = p->cluster,
+        .members_index = p->members_index,
     };
 }
 

@@ -142,6 +142,7 @@ static Coolbeans__V1__Attached *make_attached(struct wire_arena *a,
         .term = from->term,
         .revision = from->revision,
         .cluster = from->cluster,
+        .members_index = from->members_index,
     };
     return p;
 }

@@ -73,7 +73,10 @@ static void bind(struct proposer *p, struct proposer_stream *st, struct prop_ses
     st->session = s;
     st->state = PROP_STREAM_ATTACHED;
     st->cursor = jsm_session_acked_result(from);
-    if (st->attach_session == s->id && st->seen_result > st->cursor) {
+    /* A proxy may have seen more results: from a later leader, or before a reset of this node's
+     * disk. Attached has the term and the numbers with which it can distinguish the two. */
+    if (st->attach_session == s->id && st->seen_result > st->cursor &&
+        st->seen_result <= jsm_session_last_result(from)) {
         st->cursor = st->seen_result;
         prop_session_ack(p, s, st->seen_result);
     }
@@ -92,11 +95,6 @@ static bool attach(struct proposer *p, struct proposer_stream *st, const struct 
     if (st->attach_number <= s->attach_number) {
         prop_stream_end(p, st, PROPOSER_END_REPLACED,
                         "a later stream of this session was attached");
-        return false;
-    }
-    if (st->attach_session == s->id && st->seen_result > jsm_session_last_result(from)) {
-        prop_stream_end(p, st, PROPOSER_END_INVALID,
-                        "the proxy claims a result that does not exist");
         return false;
     }
     bind(p, st, s);

@@ -55,6 +55,7 @@ void service_stream_send(void *data, void *owner, const struct wire_to_proxy *me
     struct cb_buf bytes;
     struct wire_to_proxy m = *message;
     m.attached.cluster = s->service->leadership.cluster; /* the proposer does not know it */
+    m.attached.members_index = s->service->leadership.members_index;
     cb_buf_init(&bytes);
     wire_to_proxy_encode(&m, &bytes);
     rpc_stream_send(s->rpc, &bytes);

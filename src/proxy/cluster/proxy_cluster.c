@@ -16,7 +16,7 @@ static uint64_t now(const struct proxy_cluster *p)
 
 static void keep_nodes(struct proxy_cluster *p)
 {
-    proxy_identity_keep_nodes(p->identity, engine_cluster(p->engine), p->told, ENGINE_NODES_MAX);
+    proxy_identity_keep_nodes(p->identity, engine_cluster(p->engine), engine_members(p->engine));
 }
 
 static void stream_open(void *ctx, uint32_t node)
@@ -75,7 +75,6 @@ static void watch_told(void *ctx, uint32_t node, const struct wire_leadership *m
 {
     struct proxy_cluster *p = ctx;
     engine_watch_told(p->engine, node, m, now(p));
-    p->told[node] = *m;
     if (p->has_attached) {
         keep_nodes(p);
     }
@@ -144,6 +143,10 @@ on_note(void *ctx, enum engine_note note, uint32_t node, uint64_t number, const 
 
 static void create_engine(struct proxy_cluster *p, uint32_t job_size_max)
 {
+    const struct proxy_state *state = &p->identity->state;
+    struct wire_leadership members = {.members_index = state->members_index,
+                                      .n_members = state->n_members};
+    memcpy(members.members, state->members, sizeof members.members);
     const struct engine_config config = {
         .name = p->identity->name,
         .address = p->identity->address,
@@ -151,7 +154,8 @@ static void create_engine(struct proxy_cluster *p, uint32_t job_size_max)
         .random = cb_random() / 2, /* it may have to grow */
         .nodes = p->identity->nodes,
         .n_nodes = p->identity->n_nodes,
-        .cluster = p->identity->state.cluster,
+        .cluster = state->cluster,
+        .members = state->n_members > 0 ? &members : NULL,
         .job_size_max = job_size_max,
         .seed = cb_random(),
     };

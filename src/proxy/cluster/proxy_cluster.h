@@ -22,7 +22,6 @@ struct proxy_cluster {
     struct upstream *upstream;
     struct proxy_log log;
     bool has_attached; /* only then is it certain which cluster this proxy belongs to */
-    struct wire_leadership told[ENGINE_NODES_MAX]; /* the last report of each node */
 };
 
 /* Creates `upstream` and `engine`. */

@@ -11,7 +11,7 @@
 static void attached(struct proxy_log *p, const char *node, uint64_t session)
 {
     p->detached_ns = 0;
-    p->told_detached = false;
+    p->told_detached = p->told_older = false;
     cb_log(CB_LOG_INFO, "upstream.attached", "node=%s session=%" PRIu64, node, session);
 }
 
@@ -28,6 +28,15 @@ static void ended(struct proxy_log *p, const char *node, bool was_attached, cons
         cb_log(CB_LOG_WARN, "upstream.no_leader", "node=%s reason=\"%s\" effect=\"clients wait\"",
                node, text);
     }
+}
+
+static void older_members(struct proxy_log *p, const char *node)
+{
+    cb_log(p->told_older ? CB_LOG_DEBUG : CB_LOG_WARN, "upstream.older_members",
+           "node=%s reason=\"it leads with an older member list than this proxy knows\" "
+           "effect=\"it is ignored unless a majority of the members follows it\"",
+           node);
+    p->told_older = true;
 }
 
 void proxy_log_note(
@@ -62,6 +71,23 @@ void proxy_log_note(
         cb_log(CB_LOG_ERROR, "proxy.fenced",
                "clients=%" PRIu64 " reason=\"no contact with a leader within the lease\" "
                "effect=\"their connections were closed\"",
+               number);
+        break;
+    case ENGINE_NOTE_OLDER_MEMBERS:
+        older_members(p, name);
+        break;
+    case ENGINE_NOTE_WENT_BACK:
+        cb_log(CB_LOG_WARN, "upstream.went_back",
+               "leader=%s term=%" PRIu64
+               " reason=\"a majority of the members reports an older term "
+               "or member list\" effect=\"the proxy follows that leader\"",
+               text, number);
+        break;
+    case ENGINE_NOTE_HISTORY_LOST:
+        cb_log(CB_LOG_ERROR, "proxy.history_lost",
+               "clients=%" PRIu64 " reason=\"the cluster was reset to an earlier state\" "
+               "effect=\"their connections were closed; later jobs are lost, and their ids will be "
+               "issued again\"",
                number);
         break;
     case ENGINE_NOTE_SESSION_LOST:

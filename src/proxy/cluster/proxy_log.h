@@ -12,6 +12,7 @@
 struct proxy_log {
     const struct cb_clock *clock;
     uint64_t detached_ns; /* since when there is no leader; 0: there is one */
+    bool told_older;      /* since the last attach */
     bool told_detached;
 };
 

@@ -36,6 +36,7 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     cb_list_init(&e->reads_unsent);
     cb_list_init(&e->reads_sent);
     cb_map_init(&e->by_read);
+    cb_map_init(&e->late.guarded);
     engine_queue_init(&e->queue, 1);
     engine_nodes_init(e);
     engine_cluster_init(e);
@@ -47,6 +48,7 @@ void engine_destroy(struct engine *e)
 {
     CB_ASSERT(e->n_clients == 0);
     engine_cluster_fini(e);
+    engine_late_fini(e);
     engine_queue_fini(&e->queue);
     cb_map_fini(&e->by_conn);
     cb_map_fini(&e->by_read);
@@ -97,9 +99,7 @@ void engine_stream_message(struct engine *e,
     if (e->link.state == ENGINE_LINK_DOWN || e->link.node != node) {
         return;
     }
-    if (engine_link_is_stale(e, m)) {
-        engine_link_abandon(e, ENGINE_NOTE_STREAM_LEFT, e->led_term);
-    } else if (!take_message(e, m)) {
+    if (!engine_link_refuse(e, m) && !take_message(e, m)) {
         engine_link_abandon(e, ENGINE_NOTE_BAD_MESSAGE, 0);
     }
     engine_unblock(e);
@@ -158,6 +158,7 @@ void engine_tick(struct engine *e, uint64_t now_ns)
     }
     engine_receipts_tick(e);
     engine_cluster_tick(e);
+    engine_history_tick(e);
     engine_watch_tick(e);
     engine_link_tick(e);
 }

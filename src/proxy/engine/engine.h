@@ -34,6 +34,9 @@ enum engine_note {
     ENGINE_NOTE_FENCED,        /* number: clients whose sockets were closed */
     ENGINE_NOTE_SESSION_LOST,  /* number: clients whose sockets were closed */
     ENGINE_NOTE_PUTS_DROPPED,  /* number: unsent puts of clients that had left */
+    ENGINE_NOTE_OLDER_MEMBERS, /* node: it leads with an older member list, and was left */
+    ENGINE_NOTE_WENT_BACK,     /* a majority reports an older state; number: term; text: leader */
+    ENGINE_NOTE_HISTORY_LOST,  /* as SESSION_LOST, but the cluster has lost committed entries */
 };
 
 /* What the kernel knows about the bytes that were written to a client's socket. */
@@ -96,6 +99,8 @@ struct engine_config {
     /* The one that this proxy belonged to when it last ran; 0: nobody remembers. Then it takes that
      * of most nodes above. */
     uint64_t cluster;
+    /* The members of `cluster` when this proxy last ran; may be NULL. They are copied. */
+    const struct wire_leadership *members;
     uint32_t job_size_max;
     uint64_t seed; /* of the jitter between attempts */
 };
@@ -110,6 +115,8 @@ const char *engine_node_address(const struct engine *e, uint32_t node);
 /* The identity of the cluster that the proxy belongs to; 0: not known yet, or its nodes are of the
  * first release. */
 uint64_t engine_cluster(const struct engine *e);
+/* Returns the member list that the proxy follows. Only the members and their index are set. */
+const struct wire_leadership *engine_members(const struct engine *e);
 /* Every client must be gone. */
 void engine_destroy(struct engine *e);
 

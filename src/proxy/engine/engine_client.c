@@ -207,7 +207,10 @@ uint32_t engine_abort_all(struct engine *e, bool tell)
     CB_LIST_FOREACH(it, &e->clients)
     {
         struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
-        n += c->closing ? 0 : 1;
+        if (!c->closing) {
+            n++;
+            engine_late_closing(c);
+        }
         engine_client_abort(c, tell);
     }
     return n;

@@ -22,6 +22,7 @@ void engine_cluster_fini(struct engine *e)
 {
     for (uint32_t i = 0; i < e->n_nodes; i++) {
         cb_free(e->nodes[i].unheard);
+        cb_free(e->nodes[i].report);
     }
 }
 
@@ -57,6 +58,7 @@ bool engine_cluster_heard(struct engine *e, uint32_t node, const struct wire_lea
     if (e->has_cluster && !engine_cluster_is_other(e, m->cluster)) {
         return true;
     }
+    engine_history_heard(e, node, NULL);
     n->unheard = cb_memdup(m, sizeof *m);
     if (e->has_cluster) {
         note_other(e, node);
@@ -101,7 +103,7 @@ static void take(struct engine *e, uint64_t cluster)
         struct wire_leadership *m = e->nodes[i].unheard;
         if (m != NULL && !engine_cluster_is_other(e, m->cluster)) {
             e->nodes[i].unheard = NULL;
-            engine_watch_take(e, m);
+            engine_watch_take(e, i, m);
             cb_free(m);
         } else if (m != NULL) {
             note_other(e, i);
@@ -161,15 +163,15 @@ static uint64_t successor(const struct engine *e)
 
 void engine_cluster_tick(struct engine *e)
 {
-    bool holds = e->link.timeout_ns != 0 && !e->link.fenced;
     if (!e->has_cluster) {
         if (e->choose_ns != ENGINE_NEVER) {
             choose(e);
         }
-    } else if (!holds && e->link.state != ENGINE_LINK_ATTACHED && successor(e) != 0) {
+    } else if (!engine_link_has_lease(e) && e->link.state != ENGINE_LINK_ATTACHED &&
+               successor(e) != 0) {
         uint64_t cluster = successor(e);
         engine_link_forget(e);
-        e->members_index = 0;
+        e->members.members_index = 0;
         take(e, cluster);
     }
 }

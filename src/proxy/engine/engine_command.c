@@ -226,6 +226,11 @@ static void take_command(struct engine_client *c, struct bs_command *command)
             return;
         }
     }
+    if (command->op == BS_OP_DELETE && engine_late_take_delete(c, command->id)) {
+        engine_count(c->engine, WIRE_CMD_DELETE);
+        answer_word(c, BS_OP_DELETE, BS_REPLY_NOT_FOUND);
+        return;
+    }
     if (refuse_for_memory(c, command)) {
         return;
     }

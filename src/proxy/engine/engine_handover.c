@@ -173,6 +173,7 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     for (size_t i = 0; i < N_NUMBERS; i++) {
         memcpy((char *)e + session_numbers[i], &numbers[i], sizeof numbers[i]);
     }
+    e->attached_term = e->session != 0 ? e->led_term : 0;
     e->revision = revision;
     e->has_notes = layout >= LAYOUT_TUBES;
     e->has_receipts = layout >= LAYOUT_RECEIPTS;

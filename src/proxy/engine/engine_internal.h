@@ -202,6 +202,14 @@ struct engine_node {
     uint64_t cluster;                /* that it belongs to, as it told last; 0: it does not say */
     uint64_t noted;                  /* the same, as the log was told */
     struct wire_leadership *unheard; /* its last word, while that counts for nothing; else NULL */
+    struct wire_leadership *report;  /* the last one on the open watch, if of this cluster */
+};
+
+/* Jobs whose ids may have been issued again (engine_late.c). */
+struct engine_late {
+    struct cb_buf interrupted; /* ids that clients held when the proxy closed them */
+    struct cb_map guarded;     /* by id */
+    uint64_t until_ns;         /* when the guard ends; 0: there is none */
 };
 
 struct engine {
@@ -257,10 +265,13 @@ struct engine {
     struct engine_link link;
     struct engine_node nodes[ENGINE_NODES_MAX];
     uint32_t n_nodes;
-    uint64_t cluster;            /* the proxy's own; 0: none that has an identity */
-    bool has_cluster;            /* it was chosen */
-    uint64_t choose_ns;          /* until then it has to be; ENGINE_NEVER: nobody has told yet */
-    uint64_t members_index;      /* of the newest list of members */
+    uint64_t cluster;               /* the proxy's own; 0: none that has an identity */
+    bool has_cluster;               /* it was chosen */
+    uint64_t choose_ns;             /* until then it has to be; ENGINE_NEVER: nobody has told yet */
+    struct wire_leadership members; /* the newest list */
+    uint64_t attached_term;         /* of the last leader that attached this session */
+    uint64_t advanced_ns;           /* when led_term or the member list last advanced */
+    struct engine_late late;
     uint64_t led_term;           /* the latest in which a node is known to lead */
     struct wire_to_node message; /* being built; kept for its arrays */
 
@@ -410,8 +421,11 @@ void engine_link_tick(struct engine *e);
 uint64_t engine_link_wake_ns(const struct engine *e);
 /* Gives the stream up and tries another node. `number`: of the note. */
 void engine_link_abandon(struct engine *e, enum engine_note note, uint64_t number);
-/* The message attaches the stream to a leader of a term that is over. */
-bool engine_link_is_stale(const struct engine *e, const struct wire_to_proxy *m);
+/* Leaves the stream and returns true if the message attaches it to the wrong leader or history. */
+bool engine_link_refuse(struct engine *e, const struct wire_to_proxy *m);
+bool engine_link_has_lease(const struct engine *e);
+/* Closes all clients, drops their requests, and continues with a new session. */
+void engine_link_lose_history(struct engine *e);
 /* False: the node broke the protocol, or the stream was given up. */
 bool engine_link_take(struct engine *e, const struct wire_to_proxy *m);
 bool engine_link_expect(struct engine *e, uint64_t number, uint64_t confirmed_seq);
@@ -450,9 +464,31 @@ bool engine_cluster_heard(struct engine *e, uint32_t node, const struct wire_lea
 void engine_cluster_tick(struct engine *e);
 uint64_t engine_cluster_wake_ns(const struct engine *e);
 
+/* --- engine_history.c --- */
+/* Stores a copy of a node's report. NULL forgets the last one. */
+void engine_history_heard(struct engine *e, uint32_t node, const struct wire_leadership *m);
+/* Returns true if a list with this index is older than the proxy's. 0 means unknown. */
+bool engine_history_is_older(const struct engine *e, uint64_t members_index);
+bool engine_history_has_older_list(const struct engine *e, uint32_t node);
+/* Returns true if the attached node has an older list, and a current member has another leader. */
+bool engine_history_has_wrong_leader(const struct engine *e);
+/* Returns true if the leader that attaches lacks something that the proxy has seen committed. */
+bool engine_history_is_lost(const struct engine *e, const struct wire_to_proxy *m);
+void engine_history_tick(struct engine *e);
+
+/* --- engine_late.c --- */
+/* Records the jobs of a client that the proxy is about to close, until the next attach. */
+void engine_late_closing(struct engine_client *c);
+void engine_late_attached(struct engine *e);
+/* Guards the recorded jobs, and those that queued requests would delete. */
+void engine_late_guard(struct engine *e);
+/* Returns true, once for each guarded job, if this delete must get NOT_FOUND. */
+bool engine_late_take_delete(struct engine_client *c, uint64_t job);
+void engine_late_fini(struct engine *e);
+
 /* --- engine_watch.c --- */
 /* A node of this cluster says who leads. */
-void engine_watch_take(struct engine *e, const struct wire_leadership *m);
+void engine_watch_take(struct engine *e, uint32_t node, const struct wire_leadership *m);
 void engine_watch_tick(struct engine *e);
 uint64_t engine_watch_wake_ns(const struct engine *e);
 

@@ -225,10 +225,52 @@ static void confirm(struct engine *e, uint64_t seq)
 
 /* The node led once and does not know yet that it does no more: what the cluster has done for us
  * since then is not in its state. Or it has led another cluster since it was asked. */
-bool engine_link_is_stale(const struct engine *e, const struct wire_to_proxy *m)
+static bool is_stale(const struct engine *e, const struct wire_attached *a)
 {
-    return m->has_attached &&
-           (m->attached.term < e->led_term || engine_cluster_is_other(e, m->attached.cluster));
+    return a->term < e->led_term || engine_cluster_is_other(e, a->cluster);
+}
+
+/* Up to 0.3.0, a node reports its list only on the watch. */
+static bool has_older_list(const struct engine *e, const struct wire_attached *a)
+{
+    return a->members_index != 0 ? engine_history_is_older(e, a->members_index)
+                                 : engine_history_has_older_list(e, e->link.node);
+}
+
+bool engine_link_refuse(struct engine *e, const struct wire_to_proxy *m)
+{
+    if (!m->has_attached) {
+        return false;
+    }
+    if (is_stale(e, &m->attached)) {
+        engine_link_abandon(e, ENGINE_NOTE_STREAM_LEFT, e->led_term);
+    } else if (has_older_list(e, &m->attached)) {
+        engine_link_abandon(e, ENGINE_NOTE_OLDER_MEMBERS, 0);
+    } else if (engine_history_is_lost(e, m)) {
+        engine_link_lose_history(e);
+    }
+    return e->link.state == ENGINE_LINK_DOWN;
+}
+
+bool engine_link_has_lease(const struct engine *e)
+{
+    return e->link.timeout_ns != 0 && !e->link.fenced;
+}
+
+/* The reset state may still have this session, with the connections and numbers of an earlier
+ * moment. A later incarnation replaces it. */
+void engine_link_lose_history(struct engine *e)
+{
+    note(e, ENGINE_NOTE_HISTORY_LOST, engine_abort_all(e, false), "");
+    engine_late_guard(e);
+    cb_buf_clear(&e->received_jobs); /* these ids can now be those of other puts */
+    engine_session_reset(e, 0, 0, 0);
+    e->config.random++;
+    e->attached_term = 0;
+    if (e->link.state != ENGINE_LINK_DOWN) {
+        e->ops.stream_close(e->ops.ctx, e->link.node);
+        schedule(e, e->link.node);
+    }
 }
 
 /* The cluster does not know us any more: what our clients held was given back. */
@@ -244,7 +286,7 @@ void engine_link_forget(struct engine *e)
 {
     engine_link_abandon(e, ENGINE_NOTE_STREAM_LEFT, e->led_term);
     lose_session(e, &(struct wire_attached){0});
-    e->led_term = 0;
+    e->led_term = e->attached_term = 0;
 }
 
 static bool take_attached(struct engine *e, const struct wire_attached *a)
@@ -254,9 +296,7 @@ static bool take_attached(struct engine *e, const struct wire_attached *a)
         return false;
     }
     bool lost = e->session != 0 && a->session != e->session;
-    bool impossible = a->last_request + 1 < e->queue.first ||
-                      a->last_request >= engine_queue_next(&e->queue) ||
-                      a->last_result < e->seen_result;
+    bool impossible = a->last_request >= engine_queue_next(&e->queue);
     if (a->session == 0 || (impossible && !lost)) {
         /* A new incarnation: the old one must not come back to life beside it. */
         e->config.random++;
@@ -267,7 +307,8 @@ static bool take_attached(struct engine *e, const struct wire_attached *a)
         lose_session(e, a);
     }
     e->session = a->session;
-    e->led_term = a->term;
+    e->led_term = e->attached_term = a->term;
+    engine_late_attached(e);
     e->cluster = a->cluster != 0 ? a->cluster : e->cluster;
     engine_queue_applied(&e->queue, a->last_request);
     engine_drop_abandoned(e, true);

@@ -24,6 +24,15 @@ void engine_nodes_init(struct engine *e)
         set_address(n, e->config.nodes[e->n_nodes]);
     }
     e->config.nodes = NULL; /* the caller's */
+    if (e->config.members != NULL) {
+        engine_nodes_told(e, e->config.members);
+        e->config.members = NULL;
+    }
+}
+
+const struct wire_leadership *engine_members(const struct engine *e)
+{
+    return &e->members;
 }
 
 uint32_t engine_node_find(const struct engine *e, const char *address)
@@ -72,6 +81,7 @@ static void add(struct engine *e, const char *address)
         return; /* the next list may find room; those that are known tell of who leads */
     }
     cb_free(e->nodes[i].unheard);
+    cb_free(e->nodes[i].report);
     e->nodes[i] = (struct engine_node){.is_member = true, .retry_ns = e->now_ns};
     set_address(&e->nodes[i], address);
     e->n_nodes = i == e->n_nodes ? i + 1 : e->n_nodes;
@@ -89,10 +99,16 @@ bool engine_nodes_has_member(const struct wire_leadership *m, const char *addres
 
 void engine_nodes_told(struct engine *e, const struct wire_leadership *m)
 {
-    if (m->members_index <= e->members_index) {
-        return; /* known, or of a node that is behind */
+    /* A list with an equal index is adopted too: after a reset it can have other members. */
+    if (m->members_index == 0 || engine_history_is_older(e, m->members_index)) {
+        return;
     }
-    e->members_index = m->members_index;
+    if (m->members_index > e->members.members_index) {
+        e->advanced_ns = e->now_ns;
+    }
+    e->members.members_index = m->members_index;
+    e->members.n_members = m->n_members;
+    memcpy(e->members.members, m->members, sizeof m->members);
     for (uint32_t i = 0; i < e->n_nodes; i++) {
         e->nodes[i].is_member = engine_nodes_has_member(m, e->nodes[i].address);
     }

@@ -31,14 +31,19 @@ uint64_t engine_watch_wake_ns(const struct engine *e)
 }
 
 /* A node that was cut off or stood still may tell of a leader of long ago. */
-void engine_watch_take(struct engine *e, const struct wire_leadership *m)
+void engine_watch_take(struct engine *e, uint32_t node, const struct wire_leadership *m)
 {
+    engine_history_heard(e, node, e->nodes[node].is_answering ? m : NULL);
     engine_nodes_told(e, m);
+    if (engine_history_has_wrong_leader(e)) {
+        engine_link_abandon(e, ENGINE_NOTE_OLDER_MEMBERS, 0);
+    }
     uint32_t led_by = engine_node_find(e, m->leader);
-    if (led_by == e->n_nodes || m->term < e->led_term ||
-        (m->term == e->led_term && e->link.state != ENGINE_LINK_DOWN)) {
+    if (engine_history_is_older(e, m->members_index) || led_by == e->n_nodes ||
+        m->term < e->led_term || (m->term == e->led_term && e->link.state != ENGINE_LINK_DOWN)) {
         return;
     }
+    e->advanced_ns = m->term > e->led_term ? e->now_ns : e->advanced_ns;
     e->led_term = m->term;
     engine_link_follow(e, led_by, m->term);
 }
@@ -50,7 +55,7 @@ void engine_watch_told(struct engine *e,
 {
     e->now_ns = now_ns;
     if (e->nodes[node].is_watched && !e->is_superseded && engine_cluster_heard(e, node, m)) {
-        engine_watch_take(e, m);
+        engine_watch_take(e, node, m);
     }
 }
 
@@ -61,5 +66,6 @@ void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns)
     n->failing_ns = n->is_answering || n->failing_ns == 0 ? now_ns : n->failing_ns;
     n->is_watched = false;
     n->is_answering = false;
+    engine_history_heard(e, node, NULL);
     n->retry_ns = now_ns + RETRY_MIN_NS + engine_backoff_ns(e, n->failing_ns, RETRY_JITTER_NS);
 }

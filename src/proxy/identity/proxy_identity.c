@@ -222,6 +222,7 @@ void proxy_identity_find_nodes(struct proxy_identity *p, const char *const *give
     }
     if (p->state.nodes != digest) {
         p->state.nodes = digest;
+        p->state.members_index = 0;
         p->state.n_members = 0;
         p->state.cluster = 0;
     }
@@ -229,7 +230,8 @@ void proxy_identity_find_nodes(struct proxy_identity *p, const char *const *give
 
 static bool is_known(const struct proxy_state *s, const struct wire_leadership *m, uint64_t cluster)
 {
-    bool same = s->cluster == cluster && s->n_members == m->n_members;
+    bool same = s->cluster == cluster && s->members_index == m->members_index &&
+                s->n_members == m->n_members;
     for (uint32_t i = 0; same && i < m->n_members; i++) {
         same = strcmp(s->members[i], m->members[i]) == 0;
     }
@@ -238,22 +240,15 @@ static bool is_known(const struct proxy_state *s, const struct wire_leadership *
 
 void proxy_identity_keep_nodes(struct proxy_identity *p,
                                uint64_t cluster,
-                               const struct wire_leadership *reports,
-                               uint32_t n_reports)
+                               const struct wire_leadership *members)
 {
-    const struct wire_leadership *newest = NULL;
-    for (uint32_t i = 0; i < n_reports; i++) {
-        const struct wire_leadership *m = &reports[i];
-        if ((cluster == 0 || m->cluster == cluster) && m->members_index > 0 &&
-            (newest == NULL || m->members_index > newest->members_index)) {
-            newest = m;
-        }
-    }
-    if (p->state_dir == NULL || newest == NULL || is_known(&p->state, newest, cluster)) {
+    if (p->state_dir == NULL || members->members_index == 0 ||
+        is_known(&p->state, members, cluster)) {
         return;
     }
     p->state.cluster = cluster;
-    p->state.n_members = newest->n_members;
-    memcpy(p->state.members, newest->members, sizeof p->state.members);
+    p->state.members_index = members->members_index;
+    p->state.n_members = members->n_members;
+    memcpy(p->state.members, members->members, sizeof p->state.members);
     save_later(p);
 }

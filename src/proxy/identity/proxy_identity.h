@@ -37,10 +37,9 @@ CB_MUST_USE bool proxy_identity_rename(struct proxy_identity *p);
 void proxy_identity_find_nodes(struct proxy_identity *p,
                                const char *const *given,
                                uint32_t n_given);
-/* Saves the newest membership list of `cluster` that is among `reports`. */
+/* Saves the cluster and its member list, if they have changed. */
 void proxy_identity_keep_nodes(struct proxy_identity *p,
                                uint64_t cluster,
-                               const struct wire_leadership *reports,
-                               uint32_t n_reports);
+                               const struct wire_leadership *members);
 
 #endif

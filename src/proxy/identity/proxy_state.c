@@ -20,6 +20,7 @@ void proxy_state_format(const struct proxy_state *s, struct cb_buf *out)
     CB_ASSERT(cb_buf_len(out) == 0);
     cb_buf_printf(out, HEAD "name %016" PRIx64 "\nnodes %016" PRIx64 "\ncluster %016" PRIx64 "\n",
                   s->name, s->nodes, s->cluster);
+    cb_buf_printf(out, "index %016" PRIx64 "\n", s->members_index);
     for (uint32_t i = 0; i < s->n_members; i++) {
         cb_buf_printf(out, "member %s\n", s->members[i]);
     }
@@ -48,6 +49,7 @@ static bool take_line(struct proxy_state *s, const char *line)
     (void)sscanf(line, "name %16" SCNx64, &s->name);
     (void)sscanf(line, "nodes %16" SCNx64, &s->nodes);
     (void)sscanf(line, "cluster %16" SCNx64, &s->cluster);
+    (void)sscanf(line, "index %16" SCNx64, &s->members_index);
     return true;
 }
 

@@ -20,7 +20,8 @@ struct proxy_state {
     /* Digest of --nodes when the members were heard of: with another list the operator may mean
      * another cluster. */
     uint64_t nodes;
-    uint64_t cluster; /* that they belong to; 0: not known */
+    uint64_t cluster;       /* that they belong to; 0: not known */
+    uint64_t members_index; /* as in wire_leadership; 0: written by 0.3.0 or earlier */
     char members[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX];
     uint32_t n_members;
 };

@@ -57,6 +57,17 @@ static void a_later_stream_takes_over(void **state)
     desk_close(&d, &old);
 }
 
+/* As after a reset of this node's disk. The proxy needs the numbers to notice that. */
+static void a_proxy_that_has_seen_more_results_gets_the_numbers(void **state)
+{
+    (void)state;
+    uint64_t session = desk_join(&d, &a, "p1");
+    desk_attach(&d, &b, "p1", 1, session, 5);
+    assert_false(b.has_ended);
+    assert_int_equal(b.got[0].m.attached.session, session);
+    assert_int_equal(b.got[0].m.attached.last_result, 0);
+}
+
 static void requests_in_flight_are_not_taken_twice(void **state)
 {
     (void)state;
@@ -387,6 +398,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_later_stream_takes_over),
+        T(a_proxy_that_has_seen_more_results_gets_the_numbers),
         T(requests_in_flight_are_not_taken_twice),
         T(a_larger_incarnation_supersedes),
         T(two_openings_at_once),

@@ -2,6 +2,7 @@ cb_test(test_engine_client SOURCES test_engine_client.c engine_rig.c LINK px_eng
 cb_test(test_engine_session SOURCES test_engine_session.c engine_rig.c LINK px_engine)
 cb_test(test_engine_leader SOURCES test_engine_leader.c engine_rig.c LINK px_engine)
 cb_test(test_engine_cluster SOURCES test_engine_cluster.c engine_rig.c LINK px_engine)
+cb_test(test_engine_history SOURCES test_engine_history.c engine_rig.c LINK px_engine)
 cb_test(test_engine_conns SOURCES test_engine_conns.c engine_rig.c LINK px_engine)
 cb_test(test_engine_handover SOURCES test_engine_handover.c engine_rig.c LINK px_engine)
 cb_test(test_engine_random SOURCES test_engine_random.c LINK px_engine)

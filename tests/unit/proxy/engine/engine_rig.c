@@ -196,6 +196,11 @@ void rig_init(struct rig *r)
 
 void rig_init_of(struct rig *r, uint64_t cluster)
 {
+    rig_init_with(r, cluster, NULL);
+}
+
+void rig_init_with(struct rig *r, uint64_t cluster, const struct wire_leadership *members)
+{
     static const char *const nodes[RIG_NODES] = {"n1:1", "n2:1", "n3:1"};
     const struct engine_config config = {
         .name = "proxy",
@@ -205,6 +210,7 @@ void rig_init_of(struct rig *r, uint64_t cluster)
         .nodes = nodes,
         .n_nodes = RIG_NODES,
         .cluster = cluster,
+        .members = members,
         .job_size_max = 65535,
         .seed = 3, /* starts at node 0: rig_start relies on it */
     };

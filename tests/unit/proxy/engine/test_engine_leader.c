@@ -144,6 +144,7 @@ static void a_node_that_was_added_is_found(void **state)
     rig_told_members(&r, 2, &m);
     rig_traced(&r, "found 4 !\nfound 4 n5:1\n");
     rig_unwatched(&r, 3);
+    rig_unwatched(&r, 1); /* or a majority would still report the earlier list */
     rig_closed(&r, "gone", NULL);
     rig_sleep(&r, 1000);
     assert_false(r.is_watched[3]);

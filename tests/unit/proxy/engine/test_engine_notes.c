@@ -64,6 +64,8 @@ static void a_new_leader_gets_the_tubes_as_a_request(void **state)
     rig_closed(r, "not the leader", NULL);
     rig_sends(r, "attach", "#");
     rig_attached(r, 9, 0, 0);
+    r->reply.has_levels = true;
+    r->reply.levels = (struct wire_levels){.cluster = 3};
     rig_deliver(r, 1, 0);
     rig_sends(r, "#1 c1 CONN_SET body=a default", "kind=");
 }

@@ -261,9 +261,8 @@ static void a_node_without_our_numbers_gets_a_new_incarnation(void **state)
     rig_attached(&r, 9, 1, 0); /* what was applied is not there: it must not be trusted */
     rig_deliver(&r, 1, 1);
     rig_flush(&r);
-    rig_traced(&r,
-               "client 0 close\nnote 6 node=1 number=1\nnote 4 node=1 number=0\nclose 1\nopen 2\n"
-               "send 1 attach=3 session=0 seen=0 random=6; \n");
+    rig_traced(&r, "client 0 close\nnote 10 node=1 number=1\nclose 1\nopen 1\n"
+                   "send 1 attach=3 session=0 seen=0 random=6; \n");
     rig_fini(&r);
 }
 

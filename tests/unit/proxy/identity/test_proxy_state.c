@@ -15,6 +15,7 @@
 static const struct proxy_state some = {.name = 7,
                                         .nodes = UINT64_MAX,
                                         .cluster = 9,
+                                        .members_index = 300,
                                         .members = {"a:1", "[::1]:2", "192.0.2.1:3"},
                                         .n_members = 3};
 
@@ -23,6 +24,7 @@ static void expect_same(const struct proxy_state *a, const struct proxy_state *b
     assert_int_equal(a->name, b->name);
     assert_int_equal(a->nodes, b->nodes);
     assert_int_equal(a->cluster, b->cluster);
+    assert_int_equal(a->members_index, b->members_index);
     assert_int_equal(a->n_members, b->n_members);
     for (uint32_t i = 0; i < a->n_members; i++) {
         assert_string_equal(a->members[i], b->members[i]);
@@ -46,6 +48,22 @@ static void any_other_byte_is_damage(void **state)
         text.base[i] ^= 1;
     }
     cb_buf_fini(&text);
+}
+
+static void stored_examples_are_read(void **state)
+{
+    (void)state;
+    static const char *const files[] = {
+        "coolbeans-proxy 1\nname 0000000000000007\nnodes 0000000000000008\n"
+        "cluster 0000000000000009\nmember a:1\nsum 5d74dad37f4c2597\n", /* 0.2.0 and 0.3.0 */
+        "coolbeans-proxy 1\nname 0000000000000007\nnodes 0000000000000008\n"
+        "cluster 0000000000000009\nindex 0000000000000001\nmember a:1\nsum 47ce500705718891\n",
+    };
+    for (uint64_t i = 0; i < 2; i++) {
+        struct proxy_state s;
+        assert_true(proxy_state_parse(&s, cb_span_str(files[i])));
+        expect_same(&s, &(struct proxy_state){7, 8, 9, i, {"a:1"}, 1});
+    }
 }
 
 static void in_a_directory(void **state)
@@ -86,6 +104,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_other_byte_is_damage),
+        cmocka_unit_test(stored_examples_are_read),
         cmocka_unit_test(in_a_directory),
         cmocka_unit_test(a_digest_without_an_order),
     };
