@@ -215,6 +215,7 @@ static void open_cluster(struct proxy *p, struct cb_span listeners)
     const struct proxy_options *o = p->options;
     proxy_identity_init(&p->identity, &p->loop.uv, o->state_dir);
     proxy_identity_choose_name(&p->identity, o->name, p->facts.uname.nodename, listeners);
+    p->identity.fixed_cluster = o->cluster;
     proxy_identity_find_nodes(&p->identity, o->nodes, o->n_nodes);
     rpc_use_tls(p->tls.cluster);
     p->rpc = rpc_create(&p->loop.uv);

@@ -208,6 +208,27 @@ static bool learn_cluster_id(struct resolver *r)
     return ctl_is_one_cluster(&all, &r->cli->error);
 }
 
+/* A change goes to the nodes at the proxy's addresses. After a recovery they can belong to a new
+ * cluster, while the proxy still waits for the old one. */
+static bool check_nodes_of_proxy(struct resolver *r)
+{
+    struct ctl_targets *t = &r->targets;
+    uint64_t of_proxy = t->cluster;
+    t->cluster = 0;
+    if (!learn_cluster_id(r)) {
+        return false;
+    }
+    if (t->cluster != 0 && of_proxy != 0 && t->cluster != of_proxy) {
+        cb_buf_printf(&r->cli->error,
+                      "the proxy at %s belongs to cluster %016" PRIx64 ", but its nodes belong to "
+                      "cluster %016" PRIx64 " now; select them with --nodes",
+                      t->proxy, of_proxy, t->cluster);
+        return false;
+    }
+    t->cluster = of_proxy != 0 ? of_proxy : t->cluster;
+    return true;
+}
+
 /* Accepts the proxy if it has the cluster's id or, while an id is unknown, one of its nodes. */
 static bool try_proxy(struct resolver *r, const char *address, struct cb_buf *error)
 {
@@ -308,6 +329,8 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
         if (wants_proxy && !find_proxy(r)) {
             return NULL;
         }
+    } else if (c->effect != CLI_READS && (c->needs & CLI_NODES) != 0 && !check_nodes_of_proxy(r)) {
+        return NULL;
     }
     if (c->effect != CLI_READS) {
         announce(r);

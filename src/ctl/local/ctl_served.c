@@ -15,11 +15,12 @@
 #include "ctl/local/ctl_cluster.h"
 
 #define LOCK_FILE CTL_SERVED_FOLDER "/serve.lock"
+#define STOPPED_LINE "stopped yes\n"
 #define TEXT_MAX (2 * CB_ADDRESS_MAX + 128)
 /* Limits the wait for the children of a serve that was killed. The kernel kills them too. */
 #define CHILDREN_WAIT_MS 30000
 #define POLL_MS 10
-#define COMMAND_LINE_MAX (16 * CB_KIB)
+#define PROCESS_FILE_MAX (256 * CB_KIB)
 
 static struct flock lock_of_byte(off_t byte)
 {
@@ -52,6 +53,7 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
     char *rest = text;
     ssize_t n = pread(fd, text, TEXT_MAX, 0);
     text[n > 0 ? n : 0] = '\0';
+    out->is_node_stopped = strstr(text, "\n" STOPPED_LINE) != NULL;
     take_line(&rest, "node ", out->node);
     take_line(&rest, "network ", network);
     take_line(&rest, "proxy ", out->proxy);
@@ -119,8 +121,9 @@ int ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error)
     char text[TEXT_MAX];
     char old[TEXT_MAX];
     int len = snprintf(
-        text, sizeof(text), "node %s\nnetwork %" PRIu64 "\nproxy %s\ncluster %016" PRIx64 "\n%s",
-        s->node, own_network(), s->proxy, s->cluster, s->is_private ? "private yes\n" : "");
+        text, sizeof(text), "node %s\nnetwork %" PRIu64 "\nproxy %s\ncluster %016" PRIx64 "\n%s%s",
+        s->node, own_network(), s->proxy, s->cluster, s->is_private ? "private yes\n" : "",
+        s->is_node_stopped ? STOPPED_LINE : "");
     if (pread(lock, old, sizeof(old), 0) == len && memcmp(old, text, (size_t)len) == 0) {
         return 0;
     }
@@ -169,24 +172,38 @@ bool ctl_served_load(struct ctl_served *out, const char *dir, struct cb_buf *err
     return false;
 }
 
-/* Writes DIR if the process has the arguments "--data-dir DIR/coolbeans/node". */
-static bool read_dir_of(const char *pid, char dir[static PATH_MAX])
+/* Writes DIR if /proc/PID/FILE has a string that consists of `prefix`, DIR and `suffix`. */
+static bool find_dir(const char *pid,
+                     const char *file,
+                     struct cb_span prefix,
+                     const char *suffix,
+                     char dir[static PATH_MAX])
 {
-    static const char option[] = "\0--data-dir";
-    static const char suffix[] = "/" CTL_SERVED_NODE_DIR;
     char path[PATH_MAX];
-    struct cb_buf line = CB_BUF_NULL;
-    (void)snprintf(path, sizeof(path), "/proc/%s/cmdline", pid);
-    bool is_read = cb_file_read(path, COMMAND_LINE_MAX, &line) == 0;
-    size_t line_len = cb_buf_len(&line);
-    cb_buf_append(&line, "", 1);
-    const char *at = is_read ? memmem(line.base, line_len, option, sizeof(option)) : NULL;
-    const char *value = at != NULL ? at + sizeof(option) : "";
+    struct cb_buf text = CB_BUF_NULL;
+    (void)snprintf(path, sizeof(path), "/proc/%s/%s", pid, file);
+    bool is_read = cb_file_read(path, PROCESS_FILE_MAX, &text) == 0;
+    size_t text_len = cb_buf_len(&text);
+    cb_buf_append(&text, "", 1);
+    const char *at = is_read ? memmem(text.base, text_len, prefix.ptr, prefix.len) : NULL;
+    const char *value = at != NULL ? at + prefix.len : "";
     size_t len = cb_excess(strlen(value), strlen(suffix));
     bool is_found = len > 0 && strcmp(value + len, suffix) == 0;
     (void)snprintf(dir, PATH_MAX, "%.*s", (int)len, value);
-    cb_buf_fini(&line);
+    cb_buf_fini(&text);
     return is_found;
+}
+
+/* Writes DIR if the process is the node or the proxy of a serve on DIR. A proxy can outlive its
+ * node, and only its environment has the directory. */
+static bool read_dir_of(const char *pid, char dir[static PATH_MAX])
+{
+    static const char option[] = "\0--data-dir";
+    return find_dir(pid, "cmdline", cb_span(option, sizeof(option)), "/" CTL_SERVED_NODE_DIR,
+                    dir) ||
+           (find_dir(pid, "cmdline", cb_span_str("/"), "/coolbeans-proxy", dir) &&
+            find_dir(pid, "environ", cb_span_str("CONFIGURATION_DIRECTORY="), "/" CTL_SERVED_FOLDER,
+                     dir));
 }
 
 /* The list of processes needs no writable place, which a read-only container may not have. */

@@ -7,6 +7,7 @@
  *     proxy ADDRESS
  *     cluster HEX         the cluster whose data is known to have the node's address; 0: none
  *     private yes         optional: the node accepts only the identity in CTL_SERVED_IDENTITY
+ *     stopped yes         optional: the node has diverged, and only the proxy runs
  *
  * Byte 0 has a POSIX lock, which ends with serve. Byte 1 has an open file description lock, which
  * its children inherit and which therefore ends with the last of them.
@@ -33,7 +34,7 @@ struct ctl_served {
     char node[CB_ADDRESS_MAX];
     char proxy[CB_ADDRESS_MAX];
     uint64_t cluster;
-    bool is_private;
+    bool is_private, is_node_stopped;
 };
 
 /* Locks `dir`, and returns the descriptor. `out` gets the last run's addresses, if any. */

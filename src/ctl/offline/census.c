@@ -37,6 +37,21 @@ static bool has_applied_entries(const char *dir)
     return meta.index > 0;
 }
 
+bool census_has_diverged(const char *dir)
+{
+    struct datadir d;
+    struct store_error err;
+    struct cb_buf why = CB_BUF_NULL;
+    if (census_cluster(dir) == 0) {
+        return false;
+    }
+    datadir_open(&d, dir, "", NULL, NULL);
+    bool is_recorded = store_get_local(d.store, "differs", &why, &err) == STORE_OK;
+    datadir_close(&d);
+    cb_buf_fini(&why);
+    return is_recorded;
+}
+
 bool census_take(const char *dir, struct census *out, struct cb_buf *error)
 {
     *out = (struct census){0};

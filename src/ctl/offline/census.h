@@ -18,6 +18,8 @@ bool census_has_log(const char *dir);
 /* Returns the id of the node's cluster, or 0 if it has none or no log. Does not open the database,
  * so the node may be running. */
 uint64_t census_cluster(const char *dir);
+/* Returns whether the node has recorded that its data differs from the other members'. */
+bool census_has_diverged(const char *dir);
 CB_MUST_USE bool census_take(const char *dir, struct census *out, struct cb_buf *error);
 
 #endif

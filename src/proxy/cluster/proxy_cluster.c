@@ -155,6 +155,7 @@ static void create_engine(struct proxy_cluster *p, uint32_t job_size_max)
         .nodes = p->identity->nodes,
         .n_nodes = p->identity->n_nodes,
         .cluster = state->cluster,
+        .is_cluster_fixed = p->identity->fixed_cluster != 0,
         .members = state->n_members > 0 ? &members : NULL,
         .job_size_max = job_size_max,
         .seed = cb_random(),

@@ -99,6 +99,7 @@ struct engine_config {
     /* The one that this proxy belonged to when it last ran; 0: nobody remembers. Then it takes that
      * of most nodes above. */
     uint64_t cluster;
+    bool is_cluster_fixed; /* it follows no other than `cluster` */
     /* The members of `cluster` when this proxy last ran; may be NULL. They are copied. */
     const struct wire_leadership *members;
     uint32_t job_size_max;

@@ -104,14 +104,25 @@ void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_
     end(c, s, word, before);
 }
 
+static bool is_own_node(const struct engine *e, const struct engine_node *n)
+{
+    return engine_node_is_tried(n) && !engine_cluster_is_other(e, n->cluster);
+}
+
+/* The tool sends its requests to these nodes, so those of another cluster are listed only if no
+ * other is left. */
 void engine_answer_cluster(struct engine_client *c, struct engine_slot *s)
 {
     const struct engine *e = c->engine;
     struct cb_buf yaml = CB_BUF_NULL;
+    bool has_own = false;
+    for (uint32_t i = 0; i < e->n_nodes; i++) {
+        has_own |= is_own_node(e, &e->nodes[i]);
+    }
     cb_buf_printf(&yaml, "---\ncluster: \"%016llx\"\nnodes: \"", (unsigned long long)e->cluster);
     for (uint32_t i = 0, told = 0; i < e->n_nodes && told < CB_CLUSTER_NODES_MAX; i++) {
         const struct engine_node *n = &e->nodes[(e->link.node + i) % e->n_nodes];
-        if (engine_node_is_tried(n)) {
+        if (has_own ? is_own_node(e, n) : engine_node_is_tried(n)) {
             cb_buf_printf(&yaml, "%s%s", told++ > 0 ? "," : "", n->address);
         }
     }

@@ -4,7 +4,10 @@
  * A proxy that does not know takes the cluster that has most of --nodes, by their own word or by
  * its list of members; of two that have as many, that of the node that is named first. Once it had
  * a session it leaves its cluster only when all nodes that it knows say that they belong to another
- * one now, and its clients hold nothing any more. */
+ * one now, and its clients hold nothing any more.
+ *
+ * A proxy with a fixed cluster waits for the same reports, so that it starts with the newest member
+ * list, but their cluster does not matter. */
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -14,7 +17,7 @@
 void engine_cluster_init(struct engine *e)
 {
     e->cluster = e->config.cluster;
-    e->has_cluster = e->cluster != 0;
+    e->has_cluster = e->cluster != 0 && !e->config.is_cluster_fixed;
     e->choose_ns = ENGINE_NEVER;
 }
 
@@ -99,6 +102,12 @@ static void take(struct engine *e, uint64_t cluster)
 {
     e->cluster = cluster;
     e->has_cluster = true;
+    for (uint32_t i = 0; i < e->n_nodes; i++) { /* the newest list decides which leader counts */
+        const struct wire_leadership *m = e->nodes[i].unheard;
+        if (m != NULL && !engine_cluster_is_other(e, m->cluster)) {
+            engine_nodes_told(e, m);
+        }
+    }
     for (uint32_t i = 0; i < e->n_nodes; i++) {
         struct wire_leadership *m = e->nodes[i].unheard;
         if (m != NULL && !engine_cluster_is_other(e, m->cluster)) {
@@ -124,6 +133,7 @@ static void choose(struct engine *e)
         most = sum > most ? sum : most;
     }
     if (2 * most > e->config.n_nodes || n_told == e->config.n_nodes || e->now_ns >= e->choose_ns) {
+        cluster = e->config.is_cluster_fixed ? e->config.cluster : cluster;
         /* A session that was handed over brings its cluster, but --nodes may have changed. */
         if (engine_cluster_is_other(e, cluster)) {
             engine_link_forget(e);
@@ -149,6 +159,9 @@ static uint64_t better_choice(const struct engine *e)
 static uint64_t successor(const struct engine *e)
 {
     uint64_t cluster = e->nodes[0].cluster;
+    if (e->config.is_cluster_fixed) {
+        return 0;
+    }
     if (e->session == 0) {
         return better_choice(e);
     }

@@ -211,7 +211,9 @@ static void look_for(struct proxy_identity *p, const char *address)
 void proxy_identity_find_nodes(struct proxy_identity *p, const char *const *given, uint32_t n_given)
 {
     uint64_t digest = proxy_state_digest(given, n_given);
-    uint32_t remembered = p->state.nodes == digest ? p->state.n_members : 0;
+    bool is_same =
+        p->state.nodes == digest && (p->fixed_cluster == 0 || p->fixed_cluster == p->state.cluster);
+    uint32_t remembered = is_same ? p->state.n_members : 0;
     for (uint32_t i = 0; i < CB_CLUSTER_NODES_MAX; i++) {
         if (i < n_given) {
             look_for(p, given[i]);
@@ -220,11 +222,11 @@ void proxy_identity_find_nodes(struct proxy_identity *p, const char *const *give
             look_for(p, p->state.members[i]);
         }
     }
-    if (p->state.nodes != digest) {
+    if (!is_same) {
         p->state.nodes = digest;
         p->state.members_index = 0;
         p->state.n_members = 0;
-        p->state.cluster = 0;
+        p->state.cluster = p->fixed_cluster;
     }
 }
 

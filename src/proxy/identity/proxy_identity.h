@@ -15,7 +15,8 @@ struct proxy_identity {
     char address[CB_ADDRESS_MAX];            /* where operators find this proxy */
     const char *nodes[CB_CLUSTER_NODES_MAX]; /* valid only during the start */
     uint32_t n_nodes;
-    char *state_dir; /* NULL: nothing is remembered */
+    uint64_t fixed_cluster; /* set by the owner; 0: any */
+    char *state_dir;        /* NULL: nothing is remembered */
     struct proxy_state state;
     uv_loop_t *loop;
     bool is_saving;

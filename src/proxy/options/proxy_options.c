@@ -1,5 +1,6 @@
 #include "proxy/options/proxy_options.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/cb_mem.h"
@@ -21,6 +22,11 @@ static const struct cb_option table[] = {
      .required = true,
      .offset = AT(nodes_given),
      .help = "the gRPC addresses of the cluster's nodes; may be repeated"},
+    {.long_name = "cluster-id",
+     .kind = CB_OPTION_STRING,
+     .arg = "ID",
+     .offset = AT(cluster_id),
+     .help = "follow only the cluster with this id (default: the cluster of most nodes)"},
     TLS_OPTIONS(AT(tls)),
     {.long_name = "name",
      .kind = CB_OPTION_STRING,
@@ -232,6 +238,21 @@ static bool parse_listeners(struct proxy_options *o, struct cb_buf *error)
     return true;
 }
 
+static bool parse_cluster_id(struct proxy_options *o, struct cb_buf *error)
+{
+    const char *id = o->cluster_id;
+    if (id == NULL) {
+        return true;
+    }
+    bool is_hex = strlen(id) == 16 && strspn(id, "0123456789abcdefABCDEF") == 16;
+    o->cluster = is_hex ? strtoull(id, NULL, 16) : 0;
+    if (o->cluster == 0) {
+        cb_buf_printf(error,
+                      "--cluster-id: '%s' is not the 16 hexadecimal digits of a cluster's id", id);
+    }
+    return o->cluster != 0;
+}
+
 static bool check_name(const struct proxy_options *o, struct cb_buf *error)
 {
     size_t len = o->name == NULL ? 1 : strlen(o->name);
@@ -292,8 +313,8 @@ proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_bu
     if (r != CB_OPTIONS_OK) {
         return r;
     }
-    if (!parse_nodes(o, text) || !parse_listeners(o, text) || !check_name(o, text) ||
-        !check_http(o, text) || !check_client_tls(o, text)) {
+    if (!parse_nodes(o, text) || !parse_cluster_id(o, text) || !parse_listeners(o, text) ||
+        !check_name(o, text) || !check_http(o, text) || !check_client_tls(o, text)) {
         cb_config_blame(&o->config, text);
         return CB_OPTIONS_ERROR;
     }

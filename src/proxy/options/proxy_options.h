@@ -25,6 +25,7 @@ struct proxy_options {
     struct cb_config config;
     struct tls_config tls;
     struct cb_option_list nodes_given;
+    const char *cluster_id;       /* NULL: the proxy picks its cluster */
     const char *name;             /* NULL: one that the proxy makes */
     const char *state_dir;        /* NULL: what the service manager says, if it does */
     struct cb_option_list listen; /* both empty: all addresses, without TLS */
@@ -50,6 +51,7 @@ struct proxy_options {
     const char *nodes[CB_CLUSTER_NODES_MAX];
     char node_texts[CB_CLUSTER_NODES_MAX][CB_ADDRESS_MAX]; /* what `nodes` point to */
     uint32_t n_nodes;
+    uint64_t cluster;                              /* of `cluster_id`, or 0 */
     struct cb_addr addresses[PROXY_ADDRESSES_MAX]; /* of `listen`, then of `listen_tls` */
     size_t n_addresses;
     bool job_size_clamped;

@@ -53,9 +53,9 @@ static bool read_cluster(struct serve *s, char own[static CB_ADDRESS_MAX])
 /* Refuses an option that would make a daemon differ from what serve records about it. */
 static bool check_extra(const struct serve *s, const struct ctl_args *extra, const char *source)
 {
-    static const char *const owned[] = {"--data-dir", "--state-dir", "--name",  "--cluster",
-                                        "--nodes",    "--port",      "-p",      "-l",
-                                        "--user",     "-u",          "--listen"};
+    static const char *const owned[] = {"--data-dir",   "--state-dir", "--name", "--cluster",
+                                        "--cluster-id", "--nodes",     "--port", "-p",
+                                        "-l",           "--user",      "-u",     "--listen"};
     /* A member behind NAT listens on another address than the one in --cluster. */
     bool may_listen = extra == &s->supervisor.node.args && s->options->cluster != NULL;
     for (size_t i = 1; i < extra->n; i++) {
@@ -243,7 +243,15 @@ static bool record_after_start(struct supervisor *supervisor)
     struct serve *s = CB_CONTAINER(supervisor, struct serve, supervisor);
     int code = record(s, &ignored);
     cb_buf_fini(&ignored);
-    return code == 0 && s->served.cluster != 0;
+    return serve_member_bind_proxy(s) && code == 0;
+}
+
+static bool continue_without_node(struct supervisor *supervisor)
+{
+    struct serve *s = CB_CONTAINER(supervisor, struct serve, supervisor);
+    s->served.is_node_stopped = serve_member_outlives_node(s);
+    supervisor->after_ready = record_after_start;
+    return s->served.is_node_stopped;
 }
 
 static void add_shared_args(const struct serve *s, struct ctl_args *a)
@@ -285,9 +293,11 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
     const struct ctl_served last = s->served;
     memcpy(s->served.node, own, CB_ADDRESS_MAX);
     ctl_installed_address(bound, 0, s->served.proxy);
+    s->served.is_node_stopped = false;
     s->self = files_path("%s=%s", s->name, own);
     s->supervisor.config_dir = s->home.text;
     s->supervisor.after_ready = record_after_start;
+    s->supervisor.outlives_node = continue_without_node;
     cb_log(CB_LOG_INFO, "serve.starting", "dir=\"%s\" name=%s node=%s", s->served.dir, s->name,
            own);
     if (!serve_private_prepare(s) || !serve_import(s, &has_imported)) {
@@ -372,6 +382,12 @@ static enum cli_exit check_health(struct cli *cli, const char *dir)
         return CLI_FAILED;
     }
     cb_buf_printf(&cli->out, "serving at %s\n", served.proxy);
+    /* This is no failure: a restart would only disconnect the clients. */
+    if (served.is_node_stopped) {
+        cb_buf_append_str(&cli->out,
+                          "this host's node has stopped, because its data differs from the "
+                          "other members'; run 'coolbeans doctor'\n");
+    }
     return CLI_DONE;
 }
 

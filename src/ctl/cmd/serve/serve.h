@@ -4,7 +4,7 @@
  *     DIR/coolbeans/serve.lock     see ctl/local/ctl_served.h
  *     DIR/coolbeans/imported       identifies the binlog that was imported; see serve_import.c
  *     DIR/coolbeans/local.pem      the key and certificate of serve_private.c
- *     DIR/coolbeans/node, proxy    the daemons' data; a single instance has no `proxy`
+ *     DIR/coolbeans/node           the node's data
  *
  * Owns:     the locks and listening sockets, until the command ends.
  * Threads:  one.
@@ -37,7 +37,9 @@ struct serve {
     struct path self;  /* NAME=HOST:PORT */
     struct path nodes; /* the HOST:PORT of all members, with commas */
     unsigned n_members;
-    int beanstalkd_lock; /* -1: none */
+    bool has_cluster_option; /* the proxy's arguments have --cluster-id */
+    bool is_proxy_unchecked; /* it was started without that, and its cluster is unknown */
+    int beanstalkd_lock;     /* -1: none */
 };
 
 /* Creates and locks the directory, and keeps beanstalkd from starting on it. `served` then has the
@@ -48,6 +50,11 @@ bool serve_dir_fail(const struct serve *s, const char *verb, const char *path);
 
 /* Sets `served.is_private`, and creates the identity if that is needed. */
 CB_MUST_USE bool serve_private_prepare(struct serve *s);
+
+/* Makes the proxy follow only `served.cluster`. Returns false if it has to be called again. */
+bool serve_member_bind_proxy(struct serve *s);
+/* Returns true if the proxy should continue after the node has exited for good. */
+bool serve_member_outlives_node(struct serve *s);
 
 /* Imports the directory's binlog, unless there is none or it was imported before. */
 CB_MUST_USE bool serve_import(struct serve *s, bool *has_imported);

@@ -211,6 +211,13 @@ static const char *why_fatal(const struct supervisor_child *c)
     return c->failures > RESTARTS_MAX ? "it keeps exiting" : NULL;
 }
 
+static void give_up(struct supervisor *s, const struct supervisor_child *c)
+{
+    cb_log(CB_LOG_ERROR, "serve.failed", "daemon=%s status=%d why=\"%s; see the lines above\"",
+           c->name, c->status, why_fatal(c));
+    fail(s, c->status == CLI_USAGE || c->status == CB_EXIT_FOR_GOOD ? c->status : CLI_FAILED);
+}
+
 static void on_daemon_exit(struct supervisor *s, struct supervisor_child *c)
 {
     bool was_stable = c->is_ready && now_ns() - c->ready_ns >= STABLE_NS;
@@ -225,11 +232,12 @@ static void on_daemon_exit(struct supervisor *s, struct supervisor_child *c)
         return;
     }
     c->failures = was_stable ? 1 : c->failures + 1;
-    const char *why = why_fatal(c);
-    if (why != NULL) {
-        cb_log(CB_LOG_ERROR, "serve.failed", "daemon=%s status=%d why=\"%s; see the lines above\"",
-               c->name, c->status, why);
-        fail(s, c->status == CLI_USAGE || c->status == CB_EXIT_FOR_GOOD ? c->status : CLI_FAILED);
+    if (c == &s->node && c->status == CB_EXIT_FOR_GOOD) {
+        s->is_node_gone = true; /* outlives_node may run a task, which needs this event loop */
+        return;
+    }
+    if (why_fatal(c) != NULL) {
+        give_up(s, c);
         return;
     }
     uint64_t delay_ns = RESTART_DELAY_NS << (c->failures - 1);
@@ -388,11 +396,16 @@ static void stop(struct supervisor *s, struct supervisor_child *c)
 
 int supervisor_run(struct supervisor *s)
 {
+    bool is_without_node = false;
     for (uint64_t timeout_ns = 0; !s->is_stopping;) {
         handle_events(s, timeout_ns);
-        timeout_ns = start_if_due(s, &s->node);
+        if (s->is_node_gone && !is_without_node && !(is_without_node = s->outlives_node(s))) {
+            give_up(s, &s->node);
+            break;
+        }
+        timeout_ns = is_without_node ? TICK_NS : start_if_due(s, &s->node);
         /* The proxy's first attempt to connect then succeeds, without a backoff. */
-        if (s->node.was_ever_ready) {
+        if (s->node.was_ever_ready || is_without_node) {
             if (s->after_ready != NULL && s->after_ready(s)) {
                 s->after_ready = NULL;
             }

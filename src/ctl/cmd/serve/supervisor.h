@@ -33,11 +33,14 @@ struct supervisor {
     char address[CB_ADDRESS_MAX]; /* of the first listener, for the log */
     /* Called when the node is first ready, and then every second until it returns true. */
     bool (*after_ready)(struct supervisor *s);
+    /* Called when the node has exited with CB_EXIT_FOR_GOOD. Returns true to keep the proxy. */
+    bool (*outlives_node)(struct supervisor *s);
 
     struct supervisor_child node, proxy, task;
     int signals, notifications;
     char notify_socket[32];
     bool is_stopping, is_draining;
+    bool is_node_gone; /* it is not restarted */
     int exit_status;
 };
 

@@ -196,10 +196,10 @@ void rig_init(struct rig *r)
 
 void rig_init_of(struct rig *r, uint64_t cluster)
 {
-    rig_init_with(r, cluster, NULL);
+    rig_init_with(r, (struct engine_config){.cluster = cluster});
 }
 
-void rig_init_with(struct rig *r, uint64_t cluster, const struct wire_leadership *members)
+void rig_init_with(struct rig *r, struct engine_config own)
 {
     static const char *const nodes[RIG_NODES] = {"n1:1", "n2:1", "n3:1"};
     const struct engine_config config = {
@@ -209,8 +209,9 @@ void rig_init_with(struct rig *r, uint64_t cluster, const struct wire_leadership
         .random = 5,
         .nodes = nodes,
         .n_nodes = RIG_NODES,
-        .cluster = cluster,
-        .members = members,
+        .cluster = own.cluster,
+        .is_cluster_fixed = own.is_cluster_fixed,
+        .members = own.members,
         .job_size_max = 65535,
         .seed = 3, /* starts at node 0: rig_start relies on it */
     };

@@ -50,8 +50,8 @@ struct rig {
 void rig_init(struct rig *r);
 /* The same for a proxy that remembers this cluster, or none: 0. */
 void rig_init_of(struct rig *r, uint64_t cluster);
-/* The same for one that also remembers its members. */
-void rig_init_with(struct rig *r, uint64_t cluster, const struct wire_leadership *members);
+/* The same with the cluster and the members of `own`. */
+void rig_init_with(struct rig *r, struct engine_config own);
 void rig_fini(struct rig *r);
 
 void rig_connect(struct rig *r, int i);

@@ -171,6 +171,26 @@ static void one_that_is_remembered_and_no_more_is_left_at_once(void **state)
     rig_fini(&r);
 }
 
+static void a_fixed_cluster_is_kept_against_all_nodes(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_init_with(&r, (struct engine_config){.cluster = RIG_CLUSTER, .is_cluster_fixed = true});
+    rig_flush(&r);
+    all_tell_of_another(&r);
+    rig_sleep(&r, 60000);
+    rig_sleep(&r, 60000);
+    assert_int_equal(engine_cluster(r.engine), RIG_CLUSTER);
+    told(&r, 2, RIG_CLUSTER, 3, "n3:1");
+    rig_flush(&r);
+    assert_true(r.is_open && r.node == 2);
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "coolbeans-cluster\r\n");
+    rig_flush(&r);
+    rig_got(&r, 0, "OK 46\r\n---\ncluster: \"0000000000000007\"\nnodes: \"n3:1\"\n\r\n");
+    rig_fini(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +202,7 @@ int main(void)
         cmocka_unit_test(nodes_of_the_first_release_do_not_say),
         cmocka_unit_test(a_cluster_that_is_no_more_is_left),
         cmocka_unit_test(one_that_is_remembered_and_no_more_is_left_at_once),
+        cmocka_unit_test(a_fixed_cluster_is_kept_against_all_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

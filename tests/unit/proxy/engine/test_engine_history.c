@@ -151,13 +151,24 @@ static void a_remembered_list_counts_after_a_restart(CB_UNUSED void **state)
 {
     const struct wire_leadership members = *engine_members(r->engine);
     rig_fini(r);
-    rig_init_with(r, RIG_CLUSTER, &members);
+    rig_init_with(r, (struct engine_config){.cluster = RIG_CLUSTER, .members = &members});
     rig_flush(r);
     tell(0, report(TERM + 5, 0, 1, 1));
     attach(0, TERM + 5, (struct wire_attached){.session = 3, .members_index = 1});
     assert_false(is_attached());
     attach(1, TERM, (struct wire_attached){.session = 10, .members_index = INDEX});
     assert_true(is_attached());
+}
+
+static void a_new_proxy_starts_with_the_newest_list(CB_UNUSED void **state)
+{
+    rig_fini(r);
+    rig_init_with(r, (struct engine_config){.cluster = RIG_CLUSTER, .is_cluster_fixed = true});
+    rig_flush(r);
+    tell(0, report(TERM + 5, 0, 1, 1));
+    assert_false(r->is_open);
+    tell(1, report(TERM, 2, INDEX, 3));
+    assert_true(r->is_open && r->node == 2);
 }
 
 static void a_leader_is_left_when_a_newer_list_appears(CB_UNUSED void **state)
@@ -384,6 +395,7 @@ int main(void)
         TEST(a_higher_term_with_an_older_list_is_ignored),
         TEST(a_leader_with_an_older_list_gets_no_requests),
         TEST(a_remembered_list_counts_after_a_restart),
+        TEST(a_new_proxy_starts_with_the_newest_list),
         TEST(a_leader_is_left_when_a_newer_list_appears),
         TEST(an_older_term_is_followed_after_the_lease),
         TEST(an_older_list_is_followed_after_the_lease),

@@ -49,11 +49,23 @@ static void another_list_of_nodes_may_mean_another_cluster(void **state)
     assert_false(looks_for("z:1"));
 }
 
+static void members_of_another_cluster_than_the_fixed_one_are_forgotten(void **state)
+{
+    (void)state;
+    static const char *const nodes[] = {"a:1"};
+    look_for(1, true);
+    p = (struct proxy_identity){.state = p.state, .fixed_cluster = 7};
+    proxy_identity_find_nodes(&p, nodes, 1);
+    assert_false(looks_for("z:1"));
+    assert_int_equal(p.state.cluster, 7);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_are_remembered),
         cmocka_unit_test(another_list_of_nodes_may_mean_another_cluster),
+        cmocka_unit_test(members_of_another_cluster_than_the_fixed_one_are_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

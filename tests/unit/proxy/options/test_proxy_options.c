@@ -61,6 +61,16 @@ static void defaults_are_beanstalkds(void **state)
     assert_false(options.ignores_binlog || options.job_size_clamped);
 }
 
+static void a_cluster_id_has_16_digits(void **state)
+{
+    (void)state;
+    assert_int_equal(parse("p --nodes a:1 --cluster-id f00000000000000A"), CB_OPTIONS_OK);
+    assert_int_equal(options.cluster, 0xf00000000000000a);
+    refuses("p --nodes a:1 --cluster-id f00", "--cluster-id");
+    refuses("p --nodes a:1 --cluster-id 0x0000000000000a", "--cluster-id");
+    refuses("p --nodes a:1 --cluster-id 0000000000000000", "--cluster-id");
+}
+
 static void lists_of_nodes_add_up(void **state)
 {
     (void)state;
@@ -161,6 +171,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(defaults_are_beanstalkds),
+        cmocka_unit_test(a_cluster_id_has_16_digits),
         cmocka_unit_test(lists_of_nodes_add_up),
         cmocka_unit_test(two_colons_are_both_families),
         cmocka_unit_test(listeners_take_the_port),
