@@ -1,6 +1,14 @@
 # Writes the units for the prefix that holds now.
 get_filename_component(CB_BIN_DIR "${CMAKE_INSTALL_BINDIR}" ABSOLUTE BASE_DIR "${CMAKE_INSTALL_PREFIX}")
 get_filename_component(CB_DOC_DIR "${CMAKE_INSTALL_DOCDIR}" ABSOLUTE BASE_DIR "${CMAKE_INSTALL_PREFIX}")
+# scripts/tarball installs to /opt/coolbeans.
+if(CB_BIN_DIR STREQUAL /usr/bin)
+  set(CB_INSTALLATION packages)
+elseif(CB_BIN_DIR STREQUAL /opt/coolbeans/bin)
+  set(CB_INSTALLATION tarball)
+else()
+  set(CB_INSTALLATION source)
+endif()
 file(READ "${CB_UNITS_SOURCE}/hardening.conf" CB_HARDENING)
 string(STRIP "${CB_HARDENING}" CB_HARDENING)
 foreach(file IN ITEMS coolbeans-node.service coolbeans-proxy.service coolbeans.sysusers)

@@ -3,7 +3,6 @@
 # grow back to three. Every command comes from the docs or from the tool's output. No job may be missing or doubled.
 #
 # usage: disaster.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-# runs: docs/INSTALL.md#a-host-that-lost-its-disk
 PAGE=INSTALL.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -91,7 +90,7 @@ rebuild()
     make "$1" without
     machine_boot "$1"
     machine_reconnect a "$1"
-    cp "$WORK/prod/${NODE[$1]}.bundle" "$WORK/$1/srv/packages/"
+    set_up "$1"
 }
 
 lose_one()
@@ -99,7 +98,7 @@ lose_one()
     say 'b loses its disk'
     machine_lose b
     rebuild b
-    on b "$(page 'A host that lost its disk' 1)" >"$WORK/said"
+    run b RECOVERY.md 'coolbeans replace '
     wait_whole a
 }
 
@@ -120,8 +119,8 @@ lose_two()
     put c 11300 after-backup 40
     machine_lose b
     machine_lose c
-    run a BACKUP.md 'systemctl stop coolbeans-node'
-    run a BACKUP.md 'coolbeans recover --data-dir' --yes
+    run a RECOVERY.md 'systemctl stop coolbeans-node'
+    run a RECOVERY.md 'coolbeans recover --data-dir' --yes
     cp "$WORK/said" "$WORK/steps"
     commands=$(printed 'Start the node' && printed 'each proxy')
     on a "$commands" >"$WORK/said"
@@ -130,7 +129,7 @@ lose_two()
         say "$host joins"
         rebuild "$host"
         commands=$(printed "Add ${NODE[$host]}")
-        on "$host" "apt install ./coolbeans*.deb; $commands" >"$WORK/said"
+        on "$host" "$commands" >"$WORK/said"
     done
     wait_whole a
 }

@@ -1,32 +1,59 @@
 #include "common/sys/cb_recovery.h"
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/cb_limits.h"
+
+#define FOR_THE_ONLY_MEMBER                                                                        \
+    "Keep {dir}: it holds the only copy of the jobs. Restore a backup, or {salvage}"
+#define FOR_ONE_OF_SEVERAL                                                                         \
+    "Keep {dir}: it may hold the last copy of the jobs. If other members have quorum ('coolbeans " \
+    "status'), {rebuild}. Otherwise restore a backup, or {salvage}"
+
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+/* Ready-made, so that reading it after a failure needs no memory. */
 static char advice[CB_RECOVERY_MAX] =
     "Keep the data directory. Use another member's directory, run 'coolbeans recover --salvage' on "
     "this one, or restore a backup";
+static struct {
+    char name[CB_NODE_NAME_MAX + 1], address[CB_ADDRESS_MAX], nodes[CB_ADDRESS_MAX];
+    char data_dir[PATH_MAX];
+} texts;
+static struct cb_advice subject = {.kind = CB_INSTALLATION_MANUAL};
 
-void cb_recovery_set(const struct cb_recovery_member *member)
+static const char *copy_text(char *out, size_t size, const char *text)
 {
-    const char *dir = member->data_dir;
-    const char *peer = member->peer != NULL ? member->peer : "OTHER_MEMBER:PORT";
+    (void)snprintf(out, size, "%s", text != NULL ? text : "");
+    return text != NULL ? out : NULL;
+}
+
+/* A command that is cut could name another directory, so long advice gives way to the manual. */
+static void fill(char out[static CB_RECOVERY_MAX], const char *text)
+{
+    struct cb_buf filled = CB_BUF_NULL;
+    cb_advice_append(&filled, &subject, text);
+    cb_buf_append(&filled, "", 1);
+    (void)snprintf(out, CB_RECOVERY_MAX, "%s",
+                   cb_buf_len(&filled) <= CB_RECOVERY_MAX
+                       ? (const char *)cb_buf_span(&filled).ptr
+                       : "Keep the data directory, and follow RECOVERY.md");
+    cb_buf_fini(&filled);
+}
+
+void cb_recovery_set(const struct cb_advice *node, bool is_only_member)
+{
     pthread_mutex_lock(&lock);
-    if (member->is_only_member) {
-        (void)snprintf(advice, sizeof(advice),
-                       "Keep %s: it holds the only copy of the jobs. Run 'coolbeans recover "
-                       "--data-dir %s --salvage', or restore a backup",
-                       dir, dir);
-    } else {
-        (void)snprintf(advice, sizeof(advice),
-                       "Keep %s: it may hold the last copy of the jobs. If other members have "
-                       "quorum ('coolbeans status'), move it aside, start this node again, and run "
-                       "'coolbeans replace %s %s=%s --nodes %s'. Otherwise run 'coolbeans recover "
-                       "--data-dir %s --salvage', or restore a backup",
-                       dir, member->name, member->name, member->address, peer, dir);
-    }
+    subject = (struct cb_advice){
+        .kind = node->kind,
+        .name = copy_text(texts.name, sizeof(texts.name), node->name),
+        .address = copy_text(texts.address, sizeof(texts.address), node->address),
+        .data_dir = copy_text(texts.data_dir, sizeof(texts.data_dir), node->data_dir),
+        .nodes = copy_text(texts.nodes, sizeof(texts.nodes), node->nodes),
+    };
+    fill(advice, is_only_member ? FOR_THE_ONLY_MEMBER : FOR_ONE_OF_SEVERAL);
     pthread_mutex_unlock(&lock);
 }
 
@@ -44,4 +71,13 @@ const char *cb_recovery_advice(void)
     memcpy(copy, advice, sizeof(copy));
     pthread_mutex_unlock(&lock);
     return copy;
+}
+
+const char *cb_recovery_fill(const char *text)
+{
+    static _Thread_local char filled[CB_RECOVERY_MAX];
+    pthread_mutex_lock(&lock);
+    fill(filled, text);
+    pthread_mutex_unlock(&lock);
+    return filled;
 }

@@ -9,19 +9,13 @@
 
 #include <stdbool.h>
 
+#include "common/sys/cb_advice.h"
+
 /* Size of the advice with its NUL. A message buffer needs this much beside its own text. */
 #define CB_RECOVERY_MAX 1024
 
-struct cb_recovery_member {
-    const char *name;
-    const char *address; /* HOST:PORT of its gRPC port */
-    const char *data_dir;
-    const char *peer; /* HOST:PORT of another member; NULL: none is known */
-    bool is_only_member;
-};
-
-/* Sets the values that the advice uses. The strings are copied. */
-void cb_recovery_set(const struct cb_recovery_member *member);
+/* Sets the node that the advice is about. The strings are copied. */
+void cb_recovery_set(const struct cb_advice *node, bool is_only_member);
 
 /* Replaces the advice, for a command that is itself a step of the recovery. */
 void cb_recovery_replace(const char *text);
@@ -30,5 +24,9 @@ void cb_recovery_replace(const char *text);
  * never suggests deleting the directory, which may hold the last copy of the jobs. Use it for
  * corrupt or missing data only, not for I/O errors or wrong permissions. */
 const char *cb_recovery_advice(void);
+
+/* Returns other advice for that node: `text` with the actions of cb_advice.def filled in, such as
+ * "{rebuild}". The result is valid until this thread's next call. */
+const char *cb_recovery_fill(const char *text);
 
 #endif

@@ -68,10 +68,9 @@ struct wire_watch *wire_status_add_locked_out(struct wire_status *m)
 /* ---- Status ---- */
 
 static const struct wire_field watch_fields[] = {
-    [1] = WIRE_FIELD(wire_watch, name),
-    [2] = WIRE_FIELD(wire_watch, address),
-    [3] = WIRE_FIELD(wire_watch, host),
-    [4] = WIRE_FIELD(wire_watch, cluster),
+    [1] = WIRE_FIELD(wire_watch, name),         [2] = WIRE_FIELD(wire_watch, address),
+    [3] = WIRE_FIELD(wire_watch, host),         [4] = WIRE_FIELD(wire_watch, cluster),
+    [5] = WIRE_FIELD(wire_watch, installation),
 };
 static const struct wire_table watch = WIRE_TABLE(watch_request, watch_fields, NULL);
 static const struct wire_table locked_out = WIRE_TABLE(locked_out, watch_fields, NULL);
@@ -130,6 +129,7 @@ static const struct wire_field proxy_fields[] = {
     [18] = WIRE_FIELD(wire_proxy, migrate_source),
     [19] = WIRE_FIELD(wire_proxy, migrate_total_jobs),
     [20] = WIRE_FIELD(wire_proxy, migrate_quiet_s),
+    [21] = WIRE_FIELD(wire_proxy, installation),
 };
 /* A proxy leaves the name and the address of its profile empty, which pays for the tags. */
 _Static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");
@@ -179,6 +179,8 @@ static const struct wire_field status_fields[] = {
     [30] = WIRE_OPTIONAL(wire_status, pending, pending),
     [31] = WIRE_FIELD(wire_status, tls_mode),
     [32] = WIRE_GROWING(wire_status, locked_out, CB_SESSIONS_MAX, locked_out),
+    [33] = WIRE_FIELD(wire_status, installation),
+    [34] = WIRE_FIELD(wire_status, data_dir),
 };
 static const struct wire_table status = WIRE_TABLE(status_reply, status_fields, NULL);
 

@@ -16,6 +16,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
+#include "common/sys/cb_advice.h"
 #include "common/sys/cb_pending.h"
 #include "common/wire/wire_error.h"
 
@@ -36,6 +37,7 @@ struct wire_status_counter {
 };
 
 #define WIRE_TLS_MODE_MAX 16
+#define WIRE_DATA_DIR_MAX 256
 
 /* WatchRequest of proto/queue.proto, and LockedOut. */
 struct wire_watch {
@@ -43,6 +45,7 @@ struct wire_watch {
     char address[CB_ADDRESS_MAX + 1];
     char host[CB_NODE_NAME_MAX + 1];
     uint64_t cluster;
+    char installation[CB_INSTALLATION_MAX];
 };
 
 struct wire_proxy {
@@ -62,6 +65,7 @@ struct wire_proxy {
     uint64_t max_job_size;
     char migrate_from[CB_ADDRESS_MAX];
     uint64_t migrate_source, migrate_total_jobs, migrate_quiet_s;
+    char installation[CB_INSTALLATION_MAX];
 };
 
 /* StatusRequest has no fields: its bytes are none, and whatever comes is accepted. */
@@ -100,6 +104,8 @@ struct wire_status {
     char tls_mode[WIRE_TLS_MODE_MAX];
     struct wire_watch *locked_out;
     uint32_t n_locked_out, cap_locked_out;
+    char installation[CB_INSTALLATION_MAX];
+    char data_dir[WIRE_DATA_DIR_MAX];
     struct wire_arena *arena; /* decode only */
 };
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uv.h>
 
+#include "ctl/client/ctl_repair.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/older.h"
 
@@ -14,7 +15,6 @@
 /* The leader answers within 11 s. */
 #define CHANGE_TIMEOUT_NS (15 * CB_NS_PER_S)
 #define PAUSE_MS 250
-#define NO_LEADER "there is no leader; the cluster needs a quorum, see 'coolbeans status'"
 
 /* ---- who is there ---- */
 
@@ -43,7 +43,7 @@ bool ctl_is_one_cluster(const struct ctl_status *s, struct cb_buf *error)
             cb_buf_printf(
                 error,
                 "the given nodes belong to more than one cluster; omit %s at %s, or the others. To "
-                "add %s to their cluster, first restart it with an empty data directory",
+                "add %s to their cluster, see RECOVERY.md#two-clusters",
                 m->name, m->grpc, m->name);
             return false;
         }
@@ -69,10 +69,10 @@ bool ctl_wait_for(const struct ctl_targets *t,
         }
         uv_sleep(PAUSE_MS);
     } while (uv_hrtime() < until_ns);
-    if (name != NULL) {
+    if (name != NULL && s->cluster != 0) {
         cb_buf_printf(error, "no member named %s replies; see 'coolbeans status'", name);
     } else {
-        cb_buf_append_str(error, NO_LEADER);
+        ctl_repair_explain_no_leader(s, error);
     }
     return false;
 }
@@ -179,7 +179,7 @@ static enum cli_exit given_up(const struct attempt *a, struct cb_buf *error)
         cb_buf_printf(error, "timed out after %" PRIu64 " s: %s",
                       a->targets->timeout_ns / CB_NS_PER_S, a->said);
     } else {
-        cb_buf_append_str(error, NO_LEADER);
+        cb_buf_append_str(error, a->said[0] != '\0' ? a->said : "timed out");
     }
     return CLI_FAILED;
 }
@@ -203,6 +203,15 @@ static enum ctl_guard_result consult(struct attempt *a,
     return result;
 }
 
+static void say_no_leader(struct attempt *a, const struct ctl_status *s)
+{
+    struct cb_buf why = CB_BUF_NULL;
+    ctl_repair_explain_no_leader(s, &why);
+    cb_buf_append(&why, "", 1);
+    say(a, (const char *)cb_buf_span(&why).ptr);
+    cb_buf_fini(&why);
+}
+
 enum cli_exit ctl_change(const struct ctl_targets *t,
                          const struct wire_change_request *q,
                          struct ctl_guard *guard,
@@ -217,7 +226,7 @@ enum cli_exit ctl_change(const struct ctl_targets *t,
         ctl_status_ask_closely(&s, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
         a.is_led = s.leader[0] != '\0';
         if (!a.is_led) {
-            say(&a, "there is no leader");
+            say_no_leader(&a, &s);
             continue;
         }
         if (is_handed_over(&a, &s)) {

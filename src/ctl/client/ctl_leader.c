@@ -6,6 +6,7 @@
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_jobs.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_repair.h"
 #include "ctl/client/ctl_rpc.h"
 
 #define ADDRESSES_MAX (2 * CB_CLUSTER_NODES_MAX) /* those given, and those that members name */
@@ -24,6 +25,7 @@ struct ctl_leader {
     uint64_t until_ns;
     unsigned n_tried;
     struct cb_buf trouble; /* the last failure, other than that a node does not lead */
+    bool has_tls_failure;  /* then `trouble` keeps that one */
 
     /* The stream that is followed. */
     ctl_rpc_message_fn take;
@@ -90,6 +92,20 @@ static bool is_final(enum rpc_code code)
            code == RPC_PERMISSION_DENIED || code == RPC_UNAUTHENTICATED;
 }
 
+/* Without any reply, a failed handshake is the likelier cause than a lost quorum. */
+static void describe_giving_up(const struct ctl_leader *l)
+{
+    if (l->has_tls_failure && l->status.n_members == 0) {
+        cb_buf_printf(l->error,
+                      "cannot query the nodes%.*s. If this user has no valid "
+                      "certificate, " CTL_REPAIR_IDENTITY,
+                      CTL_TEXT(cb_buf_span(&l->trouble)));
+    } else {
+        cb_buf_printf(l->error, "no leader replies%.*s; 'coolbeans status' shows the members",
+                      CTL_TEXT(cb_buf_span(&l->trouble)));
+    }
+}
+
 /* After a failure: turns to the next node. False when that is of no use any more. */
 static bool try_another(struct ctl_leader *l)
 {
@@ -100,10 +116,12 @@ static bool try_another(struct ctl_leader *l)
     if (l->n_tried++ == 0) {
         l->until_ns = uv_hrtime() + l->timeout_ns;
         cb_buf_clear(&l->trouble);
+        l->has_tls_failure = false;
     }
     if (strcmp(l->node.message, WIRE_JOBS_NOT_LEADER) == 0) {
         (void)ctl_leader_status(l); /* for the addresses of the others */
-    } else {
+    } else if (!l->has_tls_failure) {
+        l->has_tls_failure = rpc_is_tls_failure(l->node.message);
         cb_buf_clear(&l->trouble);
         cb_buf_append_str(&l->trouble, " (");
         describe_failure(l, &l->trouble);
@@ -112,11 +130,7 @@ static bool try_another(struct ctl_leader *l)
     ctl_rpc_close(&l->node);
     connect_to(l, (l->at + 1) % l->n);
     if (l->n_tried >= l->n && uv_hrtime() >= l->until_ns) {
-        cb_buf_printf(l->error, "no leader replies%.*s; 'coolbeans status' shows the members",
-                      CTL_TEXT(cb_buf_span(&l->trouble)));
-        if (rpc_tls() == NULL && l->status.n_members == 0) {
-            cb_buf_append_str(l->error, ". If they use TLS, install an operator's bundle");
-        }
+        describe_giving_up(l);
         return false;
     }
     if (l->n_tried % l->n == 0) {

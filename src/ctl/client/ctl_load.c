@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
@@ -65,6 +66,11 @@ bool ctl_load_begin(struct ctl_leader *l,
                "the cluster has %" PRIu64
                " job%s already, possibly the same ones; to load these too, use --add or --tube",
                reply.count, ctl_text_plural(reply.count));
+}
+
+uint64_t ctl_load_export_source(uint64_t next_id)
+{
+    return cb_hash_seeded("export", strlen("export"), next_id) | 1;
 }
 
 static bool is_loaded(struct ctl_leader *l, const struct cb_reply *reply)

@@ -35,6 +35,9 @@ CB_MUST_USE bool ctl_load_begin(struct ctl_leader *l,
                                 bool must_be_empty,
                                 struct cb_span note,
                                 struct ctl_source *out);
+/* Returns the source under which `export` records that it has copied a cluster whose next job id
+ * was `next_id`. No job is ever loaded from it. */
+uint64_t ctl_load_export_source(uint64_t next_id);
 /* Loads the jobs at the positions from `first` on. Buried jobs are kicked in load order, and a
  * reserved job becomes ready. Sets ids[i] to the job's id in the cluster, or to 0 if this call did
  * not load it or cannot tell, as after a failover. `ids` is also set after a failure. A `note` that

@@ -51,6 +51,9 @@ static void take_reply(struct ctl_member *m, const struct wire_status *r)
     }
     m->pending = r->pending;
     memcpy(m->tls_mode, r->tls_mode, sizeof(m->tls_mode));
+    m->installation = cb_installation_parse(r->installation);
+    memcpy(m->data_dir, r->data_dir, sizeof(m->data_dir));
+    m->replied_id = r->id;
     m->alive = true;
     if (!m->is_member) { /* another node may have taken a member's place there */
         m->id = r->id;
@@ -213,6 +216,7 @@ static void part_strangers(struct ctl_status *s)
             }
             m.alive = m.serving = m.clock_known = false;
             m.n_counters = 0;
+            m.installation = CB_INSTALLATION_UNKNOWN;
         }
         s->members[s->n++] = m;
     }

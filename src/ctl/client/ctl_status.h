@@ -55,6 +55,10 @@ struct ctl_member {
     char misplaced[CB_WAITS_TEXT_MAX + 1]; /* it replied at another member's address: a message */
     char tls_mode[WIRE_TLS_MODE_MAX];      /* empty: no TLS, or a release that does not report it */
     struct cb_pending pending;
+    enum cb_installation installation;
+    char data_dir[WIRE_DATA_DIR_MAX]; /* empty: unknown */
+    uint64_t replied_id;              /* differs from `id` if another node has taken its address */
+    bool has_moved;                   /* see ctl_repair_find_moved */
     bool clock_known;
     int64_t clock_ms;        /* of its wall clock before this machine's */
     uint64_t clock_doubt_ms; /* it may be that much more or less */
@@ -74,6 +78,7 @@ struct ctl_status {
     char leader[CB_NODE_NAME_MAX + 1]; /* of the one that serves; empty when none does */
     bool is_judged;                    /* by the leader: the members' troubles, and this: */
     unsigned survives;                 /* so many further members may fail; 0 without a leader */
+    const char *given_nodes; /* the caller may set it to its --nodes, which advice then repeats */
 };
 
 /* Asks the node at each address. Members that only others know of are in the result too. */

@@ -20,6 +20,18 @@ uint64_t census_cluster(const char *dir)
     return is_known ? strtoull(owner.cluster, NULL, 16) : 0;
 }
 
+bool census_owner(const char *dir, char name[static CB_NODE_NAME_MAX + 1])
+{
+    char path[PATH_MAX];
+    struct store_identity owner;
+    struct store_error err;
+    datadir_path(dir, "state", path);
+    bool is_known = store_lmdb_identity(path, &owner, &err) == STORE_OK;
+    (void)snprintf(name, CB_NODE_NAME_MAX + 1, "%.*s", CB_NODE_NAME_MAX,
+                   is_known ? owner.node : "");
+    return is_known;
+}
+
 static bool has_applied_entries(const char *dir)
 {
     char path[PATH_MAX];

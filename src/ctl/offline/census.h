@@ -7,6 +7,7 @@
 #define CB_CTL_OFFLINE_CENSUS_H
 
 #include "common/base/cb_buf.h"
+#include "common/base/cb_limits.h"
 
 struct census {
     uint64_t jobs;
@@ -20,6 +21,8 @@ bool census_has_log(const char *dir);
 uint64_t census_cluster(const char *dir);
 /* Returns whether the node has recorded that its data differs from the other members'. */
 bool census_has_diverged(const char *dir);
+/* Writes the name of the node. Returns false if that is missing or corrupt. */
+bool census_owner(const char *dir, char name[static CB_NODE_NAME_MAX + 1]);
 CB_MUST_USE bool census_take(const char *dir, struct census *out, struct cb_buf *error);
 
 #endif

@@ -80,8 +80,8 @@ static bool lock(const struct place *p)
     return errno != EWOULDBLOCK
                ? archive_fail_errno(p->error, "lock", p->dir)
                : archive_fail(p->error,
-                              "%s is in use by another recover, restore or import; nothing was "
-                              "changed. Wait until that command has finished",
+                              "%s is in use by another command; nothing was changed. Wait until "
+                              "that command has finished",
                               p->dir);
 }
 
@@ -106,8 +106,8 @@ bool place_check_empty(const struct place *p)
     return (!has(p->dir, "state") && !has(p->dir, "raft")) ||
            archive_fail(p->error,
                         "%s holds a node's data already; nothing was changed. If this command "
-                        "wrote it earlier, start the node. Otherwise stop that node and move its "
-                        "data aside, or name another directory",
+                        "wrote it earlier, start the node. Otherwise stop that node and run "
+                        "'coolbeans set-aside', or name another directory",
                         p->dir);
 }
 
@@ -116,19 +116,36 @@ bool place_begin(const struct place *p)
     return make_dir(p, p->work);
 }
 
+static bool take_old_data(const struct place *p)
+{
+    return move(p, "raft", p->dir, p->marker) && move(p, "state", p->dir, p->marker);
+}
+
+static bool rename_marker(const struct place *p, const char *attic)
+{
+    return rename(p->marker, attic) == 0 ? archive_sync_dir(p->dir, p->error)
+                                         : archive_fail_errno(p->error, "create", attic);
+}
+
 bool place_commit(const struct place *p, const char *attic)
 {
     /* The marker comes first, so that no node can create a state after the check. */
     bool ok = archive_sync_dir(p->work, p->error) && make_dir(p, p->marker) &&
-              (attic == NULL
-                   ? place_check_empty(p)
-                   : move(p, "raft", p->dir, p->marker) && move(p, "state", p->dir, p->marker)) &&
+              (attic == NULL ? place_check_empty(p) : take_old_data(p)) &&
               move(p, "state", p->work, p->dir) && move(p, "raft", p->work, p->dir);
-    if (!ok || attic == NULL) {
-        return ok && remove_marker(p);
-    }
-    return rename(p->marker, attic) == 0 ? archive_sync_dir(p->dir, p->error)
-                                         : archive_fail_errno(p->error, "create", attic);
+    return ok && (attic == NULL ? remove_marker(p) : rename_marker(p, attic));
+}
+
+/* `work` gets two empty parts, or a rollback would take the old ones for new, and delete them. */
+bool place_set_aside(const struct place *p, const char *attic)
+{
+    char state[PATH_MAX];
+    char raft[PATH_MAX];
+    datadir_path(p->work, "state", state);
+    datadir_path(p->work, "raft", raft);
+    return place_begin(p) && make_dir(p, state) && make_dir(p, raft) &&
+           archive_sync_dir(p->work, p->error) && make_dir(p, p->marker) && take_old_data(p) &&
+           rename_marker(p, attic);
 }
 
 void place_close(struct place *p)

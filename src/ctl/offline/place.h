@@ -29,6 +29,8 @@ CB_MUST_USE bool place_begin(const struct place *p);
 /* Moves `state` and `raft` from `work` into the directory, and the old ones to the new folder
  * `attic`. If `attic` is NULL, there must be no old ones. */
 CB_MUST_USE bool place_commit(const struct place *p, const char *attic);
+/* Moves `state` and `raft` to the new folder `attic`, and leaves the directory without them. */
+CB_MUST_USE bool place_set_aside(const struct place *p, const char *attic);
 /* Undoes what was not committed, and unlocks. */
 void place_close(struct place *p);
 

@@ -63,8 +63,8 @@ void datadir_open(
     struct store_error err;
     *d = (struct datadir){.path = path};
     if (datadir_is_unfinished(path)) {
-        cb_die_for_good("%s is incomplete: 'coolbeans recover', 'restore' or 'import' was "
-                        "interrupted there. Keep the directory, and run that command again",
+        cb_die_for_good("%s is incomplete: 'coolbeans recover', 'restore', 'import' or 'set-aside' "
+                        "was interrupted there. Keep the directory, and run that command again",
                         path);
     }
     datadir_path(path, "state", dir);

@@ -59,10 +59,8 @@ static bool explain_silence(const struct health_row *row,
                      grpc, raft);
     }
     if (row->contact.reply == HEALTH_REPLY_OTHER) {
-        return FAULT(out,
-                     "the node at %s is a different node, or has lost its data directory: run "
-                     "'coolbeans replace %s %s=%s'",
-                     grpc, row->progress.name, row->progress.name, grpc);
+        return FAULT(out, "the node at %s is a different node, or has lost its data directory",
+                     grpc);
     }
     return (row->contact.reply == HEALTH_REPLY_MEMBER && lacks_space(row, FULL, out)) ||
            FAULT(out,

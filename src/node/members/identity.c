@@ -42,11 +42,8 @@ void identity_die(const struct identity *me, const char *fmt, ...)
 
 void identity_die_removed(const struct identity *me)
 {
-    identity_die(me,
-                 "this node (%s, id %" PRIu64
-                 ") was removed from its cluster; to use the host again, move %s aside ('coolbeans "
-                 "install --fresh BUNDLE' does that), start the node, and run 'coolbeans add'",
-                 me->config.name, me->id, me->config.data_dir);
+    identity_die(me, "this node (%s, id %" PRIu64 ") was removed from its cluster; %s",
+                 me->config.name, me->id, cb_recovery_fill("to use the host again, {rejoin}"));
 }
 
 uint64_t identity_id_of(uint64_t random)
@@ -241,8 +238,8 @@ static void resume(struct identity *me)
     if (strcmp(c->owner, c->name) != 0) {
         identity_die(me,
                      "%s is the data directory of the member %s, not of %s: if %s is right, give "
-                     "--name %s; to rename it to %s, give this node an empty --data-dir and "
-                     "--join, and run 'coolbeans replace %s %s=HOST:PORT'",
+                     "--name %s; to rename it to %s, keep this directory, start the node with an "
+                     "empty one, and run 'coolbeans replace %s %s=HOST:PORT'",
                      c->data_dir, c->owner, c->name, c->owner, c->owner, c->name, c->owner,
                      c->name);
     }

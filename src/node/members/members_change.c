@@ -142,8 +142,8 @@ add(struct members_change *c, const struct members_view *v, const struct wire_id
     if (who->cluster != v->me->cluster) {
         answer(
             c, WIRE_CHANGE_REFUSED,
-            "%s at %s belongs to another cluster, or is about to create one: give it an empty data "
-            "directory ('coolbeans install --fresh BUNDLE') and this cluster's addresses (--join)",
+            "%s at %s belongs to another cluster, or is about to create one: move its data aside "
+            "('coolbeans set-aside'), and list a running member in its --cluster or --join",
             name, at);
     } else if ((who->level_max > 0 ? who->level_max : JSM_LEVEL_FIRST) <
                core_level_wanted(v->core)) {
@@ -153,11 +153,10 @@ add(struct members_change *c, const struct members_view *v, const struct wire_id
                name, at, core_level_version(v->core));
     } else if (who->state != WIRE_IDENTIFY_JOINING &&
                roster_find(&v->me->roster, who->id) == NULL) {
-        answer(
-            c, WIRE_CHANGE_REFUSED,
-            "%s at %s was a member once, or is starting a new cluster: give it an empty data "
-            "directory ('coolbeans install --fresh BUNDLE') and this cluster's addresses (--join)",
-            name, at);
+        answer(c, WIRE_CHANGE_REFUSED,
+               "%s at %s was a member once, or is starting a new cluster: move its data aside "
+               "('coolbeans set-aside'), and list a running member in its --cluster or --join",
+               name, at);
     } else {
         c->member.id = who->id;
         const struct replica_member member = members_for_replica(&c->member);
@@ -209,9 +208,8 @@ static void look(struct members_change *c, const struct members_view *v)
         return;
     }
     if (p->missed > 0) {
-        answer(c, WIRE_CHANGE_REFUSED, "no node replies at %s (%s): start %s there first%s",
-               c->q.grpc, p->why, c->q.name,
-               is_add ? ", with 'coolbeans install BUNDLE' or 'coolbeans-node --join'" : "");
+        answer(c, WIRE_CHANGE_REFUSED, "no node replies at %s (%s): start %s there first",
+               c->q.grpc, p->why, c->q.name);
     } else if (strcmp(p->said.who.name, c->q.name) != 0) {
         answer(c, WIRE_CHANGE_REFUSED, "the node at %s is %s, not %s", c->q.grpc, p->said.who.name,
                c->q.name);

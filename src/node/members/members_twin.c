@@ -21,9 +21,9 @@ void members_twin_die(const struct identity *me, const char *other)
 {
     identity_die(me,
                  "%s is a copy: another process is member %s (id %" PRIu64
-                 ") of this cluster, and runs at %s; this one is at %s. To make this a separate "
-                 "node, give it an empty --data-dir, another --name and --join; if this is the "
-                 "real member, stop the other process first",
+                 ") of this cluster, and runs at %s; this one is at %s. If this is the real "
+                 "member, stop the other process first. To make this a separate node, keep this "
+                 "directory, and start the node with an empty one and another --name",
                  me->config.data_dir, me->config.name, me->id, other, me->config.listen);
 }
 

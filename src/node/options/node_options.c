@@ -450,17 +450,16 @@ void node_options_set_recovery(const struct node_options *o, const struct roster
 {
     const struct roster_member *members = roster != NULL ? roster->members : o->members;
     size_t n = roster != NULL ? roster->n : o->n_members;
-    struct cb_recovery_member self = {.name = o->name,
-                                      .address = "THIS_HOST:PORT",
-                                      .data_dir = o->data_dir,
-                                      .peer = o->n_join > 0 ? o->join[0] : NULL};
+    struct cb_advice self = {.kind = cb_installation_own(),
+                             .name = o->name,
+                             .data_dir = o->data_dir,
+                             .nodes = o->n_join > 0 ? o->join[0] : NULL};
     for (size_t i = 0; i < n; i++) {
         if (strcmp(members[i].name, o->name) == 0) {
             self.address = members[i].grpc;
         } else {
-            self.peer = members[i].grpc;
+            self.nodes = members[i].grpc;
         }
     }
-    self.is_only_member = roster != NULL && n == 1 && self.peer == NULL;
-    cb_recovery_set(&self);
+    cb_recovery_set(&self, roster != NULL && n == 1 && self.nodes == NULL);
 }

@@ -1,6 +1,7 @@
 #include "node/report/report.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/rpc/rpc.h"
 #include "common/tls/tls.h"
@@ -87,6 +88,19 @@ static void fill_members(struct report *r, const struct replica_status *s, struc
     }
 }
 
+/* A path that the message cannot carry is left out, because a part of it would be wrong. */
+static void fill_installation(const struct report *r, struct wire_status *out)
+{
+    const char *dir = r->dir->path;
+    bool fits = dir != NULL && strlen(dir) < sizeof(out->data_dir);
+    for (const char *c = dir; fits && *c != '\0'; c++) {
+        fits = *c >= ' ' && *c <= '~';
+    }
+    (void)snprintf(out->data_dir, sizeof(out->data_dir), "%s", fits ? dir : "");
+    (void)snprintf(out->installation, sizeof(out->installation), "%s",
+                   cb_installation_name(cb_installation_own()));
+}
+
 void report_status(struct report *r, struct wire_status *out)
 {
     static const char *const roles[] = {[REPLICA_FOLLOWER] = "follower",
@@ -113,6 +127,7 @@ void report_status(struct report *r, struct wire_status *out)
         cb_pending_note_tls(&out->pending, tls_rejection(rpc_tls()));
     }
     (void)snprintf(out->tls_mode, sizeof(out->tls_mode), "%s", tls_mode_text(rpc_tls()));
+    fill_installation(r, out);
     fill_core(r->core, out);
     fill_members(r, &s, out);
     if (out->serving) {

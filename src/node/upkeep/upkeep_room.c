@@ -13,6 +13,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
+#include "common/sys/cb_recovery.h"
 #include "node/datadir/datadir.h"
 
 #define RETRY_MS 1000
@@ -56,10 +57,8 @@ static bool has_room(const char *data_dir)
     if (err == 0) {
         (void)unlink(path);
     } else if (err == EROFS) {
-        cb_die("cannot write to %s: %s. Either the disk is mounted read-only, or systemd does not "
-               "allow this directory: run 'coolbeans install BUNDLE' again, or add "
-               "ReadWritePaths=%s with 'systemctl edit coolbeans-node'",
-               data_dir, strerror(err), data_dir);
+        cb_die("cannot write to %s: %s. If the disk is not mounted read-only, %s", data_dir,
+               strerror(err), cb_recovery_fill("{allow writes}"));
     } else if (!is_full_error(err)) {
         cb_die("cannot write to %s: %s: %s, then start the node again", data_dir, strerror(err),
                cb_errno_advice(err));

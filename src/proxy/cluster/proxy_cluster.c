@@ -67,6 +67,8 @@ static void watch_open(void *ctx, uint32_t node)
                                                           : p->identity->state.cluster};
     (void)snprintf(who.name, sizeof who.name, "%s", p->identity->name);
     (void)snprintf(who.address, sizeof who.address, "%s", p->identity->address);
+    (void)snprintf(who.installation, sizeof who.installation, "%s",
+                   cb_installation_name(cb_installation_own()));
     (void)!gethostname(who.host, sizeof who.host - 1); /* else it stays empty */
     upstream_watch(p->upstream, node, &who);
 }

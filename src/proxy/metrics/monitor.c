@@ -61,6 +61,8 @@ static void tell_profile(uv_timer_t *timer)
     (void)snprintf(profile.tls_mode, sizeof(profile.tls_mode), "%s", tls_mode_text(c->tls));
     (void)snprintf(profile.migrate_from, sizeof(profile.migrate_from), "%s",
                    c->migrate_from != NULL ? c->migrate_from : "");
+    (void)snprintf(profile.installation, sizeof(profile.installation), "%s",
+                   cb_installation_name(cb_installation_own()));
     (void)!gethostname(profile.host, sizeof(profile.host) - 1); /* else it stays empty */
     for (uint32_t i = 0; i < c->n_nodes; i++) {
         if (engine_is_stale_address(c->engine, c->nodes[i])) {

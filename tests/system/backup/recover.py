@@ -3,6 +3,7 @@
 
 import contextlib
 import random
+import re
 import shutil
 import time
 
@@ -68,6 +69,32 @@ def a_failed_handshake_is_not_a_lost_member(options):
         both = "--assume-lost=n1", "--assume-lost=n2"
         c.tool.refuses("a majority is left", *recover(c, "n3", *both))
         c.tool(*recover(c, "n3", *both), identity="none")
+
+
+def no_command_discards_the_last_copy(options):
+    with Cluster(options, "copy", nodes=1) as c:
+        data, file = c.data["n1"], c.dir / "backup"
+        job = c.client().put(b"job")
+        for _ in range(2):
+            c.tool("backup", file, c.via_nodes)
+        c.tool.refuses("in use", "set-aside", "n1", "--data-dir", data)
+        c.stop("p1", "n1")
+        c.tool.refuses("not of n2", "set-aside", "n2", "--data-dir", data)
+        equal(c.tool.json("export", "binlog", "--data-dir", data)["jobs"], 1, "exported jobs")
+        save = re.search(r"coolbeans (backup .*)'", c.tool.text("set-aside", "n1", "--data-dir", data))[1].split()
+        equal(c.tool.json(*save)["jobs"], 1, "jobs that were set aside")
+
+        c.start("n1")  # as a new, empty cluster
+        c.leader()
+        c.tool.refuses("--overwrite", "backup", file, c.via_nodes)
+        equal([row["id"] for row in c.tool.json("jobs", "default", "--from", file)["jobs"]], [job], "the old backup")
+        equal(c.tool.json("backup", file, "--overwrite", c.via_nodes)["jobs"], 0, "jobs of the new cluster")
+
+        c.stop("n1")
+        c.tool(*recover(c, "n1", "--salvage"))
+        for is_repeated in False, True:
+            text = c.tool.text(*recover(c, "n1", "--as", "new=127.0.0.1:9"))
+            equal(("already recovered" in text, "--name new" in text), (is_repeated, True), text)
 
 
 def kill_at_random(c, words, work, rng):
@@ -142,4 +169,5 @@ if __name__ == "__main__":
     parser = testing.parser(__doc__)
     parser.add_argument("--kills", type=int, default=2, help="of each command")
     testing.main([a_restarted_survivor_is_judged_by_its_log, a_failed_handshake_is_not_a_lost_member,
-                  repeating_or_killing_it_loses_nothing], testing.parse(parser))
+                  no_command_discards_the_last_copy, repeating_or_killing_it_loses_nothing],
+                 testing.parse(parser))

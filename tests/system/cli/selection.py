@@ -62,6 +62,7 @@ ROWS = {
     "verify": ("../saved", [0], "2 jobs"),
     "restore": ("../saved --tube new", [0], "restored 1"),
     "recover": ("--data-dir missing", [1], "missing"),
+    "set-aside": ("n1 --data-dir missing", [0], "missing"),
     "migrate start": (MIGRATED, [0], "reserved for its jobs"),
     "migrate finish": (MIGRATED + " --quiet 0s", [0], "can be disabled"),
     "import": ("../binlog --tube new", [0], "imported 1"),

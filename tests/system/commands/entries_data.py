@@ -147,4 +147,17 @@ class Recover(Founds):
         self.words = [*self.where, "--yes"]
 
 
-ENTRIES = [Backup, Export, Restore, RestoreOffline, Import, MigrateStart, MigrateFinish, Recover]
+class SetAside(Recover):
+    command = "set-aside"
+
+    def __init__(self, c, way):
+        super().__init__(c, way)
+        self.words = ["n1", "--data-dir", self.new.data["n1"]]
+
+    def verify(self, results):
+        aside, = (path for path in self.new.data["n1"].iterdir() if path.is_dir())
+        saved = self.c.tool.json("backup", self.name + ".backup", "--data-dir", aside)
+        equal(saved["jobs"], sum(map(len, self.jobs.values())), "jobs that were set aside")
+
+
+ENTRIES = [Backup, Export, Restore, RestoreOffline, Import, MigrateStart, MigrateFinish, Recover, SetAside]

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 """Every procedure of the page on backups, on three hosts. After each restore or recovery the jobs are compared."""
 # runs: docs/BACKUP.md
+# runs: docs/RECOVERY.md#lost-quorum #restore-to-a-new-cluster #salvage-a-corrupt-data-directory
 
 import hosts
-from cbtest import manual
+from cbtest import manual, repairs
 from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs
 from cbtest.testing import check, equal, until
 
 DATA = "/var/lib/coolbeans/node"
-START = "BACKUP.md#start-the-new-cluster"
 VICTIM = b"a body that the disk will corrupt"
 jobs = {}
 
@@ -26,13 +26,9 @@ def clear(host):
         host(f"coolbeans clear '{tube}' --yes")
 
 
-def start_the_new_cluster(a, *others):
-    a.follow(START, 1)
-    for host in a, *others:
-        host.follow(START, 2)
-    for host in others:
-        host.follow(START, 3, typed="yes\n", replace={"n2": host.member, "=b:": f"={host.name}:"})
-    hosts.wait_healthy(a, len(others) // 2)
+def start_the_new_cluster(printed, *cluster):
+    repairs.follow_steps(printed, cluster)
+    hosts.wait_healthy(cluster[0], len(cluster) // 2)
 
 
 def back_up(a, b, c):
@@ -83,8 +79,8 @@ def new_cluster(a, b, c):
     for host in b, c:
         host("systemctl stop coolbeans-node")
     a("cp /var/lib/coolbeans-backups/hour-* jobs.backup")
-    a.follow("BACKUP.md#restore-to-a-new-cluster")
-    start_the_new_cluster(a, b, c)
+    start_the_new_cluster(a.follow("RECOVERY.md#restore-to-a-new-cluster"), a, b, c)
+    a("mv jobs.backup earlier.backup")
     check_jobs(c)
 
 
@@ -94,8 +90,7 @@ def lost_quorum(a, b, c):
         host("systemctl stop coolbeans-node")
     a.follow("BACKUP.md#without-a-leader")
     check(f"{len(jobs)} jobs" in a("coolbeans verify jobs.backup"), "the backup of the stopped node")
-    a.follow("BACKUP.md#lost-quorum", typed="yes\n")
-    start_the_new_cluster(a, b, c)
+    start_the_new_cluster(a.follow("RECOVERY.md#lost-quorum", typed="yes\n"), a, b, c)
     check_jobs(b)
 
 
@@ -104,8 +99,8 @@ def salvage(a, b, c):
         host("systemctl stop coolbeans-node")
     database = a.root / DATA[1:] / "state/db/data.mdb"
     database.write_bytes(database.read_bytes().replace(VICTIM, VICTIM.upper()))
-    a.follow("BACKUP.md#salvage-a-corrupt-data-directory", typed="yes\n", codes={"--salvage": [1]})
-    start_the_new_cluster(a)
+    printed = a.follow("RECOVERY.md#salvage-a-corrupt-data-directory", typed="yes\n", codes={"--salvage": [1]})
+    start_the_new_cluster(printed, a, b, c)
     del jobs[max(jobs)]
     check_jobs(a)
 

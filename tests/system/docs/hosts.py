@@ -19,7 +19,7 @@ class Host:
     def __init__(self, options, name, pid, member):
         self.name, self.pid, self.member = name, pid, member
         self.root, self.build = options.work / name, options.bin.parent
-        self.cwd = self.root / "srv/packages"
+        self.cwd, self.data = self.root / "srv/packages", self.root / "var/lib/coolbeans/node"
 
     def run(self, script, typed=None):
         """Returns the exit status and the output. With `typed`, the script has a terminal, and that is its input."""
@@ -33,6 +33,15 @@ class Host:
         code, output = self.run(script)
         check(code == 0, f"{self.name}: exit status {code} of {script}\n{output}")
         return output
+
+    def stop(self):
+        self("systemctl stop coolbeans-node")
+
+    def start(self):
+        self.run("systemctl start coolbeans-node")
+
+    def log(self):
+        return self("journalctl --unit coolbeans-node --output cat")
 
     def wait_for(self, script):
         until(f"{self.name}: {script}", PATIENCE_S, lambda: self.run(script)[0] == 0, every=0.3)

@@ -2,6 +2,7 @@
 """Daily operation and troubleshooting by the manual, on five hosts. tests/package/operate.sh runs the rest."""
 # runs: docs/OPERATIONS.md#check-health #maintenance #grow-and-shrink #change-a-hosts-address
 # runs: docs/TROUBLESHOOTING.md
+# runs: docs/RECOVERY.md#a-member-has-lost-its-data
 # runs: docs/CAPACITY.md
 # runs: docs/SECURITY.md#bundles
 
@@ -74,7 +75,7 @@ def dead_disk(a, b, *_):
     for damage in "rm -r /var/lib/coolbeans/node/*", "truncate -s 100 /var/lib/coolbeans/node/state/db/data.mdb":
         b(f"systemctl stop coolbeans-node; {damage}")
         b.run("systemctl start coolbeans-node")
-        b.follow("TROUBLESHOOTING.md#a-disk-died-what-now", typed="yes\nyes\n")
+        b.follow("RECOVERY.md#a-member-has-lost-its-data")
         hosts.wait_healthy(a)
 
 

@@ -63,7 +63,7 @@ def a_dead_proxy_is_found_by_its_host(options):
         c.kill("p1")
         c.tool("transfer-leader", c.via_nodes)
         fix = expect(c, "proxy_detached proxy")["proxy_detached"]["fix"]
-        check(fix.startswith(f"on {socket.gethostname()}: "), fix)
+        check(fix.startswith(f"on {socket.gethostname()}, "), fix)
 
 
 def a_proxy_of_the_former_cluster_is_locked_out(options):

@@ -4,7 +4,8 @@
 Under load, no job is lost and no put waits more than 3 s. Every new pod has a new address, which DNS reports 5 s late.
 """
 
-# runs: docs/KUBERNETES.md#install #upgrade #replace-a-lost-volume #grow-and-shrink #backups #lost-quorum
+# runs: docs/KUBERNETES.md#install #upgrade #grow-and-shrink #backups
+# runs: docs/RECOVERY.md#kubernetes
 
 import contextlib
 import json
@@ -25,6 +26,7 @@ from cbtest.load import Load
 from cbtest.testing import check, equal, say, until
 
 PAGE = "docs/KUBERNETES.md#"
+RECOVERY = "docs/RECOVERY.md#kubernetes"
 PUT_LIMIT_S = 3
 DNS_LAG_S = 5
 CERTIFICATE_S = 120
@@ -72,7 +74,7 @@ class Release:
         replace = {"helm install q ": rf"\g<0>{SHORTER} ", "coolbeans status": rf"\g<0> {PATIENT}"}
         if host_is_dead:
             replace["kubectl delete "] = r"\g<0>--force "
-        return manual.follow(PAGE + section, self.run, number, replace, **how)
+        return manual.follow(section if "#" in section else PAGE + section, self.run, number, replace, **how)
 
     def node(self, ordinal):
         return self.pods.get(f"{NAME}-{ordinal}")
@@ -147,13 +149,13 @@ def replace_volume(r, host_is_dead):
         check(r.api.run(UPGRADE + "image.tag=other")[0] != 0, "an upgrade that would stop the quorum was not refused")
         output = r.run(f"kubectl logs job/{NAME}-upgrade-check")[1]
         check(f"{old.name} is unhealthy" in output, output)
-    r.follow("replace-a-lost-volume", host_is_dead=host_is_dead)
+    r.follow(RECOVERY, host_is_dead=host_is_dead)
     r.kubelet.held.clear()
     r.replaced(1, old)
     r.healthy(3)
     equal([name for name, number in r.ids().items() if number != ids[name]], [old.name], "the replaced members")
     until("admit has finished", 30, lambda: "vote" in r.node(1).log("admit").splitlines()[-1], 0.2)
-    r.follow("replace-a-lost-volume", 2)
+    r.follow(RECOVERY, 2)
 
 
 def lost_volume(r):
@@ -181,7 +183,11 @@ def backup(r):
     r.api.must(f"kubectl create job second --from cronjob/{NAME}-backup\n"
                "kubectl wait --for condition=Complete job/second --timeout 2m")
     equal([path for path in older if not path.exists()], older[:1], "the deleted backups")
-    equal(len(list(folder.iterdir())), 25, "the number of files")
+    equal(len(list(folder.glob("*.backup"))), 25, "the number of files")
+    (folder / ".cluster").write_text("0123\n")
+    r.api.must(f"kubectl create job third --from cronjob/{NAME}-backup\n"
+               "kubectl wait --for condition=Complete job/third --timeout 2m")
+    equal(len(list(folder.glob("cluster-0123/*.backup"))), 24, "the backups of an earlier cluster")
 
 
 def certificate_renewal(r):
@@ -271,9 +277,8 @@ def no_second_cluster(r):
     for i in range(3):
         until(f"{NAME}-{i} waits to join", 60, lambda: "join.waits" in r.node(i).log("node"), 0.2)
     equal(r.status(), None, "a status with a leader")
-    r.follow("lost-quorum")
-    r.follow("lost-quorum", 2)
-    r.follow("lost-quorum", 3)
+    for number in 3, 4, 5:
+        r.follow(RECOVERY, number)
     with r.client() as client:
         equal(client.peek(job), (job, b"survivor"), "the restored job")
 

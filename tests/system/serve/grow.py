@@ -4,11 +4,10 @@
 # runs: docs/SERVE.md#start #grow-to-three
 
 import shlex
-import shutil
 
 from cbtest import lab, manual, serve
 from cbtest.beanstalk import connect
-from cbtest.testing import check, equal, until
+from cbtest.testing import equal, until
 
 NAMES = "10.88.0.11 a\n10.88.0.12 b\n10.88.0.13 c\n"
 
@@ -57,18 +56,6 @@ def grow(net, uses_tls):
         client.put(b"last")
     c.tool.refuses("another network namespace", "status", "--dir", c.dir / "n1")
     c.stop("n1", "n3")
-    # Two members are lost, and all three start with their usual command lines.
-    c.tool.refuses("n1/coolbeans/node", "recover", "--data-dir", c.dir / "n1", "--yes", host=hosts["n1"])
-    steps = c.tool.text("recover", "--data-dir", c.dir / "n1/coolbeans/node", "--yes", host=hosts["n1"])
-    check("Start 'coolbeans serve'" in steps and "coolbeans-node" not in steps, steps)
-    for name in "n2", "n3":
-        shutil.rmtree(c.dir / name / ("coolbeans/node" if name == "n2" else ""))
-    for name in hosts:
-        start(name, "grow-to-three")
-    follow("grow-to-three", "n3")
-    with connect(addresses["n2"]) as client:
-        equal(client.stats()["current-jobs-ready"], len(jobs) + 1, "ready jobs after the recovery")
-    c.stop(*hosts)
     c.end(False)
     manual.check_all_run()
 

@@ -34,6 +34,7 @@ spec:
             - --tls-ca=/etc/coolbeans/ca.crt
           env:
             - {name: NODES, valueFrom: {configMapKeyRef: {name: q-coolbeans, key: nodes}}}
+            - {name: COOLBEANS_INSTALLATION, value: kubernetes}
           startupProbe:
             httpGet: {path: /readyz, port: 11304}
             periodSeconds: 1

@@ -115,9 +115,10 @@ line reads them from proxy.conf. A third argument makes the sources optional.
       {{- end }}
 {{- end }}
 
-{{/* The environment variable with which the command line finds that volume. Takes $. */}}
+{{/* The variables with which the command line finds that volume, and the programs choose their advice. Takes $. */}}
 {{- define "coolbeans.identityVariable" -}}
 - {name: COOLBEANS_IDENTITY, value: {{ eq .Values.tls.source "insecure" | ternary "none" "/etc/coolbeans" }}}
+- {name: COOLBEANS_INSTALLATION, value: kubernetes}
 {{- end }}
 
 {{/* A shell function. It tries twice, because an election is no reason to skip a check. */}}

@@ -31,7 +31,16 @@ spec:
                   cd /backups/{{ $name }}
                   file=$(date -u +%Y%m%dT%H%M%SZ).backup
                   coolbeans backup --timeout 30s "$file"
-                  coolbeans verify "$file"
+                  report=$(coolbeans verify "$file")
+                  echo "$report"
+                  # A cluster that has started again empty must not rotate out the backups of its predecessor.
+                  cluster=$(echo "$report" | sed -n 's/^of the cluster \([0-9a-f]*\) .*/\1/p')
+                  last=$(cat .cluster 2>/dev/null || echo "$cluster")
+                  if [ "$last" != "$cluster" ]; then
+                    mkdir -p "cluster-$last"
+                    ls [0-9]*T*Z.backup | grep -vx "$file" | xargs -r mv -v -t "cluster-$last"
+                  fi
+                  echo "$cluster" >.cluster
                   ls -r [0-9]*T*Z.backup | tail -n +{{ add1 .Values.backup.keep }} | xargs -r rm -v
               env:
                 {{- include "coolbeans.identityVariable" . | nindent 16 }}

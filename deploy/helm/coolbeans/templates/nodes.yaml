@@ -138,6 +138,7 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             {{- include "coolbeans.identityVariable" . | nindent 12 }}
           volumeMounts:
+            - {name: data, mountPath: /var/lib/coolbeans} # for `coolbeans set-aside` while the node cannot start
             - {name: identity, mountPath: /etc/coolbeans, readOnly: true}
       volumes:
         {{- include "coolbeans.identityVolume" (list $ "node") | nindent 8 }}

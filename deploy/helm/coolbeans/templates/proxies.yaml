@@ -67,6 +67,7 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NODES, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: nodes}}}
+            - {name: COOLBEANS_INSTALLATION, value: kubernetes}
           ports:
             - {name: beanstalk, containerPort: 11300}
             - {name: http, containerPort: 11304}

@@ -1,13 +1,15 @@
-/* coolbeans backup, verify and export: the commands that change no cluster. */
+/* coolbeans backup, verify and export: the commands that change no job. */
 
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
 #include "ctl/archive/archive_file.h"
 #include "ctl/archive/draft.h"
 #include "ctl/client/ctl_change.h"
+#include "ctl/client/ctl_load.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/fetch.h"
@@ -16,6 +18,9 @@
 #define MEMBER_OPTION                                                                              \
     CLI_OPTION(backup_run, member, "member", STRING, "NAME"),                                      \
         .help = "read from this member, even without a leader (default: a follower)"
+#define DATA_DIR_OPTION                                                                            \
+    CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),                                   \
+        .help = "read the data directory of a stopped node instead of a running cluster"
 #define RATE_OPTION                                                                                \
     CLI_OPTION(backup_run, rate, "rate", SIZE, "SIZE"),                                            \
         .def = "16m", .min = CB_MIB,                                                               \
@@ -42,13 +47,14 @@ static bool read_cluster(struct backup_run *r, struct archive_sink *sink)
         return false;
     }
     if (!ctl_wait_for(t, r->member, &status, r->error)) {
-        if (r->member == NULL && ctl_status_leader(&status) == NULL) {
+        if (r->member == NULL && status.cluster != 0 && ctl_status_leader(&status) == NULL) {
             cb_buf_append_str(r->error,
                               ". To read one node's possibly outdated copy, use --member");
         }
         return false;
     }
     inspect_proxies(r, ctl_status_leader(&status));
+    r->led_cluster = ctl_status_leader(&status) != NULL ? t : NULL;
     const struct ctl_member *from = fetch_choose(&status, r->member, r->error);
     return from != NULL && fetch_read(&status, from, r->rate, sink, r->error);
 }
@@ -85,6 +91,56 @@ static bool read_directory(struct backup_run *r, struct archive_sink *sink)
     return ok;
 }
 
+/* Reads the file that a backup would replace, but only if it is of another cluster. */
+struct earlier {
+    struct archive_sink sink;
+    uint64_t own_cluster, cluster;
+    bool has_content;
+};
+
+static bool earlier_begin(struct archive_sink *s, const struct archive_head *head)
+{
+    struct earlier *e = CB_CONTAINER(s, struct earlier, sink);
+    e->cluster = head->cluster;
+    return e->cluster != e->own_cluster;
+}
+
+static bool earlier_job(struct archive_sink *s, const struct archive_job *job)
+{
+    (void)job;
+    CB_CONTAINER(s, struct earlier, sink)->has_content = true;
+    return true;
+}
+
+static bool earlier_policies(struct archive_sink *s, struct cb_span set)
+{
+    (void)set;
+    return earlier_job(s, NULL);
+}
+
+/* A node that has lost its directory may start a new, empty cluster. The file is then the last copy
+ * of the jobs, and the next scheduled backup must not replace it. */
+static bool may_replace(const struct backup_run *r, const struct draft *file)
+{
+    FILE *in = !r->overwrite && file->partial[0] != '\0' ? fopen(file->path, "re") : NULL;
+    if (in == NULL) {
+        return true;
+    }
+    struct cb_buf ignored = CB_BUF_NULL;
+    struct earlier e = {
+        .sink = {.begin = earlier_begin, .job = earlier_job, .policies = earlier_policies},
+        .own_cluster = r->tally.head.cluster};
+    bool is_good = archive_file_read(in, file->path, &e.sink, &ignored) && e.has_content;
+    (void)fclose(in);
+    cb_buf_fini(&ignored);
+    return !is_good ||
+           archive_fail(r->error,
+                        "%s is a backup of cluster %016" PRIx64 ", but this is cluster %016" PRIx64
+                        "; nothing was changed. If this cluster has lost its jobs, restore that "
+                        "file. If the new cluster is intended, move the file, or add --overwrite",
+                        r->operand, e.cluster, e.own_cluster);
+}
+
 static bool backup(struct backup_run *r)
 {
     struct draft file;
@@ -109,7 +165,7 @@ static bool backup(struct backup_run *r)
         archive_file_omit_policies(sink);
     }
     bool ok = backup_run_pour(r, sink);
-    ok = is_output ? ok : draft_close(&file, ok, r->error);
+    ok = is_output ? ok : draft_close(&file, ok && may_replace(r, &file), r->error);
     if (ok) {
         FILE *out = is_output || file.partial[0] == '\0' ? stderr : cli_notes(r->cli);
         r->policies = r->no_policies ? 0 : r->tally.policies;
@@ -127,8 +183,9 @@ static enum cli_exit run_backup(struct cli *cli)
 static const struct cb_option backup_flags[] = {
     {MEMBER_OPTION},
     {RATE_OPTION},
-    {CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),
-     .help = "read the data directory of a stopped node instead of a running cluster"},
+    {DATA_DIR_OPTION},
+    {CLI_OPTION(backup_run, overwrite, "overwrite", FLAG, NULL),
+     .help = "replace FILE even if it is a backup of another cluster"},
     {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
      .help = "leave out tube policies and attempt counts, so that release 0.2.0 can restore it"},
 };
@@ -187,15 +244,32 @@ const struct cli_command cmd_verify = {
     .run = run_verify,
 };
 
+/* Lets `migrate` recognize these jobs even after beanstalkd has finished its copies. The export is
+ * complete without the record, which a cluster below feature level 3 cannot store. */
+static void record_export(const struct backup_run *r)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    struct ctl_source record;
+    struct ctl_leader *l = ctl_leader_open(r->led_cluster, &ignored);
+    (void)!ctl_load_begin(l, ctl_load_export_source(r->tally.head.next_id), 1, false, CB_SPAN_NULL,
+                          &record);
+    ctl_leader_close(l);
+    cb_buf_fini(&ignored);
+}
+
 static bool export_jobs(struct backup_run *r)
 {
-    if (r->from != NULL && (cli_names_cluster(r->cli) || r->member != NULL)) {
-        return backup_run_misused(r, "give a cluster or --from, not both");
+    bool names_cluster = cli_names_cluster(r->cli) || r->member != NULL;
+    if (names_cluster + (r->from != NULL) + (r->data_dir != NULL) > 1) {
+        return backup_run_misused(r, "give only one of a cluster, --from and --data-dir");
     }
-    r->read = read_cluster;
+    r->read = r->data_dir != NULL ? read_directory : read_cluster;
     if ((r->from != NULL && !backup_run_open(r, r->from)) ||
         !backup_run_pour(r, binlog_sink(r->operand, r->error))) {
         return false;
+    }
+    if (r->led_cluster != NULL && r->tally.jobs > 0) {
+        record_export(r);
     }
     /* When it loads, beanstalkd counts the CR LF too, and drops the rest of a file with a larger
      * job. */
@@ -235,6 +309,7 @@ static const struct cb_option export_flags[] = {
     {RATE_OPTION},
     {CLI_OPTION(backup_run, from, "from", STRING, "FILE"),
      .help = "read this backup instead of a cluster"},
+    {DATA_DIR_OPTION},
 };
 
 const struct cli_command cmd_export = {

@@ -13,7 +13,6 @@
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/preflight.h"
 #include "ctl/cmd/backup/steps.h"
-#include "ctl/local/ctl_served.h"
 #include "ctl/offline/machine.h"
 #include "ctl/offline/salvage.h"
 #include "ctl/offline/seed.h"
@@ -32,6 +31,7 @@ struct recovery {
     struct cb_policies policies; /* for the new cluster */
     char self[CB_NODE_NAME_MAX + 1 + CB_ADDRESS_MAX];
     char attic[PATH_MAX];
+    bool was_recovered; /* then another run corrects its --as */
 };
 
 static bool open_source(struct recovery *c)
@@ -61,6 +61,19 @@ static bool name_member(struct recovery *c)
 static struct cb_span report_of(const struct recovery *c)
 {
     return c->salvage != NULL ? cb_buf_span(&salvage_report(c->salvage)->text) : CB_SPAN_NULL;
+}
+
+static bool keeps_name_and_address(const struct recovery *c)
+{
+    const char *as = c->run->as;
+    const char *address = as != NULL ? strchr(as, '=') : NULL;
+    const struct roster_member *m = roster_find(&c->survivor.roster, c->survivor.id);
+    struct roster wanted = {0};
+    return as == NULL || (address != NULL &&
+                          roster_add(&wanted, m->id, cb_span(as, (size_t)(address - as)),
+                                     cb_span_str(address + 1)) &&
+                          strcmp(wanted.members[0].name, m->name) == 0 &&
+                          strcmp(wanted.members[0].grpc, m->grpc) == 0);
 }
 
 /* Returns whether this is the intact result of an earlier run, and sets the attic if it is. */
@@ -165,7 +178,7 @@ static bool check_and_confirm(struct recovery *c)
 {
     struct backup_run *r = c->run;
     const struct preflight preflight = {.survivor = &c->survivor,
-                                        .can_start = !r->salvage,
+                                        .can_start = !r->salvage && !c->was_recovered,
                                         .assumed_lost = &r->assume_lost,
                                         .timeout_ns = r->cli->timeout_ns};
     printf("members of the cluster %016" PRIx64 ":\n", c->survivor.cluster);
@@ -258,7 +271,8 @@ static bool recover_locked(struct recovery *c)
         return false;
     }
     fprintf(stderr, "Using cluster %016" PRIx64 " in %s\n", c->survivor.cluster, c->run->data_dir);
-    if (is_recovered(c)) {
+    c->was_recovered = is_recovered(c);
+    if (c->was_recovered && keeps_name_and_address(c)) {
         print_earlier_result(c);
         return true;
     }
@@ -278,11 +292,6 @@ static bool recover(struct backup_run *r)
     }
     if (access(r->data_dir, F_OK) != 0 && errno == ENOENT) {
         return archive_fail(r->error, SURVIVOR_NO_DATA, r->data_dir);
-    }
-    if (ctl_served_exists(r->data_dir)) {
-        return archive_fail(
-            r->error, "%s belongs to 'coolbeans serve'; use --data-dir %s/" CTL_SERVED_NODE_DIR,
-            r->data_dir, r->data_dir);
     }
     if (!place_open(&c.place, r->data_dir, r->error)) {
         return false;

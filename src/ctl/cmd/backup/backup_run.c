@@ -10,6 +10,8 @@
 #include "ctl/archive/archive_file.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/cmd/backup/steps.h"
+#include "ctl/local/ctl_served.h"
+#include "ctl/offline/census.h"
 
 bool backup_run_misused(struct backup_run *r, const char *sentence)
 {
@@ -40,6 +42,16 @@ static void print_json(const struct backup_run *r)
     cli_print_json(r->cli, result);
 }
 
+/* Accepts the -b of `coolbeans serve` in place of its node's directory. */
+static const char *node_dir_of(const char *dir, char buffer[static PATH_MAX])
+{
+    if (!ctl_served_exists(dir) || census_has_log(dir)) {
+        return dir;
+    }
+    archive_path(buffer, "%s/" CTL_SERVED_NODE_DIR, dir);
+    return buffer;
+}
+
 enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
 {
     struct backup_run *r = cli->options;
@@ -52,6 +64,7 @@ enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
     }
     if (r->data_dir != NULL) {
         cb_log_set_level(CB_LOG_WARN); /* the node's code logs what it finds wrong there */
+        r->data_dir = node_dir_of(r->data_dir, r->served_dir);
     }
     bool ok = run(r);
     if (ok && cli->json) {

@@ -9,6 +9,7 @@
 
 #include "ctl/archive/binlog.h"
 #include "ctl/cli/cli.h"
+#include "ctl/client/ctl_targets.h"
 #include "ctl/cmd/backup/tally.h"
 
 struct backup_run {
@@ -20,13 +21,15 @@ struct backup_run {
     uint64_t rate, id_gap;
     bool add, allow_partial, no_policies;
     struct cb_option_list assume_lost;
-    bool salvage;
+    bool salvage, overwrite;
+    char served_dir[PATH_MAX]; /* `data_dir` may point here */
 
     /* The source. */
     bool (*read)(struct backup_run *r, struct archive_sink *sink);
     FILE *file;
     const char *file_name;
     struct binlog *binlog;
+    const struct ctl_targets *led_cluster; /* if that is a running cluster with a leader */
 
     struct tally tally; /* of the last pouring */
     /* Of a load: how many of the tally's jobs an earlier run loaded, and how many have new ids. */

@@ -64,8 +64,9 @@ read_reply(const struct wire_status *s, uint64_t cluster, uint64_t id, struct fi
     } else if (s->serving || s->leader != 0) {
         f->kind = is_ours ? MEMBER_LOST : MEMBER_UNKNOWN;
         f->has_leader = is_ours;
-        f->advice = "If the cluster was already recovered there, add this node to it with an "
-                    "empty data directory";
+        f->advice =
+            "If the cluster was already recovered there, set this node's data aside and add "
+            "it, as in RECOVERY.md#two-clusters";
         (void)snprintf(f->text, TEXT_MAX, "a node of the running cluster %016" PRIx64 " replies",
                        s->cluster);
     } else {
@@ -147,8 +148,7 @@ check_quorum(const struct preflight *c, const struct finding *found, struct cb_b
     return archive_fail(error, "a majority is left, so recovery is not needed; %s",
                         c->can_start
                             ? "start this node, and use 'coolbeans replace' for lost members"
-                            : "rebuild this member with an empty data directory and 'coolbeans "
-                              "replace'");
+                            : "rebuild this member, as in RECOVERY.md#a-member-has-lost-its-data");
 }
 
 static bool

@@ -1,8 +1,10 @@
 #include "ctl/cmd/backup/steps.h"
 
 #include <pwd.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
+#include "common/sys/cb_advice.h"
 #include "common/sys/cb_config.h"
 #include "common/sys/cb_file.h"
 #include "ctl/local/ctl_served.h"
@@ -13,42 +15,21 @@
 /* As the systemd units have them. */
 #define NODE_USER "coolbeans"
 #define NODE_DIR "/var/lib/coolbeans/node"
-#define PROXY_STATE "/var/lib/coolbeans-proxy/proxy.state"
-
-#define COMMAND "       "
-#define UNQUOTED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:@,="
 
 struct plan {
     const struct steps *steps;
-    FILE *out;
-    int name_len;
-    const char *address;
+    struct cb_buf out;
+    struct cb_advice self;
+    struct path name;
     struct cb_span conf;
-    bool is_service; /* coolbeans-node.service uses the directory */
-    bool is_served;  /* `coolbeans serve` does */
-    bool has_bundles;
     char owner[64]; /* of the directory */
     unsigned number;
 };
 
-static void begin_step(struct plan *p)
+static void begin_step(struct plan *p, const struct cb_advice *a, const char *text)
 {
-    fprintf(p->out, "  %u. ", ++p->number);
-}
-
-/* Returns `text` as one word for the shell. */
-static struct path quote(const char *text)
-{
-    if (text[strspn(text, UNQUOTED)] == '\0') {
-        return files_path("%s", text);
-    }
-    struct cb_buf word = CB_BUF_NULL;
-    for (const char *c = text; *c != '\0'; c++) {
-        cb_buf_append(&word, *c == '\'' ? "'\\''" : c, *c == '\'' ? 4 : 1);
-    }
-    struct path quoted = files_path("'%.*s'", (int)cb_buf_len(&word), (const char *)word.base);
-    cb_buf_fini(&word);
-    return quoted;
+    cb_buf_printf(&p->out, "  %u. ", ++p->number);
+    cb_advice_append(&p->out, a, text);
 }
 
 static bool is_at(const struct stat *dir, const char *path)
@@ -57,17 +38,21 @@ static bool is_at(const struct stat *dir, const char *path)
     return stat(path, &other) == 0 && dir->st_dev == other.st_dev && dir->st_ino == other.st_ino;
 }
 
+/* No daemon runs that could report its installation, so the directory has to show it. The tarball
+ * and the packages have the same services. */
 static void inspect(struct plan *p)
 {
     struct stat ours = {0};
     struct path above = files_path("%s/../..", p->steps->dir);
     struct setting dir = settings_get(p->conf, "data-dir");
     bool is_installed = p->conf.len > 0 || files_exist(CB_CONFIG_DIR "/node.env");
-    p->is_service = stat(p->steps->dir, &ours) == 0 && is_installed &&
-                    is_at(&ours, dir.value[0] != '\0' ? dir.value : NODE_DIR);
-    p->is_served = ctl_served_exists(above.text) &&
-                   is_at(&ours, files_path("%s/" CTL_SERVED_NODE_DIR, above.text).text);
-    p->has_bundles = p->is_service && settings_get(p->conf, "tls-cert").value[0] != '\0';
+    bool is_service = stat(p->steps->dir, &ours) == 0 && is_installed &&
+                      is_at(&ours, dir.value[0] != '\0' ? dir.value : NODE_DIR);
+    bool is_served = ctl_served_exists(above.text) &&
+                     is_at(&ours, files_path("%s/" CTL_SERVED_NODE_DIR, above.text).text);
+    p->self.kind = is_served    ? CB_INSTALLATION_SERVE
+                   : is_service ? CB_INSTALLATION_PACKAGES
+                                : cb_installation_own();
     const struct passwd *user = getpwuid(ours.st_uid);
     if (user != NULL) {
         (void)snprintf(p->owner, sizeof(p->owner), "%s", user->pw_name);
@@ -78,120 +63,100 @@ static void inspect(struct plan *p)
 
 static void print_start(struct plan *p)
 {
-    const struct steps *s = p->steps;
-    struct setting name = settings_get(p->conf, "name");
-    if (!p->is_service) {
-        begin_step(p);
-        fprintf(p->out,
-                "Start the node as user %s, with its usual --listen and TLS options:\n" COMMAND
-                "coolbeans-node --name %.*s --data-dir %s --cluster %s\n",
-                p->owner, p->name_len, s->member, quote(s->dir).text, quote(s->member).text);
-        return;
+    const struct cb_advice *self = &p->self;
+    bool is_service = self->kind == CB_INSTALLATION_PACKAGES;
+    if (is_service && strcmp(settings_get(p->conf, "name").value, self->name) != 0) {
+        begin_step(p, self,
+                   "Set 'name = {name}' and 'cluster = {name}={address}' in " NODE_CONF ".\n");
     }
-    if (!cb_span_eq(cb_span_str(name.value), cb_span(s->member, (size_t)p->name_len))) {
-        begin_step(p);
-        fprintf(p->out, "Set 'name = %.*s' and 'cluster = %s' in " NODE_CONF ".\n", p->name_len,
-                s->member, s->member);
+    begin_step(p, self, "Start the node:\n");
+    if (is_service && strcmp(p->owner, NODE_USER) != 0) {
+        cb_advice_append(&p->out, self, "       sudo chown -R " NODE_USER ": {dir}\n");
     }
-    begin_step(p);
-    fputs("Start the node:\n", p->out);
-    if (strcmp(p->owner, NODE_USER) != 0) {
-        fprintf(p->out, COMMAND "sudo chown -R " NODE_USER ": %s\n", quote(s->dir).text);
+    cb_advice_append_lines(&p->out, self, "{start node}");
+    if (self->kind == CB_INSTALLATION_MANUAL) {
+        cb_buf_printf(&p->out, "     It must run as user %s, with ", p->owner);
+        cb_advice_append(&p->out, self,
+                         "--name {name} --data-dir {dir}.\n     A new node also needs --cluster "
+                         "{name}={address}, and beyond loopback --tls-cert or --insecure.\n");
     }
-    fputs(COMMAND "sudo systemctl start coolbeans-node\n", p->out);
 }
 
+/* The proxy of `serve` takes the cluster of its node. */
 static void print_proxies(struct plan *p)
 {
-    begin_step(p);
-    fprintf(p->out, "Make each proxy forget the old cluster. Its nodes must include %s.\n",
-            p->address);
-    fputs(p->is_service ? "     On each host with a proxy:\n" COMMAND
-                          "sudo systemctl stop coolbeans-proxy\n" COMMAND "sudo rm -f " PROXY_STATE
-                          "\n" COMMAND "sudo systemctl start coolbeans-proxy\n"
-                        : "     Stop the proxy, remove proxy.state from its --state-dir, and start "
-                          "it again.\n",
-          p->out);
+    struct cb_advice proxy = {.kind = p->self.kind, .address = p->self.address};
+    bool is_served = proxy.kind == CB_INSTALLATION_SERVE;
+    proxy.kind = is_served ? CB_INSTALLATION_MANUAL : proxy.kind;
+    begin_step(p, &proxy,
+               is_served ? "If there are proxies outside 'coolbeans serve', make each"
+                         : "Make each proxy");
+    cb_advice_append(&p->out, &proxy,
+                     " forget the old cluster. Its nodes must include {address}. On its host:\n");
+    cb_advice_append_lines(&p->out, &proxy, "{reset proxy}");
 }
 
-/* `member` is NAME=HOST:PORT. */
-static void print_member(struct plan *p, const char *member)
+/* The other members are assumed to be installed like this one. */
+static void print_member(struct plan *p, const char *name, const char *address)
 {
-    int len = (int)strcspn(member, "=");
-    begin_step(p);
-    fprintf(p->out, "Add %.*s. On its host, or on a new host with that address", len, member);
-    if (p->has_bundles) {
-        fprintf(p->out,
-                ", with the packages installed:\n" COMMAND
-                "sudo systemctl stop coolbeans-node\n" COMMAND
-                "sudo coolbeans install --fresh %.*s.bundle\n" COMMAND "sudo coolbeans add %s\n",
-                len, member, quote(member).text);
-    } else {
-        fprintf(
-            p->out,
-            ", stop the node and move its data directory aside.\n"
-            "     Start it with --join %s --listen %s in place of --cluster, then run:\n" COMMAND
-            "coolbeans add %s --nodes %s\n",
-            p->address, member + len + (member[len] != '\0'), quote(member).text,
-            quote(p->address).text);
-    }
+    struct cb_advice other = p->self;
+    other.name = name;
+    other.address = address;
+    other.nodes = p->self.address;
+    begin_step(p, &other,
+               name != NULL ? "Add {name}. On its host, or on a new one that is set up like it:\n"
+                            : "Add any further members. On the host of each:\n");
+    cb_advice_append_lines(&p->out, &other, "{stop node}");
+    cb_advice_append_lines(&p->out, &other, "{set aside}");
+    cb_advice_append_lines(&p->out, &other, "{start node}");
+    cb_advice_append_lines(&p->out, &other, "{add}");
 }
 
 static void print_members(struct plan *p)
 {
-    const struct steps *s = p->steps;
-    struct setting list = settings_get(p->is_service ? p->conf : CB_SPAN_NULL, "cluster");
-    if (s->former != NULL) {
-        (void)snprintf(list.value, sizeof(list.value), "%s", s->former);
+    bool is_service = p->self.kind == CB_INSTALLATION_PACKAGES;
+    struct setting list = settings_get(is_service ? p->conf : CB_SPAN_NULL, "cluster");
+    if (p->steps->former != NULL) {
+        (void)snprintf(list.value, sizeof(list.value), "%s", p->steps->former);
     }
     unsigned before = p->number;
     char *rest;
     for (char *m = strtok_r(list.value, ", ", &rest); m != NULL; m = strtok_r(NULL, ", ", &rest)) {
-        if (strncmp(m, s->member, (size_t)p->name_len + 1) != 0) {
-            print_member(p, m);
+        const char *name = strsep(&m, "=");
+        if (strcmp(name, p->self.name) != 0) {
+            print_member(p, name, m);
         }
     }
     if (p->number == before) {
-        begin_step(p);
-        fprintf(p->out,
-                "To add a member, %s on its host, then run 'coolbeans add NAME=HOST:PORT'.\n",
-                p->has_bundles ? "run 'sudo coolbeans install --fresh NAME.bundle'"
-                               : "start an empty node with --join");
+        print_member(p, NULL, NULL);
     }
-}
-
-/* The proxy of `serve` remembers no cluster, and its empty node waits to be added. */
-static void print_serve(struct plan *p)
-{
-    begin_step(p);
-    fputs("Start 'coolbeans serve' with its usual command line.\n", p->out);
-    begin_step(p);
-    fputs("For each other member, if any: stop it, move its DIR/" CTL_SERVED_NODE_DIR
-          " aside, start it,\n     and run 'coolbeans member add NAME=HOST:PORT'.\n",
-          p->out);
 }
 
 void steps_print(const struct steps *s, FILE *out)
 {
     struct cb_buf conf = CB_BUF_NULL;
-    struct plan p = {.steps = s, .out = out, .name_len = (int)strcspn(s->member, "=")};
-    p.address = s->member + p.name_len + 1;
+    char absolute[PATH_MAX];
+    int name_len = (int)strcspn(s->member, "=");
+    struct plan p = {.steps = s, .name = files_path("%.*s", name_len, s->member)};
+    p.self = (struct cb_advice){
+        .name = p.name.text,
+        .address = s->member + name_len + 1,
+        .data_dir = s->dir[0] != '/' && realpath(s->dir, absolute) != NULL ? absolute : s->dir};
     if (cb_file_read(NODE_CONF, CB_CONFIG_SIZE_MAX, &conf) == 0) {
         p.conf = cb_buf_span(&conf);
     }
     inspect(&p);
-    fprintf(out, "%s holds a new cluster of one member. Next:\n", s->dir);
-    if (p.is_served) {
-        print_serve(&p);
-    } else {
-        print_start(&p);
-        print_proxies(&p);
-        print_members(&p);
-    }
+    print_start(&p);
+    print_proxies(&p);
+    print_members(&p);
+    begin_step(&p, &p.self,
+               "Move earlier backups to another directory, because 'coolbeans backup' does not "
+               "replace those\n     of another cluster. Then take a new one.\n");
     if (s->attic != NULL) {
-        begin_step(&p);
-        fprintf(out, "When the cluster is healthy and backed up, remove the old data in %s.\n",
-                s->attic);
+        cb_buf_printf(&p.out, "The old data stays in %s.\n", s->attic);
     }
+    fprintf(out, "%s holds a new cluster of one member. Next:\n%.*s", s->dir,
+            (int)cb_buf_len(&p.out), (const char *)cb_buf_span(&p.out).ptr);
+    cb_buf_fini(&p.out);
     cb_buf_fini(&conf);
 }

@@ -6,6 +6,7 @@
 
 #include "common/base/cb_assert.h"
 #include "ctl/cli/cli_table.h"
+#include "ctl/client/ctl_repair.h"
 
 #define SIZE_TEXT_MAX 24
 
@@ -62,6 +63,15 @@ static void print_waits(const struct ctl_status *s, FILE *out)
     }
 }
 
+/* Prints and empties `fix`. */
+static void print_fix(struct cb_buf *fix, FILE *out)
+{
+    if (cb_buf_len(fix) > 0) {
+        fprintf(out, "  fix: %.*s\n", (int)cb_buf_len(fix), (const char *)cb_buf_span(fix).ptr);
+    }
+    cb_buf_fini(fix);
+}
+
 /* The others may know more than this tool could find out. */
 static void print_no_leader(const struct ctl_status *s, FILE *out)
 {
@@ -87,17 +97,25 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
         return;
     }
     if (!is_one_there && has_tls_error) {
-        fputs("\nThe state of the cluster is unknown: no TLS connection succeeded.\n", out);
+        fputs("\nThe state of the cluster is unknown: no TLS connection succeeded.\n"
+              "  fix: if this user has no valid certificate, " CTL_REPAIR_IDENTITY "\n",
+              out);
         return;
     }
-    fputs(!is_one_there
-              ? "\nNo node replies: check the addresses, and that the nodes are running.\n"
-                "With TLS you need an operator certificate: see 'coolbeans install --help'.\n"
-          : has_begun
-              ? "\nNo leader: a majority of the members (a quorum) must be up to elect one.\n"
-                "Clients wait. If the outage continues, the proxies close their connections.\n"
-              : "\nNo leader yet: a new cluster begins when all of its members are up.\n",
+    if (!is_one_there) {
+        fputs("\nNo node replies: check the addresses, and that the nodes are running.\n", out);
+        return;
+    }
+    if (!has_begun) {
+        fputs("\nNo leader yet: a new cluster begins when all of its members are up.\n", out);
+        return;
+    }
+    struct cb_buf fix = CB_BUF_NULL;
+    fputs("\nNo leader: a majority of the members (a quorum) must be up to elect one.\n"
+          "Clients wait. If the outage continues, the proxies close their connections.\n",
           out);
+    ctl_repair_quorum(s, &fix);
+    print_fix(&fix, out);
 }
 
 static void print_summary(const struct ctl_status *s, FILE *out)
@@ -122,11 +140,14 @@ static void print_summary(const struct ctl_status *s, FILE *out)
 }
 
 /* A node that is no member. */
-static void print_other(const struct ctl_member *m, FILE *out)
+static void print_other(const struct ctl_status *s, const struct ctl_member *m, FILE *out)
 {
     if (strcmp(m->role, "starting") == 0) {
-        fprintf(out, "\n%s at %s is not a member yet. To admit it, run 'coolbeans add %s=%s'.\n",
-                m->name, m->grpc, m->name, m->grpc);
+        struct cb_buf fix = CB_BUF_NULL;
+        const struct cb_advice a = ctl_repair_subject(s, m);
+        fprintf(out, "\n%s at %s is not a member yet.\n", m->name, m->grpc);
+        cb_advice_append(&fix, &a, "to admit it, {add}");
+        print_fix(&fix, out);
     } else {
         fprintf(out, "\n%s at %s is no longer a member.\n", m->name, m->grpc);
     }
@@ -141,14 +162,20 @@ static void print_troubles(const struct ctl_status *s, FILE *out)
             fprintf(out, "\n%s at %s: %s.\n", m->name[0] != '\0' ? m->name : "The node", m->grpc,
                     m->tls_error);
         } else if (m->misplaced[0] != '\0') {
-            fprintf(out, "\n%s: check that each host has its own bundle or name.\n", m->misplaced);
+            fprintf(out, "\n%s: check that each host has its own bundle or --name.\n",
+                    m->misplaced);
         } else if (m->trouble[0] != '\0') {
+            struct cb_buf fix = CB_BUF_NULL;
             fprintf(out, "\n%s is unhealthy: %s.\n", m->name, m->trouble);
+            if (s->leader[0] != '\0') {
+                (void)ctl_repair_member(s, m, &fix);
+            }
+            print_fix(&fix, out);
         } else if (s->leader[0] != '\0' && m->voter && !m->alive) {
             fprintf(out, "\n%s is unreachable from this host at %s, but the leader reaches it.\n",
                     m->name, m->grpc);
         } else if (s->led_term != 0 && m->alive && !m->is_member) {
-            print_other(m, out);
+            print_other(s, m, out);
         }
     }
     for (unsigned i = 0; i < s->n_strangers; i++) {

@@ -1,5 +1,6 @@
 /* The commands doctor, can-stop, stop-safely and upgrade-plan. */
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_repair.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/health/doctor_print.h"
 #include "ctl/cmd/health/doctor_rolling.h"
@@ -15,7 +16,7 @@ static enum cli_exit run_doctor(struct cli *cli)
     }
     struct doctor_facts facts;
     struct doctor_report report;
-    doctor_facts_gather(&facts, t);
+    doctor_facts_gather(&facts, t, cli->nodes);
     doctor_judge(&facts, &report);
     (cli->json ? doctor_print_json : doctor_print_text)(&facts, &report, stdout);
     enum cli_exit status = report.n > 0 ? statuses[report.findings[0].check->severity] : CLI_DONE;
@@ -159,12 +160,11 @@ static enum cli_exit run_plan(struct cli *cli)
     struct doctor_facts facts;
     enum cli_exit status = CLI_UNAVAILABLE;
     json_t *steps = json_array();
-    doctor_facts_gather(&facts, t);
+    doctor_facts_gather(&facts, t, cli->nodes);
     if (ctl_status_leader(&facts.status) != NULL) {
-        status =
-            doctor_plan(&facts, o->version, cli->nodes, &cli->out, steps) ? CLI_DONE : CLI_FAILED;
+        status = doctor_plan(&facts, o->version, &cli->out, steps) ? CLI_DONE : CLI_FAILED;
     } else {
-        cb_buf_append_str(&cli->error, "there is no leader; run 'coolbeans doctor' first");
+        ctl_repair_explain_no_leader(&facts.status, &cli->error);
     }
     if (cli->json) {
         cb_buf_clear(&cli->out);
@@ -178,7 +178,9 @@ static enum cli_exit run_plan(struct cli *cli)
 
 static const struct cb_option upgrade_plan_flags[] = {
     {CLI_OPTION(plan_options, version, "to", STRING, "VERSION"),
-     .help = "skip daemons that already run this version"},
+     .help =
+         "skip daemons that already run this version (default: the newest one that runs, unless "
+         "all run the same)"},
 };
 
 const struct cli_command cmd_upgrade_plan = {
@@ -187,7 +189,7 @@ const struct cli_command cmd_upgrade_plan = {
     .description =
         "Prints the order of a rolling upgrade, with one command for each host. Changes nothing.\n"
         "Exit status: 1 if the first step would have to wait, 3 without a leader.",
-    .examples = "coolbeans upgrade-plan --to 0.3.0",
+    .examples = "coolbeans upgrade-plan --to 0.4.0",
     .effect = CLI_READS,
     .needs = CLI_NODES,
     .timeout = "1s",

@@ -6,6 +6,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_clock.h"
+#include "ctl/client/ctl_repair.h"
 
 /* Generous, since it has answered a moment ago. */
 #define STATUS_TIMEOUT_NS (5 * CB_NS_PER_S)
@@ -90,10 +91,14 @@ static void ask_for_policies(struct doctor_facts *f, const struct ctl_member *le
     cb_buf_fini(&ignored);
 }
 
-void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t)
+void doctor_facts_gather(struct doctor_facts *f,
+                         const struct ctl_targets *t,
+                         const char *given_nodes)
 {
     *f = (struct doctor_facts){.now_s = cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S};
     ctl_status_ask_closely(&f->status, t->v, t->n, ctl_targets_timeout_ms(t));
+    f->status.given_nodes = given_nodes;
+    ctl_repair_find_moved(&f->status, ctl_targets_timeout_ms(t));
     for (unsigned i = 0; i < f->status.n; i++) {
         f->members[i] = member_of(&f->status.members[i]);
     }
@@ -101,6 +106,15 @@ void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t)
         ask_for_proxies(f, ctl_status_leader(&f->status));
         ask_for_policies(f, ctl_status_leader(&f->status));
     }
+}
+
+struct cb_advice
+doctor_proxy_subject(const struct doctor_facts *f, const char *host, const char *installation)
+{
+    struct cb_advice a = ctl_repair_subject(&f->status, NULL);
+    a.kind = installation[0] != '\0' ? cb_installation_parse(installation) : a.kind;
+    a.name = host[0] != '\0' ? host : "HOST";
+    return a;
 }
 
 void doctor_facts_fini(struct doctor_facts *f)

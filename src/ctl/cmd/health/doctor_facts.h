@@ -41,8 +41,15 @@ struct doctor_facts {
     bool is_forgetting;           /* that number rose while it was watched */
 };
 
-void doctor_facts_gather(struct doctor_facts *f, const struct ctl_targets *t);
+/* `given_nodes` is the value of --nodes, or NULL. */
+void doctor_facts_gather(struct doctor_facts *f,
+                         const struct ctl_targets *t,
+                         const char *given_nodes);
 void doctor_facts_fini(struct doctor_facts *f);
+
+/* Returns the subject of advice about a proxy, from the fields that it has reported. */
+struct cb_advice
+doctor_proxy_subject(const struct doctor_facts *f, const char *host, const char *installation);
 
 /* Its name, or its address while nobody has told a name. */
 static inline const char *doctor_name_of(const struct ctl_member *m)

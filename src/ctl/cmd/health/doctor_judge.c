@@ -7,6 +7,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_repair.h"
 
 /* Where the alerts of deploy/prometheus look at the same thing, they have the same bound. */
 #define LAG_MAX 10000
@@ -30,8 +31,8 @@ struct visit {
     const struct doctor_facts *facts;
     const struct ctl_member *leader; /* NULL: none serves */
     const char *subject;
-    const char *host;   /* of a proxy; NULL for other subjects */
-    const char *source; /* the beanstalkd from which that proxy migrates */
+    struct cb_advice advice;
+    bool is_proxy;
     struct doctor_report *report;
 };
 
@@ -46,8 +47,10 @@ static struct doctor_finding *make_room(struct doctor_report *r, enum doctor_sev
     return &r->findings[at];
 }
 
+/* Returns the fix, which is valid until the next finding. */
 CB_PRINTF(3, 4)
-static void found(const struct visit *v, const struct doctor_check *check, const char *seen, ...)
+static struct cb_buf *
+found(const struct visit *v, const struct doctor_check *check, const char *seen, ...)
 {
     struct doctor_finding *f = make_room(v->report, check->severity);
     *f = (struct doctor_finding){.check = check};
@@ -56,15 +59,8 @@ static void found(const struct visit *v, const struct doctor_check *check, const
     va_start(args, seen);
     (void)vsnprintf(f->seen, sizeof(f->seen), seen, args); /* the longest one fits */
     va_end(args);
-    for (const char *c = check->fix; *c != '\0'; c++) {
-        if (*c == '@') {
-            cb_buf_append_str(&f->fix, v->host != NULL ? v->host : v->subject);
-        } else if (*c == '$') {
-            cb_buf_append_str(&f->fix, v->source);
-        } else {
-            cb_buf_append(&f->fix, c, 1);
-        }
-    }
+    cb_advice_append(&f->fix, &v->advice, check->fix != NULL ? check->fix : "");
+    return &f->fix;
 }
 
 /* ---- members and proxies alike ---- */
@@ -111,7 +107,7 @@ static void judge_version(const struct visit *v, const char *version)
 
 static void judge_pending(const struct visit *v, const struct cb_pending *p)
 {
-    bool is_proxy = v->host != NULL;
+    bool is_proxy = v->is_proxy;
     const struct doctor_check *restart =
         is_proxy ? &check_proxy_restart_pending : &check_restart_pending;
     if (p->config_error[0] != '\0') {
@@ -155,7 +151,9 @@ static void judge_quorum(const struct visit *v)
         return;
     }
     if (v->leader == NULL) {
-        found(v, &check_no_leader, "there is no leader; %u of %u nodes are reachable", alive, s->n);
+        ctl_repair_quorum(s,
+                          found(v, &check_no_leader,
+                                "there is no leader; %u of %u nodes are reachable", alive, s->n));
         return;
     }
     if (voters < 3) {
@@ -203,6 +201,16 @@ static void judge_policies(const struct visit *v)
 
 /* ---- members ---- */
 
+/* Replaces the general fix if the member's state calls for a particular one. */
+static void refine(const struct visit *v, const struct ctl_member *m, struct cb_buf *fix)
+{
+    struct cb_buf repair = CB_BUF_NULL;
+    if (ctl_repair_member(&v->facts->status, m, &repair)) {
+        cb_buf_fini(fix);
+        *fix = repair;
+    }
+}
+
 /* At most one finding: each of these would explain those after it. */
 static void judge_standing(const struct visit *v, const struct ctl_member *m)
 {
@@ -215,9 +223,9 @@ static void judge_standing(const struct visit *v, const struct ctl_member *m)
         found(v, &check_unreachable, "the leader can reach this member at %s, but this host cannot",
               m->grpc);
     } else if (!m->alive) {
-        found(v, &check_down, "the member is unreachable at %s", m->grpc);
+        refine(v, m, found(v, &check_down, "the member is unreachable at %s", m->grpc));
     } else if (trouble[0] != '\0') {
-        found(v, &check_does_not_count, "%s", trouble);
+        refine(v, m, found(v, &check_does_not_count, "%s", trouble));
     } else if (v->leader != NULL && v->leader->applied > m->applied + LAG_MAX) {
         found(v, &check_lag, "the member is %" PRIu64 " log entries behind the leader",
               v->leader->applied - m->applied);
@@ -340,17 +348,12 @@ static void judge_job_size(const struct visit *v, const struct wire_proxy *p)
     }
 }
 
-static const char *host_or_unknown(const char *host)
-{
-    return host[0] != '\0' ? host : "its host";
-}
-
 static void judge_locked_out(const struct visit *v, const struct wire_watch *w)
 {
     char label[DOCTOR_LABEL_MAX];
     struct visit of_proxy = *v;
     of_proxy.subject = doctor_label(w->host, w->address, label);
-    of_proxy.host = host_or_unknown(w->host);
+    of_proxy.advice = doctor_proxy_subject(v->facts, w->host, w->installation);
     found(&of_proxy, &check_proxy_locked_out,
           "this proxy belongs to cluster %016" PRIx64 ", but these nodes are cluster %016" PRIx64,
           w->cluster, v->facts->status.cluster);
@@ -389,6 +392,7 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
     const struct ctl_status *s = &f->status;
     struct visit v = {
         .facts = f, .leader = ctl_status_leader(s), .subject = "cluster", .report = out};
+    v.advice = ctl_repair_subject(s, NULL);
     *out = (struct doctor_report){.n = 0};
     judge_quorum(&v);
     if (v.leader != NULL) {
@@ -396,17 +400,21 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
     }
     for (unsigned i = 0; i < s->n; i++) {
         v.subject = doctor_name_of(&s->members[i]);
+        v.advice = ctl_repair_subject(s, &s->members[i]);
+        v.advice.name = v.subject;
         judge_member(&v, &s->members[i], &f->members[i]);
     }
     for (unsigned i = 0; i < s->n_strangers; i++) {
         v.subject = s->strangers[i].grpc;
+        v.advice = ctl_repair_subject(s, &s->strangers[i]);
         found(&v, &check_other_cluster, "the node there belongs to another cluster");
     }
     for (uint32_t i = 0; i < f->n_proxies; i++) {
         char label[DOCTOR_LABEL_MAX];
         v.subject = doctor_label_of(&f->proxies[i], label);
-        v.host = host_or_unknown(f->proxies[i].host);
-        v.source = f->proxies[i].migrate_from;
+        v.is_proxy = true;
+        v.advice = doctor_proxy_subject(f, f->proxies[i].host, f->proxies[i].installation);
+        v.advice.address = f->proxies[i].migrate_from;
         judge_proxy(&v, &f->proxies[i]);
     }
     for (uint32_t i = 0; i < f->n_locked_out; i++) {

@@ -20,7 +20,7 @@ struct doctor_check {
     enum doctor_severity severity;
     const char *see; /* a page and section of the manual */
     const char *why;
-    const char *fix; /* @ is the member's name or the proxy's host; $ is its migrate-from */
+    const char *fix; /* with the actions of cb_advice.def; NULL: ctl_repair.h has it */
 };
 
 struct doctor_finding {

@@ -63,7 +63,7 @@ void doctor_print_text(const struct doctor_facts *f, const struct doctor_report 
         print_proxy(out, &f->proxies[i]);
     }
     if (f->n_proxies == 0 && ctl_status_leader(&f->status) == NULL) {
-        fputs("the proxies cannot be listed without a leader\n", out);
+        fputs("the proxies cannot be listed, because no leader was reached\n", out);
     } else if (f->n_proxies == 0) {
         fputs("no proxy was found; clients cannot connect until a coolbeans-proxy runs\n", out);
     }

@@ -24,12 +24,11 @@ enum doctor_stop {
 /* Appends the reason, for a yes too. */
 enum doctor_stop doctor_can_stop(const struct ctl_status *s, const char *name, struct cb_buf *why);
 
-/* Appends the steps of an upgrade, leaving out who runs `version` already. `nodes` is the --nodes
- * of its commands. Either may be NULL. A leader serves. False: the first step must wait.
- * The array `steps` receives the same order as JSON. */
+/* Appends the steps of an upgrade for the daemons that do not run `version`. If that is NULL, it is
+ * the newest one that runs, unless all run the same. Needs a leader. Returns false if the first
+ * step must wait. The array `steps` receives the same order as JSON. */
 bool doctor_plan(const struct doctor_facts *f,
                  const char *version,
-                 const char *nodes,
                  struct cb_buf *out,
                  json_t *steps);
 

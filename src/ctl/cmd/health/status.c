@@ -1,4 +1,5 @@
 /* coolbeans status. */
+#include "ctl/client/ctl_repair.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/health/ctl_status_table.h"
 
@@ -16,11 +17,13 @@ static enum cli_exit run(struct cli *cli)
     }
     struct ctl_status s;
     ctl_status_ask_closely(&s, t->v, t->n, ctl_targets_timeout_ms(t));
+    s.given_nodes = cli->nodes;
     if (cli->json) {
         ctl_status_print_json(&s, stdout);
     } else if (o->counters) {
         ctl_status_print_counters(&s, stdout);
     } else {
+        ctl_repair_find_moved(&s, ctl_targets_timeout_ms(t));
         ctl_status_print_table(&s, stdout);
     }
     if (ctl_status_leader(&s) == NULL) {

@@ -6,6 +6,7 @@
 #include "common/sys/cb_addr.h"
 #include "common/wire/wire_exchange.h"
 #include "ctl/client/ctl_change.h"
+#include "ctl/client/ctl_repair.h"
 
 #define PATIENCE_NS (3 * CB_NS_PER_S)
 #define PAUSE_MS 200
@@ -59,7 +60,7 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
         cb_buf_printf(
             error,
             "no node replies at %s (%s), so nothing was changed: check the address, or start %s "
-            "there first, with 'coolbeans install BUNDLE' or 'coolbeans-node --join'",
+            "there first",
             q->grpc, rpc_code_name(code), q->name);
     } else if (strcmp(r.name, q->name) != 0) {
         cb_buf_printf(error, "the node at %s is %s, not %s, so nothing was changed", q->grpc,
@@ -67,11 +68,14 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
     } else if (is_member(s, q, r.id)) {
         return CTL_LOOK_IS_MEMBER;
     } else if (r.state != WIRE_IDENTIFY_JOINING || !is_of_cluster(s, r.cluster)) {
-        cb_buf_printf(error,
-                      "%s at %s is not waiting to join this cluster, so nothing was changed: it "
-                      "needs an empty data directory ('coolbeans install --fresh BUNDLE') and the "
-                      "address of a member (--join)",
-                      q->name, q->grpc);
+        struct cb_advice node = ctl_repair_subject(s, NULL);
+        node.name = q->name;
+        node.address = q->grpc;
+        cb_advice_append(error, &node,
+                         "{name} at {address} is not waiting to join this cluster, so nothing was "
+                         "changed. It must start empty, with a running member in its --cluster or "
+                         "--join. If it has data, which may hold jobs that exist nowhere else, "
+                         "{start empty}");
     } else {
         return CTL_LOOK_WAITS;
     }

@@ -82,7 +82,8 @@ static bool check_options(struct serve *s, struct cb_addr *listen, char own[stat
     s->name = o->name != NULL ? o->name : DEFAULT_NAME;
     size_t len = strlen(s->name);
     if (r != CB_ADDR_OK) {
-        cb_buf_printf(s->error, "-l: \"%s\" is not an address, a host name or unix:PATH", host);
+        cb_buf_printf(s->error, "-l: \"%s\" is not an address, a host name or unix:/ABSOLUTE/PATH",
+                      host);
     } else if (o->data_dir != NULL && o->data_dir[0] == '\0') {
         cb_buf_append_str(s->error, "-b: the path is empty");
     } else if (o->log_level != NULL && !cb_log_level_parse(o->log_level, &level)) {

@@ -16,6 +16,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_stderr.h"
+#include "common/sys/cb_advice.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "ctl/cli/cli.h"
@@ -159,6 +160,7 @@ static bool pass_listeners(struct cb_listen l)
 static _Noreturn void become_daemon(const struct supervisor *s, const struct supervisor_child *c)
 {
     if (setenv("NOTIFY_SOCKET", s->notify_socket, 1) == 0 &&
+        setenv(CB_INSTALLATION_VARIABLE, cb_installation_name(CB_INSTALLATION_SERVE), 1) == 0 &&
         setenv("CONFIGURATION_DIRECTORY", s->config_dir, 1) == 0 && unsetenv("FDSTORE") == 0 &&
         unsetenv("LISTEN_FDNAMES") == 0 && unsetenv("STATE_DIRECTORY") == 0 &&
         (c != &s->proxy || pass_listeners(s->listeners))) {

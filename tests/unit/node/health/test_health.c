@@ -70,7 +70,7 @@ static void each_failure_has_its_verdict(void **state)
     EXPECT(b->progress.silent_ms = 1500, "Raft", false);
     EXPECT((b->progress.silent_ms = 1500, b->space.wanted = 1), "full", false);
     EXPECT((b->progress.silent_ms = 1500, miss(1, HEALTH_REPLY_NONE, "")), "down", false);
-    EXPECT((b->progress.silent_ms = 1500, miss(1, HEALTH_REPLY_OTHER, NULL)), "replace", false);
+    EXPECT((b->progress.silent_ms = 1500, miss(1, HEALTH_REPLY_OTHER, NULL)), "lost", false);
     EXPECT(b->progress.late_ms = 3000, "behind", false);
     EXPECT((b->progress.late_ms = 3000, b->space.wanted = 1), "full", false);
     EXPECT((b->progress.late_ms = 3000, b->progress.is_fetching = true), "fetching", false);

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "ctl/client/ctl_repair.h"
 #include "ctl/cmd/health/doctor_config.h"
 #include "ctl/cmd/health/doctor_judge.h"
 #include "ctl/cmd/health/doctor_rolling.h"
@@ -31,6 +32,7 @@ static void healthy(unsigned n)
         facts.status.members[i] = (struct ctl_member){
             .name = {'n', (char)('1' + i)},
             .id = i + 1,
+            .replied_id = i + 1,
             .alive = true,
             .serving = i == 0,
             .is_member = true,
@@ -67,7 +69,7 @@ static void expect(const char *findings)
     for (size_t i = 0; i < r.n; i++) {
         cb_buf_printf(&all, "%s%s %s", i > 0 ? ", " : "", r.findings[i].subject,
                       r.findings[i].check->name);
-        assert_null(strchr(text_of(&r.findings[i].fix), '@'));
+        assert_null(strchr(text_of(&r.findings[i].fix), '{'));
     }
     assert_string_equal(text_of(&all), findings);
     cb_buf_fini(&all);
@@ -244,12 +246,91 @@ static void a_fix_names_the_host_of_a_proxy(void **state)
     (void)state;
     healthy(3);
     proxy = (struct wire_proxy){.address = "p:1", .host = "web"};
-    expect_fix("on web: systemctl status");
+    expect_fix("on web, run 'sudo journalctl");
     strcpy(proxy.migrate_from, "old:11300");
-    expect_fix("on its host: coolbeans migrate finish old:11300;");
+    expect_fix("coolbeans migrate finish old:11300'");
     facts.locked_out = &(struct wire_watch){.host = "web", .cluster = 7};
     facts.n_locked_out = 1;
-    expect_fix("on web: rm ");
+    expect_fix("proxy.state");
+}
+
+static void a_fix_follows_the_installation(void **state)
+{
+    (void)state;
+    healthy(3);
+    n1->installation = CB_INSTALLATION_SERVE;
+    n2->installation = CB_INSTALLATION_KUBERNETES;
+    strcpy(n2->trouble, "it is behind");
+    expect_fix("kubectl logs n2");
+    n1->installation = CB_INSTALLATION_SERVE; /* n3 is down, and cannot report its own */
+    take_down(n3);
+    expect_fix("start 'coolbeans serve'");
+    n1->installation = CB_INSTALLATION_SERVE;
+    proxy =
+        (struct wire_proxy){.is_attached = true, .is_draining = true, .installation = "tarball"};
+    expect_fix("systemctl stop coolbeans-proxy");
+}
+
+static void every_fix_can_be_filled_in(void **state)
+{
+    (void)state;
+    static const char *const fixes[] = {
+#define X(name, severity, section, why, fix) fix,
+#include "ctl/cmd/health/doctor_check.def"
+#undef X
+    };
+    for (size_t i = 0; i < sizeof(fixes) / sizeof(fixes[0]); i++) {
+        struct cb_buf fix = CB_BUF_NULL;
+        const struct cb_advice a = {.kind = CB_INSTALLATION_SERVE};
+        cb_advice_append(&fix, &a, fixes[i] != NULL ? fixes[i] : "");
+        const char *text = text_of(&fix);
+        assert_true(strstr(text, "systemctl") == NULL && strstr(text, ".conf") == NULL);
+        cb_buf_fini(&fix);
+    }
+}
+
+static void only_an_empty_node_is_advised_to_replace_a_member(void **state)
+{
+    (void)state;
+    healthy(3);
+    *n2 = (struct ctl_member){.name = "n2",
+                              .grpc = "b:1",
+                              .role = "starting",
+                              .trouble = "silent",
+                              .id = 2,
+                              .replied_id = 9,
+                              .alive = true,
+                              .is_member = true,
+                              .voter = true,
+                              .level_max = 2,
+                              .reserve = 100};
+    facts.status.given_nodes = "a:1";
+    expect_fix("coolbeans replace n2 n2=b:1 --nodes a:1'");
+    struct cb_buf fix = CB_BUF_NULL;
+    take_down(n2);
+    facts.status.strangers[facts.status.n_strangers++] = *n2;
+    assert_true(ctl_repair_member(&facts.status, n2, &fix));
+    assert_null(strstr(text_of(&fix), "replace"));
+    cb_buf_fini(&fix);
+}
+
+static void recovery_is_advised_for_the_latest_log_and_only_without_a_majority(void **state)
+{
+    (void)state;
+    for (unsigned down = 2; down <= 3; down++) {
+        struct cb_buf fix = CB_BUF_NULL;
+        healthy(5);
+        n1->serving = false;
+        n2->counters[n2->n_counters++] = (struct ctl_counter){"log_last_index", 7};
+        for (unsigned i = 0; i < down; i++) {
+            take_down(&facts.status.members[4 - i]);
+        }
+        ctl_repair_quorum(&facts.status, &fix);
+        const char *text = text_of(&fix);
+        assert_non_null(strstr(text, "on n2"));
+        assert_int_equal(strstr(text, "coolbeans recover") != NULL, down == 3);
+        cb_buf_fini(&fix);
+    }
 }
 
 static void a_leader_that_rejects_the_handshake_is_not_missing(void **state)
@@ -333,7 +414,7 @@ static void expect_plan(const char *version, bool can_begin, const char *part)
 {
     struct cb_buf plan = CB_BUF_NULL;
     json_t *steps = json_array();
-    assert_int_equal(doctor_plan(&facts, version, NULL, &plan, steps), can_begin);
+    assert_int_equal(doctor_plan(&facts, version, &plan, steps), can_begin);
     assert_true(version != NULL || json_array_size(steps) == facts.status.n + facts.n_proxies);
     json_decref(steps);
     assert_non_null(strstr(text_of(&plan), part));
@@ -351,7 +432,25 @@ static void an_upgrade_begins_with_the_weakest_and_ends_with_the_leader(void **s
     strcpy(n3->version, "2");
     expect_plan("2", false, "1. On the host of n2");
     healthy(1);
-    expect_plan(NULL, true, "--restart --force");
+    expect_plan("2", true, "--restart --force");
+    n1->installation = CB_INSTALLATION_KUBERNETES;
+    expect_plan("2", true, "helm upgrade");
+}
+
+static void a_begun_upgrade_lists_only_the_remaining_hosts(void **state)
+{
+    (void)state;
+    struct cb_buf plan = CB_BUF_NULL;
+    json_t *steps = json_array();
+    healthy(3);
+    strcpy(n2->version, "10");
+    strcpy(n3->version, "9");
+    strcpy(proxy.version, "10");
+    assert_true(doctor_plan(&facts, NULL, &plan, steps));
+    assert_int_equal(json_array_size(steps), 2);
+    assert_null(strstr(text_of(&plan), "n2"));
+    json_decref(steps);
+    cb_buf_fini(&plan);
 }
 
 int main(void)
@@ -365,6 +464,11 @@ int main(void)
         cmocka_unit_test(faults_of_proxies),
         cmocka_unit_test(settings_that_are_unsafe_unequal_or_pending),
         cmocka_unit_test(a_fix_names_the_host_of_a_proxy),
+        cmocka_unit_test(a_fix_follows_the_installation),
+        cmocka_unit_test(every_fix_can_be_filled_in),
+        cmocka_unit_test(only_an_empty_node_is_advised_to_replace_a_member),
+        cmocka_unit_test(recovery_is_advised_for_the_latest_log_and_only_without_a_majority),
+        cmocka_unit_test(a_begun_upgrade_lists_only_the_remaining_hosts),
         cmocka_unit_test(a_leader_that_rejects_the_handshake_is_not_missing),
         cmocka_unit_test(node_env_is_read_as_systemd_reads_it),
         cmocka_unit_test(a_stop_leaves_a_majority_of_all_members),

@@ -1,0 +1,170 @@
+#include "ctl/client/ctl_repair.h"
+
+#include <string.h>
+
+#include "common/sys/cb_addr.h"
+
+struct cb_advice ctl_repair_subject(const struct ctl_status *s, const struct ctl_member *m)
+{
+    struct cb_advice a = {.nodes = s->given_nodes};
+    if (m != NULL) {
+        a = (struct cb_advice){m->installation, m->name,        m->grpc,
+                               m->data_dir,     s->given_nodes, false};
+    }
+    for (unsigned i = 0; i < s->n && a.kind == CB_INSTALLATION_UNKNOWN; i++) {
+        a.kind = s->members[i].installation;
+    }
+    return a;
+}
+
+/* ---- members that have moved ---- */
+
+static bool is_loopback(const char *address)
+{
+    struct cb_addr a;
+    return cb_addr_parse(&a, address) == CB_ADDR_OK &&
+           (cb_addr_is_loopback(&a) || strcmp(a.host, "localhost") == 0);
+}
+
+/* The tool may know a member by another address than the members do. That is a move only if the
+ * member is missed, and no longer replies at the address that they have. */
+static bool has_moved(const struct ctl_status *s, const struct ctl_member *m, unsigned timeout_ms)
+{
+    bool is_missed = ctl_status_leader(s) == NULL || m->trouble[0] != '\0';
+    if (!m->alive || !m->is_member || !is_missed || m->replied_id != m->id ||
+        strcmp(m->dialed, m->grpc) == 0 || (is_loopback(m->dialed) && !is_loopback(m->grpc))) {
+        return false;
+    }
+    struct wire_status there = {0};
+    bool is_there =
+        ctl_status_fetch(m->grpc, timeout_ms * CB_NS_PER_MS, &there) && there.id == m->id;
+    wire_status_fini(&there);
+    return !is_there;
+}
+
+void ctl_repair_find_moved(struct ctl_status *s, unsigned timeout_ms)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        s->members[i].has_moved = has_moved(s, &s->members[i], timeout_ms);
+    }
+}
+
+bool ctl_repair_moved(const struct ctl_status *s, struct cb_buf *out)
+{
+    struct cb_advice a = ctl_repair_subject(s, NULL);
+    unsigned n = 0;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (!m->has_moved) {
+            continue;
+        }
+        a.name = m->name;
+        a.address = m->dialed;
+        if (n++ == 0) {
+            cb_advice_append(out, &a, "if the hosts have new addresses, run '{tool} move");
+        }
+        cb_advice_append(out, &a, " {name}={address}");
+    }
+    cb_advice_append(out, &a, n > 0 ? "{nodes}'" : "");
+    return n > 0;
+}
+
+/* ---- members without this cluster's data ---- */
+
+static bool is_empty(const struct ctl_member *m)
+{
+    return m->alive && m->is_member && m->replied_id != m->id && m->misplaced[0] == '\0' &&
+           strcmp(m->role, "starting") == 0;
+}
+
+static const struct ctl_member *stranger_at(const struct ctl_status *s, const struct ctl_member *m)
+{
+    for (unsigned i = 0; i < s->n_strangers; i++) {
+        if (m->is_member && strcmp(s->strangers[i].grpc, m->grpc) == 0) {
+            return &s->strangers[i];
+        }
+    }
+    return NULL;
+}
+
+bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, struct cb_buf *out)
+{
+    const struct cb_advice a = ctl_repair_subject(s, m);
+    if (stranger_at(s, m) != NULL) {
+        cb_advice_append(out, &a,
+                         "the node at {address} has the data of another cluster, which may hold "
+                         "jobs that exist nowhere else. Compare the two with 'coolbeans tubes "
+                         "--nodes {address}', and follow RECOVERY.md#two-clusters");
+        return true;
+    }
+    if (is_empty(m) && ctl_status_leader(s) != NULL) {
+        cb_advice_append(out, &a, "to admit the empty node in its place, {replace}");
+        return true;
+    }
+    return m->has_moved && ctl_repair_moved(s, out);
+}
+
+/* ---- no leader ---- */
+
+/* Raft's election rule: the later term wins, and within a term the higher index. */
+static bool has_later_log(const struct ctl_member *a, const struct ctl_member *b)
+{
+    uint64_t a_term = ctl_status_value(a, "log_last_term");
+    uint64_t b_term = ctl_status_value(b, "log_last_term");
+    return a_term != b_term
+               ? a_term > b_term
+               : ctl_status_value(a, "log_last_index") > ctl_status_value(b, "log_last_index");
+}
+
+void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out)
+{
+    if (ctl_repair_moved(s, out)) {
+        return;
+    }
+    const struct ctl_member *best = NULL;
+    unsigned members = 0;
+    unsigned running = 0;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        members += m->is_member;
+        if (m->is_member && m->alive && strcmp(m->role, "starting") != 0) {
+            running++;
+            best = best == NULL || has_later_log(m, best) ? m : best;
+        }
+    }
+    const struct cb_advice a = ctl_repair_subject(s, best);
+    cb_advice_append(out, &a,
+                     best == NULL ? "start the members that are down; a new cluster needs all"
+                     : running > members / 2
+                         ? "let the members reach each other on both ports; for the cause, on "
+                           "{name}, {read node log}"
+                         : "start the members that are down. If a majority has lost its data "
+                           "permanently, on {name}, {recover}");
+}
+
+void ctl_repair_explain_no_leader(const struct ctl_status *s, struct cb_buf *out)
+{
+    const struct ctl_member *witness;
+    const struct ctl_member *hidden = ctl_status_hidden_leader(s, &witness);
+    const struct ctl_member *rejected = NULL;
+    bool has_reply = false;
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        has_reply = has_reply || m->alive;
+        rejected = rejected == NULL && m->tls_error[0] != '\0' ? m : rejected;
+    }
+    if (rejected != NULL && (!has_reply || (hidden != NULL && hidden->tls_error[0] != '\0'))) {
+        rejected = has_reply ? hidden : rejected;
+        cb_buf_printf(out,
+                      "cannot query the node at %s: %s. If this user has no valid "
+                      "certificate, " CTL_REPAIR_IDENTITY,
+                      rejected->grpc, rejected->tls_error);
+    } else if (!has_reply) {
+        cb_buf_append_str(out,
+                          "no node replies; check the addresses, and that the nodes are running");
+    } else if (hidden != NULL) {
+        cb_buf_printf(out,
+                      "no leader replies to this host: %s follows %s at %s; see 'coolbeans doctor'",
+                      witness->name, hidden->name, hidden->grpc);
+    } else {
+        cb_buf_append_str(out,
+                          "there is no leader; the cluster needs a quorum, see 'coolbeans doctor'");
+    }
+}
