@@ -374,14 +374,17 @@ def exported_jobs_do_not_come_back_twice(options):
             shutil.rmtree(rig.dir / "old")
             (rig.dir / binlog).rename(rig.dir / "old")
             old = rig.beanstalkd("old", address=rig.old)
-            old.delete(ids[0])
+            for job in ids[:1] if binlog == "before any migration" else ids:  # then only the record shows the export
+                old.delete(job)
+            if binlog == "after a migration":
+                put_many(old, "mail", 2)
             rig.tool.refuses("coolbeans clear", "migrate", "start", rig.old)
             rig.tool("migrate", "finish", rig.old, "--quiet", "0s", code=1)
             equal((count(old), count(plain)), (2, 3), f"jobs after the refusals {binlog}")
             rig.tool("clear", "mail", "--yes", "--proxy", rig.proxies["p2"])
             rig.tool("migrate", "start", rig.old)
             plain.put(b"new")
-            rig.tool("migrate", "start", rig.old, *["--add"] * (binlog == "after a migration"))
+            rig.tool("migrate", "start", rig.old)
             if binlog == "before any migration":
                 far, = put_many(old, "mail", 1)  # its id is out of reach for the check of `expire`
                 rig.tool.refuses("up to 1 job", "migrate", "finish", rig.old, "--quiet", "0s")
@@ -389,6 +392,17 @@ def exported_jobs_do_not_come_back_twice(options):
             finish(rig)
             equal((count(old), count(plain)), (0, 3), f"jobs {binlog}")
             rig.tool("clear", "mail", "--yes", "--proxy", rig.proxies["p2"])
+
+
+def two_beanstalkds_merge_into_one_cluster(options):
+    with Cluster(options, "merge", nodes=1) as c:
+        for name in "first", "second":
+            with c.beanstalkd(name) as old:
+                old.put(name.encode())
+                c.tool("migrate", "start", old.address, c.via_nodes)
+                c.tool("migrate", "finish", old.address, "--quiet", "0s", c.via_nodes)
+            c.tool("export", f"{name}.export", c.via_nodes)  # unrelated to the next beanstalkd
+        equal(count(c.client()), 2, "jobs")
 
 
 class Worker(Background):
@@ -451,5 +465,6 @@ if __name__ == "__main__":
                   another_beanstalkd_with_the_same_port_is_refused,
                   a_draining_beanstalkd_can_be_emptied, ctrl_c_loses_no_new_id,
                   overdue_jobs_need_a_confirmation, exported_jobs_do_not_come_back_twice,
+                  two_beanstalkds_merge_into_one_cluster,
                   beanstalkd_is_needed_while_it_is_used, kills_and_parallel_runs_lose_and_double_nothing,
                   *([speed] if "speed" in chosen.tests else [])], chosen)

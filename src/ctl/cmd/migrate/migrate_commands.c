@@ -61,17 +61,11 @@ static void print_start(struct cli *cli, const struct migration *m)
                   m->address, m->address);
 }
 
-/* A repeated start finds the jobs that clients have put since the first. But if beanstalkd's ids
- * have passed the reserved ones, the record is that of an earlier migration: `export` skips ids. */
 static bool check_start(struct migration *m, const struct start_options *o)
 {
     bool is_found;
-    if (!ctl_load_find(m->leader, m->server.id, &is_found, &m->record) ||
-        (is_found && !migration_find_highest_id(m))) {
-        return false;
-    }
-    bool is_repeated = is_found && m->highest_id < m->record.ids_below;
-    return o->add || is_repeated || precheck_empty(m);
+    return o->add ||
+           (ctl_load_find(m->leader, m->server.id, &is_found, &m->record) && precheck_copies(m));
 }
 
 static enum cli_exit run_start(struct cli *cli)
@@ -98,7 +92,7 @@ static const struct cb_option start_flags[] = {
     {CLI_OPTION(start_options, ids_below, "ids-below", NUMBER, "N"),
      .help = "reserve the ids below N (default: up to 100 million above beanstalkd's highest id)"},
     {CLI_OPTION(start_options, add, "add", FLAG, NULL),
-     .help = "start even if the cluster has jobs that may have been exported to this beanstalkd"},
+     .help = "start even if the cluster has jobs that were exported to this beanstalkd"},
 };
 
 const struct cli_command cmd_migrate_start = {

@@ -64,21 +64,34 @@ static bool peek(struct beanstalk *old, const char *state, uint64_t *id)
 
 /* ---- jobs that would run twice ---- */
 
-bool precheck_empty(struct migration *m)
+/* `export` makes beanstalkd continue far above the cluster's ids. The record is found only while
+ * the cluster has issued no further id, so all of its jobs were exported. */
+static bool check_export_record(struct migration *m)
 {
-    const struct wire_status *status = ctl_leader_status(m->leader);
-    if (status == NULL) {
-        return archive_fail(&m->cli->error, "the leader does not reply; run the command again");
+    struct ctl_queue queue = {
+        .leader = m->leader, .cluster = ctl_leader_cluster(m->leader), .error = &m->cli->error};
+    struct ctl_tubes tubes = {0};
+    struct ctl_source record;
+    uint64_t jobs = 0;
+    bool is_found = false;
+    bool ok = ctl_queue_tubes(&queue, NULL, &tubes);
+    uint64_t next_id = tubes.next_id;
+    for (size_t i = 0; i < tubes.n; i++) {
+        const struct wire_tube_row *t = &tubes.rows[i];
+        jobs += t->ready + t->delayed + t->reserved + t->buried;
     }
-    for (uint32_t i = 0; m->server.has_binlog && i < status->n_counters; i++) {
-        const struct wire_status_counter *c = &status->counters[i];
-        if (cb_span_eq(c->name, cb_span_str("jobs")) && c->value > 0) {
-            return archive_fail(&m->cli->error,
-                                "the cluster has %" PRIu64 " job%s already. " AFTER_AN_EXPORT,
-                                c->value, ctl_text_plural(c->value));
-        }
+    ctl_tubes_fini(&tubes);
+    ok = ok && (jobs == 0 ||
+                ctl_load_find(m->leader, ctl_load_export_source(next_id), &is_found, &record));
+    if (!ok || !is_found) {
+        return ok;
     }
-    return true;
+    return migration_find_highest_id(m) &&
+           (m->highest_id + 1 < archive_skip_ids(next_id, ARCHIVE_ID_GAP) ||
+            archive_fail(&m->cli->error,
+                         "the cluster still has %" PRIu64
+                         " job%s that it has exported. " AFTER_AN_EXPORT,
+                         jobs, ctl_text_plural(jobs)));
 }
 
 struct copies {
@@ -141,7 +154,7 @@ bool precheck_copies(struct migration *m)
     bool ok = visit_tubes(m, look_up_first_jobs, c);
     batch_fini(&c->batch);
     cb_free(c);
-    return ok;
+    return ok && (!m->server.has_binlog || check_export_record(m));
 }
 
 /* ---- jobs that would expire ---- */

@@ -9,9 +9,8 @@
 
 #include "ctl/cmd/migrate/migration.h"
 
-/* Fails if the cluster has jobs and beanstalkd has a binlog, which may have come from `export`. */
-CB_MUST_USE bool precheck_empty(struct migration *m);
-/* Fails if the first job of a tube on beanstalkd is also in the cluster, as after `export`. */
+/* Fails if the first job of a tube on beanstalkd is also in the cluster, or if the cluster has
+ * recorded an export of its jobs that fits beanstalkd's ids. */
 CB_MUST_USE bool precheck_copies(struct migration *m);
 /* Prompts if the cluster's `expire` would remove jobs of beanstalkd as soon as they are moved. */
 CB_MUST_USE bool precheck_expiry(struct migration *m);
