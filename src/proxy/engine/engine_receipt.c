@@ -88,6 +88,9 @@ void engine_receipt_adapt(const struct engine *e, struct cb_command *command)
         command->position = 0;
     } else if (command->op == CB_OP_CONN_DOUBT && !e->has_receipts) {
         *command = (struct cb_command){.op = CB_OP_CONN_OPEN, .conn = command->conn}; /* a no-op */
+    } else if ((command->op == CB_OP_CONN_ABORT || command->op == CB_OP_CONN_DROP) &&
+               !e->has_notes) {
+        *command = (struct cb_command){.op = CB_OP_CONN_CLOSE, .conn = command->conn};
     } else if (command->op == CB_OP_PUT_RECEIVED && !e->has_receipts) {
         *command =
             (struct cb_command){.op = CB_OP_CONN_CLOSE, .conn = command->conn}; /* the same */

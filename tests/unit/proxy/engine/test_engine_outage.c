@@ -121,6 +121,29 @@ static void a_pending_reserve_is_reported_from_feature_level_3_on(void **state)
     assert_int_equal(aborts_of_a_waiting_worker(3), 1);
 }
 
+static void leave_before_the_first_session(uint32_t level, const char *sent, const char *unsent)
+{
+    struct rig r;
+    rig_init(&r);
+    rig_flush(&r);
+    rig_connect(&r, 0);
+    rig_write(&r, 0, "reserve\r\n");
+    rig_gone(&r, 0);
+    rig_attached(&r, 9, 0, 0);
+    r.reply.has_levels = true;
+    r.reply.levels.cluster = level;
+    rig_deliver(&r, 1, 0);
+    rig_sends(&r, sent, unsent);
+    rig_fini(&r);
+}
+
+static void also_if_the_proxy_started_during_the_outage(void **state)
+{
+    (void)state;
+    leave_before_the_first_session(2, "CLOSE", "ABORT");
+    leave_before_the_first_session(3, "ABORT", "CLOSE");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +152,7 @@ int main(void)
         cmocka_unit_test(a_put_behind_a_use_stays_for_a_later_delete),
         cmocka_unit_test(a_put_is_dropped_before_a_quit_and_behind_a_use),
         cmocka_unit_test(a_pending_reserve_is_reported_from_feature_level_3_on),
+        cmocka_unit_test(also_if_the_proxy_started_during_the_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
