@@ -111,11 +111,14 @@ static bool may_be_remembered(const struct sim *s,
                               const struct seen_put *p,
                               enum cb_policy_key window)
 {
+    const struct seen_job *last = NULL; /* a kick lets a failed job run again */
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
-        if (j->id == p->id && (j->how == SEEN_FAILED || j->how == SEEN_CLEARED) &&
-            j->at_ns < p->first_ns) {
-            return false;
+        if (j->id == p->id && j->at_ns < p->first_ns && (last == NULL || j->at_ns > last->at_ns)) {
+            last = j;
         }
+    }
+    if (last != NULL && (last->how == SEEN_FAILED || last->how == SEEN_CLEARED)) {
+        return false;
     }
     uint64_t seen_ns = first_seen_ns(t, p);
     bool is_by_key = t->policy.values[CB_POLICY_UNIQUE].text.len > 0;
