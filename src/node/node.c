@@ -11,6 +11,7 @@
 #include "common/metrics/process.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
+#include "common/sys/cb_recovery.h"
 #include "common/sys/cb_service.h"
 #include "common/sys/cb_trace.h"
 #include "node/datadir/datadir.h"
@@ -343,7 +344,7 @@ static void close_store(uv_timer_t *timer)
         cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for the state transfer\"");
     }
     if (n->last_words[0] != '\0') {
-        cb_die("%s", n->last_words);
+        cb_die_for_good("%s. %s", n->last_words, cb_recovery_advice());
     }
     _exit(0);
 }

@@ -16,7 +16,7 @@ BASE = ["common/base"]
 COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
         "node/service", "node/health", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
-        "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget"]
+        "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget", "node/timeline"]
 PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics",
          "proxy/options", "proxy/loop", "proxy/certs", "proxy/process", "proxy/identity", "proxy/listen", "proxy/leave",
          "proxy/cluster"]
@@ -44,7 +44,8 @@ MAY_SEE = {
     "node/store": BASE + ["common/sys"],
     "node/link": BASE + ["common/sys", "common/tls"],
     "node/log": BASE + ["common/metrics", "common/sys", "node/loop"],
-    "node/replica": BASE + ["common/sys", "node/link", "node/log"],
+    "node/timeline": BASE,
+    "node/replica": BASE + ["common/sys", "node/link", "node/log", "node/timeline"],
     "node/health": BASE + ["common/sys", "node/replica"],
     "node/roster": BASE + ["common/sys"],
     "node/options": BASE + ["common/sys", "common/tls", "node/roster"],
@@ -128,7 +129,7 @@ THIRD_PARTY = [
 ]
 
 # All that a pure folder may include of the system: no clock, no file, no thread, no errno.
-PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "proxy/protocol", "proxy/engine"]
+PURE = ["node/jsm", "node/entry", "node/proposer", "node/budget", "node/timeline", "proxy/protocol", "proxy/engine"]
 PURE_SYSTEM = {"stddef.h", "stdint.h", "stdbool.h", "string.h", "inttypes.h", "limits.h"}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+([<"])([^>"]+)[>"]', re.M)

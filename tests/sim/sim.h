@@ -120,7 +120,9 @@ struct sim_options {
     bool has_small_memory; /* the same, and without applications */
     bool keeps_much;       /* the same, and its policies have long periods */
     struct jsm_bounds bounds;
-    bool has_apps; /* applications (sim_app.h) run instead of the random clients */
+    bool draws_resets;
+    bool has_resets; /* of disks (sim_resets.c); there are no clients then */
+    bool has_apps;   /* applications (sim_app.h) run instead of the random clients */
 };
 
 struct sim;
@@ -130,6 +132,7 @@ struct sim_calm;
 struct sim_delivery;
 struct sim_node;
 struct sim_proxy;
+struct sim_resets;
 struct sim_stream;
 struct sim_twin;
 
@@ -262,6 +265,7 @@ struct sim {
     struct sim_answers *answers;
     struct sim_calm *calm;
     struct sim_apps *apps;
+    struct sim_resets *resets; /* NULL without options.has_resets */
     uint64_t last_instance, last_incarnation;
     struct sim_counters counters;
     uint64_t judged[HIST_PROPERTY_COUNT];
@@ -292,6 +296,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without);
 void sim_options_use_small_disks(struct sim_options *o);
 void sim_options_use_apps(struct sim_options *o);
 void sim_options_use_small_limits(struct sim_options *o);
+void sim_options_use_resets(struct sim_options *o);
 void sim_options_print(const struct sim_options *o);
 const char *sim_fault_name(enum sim_fault f);
 static inline bool sim_has(const struct sim *s, enum sim_fault f)
@@ -414,6 +419,17 @@ void sim_apps_stop(struct sim *s);
 void sim_apps_drain(struct sim *s);
 bool sim_apps_are_draining(const struct sim *s);
 void sim_apps_check(struct sim *s);
+
+/* ---- sim_resets.c: takes the oracle's place in seeds with options.has_resets ---- */
+
+void sim_resets_start(struct sim *s);
+void sim_resets_loaded(struct sim_node *n, const struct jsm *machine);
+/* `e` is NULL for an installed state. */
+void sim_resets_applied(struct sim_node *n,
+                        const struct replica_entry *e,
+                        const struct jsm *machine);
+bool sim_resets_were_made(const struct sim *s);
+void sim_resets_end(struct sim *s);
 
 /* ---- sim_status.c ---- */
 

@@ -7,6 +7,7 @@
 #include "common/base/cb_mem.h"
 #include "history/history_check.h"
 #include "history/history_file.h"
+#include "node/replica/replica_wire.h"
 #include "sim/sim.h"
 
 #define TOLD_MAX 700 /* bytes of a history's violations, without -v */
@@ -27,6 +28,9 @@ static void on_vote(void *ctx, raft_id voter, raft_term term, raft_id candidate)
     struct sim *s = ctx;
     uint64_t *seen = &s->check->votes[voter].term;
     uint64_t *whom = &s->check->votes[voter].candidate;
+    if (sim_resets_were_made(s)) {
+        return;
+    }
     if (candidate == 0) {
         /* A new term, nobody yet; or what was on disk of this term is no more, and a crash now
          * would make room for another vote. */
@@ -83,7 +87,9 @@ static void say_sent(struct sim *s, uint64_t from, const struct raft_message *m)
     const struct raft_append_entries *a = &m->append_entries;
     const struct raft_append_entries_result *r = &m->append_entries_result;
     bool is_own = m->type >= sizeof message_names / sizeof message_names[0];
-    const char *name = is_own ? "does it lead?" : message_names[m->type];
+    const char *name = m->type == REPLICA_WIRE_CLAIM ? "its claim"
+                       : is_own                      ? "does it lead?"
+                                                     : message_names[m->type];
     if (m->type == RAFT_APPEND_ENTRIES) {
         sim_say(s, "n%" PRIu64 " to n%llu: %s, %u behind %llu, committed %llu", from, m->server_id,
                 name, a->n_entries, a->prev_log_index, a->leader_commit);
@@ -106,7 +112,7 @@ static void on_send(void *ctx, raft_id from, const struct raft_message *m)
         sim_faults_handed_over(&s->nodes[from]);
     } else if (m->type == RAFT_APPEND_ENTRIES) {
         sim_faults_entries_sent(&s->nodes[from], m);
-    } else if (m->type == RAFT_APPEND_ENTRIES_RESULT) {
+    } else if (m->type == RAFT_APPEND_ENTRIES_RESULT && !sim_resets_were_made(s)) {
         check_confirmed(s, from, m);
     }
     say_sent(s, from, m);
@@ -184,7 +190,7 @@ static void note_leader(struct sim *s, uint64_t term, uint64_t id)
         memset(c->leader_of + c->n_terms, 0, (n - c->n_terms) * sizeof c->leader_of[0]);
         c->n_terms = n;
     }
-    if (c->leader_of[term] != 0 && c->leader_of[term] != id) {
+    if (c->leader_of[term] != 0 && c->leader_of[term] != id && !sim_resets_were_made(s)) {
         sim_fail(s, "election safety", "nodes %" PRIu64 " and %" PRIu64 " both lead term %" PRIu64,
                  c->leader_of[term], id, term);
     }

@@ -14,6 +14,11 @@
     X(crashes_all, "all nodes killed at once")                                                     \
     X(deaths, "nodes that ended themselves because of a fault")                                    \
     X(starts_refused, "starts refused: a log that is damaged or has lost its end")                 \
+    X(resets, "members that were reset to a copy of their disk")                                   \
+    X(resets_survived, "runs in which a minority was reset")                                       \
+    X(resets_undecided, "runs after whose resets no majority agreed")                              \
+    X(forks_reported, "times that members with different states were not both healthy")            \
+    X(outvoted, "members that stopped because a majority had another history")                     \
     X(partitions, "cuts of the network")                                                           \
     X(pauses, "nodes or proxies that stood still")                                                 \
     X(lags, "nodes kept away for long")                                                            \

@@ -151,7 +151,7 @@ void sim_members_start(struct sim *s)
     for (uint32_t id = 1; id <= s->options.first; id++) {
         s->nodes[id].was_member = true;
     }
-    if (s->options.nodes > s->options.first) {
+    if (s->options.nodes > s->options.first && !s->options.has_resets) {
         sim_at(s, sim_now(s) + sim_between(s, 0, GAP_MAX_NS), on_next, s);
     }
 }
@@ -216,7 +216,8 @@ void sim_members_changed(struct sim_node *n)
         take_newer(&s->members, n);
     }
     /* Only who leads knows of the newest list that it is that. */
-    if (core_view(n->core)->role != REPLICA_LEADER || !replica_members_are_committed(n->replica)) {
+    if (core_view(n->core)->role != REPLICA_LEADER || !replica_members_are_committed(n->replica) ||
+        s->options.has_resets) {
         return;
     }
     for (uint32_t id = 1; id <= s->options.nodes; id++) {

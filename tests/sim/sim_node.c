@@ -232,6 +232,14 @@ static bool is_stuck(const struct sim_node *n, const char *sentence)
     return is_so;
 }
 
+/* Its log lacks what it had acknowledged, or entries that only its state has kept. */
+static bool has_noticed_reset(const struct sim_node *n, const char *sentence)
+{
+    return sim_resets_were_made(n->sim) &&
+           (strstr(sentence, "an old copy") != NULL || strstr(sentence, "are lost on a") != NULL ||
+            strstr(sentence, "their histories differ") != NULL);
+}
+
 static _Noreturn void end_process(struct sim_node *n)
 {
     n->sim->dying = n;
@@ -241,7 +249,7 @@ static _Noreturn void end_process(struct sim_node *n)
 static _Noreturn void die(void *data, const char *sentence)
 {
     struct sim_node *n = data;
-    if (!may_die(n) && !is_stuck(n, sentence)) {
+    if (!may_die(n) && !is_stuck(n, sentence) && !has_noticed_reset(n, sentence)) {
         sim_fail(n->sim, "death", "node %u ended itself without a fault that explains it: %s",
                  (unsigned)n->id, sentence);
     }
@@ -263,11 +271,17 @@ static _Noreturn void die_for_good(void *data, const char *sentence)
     end_process(n);
 }
 
-/* No fault of the simulator makes states differ. */
+/* Only a reset makes states differ. */
 static void on_differs(void *data, const char *sentence)
 {
-    const struct sim_node *n = data;
-    sim_fail(n->sim, "P15", "node %u: %s", (unsigned)n->id, sentence);
+    struct sim_node *n = data;
+    if (!sim_resets_were_made(n->sim) || strstr(sentence, "and no majority") != NULL) {
+        sim_fail(n->sim, "P15", "node %u: %s", (unsigned)n->id, sentence);
+    }
+    sim_trace(n->sim, "%s is outvoted: %s", n->name, sentence);
+    n->sim->counters.outvoted++;
+    n->is_retired = true;
+    end_process(n);
 }
 
 /* ---- what the checkers see ---- */
@@ -275,6 +289,11 @@ static void on_differs(void *data, const char *sentence)
 static void watch(void *data, const struct replica_entry *e, const struct jsm *machine)
 {
     struct sim_node *n = data;
+    if (n->sim->resets != NULL) {
+        sim_note(n->sim, n->id, jsm_log_digest(machine));
+        sim_resets_applied(n, e, machine);
+        return;
+    }
     if (e == NULL) {
         sim_trace(n->sim, "n%u has the state of another at %llu", (unsigned)n->id,
                   (unsigned long long)jsm_index(machine));
@@ -336,7 +355,11 @@ static void make_core(struct sim_node *n)
     };
     n->core = members_create_core(n->members, &config, &env);
     core_watch(n->core, watch, n);
-    sim_oracle_loaded(n->sim->oracle, n->id, core_machine(n->core));
+    if (n->sim->resets != NULL) {
+        sim_resets_loaded(n, core_machine(n->core));
+    } else {
+        sim_oracle_loaded(n->sim->oracle, n->id, core_machine(n->core));
+    }
 }
 
 static bool must_bootstrap(const struct sim_node *n)
@@ -450,11 +473,11 @@ static void make_members(struct sim_node *n)
 /* ---- starts and crashes ---- */
 
 /* One in four of those that make the cluster is old at first, and upgraded at one of its starts.
- * Applications need the newest feature level from the start. */
+ * Applications and resets need the newest feature level from the start. */
 static void choose_program(struct sim_node *n)
 {
     if (n->level_max == 0 && n->id <= n->sim->options.first && !n->sim->options.has_apps &&
-        sim_one_in(n->sim, 4)) {
+        !n->sim->options.has_resets && sim_one_in(n->sim, 4)) {
         n->was_old = true;
         n->level_max = JSM_LEVEL_FIRST;
     } else if (n->level_max == 0 || sim_one_in(n->sim, 2)) {

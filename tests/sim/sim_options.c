@@ -115,6 +115,24 @@ void sim_options_use_small_limits(struct sim_options *o)
     }
 }
 
+void sim_options_use_resets(struct sim_options *o)
+{
+    const uint32_t elections = 1u << SIM_FAULT_CRASH | 1u << SIM_FAULT_TRANSFER;
+    const uint32_t others = 1u << SIM_FAULT_LOSS | 1u << SIM_FAULT_LATE | 1u << SIM_FAULT_TWICE |
+                            1u << SIM_FAULT_PARTITION | 1u << SIM_FAULT_ONEWAY |
+                            1u << SIM_FAULT_LAG | 1u << SIM_FAULT_CRASH_ALL | 1u << SIM_FAULT_TORN;
+    o->has_resets = true;
+    o->drawn = (o->drawn & others) | elections;
+    o->faults = (o->faults & others) | elections;
+    o->fault_gap_ns /= 2;
+    o->nodes = o->first == 5 ? 5 : 3;
+    o->first = o->seed % 3 == 0 ? 1 : o->nodes;
+    o->proxies = 1;
+    o->clients = o->left_down = 0;
+    o->lmdb = o->has_small_disks = o->has_operator = o->has_loads = false;
+    o->has_policies = o->has_apps = o->draws_small_limits = false;
+}
+
 void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
 {
     struct cb_rng rng;
@@ -149,6 +167,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
         sim_options_use_apps(o);
     }
     o->draws_small_limits = (o->has_policies || o->has_apps) && cb_rng_chance(&rng, 1, 3);
+    o->draws_resets = cb_rng_chance(&rng, 1, 8);
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -179,7 +198,8 @@ void sim_options_print(const struct sim_options *o)
            o->has_policies ? "; policies"
            : o->has_apps   ? "; applications"
                            : "",
-           o->has_loads      ? "; loads"
+           o->has_resets     ? "; resets"
+           : o->has_loads    ? "; loads"
            : o->has_operator ? "; leases"
                              : "");
 }

@@ -15,6 +15,8 @@
 /* One client takes thousands of jobs one by one, through the slowest disks and networks that are
  * drawn, each body from the store. */
 #define DRAIN_NS (600 * CB_NS_PER_S)
+/* After resets the members may never converge, so such a run has a fixed end. */
+#define SETTLE_NS (30 * CB_NS_PER_S)
 #define TEXT_MAX 4000
 
 uint64_t sim_now(const struct sim *s)
@@ -152,6 +154,9 @@ static void make_lmdb_dir(char base[64])
 static void start(struct sim *s)
 {
     const struct sim_options *o = &s->options;
+    if (o->has_resets) {
+        sim_resets_start(s);
+    }
     for (uint32_t id = 1; id <= o->nodes; id++) {
         sim_node_init(s, id);
     }
@@ -236,6 +241,11 @@ void sim_run(struct sim *s, const struct sim_options *o, bool verbose)
     (void)run_until(s, o->duration_ns, NULL);
     s->faults_are_over = true;
     sim_faults_end(s);
+    if (o->has_resets) {
+        (void)run_until(s, sim_now(s) + SETTLE_NS, NULL);
+        sim_resets_end(s);
+        return;
+    }
     sim_conns_wind_down(s);
     sim_apps_stop(s);
     must_become_quiet(s, CONVERGE_NS, "after the faults");

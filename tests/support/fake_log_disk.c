@@ -463,6 +463,30 @@ void fake_log_disk_put(struct fake_log_disk *d, const char *name, struct cb_span
     store(add(d, name, bytes.len), 0, bytes);
 }
 
+static void drop_files(struct fake_log_disk *d)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &d->files)
+    {
+        struct log_file *f = CB_CONTAINER(it, struct log_file, link);
+        cb_list_remove(it);
+        cb_buf_fini(&f->data);
+        cb_free(f);
+    }
+}
+
+void fake_log_disk_copy(struct fake_log_disk *to, const struct fake_log_disk *from)
+{
+    drop_files(to);
+    CB_LIST_FOREACH(it, &from->files)
+    {
+        const struct log_file *f = CB_CONTAINER(it, struct log_file, link);
+        if (!f->is_removed) {
+            struct cb_span data = cb_buf_span(&f->data);
+            cb_buf_append(&add(to, f->name, f->size)->data, data.ptr, data.len);
+        }
+    }
+}
+
 size_t fake_log_disk_count(const struct fake_log_disk *d)
 {
     size_t n = 0;
@@ -499,10 +523,5 @@ void fake_log_disk_init(struct fake_log_disk *d, uint64_t seed, const struct fak
 void fake_log_disk_fini(struct fake_log_disk *d)
 {
     fake_log_disk_crash(d);
-    CB_LIST_FOREACH_SAFE(it, tmp, &d->files)
-    {
-        struct log_file *f = CB_CONTAINER(it, struct log_file, link);
-        cb_buf_fini(&f->data);
-        cb_free(f);
-    }
+    drop_files(d);
 }

@@ -65,6 +65,8 @@ bool fake_log_disk_rot(struct fake_log_disk *d, uint64_t seq);
 void fake_log_disk_mend(struct fake_log_disk *d);
 /* Puts a file there, whole. */
 void fake_log_disk_put(struct fake_log_disk *d, const char *name, struct cb_span bytes);
+/* Replaces the files of `to`, on which no process runs, with copies of those of `from`. */
+void fake_log_disk_copy(struct fake_log_disk *to, const struct fake_log_disk *from);
 size_t fake_log_disk_count(const struct fake_log_disk *d);
 /* Returns the size of all files. */
 uint64_t fake_log_disk_bytes(const struct fake_log_disk *d);

@@ -28,6 +28,34 @@ bool fake_disk_has(const struct fake_disk *d, raft_index index, raft_term term)
            d->entries[index - d->first].term == term;
 }
 
+/* ---- images ---- */
+
+struct fake_disk_image {
+    struct fake_log_disk files;
+    struct fake_disk disk; /* without `early`, which a crash drops too */
+};
+
+struct fake_disk_image *fake_disk_save(const struct fake_node *n)
+{
+    struct fake_disk_image *image = cb_malloc(sizeof *image);
+    fake_log_disk_init(&image->files, 0, &n->files.clock);
+    fake_log_disk_copy(&image->files, &n->files);
+    image->disk = n->disk;
+    image->disk.cap = n->disk.count;
+    image->disk.entries = cb_memdup(n->disk.entries, n->disk.count * sizeof n->disk.entries[0]);
+    return image;
+}
+
+void fake_disk_restore(struct fake_node *n, struct fake_disk_image *image)
+{
+    fake_log_disk_copy(&n->files, &image->files);
+    fake_log_disk_fini(&image->files);
+    cb_free(n->disk.entries);
+    n->disk = image->disk;
+    cb_list_init(&n->disk.early);
+    cb_free(image);
+}
+
 /* ---- records ---- */
 
 static void keep_from(struct fake_disk *d, raft_index first)

@@ -152,6 +152,11 @@ void fake_world_run(struct fake_world *w, uint64_t ms);
 void fake_deliver(struct fake_node *n, const struct raft_message *m);
 void fake_cut_off(struct fake_node *n, bool cut);
 
+/* A copy of what is on a machine's disk now, as a snapshot of a virtual machine has it. */
+struct fake_disk_image *fake_disk_save(const struct fake_node *n);
+/* Puts it back while the machine is down, and frees it. */
+void fake_disk_restore(struct fake_node *n, struct fake_disk_image *image);
+
 raft_index fake_disk_last(const struct fake_disk *d);
 /* The entry is on the disk, or within its snapshot. */
 bool fake_disk_has(const struct fake_disk *d, raft_index index, raft_term term);

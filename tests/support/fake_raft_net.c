@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/replica/replica_wire.h"
 #include "support/fake_raft_internal.h"
 
 #define MIN_NS FAKE_NS_PER_MS
@@ -29,7 +30,7 @@ static void packet_drop(void *arg)
             cb_free(p->m.append_entries.entries[i].buf.base);
         }
         cb_free(p->m.append_entries.entries);
-    } else if (p->m.type == RAFT_INSTALL_SNAPSHOT) {
+    } else if (p->m.type == RAFT_INSTALL_SNAPSHOT || p->m.type == REPLICA_WIRE_CLAIM) {
         cb_free(p->m.install_snapshot.data.base);
         cb_free(p->conf.base);
     }
@@ -52,6 +53,8 @@ static struct packet *packet_make(const struct raft_message *m)
         CB_ASSERT(rv == 0);
         p->conf = fake_copy(conf.base, conf.len);
         raft_free(conf.base);
+    }
+    if (m->type == RAFT_INSTALL_SNAPSHOT || m->type == REPLICA_WIRE_CLAIM) {
         p->m.install_snapshot.data =
             fake_copy(m->install_snapshot.data.base, m->install_snapshot.data.len);
     }
@@ -106,7 +109,10 @@ static void packet_run(struct fake_node *n, void *arg)
         raft_configuration_init(&s->conf);
         int rv = raft_configuration_decode(&p->conf, &s->conf);
         CB_ASSERT(rv == 0);
-        s->data.base = fake_raft_dup(s->data.base, s->data.len);
+    }
+    if (m.type == RAFT_INSTALL_SNAPSHOT || m.type == REPLICA_WIRE_CLAIM) {
+        struct raft_buffer *data = &m.install_snapshot.data;
+        data->base = fake_raft_dup(data->base, data->len);
     }
     if (n->recv != NULL) {
         soil_stack();

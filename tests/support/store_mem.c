@@ -60,6 +60,26 @@ struct store_mem_disk *store_mem_disk_create(const char *cluster)
     return d;
 }
 
+static struct mem_table copy_table(const struct mem_table *from)
+{
+    struct mem_table to = {0};
+    for (size_t i = 0; i < from->n; i++) {
+        mem_table_put(&to, mem_span(from->records[i].key), mem_span(from->records[i].value));
+    }
+    return to;
+}
+
+struct store_mem_disk *store_mem_disk_copy(const struct store_mem_disk *d)
+{
+    struct store_mem_disk *copy = cb_memdup(d, sizeof(*d));
+    copy->cluster = cb_strdup(d->cluster);
+    copy->is_open = false;
+    copy->present.records = copy_table(&d->present.records);
+    copy->incoming.records = copy_table(&d->incoming.records);
+    copy->locals = copy_table(&d->locals);
+    return copy;
+}
+
 void store_mem_disk_destroy(struct store_mem_disk *d)
 {
     CB_ASSERT(!d->is_open);

@@ -15,6 +15,8 @@
 struct store_mem_disk;
 
 struct store_mem_disk *store_mem_disk_create(const char *cluster);
+/* Returns a disk with what is durable on `d` now. */
+struct store_mem_disk *store_mem_disk_copy(const struct store_mem_disk *d);
 /* No store may be open on it. */
 void store_mem_disk_destroy(struct store_mem_disk *d);
 /* While it is full nothing becomes durable, and no incoming state comes in. */

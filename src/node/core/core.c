@@ -103,6 +103,7 @@ core_create(const struct core_config *config, const struct core_env *env, struct
     core_bodies_init(c);
     c->machine = core_make_machine(c);
     core_flush_load(c);
+    core_digest_swapped(c);
     make_proposer(c);
     return c;
 }
@@ -134,6 +135,7 @@ void core_become_joiner(struct core *c, uint64_t id)
 void core_set_replica(struct core *c, struct replica *r)
 {
     c->replica = r;
+    core_level_follow(c);
 }
 
 void core_started(struct core *c)

@@ -60,7 +60,7 @@ enum core_state_result {
     CORE_STATE_PART,
     CORE_STATE_BEHIND,  /* the state there does not go as far */
     CORE_STATE_UNKNOWN, /* no such copy, or no more: ask for a new one */
-    CORE_STATE_FAILED,  /* it cannot be read there */
+    CORE_STATE_FAILED,  /* it cannot be read there, or other members dispute it */
 };
 
 /* All but the result is 0 unless that is CORE_STATE_PART. */

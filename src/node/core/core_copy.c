@@ -281,6 +281,10 @@ void core_state_asked(struct core *c, uint64_t from, const struct core_state_ask
         refuse(c, call, CORE_STATE_UNKNOWN);
         return;
     }
+    if (c->replica != NULL && replica_is_disputed(c->replica)) {
+        refuse(c, call, CORE_STATE_FAILED);
+        return;
+    }
     if (c->replica != NULL) {
         replica_state_asked(c->replica, from);
     }

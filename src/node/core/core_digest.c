@@ -9,12 +9,21 @@
 #include "common/sys/cb_log.h"
 #include "node/core/core_internal.h"
 
+/* An older report may come from a process whose disk has been replaced since. */
+#define REPORT_NS (3 * CB_NS_PER_S)
+
 /* ---- this node's own ---- */
+
+static struct core_checkpoint newest(const struct core *c)
+{
+    return (struct core_checkpoint){jsm_index(c->machine), jsm_log_digest(c->machine)};
+}
 
 void core_digest_note(struct core *c)
 {
     struct core_digests *d = &c->digests;
     uint64_t digest;
+    d->recent[jsm_index(c->machine) % CORE_DIGESTS_RECENT] = newest(c);
     if (jsm_checkpoint(c->machine, &digest)) {
         d->counters.checkpoint = jsm_index(c->machine);
         d->kept[d->n++ % CB_DIGESTS_KEPT] = (struct core_checkpoint){jsm_index(c->machine), digest};
@@ -24,14 +33,20 @@ void core_digest_note(struct core *c)
 void core_digest_swapped(struct core *c)
 {
     c->digests.n = 0; /* those were of the old state */
+    memset(c->digests.recent, 0, sizeof(c->digests.recent));
+    c->digests.recent[jsm_index(c->machine) % CORE_DIGESTS_RECENT] = newest(c);
 }
 
 void core_digest_tell(const struct core *c, struct core_word *out)
 {
     const struct core_digests *d = &c->digests;
-    uint32_t n = d->n < CB_DIGESTS_TOLD ? (uint32_t)d->n : CB_DIGESTS_TOLD;
+    uint32_t n = (uint32_t)cb_min(d->n, CB_DIGESTS_TOLD - 1);
     for (uint32_t i = 0; i < n; i++) {
         out->checkpoints[i] = d->kept[(d->n - n + i) % CB_DIGESTS_KEPT];
+    }
+    /* A quiet cluster can take days to reach the next checkpoint. */
+    if (newest(c).index > (n > 0 ? out->checkpoints[n - 1].index : 0)) {
+        out->checkpoints[n++] = newest(c);
     }
     out->n_checkpoints = n;
 }
@@ -41,6 +56,9 @@ static const struct core_checkpoint *find(const struct core_digests *d, uint64_t
 {
     uint64_t low = d->n > CB_DIGESTS_KEPT ? d->n - CB_DIGESTS_KEPT : 0;
     uint64_t high = d->n;
+    if (index != 0 && d->recent[index % CORE_DIGESTS_RECENT].index == index) {
+        return &d->recent[index % CORE_DIGESTS_RECENT];
+    }
     while (low < high) {
         uint64_t middle = low + (high - low) / 2;
         const struct core_checkpoint *p = &d->kept[middle % CB_DIGESTS_KEPT];
@@ -95,7 +113,10 @@ static enum likeness likeness_of(const struct core *c, const struct core_digests
 {
     uint64_t own;
     const struct core_checkpoint *p = common(c, o, &own);
-    if (p == NULL) {
+    /* Different logs explain different states, and the replica decides which member must stop. */
+    enum replica_agreement logs = replica_agreement_with(c->replica, o->id);
+    if (p == NULL || logs == REPLICA_DIFFERS || logs == REPLICA_PENDING ||
+        core_now(c) - o->heard_ns > REPORT_NS) {
         return UNKNOWN;
     }
     return p->digest == own ? SAME : DIFFERENT;
@@ -166,7 +187,8 @@ static void stop(struct core *c, const struct count *n, bool is_outvoted)
     snprintf(sentence, sizeof sentence,
              "this node's state differs from the others': at log entry %" PRIu64
              " its digest is %016" PRIx64 ", that of member %" PRIu64 " is %016" PRIx64
-             "; %s. The cause can be faulty hardware or a bug in coolbeans",
+             "; %s. The cause can be a reset to a snapshot with memory, faulty hardware or a bug "
+             "in coolbeans",
              p->index, own, n->differ[0]->id, p->digest,
              is_outvoted ? "a majority agrees with that member" : "and no majority agrees");
     c->digests.is_told = true;
@@ -199,12 +221,32 @@ void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word
 {
     struct core_digests_of *o = replica_is_member(c->replica, id) ? slot_of(c, id) : NULL;
     if (o != NULL) {
+        /* Its last report may have been ahead of this node, and can be compared by now. */
+        if (o->incarnation == word->report.incarnation) {
+            judge(c);
+        }
+        o->incarnation = word->report.incarnation;
+        o->heard_ns = core_now(c);
         o->n = word->n_checkpoints;
         memcpy(o->told, word->checkpoints, o->n * sizeof(o->told[0]));
         enum likeness likeness = likeness_of(c, o);
         c->digests.counters.same += likeness == SAME;
         c->digests.counters.differ += likeness == DIFFERENT;
         judge(c);
+    }
+}
+
+void core_digest_outvoted(struct core *c, uint64_t by, uint64_t index)
+{
+    char sentence[CORE_SENTENCE_MAX];
+    if (!c->digests.is_told) {
+        (void)snprintf(sentence, sizeof sentence,
+                       "from log entry %" PRIu64 " on, this node has another history than member "
+                       "%" PRIu64 " and a majority of the members. Some of their disks were reset "
+                       "to snapshots or copies",
+                       index, by);
+        c->digests.is_told = true;
+        c->env.differs(c->env.data, sentence);
     }
 }
 

@@ -169,7 +169,8 @@ static void begin_anew(struct core_install *in)
     in->part = 0;
     in->has_next = false;
     cb_buf_clear(&in->next);
-    if (in->source == 0) {
+    enum replica_agreement logs = replica_agreement_with(in->c->replica, in->source);
+    if (in->source == 0 || logs == REPLICA_DIFFERS || logs == REPLICA_PENDING) {
         in->is_anew = true;
         wait_for(in, RETRY_NS);
         return;
@@ -422,6 +423,7 @@ static void swap(struct core *c, struct core_install *in)
     proposer_set_machine(c->proposer, c->machine);
     jsm_destroy(summary);
     core_flush_swapped(c);
+    core_level_follow(c);
     cb_log(CB_LOG_INFO, "install.done", "index=%" PRIu64, c->flushes.durable.index);
     if (c->watch != NULL) {
         c->watch(c->watch_data, NULL, c->machine);

@@ -49,13 +49,17 @@ struct core_bodies {
 /* What another member last told. */
 struct core_digests_of {
     uint64_t id; /* 0: the slot is free */
+    uint64_t incarnation, heard_ns;
     uint32_t n;
     struct core_checkpoint told[CB_DIGESTS_TOLD];
 };
 
+#define CORE_DIGESTS_RECENT 1024
+
 struct core_digests {
-    struct core_checkpoint kept[CB_DIGESTS_KEPT]; /* a ring */
-    uint64_t n;                                   /* noted so far */
+    struct core_checkpoint recent[CORE_DIGESTS_RECENT]; /* of the last entries, by index */
+    struct core_checkpoint kept[CB_DIGESTS_KEPT];       /* a ring */
+    uint64_t n;                                         /* noted so far */
     struct core_digests_of others[CB_CLUSTER_NODES_MAX];
     struct core_digest_counters counters;
     bool is_told; /* that this node differs */
@@ -189,6 +193,8 @@ void core_digest_note(struct core *c);
 void core_digest_swapped(struct core *c);
 void core_digest_tell(const struct core *c, struct core_word *out);
 void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word);
+/* As replica_events.outvoted. */
+void core_digest_outvoted(struct core *c, uint64_t by, uint64_t index);
 
 /* ---- core_monitor.c ---- */
 
@@ -224,6 +230,8 @@ void core_stall_check(struct core *c);
 
 /* Ends the process when that machine is of a level that this program does not understand. */
 void core_level_check(struct core *c, const struct jsm *m);
+/* Switches on what the replica may use at the machine's level. */
+void core_level_follow(struct core *c);
 /* Raises it, if they all can; while this member leads. */
 void core_level_turn(struct core *c);
 

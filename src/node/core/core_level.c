@@ -18,6 +18,13 @@ void core_level_check(struct core *c, const struct jsm *m)
     }
 }
 
+void core_level_follow(struct core *c)
+{
+    if (jsm_level(c->machine) >= JSM_LEVEL_RECEIPTS) {
+        replica_require_history(c->replica);
+    }
+}
+
 void core_level_turn(struct core *c)
 {
     const struct health_table *t = core_health(c);

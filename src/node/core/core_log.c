@@ -22,6 +22,7 @@ static void on_apply(void *data, const struct replica_entry *e)
     jsm_apply(c->machine, e->index, &entry);
     core_bodies_applied(c);
     core_level_check(c, c->machine);
+    core_level_follow(c);
     uint64_t took_ns = core_note_longest(c, &c->longest.apply_ns, begun_ns);
     histogram_add(&c->apply_times, took_ns);
     cb_trace("apply", took_ns);
@@ -108,6 +109,11 @@ static void on_stranger(void *data, uint64_t id, const char *address)
     c->env.others.stranger(c->env.others.data, id, address);
 }
 
+static void on_outvoted(void *data, uint64_t by, uint64_t index)
+{
+    core_digest_outvoted(data, by, index);
+}
+
 static void on_turn(void *data)
 {
     core_turn(data);
@@ -142,6 +148,7 @@ void core_replica_events(struct core *c, struct replica_events *out)
         .role = on_role,
         .members = on_members,
         .stranger = on_stranger,
+        .outvoted = on_outvoted,
         .confirmed = on_confirmed,
         .turn = on_turn,
         .want_durable = on_want_durable,

@@ -52,10 +52,12 @@ static void clock_heard(struct core *c, uint64_t id, const struct prop_clock_wor
 void core_heard(struct core *c, uint64_t id, const struct core_word *word, uint64_t age_ns)
 {
     CB_ASSERT(id != 0 && id != c->config.self && word->n_checkpoints <= CB_DIGESTS_TOLD);
-    if (!proposer_clock_is_synced(c->proposer) && age_ns <= CORE_CLOCK_LATE_NS) {
-        clock_heard(c, id, &word->clock);
+    if (replica_agreement_with(c->replica, id) != REPLICA_DIFFERS) {
+        if (!proposer_clock_is_synced(c->proposer) && age_ns <= CORE_CLOCK_LATE_NS) {
+            clock_heard(c, id, &word->clock);
+        }
+        core_flush_redate(c, &word->clock);
     }
-    core_flush_redate(c, &word->clock);
     core_space_heard(c, id, &word->report, age_ns);
     if (c->view.role == REPLICA_LEADER && !c->is_stopped) {
         core_level_turn(c);

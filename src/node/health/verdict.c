@@ -13,6 +13,12 @@
 #define NOT_STORING_NS (3 * CB_NS_PER_S)
 
 #define FULL "its disk is full, so it cannot store committed entries; free disk space"
+#define DIVERGED                                                                                   \
+    "its history differs from the leader's, as after a reset to a snapshot: save its jobs and "    \
+    "replace it"
+#define DISPUTED                                                                                   \
+    "its history differs from another member's, as after a reset to a snapshot, and no majority "  \
+    "decides: start the missing members, or choose one host to recover"
 /* Is true, and appends the cause and its fix to `out` unless that is NULL. */
 #define FAULT(out, ...) ((out) != NULL ? cb_buf_printf(out, __VA_ARGS__) : (void)0, true)
 
@@ -78,6 +84,9 @@ static bool has_failed(const struct health_table *t,
                        struct cb_buf *out)
 {
     bool has_replied = row->contact.reply == HEALTH_REPLY_MEMBER;
+    if (row->progress.has_other_history && row->contact.reply != HEALTH_REPLY_OTHER) {
+        return FAULT(out, row->progress.id == t->self ? DISPUTED : DIVERGED);
+    }
     if (row->progress.role != REPLICA_VOTER) { /* dissertation, section 4.2.1 */
         return FAULT(out, "it is not a voter yet: it must first receive the log or the state");
     }

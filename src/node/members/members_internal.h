@@ -21,7 +21,8 @@ static inline uint64_t members_now(const struct members_view *v)
 
 static inline bool members_serves(const struct members_view *v)
 {
-    return v->replica != NULL && proposer_is_serving(core_proposer(v->core));
+    return v->replica != NULL && proposer_is_serving(core_proposer(v->core)) &&
+           !replica_is_disputed(v->replica);
 }
 
 /* The last question was answered, and by that member of this cluster. `p` may be NULL. */

@@ -53,7 +53,10 @@ void members_orphan_heard(struct members_orphan *o,
     if (!said->is_serving || said->term < o->term || said->term < core_applied(v->core)->term) {
         return;
     }
-    if (said->who.is_gone) {
+    /* A leader that was reset to an older list does not know this member either. */
+    if (said->who.is_gone &&
+        (v->replica == NULL ||
+         replica_agreement_with(v->replica, said->who.id) != REPLICA_DIFFERS)) {
         identity_die_removed(v->me);
     }
     say_unreached(o, p);

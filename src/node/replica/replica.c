@@ -140,6 +140,7 @@ static void on_tick(struct raft_io *io)
     tick_raft(r);
     replica_leave(r);
     replica_members_tick(r);
+    replica_history_tick(r);
 }
 
 static void on_recv(struct raft_io *io, struct raft_message *m)

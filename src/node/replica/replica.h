@@ -104,6 +104,9 @@ struct replica_events {
      * calls replica_know, not from within the call. `address` is where it says that it is reached.
      * Comes with each attempt. May be NULL. */
     void (*stranger)(void *data, uint64_t id, const char *address);
+    /* A majority has another history than this member from `index` on; `by` is one of them. This
+     * member takes no part any more. It must stop, and never start with this data again. */
+    void (*outvoted)(void *data, uint64_t by, uint64_t index);
     /* This member led after the call of replica_confirm that gave this round, and those before. */
     void (*confirmed)(void *data, uint64_t round);
     /* Once per turn of the loop, after what was read in it: the moment to propose a batch. */
@@ -161,7 +164,7 @@ enum replica_propose_result {
     REPLICA_PROPOSED,
     REPLICA_NOT_LEADER, /* or leadership is being handed over */
     REPLICA_NO_SPACE,   /* a majority has no room on disk */
-    REPLICA_BUSY,       /* too many entries wait for a majority, or for a snapshot */
+    REPLICA_BUSY, /* too many entries wait for a majority or a snapshot, or replica_is_disputed */
 };
 
 /* Only REPLICA_PROPOSED means that the entry may come to be; that it has is told by `apply` alone.
@@ -254,6 +257,21 @@ void replica_link_ended(struct replica *r, uint64_t id);
  * ids, until one leads. */
 void replica_member_gone(struct replica *r, uint64_t id);
 
+/* Every member can compare histories. From now on, Raft messages pass only after a comparison. */
+void replica_require_history(struct replica *r);
+
+enum replica_agreement {
+    REPLICA_UNCHECKED, /* the member may run a release that cannot compare histories */
+    REPLICA_PENDING,   /* no recent comparison */
+    REPLICA_AGREES,
+    REPLICA_DIFFERS, /* at the last comparison */
+};
+
+enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id);
+/* Returns true if a member has another history, and no current quorum backs this one's. This member
+ * then proposes and confirms nothing, and its state must not be handed out. */
+bool replica_is_disputed(struct replica *r);
+
 /* For whoever runs the loop: the end of a turn. */
 void replica_turn(struct replica *r);
 /* True for an id of the group's present configuration. */
@@ -291,6 +309,8 @@ const char *replica_address_of(const struct replica *r, uint64_t id);
     X(g17_term_of_its_own,                                                                         \
       "times the only member with a vote began a term, which libraft would not")                   \
     X(g18_asked_without_vote, "requests for a vote taken by a member that has none here")          \
+    X(histories_differ, "times another member was found to have another history")                  \
+    X(history_drops, "messages dropped because the sender's history differs or is not known yet")  \
     X(confirmed, "times a majority said that this member still leads")                             \
     X(leaders_seen, "terms in which this member has learnt of a leader")                           \
     X(leaders_gone, "times the process that led was seen to be gone")                              \
@@ -326,6 +346,7 @@ struct replica_peer_status {
     uint64_t late_ms;   /* since it had what was committed a moment before; UINT64_MAX: not yet */
     bool is_fetching;   /* the state: it was too far behind for the log */
     bool is_log_full;   /* it has said that its log can take no more; of this member too */
+    bool has_other_history; /* on any member; of this member itself: replica_is_disputed */
 };
 
 struct replica_status {

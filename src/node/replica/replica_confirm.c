@@ -13,21 +13,11 @@
 /* Of `features`, in which libraft 0.22 uses the lowest bit alone. */
 #define FEATURE_CONFIRMS 0x8000u
 
-static void on_sent(struct raft_io_send *req, int status)
-{
-    (void)status; /* a lost one is asked again by who waits */
-    raft_free(req);
-}
-
 static void
 send_word(struct replica *r, uint64_t to, enum raft_message_type type, struct raft_timeout_now word)
 {
-    struct raft_message m = {.type = type, .server_id = to, .timeout_now = word};
-    m.server_address = replica_address_of(r, to);
-    struct raft_io_send *req = m.server_address == NULL ? NULL : raft_malloc(sizeof *req);
-    if (req != NULL && r->io.send(r->raft_io, req, &m, on_sent) != 0) {
-        raft_free(req);
-    }
+    replica_send_own(r, (struct raft_message){.type = type, .server_id = to, .timeout_now = word},
+                     CB_SPAN_NULL);
 }
 
 static void ask(struct replica *r, uint64_t id)
@@ -73,7 +63,8 @@ static bool has_majority(struct replica *r, uint64_t round)
 uint64_t replica_confirm(struct replica *r)
 {
     const struct raft_configuration *c = replica_peek(r).configuration;
-    if (raft_state(&r->raft) != RAFT_LEADER || replica_alone_must_wait(r) || !has_majority(r, 0)) {
+    if (raft_state(&r->raft) != RAFT_LEADER || replica_alone_must_wait(r) || !has_majority(r, 0) ||
+        replica_is_disputed(r)) {
         return 0;
     }
     r->confirm_asked++;

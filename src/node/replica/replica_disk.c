@@ -163,11 +163,13 @@ int replica_io_append(struct raft_io *io,
     a->req = req;
     a->cb = cb;
     a->last_term = entries[n - 1].term;
+    replica_history_truncate(r, r->next_index - 1);
     for (unsigned i = 0; i < n; i++) {
         const struct raft_entry *e = &entries[i];
         a->entries[i] =
             (struct log_entry){e->term, (uint32_t)e->type, cb_span(e->buf.base, e->buf.len)};
         replica_size_note(r, r->next_index + i, e->buf.len);
+        replica_history_append(r, e->term, e->type, a->entries[i].bytes);
     }
     a->first = r->next_index;
     r->next_index += n;
@@ -366,6 +368,7 @@ int replica_io_load(struct raft_io *io,
     }
     replica_snapshot_note(r, log_get_base(r->log));
     *snapshot = replica_snapshot_make(r);
+    replica_history_load(r, &loaded, replica_snapshot_timeline(r, *snapshot));
     *start_index = loaded.first;
     *n_entries = loaded.count;
     *entries = loaded.count == 0 ? NULL : copy_entries(&loaded);

@@ -42,6 +42,11 @@ bool replica_entry_frame_read(struct cb_span frame, uint64_t index, struct cb_sp
     return checksum(*bytes, (head & IS_INDEXED) != 0 ? index : 0) == cb_load_le(frame.ptr + 4, 4);
 }
 
+uint32_t replica_entry_frame_checksum(struct cb_span frame)
+{
+    return frame.len < ENTRY_HEADER_SIZE ? 0 : (uint32_t)cb_load_le(frame.ptr + 4, 4);
+}
+
 void replica_marker_write(uint8_t out[static REPLICA_MARKER_SIZE], uint64_t index)
 {
     cb_store_le(out, MARKER_MAGIC, 8);

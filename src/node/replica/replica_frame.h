@@ -25,6 +25,9 @@ void replica_entry_frame_write(uint8_t *out, struct cb_span bytes, uint64_t inde
 CB_MUST_USE bool
 replica_entry_frame_read(struct cb_span frame, uint64_t index, struct cb_span *bytes);
 
+/* Returns the checksum that the frame carries, without verifying it. */
+uint32_t replica_entry_frame_checksum(struct cb_span frame);
+
 void replica_marker_write(uint8_t out[static REPLICA_MARKER_SIZE], uint64_t index);
 CB_MUST_USE bool replica_marker_read(struct cb_span frame, uint64_t *index);
 

@@ -54,6 +54,7 @@ void replica_gone_vote_asked(struct replica *r)
 
 void replica_link_ended(struct replica *r, uint64_t id)
 {
+    replica_history_link_ended(r, id);
     if (follows(r, id)) {
         r->link_ended = id;
     }

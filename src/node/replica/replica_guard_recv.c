@@ -7,6 +7,7 @@
 #include "common/sys/cb_log.h"
 #include "node/replica/replica_frame.h"
 #include "node/replica/replica_internal.h"
+#include "node/replica/replica_wire.h"
 
 static void free_entries(struct raft_append_entries *a)
 {
@@ -33,40 +34,50 @@ static bool drop_install(struct raft_install_snapshot *s, uint64_t *counter)
     return false;
 }
 
-/* Only one leader can exist in a term, and a committed entry never changes. libraft asserts both,
- * and Debian builds it without assertions: it would go on with memory that it has misread. */
-static void check_history(struct replica *r, const struct raft_message *m)
+/* Returns the first committed entry that the leader has with another term, or 0. */
+static uint64_t rewritten_entry(struct replica *r, const struct raft_append_entries *a)
 {
-    const struct raft_append_entries *a = &m->append_entries;
-    const struct raft *raft = &r->raft;
-    if (a->term < raft_current_term(raft) || replica_peek(r).is_installing) {
-        return;
-    }
-    if (a->term == raft_current_term(raft) && raft_state(&r->raft) == RAFT_LEADER) {
-        replica_die(r,
-                    "member %llu and this node are both leader in term %llu: the cluster is split; "
-                    "stop all nodes and compare their logs",
-                    m->server_id, a->term);
-    }
     for (unsigned i = 0; i <= a->n_entries; i++) {
         uint64_t index = a->prev_log_index + i;
         uint64_t theirs = i == 0 ? a->prev_log_term : a->entries[i - 1].term;
-        if (index == 0) {
-            continue;
+        if (index > raft_commit_index(&r->raft)) {
+            break;
         }
-        if (index > raft_commit_index(raft)) {
-            return;
-        }
-        uint64_t ours = replica_trail_term(raft, index);
+        uint64_t ours = replica_trail_term(&r->raft, index);
         if (ours != 0 && ours != theirs) {
-            replica_die(
-                r,
-                "leader %llu has a different entry %" PRIu64 " (term %" PRIu64
-                ") than the committed one here (term %" PRIu64
-                "): a node restarted with an old disk; stop all nodes and compare their logs",
-                m->server_id, index, theirs, ours);
+            return index;
         }
     }
+    return 0;
+}
+
+/* Only one leader can exist in a term, and a committed entry never changes. libraft asserts both,
+ * and Debian builds it without assertions: it would go on with memory that it has misread. */
+static bool fits_history(struct replica *r, const struct raft_message *m)
+{
+    const struct raft_append_entries *a = &m->append_entries;
+    if (a->term < raft_current_term(&r->raft) || replica_peek(r).is_installing) {
+        return true;
+    }
+    bool is_rival = a->term == raft_current_term(&r->raft) && raft_state(&r->raft) == RAFT_LEADER;
+    uint64_t index = rewritten_entry(r, a);
+    if (!is_rival && index == 0) {
+        return true;
+    }
+    /* With claims, the members find out which side has the majority. */
+    if (replica_agreement_with(r, m->server_id) != REPLICA_UNCHECKED) {
+        return false;
+    }
+    if (is_rival) {
+        replica_die(r,
+                    "member %llu and this node are both leader in term %llu: one of them was reset "
+                    "to an old disk. Stop that one, and leave the others running",
+                    m->server_id, a->term);
+    }
+    replica_die(r,
+                "leader %llu has a different entry %" PRIu64
+                " than the committed one here: a member was reset to an old disk",
+                m->server_id, index);
 }
 
 /* g1: libraft records the wrong index for a change that is not the first new entry. The leader
@@ -122,7 +133,9 @@ static bool guard_append(struct replica *r, struct raft_message *m)
     if (a->prev_log_index == 0 && a->term < raft_current_term(&r->raft)) {
         return drop_append(a, &r->counters.g9_stale_leader);
     }
-    check_history(r, m);
+    if (!fits_history(r, m)) {
+        return drop_append(a, &r->counters.history_drops);
+    }
     cut_before_change(r, a);
     mend_from_zero(r, a);
     clamp_commit(r, a);
@@ -217,8 +230,15 @@ static bool may_need_vote(const struct replica *r, const struct raft_message *m)
 
 bool replica_guard_recv(struct replica *r, struct raft_message *m)
 {
+    if (m->type == REPLICA_WIRE_CLAIM) {
+        replica_history_recv(r, m);
+        return false;
+    }
     if (m->server_id == r->id || !note_sender(r, m)) {
         return drop_message(m, &r->counters.g0_unknown_sender);
+    }
+    if (!replica_history_may_recv(r, m)) {
+        return drop_message(m, &r->counters.history_drops);
     }
     if (replica_confirm_recv(r, m)) {
         return false;

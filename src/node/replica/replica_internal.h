@@ -16,6 +16,7 @@
 #include "node/log/log.h"
 #include "node/log/log_vote.h"
 #include "node/replica/replica.h"
+#include "node/timeline/claim.h"
 
 /* Entries whose sizes are known: a power of two, more than libraft keeps. */
 #define REPLICA_SIZES 4096
@@ -53,6 +54,27 @@ struct replica_peer {
     uint64_t answered_ms; /* when it last answered entries or a heartbeat */
     uint64_t reached_ms;  /* when it last had what had been committed a moment before; 0: not yet */
     uint64_t goal;        /* an index that it is to have next */
+};
+
+/* The members, and as many that are known only from other members. */
+#define REPLICA_CLAIMANTS_MAX (CB_RAFT_CONF_MAX + 1)
+
+/* Another member's history. */
+struct replica_claimant {
+    uint64_t id; /* 0: the slot is free */
+    struct claim claim;
+    bool is_current; /* its connection has not ended since that claim */
+    bool differs;    /* that claim conflicts with this member's */
+    uint64_t heard_ms, sent_ms, asked_ms;
+    struct timeline_term sent; /* the newest term in the last claim that it was sent */
+};
+
+struct replica_history {
+    struct claim own;
+    struct replica_claimant others[REPLICA_CLAIMANTS_MAX];
+    struct claim_verdict verdict;
+    bool is_required;
+    uint64_t leader_term, leader_id; /* the first member that led the newest term */
 };
 
 /* What a configuration is known by. */
@@ -138,6 +160,8 @@ struct replica {
     uint64_t heard_ms;
     uint64_t stands_in_term; /* its leader is gone: for election at stands_at_ms; 0: no */
     uint64_t stands_at_ms;
+
+    struct replica_history history;
 
     /* replica_confirm.c: the last rounds */
     uint64_t confirm_asked, confirm_told;
@@ -237,6 +261,24 @@ void replica_confirm_look(struct replica *r, uint64_t id);
 void replica_confirm_announce(unsigned short *features);
 void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *features);
 
+/* replica_history.c */
+/* `stored` is what replica_history_store wrote for the log's base; it may be empty. */
+void replica_history_load(struct replica *r, const struct log_loaded *log, struct cb_span stored);
+void replica_history_store(const struct replica *r, struct replica_mark up_to, struct cb_buf *out);
+void replica_history_append(struct replica *r, uint64_t term, unsigned type, struct cb_span frame);
+/* The log now ends at `index`. */
+void replica_history_truncate(struct replica *r, uint64_t index);
+/* The leader's snapshot replaces the log. */
+void replica_history_install(struct replica *r, struct replica_mark mark);
+/* Takes a REPLICA_WIRE_CLAIM, and frees its bytes. */
+void replica_history_recv(struct replica *r, struct raft_message *m);
+/* Return whether a Raft message may pass. They may send a claim first. */
+CB_MUST_USE bool replica_history_may_recv(struct replica *r, struct raft_message *m);
+CB_MUST_USE bool replica_history_may_send(struct replica *r, uint64_t to);
+void replica_history_link_ended(struct replica *r, uint64_t id);
+/* Outside of libraft. */
+void replica_history_tick(struct replica *r);
+
 /* replica_alone.c */
 /* Leads without an election, in a term that is not its own yet: nothing may be sent. */
 bool replica_alone_must_wait(const struct replica *r);
@@ -258,6 +300,8 @@ void replica_gone_heard_leader(struct replica *r, uint64_t term);
 void replica_gone_check(struct replica *r);
 
 /* replica_guard_send.c */
+/* Sends a message that is not libraft's, with a copy of `bytes`. It may be lost. */
+void replica_send_own(struct replica *r, struct raft_message m, struct cb_span bytes);
 int replica_io_send(struct raft_io *io,
                     struct raft_io_send *req,
                     const struct raft_message *message,
@@ -308,6 +352,8 @@ int replica_fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf);
 void replica_put_continue(struct replica *r);
 /* The last one that was stored; NULL: there is none. */
 struct raft_snapshot *replica_snapshot_make(struct replica *r);
+/* Returns the timeline that was stored with it; empty if an earlier release stored it. */
+struct cb_span replica_snapshot_timeline(const struct replica *r, const struct raft_snapshot *s);
 void replica_snapshot_note(struct replica *r, const struct log_base *base);
 
 /* replica_behind.c */

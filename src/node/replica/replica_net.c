@@ -156,7 +156,7 @@ static bool send_other(struct replica_net *n,
     struct cb_buf head = CB_BUF_NULL;
     struct cb_span marker = CB_SPAN_NULL;
     replica_wire_head(m, &head);
-    if (m->type == RAFT_INSTALL_SNAPSHOT) {
+    if (m->type == RAFT_INSTALL_SNAPSHOT || m->type == REPLICA_WIRE_CLAIM) {
         marker = cb_span(m->install_snapshot.data.base, m->install_snapshot.data.len);
     }
     const struct link_message message = {

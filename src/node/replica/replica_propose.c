@@ -67,7 +67,8 @@ replica_propose(struct replica *r, struct cb_span bytes, bool is_indexed)
         return REPLICA_NOT_LEADER;
     }
     uint64_t index = raft_last_index(&r->raft) + 1;
-    if (replica_backlog(r) >= CB_RAFT_BACKLOG_MAX || replica_log_is_over_limit(r)) {
+    if (replica_backlog(r) >= CB_RAFT_BACKLOG_MAX || replica_log_is_over_limit(r) ||
+        replica_is_disputed(r)) {
         return REPLICA_BUSY;
     }
     if (!replica_has_room(r)) {

@@ -68,7 +68,7 @@ static void mend_members(struct replica *r)
 }
 
 /* What the log keeps with it: u64 index of the members, u32 length of the marker, the marker, the
- * members as libraft writes them. */
+ * members as libraft writes them. Since 0.4.0 the timeline follows, which libraft does not read. */
 static void encode_base(struct replica *r, const struct raft_snapshot *s, struct cb_buf *out)
 {
     struct raft_buffer conf;
@@ -81,6 +81,19 @@ static void encode_base(struct replica *r, const struct raft_snapshot *s, struct
     cb_buf_append(out, s->bufs[0].base, s->bufs[0].len);
     cb_buf_append(out, conf.base, conf.len);
     raft_free(conf.base);
+    replica_history_store(r, (struct replica_mark){s->index, s->term}, out);
+}
+
+struct cb_span replica_snapshot_timeline(const struct replica *r, const struct raft_snapshot *s)
+{
+    struct cb_span all = cb_buf_span(&r->snapshot_bytes);
+    struct raft_buffer conf;
+    if (s == NULL || raft_configuration_encode(&s->configuration, &conf) != 0) {
+        return CB_SPAN_NULL;
+    }
+    size_t at = sizeof(uint64_t) + sizeof(uint32_t) + s->bufs[0].len + conf.len;
+    raft_free(conf.base);
+    return at < all.len ? cb_span(all.ptr + at, all.len - at) : CB_SPAN_NULL;
 }
 
 void replica_snapshot_note(struct replica *r, const struct log_base *base)
@@ -137,6 +150,7 @@ static void start_install(struct replica *r)
     r->put.needs = index < r->put.mark.index ? index : r->put.mark.index;
     cb_log(CB_LOG_INFO, "raft.install", "index=%" PRIu64, r->put.mark.index);
     replica_disk_report(r);
+    replica_history_install(r, r->put.mark);
     r->events.install_state(r->events.data, r->put.mark, r->put.needs);
 }
 

@@ -102,6 +102,8 @@ peer_status(struct replica *r, const struct replica_member *m, struct replica_pe
     if (raft_state(&r->raft) == RAFT_LEADER && m->id != r->id) {
         follower_status(r, out);
     }
+    out->has_other_history = m->id == r->id ? replica_is_disputed(r)
+                                            : replica_agreement_with(r, m->id) == REPLICA_DIFFERS;
     out->is_log_full = raft_state(&r->raft) == RAFT_LEADER && replica_is_log_full(r, m->id);
 }
 

@@ -293,6 +293,13 @@ static bool get_server(struct cb_reader *r, struct raft_configuration *conf)
     return raft_configuration_add(conf, id, address, role) == 0;
 }
 
+static void get_rest(struct cb_reader *r, struct raft_buffer *out)
+{
+    out->len = (size_t)(r->end - r->p);
+    out->base = memcpy(replica_wire_alloc(out->len), r->p, out->len);
+    r->p = r->end;
+}
+
 static bool get_install(struct cb_reader *r, struct raft_install_snapshot *m)
 {
     m->term = get_number(r);
@@ -310,10 +317,7 @@ static bool get_install(struct cb_reader *r, struct raft_install_snapshot *m)
     if (r->failed) {
         return false;
     }
-    m->data.len = (size_t)len;
-    m->data.base = replica_wire_alloc(m->data.len);
-    memcpy(m->data.base, r->p, m->data.len);
-    r->p += m->data.len;
+    get_rest(r, &m->data);
     return true;
 }
 
@@ -326,6 +330,10 @@ static bool is_own(enum raft_message_type type)
 
 void replica_wire_head(const struct raft_message *m, struct cb_buf *out)
 {
+    if (m->type == REPLICA_WIRE_CLAIM) {
+        put_start(out, m->type, m->install_snapshot.version);
+        return;
+    }
     if (is_own(m->type)) {
         put_timeout_now(out, m->type, &m->timeout_now);
         return;
@@ -361,12 +369,19 @@ void replica_wire_free(struct raft_message *m)
     } else if (m->type == RAFT_INSTALL_SNAPSHOT) {
         raft_configuration_close(&m->install_snapshot.conf);
         raft_free(m->install_snapshot.data.base);
+    } else if (m->type == REPLICA_WIRE_CLAIM) {
+        raft_free(m->install_snapshot.data.base);
     }
 }
 
 /* The version stands at the front of each of libraft's structs. */
 static bool get_body(struct cb_reader *r, struct raft_message *m, unsigned char version)
 {
+    if (m->type == REPLICA_WIRE_CLAIM) {
+        m->install_snapshot.version = version;
+        get_rest(r, &m->install_snapshot.data);
+        return true;
+    }
     if (is_own(m->type)) {
         m->timeout_now.version = version;
         get_timeout_now(r, &m->timeout_now);

@@ -6,7 +6,8 @@
  *                      length of the marker, then the marker
  *
  * The replica's own two messages (replica_confirm.c) are struct raft_message too, with what they
- * say in `timeout_now`.
+ * say in `timeout_now`. So is a claim (replica_history.c), from feature level 6 on: its bytes
+ * follow the version, and are in `install_snapshot.data` like a marker's.
  *
  * The head of a message is all but the bytes of its entries or its marker, which follow it. One
  * message has one form. A field that only a later libraft has does not travel: that needs another
@@ -28,6 +29,7 @@
 /* Beside enum raft_message_type. */
 #define REPLICA_WIRE_ASK 32
 #define REPLICA_WIRE_TELL 33
+#define REPLICA_WIRE_CLAIM 34
 
 /* Of an entry, beside its bytes. */
 #define REPLICA_WIRE_ENTRY_SIZE 13

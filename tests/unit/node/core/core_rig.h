@@ -34,7 +34,10 @@ struct replica {
     uint64_t write_delay_ms, last_index;
     uint64_t match[CB_CLUSTER_NODES_MAX];   /* of `members`; 0: not known */
     uint64_t late_ms[CB_CLUSTER_NODES_MAX]; /* of `members` */
+    enum replica_agreement agreement;       /* with every other member */
+    bool is_disputed;
     /* What it was told. */
+    bool requires_history;
     uint64_t log_limit, pinned_limit;
     uint64_t durable;
     bool holds_appends;

@@ -120,6 +120,22 @@ uint64_t replica_leader_silent_ms(struct replica *r)
     return r->is_without_leader ? r->leader_silent_ms : 0;
 }
 
+void replica_require_history(struct replica *r)
+{
+    r->requires_history = true;
+}
+
+enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id)
+{
+    (void)id;
+    return r->agreement;
+}
+
+bool replica_is_disputed(struct replica *r)
+{
+    return r->is_disputed;
+}
+
 void replica_state_asked(struct replica *r, uint64_t id)
 {
     r->state_asked_by = id;

@@ -263,6 +263,15 @@ static void what_cannot_be_read_is_said(void **state)
     cb_buf_fini(&a.bytes);
 }
 
+static void a_disputed_state_is_not_handed_out(void **state)
+{
+    struct core_rig *r = &((struct core_pair *)*state)->leader;
+    core_pair_fill(*state);
+    r->replica.is_disputed = true;
+    core_state_asked(r->core, FOLLOWER, &(struct core_state_ask){0}, CALL(1));
+    assert_refused(r, CALL(1), CORE_STATE_FAILED);
+}
+
 static void a_stop_answers_all(void **state)
 {
     struct core_rig *r = &((struct core_pair *)*state)->leader;
@@ -312,6 +321,7 @@ int main(void)
         T(a_copy_that_nobody_asks_for_ends),
         T(a_copy_that_takes_too_long_ends),
         T(what_cannot_be_read_is_said),
+        T(a_disputed_state_is_not_handed_out),
         T(a_stop_answers_all),
         T(a_crash_frees_copies),
     };

@@ -59,7 +59,7 @@ static void checkpoints_are_told_newest_last(void **state)
 {
     struct core_rig *r = *state;
     struct core_checkpoint told[CB_DIGESTS_TOLD];
-    assert_int_equal(tell(r, told), 0);
+    assert_int_equal(tell(r, told), 1); /* the newest entry */
     for (unsigned i = 0; i < CB_DIGESTS_TOLD + 5; i++) {
         (void)pass_checkpoint(r);
         core_rig_put(r, 1); /* no checkpoint */
@@ -134,14 +134,63 @@ static void one_that_lags_is_compared(void **state)
     assert_true(differs(r));
 }
 
+static struct core_checkpoint put_one(struct core_rig *r)
+{
+    struct core_checkpoint told[CB_DIGESTS_TOLD];
+    core_rig_put(r, 10);
+    return told[tell(r, told) - 1];
+}
+
+static void a_quiet_cluster_is_compared_before_any_checkpoint(void **state)
+{
+    struct core_rig *r = *state;
+    struct core_checkpoint p = put_one(r);
+    assert_true(p.index == r->index && p.index < CB_CHECKPOINT_ENTRIES);
+    (void)put_one(r);
+    answer(r, 1, wrong(p, 1));
+    answer(r, 3, wrong(p, 1));
+    assert_true(differs(r));
+}
+
+static void members_that_are_always_ahead_are_compared(void **state)
+{
+    struct core_rig *r = *state;
+    for (unsigned round = 0; round < 2; round++) {
+        const struct core_checkpoint next = {r->index + 1, 77};
+        answer(r, 1, next);
+        answer(r, 3, next);
+        (void)put_one(r);
+    }
+    assert_true(differs(r));
+}
+
+static void different_logs_are_left_to_the_replica(void **state)
+{
+    struct core_rig *r = *state;
+    struct core_checkpoint p = put_one(r);
+    const enum replica_agreement unclear[] = {REPLICA_PENDING, REPLICA_DIFFERS};
+    for (size_t i = 0; i < 2; i++) {
+        r->replica.agreement = unclear[i];
+        answer(r, 1, wrong(p, 1));
+        answer(r, 3, wrong(p, 2));
+        assert_false(differs(r));
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, init, fini)
     const struct CMUnitTest tests[] = {
-        TEST(checkpoints_are_told_newest_last), TEST(equal_ones_go_on),
-        TEST(one_against_a_majority_ends),      TEST(one_of_the_majority_goes_on),
-        TEST(all_end_when_all_differ),          TEST(one_without_a_vote_does_not_count),
+        TEST(checkpoints_are_told_newest_last),
+        TEST(equal_ones_go_on),
+        TEST(one_against_a_majority_ends),
+        TEST(one_of_the_majority_goes_on),
+        TEST(all_end_when_all_differ),
+        TEST(one_without_a_vote_does_not_count),
         TEST(one_that_lags_is_compared),
+        TEST(a_quiet_cluster_is_compared_before_any_checkpoint),
+        TEST(members_that_are_always_ahead_are_compared),
+        TEST(different_logs_are_left_to_the_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

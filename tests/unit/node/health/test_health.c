@@ -75,6 +75,7 @@ static void each_failure_has_its_verdict(void **state)
     EXPECT((b->progress.late_ms = 3000, b->space.wanted = 1), "full", false);
     EXPECT((b->progress.late_ms = 3000, b->progress.is_fetching = true), "fetching", false);
     EXPECT(b->progress.is_log_full = true, "full", false);
+    EXPECT(b->progress.has_other_history = true, "history", false);
     EXPECT(b->report.disk_delay_ms = 3000, "stalled", false);
     EXPECT(b->report.is_certificate_expired = true, "expired", false);
     EXPECT(miss(1, HEALTH_REPLY_NONE, "TLS handshake failed: unknown CA"), "CA", false);

@@ -61,6 +61,13 @@ static void on_stranger(void *data, uint64_t id, const char *address)
     m->stranger = id;
 }
 
+static void on_outvoted(void *data, uint64_t by, uint64_t index)
+{
+    struct member *m = data;
+    assert_int_not_equal(by, m->node->id);
+    m->outvoted = index;
+}
+
 static void on_confirmed(void *data, uint64_t round)
 {
     struct member *m = data;
@@ -155,6 +162,7 @@ static void member_create(struct member *m)
         .role = on_role,
         .members = on_members,
         .stranger = on_stranger,
+        .outvoted = on_outvoted,
         .confirmed = on_confirmed,
         .turn = on_turn,
         .want_durable = on_want_durable,
@@ -168,6 +176,9 @@ static void member_create(struct member *m)
     m->confirmed = 0;
     m->swap_pending = false;
     m->r = replica_create(&config, &events, &env, fake_node_boot(m->node));
+    if (m->cluster->requires_history) {
+        replica_require_history(m->r);
+    }
 }
 
 void member_bootstrap(struct member *m)

@@ -25,6 +25,7 @@ struct member {
     unsigned members_changes;
     uint64_t stranger;  /* the last one */
     uint64_t confirmed; /* the last round */
+    uint64_t outvoted;  /* from this index on; 0: it was not */
     /* memory */
     struct toy_state state;
     struct toy_state arriving; /* installed, not yet swapped in */
@@ -50,6 +51,7 @@ struct cluster {
     struct member m[HARNESS_SLOTS];
     struct replica_member members[HARNESS_SLOTS];
     struct replica_config config; /* a test may change it before a boot */
+    bool requires_history;        /* of the members that boot from now on */
     uint64_t proposed;
 };
 

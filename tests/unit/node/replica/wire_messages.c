@@ -162,7 +162,7 @@ void wire_message_encode(const struct raft_message *m, struct cb_buf *out)
             const struct raft_buffer *b = &m->append_entries.entries[i].buf;
             cb_buf_append(out, b->base, b->len);
         }
-    } else if (m->type == RAFT_INSTALL_SNAPSHOT) {
+    } else if (m->type == RAFT_INSTALL_SNAPSHOT || m->type == REPLICA_WIRE_CLAIM) {
         cb_buf_append(out, m->install_snapshot.data.base, m->install_snapshot.data.len);
     }
 }

@@ -1,0 +1,361 @@
+/* Keeps members with different histories apart (ADR 28).
+ *
+ * Members send each other their claims (node/timeline/claim.h) on the Raft connection: once a
+ * second, and ahead of the next message whenever the sender's timeline has a new term. Raft
+ * messages pass between two members only while their claims do not conflict. Both sides reach that
+ * verdict by themselves, and before the first vote or entry. */
+#include <inttypes.h>
+
+#include "common/sys/cb_log.h"
+#include "node/replica/replica_frame.h"
+#include "node/replica/replica_internal.h"
+#include "node/replica/replica_wire.h"
+
+#define SEND_EVERY_MS 1000
+/* An older claim still lets the messages of this term pass, since it may be queued behind them. */
+#define RECENT_MS 3000
+
+/* ---- this member's timeline ---- */
+
+void replica_history_append(struct replica *r, uint64_t term, unsigned type, struct cb_span frame)
+{
+    uint32_t checksum = replica_entry_frame_checksum(frame);
+    timeline_append(&r->history.own.timeline, term, type == RAFT_COMMAND ? &checksum : NULL);
+}
+
+void replica_history_truncate(struct replica *r, uint64_t index)
+{
+    struct timeline *t = &r->history.own.timeline;
+    CB_ASSERT(index <= t->last_index);
+    if (index < t->last_index) {
+        timeline_truncate(t, index, replica_trail_term(&r->raft, index));
+    }
+}
+
+void replica_history_load(struct replica *r, const struct log_loaded *log, struct cb_span stored)
+{
+    struct timeline *t = &r->history.own.timeline;
+    struct cb_reader in;
+    cb_reader_init(&in, stored);
+    timeline_decode(t, &in);
+    if (in.failed || t->n == 0 || t->last_index != log->base.index) {
+        /* Releases before 0.4.0 stored none. The entries that are left give a shorter one. */
+        timeline_reset(t, log->base.index, log->base.term);
+        if (log->first <= log->base.index && log->first + log->count > log->base.index) {
+            timeline_reset(t, log->first - 1, 0);
+        }
+    }
+    for (size_t i = t->last_index + 1 - log->first; i < log->count; i++) {
+        const struct log_entry *e = &log->entries[i];
+        replica_history_append(r, e->term, e->kind, e->bytes);
+    }
+}
+
+void replica_history_store(const struct replica *r, struct replica_mark up_to, struct cb_buf *out)
+{
+    struct timeline t = r->history.own.timeline;
+    timeline_truncate(&t, up_to.index, up_to.term);
+    timeline_encode(&t, out);
+}
+
+/* libraft forgets the commit index at a restart, but the owner's state does not. After a crash that
+ * state can be ahead of the log. */
+static uint64_t committed_index(const struct replica *r)
+{
+    const struct timeline *t = &r->history.own.timeline;
+    uint64_t index = cb_min(r->applied.index, t->last_index);
+    bool is_in_log = timeline_term_at(t, index) == r->applied.term;
+    return cb_max(is_in_log ? index : 0, cb_min(r->snapshot.index, t->last_index));
+}
+
+static const struct claim *own_claim(struct replica *r)
+{
+    struct claim *own = &r->history.own;
+    const struct raft_configuration *members = replica_peek(r).configuration;
+    own->term = raft_current_term(&r->raft);
+    if (replica_peek(r).is_leader && !replica_alone_must_wait(r)) {
+        timeline_lead(&own->timeline, own->term);
+    }
+    own->committed = committed_index(r);
+    own->members_index = replica_members_index(r);
+    own->members_are_committed =
+        replica_members_are_committed(r) || own->members_index <= own->committed;
+    own->n_voters = 0;
+    for (unsigned i = 0; i < members->n && own->n_voters < CB_CLUSTER_NODES_MAX; i++) {
+        if (members->servers[i].role == RAFT_VOTER) {
+            own->voters[own->n_voters++] = members->servers[i].id;
+        }
+    }
+    own->is_contradicted = r->history.verdict.standing != CLAIM_UNDISPUTED;
+    return own;
+}
+
+/* ---- the other members ---- */
+
+/* Returns REPLICA_CLAIMANTS_MAX if `id` has no slot. */
+static size_t slot_of(const struct replica *r, uint64_t id)
+{
+    size_t i = 0;
+    while (i < REPLICA_CLAIMANTS_MAX && r->history.others[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
+/* Takes the slot of the non-member that was heard longest ago, if `id` has none. */
+static struct replica_claimant *claimant(struct replica *r, uint64_t id)
+{
+    struct replica_claimant *all = r->history.others;
+    struct replica_claimant *spare = NULL;
+    size_t slot = slot_of(r, id);
+    if (slot < REPLICA_CLAIMANTS_MAX) {
+        return &all[slot];
+    }
+    for (struct replica_claimant *c = all; c < all + REPLICA_CLAIMANTS_MAX; c++) {
+        if (!replica_is_member(r, c->id) && (spare == NULL || c->heard_ms < spare->heard_ms)) {
+            spare = c;
+        }
+    }
+    CB_ASSERT(spare != NULL);
+    *spare = (struct replica_claimant){.id = id};
+    return spare;
+}
+
+static bool is_recent(struct replica *r, const struct replica_claimant *c)
+{
+    return c->is_current && replica_now_ms(r) - c->heard_ms < RECENT_MS;
+}
+
+/* Runs before each decision, since this member's own history moves on. */
+static void compare(struct replica *r, struct replica_claimant *c)
+{
+    if (!c->is_current) {
+        return;
+    }
+    uint64_t index = claim_conflict(own_claim(r), &c->claim);
+    if (index != 0 && !c->differs) {
+        r->counters.histories_differ++;
+        cb_log(CB_LOG_ERROR, "history.differs",
+               "member=%" PRIu64 " index=%" PRIu64 " effect=\"its Raft messages are ignored\"",
+               c->id, index);
+    }
+    c->differs = index != 0;
+}
+
+static bool may_talk(const struct replica *r, const struct replica_claimant *c)
+{
+    return !c->differs && (c->is_current || !r->history.is_required) &&
+           r->history.verdict.standing != CLAIM_OUTVOTED;
+}
+
+static void inherit(struct replica *r)
+{
+    size_t slot = slot_of(r, replica_peek(r).followed);
+    if (slot < REPLICA_CLAIMANTS_MAX) {
+        const struct replica_claimant *leader = &r->history.others[slot];
+        if (leader->is_current && !leader->differs) {
+            timeline_inherit(&r->history.own.timeline, &leader->claim.timeline);
+        }
+    }
+}
+
+void replica_history_install(struct replica *r, struct replica_mark mark)
+{
+    timeline_reset(&r->history.own.timeline, mark.index, mark.term);
+    inherit(r);
+}
+
+/* ---- sending ---- */
+
+static struct timeline_term newest_of(const struct timeline *t)
+{
+    return t->n > 0 ? t->terms[t->n - 1] : (struct timeline_term){0};
+}
+
+static void send_claim(struct replica *r, struct replica_claimant *c, bool wants_reply)
+{
+    struct cb_buf bytes = CB_BUF_NULL;
+    r->history.own.wants_reply = wants_reply;
+    claim_encode(own_claim(r), &bytes);
+    replica_send_own(r, (struct raft_message){.type = REPLICA_WIRE_CLAIM, .server_id = c->id},
+                     cb_buf_span(&bytes));
+    cb_buf_fini(&bytes);
+    c->sent = newest_of(&r->history.own.timeline);
+    c->sent_ms = replica_now_ms(r);
+}
+
+static void request_claim(struct replica *r, struct replica_claimant *c)
+{
+    uint64_t now = replica_now_ms(r);
+    if (c->asked_ms == 0 || now - c->asked_ms >= r->config.heartbeat_ms / 2) {
+        c->asked_ms = now;
+        send_claim(r, c, true);
+    }
+}
+
+bool replica_history_may_send(struct replica *r, uint64_t to)
+{
+    struct replica_claimant *c = claimant(r, to);
+    if (c->is_current) {
+        struct timeline_term newest = newest_of(&own_claim(r)->timeline);
+        if (newest.term != c->sent.term || newest.command != c->sent.command) {
+            send_claim(r, c, false);
+        }
+    } else if (r->history.is_required) {
+        request_claim(r, c);
+    }
+    return may_talk(r, c);
+}
+
+/* ---- receiving ---- */
+
+void replica_history_recv(struct replica *r, struct raft_message *m)
+{
+    struct claim claim;
+    const struct raft_buffer *bytes = &m->install_snapshot.data;
+    if (m->server_id != r->id && replica_accepts(r, m->server_id, m->server_address) &&
+        claim_decode(&claim, cb_span(bytes->base, bytes->len))) {
+        struct replica_claimant *c = claimant(r, m->server_id);
+        c->claim = claim;
+        c->is_current = true;
+        c->heard_ms = replica_now_ms(r);
+        compare(r, c);
+        inherit(r);
+        if (claim.wants_reply) {
+            send_claim(r, c, false);
+        }
+    }
+    raft_free(bytes->base);
+}
+
+/* A claim from before the election does not show what the leader's log lacks. And a member that has
+ * lost its vote with its disk can elect a second leader in the same term. */
+static bool is_known_leader(struct replica *r, struct replica_claimant *c, uint64_t term)
+{
+    struct replica_history *h = &r->history;
+    if (term < raft_current_term(&r->raft)) {
+        return true; /* libraft only tells it the newer term */
+    }
+    if (timeline_newest_term(&c->claim.timeline) < term) {
+        request_claim(r, c);
+        return false;
+    }
+    if (term > h->leader_term) {
+        h->leader_term = term;
+        h->leader_id = c->id;
+    }
+    return h->leader_id == c->id &&
+           !(replica_peek(r).is_leader && term == raft_current_term(&r->raft));
+}
+
+/* Raft compares the candidate's log with the voter's, which is too short after a reset. A candidate
+ * that lacks an entry which any member knows to be committed must not win (Raft paper, 5.4.1). */
+static void check_candidate(struct replica *r, struct raft_request_vote *vote)
+{
+    uint64_t committed = r->applied.index;
+    for (size_t i = 0; i < REPLICA_CLAIMANTS_MAX; i++) {
+        const struct replica_claimant *c = &r->history.others[i];
+        if (is_recent(r, c) && !c->differs && !c->claim.is_contradicted) {
+            committed = cb_max(committed, c->claim.committed);
+        }
+    }
+    if (vote->last_log_index < committed) {
+        vote->last_log_index = vote->last_log_term = 0; /* so libraft replies, and refuses */
+    }
+}
+
+bool replica_history_may_recv(struct replica *r, struct raft_message *m)
+{
+    struct replica_claimant *c = claimant(r, m->server_id);
+    compare(r, c);
+    if (!c->is_current && r->history.is_required) {
+        request_claim(r, c);
+    }
+    if (!may_talk(r, c) || !c->is_current) {
+        return may_talk(r, c);
+    }
+    /* After a partition, a higher term from another history would depose a healthy leader. The term
+     * is at the same offset in all messages. */
+    if (m->append_entries.term > raft_current_term(&r->raft) && !is_recent(r, c)) {
+        request_claim(r, c);
+        return false;
+    }
+    if (m->type == RAFT_REQUEST_VOTE) {
+        check_candidate(r, &m->request_vote);
+    }
+    return m->type == RAFT_APPEND_ENTRIES     ? is_known_leader(r, c, m->append_entries.term)
+           : m->type == RAFT_INSTALL_SNAPSHOT ? is_known_leader(r, c, m->install_snapshot.term)
+                                              : true;
+}
+
+void replica_history_link_ended(struct replica *r, uint64_t id)
+{
+    size_t slot = slot_of(r, id);
+    if (slot < REPLICA_CLAIMANTS_MAX) {
+        r->history.others[slot].is_current = false; /* it may come back with another disk */
+    }
+}
+
+/* ---- the verdict ---- */
+
+static void send_due_claims(struct replica *r)
+{
+    const struct raft_configuration *members = replica_peek(r).configuration;
+    for (unsigned i = 0; i < members->n && r->history.is_required; i++) {
+        uint64_t id = members->servers[i].id;
+        if (id != r->id && !claimant(r, id)->is_current) {
+            request_claim(r, claimant(r, id));
+        }
+    }
+    for (size_t i = 0; i < REPLICA_CLAIMANTS_MAX; i++) {
+        struct replica_claimant *c = &r->history.others[i];
+        /* Only replies go to a non-member, or two members would keep a removed one in touch. */
+        bool is_due = replica_is_member(r, c->id) ? c->is_current : is_recent(r, c) && c->differs;
+        if (is_due && replica_now_ms(r) - c->sent_ms >= SEND_EVERY_MS) {
+            send_claim(r, c, false);
+        }
+    }
+}
+
+void replica_history_tick(struct replica *r)
+{
+    struct replica_history *h = &r->history;
+    struct claim_from recent[REPLICA_CLAIMANTS_MAX];
+    size_t n = 0;
+    send_due_claims(r);
+    if (h->verdict.standing == CLAIM_OUTVOTED) {
+        return;
+    }
+    for (struct replica_claimant *c = h->others; c < h->others + REPLICA_CLAIMANTS_MAX; c++) {
+        compare(r, c);
+        if (is_recent(r, c)) {
+            recent[n++] = (struct claim_from){c->id, &c->claim};
+        }
+    }
+    h->verdict = claim_judge(own_claim(r), recent, n);
+    if (h->verdict.standing == CLAIM_OUTVOTED) {
+        r->events.outvoted(r->events.data, h->verdict.by, h->verdict.index);
+    }
+}
+
+void replica_require_history(struct replica *r)
+{
+    r->history.is_required = true;
+}
+
+enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id)
+{
+    size_t slot = slot_of(r, id);
+    const struct replica_claimant *c =
+        slot < REPLICA_CLAIMANTS_MAX ? &r->history.others[slot] : NULL;
+    if (c != NULL && (c->differs || is_recent(r, c))) {
+        return c->differs ? REPLICA_DIFFERS : REPLICA_AGREES;
+    }
+    return r->history.is_required ? REPLICA_PENDING : REPLICA_UNCHECKED;
+}
+
+bool replica_is_disputed(struct replica *r)
+{
+    enum claim_standing standing = r->history.verdict.standing;
+    return standing >= CLAIM_OUTDATED || (standing == CLAIM_DISPUTED && !replica_hears_leader(r));
+}

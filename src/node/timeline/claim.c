@@ -1,0 +1,131 @@
+#include "node/timeline/claim.h"
+
+enum flag {
+    MEMBERS_ARE_COMMITTED = 1,
+    IS_CONTRADICTED = 2,
+    WANTS_REPLY = 4,
+};
+
+/* A log is a prefix of the log of its newest term's leader. That leader had every entry that was
+ * committed in its term or before (Leader Completeness; Raft paper, section 5.4.3). */
+static bool lacks_committed(const struct claim *c, const struct claim *other, uint64_t index)
+{
+    return index <= other->committed &&
+           (index <= c->committed || timeline_newest_term(&c->timeline) >= other->term);
+}
+
+uint64_t claim_conflict(const struct claim *a, const struct claim *b)
+{
+    struct timeline_fork fork = timeline_compare(&a->timeline, &b->timeline);
+    bool conflicts =
+        fork.reuses_term || lacks_committed(a, b, fork.index) || lacks_committed(b, a, fork.index);
+    return conflicts ? fork.index : 0;
+}
+
+static bool is_voter(const struct claim *list, uint64_t id)
+{
+    for (uint32_t i = 0; i < list->n_voters; i++) {
+        if (list->voters[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_more_voters(const struct claim *other, const struct claim *own)
+{
+    uint32_t shared = 0;
+    for (uint32_t i = 0; i < own->n_voters; i++) {
+        shared += is_voter(other, own->voters[i]);
+    }
+    return shared == own->n_voters && other->n_voters > shared;
+}
+
+/* Indexes after a fork belong to different histories and cannot be compared. If both lists are from
+ * there, one is newer only if it has grown further. */
+static bool has_newer_list(const struct claim *other, const struct claim *own)
+{
+    uint64_t fork = timeline_compare(&own->timeline, &other->timeline).index;
+    if (!other->members_are_committed) {
+        return false;
+    }
+    if (fork == 0 || own->members_index < fork) {
+        return other->members_index > own->members_index;
+    }
+    return other->members_index >= fork && has_more_voters(other, own);
+}
+
+/* Returns true if a majority of `list` contradicts `own` and agrees with `rival`. */
+static bool has_majority(const struct claim *rival,
+                         const struct claim *own,
+                         const struct claim *list,
+                         const struct claim_from *others,
+                         size_t n)
+{
+    uint32_t votes = 0;
+    for (const struct claim_from *o = others; o < others + n; o++) {
+        votes += is_voter(list, o->id) && claim_conflict(own, o->claim) != 0 &&
+                 claim_conflict(rival, o->claim) == 0;
+    }
+    return votes > list->n_voters / 2;
+}
+
+struct claim_verdict claim_judge(const struct claim *own, const struct claim_from *others, size_t n)
+{
+    struct claim_verdict verdict = {CLAIM_UNDISPUTED, 0, 0};
+    const struct claim *newest = own;
+    for (const struct claim_from *o = others; o < others + n; o++) {
+        if (has_newer_list(o->claim, newest)) {
+            newest = o->claim;
+        }
+    }
+    for (const struct claim_from *o = others; o < others + n; o++) {
+        uint64_t index = claim_conflict(own, o->claim);
+        if (index == 0) {
+            continue;
+        }
+        enum claim_standing standing = has_majority(o->claim, own, newest, others, n)
+                                           ? CLAIM_OUTVOTED
+                                       : has_newer_list(o->claim, own) ? CLAIM_OUTDATED
+                                                                       : CLAIM_DISPUTED;
+        if (standing > verdict.standing) {
+            verdict = (struct claim_verdict){standing, o->id, index};
+        }
+    }
+    return verdict;
+}
+
+void claim_encode(const struct claim *c, struct cb_buf *out)
+{
+    timeline_encode(&c->timeline, out);
+    cb_put_varint(out, c->term);
+    cb_put_varint(out, c->committed);
+    cb_put_varint(out, c->members_index);
+    cb_put_varint(out, c->n_voters);
+    for (uint32_t i = 0; i < c->n_voters; i++) {
+        cb_put_varint(out, c->voters[i]);
+    }
+    cb_put_varint(out, (c->members_are_committed ? MEMBERS_ARE_COMMITTED : 0) |
+                           (c->is_contradicted ? IS_CONTRADICTED : 0) |
+                           (c->wants_reply ? WANTS_REPLY : 0));
+}
+
+/* Unknown flags and further bytes are ignored, so that a later release can add to a claim. */
+bool claim_decode(struct claim *c, struct cb_span bytes)
+{
+    struct cb_reader in;
+    cb_reader_init(&in, bytes);
+    timeline_decode(&c->timeline, &in);
+    c->term = cb_get_varint(&in);
+    c->committed = cb_get_varint_max(&in, c->timeline.last_index);
+    c->members_index = cb_get_varint(&in);
+    c->n_voters = (uint32_t)cb_get_varint_max(&in, CB_CLUSTER_NODES_MAX);
+    for (uint32_t i = 0; i < c->n_voters; i++) {
+        c->voters[i] = cb_get_varint(&in);
+    }
+    uint64_t flags = cb_get_varint(&in);
+    c->members_are_committed = (flags & MEMBERS_ARE_COMMITTED) != 0;
+    c->is_contradicted = (flags & IS_CONTRADICTED) != 0;
+    c->wants_reply = (flags & WANTS_REPLY) != 0;
+    return !in.failed;
+}

@@ -1,0 +1,56 @@
+/* A claim is what a member tells the others about its history. The functions here decide whether
+ * two claims can both be true, and what a member must do about those that contradict its own.
+ *
+ * Under Raft's assumptions, no two claims conflict, whenever they were made. A conflict therefore
+ * proves that some disk has gone back in time. It does not say whose.
+ * Owns:     nothing.
+ * Threads:  any. */
+#ifndef CB_NODE_TIMELINE_CLAIM_H
+#define CB_NODE_TIMELINE_CLAIM_H
+
+#include "common/base/cb_limits.h"
+#include "node/timeline/timeline.h"
+
+struct claim {
+    struct timeline timeline;
+    uint64_t term;      /* the member's current term */
+    uint64_t committed; /* its timeline is committed up to this index */
+    /* Its list of members. */
+    uint64_t members_index;
+    bool members_are_committed;
+    uint64_t voters[CB_CLUSTER_NODES_MAX];
+    uint32_t n_voters;
+    bool is_contradicted; /* by a recent claim of another member */
+    bool wants_reply;     /* it has no current claim of the receiver */
+};
+
+/* Returns the first index at which the claims conflict, or 0. Logs that only differ in entries that
+ * Raft will replace do not conflict. */
+uint64_t claim_conflict(const struct claim *a, const struct claim *b);
+
+struct claim_from {
+    uint64_t id;
+    const struct claim *claim;
+};
+
+enum claim_standing {
+    CLAIM_UNDISPUTED,
+    CLAIM_DISPUTED, /* by a minority, or by members that disagree with each other */
+    CLAIM_OUTDATED, /* by a member with a newer list, so a quorum of the own list proves nothing */
+    CLAIM_OUTVOTED, /* by a majority of the newest list that agrees */
+};
+
+struct claim_verdict {
+    enum claim_standing standing;
+    uint64_t by;    /* a member that disputes the claim */
+    uint64_t index; /* where they conflict */
+};
+
+/* Judges `own` by the recent claims of the other members. */
+struct claim_verdict
+claim_judge(const struct claim *own, const struct claim_from *others, size_t n);
+
+void claim_encode(const struct claim *c, struct cb_buf *out);
+CB_MUST_USE bool claim_decode(struct claim *c, struct cb_span bytes);
+
+#endif

@@ -1,0 +1,181 @@
+/* Proves that members with reset disks neither mix their logs nor disturb a majority. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "unit/node/replica/replica_harness.h"
+
+static struct cluster c;
+static struct member *const first = &c.m[0], *const second = &c.m[1], *const third = &c.m[2];
+
+struct copy {
+    struct fake_disk_image *log;
+    struct toy_state stored;
+    struct replica_mark appended;
+};
+
+static void boot(struct member *m)
+{
+    assert_int_equal(member_boot(m), REPLICA_STARTED);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    cluster_init_empty(&c, 23);
+    c.requires_history = true;
+    c.config.snapshot_threshold = 64;
+    c.config.snapshot_trailing = 128;
+    c.config.inflight_max = 16;
+    for (size_t i = 0; i < c.count; i++) {
+        member_bootstrap(&c.m[i]);
+        boot(&c.m[i]);
+    }
+    cluster_write(&c, cluster_elect(&c), 10);
+    fake_world_run(c.world, 500);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    cluster_fini(&c);
+    return 0;
+}
+
+static struct copy copy_of(const struct member *m)
+{
+    return (struct copy){fake_disk_save(m->node), m->stored, m->stored_appended};
+}
+
+static void reset(struct member *m, struct copy copy)
+{
+    fake_disk_restore(m->node, copy.log);
+    m->stored = copy.stored;
+    m->stored_appended = copy.appended;
+}
+
+static void crash_all(void)
+{
+    for (size_t i = 0; i < c.count; i++) {
+        if (c.m[i].r != NULL) {
+            member_crash(&c.m[i]);
+        }
+    }
+}
+
+/* Restarts all members, so that a new term begins, and writes. */
+static void write_in_new_term(uint64_t count)
+{
+    crash_all();
+    for (size_t i = 0; i < c.count; i++) {
+        boot(&c.m[i]);
+    }
+    cluster_write(&c, cluster_elect(&c), count);
+    fake_world_run(c.world, 500);
+}
+
+/* The third member keeps `old` entries that the other two lose; those then write `new` others. */
+static struct member *fork_logs(uint64_t old, uint64_t new)
+{
+    struct copy copies[] = {copy_of(first), copy_of(second)};
+    write_in_new_term(old);
+    write_in_new_term(old);
+    crash_all();
+    reset(first, copies[0]);
+    reset(second, copies[1]);
+    boot(first);
+    boot(second);
+    struct member *leader = cluster_elect(&c);
+    cluster_write(&c, leader, new);
+    fake_world_run(c.world, 500);
+    return leader;
+}
+
+static void check_outvoted(struct member *leader)
+{
+    const struct toy_state kept = third->stored;
+    const struct replica_view view = leader->view;
+    boot(third);
+    fake_world_run(c.world, 5000);
+    assert_true(third->outvoted > 0 && replica_is_disputed(third->r));
+    assert_true(third->state.digest == kept.digest && third->installed == 0);
+    assert_true(leader->view.role == REPLICA_LEADER && leader->view.term == view.term);
+    assert_true(first->outvoted == 0 && second->outvoted == 0);
+    assert_false(replica_is_disputed(first->r) || replica_is_disputed(second->r));
+    assert_int_equal(replica_agreement_with(leader->r, third->node->id), REPLICA_DIFFERS);
+    cluster_write(&c, leader, 1);
+}
+
+static void a_member_with_another_log_is_outvoted(void **state)
+{
+    (void)state;
+    check_outvoted(fork_logs(5, 20));
+}
+
+static void also_if_its_log_no_longer_has_the_fork(void **state)
+{
+    (void)state;
+    check_outvoted(fork_logs(1000, 5));
+}
+
+static void also_if_the_majority_no_longer_has_the_fork(void **state)
+{
+    (void)state;
+    (void)fork_logs(5, 1000);
+    crash_all(); /* only the stored timelines remember it */
+    boot(first);
+    boot(second);
+    check_outvoted(cluster_elect(&c));
+}
+
+static void without_a_majority_both_wait(void **state)
+{
+    (void)state;
+    (void)fork_logs(5, 20);
+    member_crash(second);
+    boot(third);
+    fake_world_run(c.world, 10000);
+    assert_true(first->view.role != REPLICA_LEADER && third->view.role != REPLICA_LEADER);
+    assert_true(first->outvoted == 0 && third->outvoted == 0);
+    assert_true(replica_is_disputed(first->r) && replica_is_disputed(third->r));
+    boot(second);
+    fake_world_run(c.world, 5000);
+    assert_true(third->outvoted > 0);
+    member_crash(third);
+    cluster_write(&c, cluster_elect(&c), 1);
+}
+
+/* The two that were reset could elect one of themselves, and here their timers run out first. */
+static void members_that_start_together_keep_the_newest_disk(void **state)
+{
+    (void)state;
+    struct copy copies[] = {copy_of(first), copy_of(second)};
+    write_in_new_term(20);
+    const struct toy_state newest = third->stored;
+    crash_all();
+    reset(first, copies[0]);
+    reset(second, copies[1]);
+    boot(first);
+    boot(second);
+    c.config.election_ms *= 4;
+    boot(third);
+    assert_ptr_equal(cluster_elect(&c), third);
+    cluster_run_until(&c, 5000, cluster_converged);
+    assert_int_equal(first->state.digest, newest.digest);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(a_member_with_another_log_is_outvoted),
+        TEST(also_if_its_log_no_longer_has_the_fork),
+        TEST(also_if_the_majority_no_longer_has_the_fork),
+        TEST(without_a_majority_both_wait),
+        TEST(members_that_start_together_keep_the_newest_disk),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

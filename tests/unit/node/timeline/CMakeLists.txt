@@ -1,0 +1,1 @@
+cb_test(test_timeline SOURCES test_timeline.c LINK nd_timeline)
