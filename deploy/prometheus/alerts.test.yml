@@ -24,6 +24,16 @@ tests:
       - { series: 'coolbeans_proxy_commands_total{job="c",instance="p1",command="put",answer="OUT_OF_MEMORY"}', values: '0x100' }
     promql_expr_test:
       - { expr: ALERTS, eval_time: 40m, exp_samples: [] }
+  - name: the jobs fill their share of the memory
+    interval: 30s
+    input_series:
+      - { series: 'coolbeans_memory_budget_bytes{job="c",instance="n1"}', values: '100x100' }
+      - { series: 'coolbeans_memory_free_bytes{job="c",instance="n1"}', values: '10x100' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansMemoryGetsFull"}', value: 1 }
   - name: one member is gone, then the leader too
     interval: 30s
     input_series:

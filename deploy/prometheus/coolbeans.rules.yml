@@ -140,7 +140,10 @@ groups:
           description: "Every command that changes a job waits for such a write on a majority of the members."
           runbook: TROUBLESHOOTING.md#a-slow-disk
       - alert: CoolbeansMemoryGetsFull
-        expr: coolbeans_memory_bytes / coolbeans_memory_limit_bytes > 0.8
+        # Puts stop when the budget for jobs is used up, long before a node reaches its limit.
+        expr: >-
+          coolbeans_memory_bytes / coolbeans_memory_limit_bytes > 0.8
+          or 1 - coolbeans_memory_free_bytes / coolbeans_memory_budget_bytes > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -286,6 +286,7 @@ static void on_upkeep(uv_timer_t *timer)
     uint64_t now_s = cb_clock_wall_ns(n->clock) / CB_NS_PER_S;
     tls_poll(n->tls);
     core_set_certificate_expired(n->core, n->tls != NULL && tls_expires_s(n->tls) < now_s);
+    core_set_memory_limit(n->core, process_memory().limit);
     upkeep_memory_check(&n->memory, &n->loop, core_memory_in_use(n->core),
                         core_memory_budget(n->core)->total);
 }

@@ -214,6 +214,10 @@ uint64_t core_free_space(const struct core *c);
 /* Returns the longest time that an operation on the log or the database has waited lately. */
 uint64_t core_disk_delay_ms(const struct core *c);
 const struct budget_memory *core_memory_budget(const struct core *c);
+/* Plans the budget again, for a memory limit that has changed. */
+void core_set_memory_limit(struct core *c, uint64_t limit);
+/* Returns false if the state is too large for a member with this budget_memory.jobs; 0: unknown. */
+bool core_state_fits(const struct core *c, struct budget_member member);
 /* Returns the memory left for jobs. */
 uint64_t core_memory_free(const struct core *c);
 /* Whether this member leads, and has no memory for more connections or watches. */

@@ -1,4 +1,7 @@
 /* Measures this member's use of disk and memory, and applies the limits of node/budget to it. */
+#include <inttypes.h>
+
+#include "common/sys/cb_log.h"
 #include "node/core/core_internal.h"
 
 struct budget_queue core_queue(const struct core *c)
@@ -37,6 +40,21 @@ const struct budget_memory *core_memory_budget(const struct core *c)
     return &c->memory;
 }
 
+/* The limit of the start stays the ceiling, since a cgroup that cannot be read looks unlimited. */
+void core_set_memory_limit(struct core *c, uint64_t limit)
+{
+    limit = c->config.memory_limit != 0 ? cb_min(limit, c->config.memory_limit) : limit;
+    if (limit == c->memory.total || core_install_is_busy(c)) {
+        return; /* the worker that loads a state reads the budget */
+    }
+    c->memory = budget_plan_memory(limit, c->config.body_cache);
+    if (c->memory.body_cache != 0) {
+        jsm_keep_bodies(c->machine, c->memory.body_cache);
+    }
+    cb_log(CB_LOG_WARN, "memory.limit", "limit_mib=%" PRIu64 " jobs_mib=%" PRIu64, limit / CB_MIB,
+           c->memory.jobs / CB_MIB);
+}
+
 static struct jsm_memory state_memory(const struct core *c)
 {
     struct jsm_memory state = jsm_read_memory(c->machine);
@@ -50,6 +68,12 @@ uint64_t core_memory_used(const struct core *c, struct budget_member member)
 {
     const struct jsm_memory state = state_memory(c);
     return budget_memory_used(&state, member);
+}
+
+/* A full cluster can exceed its budget by a third, and must still be able to replace a member. */
+bool core_state_fits(const struct core *c, struct budget_member member)
+{
+    return member.limit == 0 || core_memory_used(c, member) / 10 * 7 <= member.limit;
 }
 
 uint64_t core_memory_free(const struct core *c)

@@ -136,8 +136,9 @@ static void wait_until_done(struct members_change *c, const struct members_view 
 /* ---- add and move, which look first ---- */
 
 static void
-add(struct members_change *c, const struct members_view *v, const struct wire_identify_reply *who)
+add(struct members_change *c, const struct members_view *v, const struct wire_exchange_reply *said)
 {
+    const struct wire_identify_reply *who = &said->who;
     const char *name = c->q.name, *at = c->q.grpc;
     if (who->cluster != v->me->cluster) {
         answer(
@@ -156,6 +157,13 @@ add(struct members_change *c, const struct members_view *v, const struct wire_id
         answer(c, WIRE_CHANGE_REFUSED,
                "%s at %s was a member once, or is starting a new cluster: move its data aside "
                "('coolbeans set-aside'), and list a running member in its --cluster or --join",
+               name, at);
+    } else if (roster_find(&v->me->roster, who->id) == NULL &&
+               !core_state_fits(v->core,
+                                (struct budget_member){said->job_memory, said->keeps_bodies})) {
+        answer(c, WIRE_CHANGE_REFUSED,
+               "%s at %s has too little memory for the cluster's jobs: give it as much as the "
+               "members have, restart it, and retry",
                name, at);
     } else {
         c->member.id = who->id;
@@ -214,7 +222,7 @@ static void look(struct members_change *c, const struct members_view *v)
         answer(c, WIRE_CHANGE_REFUSED, "the node at %s is %s, not %s", c->q.grpc, p->said.who.name,
                c->q.name);
     } else if (is_add) {
-        add(c, v, &p->said.who);
+        add(c, v, &p->said);
     } else {
         move(c, v, p);
     }

@@ -61,8 +61,8 @@ static bool for_each_file(const char *path,
 static void count_file(const char *path, const char *name, void *ctx)
 {
     (void)path;
-    (void)name;
-    (*(size_t *)ctx)++;
+    /* File systems create these by themselves. */
+    *(size_t *)ctx += name[0] != '.' && strcmp(name, "lost+found") != 0;
 }
 
 static void remove_file(const char *path, const char *name, void *ctx)
@@ -216,7 +216,9 @@ void replica_uv_bootstrap(const char *dir, const struct replica_config *config)
     log_uv_close(disk);
     sync_dir(made);
     if (rename(made, path) != 0) {
-        cb_die("cannot rename %s to %s: %s", made, path, strerror(errno));
+        cb_die("cannot rename %s to %s: %s. If that directory exists, remove it; mount a volume on "
+               "the data directory instead",
+               made, path, strerror(errno));
     }
     sync_dir(dir);
     close(lock);

@@ -3,8 +3,8 @@
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_internal.h"
 
-/* A list of tubes that takes more than a message is refused while clients have not read so much: it
- * is theirs to make it long, and to ask for it on each of their connections. */
+/* While clients have not read this much, a peek of a large job and a list of tubes that takes more
+ * than a message are refused. Each connection can ask for its own copy of them. */
 #define UNREAD_MAX (256 * CB_MIB)
 #define LIST_HEAD 32 /* of the line in front of a list, at most */
 /* What a node says of a list's size is believed up to here; what is longer still grows. */
@@ -348,6 +348,9 @@ void engine_answer_read(struct engine_client *c,
     } else if (s->op == BS_OP_LIST_TUBE_USED && r->n_tubes > 0) {
         word = BS_REPLY_USING;
         bs_reply_using(out, r->tubes[0]);
+    } else if (r->body.len > CB_JOB_SIZE_DEFAULT && count_unread(c->engine) > UNREAD_MAX) {
+        word = BS_REPLY_OUT_OF_MEMORY;
+        bs_reply_word(out, word);
     } else {
         word = BS_REPLY_FOUND;
         bs_reply_job(out, word, r->id, r->body);

@@ -208,7 +208,8 @@ static bool send_part(const struct load *l, const struct part *p)
     explain_signal(SIGINT);
     explain_signal(SIGTERM);
     return next->end(next, l->r->read(l->r, &f.sink)) ||
-           archive_fail(l->r->error, ". Jobs that were loaded stay in the cluster; " RESUME);
+           archive_fail(l->r->error, ". Jobs that were loaded stay in the cluster. If it is full, "
+                                     "let workers run or enlarge it; then " RESUME);
 }
 
 /* ---- the sequence of parts ---- */

@@ -386,7 +386,13 @@ static void a_directory_is_bootstrapped_once(void **state)
     int fd = open(left, O_CREAT | O_WRONLY, 0600);
     assert_true(fd >= 0);
     close(fd);
+    /* Nor is what a file system creates. */
+    snprintf(left, sizeof left, "%s/raft", dirs[0]);
+    assert_int_equal(mkdir(left, 0700), 0);
+    snprintf(left, sizeof left, "%s/raft/lost+found", dirs[0]);
+    assert_int_equal(mkdir(left, 0700), 0);
     assert_true(replica_uv_is_empty(dirs[0]));
+    assert_int_equal(rmdir(left), 0);
     assert_int_equal(exit_status_of(bootstrap_first), 0);
     assert_false(replica_uv_is_empty(dirs[0]));
 }

@@ -1,4 +1,5 @@
 /* While the leader has no memory for more connections, those that exist keep working. */
+#include "proxy/engine/engine_internal.h"
 #include "unit/proxy/engine/engine_rig.h"
 
 static void set_refusal(struct rig *r, bool refuses)
@@ -51,9 +52,28 @@ static void a_known_connection_is_refused_only_more_watches(void **state)
     rig_fini(&r);
 }
 
+static void a_large_peek_is_refused_while_clients_do_not_read(void **state)
+{
+    (void)state;
+    static const uint8_t body[CB_JOB_SIZE_DEFAULT + 1];
+    struct rig r;
+    rig_start(&r);
+    rig_connect(&r, 0);
+    rig_connect(&r, 1);
+    rig_write(&r, 1, "peek 7\r\n");
+    rig_flush(&r);
+    r.clients[0].engine_client->out_pending = 300 * CB_MIB;
+    rig_read_result(&r, 1, true)->body = cb_span(body, sizeof(body));
+    rig_deliver(&r, r.last_seq, 0);
+    rig_got(&r, 1, "OUT_OF_MEMORY\r\n");
+    r.clients[0].engine_client->out_pending = 0;
+    rig_fini(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_large_peek_is_refused_while_clients_do_not_read),
         cmocka_unit_test(a_new_connection_is_closed_before_its_put_can_reach_the_wrong_tube),
         cmocka_unit_test(a_known_connection_is_refused_only_more_watches),
     };
