@@ -135,6 +135,15 @@ static void wait_until_done(struct members_change *c, const struct members_view 
 
 /* ---- add and move, which look first ---- */
 
+/* A node also stops waiting if it sees a list that a dying leader never committed. It has then had
+ * no Raft message, and can still be added. */
+static bool is_unused(const struct wire_exchange_reply *said)
+{
+    return said->who.state == WIRE_IDENTIFY_JOINING ||
+           (said->who.state == WIRE_IDENTIFY_BOOTSTRAPPED && said->term == 0 &&
+            said->digests.n == 0);
+}
+
 static void
 add(struct members_change *c, const struct members_view *v, const struct wire_exchange_reply *said)
 {
@@ -152,8 +161,7 @@ add(struct members_change *c, const struct members_view *v, const struct wire_ex
                "the program of %s at %s is too old for this cluster: start coolbeans %s or a later "
                "one there",
                name, at, core_level_version(v->core));
-    } else if (who->state != WIRE_IDENTIFY_JOINING &&
-               roster_find(&v->me->roster, who->id) == NULL) {
+    } else if (!is_unused(said) && roster_find(&v->me->roster, who->id) == NULL) {
         answer(c, WIRE_CHANGE_REFUSED,
                "%s at %s was a member once, or is starting a new cluster: move its data aside "
                "('coolbeans set-aside'), and list a running member in its --cluster or --join",
