@@ -154,6 +154,7 @@ void cb_advice_append_lines(struct cb_buf *out, const struct cb_advice *a, const
     cb_advice_append(&filled, a, text + (is_command(text) ? strlen(COMMAND_MARK) : 0));
     cb_buf_append(&filled, "", 1);
     const char *line = (const char *)cb_buf_span(&filled).ptr;
+    CB_ASSERT(line != NULL);
     if (is_command(text)) {
         for (const char *end; (end = strstr(line, AND)) != NULL; line = end + strlen(AND)) {
             cb_buf_printf(out, COMMAND_INDENT "%.*s\n", (int)(end - line), line);

@@ -346,10 +346,11 @@ void replica_require_history(struct replica *r)
 enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id)
 {
     size_t slot = slot_of(r, id);
-    const struct replica_claimant *c =
-        slot < REPLICA_CLAIMANTS_MAX ? &r->history.others[slot] : NULL;
-    if (c != NULL && (c->differs || is_recent(r, c))) {
-        return c->differs ? REPLICA_DIFFERS : REPLICA_AGREES;
+    if (slot < REPLICA_CLAIMANTS_MAX) {
+        const struct replica_claimant *c = &r->history.others[slot];
+        if (c->differs || is_recent(r, c)) {
+            return c->differs ? REPLICA_DIFFERS : REPLICA_AGREES;
+        }
     }
     return r->history.is_required ? REPLICA_PENDING : REPLICA_UNCHECKED;
 }

@@ -82,18 +82,17 @@ static bool may_report(const struct engine *e)
 
 void engine_receipt_adapt(const struct engine *e, struct cb_command *command)
 {
+    bool is_abort = command->op == CB_OP_CONN_ABORT || command->op == CB_OP_CONN_DROP;
     if (command->op == CB_OP_PUT && e->has_receipts) {
         command->op = CB_OP_PUT_TRACKED;
     } else if (command->op == CB_OP_PUT) {
         command->position = 0;
     } else if (command->op == CB_OP_CONN_DOUBT && !e->has_receipts) {
         *command = (struct cb_command){.op = CB_OP_CONN_OPEN, .conn = command->conn}; /* a no-op */
-    } else if ((command->op == CB_OP_CONN_ABORT || command->op == CB_OP_CONN_DROP) &&
-               !e->has_notes) {
+    } else if ((is_abort && !e->has_notes) ||
+               (command->op == CB_OP_PUT_RECEIVED && !e->has_receipts)) {
+        /* A receipt belongs to no connection, so its close is a no-op too. */
         *command = (struct cb_command){.op = CB_OP_CONN_CLOSE, .conn = command->conn};
-    } else if (command->op == CB_OP_PUT_RECEIVED && !e->has_receipts) {
-        *command =
-            (struct cb_command){.op = CB_OP_CONN_CLOSE, .conn = command->conn}; /* the same */
     }
 }
 

@@ -21,8 +21,8 @@ class Members:
         self.nodes = {name: f"{name}={free_address()}" for name in NAMES}
 
     def start(self, name, members=NAMES):
-        self.proxies[name] = serve.start(self.c, name, "-b", self.c.dir / name, "-l", "127.0.0.1", "-p", 0, "--name", name,
-                                         "--cluster", ",".join(self.nodes[member] for member in members))
+        self.proxies[name] = serve.start(self.c, name, "-b", self.c.dir / name, "-l", "127.0.0.1", "-p", 0,
+                                         "--name", name, "--cluster", ",".join(self.nodes[m] for m in members))
 
     def tool(self, name):
         return self.c.tool.using("--dir", self.c.dir / name)
