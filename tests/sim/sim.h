@@ -429,6 +429,8 @@ void sim_resets_applied(struct sim_node *n,
                         const struct replica_entry *e,
                         const struct jsm *machine);
 bool sim_resets_were_made(const struct sim *s);
+/* A majority may have gone back to a list from before a member was added. */
+bool sim_resets_may_undo_members(const struct sim *s);
 void sim_resets_end(struct sim *s);
 
 /* ---- sim_status.c ---- */

@@ -262,7 +262,8 @@ static _Noreturn void die(void *data, const char *sentence)
 static _Noreturn void die_for_good(void *data, const char *sentence)
 {
     struct sim_node *n = data;
-    if (strstr(sentence, "was removed") == NULL || !sim_members_was_removed(n)) {
+    bool is_unlisted = sim_members_was_removed(n) || sim_resets_may_undo_members(n->sim);
+    if (strstr(sentence, "was removed") == NULL || !is_unlisted) {
         sim_fail(n->sim, "death", "node %u ended itself for good: %s", (unsigned)n->id, sentence);
     }
     sim_trace(n->sim, "n%u learns that it was removed", (unsigned)n->id);

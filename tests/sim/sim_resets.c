@@ -225,6 +225,12 @@ bool sim_resets_were_made(const struct sim *s)
     return s->resets != NULL && s->counters.resets > 0;
 }
 
+bool sim_resets_may_undo_members(const struct sim *s)
+{
+    return sim_resets_were_made(s) && !s->resets->keeps_majority &&
+           s->options.first < s->options.nodes;
+}
+
 /* ---- the writer ---- */
 
 static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
