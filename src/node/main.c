@@ -6,6 +6,7 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_stderr.h"
 #include "common/sys/cb_service.h"
+#include "common/sys/cb_sync.h"
 #include "common/version/cb_version.h"
 #include "node/jsm/jsm.h"
 #include "node/node.h"
@@ -72,6 +73,9 @@ int main(int argc, char **argv)
         return check(&options);
     }
     (void)signal(SIGHUP, SIG_IGN); /* a reload that comes during the start must not end it */
+    if (options.no_sync) {
+        cb_sync_disable();
+    }
     cb_mem_tune();
     /* Each connection costs a descriptor. */
     (void)cb_service_raise_descriptor_limit(); /* what it could not raise stays as it was */

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/sys/cb_sync.h"
+
 int cb_file_read(const char *path, size_t max, struct cb_buf *out)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -26,7 +28,7 @@ static int write_whole(const char *path, struct cb_span content)
     }
     errno = 0;
     ssize_t n = write(fd, content.ptr, content.len);
-    int err = n == (ssize_t)content.len && fsync(fd) == 0 ? 0 : errno;
+    int err = n == (ssize_t)content.len && cb_sync(fd) == 0 ? 0 : errno;
     (void)close(fd);
     return n == (ssize_t)content.len || err != 0 ? err : ENOSPC; /* a part of it: no more room */
 }

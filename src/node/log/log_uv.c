@@ -22,6 +22,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
+#include "common/sys/cb_sync.h"
 #include "common/sys/cb_trace.h"
 #include "node/log/log_aio.h"
 #include "node/log/log_record.h"
@@ -122,7 +123,7 @@ static int op_sync(struct log_disk *base)
     if (fd < 0) {
         return errno;
     }
-    int error = fsync(fd) == 0 ? 0 : error_of(errno);
+    int error = cb_sync(fd) == 0 ? 0 : error_of(errno);
     (void)close(fd);
     return error;
 }
@@ -143,7 +144,8 @@ static int open_file(const char *path, int flags, struct log_file **out)
     if (fd < 0) {
         return error_of(errno);
     }
-    bool is_direct = !has_large_sectors(fd) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
+    bool is_direct =
+        cb_sync_is_enabled() && !has_large_sectors(fd) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
     *out = cb_calloc(1, sizeof **out);
     **out = (struct log_file){.fd = fd, .is_direct = is_direct};
     return 0;
@@ -161,7 +163,7 @@ static int write_synced(struct log_file *f, uint64_t offset, struct cb_span byte
     while (bytes.len > 0) {
         /* It only reads. */
         const struct iovec iov = {(void *)(uintptr_t)bytes.ptr, bytes.len};
-        ssize_t n = pwritev2(f->fd, &iov, 1, (off_t)offset, RWF_DSYNC);
+        ssize_t n = pwritev2(f->fd, &iov, 1, (off_t)offset, cb_sync_is_enabled() ? RWF_DSYNC : 0);
         if (n < 0 && errno == EOPNOTSUPP) { /* qemu-user lacks this call */
             n = pwrite(f->fd, bytes.ptr, bytes.len, (off_t)offset);
             if (n > 0 && fdatasync(f->fd) != 0) {
@@ -196,7 +198,7 @@ static int fill(struct log_file *f, size_t size, bool is_written)
         error = write_synced(f, at, cb_span(zeros, some));
     }
     cb_free(zeros);
-    return error != 0 || fsync(f->fd) == 0 ? error : error_of(errno);
+    return error != 0 || cb_sync(f->fd) == 0 ? error : error_of(errno);
 }
 
 static int op_create(
@@ -211,7 +213,7 @@ static int op_create(
         return error;
     }
     (void)snprintf(unnamed, sizeof unnamed, "/proc/self/fd/%d", f->fd);
-    error = fill(f, size, is_written);
+    error = fill(f, size, is_written && cb_sync_is_enabled());
     if (error == 0 && linkat(AT_FDCWD, unnamed, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0) {
         error = error_of(errno);
     }
@@ -442,7 +444,7 @@ struct log_disk *log_uv_open(struct uv_loop_s *loop, const char *dir)
         cb_die("the path %s is too long", dir);
     }
     do_not_copy(dir);
-    if (loop != NULL) {
+    if (loop != NULL && cb_sync_is_enabled()) {
         open_queue(d);
     }
     return &d->base;

@@ -144,6 +144,11 @@ static const struct cb_option table[] = {
      .arg = "FILE",
      .offset = AT(ready_file),
      .help = "write FILE once this node is listening"},
+    /* Hidden, because it is only for `coolbeans serve --temporary`. */
+    {.long_name = "unsafe-no-sync",
+     .kind = CB_OPTION_FLAG,
+     .flag_only = true,
+     .offset = AT(no_sync)},
     {.short_name = 'v',
      .long_name = "verbose",
      .kind = CB_OPTION_COUNT,
@@ -325,6 +330,11 @@ static bool parse_members(struct node_options *o, struct cb_buf *error)
     if (o->listen_text == NULL && o->n_members == 0) {
         cb_buf_append_str(error,
                           "--join: give --listen too, with the address that this node listens on");
+        return false;
+    }
+    if (o->no_sync && (o->n_members != 1 || o->join_text != NULL)) {
+        cb_buf_append_str(error,
+                          "a temporary node does not sync, so it cannot be one of several members");
         return false;
     }
     return for_each_item(o, &o->join_given, add_target, error);

@@ -32,6 +32,7 @@ struct node_options {
     char http_address[CB_ADDRESS_MAX];
     const char *ready_file; /* NULL: none */
     bool insecure;
+    bool no_sync;
     uint64_t verbose;
     uint64_t election_ms;
     uint64_t heartbeat_ms;

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_sync.h"
 #include "node/log/log_uv.h"
 #include "node/replica/replica_internal.h"
 #include "node/replica/replica_net.h"
@@ -93,7 +94,7 @@ static void make_dir(const char *path)
 static void sync_dir(const char *path)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || fsync(fd) != 0) {
+    if (fd < 0 || cb_sync(fd) != 0) {
         cb_die("cannot sync the directory %s: %s", path, strerror(errno));
     }
     close(fd);

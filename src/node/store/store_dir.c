@@ -13,6 +13,7 @@
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
+#include "common/sys/cb_sync.h"
 
 #define IDENTITY "identity"
 #define IDENTITY_NEW "identity.new"
@@ -46,7 +47,7 @@ static int sync_dir_at(int at, const char *name)
     if (fd < 0) {
         return -1;
     }
-    int rc = fsync(fd);
+    int rc = cb_sync(fd);
     int code = errno;
     (void)close(fd); /* opened for reading: nothing can be lost */
     errno = code;
@@ -252,7 +253,7 @@ static int write_file(int at, const char *name, struct cb_span bytes)
     if (code == 0 && (size_t)n < bytes.len) {
         code = ENOSPC; /* a short write of one page has no other cause */
     }
-    if (code == 0 && fsync(fd) != 0) {
+    if (code == 0 && cb_sync(fd) != 0) {
         code = errno;
     }
     (void)close(fd); /* the bytes are durable or the code says why not */
@@ -309,7 +310,7 @@ enum store_result store_dir_rename(const struct store_dir *d,
         return io_error(d, from, "rename it", err);
     }
     store_dir_step(d, "rename");
-    if (fsync(d->fd) != 0) {
+    if (cb_sync(d->fd) != 0) {
         return io_error(d, to, "sync its directory", err);
     }
     store_dir_step(d, "rename.sync");
@@ -319,7 +320,7 @@ enum store_result store_dir_rename(const struct store_dir *d,
 enum store_result
 store_dir_sync(const struct store_dir *d, const char *name, struct store_error *err)
 {
-    if (sync_dir_at(d->fd, name) != 0 || fsync(d->fd) != 0) {
+    if (sync_dir_at(d->fd, name) != 0 || cb_sync(d->fd) != 0) {
         return io_error(d, name, "sync it", err);
     }
     store_dir_step(d, "sync");

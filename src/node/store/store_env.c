@@ -10,6 +10,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_sync.h"
 #include "node/store/store_env_internal.h"
 #include "node/store/store_free.h"
 
@@ -165,7 +166,8 @@ static bool has_locks(enum store_env_mode mode)
 /* NOTLS: a read transaction belongs to its caller, not to the thread. NOLOCK: see store_env.h. */
 static unsigned environment_flags(enum store_env_mode mode)
 {
-    return has_locks(mode) ? MDB_NOTLS : MDB_NOTLS | MDB_NOLOCK;
+    return MDB_NOTLS | (has_locks(mode) ? 0U : MDB_NOLOCK) |
+           (cb_sync_is_enabled() ? 0U : MDB_NOSYNC);
 }
 
 static int open_environment(struct store_env *e, size_t map_size, enum store_env_mode mode)

@@ -14,6 +14,7 @@
 #include "common/sys/cb_errno.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_recovery.h"
+#include "common/sys/cb_sync.h"
 #include "node/datadir/datadir.h"
 
 #define RETRY_MS 1000
@@ -40,7 +41,7 @@ static int make_file(const char *path, size_t size)
         return errno;
     }
     int err = posix_fallocate(fd, 0, (off_t)size);
-    err = err == 0 && fsync(fd) != 0 ? errno : err;
+    err = err == 0 && cb_sync(fd) != 0 ? errno : err;
     (void)close(fd); /* it was synced */
     if (err != 0) {
         (void)unlink(path);
