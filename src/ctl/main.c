@@ -9,7 +9,7 @@ int main(int argc, char **argv)
         cb_version_print(CLI_TOOL);
         return CLI_DONE;
     }
-    int status = cli_dispatch(ctl_commands, argc, argv);
+    int status = ctl_commands_run(argc, argv);
     ctl_rpc_shutdown();
     return status;
 }

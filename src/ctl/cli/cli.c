@@ -134,10 +134,20 @@ enum cli_exit cli_usage(struct cli *cli, const char *message)
     return CLI_USAGE;
 }
 
+bool cli_has_flag(const struct cli *cli, const char *name)
+{
+    for (size_t i = 0; i < cli->command->n_options; i++) {
+        if (strcmp(cli->command->options[i].long_name, name) == 0) {
+            return cli->given[i];
+        }
+    }
+    CB_UNREACHABLE("the command has no such option");
+}
+
 static enum cb_options_result
 parse(struct cli *cli, const struct cb_options *spec, int argc, char **argv, int *first)
 {
-    bool given[CLI_OPTIONS_MAX] = {false};
+    bool *given = cli->given;
     if (!cli->command->reads_environment) {
         return cb_options_parse(spec, argc, argv, cli, first, &cli->error);
     }

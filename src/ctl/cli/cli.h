@@ -14,7 +14,8 @@
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_options.h"
 
-#define CLI_OPTIONS_MAX 32 /* of one command, the shared ones included */
+#define CLI_OPTIONS_MAX 32          /* of one command, the shared ones included */
+#define CLI_BEANSTALKD "beanstalkd" /* under this name, the tool acts as `serve` */
 
 enum cli_exit {
     CLI_DONE = 0,
@@ -76,6 +77,7 @@ struct cli {
     const char *nodes, *proxy, *dir; /* NULL if not given */
     uint64_t timeout_ns;
     bool json, yes;
+    bool given[CLI_OPTIONS_MAX]; /* see cli_has_flag */
 
     struct cb_buf out; /* for stdout */
     struct cb_buf error;
@@ -100,6 +102,8 @@ void cli_print_help(const char *tool, const struct cli_command *c);
 void *cli_own(struct cli *cli, size_t size, void (*fini)(void *data));
 /* Reports a mistake in the command line. The exit status is then CLI_USAGE, which it returns. */
 enum cli_exit cli_usage(struct cli *cli, const char *message);
+/* For a command that reads the environment: returns whether the command line has --NAME. */
+bool cli_has_flag(const struct cli *cli, const char *name);
 /* Returns whether a flag selects a cluster. */
 static inline bool cli_names_cluster(const struct cli *cli)
 {

@@ -107,7 +107,8 @@ static bool select_on_this_host(struct resolver *r, const char *dev_dir)
         return true;
     }
     char served_dir[PATH_MAX];
-    unsigned n_served = ctl_served_find(served_dir);
+    /* A scheduled backup must not pick the server of a test that happens to run. */
+    unsigned n_served = ctl_served_find(false, served_dir);
     if (n_served > 1) {
         cb_buf_append_str(error, ". " CTL_SERVED_SEVERAL " --dir");
         return false;

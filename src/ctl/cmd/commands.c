@@ -1,5 +1,7 @@
 #include "ctl/cmd/commands.h"
 
+#include <errno.h>
+
 #define COMMAND(section, command) extern const struct cli_command command;
 #include "ctl/cmd/commands.def"
 #undef COMMAND
@@ -10,6 +12,18 @@ const struct cli_entry ctl_commands[] = {
 #undef COMMAND
     {NULL, NULL},
 };
+
+/* Under the name beanstalkd, a command such as `beanstalkd serve` keeps its usual meaning. */
+int ctl_commands_run(int argc, char **argv)
+{
+    if (strcmp(program_invocation_short_name, CLI_BEANSTALKD) != 0 ||
+        (argc > 1 && argv[1][0] != '-')) {
+        return cli_dispatch(ctl_commands, argc, argv);
+    }
+    struct cli_command beanstalkd = cmd_serve;
+    beanstalkd.name = CLI_BEANSTALKD;
+    return cli_run(NULL, &beanstalkd, argc, argv);
+}
 
 static json_t *describe(const struct cli_command *c)
 {

@@ -1,7 +1,10 @@
 #include "ctl/local/ctl_net.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
+#include <stdio.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 /* Below the kernel's usual range for outgoing connections, so that none of them takes a chosen
@@ -30,10 +33,25 @@ bool ctl_port_is_free(uint16_t port)
     return ok;
 }
 
+/* Keeps other coolbeans processes from choosing the port before a daemon has bound it. The name is
+ * abstract, so it has the same scope as the port, and lasts until this process exits. */
+static bool reserve(unsigned port)
+{
+    struct sockaddr_un at = {.sun_family = AF_UNIX};
+    (void)snprintf(at.sun_path + 1, sizeof(at.sun_path) - 1, "coolbeans-port-%u", port);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0) {
+        return true;
+    }
+    bool is_taken = errno == EADDRINUSE;
+    (void)close(fd);
+    return !is_taken;
+}
+
 static bool are_free(unsigned first, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
-        if (!ctl_port_is_free((uint16_t)(first + i))) {
+        if (!reserve(first + i) || !ctl_port_is_free((uint16_t)(first + i))) {
             return false;
         }
     }

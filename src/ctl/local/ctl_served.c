@@ -14,9 +14,9 @@
 #include "common/sys/cb_file.h"
 #include "ctl/local/ctl_cluster.h"
 
-#define LOCK_FILE CTL_SERVED_FOLDER "/serve.lock"
+#define TEMPORARY_KEY "temporary "
 #define STOPPED_LINE "stopped yes\n"
-#define TEXT_MAX (2 * CB_ADDRESS_MAX + 128)
+#define TEXT_MAX (2 * CB_ADDRESS_MAX + 160)
 /* Limits the wait for the children of a serve that was killed. The kernel kills them too. */
 #define CHILDREN_WAIT_MS 30000
 #define POLL_MS 10
@@ -54,6 +54,8 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
     ssize_t n = pread(fd, text, TEXT_MAX, 0);
     text[n > 0 ? n : 0] = '\0';
     out->is_node_stopped = strstr(text, "\n" STOPPED_LINE) != NULL;
+    const char *mark = strstr(text, "\n" TEMPORARY_KEY);
+    out->temporary_mark = mark != NULL ? strtoull(mark + strlen("\n" TEMPORARY_KEY), NULL, 16) : 0;
     take_line(&rest, "node ", out->node);
     take_line(&rest, "network ", network);
     take_line(&rest, "proxy ", out->proxy);
@@ -67,7 +69,7 @@ static uint64_t read_addresses(struct ctl_served *out, int fd)
 static int open_lock(struct ctl_served *out, const char *dir, int flags, struct cb_buf *error)
 {
     char path[PATH_MAX];
-    if (!ctl_path_in(path, dir, LOCK_FILE, error)) {
+    if (!ctl_path_in(path, dir, CTL_SERVED_LOCK, error)) {
         return -1;
     }
     (void)snprintf(out->dir, sizeof(out->dir), "%s", dir);
@@ -102,6 +104,7 @@ int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *erro
     }
     if (take_locks(fd)) {
         (void)read_addresses(out, fd);
+        out->temporary_mark = 0;
         return fd;
     }
     if (errno == EAGAIN || errno == EACCES) {
@@ -110,7 +113,7 @@ int ctl_served_lock(struct ctl_served *out, const char *dir, struct cb_buf *erro
                       "directory with -b DIR",
                       dir);
     } else {
-        cb_buf_printf(error, "cannot lock %s/" LOCK_FILE ": %s", dir, strerror(errno));
+        cb_buf_printf(error, "cannot lock %s/" CTL_SERVED_LOCK ": %s", dir, strerror(errno));
     }
     (void)close(fd);
     return -1;
@@ -124,23 +127,49 @@ int ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error)
         text, sizeof(text), "node %s\nnetwork %" PRIu64 "\nproxy %s\ncluster %016" PRIx64 "\n%s%s",
         s->node, own_network(), s->proxy, s->cluster, s->is_private ? "private yes\n" : "",
         s->is_node_stopped ? STOPPED_LINE : "");
+    if (s->temporary_mark != 0) {
+        len += snprintf(text + len, sizeof(text) - (size_t)len, TEMPORARY_KEY "%016" PRIx64 "\n",
+                        s->temporary_mark);
+    }
     if (pread(lock, old, sizeof(old), 0) == len && memcmp(old, text, (size_t)len) == 0) {
         return 0;
     }
     errno = ENOSPC; /* for a short write */
     if (pwrite(lock, text, (size_t)len, 0) == len && ftruncate(lock, len) == 0 &&
-        fsync(lock) == 0) {
+        (s->temporary_mark != 0 || fsync(lock) == 0)) {
         return 0;
     }
     int code = errno;
-    cb_buf_printf(error, "cannot write %s/" LOCK_FILE ": %s", s->dir, strerror(code));
+    cb_buf_printf(error, "cannot write %s/" CTL_SERVED_LOCK ": %s", s->dir, strerror(code));
     return code;
+}
+
+static bool has_mark(int fd, uint64_t mark)
+{
+    struct ctl_served served;
+    struct stat st;
+    (void)read_addresses(&served, fd);
+    return served.temporary_mark == mark && fstat(fd, &st) == 0 && st.st_nlink > 0;
+}
+
+int ctl_served_lock_abandoned(const char *dir, uint64_t mark)
+{
+    struct ctl_served served;
+    struct cb_buf ignored = CB_BUF_NULL;
+    int fd = open_lock(&served, dir, O_RDWR | O_NOFOLLOW, &ignored);
+    cb_buf_fini(&ignored);
+    /* Without the first check, this could take the lock from a server that is just starting. */
+    if (fd >= 0 && !(has_mark(fd, mark) && take_locks(fd) && has_mark(fd, mark))) {
+        (void)close(fd);
+        return -1;
+    }
+    return fd;
 }
 
 bool ctl_served_exists(const char *dir)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/" LOCK_FILE, dir);
+    (void)snprintf(path, sizeof(path), "%s/" CTL_SERVED_LOCK, dir);
     return access(path, F_OK) == 0 || (errno == EACCES && access(dir, X_OK) == 0);
 }
 
@@ -207,7 +236,7 @@ static bool read_dir_of(const char *pid, char dir[static PATH_MAX])
 }
 
 /* The list of processes needs no writable place, which a read-only container may not have. */
-unsigned ctl_served_find(char dir[static PATH_MAX])
+unsigned ctl_served_find(bool is_temporary, char dir[static PATH_MAX])
 {
     struct cb_buf ignored = CB_BUF_NULL;
     struct ctl_served served;
@@ -220,7 +249,8 @@ unsigned ctl_served_find(char dir[static PATH_MAX])
     for (const struct dirent *e; (e = readdir(processes)) != NULL;) {
         if (e->d_name[0] >= '1' && e->d_name[0] <= '9' && read_dir_of(e->d_name, candidate) &&
             (n == 0 || strcmp(candidate, dir) != 0) &&
-            ctl_served_load(&served, candidate, &ignored)) {
+            ctl_served_load(&served, candidate, &ignored) &&
+            (served.temporary_mark != 0) == is_temporary) {
             memcpy(dir, candidate, strlen(candidate) + 1);
             n++;
         }

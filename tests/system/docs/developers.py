@@ -58,6 +58,9 @@ def clients(options):
         r.follow("CLIENTS.md#examples")
         until("the worker deletes the job", 60, lambda: r.client.stats()["cmd-delete"] == 1)
         r.cluster.kill("foreground")
+        r.follow("CLIENTS.md#tests-and-ci", 1)
+        check("coolbeans" in r.follow("CLIENTS.md#tests-and-ci", 2, replace={"mktemp": f"mktemp -p {r.cluster.dir}"}),
+              "the link is not used")
         r.follow("CLIENTS.md#how-do-i-stop-a-poison-job")
         equal(r.fail(r.put("emails", b"poison"), 5)["tube"], "failed", "the tube of a poison job")
         job = r.put("emails", b"unwanted")

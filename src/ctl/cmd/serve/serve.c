@@ -100,6 +100,29 @@ static bool check_options(struct serve *s, struct cb_addr *listen, char own[stat
     return false;
 }
 
+static bool has_option(const char *options, const char *name)
+{
+    return options != NULL && strstr(options, name) != NULL;
+}
+
+/* Decides whether the server is temporary. Returns a usage error, or NULL. */
+static const char *choose_lifetime(const struct cli *cli, struct serve_options *o)
+{
+    const char *of_service = getenv("STATE_DIRECTORY");
+    if (o->temporary) {
+        if (cli_has_flag(cli, "data-dir") || cli_has_flag(cli, "cluster")) {
+            return "--temporary deletes all jobs at exit, so it cannot have -b or --cluster";
+        }
+        o->data_dir = o->cluster = NULL;
+    } else if (strcmp(cli->command->name, CLI_BEANSTALKD) == 0) {
+        o->temporary = o->data_dir == NULL && o->cluster == NULL &&
+                       (of_service == NULL || of_service[0] == '\0');
+    }
+    return o->temporary && has_option(o->proxy_options, "--migrate")
+               ? "a temporary server would lose the migrated jobs; use a data directory (-b DIR)"
+               : NULL;
+}
+
 /* ---- the steps of a start ---- */
 
 /* Takes the sockets of systemd's socket activation, if there are any, as beanstalkd does. */
@@ -150,6 +173,13 @@ static bool open_dir(struct serve *s)
         (void)snprintf(dir, sizeof(dir), "%.*s", (int)strcspn(of_service, ":"), of_service);
     } else {
         ctl_state_dir(dir, "coolbeans-serve");
+    }
+    if (s->options->temporary) {
+        if (ctl_served_exists(dir)) {
+            cb_log(CB_LOG_WARN, "serve.unused_data",
+                   "dir=\"%s\" effect=\"its jobs are kept, but only served with -b DIR\"", dir);
+        }
+        return serve_temporary_open(s);
     }
     return serve_dir_open(s, s->options->data_dir != NULL ? s->options->data_dir : dir);
 }
@@ -273,6 +303,10 @@ static void add_args(struct serve *s)
     ctl_args_add_pair(node, "--name", s->name);
     ctl_args_add_pair(node, "--cluster", o->cluster != NULL ? o->cluster : s->self.text);
     ctl_args_add_split(node, o->insecure ? "--insecure" : NULL);
+    ctl_args_add_split(node, o->temporary ? "--unsafe-no-sync" : NULL);
+    if (o->temporary && !has_option(o->node_options, "--reserve-space")) {
+        ctl_args_add_pair(node, "--reserve-space", "16m"); /* a container's /tmp can be small */
+    }
     add_shared_args(s, node);
 
     ctl_args_add_pair(proxy, "--nodes", s->nodes.text);
@@ -296,6 +330,7 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
     ctl_installed_address(bound, 0, s->served.proxy);
     s->served.is_node_stopped = false;
     s->self = files_path("%s=%s", s->name, own);
+    s->supervisor.is_temporary = s->options->temporary;
     s->supervisor.config_dir = s->home.text;
     s->supervisor.after_ready = record_after_start;
     s->supervisor.outlives_node = continue_without_node;
@@ -304,7 +339,9 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
     if (!serve_private_prepare(s) || !serve_import(s, &has_imported)) {
         return false;
     }
-    if (!census_has_log(s->node_dir.text)) {
+    if (s->options->temporary) {
+        cb_log(CB_LOG_WARN, "serve.temporary", "effect=\"all jobs are deleted when it stops\"");
+    } else if (!census_has_log(s->node_dir.text)) {
         cb_log(CB_LOG_WARN, "serve.empty", "dir=\"%s\" effect=\"the node starts without data\"",
                s->served.dir);
     }
@@ -316,6 +353,7 @@ static bool prepare(struct serve *s, const struct cb_addr *listen, char own[stat
 static void serve_fini(void *data)
 {
     struct serve *s = data;
+    serve_temporary_close(s);
     supervisor_close(&s->supervisor);
     if (s->beanstalkd_lock >= 0) {
         (void)close(s->beanstalkd_lock);
@@ -339,7 +377,8 @@ static enum cli_exit serve(struct cli *cli)
     struct ctl_args *proxy = &s->supervisor.proxy.args;
     struct cb_addr listen;
     char own[CB_ADDRESS_MAX] = "";
-    *s = (struct serve){.options = o, .error = &cli->error, .beanstalkd_lock = -1};
+    *s = (struct serve){
+        .options = o, .error = &cli->error, .beanstalkd_lock = -1, .temporary_lock = -1};
     if (!supervisor_open(&s->supervisor, s->error) ||
         !ctl_args_init(node, "coolbeans-node", s->error) ||
         !ctl_args_init(proxy, "coolbeans-proxy", s->error)) {
@@ -363,7 +402,8 @@ static enum cli_exit check_health(struct cli *cli, const char *dir)
 {
     char found[PATH_MAX];
     struct ctl_served served;
-    unsigned n = dir != NULL ? 1 : ctl_served_find(found);
+    unsigned n = dir != NULL ? 1 : ctl_served_find(false, found);
+    n = n > 0 ? n : ctl_served_find(true, found);
     if (n != 1) {
         cb_buf_append_str(&cli->error,
                           n > 1 ? CTL_SERVED_SEVERAL " -b"
@@ -399,6 +439,10 @@ static enum cli_exit run(struct cli *cli)
         cb_version_print("coolbeans");
         return CLI_DONE;
     }
+    const char *mistake = choose_lifetime(cli, cli->options);
+    if (mistake != NULL) {
+        return cli_usage(cli, mistake);
+    }
     return o->health ? check_health(cli, o->data_dir) : serve(cli);
 }
 
@@ -408,6 +452,8 @@ static const struct cb_option serve_flags[] = {
     {OPTION(data_dir, "data-dir", STRING, "DIR"), .short_name = 'b',
      .help = "store the jobs in DIR, and import a beanstalkd binlog that is there (default: "
              "$STATE_DIRECTORY, or ~/.local/state/coolbeans-serve)"},
+    {OPTION(temporary, "temporary", FLAG, NULL), .flag_only = true,
+     .help = "for tests: start empty, do not sync, and delete all jobs at exit"},
     {OPTION(listen, "listen", STRING, "ADDR"), .short_name = 'l',
      .help = "listen for clients on ADDR or unix:PATH (default: all addresses)"},
     {OPTION(port, "port", NUMBER, "PORT"), .short_name = 'p', .def = "11300", .max = UINT16_MAX,
@@ -458,6 +504,9 @@ const struct cli_command cmd_serve = {
         "Runs a node and a proxy in the foreground, and restarts one that dies. Takes beanstalkd's "
         "options; -f, -F, -s, -c and -n have no effect, because every change is synced before its "
         "reply. A binlog in DIR is imported once and left unchanged.\n"
+        "\n"
+        "Through a link named beanstalkd, the tool runs this command. The server is then temporary "
+        "unless it has a data directory or a cluster.\n"
         "\n"
         "Environment variables set the same options: COOLBEANS_DATA_DIR for --data-dir, and so on. "
         "A flag overrides its variable.\n"

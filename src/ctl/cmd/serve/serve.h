@@ -21,7 +21,7 @@ struct serve_options {
     uint64_t port, verbose;
     const char *name, *cluster, *tls_cert, *tls_key, *tls_ca;
     const char *node_options, *proxy_options;
-    bool insecure, allow_partial, health, version;
+    bool insecure, allow_partial, health, version, temporary;
     bool ignored_flag;
     const char *ignored_value;
 };
@@ -40,6 +40,7 @@ struct serve {
     bool has_cluster_option; /* the proxy's arguments have --cluster-id */
     bool is_proxy_unchecked; /* it was started without that, and its cluster is unknown */
     int beanstalkd_lock;     /* -1: none */
+    int temporary_lock;      /* -1: none */
 };
 
 /* Creates and locks the directory, and keeps beanstalkd from starting on it. `served` then has the
@@ -47,6 +48,11 @@ struct serve {
 CB_MUST_USE bool serve_dir_open(struct serve *s, const char *dir);
 /* Sets the error for a file that this user cannot `verb`, from errno. Returns false. */
 bool serve_dir_fail(const struct serve *s, const char *verb, const char *path);
+
+/* Like serve_dir_open, for a new directory in $TMPDIR. Removes those of killed servers. */
+CB_MUST_USE bool serve_temporary_open(struct serve *s);
+/* Removes the directory, if serve_temporary_open has created it. The daemons must have exited. */
+void serve_temporary_close(struct serve *s);
 
 /* Sets `served.is_private`, and creates the identity if that is needed. */
 CB_MUST_USE bool serve_private_prepare(struct serve *s);

@@ -220,13 +220,18 @@ static void give_up(struct supervisor *s, const struct supervisor_child *c)
     fail(s, c->status == CLI_USAGE || c->status == CB_EXIT_FOR_GOOD ? c->status : CLI_FAILED);
 }
 
+static int stop_signal(const struct supervisor *s)
+{
+    return s->is_temporary ? SIGKILL : SIGTERM;
+}
+
 static void on_daemon_exit(struct supervisor *s, struct supervisor_child *c)
 {
     bool was_stable = c->is_ready && now_ns() - c->ready_ns >= STABLE_NS;
     c->is_ready = false;
     if (s->is_stopping) {
         /* A daemon that is still starting has no handler for SIGTERM. */
-        if (c->status != 0 && c->status != STATUS_SIGNALED + SIGTERM) {
+        if (c->status != 0 && c->status != STATUS_SIGNALED + stop_signal(s)) {
             cb_log(CB_LOG_ERROR, "serve.failed",
                    "daemon=%s status=%d why=\"it did not stop cleanly\"", c->name, c->status);
             fail(s, CLI_FAILED);
@@ -387,7 +392,7 @@ static void stop(struct supervisor *s, struct supervisor_child *c)
     if (c->pid == 0) {
         return;
     }
-    (void)kill(c->pid, SIGTERM);
+    (void)kill(c->pid, stop_signal(s));
     (void)kill(c->pid, SIGCONT);
     for (c->kill_ns = now_ns() + STOP_TIMEOUT_NS; c->pid != 0; handle_events(s, TICK_NS)) {
         if (now_ns() >= c->kill_ns) {

@@ -30,6 +30,7 @@ struct supervisor {
     struct cb_listen listeners;
     int lock; /* every child inherits it; -1: none */
     const char *config_dir;
+    bool is_temporary;            /* nothing needs saving, so a stop kills the daemons */
     char address[CB_ADDRESS_MAX]; /* of the first listener, for the log */
     /* Called when the node is first ready, and then every second until it returns true. */
     bool (*after_ready)(struct supervisor *s);
