@@ -34,6 +34,8 @@ struct prop_session {
     uint64_t ackable_bytes; /* ...and the bodies of the others */
     struct cb_buf conns;    /* struct wire_conns, as its proxy told: the first holds until what the
                                second one follows is applied, and so on */
+
+    uint64_t last_noted_conn; /* no connection with a higher number has sent this leader a note */
 };
 
 enum prop_stream_state {

@@ -2,6 +2,7 @@
 #include "node/proposer/prop_list.h"
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 
 /* Reads of one stream that wait for their entry; then it is not read on. */
@@ -151,14 +152,18 @@ static bool take_note(struct proposer *p, struct proposer_stream *st, const stru
     if (!prop_level_admit(p, st, CB_OP_CONN_SET)) {
         return false;
     }
+    st->session->last_noted_conn = cb_max(st->session->last_noted_conn, note->conn);
     prop_notes_add(p, st->session->id, note);
     return true;
 }
 
-static bool observes_notes(enum wire_read_kind kind)
+static bool observes_notes(const struct prop_session *s, const struct wire_read *w)
 {
-    return kind != WIRE_READ_RESERVE && kind != WIRE_READ_PEEK && kind != WIRE_READ_STATS_JOB &&
-           kind != WIRE_READ_SOURCE;
+    if (w->kind == WIRE_READ_LIST_TUBE_USED || w->kind == WIRE_READ_LIST_TUBES_WATCHED) {
+        return w->conn <= s->last_noted_conn;
+    }
+    return w->kind != WIRE_READ_RESERVE && w->kind != WIRE_READ_PEEK &&
+           w->kind != WIRE_READ_STATS_JOB && w->kind != WIRE_READ_SOURCE;
 }
 
 static bool take_read(struct proposer *p, struct proposer_stream *st, const struct wire_read *w)
@@ -189,7 +194,7 @@ static bool take_read(struct proposer *p, struct proposer_stream *st, const stru
     }
     if (w->kind != WIRE_READ_SET_TUBES && w->after < st->session->next_request) {
         cb_buf_append(&r->tubes, w->tubes.ptr, w->tubes.len);
-        r->notes = observes_notes((enum wire_read_kind)w->kind) ? prop_notes_want(p) : 0;
+        r->notes = observes_notes(st->session, w) ? prop_notes_want(p) : 0;
         /* The next entry is proposed, and the next round asked for, after the read arrived: D5. */
         r->batch = p->batch + 1;
         r->round = p->round;

@@ -48,6 +48,13 @@ enum cb_op engine_command_op(enum bs_op op)
     return routes[op].op;
 }
 
+/* Returns true if the command lists the client's tubes, and the proxy's copy of them is current. */
+static bool lists_own_tubes(const struct engine_client *c, const struct bs_command *command)
+{
+    return (command->op == BS_OP_LIST_TUBES_WATCHED || command->op == BS_OP_LIST_TUBE_USED) &&
+           engine_tubes_may_note(c, command);
+}
+
 bool engine_command_may_go(const struct engine_client *c,
                            enum bs_parse_result what,
                            const struct bs_command *command)
@@ -60,7 +67,7 @@ bool engine_command_may_go(const struct engine_client *c,
         return true;
     }
     const struct route *r = &routes[command->op];
-    if (r->op != 0 && c->n_reads > 0) {
+    if ((r->op != 0 || lists_own_tubes(c, command)) && c->n_reads > 0) {
         return false; /* the read must see the state before it */
     }
     return !(r->big && c->big);
@@ -238,6 +245,11 @@ static void take_command(struct engine_client *c, struct bs_command *command)
     enum cb_op op = r->op != 0 ? r->op : r->level_of;
     if (op != 0 && !may_request(c->engine, op)) {
         engine_answer_unsupported(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, command->op), op);
+        return;
+    }
+    /* A new connection still waits for the leader, because probes use these commands. */
+    if (c->is_known && lists_own_tubes(c, command)) {
+        engine_tubes_list(c, command->op);
         return;
     }
     c->big = c->big || r->big;

@@ -360,6 +360,8 @@ bool engine_tubes_may_note(const struct engine_client *c, const struct bs_comman
 bool engine_tubes_may_grow(const struct engine_client *c, const struct bs_command *command);
 /* Applies such a command to the proxy's copy, and returns the result that the cluster would. */
 struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_command *command);
+/* Replies to `list-tube-used` or `list-tubes-watched` from the proxy's copy. */
+void engine_tubes_list(struct engine_client *c, enum bs_op op);
 /* Adds a request that sets the connection's tubes. */
 void engine_tubes_request(struct engine_client *c);
 

@@ -78,6 +78,17 @@ struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_
                                 .count = list.n_watched};
 }
 
+void engine_tubes_list(struct engine_client *c, enum bs_op op)
+{
+    const struct cb_tube_list list = list_of(c);
+    bool is_used = op == BS_OP_LIST_TUBE_USED;
+    const struct wire_read_result result = {.found = true,
+                                            .tubes = is_used ? &list.used : list.watched,
+                                            .n_tubes = is_used ? 1 : list.n_watched};
+    engine_count(c->engine, (enum wire_counter)bs_word_counter(op));
+    engine_answer_read(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, op), &result);
+}
+
 void engine_tubes_request(struct engine_client *c)
 {
     const struct cb_command command = {

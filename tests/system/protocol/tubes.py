@@ -8,7 +8,7 @@ from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.service import Service
 from cbtest.testing import check, equal, until
-from cbtest.web_clients import entries, poll, web_request
+from cbtest.web_clients import entries, poll, start_backburner, start_symfony, web_request
 
 REPEATS = 30
 # Each one fails unless the tube exists.
@@ -42,6 +42,24 @@ def log_entries(options):
         equal(observer.stats()["current-connections"], 2, "connections")
         worker.watch("high")
         equal(worker.reserve(0)[1], b"job", "the job in a tube that was polled")
+
+
+def idle_frameworks(options):
+    """Laravel always has an unlogged change of tubes, which no other worker or probe may force into the log."""
+    with Cluster(options, "frameworks") as c, c.client() as laravel, c.client() as waiting:
+        until("feature level 3", 30, lambda: c.status(c.leader())["level"] >= 3)
+        start_backburner(waiting, ["mail"])
+        waiting.send(b"reserve\r\n")
+        until("Backburner waits", 30, lambda: laravel.stats()["current-waiting"] == 1)
+
+        def idle():
+            poll(laravel, ["high", "low"])
+            with c.client() as symfony, c.client() as backburner, c.client() as probe:
+                start_symfony(symfony, "async")
+                start_backburner(backburner, ["mail", "reports"])
+                equal(probe.list_tube_used(), "default", "the probe's reply")
+
+        equal(entries_of(c, idle), 0, "entries for idle workers")
 
 
 @contextlib.contextmanager
@@ -137,4 +155,5 @@ def many_watched_tubes(options):
 
 
 if __name__ == "__main__":
-    testing.main([log_entries, through_another_proxy, after_a_failover, after_a_handover, many_watched_tubes])
+    testing.main([log_entries, idle_frameworks, through_another_proxy, after_a_failover, after_a_handover,
+                  many_watched_tubes])

@@ -49,6 +49,25 @@ static void only_the_put_needs_requests(void **state)
     rig_sends(r, "#3 c1 CONN_CLOSE", "closed");
 }
 
+static void the_proxy_lists_the_tubes_of_a_known_connection(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "use a\r\nlist-tube-used\r\nlist-tubes-watched\r\n");
+    rig_sends(r, "kind=13", "#");
+    (void)rig_read_result(r, 1, true);
+    rig_deliver(r, 3, 0);
+    rig_got(r, 0, "USING a\r\nUSING a\r\nOK 14\r\n---\n- default\n\r\n");
+    rig_sends(r, "", "kind=");
+}
+
+static void a_probe_waits_for_the_leader(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "list-tube-used\r\n");
+    rig_sends(r, "kind=", "#");
+    rig_got(r, 0, "");
+}
+
 static void an_end_does_not_overtake_a_put(void **state)
 {
     struct rig *r = *state;
@@ -86,6 +105,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_the_put_needs_requests, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_proxy_lists_the_tubes_of_a_known_connection, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_probe_waits_for_the_leader, setup, teardown),
         cmocka_unit_test_setup_teardown(an_end_does_not_overtake_a_put, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_gets_the_tubes_as_a_request, setup, teardown),
         cmocka_unit_test_setup_teardown(a_line_that_got_no_job_runs_later, setup, teardown),
