@@ -13,6 +13,10 @@ void proposer_limit_kept(struct proposer *p, const struct budget_kept *kept)
     }
     p->quota.kept = *kept;
     p->quota.is_known = true;
+    if (kept->refuses_clients) {
+        /* A deferred close may free the memory, and refused clients cause no entry for it. */
+        (void)prop_notes_want(p);
+    }
 }
 
 /* The wanted quotas change with every allocation, so small differences are not logged. */

@@ -73,6 +73,21 @@ static void proxies_learn_that_clients_are_refused(void **state)
     finish();
 }
 
+static void a_close_is_logged_at_once_while_clients_are_refused(void **state)
+{
+    (void)state;
+    uint64_t conn = 1;
+    start(JSM_LEVEL_RECEIPTS);
+    desk_send(&d, &a, &(struct wire_to_node){.closed = &conn, .n_closed = 1});
+    for (int refuses = 0; refuses <= 1; refuses++) {
+        proposer_limit_kept(d.p, &(struct budget_kept){.refuses_clients = refuses});
+        proposer_turn(d.p);
+        desk_apply_all(&d);
+        assert_int_equal(jsm_read_memory(d.machine).n_connections, !refuses);
+    }
+    finish();
+}
+
 static void an_entry_ends_when_its_requests_need_all_steps(void **state)
 {
     (void)state;
@@ -104,6 +119,7 @@ int main(void)
         cmocka_unit_test(a_quota_is_logged_with_the_next_request_if_it_has_changed_enough),
         cmocka_unit_test(older_members_are_sent_no_quota),
         cmocka_unit_test(proxies_learn_that_clients_are_refused),
+        cmocka_unit_test(a_close_is_logged_at_once_while_clients_are_refused),
         cmocka_unit_test(an_entry_ends_when_its_requests_need_all_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
