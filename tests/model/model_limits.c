@@ -80,17 +80,26 @@ static bool is_idle(const struct model *m, const struct model_tube *t)
            !has_jobs(m, t) && !has_clients(m, t);
 }
 
-bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t)
+static uint32_t count_tubes_of_jobs(const struct model *m)
 {
-    if (m->level < JSM_LEVEL_RECEIPTS || !model_exceeds(m, JSM_BOUND_TUBES, m->n_tubes) ||
-        has_jobs(m, t)) {
-        return false;
-    }
-    uint64_t n = 0;
+    uint32_t n = 0;
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         n += !has_clients(m, m->tubes[i]) && !is_idle(m, m->tubes[i]);
     }
-    return model_exceeds(m, JSM_BOUND_TUBES, n + 1);
+    return n;
+}
+
+bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t)
+{
+    return m->level >= JSM_LEVEL_RECEIPTS && model_exceeds(m, JSM_BOUND_TUBES, m->n_tubes) &&
+           !has_jobs(m, t) && model_exceeds(m, JSM_BOUND_TUBES, count_tubes_of_jobs(m) + 1);
+}
+
+bool model_refuses_tube(const struct model *m, struct cb_span name)
+{
+    uint64_t weight = m->short_of_space ? 1000 : 1;
+    return m->level >= JSM_LEVEL_RECEIPTS && model_tube(m, name) == NULL &&
+           model_exceeds(m, JSM_BOUND_TUBES, (count_tubes_of_jobs(m) + 1) * weight);
 }
 
 static uint64_t grants_of(const struct model_tube *t)

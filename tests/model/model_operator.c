@@ -142,7 +142,8 @@ static struct cb_reply load(struct model *m, struct model_source *s, const struc
         r.code = CB_REPLY_REPEATED;
     } else if (q->position > s->progress.position + 1) {
         r.code = CB_REPLY_REFUSED;
-    } else if (q->op == CB_OP_LOAD_JOB && !model_has_room(m, q)) {
+    } else if (q->op == CB_OP_LOAD_JOB ? !model_has_room(m, q)
+                                       : q->delay > 0 && model_refuses_tube(m, q->tube)) {
         r.code = CB_REPLY_FULL;
     } else {
         if (q->op == CB_OP_LOAD_JOB) {

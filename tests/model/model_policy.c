@@ -289,7 +289,13 @@ struct cb_reply model_redrive(struct model *m, const struct cb_command *q)
         !(j->state == JSM_JOB_BURIED || (is_waiting(j) && j->origin.len > 0))) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
-    move(m, j, q->note.len > 0 ? q->note : j->origin.len > 0 ? model_span(j->origin) : q->tube);
+    struct cb_span to = q->note.len > 0     ? q->note
+                        : j->origin.len > 0 ? model_span(j->origin)
+                                            : q->tube;
+    if (model_refuses_tube(m, to)) {
+        return (struct cb_reply){.code = CB_REPLY_FULL};
+    }
+    move(m, j, to);
     cb_free(j->origin.ptr);
     j->origin = (struct model_bytes){0};
     j->attempts = j->attempts_before = j->failure = j->reserves = j->releases = 0;

@@ -16,7 +16,7 @@ void sim_limits_scale_memory(void *data, struct jsm_memory *state)
 {
     const struct sim *s = ((const struct sim_node *)data)->sim;
     state->jobs = cb_excess(state->jobs - state->cached_bodies, EMPTY_BYTES) * JOB_SCALE;
-    state->cached_bodies = 0;
+    state->cached_bodies = state->reusable = 0;
     state->large_bodies *= JOB_SCALE;
     state->remembered.bytes *= KEPT_SCALE;
     state->idle_tubes.bytes *= 8 * KEPT_SCALE;                   /* few tubes have a rate */

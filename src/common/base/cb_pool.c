@@ -23,7 +23,7 @@ void cb_pool_init(struct cb_pool *p, size_t size, struct cb_account *account)
     CB_ASSERT(size >= sizeof(void *) && size <= BLOCK_SIZE / 64);
     p->size = (size + 7) & ~(size_t)7;
     p->per_block = (uint32_t)((BLOCK_SIZE - HEADER_SIZE) / p->size);
-    p->n_blocks = 0;
+    p->n_blocks = p->n_objects = 0;
     p->account = account;
     cb_list_init(&p->partial);
     cb_list_init(&p->full);
@@ -66,12 +66,18 @@ void *cb_pool_take(struct cb_pool *p)
         b->n_fresh--;
     }
     b->n_used++;
+    p->n_objects++;
     if (b->n_used == p->per_block) {
         cb_list_remove(&b->link);
         cb_list_push_back(&p->full, &b->link);
     }
     memset(object, 0, p->size);
     return object;
+}
+
+size_t cb_pool_free_bytes(const struct cb_pool *p)
+{
+    return (p->n_blocks * p->per_block - p->n_objects) * p->size;
 }
 
 void cb_pool_give(struct cb_pool *p, void *object)
@@ -85,6 +91,7 @@ void cb_pool_give(struct cb_pool *p, void *object)
     memcpy(object, &b->free, sizeof(b->free));
     b->free = object;
     b->n_used--;
+    p->n_objects--;
     bool has_other = p->partial.next != p->partial.prev;
     if (b->n_used == 0 && has_other) {
         cb_list_remove(&b->link);

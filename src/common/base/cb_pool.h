@@ -19,7 +19,7 @@ struct cb_pool {
     uint32_t per_block;     /* objects */
     struct cb_list partial; /* blocks with a free object */
     struct cb_list full;    /* blocks without one */
-    size_t n_blocks;
+    size_t n_blocks, n_objects;
     struct cb_account *account;
 };
 
@@ -30,5 +30,7 @@ void cb_pool_fini(struct cb_pool *p);
 /* Zeroed. */
 void *cb_pool_take(struct cb_pool *p) __attribute__((returns_nonnull));
 void cb_pool_give(struct cb_pool *p, void *object);
+/* Returns the bytes that it can hand out without a new block. */
+size_t cb_pool_free_bytes(const struct cb_pool *p);
 
 #endif

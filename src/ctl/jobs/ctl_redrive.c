@@ -73,8 +73,15 @@ bool ctl_redrive_batch(struct ctl_redrive *r, struct ctl_queue *q, const char *t
                                           .note = to != NULL ? cb_span_str(to) : CB_SPAN_NULL};
     }
     bool ok = ctl_admin_apply(q->leader, commands, (uint32_t)n, replies);
+    bool is_full = false;
     for (size_t i = 0; ok && i < n; i++) {
         r->redriven += replies[i].code == CB_REPLY_DONE;
+        is_full |= replies[i].code == CB_REPLY_FULL;
+    }
+    if (is_full) {
+        cb_buf_append_str(q->error, "the cluster is too full for more tubes; let workers finish "
+                                    "the jobs that are ready, or name one tube with --to");
+        ok = false;
     }
     cb_buf_consume(&r->jobs, ok ? n * sizeof(struct entry) : 0);
     cb_free(commands);

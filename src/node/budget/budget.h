@@ -62,9 +62,12 @@ struct budget_kept {
 };
 
 /* Returns the strictest limits that any of `n` members needs. A quota is 0 while it is far from
- * being reached. */
-struct budget_kept
-budget_limit_kept(const struct jsm_memory *state, const struct budget_member *members, size_t n);
+ * being reached. `clients_when_full` is `watches.bytes` at the time when memory for puts ran out,
+ * or 0. Jobs still grow after that, and must not push out the workers that could drain them. */
+struct budget_kept budget_limit_kept(const struct jsm_memory *state,
+                                     uint64_t clients_when_full,
+                                     const struct budget_member *members,
+                                     size_t n);
 /* Returns true if a member whose limit for jobs is `limit` cannot take more. */
 bool budget_is_memory_low(uint64_t used, uint64_t limit, bool was_low);
 

@@ -48,6 +48,11 @@ enum {
     SHARE_POLICIES = 10,
     SHARE_CLIENTS = 12,
     SHARE_ALL = 16,
+    /* Scattered deletes leave holes that only new jobs can fill. So many of them count as free;
+     * with more, tubes or watches could take memory that is not there. */
+    SHARE_REUSABLE = 4,
+    /* No connection is accepted for a state of this size, which a full queue stays below. */
+    SHARE_CEILING = 24,
 };
 
 static uint64_t share(struct budget_member member, unsigned sixteenths)
@@ -57,7 +62,8 @@ static uint64_t share(struct budget_member member, unsigned sixteenths)
 
 static uint64_t job_bytes(const struct jsm_memory *s, struct budget_member member)
 {
-    return s->jobs - s->cached_bodies + (member.keeps_bodies ? s->large_bodies : 0);
+    return s->jobs - cb_min(s->reusable, share(member, SHARE_REUSABLE)) - s->cached_bodies +
+           (member.keeps_bodies ? s->large_bodies : 0);
 }
 
 uint64_t budget_memory_used(const struct jsm_memory *s, struct budget_member member)
@@ -87,22 +93,28 @@ policy_bytes_max(struct jsm_kept_use use, uint64_t kept, struct budget_member me
                   share(member, SHARE_OWN));
 }
 
-/* Unlike the state of policies, connections grow without puts, so the jobs limit them too. */
+/* Unlike the state of policies, connections grow without puts, so the jobs limit them too. The
+ * jobs cannot take away the `promised` bytes. */
 static uint64_t connection_bytes_max(const struct jsm_memory *s,
                                      struct budget_member member,
                                      unsigned own,
-                                     unsigned all_kept)
+                                     unsigned all_kept,
+                                     uint64_t promised)
 {
     uint64_t policies = s->remembered.bytes + s->idle_tubes.bytes;
-    uint64_t unused = cb_excess(member.limit, job_bytes(s, member) + policies);
-    return cb_clamp(cb_excess(share(member, all_kept), policies), share(member, own),
-                    share(member, own) + unused);
+    uint64_t others = job_bytes(s, member) + policies;
+    uint64_t available = cb_max(share(member, own) + cb_excess(member.limit, others),
+                                cb_min(promised, cb_excess(share(member, SHARE_CEILING), others)));
+    return cb_clamp(cb_excess(share(member, all_kept), policies + s->watched_rates),
+                    share(member, own), available);
 }
 
-struct budget_kept
-budget_limit_kept(const struct jsm_memory *s, const struct budget_member *members, size_t n)
+struct budget_kept budget_limit_kept(const struct jsm_memory *s,
+                                     uint64_t clients_when_full,
+                                     const struct budget_member *members,
+                                     size_t n)
 {
-    uint64_t kept = s->watches.bytes + s->remembered.bytes + s->idle_tubes.bytes;
+    uint64_t kept = s->watches.bytes + s->watched_rates + s->remembered.bytes + s->idle_tubes.bytes;
     uint64_t watches = BUDGET_UNLIMITED;
     uint64_t clients = BUDGET_UNLIMITED;
     uint64_t remembered = BUDGET_UNLIMITED;
@@ -110,9 +122,10 @@ budget_limit_kept(const struct jsm_memory *s, const struct budget_member *member
     uint64_t connections = CB_CONNECTIONS_MAX;
     for (const struct budget_member *m = members; m < members + n; m++) {
         if (m->limit != 0) {
-            watches = cb_min(watches, connection_bytes_max(s, *m, SHARE_OWN, SHARE_WATCHES));
-            clients =
-                cb_min(clients, connection_bytes_max(s, *m, SHARE_OWN_CLIENTS, SHARE_CLIENTS));
+            uint64_t promised = clients_when_full + share(*m, SHARE_OWN);
+            watches = cb_min(watches, connection_bytes_max(s, *m, SHARE_OWN, SHARE_WATCHES, 0));
+            clients = cb_min(
+                clients, connection_bytes_max(s, *m, SHARE_OWN_CLIENTS, SHARE_CLIENTS, promised));
             remembered = cb_min(remembered, policy_bytes_max(s->remembered, kept, *m));
             idle_tubes = cb_min(idle_tubes, policy_bytes_max(s->idle_tubes, kept, *m));
             connections = cb_min(connections, m->limit / CONNECTION_BYTES);

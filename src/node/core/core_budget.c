@@ -73,7 +73,10 @@ uint64_t core_memory_used(const struct core *c, struct budget_member member)
 /* A full cluster can exceed its budget by a third, and must still be able to replace a member. */
 bool core_state_fits(const struct core *c, struct budget_member member)
 {
-    return member.limit == 0 || core_memory_used(c, member) / 10 * 7 <= member.limit;
+    struct jsm_memory loaded = state_memory(c);
+    loaded.jobs -= loaded.reusable;
+    loaded.reusable = 0;
+    return member.limit == 0 || budget_memory_used(&loaded, member) / 10 * 7 <= member.limit;
 }
 
 uint64_t core_memory_free(const struct core *c)
@@ -85,7 +88,12 @@ uint64_t core_memory_free(const struct core *c)
 void core_memory_limit_kept(struct core *c, const struct budget_member *members, size_t n)
 {
     const struct jsm_memory state = state_memory(c);
-    const struct budget_kept kept = budget_limit_kept(&state, members, n);
+    if (c->lacks_memory == 0) {
+        c->clients_when_full = 0;
+    } else if (c->clients_when_full == 0) {
+        c->clients_when_full = state.watches.bytes;
+    }
+    const struct budget_kept kept = budget_limit_kept(&state, c->clients_when_full, members, n);
     proposer_limit_kept(c->proposer, &kept);
 }
 

@@ -110,7 +110,8 @@ struct core {
     struct health_table health;
     struct handover handover;
     bool is_certificate_expired;
-    uint64_t lacks_memory; /* id of the voter for which puts are refused; 0: none */
+    uint64_t lacks_memory;      /* id of the voter for which puts are refused; 0: none */
+    uint64_t clients_when_full; /* for budget_limit_kept */
     struct core_stall stall;
     struct core_compaction compaction;
     struct core_refusals refusals;

@@ -4,7 +4,8 @@
  * or stores no entries offers no space, but that alone refuses nothing. While members that have not
  * reported in this term could decide it either way, the log's last decision stands.
  *
- * Memory: a member that runs out is killed, so the smallest voter sets the limit.
+ * Memory: a member that runs out is killed, so the smallest voter sets the limit. It does so
+ * also while it is down, because it must load the whole state when it returns.
  *
  * Clients can write hundreds of MiB between two reports. The growth of the queue since a report is
  * therefore subtracted from it, before each entry is proposed. */
@@ -38,6 +39,12 @@ static void evaluate(const struct core *c, struct health_row *row, struct budget
         cb_log(was_low ? CB_LOG_INFO : CB_LOG_WARN, was_low ? "space.room" : "space.low",
                "member=%" PRIu64 " free_mib=%" PRIu64, row->progress.id, v->free / CB_MIB);
     }
+    v->is_known = true;
+}
+
+static void evaluate_memory(const struct core *c, struct health_row *row)
+{
+    struct health_space *v = &row->space;
     uint64_t used = core_memory_used(c, member_of(row));
     bool lacks_memory = row->report.job_memory != 0 &&
                         budget_is_memory_low(used, row->report.job_memory, v->lacks_memory);
@@ -47,14 +54,29 @@ static void evaluate(const struct core *c, struct health_row *row, struct budget
                "member=%" PRIu64 " used_mib=%" PRIu64 " limit_mib=%" PRIu64, row->progress.id,
                used / CB_MIB, row->report.job_memory / CB_MIB);
     }
-    v->is_known = true;
     v->lacks_memory = lacks_memory;
+}
+
+static void decide_memory(struct core *c)
+{
+    struct budget_member members[CB_CLUSTER_NODES_MAX];
+    size_t n = 0;
+    c->lacks_memory = 0;
+    for (struct health_row *row = c->health.rows; row < c->health.rows + c->health.n; row++) {
+        if (row->progress.role == REPLICA_VOTER) {
+            evaluate_memory(c, row);
+            members[n++] = member_of(row);
+            c->lacks_memory = row->space.lacks_memory ? row->progress.id : c->lacks_memory;
+        }
+    }
+    core_memory_limit_kept(c, members, n);
 }
 
 void core_space_decide(struct core *c)
 {
     struct health_table *t = &c->health;
     if (!is_current(c)) {
+        c->clients_when_full = 0;
         return;
     }
     const struct budget_queue queue = core_queue(c);
@@ -62,9 +84,6 @@ void core_space_decide(struct core *c)
     size_t with_space = 0;
     size_t low = 0;
     size_t unknown = 0;
-    struct budget_member members[CB_CLUSTER_NODES_MAX];
-    size_t n_members = 0;
-    c->lacks_memory = 0;
     for (struct health_row *row = t->rows; row < t->rows + t->n; row++) {
         voters += row->progress.role == REPLICA_VOTER;
         if (row->progress.role != REPLICA_VOTER ||
@@ -76,12 +95,10 @@ void core_space_decide(struct core *c)
             continue;
         }
         evaluate(c, row, queue);
-        members[n_members++] = member_of(row);
         low += row->space.free < row->space.wanted;
         with_space += health_verdict(t, row).can_store;
-        c->lacks_memory = row->space.lacks_memory ? row->progress.id : c->lacks_memory;
     }
-    core_memory_limit_kept(c, members, n_members);
+    decide_memory(c);
     size_t quorum = voters / 2 + 1;
     if (c->lacks_memory != 0 || (low > 0 && with_space + unknown < quorum)) {
         proposer_short_of_space(c->proposer, true);

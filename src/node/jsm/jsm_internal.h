@@ -397,6 +397,8 @@ void jsm_set_level(struct jsm *m, uint64_t level, struct cb_span version);
 /* ---- jsm_limits.c ---- */
 /* Returns true, and counts that, if `n` is above the limit. */
 bool jsm_exceeds(struct jsm *m, enum jsm_bound bound, uint64_t n);
+/* Returns false if an operator's operation would create this tube, and there is no room for it. */
+bool jsm_admit_tube(struct jsm *m, struct cb_span name);
 
 /* ---- jsm_record.c: dirty tracking ---- */
 /* What jsm_state_digest would be after a drain now. Takes as long as one. */

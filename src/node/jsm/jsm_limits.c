@@ -26,16 +26,19 @@ struct jsm_memory jsm_read_memory(const struct jsm *m)
 {
     const struct jsm_accounts *a = &m->memory;
     uint64_t watched = tube_bytes(m, JSM_KEPT_BY_CLIENTS);
-    uint64_t idle = tube_bytes(m, JSM_KEPT_BY_RATE);
+    uint64_t rate = cb_account_cost(sizeof(struct jsm_rate));
+    uint64_t idle = tube_bytes(m, JSM_KEPT_BY_RATE) + rate * m->n_kept_by[JSM_KEPT_BY_RATE];
     uint64_t policies = cb_account_cost(m->policies.set.n * sizeof(struct cb_policy));
     return (struct jsm_memory){
-        .jobs = sizeof(*m) + a->jobs.bytes + a->tubes.bytes - watched - idle + policies +
-                buffer_bytes(m),
+        .jobs = sizeof(*m) + a->jobs.bytes + a->tubes.bytes + a->rates.bytes - watched - idle +
+                policies + buffer_bytes(m),
         .watches = {a->connections.bytes + watched, m->n_watches},
         .remembered = {a->windows.bytes, m->windows.by_end.len},
-        .idle_tubes = {a->rates.bytes + idle, m->n_kept_by[JSM_KEPT_BY_RATE]},
+        .idle_tubes = {idle, m->n_kept_by[JSM_KEPT_BY_RATE]},
         .cached_bodies = m->resident_bytes - m->small_bytes,
         .large_bodies = cb_excess(m->body_bytes, m->small_bytes),
+        .reusable = cb_pool_free_bytes(&m->job_pool) + cb_pool_free_bytes(&m->away_pool),
+        .watched_rates = rate * m->n_kept_by[JSM_KEPT_BY_CLIENTS],
         .n_connections = m->n_conns,
     };
 }
@@ -81,6 +84,19 @@ bool jsm_exceeds(struct jsm *m, enum jsm_bound bound, uint64_t n)
     bool exceeds = n > jsm_bound_now(m, bound);
     m->bound_hits[bound] += exceeds;
     return exceeds;
+}
+
+/* Dead letters can be what fills a cluster, and only a redrive lets workers drain those. A full
+ * cluster therefore still creates a few tubes. */
+bool jsm_admit_tube(struct jsm *m, struct cb_span name)
+{
+    enum { SHARE_WHEN_FULL = 1000 };
+    uint64_t n = m->n_kept_by[JSM_KEPT_BY_JOBS] + 1;
+    if (m->level < JSM_LEVEL_RECEIPTS || jsm_tube_find(m, name) != NULL) {
+        return true;
+    }
+    return m->is_short_of_space ? n <= m->bounds.max[JSM_BOUND_TUBES] / SHARE_WHEN_FULL
+                                : !jsm_exceeds(m, JSM_BOUND_TUBES, n);
 }
 
 uint64_t jsm_bound_hits(const struct jsm *m, enum jsm_bound bound)

@@ -38,6 +38,9 @@ static struct cb_reply redrive(struct jsm *m, const struct cb_command *cmd)
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     struct cb_span target = cmd->note.len > 0 ? cmd->note : x.origin.len > 0 ? x.origin : cmd->tube;
+    if (!jsm_admit_tube(m, target)) {
+        return (struct cb_reply){.code = CB_REPLY_FULL};
+    }
     jsm_job_move(j, jsm_tube_get_or_make(m, target));
     x.attempts = x.attempts_before = x.failure = 0;
     x.origin = CB_SPAN_NULL;

@@ -184,6 +184,9 @@ struct cb_reply jsm_source_load(struct jsm *m, const struct cb_command *cmd)
         }
         reply.id = load_job(m, s, cmd);
     } else if (cmd->delay > 0) {
+        if (!jsm_admit_tube(m, cmd->tube)) {
+            return (struct cb_reply){.code = CB_REPLY_FULL};
+        }
         jsm_tube_restore_pause(jsm_tube_get_or_make(m, cmd->tube), cmd->delay);
     }
     s->progress.position = cmd->position;

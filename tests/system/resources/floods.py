@@ -111,7 +111,7 @@ def state_transfer(options):
 def tubes(options):
     with small_cluster(options, "tubes") as c:
         client = c.client()
-        ids = put_each(client, lambda n: b"use t%d\r\nput 0 0 60 1\r\nx\r\n" % n, itertools.count())
+        ids = put_each(client, job_for_user, itertools.count())
         say(f"refused after {len(ids)} tubes")
         delete_many(client, ids)
         serves_a_new_worker(c)
@@ -163,6 +163,66 @@ def connections(options):
         serves_a_new_worker(c)
 
 
+def fail_all(client, ids):
+    for start in range(0, len(ids), 1000):
+        batch = ids[start:start + 1000]
+        client.send(b"".join(b"reserve-job %d\r\nrelease %d 0 0\r\n" % (job, job) for job in batch))
+        for _ in batch:
+            client.job_reply("RESERVED", ())
+            client.reply("RELEASED")
+
+
+def job_for_user(n):
+    return b"use user-%d\r\nput 0 0 60 1\r\nx\r\n" % n
+
+
+def redrive(options):
+    """Dead letters share one tube, and need far more memory in the tubes that they came from."""
+    with small_cluster(options, "redrive") as c:
+        c.tool("policy", "set", "user-*", "max-attempts=1", "dead-letter=failed", c.via_nodes)
+        client, ids = c.client(), []
+        for start in range(0, 160_000, 10_000):
+            ids += put_each(client, job_for_user, range(start, start + 10_000))
+            fail_all(client, ids[start:])
+        c.tool("redrive", "failed", c.via_nodes, code=1)
+        c.tool("redrive", "failed", "--to", "user-0", c.via_nodes)
+        delete_many(client, ids)
+
+
+def failing_jobs(options):
+    """Jobs fill what the watches leave, and then grow. Deleting every second one makes room."""
+    with small_cluster(options, "failing") as c:
+        c.tool("policy", "set", "default", "backoff=1h", c.via_nodes)
+        watcher, client = c.client(), c.client()
+        watch_until_refused(watcher, b"w")
+        ids = put_many(client, 10 ** 9, 100)
+        fail_all(client, ids)
+        delete_many(c.client(), ids[::2])
+        serves_a_new_worker(c)
+
+
+def watches_that_close(options):
+    """No quota limits connections with few watches. Their tubes get rates, and then they all close."""
+    with small_cluster(options, "close") as c:
+        c.tool("policy", "set", "user-*", "rate=10/h", c.via_nodes)
+        client, watchers = c.client(), []
+        delete_many(client, put_many(client, 1, 1))
+        while not c.counter(c.leader(), "clients_refused"):
+            first = 200 * len(watchers)
+            watchers.append(c.client())
+            watchers[-1].send(b"".join(b"watch user-%d\r\n" % n for n in range(first, first + 200)))
+            if not all(watchers[-1].reply(r"WATCHING (\d+)|OUT_OF_MEMORY")[1] for _ in range(200)):
+                break
+        for start in range(0, 200 * len(watchers), 1000):
+            ids = put_each(client, job_for_user, range(start, start + 1000))
+            equal(len(ids), 1000, "puts accepted by an empty queue")
+            fail_all(client, ids)
+            delete_many(client, ids)
+        for watcher in watchers:
+            watcher.close()
+        until("accepted clients", 10, lambda: c.counter(c.leader(), "clients_refused") == 0)
+
+
 def everything(options):
     """Remembered puts, then watches, then jobs, and a member that fetches all of it."""
     with small_cluster(options, "everything") as c:
@@ -181,4 +241,5 @@ def everything(options):
 
 
 if __name__ == "__main__":
-    testing.main([jobs, state_transfer, tubes, watches, connections, everything])
+    testing.main([jobs, state_transfer, tubes, watches, connections, redrive, failing_jobs, watches_that_close,
+                  everything])

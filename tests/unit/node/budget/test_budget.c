@@ -47,6 +47,15 @@ static void bodies_count_only_where_they_stay_in_memory(void **state)
     assert_int_equal(budget_memory_used(&s, (struct budget_member){MIB(160), true}), MIB(54));
 }
 
+static void holes_among_the_jobs_count_as_free_up_to_a_limit(void **state)
+{
+    (void)state;
+    struct jsm_memory s = {.jobs = MIB(170), .reusable = MIB(30)};
+    assert_int_equal(budget_memory_used(&s, member), MIB(140));
+    s.reusable = MIB(120);
+    assert_int_equal(budget_memory_used(&s, member), MIB(130));
+}
+
 enum flood { JOBS, WATCHES, CONNECTIONS, REMEMBERED, IDLE_TUBES, FLOODS };
 enum { OBJECT = 1024, BATCH = 100 };
 
@@ -64,7 +73,8 @@ static bool grow(struct jsm_kept_use *use, uint64_t quota)
 static bool flood_once(struct jsm_memory *s, enum flood flood)
 {
     const struct budget_member members[] = {{.limit = 4 * member.limit}, member, {0}};
-    const struct budget_kept kept = budget_limit_kept(s, members, 3);
+    s->watched_rates = s->watches.bytes / 2;
+    const struct budget_kept kept = budget_limit_kept(s, 0, members, 3);
     bool takes_puts = !budget_is_memory_low(budget_memory_used(s, member), member.limit, false);
     uint64_t watches = kept.quotas.watches != 0 ? cb_max(kept.quotas.watches, s->watches.count) : 0;
     s->jobs += flood == JOBS && takes_puts ? BATCH * OBJECT : 0;
@@ -87,9 +97,27 @@ static void no_order_of_floods_exceeds_the_limit_or_locks_out_workers(void **sta
             }
         }
         assert_in_range(jsm_memory_total(&s), 0, member.limit + member.limit / 8 + MIB(1));
-        assert_true(has_connection_flood || !budget_limit_kept(&s, &member, 1).refuses_clients);
-        s.jobs = 0;
+        assert_true(has_connection_flood || !budget_limit_kept(&s, 0, &member, 1).refuses_clients);
+        s.jobs = s.watched_rates;
         assert_false(budget_is_memory_low(budget_memory_used(&s, member), member.limit, true));
+    }
+}
+
+static void jobs_that_fail_in_a_full_queue_do_not_lock_out_workers(void **state)
+{
+    (void)state;
+    for (uint64_t watches = 0; watches <= member.limit / 2; watches += MIB(1)) {
+        struct jsm_memory s = {.watches = {watches, watches / OBJECT}};
+        while (flood_once(&s, JOBS)) {
+        }
+        s.watched_rates = 0;
+        s.jobs += s.jobs / 3;
+        assert_in_range(budget_limit_kept(&s, watches, &member, 1).client_bytes, MIB(10), MIB(20));
+        /* Each new leader makes the promise again. */
+        for (unsigned leader = 0; leader < 100; leader++) {
+            s.watches.bytes += budget_limit_kept(&s, s.watches.bytes, &member, 1).client_bytes;
+        }
+        assert_in_range(jsm_memory_total(&s), 0, member.limit / 2 * 3);
     }
 }
 
@@ -180,7 +208,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_parts_of_memory_fit_the_limit),
         cmocka_unit_test(bodies_count_only_where_they_stay_in_memory),
+        cmocka_unit_test(holes_among_the_jobs_count_as_free_up_to_a_limit),
         cmocka_unit_test(no_order_of_floods_exceeds_the_limit_or_locks_out_workers),
+        cmocka_unit_test(jobs_that_fail_in_a_full_queue_do_not_lock_out_workers),
         cmocka_unit_test(free_pages_count_while_the_log_can_work),
         cmocka_unit_test(an_emptied_queue_accepts_puts),
         cmocka_unit_test(the_log_stays_within_the_disk),

@@ -299,6 +299,19 @@ static void one_voter_without_memory_refuses_puts(void **state)
     assert_false(is_short_after(r, 1));
 }
 
+static void a_voter_that_is_down_still_limits_memory(void **state)
+{
+    struct core_rig *r = *state;
+    loads[3] = (struct health_report){.job_memory = RESERVE, .keeps_bodies = true};
+    lead(r);
+    said[3] = SILENT;
+    assert_true(is_short_after(r, 30));
+    term++;
+    set_role(r, REPLICA_FOLLOWER);
+    lead(r);
+    assert_true(is_short_after(r, 30));
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, init, fini)
@@ -308,6 +321,7 @@ int main(void)
         T(the_leaders_own_disk_counts),
         T(growth_since_a_report_is_subtracted),
         T(one_voter_without_memory_refuses_puts),
+        T(a_voter_that_is_down_still_limits_memory),
         T(who_is_silent_for_long_has_no_room),
         T(who_stores_no_entries_has_no_room),
         T(a_leader_without_space_keeps_no_log_for_others),

@@ -15,7 +15,7 @@
 #include "model/lockstep_policy.h"
 #include "support/jsm_driver.h"
 
-enum { SEEDS = 40, ROUNDS = 4, COMMANDS = 10000, TOLERANCE_PERCENT = 15 };
+enum { SEEDS = 40, ROUNDS = 4, COMMANDS = 10000, TOLERANCE_PERCENT = 5 };
 
 static struct jsm_driver driver;
 static struct jsm_driver *const d = &driver;
@@ -184,12 +184,77 @@ static void an_emptied_state_returns_its_memory(void **state)
     }
 }
 
+static void put_jobs(unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        jsm_driver_request(d, 0, (struct cb_command){.op = CB_OP_PUT, .conn = 1, .ttr = 1});
+    }
+}
+
+static uint64_t live_bytes(void)
+{
+    jsm_driver_wait(d, 0);
+    const struct jsm_memory memory = jsm_read_memory(d->machine);
+    return memory.jobs - memory.reusable;
+}
+
+static void scattered_deletes_make_room_for_new_jobs(void **state)
+{
+    (void)state;
+    enum { JOBS = 50000 };
+    jsm_driver_init(d, 0);
+    put_jobs(JOBS);
+    uint64_t full = live_bytes();
+    for (uint64_t id = 1; id <= JOBS; id += 2) {
+        jsm_driver_request(d, 0, (struct cb_command){.op = CB_OP_DELETE, .conn = 1, .id = id});
+    }
+    assert_in_range(live_bytes(), full / 2, full / 3 * 2);
+    put_jobs(JOBS / 2);
+    assert_in_range(live_bytes(), full - full / 8, full);
+    jsm_driver_fini(d);
+}
+
+static uint32_t redrive(uint64_t id, unsigned tube)
+{
+    char name[32];
+    uint32_t n;
+    (void)snprintf(name, sizeof(name), "user-%u", tube);
+    jsm_driver_request(d, 0, (struct cb_command){.op = CB_OP_BURY_IF, .conn = 1, .id = id});
+    const struct cb_command command = {
+        .op = CB_OP_REDRIVE, .id = id, .tube = cb_span_str("default"), .note = cb_span_str(name)};
+    jsm_driver_add(d, (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = command});
+    jsm_driver_flush(d);
+    return jsm_replies(d->machine, &n)[0].code;
+}
+
+static void a_redrive_adds_few_tubes_to_a_full_cluster(void **state)
+{
+    (void)state;
+    enum { JOBS = 5000 };
+    unsigned id = 1;
+    jsm_driver_init(d, 0);
+    put_jobs(JOBS);
+    jsm_driver_add(d, (struct jsm_item){.kind = JSM_ITEM_SPACE, .number = 1});
+    while (redrive(id, id) == CB_REPLY_DONE) {
+        id++;
+    }
+    assert_in_range(id, 1000, JOBS / 2);
+    assert_int_equal(redrive(id, id), CB_REPLY_FULL);
+    assert_int_equal(redrive(id, 1), CB_REPLY_DONE);
+    jsm_driver_add(d, (struct jsm_item){.kind = JSM_ITEM_SPACE, .number = 0});
+    assert_int_equal(redrive(id + 1, id), CB_REPLY_DONE);
+    assert_int_equal(jsm_job_count(d->machine), JOBS);
+    jsm_driver_fini(d);
+}
+
 int main(void)
 {
     cb_mem_tune(); /* as a node does */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(charged_bytes_match_the_allocator),
         cmocka_unit_test(an_emptied_state_returns_its_memory),
+        cmocka_unit_test(scattered_deletes_make_room_for_new_jobs),
+        cmocka_unit_test(a_redrive_adds_few_tubes_to_a_full_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
