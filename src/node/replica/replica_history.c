@@ -5,6 +5,7 @@
  * messages pass between two members only while their claims do not conflict. Both sides reach that
  * verdict by themselves, and before the first vote or entry. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "common/sys/cb_log.h"
 #include "node/replica/replica_frame.h"
@@ -17,10 +18,25 @@
 
 /* ---- this member's timeline ---- */
 
+/* Returns the entry's checksum. */
+static uint32_t keep_sample(struct replica *r, uint64_t index, unsigned type, struct cb_span frame)
+{
+    uint32_t checksum = type == RAFT_COMMAND ? replica_entry_frame_checksum(frame) : 0;
+    r->history.samples[index % REPLICA_SIZES] = (struct claim_sample){index, checksum};
+    return checksum;
+}
+
+static struct claim_sample sample_at(const struct replica *r, uint64_t index)
+{
+    struct claim_sample kept = r->history.samples[index % REPLICA_SIZES];
+    return kept.index == index ? kept : (struct claim_sample){0};
+}
+
 void replica_history_append(struct replica *r, uint64_t term, unsigned type, struct cb_span frame)
 {
-    uint32_t checksum = replica_entry_frame_checksum(frame);
-    timeline_append(&r->history.own.timeline, term, type == RAFT_COMMAND ? &checksum : NULL);
+    struct timeline *t = &r->history.own.timeline;
+    uint32_t checksum = keep_sample(r, t->last_index + 1, type, frame);
+    timeline_append(t, term, type == RAFT_COMMAND ? &checksum : NULL);
 }
 
 void replica_history_truncate(struct replica *r, uint64_t index)
@@ -45,9 +61,13 @@ void replica_history_load(struct replica *r, const struct log_loaded *log, struc
             timeline_reset(t, log->first - 1, 0);
         }
     }
-    for (size_t i = t->last_index + 1 - log->first; i < log->count; i++) {
+    for (size_t i = 0; i < log->count; i++) {
         const struct log_entry *e = &log->entries[i];
-        replica_history_append(r, e->term, e->kind, e->bytes);
+        if (log->first + i > t->last_index) {
+            replica_history_append(r, e->term, e->kind, e->bytes);
+        } else {
+            (void)keep_sample(r, log->first + i, e->kind, e->bytes);
+        }
     }
 }
 
@@ -126,6 +146,16 @@ static bool is_recent(struct replica *r, const struct replica_claimant *c)
     return c->is_current && replica_now_ms(r) - c->heard_ms < RECENT_MS;
 }
 
+/* Returns the index of the claim's sample if this log has another entry with that index and term.
+ * Otherwise returns 0. */
+static uint64_t sample_conflict(const struct replica *r, const struct claim *other)
+{
+    struct claim_sample own = sample_at(r, other->sample.index);
+    uint64_t term = timeline_term_at(&r->history.own.timeline, own.index);
+    bool is_comparable = term != 0 && term == timeline_term_at(&other->timeline, own.index);
+    return is_comparable && own.checksum != other->sample.checksum ? own.index : 0;
+}
+
 /* Runs before each decision, since this member's own history moves on. */
 static void compare(struct replica *r, struct replica_claimant *c)
 {
@@ -133,18 +163,19 @@ static void compare(struct replica *r, struct replica_claimant *c)
         return;
     }
     uint64_t index = claim_conflict(own_claim(r), &c->claim);
-    if (index != 0 && !c->differs) {
+    index = index != 0 ? index : sample_conflict(r, &c->claim);
+    if (index != 0 && c->conflict == 0) {
         r->counters.histories_differ++;
         cb_log(CB_LOG_ERROR, "history.differs",
                "member=%" PRIu64 " index=%" PRIu64 " effect=\"its Raft messages are ignored\"",
                c->id, index);
     }
-    c->differs = index != 0;
+    c->conflict = index;
 }
 
 static bool may_talk(const struct replica *r, const struct replica_claimant *c)
 {
-    return !c->differs && (c->is_current || !r->history.is_required) &&
+    return c->conflict == 0 && (c->is_current || !r->history.is_required) &&
            r->history.verdict.standing != CLAIM_OUTVOTED;
 }
 
@@ -153,7 +184,7 @@ static void inherit(struct replica *r)
     size_t slot = slot_of(r, replica_peek(r).followed);
     if (slot < REPLICA_CLAIMANTS_MAX) {
         const struct replica_claimant *leader = &r->history.others[slot];
-        if (leader->is_current && !leader->differs) {
+        if (leader->is_current && leader->conflict == 0) {
             timeline_inherit(&r->history.own.timeline, &leader->claim.timeline);
         }
     }
@@ -162,6 +193,7 @@ static void inherit(struct replica *r)
 void replica_history_install(struct replica *r, struct replica_mark mark)
 {
     timeline_reset(&r->history.own.timeline, mark.index, mark.term);
+    memset(r->history.samples, 0, sizeof(r->history.samples));
     inherit(r);
 }
 
@@ -176,6 +208,8 @@ static void send_claim(struct replica *r, struct replica_claimant *c, bool wants
 {
     struct cb_buf bytes = CB_BUF_NULL;
     r->history.own.wants_reply = wants_reply;
+    r->history.own.sample =
+        sample_at(r, timeline_last_shared(&r->history.own.timeline, &c->claim.timeline));
     claim_encode(own_claim(r), &bytes);
     replica_send_own(r, (struct raft_message){.type = REPLICA_WIRE_CLAIM, .server_id = c->id},
                      cb_buf_span(&bytes));
@@ -209,6 +243,23 @@ bool replica_history_may_send(struct replica *r, uint64_t to)
 
 /* ---- receiving ---- */
 
+/* A leader has every entry of its own term, unless its process has gone back in time. It must not
+ * write those indexes again. A restart ends the term, and leaves a member that is merely behind. */
+static void check_own_term(struct replica *r, const struct replica_claimant *c)
+{
+    const struct timeline *own = &r->history.own.timeline;
+    uint64_t term = raft_current_term(&r->raft);
+    if (c->conflict == 0 && replica_peek(r).is_leader && newest_of(own).term == term &&
+        newest_of(own).command != 0 &&
+        timeline_term_at(&c->claim.timeline, own->last_index + 1) == term) {
+        replica_die(r,
+                    "member %" PRIu64
+                    " has entries from this leader that it no longer has itself: this host was "
+                    "reset to a snapshot with memory. Restart this node",
+                    c->id);
+    }
+}
+
 void replica_history_recv(struct replica *r, struct raft_message *m)
 {
     struct claim claim;
@@ -216,12 +267,15 @@ void replica_history_recv(struct replica *r, struct raft_message *m)
     if (m->server_id != r->id && replica_accepts(r, m->server_id, m->server_address) &&
         claim_decode(&claim, cb_span(bytes->base, bytes->len))) {
         struct replica_claimant *c = claimant(r, m->server_id);
+        /* Earlier samples were chosen without knowing where its log ends. */
+        bool needs_reply = claim.wants_reply || !c->is_current;
         c->claim = claim;
         c->is_current = true;
         c->heard_ms = replica_now_ms(r);
         compare(r, c);
+        check_own_term(r, c);
         inherit(r);
-        if (claim.wants_reply) {
+        if (needs_reply) {
             send_claim(r, c, false);
         }
     }
@@ -255,7 +309,7 @@ static void check_candidate(struct replica *r, struct raft_request_vote *vote)
     uint64_t committed = r->applied.index;
     for (size_t i = 0; i < REPLICA_CLAIMANTS_MAX; i++) {
         const struct replica_claimant *c = &r->history.others[i];
-        if (is_recent(r, c) && !c->differs && !c->claim.is_contradicted) {
+        if (is_recent(r, c) && c->conflict == 0 && !c->claim.is_contradicted) {
             committed = cb_max(committed, c->claim.committed);
         }
     }
@@ -310,7 +364,8 @@ static void send_due_claims(struct replica *r)
     for (size_t i = 0; i < REPLICA_CLAIMANTS_MAX; i++) {
         struct replica_claimant *c = &r->history.others[i];
         /* Only replies go to a non-member, or two members would keep a removed one in touch. */
-        bool is_due = replica_is_member(r, c->id) ? c->is_current : is_recent(r, c) && c->differs;
+        bool is_due =
+            replica_is_member(r, c->id) ? c->is_current : is_recent(r, c) && c->conflict != 0;
         if (is_due && replica_now_ms(r) - c->sent_ms >= SEND_EVERY_MS) {
             send_claim(r, c, false);
         }
@@ -329,7 +384,7 @@ void replica_history_tick(struct replica *r)
     for (struct replica_claimant *c = h->others; c < h->others + REPLICA_CLAIMANTS_MAX; c++) {
         compare(r, c);
         if (is_recent(r, c)) {
-            recent[n++] = (struct claim_from){c->id, &c->claim};
+            recent[n++] = (struct claim_from){c->id, &c->claim, c->conflict};
         }
     }
     h->verdict = claim_judge(own_claim(r), recent, n);
@@ -348,8 +403,8 @@ enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id)
     size_t slot = slot_of(r, id);
     if (slot < REPLICA_CLAIMANTS_MAX) {
         const struct replica_claimant *c = &r->history.others[slot];
-        if (c->differs || is_recent(r, c)) {
-            return c->differs ? REPLICA_DIFFERS : REPLICA_AGREES;
+        if (c->conflict != 0 || is_recent(r, c)) {
+            return c->conflict != 0 ? REPLICA_DIFFERS : REPLICA_AGREES;
         }
     }
     return r->history.is_required ? REPLICA_PENDING : REPLICA_UNCHECKED;

@@ -63,14 +63,15 @@ struct replica_peer {
 struct replica_claimant {
     uint64_t id; /* 0: the slot is free */
     struct claim claim;
-    bool is_current; /* its connection has not ended since that claim */
-    bool differs;    /* that claim conflicts with this member's */
+    bool is_current;   /* its connection has not ended since that claim */
+    uint64_t conflict; /* where that claim conflicts with this member's log, or 0 */
     uint64_t heard_ms, sent_ms, asked_ms;
     struct timeline_term sent; /* the newest term in the last claim that it was sent */
 };
 
 struct replica_history {
     struct claim own;
+    struct claim_sample samples[REPLICA_SIZES]; /* of the newest entries, by index */
     struct replica_claimant others[REPLICA_CLAIMANTS_MAX];
     struct claim_verdict verdict;
     bool is_required;

@@ -1,5 +1,7 @@
 #include "node/timeline/claim.h"
 
+#include <string.h>
+
 enum flag {
     MEMBERS_ARE_COMMITTED = 1,
     IS_CONTRADICTED = 2,
@@ -14,12 +16,37 @@ static bool lacks_committed(const struct claim *c, const struct claim *other, ui
            (index <= c->committed || timeline_newest_term(&c->timeline) >= other->term);
 }
 
+static bool has_forgotten(const struct timeline *t, const struct timeline *other)
+{
+    return t->n == TIMELINE_TERMS_MAX && other->n > 0 &&
+           timeline_newest_term(other) < t->terms[0].term;
+}
+
+/* Returns true if `c` has committed another entry in place of the list of `other`. */
+static bool has_skipped_list(const struct claim *c, const struct claim *other)
+{
+    return other->members_are_committed && c->members_index < other->members_index &&
+           other->members_index <= c->committed &&
+           (c->n_voters != other->n_voters ||
+            memcmp(c->voters, other->voters, c->n_voters * sizeof(c->voters[0])) != 0);
+}
+
 uint64_t claim_conflict(const struct claim *a, const struct claim *b)
 {
     struct timeline_fork fork = timeline_compare(&a->timeline, &b->timeline);
     bool conflicts =
         fork.reuses_term || lacks_committed(a, b, fork.index) || lacks_committed(b, a, fork.index);
-    return conflicts ? fork.index : 0;
+    if (fork.index != 0 && conflicts) {
+        return fork.index;
+    }
+    /* The fork may be older than the timelines. A minority can only have continued for so long as
+     * the majority of an earlier list, so the lists still show it. */
+    if (has_forgotten(&a->timeline, &b->timeline) || has_forgotten(&b->timeline, &a->timeline)) {
+        return has_skipped_list(a, b)   ? b->members_index
+               : has_skipped_list(b, a) ? a->members_index
+                                        : 0;
+    }
+    return 0;
 }
 
 static bool is_voter(const struct claim *list, uint64_t id)
@@ -55,17 +82,15 @@ static bool has_newer_list(const struct claim *other, const struct claim *own)
     return other->members_index >= fork && has_more_voters(other, own);
 }
 
-/* Returns true if a majority of `list` contradicts `own` and agrees with `rival`. */
+/* Returns true if a majority of `list` contradicts the judged claim and agrees with `rival`. */
 static bool has_majority(const struct claim *rival,
-                         const struct claim *own,
                          const struct claim *list,
                          const struct claim_from *others,
                          size_t n)
 {
     uint32_t votes = 0;
     for (const struct claim_from *o = others; o < others + n; o++) {
-        votes += is_voter(list, o->id) && claim_conflict(own, o->claim) != 0 &&
-                 claim_conflict(rival, o->claim) == 0;
+        votes += is_voter(list, o->id) && o->conflict != 0 && claim_conflict(rival, o->claim) == 0;
     }
     return votes > list->n_voters / 2;
 }
@@ -80,16 +105,14 @@ struct claim_verdict claim_judge(const struct claim *own, const struct claim_fro
         }
     }
     for (const struct claim_from *o = others; o < others + n; o++) {
-        uint64_t index = claim_conflict(own, o->claim);
-        if (index == 0) {
+        if (o->conflict == 0) {
             continue;
         }
-        enum claim_standing standing = has_majority(o->claim, own, newest, others, n)
-                                           ? CLAIM_OUTVOTED
-                                       : has_newer_list(o->claim, own) ? CLAIM_OUTDATED
-                                                                       : CLAIM_DISPUTED;
+        enum claim_standing standing = has_majority(o->claim, newest, others, n) ? CLAIM_OUTVOTED
+                                       : has_newer_list(o->claim, own)           ? CLAIM_OUTDATED
+                                                                                 : CLAIM_DISPUTED;
         if (standing > verdict.standing) {
-            verdict = (struct claim_verdict){standing, o->id, index};
+            verdict = (struct claim_verdict){standing, o->id, o->conflict};
         }
     }
     return verdict;
@@ -108,6 +131,8 @@ void claim_encode(const struct claim *c, struct cb_buf *out)
     cb_put_varint(out, (c->members_are_committed ? MEMBERS_ARE_COMMITTED : 0) |
                            (c->is_contradicted ? IS_CONTRADICTED : 0) |
                            (c->wants_reply ? WANTS_REPLY : 0));
+    cb_put_varint(out, c->sample.index);
+    cb_put_u32(out, c->sample.checksum);
 }
 
 /* Unknown flags and further bytes are ignored, so that a later release can add to a claim. */
@@ -127,5 +152,7 @@ bool claim_decode(struct claim *c, struct cb_span bytes)
     c->members_are_committed = (flags & MEMBERS_ARE_COMMITTED) != 0;
     c->is_contradicted = (flags & IS_CONTRADICTED) != 0;
     c->wants_reply = (flags & WANTS_REPLY) != 0;
+    c->sample.index = cb_get_varint_max(&in, c->timeline.last_index);
+    c->sample.checksum = cb_get_u32(&in);
     return !in.failed;
 }

@@ -11,6 +11,12 @@
 #include "common/base/cb_limits.h"
 #include "node/timeline/timeline.h"
 
+/* The checksum of one log entry, which is 0 unless the entry is a command. */
+struct claim_sample {
+    uint64_t index; /* 0: there is no sample */
+    uint32_t checksum;
+};
+
 struct claim {
     struct timeline timeline;
     uint64_t term;      /* the member's current term */
@@ -22,6 +28,9 @@ struct claim {
     uint32_t n_voters;
     bool is_contradicted; /* by a recent claim of another member */
     bool wants_reply;     /* it has no current claim of the receiver */
+    /* The last entry that the receiver should have too. A leader that was reset to a snapshot with
+     * memory continues its term a second time, which its timeline does not show. */
+    struct claim_sample sample;
 };
 
 /* Returns the first index at which the claims conflict, or 0. Logs that only differ in entries that
@@ -31,6 +40,7 @@ uint64_t claim_conflict(const struct claim *a, const struct claim *b);
 struct claim_from {
     uint64_t id;
     const struct claim *claim;
+    uint64_t conflict; /* where it conflicts with the claim that is judged, or 0 */
 };
 
 enum claim_standing {

@@ -153,6 +153,13 @@ struct timeline_fork timeline_compare(const struct timeline *a, const struct tim
                                                       : 0};
 }
 
+uint64_t timeline_last_shared(const struct timeline *a, const struct timeline *b)
+{
+    uint64_t fork = timeline_compare(a, b).index;
+    uint64_t last = cb_min(a->last_index, b->last_index);
+    return fork != 0 ? cb_min(last, fork - 1) : last;
+}
+
 /* ---- bytes ---- */
 
 void timeline_encode(const struct timeline *t, struct cb_buf *out)

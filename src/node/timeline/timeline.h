@@ -52,6 +52,8 @@ struct timeline_fork {
 };
 
 struct timeline_fork timeline_compare(const struct timeline *a, const struct timeline *b);
+/* Returns the highest index up to which the logs are not known to differ. */
+uint64_t timeline_last_shared(const struct timeline *a, const struct timeline *b);
 
 /* Format 1, all varints but the checksums:
  *

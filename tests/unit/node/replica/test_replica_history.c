@@ -2,9 +2,12 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
+#include "node/replica/replica_frame.h"
 #include "unit/node/replica/replica_harness.h"
 
 static struct cluster c;
@@ -167,6 +170,83 @@ static void members_that_start_together_keep_the_newest_disk(void **state)
     assert_int_equal(first->state.digest, newest.digest);
 }
 
+/* Leaves the leader as a snapshot with memory does: the others have `count` entries from it that it
+ * has forgotten, and its connections have ended. It stays cut off. */
+static struct member *rewind_leader(uint64_t count)
+{
+    struct member *leader = cluster_elect(&c);
+    uint64_t last = member_commit_index(leader);
+    uint8_t frame[16];
+    replica_entry_frame_write(frame, cb_span_str("forgot"), 0);
+    struct raft_entry entry = {
+        .term = leader->view.term, .type = RAFT_COMMAND, .buf = {frame, sizeof(frame)}};
+    struct raft_message append = {
+        .type = RAFT_APPEND_ENTRIES,
+        .server_id = leader->node->id,
+        .append_entries = {
+            .term = entry.term, .prev_log_term = entry.term, .entries = &entry, .n_entries = 1}};
+    fake_cut_off(leader->node, true);
+    fake_world_run(c.world, 5);
+    for (struct member *m = first; m <= third; m++) {
+        if (m == leader) {
+            continue;
+        }
+        for (uint64_t i = 0; i < count; i++) {
+            append.append_entries.prev_log_index = last + i;
+            fake_deliver(m->node, &append);
+        }
+        replica_link_ended(m->r, leader->node->id);
+        replica_link_ended(leader->r, m->node->id);
+    }
+    return leader;
+}
+
+static void check_term_written_twice(uint64_t forgotten, uint64_t written, uint64_t apart_ms)
+{
+    struct member *rewound = rewind_leader(forgotten);
+    uint64_t before = rewound->state.count;
+    for (uint64_t i = 0; i < written; i++) {
+        assert_int_equal(member_propose(rewound, "instead"), REPLICA_PROPOSED);
+    }
+    fake_world_run(c.world, apart_ms);
+    fake_cut_off(rewound->node, false);
+    fake_world_run(c.world, 5000);
+    assert_int_equal(rewound->state.count, before);
+    for (struct member *m = first; m <= third; m++) {
+        assert_int_equal(m->outvoted > 0, m == rewound);
+    }
+    member_crash(rewound);
+    struct member *leader = cluster_elect(&c);
+    cluster_write(&c, leader, 1);
+    assert_int_equal(leader->state.count, before + forgotten + 1);
+}
+
+static void a_leader_that_writes_its_term_twice_is_outvoted(void **state)
+{
+    (void)state;
+    check_term_written_twice(5, 2, 3000);
+}
+
+static void also_if_it_still_leads_and_has_the_longest_log(void **state)
+{
+    (void)state;
+    check_term_written_twice(2, 5, 0);
+}
+
+static void a_leader_exits_before_it_writes_its_term_twice(void **state)
+{
+    (void)state;
+    int status;
+    fake_cut_off(rewind_leader(1)->node, false);
+    pid_t child = fork();
+    if (child == 0) {
+        fake_world_run(c.world, 5000);
+        _exit(0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -176,6 +256,9 @@ int main(void)
         TEST(also_if_the_majority_no_longer_has_the_fork),
         TEST(without_a_majority_both_wait),
         TEST(members_that_start_together_keep_the_newest_disk),
+        TEST(a_leader_that_writes_its_term_twice_is_outvoted),
+        TEST(also_if_it_still_leads_and_has_the_longest_log),
+        TEST(a_leader_exits_before_it_writes_its_term_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,7 +76,8 @@ static void a_new_leader_is_checked_before_its_first_entry(void **state)
 static enum claim_standing
 judge(struct claim own, struct claim second, struct claim third, size_t n)
 {
-    const struct claim_from others[] = {{2, &second}, {3, &third}};
+    const struct claim_from others[] = {{2, &second, claim_conflict(&own, &second)},
+                                        {3, &third, claim_conflict(&own, &third)}};
     return claim_judge(&own, others, n).standing;
 }
 
@@ -106,6 +107,27 @@ static void the_newest_list_decides(void **state)
     alone.voters[0] = 2;
     assert_int_equal(judge(grown, alone, alone, 1), CLAIM_DISPUTED);
     assert_int_equal(judge(alone, grown, grown, 2), CLAIM_OUTVOTED);
+}
+
+/* The only voter begins a term at each start. */
+static void an_old_list_is_outvoted_after_any_number_of_terms(void **state)
+{
+    (void)state;
+    struct claim alone = claim_of("1- 2a|"), grown = claim_of("1- 2a 2- 2- 2x|");
+    alone.n_voters = 1;
+    grown.members_index = 4;
+    const struct claim behind = alone;
+    struct claim ahead = grown;
+    for (uint32_t term = 3; term < 3 * TIMELINE_TERMS_MAX; term++) {
+        timeline_append(&alone.timeline, alone.term = term, &term);
+        timeline_append(&ahead.timeline, ahead.term = term, &term);
+        alone.committed = alone.timeline.last_index;
+        ahead.committed = ahead.timeline.last_index;
+        assert_int_equal(judge(alone, grown, grown, 2), CLAIM_OUTVOTED);
+        assert_int_equal(judge(grown, alone, grown, 2), CLAIM_DISPUTED);
+        assert_int_equal(judge(behind, grown, ahead, 2), CLAIM_UNDISPUTED);
+        assert_int_equal(judge(ahead, grown, behind, 2), CLAIM_UNDISPUTED);
+    }
 }
 
 /* ---- random logs ---- */
@@ -219,6 +241,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_new_leader_is_checked_before_its_first_entry),
         cmocka_unit_test(only_a_majority_that_agrees_outvotes),
         cmocka_unit_test(the_newest_list_decides),
+        cmocka_unit_test(an_old_list_is_outvoted_after_any_number_of_terms),
         cmocka_unit_test(the_fork_of_random_logs_is_found),
         cmocka_unit_test(a_follower_inherits_what_it_has_not_seen),
         cmocka_unit_test(the_stored_form_is_read),
