@@ -345,7 +345,7 @@ static void close_store(uv_timer_t *timer)
         cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for the state transfer\"");
     }
     if (n->last_words[0] != '\0') {
-        cb_die_for_good("%s. %s", n->last_words, cb_recovery_advice());
+        cb_die_for_good("%s. %s", n->last_words, cb_recovery_for_diverged());
     }
     _exit(0);
 }

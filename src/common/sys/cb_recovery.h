@@ -14,6 +14,9 @@
 /* Size of the advice with its NUL. A message buffer needs this much beside its own text. */
 #define CB_RECOVERY_MAX 1024
 
+/* Begins the health verdict of a member with another history. The tool recognizes it by this. */
+#define CB_RECOVERY_OTHER_HISTORY "its history differs"
+
 /* Sets the node that the advice is about. The strings are copied. */
 void cb_recovery_set(const struct cb_advice *node, bool is_only_member);
 
@@ -24,6 +27,9 @@ void cb_recovery_replace(const char *text);
  * never suggests deleting the directory, which may hold the last copy of the jobs. Use it for
  * corrupt or missing data only, not for I/O errors or wrong permissions. */
 const char *cb_recovery_advice(void);
+
+/* Returns the advice for a node whose data is intact, but differs from the other members'. */
+const char *cb_recovery_for_diverged(void);
 
 /* Returns other advice for that node: `text` with the actions of cb_advice.def filled in, such as
  * "{rebuild}". The result is valid until this thread's next call. */

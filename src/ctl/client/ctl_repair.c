@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/sys/cb_addr.h"
+#include "common/sys/cb_recovery.h"
 
 struct cb_advice ctl_repair_subject(const struct ctl_status *s, const struct ctl_member *m)
 {
@@ -86,6 +87,11 @@ static const struct ctl_member *stranger_at(const struct ctl_status *s, const st
     return NULL;
 }
 
+static bool is_other_history(const char *verdict)
+{
+    return strncmp(verdict, CB_RECOVERY_OTHER_HISTORY, strlen(CB_RECOVERY_OTHER_HISTORY)) == 0;
+}
+
 bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, struct cb_buf *out)
 {
     const struct cb_advice a = ctl_repair_subject(s, m);
@@ -98,6 +104,12 @@ bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, s
     }
     if (is_empty(m) && ctl_status_leader(s) != NULL) {
         cb_advice_append(out, &a, "to admit the empty node in its place, {replace}");
+        return true;
+    }
+    if (is_other_history(m->trouble)) {
+        cb_advice_append(out, &a,
+                         "on {name}, {read node log} for the commands that keep its jobs and "
+                         "replace it; see RECOVERY.md#a-member-has-diverged");
         return true;
     }
     return m->has_moved && ctl_repair_moved(s, out);
@@ -124,6 +136,13 @@ void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out)
     unsigned members = 0;
     unsigned running = 0;
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (is_other_history(m->not_ready)) {
+            cb_buf_append_str(out,
+                              "the members have different histories, as after a reset to "
+                              "snapshots. Start those that are down, so that a majority can "
+                              "decide. If there is none, follow RECOVERY.md#a-member-has-diverged");
+            return;
+        }
         members += m->is_member;
         if (m->is_member && m->alive && strcmp(m->role, "starting") != 0) {
             running++;

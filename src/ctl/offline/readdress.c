@@ -19,6 +19,7 @@ static bool move(const struct survivor *s, const char *address, struct cb_buf *e
                                                .owner = self->name,
                                                .owner_cluster = s->cluster,
                                                .has_log = true,
+                                               .is_offline = true,
                                                .first = s->roster};
         struct identity me;
         struct roster moved = s->roster;

@@ -78,12 +78,14 @@ static void load_identity(struct survivor *s, const struct replica_remains *log)
         .owner = s->dir.owner.node,
         .owner_cluster = s->dir.cluster,
         .has_log = true,
+        .is_offline = true,
     };
     if (!survivor_roster_of_log(log, &config.first)) {
         cb_die("the log in %s has an invalid membership list" ADVICE, s->dir.path);
     }
     identity_load(&me, &config);
     s->id = me.id;
+    s->has_diverged = me.is_condemned;
     s->roster = me.roster;
 }
 

@@ -22,8 +22,9 @@ struct survivor {
     uint64_t cluster, id;
     struct roster roster;
     uint64_t last_index, last_term;
-    uint64_t wall_ns; /* when the last entry was made; 0: not known */
-    bool has_losses;  /* salvage could not keep everything that the node had */
+    uint64_t wall_ns;  /* when the last entry was made; 0: not known */
+    bool has_losses;   /* salvage could not keep everything that the node had */
+    bool has_diverged; /* from the other members, so its node refuses to start */
     struct jsm *machine;
 };
 

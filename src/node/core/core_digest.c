@@ -232,6 +232,9 @@ void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word
         enum likeness likeness = likeness_of(c, o);
         c->digests.counters.same += likeness == SAME;
         c->digests.counters.differ += likeness == DIFFERENT;
+        if (likeness == DIFFERENT) {
+            health_record_other_state(&c->health, id);
+        }
         judge(c);
     }
 }

@@ -52,8 +52,9 @@ struct health_contact {
     unsigned missed;                       /* exchanges in a row without a reply */
     char tls_error[CB_WAITS_TEXT_MAX + 1]; /* why the last handshake failed, or "" */
     bool has_report;
-    uint64_t asked_ns; /* the report is newer than this */
-    uint64_t since_ns; /* the same process has replied to every exchange since then */
+    bool has_other_state; /* by the digests in that report */
+    uint64_t asked_ns;    /* the report is newer than this */
+    uint64_t since_ns;    /* the same process has replied to every exchange since then */
 };
 
 /* The state of admission control (core_space.c). It starts again in each term. */
@@ -94,6 +95,8 @@ struct health_row *health_record_report(struct health_table *t,
                                         uint64_t id,
                                         const struct health_report *report,
                                         uint64_t age_ns);
+/* Records that the member's last report has another digest than this member's at the same entry. */
+void health_record_other_state(struct health_table *t, uint64_t id);
 /* Records an exchange that brought no report. `error` is NULL if some node replied. */
 void health_record_failure(struct health_table *t,
                            uint64_t id,

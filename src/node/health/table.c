@@ -69,6 +69,14 @@ struct health_row *health_record_report(struct health_table *t,
     return row;
 }
 
+void health_record_other_state(struct health_table *t, uint64_t id)
+{
+    size_t i = index_of(t, id);
+    if (i < t->n) {
+        t->rows[i].contact.has_other_state = true;
+    }
+}
+
 void health_record_failure(struct health_table *t,
                            uint64_t id,
                            enum health_reply reply,

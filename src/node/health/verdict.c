@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/cb_math.h"
+#include "common/sys/cb_recovery.h"
 
 /* Limits in election timeouts, each of which spans several heartbeats (Raft paper, section 5.6):
  * for a reply over Raft, and for storing what was committed before. */
@@ -14,10 +15,12 @@
 
 #define FULL "its disk is full, so it cannot store committed entries; free disk space"
 #define DIVERGED                                                                                   \
-    "its history differs from the leader's, as after a reset to a snapshot: save its jobs and "    \
+    CB_RECOVERY_OTHER_HISTORY                                                                      \
+    " from the leader's, as after a reset to a snapshot: save its jobs and "                       \
     "replace it"
 #define DISPUTED                                                                                   \
-    "its history differs from another member's, as after a reset to a snapshot, and no majority "  \
+    CB_RECOVERY_OTHER_HISTORY                                                                      \
+    " from another member's, as after a reset to a snapshot, and no majority "                     \
     "decides: start the missing members, or choose one host to recover"
 /* Is true, and appends the cause and its fix to `out` unless that is NULL. */
 #define FAULT(out, ...) ((out) != NULL ? cb_buf_printf(out, __VA_ARGS__) : (void)0, true)
@@ -86,6 +89,10 @@ static bool has_failed(const struct health_table *t,
     bool has_replied = row->contact.reply == HEALTH_REPLY_MEMBER;
     if (row->progress.has_other_history && row->contact.reply != HEALTH_REPLY_OTHER) {
         return FAULT(out, row->progress.id == t->self ? DISPUTED : DIVERGED);
+    }
+    if (has_replied && row->contact.has_other_state) {
+        return FAULT(out, "its jobs differ from the leader's: start any member that is down, so "
+                          "that a majority can decide which of the two must stop");
     }
     if (row->progress.role != REPLICA_VOTER) { /* dissertation, section 4.2.1 */
         return FAULT(out, "it is not a voter yet: it must first receive the log or the state");

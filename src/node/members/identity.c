@@ -243,8 +243,9 @@ static void resume(struct identity *me)
                      c->data_dir, c->owner, c->name, c->owner, c->owner, c->name, c->owner,
                      c->name);
     }
-    if (get_note(me, NOTE_CONDEMNED, why)) {
-        identity_die(me, "%s; this node must be rebuilt. %s", why, cb_recovery_advice());
+    me->is_condemned = get_note(me, NOTE_CONDEMNED, why);
+    if (me->is_condemned && !c->is_offline) {
+        identity_die(me, "%s; this node must be rebuilt. %s", why, cb_recovery_for_diverged());
     }
     if (c->owner_cluster == 0) {
         identity_die(me, "%s/state/identity names no cluster. %s", c->data_dir,

@@ -28,6 +28,7 @@ struct identity_config {
     const char *owner;      /* the name that the directory bears... */
     uint64_t owner_cluster; /* ...and the cluster */
     bool has_log;
+    bool is_offline;      /* no node will run, so a condemned directory is accepted */
     struct roster first;  /* --cluster; empty: the node joins */
     uint64_t first_names; /* a digest of its names */
     bool must_join;       /* --join was given beside --cluster */
@@ -48,6 +49,7 @@ struct identity {
     uint64_t founding;    /* while PREPARED: what `cluster` is to be */
     struct roster roster; /* has this node, unless that is JOINING: then it is empty */
     bool is_roster_noted; /* or that was tried on a full disk */
+    bool is_condemned;    /* when it was loaded */
 };
 
 /* An id from random bits: larger than any of a first list, and exact as a number in JSON. */

@@ -471,5 +471,10 @@ void node_options_set_recovery(const struct node_options *o, const struct roster
             self.nodes = members[i].grpc;
         }
     }
-    cb_recovery_set(&self, roster != NULL && n == 1 && self.nodes == NULL);
+    bool is_only_member = roster != NULL && n == 1 && self.nodes == NULL;
+    /* After a reset to before the cluster grew, only the options list the other members. */
+    for (size_t i = 0; i < o->n_members && self.nodes == NULL; i++) {
+        self.nodes = strcmp(o->members[i].name, o->name) != 0 ? o->members[i].grpc : NULL;
+    }
+    cb_recovery_set(&self, is_only_member);
 }

@@ -10,10 +10,14 @@ The scenarios work for any kind of installation. A host has these members:
     client()        a client of its proxy
 """
 
+import contextlib
 import json
 import re
 import shutil
+import subprocess
+import tempfile
 
+from cbtest.beanstalk import Closed
 from cbtest.testing import check, equal, say, until
 
 PATIENCE_S = 120
@@ -73,6 +77,10 @@ def lose_disk(host):
         shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
 
 
+def copy_disk(source, target):
+    subprocess.run(["cp", "--archive", "--sparse=always", f"{source}/.", target], check=True)
+
+
 class Scenarios:
     def __init__(self, hosts):
         self.hosts, self.jobs = hosts, {}
@@ -116,6 +124,69 @@ class Scenarios:
         c.start()
         follow(c, sentence_with("replace", wait_for_fatal(c, since, "replace")))
         self.check_repaired("corrupt")
+
+    def fork(self, tube):
+        """Resets the first two hosts to snapshots. The third stays down, and alone has the returned jobs."""
+        *reset, c = self.hosts
+        with tempfile.TemporaryDirectory() as snapshots:
+            for host in reset:
+                host.stop()
+                copy_disk(host.data, f"{snapshots}/{host.member}")
+                host.start()
+            self.wait_healthy()
+            lost = self.put(c, tube)
+            follow(c, f"run 'coolbeans backup /dev/null --member {c.member}'")  # waits until it has the jobs
+            c.stop()
+            for host in reset:
+                lose_disk(host)
+                copy_disk(f"{snapshots}/{host.member}", host.data)
+        for host in reset:
+            host.start()
+        for host in reset:
+            self.put_after_reset(host)
+        return lost
+
+    def put_after_reset(self, host):
+        """A proxy closes its clients' connections when it finds that the cluster has gone back in time."""
+        def attempt():
+            with contextlib.suppress(Closed, OSError):
+                return self.put(host, "reset")
+            return None
+        self.jobs.update(until(f"the proxy of {host.member} serves", PATIENCE_S, attempt))
+
+    def diverged_member(self):
+        a, _, c = self.hosts
+        lost = self.fork("diverged")
+        since = len(c.log())
+        c.start()
+        advice = sentence_with("replace", wait_for_fatal(c, since, "replace"))
+        until("status names the cause", PATIENCE_S, lambda: "#a-member-has-diverged" in a.run("coolbeans status")[1])
+        self.put_after_reset(c)
+        follow(c, follow(c, advice))
+        # The operator chooses the tubes, as in RECOVERY.md#jobs-that-were-set-aside.
+        follow(c, f"run 'coolbeans restore {c.member}.backup --tube diverged'")
+        with a.client() as client:
+            client.watch("diverged")
+            restored = dict(client.reserve(0) for _ in lost)
+        equal(sorted(restored.values()), sorted(lost.values()), "the jobs that only the diverged member had")
+        self.jobs.update(restored)
+        self.check_repaired("rejoined")
+
+    def reset_majority(self):
+        """The operator keeps the jobs of the outvoted member, as in RECOVERY.md#a-member-has-diverged."""
+        a, b, c = self.hosts
+        before = dict(self.jobs)
+        self.jobs = before | self.fork("outvoted")
+        b.stop()
+        since = len(c.log())
+        c.start()
+        until("a dispute", PATIENCE_S, lambda: "#a-member-has-diverged" in a.run("coolbeans doctor")[1])
+        b.start()
+        directory = re.search(r"--data-dir [^']+", wait_for_fatal(c, since, "set-aside"))[0]
+        for host in self.hosts:
+            host.stop()
+        follow_steps(follow(c, f"run 'coolbeans recover {directory}'"), [c, a, b])
+        self.check_repaired("recovered")
 
     def lost_quorum(self):
         """One host comes back empty, and the other too late, with its old data."""

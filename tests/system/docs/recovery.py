@@ -11,8 +11,10 @@ def printed_repairs(*cluster):
     hosts.install_cluster(cluster)
     scenarios = repairs.Scenarios(cluster)
     scenarios.lost_disk()
+    scenarios.diverged_member()
     scenarios.corrupt_disk()
     scenarios.lost_quorum()
+    scenarios.reset_majority()
 
 
 def jobs_that_were_set_aside(a, b, _c):

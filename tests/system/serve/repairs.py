@@ -27,6 +27,7 @@ class Host:
     def run(self, script, typed=None):
         shell = ["bash", "-ec", script] if typed is None else ["script", "--echo=never", "-qec", script, "/dev/null"]
         env = {**os.environ, "PATH": f"{self.c.bin}:{os.environ['PATH']}", **self.c.tool.env}
+        env.pop("SUDO_USER", None)
         done = subprocess.run([*self.host.enter, "env", "-C", self.host.dir, *shell], input=typed or "", env=env,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
         return done.returncode, done.stdout
@@ -67,6 +68,7 @@ def start(net, uses_tls=False):
 
 def quick(net):
     scenarios = start(net)
+    scenarios.diverged_member()
     scenarios.corrupt_disk()
     scenarios.lost_quorum()
 
@@ -77,8 +79,13 @@ def with_tls(net):
         code, output = scenarios.hosts[0].run(f"COOLBEANS_IDENTITY=none coolbeans {command} --timeout 1s")
         check(code != 0 and "COOLBEANS_IDENTITY" in output and "is no leader" not in output, f"{command}: {output}")
     scenarios.lost_disk()
+    scenarios.diverged_member()
     scenarios.corrupt_disk()
     scenarios.lost_quorum()
+
+
+def reset_majority(net):
+    start(net).reset_majority()
 
 
 def all_hosts_move(net):
@@ -95,4 +102,4 @@ def all_hosts_move(net):
 
 
 if __name__ == "__main__":
-    lab.main([quick, with_tls, all_hosts_move])
+    lab.main([quick, with_tls, reset_majority, all_hosts_move])

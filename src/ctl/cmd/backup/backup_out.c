@@ -80,7 +80,11 @@ static bool read_directory(struct backup_run *r, struct archive_sink *sink)
     if (ok) {
         fprintf(stderr, "Using cluster %016" PRIx64 " in %s\n", s.cluster, r->data_dir);
     }
-    if (ok && s.roster.n > 1) {
+    if (ok && s.has_diverged) {
+        fputs("warning: this member has diverged, so the others may have other jobs under the same "
+              "ids.\n",
+              stderr);
+    } else if (ok && s.roster.n > 1) {
         fprintf(stderr,
                 "warning: this copy ends at entry %" PRIu64 " of term %" PRIu64
                 ", and lacks any later changes on other members.\n",

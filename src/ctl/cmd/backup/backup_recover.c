@@ -178,12 +178,16 @@ static bool check_and_confirm(struct recovery *c)
 {
     struct backup_run *r = c->run;
     const struct preflight preflight = {.survivor = &c->survivor,
-                                        .can_start = !r->salvage && !c->was_recovered,
+                                        .can_start = !r->salvage && !c->was_recovered &&
+                                                     !c->survivor.has_diverged,
                                         .assumed_lost = &r->assume_lost,
                                         .timeout_ns = r->cli->timeout_ns};
     printf("members of the cluster %016" PRIx64 ":\n", c->survivor.cluster);
     if (!preflight_allows_recovery(&preflight, stdout, r->error)) {
         return false;
+    }
+    if (c->survivor.has_diverged) {
+        printf("warning: this member has diverged, so the others may have jobs that it lacks\n");
     }
     print_outlook(c);
     /* Members can come back while the prompt waits. */

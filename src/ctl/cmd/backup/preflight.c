@@ -145,6 +145,11 @@ check_quorum(const struct preflight *c, const struct finding *found, struct cb_b
     if (!has_leader && voters <= n / 2) {
         return true;
     }
+    if (c->survivor->has_diverged) {
+        return archive_fail(
+            error, "a majority is left, with other jobs than this member's; nothing was changed. "
+                   "To choose between them, see RECOVERY.md#a-member-has-diverged");
+    }
     return archive_fail(error, "a majority is left, so recovery is not needed; %s",
                         c->can_start
                             ? "start this node, and use 'coolbeans replace' for lost members"

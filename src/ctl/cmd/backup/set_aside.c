@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -41,11 +42,11 @@ static bool exclude_node(const struct backup_run *r, int *fd)
                : archive_fail_errno(r->error, "lock", lock.text);
 }
 
-static void print_result(struct backup_run *r, const char *aside, bool is_root)
+static void print_result(struct backup_run *r, const char *aside)
 {
     struct cb_buf *out = &r->cli->out;
     struct cb_advice a = {.kind = cb_installation_own(), .name = r->operand, .data_dir = aside};
-    if (a.kind == CB_INSTALLATION_MANUAL && is_root) {
+    if (a.kind == CB_INSTALLATION_MANUAL && getenv("SUDO_USER") != NULL) {
         a.kind = CB_INSTALLATION_PACKAGES; /* the next command needs sudo too */
     }
     cb_buf_printf(out, "The data of %s is now in %s, and the node will start empty.\n", r->operand,
@@ -55,7 +56,7 @@ static void print_result(struct backup_run *r, const char *aside, bool is_root)
                      "RECOVERY.md#jobs-that-were-set-aside shows how to load them.\n");
 }
 
-static bool move_data(struct backup_run *r, const struct place *place, bool is_root)
+static bool move_data(struct backup_run *r, const struct place *place)
 {
     int lock = -1;
     struct path aside = files_unused_name(files_path("%s/aside", r->data_dir).text);
@@ -64,7 +65,7 @@ static bool move_data(struct backup_run *r, const struct place *place, bool is_r
         (void)close(lock);
     }
     if (ok) {
-        print_result(r, aside.text, is_root);
+        print_result(r, aside.text);
     }
     return ok;
 }
@@ -79,7 +80,6 @@ static bool report_no_data(struct backup_run *r)
 static bool set_aside(struct backup_run *r)
 {
     struct place place;
-    bool is_root = geteuid() == 0;
     if (r->data_dir == NULL) {
         return backup_run_misused(r, "stop the node, and name its directory with --data-dir");
     }
@@ -91,7 +91,7 @@ static bool set_aside(struct backup_run *r)
     }
     bool is_empty = place_check_empty(&place);
     cb_buf_clear(r->error);
-    bool ok = is_empty ? report_no_data(r) : move_data(r, &place, is_root);
+    bool ok = is_empty ? report_no_data(r) : move_data(r, &place);
     place_close(&place);
     return ok;
 }

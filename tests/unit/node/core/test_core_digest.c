@@ -92,6 +92,17 @@ static void one_against_a_majority_ends(void **state)
     assert_non_null(strstr(r->differs, "log entry 1024 "));
 }
 
+static void another_state_is_unhealthy_before_a_majority_decides(void **state)
+{
+    struct core_rig *r = *state;
+    struct core_checkpoint p = pass_checkpoint(r);
+    for (uint64_t error = 0; error <= 1; error++) {
+        answer(r, 1, wrong(p, error));
+        const struct health_table *t = core_health(r->core);
+        assert_int_equal(health_verdict(t, health_row_of(t, 1)).can_lead, error == 0);
+    }
+}
+
 static void one_of_the_majority_goes_on(void **state)
 {
     struct core_rig *r = *state;
@@ -184,6 +195,7 @@ int main(void)
         TEST(checkpoints_are_told_newest_last),
         TEST(equal_ones_go_on),
         TEST(one_against_a_majority_ends),
+        TEST(another_state_is_unhealthy_before_a_majority_decides),
         TEST(one_of_the_majority_goes_on),
         TEST(all_end_when_all_differ),
         TEST(one_without_a_vote_does_not_count),

@@ -258,6 +258,10 @@ static void a_directory_that_will_not_do_is_refused(void **state)
     ASSERT_DIES("is corrupt", identity_load(&me, &config.identity));
     identity_condemn(&me, "it differs");
     ASSERT_DIES("it differs; this node must be rebuilt", identity_load(&me, &config.identity));
+    note("members", "1 n1 a:1\n");
+    config.identity.is_offline = true; /* its jobs can still be saved */
+    identity_load(&me, &config.identity);
+    assert_true(me.is_condemned);
     config.identity.has_log = false;
     ASSERT_DIES("no raft log", identity_load(&me, &config.identity));
     note("bootstrap", "later");
@@ -334,6 +338,59 @@ static void a_move_is_taken_from_this_cluster_and_kept(void **state)
     assert_null(fake_peers_net_call(&net, "b:1"));
 }
 
+/* ---- an addition ---- */
+
+enum replica_change_result __wrap_replica_add(struct replica *r, const struct replica_member *m);
+const struct peer *__wrap_peers_get(const struct peers *p, const char *address);
+const struct peer *__real_peers_get(const struct peers *p, const char *address);
+
+static const struct peer *joiner;
+
+const struct peer *__wrap_peers_get(const struct peers *p, const char *address)
+{
+    return joiner != NULL ? joiner : __real_peers_get(p, address);
+}
+
+enum replica_change_result __wrap_replica_add(struct replica *r, const struct replica_member *m)
+{
+    (void)r;
+    assert_int_equal(m->id, DRAWN_ID);
+    return REPLICA_CHANGE_NEEDLESS;
+}
+
+static enum wire_change_result add_node_that_replies(struct wire_exchange_reply reply)
+{
+    struct members_change change = {.step = MEMBERS_LOOKING,
+                                    .q = {.op = WIRE_CHANGE_ADD, .name = "n1", .grpc = "b:1"},
+                                    .member.grpc = "b:1"};
+    struct identity leader = {.cluster = CLUSTER};
+    const struct peer peer = {.said = reply};
+    joiner = &peer;
+    members_change_turn(&change, &(struct members_view){.me = &leader, .core = core});
+    joiner = NULL;
+    assert_int_equal(change.step, MEMBERS_ANSWERED);
+    return change.reply.result;
+}
+
+static void a_node_is_added_again_if_its_addition_was_never_committed(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply said, listing = other(WIRE_IDENTIFY_BOOTSTRAPPED, CLUSTER);
+    config.identity.first.n = 0;
+    start();
+    answer(listing);
+    listing.members[listing.n_members++] = (struct wire_place){DRAWN_ID, "n1", "a:1", 0};
+    answer(listing);
+    assert_true(takes_part);
+    assert_true(members_exchange(members, &(struct wire_exchange_request){0}, &said));
+    said.who.state = WIRE_IDENTIFY_BOOTSTRAPPED; /* once its empty log is open */
+
+    /* The next leader's list lacks the addition. */
+    assert_int_equal(add_node_that_replies(said), WIRE_CHANGE_DONE);
+    said.term = 2;
+    assert_int_equal(add_node_that_replies(said), WIRE_CHANGE_REFUSED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -352,6 +409,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_move_is_taken_from_this_cluster_and_kept, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_node_is_added_again_if_its_addition_was_never_committed,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "common/sys/cb_recovery.h"
 #include "ctl/client/ctl_repair.h"
 #include "ctl/cmd/health/doctor_config.h"
 #include "ctl/cmd/health/doctor_judge.h"
@@ -333,6 +334,18 @@ static void recovery_is_advised_for_the_latest_log_and_only_without_a_majority(v
     }
 }
 
+static void different_histories_are_not_blamed_on_the_network(void **state)
+{
+    (void)state;
+    struct cb_buf fix = CB_BUF_NULL;
+    healthy(3);
+    n1->serving = false;
+    strcpy(n2->not_ready, CB_RECOVERY_OTHER_HISTORY);
+    ctl_repair_quorum(&facts.status, &fix);
+    assert_non_null(strstr(text_of(&fix), "RECOVERY.md#a-member-has-diverged"));
+    cb_buf_fini(&fix);
+}
+
 static void a_leader_that_rejects_the_handshake_is_not_missing(void **state)
 {
     (void)state;
@@ -468,6 +481,7 @@ int main(void)
         cmocka_unit_test(every_fix_can_be_filled_in),
         cmocka_unit_test(only_an_empty_node_is_advised_to_replace_a_member),
         cmocka_unit_test(recovery_is_advised_for_the_latest_log_and_only_without_a_majority),
+        cmocka_unit_test(different_histories_are_not_blamed_on_the_network),
         cmocka_unit_test(a_begun_upgrade_lists_only_the_remaining_hosts),
         cmocka_unit_test(a_leader_that_rejects_the_handshake_is_not_missing),
         cmocka_unit_test(node_env_is_read_as_systemd_reads_it),
