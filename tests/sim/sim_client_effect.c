@@ -168,23 +168,34 @@ job_came(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
     return NULL;
 }
 
+static bool may_overtake(enum sc_kind kind)
+{
+    return kind == SC_DELETE || kind == SC_RELEASE || kind == SC_BURY || kind == SC_TOUCH;
+}
+
+static void note_lost(struct sim_client *c, const struct sc_sent *s)
+{
+    if (!s->may_stay_held) {
+        held_end(c, s->id);
+    }
+}
+
 /* Under `concurrency`, a command on a job ends the reserves before it, even if it is late. */
 static bool may_be_overtaken(const struct sim_client *c)
 {
     bool is_found = false;
     for (uint32_t i = 0; i < c->n_sent && c->shared->has_policies; i++) {
-        enum sc_kind kind = c->sent[(c->sent_first + i) % SC_PIPELINE_MAX].kind;
-        is_found |= kind == SC_DELETE || kind == SC_RELEASE || kind == SC_BURY || kind == SC_TOUCH;
+        is_found |= may_overtake(c->sent[(c->sent_first + i) % SC_PIPELINE_MAX].kind);
     }
     return is_found;
 }
 
-/* The job can have come back after a release or bury that overtook this reserve. */
+/* The job can have come back after a command that overtook this reserve. */
 static void note_regrant(struct sim_client *c, uint64_t id)
 {
     for (uint32_t i = 0; i < c->n_sent && c->shared->has_policies; i++) {
         struct sc_sent *s = &c->sent[(c->sent_first + i) % SC_PIPELINE_MAX];
-        s->may_stay_held |= (s->kind == SC_RELEASE || s->kind == SC_BURY) && s->id == id;
+        s->may_stay_held |= may_overtake(s->kind) && s->id == id;
     }
 }
 
@@ -228,7 +239,7 @@ static const char *
 touched(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a, uint64_t now_ns)
 {
     if (a->result == HIST_NOT_FOUND) {
-        held_end(c, s->id);
+        note_lost(c, s);
         return NULL;
     }
     struct sc_held *h = sc_held_find(c, s->id);
@@ -244,9 +255,7 @@ static const char *
 given_back(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *a)
 {
     bool may = sc_held_find(c, s->id) != NULL || (s->kind == SC_BURY && c->shared->has_bury_if);
-    if (!s->may_stay_held) {
-        held_end(c, s->id);
-    }
+    note_lost(c, s);
     return a->result != HIST_NOT_FOUND && !may ? "it does not hold that job" : NULL;
 }
 
@@ -318,7 +327,9 @@ conclude(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
     case SC_RESERVE_JOB:
         return reserved(c, s, a, now_ns);
     case SC_DELETE:
-        held_end(c, s->id);
+        if (a->result != HIST_NOT_FOUND || !s->may_stay_held) {
+            held_end(c, s->id);
+        }
         return NULL;
     case SC_RELEASE:
     case SC_BURY:

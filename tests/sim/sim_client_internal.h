@@ -67,7 +67,7 @@ struct sc_sent {
     uint64_t id;            /* commands on one job */
     const char *expect;     /* OTHER: the one answer, without its CRLF */
     char line[SC_LINE_MAX]; /* for messages */
-    bool may_stay_held;     /* release, bury: its job came back to an earlier reserve */
+    bool may_stay_held;     /* its job came back to an earlier reserve */
 };
 
 /* A reservation, as far as the client knows: the ttr may have run out. */
