@@ -166,24 +166,25 @@ def connections(options):
 def fail_all(client, ids):
     for start in range(0, len(ids), 1000):
         batch = ids[start:start + 1000]
-        client.send(b"".join(b"reserve-job %d\r\nrelease %d 0 0\r\n" % (job, job) for job in batch))
+        client.send(b"reserve\r\n" * len(batch))
+        client.send(b"".join(b"release %d 0 0\r\n" % client.job_reply("RESERVED", ())[0] for _ in batch))
         for _ in batch:
-            client.job_reply("RESERVED", ())
             client.reply("RELEASED")
 
 
 def job_for_user(n):
-    return b"use user-%d\r\nput 0 0 60 1\r\nx\r\n" % n
+    return b"use user-%d\r\nput 0 0 60 1\r\n\0\r\n" % n
 
 
 def redrive(options):
     """Dead letters share one tube, and need far more memory in the tubes that they came from."""
     with small_cluster(options, "redrive") as c:
-        c.tool("policy", "set", "user-*", "max-attempts=1", "dead-letter=failed", c.via_nodes)
+        c.tool("policy", "set", "user-*", "expire=1s", "dead-letter=failed", c.via_nodes)
         client, ids = c.client(), []
         for start in range(0, 160_000, 10_000):
             ids += put_each(client, job_for_user, range(start, start + 10_000))
-            fail_all(client, ids[start:])
+            until("dead letters", 60, lambda: int(client.stats()["current-tubes"]) <= 3)
+        c.tool("policy", "unset", "user-*", c.via_nodes)
         c.tool("redrive", "failed", c.via_nodes, code=1)
         c.tool("redrive", "failed", "--to", "user-0", c.via_nodes)
         delete_many(client, ids)
@@ -213,11 +214,10 @@ def watches_that_close(options):
             watchers[-1].send(b"".join(b"watch user-%d\r\n" % n for n in range(first, first + 200)))
             if not all(watchers[-1].reply(r"WATCHING (\d+)|OUT_OF_MEMORY")[1] for _ in range(200)):
                 break
-        for start in range(0, 200 * len(watchers), 1000):
-            ids = put_each(client, job_for_user, range(start, start + 1000))
-            equal(len(ids), 1000, "puts accepted by an empty queue")
-            fail_all(client, ids)
-            delete_many(client, ids)
+        for i, watcher in enumerate(watchers[:-1]):
+            ids = put_each(client, job_for_user, range(200 * i, 200 * i + 200))
+            equal(len(ids), 200, "puts accepted by an empty queue")
+            drain(watcher, ids, 1)
         for watcher in watchers:
             watcher.close()
         until("accepted clients", 10, lambda: c.counter(c.leader(), "clients_refused") == 0)
