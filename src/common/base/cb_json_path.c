@@ -27,28 +27,32 @@ static bool take_char(struct cursor *c, uint8_t wanted)
 /* Starts after the opening quote. */
 static bool skip_string(struct cursor *c)
 {
-    while (c->at < c->end) {
-        uint8_t byte = *c->at++;
-        if (byte == '"') {
+    for (const uint8_t *at = c->at; at < c->end; at++) {
+        if (*at == '"') {
+            c->at = at + 1;
             return true;
         }
-        c->at += byte == '\\' && c->at < c->end;
+        if (__builtin_expect(*at == '\\', 0) && ++at == c->end) {
+            break;
+        }
     }
     return false;
 }
 
-/* Starts after the opening bracket. */
+/* Starts after the opening bracket. A path can scan a body of several MiB eight times. */
 static bool skip_container(struct cursor *c)
 {
-    size_t depth = 1;
-    while (depth > 0 && c->at < c->end) {
-        uint8_t byte = *c->at++;
-        if (byte == '"' && !skip_string(c)) {
+    static const int8_t nesting[UINT8_MAX + 1] = {['{'] = 1, ['['] = 1, ['}'] = -1, [']'] = -1};
+    struct cursor rest = *c; /* a local copy can stay in registers */
+    ptrdiff_t depth = 1;
+    while (depth > 0 && rest.at < rest.end) {
+        uint8_t byte = *rest.at++;
+        if (byte == '"' && !skip_string(&rest)) {
             return false;
         }
-        depth += byte == '{' || byte == '[';
-        depth -= byte == '}' || byte == ']';
+        depth += nesting[byte];
     }
+    *c = rest;
     return depth == 0;
 }
 
