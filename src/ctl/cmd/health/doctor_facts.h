@@ -23,6 +23,7 @@ struct doctor_member {
     uint64_t scrub_damaged_segments;
     uint64_t remembered_puts;
     uint64_t remembered_puts_limit; /* 0: a release up to 0.3.0, which has CB_RESENDS_MAX */
+    uint64_t watches, watches_limit, idle_tubes, idle_tubes_limit;
     uint64_t clients_refused;
     bool has_limits; /* releases up to 0.2.0 do not report the next two */
     uint64_t configured_max_jobs, configured_max_bytes;

@@ -18,7 +18,7 @@
 #define WRITE_MAX_US 25000
 #define WRITES_MIN 100
 /* A full table of remembered puts is a little below its limit just after some have expired. */
-#define REMEMBERED_FULL_PERCENT 95
+#define QUOTA_USED_PERCENT 95
 
 #define X(name, severity, section, why, fix)                                                       \
     static const struct doctor_check check_##name = {#name, severity,                              \
@@ -73,6 +73,27 @@ static void judge_use(const struct visit *v,
 {
     if (limit > 0 && used * 100 / limit >= FULL_PERCENT) {
         found(v, check, "%" PRIu64 " of %" PRIu64 " %s are in use", used, limit, unit);
+    }
+}
+
+/* A limit of 0 is one that the node's release does not report. */
+static bool is_quota_used(uint64_t used, uint64_t limit)
+{
+    return limit != 0 && used * 100 >= limit * QUOTA_USED_PERCENT;
+}
+
+static void judge_quotas(const struct visit *v, const struct doctor_member *leader)
+{
+    if (leader->clients_refused != 0) {
+        found(v, &check_clients_refused, "the cluster has no memory for more connections");
+    } else if (is_quota_used(leader->watches, leader->watches_limit)) {
+        found(v, &check_many_watches, "clients have %" PRIu64 " watches, and the limit is %" PRIu64,
+              leader->watches, leader->watches_limit);
+    }
+    if (is_quota_used(leader->idle_tubes, leader->idle_tubes_limit)) {
+        found(v, &check_rates_forgotten,
+              "%" PRIu64 " of at most %" PRIu64 " empty tubes keep a rate", leader->idle_tubes,
+              leader->idle_tubes_limit);
     }
 }
 
@@ -167,9 +188,7 @@ static void judge_quorum(const struct visit *v)
     if (ctl_status_problem(s)[0] != '\0') {
         found(v, &check_puts_refused, "%s", ctl_status_problem(s));
     }
-    if (v->facts->members[v->leader - s->members].clients_refused != 0) {
-        found(v, &check_clients_refused, "the cluster has no memory for more connections");
-    }
+    judge_quotas(v, &v->facts->members[v->leader - s->members]);
 }
 
 /* The counts never fall, so each finding also depends on something that can change back. */
@@ -191,7 +210,7 @@ static void judge_policies(const struct visit *v)
                   CTL_TEXT(p->pattern), counts[CB_ACTION_KEY_MISSING]);
         }
     }
-    if (f->is_forgetting || remembered * 100 >= limit * REMEMBERED_FULL_PERCENT) {
+    if (f->is_forgetting || is_quota_used(remembered, limit)) {
         found(v, &check_puts_forgotten,
               "%" PRIu64 " of at most %" PRIu64 " puts are remembered, and %" PRIu64
               " were forgotten early",

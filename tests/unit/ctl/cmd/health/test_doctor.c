@@ -117,6 +117,10 @@ static void findings_about_policies_end_with_their_cause(void **state)
     expect("cluster puts_forgotten");
     facts.members[0].clients_refused = 1;
     expect("cluster clients_refused");
+    facts.members[0].watches = facts.members[0].watches_limit = 1000;
+    expect("cluster many_watches");
+    facts.members[0].idle_tubes = facts.members[0].idle_tubes_limit = 1000;
+    expect("cluster rates_forgotten");
     facts.forgotten_puts = 7;
     facts.members[0].remembered_puts = CB_RESENDS_MAX / 2;
     expect("");
