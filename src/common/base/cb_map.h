@@ -35,6 +35,8 @@ void cb_map_init_charged(struct cb_map *m, struct cb_account *account);
 void cb_map_fini(struct cb_map *m);
 /* NULL when there is none. */
 void *cb_map_get(const struct cb_map *m, uint64_t key);
+/* Starts to load the memory that a later call for `key` will read. */
+void cb_map_prefetch(const struct cb_map *m, uint64_t key);
 /* `key` must not be in the map; `value` must not be NULL. */
 void cb_map_put(struct cb_map *m, uint64_t key, void *value);
 /* Returns what was there, NULL when nothing was. */

@@ -389,13 +389,27 @@ static bool order_tubes(struct jsm *m)
            cb_span_eq(cb_span(m->tubes[0]->name, m->tubes[0]->name_len), cb_span_str("default"));
 }
 
+/* The catalog has the jobs in the order of their memory, which is much faster than the map's. */
+static bool has_all_bodies(const struct jsm_tube *t)
+{
+    CB_LIST_FOREACH(it, &t->catalog.sheets)
+    {
+        const struct jsm_sheet *s = jsm_catalog_sheet(&t->catalog, it);
+        for (unsigned i = 0; i < s->n_used; i++) {
+            if (s->jobs[i] != NULL && s->jobs[i]->body == NULL) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 static bool are_jobs_whole(struct jsm *m)
 {
     cb_map_finish_resize(&m->jobs);
     cb_map_finish_resize(&m->loading_bodies);
-    for (size_t i = 0; i < m->jobs.cap; i++) {
-        const struct jsm_job *j = m->jobs.slots[i].value;
-        if (j != NULL && j->body == NULL) {
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        if (!has_all_bodies(m->tubes[i])) {
             return false;
         }
     }

@@ -70,6 +70,9 @@ bool jsm_load_job(struct jsm_load *l)
     struct cb_reader *r = &l->r;
     struct cb_job_stats stats = {0};
     struct cb_extras extras = {0};
+    /* A large backlog has mostly consecutive ids, and each insertion would miss the cache. */
+    enum { IDS_AHEAD = 8 };
+    cb_map_prefetch(&m->jobs, l->a + IDS_AHEAD);
     jsm_tags_get_extras(r, m->level, &extras);
     uint8_t state = cb_get_u8(r);
     struct jsm_tube *t = cb_map_get(&m->tubes_by_id, cb_get_varint(r));
