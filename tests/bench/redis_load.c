@@ -109,7 +109,8 @@ static void init(struct bench_speech *s, const struct bench_plan *plan)
     *s = (struct bench_speech){.prepare = prepare, .ask = ask, .read = read_answer, .plan = plan};
     cb_buf_append_str(&s->put.text, "*3\r\n$5\r\nLPUSH\r\n");
     append_word(&s->put.text, plan->tube);
-    cb_buf_printf(&s->remove.text, "*4\r\n$4\r\nLREM\r\n$%zu\r\n%s" AT_WORK "\r\n$1\r\n1\r\n",
+    /* With -1, LREM searches from the tail, where the oldest jobs are. */
+    cb_buf_printf(&s->remove.text, "*4\r\n$4\r\nLREM\r\n$%zu\r\n%s" AT_WORK "\r\n$2\r\n-1\r\n",
                   strlen(plan->tube) + strlen(AT_WORK), plan->tube);
     struct bench_template *both[] = {&s->put, &s->remove};
     for (unsigned i = 0; i < 2; i++) {

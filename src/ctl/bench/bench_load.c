@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_math.h"
 
 /* A command without an answer. */
 struct bench_sent {
@@ -27,10 +28,19 @@ void bench_load_begin(struct bench_load *l, uint64_t now_ns)
     l->pace.start_ns = now_ns;
 }
 
+static bool is_backlog_full(const struct bench_load *l)
+{
+    uint64_t limit = l->speech->plan->backlog;
+    return limit > 0 && cb_excess(l->puts + l->turns, l->deletes) >= limit;
+}
+
 uint64_t bench_load_next_ns(const struct bench_load *l)
 {
-    bool may_begin = l->has_begun && !l->is_over && l->turns_left > 0;
-    return may_begin && !cb_list_is_empty(&l->idle) ? bench_pace_due_ns(&l->pace) : UINT64_MAX;
+    bool may_begin = l->has_begun && !l->is_over && l->turns_left > 0 && !is_backlog_full(l);
+    if (!may_begin || cb_list_is_empty(&l->idle)) {
+        return UINT64_MAX;
+    }
+    return l->pace.rate > 0 ? bench_pace_due_ns(&l->pace) : 0;
 }
 
 struct bench_client *bench_load_wake(struct bench_load *l, uint64_t now_ns)
@@ -163,15 +173,13 @@ static bool take_turn(struct bench_client *c, uint64_t now_ns, uint64_t *due_ns)
     if (l->turns_left == 0) {
         return false;
     }
-    if (l->pace.rate > 0) {
-        *due_ns = bench_pace_due_ns(&l->pace);
-        if (*due_ns > now_ns) {
-            cb_list_remove(&c->idle);
-            cb_list_push_back(&l->idle, &c->idle);
-            return false;
-        }
-        l->pace.taken++;
+    *due_ns = l->pace.rate > 0 ? bench_pace_due_ns(&l->pace) : now_ns;
+    if (*due_ns > now_ns || is_backlog_full(l)) {
+        cb_list_remove(&c->idle);
+        cb_list_push_back(&l->idle, &c->idle);
+        return false;
     }
+    l->pace.taken += l->pace.rate > 0;
     l->turns_left -= l->turns_left != UINT64_MAX;
     l->turns++;
     return true;

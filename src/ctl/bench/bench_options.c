@@ -37,6 +37,8 @@ const struct cb_option bench_option_table[] = {
      .help = "puts in flight per producer; above 1, consumers also pipeline delete and reserve"},
     {ROW("batch", CB_OPTION_NUMBER, batch), .arg = "N", .def = "1", .min = 1, .max = PIPELINE_MAX,
      .help = "with cycle: consumers pipeline N reserves, and then the N deletes"},
+    {ROW("backlog", CB_OPTION_NUMBER, backlog), .arg = "N",
+     .help = "with cycle: producers wait while N jobs are not deleted yet (default: no limit)"},
     {.short_name = 'b',
      ROW("body", CB_OPTION_SIZE, body_len),
      .arg = "SIZE",

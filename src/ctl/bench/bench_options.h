@@ -16,7 +16,7 @@
 
 struct bench_options {
     const char *address;
-    uint64_t producers, consumers, pipeline, batch, connections;
+    uint64_t producers, consumers, pipeline, batch, backlog, connections;
     uint64_t body_len;
     uint64_t tubes;
     uint64_t length_ns, warm_up_ns;
@@ -28,7 +28,7 @@ struct bench_options {
 };
 
 /* Their table, for struct bench_options. */
-extern const struct cb_option bench_option_table[16];
+extern const struct cb_option bench_option_table[17];
 
 /* `command` is put, consume or cycle, or one for tests: mixed, wait. `random` names the tubes. */
 CB_MUST_USE bool bench_plan_make(struct bench_plan *p,

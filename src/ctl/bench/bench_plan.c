@@ -131,6 +131,16 @@ static bool check(const struct bench_plan *p,
         cb_buf_printf(error, "--batch works only with cycle, and not with --alone or --jobs");
         return false;
     }
+    if (o->backlog > 0 && !m->is_cycle) {
+        cb_buf_printf(error, "--backlog works only with cycle");
+        return false;
+    }
+    /* Otherwise all consumers could wait for the rest of a batch. */
+    if (o->backlog > 0 && o->backlog <= o->consumers * (o->batch - 1)) {
+        cb_buf_printf(error, "--backlog must exceed %" PRIu64 " for these --consumers and --batch",
+                      o->consumers * (o->batch - 1));
+        return false;
+    }
     if (o->address != NULL && !bench_socket_is_valid(o->address)) {
         cb_buf_printf(error,
                       "--address takes HOST:PORT, a list of those separated by commas, "
@@ -172,6 +182,7 @@ bool bench_plan_make(struct bench_plan *p,
     *p = (struct bench_plan){.address = o->address,
                              .tubes = (unsigned)o->tubes,
                              .batch = (unsigned)o->batch,
+                             .backlog = o->backlog,
                              .body_len = o->body_len,
                              .rate = o->rate,
                              .shown = m->shown,
@@ -189,7 +200,7 @@ static struct bench_plan beside(const struct bench_plan *p, struct bench_group g
     struct bench_plan b = *p;
     memset(b.groups, 0, sizeof(b.groups));
     b.groups[0] = group;
-    b.rate = b.turns = b.deletes = b.warm_up_ns = b.length_ns = 0;
+    b.backlog = b.rate = b.turns = b.deletes = b.warm_up_ns = b.length_ns = 0;
     b.is_cycle = false;
     b.is_quiet = b.gives_up = true;
     return b;

@@ -50,7 +50,8 @@ struct bench_plan {
     const char *address;
     char tube[CB_TUBE_NAME_MAX + 1]; /* with several of them "-0", "-1" and so on follow */
     unsigned tubes;
-    unsigned batch; /* above 1: the jobs that a consumer reserves before it deletes them */
+    unsigned batch;   /* above 1: the jobs that a consumer reserves before it deletes them */
+    uint64_t backlog; /* limits the jobs that were sent and are not deleted; 0: no limit */
     uint64_t body_len;
     uint64_t rate;       /* operations a second; 0: each as soon as the one before is answered */
     uint64_t turns;      /* operations in all; 0: no bound */

@@ -78,6 +78,19 @@ static void a_closed_loop_goes_on_with_the_answer(void **state)
     assert_string_equal(f.figures.errors[0].what, "put OUT_OF_MEMORY");
 }
 
+static void a_full_backlog_stops_the_producer_until_a_delete(void **state)
+{
+    (void)state;
+    start((struct bench_group){BENCH_PRODUCER, 1, 2, true}, 0, 0);
+    f.plan.backlog = 3;
+    answer("INSERTED 1\r\nINSERTED 2\r\n", 2 * MS);
+    assert_said(PUT PUT PUT);
+    assert_null(bench_load_wake(&f.load, 3 * MS));
+    f.load.deletes++;
+    assert_ptr_equal(bench_load_wake(&f.load, 4 * MS), &f.c);
+    assert_said(PUT);
+}
+
 static void a_consumer_deletes_what_it_got(void **state)
 {
     (void)state;
@@ -227,6 +240,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_closed_loop_goes_on_with_the_answer),
+        TEST(a_full_backlog_stops_the_producer_until_a_delete),
         TEST(a_consumer_deletes_what_it_got),
         TEST(with_a_pipeline_the_next_reserve_goes_along),
         TEST(a_batch_is_deleted_after_its_last_reserve),
