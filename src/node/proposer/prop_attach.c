@@ -33,6 +33,7 @@ bool prop_attach_begin(struct proposer *p, struct proposer_stream *st, const str
         memcpy(st->address, a->address.ptr, a->address.len);
     }
     st->state = PROP_STREAM_WAITING;
+    cb_list_push_back(&p->waiting, &st->waiting);
     prop_stream_pace(p, st);
     return !p->is_serving || prop_attach_try(p, st);
 }
@@ -67,6 +68,7 @@ static void bind(struct proposer *p, struct proposer_stream *st, struct prop_ses
         prop_stream_end(p, s->stream, PROPOSER_END_REPLACED,
                         "a later stream of this session is attached");
     }
+    cb_list_remove(&st->waiting);
     s->stream = st;
     s->attach_number = st->attach_number;
     s->heard_ns = prop_boottime(p);
@@ -116,10 +118,10 @@ bool prop_attach_try(struct proposer *p, struct proposer_stream *st)
 
 void prop_attach_retry(struct proposer *p)
 {
-    CB_LIST_FOREACH_SAFE(it, tmp, &p->streams)
+    CB_LIST_FOREACH_SAFE(it, tmp, &p->waiting)
     {
-        struct proposer_stream *st = CB_CONTAINER(it, struct proposer_stream, link);
-        if (st->state != PROP_STREAM_WAITING || st->open_batch > p->applied_batch) {
+        struct proposer_stream *st = CB_CONTAINER(it, struct proposer_stream, waiting);
+        if (st->open_batch > p->applied_batch) {
             continue;
         }
         st->was_opened = st->open_batch != 0;

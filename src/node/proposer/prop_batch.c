@@ -129,15 +129,14 @@ static void add_level(struct proposer *p)
 
 static void add_acks(struct proposer *p)
 {
-    CB_LIST_FOREACH(it, &p->sessions)
+    CB_LIST_FOREACH_SAFE(it, tmp, &p->acking)
     {
-        struct prop_session *s = CB_CONTAINER(it, struct prop_session, link);
-        if (s->acked > s->ack_proposed) {
-            struct jsm_item item = {.kind = JSM_ITEM_ACK, .session = s->id, .number = s->acked};
-            entry_builder_add(&p->builder, &item);
-            s->ack_proposed = s->acked;
-            s->ackable_bytes = 0;
-        }
+        struct prop_session *s = CB_CONTAINER(it, struct prop_session, acking);
+        struct jsm_item item = {.kind = JSM_ITEM_ACK, .session = s->id, .number = s->acked};
+        entry_builder_add(&p->builder, &item);
+        s->ack_proposed = s->acked;
+        s->ackable_bytes = 0;
+        cb_list_remove(it);
     }
     p->ack_is_urgent = false;
 }
@@ -169,6 +168,9 @@ void prop_batch_count_in(struct proposer *p, enum jsm_counter c, uint64_t n)
 
 static void add_expires(struct proposer *p)
 {
+    if (p->n_expiring == 0) {
+        return;
+    }
     CB_LIST_FOREACH(it, &p->sessions)
     {
         struct prop_session *s = CB_CONTAINER(it, struct prop_session, link);
@@ -281,12 +283,9 @@ static bool add_requests(struct proposer *p)
 
 static void resume_reading(struct proposer *p)
 {
-    CB_LIST_FOREACH(it, &p->streams)
+    CB_LIST_FOREACH_SAFE(it, tmp, &p->paused)
     {
-        struct proposer_stream *st = CB_CONTAINER(it, struct proposer_stream, link);
-        if (st->is_paused && st->state == PROP_STREAM_ATTACHED) {
-            prop_stream_pace(p, st);
-        }
+        prop_stream_pace(p, CB_CONTAINER(it, struct proposer_stream, paused));
     }
 }
 

@@ -17,6 +17,7 @@
 struct prop_session {
     struct cb_list link;   /* proposer.sessions */
     struct cb_list queued; /* proposer.queued while items wait */
+    struct cb_list acking; /* proposer.acking while `acked` is not in an entry */
     uint64_t id;
     struct proposer_stream *stream; /* NULL: none is attached */
     uint64_t attach_number;         /* of the last stream that was attached here */
@@ -49,6 +50,9 @@ struct proposer_stream {
     struct cb_list link;    /* proposer.streams */
     struct cb_list opening; /* proposer.opening while its OPEN is to be proposed */
     struct cb_list dirty;   /* proposer.dirty while there may be something to send */
+    struct cb_list waiting; /* proposer.waiting while it is WAITING */
+    struct cb_list paused;  /* proposer.paused while it is ATTACHED and not read */
+    struct cb_list reading; /* proposer.reading while it has reads */
     void *owner;
     enum prop_stream_state state;
     struct prop_session *session; /* while ATTACHED */
@@ -160,6 +164,8 @@ struct proposer {
     struct cb_list opening;
     struct cb_list sessions;
     struct cb_list queued; /* sessions with items, in the order in which they get their turn */
+    /* With these lists, an entry costs nothing for the sessions that are idle. */
+    struct cb_list acking, waiting, paused, reading;
     struct cb_map session_by_id;
     struct prop_session operator_queue; /* only its items: they take turns with those of sessions */
     struct cb_list calls;               /* of prop_call.c, in the order of those items */

@@ -39,6 +39,7 @@ struct prop_session *prop_session_get_or_make(struct proposer *p, const struct j
     s->acked = jsm_session_acked_result(from);
     s->ack_proposed = s->acked;
     cb_list_init(&s->queued);
+    cb_list_init(&s->acking);
     cb_buf_init(&s->items);
     cb_buf_init(&s->conns);
     cb_list_push_back(&p->sessions, &s->link);
@@ -56,6 +57,7 @@ void prop_session_destroy(struct proposer *p, struct prop_session *s)
     }
     CB_ASSERT(cb_map_remove(&p->session_by_id, s->id) == s);
     cb_list_remove(&s->queued);
+    cb_list_remove(&s->acking);
     cb_list_remove(&s->link);
     cb_buf_fini(&s->items);
     cb_buf_fini(&s->conns);
@@ -104,6 +106,9 @@ void prop_session_ack(struct proposer *p, struct prop_session *s, uint64_t numbe
     }
     const struct jsm_session *from = jsm_session_get(p->machine, s->id);
     struct jsm_result result;
+    if (!cb_list_is_linked(&s->acking)) {
+        cb_list_push_back(&p->acking, &s->acking);
+    }
     while (s->acked < number) {
         s->acked++;
         if (from != NULL && jsm_session_result(from, s->acked, &result)) {

@@ -15,6 +15,9 @@ struct proposer_stream *proposer_stream_open(struct proposer *p, void *owner)
     st->owner = owner;
     cb_list_init(&st->opening);
     cb_list_init(&st->dirty);
+    cb_list_init(&st->waiting);
+    cb_list_init(&st->paused);
+    cb_list_init(&st->reading);
     cb_list_init(&st->reads);
     cb_list_push_back(&p->streams, &st->link);
     return st;
@@ -24,7 +27,9 @@ void prop_stream_drop_read(struct proposer_stream *st, struct prop_read *r)
 {
     struct prop_list *list = prop_list_of(r);
     cb_list_remove(&r->link);
-    st->n_reads--;
+    if (--st->n_reads == 0) {
+        cb_list_remove(&st->reading);
+    }
     if (cb_buf_len(&list->names) > 0) {
         prop_lists_of(st)->is_begun = false; /* it ends before its last part */
     }
@@ -49,6 +54,8 @@ void proposer_stream_closed(struct proposer *p, struct proposer_stream *st)
     cb_list_remove(&st->link);
     cb_list_remove(&st->opening);
     cb_list_remove(&st->dirty);
+    cb_list_remove(&st->waiting);
+    cb_list_remove(&st->paused);
     cb_buf_fini(&st->profile);
     cb_free(prop_lists_of(st));
 }
@@ -76,12 +83,9 @@ void prop_stream_mark(struct proposer *p, struct proposer_stream *st)
 
 void prop_stream_mark_readers(struct proposer *p)
 {
-    CB_LIST_FOREACH(it, &p->streams)
+    CB_LIST_FOREACH(it, &p->reading)
     {
-        struct proposer_stream *st = CB_CONTAINER(it, struct proposer_stream, link);
-        if (st->n_reads > 0) {
-            prop_stream_mark(p, st);
-        }
+        prop_stream_mark(p, CB_CONTAINER(it, struct proposer_stream, reading));
     }
 }
 
@@ -93,6 +97,11 @@ void prop_stream_pace(struct proposer *p, struct proposer_stream *st)
         size_t share = st->is_paused ? 2 : 1;
         pause = cb_buf_len(&st->session->items) > p->config.session_queue_bytes / share ||
                 st->n_reads > READS_MAX / share;
+        if (!pause) {
+            cb_list_remove(&st->paused);
+        } else if (!cb_list_is_linked(&st->paused)) {
+            cb_list_push_back(&p->paused, &st->paused);
+        }
     }
     if (pause != st->is_paused) {
         st->is_paused = pause;
@@ -205,7 +214,9 @@ static bool take_read(struct proposer *p, struct proposer_stream *st, const stru
         r->notes = p->notes.last;
     }
     cb_list_push_back(&st->reads, &r->link);
-    st->n_reads++;
+    if (st->n_reads++ == 0) {
+        cb_list_push_back(&p->reading, &st->reading);
+    }
     return true;
 }
 

@@ -28,6 +28,10 @@ struct proposer *proposer_create(const struct proposer_config *config,
     cb_list_init(&p->opening);
     cb_list_init(&p->sessions);
     cb_list_init(&p->queued);
+    cb_list_init(&p->acking);
+    cb_list_init(&p->waiting);
+    cb_list_init(&p->paused);
+    cb_list_init(&p->reading);
     cb_list_init(&p->operator_queue.queued);
     cb_list_init(&p->calls);
     cb_map_init(&p->session_by_id);
