@@ -127,6 +127,9 @@ void engine_conn_end(struct engine_client *c, bool tell, bool flush)
         e->conns_changed = true;
         e->passed_conn = c->conn;
     } else if (tell && is_noted) {
+        /* A close that is the receipt of a put (ADR 26) is sent promptly. If the proxy crashed
+         * first, that put would be in doubt and absorb an equal one. */
+        e->conns_changed |= c->receipts.received_below > c->receipts.reported_below;
         e->closed[e->n_closed++] = c->conn;
         if (e->n_closed == ENGINE_CLOSED_MAX) {
             engine_conns_tell_closed(e);

@@ -13,6 +13,8 @@
 #define FULL_REQUESTS 128
 /* A client that has just connected is about to send a command, which can share the message. */
 #define CONNS_DELAY_NS (2 * CB_NS_PER_MS)
+/* How long a close that affects no job waits for a message that is sent anyway. */
+#define CLOSE_DELAY_NS (100 * CB_NS_PER_MS)
 
 static bool is_attached(const struct engine *e)
 {
@@ -60,8 +62,9 @@ static bool has_conns(const struct engine *e)
 
 static bool are_conns_due(struct engine *e)
 {
-    if (has_conns(e) && e->has_notes && e->conns_due_ns == 0) {
-        e->conns_due_ns = e->now_ns + CONNS_DELAY_NS;
+    if (has_conns(e) && e->has_notes) {
+        uint64_t due_ns = e->now_ns + (e->conns_changed ? CONNS_DELAY_NS : CLOSE_DELAY_NS);
+        e->conns_due_ns = e->conns_due_ns == 0 ? due_ns : cb_min(e->conns_due_ns, due_ns);
     }
     return has_conns(e) && e->now_ns >= e->conns_due_ns;
 }

@@ -42,11 +42,24 @@ static void only_the_put_needs_requests(void **state)
     rig_deliver(r, 4, 2);
     rig_gone(r, 0);
     rig_sends(r, "", "closed"); /* it waits a moment for a message that goes anyway */
-    rig_sleep(r, 2);            /* the rig's clock, past that moment */
+    rig_sleep(r, 100);          /* the rig's clock, past that moment */
     rig_sends(r, "closed c1", "#");
     rig_connect(r, 1);
     rig_write(r, 1, "kick 1\r\n");
     rig_sends(r, "#3 c1 CONN_CLOSE", "closed");
+}
+
+static void a_close_travels_with_the_next_message(void **state)
+{
+    struct rig *r = *state;
+    use_a(r);
+    rig_gone(r, 0);
+    rig_sends(r, "", "closed");
+    rig_sleep(r, 50); /* the rig's clock */
+    rig_sends(r, "", "closed");
+    rig_connect(r, 1);
+    rig_write(r, 1, "use b\r\n");
+    rig_sends(r, "closed c1", "#");
 }
 
 static void the_proxy_lists_the_tubes_of_a_known_connection(void **state)
@@ -108,6 +121,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_proxy_lists_the_tubes_of_a_known_connection, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_probe_waits_for_the_leader, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_close_travels_with_the_next_message, setup, teardown),
         cmocka_unit_test_setup_teardown(an_end_does_not_overtake_a_put, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_gets_the_tubes_as_a_request, setup, teardown),
         cmocka_unit_test_setup_teardown(a_line_that_got_no_job_runs_later, setup, teardown),
