@@ -30,6 +30,7 @@ MAY_SEE = {
     "common/rpc": BASE + ["common/sys", "common/tls", "common/wire"],
     "common/http": BASE + ["common/sys"],
     "common/metrics": BASE,
+    "common/calendar": BASE + ["common/sys"],
     "common/beanstalk": BASE + ["common/sys"],
     # The pure machines: what they need comes as arguments, what they want leaves as values.
     "node/jsm": BASE + ["common/metrics"],
@@ -45,6 +46,7 @@ MAY_SEE = {
     "node/link": BASE + ["common/sys", "common/tls"],
     "node/log": BASE + ["common/metrics", "common/sys", "node/loop"],
     "node/timeline": BASE,
+    "node/scheduler": BASE + ["common/calendar", "node/jsm"],
     "node/replica": BASE + ["common/sys", "node/link", "node/log", "node/timeline"],
     "node/health": BASE + ["common/sys", "node/replica"],
     "node/roster": BASE + ["common/sys"],
@@ -57,7 +59,7 @@ MAY_SEE = {
     "node/service": COMMON + ["node/proposer", "node/jsm", "node/peers"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
-                         "node/proposer", "node/budget", "node/health"],
+                         "node/proposer", "node/budget", "node/health", "node/scheduler"],
     "node/peers": BASE + ["common/sys", "common/wire", "node/core"],
     "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster"],
     # Reads the other rooms, and changes none.

@@ -7,6 +7,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "model/model_schedule.h"
+#include "node/jsm/jsm_schedule.h"
+
 /* What is being compared: put into words only when it differs, since that is seldom. */
 struct diff {
     char *why;
@@ -398,6 +401,26 @@ static bool same_policies(struct diff *d, const struct model *m, const struct js
     return is_same && same_overdue(d, m, j);
 }
 
+static bool same_schedules(struct diff *d, const struct model *m, const struct jsm *j)
+{
+    about(d, "schedules", 0);
+    bool is_same = same(d, "version", m->schedules_version, jsm_read_schedules(j)->version) &&
+                   same(d, "number", m->n_schedules, jsm_read_schedules(j)->n);
+    for (uint32_t i = 0; is_same && i < m->n_schedules; i++) {
+        const struct model_schedule *a = &m->schedules[i];
+        const struct jsm_schedule_view *b =
+            jsm_read_schedule(j, jsm_schedule_seek(j, a->definition.name));
+        struct cb_buf progress[2] = {0};
+        cb_schedule_progress_put(&progress[0], &a->progress);
+        cb_schedule_progress_put(&progress[1], &b->progress);
+        is_same = same_span(d, "definition", model_span(a->bytes), b->bytes) &&
+                  same_span(d, "progress", cb_buf_span(&progress[0]), cb_buf_span(&progress[1]));
+        cb_buf_fini(&progress[0]);
+        cb_buf_fini(&progress[1]);
+    }
+    return is_same;
+}
+
 bool lockstep_same_step(const struct model *m,
                         const struct jsm *j,
                         uint64_t index,
@@ -439,5 +462,5 @@ bool lockstep_same_state(const struct model *m,
            same_all_jobs(d, m, j) &&
            same(d, "bytes of bodies", model_body_bytes(m), jsm_body_bytes(j)) &&
            same_conns(d, m, j) && same_stats(d, m, j) && same_operator_state(d, m, j) &&
-           same_policies(d, m, j);
+           same_policies(d, m, j) && same_schedules(d, m, j);
 }

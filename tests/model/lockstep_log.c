@@ -5,6 +5,7 @@
 #include "common/base/cb_map.h"
 #include "common/base/cb_mem.h"
 #include "model/lockstep_policy.h"
+#include "model/lockstep_schedule.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -29,7 +30,7 @@
                 [CB_OP_BURY] = 8, [CB_OP_BURY_IF] = 6, [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 2,     \
                 [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3,              \
                 [CB_OP_POLICIES_SET] = 2, [CB_OP_REDRIVE] = 4, [CB_OP_DELETE_HERE] = 3,            \
-                [CB_OP_DELETE_HERE_IF] = 3}
+                [CB_OP_DELETE_HERE_IF] = 3, [CB_OP_SCHEDULES_SET] = 2, [CB_OP_SCHEDULE_STEP] = 12}
 
 const struct lockstep_profile lockstep_profiles[] = {
     {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
@@ -257,6 +258,24 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
                                .body = keep(&bytes)};
 }
 
+static struct cb_command make_schedule_operation(struct cb_rng *rng,
+                                                 const struct lockstep_profile *p,
+                                                 const struct model *m,
+                                                 enum cb_op op)
+{
+    struct cb_command q = {.op = op};
+    struct cb_buf bytes = CB_BUF_NULL;
+    if (op == CB_OP_SCHEDULES_SET) {
+        struct cb_span body = cb_span("{{time}} {{uuid}}", below(rng, 18));
+        lockstep_schedules(rng, tube_name(below(rng, p->tubes)), body, &bytes);
+        q.position = m->schedules_version + percent(rng, 10);
+    } else {
+        lockstep_schedule_step(rng, m, below(rng, CB_STEP_MANUAL + 1), &bytes);
+    }
+    q.body = keep(&bytes);
+    return q;
+}
+
 static struct cb_command make_operation(struct cb_rng *rng,
                                         const struct lockstep_profile *p,
                                         const struct model *m,
@@ -304,6 +323,9 @@ static struct cb_command make_command(struct cb_rng *rng,
     }
     if (q.op == CB_OP_POLICIES_SET || q.op == CB_OP_REDRIVE) {
         return make_policy_operation(rng, p, m, q.op);
+    }
+    if (q.op == CB_OP_SCHEDULES_SET || q.op == CB_OP_SCHEDULE_STEP) {
+        return make_schedule_operation(rng, p, m, q.op);
     }
     if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
         return make_operation(rng, p, m, q.op);

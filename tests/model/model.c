@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_schedule.h"
 #include "model/model_work.h"
 
 /* ---- sessions ---- */
@@ -358,6 +359,7 @@ void model_destroy(struct model *m)
     }
     model_forget_replies(m);
     model_policies_fini(m);
+    model_schedules_fini(m);
     cb_free(m->sources);
     cb_free(m->replies);
     cb_free(m->tubes);

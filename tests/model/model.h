@@ -177,6 +177,9 @@ struct model {
     struct cb_reply *replies; /* of the last entry; they own their notes */
     uint32_t n_sources, n_replies;
     uint64_t n_loaded; /* jobs that were created without a reply to a client */
+    struct model_schedule *schedules;
+    uint32_t n_schedules;
+    uint64_t schedules_version, schedule_revision;
     struct cb_policies policies;
     uint64_t policies_version;
     uint64_t (*policy_counts)[CB_ACTION_END]; /* by policy */

@@ -12,6 +12,7 @@ struct jsm_bounds model_small_bounds(struct cb_rng *rng)
         [JSM_BOUND_STANDBYS] = {0, 1},    [JSM_BOUND_STANDBY_BYTES] = {0, 100},
         [JSM_BOUND_RESULTS] = {4, 16},    [JSM_BOUND_RESULT_BYTES] = {200, 4000},
         [JSM_BOUND_BLAMED_JOBS] = {1, 3}, [JSM_BOUND_BULK_KICKS] = {1, 2},
+        [JSM_BOUND_SCHEDULES] = {2, 4},   [JSM_BOUND_SCHEDULE_BYTES] = {250, 500},
     };
     struct jsm_bounds b = jsm_default_bounds;
     for (unsigned i = 0; i < JSM_BOUND_END; i++) {

@@ -1,6 +1,7 @@
 /* The operations of the operator role. */
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_schedule.h"
 #include "model/model_work.h"
 
 struct model_source *model_source(const struct model *m, uint64_t token)
@@ -182,6 +183,9 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
     if (q->op == CB_OP_RAISE_NEXT_ID) {
         raise_next_id(m, q->id);
         return (struct cb_reply){.code = CB_REPLY_DONE, .id = m->last_id + 1};
+    }
+    if (q->op == CB_OP_SCHEDULES_SET || q->op == CB_OP_SCHEDULE_STEP) {
+        return model_schedule_operate(m, q);
     }
     if (q->op == CB_OP_LEASE) {
         return lease(m, q);

@@ -220,6 +220,16 @@ static void put_unique(struct model *m, struct put *p)
     }
 }
 
+uint64_t model_put_scheduled(struct model *m, const struct cb_command *q)
+{
+    struct put p = {.tube = model_tube_make(m, q->tube), .q = *q};
+    m->kept_tube = p.tube;
+    put_unique(m, &p);
+    m->kept_tube = NULL;
+    model_tube_maybe_die(m, p.tube);
+    return p.id;
+}
+
 /* ---- windows ---- */
 
 static void put_deduplicated(struct model *m, struct put *p)

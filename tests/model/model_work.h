@@ -118,6 +118,8 @@ void model_put(struct model *m,
                struct model_tube *t,
                uint64_t request,
                const struct cb_command *q);
+/* Returns the id of the job. */
+uint64_t model_put_scheduled(struct model *m, const struct cb_command *q);
 
 /* model_window.c: the puts that dedup-window and resend-window remember. */
 void model_remember(struct model *m,

@@ -139,6 +139,9 @@ struct sim_twin;
 /* Those of the core, and one more. */
 enum { SIM_TIMER_MEMBERS = CORE_TIMER_COUNT, SIM_TIMER_COUNT };
 
+/* The true time of day when a run starts. */
+#define SIM_WALL_START_NS (UINT64_C(1700000000) * CB_NS_PER_S)
+
 /* A timer of a process, on its own clock. */
 struct sim_timer {
     uint64_t at_ns; /* local; UINT64_MAX: off */
@@ -400,6 +403,9 @@ void sim_policies_start(struct sim *s);
 /* Makes bodies repeat, so that policies find duplicates. */
 void sim_policies_rewrite(struct sim *s, struct wire_to_node *m);
 void sim_policies_end(struct sim *s);
+/* Checks the schedules. Returns true if the operator has a command, which borrows `bytes`. */
+bool sim_schedules_fill(struct sim *s, struct cb_command *command, struct cb_buf *bytes);
+bool sim_schedules_are_removed(const struct sim *s);
 /* For the oracle's on_closed_grant; `data` is the simulation. */
 void sim_answers_closed_grant(
     void *data, uint64_t session, uint64_t conn, uint64_t request, bool counts);

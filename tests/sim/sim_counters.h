@@ -53,6 +53,8 @@
     X(limit_RESULTS, "times the limit of unacknowledged results was reached")                      \
     X(limit_RESULT_BYTES, "times the limit of bytes of unacknowledged results was reached")        \
     X(limit_BLAMED_JOBS, "times the limit of jobs that a disconnect is blamed for was reached")    \
+    X(limit_SCHEDULES, "times the limit of schedules was reached")                                 \
+    X(limit_SCHEDULE_BYTES, "times the limit of bytes of schedules was reached")                   \
     X(limit_BULK_KICKS, "times the limit of bulk kicks of a tube was reached")                     \
     X(quota_watches, "entries applied under a quota of watches")                                   \
     X(quota_remembered, "entries applied under a quota of remembered puts")                        \
@@ -92,6 +94,12 @@
     X(puts_refused, "puts that were refused because of it")                                        \
     X(parts_told, "parts of a state that a node had from another")                                 \
     X(parts_flipped, "parts of a state that were damaged on their way")                            \
+    X(schedule_runs, "jobs that schedules have put")                                               \
+    X(schedule_skips, "runs that were skipped for an unfinished job")                              \
+    X(schedule_misses, "runs that were counted as missed")                                         \
+    X(schedule_refusals, "runs that a full tube or cluster refused")                               \
+    X(p28_checks, "checks of a schedule's runs against simulated time")                            \
+    X(p28_with_wrong_clock, "those of them with a wrong wall clock")                               \
     X(clock_steps, "steps of a wall clock")                                                        \
     X(clocks_told, "times a node told another the cluster's clock")                                \
     X(digests_told, "digests of its state that a node told another")                               \

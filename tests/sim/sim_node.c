@@ -621,10 +621,12 @@ void sim_node_init(struct sim *s, uint64_t id)
     n->fake->process.after = after_event;
     n->fake->process.after_ctx = n;
     n->fake->process.clock_offset_ns = sim_between(s, 0, 100 * CB_NS_PER_S);
-    n->wall_offset_ns = (int64_t)(UINT64_C(1700000000) * CB_NS_PER_S);
+    n->wall_offset_ns = (int64_t)(SIM_WALL_START_NS - n->fake->process.clock_offset_ns);
     if (sim_has(s, SIM_FAULT_CLOCK)) {
         n->fake->process.drift_ppm = (int64_t)sim_between(s, 0, 60000) - 30000;
-        n->wall_offset_ns += (int64_t)sim_between(s, 0, 7200 * CB_NS_PER_S);
+        /* Schedules promise nothing without a majority of right clocks. */
+        bool is_wrong = id == 1 || !s->options.has_policies;
+        n->wall_offset_ns += is_wrong ? (int64_t)sim_between(s, 0, 7200 * CB_NS_PER_S) : 0;
     }
     n->clock = (struct cb_clock){local_ns, local_ns, wall_ns, n};
     cb_list_init(&n->streams);

@@ -103,16 +103,27 @@ static bool fill(struct sim *s, struct call *c)
     return !s->faults_are_over || m->policies.n > 0;
 }
 
-static void on_tick(void *arg)
+static bool fill_for_schedules(struct sim *s, struct call *c)
 {
-    struct sim *s = arg;
+    return s->options.has_policies && sim_schedules_fill(s, &c->command, &c->bytes);
+}
+
+static void call_leader(struct sim *s, bool (*prepare)(struct sim *s, struct call *c))
+{
     struct call *c = cb_calloc(1, sizeof(*c));
     c->node = sim_leader(s);
-    if (c->node != NULL && fill(s, c)) {
+    if (c->node != NULL && prepare(s, c)) {
         fake_at(&c->node->fake->process, sim_now(s) + sim_latency(s), on_arrival, call_destroy, c);
     } else {
         call_destroy(c);
     }
+}
+
+static void on_tick(void *arg)
+{
+    struct sim *s = arg;
+    call_leader(s, fill);
+    call_leader(s, fill_for_schedules);
     sim_at(s, sim_now(s) + sim_between(s, MILLIS(100), SECONDS(2)), on_tick, s);
 }
 

@@ -204,7 +204,8 @@ static bool run_until(struct sim *s, uint64_t end_ns, bool (*is_done)(struct sim
 
 static bool is_quiet(struct sim *s)
 {
-    return s->n_conns == 0 && !sim_apps_are_draining(s) && sim_has_converged(s);
+    return s->n_conns == 0 && sim_schedules_are_removed(s) && !sim_apps_are_draining(s) &&
+           sim_has_converged(s);
 }
 
 static void must_become_quiet(struct sim *s, uint64_t within_ns, const char *what)

@@ -42,6 +42,11 @@
 #define CB_SOURCES_MAX 1024
 #define CB_SOURCE_NOTE_MAX 4096 /* bytes that the tool can store with each */
 
+/* The leader passes over all schedules once a second. Workers cannot free their memory. */
+#define CB_SCHEDULES_MAX 10000
+#define CB_SCHEDULE_BYTES_MAX (16 * CB_MIB)
+#define CB_SCHEDULE_BODY_MAX CB_JOB_SIZE_DEFAULT
+
 /* Every change sends all policies in one command, which must not exceed CB_JOB_SIZE_MAX. */
 #define CB_POLICIES_MAX 4096
 /* Bounds the search for cycles. */

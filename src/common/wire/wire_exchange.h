@@ -98,6 +98,7 @@ struct wire_exchange_reply {
     bool is_certificate_expired;
     uint64_t unreached[CB_CLUSTER_NODES_MAX];
     uint32_t n_unreached;
+    uint64_t wall_ns;
 };
 
 /* Append the message. */

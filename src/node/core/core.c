@@ -113,6 +113,7 @@ void core_destroy(struct core *c)
     core_copy_drop_all(c);
     core_install_drop_all(c);
     core_bodies_drop_all(c);
+    core_schedules_stop(c);
     proposer_destroy(c->proposer);
     jsm_destroy(c->machine);
     entry_decoder_fini(&c->decoder);
@@ -150,6 +151,7 @@ void core_turn(struct core *c)
     core_log_tell_pending_role(c);
     core_monitor_turn(c);
     if (c->replica != NULL) {
+        core_schedules_turn(c);
         proposer_turn(c->proposer);
     }
     core_log_tell_pending_role(c);
@@ -169,6 +171,7 @@ void core_timer_fired(struct core *c, enum core_timer which)
 {
     switch (which) {
     case CORE_TIMER_PROPOSER:
+    case CORE_TIMER_SCHEDULES:
         core_turn(c);
         return;
     case CORE_TIMER_FLUSH:

@@ -41,11 +41,12 @@ struct core;
 #define CORE_STATE_LATE_NS (5 * CB_NS_PER_S)
 
 enum core_timer {
-    CORE_TIMER_PROPOSER, /* CLOCK_BOOTTIME */
-    CORE_TIMER_FLUSH,    /* CLOCK_MONOTONIC */
-    CORE_TIMER_INSTALL,  /* CLOCK_MONOTONIC */
-    CORE_TIMER_COPY,     /* CLOCK_MONOTONIC */
-    CORE_TIMER_SPACE,    /* CLOCK_MONOTONIC */
+    CORE_TIMER_PROPOSER,  /* CLOCK_BOOTTIME */
+    CORE_TIMER_FLUSH,     /* CLOCK_MONOTONIC */
+    CORE_TIMER_INSTALL,   /* CLOCK_MONOTONIC */
+    CORE_TIMER_COPY,      /* CLOCK_MONOTONIC */
+    CORE_TIMER_SPACE,     /* CLOCK_MONOTONIC */
+    CORE_TIMER_SCHEDULES, /* CLOCK_MONOTONIC */
     CORE_TIMER_COUNT
 };
 
@@ -84,6 +85,7 @@ struct core_word {
     struct core_checkpoint checkpoints[CB_DIGESTS_TOLD]; /* the newest ones, rising */
     uint32_t n_checkpoints;
     struct health_report report;
+    uint64_t wall_ns; /* 0: its release does not report it */
 };
 
 struct core_digest_counters {
@@ -227,6 +229,9 @@ uint64_t core_memory_in_use(const struct core *c);
 
 /* On a leader: appends why puts are refused or held back, or nothing if they are accepted. */
 void core_describe_problem(const struct core *c, struct cb_buf *out);
+
+/* Returns true on a leader with schedules while no majority of the wall clocks agrees. */
+bool core_schedules_lack_time(struct core *c);
 
 /* Brings the health table up to date, and returns it. After core_set_replica. */
 struct health_table *core_health(struct core *c);

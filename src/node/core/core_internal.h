@@ -14,6 +14,7 @@
 #include "common/sys/cb_recovery.h"
 #include "node/core/core.h"
 #include "node/entry/entry_decoder.h"
+#include "node/scheduler/wall_clocks.h"
 
 /* The longest sentence for the operator. */
 #define CORE_SENTENCE_MAX (1024 + CB_RECOVERY_MAX)
@@ -88,6 +89,13 @@ struct core_refusals {
     uint64_t reported_until_ns; /* CLOCK_MONOTONIC */
 };
 
+struct core_schedules {
+    struct wall_clocks clocks;
+    struct scheduler *scheduler; /* NULL unless this member serves and there are schedules */
+    uint64_t next_ns;            /* CLOCK_MONOTONIC: the time of the next batch */
+    bool is_in_flight;
+};
+
 struct core {
     struct core_config config;
     struct core_env env;
@@ -114,6 +122,7 @@ struct core {
     uint64_t clients_when_full; /* for budget_limit_kept */
     struct core_stall stall;
     struct core_compaction compaction;
+    struct core_schedules schedules;
     struct core_refusals refusals;
     uint64_t checked_ns; /* CLOCK_MONOTONIC: core_monitor.c's last checks */
     bool is_started;
@@ -196,6 +205,12 @@ void core_digest_tell(const struct core *c, struct core_word *out);
 void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word);
 /* As replica_events.outvoted. */
 void core_digest_outvoted(struct core *c, uint64_t by, uint64_t index);
+
+/* ---- core_schedules.c ---- */
+
+void core_schedules_heard(struct core *c, uint64_t id, uint64_t wall_ns, uint64_t age_ns);
+void core_schedules_turn(struct core *c);
+void core_schedules_stop(struct core *c);
 
 /* ---- core_monitor.c ---- */
 

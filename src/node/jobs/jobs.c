@@ -25,8 +25,9 @@ struct reader {
     struct jobs *jobs;
     struct rpc_call *call;     /* NULL: it is a tail... */
     struct rpc_stream *stream; /* ...which lives until this is closed */
-    enum { WANTS_JOBS, WANTS_TUBES, WANTS_POLICIES } wants;
+    enum { WANTS_JOBS, WANTS_TUBES, WANTS_POLICIES, WANTS_SCHEDULES } wants;
     struct wire_tube_query tubes;
+    struct wire_schedule_query schedules;
     struct wire_job_query query;
     struct proposer_ticket ticket;
     struct jobs_page page;
@@ -87,6 +88,8 @@ static void serve_call(struct reader *r, struct proposer *p, const struct propos
         jobs_page_of_tubes(now, &r->tubes, &bytes);
     } else if (r->wants == WANTS_POLICIES) {
         jobs_page_of_policies(now->machine, &bytes);
+    } else if (r->wants == WANTS_SCHEDULES) {
+        jobs_page_of_schedules(now->machine, &r->schedules, &bytes);
     } else {
         r->has_read = r->has_read || jobs_page_fill(&r->page, now, &r->query);
         if (!r->has_read || !jobs_page_fetch(&r->page, get_body, p)) {
@@ -204,6 +207,14 @@ static void on_list_policies(void *ctx, struct rpc_call *call, struct cb_span re
     admit(r, decoded, query.cluster);
 }
 
+static void on_list_schedules(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    struct reader *r = reader_create(ctx, call);
+    r->wants = WANTS_SCHEDULES;
+    enum wire_error decoded = wire_schedule_query_decode(&r->schedules, request);
+    admit(r, decoded, r->schedules.cluster);
+}
+
 static void on_list_jobs(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     struct reader *r = reader_create(ctx, call);
@@ -267,6 +278,10 @@ struct jobs *jobs_create(uv_loop_t *loop,
         {.path = WIRE_JOBS_LIST_TUBES, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_tubes},
         {.path = WIRE_JOBS_LIST_JOBS, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_jobs},
         {.path = WIRE_JOBS_LIST_POLICIES, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_policies},
+        {.path = WIRE_JOBS_LIST_SCHEDULES,
+         .kind = RPC_UNARY,
+         .ctx = j,
+         .on_call = on_list_schedules},
         {.path = WIRE_JOBS_TAIL, .kind = RPC_BIDI, .ctx = j, .on_stream = on_tail},
     };
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]));

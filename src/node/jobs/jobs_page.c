@@ -1,6 +1,7 @@
 #include "node/jobs/jobs_page.h"
 
 #include "common/base/cb_mem.h"
+#include "node/jsm/jsm_schedule.h"
 
 _Static_assert((int)WIRE_ORDER_NEWEST == (int)JSM_ORDER_NEWEST &&
                    (int)WIRE_ORDER_PRIORITY == (int)JSM_ORDER_PRIORITY,
@@ -80,6 +81,30 @@ void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out)
     }
     wire_policy_page_encode(&page, out);
     wire_policy_page_fini(&page);
+}
+
+/* ---- schedules ---- */
+
+void jobs_page_of_schedules(const struct jsm *machine,
+                            const struct wire_schedule_query *q,
+                            struct cb_buf *out)
+{
+    const struct jsm_schedules_view *all = jsm_read_schedules(machine);
+    struct wire_schedule_page page = {.version = all->version, .total = all->n};
+    struct cb_buf rows = CB_BUF_NULL;
+    uint32_t left = q->limit != 0 ? q->limit : all->n;
+    for (uint32_t i = jsm_schedule_seek(machine, cb_span_str(q->from)); i < all->n; i++) {
+        const struct jsm_schedule_view *s = jsm_read_schedule(machine, i);
+        if (left-- == 0 || cb_buf_len(&rows) >= JOBS_PAGE_BYTES) {
+            memcpy(page.next, s->definition.name.ptr, s->definition.name.len);
+            break;
+        }
+        cb_buf_append(&rows, s->bytes.ptr, s->bytes.len);
+        cb_schedule_progress_put(&rows, &s->progress);
+    }
+    page.schedules = cb_buf_span(&rows);
+    wire_schedule_page_encode(&page, out);
+    cb_buf_fini(&rows);
 }
 
 /* ---- jobs ---- */

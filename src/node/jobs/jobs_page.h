@@ -8,6 +8,7 @@
 #define CB_NODE_JOBS_JOBS_PAGE_H
 
 #include "common/wire/wire_jobs.h"
+#include "common/wire/wire_schedules.h"
 #include "node/proposer/proposer.h"
 
 /* A page ends once it has so many bytes of bodies and texts. A body that is not in memory counts
@@ -35,6 +36,9 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
                         const struct wire_tube_query *q,
                         struct cb_buf *out);
 void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out);
+void jobs_page_of_schedules(const struct jsm *machine,
+                            const struct wire_schedule_query *q,
+                            struct cb_buf *out);
 
 /* Adds jobs while there is room, and sets `rows.next`. False: ask again after the next entries. */
 bool jobs_page_fill(struct jobs_page *p,

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_hash.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_schedule_internal.h"
 #include "node/jsm/jsm_window.h"
 
 struct jsm *jsm_create(void)
@@ -32,6 +33,7 @@ struct jsm *jsm_create(void)
     cb_buf_init(&m->gone);
     jsm_policies_init(m);
     jsm_windows_init(m);
+    jsm_schedules_init(m);
     return m;
 }
 
@@ -102,6 +104,7 @@ void jsm_destroy(struct jsm *m)
     }
     destroy_jobs(m);
     jsm_sources_fini(m);
+    jsm_schedules_fini(m);
     jsm_tubes_fini(m);
     jsm_policies_fini(m);
     cb_map_fini(&m->jobs);

@@ -55,7 +55,9 @@ enum jsm_record_kind {
     JSM_RECORD_OLD_PUT = 10, /* seq; remembered before JSM_LEVEL_RECEIPTS */
     JSM_RECORD_WINDOW = 11,  /* its id */
     JSM_RECORD_PUT = 12,     /* seq */
-    JSM_RECORD_STANDBY = 13  /* seq */
+    JSM_RECORD_STANDBY = 13, /* seq */
+    JSM_RECORD_SCHEDULES = 14,
+    JSM_RECORD_SCHEDULE = 15 /* its id */
 };
 
 /* Part of every object that is one record. */
@@ -326,6 +328,7 @@ struct jsm {
     uint64_t n_lazy_batches; /* rises whenever jobs become lazy */
     struct cb_map origins;   /* the names of the tubes that jobs were dead-lettered from */
     struct jsm_windows windows;
+    struct jsm_schedules *schedules;
 
     struct cb_map jobs; /* id -> job */
     struct cb_pool job_pool;

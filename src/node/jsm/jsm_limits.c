@@ -138,6 +138,10 @@ static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
     case CB_OP_KICK:
     case CB_OP_KICK_IF:
         return kick_steps(m, jsm_read_conn(m, item->session, cmd->conn), cmd->count);
+    case CB_OP_SCHEDULES_SET:
+        return CB_DUE_PER_ENTRY_MAX / 4; /* it passes over all schedules */
+    case CB_OP_SCHEDULE_STEP:
+        return CB_DUE_PER_ENTRY_MAX / 512; /* its job is larger than the item */
     case CB_OP_POLICIES_SET:
         return m->n_tubes;
     default:

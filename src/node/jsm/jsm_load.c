@@ -4,6 +4,7 @@
 #include "common/base/cb_sort.h"
 #include "common/base/cb_tube_name.h"
 #include "node/jsm/jsm_record.h"
+#include "node/jsm/jsm_schedule_internal.h"
 #include "node/jsm/jsm_window.h"
 
 static uint64_t read_be64(const uint8_t *p)
@@ -298,6 +299,10 @@ static bool load_record(struct jsm_load *l, uint8_t kind, struct cb_span value)
         return jsm_window_load(l);
     case JSM_RECORD_STANDBY:
         return jsm_standby_load(l);
+    case JSM_RECORD_SCHEDULES:
+        return jsm_schedules_load(l);
+    case JSM_RECORD_SCHEDULE:
+        return jsm_schedule_load(l);
     }
     return false;
 }
@@ -425,7 +430,8 @@ static bool are_jobs_whole(struct jsm *m)
 enum jsm_load_result jsm_load_done(struct jsm *m)
 {
     if (m->index == 0 || !order_tubes(m) || !are_jobs_whole(m) || !finish_sessions(m) ||
-        !jsm_load_work_done(m) || !jsm_windows_load_done(m)) {
+        !jsm_load_work_done(m) || !jsm_windows_load_done(m) ||
+        m->schedules->view.n != m->schedules->cap) {
         return JSM_LOAD_BAD_RECORD;
     }
     cb_map_fini(&m->loading_bodies);

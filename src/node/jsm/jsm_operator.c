@@ -2,6 +2,7 @@
 
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_schedule_internal.h"
 
 static struct cb_reply raise_next_id(struct jsm *m, const struct cb_command *cmd)
 {
@@ -71,6 +72,10 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
         return jsm_policies_set(m, cmd);
     case CB_OP_REDRIVE:
         return redrive(m, cmd);
+    case CB_OP_SCHEDULES_SET:
+        return jsm_schedules_set(m, cmd);
+    case CB_OP_SCHEDULE_STEP:
+        return jsm_schedule_step(m, cmd);
     default:
         CB_UNREACHABLE("an operator's operation");
     }

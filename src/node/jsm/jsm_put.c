@@ -43,6 +43,14 @@ exceeded_cap(const struct jsm_tube *t, uint64_t jobs, uint64_t bytes)
     return max_bytes != NULL && t->body_bytes + bytes > max_bytes->n ? max_bytes : NULL;
 }
 
+bool jsm_put_fits(const struct jsm *m, struct cb_span tube, uint64_t body_len)
+{
+    const struct jsm_tube empty = {.policy = cb_policies_match(&m->policies.set, tube)};
+    const struct jsm_tube *t = jsm_tube_find(m, tube);
+    return !m->is_short_of_space && is_within(m, 1, body_len) &&
+           exceeded_cap(t != NULL ? t : &empty, 1, body_len) == NULL;
+}
+
 static bool exceeds_tubes(const struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
@@ -216,11 +224,23 @@ void jsm_put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
     }
 }
 
-void jsm_put_acknowledged(struct jsm *m, const struct cb_command *cmd)
+static uint64_t
+put_without_client(struct jsm *m, const struct cb_command *cmd, void (*put)(struct jsm_put *p))
 {
     struct jsm_put p = put_of(jsm_tube_get_or_make(m, cmd->tube), cmd);
     p.tube->n_using++; /* as a connection would, so that the tube outlives a superseded job */
-    put_deduplicated(&p);
+    put(&p);
     p.tube->n_using--;
     jsm_tube_end_if_unused(p.tube);
+    return p.id;
+}
+
+void jsm_put_acknowledged(struct jsm *m, const struct cb_command *cmd)
+{
+    (void)put_without_client(m, cmd, put_deduplicated);
+}
+
+uint64_t jsm_put_scheduled(struct jsm *m, const struct cb_command *cmd)
+{
+    return put_without_client(m, cmd, put_unique);
 }

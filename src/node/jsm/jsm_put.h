@@ -1,4 +1,4 @@
-/* A put while the policies decide on it. Internal to jsm_put.c and jsm_unique.c.
+/* A put while the policies decide on it. Internal to this folder.
  *
  * Owns:     nothing.
  * Threads:  one. */
@@ -26,6 +26,11 @@ void jsm_put_reply(struct jsm_put *p, uint64_t id);
 bool jsm_put_admit(struct jsm_put *p, uint64_t jobs, uint64_t bytes);
 /* Creates the job of an admitted put, and replies. */
 void jsm_put_create(struct jsm_put *p);
+
+/* Returns true if the limits and caps allow one more job in the tube, which need not exist. */
+bool jsm_put_fits(const struct jsm *m, struct cb_span tube, uint64_t body_len);
+/* Applies a put to `cmd->tube` that no limit refuses and no window absorbs. Returns its id. */
+uint64_t jsm_put_scheduled(struct jsm *m, const struct cb_command *cmd);
 
 /* Applies `unique`. Returns false if the put needs no more than a job of its own. */
 bool jsm_unique_put(struct jsm_put *p);

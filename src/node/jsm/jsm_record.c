@@ -9,6 +9,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_schedule_internal.h"
 #include "node/jsm/jsm_tags.h"
 #include "node/jsm/jsm_window.h"
 
@@ -92,6 +93,10 @@ static void key_of(struct jsm_stored *s, uint8_t key[JSM_KEY_SIZE])
     case JSM_RECORD_STANDBY:
         a = CB_CONTAINER(s, struct jsm_standby, stored)->seq;
         break;
+    case JSM_RECORD_SCHEDULE:
+        a = CB_CONTAINER(s, struct jsm_schedule, stored)->id;
+        break;
+    case JSM_RECORD_SCHEDULES:
     case JSM_RECORD_GLOBALS:
     case JSM_RECORD_POLICIES:
     case JSM_RECORD_RESULT: /* results have no jsm_stored: their session tracks them */
@@ -113,6 +118,9 @@ static uint64_t estimate(struct jsm_stored *s)
         return cb_buf_len(&CB_CONTAINER(s, struct jsm_policies, stored)->set.bytes);
     case JSM_RECORD_STANDBY:
         return 256 + CB_CONTAINER(s, struct jsm_standby, stored)->put.body.len;
+    case JSM_RECORD_SCHEDULE:
+        return 96 + CB_CONTAINER(s, struct jsm_schedule, stored)->view.bytes.len;
+    case JSM_RECORD_SCHEDULES:
     case JSM_RECORD_COUNTS:
     case JSM_RECORD_OLD_PUT:
     case JSM_RECORD_WINDOW:
@@ -494,6 +502,12 @@ static void drain_one(struct drain *d, struct jsm_stored *s)
         break;
     case JSM_RECORD_STANDBY:
         jsm_standby_encode(CB_CONTAINER(s, struct jsm_standby, stored), &d->value);
+        break;
+    case JSM_RECORD_SCHEDULES:
+        jsm_schedules_encode(d->m, &d->value);
+        break;
+    case JSM_RECORD_SCHEDULE:
+        jsm_schedule_encode(CB_CONTAINER(s, struct jsm_schedule, stored), &d->value);
         break;
     case JSM_RECORD_RESULT:
         CB_UNREACHABLE("results are drained with their session");

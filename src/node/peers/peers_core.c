@@ -14,6 +14,7 @@ void peers_core_tell(const struct core *c, struct wire_exchange_reply *out)
     out->keeps_bodies = w.report.keeps_bodies;
     out->is_compacting = w.report.is_compacting;
     out->is_certificate_expired = w.report.is_certificate_expired;
+    out->wall_ns = w.wall_ns;
     out->clock = (struct wire_clock_reply){
         .cluster = out->who.cluster,
         .id = out->who.id,
@@ -52,6 +53,7 @@ void peers_core_heard(struct core *c, const struct peer *peer)
                    .omits_expiry = peers_older_omits_expiry(&m->who),
                    .n_unreached = m->n_unreached},
         .n_checkpoints = m->digests.n,
+        .wall_ns = m->wall_ns,
     };
     memcpy(w.report.unreached, m->unreached, sizeof(w.report.unreached));
     for (uint32_t i = 0; i < m->digests.n; i++) {

@@ -15,6 +15,7 @@
 #include "common/base/cb_rng.h"
 #include "node/entry/entry_builder.h"
 #include "node/entry/entry_decoder.h"
+#include "node/jsm/jsm_schedule.h"
 #include "support/jsm_store.h"
 
 #define ENTRIES 6000
@@ -32,7 +33,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0x19a90c5d163ccefa, 0xe3b48144ad57ad81, 0x32282b629551c70c, 0x9edd8fed1a28e38d},
+    [6] = {0x77815d31c24f2875, 0x65811b50737b5c92, 0x19b2a608dbd42139, 0x2e7e5fbf93a65425},
 };
 
 struct run {
@@ -44,6 +45,7 @@ struct run {
     struct jsm_store store;
     uint64_t session, request;
     struct digests digests;
+    struct cb_buf body;
 };
 
 static uint32_t below(struct run *r, uint32_t n)
@@ -65,6 +67,35 @@ static uint32_t random_op(struct run *r)
     return op;
 }
 
+static void set_schedule_fields(struct run *r, struct cb_command *c)
+{
+    const struct jsm_schedules_view *all = jsm_read_schedules(r->machine);
+    cb_buf_clear(&r->body);
+    if (c->op == CB_OP_SCHEDULES_SET) {
+        struct cb_schedule s = {.name = c->tube, .pri = c->pri, .ttr = c->ttr, .every_s = c->delay};
+        s.tube = cb_span("a", below(r, 8) != 0);
+        s.cron = cb_span_str(s.every_s == 0 ? "*/5 1-3 * jan mon" : "");
+        s.zone = s.zone_rule = cb_span_str(s.every_s == 0 ? "EST5" : "");
+        s.skips_overlap = below(r, 2) == 0;
+        s.is_paused = below(r, 8) == 0;
+        s.body = cb_span("{{time}}{{uuid}}", below(r, 17));
+        cb_schedule_put(&r->body, &s);
+    } else if (all->n > 0) {
+        const struct jsm_schedule_view *s = jsm_read_schedule(r->machine, below(r, all->n));
+        struct cb_schedule_step step = {.name = s->definition.name,
+                                        .kind = below(r, 4),
+                                        .time_s = s->progress.cursor_s + 1,
+                                        .offset_s = -3600,
+                                        .missed = c->count,
+                                        .token = c->token};
+        step.expected = step.kind == CB_STEP_MANUAL ? s->progress.counts[CB_SCHEDULE_MANUAL]
+                                                    : s->progress.revision;
+        cb_schedule_step_put(&r->body, &step);
+    }
+    c->position = all->version;
+    c->body = cb_buf_span(&r->body);
+}
+
 static void set_operator_fields(struct run *r, struct cb_command *c)
 {
     c->state = (uint32_t[]){CB_STATE_READY, CB_STATE_DELAYED, CB_STATE_BURIED}[below(r, 3)];
@@ -81,6 +112,8 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
     c->kicks = below(r, 2);
     if (c->op == CB_OP_CONN_SET) {
         c->body = cb_span_str(below(r, 2) == 0 ? "a b default" : "default a");
+    } else if (c->op == CB_OP_SCHEDULES_SET || c->op == CB_OP_SCHEDULE_STEP) {
+        set_schedule_fields(r, c);
     } else if (c->op == CB_OP_POLICIES_SET) {
         /* Every key for the tube a, in the order of cb_policy.def. */
         static const char policy[] = "\1a\377\17"
@@ -228,6 +261,7 @@ static struct digests run_level(uint32_t level)
         apply(&r, index);
     }
     jsm_store_fini(&r.store);
+    cb_buf_fini(&r.body);
     entry_decoder_fini(&r.decoder);
     entry_builder_fini(&r.builder);
     jsm_destroy(r.machine);

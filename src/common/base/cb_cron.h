@@ -1,0 +1,32 @@
+/* The five time fields of crontab(5), without time zones. The syntax decides which schedules are
+ * valid in the log, so an extension needs a feature level.
+ *
+ * Owns:     nothing.
+ * Threads:  any. */
+#ifndef CB_COMMON_BASE_CB_CRON_H
+#define CB_COMMON_BASE_CB_CRON_H
+
+#include "common/base/cb_date.h"
+
+enum cb_cron_field {
+    CB_CRON_MINUTE,
+    CB_CRON_HOUR,
+    CB_CRON_DAY,
+    CB_CRON_MONTH,
+    CB_CRON_WEEKDAY,
+    CB_CRON_FIELDS
+};
+
+struct cb_cron {
+    uint64_t values[CB_CRON_FIELDS]; /* one bit for each; Sunday is 0 */
+    bool is_either_day;              /* a day needs to match only one of the two day fields */
+};
+
+/* Returns false, and appends the cause, if the expression is invalid or matches no date. */
+CB_MUST_USE bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *error);
+/* Returns the first matching local time after `local_s`. */
+int64_t cb_cron_next(const struct cb_cron *cron, int64_t local_s);
+/* Returns true unless the expression matches every hour. */
+bool cb_cron_has_fixed_hours(const struct cb_cron *cron);
+
+#endif

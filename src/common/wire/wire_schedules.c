@@ -1,0 +1,46 @@
+#include "common/wire/wire_schedules.h"
+
+#include "common/wire/wire_table.h"
+#include "jobs.pb-c.h"
+
+static const struct wire_field query_fields[] = {
+    [1] = WIRE_FIELD(wire_schedule_query, cluster),
+    [2] = WIRE_FIELD(wire_schedule_query, from),
+    [3] = WIRE_FIELD(wire_schedule_query, limit),
+};
+static const struct wire_table query = WIRE_TABLE(schedule_query, query_fields, NULL);
+
+static const struct wire_field page_fields[] = {
+    [1] = WIRE_FIELD(wire_schedule_page, version),
+    [2] = WIRE_FIELD(wire_schedule_page, total),
+    [3] = WIRE_SPAN(wire_schedule_page, schedules, CB_JOB_SIZE_MAX),
+    [4] = WIRE_FIELD(wire_schedule_page, next),
+};
+static const struct wire_table page = WIRE_TABLE(schedule_page, page_fields, NULL);
+
+void wire_schedule_query_encode(const struct wire_schedule_query *m, struct cb_buf *out)
+{
+    wire_table_encode(&query, m, out);
+}
+
+enum wire_error wire_schedule_query_decode(struct wire_schedule_query *m, struct cb_span bytes)
+{
+    return wire_table_decode_value(&query, m, sizeof(*m), bytes);
+}
+
+void wire_schedule_page_encode(const struct wire_schedule_page *m, struct cb_buf *out)
+{
+    wire_table_encode(&page, m, out);
+}
+
+enum wire_error wire_schedule_page_decode(struct wire_schedule_page *m, struct cb_span bytes)
+{
+    wire_schedule_page_fini(m);
+    return wire_table_decode(&page, m, &m->arena, bytes);
+}
+
+void wire_schedule_page_fini(struct wire_schedule_page *m)
+{
+    wire_decode_arena_destroy(m->arena);
+    *m = (struct wire_schedule_page){0};
+}

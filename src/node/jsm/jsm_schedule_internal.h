@@ -1,0 +1,37 @@
+/* The layout of schedules, for the files of this folder only.
+ *
+ * Owns:     nothing.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_JSM_SCHEDULE_INTERNAL_H
+#define CB_NODE_JSM_JSM_SCHEDULE_INTERNAL_H
+
+#include "node/jsm/jsm_load.h"
+#include "node/jsm/jsm_schedule.h"
+
+struct jsm_schedule {
+    struct jsm_stored stored;
+    uint64_t id; /* the revision at its last definition */
+    struct jsm_schedule_view view;
+    uint8_t bytes[];
+};
+
+struct jsm_schedules {
+    struct jsm_stored stored; /* has a record from the first change on */
+    struct jsm_schedules_view view;
+    uint64_t last_revision;
+    uint64_t bytes;            /* of all definitions */
+    struct jsm_schedule **all; /* by name */
+    uint32_t cap;
+};
+
+void jsm_schedules_init(struct jsm *m);
+void jsm_schedules_fini(struct jsm *m);
+struct cb_reply jsm_schedules_set(struct jsm *m, const struct cb_command *cmd);
+struct cb_reply jsm_schedule_step(struct jsm *m, const struct cb_command *cmd);
+
+void jsm_schedules_encode(const struct jsm *m, struct cb_buf *out);
+void jsm_schedule_encode(const struct jsm_schedule *s, struct cb_buf *out);
+bool jsm_schedules_load(struct jsm_load *l);
+bool jsm_schedule_load(struct jsm_load *l);
+
+#endif

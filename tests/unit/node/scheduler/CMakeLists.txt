@@ -1,0 +1,1 @@
+cb_test(test_scheduler SOURCES test_scheduler.c LINK nd_scheduler cb_test_jsm)

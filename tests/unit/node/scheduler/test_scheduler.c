@@ -1,0 +1,215 @@
+/* The scheduler and the state machine put the jobs that the manual promises, through outages, wrong
+ * clocks and full tubes. The machine is reloaded from its records after every entry. */
+#include "node/scheduler/scheduler.h"
+#include "unit/node/jsm/policy_rig.h"
+
+#define START_S INT64_C(1798761600) /* 2027-01-01T00:00:00Z */
+#define YEAR_S (365 * CB_DAY_S)
+#define DOWN INT64_MAX
+
+static struct jsm_script *script;
+static struct scheduler *scheduler;
+static struct cb_schedule schedule;
+static int64_t now_s, errors_s[3];
+static unsigned n_steps;
+
+static const struct jsm *machine(void)
+{
+    return jsm_script_machine(script);
+}
+
+static void define(void)
+{
+    struct cb_buf bytes = CB_BUF_NULL;
+    cb_schedule_put(&bytes, &schedule);
+    (void)operate(script, (struct cb_command){.op = CB_OP_SCHEDULES_SET,
+                                              .position = jsm_read_schedules(machine())->version,
+                                              .body = cb_buf_span(&bytes)});
+    cb_buf_fini(&bytes);
+}
+
+static void outage(int seconds)
+{
+    for (; seconds > 0; seconds--, now_s++) {
+        jsm_script_run(script, "+1");
+    }
+}
+
+/* Every step is applied twice, as if two leaders had planned it. */
+static void lead(int seconds)
+{
+    for (; seconds > 0; seconds--) {
+        struct wall_clocks clocks = {0};
+        outage(1);
+        for (uint64_t i = 0; i < 3; i++) {
+            uint64_t wall_s = errors_s[i] == DOWN ? 0 : (uint64_t)(now_s + errors_s[i]);
+            wall_clocks_record(&clocks, (struct wall_report){i + 1, wall_s * CB_NS_PER_S, 1});
+        }
+        struct wall_time wall = wall_clocks_read(&clocks, (uint64_t[]){1, 2, 3}, 3, 1);
+        for (struct scheduler_batch b = {0}; b.wait_ns == 0; n_steps += b.n) {
+            b = scheduler_plan(scheduler, machine(), wall, jsm_stamp_ns(machine()));
+            for (uint32_t i = 0; i < 2 * b.n; i++) {
+                (void)operate(script, b.commands[i / 2]);
+            }
+        }
+    }
+}
+
+static uint64_t count(enum cb_schedule_event event)
+{
+    return jsm_read_schedule(machine(), 0)->progress.counts[event];
+}
+
+/* Checks the id and the body of the newest job. */
+static void expect_job(uint64_t id, const char *body)
+{
+    struct jsm_job_view job;
+    assert_int_equal(jsm_read_next_id(machine()), id + 1);
+    assert_true(jsm_read_job(machine(), id, &job));
+    assert_int_equal(job.body.len, strlen(body));
+    assert_memory_equal(job.body.ptr, body, job.body.len);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    script = jsm_script_create(true);
+    jsm_script_run(script, "level 6; +1");
+    scheduler = scheduler_create(jsm_stamp_ns(machine()));
+    now_s = START_S;
+    memset(errors_s, 0, sizeof(errors_s));
+    schedule = (struct cb_schedule){.name = cb_span_str("s"),
+                                    .tube = cb_span_str("default"),
+                                    .cron = cb_span_str("* * * * *"),
+                                    .ttr = 1000,
+                                    .body = cb_span_str("{{time}}")};
+    define();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    scheduler_destroy(scheduler);
+    jsm_script_destroy(script);
+    return 0;
+}
+
+static void an_outage_right_after_set_makes_up_the_latest_run(void **state)
+{
+    (void)state;
+    outage(200);
+    lead(1);
+    expect_job(1, "2027-01-01T00:03:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 2);
+    assert_int_equal(count(CB_SCHEDULE_LATE), 1);
+}
+
+static void a_new_body_keeps_a_due_run_but_resume_makes_up_nothing(void **state)
+{
+    (void)state;
+    lead(59);
+    outage(2);
+    schedule.body = cb_span_str("{{{time}}}");
+    define();
+    lead(1);
+    schedule.is_paused = true;
+    define();
+    lead(120);
+    schedule.is_paused = false;
+    define();
+    lead(57);
+    expect_job(1, "{2027-01-01T00:01:00Z}");
+    lead(1);
+    expect_job(2, "{2027-01-01T00:04:00Z}");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 0);
+}
+
+static void one_wrong_clock_fires_nothing_early_or_twice(void **state)
+{
+    (void)state;
+    errors_s[0] = YEAR_S;
+    lead(60);
+    expect_job(1, "2027-01-01T00:01:00Z");
+    errors_s[1] = DOWN;
+    lead(60);
+    errors_s[0] = -100;
+    lead(120);
+    expect_job(2, "2027-01-01T00:02:00Z");
+    errors_s[1] = 0;
+    lead(1);
+    expect_job(3, "2027-01-01T00:04:00Z");
+}
+
+static void corrected_clocks_suppress_no_run(void **state)
+{
+    (void)state;
+    lead(20);
+    errors_s[0] = errors_s[1] = YEAR_S;
+    lead(1);
+    expect_job(1, "2028-01-01T00:00:00Z");
+    errors_s[0] = errors_s[1] = 0;
+    lead(39);
+    expect_job(2, "2027-01-01T00:01:00Z");
+}
+
+static void clocks_that_were_behind_do_not_repeat_the_last_run(void **state)
+{
+    (void)state;
+    lead(60);
+    errors_s[0] = errors_s[1] = -YEAR_S;
+    lead(20);
+    errors_s[0] = errors_s[1] = 0;
+    lead(40);
+    expect_job(2, "2027-01-01T00:02:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 0);
+}
+
+static void a_refused_run_waits_for_room_without_log_entries(void **state)
+{
+    (void)state;
+    set(script, POLICY(KEY(MAX_JOBS) = N(1)));
+    lead(60);
+    n_steps = 0;
+    lead(150);
+    assert_int_equal(n_steps, 2);
+    jsm_script_run(script, "c1> delete 1 => DELETED");
+    lead(1);
+    expect_job(2, "2027-01-01T00:03:00Z");
+    assert_int_equal(count(CB_SCHEDULE_REFUSED), 2);
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 1);
+}
+
+static void only_an_unfinished_job_skips_a_run(void **state)
+{
+    (void)state;
+    set(script, POLICY(KEY(DEDUP_WINDOW) = N(3600)));
+    schedule.skips_overlap = true;
+    schedule.body = cb_span_str("x");
+    define();
+    lead(120);
+    jsm_script_run(script, "c1> reserve => RESERVED 1 x");
+    lead(60);
+    jsm_script_run(script, "c1> release 1 0 1000 => RELEASED");
+    lead(60);
+    assert_int_equal(count(CB_SCHEDULE_SKIPPED), 3);
+    jsm_script_run(script, "c1> reserve-job 1; c1> bury 1 0 => BURIED");
+    lead(60);
+    expect_job(2, "x");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_outage_right_after_set_makes_up_the_latest_run),
+        TEST(a_new_body_keeps_a_due_run_but_resume_makes_up_nothing),
+        TEST(one_wrong_clock_fires_nothing_early_or_twice),
+        TEST(corrected_clocks_suppress_no_run),
+        TEST(clocks_that_were_behind_do_not_repeat_the_last_run),
+        TEST(a_refused_run_waits_for_room_without_log_entries),
+        TEST(only_an_unfinished_job_skips_a_run),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
