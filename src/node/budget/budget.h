@@ -100,6 +100,16 @@ struct budget_log {
 /* Returns the limits for the entries that the Raft log keeps. */
 struct budget_log budget_log(const struct budget_disk *disk, const struct budget_memory *memory);
 
+struct budget_extended_log {
+    uint64_t memory_bytes, disk_bytes;
+};
+
+/* Returns the limits for the entire log while a leader keeps it for a member that is offline.
+ * `unused` is the part of `memory->jobs` that is free. */
+struct budget_extended_log budget_extended_log(const struct budget_disk *disk,
+                                               const struct budget_memory *memory,
+                                               uint64_t unused);
+
 /* Returns how many changed records may wait for the next commit. LMDB copies the page of each, so
  * scattered deletes need far more disk space and memory than their own size. */
 uint64_t budget_changes(const struct budget_disk *disk, const struct budget_memory *memory);

@@ -10,6 +10,11 @@
 /* The log is kept for a member that fetches the state up to this multiple of state and log. That is
  * enough while clients write at up to 80 % of the member's speed. */
 #define PIN_FACTOR 4
+/* Disk space of an extended log. A state transfer costs more for a larger queue, so the limit grows
+ * with the queue. The maximum limits what a leader reads if it restarts meanwhile, and the entries that it frees at once. */
+#define EXTENDED_MIN (64 * CB_MIB)
+#define EXTENDED_MAX (1024 * CB_MIB)
+#define EXTENDED_PER_QUEUE 4
 #define PAGE_BYTES 4096
 /* Compaction must return this multiple of what it writes, and at least this many bytes. */
 #define WASTE_FACTOR 3
@@ -58,6 +63,21 @@ struct budget_log budget_log(const struct budget_disk *disk, const struct budget
     return (struct budget_log){
         .bytes = cb_clamp(cb_min(useful, fits), LOG_MIN, memory->log),
         .pinned_bytes = cb_min(pinned, cb_excess(fs_free, disk->reserve + LOG_SLACK)),
+    };
+}
+
+struct budget_extended_log budget_extended_log(const struct budget_disk *disk,
+                                               const struct budget_memory *memory,
+                                               uint64_t unused)
+{
+    /* Both limits fall as the queue grows, so the log yields before a put is refused. */
+    uint64_t space = cb_min(disk->fs_free, INT64_MAX) + disk->log_files;
+    uint64_t fits = cb_excess(space, disk->reserve + LOG_SLACK) / 4;
+    uint64_t useful = cb_min(EXTENDED_MIN + EXTENDED_PER_QUEUE * disk->queue, EXTENDED_MAX);
+    /* libraft's tables never shrink, so the memory limits the number of entries too. */
+    return (struct budget_extended_log){
+        .memory_bytes = memory->log + cb_min(memory->pinned_log, unused / 4),
+        .disk_bytes = cb_min(cb_min(useful, fits), memory->total / 2),
     };
 }
 

@@ -231,9 +231,13 @@ void replica_install_done(struct replica *r, struct replica_mark applied);
 struct replica_mark replica_appended(const struct replica *r);
 /* Entries proposed and not yet committed. */
 uint64_t replica_backlog(struct replica *r);
+/* Returns the number of entries that wait for this member's disk. */
+uint64_t replica_unstored(const struct replica *r);
 
 /* Limits the log to `bytes`, and to `pinned_bytes` more while a member fetches the state. */
 void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes);
+/* Lets a leader's log grow to these sizes for a member that is offline. Both are 0 at first. */
+void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64_t disk_bytes);
 /* Returns the memory that the kept entries use. */
 uint64_t replica_log_bytes(const struct replica *r);
 /* Returns the size of the log's files. */
@@ -323,6 +327,7 @@ const char *replica_address_of(const struct replica *r, uint64_t id);
     X(markers_bad, "snapshots received with a wrong checksum")                                     \
     X(installs, "states installed")                                                                \
     X(snapshots, "snapshots taken")                                                                \
+    X(snapshots_extended, "snapshots that kept all entries for a member that needs them")          \
     X(entries_applied, "entries handed to the owner")                                              \
     X(entries_skipped, "entries that the owner's state held already")                              \
     X(votes_without_room, "messages dropped because a full or stalled disk took no vote")          \

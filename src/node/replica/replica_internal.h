@@ -18,7 +18,7 @@
 #include "node/replica/replica.h"
 #include "node/timeline/claim.h"
 
-/* Entries whose sizes are known: a power of two, more than libraft keeps. */
+/* Entries whose sizes are known: a power of two, more than libraft usually keeps. */
 #define REPLICA_SIZES 4096
 
 /* Of entries: to[i] is the sum of those from `first` to i, for the newest of each slot. */
@@ -186,6 +186,8 @@ struct replica {
     struct cb_list tells;          /* replica_behind.c: InstallSnapshots on their way */
     bool is_pinned;                /* the log is kept for a member that fetches the state */
     uint64_t log_limit, pin_limit; /* replica_limit_log */
+    uint64_t extended_memory_limit, extended_disk_limit;
+    bool is_extended; /* the last snapshot kept all entries, for a member that needs them */
 };
 
 /* Every call into libraft lies between these two; leaving the outermost tells the owner what has
@@ -371,8 +373,10 @@ void replica_tells_drop(struct replica *r);
 
 /* replica_threshold.c */
 void replica_size_note(struct replica *r, uint64_t index, size_t len);
-/* Returns how many entries a snapshot at `index` would keep. */
+/* Returns how many entries a snapshot at `index` usually keeps. */
 unsigned replica_trailing_at(const struct replica *r, uint64_t index);
+/* Decides whether the snapshot that begins extends the log. Returns the entries that it keeps. */
+unsigned replica_choose_trailing(struct replica *r, uint64_t index);
 void replica_threshold_snapshot_begins(struct replica *r);
 /* Updates libraft's limits, after the log or its limit has changed. */
 void replica_threshold_set(struct replica *r);

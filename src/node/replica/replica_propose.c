@@ -31,6 +31,11 @@ uint64_t replica_backlog(struct replica *r)
     return raft_last_index(&r->raft) - raft_commit_index(&r->raft);
 }
 
+uint64_t replica_unstored(const struct replica *r)
+{
+    return cb_excess(r->next_index - 1, replica_peek(r).last_stored);
+}
+
 /* libraft may refuse before it takes the buffer; any other error may have left the entry in its log
  * and the buffer freed. */
 static enum replica_propose_result refused(struct replica *r, int rv, struct raft_buffer *buf)

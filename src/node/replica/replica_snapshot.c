@@ -39,7 +39,7 @@ int replica_fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsig
     (*bufs)[0].base = make_marker(r, state_index_at(r, raft_last_applied(&r->raft)));
     (*bufs)[0].len = REPLICA_MARKER_SIZE;
     *n_bufs = 1;
-    raft_set_snapshot_trailing(&r->raft, replica_trailing_at(r, raft_last_applied(&r->raft)));
+    raft_set_snapshot_trailing(&r->raft, replica_choose_trailing(r, raft_last_applied(&r->raft)));
     return 0;
 }
 
@@ -115,6 +115,7 @@ static void on_put_done(struct log_op *op)
     raft_configuration_close(&done.mended.configuration); /* empty unless it was needed */
     if (done.install) {
         r->counters.installs++;
+        r->is_extended = false;
         r->next_index = done.mark.index + 1;
         r->last_term = done.mark.term;
     } else {

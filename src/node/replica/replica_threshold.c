@@ -3,7 +3,10 @@
  * libraft counts entries: it takes a snapshot after `threshold` entries and keeps `trailing`
  * entries before it. Counts that suit small entries would keep gigabytes of large jobs, so both are
  * derived from the sizes of the entries. The log grows by one third of its limit between snapshots
- * and keeps two thirds. */
+ * and keeps two thirds.
+ *
+ * A leader extends its log for a member that is offline or catching up: its snapshots then remove
+ * no entry, until the member has caught up or the log has reached a second, higher limit. */
 #include "node/replica/replica_internal.h"
 
 #include <limits.h>
@@ -11,7 +14,7 @@
 #define MASK (REPLICA_SIZES - 1)
 _Static_assert((REPLICA_SIZES & MASK) == 0, "an index is taken modulo a power of two");
 _Static_assert(CB_RAFT_SNAPSHOT_THRESHOLD + CB_RAFT_SNAPSHOT_TRAILING <= REPLICA_SIZES,
-               "the sizes of all entries that are kept are known");
+               "the sizes of the entries are known unless the log is extended");
 
 /* Memory that libraft uses for an entry in addition to its bytes. */
 #define ENTRY_OVERHEAD 128
@@ -64,13 +67,68 @@ static void note_snapshot(struct replica *r)
     if (s->snapshot != replica_peek(r).snapshot.index) {
         s->snapshot = replica_peek(r).snapshot.index;
         s->before = bytes_to(s, s->snapshot);
-        s->removed = bytes_to(s, replica_peek(r).log_offset);
+        s->removed = r->is_extended ? s->removed : bytes_to(s, replica_peek(r).log_offset);
     }
 }
 
 uint64_t replica_log_bytes(const struct replica *r)
 {
     return cb_excess(bytes_to(&r->sizes, UINT64_MAX), r->sizes.removed);
+}
+
+/* ---- the extended log ---- */
+
+void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64_t disk_bytes)
+{
+    r->extended_memory_limit = memory_bytes;
+    r->extended_disk_limit = disk_bytes;
+}
+
+static bool fits_extended_limits(const struct replica *r)
+{
+    uint64_t entries = cb_excess(r->next_index - 1, replica_peek(r).log_offset);
+    uint64_t bytes = replica_log_bytes(r);
+    /* A leader writes each entry to blocks of its own. */
+    return bytes < r->extended_memory_limit && bytes + entries * LOG_BLOCK < r->extended_disk_limit;
+}
+
+/* Returns true if the member can catch up from the log now, but not from a log after `offset`. */
+static bool needs_entries(struct replica *r, const struct raft_server *member, uint64_t offset)
+{
+    raft_index match;
+    if (member->id == r->id || member->role == RAFT_SPARE ||
+        raft_match_index(&r->raft, member->id, &match) != 0) {
+        return false;
+    }
+    /* A member that has not replied in this term, such as the previous leader, has at most the
+     * entries of earlier terms. */
+    uint64_t at_most = match != 0 ? match : r->view.term_start_index;
+    return match <= offset && at_most > replica_peek(r).log_offset;
+}
+
+static bool should_extend(struct replica *r, uint64_t index)
+{
+    const struct raft_configuration *c = replica_peek(r).configuration;
+    if (!replica_peek(r).is_leader || !fits_extended_limits(r)) {
+        return false;
+    }
+    uint64_t offset = cb_excess(index, replica_trailing_at(r, index));
+    for (unsigned i = 0; i < c->n; i++) {
+        if (needs_entries(r, &c->servers[i], offset)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+unsigned replica_choose_trailing(struct replica *r, uint64_t index)
+{
+    note_snapshot(r); /* the previous one, while `is_extended` still describes it */
+    unsigned usual = replica_trailing_at(r, index);
+    uint64_t all = index - replica_peek(r).log_offset;
+    r->is_extended = all > usual && should_extend(r, index);
+    r->counters.snapshots_extended += r->is_extended;
+    return r->is_extended ? (unsigned)all : usual;
 }
 
 /* ---- limits ---- */
@@ -93,14 +151,16 @@ void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes)
     r->pin_limit = pinned_bytes;
 }
 
-static unsigned threshold_of(const struct replica *r)
+static unsigned threshold_of(struct replica *r)
 {
     uint64_t kept = replica_log_bytes(r);
     uint64_t grown = cb_excess(bytes_to(&r->sizes, UINT64_MAX), r->sizes.before);
     if (r->put.active || (r->is_pinned && kept < r->log_limit + r->pin_limit)) {
         return UINT_MAX;
     }
-    return grown > r->log_limit / 3 || kept > r->log_limit ? 1 : r->config.snapshot_threshold;
+    bool is_too_long =
+        r->is_extended ? !should_extend(r, raft_last_applied(&r->raft)) : kept > r->log_limit;
+    return grown > r->log_limit / 3 || is_too_long ? 1 : r->config.snapshot_threshold;
 }
 
 void replica_threshold_set(struct replica *r)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A node that was away for longer than the log goes back fetches the state from another, while clients go on; so it does
-when it, or the leader, is killed in the middle."""
+when it, or the leader, is killed in the middle. After a short absence it catches up from the log."""
 
 import concurrent.futures
 import random
@@ -18,6 +18,7 @@ PASSING = 2300  # jobs that are put and deleted meanwhile: the log that holds th
 WRITERS = 8
 CATCH_UP_S = 60
 RSS_MORE_MB = 256
+SHORT_LOG = ("--memory-limit", "512m")  # with more, the leader would keep all of these jobs in its log
 
 
 def body_of(i):
@@ -86,7 +87,7 @@ def make_behind(cluster):
 
 
 def fetches_the_state(options):
-    with Cluster(options, "far-behind") as cluster:
+    with Cluster(options, "far-behind", *SHORT_LOG) as cluster:
         away = make_behind(cluster)
         leader = cluster.leader()
         before = rss_mb(cluster, leader)
@@ -114,7 +115,7 @@ def fetches_the_state(options):
 
 def killed_in_the_middle(options):
     rng = random.Random(options.seed)
-    with Cluster(options, "killed-fetching") as cluster:
+    with Cluster(options, "killed-fetching", *SHORT_LOG) as cluster:
         away = make_behind(cluster)
         for _ in range(4):
             cluster.start(away)
@@ -128,7 +129,7 @@ def killed_in_the_middle(options):
 
 def leader_killed_in_the_middle(options):
     rng = random.Random(options.seed)
-    with Cluster(options, "leader-killed-fetching") as cluster:
+    with Cluster(options, "leader-killed-fetching", *SHORT_LOG) as cluster:
         away = make_behind(cluster)
         leader = cluster.leader()
         cluster.start(away)
@@ -139,5 +140,20 @@ def leader_killed_in_the_middle(options):
         cluster.wait_caught_up(seconds=CATCH_UP_S)
 
 
+def a_restarted_leader_needs_no_state(options):
+    with Cluster(options, "short-absence", "--election-ms", 2000) as cluster, cluster.client() as client:
+        client.put(b"before")
+        cluster.wait_caught_up()
+        away = cluster.leader()
+        cluster.stop(away)
+        for _ in range(3500):  # more entries than the log usually keeps
+            client.put(b"small")
+        cluster.start(away)
+        cluster.wait_caught_up(seconds=CATCH_UP_S)
+        equal(cluster.counter(away, "jobs"), 3501, "jobs")
+        equal(cluster.counter(away, "replica_installs"), 0, "state transfers")
+
+
 if __name__ == "__main__":
-    testing.main([fetches_the_state, killed_in_the_middle, leader_killed_in_the_middle])
+    testing.main([fetches_the_state, killed_in_the_middle, leader_killed_in_the_middle,
+                  a_restarted_leader_needs_no_state])

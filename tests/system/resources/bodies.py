@@ -15,7 +15,7 @@ from cbtest.testing import check, equal, say, until
 
 CACHE = 64 * 1024
 JOBS, WORKERS = 1500, 8
-LARGE, LARGE_JOBS = 1000000, 2000  # more bytes than a log keeps
+LARGE, LARGE_JOBS = 1000000, 2000  # more bytes than the log of a node with 256 MiB keeps
 AWAY_S = 30
 
 
@@ -128,7 +128,7 @@ def all_killed(options):
 
 def state_fetched(options):
     """By a node that was away for longer than the log goes back."""
-    with Cluster(options, "bodies-fetch", "--body-cache", CACHE) as c:
+    with Cluster(options, "bodies-fetch", "--body-cache", CACHE, "--memory-limit", "256m") as c:
         away = next(n for n in c.names if n != c.leader())
         c.stop(away)
         jobs = put_all(c, LARGE, LARGE_JOBS)

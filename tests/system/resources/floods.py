@@ -96,6 +96,18 @@ def jobs(options):
             serves_a_new_worker(c)
 
 
+def jobs_while_a_member_is_offline(options):
+    """The log that the leader keeps for that member must yield its memory to the jobs."""
+    with small_cluster(options, "offline") as c:
+        follower = c.followers()[0]
+        c.wait_caught_up()
+        c.stop(follower)
+        check(len(put_many(c.client(), SMALL_JOBS, 100)) == SMALL_JOBS, "too few small jobs fit")
+        check(c.counter(c.leader(), "replica_snapshots_extended") > 0, "the log was never extended")
+        c.start(follower)
+        c.wait_caught_up(seconds=180)
+
+
 def state_transfer(options):
     with small_cluster(options, "transfer") as c:
         client = c.client()
@@ -241,5 +253,6 @@ def everything(options):
 
 
 if __name__ == "__main__":
-    testing.main([jobs, state_transfer, tubes, watches, connections, redrive, failing_jobs, watches_that_close,
+    testing.main([jobs, jobs_while_a_member_is_offline,
+                  state_transfer, tubes, watches, connections, redrive, failing_jobs, watches_that_close,
                   everything])

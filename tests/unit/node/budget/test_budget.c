@@ -162,6 +162,21 @@ static void the_log_stays_within_the_disk(void **state)
     assert_true(log_of(&d).bytes <= MIB(20));
 }
 
+static void an_extended_log_yields_to_jobs(void **state)
+{
+    (void)state;
+    const struct budget_memory memory = budget_plan_memory(MIB(4096), BUDGET_CACHE_AUTO);
+    struct budget_disk d = spacious;
+    d.queue = MIB(300);
+    assert_true(budget_extended_log(&d, &memory, memory.jobs).disk_bytes >= MIB(1000));
+    assert_true(budget_extended_log(&d, &memory, memory.jobs).memory_bytes > d.queue);
+    assert_int_equal(budget_extended_log(&d, &memory, 0).memory_bytes, memory.log);
+    for (uint64_t above_reserve = 0; above_reserve < MIB(4096); above_reserve += MIB(64)) {
+        d.fs_free = d.reserve + above_reserve;
+        assert_true(2 * budget_extended_log(&d, &memory, 0).disk_bytes <= above_reserve);
+    }
+}
+
 static void scattered_deletes_fit_into_the_reserve(void **state)
 {
     (void)state;
@@ -214,6 +229,7 @@ int main(void)
         cmocka_unit_test(free_pages_count_while_the_log_can_work),
         cmocka_unit_test(an_emptied_queue_accepts_puts),
         cmocka_unit_test(the_log_stays_within_the_disk),
+        cmocka_unit_test(an_extended_log_yields_to_jobs),
         cmocka_unit_test(scattered_deletes_fit_into_the_reserve),
         cmocka_unit_test(a_copy_may_not_use_up_the_reserve),
         cmocka_unit_test(compaction_must_be_worth_its_writes),

@@ -71,6 +71,19 @@ void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes)
     r->pinned_limit = pinned_bytes;
 }
 
+void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64_t disk_bytes)
+{
+    (void)r;
+    (void)memory_bytes;
+    (void)disk_bytes;
+}
+
+uint64_t replica_unstored(const struct replica *r)
+{
+    (void)r;
+    return 0;
+}
+
 uint64_t replica_log_bytes(const struct replica *r)
 {
     (void)r;

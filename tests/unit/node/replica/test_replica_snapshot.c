@@ -158,6 +158,65 @@ static void a_member_far_behind_gets_the_state(void **state)
     converge();
 }
 
+static void allow_extended_logs(uint64_t memory_bytes, uint64_t disk_bytes)
+{
+    for (size_t i = 0; i < HARNESS_MEMBERS; i++) {
+        replica_limit_extended_log(c.m[i].r, memory_bytes, disk_bytes);
+    }
+}
+
+/* Returns the memory of the leader's log at the end of the absence. */
+static uint64_t miss_entries(struct member *absent, unsigned count)
+{
+    member_crash(absent);
+    fake_world_run(c.world, 1000);
+    leader = cluster_elect(&c);
+    cluster_write(&c, leader, count);
+    uint64_t bytes = replica_log_bytes(leader->r);
+    assert_int_equal(member_boot(absent), REPLICA_STARTED);
+    converge();
+    return bytes;
+}
+
+static void an_offline_member_catches_up_from_the_log(void **state)
+{
+    (void)state;
+    allow_extended_logs(CB_MIB, 32 * CB_MIB);
+    cluster_write(&c, leader, FAR);
+    assert_in_range(miss_entries(away, 5000), 5000 * 140, CB_MIB);
+    assert_int_equal(away->installed, 0);
+    cluster_write(&c, leader, 2);
+    fake_world_run(c.world, 1000);
+    assert_true(leader->node->disk.count <= THRESHOLD + TRAILING);
+    assert_true(replica_log_bytes(leader->r) < 64 * CB_KIB);
+}
+
+static void the_previous_leader_catches_up_from_the_log(void **state)
+{
+    (void)state;
+    struct member *previous = leader;
+    allow_extended_logs(CB_MIB, 32 * CB_MIB);
+    cluster_write(&c, leader, FAR);
+    (void)miss_entries(previous, FAR);
+    assert_int_equal(previous->installed, 0);
+}
+
+static void an_extended_log_ends_at_its_memory_limit(void **state)
+{
+    (void)state;
+    allow_extended_logs(64 * CB_KIB, 32 * CB_MIB);
+    assert_true(miss_entries(away, 2 * FAR) < 48 * CB_KIB);
+    assert_int_equal(member_counters(away).installs, 1);
+}
+
+static void an_extended_log_ends_at_its_disk_limit(void **state)
+{
+    (void)state;
+    allow_extended_logs(CB_MIB, 2 * CB_MIB);
+    assert_true(miss_entries(away, 2 * FAR) < 48 * CB_KIB);
+    assert_int_equal(member_counters(away).installs, 1);
+}
+
 static bool is_told_again(struct cluster *all)
 {
     (void)all;
@@ -316,6 +375,10 @@ int main(void)
         TEST(a_restart_from_a_marker),
         TEST(a_state_behind_the_log_is_refused),
         TEST(a_member_far_behind_gets_the_state),
+        TEST(an_offline_member_catches_up_from_the_log),
+        TEST(the_previous_leader_catches_up_from_the_log),
+        TEST(an_extended_log_ends_at_its_memory_limit),
+        TEST(an_extended_log_ends_at_its_disk_limit),
         TEST(one_that_falls_behind_again_slows_nobody),
         TEST(a_hung_store_does_not_let_the_log_grow),
         TEST(a_member_is_told_once_while_it_fetches),
