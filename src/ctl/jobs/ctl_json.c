@@ -1,8 +1,10 @@
 #include "ctl/jobs/ctl_json.h"
 
 #include "common/base/cb_extras.h"
+#include "common/base/cb_math.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
+#include "ctl/jobs/ctl_body.h"
 
 void ctl_json_set(json_t *object, const char *key, json_t *value)
 {
@@ -67,6 +69,13 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
 
 json_t *ctl_json_job(const struct wire_job_row *job)
 {
+    return ctl_json_job_start(job, job->body.len);
+}
+
+json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
+{
+    const struct ctl_body_type type = ctl_body_type(job->body);
+    struct cb_span body = cb_span(job->body.ptr, cb_min(job->body.len, body_bytes));
     json_t *object = json_object();
 #define X(number, name) ctl_json_set_number(object, #name, job->name);
     WIRE_JOB_NUMBERS(X)
@@ -74,15 +83,16 @@ json_t *ctl_json_job(const struct wire_job_row *job)
     ctl_json_set(object, "state", json_string(ctl_text_state(job->state)));
     const char *failure = cb_failure_name(job->failure);
     ctl_json_set(object, "last_failure", failure != NULL ? json_string(failure) : json_null());
+    ctl_json_set(object, "type", text_or_null(cb_span_str(type.name)));
     ctl_json_set(object, "origin", text_or_null(job->origin));
     ctl_json_set(object, "holder", text_or_null(job->holder));
     ctl_json_set(object, "holder_proxy", text_or_null(job->holder_proxy));
-    ctl_json_set(object, "truncated", json_boolean(job->body.len < job->size));
-    json_t *text = ctl_json_text(ctl_text_whole_characters(job->body, job->size));
+    ctl_json_set(object, "truncated", json_boolean(body.len < job->size));
+    json_t *text = ctl_json_text(ctl_text_whole_characters(body, job->size));
     if (text != NULL) {
         ctl_json_set(object, "body", text);
     } else {
-        ctl_json_set(object, "body_base64", base64(job->body));
+        ctl_json_set(object, "body_base64", base64(body));
     }
     return object;
 }

@@ -14,6 +14,8 @@
 json_t *ctl_json_tube(const struct wire_tube_row *tube);
 /* Has "body" if that is UTF-8, else "body_base64"; "truncated" if it is only the start. */
 json_t *ctl_json_job(const struct wire_job_row *job);
+/* The same with at most `body_bytes` of the body. The type may come from the rest. */
+json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes);
 /* {"version":N,"policies":[{"pattern":P,"values":{KEY:TEXT},"counts":{ACTION:N}}]}. TEXT is what
  * `policy set` takes. */
 json_t *ctl_json_policies(const struct ctl_policies *all);

@@ -1,7 +1,9 @@
 #include "ctl/jobs/ctl_queue.h"
 
 #include "common/base/cb_math.h"
+#include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_resolve.h"
+#include "ctl/jobs/ctl_body.h"
 #include "ctl/offline/pages.h"
 
 static void queue_fini(void *data)
@@ -122,12 +124,6 @@ static bool read_page(struct ctl_queue *q,
            is_sound(q, wire_job_page_decode(page, reply));
 }
 
-static bool contains(struct cb_span body, const char *text)
-{
-    return text == NULL || text[0] == '\0' ||
-           (body.len > 0 && memmem(body.ptr, body.len, text, strlen(text)) != NULL);
-}
-
 /* Makes `page->next` point behind its first `n` rows. */
 static bool
 cut_page(struct ctl_queue *q, struct wire_job_query query, uint32_t n, struct wire_job_page *page)
@@ -155,7 +151,7 @@ static bool visit_page(struct ctl_queue *q,
     uint32_t i = 0;
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
-        if (contains(job->body, text)) {
+        if (text == NULL || ctl_body_contains(job->body, text)) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;
@@ -178,7 +174,9 @@ bool ctl_queue_grep(struct ctl_queue *q,
         if (!visit_page(q, query, text, &limit, visit, data)) {
             return false;
         }
-    } while (query->from != 0 && limit > 0);
+    } while (
+        query->from != 0 && limit > 0 &&
+        (q->grep_until_ns == 0 || cb_clock_monotonic_ns(cb_clock_system()) < q->grep_until_ns));
     return true;
 }
 

@@ -20,8 +20,9 @@ struct ctl_queue {
     const struct ctl_targets *targets; /* NULL for a backup */
     struct beanstalk proxy;
     struct ctl_leader *leader;
-    struct pages *backup; /* NULL: the leader answers */
-    uint64_t cluster;     /* nodes of another cluster refuse requests that carry this id */
+    struct pages *backup;   /* NULL: the leader answers */
+    uint64_t cluster;       /* nodes of another cluster refuse requests that carry this id */
+    uint64_t grep_until_ns; /* ctl_queue_grep stops early at this monotonic time; 0: never */
     struct cb_buf *error;
 };
 

@@ -4,10 +4,12 @@
 #include <unistd.h>
 
 #include "common/base/cb_extras.h"
+#include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/client/ctl_status.h"
+#include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
 
@@ -96,7 +98,7 @@ const struct cli_command cmd_tubes = {
 struct listing {
     struct cli *cli;
     struct cli_table table;
-    size_t body_width;
+    size_t body_width, body_bytes;
     uint64_t n;
 };
 
@@ -111,20 +113,33 @@ static size_t body_width(void)
     return size.ws_col > taken + least ? size.ws_col - taken : least;
 }
 
+/* Only a terminal gets the type, because scripts may read the last column as the body. */
+static void append_body(struct listing *l, const struct wire_job_row *job)
+{
+    const struct ctl_body_type type = ctl_body_type(job->body);
+    size_t width = l->body_width;
+    if (width != SIZE_MAX && type.name[0] != '\0') {
+        cb_buf_printf(&l->table.rows, "%s ", type.name);
+        width = cb_excess(width, strlen(type.name) + 1);
+    }
+    ctl_text_preview(&l->table.rows, cb_span(job->body.ptr, cb_min(job->body.len, l->body_bytes)),
+                     job->size, width);
+}
+
 static void print_job(void *data, const struct wire_job_row *job)
 {
     struct listing *l = data;
     struct cb_buf *out = &l->cli->out;
     if (l->cli->json) {
         cb_buf_append_str(out, l->n > 0 ? ",\n" : "\n");
-        cli_json_append(out, ctl_json_job(job));
+        cli_json_append(out, ctl_json_job_start(job, l->body_bytes));
     } else {
         const struct ctl_time left = ctl_text_time(job->left_ms);
         cb_buf_printf(&l->table.rows,
                       "%" PRIu64 "\t%s\t%" PRIu64 "\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t", job->id,
                       ctl_text_state(job->state), job->priority, ctl_text_time(job->age_ms).text,
                       job->left_ms > 0 ? left.text : "-", job->reserves, job->size);
-        ctl_text_preview(&l->table.rows, job->body, job->size, l->body_width);
+        append_body(l, job);
         cb_buf_append_str(&l->table.rows, "\n");
         cli_table_flush(&l->table, out);
     }
@@ -169,7 +184,13 @@ static enum cli_exit run_jobs(struct cli *cli)
     if (q == NULL || !ctl_queue_tube(q, query.tube, &tube, &next_id)) {
         return CLI_FAILED;
     }
-    struct listing l = {.cli = cli, .table.align = JOBS_ALIGN, .body_width = body_width()};
+    struct listing l = {.cli = cli,
+                        .table.align = JOBS_ALIGN,
+                        .body_width = body_width(),
+                        .body_bytes = o->body_bytes};
+    if (o->body_bytes > 0 && (cli->json || l.body_width != SIZE_MAX)) {
+        query.body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_TYPE_BYTES);
+    }
     if (cli->json) {
         cb_buf_append_str(&cli->out, "{\"jobs\":[");
     } else {

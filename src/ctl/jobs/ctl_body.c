@@ -1,0 +1,99 @@
+#include "ctl/jobs/ctl_body.h"
+
+#include <ctype.h>
+
+#include "common/base/cb_math.h"
+
+/* Symfony escapes a serialized message with addslashes, and then again as JSON. */
+#define BACKSLASHES_MAX 4
+
+/* The first form that matches is used. The type is the next quoted text after `marker`. */
+static const struct {
+    const char *prefix, *marker;
+} forms[] = {
+    {"{\"uuid\":", "\"displayName\":"},                    /* Laravel */
+    {"{\"displayName\":", ":"},                            /* Laravel before version 7 */
+    {"{\"body\":\"O:", "Envelope\\\\0message\\\\\\\";O:"}, /* Symfony's PHP serializer */
+    {"{\"body\":", "\"headers\":{\"type\":"},              /* Symfony's JSON serializer */
+    {"{\"class\":\"ActiveJob::", "\"job_class\":"},        /* Active Job in Backburner */
+    {"{\"job_class\":", ":"},                              /* Active Job */
+    {"{\"class\":", ":"},                                  /* Backburner */
+};
+
+/* Returns what follows the first `text`, or CB_SPAN_NULL if there is none. */
+static struct cb_span after(struct cb_span s, const char *text)
+{
+    size_t len = strlen(text);
+    const uint8_t *at = s.len > 0 ? memmem(s.ptr, s.len, text, len) : NULL;
+    return at != NULL ? cb_span(at + len, s.len - (size_t)(at - s.ptr) - len) : CB_SPAN_NULL;
+}
+
+/* Reads a quoted name, which may follow PHP's length, with one backslash for each run of them. */
+static struct ctl_body_type read_name(struct cb_span s)
+{
+    struct ctl_body_type type = {""};
+    size_t i = 0;
+    size_t n = 0;
+    while (i < s.len && (isdigit(s.ptr[i]) || s.ptr[i] == ':' || s.ptr[i] == '\\')) {
+        i++;
+    }
+    if (i == s.len || s.ptr[i] != '"') {
+        return type;
+    }
+    for (i++; i < s.len && s.ptr[i] >= ' ' && s.ptr[i] <= '~' && n < CTL_BODY_TYPE_MAX; i++) {
+        bool follows_backslash = n > 0 && type.name[n - 1] == '\\';
+        if (s.ptr[i] == '"') {
+            type.name[n - follows_backslash] = '\0';
+            return type;
+        }
+        if (s.ptr[i] != '\\' || !follows_backslash) {
+            type.name[n++] = (char)s.ptr[i];
+        }
+    }
+    return (struct ctl_body_type){""};
+}
+
+struct ctl_body_type ctl_body_type(struct cb_span start)
+{
+    struct ctl_body_type type = {""};
+    start.len = cb_min(start.len, CTL_BODY_TYPE_BYTES);
+    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]) && type.name[0] == '\0'; i++) {
+        struct cb_span prefix = cb_span_str(forms[i].prefix);
+        if (cb_span_eq(cb_span(start.ptr, cb_min(start.len, prefix.len)), prefix)) {
+            type = read_name(after(start, forms[i].marker));
+        }
+    }
+    return type;
+}
+
+/* A capital letter follows each backslash. No JSON escape has that form, so a text such as "a\nb"
+ * never makes `clear` select more jobs than those that contain it. */
+static bool is_class_name(const char *text)
+{
+    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
+        if (*c == '\\' ? !isupper(c[1]) : !isalnum(*c) && *c != '_') {
+            return false;
+        }
+    }
+    return strchr(text, '\\') != NULL && strlen(text) <= CTL_BODY_TYPE_MAX;
+}
+
+static bool contains_escaped(struct cb_span body, const char *name, size_t backslashes)
+{
+    char escaped[CTL_BODY_TYPE_MAX * BACKSLASHES_MAX + 1];
+    size_t n = 0;
+    for (; *name != '\0'; name++) {
+        size_t copies = *name == '\\' ? backslashes : 1;
+        memset(escaped + n, *name, copies);
+        n += copies;
+    }
+    escaped[n] = '\0';
+    return after(body, escaped).ptr != NULL;
+}
+
+bool ctl_body_contains(struct cb_span body, const char *text)
+{
+    return text[0] == '\0' || after(body, text).ptr != NULL ||
+           (is_class_name(text) &&
+            (contains_escaped(body, text, 2) || contains_escaped(body, text, BACKSLASHES_MAX)));
+}

@@ -1,0 +1,1 @@
+cb_test(test_ctl_body SOURCES test_ctl_body.c LINK ctl_jobs)
