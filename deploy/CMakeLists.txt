@@ -20,6 +20,7 @@ foreach(name IN ITEMS CMAKE_INSTALL_BINDIR CMAKE_INSTALL_DOCDIR CB_CONFIG_DIR CB
 endforeach()
 install(SCRIPT systemd/configure.cmake COMPONENT units)
 install(FILES ${CB_UNITS_TARGET}/coolbeans-node.service ${CB_UNITS_TARGET}/coolbeans-proxy.service
+  ${CB_UNITS_TARGET}/coolbeans-dashboard.service
   DESTINATION ${CB_UNIT_DIR} COMPONENT units)
 install(FILES ${CB_UNITS_TARGET}/coolbeans.sysusers DESTINATION ${CB_SYSUSERS_DIR} RENAME coolbeans.conf COMPONENT units)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/proto DESTINATION ${CMAKE_INSTALL_DATADIR}/coolbeans)

@@ -12,7 +12,7 @@ import lintlib
 
 PAGE = "docs/EVENTS.md"
 OWN = "src/common/sys/cb_log.c"  # writes some lines itself
-CALL = re.compile(r"\bcb_log\((.*?)\);", re.S)
+CALL = re.compile(r"\bcb_log(?:_always)?\((.*?)\);", re.S)
 TABLE = re.compile(r"\bevents\[[^]]*\]\s*=\s*\{(.*?)\};", re.S)
 EVENT = re.compile(r'"([a-z]+(?:\.[a-z][a-z_-]*)+)"')
 ROW = re.compile(r"^\| (`[^|]+`) \|", re.M)  # may be of several
@@ -23,7 +23,8 @@ def logged(root):
     found = {}
     for path in lintlib.files(root, ".c"):
         name = path.relative_to(root).as_posix()
-        if not name.startswith(("src/common/", "src/node/", "src/proxy/", "src/ctl/cmd/serve/")):
+        if not name.startswith(("src/common/", "src/node/", "src/proxy/", "src/ctl/cmd/serve/",
+                                "src/ctl/cmd/dashboard/")):
             continue
         text = lintlib.read(path) or ""
         parts = [text] if name == OWN else CALL.findall(text) + TABLE.findall(text)

@@ -95,7 +95,7 @@ MAY_SEE = {
     # Commands do not include each other.
     "ctl/cmd/backup": TOOL + ["ctl/archive", "ctl/jobs", "ctl/local", "ctl/pki", "ctl/offline"],
     "ctl/cmd/bench": TOOL + ["ctl/bench"],
-    "ctl/cmd/dashboard": TOOL + ["ctl/jobs", "common/http"],
+    "ctl/cmd/dashboard": TOOL + ["ctl/jobs", "ctl/pki", "common/http"],
     "ctl/cmd/dev": TOOL + ["ctl/local"],
     "ctl/cmd/health": TOOL + ["ctl/pki"],
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
@@ -126,6 +126,7 @@ THIRD_PARTY = [
     (r"ut(hash|list|array|string)\.h", ["node/jsm"]),
     (r"jansson\.h", ["ctl/cli", "ctl/local", "ctl/jobs", "ctl/cmd/health", "node/report"]),
     (r"microhttpd\.h", ["common/http"]),
+    (r"crypt\.h", ["ctl/cmd/dashboard"]),
     (r"systemd/.*", ["common/sys"]),
     (r"getopt\.h", ["common/sys"]),
 ]

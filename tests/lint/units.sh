@@ -22,14 +22,14 @@ check()
     done
     install -D /bin/sh "$work/root/bin/sh"
     status=0
-    for unit in coolbeans-node coolbeans-proxy; do
+    for unit in coolbeans-node coolbeans-proxy coolbeans-dashboard; do
         cp "$1/$unit.service" "$work/root/usr/lib/systemd/system/"
         program=$(sed -n 's/^ExecStart=\([^ ]*\).*/\1/p' "$1/$unit.service")
         mkdir -p "$work/root$(dirname "$program")"
         printf '#!/bin/sh\n' >"$work/root$program"
         chmod 755 "$work/root$program"
     done
-    for unit in coolbeans-node coolbeans-proxy; do
+    for unit in coolbeans-node coolbeans-proxy coolbeans-dashboard; do
         systemd-analyze verify --root="$work/root" --man=no --recursive-errors=no \
             "$work/root/usr/lib/systemd/system/$unit.service" >"$work/said" 2>&1 || status=1
         # Words about a setting are only printed, not counted, by systemd.
@@ -42,6 +42,7 @@ check()
             echo "$unit.service: exposure over $THRESHOLD tenths"
             status=1
         fi
+        [ "$unit" != coolbeans-dashboard ] || continue # it has no example file
         variable=$(sed -n 's/^ExecStart=.*\$\([A-Z_]*\)$/\1/p' "$1/$unit.service")
         kind=${unit#coolbeans-}
         for example in "$2/three-hosts/$kind"*.env; do

@@ -181,4 +181,7 @@ for host in a b d; do
     stop_workers "$host"
 done
 count_jobs
+# quick.sh and system/jobs/team.py run these two blocks.
+page 'Share the dashboard' 1 >/dev/null
+page 'Share the dashboard' 2 >/dev/null
 check_page

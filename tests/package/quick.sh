@@ -3,6 +3,7 @@
 # repeated installations of packages and bundle, and no mistake on the way stops a working service.
 #
 # usage: quick.sh WORK_DIR BUILD_DIR
+# runs: docs/OPERATIONS.md#share-the-dashboard
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -49,6 +50,24 @@ again()
     has_job 'after a second installation'
 }
 
+# request METHOD PATH HEADER [BODY]: prints the dashboard's response.
+request()
+{
+    local body=${4-}
+    talk a "$1 /queue/$2 HTTP/1.0\r\n$3\r\nContent-Length: ${#body}\r\n\r\n$body" 11305
+}
+
+dashboard()
+{
+    say 'the dashboard runs as a service'
+    local cookie
+    on a "echo 'alice:$(openssl passwd -6 secret)' >users
+        coolbeans cluster bundle --dir prod operator dashboard; mv prod/dashboard.bundle ." >"$WORK/said"
+    on a "$(PAGE=OPERATIONS.md page 'Share the dashboard' 1)" >"$WORK/said"
+    cookie=$(request POST login 'X-Coolbeans-Page: 1' '{"user":"alice","password":"secret"}' | grep -o 'Cookie: [^;]*')
+    expect 'the list of jobs' "$(request GET 'jobs?tube=default' "$cookie")" '"body":"hello"'
+}
+
 own_disk()
 {
     say 'the jobs move to another directory'
@@ -69,5 +88,6 @@ machines_connect a
 beside_beanstalkd
 python3 "$ROOT/tests/lint/links.py" "$WORK/a/usr/share/doc/coolbeans"
 again
+dashboard
 own_disk
 say passed

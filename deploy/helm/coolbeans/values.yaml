@@ -71,7 +71,7 @@ podSecurityContext:
   runAsGroup: 11300
   fsGroup: 11300
 
-# For the containers that run the command line: `admit`, the check before an upgrade, and backups.
+# For the containers that run the command line: `admit`, the check before an upgrade, backups and the dashboard.
 toolResources:
   requests: {cpu: 10m, memory: 32Mi}
   limits: {memory: 256Mi}
@@ -88,3 +88,11 @@ backup:
   schedule: "0 * * * *"
   keep: 24                # older files are deleted after a successful backup
   timeoutSeconds: 3000
+
+# The dashboard, for an Ingress that adds TLS and forwards to port 11305 of the Service RELEASE-coolbeans-dashboard.
+dashboard:
+  enabled: false
+  publicUrl: ""           # such as https://ops.example.com/queue
+  secretName: ""          # an existing Secret with the key `users` (htpasswd), or with userHeader the key `secret`
+  userHeader: ""          # the header with the user's name, if the Ingress does the login
+  admins: []              # all other users are read-only

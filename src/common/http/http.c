@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <microhttpd.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -41,6 +42,7 @@ struct http_request {
     struct MHD_Connection *connection;
     const char *method;
     const char *path;
+    struct cb_buf body;
     bool is_suspended;
     unsigned status;               /* 0 until it is answered */
     struct MHD_Response *response; /* NULL when it could not be made: the connection is closed */
@@ -75,6 +77,38 @@ const char *http_request_header(const struct http_request *r, const char *name)
 const char *http_request_query(const struct http_request *r, const char *name)
 {
     return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+const char *http_request_cookie(const struct http_request *r, const char *name)
+{
+    return MHD_lookup_connection_value(r->connection, MHD_COOKIE_KIND, name);
+}
+
+struct header_count {
+    const char *name;
+    unsigned n;
+};
+
+static enum MHD_Result
+count_header(void *data, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+    struct header_count *count = data;
+    (void)kind;
+    (void)value;
+    count->n += strcasecmp(name, count->name) == 0;
+    return MHD_YES;
+}
+
+unsigned http_request_count_headers(const struct http_request *r, const char *name)
+{
+    struct header_count count = {.name = name};
+    (void)MHD_get_connection_values(r->connection, MHD_HEADER_KIND, count_header, &count);
+    return count.n;
+}
+
+struct cb_span http_request_body(const struct http_request *r)
+{
+    return cb_buf_span(&r->body);
 }
 
 static struct MHD_Response *response_of(const struct http_reply *reply)
@@ -123,6 +157,17 @@ static void set_served(struct http *h, struct MHD_Connection *connection, bool i
     }
 }
 
+static enum MHD_Result check_length(struct http_request *r)
+{
+    const char *length = http_request_header(r, MHD_HTTP_HEADER_CONTENT_LENGTH);
+    if (length == NULL || strtoull(length, NULL, 10) <= HTTP_BODY_MAX) {
+        return MHD_YES;
+    }
+    r->status = MHD_HTTP_CONTENT_TOO_LARGE;
+    r->response = response_of(&(struct http_reply){.content_type = "text/plain"});
+    return r->response != NULL ? MHD_queue_response(r->connection, r->status, r->response) : MHD_NO;
+}
+
 /* Called for the headers, for each piece of a body, at the end, and again after a resume. */
 static enum MHD_Result on_request(void *data,
                                   struct MHD_Connection *connection,
@@ -136,16 +181,17 @@ static enum MHD_Result on_request(void *data,
     struct http *h = data;
     struct http_request *r = *state;
     (void)version;
-    (void)upload;
     if (r == NULL) {
         const struct http_request fresh = {
             .server = h, .connection = connection, .method = method, .path = path};
         *state = cb_memdup(&fresh, sizeof(fresh));
-        return MHD_YES;
+        return check_length(*state);
     }
     if (*upload_len > 0) {
+        cb_buf_append(&r->body, upload, *upload_len);
         *upload_len = 0;
-        return MHD_YES;
+        /* The library cannot reply in the middle of a chunked body, so this closes the socket. */
+        return cb_buf_len(&r->body) <= HTTP_BODY_MAX ? MHD_YES : MHD_NO;
     }
     if (r->status == 0) {
         set_served(h, connection, true);
@@ -170,6 +216,9 @@ static void on_request_over(void *data,
     set_served(data, connection, false);
     if (r != NULL && r->response != NULL) {
         MHD_destroy_response(r->response);
+    }
+    if (r != NULL) {
+        cb_buf_fini(&r->body);
     }
     cb_free(r);
     *state = NULL;
@@ -293,7 +342,7 @@ static bool open_socket(const char *address, struct cb_listen *out, struct cb_bu
 {
     struct cb_addr a;
     enum cb_addr_result r = cb_addr_parse(&a, address);
-    if (r != CB_ADDR_OK || (a.kind != CB_ADDR_IPV4 && a.kind != CB_ADDR_IPV6)) {
+    if (r != CB_ADDR_OK || a.kind == CB_ADDR_NAME) {
         cb_buf_printf(error, "cannot serve HTTP at %s: %s", address,
                       r == CB_ADDR_OK ? "give an IPv4 or IPv6 address, not a name"
                                       : cb_addr_strerror(r));
@@ -309,13 +358,14 @@ start_daemon(struct http *h, uv_loop_t *loop, const char *address, struct cb_buf
     if (!open_socket(address, &l, error)) {
         return NULL;
     }
-    CB_ASSERT(cb_listen_where(l.fds[0], h->address));
+    CB_ASSERT(cb_listen_describe(l.fds[0], h->address));
     errno = 0;
     struct MHD_Daemon *daemon = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL,
         on_request, h, MHD_OPTION_CONNECTION_LIMIT, (unsigned)CB_HTTP_CONNECTIONS_MAX,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CB_HTTP_TIMEOUT_S, MHD_OPTION_NOTIFY_COMPLETED,
-        on_request_over, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
+        on_request_over, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_HEAD_MAX, MHD_OPTION_END);
     if (daemon == NULL) {
         cb_buf_printf(error, "cannot serve HTTP at %s: %s", address, strerror(errno));
         cb_listen_close(&l);

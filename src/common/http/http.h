@@ -1,7 +1,7 @@
 /* A small HTTP server for operators' tools: health, metrics, the dashboard.
  *
  * Owns:      the listening socket and its connections. They do not keep the loop alive.
- * Does not:  know what it serves; keep the bodies of requests (arguments come in the query).
+ * Does not:  know what it serves.
  * Threads:   the loop's; libmicrohttpd runs on its epoll descriptor in the loop, without threads.
  * Errors:    a server that cannot listen is NULL, and `error` says why in one line. */
 #ifndef CB_COMMON_HTTP_HTTP_H
@@ -12,6 +12,9 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_buf.h"
+
+#define HTTP_BODY_MAX 4096  /* limits a request's body; a longer one gets 413 */
+#define HTTP_HEAD_MAX 32768 /* limits the memory for its address and headers: 414 or 431 */
 
 struct http;
 struct http_request;
@@ -46,6 +49,7 @@ CB_MUST_USE struct http *http_open(
  * the request and its strings stay valid, even if the client has gone. */
 typedef void (*http_request_fn)(void *data, struct http_request *request);
 
+/* Also accepts "unix:PATH". */
 CB_MUST_USE struct http *http_serve(
     uv_loop_t *loop, const char *address, http_request_fn handle, void *data, struct cb_buf *error);
 
@@ -54,6 +58,9 @@ const char *http_request_path(const struct http_request *r);
 /* NULL when there is none. Values of the query are decoded. */
 const char *http_request_header(const struct http_request *r, const char *name);
 const char *http_request_query(const struct http_request *r, const char *name);
+const char *http_request_cookie(const struct http_request *r, const char *name);
+unsigned http_request_count_headers(const struct http_request *r, const char *name);
+struct cb_span http_request_body(const struct http_request *r);
 /* Ends the request. Copies what it needs of `reply`, and frees its body. */
 void http_respond(struct http_request *r, struct http_reply *reply);
 

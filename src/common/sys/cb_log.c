@@ -257,3 +257,33 @@ void cb_log(enum cb_log_level level, const char *event, const char *fmt, ...)
     }
     pthread_mutex_unlock(&state.lock);
 }
+
+bool cb_log_always(enum cb_log_level level, const char *event, const char *fmt, ...)
+{
+    char text[CB_LOG_LINE_MAX];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    pthread_once(&state.once, apply_default);
+    pthread_mutex_lock(&state.lock);
+    uint64_t dropped = cb_log_dropped();
+    emit(level, event, text);
+    bool is_written = cb_log_dropped() == dropped;
+    pthread_mutex_unlock(&state.lock);
+    return is_written;
+}
+
+struct cb_log_value cb_log_quote(const char *text)
+{
+    struct cb_log_value value = {"\""};
+    size_t n = 1;
+    for (; *text != '\0' && n + 4 <= sizeof value.text; text++) {
+        if (*text == '"' || *text == '\\') {
+            value.text[n++] = '\\';
+        }
+        value.text[n++] = *text;
+    }
+    value.text[n] = '"';
+    return value;
+}

@@ -58,6 +58,16 @@ bool cb_log_level_parse(const char *text, enum cb_log_level *out);
 
 /* `event` is a string literal: it is kept. Control characters in the line become '?'. */
 void cb_log(enum cb_log_level level, const char *event, const char *fmt, ...) CB_PRINTF(3, 4);
+/* For an audit trail: ignores the level and the rate limit. Returns false if stderr is full. */
+bool cb_log_always(enum cb_log_level level, const char *event, const char *fmt, ...)
+    CB_PRINTF(3, 4);
+
+struct cb_log_value {
+    char text[272];
+};
+/* Returns a user's text in quotes, so that it cannot pose as further keys. Cuts a long text. */
+struct cb_log_value cb_log_quote(const char *text);
+
 /* Returns the number of lines that stderr did not accept. */
 uint64_t cb_log_dropped(void);
 

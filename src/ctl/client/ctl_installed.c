@@ -45,18 +45,20 @@ static bool read_file_or_directory(const char *path, struct cb_buf *text, struct
     return ok;
 }
 
+static struct cb_buf identity_text;
+
 /* Reads the file only once, because it may be a pipe. */
 static bool read_identity(const struct ctl_identity *id, struct cb_span *out, struct cb_buf *error)
 {
-    static struct cb_buf text;
-    if (cb_buf_len(&text) == 0 && !read_file_or_directory(id->path.text, &text, error)) {
-        cb_buf_clear(&text);
+    if (cb_buf_len(&identity_text) == 0 &&
+        !read_file_or_directory(id->path.text, &identity_text, error)) {
+        cb_buf_clear(&identity_text);
         if (id->kind == CTL_IDENTITY_HOST) {
             cb_buf_append_str(error, "; use sudo, or install your own operator bundle");
         }
         return false;
     }
-    *out = cb_buf_span(&text);
+    *out = cb_buf_span(&identity_text);
     return true;
 }
 
@@ -68,21 +70,45 @@ bool ctl_installed_nodes(const struct ctl_identity *id, struct setting *out, str
     return ok;
 }
 
+static struct path used_path;
+
+static bool open_or_reload(struct cb_span text, struct cb_buf *error)
+{
+    struct setting mode = settings_get(text, "tls-mode");
+    const struct tls_config config = {
+        .cert = used_path.text, .text = text, .mode = mode.value[0] != '\0' ? mode.value : NULL};
+    struct tls *tls = rpc_tls();
+    bool ok = tls != NULL ? tls_reload(tls, &config, error)
+                          : tls_open(&tls, &config, TLS_ROLE_OPERATOR, error);
+    rpc_use_tls(tls);
+    return ok;
+}
+
 bool ctl_installed_use(const struct ctl_identity *id, struct cb_buf *error)
 {
-    struct tls_config config = {.cert = id->path.text};
-    struct tls *tls = NULL;
+    struct cb_span text;
     if (id->kind == CTL_IDENTITY_NONE || rpc_tls() != NULL) {
         return true;
     }
-    if (!read_identity(id, &config.text, error)) {
-        return false;
+    used_path = id->path;
+    return read_identity(id, &text, error) && open_or_reload(text, error);
+}
+
+void ctl_installed_renew(void)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    struct cb_buf error = CB_BUF_NULL;
+    if (rpc_tls() != NULL && read_file_or_directory(used_path.text, &text, &error) &&
+        cb_buf_len(&text) > 0 && !cb_span_eq(cb_buf_span(&text), cb_buf_span(&identity_text)) &&
+        open_or_reload(cb_buf_span(&text), &error)) {
+        cb_buf_fini(&identity_text);
+        identity_text = cb_buf_take(&text);
     }
-    struct setting mode = settings_get(config.text, "tls-mode");
-    config.mode = mode.value[0] != '\0' ? mode.value : NULL;
-    bool ok = tls_open(&tls, &config, TLS_ROLE_OPERATOR, error);
-    rpc_use_tls(tls);
-    return ok;
+    if (cb_buf_len(&error) > 0) {
+        cb_config_refuse(&error);
+    }
+    cb_buf_fini(&text);
+    cb_buf_fini(&error);
 }
 
 void ctl_installed_address(const char *listener, uint16_t port, char out[static CB_ADDRESS_MAX])

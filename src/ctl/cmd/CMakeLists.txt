@@ -1,5 +1,5 @@
 # The dashboard's files go into the program as they are, each as a list of its bytes.
-foreach(name page.html page.css page.js)
+foreach(name page.html page.css page.js login.html login.js)
   file(READ dashboard/${name} hex HEX)
   string(REGEX REPLACE "(..)" "0x\\1," bytes ${hex})
   string(MAKE_C_IDENTIFIER ${name} array)

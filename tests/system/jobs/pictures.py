@@ -1,18 +1,20 @@
 """Takes the pictures of docs/JOBS.md: the dashboard over a cluster with made-up work."""
 
-import json
 import math
 import pathlib
 import random
 import time
 
 from browser import Browser
-from cbtest import ROOT, testing
+from team import laravel
+from cbtest import ROOT, dashboard, testing
 from cbtest.beanstalk import Client, Refused
 from cbtest.cluster import Cluster
-from cbtest.tool import Tool
+from cbtest.ports import free_address
 
 TUBES = {"thumbnails": 40, "emails": 16, "search.index": 12, "webhooks": 8, "exports": 3}  # puts a round
+CLASSES = ["ResizeImage", "SendWelcome", "IndexProduct", "NotifyPartner", "ExportOrders"]  # in the order of TUBES
+SECRET = "0123456789abcdef"
 
 
 def work(client, rounds):
@@ -21,13 +23,14 @@ def work(client, rounds):
             client.use(tube)
             client.watch_only([tube])
             for _ in range(int(rate * (1.1 + math.sin(turn / 4 + place)))):
-                body = {"order": random.randrange(10**4, 10**5), "event": random.choice(["paid", "shipped", "refunded"])}
-                client.put(json.dumps(body).encode(), delay=600 * (random.random() < 0.02))
+                client.put(laravel(rf"App\Jobs\{CLASSES[place]}"), delay=600 * (random.random() < 0.02))
             try:
                 for _ in range(rate * 4 // 5):
                     job, dice = client.reserve(0)[0], random.random()
                     if tube == "webhooks" and dice > 0.95:
                         client.bury(job)
+                    elif dice > 0.88:
+                        client.release(job)
                     elif dice > 0.01:
                         client.delete(job)
             except Refused:
@@ -41,14 +44,23 @@ def main():
     options = testing.parse(parser)
     options.out.mkdir(exist_ok=True)
     random.seed(1)
-    with (Cluster(options, "pictures") as cluster, Client(cluster.listen) as client,
-          Tool(options, cluster.via_proxy).dashboard() as url, Browser() as page):
-        page.get(url + "#webhooks")
+    with Cluster(options, "pictures") as cluster, Client(cluster.listen) as client, Browser() as page:
+        for tube in TUBES:
+            cluster.tool("policy", "set", tube, "max-attempts=2", "dead-letter=failed", cluster.via_proxy)
+        (secret := cluster.dir / "secret").write_text(SECRET)
+        dashboard.start(cluster, "--listen", address := free_address(), "--user-header=User", "--secret-file", secret,
+                        "--admins=alice")
+        page.execute_cdp_cmd("Network.enable", {})
+        page.execute_cdp_cmd("Network.setExtraHTTPHeaders",
+                             {"headers": {"User": "alice", "X-Coolbeans-Secret": SECRET}})
+        page.get(f"http://{address}/#failed")
+        page.find("#range").send_keys("Live")
+        page.find("h1").click()
         work(client, 50)
-        page.screen(1280, 560)
+        page.screen(1280, 680)
         page.save_screenshot(str(options.out / "dashboard-light.png"))
         page.find("#close").click()
-        page.screen(390, 560, "dark")
+        page.screen(390, 680, "dark")
         page.sees("#tubes", "Tubes")
         page.save_screenshot(str(options.out / "dashboard-dark.png"))
 

@@ -7,8 +7,8 @@ import subprocess
 
 import chart
 from chart import IMAGE, NAME
-from pod import Pod, Site
-from cbtest import ROOT, lab
+from pod import SEARCH, Pod, Site
+from cbtest import ROOT, dashboard, lab
 from cbtest.beanstalk import connect
 from cbtest.testing import check, equal, until
 
@@ -21,7 +21,10 @@ REJECTED = {
     "tls.source=": "tls.source is not set",
     "tls.secrets.node=one,tls.secrets.proxy=one": "one Secret for two roles",
     "backup.enabled=true": "backup.claimName is not set",
+    "dashboard.enabled=true": "dashboard.secretName",
 }
+DASHBOARD = ("dashboard.enabled=true,dashboard.secretName=login,dashboard.admins={alice},"
+             f"dashboard.publicUrl={dashboard.PUBLIC_URL}")
 
 
 def bad_values(_net):
@@ -54,7 +57,7 @@ def issue(folder, certificates):
 
 
 def bootstrap(net):
-    objects = chart.render("tls.source=cert-manager", chart.EVERYTHING)
+    objects = chart.render("tls.source=cert-manager", chart.EVERYTHING, DASHBOARD)
     secrets = issue(net.dir, [o["spec"] for (kind, _), o in objects.items() if kind == "Certificate"])
     finders = {"Secret": secrets.get, "ConfigMap": lambda name: objects["ConfigMap", name]["data"],
                "PersistentVolumeClaim": lambda name: name}
@@ -75,6 +78,13 @@ def bootstrap(net):
     check("1 job" in backup.log("backup"), backup.log("backup"))
     code, output = proxy.exec("proxy", "env", "COOLBEANS_IDENTITY=/etc/coolbeans", "coolbeans", "member", "list")
     check(code == 1 and "has the role proxy" in output, f"a proxy's certificate acts as an operator's: {output}")
+
+    secrets["login"] = {"users": dashboard.htpasswd("alice")}
+    site.dns.records[f"{NAME}.{SEARCH}"] = proxy.host.address
+    pod = Pod(site, "dashboard", objects["Deployment", f"{NAME}-dashboard"]["spec"]["template"]["spec"])
+    until("the dashboard is ready", 60, lambda: pod.passes("readinessProbe"), 0.1)
+    overview = dashboard.logged_in(f"{pod.host.address}:11305", "alice").get("overview")
+    equal((overview["total"]["ready"], overview["user"]["is_admin"]), (1, True), "the dashboard's jobs and user")
 
 
 def hook_job(*settings):

@@ -128,5 +128,5 @@ has_leader() { coolbeans status --timeout 3s || { sleep 3 && coolbeans status --
 
 {{/* A digest of what the nodes' pod template is made from. Takes $. */}}
 {{- define "coolbeans.nodeDigest" -}}
-{{ list .Chart.Version .Chart.AppVersion (omit .Values "replicas" "proxy" "backup" "serviceMonitor") | toJson | sha256sum }}
+{{ list .Chart.Version .Chart.AppVersion (omit .Values "replicas" "proxy" "backup" "dashboard" "serviceMonitor") | toJson | sha256sum }}
 {{- end }}

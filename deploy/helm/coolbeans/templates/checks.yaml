@@ -22,3 +22,6 @@
 {{- if and .Values.backup.enabled (not .Values.backup.claimName) }}
 {{- fail "backup.claimName is not set. Create a PersistentVolumeClaim for the backups, and add --set backup.claimName=NAME" }}
 {{- end }}
+{{- if and (.Values.dashboard).enabled (not (and .Values.dashboard.publicUrl .Values.dashboard.secretName .Values.proxy.replicas)) }}
+{{- fail "The dashboard needs dashboard.publicUrl, dashboard.secretName, and proxy.replicas of at least 1" }}
+{{- end }}

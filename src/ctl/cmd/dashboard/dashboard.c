@@ -1,111 +1,161 @@
-/* coolbeans dashboard: serves one page and its API on loopback, one request at a time. */
-#include <inttypes.h>
+/* coolbeans dashboard: serves one page and its API, to one person or, with a login, to a team. */
+#include <stdlib.h>
+#include <sys/stat.h>
 
-#include "ctl/cmd/dashboard/dashboard_api.h"
+#include "common/sys/cb_log.h"
+#include "common/sys/cb_random.h"
+#include "common/sys/cb_service.h"
 #include "ctl/cmd/dashboard/dashboard_guard.h"
-#include "ctl/cmd/dashboard/dashboard_page.h"
-#include "ctl/jobs/ctl_queue.h"
-
-struct dashboard_options {
-    uint64_t port;
-};
+#include "ctl/cmd/dashboard/dashboard_inbox.h"
+#include "ctl/cmd/dashboard/dashboard_login.h"
+#include "ctl/cmd/dashboard/dashboard_reply.h"
 
 struct dashboard {
-    struct ctl_queue *queue;
-    struct dashboard_guard guard;
+    const struct dashboard_config *config;
+    struct dashboard_guard guard; /* admits the one person */
+    struct dashboard_login login; /* admits the team */
+    struct dashboard_inbox inbox;
+    struct dashboard_overview overview;
 };
 
-static const struct {
-    const char *name, *type;
-    struct cb_span bytes;
-} files[] = {
-    {"", "text/html; charset=utf-8", {page_html, sizeof(page_html)}},
-    {"page.css", "text/css; charset=utf-8", {page_css, sizeof(page_css)}},
-    {"page.js", "text/javascript; charset=utf-8", {page_js, sizeof(page_js)}},
-};
-
-static const struct http_header headers[] = {
-    {"Content-Security-Policy",
-     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
-     "img-src data:; base-uri 'none'; frame-ancestors 'none'; "
-     "require-trusted-types-for 'script'"},
-    {"X-Content-Type-Options", "nosniff"},
-    {"Referrer-Policy", "same-origin"},
-    {"Cache-Control", "no-store"},
-    {NULL, NULL},
-};
-
-static bool answer_file(const char *name, struct http_reply *reply)
+static bool admit_owner(const struct dashboard *d, struct dashboard_call *call)
 {
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-        if (strcmp(name, files[i].name) == 0) {
-            reply->content_type = files[i].type;
-            cb_buf_append(&reply->body, files[i].bytes.ptr, files[i].bytes.len);
-            return true;
-        }
+    struct http_request *r = call->request;
+    call->is_admin = true;
+    call->name =
+        dashboard_guard_admit(&d->guard, http_request_path(r), http_request_header(r, "Host"),
+                              http_request_header(r, "Origin"));
+    if (call->name == NULL) {
+        dashboard_reply_text(r, 403, "Open the address that 'coolbeans dashboard' printed.\n");
     }
-    return false;
+    return call->name != NULL;
 }
 
 static void on_request(void *data, struct http_request *request)
 {
-    const struct dashboard *d = data;
-    const char *name = dashboard_guard_admit(&d->guard, http_request_path(request),
-                                             http_request_header(request, "Host"),
-                                             http_request_header(request, "Origin"));
-    struct http_reply reply = {
-        .status = 200, .content_type = "text/plain; charset=utf-8", .headers = headers};
-    if (name == NULL) {
-        reply.status = 403;
-        cb_buf_append_str(&reply.body, "Open the address that 'coolbeans dashboard' printed.\n");
-    } else if (!answer_file(name, &reply)) {
-        dashboard_api_answer(d->queue, name, request, &reply);
+    struct dashboard *d = data;
+    struct dashboard_call call = {.request = request};
+    bool is_admitted =
+        d->config->is_shared ? dashboard_login_admit(&d->login, &call) : admit_owner(d, &call);
+    if (is_admitted && !dashboard_reply_file(request, call.name)) {
+        dashboard_inbox_add(&d->inbox, &call);
     }
-    http_respond(request, &reply);
+}
+
+/* Process 1 of a container ignores signals without a handler. Every action is safe to interrupt. */
+static void exit_now(int number)
+{
+    (void)number;
+    _Exit(CLI_DONE);
+}
+
+static void announce(struct cli *cli, const struct dashboard *d, const char *address)
+{
+    const struct dashboard_config *c = d->config;
+    if (!c->is_shared) {
+        cb_buf_printf(&cli->out, cli->json ? "{\"url\":\"http://%s%s\"}\n" : "http://%s%s\n",
+                      address, d->guard.prefix);
+        cli_flush(cli);
+        fputs("Anyone with this address can read and delete jobs. Press Ctrl-C to stop.\n", stderr);
+        return;
+    }
+    if (cli->json) {
+        cli_print_json(cli, json_pack("{s:s?,s:s}", "url", c->public_url, "address", address));
+        cli_flush(cli);
+    }
+    (void)signal(SIGTERM, exit_now);
+    (void)signal(SIGINT, exit_now);
+    (void)signal(SIGPIPE, SIG_IGN);
+    cb_log_set_level(CB_LOG_INFO);
+    cb_log(CB_LOG_INFO, "dashboard.ready", "address=\"%s\"", address);
+    cb_service_notify("READY=1");
+}
+
+static void run_http(void *loop)
+{
+    (void)uv_run(loop, UV_RUN_DEFAULT);
+}
+
+static _Noreturn void serve_calls(struct dashboard *d)
+{
+    for (;;) {
+        struct dashboard_call *call =
+            dashboard_inbox_take(&d->inbox, dashboard_overview_tick(&d->overview));
+        if (call != NULL) {
+            dashboard_api_answer(&d->overview, call);
+            dashboard_inbox_finish(&d->inbox);
+        }
+    }
 }
 
 static enum cli_exit run(struct cli *cli)
 {
-    const struct dashboard_options *o = cli->options;
-    struct dashboard d = {.queue = ctl_queue_open(cli, NULL)};
-    char address[32];
+    struct dashboard *d = cli_own(cli, sizeof(*d), NULL);
     uv_loop_t *loop = uv_default_loop();
-    if (d.queue == NULL) {
+    uv_thread_t thread;
+    if (!dashboard_config_load(cli->options, &cli->error)) {
+        return CLI_USAGE;
+    }
+    d->config = d->login.config = cli->options;
+    d->login.loop = loop;
+    d->login.sessions.seed = cb_random();
+    d->overview.is_shared = d->config->is_shared;
+    d->overview.queue = ctl_queue_open(cli, NULL);
+    if (d->overview.queue == NULL) {
         return CLI_FAILED;
     }
-    beanstalk_close(&d.queue->proxy);
-    dashboard_guard_init(&d.guard);
-    (void)snprintf(address, sizeof(address), "127.0.0.1:%" PRIu64, o->port);
-    struct http *http = http_serve(loop, address, on_request, &d, &cli->error);
+    beanstalk_close(&d->overview.queue->proxy);
+    dashboard_guard_init(&d->guard);
+    (void)umask(0117); /* a unix socket is for the owner and the group only */
+    struct http *http = http_serve(loop, d->config->address, on_request, d, &cli->error);
     if (http == NULL) {
         return CLI_FAILED;
     }
-    cb_buf_printf(&cli->out, cli->json ? "{\"url\":\"http://%s%s\"}\n" : "http://%s%s\n",
-                  http_address(http), d.guard.prefix);
-    cli_flush(cli);
-    fputs("Anyone with this address can read and delete jobs. Press Ctrl-C to stop.\n", stderr);
-    uv_async_t keeps_loop; /* the server's own handles do not */
-    CB_ASSERT(uv_async_init(loop, &keeps_loop, NULL) == 0);
-    (void)uv_run(loop, UV_RUN_DEFAULT);
-    CB_UNREACHABLE("only a signal ends the dashboard");
+    dashboard_inbox_init(&d->inbox, loop);
+    announce(cli, d, http_address(http));
+    if (uv_thread_create(&thread, run_http, loop) != 0) {
+        cb_die("cannot start a thread; check the limits on processes and memory");
+    }
+    serve_calls(d);
 }
 
+#define OPTION(member, name, kind, arg) CLI_OPTION(dashboard_config, member, name, kind, arg)
+
 static const struct cb_option dashboard_flags[] = {
-    {CLI_OPTION(dashboard_options, port, "port", NUMBER, "PORT"), .max = UINT16_MAX,
-     .help = "listen on this port (default: any free port)"},
+    {OPTION(port, "port", NUMBER, "PORT"), .max = UINT16_MAX,
+     .help = "listen on this loopback port (default: any free port)"},
+    {OPTION(listen, "listen", ADDRESS, "ADDR:PORT"),
+     .help = "share the dashboard at this address or unix:PATH (default with "
+             "--public-url: " DASHBOARD_DEFAULT_LISTEN ")"},
+    {OPTION(public_url, "public-url", STRING, "URL"),
+     .help =
+         "share the dashboard through a reverse proxy with this address, which may have a path"},
+    {OPTION(users, "users", STRING, "FILE"),
+     .help = "log in with the passwords of this htpasswd file; needs an https:// --public-url"},
+    {OPTION(user_header, "user-header", STRING, "NAME"),
+     .help = "take the user from this header of the reverse proxy; needs --secret-file or a unix "
+             "socket"},
+    {OPTION(secret_file, "secret-file", STRING, "FILE"),
+     .help = "accept only requests with this file's text in the header " DASHBOARD_SECRET_HEADER},
+    {OPTION(admins, "admins", STRING, "NAME,..."),
+     .help = "the users who may change jobs and tubes (default: none)"},
 };
 
 const struct cli_command cmd_dashboard = {
     .name = "dashboard",
     .summary = "view and manage jobs in a browser",
     .description = "Serves a web page with the cluster, its tubes and their jobs, and prints its "
-                   "address. Listens on loopback only; use an SSH tunnel from another host.",
+                   "address. By default it listens on loopback, for one person. With --listen or "
+                   "--public-url it serves a team: it then requires a login, logs each action, and "
+                   "keeps graphs of the last 24 hours.",
     .examples = "coolbeans dashboard\n"
-                "ssh -t -L 8300:127.0.0.1:8300 HOST coolbeans dashboard --port 8300",
+                "ssh -t -L 8300:127.0.0.1:8300 HOST coolbeans dashboard --port 8300\n"
+                "coolbeans dashboard --public-url https://ops.example.com/queue \\\n"
+                "    --users users.htpasswd --admins alice,bob",
     .effect = CLI_CHANGES,
     .needs = CLI_NODES | CLI_PROXY,
     .timeout = "5s",
     .has_json = true,
-    CLI_OPTIONS(dashboard_options, dashboard_flags),
+    CLI_OPTIONS(dashboard_config, dashboard_flags),
     .run = run,
 };

@@ -1,18 +1,29 @@
 #include "ctl/cmd/dashboard/dashboard_api.h"
 
+#include <inttypes.h>
+
+#include "common/base/cb_math.h"
+#include "common/sys/cb_log.h"
+#include "common/sys/cb_random.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_clear.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_redrive.h"
+#include "ctl/pki/files.h"
 
-#define TUBES_SHOWN 50
+/* Limits one request of a search that the page continues, so that other pages get their turn. */
+#define SEARCH_NS (200 * CB_NS_PER_MS)
 #define JOBS_SHOWN 25
 #define PREVIEW_BYTES 200
 #define BODY_BYTES 65536 /* more makes a browser slow; 'coolbeans show' has it all */
 
 /* The arguments of any request. */
 struct args {
+    const struct dashboard_call *call;
+    struct dashboard_overview *overview;
+    bool wants_history, allows_partial;
     const char *tube, *filter;
     const char *grep; /* NULL: all jobs */
     uint32_t state, order, sort, seconds;
@@ -24,49 +35,24 @@ struct args {
 static struct {
     uint64_t number;
     bool has_grep;
+    struct path description; /* for the log */
     struct ctl_clear clear;
     struct ctl_redrive redrive;
 } counted;
 
 /* ---- reading ---- */
 
-static json_t *cluster_of(const struct wire_status *s)
-{
-    if (s == NULL || !s->serving) {
-        return json_null();
-    }
-    json_t *members = json_array();
-    for (uint32_t i = 0; i < s->n_members; i++) {
-        const struct wire_member *m = &s->members[i];
-        json_t *member = json_pack("{s:b}", "leads", m->id == s->id);
-        ctl_json_set(member, "name", ctl_json_text(m->name));
-        ctl_json_set(member, "role", ctl_json_text(m->role));
-        ctl_json_set(member, "trouble", ctl_json_text(m->trouble));
-        json_array_append_new(members, member);
-    }
-    return json_pack("{s:o,s:i,s:b,s:o}", "members", members, "survives", (int)s->survives,
-                     "puts_refused", s->puts_refused, "problem", ctl_json_text(s->problem));
-}
-
 static json_t *get_overview(struct ctl_queue *q, const struct args *a)
 {
-    struct ctl_tubes tubes = {0};
-    json_t *answer = NULL;
-    if (ctl_queue_tubes(q, NULL, &tubes)) {
-        const struct wire_tube_row total = ctl_tubes_total(&tubes);
-        const struct wire_tube_row *chosen = ctl_tubes_find(&tubes, cb_span_str(a->tube));
-        json_t *shown = json_array();
-        answer = json_pack("{s:o,s:o}", "tubes", shown, "total", ctl_json_tube(&total));
-        ctl_json_set(answer, "chosen", chosen != NULL ? ctl_json_tube(chosen) : json_null());
-        ctl_json_set(answer, "cluster", cluster_of(ctl_leader_status(q->leader)));
-        ctl_tubes_filter(&tubes, a->filter);
-        ctl_tubes_sort(&tubes, (enum ctl_tube_order)a->sort);
-        ctl_json_set_number(answer, "matches", tubes.n);
-        for (size_t i = 0; i < tubes.n && i < TUBES_SHOWN; i++) {
-            json_array_append_new(shown, ctl_json_tube(&tubes.rows[i]));
-        }
+    const struct dashboard_overview_query query = {a->tube, a->filter, (enum ctl_tube_order)a->sort,
+                                                   a->wants_history};
+    json_t *answer = dashboard_overview_json(a->overview, &query);
+    (void)q;
+    if (answer != NULL) {
+        ctl_json_set(answer, "user",
+                     json_pack("{s:s,s:b,s:b}", "name", a->call->user, "is_admin",
+                               a->call->is_admin, "has_session", a->call->has_session));
     }
-    ctl_tubes_fini(&tubes);
     return answer;
 }
 
@@ -84,9 +70,9 @@ static json_t *get_policy(struct ctl_queue *q, const struct args *a)
 }
 
 /* With "text": the body as the terminal would show it. Frees `text`. */
-static json_t *job_with_text(const struct wire_job_row *job, struct cb_buf *text)
+static json_t *job_with_text(const struct wire_job_row *job, size_t body_bytes, struct cb_buf *text)
 {
-    json_t *object = ctl_json_job(job);
+    json_t *object = ctl_json_job_start(job, body_bytes);
     ctl_json_set(object, "text", ctl_json_text(cb_buf_span(text)));
     cb_buf_fini(text);
     return object;
@@ -95,8 +81,9 @@ static json_t *job_with_text(const struct wire_job_row *job, struct cb_buf *text
 static void add_job(void *jobs, const struct wire_job_row *job)
 {
     struct cb_buf text = CB_BUF_NULL;
-    ctl_text_preview(&text, job->body, job->size, SIZE_MAX);
-    json_array_append_new(jobs, job_with_text(job, &text));
+    ctl_text_preview(&text, cb_span(job->body.ptr, cb_min(job->body.len, PREVIEW_BYTES)), job->size,
+                     SIZE_MAX);
+    json_array_append_new(jobs, job_with_text(job, PREVIEW_BYTES, &text));
 }
 
 static json_t *get_jobs(struct ctl_queue *q, const struct args *a)
@@ -105,9 +92,12 @@ static json_t *get_jobs(struct ctl_queue *q, const struct args *a)
     query.state = a->state;
     query.order = a->order;
     query.from = a->from;
-    query.body_bytes = PREVIEW_BYTES;
+    query.body_bytes = CTL_BODY_TYPE_BYTES;
     json_t *jobs = json_array();
-    if (!ctl_queue_grep(q, &query, a->grep, JOBS_SHOWN, add_job, jobs)) {
+    q->grep_until_ns = a->allows_partial ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
+    bool ok = ctl_queue_grep(q, &query, a->grep, JOBS_SHOWN, add_job, jobs);
+    q->grep_until_ns = 0;
+    if (!ok) {
         json_decref(jobs);
         return NULL;
     }
@@ -124,20 +114,26 @@ static json_t *get_job(struct ctl_queue *q, const struct args *a)
     }
     job.row.body.len = job.row.size < BODY_BYTES ? job.row.size : BODY_BYTES;
     ctl_text_escape_lines(&text, ctl_text_whole_characters(job.row.body, job.row.size));
-    json_t *answer = job_with_text(&job.row, &text);
+    json_t *answer = job_with_text(&job.row, BODY_BYTES, &text);
+    ctl_json_set(answer, "tube", json_string(job.tube));
     ctl_json_set(answer, "can_redrive", json_boolean(ctl_redrive_applies(&job.row)));
     return answer;
 }
 
 static void forget_counted(void)
 {
-    counted.number++;
+    /* A page can outlive a restart, so a counter could confirm another page's selection. The
+     * number fits in a double. */
+    counted.number = cb_random() >> 12 | 1;
     ctl_clear_fini(&counted.clear);
     ctl_redrive_fini(&counted.redrive);
 }
 
-static json_t *count_reply(uint64_t count)
+static json_t *count_reply(const struct args *a, uint64_t count)
 {
+    counted.description = files_path("tube=%s state=%s jobs=%" PRIu64 " grep=%s", a->tube,
+                                     a->state != 0 ? ctl_text_state(a->state) : "any", count,
+                                     cb_log_quote(a->grep != NULL ? a->grep : "").text);
     return json_pack("{s:I,s:I}", "count", (json_int_t)count, "list", (json_int_t)counted.number);
 }
 
@@ -149,7 +145,7 @@ static json_t *get_clear_count(struct ctl_queue *q, const struct args *a)
         return NULL;
     }
     counted.has_grep = a->grep != NULL;
-    json_t *answer = count_reply(counted.clear.count);
+    json_t *answer = count_reply(a, counted.clear.count);
     ctl_json_set_number(answer, "below_id", counted.clear.below_id);
     return answer;
 }
@@ -166,7 +162,7 @@ static json_t *get_redrive_count(struct ctl_queue *q, const struct args *a)
         forget_counted();
         return NULL;
     }
-    return count_reply(counted.redrive.count);
+    return count_reply(a, counted.redrive.count);
 }
 
 /* ---- changing ---- */
@@ -216,8 +212,9 @@ static json_t *post_clear(struct ctl_queue *q, const struct args *a)
 {
     struct ctl_clear *c = &counted.clear;
     /* Callers written for 0.2.0 name the selection instead of its number. */
-    bool is_named = a->list == 0 && !counted.has_grep && strcmp(a->tube, c->tube) == 0 &&
-                    a->state == c->state && a->below_id == c->below_id;
+    bool is_named = a->list == 0 && !a->overview->is_shared && !counted.has_grep &&
+                    strcmp(a->tube, c->tube) == 0 && a->state == c->state &&
+                    a->below_id == c->below_id;
     uint64_t before = c->deleted;
     if (!(is_named || is_counted(q, a)) || !ctl_clear_batch(c, q)) {
         return NULL;
@@ -258,10 +255,11 @@ static const struct route {
     {"POST", "redrive-job", post_redrive_job, false, true},
 };
 
-static const struct route *find_route(const char *method, const char *name)
+static const struct route *find_route(const struct dashboard_call *call)
 {
+    const char *method = http_request_method(call->request);
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
-        if (strcmp(method, routes[i].method) == 0 && strcmp(name, routes[i].name) == 0) {
+        if (strcmp(method, routes[i].method) == 0 && strcmp(call->name, routes[i].name) == 0) {
             return &routes[i];
         }
     }
@@ -276,6 +274,8 @@ static const char *arg(const struct http_request *r, const char *name, const cha
 
 static bool read_args(const struct http_request *r, struct args *a, struct cb_buf *error)
 {
+    a->wants_history = http_request_query(r, "history") != NULL;
+    a->allows_partial = http_request_query(r, "partial") != NULL;
     a->tube = arg(r, "tube", "");
     a->filter = arg(r, "filter", "");
     a->grep = arg(r, "grep", "")[0] != '\0' ? arg(r, "grep", "") : NULL;
@@ -289,32 +289,90 @@ static bool read_args(const struct http_request *r, struct args *a, struct cb_bu
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
 
-void dashboard_api_answer(struct ctl_queue *q,
-                          const char *name,
-                          const struct http_request *request,
-                          struct http_reply *reply)
+static bool is_action(const struct route *route)
 {
-    const struct route *route = find_route(http_request_method(request), name);
-    struct args a;
-    if (route == NULL) {
-        reply->status = 404;
-        cb_buf_append_str(&reply->body, "there is no such page, or not for this method");
-        return;
+    return strcmp(route->method, "GET") != 0;
+}
+
+/* Counting replaces the list that an admin is about to confirm. */
+bool dashboard_api_needs_admin(const struct dashboard_call *call)
+{
+    const struct route *route = find_route(call);
+    return route != NULL && (is_action(route) || route->answer == get_clear_count ||
+                             route->answer == get_redrive_count);
+}
+
+static struct path describe_target(const struct route *route, const struct args *a)
+{
+    if (route->answer == post_clear || route->answer == post_redrive) {
+        return a->list == counted.number ? counted.description : files_path("jobs=0");
     }
-    if (!read_args(request, &a, &reply->body) ||
-        (route->needs_tube && !ctl_text_check_tube(a.tube, &reply->body))) {
-        reply->status = 400;
-        return;
+    if (route->answer == post_pause) {
+        return files_path("tube=%s seconds=%" PRIu32, a->tube, a->seconds);
     }
+    return route->needs_tube ? files_path("tube=%s", a->tube) : files_path("job=%" PRIu64, a->id);
+}
+
+static json_t *run_route(struct ctl_queue *q, const struct route *route, const struct args *a)
+{
     bool is_connected = !route->needs_proxy || ctl_proxy_connect(&q->proxy, q->targets);
-    json_t *answer = is_connected ? route->answer(q, &a) : NULL;
+    json_t *answer = is_connected ? route->answer(q, a) : NULL;
     /* An open connection would keep the tube that it uses alive, and not outlast its proxy. */
     beanstalk_close(&q->proxy);
-    if (answer == NULL) {
-        reply->status = 502;
-        reply->body = cb_buf_take(q->error);
-        return;
+    return answer;
+}
+
+/* The line is written first, so that not even a crash leaves an action without one. */
+static json_t *run_logged(struct ctl_queue *q, const struct route *route, const struct args *a)
+{
+    const struct cb_log_value user = cb_log_quote(a->call->user);
+    if (!cb_log_always(CB_LOG_INFO, "dashboard.action", "user=%s action=%s %s", user.text,
+                       route->name, describe_target(route, a).text)) {
+        cb_buf_append_str(q->error, "the dashboard cannot write its log, so nothing was changed");
+        return NULL;
     }
-    reply->content_type = "application/json";
-    cli_json_append(&reply->body, answer);
+    json_t *answer = run_route(q, route, a);
+    a->overview->valid_until_ns = 0;
+    if (answer == NULL) {
+        (void)cb_log_always(CB_LOG_WARN, "dashboard.action_failed",
+                            "user=%s action=%s err=\"%.*s\"", user.text, route->name,
+                            CTL_TEXT(cb_buf_span(q->error)));
+    }
+    return answer;
+}
+
+/* Returns the status, and writes the body. */
+static unsigned answer_call(struct args *a, struct cb_buf *body)
+{
+    const struct route *route = find_route(a->call);
+    struct ctl_queue *q = a->overview->queue;
+    if (route == NULL) {
+        cb_buf_append_str(body, "there is no such page, or not for this method");
+        return 404;
+    }
+    if (dashboard_api_needs_admin(a->call) && !a->call->is_admin) {
+        cb_log(CB_LOG_WARN, "dashboard.denied", "user=%s action=%s",
+               cb_log_quote(a->call->user).text, route->name);
+        cb_buf_append_str(body, "you have read-only access");
+        return 403;
+    }
+    if (!read_args(a->call->request, a, body) ||
+        (route->needs_tube && !ctl_text_check_tube(a->tube, body))) {
+        return 400;
+    }
+    bool is_logged = a->overview->is_shared && is_action(route);
+    json_t *answer = is_logged ? run_logged(q, route, a) : run_route(q, route, a);
+    if (answer == NULL) {
+        *body = cb_buf_take(q->error);
+        return 502;
+    }
+    cli_json_append(body, answer);
+    return 200;
+}
+
+void dashboard_api_answer(struct dashboard_overview *overview, struct dashboard_call *call)
+{
+    struct args a = {.call = call, .overview = overview};
+    call->reply.status = answer_call(&a, &call->reply.body);
+    call->reply.content_type = call->reply.status == 200 ? "application/json" : NULL;
 }

@@ -27,16 +27,22 @@ static bool is_from_own_page(const char *host, const char *origin)
 }
 
 /* Takes the same time however much of the token is right. */
-static bool has_token(const struct dashboard_guard *g, const char *path)
+static bool starts_with_secret(const char *given, const char *secret)
 {
-    if (strlen(path) < DASHBOARD_PREFIX_LEN) {
+    size_t len = strlen(secret);
+    if (strlen(given) < len) {
         return false;
     }
     volatile int difference = 0;
-    for (size_t i = 0; i < DASHBOARD_PREFIX_LEN; i++) {
-        difference |= path[i] ^ g->prefix[i];
+    for (size_t i = 0; i < len; i++) {
+        difference |= given[i] ^ secret[i];
     }
     return difference == 0;
+}
+
+bool dashboard_guard_is_secret(const char *given, const char *secret)
+{
+    return given != NULL && strlen(given) == strlen(secret) && starts_with_secret(given, secret);
 }
 
 void dashboard_guard_init(struct dashboard_guard *g)
@@ -50,6 +56,7 @@ const char *dashboard_guard_admit(const struct dashboard_guard *g,
                                   const char *host,
                                   const char *origin)
 {
-    return is_from_own_page(host, origin) && has_token(g, path) ? path + DASHBOARD_PREFIX_LEN
-                                                                : NULL;
+    return is_from_own_page(host, origin) && starts_with_secret(path, g->prefix)
+               ? path + DASHBOARD_PREFIX_LEN
+               : NULL;
 }

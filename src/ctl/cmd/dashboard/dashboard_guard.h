@@ -7,6 +7,8 @@
 #ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_GUARD_H
 #define CB_CTL_CMD_DASHBOARD_DASHBOARD_GUARD_H
 
+#include <stdbool.h>
+
 #define DASHBOARD_PREFIX_LEN 34
 
 struct dashboard_guard {
@@ -19,5 +21,7 @@ const char *dashboard_guard_admit(const struct dashboard_guard *g,
                                   const char *path,
                                   const char *host,
                                   const char *origin);
+/* Compares in constant time. `given` may be NULL. */
+bool dashboard_guard_is_secret(const char *given, const char *secret);
 
 #endif

@@ -3,8 +3,11 @@
 
 const REFRESH_MS = 1000;
 const REST_FACTOR = 40; // after a slow answer the page rests so many times as long, to spare the leader
+const SHARED_REST_FACTOR = 4; // a shared dashboard spares the leader itself, and is often far away
 const REST_MAX_MS = 10000;
 const SAMPLES = 120; // points of a graph
+const HISTORY_MS = 30000; // between two loads of the server's history
+const JOBS_SHOWN = 25;
 const TOAST_MS = 8000;
 const INDENT_MAX = 12; // levels; without a limit, a deeply nested body would take gigabytes
 
@@ -18,17 +21,26 @@ const view = {
   pages: [0], // where each page of its jobs begins, up to the one that is shown
   next: 0, // where the page after that begins; 0: there is none
   samples: [], // {at, total, tubes} of past answers, the oldest first
+  history: null, // the last 24 hours, which only a shared dashboard has
+  wantsHistory: true,
+  job: null, // the id of the job that is open
+  hash: "", // the address that this view belongs to
+  user: {},
 };
 
 async function api(method, name, args) {
-  const response = await fetch(`${name}?${new URLSearchParams(args)}`, { method }).catch(() => {
-    throw new Error("'coolbeans dashboard' does not reply. Start it again and open its new address.");
+  const headers = { "X-Coolbeans-Page": "1" };
+  const response = await fetch(`${name}?${new URLSearchParams(args)}`, { method, headers }).catch(() => {
+    const advice = view.user.name ? "If that lasts, reload the page." : "Start it again and open its new address.";
+    throw new Error(`'coolbeans dashboard' does not reply. ${advice}`);
   });
+  if (response.status === 401 && view.user.name) location.reload(); // shows the login page
   if (!response.ok) {
-    const text = await response.text();
+    const isOwn = response.headers.get("Content-Type")?.startsWith("text/plain");
+    const text = isOwn ? await response.text() : `the request failed with HTTP status ${response.status}.`;
     throw new Error(text.charAt(0).toUpperCase() + text.slice(1));
   }
-  return response.json();
+  return response.status === 204 ? null : response.json();
 }
 
 // ---- words ----
@@ -93,16 +105,40 @@ function drawRows(parent, template, items, keyOf, draw) {
   if (focused !== document.activeElement) focused.focus({ preventScroll: true });
 }
 
-// From the first sample to now, and from zero to the greatest value.
-function drawGraph(row, valueOf) {
-  const known = view.samples.filter((sample) => valueOf(sample) !== undefined);
-  const begin = view.samples[0].at;
-  const length = view.samples.at(-1).at - begin || 1;
-  const top = Math.max(1, ...known.map(valueOf));
-  const points = known.map((sample) => [(100 * (sample.at - begin)) / length, 24 - (22 * valueOf(sample)) / top]);
-  const area = points.length ? [[points[0][0], 24], ...points, [points.at(-1)[0], 24]] : [];
-  row.querySelector("polyline").setAttribute("points", points.join(" "));
-  row.querySelector("polygon").setAttribute("points", area.join(" "));
+// Returns [time, value] pairs, from the server's history or from this page's samples.
+function pointsOf(past, valueOf) {
+  if (!view.history || $("range").value === "live") return view.samples.map((sample) => [sample.at, valueOf(sample)]);
+  return [...(past ?? []), valueOf(view.samples.at(-1))].map((value, step) => [step, value]);
+}
+
+// From the first point to now, and from zero to the greatest value. Unknown values leave gaps.
+function drawGraph(row, points, format) {
+  const begin = points[0][0];
+  const length = points.at(-1)[0] - begin || 1;
+  const top = Math.max(...points.map(([, value]) => value ?? 0));
+  const runs = [[]];
+  for (const [at, value] of points) {
+    if (Number.isFinite(value)) runs.at(-1).push([(100 * (at - begin)) / length, 24 - (22 * value) / (top || 1)]);
+    else runs.push([]);
+  }
+  const path = (outline) => runs.filter((run) => run.length).map(outline).join("");
+  row.querySelector(".line").setAttribute("d", path((run) => `M${run.join(" ")}h0`));
+  row.querySelector(".area").setAttribute("d", path((run) => `M${run[0][0]},24 ${run.join(" ")}V24`));
+  row.querySelector("svg").parentNode.title = `Peak: ${format(top)}`;
+}
+
+function drawUser({ name, is_admin, has_session }) {
+  document.body.classList.toggle("read-only", !is_admin);
+  setText($("user"), name);
+  setText($("access"), is_admin ? "" : "read-only");
+  $("account").hidden = is_admin && !name;
+  $("logout").hidden = !has_session;
+}
+
+function drawRange({ total, step_ms }) {
+  const minutes = (total.ready.length * step_ms) / 60000;
+  setText($("day"), `Last ${minutes < 120 ? count(minutes, "minute") : count(Math.round(minutes / 60), "hour")}`);
+  $("range").hidden = false;
 }
 
 function drawVerdict(tone, text, troubles) {
@@ -130,12 +166,13 @@ function drawTotals(total) {
     ["reserved", "Reserved", number],
     ["delayed", "Delayed", number],
     ["buried", "Buried", number],
-    ["oldest_ready_ms", "Oldest ready", (ms) => (total.ready ? time(ms) : "–")],
+    ["dead_letters", "Dead letters", number],
+    ["oldest_ready_ms", "Oldest ready", (ms) => (ms ? time(ms) : "–")],
   ];
   drawRows($("totals"), "total", cards, ([key]) => key, (row, [key, label, format]) => {
     fill(row, { label, value: format(total[key]) });
     row.className = key;
-    drawGraph(row, (sample) => sample.total[key]);
+    drawGraph(row, pointsOf(view.history?.total[key], (sample) => sample.total[key]), format);
   });
 }
 
@@ -143,6 +180,7 @@ function drawTubes({ tubes, matches }) {
   drawRows($("tube-rows"), "tube-row", tubes, (tube) => tube.name, (row, tube) => {
     fill(row, {
       name: tube.name,
+      dead: tube.is_dead_letter ? "dead letters" : "",
       held: tube.pause_left_ms ? "paused" : tube.ready && tube.throttle ? "throttled" : "",
       ready: number(tube.ready),
       reserved: number(tube.reserved),
@@ -150,10 +188,15 @@ function drawTubes({ tubes, matches }) {
       buried: number(tube.buried),
       oldest: tube.ready ? time(tube.oldest_ready_ms) : "–",
     });
-    Object.assign(row.querySelector("a"), { href: `#${tube.name}`, title: tube.name });
+    Object.assign(row.querySelector("a"), { href: linkTo(tube.name), title: tube.name });
     row.setAttribute("aria-current", tube.name === view.tube);
-    row.onclick = () => (location.hash = tube.name);
-    drawGraph(row, (sample) => sample.tubes.get(tube.name)?.ready);
+    row.classList.toggle("bad", tube.is_dead_letter);
+    row.onclick = (event) => {
+      if (event.ctrlKey || event.metaKey) return; // opens a tab
+      event.preventDefault(); // the link may be older than the controls
+      location.hash = linkTo(tube.name);
+    };
+    drawGraph(row, pointsOf(view.history?.tubes.get(tube.name), (sample) => sample.tubes.get(tube.name)?.ready), number);
   });
   const more = matches > tubes.length ? `${tubes.length} of ${number(matches)} tubes. Search for the others.` : "";
   setText($("tubes-note"), matches ? more : "No tube has that in its name.");
@@ -175,6 +218,7 @@ function whyJobsWait(tube, policy) {
   if (tube.pause_left_ms) return "the tube is paused";
   if (tube.throttle === "expire") return "expired jobs are being removed first";
   if (tube.throttle) return `the tube is at its limit of ${tube.throttle}=${policy[tube.throttle]?.value ?? "?"}`;
+  if (!tube.watching && tube.is_dead_letter) return "they have failed; a redrive returns them to work";
   if (!tube.watching) return "no worker watches the tube";
   return tube.waiting ? "" : "no worker is waiting for a job";
 }
@@ -209,7 +253,9 @@ function drawChosen(tube) {
 
 function drawJobs({ jobs, next }, whenEmpty) {
   drawRows($("job-rows"), "job-row", jobs, (job) => job.id, (row, job) => {
-    fill(row, { ...job, age: time(job.age_ms) });
+    const failures = job.attempts ? `failed ${job.attempts}×` : "";
+    fill(row, { ...job, age: time(job.age_ms), failures, type: job.type?.split("\\").at(-1) ?? "" });
+    row.title = job.type ?? "";
     row.className = job.state;
     row.onclick = action(() => openJob(job.id));
   });
@@ -224,18 +270,33 @@ function drawJobs({ jobs, next }, whenEmpty) {
 
 const NO_JOBS = { jobs: [], next: 0 };
 
-function remember({ total, tubes, chosen }) {
-  const at = performance.now();
-  if (at - view.samples.at(-1)?.at < REFRESH_MS) return;
+function remember({ total, tubes, chosen, user, history, read_ms: at }) {
+  view.user = user;
+  if (history) view.history = { ...history, tubes: new Map(Object.entries(history.tubes)), at };
+  const lacksTubes = tubes.some((tube) => !view.history?.tubes.has(tube.name));
+  view.wantsHistory = !view.history || lacksTubes || Math.abs(at - view.history.at) > HISTORY_MS;
+  if (at < view.samples.at(-1)?.at) view.samples = []; // the server runs on another clock now
+  if (at - view.samples.at(-1)?.at < REFRESH_MS / 2) return;
   const byName = new Map([...tubes, chosen].filter(Boolean).map((tube) => [tube.name, tube]));
   view.samples = [...view.samples, { at, total, tubes: byName }].slice(-SAMPLES);
+}
+
+// The server searches for a short time in each request, so that it can serve other pages meanwhile.
+async function findJobs(query) {
+  const found = { jobs: [], next: query.from };
+  do {
+    const part = await api("GET", "jobs", { ...query, from: found.next, partial: 1 });
+    found.jobs.push(...part.jobs);
+    found.next = part.next;
+  } while (found.next && found.jobs.length < JOBS_SHOWN && query.tube === view.tube && query.grep === view.grep);
+  return found;
 }
 
 function loadJobs() {
   const { tube, grep } = view;
   const query = { tube, grep, state: $("state").value, order: $("order").value, from: view.pages.at(-1) };
   if (!grep) return api("GET", "jobs", query);
-  return (view.found ??= api("GET", "jobs", query).catch((error) => {
+  return (view.found ??= findJobs(query).catch((error) => {
     view.found = null;
     throw error;
   }));
@@ -243,11 +304,14 @@ function loadJobs() {
 
 async function load() {
   const { tube, grep } = view;
-  const overview = await api("GET", "overview", { tube, filter: $("filter").value.trim(), sort: $("sort").value });
+  const query = { tube, filter: $("filter").value.trim(), sort: $("sort").value };
+  const overview = await api("GET", "overview", view.wantsHistory ? { ...query, history: 1 } : query);
   const policy = overview.chosen ? await api("GET", "policy", { tube }) : {};
   const page = overview.chosen && tube === view.tube ? await loadJobs() : NO_JOBS;
   if (tube !== view.tube || grep !== view.grep) return;
   remember(overview);
+  drawUser(view.user);
+  if (view.history) drawRange(view.history);
   if (overview.cluster) drawCluster(overview.cluster);
   drawTotals(overview.total);
   drawTubes(overview);
@@ -275,7 +339,8 @@ async function keepLoading() {
       document.body.classList.add("stale");
     }
     // One slow answer is a failover; two are a large cluster.
-    const rest = Math.min(REST_MAX_MS, Math.max(REFRESH_MS, REST_FACTOR * Math.min(took, tookBefore)));
+    const factor = view.user.name ? SHARED_REST_FACTOR : REST_FACTOR;
+    const rest = Math.min(REST_MAX_MS, Math.max(REFRESH_MS, factor * Math.min(took, tookBefore)));
     const timer = document.hidden ? null : setTimeout(refresh, rest);
     tookBefore = took;
     await wanted;
@@ -303,6 +368,7 @@ function action(work) {
 function showDialog(dialog) {
   dialog.returnValue = "";
   dialog.showModal();
+  dialog.scrollTop = 0; // the focus is on its last row
   // The event of the last closing may come late, when the dialog is open again.
   return new Promise((resolve) => (dialog.onclose = () => dialog.open || resolve(dialog.returnValue)));
 }
@@ -320,6 +386,7 @@ const FAILURES = { ttr: "TTR expired", disconnect: "worker disconnected", releas
 
 function drawJob(job) {
   const long = {
+    Tube: job.tube,
     "Failed attempts": job.attempts,
     "Last failure": FAILURES[job.last_failure],
     "Dead-lettered from": job.origin,
@@ -343,7 +410,7 @@ function drawJob(job) {
     fill(row, { label, value });
     row.classList.toggle("long", label in long);
   });
-  setText($("job-title"), `Job ${job.id}`);
+  setText($("job-title"), `Job ${job.id}${job.type ? ` · ${job.type}` : ""}`);
   setText($("job-body"), indentJson(job.text));
   setText($("job-note"), job.truncated ? `This is the start; 'coolbeans show ${job.id}' has it all.` : "");
   $("job-kick").disabled = !["buried", "delayed"].includes(job.state);
@@ -354,8 +421,12 @@ function drawJob(job) {
 async function openJob(id) {
   const job = await api("GET", "job", { id });
   drawJob(job);
+  view.job = id;
+  updateAddress();
   const choice = await showDialog($("job"));
-  const effect = `It becomes ready in ${job.origin ?? "this tube"}, with its attempts, reserves and releases reset.`;
+  view.job = null;
+  updateAddress();
+  const effect = `It becomes ready in ${job.origin ?? job.tube}, with its attempts, reserves and releases reset.`;
   if (choice === "redrive" && (await agrees("Redrive", `job ${id}`, effect))) {
     await api("POST", "redrive-job", { id });
     return `Redrove job ${id}.`;
@@ -431,6 +502,7 @@ function turnTo(pages) {
   view.pages = pages;
   view.next = 0;
   view.found = null;
+  updateAddress();
   refresh();
 }
 
@@ -441,24 +513,53 @@ function search() {
   drawJobs(NO_JOBS, "Loading…");
 }
 
-function chooseTube() {
+// ---- links ----
+
+// The address has the form #TUBE?grep=TEXT&job=ID, with the controls that differ from these defaults.
+const CONTROLS = { filter: "", sort: "jobs", state: "any", order: "oldest" };
+
+function linkTo(tube, more) {
+  const changed = Object.keys(CONTROLS).map((id) => [id, $(id).value]).filter(([id, value]) => value !== CONTROLS[id]);
+  const query = String(new URLSearchParams([...changed, ...Object.entries(more ?? {}).filter(([, value]) => value)]));
+  return `#${tube}${query && `?${query}`}`;
+}
+
+function updateAddress() {
+  if (location.hash !== view.hash) return; // followLink is about to run
+  history.replaceState(null, "", linkTo(view.tube, { grep: view.grep, job: view.job }));
+  view.hash = location.hash;
+  $("close").href = linkTo("");
+}
+
+function followLink() {
   const link = document.querySelector('[aria-current="true"] a');
-  view.tube = location.hash.slice(1);
-  document.title = view.tube ? `${view.tube} · coolbeans` : "coolbeans";
-  document.body.classList.toggle("has-tube", Boolean(view.tube));
-  $("tube").hidden = !view.tube;
-  setText($("tube-title"), view.tube);
-  view.grep = $("grep").value = "";
+  const [, tube, rest] = location.hash.match(/^#?([^?]*)(.*)/);
+  const query = new URLSearchParams(rest);
+  view.hash = location.hash;
+  view.tube = tube;
+  view.job = query.get("job");
+  view.grep = $("grep").value = query.get("grep") ?? "";
+  for (const [id, fallback] of Object.entries(CONTROLS)) {
+    $(id).value = query.get(id) ?? fallback;
+    $(id).value ||= fallback; // a list has no such option
+  }
+  document.title = tube ? `${tube} · coolbeans` : "coolbeans";
+  document.body.classList.toggle("has-tube", Boolean(tube));
+  $("tube").hidden = !tube;
+  setText($("tube-title"), tube);
+  $("job").close("");
+  $("question").close("");
   turnTo([0]);
   drawChosen(null);
   drawPolicy(null, {});
   drawJobs(NO_JOBS, "Loading…");
-  (view.tube ? $("tube-title") : link)?.focus();
+  (tube ? $("tube-title") : link)?.focus();
+  if (view.job) action(() => openJob(view.job))();
 }
 
 function onKey(event) {
   if (event.target.matches("input") || document.querySelector("dialog[open]")) return;
-  if (event.key === "Escape") location.hash = "";
+  if (event.key === "Escape") location.hash = linkTo("");
   if (event.key === "/") {
     event.preventDefault();
     $("filter").focus();
@@ -486,9 +587,14 @@ $("state").onchange = () => {
   if ($("order").value === "priority") $("order").value = "oldest";
   turnTo([0]);
 };
-$("filter").oninput = $("sort").onchange = document.onvisibilitychange = () => refresh();
+$("filter").oninput = $("sort").onchange = () => {
+  updateAddress();
+  refresh();
+};
+$("logout").onclick = action(() => api("POST", "logout").then(() => location.reload()));
+$("range").onchange = document.onvisibilitychange = () => refresh();
 document.onkeydown = onKey;
-window.onhashchange = chooseTube;
+window.onhashchange = followLink;
 
-chooseTube();
+followLink();
 keepLoading();

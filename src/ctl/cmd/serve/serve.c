@@ -316,6 +316,21 @@ static void add_args(struct serve *s)
     add_shared_args(s, proxy);
 }
 
+static bool add_dashboard(struct serve *s)
+{
+    const struct serve_options *o = s->options;
+    struct ctl_args *a = &s->supervisor.dashboard.args;
+    if (!ctl_args_init(a, "coolbeans", s->error)) {
+        return false;
+    }
+    ctl_args_add(a, "dashboard");
+    ctl_args_add_split(a, o->dashboard);
+    ctl_args_add_pair(a, "--dir", s->served.dir);
+    /* An identity that is installed for this user may belong to another cluster. */
+    (void)setenv(CTL_IDENTITY_VARIABLE, o->tls_cert != NULL ? o->tls_cert : "none", 0);
+    return true;
+}
+
 static bool prepare(struct serve *s, const struct cb_addr *listen, char own[static CB_ADDRESS_MAX])
 {
     char *bound = s->supervisor.address;
@@ -390,7 +405,12 @@ static enum cli_exit serve(struct cli *cli)
         !check_extra(s, proxy, "--proxy-options")) {
         return cli_usage(cli, "");
     }
-    if (!prepare(s, &listen, own)) {
+    /* A private dashboard would print its secret address to the log. */
+    if (o->dashboard != NULL && !has_option(o->dashboard, "--listen") &&
+        !has_option(o->dashboard, "--public-url")) {
+        return cli_usage(cli, "--dashboard-options must include --listen or --public-url");
+    }
+    if (!prepare(s, &listen, own) || (o->dashboard != NULL && !add_dashboard(s))) {
         return cb_buf_len(s->error) > 0 ? fail(cli) : CLI_DONE;
     }
     add_args(s);
@@ -485,6 +505,8 @@ static const struct cb_option serve_flags[] = {
      .help = "more options for coolbeans-node, separated by spaces"},
     {OPTION(proxy_options, "proxy-options", STRING, "OPTIONS"),
      .help = "more options for coolbeans-proxy, separated by spaces"},
+    {OPTION(dashboard, "dashboard-options", STRING, "OPTIONS"),
+     .help = "also run a shared 'coolbeans dashboard' with these options, separated by spaces"},
     {OPTION(health, "health", FLAG, NULL), .flag_only = true,
      .help = "start nothing; exit with 0 if the running server replies to a command"},
     {OPTION(version, "version", FLAG, NULL), .short_name = 'v', .flag_only = true,

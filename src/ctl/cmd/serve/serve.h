@@ -20,7 +20,7 @@ struct serve_options {
     const char *data_dir, *listen, *job_size_max, *user, *log_level;
     uint64_t port, verbose;
     const char *name, *cluster, *tls_cert, *tls_key, *tls_ca;
-    const char *node_options, *proxy_options;
+    const char *node_options, *proxy_options, *dashboard;
     bool insecure, allow_partial, health, version, temporary;
     bool ignored_flag;
     const char *ignored_value;

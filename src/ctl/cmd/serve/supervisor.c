@@ -23,6 +23,7 @@
 
 /* The delay before a restart. It doubles with each consecutive short run. */
 #define RESTART_DELAY_NS (50 * CB_NS_PER_MS)
+#define DOUBLINGS_MAX 9
 /* A run is short unless the daemon was ready for this long. */
 #define STABLE_NS (10 * CB_NS_PER_S)
 /* Limits the restarts after consecutive short runs. */
@@ -87,8 +88,11 @@ static void fill_standard_streams(void)
 
 bool supervisor_open(struct supervisor *s, struct cb_buf *error)
 {
-    *s = (struct supervisor){
-        .node.name = "node", .proxy.name = "proxy", .lock = -1, .notifications = -1};
+    *s = (struct supervisor){.node.name = "node",
+                             .proxy.name = "proxy",
+                             .dashboard.name = "dashboard",
+                             .lock = -1,
+                             .notifications = -1};
     fill_standard_streams();
     s->signals = open_signals();
     if (s->signals < 0 || !open_notifications(s)) {
@@ -109,6 +113,7 @@ void supervisor_close(struct supervisor *s)
     }
     ctl_args_fini(&s->node.args);
     ctl_args_fini(&s->proxy.args);
+    ctl_args_fini(&s->dashboard.args);
 }
 
 /* ---- starting ---- */
@@ -190,6 +195,9 @@ static uint64_t start_if_due(struct supervisor *s, struct supervisor_child *c)
     if (pid == 0) {
         become_daemon(s, c);
     }
+    if (pid < 0 && c == &s->dashboard) {
+        return TICK_NS;
+    }
     if (pid < 0) {
         fail(s, CLI_FAILED);
         return 0;
@@ -231,7 +239,7 @@ static void on_daemon_exit(struct supervisor *s, struct supervisor_child *c)
     c->is_ready = false;
     if (s->is_stopping) {
         /* A daemon that is still starting has no handler for SIGTERM. */
-        if (c->status != 0 && c->status != STATUS_SIGNALED + stop_signal(s)) {
+        if (c != &s->dashboard && c->status != 0 && c->status != STATUS_SIGNALED + stop_signal(s)) {
             cb_log(CB_LOG_ERROR, "serve.failed",
                    "daemon=%s status=%d why=\"it did not stop cleanly\"", c->name, c->status);
             fail(s, CLI_FAILED);
@@ -243,11 +251,11 @@ static void on_daemon_exit(struct supervisor *s, struct supervisor_child *c)
         s->is_node_gone = true; /* outlives_node may run a task, which needs this event loop */
         return;
     }
-    if (why_fatal(c) != NULL) {
+    if (c != &s->dashboard && why_fatal(c) != NULL) {
         give_up(s, c);
         return;
     }
-    uint64_t delay_ns = RESTART_DELAY_NS << (c->failures - 1);
+    uint64_t delay_ns = RESTART_DELAY_NS << cb_min(c->failures - 1, DOUBLINGS_MAX);
     c->restart_ns = now_ns() + delay_ns;
     cb_log(CB_LOG_WARN, "serve.restarting", "daemon=%s status=%d delay_ms=%" PRIu64, c->name,
            c->status, delay_ns / CB_NS_PER_MS);
@@ -255,7 +263,7 @@ static void on_daemon_exit(struct supervisor *s, struct supervisor_child *c)
 
 static struct supervisor_child *find_child(struct supervisor *s, pid_t pid)
 {
-    struct supervisor_child *const children[] = {&s->node, &s->proxy, &s->task};
+    struct supervisor_child *const children[] = {&s->node, &s->proxy, &s->dashboard, &s->task};
     for (size_t i = 0; i < sizeof(children) / sizeof(children[0]); i++) {
         if (pid > 0 && children[i]->pid == pid) {
             return children[i];
@@ -418,9 +426,13 @@ int supervisor_run(struct supervisor *s)
             }
             timeout_ns = cb_min(timeout_ns, start_if_due(s, &s->proxy));
         }
+        if (s->dashboard.args.n > 0 && s->proxy.is_ready) {
+            timeout_ns = cb_min(timeout_ns, start_if_due(s, &s->dashboard));
+        }
     }
     cb_service_notify("STOPPING=1");
     cb_listen_close(&s->listeners);
+    stop(s, &s->dashboard);
     stop(s, &s->proxy); /* it needs the node to release its clients' jobs */
     stop(s, &s->node);
     return s->exit_status;

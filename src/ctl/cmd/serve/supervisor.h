@@ -38,6 +38,7 @@ struct supervisor {
     bool (*outlives_node)(struct supervisor *s);
 
     struct supervisor_child node, proxy, task;
+    struct supervisor_child dashboard; /* runs if it has `args`; its failures stop nothing else */
     int signals, notifications;
     char notify_socket[32];
     bool is_stopping, is_draining;

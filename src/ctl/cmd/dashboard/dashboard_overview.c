@@ -1,0 +1,184 @@
+#include "ctl/cmd/dashboard/dashboard_overview.h"
+
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_clock.h"
+#include "ctl/client/ctl_installed.h"
+#include "ctl/jobs/ctl_json.h"
+
+#define TUBES_SHOWN 50
+#define SAMPLE_NS (30 * CB_NS_PER_S) /* limits the time between two samples */
+/* A reading is reused for this multiple of its duration, which limits the leader's work. */
+#define REUSE_FACTOR 40
+#define REUSE_MIN_NS (500 * CB_NS_PER_MS)
+#define REUSE_MAX_NS (10 * CB_NS_PER_S)
+
+static const char *const graphed_totals[] = {"ready",        "reserved",        "delayed", "buried",
+                                             "dead_letters", "oldest_ready_ms", NULL};
+
+static uint64_t now_ns(void)
+{
+    return cb_clock_boottime_ns(cb_clock_system());
+}
+
+/* ---- reading the cluster ---- */
+
+static json_t *cluster_of(const struct wire_status *s)
+{
+    if (s == NULL || !s->serving) {
+        return json_null();
+    }
+    json_t *members = json_array();
+    for (uint32_t i = 0; i < s->n_members; i++) {
+        const struct wire_member *m = &s->members[i];
+        json_t *member = json_pack("{s:b}", "leads", m->id == s->id);
+        ctl_json_set(member, "name", ctl_json_text(m->name));
+        ctl_json_set(member, "role", ctl_json_text(m->role));
+        ctl_json_set(member, "trouble", ctl_json_text(m->trouble));
+        json_array_append_new(members, member);
+    }
+    return json_pack("{s:o,s:i,s:b,s:o}", "members", members, "survives", (int)s->survives,
+                     "puts_refused", s->puts_refused, "problem", ctl_json_text(s->problem));
+}
+
+static bool has_dead_letters(const struct dashboard_overview *o, struct cb_span tube)
+{
+    return json_object_getn(o->dead_letter_tubes, (const char *)tube.ptr, tube.len) != NULL;
+}
+
+/* Collects the tubes that a policy names as dead-letter, and returns the number of their jobs. */
+static uint64_t find_dead_letters(struct dashboard_overview *o, const struct cb_policies *set)
+{
+    uint64_t jobs = 0;
+    json_decref(o->dead_letter_tubes);
+    o->dead_letter_tubes = json_object();
+    for (uint32_t i = 0; i < set->n; i++) {
+        struct cb_span name = set->all[i].values[CB_POLICY_DEAD_LETTER].text;
+        const struct wire_tube_row *tube = name.len > 0 ? ctl_tubes_find(&o->tubes, name) : NULL;
+        if (tube != NULL && !has_dead_letters(o, name)) {
+            json_object_setn_new(o->dead_letter_tubes, (const char *)name.ptr, name.len,
+                                 json_true());
+            jobs += ctl_tube_jobs(tube);
+        }
+    }
+    return jobs;
+}
+
+static bool read_cluster(struct dashboard_overview *o)
+{
+    struct ctl_policies policies = {0};
+    bool ok = ctl_queue_tubes(o->queue, NULL, &o->tubes) &&
+              ctl_policies_read(o->queue->leader, &policies);
+    if (ok) {
+        const struct wire_tube_row total = ctl_tubes_total(&o->tubes);
+        json_decref(o->cluster);
+        json_decref(o->total);
+        o->cluster = cluster_of(ctl_leader_status(o->queue->leader));
+        o->total = ctl_json_tube(&total);
+        ctl_json_set_number(o->total, "dead_letters", find_dead_letters(o, &policies.set));
+    }
+    ctl_policies_fini(&policies);
+    return ok;
+}
+
+static void record(struct dashboard_overview *o)
+{
+    dashboard_history_begin(&o->of_totals, o->read_ns / CB_NS_PER_S);
+    dashboard_history_begin(&o->of_tubes, o->read_ns / CB_NS_PER_S);
+    for (const char *const *key = graphed_totals; *key != NULL; key++) {
+        json_int_t value = json_integer_value(json_object_get(o->total, *key));
+        dashboard_history_add(&o->of_totals, cb_span_str(*key), (uint64_t)value);
+    }
+    for (size_t i = 0; i < o->tubes.n; i++) {
+        dashboard_history_add(&o->of_tubes, o->tubes.rows[i].name, o->tubes.rows[i].ready);
+    }
+}
+
+/* A failure is reused too. Otherwise each waiting page would add a timeout to the others' wait. */
+static void refresh(struct dashboard_overview *o)
+{
+    if (o->is_shared) {
+        ctl_installed_renew();
+    }
+    uint64_t began_ns = now_ns();
+    uint64_t took_before_ns = o->took_ns;
+    bool ok = read_cluster(o);
+    cb_buf_fini(&o->error);
+    o->error = ok ? o->error : cb_buf_take(o->queue->error);
+    o->read_ns = now_ns();
+    o->took_ns = ok ? o->read_ns - began_ns : 0;
+    /* One slow reading is a failover; two are a large cluster. */
+    uint64_t reuse_ns = REUSE_FACTOR * cb_min(o->took_ns, took_before_ns);
+    o->valid_until_ns = o->read_ns + cb_clamp(reuse_ns, REUSE_MIN_NS, REUSE_MAX_NS);
+    if (ok && o->is_shared) {
+        record(o);
+    }
+}
+
+uint64_t dashboard_overview_tick(struct dashboard_overview *o)
+{
+    if (!o->is_shared) {
+        return SAMPLE_NS;
+    }
+    if (o->read_ns == 0 || now_ns() >= o->read_ns + SAMPLE_NS) {
+        refresh(o);
+    }
+    return cb_excess(o->read_ns + SAMPLE_NS, now_ns());
+}
+
+/* ---- one page's part ---- */
+
+static json_t *tube_json(const struct dashboard_overview *o, const struct wire_tube_row *row)
+{
+    json_t *tube = ctl_json_tube(row);
+    ctl_json_set(tube, "is_dead_letter", json_boolean(has_dead_letters(o, row->name)));
+    return tube;
+}
+
+static json_t *history_json(const struct dashboard_overview *o, const struct ctl_tubes *shown)
+{
+    json_t *totals = json_object();
+    json_t *tubes = json_object();
+    for (const char *const *key = graphed_totals; *key != NULL; key++) {
+        ctl_json_set(totals, *key, dashboard_history_json(&o->of_totals, cb_span_str(*key)));
+    }
+    for (size_t i = 0; i < shown->n; i++) {
+        struct cb_span name = shown->rows[i].name;
+        json_object_setn_new(tubes, (const char *)name.ptr, name.len,
+                             dashboard_history_json(&o->of_tubes, name));
+    }
+    return json_pack("{s:i,s:o,s:o}", "step_ms", DASHBOARD_HISTORY_STEP_S * 1000, "total", totals,
+                     "tubes", tubes);
+}
+
+json_t *dashboard_overview_json(struct dashboard_overview *o,
+                                const struct dashboard_overview_query *query)
+{
+    if (!o->is_shared || now_ns() >= o->valid_until_ns) {
+        refresh(o);
+    }
+    if (cb_buf_len(&o->error) > 0) {
+        cb_buf_append(o->queue->error, cb_buf_span(&o->error).ptr, cb_buf_len(&o->error));
+        return NULL;
+    }
+    const struct wire_tube_row *chosen = ctl_tubes_find(&o->tubes, cb_span_str(query->tube));
+    struct ctl_tubes shown = {.rows = cb_memdup(o->tubes.rows, o->tubes.n * sizeof(*o->tubes.rows)),
+                              .n = o->tubes.n};
+    json_t *rows = json_array();
+    json_t *answer =
+        json_pack("{s:o,s:O,s:O}", "tubes", rows, "total", o->total, "cluster", o->cluster);
+    ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(o, chosen) : json_null());
+    ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
+    ctl_tubes_filter(&shown, query->filter);
+    ctl_tubes_sort(&shown, query->order);
+    ctl_json_set_number(answer, "matches", shown.n);
+    shown.n = cb_min(shown.n, TUBES_SHOWN);
+    for (size_t i = 0; i < shown.n; i++) {
+        json_array_append_new(rows, tube_json(o, &shown.rows[i]));
+    }
+    if (query->wants_history && o->is_shared) {
+        ctl_json_set(answer, "history", history_json(o, &shown));
+    }
+    ctl_tubes_fini(&shown);
+    return answer;
+}

@@ -1,0 +1,36 @@
+/* The cluster's health, its tubes and their history. All pages of a shared dashboard use one copy,
+ * so the leader's work does not grow with their number.
+ *
+ * Owns:     that copy and the history, until the process exits.
+ * Threads:  one; calls block.
+ * Errors:   NULL with one line in the queue's buffer. */
+#ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_OVERVIEW_H
+#define CB_CTL_CMD_DASHBOARD_DASHBOARD_OVERVIEW_H
+
+#include "ctl/cmd/dashboard/dashboard_history.h"
+#include "ctl/jobs/ctl_queue.h"
+
+/* The caller zeroes it, and sets the first two members. */
+struct dashboard_overview {
+    struct ctl_queue *queue;
+    bool is_shared; /* otherwise each request reads the cluster, and there is no history */
+    struct ctl_tubes tubes;
+    json_t *cluster, *total;
+    json_t *dead_letter_tubes; /* an object that is used as a set */
+    struct cb_buf error;       /* of the last reading */
+    uint64_t read_ns, took_ns, valid_until_ns;
+    struct dashboard_history of_totals, of_tubes;
+};
+
+struct dashboard_overview_query {
+    const char *tube, *filter;
+    enum ctl_tube_order order;
+    bool wants_history;
+};
+
+json_t *dashboard_overview_json(struct dashboard_overview *o,
+                                const struct dashboard_overview_query *query);
+/* Takes a sample for the history if one is due. Returns the time until the next call. */
+uint64_t dashboard_overview_tick(struct dashboard_overview *o);
+
+#endif

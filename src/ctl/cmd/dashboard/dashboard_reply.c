@@ -1,0 +1,53 @@
+#include "ctl/cmd/dashboard/dashboard_reply.h"
+
+#include "ctl/cmd/dashboard/dashboard_page.h"
+
+static const struct {
+    const char *name, *type;
+    struct cb_span bytes;
+} files[] = {
+    {"", "text/html; charset=utf-8", {page_html, sizeof(page_html)}},
+    {"page.css", "text/css; charset=utf-8", {page_css, sizeof(page_css)}},
+    {"page.js", "text/javascript; charset=utf-8", {page_js, sizeof(page_js)}},
+    {"login.html", "text/html; charset=utf-8", {login_html, sizeof(login_html)}},
+    {"login.js", "text/javascript; charset=utf-8", {login_js, sizeof(login_js)}},
+};
+
+void dashboard_reply(struct http_request *request, struct http_reply *reply)
+{
+    const struct http_header headers[] = {
+        {"Content-Security-Policy",
+         "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
+         "img-src data:; base-uri 'none'; frame-ancestors 'none'; "
+         "require-trusted-types-for 'script'"},
+        {"X-Content-Type-Options", "nosniff"},
+        {"Referrer-Policy", "same-origin"},
+        {"Cache-Control", "no-store"},
+        reply->headers != NULL ? reply->headers[0] : (struct http_header){NULL, NULL},
+        {NULL, NULL},
+    };
+    const char *type =
+        reply->content_type != NULL ? reply->content_type : "text/plain; charset=utf-8";
+    http_respond(request,
+                 &(struct http_reply){reply->status, type, headers, cb_buf_take(&reply->body)});
+}
+
+void dashboard_reply_text(struct http_request *request, unsigned status, const char *text)
+{
+    struct http_reply reply = {.status = status};
+    cb_buf_append_str(&reply.body, text);
+    dashboard_reply(request, &reply);
+}
+
+bool dashboard_reply_file(struct http_request *request, const char *name)
+{
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        if (strcmp(name, files[i].name) == 0) {
+            struct http_reply reply = {.status = 200, .content_type = files[i].type};
+            cb_buf_append(&reply.body, files[i].bytes.ptr, files[i].bytes.len);
+            dashboard_reply(request, &reply);
+            return true;
+        }
+    }
+    return false;
+}

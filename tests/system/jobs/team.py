@@ -1,0 +1,103 @@
+"""In a browser behind nginx, one user finds a failed Laravel job and sends its link to an admin, who redrives it."""
+# runs: docs/OPERATIONS.md#the-reverse-proxy
+
+import json
+import subprocess
+import uuid
+
+from browser import Browser
+from page import agree, check_fits, open_first_job, search
+from selenium.webdriver.common.keys import Keys
+
+from cbtest import dashboard, manual, testing
+from cbtest.cluster import Cluster
+from cbtest.ports import free_address
+from cbtest.testing import check, equal, until
+
+READER = "<img src=x>bob"
+CLASS = r"App\Jobs\SendWelcome"
+
+
+def laravel(name):
+    return json.dumps({"uuid": str(uuid.uuid4()), "displayName": name,
+                       "job": r"Illuminate\Queue\CallQueuedHandler@call"}, separators=(",", ":")).encode()
+
+
+def start_nginx(c, public, upstream):
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
+                    "-subj", "/CN=test", "-keyout", "key", "-out", "cert"], cwd=c.dir, check=True, capture_output=True)
+    location = manual.block("docs/OPERATIONS.md#the-reverse-proxy").text.replace("127.0.0.1:11305", upstream)
+    folders = "".join(f"{kind}_temp_path tmp;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (c.dir / "nginx.conf").write_text(f"""daemon off; master_process off; pid nginx.pid; events {{}}
+        http {{ access_log off; {folders}
+            server {{ listen {public} ssl; ssl_certificate cert; ssl_certificate_key key; {location} }} }}""")
+    c.spawn("nginx", "nginx", "-p", c.dir, "-c", "nginx.conf", "-e", "stderr")
+    until("nginx listens", 60, (c.dir / "nginx.pid").exists)
+
+
+def log_in(page, url, user):
+    page.get("about:blank")
+    page.get(url)
+    page.find("[name=user]").send_keys(user, Keys.TAB, dashboard.PASSWORD, Keys.ENTER)
+
+
+def a_reader_finds_the_job(page, url, job):
+    """Returns the links to the search and to the job."""
+    page.screen(360, 740)
+    log_in(page, url, READER)
+    page.sees("#account", f"{READER} read-only")
+    page.sees("#totals .dead_letters", "2")
+    page.sees("#tube-rows small", "dead letters")
+    equal(page.find("#totals .delayed dd").get_attribute("title"), "Peak: 1", "a graph from before the login")
+    check_fits(page)
+    page.find("a[title=failed]").click()
+    page.sees("#job-rows b", READER)
+    equal(page.value("[document.querySelectorAll('img').length, document.cookie]"), [0, ""], "markup and cookies")
+    search(page, CLASS, [job])
+    of_search = page.current_url
+    open_first_job(page, job)
+    of_job = page.current_url
+    equal(page.texts("[data-admin]"), [], "a reader's buttons")
+    check_fits(page)
+    page.press(Keys.ESCAPE)
+    page.find("#logout").click()
+    page.sees("#login", "Log in")
+    return of_search, of_job
+
+
+def sharing(options):
+    with Cluster(options, "team", nodes=1) as c, c.client() as client, Browser() as page:
+        c.tool("policy", "set", "default", "max-attempts=1", "dead-letter=failed", c.via_proxy)
+        _, job = client.put(laravel(READER)), client.put(laravel(CLASS))
+        for _ in range(2):
+            client.release(client.reserve()[0])
+        found = c.tool.json("jobs", "failed", "--grep", CLASS, "--body=2", c.via_proxy)["jobs"]
+        equal([(j["id"], j["type"], j["body"]) for j in found], [(job, CLASS, '{"')], "the tool's search")
+        earlier, public, upstream = client.put(b"", delay=600), free_address(), free_address()
+        url = f"https://{public}/queue"
+        (c.dir / "users").write_text(dashboard.htpasswd("alice", READER))
+        dashboard.start(c, "--listen", upstream, "--public-url", url, "--users", c.dir / "users", "--admins=alice")
+        dashboard.logged_in(upstream, READER).get("policy?tube=default")  # waits for the first sample
+        client.delete(earlier)
+        start_nginx(c, public, upstream)
+        page.execute_cdp_cmd("Security.setIgnoreCertificateErrors", {"ignore": True})
+
+        log_in(page, f"http://{upstream}/", "alice")
+        page.sees("#trouble", "not sent")
+        of_search, of_job = a_reader_finds_the_job(page, url, job)
+        page.screen(1280, 720)
+        log_in(page, of_search, "alice")
+        page.sees("#jobs-note", "Search results")
+        equal(page.texts("#job-rows b"), ["SendWelcome"], "the jobs of the linked search")
+        page.get(of_job)
+        page.sees("#job-title", CLASS)
+        page.find("#job-redrive").click()
+        agree(page, "It becomes ready in default", f"Redrove job {job}")
+        equal(client.reserve(0)[0], job, "the worker's next job")
+        check(c.lines("dashboard", f'user="alice" action=redrive-job job={job}'), "the redrive is not logged")
+        (c.dir / "users").write_text("")
+        page.sees("#login", "Log in")
+
+
+if __name__ == "__main__":
+    testing.main([sharing, manual.check_all_run])
