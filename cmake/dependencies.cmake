@@ -66,7 +66,7 @@ if(NOT grpc_suffix OR CB_GRPC_CORE LESS 29)
     "Install a later gRPC and set CMAKE_PREFIX_PATH, or use the tarball: see docs/PLATFORMS.md.")
 elseif(NOT CB_GRPC_CORE MATCHES "^(29|56)$")
   message(WARNING
-    "${grpc_file} is neither gRPC 1.51 nor 1.83, the tested versions. With some others, a node refuses all calls over TLS. "
+    "${grpc_file} is neither gRPC 1.51 nor 1.83, the tested versions. "
     "Check this one with: ctest -R '^test_rpc_'")
 endif()
 add_library(cb_grpc INTERFACE)

@@ -458,6 +458,7 @@ static void start_service(struct node *n)
     };
     struct cb_buf error = CB_BUF_NULL;
     n->rpc = rpc_create(&n->loop);
+    rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
     n->dial = service_dial_create(n->rpc, n->clock);
     n->service = service_create(n->rpc, &source);
     if (!service_listen(n->service, n->options->listen_grpc, &error)) {

@@ -1,10 +1,9 @@
-/* The gRPC runtime of a process: its completion-queue thread and the bridge to the loop.
+/* The gRPC runtime of a process: its threads, and their connection to the event loop.
  *
- * The loop does gRPC's socket I/O (rpc_poll.h) and catches most completions itself. The others
- * arrive on a second thread and reach the loop through a lock-free stack, so users of this layer
- * see one thread. Payloads are bytes; this layer knows none of our messages.
- * Owns:      the completion queue, its thread, up to six libuv handles.
- * Threads:   every function of every rpc_*.h is called on the loop's thread, and every callback
+ * Other threads do the I/O (docs/adr/0029), but users of this layer see only the loop. Payloads are
+ * bytes; this layer knows none of our messages.
+ * Owns:      the completion queue, the threads, and five libuv handles.
+ * Threads:   every public function is called on the loop's thread, and every callback
  *            runs there, from the loop, never from within a call of this layer.
  * Errors:    enum rpc_code, numbered as gRPC's. What the environment refuses at start (a thread)
  *            ends the process.
@@ -62,12 +61,12 @@ struct tls *rpc_tls(void);
 
 /* One per process. `loop` must outlive it. */
 struct rpc *rpc_create(uv_loop_t *loop);
-/* Like rpc_create, but the second thread does the socket I/O. Use it if the loop can pause for
- * seconds: a server closes a connection whose socket stays full. */
-struct rpc *rpc_create_threaded(uv_loop_t *loop);
+/* Sets the number of I/O threads, before a server starts. With 0, the default, it follows the
+ * number of cores. A process without a server starts none. */
+void rpc_set_io_threads(struct rpc *rpc, unsigned count);
 
-/* Every server and client must have been told to close before. Waits for them, ends the thread and
- * frees `rpc`; then calls `cb`, from the loop. Nothing of this layer runs after that. */
+/* Every server and client must have been told to close before. Waits for them, joins the threads
+ * and frees `rpc`; then calls `cb`, from the loop. Nothing of this layer runs after that. */
 void rpc_close(struct rpc *rpc, void (*cb)(void *ctx), void *ctx);
 
 /* "UNAVAILABLE" and so on, for log lines. */

@@ -78,6 +78,7 @@ static void unref(struct rpc_pump *p)
     struct rpc_conn *c = CB_CONTAINER(p, struct rpc_conn, pump);
     if (--c->refs == 0) {
         rpc_object_closed(c->rpc);
+        rpc_pump_fini(p);
         cb_free(c);
     }
 }
@@ -130,7 +131,12 @@ static void on_opened(struct rpc_pump *p)
 {
     struct rpc_conn *c = CB_CONTAINER(p, struct rpc_conn, pump);
     if (cb_buf_len(&p->plain) > 0) {
-        open_channel(c, rpc_pump_attach(p), RPC_CONN_ESTABLISHED);
+        int pair[2];
+        bool has_pair = rpc_pump_open_pair(pair);
+        if (has_pair) {
+            rpc_pump_attach(p, pair[0]);
+        }
+        open_channel(c, has_pair ? pair[1] : -1, RPC_CONN_ESTABLISHED);
         c->config->changed(c->config->ctx);
     }
 }
@@ -160,13 +166,12 @@ struct rpc_conn *rpc_conn_open(const struct rpc_conn_config *config, const union
     *c = (struct rpc_conn){.config = config, .rpc = config->rpc, .at = *at, .refs = 2};
     c->is_encrypted = tls_is_spoken(config->tls);
     rpc_object_opened(c->rpc);
-    rpc_pump_init(&c->pump, rpc_loop(c->rpc), &events);
+    rpc_pump_open(&c->pump, rpc_home(c->rpc), &events);
     int error = uv_tcp_connect(&c->connect, &c->pump.outer.tcp, &at->any, on_connect);
     if (error != 0) {
         fail_to_connect(c, uv_strerror(error));
     } else {
-        (void)uv_tcp_nodelay(&c->pump.outer.tcp, 1); /* only affects speed */
-        rpc_tcp_set_user_timeout(socket_of(c), RPC_USER_TIMEOUT_MS);
+        rpc_tcp_configure(socket_of(c));
     }
     return c;
 }
@@ -237,6 +242,9 @@ bool rpc_conn_tick(struct rpc_conn *c)
     }
     uint32_t usual_ms = c->is_encrypted ? CONNECT_TLS_TIMEOUT_MS : CONNECT_TIMEOUT_MS;
     uint32_t timeout_ms = c->config->timeout_ms != 0 ? c->config->timeout_ms : usual_ms;
+    if (c->pump.tls != NULL) {
+        timeout_ms <<= c->config->handshake_doublings;
+    }
     if (c->state < RPC_CONN_ESTABLISHED && ++c->ticks > timeout_ms / RPC_TICK_MS) {
         c->has_timed_out = true;
         fail_to_connect(c, "timed out");

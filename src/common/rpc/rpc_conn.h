@@ -26,7 +26,8 @@ struct rpc_conn_config {
     struct tls *tls; /* may be NULL */
     char target[CB_ADDRESS_MAX];
     uint32_t keepalive_ms;
-    uint32_t timeout_ms; /* until it is established; 0: the default */
+    uint32_t timeout_ms;          /* until it is established; 0: the default */
+    unsigned handshake_doublings; /* of that timeout, once a TLS handshake has started */
     /* Called from the loop after a socket event has changed the state. */
     void (*changed)(void *ctx);
     void *ctx;

@@ -6,6 +6,9 @@
 #define TLS_RETRY_NS (500 * CB_NS_PER_MS)
 /* Minimum age of a connection that is dropped because the wrong server answered. */
 #define RECONNECT_NS (500 * CB_NS_PER_MS)
+/* A handshake that times out wastes the work of a server that is already overloaded. Each such
+ * round doubles the timeout, up to this number of times. */
+#define HANDSHAKE_DOUBLINGS_MAX 3
 
 void rpc_dialer_init(struct rpc_dialer *d, const struct rpc_conn_config *config)
 {
@@ -47,6 +50,7 @@ static void note_failure(struct rpc_dialer *d)
         memcpy(d->error, d->current->error, sizeof d->error);
     }
     d->has_timed_out = d->current->has_timed_out;
+    d->was_slow |= d->has_timed_out && d->current->pump.tls != NULL;
     d->current = NULL;
     d->position++;
 }
@@ -57,6 +61,9 @@ static enum rpc_dialer_state continue_round(struct rpc_dialer *d)
         note_failure(d);
         if (d->untried == 0) {
             d->has_failed = true;
+            if (d->was_slow && d->config.handshake_doublings < HANDSHAKE_DOUBLINGS_MAX) {
+                d->config.handshake_doublings++;
+            }
             d->retry_ns = rpc_is_tls_failure(d->error) ? uv_hrtime() + TLS_RETRY_NS : 0;
             return RPC_DIALER_FAILED;
         }
@@ -68,6 +75,7 @@ static enum rpc_dialer_state continue_round(struct rpc_dialer *d)
         return RPC_DIALER_CONNECTING;
     }
     d->has_failed = d->has_timed_out = false;
+    d->config.handshake_doublings = 0;
     if (state == RPC_CONN_LOST) {
         d->current = NULL;
         return RPC_DIALER_IDLE;
@@ -91,6 +99,7 @@ static enum rpc_dialer_state start_round(struct rpc_dialer *d)
                        d->candidates.error);
         return result == CB_RESOLVE_PENDING ? RPC_DIALER_RESOLVING : RPC_DIALER_FAILED;
     }
+    d->was_slow = false;
     d->untried = d->candidates.count;
     try_next(d);
     return continue_round(d);

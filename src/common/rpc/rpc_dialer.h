@@ -30,6 +30,7 @@ struct rpc_dialer {
     uint64_t generation; /* of the credentials */
     bool has_failed;     /* the last round did, and nothing has been established since */
     bool has_timed_out;
+    bool was_slow; /* a TLS handshake timed out in this round */
     char error[RPC_ERROR_MAX];
 };
 

@@ -1,23 +1,22 @@
 #include "common/rpc/rpc_gate.h"
 
-#include <grpc/grpc_posix.h>
+#include <grpc/support/alloc.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "common/base/cb_mem.h"
+#include "common/rpc/rpc_relay.h"
 #include "common/rpc/rpc_tcp.h"
 #include "common/sys/cb_log.h"
 
-/* No more than may shake hands: else those accepted in one turn would push each other out. */
-#define TLS_BACKLOG (RPC_GATE_STRANGERS_MAX - 1)
+/* A short backlog limits the wait for a handshake, so that few peers give up during theirs. */
+#define TLS_BACKLOG RPC_HANDSHAKES_MAX
 
-struct rpc_gate *rpc_gate_create(struct rpc *rpc, struct tls *tls, grpc_server *server)
+struct rpc_gate *rpc_gate_create(struct rpc *rpc, struct tls *tls, rpc_gate_fn admit, void *ctx)
 {
-    struct rpc_gate *g = cb_calloc(1, sizeof *g);
-    g->rpc = rpc;
-    g->tls = tls;
-    g->server = server;
-    g->refs = 1;
-    g->ticker.tick = rpc_relay_tick;
-    cb_list_init(&g->strangers);
+    struct rpc_gate *g = cb_malloc(sizeof *g);
+    *g = (struct rpc_gate){.rpc = rpc, .tls = tls, .admit = admit, .ctx = ctx, .refs = 1};
+    cb_list_init(&g->relays);
     rpc_object_opened(rpc);
     return g;
 }
@@ -50,24 +49,11 @@ rpc_gate_listen(struct rpc_gate *g, const char *address, uint16_t *port, struct 
     return RPC_LISTEN_OK;
 }
 
-void rpc_gate_pass(struct rpc_gate *g, int fd)
-{
-    grpc_server_credentials *none = grpc_insecure_server_credentials_create();
-    grpc_server_add_channel_from_fd(g->server, fd, none);
-    grpc_server_credentials_release(none);
-}
-
 static void on_accepted(void *ctx, int fd)
 {
     struct rpc_gate *g = ctx;
-    int on = 1;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* only slower if it fails */
-    rpc_tcp_set_user_timeout(fd, RPC_USER_TIMEOUT_MS);
-    if (g->tls != NULL) {
-        rpc_relay_accept(g, fd);
-    } else {
-        rpc_gate_pass(g, fd);
-    }
+    rpc_tcp_configure(fd);
+    g->admit(g->ctx, fd, TLS_ROLE_NODE);
 }
 
 void rpc_gate_start(struct rpc_gate *g)
@@ -82,13 +68,53 @@ void rpc_gate_start(struct rpc_gate *g)
     cb_log(CB_LOG_INFO, "listen.grpc", "at=\"%.*s\"", (int)cb_buf_len(&all),
            (const char *)cb_buf_span(&all).ptr);
     cb_buf_fini(&all);
-    g->acceptor = cb_acceptor_open(rpc_loop(g->rpc), &g->sockets, on_accepted, g);
+    if (g->tls != NULL) {
+        rpc_handshakes_start(g);
+    } else {
+        g->acceptor = cb_acceptor_open(rpc_loop(g->rpc), &g->sockets, on_accepted, g);
+    }
+}
+
+/* Returns the newest match, because a relay that is closing may have had the same alias. */
+static const struct rpc_relay *find_relay(const struct rpc_gate *g, const char *alias)
+{
+    CB_LIST_FOREACH(link, &g->relays)
+    {
+        const struct rpc_relay *r = CB_CONTAINER(link, struct rpc_relay, link);
+        if (strcmp(r->aliases[0], alias) == 0 || strcmp(r->aliases[1], alias) == 0) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+void rpc_gate_find_peer(struct rpc_gate *g, grpc_call *call, struct rpc_peer *out)
+{
+    char *name = grpc_call_get_peer(call);
+    const struct rpc_relay *r = find_relay(g, name);
+    if (r != NULL) {
+        *out = r->peer;
+    } else {
+        *out = (struct rpc_peer){.identity = "unknown", .io = rpc_choose_io(g->rpc)};
+        bool is_socket = g->tls == NULL && strncmp(name, "fd:", 3) == 0;
+        if (!is_socket || !cb_listen_peer((int)strtol(name + 3, NULL, 10), out->address)) {
+            (void)snprintf(out->address, sizeof out->address, "%s", name);
+        }
+    }
+    gpr_free(name);
+}
+
+static void release(struct rpc_task *task)
+{
+    rpc_gate_unref(CB_CONTAINER(task, struct rpc_gate, release));
 }
 
 void rpc_gate_close(struct rpc_gate *g)
 {
-    cb_listen_close(&g->sockets);
+    g->is_closed = true;
+    rpc_handshakes_stop(g);
     cb_acceptor_close(g->acceptor);
-    rpc_relay_close_strangers(g);
-    rpc_gate_unref(g);
+    cb_listen_close(&g->sockets);
+    /* Relays that are still in the inbox need the gate, so this queues behind them. */
+    rpc_thread_post(rpc_home(g->rpc), &g->release, release);
 }

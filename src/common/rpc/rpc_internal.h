@@ -16,6 +16,8 @@
 #include "common/rpc/rpc.h"
 #include "common/rpc/rpc_server.h"
 #include "common/rpc/rpc_stream.h"
+#include "common/rpc/rpc_thread.h"
+#include "common/tls/tls_identity.h"
 
 #define RPC_LEADER_KEY "cb-leader"
 #define RPC_BAD_COMPRESSION "the compressed message is corrupt or too large"
@@ -23,15 +25,36 @@
 /* What the completion queue hands back. Lies in the object that waits for it; one operation at a
  * time. */
 struct rpc_tag {
-    struct rpc_tag *next; /* in the inbox or the deferred list */
+    struct rpc_task task;
+    struct rpc *rpc;
     void (*done)(struct rpc_tag *tag, bool ok);
     bool ok;
-    /* Orders the loop's writes to the object before what the queue's thread does with the tag: the
-     * library does so as well, but with locks that a race detector does not see. */
+    /* Orders the start of an operation before its completion on another thread. gRPC does that too,
+     * but with locks that a race detector does not see. */
     atomic_bool armed;
 };
 
-/* --- rpc.c --- */
+/* The send or the receive of one message. */
+struct rpc_transfer {
+    struct rpc_tag tag;
+    grpc_call *call;
+    grpc_op op;
+};
+
+/* The loop's view of an I/O thread. */
+struct rpc_io {
+    struct rpc_thread *thread;
+    struct rpc_tasks pending; /* transfers that the thread gets at the end of this iteration */
+};
+
+/* The other end of a server's call. */
+struct rpc_peer {
+    char address[CB_ADDRESS_MAX];
+    char identity[TLS_URI_MAX];
+    struct rpc_io *io; /* the thread that serves it */
+};
+
+/* --- rpc_queue.c --- */
 
 void rpc_tag_init(struct rpc_tag *tag, void (*done)(struct rpc_tag *tag, bool ok));
 /* Before a tag is given to a grpc function other than grpc_call_start_batch. */
@@ -40,14 +63,24 @@ void rpc_tag_arm(struct rpc *rpc, struct rpc_tag *tag);
  */
 void rpc_start_batch(
     struct rpc *rpc, grpc_call *call, const grpc_op *ops, size_t count, struct rpc_tag *tag);
+/* Like rpc_start_batch, but a busy loop leaves the work to `io`, unless that is NULL. Start no
+ * other operation in the same direction until the tag is back. */
+void rpc_start_transfer(struct rpc *rpc, struct rpc_io *io, struct rpc_transfer *t);
 /* `tag` comes back from the loop without an operation. */
 void rpc_defer(struct rpc *rpc, struct rpc_tag *tag);
+
+/* --- rpc.c --- */
+
 /* Servers and clients, for rpc_close. */
 void rpc_object_opened(struct rpc *rpc);
 void rpc_object_closed(struct rpc *rpc);
 uv_loop_t *rpc_loop(struct rpc *rpc);
 grpc_completion_queue *rpc_queue(struct rpc *rpc);
-void rpc_register_queues(struct rpc *rpc, grpc_server *server);
+/* Returns the event loop's inbox. Any thread may call it. */
+struct rpc_thread *rpc_home(struct rpc *rpc);
+/* Does nothing if they are running. */
+void rpc_start_io_threads(struct rpc *rpc);
+struct rpc_io *rpc_choose_io(struct rpc *rpc);
 
 /* Called every RPC_TICK_MS while it is on. */
 struct rpc_ticker {
@@ -62,8 +95,6 @@ void rpc_ticker_stop(struct rpc *rpc, struct rpc_ticker *t);
 
 /* --- rpc_args.c --- */
 
-/* The kernel ends a connection on which it gets no answer for so long. */
-#define RPC_USER_TIMEOUT_MS 5000
 /* Later versions of gRPC limit the wait for a ping's reply by this argument too. */
 #define RPC_ARG_PING_TIMEOUT_MS "grpc.http2.ping_timeout_ms"
 
@@ -92,7 +123,7 @@ struct rpc_stream *rpc_stream_open(struct rpc *rpc,
 struct cb_list *rpc_stream_link(struct rpc_stream *s);
 struct rpc_stream *rpc_stream_of_link(struct cb_list *link);
 /* Starts a server's stream, before its handler runs. No callback comes from within. */
-void rpc_stream_start(struct rpc_stream *s);
+void rpc_stream_start(struct rpc_stream *s, const struct rpc_peer *peer);
 /* A client's stream is opened without a call. It waits for one of the next two functions, which
  * require that rpc_stream_is_waiting. */
 struct rpc_conn;
@@ -117,10 +148,5 @@ void rpc_call_reject(struct rpc *rpc,
                      const char *message,
                      void (*ended)(void *owner),
                      void *owner);
-
-/* --- rpc_relay.c --- */
-
-/* The address of the other end of any call, also of one that came through a gate. */
-void rpc_relay_peer(grpc_call *call, char out[static CB_ADDRESS_MAX]);
 
 #endif

@@ -6,6 +6,12 @@
 #define RECORD_ALERT 0x15
 #define RECORD_HANDSHAKE 0x16
 
+/* gRPC 1.51 follows every message that it receives with an HTTP/2 window update, which would double
+ * the packets. Small updates therefore wait for the next bytes. The credit is a quarter of HTTP/2's
+ * default window, and the timeout keeps a peer with a smaller window from stalling. */
+#define HOLD_CREDIT_MAX (16 * CB_KIB)
+#define HOLD_MS 50
+
 static void start_reading(struct rpc_pump *p, struct rpc_pump_side *side);
 static void pass_on(struct rpc_pump *p);
 
@@ -81,12 +87,60 @@ static void pass_on(struct rpc_pump *p)
     }
 }
 
+/* Returns the sum of the increments if `bytes` are only WINDOW_UPDATE frames (RFC 9113, 6.9), or
+ * else 0. The tail of a message can look the same, which only delays it. */
+static uint64_t window_credit(struct cb_span bytes)
+{
+    enum { FRAME_LEN = 13, INCREMENT_AT = 9 };
+    static const uint8_t length_and_type[] = {0, 0, 4, 8};
+    uint64_t credit = 0;
+    for (size_t at = 0; at < bytes.len; at += FRAME_LEN) {
+        uint32_t increment;
+        if (bytes.len - at < FRAME_LEN ||
+            memcmp(bytes.ptr + at, length_and_type, sizeof length_and_type) != 0) {
+            return 0;
+        }
+        memcpy(&increment, bytes.ptr + at + INCREMENT_AT, sizeof increment);
+        credit += ntohl(increment);
+    }
+    return credit;
+}
+
+static void encrypt_held(struct rpc_pump *p)
+{
+    tls_stream_write(p->tls, cb_buf_span(&p->held));
+    cb_buf_fini(&p->held);
+    p->held_credit = 0;
+    CB_ASSERT(uv_timer_stop(&p->hold_timer) == 0);
+}
+
+static void on_hold_timer(uv_timer_t *timer)
+{
+    encrypt_held(timer->data);
+    pass_on(timer->data);
+}
+
+static void encrypt_or_hold(struct rpc_pump *p, struct cb_span bytes)
+{
+    uint64_t credit = window_credit(bytes);
+    if (credit == 0 && p->held_credit == 0) {
+        tls_stream_write(p->tls, bytes);
+        return;
+    }
+    cb_buf_append(&p->held, bytes.ptr, bytes.len);
+    p->held_credit += credit;
+    if (credit == 0 || p->held_credit > HOLD_CREDIT_MAX) {
+        encrypt_held(p);
+    } else if (!uv_is_active((uv_handle_t *)&p->hold_timer)) {
+        CB_ASSERT(uv_timer_start(&p->hold_timer, on_hold_timer, HOLD_MS, 0) == 0);
+    }
+}
+
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
-    static char buffer[64 * CB_KIB]; /* consumed before the loop's next read */
-    (void)handle;
+    const struct rpc_pump *p = handle->data;
     (void)suggested;
-    *buf = uv_buf_init(buffer, sizeof buffer);
+    *buf = rpc_thread_buffer(p->thread);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
@@ -98,7 +152,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     }
     struct cb_span bytes = cb_span(buf->base, (size_t)n);
     if (stream == &p->inner.stream) {
-        tls_stream_write(p->tls, bytes);
+        encrypt_or_hold(p, bytes);
     } else if (n > 0) {
         if (!p->has_received) {
             p->has_received = true;
@@ -116,12 +170,19 @@ static void start_reading(struct rpc_pump *p, struct rpc_pump_side *side)
     }
 }
 
-void rpc_pump_init(struct rpc_pump *p, uv_loop_t *loop, const struct rpc_pump_events *events)
+void rpc_pump_open(struct rpc_pump *p,
+                   struct rpc_thread *thread,
+                   const struct rpc_pump_events *events)
 {
-    *p = (struct rpc_pump){.events = events, .handles = 2};
+    uv_loop_t *loop = rpc_thread_loop(thread);
+    p->thread = thread;
+    p->events = events;
+    p->is_closing = false;
+    p->handles = 3;
+    CB_ASSERT(uv_timer_init(loop, &p->hold_timer) == 0);
     CB_ASSERT(uv_tcp_init(loop, &p->outer.tcp) == 0);
     CB_ASSERT(uv_pipe_init(loop, &p->inner.pipe, 0) == 0);
-    p->outer.handle.data = p->inner.handle.data = p;
+    p->outer.handle.data = p->inner.handle.data = p->hold_timer.data = p;
 }
 
 void rpc_pump_start(struct rpc_pump *p, struct tls_stream *tls)
@@ -131,26 +192,24 @@ void rpc_pump_start(struct rpc_pump *p, struct tls_stream *tls)
     pass_on(p);
 }
 
-int rpc_pump_attach(struct rpc_pump *p)
+bool rpc_pump_open_pair(int pair[static 2])
 {
-    int pair[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
-        return -1;
-    }
+    return socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) == 0;
+}
+
+void rpc_pump_attach(struct rpc_pump *p, int fd)
+{
     p->is_attached = true;
-    CB_ASSERT(uv_pipe_open(&p->inner.pipe, pair[0]) == 0);
+    CB_ASSERT(uv_pipe_open(&p->inner.pipe, fd) == 0);
     if (cb_buf_len(&p->outer.writing) == 0) {
         CB_ASSERT(uv_read_start(&p->inner.stream, on_alloc, on_read) == 0);
     }
-    return pair[1];
 }
 
 static void on_closed(uv_handle_t *handle)
 {
     struct rpc_pump *p = handle->data;
     if (--p->handles == 0) {
-        tls_stream_destroy(p->tls);
-        cb_buf_fini(&p->plain);
         p->events->closed(p);
     }
 }
@@ -161,5 +220,13 @@ void rpc_pump_close(struct rpc_pump *p)
         p->is_closing = true;
         uv_close(&p->outer.handle, on_closed);
         uv_close(&p->inner.handle, on_closed);
+        uv_close((uv_handle_t *)&p->hold_timer, on_closed);
     }
+}
+
+void rpc_pump_fini(struct rpc_pump *p)
+{
+    tls_stream_destroy(p->tls);
+    cb_buf_fini(&p->plain);
+    cb_buf_fini(&p->held);
 }

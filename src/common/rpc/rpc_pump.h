@@ -5,13 +5,14 @@
  * A side is read only after the other side has taken all earlier bytes, so a pump buffers at most
  * one read in each direction.
  * Owns:     both sockets and the TLS session.
- * Threads:  the loop's.
+ * Threads:  the one that it was opened on.
  * Errors:   the `ended` event. */
 #ifndef CB_COMMON_RPC_RPC_PUMP_H
 #define CB_COMMON_RPC_RPC_PUMP_H
 
 #include <uv.h>
 
+#include "common/rpc/rpc_thread.h"
 #include "common/tls/tls_stream.h"
 
 /* The reply of a TLS port to a plaintext client: the fatal alert unexpected_message (RFC 8446). */
@@ -25,7 +26,7 @@ struct rpc_pump_events {
     void (*opened)(struct rpc_pump *p);
     /* A socket has closed or TLS has failed. The owner must call rpc_pump_close. */
     void (*ended)(struct rpc_pump *p);
-    /* The memory of `p` can be freed. */
+    /* The owner calls rpc_pump_fini, or opens the pump again to continue its session. */
     void (*closed)(struct rpc_pump *p);
 };
 
@@ -42,10 +43,14 @@ struct rpc_pump_side {
 
 struct rpc_pump {
     const struct rpc_pump_events *events;
+    struct rpc_thread *thread;
     struct rpc_pump_side outer; /* to the peer; the owner connects or accepts it */
     struct rpc_pump_side inner; /* to gRPC */
     struct tls_stream *tls;
-    struct cb_buf plain; /* decrypted, and not yet passed to gRPC */
+    struct cb_buf plain;  /* decrypted, and not yet passed to gRPC */
+    struct cb_buf held;   /* window updates from gRPC that wait for its next bytes */
+    uint64_t held_credit; /* the sum of their increments */
+    uv_timer_t hold_timer;
     unsigned handles;
     bool has_received;
     bool is_peer_plain; /* the first byte received was not TLS */
@@ -53,12 +58,18 @@ struct rpc_pump {
     bool is_closing;
 };
 
-void rpc_pump_init(struct rpc_pump *p, uv_loop_t *loop, const struct rpc_pump_events *events);
-/* Takes `tls` and starts the handshake on the connected outer socket. */
+/* Creates the handles on the calling `thread`. `p` is all zero, or closed and never attached. */
+void rpc_pump_open(struct rpc_pump *p,
+                   struct rpc_thread *thread,
+                   const struct rpc_pump_events *events);
+/* Takes `tls`, and starts or continues its session on the connected outer socket. */
 void rpc_pump_start(struct rpc_pump *p, struct tls_stream *tls);
-/* Returns gRPC's end of a new socket pair, or -1 with errno set. */
-int rpc_pump_attach(struct rpc_pump *p);
+/* Creates the sockets between a pump and gRPC. Returns false with errno set. */
+bool rpc_pump_open_pair(int pair[static 2]);
+/* Takes one socket of that pair. */
+void rpc_pump_attach(struct rpc_pump *p, int fd);
 /* Closes both sockets. Idempotent; only the `closed` event follows. */
 void rpc_pump_close(struct rpc_pump *p);
+void rpc_pump_fini(struct rpc_pump *p);
 
 #endif

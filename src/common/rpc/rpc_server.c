@@ -1,5 +1,6 @@
 #include "common/rpc/rpc_server.h"
 
+#include <grpc/grpc_posix.h>
 #include <grpc/slice.h>
 #include <grpc/support/time.h>
 #include <stdio.h>
@@ -10,11 +11,24 @@
 #include "common/rpc/rpc_gate.h"
 #include "common/rpc/rpc_internal.h"
 #include "common/sys/cb_log.h"
+#include "common/tls/tls_access.h"
+
+#define ROLES (TLS_ROLE_NODE - TLS_ROLE_PROXY + 1)
+
+/* Each role has its own gRPC server, which gets the connections of that role. A call's rights
+ * follow from where it arrives, because gRPC has no reliable way to tell its connection. */
+struct role_server {
+    struct rpc_server *owner;
+    enum tls_role role;
+    grpc_server *grpc;
+    struct rpc_tag shutdown;
+};
 
 /* One for each method, and one without a method for all other paths: the call that is awaited. An
  * accept is always posted, since the library would queue without bound what finds none. */
 struct accept {
     struct rpc_server *server;
+    const struct role_server *at;
     struct rpc_method method; /* path NULL: any other */
     char *path;
     void *handle; /* the library's, of a registered method */
@@ -27,20 +41,18 @@ struct accept {
 
 struct rpc_server {
     struct rpc *rpc;
-    grpc_server *server;
+    struct role_server roles[ROLES];
     struct rpc_gate *gate;
-    struct accept *accepts[CB_RPC_METHODS_MAX + 1]; /* the last is the one without a method */
+    struct accept *accepts[(CB_RPC_METHODS_MAX + 1) * ROLES];
     size_t count;
     size_t posted; /* accepts that wait for a call */
     size_t calls;  /* not yet ended */
     struct cb_list streams;
     char leader[CB_ADDRESS_MAX];
 
-    bool has_tls;
     bool started;
     bool closing;
-    bool shut_down;
-    struct rpc_tag shutdown;
+    unsigned shut_down; /* counts the role servers */
     uv_timer_t grace;
     void (*close_cb)(void *ctx);
     void *close_ctx;
@@ -67,21 +79,32 @@ static void open_stream(struct rpc_server *server, const struct rpc_method *meth
 {
     struct rpc_stream *s = rpc_stream_open(server->rpc, call, true, stream_ended, server);
     cb_list_push_back(&server->streams, rpc_stream_link(s));
-    rpc_stream_start(s);
+    struct rpc_peer peer;
+    rpc_gate_find_peer(server->gate, call, &peer);
+    rpc_stream_start(s, &peer);
     method->on_stream(method->ctx, s);
     CB_ASSERT(rpc_stream_is_accepted(s));
+}
+
+static void deny(struct rpc_server *server, const char *path, grpc_call *call)
+{
+    enum tls_role least = tls_access_least(path);
+    struct rpc_peer peer;
+    rpc_gate_find_peer(server->gate, call, &peer);
+    cb_log(CB_LOG_WARN, "tls.denied", "from=%s who=\"%s\" method=%s needs=%s", peer.address,
+           peer.identity, path, tls_role_name(least));
+    const char *why = least == TLS_ROLE_NODE ? "only nodes may call this"
+                                             : "this needs an operator's certificate";
+    rpc_call_reject(server->rpc, call, RPC_PERMISSION_DENIED, why, call_ended, server);
 }
 
 static void dispatch(struct accept *a, grpc_call *call)
 {
     struct rpc_server *server = a->server;
     bool full = server->calls >= CB_RPC_CALLS_MAX;
-    const char *why = NULL;
-    bool is_checked = server->has_tls && a->path != NULL;
-    enum rpc_code verdict = is_checked ? rpc_relay_authorize(call, a->path, &why) : RPC_OK;
     server->calls++;
-    if (verdict != RPC_OK) {
-        rpc_call_reject(server->rpc, call, verdict, why, call_ended, server);
+    if (a->path != NULL && a->at->role < tls_access_least(a->path)) {
+        deny(server, a->path, call);
     } else if (full) {
         cb_log(CB_LOG_WARN, "rpc.calls.full", "max=%u", (unsigned)CB_RPC_CALLS_MAX);
         rpc_call_reject(server->rpc, call, RPC_RESOURCE_EXHAUSTED,
@@ -106,10 +129,10 @@ static void post(struct accept *a)
     server->posted++;
     rpc_tag_arm(server->rpc, &a->tag);
     if (a->path == NULL) {
-        e = grpc_server_request_call(server->server, &a->call, &a->details, &a->metadata, queue,
-                                     queue, &a->tag);
+        e = grpc_server_request_call(a->at->grpc, &a->call, &a->details, &a->metadata, queue, queue,
+                                     &a->tag);
     } else {
-        e = grpc_server_request_registered_call(server->server, a->handle, &a->call, &a->deadline,
+        e = grpc_server_request_registered_call(a->at->grpc, a->handle, &a->call, &a->deadline,
                                                 &a->metadata, NULL, queue, queue, &a->tag);
     }
     CB_ASSERT(e == GRPC_CALL_OK);
@@ -146,19 +169,20 @@ static void on_accept(struct rpc_tag *tag, bool ok)
     dispatch(a, call);
 }
 
-static void add_accept(struct rpc_server *server, const struct rpc_method *method)
+static void add_accept(const struct role_server *at, const struct rpc_method *method)
 {
-    CB_ASSERT(!server->started && server->count <= CB_RPC_METHODS_MAX);
+    struct rpc_server *server = at->owner;
+    CB_ASSERT(!server->started);
     struct accept *a = cb_calloc(1, sizeof *a);
     a->server = server;
+    a->at = at;
     if (method != NULL) {
         CB_ASSERT(method->kind == RPC_UNARY ? method->on_call != NULL : method->on_stream != NULL);
         a->method = *method;
         a->path = cb_strdup(method->path);
         a->method.path = a->path;
         /* Without the payload: it is read under our own count of calls. */
-        a->handle =
-            grpc_server_register_method(server->server, a->path, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
+        a->handle = grpc_server_register_method(at->grpc, a->path, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
         CB_ASSERT(a->handle != NULL); /* NULL: the path was added before */
     }
     rpc_tag_init(&a->tag, on_accept);
@@ -209,16 +233,27 @@ static grpc_server *create_server(void)
 
 static void on_shutdown(struct rpc_tag *tag, bool ok);
 
+static void admit(void *ctx, int fd, enum tls_role role)
+{
+    struct rpc_server *server = ctx;
+    CB_ASSERT(role >= TLS_ROLE_PROXY && role <= TLS_ROLE_NODE);
+    grpc_server_credentials *none = grpc_insecure_server_credentials_create();
+    grpc_server_add_channel_from_fd(server->roles[role - TLS_ROLE_PROXY].grpc, fd, none);
+    grpc_server_credentials_release(none);
+}
+
 struct rpc_server *rpc_server_create(struct rpc *rpc)
 {
     struct rpc_server *server = cb_calloc(1, sizeof *server);
     server->rpc = rpc;
-    server->server = create_server();
-    rpc_register_queues(rpc, server->server);
-    server->has_tls = rpc_tls() != NULL;
-    server->gate = rpc_gate_create(rpc, rpc_tls(), server->server);
+    for (enum tls_role role = TLS_ROLE_PROXY; role <= TLS_ROLE_NODE; role++) {
+        struct role_server *at = &server->roles[role - TLS_ROLE_PROXY];
+        *at = (struct role_server){.owner = server, .role = role, .grpc = create_server()};
+        grpc_server_register_completion_queue(at->grpc, rpc_queue(rpc), NULL);
+        rpc_tag_init(&at->shutdown, on_shutdown);
+    }
+    server->gate = rpc_gate_create(rpc, rpc_tls(), admit, server);
     cb_list_init(&server->streams);
-    rpc_tag_init(&server->shutdown, on_shutdown);
     (void)uv_timer_init(rpc_loop(rpc), &server->grace); /* cannot fail */
     server->grace.data = server;
     rpc_object_opened(rpc);
@@ -228,8 +263,10 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        CB_ASSERT(server->count < CB_RPC_METHODS_MAX);
-        add_accept(server, &methods[i]);
+        CB_ASSERT(server->count / ROLES < CB_RPC_METHODS_MAX);
+        for (size_t r = 0; r < ROLES; r++) {
+            add_accept(&server->roles[r], &methods[i]);
+        }
     }
 }
 
@@ -245,9 +282,12 @@ enum rpc_listen_result rpc_server_listen(struct rpc_server *server,
 void rpc_server_start(struct rpc_server *server)
 {
     CB_ASSERT(!server->started);
-    add_accept(server, NULL);
+    rpc_start_io_threads(server->rpc);
+    for (size_t r = 0; r < ROLES; r++) {
+        add_accept(&server->roles[r], NULL);
+        grpc_server_start(server->roles[r].grpc);
+    }
     server->started = true;
-    grpc_server_start(server->server);
     for (size_t i = 0; i < server->count; i++) {
         post(server->accepts[i]);
     }
@@ -285,11 +325,13 @@ static void on_grace_closed(uv_handle_t *handle)
 /* The notification may come before the last tags of calls and accepts. */
 static void close_when_idle(struct rpc_server *server)
 {
-    if (!server->shut_down || server->calls > 0 || server->posted > 0) {
+    if (server->shut_down < ROLES || server->calls > 0 || server->posted > 0) {
         return;
     }
-    server->shut_down = false; /* once */
-    grpc_server_destroy(server->server);
+    server->shut_down = 0; /* once */
+    for (size_t r = 0; r < ROLES; r++) {
+        grpc_server_destroy(server->roles[r].grpc);
+    }
     for (size_t i = 0; i < server->count; i++) {
         free_accept(server->accepts[i]);
     }
@@ -299,8 +341,8 @@ static void close_when_idle(struct rpc_server *server)
 static void on_shutdown(struct rpc_tag *tag, bool ok)
 {
     (void)ok;
-    struct rpc_server *server = CB_CONTAINER(tag, struct rpc_server, shutdown);
-    server->shut_down = true;
+    struct rpc_server *server = CB_CONTAINER(tag, struct role_server, shutdown)->owner;
+    server->shut_down++;
     close_when_idle(server);
 }
 
@@ -308,7 +350,9 @@ static void on_grace(uv_timer_t *timer)
 {
     struct rpc_server *server = timer->data;
     if (!uv_is_closing((uv_handle_t *)timer)) {
-        grpc_server_cancel_all_calls(server->server);
+        for (size_t r = 0; r < ROLES; r++) {
+            grpc_server_cancel_all_calls(server->roles[r].grpc);
+        }
     }
 }
 
@@ -322,8 +366,11 @@ void rpc_server_close(struct rpc_server *server,
     server->close_cb = cb;
     server->close_ctx = ctx;
     rpc_gate_close(server->gate);
-    rpc_tag_arm(server->rpc, &server->shutdown);
-    grpc_server_shutdown_and_notify(server->server, rpc_queue(server->rpc), &server->shutdown);
+    for (size_t r = 0; r < ROLES; r++) {
+        struct role_server *at = &server->roles[r];
+        rpc_tag_arm(server->rpc, &at->shutdown);
+        grpc_server_shutdown_and_notify(at->grpc, rpc_queue(server->rpc), &at->shutdown);
+    }
     CB_LIST_FOREACH(link, &server->streams)
     {
         rpc_stream_finish(rpc_stream_of_link(link), RPC_UNAVAILABLE, "the server is shutting down",

@@ -14,6 +14,7 @@ struct rpc_stream {
     struct rpc *rpc;
     grpc_call *call;       /* NULL until a client has a connection */
     struct rpc_conn *conn; /* client */
+    struct rpc_peer peer;  /* server */
     bool server;
     const struct rpc_stream_callbacks *cb;
     void *ctx;
@@ -23,12 +24,12 @@ struct rpc_stream {
 
     /* One tag for each kind of operation that may be under way. The stream ends when all are back.
      */
-    struct rpc_tag opened;  /* initial metadata */
-    struct rpc_tag receive; /* RECV_MESSAGE */
-    struct rpc_tag send;    /* SEND_MESSAGE */
-    struct rpc_tag finish;  /* client: SEND_CLOSE; server: SEND_STATUS */
-    struct rpc_tag close;   /* client: RECV_STATUS; server: RECV_CLOSE */
-    struct rpc_tag later;   /* none: the end of the turn, see receive_later */
+    struct rpc_tag opened;       /* initial metadata */
+    struct rpc_transfer receive; /* RECV_MESSAGE */
+    struct rpc_transfer send;    /* SEND_MESSAGE */
+    struct rpc_tag finish;       /* client: SEND_CLOSE; server: SEND_STATUS */
+    struct rpc_tag close;        /* client: RECV_STATUS; server: RECV_CLOSE */
+    struct rpc_tag later;        /* none: the end of the turn, see receive_later */
     unsigned outstanding;
     bool receiving;
     bool sending;
@@ -54,6 +55,14 @@ static void start(struct rpc_stream *s, const grpc_op *op, size_t count, struct 
 {
     s->outstanding++;
     rpc_start_batch(s->rpc, s->call, op, count, tag);
+}
+
+static void transfer(struct rpc_stream *s, const grpc_op *op, struct rpc_transfer *t)
+{
+    s->outstanding++;
+    t->call = s->call;
+    t->op = *op;
+    rpc_start_transfer(s->rpc, s->peer.io, t);
 }
 
 /* --- the end --- */
@@ -216,7 +225,7 @@ static void start_send(struct rpc_stream *s)
 {
     grpc_op op = {.op = GRPC_OP_SEND_MESSAGE};
     op.data.send_message.send_message = s->sent;
-    start(s, &op, 1, &s->send);
+    transfer(s, &op, &s->send);
 }
 
 void rpc_stream_send(struct rpc_stream *s, struct cb_buf *message)
@@ -231,7 +240,7 @@ void rpc_stream_send(struct rpc_stream *s, struct cb_buf *message)
 
 static void on_send(struct rpc_tag *tag, bool ok)
 {
-    struct rpc_stream *s = CB_CONTAINER(tag, struct rpc_stream, send);
+    struct rpc_stream *s = CB_CONTAINER(tag, struct rpc_stream, send.tag);
     s->sending = false;
     grpc_byte_buffer_destroy(s->sent);
     s->sent = NULL;
@@ -249,7 +258,7 @@ static void start_receive(struct rpc_stream *s)
     s->receiving = true;
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE};
     op.data.recv_message.recv_message = &s->received;
-    start(s, &op, 1, &s->receive);
+    transfer(s, &op, &s->receive);
 }
 
 static void receive_next(struct rpc_stream *s)
@@ -323,7 +332,7 @@ static void receive_later(struct rpc_stream *s)
 
 static void on_receive(struct rpc_tag *tag, bool ok)
 {
-    struct rpc_stream *s = CB_CONTAINER(tag, struct rpc_stream, receive);
+    struct rpc_stream *s = CB_CONTAINER(tag, struct rpc_stream, receive.tag);
     s->receiving = false;
     if (s->received == NULL) {
         handle_end_of_input(s, ok);
@@ -350,7 +359,7 @@ void rpc_stream_resume_reading(struct rpc_stream *s)
     if (!s->receiving && s->received != NULL) {
         s->receiving = true;
         s->outstanding++;
-        rpc_defer(s->rpc, &s->receive);
+        rpc_defer(s->rpc, &s->receive.tag);
     } else {
         receive_next(s);
     }
@@ -382,9 +391,9 @@ struct rpc_stream *rpc_stream_open(struct rpc *rpc,
     grpc_metadata_array_init(&s->initial);
     grpc_metadata_array_init(&s->trailing);
     rpc_tag_init(&s->opened, on_opened);
-    rpc_tag_init(&s->receive, on_receive);
+    rpc_tag_init(&s->receive.tag, on_receive);
     rpc_tag_init(&s->later, on_later);
-    rpc_tag_init(&s->send, on_send);
+    rpc_tag_init(&s->send.tag, on_send);
     rpc_tag_init(&s->finish, on_finish);
     rpc_tag_init(&s->close, on_close);
     return s;
@@ -424,8 +433,9 @@ static void start_server(struct rpc_stream *s)
     start(s, &open, 1, &s->opened);
 }
 
-void rpc_stream_start(struct rpc_stream *s)
+void rpc_stream_start(struct rpc_stream *s, const struct rpc_peer *peer)
 {
+    s->peer = *peer;
     start_server(s);
     receive_next(s);
 }
@@ -471,5 +481,5 @@ bool rpc_stream_is_accepted(const struct rpc_stream *s)
 
 void rpc_stream_peer(const struct rpc_stream *s, char out[static CB_ADDRESS_MAX])
 {
-    rpc_relay_peer(s->call, out);
+    memcpy(out, s->peer.address, CB_ADDRESS_MAX);
 }

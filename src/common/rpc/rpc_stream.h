@@ -62,7 +62,7 @@ void rpc_stream_finish(struct rpc_stream *s,
 /* Ends the stream at once, either side; the peer sees RPC_CANCELLED. */
 void rpc_stream_cancel(struct rpc_stream *s);
 
-/* The peer's address as gRPC writes it, for log lines. */
+/* Server: the peer's address, for log lines. */
 void rpc_stream_peer(const struct rpc_stream *s, char out[static CB_ADDRESS_MAX]);
 
 #endif

@@ -28,7 +28,10 @@ bool rpc_tcp_read(int fd, struct rpc_tcp_info *out)
     return true;
 }
 
-void rpc_tcp_set_user_timeout(int fd, unsigned ms)
+void rpc_tcp_configure(int fd)
 {
+    int on = 1;
+    unsigned ms = RPC_USER_TIMEOUT_MS;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
 }

@@ -10,6 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The kernel closes a connection whose data stays unacknowledged for this time. */
+#define RPC_USER_TIMEOUT_MS 5000
+
 struct rpc_tcp_info {
     bool is_connected;
     /* qemu-user reports only the state. The other fields are then 0. */
@@ -23,8 +26,7 @@ struct rpc_tcp_info {
 
 /* Returns false if `fd` is not a TCP socket. */
 bool rpc_tcp_read(int fd, struct rpc_tcp_info *out);
-/* The kernel ends a connection on which nothing is acknowledged for so long. No effect on what is
- * no TCP. */
-void rpc_tcp_set_user_timeout(int fd, unsigned ms);
+/* Turns off Nagle's algorithm, and applies RPC_USER_TIMEOUT_MS. */
+void rpc_tcp_configure(int fd);
 
 #endif

@@ -1,6 +1,7 @@
 #include "common/tls/tls.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <time.h>
 
 #include "common/base/cb_mem.h"
@@ -344,10 +345,24 @@ void tls_close(struct tls *t)
     cb_free(t);
 }
 
+static pthread_mutex_t reload_lock = PTHREAD_MUTEX_INITIALIZER;
+
+void tls_lock(void)
+{
+    CB_ASSERT(pthread_mutex_lock(&reload_lock) == 0);
+}
+
+void tls_unlock(void)
+{
+    CB_ASSERT(pthread_mutex_unlock(&reload_lock) == 0);
+}
+
 static void replace(struct tls *t, struct tls *fresh)
 {
     struct tls old = *t;
+    tls_lock();
     *t = *fresh;
+    tls_unlock();
     *fresh = old;
     t->generation = old.generation + 1;
     cb_log(CB_LOG_INFO, "tls.reloaded", "file=\"%s\" mode=%s expires_s=%" PRIu64, t->path,

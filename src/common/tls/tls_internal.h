@@ -35,6 +35,10 @@ struct tls {
     uint64_t generation;
 };
 
+/* A reload holds this lock while it replaces a struct tls, and a stream while it reads one. */
+void tls_lock(void);
+void tls_unlock(void);
+
 const char *tls_mode_name(enum tls_mode mode);
 /* Returns a digest of the current content of the files of `t`. */
 uint64_t tls_watch_digest(const struct tls *t);

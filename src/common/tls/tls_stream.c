@@ -52,7 +52,7 @@ static long bio_control(BIO *bio, int command, long number, void *pointer)
 
 static BIO *create_bio(struct tls_stream *s)
 {
-    static BIO_METHOD *method;
+    static BIO_METHOD *method; /* guarded by tls_lock */
     if (method == NULL) {
         method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "tls_stream");
         CB_ASSERT(method != NULL);
@@ -86,7 +86,10 @@ static const char *judge(struct tls_stream *s, const X509 *cert)
         return s->least == TLS_ROLE_NONE ? NULL : "the certificate names no role";
     }
     tls_identity_format(&id, s->peer);
-    if (strcmp(id.cluster, s->tls->identity.cluster) != 0) {
+    tls_lock();
+    bool is_foreign = strcmp(id.cluster, s->tls->identity.cluster) != 0;
+    tls_unlock();
+    if (is_foreign) {
         return "the certificate belongs to another cluster";
     }
     s->role = id.role;
@@ -122,6 +125,7 @@ static int on_verify(int is_sound, X509_STORE_CTX *check)
 
 static void create_session(struct tls_stream *s)
 {
+    tls_lock();
     BIO *bio = create_bio(s);
     s->ssl = SSL_new(s->tls->context);
     CB_ASSERT(s->ssl != NULL);
@@ -130,6 +134,7 @@ static void create_session(struct tls_stream *s)
     if (s->tls->pem.ca != NULL) {
         SSL_set_verify(s->ssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verify);
     }
+    tls_unlock();
 }
 
 static void fail(struct tls_stream *s, const char *why)
@@ -161,7 +166,9 @@ static void shake_hands(struct tls_stream *s)
 
 struct tls_stream *tls_stream_accept(struct tls *t, enum tls_role least)
 {
+    tls_lock();
     CB_ASSERT((least == TLS_ROLE_NONE) == (t->role == TLS_ROLE_NONE));
+    tls_unlock();
     struct tls_stream *s = cb_malloc(sizeof *s);
     *s = (struct tls_stream){.tls = t, .least = least, .peer = "unknown"};
     return s;
@@ -207,7 +214,10 @@ static void decrypt(struct tls_stream *s, struct cb_buf *plain)
 
 static void pass_through(struct tls_stream *s, struct cb_span bytes, struct cb_buf *to)
 {
-    if (s->tls->mode == TLS_MODE_REQUIRE) {
+    tls_lock();
+    enum tls_mode mode = s->tls->mode;
+    tls_unlock();
+    if (mode == TLS_MODE_REQUIRE) {
         fail(s, "the peer does not use TLS");
         return;
     }

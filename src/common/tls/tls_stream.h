@@ -8,7 +8,7 @@
  * and passes them through, until a reload makes TLS required.
  * Owns:     the session, and the output until it is taken.
  * Does not: bound the output or the time of a handshake: its user does.
- * Threads:  the loop's.
+ * Threads:  any, but one at a time for each stream. The loop may reload the credentials meanwhile.
  * Errors:   TLS_STREAM_FAILED, for good. The output may then hold an alert for the peer. */
 #ifndef CB_COMMON_TLS_TLS_STREAM_H
 #define CB_COMMON_TLS_TLS_STREAM_H

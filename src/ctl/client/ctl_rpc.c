@@ -10,7 +10,7 @@ static void start_runtime(void)
 {
     if (runtime == NULL) {
         CB_ASSERT(uv_loop_init(&loop) == 0 && uv_timer_init(&loop, &timer) == 0);
-        runtime = rpc_create_threaded(&loop);
+        runtime = rpc_create(&loop);
     }
     uv_update_time(&loop); /* the loop does not run between calls */
 }

@@ -123,6 +123,15 @@ static const struct cb_option table[] = {
      .offset = AT(scrub_rate),
      .help = "bytes per second to read back from disk and check for corruption; an eighth of that "
              "while jobs change. 0 disables the check"},
+    {.long_name = "io-threads",
+     .kind = CB_OPTION_NUMBER,
+     .arg = "N",
+     .def = "0",
+     .min = 0,
+     .max = CB_RPC_IO_THREADS_MAX,
+     .offset = AT(io_threads),
+     .help = "threads for gRPC messages and their TLS; 0 means the number of cores minus two, but "
+             "at least 1 and at most 4"},
     {.long_name = "memory-limit",
      .kind = CB_OPTION_SIZE,
      .arg = "SIZE",

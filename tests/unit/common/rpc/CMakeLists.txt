@@ -3,11 +3,7 @@ add_library(cb_rpc_fixture STATIC rpc_fixture.c)
 target_include_directories(cb_rpc_fixture PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_rpc_fixture PUBLIC cb_rpc cb_tls_kit PkgConfig::UV PRIVATE PkgConfig::CMOCKA cb_warnings)
 
-set(names unary stream shutdown death health slow tls)
-if(CB_GRPC_CORE EQUAL 29) # with a later gRPC the loop does no socket I/O
-  list(APPEND names poll)
-endif()
-foreach(name IN LISTS names)
+foreach(name unary stream shutdown death health slow tls threads)
   cb_test(test_rpc_${name} SOURCES test_rpc_${name}.c LINK cb_rpc_fixture cb_rpc PRIVATE cb_grpc)
   # The library has its own threads without instrumentation; every suppression has its reason.
   set_tests_properties(test_rpc_${name} PROPERTIES
@@ -15,7 +11,7 @@ foreach(name IN LISTS names)
 endforeach()
 
 # What holds for calls, streams and their end holds through the gate as well.
-foreach(name unary stream shutdown)
+foreach(name unary stream shutdown threads)
   add_test(NAME test_rpc_${name}_tls COMMAND test_rpc_${name})
   set_tests_properties(test_rpc_${name}_tls PROPERTIES LABELS unit TIMEOUT 120
     ENVIRONMENT "WITH_TLS=1;TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
@@ -28,10 +24,3 @@ add_test(NAME test_rpc_python COMMAND ${CB_PYTHON}
   ${CMAKE_CURRENT_SOURCE_DIR}/test_rpc_python.py $<TARGET_FILE:rpc_health_server>)
 set_tests_properties(test_rpc_python PROPERTIES LABELS unit TIMEOUT 60 SKIP_RETURN_CODE 77
   ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
-
-# Without epoll the loop cannot do gRPC's socket I/O, and the second thread takes over.
-foreach(name unary stream)
-  add_test(NAME test_rpc_${name}_threaded COMMAND test_rpc_${name})
-  set_tests_properties(test_rpc_${name}_threaded PROPERTIES LABELS unit TIMEOUT 120
-    ENVIRONMENT "GRPC_POLL_STRATEGY=poll;TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
-endforeach()

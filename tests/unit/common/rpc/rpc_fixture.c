@@ -6,17 +6,19 @@
 #include "unit/common/tls/tls_kit.h"
 
 #define DEADLINE_MS 30000
+/* Another thread can make a condition true without waking the loop. */
+#define RECHECK_MS 20
 
-static void on_deadline(uv_timer_t *timer)
+static void on_recheck(uv_timer_t *timer)
 {
-    timer->data = NULL; /* over */
+    (void)timer;
 }
 
 static void open_loop(struct fixture *f)
 {
     memset(f, 0, sizeof *f);
     assert_int_equal(uv_loop_init(&f->loop), 0);
-    assert_int_equal(uv_timer_init(&f->loop, &f->deadline), 0);
+    assert_int_equal(uv_timer_init(&f->loop, &f->recheck), 0);
     if (getenv("WITH_TLS") != NULL && rpc_tls() == NULL) {
         rpc_use_tls(kit_open(KIT_NODE, NULL));
     }
@@ -59,14 +61,14 @@ void fixture_open(struct fixture *f,
 
 void fixture_expect(struct fixture *f)
 {
-    f->deadline.data = f;
-    assert_int_equal(uv_timer_start(&f->deadline, on_deadline, DEADLINE_MS, 0), 0);
+    f->deadline_ns = uv_hrtime() + DEADLINE_MS * CB_NS_PER_MS;
+    assert_int_equal(uv_timer_start(&f->recheck, on_recheck, RECHECK_MS, RECHECK_MS), 0);
 }
 
 bool fixture_turn(struct fixture *f)
 {
     (void)uv_run(&f->loop, UV_RUN_ONCE);
-    return f->deadline.data != NULL;
+    return uv_hrtime() < f->deadline_ns;
 }
 
 static void set_true(void *ctx)
@@ -101,7 +103,7 @@ void fixture_close(struct fixture *f)
     }
     rpc_close(f->rpc, set_true, &closed);
     WAIT_FOR(f, closed);
-    uv_close((uv_handle_t *)&f->deadline, NULL);
+    uv_close((uv_handle_t *)&f->recheck, NULL);
     (void)uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&f->loop), 0);
 }

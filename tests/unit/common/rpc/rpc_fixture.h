@@ -18,7 +18,8 @@
 
 struct fixture {
     uv_loop_t loop;
-    uv_timer_t deadline;
+    uv_timer_t recheck;
+    uint64_t deadline_ns;
     struct rpc *rpc;
     struct rpc_server *server; /* NULL: none, or closed */
     struct rpc_client *client; /* the same */

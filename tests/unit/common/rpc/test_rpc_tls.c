@@ -1,8 +1,10 @@
 /* Proves that a server with certificates admits calls by role, that a client checks its server,
- * that both follow a reload, and that silent strangers keep nobody out. */
+ * that both follow a reload, and that many handshakes neither need the loop nor lock anyone out. */
 #include <unistd.h>
 
-#include "common/rpc/rpc_gate.h"
+#include "common/rpc/rpc_handshakes.h"
+#include "common/sys/cb_listen.h"
+#include "common/tls/tls_stream.h"
 #include "unit/common/rpc/rpc_fixture.h"
 #include "unit/common/tls/tls_kit.h"
 
@@ -133,57 +135,126 @@ static void a_connection_goes_over_to_tls(void **state)
     finish();
 }
 
-static int count_unix_sockets(void)
-{
-    int count = 0;
-    for (int fd = 0; fd < 1024; fd++) {
-        int domain;
-        socklen_t len = sizeof domain;
-        count += getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &len) == 0 && domain == AF_UNIX;
-    }
-    return count;
-}
-
-/* With gRPC 1.51 that descriptor identifies a call's peer: see set_alias in rpc_relay.c. */
-static void a_call_keeps_the_descriptor_of_its_ended_connection(void **state)
+static void requiring_tls_closes_a_plain_connection(void **state)
 {
     (void)state;
     struct outcome o = {0};
-    int before = count_unix_sockets();
     begin(kit_open(KIT_NODE, "allow"), kit_open(KIT_PROXY, "allow"));
     hold(&o);
     kit_reload(server, KIT_NODE, "require");
     assert_int_equal(call(FOR_PROXIES), RPC_UNAVAILABLE);
     WAIT_FOR(&f, o.count > 0);
     kit_reload(client, KIT_PROXY, "require");
-    assert_int_equal(call(FOR_PROXIES), RPC_OK); /* by now the library has seen the end */
-    if (CB_GRPC_IS_1_51) {
-        assert_int_equal(count_unix_sockets(), before + 1 + 2 + 2); /* and a pair at each end */
-    }
+    assert_int_equal(call(FOR_PROXIES), RPC_OK);
     rpc_call_reply(held, &CB_BUF_NULL);
     finish();
+}
+
+static int connect_to_server(void)
+{
+    struct sockaddr_in at;
+    struct timeval timeout = {.tv_sec = 30};
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout), 0);
+    assert_int_equal(uv_ip4_addr("127.0.0.1", f.port, &at), 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&at, sizeof at), 0);
+    return fd;
 }
 
 static void silent_strangers_push_out_only_each_other(void **state)
 {
     (void)state;
-    int fds[RPC_GATE_STRANGERS_MAX + 1];
-    struct sockaddr_in at;
+    int fds[RPC_HANDSHAKES_MAX + 1];
     char byte;
     begin(kit_open(KIT_NODE, NULL), kit_open(KIT_PROXY, NULL));
-    assert_int_equal(uv_ip4_addr("127.0.0.1", f.port, &at), 0);
-    for (size_t i = 0; i <= RPC_GATE_STRANGERS_MAX; i++) {
-        fds[i] = socket(AF_INET, SOCK_STREAM, 0);
-        assert_int_equal(connect(fds[i], (struct sockaddr *)&at, sizeof at), 0);
-        (void)uv_run(&f.loop, UV_RUN_NOWAIT);
+    for (size_t i = 0; i <= RPC_HANDSHAKES_MAX; i++) {
+        fds[i] = connect_to_server();
     }
     WAIT_FOR(&f, recv(fds[0], &byte, 1, MSG_DONTWAIT) == 0);
     assert_true(kit_log_has("too many connections"));
     assert_int_equal(call(FOR_PROXIES), RPC_OK);
     finish();
-    for (size_t i = 0; i <= RPC_GATE_STRANGERS_MAX; i++) {
+    for (size_t i = 0; i <= RPC_HANDSHAKES_MAX; i++) {
         (void)close(fds[i]);
     }
+}
+
+static void send_output(int fd, struct tls_stream *s)
+{
+    struct cb_span bytes = cb_buf_span(tls_stream_output(s));
+    assert_int_equal(write(fd, bytes.ptr, bytes.len), bytes.len);
+    cb_buf_clear(tls_stream_output(s));
+}
+
+/* Runs a handshake without turning the loop, and leaves its last message unsent. */
+static struct tls_stream *start_handshake(int fd)
+{
+    struct tls_stream *s = tls_stream_connect(client);
+    send_output(fd, s);
+    while (tls_stream_state(s) == TLS_STREAM_HANDSHAKE) {
+        uint8_t bytes[4096];
+        ssize_t len = read(fd, bytes, sizeof bytes);
+        assert_true(len > 0);
+        (void)tls_stream_read(s, cb_span(bytes, (size_t)len), &CB_BUF_NULL);
+    }
+    return s;
+}
+
+static void a_storm_displaces_neither_the_oldest_handshake_nor_the_newest(void **state)
+{
+    (void)state;
+    int stalled[RPC_HANDSHAKES_MAX + 20];
+    char byte;
+    begin(kit_open(KIT_NODE, NULL), kit_open(KIT_PROXY, NULL));
+    int oldest = connect_to_server();
+    struct tls_stream *s = start_handshake(oldest);
+    for (size_t i = 0; i < sizeof stalled / sizeof stalled[0]; i++) {
+        stalled[i] = connect_to_server();
+        assert_int_equal(write(stalled[i], "\x16", 1), 1); /* the start of a TLS record */
+    }
+    assert_int_equal(call(FOR_PROXIES), RPC_OK);
+    assert_true(kit_log_has("too many connections"));
+    send_output(oldest, s);
+    WAIT_FOR(&f, recv(oldest, &byte, 1, MSG_DONTWAIT) == 1); /* gRPC's first frame */
+    tls_stream_destroy(s);
+    (void)close(oldest);
+    finish();
+    for (size_t i = 0; i < sizeof stalled / sizeof stalled[0]; i++) {
+        (void)close(stalled[i]);
+    }
+}
+
+/* Returns the milliseconds until the client gives up a handshake that gets no reply. */
+static uint64_t measure_attempt_ms(int listener)
+{
+    char bytes[4096];
+    uint64_t began_ns = uv_hrtime();
+    assert_int_equal(call(FOR_PROXIES), RPC_UNAVAILABLE);
+    int fd = accept(listener, NULL, NULL);
+    WAIT_FOR(&f, recv(fd, bytes, sizeof bytes, MSG_DONTWAIT) == 0);
+    (void)close(fd);
+    return (uv_hrtime() - began_ns) / CB_NS_PER_MS;
+}
+
+static void a_client_waits_longer_after_each_handshake_that_timed_out(void **state)
+{
+    (void)state;
+    struct sockaddr_in at;
+    char target[CB_ADDRESS_MAX];
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(uv_ip4_addr("127.0.0.1", 0, &at), 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&at, sizeof at), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_true(cb_listen_where(listener, target));
+    begin(NULL, kit_open(KIT_PROXY, NULL));
+    fixture_close_client(&f);
+    f.client = rpc_client_create(
+        f.rpc, &(struct rpc_client_config){.target = target, .connect_timeout_ms = 200});
+    for (uint64_t least_ms = 190; least_ms < 800; least_ms *= 2) {
+        assert_true(measure_attempt_ms(listener) >= least_ms);
+    }
+    finish();
+    (void)close(listener);
 }
 
 int main(void)
@@ -193,8 +264,10 @@ int main(void)
         cmocka_unit_test(the_wrong_peer_gets_no_call_through),
         cmocka_unit_test(a_client_knows_a_node_of_another_cluster),
         cmocka_unit_test(a_connection_goes_over_to_tls),
-        cmocka_unit_test(a_call_keeps_the_descriptor_of_its_ended_connection),
+        cmocka_unit_test(requiring_tls_closes_a_plain_connection),
         cmocka_unit_test(silent_strangers_push_out_only_each_other),
+        cmocka_unit_test(a_storm_displaces_neither_the_oldest_handshake_nor_the_newest),
+        cmocka_unit_test(a_client_waits_longer_after_each_handshake_that_timed_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
