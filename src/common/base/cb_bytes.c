@@ -24,6 +24,15 @@ void cb_store_le(uint8_t *p, uint64_t v, size_t len)
 
 uint64_t cb_load_le(const uint8_t *p, size_t len)
 {
+    /* A narrow copy into a wide variable would stall the CPU when that is read. */
+    if (len == 2) {
+        return (uint64_t)p[0] | (uint64_t)p[1] << 8;
+    }
+    if (len == 4) {
+        uint32_t narrow;
+        memcpy(&narrow, p, 4);
+        return le32toh(narrow);
+    }
     uint64_t le = 0;
     copy_number(&le, p, len);
     return le64toh(le);

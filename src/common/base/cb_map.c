@@ -120,19 +120,14 @@ void *cb_map_get(const struct cb_map *m, uint64_t key)
     return old != NULL ? old->value : value;
 }
 
-static void prefetch_run(const struct cb_map_slot *slots, size_t cap, uint64_t key)
-{
-    enum { SLOTS_PER_CACHE_LINE = 4 };
-    if (slots != NULL) {
-        __builtin_prefetch(&slots[home(cap, key)]);
-        __builtin_prefetch(&slots[(home(cap, key) + SLOTS_PER_CACHE_LINE) & (cap - 1)]);
-    }
-}
-
 void cb_map_prefetch(const struct cb_map *m, uint64_t key)
 {
-    prefetch_run(m->slots, m->cap, key);
-    prefetch_run(m->old, m->old_cap, key);
+    enum { SLOTS_PER_CACHE_LINE = 4 };
+    if (m->cap > 0) {
+        __builtin_prefetch(&m->slots[home(m->cap, key)]);
+        __builtin_prefetch(&m->slots[(home(m->cap, key) + SLOTS_PER_CACHE_LINE) & (m->cap - 1)]);
+    }
+    __asm__ volatile(""); /* gcc drops the calls of a function that only prefetches */
 }
 
 void cb_map_put(struct cb_map *m, uint64_t key, void *value)

@@ -72,6 +72,7 @@ bool jsm_load_job(struct jsm_load *l)
     struct cb_extras extras = {0};
     /* A large backlog has mostly consecutive ids, and each insertion would miss the cache. */
     enum { IDS_AHEAD = 8 };
+    cb_map_finish_resize(&m->jobs); /* no client waits, and one table is faster than two */
     cb_map_prefetch(&m->jobs, l->a + IDS_AHEAD);
     jsm_tags_get_extras(r, m->level, &extras);
     uint8_t state = cb_get_u8(r);

@@ -51,13 +51,17 @@ void store_compact_cancel(struct store *s)
 struct loading {
     store_record_fn fn;
     void *data;
+    uint64_t count;
 };
 
 /* Millions of records take minutes. */
 static bool load_record(void *data, struct cb_span key, struct cb_span value)
 {
-    const struct loading *l = data;
-    cb_service_progress();
+    enum { RECORDS_PER_REPORT = 16 }; /* each report reads the clock */
+    struct loading *l = data;
+    if (l->count++ % RECORDS_PER_REPORT == 0) {
+        cb_service_progress();
+    }
     return l->fn(l->data, key, value);
 }
 

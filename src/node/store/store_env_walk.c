@@ -144,6 +144,10 @@ static enum store_result verify_end(const struct store_env_walk *w, struct store
     return store_fail(err, STORE_NOT_FOUND, "%s: there are no more records", w->e->path);
 }
 
+/* LMDB fills a page from its end, so the next records usually lie before this one. */
+#define PREFETCH_DISTANCE 512
+#define CACHE_LINE 64
+
 enum store_result store_env_walk_next(struct store_env_walk *w,
                                       struct cb_span *key,
                                       struct cb_span *value,
@@ -157,6 +161,9 @@ enum store_result store_env_walk_next(struct store_env_walk *w,
     }
     if (rc != 0) {
         return store_env_result(w->e, rc, "read the records", err);
+    }
+    for (unsigned line = 0; line < 3; line++) {
+        __builtin_prefetch((const char *)k.mv_data - PREFETCH_DISTANCE - line * CACHE_LINE);
     }
     *key = store_span(k);
     return verify(w, *key, v, value, err);
