@@ -8,7 +8,8 @@ target_compile_definitions(waitaof_load PRIVATE WAITAOF)
 cb_program(nats_load SOURCES nats_load.c LINK ctl_bench)
 cb_program(rabbit_load SOURCES rabbit_load.c LINK ctl_bench)
 cb_program(etcd_load SOURCES etcd_load.c LINK ctl_bench)
-set_target_properties(bench_jsm bench_apply bench_wire redis_load waitaof_load nats_load rabbit_load etcd_load
+cb_program(no_io_uring SOURCES no_io_uring.c)
+set_target_properties(no_io_uring bench_jsm bench_apply bench_wire redis_load waitaof_load nats_load rabbit_load etcd_load
   PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 
 # Daemons that count what they copy and hash. A sanitizer has a memcpy of its own.

@@ -12,8 +12,9 @@
     even          64 + 64 clients in an open loop, at 70 % of the cycles of Valkey or Redis
 
 The default is all loads. Each server starts once, with its files in --work, and the rounds alternate between the
-servers. A figure is the median of the rounds. The ratio in parentheses is coolbeans divided by the peer. CPU is the
-time of all of a queue's servers for each job; in a closed loop, producers put more jobs than workers delete.
+servers. A cell has the median of the rounds and their range. The ratio in parentheses is coolbeans divided by the peer.
+CPU is the time of all of a queue's servers for each job. In a cycle, producers wait while 1,000 jobs are not deleted.
+The proxy runs without io_uring, as under the packaged unit. No queue uses TLS.
 
 A reply means:
 
@@ -41,19 +42,18 @@ import typing
 
 import rounds
 from cbtest import generator
-from cbtest.cluster import Cluster
 from cbtest.ports import free_port
 from cbtest.testing import check, say, until
 
-CYCLES = ["cycle", "-P", 64, "-C", 64]
+CYCLES = rounds.cycle(64)
 LOADS = {  # the arguments of `coolbeans bench`
     "puts": ["put", "-P", 64],
     "cycles": CYCLES,
-    "few": ["cycle", "-P", 4, "-C", 4],
-    "8k": ["cycle", "-P", 8, "-C", 8, "--body", 8000],
-    "65k": ["cycle", "-P", 8, "-C", 8, "--body", 65000],
+    "few": rounds.cycle(4),
+    "8k": [*rounds.cycle(8), "--body", 8000],
+    "65k": [*rounds.cycle(8), "--body", 65000],
     "alone": ["cycle", "--alone"],
-    "deep": ["cycle", "-P", 4, "-C", 4, "--pipeline", 100, "--batch", 100],
+    "deep": [*rounds.cycle(4), "--pipeline", 100, "--batch", 100],
     "even": CYCLES,
 }
 COLUMNS = ["jobs/s", "put p50 ms", "put p99 ms", "delete p99 ms", "CPU us"]
@@ -306,7 +306,7 @@ def main():
     options = rounds.parse(p)
     check(set(options.tests) <= set(LOADS), f"the loads are {', '.join(LOADS)}")
     names = present(options)
-    with Cluster(options, "peers") as c:
+    with rounds.PackagedCluster(options, "peers") as c:
         targets = {"coolbeans": Target(c.listen, list(c.pids().values()), None)}
         started = {}
         for name in names:

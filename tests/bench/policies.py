@@ -13,7 +13,6 @@ import pathlib
 
 import rounds
 from cbtest import generator
-from cbtest.cluster import Cluster
 from cbtest.testing import equal, until
 
 TUBE = "coolbeans-bench-policies"
@@ -34,7 +33,7 @@ COLUMNS = ["jobs/s", "put p99 ms", "delete p99 ms", "CPU us"]
 def measure(options, c):
     with c.client() as client:
         before = client.stats()
-        figures = rounds.load(options, c.listen, "cycle", "-P", 64, "-C", 64, "--tube", TUBE,
+        figures = rounds.load(options, c.listen, *rounds.cycle(64), "--tube", TUBE,
                               "--server", ",".join(map(str, c.pids().values())))
         after = client.stats()
     equal(*(after[key] - before[key] for key in ("total-jobs", "cmd-put")), "new jobs, if no put was a duplicate")
@@ -48,11 +47,11 @@ def main():
     with contextlib.ExitStack() as stack:
         clusters = {}
         if options.other:
-            c = clusters["other build"] = stack.enter_context(Cluster(options, "policies", start=False))
+            c = clusters["other build"] = stack.enter_context(rounds.PackagedCluster(options, "policies", start=False))
             c.bin = options.other.resolve()
             c.start_all()
         for name, (patterns, keys) in POLICIES.items():
-            c = clusters[name] = stack.enter_context(Cluster(options, "policies"))
+            c = clusters[name] = stack.enter_context(rounds.PackagedCluster(options, "policies"))
             until("feature level 6", 30, lambda c=c: c.status(c.leader())["level"] >= 6)
             for pattern in patterns:
                 c.tool("policy", "set", pattern, *keys, c.via_nodes)

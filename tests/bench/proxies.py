@@ -21,11 +21,10 @@ import statistics
 import time
 
 import rounds
-from cbtest.cluster import Cluster
 from cbtest.testing import until
 
 IDLE_S = 1
-KEYS = ["jobs/s", "puts", "put p99 ms", "cpu"]
+KEYS = ["jobs/s", "put p99 ms", "cpu"]
 
 
 @contextlib.contextmanager
@@ -53,12 +52,11 @@ def idle_percent(options, c):
 
 
 def cycles(options, c):
-    figures = rounds.load(options, ",".join(c.proxies.values()), "cycle", "-P", options.clients, "-C", options.clients,
+    figures = rounds.load(options, ",".join(c.proxies.values()), *rounds.cycle(options.clients),
                           "--server", c.pids()[c.leader()])
-    puts, deletes = (figures["commands"][name]["count"] for name in ("put", "delete"))
+    deletes = figures["commands"]["delete"]["count"]
     leader = figures["servers"][0]
-    return {**rounds.columns(figures), "puts": puts / deletes,
-            "cpu": 1000 * (leader["user_ms"] + leader["system_ms"]) / deletes}
+    return {**rounds.columns(figures), "cpu": 1000 * (leader["user_ms"] + leader["system_ms"]) / deletes}
 
 
 def failover_seconds(c):
@@ -77,7 +75,7 @@ def failover_seconds(c):
 def grow(c, count):
     for i in range(len(c.proxies), count):
         c.add_proxy(f"p{i + 1}")
-        c.prefix[f"p{i + 1}"] = ["nice", "-n", 19]
+        c.prefix[f"p{i + 1}"] += ["nice", "-n", 19]
         c.start(f"p{i + 1}")
 
 
@@ -87,9 +85,9 @@ def main():
     p.add_argument("--clients", type=int, default=200)
     p.add_argument("--settle", type=float, default=360)
     options = rounds.parse(p)
-    with Cluster(options, "proxies", proxies=0) as c:
-        rounds.header("proxies", "idle leader, % of a core", "cycles/s", "puts per cycle", "put p99 ms",
-                      "leader CPU per cycle, us", "failover s", "longest failover s")
+    with rounds.PackagedCluster(options, "proxies", proxies=0) as c:
+        rounds.header("proxies", "idle leader, % of a core", "cycles/s", "put p99 ms",
+                      "leader CPU per cycle, us", "failover s")
         first = None
         for count in options.proxies:
             grow(c, count)
@@ -99,10 +97,10 @@ def main():
                 idle += f", then {rounds.number(idle_percent(options, c))}"
             loads = [cycles(options, c) for _ in range(options.rounds)]
             failovers = [failover_seconds(c) for _ in range(options.rounds)]
-            *figures, cpu = (statistics.median(r[key] for r in loads) for key in KEYS)
+            cpu = statistics.median(r["cpu"] for r in loads)
             first = first or cpu
-            rounds.row(count, idle, *map(rounds.number, figures), f"{rounds.number(cpu)} ({cpu / first:.2f})",
-                       rounds.number(statistics.median(failovers)), rounds.number(max(failovers)))
+            *figures, cpu_text = (rounds.spread(r[key] for r in loads) for key in KEYS)
+            rounds.row(count, idle, *figures, f"{cpu_text} ({cpu / first:.2f})", rounds.spread(failovers))
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@ import statistics
 import time
 
 from cbtest import generator, testing
+from cbtest.cluster import Cluster
 
 TMPFS = pathlib.Path("/dev/shm/coolbeans-bench")
 QUANTILES = {"p50": "p50_us", "p99": "p99_us", "p99.9": "p99_9_us"}
@@ -21,6 +22,19 @@ def parser(description):
 def parse(p):
     testing.end_by_sigterm()
     return testing.parse(p)
+
+
+class PackagedCluster(Cluster):
+    """Its proxies cannot use io_uring, as under the packaged unit."""
+
+    def add_proxy(self, name, *args, host=None):
+        super().add_proxy(name, *args, host=host)
+        self.prefix[name] = [self.bin.parent / "bench/no_io_uring"]
+
+
+def cycle(clients, backlog=1000):
+    """Returns the load of this many producers and as many workers. Without a limit the producers would run ahead."""
+    return ["cycle", "-P", clients, "-C", clients, "--backlog", backlog]
 
 
 def load(options, address, *arguments, program=None):
@@ -60,13 +74,20 @@ def number(value):
     return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
 
 
+def spread(values):
+    """Formats the median and the range."""
+    values = sorted(values)
+    text = number(statistics.median(values))
+    return text if values[0] == values[-1] else f"{text} [{number(values[0])} to {number(values[-1])}]"
+
+
 def cell(results, name, key, against=None):
-    """Formats the median of a figure. For `against` = (a, b) it adds the median of a / b within each round."""
+    """Formats a figure of all rounds. For `against` = (a, b) it adds a / b within each round."""
     if key not in results[0][name]:
         return ""
-    text = number(statistics.median(r[name][key] for r in results))
+    text = spread(r[name][key] for r in results)
     if against:
-        text += f" ({statistics.median(r[against[0]][key] / max(r[against[1]][key], 1e-9) for r in results):.2f})"
+        text += f" ({spread(r[against[0]][key] / max(r[against[1]][key], 1e-9) for r in results)})"
     return text
 
 

@@ -11,7 +11,6 @@ import statistics
 import time
 
 import rounds
-from cbtest.cluster import Cluster
 from cbtest.web_clients import entries, poll, web_request
 
 BODY = b"x" * 100
@@ -34,7 +33,7 @@ def main():
     p = rounds.parser(__doc__)
     p.set_defaults(seconds=1)
     options = rounds.parse(p)
-    with Cluster(options, "sequences") as c, c.client() as producer, c.client() as worker:
+    with rounds.PackagedCluster(options, "sequences") as c, c.client() as producer, c.client() as worker:
         producer.use("mail")
         worker.watch_only(TUBES[-1:])
         sequences = {BASE: lambda: producer.put(BODY),

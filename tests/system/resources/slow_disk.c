@@ -2,7 +2,9 @@
  *
  * The file $SLOW_DISK has two bytes, for the log and for the database. Each is the factor by which
  * a write takes longer; 0 and 1 mean normal speed, and HUNG means that it never ends. The log
- * writes with pwritev2, and LMDB commits with fdatasync. */
+ * writes with pwritev2, and LMDB commits with fdatasync.
+ *
+ * Alternatively, $SLOW_DISK_US adds that many microseconds to each durable write. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -17,10 +19,16 @@
 
 enum { LOG, DATABASE, HUNG = 255, SYSCALL_ARGUMENTS = 6 };
 
-static const volatile uint8_t *factors;
+static const volatile uint8_t *factors = (const uint8_t[]){1, 1};
+static useconds_t added_us;
 
 __attribute__((constructor)) static void map_factors(void)
 {
+    const char *added = getenv("SLOW_DISK_US");
+    if (added != NULL) {
+        added_us = (useconds_t)strtoul(added, NULL, 10);
+        return;
+    }
     const char *path = getenv("SLOW_DISK");
     int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
     void *map = mmap(NULL, 2, PROT_READ, MAP_SHARED, fd, 0);
@@ -48,6 +56,9 @@ static void delay(int part, int64_t begun_us)
     for (int i = 1; i < factors[part]; i++) {
         usleep((useconds_t)took_us);
     }
+    if (added_us > 0) {
+        usleep(added_us);
+    }
     errno = error;
 }
 
@@ -62,7 +73,7 @@ long syscall(long number, ...)
     }
     va_end(arguments);
     /* Asynchronous writes cannot be delayed here. The log falls back to pwritev2. */
-    if (number == SYS_io_submit && factors[LOG] > 1) {
+    if (number == SYS_io_submit && (factors[LOG] > 1 || added_us > 0)) {
         errno = EAGAIN;
         return -1;
     }

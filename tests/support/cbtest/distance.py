@@ -1,0 +1,48 @@
+"""Starts a cluster whose Raft messages are delayed. Unlike cbtest.lab it needs no root, and proxies stay near."""
+
+import asyncio
+import contextlib
+import functools
+import selectors
+import sys
+
+from cbtest.beanstalk import parse_address
+from cbtest.ports import free_address
+
+
+def start_far_apart(cluster, round_trip_s):
+    """Starts a Cluster(start=False) with a relay in front of each node."""
+    for name in cluster.names:
+        inner = free_address()
+        cluster.args[name] += ["--listen", inner]
+        cluster.spawn(f"relay-{name}", sys.executable, "-m", __name__, cluster.grpc[name], inner, round_trip_s / 2)
+    cluster.start_all()
+
+
+async def _carry(reader, writer, delay_s):
+    loop = asyncio.get_running_loop()
+    with contextlib.suppress(OSError):
+        while data := await reader.read(1 << 20):
+            loop.call_later(delay_s, writer.write, data)
+    loop.call_later(delay_s, writer.close)
+
+
+async def _join(host, port, delay_s, reader, writer):
+    try:
+        far_reader, far_writer = await asyncio.open_connection(host, port)
+    except OSError:
+        writer.close()
+        return
+    await asyncio.gather(_carry(reader, far_writer, delay_s), _carry(far_reader, writer, delay_s))
+
+
+async def _relay(outer, inner, one_way_s):
+    (host, port), (_, to) = parse_address(outer), parse_address(inner)
+    for offset, delay_s in enumerate([0, float(one_way_s)]):  # the gRPC port, then the Raft port
+        await asyncio.start_server(functools.partial(_join, host, to + offset, delay_s), host, port + offset)
+    await asyncio.Future()
+
+
+if __name__ == "__main__":
+    # epoll would round each delay up to a millisecond.
+    asyncio.SelectorEventLoop(selectors.SelectSelector()).run_until_complete(_relay(*sys.argv[1:]))
