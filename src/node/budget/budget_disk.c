@@ -11,7 +11,8 @@
  * enough while clients write at up to 80 % of the member's speed. */
 #define PIN_FACTOR 4
 /* Disk space of an extended log. A state transfer costs more for a larger queue, so the limit grows
- * with the queue. The maximum limits what a leader reads if it restarts meanwhile, and the entries that it frees at once. */
+ * with the queue. The maximum limits what a leader reads if it restarts meanwhile, and the
+ * entries that it frees at once. */
 #define EXTENDED_MIN (64 * CB_MIB)
 #define EXTENDED_MAX (1024 * CB_MIB)
 #define EXTENDED_PER_QUEUE 4
