@@ -232,12 +232,11 @@ static bool is_stuck(const struct sim_node *n, const char *sentence)
     return is_so;
 }
 
-/* Its log lacks what it had acknowledged, or entries that only its state has kept. */
+/* Its log lacks entries that only its state has kept. */
 static bool has_noticed_reset(const struct sim_node *n, const char *sentence)
 {
-    return sim_resets_were_made(n->sim) &&
-           (strstr(sentence, "an old copy") != NULL || strstr(sentence, "are lost on a") != NULL ||
-            strstr(sentence, "their histories differ") != NULL);
+    return sim_resets_were_made(n->sim) && (strstr(sentence, "are lost on a") != NULL ||
+                                            strstr(sentence, "their histories differ") != NULL);
 }
 
 static _Noreturn void end_process(struct sim_node *n)

@@ -42,6 +42,7 @@ struct sim_resets {
     struct state root;
     struct member members[SIM_NODES_MAX + 1];
     bool keeps_majority;
+    bool growth_waits;                /* for the copy of the only member's disk */
     const struct state *acknowledged; /* by the members that are never reset */
     uint64_t reset_ns;                /* the earliest moment */
     uint64_t writes;
@@ -255,7 +256,7 @@ static void on_write(void *arg)
     for (uint64_t id = s->options.first + 1; id <= s->options.nodes; id++) {
         struct replica_member member = {0};
         sim_member_fill(id, &member);
-        if (s->counters.resets == 0 && sim_one_in(s, 20)) {
+        if (s->counters.resets == 0 && !s->resets->growth_waits && sim_one_in(s, 20)) {
             (void)(replica_add(n->replica, &member) == REPLICA_CHANGE_BEGUN);
         }
     }
@@ -277,6 +278,30 @@ static void on_write_due(void *arg)
 
 static void reset(struct sim *s, unsigned who, uint64_t what);
 
+static void mend_pair(struct sim *s, unsigned who, uint64_t other)
+{
+    s->cut[who][other]--;
+    s->cut[other][who]--;
+    sim_fault_links_changed(s);
+}
+
+/* The member is then contradicted for longer than NOTICE_NS, but not by a majority. */
+static void leave_one_peer(struct sim *s, unsigned who)
+{
+    uint32_t nodes = s->options.nodes;
+    uint64_t peer = (who + sim_between(s, 0, nodes - 2)) % nodes + 1;
+    uint64_t ns = sim_between(s, SECONDS(10), SECONDS(30));
+    sim_trace(s, "node %u reaches only node %u", who, (unsigned)peer);
+    for (unsigned other = 1; other <= nodes; other++) {
+        if (other != who && other != peer) {
+            s->cut[who][other]++;
+            s->cut[other][who]++;
+            sim_fault_mend_in(s, ns, mend_pair, who, other);
+        }
+    }
+    sim_fault_links_changed(s);
+}
+
 static void take_copy(struct sim *s, unsigned who, uint64_t what)
 {
     struct sim_node *n = &s->nodes[who];
@@ -288,6 +313,7 @@ static void take_copy(struct sim *s, unsigned who, uint64_t what)
         return;
     }
     sim_trace(s, "%s: its disk is copied", n->name);
+    s->resets->growth_waits = false;
     m->log = fake_disk_save(n->fake);
     m->store = store_mem_disk_copy(n->disk);
     sim_fault_mend_in(s, cb_excess(s->resets->reset_ns + what, sim_now(s)), reset, who, 0);
@@ -315,6 +341,9 @@ static void reset(struct sim *s, unsigned who, uint64_t what)
     if (sim_one_in(s, 3)) {
         sim_fault_cut_for(s, who, SIM_CUT_IN | SIM_CUT_OUT, sim_between(s, 0, SECONDS(12)));
     }
+    if (sim_one_in(s, 2)) {
+        leave_one_peer(s, who);
+    }
     sim_fault_mend_in(s, sim_one_in(s, 2) ? 0 : sim_between(s, 0, SECONDS(12)), sim_fault_boot, who,
                       0);
 }
@@ -336,6 +365,10 @@ void sim_resets_start(struct sim *s)
             chosen--;
             r->members[who].is_chosen = true;
             uint64_t copy_ns = sim_between(s, 0, sim_one_in(s, 3) ? SECONDS(2) : r->reset_ns);
+            if (who == 1 && s->options.first == 1 && sim_one_in(s, 2)) {
+                r->growth_waits = true;
+                copy_ns = 0;
+            }
             sim_fault_mend_in(s, copy_ns, take_copy, who,
                               is_together ? 0 : sim_between(s, 0, r->reset_ns / 2));
         }

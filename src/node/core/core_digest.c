@@ -242,15 +242,23 @@ void core_digest_heard(struct core *c, uint64_t id, const struct core_word *word
 void core_digest_outvoted(struct core *c, uint64_t by, uint64_t index)
 {
     char sentence[CORE_SENTENCE_MAX];
-    if (!c->digests.is_told) {
-        (void)snprintf(sentence, sizeof sentence,
-                       "from log entry %" PRIu64 " on, this node has another history than member "
-                       "%" PRIu64 " and a majority of the members. Some of their disks were reset "
-                       "to snapshots or copies",
-                       index, by);
-        c->digests.is_told = true;
-        c->env.differs(c->env.data, sentence);
+    if (c->digests.is_told) {
+        return;
     }
+    if (replica_agreement_with(c->replica, by) == REPLICA_DIFFERS) {
+        (void)snprintf(sentence, sizeof sentence,
+                       "at log entry %" PRIu64
+                       ", this node has another history than a majority of the members. Some disks "
+                       "were reset to snapshots or copies",
+                       index);
+    } else {
+        (void)snprintf(sentence, sizeof sentence,
+                       "this node had acknowledged log entry %" PRIu64
+                       " to the leader, but no longer has it: the data directory is an old copy",
+                       index);
+    }
+    c->digests.is_told = true;
+    c->env.differs(c->env.data, sentence);
 }
 
 const struct core_digest_counters *core_digest_counters_get(const struct core *c)

@@ -27,7 +27,7 @@ struct entry_header {
     uint64_t stamp_ns;
     uint64_t term;     /* the proposer's, when it proposed */
     uint64_t proposer; /* node id */
-    uint64_t batch;    /* rises with each proposal of this proposer's process */
+    uint64_t batch;    /* rises with each proposal of a term, from an arbitrary start */
 };
 
 #endif

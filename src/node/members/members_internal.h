@@ -93,9 +93,10 @@ _Noreturn void members_twin_die(const struct identity *me, const char *other);
 /* ---- members_orphan.c: a member that hears of no leader ---- */
 
 struct members_orphan {
-    uint64_t since_ns; /* 0: it has a leader */
-    uint64_t said_ns;  /* when the log was last told; 0: not since then */
-    uint64_t term;     /* the highest that a member has named */
+    unsigned unchecked; /* replies that deny its membership, from a leader of unknown history */
+    uint64_t since_ns;  /* 0: it has a leader */
+    uint64_t said_ns;   /* when the log was last told; 0: not since then */
+    uint64_t term;      /* the highest that a member has named */
 };
 
 /* After each answer from this cluster. Dies when the node was removed, or is a copy. */

@@ -6,6 +6,8 @@
 #include "common/sys/cb_log.h"
 
 #define PATIENCE_NS (3 * CB_NS_PER_S)
+/* Replies, about one a second, for which a comparison of the histories is awaited. */
+#define UNCHECKED_MAX 10
 #define SAY_EVERY_NS (30 * CB_NS_PER_S)
 
 static bool has_leader(const struct members_view *v)
@@ -20,6 +22,7 @@ void members_orphan_round(struct members_orphan *o, const struct members_view *v
 {
     if (has_leader(v)) {
         o->since_ns = o->said_ns = 0;
+        o->unchecked = 0;
     } else if (o->since_ns == 0) {
         o->since_ns = members_now(v);
     }
@@ -35,6 +38,15 @@ static void say_unreached(struct members_orphan *o, const struct peer *leader)
                    ? said->trouble
                    : "it is the leader, but its Raft messages do not arrive here");
     }
+}
+
+/* A leader that was reset to an older list does not know this member either. Its reply can arrive
+ * before the histories are compared. The leader may never reach a removed node, though. */
+static bool is_credible(struct members_orphan *o, const struct members_view *v, uint64_t leader)
+{
+    enum replica_agreement logs =
+        v->replica != NULL ? replica_agreement_with(v->replica, leader) : REPLICA_UNCHECKED;
+    return logs == REPLICA_PENDING ? ++o->unchecked > UNCHECKED_MAX : logs != REPLICA_DIFFERS;
 }
 
 void members_orphan_heard(struct members_orphan *o,
@@ -53,10 +65,7 @@ void members_orphan_heard(struct members_orphan *o,
     if (!said->is_serving || said->term < o->term || said->term < core_applied(v->core)->term) {
         return;
     }
-    /* A leader that was reset to an older list does not know this member either. */
-    if (said->who.is_gone &&
-        (v->replica == NULL ||
-         replica_agreement_with(v->replica, said->who.id) != REPLICA_DIFFERS)) {
+    if (said->who.is_gone && is_credible(o, v, said->who.id)) {
         identity_die_removed(v->me);
     }
     say_unreached(o, p);

@@ -300,6 +300,9 @@ static void build(struct proposer *p, uint64_t now_ns)
         struct jsm_item item = {.kind = JSM_ITEM_RESUME};
         entry_builder_add(&p->builder, &item);
         p->resume_proposed = true;
+        /* This entry identifies its term (timeline.h), but repeats the last stamp. Two starts from
+         * copies of one disk would otherwise write the same bytes. */
+        p->batch_offset = cb_clock_wall_ns(p->env.clock);
         return;
     }
     add_clock(p);
@@ -344,8 +347,10 @@ static bool propose(struct proposer *p, uint64_t now_ns)
 {
     /* RESUME brings no time of its own: what lies before it in the log may say what the time is. */
     uint64_t stamp_ns = p->is_serving ? stamp_of_now(p, now_ns) : jsm_stamp_ns(p->machine);
-    struct entry_header header = {
-        .stamp_ns = stamp_ns, .term = p->term, .proposer = p->config.self, .batch = p->batch + 1};
+    struct entry_header header = {.stamp_ns = stamp_ns,
+                                  .term = p->term,
+                                  .proposer = p->config.self,
+                                  .batch = p->batch_offset + p->batch + 1};
     enum proposer_append r = p->env.append(p->env.data, entry_builder_finish(&p->builder, &header));
     if (r == PROPOSER_APPENDED) {
         p->building.proposed_ns = now_ns;

@@ -199,6 +199,7 @@ struct proposer {
     struct prop_flight flights[CB_ENTRIES_IN_FLIGHT_MAX]; /* oldest first */
     uint32_t n_flights;
     uint64_t batch;         /* of the last entry proposed, in any term */
+    uint64_t batch_offset;  /* added to the batch in this term's entry headers */
     uint64_t applied_batch; /* of the last of these applied in this term */
     uint64_t reads_batch;   /* reads wait for this one; 0: none do */
     uint64_t reads_round;   /* the last of them came after this round */

@@ -211,7 +211,7 @@ void proposer_applied(struct proposer *p, const struct entry_header *header, boo
                                                    : PROP_CLOCK_REPLAYED;
     clock_applied(p, header->term, how);
     if (own) {
-        prop_batch_applied(p, header->batch);
+        prop_batch_applied(p, header->batch - p->batch_offset);
         prop_call_applied(p);
         if (!p->is_serving) {
             p->is_resumed = true;

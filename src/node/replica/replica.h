@@ -104,7 +104,8 @@ struct replica_events {
      * calls replica_know, not from within the call. `address` is where it says that it is reached.
      * Comes with each attempt. May be NULL. */
     void (*stranger)(void *data, uint64_t id, const char *address);
-    /* A majority has another history than this member from `index` on; `by` is one of them. This
+    /* A majority has another history than this member from `index` on; `by` is one of them. Or
+     * this member has lost the entry `index`, which it had acknowledged to `by`. Repeats. This
      * member takes no part any more. It must stop, and never start with this data again. */
     void (*outvoted)(void *data, uint64_t by, uint64_t index);
     /* This member led after the call of replica_confirm that gave this round, and those before. */

@@ -5,8 +5,6 @@
  * term, round and what the leader knows to be on that member's disk, and an answer with term and
  * round. Only those are asked who said, by a bit in libraft's own answers, that they know of it:
  * the first release would take such a message for nonsense. */
-#include <inttypes.h>
-
 #include "node/replica/replica_internal.h"
 #include "node/replica/replica_wire.h"
 
@@ -122,15 +120,12 @@ void replica_confirm_note(struct replica *r, uint64_t id, unsigned short *featur
     *features &= (unsigned short)~FEATURE_CONFIRMS;
 }
 
-/* Entries that a member has told its leader of are never cut in that leader's term. */
+/* Entries that a member has told its leader of are never cut in that leader's term. After
+ * a mere restart, this member could help to elect a leader without them, so it stops for good. */
 static void check_own_log(struct replica *r, uint64_t leader, uint64_t had)
 {
     if (had > raft_last_index(&r->raft) && !replica_peek(r).is_installing) {
-        replica_die(r,
-                    "the log here ends at entry %" PRIu64
-                    ", but this node had acknowledged entry %" PRIu64
-                    " to the leader, member %" PRIu64 ": the data directory is an old copy. %s",
-                    (uint64_t)raft_last_index(&r->raft), had, leader, cb_recovery_advice());
+        r->history.verdict = (struct claim_verdict){CLAIM_OUTVOTED, leader, had};
     }
 }
 

@@ -79,13 +79,15 @@ void replica_history_store(const struct replica *r, struct replica_mark up_to, s
 }
 
 /* libraft forgets the commit index at a restart, but the owner's state does not. After a crash that
- * state can be ahead of the log. */
+ * state can be ahead of the log, or behind it. A list of members is committed once another
+ * follows it. */
 static uint64_t committed_index(const struct replica *r)
 {
     const struct timeline *t = &r->history.own.timeline;
     uint64_t index = cb_min(r->applied.index, t->last_index);
     bool is_in_log = timeline_term_at(t, index) == r->applied.term;
-    return cb_max(is_in_log ? index : 0, cb_min(r->snapshot.index, t->last_index));
+    uint64_t known = cb_max(r->snapshot.index, replica_peek(r).configuration_index.committed);
+    return cb_max(is_in_log ? index : 0, cb_min(known, t->last_index));
 }
 
 static const struct claim *own_claim(struct replica *r)
@@ -372,22 +374,35 @@ static void send_due_claims(struct replica *r)
     }
 }
 
-void replica_history_tick(struct replica *r)
+static void judge(struct replica *r)
 {
     struct replica_history *h = &r->history;
     struct claim_from recent[REPLICA_CLAIMANTS_MAX];
     size_t n = 0;
-    send_due_claims(r);
-    if (h->verdict.standing == CLAIM_OUTVOTED) {
-        return;
-    }
     for (struct replica_claimant *c = h->others; c < h->others + REPLICA_CLAIMANTS_MAX; c++) {
         compare(r, c);
         if (is_recent(r, c)) {
             recent[n++] = (struct claim_from){c->id, &c->claim, c->conflict};
         }
     }
-    h->verdict = claim_judge(own_claim(r), recent, n);
+    struct claim_verdict verdict = claim_judge(own_claim(r), recent, n);
+    /* A list does not become current again because the member with the newer one is down. */
+    bool stays_outdated = h->verdict.standing == CLAIM_OUTDATED &&
+                          verdict.standing < CLAIM_OUTDATED &&
+                          replica_agreement_with(r, h->verdict.by) == REPLICA_DIFFERS &&
+                          !is_recent(r, claimant(r, h->verdict.by));
+    if (!stays_outdated) {
+        h->verdict = verdict;
+    }
+}
+
+void replica_history_tick(struct replica *r)
+{
+    const struct replica_history *h = &r->history;
+    send_due_claims(r);
+    if (h->verdict.standing != CLAIM_OUTVOTED) {
+        judge(r);
+    }
     if (h->verdict.standing == CLAIM_OUTVOTED) {
         r->events.outvoted(r->events.data, h->verdict.by, h->verdict.index);
     }

@@ -129,6 +129,7 @@ void report_status(struct report *r, struct wire_status *out)
     (void)snprintf(out->tls_mode, sizeof(out->tls_mode), "%s", tls_mode_text(rpc_tls()));
     fill_installation(r, out);
     fill_core(r->core, out);
+    out->serving = out->serving && !replica_is_disputed(r->replica);
     fill_members(r, &s, out);
     if (out->serving) {
         report_proxies(r, out);

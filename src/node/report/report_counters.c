@@ -23,6 +23,8 @@ static void count_replica(struct replica *replica, struct wire_status *out)
 #undef X
     count(out, "log_last_index", s.last_index);
     count(out, "log_last_term", s.appended.term);
+    count(out, "members_index",
+          replica_members_are_committed(replica) ? replica_members_index(replica) : 0);
 }
 
 static void count_link(const struct link_counters *l, struct wire_status *out)

@@ -3,7 +3,7 @@
  * Raft assumes that entries with the same index and term are the same entry, and so are all before
  * them (Log Matching; Raft paper, section 5.3). That holds only while no disk goes back in time.
  * After a reset to a snapshot, a term can be used twice. Its first command then has another
- * checksum, because it contains a timestamp. A timeline is short enough to outlive the compacted
+ * checksum, because it contains the wall time. A timeline is short enough to outlive the compacted
  * entries, so two logs can be compared however far apart their ends are (ADR 28).
  * Owns:     nothing; a timeline is a value, and a zeroed one describes an empty log.
  * Threads:  any. */

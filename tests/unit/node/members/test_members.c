@@ -321,6 +321,36 @@ static void only_the_newest_leader_is_believed_that_it_was_removed(void **state)
     ASSERT_DIES("was removed", members_orphan_heard(&o, &v, &p));
 }
 
+enum replica_agreement __wrap_replica_agreement_with(struct replica *r, uint64_t id);
+
+static enum replica_agreement agreement;
+
+enum replica_agreement __wrap_replica_agreement_with(struct replica *r, uint64_t id)
+{
+    (void)r;
+    (void)id;
+    return agreement;
+}
+
+static void a_removal_waits_for_the_leaders_history(void **state)
+{
+    (void)state;
+    static struct identity me;
+    static struct members_orphan o = {.since_ns = 1};
+    static const struct peer p = {.asked_ns = 10 * CB_NS_PER_S,
+                                  .said = {.who.is_gone = true, .is_serving = true}};
+    have_taken_part();
+    start();
+    me = *members_identity(members);
+    const struct members_view v = {.me = &me, .core = core, .replica = (void *)&agreement};
+    for (unsigned i = 0; i < 100; i++) {
+        agreement = i < 5 ? REPLICA_PENDING : REPLICA_DIFFERS;
+        members_orphan_heard(&o, &v, &p);
+    }
+    agreement = REPLICA_AGREES;
+    ASSERT_DIES("was removed", members_orphan_heard(&o, &v, &p));
+}
+
 static void a_move_is_taken_from_this_cluster_and_kept(void **state)
 {
     (void)state;
@@ -411,6 +441,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_node_is_added_again_if_its_addition_was_never_committed,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(a_removal_waits_for_the_leaders_history, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

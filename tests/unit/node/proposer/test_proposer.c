@@ -580,10 +580,26 @@ static void bad_messages_end_the_stream(void **state)
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+/* Otherwise members could not notice that a reset disk has used a term twice. */
+static void two_starts_from_one_state_begin_a_term_differently(void **state)
+{
+    (void)state;
+    struct entry_header first[2];
+    for (size_t i = 0; i < 2; i++) {
+        d.wall_ns += CB_NS_PER_S;
+        desk_restart(&d);
+        proposer_role(d.p, true, 3, "");
+        proposer_turn(d.p);
+        (void)desk_entry(&d, d.n_log - 1, &first[i]);
+    }
+    assert_memory_not_equal(&first[0], &first[1], sizeof(first[0]));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(follower_names_the_leader),
+        T(two_starts_from_one_state_begin_a_term_differently),
         T(serves_after_its_own_entry),
         T(a_request_is_answered),
         T(one_client_never_waits),

@@ -170,6 +170,48 @@ static void members_that_start_together_keep_the_newest_disk(void **state)
     assert_int_equal(first->state.digest, newest.digest);
 }
 
+static void change_members(struct member *leader, const struct member *m)
+{
+    cluster_write(&c, leader, 1);
+    fake_node_enter(leader->node);
+    assert_int_equal(replica_is_member(leader->r, m->node->id)
+                         ? replica_remove(leader->r, m->node->id)
+                         : replica_add(leader->r, &c.members[m->at]),
+                     REPLICA_CHANGE_BEGUN);
+    fake_node_leave(leader->node);
+    fake_world_run(c.world, 3000);
+}
+
+/* Five members shrink to three. The two removed ones and one other are then a majority of the old
+ * list, while a crash has left the remaining two unaware that their entries were committed. */
+static void an_old_majority_does_not_overwrite_a_shrunken_one(void **state)
+{
+    (void)state;
+    struct member *leader = cluster_elect(&c);
+    struct member *old[] = {cluster_other(&c, leader), cluster_add_machine(&c),
+                            cluster_add_machine(&c)};
+    for (size_t i = 1; i < 3; i++) {
+        boot(old[i]);
+        change_members(leader, old[i]);
+    }
+    const struct copy copies[] = {copy_of(old[0]), copy_of(old[1]), copy_of(old[2])};
+    leader->hold_store = true;
+    change_members(leader, old[1]);
+    change_members(leader, old[2]);
+    cluster_write(&c, leader, 5);
+    const struct replica_mark last = leader->state.applied;
+    crash_all();
+    for (size_t i = 0; i < 3; i++) {
+        reset(old[i], copies[i]);
+        boot(old[i]);
+        c.config.election_ms *= 2; /* so the one that is still a member leads */
+    }
+    cluster_write(&c, cluster_elect(&c), 1);
+    boot(leader);
+    fake_world_run(c.world, 5000);
+    assert_true(fake_disk_has(&leader->node->disk, last.index, last.term));
+}
+
 /* Leaves the leader as a snapshot with memory does: the others have `count` entries from it that it
  * has forgotten, and its connections have ended. It stays cut off. */
 static struct member *rewind_leader(uint64_t count)
@@ -256,6 +298,7 @@ int main(void)
         TEST(also_if_the_majority_no_longer_has_the_fork),
         TEST(without_a_majority_both_wait),
         TEST(members_that_start_together_keep_the_newest_disk),
+        TEST(an_old_majority_does_not_overwrite_a_shrunken_one),
         TEST(a_leader_that_writes_its_term_twice_is_outvoted),
         TEST(also_if_it_still_leads_and_has_the_longest_log),
         TEST(a_leader_exits_before_it_writes_its_term_twice),
