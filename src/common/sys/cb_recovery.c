@@ -12,9 +12,10 @@
 #define FOR_ONE_OF_SEVERAL                                                                         \
     "Keep {dir}: it may hold the last copy of the jobs. If other members have quorum ('coolbeans " \
     "status'), {rebuild}. Otherwise restore a backup, or {salvage}"
-#define FOR_THE_DIVERGED(first_step)                                                               \
+/* A reset also brings back old options. With those, an empty directory can start a new cluster. */
+#define FOR_THE_DIVERGED                                                                           \
     "Keep {dir}: it may hold jobs that exist nowhere else. If the other members serve the jobs "   \
-    "that you want, " first_step "{rebuild}. Otherwise see RECOVERY.md#a-member-has-diverged"
+    "that you want, {check list}{rebuild}. Otherwise see RECOVERY.md#a-member-has-diverged"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 /* Ready-made, so that reading it after a failure needs no memory. */
@@ -76,15 +77,9 @@ const char *cb_recovery_advice(void)
     return copy;
 }
 
-/* A node that was reset to before the cluster grew may still have the options of that time. With
- * those, an empty directory becomes a new cluster. */
 const char *cb_recovery_for_diverged(void)
 {
-    pthread_mutex_lock(&lock);
-    bool knows_others = subject.nodes != NULL;
-    pthread_mutex_unlock(&lock);
-    return cb_recovery_fill(knows_others ? FOR_THE_DIVERGED("")
-                                         : FOR_THE_DIVERGED("list all members in {member list}, "));
+    return cb_recovery_fill(FOR_THE_DIVERGED);
 }
 
 const char *cb_recovery_fill(const char *text)

@@ -87,7 +87,7 @@ static const struct ctl_member *stranger_at(const struct ctl_status *s, const st
     return NULL;
 }
 
-static bool is_other_history(const char *verdict)
+bool ctl_repair_is_other_history(const char *verdict)
 {
     return strncmp(verdict, CB_RECOVERY_OTHER_HISTORY, strlen(CB_RECOVERY_OTHER_HISTORY)) == 0;
 }
@@ -106,7 +106,7 @@ bool ctl_repair_member(const struct ctl_status *s, const struct ctl_member *m, s
         cb_advice_append(out, &a, "to admit the empty node in its place, {replace}");
         return true;
     }
-    if (is_other_history(m->trouble)) {
+    if (ctl_repair_is_other_history(m->trouble)) {
         cb_advice_append(out, &a,
                          "on {name}, {read node log} for the commands that keep its jobs and "
                          "replace it; see RECOVERY.md#a-member-has-diverged");
@@ -136,7 +136,7 @@ void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out)
     unsigned members = 0;
     unsigned running = 0;
     for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
-        if (is_other_history(m->not_ready)) {
+        if (ctl_repair_is_other_history(m->not_ready)) {
             cb_buf_append_str(out,
                               "the members have different histories, as after a reset to "
                               "snapshots. Start those that are down, so that a majority can "

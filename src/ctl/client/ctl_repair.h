@@ -29,5 +29,7 @@ void ctl_repair_quorum(const struct ctl_status *s, struct cb_buf *out);
 
 /* Appends why `s` has no leader. That is a lost quorum only if this host can query the nodes. */
 void ctl_repair_explain_no_leader(const struct ctl_status *s, struct cb_buf *out);
+/* Returns true if a health verdict says that the member's history differs from another's. */
+bool ctl_repair_is_other_history(const char *verdict);
 
 #endif

@@ -128,9 +128,8 @@ static bool is_stranger(struct ctl_status *s, const struct wire_status *r)
 }
 
 /* Names, ids and roles that one node knows of all. */
-static void learn(struct ctl_status *s, const struct wire_status *r)
+static void learn(struct ctl_status *s, const struct wire_status *r, bool leads)
 {
-    bool leads = r->serving && r->term >= s->led_term; /* one that was deposed may not know yet */
     if (leads) {
         forget_members(s);
         s->led_term = r->term;
@@ -178,7 +177,8 @@ static void ask_round(struct ctl_status *s, unsigned first, unsigned timeout_ms)
     }
     for (unsigned i = first; i < n; i++) {
         if (!is_stranger(s, &replies[i])) {
-            learn(s, &replies[i]);
+            /* A leader that was deposed may not know yet. */
+            learn(s, &replies[i], ctl_status_leader(s) == &s->members[i]);
         }
         wire_status_fini(&replies[i]);
         ctl_rpc_close(&calls[i]);

@@ -7,12 +7,22 @@
 
 #define CLOCK_OFF_MS 1000
 
+/* Hosts that were reset to before their removal elect a leader among themselves, so its term proves
+ * nothing. The index is 0 during a membership change, and up to release 0.3.0. */
+static bool supersedes(const struct ctl_member *a, const struct ctl_member *b)
+{
+    uint64_t a_list = ctl_status_value(a, "members_index");
+    uint64_t b_list = ctl_status_value(b, "members_index");
+    return a_list != 0 && b_list != 0 && a_list != b_list ? a_list > b_list : a->term > b->term;
+}
+
 const struct ctl_member *ctl_status_leader(const struct ctl_status *s)
 {
     const struct ctl_member *leader = NULL;
     for (unsigned i = 0; i < s->n; i++) {
         const struct ctl_member *m = &s->members[i];
-        if (m->serving && (leader == NULL || m->term > leader->term)) {
+        if (m->serving && (m->cluster == 0 || m->cluster == s->cluster) &&
+            (leader == NULL || supersedes(m, leader))) {
             leader = m;
         }
     }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/cb_list.h"
@@ -95,10 +96,12 @@ static bool read_directory(struct backup_run *r, struct archive_sink *sink)
     return ok;
 }
 
-/* Reads the file that a backup would replace, but only if it is of another cluster. */
+/* Reads the file that a backup would replace, but only if it is of another cluster or is ahead. */
 struct earlier {
     struct archive_sink sink;
-    uint64_t own_cluster, cluster;
+    const struct archive_head *own;
+    bool must_be_behind;
+    uint64_t cluster;
     bool has_content;
 };
 
@@ -106,7 +109,8 @@ static bool earlier_begin(struct archive_sink *s, const struct archive_head *hea
 {
     struct earlier *e = CB_CONTAINER(s, struct earlier, sink);
     e->cluster = head->cluster;
-    return e->cluster != e->own_cluster;
+    return e->cluster != e->own->cluster ||
+           (e->must_be_behind && head->index > e->own->index && head->next_id > e->own->next_id);
 }
 
 static bool earlier_job(struct archive_sink *s, const struct archive_job *job)
@@ -123,9 +127,11 @@ static bool earlier_policies(struct archive_sink *s, struct cb_span set)
 }
 
 /* A node that has lost its directory may start a new, empty cluster. The file is then the last copy
- * of the jobs, and the next scheduled backup must not replace it. */
-static bool may_replace(const struct backup_run *r, const struct draft *file)
+ * of the jobs, and the next scheduled backup must not replace it. The same applies after a reset to
+ * snapshots. A file that was written after `started` is from a concurrent backup. */
+static bool may_replace(const struct backup_run *r, const struct draft *file, time_t started)
 {
+    struct stat st;
     FILE *in = !r->overwrite && file->partial[0] != '\0' ? fopen(file->path, "re") : NULL;
     if (in == NULL) {
         return true;
@@ -133,21 +139,31 @@ static bool may_replace(const struct backup_run *r, const struct draft *file)
     struct cb_buf ignored = CB_BUF_NULL;
     struct earlier e = {
         .sink = {.begin = earlier_begin, .job = earlier_job, .policies = earlier_policies},
-        .own_cluster = r->tally.head.cluster};
+        .own = &r->tally.head,
+        .must_be_behind =
+            r->led_cluster != NULL && fstat(fileno(in), &st) == 0 && st.st_mtime < started};
     bool is_good = archive_file_read(in, file->path, &e.sink, &ignored) && e.has_content;
     (void)fclose(in);
     cb_buf_fini(&ignored);
+    if (is_good && e.cluster == e.own->cluster) {
+        return archive_fail(
+            r->error,
+            "%s is ahead of the cluster, which may have been reset to snapshots; nothing was "
+            "changed. See RECOVERY.md#vm-snapshots, then move the file, or add --overwrite",
+            r->operand);
+    }
     return !is_good ||
            archive_fail(r->error,
                         "%s is a backup of cluster %016" PRIx64 ", but this is cluster %016" PRIx64
                         "; nothing was changed. If this cluster has lost its jobs, restore that "
                         "file. If the new cluster is intended, move the file, or add --overwrite",
-                        r->operand, e.cluster, e.own_cluster);
+                        r->operand, e.cluster, e.own->cluster);
 }
 
 static bool backup(struct backup_run *r)
 {
     struct draft file;
+    time_t started = time(NULL);
     bool is_output = strcmp(r->operand, "-") == 0;
     if (r->data_dir != NULL && (cli_names_cluster(r->cli) || r->member != NULL)) {
         return backup_run_misused(r, "give a running cluster or --data-dir, not both");
@@ -169,7 +185,7 @@ static bool backup(struct backup_run *r)
         archive_file_omit_policies(sink);
     }
     bool ok = backup_run_pour(r, sink);
-    ok = is_output ? ok : draft_close(&file, ok && may_replace(r, &file), r->error);
+    ok = is_output ? ok : draft_close(&file, ok && may_replace(r, &file, started), r->error);
     if (ok) {
         FILE *out = is_output || file.partial[0] == '\0' ? stderr : cli_notes(r->cli);
         r->policies = r->no_policies ? 0 : r->tally.policies;
@@ -189,7 +205,7 @@ static const struct cb_option backup_flags[] = {
     {RATE_OPTION},
     {DATA_DIR_OPTION},
     {CLI_OPTION(backup_run, overwrite, "overwrite", FLAG, NULL),
-     .help = "replace FILE even if it is a backup of another cluster"},
+     .help = "replace FILE even if it is a backup of another cluster, or of a later state"},
     {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
      .help = "leave out tube policies and attempt counts, so that release 0.2.0 can restore it"},
 };

@@ -152,7 +152,8 @@ check_quorum(const struct preflight *c, const struct finding *found, struct cb_b
     }
     return archive_fail(error, "a majority is left, so recovery is not needed; %s",
                         c->can_start
-                            ? "start this node, and use 'coolbeans replace' for lost members"
+                            ? "start this node, and use 'coolbeans replace' for lost members. If "
+                              "'coolbeans status' reports different histories, stop all nodes first"
                             : "rebuild this member, as in RECOVERY.md#a-member-has-lost-its-data");
 }
 

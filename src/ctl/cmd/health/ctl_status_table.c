@@ -107,7 +107,9 @@ static void print_no_leader(const struct ctl_status *s, FILE *out)
         return;
     }
     if (!has_begun) {
-        fputs("\nNo leader yet: a new cluster begins when all of its members are up.\n", out);
+        fputs("\nNo leader yet: a new cluster begins when all of its members are up.\n"
+              "If these nodes have lost their data, start a member that has it; see RECOVERY.md.\n",
+              out);
         return;
     }
     struct cb_buf fix = CB_BUF_NULL;

@@ -237,11 +237,13 @@ static void judge_standing(const struct visit *v, const struct ctl_member *m)
     if (m->misplaced[0] != '\0') {
         found(v, &check_misplaced, "%s", m->misplaced);
     } else if (v->leader != NULL && !m->is_member) {
-        found(v, &check_no_member, "%s is not a member's address", m->grpc);
+        struct visit node = *v;
+        node.advice.name = m->name; /* the subject can be an address */
+        found(&node, &check_no_member, "%s is not a member's address", m->grpc);
     } else if (!m->alive && v->facts->status.is_judged && trouble[0] == '\0') {
         found(v, &check_unreachable, "the leader can reach this member at %s, but this host cannot",
               m->grpc);
-    } else if (!m->alive) {
+    } else if (!m->alive && !ctl_repair_is_other_history(trouble)) {
         refine(v, m, found(v, &check_down, "the member is unreachable at %s", m->grpc));
     } else if (trouble[0] != '\0') {
         refine(v, m, found(v, &check_does_not_count, "%s", trouble));

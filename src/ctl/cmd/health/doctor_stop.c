@@ -96,7 +96,8 @@ static bool check_host(const struct stop *st, const struct ctl_member *m, struct
                       m->name, m->grpc);
         return false;
     }
-    if (is_local && !doctor_config_may_be_service(m)) {
+    if (is_local &&
+        (m->installation == CB_INSTALLATION_SERVE || !doctor_config_may_be_service(m))) {
         cb_buf_printf(why,
                       "%s at %s is not this host's coolbeans-node service: select the service's "
                       "cluster with --nodes, or give the command that stops %s after '--'",

@@ -65,7 +65,9 @@ ctl_look_at(const struct ctl_status *s, const struct wire_change_request *q, str
     } else if (strcmp(r.name, q->name) != 0) {
         cb_buf_printf(error, "the node at %s is %s, not %s, so nothing was changed", q->grpc,
                       r.name, q->name);
-    } else if (is_member(s, q, r.id)) {
+    } else if (is_member(s, q, r.id) && r.state != WIRE_IDENTIFY_EMPTY &&
+               is_of_cluster(s, r.cluster)) {
+        /* An empty node that finds no cluster takes a founder's id from its --cluster. */
         return CTL_LOOK_IS_MEMBER;
     } else if (r.state != WIRE_IDENTIFY_JOINING || !is_of_cluster(s, r.cluster)) {
         struct cb_advice node = ctl_repair_subject(s, NULL);

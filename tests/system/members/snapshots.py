@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+"""Members whose disks go back in time, or vanish, stop without harm, and the tool follows the others."""
+
+import os
+import shutil
+
+from cbtest import testing
+from cbtest.cluster import PATIENCE_S, Cluster
+from cbtest.repairs import copy_disk
+from cbtest.testing import equal, until
+
+FOR_GOOD, NO_LEADER = 78, 3
+
+
+def take_snapshots(c, *names):
+    until("histories are compared", PATIENCE_S,
+          lambda: all((c.status(name) or {}).get("level", 0) >= 6 for name in names))
+    c.stop(*names)
+    for name in names:
+        copy_disk(c.data[name], c.dir / f"{name}.snapshot")
+    c.start(*names)
+    c.leader()
+
+
+def reset(c, *names):
+    c.kill(*names)
+    for name in names:
+        shutil.rmtree(c.data[name])
+        copy_disk(c.dir / f"{name}.snapshot", c.data[name])
+
+
+def exit_status(c, name):
+    return c.process[name].wait(PATIENCE_S)
+
+
+def the_first_member_returns_to_before_the_growth(options):
+    with Cluster(options, "grown", nodes=1) as c:
+        take_snapshots(c, "n1")
+        c.grow("n2", "n3")
+        job = c.client().put(b"acknowledged")
+        c.wait_caught_up("n2", "n3")
+        c.stop("p1", "n2", "n3")
+        reset(c, "n1")
+        c.start("n1")
+        c.leader()
+
+        c.start("n3")
+        until("n1 waits", PATIENCE_S, lambda: c.tool("status", c.via_nodes, code=None).returncode == NO_LEADER)
+        c.kill("n3")
+        c.tool.refuses("no leader", "transfer-leader", "n1", "--timeout=2s", c.via_nodes)
+
+        c.start("n2", "n3", "p1")
+        equal(exit_status(c, "n1"), FOR_GOOD, "the exit status")
+        equal(c.client().peek(job), (job, b"acknowledged"), "the majority's job")
+
+        # With its old options, the emptied node starts a cluster of its own, under its old id.
+        c.tool("set-aside", "n1", "--data-dir", c.data["n1"])
+        c.start("n1")
+        until("n1 replies", PATIENCE_S, lambda: c.status("n1"))
+        c.tool.refuses("not waiting", "replace", "n1", c.members("n1"), "--nodes", c.addresses("n2"))
+
+
+def an_old_copy_stays_down(options):
+    with Cluster(options, "copy", "--election-ms=2000") as c:
+        name = c.followers()[0]
+        take_snapshots(c, name)
+        c.client().put(b"job")
+        c.wait_caught_up(name)
+        until("the leader knows that", PATIENCE_S, lambda: c.tool.json("status", c.via_nodes, code=None)["survives"])
+        reset(c, name)
+        c.start(name)
+        equal(exit_status(c, name), FOR_GOOD, "the exit status")
+        c.kill(*c.names)
+        c.start(name)
+        equal(exit_status(c, name), FOR_GOOD, "the exit status without that leader")
+
+
+def the_tool_ignores_a_retired_host(options):
+    with Cluster(options, "retired", nodes=1, proxies=0) as c:
+        take_snapshots(c, "n1")
+        c.grow("n2")
+        c.tool("remove", "n1", "--force", c.via_nodes)
+        reset(c, "n1")
+        for _ in range(c.status("n2")["term"]):
+            c.kill("n1")
+            c.start("n1")
+            until("n1 leads a new term", PATIENCE_S, lambda: (c.status("n1") or {}).get("serving"))
+        equal(c.tool.json("status", c.via_nodes)["leader"], "n2", "the leader")
+
+
+def a_backup_outlives_a_reset(options):
+    with Cluster(options, "backup", nodes=1) as c:
+        file = c.dir / "backup"
+        take_snapshots(c, "n1")
+        with c.client() as client:
+            for _ in range(50):
+                client.put(b"job")
+        c.tool("backup", file, c.via_nodes)
+        os.utime(file, (0, 0))
+        reset(c, "n1")
+        c.start("n1")
+        c.tool.refuses("--overwrite", "backup", file, c.via_nodes)
+        equal(c.tool.json("verify", file)["jobs"], 50, "jobs in the backup")
+
+
+def a_node_exits_when_its_data_is_deleted(options):
+    with Cluster(options, "deleted", nodes=1, proxies=0) as c:
+        shutil.rmtree(c.data["n1"], ignore_errors=True)
+        equal(exit_status(c, "n1"), 1, "the exit status")
+
+
+if __name__ == "__main__":
+    testing.main([the_first_member_returns_to_before_the_growth, an_old_copy_stays_down,
+                  the_tool_ignores_a_retired_host, a_backup_outlives_a_reset, a_node_exits_when_its_data_is_deleted])
