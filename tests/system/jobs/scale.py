@@ -1,17 +1,19 @@
 """Measures looking at a large queue, and clearing one, beside `coolbeans bench cycle`. Wants an idle machine.
 
 looking    Periods with one question a second (tubes, jobs, the page's requests, in turn) alternate with quiet ones.
+sharing    Ten users of a shared dashboard load a tube once a second, without other load.
 clearing   One tube is cleared; then the same load runs alone, to show what the machine does anyway.
 """
 
 import contextlib
 import json
+import pathlib
 import signal
 import statistics
 import time
 import urllib.request
 
-from cbtest import testing
+from cbtest import dashboard, testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.jobs import fill
@@ -77,6 +79,26 @@ def looking(options):
     check(loss <= LOSS_PERCENT, f"the load lost more than {LOSS_PERCENT} %")
 
 
+def cpu_s(pid):
+    return sum(int(path.read_text().split()[0]) for path in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
+
+
+def sharing(options):
+    with Cluster(options, "sharing", "--scrub=0", nodes=1) as cluster, cluster.client() as client:
+        fill(client, [f"tube-{i}" for i in range(options.tubes)], options.jobs // options.tubes, BODY)
+        dashboard.start(cluster, "--listen", address := f"unix:{cluster.dir}/socket", "--user-header=User")
+        users = [dashboard.Visitor(address, {"User": f"user-{i}"}) for i in range(10)]
+        paths = "overview?sort=jobs&history=1&tube=tube-7", "policy?tube=tube-7", "jobs?tube=tube-7"
+        pid, times = cluster.process["n1"].pid, []
+        began, before = time.monotonic(), cpu_s(pid)
+        for second in range(1, 3 * options.rounds + 1):
+            times += [took_ms(lambda: [user.get(path) for path in paths]) for user in users]
+            time.sleep(max(0, began + second - time.monotonic()))
+        percent = 100 * (cpu_s(pid) - before) / second
+    say(f"a view: median {statistics.median(times):.0f} ms, longest {max(times):.0f} ms; the leader: {percent:.1f} % of a core")
+    check(max(times) <= 1000 and percent <= 5, "a view took more than 1 s, or the leader more than 5 % of a core")
+
+
 def longest_ms(figures):
     return max(figures["commands"][name]["max_us"] for name in ("put", "reserve", "delete")) / 1000
 
@@ -100,4 +122,4 @@ if __name__ == "__main__":
     parser.add_argument("--jobs", type=int, default=1_000_000)
     parser.add_argument("--tubes", type=int, default=10_000)
     parser.add_argument("--rounds", type=int, default=10, help="of six seconds each")
-    testing.main([looking, clearing], testing.parse(parser))
+    testing.main([looking, sharing, clearing], testing.parse(parser))
