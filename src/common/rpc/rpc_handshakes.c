@@ -127,7 +127,7 @@ static void on_accepted(void *ctx, int fd)
     rpc_tcp_configure(fd);
     rpc_pump_open(&r->pump, h->thread, &events);
     CB_ASSERT(uv_tcp_open(&r->pump.outer.tcp, fd) == 0);
-    rpc_pump_start(&r->pump, tls_stream_accept(g->tls, TLS_ROLE_PROXY));
+    rpc_pump_start(&r->pump, tls_stream_accept(g->tls, TLS_ROLE_VIEWER));
 }
 
 /* --- start and stop --- */

@@ -13,7 +13,7 @@
 #include "common/sys/cb_log.h"
 #include "common/tls/tls_access.h"
 
-#define ROLES (TLS_ROLE_NODE - TLS_ROLE_PROXY + 1)
+#define ROLES (TLS_ROLE_NODE - TLS_ROLE_VIEWER + 1)
 
 /* Each role has its own gRPC server, which gets the connections of that role. A call's rights
  * follow from where it arrives, because gRPC has no reliable way to tell its connection. */
@@ -103,7 +103,7 @@ static void dispatch(struct accept *a, grpc_call *call)
     struct rpc_server *server = a->server;
     bool full = server->calls >= CB_RPC_CALLS_MAX;
     server->calls++;
-    if (a->path != NULL && a->at->role < tls_access_least(a->path)) {
+    if (a->path != NULL && !tls_role_includes(a->at->role, tls_access_least(a->path))) {
         deny(server, a->path, call);
     } else if (full) {
         cb_log(CB_LOG_WARN, "rpc.calls.full", "max=%u", (unsigned)CB_RPC_CALLS_MAX);
@@ -236,9 +236,9 @@ static void on_shutdown(struct rpc_tag *tag, bool ok);
 static void admit(void *ctx, int fd, enum tls_role role)
 {
     struct rpc_server *server = ctx;
-    CB_ASSERT(role >= TLS_ROLE_PROXY && role <= TLS_ROLE_NODE);
+    CB_ASSERT(role >= TLS_ROLE_VIEWER && role <= TLS_ROLE_NODE);
     grpc_server_credentials *none = grpc_insecure_server_credentials_create();
-    grpc_server_add_channel_from_fd(server->roles[role - TLS_ROLE_PROXY].grpc, fd, none);
+    grpc_server_add_channel_from_fd(server->roles[role - TLS_ROLE_VIEWER].grpc, fd, none);
     grpc_server_credentials_release(none);
 }
 
@@ -246,8 +246,8 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 {
     struct rpc_server *server = cb_calloc(1, sizeof *server);
     server->rpc = rpc;
-    for (enum tls_role role = TLS_ROLE_PROXY; role <= TLS_ROLE_NODE; role++) {
-        struct role_server *at = &server->roles[role - TLS_ROLE_PROXY];
+    for (enum tls_role role = TLS_ROLE_VIEWER; role <= TLS_ROLE_NODE; role++) {
+        struct role_server *at = &server->roles[role - TLS_ROLE_VIEWER];
         *at = (struct role_server){.owner = server, .role = role, .grpc = create_server()};
         grpc_server_register_completion_queue(at->grpc, rpc_queue(rpc), NULL);
         rpc_tag_init(&at->shutdown, on_shutdown);

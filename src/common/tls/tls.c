@@ -255,9 +255,10 @@ static bool check_as_peers_will(struct tls *t, const struct material *m, struct 
                       t->path, tls_role_name(t->role));
         return false;
     }
-    if (t->identity.role < t->role) {
+    if (!tls_role_includes(t->identity.role, t->role)) {
         cb_buf_printf(error, "%s: the certificate has the role %s, but %s is needed", t->path,
-                      tls_role_name(t->identity.role), tls_role_name(t->role));
+                      tls_role_name(t->identity.role),
+                      t->role == TLS_ROLE_VIEWER ? "viewer or operator" : tls_role_name(t->role));
         return false;
     }
     return check_chain(t, m, X509_PURPOSE_SSL_CLIENT, error) &&

@@ -7,7 +7,8 @@
 
 #include "common/tls/tls_identity.h"
 
-/* The lowest role that may call `path`. A method that nobody has thought of is for nodes only. */
+/* Returns the role that a caller's role must include; TLS_ROLE_NONE admits any role of the cluster.
+ * A method that nobody has thought of is for nodes only. */
 enum tls_role tls_access_least(const char *path);
 
 #endif

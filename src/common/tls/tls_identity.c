@@ -5,15 +5,20 @@
 
 #define SCHEME "coolbeans://"
 
+bool tls_role_includes(enum tls_role role, enum tls_role other)
+{
+    return role >= other && (role != TLS_ROLE_PROXY || other != TLS_ROLE_VIEWER);
+}
+
 const char *tls_role_name(enum tls_role role)
 {
-    static const char *const names[] = {"none", "proxy", "operator", "node"};
+    static const char *const names[] = {"none", "viewer", "proxy", "operator", "node"};
     return names[role];
 }
 
 enum tls_role tls_role_parse(struct cb_span word)
 {
-    for (enum tls_role role = TLS_ROLE_PROXY; role <= TLS_ROLE_NODE; role++) {
+    for (enum tls_role role = TLS_ROLE_VIEWER; role <= TLS_ROLE_NODE; role++) {
         if (cb_span_eq(word, cb_span_str(tls_role_name(role)))) {
             return role;
         }

@@ -14,9 +14,10 @@
 #define TLS_NAME_MAX 64 /* with the NUL; X.509 bounds a common name at about that */
 #define TLS_URI_MAX (2 * TLS_NAME_MAX + 32)
 
-/* In order: a role may do everything that those before it may. */
+/* In order: a role includes those before it, except that a proxy is no viewer. */
 enum tls_role {
     TLS_ROLE_NONE, /* not of a cluster: the proxy's beanstalkd port and its clients */
+    TLS_ROLE_VIEWER,
     TLS_ROLE_PROXY,
     TLS_ROLE_OPERATOR,
     TLS_ROLE_NODE,
@@ -28,6 +29,8 @@ struct tls_identity {
     char name[TLS_NAME_MAX];
 };
 
+/* Returns whether `role` may do everything that `other` may. */
+bool tls_role_includes(enum tls_role role, enum tls_role other);
 const char *tls_role_name(enum tls_role role);
 /* TLS_ROLE_NONE for an unknown word. */
 enum tls_role tls_role_parse(struct cb_span word);

@@ -79,7 +79,7 @@ static bool open_or_reload(struct cb_span text, struct cb_buf *error)
         .cert = used_path.text, .text = text, .mode = mode.value[0] != '\0' ? mode.value : NULL};
     struct tls *tls = rpc_tls();
     bool ok = tls != NULL ? tls_reload(tls, &config, error)
-                          : tls_open(&tls, &config, TLS_ROLE_OPERATOR, error);
+                          : tls_open(&tls, &config, TLS_ROLE_VIEWER, error);
     rpc_use_tls(tls);
     return ok;
 }
@@ -92,6 +92,11 @@ bool ctl_installed_use(const struct ctl_identity *id, struct cb_buf *error)
     }
     used_path = id->path;
     return read_identity(id, &text, error) && open_or_reload(text, error);
+}
+
+bool ctl_installed_is_viewer(void)
+{
+    return rpc_tls() != NULL && tls_identity(rpc_tls())->role == TLS_ROLE_VIEWER;
 }
 
 void ctl_installed_renew(void)

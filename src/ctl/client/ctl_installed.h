@@ -31,6 +31,8 @@ CB_MUST_USE bool
 ctl_installed_nodes(const struct ctl_identity *id, struct setting *out, struct cb_buf *error);
 /* Makes all later gRPC connections use the identity, if there is one. */
 CB_MUST_USE bool ctl_installed_use(const struct ctl_identity *id, struct cb_buf *error);
+/* Returns whether that certificate is a viewer's. */
+bool ctl_installed_is_viewer(void);
 /* For a command that runs for months: loads that certificate again if its file has changed. An
  * invalid replacement is logged and ignored. */
 void ctl_installed_renew(void);

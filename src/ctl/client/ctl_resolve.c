@@ -333,6 +333,14 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
     } else if (c->effect != CLI_READS && (c->needs & CLI_NODES) != 0 && !check_nodes_of_proxy(r)) {
         return NULL;
     }
+    /* The nodes refuse a viewer's changes, but a proxy's port serves anyone who reaches it. */
+    if (c->effect != CLI_READS && (c->needs & CLI_ANY_ROLE) == 0 && ctl_installed_is_viewer()) {
+        cb_buf_printf(&cli->error,
+                      "%s has the role viewer, but this command needs an operator's certificate; "
+                      "name one in " CTL_IDENTITY_VARIABLE,
+                      r->identity.path.text);
+        return NULL;
+    }
     if (c->effect != CLI_READS) {
         announce(r);
     }

@@ -155,7 +155,8 @@ static bool take_line(struct authority *a, const struct cb_config_text *t, struc
             return authority_name(a, t->value, error);
         }
     }
-    cb_buf_append_str(error, "expected cluster, node, proxy or operator, then '=' and a name");
+    cb_buf_append_str(error,
+                      "expected cluster, node, proxy, operator or viewer, then '=' and a name");
     return false;
 }
 

@@ -95,7 +95,8 @@ def sharing(options):
             times += [took_ms(lambda: [user.get(path) for path in paths]) for user in users]
             time.sleep(max(0, began + second - time.monotonic()))
         percent = 100 * (cpu_s(pid) - before) / second
-    say(f"a view: median {statistics.median(times):.0f} ms, longest {max(times):.0f} ms; the leader: {percent:.1f} % of a core")
+    say(f"a view: median {statistics.median(times):.0f} ms, longest {max(times):.0f} ms")
+    say(f"the leader: {percent:.1f} % of a core")
     check(max(times) <= 1000 and percent <= 5, "a view took more than 1 s, or the leader more than 5 % of a core")
 
 

@@ -5,6 +5,7 @@
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 #include "common/sys/cb_service.h"
+#include "ctl/client/ctl_installed.h"
 #include "ctl/cmd/dashboard/dashboard_guard.h"
 #include "ctl/cmd/dashboard/dashboard_inbox.h"
 #include "ctl/cmd/dashboard/dashboard_login.h"
@@ -56,7 +57,8 @@ static void announce(struct cli *cli, const struct dashboard *d, const char *add
         cb_buf_printf(&cli->out, cli->json ? "{\"url\":\"http://%s%s\"}\n" : "http://%s%s\n",
                       address, d->guard.prefix);
         cli_flush(cli);
-        fputs("Anyone with this address can read and delete jobs. Press Ctrl-C to stop.\n", stderr);
+        fprintf(stderr, "Anyone with this address can read %sjobs. Press Ctrl-C to stop.\n",
+                ctl_installed_is_viewer() ? "" : "and delete ");
         return;
     }
     if (cli->json) {
@@ -82,6 +84,7 @@ static _Noreturn void serve_calls(struct dashboard *d)
         struct dashboard_call *call =
             dashboard_inbox_take(&d->inbox, dashboard_overview_tick(&d->overview));
         if (call != NULL) {
+            call->is_admin = call->is_admin && !ctl_installed_is_viewer();
             dashboard_api_answer(&d->overview, call);
             dashboard_inbox_finish(&d->inbox);
         }
@@ -103,6 +106,9 @@ static enum cli_exit run(struct cli *cli)
     d->overview.queue = ctl_queue_open(cli, NULL);
     if (d->overview.queue == NULL) {
         return CLI_FAILED;
+    }
+    if (ctl_installed_is_viewer() && d->config->admins != NULL) {
+        return cli_usage(cli, "--admins needs an operator's certificate, not a viewer's");
     }
     beanstalk_close(&d->overview.queue->proxy);
     dashboard_guard_init(&d->guard);
@@ -153,7 +159,7 @@ const struct cli_command cmd_dashboard = {
                 "coolbeans dashboard --public-url https://ops.example.com/queue \\\n"
                 "    --users users.htpasswd --admins alice,bob",
     .effect = CLI_CHANGES,
-    .needs = CLI_NODES | CLI_PROXY,
+    .needs = CLI_NODES | CLI_PROXY | CLI_ANY_ROLE,
     .timeout = "5s",
     .has_json = true,
     CLI_OPTIONS(dashboard_config, dashboard_flags),

@@ -84,7 +84,7 @@ static enum cli_exit run_bundle(struct cli *cli)
     struct authority *a = authority_of(cli, ".");
     enum tls_role role = tls_role_parse(cb_span_str(cli->operands[0]));
     if (role == TLS_ROLE_NONE) {
-        cb_buf_printf(&cli->error, "a bundle is for a node, proxy or operator, not '%s'",
+        cb_buf_printf(&cli->error, "a bundle is for a node, proxy, operator or viewer, not '%s'",
                       cli->operands[0]);
         return CLI_USAGE;
     }
@@ -151,12 +151,12 @@ const struct cli_command cmd_cluster_new = {
 
 const struct cli_command cmd_cluster_bundle = {
     .name = "cluster bundle",
-    .operands = "node|proxy|operator NAME",
+    .operands = "node|proxy|operator|viewer NAME",
     .least = 2,
     .most = 2,
-    .summary = "create a bundle for another node, proxy or operator",
+    .summary = "create a bundle for a node, proxy, operator or viewer",
     .description = "Creates a bundle for a joining node, for a host with only a proxy, or for a "
-                   "person. For a node, write NAME=HOST[:PORT].",
+                   "person. A viewer can only read. For a node, write NAME=HOST[:PORT].",
     .examples = "coolbeans cluster bundle --dir prod node n4=host-d\n"
                 "coolbeans cluster bundle --dir prod operator alice",
     .effect = CLI_CHANGES,

@@ -17,7 +17,7 @@
 static bool check_certificates(const struct install *in)
 {
     bool is_named = false;
-    for (enum tls_role role = TLS_ROLE_PROXY; role <= TLS_ROLE_NODE; role++) {
+    for (enum tls_role role = TLS_ROLE_VIEWER; role <= TLS_ROLE_NODE; role++) {
         struct tls *tls = NULL;
         const struct tls_config config = {
             .cert = in->bundle_path, .text = in->bundle.parts[role].pem, .mode = in->options->mode};
@@ -199,6 +199,7 @@ static bool write_daemon(struct install *in, struct install_daemon *d)
 static void compose_operator(const struct install *in, const char *mode, struct cb_buf *out)
 {
     const struct bundle_part *part = &in->bundle.parts[TLS_ROLE_OPERATOR];
+    part = part->pem.len > 0 ? part : &in->bundle.parts[TLS_ROLE_VIEWER];
     cb_buf_append(out, part->settings.ptr, part->settings.len);
     settings_set(out, "tls-mode", mode);
     cb_buf_append(out, part->pem.ptr, part->pem.len);
