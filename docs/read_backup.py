@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the jobs of a backup as lines of JSON, bodies in base64.  usage: read_backup.py < FILE
 
-Formats 1 to 3. Numbers are little-endian, times are nanoseconds since 1970.
+Formats 1 to 4. Numbers are little-endian, times are nanoseconds since 1970.
 
     file    "CBBACKUP", u32 version, parts: first the head, then those with jobs, last an empty one
     part    u32 packed length, u32 plain length, a zlib stream,
@@ -9,10 +9,11 @@ Formats 1 to 3. Numbers are little-endian, times are nanoseconds since 1970.
     head    u64 cluster, log index, time, next job id; for each paused tube: u64 until, u8 length, name
     job     FIELDS, u8 length of the tube, u32 length of the body, tube, body
     note    u64 0, u8 kind, u32 length, bytes. Kind 1: the extras of the next job, such as its failed attempts
-            (cb_extras.h). Kind 2: the tube policies (cb_policy.h), after the last job
+            (cb_extras.h). Kind 2: the tube policies (cb_policy.h), after the last job. Kind 3: the schedules
+            (cb_schedule.h), after the policies and in their part
 
-A file with notes has version 2, or 3 if a policy needs feature level 6. A pipe gets version 1, which is written
-before any note is known.
+A file with notes has version 2, or 3 if a policy needs feature level 6, or 4 if it has schedules. A pipe gets
+version 1, which is written before any note is known.
 The checksums are always computed as if the version were 1. Notes are printed in base64.
 
 Ids rise. `due_ns` is for delayed jobs; buried ones are kicked in the order of `rank`.
@@ -26,14 +27,14 @@ import zlib
 FIELDS = "id created_ns due_ns rank pri delay ttr reserves timeouts releases buries kicks state".split()
 JOB = struct.Struct("<4Q8IBBI")
 NOTE = struct.Struct("<QBI")
-NOTES = {1: "extras", 2: "policies"}
+NOTES = {1: "extras", 2: "policies", 3: "schedules"}
 MAGIC = b"CBBACKUP\1\0\0\0"
 STATES = {1: "ready", 2: "delayed", 3: "reserved", 4: "buried"}
 
 
 def parts(file):
-    if file.read(12) not in (MAGIC, b"CBBACKUP\2\0\0\0", b"CBBACKUP\3\0\0\0"):
-        sys.exit("this is no backup of format 1, 2 or 3")
+    if file.read(12) not in [b"CBBACKUP%c\0\0\0" % version for version in (1, 2, 3, 4)]:
+        sys.exit("this is no backup of format 1 to 4")
     crc, plain = zlib.crc32(MAGIC), None
     while plain != b"":
         lengths = file.read(8)
@@ -46,7 +47,7 @@ def parts(file):
 
 
 def records(file):
-    """Yields each job, and then {"policies": bytes} if there are any."""
+    """Yields each job, and then {"policies": bytes, "schedules": bytes} if there are any."""
     rest = parts(file)
     next(rest)  # the head
     notes = {}

@@ -259,3 +259,21 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: []
+  - name: schedules raise alerts after an outage and while they are blocked, but not for a single skip
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x90' }
+      - { series: 'coolbeans_schedule_events_total{job="c",instance="n1",event="missed"}', values: '2x9 _x40 7x40' }
+      - { series: 'coolbeans_schedule_behind{job="c",instance="n1",schedule="a",event="refused"}', values: '1x60 stale' }
+      - { series: 'coolbeans_schedule_behind{job="c",instance="n1",schedule="b",event="skipped"}', values: '_x50 1x6 stale' }
+      - { series: 'coolbeans_schedule_clocks_disagree{job="c",instance="n1"}', values: '1x60 0x29' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 55m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansScheduleBlocked"}', value: 1 }
+          - { labels: '{alertname="CoolbeansScheduledRunsDelayed"}', value: 1 }
+          - { labels: '{alertname="CoolbeansScheduleClocksDisagree"}', value: 1 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: []

@@ -191,3 +191,31 @@ groups:
           summary: "Puts of {{ $labels.pattern }} are forgotten before their window ends"
           description: "A resend of such a put creates a second job. Shorten the window, or replace dedup-window by resend-window."
           runbook: TROUBLESHOOTING.md#duplicate-jobs
+      - alert: CoolbeansScheduleBlocked
+        expr: >-
+          max by (job, schedule, event) (coolbeans_schedule_behind{event=~"skipped|refused"}
+          and on (job, instance) coolbeans_serving == 1)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last run of the schedule {{ $labels.schedule }} was {{ $labels.event }}"
+          description: "Its previous job was unfinished, or its tube or the cluster is full."
+          runbook: TROUBLESHOOTING.md#a-schedule-does-not-run
+      # A restarted node reports these counts only after they have risen, so the window must reach back past an outage.
+      - alert: CoolbeansScheduledRunsDelayed
+        expr: >-
+          max by (job, event) (coolbeans_schedule_events_total{event=~"late|missed"})
+          > max by (job, event) (last_over_time(coolbeans_schedule_events_total[1d] offset 15m))
+        labels: { severity: warning }
+        annotations:
+          summary: "Scheduled runs were {{ $labels.event }}"
+          description: "The cluster had no leader or was full when they were due. Only the latest run of each schedule is made up."
+          runbook: TROUBLESHOOTING.md#a-schedule-does-not-run
+      - alert: CoolbeansScheduleClocksDisagree
+        expr: max by (job) (coolbeans_schedule_clocks_disagree) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "No majority of the members agrees on the time of day"
+          description: "New schedules do not start, and others follow the slower clock."
+          runbook: TROUBLESHOOTING.md#a-schedule-does-not-run

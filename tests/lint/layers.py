@@ -87,7 +87,7 @@ MAY_SEE = {
     "ctl/pki": BASE + ["common/sys", "common/tls"],
     "ctl/local": BASE + ["common/sys"],
     "ctl/client": COMMON + ["common/beanstalk", "ctl/cli", "ctl/pki", "ctl/local", "ctl/archive"],
-    "ctl/jobs": TOOL + ["ctl/offline"],
+    "ctl/jobs": TOOL + ["common/calendar", "ctl/offline"],
     # Jobs at rest. The tool reads and writes a stopped node's directory with the node's own code.
     "ctl/archive": BASE,
     "ctl/offline": BASE + ["common/sys", "ctl/archive", "node/jsm", "node/entry", "node/store", "node/replica",
@@ -101,6 +101,7 @@ MAY_SEE = {
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],
+    "ctl/cmd/schedule": TOOL + ["ctl/jobs"],
     "ctl/cmd/serve": TOOL + ["common/tls", "common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
     "ctl/cmd/migrate": TOOL + ["ctl/archive", "ctl/jobs"],

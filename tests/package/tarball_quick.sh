@@ -16,6 +16,7 @@ is_complete()
         coolbeans/systemd/coolbeans{-node.service,-proxy.service,.conf}; do
         [ -s "$TREE/share/$file" ] || fail "share/$file is missing"
     done
+    cmp /usr/share/zoneinfo/Europe/Berlin "$TREE/share/coolbeans/zoneinfo/Europe/Berlin"
     diff -r "$ROOT/proto" "$TREE/share/coolbeans/proto"
     for file in "$TREE"/lib/coolbeans/*; do
         licence=$(awk -v name="${file##*/}" '$1 == name && $3 ~ /=/ { print $2 }' "$TREE/share/doc/coolbeans/licences/INDEX")

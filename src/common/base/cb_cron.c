@@ -110,8 +110,9 @@ static uint64_t take_item(struct cb_span *text, const struct field *f, struct cb
                       "the step of the %s must be from 1 to %d; use --every for other intervals",
                       f->name, size);
     } else {
+        CB_ASSERT(from >= 0);
         for (int n = from; n <= to; n += step) {
-            bits |= BIT(n > f->last ? f->first : n);
+            bits |= BIT(n > f->last ? 0 : n); /* 7 is Sunday */
         }
     }
     return bits;

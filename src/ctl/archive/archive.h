@@ -44,20 +44,28 @@ struct archive_head {
     struct cb_span pauses; /* see archive_pause_add */
 };
 
-/* A source calls `begin` once, then `job` in the order of the ids, then archive_give_policies. The
- * policies come last because a node's dump has them there. Whoever made the sink calls
- * `end`, which frees it. Unless `is_whole` it takes back what it can, and returns false. */
+/* A source calls `begin` once, then `job` in the order of the ids, then archive_give_policies and
+ * archive_give_schedules. These come last because a node's dump has them there. Whoever made the
+ * sink calls `end`, which frees it. Unless `is_whole` it takes back what it can, and returns
+ * false. */
 struct archive_sink {
     bool (*begin)(struct archive_sink *s, const struct archive_head *head);
     bool (*job)(struct archive_sink *s, const struct archive_job *job);
     bool (*end)(struct archive_sink *s, bool is_whole);
-    bool (*policies)(struct archive_sink *s, struct cb_span set); /* may be NULL */
+    bool (*policies)(struct archive_sink *s, struct cb_span set);   /* may be NULL */
+    bool (*schedules)(struct archive_sink *s, struct cb_span list); /* may be NULL */
 };
 
 /* `set` is the encoding of a valid set of cb_policy.h. */
 static inline bool archive_give_policies(struct archive_sink *s, struct cb_span set)
 {
     return set.len == 0 || s == NULL || s->policies == NULL || s->policies(s, set);
+}
+
+/* `list` is a valid list of cb_schedule.h. */
+static inline bool archive_give_schedules(struct archive_sink *s, struct cb_span list)
+{
+    return list.len == 0 || s == NULL || s->schedules == NULL || s->schedules(s, list);
 }
 
 struct archive_pause {

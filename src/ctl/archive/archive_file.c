@@ -10,6 +10,7 @@
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_policy.h"
+#include "common/base/cb_schedule.h"
 #include "common/base/cb_tube_name.h"
 
 #define MAGIC "CBBACKUP"
@@ -18,6 +19,7 @@
 #define VERSION_PLAIN 1
 #define VERSION_NOTES 2
 #define VERSION_NEWER_POLICIES 3
+#define VERSION_SCHEDULES 4
 #define LEVEL_OF_NEWER_POLICIES 6
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
@@ -25,7 +27,7 @@
 #define PART_MAX (64 * CB_MIB)
 
 /* A note stands in place of a job, and begins with the id 0. */
-enum note { NOTE_EXTRAS = 1, NOTE_POLICIES };
+enum note { NOTE_EXTRAS = 1, NOTE_POLICIES, NOTE_SCHEDULES };
 
 /* Either direction. */
 struct file {
@@ -38,12 +40,13 @@ struct file {
     uint64_t part, part_at, at; /* of a reader: where it is */
     off_t start;                /* of a writer: the file's offset; negative for a pipe */
     uint64_t stated_version;    /* of a reader */
-    bool has_notes, has_newer_policies, omits_notes;
+    bool has_notes, has_newer_policies, has_schedules, omits_notes;
 };
 
 static uint8_t version_of_contents(const struct file *f)
 {
     return !f->has_notes           ? VERSION_PLAIN
+           : f->has_schedules      ? VERSION_SCHEDULES
            : f->has_newer_policies ? VERSION_NEWER_POLICIES
                                    : VERSION_NOTES;
 }
@@ -115,6 +118,14 @@ static bool write_policies(struct archive_sink *s, struct cb_span set)
     return true;
 }
 
+static bool write_schedules(struct archive_sink *s, struct cb_span list)
+{
+    struct file *f = CB_CONTAINER(s, struct file, sink);
+    f->has_schedules = true;
+    write_note(f, NOTE_SCHEDULES, list);
+    return true;
+}
+
 /* The version is known only at the end. In a pipe it stays 1; an older release then refuses the
  * first note that it cannot read. */
 static bool raise_version(const struct file *f)
@@ -169,7 +180,8 @@ struct archive_sink *archive_file_sink(FILE *out, const char *name, struct cb_bu
     *f = (struct file){.sink = {.begin = write_head,
                                 .job = write_job,
                                 .end = write_end,
-                                .policies = write_policies},
+                                .policies = write_policies,
+                                .schedules = write_schedules},
                        .start = ftello(out),
                        .stream = out,
                        .name = name,
@@ -215,7 +227,7 @@ static bool read_magic(struct file *f)
     f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
-    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_NEWER_POLICIES) ||
+    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_SCHEDULES) ||
            archive_fail(f->error,
                         "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
                         f->name);
@@ -316,10 +328,18 @@ static bool give_policies(struct file *f, struct cb_span bytes, struct archive_s
                                       : unreadable(f, "policies");
 }
 
+static bool give_schedules(struct file *f, struct cb_span list, struct archive_sink *sink)
+{
+    f->has_schedules = list.len > 0;
+    return cb_schedule_list_is_valid(list, false) ? archive_give_schedules(sink, list)
+                                                  : unreadable(f, "schedules");
+}
+
 /* No checksum covers the version, so it is compared with the contents. */
 static bool read_end(struct file *f)
 {
-    if (f->stated_version == VERSION_NEWER_POLICIES && !f->has_newer_policies) {
+    if ((f->stated_version == VERSION_NEWER_POLICIES && !f->has_newer_policies) ||
+        (f->stated_version == VERSION_SCHEDULES && !f->has_schedules)) {
         return archive_fail(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
     return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");
@@ -343,19 +363,21 @@ static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sin
 {
     struct cb_reader r = {0};
     struct archive_job job = {0};
-    bool has_policies = false;
+    bool is_after_jobs = false;
     while (read_part(f, &r)) {
         if (cb_reader_done(&r)) {
             return read_end(f);
         }
         while (!cb_reader_done(&r)) {
-            if (has_policies) {
-                return damaged(f, "a record follows the policies");
+            if (is_after_jobs) {
+                return damaged(f, "a record follows the policies or the schedules");
             }
             struct cb_span policies = take_note(&r, NOTE_POLICIES);
-            has_policies = policies.len > 0;
-            if (has_policies ? !give_policies(f, policies, sink)
-                             : !read_job(f, &r, next_id, &job) || !sink->job(sink, &job)) {
+            struct cb_span schedules = take_note(&r, NOTE_SCHEDULES);
+            is_after_jobs = policies.len + schedules.len > 0;
+            if (is_after_jobs
+                    ? !give_policies(f, policies, sink) || !give_schedules(f, schedules, sink)
+                    : !read_job(f, &r, next_id, &job) || !sink->job(sink, &job)) {
                 return false;
             }
         }

@@ -67,6 +67,16 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
     return object;
 }
 
+void ctl_json_set_body(json_t *object, struct cb_span start, uint64_t size)
+{
+    json_t *text = ctl_json_text(ctl_text_whole_characters(start, size));
+    if (text != NULL) {
+        ctl_json_set(object, "body", text);
+    } else {
+        ctl_json_set(object, "body_base64", base64(start));
+    }
+}
+
 json_t *ctl_json_job(const struct wire_job_row *job)
 {
     return ctl_json_job_start(job, job->body.len);
@@ -88,12 +98,7 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     ctl_json_set(object, "holder", text_or_null(job->holder));
     ctl_json_set(object, "holder_proxy", text_or_null(job->holder_proxy));
     ctl_json_set(object, "truncated", json_boolean(body.len < job->size));
-    json_t *text = ctl_json_text(ctl_text_whole_characters(body, job->size));
-    if (text != NULL) {
-        ctl_json_set(object, "body", text);
-    } else {
-        ctl_json_set(object, "body_base64", base64(body));
-    }
+    ctl_json_set_body(object, body, job->size);
     return object;
 }
 

@@ -94,8 +94,7 @@ static bool finish(struct dump *d)
 {
     bool is_sound = jsm_load_done(d->machine) == JSM_LOAD_OK &&
                     jsm_state_digest(d->machine) == d->meta.state_digest;
-    return is_sound ? begin(d) && archive_give_policies(d->sink, machine_policies(d->machine))
-                    : unsound(d);
+    return is_sound ? begin(d) && machine_give_tail(d->machine, d->sink) : unsound(d);
 }
 
 uint64_t dump_jobs(const struct dump *d)

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_list.h"
 #include "ctl/archive/archive_file.h"
+#include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
 
 _Static_assert((int)ARCHIVE_READY == JSM_JOB_READY && (int)ARCHIVE_DELAYED == JSM_JOB_DELAYED &&
@@ -35,6 +36,23 @@ bool machine_give_head(const struct jsm *m,
 struct cb_span machine_policies(const struct jsm *m)
 {
     return cb_buf_span(&jsm_read_policies(m)->bytes);
+}
+
+void machine_put_schedules(struct cb_buf *out, const struct jsm *m)
+{
+    for (uint32_t i = 0; i < jsm_read_schedules(m)->n; i++) {
+        cb_schedule_put(out, &jsm_read_schedule(m, i)->definition);
+    }
+}
+
+bool machine_give_tail(const struct jsm *m, struct archive_sink *sink)
+{
+    struct cb_buf schedules = CB_BUF_NULL;
+    machine_put_schedules(&schedules, m);
+    bool ok = archive_give_policies(sink, machine_policies(m)) &&
+              archive_give_schedules(sink, cb_buf_span(&schedules));
+    cb_buf_fini(&schedules);
+    return ok;
 }
 
 void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
@@ -117,6 +135,13 @@ static bool on_policies(struct archive_sink *s, struct cb_span set)
     return true;
 }
 
+static bool on_schedules(struct archive_sink *s, struct cb_span list)
+{
+    CB_ASSERT(jsm_schedules_seed(CB_CONTAINER(s, struct machine_builder, sink)->machine, list,
+                                 CB_VERSION));
+    return true;
+}
+
 static bool on_end(struct archive_sink *s, bool is_whole)
 {
     struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
@@ -130,9 +155,12 @@ static bool on_end(struct archive_sink *s, bool is_whole)
 
 struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns)
 {
-    *b = (struct machine_builder){
-        .sink = {.begin = on_begin, .job = on_job, .end = on_end, .policies = on_policies},
-        .now_ns = now_ns};
+    *b = (struct machine_builder){.sink = {.begin = on_begin,
+                                           .job = on_job,
+                                           .end = on_end,
+                                           .policies = on_policies,
+                                           .schedules = on_schedules},
+                                  .now_ns = now_ns};
     return &b->sink;
 }
 

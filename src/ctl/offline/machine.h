@@ -28,6 +28,10 @@ CB_MUST_USE bool machine_give_job(const struct jsm *m,
                                   struct archive_sink *sink);
 /* Returns the encoding of the machine's policies. */
 struct cb_span machine_policies(const struct jsm *m);
+/* Appends the list of the machine's schedules. */
+void machine_put_schedules(struct cb_buf *out, const struct jsm *m);
+/* Gives the sink what follows the jobs: the policies and the schedules. */
+CB_MUST_USE bool machine_give_tail(const struct jsm *m, struct archive_sink *sink);
 /* Appends a job's extras as an archive holds them. */
 void machine_put_extras(struct cb_buf *out, struct cb_extras extras);
 

@@ -229,7 +229,10 @@ static void rescue_puts(struct salvage *v, size_t from)
             const struct jsm_item *item = &entry.items[k];
             uint64_t request = i >= from ? new_job_key(v, item) : 0;
             struct cb_span used = tube_used_after(item);
-            if (used.len > 0) {
+            if (i >= from && item->command.op == CB_OP_SCHEDULES_SET) {
+                salvage_note(v, "lost: a change of schedules in entry %" PRIu64,
+                             v->log.entries[i].index);
+            } else if (used.len > 0) {
                 salvage_use_tube(v, item->session, item->command.conn, salvage_keep_name(v, used));
             } else if (request != 0 && cb_map_get(&taken, request) == NULL) {
                 cb_map_put(&taken, request, v);
@@ -350,6 +353,7 @@ static bool take_jobs(struct salvage *v)
         }
         struct cb_span policies = machine_policies(s->machine);
         cb_buf_append(&v->policies, policies.ptr, policies.len);
+        machine_put_schedules(&v->schedules, s->machine);
         salvage_take_records(v, false);
     }
     note_log_losses(v, next);
@@ -451,6 +455,11 @@ struct cb_span salvage_policies(const struct salvage *v)
     return cb_buf_span(&v->policies);
 }
 
+struct cb_span salvage_schedules(const struct salvage *v)
+{
+    return cb_buf_span(&v->schedules);
+}
+
 bool salvage_read(struct salvage *v, struct archive_sink *sink)
 {
     const struct archive_job *jobs = (void *)v->jobs.base;
@@ -493,6 +502,7 @@ void salvage_close(struct salvage *v)
     cb_buf_fini(&v->jobs);
     cb_buf_fini(&v->pauses);
     cb_buf_fini(&v->policies);
+    cb_buf_fini(&v->schedules);
     cb_buf_fini(&v->report.text);
     cb_free(v);
 }

@@ -30,6 +30,8 @@ struct salvage *salvage_open(
 const struct salvage_report *salvage_report(const struct salvage *v);
 /* Returns the encoding of the policies, which salvage_read leaves out. */
 struct cb_span salvage_policies(const struct salvage *v);
+/* The same for the list of schedules. */
+struct cb_span salvage_schedules(const struct salvage *v);
 CB_MUST_USE bool salvage_read(struct salvage *v, struct archive_sink *sink);
 /* Accepts NULL. */
 void salvage_close(struct salvage *v);

@@ -6,6 +6,7 @@
 #include "ctl/offline/machine.h"
 #include "ctl/offline/salvage_internal.h"
 #include "node/jsm/jsm_salvage.h"
+#include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
 
 /* For a job of which only the body is left; beanstalkd clients commonly use these values. */
@@ -20,6 +21,8 @@ static void note_corrupt_record(struct salvage *v, struct cb_span key)
                      jsm_seed_body_id(key) != 0 ? "body" : "record", id);
     } else if (jsm_seed_is_policies_key(key)) {
         salvage_note(v, "corrupt: the stored tube policies");
+    } else if (jsm_schedule_is_key(key)) {
+        salvage_note(v, "corrupt: a stored schedule");
     } else {
         salvage_note(v, "corrupt: a stored record of type %u", key.ptr[0]);
     }
@@ -157,12 +160,30 @@ static void find_bounds(struct picker *p, struct cb_buf *value)
     }
 }
 
+/* A state machine sorts them, and keeps the newest record of each name. */
+static void take_schedules(struct salvage *v, struct cb_buf *value)
+{
+    struct jsm *m = jsm_seed_create(MACHINE_INDEX, 0, 1);
+    for (size_t i = 0; i < v->stored->n_records; i++) {
+        struct cb_span key = store_salvage_key(v->store, i);
+        if (jsm_schedule_is_key(key) && store_salvage_read(v->store, key, value)) {
+            struct cb_span one = jsm_schedule_in_record(cb_buf_span(value));
+            if (one.len == 0 || !jsm_schedules_seed(m, one, CB_VERSION)) {
+                note_corrupt_record(v, key);
+            }
+        }
+    }
+    machine_put_schedules(&v->schedules, m);
+    jsm_destroy(m);
+}
+
 void salvage_take_records(struct salvage *v, bool with_jobs)
 {
     struct picker p = {.v = v, .stamp_ns = v->stored->meta.stamp_ns, .wall_ns = v->head.taken_ns};
     struct cb_buf value = CB_BUF_NULL;
     if (with_jobs) {
         find_bounds(&p, &value);
+        take_schedules(v, &value);
     }
     for (size_t i = 0; i < v->stored->n_records; i++) {
         struct cb_span key = store_salvage_key(v->store, i);

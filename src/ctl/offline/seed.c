@@ -75,7 +75,8 @@ static bool on_begin(struct archive_sink *sink, const struct archive_head *head)
     struct archive_head with_gap = *head;
     with_gap.next_id = archive_skip_ids(head->next_id, s->config.id_gap);
     return s->jobs.sink.begin(&s->jobs.sink, &with_gap) &&
-           archive_give_policies(&s->jobs.sink, s->config.policies);
+           archive_give_policies(&s->jobs.sink, s->config.policies) &&
+           archive_give_schedules(&s->jobs.sink, s->config.schedules);
 }
 
 static bool on_job(struct archive_sink *sink, const struct archive_job *job)

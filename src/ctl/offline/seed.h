@@ -29,6 +29,7 @@ struct seed_config {
     const char *attic;
     uint64_t id_gap;                   /* ids to skip after the source's next id */
     struct cb_span policies;           /* a valid set; the source's come too late for unique keys */
+    struct cb_span schedules;          /* a valid list */
     const struct seed_source *sources; /* up to one with the id 0; may be NULL */
 };
 

@@ -207,5 +207,5 @@ bool survivor_read(const struct survivor *s,
     }
     cb_buf_fini(&list);
     cb_buf_fini(&body);
-    return ok && archive_give_policies(sink, machine_policies(m));
+    return ok && machine_give_tail(m, sink);
 }

@@ -175,14 +175,15 @@ struct cb_reply jsm_schedules_set(struct jsm *m, const struct cb_command *cmd)
     return (struct cb_reply){.code = CB_REPLY_DONE, .id = ++t->view.version};
 }
 
-void jsm_schedules_seed(struct jsm *m, struct cb_span list, const char *version)
+bool jsm_schedules_seed(struct jsm *m, struct cb_span list, const char *version)
 {
     const struct cb_command set = {.position = m->schedules->view.version, .body = list};
     jsm_seed_level(m, cb_op_specs[CB_OP_SCHEDULES_SET].level, version);
-    CB_ASSERT(jsm_schedules_set(m, &set).code == CB_REPLY_DONE);
+    bool is_added = jsm_schedules_set(m, &set).code == CB_REPLY_DONE;
     for (uint32_t i = 0; i < m->schedules->view.n; i++) {
         m->schedules->all[i]->view.progress.since_ns = 0;
     }
+    return is_added;
 }
 
 /* ---- steps ---- */

@@ -30,8 +30,9 @@ uint32_t jsm_schedule_seek(const struct jsm *m, struct cb_span name);
 /* Returns true if the cluster and the tube have room for the schedule's job. */
 bool jsm_schedule_fits(const struct jsm *m, const struct jsm_schedule_view *s);
 
-/* Adds a valid list to a machine of jsm_seed.h. The schedules start when a leader serves. */
-void jsm_schedules_seed(struct jsm *m, struct cb_span list, const char *version);
+/* Adds a list to a machine of jsm_seed.h. The schedules start when a leader serves. Returns false
+ * if the list is invalid or exceeds a limit. */
+bool jsm_schedules_seed(struct jsm *m, struct cb_span list, const char *version);
 /* Returns true if a schedule is stored under `key`. */
 bool jsm_schedule_is_key(struct cb_span key);
 /* Returns the definition in such a record, or an empty span if it is invalid. */

@@ -9,6 +9,7 @@
 #include "common/tls/tls.h"
 #include "node/metrics/metrics_jobs.h"
 #include "node/metrics/metrics_node.h"
+#include "node/metrics/metrics_schedules.h"
 
 static void write_lags(const struct replica_status *s, struct cb_buf *out)
 {
@@ -55,6 +56,7 @@ static void write_core(struct core *core, struct cb_buf *out)
     const struct metrics_unlogged unlogged = {proposer, add_watchers,
                                               proposer_unlogged_workers(proposer)};
     metrics_jobs(core_machine(core), proposer_clock_tell(proposer).now_ns, &unlogged, out);
+    metrics_schedules(core_machine(core), core_schedules_lack_time(core), out);
     proposer_scraped(proposer);
 }
 

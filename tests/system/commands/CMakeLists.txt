@@ -1,4 +1,4 @@
-foreach(group jobs policies data maintenance members setup)
+foreach(group jobs policies schedules data maintenance members setup)
   cb_system_test(${group} e2e SCRIPT every_command.py ARGS ${group})
   cb_system_test(${group}_long long SCRIPT every_command.py TIMEOUT 3600 ARGS ${group} --rounds 15)
 endforeach()

@@ -22,6 +22,7 @@ import entries_data
 import entries_jobs
 import entries_members
 import entries_policies
+import entries_schedules
 import entries_setup
 from cbtest import checker, testing
 from cbtest.background import Background
@@ -38,6 +39,7 @@ ATTEMPTS = 12  # to interrupt a command before it finishes; each one is earlier
 GROUPS = {
     "jobs": (entries_jobs.ENTRIES, {}),
     "policies": (entries_policies.ENTRIES, {}),
+    "schedules": (entries_schedules.ENTRIES, {}),
     "data": (entries_data.ENTRIES, {}),
     "maintenance": (entries_members.MAINTENANCE, {}),
     "members": (entries_members.MEMBERS, {"nodes": 5}),

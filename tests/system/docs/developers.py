@@ -81,6 +81,15 @@ def jobs(options):
         equal(http_get(address, "")[0], 200, "the dashboard")
 
 
+def schedules(options):
+    with reader(options) as r:
+        r.follow("JOBS.md#schedules")
+        r.follow("JOBS.md#a-scheduled-laravel-job", replace={"--cron '.*?'": "--every 1s"})
+        r.cluster.spawn("laravel", "php", testing.ROOT / "docs/examples/laravel.php", "queue:work", "--sleep=0.1",
+                        env={"QUEUE": r.cluster.listen})
+        until("Laravel runs the job", 60, lambda: re.search(r"sending \d{4}-\S+Z", r.cluster.log("laravel")))
+
+
 def policies(options):
     with reader(options) as r:
         r.follow("POLICIES.md#tube-policies")
@@ -113,4 +122,4 @@ def policies(options):
 
 if __name__ == "__main__":
     shell.isolate()
-    testing.main([clients, jobs, policies, manual.check_all_run])
+    testing.main([clients, jobs, schedules, policies, manual.check_all_run])

@@ -214,6 +214,19 @@ def failing_over(page, client, cluster):
     check(page.value("window.sameLoad"), "the page was loaded again")
 
 
+def schedules(page, tool, url):
+    tool("schedule", "apply", "-",
+         feed=b"nightly --cron @daily --paused --tube t x\npoll --every 1s --overlap skip --tube t x")
+    page.get(url)
+    for text in "@daily UTC", "paused", "every 1s", "skipped", "s ago":
+        page.sees("#schedule-rows", text)
+    page.find("#schedule-filter").send_keys("n")
+    page.sees("#schedules-note", "1 of 2")
+    equal(page.texts("#schedule-rows span"), ["nightly"], "the schedules that were found")
+    tool("schedule", "apply", "-", "--yes")
+    tool("clear", "t", "--yes")
+
+
 def dashboard(options):
     with Cluster(options, "page") as cluster, Client(cluster.listen) as client:
         tool = Tool(options, "--proxy", cluster.listen)
@@ -231,6 +244,7 @@ def dashboard(options):
                 throttling(page, worker, tool)
                 repairing(page, worker, url)
             released_clear(url, client)
+            schedules(page, tool, url)
             failing_over(page, client, cluster)
 
 

@@ -90,7 +90,10 @@ def throttle_a_tube(c, client):
 
 def check_names(c):
     """A rule with a wrong name would be silent for ever. This cluster has no certificates."""
+    c.tool("schedule", "set", "poll", "x", "--every=1s", "--overlap=skip", "--tube=slow", c.via_nodes)
+    until("a skipped run", 30, lambda: "coolbeans_schedule_behind{" in c.get(c.leader(), "/metrics")[1])
     told = {series.partition("{")[0] for name in DAEMONS for series in c.samples(name)}
+    c.tool("schedule", "remove", "poll", c.via_nodes)
     unknown = set(re.findall(r"coolbeans_\w+", RULES.read_text())) - told
     equal(unknown, {f"coolbeans_certificate_{kind}_timestamp_seconds" for kind in ("expiry", "renewal")}, "names in the rules that nobody tells")
 

@@ -8,6 +8,7 @@
 #include "ctl/cmd/backup/load.h"
 #include "ctl/cmd/backup/load_check.h"
 #include "ctl/cmd/backup/load_policies.h"
+#include "ctl/cmd/backup/load_schedules.h"
 #include "ctl/offline/seed.h"
 
 /* Unless tubes are selected, the new cluster knows the source as loaded. With a selection, the
@@ -16,11 +17,12 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
 {
     uint8_t note[SURVEY_TAG_LEN];
     cb_store_le(note, SURVEY_ALL_TUBES, SURVEY_TAG_LEN);
-    /* The second record lets load_check_copies recognize a later copy of the same queue. */
+    /* The last record lets load_check_copies recognize a later copy of the same queue. */
     uint8_t digest[sizeof(survey->digest)];
     cb_store_le(digest, survey->digest, sizeof(digest));
     const struct survey_tube *oldest = survey_oldest_tube(survey, &r->tubes);
     const struct seed_source sources[] = {
+        {.id = load_schedules_source(r, survey)},
         {.id = survey_record_id(survey, NULL, 0),
          .note = cb_span(note, SURVEY_TAG_LEN),
          .position = survey->pauses + survey->jobs},
@@ -31,7 +33,9 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
                                        .member = r->as,
                                        .id_gap = r->id_gap,
                                        .policies = policies,
-                                       .sources = r->tubes.len == 0 ? sources : NULL};
+                                       .schedules = cb_buf_span(&survey->schedules),
+                                       .sources = r->tubes.len == 0 ? sources + (sources[0].id == 0)
+                                                                    : NULL};
     struct archive_sink *sink = seed_sink(&config, r->error);
     return sink != NULL && backup_run_pour(r, sink);
 }
@@ -42,17 +46,20 @@ static bool into_directory(struct backup_run *r, const char *verb)
     struct cb_policies policies = {0};
     fprintf(stderr, "Using a new cluster in %s\n", r->data_dir);
     bool ok =
-        backup_run_pour_chain(r, survey_sink(&survey, tally_sink(&r->tally, &r->tubes, NULL))) &&
-        load_check_job_size(&r->tally, r->error) &&
-        load_policies_choose(r, cb_buf_span(&survey.policies), &policies) &&
-        backup_run_become_owner(r, r->data_dir) && seed(r, &survey, cb_buf_span(&policies.bytes));
+        backup_run_pour_chain(r, survey_sink(&survey, tally_sink(&r->tally, &r->tubes, NULL)));
+    load_schedules_select(r, &survey);
+    ok = ok && load_check_job_size(&r->tally, r->error) &&
+         load_policies_choose(r, cb_buf_span(&survey.policies), &policies) &&
+         backup_run_become_owner(r, r->data_dir) && seed(r, &survey, cb_buf_span(&policies.bytes));
     cb_policies_fini(&policies);
-    survey_fini(&survey);
     if (ok) {
+        r->schedules =
+            load_schedules_print(cb_buf_span(&survey.schedules), verb, cli_notes(r->cli));
         tally_print_policies(r->policies, verb, cli_notes(r->cli));
         tally_print(&r->tally, verb, cli_notes(r->cli));
         backup_run_print_steps(r, r->as);
     }
+    survey_fini(&survey);
     if (ok && r->tubes.len > 0) {
         fprintf(stderr,
                 "warning: the new cluster does not record this load, because --tube was given. To "
@@ -115,10 +122,12 @@ static enum cli_exit run_restore(struct cli *cli)
     return backup_run(cli, restore);
 }
 
-/* restore has all of these except the last, and import all except the first. */
+/* restore has all of these except the last, and import all except the first two. */
 static const struct cb_option load_flags[] = {
     {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
      .help = "do not restore the backup's tube policies"},
+    {CLI_OPTION(backup_run, no_schedules, "no-schedules", FLAG, NULL),
+     .help = "do not restore the backup's schedules"},
     {CLI_OPTION(backup_run, data_dir, "data-dir", STRING, "DIR"),
      .help = "create the data directory of a new cluster's first node"},
     {CLI_OPTION(backup_run, as, "as", STRING, "NAME=HOST:PORT"),
@@ -143,8 +152,8 @@ const struct cli_command cmd_restore = {
     .least = 1,
     .most = 1,
     .summary = "load the jobs of a backup",
-    .description = "Loads a backup's jobs and tube policies into a running cluster. Running it "
-                   "again resumes an "
+    .description = "Loads a backup's jobs, tube policies and schedules into a running cluster. "
+                   "Running it again resumes an "
                    "interrupted load, and never loads a job twice. With --data-dir, creates a new "
                    "cluster from the jobs instead. FILE can be - for standard input.",
     .examples = "coolbeans restore jobs.backup --tube emails\n"
@@ -205,8 +214,8 @@ const struct cli_command cmd_import = {
     .timeout = "60s",
     .has_json = true,
     .has_yes = true,
-    .options = load_flags + 1,
-    .n_options = sizeof(load_flags) / sizeof(load_flags[0]) - 1,
+    .options = load_flags + 2,
+    .n_options = sizeof(load_flags) / sizeof(load_flags[0]) - 2,
     .options_size = sizeof(struct backup_run),
     .run = run_import,
 };

@@ -137,11 +137,13 @@ static bool may_replace(const struct backup_run *r, const struct draft *file, ti
         return true;
     }
     struct cb_buf ignored = CB_BUF_NULL;
-    struct earlier e = {
-        .sink = {.begin = earlier_begin, .job = earlier_job, .policies = earlier_policies},
-        .own = &r->tally.head,
-        .must_be_behind =
-            r->led_cluster != NULL && fstat(fileno(in), &st) == 0 && st.st_mtime < started};
+    struct earlier e = {.sink = {.begin = earlier_begin,
+                                 .job = earlier_job,
+                                 .policies = earlier_policies,
+                                 .schedules = earlier_policies},
+                        .own = &r->tally.head,
+                        .must_be_behind = r->led_cluster != NULL && fstat(fileno(in), &st) == 0 &&
+                                          st.st_mtime < started};
     bool is_good = archive_file_read(in, file->path, &e.sink, &ignored) && e.has_content;
     (void)fclose(in);
     cb_buf_fini(&ignored);
@@ -184,6 +186,9 @@ static bool backup(struct backup_run *r)
     if (r->no_policies) {
         archive_file_omit_policies(sink);
     }
+    if (r->no_schedules) {
+        sink->schedules = NULL;
+    }
     bool ok = backup_run_pour(r, sink);
     ok = is_output ? ok : draft_close(&file, ok && may_replace(r, &file, started), r->error);
     if (ok) {
@@ -191,6 +196,10 @@ static bool backup(struct backup_run *r)
         r->policies = r->no_policies ? 0 : r->tally.policies;
         tally_print(&r->tally, "saved", out);
         tally_print_policies(r->policies, "saved", out);
+        r->schedules = r->no_policies || r->no_schedules ? 0 : r->tally.schedules;
+        tally_print_schedules(r->schedules, "saved", out);
+        tally_print_schedules(r->tally.schedules - r->schedules, "warning: the backup leaves out",
+                              stderr);
     }
     return ok;
 }
@@ -207,7 +216,10 @@ static const struct cb_option backup_flags[] = {
     {CLI_OPTION(backup_run, overwrite, "overwrite", FLAG, NULL),
      .help = "replace FILE even if it is a backup of another cluster, or of a later state"},
     {CLI_OPTION(backup_run, no_policies, "no-policies", FLAG, NULL),
-     .help = "leave out tube policies and attempt counts, so that release 0.2.0 can restore it"},
+     .help = "leave out tube policies, schedules and attempt counts, so that release 0.2.0 can "
+             "restore it"},
+    {CLI_OPTION(backup_run, no_schedules, "no-schedules", FLAG, NULL),
+     .help = "leave out schedules, which release 0.3.0 cannot restore"},
 };
 
 const struct cli_command cmd_backup = {
@@ -216,8 +228,8 @@ const struct cli_command cmd_backup = {
     .least = 1,
     .most = 1,
     .summary = "save all jobs to a file",
-    .description = "Saves a consistent snapshot of all jobs and tube policies while the cluster "
-                   "runs. FILE can be - "
+    .description = "Saves a consistent snapshot of all jobs, tube policies and schedules while "
+                   "the cluster runs. FILE can be - "
                    "for standard output.",
     .examples = "coolbeans backup jobs.backup\n"
                 "coolbeans backup - | ssh vault 'cat > jobs.backup'",
@@ -241,6 +253,8 @@ static bool verify(struct backup_run *r)
     backup_run_print_time(head->taken_ns, cli_notes(r->cli));
     r->policies = r->tally.policies;
     tally_print_policies(r->policies, "it also has", cli_notes(r->cli));
+    r->schedules = r->tally.schedules;
+    tally_print_schedules(r->schedules, "it also has", cli_notes(r->cli));
     return true;
 }
 
@@ -298,6 +312,9 @@ static bool export_jobs(struct backup_run *r)
     tally_print_policies(r->tally.policies,
                          "warning: beanstalkd has no policies, so the export leaves behind",
                          stderr);
+    tally_print_schedules(r->tally.schedules,
+                          "warning: beanstalkd has no schedules, so the export leaves behind",
+                          stderr);
     if (r->tally.pauses > 0) {
         fprintf(stderr,
                 "warning: a binlog cannot hold pauses; paused tubes that beanstalkd will serve: "

@@ -11,6 +11,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/cmd/backup/backup_run.h"
+#include "ctl/cmd/backup/load_schedules.h"
 #include "ctl/cmd/backup/preflight.h"
 #include "ctl/cmd/backup/steps.h"
 #include "ctl/offline/machine.h"
@@ -29,6 +30,7 @@ struct recovery {
     struct survivor survivor;
     struct salvage *salvage;     /* NULL without --salvage */
     struct cb_policies policies; /* for the new cluster */
+    struct cb_buf schedules;
     char self[CB_NODE_NAME_MAX + 1 + CB_ADDRESS_MAX];
     char attic[PATH_MAX];
     bool was_recovered; /* then another run corrects its --as */
@@ -174,6 +176,17 @@ static bool take_policies(struct recovery *c)
     return true;
 }
 
+static void take_schedules(struct recovery *c)
+{
+    if (c->salvage != NULL) {
+        struct cb_span list = salvage_schedules(c->salvage);
+        cb_buf_append(&c->schedules, list.ptr, list.len);
+    } else {
+        machine_put_schedules(&c->schedules, c->survivor.machine);
+    }
+    c->run->schedules = load_schedules_print(cb_buf_span(&c->schedules), "kept:", stdout);
+}
+
 static bool check_and_confirm(struct recovery *c)
 {
     struct backup_run *r = c->run;
@@ -190,6 +203,7 @@ static bool check_and_confirm(struct recovery *c)
         printf("warning: this member has diverged, so the others may have jobs that it lacks\n");
     }
     print_outlook(c);
+    take_schedules(c);
     /* Members can come back while the prompt waits. */
     return take_policies(c) &&
            cli_confirm(r->cli, CLI_ASK_STRICTLY, "Replace the cluster with a new one?") &&
@@ -241,6 +255,7 @@ static bool create_cluster(struct recovery *c)
                                        .member = r->as != NULL ? r->as : c->self,
                                        .place = &c->place,
                                        .attic = c->attic,
+                                       .schedules = cb_buf_span(&c->schedules),
                                        .policies = cb_buf_span(&c->policies.bytes)};
     struct archive_sink *sink = seed_sink(&config, r->error);
     if (sink == NULL) {
@@ -303,6 +318,7 @@ static bool recover(struct backup_run *r)
     bool ok = recover_locked(&c);
     place_close(&c.place); /* before the node's own lock is released */
     cb_policies_fini(&c.policies);
+    cb_buf_fini(&c.schedules);
     salvage_close(c.salvage);
     survivor_close(&c.survivor);
     return ok;

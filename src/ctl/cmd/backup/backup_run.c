@@ -33,6 +33,7 @@ static void print_json(const struct backup_run *r)
                             json_integer((json_int_t)t->in_state[state]));
     }
     json_object_set_new(result, "policies", json_integer((json_int_t)r->policies));
+    json_object_set_new(result, "schedules", json_integer((json_int_t)r->schedules));
     if (r->cli->command->effect == CLI_CHANGES) {
         json_object_set_new(result, "already_loaded", json_integer((json_int_t)r->already_loaded));
         json_object_set_new(result, "renumbered", json_integer((json_int_t)r->renumbered));

@@ -19,7 +19,7 @@ struct backup_run {
     struct cb_option_list tubes;
     const char *again, *id_map;
     uint64_t rate, id_gap;
-    bool add, allow_partial, no_policies;
+    bool add, allow_partial, no_policies, no_schedules;
     struct cb_option_list assume_lost;
     bool salvage, overwrite;
     char served_dir[PATH_MAX]; /* `data_dir` may point here */
@@ -34,8 +34,8 @@ struct backup_run {
     struct tally tally; /* of the last pouring */
     /* Of a load: how many of the tally's jobs an earlier run loaded, and how many have new ids. */
     uint64_t already_loaded, renumbered;
-    uint64_t job_size_max; /* the highest of the source cluster's proxies; 0 if unknown */
-    uint64_t policies;     /* the number that the command saved, found or restored */
+    uint64_t job_size_max;        /* the highest of the source cluster's proxies; 0 if unknown */
+    uint64_t policies, schedules; /* the numbers that the command saved, found or restored */
     struct cb_buf *error;
 };
 

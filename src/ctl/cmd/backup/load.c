@@ -15,6 +15,7 @@
 #include "ctl/cmd/backup/fill.h"
 #include "ctl/cmd/backup/load_check.h"
 #include "ctl/cmd/backup/load_policies.h"
+#include "ctl/cmd/backup/load_schedules.h"
 #include "ctl/cmd/backup/proxy_load.h"
 
 /* Limits the ids that clients may take between reading the next id and reserving ids. */
@@ -408,7 +409,7 @@ static void print_outcome(const struct load *l, const char *verb)
     FILE *out = cli_notes(r->cli);
     tally_print_policies(r->policies, verb, out);
     if (is_repeated(l)) {
-        fputs("nothing to do: an earlier run ", out);
+        fputs(r->schedules > 0 ? "an earlier run " : "nothing to do: an earlier run ", out);
         tally_print(&r->tally, verb, out);
         fputs("to load them once more, add --again LABEL with a new label\n", out);
     } else {
@@ -447,6 +448,7 @@ static bool has_unusable_identity(void)
 static bool run(struct load *l, const char *verb)
 {
     struct backup_run *r = l->r;
+    load_schedules_select(r, &l->survey);
     struct ctl_status status;
     const struct ctl_targets *t = ctl_resolve(r->cli);
     enum load_access access = t != NULL                 ? load_check_leader(t, &status, r->error)
@@ -463,9 +465,10 @@ static bool run(struct load *l, const char *verb)
         return false;
     }
     l->leader = ctl_leader_open(t, r->error);
-    bool ok = check_cluster(l, t, &status) &&
+    bool ok = check_cluster(l, t, &status) && load_schedules_check(r, &l->survey, l->leader, t) &&
               load_policies(r, l->leader, t, cb_buf_span(&l->survey.policies), is_repeated(l)) &&
-              begin(l, status.cluster) && send_parts(l);
+              begin(l, status.cluster) && send_parts(l) &&
+              load_schedules(r, &l->survey, l->leader, t);
     ctl_leader_close(l->leader);
     if (ok) {
         print_outcome(l, verb);

@@ -456,6 +456,15 @@ static const struct ctl_targets *find_proxy(struct cli *cli)
     return t;
 }
 
+static bool check_schedules(const struct backup_run *r, const struct survey *survey)
+{
+    return cb_buf_len(&survey->schedules) == 0 ||
+           archive_fail(r->error,
+                        "%s has schedules, which a proxy cannot restore. Nothing was loaded. Add "
+                        "--nodes HOST:PORT or --no-schedules",
+                        r->operand);
+}
+
 bool proxy_load_is_allowed(const struct backup_run *r)
 {
     return r->cli->nodes == NULL && r->again == NULL && r->id_map == NULL;
@@ -478,7 +487,7 @@ enum proxy_load_result proxy_load(struct backup_run *r,
     bool ok =
         via != NULL && ctl_proxy_connect(&l->proxy, via) && beanstalk_ask(&l->proxy, "peek-buried");
     bool are_back = ok && t != NULL && why != LOAD_OLD_LEVEL && load_check_any_node(t);
-    if (!are_back && !(ok && check_source(l, survey))) {
+    if (!are_back && !(ok && check_schedules(r, survey) && check_source(l, survey))) {
         ok = archive_fail(r->error,
                           ". The fallback to a proxy was tried because of this error: %.*s",
                           CTL_TEXT(cb_buf_span(&cause)));

@@ -3,6 +3,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_schedule.h"
 
 static uint64_t mix(uint64_t digest, uint64_t number)
 {
@@ -88,6 +89,17 @@ static bool on_policies(struct archive_sink *sink, struct cb_span set)
     return archive_give_policies(s->next, set);
 }
 
+static bool on_schedules(struct archive_sink *sink, struct cb_span list)
+{
+    struct survey *s = CB_CONTAINER(sink, struct survey, sink);
+    struct cb_schedule one;
+    for (struct cb_span rest = list; cb_schedule_take(&rest, &one).len > 0;) {
+        (void)find_or_add(s, one.tube); /* so that it can be selected without having jobs */
+    }
+    cb_buf_append(&s->schedules, list.ptr, list.len);
+    return archive_give_schedules(s->next, list);
+}
+
 static bool on_end(struct archive_sink *sink, bool is_whole)
 {
     const struct survey *s = CB_CONTAINER(sink, struct survey, sink);
@@ -96,9 +108,12 @@ static bool on_end(struct archive_sink *sink, bool is_whole)
 
 struct archive_sink *survey_sink(struct survey *s, struct archive_sink *next)
 {
-    *s = (struct survey){
-        .sink = {.begin = on_begin, .job = on_job, .end = on_end, .policies = on_policies},
-        .next = next};
+    *s = (struct survey){.sink = {.begin = on_begin,
+                                  .job = on_job,
+                                  .end = on_end,
+                                  .policies = on_policies,
+                                  .schedules = on_schedules},
+                         .next = next};
     cb_list_init(&s->tubes);
     cb_map_init(&s->by_key);
     return &s->sink;
@@ -112,6 +127,7 @@ void survey_fini(struct survey *s)
     }
     cb_map_fini(&s->by_key);
     cb_buf_fini(&s->policies);
+    cb_buf_fini(&s->schedules);
 }
 
 bool survey_is_selected(const struct cb_option_list *tubes, uint64_t key)

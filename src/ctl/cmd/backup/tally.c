@@ -5,6 +5,7 @@
 
 #include "common/base/cb_list.h"
 #include "common/base/cb_policy.h"
+#include "common/base/cb_schedule.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
 
@@ -72,6 +73,16 @@ static bool on_policies(struct archive_sink *s, struct cb_span bytes)
     return archive_give_policies(t->next, bytes);
 }
 
+static bool on_schedules(struct archive_sink *s, struct cb_span list)
+{
+    struct tally *t = CB_CONTAINER(s, struct tally, sink);
+    struct cb_schedule one;
+    for (struct cb_span rest = list; cb_schedule_take(&rest, &one).len > 0;) {
+        t->schedules += is_wanted(t, one.tube);
+    }
+    return archive_give_schedules(t->next, list);
+}
+
 static bool on_end(struct archive_sink *s, bool is_whole)
 {
     const struct tally *t = CB_CONTAINER(s, struct tally, sink);
@@ -84,10 +95,13 @@ static bool on_end(struct archive_sink *s, bool is_whole)
 struct archive_sink *
 tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_sink *next)
 {
-    *t = (struct tally){
-        .sink = {.begin = on_begin, .job = on_job, .end = on_end, .policies = on_policies},
-        .next = next,
-        .tubes = tubes};
+    *t = (struct tally){.sink = {.begin = on_begin,
+                                 .job = on_job,
+                                 .end = on_end,
+                                 .policies = on_policies,
+                                 .schedules = on_schedules},
+                        .next = next,
+                        .tubes = tubes};
     t->shown_ns = isatty(STDERR_FILENO) ? cb_clock_monotonic_ns(cb_clock_system()) : 0;
     return &t->sink;
 }
@@ -106,5 +120,12 @@ void tally_print_policies(uint64_t n, const char *lead, FILE *out)
 {
     if (n > 0) {
         fprintf(out, "%s %" PRIu64 " tube %s\n", lead, n, n == 1 ? "policy" : "policies");
+    }
+}
+
+void tally_print_schedules(uint64_t n, const char *lead, FILE *out)
+{
+    if (n > 0) {
+        fprintf(out, "%s %" PRIu64 " schedule%s\n", lead, n, ctl_text_plural(n));
     }
 }

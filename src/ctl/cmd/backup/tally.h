@@ -15,9 +15,10 @@ struct tally {
     struct archive_sink sink;
     struct archive_sink *next;
     const struct cb_option_list *tubes;
-    bool is_found[CB_OPTION_LIST_MAX]; /* a job of that one of `tubes` has passed */
+    bool is_found[CB_OPTION_LIST_MAX]; /* that one of `tubes` has a job or a schedule */
     struct archive_head head;          /* without its pauses */
     uint64_t jobs, in_state[ARCHIVE_BURIED + 1], bytes, largest, largest_id, pauses, policies;
+    uint64_t schedules;
     uint64_t shown_ns; /* when progress was; 0: there is no terminal */
 };
 
@@ -28,5 +29,6 @@ tally_sink(struct tally *t, const struct cb_option_list *tubes, struct archive_s
 void tally_print(const struct tally *t, const char *lead, FILE *out);
 /* One line, "LEAD 2 tube policies", unless n is 0. */
 void tally_print_policies(uint64_t n, const char *lead, FILE *out);
+void tally_print_schedules(uint64_t n, const char *lead, FILE *out);
 
 #endif

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/cb_math.h"
+#include "common/base/cb_tube_name.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_random.h"
 #include "ctl/cli/ctl_text.h"
@@ -11,11 +12,13 @@
 #include "ctl/jobs/ctl_clear.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_redrive.h"
+#include "ctl/jobs/ctl_schedules.h"
 #include "ctl/pki/files.h"
 
 /* Limits one request of a search that the page continues, so that other pages get their turn. */
 #define SEARCH_NS (200 * CB_NS_PER_MS)
 #define JOBS_SHOWN 25
+#define SCHEDULES_SHOWN 25
 #define PREVIEW_BYTES 200
 #define BODY_BYTES 65536 /* more makes a browser slow; 'coolbeans show' has it all */
 
@@ -66,6 +69,30 @@ static json_t *get_policy(struct ctl_queue *q, const struct args *a)
         ctl_json_set(answer, "counts", ctl_json_tube_counts(&policies, cb_span_str(a->tube)));
     }
     ctl_policies_fini(&policies);
+    return answer;
+}
+
+/* Lists those whose names begin with the filter, without their bodies. */
+static json_t *get_schedules(struct ctl_queue *q, const struct args *a)
+{
+    struct ctl_schedules all = {0};
+    struct zone_files zones = {0};
+    size_t len = strlen(a->filter);
+    const char *from = cb_tube_name_is_valid(cb_span_str(a->filter)) ? a->filter : "";
+    json_t *answer = NULL;
+    if (ctl_schedules_read(q->leader, from, SCHEDULES_SHOWN, &all)) {
+        json_t *list = json_array();
+        for (uint32_t i = 0; i < all.n; i++) {
+            struct cb_schedule s = all.rows[i].definition;
+            s.body = CB_SPAN_NULL;
+            if (s.name.len >= len && memcmp(s.name.ptr, a->filter, len) == 0) {
+                json_array_append_new(list, ctl_schedule_json(&s, &all.rows[i].progress, &zones));
+            }
+        }
+        answer = json_pack("{s:o,s:I}", "schedules", list, "total", (json_int_t)all.total);
+    }
+    zone_files_fini(&zones);
+    ctl_schedules_fini(&all);
     return answer;
 }
 
@@ -244,6 +271,7 @@ static const struct route {
     {"GET", "jobs", get_jobs, true, false},
     {"GET", "job", get_job, false, true},
     {"GET", "policy", get_policy, true, false},
+    {"GET", "schedules", get_schedules, false, false},
     {"GET", "count", get_clear_count, true, false},
     {"GET", "redrive-count", get_redrive_count, true, false},
     {"POST", "delete", post_delete, false, true},

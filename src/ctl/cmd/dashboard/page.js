@@ -202,6 +202,24 @@ function drawTubes({ tubes, matches }) {
   setText($("tubes-note"), matches ? more : "No tube has that in its name.");
 }
 
+function drawSchedules({ schedules, total }) {
+  $("schedules").hidden = !total;
+  drawRows($("schedule-rows"), "schedule-row", schedules, (schedule) => schedule.name, (row, schedule) => {
+    const { name, tube, every, cron, zone, last_due: last, last_event: event, next: [next] } = schedule;
+    fill(row, {
+      name,
+      tube,
+      problem: last && event !== "run" ? event : "",
+      when: every ? `every ${every}` : `${cron} ${zone}`,
+      last: last ? `${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
+      next: next ? `in ${time(Math.max(0, Date.parse(next) - Date.now()))}` : "paused",
+    });
+    row.title = `${name}\nLast: ${last ?? "none"}\nNext: ${next ?? "none"}`;
+    row.querySelector("a").href = linkTo(tube);
+  });
+  setText($("schedules-note"), total > schedules.length ? `${schedules.length} of ${count(total, "schedule")}.` : "");
+}
+
 function factsOf(tube) {
   const facts = [`${number(tube.watching)} watching`];
   const recent = view.samples.slice(-5).filter((sample) => sample.tubes.has(tube.name));
@@ -308,6 +326,7 @@ async function load() {
   const overview = await api("GET", "overview", view.wantsHistory ? { ...query, history: 1 } : query);
   const policy = overview.chosen ? await api("GET", "policy", { tube }) : {};
   const page = overview.chosen && tube === view.tube ? await loadJobs() : NO_JOBS;
+  if (!tube) drawSchedules(await api("GET", "schedules", { filter: $("schedule-filter").value.trim() }));
   if (tube !== view.tube || grep !== view.grep) return;
   remember(overview);
   drawUser(view.user);
@@ -587,6 +606,7 @@ $("state").onchange = () => {
   if ($("order").value === "priority") $("order").value = "oldest";
   turnTo([0]);
 };
+$("schedule-filter").oninput = () => refresh();
 $("filter").oninput = $("sort").onchange = () => {
   updateAddress();
   refresh();

@@ -1,9 +1,9 @@
 /* The commands that change policies: policy set, unset and apply. */
-#include <errno.h>
 #include <inttypes.h>
 #include <unistd.h>
 
 #include "common/base/cb_math.h"
+#include "ctl/cli/cli_input.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policy_advice.h"
@@ -333,25 +333,8 @@ static bool edit_apply(void *data, struct ctl_policy_draft *draft)
 static bool read_file(const char *path, struct cb_policies *out, struct cb_buf *error)
 {
     struct cb_buf text = CB_BUF_NULL;
-    bool is_stdin = strcmp(path, "-") == 0;
-    const char *name = is_stdin ? "standard input" : path;
-    FILE *file = is_stdin ? stdin : fopen(path, "re"); /* not cb_file_read: it may be a pipe */
-    int failure = file == NULL ? errno : 0;
-    if (file != NULL) {
-        cb_buf_commit(&text,
-                      fread(cb_buf_reserve(&text, FILE_SIZE_MAX + 1), 1, FILE_SIZE_MAX + 1, file));
-        failure = ferror(file) ? errno : 0;
-    }
-    if (file != NULL && !is_stdin) {
-        (void)fclose(file);
-    }
-    if (failure == 0 && cb_buf_len(&text) > FILE_SIZE_MAX) {
-        failure = EFBIG;
-    }
-    if (failure != 0) {
-        cb_buf_printf(error, "cannot read %s: %s", name, strerror(failure));
-    }
-    bool ok = failure == 0 && ctl_policy_parse_file(name, cb_buf_span(&text), out, error);
+    bool ok = cli_input_read(path, FILE_SIZE_MAX, &text, error) &&
+              ctl_policy_parse_file(cli_input_name(path), cb_buf_span(&text), out, error);
     cb_buf_fini(&text);
     return ok;
 }

@@ -1,0 +1,422 @@
+/* The commands that change schedules: set, pause, resume, remove, apply and run. */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "common/sys/cb_clock.h"
+#include "common/sys/cb_random.h"
+#include "ctl/cli/cli_input.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
+#include "ctl/cmd/schedule/schedule_text.h"
+#include "ctl/jobs/ctl_json.h"
+
+/* Limits a file. An escape makes four characters of one byte. */
+#define FILE_SIZE_MAX (5 * CB_SCHEDULE_BYTES_MAX)
+
+#define CHANGES_THE_CLUSTER                                                                        \
+    .effect = CLI_CHANGES, .needs = CLI_NODES, .timeout = "5s", .has_json = true
+
+struct run {
+    struct cli *cli;
+    struct ctl_schedule_change change;
+    struct zone_files zones;
+    struct cb_schedule given;
+    struct ctl_schedules input; /* apply: the file; set: the body is in its bytes */
+};
+
+static void run_fini(void *data)
+{
+    struct run *r = data;
+    ctl_schedule_change_fini(&r->change);
+    zone_files_fini(&r->zones);
+    ctl_schedules_fini(&r->input);
+}
+
+static struct run *run_create(struct cli *cli)
+{
+    struct run *r = cli_own(cli, sizeof(*r), run_fini);
+    r->cli = cli;
+    r->change = (struct ctl_schedule_change){.only = cli->operands[0], .data = r};
+    return r;
+}
+
+/* ---- the change ---- */
+
+/* Prints one side of a difference, or returns it for --json. `s` may be NULL. */
+static json_t *report_side(struct run *r, const char *sign, const struct cb_schedule *s)
+{
+    if (s != NULL && !r->cli->json) {
+        cb_buf_append_str(&r->cli->out, sign);
+        schedule_text_append_line(&r->cli->out, s);
+    }
+    return s != NULL && r->cli->json ? ctl_schedule_json(s, NULL, &r->zones) : json_null();
+}
+
+static void report_next(struct run *r)
+{
+    struct cb_span changes = cb_buf_span(&r->change.changes);
+    const struct ctl_schedule *old =
+        ctl_schedules_find(&r->change.before, cb_span_str(r->change.only));
+    struct cb_schedule s;
+    if (cb_schedule_take(&changes, &s).len == 0 && old != NULL) {
+        s = old->definition;
+    }
+    if (s.tube.len > 0) {
+        json_t *object = ctl_schedule_json(&s, NULL, &r->zones);
+        schedule_text_append_next(&r->cli->out, object);
+        json_decref(object);
+    }
+}
+
+static void report(struct run *r)
+{
+    json_t *list = json_array();
+    struct cb_schedule s;
+    for (struct cb_span rest = cb_buf_span(&r->change.changes);
+         cb_schedule_take(&rest, &s).len > 0;) {
+        const struct ctl_schedule *old = ctl_schedules_find(&r->change.before, s.name);
+        json_t *entry = json_object();
+        ctl_json_set(entry, "name", ctl_json_text(s.name));
+        ctl_json_set(entry, "before", report_side(r, "- ", old != NULL ? &old->definition : NULL));
+        ctl_json_set(entry, "after", report_side(r, "+ ", s.tube.len > 0 ? &s : NULL));
+        CB_ASSERT(json_array_append_new(list, entry) == 0);
+    }
+    if (r->cli->json) {
+        cli_print_json(r->cli, json_pack("{so}", "changes", list));
+        return;
+    }
+    cb_buf_append_str(&r->cli->out, json_array_size(list) == 0 ? "no change\n" : "");
+    json_decref(list);
+    if (r->change.only != NULL) {
+        report_next(r);
+    }
+}
+
+static enum cli_exit change(struct run *r)
+{
+    if (r->change.only != NULL && !schedule_text_check_name(r->change.only, &r->cli->error)) {
+        return CLI_USAGE;
+    }
+    struct ctl_queue *queue = ctl_queue_open(r->cli, NULL);
+    if (queue == NULL || !ctl_schedules_change(queue, &r->change)) {
+        return r->change.is_unknown ? CLI_UNKNOWN : CLI_FAILED;
+    }
+    report(r);
+    return CLI_DONE;
+}
+
+/* A pause stays, so that a deployment cannot undo what an operator did during an incident. */
+static void define(struct cb_schedule s, const struct ctl_schedules *before, struct cb_buf *changes)
+{
+    const struct ctl_schedule *old = ctl_schedules_find(before, s.name);
+    s.is_paused |= old != NULL && old->definition.is_paused;
+    if (old == NULL || !ctl_schedule_is_same(&old->definition, &s)) {
+        cb_schedule_put(changes, &s);
+    }
+}
+
+/* ---- set ---- */
+
+static bool edit_set(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
+{
+    define(((const struct run *)data)->given, before, changes);
+    return true;
+}
+
+static bool read_body(struct run *r)
+{
+    struct cli *cli = r->cli;
+    if (cli->operands[1] != NULL && strcmp(cli->operands[1], "-") != 0) {
+        r->given.body = cb_span_str(cli->operands[1]);
+        return true;
+    }
+    if (isatty(STDIN_FILENO)) {
+        fputs("Type the body, then press Ctrl-D.\n", stderr);
+    }
+    bool ok = cli_input_read("-", CB_JOB_SIZE_MAX, &r->input.bytes, &cli->error);
+    r->given.body = cb_buf_span(&r->input.bytes);
+    /* The program before the pipe has probably failed. */
+    if (ok && r->given.body.len == 0) {
+        cb_buf_append_str(&cli->error,
+                          "standard input is empty; for an empty body, give '' as BODY");
+    }
+    return ok && r->given.body.len > 0;
+}
+
+static enum cli_exit run_set(struct cli *cli)
+{
+    struct run *r = run_create(cli);
+    r->change.edit = edit_set;
+    if (!schedule_text_parse(cli->operands[0], cli->options, &r->zones, &r->given, &cli->error)) {
+        return CLI_USAGE;
+    }
+    return read_body(r) && schedule_text_check_body(r->given.body, &cli->error) ? change(r)
+                                                                                : CLI_FAILED;
+}
+
+const struct cli_command cmd_schedule_set = {
+    .name = "schedule set",
+    .operands = "NAME [BODY]",
+    .least = 1,
+    .most = 2,
+    .summary = "put a job at fixed times, as cron would",
+    .description =
+        "Creates or replaces a schedule, and prints its next three times. The cluster puts one job "
+        "for each due time, also across failovers. A paused schedule stays paused.\n\n"
+        "If BODY is missing or -, reads the body from standard input. In the body, {{time}} "
+        "becomes the due time in UTC, and {{uuid}} a new UUID for each run.",
+    .examples = "coolbeans schedule set nightly --cron '0 2 * * *' --tube reports '{{time}}'\n"
+                "coolbeans schedule set poll --every 30s --overlap skip --tube feeds refresh",
+    CHANGES_THE_CLUSTER,
+    CLI_OPTIONS(schedule_options, schedule_flags),
+    .run = run_set,
+};
+
+/* ---- pause, resume and remove ---- */
+
+static bool edit_pause(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
+{
+    const struct run *r = data;
+    const struct ctl_schedule *old = schedule_text_find(before, r->change.only, &r->cli->error);
+    if (old != NULL && old->definition.is_paused != r->given.is_paused) {
+        struct cb_schedule s = old->definition;
+        s.is_paused = r->given.is_paused;
+        cb_schedule_put(changes, &s);
+    }
+    return old != NULL;
+}
+
+static enum cli_exit set_paused(struct cli *cli, bool is_paused)
+{
+    struct run *r = run_create(cli);
+    r->change.edit = edit_pause;
+    r->given.is_paused = is_paused;
+    return change(r);
+}
+
+static enum cli_exit run_pause(struct cli *cli)
+{
+    return set_paused(cli, true);
+}
+
+static enum cli_exit run_resume(struct cli *cli)
+{
+    return set_paused(cli, false);
+}
+
+const struct cli_command cmd_schedule_pause = {
+    .name = "schedule pause",
+    .operands = "NAME",
+    .least = 1,
+    .most = 1,
+    .summary = "stop a schedule until it is resumed",
+    .description = "Stops a schedule until 'schedule resume'. Its existing jobs stay.",
+    .examples = "coolbeans schedule pause nightly",
+    CHANGES_THE_CLUSTER,
+    .run = run_pause,
+};
+
+const struct cli_command cmd_schedule_resume = {
+    .name = "schedule resume",
+    .operands = "NAME",
+    .least = 1,
+    .most = 1,
+    .summary = "continue a paused schedule",
+    .description = "Continues a schedule with its next due time. No run of the pause is made up.",
+    .examples = "coolbeans schedule resume nightly",
+    CHANGES_THE_CLUSTER,
+    .run = run_resume,
+};
+
+static bool edit_remove(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
+{
+    const struct cb_schedule removal = {.name =
+                                            cb_span_str(((const struct run *)data)->change.only)};
+    if (ctl_schedules_find(before, removal.name) != NULL) {
+        cb_schedule_put(changes, &removal);
+    }
+    return true;
+}
+
+static enum cli_exit run_remove(struct cli *cli)
+{
+    struct run *r = run_create(cli);
+    r->change.edit = edit_remove;
+    enum cli_exit status = change(r);
+    /* A repeated removal succeeds, but a mistyped name must not go unnoticed. */
+    if (status == CLI_DONE &&
+        schedule_text_find(&r->change.before, r->change.only, &cli->error) == NULL) {
+        cli_print_error(cli);
+    }
+    return status;
+}
+
+const struct cli_command cmd_schedule_remove = {
+    .name = "schedule remove",
+    .operands = "NAME",
+    .least = 1,
+    .most = 1,
+    .summary = "remove a schedule",
+    .description = "Removes a schedule, and prints its definition. Its existing jobs stay.",
+    .examples = "coolbeans schedule remove nightly",
+    CHANGES_THE_CLUSTER,
+    .run = run_remove,
+};
+
+/* ---- apply ---- */
+
+struct apply_options {
+    bool is_dry;
+};
+
+static bool edit_apply(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
+{
+    struct run *r = data;
+    const struct ctl_schedules *file = &r->input;
+    uint32_t n_kept = 0;
+    for (uint32_t i = 0, k = 0; i < before->n || k < file->n;) {
+        int order = i == before->n ? 1
+                    : k == file->n ? -1
+                                   : cb_schedule_compare_names(before->rows[i].definition.name,
+                                                               file->rows[k].definition.name);
+        if (order < 0) {
+            cb_schedule_put(changes,
+                            &(struct cb_schedule){.name = before->rows[i].definition.name});
+        } else {
+            define(file->rows[k++].definition, before, changes);
+        }
+        i += order <= 0;
+        n_kept += order == 0;
+    }
+    /* The file is probably from a failed export, or for another cluster. */
+    if (n_kept == 0 && before->n > 0) {
+        fprintf(stderr, "The file has none of the cluster's schedules, so this removes all %u.\n",
+                before->n);
+        return r->change.is_dry || cli_confirm(r->cli, CLI_ASK, "Continue?");
+    }
+    return true;
+}
+
+static void note_kept_pauses(const struct run *r)
+{
+    for (uint32_t i = 0; i < r->input.n; i++) {
+        const struct cb_schedule *s = &r->input.rows[i].definition;
+        const struct ctl_schedule *old = ctl_schedules_find(&r->change.before, s->name);
+        if (old != NULL && old->definition.is_paused && !s->is_paused) {
+            fprintf(stderr, "Note: %.*s stays paused until 'coolbeans schedule resume'.\n",
+                    CTL_TEXT(s->name));
+        }
+    }
+}
+
+static enum cli_exit run_apply(struct cli *cli)
+{
+    struct run *r = run_create(cli);
+    const char *path = cli->operands[0];
+    r->change.only = NULL;
+    r->change.edit = edit_apply;
+    r->change.is_dry = ((const struct apply_options *)cli->options)->is_dry;
+    if (!cli_input_read(path, FILE_SIZE_MAX, &r->input.bytes, &cli->error) ||
+        !schedule_text_parse_file(cli_input_name(path), &r->input, &r->zones, &cli->error)) {
+        return CLI_FAILED;
+    }
+    enum cli_exit status = change(r);
+    note_kept_pauses(r);
+    return status;
+}
+
+static const struct cb_option apply_flags[] = {
+    {CLI_OPTION(apply_options, is_dry, "dry-run", FLAG, NULL),
+     .help = "print the differences, but change nothing"},
+};
+
+const struct cli_command cmd_schedule_apply = {
+    .name = "schedule apply",
+    .operands = "FILE",
+    .least = 1,
+    .most = 1,
+    .summary = "replace all schedules by those of a file",
+    .description = "Replaces all schedules by those of FILE, and prints the differences. Each line "
+                   "has the arguments of 'schedule set', quoted as for a shell; # starts a "
+                   "comment. A FILE of - is standard input. A mistake in FILE changes nothing. The "
+                   "command prompts for confirmation if it would remove every schedule.",
+    .examples = "coolbeans schedule apply schedules.txt --dry-run\n"
+                "coolbeans schedule apply schedules.txt",
+    CHANGES_THE_CLUSTER,
+    .has_yes = true,
+    CLI_OPTIONS(apply_options, apply_flags),
+    .run = run_apply,
+};
+
+/* ---- run ---- */
+
+static enum cli_exit report_run(struct cli *cli, const struct cb_reply *reply)
+{
+    if (reply->code == CB_REPLY_DONE || reply->code == CB_REPLY_REPEATED) {
+        cb_buf_printf(&cli->out, cli->json ? "{\"id\":%" PRIu64 "}\n" : "%" PRIu64 "\n", reply->id);
+        return CLI_DONE;
+    }
+    if (reply->code == CB_REPLY_FULL) {
+        cb_buf_append_str(&cli->error, "no job was put: the tube or the cluster is full; see "
+                                       "'coolbeans policy show TUBE' and 'coolbeans status'");
+    } else if (reply->id != 0) {
+        cb_buf_printf(&cli->error,
+                      "no job was put: the schedule has --overlap skip, and its previous job is "
+                      "unfinished; see 'coolbeans show %" PRIu64 "'",
+                      reply->id);
+    } else {
+        cb_buf_append_str(
+            &cli->error,
+            "another program has just run or removed this schedule; see 'coolbeans schedule list'");
+    }
+    return CLI_FAILED;
+}
+
+static enum cli_exit run_now(struct cli *cli)
+{
+    struct run *r = run_create(cli);
+    const char *name = cli->operands[0];
+    if (!schedule_text_check_name(name, &cli->error)) {
+        return CLI_USAGE;
+    }
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    bool ok = q != NULL && ctl_schedules_read(q->leader, name, 1, &r->change.before);
+    const struct ctl_schedule *s =
+        ok ? schedule_text_find(&r->change.before, name, &cli->error) : NULL;
+    if (s == NULL) {
+        return CLI_FAILED;
+    }
+    const struct cb_schedule_step step = {
+        .name = s->definition.name,
+        .kind = CB_STEP_MANUAL,
+        .expected = s->progress.counts[CB_SCHEDULE_MANUAL],
+        .time_s = (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S),
+        .token = cb_random()};
+    cb_schedule_step_put(&r->change.changes, &step);
+    const struct cb_command command = {.op = CB_OP_SCHEDULE_STEP,
+                                       .body = cb_buf_span(&r->change.changes)};
+    struct cb_reply reply;
+    if (ctl_admin_apply(q->leader, &command, 1, &reply)) {
+        return report_run(cli, &reply);
+    }
+    if (ctl_leader_has_refused(q->leader)) {
+        return CLI_FAILED;
+    }
+    cb_buf_append_str(&cli->error,
+                      ". The job may still be put; check with 'coolbeans schedule show NAME'");
+    return CLI_UNKNOWN;
+}
+
+const struct cli_command cmd_schedule_run = {
+    .name = "schedule run",
+    .operands = "NAME",
+    .least = 1,
+    .most = 1,
+    .summary = "put a schedule's job now",
+    .description = "Puts one extra job of a schedule, even a paused one, and prints its id. "
+                   "{{time}} is the current time. With --overlap skip, the command fails while the "
+                   "previous job is unfinished.",
+    .examples = "coolbeans schedule run nightly",
+    CHANGES_THE_CLUSTER,
+    .run = run_now,
+};

@@ -1,0 +1,279 @@
+#include "ctl/jobs/ctl_schedules.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/base/cb_mem.h"
+#include "common/sys/cb_clock.h"
+#include "common/wire/wire_schedules.h"
+#include "ctl/client/ctl_admin.h"
+#include "ctl/jobs/ctl_json.h"
+
+/* Limits the retries. Each lost round means that another change has succeeded. */
+#define ROUNDS_MAX 1000
+#define CONTENDED "another program keeps changing the schedules; try again"
+#define UNREADABLE "cannot read the leader's schedules; use the coolbeans tool of its release"
+
+static bool fail(struct ctl_leader *l, const char *message)
+{
+    cb_buf_append_str(ctl_leader_error(l), message);
+    return false;
+}
+
+/* ---- reading ---- */
+
+/* Appends a page to `out`, and sets the query for the next one. */
+static bool
+read_page(struct ctl_leader *l, struct wire_schedule_query *query, struct ctl_schedules *out)
+{
+    struct cb_buf request = CB_BUF_NULL;
+    struct cb_span reply;
+    struct wire_schedule_page page = {0};
+    wire_schedule_query_encode(query, &request);
+    bool ok =
+        ctl_leader_call_optional(l, WIRE_JOBS_LIST_SCHEDULES, cb_buf_span(&request), &reply) &&
+        ((wire_schedule_page_decode(&page, reply) == WIRE_OK && page.total <= CB_SCHEDULES_MAX) ||
+         fail(l, UNREADABLE));
+    if (ok) {
+        cb_buf_append(&out->bytes, page.schedules.ptr, page.schedules.len);
+        out->version = page.version;
+        out->total = page.total;
+        memcpy(query->from, page.next, sizeof(query->from));
+    }
+    wire_schedule_page_fini(&page);
+    cb_buf_fini(&request);
+    return ok;
+}
+
+static bool decode_rows(struct ctl_schedules *all)
+{
+    struct cb_span rest = cb_buf_span(&all->bytes);
+    all->rows = cb_calloc(all->total + 1, sizeof(*all->rows));
+    for (; rest.len > 0 && all->n < all->total; all->n++) {
+        struct cb_span bytes = cb_schedule_take(&rest, &all->rows[all->n].definition);
+        struct cb_reader r;
+        cb_reader_init(&r, rest);
+        cb_schedule_progress_get(&r, &all->rows[all->n].progress);
+        if (bytes.len == 0 || r.failed || !cb_schedule_list_is_valid(bytes, false)) {
+            return false;
+        }
+        rest = cb_span(r.p, (size_t)(r.end - r.p));
+    }
+    return rest.len == 0;
+}
+
+bool ctl_schedules_read(struct ctl_leader *l,
+                        const char *from,
+                        uint32_t limit,
+                        struct ctl_schedules *out)
+{
+    for (unsigned round = 0; round < ROUNDS_MAX; round++) {
+        struct wire_schedule_query query = {.cluster = ctl_leader_cluster(l), .limit = limit};
+        (void)snprintf(query.from, sizeof(query.from), "%s", from);
+        ctl_schedules_fini(out);
+        bool ok = read_page(l, &query, out);
+        uint64_t version = out->version;
+        while (ok && limit == 0 && query.from[0] != '\0' && out->version == version) {
+            ok = read_page(l, &query, out);
+        }
+        if (!ok || out->version == version) {
+            return ok && (decode_rows(out) || fail(l, UNREADABLE));
+        }
+    }
+    return fail(l, CONTENDED);
+}
+
+static int compare_with_row(const void *name, const void *row)
+{
+    return cb_schedule_compare_names(*(const struct cb_span *)name,
+                                     ((const struct ctl_schedule *)row)->definition.name);
+}
+
+const struct ctl_schedule *ctl_schedules_find(const struct ctl_schedules *all, struct cb_span name)
+{
+    return all->n > 0 ? bsearch(&name, all->rows, all->n, sizeof(*all->rows), compare_with_row)
+                      : NULL;
+}
+
+void ctl_schedules_fini(struct ctl_schedules *all)
+{
+    cb_free(all->rows);
+    cb_buf_fini(&all->bytes);
+    *all = (struct ctl_schedules){0};
+}
+
+bool ctl_schedule_is_same(const struct cb_schedule *a, const struct cb_schedule *b)
+{
+    return cb_schedule_has_same_times(a, b) && cb_span_eq(a->tube, b->tube) && a->pri == b->pri &&
+           a->ttr == b->ttr && a->skips_overlap == b->skips_overlap && cb_span_eq(a->body, b->body);
+}
+
+/* ---- changing ---- */
+
+/* Takes as many changes off the list as fit into one operation. */
+static struct cb_span take_part(struct cb_span *list)
+{
+    struct cb_span part = cb_span(list->ptr, 0);
+    struct cb_schedule s;
+    for (struct cb_span rest = *list; rest.len > 0; *list = rest) {
+        size_t len = cb_schedule_take(&rest, &s).len;
+        if (part.len + len > CB_JOB_SIZE_MAX) {
+            break;
+        }
+        part.len += len;
+    }
+    return part;
+}
+
+static void explain_full(const struct cb_reply *reply, struct cb_buf *error)
+{
+    if (reply->count > CB_SCHEDULES_MAX || reply->id > CB_SCHEDULE_BYTES_MAX) {
+        cb_buf_printf(error,
+                      "the cluster would have %" PRIu64 " schedules of %" PRIu64
+                      " bytes, but it holds at most %d of %" PRIu64 " bytes; remove some first",
+                      reply->count, reply->id, CB_SCHEDULES_MAX, (uint64_t)CB_SCHEDULE_BYTES_MAX);
+    } else {
+        cb_buf_append_str(
+            error, "the cluster is full (OUT_OF_MEMORY); 'coolbeans status' names the cause");
+    }
+}
+
+enum sent { SENT_ALL, SENT_OUTDATED, SENT_FAILED };
+
+static enum sent send_changes(struct ctl_leader *l, struct ctl_schedule_change *c)
+{
+    struct cb_command command = {.op = CB_OP_SCHEDULES_SET, .position = c->before.version};
+    struct cb_buf *error = ctl_leader_error(l);
+    for (struct cb_span rest = cb_buf_span(&c->changes); rest.len > 0; command.position++) {
+        struct cb_reply reply;
+        command.body = take_part(&rest);
+        if (!ctl_admin_apply(l, &command, 1, &reply)) {
+            c->is_unknown = !ctl_leader_has_refused(l);
+        } else if (reply.code == CB_REPLY_DONE) {
+            continue;
+        } else if (reply.code == CB_REPLY_FULL) {
+            explain_full(&reply, error);
+        } else if (reply.id == command.position) {
+            cb_buf_append_str(
+                error, "the leader refuses these schedules; use the coolbeans tool of its release");
+        } else {
+            return SENT_OUTDATED;
+        }
+        if (c->is_unknown || command.position > c->before.version) {
+            cb_buf_printf(error, ". %s; check with 'coolbeans schedule list'",
+                          c->is_unknown ? "The change may still take effect"
+                                        : "A part of the change was made");
+        }
+        return SENT_FAILED;
+    }
+    return SENT_ALL;
+}
+
+bool ctl_schedules_change(struct ctl_queue *q, struct ctl_schedule_change *c)
+{
+    for (unsigned round = 0; round < ROUNDS_MAX; round++) {
+        struct ctl_schedule_change next = {0};
+        bool ok = ctl_schedules_read(q->leader, c->only != NULL ? c->only : "", c->only != NULL,
+                                     &next.before) &&
+                  c->edit(c->data, &next.before, &next.changes);
+        bool is_done = cb_buf_len(&next.changes) == 0;
+        /* A change that is resent after a failover looks outdated, and is still to be reported. */
+        if (!ok || (is_done && round > 0)) {
+            ctl_schedule_change_fini(&next);
+            return ok;
+        }
+        ctl_schedule_change_fini(c);
+        c->before = next.before;
+        c->changes = next.changes;
+        if (!is_done && !ctl_admin_check_release(q->leader, q->targets, CB_OP_SCHEDULES_SET,
+                                                 "setting schedules")) {
+            return false;
+        }
+        enum sent sent = c->is_dry ? SENT_ALL : send_changes(q->leader, c);
+        if (sent != SENT_OUTDATED) {
+            return sent == SENT_ALL;
+        }
+    }
+    return fail(q->leader, CONTENDED);
+}
+
+void ctl_schedule_change_fini(struct ctl_schedule_change *c)
+{
+    ctl_schedules_fini(&c->before);
+    cb_buf_fini(&c->changes);
+}
+
+/* ---- showing ---- */
+
+void ctl_schedule_format_seconds(struct cb_buf *out, uint32_t seconds)
+{
+    static const uint32_t units[] = {86400, 3600, 60, 1};
+    size_t i = 0;
+    while (units[i] > 1 && seconds % units[i] != 0) {
+        i++;
+    }
+    cb_buf_printf(out, "%u%c", seconds / units[i], "dhms"[i]);
+}
+
+static json_t *take_text(struct cb_buf *text)
+{
+    json_t *string = ctl_json_text(cb_buf_span(text));
+    cb_buf_fini(text);
+    return string;
+}
+
+static json_t *local_time(const struct calendar *c, int64_t at_s)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    cb_date_format(&text, at_s, zone_at(&c->zone, at_s).offset_s);
+    return take_text(&text);
+}
+
+static void
+add_progress(json_t *object, const struct calendar *c, const struct cb_schedule_progress *p)
+{
+    json_t *counts = json_object();
+    for (size_t i = 0; i < CB_SCHEDULE_EVENTS; i++) {
+        ctl_json_set_number(counts, cb_schedule_event_names[i], p->counts[i]);
+    }
+    bool was_due = p->last_due_s != 0;
+    ctl_json_set(object, "last_due", was_due ? local_time(c, p->last_due_s) : json_null());
+    ctl_json_set(object, "last_event",
+                 was_due ? json_string(cb_schedule_event_names[p->last_event]) : json_null());
+    ctl_json_set(object, "last_job",
+                 p->last_job != 0 ? json_integer((json_int_t)p->last_job) : json_null());
+    ctl_json_set(object, "counts", counts);
+}
+
+json_t *ctl_schedule_json(const struct cb_schedule *s,
+                          const struct cb_schedule_progress *progress,
+                          struct zone_files *zones)
+{
+    const struct calendar c = calendar_of(s, zones);
+    struct cb_buf every = CB_BUF_NULL;
+    json_t *object = json_object();
+    json_t *next = json_array();
+    int64_t at_s = (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
+    for (int i = 0; i < CTL_SCHEDULE_NEXT && !s->is_paused; i++) {
+        at_s = calendar_next(&c, at_s);
+        CB_ASSERT(json_array_append_new(next, local_time(&c, at_s)) == 0);
+    }
+    if (s->every_s != 0) {
+        ctl_schedule_format_seconds(&every, s->every_s);
+    }
+    ctl_json_set(object, "name", ctl_json_text(s->name));
+    ctl_json_set(object, "tube", ctl_json_text(s->tube));
+    ctl_json_set(object, "every", s->every_s != 0 ? take_text(&every) : json_null());
+    ctl_json_set(object, "cron", s->every_s == 0 ? ctl_json_text(s->cron) : json_null());
+    ctl_json_set(object, "zone", s->zone.len > 0 ? ctl_json_text(s->zone) : json_string("UTC"));
+    ctl_json_set_number(object, "priority", s->pri);
+    ctl_json_set_number(object, "ttr", s->ttr);
+    ctl_json_set(object, "overlap", json_string(s->skips_overlap ? "skip" : "allow"));
+    ctl_json_set(object, "paused", json_boolean(s->is_paused));
+    ctl_json_set_body(object, s->body, s->body.len);
+    ctl_json_set(object, "next", next);
+    if (progress != NULL) {
+        add_progress(object, &c, progress);
+    }
+    return object;
+}

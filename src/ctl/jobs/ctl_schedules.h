@@ -1,0 +1,64 @@
+/* Reads and changes a cluster's schedules.
+ *
+ * Owns:     a listing owns its rows and their bytes. Zeroed, it is empty.
+ * Threads:  one; calls block.
+ * Errors:   false with one line in the buffer of the ctl_leader. */
+#ifndef CB_CTL_JOBS_CTL_SCHEDULES_H
+#define CB_CTL_JOBS_CTL_SCHEDULES_H
+
+#include <jansson.h>
+
+#include "common/calendar/calendar.h"
+#include "ctl/jobs/ctl_queue.h"
+
+struct ctl_schedule {
+    struct cb_schedule definition;
+    struct cb_schedule_progress progress;
+};
+
+struct ctl_schedules {
+    uint64_t version;
+    uint32_t n, total; /* the rows, and the schedules of the cluster */
+    struct ctl_schedule *rows;
+    struct cb_buf bytes;
+};
+
+/* Replaces `out` by the schedules of one version, from the name `from` on. A `limit` of 0 reads all
+ * of them; any other reads one page. */
+CB_MUST_USE bool ctl_schedules_read(struct ctl_leader *l,
+                                    const char *from,
+                                    uint32_t limit,
+                                    struct ctl_schedules *out);
+/* Returns NULL if the listing has no such row. */
+const struct ctl_schedule *ctl_schedules_find(const struct ctl_schedules *all, struct cb_span name);
+void ctl_schedules_fini(struct ctl_schedules *all);
+/* Returns true unless the user would see a difference. Hosts may differ in a zone's rule. */
+bool ctl_schedule_is_same(const struct cb_schedule *a, const struct cb_schedule *b);
+
+struct ctl_schedule_change {
+    const char *only; /* NULL: `edit` needs all schedules */
+    /* Appends the list of changes. It runs again if another program changed a schedule first. */
+    bool (*edit)(void *data, const struct ctl_schedules *before, struct cb_buf *changes);
+    void *data;
+    bool is_dry;
+
+    struct ctl_schedules before;
+    struct cb_buf changes;
+    bool is_unknown; /* after a failure: the change may still take effect */
+};
+
+CB_MUST_USE bool ctl_schedules_change(struct ctl_queue *q, struct ctl_schedule_change *c);
+void ctl_schedule_change_fini(struct ctl_schedule_change *c);
+
+/* The number of due times that are shown. */
+#define CTL_SCHEDULE_NEXT 3
+
+/* Returns the object that --json and the dashboard show. It has the next due times by this host's
+ * clock and zone files. `progress` may be NULL. */
+json_t *ctl_schedule_json(const struct cb_schedule *s,
+                          const struct cb_schedule_progress *progress,
+                          struct zone_files *zones);
+/* Appends a duration as the options take it, such as 90s or 2h. */
+void ctl_schedule_format_seconds(struct cb_buf *out, uint32_t seconds);
+
+#endif

@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""Schedules put the jobs that they describe, and survive export, backup, restore and recover."""
+
+import datetime
+import json
+import pathlib
+import shutil
+import subprocess
+import time
+import uuid
+
+import read_backup
+from cbtest import testing
+from cbtest.cluster import Cluster
+from cbtest.testing import check, equal, until
+
+LINES = """\
+nightly --cron '0 2 29 2 *' --zone Europe/Berlin --tube reports --priority 5 --ttr 1h --paused '{"due":"{{time}}"}'
+poll --every 1s --tube feeds --overlap skip $'\\x00{{time}}'
+"""
+STORED_BACKUP = pathlib.Path(__file__).with_name("format-4.backup")  # of a cluster with LINES
+
+
+def schedule(c, *words, **how):
+    return c.tool("schedule", *words, c.via_nodes, "--timeout=30s", **how)
+
+
+def show(c, name):
+    return json.loads(schedule(c, "show", name, "--json").stdout)
+
+
+def seconds(text):
+    return int(datetime.datetime.fromisoformat(text).timestamp())
+
+
+def jobs_are_as_described(options):
+    with Cluster(options, "jobs", nodes=1, http=True) as c, c.client() as client:
+        words = ["set", "s", "--every=1s", "--tube=default", "--priority=7", "--ttr=2m", "--overlap=skip"]
+        body, before, uuids = b"{{time}} {{uuid}} {{uuid}}", time.time(), set()
+        schedule(c, *words, feed=body)
+        for is_last in False, True:
+            job, text = client.reserve(30)
+            due, first, second = text.decode().split()
+            check(before < seconds(due) <= time.time(), f"a job for {due}")
+            equal((uuid.UUID(first).version, first), (4, second), "the UUIDs of one job")
+            equal([client.stats_job(job)[key] for key in ("pri", "ttr")], [7, 120], "priority and TTR")
+            uuids.add(first)
+            if not is_last:
+                client.delete(job)
+        until("a skip", 30, lambda: c.samples("n1").get('coolbeans_schedule_behind{schedule="s",event="skipped"}'))
+        equal(c.samples("n1")['coolbeans_schedule_events_total{event="run"}'], 2, "runs")
+        schedule(c, "pause", "s")
+        paused = show(c, "s")
+        equal(json.loads(schedule(c, *words, "--json", feed=body).stdout), {"changes": []}, "a repeated set")
+        schedule(c, "run", "s", code=1)
+        equal(show(c, "s"), paused, "the schedule")
+        client.delete(job)
+        uuids.add(client.peek(int(schedule(c, "run", "s").stdout))[1].decode().split()[1])
+        equal(len(uuids), 3, "different UUIDs")
+
+
+def a_file_holds_any_body(options):
+    bodies = [bytes(range(256)), b"-x", b"#", b"it's", rb'{"a":"b\\c $d"}', "ü\u202e".encode(), b"x" * 65535]
+    with Cluster(options, "bodies", nodes=1) as c, c.client() as client:
+        for i, body in enumerate(bodies):
+            schedule(c, "set", f"s({i})", "--cron=@yearly", "--tube=a;b", feed=body)
+        text = schedule(c, "export").stdout
+        check(text.replace("\n", "").isprintable(), "the export has control characters")
+        for line, body in list(zip(text.splitlines(), bodies))[1:]:
+            equal(subprocess.check_output(["bash", "-c", f'set -- {line}; printf %s "${{@: -1}}"']), body, "for bash")
+        schedule(c, "apply", "-", code=1)
+        schedule(c, "apply", "-", "--yes")
+        edited = "\ufeff# comment\r\n" + text.replace(" --tube ", " \\\n\t--tube=").replace("\n", "\r\n")
+        schedule(c, "apply", "-", "--dry-run", feed=edited.encode())
+        equal(schedule(c, "export").stdout, "", "schedules after a dry run")
+        schedule(c, "apply", "-", feed=edited.encode())
+        equal([client.peek(int(schedule(c, "run", f"s({i})").stdout))[1] for i in range(len(bodies))], bodies, "bodies")
+
+
+def mistakes_change_nothing(options):
+    with Cluster(options, "mistakes", nodes=1) as c:
+        for rest in ("x", "--every 0s x", "--every 1s --cron @daily x", "--every 1d --zone Asia/Tokyo x", "--every 1s",
+                     "--cron '0 0 30 2 *' x", "--cron 0 2 * * * x", "--cron @daily --zone Berlin x", "--every 1s 'x",
+                     '--every 1s {"a":1}', "--every 1s “x”", "--every 1s x\u00a0", "--every 1s " + "{{uuid}}" * 2000):
+            done = schedule(c, "apply", "-", feed=f"{LINES}bad --tube t {rest}\n".encode(), code=1)
+            check("input:3: " in done.stderr, done.stderr)
+        too_many = "".join(f"s{i} --every 1d --tube t x\n" for i in range(10001))
+        for text in LINES.encode() * 2, LINES.encode("utf-16"), too_many.encode():
+            schedule(c, "apply", "-", feed=text, code=1)
+        schedule(c, "set", "s", "--every=1s", "--tube=t", feed=b"", code=1)
+        equal(schedule(c, "export").stdout, "", "schedules")
+
+
+def is_active(c, done, since):
+    """Checks that the command named the schedules, and that they run without making up for the time before."""
+    check("nightly" in done.stdout and "poll" in done.stdout, done.stdout)
+    equal(schedule(c, "export").stdout, LINES, "schedules")
+    job = until("a run", 30, lambda: show(c, "poll")["last_job"])
+    with c.client() as client:
+        check(seconds(client.peek(job)[1][1:].decode()) > since, "a run was made up")
+
+
+def they_survive_every_copy(options):
+    with Cluster(options, "old", nodes=2) as c, Cluster(options, "new", nodes=1) as new:
+        schedule(c, "apply", "-", feed=LINES.encode())
+        c.tool("policy", "set", "feeds", "max-attempts=3", c.via_nodes)
+        c.tool("put", "tube-to-corrupt", "x", c.via_proxy)
+        file = c.dir / "backup"
+        equal(c.tool.json("backup", file, c.via_nodes)["schedules"], 2, "saved schedules")
+        with file.open("rb") as stream:
+            equal(list(list(read_backup.records(stream))[-1]), ["policies", "schedules"], "the last record")
+        check("2 schedules" in c.tool("export", "binlog", "--from", file).stderr, "no warning")
+        for flag in "--no-policies", "--no-schedules":
+            check("2 schedules" in c.tool("backup", "plain", flag, c.via_nodes).stderr, "no warning")
+            equal(c.tool.json("verify", "plain")["schedules"], 0, "schedules")
+
+        # This also leaves the state of a restore that was interrupted after its last job.
+        new.tool("restore", file, "--no-schedules", new.via_nodes)
+        equal(schedule(new, "export").stdout, "", "schedules")
+        since = time.time()
+        is_active(new, new.tool("restore", file, new.via_nodes), since)
+        schedule(new, "apply", "-", "--yes")
+        equal(new.tool.json("restore", file, new.via_nodes)["schedules"], 0, "schedules of a repeated restore")
+        equal(new.tool.json("restore", file, "--tube=reports", new.via_nodes)["schedules"], 1, "those of one tube")
+
+        c.wait_caught_up()
+        c.stop("p1", "n2")
+        c.forget("n2")
+        for flags in [], ["--salvage"]:
+            c.stop_all()
+            if flags:  # without one tube's record, salvage reads the other records one by one
+                database = c.data["n1"] / "state/db/data.mdb"
+                database.write_bytes(database.read_bytes().replace(b"tube-to-corrupt", b"?ube-to-corrupt"))
+            done, since = c.tool("recover", "--data-dir", c.data["n1"], "--yes", *flags, code=len(flags)), time.time()
+            is_active(c.start_all(), done, since)
+            shutil.rmtree(next(c.data["n1"].glob("before-recover-*")))
+
+        c.stop_all()
+        equal(c.tool.json("backup", "offline", "--data-dir", c.data["n1"])["schedules"], 2, "saved schedules")
+        shutil.rmtree(c.data["n1"])
+        since = time.time()
+        is_active(c, c.found("restore", STORED_BACKUP), since)
+
+
+if __name__ == "__main__":
+    testing.main([jobs_are_as_described, a_file_holds_any_body, mistakes_change_nothing, they_survive_every_copy])
