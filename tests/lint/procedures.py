@@ -15,7 +15,7 @@ sys.path.insert(0, str(lintlib.ROOT / "tests/support"))
 from cbtest import manual  # noqa: E402
 
 USER_PAGE = re.compile(r"README\.md|docs/\w+\.md|(docs/examples|deploy)/.*\.md")
-FOR_CONTRIBUTORS = {f"docs/{name}.md" for name in ("ARCHITECTURE", "DESIGN", "FORMATS", "PERFORMANCE")}
+FOR_CONTRIBUTORS = {f"docs/{name}.md" for name in ("ARCHITECTURE", "FORMATS", "PERFORMANCE")}
 
 
 def check(root):
