@@ -144,8 +144,8 @@ def distance(options):
                            for load in (["-P", 1], ["-P", 64, "--rate", 500]))
             # Jobs move in large batches here, so a short run would not reach a steady rate.
             deep = rounds.columns(generator.run(
-                options.bin, c.listen, *rounds.cycle(16, backlog=4000), "--pipeline", 100, "--batch", 100,
-                "--body", 1000, "--warm-up", "3s", "--time", f"{round(2000 * options.seconds)}ms", "--keep"))
+                options.bin, c.listen, *rounds.cycle(32, backlog=8000), "--pipeline", 100, "--batch", 100,
+                "--body", 1000, "--warm-up", "5s", "--time", f"{round(2000 * options.seconds)}ms", "--keep"))
         lone, among = lone["put p50 ms"], among["put p50 ms"]
         return dict(zip(keys, [lone, among, among / lone, deep["jobs/s"]]))
 

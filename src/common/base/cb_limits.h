@@ -103,7 +103,8 @@
 /* An entry that is not full waits while so many are on their way: each costs every node a write.
  * With one, disks and processors take turns at being idle; a third gains nothing. */
 #define CB_ENTRIES_IN_FLIGHT_PARTIAL 2
-#define CB_ENTRIES_IN_FLIGHT_MAX 4 /* entries proposed and not yet applied */
+#define CB_ENTRIES_IN_FLIGHT_FULL 4 /* the same for a full entry */
+#define CB_ENTRIES_IN_FLIGHT_MAX 48 /* of either kind, over a long round trip (prop_pace.h) */
 
 /* --- streams between proxy and node --- */
 #define CB_STREAM_MESSAGE_SOFT (64 * CB_KIB)
@@ -186,7 +187,7 @@
 #define CB_RAFT_SNAPSHOT_TRAILING 2048
 /* Fewest entries kept before a snapshot, and in flight to a follower, when entries are large. */
 #define CB_RAFT_SNAPSHOT_TRAILING_MIN 2
-#define CB_RAFT_INFLIGHT_MIN CB_ENTRIES_IN_FLIGHT_MAX
+#define CB_RAFT_INFLIGHT_MIN CB_ENTRIES_IN_FLIGHT_FULL
 #define CB_RAFT_LOG_BYTES (96 * CB_MIB) /* of entries in memory, near enough */
 #define CB_RAFT_INFLIGHT_MAX 128
 #define CB_RAFT_SEGMENT_SIZE (8 * CB_MIB)
@@ -224,7 +225,7 @@
 #define CB_LINK_FRAME_KEEP (64 * CB_KIB) /* of a frame's memory, what is kept for the next one */
 #define CB_LINK_READ_SIZE (64 * CB_KIB)  /* of the buffer that all connections share */
 /* A send to a member with as much waiting is refused: it is dead or too slow, and raft sends again.
- * More than a leader has on its way to one that keeps up (CB_ENTRIES_IN_FLIGHT_MAX of the largest).
+ * More than a leader has on its way to one that keeps up (four of the largest entries).
  */
 #define CB_LINK_QUEUE_MAX (32 * CB_MIB)
 #define CB_LINK_PEERS_MAX CB_RAFT_CONF_MAX

@@ -37,6 +37,7 @@ void wire_to_proxy_clear(struct wire_to_proxy *m)
     m->has_attached = false;
     m->attached = (struct wire_attached){0};
     m->refuses_clients = false;
+    m->window = 0;
     m->has_levels = false;
     m->applied_request = 0;
     m->expect = 0;

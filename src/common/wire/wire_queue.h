@@ -227,6 +227,7 @@ struct wire_to_proxy {
     bool has_attached;
     struct wire_attached attached;
     bool refuses_clients;
+    uint32_t window;
     bool has_levels;
     struct wire_levels levels;
     uint64_t applied_request;

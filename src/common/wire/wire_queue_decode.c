@@ -369,6 +369,7 @@ static enum wire_error take_to_proxy(struct wire_to_proxy *m, const Coolbeans__V
         set_attached(m, p->attached);
     }
     m->refuses_clients = p->refuses_clients;
+    m->window = p->window;
     if (p->levels != NULL) {
         e = set_levels(m, p->levels);
     }

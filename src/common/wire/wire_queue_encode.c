@@ -287,6 +287,7 @@ void wire_to_proxy_encode(const struct wire_to_proxy *m, struct cb_buf *out)
         .confirmed_seq = m->confirmed_seq,
         .attached = m->has_attached ? make_attached(&a, &m->attached) : NULL,
         .refuses_clients = m->refuses_clients,
+        .window = m->window,
         .levels = m->has_levels ? make_levels(&a, &m->levels) : NULL,
         .applied_request = m->applied_request,
         .expect = m->expect,

@@ -189,6 +189,12 @@ static bool must_wait(void *data)
     return c->is_stopped || core_flush_is_behind(c) || c->handover.reason != HANDOVER_NONE;
 }
 
+static uint64_t unstored(void *data)
+{
+    const struct core *c = data;
+    return replica_unstored(c->replica);
+}
+
 static void stream_send(void *data, void *owner, const struct wire_to_proxy *message)
 {
     const struct core *c = data;
@@ -308,6 +314,7 @@ void core_log_env(struct core *c, struct proposer_env *out)
         .append = append,
         .confirm = confirm,
         .must_wait = must_wait,
+        .unstored = unstored,
         .send = stream_send,
         .can_send = stream_can_send,
         .end = stream_end,

@@ -72,6 +72,23 @@ static void decide_memory(struct core *c)
     core_memory_limit_kept(c, members, n);
 }
 
+/* Returns the bytes until the next voter runs out of memory or disk space. */
+static uint64_t headroom_of(const struct core *c)
+{
+    uint64_t least = BUDGET_UNLIMITED;
+    for (size_t i = 0; i < c->health.n; i++) {
+        const struct health_row *row = &c->health.rows[i];
+        const struct budget_member member = member_of(row);
+        if (row->progress.role == REPLICA_VOTER && member.limit != 0) {
+            least = cb_min(least, cb_excess(member.limit, core_memory_used(c, member)));
+        }
+        if (row->progress.role == REPLICA_VOTER && row->space.is_known) {
+            least = cb_min(least, cb_excess(row->space.free, row->space.wanted));
+        }
+    }
+    return least;
+}
+
 void core_space_decide(struct core *c)
 {
     struct health_table *t = &c->health;
@@ -99,6 +116,7 @@ void core_space_decide(struct core *c)
         with_space += health_verdict(t, row).can_store;
     }
     decide_memory(c);
+    proposer_set_headroom(c->proposer, headroom_of(c));
     size_t quorum = voters / 2 + 1;
     if (c->lacks_memory != 0 || (low > 0 && with_space + unknown < quorum)) {
         proposer_short_of_space(c->proposer, true);

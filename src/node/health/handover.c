@@ -51,7 +51,7 @@ is_prompt(const struct handover *h, const struct health_table *t, const struct h
 {
     return row->progress.silent_ms < HANDOVER_SLOW_MS &&
            row->contact.reply == HEALTH_REPLY_MEMBER &&
-           row->progress.match_index + CB_ENTRIES_IN_FLIGHT_MAX >= t->commit_index &&
+           row->progress.match_index + CB_ENTRIES_IN_FLIGHT_FULL >= t->commit_index &&
            (h->reason == HANDOVER_DISK ? is_faster(t, row, h->disk.delay_ms)
                                        : row->report.disk_delay_ms < HANDOVER_SLOW_MS);
 }

@@ -330,6 +330,9 @@ static void note_proposed(struct proposer *p, uint64_t stamp_ns)
     p->last_stamp_ns = stamp_ns;
     p->building.batch = p->batch;
     p->building.notes = p->notes.proposed;
+    p->building.ahead = p->n_flights;
+    p->building.bytes = entry_builder_size(&p->builder);
+    p->counters.entries_paced += p->n_flights >= CB_ENTRIES_IN_FLIGHT_FULL;
     p->flights[p->n_flights++] = p->building;
     p->is_built = false;
     p->reads_need_entry = false;
@@ -380,14 +383,24 @@ static bool fills_an_entry(const struct proposer *p)
     return false;
 }
 
-/* An entry that is not full waits while others are on their way: each costs every node a write, and
- * whatever arrives meanwhile shares the next one. */
-static bool is_blocked(const struct proposer *p)
+/* Returns the earliest time for the next entry, as prop_pace_next_ns does. */
+static uint64_t allowed_ns(const struct proposer *p, uint64_t now_ns)
 {
-    if (p->n_flights == CB_ENTRIES_IN_FLIGHT_MAX || p->env.must_wait(p->env.data)) {
-        return true;
+    if (p->env.must_wait(p->env.data)) {
+        return PROP_PACE_NEVER;
     }
-    return p->n_flights >= CB_ENTRIES_IN_FLIGHT_PARTIAL && !p->is_built && !fills_an_entry(p);
+    if (p->n_flights == 0) {
+        return 0;
+    }
+    struct prop_in_flight f = {.count = p->n_flights,
+                               .unstored = p->env.unstored(p->env.data),
+                               .oldest_ns = p->flights[0].proposed_ns,
+                               .newest_ns = p->flights[p->n_flights - 1].proposed_ns};
+    for (uint32_t i = 0; i < p->n_flights; i++) {
+        f.bytes += p->flights[i].bytes;
+        f.steps += p->flights[i].steps;
+    }
+    return prop_pace_next_ns(&p->pace, &f, p->is_built || fills_an_entry(p), now_ns);
 }
 
 static void propose_what_waits(struct proposer *p, uint64_t now_ns)
@@ -397,7 +410,7 @@ static void propose_what_waits(struct proposer *p, uint64_t now_ns)
     }
     prop_session_check_leases(p, now_ns);
     do {
-        if (is_blocked(p) || !needs_entry(p, now_ns)) {
+        if (allowed_ns(p, now_ns) > now_ns || !needs_entry(p, now_ns)) {
             return;
         }
         if (!p->is_built) {
@@ -433,7 +446,9 @@ uint32_t proposer_level(const struct proposer *p)
 void prop_batch_applied(struct proposer *p, uint64_t batch)
 {
     CB_ASSERT(p->n_flights > 0 && p->flights[0].batch == batch);
-    histogram_add(&p->commit_times, prop_boottime(p) - p->flights[0].proposed_ns);
+    uint64_t took_ns = prop_boottime(p) - p->flights[0].proposed_ns;
+    histogram_add(&p->commit_times, took_ns);
+    prop_pace_committed(&p->pace, took_ns, p->flights[0].bytes, p->flights[0].ahead);
     p->notes.applied = p->flights[0].notes;
     p->n_flights--;
     memmove(&p->flights[0], &p->flights[1], p->n_flights * sizeof(p->flights[0]));
@@ -453,6 +468,7 @@ void prop_batch_reset(struct proposer *p)
     p->quota = (struct prop_quota){0};
     p->short_proposed = false;
     p->delay = (struct prop_delay){0};
+    p->pace = (struct prop_pace){0};
     p->level = 0;
     p->level_proposed = 0;
     p->n_flights = 0;
@@ -484,8 +500,13 @@ static uint64_t next_entry_ns(const struct proposer *p)
     if (p->is_resumed && !p->is_serving) {
         return p->clock_until_ns; /* an answer is a turn of its own */
     }
-    if (is_blocked(p)) {
+    uint64_t boot = prop_boottime(p);
+    uint64_t allowed = allowed_ns(p, boot);
+    if (allowed == PROP_PACE_NEVER) {
         return JSM_NEVER; /* an entry applied or records stored are turns of their own */
+    }
+    if (allowed != 0 && needs_entry(p, boot)) {
+        return allowed;
     }
     uint64_t next = p->is_serving ? earlier(p->lease_check_ns, counts_due_ns(p)) : JSM_NEVER;
     next = p->order.hold_ns != 0 ? earlier(next, p->order.hold_ns) : next;
@@ -495,7 +516,6 @@ static uint64_t next_entry_ns(const struct proposer *p)
     if (due == JSM_NEVER) {
         return next;
     }
-    uint64_t boot = prop_boottime(p);
     uint64_t now = prop_clock_now(&p->clock, boot);
     due += PROPOSER_GRACE_NS;
     return earlier(next, due > now ? boot + (due - now) : boot);

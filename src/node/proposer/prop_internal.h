@@ -11,6 +11,7 @@
 #include "common/base/cb_map.h"
 #include "node/entry/entry_builder.h"
 #include "node/proposer/prop_clock.h"
+#include "node/proposer/prop_pace.h"
 #include "node/proposer/proposer.h"
 
 /* A session of the machine, as its leader sees it; there is one for each while this node serves. */
@@ -72,6 +73,7 @@ struct proposer_stream {
     bool was_opened;     /* its OPEN was applied */
 
     uint64_t seq;           /* of its last message */
+    uint64_t turn;          /* proposer.turn at that message */
     uint64_t seq_confirmed; /* as sent */
     uint64_t sent_ns;       /* CLOCK_BOOTTIME of the last message to it */
     bool has_resent;        /* the requests of earlier streams */
@@ -109,6 +111,8 @@ struct prop_flight {
     uint64_t proposed_ns; /* CLOCK_BOOTTIME */
     uint64_t notes;       /* the last note in it, or in an earlier entry */
     uint32_t steps;       /* of its items, by jsm_read_item_steps */
+    uint32_t ahead;       /* entries that were in flight when it was proposed */
+    uint64_t bytes;
     uint64_t counts[JSM_COUNTER_COUNT];
 };
 
@@ -191,6 +195,9 @@ struct proposer {
     struct prop_quota quota;
     struct prop_order order;
     struct prop_delay delay;
+    struct prop_pace pace;
+    uint64_t turn;           /* counts the calls of proposer_turn */
+    uint32_t n_senders;      /* streams that have delivered a message since the last one */
     uint32_t level;          /* all members understand it; 0: nobody has said so in this term... */
     uint32_t level_proposed; /* ...and this the log was told */
     struct wire_levels levels; /* for the proxies */

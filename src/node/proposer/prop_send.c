@@ -136,6 +136,7 @@ static void fill(struct proposer *p, struct proposer_stream *st, const struct js
     p->n_tubes = 0;
     m->confirmed_seq = st->seq;
     m->applied_request = jsm_session_last_request(from);
+    m->window = prop_pace_messages(&p->pace);
     m->expect = st->expect;
     m->refuses_clients = proposer_refuses_clients(p);
     prop_level_send(p, st);

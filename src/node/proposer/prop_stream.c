@@ -304,6 +304,8 @@ bool proposer_stream_message(struct proposer *p,
         return false;
     }
     st->seq = m->seq;
+    p->n_senders += st->turn != p->turn;
+    st->turn = p->turn;
     st->session->heard_ns = prop_boottime(p);
     if (m->profile.len > 0) {
         cb_buf_clear(&st->profile);

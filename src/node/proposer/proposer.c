@@ -242,6 +242,9 @@ void proposer_turn(struct proposer *p)
     if (p->is_resumed && !p->is_serving) {
         serve(p);
     }
+    prop_pace_heard(&p->pace, p->n_senders);
+    p->n_senders = 0;
+    p->turn++;
     prop_batch_run(p);
     struct cb_list *it;
     while ((it = cb_list_first(&p->dirty)) != NULL) {
@@ -255,6 +258,11 @@ void proposer_short_of_space(struct proposer *p, bool is_short)
 {
     p->knows_space = p->is_leading;
     p->is_short = is_short;
+}
+
+void proposer_set_headroom(struct proposer *p, uint64_t bytes)
+{
+    p->pace.headroom = bytes;
 }
 
 void proposer_raise_level(struct proposer *p, uint32_t level)

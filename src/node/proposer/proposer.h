@@ -88,6 +88,8 @@ struct proposer_env {
     /* True while nothing may be proposed: the store is too far behind the machine (design D6), or
      * the leadership is being handed over. A turn follows when that is over. */
     bool (*must_wait)(void *data);
+    /* Returns the number of entries that wait for this node's disk. A turn follows each write. */
+    uint64_t (*unstored)(void *data);
     /* Only when can_send said so; the message is borrowed for the call. */
     void (*send)(void *data, void *owner, const struct wire_to_proxy *message);
     /* False while an earlier message is on its way: proposer_stream_writable is called after it. */
@@ -137,6 +139,8 @@ void proposer_set_self(struct proposer *p, uint64_t id);
  * told so (design D9). Until it is called for the first time as leader, what the log says stays. A
  * turn follows. */
 void proposer_short_of_space(struct proposer *p, bool is_short);
+/* Sets the memory or disk space that is left for jobs. With little, fewer bytes are in flight. */
+void proposer_set_headroom(struct proposer *p, uint64_t bytes);
 /* While it leads: sets the limits on the state that workers cannot free. */
 void proposer_limit_kept(struct proposer *p, const struct budget_kept *kept);
 bool proposer_refuses_clients(const struct proposer *p);
@@ -266,6 +270,7 @@ void proposer_set_limits(struct proposer *p, struct jsm_limits limits);
     X(requests_repeated, "requests that came again and were ignored")                              \
     X(requests_gap, "requests that left one out and were asked for again")                         \
     X(reads, "reads answered")                                                                     \
+    X(entries_paced, "entries proposed behind four or more others, over a long round trip")        \
     X(reads_again, "reads sent back to be asked again")                                            \
     X(reads_unlogged, "reads answered without an entry")                                           \
     X(results_sent, "results sent")                                                                \

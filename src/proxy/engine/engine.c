@@ -77,6 +77,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
         e->levels = m->has_levels ? m->levels : (struct wire_levels){0};
     }
     e->refuses_clients = m->refuses_clients;
+    e->link.window = m->window != 0 ? m->window : e->link.window;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
     engine_fence(e); /* before anything is answered */

@@ -30,6 +30,7 @@ static void open_stream(struct engine *e)
     l->writable = true;
     l->seq = 0;
     l->confirmed_seq = 0;
+    l->window = 0;
     l->sent_ns = e->now_ns;
     l->probe_seq = 0;
     l->resent = false;

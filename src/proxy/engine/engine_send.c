@@ -8,8 +8,8 @@
 #define ACK_BYTES CB_MIB
 /* Of a request or read without its tube and body. */
 #define ITEM_OVERHEAD 64
-/* Messages on their way to the leader or waiting there, unless so many requests are worth one. */
-#define UNCONFIRMED_MAX 2
+/* Unconfirmed messages, unless the leader sets another number or this many requests wait. */
+#define WINDOW_DEFAULT 2
 #define FULL_REQUESTS 128
 /* A client that has just connected is about to send a command, which can share the message. */
 #define CONNS_DELAY_NS (2 * CB_NS_PER_MS)
@@ -26,14 +26,14 @@ static bool has_requests(const struct engine *e)
     return e->link.next_send < engine_queue_next(&e->queue);
 }
 
-/* The leader makes two entries at a time of what is not much: a third small message would only wait
- * there, so what gathers here meanwhile shares it. A close does not wait, because it must reach the
- * leader before the resend that its client makes through another proxy. */
+/* A small message beyond the leader's window would only wait there, so requests are batched here.
+ * A close does not wait, because it must reach the leader before the resend that its client makes
+ * through another proxy. */
 static bool holds_back(const struct engine *e)
 {
     const struct engine_link *l = &e->link;
-    return l->resent && l->seq - l->confirmed_seq >= UNCONFIRMED_MAX &&
-           l->last_close < l->next_send &&
+    uint32_t window = l->window != 0 ? l->window : WINDOW_DEFAULT;
+    return l->resent && l->seq - l->confirmed_seq >= window && l->last_close < l->next_send &&
            engine_queue_next(&e->queue) - l->next_send < FULL_REQUESTS;
 }
 

@@ -35,6 +35,12 @@ static uint64_t confirm(void *data)
     return d->can_confirm ? ++d->round : 0;
 }
 
+static uint64_t unstored(void *data)
+{
+    const struct desk *d = data;
+    return d->n_unstored;
+}
+
 static bool must_wait(void *data)
 {
     return ((struct desk *)data)->store_is_behind;
@@ -178,6 +184,7 @@ static void make_proposer(struct desk *d)
                                      .append = append,
                                      .confirm = confirm,
                                      .must_wait = must_wait,
+                                     .unstored = unstored,
                                      .send = send,
                                      .can_send = can_send,
                                      .end = end,

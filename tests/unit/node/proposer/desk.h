@@ -49,8 +49,9 @@ struct desk {
     uint32_t n_others; /* members, for the next process */
     enum proposer_append append_result;
     bool store_is_behind;
-    bool can_confirm; /* the other members can be asked who leads */
-    uint64_t round;   /* the last one that they were asked in */
+    uint64_t n_unstored; /* entries that wait for the leader's disk */
+    bool can_confirm;    /* the other members can be asked who leads */
+    uint64_t round;      /* the last one that they were asked in */
     bool is_serving;
     uint64_t timer_ns;
     struct cb_buf log[DESK_LOG_MAX]; /* proposed; applied below n_applied */

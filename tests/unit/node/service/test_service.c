@@ -39,6 +39,12 @@ static enum proposer_append append(void *data, struct cb_span entry)
     return PROPOSER_APPENDED;
 }
 
+static uint64_t unstored(void *data)
+{
+    (void)data;
+    return 0;
+}
+
 static bool must_wait(void *data)
 {
     (void)data;
@@ -156,6 +162,7 @@ static int setup(void **state)
     const struct proposer_env env = {.clock = cb_clock_system(),
                                      .append = append,
                                      .must_wait = must_wait,
+                                     .unstored = unstored,
                                      .send = service_stream_send,
                                      .can_send = service_stream_can_send,
                                      .end = service_stream_end,

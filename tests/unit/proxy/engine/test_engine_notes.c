@@ -62,6 +62,21 @@ static void a_close_travels_with_the_next_message(void **state)
     rig_sends(r, "closed c1", "#");
 }
 
+static void the_leader_sets_the_number_of_unconfirmed_messages(void **state)
+{
+    struct rig *r = *state;
+    for (uint32_t window = 1; window <= 5; window += 4) {
+        r->reply.window = window;
+        rig_deliver(r, r->last_seq, 0);
+        for (uint32_t i = 0; i < window; i++) {
+            rig_write(r, 0, "kick 1\r\n");
+            rig_sends(r, "KICK", "PUT");
+        }
+        rig_write(r, 0, "kick 1\r\n");
+        rig_sends(r, "", "KICK");
+    }
+}
+
 static void the_proxy_lists_the_tubes_of_a_known_connection(void **state)
 {
     struct rig *r = *state;
@@ -122,6 +137,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_probe_waits_for_the_leader, setup, teardown),
         cmocka_unit_test_setup_teardown(a_close_travels_with_the_next_message, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_leader_sets_the_number_of_unconfirmed_messages, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(an_end_does_not_overtake_a_put, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_gets_the_tubes_as_a_request, setup, teardown),
         cmocka_unit_test_setup_teardown(a_line_that_got_no_job_runs_later, setup, teardown),

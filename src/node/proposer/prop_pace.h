@@ -1,0 +1,47 @@
+/* Decides when a leader may propose its next entry, and how many messages a proxy may send ahead
+ * (design D4).
+ *
+ * Two partial or four full entries may always be in flight. That is enough for nearby nodes. Over a
+ * long round trip further entries follow, so that a request does not wait for the commit of others.
+ *
+ * Owns:     nothing.
+ * Threads:  one. */
+#ifndef CB_NODE_PROPOSER_PROP_PACE_H
+#define CB_NODE_PROPOSER_PROP_PACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PROP_PACE_NEVER UINT64_MAX
+
+/* A zeroed struct is the state at the start of a term. */
+struct prop_pace {
+    uint64_t latency_ns; /* of a commit that waits for no other entry; 0: unknown */
+    uint64_t headroom;   /* bytes by which the state may grow before it reaches a limit */
+    uint32_t senders;    /* moving average of the proxies heard in a turn, in fixed point */
+    bool is_busy;
+};
+
+/* The entries that are proposed and not yet applied. */
+struct prop_in_flight {
+    uint32_t count;
+    uint64_t unstored; /* not yet on the leader's disk */
+    uint64_t bytes, steps;
+    uint64_t oldest_ns, newest_ns; /* when they were proposed */
+};
+
+/* Records the commit of an entry that was proposed behind `ahead` others. */
+void prop_pace_committed(struct prop_pace *pace, uint64_t took_ns, uint64_t bytes, uint32_t ahead);
+/* Records how many proxies have sent messages since the previous turn of the event loop. */
+void prop_pace_heard(struct prop_pace *pace, uint32_t senders);
+
+/* Returns the earliest time for the next entry, which is 0 if time does not matter. Returns
+ * PROP_PACE_NEVER if a write or a commit must finish first. */
+uint64_t prop_pace_next_ns(const struct prop_pace *pace,
+                           const struct prop_in_flight *f,
+                           bool is_full,
+                           uint64_t now_ns);
+/* Returns how many unconfirmed messages a proxy may have before it batches its requests. */
+uint32_t prop_pace_messages(const struct prop_pace *pace);
+
+#endif
