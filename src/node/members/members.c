@@ -253,6 +253,9 @@ bool members_exchange(struct members *m,
                       struct wire_exchange_reply *out)
 {
     const struct identity *me = &m->me;
+    if (!m->is_stopped) {
+        members_first_asked(&m->first, &m->view, q);
+    }
     if (me->phase == IDENTITY_JOINING && me->cluster == 0) {
         return false;
     }

@@ -95,20 +95,19 @@ static const struct roster_member *find_running(const struct members_view *v)
 
 /* An empty directory beside a running cluster may have lost votes, so it must not use its id from
  * --cluster. */
-static void join_if_running(struct members_first *f, const struct members_view *v)
+static void join_instead(struct members_first *f,
+                         const struct members_view *v,
+                         const struct roster *list,
+                         const char *running)
 {
     struct identity *me = v->me;
-    const struct roster_member *running = me->phase == IDENTITY_EMPTY ? find_running(v) : NULL;
-    if (running == NULL) {
-        return;
-    }
     cb_log(CB_LOG_WARN, "join.instead",
            "dir=%s running=%s why=\"the data directory is empty, but the cluster exists\"",
-           me->config.data_dir, running->name);
+           me->config.data_dir, running);
     f->n_join = 0;
-    for (size_t i = 0; i < me->roster.n; i++) {
-        if (me->roster.members[i].id != me->id) {
-            memcpy(f->join[f->n_join++], me->roster.members[i].grpc, CB_ADDRESS_MAX);
+    for (size_t i = 0; i < list->n; i++) {
+        if (strcmp(list->members[i].name, me->config.name) != 0) {
+            memcpy(f->join[f->n_join++], list->members[i].grpc, CB_ADDRESS_MAX);
         }
     }
     identity_become_joiner(me);
@@ -182,11 +181,11 @@ static void log_founding(struct members_first *f, const struct members_view *v, 
 /* ---- a cluster that exists ---- */
 
 /* False: one of them makes no sense. */
-static bool roster_of(const struct wire_exchange_reply *said, struct roster *out)
+static bool roster_of(const struct wire_place *places, uint32_t n, struct roster *out)
 {
     out->n = 0;
-    for (uint32_t i = 0; i < said->n_members; i++) {
-        const struct wire_place *m = &said->members[i];
+    for (uint32_t i = 0; i < n; i++) {
+        const struct wire_place *m = &places[i];
         if (!roster_add(out, m->id, cb_span_str(m->name), cb_span_str(m->grpc))) {
             return false;
         }
@@ -215,7 +214,8 @@ static bool has_joined(struct members_first *f, size_t at, const struct members_
         return false;
     }
     choose_cluster(f, at, v->me, p->said.who.cluster);
-    if (!roster_of(&p->said, &roster) || roster_find(&roster, v->me->id) == NULL) {
+    if (!roster_of(p->said.members, p->said.n_members, &roster) ||
+        roster_find(&roster, v->me->id) == NULL) {
         return false;
     }
     identity_set_cluster(v->me, p->said.who.cluster);
@@ -233,8 +233,9 @@ static void log_joining(const struct identity *me, const char *address, const st
                why_silent(p) != NULL ? why_silent(p) : "it is not a member of a cluster yet");
         return;
     }
-    const struct roster_member *old =
-        roster_of(&p->said, &theirs) ? roster_find_name(&theirs, name) : NULL;
+    const struct roster_member *old = roster_of(p->said.members, p->said.n_members, &theirs)
+                                          ? roster_find_name(&theirs, name)
+                                          : NULL;
     const struct roster_member *given = roster_find_name(&me->config.first, name);
     if (old != NULL) {
         cb_log(CB_LOG_INFO, "join.waits",
@@ -249,6 +250,26 @@ static void log_joining(const struct identity *me, const char *address, const st
 }
 
 /* ---- either ---- */
+
+/* --cluster may list only founders that have all lost their data. They must not start a second
+ * cluster beside the members that were added later. */
+void members_first_asked(struct members_first *f,
+                         const struct members_view *v,
+                         const struct wire_exchange_request *q)
+{
+    const struct identity *me = v->me;
+    struct roster theirs;
+    if (me->phase != IDENTITY_EMPTY || q->who.cluster == 0 || q->who.is_starting ||
+        !roster_of(q->members, q->n_members, &theirs)) {
+        return;
+    }
+    const struct roster_member *asker = roster_find(&theirs, q->who.id);
+    const struct roster_member *self = roster_find_name(&theirs, me->config.name);
+    if (asker != NULL && roster_find_name(&me->roster, asker->name) == NULL && self != NULL &&
+        strcmp(self->grpc, roster_grpc_of(&me->roster, me->id)) == 0) {
+        join_instead(f, v, &theirs, asker->name);
+    }
+}
 
 void members_first_round(struct members_first *f, const struct members_view *v)
 {
@@ -270,7 +291,10 @@ void members_first_round(struct members_first *f, const struct members_view *v)
 
 bool members_first_is_over(struct members_first *f, const struct members_view *v)
 {
-    join_if_running(f, v);
+    const struct roster_member *running = v->me->phase == IDENTITY_EMPTY ? find_running(v) : NULL;
+    if (running != NULL) {
+        join_instead(f, v, &v->me->roster, running->name);
+    }
     if (v->me->phase != IDENTITY_JOINING) {
         return is_founded(v, f->drawn_cluster);
     }

@@ -64,6 +64,10 @@ struct members_first {
 };
 
 void members_first_round(struct members_first *f, const struct members_view *v);
+/* Makes an empty node a joiner if the request comes from a running cluster that lists it. */
+void members_first_asked(struct members_first *f,
+                         const struct members_view *v,
+                         const struct wire_exchange_request *q);
 /* True: the node has its cluster and its members, and may take part. */
 bool members_first_is_over(struct members_first *f, const struct members_view *v);
 

@@ -222,6 +222,23 @@ static void only_its_own_cluster_makes_a_node_a_joiner(void **state)
     assert_false(takes_part);
 }
 
+static void an_empty_founder_joins_the_later_members_that_list_it(void **state)
+{
+    (void)state;
+    struct wire_exchange_reply said;
+    struct wire_exchange_request q = {.who = {.cluster = CLUSTER, .id = 77},
+                                      .members = {{1, "n1", "x:1", 0}, {77, "n3", "c:1", 0}},
+                                      .n_members = 2};
+    start();
+    assert_true(members_exchange(members, &q, &said)); /* it means another n1 */
+    assert_int_equal(members_identity(members)->phase, IDENTITY_EMPTY);
+    strcpy(q.members[0].grpc, "a:1");
+    assert_false(members_exchange(members, &q, &said));
+    answer(other(WIRE_IDENTIFY_EMPTY, NAMES));
+    assert_int_equal(members_identity(members)->phase, IDENTITY_JOINING);
+    assert_non_null(fake_peers_net_call(&net, "c:1"));
+}
+
 static void who_joins_waits_until_it_is_listed(void **state)
 {
     (void)state;
@@ -442,6 +459,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_node_is_added_again_if_its_addition_was_never_committed,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_removal_waits_for_the_leaders_history, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_empty_founder_joins_the_later_members_that_list_it,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
