@@ -275,13 +275,22 @@ static void ask_next(struct copy *k, void *call)
     }
 }
 
+/* A member votes only once it has fetched the state, and its vote may be needed to end a dispute.
+ * A state from before the fork is valid on both sides. */
+static bool may_supply(const struct core *c, uint64_t to)
+{
+    return !replica_is_disputed(c->replica) ||
+           (replica_is_member(c->replica, to) &&
+            replica_is_shared(c->replica, core_applied(c)->index));
+}
+
 void core_state_asked(struct core *c, uint64_t from, const struct core_state_ask *ask, void *call)
 {
     if (c->is_stopped) {
         refuse(c, call, CORE_STATE_UNKNOWN);
         return;
     }
-    if (c->replica != NULL && replica_is_disputed(c->replica)) {
+    if (c->replica != NULL && !may_supply(c, from)) {
         refuse(c, call, CORE_STATE_FAILED);
         return;
     }

@@ -276,6 +276,8 @@ enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id);
 /* Returns true if a member has another history, and no current quorum backs this one's. This member
  * then proposes and confirms nothing, and its state must not be handed out. */
 bool replica_is_disputed(struct replica *r);
+/* Returns true if no member's history is known to conflict with this one's up to `index`. */
+bool replica_is_shared(const struct replica *r, uint64_t index);
 
 /* For whoever runs the loop: the end of a turn. */
 void replica_turn(struct replica *r);

@@ -306,7 +306,7 @@ static bool is_known_leader(struct replica *r, struct replica_claimant *c, uint6
 
 /* Raft compares the candidate's log with the voter's, which is too short after a reset. A candidate
  * that lacks an entry which any member knows to be committed must not win (Raft paper, 5.4.1). */
-static void check_candidate(struct replica *r, struct raft_request_vote *vote)
+static bool is_too_short(struct replica *r, uint64_t last_index)
 {
     uint64_t committed = r->applied.index;
     for (size_t i = 0; i < REPLICA_CLAIMANTS_MAX; i++) {
@@ -315,9 +315,7 @@ static void check_candidate(struct replica *r, struct raft_request_vote *vote)
             committed = cb_max(committed, c->claim.committed);
         }
     }
-    if (vote->last_log_index < committed) {
-        vote->last_log_index = vote->last_log_term = 0; /* so libraft replies, and refuses */
-    }
+    return last_index < committed;
 }
 
 bool replica_history_may_recv(struct replica *r, struct raft_message *m)
@@ -336,8 +334,12 @@ bool replica_history_may_recv(struct replica *r, struct raft_message *m)
         request_claim(r, c);
         return false;
     }
-    if (m->type == RAFT_REQUEST_VOTE) {
-        check_candidate(r, &m->request_vote);
+    if (m->type == RAFT_REQUEST_VOTE && is_too_short(r, m->request_vote.last_log_index)) {
+        m->request_vote.last_log_index = m->request_vote.last_log_term = 0; /* so libraft refuses */
+    }
+    /* The voter may not reach the member that knows better. */
+    if (m->type == RAFT_REQUEST_VOTE_RESULT && is_too_short(r, raft_last_index(&r->raft))) {
+        m->request_vote_result.vote_granted = false;
     }
     return m->type == RAFT_APPEND_ENTRIES     ? is_known_leader(r, c, m->append_entries.term)
            : m->type == RAFT_INSTALL_SNAPSHOT ? is_known_leader(r, c, m->install_snapshot.term)
@@ -411,6 +413,17 @@ void replica_history_tick(struct replica *r)
 void replica_require_history(struct replica *r)
 {
     r->history.is_required = true;
+}
+
+bool replica_is_shared(const struct replica *r, uint64_t index)
+{
+    for (size_t i = 0; i < REPLICA_CLAIMANTS_MAX; i++) {
+        uint64_t conflict = r->history.others[i].conflict;
+        if (conflict != 0 && conflict <= index) {
+            return false;
+        }
+    }
+    return true;
 }
 
 enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id)

@@ -36,6 +36,7 @@ struct replica {
     uint64_t late_ms[CB_CLUSTER_NODES_MAX]; /* of `members` */
     enum replica_agreement agreement;       /* with every other member */
     bool is_disputed;
+    uint64_t fork; /* the first disputed index */
     /* What it was told. */
     bool requires_history;
     uint64_t log_limit, pinned_limit;

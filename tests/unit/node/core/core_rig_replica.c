@@ -144,6 +144,11 @@ enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id)
     return r->agreement;
 }
 
+bool replica_is_shared(const struct replica *r, uint64_t index)
+{
+    return index < r->fork;
+}
+
 bool replica_is_disputed(struct replica *r)
 {
     return r->is_disputed;

@@ -263,6 +263,19 @@ static void what_cannot_be_read_is_said(void **state)
     cb_buf_fini(&a.bytes);
 }
 
+static void a_state_from_before_a_dispute_goes_to_members_only(void **state)
+{
+    struct core_rig *r = &((struct core_pair *)*state)->leader;
+    core_pair_fill(*state);
+    r->replica.is_disputed = true;
+    r->replica.fork = r->index + 1;
+    r->replica.members[r->replica.n_members++].id = FOLLOWER;
+    struct rig_answer first = begin_copy(r, FOLLOWER);
+    cb_buf_fini(&first.bytes);
+    core_state_asked(r->core, WIRE_BACKUP_ID_FIRST, &(struct core_state_ask){0}, CALL(1));
+    assert_refused(r, CALL(1), CORE_STATE_FAILED);
+}
+
 static void a_disputed_state_is_not_handed_out(void **state)
 {
     struct core_rig *r = &((struct core_pair *)*state)->leader;
@@ -321,6 +334,7 @@ int main(void)
         T(a_copy_that_nobody_asks_for_ends),
         T(a_copy_that_takes_too_long_ends),
         T(what_cannot_be_read_is_said),
+        T(a_state_from_before_a_dispute_goes_to_members_only),
         T(a_disputed_state_is_not_handed_out),
         T(a_stop_answers_all),
         T(a_crash_frees_copies),

@@ -170,6 +170,23 @@ static void members_that_start_together_keep_the_newest_disk(void **state)
     assert_int_equal(first->state.digest, newest.digest);
 }
 
+static void a_candidate_that_knows_of_later_entries_does_not_win(void **state)
+{
+    (void)state;
+    struct copy copies[] = {copy_of(first), copy_of(second)};
+    write_in_new_term(20);
+    crash_all();
+    reset(first, copies[0]);
+    reset(second, copies[1]);
+    second->node->cut_to[third->node->id] = third->node->cut_to[second->node->id] = true;
+    boot(first);
+    c.config.election_ms *= 4;
+    boot(second);
+    boot(third);
+    fake_world_run(c.world, 10000);
+    assert_int_equal(third->view.role, REPLICA_LEADER);
+}
+
 static void change_members(struct member *leader, const struct member *m)
 {
     cluster_write(&c, leader, 1);
@@ -298,6 +315,7 @@ int main(void)
         TEST(also_if_the_majority_no_longer_has_the_fork),
         TEST(without_a_majority_both_wait),
         TEST(members_that_start_together_keep_the_newest_disk),
+        TEST(a_candidate_that_knows_of_later_entries_does_not_win),
         TEST(an_old_majority_does_not_overwrite_a_shrunken_one),
         TEST(a_leader_that_writes_its_term_twice_is_outvoted),
         TEST(also_if_it_still_leads_and_has_the_longest_log),
