@@ -75,7 +75,7 @@
 #define CB_ALL_WATCHES_MAX 2500000
 #define CB_FEW_WATCHES 256
 /* A visit of so many watches costs an entry one step. */
-#define CB_WATCHES_PER_STEP 32
+#define CB_WATCHES_PER_STEP 8
 /* Connections of all proxies that have changed anything. A failover visits each of them. */
 #define CB_CONNECTIONS_MAX 250000
 /* Tubes that exist only for their jobs. Beyond it a put to an empty tube is refused. A change of
