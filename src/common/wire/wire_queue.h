@@ -155,6 +155,12 @@ struct wire_to_node {
 
 /* ---- node to proxy ---- */
 
+/* Identifies a message that a proxy has sent on an attached stream. */
+struct wire_position {
+    uint64_t stream; /* wire_attach.number; 0: there is no such message */
+    uint64_t seq;
+};
+
 struct wire_attached {
     uint64_t session;
     uint64_t last_request;
@@ -165,6 +171,7 @@ struct wire_attached {
     uint32_t revision;
     uint64_t cluster;
     uint64_t members_index;
+    struct wire_position last_message;
 };
 
 struct wire_levels {

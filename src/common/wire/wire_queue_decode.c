@@ -324,6 +324,7 @@ static void set_attached(struct wire_to_proxy *m, const Coolbeans__V1__Attached 
         .revision = p->revision,
         .cluster = p->cluster,
         .members_index = p->members_index,
+        .last_message = {p->last_stream, p->last_seq},
     };
 }
 

@@ -143,6 +143,8 @@ static Coolbeans__V1__Attached *make_attached(struct wire_arena *a,
         .revision = from->revision,
         .cluster = from->cluster,
         .members_index = from->members_index,
+        .last_stream = from->last_message.stream,
+        .last_seq = from->last_message.seq,
     };
     return p;
 }

@@ -37,6 +37,7 @@ struct prop_session {
     struct cb_buf conns;    /* struct wire_conns, as its proxy told: the first holds until what the
                                second one follows is applied, and so on */
 
+    struct wire_position last_message;
     uint64_t last_noted_conn; /* no connection with a higher number has sent this leader a note */
 };
 

@@ -150,6 +150,7 @@ static void fill(struct proposer *p, struct proposer_stream *st, const struct js
             .node = p->config.self,
             .term = p->term,
             .revision = WIRE_PROTOCOL_REVISION,
+            .last_message = st->session->last_message,
         };
     }
     if (!st->attached_is_due) { /* that is waited for, and must not travel with a large body */

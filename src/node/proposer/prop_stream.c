@@ -304,6 +304,7 @@ bool proposer_stream_message(struct proposer *p,
         return false;
     }
     st->seq = m->seq;
+    st->session->last_message = (struct wire_position){st->attach_number, m->seq};
     p->n_senders += st->turn != p->turn;
     st->turn = p->turn;
     st->session->heard_ns = prop_boottime(p);

@@ -60,6 +60,17 @@ bool engine_history_is_lost(const struct engine *e, const struct wire_to_proxy *
            (e->has_receipts && level < cb_op_specs[CB_OP_PUT_TRACKED].level);
 }
 
+/* After a reset to a snapshot with memory, new requests get the numbers of applied ones, and would
+ * get their results. The numbers alone do not always show that, but heartbeats do. */
+bool engine_history_is_repeating(const struct engine *e, const struct wire_attached *a)
+{
+    const struct wire_position sent = e->link.last_message;
+    const struct wire_position received = a->last_message;
+    bool is_ahead =
+        received.stream != sent.stream ? received.stream > sent.stream : received.seq > sent.seq;
+    return a->last_request >= engine_queue_next(&e->queue) || (sent.stream != 0 && is_ahead);
+}
+
 static bool agree(const struct wire_leadership *a, const struct wire_leadership *b)
 {
     return a->term == b->term && a->members_index == b->members_index &&

@@ -170,7 +170,8 @@ struct engine_link {
     uint32_t attempts; /* since the last success: without a pause while there are nodes untried */
     uint32_t hints;    /* followed since the last success or pause */
     uint64_t retry_ns;
-    uint64_t failing_ns; /* when the first attempt since the last success began */
+    uint64_t failing_ns;               /* when the first attempt since the last success began */
+    struct wire_position last_message; /* of this process */
     uint64_t attach_number;
     bool writable;
     uint64_t seq;           /* of the last message sent on this stream */
@@ -475,6 +476,8 @@ bool engine_history_is_older(const struct engine *e, uint64_t members_index);
 bool engine_history_has_older_list(const struct engine *e, uint32_t node);
 /* Returns true if the attached node has an older list, and a current member has another leader. */
 bool engine_history_has_wrong_leader(const struct engine *e);
+/* Returns true if this proxy has itself gone back in time. */
+bool engine_history_is_repeating(const struct engine *e, const struct wire_attached *a);
 /* Returns true if the leader that attaches lacks something that the proxy has seen committed. */
 bool engine_history_is_lost(const struct engine *e, const struct wire_to_proxy *m);
 void engine_history_tick(struct engine *e);

@@ -297,7 +297,7 @@ static bool take_attached(struct engine *e, const struct wire_attached *a)
         return false;
     }
     bool lost = e->session != 0 && a->session != e->session;
-    bool impossible = a->last_request >= engine_queue_next(&e->queue);
+    bool impossible = engine_history_is_repeating(e, a);
     if (a->session == 0 || (impossible && !lost)) {
         /* A new incarnation: the old one must not come back to life beside it. */
         e->config.random++;

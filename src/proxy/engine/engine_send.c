@@ -175,6 +175,7 @@ void engine_send(struct engine *e)
     wire_to_node_clear(m);
     m->seq = ++l->seq;
     if (is_attached(e)) {
+        l->last_message = (struct wire_position){l->attach_number, m->seq};
         add_requests(e, m);
         add_reads(e, m);
         add_counts(e, m);

@@ -46,6 +46,8 @@ static void a_later_stream_takes_over(void **state)
     assert_int_equal(a.why, PROPOSER_END_REPLACED);
     assert_int_equal(b.got[0].m.attached.session, session);
     assert_int_equal(b.got[0].m.attached.last_request, 3);
+    assert_int_equal(b.got[0].m.attached.last_message.stream, d.attach_number - 1);
+    assert_int_equal(b.got[0].m.attached.last_message.seq, a.seq);
     assert_int_equal(desk_count_results(&b), 1); /* above what it has seen */
     assert_int_equal(b.got[1].m.results[0].number, 2);
     /* An older attach that was on its way. */

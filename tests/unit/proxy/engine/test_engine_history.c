@@ -68,6 +68,7 @@ static void prepare_attach(uint32_t node, uint64_t term, struct wire_attached nu
     r->term = term;
     rig_attached(r, numbers.session, numbers.last_request, numbers.last_result);
     r->reply.attached.members_index = numbers.members_index;
+    r->reply.attached.last_message = numbers.last_message;
 }
 
 static void attach(uint32_t node, uint64_t term, struct wire_attached numbers)
@@ -263,6 +264,25 @@ static void a_session_that_went_back_is_replaced(void **state)
     }
 }
 
+static void a_proxy_that_went_back_takes_no_earlier_result(void **state)
+{
+    for (unsigned ahead = 0; ahead < 3; ahead++) {
+        rig_write(r, 0, "put 0 0 1 1\r\nx\r\n");
+        rig_flush(r);
+        const struct wire_position received[] = {{1, r->last_seq}, {1, r->last_seq + 1}, {2, 2}};
+        rig_closed(r, "reset", NULL);
+        attach(0, TERM,
+               (struct wire_attached){.session = 9,
+                                      .last_request = 3,
+                                      .last_result = 2,
+                                      .last_message = received[ahead]});
+        assert_int_equal(r->clients[0].close_asked, ahead > 0);
+        assert_int_equal(is_attached(), ahead == 0);
+        finish(state);
+        start(state);
+    }
+}
+
 static void set_level(enum cb_op op)
 {
     r->reply.has_levels = true;
@@ -403,6 +423,7 @@ int main(void)
         TEST(the_next_process_goes_back_too),
         TEST(an_equal_index_can_have_other_members),
         TEST(a_session_that_went_back_is_replaced),
+        TEST(a_proxy_that_went_back_takes_no_earlier_result),
         TEST(a_lower_feature_level_replaces_the_session_and_its_receipts),
         TEST(a_term_that_was_only_reported_costs_no_session),
         TEST(a_new_term_gets_time_to_reach_the_majority),
