@@ -15,21 +15,29 @@
 #define BYTES_MAX (2 * CB_MIB)
 /* Admission control sees only applied entries, and a tube takes this multiple of its name. */
 #define GROWTH_PER_BYTE 128
-/* Weight of the past in the moving averages. */
+/* The latency rises only if this many commits in a row were slower. */
+#define SAMPLES 256
+/* Weight of the past in the moving average. */
 #define SMOOTHING 8
 #define SENDER 256 /* one, in the fixed point of `senders` */
 /* Messages of several proxies wait for the same turn only if the leader does not keep up. */
 #define BUSY_FROM (8 * SENDER)
 #define BUSY_UNTIL (4 * SENDER)
 
-/* The time that an entry spends behind others must not raise the estimate: more entries in flight
- * would then raise it further. */
+/* The estimate is a minimum, because time spent waiting for other entries or for a CPU must not
+ * raise it: more entries in flight would then raise it further. */
 void prop_pace_committed(struct prop_pace *pace, uint64_t took_ns, uint64_t bytes, uint32_t ahead)
 {
     if (pace->latency_ns == 0 || took_ns < pace->latency_ns) {
         pace->latency_ns = took_ns;
-    } else if (ahead < CB_ENTRIES_IN_FLIGHT_PARTIAL && bytes < CB_ENTRY_SIZE_SOFT / 2) {
-        pace->latency_ns += (took_ns - pace->latency_ns) / SMOOTHING;
+    }
+    if (ahead >= CB_ENTRIES_IN_FLIGHT_PARTIAL || bytes >= CB_ENTRY_SIZE_SOFT / 2 || pace->is_busy) {
+        return;
+    }
+    pace->fastest_ns = pace->n_samples == 0 ? took_ns : cb_min(pace->fastest_ns, took_ns);
+    if (++pace->n_samples == SAMPLES) {
+        pace->latency_ns = pace->fastest_ns;
+        pace->n_samples = 0;
     }
 }
 
@@ -80,5 +88,5 @@ uint32_t prop_pace_messages(const struct prop_pace *pace)
 {
     /* Most of a leader's time goes to messages, whatever their size. */
     return pace->is_busy ? (uint32_t)cb_max(window_of(pace) / PARTIAL_PER_LATENCY, 1)
-                         : (uint32_t)cb_max(window_of(pace) / 2, CB_ENTRIES_IN_FLIGHT_PARTIAL);
+                         : (uint32_t)cb_max(window_of(pace) / 3, CB_ENTRIES_IN_FLIGHT_PARTIAL);
 }

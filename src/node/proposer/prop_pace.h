@@ -17,8 +17,10 @@
 /* A zeroed struct is the state at the start of a term. */
 struct prop_pace {
     uint64_t latency_ns; /* of a commit that waits for no other entry; 0: unknown */
-    uint64_t headroom;   /* bytes by which the state may grow before it reaches a limit */
-    uint32_t senders;    /* moving average of the proxies heard in a turn, in fixed point */
+    uint64_t fastest_ns; /* of the last `n_samples` such commits */
+    uint32_t n_samples;
+    uint64_t headroom; /* bytes by which the state may grow before it reaches a limit */
+    uint32_t senders;  /* moving average of the proxies heard in a turn, in fixed point */
     bool is_busy;
 };
 

@@ -114,15 +114,16 @@ static void queueing_is_not_taken_for_distance(void **state)
 {
     (void)state;
     struct prop_pace pace = {.latency_ns = NEAR_NS};
-    for (int i = 0; i < 100; i++) {
+    for (int i = 0; i < 1000; i++) {
         prop_pace_committed(&pace, FAR_NS, 100, 3);
         prop_pace_committed(&pace, FAR_NS, CB_MIB, 0);
+        prop_pace_committed(&pace, i % 100 == 0 ? NEAR_NS : FAR_NS, 100, 0);
     }
     assert_int_equal(pace.latency_ns, NEAR_NS);
-    for (int i = 0; i < 100; i++) {
+    for (int i = 0; i < 1000; i++) {
         prop_pace_committed(&pace, FAR_NS, 100, 1);
     }
-    assert_in_range(pace.latency_ns, FAR_NS - NEAR_NS, FAR_NS);
+    assert_int_equal(pace.latency_ns, FAR_NS);
 }
 
 static void a_busy_leader_wants_fewer_messages(void **state)
