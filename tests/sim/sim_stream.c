@@ -405,6 +405,9 @@ void sim_stream_down(struct sim_stream *st, const struct wire_to_proxy *m)
     CB_ASSERT(sim_stream_node_can_send(st));
     struct wire_to_proxy sent = *m; /* its arrays are borrowed */
     sent.attached.revision = is_old(st->node) ? 0 : m->attached.revision;
+    if (m->has_attached && !is_old(st->node) && replica_members_are_committed(st->node->replica)) {
+        sent.attached.members_index = replica_members_index(st->node->replica); /* as the service */
+    }
     sim_reads_answered(st->node, &st->reads, m);
     struct frame *f = add_frame(st, &st->down, FRAME_MESSAGE);
     wire_to_proxy_encode(&sent, &f->bytes);
