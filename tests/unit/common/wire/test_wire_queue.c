@@ -135,7 +135,7 @@ static void to_proxy_is_frozen(void **state)
     struct wire_to_proxy m = {
         .confirmed_seq = 21,
         .has_attached = true,
-        .attached = {31, 32, 33, 34, 35, 36, 0, 0, 0},
+        .attached = {31, 32, 33, 34, 35, 36, 0, 0, 0, {0, 0}},
         .applied_request = 22,
         .expect = 23,
         .results = results,
@@ -366,9 +366,9 @@ static void fill_to_proxy(struct wire_to_proxy *m)
     m->confirmed_seq = some_u64();
     m->has_attached = cb_rng_chance(&rng, 1, 3);
     if (m->has_attached) {
-        m->attached =
-            (struct wire_attached){some_u64(), some_u64(), some_u64(), some_u32(), some_u64(),
-                                   some_u64(), some_u32(), some_u64(), some_u64()};
+        m->attached = (struct wire_attached){
+            some_u64(), some_u64(), some_u64(), some_u32(), some_u64(),
+            some_u64(), some_u32(), some_u64(), some_u64(), {some_u64(), some_u64()}};
     }
     m->applied_request = some_u64();
     m->expect = some_u64();
