@@ -81,8 +81,13 @@ def an_unreached_member_never_succeeds(net):
     tool, here = c.tool.using(c.via_nodes), hosts[0]  # only its own host reaches n1, which libraft would choose
 
     def leader_with(tolerance):
-        return until("the leader's verdicts", 30,
-                     lambda: (s := c.report(host=here))["survives"] == tolerance and s["leader"], every=0.1)
+        """A new leader also reports a lower tolerance until its followers reply, so n1 must be among the causes."""
+        def find():
+            s = c.report(host=here)
+            knows_n1 = tolerance == 2 or "proxies could not reach it" in str(s["members"])
+            return knows_n1 and s["survives"] == tolerance and s["leader"]
+
+        return until("the leader's verdicts", 30, find, every=0.1)
 
     leader_with(2)
     tool("transfer-leader", "n2", host=here)

@@ -27,6 +27,7 @@ def put_until_postponed(c, client):
 
 def a_shortage_passes(options):
     with Cluster(options, "descriptors", nodes=1) as c, c.client() as client, ThreadPoolExecutor() as pool:
+        client.stats()  # the proxy must attach while the node can still accept it
         pid = c.process["n1"].pid
         limit = resource.prlimit(pid, resource.RLIMIT_NOFILE)
         next(c.dir.rglob("ballast")).unlink()
