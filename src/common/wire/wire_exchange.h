@@ -99,6 +99,7 @@ struct wire_exchange_reply {
     uint64_t unreached[CB_CLUSTER_NODES_MAX];
     uint32_t n_unreached;
     uint64_t wall_ns;
+    uint64_t members_index;
 };
 
 /* Append the message. */

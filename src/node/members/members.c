@@ -273,6 +273,7 @@ bool members_exchange(struct members *m,
     take_moves(m, q->members, q->n_members);
     if (roster_find(&me->roster, q->who.id) == NULL) {
         out->who.is_gone = out->is_serving && replica_members_are_committed(m->view.replica);
+        out->members_index = out->who.is_gone ? replica_members_index(m->view.replica) : 0;
     } else if (q->who.id != me->id && m->view.replica != NULL) {
         tell_of_asker(m, &q->who, out);
     }

@@ -42,11 +42,17 @@ static void say_unreached(struct members_orphan *o, const struct peer *leader)
 
 /* A leader that was reset to an older list does not know this member either. Its reply can arrive
  * before the histories are compared. The leader may never reach a removed node, though. */
-static bool is_credible(struct members_orphan *o, const struct members_view *v, uint64_t leader)
+static bool is_credible(struct members_orphan *o,
+                        const struct members_view *v,
+                        const struct wire_exchange_reply *leader)
 {
     enum replica_agreement logs =
-        v->replica != NULL ? replica_agreement_with(v->replica, leader) : REPLICA_UNCHECKED;
-    return logs == REPLICA_PENDING ? ++o->unchecked > UNCHECKED_MAX : logs != REPLICA_DIFFERS;
+        v->replica != NULL ? replica_agreement_with(v->replica, leader->who.id) : REPLICA_UNCHECKED;
+    if (logs != REPLICA_PENDING) {
+        return logs != REPLICA_DIFFERS;
+    }
+    return leader->members_index >= replica_members_index(v->replica) &&
+           ++o->unchecked > UNCHECKED_MAX;
 }
 
 void members_orphan_heard(struct members_orphan *o,
@@ -65,7 +71,7 @@ void members_orphan_heard(struct members_orphan *o,
     if (!said->is_serving || said->term < o->term || said->term < core_applied(v->core)->term) {
         return;
     }
-    if (said->who.is_gone && is_credible(o, v, said->who.id)) {
+    if (said->who.is_gone && is_credible(o, v, said)) {
         identity_die_removed(v->me);
     }
     say_unreached(o, p);

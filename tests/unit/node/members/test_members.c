@@ -349,17 +349,31 @@ enum replica_agreement __wrap_replica_agreement_with(struct replica *r, uint64_t
     return agreement;
 }
 
+uint64_t __wrap_replica_members_index(const struct replica *r);
+
+uint64_t __wrap_replica_members_index(const struct replica *r)
+{
+    (void)r;
+    return 7;
+}
+
 static void a_removal_waits_for_the_leaders_history(void **state)
 {
     (void)state;
     static struct identity me;
     static struct members_orphan o = {.since_ns = 1};
-    static const struct peer p = {.asked_ns = 10 * CB_NS_PER_S,
-                                  .said = {.who.is_gone = true, .is_serving = true}};
+    static struct peer p = {.asked_ns = 10 * CB_NS_PER_S,
+                            .said = {.who.is_gone = true, .is_serving = true}};
     have_taken_part();
     start();
     me = *members_identity(members);
     const struct members_view v = {.me = &me, .core = core, .replica = (void *)&agreement};
+    agreement = REPLICA_PENDING;
+    p.said.members_index = 1; /* a founder that was reset, and whose Raft port is closed */
+    for (unsigned i = 0; i < 100; i++) {
+        members_orphan_heard(&o, &v, &p);
+    }
+    p.said.members_index = 8;
     for (unsigned i = 0; i < 100; i++) {
         agreement = i < 5 ? REPLICA_PENDING : REPLICA_DIFFERS;
         members_orphan_heard(&o, &v, &p);
