@@ -29,6 +29,17 @@ void wire_status_clear(struct wire_status *m)
     *m = empty;
 }
 
+bool wire_status_find(const struct wire_status *s, const char *name, uint64_t *value)
+{
+    for (uint32_t i = 0; i < s->n_counters; i++) {
+        if (cb_span_eq(s->counters[i].name, cb_span_str(name))) {
+            *value = s->counters[i].value;
+            return true;
+        }
+    }
+    return false;
+}
+
 void wire_status_fini(struct wire_status *m)
 {
     wire_decode_arena_destroy(m->arena);

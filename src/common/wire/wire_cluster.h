@@ -144,6 +144,8 @@ struct wire_state_reply {
 /* A zeroed message is an empty one. _clear empties it and keeps the memory. */
 void wire_status_clear(struct wire_status *m);
 void wire_status_fini(struct wire_status *m);
+/* Sets `value` to a counter. Returns false if the node does not report it. */
+bool wire_status_find(const struct wire_status *s, const char *name, uint64_t *value);
 void wire_state_reply_fini(struct wire_state_reply *m);
 /* A zeroed element at the end of the array; its memory moves with the next. */
 struct wire_member *wire_status_add_member(struct wire_status *m);

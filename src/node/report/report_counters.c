@@ -4,6 +4,7 @@
 #include "common/base/cb_math.h"
 #include "common/metrics/process.h"
 #include "common/rpc/rpc.h"
+#include "common/sys/cb_sync.h"
 #include "common/tls/tls.h"
 #include "node/link/link.h"
 #include "node/service/service.h"

@@ -84,6 +84,15 @@ def durable_servers_stay_durable(options):
         c.tool.using(TMPDIR=c.dir / "missing").refuses("TMPDIR", "serve", "--temporary", *ANY_PORT)
 
 
+def no_job_is_migrated_to_a_temporary_server(options):
+    with rig(options, "migrate") as (c, env), c.beanstalkd("old", address=(address := free_address())) as old:
+        job = old.put(b"job")
+        serve.start(c, "s", "--temporary", *ANY_PORT, env=env)
+        c.tool.refuses("temporary", "migrate", "start", address, "--dir", directory(c, "s"))
+        c.tool("migrate", "finish", address, "--dir", directory(c, "s"), "--quiet", "1s", code=1)
+        equal(old.peek(job), (job, b"job"), "the job in beanstalkd")
+
+
 def the_next_start_removes_only_abandoned_data(options):
     with rig(options, "abandoned") as (c, env):
         names = "killed", "rescued", "renamed", "annotated", "running"
@@ -113,4 +122,4 @@ if __name__ == "__main__":
     testing.need("strace")
     testing.isolate()
     testing.main([many_run_at_once, only_a_temporary_server_omits_syncs, durable_servers_stay_durable,
-                  the_next_start_removes_only_abandoned_data])
+                  no_job_is_migrated_to_a_temporary_server, the_next_start_removes_only_abandoned_data])

@@ -15,17 +15,6 @@ struct finding {
     const char *advice; /* for an unknown member */
 };
 
-static bool find_counter(const struct wire_status *s, const char *name, uint64_t *value)
-{
-    for (uint32_t i = 0; i < s->n_counters; i++) {
-        if (cb_span_eq(s->counters[i].name, cb_span_str(name))) {
-            *value = s->counters[i].value;
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_voter(const struct wire_status *s)
 {
     for (uint32_t i = 0; i < s->n_members; i++) {
@@ -40,8 +29,8 @@ static void read_member(const struct wire_status *s, struct finding *f)
 {
     f->is_voter = is_voter(s);
     f->has_leader = s->serving || s->leader != 0;
-    if (find_counter(s, "log_last_index", &f->last_index) &&
-        find_counter(s, "log_last_term", &f->last_term)) {
+    if (wire_status_find(s, "log_last_index", &f->last_index) &&
+        wire_status_find(s, "log_last_term", &f->last_term)) {
         f->kind = MEMBER_RUNS;
         (void)snprintf(f->text, TEXT_MAX, "runs, last entry %" PRIu64 " of term %" PRIu64,
                        f->last_index, f->last_term);

@@ -125,11 +125,21 @@ bool migration_find_highest_id(struct migration *m)
     return true;
 }
 
+static bool check_durable(struct migration *m)
+{
+    uint64_t ignored;
+    const struct wire_status *status = ctl_leader_status(m->leader);
+    return status == NULL || !wire_status_find(status, "temporary", &ignored) ||
+           archive_fail(&m->cli->error,
+                        "this server is temporary, and would lose the migrated jobs when it stops; "
+                        "start it with a data directory (-b DIR)");
+}
+
 bool migration_reserve_ids(struct migration *m, uint64_t ids_below)
 {
     struct cb_buf *error = &m->cli->error;
     bool is_found;
-    if (!ctl_load_find(m->leader, m->server.id, &is_found, &m->record)) {
+    if (!ctl_load_find(m->leader, m->server.id, &is_found, &m->record) || !check_durable(m)) {
         return false;
     }
     /* With a binlog the search puts a job, which would look like a producer that is still there. */

@@ -36,13 +36,8 @@ static bool ask_node(const struct install *in, struct install_data *out)
                       ctl_installed_use(&id, &ignored) &&
                       ctl_status_fetch(address, STATUS_TIMEOUT_NS, &s) &&
                       cb_span_eq(s.name, cb_span_str(install_current(d, "name").value));
-    for (uint32_t i = 0; out->is_running && i < s.n_counters; i++) {
-        if (cb_span_eq(s.counters[i].name, cb_span_str("jobs"))) {
-            out->is_known = true;
-            out->jobs = s.counters[i].value;
-        }
-    }
     if (out->is_running) {
+        out->is_known |= wire_status_find(&s, "jobs", &out->jobs);
         out->has_leader = s.leader != 0;
         out->members = census_has_log(d->state_path.text) ? s.n_members : 0;
     }
