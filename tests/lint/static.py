@@ -27,7 +27,7 @@ def git(*arguments):
 
 
 def new_files():
-    added = git("diff", "--find-renames=40%", "-l0", "--diff-filter=A", "--name-only", RELEASE)
+    added = git("diff", "--find-renames=35%", "-l0", "--diff-filter=A", "--name-only", RELEASE)
     return [name for name in added + git("ls-files", "--others", "--exclude-standard") if "/corpus/" not in name]
 
 
