@@ -244,9 +244,9 @@ def everything(options):
         say(f"refused after {watch_until_refused(watcher, b'w')} watches")
         ids = put_many(client, 10 ** 9, 100)
         say(f"refused after {len(ids)} jobs")
-        # The last put can have doubled the table of jobs, which takes as much memory as 30,000 of them.
-        delete_many(client, ids[-60_000:])
-        del ids[-60_000:]
+        # A delete frees 180 bytes. Puts resume 6 MiB below the limit, and the last one can have added a table of 8 MiB.
+        delete_many(client, ids[-90_000:])
+        del ids[-90_000:]
         until("room", 30, lambda: not c.status(c.leader())["problem"])
         fetch_state(c, client, ids)
         delete_many(client, ids)
