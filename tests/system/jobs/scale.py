@@ -93,7 +93,7 @@ def sharing(options):
         began, before = time.monotonic(), cpu_s(pid)
         for second in range(1, 3 * options.rounds + 1):
             times += [took_ms(lambda: [user.get(path) for path in paths]) for user in users]
-            time.sleep(max(0, began + second - time.monotonic()))
+            time.sleep(max(0, began + second - time.monotonic()))  # an open page refreshes once a second
         percent = 100 * (cpu_s(pid) - before) / second
     say(f"a view: median {statistics.median(times):.0f} ms, longest {max(times):.0f} ms")
     say(f"the leader: {percent:.1f} % of a core")

@@ -57,7 +57,7 @@ static void delay(int part, int64_t begun_us)
         usleep((useconds_t)took_us);
     }
     if (added_us > 0) {
-        usleep(added_us);
+        usleep(added_us); /* the fsync time that the test injects */
     }
     errno = error;
 }
