@@ -71,6 +71,9 @@ AMBIGUOUS = {
     r"damage": "corruption",
 }
 
+# These aliases keep working, but users read only one spelling of each command.
+ALIAS = re.compile(r"""(?:coolbeans|\{tool\}) (?:"\s+")?(add|remove|replace|move|members)\b""")
+
 GLOSSARY = "docs/GLOSSARY.md"
 OLDER_TERMS = re.compile(r"^## Older terms.*?(?=^## |\Z)", re.M | re.S)
 C_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|^#\s*include[^\n]*|_Static_assert.*?\);|'(?:\\.|[^'\\\n])+'|"""
@@ -117,6 +120,9 @@ def findings(name: str, text: str, terms: dict[str, str]) -> Iterator[str]:
     """Yields one line for each use of a term in the file."""
     choices = "|".join("(" + term.replace(" ", r"\s+") + ")" for term in terms)
     advice = list(terms.values())
+    for match in () if name.startswith("tests/") else ALIAS.finditer(text):
+        line = text.count("\n", 0, match.start()) + 1
+        yield f"{name}:{line}: '{match[1]}' is an alias: write the command that 'coolbeans help' lists"
     text = prose(name, text)
     for match in re.finditer(f"{BEFORE}(?:{choices}){AFTER}", text, re.I | re.M):
         line = text.count("\n", 0, match.start()) + 1
@@ -143,6 +149,7 @@ BAD = [
     ("Markdown", {"docs/b.md": "# B\n\nThe node goes\non.\n"}, "docs/b.md:3: 'goes on': write continue"),
     ("a literal", {"src/b.c": '/* a\n */\nf("disk:\\nroom is low");\n'}, "src/b.c:3: 'room'"),
     ("a split literal", {"src/b.c": 'f("it is on its "\n  "way");\n'}, "src/b.c:1: 'on its way'"),
+    ("an alias", {"docs/b.md": "Run `coolbeans add`.\n"}, "docs/b.md:1: 'add' is an alias"),
     ("the dashboard", {"src/b.js": "show('no room');\n"}, "src/b.js:1: 'room'"),
     ("a man page", {"deploy/manual/b.man": "Damaged files\n"}, "'Damaged'"),
     ("a proto comment", {"proto/b.proto": "\nbool a = 1; // The roster.\n"}, "b.proto:2: 'roster'"),

@@ -98,7 +98,7 @@ lose_one()
     say 'b loses its disk'
     machine_lose b
     rebuild b
-    run b RECOVERY.md 'coolbeans replace '
+    run b RECOVERY.md 'coolbeans member replace '
     wait_whole a
 }
 

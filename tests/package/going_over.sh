@@ -81,7 +81,7 @@ for block in 3 4; do
     done
 done
 on a 'until coolbeans status --survives 1; do sleep 0.2; done' >"$WORK/said"
-! on a "COOLBEANS_IDENTITY=none coolbeans members --nodes $NODES" >"$WORK/said" || fail 'a node answers without TLS'
+! on a "COOLBEANS_IDENTITY=none coolbeans member list --nodes $NODES" >"$WORK/said" || fail 'a node answers without TLS'
 for host in a b c; do
     stop_workers "$host"
 done

@@ -104,7 +104,7 @@ three_hosts()
     expect 'the job on c' "$(talk c 'peek 1\r\n')" '^keep'
     on a "$(page "$section" 3)" >"$WORK/said"
     on a 'systemctl stop coolbeans-node; rm -r /var/lib/coolbeans/node; systemctl start coolbeans-node' >"$WORK/said"
-    on b 'coolbeans replace a a=a:11301' >"$WORK/said"
+    on b 'coolbeans member replace a a=a:11301' >"$WORK/said"
     on a "$(page 'Remove' 1 | sed 's/remove/purge/')" >"$WORK/said"
     [ ! -e "$WORK/a/etc/coolbeans" ] # no key is left
     expect 'b without a' "$(talk b 'peek 1\r\nput 0 0 60 3\r\nnew\r\n')" '^INSERTED'

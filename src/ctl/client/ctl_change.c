@@ -171,7 +171,7 @@ static enum cli_exit given_up(const struct attempt *a, struct cb_buf *error)
     if (a->is_open && !(a->q->op == WIRE_CHANGE_TRANSFER && a->is_led)) {
         cb_buf_printf(error,
                       "the outcome is not known (%s): the change may still commit when quorum "
-                      "returns; check with 'coolbeans members'",
+                      "returns; check with 'coolbeans member list'",
                       a->said);
         return CLI_UNKNOWN;
     }

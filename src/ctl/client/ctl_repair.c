@@ -61,7 +61,7 @@ bool ctl_repair_moved(const struct ctl_status *s, struct cb_buf *out)
         a.name = m->name;
         a.address = m->dialed;
         if (n++ == 0) {
-            cb_advice_append(out, &a, "if the hosts have new addresses, run '{tool} move");
+            cb_advice_append(out, &a, "if the hosts have new addresses, run '{tool} member move");
         }
         cb_advice_append(out, &a, " {name}={address}");
     }

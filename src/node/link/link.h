@@ -112,8 +112,9 @@ void link_flush(struct link *l);
       "find out what connects to this port and block it")                                          \
     X(no_hello, "its first frame is not a hello", "run one version on all nodes")                  \
     X(cluster, "it belongs to another cluster", "find out why that node connects to this address") \
-    X(receiver, "it expects another member at this address", "compare with 'coolbeans members'")   \
-    X(stranger, "it is not a member", "compare with 'coolbeans members'")                          \
+    X(receiver, "it expects another member at this address",                                       \
+      "compare with 'coolbeans member list'")                                                      \
+    X(stranger, "it is not a member", "compare with 'coolbeans member list'")                      \
     X(silent, "the connection was idle for too long", "none: it will connect again")               \
     X(replaced, "the member has reconnected", "none")
 

@@ -239,7 +239,7 @@ static void resume(struct identity *me)
         identity_die(me,
                      "%s is the data directory of the member %s, not of %s: if %s is right, give "
                      "--name %s; to rename it to %s, keep this directory, start the node with an "
-                     "empty one, and run 'coolbeans replace %s %s=HOST:PORT'",
+                     "empty one, and run 'coolbeans member replace %s %s=HOST:PORT'",
                      c->data_dir, c->owner, c->name, c->owner, c->owner, c->name, c->owner,
                      c->name);
     }

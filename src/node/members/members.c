@@ -468,7 +468,8 @@ void members_set_replica(struct members *m, struct replica *replica)
 void members_stop(struct members *m)
 {
     static const struct wire_change_reply stops = {
-        WIRE_CHANGE_UNKNOWN, "", "this node is stopping: check 'coolbeans members', then retry"};
+        WIRE_CHANGE_UNKNOWN, "",
+        "this node is stopping: check 'coolbeans member list', then retry"};
     m->is_stopped = true;
     m->fetch.core = NULL;
     peers_stop(m->view.peers);

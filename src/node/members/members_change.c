@@ -80,8 +80,9 @@ static void take_result(struct members_change *c,
         break;
     case REPLICA_CHANGE_TAKEN:
         answer(c, WIRE_CHANGE_REFUSED,
-               "a member has the name %s or the address %s already: check 'coolbeans members'; to "
-               "put a new node in its place, use 'coolbeans replace'",
+               "a member has the name %s or the address %s already: check "
+               "'coolbeans member list'; to put a new node in its place, use "
+               "'coolbeans member replace'",
                name, c->q.grpc);
         break;
     case REPLICA_CHANGE_TOO_MANY:
@@ -124,12 +125,12 @@ static void wait_until_done(struct members_change *c, const struct members_view 
         answer_done(c);
     } else if (!is_transfer && !leads(v)) {
         answer(c, WIRE_CHANGE_UNKNOWN,
-               "the leader has changed meanwhile: check 'coolbeans members', then retry");
+               "the leader has changed meanwhile: check 'coolbeans member list', then retry");
     } else if (members_now(v) - c->since_ns > WAIT_NS) {
         answer(c, WIRE_CHANGE_UNKNOWN, "%s",
-               is_transfer ? "no other member has taken over: check 'coolbeans members'"
+               is_transfer ? "no other member has taken over: check 'coolbeans member list'"
                            : "timed out waiting for quorum. The change may still commit when "
-                             "quorum returns; check with 'coolbeans members'");
+                             "quorum returns; check with 'coolbeans member list'");
     }
 }
 
@@ -197,7 +198,7 @@ static void move(struct members_change *c, const struct members_view *v, const s
         there->said.who.state != WIRE_IDENTIFY_BOOTSTRAPPED) {
         answer(c, WIRE_CHANGE_REFUSED,
                "the node at %s does not have the data directory of the member %s: to put a new "
-               "node in its place, use 'coolbeans replace'",
+               "node in its place, use 'coolbeans member replace'",
                c->q.grpc, c->q.name);
     } else if (strcmp(m->grpc, c->member.grpc) == 0) {
         answer(c, WIRE_CHANGE_DONE, "no change is needed");
@@ -319,7 +320,8 @@ void members_change_begin(struct members_change *c,
     } else if (is_unknown && q->op == WIRE_CHANGE_REMOVE && q->id != 0) {
         answer(c, WIRE_CHANGE_DONE, "it has already been removed");
     } else if (is_unknown) {
-        answer(c, WIRE_CHANGE_REFUSED, "there is no member %s: see 'coolbeans members'", q->name);
+        answer(c, WIRE_CHANGE_REFUSED, "there is no member %s: see 'coolbeans member list'",
+               q->name);
     } else if (q->op == WIRE_CHANGE_REMOVE) {
         begin_remove(c, v);
     } else if (q->op == WIRE_CHANGE_TRANSFER) {

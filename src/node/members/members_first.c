@@ -240,12 +240,12 @@ static void log_joining(const struct identity *me, const char *address, const st
     if (old != NULL) {
         cb_log(CB_LOG_INFO, "join.waits",
                "at=%s why=\"the member %s had another data directory; to admit this node in its "
-               "place, run 'coolbeans replace %s %s=%s'\"",
+               "place, run 'coolbeans member replace %s %s=%s'\"",
                address, name, name, name, given != NULL ? given->grpc : old->grpc);
     } else {
         cb_log(CB_LOG_INFO, "join.waits",
-               "at=%s why=\"this node is not a member yet; run 'coolbeans add %s=%s'\"", address,
-               name, given != NULL ? given->grpc : "HOST:PORT");
+               "at=%s why=\"this node is not a member yet; run 'coolbeans member add %s=%s'\"",
+               address, name, given != NULL ? given->grpc : "HOST:PORT");
     }
 }
 

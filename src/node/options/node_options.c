@@ -37,13 +37,13 @@ static const struct cb_option table[] = {
      .offset = AT(cluster_given),
      .help = "all nodes of a new cluster, the same list on each; gRPC uses the port and Raft the "
              "next one. If that cluster already runs, a node with an empty data directory waits "
-             "for 'coolbeans add' or 'coolbeans replace'. Members ignore the list"},
+             "for 'coolbeans member add' or 'coolbeans member replace'. Members ignore the list"},
     {.long_name = "join",
      .kind = CB_OPTION_LIST,
      .arg = "HOST:PORT,...",
      .offset = AT(join_given),
      .help = "gRPC addresses of members of an existing cluster. A node with an empty data "
-             "directory then waits for 'coolbeans add', and never creates a cluster"},
+             "directory then waits for 'coolbeans member add', and never creates a cluster"},
     {.long_name = "listen",
      .kind = CB_OPTION_ADDRESS,
      .arg = "ADDR:PORT",

@@ -97,7 +97,7 @@ def change_an_address(a, b, c, *_):
         host("sed -i 's/ c$/ c c.example.org/' /etc/hosts")
     a.follow("OPERATIONS.md#change-a-hosts-address")
     hosts.wait_healthy(a)
-    check("c.example.org:11301" in a("coolbeans members"), "the address did not change")
+    check("c.example.org:11301" in a("coolbeans member list"), "the address did not change")
     hosts.lead(b)  # its copy was replaced twice
     equal(c.job_count(), JOBS, "jobs")
 

@@ -7,6 +7,7 @@ from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs
 from cbtest.testing import equal
 
 ROLL_BACK = "OPERATIONS.md#roll-back"
+OLD_SPELLING = {"coolbeans member ": "coolbeans "}  # as the page explains for 0.2.0
 jobs = {}
 
 
@@ -32,7 +33,7 @@ def half_way(a, b, c):
     upgrade(a)
     hosts.lead(b)
     a.follow("OPERATIONS.md#upgrade", 1)  # on the upgraded host, because the page shows today's output
-    a.follow(ROLL_BACK, 1)
+    a.follow(ROLL_BACK, 1, replace=OLD_SPELLING)
     hosts.lead(a)
     check_old_release(a, b, c)
 
@@ -46,7 +47,7 @@ def after_the_upgrade(a, b, c):
         host.follow(ROLL_BACK, 3)
     a.follow(ROLL_BACK, 4)
     for host in b, c:
-        host.follow(ROLL_BACK, 5, replace={"n2=b": f"{host.member}={host.name}"})
+        host.follow(ROLL_BACK, 5, replace=OLD_SPELLING | {"n2=b": f"{host.member}={host.name}"})
     check_old_release(a, b, c)
 
 

@@ -68,8 +68,8 @@ def the_directory(c):
     shutil.rmtree(c.cluster.data["n3"])
     c.cluster.start_node("n3", "--join", c.cluster.addresses(), "--listen", f"{third.address}:11301")
     c.expect(0, "lost its data")
-    until("the fix", SECONDS, lambda: "coolbeans replace n3" in c.tool("status"))
-    check("'coolbeans replace'" in c.tool("add", f"n3={third.address}:11301", code=1), "it is in the place of a member")
+    until("the fix", SECONDS, lambda: "coolbeans member replace n3" in c.tool("status"))
+    check("'coolbeans member replace'" in c.tool("add", f"n3={third.address}:11301", code=1), "it is in the place of a member")
     for said in ("n3 is no longer a member", "nothing is left to replace"):
         check(said in c.tool("replace", "n3", f"n3={third.address}:11301"), said)
         c.expect(1)

@@ -87,7 +87,7 @@ def a_cluster_of_one_keeps_its_jobs(options):
         c.kill("n1")
         shutil.rmtree(c.tls.data("n1"))
         c.start("n1")
-        c.wait_for_line("n1", "join.waits", "coolbeans replace n1")
+        c.wait_for_line("n1", "join.waits", "coolbeans member replace n1")
 
 
 def a_member_is_left_alone_and_rejoins(options):
@@ -109,7 +109,7 @@ def a_member_is_left_alone_and_rejoins(options):
             c.kill(name)
             shutil.rmtree(c.dir / name)
             c.start(name)
-            c.wait_for_line(name, "join.waits", f"coolbeans replace {name} {c.members(name)}")
+            c.wait_for_line(name, "join.waits", f"coolbeans member replace {name} {c.members(name)}")
             c.tool("replace", name, c.members(name))
             c.tls.whole()
         equal(c.tool.json("show", job, c.via_proxy)["body"], "hello", "the job")

@@ -29,7 +29,7 @@ def a_name_and_a_list_are_corrected(options):
         begin(c, leader, "n4", "--cluster", c.members("n1", "n2", "n3").replace(leader, "n4"))
         equal(c.process[leader].wait(ENDS_S), 78, "the exit status under another name")
         words = c.log(leader).splitlines()[-1]
-        check(f"--name {leader}" in words and f"coolbeans replace {leader} n4=" in words, f"both ways: {words}")
+        check(f"--name {leader}" in words and f"coolbeans member replace {leader} n4=" in words, f"both ways: {words}")
 
 
 def the_cluster_is_corrected(options):
@@ -39,7 +39,7 @@ def the_cluster_is_corrected(options):
             begin(c, name, name, "--cluster", c.members(name))
         begin(c, "n2", "n2", "--cluster", c.members("n1", "n2"))
         until("leaders", ENDS_S, lambda: all((s := c.status(n)) and s["serving"] for n in ("n1", "n3")))
-        c.wait_for_line("n2", "join.waits", f"coolbeans add {c.members('n2')}")
+        c.wait_for_line("n2", "join.waits", f"coolbeans member add {c.members('n2')}")
         c.kill("n2")
         begin(c, "n2", "n2", "--join", c.grpc["n3"])
         until("n2 knows the cluster of n3", ENDS_S, lambda: c.log("n2").count("join.found") == 2)

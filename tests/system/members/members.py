@@ -97,7 +97,7 @@ def a_lost_directory_is_replaced(options):
         c.kill(victim)
         shutil.rmtree(c.dir / victim)
         c.start(victim)
-        c.wait_for_line(victim, "join.waits", f"coolbeans replace {victim} {victim}={c.grpc[victim]}")
+        c.wait_for_line(victim, "join.waits", f"coolbeans member replace {victim} {victim}={c.grpc[victim]}")
         run(c, "replace", victim, f"{victim}={c.grpc[victim]}")
         equal({n: m[0] for n, m in members(c).items()}, dict.fromkeys(c.founders, "voter"), "the members")
         other = next(n for n in c.founders if n not in (victim, c.leader()))

@@ -139,11 +139,11 @@ check_quorum(const struct preflight *c, const struct finding *found, struct cb_b
             error, "a majority is left, with other jobs than this member's; nothing was changed. "
                    "To choose between them, see RECOVERY.md#a-member-has-diverged");
     }
-    return archive_fail(error, "a majority is left, so recovery is not needed; %s",
-                        c->can_start
-                            ? "start this node, and use 'coolbeans replace' for lost members. If "
-                              "'coolbeans status' reports different histories, stop all nodes first"
-                            : "rebuild this member, as in RECOVERY.md#a-member-has-lost-its-data");
+    return archive_fail(
+        error, "a majority is left, so recovery is not needed; %s",
+        c->can_start ? "start this node, and use 'coolbeans member replace' for lost members. If "
+                       "'coolbeans status' reports different histories, stop all nodes first"
+                     : "rebuild this member, as in RECOVERY.md#a-member-has-lost-its-data");
 }
 
 static bool

@@ -114,7 +114,7 @@ const struct cli_command cmd_set_aside = {
     .summary = "move a stopped node's data aside, so that it starts empty",
     .description = "Moves the data of the member NAME to DIR/aside.DATE-TIME, and prints how to "
                    "save its jobs. Nothing is deleted. The empty node then waits for 'coolbeans "
-                   "replace' or 'coolbeans add'.",
+                   "member replace' or 'coolbeans member add'.",
     .examples = "coolbeans set-aside n2 --data-dir /var/lib/coolbeans/node",
     .effect = CLI_CHANGES,
     CLI_OPTIONS(backup_run, set_aside_flags),

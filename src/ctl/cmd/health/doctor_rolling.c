@@ -49,7 +49,7 @@ enum doctor_stop doctor_can_stop(const struct ctl_status *s, const char *name, s
         return DOCTOR_STOP_NOT_NOW;
     }
     if (m == NULL) {
-        cb_buf_printf(why, "there is no member %s; see 'coolbeans members'", name);
+        cb_buf_printf(why, "there is no member %s; see 'coolbeans member list'", name);
         return DOCTOR_STOP_NOBODY;
     }
     uint64_t leased = ctl_status_value(ctl_status_leader(s), "maintenance_member");

@@ -92,7 +92,7 @@ static enum cli_exit wait_for_vote(const struct ctl_targets *t,
             cb_buf_printf(error,
                           "%s was added, but is not a voter and has made no progress for %" PRIu64
                           " s (%s); check its log and that the members reach its Raft port, then "
-                          "run this command again, or run 'coolbeans remove %s'",
+                          "run this command again, or run 'coolbeans member remove %s'",
                           name, t->timeout_ns / CB_NS_PER_S,
                           !m->alive                 ? "it does not reply"
                           : m->not_ready[0] != '\0' ? m->not_ready
@@ -154,7 +154,7 @@ enum cli_exit ctl_operate_add(const struct ctl_targets *t,
     if (m != NULL) {
         cb_buf_printf(error,
                       "there is a member %s at %s already: to put the new node in its place run "
-                      "'coolbeans replace %s %s'",
+                      "'coolbeans member replace %s %s'",
                       m->name, m->grpc, m->name, words[0]);
         return CLI_FAILED;
     }
@@ -219,7 +219,7 @@ member_of(const struct ctl_status *s, const char *name, struct cb_buf *error)
 {
     const struct ctl_member *m = ctl_find_member(s, name);
     if (m == NULL) {
-        cb_buf_printf(error, "there is no member %s; see 'coolbeans members'", name);
+        cb_buf_printf(error, "there is no member %s; see 'coolbeans member list'", name);
     }
     return m;
 }
@@ -287,9 +287,9 @@ static enum cli_exit replace_in_place(const struct ctl_targets *t,
     }
     outcome = add(t, o, q, error);
     if (outcome == CLI_FAILED) {
-        cb_buf_printf(error,
-                      "; %s was already removed; fix the cause, then run 'coolbeans add %s=%s'",
-                      old->name, q->name, q->grpc);
+        cb_buf_printf(
+            error, "; %s was already removed; fix the cause, then run 'coolbeans member add %s=%s'",
+            old->name, q->name, q->grpc);
     }
     return outcome;
 }

@@ -101,8 +101,9 @@ static enum cli_exit run_bundle(struct cli *cli)
     if (role == TLS_ROLE_NODE) {
         char address[CB_ADDRESS_MAX];
         cb_addr_format(&h->address, address);
-        printf("\nInstall it there, then: coolbeans add %s=%s (or 'coolbeans replace')\n", h->name,
-               address);
+        printf("\nInstall it there, then: coolbeans member add %s=%s "
+               "(or 'coolbeans member replace')\n",
+               h->name, address);
     }
     return CLI_DONE;
 }

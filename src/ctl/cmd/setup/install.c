@@ -277,10 +277,11 @@ static void print_next_step(const struct install *in)
         if (install_bundled(node, "cluster").value[0] != '\0') {
             puts("A new cluster starts when all its nodes are installed.");
         }
-        printf("If the cluster is already running, admit this node with one of these commands:\n"
-               "    sudo coolbeans add %s=%s\n"
-               "    sudo coolbeans replace %s %s=%s    # if 'coolbeans members' lists %s\n",
-               name.value, at, name.value, name.value, at, name.value);
+        printf(
+            "If the cluster is already running, admit this node with one of these commands:\n"
+            "    sudo coolbeans member add %s=%s\n"
+            "    sudo coolbeans member replace %s %s=%s    # if 'coolbeans member list' lists %s\n",
+            name.value, at, name.value, name.value, at, name.value);
     }
 }
 

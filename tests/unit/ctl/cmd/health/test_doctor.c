@@ -310,7 +310,7 @@ static void only_an_empty_node_is_advised_to_replace_a_member(void **state)
                               .level_max = 2,
                               .reserve = 100};
     facts.status.given_nodes = "a:1";
-    expect_fix("coolbeans replace n2 n2=b:1 --nodes a:1'");
+    expect_fix("coolbeans member replace n2 n2=b:1 --nodes a:1'");
     struct cb_buf fix = CB_BUF_NULL;
     take_down(n2);
     facts.status.strangers[facts.status.n_strangers++] = *n2;
