@@ -175,12 +175,16 @@ struct cb_reply model_schedule_operate(struct model *m, const struct cb_command 
         return run_manually(m, s, &step);
     }
     s->start_s = s->start_s != 0 ? s->start_s : step.time_s;
+    if (s->progress.is_started || s->progress.since_ns == 0) {
+        s->progress.since_ns = m->now;
+    }
     s->progress.is_started = true;
     s->progress.cursor_s = step.time_s;
     s->progress.offset_s = step.offset_s;
     s->progress.revision = ++m->schedule_revision;
     if (step.kind == CB_STEP_MOVE) {
         abandon_refused(&s->progress);
+        s->progress.counts[CB_SCHEDULE_MISSED] += step.missed;
     } else {
         run_due(m, s, &step);
     }

@@ -61,7 +61,7 @@ extern const char *const cb_schedule_event_names[CB_SCHEDULE_EVENTS];
 struct cb_schedule_progress {
     uint64_t revision;  /* changes with each definition and step; no other schedule ever has it */
     bool is_started;    /* false from a change of the due times until the leader's next step */
-    uint64_t since_ns;  /* the cluster clock at that change; 0: unknown */
+    uint64_t since_ns;  /* the cluster clock at that change or a later step; 0: unknown */
     int64_t cursor_s;   /* the due times up to this one are finished */
     int32_t offset_s;   /* the zone's offset then, by the zone data of that leader */
     int64_t last_due_s; /* 0: none yet */
@@ -89,7 +89,7 @@ struct cb_schedule_step {
     uint64_t expected; /* the revision; MANUAL: the number of earlier manual runs */
     int64_t time_s;    /* not 0 */
     int32_t offset_s;
-    uint64_t missed; /* the due times between the cursor and `time_s` */
+    uint64_t missed; /* the due times that this step passes over */
     uint64_t token;  /* the source of {{uuid}} */
 };
 

@@ -271,9 +271,14 @@ struct cb_reply jsm_schedule_step(struct jsm *m, const struct cb_command *cmd)
     }
     if (step.kind == CB_STEP_MOVE) {
         abandon_refused(m, s);
+        count(m, s, CB_SCHEDULE_MISSED, step.missed);
         s->view.progress.cursor_s = step.time_s;
     } else {
         run_due(m, s, &step);
+    }
+    /* A start can leave the cursor ahead of clocks that were set back, and finishes no run. */
+    if (s->view.progress.is_started || s->view.progress.since_ns == 0) {
+        s->view.progress.since_ns = m->now_ns;
     }
     s->view.progress.is_started = true;
     s->view.progress.offset_s = step.offset_s;

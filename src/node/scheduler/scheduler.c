@@ -1,5 +1,7 @@
 #include "node/scheduler/scheduler.h"
 
+#include <sys/param.h>
+
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
@@ -61,12 +63,26 @@ static bool is_ahead(const struct planning *p, int64_t cursor_s)
            p->cluster_ns >= p->scheduler->created_ns + WALL_CLOCKS_REPORT_NS;
 }
 
-/* Returns the time of the change, so that a failover right after it drops no run. */
-static int64_t start_of(const struct planning *p, const struct cb_schedule_progress *at)
+/* Returns the time of the schedule's last change or step, by the present clocks. */
+static int64_t since_s(const struct planning *p, const struct cb_schedule_progress *at)
 {
     uint64_t elapsed_ns = at->since_ns != 0 ? cb_excess(p->cluster_ns, at->since_ns) : 0;
-    uint64_t start_s = cb_excess(p->wall.earliest_ns, elapsed_ns) / CB_NS_PER_S;
-    return (int64_t)cb_max(cb_max(start_s, 1), (uint64_t)at->cursor_s);
+    return (int64_t)cb_max(cb_excess(p->wall.earliest_ns, elapsed_ns) / CB_NS_PER_S, 1);
+}
+
+/* The clocks can have been set back at any time since the last step, so every later due time
+ * counts. Only a recent one stays due: the new time may be the wrong one, and must not run every
+ * nightly job at once. */
+static void plan_move_back(struct planning *p,
+                           const struct cb_schedule_progress *at,
+                           const struct calendar *c,
+                           struct cb_schedule_step *step)
+{
+    int64_t from_s = since_s(p, at);
+    int64_t latest_s = 0;
+    step->time_s = MAX(from_s, p->now_s - WALL_CLOCKS_TOLERANCE_S);
+    step->missed = calendar_count(c, from_s, step->time_s, &latest_s);
+    p->work += c->every_s == 0 ? step->missed : 0;
 }
 
 static bool plan_run(struct planning *p,
@@ -90,6 +106,7 @@ static bool plan_run(struct planning *p,
     /* The clocks were behind for a while, as after a boot without a battery. Nothing was missed. */
     if (step->time_s == at->last_due_s && step->missed > 0) {
         step->kind = CB_STEP_MOVE;
+        step->missed = 0;
     }
     return true;
 }
@@ -112,8 +129,11 @@ static bool plan_step(struct planning *p, uint32_t index, struct cb_schedule_ste
                                       .expected = at->revision,
                                       .token = cb_hash_u64(p->wall.earliest_ns) ^
                                                jsm_log_digest(p->machine)};
-    if (must_move) {
-        step->time_s = at->is_started ? p->now_s : start_of(p, at);
+    if (!at->is_started) {
+        /* It starts at its change, so that a failover right after that drops no run. */
+        step->time_s = MAX(since_s(p, at), at->cursor_s);
+    } else if (must_move) {
+        plan_move_back(p, at, &c, step);
     } else if (!plan_run(p, v, &c, next, step)) {
         return false;
     }

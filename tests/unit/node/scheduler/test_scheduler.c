@@ -141,16 +141,54 @@ static void one_wrong_clock_fires_nothing_early_or_twice(void **state)
     expect_job(3, "2027-01-01T00:04:00Z");
 }
 
-static void corrected_clocks_suppress_no_run(void **state)
+static void elect(void)
 {
-    (void)state;
+    scheduler_destroy(scheduler);
+    scheduler = scheduler_create(jsm_stamp_ns(machine()));
+}
+
+/* Leaves the cursor a year ahead of the corrected clocks, at 00:00:21. */
+static void run_once_a_year_ahead(void)
+{
     lead(20);
     errors_s[0] = errors_s[1] = YEAR_S;
     lead(1);
     expect_job(1, "2028-01-01T00:00:00Z");
     errors_s[0] = errors_s[1] = 0;
+}
+
+static void corrected_clocks_suppress_no_run(void **state)
+{
+    (void)state;
+    run_once_a_year_ahead();
     lead(39);
     expect_job(2, "2027-01-01T00:01:00Z");
+}
+
+static void a_run_is_made_up_after_a_new_leader_has_waited(void **state)
+{
+    (void)state;
+    run_once_a_year_ahead();
+    uint64_t missed = count(CB_SCHEDULE_MISSED);
+    outage(35);
+    elect();
+    lead(20);
+    expect_job(2, "2027-01-01T00:01:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), missed);
+}
+
+static void runs_are_counted_while_no_leader_lasts_until_the_move(void **state)
+{
+    (void)state;
+    run_once_a_year_ahead();
+    uint64_t missed = count(CB_SCHEDULE_MISSED);
+    while (now_s < START_S + 300) {
+        elect();
+        lead(5);
+    }
+    lead(20);
+    expect_job(2, "2027-01-01T00:05:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), missed + 4);
 }
 
 static void clocks_that_were_behind_do_not_repeat_the_last_run(void **state)
@@ -207,6 +245,8 @@ int main(void)
         TEST(a_new_body_keeps_a_due_run_but_resume_makes_up_nothing),
         TEST(one_wrong_clock_fires_nothing_early_or_twice),
         TEST(corrected_clocks_suppress_no_run),
+        TEST(a_run_is_made_up_after_a_new_leader_has_waited),
+        TEST(runs_are_counted_while_no_leader_lasts_until_the_move),
         TEST(clocks_that_were_behind_do_not_repeat_the_last_run),
         TEST(a_refused_run_waits_for_room_without_log_entries),
         TEST(only_an_unfinished_job_skips_a_run),
