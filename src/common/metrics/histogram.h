@@ -35,7 +35,8 @@ static inline uint64_t histogram_bound_ns(size_t bucket)
     return bounds[bucket];
 }
 
-static inline void histogram_add(struct histogram *h, uint64_t ns)
+/* Returns the bucket. */
+static inline size_t histogram_add(struct histogram *h, uint64_t ns)
 {
     size_t bucket = 0;
     while (ns > histogram_bound_ns(bucket)) {
@@ -47,6 +48,7 @@ static inline void histogram_add(struct histogram *h, uint64_t ns)
         h->sum_s += h->sum_ns / HISTOGRAM_NS_PER_S;
         h->sum_ns %= HISTOGRAM_NS_PER_S;
     }
+    return bucket;
 }
 
 static inline uint64_t histogram_count(const struct histogram *h)

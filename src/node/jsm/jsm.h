@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "common/base/cb_command.h"
+#include "common/base/cb_condition.h"
 #include "common/base/cb_counter.h"
 #include "common/base/cb_extras.h"
 #include "common/base/cb_policy.h"
@@ -239,6 +240,9 @@ struct jsm_job_view {
     bool is_away;        /* as of a result */
     struct cb_extras extras;
     struct cb_span holder, holder_proxy; /* if reserved: the client's and its proxy's address */
+    enum cb_condition condition;
+    uint32_t cause;        /* enum cb_cause */
+    uint64_t cause_ago_ns; /* JSM_NEVER if it is unknown */
 };
 
 struct jsm_tube_view {
@@ -247,6 +251,8 @@ struct jsm_tube_view {
     uint32_t place;                 /* in list order */
     const struct cb_policy *policy; /* the most specific one, or NULL */
     enum cb_throttle throttle;
+    /* Of its ready and its delayed jobs. Both may lag while a bulk operation is applied. */
+    uint64_t dead_letters, retrying;
 };
 
 struct jsm_view {
@@ -339,8 +345,9 @@ enum jsm_order {
 #define JSM_STATES_ALL (JSM_STATE_BIT(JSM_JOB_BURIED + 1) - JSM_STATE_BIT(JSM_JOB_READY))
 
 struct jsm_listing {
-    struct cb_span tube;
-    unsigned states; /* of JSM_STATE_BIT */
+    struct cb_span tube;         /* empty: all tubes, which needs a condition and an order by age */
+    enum cb_condition condition; /* NONE: any */
+    unsigned states;             /* of JSM_STATE_BIT */
     enum jsm_order order;
     uint64_t from;  /* 0: the start; else a job id or, by priority, a rank counted from 1 */
     uint32_t steps; /* about so many jobs are looked at; by priority those before `from` count */

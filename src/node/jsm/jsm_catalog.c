@@ -97,7 +97,7 @@ void jsm_catalog_fini(struct jsm_catalog *c)
     }
 }
 
-void jsm_catalog_set_state(struct jsm_job *j, uint8_t state)
+static void set_state(struct jsm_job *j, uint8_t state)
 {
     uint64_t bit = UINT64_C(1) << j->slot;
     if (j->state != 0) {
@@ -107,6 +107,16 @@ void jsm_catalog_set_state(struct jsm_job *j, uint8_t state)
         j->sheet->in_state[state - 1] |= bit;
     }
     j->state = state;
+}
+
+void jsm_catalog_set_state(struct jsm_job *j, uint8_t state)
+{
+    /* Most jobs never fail, and should not pay for the index. */
+    if (j->extras != NULL || (j->condition | j->body_condition) != 0 || j->releases > 0 ||
+        state == JSM_JOB_BURIED) {
+        jsm_failure_index(j, state);
+    }
+    set_state(j, state);
 }
 
 static void make_blank(struct jsm_sheet *s)
@@ -121,7 +131,7 @@ static void append(struct jsm_sheet *s, struct jsm_job *j)
     j->slot = s->n_used++;
     s->jobs[j->slot] = j;
     s->n_jobs++;
-    jsm_catalog_set_state(j, j->state);
+    set_state(j, j->state);
 }
 
 static void append_all(struct jsm_sheet *s, struct jsm_job *const *jobs, unsigned n)

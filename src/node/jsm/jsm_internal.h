@@ -21,7 +21,9 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_pool.h"
 #include "node/jsm/jsm.h"
+#include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_catalog.h"
+#include "node/jsm/jsm_failure.h"
 #include "node/jsm/jsm_lazy.h"
 #include "node/jsm/jsm_operator.h"
 #include "node/jsm/jsm_policy.h"
@@ -133,6 +135,8 @@ struct jsm_tube {
     uint64_t n_lazy; /* jobs in lots */
     uint64_t n_reserved;
     uint64_t n_urgent;
+    uint32_t n_dead_letters, n_retrying;
+    struct jsm_activity *activity; /* NULL unless it is measured */
     uint64_t n_using;
     uint64_t n_watching;
     uint64_t body_bytes;
@@ -168,6 +172,8 @@ struct jsm_job {
     uint32_t touched_ms; /* reserved for so long before its last touch; for jsm_times alone */
     uint8_t state;       /* enum jsm_job_state; see jsm_catalog_set_state */
     uint8_t slot;        /* on its sheet */
+    /* enum cb_condition: as it is indexed, and as its body indicates (jsm_failure.c) */
+    uint8_t condition, body_condition;
 };
 
 /* A connection's watch of a tube. */
@@ -367,6 +373,8 @@ struct jsm {
     struct cb_heap splices;   /* by seq */
 
     struct jsm_times times;
+    struct jsm_activities activities;
+    struct cb_map in_condition[CB_CONDITION_END - 1]; /* [condition - 1]: a jsm_idset */
     uint64_t puts_refused;
     struct jsm_accounts memory;
     struct jsm_bounds bounds;
@@ -527,6 +535,7 @@ struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, u
 void jsm_job_settle_ready(struct jsm_job *j);
 /* No result may carry the old body. */
 void jsm_job_replace_body(struct jsm_job *j, struct cb_span bytes);
+uint64_t jsm_job_reserved_for_ns(const struct jsm_job *j);
 void jsm_job_touch(struct jsm_job *j);
 void jsm_job_delete(struct jsm_job *j);
 void jsm_job_destroy(struct jsm_job *j);

@@ -34,6 +34,9 @@ struct jsm_job *jsm_job_create(struct jsm *m, uint64_t id, struct jsm_tube *t, s
     cb_heap_node_init(&j->node);
     cb_map_put(&m->jobs, id, j);
     jsm_catalog_add(&t->catalog, j);
+    if (b != NULL) {
+        jsm_failure_read_body(j, jsm_body_bytes_of(b));
+    }
     return j;
 }
 
@@ -128,7 +131,7 @@ static uint64_t since_ns(const struct jsm_job *j, uint64_t then_ns)
 }
 
 /* The deadline tells when it was reserved or last touched, so a job needs no further stamp. */
-static uint64_t reserved_for_ns(const struct jsm_job *j)
+uint64_t jsm_job_reserved_for_ns(const struct jsm_job *j)
 {
     return j->touched_ms * CB_NS_PER_MS + since_ns(j, j->deadline_ns - jsm_seconds(j->ttr));
 }
@@ -145,7 +148,7 @@ static void leave(struct jsm_job *j)
     }
     j->tube->machine->work.jobs++;
     if (j->state == JSM_JOB_RESERVED) {
-        histogram_add(&j->tube->machine->times.run, reserved_for_ns(j));
+        jsm_activity_add(j->tube, JSM_RAN, jsm_job_reserved_for_ns(j));
     }
     if (cb_heap_node_is_in(&j->expiry)) {
         jsm_expiry_remove(j);
@@ -250,7 +253,8 @@ void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c, uint64_t request
     j->deadline_ns = jsm_time_add(m->now_ns, jsm_seconds(j->ttr));
     j->touched_ms = 0;
     if (j->reserves == 0) {
-        histogram_add(&m->times.wait, cb_excess(jsm_job_age_ns(j), jsm_seconds(j->delay)));
+        uint64_t due_ns = j->extras != NULL ? jsm_extras_due_age_ns(j) : jsm_seconds(j->delay);
+        jsm_activity_add(j->tube, JSM_WAITED, cb_excess(jsm_job_age_ns(j), due_ns));
     }
     j->reserves++;
     jsm_unique_count_run(j, true);
@@ -295,13 +299,14 @@ void jsm_job_replace_body(struct jsm_job *j, struct cb_span bytes)
     jsm_body_unlist(m, j->body);
     jsm_body_unref(m, j->body, j->id);
     j->body = jsm_body_create(m, bytes);
+    jsm_failure_read_body(j, bytes);
     cb_buf_append(&m->replaced, &j->id, sizeof(j->id));
 }
 
 void jsm_job_touch(struct jsm_job *j)
 {
     CB_ASSERT(j->state == JSM_JOB_RESERVED);
-    j->touched_ms = (uint32_t)(reserved_for_ns(j) / CB_NS_PER_MS);
+    j->touched_ms = (uint32_t)(jsm_job_reserved_for_ns(j) / CB_NS_PER_MS);
     j->deadline_ns = jsm_time_add(j->tube->machine->now_ns, jsm_seconds(j->ttr));
     cb_heap_update(&j->holder->held, &j->node);
     jsm_conn_update_timer(j->holder);

@@ -1,5 +1,6 @@
 /* Listing the jobs of a tube: by age from its catalog, by priority from its heap of ready jobs. */
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_idset.h"
 #include "node/jsm/jsm_internal.h"
 
 /* False: the visitor has had enough. */
@@ -7,7 +8,37 @@ static bool offer(const struct jsm_listing *l, const struct jsm_job *j)
 {
     struct jsm_job_view v;
     jsm_view_job(j->tube->machine, j, &v);
-    return (l->states & JSM_STATE_BIT(v.state)) == 0 || l->visit(l->data, &v);
+    return (l->states & JSM_STATE_BIT(v.state)) == 0 ||
+           (l->condition != CB_CONDITION_NONE && v.condition != l->condition) ||
+           l->visit(l->data, &v);
+}
+
+/* ---- by condition ---- */
+
+static uint64_t list_all_tubes(const struct jsm *m, const struct jsm_listing *l)
+{
+    enum { STEPS_PER_JOB = 4 }; /* two lookups in hash tables */
+    const struct cb_map *set = &m->in_condition[l->condition - 1];
+    bool backward = l->order == JSM_ORDER_NEWEST;
+    uint64_t id = jsm_idset_seek(set, backward && l->from == 0 ? UINT64_MAX : l->from, backward);
+    for (uint64_t steps = 0; id != 0 && steps < l->steps && offer(l, jsm_job_get(m, id));
+         steps += STEPS_PER_JOB) {
+        id = jsm_idset_seek(set, backward ? id - 1 : id + 1, backward);
+    }
+    return id;
+}
+
+/* Returns the states in which the tube can have such jobs. */
+static unsigned states_of(const struct jsm_tube *t, enum cb_condition condition)
+{
+    if (condition == CB_CONDITION_FAILED) {
+        return JSM_STATE_BIT(JSM_JOB_BURIED) |
+               (t->n_dead_letters + t->n_lazy > 0 ? JSM_STATE_BIT(JSM_JOB_READY) : 0);
+    }
+    if (condition == CB_CONDITION_RETRYING) {
+        return t->n_retrying > 0 ? JSM_STATE_BIT(JSM_JOB_DELAYED) : 0;
+    }
+    return JSM_STATES_ALL;
 }
 
 /* ---- by age ---- */
@@ -40,15 +71,16 @@ static uint64_t list_by_age(const struct jsm_tube *t, const struct jsm_listing *
 {
     bool backward = l->order == JSM_ORDER_NEWEST;
     uint64_t from = backward && l->from == 0 ? UINT64_MAX : l->from;
+    unsigned states = l->states & states_of(t, l->condition);
     /* A lazy job is ready whatever its record, and with it the catalog, says. */
-    bool wants_lazy = t->n_lazy > 0 && (l->states & JSM_STATE_BIT(JSM_JOB_READY)) != 0;
+    bool wants_lazy = t->n_lazy > 0 && (states & JSM_STATE_BIT(JSM_JOB_READY)) != 0;
     const struct jsm_sheet *s = seek(t, from);
     for (uint64_t steps = 0; s != NULL; steps++) {
         if (steps >= l->steps) {
             uint64_t all = slots_in(s, JSM_STATES_ALL);
             return take_first(s, &all, backward)->id;
         }
-        uint64_t slots = slots_in(s, wants_lazy ? JSM_STATES_ALL : l->states);
+        uint64_t slots = slots_in(s, wants_lazy ? JSM_STATES_ALL : states);
         for (; slots != 0; steps++) {
             const struct jsm_job *j = take_first(s, &slots, backward);
             if ((backward ? j->id <= from : j->id >= from) && !offer(l, j)) {
@@ -151,6 +183,9 @@ bool jsm_list_is_possible(const struct jsm *m, const struct jsm_listing *l)
 uint64_t jsm_list(const struct jsm *m, const struct jsm_listing *l)
 {
     CB_ASSERT(l->steps > 0 && jsm_list_is_possible(m, l));
+    if (l->tube.len == 0 && l->condition != CB_CONDITION_NONE) {
+        return list_all_tubes(m, l);
+    }
     const struct jsm_tube *t = jsm_tube_find(m, l->tube);
     if (t == NULL) {
         return 0;

@@ -18,6 +18,7 @@ bool jsm_load_body(struct jsm_load *l, struct cb_span value)
         m->body_bytes += b->len;
         j->tube->body_bytes += b->len;
         jsm_body_list(m, j);
+        jsm_failure_read_body(j, value);
     } else {
         cb_map_put(&m->loading_bodies, l->a, b);
     }

@@ -43,7 +43,8 @@ static struct cb_reply redrive(struct jsm *m, const struct cb_command *cmd)
         return (struct cb_reply){.code = CB_REPLY_FULL};
     }
     jsm_job_move(j, jsm_tube_get_or_make(m, target));
-    x.attempts = x.attempts_before = x.failure = 0;
+    x.attempts = x.attempts_before = x.failure = x.cause = 0;
+    x.cause_age_ns = 0;
     x.origin = CB_SPAN_NULL;
     jsm_extras_restart(j, m->now_ns, &x);
     jsm_extras_set(j, &x);

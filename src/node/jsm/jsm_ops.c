@@ -121,6 +121,7 @@ static void bury_if(struct jsm_conn *c, uint64_t request, const struct cb_comman
     struct jsm_job *j = job_in_state(c, cmd);
     if (j != NULL && j->state != JSM_JOB_BURIED) {
         j->buries++;
+        jsm_failure_record(j, CB_CAUSE_BURY);
         jsm_job_to_buried(j);
     }
     answer(c, request, j != NULL ? JSM_BURIED : JSM_NOT_FOUND);

@@ -97,6 +97,9 @@ void jsm_put_create(struct jsm_put *p)
     if (p->unique_key.len > 0) {
         jsm_extras_set(j, &(struct cb_extras){.unique_key = p->unique_key});
     }
+    if (j->body_condition != CB_CONDITION_NONE) {
+        jsm_activity_add_failure(t);
+    }
     m->total_jobs++;
     t->total_jobs++;
     jsm_mark(m, &t->stored);

@@ -1,4 +1,5 @@
 /* What reads see: the state as of the machine's time. */
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 
 const struct jsm_times *jsm_read_times(const struct jsm *m)
@@ -51,6 +52,8 @@ void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out
         .reserved = t->n_reserved,
         .delayed = t->delayed.len,
         .buried = t->buried.len,
+        .dead_letters = t->n_dead_letters,
+        .retrying = cb_min(t->n_retrying, t->delayed.len),
         .using_ = t->n_using,
         .watching = t->n_watching,
         .waiting = t->waiters.len,
@@ -89,6 +92,7 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
     out->attempts = out->extras.attempts;
     out->failure = out->extras.failure;
     out->origin = out->extras.origin;
+    jsm_failure_view(j, out);
     if (out->state == JSM_JOB_RESERVED) {
         out->holder = cb_span_str(j->holder->peer != NULL ? j->holder->peer : "");
         out->holder_proxy = jsm_session_address(j->holder->session);

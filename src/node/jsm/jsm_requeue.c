@@ -13,14 +13,10 @@ static bool had_its_chance(const struct jsm_job *j)
            (c->undelivered_from == 0 || j->request < c->undelivered_from);
 }
 
-/* Returns how the attempt failed, or 0 if it does not count. */
-static uint32_t failure_of(const struct jsm_job *j, enum jsm_requeue_cause cause)
+/* Returns how the attempt failed, or 0 if it did not. */
+static uint32_t outcome_of(const struct jsm_job *j, enum jsm_requeue_cause cause)
 {
     const struct cb_policy *p = j->tube->policy;
-    if (cb_policy_get(p, CB_POLICY_MAX_ATTEMPTS) == NULL &&
-        cb_policy_get(p, CB_POLICY_BACKOFF) == NULL) {
-        return 0;
-    }
     switch (cause) {
     case JSM_REQUEUE_RELEASE:
         return cb_policy_get(p, CB_POLICY_COUNT_RELEASES) == NULL ? CB_FAILURE_RELEASE : 0;
@@ -33,6 +29,27 @@ static uint32_t failure_of(const struct jsm_job *j, enum jsm_requeue_cause cause
         break;
     }
     return 0;
+}
+
+/* The same, but 0 also if no policy counts attempts. */
+static uint32_t failure_of(const struct jsm_job *j, enum jsm_requeue_cause cause)
+{
+    const struct cb_policy *p = j->tube->policy;
+    bool counts = cb_policy_get(p, CB_POLICY_MAX_ATTEMPTS) != NULL ||
+                  cb_policy_get(p, CB_POLICY_BACKOFF) != NULL;
+    return counts ? outcome_of(j, cause) : 0;
+}
+
+/* Operators see a failure also in a tube without a policy. */
+static void report(struct jsm_job *j, enum jsm_requeue_cause cause)
+{
+    uint32_t outcome = cause == JSM_REQUEUE_BURY ? CB_CAUSE_BURY : outcome_of(j, cause);
+    if (outcome != 0) {
+        jsm_activity_add_failure(j->tube);
+        jsm_failure_record(j, outcome);
+    } else if (cause == JSM_REQUEUE_RELEASE && j->delay > 0) {
+        jsm_failure_record(j, CB_CAUSE_POSTPONED);
+    }
 }
 
 /* Doubles with each attempt. The jitter of a quarter either way stays inside the range. */
@@ -75,6 +92,7 @@ void jsm_dead_letter(struct jsm_job *j, enum cb_failure failure)
     x.origin = x.origin.len > 0 ? x.origin : cb_span(from, from_len);
     jsm_extras_restart(j, m->now_ns, &x);
     jsm_extras_set(j, &x);
+    jsm_failure_record(j, failure);
     jsm_make_due_in(j, 0);
 }
 
@@ -109,6 +127,7 @@ void jsm_requeue(struct jsm_job *j, enum jsm_requeue_cause cause)
     CB_ASSERT(j->state == JSM_JOB_RESERVED);
     uint64_t own_delay_ns = cause == JSM_REQUEUE_RELEASE ? jsm_seconds(j->delay) : 0;
     uint32_t failure = failure_of(j, cause);
+    report(j, cause);
     if (cause == JSM_REQUEUE_RELEASE || cause == JSM_REQUEUE_BURY) {
         jsm_unique_count_run(j, false);
     }

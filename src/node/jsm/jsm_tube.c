@@ -93,6 +93,7 @@ struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name
     t->keeper = JSM_KEPT_BY_JOBS;
     m->n_kept_by[t->keeper]++;
     add_to_tables(m, t);
+    jsm_activity_tube_begins(t);
     return t;
 }
 
@@ -100,6 +101,7 @@ static void destroy(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
     remove_from_maps(m, t);
+    jsm_activity_tube_ends(t);
     set_keeper(t, JSM_KEPT_BY_NOTHING);
     m->n_kept_by[t->keeper]--;
     jsm_timer_set(m, &t->timer, JSM_NEVER, JSM_DUE_DELAY, 0);
@@ -127,6 +129,10 @@ void jsm_tubes_init(struct jsm *m)
     cb_map_init_charged(&m->tubes_by_name, &m->memory.tubes);
     cb_heap_init(&m->unmatched, unmatched_less, &m->memory.jobs);
     cb_heap_init(&m->idle_tubes, jsm_gate_idle_less, &m->memory.rates);
+    jsm_activities_init(m);
+    for (size_t i = 0; i < CB_CONDITION_END - 1; i++) {
+        cb_map_init_charged(&m->in_condition[i], &m->memory.jobs);
+    }
 }
 
 void jsm_tubes_fini(struct jsm *m)
@@ -139,6 +145,10 @@ void jsm_tubes_fini(struct jsm *m)
     cb_map_fini(&m->tubes_by_name);
     cb_heap_fini(&m->unmatched);
     cb_heap_fini(&m->idle_tubes);
+    jsm_activities_fini(m);
+    for (size_t i = 0; i < CB_CONDITION_END - 1; i++) {
+        cb_map_fini(&m->in_condition[i]);
+    }
 }
 
 struct jsm_tube *jsm_tube_find(const struct jsm *m, struct cb_span name)

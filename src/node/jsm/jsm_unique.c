@@ -19,6 +19,7 @@ static void reset_attempts(struct jsm_job *j)
         x.attempts = x.attempts_before = 0;
         jsm_extras_set(j, &x);
         j->reserves = j->releases = 0;
+        jsm_failure_index(j, j->state);
         jsm_mark(j->tube->machine, &j->stored);
     }
 }

@@ -41,7 +41,7 @@ static bool visit(void *data, const struct jsm_job_view *v)
         return false;
     }
     assert_true(s->listing->states & JSM_STATE_BIT(v->state));
-    assert_true(cb_span_eq(v->tube, s->listing->tube));
+    assert_true(s->listing->tube.len == 0 || cb_span_eq(v->tube, s->listing->tube));
     if (s->n > 0 && order == JSM_ORDER_PRIORITY && v->pri != s->last.pri) {
         assert_true(v->pri > s->last.pri);
     } else if (s->n > 0) {
@@ -53,6 +53,13 @@ static bool visit(void *data, const struct jsm_job_view *v)
     return true;
 }
 
+static bool is_in_condition(const struct jsm_job_view *v, enum cb_condition condition)
+{
+    return condition == CB_CONDITION_FAILED     ? v->state == JSM_JOB_BURIED
+           : condition == CB_CONDITION_RETRYING ? v->state == JSM_JOB_DELAYED && v->releases > 0
+                                                : true;
+}
+
 static unsigned count_one_by_one(const struct jsm *m, const struct jsm_listing *l)
 {
     unsigned n = 0;
@@ -60,7 +67,8 @@ static unsigned count_one_by_one(const struct jsm *m, const struct jsm_listing *
         struct jsm_job_view v;
         bool is_behind = l->order == JSM_ORDER_NEWEST ? id <= l->from : id >= l->from;
         n += (l->from == 0 || is_behind) && jsm_read_job(m, id, &v) &&
-             cb_span_eq(v.tube, l->tube) && (l->states & JSM_STATE_BIT(v.state)) != 0;
+             (l->tube.len == 0 || cb_span_eq(v.tube, l->tube)) &&
+             is_in_condition(&v, l->condition) && (l->states & JSM_STATE_BIT(v.state)) != 0;
     }
     return n;
 }
@@ -71,6 +79,8 @@ static void check_a_listing(const struct jsm *m)
     struct seen seen = {.listing = &l};
     bool by_age = l.order != JSM_ORDER_PRIORITY;
     l.data = &seen;
+    l.condition = by_age ? below(CB_CONDITION_END) : CB_CONDITION_NONE;
+    l.tube.len = l.condition != CB_CONDITION_NONE && below(2) ? 0 : l.tube.len;
     l.states = by_age ? below(32) & JSM_STATES_ALL : JSM_STATE_BIT(JSM_JOB_READY);
     l.from = by_age ? below(2) * below(jsm_read_next_id(m) + 2) : 0;
     l.steps = by_age ? 1 + below(100) : UINT32_MAX;
@@ -95,8 +105,10 @@ static void run_random(bool reload, unsigned rounds)
         unsigned dice = below(100);
         if (dice < (i < rounds / 3 ? 70u : 5u)) {
             RUN(s, "c%d> put %u %u 60 x", 1 + (below(8) == 0), below(5), below(2) * 99);
-        } else if (dice < 90) {
+        } else if (dice < 85) {
             RUN(s, "c1> delete %u", id);
+        } else if (dice < 90) {
+            RUN(s, "c1> reserve-job %u; c1> release %u 3 99", id, id);
         } else if (dice < 99) {
             RUN(s, "c1> reserve-job %u; c1> bury %u 3", id, id + below(2));
         } else {

@@ -1,0 +1,60 @@
+/* What each tube's workers did recently: runs, failures, and waiting and running times.
+ *
+ * Every member measures the entries that it applies, so the figures survive a failover. They are
+ * not stored, and no result depends on them. A tube takes no memory for them before its first run.
+ * Owns:     the measurements.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_JSM_ACTIVITY_H
+#define CB_NODE_JSM_JSM_ACTIVITY_H
+
+#include "common/base/cb_list.h"
+#include "common/base/cb_map.h"
+#include "node/jsm/jsm.h"
+
+/* The figures cover the current period and the one before it. */
+#define JSM_ACTIVITY_PERIOD_NS (300 * CB_NS_PER_S)
+/* Limits the tubes that are measured at once, to about 10 MiB. */
+#define JSM_ACTIVITY_TUBES_MAX 16384
+/* A polling worker's tube ends whenever it is empty. So many ended tubes keep their figures. */
+#define JSM_ACTIVITY_ENDED_MAX 256
+
+enum jsm_duration { JSM_WAITED, JSM_RAN, JSM_DURATION_END };
+enum { JSM_P50, JSM_P95, JSM_P99, JSM_PERCENTILE_END };
+
+struct jsm_activity_view {
+    uint64_t window_ns;      /* the time that the figures cover; 0 if there are none */
+    uint64_t runs, failures; /* reservations that ended, and failed attempts */
+    uint64_t percentiles_ns[JSM_DURATION_END][JSM_PERCENTILE_END]; /* estimates; 0: unknown */
+    uint64_t total_runs, total_failures; /* since this member began to measure the tube */
+};
+
+/* Reads the figures of the tube at `place`, as of `elapsed_ns` after the last entry. */
+void jsm_read_activity(const struct jsm *m,
+                       uint32_t place,
+                       uint64_t elapsed_ns,
+                       struct jsm_activity_view *out);
+/* Returns the failed attempts in all tubes, in the entries that this member has applied. */
+uint64_t jsm_read_failure_count(const struct jsm *m);
+
+/* ---- for the state machine ---- */
+
+struct jsm_tube;
+
+struct jsm_activities {
+    struct cb_list live; /* by the end of their period */
+    uint32_t n_live;
+    struct cb_list ended; /* by the end of their tube */
+    struct cb_map ended_by_name;
+    uint64_t failures;
+};
+
+void jsm_activities_init(struct jsm *m);
+/* All tubes must have ended. */
+void jsm_activities_fini(struct jsm *m);
+/* Also adds it to jsm_times. */
+void jsm_activity_add(struct jsm_tube *t, enum jsm_duration kind, uint64_t ns);
+void jsm_activity_add_failure(struct jsm_tube *t);
+void jsm_activity_tube_begins(struct jsm_tube *t);
+void jsm_activity_tube_ends(struct jsm_tube *t);
+
+#endif

@@ -1,0 +1,36 @@
+/* Lists the connections that have waited for a job or reserved one.
+ *
+ * Owns:     nothing; a view is borrowed until the next jsm_apply.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_JSM_WORKERS_H
+#define CB_NODE_JSM_JSM_WORKERS_H
+
+#include "node/jsm/jsm.h"
+
+/* Limits the tubes and the jobs that the view of one worker names. */
+#define JSM_WORKER_ITEMS_MAX 8
+
+struct jsm_worker_view {
+    struct cb_span address, proxy; /* the address is empty if the proxy has not sent it */
+    bool is_waiting;
+    uint32_t n_tubes, n_jobs; /* including those that are not named */
+    struct cb_span tubes[JSM_WORKER_ITEMS_MAX];
+    struct {
+        uint64_t id, running_ns;
+        struct cb_span tube;
+    } jobs[JSM_WORKER_ITEMS_MAX];
+};
+
+struct jsm_worker_listing {
+    uint64_t session, seq; /* the position; both are 0 at the start and at the end */
+    struct cb_span tube;   /* if not empty: only the workers that watch it */
+    uint32_t steps;        /* limits the connections that are examined */
+    /* Returns false to stop the listing in front of this worker. */
+    bool (*visit)(void *data, const struct jsm_worker_view *worker);
+    void *data;
+};
+
+/* Visits workers by proxy, in the order in which they connected, and advances the position. */
+void jsm_list_workers(const struct jsm *m, struct jsm_worker_listing *l);
+
+#endif

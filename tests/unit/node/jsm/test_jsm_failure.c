@@ -1,0 +1,163 @@
+/* Proves which jobs count as failed or retrying, also after a restart, and what is measured of each
+ * tube's runs. */
+#include "unit/node/jsm/policy_rig.h"
+
+#include <stdio.h>
+
+#include "node/jsm/jsm_activity.h"
+#include "node/jsm/jsm_idset.h"
+
+#define SYMFONY "{\"body\":\"Stamp\\\\RedeliveryStamp"
+
+static struct jsm_tube_view tube_of(struct jsm_script *s, const char *name)
+{
+    struct jsm_tube_view t;
+    assert_true(jsm_read_tube(jsm_script_machine(s), cb_span_str(name), &t));
+    return t;
+}
+
+static void
+expect(struct jsm_script *s, uint64_t id, unsigned condition, unsigned cause, uint64_t ago_s)
+{
+    struct jsm_job_view v;
+    assert_true(jsm_read_job(jsm_script_machine(s), id, &v));
+    assert_int_equal(v.condition, condition);
+    assert_int_equal(v.cause, cause);
+    assert_int_equal((v.cause_ago_ns + 1) / CB_NS_PER_S, ago_s); /* 0 if it is unknown */
+}
+
+static void failures_need_no_policy(void **state)
+{
+    (void)state;
+    for (int reload = 0; reload < 2; reload++) {
+        struct jsm_script *s = jsm_script_create(reload);
+        jsm_script_run(s, "level 6; c1> put 0 0 60 a; c1> put 0 0 60 b; c1> put 0 99 60 c; +1\n"
+                          "c1> reserve; c1> release 1 0 30; +2; c1> reserve; c1> bury 2 0\n"
+                          "c1> put 0 99 60 " SYMFONY "\n"
+                          "c1> put 0 0 60 " SYMFONY "\\\\SentToFailureTransportStamp; +3");
+        expect(s, 1, CB_CONDITION_RETRYING, CB_FAILURE_RELEASE, 5);
+        expect(s, 2, CB_CONDITION_FAILED, CB_CAUSE_BURY, 3);
+        expect(s, 3, CB_CONDITION_NONE, 0, 0);
+        expect(s, 4, CB_CONDITION_RETRYING, CB_CAUSE_EXCEPTION, 3);
+        expect(s, 5, CB_CONDITION_FAILED, CB_CAUSE_EXCEPTION, 3);
+        assert_int_equal(tube_of(s, "default").retrying, 2);
+        assert_int_equal(tube_of(s, "default").dead_letters, 1);
+        jsm_script_run(s, "+30; c1> delete 5");
+        assert_int_equal(tube_of(s, "default").retrying, 1);
+        assert_int_equal(tube_of(s, "default").dead_letters, 0);
+        jsm_script_destroy(s);
+    }
+}
+
+static void policies_decide_what_a_failure_is(void **state)
+{
+    (void)state;
+    for (int reload = 0; reload < 2; reload++) {
+        struct jsm_script *s = jsm_script_create(reload);
+        jsm_script_run(s, "level 6");
+        set(s, POLICY(KEY(MAX_ATTEMPTS) = N(2), KEY(COUNT_RELEASES) = N(1),
+                      KEY(DEAD_LETTER) = TEXT("dead"), KEY(BACKOFF) = PAIR(10, 10)));
+        jsm_script_run(s, "c1> put 0 0 5 a; c1> reserve; c1> release 1 0 3; +1");
+        expect(s, 1, CB_CONDITION_NONE, CB_CAUSE_POSTPONED, 1);
+        jsm_script_run(s, "+2; c1> reserve; +5; +4");
+        expect(s, 1, CB_CONDITION_RETRYING, CB_FAILURE_TTR, 4);
+        jsm_script_run(s, "+6; c1> reserve; c1> close; +7");
+        expect(s, 1, CB_CONDITION_FAILED, CB_FAILURE_DISCONNECT, 7);
+        assert_int_equal(tube_of(s, "dead").dead_letters, 1);
+        (void)operate(
+            s, (struct cb_command){.op = CB_OP_REDRIVE, .id = 1, .tube = cb_span_str("dead")});
+        expect(s, 1, CB_CONDITION_NONE, 0, 0);
+        assert_int_equal(tube_of(s, "default").dead_letters, 0);
+        jsm_script_destroy(s);
+    }
+}
+
+static struct jsm_activity_view
+activity_of(struct jsm_script *s, const char *tube, uint64_t later_s)
+{
+    struct jsm_activity_view a;
+    jsm_read_activity(jsm_script_machine(s), tube_of(s, tube).place, later_s * CB_NS_PER_S, &a);
+    return a;
+}
+
+static void figures_outlive_an_empty_tube_and_then_age(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    for (unsigned id = 1; id <= 20; id++) {
+        char line[200];
+        (void)snprintf(line, sizeof(line),
+                       "c1> use a; c1> put 0 0 60 x; c1> use default; +3; c1> reserve-job %u; +%u;"
+                       " c1> bury %u 0; c1> delete %u; tube a -",
+                       id, id == 7 ? 41 : 1, id % 4 == 0 ? id : 99, id);
+        jsm_script_run(s, line);
+    }
+    jsm_script_run(s, "c1> use a");
+    const struct jsm_activity_view a = activity_of(s, "a", 0);
+    assert_int_equal(a.runs, 20);
+    assert_int_equal(a.failures, 5);
+    assert_int_equal(a.window_ns, 117 * CB_NS_PER_S);
+    assert_int_equal(a.percentiles_ns[JSM_WAITED][JSM_P50], 3 * CB_NS_PER_S);
+    assert_int_equal(a.percentiles_ns[JSM_RAN][JSM_P95], CB_NS_PER_S);
+    assert_int_equal(a.percentiles_ns[JSM_RAN][JSM_P99], 41 * CB_NS_PER_S);
+    assert_int_equal(activity_of(s, "a", 300).runs, 20);
+    assert_int_equal(activity_of(s, "a", 600).runs, 0);
+    jsm_script_run(s, "+300; c1> put 0 0 60 x; c1> reserve-job 21; c1> delete 21");
+    assert_int_equal(activity_of(s, "a", 0).runs, 21);
+    assert_int_equal(activity_of(s, "a", 300).runs, 1);
+    assert_int_equal(activity_of(s, "a", 900).total_runs, 21);
+    jsm_script_destroy(s);
+}
+
+static uint64_t run_in_new_tube(struct jsm_script *s, unsigned id)
+{
+    char line[200];
+    (void)snprintf(line, sizeof(line),
+                   "c1> use t%u; c1> put 0 0 60 x; c1> reserve-job %u; c1> bury %u 0; ack p1 %u",
+                   id, id, id, 4 * id - 1);
+    jsm_script_run(s, line);
+    (void)snprintf(line, sizeof(line), "t%u", id);
+    return activity_of(s, line, 0).runs;
+}
+
+static void at_the_limit_only_idle_tubes_give_way(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    for (unsigned id = 1; id <= JSM_ACTIVITY_TUBES_MAX + 1; id++) {
+        assert_int_equal(run_in_new_tube(s, id), id <= JSM_ACTIVITY_TUBES_MAX);
+    }
+    jsm_script_run(s, "+600");
+    assert_int_equal(run_in_new_tube(s, JSM_ACTIVITY_TUBES_MAX + 2), 1);
+    jsm_script_destroy(s);
+}
+
+static void the_index_spans_all_ids(void **state)
+{
+    (void)state;
+    const uint64_t ids[] = {0, 1, 31, 32, 1024, UINT64_C(1) << 40, CB_ID_MAX, 0};
+    struct cb_map set;
+    cb_map_init(&set);
+    for (size_t i = 1; ids[i] != 0; i++) {
+        jsm_idset_toggle(&set, ids[i]);
+        assert_int_equal(jsm_idset_seek(&set, ids[i] - 1, true), ids[i - 1]);
+    }
+    for (size_t i = 1; ids[i] != 0; i++) {
+        assert_int_equal(jsm_idset_seek(&set, ids[i] + 1, false), ids[i + 1]);
+        jsm_idset_toggle(&set, ids[i]);
+    }
+    assert_int_equal(set.len, 0);
+    cb_map_fini(&set);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failures_need_no_policy),
+        cmocka_unit_test(policies_decide_what_a_failure_is),
+        cmocka_unit_test(figures_outlive_an_empty_tube_and_then_age),
+        cmocka_unit_test(at_the_limit_only_idle_tubes_give_way),
+        cmocka_unit_test(the_index_spans_all_ids),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
