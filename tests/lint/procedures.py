@@ -16,31 +16,46 @@ from cbtest import manual  # noqa: E402
 
 USER_PAGE = re.compile(r"README\.md|docs/\w+\.md|(docs/examples|deploy)/.*\.md")
 FOR_CONTRIBUTORS = {f"docs/{name}.md" for name in ("ARCHITECTURE", "FORMATS", "PERFORMANCE")}
+# CI runs these tests, so a new block on their pages fails there. Every other test must name each of its blocks.
+MAY_NAME_PAGES = {"tests/system/docs/developers.py", "tests/system/docs/reference.py"}
+CHECKS_ITS_CLAIMS = re.compile(r"^[^#\n]*\b(check_all_run|hosts\.main)\b", re.M)
+
+
+def problems_of_test(source, name, claimed, blocks):
+    yield from (f"{claim} is no code block to run" for claim in sorted(claimed - blocks.keys()))
+    if claimed and not CHECKS_ITS_CLAIMS.search(source):
+        yield "it names code blocks, but does not call check_all_run"
+    if name not in MAY_NAME_PAGES:
+        yield from (f"name each block of {page}" for page, sections in manual.CLAIM.findall(source) if not sections)
 
 
 def check(root):
     names = [str(path.relative_to(root)) for path in lintlib.files(root)]
-    blocks = [block for name in names if USER_PAGE.fullmatch(name) and name not in FOR_CONTRIBUTORS
-              for block in manual.blocks(name, root) if block.needs_test]
-    claims = {claim: name for name in names
-              if name.startswith("tests/") and not name.startswith(("tests/support/", "tests/lint/"))
-              and not name.endswith(".md") for claim in manual.claims(lintlib.read(root / name) or "")}
-    places = {(block.page, section) for block in blocks for section in (block.section, None)}
-    return [f"{block}: no test has the comment '# runs: {block.page}#{block.section}'" for block in blocks
-            if not {(block.page, block.section), (block.page, None)} & claims.keys()] + [
-            f"{name}: {page}#{section or ''} has no code block to run"
-            for (page, section), name in claims.items() if (page, section) not in places]
+    blocks = {place: block for name in names if USER_PAGE.fullmatch(name) and name not in FOR_CONTRIBUTORS
+              for place, block in manual.numbered(name, root).items()}
+    found, tested = [], set()
+    for name in names:
+        if re.fullmatch(r"tests/(?!support/|lint/).*\.(py|sh)", name):
+            source = lintlib.read(root / name) or ""
+            claimed = set(manual.claims(source, root))
+            found += [f"{name}: {problem}" for problem in problems_of_test(source, name, claimed, blocks)]
+            tested |= claimed
+    return found + [f"{block}: no test has the comment '# runs: {place}'"
+                    for place, block in blocks.items() if place not in tested]
 
 
 PAGE = "# A\n\n## One\n\n    ls\n\n## Two\n\n```text\noutput\n```\n\n<!-- not run: it reboots -->\n\n    reboot\n"
-GOOD = {"docs/A.md": PAGE, "tests/a.py": "# runs: docs/A.md#one\n",
-        "docs/B.md": "# B\n\n    ls\n", "tests/b.sh": "# runs: docs/B.md\n"}
+GOOD = {"docs/A.md": PAGE, "tests/a.py": "# runs: docs/A.md#one\nmanual.check_all_run()\n",
+        "docs/B.md": "# B\n\n    ls\n\nThen:\n\n    ls\n", "tests/b.sh": "# runs: docs/B.md#b:1,2\ncheck_all_run\n"}
 BAD = [
     ("an indented block", {"docs/A.md": PAGE + "\nThen:\n\n    ls\n"}, "docs/A.md#two"),
     ("a fenced block", {"docs/A.md": PAGE + "\n```sh\n# not a heading\n```\n"}, "docs/A.md#two"),
     ("a block in a list", {"docs/A.md": PAGE + "\n1. Run\n\n       ls\n\n    More text.\n"}, "docs/A.md#two"),
     ("a new page", {"deploy/x/README.md": "# X\n\n    ls\n"}, "deploy/x/README.md#x"),
-    ("a removed section", {"tests/a.py": "# runs: docs/A.md#one #three\n"}, "#three has no code block"),
+    ("a removed section", {"tests/a.py": "# runs: docs/A.md#one #three\ncheck_all_run\n"}, "#three:1 is no code"),
+    ("a further block in a tested section", {"docs/B.md": GOOD["docs/B.md"] + "\nOr:\n\n    ls\n"}, "docs/B.md#b:3"),
+    ("an unchecked comment", {"tests/a.py": "# runs: docs/A.md#one\n"}, "does not call check_all_run"),
+    ("an entire page", {"tests/b.sh": "# runs: docs/B.md\ncheck_all_run\n"}, "name each block"),
 ]
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@
 # finish before its programs are exchanged; the others work on.
 #
 # usage: going_over.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-# runs: docs/SECURITY.md#from---insecure-to-tls-without-downtime
+# runs: docs/SECURITY.md#from---insecure-to-tls-without-downtime:1,2,3,4
 PAGE=SECURITY.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"
@@ -86,3 +86,4 @@ for host in a b c; do
     stop_workers "$host"
 done
 count_jobs
+check_all_run

@@ -3,7 +3,7 @@
 # the page.
 #
 # usage: install.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-# runs: docs/INSTALL.md#one-host #beside-beanstalkd #from-one-host-to-three #remove
+# runs: docs/INSTALL.md#one-host:1,2,3 #beside-beanstalkd #from-one-host-to-three:1,2,3 #remove
 PAGE=INSTALL.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -124,4 +124,5 @@ machine_boot c
 flags_of_the_first_release
 containers
 three_hosts
+check_all_run
 say passed # operate.sh and disaster.sh follow the other sections

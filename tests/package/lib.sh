@@ -3,6 +3,7 @@
 # shellcheck shell=bash
 set -Eeuo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+SCRIPT=$(realpath "$0")
 mkdir -p "$1"
 KEPT=$(cd "$1" && pwd)
 if [ "$(id -u)" != 0 ] || ! unshare --mount --pid --net true; then
@@ -46,16 +47,16 @@ refused()
 # page SECTION NUMBER: the commands of that block of the page $PAGE.
 page()
 {
-    awk -v section="## $1" -v wanted="$2" '
-        /^## / { on = $0 == section }
-        on && /^    / { if (!inside) n++; inside = 1; if (n == wanted) print substr($0, 5); next }
-        { inside = 0 }' "$ROOT/docs/$PAGE" | tee -a "$WORK/followed"
+    "$ROOT/tests/run" -m cbtest.manual block "docs/$PAGE" "$1" "$2" "$WORK/followed"
 }
 
-check_page()
+# Fails unless `page` was called for each block in the "runs:" comments, or for those that match $ONLY.
+check_all_run()
 {
-    ! sed -n 's/^    //p' "$ROOT/docs/$PAGE" | grep -vxFf "$WORK/followed" || fail "these commands of $PAGE were not run"
-    say "every command of $PAGE works"
+    local claims
+    claims=$("$ROOT/tests/run" -m cbtest.manual claims "$SCRIPT" | grep -e "${ONLY-}")
+    touch "$WORK/followed"
+    ! grep -vxFf "$WORK/followed" <<<"$claims" || fail 'these code blocks were not run'
 }
 
 # talk MACHINE COMMANDS [PORT]: what the queue there answers.

@@ -4,10 +4,10 @@
 # connect again, and no job may be lost or done twice.
 #
 # usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
-# runs: docs/INSTALL.md#three-hosts #a-host-with-only-a-proxy #jobs-on-their-own-disk #configuration
-# runs: docs/OPERATIONS.md#configure #restart-a-proxy #replace-a-host #certificates #tls-for-clients
+# runs: docs/INSTALL.md#three-hosts:1,2,3 #a-host-with-only-a-proxy:1,2 #jobs-on-their-own-disk
+# runs: docs/OPERATIONS.md#configure #restart-a-proxy #replace-a-host:1,2,3 #certificates:1,2 #tls-for-clients
 # runs: docs/METRICS.md#prometheus
-# runs: docs/SECURITY.md#changing-the-ca
+# runs: docs/SECURITY.md#changing-the-ca:1,2,3,4
 PAGE=OPERATIONS.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"
@@ -48,8 +48,9 @@ set_up()
     copy_bundle web
     follow web 'A host with only a proxy' 2
     wait_whole
+    follow a 'Three hosts' 3
     follow b 'Jobs on their own disk' 1
-    follow b Configuration 1
+    on b 'coolbeans-node --check-config; coolbeans-proxy --check-config' >"$WORK/said"
     wait_whole
     ! on web 'COOLBEANS_IDENTITY=none coolbeans status --nodes a:11301' >"$WORK/said" || fail 'a node answers without TLS'
 }
@@ -84,14 +85,14 @@ upgrade()
     for host in a b c; do
         node=$(pid_of "$host" node) proxy=$(pid_of "$host" proxy)
         cp "$WORK"/new/*.deb "$WORK/$host/srv/packages/"
-        follow "$host" Upgrade 1
+        follow "$host" Upgrade 2
         [ "$(pid_of "$host" node)" != "$node" ] && [ "$(pid_of "$host" proxy)" != "$proxy" ] || fail "an old daemon runs on $host"
         check_workers
     done
     wait_whole
-    follow b Maintenance 1
-    check_workers
     follow b Maintenance 2
+    check_workers
+    follow b Maintenance 3
     wait_whole
 }
 
@@ -160,7 +161,7 @@ change_ca()
 look()
 {
     on a 'coolbeans doctor || [ $? = 1 ]'
-    follow a 'Check health' 1
+    follow a 'Check health' 3
 }
 
 prepare "${@:2}"
@@ -181,7 +182,4 @@ for host in a b d; do
     stop_workers "$host"
 done
 count_jobs
-# quick.sh and system/jobs/team.py run these two blocks.
-page 'Share the dashboard' 1 >/dev/null
-page 'Share the dashboard' 2 >/dev/null
-check_page
+check_all_run

@@ -90,4 +90,5 @@ python3 "$ROOT/tests/lint/links.py" "$WORK/a/usr/share/doc/coolbeans"
 again
 dashboard
 own_disk
+check_all_run
 say passed

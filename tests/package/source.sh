@@ -6,7 +6,7 @@
 #
 # --as-ubuntu makes the root look like Ubuntu 24.04, without a libraft package. scripts/setup must then build libraft, here from
 # the archive in Debian's source package. Only scripts/run --check follows.
-# runs: docs/INSTALL.md#from-source
+# runs: docs/INSTALL.md#from-source:1,2
 PAGE=INSTALL.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -85,7 +85,9 @@ as_ubuntu()
 make_root
 if [ "${2-}" = --as-ubuntu ]; then
     as_ubuntu
+    ONLY=':2$' check_all_run
 else
     as_user online "$(page 'From source' 1)"
+    ONLY=':1$' check_all_run
 fi
 say passed

@@ -2,7 +2,7 @@
 # Installs the tarball on a Debian with systemd and none of the libraries, with the commands of the manual.
 #
 # usage: tarball_install.sh WORK_DIR [PACKAGES_DIR]
-# runs: docs/INSTALL.md#the-tarball #services-from-the-tarball
+# runs: docs/INSTALL.md#the-tarball #services-from-the-tarball:1,2
 PAGE=INSTALL.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -82,4 +82,5 @@ unusable_places
 install_twice
 another_place
 remove
+check_all_run
 say passed

@@ -1,14 +1,17 @@
 """Runs the commands of the manual as they are written there, and compares their output with the page.
 
-    # runs: docs/JOBS.md#the-dashboard #which-cluster
+    # runs: docs/JOBS.md#the-dashboard #schedules:1,3
     manual.follow("docs/JOBS.md#the-dashboard", run)
     manual.check_all_run()
 
-A `# runs:` comment names the page, or the sections, that a test covers. tests/lint/procedures.py fails if a
-section with a code block has no such comment, and check_all_run fails if the test left out one of its blocks.
+A `# runs:` comment names the blocks that a test runs: those of a section by their numbers, by default only the
+first, or all of a page. tests/lint/procedures.py fails for a block that no comment names, and check_all_run fails
+if the test left out one of its blocks. Shell tests use `page` and `check_all_run` of tests/package/lib.sh.
 """
 
+import collections
 import dataclasses
+import itertools
 import pathlib
 import re
 import sys
@@ -17,7 +20,7 @@ import textwrap
 from cbtest import ROOT
 from cbtest.testing import check, say
 
-CLAIM = re.compile(r"^\s*(?:#|//) runs: (\S+\.md)((?: ?#[\w-]+)*) *$", re.M)
+CLAIM = re.compile(r"^\s*(?:#|//) runs: (\S+\.md)((?: ?#[\w-]+(?::\d+(?:,\d+)*)?)*) *$", re.M)
 NOT_RUN = re.compile(r"\s*<!-- not run: \S.* -->")
 VARIES = re.compile(r"\b[0-9a-f]{16}\b|\d(?:[\w.:-]*\w)?")  # ids, counts, sizes, durations, dates and addresses
 CLUSTER_LINE = re.compile(r"^Using cluster .*\n", re.M)  # most examples leave it out
@@ -73,19 +76,27 @@ def blocks(page, root=ROOT):
         is_excused = False
 
 
-def claims(source):
-    """Returns the (page, section) pairs in a test's `# runs:` comments. The section None is the entire page."""
-    return [(page, section) for page, sections in CLAIM.findall(source)
-            for section in re.findall(r"#([\w-]+)", sections) or [None]]
+def numbered(page, root=ROOT):
+    """Returns {"PAGE#SECTION:NUMBER": block} for the blocks that need a test. Each section counts them from 1."""
+    counters = collections.defaultdict(lambda: itertools.count(1))
+    return {f"{page}#{b.section}:{next(counters[b.section])}": b for b in blocks(page, root) if b.needs_test}
+
+
+def claims(source, root=ROOT):
+    """Yields the name of each block in a test's `# runs:` comments."""
+    for page, sections in CLAIM.findall(source):
+        if not sections:
+            yield from numbered(page, root)
+        for section, numbers in re.findall(r"#([\w-]+):?([\d,]*)", sections):
+            yield from (f"{page}#{section}:{number}" for number in (numbers or "1").split(","))
 
 
 def block(place, number=1):
-    """Returns a block of PAGE#SECTION, counted from 1 without the ```text ones, and records it as run."""
-    page, _, section = place.partition("#")
-    found = [b for b in blocks(page) if b.section == section and b.needs_test]
-    check(number <= len(found), f"{place} has no code block {number}")
-    _followed.add(found[number - 1])
-    return found[number - 1]
+    """Returns a block of PAGE#SECTION, and records it as run."""
+    name, found = f"{place}:{number}", numbered(place.partition("#")[0])
+    check(name in found, f"there is no code block {name}")
+    _followed.add(name)
+    return found[name]
 
 
 def matches(documented, printed):
@@ -121,8 +132,23 @@ def follow(place, run, number=1, replace=None, codes=None):
     return printed
 
 
-def check_all_run(_options=None):
-    """Checks that the script ran every block that it names, with the documented output. List it as the last test."""
-    missed = [f"{b} was not run" for page, section in claims(pathlib.Path(sys.argv[0]).read_text())
-              for b in blocks(page) if b.needs_test and section in (None, b.section) and b not in _followed]
+def check_all_run(_options=None, section=""):
+    """Checks that the script ran every block that it names, with the documented output. List it as the last test.
+
+    Tests that run in separate processes call it themselves, each with its section.
+    """
+    missed = [f"{name} was not run" for name in claims(pathlib.Path(sys.argv[0]).read_text())
+              if section in name and name not in _followed]
     check(not missed + _mismatches, "\n".join(missed + _mismatches))
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["claims", script]:
+            print(*claims(pathlib.Path(script).read_text()), sep="\n")
+        case ["block", page_name, heading, block_number, record]:
+            print(block(f"{page_name}#{anchor(heading)}", block_number).text, end="")
+            with open(record, "a", encoding="utf-8") as out:
+                print(*_followed, file=out)
+        case _:
+            sys.exit("usage: manual.py claims SCRIPT | block PAGE HEADING NUMBER RECORD_FILE")

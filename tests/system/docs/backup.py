@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Every procedure of the page on backups, on three hosts. After each restore or recovery the jobs are compared."""
-# runs: docs/BACKUP.md
+# runs: docs/BACKUP.md#back-up #schedule-backups:1,2,3 #verify #restore:1,2 #tube-policies #without-a-leader
 # runs: docs/RECOVERY.md#lost-quorum #restore-to-a-new-cluster #salvage-a-corrupt-data-directory
 
 import hosts

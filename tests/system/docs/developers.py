@@ -55,13 +55,13 @@ def reader(options):
 
 def clients(options):
     with reader(options) as r:
-        r.follow("CLIENTS.md#examples")
+        r.follow("CLIENTS.md#put-a-job")
         until("the worker deletes the job", 60, lambda: r.client.stats()["cmd-delete"] == 1)
         r.cluster.kill("foreground")
         r.follow("CLIENTS.md#tests-and-ci", 1)
         check("coolbeans" in r.follow("CLIENTS.md#tests-and-ci", 2, replace={"mktemp": f"mktemp -p {r.cluster.dir}"}),
               "the link is not used")
-        r.follow("CLIENTS.md#how-do-i-stop-a-poison-job")
+        r.follow("CLIENTS.md#retry-a-failed-job")
         equal(r.fail(r.put("emails", b"poison"), 5)["tube"], "failed", "the tube of a poison job")
         job = r.put("emails", b"unwanted")
         r.follow("CLI.md#which-cluster-a-command-uses", replace={"17": str(job)})
@@ -83,6 +83,8 @@ def jobs(options):
 
 def schedules(options):
     with reader(options) as r:
+        r.follow("CLIENTS.md#schedule-a-job")
+        equal(r.run("coolbeans schedule remove digest")[0], 0, "the exit status of its removal")
         r.follow("JOBS.md#schedules")
         r.follow("JOBS.md#a-scheduled-laravel-job", replace={"--cron '.*?'": "--every 1s"})
         r.cluster.spawn("laravel", "php", testing.ROOT / "docs/examples/laravel.php", "queue:work", "--sleep=0.1",

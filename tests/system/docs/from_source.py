@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Three hosts are installed from the build by deploy/examples/three-hosts, and serve a job under systemd."""
-# runs: deploy/examples/three-hosts/README.md
+# runs: deploy/examples/three-hosts/README.md#on-each-host:1,2,3 #check-the-cluster:1,2
 
 import os
 import pathlib

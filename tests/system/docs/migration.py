@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Jobs move from Debian's beanstalkd service to a cluster, back, and in again through the binlog, by the manual."""
-# runs: docs/MIGRATION.md
+# runs: docs/MIGRATION.md#first-check-whether-beanstalkd-has-a-binlog #live-migration:1,2,3,4 #import-a-binlog:1,2
+# runs: docs/MIGRATION.md#go-back-to-beanstalkd:1,2
 
 import re
 

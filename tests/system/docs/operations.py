@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Daily operation and troubleshooting by the manual, on five hosts. tests/package/operate.sh runs the rest."""
-# runs: docs/OPERATIONS.md#check-health #maintenance #grow-and-shrink #change-a-hosts-address
-# runs: docs/TROUBLESHOOTING.md
+# runs: README.md#three-hosts
+# runs: docs/OPERATIONS.md#check-health:1,2,3 #maintenance:1,2,3 #grow-and-shrink:1,2 #change-a-hosts-address
+# runs: docs/TROUBLESHOOTING.md#troubleshooting #no-leader
 # runs: docs/RECOVERY.md#a-member-has-lost-its-data
-# runs: docs/CAPACITY.md
-# runs: docs/SECURITY.md#bundles
+# runs: docs/CAPACITY.md#disk-space
+# runs: docs/SECURITY.md#bundles:1,2
 
 import json
 import shutil

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The manual's example files are valid, and its table of host sizes agrees with the node."""
 # runs: docs/CONFIGURATION.md
-# runs: docs/METRICS.md#main-metrics
+# runs: docs/METRICS.md#main-metrics #prometheus:2
 
 import json
 import pathlib

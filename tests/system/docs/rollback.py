@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A cluster of 0.2.0 is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
-# runs: docs/OPERATIONS.md#upgrade #roll-back
+# runs: docs/OPERATIONS.md#upgrade:1,2 #roll-back:1,2,3,4,5
 
 import hosts
 from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs

@@ -3,14 +3,14 @@
 
 What is run is read from README.md, from deploy/examples/three-hosts and from the units that `cmake --install` lays down.
 """
-# runs: README.md#three-hosts
+# runs: README.md#three-hosts:2,3
 
 import pathlib
 import re
 import shlex
 import subprocess
 
-from cbtest import ROOT, lab
+from cbtest import ROOT, lab, manual
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -73,8 +73,8 @@ def the_example(net):
 
 def the_readme(net):
     names = {"host-a": 21, "host-b": 22, "host-c": 23}
-    page = (ROOT / "README.md").read_text().replace("\\\n", "")
-    node, proxy = (shlex.split(re.search(rf"^ {{4}}(coolbeans-{kind} .*)$", page, re.M)[1]) for kind in ("node", "proxy"))
+    page = "".join(manual.block("README.md#three-hosts", number).text for number in (2, 3)).replace("\\\n", "")
+    node, proxy = (shlex.split(re.search(rf"^(coolbeans-{kind} .*)$", page, re.M)[1]) for kind in ("node", "proxy"))
     c, hosts = Cluster(net, "readme", nodes=0, proxies=0), []
     for own, number in names.items():
         lines = "".join(f"{'127.0.1.1' if n == own else lab.SUBNET + str(names[n])}\t{n}\n" for n in names)
@@ -85,8 +85,9 @@ def the_readme(net):
         hosts.append(host)
     for host in hosts:
         try_on(host, ROOT / "README.md")
-    _, *status = re.search(r"^ {4}(coolbeans status --nodes .*)$", page, re.M)[1].split()
+    _, *status = re.search(r"^(coolbeans status --nodes .*)$", page, re.M)[1].split()
     until("the README's status command", 20, lambda: hosts[0].run(net.bin / "coolbeans", *status)[0] == 0, every=0.2)
+    manual.check_all_run()
 
 
 lab.main([the_example, the_readme])

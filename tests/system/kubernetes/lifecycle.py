@@ -4,8 +4,8 @@
 Under load, no job is lost and no put waits more than 3 s. Every new pod has a new address, which DNS reports 5 s late.
 """
 
-# runs: docs/KUBERNETES.md#install #upgrade #grow-and-shrink #backups
-# runs: docs/RECOVERY.md#kubernetes
+# runs: docs/KUBERNETES.md#install:1,2,3 #upgrade #grow-and-shrink:1,2,3 #backups
+# runs: docs/RECOVERY.md#kubernetes:1,2,3,4,5
 
 import contextlib
 import json

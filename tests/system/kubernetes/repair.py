@@ -39,6 +39,7 @@ def after_a_wrong_image(net):
         api.must("kubectl delete pod --force --wait=false " + " ".join(NODES))
         with repair(api, kubelet, {"helm upgrade .*": "helm rollback q --no-hooks"}) as client:
             equal(client.peek(job), (job, b"job"), "the job")
+    manual.check_all_run(section="#repair-a-release")
 
 
 def applied_again(net):
@@ -49,6 +50,7 @@ def applied_again(net):
                  "kubectl apply -f -")  # with the hook
     image = api.must(f"kubectl get statefulset {NAME} -o jsonpath={{.spec.template.spec.containers[0].image}}")
     equal(image, "IMAGE:two", "the image")
+    manual.check_all_run(section="#without-helm-releases")
 
 
 chart.need("kube-apiserver")

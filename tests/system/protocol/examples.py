@@ -3,9 +3,8 @@
 # runs: README.md#use-it
 
 import pathlib
-import re
 
-from cbtest import testing
+from cbtest import manual, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import ROOT, check, equal, until
 
@@ -40,11 +39,11 @@ def each_language(options):
 
 
 def the_readme(options):
-    code = re.search(r"```ruby\n(.*?)```", (ROOT / "README.md").read_text(), re.S)[1]
+    code = manual.block("README.md#use-it").text
     with Cluster(options, "readme", nodes=1) as c:
         equal(c.spawn("ruby", "ruby", "-e", code.replace("127.0.0.1:11300", c.listen)).wait(60), 0, "exit status")
         equal(c.log("ruby"), '{"to": 7}\n', "its output")
 
 
 if __name__ == "__main__":
-    testing.main([each_language, the_readme])
+    testing.main([each_language, the_readme, manual.check_all_run])

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Follows docs/SERVE.md: `coolbeans serve` takes over from a beanstalkd, and grows from loopback to three hosts."""
 
-# runs: docs/SERVE.md#start #grow-to-three
+# runs: docs/SERVE.md#start:1,2 #grow-to-three:1,2
 
 import shlex
 
