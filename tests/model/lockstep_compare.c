@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "model/model_schedule.h"
+#include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
 
 /* What is being compared: put into words only when it differs, since that is seldom. */
@@ -125,6 +126,40 @@ static bool same_stats(struct diff *d, const struct model *m, const struct jsm *
            SAME(producers) && SAME(workers) && SAME(waiting) && SAME(total_connections);
 }
 
+static bool same_namespace(struct diff *d,
+                           const struct model *m,
+                           const struct jsm *j,
+                           const struct model_tube *first)
+{
+    const struct cb_span name = cb_span(first->name.ptr, first->name.len - strlen("/default"));
+    const struct jsm_namespace *ns = jsm_namespace_find(j, name);
+    struct jsm_view va = {.total_jobs = first->namespace_jobs,
+                          .job_timeouts = first->namespace_timeouts},
+                    vb;
+    const struct jsm_view *a = &va, *b = &vb;
+    uint64_t listed = 0;
+    jsm_namespace_stats(ns, &vb);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        struct jsm_tube_view t;
+        if (!model_is_in_namespace(m->tubes[i], name)) {
+            continue;
+        }
+        model_view_tube(m, m->tubes[i], &t);
+        va.tubes++;
+        va.urgent += t.urgent;
+        va.ready += t.ready;
+        va.reserved += t.reserved;
+        va.delayed += t.delayed;
+        va.buried += t.buried;
+        for (uint32_t k = 0; k < jsm_namespace_tube_count(ns); k++) {
+            listed += cb_span_eq(jsm_namespace_tube_name(ns, k), t.name);
+        }
+    }
+    return SAME(tubes) && same(d, "listed", va.tubes, listed) && SAME(urgent) && SAME(ready) &&
+           SAME(reserved) && SAME(delayed) && SAME(buried) && SAME(total_jobs) &&
+           SAME(job_timeouts);
+}
+
 static bool same_list(struct diff *d, const struct model *m, const struct jsm *j)
 {
     about(d, "list of tubes", 0);
@@ -139,7 +174,8 @@ static bool same_list(struct diff *d, const struct model *m, const struct jsm *j
             return false;
         }
         model_view_tube(m, m->tubes[i], &a);
-        if (!same(d, "found", true, jsm_read_tube(j, name, &b)) || !same_tubes(d, &a, &b)) {
+        if (!same(d, "found", true, jsm_read_tube(j, name, &b)) || !same_tubes(d, &a, &b) ||
+            (m->tubes[i]->is_namespace && !same_namespace(d, m, j, m->tubes[i]))) {
             return false;
         }
     }

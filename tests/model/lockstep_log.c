@@ -10,88 +10,16 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* clang-format off */
-#define USUAL                                                                                      \
-    .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_HALF_CLOSE] = 1, [CB_OP_CONN_CLOSE] = 3,     \
-                [CB_OP_PUT] = 30, [CB_OP_PUT_REJECTED] = 1, [CB_OP_USE] = 8,                    \
-                [CB_OP_WATCH] = 8, [CB_OP_IGNORE] = 6, [CB_OP_RESERVE] = 14,                    \
-                [CB_OP_RESERVE_WITH_TIMEOUT] = 14, [CB_OP_RESERVE_JOB] = 5,                      \
-                [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 9, [CB_OP_BURY] = 6, [CB_OP_TOUCH] = 6, \
-                [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 4, [CB_OP_PAUSE_TUBE] = 2,                    \
-                [CB_OP_DELETE_IF] = 2, [CB_OP_KICK_IF] = 2, [CB_OP_BURY_IF] = 2,                   \
-                [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3, [CB_OP_CONN_ABORT] = 2}
-
-#define POLICIES                                                                                   \
-    .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 4, [CB_OP_CONN_ABORT] = 2,             \
-                [CB_OP_CONN_DROP] = 1, [CB_OP_CONN_SET] = 10, [CB_OP_PUT] = 40, [CB_OP_USE] = 3,   \
-                [CB_OP_WATCH] = 4, [CB_OP_IGNORE] = 2, [CB_OP_RESERVE] = 10,                       \
-                [CB_OP_RESERVE_WITH_TIMEOUT] = 14, [CB_OP_RESERVE_AHEAD] = 10,                     \
-                [CB_OP_RESERVE_JOB] = 6, [CB_OP_DELETE] = 8, [CB_OP_RELEASE] = 20,                 \
-                [CB_OP_BURY] = 8, [CB_OP_BURY_IF] = 6, [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 2,     \
-                [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3,              \
-                [CB_OP_POLICIES_SET] = 2, [CB_OP_REDRIVE] = 4, [CB_OP_DELETE_HERE] = 3,            \
-                [CB_OP_DELETE_HERE_IF] = 3, [CB_OP_SCHEDULES_SET] = 2, [CB_OP_SCHEDULE_STEP] = 12}
-
-const struct lockstep_profile lockstep_profiles[] = {
-    {"usual", 3, 8, 6, 8, 60, 20, 20, 30, 4, 0, 50, USUAL},
-    {"few tubes, many clients", 4, 30, 2, 20, 40, 30, 10, 20, 3, 0, 60, USUAL},
-    {"deep pipelines", 2, 4, 3, 200, 80, 60, 30, 30, 1, 0, 80, USUAL},
-    {"short times", 3, 10, 3, 4, 40, 3, 3, 80, 3, 0, 50, USUAL},
-    {"pauses", 2, 10, 3, 5, 40, 10, 5, 60, 2, 0, 50,
-     .weights = {[CB_OP_CONN_OPEN] = 2, [CB_OP_CONN_CLOSE] = 1, [CB_OP_PUT] = 30,
-                 [CB_OP_USE] = 8, [CB_OP_WATCH] = 10, [CB_OP_IGNORE] = 5,
-                 [CB_OP_RESERVE] = 20, [CB_OP_RESERVE_WITH_TIMEOUT] = 10,
-                 [CB_OP_RELEASE] = 8, [CB_OP_DELETE] = 12, [CB_OP_PAUSE_TUBE] = 20}},
-    {"connections come and go", 3, 12, 8, 6, 40, 15, 10, 30, 2, 0, 50,
-     .weights = {[CB_OP_CONN_OPEN] = 25, [CB_OP_CONN_HALF_CLOSE] = 12,
-                 [CB_OP_CONN_CLOSE] = 20, [CB_OP_PUT] = 25, [CB_OP_PUT_REJECTED] = 2,
-                 [CB_OP_USE] = 12, [CB_OP_WATCH] = 12, [CB_OP_IGNORE] = 4,
-                 [CB_OP_RESERVE] = 20, [CB_OP_RESERVE_WITH_TIMEOUT] = 8,
-                 [CB_OP_RESERVE_JOB] = 4, [CB_OP_DELETE] = 8, [CB_OP_BURY] = 3}},
-    {"sessions and leaders", 6, 4, 4, 6, 40, 6, 6, 60, 25, 0, 40, USUAL},
-    {"nobody acknowledges", 2, 6, 3, 12, 40, 20, 10, 20, 0, 120, 0, USUAL},
-    {"buried and kicked", 2, 6, 3, 8, 80, 30, 30, 15, 1, 0, 60,
-     .weights = {[CB_OP_CONN_OPEN] = 1, [CB_OP_PUT] = 30, [CB_OP_USE] = 4,
-                 [CB_OP_WATCH] = 4, [CB_OP_RESERVE_JOB] = 30, [CB_OP_RESERVE] = 8,
-                 [CB_OP_BURY] = 30, [CB_OP_KICK] = 8, [CB_OP_KICK_JOB] = 8,
-                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_KICK_IF] = 8,
-                 [CB_OP_DELETE_IF] = 6, [CB_OP_BURY_IF] = 12}},
-    {"operators", 2, 6, 4, 10, 60, 10, 10, 30, 3, 0, 30,
-     .weights = {[CB_OP_CONN_OPEN] = 2, [CB_OP_CONN_CLOSE] = 2, [CB_OP_PUT] = 6, [CB_OP_USE] = 6,
-                 [CB_OP_WATCH] = 6, [CB_OP_IGNORE] = 4, [CB_OP_RESERVE] = 14, [CB_OP_DELETE] = 25,
-                 [CB_OP_KICK_IF] = 6, [CB_OP_BURY_IF] = 4, [CB_OP_PAUSE_TUBE] = 2,
-                 [CB_OP_RAISE_NEXT_ID] = 1, [CB_OP_LEASE] = 6, [CB_OP_LOAD_FIND] = 2,
-                 [CB_OP_LOAD_BEGIN] = 3, [CB_OP_LOAD_PAUSE] = 4, [CB_OP_LOAD_JOB] = 36}},
-    {"policies", 2, 8, 4, 10, 60, 4, 4, 30, 3, 0, 50, POLICIES},
-    {"policies, few workers", 2, 3, 2, 40, 80, 20, 3, 15, 2, 0, 50, POLICIES},
-    {"many tubes", 3, 5, 30, 20, 60, 4, 4, 20, 6, 0, 50,
-     .weights = {[CB_OP_CONN_OPEN] = 2, [CB_OP_CONN_CLOSE] = 1, [CB_OP_PUT] = 20, [CB_OP_USE] = 12,
-                 [CB_OP_WATCH] = 60, [CB_OP_IGNORE] = 12, [CB_OP_RESERVE] = 4,
-                 [CB_OP_RESERVE_WITH_TIMEOUT] = 12, [CB_OP_RESERVE_JOB] = 8, [CB_OP_DELETE] = 25,
-                 [CB_OP_RELEASE] = 3, [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1,
-                 [CB_OP_LOAD_PAUSE] = 1, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1}},
-    {"resends", 3, 4, 2, 12, 60, 3, 3, 5, 12, 0, 50,
-     .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 8, [CB_OP_CONN_HALF_CLOSE] = 4,
-                 [CB_OP_CONN_ABORT] = 2, [CB_OP_CONN_SET] = 3, [CB_OP_PUT] = 4,
-                 [CB_OP_PUT_TRACKED] = 60, [CB_OP_CONN_RECEIVED] = 4, [CB_OP_CONN_DOUBT] = 6,
-                 [CB_OP_PUT_RECEIVED] = 1,
-                 [CB_OP_RESERVE] = 6, [CB_OP_RESERVE_WITH_TIMEOUT] = 8, [CB_OP_RESERVE_JOB] = 6,
-                 [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_BURY] = 3, [CB_OP_TOUCH] = 2,
-                 [CB_OP_KICK] = 2, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1,
-                 [CB_OP_REDRIVE] = 1, [CB_OP_DELETE_HERE] = 2}},
-};
-/* clang-format on */
-
-const uint32_t lockstep_profile_count = sizeof lockstep_profiles / sizeof *lockstep_profiles;
-
 static const char bodies[] = "A body: the quick brown fox jumps over the lazy dog. "
                              "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 static struct cb_span tube_name(uint32_t i)
 {
     static char names[32][16];
-    if (i == 0) {
-        return cb_span_str("default");
+    static const char *const first[] = {"default",        "tube-1",    "tube-2/a",
+                                        "tube-2/default", "tube-22/a", "tube-2/-a"};
+    if (i < sizeof first / sizeof *first) {
+        return cb_span_str(first[i]);
     }
     (void)snprintf(names[i % 32], sizeof names[0], "tube-%u", i % 32);
     return cb_span_str(names[i % 32]);
@@ -437,6 +365,10 @@ make_request(struct cb_rng *rng, const struct lockstep_profile *p, const struct 
     struct cb_command command = make_command(rng, p, m, session);
     if (cb_op_specs[command.op].role == CB_ROLE_OPERATOR) {
         return (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = command};
+    }
+    if (command.op >= CB_OP_NAMESPACE_OPEN && command.op <= CB_OP_KICK_JOB_IN) {
+        command.id = command.op != CB_OP_NAMESPACE_OPEN ? pick_job(rng, m, NULL, command.op) : 0;
+        command.tube = cb_span_str(percent(rng, 70) ? "tube-2" : "tube-22");
     }
     if (command.op == CB_OP_CONN_SET && percent(rng, 50)) {
         return (struct jsm_item){.kind = JSM_ITEM_CONN, .session = session, .command = command};

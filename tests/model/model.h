@@ -83,6 +83,8 @@ struct model_tube {
     struct model_bytes name;
     uint64_t number; /* rises with each creation */
     uint64_t total_jobs, cmd_delete, cmd_pause_tube;
+    bool is_namespace; /* it is the `default` of one, and has its totals */
+    uint64_t namespace_jobs, namespace_timeouts;
     uint32_t pause; /* seconds, 0 when not paused */
     uint64_t pause_end;
     bool unmatched;
@@ -244,6 +246,14 @@ enum jsm_outcome model_read_reserve_in(const struct model *m,
                                        const struct cb_tube_list *tubes,
                                        uint64_t at_ns);
 void model_read_stats(const struct model *m, struct jsm_view *out);
+bool model_is_in_namespace(const struct model_tube *t, struct cb_span ns);
+/* Returns the `default` of the open namespace that contains the tube, or NULL. */
+struct model_tube *model_namespace_of(const struct model *m, const struct model_tube *t);
+void model_namespace_count(struct model *m,
+                           const struct model_tube *t,
+                           uint64_t jobs,
+                           uint64_t timeouts);
+void model_namespace_open(struct model *m, struct cb_span ns);
 void model_view_tube(const struct model *m, const struct model_tube *t, struct jsm_tube_view *out);
 void model_view_job(const struct model *m, const struct model_job *j, struct jsm_job_view *out);
 

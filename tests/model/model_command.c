@@ -219,6 +219,9 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         model_received(m, c, q->position);
         model_put(m, c, c->used, request, q);
         return;
+    case CB_OP_NAMESPACE_OPEN:
+        model_namespace_open(m, q->tube);
+        return;
     case CB_OP_RELEASE:
         release(m, c, request, q);
         return;
@@ -373,6 +376,20 @@ void model_conn_command(struct model *m,
     }
 }
 
+/* In a namespace, a command on a foreign job is the ordinary command on a missing job. */
+static struct cb_command resolve_namespace(const struct model *m, struct cb_command q)
+{
+    static const enum cb_op ordinary[CB_OP_END] = {[CB_OP_RESERVE_JOB_IN] = CB_OP_RESERVE_JOB,
+                                                   [CB_OP_DELETE_IN] = CB_OP_DELETE,
+                                                   [CB_OP_KICK_JOB_IN] = CB_OP_KICK_JOB};
+    if (ordinary[q.op] != 0) {
+        const struct model_job *j = model_job(m, q.id);
+        q.id = j != NULL && model_is_in_namespace(j->tube, q.tube) ? q.id : 0;
+        q.op = ordinary[q.op];
+    }
+    return q;
+}
+
 void model_request(struct model *m, const struct jsm_item *it)
 {
     struct model_session *s = model_session(m, it->session);
@@ -382,5 +399,6 @@ void model_request(struct model *m, const struct jsm_item *it)
     }
     s->last_request = it->number;
     model_touch(m, s->id);
-    model_conn_command(m, s, it->number, &it->command);
+    const struct cb_command q = resolve_namespace(m, it->command);
+    model_conn_command(m, s, it->number, &q);
 }

@@ -77,8 +77,8 @@ static bool has_jobs(const struct model *m, const struct model_tube *t)
 
 static bool is_idle(const struct model *m, const struct model_tube *t)
 {
-    return t->n_buckets > 0 && t != m->tubes[0] && !(t->pause > 0 && t->cmd_pause_tube == 0) &&
-           !has_jobs(m, t) && !has_clients(m, t);
+    return t->n_buckets > 0 && t != m->tubes[0] && !t->is_namespace &&
+           !(t->pause > 0 && t->cmd_pause_tube == 0) && !has_jobs(m, t) && !has_clients(m, t);
 }
 
 static uint32_t count_tubes_of_jobs(const struct model *m)

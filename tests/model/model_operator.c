@@ -119,6 +119,7 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     m->jobs[at] = j;
     j->tube->total_jobs++;
     m->total_jobs++;
+    model_namespace_count(m, j->tube, 1, 0);
     m->n_loaded++;
     if (j->state == JSM_JOB_READY || (j->state == JSM_JOB_DELAYED && q->left_ns == 0)) {
         model_make_ready(m, j);

@@ -82,6 +82,7 @@ static void create(struct model *m, struct put *p)
     PUSH(m->jobs, m->n_jobs, j);
     j->tube->total_jobs++;
     m->total_jobs++;
+    model_namespace_count(m, j->tube, 1, 0);
     p->has_job = true;
     reply(m, p, j->id, true);
     make_due(m, j, p->delay_ns);

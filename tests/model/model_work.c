@@ -92,7 +92,7 @@ void model_tube_maybe_die(struct model *m, struct model_tube *t)
 {
     struct jsm_tube_view v;
     model_view_tube(m, t, &v);
-    if (t == m->tubes[0] || t == m->kept_tube || t->n_buckets > 0 ||
+    if (t == m->tubes[0] || t->is_namespace || t == m->kept_tube || t->n_buckets > 0 ||
         (t->pause > 0 && t->cmd_pause_tube == 0) ||
         v.using_ + v.watching + v.ready + v.delayed + v.reserved + v.buried > 0) {
         return;

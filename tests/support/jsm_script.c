@@ -168,6 +168,10 @@ static const struct {
     {"touch", CB_OP_TOUCH, "i"},
     {"kick", CB_OP_KICK, "c"},
     {"kick-job", CB_OP_KICK_JOB, "i"},
+    {"namespace", CB_OP_NAMESPACE_OPEN, "n"},
+    {"reserve-job-in", CB_OP_RESERVE_JOB_IN, "in"},
+    {"delete-in", CB_OP_DELETE_IN, "in"},
+    {"kick-job-in", CB_OP_KICK_JOB_IN, "in"},
     {"pause-tube", CB_OP_PAUSE_TUBE, "nd"},
 };
 

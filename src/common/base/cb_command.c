@@ -6,6 +6,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 #include "common/base/cb_policy.h"
 #include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
@@ -28,6 +29,9 @@ static bool are_texts_valid(const struct cb_command *c)
     if (c->op == CB_OP_CONN_SET) {
         struct cb_tube_list tubes;
         return cb_tube_list_parse(c->body, &tubes) && c->note.len <= CB_PEER_MAX;
+    }
+    if (c->op == CB_OP_NAMESPACE_OPEN) {
+        return cb_namespace_is_valid(c->tube);
     }
     if (c->op == CB_OP_LOAD_JOB) {
         struct cb_extras extras;

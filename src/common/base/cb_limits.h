@@ -13,6 +13,8 @@
 /* --- the beanstalkd protocol --- */
 #define CB_LINE_MAX 224                    /* a command line with its CRLF (beanstalkd) */
 #define CB_TUBE_NAME_MAX 200               /* beanstalkd */
+#define CB_NAMESPACE_NAME_MAX 63           /* a DNS label; it leaves 136 bytes for a tube */
+#define CB_PROXY_NAMESPACES_MAX 1024       /* in one process, because each has metrics */
 #define CB_JOB_SIZE_DEFAULT 65535          /* beanstalkd's default of -z */
 #define CB_JOB_SIZE_MAX (4 * CB_MIB)       /* most that -z may say: a job is one log entry */
 #define CB_RESERVE_TIMEOUT_MAX 2147483647u /* seconds (beanstalkd) */

@@ -120,6 +120,7 @@ struct wire_read {
     bool takes_parts; /* lists */
     uint32_t before;
     struct cb_span tubes; /* cb_tube_list.h */
+    struct cb_span ns;    /* the namespace; empty: the whole cluster */
 };
 
 struct wire_count {

@@ -1,6 +1,7 @@
 /* From the generated structs to ours, and what they say checked. */
 #include <stddef.h>
 
+#include "common/base/cb_namespace.h"
 #include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
 #include "common/wire/wire_array.h"
@@ -43,6 +44,9 @@ static enum wire_error check_read(const struct wire_read *r)
     if (r->id != 0 && !read_has_id(r->kind)) {
         return WIRE_BAD_FIELD;
     }
+    if (r->ns.len > 0 && !cb_namespace_is_valid(r->ns)) {
+        return WIRE_BAD_TUBE_NAME;
+    }
     if (r->kind == WIRE_READ_SET_TUBES || r->tubes.len > 0) {
         struct cb_tube_list tubes;
         if (r->kind != WIRE_READ_SET_TUBES && r->kind != WIRE_READ_RESERVE) {
@@ -71,6 +75,7 @@ static enum wire_error add_read(struct wire_to_node *m, const Coolbeans__V1__Rea
         .takes_parts = p->takes_parts != 0,
         .before = p->before,
         .tubes = wire_borrow(p->tubes),
+        .ns = wire_borrow(p->ns),
     };
     return check_read(r);
 }

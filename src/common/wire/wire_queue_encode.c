@@ -63,6 +63,7 @@ static Coolbeans__V1__Read *make_read(struct wire_arena *a, const struct wire_re
         .takes_parts = from->takes_parts,
         .before = from->before,
         .tubes = wire_lend(from->tubes),
+        .ns = wire_lend(from->ns),
     };
     return p;
 }

@@ -50,6 +50,7 @@ static void expire_reservation(struct jsm_conn *c)
     struct jsm_job *j = jsm_job_of(cb_heap_top(&c->held));
     j->timeouts++;
     c->session->machine->job_timeouts++;
+    jsm_namespace_count_timeout(j->tube);
     jsm_windows_note_timeout(j);
     jsm_requeue(j, JSM_REQUEUE_TTR);
 }

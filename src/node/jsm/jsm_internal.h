@@ -25,6 +25,7 @@
 #include "node/jsm/jsm_catalog.h"
 #include "node/jsm/jsm_failure.h"
 #include "node/jsm/jsm_lazy.h"
+#include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_operator.h"
 #include "node/jsm/jsm_policy.h"
 #include "node/jsm/jsm_requeue.h"
@@ -111,7 +112,7 @@ struct jsm_timer {
 /* Why a tube exists. The first reason that applies counts. */
 enum jsm_keeper {
     JSM_KEPT_BY_CLIENTS,
-    JSM_KEPT_BY_JOBS, /* or by the pause of a load, or it is the default tube */
+    JSM_KEPT_BY_JOBS, /* or by the pause of a load, or it is a default tube */
     JSM_KEPT_BY_RATE, /* it is idle */
     JSM_KEPT_BY_NOTHING
 };
@@ -122,6 +123,8 @@ struct jsm_tube {
     struct jsm_timer timer;
     uint64_t id;
     uint32_t place; /* in jsm.tubes */
+    uint32_t ns_place;
+    struct jsm_namespace *ns; /* NULL outside the open namespaces */
     uint64_t pause_until_ns;
     struct jsm_catalog catalog;    /* all of its jobs, by id */
     struct cb_heap ready;          /* by pri, id */

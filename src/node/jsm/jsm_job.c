@@ -210,6 +210,7 @@ struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, u
     }
     m->total_jobs++;
     t->total_jobs++;
+    jsm_namespace_count_job(t);
     jsm_mark(m, &m->stored);
     jsm_mark(m, &t->stored);
     jsm_mark(m, &j->stored);

@@ -142,6 +142,8 @@ static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
         return CB_DUE_PER_ENTRY_MAX / 4; /* it passes over all schedules */
     case CB_OP_SCHEDULE_STEP:
         return CB_DUE_PER_ENTRY_MAX / 512; /* its job is larger than the item */
+    case CB_OP_NAMESPACE_OPEN:
+        return jsm_namespace_find(m, cmd->tube) == NULL ? m->n_tubes : 0;
     case CB_OP_POLICIES_SET:
         return m->n_tubes;
     default:

@@ -430,7 +430,7 @@ static bool are_jobs_whole(struct jsm *m)
 enum jsm_load_result jsm_load_done(struct jsm *m)
 {
     if (m->index == 0 || !order_tubes(m) || !are_jobs_whole(m) || !finish_sessions(m) ||
-        !jsm_load_work_done(m) || !jsm_windows_load_done(m) ||
+        !jsm_load_work_done(m) || !jsm_windows_load_done(m) || !jsm_namespaces_load_done(m) ||
         m->schedules->view.n != m->schedules->cap) {
         return JSM_LOAD_BAD_RECORD;
     }

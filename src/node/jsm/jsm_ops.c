@@ -1,6 +1,7 @@
 /* The commands (protocol, one function each). Each runs at the machine's time, after what was due.
  */
 #include "common/base/cb_math.h"
+#include "common/base/cb_namespace.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_window.h"
 
@@ -40,9 +41,18 @@ static void ignore(struct jsm_conn *c, uint64_t request, const struct cb_command
     jsm_result(c, request, JSM_WATCHING, 0, c->n_watches, NULL);
 }
 
-static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
+/* Returns the command's job; NULL if there is none, or if it is outside the command's namespace. */
+static struct jsm_job *named_job(const struct jsm_conn *c, const struct cb_command *cmd)
 {
     struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
+    return j != NULL && cb_namespace_contains(cmd->tube, cb_span(j->tube->name, j->tube->name_len))
+               ? j
+               : NULL;
+}
+
+static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
+{
+    struct jsm_job *j = named_job(c, cmd);
     if (j == NULL || j->state == JSM_JOB_RESERVED) {
         answer(c, request, JSM_NOT_FOUND);
         return;
@@ -54,7 +64,7 @@ static void reserve_job(struct jsm_conn *c, uint64_t request, const struct cb_co
 /* Returns the command's job; NULL if there is none, or if the command names another state. */
 static struct jsm_job *job_in_state(const struct jsm_conn *c, const struct cb_command *cmd)
 {
-    struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
+    struct jsm_job *j = named_job(c, cmd);
     return j != NULL && (cmd->state == 0 || cmd->state == j->state) ? j : NULL;
 }
 
@@ -174,7 +184,7 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
 
 static void kick_job(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
-    struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
+    struct jsm_job *j = named_job(c, cmd);
     if (j == NULL || (j->state != JSM_JOB_BURIED && j->state != JSM_JOB_DELAYED)) {
         answer(c, request, JSM_NOT_FOUND);
         return;
@@ -282,10 +292,15 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
         count(m, JSM_CMD_RESERVE_WITH_TIMEOUT);
         jsm_reserve(c, request, true, cmd->count);
         return;
+    case CB_OP_NAMESPACE_OPEN:
+        jsm_namespace_open(m, cmd->tube);
+        return;
     case CB_OP_RESERVE_JOB:
+    case CB_OP_RESERVE_JOB_IN:
         reserve_job(c, request, cmd);
         return;
     case CB_OP_DELETE:
+    case CB_OP_DELETE_IN:
     case CB_OP_DELETE_IF:
     case CB_OP_DELETE_HERE:
     case CB_OP_DELETE_HERE_IF:
@@ -314,6 +329,7 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
         kick(c, request, cmd);
         return;
     case CB_OP_KICK_JOB:
+    case CB_OP_KICK_JOB_IN:
         kick_job(c, request, cmd);
         return;
     case CB_OP_PAUSE_TUBE:
@@ -329,7 +345,8 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
 static bool may_run_while_waiting(const struct jsm *m, enum cb_op op)
 {
     return m->level >= JSM_LEVEL_RECEIPTS &&
-           (op == CB_OP_DELETE || op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH);
+           (op == CB_OP_DELETE || op == CB_OP_DELETE_IN || op == CB_OP_RELEASE ||
+            op == CB_OP_BURY || op == CB_OP_TOUCH);
 }
 
 /* A proxy sends no other command on a connection that waits, and nothing on an unknown one; if one

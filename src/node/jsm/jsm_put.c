@@ -102,6 +102,7 @@ void jsm_put_create(struct jsm_put *p)
     }
     m->total_jobs++;
     t->total_jobs++;
+    jsm_namespace_count_job(t);
     jsm_mark(m, &t->stored);
     jsm_put_reply(p, j->id);
     jsm_make_due_in(j, p->delay_ns);

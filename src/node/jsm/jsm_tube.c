@@ -93,6 +93,7 @@ struct jsm_tube *jsm_tube_create(struct jsm *m, uint64_t id, struct cb_span name
     t->keeper = JSM_KEPT_BY_JOBS;
     m->n_kept_by[t->keeper]++;
     add_to_tables(m, t);
+    jsm_namespace_add_tube(t);
     jsm_activity_tube_begins(t);
     return t;
 }
@@ -137,6 +138,7 @@ void jsm_tubes_init(struct jsm *m)
 
 void jsm_tubes_fini(struct jsm *m)
 {
+    jsm_namespaces_fini(m);
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         destroy(m->tubes[i]);
     }
@@ -231,7 +233,7 @@ static enum jsm_keeper keeper_of(const struct jsm_tube *t)
     if (t->n_using > 0 || t->n_watching > 0) {
         return JSM_KEPT_BY_CLIENTS;
     }
-    if (t->place == 0 || jsm_tube_n_jobs(t) > 0 || has_restored_pause(t)) {
+    if (t->place == 0 || t->is_namespace != 0 || jsm_tube_n_jobs(t) > 0 || has_restored_pause(t)) {
         return JSM_KEPT_BY_JOBS;
     }
     /* Its recent grants must outlive its workers, or they could evade a rate. */
@@ -264,6 +266,7 @@ void jsm_tube_end_if_unused(struct jsm_tube *t)
         moved->place = t->place;
         jsm_mark(m, &moved->stored);
     }
+    jsm_namespace_remove_tube(t);
     jsm_forget(m, &t->stored);
     destroy(t);
     if (m->n_tubes < m->tubes_cap / 8) {

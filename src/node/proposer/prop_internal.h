@@ -104,6 +104,7 @@ struct prop_read {
     uint32_t job_len;
     uint32_t tube_len;
     uint8_t tube[CB_TUBE_NAME_MAX];
+    char ns[CB_NAMESPACE_NAME_MAX + 1]; /* the namespace; empty: the whole cluster */
 };
 
 /* An entry of ours that was proposed and not yet applied. */

@@ -1,6 +1,7 @@
 #include "node/proposer/prop_list.h"
 
 #include "common/base/cb_mem.h"
+#include "node/jsm/jsm_namespace.h"
 
 /* A list of so few names fits into a message whatever they are. */
 #define AT_ONCE_MAX ((uint32_t)(CB_STREAM_MESSAGE_SOFT / (CB_TUBE_NAME_MAX + 2)))
@@ -12,12 +13,18 @@
 /* Streams that have such a copy at a time; those of others wait. */
 #define COPIES_MAX 16u
 
+static const struct jsm_namespace *namespace_of(const struct proposer *p, const struct prop_read *r)
+{
+    return jsm_namespace_find(p->machine, cb_span_str(r->ns));
+}
+
 /* Names that the read's answer lists. */
 static uint32_t length_of(const struct proposer *p, uint64_t session, const struct prop_read *r)
 {
     switch (r->kind) {
     case WIRE_READ_LIST_TUBES:
-        return jsm_read_tube_count(p->machine);
+        return r->ns[0] != '\0' ? jsm_namespace_tube_count(namespace_of(p, r))
+                                : jsm_read_tube_count(p->machine);
     case WIRE_READ_LIST_TUBE_USED:
         return 1;
     case WIRE_READ_LIST_TUBES_WATCHED:
@@ -32,7 +39,8 @@ name_of(const struct proposer *p, uint64_t session, const struct prop_read *r, u
 {
     struct cb_span name = CB_SPAN_NULL;
     if (r->kind == WIRE_READ_LIST_TUBES) {
-        name = jsm_read_tube_name(p->machine, i);
+        name = r->ns[0] != '\0' ? jsm_namespace_tube_name(namespace_of(p, r), i)
+                                : jsm_read_tube_name(p->machine, i);
     } else if (r->kind == WIRE_READ_LIST_TUBES_WATCHED) {
         name = jsm_read_watched_name(p->machine, session, r->conn, i);
     } else if (!jsm_read_used(p->machine, session, r->conn, &name)) {

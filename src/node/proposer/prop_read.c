@@ -1,6 +1,8 @@
 /* Answers to reads (design D5). They are made when the stream takes them: the machine can only have
  * gone on since the read's own entry or round, so the answer is one that the client could have got,
  * and nothing has to be kept meanwhile. */
+#include "common/base/cb_namespace.h"
+#include "node/jsm/jsm_namespace.h"
 #include "node/proposer/prop_list.h"
 
 /* What an answer takes besides names and bodies, near enough. */
@@ -25,6 +27,11 @@ uint64_t prop_read_elapsed_ns(const struct proposer *p)
 static uint64_t less(uint64_t left_ns, uint64_t elapsed_ns)
 {
     return left_ns > elapsed_ns ? left_ns - elapsed_ns : 0;
+}
+
+static bool may_see(const struct prop_read *r, struct cb_span tube)
+{
+    return cb_namespace_contains(cb_span_str(r->ns), tube);
 }
 
 /* The job that a peek finds; false also for any other read. */
@@ -71,7 +78,7 @@ static bool has_body(struct proposer *p, struct proposer_stream *st, struct prop
         }
         r->job = 0;
     }
-    if (!peek(p, st->session->id, r, &v) || !v.is_away) {
+    if (!peek(p, st->session->id, r, &v) || !may_see(r, v.tube) || !v.is_away) {
         return true;
     }
     r->job = v.id;
@@ -133,11 +140,28 @@ static const enum jsm_counter counter_of[WIRE_READ_END] = {
     [WIRE_READ_LIST_TUBES_WATCHED] = JSM_CMD_LIST_TUBES_WATCHED,
 };
 
-static void answer_stats(struct proposer *p, struct wire_read_result *out)
+/* Includes the commands and connections that are not in the log. */
+static void read_cluster_stats(struct proposer *p, struct jsm_view *v)
+{
+    const struct wire_conns more = prop_conns_sum(p);
+    jsm_read_stats(p->machine, v);
+    for (unsigned c = 0; c < JSM_COUNTER_COUNT; c++) {
+        v->counters[c] += prop_batch_count(p, (enum jsm_counter)c);
+    }
+    v->connections += more.unopened;
+    v->workers += more.workers;
+    v->total_connections += more.unopened + more.passed;
+}
+
+static void
+answer_stats(struct proposer *p, const struct prop_read *r, struct wire_read_result *out)
 {
     struct jsm_view v;
-    jsm_read_stats(p->machine, &v);
-    const struct wire_conns more = prop_conns_sum(p);
+    if (r->ns[0] != '\0') {
+        jsm_namespace_stats(jsm_namespace_find(p->machine, cb_span_str(r->ns)), &v);
+    } else {
+        read_cluster_stats(p, &v);
+    }
     struct wire_stats *s = &out->stats.all;
     out->stats_kind = WIRE_STATS_ALL;
     out->found = true;
@@ -146,17 +170,15 @@ static void answer_stats(struct proposer *p, struct wire_read_result *out)
     s->reserved = v.reserved;
     s->delayed = v.delayed;
     s->buried = v.buried;
-    for (unsigned c = 0; c < JSM_COUNTER_COUNT; c++) {
-        s->counters[c] = v.counters[c] + prop_batch_count(p, (enum jsm_counter)c);
-    }
+    memcpy(s->counters, v.counters, sizeof s->counters);
     s->job_timeouts = v.job_timeouts;
     s->total_jobs = v.total_jobs;
     s->tubes = v.tubes;
-    s->connections = v.connections + more.unopened;
+    s->connections = v.connections;
     s->producers = v.producers;
-    s->workers = v.workers + more.workers;
+    s->workers = v.workers;
     s->waiting = v.waiting;
-    s->total_connections = v.total_connections + more.unopened + more.passed;
+    s->total_connections = v.total_connections;
 }
 
 /* Connections without a request are there, in the tube default. */
@@ -168,7 +190,7 @@ static uint64_t unopened_in(struct proposer *p, struct cb_span tube)
 static void answer_tube(struct proposer *p, const struct prop_read *r, struct wire_read_result *out)
 {
     struct jsm_tube_view v;
-    out->found = jsm_read_tube(p->machine, cb_span(r->tube, r->tube_len), &v);
+    out->found = jsm_read_tube(p->machine, cb_span(r->tube, r->tube_len), &v) && may_see(r, v.name);
     if (!out->found) {
         return;
     }
@@ -185,7 +207,7 @@ static void
 answer_job(const struct proposer *p, const struct prop_read *r, struct wire_read_result *out)
 {
     struct jsm_job_view v;
-    out->found = jsm_read_job(p->machine, r->id, &v);
+    out->found = jsm_read_job(p->machine, r->id, &v) && may_see(r, v.tube);
     if (!out->found) {
         return;
     }
@@ -209,7 +231,7 @@ static void answer_peek(struct proposer *p,
         p->counters.bodies_missed++;
         return;
     }
-    out->found = peek(p, st->session->id, r, &v);
+    out->found = peek(p, st->session->id, r, &v) && may_see(r, v.tube);
     if (out->found) {
         CB_ASSERT(!v.is_away);
         out->id = v.id;
@@ -286,7 +308,7 @@ size_t prop_read_answer(struct proposer *p, struct proposer_stream *st, const st
     }
     switch ((enum wire_read_kind)r->kind) {
     case WIRE_READ_STATS:
-        answer_stats(p, out);
+        answer_stats(p, r, out);
         break;
     case WIRE_READ_STATS_TUBE:
         answer_tube(p, r, out);

@@ -177,7 +177,8 @@ static bool observes_notes(const struct prop_session *s, const struct wire_read 
 
 static bool take_read(struct proposer *p, struct proposer_stream *st, const struct wire_read *w)
 {
-    if (w->kind == 0 || w->kind >= WIRE_READ_END || w->tube.len > CB_TUBE_NAME_MAX) {
+    if (w->kind == 0 || w->kind >= WIRE_READ_END || w->tube.len > CB_TUBE_NAME_MAX ||
+        w->ns.len > CB_NAMESPACE_NAME_MAX) {
         prop_stream_end(p, st, PROPOSER_END_INVALID, "an invalid read");
         return false;
     }
@@ -197,6 +198,9 @@ static bool take_read(struct proposer *p, struct proposer_stream *st, const stru
     r->id = w->id;
     r->after = w->after;
     list->takes_parts = w->takes_parts;
+    if (w->ns.len > 0) {
+        memcpy(r->ns, w->ns.ptr, w->ns.len);
+    }
     r->tube_len = (uint32_t)w->tube.len;
     if (w->tube.len > 0) {
         memcpy(r->tube, w->tube.ptr, w->tube.len);

@@ -70,8 +70,8 @@ static void to_node_is_frozen(void **state)
         {.number = 44, .command.conn = 50, .command.op = CB_OP_KICK, .command.count = 51},
     };
     struct wire_read reads[] = {
-        {11, 12, WIRE_READ_STATS_TUBE, 0, cb_span_str("name"), 15, false, 0, CB_SPAN_NULL},
-        {13, 14, WIRE_READ_PEEK, 16, CB_SPAN_NULL, 17, false, 0, CB_SPAN_NULL},
+        {11, 12, WIRE_READ_STATS_TUBE, 0, cb_span_str("name"), 15, false, 0, {0}, {0}},
+        {13, 14, WIRE_READ_PEEK, 16, CB_SPAN_NULL, 17, false, 0, {0}, {0}},
     };
     struct wire_count count = {WIRE_CMD_PAUSE_TUBE, 18};
     struct wire_to_node m = {
@@ -156,7 +156,7 @@ static void to_proxy_is_frozen(void **state)
 static void revision_1_is_frozen(void **state)
 {
     (void)state;
-    struct wire_read read = {11, 12, WIRE_READ_RESERVE, 0, CB_SPAN_NULL, 0, false, 0, CB_SPAN_NULL};
+    struct wire_read read = {11, 12, WIRE_READ_RESERVE, 0, CB_SPAN_NULL, 0, false, 0, {0}, {0}};
     const struct wire_to_node up = {
         .reads = &read, .n_reads = 1, .has_conns = true, .conns = {1, 2, 3, 4}};
     assert_to_node_is(&up, "2a06080b100c180b"
@@ -172,8 +172,7 @@ static void revision_1_is_frozen(void **state)
 static void revision_2_is_frozen(void **state)
 {
     (void)state;
-    struct wire_read read = {11,   12, WIRE_READ_LIST_TUBES, 0, CB_SPAN_NULL, 0,
-                             true, 5,  CB_SPAN_NULL};
+    struct wire_read read = {11, 12, WIRE_READ_LIST_TUBES, 0, CB_SPAN_NULL, 0, true, 5, {0}, {0}};
     const struct wire_to_node up = {.reads = &read, .n_reads = 1};
     assert_to_node_is(&up, "2a0a080b100c180838014005");
     struct wire_read_result result = {.before = 300, .more = true, .size = 7};
@@ -252,6 +251,12 @@ static void fill_request(struct wire_request *r, uint64_t number)
     case CB_OP_WATCH:
     case CB_OP_IGNORE:
         r->command.tube = some_name();
+        break;
+    case CB_OP_NAMESPACE_OPEN:
+    case CB_OP_RESERVE_JOB_IN:
+    case CB_OP_DELETE_IN:
+    case CB_OP_KICK_JOB_IN:
+        r->command.tube = cb_span_str("shop");
         break;
     case CB_OP_PAUSE_TUBE:
         r->command.tube = some_name();

@@ -33,7 +33,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0x77815d31c24f2875, 0xae6545f0217f6115, 0x135701cdaa4da520, 0x6e1fa772e731b0d3},
+    [6] = {0xa44af0d8a2b7c599, 0xaddb1cb96e8ba1d7, 0xc105505e9d375c04, 0xd6aadfecdd8fdcf6},
 };
 
 struct run {
