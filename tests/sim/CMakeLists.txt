@@ -69,6 +69,11 @@ set_tests_properties(sim_counters PROPERTIES FIXTURES_REQUIRED sim_series)
 cb_sim_test(determinism 600
   ${CMAKE_CURRENT_SOURCE_DIR}/determinism.sh $<TARGET_FILE:coolbeans-sim>
   ${CMAKE_BINARY_DIR}/tests/sim.digest)
+# Only this kind of build links quickly and runs without sanitizers.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT CB_SANITIZE AND NOT CB_COVERAGE AND CMAKE_GENERATOR STREQUAL "Ninja")
+  cb_sim_test(mutants 1200 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/rotate.py ${CMAKE_BINARY_DIR})
+  set_tests_properties(sim_mutants PROPERTIES PROCESSORS 1)
+endif()
 foreach(tool counters ledger shrink)
   add_test(NAME sim_tool_${tool}
     COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${tool}.py --self-test)
