@@ -17,6 +17,7 @@ void wire_to_node_clear(struct wire_to_node *m)
     m->n_closed = 0;
     m->resent = false;
     m->leaves = false;
+    m->tag = 0;
     m->has_conns = false;
     m->conns = (struct wire_conns){0};
 }

@@ -146,6 +146,7 @@ struct wire_to_node {
     uint32_t n_counts, cap_counts;
     bool resent;
     bool leaves;
+    uint32_t tag;
     bool has_conns;
     struct wire_conns conns;
     uint64_t *closed; /* borrowed */
@@ -173,6 +174,8 @@ struct wire_attached {
     uint64_t cluster;
     uint64_t members_index;
     struct wire_position last_message;
+    uint64_t acked_result;
+    uint32_t tag;
 };
 
 struct wire_levels {

@@ -142,6 +142,7 @@ static enum wire_error take_to_node(struct wire_to_node *m, const Coolbeans__V1_
     m->profile = wire_borrow(p->profile);
     m->resent = p->resent != 0;
     m->leaves = p->leaves != 0;
+    m->tag = p->tag;
     m->closed = p->closed;
     m->n_closed = (uint32_t)p->n_closed;
     enum wire_error e = p->attach != NULL ? set_attach(m, p->attach) : WIRE_OK;
@@ -330,6 +331,8 @@ static void set_attached(struct wire_to_proxy *m, const Coolbeans__V1__Attached 
         .cluster = p->cluster,
         .members_index = p->members_index,
         .last_message = {p->last_stream, p->last_seq},
+        .acked_result = p->acked_result,
+        .tag = p->tag,
     };
 }
 

@@ -109,6 +109,7 @@ void wire_to_node_encode(const struct wire_to_node *m, struct cb_buf *out)
         .counts = wire_arena_take(&a, m->n_counts * sizeof(*p.counts)),
         .resent = m->resent,
         .leaves = m->leaves,
+        .tag = m->tag,
         .n_closed = m->n_closed,
         .closed = m->closed,
         .profile = wire_lend(m->profile),
@@ -146,6 +147,8 @@ static Coolbeans__V1__Attached *make_attached(struct wire_arena *a,
         .members_index = from->members_index,
         .last_stream = from->last_message.stream,
         .last_seq = from->last_message.seq,
+        .acked_result = from->acked_result,
+        .tag = from->tag,
     };
     return p;
 }

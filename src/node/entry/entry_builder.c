@@ -53,6 +53,7 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
     case JSM_ITEM_CLOCK:
         break;
     case JSM_ITEM_ACK:
+    case JSM_ITEM_TAG:
         cb_put_varint(out, item->session);
         cb_put_varint(out, item->number);
         break;

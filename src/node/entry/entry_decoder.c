@@ -87,6 +87,7 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     case JSM_ITEM_CLOCK:
         break;
     case JSM_ITEM_ACK:
+    case JSM_ITEM_TAG:
         item->session = get_id(r);
         item->number = get_id(r);
         break;

@@ -228,6 +228,12 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
             jsm_session_set_link(s, s->is_suspended, true);
         }
         return;
+    case JSM_ITEM_TAG:
+        if (s != NULL && m->level >= JSM_LEVEL_RECEIPTS) {
+            s->tag = (uint32_t)item->number;
+            jsm_mark(m, &s->stored);
+        }
+        return;
     case JSM_ITEM_ACK:
         if (s != NULL) {
             jsm_session_ack(s, item->number);

@@ -88,6 +88,7 @@ enum jsm_item_kind {
     JSM_ITEM_CONN,      /* session, command: CONN_SET or CONN_CLOSE ahead of its request (ADR 23) */
     JSM_ITEM_OVERDUE,   /* number: this job expires, if its tube's policy says so */
     JSM_ITEM_QUOTAS,    /* quotas: from here on. Needs JSM_LEVEL_RECEIPTS */
+    JSM_ITEM_TAG,       /* session, number: see jsm_session_tag. Needs JSM_LEVEL_RECEIPTS */
     JSM_ITEM_KIND_END
 };
 
@@ -207,6 +208,8 @@ struct jsm_incarnation jsm_session_incarnation(const struct jsm_session *s);
 uint64_t jsm_session_last_request(const struct jsm_session *s);
 uint64_t jsm_session_last_result(const struct jsm_session *s);
 uint64_t jsm_session_acked_result(const struct jsm_session *s);
+/* Returns the proxy's tag of the last applied request or of a later one, or 0 (ADR 28). */
+uint32_t jsm_session_tag(const struct jsm_session *s);
 /* True while its reservations do not expire (after RESUME, until ATTACHED). */
 bool jsm_session_is_suspended(const struct jsm_session *s);
 /* Returns true while its waiting connections neither get jobs nor time out. */

@@ -283,6 +283,7 @@ struct jsm_session {
     uint64_t stored_to;     /* results (acked_result, stored_to] have a record in the store */
     struct jsm_kept **kept; /* ring: result n lies at n & (kept_cap - 1) */
     uint32_t kept_cap;
+    uint32_t tag;
     uint64_t kept_bytes; /* of bodies in unacknowledged results */
     uint64_t touched_at; /* index of the entry that touched it last */
     struct cb_list conns;

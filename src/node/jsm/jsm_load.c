@@ -142,6 +142,7 @@ static bool load_session(struct jsm_load *l)
     uint8_t flags = cb_get_u8(r);
     uint64_t attached_seq =
         (flags & JSM_SESSION_REATTACHED) != 0 ? cb_get_varint_max(r, m->next_seq) : 0;
+    uint32_t tag = (flags & JSM_SESSION_TAGGED) != 0 ? cb_get_u32(r) : 0;
     bool has_ended = (flags & JSM_SESSION_ENDED) != 0;
     struct jsm_handback_fields handback;
     if (!jsm_load_read_handback(l, has_ended, &handback) || !cb_reader_done(r) || name.len == 0 ||
@@ -157,6 +158,7 @@ static bool load_session(struct jsm_load *l)
     }
     s->incarnation = incarnation;
     s->attached_seq = attached_seq;
+    s->tag = tag;
     s->last_request = last_request;
     s->acked_result = acked_result;
     /* The kept results follow as records; jsm_load_done compares with what was promised. */

@@ -316,9 +316,13 @@ static void encode_session(const struct jsm_session *s, struct cb_buf *b)
                            (s->is_blocked ? JSM_SESSION_BLOCKED : 0) |
                            (s->is_detached ? JSM_SESSION_DETACHED : 0) |
                            (s->attached_seq != 0 ? JSM_SESSION_REATTACHED : 0) |
+                           (s->tag != 0 ? JSM_SESSION_TAGGED : 0) |
                            (s->handback != NULL ? JSM_SESSION_ENDED : 0)));
     if (s->attached_seq != 0) {
         cb_put_varint(b, s->attached_seq);
+    }
+    if (s->tag != 0) {
+        cb_put_u32(b, s->tag);
     }
     if (s->handback != NULL) {
         encode_handback(s->handback, b);

@@ -24,7 +24,8 @@ enum {
     JSM_SESSION_ENDED = 4, /* a handback follows */
     JSM_SESSION_DETACHED = 8,
     JSM_SESSION_REATTACHED = 16, /* attached_seq follows */
-    JSM_SESSION_FLAGS = 31
+    JSM_SESSION_TAGGED = 32,     /* a u32 tag follows that */
+    JSM_SESSION_FLAGS = 63
 };
 
 enum {

@@ -382,6 +382,11 @@ uint64_t jsm_session_acked_result(const struct jsm_session *s)
     return s->acked_result;
 }
 
+uint32_t jsm_session_tag(const struct jsm_session *s)
+{
+    return s->tag;
+}
+
 bool jsm_session_is_suspended(const struct jsm_session *s)
 {
     return s->is_suspended;

@@ -240,6 +240,11 @@ static bool add_request(struct proposer *p, struct prop_session *s, size_t *byte
 {
     struct cb_span encoded = prop_session_head(s);
     struct jsm_item item;
+    if (s->tag != 0 && has_room(p, encoded.len, *bytes == 0)) {
+        item = (struct jsm_item){.kind = JSM_ITEM_TAG, .session = s->id, .number = s->tag};
+        entry_builder_add(&p->builder, &item);
+        s->tag = 0;
+    }
     if (!has_room(p, encoded.len, *bytes == 0) || p->building.steps >= CB_DUE_PER_ENTRY_MAX) {
         return false;
     }

@@ -38,6 +38,7 @@ struct prop_session {
                                second one follows is applied, and so on */
 
     struct wire_position last_message;
+    uint32_t tag;             /* to be logged ahead of the next of `items`; 0: none */
     uint64_t last_noted_conn; /* no connection with a higher number has sent this leader a note */
 };
 

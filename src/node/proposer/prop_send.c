@@ -151,6 +151,8 @@ static void fill(struct proposer *p, struct proposer_stream *st, const struct js
             .term = p->term,
             .revision = WIRE_PROTOCOL_REVISION,
             .last_message = st->session->last_message,
+            .acked_result = jsm_session_acked_result(from),
+            .tag = jsm_session_tag(from),
         };
     }
     if (!st->attached_is_due) { /* that is waited for, and must not travel with a large body */

@@ -253,6 +253,11 @@ take_content(struct proposer *p, struct proposer_stream *st, const struct wire_t
     if (!take_ack(p, st, m->acked_result) || !take_counts(p, st, m)) {
         return false;
     }
+    /* The tag of a repeated request must not replace that of a later one. */
+    if (m->n_requests > 0 && m->requests[m->n_requests - 1].number >= st->session->next_request &&
+        jsm_level(p->machine) >= JSM_LEVEL_RECEIPTS) {
+        st->session->tag = m->tag;
+    }
     for (uint32_t i = 0; i < m->n_requests; i++) {
         if (!take_request(p, st, &m->requests[i])) {
             return false;

@@ -60,15 +60,31 @@ bool engine_history_is_lost(const struct engine *e, const struct wire_to_proxy *
            (e->has_receipts && level < cb_op_specs[CB_OP_PUT_TRACKED].level);
 }
 
+/* Returns true if the cluster has applied other requests under the numbers of waiting ones. */
+static bool has_foreign_tag(const struct engine *e, const struct wire_attached *a)
+{
+    if (a->tag == 0 || a->last_request < e->queue.first) {
+        return false;
+    }
+    for (uint64_t n = a->last_request; n < engine_queue_next(&e->queue); n++) {
+        if (engine_queue_get(&e->queue, n)->tag == a->tag) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* After a reset to a snapshot with memory, new requests get the numbers of applied ones, and would
- * get their results. The numbers alone do not always show that, but heartbeats do. */
+ * get their results. The replicated session shows that for applied requests. For those in flight,
+ * the leader that has them knows the last message. */
 bool engine_history_is_repeating(const struct engine *e, const struct wire_attached *a)
 {
     const struct wire_position sent = e->link.last_message;
     const struct wire_position received = a->last_message;
     bool is_ahead =
         received.stream != sent.stream ? received.stream > sent.stream : received.seq > sent.seq;
-    return a->last_request >= engine_queue_next(&e->queue) || (sent.stream != 0 && is_ahead);
+    return a->last_request >= engine_queue_next(&e->queue) || a->acked_result > e->seen_result ||
+           has_foreign_tag(e, a) || (sent.stream != 0 && is_ahead);
 }
 
 static bool agree(const struct wire_leadership *a, const struct wire_leadership *b)

@@ -21,6 +21,7 @@ struct engine_request {
     struct wire_request wire; /* `tube` and `note` lie in `name`, `body` in `bytes` */
     struct cb_buf bytes;
     uint64_t taken_ns; /* from its client; 0 if it has none */
+    uint32_t tag;      /* 0 until it has been the last request of a message */
     uint8_t name[];
 };
 

@@ -121,6 +121,16 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
     }
 }
 
+/* The clock is all that differs when a process runs a second time from a snapshot with memory. */
+static void add_tag(struct engine *e, struct wire_to_node *m)
+{
+    if (m->n_requests > 0) {
+        struct engine_request *last = engine_queue_get(&e->queue, e->link.next_send - 1);
+        last->tag = last->tag != 0 ? last->tag : (uint32_t)e->now_ns | 1;
+        m->tag = last->tag;
+    }
+}
+
 static void add_reads(struct engine *e, struct wire_to_node *m)
 {
     size_t size = 0; /* a share of their own: a run of large puts must not keep them waiting */
@@ -177,6 +187,7 @@ void engine_send(struct engine *e)
     if (is_attached(e)) {
         l->last_message = (struct wire_position){l->attach_number, m->seq};
         add_requests(e, m);
+        add_tag(e, m);
         add_reads(e, m);
         add_counts(e, m);
         add_conns(e, m);

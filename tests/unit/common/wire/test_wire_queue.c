@@ -311,6 +311,7 @@ static void fill_to_node(struct wire_to_node *m)
     }
     m->resent = cb_rng_chance(&rng, 1, 2);
     m->leaves = cb_rng_chance(&rng, 1, 2);
+    m->tag = (uint32_t)cb_rng_u64(&rng);
     m->has_conns = cb_rng_chance(&rng, 1, 2);
     if (m->has_conns) {
         m->conns = (struct wire_conns){some_u64(), some_u32(), some_u32(), some_u32()};
@@ -373,7 +374,8 @@ static void fill_to_proxy(struct wire_to_proxy *m)
     if (m->has_attached) {
         m->attached = (struct wire_attached){
             some_u64(), some_u64(), some_u64(), some_u32(), some_u64(),
-            some_u64(), some_u32(), some_u64(), some_u64(), {some_u64(), some_u64()}};
+            some_u64(), some_u32(), some_u64(), some_u64(), {some_u64(), some_u64()},
+            some_u64(), some_u32()};
     }
     m->applied_request = some_u64();
     m->expect = some_u64();

@@ -271,6 +271,42 @@ static void a_full_disk_is_waited_for(void **state)
     assert_int_equal(desk_count_results(&a), 2);
 }
 
+static void send_tagged(uint64_t number, uint32_t tag)
+{
+    struct wire_request r = {.number = number, .command = {.op = CB_OP_CONN_OPEN, .conn = number}};
+    desk_send(&d, &a, &(struct wire_to_node){.requests = &r, .n_requests = 1, .tag = tag});
+}
+
+static void the_next_leader_reports_the_last_tag(void **state)
+{
+    (void)state;
+    uint64_t session = desk_join(&d, &a, "p1");
+    send_tagged(1, 11);
+    assert_int_equal(desk_last_items(&d), 1); /* older members could not decode a tag */
+    desk_request(&d, &a, 2, "one");
+    proposer_raise_level(d.p, JSM_LEVEL_RECEIPTS);
+    proposer_turn(d.p);
+    desk_apply_all(&d);
+    desk_ack(&d, &a, 1);
+    d.store_is_behind = true;
+    send_tagged(3, 33);
+    send_tagged(4, 44);
+    send_tagged(3, 33);
+    d.store_is_behind = false;
+    proposer_turn(d.p);
+    desk_apply_all(&d);
+    desk_shed(&d);
+    struct jsm *loaded = jsm_store_load(&d.store);
+    assert_int_equal(jsm_session_tag(jsm_session_get(loaded, session)), 44);
+    jsm_destroy(loaded);
+    desk_close(&d, &a);
+    desk_restart(&d);
+    desk_serve(&d, 9);
+    desk_attach(&d, &b, "p1", 1, session, 0);
+    assert_int_equal(b.got[0].m.attached.tag, 44);
+    assert_int_equal(b.got[0].m.attached.acked_result, 1);
+}
+
 static void the_clock_goes_on_through_a_restart(void **state)
 {
     (void)state;
@@ -415,6 +451,7 @@ int main(void)
         T(what_was_lost_is_sent_again),
         T(steps_down_and_up),
         T(a_full_disk_is_waited_for),
+        T(the_next_leader_reports_the_last_tag),
         T(the_clock_goes_on_through_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

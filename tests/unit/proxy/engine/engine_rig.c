@@ -125,6 +125,7 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     struct cb_buf *b = &r->trace;
     assert_true(r->is_open && r->node == node);
     r->last_seq = m->seq;
+    r->last_tag = m->n_requests > 0 ? m->tag : r->last_tag;
     cb_buf_printf(b, "send %ju ", (uintmax_t)m->seq);
     if (m->has_attach) {
         assert_true(cb_span_eq(m->attach.name, cb_span_str("proxy")));

@@ -42,6 +42,7 @@ struct rig {
     uint32_t revision;          /* of the protocol, as that understands it */
     uint32_t node;              /* with the open stream */
     uint64_t last_seq;          /* of the last message sent */
+    uint32_t last_tag;          /* of the last one with requests */
     bool is_open;
     bool hold_output;                  /* clients do not read */
     bool is_watched[ENGINE_NODES_MAX]; /* asked who leads; not in the trace */

@@ -69,6 +69,8 @@ static void prepare_attach(uint32_t node, uint64_t term, struct wire_attached nu
     rig_attached(r, numbers.session, numbers.last_request, numbers.last_result);
     r->reply.attached.members_index = numbers.members_index;
     r->reply.attached.last_message = numbers.last_message;
+    r->reply.attached.acked_result = numbers.acked_result;
+    r->reply.attached.tag = numbers.tag;
 }
 
 static void attach(uint32_t node, uint64_t term, struct wire_attached numbers)
@@ -283,6 +285,62 @@ static void a_proxy_that_went_back_takes_no_earlier_result(void **state)
     }
 }
 
+/* Returns the tag of the put. */
+static uint32_t send_put(unsigned after_ms)
+{
+    rig_sleep(r, after_ms);
+    rig_write(r, 0, "put 0 0 1 1\r\nx\r\n");
+    rig_flush(r);
+    rig_writable(r);
+    return r->last_tag;
+}
+
+/* Returns true if the session continues with a new leader that has applied one put. */
+static bool survives_failover(uint32_t tag, uint64_t acked_result)
+{
+    rig_closed(r, "gone", NULL);
+    attach(1, TERM + 1,
+           (struct wire_attached){.session = 9,
+                                  .last_request = 3,
+                                  .last_result = 2,
+                                  .acked_result = acked_result,
+                                  .tag = tag});
+    assert_int_equal(r->clients[0].close_asked, !is_attached());
+    return is_attached();
+}
+
+static void a_new_leader_shows_that_another_put_had_this_number(void **state)
+{
+    uint32_t before_reset = send_put(10);
+    finish(state);
+    start(state);
+    (void)send_put(11);
+    assert_false(survives_failover(before_reset, 1));
+    attach(1, TERM + 1, (struct wire_attached){.session = 10});
+    assert_true(is_attached());
+}
+
+static void a_proxy_does_not_wait_for_a_result_that_it_had_acknowledged(CB_UNUSED void **state)
+{
+    assert_false(survives_failover(send_put(10), 2));
+}
+
+static void own_tags_cost_no_session(void **state)
+{
+    for (size_t logged = 0; logged < 3; logged++) {
+        uint32_t tags[3] = {0};
+        tags[1] = send_put(10);
+        tags[2] = send_put(10);
+        assert_int_not_equal(tags[1], tags[2]);
+        rig_closed(r, "gone", NULL);
+        attach(2, TERM, intact); /* both are resent in one message */
+        assert_true(survives_failover(tags[logged], 1));
+        assert_true(survives_failover(tags[logged], 1));
+        finish(state);
+        start(state);
+    }
+}
+
 static void set_level(enum cb_op op)
 {
     r->reply.has_levels = true;
@@ -424,6 +482,9 @@ int main(void)
         TEST(an_equal_index_can_have_other_members),
         TEST(a_session_that_went_back_is_replaced),
         TEST(a_proxy_that_went_back_takes_no_earlier_result),
+        TEST(a_new_leader_shows_that_another_put_had_this_number),
+        TEST(a_proxy_does_not_wait_for_a_result_that_it_had_acknowledged),
+        TEST(own_tags_cost_no_session),
         TEST(a_lower_feature_level_replaces_the_session_and_its_receipts),
         TEST(a_term_that_was_only_reported_costs_no_session),
         TEST(a_new_term_gets_time_to_reach_the_majority),
