@@ -27,6 +27,10 @@ make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
         v.text = cb_span_str(v.n == 1 ? "a.b" : "");
         v.n = 1;
         break;
+    case CB_SYNTAX_PATH:
+    case CB_SYNTAX_NO_YES:
+        v.n = 0; /* the model has no groups */
+        break;
     case CB_SYNTAX_TIME:
         v.n *= 2;
         break;

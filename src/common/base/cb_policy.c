@@ -106,6 +106,7 @@ bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_val
     case CB_SYNTAX_COUNT:
         return v->n <= UINT32_MAX && v->second == 0 && has_no_text;
     case CB_SYNTAX_YES_NO:
+    case CB_SYNTAX_NO_YES:
     case CB_SYNTAX_KEEP_UPDATE:
         return v->n == 1 && v->second == 0 && has_no_text;
     case CB_SYNTAX_TUBE:
@@ -114,6 +115,8 @@ bool cb_policy_value_is_valid(enum cb_policy_key key, const struct cb_policy_val
         return v->n <= v->second && v->second <= CB_POLICY_SECONDS_MAX && has_no_text;
     case CB_SYNTAX_UNIQUE:
         return v->n == 1 && v->second == 0 && (has_no_text || cb_json_path_is_valid(v->text));
+    case CB_SYNTAX_PATH:
+        return v->n == 1 && v->second == 0 && cb_json_path_is_valid(v->text);
     case CB_SYNTAX_TIME:
         return v->n <= CB_POLICY_SECONDS_MAX && v->second == 0 && has_no_text;
     case CB_SYNTAX_SIZE:

@@ -32,6 +32,8 @@ enum cb_policy_syntax {
     CB_SYNTAX_SIZE,
     CB_SYNTAX_RATE,        /* n in a period of `second` */
     CB_SYNTAX_KEEP_UPDATE, /* n is 1 for "update" */
+    CB_SYNTAX_PATH,        /* n is 1, and `text` the JSON path */
+    CB_SYNTAX_NO_YES,      /* n is 1 for "yes" */
 };
 
 /* Why a tube hands out no job although it is not paused. */
@@ -122,6 +124,12 @@ static inline const struct cb_policy_value *cb_policy_get(const struct cb_policy
                                                           enum cb_policy_key key)
 {
     return p != NULL ? p->effective[key] : NULL;
+}
+
+/* `ordered` has no effect without `group`. */
+static inline bool cb_policy_is_ordered(const struct cb_policy *p)
+{
+    return cb_policy_get(p, CB_POLICY_ORDERED) != NULL && cb_policy_get(p, CB_POLICY_GROUP) != NULL;
 }
 
 #endif

@@ -40,6 +40,8 @@ static const char *const expected[] = {
     [CB_SYNTAX_SIZE] = "a size above 0, such as 4096, 64k or 1.5g",
     [CB_SYNTAX_RATE] = "a rate above 0, such as 100/s, 20/m, 1000/d or 1/5s",
     [CB_SYNTAX_KEEP_UPDATE] = "keep, update",
+    [CB_SYNTAX_PATH] = "json: and a path such as json:user.id",
+    [CB_SYNTAX_NO_YES] = "yes, no",
 };
 
 static void quote(struct cb_buf *out, struct cb_span word)
@@ -53,7 +55,10 @@ static void quote(struct cb_buf *out, struct cb_span word)
 
 static const char *off_word(enum cb_policy_syntax syntax)
 {
-    return syntax == CB_SYNTAX_YES_NO ? "yes" : syntax == CB_SYNTAX_KEEP_UPDATE ? "keep" : OFF;
+    return syntax == CB_SYNTAX_YES_NO        ? "yes"
+           : syntax == CB_SYNTAX_NO_YES      ? "no"
+           : syntax == CB_SYNTAX_KEEP_UPDATE ? "keep"
+                                             : OFF;
 }
 
 /* The readers below advance `*at`. A number that is too large becomes UINT64_MAX. */
@@ -140,6 +145,10 @@ static bool read_value(enum cb_policy_syntax syntax, const char *at, struct cb_p
         return read_number(&at, &v->n) && *at == '\0';
     case CB_SYNTAX_YES_NO:
         return strcmp(at, "no") == 0;
+    case CB_SYNTAX_NO_YES:
+        return strcmp(at, "yes") == 0;
+    case CB_SYNTAX_PATH: /* parse_path reads the valid ones */
+        return false;
     case CB_SYNTAX_KEEP_UPDATE:
         return strcmp(at, "update") == 0;
     case CB_SYNTAX_TUBE:
@@ -171,7 +180,8 @@ static void refuse_value(enum cb_policy_key key, const char *text, struct cb_buf
 }
 
 /* Overwrites the path in `text` with its stored form, from which the value borrows. */
-static bool parse_path(char *text, struct cb_policy_value *out, struct cb_buf *error)
+static bool
+parse_path(enum cb_policy_key key, char *text, struct cb_policy_value *out, struct cb_buf *error)
 {
     char *path = text + strlen(JSON_PREFIX);
     struct cb_buf stored = CB_BUF_NULL;
@@ -183,7 +193,7 @@ static bool parse_path(char *text, struct cb_policy_value *out, struct cb_buf *e
         path[len] = '\0';
         *out = (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span(path, len)};
     } else {
-        refuse_value(CB_POLICY_UNIQUE, text, error);
+        refuse_value(key, text, error);
         cb_buf_printf(error, ": %s", why);
     }
     cb_buf_fini(&stored);
@@ -194,8 +204,9 @@ static bool
 parse_value(enum cb_policy_key key, char *text, struct cb_policy_value *out, struct cb_buf *error)
 {
     const struct cb_policy_spec *spec = &cb_policy_specs[key];
-    if (spec->syntax == CB_SYNTAX_UNIQUE && strncmp(text, JSON_PREFIX, strlen(JSON_PREFIX)) == 0) {
-        return parse_path(text, out, error);
+    bool takes_path = spec->syntax == CB_SYNTAX_UNIQUE || spec->syntax == CB_SYNTAX_PATH;
+    if (takes_path && strncmp(text, JSON_PREFIX, strlen(JSON_PREFIX)) == 0) {
+        return parse_path(key, text, out, error);
     }
     struct cb_policy_value v = {.is_set = true};
     bool is_off = strcmp(text, OFF) == 0 || strcmp(text, off_word(spec->syntax)) == 0;
@@ -261,7 +272,11 @@ void ctl_policy_format_value(struct cb_buf *out,
         cb_buf_append_str(out, "..");
         format_scaled(out, v->second, time_units);
         break;
+    case CB_SYNTAX_NO_YES:
+        cb_buf_append_str(out, "yes");
+        break;
     case CB_SYNTAX_UNIQUE:
+    case CB_SYNTAX_PATH:
         cb_buf_append_str(out, v->text.len > 0 ? JSON_PREFIX : "body");
         ctl_policy_path_format(out, v->text);
         break;

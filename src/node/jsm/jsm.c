@@ -1,6 +1,7 @@
 #include "node/jsm/jsm.h"
 
 #include "common/base/cb_hash.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_schedule_internal.h"
 #include "node/jsm/jsm_window.h"
@@ -328,7 +329,9 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
         jsm_gate_serve(m);
     }
     jsm_gate_serve(m);
+    jsm_groups_catch_up(m);
     jsm_lazy_finish(m);
+    jsm_gate_serve(m);
     jsm_windows_purge(m);
     jsm_gate_forget_idle(m);
     jsm_expiry_index_some(m);

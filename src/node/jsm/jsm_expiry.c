@@ -4,6 +4,7 @@
  * leader which jobs to name, so it can be built over many entries and may differ between members.
  * A reserve that meets an overdue job removes it too (jsm_reserve.c). */
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_window.h"
 
@@ -15,18 +16,27 @@ static const struct cb_policy_value *expire_of(const struct jsm_tube *t)
 }
 
 /* A dead-letter tube often matches the pattern of the tubes that it serves, and so inherits an
- * `expire` that was meant for them. */
+ * `expire` that was meant for them. A job that waits for its group is exempt too. */
 static bool is_exempt(const struct jsm_job *j)
 {
     const struct jsm *m = j->tube->machine;
     return j->extras != NULL && m->level >= CB_POLICY_LEVEL_SPARES &&
-           cb_policies_spare(&m->policies.set, j->tube->policy, jsm_extras_get(j).origin);
+           (jsm_group_holds_back(j) ||
+            cb_policies_spare(&m->policies.set, j->tube->policy, jsm_extras_get(j).origin));
+}
+
+/* Turning `ordered` off must not delete the jobs that it has held back. */
+static uint64_t earliest_expiry_ns(const struct jsm_tube *t)
+{
+    uint64_t from_ns = t->groups != NULL ? t->groups->unordered_ns : 0;
+    return from_ns != 0 ? jsm_time_add(from_ns, expire_of(t)->n * CB_NS_PER_S) : 0;
 }
 
 bool jsm_is_overdue(const struct jsm_job *j)
 {
     const struct cb_policy_value *expire = expire_of(j->tube);
-    if (expire == NULL || !(jsm_is_waiting(j) || jsm_is_lazy(j))) {
+    if (expire == NULL || !(jsm_is_waiting(j) || jsm_is_lazy(j)) ||
+        j->tube->machine->now_ns < earliest_expiry_ns(j->tube)) {
         return false;
     }
     const struct cb_extras x = jsm_extras_get(j);
@@ -74,6 +84,19 @@ void jsm_expiry_renew(struct jsm_tube *t, uint64_t id)
     jsm_mark(m, &j->stored);
 }
 
+void jsm_expiry_restart(struct jsm_job *j)
+{
+    if (expire_of(j->tube) == NULL) {
+        return;
+    }
+    if (cb_heap_node_is_in(&j->expiry)) {
+        jsm_expiry_remove(j);
+    }
+    jsm_extras_restart_now(j);
+    jsm_expiry_add(j);
+    jsm_mark(j->tube->machine, &j->stored);
+}
+
 /* ---- the index ---- */
 
 static const struct jsm_job *job_of(const struct cb_heap_node *n)
@@ -107,7 +130,7 @@ bool jsm_expiry_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
     return tube_of(a)->expiry.at_ns < tube_of(b)->expiry.at_ns;
 }
 
-static void update_tube(struct jsm_tube *t)
+void jsm_expiry_update(struct jsm_tube *t)
 {
     struct jsm_expiry *e = &t->expiry;
     struct cb_heap *tubes = &t->machine->expiring;
@@ -118,7 +141,7 @@ static void update_tube(struct jsm_tube *t)
         }
         return;
     }
-    uint64_t at_ns = expires_ns(job_of(cb_heap_top(&e->jobs)));
+    uint64_t at_ns = cb_max(expires_ns(job_of(cb_heap_top(&e->jobs))), earliest_expiry_ns(t));
     bool has_moved = at_ns != e->at_ns;
     e->at_ns = at_ns;
     if (!is_in) {
@@ -155,20 +178,20 @@ void jsm_expiry_add(struct jsm_job *j)
         j->tube->expiry.has_exempt = true;
     } else {
         cb_heap_insert(&j->tube->expiry.jobs, &j->expiry);
-        update_tube(j->tube);
+        jsm_expiry_update(j->tube);
     }
 }
 
 void jsm_expiry_remove(struct jsm_job *j)
 {
     cb_heap_remove(&j->tube->expiry.jobs, &j->expiry);
-    update_tube(j->tube);
+    jsm_expiry_update(j->tube);
 }
 
 /* When `expire` is unset, the jobs stay in the index until they change their state. */
 void jsm_expiry_reset(struct jsm_tube *t, bool had_expire)
 {
-    update_tube(t);
+    jsm_expiry_update(t);
     if (expire_of(t) == NULL) {
         cb_list_remove(&t->expiry.link);
     } else if ((!had_expire || t->expiry.has_exempt) && t->catalog.root != NULL) {

@@ -4,18 +4,25 @@
  * index holds the jobs of all states, because a bulk kick or requeue does not visit its jobs. */
 #include "common/base/cb_json_path.h"
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_tags.h"
 
 /* The order of twins. */
 enum rank { RANK_WAITING, RANK_ABANDONED, RANK_OTHER };
 
+/* Every failed job gets one, even in a full cluster, so it is smaller than a struct cb_extras. */
 struct jsm_extras {
-    struct cb_extras values; /* its key points into `bytes`, its origin into a struct origin */
+#define CB_EXTRA(name, type, level, tag) CB_TYPE_##type name;
+#define CB_EXTRA_APART(...)
+#include "common/base/cb_extra.def"
     struct jsm_job *job;
+    struct origin *origin;
+    struct jsm_member *member;
     struct cb_heap_node twin;
     uint8_t rank; /* enum rank, when it was last placed or ranked */
-    uint8_t bytes[];
+    uint8_t key_len;
+    uint8_t key[];
 };
 
 /* The jobs of one slot. */
@@ -28,6 +35,11 @@ struct twins {
 #define CROWDED 256
 
 /* ---- twins ---- */
+
+static struct cb_span key_of(const struct jsm_extras *x)
+{
+    return x->key_len > 0 ? cb_span(x->key, x->key_len) : CB_SPAN_NULL;
+}
 
 static const struct jsm_extras *extras_of(const struct cb_heap_node *n)
 {
@@ -47,7 +59,7 @@ static enum rank rank_of(const struct jsm_extras *x, bool is_waiting)
         return RANK_OTHER;
     }
     /* `timeouts` covers the runs from before JSM_LEVEL_RECEIPTS. */
-    return x->values.open_runs > 0 || x->job->timeouts > 0 ? RANK_ABANDONED : RANK_WAITING;
+    return x->open_runs > 0 || x->job->timeouts > 0 ? RANK_ABANDONED : RANK_WAITING;
 }
 
 bool jsm_is_abandoned(const struct jsm_job *j)
@@ -57,9 +69,9 @@ bool jsm_is_abandoned(const struct jsm_job *j)
 
 void jsm_unique_count_run(struct jsm_job *j, bool begins)
 {
-    if (j->extras != NULL && j->extras->values.unique_key.len > 0 &&
+    if (j->extras != NULL && j->extras->key_len > 0 &&
         j->tube->machine->level >= JSM_LEVEL_RECEIPTS) {
-        uint32_t *n = &j->extras->values.open_runs;
+        uint32_t *n = &j->extras->open_runs;
         *n = begins ? *n + (*n < UINT32_MAX) : *n - (*n > 0);
     }
 }
@@ -79,14 +91,14 @@ static void add_twin(struct jsm_job *j)
 {
     struct jsm_extras *x = j->extras;
     struct jsm *m = j->tube->machine;
-    if (x == NULL || x->values.unique_key.len == 0) {
+    if (x == NULL || x->key_len == 0) {
         return;
     }
-    struct twins *twins = twins_of(j->tube, x->values.unique_key);
+    struct twins *twins = twins_of(j->tube, key_of(x));
     if (twins == NULL) {
         twins = cb_account_calloc(&m->memory.jobs, sizeof(*twins));
         cb_heap_init(&twins->heap, twin_less, &m->memory.jobs);
-        cb_map_put(&m->twins, slot_of(j->tube, x->values.unique_key), twins);
+        cb_map_put(&m->twins, slot_of(j->tube, key_of(x)), twins);
     }
     cb_heap_insert(&twins->heap, &x->twin);
     m->n_crowded_keys += twins->heap.len == CROWDED;
@@ -96,14 +108,14 @@ static void remove_twin(struct jsm_job *j)
 {
     struct jsm_extras *x = j->extras;
     struct jsm *m = j->tube->machine;
-    if (x == NULL || x->values.unique_key.len == 0) {
+    if (x == NULL || x->key_len == 0) {
         return;
     }
-    struct twins *twins = twins_of(j->tube, x->values.unique_key);
+    struct twins *twins = twins_of(j->tube, key_of(x));
     m->n_crowded_keys -= twins->heap.len == CROWDED;
     cb_heap_remove(&twins->heap, &x->twin);
     if (twins->heap.len == 0) {
-        (void)cb_map_remove(&m->twins, slot_of(j->tube, x->values.unique_key));
+        (void)cb_map_remove(&m->twins, slot_of(j->tube, key_of(x)));
         cb_heap_fini(&twins->heap);
         cb_account_free(&m->memory.jobs, twins, sizeof(*twins));
     }
@@ -115,8 +127,8 @@ void jsm_extras_placed(struct jsm_job *j)
     enum rank rank = rank_of(x, jsm_is_waiting(j));
     bool has_changed = x->rank != rank;
     x->rank = (uint8_t)rank;
-    if (has_changed && x->values.unique_key.len > 0) {
-        cb_heap_update(&twins_of(j->tube, x->values.unique_key)->heap, &x->twin);
+    if (has_changed && x->key_len > 0) {
+        cb_heap_update(&twins_of(j->tube, key_of(x))->heap, &x->twin);
     }
 }
 
@@ -141,6 +153,9 @@ void jsm_extras_move(struct jsm_job *j, struct jsm_tube *to)
     remove_twin(j);
     j->tube = to;
     add_twin(j);
+    if (jsm_member_of(j) != NULL) {
+        jsm_group_follow_move(j->extras->member);
+    }
 }
 
 struct cb_span
@@ -165,8 +180,7 @@ static bool
 is_waiting_twin(const struct jsm_extras *x, const struct jsm_tube *t, struct cb_span key)
 {
     const struct jsm_job *j = x->job;
-    return j->tube == t && cb_span_eq(x->values.unique_key, key) &&
-           (jsm_is_waiting(j) || jsm_is_lazy(j));
+    return j->tube == t && cb_span_eq(key_of(x), key) && (jsm_is_waiting(j) || jsm_is_lazy(j));
 }
 
 /* Older releases take the lowest id whatever its rank, and so visit all twins. */
@@ -203,11 +217,6 @@ jsm_unique_find(const struct jsm_tube *t, struct cb_span key, const struct jsm_j
 
 /* ---- storage ---- */
 
-static struct cb_extras stored_values(const struct jsm_job *j)
-{
-    return j->extras != NULL ? j->extras->values : (struct cb_extras){0};
-}
-
 /* Jobs share the name of their origin. Nothing can refuse to dead-letter a job, so that must not
  * take more memory than the budget has left for it. */
 struct origin {
@@ -216,10 +225,10 @@ struct origin {
     uint8_t name[];
 };
 
-static struct cb_span share_origin(struct jsm *m, struct cb_span name)
+static struct origin *share_origin(struct jsm *m, struct cb_span name)
 {
     if (name.len == 0) {
-        return CB_SPAN_NULL;
+        return NULL;
     }
     uint64_t hash = cb_hash(name.ptr, name.len);
     struct origin *listed = cb_map_get(&m->origins, hash);
@@ -233,20 +242,59 @@ static struct cb_span share_origin(struct jsm *m, struct cb_span name)
         cb_map_put(&m->origins, hash, o);
     }
     o->refs++;
-    return cb_span(o->name, o->len);
+    return o;
 }
 
-static void release_origin(struct jsm *m, struct cb_span name)
+static void release_origin(struct jsm *m, struct origin *o)
 {
-    struct origin *o = name.len > 0 ? CB_CONTAINER(name.ptr, struct origin, name) : NULL;
     if (o == NULL || --o->refs > 0) {
         return;
     }
-    uint64_t hash = cb_hash(name.ptr, name.len);
+    uint64_t hash = cb_hash(o->name, o->len);
     if (cb_map_get(&m->origins, hash) == o) {
         (void)cb_map_remove(&m->origins, hash);
     }
     cb_account_free(&m->memory.jobs, o, sizeof(*o) + o->len);
+}
+
+static struct cb_extras stored_values(const struct jsm_job *j)
+{
+    const struct jsm_extras *x = j->extras;
+    struct cb_extras values = {0};
+    if (x == NULL) {
+        return values;
+    }
+#define CB_EXTRA(name, ...) values.name = x->name;
+#define CB_EXTRA_APART(...)
+#include "common/base/cb_extra.def"
+    values.unique_key = key_of(x);
+    if (x->origin != NULL) {
+        values.origin = cb_span(x->origin->name, x->origin->len);
+    }
+    if (x->member != NULL) {
+        values.group = cb_span(x->member->group->name, x->member->group->name_len);
+        values.place = x->member->place;
+    }
+    return values;
+}
+
+struct jsm_member *jsm_member_of(const struct jsm_job *j)
+{
+    return j->extras != NULL ? j->extras->member : NULL;
+}
+
+/* Takes the membership from the job's present extras, or creates it for a new job. */
+static struct jsm_member *take_member(struct jsm_job *j, const struct cb_extras *values)
+{
+    struct jsm_member *member = jsm_member_of(j);
+    if (member != NULL) {
+        j->extras->member = NULL;
+    } else if (values->group.len > 0) {
+        member = cb_account_malloc(&j->tube->machine->memory.jobs, sizeof(*member));
+        *member = (struct jsm_member){.job = j, .place = values->place};
+        jsm_group_add(member, values->group);
+    }
+    return member;
 }
 
 static struct jsm_extras *create(struct jsm_job *j, const struct cb_extras *values)
@@ -254,12 +302,17 @@ static struct jsm_extras *create(struct jsm_job *j, const struct cb_extras *valu
     struct jsm *m = j->tube->machine;
     struct cb_span key = values->unique_key;
     struct jsm_extras *x = cb_account_malloc(&m->memory.jobs, sizeof(*x) + key.len);
-    *x = (struct jsm_extras){.values = *values, .job = j};
+    *x = (struct jsm_extras){.job = j, .key_len = (uint8_t)key.len};
+#define CB_EXTRA(name, ...) x->name = values->name;
+#define CB_EXTRA_APART(...)
+#include "common/base/cb_extra.def"
     x->rank = (uint8_t)rank_of(x, jsm_is_waiting(j));
     cb_heap_node_init(&x->twin);
-    x->values.origin = share_origin(m, values->origin);
-    x->values.unique_key =
-        key.len > 0 ? cb_span(memcpy(x->bytes, key.ptr, key.len), key.len) : CB_SPAN_NULL;
+    x->origin = share_origin(m, values->origin);
+    x->member = take_member(j, values);
+    if (key.len > 0) {
+        memcpy(x->key, key.ptr, key.len);
+    }
     return x;
 }
 
@@ -269,8 +322,9 @@ void jsm_extras_drop(struct jsm_job *j)
     struct jsm_extras *x = j->extras;
     if (x != NULL) {
         remove_twin(j);
-        release_origin(m, x->values.origin);
-        cb_account_free(&m->memory.jobs, x, sizeof(*x) + x->values.unique_key.len);
+        release_origin(m, x->origin);
+        cb_account_free(&m->memory.jobs, x->member, sizeof(*x->member));
+        cb_account_free(&m->memory.jobs, x, sizeof(*x) + x->key_len);
         j->extras = NULL;
     }
 }
@@ -286,8 +340,9 @@ void jsm_extras_set(struct jsm_job *j, const struct cb_extras *x)
 void jsm_extras_encode(const struct jsm_job *j, struct cb_buf *out)
 {
     if (j->extras != NULL) {
+        const struct cb_extras values = stored_values(j);
         cb_put_u8(out, JSM_TAGGED);
-        cb_extras_put(out, &j->extras->values, j->tube->machine->level);
+        cb_extras_put(out, &values, j->tube->machine->level);
     }
 }
 
@@ -302,6 +357,13 @@ uint64_t jsm_extras_due_age_ns(const struct jsm_job *j)
 void jsm_extras_restart(const struct jsm_job *j, uint64_t at_ns, struct cb_extras *x)
 {
     x->due_age_ns = cb_clamp(at_ns - j->created_ns, 1, CB_CLUSTER_CLOCK_MAX);
+}
+
+void jsm_extras_restart_now(struct jsm_job *j)
+{
+    struct cb_extras x = {0};
+    jsm_extras_restart(j, j->tube->machine->now_ns, &x);
+    j->extras->due_age_ns = cb_max(x.due_age_ns, jsm_extras_due_age_ns(j));
 }
 
 /* ---- kicks ---- */

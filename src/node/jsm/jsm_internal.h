@@ -60,7 +60,9 @@ enum jsm_record_kind {
     JSM_RECORD_PUT = 12,     /* seq */
     JSM_RECORD_STANDBY = 13, /* seq */
     JSM_RECORD_SCHEDULES = 14,
-    JSM_RECORD_SCHEDULE = 15 /* its id */
+    JSM_RECORD_SCHEDULE = 15, /* its id */
+    JSM_RECORD_GROUP = 16,    /* its id */
+    JSM_RECORD_GROUPS = 17    /* tube id */
 };
 
 /* Part of every object that is one record. */
@@ -127,7 +129,8 @@ struct jsm_tube {
     struct jsm_namespace *ns; /* NULL outside the open namespaces */
     uint64_t pause_until_ns;
     struct jsm_catalog catalog;    /* all of its jobs, by id */
-    struct cb_heap ready;          /* by pri, id */
+    struct cb_heap ready;          /* those without a group, by pri, id */
+    struct jsm_groups *groups;     /* NULL unless one of its jobs has a group */
     struct cb_heap lots;           /* of lazy jobs, which are ready too */
     struct jsm_row delayed;        /* by deadline, id */
     struct jsm_row buried;         /* by seq */
@@ -369,12 +372,13 @@ struct jsm {
     struct cb_heap due;   /* timers */
 
     /* What is done over several entries. */
-    uint32_t steps_max;       /* an entry; CB_DUE_PER_ENTRY_MAX but in tests */
-    uint32_t steps;           /* left of them */
-    struct cb_heap unmatched; /* tubes, by id */
-    struct cb_heap handbacks; /* that do not settle yet, by seq */
-    struct cb_heap settling;  /* the others, by seq */
-    struct cb_heap splices;   /* by seq */
+    uint32_t steps_max;          /* an entry; CB_DUE_PER_ENTRY_MAX but in tests */
+    uint32_t steps;              /* left of them */
+    struct cb_heap unmatched;    /* tubes, by id */
+    struct cb_heap handbacks;    /* that do not settle yet, by seq */
+    struct cb_heap settling;     /* the others, by seq */
+    struct cb_heap stale_groups; /* of the tubes whose rules have changed, by tube id */
+    struct cb_heap splices;      /* by seq */
 
     struct jsm_times times;
     struct jsm_activities activities;
@@ -511,7 +515,7 @@ void jsm_tube_unpause(struct jsm_tube *t);
 void jsm_tube_update_timer(struct jsm_tube *t);
 uint64_t jsm_tube_n_jobs(const struct jsm_tube *t);
 uint64_t jsm_tube_n_ready(const struct jsm_tube *t);
-/* The first of its ready jobs by priority and id; NULL when there is none. */
+/* Returns the job that a reserve gets if the tube is open, or NULL. */
 struct jsm_job *jsm_tube_best(const struct jsm_tube *t);
 /* As many jobs became ready, without entering the heap of those; their old state is uncounted. */
 void jsm_tube_add_lazy(struct jsm_tube *t, uint64_t n, uint64_t urgent);
@@ -616,8 +620,8 @@ void jsm_run_due(struct jsm *m);
 
 /* ---- jsm_put.c ---- */
 void jsm_put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd);
-/* Applies a put to `cmd->tube` that has had its reply. No limit refuses it. */
-void jsm_put_acknowledged(struct jsm *m, const struct cb_command *cmd);
+/* Applies a put to `cmd->tube` that had its reply at `seq`. No limit refuses it. */
+void jsm_put_acknowledged(struct jsm *m, const struct cb_command *cmd, uint64_t seq);
 /* Returns false, and counts a refused put, if the cluster is too full for a job of that size. */
 bool jsm_admit(struct jsm *m, uint64_t body_len);
 

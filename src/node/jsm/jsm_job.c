@@ -1,5 +1,6 @@
 /* Jobs: the four states, and the one place that moves a job between them. */
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_window.h"
 
@@ -77,11 +78,17 @@ static void count_state(struct jsm_job *j, enum jsm_job_state state, int by)
     }
 }
 
+static struct cb_heap *ready_heap(struct jsm_job *j)
+{
+    const struct jsm_member *member = j->tube->groups != NULL ? jsm_member_of(j) : NULL;
+    return member != NULL ? &member->group->ready : &j->tube->ready;
+}
+
 static void enter_queue(struct jsm_job *j)
 {
     switch ((enum jsm_job_state)j->state) {
     case JSM_JOB_READY:
-        cb_heap_insert(&j->tube->ready, &j->node);
+        cb_heap_insert(ready_heap(j), &j->node);
         return;
     case JSM_JOB_DELAYED:
         jsm_row_insert(&j->tube->delayed, j);
@@ -100,7 +107,7 @@ static void leave_queue(struct jsm_job *j)
 {
     switch ((enum jsm_job_state)j->state) {
     case JSM_JOB_READY:
-        cb_heap_remove(&j->tube->ready, &j->node);
+        cb_heap_remove(ready_heap(j), &j->node);
         return;
     case JSM_JOB_DELAYED:
         jsm_row_remove(&j->tube->delayed, j);
@@ -156,6 +163,9 @@ static void leave(struct jsm_job *j)
     if (j->tube->policy != NULL && j->tube->waiters.len > 0) {
         jsm_gate_recheck(j->tube);
     }
+    if (j->tube->groups != NULL) {
+        jsm_group_leave(j);
+    }
     leave_queue(j);
     count_state(j, (enum jsm_job_state)j->state, -1);
     update_timers(j);
@@ -169,6 +179,7 @@ static void update_indexes(struct jsm_job *j)
 {
     if (j->extras != NULL) {
         jsm_extras_placed(j);
+        jsm_group_enter(j);
     }
     if (j->tube->policy != NULL) {
         jsm_expiry_add(j);
@@ -186,6 +197,20 @@ void jsm_job_place(struct jsm_job *j, enum jsm_job_state state)
     update_indexes(j);
 }
 
+/* A job that had no group is older than the policy, so it goes before those that have one. */
+static void restore_group(const struct jsm_tube *t,
+                          const struct jsm_job_view *job,
+                          struct cb_extras *x,
+                          uint8_t name[CB_GROUP_NAME_MAX])
+{
+    if (x->group.len == 0) {
+        x->group = jsm_group_name(t, job->body, name);
+        x->place = x->group.len > 0 && (job->state != JSM_JOB_DELAYED || job->reserves > 0);
+    }
+    x->place = cb_min(x->place, INT64_MAX); /* next_seq must not overflow */
+    t->machine->next_seq = cb_max(t->machine->next_seq, x->place + 1);
+}
+
 struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
 {
     struct jsm_tube *t = jsm_tube_get_or_make(m, job->tube);
@@ -196,7 +221,12 @@ struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, u
     uint8_t key[CB_SHA256_SIZE];
     struct cb_extras extras = job->extras;
     extras.unique_key = jsm_unique_key(t, job->body, key);
+    uint8_t name[CB_GROUP_NAME_MAX];
+    restore_group(t, job, &extras, name);
     jsm_extras_set(j, &extras);
+    if (extras.group.len > 0 && cb_policy_is_ordered(t->policy)) {
+        jsm_expiry_restart(j); /* the job that held it back may be finished before it arrives */
+    }
     if (job->state == JSM_JOB_BURIED) {
         j->seq = rank;
         m->next_seq = rank < m->next_seq ? m->next_seq : rank + 1;
@@ -219,13 +249,16 @@ struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, u
 
 void jsm_job_settle_ready(struct jsm_job *j)
 {
+    if (j->tube->groups != NULL) {
+        jsm_group_leave(j);
+    }
     j->holder = NULL;
     j->deadline_ns = 0;
     j->seq = 0;
     jsm_catalog_set_state(j, JSM_JOB_READY);
     j->tube->n_lazy--;
     j->tube->machine->work.jobs++;
-    cb_heap_insert(&j->tube->ready, &j->node);
+    cb_heap_insert(ready_heap(j), &j->node);
     update_indexes(j);
     jsm_mark(j->tube->machine, &j->stored);
 }
@@ -259,6 +292,9 @@ void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c, uint64_t request
     }
     j->reserves++;
     jsm_unique_count_run(j, true);
+    if (j->tube->groups != NULL) {
+        jsm_group_take_turn(j);
+    }
     jsm_job_place(j, JSM_JOB_RESERVED);
     if (j->tube->policy != NULL) {
         jsm_gate_granted(j->tube);
@@ -318,6 +354,9 @@ void jsm_job_delete(struct jsm_job *j)
 {
     struct jsm_tube *t = j->tube;
     leave(j);
+    if (t->groups != NULL && jsm_member_of(j) != NULL) {
+        jsm_group_remove(jsm_member_of(j));
+    }
     jsm_catalog_remove(&t->catalog, j);
     jsm_forget(t->machine, &j->stored);
     (void)cb_map_remove(&t->machine->jobs, j->id); /* it is there: create put it */

@@ -70,5 +70,5 @@ void jsm_lazy_finish(struct jsm *m)
 bool jsm_lazy_is_empty(const struct jsm *m)
 {
     return m->unmatched.len == 0 && m->handbacks.len == 0 && m->settling.len == 0 &&
-           m->splices.len == 0;
+           m->splices.len == 0 && m->stale_groups.len == 0;
 }

@@ -103,11 +103,12 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
 {
     CB_ASSERT(i < m->n_tubes);
     const struct jsm_tube *t = m->tubes[i];
-    if (t->ready.len == 0) {
+    uint64_t n_settled = jsm_tube_n_ready(t) - t->n_lazy;
+    if (n_settled == 0) {
         return JSM_NEVER;
     }
     uint64_t longest_ns = 0;
-    uint64_t left = cb_min(t->ready.len, JSM_OLDEST_JOBS_MAX);
+    uint64_t left = cb_min(n_settled, JSM_OLDEST_JOBS_MAX);
     CB_LIST_FOREACH(it, &t->catalog.sheets)
     {
         const struct jsm_sheet *s = CB_CONTAINER(it, struct jsm_sheet, link);

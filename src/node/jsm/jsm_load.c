@@ -3,6 +3,7 @@
 #include "node/jsm/jsm_load.h"
 #include "common/base/cb_sort.h"
 #include "common/base/cb_tube_name.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_record.h"
 #include "node/jsm/jsm_schedule_internal.h"
 #include "node/jsm/jsm_window.h"
@@ -305,6 +306,10 @@ static bool load_record(struct jsm_load *l, uint8_t kind, struct cb_span value)
         return jsm_schedules_load(l);
     case JSM_RECORD_SCHEDULE:
         return jsm_schedule_load(l);
+    case JSM_RECORD_GROUP:
+        return jsm_group_load(l);
+    case JSM_RECORD_GROUPS:
+        return jsm_groups_load(l);
     }
     return false;
 }
@@ -439,6 +444,7 @@ enum jsm_load_result jsm_load_done(struct jsm *m)
     cb_map_fini(&m->loading_bodies);
     for (uint32_t i = 0; i < m->n_tubes; i++) {
         jsm_tube_review(m->tubes[i]);
+        jsm_groups_load_done(m->tubes[i]);
     }
     /* What loading marked is what the store has. */
     for (uint32_t i = 0; i < m->n_dirty; i++) {

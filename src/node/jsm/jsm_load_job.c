@@ -1,4 +1,5 @@
 /* Loading of jobs, bodies and unacknowledged results. */
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_load.h"
 
 bool jsm_load_body(struct jsm_load *l, struct cb_span value)
@@ -32,7 +33,10 @@ static void place(struct jsm_job *j, enum jsm_job_state state)
     if (!jsm_is_lazy(j)) {
         jsm_catalog_set_state(j, 0);
         jsm_job_place(j, state);
-    } else if (state == JSM_JOB_RESERVED) {
+        return;
+    }
+    jsm_group_enter(j);
+    if (state == JSM_JOB_RESERVED) {
         jsm_handback_add(jsm_handback_of(j->holder), j);
     } else {
         jsm_splice_add(jsm_splice_of(j), j);
@@ -95,6 +99,8 @@ bool jsm_load_job(struct jsm_load *l)
     stats.kicks = (uint32_t)cb_get_varint_max(r, UINT32_MAX);
 #define CB_STORED(name, type, key, level, tag) j->name = stats.name;
 #include "common/base/cb_job_stat.def"
+    bool lacks_place = extras.group.len > 0 && extras.place == 0 && state != JSM_JOB_DELAYED;
+    r->failed |= lacks_place || (extras.place != 0 && extras.place >= m->next_seq);
     jsm_extras_set(j, &extras);
     jsm_load_stored(l, &j->stored);
     return j->ttr > 0 && jsm_job_age_ns(j) <= INT64_MAX &&

@@ -2,6 +2,7 @@
 #include "node/jsm/jsm_policy.h"
 
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_load.h"
 #include "node/jsm/jsm_window.h"
 
@@ -14,6 +15,7 @@ void jsm_policies_init(struct jsm *m)
     cb_list_init(&m->recheck);
     cb_list_init(&m->indexing);
     cb_heap_init(&m->expiring, jsm_expiry_less, &m->memory.jobs);
+    cb_heap_init(&m->stale_groups, jsm_groups_stale_less, &m->memory.jobs);
     cb_map_init_charged(&m->twins, &m->memory.jobs);
     cb_map_init_charged(&m->origins, &m->memory.jobs);
 }
@@ -29,6 +31,7 @@ void jsm_policies_fini(struct jsm *m)
 {
     free_set(m);
     cb_heap_fini(&m->expiring);
+    cb_heap_fini(&m->stale_groups);
     cb_map_fini(&m->twins);
     cb_map_fini(&m->origins);
 }
@@ -91,7 +94,7 @@ static struct successor *find_successors(const struct cb_policies *from,
 static void reassign_tubes(struct jsm *m,
                            const struct cb_policies *from,
                            const struct cb_policies *to,
-                           bool shortens_rates)
+                           bool is_change)
 {
     enum { PREFETCHED = 8 };
     struct successor *successors = find_successors(from, to);
@@ -107,8 +110,11 @@ static void reassign_tubes(struct jsm *m,
         bool had_expire = cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
         t->policy =
             next->is_split ? cb_policies_match(to, cb_span(t->name, t->name_len)) : next->policy;
+        if (is_change && t->groups != NULL) {
+            jsm_groups_policy_changed(t);
+        }
         jsm_expiry_reset(t, had_expire);
-        if (shortens_rates) {
+        if (is_change && m->level >= JSM_LEVEL_RENEWAL) {
             jsm_gate_shorten(t);
         }
         if (t->waiters.len > 0) {
@@ -132,7 +138,8 @@ struct cb_reply jsm_policies_set(struct jsm *m, const struct cb_command *cmd)
     }
     struct jsm_policy_counts *counts = carry_counts(m, &set);
     jsm_windows_close(m, &p->set, &set);
-    reassign_tubes(m, &p->set, &set, m->level >= JSM_LEVEL_RENEWAL);
+    reassign_tubes(m, &p->set, &set, true);
+    jsm_groups_catch_up(m);
     free_set(m);
     p->set = set;
     p->counts = counts;

@@ -13,6 +13,7 @@
 
 struct jsm_job;
 struct jsm_load;
+struct jsm_member;
 struct jsm_policy_counts;
 struct jsm_tube;
 
@@ -35,19 +36,23 @@ bool jsm_policy_counts_load(struct jsm_load *l);
 /* Returns them as a client may see them, borrowed until they change. */
 struct cb_extras jsm_extras_get(const struct jsm_job *j);
 /* Copies `x`, which may borrow from the job. `due_age_ns` may change only while the job is outside
- * the expiry index. */
+ * the expiry index. The group is taken only from a new job, and never changes. */
 void jsm_extras_set(struct jsm_job *j, const struct cb_extras *x);
+/* Returns NULL if the job has no group. */
+struct jsm_member *jsm_member_of(const struct jsm_job *j);
 /* Frees them without marking the job. */
 void jsm_extras_drop(struct jsm_job *j);
 void jsm_extras_encode(const struct jsm_job *j, struct cb_buf *out);
 /* To be called after a job with extras has entered a state. */
 void jsm_extras_placed(struct jsm_job *j);
-/* Changes the job's tube, and moves its unique key along. */
+/* Changes the job's tube, and moves its unique key and its group along. */
 void jsm_extras_move(struct jsm_job *j, struct jsm_tube *to);
 /* Returns the job's age when it was first due. */
 uint64_t jsm_extras_due_age_ns(const struct jsm_job *j);
 /* Makes the job first due at the stamp `at_ns`. */
 void jsm_extras_restart(const struct jsm_job *j, uint64_t at_ns, struct cb_extras *x);
+/* The same now, unless that is later already. The job has extras, and may be lazy. */
+void jsm_extras_restart_now(struct jsm_job *j);
 /* Returns the stamp from which jobs expire that are kicked from that state now; 0: as before. */
 uint64_t jsm_kick_restart_ns(const struct jsm_tube *t, enum jsm_job_state from);
 /* Counts a kick, and resets the attempts. */
@@ -108,7 +113,7 @@ struct jsm_expiry {
     uint64_t at_ns;           /* its key there */
     struct cb_list link;      /* in jsm.indexing */
     uint64_t next_id;         /* where indexing continues */
-    bool has_exempt; /* a dead letter was left out, so a change of policies needs a new index */
+    bool has_exempt;          /* a job was left out, so a change of policies needs a new index */
 };
 
 void jsm_expiry_init(struct jsm_tube *t);
@@ -125,6 +130,10 @@ void jsm_expiry_index_some(struct jsm *m);
 /* Gives a waiting job of `t` its whole time again, from when it is next ready. A job that stands in
  * for a new put would otherwise expire before that put's work was offered. */
 void jsm_expiry_renew(struct jsm_tube *t, uint64_t id);
+/* Gives a job with a group its whole time again, from now. */
+void jsm_expiry_restart(struct jsm_job *j);
+/* To be called after the time at which the tube's next job expires may have changed. */
+void jsm_expiry_update(struct jsm_tube *t);
 /* Deletes or dead-letters the job if it is overdue. */
 void jsm_expire(struct jsm *m, uint64_t id);
 

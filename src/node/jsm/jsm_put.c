@@ -3,6 +3,7 @@
 #include "node/jsm/jsm_put.h"
 
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_window.h"
 
 /* ---- limits ---- */
@@ -94,8 +95,11 @@ void jsm_put_create(struct jsm_put *p)
     j->delay = (uint32_t)((p->delay_ns + CB_NS_PER_S - 1) / CB_NS_PER_S);
     j->ttr = p->ttr;
     j->created_ns = cb_excess(m->now_ns, p->age_ns);
-    if (p->unique_key.len > 0) {
-        jsm_extras_set(j, &(struct cb_extras){.unique_key = p->unique_key});
+    if (p->unique_key.len > 0 || p->group.len > 0) {
+        jsm_extras_set(
+            j, &(struct cb_extras){.unique_key = p->unique_key,
+                                   .group = p->group,
+                                   .place = p->group.len > 0 && p->delay_ns == 0 ? p->place : 0});
     }
     if (j->body_condition != CB_CONDITION_NONE) {
         jsm_activity_add_failure(t);
@@ -121,10 +125,16 @@ static void put_unique(struct jsm_put *p)
 {
     uint8_t key[CB_SHA256_SIZE];
     p->unique_key = jsm_unique_key(p->tube, p->body, key);
+    uint8_t name[CB_GROUP_NAME_MAX];
+    p->group = jsm_group_name(p->tube, p->body, name);
+    const struct cb_policy_value *path = cb_policy_get(p->tube->policy, CB_POLICY_GROUP);
+    if (path != NULL && p->group.len == 0) {
+        jsm_policy_count(p->tube->machine, path, CB_ACTION_GROUP_MISSING);
+    }
     if (!jsm_unique_put(p)) {
         put_plain(p);
     }
-    p->unique_key = CB_SPAN_NULL;
+    p->unique_key = p->group = CB_SPAN_NULL;
 }
 
 static void put_deduplicated(struct jsm_put *p)
@@ -228,10 +238,13 @@ void jsm_put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
     }
 }
 
-static uint64_t
-put_without_client(struct jsm *m, const struct cb_command *cmd, void (*put)(struct jsm_put *p))
+static uint64_t put_without_client(struct jsm *m,
+                                   const struct cb_command *cmd,
+                                   uint64_t place,
+                                   void (*put)(struct jsm_put *p))
 {
     struct jsm_put p = put_of(jsm_tube_get_or_make(m, cmd->tube), cmd);
+    p.place = place;
     p.tube->n_using++; /* as a connection would, so that the tube outlives a superseded job */
     put(&p);
     p.tube->n_using--;
@@ -239,12 +252,12 @@ put_without_client(struct jsm *m, const struct cb_command *cmd, void (*put)(stru
     return p.id;
 }
 
-void jsm_put_acknowledged(struct jsm *m, const struct cb_command *cmd)
+void jsm_put_acknowledged(struct jsm *m, const struct cb_command *cmd, uint64_t seq)
 {
-    (void)put_without_client(m, cmd, put_deduplicated);
+    (void)put_without_client(m, cmd, seq, put_deduplicated);
 }
 
 uint64_t jsm_put_scheduled(struct jsm *m, const struct cb_command *cmd)
 {
-    return put_without_client(m, cmd, put_unique);
+    return put_without_client(m, cmd, 0, put_unique);
 }

@@ -12,7 +12,8 @@ struct jsm_put {
     uint64_t request;
     bool is_tracked; /* resend-window waits for the fate of its reply */
     struct jsm_tube *tube;
-    struct cb_span body, unique_key;
+    struct cb_span body, unique_key, group;
+    uint64_t place; /* in its group; 0: the last */
     uint32_t pri, ttr;
     uint64_t delay_ns, age_ns;
     uint64_t id;          /* that it was given; 0 if it was refused */

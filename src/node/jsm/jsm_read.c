@@ -1,5 +1,6 @@
 /* What reads see: the state as of the machine's time. */
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 
 const struct jsm_times *jsm_read_times(const struct jsm *m)
@@ -122,6 +123,11 @@ static const struct jsm_tube *used_by(const struct jsm *m, uint64_t session, uin
     return c != NULL ? c->used : m->n_tubes > 0 ? m->tubes[0] : NULL;
 }
 
+static const struct jsm_job *first_ready(const struct jsm_tube *t)
+{
+    return t->groups != NULL ? jsm_groups_peek(t) : jsm_tube_best(t);
+}
+
 bool jsm_read_head(const struct jsm *m,
                    uint64_t session,
                    uint64_t conn,
@@ -133,7 +139,7 @@ bool jsm_read_head(const struct jsm *m,
         return false;
     }
     CB_ASSERT(state != JSM_JOB_RESERVED);
-    const struct jsm_job *j = state == JSM_JOB_READY     ? jsm_tube_best(t)
+    const struct jsm_job *j = state == JSM_JOB_READY     ? first_ready(t)
                               : state == JSM_JOB_DELAYED ? jsm_row_first(&t->delayed)
                                                          : jsm_row_first(&t->buried);
     if (j != NULL) {

@@ -8,6 +8,7 @@
 #include "node/jsm/jsm_record.h"
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_hash.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_schedule_internal.h"
 #include "node/jsm/jsm_tags.h"
@@ -96,6 +97,12 @@ static void key_of(struct jsm_stored *s, uint8_t key[JSM_KEY_SIZE])
     case JSM_RECORD_SCHEDULE:
         a = CB_CONTAINER(s, struct jsm_schedule, stored)->id;
         break;
+    case JSM_RECORD_GROUP:
+        a = CB_CONTAINER(s, struct jsm_group, stored)->id;
+        break;
+    case JSM_RECORD_GROUPS:
+        a = CB_CONTAINER(s, struct jsm_groups, stored)->tube->id;
+        break;
     case JSM_RECORD_SCHEDULES:
     case JSM_RECORD_GLOBALS:
     case JSM_RECORD_POLICIES:
@@ -120,6 +127,9 @@ static uint64_t estimate(struct jsm_stored *s)
         return 256 + CB_CONTAINER(s, struct jsm_standby, stored)->put.body.len;
     case JSM_RECORD_SCHEDULE:
         return 96 + CB_CONTAINER(s, struct jsm_schedule, stored)->view.bytes.len;
+    case JSM_RECORD_GROUP:
+        return 96 + (uint64_t)CB_CONTAINER(s, struct jsm_group, stored)->name_len;
+    case JSM_RECORD_GROUPS:
     case JSM_RECORD_SCHEDULES:
     case JSM_RECORD_COUNTS:
     case JSM_RECORD_OLD_PUT:
@@ -512,6 +522,12 @@ static void drain_one(struct drain *d, struct jsm_stored *s)
         break;
     case JSM_RECORD_SCHEDULE:
         jsm_schedule_encode(CB_CONTAINER(s, struct jsm_schedule, stored), &d->value);
+        break;
+    case JSM_RECORD_GROUP:
+        jsm_group_encode(CB_CONTAINER(s, struct jsm_group, stored), &d->value);
+        break;
+    case JSM_RECORD_GROUPS:
+        jsm_groups_encode(CB_CONTAINER(s, struct jsm_groups, stored), &d->value);
         break;
     case JSM_RECORD_RESULT:
         CB_UNREACHABLE("results are drained with their session");

@@ -5,14 +5,16 @@
  * others a job that becomes ready goes to the longest waiter at once, in the same entry; in these
  * everybody waits in line until the next entries have brought it up to date (ADR 13). */
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 
 void jsm_grant(struct jsm_conn *c, uint64_t request, struct jsm_job *j)
 {
     jsm_job_to_reserved(j, c, request);
     /* The proxy then lets this worker's deletes overtake its reserves, which may wait for them. */
-    bool is_limited = j->tube->machine->level >= JSM_LEVEL_RECEIPTS &&
-                      cb_policy_get(j->tube->policy, CB_POLICY_CONCURRENCY) != NULL;
+    bool is_limited = j->tube->machine->level >= JSM_LEVEL_RECEIPTS && j->tube->policy != NULL &&
+                      (cb_policy_get(j->tube->policy, CB_POLICY_CONCURRENCY) != NULL ||
+                       jsm_group_rules(j->tube).limit != 0);
     jsm_result(c, request, JSM_RESERVED, j->id, is_limited, j);
 }
 
@@ -124,7 +126,7 @@ void jsm_offer(struct jsm_job *j)
     if (cb_heap_node_is_in(&j->tube->unmatched)) {
         return;
     }
-    if (j->tube->policy != NULL && jsm_gate_exists(j->tube)) {
+    if (j->tube->groups != NULL || (j->tube->policy != NULL && jsm_gate_exists(j->tube))) {
         jsm_gate_recheck(j->tube); /* it may hold better jobs back */
         return;
     }

@@ -25,7 +25,10 @@ void jsm_seed_unload(struct jsm *m, uint64_t id)
     j->stored.in_store = false;
     j->body->in_store = false;
     t->n_using++; /* keeps the tube, whose stored jobs refer to it */
+    const struct cb_policy *policy = t->policy;
+    t->policy = NULL; /* or the next job of its group would change */
     jsm_job_delete(j);
+    t->policy = policy;
     t->n_using--;
 }
 

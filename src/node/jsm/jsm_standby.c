@@ -101,7 +101,7 @@ void jsm_standbys_drop(struct jsm_conn *c)
 
 void jsm_standby_run(struct jsm *m, struct jsm_standby *s)
 {
-    jsm_put_acknowledged(m, &s->put);
+    jsm_put_acknowledged(m, &s->put, s->seq);
     destroy(m, s);
 }
 

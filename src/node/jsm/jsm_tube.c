@@ -1,4 +1,5 @@
 /* Tubes: named queues that live while used, watched or holding a job; pause. */
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 
 static bool watch_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
@@ -120,6 +121,7 @@ static void destroy(struct jsm_tube *t)
     cb_heap_fini(&t->waiters);
     cb_list_remove(&t->recheck);
     jsm_expiry_fini(t);
+    jsm_groups_fini(t);
     cb_account_free(&m->memory.rates, t->rate, sizeof(*t->rate));
     cb_account_free(&m->memory.tubes, t, sizeof(*t) + t->name_len);
 }
@@ -176,7 +178,7 @@ struct jsm_tube *jsm_tube_get_or_make(struct jsm *m, struct cb_span name)
 
 uint64_t jsm_tube_n_ready(const struct jsm_tube *t)
 {
-    return t->ready.len + t->n_lazy;
+    return t->ready.len + t->n_lazy + (t->groups != NULL ? t->groups->n_ready : 0);
 }
 
 uint64_t jsm_tube_n_jobs(const struct jsm_tube *t)
@@ -186,6 +188,9 @@ uint64_t jsm_tube_n_jobs(const struct jsm_tube *t)
 
 struct jsm_job *jsm_tube_best(const struct jsm_tube *t)
 {
+    if (t->groups != NULL) {
+        return jsm_groups_next(t);
+    }
     struct jsm_job *j = jsm_job_of(cb_heap_top(&t->ready));
     struct cb_heap_node *n = cb_heap_top(&t->lots);
     struct jsm_job *lazy = n == NULL ? NULL : CB_CONTAINER(n, struct jsm_lot, node)->best;

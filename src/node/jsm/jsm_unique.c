@@ -3,6 +3,7 @@
  * After such a put a run of the key must start, with all its attempts. A job that a worker has lost
  * cannot promise that, because the worker may still finish and delete it. */
 #include "common/base/cb_math.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_put.h"
 #include "node/jsm/jsm_window.h"
 
@@ -33,6 +34,35 @@ static void supersede(struct jsm_job *j)
     jsm_job_delete(j);
 }
 
+static bool is_in_group(const struct jsm_job *j, struct cb_span name)
+{
+    return cb_span_eq(jsm_extras_get(j).group, name);
+}
+
+/* Under `ordered`, a job from the middle of a group would do the put's work too early. */
+static struct jsm_job *find_twin(const struct jsm_put *p)
+{
+    struct jsm_job *twin = jsm_unique_find(p->tube, p->unique_key, NULL);
+    if (twin == NULL || !cb_policy_is_ordered(p->tube->policy)) {
+        return twin;
+    }
+    const struct jsm_group *g = jsm_group_find(p->tube, p->group);
+    struct jsm_job *last = g != NULL ? jsm_group_last(g) : NULL;
+    if (last != NULL && (jsm_is_waiting(last) || jsm_is_lazy(last)) &&
+        cb_span_eq(jsm_extras_get(last).unique_key, p->unique_key)) {
+        return last;
+    }
+    bool have_no_place = p->group.len == 0 || (p->delay_ns > 0 && jsm_extras_get(twin).place == 0);
+    return have_no_place && is_in_group(twin, p->group) ? twin : NULL;
+}
+
+/* Returns another waiting job with the put's key that may be superseded, or NULL. */
+static struct jsm_job *find_second(const struct jsm_put *p, const struct jsm_job *twin)
+{
+    return cb_policy_is_ordered(p->tube->policy) ? NULL
+                                                 : jsm_unique_find(p->tube, p->unique_key, twin);
+}
+
 /* ---- on-duplicate=keep ---- */
 
 static void absorb(struct jsm_put *p, uint64_t id)
@@ -50,7 +80,7 @@ static void absorb(struct jsm_put *p, uint64_t id)
 /* Without a limit, a worker that keeps timing out would leave one more job with each put. */
 static void put_beside(struct jsm_put *p, struct jsm_job *abandoned)
 {
-    bool replaces = jsm_unique_find(p->tube, p->unique_key, abandoned) != NULL;
+    bool replaces = find_second(p, abandoned) != NULL;
     uint64_t freed = replaces ? abandoned->body->len : 0;
     if (jsm_put_admit(p, !replaces, cb_excess(p->body.len, freed))) {
         if (replaces) {
@@ -110,7 +140,7 @@ static bool is_from_holder(const struct jsm_put *p)
 static void update(struct jsm_put *p, struct jsm_job *twin)
 {
     /* A release can leave a second job, whose older body must not run after this one. */
-    struct jsm_job *second = jsm_unique_find(p->tube, p->unique_key, twin);
+    struct jsm_job *second = find_second(p, twin);
     /* A retry carries an older body than the waiting job, so both must run. */
     if (second == NULL && is_from_holder(p)) {
         if (jsm_put_admit(p, 1, p->body.len)) {
@@ -127,7 +157,7 @@ static void update(struct jsm_put *p, struct jsm_job *twin)
         supersede(second);
     }
     /* An id has one body record, which an unacknowledged result may still need. */
-    if (jsm_is_abandoned(twin) || twin->body->refs > 1) {
+    if (jsm_is_abandoned(twin) || twin->body->refs > 1 || !is_in_group(twin, p->group)) {
         supersede(twin);
         jsm_put_create(p);
     } else {
@@ -145,7 +175,7 @@ bool jsm_unique_put(struct jsm_put *p)
         }
         return false;
     }
-    struct jsm_job *twin = jsm_unique_find(t, p->unique_key, NULL);
+    struct jsm_job *twin = find_twin(p);
     /* An overdue job will never run, so it cannot stand in for this one. */
     if (twin == NULL || jsm_is_overdue(twin)) {
         return false;

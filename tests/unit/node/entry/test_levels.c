@@ -33,7 +33,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0x48761c6a227b604c, 0xfb9b676e387cc31a, 0xcba022f66eb99eb8, 0xd6aadfecdd8fdcf6},
+    [6] = {0x48761c6a227b604c, 0xfb9b676e387cc31a, 0xcba022f66eb99eb8, 0xe82eeb23e018ae8a},
 };
 
 struct run {

@@ -1,0 +1,46 @@
+/* Reads the groups of a tube (docs/POLICIES.md, ADR 31).
+ *
+ * Owns:     nothing; names are borrowed until the next jsm_apply.
+ * Threads:  as jsm.h. */
+#ifndef CB_NODE_JSM_JSM_GROUP_H
+#define CB_NODE_JSM_JSM_GROUP_H
+
+#include "node/jsm/jsm.h"
+
+/* Limits the work of jsm_read_top_groups. */
+#define JSM_TOP_GROUPS_MAX 100
+
+/* A group is throttled if it has ready jobs, but its limit or order lets none run now. That is
+ * normal. An ordered group is blocked if jobs wait behind one that is buried or being retried. */
+struct jsm_groups_view {
+    uint64_t groups, throttled, blocked;
+    uint64_t jobs;       /* that have a group */
+    uint64_t blocked_ns; /* the longest */
+};
+
+struct jsm_group_view {
+    struct cb_span name;
+    uint64_t jobs, ready, reserved;
+    bool is_throttled;
+    uint64_t blocker; /* the job that blocks it, or 0 */
+    enum jsm_job_state blocker_state;
+    uint64_t blocked_ns; /* since that job's first attempt */
+};
+
+enum jsm_group_order { JSM_GROUPS_LARGEST, JSM_GROUPS_BLOCKED_LONGEST };
+
+/* In all of these, `tube` is the `place` of a struct jsm_tube_view. */
+struct jsm_groups_view jsm_read_groups(const struct jsm *m, uint32_t tube);
+/* Returns false if the tube has no job of that group. */
+bool jsm_read_group(const struct jsm *m,
+                    uint32_t tube,
+                    struct cb_span name,
+                    struct jsm_group_view *out);
+/* Fills `out` with the first `max` groups in that order, and returns their number. */
+uint32_t jsm_read_top_groups(const struct jsm *m,
+                             uint32_t tube,
+                             enum jsm_group_order order,
+                             struct jsm_group_view *out,
+                             uint32_t max);
+
+#endif
