@@ -111,7 +111,7 @@ class Scenarios:
         a, b, _ = self.hosts
         lose_disk(b)
         b.start()
-        advice = wait_for_fix(a, f"replace {b.member} {b.member}=")
+        advice = wait_for_fix(a, f"member replace {b.member} {b.member}=")
         until("status prints the same fix", PATIENCE_S, lambda: advice in a.run("coolbeans status")[1])
         follow(a, advice)
         self.check_repaired("lost")
@@ -122,7 +122,7 @@ class Scenarios:
         shutil.rmtree(c.data / "raft")
         since = len(c.log())
         c.start()
-        follow(c, sentence_with("replace", wait_for_fatal(c, since, "replace")))
+        follow(c, sentence_with("member replace", wait_for_fatal(c, since, "member replace")))
         self.check_repaired("corrupt")
 
     def fork(self, tube):
@@ -159,7 +159,7 @@ class Scenarios:
         lost = self.fork("diverged")
         since = len(c.log())
         c.start()
-        advice = sentence_with("replace", wait_for_fatal(c, since, "replace"))
+        advice = sentence_with("member replace", wait_for_fatal(c, since, "member replace"))
         until("status names the cause", PATIENCE_S, lambda: "#a-member-has-diverged" in a.run("coolbeans status")[1])
         self.put_after_reset(c)
         follow(c, follow(c, advice))

@@ -97,7 +97,7 @@ def all_hosts_move(net):
         host.start(CLUSTER.replace(":", "2:"))
     first = scenarios.hosts[0]
     until("all nodes reply", repairs.PATIENCE_S, lambda: first.run("coolbeans status")[1].count("2:11301") == 3)
-    repairs.follow(first, repairs.wait_for_fix(first, "move"))
+    repairs.follow(first, repairs.wait_for_fix(first, "member move"))
     scenarios.check_repaired("moved")
 
 
