@@ -25,10 +25,11 @@ static enum wire_error check_job_query(const void *message)
 {
     const struct wire_job_query *m = message;
     if (m->state > WIRE_JOB_BURIED || m->order > WIRE_ORDER_PRIORITY ||
-        m->limit > WIRE_PAGE_ROWS_MAX) {
+        m->limit > WIRE_PAGE_ROWS_MAX || m->condition >= CB_CONDITION_END) {
         return WIRE_BAD_RANGE;
     }
-    return check_name(cb_span_str(m->tube));
+    bool may_span_tubes = m->condition != CB_CONDITION_NONE && m->order != WIRE_ORDER_PRIORITY;
+    return may_span_tubes && m->tube[0] == '\0' ? WIRE_OK : check_name(cb_span_str(m->tube));
 }
 
 static enum wire_error check_job_row(const void *message)
@@ -42,6 +43,7 @@ static enum wire_error check_job_row(const void *message)
 
 /* clang-format off */
 #define TUBE_NUMBER(number, name) [number] = WIRE_FIELD(wire_tube_row, name),
+#define ACTIVITY_NUMBER(number, name) [number] = WIRE_FIELD(wire_tube_activity, name),
 #define JOB_NUMBER(number, name) [number] = WIRE_FIELD(wire_job_row, name),
 
 static const struct wire_field tube_query_fields[] = {
@@ -52,10 +54,14 @@ static const struct wire_field tube_query_fields[] = {
 static const struct wire_table tube_query =
     WIRE_TABLE(tube_query, tube_query_fields, check_tube_query);
 
+static const struct wire_field activity_fields[] = {WIRE_ACTIVITY_NUMBERS(ACTIVITY_NUMBER)};
+static const struct wire_table activity = WIRE_TABLE(tube_activity, activity_fields, NULL);
+
 static const struct wire_field tube_row_fields[] = {
     [1] = WIRE_SPAN(wire_tube_row, name, CB_TUBE_NAME_MAX),
     WIRE_TUBE_NUMBERS(TUBE_NUMBER)
     [13] = WIRE_FIELD(wire_tube_row, throttle),
+    [16] = WIRE_OPTIONAL(wire_tube_row, activity, activity),
 };
 static const struct wire_table tube_row = WIRE_TABLE(tube_row, tube_row_fields, check_tube_row);
 
@@ -63,6 +69,7 @@ static const struct wire_field tube_page_fields[] = {
     [1] = WIRE_GROWING(wire_tube_page, tubes, WIRE_PAGE_ROWS_MAX, tube_row),
     [2] = WIRE_FIELD(wire_tube_page, next),
     [3] = WIRE_FIELD(wire_tube_page, next_id),
+    [4] = WIRE_FIELD(wire_tube_page, tracks_failures),
 };
 static const struct wire_table tube_page = WIRE_TABLE(tube_page, tube_page_fields, NULL);
 
@@ -76,6 +83,7 @@ static const struct wire_field job_query_fields[] = {
     [7] = WIRE_FIELD(wire_job_query, body_bytes),
     [8] = WIRE_FIELD(wire_job_query, min_age_ms),
     [9] = WIRE_FIELD(wire_job_query, priority_below),
+    [10] = WIRE_FIELD(wire_job_query, condition),
 };
 static const struct wire_table job_query = WIRE_TABLE(job_query, job_query_fields, check_job_query);
 
@@ -88,6 +96,10 @@ static const struct wire_field job_row_fields[] = {
     [18] = WIRE_SPAN(wire_job_row, holder, CB_ADDRESS_MAX),
     [19] = WIRE_SPAN(wire_job_row, holder_proxy, CB_ADDRESS_MAX),
     [20] = WIRE_FIELD(wire_job_row, due_age_ms),
+    [21] = WIRE_SPAN(wire_job_row, tube, CB_TUBE_NAME_MAX),
+    [22] = WIRE_FIELD(wire_job_row, condition),
+    [23] = WIRE_FIELD(wire_job_row, cause),
+    [24] = WIRE_FIELD(wire_job_row, cause_ago_ms),
 };
 static const struct wire_table job_row = WIRE_TABLE(job_row, job_row_fields, check_job_row);
 

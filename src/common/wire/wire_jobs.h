@@ -7,6 +7,7 @@
 #define CB_COMMON_WIRE_WIRE_JOBS_H
 
 #include "common/base/cb_buf.h"
+#include "common/base/cb_condition.h"
 #include "common/base/cb_limits.h"
 #include "common/wire/wire_error.h"
 #include "common/wire/wire_queue.h"
@@ -30,25 +31,35 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 /* clang-format off */
 #define WIRE_TUBE_NUMBERS(X) \
     X(2, ready) X(3, reserved) X(4, delayed) X(5, buried) X(6, urgent) X(7, puts) X(8, deletes) \
-    X(9, watching) X(10, waiting) X(11, pause_left_ms) X(12, oldest_ready_ms)
+    X(9, watching) X(10, waiting) X(11, pause_left_ms) X(12, oldest_ready_ms) \
+    X(14, dead_letters) X(15, retrying)
+#define WIRE_ACTIVITY_NUMBERS(X) \
+    X(1, window_ms) X(2, runs) X(3, failures) X(4, wait_p50_us) X(5, wait_p95_us) \
+    X(6, wait_p99_us) X(7, run_p50_us) X(8, run_p95_us) X(9, run_p99_us)
 #define WIRE_JOB_NUMBERS(X) \
     X(1, id) X(2, priority) X(3, age_ms) X(4, left_ms) X(5, delay) X(6, ttr) X(7, reserves) \
     X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts)
 /* clang-format on */
 
 #define X(number, name) uint64_t name;
+struct wire_tube_activity {
+    WIRE_ACTIVITY_NUMBERS(X)
+};
+
 struct wire_tube_row {
     struct cb_span name;
+    struct wire_tube_activity activity;
     uint32_t throttle; /* enum cb_throttle, or a value of a later release */
     WIRE_TUBE_NUMBERS(X)
 };
 
 struct wire_job_row {
-    uint32_t state;   /* WIRE_JOB_READY ... */
-    uint32_t failure; /* 0, enum cb_failure, or a value of a later release */
+    uint32_t state;            /* WIRE_JOB_READY ... */
+    uint32_t failure;          /* 0, enum cb_failure, or a value of a later release */
+    uint32_t condition, cause; /* the same for cb_condition.h */
     struct cb_span body;
-    struct cb_span origin, holder, holder_proxy;
-    uint64_t due_age_ms;
+    struct cb_span tube, origin, holder, holder_proxy;
+    uint64_t due_age_ms, cause_ago_ms;
     WIRE_JOB_NUMBERS(X)
 };
 #undef X
@@ -63,6 +74,7 @@ struct wire_tube_page {
     struct wire_tube_row *tubes;
     uint32_t n_tubes, cap_tubes;
     uint64_t next, next_id;
+    bool tracks_failures;
     struct wire_arena *arena;
 };
 
@@ -70,8 +82,9 @@ struct wire_job_query {
     uint64_t cluster;
     char tube[CB_TUBE_NAME_MAX + 1];
     uint64_t from;
-    uint32_t state; /* 0: any */
-    uint32_t order; /* enum wire_order */
+    uint32_t state;     /* 0: any */
+    uint32_t condition; /* enum cb_condition; NONE: any */
+    uint32_t order;     /* enum wire_order */
     uint32_t limit, body_bytes;
     uint64_t min_age_ms, priority_below;
 };

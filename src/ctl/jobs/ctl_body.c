@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "common/base/cb_condition.h"
 #include "common/base/cb_math.h"
 
 /* Symfony escapes a serialized message with addslashes, and then again as JSON. */
@@ -56,7 +57,7 @@ static struct ctl_body_type read_name(struct cb_span s)
 struct ctl_body_type ctl_body_type(struct cb_span start)
 {
     struct ctl_body_type type = {""};
-    start.len = cb_min(start.len, CTL_BODY_TYPE_BYTES);
+    start.len = cb_min(start.len, CTL_BODY_FAILURE_BYTES);
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]) && type.name[0] == '\0'; i++) {
         struct cb_span prefix = cb_span_str(forms[i].prefix);
         if (cb_span_eq(cb_span(start.ptr, cb_min(start.len, prefix.len)), prefix)) {
@@ -64,6 +65,33 @@ struct ctl_body_type ctl_body_type(struct cb_span start)
         }
     }
     return type;
+}
+
+/* Returns what follows the next field of that name and its colon, in JSON or in PHP's format. */
+static struct cb_span value_of(struct cb_span s, const char *field)
+{
+    return after(after(s, field), ":");
+}
+
+uint64_t ctl_body_attempts(struct cb_span start)
+{
+    enum { DIGITS_MAX = 9 };
+    enum cb_condition condition = cb_condition_of_body(start);
+    uint64_t retries = 0;
+    while (condition != CB_CONDITION_NONE && (start = value_of(start, "retryCount\\")).len > 0) {
+        uint64_t n = 0;
+        for (size_t i = 0; i < cb_min(start.len, DIGITS_MAX) && isdigit(start.ptr[i]); i++) {
+            n = n * 10 + (uint64_t)(start.ptr[i] - '0');
+        }
+        retries = cb_max(retries, n);
+    }
+    return retries + (condition == CB_CONDITION_FAILED);
+}
+
+struct ctl_body_type ctl_body_transport(struct cb_span start)
+{
+    bool has_failed = cb_condition_of_body(start) == CB_CONDITION_FAILED;
+    return read_name(has_failed ? value_of(start, "originalReceiverName\\") : CB_SPAN_NULL);
 }
 
 /* A capital letter follows each backslash. No JSON escape has that form, so a text such as "a\nb"

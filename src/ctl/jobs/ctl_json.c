@@ -5,6 +5,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_failure.h"
 
 void ctl_json_set(json_t *object, const char *key, json_t *value)
 {
@@ -55,6 +56,15 @@ static json_t *text_or_null(struct cb_span text)
     return string != NULL ? string : json_null();
 }
 
+static json_t *activity_json(const struct wire_tube_activity *activity)
+{
+    json_t *object = json_object();
+#define X(number, name) ctl_json_set_number(object, #name, activity->name);
+    WIRE_ACTIVITY_NUMBERS(X)
+#undef X
+    return object;
+}
+
 json_t *ctl_json_tube(const struct wire_tube_row *tube)
 {
     json_t *object = json_object();
@@ -62,6 +72,9 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
 #define X(number, name) ctl_json_set_number(object, #name, tube->name);
     WIRE_TUBE_NUMBERS(X)
 #undef X
+    ctl_json_set_number(object, "failed", ctl_tube_failed(tube));
+    ctl_json_set(object, "activity",
+                 tube->activity.window_ms > 0 ? activity_json(&tube->activity) : json_null());
     ctl_json_set(object, "throttle",
                  text_or_null(cb_span_str(ctl_policy_throttle_name(tube->throttle))));
     return object;
@@ -75,6 +88,18 @@ void ctl_json_set_body(json_t *object, struct cb_span start, uint64_t size)
     } else {
         ctl_json_set(object, "body_base64", base64(start));
     }
+}
+
+static json_t *failure_json(const struct wire_job_row *job)
+{
+    const struct ctl_failure f = ctl_failure_of(job);
+    json_t *object =
+        json_pack("{s:s?,s:s?}", "condition", cb_condition_name(job->condition), "cause", f.cause);
+    ctl_json_set_number(object, "attempts", f.attempts);
+    ctl_json_set(object, "ago_ms",
+                 job->cause_ago_ms > 0 ? json_integer((json_int_t)job->cause_ago_ms) : json_null());
+    ctl_json_set(object, "origin", text_or_null(cb_span_str(f.origin.name)));
+    return object;
 }
 
 json_t *ctl_json_job(const struct wire_job_row *job)
@@ -93,6 +118,10 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     ctl_json_set(object, "state", json_string(ctl_text_state(job->state)));
     const char *failure = cb_failure_name(job->failure);
     ctl_json_set(object, "last_failure", failure != NULL ? json_string(failure) : json_null());
+    ctl_json_set(object, "failure", job->condition != 0 ? failure_json(job) : json_null());
+    if (job->tube.len > 0) {
+        ctl_json_set(object, "tube", ctl_json_text(job->tube));
+    }
     ctl_json_set(object, "type", text_or_null(cb_span_str(type.name)));
     ctl_json_set(object, "origin", text_or_null(job->origin));
     ctl_json_set(object, "holder", text_or_null(job->holder));
@@ -100,6 +129,44 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     ctl_json_set(object, "truncated", json_boolean(body.len < job->size));
     ctl_json_set_body(object, body, job->size);
     return object;
+}
+
+const char *ctl_json_worker_state(const struct wire_worker_row *worker)
+{
+    return worker->reserved > 0 ? "working" : worker->is_waiting ? "waiting" : "idle";
+}
+
+static void add_worker(void *list, const struct wire_worker_row *w)
+{
+    json_t *tubes = json_array();
+    json_t *jobs = json_array();
+    for (uint32_t i = 0; i < w->n_tubes; i++) {
+        json_array_append_new(tubes, ctl_json_text(w->tubes[i]));
+    }
+    for (uint32_t i = 0; i < w->n_jobs; i++) {
+        json_t *job = ctl_json_count("id", w->jobs[i].id);
+        ctl_json_set(job, "tube", ctl_json_text(w->jobs[i].tube));
+        ctl_json_set_number(job, "running_ms", w->jobs[i].running_ms);
+        json_array_append_new(jobs, job);
+    }
+    json_t *worker = json_pack("{s:o,s:o,s:s,s:o,s:o}", "address", text_or_null(w->address),
+                               "proxy", text_or_null(w->proxy), "state", ctl_json_worker_state(w),
+                               "tubes", tubes, "jobs", jobs);
+    ctl_json_set_number(worker, "watching", w->watching);
+    ctl_json_set_number(worker, "reserved", w->reserved);
+    json_array_append_new(list, worker);
+}
+
+json_t *ctl_json_workers(struct ctl_queue *q, const char *tube, uint64_t limit)
+{
+    struct ctl_workers w = {
+        .tube = tube, .limit = limit, .visit = add_worker, .data = json_array()};
+    if (!ctl_queue_workers(q, &w)) {
+        json_decref(w.data);
+        return NULL;
+    }
+    return json_pack("{s:o,s:I,s:I,s:b}", "workers", w.data, "total", (json_int_t)w.total,
+                     "unlisted", (json_int_t)w.unlisted, "has_more", w.has_more);
 }
 
 static json_t *policy_value(enum cb_policy_key key, const struct cb_policy_value *v)

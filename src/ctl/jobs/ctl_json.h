@@ -10,12 +10,17 @@
 
 #include "common/wire/wire_jobs.h"
 #include "ctl/client/ctl_policies.h"
+#include "ctl/jobs/ctl_queue.h"
 
 json_t *ctl_json_tube(const struct wire_tube_row *tube);
 /* Has "body" if that is UTF-8, else "body_base64"; "truncated" if it is only the start. */
 json_t *ctl_json_job(const struct wire_job_row *job);
 /* The same with at most `body_bytes` of the body. The type may come from the rest. */
 json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes);
+/* Lists at most `limit` workers that watch `tube`, or any if it is "". Returns NULL on failure. */
+json_t *ctl_json_workers(struct ctl_queue *q, const char *tube, uint64_t limit);
+/* Returns "working", "waiting" or "idle". */
+const char *ctl_json_worker_state(const struct wire_worker_row *worker);
 /* {"version":N,"policies":[{"pattern":P,"values":{KEY:TEXT},"counts":{ACTION:N}}]}. TEXT is what
  * `policy set` takes. */
 json_t *ctl_json_policies(const struct ctl_policies *all);

@@ -101,6 +101,52 @@ bool ctl_queue_tube(struct ctl_queue *q,
     return ok;
 }
 
+static bool is_tracking(struct ctl_queue *q, bool tracks_failures)
+{
+    if (!tracks_failures) {
+        cb_buf_append_str(q->error, "the leader's release does not track failures and workers; "
+                                    "upgrade the nodes to 0.4.0 ('coolbeans upgrade-plan')");
+    }
+    return tracks_failures;
+}
+
+bool ctl_queue_check_tracking(struct ctl_queue *q)
+{
+    struct ctl_tubes one = {0};
+    bool ok = ctl_queue_tubes(q, "default", &one) && is_tracking(q, one.tracks_failures);
+    ctl_tubes_fini(&one);
+    return ok;
+}
+
+/* ---- workers ---- */
+
+bool ctl_queue_workers(struct ctl_queue *q, struct ctl_workers *w)
+{
+    struct wire_worker_query query = {.cluster = q->cluster};
+    struct wire_worker_page page = {0};
+    (void)snprintf(query.tube, sizeof(query.tube), "%s", w->tube);
+    bool ok = ctl_queue_check_tracking(q);
+    w->has_more = true;
+    for (uint64_t n = 0; ok && w->has_more && n < w->limit; n += page.n_workers) {
+        struct cb_buf request = CB_BUF_NULL;
+        struct cb_span reply;
+        query.from_session = page.next_session;
+        query.from_connection = page.next_connection;
+        query.limit = (uint32_t)cb_min(w->limit - n, WIRE_WORKER_ROWS_MAX);
+        wire_worker_query_encode(&query, &request);
+        ok = call(q, WIRE_JOBS_LIST_WORKERS, &request, &reply) &&
+             is_sound(q, wire_worker_page_decode(&page, reply));
+        for (uint32_t i = 0; ok && i < page.n_workers; i++) {
+            w->visit(w->data, &page.workers[i]);
+        }
+        w->has_more = page.next_session != 0;
+    }
+    w->total = page.total;
+    w->unlisted = page.unlisted;
+    wire_worker_page_fini(&page);
+    return ok;
+}
+
 /* ---- jobs ---- */
 
 struct wire_job_query ctl_queue_query(const char *tube)
@@ -120,8 +166,11 @@ static bool read_page(struct ctl_queue *q,
     query.cluster = q->cluster;
     query.limit = (uint32_t)cb_min(limit, WIRE_PAGE_ROWS_MAX);
     wire_job_query_encode(&query, &request);
+    /* An older leader ignores the condition, and would pass off any job as a failed one. */
     return call(q, WIRE_JOBS_LIST_JOBS, &request, &reply) &&
-           is_sound(q, wire_job_page_decode(page, reply));
+           is_sound(q, wire_job_page_decode(page, reply)) &&
+           is_tracking(q,
+                       query.condition == 0 || page->n_jobs == 0 || page->jobs[0].condition != 0);
 }
 
 /* Makes `page->next` point behind its first `n` rows. */
@@ -235,6 +284,9 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
         page.jobs[0].reserves == job->row.reserves) {
         job->row.holder = keep(job->holder, page.jobs[0].holder);
         job->row.holder_proxy = keep(job->holder_proxy, page.jobs[0].holder_proxy);
+        job->row.condition = page.jobs[0].condition;
+        job->row.cause = page.jobs[0].cause;
+        job->row.cause_ago_ms = page.jobs[0].cause_ago_ms;
     }
     wire_job_page_fini(&page);
     return ok;

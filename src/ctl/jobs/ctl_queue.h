@@ -9,6 +9,7 @@
 #define CB_CTL_JOBS_CTL_QUEUE_H
 
 #include "common/wire/wire_jobs.h"
+#include "common/wire/wire_workers.h"
 #include "ctl/cli/cli.h"
 #include "ctl/client/ctl_leader.h"
 #include "ctl/client/ctl_proxy.h"
@@ -64,6 +65,20 @@ CB_MUST_USE bool ctl_queue_select(struct ctl_queue *q,
                                   ctl_job_fn visit,
                                   void *data);
 
+/* Fails if the leader's release cannot list failed jobs and workers. */
+CB_MUST_USE bool ctl_queue_check_tracking(struct ctl_queue *q);
+
+struct ctl_workers {
+    const char *tube; /* that they watch; "": any */
+    uint64_t limit;
+    void (*visit)(void *data, const struct wire_worker_row *worker);
+    void *data;
+    uint64_t total, unlisted; /* results, as in WorkerPage */
+    bool has_more;
+};
+
+CB_MUST_USE bool ctl_queue_workers(struct ctl_queue *q, struct ctl_workers *w);
+
 /* False: enough. */
 typedef bool (*ctl_page_fn)(void *data, const struct wire_job_page *page);
 /* Hands over jobs as they are put, beginning with an empty page. */
@@ -80,7 +95,7 @@ struct ctl_job {
 
 /* With its whole body; times are whole seconds. */
 CB_MUST_USE bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out);
-/* Adds the holder of a reserved job, which only the leader knows. It needs `q->leader`. */
+/* Adds what only the leader knows: the holder, the condition and its cause. Needs `q->leader`. */
 CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
 
 /* ---- changing ---- */

@@ -6,7 +6,8 @@
 #include "common/base/cb_mem.h"
 #include "ctl/cli/ctl_text.h"
 
-const char *const ctl_tube_orders[] = {"name", "jobs", "age", "buried", NULL};
+const char *const ctl_tube_orders[] = {"name",   "jobs",     "age",  "buried",
+                                       "failed", "retrying", "runs", NULL};
 
 static int by_name(const void *a, const void *b)
 {
@@ -18,9 +19,12 @@ static int by_name(const void *a, const void *b)
 
 static uint64_t key_of(const struct wire_tube_row *t, enum ctl_tube_order order)
 {
-    return order == CTL_BY_AGE      ? t->oldest_ready_ms
-           : order == CTL_BY_BURIED ? t->buried
-                                    : ctl_tube_jobs(t);
+    return order == CTL_BY_AGE        ? t->oldest_ready_ms
+           : order == CTL_BY_BURIED   ? t->buried
+           : order == CTL_BY_FAILED   ? ctl_tube_failed(t)
+           : order == CTL_BY_RETRYING ? t->retrying
+           : order == CTL_BY_RUNS     ? ctl_tube_per_hour(t, t->activity.runs)
+                                      : ctl_tube_jobs(t);
 }
 
 static int by_key(const void *a, const void *b, void *order)
@@ -46,6 +50,7 @@ void ctl_tubes_join_pages(struct ctl_tubes *t)
             t->rows[n++] = t->pages[p].tubes[i];
         }
         t->next_id = t->pages[p].next_id;
+        t->tracks_failures = t->pages[p].tracks_failures;
     }
     qsort(t->rows, n, sizeof(*t->rows), by_name);
     for (size_t i = 0; i < n; i++) {
@@ -91,11 +96,13 @@ const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_
 
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t)
 {
-    struct wire_tube_row total = {0};
+    struct wire_tube_row total = {.activity.window_ms = CTL_HOUR_MS};
     uint64_t oldest_ms = 0;
     for (size_t i = 0; i < t->n; i++) {
         const struct wire_tube_row *row = &t->rows[i];
         oldest_ms = row->oldest_ready_ms > oldest_ms ? row->oldest_ready_ms : oldest_ms;
+        total.activity.runs += ctl_tube_per_hour(row, row->activity.runs);
+        total.activity.failures += ctl_tube_per_hour(row, row->activity.failures);
 #define X(number, name) total.name += row->name;
         WIRE_TUBE_NUMBERS(X)
 #undef X

@@ -8,7 +8,17 @@
 
 #include "common/wire/wire_jobs.h"
 
-enum ctl_tube_order { CTL_BY_NAME, CTL_BY_JOBS, CTL_BY_AGE, CTL_BY_BURIED };
+#define CTL_HOUR_MS 3600000
+
+enum ctl_tube_order {
+    CTL_BY_NAME,
+    CTL_BY_JOBS,
+    CTL_BY_AGE,
+    CTL_BY_BURIED,
+    CTL_BY_FAILED,
+    CTL_BY_RETRYING,
+    CTL_BY_RUNS
+};
 extern const char *const ctl_tube_orders[]; /* their names, then NULL */
 
 /* A zeroed one is empty. */
@@ -18,6 +28,7 @@ struct ctl_tubes {
     uint64_t next_id;             /* every job that is counted has a lower id */
     struct wire_tube_page *pages; /* the names lie in these */
     size_t n_pages;
+    bool tracks_failures; /* the leader runs 0.4.0 or later */
 };
 
 /* An empty page, borrowed until the next one is added. */
@@ -31,12 +42,23 @@ void ctl_tubes_filter(struct ctl_tubes *t, const char *text);
 void ctl_tubes_sort(struct ctl_tubes *t, enum ctl_tube_order order);
 /* While they are in the order of their names. NULL: there is none. */
 const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_span name);
-/* Sums; of the ages the greatest. */
+/* Sums; of the ages the greatest. Runs and failures are scaled to an hour. */
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t);
 
 /* The columns that every table of tubes begins with (cli_table.h). */
 #define CTL_TUBES_HEAD "TUBE\tREADY\tRESERVED\tDELAYED\tBURIED\tOLDEST\t"
 void ctl_tubes_append_cells(struct cb_buf *rows, const struct wire_tube_row *t);
+
+static inline uint64_t ctl_tube_failed(const struct wire_tube_row *t)
+{
+    return t->buried + t->dead_letters;
+}
+
+/* Converts a count of the tube's activity to a rate. */
+static inline uint64_t ctl_tube_per_hour(const struct wire_tube_row *t, uint64_t count)
+{
+    return t->activity.window_ms > 0 ? count * CTL_HOUR_MS / t->activity.window_ms : 0;
+}
 
 static inline uint64_t ctl_tube_jobs(const struct wire_tube_row *t)
 {

@@ -25,9 +25,10 @@ struct reader {
     struct jobs *jobs;
     struct rpc_call *call;     /* NULL: it is a tail... */
     struct rpc_stream *stream; /* ...which lives until this is closed */
-    enum { WANTS_JOBS, WANTS_TUBES, WANTS_POLICIES, WANTS_SCHEDULES } wants;
+    enum { WANTS_JOBS, WANTS_TUBES, WANTS_POLICIES, WANTS_SCHEDULES, WANTS_WORKERS } wants;
     struct wire_tube_query tubes;
     struct wire_schedule_query schedules;
+    struct wire_worker_query workers;
     struct wire_job_query query;
     struct proposer_ticket ticket;
     struct jobs_page page;
@@ -90,6 +91,8 @@ static void serve_call(struct reader *r, struct proposer *p, const struct propos
         jobs_page_of_policies(now->machine, &bytes);
     } else if (r->wants == WANTS_SCHEDULES) {
         jobs_page_of_schedules(now->machine, &r->schedules, &bytes);
+    } else if (r->wants == WANTS_WORKERS) {
+        jobs_page_of_workers(now, &r->workers, proposer_unlogged_workers(p), &bytes);
     } else {
         r->has_read = r->has_read || jobs_page_fill(&r->page, now, &r->query);
         if (!r->has_read || !jobs_page_fetch(&r->page, get_body, p)) {
@@ -215,6 +218,14 @@ static void on_list_schedules(void *ctx, struct rpc_call *call, struct cb_span r
     admit(r, decoded, r->schedules.cluster);
 }
 
+static void on_list_workers(void *ctx, struct rpc_call *call, struct cb_span request)
+{
+    struct reader *r = reader_create(ctx, call);
+    r->wants = WANTS_WORKERS;
+    enum wire_error decoded = wire_worker_query_decode(&r->workers, request);
+    admit(r, decoded, r->workers.cluster);
+}
+
 static void on_list_jobs(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     struct reader *r = reader_create(ctx, call);
@@ -282,6 +293,7 @@ struct jobs *jobs_create(uv_loop_t *loop,
          .kind = RPC_UNARY,
          .ctx = j,
          .on_call = on_list_schedules},
+        {.path = WIRE_JOBS_LIST_WORKERS, .kind = RPC_UNARY, .ctx = j, .on_call = on_list_workers},
         {.path = WIRE_JOBS_TAIL, .kind = RPC_BIDI, .ctx = j, .on_stream = on_tail},
     };
     rpc_server_add(server, methods, sizeof(methods) / sizeof(methods[0]));

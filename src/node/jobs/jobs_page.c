@@ -1,7 +1,10 @@
 #include "node/jobs/jobs_page.h"
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_schedule.h"
+#include "node/jsm/jsm_workers.h"
 
 _Static_assert((int)WIRE_ORDER_NEWEST == (int)JSM_ORDER_NEWEST &&
                    (int)WIRE_ORDER_PRIORITY == (int)JSM_ORDER_PRIORITY,
@@ -19,6 +22,31 @@ static uint64_t left_ms(const struct proposer_reading *r, uint64_t left_ns)
 
 /* ---- tubes ---- */
 
+/* Rounds up, because 0 means that there is no sample. */
+static uint64_t us_of(uint64_t ns)
+{
+    return (ns + 999) / 1000;
+}
+
+static struct wire_tube_activity activity_of(const struct proposer_reading *r, uint32_t place)
+{
+    struct jsm_activity_view a;
+    jsm_read_activity(r->machine, place, r->elapsed_ns, &a);
+    const uint64_t *wait = a.percentiles_ns[JSM_WAITED];
+    const uint64_t *run = a.percentiles_ns[JSM_RAN];
+    return (struct wire_tube_activity){
+        .window_ms = a.window_ns / CB_NS_PER_MS,
+        .runs = a.runs,
+        .failures = a.failures,
+        .wait_p50_us = us_of(wait[JSM_P50]),
+        .wait_p95_us = us_of(wait[JSM_P95]),
+        .wait_p99_us = us_of(wait[JSM_P99]),
+        .run_p50_us = us_of(run[JSM_P50]),
+        .run_p95_us = us_of(run[JSM_P95]),
+        .run_p99_us = us_of(run[JSM_P99]),
+    };
+}
+
 static void add_tube(struct wire_tube_page *page, const struct proposer_reading *r, uint32_t place)
 {
     struct jsm_tube_view t;
@@ -31,6 +59,9 @@ static void add_tube(struct wire_tube_page *page, const struct proposer_reading 
         .reserved = t.reserved,
         .delayed = t.delayed,
         .buried = t.buried,
+        .dead_letters = t.dead_letters,
+        .retrying = t.retrying,
+        .activity = activity_of(r, place),
         .urgent = t.urgent,
         .puts = t.total_jobs,
         .deletes = t.cmd_delete,
@@ -45,7 +76,7 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
                         const struct wire_tube_query *q,
                         struct cb_buf *out)
 {
-    struct wire_tube_page page = {.next_id = jsm_read_next_id(r->machine)};
+    struct wire_tube_page page = {.next_id = jsm_read_next_id(r->machine), .tracks_failures = true};
     if (q->tube[0] != '\0') {
         struct jsm_tube_view t;
         if (jsm_read_tube(r->machine, cb_span_str(q->tube), &t)) {
@@ -107,6 +138,64 @@ void jobs_page_of_schedules(const struct jsm *machine,
     cb_buf_fini(&rows);
 }
 
+/* ---- workers ---- */
+
+_Static_assert(JSM_WORKER_ITEMS_MAX == WIRE_WORKER_ITEMS_MAX, "a row holds a view");
+
+struct workers {
+    struct wire_worker_page page;
+    uint32_t limit;
+    uint64_t elapsed_ns;
+};
+
+static bool add_worker(void *data, const struct jsm_worker_view *v)
+{
+    struct workers *w = data;
+    if (w->page.n_workers == w->limit) {
+        return false;
+    }
+    struct wire_worker_row *row = wire_worker_page_add(&w->page);
+    *row = (struct wire_worker_row){
+        .address = v->address,
+        .proxy = v->proxy,
+        .is_waiting = v->is_waiting,
+        .watching = v->n_tubes,
+        .reserved = v->n_jobs,
+        .n_tubes = (uint32_t)cb_min(v->n_tubes, WIRE_WORKER_ITEMS_MAX),
+        .n_jobs = (uint32_t)cb_min(v->n_jobs, WIRE_WORKER_ITEMS_MAX),
+    };
+    memcpy(row->tubes, v->tubes, sizeof(row->tubes));
+    for (uint32_t i = 0; i < row->n_jobs; i++) {
+        row->jobs[i].id = v->jobs[i].id;
+        row->jobs[i].tube = v->jobs[i].tube;
+        row->jobs[i].running_ms = (v->jobs[i].running_ns + w->elapsed_ns) / CB_NS_PER_MS;
+    }
+    return true;
+}
+
+void jobs_page_of_workers(const struct proposer_reading *r,
+                          const struct wire_worker_query *q,
+                          uint64_t unlisted,
+                          struct cb_buf *out)
+{
+    struct jsm_view stats;
+    jsm_read_stats(r->machine, &stats);
+    struct workers w = {.page = {.total = stats.workers + unlisted, .unlisted = unlisted},
+                        .limit = q->limit != 0 ? q->limit : WIRE_WORKER_ROWS_MAX,
+                        .elapsed_ns = r->elapsed_ns};
+    struct jsm_worker_listing listing = {.session = q->from_session,
+                                         .seq = q->from_connection,
+                                         .tube = cb_span_str(q->tube),
+                                         .steps = JOBS_PAGE_STEPS,
+                                         .visit = add_worker,
+                                         .data = &w};
+    jsm_list_workers(r->machine, &listing);
+    w.page.next_session = listing.session;
+    w.page.next_connection = listing.seq;
+    wire_worker_page_encode(&w.page, out);
+    wire_worker_page_fini(&w.page);
+}
+
 /* ---- jobs ---- */
 
 struct filling {
@@ -165,8 +254,14 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         .body = take_body(p, job, q->body_bytes),
         .attempts = job->attempts,
         .failure = job->failure,
+        .condition = job->condition,
+        .cause = job->cause,
         .due_age_ms = cb_extras_due_age_ns(&job->extras, job->delay) / CB_NS_PER_MS,
     };
+    if (job->cause_ago_ns != JSM_NEVER) {
+        row->cause_ago_ms = cb_max((job->cause_ago_ns + f->reading->elapsed_ns) / CB_NS_PER_MS, 1);
+    }
+    row->tube = take_text(p, q->condition != CB_CONDITION_NONE ? job->tube : CB_SPAN_NULL);
     row->origin = take_text(p, job->origin);
     row->holder = take_text(p, job->holder);
     row->holder_proxy = take_text(p, job->holder_proxy);
@@ -181,6 +276,7 @@ bool jobs_page_fill(struct jobs_page *p,
     const struct jsm_listing listing = {
         .tube = cb_span_str(q->tube),
         .states = q->state != 0 ? JSM_STATE_BIT(q->state) : JSM_STATES_ALL,
+        .condition = (enum cb_condition)q->condition,
         .order = (enum jsm_order)q->order,
         .from = q->from,
         .steps = q->order == WIRE_ORDER_PRIORITY ? WIRE_RANK_MAX : JOBS_PAGE_STEPS,
@@ -219,6 +315,7 @@ void jobs_page_fini(struct jobs_page *p)
     for (uint32_t i = 0; i < p->rows.n_jobs; i++) {
         const struct wire_job_row *job = &p->rows.jobs[i];
         cb_free((void *)(uintptr_t)job->body.ptr);
+        cb_free((void *)(uintptr_t)job->tube.ptr);
         cb_free((void *)(uintptr_t)job->origin.ptr);
         cb_free((void *)(uintptr_t)job->holder.ptr);
         cb_free((void *)(uintptr_t)job->holder_proxy.ptr);

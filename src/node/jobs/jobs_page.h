@@ -9,6 +9,7 @@
 
 #include "common/wire/wire_jobs.h"
 #include "common/wire/wire_schedules.h"
+#include "common/wire/wire_workers.h"
 #include "node/proposer/proposer.h"
 
 /* A page ends once it has so many bytes of bodies and texts. A body that is not in memory counts
@@ -39,6 +40,11 @@ void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out);
 void jobs_page_of_schedules(const struct jsm *machine,
                             const struct wire_schedule_query *q,
                             struct cb_buf *out);
+/* `unlisted` is the number of workers that only the leader knows. */
+void jobs_page_of_workers(const struct proposer_reading *r,
+                          const struct wire_worker_query *q,
+                          uint64_t unlisted,
+                          struct cb_buf *out);
 
 /* Adds jobs while there is room, and sets `rows.next`. False: ask again after the next entries. */
 bool jobs_page_fill(struct jobs_page *p,

@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/metrics/metrics.h"
 #include "node/jsm/jsm.h"
+#include "node/metrics/metrics_failures.h"
 #include "node/metrics/metrics_limits.h"
 #include "node/metrics/metrics_policies.h"
 
@@ -23,6 +25,7 @@ struct tubes {
     uint64_t left_out;
     uint64_t others[N_STATES]; /* jobs in those */
     uint64_t others_age_ns;    /* of the oldest that is ready there */
+    struct metrics_failures failures;
 };
 
 static void states_of(const struct jsm_tube_view *v, uint64_t out[static N_STATES])
@@ -110,6 +113,8 @@ static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
         uint64_t age_ns = jsm_read_oldest_age_ns(m, i);
         struct tube v = {.age_ns = age_ns != JSM_NEVER ? age_ns + now_ns - jsm_stamp_ns(m) : 0};
         jsm_read_tube_at(m, i, &v.view);
+        t->failures.failed += v.view.buried + v.view.dead_letters;
+        t->failures.retrying += v.view.retrying;
         add(t, &v);
     }
     return t;
@@ -216,6 +221,22 @@ static void write_throttles(struct cb_buf *out, const struct tubes *t)
     }
 }
 
+static void
+write_failures(struct cb_buf *out, struct tubes *t, const struct jsm *m, uint64_t now_ns)
+{
+    struct metrics_failures *f = &t->failures;
+    f->attempts = jsm_read_failure_count(m);
+    f->n = t->n;
+    for (size_t i = 0; i < t->n; i++) {
+        const struct jsm_tube_view *v = &t->named[i].view;
+        f->tubes[i].name = v->name;
+        f->tubes[i].failed = v->buried + v->dead_letters;
+        f->tubes[i].retrying = v->retrying;
+        jsm_read_activity(m, v->place, cb_excess(now_ns, jsm_stamp_ns(m)), &f->tubes[i].activity);
+    }
+    metrics_failures(f, out);
+}
+
 static void write_commands(struct cb_buf *out, const struct jsm_view *v)
 {
     static const char *const keys[] = {
@@ -289,6 +310,7 @@ void metrics_jobs(const struct jsm *m,
     write_tubes(out, t);
     write_ages(out, t);
     write_throttles(out, t);
+    write_failures(out, t, m, now_ns);
     cb_free(t);
     metrics_policies(m, out);
     metrics_limits(m, out);

@@ -36,6 +36,7 @@ ROWS = {
     "tubes": ("", [0], "{tube}"),
     "jobs": ("{tube}", [0], "{tube}"),
     "show": ("1", [0], "{tube}"),
+    "workers": ("", [0], "CLIENT"),
     "top": ("-n 1 --interval 100ms", [0], "{tube}"),
     "tail": ("new -n 1", [0], "{tube}"),
     "dashboard": ("", ENDLESS, "http://"),

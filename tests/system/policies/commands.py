@@ -219,7 +219,7 @@ def holders_and_limits_are_shown(options):
         found = c.tool.json("show", job, c.via_proxy, identity="none")
         equal((found["state"], found["holder"]), ("reserved", None), "show without access to the nodes")
         equal(tool.json("tubes")["tubes"][0]["throttle"], "concurrency", "the throttle")
-        check(tool.text("tubes").split()[-1] == "concurrency", "the last column of tubes")
+        check(tool.text("tubes").splitlines()[1].split()[9] == "concurrency", "the column THROTTLED")
         check("as concurrency allows" in tool.text("policy", "show", "default"), "why the jobs wait")
         client.delete(job)
         equal(tool.json("policy", "show", "default")["waits"], "busy", "why the job waits below the limit")

@@ -64,6 +64,14 @@ def an_old_member_is_named(options):
         equal(tool.json("restore", file, "--no-policies")["jobs"], 1, "jobs without their policies")
 
 
+def an_old_leader_lists_no_failures(options):
+    with Cluster(options, "old", nodes=1, start=False) as c:
+        c.bins["n1"] = releases.programs(options, RELEASE)
+        c.start_all()
+        for words in ("jobs", "--failed"), ("jobs", "default", "--retrying"), ("workers",), ("tubes", "--activity"):
+            c.tool.refuses("upgrade", *words, c.via_nodes)
+
+
 if __name__ == "__main__":
     releases.skip_without(RELEASE)
-    testing.main([backups_have_the_lowest_format, an_old_member_is_named])
+    testing.main([backups_have_the_lowest_format, an_old_member_is_named, an_old_leader_lists_no_failures])

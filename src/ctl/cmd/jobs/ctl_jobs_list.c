@@ -3,20 +3,20 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "common/base/cb_extras.h"
 #include "common/base/cb_math.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
 
 struct list_options {
     const char *backup, *state, *sort, *older_than, *grep;
     uint64_t limit, from, priority, body_bytes;
-    bool raw;
+    bool raw, activity, failed, retrying;
 };
 
 /* ---- tubes ---- */
@@ -24,14 +24,55 @@ struct list_options {
 static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
 {
     struct cli_table table = {.align = "<>"};
-    cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "WATCHING\tWAITING\tPAUSED\tTHROTTLED\n");
+    cb_buf_append_str(&table.rows,
+                      CTL_TUBES_HEAD "WATCHING\tWAITING\tPAUSED\tTHROTTLED\tFAILED\tRETRYING\n");
     for (size_t i = 0; i < tubes->n; i++) {
         const struct wire_tube_row *t = &tubes->rows[i];
         const struct ctl_time pause = ctl_text_time(t->pause_left_ms);
         ctl_tubes_append_cells(&table.rows, t);
-        cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\t%s\t%s\n", t->watching, t->waiting,
+        cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t", t->watching, t->waiting,
                       t->pause_left_ms > 0 ? pause.text : "-",
                       t->throttle != 0 ? ctl_policy_throttle_name(t->throttle) : "-");
+        cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\n", ctl_tube_failed(t), t->retrying);
+    }
+    cli_table_flush(&table, out);
+}
+
+static void append_duration(struct cb_buf *row, uint64_t us)
+{
+    double ms = (double)us / 1000;
+    if (us == 0) {
+        cb_buf_append_str(row, "\t-");
+    } else if (ms < 1000) {
+        cb_buf_printf(row, "\t%.*fms", ms < 10, ms);
+    } else if (ms < 60000) {
+        cb_buf_printf(row, "\t%.1fs", ms / 1000);
+    } else {
+        cb_buf_printf(row, "\t%s", ctl_text_time(us / 1000).text);
+    }
+}
+
+static void print_activity(struct cb_buf *out, const struct ctl_tubes *tubes)
+{
+    struct cli_table table = {.align = "<>"};
+    cb_buf_append_str(&table.rows,
+                      "TUBE\tRUNS/MIN\tFAILING\tWAIT-P50\tP95\tP99\tRUN-P50\tP95\tP99\n");
+    for (size_t i = 0; i < tubes->n; i++) {
+        const struct wire_tube_row *t = &tubes->rows[i];
+        const struct wire_tube_activity *a = &t->activity;
+        const uint64_t times_us[] = {a->wait_p50_us, a->wait_p95_us, a->wait_p99_us,
+                                     a->run_p50_us,  a->run_p95_us,  a->run_p99_us};
+        cb_buf_printf(&table.rows, "%.*s\t", CTL_TEXT(t->name));
+        if (a->runs > 0) {
+            cb_buf_printf(&table.rows, "%.1f\t%.1f%%", (double)ctl_tube_per_hour(t, a->runs) / 60,
+                          100 * (double)cb_min(a->failures, a->runs) / (double)a->runs);
+        } else {
+            cb_buf_append_str(&table.rows, "-\t-");
+        }
+        for (size_t k = 0; k < sizeof(times_us) / sizeof(times_us[0]); k++) {
+            append_duration(&table.rows, times_us[k]);
+        }
+        cb_buf_append_str(&table.rows, "\n");
     }
     cli_table_flush(&table, out);
 }
@@ -55,11 +96,14 @@ static enum cli_exit run_tubes(struct cli *cli)
     }
     struct ctl_tubes tubes = {0};
     struct ctl_queue *q = ctl_queue_open(cli, o->backup);
-    bool ok = q != NULL && ctl_queue_tubes(q, NULL, &tubes);
+    bool ok = q != NULL && (!o->activity || ctl_queue_check_tracking(q)) &&
+              ctl_queue_tubes(q, NULL, &tubes);
     if (ok) {
         ctl_tubes_filter(&tubes, cli->operands[0] != NULL ? cli->operands[0] : "");
         ctl_tubes_sort(&tubes, (enum ctl_tube_order)order);
-        (cli->json ? print_tubes_json : print_tubes)(&cli->out, &tubes);
+        (cli->json     ? print_tubes_json
+         : o->activity ? print_activity
+                       : print_tubes)(&cli->out, &tubes);
     }
     ctl_tubes_fini(&tubes);
     return ok ? CLI_DONE : CLI_FAILED;
@@ -67,7 +111,10 @@ static enum cli_exit run_tubes(struct cli *cli)
 
 static const struct cb_option tubes_flags[] = {
     {CLI_OPTION(list_options, sort, "sort", STRING, "KEY"), .def = "name",
-     .help = "sort by name, jobs, age or buried"},
+     .help = "sort by name, jobs, age, buried, failed, retrying or runs"},
+    {CLI_OPTION(list_options, activity, "activity", FLAG, NULL),
+     .help = "show throughput, failure rate, and waiting and running times of the last 5 to 10 "
+             "minutes"},
     {CLI_OPTION(list_options, backup, "from", STRING, "FILE"),
      .help = "read this backup instead of a cluster"},
 };
@@ -79,8 +126,10 @@ const struct cli_command cmd_tubes = {
     .summary = "list tubes and their job counts",
     .description = "Lists all tubes, or those with TEXT in their name. OLDEST is the age of the "
                    "oldest ready job, without its delay. THROTTLED names the policy key that holds "
-                   "its jobs back.",
-    .examples = "coolbeans tubes --sort buried",
+                   "its jobs back. FAILED counts buried jobs and dead letters, and RETRYING the "
+                   "jobs that are delayed after a failed attempt.",
+    .examples = "coolbeans tubes --sort failed\n"
+                "coolbeans tubes --activity --sort runs",
     .effect = CLI_READS,
     .needs = CLI_NODES,
     .timeout = "5s",
@@ -94,12 +143,16 @@ const struct cli_command cmd_tubes = {
 /* Padded, so that columns keep their width while a long list is printed in parts. */
 #define JOBS_HEAD "        ID\tSTATE   \t  PRIORITY\t   AGE\t  LEFT\tRESERVES\t   SIZE\t"
 #define JOBS_ALIGN "><>>>>><"
+#define FAILURES_HEAD "ID\tTUBE\tATTEMPTS\tFAILURE\tAGO\tNEXT\tORIGIN\tJOB\n"
+#define FAILURES_ALIGN "><><>><"
+#define FAILURES_ALIGNED 1000 /* limits the rows that are collected to find the columns' widths */
 
 struct listing {
     struct cli *cli;
     struct cli_table table;
     size_t body_width, body_bytes;
     uint64_t n;
+    bool shows_failures;
 };
 
 /* What a terminal has left of a line; elsewhere lines have no limit. */
@@ -126,6 +179,27 @@ static void append_body(struct listing *l, const struct wire_job_row *job)
                      job->size, width);
 }
 
+static void append_failure(struct listing *l, const struct wire_job_row *job)
+{
+    const struct ctl_failure f = ctl_failure_of(job);
+    const struct ctl_body_type type = ctl_body_type(job->body);
+    const struct ctl_time ago = ctl_text_time(job->cause_ago_ms);
+    const struct ctl_time next = ctl_text_time(job->left_ms);
+    struct cb_buf *row = &l->table.rows;
+    cb_buf_printf(row, "%" PRIu64 "\t%.*s\t%" PRIu64 "\t%s\t%s\t%s\t%s\t%s", job->id,
+                  CTL_TEXT(job->tube), f.attempts, f.cause != NULL ? f.cause : "-",
+                  job->cause_ago_ms > 0 ? ago.text : "-",
+                  job->state == WIRE_JOB_DELAYED ? next.text : "-",
+                  f.origin.name[0] != '\0' ? f.origin.name : "-", type.name);
+    if (type.name[0] == '\0') {
+        append_body(l, job);
+    }
+    cb_buf_append_str(row, "\n");
+    if ((l->n + 1) % FAILURES_ALIGNED == 0) {
+        cli_table_flush(&l->table, &l->cli->out);
+    }
+}
+
 static void print_job(void *data, const struct wire_job_row *job)
 {
     struct listing *l = data;
@@ -133,6 +207,8 @@ static void print_job(void *data, const struct wire_job_row *job)
     if (l->cli->json) {
         cb_buf_append_str(out, l->n > 0 ? ",\n" : "\n");
         cli_json_append(out, ctl_json_job_start(job, l->body_bytes));
+    } else if (l->shows_failures) {
+        append_failure(l, job);
     } else {
         const struct ctl_time left = ctl_text_time(job->left_ms);
         cb_buf_printf(&l->table.rows,
@@ -171,33 +247,64 @@ static bool read_query(struct cli *cli, struct wire_job_query *query)
     return true;
 }
 
-static enum cli_exit run_jobs(struct cli *cli)
+static bool read_condition(struct cli *cli, struct wire_job_query *query)
 {
     const struct list_options *o = cli->options;
-    struct wire_job_query query = ctl_queue_query(cli->operands[0]);
-    struct wire_tube_row tube;
-    uint64_t next_id;
-    if (!ctl_text_check_tube(cli->operands[0], &cli->error) || !read_query(cli, &query)) {
-        return CLI_USAGE;
+    const char *tube = cli->operands[0];
+    const char *problem = NULL;
+    query->condition = o->failed ? CB_CONDITION_FAILED : o->retrying ? CB_CONDITION_RETRYING : 0;
+    if (o->failed && o->retrying) {
+        problem = "give --failed or --retrying, not both";
+    } else if (tube == NULL && query->condition == CB_CONDITION_NONE) {
+        problem = "give a TUBE, --failed or --retrying";
+    } else if (query->condition != CB_CONDITION_NONE && query->order == WIRE_ORDER_PRIORITY) {
+        problem = "failed and retrying jobs can only be sorted by age";
     }
-    struct ctl_queue *q = ctl_queue_open(cli, o->backup);
-    if (q == NULL || !ctl_queue_tube(q, query.tube, &tube, &next_id)) {
-        return CLI_FAILED;
+    if (problem != NULL) {
+        cb_buf_append_str(&cli->error, problem);
     }
+    return problem == NULL && (tube == NULL || ctl_text_check_tube(tube, &cli->error));
+}
+
+static bool print_jobs(struct cli *cli, struct ctl_queue *q, struct wire_job_query *query)
+{
+    const struct list_options *o = cli->options;
     struct listing l = {.cli = cli,
-                        .table.align = JOBS_ALIGN,
                         .body_width = body_width(),
-                        .body_bytes = o->body_bytes};
-    if (o->body_bytes > 0 && (cli->json || l.body_width != SIZE_MAX)) {
-        query.body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_TYPE_BYTES);
+                        .body_bytes = o->body_bytes,
+                        .shows_failures = query->condition != CB_CONDITION_NONE};
+    l.table.align = l.shows_failures ? FAILURES_ALIGN : JOBS_ALIGN;
+    if (l.shows_failures) {
+        query->body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_FAILURE_BYTES);
+    } else if (o->body_bytes > 0 && (cli->json || l.body_width != SIZE_MAX)) {
+        query->body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_TYPE_BYTES);
     }
     if (cli->json) {
         cb_buf_append_str(&cli->out, "{\"jobs\":[");
     } else {
-        cb_buf_append_str(&l.table.rows, JOBS_HEAD "BODY\n");
+        cb_buf_append_str(&l.table.rows, l.shows_failures ? FAILURES_HEAD : JOBS_HEAD "BODY\n");
+    }
+    bool ok =
+        ctl_queue_grep(q, query, o->grep, o->limit > 0 ? o->limit : UINT64_MAX, print_job, &l);
+    if (cb_buf_len(&l.table.rows) > 0) {
         cli_table_flush(&l.table, &cli->out);
     }
-    if (!ctl_queue_grep(q, &query, o->grep, o->limit > 0 ? o->limit : UINT64_MAX, print_job, &l)) {
+    return ok;
+}
+
+static enum cli_exit run_jobs(struct cli *cli)
+{
+    const struct list_options *o = cli->options;
+    struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
+    struct wire_tube_row tube;
+    uint64_t next_id;
+    if (!read_query(cli, &query) || !read_condition(cli, &query)) {
+        return CLI_USAGE;
+    }
+    struct ctl_queue *q = ctl_queue_open(cli, o->backup);
+    if (q == NULL || (query.condition != CB_CONDITION_NONE && !ctl_queue_check_tracking(q)) ||
+        (query.tube[0] != '\0' && !ctl_queue_tube(q, query.tube, &tube, &next_id)) ||
+        !print_jobs(cli, q, &query)) {
         return CLI_FAILED;
     }
     if (cli->json) {
@@ -210,6 +317,10 @@ static enum cli_exit run_jobs(struct cli *cli)
 }
 
 static const struct cb_option jobs_flags[] = {
+    {CLI_OPTION(list_options, failed, "failed", FLAG, NULL),
+     .help = "only buried jobs and dead letters"},
+    {CLI_OPTION(list_options, retrying, "retrying", FLAG, NULL),
+     .help = "only jobs that are delayed after a failed attempt"},
     {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, reserved, delayed or buried jobs"},
     {CLI_OPTION(list_options, older_than, "older-than", STRING, "TIME"), .def = "0s",
@@ -232,13 +343,14 @@ static const struct cb_option jobs_flags[] = {
 
 const struct cli_command cmd_jobs = {
     .name = "jobs",
-    .operands = "TUBE",
-    .least = 1,
+    .operands = "[TUBE]",
     .most = 1,
-    .summary = "list the jobs of a tube",
-    .description =
-        "Lists the jobs of a tube with the start of their bodies, without reserving them.",
+    .summary = "list the jobs of a tube, or all failed or retrying jobs",
+    .description = "Lists the jobs of a tube with the start of their bodies, without reserving "
+                   "them. With --failed or --retrying, TUBE is optional, and the list shows "
+                   "attempts, the last failure and its time, the next run and the original tube.",
     .examples = "coolbeans jobs emails --state buried --older-than 1h\n"
+                "coolbeans jobs --failed --sort newest\n"
                 "coolbeans jobs emails --limit 0 --json",
     .effect = CLI_READS,
     .needs = CLI_NODES,
@@ -250,7 +362,7 @@ const struct cli_command cmd_jobs = {
 
 /* ---- show ---- */
 
-/* Only the leader knows the holder. `show` must also work where only a proxy can be reached. */
+/* Only the leader knows the holder and the time of a failure. `show` must also work where only a proxy can be reached. */
 static void find_holder(const struct ctl_queue *q, struct ctl_job *job)
 {
     struct ctl_status status;
@@ -286,20 +398,19 @@ static void print_holder(struct cb_buf *out, const struct wire_job_row *j)
 
 static void print_failures(struct cb_buf *out, const struct wire_job_row *j)
 {
-    static const char *const causes[CB_FAILURE_END] = {
-        [CB_FAILURE_TTR] = "its TTR expired",
-        [CB_FAILURE_DISCONNECT] = "its worker disconnected",
-        [CB_FAILURE_RELEASE] = "its worker released it",
-        [CB_FAILURE_EXPIRED] = "it waited too long",
-    };
-    if (j->attempts > 0) {
-        cb_buf_printf(out, "attempts  %" PRIu64 " failed\n", j->attempts);
+    const struct ctl_failure f = ctl_failure_of(j);
+    if (f.attempts > 0) {
+        cb_buf_printf(out, "attempts  %" PRIu64 " failed\n", f.attempts);
     }
-    if (cb_failure_name(j->failure) != NULL) {
-        cb_buf_printf(out, "failure   %s (%s)\n", cb_failure_name(j->failure), causes[j->failure]);
+    if (f.cause != NULL) {
+        cb_buf_printf(out, "failure   %s (%s)", f.cause, f.explanation);
+        if (j->condition != CB_CONDITION_NONE && j->cause_ago_ms > 0) {
+            cb_buf_printf(out, ", %s ago", ctl_text_time(j->cause_ago_ms).text);
+        }
+        cb_buf_append_str(out, "\n");
     }
-    if (j->origin.len > 0) {
-        cb_buf_printf(out, "origin    %.*s\n", CTL_TEXT(j->origin));
+    if (f.origin.name[0] != '\0') {
+        cb_buf_printf(out, "origin    %s\n", f.origin.name);
     }
 }
 
@@ -341,7 +452,9 @@ static enum cli_exit run_show(struct cli *cli)
     if (q == NULL || !ctl_queue_job(q, id, &job)) {
         return CLI_FAILED;
     }
-    if (!o->raw && job.row.state == WIRE_JOB_RESERVED && q->targets->n > 0) {
+    bool has_history = job.row.reserves > 0 || job.row.buries > 0 || job.row.origin.len > 0 ||
+                       cb_condition_of_body(job.row.body) != CB_CONDITION_NONE;
+    if (!o->raw && has_history && q->targets->n > 0) {
         find_holder(q, &job);
     }
     if (o->raw) {

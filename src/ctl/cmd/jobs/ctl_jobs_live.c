@@ -76,9 +76,9 @@ static void print_top(struct cli *cli, const struct ctl_tubes *now, const struct
     struct cli_table table = {.align = "<>"};
     cb_buf_printf(&cli->out,
                   "%zu tube%s: %" PRIu64 " ready, %" PRIu64 " reserved, %" PRIu64
-                  " delayed, %" PRIu64 " buried\n\n",
-                  now->n, ctl_text_plural(now->n), all.ready, all.reserved, all.delayed,
-                  all.buried);
+                  " delayed, %" PRIu64 " buried; %" PRIu64 " failed, %" PRIu64 " retrying\n\n",
+                  now->n, ctl_text_plural(now->n), all.ready, all.reserved, all.delayed, all.buried,
+                  ctl_tube_failed(&all), all.retrying);
     cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "    PUT/S\t DELETE/S\n");
     for (size_t i = 0; i < n; i++) {
         ctl_tubes_append_cells(&table.rows, moves[i].tube);

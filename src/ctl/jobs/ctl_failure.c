@@ -1,0 +1,37 @@
+#include "ctl/jobs/ctl_failure.h"
+
+#include <stdio.h>
+
+#include "ctl/cli/ctl_text.h"
+
+static const char *const explanations[] = {
+    [CB_FAILURE_TTR] = "its TTR expired",
+    [CB_FAILURE_DISCONNECT] = "its worker disconnected",
+    [CB_FAILURE_RELEASE] = "its worker released it",
+    [CB_FAILURE_EXPIRED] = "it waited too long",
+    [CB_CAUSE_BURY] = "it was buried",
+    [CB_CAUSE_EXCEPTION] = "its handler threw an exception",
+};
+
+/* Without a policy's count, each reservation of a job that still failed was an attempt. Laravel
+ * counts in the same way. */
+static uint64_t attempts_of(const struct wire_job_row *job)
+{
+    if (job->attempts > 0) {
+        return job->attempts + (job->cause == CB_CAUSE_BURY && job->reserves > job->attempts);
+    }
+    return job->condition != CB_CONDITION_NONE ? job->reserves : 0;
+}
+
+struct ctl_failure ctl_failure_of(const struct wire_job_row *job)
+{
+    uint32_t cause = cb_cause_name(job->cause) != NULL ? job->cause : job->failure;
+    struct ctl_failure f = {.attempts = attempts_of(job) + ctl_body_attempts(job->body),
+                            .cause = cb_cause_name(cause),
+                            .origin = ctl_body_transport(job->body)};
+    f.explanation = f.cause != NULL ? explanations[cause] : NULL;
+    if (job->origin.len > 0) {
+        (void)snprintf(f.origin.name, sizeof(f.origin.name), "%.*s", CTL_TEXT(job->origin));
+    }
+    return f;
+}

@@ -1,0 +1,20 @@
+/* Describes the failure of a job, whether a policy, a worker or a framework handled it.
+ *
+ * Owns:     nothing.
+ * Threads:  any. */
+#ifndef CB_CTL_JOBS_CTL_FAILURE_H
+#define CB_CTL_JOBS_CTL_FAILURE_H
+
+#include "common/wire/wire_jobs.h"
+#include "ctl/jobs/ctl_body.h"
+
+struct ctl_failure {
+    uint64_t attempts;
+    const char *cause, *explanation; /* NULL if they are unknown */
+    struct ctl_body_type origin; /* a tube, or a transport of Symfony; empty if it never moved */
+};
+
+/* The row should have CTL_BODY_FAILURE_BYTES of the body. */
+struct ctl_failure ctl_failure_of(const struct wire_job_row *job);
+
+#endif
