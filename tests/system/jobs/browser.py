@@ -33,6 +33,11 @@ class Browser(webdriver.Chrome):
                              {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
         self.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
 
+    def send_headers(self, headers):
+        """Adds them to every request, as a reverse proxy would."""
+        self.execute_cdp_cmd("Network.enable", {})
+        self.execute_cdp_cmd("Network.setExtraHTTPHeaders", {"headers": headers})
+
     def value(self, expression, *arguments):
         return self.execute_script(f"return {expression}", *arguments)
 

@@ -30,7 +30,7 @@ def work(client, rounds):
                     if tube == "webhooks" and dice > 0.95:
                         client.bury(job)
                     elif dice > 0.88:
-                        client.release(job)
+                        client.release(job, delay=90 * (tube == "webhooks"))
                     elif dice > 0.01:
                         client.delete(job)
             except Refused:
@@ -50,18 +50,16 @@ def main():
         (secret := cluster.dir / "secret").write_text(SECRET)
         dashboard.start(cluster, "--listen", address := free_address(), "--user-header=User", "--secret-file", secret,
                         "--admins=alice")
-        page.execute_cdp_cmd("Network.enable", {})
-        page.execute_cdp_cmd("Network.setExtraHTTPHeaders",
-                             {"headers": {"User": "alice", "X-Coolbeans-Secret": SECRET}})
-        page.get(f"http://{address}/#failed")
+        page.send_headers({"User": "alice", "X-Coolbeans-Secret": SECRET})
+        page.get(f"http://{address}/#?view=failed")
         page.find("#range").send_keys("Live")
         page.find("h1").click()
         work(client, 50)
         page.screen(1280, 680)
         page.save_screenshot(str(options.out / "dashboard-light.png"))
-        page.find("#close").click()
+        page.find("#tabs a").click()
         page.screen(390, 680, "dark")
-        page.sees("#tubes", "Tubes")
+        page.sees("#tube-rows", "emails")
         page.save_screenshot(str(options.out / "dashboard-dark.png"))
 
 

@@ -1,7 +1,8 @@
 """Measures looking at a large queue, and clearing one, beside `coolbeans bench cycle`. Wants an idle machine.
 
 looking    Periods with one question a second (tubes, jobs, the page's requests, in turn) alternate with quiet ones.
-sharing    Ten users of a shared dashboard load a tube once a second, without other load.
+sharing    Ten users of a shared dashboard load its views once a second, without other load. Each tube has
+           failed and retrying jobs. Then a browser opens each view.
 clearing   One tube is cleared; then the same load runs alone, to show what the machine does anyway.
 """
 
@@ -13,15 +14,28 @@ import statistics
 import time
 import urllib.request
 
-from cbtest import dashboard, testing
+from browser import Browser
+
+from cbtest import ROOT, dashboard, testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.jobs import fill
+from cbtest.ports import free_address
 from cbtest.testing import check, equal, say, until
 from cbtest.tool import Tool
 
 ANSWER_MS, LOSS_PERCENT, WAIT_MS = 200, 5, 100
 BODY = b"x" * 100
+SCRIPTS = [path.name for path in (ROOT / "src/ctl/cmd/dashboard").glob("*.js")]
+SECRET = "0123456789abcdef"
+WORKERS = 500
+# The link of each view, its rows, and its requests.
+VIEWS = [("", "#tube-rows", ["overview?sort=jobs&history=1", "schedules"]),
+         ("tube-7", "#job-rows", ["overview?sort=jobs&tube=tube-7", "policy?tube=tube-7", "jobs?tube=tube-7"]),
+         ("?view=failed", "#failure-job-rows", ["overview", "jobs?condition=failed&order=newest"]),
+         ("?view=retrying", "#failure-job-rows", ["overview", "jobs?condition=retrying&order=newest"]),
+         ("?view=activity", "#activity-rows", ["overview?sort=runs"]),
+         ("?view=workers", "#worker-rows", ["overview", "workers"])]
 
 
 def deletes(client):
@@ -48,7 +62,7 @@ def took_ms(work):
 
 def open_page(url):
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    for name in "", "page.css", "page.js", "overview?sort=jobs&tube=tube-7", "jobs?tube=tube-7":
+    for name in "", "page.css", *SCRIPTS, "overview?sort=jobs&tube=tube-7", "jobs?tube=tube-7":
         with direct.open(url + name) as answer:
             answer.read()
 
@@ -83,21 +97,48 @@ def cpu_s(pid):
     return sum(int(path.read_text().split()[0]) for path in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
 
 
+def fail_every_tenth(client, jobs):
+    fates = b"bury %d 0", b"release %d 0 3600"
+    commands = (step % job for job in range(10, jobs + 1, 10) for step in (b"reserve-job %d", fates[job // 10 % 2]))
+    equal({words[0] for words, _ in client.pipelined(commands)}, {"RESERVED", "BURIED", "RELEASED"}, "replies")
+
+
+def open_views(address, headers):
+    """Returns the milliseconds that each view takes in a new page."""
+    times = []
+    with Browser() as page:
+        page.send_headers(headers)
+        for link, rows, _ in VIEWS:
+            page.get("about:blank")
+            times.append(took_ms(lambda: (page.get(f"http://{address}/#{link}"), page.sees(f"{rows} tr", ""))))
+            say(f"#{link} in a browser: {times[-1]:.0f} ms")
+    return times
+
+
 def sharing(options):
     with Cluster(options, "sharing", "--scrub=0", nodes=1) as cluster, cluster.client() as client:
         fill(client, [f"tube-{i}" for i in range(options.tubes)], options.jobs // options.tubes, BODY)
-        dashboard.start(cluster, "--listen", address := f"unix:{cluster.dir}/socket", "--user-header=User")
-        users = [dashboard.Visitor(address, {"User": f"user-{i}"}) for i in range(10)]
-        paths = "overview?sort=jobs&history=1&tube=tube-7", "policy?tube=tube-7", "jobs?tube=tube-7"
+        fail_every_tenth(client, options.jobs)
+        workers = [cluster.client() for _ in range(WORKERS)]
+        for worker in workers:
+            worker.send(b"reserve\r\n")
+        (secret := cluster.dir / "secret").write_text(SECRET)
+        dashboard.start(cluster, "--listen", address := free_address(), "--user-header=User", "--secret-file", secret)
+        users = [dashboard.Visitor(address, {"User": f"user-{i}", "X-Coolbeans-Secret": SECRET}) for i in range(10)]
+        total = users[0].get("overview")["total"]
+        equal((total["failed"], total["retrying"]), (options.jobs // 20,) * 2, "failed and retrying jobs")
         pid, times = cluster.process["n1"].pid, []
         began, before = time.monotonic(), cpu_s(pid)
         for second in range(1, 3 * options.rounds + 1):
+            paths = VIEWS[second % len(VIEWS)][2]
             times += [took_ms(lambda: [user.get(path) for path in paths]) for user in users]
             time.sleep(max(0, began + second - time.monotonic()))  # an open page refreshes once a second
         percent = 100 * (cpu_s(pid) - before) / second
+        opened = open_views(address, users[0].headers)
     say(f"a view: median {statistics.median(times):.0f} ms, longest {max(times):.0f} ms")
     say(f"the leader: {percent:.1f} % of a core")
-    check(max(times) <= 1000 and percent <= 5, "a view took more than 1 s, or the leader more than 5 % of a core")
+    check(max(times + opened) <= 1000, "a view took more than 1 s")
+    check(percent <= 5, "the leader took more than 5 % of a core")
 
 
 def longest_ms(figures):

@@ -6,7 +6,7 @@ import subprocess
 import uuid
 
 from browser import Browser
-from page import agree, check_fits, open_first_job, search
+from page import agree, check_fits
 from selenium.webdriver.common.keys import Keys
 
 from cbtest import dashboard, manual, testing
@@ -21,6 +21,15 @@ CLASS = r"App\Jobs\SendWelcome"
 def laravel(name):
     return json.dumps({"uuid": str(uuid.uuid4()), "displayName": name,
                        "job": r"Illuminate\Queue\CallQueuedHandler@call"}, separators=(",", ":")).encode()
+
+
+def retry(client):
+    """Fails a job in a tube without a policy."""
+    client.use("hooks")
+    client.watch_only(["hooks", "default"])
+    job = client.put(READER.encode())
+    client.release(client.reserve()[0], delay=600)
+    return job
 
 
 def start_nginx(c, public, upstream):
@@ -46,16 +55,26 @@ def a_reader_finds_the_job(page, url, job):
     page.screen(360, 740)
     log_in(page, url, READER)
     page.sees("#account", f"{READER} read-only")
-    page.sees("#totals .dead_letters", "2")
-    page.sees("#tube-rows small", "dead letters")
-    equal(page.find("#totals .delayed dd").get_attribute("title"), "Peak: 1", "a graph from before the login")
+    page.sees("#totals .failed", "2")
+    equal(page.texts("#totals :is(.retrying, .due, .scheduled) span"), ["1", "0", "0"], "the other totals")
+    equal(page.texts("#tube-rows [data-key=failed] td"), ["failed", "0", "0", "2"], "ready, retrying and failed")
+    equal(page.find("#totals .retrying dd").get_attribute("title"), "Peak: 2", "a graph from before the login")
     check_fits(page)
-    page.find("a[title=failed]").click()
-    page.sees("#job-rows b", READER)
-    equal(page.value("[document.querySelectorAll('img').length, document.cookie]"), [0, ""], "markup and cookies")
-    search(page, CLASS, [job])
+    for tab, selector, text in (("retrying", "#failure-job-rows p", "hooks · 1 attempt · released"),
+                                ("activity", "#activity-rows [data-key=default] .failed", "100%"),
+                                ("workers", "#worker-rows td", "127.0.0.1:"),
+                                ("failed", "#failure-job-rows p", "default → failed · 1 attempt")):
+        page.find(f"#tabs [data-view={tab}]").click()
+        page.sees(selector, text)
+        equal(page.value("[document.querySelectorAll('img').length, document.cookie]"), [0, ""], "markup and cookies")
+        check_fits(page)
+    page.sees("#failure-job-rows b", READER)
+    page.find("#failure-grep").send_keys(CLASS, Keys.ENTER)
+    page.sees("#failure-jobs-note", "Search results")
     of_search = page.current_url
-    open_first_job(page, job)
+    page.find("#failure-job-rows button").click()
+    page.sees("#job-title", f"Job {job}")
+    page.sees("#job-facts", "s ago")
     of_job = page.current_url
     equal(page.texts("[data-admin]"), [], "a reader's buttons")
     check_fits(page)
@@ -73,7 +92,8 @@ def sharing(options):
             client.release(client.reserve()[0])
         found = c.tool.json("jobs", "failed", "--grep", CLASS, "--body=2", c.via_proxy)["jobs"]
         equal([(j["id"], j["type"], j["body"]) for j in found], [(job, CLASS, '{"')], "the tool's search")
-        earlier, public, upstream = client.put(b"", delay=600), free_address(), free_address()
+        earlier, _ = retry(client), retry(client)
+        public, upstream = free_address(), free_address()
         url = f"https://{public}/queue"
         (c.dir / "users").write_text(dashboard.htpasswd("alice", READER))
         dashboard.start(c, "--listen", upstream, "--public-url", url, "--users", c.dir / "users", "--admins=alice")
@@ -87,13 +107,19 @@ def sharing(options):
         of_search, of_job = a_reader_finds_the_job(page, url, job)
         page.screen(1280, 720)
         log_in(page, of_search, "alice")
-        page.sees("#jobs-note", "Search results")
-        equal(page.texts("#job-rows b"), ["SendWelcome"], "the jobs of the linked search")
+        page.sees("#failure-jobs-note", "Search results")
+        equal(page.texts("#failure-job-rows b"), ["SendWelcome"], "the jobs of the linked search")
         page.get(of_job)
         page.sees("#job-title", CLASS)
         page.find("#job-redrive").click()
         agree(page, "It becomes ready in default", f"Redrove job {job}")
         equal(client.reserve(0)[0], job, "the worker's next job")
+        page.get(f"{url}/#hooks")
+        page.sees("#tube-figures .retrying", "1")
+        page.find("#tube-figures [data-view=workers]").click()
+        page.sees("#workers-title", "hooks")
+        page.find("#worker-rows button").click()
+        page.sees("#job-facts", "Held by client")
         check(c.lines("dashboard", f'user="alice" action=redrive-job job={job}'), "the redrive is not logged")
         (c.dir / "users").write_text("")
         page.sees("#login", "Log in")

@@ -19,6 +19,7 @@
 #define SEARCH_NS (200 * CB_NS_PER_MS)
 #define JOBS_SHOWN 25
 #define SCHEDULES_SHOWN 25
+#define WORKERS_SHOWN 200
 #define PREVIEW_BYTES 200
 #define BODY_BYTES 65536 /* more makes a browser slow; 'coolbeans show' has it all */
 
@@ -29,7 +30,7 @@ struct args {
     bool wants_history, allows_partial;
     const char *tube, *filter;
     const char *grep; /* NULL: all jobs */
-    uint32_t state, order, sort, seconds;
+    uint32_t state, condition, order, sort, seconds;
     uint64_t id, from, list, below_id;
 };
 
@@ -96,6 +97,11 @@ static json_t *get_schedules(struct ctl_queue *q, const struct args *a)
     return answer;
 }
 
+static json_t *get_workers(struct ctl_queue *q, const struct args *a)
+{
+    return ctl_json_workers(q, a->tube, WORKERS_SHOWN);
+}
+
 /* With "text": the body as the terminal would show it. Frees `text`. */
 static json_t *job_with_text(const struct wire_job_row *job, size_t body_bytes, struct cb_buf *text)
 {
@@ -119,7 +125,9 @@ static json_t *get_jobs(struct ctl_queue *q, const struct args *a)
     query.state = a->state;
     query.order = a->order;
     query.from = a->from;
-    query.body_bytes = CTL_BODY_TYPE_BYTES;
+    query.condition = a->condition;
+    query.body_bytes =
+        a->condition != 0 || a->grep != NULL ? CTL_BODY_FAILURE_BYTES : CTL_BODY_TYPE_BYTES;
     json_t *jobs = json_array();
     q->grep_until_ns = a->allows_partial ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
     bool ok = ctl_queue_grep(q, &query, a->grep, JOBS_SHOWN, add_job, jobs);
@@ -135,8 +143,7 @@ static json_t *get_job(struct ctl_queue *q, const struct args *a)
 {
     struct ctl_job job;
     struct cb_buf text = CB_BUF_NULL;
-    if (!ctl_queue_job(q, a->id, &job) ||
-        (job.row.state == WIRE_JOB_RESERVED && !ctl_queue_holder(q, &job))) {
+    if (!ctl_queue_job(q, a->id, &job) || !ctl_queue_holder(q, &job)) {
         return NULL;
     }
     job.row.body.len = job.row.size < BODY_BYTES ? job.row.size : BODY_BYTES;
@@ -272,6 +279,7 @@ static const struct route {
     {"GET", "job", get_job, false, true},
     {"GET", "policy", get_policy, true, false},
     {"GET", "schedules", get_schedules, false, false},
+    {"GET", "workers", get_workers, true, false},
     {"GET", "count", get_clear_count, true, false},
     {"GET", "redrive-count", get_redrive_count, true, false},
     {"POST", "delete", post_delete, false, true},
@@ -302,12 +310,14 @@ static const char *arg(const struct http_request *r, const char *name, const cha
 
 static bool read_args(const struct http_request *r, struct args *a, struct cb_buf *error)
 {
+    static const char *const conditions[] = {"any", "failed", "retrying", NULL};
     a->wants_history = http_request_query(r, "history") != NULL;
     a->allows_partial = http_request_query(r, "partial") != NULL;
     a->tube = arg(r, "tube", "");
     a->filter = arg(r, "filter", "");
     a->grep = arg(r, "grep", "")[0] != '\0' ? arg(r, "grep", "") : NULL;
     return ctl_text_read_state(arg(r, "state", "any"), &a->state, error) &&
+           ctl_text_read_word(arg(r, "condition", "any"), conditions, &a->condition, error) &&
            ctl_text_read_order(arg(r, "order", "oldest"), &a->order, error) &&
            ctl_text_read_word(arg(r, "sort", "name"), ctl_tube_orders, &a->sort, error) &&
            ctl_text_read_seconds(arg(r, "time", "0"), &a->seconds, error) &&
@@ -315,6 +325,12 @@ static bool read_args(const struct http_request *r, struct args *a, struct cb_bu
            ctl_text_read_number(arg(r, "from", "0"), "a number", &a->from, error) &&
            ctl_text_read_number(arg(r, "below_id", "0"), "a job's id", &a->below_id, error) &&
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
+}
+
+static bool spans_tubes(const struct route *route, const struct args *a)
+{
+    return a->tube[0] == '\0' && (route->answer == get_workers ||
+                                  (route->answer == get_jobs && a->condition != CB_CONDITION_NONE));
 }
 
 static bool is_action(const struct route *route)
@@ -385,7 +401,7 @@ static unsigned answer_call(struct args *a, struct cb_buf *body)
         return 403;
     }
     if (!read_args(a->call->request, a, body) ||
-        (route->needs_tube && !ctl_text_check_tube(a->tube, body))) {
+        (route->needs_tube && !spans_tubes(route, a) && !ctl_text_check_tube(a->tube, body))) {
         return 400;
     }
     bool is_logged = a->overview->is_shared && is_action(route);

@@ -13,8 +13,8 @@
 #define REUSE_MIN_NS (500 * CB_NS_PER_MS)
 #define REUSE_MAX_NS (10 * CB_NS_PER_S)
 
-static const char *const graphed_totals[] = {"ready",        "reserved",        "delayed", "buried",
-                                             "dead_letters", "oldest_ready_ms", NULL};
+static const char *const graphed_totals[] = {"failed",   "retrying",  "failures_per_hour", "due",
+                                             "reserved", "scheduled", "oldest_due_ms",     NULL};
 
 static uint64_t now_ns(void)
 {
@@ -41,44 +41,39 @@ static json_t *cluster_of(const struct wire_status *s)
                      "puts_refused", s->puts_refused, "problem", ctl_json_text(s->problem));
 }
 
-static bool has_dead_letters(const struct dashboard_overview *o, struct cb_span tube)
+/* The page counts a dead letter as failed and not as ready, and a retry not as delayed. */
+static json_t *tube_json(const struct wire_tube_row *row)
 {
-    return json_object_getn(o->dead_letter_tubes, (const char *)tube.ptr, tube.len) != NULL;
+    json_t *tube = ctl_json_tube(row);
+    ctl_json_set_number(tube, "due", cb_excess(row->ready, row->dead_letters));
+    ctl_json_set_number(tube, "scheduled", cb_excess(row->delayed, row->retrying));
+    return tube;
 }
 
-/* Collects the tubes that a policy names as dead-letter, and returns the number of their jobs. */
-static uint64_t find_dead_letters(struct dashboard_overview *o, const struct cb_policies *set)
+static json_t *total_json(const struct ctl_tubes *tubes)
 {
-    uint64_t jobs = 0;
-    json_decref(o->dead_letter_tubes);
-    o->dead_letter_tubes = json_object();
-    for (uint32_t i = 0; i < set->n; i++) {
-        struct cb_span name = set->all[i].values[CB_POLICY_DEAD_LETTER].text;
-        const struct wire_tube_row *tube = name.len > 0 ? ctl_tubes_find(&o->tubes, name) : NULL;
-        if (tube != NULL && !has_dead_letters(o, name)) {
-            json_object_setn_new(o->dead_letter_tubes, (const char *)name.ptr, name.len,
-                                 json_true());
-            jobs += ctl_tube_jobs(tube);
-        }
+    const struct wire_tube_row sums = ctl_tubes_total(tubes);
+    uint64_t oldest_ms = 0;
+    for (size_t i = 0; i < tubes->n; i++) {
+        const struct wire_tube_row *t = &tubes->rows[i];
+        oldest_ms = cb_max(oldest_ms, t->ready > t->dead_letters ? t->oldest_ready_ms : 0);
     }
-    return jobs;
+    json_t *total = tube_json(&sums);
+    ctl_json_set_number(total, "oldest_due_ms", oldest_ms);
+    ctl_json_set_number(total, "failures_per_hour", sums.activity.failures);
+    return total;
 }
 
 static bool read_cluster(struct dashboard_overview *o)
 {
-    struct ctl_policies policies = {0};
-    bool ok = ctl_queue_tubes(o->queue, NULL, &o->tubes) &&
-              ctl_policies_read(o->queue->leader, &policies);
-    if (ok) {
-        const struct wire_tube_row total = ctl_tubes_total(&o->tubes);
-        json_decref(o->cluster);
-        json_decref(o->total);
-        o->cluster = cluster_of(ctl_leader_status(o->queue->leader));
-        o->total = ctl_json_tube(&total);
-        ctl_json_set_number(o->total, "dead_letters", find_dead_letters(o, &policies.set));
+    if (!ctl_queue_tubes(o->queue, NULL, &o->tubes)) {
+        return false;
     }
-    ctl_policies_fini(&policies);
-    return ok;
+    json_decref(o->cluster);
+    json_decref(o->total);
+    o->cluster = cluster_of(ctl_leader_status(o->queue->leader));
+    o->total = total_json(&o->tubes);
+    return true;
 }
 
 static void record(struct dashboard_overview *o)
@@ -128,13 +123,6 @@ uint64_t dashboard_overview_tick(struct dashboard_overview *o)
 
 /* ---- one page's part ---- */
 
-static json_t *tube_json(const struct dashboard_overview *o, const struct wire_tube_row *row)
-{
-    json_t *tube = ctl_json_tube(row);
-    ctl_json_set(tube, "is_dead_letter", json_boolean(has_dead_letters(o, row->name)));
-    return tube;
-}
-
 static json_t *history_json(const struct dashboard_overview *o, const struct ctl_tubes *shown)
 {
     json_t *totals = json_object();
@@ -167,14 +155,15 @@ json_t *dashboard_overview_json(struct dashboard_overview *o,
     json_t *rows = json_array();
     json_t *answer =
         json_pack("{s:o,s:O,s:O}", "tubes", rows, "total", o->total, "cluster", o->cluster);
-    ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(o, chosen) : json_null());
+    ctl_json_set(answer, "chosen", chosen != NULL ? tube_json(chosen) : json_null());
+    ctl_json_set(answer, "tracks_failures", json_boolean(o->tubes.tracks_failures));
     ctl_json_set_number(answer, "read_ms", o->read_ns / CB_NS_PER_MS);
     ctl_tubes_filter(&shown, query->filter);
     ctl_tubes_sort(&shown, query->order);
     ctl_json_set_number(answer, "matches", shown.n);
     shown.n = cb_min(shown.n, TUBES_SHOWN);
     for (size_t i = 0; i < shown.n; i++) {
-        json_array_append_new(rows, tube_json(o, &shown.rows[i]));
+        json_array_append_new(rows, tube_json(&shown.rows[i]));
     }
     if (query->wants_history && o->is_shared) {
         ctl_json_set(answer, "history", history_json(o, &shown));

@@ -16,8 +16,7 @@ struct dashboard_overview {
     bool is_shared; /* otherwise each request reads the cluster, and there is no history */
     struct ctl_tubes tubes;
     json_t *cluster, *total;
-    json_t *dead_letter_tubes; /* an object that is used as a set */
-    struct cb_buf error;       /* of the last reading */
+    struct cb_buf error; /* of the last reading */
     uint64_t read_ns, took_ns, valid_until_ns;
     struct dashboard_history of_totals, of_tubes;
 };

@@ -2,16 +2,16 @@
 
 #include "ctl/cmd/dashboard/dashboard_page.h"
 
+static const char html[] = "text/html; charset=utf-8";
+static const char css[] = "text/css; charset=utf-8";
+static const char js[] = "text/javascript; charset=utf-8";
+
+#define X(name, type, bytes) {name, type, {bytes, sizeof(bytes)}},
 static const struct {
     const char *name, *type;
     struct cb_span bytes;
-} files[] = {
-    {"", "text/html; charset=utf-8", {page_html, sizeof(page_html)}},
-    {"page.css", "text/css; charset=utf-8", {page_css, sizeof(page_css)}},
-    {"page.js", "text/javascript; charset=utf-8", {page_js, sizeof(page_js)}},
-    {"login.html", "text/html; charset=utf-8", {login_html, sizeof(login_html)}},
-    {"login.js", "text/javascript; charset=utf-8", {login_js, sizeof(login_js)}},
-};
+} files[] = {X("", html, page_html) DASHBOARD_FILES(X)};
+#undef X
 
 void dashboard_reply(struct http_request *request, struct http_reply *reply)
 {

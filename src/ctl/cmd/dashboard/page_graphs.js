@@ -1,0 +1,45 @@
+// Draws graphs from the server's history, or from the overviews that this page has loaded.
+
+import { $ } from "./page_draw.js";
+
+const SAMPLES = 120; // points of a graph
+const HISTORY_MS = 30000; // between two loads of the server's history
+const SAMPLE_MS = 500; // the least time between two points
+
+export const past = {
+  samples: [], // {at, total, tubes} of past overviews, the oldest first
+  history: null, // the last 24 hours, which only a shared dashboard has
+  wantsHistory: true,
+};
+
+export function remember({ total, tubes, chosen, history, read_ms: at }) {
+  if (history) past.history = { ...history, tubes: new Map(Object.entries(history.tubes)), at };
+  const lacksTubes = tubes.some((tube) => !past.history?.tubes.has(tube.name));
+  past.wantsHistory = !past.history || lacksTubes || Math.abs(at - past.history.at) > HISTORY_MS;
+  if (at < past.samples.at(-1)?.at) past.samples = []; // the server runs on another clock now
+  if (at - past.samples.at(-1)?.at < SAMPLE_MS) return;
+  const byName = new Map([...tubes, chosen].filter(Boolean).map((tube) => [tube.name, tube]));
+  past.samples = [...past.samples, { at, total, tubes: byName }].slice(-SAMPLES);
+}
+
+// Returns [time, value] pairs, from the server's history or from this page's samples.
+export function pointsOf(series, valueOf) {
+  if (!past.history || $("range").value === "live") return past.samples.map((sample) => [sample.at, valueOf(sample)]);
+  return [...(series ?? []), valueOf(past.samples.at(-1))].map((value, step) => [step, value]);
+}
+
+// From the first point to now, and from zero to the greatest value. Unknown values leave gaps.
+export function drawGraph(row, points, format) {
+  const begin = points[0][0];
+  const length = points.at(-1)[0] - begin || 1;
+  const top = Math.max(...points.map(([, value]) => value ?? 0));
+  const runs = [[]];
+  for (const [at, value] of points) {
+    if (Number.isFinite(value)) runs.at(-1).push([(100 * (at - begin)) / length, 24 - (22 * value) / (top || 1)]);
+    else runs.push([]);
+  }
+  const path = (outline) => runs.filter((run) => run.length).map(outline).join("");
+  row.querySelector(".line").setAttribute("d", path((run) => `M${run.join(" ")}h0`));
+  row.querySelector(".area").setAttribute("d", path((run) => `M${run[0][0]},24 ${run.join(" ")}V24`));
+  row.querySelector("svg").parentNode.title = `Peak: ${format(top)}`;
+}

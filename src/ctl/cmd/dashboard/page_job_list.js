@@ -1,0 +1,90 @@
+// A list of jobs with a search and pages.
+
+import { action } from "./page_dialogs.js";
+import { $, drawRows, setText } from "./page_draw.js";
+import { openJob } from "./page_job.js";
+import { onControl } from "./page_links.js";
+import { api, view } from "./page_state.js";
+
+const JOBS_SHOWN = 25;
+
+// The server searches for a short time in each request, so that it can serve other pages meanwhile.
+async function findJobs(query, isWanted) {
+  const found = { jobs: [], next: query.from };
+  do {
+    const part = await api("GET", "jobs", { ...query, from: found.next, partial: 1 });
+    found.jobs.push(...part.jobs);
+    found.next = part.next;
+  } while (found.next && found.jobs.length < JOBS_SHOWN && isWanted());
+  return found;
+}
+
+export class JobList {
+  #pages = [0]; // where each page begins, up to the one that is shown
+  #next = 0; // where the page after that begins; 0: there is none
+
+  // The ids of the list's elements begin with `prefix`.
+  constructor(prefix, drawRow, onSearch = () => {}) {
+    Object.assign(this, { prefix, drawRow });
+    const grep = this.#part("grep");
+    const search = () => {
+      view.grep = grep.value;
+      this.restart();
+      onSearch();
+    };
+    grep.onkeydown = (event) => {
+      if (event.key === "Enter") search();
+    };
+    // A search reads every body, so typing alone starts none.
+    grep.onchange = () => grep.value !== view.grep && search();
+    grep.oninput = () => !grep.value && view.grep && search();
+    this.#part("next").onclick = () => this.#next && this.turnTo([...this.#pages, this.#next]);
+    this.#part("previous").onclick = () => this.#pages.length > 1 && this.turnTo(this.#pages.slice(0, -1));
+  }
+
+  #part(name) {
+    return $(this.prefix + name);
+  }
+
+  turnTo(pages) {
+    this.#pages = pages;
+    this.#next = 0;
+    view.found = null;
+    onControl();
+  }
+
+  restart() {
+    this.#part("grep").value = view.grep;
+    this.turnTo([0]);
+    this.draw(null, "Loading…");
+  }
+
+  load(selection) {
+    const query = { ...selection, tube: view.tube, grep: view.grep, from: this.#pages.at(-1) };
+    if (!view.grep) return api("GET", "jobs", query);
+    const isWanted = () => view.grep && view.found === found;
+    const found = (view.found ??= findJobs(query, isWanted).catch((error) => {
+      view.found = null;
+      throw error;
+    }));
+    return found;
+  }
+
+  draw(page, whenEmpty) {
+    const { jobs = [], next = 0 } = page ?? {};
+    drawRows(this.#part("job-rows"), `${this.prefix}job-row`, jobs, (job) => job.id, (row, job) => {
+      this.drawRow(row, job);
+      row.title = job.type ?? "";
+      row.className = job.failure?.condition ?? job.state;
+      row.onclick = (event) => {
+        if (!event.target.matches("a")) action(() => openJob(job.id))();
+      };
+    });
+    const none = page && view.grep ? `No job here contains “${view.grep}”.` : whenEmpty;
+    setText(this.#part("jobs-note"), jobs.length ? view.grep && "Search results do not refresh. Press Enter to search again." : none);
+    this.#next = next;
+    this.#part("next").disabled = !next;
+    this.#part("previous").disabled = this.#pages.length === 1;
+    this.#part("pages").hidden = !next && this.#pages.length === 1;
+  }
+}

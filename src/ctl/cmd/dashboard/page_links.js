@@ -1,0 +1,44 @@
+// The address has the form #TUBE?view=TAB&grep=TEXT&job=ID, and has the controls that differ from their defaults.
+
+import { $ } from "./page_draw.js";
+import { refresh, view } from "./page_state.js";
+
+const CONTROLS = { filter: "", sort: "jobs", state: "any", order: "oldest", "activity-filter": "" };
+
+let shownHash = ""; // the address that the view belongs to
+
+export function linkTo(tube, more) {
+  const changed = Object.keys(CONTROLS).map((id) => [id, $(id).value]).filter(([id, value]) => value !== CONTROLS[id]);
+  const query = String(new URLSearchParams([...changed, ...Object.entries(more ?? {}).filter(([, value]) => value)]));
+  return `#${tube}${query && `?${query}`}`;
+}
+
+export function updateAddress() {
+  if (location.hash !== shownHash) return; // readAddress is about to run
+  history.replaceState(null, "", linkTo(view.tube, { view: view.name, grep: view.grep, job: view.job }));
+  shownHash = location.hash;
+  for (const link of document.querySelectorAll("a[data-view]")) {
+    link.href = linkTo("ofTube" in link.dataset ? view.tube : "", { view: link.dataset.view });
+  }
+}
+
+export function readAddress() {
+  const [, tube, rest] = location.hash.match(/^#?([^?]*)(.*)/);
+  const query = new URLSearchParams(rest);
+  const tabs = [...$("tabs").children];
+  const tab = tabs.find((link) => link.dataset.view === query.get("view")) ?? tabs[0];
+  shownHash = location.hash;
+  Object.assign(view, { name: tab.dataset.view, tube, job: query.get("job"), grep: query.get("grep") ?? "" });
+  for (const [id, fallback] of Object.entries(CONTROLS)) {
+    $(id).value = query.get(id) ?? fallback;
+    $(id).value ||= fallback; // a list has no such option
+  }
+  tabs.forEach((link) => link.setAttribute("aria-current", link === tab && "page"));
+  document.title = [view.name && tab.textContent, tube, "coolbeans"].filter(Boolean).join(" · ");
+  updateAddress();
+}
+
+export function onControl() {
+  updateAddress();
+  refresh();
+}

@@ -1,0 +1,31 @@
+// What the page shows now, and its requests to the server (dashboard_api.c).
+
+export const view = {
+  name: "", // of the tab; the tubes have none
+  tube: "", // the chosen tube's name
+  grep: "", // the text that jobs are searched for
+  found: null, // the promise of that search's page, which is too costly to load every second
+  job: null, // the id of the job that is open
+  user: {},
+};
+
+export async function api(method, name, args) {
+  const headers = { "X-Coolbeans-Page": "1" };
+  const response = await fetch(`${name}?${new URLSearchParams(args)}`, { method, headers }).catch(() => {
+    const advice = view.user.name ? "If that lasts, reload the page." : "Start it again and open its new address.";
+    throw new Error(`'coolbeans dashboard' does not reply. ${advice}`);
+  });
+  if (response.status === 401 && view.user.name) location.reload(); // shows the login page
+  if (!response.ok) {
+    const isOwn = response.headers.get("Content-Type")?.startsWith("text/plain");
+    const text = isOwn ? await response.text() : `the request failed with HTTP status ${response.status}.`;
+    throw new Error(text.charAt(0).toUpperCase() + text.slice(1));
+  }
+  return response.status === 204 ? null : response.json();
+}
+
+let wake = () => {};
+
+// Cuts the rest between two loads short.
+export const refresh = () => wake();
+export const nextRefresh = () => new Promise((resolve) => (wake = resolve));

@@ -1,0 +1,58 @@
+// Formats numbers, times and bodies.
+
+const INDENT_MAX = 12; // levels; without a limit, a deeply nested body would take gigabytes
+
+export const number = (n) => n.toLocaleString("en", { maximumFractionDigits: n < 10 ? 1 : 0 });
+export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+export const shortType = (job) => job.type?.split("\\").at(-1) ?? "";
+
+export const CAUSES = {
+  ttr: "TTR expired",
+  disconnect: "worker disconnected",
+  release: "released",
+  expired: "job expired",
+  bury: "buried",
+  exception: "exception",
+};
+
+export function time(ms) {
+  const [s, m, h, d] = [1, 60, 3600, 86400].map((unit) => Math.floor(ms / 1000 / unit));
+  if (d) return `${d}d ${h % 24}h`;
+  if (h) return `${h}h ${m % 60}m`;
+  return m ? `${m}m ${s % 60}s` : `${s}s`;
+}
+
+function duration(us) {
+  if (!us) return "–";
+  if (us < 1e6) return `${number(us / 1000)}ms`;
+  return us < 60e6 ? `${number(us / 1e6)}s` : time(us / 1000);
+}
+
+// Returns the texts of a tube's recent figures.
+export function describeActivity({ activity }) {
+  const { runs, failures, window_ms } = activity ?? {};
+  const percentiles = ["wait", "run"].flatMap((kind) => [50, 95, 99].map((percent) => `${kind}_p${percent}`));
+  return {
+    runs: runs ? number((60000 * runs) / window_ms) : "–",
+    failing: runs ? `${number(100 * Math.min(1, failures / runs))}%` : "–",
+    ...Object.fromEntries(percentiles.map((key) => [key, duration(activity?.[`${key}_us`])])),
+  };
+}
+
+// Changes only the white space between tokens. JSON.stringify would also round large numbers.
+export function indentJson(text) {
+  try {
+    JSON.parse(text);
+  } catch {
+    return text;
+  }
+  let depth = 0;
+  const newLine = (step) => `\n${"  ".repeat(Math.min((depth += step), INDENT_MAX))}`;
+  return text.replace(/"(?:\\.|[^"\\])*"|[{[][ \n]*[}\]]|[{}[\],: \n]/g, (token) => {
+    if (token.length > 1) return token;
+    if ("{[,".includes(token)) return token + newLine(token === "," ? 0 : 1);
+    if ("}]".includes(token)) return newLine(-1) + token;
+    return token === ":" ? ": " : "";
+  });
+}

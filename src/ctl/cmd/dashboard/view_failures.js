@@ -1,0 +1,39 @@
+// The failed or the retrying jobs of one tube or of all, the newest first.
+
+import { $, fill, setText } from "./page_draw.js";
+import { JobList } from "./page_job_list.js";
+import { linkTo } from "./page_links.js";
+import { view } from "./page_state.js";
+import { CAUSES, count, number, shortType, time } from "./page_text.js";
+
+const TITLES = { failed: "Failed jobs", retrying: "Retrying jobs" };
+
+const list = new JobList("failure-", (row, job) => {
+  const { attempts, cause, ago_ms, origin } = job.failure;
+  const last = [CAUSES[cause], ago_ms && `${time(ago_ms)} ago`].filter(Boolean).join(", ");
+  const next = job.state === "delayed" ? `in ${time(job.left_ms)}` : "";
+  fill(row, {
+    id: job.id,
+    type: shortType(job),
+    text: job.type ? "" : job.text,
+    tube: job.tube,
+    origin: origin ?? "–",
+    attempts: number(attempts),
+    last,
+    next: next || "–",
+    summary: [origin ? `${origin} → ${job.tube}` : job.tube, count(attempts, "attempt"), last, next && `next run ${next}`].filter(Boolean).join(" · "),
+  });
+  row.querySelector("a").href = linkTo(job.tube, { grep: view.grep });
+});
+
+export default {
+  id: "failures",
+  isShown: () => view.name in TITLES,
+  enter() {
+    setText($("failures-title"), `${TITLES[view.name]}${view.tube && ` of ${view.tube}`}`);
+    $("failures").className = view.name;
+    list.restart();
+  },
+  load: (overview) => (overview.tracks_failures ? list.load({ condition: view.name, order: "newest" }) : null),
+  draw: (_overview, page) => list.draw(page, page ? `No ${view.name} jobs.` : ""),
+};

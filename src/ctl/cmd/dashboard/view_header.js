@@ -1,0 +1,54 @@
+// The cluster's health and the user.
+
+import { action } from "./page_dialogs.js";
+import { $, drawRows, fill, setText } from "./page_draw.js";
+import { past } from "./page_graphs.js";
+import { api, refresh } from "./page_state.js";
+import { count } from "./page_text.js";
+
+function drawUser({ name, is_admin, has_session }) {
+  document.body.classList.toggle("read-only", !is_admin);
+  setText($("user"), name);
+  setText($("access"), is_admin ? "" : "read-only");
+  $("account").hidden = is_admin && !name;
+  $("logout").hidden = !has_session;
+}
+
+function drawRange({ total, step_ms }) {
+  const minutes = (total.due.length * step_ms) / 60000;
+  setText($("day"), `Last ${minutes < 120 ? count(minutes, "minute") : count(Math.round(minutes / 60), "hour")}`);
+  $("range").hidden = false;
+}
+
+export function drawVerdict(tone, text, troubles) {
+  $("verdict").className = tone;
+  setText($("verdict"), text);
+  setText($("trouble"), troubles.join("\n"));
+}
+
+function drawCluster({ members, survives, puts_refused, problem }) {
+  const troubles = members.filter((m) => m.trouble).map((m) => `${m.name}: ${m.trouble}`);
+  const cause = problem || (puts_refused && "the disks are nearly full");
+  const verdict = `Survives ${survives ? count(survives, "failure") : "no failure"}`;
+  if (cause) drawVerdict("bad", "Not accepting puts", [`Cause: ${cause}`, ...troubles]);
+  else drawVerdict(survives ? "good" : "weak", verdict, troubles);
+  drawRows($("members"), "member", members, (m) => m.name, (row, m) => {
+    const role = m.role === "voter" ? "follows" : m.role;
+    fill(row, { name: m.name, role: m.leads ? "leads" : m.trouble ? "unhealthy" : role });
+    row.className = m.trouble ? "bad" : "good";
+  });
+}
+
+$("logout").onclick = action(() => api("POST", "logout").then(() => location.reload()));
+$("range").onchange = refresh;
+
+export default {
+  id: "header",
+  isShown: () => true,
+  draw({ user, cluster, tracks_failures }) {
+    drawUser(user);
+    if (past.history) drawRange(past.history);
+    if (cluster) drawCluster(cluster);
+    $("untracked").hidden = tracks_failures;
+  },
+};

@@ -1,0 +1,34 @@
+// The list of schedules.
+
+import { $, drawRows, fill, setText } from "./page_draw.js";
+import { linkTo } from "./page_links.js";
+import { api, refresh, view } from "./page_state.js";
+import { count, time } from "./page_text.js";
+
+function drawSchedules({ schedules, total }) {
+  $("schedules").hidden = !total;
+  drawRows($("schedule-rows"), "schedule-row", schedules, (schedule) => schedule.name, (row, schedule) => {
+    const { name, tube, every, cron, zone, last_due: last, last_event: event, next: [next] } = schedule;
+    fill(row, {
+      name,
+      tube,
+      problem: last && event !== "run" ? event : "",
+      when: every ? `every ${every}` : `${cron} ${zone}`,
+      last: last ? `${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
+      next: next ? `in ${time(Math.max(0, Date.parse(next) - Date.now()))}` : "paused",
+    });
+    row.title = `${name}\nLast: ${last ?? "none"}\nNext: ${next ?? "none"}`;
+    row.querySelector("a").href = linkTo(tube);
+  });
+  setText($("schedules-note"), total > schedules.length ? `${schedules.length} of ${count(total, "schedule")}.` : "");
+}
+
+$("schedule-filter").oninput = refresh;
+
+export default {
+  id: "schedules",
+  isShown: () => !view.name && !view.tube,
+  enter: () => ($("schedules").hidden = true), // until some are known to exist
+  load: () => api("GET", "schedules", { filter: $("schedule-filter").value.trim() }),
+  draw: (_overview, page) => drawSchedules(page),
+};

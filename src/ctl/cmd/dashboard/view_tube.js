@@ -1,0 +1,158 @@
+// One tube: its figures, policy and jobs, and the actions on it.
+
+import { action, agrees, runBatches } from "./page_dialogs.js";
+import { $, drawRows, fill, setText } from "./page_draw.js";
+import { past } from "./page_graphs.js";
+import { JobList } from "./page_job_list.js";
+import { api, view } from "./page_state.js";
+import { count, describeActivity, number, shortType, time } from "./page_text.js";
+
+let chosen = null; // its numbers, while it exists
+
+const list = new JobList("", drawJobRow, () => drawChosen(chosen));
+
+function drawJobRow(row, job) {
+  const { attempts } = job.failure ?? job;
+  const state = job.state === "buried" ? job.state : job.failure?.condition ?? job.state;
+  fill(row, { ...job, state, age: time(job.age_ms), failures: attempts ? `failed ${attempts}×` : "", type: shortType(job) });
+}
+
+function drawFigures(tube) {
+  const figures = describeActivity(tube);
+  const percentiles = (kind) => [50, 95, 99].map((percent) => figures[`${kind}_p${percent}`]).join(" · ");
+  fill($("tube-figures"), {
+    ...figures,
+    failed: number(tube.failed),
+    retrying: number(tube.retrying),
+    reserved: number(tube.reserved),
+    wait: percentiles("wait"),
+    run: percentiles("run"),
+  });
+}
+
+function factsOf(tube) {
+  const facts = [`${number(tube.watching)} watching`];
+  const recent = past.samples.slice(-5).filter((sample) => sample.tubes.has(tube.name));
+  if (recent.length > 1) {
+    const [before, now] = [recent[0], recent.at(-1)];
+    const growth = (key) => Math.max(0, now.tubes.get(tube.name)[key] - before.tubes.get(tube.name)[key]);
+    facts.push(...["puts", "deletes"].map((key) => `${number((1000 * growth(key)) / (now.at - before.at))} ${key}/s`));
+  }
+  if (tube.pause_left_ms) facts.push(`paused for ${time(tube.pause_left_ms)}`);
+  return facts.join(" · ");
+}
+
+function whyJobsWait(tube, policy) {
+  if (tube.pause_left_ms) return "the tube is paused";
+  if (tube.throttle === "expire") return "expired jobs are being removed first";
+  if (tube.throttle) return `the tube is at its limit of ${tube.throttle}=${policy[tube.throttle]?.value ?? "?"}`;
+  if (!tube.watching && !tube.due) return "they have failed";
+  if (!tube.watching) return "no worker watches the tube";
+  return tube.waiting ? "" : "no worker is waiting for a job";
+}
+
+function describeActions([pattern, counts]) {
+  const actions = Object.entries(counts).filter(([, n]) => n > 0).map(([action, n]) => `${action} ${number(n)}`);
+  return actions.length ? [`Actions of the policy ${pattern}: ${actions.join(", ")}.`] : [];
+}
+
+function drawPolicy(tube, { policy = {}, counts = {} }) {
+  setText($("policy-actions"), Object.entries(counts).flatMap(describeActions).join(" "));
+  drawRows($("policy"), "setting", Object.entries(policy), ([key]) => key, (row, [key, { value, pattern }]) => {
+    fill(row, { setting: `${key}=${value}` });
+    row.title = `Set for ${pattern}`;
+  });
+  const cause = tube?.ready ? whyJobsWait(tube, policy) : "";
+  setText($("waiting"), cause && `Ready jobs wait because ${cause}.`);
+}
+
+function drawChosen(tube) {
+  const state = $("state").value;
+  chosen = tube;
+  $("tube-figures").hidden = !tube;
+  if (tube) drawFigures(tube);
+  setText($("tube-facts"), tube ? factsOf(tube) : "");
+  setText($("pause"), tube?.pause_left_ms ? "Resume" : "Pause");
+  setText($("clear"), `Clear${state === "any" ? "" : ` ${state}`}${view.grep && " matches"}`);
+  setText($("redrive"), view.grep ? "Redrive matches" : "Redrive");
+  $("pause").disabled = !tube;
+  $("clear").disabled = !tube || state === "reserved";
+  $("kick-buried").disabled = !tube?.buried || Boolean(view.grep); // it would ignore the search
+  $("redrive").disabled = !tube;
+}
+
+// ---- actions ----
+
+async function kickBuried() {
+  const { name: tube, buried } = chosen;
+  if (await agrees("Kick", `${count(buried, "buried job")} of ${tube}`, "Kicked jobs are ready for workers.")) {
+    const { kicked } = await api("POST", "kick-buried", { tube });
+    return `Kicked ${count(kicked, "job")}.`;
+  }
+}
+
+async function pauseOrResume() {
+  const { name: tube, pause_left_ms: isPaused } = chosen;
+  const verb = isPaused ? "Resume" : "Pause";
+  if (await agrees(verb, tube, isPaused ? "Workers get its jobs again." : "Workers get none of its jobs. Puts are still accepted.")) {
+    await api("POST", "pause", { tube, time: isPaused ? 0 : $("pause-time").value });
+    return `${verb}d ${tube}.`;
+  }
+}
+
+const selection = ({ tube, grep }) => `of ${tube}${grep && ` with “${grep}”`}`;
+const runOnJobs = (...job) => runBatches(...job).finally(() => list.turnTo([0]));
+
+async function clear() {
+  const which = { tube: chosen.name, state: $("state").value, grep: view.grep };
+  const counted = await api("GET", "count", which);
+  const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
+  if (!counted.count) return "There is nothing to delete.";
+  if (await agrees("Delete", what, "This cannot be undone. Reserved jobs and new ones stay.")) {
+    return runOnJobs("clear", counted, `Deleting ${what}`, "Deleted");
+  }
+}
+
+async function redrive() {
+  const which = { tube: chosen.name, grep: view.grep };
+  const counted = await api("GET", "redrive-count", which);
+  const what = `${count(counted.count, "job")} ${selection(which)}`;
+  const effect = "Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.";
+  if (!counted.count) return "There is no buried or dead-lettered job to redrive.";
+  if (await agrees("Redrive", what, effect)) return runOnJobs("redrive", counted, `Redriving ${what}`, "Redrove");
+}
+
+$("kick-buried").onclick = action(kickBuried);
+$("pause").onclick = action(pauseOrResume);
+$("clear").onclick = action(clear);
+$("redrive").onclick = action(redrive);
+// Only ready jobs have an order in which they run.
+$("order").onchange = () => {
+  if ($("order").value === "priority") $("state").value = "ready";
+  list.turnTo([0]);
+};
+$("state").onchange = () => {
+  if ($("order").value === "priority") $("order").value = "oldest";
+  list.turnTo([0]);
+};
+
+export default {
+  id: "tube",
+  isShown: () => !view.name && view.tube,
+  enter() {
+    setText($("tube-title"), view.tube);
+    list.restart();
+    drawChosen(null);
+    drawPolicy(null, {});
+    $("tube-title").focus();
+  },
+  async load(overview) {
+    if (!overview.chosen) return [{}, null];
+    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ state: $("state").value, order: $("order").value })]);
+  },
+  draw(overview, [policy, page]) {
+    drawChosen(overview.chosen);
+    drawPolicy(overview.chosen, policy);
+    list.draw(page, page ? "No jobs here." : "There is no such tube now: it has neither jobs nor clients.");
+  },
+};

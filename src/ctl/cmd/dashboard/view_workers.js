@@ -1,0 +1,50 @@
+// The workers of one tube or of all, with their current jobs.
+
+import { action } from "./page_dialogs.js";
+import { $, drawRows, fill, setText } from "./page_draw.js";
+import { openJob } from "./page_job.js";
+import { api, view } from "./page_state.js";
+import { count, number, time } from "./page_text.js";
+
+const TONES = { working: "reserved", waiting: "good", idle: "quiet" };
+
+const rest = (all, named) => (all > named.length ? ` and ${number(all - named.length)} more` : "");
+
+function drawWorker(row, [, worker]) {
+  fill(row, {
+    address: worker.address ?? "unknown",
+    proxy: worker.proxy ?? "–",
+    state: worker.state,
+    tubes: worker.tubes.join(", ") + rest(worker.watching, worker.tubes),
+    more: rest(worker.reserved, worker.jobs),
+  });
+  row.className = TONES[worker.state];
+  drawRows(row.querySelector("ul"), "worker-job", worker.jobs, (job) => job.id, (item, job) => {
+    setText(item.firstElementChild, job.id);
+    setText(item.lastElementChild, `for ${time(job.running_ms)}`);
+    item.title = job.tube;
+    item.firstElementChild.onclick = action(() => openJob(job.id));
+  });
+}
+
+function describe({ workers, has_more, unlisted }) {
+  const listed = has_more ? `These are the first ${workers.length}; 'coolbeans workers' lists all.` : "";
+  const polling = unlisted ? `Not listed: ${count(unlisted, "polling worker")} without a job so far.` : "";
+  return `${listed} ${polling}`.trim() || (workers.length ? "" : "No workers.");
+}
+
+function drawWorkers(page) {
+  drawRows($("worker-rows"), "worker-row", [...(page?.workers ?? []).entries()], ([place]) => place, drawWorker);
+  setText($("workers-note"), page ? describe(page) : "");
+}
+
+export default {
+  id: "workers",
+  isShown: () => view.name === "workers",
+  enter() {
+    setText($("workers-title"), `Workers${view.tube && ` of ${view.tube}`}`);
+    drawWorkers(null);
+  },
+  load: (overview) => (overview.tracks_failures ? api("GET", "workers", { tube: view.tube }) : null),
+  draw: (_overview, page) => drawWorkers(page),
+};
