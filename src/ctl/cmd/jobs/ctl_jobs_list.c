@@ -362,7 +362,8 @@ const struct cli_command cmd_jobs = {
 
 /* ---- show ---- */
 
-/* Only the leader knows the holder and the time of a failure. `show` must also work where only a proxy can be reached. */
+/* Only the leader knows the holder and the time of a failure. `show` must also work where only a
+ * proxy can be reached. */
 static void find_holder(const struct ctl_queue *q, struct ctl_job *job)
 {
     struct ctl_status status;
