@@ -1,6 +1,7 @@
 # Load generators and micro benchmarks; docs/PERFORMANCE.md says how they are run.
 cb_program(bench_jsm SOURCES bench_jsm.c LINK nd_jsm cb_base)
 cb_program(bench_apply SOURCES bench_apply.c LINK cb_test_jsm_driver nd_jsm cb_base)
+cb_program(bench_groups SOURCES bench_groups.c LINK cb_test_jsm_driver nd_jsm cb_base)
 cb_program(bench_wire SOURCES bench_wire.c LINK cb_wire)
 cb_program(redis_load SOURCES redis_load.c LINK ctl_bench)
 cb_program(waitaof_load SOURCES redis_load.c LINK ctl_bench)
@@ -9,7 +10,7 @@ cb_program(nats_load SOURCES nats_load.c LINK ctl_bench)
 cb_program(rabbit_load SOURCES rabbit_load.c LINK ctl_bench)
 cb_program(etcd_load SOURCES etcd_load.c LINK ctl_bench)
 cb_program(no_io_uring SOURCES no_io_uring.c)
-set_target_properties(no_io_uring bench_jsm bench_apply bench_wire redis_load waitaof_load nats_load rabbit_load etcd_load
+set_target_properties(no_io_uring bench_jsm bench_apply bench_groups bench_wire redis_load waitaof_load nats_load rabbit_load etcd_load
   PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 
 # Daemons that count what they copy and hash. A sanitizer has a memcpy of its own.

@@ -288,6 +288,23 @@ static void jobs_of_one_key(unsigned n)
     }
 }
 
+static void groups_get_rules(unsigned n)
+{
+    static char bodies[2 * JSM_DRIVER_ITEMS][16];
+    POLICY(SET(GROUP, .n = 1, .text = cb_span_str("0")));
+    for (unsigned i = 0; i < 2 * n; i++) {
+        char *body = bodies[i % (2 * JSM_DRIVER_ITEMS)];
+        (void)snprintf(body, sizeof(bodies[0]), "[%u]", i % n);
+        PRODUCE(.op = CB_OP_PUT, .pri = i < n, .delay = DELAY, .ttr = TTR,
+                .body = cb_span_str(body));
+    }
+    PRODUCE(.op = CB_OP_KICK, .count = 2 * n);
+    jsm_driver_wait(d, 0);
+    POLICY(SET(GROUP, .n = 1, .text = cb_span_str("0")), SET(ORDERED, .n = 1),
+           SET(EXPIRE, .n = DELAY));
+    jsm_driver_wait(d, DELAY);
+}
+
 /* The deepest path, to a value that fills the body. */
 static void large_bodies(unsigned n)
 {
@@ -329,6 +346,7 @@ static const struct bench {
     {"puts: remembered", remembered_puts, 25000},
     {"puts: in doubt, of one job", open_puts_of_one_job, 3000},
     {"jobs: of one unique key", jobs_of_one_key, 10000},
+    {"groups: kick, new rules, expiry", groups_get_rules, 100000},
     {"bytes: of a body, three keys", large_bodies, CB_JOB_SIZE_MAX / 10},
 };
 

@@ -1,0 +1,121 @@
+/* Compares the state machine's CPU time for a reserve in tubes with groups and in a plain tube.
+ *
+ *   bench_groups
+ *
+ * Each tube holds a million ready jobs. A worker reserves and deletes 1,000 at a time. The figures
+ * are medians of five alternating rounds. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/cb_assert.h"
+#include "support/jsm_driver.h"
+
+enum { JOBS = 1000000, MEASURED = 200000, BATCH = 1000, ROUNDS = 5 };
+
+static const struct shape {
+    const char *name;
+    unsigned groups; /* 0: no policy */
+    unsigned blocked_jobs;
+    bool is_ordered;
+} shapes[] = {
+    {"plain", 0, 0, false},
+    {"one group", 1, 0, false},
+    {"100,000 groups", 100000, 0, false},
+    {"100,000 ordered groups", 100000, 0, true},
+    {"behind one blocked group", BATCH, JOBS, true},
+};
+
+enum { SHAPES = sizeof(shapes) / sizeof(shapes[0]) };
+enum figure { PUT, RESERVE, DELETE, BYTES, FIGURES };
+
+static struct jsm_driver driver;
+
+static void send_op(enum cb_op op, uint64_t id)
+{
+    jsm_driver_request(&driver, 0, (struct cb_command){.conn = 1, .op = op, .id = id});
+}
+
+/* Returns the CPU time since the last call. */
+static uint64_t lap_ns(void)
+{
+    jsm_driver_flush(&driver);
+    uint64_t ns = driver.total_ns;
+    driver.total_ns = 0;
+    return ns;
+}
+
+static void fill(const struct shape *s)
+{
+    static char bodies[2 * JSM_DRIVER_ITEMS][24];
+    struct cb_policy p = {.pattern = cb_span_str("*")};
+    struct cb_buf set = CB_BUF_NULL;
+    p.values[CB_POLICY_GROUP] =
+        (struct cb_policy_value){.is_set = s->groups > 0, .n = 1, .text = cb_span_str("g")};
+    p.values[CB_POLICY_ORDERED] = (struct cb_policy_value){.is_set = s->is_ordered, .n = 1};
+    cb_policy_encode(&set, &p);
+    jsm_driver_set_policies(&driver, cb_buf_span(&set));
+    cb_buf_fini(&set);
+    for (unsigned i = 0; i < JOBS + MEASURED; i++) {
+        char *body = bodies[i % (2 * JSM_DRIVER_ITEMS)];
+        (void)snprintf(body, sizeof(bodies[0]), "{\"g\":%u}",
+                       i < s->blocked_jobs || s->groups == 0 ? 0 : 1 + i % s->groups);
+        jsm_driver_request(&driver, 0,
+                           (struct cb_command){
+                               .conn = 1, .op = CB_OP_PUT, .ttr = 3600, .body = cb_span_str(body)});
+    }
+    if (s->blocked_jobs > 0) {
+        send_op(CB_OP_RESERVE, 0);
+        send_op(CB_OP_BURY, 1);
+    }
+}
+
+static void measure(const struct shape *s, double figures[FIGURES][ROUNDS], unsigned round)
+{
+    jsm_driver_init(&driver, 0);
+    fill(s);
+    figures[PUT][round] = (double)lap_ns() / (JOBS + MEASURED);
+    figures[BYTES][round] = (double)driver.peak_bytes / (JOBS + MEASURED);
+    for (unsigned done = 0; done < MEASURED; done += BATCH) {
+        struct jsm_view stats;
+        for (unsigned i = 0; i < BATCH; i++) {
+            send_op(CB_OP_RESERVE, 0);
+        }
+        figures[RESERVE][round] += (double)lap_ns() / MEASURED;
+        jsm_read_stats(driver.machine, &stats);
+        CB_ASSERT(stats.reserved == BATCH);
+        for (unsigned i = 1; i <= BATCH; i++) {
+            send_op(CB_OP_DELETE, s->blocked_jobs + done + i);
+        }
+        figures[DELETE][round] += (double)lap_ns() / MEASURED;
+    }
+    jsm_driver_fini(&driver);
+}
+
+static int compare(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static double median(double rounds[ROUNDS])
+{
+    qsort(rounds, ROUNDS, sizeof(*rounds), compare);
+    return rounds[ROUNDS / 2];
+}
+
+int main(void)
+{
+    static double all[SHAPES][FIGURES][ROUNDS];
+    for (unsigned i = 0; i < ROUNDS * SHAPES; i++) {
+        measure(&shapes[i % SHAPES], all[i % SHAPES], i / SHAPES);
+    }
+    printf("%-26s %14s %14s %14s %14s\n", "", "put, ns", "reserve, ns", "delete, ns",
+           "bytes a job");
+    for (unsigned s = 0; s < SHAPES; s++) {
+        printf("%-26s", shapes[s].name);
+        for (unsigned f = 0; f < FIGURES; f++) {
+            printf(" %7.0f %5.2fx", median(all[s][f]), median(all[s][f]) / median(all[0][f]));
+        }
+        putchar('\n');
+    }
+    return 0;
+}
