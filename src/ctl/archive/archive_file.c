@@ -56,8 +56,17 @@ static bool inspect_policies(struct file *f, struct cb_span bytes)
 {
     struct cb_policies set = {0};
     bool is_valid = cb_policies_decode(&set, bytes) == CB_POLICIES_OK;
-    f->has_newer_policies = is_valid && cb_policies_level(&set) >= LEVEL_OF_NEWER_POLICIES;
+    f->has_newer_policies |= is_valid && cb_policies_level(&set) >= LEVEL_OF_NEWER_POLICIES;
     cb_policies_fini(&set);
+    return is_valid;
+}
+
+/* The same for a job's fields: it keeps its group after the policy was removed. */
+static bool inspect_extras(struct file *f, struct cb_span bytes)
+{
+    struct cb_extras extras;
+    bool is_valid = bytes.len <= CB_EXTRAS_SIZE_MAX && cb_extras_decode(bytes, &extras);
+    f->has_newer_policies |= is_valid && cb_extras_level(&extras) >= LEVEL_OF_NEWER_POLICIES;
     return is_valid;
 }
 
@@ -143,6 +152,7 @@ static bool write_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct file *f = CB_CONTAINER(s, struct file, sink);
     struct cb_buf *b = &f->plain;
+    (void)inspect_extras(f, job->extras);
     write_note(f, NOTE_EXTRAS, job->extras);
     cb_put_u64(b, job->id);
     cb_put_u64(b, job->created_ns);
@@ -346,17 +356,14 @@ static bool read_end(struct file *f)
 }
 
 /* `job` is the previous one, and becomes this one. */
-static bool
-read_job(const struct file *f, struct cb_reader *r, uint64_t next_id, struct archive_job *job)
+static bool read_job(struct file *f, struct cb_reader *r, uint64_t next_id, struct archive_job *job)
 {
     uint64_t last_id = job->id;
-    struct cb_extras extras;
     job->extras = take_note(r, NOTE_EXTRAS);
     if (!decode_job(r, job) || job->id <= last_id || job->id >= next_id) {
         return damaged(f, "a job is invalid");
     }
-    return (job->extras.len <= CB_EXTRAS_SIZE_MAX && cb_extras_decode(job->extras, &extras)) ||
-           unreadable(f, "job fields");
+    return inspect_extras(f, job->extras) || unreadable(f, "job fields");
 }
 
 static bool read_jobs(struct file *f, uint64_t next_id, struct archive_sink *sink)

@@ -4,11 +4,15 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 #include "ctl/archive/binlog_record.h"
 
-struct buried {
+enum stage { STAGE_AT_ONCE, STAGE_BURIED, STAGE_PLACED, STAGE_NOT_DUE };
+
+struct held {
+    enum stage stage;
     uint64_t rank, id;
     size_t at, len; /* of its record in the file */
 };
@@ -17,11 +21,10 @@ struct kick_order {
     struct archive_sink sink;
     struct archive_sink *next;
     struct cb_buf *error;
-    FILE
-        *file; /* of binlog records, each followed by the extras; NULL until the first buried job */
+    FILE *file; /* of binlog records, each followed by the extras; NULL until the first held job */
     size_t file_len;
     struct cb_buf record;
-    struct cb_buf buried; /* of struct buried */
+    struct cb_buf held; /* of struct held */
 };
 
 static bool on_begin(struct archive_sink *s, const struct archive_head *head)
@@ -30,10 +33,24 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     return k->next->begin(k->next, head);
 }
 
+static struct held order_of(const struct archive_job *job)
+{
+    struct cb_extras x;
+    if (job->state == ARCHIVE_BURIED) {
+        return (struct held){.stage = STAGE_BURIED, .rank = job->rank};
+    }
+    if (!cb_extras_decode(job->extras, &x) || x.group.len == 0) {
+        return (struct held){.stage = STAGE_AT_ONCE};
+    }
+    return x.place != 0 ? (struct held){.stage = STAGE_PLACED, .rank = x.place}
+                        : (struct held){.stage = STAGE_NOT_DUE, .rank = job->due_ns};
+}
+
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct kick_order *k = CB_CONTAINER(s, struct kick_order, sink);
-    if (job->state != ARCHIVE_BURIED) {
+    struct held b = order_of(job);
+    if (b.stage == STAGE_AT_ONCE) {
         return k->next->job(k->next, job);
     }
     if (k->file == NULL) {
@@ -45,8 +62,10 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     cb_buf_clear(&k->record);
     binlog_record_encode(job, &k->record);
     cb_buf_append(&k->record, job->extras.ptr, job->extras.len);
-    const struct buried b = {job->rank, job->id, k->file_len, cb_buf_len(&k->record)};
-    cb_buf_append(&k->buried, &b, sizeof(b));
+    b.id = job->id;
+    b.at = k->file_len;
+    b.len = cb_buf_len(&k->record);
+    cb_buf_append(&k->held, &b, sizeof(b));
     k->file_len += b.len;
     return fwrite(cb_buf_span(&k->record).ptr, b.len, 1, k->file) == 1 ||
            archive_fail_temporary(k->error);
@@ -55,13 +74,16 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
 /* The id breaks ties, so that every run yields the same order. */
 static int by_rank(const void *a, const void *b)
 {
-    const struct buried *x = a;
-    const struct buried *y = b;
+    const struct held *x = a;
+    const struct held *y = b;
+    if (x->stage != y->stage) {
+        return x->stage < y->stage ? -1 : 1;
+    }
     return x->rank != y->rank ? (x->rank > y->rank) - (x->rank < y->rank)
                               : (x->id > y->id) - (x->id < y->id);
 }
 
-static bool pass_one(struct kick_order *k, const struct buried *b)
+static bool pass_one(struct kick_order *k, const struct held *b)
 {
     struct archive_job job;
     cb_buf_clear(&k->record);
@@ -72,19 +94,19 @@ static bool pass_one(struct kick_order *k, const struct buried *b)
         binlog_record_decode(&record, &job) != BINLOG_JOB) {
         return archive_fail_temporary(k->error);
     }
-    job.rank = b->rank;
+    job.rank = b->stage == STAGE_BURIED ? b->rank : 0;
     job.extras = record;
     return k->next->job(k->next, &job);
 }
 
-static bool pass_buried(struct kick_order *k)
+static bool pass_held(struct kick_order *k)
 {
-    struct buried *buried = (void *)k->buried.base;
-    size_t n = cb_buf_len(&k->buried) / sizeof(*buried);
+    struct held *held = (void *)k->held.base;
+    size_t n = cb_buf_len(&k->held) / sizeof(*held);
     bool ok = fflush(k->file) == 0 || archive_fail_temporary(k->error);
-    qsort(buried, n, sizeof(*buried), by_rank);
+    qsort(held, n, sizeof(*held), by_rank);
     for (size_t i = 0; ok && i < n; i++) {
-        ok = pass_one(k, &buried[i]);
+        ok = pass_one(k, &held[i]);
     }
     return ok;
 }
@@ -92,12 +114,12 @@ static bool pass_buried(struct kick_order *k)
 static bool on_end(struct archive_sink *s, bool is_whole)
 {
     struct kick_order *k = CB_CONTAINER(s, struct kick_order, sink);
-    bool ok = k->next->end(k->next, is_whole && (k->file == NULL || pass_buried(k)));
+    bool ok = k->next->end(k->next, is_whole && (k->file == NULL || pass_held(k)));
     if (k->file != NULL) {
         (void)fclose(k->file);
     }
     cb_buf_fini(&k->record);
-    cb_buf_fini(&k->buried);
+    cb_buf_fini(&k->held);
     cb_free(k);
     return ok;
 }

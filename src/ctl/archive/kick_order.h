@@ -1,8 +1,9 @@
-/* A sink in front of another that moves buried jobs to the end, in the order of their ranks. It is
- * for destinations that kick jobs in the order in which they arrived.
+/* A sink in front of a destination for which the order of arrival matters. It holds back the buried
+ * jobs, and passes them in the order of kicks. The other jobs that have a group follow in their
+ * order, so that a worker never gets one before the job that it must wait for has arrived.
  *
- * Owns:     a temporary file with the buried jobs, and 32 bytes of memory for each of them. Ending
- *           it ends the next sink.
+ * Owns:     a temporary file with the held jobs, and 40 bytes of memory for each of them. Ending it
+ *           ends the next sink.
  * Threads:  one.
  * Errors:   as archive.h. */
 #ifndef CB_CTL_ARCHIVE_KICK_ORDER_H

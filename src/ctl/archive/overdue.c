@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/cb_extras.h"
+#include "common/base/cb_json_path.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
 
@@ -14,6 +15,15 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     return true;
 }
 
+/* A load restarts the time of a job in an ordered group. */
+static bool
+is_ordered(const struct cb_policy *policy, struct cb_span body, const struct cb_extras *x)
+{
+    return cb_policy_is_ordered(policy) &&
+           (x->group.len > 0 ||
+            cb_json_path_find(body, cb_policy_get(policy, CB_POLICY_GROUP)->text).len > 0);
+}
+
 /* The rule is that of jsm_is_overdue. A reserved job counts, because it is loaded as ready. */
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
 {
@@ -22,6 +32,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     const struct cb_policy_value *expire = cb_policy_get(policy, CB_POLICY_EXPIRE);
     struct cb_extras x;
     if (expire == NULL || job->state == ARCHIVE_BURIED || !cb_extras_decode(job->extras, &x) ||
+        is_ordered(policy, job->body, &x) ||
         (o->level >= CB_POLICY_LEVEL_SPARES && cb_policies_spare(o->set, policy, x.origin))) {
         return true;
     }

@@ -1,5 +1,6 @@
 #include "node/jsm/jsm_seed.h"
 
+#include "common/base/cb_math.h"
 #include "node/jsm/jsm_internal.h"
 
 struct jsm *jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id)
@@ -13,7 +14,19 @@ struct jsm *jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id)
 void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
 {
     CB_ASSERT(job->id < m->next_job_id && job->age_ns <= m->now_ns && job->ttr > 0);
-    (void)jsm_job_restore(m, job, rank);
+    if (job->extras.group.len == 0 || job->extras.place != 0 || job->state != JSM_JOB_DELAYED ||
+        job->left_ns > 0) {
+        (void)jsm_job_restore(m, job, rank);
+        return;
+    }
+    /* It came due after the copy was made, so it must join its group behind jobs that are not seeded yet. The new cluster's first entries see to that. */
+    struct jsm_job_view delayed = *job;
+    delayed.left_ns = 1;
+    struct jsm_job *j = jsm_job_restore(m, &delayed, rank);
+    jsm_row_remove(&j->tube->delayed, j);
+    j->deadline_ns = cb_min(j->created_ns + jsm_seconds(j->delay), m->now_ns);
+    jsm_row_insert(&j->tube->delayed, j);
+    jsm_tube_update_timer(j->tube);
 }
 
 void jsm_seed_unload(struct jsm *m, uint64_t id)

@@ -1,5 +1,6 @@
 cb_system_test(commands short)
 cb_system_test(clients e2e)
+cb_system_test(groups e2e)
 cb_system_test(resends e2e)
 cb_system_test(resends_long long SCRIPT resends.py TIMEOUT 1800 ARGS --long)
 cb_system_test(scale long ALONE TIMEOUT 900)
