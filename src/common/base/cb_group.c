@@ -40,8 +40,8 @@ static uint32_t unit_at(struct cb_span text, size_t at)
     uint32_t unit = 0;
     for (size_t i = at + 2; i < at + UNIT_LEN; i++) {
         int c = text.ptr[i];
-        const char *digit = memchr(hex_digits, c >= 'A' && c <= 'F' ? c - 'A' + 'a' : c, 16);
-        if (digit == NULL) {
+        const char *digit = strchr(hex_digits, c >= 'A' && c <= 'F' ? c - 'A' + 'a' : c);
+        if (digit == NULL || c == 0) {
             return NO_UNIT;
         }
         unit = unit << 4 | (uint32_t)(digit - hex_digits);
