@@ -19,7 +19,7 @@ struct advice {
     bool is_tube;
     unsigned n_warnings;
     struct cb_buf overflow; /* the warnings beyond WARNINGS_MAX */
-    bool has_dedup_window;
+    bool has_dedup_window, has_order;
 };
 
 static const struct cb_policy_value *get(const struct advice *a, enum cb_policy_key key)
@@ -50,6 +50,8 @@ static const struct dependency {
     {CB_POLICY_COUNT_RELEASES, CB_POLICY_MAX_ATTEMPTS, CB_POLICY_BACKOFF},
     {CB_POLICY_DEAD_LETTER, CB_POLICY_MAX_ATTEMPTS, CB_POLICY_EXPIRE},
     {CB_POLICY_ON_DUPLICATE, CB_POLICY_UNIQUE, CB_POLICY_UNIQUE},
+    {CB_POLICY_GROUP_CONCURRENCY, CB_POLICY_GROUP, CB_POLICY_GROUP},
+    {CB_POLICY_ORDERED, CB_POLICY_GROUP, CB_POLICY_GROUP},
 };
 
 /* A wide pattern may set a key for narrower ones, which follow it in the set. */
@@ -76,12 +78,12 @@ static void check_dependency(struct advice *a, const struct dependency *d)
     }
 }
 
-static void check_path(struct advice *a)
+static void check_path(struct advice *a, enum cb_policy_key of)
 {
-    const struct cb_policy_value *unique = get(a, CB_POLICY_UNIQUE);
-    struct cb_span key = unique != NULL ? ctl_policy_path_odd_key(unique->text) : CB_SPAN_NULL;
-    if (key.len > 0 && is_own(a, CB_POLICY_UNIQUE)) {
-        cb_buf_printf(warn(a, CB_POLICY_UNIQUE),
+    const struct cb_policy_value *path = get(a, of);
+    struct cb_span key = path != NULL ? ctl_policy_path_odd_key(path->text) : CB_SPAN_NULL;
+    if (key.len > 0 && is_own(a, of)) {
+        cb_buf_printf(warn(a, of),
                       " matches only bodies with a key that is literally named \"%.*s\"; if they "
                       "have none, set a path such as json:items[0].id\n",
                       CTL_TEXT(key));
@@ -164,6 +166,35 @@ static void check_dead_letters(struct advice *a)
     }
 }
 
+/* ---- ordered groups ---- */
+
+static bool meets_order(const struct advice *a, enum cb_policy_key key)
+{
+    return cb_policy_is_ordered(a->policy) && get(a, key) != NULL &&
+           (is_own(a, key) || is_own(a, CB_POLICY_ORDERED) || is_own(a, CB_POLICY_GROUP) ||
+            (key == CB_POLICY_MAX_ATTEMPTS && is_own(a, CB_POLICY_DEAD_LETTER)));
+}
+
+static void check_order(struct advice *a)
+{
+    if (meets_order(a, CB_POLICY_GROUP_CONCURRENCY)) {
+        cb_buf_append_str(
+            warn(a, CB_POLICY_GROUP_CONCURRENCY),
+            " has no effect with ordered=yes, which runs one job of a group at a time\n");
+    }
+    if (meets_order(a, CB_POLICY_DEDUP_WINDOW)) {
+        cb_buf_append_str(warn(a, CB_POLICY_DEDUP_WINDOW),
+                          " drops the third of the bodies A, B, A, so an ordered group finishes "
+                          "with B; use resend-window\n");
+    }
+    if (meets_order(a, CB_POLICY_MAX_ATTEMPTS) && get(a, CB_POLICY_DEAD_LETTER) == NULL) {
+        cb_buf_append_str(warn(a, CB_POLICY_MAX_ATTEMPTS),
+                          " buries a failing job, which blocks its group until you redrive or "
+                          "delete it; to continue without that job, set dead-letter\n");
+    }
+    a->has_order |= !a->is_tube && cb_policy_is_ordered(a->policy);
+}
+
 /* ---- all checks ---- */
 
 static void check(struct advice *a)
@@ -171,7 +202,9 @@ static void check(struct advice *a)
     for (size_t i = 0; i < sizeof(dependencies) / sizeof(dependencies[0]); i++) {
         check_dependency(a, &dependencies[i]);
     }
-    check_path(a);
+    check_path(a, CB_POLICY_UNIQUE);
+    check_path(a, CB_POLICY_GROUP);
+    check_order(a);
     check_backoff(a);
     check_rate(a);
     check_dead_letters(a);
@@ -192,6 +225,11 @@ static void finish(struct advice *a)
                       a->level < cb_policy_specs[CB_POLICY_RESEND_WINDOW].level
                           ? ", once all members are upgraded,"
                           : "");
+    }
+    if (a->has_order) {
+        cb_buf_append_str(a->out,
+                          "note: ordered needs workers that retry with release; a framework that "
+                          "retries by a new put, as Symfony does, loses the order\n");
     }
     cb_buf_fini(&a->overflow);
 }
