@@ -97,7 +97,7 @@ MAY_SEE = {
     "ctl/cmd/bench": TOOL + ["ctl/bench"],
     "ctl/cmd/dashboard": TOOL + ["ctl/jobs", "ctl/pki", "common/http"],
     "ctl/cmd/dev": TOOL + ["ctl/local"],
-    "ctl/cmd/health": TOOL + ["ctl/pki"],
+    "ctl/cmd/health": TOOL + ["ctl/jobs", "ctl/pki"],
     "ctl/cmd/jobs": TOOL + ["ctl/jobs"],
     "ctl/cmd/members": TOOL,
     "ctl/cmd/policy": TOOL + ["ctl/jobs"],

@@ -5,6 +5,12 @@
 #include "common/wire/wire_table.h"
 #include "jobs.pb-c.h"
 
+/* A query is copied by value and so contains its group's name, but a table needs a span. */
+struct job_query_message {
+    struct wire_job_query query; /* first, so that its offsets apply */
+    struct cb_span group;
+};
+
 static enum wire_error check_name(struct cb_span name)
 {
     return cb_tube_name_is_valid(name) ? WIRE_OK : WIRE_BAD_TUBE_NAME;
@@ -28,8 +34,15 @@ static enum wire_error check_job_query(const void *message)
         m->limit > WIRE_PAGE_ROWS_MAX || m->condition >= CB_CONDITION_END) {
         return WIRE_BAD_RANGE;
     }
-    bool may_span_tubes = m->condition != CB_CONDITION_NONE && m->order != WIRE_ORDER_PRIORITY;
+    bool may_span_tubes = m->condition != CB_CONDITION_NONE && m->order != WIRE_ORDER_PRIORITY &&
+                          ((const struct job_query_message *)message)->group.len == 0;
     return may_span_tubes && m->tube[0] == '\0' ? WIRE_OK : check_name(cb_span_str(m->tube));
+}
+
+static enum wire_error check_group_row(const void *message)
+{
+    const struct wire_group_row *m = message;
+    return m->blocker_state <= WIRE_JOB_BURIED ? WIRE_OK : WIRE_BAD_RANGE;
 }
 
 static enum wire_error check_job_row(const void *message)
@@ -44,6 +57,7 @@ static enum wire_error check_job_row(const void *message)
 /* clang-format off */
 #define TUBE_NUMBER(number, name) [number] = WIRE_FIELD(wire_tube_row, name),
 #define ACTIVITY_NUMBER(number, name) [number] = WIRE_FIELD(wire_tube_activity, name),
+#define GROUPS_NUMBER(number, name) [number] = WIRE_FIELD(wire_tube_groups, name),
 #define JOB_NUMBER(number, name) [number] = WIRE_FIELD(wire_job_row, name),
 
 static const struct wire_field tube_query_fields[] = {
@@ -57,11 +71,26 @@ static const struct wire_table tube_query =
 static const struct wire_field activity_fields[] = {WIRE_ACTIVITY_NUMBERS(ACTIVITY_NUMBER)};
 static const struct wire_table activity = WIRE_TABLE(tube_activity, activity_fields, NULL);
 
+static const struct wire_field groups_fields[] = {WIRE_GROUPS_NUMBERS(GROUPS_NUMBER)};
+static const struct wire_table groups = WIRE_TABLE(tube_groups, groups_fields, NULL);
+
+static const struct wire_field group_row_fields[] = {
+    [1] = WIRE_SPAN(wire_group_row, name, CB_GROUP_NAME_MAX),
+    [2] = WIRE_FIELD(wire_group_row, jobs),
+    [3] = WIRE_FIELD(wire_group_row, ready),
+    [4] = WIRE_FIELD(wire_group_row, reserved),
+    [5] = WIRE_FIELD(wire_group_row, blocker),
+    [6] = WIRE_FIELD(wire_group_row, blocker_state),
+    [7] = WIRE_FIELD(wire_group_row, blocked_ms),
+};
+static const struct wire_table group_row = WIRE_TABLE(group_row, group_row_fields, check_group_row);
+
 static const struct wire_field tube_row_fields[] = {
     [1] = WIRE_SPAN(wire_tube_row, name, CB_TUBE_NAME_MAX),
     WIRE_TUBE_NUMBERS(TUBE_NUMBER)
     [13] = WIRE_FIELD(wire_tube_row, throttle),
     [16] = WIRE_OPTIONAL(wire_tube_row, activity, activity),
+    [17] = WIRE_OPTIONAL(wire_tube_row, groups, groups),
 };
 static const struct wire_table tube_row = WIRE_TABLE(tube_row, tube_row_fields, check_tube_row);
 
@@ -70,6 +99,8 @@ static const struct wire_field tube_page_fields[] = {
     [2] = WIRE_FIELD(wire_tube_page, next),
     [3] = WIRE_FIELD(wire_tube_page, next_id),
     [4] = WIRE_FIELD(wire_tube_page, tracks_failures),
+    [5] = WIRE_LIST(wire_tube_page, largest_groups, n_largest_groups, .table = &group_row),
+    [6] = WIRE_LIST(wire_tube_page, blocked_groups, n_blocked_groups, .table = &group_row),
 };
 static const struct wire_table tube_page = WIRE_TABLE(tube_page, tube_page_fields, NULL);
 
@@ -84,6 +115,7 @@ static const struct wire_field job_query_fields[] = {
     [8] = WIRE_FIELD(wire_job_query, min_age_ms),
     [9] = WIRE_FIELD(wire_job_query, priority_below),
     [10] = WIRE_FIELD(wire_job_query, condition),
+    [11] = WIRE_SPAN(job_query_message, group, CB_GROUP_NAME_MAX),
 };
 static const struct wire_table job_query = WIRE_TABLE(job_query, job_query_fields, check_job_query);
 
@@ -100,6 +132,8 @@ static const struct wire_field job_row_fields[] = {
     [22] = WIRE_FIELD(wire_job_row, condition),
     [23] = WIRE_FIELD(wire_job_row, cause),
     [24] = WIRE_FIELD(wire_job_row, cause_ago_ms),
+    [25] = WIRE_SPAN(wire_job_row, group, CB_GROUP_NAME_MAX),
+    [26] = WIRE_FIELD(wire_job_row, is_behind),
 };
 static const struct wire_table job_row = WIRE_TABLE(job_row, job_row_fields, check_job_row);
 
@@ -107,6 +141,7 @@ static const struct wire_field job_page_fields[] = {
     [1] = WIRE_GROWING(wire_job_page, jobs, WIRE_PAGE_ROWS_MAX, job_row),
     [2] = WIRE_FIELD(wire_job_page, next),
     [3] = WIRE_FIELD(wire_job_page, is_behind),
+    [4] = WIRE_OPTIONAL(wire_job_page, group, group_row),
 };
 static const struct wire_table job_page = WIRE_TABLE(job_page, job_page_fields, NULL);
 
@@ -136,7 +171,8 @@ void wire_tube_query_encode(const struct wire_tube_query *m, struct cb_buf *out)
 
 void wire_job_query_encode(const struct wire_job_query *m, struct cb_buf *out)
 {
-    wire_table_encode(&job_query, m, out);
+    const struct job_query_message message = {*m, cb_span(m->group, m->group_len)};
+    wire_table_encode(&job_query, &message, out);
 }
 
 enum wire_error wire_tube_query_decode(struct wire_tube_query *m, struct cb_span bytes)
@@ -147,8 +183,15 @@ enum wire_error wire_tube_query_decode(struct wire_tube_query *m, struct cb_span
 
 enum wire_error wire_job_query_decode(struct wire_job_query *m, struct cb_span bytes)
 {
-    *m = (struct wire_job_query){0};
-    return wire_table_decode(&job_query, m, NULL, bytes);
+    struct job_query_message message = {0};
+    struct wire_arena *arena = NULL;
+    enum wire_error error = wire_table_decode(&job_query, &message, &arena, bytes);
+    *m = message.query;
+    if (error == WIRE_OK && message.group.len > 0) {
+        m->group_len = cb_group_name(message.group, m->group).len;
+    }
+    wire_decode_arena_destroy(arena);
+    return error;
 }
 
 struct wire_tube_row *wire_tube_page_add(struct wire_tube_page *m)

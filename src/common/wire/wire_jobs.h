@@ -8,6 +8,7 @@
 
 #include "common/base/cb_buf.h"
 #include "common/base/cb_condition.h"
+#include "common/base/cb_group.h"
 #include "common/base/cb_limits.h"
 #include "common/wire/wire_error.h"
 #include "common/wire/wire_queue.h"
@@ -24,6 +25,10 @@
 #define WIRE_RANK_MAX 10000
 /* Leaves room for the actions of later releases. */
 #define WIRE_ACTIONS_MAX 32
+/* Limits each list of a tube's groups. */
+#define WIRE_GROUP_ROWS_MAX 10
+/* A tube's `throttle` if the tube itself is open, but its groups hold back all ready jobs. */
+#define WIRE_THROTTLE_GROUP 16
 
 enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 
@@ -36,6 +41,7 @@ enum wire_order { WIRE_ORDER_OLDEST, WIRE_ORDER_NEWEST, WIRE_ORDER_PRIORITY };
 #define WIRE_ACTIVITY_NUMBERS(X) \
     X(1, window_ms) X(2, runs) X(3, failures) X(4, wait_p50_us) X(5, wait_p95_us) \
     X(6, wait_p99_us) X(7, run_p50_us) X(8, run_p95_us) X(9, run_p99_us)
+#define WIRE_GROUPS_NUMBERS(X) X(1, count) X(2, throttled) X(3, blocked) X(4, jobs) X(5, blocked_ms)
 #define WIRE_JOB_NUMBERS(X) \
     X(1, id) X(2, priority) X(3, age_ms) X(4, left_ms) X(5, delay) X(6, ttr) X(7, reserves) \
     X(8, timeouts) X(9, releases) X(10, buries) X(11, kicks) X(12, size) X(15, attempts)
@@ -46,9 +52,20 @@ struct wire_tube_activity {
     WIRE_ACTIVITY_NUMBERS(X)
 };
 
+struct wire_tube_groups {
+    WIRE_GROUPS_NUMBERS(X)
+};
+
+struct wire_group_row {
+    struct cb_span name;
+    uint64_t jobs, ready, reserved;
+    uint64_t blocker, blocker_state, blocked_ms;
+};
+
 struct wire_tube_row {
     struct cb_span name;
     struct wire_tube_activity activity;
+    struct wire_tube_groups groups;
     uint32_t throttle; /* enum cb_throttle, or a value of a later release */
     WIRE_TUBE_NUMBERS(X)
 };
@@ -58,7 +75,8 @@ struct wire_job_row {
     uint32_t failure;          /* 0, enum cb_failure, or a value of a later release */
     uint32_t condition, cause; /* the same for cb_condition.h */
     struct cb_span body;
-    struct cb_span tube, origin, holder, holder_proxy;
+    struct cb_span tube, origin, holder, holder_proxy, group;
+    bool is_behind;
     uint64_t due_age_ms, cause_ago_ms;
     WIRE_JOB_NUMBERS(X)
 };
@@ -75,6 +93,8 @@ struct wire_tube_page {
     uint32_t n_tubes, cap_tubes;
     uint64_t next, next_id;
     bool tracks_failures;
+    struct wire_group_row largest_groups[WIRE_GROUP_ROWS_MAX], blocked_groups[WIRE_GROUP_ROWS_MAX];
+    uint32_t n_largest_groups, n_blocked_groups;
     struct wire_arena *arena;
 };
 
@@ -87,6 +107,8 @@ struct wire_job_query {
     uint32_t order;     /* enum wire_order */
     uint32_t limit, body_bytes;
     uint64_t min_age_ms, priority_below;
+    uint8_t group[CB_GROUP_NAME_MAX];
+    size_t group_len; /* 0: any */
 };
 
 struct wire_job_page {
@@ -94,6 +116,7 @@ struct wire_job_page {
     uint32_t n_jobs, cap_jobs;
     uint64_t next;
     bool is_behind;
+    struct wire_group_row group;
     struct wire_arena *arena;
 };
 

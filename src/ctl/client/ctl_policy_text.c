@@ -8,6 +8,7 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_typo.h"
 #include "common/sys/cb_options.h"
+#include "common/wire/wire_jobs.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_path.h"
 
@@ -460,5 +461,8 @@ void ctl_policy_format_file(struct cb_buf *out, const struct cb_policies *set)
 
 const char *ctl_policy_throttle_name(uint32_t throttle)
 {
+    if (throttle == WIRE_THROTTLE_GROUP) {
+        return "group";
+    }
     return throttle < CB_THROTTLE_END ? cb_throttle_names[throttle] : "policy";
 }

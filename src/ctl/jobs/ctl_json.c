@@ -65,6 +65,15 @@ static json_t *activity_json(const struct wire_tube_activity *activity)
     return object;
 }
 
+static json_t *groups_json(const struct wire_tube_groups *groups)
+{
+    json_t *object = json_object();
+#define X(number, name) ctl_json_set_number(object, #name, groups->name);
+    WIRE_GROUPS_NUMBERS(X)
+#undef X
+    return object;
+}
+
 json_t *ctl_json_tube(const struct wire_tube_row *tube)
 {
     json_t *object = json_object();
@@ -75,9 +84,21 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
     ctl_json_set_number(object, "failed", ctl_tube_failed(tube));
     ctl_json_set(object, "activity",
                  tube->activity.window_ms > 0 ? activity_json(&tube->activity) : json_null());
+    if (tube->groups.count > 0) {
+        ctl_json_set(object, "groups", groups_json(&tube->groups));
+    }
     ctl_json_set(object, "throttle",
                  text_or_null(cb_span_str(ctl_policy_throttle_name(tube->throttle))));
     return object;
+}
+
+void ctl_json_set_bytes(json_t *object,
+                        const char *key,
+                        const char *base64_key,
+                        struct cb_span bytes)
+{
+    json_t *text = ctl_json_text(bytes);
+    ctl_json_set(object, text != NULL ? key : base64_key, text != NULL ? text : base64(bytes));
 }
 
 void ctl_json_set_body(json_t *object, struct cb_span start, uint64_t size)
@@ -121,6 +142,9 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     ctl_json_set(object, "failure", job->condition != 0 ? failure_json(job) : json_null());
     if (job->tube.len > 0) {
         ctl_json_set(object, "tube", ctl_json_text(job->tube));
+    }
+    if (job->group.len > 0) {
+        ctl_json_set_bytes(object, "group", "group_base64", job->group);
     }
     ctl_json_set(object, "type", text_or_null(cb_span_str(type.name)));
     ctl_json_set(object, "origin", text_or_null(job->origin));

@@ -35,6 +35,11 @@ json_t *ctl_json_text(struct cb_span text);
 /* Takes `value`. */
 void ctl_json_set(json_t *object, const char *key, json_t *value);
 void ctl_json_set_number(json_t *object, const char *key, uint64_t number);
+/* Sets `key` if the bytes are UTF-8, and `base64_key` otherwise. */
+void ctl_json_set_bytes(json_t *object,
+                        const char *key,
+                        const char *base64_key,
+                        struct cb_span bytes);
 /* Sets "body" or "body_base64" to the start of a body of `size` bytes. */
 void ctl_json_set_body(json_t *object, struct cb_span start, uint64_t size);
 /* An object of that one member. */

@@ -55,12 +55,20 @@ static bool may_delete_more(const struct tally *t)
             !cb_policy_covers(pattern_of_expire(t->after), pattern_of_expire(t->before)));
 }
 
+/* Turning `ordered` off restarts the time of all jobs in the tube. */
+static bool restarts_time(const struct tally *t, const struct wire_tube_row *tube)
+{
+    return tube->groups.count > 0 && cb_policy_is_ordered(t->before.policy) &&
+           !cb_policy_is_ordered(t->after.policy);
+}
+
 static void count(void *data, const struct wire_job_row *job)
 {
     struct tally *t = data;
     bool waits = job->state == WIRE_JOB_READY || job->state == WIRE_JOB_DELAYED;
     uint64_t after_ms = job_lifetime_ms(t, t->after, job->origin);
-    t->jobs += waits && after_ms < job_lifetime_ms(t, t->before, job->origin) &&
+    bool is_held_back = job->is_behind && cb_policy_is_ordered(t->after.policy);
+    t->jobs += waits && !is_held_back && after_ms < job_lifetime_ms(t, t->before, job->origin) &&
                job->age_ms >= job->due_age_ms + after_ms;
 }
 
@@ -78,7 +86,7 @@ bool ctl_overdue_count(struct ctl_queue *q,
         struct tally t = {.before = {before, cb_policies_match(before, row->name)},
                           .after = {after, cb_policies_match(after, row->name)},
                           .spares = spares};
-        if (row->ready + row->delayed == 0 || !may_delete_more(&t)) {
+        if (row->ready + row->delayed == 0 || !may_delete_more(&t) || restarts_time(&t, row)) {
             continue;
         }
         struct wire_job_query query = {.min_age_ms = lifetime_ms(t.after.policy)};

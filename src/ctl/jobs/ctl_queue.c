@@ -104,8 +104,9 @@ bool ctl_queue_tube(struct ctl_queue *q,
 static bool is_tracking(struct ctl_queue *q, bool tracks_failures)
 {
     if (!tracks_failures) {
-        cb_buf_append_str(q->error, "the leader's release does not track failures and workers; "
-                                    "upgrade the nodes to 0.4.0 ('coolbeans upgrade-plan')");
+        cb_buf_append_str(q->error,
+                          "the leader's release does not track failures, workers or groups; "
+                          "upgrade the nodes to 0.4.0 ('coolbeans upgrade-plan')");
     }
     return tracks_failures;
 }
@@ -170,7 +171,20 @@ static bool read_page(struct ctl_queue *q,
     return call(q, WIRE_JOBS_LIST_JOBS, &request, &reply) &&
            is_sound(q, wire_job_page_decode(page, reply)) &&
            is_tracking(q,
-                       query.condition == 0 || page->n_jobs == 0 || page->jobs[0].condition != 0);
+                       query.condition == 0 || page->n_jobs == 0 || page->jobs[0].condition != 0) &&
+           is_tracking(q, query.group_len == 0 || page->n_jobs == 0 || page->group.jobs > 0);
+}
+
+bool ctl_queue_group(struct ctl_queue *q,
+                     const struct wire_job_query *query,
+                     struct wire_group_row *out)
+{
+    struct wire_job_page page = {0};
+    bool ok = read_page(q, *query, 1, &page);
+    *out = page.group;
+    out->name = cb_span(query->group, query->group_len);
+    wire_job_page_fini(&page);
+    return ok;
 }
 
 /* Makes `page->next` point behind its first `n` rows. */
@@ -287,6 +301,11 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
         job->row.condition = page.jobs[0].condition;
         job->row.cause = page.jobs[0].cause;
         job->row.cause_ago_ms = page.jobs[0].cause_ago_ms;
+    }
+    if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id && page.jobs[0].group.len > 0) {
+        query.group_len = cb_group_name(page.jobs[0].group, query.group).len;
+        ok = ctl_queue_group(q, &query, &job->group);
+        job->row.group = job->group.name = cb_group_name(page.jobs[0].group, job->group_name);
     }
     wire_job_page_fini(&page);
     return ok;

@@ -87,15 +87,22 @@ CB_MUST_USE bool ctl_queue_tail(struct ctl_queue *q,
                                 ctl_page_fn take,
                                 void *data);
 
+/* Reads the query's group, and borrows its name from the query. A missing group has 0 jobs. */
+CB_MUST_USE bool ctl_queue_group(struct ctl_queue *q,
+                                 const struct wire_job_query *query,
+                                 struct wire_group_row *out);
+
 struct ctl_job {
     struct wire_job_row row; /* its body is borrowed until the next call, its texts from below */
     char tube[CB_TUBE_NAME_MAX + 1], origin[CB_TUBE_NAME_MAX + 1];
     uint8_t holder[CB_ADDRESS_MAX], holder_proxy[CB_ADDRESS_MAX];
+    uint8_t group_name[CB_GROUP_NAME_MAX];
+    struct wire_group_row group; /* valid if `row.group` is not empty */
 };
 
 /* With its whole body; times are whole seconds. */
 CB_MUST_USE bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out);
-/* Adds what only the leader knows: the holder, the condition and its cause. Needs `q->leader`. */
+/* Adds what only the leader knows: holder, group, condition and cause. Needs `q->leader`. */
 CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
 
 /* ---- changing ---- */

@@ -94,6 +94,18 @@ const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_
     return t->n > 0 ? bsearch(&key, t->rows, t->n, sizeof(key), by_name) : NULL;
 }
 
+const struct wire_tube_row *ctl_tubes_longest_blocked(const struct ctl_tubes *t)
+{
+    const struct wire_tube_row *longest = NULL;
+    for (size_t i = 0; i < t->n; i++) {
+        const struct wire_tube_groups *g = &t->rows[i].groups;
+        if (g->blocked > 0 && (longest == NULL || g->blocked_ms > longest->groups.blocked_ms)) {
+            longest = &t->rows[i];
+        }
+    }
+    return longest;
+}
+
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t)
 {
     struct wire_tube_row total = {.activity.window_ms = CTL_HOUR_MS};

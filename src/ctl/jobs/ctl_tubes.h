@@ -42,6 +42,8 @@ void ctl_tubes_filter(struct ctl_tubes *t, const char *text);
 void ctl_tubes_sort(struct ctl_tubes *t, enum ctl_tube_order order);
 /* While they are in the order of their names. NULL: there is none. */
 const struct wire_tube_row *ctl_tubes_find(const struct ctl_tubes *t, struct cb_span name);
+/* Returns the tube with the group that has been blocked the longest, or NULL. */
+const struct wire_tube_row *ctl_tubes_longest_blocked(const struct ctl_tubes *t);
 /* Sums; of the ages the greatest. Runs and failures are scaled to an hour. */
 struct wire_tube_row ctl_tubes_total(const struct ctl_tubes *t);
 

@@ -3,6 +3,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "node/jsm/jsm_activity.h"
+#include "node/jsm/jsm_group.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_workers.h"
 
@@ -18,6 +19,49 @@ static uint64_t age_ms(const struct proposer_reading *r, const struct jsm_job_vi
 static uint64_t left_ms(const struct proposer_reading *r, uint64_t left_ns)
 {
     return left_ns > r->elapsed_ns ? (left_ns - r->elapsed_ns) / CB_NS_PER_MS : 0;
+}
+
+/* ---- groups ---- */
+
+static struct wire_group_row group_row(const struct proposer_reading *r,
+                                       const struct jsm_group_view *g)
+{
+    return (struct wire_group_row){
+        .name = g->name,
+        .jobs = g->jobs,
+        .ready = g->ready,
+        .reserved = g->reserved,
+        .blocker = g->blocker,
+        .blocker_state = g->blocker_state,
+        .blocked_ms = g->blocker != 0 ? (g->blocked_ns + r->elapsed_ns) / CB_NS_PER_MS : 0,
+    };
+}
+
+/* Returns the number of rows. */
+static uint32_t top_groups(const struct proposer_reading *r,
+                           uint32_t tube,
+                           enum jsm_group_order order,
+                           struct wire_group_row rows[static WIRE_GROUP_ROWS_MAX])
+{
+    struct jsm_group_view views[WIRE_GROUP_ROWS_MAX];
+    uint32_t n = jsm_read_top_groups(r->machine, tube, order, views, WIRE_GROUP_ROWS_MAX);
+    for (uint32_t i = 0; i < n; i++) {
+        rows[i] = group_row(r, &views[i]);
+    }
+    return n;
+}
+
+/* Leaves the name out, because a page of jobs can outlive the group. */
+static struct wire_group_row
+find_group(const struct proposer_reading *r, struct cb_span tube, struct cb_span name)
+{
+    struct jsm_tube_view t;
+    struct jsm_group_view g;
+    if (!jsm_read_tube(r->machine, tube, &t) || !jsm_read_group(r->machine, t.place, name, &g)) {
+        return (struct wire_group_row){0};
+    }
+    g.name = CB_SPAN_NULL;
+    return group_row(r, &g);
 }
 
 /* ---- tubes ---- */
@@ -52,9 +96,16 @@ static void add_tube(struct wire_tube_page *page, const struct proposer_reading 
     struct jsm_tube_view t;
     jsm_read_tube_at(r->machine, place, &t);
     uint64_t age_ns = jsm_read_oldest_age_ns(r->machine, place);
+    const struct jsm_groups_view g = jsm_read_groups(r->machine, place);
     *wire_tube_page_add(page) = (struct wire_tube_row){
         .name = t.name,
-        .throttle = t.throttle,
+        .throttle =
+            t.throttle == CB_THROTTLE_NONE && g.is_throttled ? WIRE_THROTTLE_GROUP : t.throttle,
+        .groups = {.count = g.groups,
+                   .throttled = g.throttled,
+                   .blocked = g.blocked,
+                   .jobs = g.jobs,
+                   .blocked_ms = g.blocked > 0 ? (g.blocked_ns + r->elapsed_ns) / CB_NS_PER_MS : 0},
         .ready = t.ready,
         .reserved = t.reserved,
         .delayed = t.delayed,
@@ -81,6 +132,9 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
         struct jsm_tube_view t;
         if (jsm_read_tube(r->machine, cb_span_str(q->tube), &t)) {
             add_tube(&page, r, t.place);
+            page.n_largest_groups = top_groups(r, t.place, JSM_GROUPS_LARGEST, page.largest_groups);
+            page.n_blocked_groups =
+                top_groups(r, t.place, JSM_GROUPS_BLOCKED_LONGEST, page.blocked_groups);
         }
     } else {
         /* When a tube ends, the last one takes its place. Going backwards, none is missed. */
@@ -262,6 +316,8 @@ static bool add_job(void *data, const struct jsm_job_view *job)
         row->cause_ago_ms = cb_max((job->cause_ago_ns + f->reading->elapsed_ns) / CB_NS_PER_MS, 1);
     }
     row->tube = take_text(p, q->condition != CB_CONDITION_NONE ? job->tube : CB_SPAN_NULL);
+    row->group = take_text(p, job->extras.group);
+    row->is_behind = row->group.len > 0 && jsm_read_is_behind(f->reading->machine, job->id);
     row->origin = take_text(p, job->origin);
     row->holder = take_text(p, job->holder);
     row->holder_proxy = take_text(p, job->holder_proxy);
@@ -286,7 +342,13 @@ bool jobs_page_fill(struct jobs_page *p,
     if (!jsm_list_is_possible(r->machine, &listing)) {
         return false;
     }
-    p->rows.next = jsm_list(r->machine, &listing);
+    struct cb_span group = cb_span(q->group, q->group_len);
+    if (group.len > 0) {
+        p->rows.group = find_group(r, listing.tube, group);
+        p->rows.next = jsm_list_group(r->machine, &listing, group);
+    } else {
+        p->rows.next = jsm_list(r->machine, &listing);
+    }
     return true;
 }
 
@@ -317,6 +379,7 @@ void jobs_page_fini(struct jobs_page *p)
         cb_free((void *)(uintptr_t)job->body.ptr);
         cb_free((void *)(uintptr_t)job->tube.ptr);
         cb_free((void *)(uintptr_t)job->origin.ptr);
+        cb_free((void *)(uintptr_t)job->group.ptr);
         cb_free((void *)(uintptr_t)job->holder.ptr);
         cb_free((void *)(uintptr_t)job->holder_proxy.ptr);
     }

@@ -16,6 +16,7 @@ struct jsm_groups_view {
     uint64_t groups, throttled, blocked;
     uint64_t jobs;       /* that have a group */
     uint64_t blocked_ns; /* the longest */
+    bool is_throttled;   /* all ready jobs of the tube are in throttled groups */
 };
 
 struct jsm_group_view {
@@ -42,5 +43,10 @@ uint32_t jsm_read_top_groups(const struct jsm *m,
                              enum jsm_group_order order,
                              struct jsm_group_view *out,
                              uint32_t max);
+
+/* Returns true if `ordered` makes this job wait for another one, or would if it were set. */
+bool jsm_read_is_behind(const struct jsm *m, uint64_t id);
+/* Works like jsm_list, but visits only the jobs of one group. */
+uint64_t jsm_list_group(const struct jsm *m, const struct jsm_listing *l, struct cb_span name);
 
 #endif

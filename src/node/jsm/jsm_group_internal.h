@@ -97,6 +97,9 @@ bool jsm_group_holds_back(const struct jsm_job *j);
 /* ---- jsm_group_turn.c: which job runs next ---- */
 
 struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t);
+bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y);
+/* Returns the rank of the jobs without a group, in a tube with groups. */
+struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t);
 bool jsm_group_rank_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 bool jsm_groups_stale_less(const struct cb_heap_node *a, const struct cb_heap_node *b);

@@ -35,7 +35,9 @@ struct jsm_groups_view jsm_read_groups(const struct jsm *m, uint32_t tube)
                                     .throttled = groups->n_throttled,
                                     .blocked = groups->blocked.len,
                                     .jobs = groups->n_jobs,
-                                    .blocked_ns = longest.blocked_ns};
+                                    .blocked_ns = longest.blocked_ns,
+                                    .is_throttled = groups->n_throttled > 0 &&
+                                                    jsm_groups_next(groups->tube) == NULL};
 }
 
 bool jsm_read_group(const struct jsm *m,
@@ -48,6 +50,14 @@ bool jsm_read_group(const struct jsm *m,
         *out = view_of(g);
     }
     return g != NULL;
+}
+
+bool jsm_read_is_behind(const struct jsm *m, uint64_t id)
+{
+    const struct jsm_job *j = jsm_job_get(m, id);
+    const struct jsm_member *member = j != NULL ? jsm_member_of(j) : NULL;
+    return member != NULL && j->state != JSM_JOB_RESERVED &&
+           (member->group->n_reserved > 0 || jsm_group_first(member->group) != j);
 }
 
 /* The nodes of a heap whose parents have been listed. One of them is the next in order. */

@@ -29,6 +29,11 @@ static bool is_before(const struct jsm_rank *x, const struct jsm_rank *y)
                                               : x->turn.seq < y->turn.seq;
 }
 
+bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y)
+{
+    return is_before(x, y);
+}
+
 bool jsm_group_rank_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
     return is_before(&CB_CONTAINER(a, struct jsm_group, by_rank)->rank,
@@ -60,6 +65,11 @@ static struct jsm_rank rank_of(const struct jsm_job *offer, struct jsm_turn serv
     bool had_turn = offer->tube->groups->rules.takes_turns && served.last_id >= offer->id;
     return (struct jsm_rank){.pri = offer->pri,
                              .turn = had_turn ? served : (struct jsm_turn){.last_id = offer->id}};
+}
+
+struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t)
+{
+    return rank_of(jsm_job_of(cb_heap_top(&t->ready)), t->groups->served);
 }
 
 static void set_in_heap(struct cb_heap *heap, struct cb_heap_node *node, bool belongs)

@@ -1,5 +1,8 @@
 /* Listing the jobs of a tube: by age from its catalog, by priority from its heap of ready jobs. */
 #include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "node/jsm/jsm_group.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_idset.h"
 #include "node/jsm/jsm_internal.h"
 
@@ -67,7 +70,15 @@ static const struct jsm_job *take_first(const struct jsm_sheet *s, uint64_t *slo
     return s->jobs[slot];
 }
 
-static uint64_t list_by_age(const struct jsm_tube *t, const struct jsm_listing *l)
+static bool is_in(const struct jsm_job *j, const struct jsm_group *g)
+{
+    const struct jsm_member *member = jsm_member_of(j);
+    return member != NULL && member->group == g;
+}
+
+/* `only` is NULL for all jobs. */
+static uint64_t
+list_by_age(const struct jsm_tube *t, const struct jsm_group *only, const struct jsm_listing *l)
 {
     bool backward = l->order == JSM_ORDER_NEWEST;
     uint64_t from = backward && l->from == 0 ? UINT64_MAX : l->from;
@@ -83,7 +94,8 @@ static uint64_t list_by_age(const struct jsm_tube *t, const struct jsm_listing *
         uint64_t slots = slots_in(s, wants_lazy ? JSM_STATES_ALL : states);
         for (; slots != 0; steps++) {
             const struct jsm_job *j = take_first(s, &slots, backward);
-            if ((backward ? j->id <= from : j->id >= from) && !offer(l, j)) {
+            if ((backward ? j->id <= from : j->id >= from) && (only == NULL || is_in(j, only)) &&
+                !offer(l, j)) {
                 return j->id;
             }
         }
@@ -125,54 +137,150 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
 
 /* ---- by priority ---- */
 
-/* A job of the ready heap whose parent there has been listed: one of these comes next. */
+/* A node of a heap whose parent there has been listed: one of these comes next. */
 struct candidate {
     struct cb_heap_node node;
-    struct cb_heap_node *in_ready;
+    const struct cb_heap *heap;
+    uint64_t pos;
+};
+
+/* The jobs of one group, or those without a group, that have not been listed yet. */
+struct lane {
+    struct cb_heap_node node;
+    struct jsm_rank rank;
+    struct cb_heap candidates;
+    uint64_t n_ready;
+    bool is_ordered;                    /* its heap has members in any state, not ready jobs */
+    const struct cb_heap_node *by_rank; /* until its children in that heap have lanes too */
+};
+
+/* Plays the turns that the next reserves would take, without changing a heap of the tube. */
+struct preview {
+    const struct jsm_tube *tube;
+    struct cb_heap lanes;
+    struct cb_pool pool; /* of candidates */
 };
 
 static bool candidate_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
-    return jsm_ready_less(CB_CONTAINER(a, const struct candidate, node)->in_ready,
-                          CB_CONTAINER(b, const struct candidate, node)->in_ready);
+    const struct candidate *x = CB_CONTAINER(a, const struct candidate, node);
+    const struct candidate *y = CB_CONTAINER(b, const struct candidate, node);
+    return x->heap->less(x->heap->nodes[x->pos], y->heap->nodes[y->pos]);
 }
 
-struct frontier {
-    const struct cb_heap *ready;
-    struct cb_heap candidates;
-    struct cb_pool pool;
-};
-
-static void add_candidate(struct frontier *f, uint64_t pos)
+static bool lane_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
-    if (pos < f->ready->len) {
-        struct candidate *c = cb_pool_take(&f->pool);
-        c->in_ready = f->ready->nodes[pos];
+    return jsm_rank_less(&CB_CONTAINER(a, const struct lane, node)->rank,
+                         &CB_CONTAINER(b, const struct lane, node)->rank);
+}
+
+static void
+add_candidate(struct preview *p, struct lane *lane, const struct cb_heap *heap, uint64_t pos)
+{
+    if (pos < heap->len) {
+        struct candidate *c = cb_pool_take(&p->pool);
+        *c = (struct candidate){.heap = heap, .pos = pos};
         cb_heap_node_init(&c->node);
-        cb_heap_insert(&f->candidates, &c->node);
+        cb_heap_insert(&lane->candidates, &c->node);
     }
 }
 
-static uint64_t list_by_priority(const struct jsm_tube *t, const struct jsm_listing *l)
+/* `g` is NULL for the jobs without a group. There must be a ready job. */
+static struct lane *add_lane(struct preview *p, const struct jsm_group *g)
 {
-    struct frontier f = {.ready = &t->ready};
-    cb_heap_init(&f.candidates, candidate_less, NULL);
-    cb_pool_init(&f.pool, sizeof(struct candidate), NULL);
-    add_candidate(&f, 0);
+    const struct jsm_tube *t = p->tube;
+    const struct cb_heap *ready = g != NULL ? &g->ready : &t->ready;
+    struct lane *lane = cb_calloc(1, sizeof(*lane));
+    if (t->groups != NULL) {
+        lane->rank = g != NULL ? g->rank : jsm_ungrouped_rank(t);
+        lane->is_ordered = g != NULL && t->groups->rules.is_ordered;
+    }
+    lane->n_ready = ready->len;
+    cb_heap_init(&lane->candidates, candidate_less, NULL);
+    add_candidate(p, lane, g != NULL && lane->is_ordered ? &g->first : ready, 0);
+    cb_heap_node_init(&lane->node);
+    cb_heap_insert(&p->lanes, &lane->node);
+    return lane;
+}
+
+static void add_group_at(struct preview *p, uint64_t pos)
+{
+    const struct jsm_groups *groups = p->tube->groups;
+    if (groups != NULL && pos < groups->by_rank.len) {
+        const struct cb_heap_node *node = groups->by_rank.nodes[pos];
+        add_lane(p, CB_CONTAINER(node, const struct jsm_group, by_rank))->by_rank = node;
+    }
+}
+
+static void remove_lane(struct preview *p, struct lane *lane)
+{
+    cb_heap_remove(&p->lanes, &lane->node);
+    cb_heap_fini(&lane->candidates);
+    cb_free(lane);
+}
+
+static const struct jsm_job *next_job(const struct lane *lane)
+{
+    const struct candidate *c = CB_CONTAINER(lane->candidates.nodes[0], struct candidate, node);
+    struct cb_heap_node *node = c->heap->nodes[c->pos];
+    return lane->is_ordered ? CB_CONTAINER(node, struct jsm_member, by_first)->job
+                            : CB_CONTAINER(node, struct jsm_job, node);
+}
+
+/* Moves past the lane's next job. */
+static void take_turn(struct preview *p, struct lane *lane, uint64_t seq)
+{
+    if (lane->by_rank != NULL) {
+        add_group_at(p, 2 * (uint64_t)lane->by_rank->pos + 1);
+        add_group_at(p, 2 * (uint64_t)lane->by_rank->pos + 2);
+        lane->by_rank = NULL;
+    }
+    if (next_job(lane)->state == JSM_JOB_READY && --lane->n_ready == 0) {
+        remove_lane(p, lane);
+        return;
+    }
+    struct candidate *c = CB_CONTAINER(lane->candidates.nodes[0], struct candidate, node);
+    cb_heap_remove(&lane->candidates, &c->node);
+    add_candidate(p, lane, c->heap, 2 * c->pos + 1);
+    add_candidate(p, lane, c->heap, 2 * c->pos + 2);
+    const struct jsm_job *j = next_job(lane);
+    bool takes_turns = p->tube->groups != NULL && p->tube->groups->rules.takes_turns;
+    lane->rank.is_throttled |= j->state != JSM_JOB_READY;
+    lane->rank.pri = j->pri;
+    lane->rank.turn = (struct jsm_turn){.last_id = takes_turns ? UINT64_MAX : j->id, .seq = seq};
+    cb_heap_update(&p->lanes, &lane->node);
+}
+
+/* The groups that may not run now come last. `only` is NULL for all jobs. */
+static uint64_t list_by_priority(const struct jsm_tube *t,
+                                 const struct jsm_group *only,
+                                 const struct jsm_listing *l)
+{
+    struct preview p = {.tube = t};
+    cb_heap_init(&p.lanes, lane_less, NULL);
+    cb_pool_init(&p.pool, sizeof(struct candidate), NULL);
+    if ((only != NULL ? only->ready.len : t->ready.len) > 0) {
+        add_lane(&p, only);
+    }
+    if (only == NULL) {
+        add_group_at(&p, 0);
+    }
     uint64_t rank = 1;
-    for (; f.candidates.len > 0; rank++) {
-        struct candidate *c = CB_CONTAINER(f.candidates.nodes[0], struct candidate, node);
-        const struct jsm_job *j = CB_CONTAINER(c->in_ready, struct jsm_job, node);
-        if (rank > l->steps || (rank >= l->from && !offer(l, j))) {
+    for (; p.lanes.len > 0 && rank <= l->steps; rank++) {
+        struct lane *lane = CB_CONTAINER(p.lanes.nodes[0], struct lane, node);
+        const struct jsm_job *j = next_job(lane);
+        if (rank >= l->from && j->state == JSM_JOB_READY && !offer(l, j)) {
             break;
         }
-        cb_heap_remove(&f.candidates, &c->node);
-        add_candidate(&f, 2 * (uint64_t)j->node.pos + 1);
-        add_candidate(&f, 2 * (uint64_t)j->node.pos + 2);
+        take_turn(&p, lane, rank);
     }
-    cb_heap_fini(&f.candidates);
-    cb_pool_fini(&f.pool);
-    return rank > t->ready.len ? 0 : rank;
+    rank = p.lanes.len > 0 ? rank : 0;
+    while (p.lanes.len > 0) {
+        remove_lane(&p, CB_CONTAINER(p.lanes.nodes[p.lanes.len - 1], struct lane, node));
+    }
+    cb_heap_fini(&p.lanes);
+    cb_pool_fini(&p.pool);
+    return rank;
 }
 
 bool jsm_list_is_possible(const struct jsm *m, const struct jsm_listing *l)
@@ -191,7 +299,18 @@ uint64_t jsm_list(const struct jsm *m, const struct jsm_listing *l)
     if (t == NULL) {
         return 0;
     }
-    return l->order == JSM_ORDER_PRIORITY ? list_by_priority(t, l) : list_by_age(t, l);
+    return l->order == JSM_ORDER_PRIORITY ? list_by_priority(t, NULL, l) : list_by_age(t, NULL, l);
+}
+
+uint64_t jsm_list_group(const struct jsm *m, const struct jsm_listing *l, struct cb_span name)
+{
+    CB_ASSERT(l->steps > 0 && jsm_list_is_possible(m, l));
+    const struct jsm_tube *t = jsm_tube_find(m, l->tube);
+    const struct jsm_group *g = t != NULL ? jsm_group_find(t, name) : NULL;
+    if (g == NULL) {
+        return 0;
+    }
+    return l->order == JSM_ORDER_PRIORITY ? list_by_priority(t, g, l) : list_by_age(t, g, l);
 }
 
 uint64_t jsm_read_next_id(const struct jsm *m)

@@ -7,6 +7,7 @@
 #include "common/base/cb_mem.h"
 #include "common/metrics/metrics.h"
 #include "node/jsm/jsm.h"
+#include "node/jsm/jsm_group.h"
 #include "node/metrics/metrics_failures.h"
 #include "node/metrics/metrics_limits.h"
 #include "node/metrics/metrics_policies.h"
@@ -16,6 +17,7 @@ static const char *const state_names[N_STATES] = {"ready", "reserved", "delayed"
 
 struct tube {
     struct jsm_tube_view view;
+    struct jsm_groups_view groups;
     uint64_t age_ns; /* of its oldest ready job */
 };
 
@@ -23,8 +25,9 @@ struct tubes {
     struct tube named[METRICS_TUBES_MAX]; /* a heap: the one with the fewest jobs first */
     size_t n;
     uint64_t left_out;
-    uint64_t others[N_STATES]; /* jobs in those */
-    uint64_t others_age_ns;    /* of the oldest that is ready there */
+    uint64_t others[N_STATES];  /* jobs in those */
+    uint64_t others_age_ns;     /* of the oldest that is ready there */
+    uint64_t others_blocked_ns; /* the longest that a group is blocked there */
     struct metrics_failures failures;
 };
 
@@ -76,11 +79,12 @@ static void leave_out(struct tubes *t, const struct tube *v)
     uint64_t jobs[N_STATES];
     states_of(&v->view, jobs);
     /* An alert could not tell that the old job is in a throttled tube, which has no series. */
-    bool is_limited =
-        v->view.throttle == CB_THROTTLE_CONCURRENCY || v->view.throttle == CB_THROTTLE_RATE;
+    bool is_limited = v->view.throttle == CB_THROTTLE_CONCURRENCY ||
+                      v->view.throttle == CB_THROTTLE_RATE || v->groups.is_throttled;
     if (!is_limited && v->age_ns > t->others_age_ns) {
         t->others_age_ns = v->age_ns;
     }
+    t->others_blocked_ns = cb_max(t->others_blocked_ns, v->groups.blocked_ns);
     t->left_out++;
     for (size_t i = 0; i < N_STATES; i++) {
         t->others[i] += jobs[i];
@@ -113,6 +117,8 @@ static struct tubes *choose(const struct jsm *m, uint64_t now_ns)
         uint64_t age_ns = jsm_read_oldest_age_ns(m, i);
         struct tube v = {.age_ns = age_ns != JSM_NEVER ? age_ns + now_ns - jsm_stamp_ns(m) : 0};
         jsm_read_tube_at(m, i, &v.view);
+        v.groups = jsm_read_groups(m, i);
+        v.groups.blocked_ns += v.groups.blocked > 0 ? now_ns - jsm_stamp_ns(m) : 0;
         t->failures.failed += v.view.buried + v.view.dead_letters;
         t->failures.retrying += v.view.retrying;
         add(t, &v);
@@ -200,6 +206,42 @@ static void write_ages(struct cb_buf *out, const struct tubes *t)
                         t->others_age_ns);
 }
 
+static bool has_group_key(const struct tube *t)
+{
+    return cb_policy_get(t->view.policy, CB_POLICY_GROUP) != NULL;
+}
+
+/* Names of groups are no labels, because producers choose them and their number has no limit. */
+static void write_groups(struct cb_buf *out, const struct tubes *t)
+{
+    static const struct {
+        const char *name, *help;
+        bool is_time;
+    } gauges[] = {
+        {"coolbeans_tube_groups", "Groups that have jobs in a tube.", false},
+        {"coolbeans_tube_groups_blocked",
+         "Groups whose jobs wait behind one that is buried or being retried.", false},
+        {"coolbeans_tube_group_blocked_seconds",
+         "The longest time that a group of a tube has been blocked; 0 if none is.", true},
+    };
+    for (size_t k = 0; k < sizeof(gauges) / sizeof(gauges[0]); k++) {
+        metrics_gauge(out, gauges[k].name, gauges[k].help);
+        for (size_t i = 0; i < t->n; i++) {
+            const struct jsm_groups_view *g = &t->named[i].groups;
+            const uint64_t values[] = {g->groups, g->blocked, g->blocked_ns};
+            const struct metrics_label tube = {"tube", t->named[i].view.name};
+            if (has_group_key(&t->named[i])) {
+                (gauges[k].is_time ? metrics_sample_ns : metrics_sample)(out, gauges[k].name, &tube,
+                                                                         1, values[k]);
+            }
+        }
+    }
+    metrics_gauge_ns_of(out, "coolbeans_other_tubes_group_blocked_seconds",
+                        "The longest time that a group has been blocked in the tubes that have no "
+                        "series of their own.",
+                        t->others_blocked_ns);
+}
+
 static void write_throttles(struct cb_buf *out, const struct tubes *t)
 {
     static const enum cb_policy_key keys[CB_THROTTLE_END] = {
@@ -217,6 +259,11 @@ static void write_throttles(struct cb_buf *out, const struct tubes *t)
             if (cb_policy_get(v->policy, keys[reason]) != NULL) {
                 metrics_sample(out, name, labels, 2, v->throttle == reason);
             }
+        }
+        if (has_group_key(&t->named[i])) {
+            const struct metrics_label labels[] = {{"tube", v->name},
+                                                   {"reason", cb_span_str("group")}};
+            metrics_sample(out, name, labels, 2, t->named[i].groups.is_throttled);
         }
     }
 }
@@ -310,6 +357,7 @@ void metrics_jobs(const struct jsm *m,
     write_tubes(out, t);
     write_ages(out, t);
     write_throttles(out, t);
+    write_groups(out, t);
     write_failures(out, t, m, now_ns);
     cb_free(t);
     metrics_policies(m, out);

@@ -19,6 +19,19 @@ def fill(client, tubes, each, body=b"x"):
     equal({words[0] for words, _ in client.pipelined(commands)}, {"USING", "INSERTED"}, "replies")
 
 
+def grouped_body(name):
+    """Returns a body for `group=json:g`. The name may have any bytes."""
+    return b'{"g":"%s"}' % b"".join(b"\\u%04x" % byte if byte < 32 or byte in b'"\\' else bytes([byte]) for byte in name)
+
+
+def block_group(client, tube, name):
+    """Puts two jobs of a group, buries the first, and returns its id."""
+    client.use(tube)
+    first, _ = (client.put(grouped_body(name)) for _ in range(2))
+    client.bury(client.reserve_job(first)[0])
+    return first
+
+
 def populate(client, count, seed):
     """Puts `count` jobs in all states into a new server, with gaps between their ids, and returns the ids.
 

@@ -11,7 +11,7 @@ from browser import Browser
 from cbtest import testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import DIRECT, Cluster
-from cbtest.jobs import NASTY, NASTY_SHOWN, fill
+from cbtest.jobs import NASTY, NASTY_SHOWN, block_group, fill
 from cbtest.testing import check, equal, say
 from cbtest.tool import Tool
 from selenium.webdriver.common.keys import Keys
@@ -227,6 +227,26 @@ def schedules(page, tool, url):
     tool("clear", "t", "--yes")
 
 
+def unblocking(page, client, tool, url):
+    tool("policy", "set", "ledger", "group=json:g", "ordered=yes")
+    blocker = block_group(client, "ledger", NASTY)
+    page.get(f"{url}#ledger")
+    page.sees("#group-rows .text", NASTY_SHOWN)
+    page.sees("#tube-rows small", "blocked")
+    page.sees("#waiting", "groups are blocked")
+    page.screen(360, 740)
+    check_fits(page)
+    page.screen(1280, 720)
+    page.find("#group-rows button").click()
+    page.sees("#job-title", f"Job {blocker}")
+    page.sees("#job-facts dd", NASTY_SHOWN)
+    equal(page.value("document.images.length"), 0, "images from a group's name")
+    page.press(Keys.ESCAPE)
+    client.delete(blocker)
+    page.sees("#groups-note", "0 blocked")
+    client.delete(blocker + 1)
+
+
 def dashboard(options):
     with Cluster(options, "page") as cluster, Client(cluster.listen) as client:
         tool = Tool(options, "--proxy", cluster.listen)
@@ -244,6 +264,8 @@ def dashboard(options):
                 throttling(page, worker, tool)
                 repairing(page, worker, url)
             released_clear(url, client)
+            with cluster.client() as producer:
+                unblocking(page, producer, tool, url)
             schedules(page, tool, url)
             failing_over(page, client, cluster)
 

@@ -10,6 +10,7 @@
 #include "ctl/client/ctl_admin.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_clear.h"
+#include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_redrive.h"
 #include "ctl/jobs/ctl_schedules.h"
@@ -70,6 +71,14 @@ static json_t *get_policy(struct ctl_queue *q, const struct args *a)
         ctl_json_set(answer, "counts", ctl_json_tube_counts(&policies, cb_span_str(a->tube)));
     }
     ctl_policies_fini(&policies);
+    return answer;
+}
+
+static json_t *get_groups(struct ctl_queue *q, const struct args *a)
+{
+    struct ctl_tubes one = {0};
+    json_t *answer = ctl_queue_tubes(q, a->tube, &one) ? ctl_groups_json(&one.pages[0]) : NULL;
+    ctl_tubes_fini(&one);
     return answer;
 }
 
@@ -150,6 +159,9 @@ static json_t *get_job(struct ctl_queue *q, const struct args *a)
     ctl_text_escape_lines(&text, ctl_text_whole_characters(job.row.body, job.row.size));
     json_t *answer = job_with_text(&job.row, BODY_BYTES, &text);
     ctl_json_set(answer, "tube", json_string(job.tube));
+    if (job.row.group.len > 0) {
+        ctl_json_set(answer, "group_status", ctl_group_json(&job.group));
+    }
     ctl_json_set(answer, "can_redrive", json_boolean(ctl_redrive_applies(&job.row)));
     return answer;
 }
@@ -278,6 +290,7 @@ static const struct route {
     {"GET", "jobs", get_jobs, true, false},
     {"GET", "job", get_job, false, true},
     {"GET", "policy", get_policy, true, false},
+    {"GET", "groups", get_groups, true, false},
     {"GET", "schedules", get_schedules, false, false},
     {"GET", "workers", get_workers, true, false},
     {"GET", "count", get_clear_count, true, false},

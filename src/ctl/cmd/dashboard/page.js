@@ -17,6 +17,7 @@ import { linkTo, readAddress } from "./page_links.js";
 import { api, nextRefresh, refresh, view } from "./page_state.js";
 import activityView from "./view_activity.js";
 import failuresView from "./view_failures.js";
+import groupsView from "./view_groups.js";
 import headerView, { drawVerdict } from "./view_header.js";
 import schedulesView from "./view_schedules.js";
 import totalsView from "./view_totals.js";
@@ -24,7 +25,7 @@ import tubeView from "./view_tube.js";
 import tubesView from "./view_tubes.js";
 import workersView from "./view_workers.js";
 
-const VIEWS = [headerView, totalsView, tubesView, tubeView, failuresView, activityView, workersView, schedulesView];
+const VIEWS = [headerView, totalsView, tubesView, tubeView, groupsView, failuresView, activityView, workersView, schedulesView];
 
 const REFRESH_MS = 1000;
 const REST_FACTOR = 40; // after a slow answer the page rests so many times as long, to spare the leader

@@ -10,6 +10,8 @@ function drawJob(job) {
   const failure = job.failure ?? { attempts: job.attempts, cause: job.last_failure, origin: job.origin };
   const long = {
     Tube: job.tube,
+    Group: job.group_status?.text,
+    "Group blocked by job": job.group_status?.blocker?.id,
     "Failed attempts": failure.attempts,
     "Last failure": CAUSES[failure.cause],
     Failed: failure.ago_ms && `${time(failure.ago_ms)} ago`,

@@ -45,6 +45,7 @@ function factsOf(tube) {
 function whyJobsWait(tube, policy) {
   if (tube.pause_left_ms) return "the tube is paused";
   if (tube.throttle === "expire") return "expired jobs are being removed first";
+  if (tube.throttle === "group") return "their groups are blocked or at their limit";
   if (tube.throttle) return `the tube is at its limit of ${tube.throttle}=${policy[tube.throttle]?.value ?? "?"}`;
   if (!tube.watching && !tube.due) return "they have failed";
   if (!tube.watching) return "no worker watches the tube";

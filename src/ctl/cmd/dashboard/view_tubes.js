@@ -15,7 +15,7 @@ function drawTubes({ tubes, matches }) {
   drawRows($("tube-rows"), "tube-row", tubes, (tube) => tube.name, (row, tube) => {
     fill(row, {
       name: tube.name,
-      held: tube.pause_left_ms ? "paused" : tube.ready && tube.throttle ? "throttled" : "",
+      held: tube.pause_left_ms ? "paused" : tube.groups?.blocked ? "blocked" : tube.ready && tube.throttle ? "throttled" : "",
       ready: number(tube.due),
       reserved: number(tube.reserved),
       delayed: number(tube.scheduled),

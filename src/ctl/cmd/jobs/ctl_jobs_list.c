@@ -10,11 +10,12 @@
 #include "ctl/client/ctl_status.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_failure.h"
+#include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
 
 struct list_options {
-    const char *backup, *state, *sort, *older_than, *grep;
+    const char *backup, *state, *sort, *older_than, *grep, *group;
     uint64_t limit, from, priority, body_bytes;
     bool raw, activity, failed, retrying;
 };
@@ -36,6 +37,17 @@ static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
         cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\n", ctl_tube_failed(t), t->retrying);
     }
     cli_table_flush(&table, out);
+}
+
+/* A tube whose other groups are running is not throttled, so its row looks healthy. */
+static void note_blocked_groups(struct cli *cli, const struct ctl_tubes *tubes)
+{
+    const struct wire_tube_row *t = ctl_tubes_longest_blocked(tubes);
+    if (t != NULL && !cli->json) {
+        cli_flush(cli);
+        fprintf(stderr, "A group has been blocked for %s; see: coolbeans policy show '%.*s'\n",
+                ctl_text_time(t->groups.blocked_ms).text, CTL_TEXT(t->name));
+    }
 }
 
 static void append_duration(struct cb_buf *row, uint64_t us)
@@ -104,6 +116,7 @@ static enum cli_exit run_tubes(struct cli *cli)
         (cli->json     ? print_tubes_json
          : o->activity ? print_activity
                        : print_tubes)(&cli->out, &tubes);
+        note_blocked_groups(cli, &tubes);
     }
     ctl_tubes_fini(&tubes);
     return ok ? CLI_DONE : CLI_FAILED;
@@ -241,6 +254,9 @@ static bool read_query(struct cli *cli, struct wire_job_query *query)
         return false;
     }
     query->from = o->from;
+    if (o->group != NULL) {
+        query->group_len = cb_group_name(cb_span_str(o->group), query->group).len;
+    }
     query->body_bytes = (uint32_t)o->body_bytes;
     query->min_age_ms = (uint64_t)age_s * 1000;
     query->priority_below = o->priority;
@@ -255,6 +271,8 @@ static bool read_condition(struct cli *cli, struct wire_job_query *query)
     query->condition = o->failed ? CB_CONDITION_FAILED : o->retrying ? CB_CONDITION_RETRYING : 0;
     if (o->failed && o->retrying) {
         problem = "give --failed or --retrying, not both";
+    } else if (tube == NULL && o->group != NULL) {
+        problem = "--group needs a TUBE";
     } else if (tube == NULL && query->condition == CB_CONDITION_NONE) {
         problem = "give a TUBE, --failed or --retrying";
     } else if (query->condition != CB_CONDITION_NONE && query->order == WIRE_ORDER_PRIORITY) {
@@ -292,11 +310,27 @@ static bool print_jobs(struct cli *cli, struct ctl_queue *q, struct wire_job_que
     return ok;
 }
 
+/* Text goes to standard error, because scripts read the table. */
+static void print_group(struct cli *cli, const struct wire_group_row *group)
+{
+    struct cb_buf line = CB_BUF_NULL;
+    if (cli->json) {
+        cb_buf_append_str(&cli->out, ",\"group_status\":");
+        cli_json_append(&cli->out, ctl_group_json(group));
+        return;
+    }
+    ctl_group_print(&line, group);
+    cli_flush(cli);
+    fprintf(stderr, "Group %.*s", CTL_TEXT(cb_buf_span(&line)));
+    cb_buf_fini(&line);
+}
+
 static enum cli_exit run_jobs(struct cli *cli)
 {
     const struct list_options *o = cli->options;
     struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
     struct wire_tube_row tube;
+    struct wire_group_row group = {0};
     uint64_t next_id;
     if (!read_query(cli, &query) || !read_condition(cli, &query)) {
         return CLI_USAGE;
@@ -304,11 +338,15 @@ static enum cli_exit run_jobs(struct cli *cli)
     struct ctl_queue *q = ctl_queue_open(cli, o->backup);
     if (q == NULL || (query.condition != CB_CONDITION_NONE && !ctl_queue_check_tracking(q)) ||
         (query.tube[0] != '\0' && !ctl_queue_tube(q, query.tube, &tube, &next_id)) ||
-        !print_jobs(cli, q, &query)) {
+        (o->group != NULL && !ctl_queue_group(q, &query, &group)) || !print_jobs(cli, q, &query)) {
         return CLI_FAILED;
     }
+    cb_buf_append_str(&cli->out, cli->json ? "]" : "");
+    if (o->group != NULL) {
+        print_group(cli, &group);
+    }
     if (cli->json) {
-        cb_buf_printf(&cli->out, "],\"next\":%" PRIu64 "}\n", query.from);
+        cb_buf_printf(&cli->out, ",\"next\":%" PRIu64 "}\n", query.from);
     } else if (query.from != 0) {
         cli_flush(cli);
         fprintf(stderr, "The next page: --start %" PRIu64 ". All jobs: --limit 0.\n", query.from);
@@ -321,6 +359,8 @@ static const struct cb_option jobs_flags[] = {
      .help = "only buried jobs and dead letters"},
     {CLI_OPTION(list_options, retrying, "retrying", FLAG, NULL),
      .help = "only jobs that are delayed after a failed attempt"},
+    {CLI_OPTION(list_options, group, "group", STRING, "VALUE"),
+     .help = "only jobs of this group; also names the job that blocks it"},
     {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, reserved, delayed or buried jobs"},
     {CLI_OPTION(list_options, older_than, "older-than", STRING, "TIME"), .def = "0s",
@@ -351,6 +391,7 @@ const struct cli_command cmd_jobs = {
                    "attempts, the last failure and its time, the next run and the original tube.",
     .examples = "coolbeans jobs emails --state buried --older-than 1h\n"
                 "coolbeans jobs --failed --sort newest\n"
+                "coolbeans jobs ledger --group 4711\n"
                 "coolbeans jobs emails --limit 0 --json",
     .effect = CLI_READS,
     .needs = CLI_NODES,
@@ -415,15 +456,20 @@ static void print_failures(struct cb_buf *out, const struct wire_job_row *j)
     }
 }
 
-static void print_whole_job(struct cb_buf *out, const char *tube, const struct wire_job_row *j)
+static void print_whole_job(struct cb_buf *out, const struct ctl_job *job)
 {
-    cb_buf_printf(out, "id        %" PRIu64 "\ntube      %s\nstate     %s", j->id, tube,
+    const struct wire_job_row *j = &job->row;
+    cb_buf_printf(out, "id        %" PRIu64 "\ntube      %s\nstate     %s", j->id, job->tube,
                   ctl_text_state(j->state));
     if (j->state == WIRE_JOB_DELAYED || j->state == WIRE_JOB_RESERVED) {
         cb_buf_printf(out, ", %s left", ctl_text_time(j->left_ms).text);
     }
     cb_buf_append_str(out, "\n");
     print_holder(out, j);
+    if (j->group.len > 0) {
+        cb_buf_append_str(out, "group     ");
+        ctl_group_print(out, &job->group);
+    }
     cb_buf_printf(out, "priority  %" PRIu64 "\nage       %s\nttr       %s\n", j->priority,
                   ctl_text_time(j->age_ms).text, ctl_text_time(j->ttr * 1000).text);
     cb_buf_printf(out,
@@ -455,7 +501,9 @@ static enum cli_exit run_show(struct cli *cli)
     }
     bool has_history = job.row.reserves > 0 || job.row.buries > 0 || job.row.origin.len > 0 ||
                        cb_condition_of_body(job.row.body) != CB_CONDITION_NONE;
-    if (!o->raw && has_history && q->targets->n > 0) {
+    bool may_have_group =
+        ctl_body_contains(job.row.body, "{") || ctl_body_contains(job.row.body, "[");
+    if (!o->raw && (has_history || may_have_group) && q->targets->n > 0) {
         find_holder(q, &job);
     }
     if (o->raw) {
@@ -463,9 +511,12 @@ static enum cli_exit run_show(struct cli *cli)
     } else if (cli->json) {
         json_t *object = ctl_json_job(&job.row);
         ctl_json_set(object, "tube", json_string(job.tube));
+        if (job.row.group.len > 0) {
+            ctl_json_set(object, "group_status", ctl_group_json(&job.group));
+        }
         cli_print_json(cli, object);
     } else {
-        print_whole_job(&cli->out, job.tube, &job.row);
+        print_whole_job(&cli->out, &job);
     }
     return CLI_DONE;
 }
@@ -482,7 +533,7 @@ const struct cli_command cmd_show = {
     .most = 1,
     .summary = "show one job with its body",
     .description = "Shows a job's state, history, failures and complete body. If the nodes can be "
-                   "reached, it also shows which client holds a reserved job.",
+                   "reached, it also shows its group, and which client holds a reserved job.",
     .examples = "coolbeans show 17\n"
                 "coolbeans show 17 --raw > body.bin",
     .effect = CLI_READS,

@@ -8,6 +8,7 @@
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
+#include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_overdue.h"
 
@@ -107,6 +108,45 @@ find_new_unique(void *is_found, const struct cb_policy *was, const struct cb_pol
     }
 }
 
+static bool has_new_group_key(const struct cb_policy *was, const struct cb_policy *now)
+{
+    static const enum cb_policy_key keys[] = {CB_POLICY_GROUP, CB_POLICY_GROUP_CONCURRENCY,
+                                              CB_POLICY_ORDERED};
+    bool is_new = false;
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        const struct cb_policy_value *a = cb_policy_get(was, keys[i]);
+        const struct cb_policy_value *b = cb_policy_get(now, keys[i]);
+        is_new |= b != NULL && (a == NULL || !is_same_value(a, b));
+    }
+    return is_new && cb_policy_get(now, CB_POLICY_GROUP) != NULL;
+}
+
+/* Counts after the change, so that no put is missed. A failure is thus only a note. */
+static void note_ungrouped_jobs(struct run *r)
+{
+    struct ctl_tubes tubes = {0};
+    uint64_t n = 0;
+    if (ctl_groups_are_used(&r->change.after) && !ctl_queue_tubes(r->queue, NULL, &tubes)) {
+        fprintf(stderr, "note: cannot count the jobs that have no group: %.*s\n",
+                CTL_TEXT(cb_buf_span(r->queue->error)));
+        cb_buf_clear(r->queue->error);
+    }
+    for (size_t i = 0; i < tubes.n; i++) {
+        const struct wire_tube_row *t = &tubes.rows[i];
+        if (has_new_group_key(cb_policies_match(&r->change.before.set, t->name),
+                              cb_policies_match(&r->change.after, t->name))) {
+            n += ctl_tube_jobs(t) - t->groups.jobs;
+        }
+    }
+    if (n > 0) {
+        fprintf(stderr,
+                "note: %" PRIu64 " existing %s no group, and so no limit or order; a job gets its "
+                "group when it is put\n",
+                n, n == 1 ? "job has" : "jobs have");
+    }
+    ctl_tubes_fini(&tubes);
+}
+
 static void report(struct run *r)
 {
     struct cli *cli = r->cli;
@@ -126,6 +166,7 @@ static void report(struct run *r)
     if (has_new_unique) {
         fputs("Note: unique covers only the jobs that are put from now on.\n", stderr);
     }
+    note_ungrouped_jobs(r);
     struct cb_buf advice = CB_BUF_NULL;
     ctl_policy_advise_pattern(&advice, &r->change.after,
                               r->is_apply ? cb_span_str("*") : r->given.pattern,
@@ -253,7 +294,8 @@ const struct cli_command cmd_policy_set = {
     .summary = "set retries, dead letters, unique jobs or limits",
     .description = set_description,
     .examples = "coolbeans policy set 'mail*' max-attempts=5 backoff=10s..1h dead-letter=failed\n"
-                "coolbeans policy set reindex unique=body concurrency=4 rate=100/s",
+                "coolbeans policy set reindex unique=body concurrency=4 rate=100/s\n"
+                "coolbeans policy set ledger group=json:account ordered=yes",
     .effect = CLI_CHANGES,
     .needs = CLI_NODES,
     .timeout = "5s",

@@ -6,6 +6,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_advice.h"
 #include "ctl/client/ctl_policy_text.h"
+#include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
 
@@ -150,6 +151,7 @@ static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
         {"concurrency", "workers hold as many jobs as concurrency allows"},
         {"rate", "the tube has reached its rate"},
         {"expire", "expired jobs are being removed"},
+        {"group", "their groups are blocked or at their limit"},
         {"unwatched", "no worker watches the tube"},
         {"busy", "no worker that watches the tube is waiting for a job"},
         {"policy", "a policy holds them back"},
@@ -226,7 +228,9 @@ static enum cli_exit run_show(struct cli *cli)
     const struct wire_tube_row absent = {.name = cb_span_str(name)};
     const struct wire_tube_row *t = v->tubes.n > 0 ? &v->tubes.rows[0] : &absent;
     if (cli->json) {
-        cli_print_json(cli, json_of(&v->policies, t));
+        json_t *object = json_of(&v->policies, t);
+        ctl_json_set(object, "groups", ctl_groups_json(&v->tubes.pages[0]));
+        cli_print_json(cli, object);
     } else {
         if (cb_policies_match(&v->policies.set, t->name) != NULL) {
             print_keys(&cli->out, &v->policies, t->name);
@@ -234,6 +238,7 @@ static enum cli_exit run_show(struct cli *cli)
             cb_buf_printf(&cli->out, "No policy applies to %s.\n", name);
         }
         print_state(&cli->out, t);
+        ctl_groups_print(&cli->out, &v->tubes.pages[0]);
     }
     print_advice(cli, v, t->name);
     return CLI_DONE;
@@ -247,8 +252,9 @@ const struct cli_command cmd_policy_show = {
     .summary = "show a tube's policy and why its jobs wait",
     .description =
         "Shows each key that applies to TUBE with the pattern that supplies it, the "
-        "actions of those patterns, and why the tube's ready jobs wait. It prints a warning for "
-        "keys that cannot work together. The tube need not exist.",
+        "actions of those patterns, why the tube's ready jobs wait, and its largest and its "
+        "blocked groups. It prints a warning for keys that cannot work together. The tube need not "
+        "exist.",
     .examples = "coolbeans policy show mail-eu",
     .effect = CLI_READS,
     .needs = CLI_NODES,

@@ -1,0 +1,109 @@
+#include "ctl/jobs/ctl_groups.h"
+
+#include <inttypes.h>
+
+#include "ctl/cli/cli_table.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_json.h"
+
+bool ctl_groups_are_used(const struct cb_policies *set)
+{
+    for (uint32_t i = 0; i < set->n; i++) {
+        if (cb_policy_get(&set->all[i], CB_POLICY_GROUP) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *blocker_state(const struct wire_group_row *g)
+{
+    return ctl_text_state((uint32_t)g->blocker_state);
+}
+
+void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g)
+{
+    ctl_text_escape(out, g->name, SIZE_MAX);
+    cb_buf_printf(out, ": %" PRIu64 " job%s", g->jobs, ctl_text_plural(g->jobs));
+    if (g->blocker != 0) {
+        cb_buf_printf(out, ", blocked for %s by job %" PRIu64 " (%s)",
+                      ctl_text_time(g->blocked_ms).text, g->blocker, blocker_state(g));
+    }
+    cb_buf_append_str(out, "\n");
+}
+
+static void add_rows(struct cb_buf *out, const struct wire_group_row *rows, uint32_t n)
+{
+    for (const struct wire_group_row *g = rows; g < rows + n; g++) {
+        ctl_text_escape(out, g->name, SIZE_MAX);
+        cb_buf_printf(out, "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64, g->jobs, g->ready, g->reserved);
+        if (g->blocker != 0) {
+            cb_buf_printf(out, "\t%s\t%" PRIu64 " (%s)\n", ctl_text_time(g->blocked_ms).text,
+                          g->blocker, blocker_state(g));
+        } else {
+            cb_buf_append_str(out, "\t-\t-\n");
+        }
+    }
+}
+
+static void
+print_table(struct cb_buf *out, const char *title, const struct wire_group_row *rows, uint32_t n)
+{
+    struct cli_table table = {.align = "<>>>><"};
+    cb_buf_printf(&table.rows, "%s\tJOBS\tREADY\tRESERVED\tBLOCKED\tBY JOB\n", title);
+    add_rows(&table.rows, rows, n);
+    cb_buf_append_str(out, "\n");
+    cli_table_flush(&table, out);
+}
+
+void ctl_groups_print(struct cb_buf *out, const struct wire_tube_page *page)
+{
+    if (page->n_tubes == 0 || page->n_largest_groups == 0) {
+        return;
+    }
+    const struct wire_tube_row *t = &page->tubes[0];
+    cb_buf_printf(out,
+                  "Groups: %" PRIu64 " (%" PRIu64 " blocked). Jobs without a group: %" PRIu64 ".\n",
+                  t->groups.count, t->groups.blocked, ctl_tube_jobs(t) - t->groups.jobs);
+    print_table(out, "LARGEST GROUPS", page->largest_groups, page->n_largest_groups);
+    if (page->n_blocked_groups > 0) {
+        print_table(out, "BLOCKED GROUPS", page->blocked_groups, page->n_blocked_groups);
+        cb_buf_append_str(out, "\nA blocked group continues when that job succeeds or is deleted; "
+                               "see 'coolbeans show ID'.\n");
+    }
+}
+
+json_t *ctl_group_json(const struct wire_group_row *g)
+{
+    json_t *object = json_object();
+    struct cb_buf text = CB_BUF_NULL;
+    ctl_text_escape(&text, g->name, SIZE_MAX);
+    ctl_json_set_bytes(object, "name", "name_base64", g->name);
+    ctl_json_set(object, "text", ctl_json_text(cb_buf_span(&text)));
+    cb_buf_fini(&text);
+    ctl_json_set_number(object, "jobs", g->jobs);
+    ctl_json_set_number(object, "ready", g->ready);
+    ctl_json_set_number(object, "reserved", g->reserved);
+    ctl_json_set_number(object, "blocked_ms", g->blocked_ms);
+    ctl_json_set(object, "blocker",
+                 g->blocker != 0 ? json_pack("{s:I,s:s}", "id", (json_int_t)g->blocker, "state",
+                                             blocker_state(g))
+                                 : json_null());
+    return object;
+}
+
+static json_t *list_json(const struct wire_group_row *rows, uint32_t n)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < n; i++) {
+        json_array_append_new(list, ctl_group_json(&rows[i]));
+    }
+    return list;
+}
+
+json_t *ctl_groups_json(const struct wire_tube_page *page)
+{
+    return json_pack("{s:o,s:o}", "largest",
+                     list_json(page->largest_groups, page->n_largest_groups), "blocked",
+                     list_json(page->blocked_groups, page->n_blocked_groups));
+}

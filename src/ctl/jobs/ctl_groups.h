@@ -1,0 +1,25 @@
+/* Shows the groups of a tube as text and as JSON. Producers choose the names, so text escapes them.
+ *
+ * Owns:     nothing; returned JSON is the caller's.
+ * Threads:  any. */
+#ifndef CB_CTL_JOBS_CTL_GROUPS_H
+#define CB_CTL_JOBS_CTL_GROUPS_H
+
+#include <jansson.h>
+
+#include "common/base/cb_policy.h"
+#include "common/wire/wire_jobs.h"
+
+/* Returns true if any policy has `group`. */
+bool ctl_groups_are_used(const struct cb_policies *set);
+
+/* Both take the reply to a query for one tube, and show its largest and its blocked groups. */
+void ctl_groups_print(struct cb_buf *out, const struct wire_tube_page *page);
+json_t *ctl_groups_json(const struct wire_tube_page *page);
+
+/* Appends a line such as "acme: 3 jobs, blocked for 5m00s by job 17 (buried)". */
+void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g);
+/* Returns an object in which "text" is the escaped name. */
+json_t *ctl_group_json(const struct wire_group_row *g);
+
+#endif

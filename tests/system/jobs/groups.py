@@ -1,0 +1,122 @@
+"""An operator finds a blocked group and the job that blocks it, in the tool and the metrics, whatever the group's
+name. Lists and prompts predict what workers and `expire` then do."""
+
+import base64
+import json
+import random
+import re
+
+from cbtest import releases, testing
+from cbtest.cluster import Cluster
+from cbtest.jobs import NASTY, NASTY_SHOWN, block_group, grouped_body
+from cbtest.testing import check, equal, until
+
+RELEASE = "2f245bae"
+
+
+def ids(tool, *words):
+    """Follows the pages."""
+    found, page = [], {"next": 0}
+    while True:
+        page = tool.json("jobs", *words, "--start", page["next"])
+        found += [job["id"] for job in page["jobs"]]
+        if not page["next"]:
+            return found
+
+
+def check_views(tool, blocker):
+    shown = tool.json("policy", "show", "t")
+    (group,) = shown["groups"]["blocked"]
+    equal((base64.b64decode(group["name_base64"]), group["blocker"]), (NASTY, {"id": blocker, "state": "buried"}), "the group")
+    equal([g["jobs"] for g in shown["groups"]["largest"]], list(range(14, 4, -1)), "the largest groups")
+    for words in ("policy", "show", "t"), ("show", blocker + 1):
+        text = tool.text(*words)
+        check(re.search(rf"{re.escape(NASTY_SHOWN)}.* {blocker} \(buried\)", text) and "\x1b" not in text, text)
+    equal(tool.json("show", blocker + 1)["group_status"]["blocker"]["id"], blocker, "the blocker in show")
+    check("policy show 't'" in tool("tubes").stderr, "tubes hides the blocked group")
+
+
+def blocked(options):
+    with Cluster(options, "blocked", nodes=1, http=True) as c, c.client() as client:
+        def gauges():
+            samples = c.samples("n1")
+            names = 'groups{tube="t"}', 'groups_blocked{tube="t"}', 'throttled{tube="t",reason="group"}'
+            return [samples[f"coolbeans_tube_{name}"] for name in names]
+
+        tool = c.tool.using(c.via_proxy)
+        tool("policy", "set", "t", "group=json:g", "ordered=yes")
+        blocker = block_group(client, "t", NASTY)
+        equal((tool.json("policy", "show", "t")["waits"], gauges()), ("group", [1, 1, 1]), "no job can run")
+        old = c.tool.using(c.via_nodes)
+        old.bin = releases.programs(options, RELEASE)
+        equal((old.json("tubes")["tubes"][-1]["throttle"], ids(old, "t")), ("policy", ids(tool, "t")), "0.3.0's view")
+
+        jobs = {"é" * 9 * n: [client.put(grouped_body("é".encode() * 9 * n)) for _ in range(n + 3)] for n in range(12)}
+        equal((tool.json("policy", "show", "t")["waits"], gauges()), ("unwatched", [13, 1, 0]), "other groups can run")
+        check_views(tool, blocker)
+        for name in "", "é" * 9, "é" * 99:
+            equal(ids(tool, "t", "--group", name, "-n", 4), jobs[name], f"the jobs of {name!r}")
+        equal(ids(tool, "t", "--group=none"), [], "the jobs of a missing group")
+        equal(ids(tool, "t", "--sort=priority")[-1], blocker + 1, "the last job to run")
+        tool("jobs", "--failed", "--group=x", code=2)
+
+        check(c.samples("n1")['coolbeans_tube_group_blocked_seconds{tube="t"}'] > 0, "the time")
+        tool("delete", blocker)
+        equal((gauges(), tool.json("policy", "show", "t")["groups"]["blocked"]), ([13, 0, 0], []), "after the delete")
+
+        blocker = block_group(client, "t", b"acme")
+        check(f"job {blocker} " in tool("jobs", "t", "--group=acme").stderr, "jobs does not name the blocker")
+        tool("backup", "backup")
+        equal(ids(c.tool.using("--from=backup"), "t", "--group=acme"), [blocker, blocker + 1], "the group in a backup")
+
+
+def next_to_run(options):
+    rng = random.Random(1)
+    with Cluster(options, "next", nodes=1) as c, c.client() as client:
+        def work(n):
+            for _ in range(n):
+                client.delete(job := client.reserve(0)[0])
+                yield job
+
+        tool = c.tool.using(c.via_nodes)
+        for setting in "ordered=no", "ordered=yes", "group=none":
+            tool("policy", "set", "default", "group=json:g")
+            for _ in range(120):
+                client.put(json.dumps({rng.choice("ggggx"): rng.randrange(12)}).encode(), pri=rng.randrange(3))
+            tool("policy", "set", "default", setting)
+            list(work(20))
+            listed, one = (ids(tool, "default", "--sort=priority", *more) for more in ((), ("--group=3",)))
+            members = ids(tool, "default", "--group=3")
+            equal(listed, list(work(100)), f"the order with {setting}")
+            equal(one, [job for job in listed if job in members], f"one group's order with {setting}")
+
+
+def changing_policies(options):
+    with Cluster(options, "policies", nodes=1) as c, c.client() as client:
+        def try_out(line):
+            return tool("policy", "apply", "-", "--dry-run", feed=line.encode()).stderr
+
+        tool = c.tool.using(c.via_nodes)
+        ordered = "default group=json:g ordered=yes"
+        for line, keys in {"t ordered=yes group-concurrency=1": ["group-concurrency", "ordered"],
+                           f"{ordered} group-concurrency=2 dedup-window=1m": ["group-concurrency", "dedup-window"],
+                           f"* max-attempts=3\n{ordered}": ["max-attempts"],
+                           f"{ordered} max-attempts=3 dead-letter=failed": [],
+                           "* ordered=yes\nt group=json:g": []}.items():
+            equal(re.findall(r"^warning: \S+ ([\w-]+)=", try_out(line), re.M), keys, f"the warnings for {line}")
+        check("Symfony" in try_out(ordered), "no note about retries")
+
+        for _ in range(2):
+            client.put(grouped_body(b"a"))
+        check("2 existing jobs" in tool("policy", "set", "def*", "group=json:g").stderr, "the jobs are not counted")
+        equal(tool("policy", "set", "def*", "group=json:g").stderr.count("existing"), 0, "notes without a change")
+        last = [client.put(grouped_body(b"a")) for _ in range(5)][-1]
+        until("old jobs", 30, lambda: client.stats_job(last)["age"] >= 1)
+        check("deletes 7 " in try_out("default group=json:g expire=1s"), "without an order, all jobs expire")
+        check("deletes 3 " in try_out(f"{ordered} expire=1s"), "only a group's first job expires")
+        tool("policy", "set", *ordered.split())
+        check("deletes" not in try_out("default expire=1s"), "turning the order off restarts the time")
+
+
+if __name__ == "__main__":
+    testing.main([blocked, next_to_run, changing_policies])
