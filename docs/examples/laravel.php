@@ -1,6 +1,6 @@
 <?php
 // A Laravel application in one file (Debian: php-laravel-framework, php-pda-pheanstalk).
-// usage: php laravel.php put TEXT... | queue:work [--tries=N]
+// usage: [TENANT=NAME] php laravel.php put TEXT... | queue:work [--tries=N]
 // A real application needs only the job class and the 'beanstalkd' connection, in config/queue.php.
 require_once 'Illuminate/autoload.php';
 require_once 'Pheanstalk/autoload.php';
@@ -11,6 +11,8 @@ use Illuminate\Foundation\Bus\Dispatchable;
 class SendEmail implements ShouldQueue
 {
     use Dispatchable;
+
+    public string $tenant; // optional
 
     public function __construct(public string $text)
     {
@@ -51,9 +53,19 @@ $app->register(Illuminate\Queue\QueueServiceProvider::class);
 Illuminate\Support\Facades\Facade::setFacadeApplication($app);
 $app->boot();
 
+// Only for the policy group=json:tenant.
+Illuminate\Queue\Queue::createPayloadUsing(function ($connection, $queue, $payload) {
+    $job = $payload['data']['command'] ?? null; // not serialized yet
+    return isset($job->tenant) ? ['tenant' => $job->tenant] : [];
+});
+
 if (($argv[1] ?? '') === 'put') {
     foreach (array_slice($argv, 2) as $text) {
-        SendEmail::dispatch($text);
+        $job = new SendEmail($text);
+        if (getenv('TENANT') !== false) {
+            $job->tenant = getenv('TENANT');
+        }
+        dispatch($job);
     }
     exit;
 }

@@ -122,6 +122,19 @@ def policies(options):
         r.has_policy("partner-api", "concurrency=4", "rate=100/m")
 
 
+def groups(options):
+    with reader(options) as r:
+        r.follow("POLICIES.md#groups", 1)
+        r.follow("POLICIES.md#groups", 2)
+        r.has_policy("reindex", "unique=json:id", "group=json:id", "group-concurrency=1")
+        first, _ = (r.put("ledger", b'{"account":"acme"}') for _ in range(2))
+        r.client.bury(r.client.reserve_job(first)[0])
+        r.follow("POLICIES.md#find-a-blocked-group")
+        example = testing.ROOT / "docs/examples/laravel.php"
+        check(manual.block("docs/POLICIES.md#tenants-in-laravel").text in example.read_text(), "the example has other code")
+        r.follow("POLICIES.md#tenants-in-laravel", 2)
+
+
 if __name__ == "__main__":
     shell.isolate()
-    testing.main([clients, jobs, schedules, policies, manual.check_all_run])
+    testing.main([clients, jobs, schedules, policies, groups, manual.check_all_run])
