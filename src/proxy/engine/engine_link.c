@@ -297,8 +297,9 @@ static bool take_attached(struct engine *e, const struct wire_attached *a)
         return false;
     }
     bool lost = e->session != 0 && a->session != e->session;
-    bool impossible = engine_history_is_repeating(e, a);
-    if (a->session == 0 || (impossible && !lost)) {
+    /* Another session has a tag only if this process used it before a reset. */
+    bool impossible = lost ? a->tag != 0 : engine_history_is_repeating(e, a);
+    if (a->session == 0 || impossible) {
         /* A new incarnation: the old one must not come back to life beside it. */
         e->config.random++;
         lose_session(e, &(struct wire_attached){0});

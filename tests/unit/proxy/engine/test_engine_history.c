@@ -325,6 +325,16 @@ static void a_proxy_does_not_wait_for_a_result_that_it_had_acknowledged(CB_UNUSE
     assert_false(survives_failover(send_put(10), 2));
 }
 
+/* Its connections would have the numbers of new clients, but other tubes. */
+static void a_session_from_after_the_snapshot_is_not_adopted(CB_UNUSED void **state)
+{
+    rig_closed(r, "gone", NULL);
+    attach(1, TERM + 1, (struct wire_attached){.session = 10, .last_request = 1, .tag = 1});
+    assert_true(r->clients[0].close_asked && !is_attached());
+    attach(1, TERM + 1, (struct wire_attached){.session = 11});
+    assert_true(is_attached());
+}
+
 static void own_tags_cost_no_session(void **state)
 {
     for (size_t logged = 0; logged < 3; logged++) {
@@ -485,6 +495,7 @@ int main(void)
         TEST(a_new_leader_shows_that_another_put_had_this_number),
         TEST(a_proxy_does_not_wait_for_a_result_that_it_had_acknowledged),
         TEST(own_tags_cost_no_session),
+        TEST(a_session_from_after_the_snapshot_is_not_adopted),
         TEST(a_lower_feature_level_replaces_the_session_and_its_receipts),
         TEST(a_term_that_was_only_reported_costs_no_session),
         TEST(a_new_term_gets_time_to_reach_the_majority),
