@@ -327,7 +327,9 @@ conclude(struct sim_client *c, const struct sc_sent *s, const struct sc_answer *
     case SC_RESERVE_JOB:
         return reserved(c, s, a, now_ns);
     case SC_DELETE:
-        if (a->result != HIST_NOT_FOUND || !s->may_stay_held) {
+        if (a->result == HIST_NOT_FOUND) {
+            note_lost(c, s);
+        } else {
             held_end(c, s->id);
         }
         return NULL;

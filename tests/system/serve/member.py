@@ -10,7 +10,7 @@ from cbtest import serve, testing
 from cbtest.beanstalk import Client, Closed, connect
 from cbtest.cluster import PATIENCE_S
 from cbtest.ports import free_address
-from cbtest.testing import equal, until
+from cbtest.testing import check, equal, until
 
 NAMES = ("n1", "n2", "n3")
 
@@ -68,5 +68,26 @@ def recovered_member(options):
         c.stop(*NAMES)
 
 
+def stop_safely_runs_the_given_command(options):
+    with serve.rig(options, "stop") as c:
+        def stop(name, timeout, **how):
+            return c.tool("stop-safely", name, "--dir", c.dir / name, "--timeout", timeout, "--",
+                          "sh", "-c", f"kill {c.process[name].pid}", **how)
+
+        m = Members(c)
+        for name in NAMES:
+            m.start(name)
+        m.wait_for_tolerance()
+        leader = m.tool("n1").json("status")["leader"]
+        other = min(set(NAMES) - {leader})
+        m.put(leader)
+        stop(leader, timeout="30s")
+        equal(c.process[leader].wait(PATIENCE_S), 0, "the exit status of serve")
+        check(stop(other, timeout="1s", code=None).returncode != 0, "a second stop is refused")
+        m.put(other)
+        equal(m.count(other), 2, "jobs")
+        c.stop(*set(NAMES) - {leader})
+
+
 if __name__ == "__main__":
-    testing.main([recovered_member])
+    testing.main([recovered_member, stop_safely_runs_the_given_command])
