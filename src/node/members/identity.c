@@ -43,7 +43,7 @@ void identity_die(const struct identity *me, const char *fmt, ...)
 void identity_die_removed(const struct identity *me)
 {
     identity_die(me, "this node (%s, id %" PRIu64 ") was removed from its cluster; %s",
-                 me->config.name, me->id, cb_recovery_fill("to use the host again, {rejoin}"));
+                 me->config.name, me->id, cb_recovery_fill("to use the host again, {rebuild}"));
 }
 
 uint64_t identity_id_of(uint64_t random)

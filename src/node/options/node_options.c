@@ -465,25 +465,47 @@ void node_options_reload(struct node_options *o)
     cb_free(fresh);
 }
 
+/* Appends ",ADDRESS" unless it is listed or does not fit. */
+static void list_node(char list[static CB_ADDRESS_MAX], const char *address)
+{
+    size_t used = strlen(list);
+    size_t len = strlen(address);
+    for (const char *at = strchr(list, ','); at != NULL; at = strchr(at + 1, ',')) {
+        if (strcspn(at + 1, ",") == len && memcmp(at + 1, address, len) == 0) {
+            return;
+        }
+    }
+    if (used + 1 + len < CB_ADDRESS_MAX) {
+        list[used] = ',';
+        memcpy(list + used + 1, address, len + 1);
+    }
+}
+
+/* The advice lists all other nodes, because any of them may be down. */
 void node_options_set_recovery(const struct node_options *o, const struct roster *roster)
 {
     const struct roster_member *members = roster != NULL ? roster->members : o->members;
     size_t n = roster != NULL ? roster->n : o->n_members;
-    struct cb_advice self = {.kind = cb_installation_own(),
-                             .name = o->name,
-                             .data_dir = o->data_dir,
-                             .nodes = o->n_join > 0 ? o->join[0] : NULL};
+    char nodes[CB_ADDRESS_MAX] = "";
+    struct cb_advice self = {
+        .kind = cb_installation_own(), .name = o->name, .data_dir = o->data_dir};
     for (size_t i = 0; i < n; i++) {
         if (strcmp(members[i].name, o->name) == 0) {
             self.address = members[i].grpc;
         } else {
-            self.nodes = members[i].grpc;
+            list_node(nodes, members[i].grpc);
         }
     }
-    bool is_only_member = roster != NULL && n == 1 && self.nodes == NULL;
-    /* After a reset to before the cluster grew, only the options list the other members. */
-    for (size_t i = 0; i < o->n_members && self.nodes == NULL; i++) {
-        self.nodes = strcmp(o->members[i].name, o->name) != 0 ? o->members[i].grpc : NULL;
+    for (size_t i = 0; i < o->n_join; i++) {
+        list_node(nodes, o->join[i]);
     }
+    bool is_only_member = roster != NULL && n == 1 && nodes[0] == '\0';
+    /* After a reset to before the cluster grew, only the options list the other members. */
+    for (size_t i = 0; i < o->n_members; i++) {
+        if (strcmp(o->members[i].name, o->name) != 0) {
+            list_node(nodes, o->members[i].grpc);
+        }
+    }
+    self.nodes = nodes[0] != '\0' ? nodes + 1 : NULL;
     cb_recovery_set(&self, is_only_member);
 }
