@@ -15,6 +15,7 @@
 #include "common/sys/cb_service.h"
 #include "common/sys/cb_trace.h"
 #include "node/datadir/datadir.h"
+#include "node/datadir/replaced.h"
 #include "node/jobs/jobs.h"
 #include "node/jobs/jobs_admin.h"
 #include "node/loop/loop.h"
@@ -221,6 +222,12 @@ static uint64_t map_space(void *data)
 {
     const struct node *n = data;
     return datadir_map_free(&n->dir);
+}
+
+static enum store_result keep_database(void *data, struct store_error *err)
+{
+    const struct node *n = data;
+    return replaced_keep(n->dir.path, err);
 }
 
 static void on_differs(void *data, const char *sentence)
@@ -537,6 +544,7 @@ static void load_state(struct node *n)
         .differs = on_differs,
         .free_space = free_space,
         .map_space = map_space,
+        .keep_database = keep_database,
         .answer_state = answer_state,
     };
     n->core = members_create_core(n->members, &config, &env);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "ctl/offline/machine.h"
+#include "node/datadir/replaced.h"
 #include "node/entry/entry_decoder.h"
 #include "node/members/identity.h"
 
@@ -95,7 +96,7 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
     char why[LOG_SENTENCE_MAX];
     struct store_identity owner;
     struct store_error err;
-    struct replica_remains log;
+    struct replica_remains log = {0};
     *s = (struct survivor){.machine = jsm_create()};
     jsm_keep_bodies(s->machine, MACHINE_NO_BODIES);
     datadir_path(dir, "state", path);
@@ -104,6 +105,13 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
         return access(path, F_OK) == 0
                    ? archive_fail(error, "%s/state/identity is missing" ADVICE, dir)
                    : archive_fail(error, SURVIVOR_NO_DATA, dir);
+    }
+    enum replaced_kind replaced = replaced_kind_of(dir);
+    if (replaced == REPLACED_NOT_YET) {
+        return archive_fail(error,
+                            "the database in %s has another hard link, so its node may still use "
+                            "it. Retry when the state transfer has finished",
+                            dir);
     }
     datadir_open(&s->dir, dir, "", NULL, NULL);
     s->cluster = s->dir.cluster;
@@ -114,7 +122,8 @@ bool survivor_open(struct survivor *s, const char *dir, struct cb_buf *error)
     struct store_meta meta;
     store_durable(s->dir.store, &meta);
     const struct replica_mark applied = {s->last_index, s->last_term};
-    if (!replica_offline_read(path, applied, meta.appended_index, survivor_replay, s, &log, why)) {
+    if (replaced == REPLACED_NO &&
+        !replica_offline_read(path, applied, meta.appended_index, survivor_replay, s, &log, why)) {
         return archive_fail(error, "cannot read the log in %s: %s%s", path, why,
                             log.is_corrupt ? ADVICE : "");
     }

@@ -140,6 +140,8 @@ struct core_env {
     uint64_t (*free_space)(void *data);
     /* Returns the bytes that still fit into the database's map. NULL: there is no such limit. */
     uint64_t (*map_space)(void *data);
+    /* Keeps the database that a state transfer replaces. Runs within `work`. May be NULL. */
+    enum store_result (*keep_database)(void *data, struct store_error *err);
     /* The answer to a core_state_asked; `part` lives until the end of this call. */
     void (*answer_state)(void *data, void *call, const struct core_state_part *part);
     /* Must not return. NULL: cb_die. */

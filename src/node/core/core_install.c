@@ -25,6 +25,7 @@ struct core_install {
     uint64_t at_least; /* the state must be at this index or above */
     bool is_own;       /* this member's own state goes as far: nothing is fetched */
     bool is_told;
+    bool keeps_old; /* the old state may have jobs of another history (ADR 28) */
 
     /* What is asked for. */
     uint64_t source;  /* the member */
@@ -170,7 +171,12 @@ static void begin_anew(struct core_install *in)
     in->has_next = false;
     cb_buf_clear(&in->next);
     enum replica_agreement logs = replica_agreement_with(in->c->replica, in->source);
-    if (in->source == 0 || logs == REPLICA_DIFFERS || logs == REPLICA_PENDING) {
+    const struct core_flushes *s = &in->c->flushes;
+    bool awaits_flush = in->keeps_old && s->durable.index < s->applied.index;
+    if (awaits_flush) {
+        core_flush_want(in->c, s->applied.index);
+    }
+    if (in->source == 0 || logs == REPLICA_DIFFERS || logs == REPLICA_PENDING || awaits_flush) {
         in->is_anew = true;
         wait_for(in, RETRY_NS);
         return;
@@ -231,6 +237,14 @@ static void feed(void *arg)
     struct core_install *in = arg;
     struct store *store = in->c->store;
     in->result = in->is_first ? store_incoming_begin(store, &in->err) : STORE_OK;
+    /* Once the last part is stored, a restart would swap the states too. */
+    const struct core_env *env = &in->c->env;
+    if (in->result == STORE_OK && in->is_last && in->keeps_old && env->keep_database != NULL) {
+        in->result = env->keep_database(env->data, &in->err);
+        if (in->result != STORE_OK) {
+            store_discard_incoming(store);
+        }
+    }
     if (in->result == STORE_OK) {
         in->result = store_incoming_feed(store, cb_buf_span(&in->fed), &in->is_whole, &in->err);
     }
@@ -374,6 +388,13 @@ void core_state_came(struct core *c, const struct core_state_part *p)
 
 /* ---- from begin to end ---- */
 
+static bool has_jobs(const struct jsm *machine)
+{
+    struct jsm_view v;
+    jsm_read_stats(machine, &v);
+    return v.ready + v.reserved + v.delayed + v.buried > 0;
+}
+
 void core_install_start(struct core *c, struct replica_mark mark, uint64_t at_least)
 {
     CB_ASSERT(c->install == NULL);
@@ -381,6 +402,7 @@ void core_install_start(struct core *c, struct replica_mark mark, uint64_t at_le
     in->c = c;
     in->mark = mark;
     in->at_least = at_least;
+    in->keeps_old = replica_may_have_forked(c->replica) && has_jobs(c->machine);
     cb_buf_init(&in->next);
     cb_buf_init(&in->fed);
     c->install = in;

@@ -278,6 +278,9 @@ enum replica_agreement replica_agreement_with(struct replica *r, uint64_t id);
 bool replica_is_disputed(struct replica *r);
 /* Returns true if no member's history is known to conflict with this one's up to `index`. */
 bool replica_is_shared(const struct replica *r, uint64_t index);
+/* For use within install_state. Returns true if the leader compares histories, but has not
+ * shown that it has the entries of the owner's state. */
+bool replica_may_have_forked(const struct replica *r);
 
 /* For whoever runs the loop: the end of a turn. */
 void replica_turn(struct replica *r);

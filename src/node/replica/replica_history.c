@@ -15,21 +15,76 @@
 #define SEND_EVERY_MS 1000
 /* An older claim still lets the messages of this term pass, since it may be queued behind them. */
 #define RECENT_MS 3000
+/* Under load, claims are more frequent, so that the others keep the right samples. */
+#define SEND_EVERY_ENTRIES (REPLICA_SIZES / 4)
 
 /* ---- this member's timeline ---- */
+
+/* Returns the index after the last checksum. */
+static uint64_t checksums_end(const struct replica_history *h)
+{
+    return h->checksums_from + cb_buf_len(&h->checksums) / sizeof(uint32_t);
+}
 
 /* Returns the entry's checksum. */
 static uint32_t keep_sample(struct replica *r, uint64_t index, unsigned type, struct cb_span frame)
 {
+    struct replica_history *h = &r->history;
     uint32_t checksum = type == RAFT_COMMAND ? replica_entry_frame_checksum(frame) : 0;
-    r->history.samples[index % REPLICA_SIZES] = (struct claim_sample){index, checksum};
+    if (index < h->checksums_from || index > checksums_end(h)) {
+        h->checksums_from = index;
+    }
+    /* Drops those of the entries that this one replaces. */
+    h->checksums.end = h->checksums.start + (index - h->checksums_from) * sizeof checksum;
+    cb_buf_append(&h->checksums, &checksum, sizeof checksum);
     return checksum;
 }
 
-static struct claim_sample sample_at(const struct replica *r, uint64_t index)
+static struct claim_sample
+sample_at(const struct replica *r, const struct replica_claimant *c, uint64_t index)
 {
-    struct claim_sample kept = r->history.samples[index % REPLICA_SIZES];
-    return kept.index == index ? kept : (struct claim_sample){0};
+    const struct replica_history *h = &r->history;
+    if (index < h->checksums_from || index >= checksums_end(h)) {
+        struct claim_sample kept = c->samples[index % REPLICA_SIZES];
+        return kept.index == index ? kept : (struct claim_sample){0};
+    }
+    uint32_t checksum;
+    size_t at = (index - h->checksums_from) * sizeof checksum;
+    memcpy(&checksum, h->checksums.base + h->checksums.start + at, sizeof checksum);
+    return (struct claim_sample){index, checksum};
+}
+
+/* Drops the checksums of compacted entries, except where another member's log may end. */
+static void trim_samples(struct replica *r)
+{
+    struct replica_history *h = &r->history;
+    uint64_t end = cb_min(replica_peek(r).log_offset, cb_excess(checksums_end(h), REPLICA_SIZES));
+    if (end <= h->checksums_from) {
+        return;
+    }
+    for (struct replica_claimant *c = h->others; c < h->others + REPLICA_CLAIMANTS_MAX; c++) {
+        uint64_t to = c->id != 0 ? cb_min(end, c->claim.committed + REPLICA_SIZES) : 0;
+        for (uint64_t i = cb_max(h->checksums_from, c->claim.committed); i < to; i++) {
+            c->samples[i % REPLICA_SIZES] = sample_at(r, c, i);
+        }
+    }
+    cb_buf_consume(&h->checksums, (end - h->checksums_from) * sizeof(uint32_t));
+    h->checksums_from = end;
+}
+
+static void note_voters(struct replica *r, struct cb_span change)
+{
+    struct raft_configuration list;
+    const struct raft_buffer bytes = {(void *)(uintptr_t)change.ptr, change.len}; /* only read */
+    if (raft_configuration_decode(&bytes, &list) != 0) {
+        return; /* libraft reports it */
+    }
+    uint32_t n_voters = 0;
+    for (unsigned i = 0; i < list.n; i++) {
+        n_voters += list.servers[i].role == RAFT_VOTER;
+    }
+    raft_configuration_close(&list);
+    r->history.most_voters = (uint32_t)cb_max(r->history.most_voters, n_voters);
 }
 
 void replica_history_append(struct replica *r, uint64_t term, unsigned type, struct cb_span frame)
@@ -37,6 +92,9 @@ void replica_history_append(struct replica *r, uint64_t term, unsigned type, str
     struct timeline *t = &r->history.own.timeline;
     uint32_t checksum = keep_sample(r, t->last_index + 1, type, frame);
     timeline_append(t, term, type == RAFT_COMMAND ? &checksum : NULL);
+    if (type == RAFT_CHANGE) {
+        note_voters(r, frame);
+    }
 }
 
 void replica_history_truncate(struct replica *r, uint64_t index)
@@ -61,6 +119,7 @@ void replica_history_load(struct replica *r, const struct log_loaded *log, struc
             timeline_reset(t, log->first - 1, 0);
         }
     }
+    r->history.most_voters = (uint32_t)cb_get_varint_max(&in, CB_CLUSTER_NODES_MAX);
     for (size_t i = 0; i < log->count; i++) {
         const struct log_entry *e = &log->entries[i];
         if (log->first + i > t->last_index) {
@@ -76,6 +135,7 @@ void replica_history_store(const struct replica *r, struct replica_mark up_to, s
     struct timeline t = r->history.own.timeline;
     timeline_truncate(&t, up_to.index, up_to.term);
     timeline_encode(&t, out);
+    cb_put_varint(out, r->history.most_voters);
 }
 
 /* libraft forgets the commit index at a restart, but the owner's state does not. After a crash that
@@ -108,6 +168,8 @@ static const struct claim *own_claim(struct replica *r)
             own->voters[own->n_voters++] = members->servers[i].id;
         }
     }
+    r->history.most_voters = (uint32_t)cb_max(r->history.most_voters, own->n_voters);
+    own->has_shrunk = own->n_voters < r->history.most_voters;
     own->is_contradicted = r->history.verdict.standing != CLAIM_UNDISPUTED;
     return own;
 }
@@ -148,14 +210,22 @@ static bool is_recent(struct replica *r, const struct replica_claimant *c)
     return c->is_current && replica_now_ms(r) - c->heard_ms < RECENT_MS;
 }
 
-/* Returns the index of the claim's sample if this log has another entry with that index and term.
- * Otherwise returns 0. */
-static uint64_t sample_conflict(const struct replica *r, const struct claim *other)
+/* Returns the index of the claim's sample if this log should have that entry, but has another one.
+ * Otherwise returns 0. An equal command proves that the logs are equal up to there. */
+static uint64_t compare_sample(const struct replica *r, struct replica_claimant *c)
 {
-    struct claim_sample own = sample_at(r, other->sample.index);
+    const struct claim *other = &c->claim;
+    struct claim_sample own = sample_at(r, c, other->sample.index);
     uint64_t term = timeline_term_at(&r->history.own.timeline, own.index);
-    bool is_comparable = term != 0 && term == timeline_term_at(&other->timeline, own.index);
-    return is_comparable && own.checksum != other->sample.checksum ? own.index : 0;
+    bool has_same_term = term != 0 && term == timeline_term_at(&other->timeline, own.index);
+    if (own.checksum != other->sample.checksum) {
+        bool is_committed = own.index <= cb_min(r->history.own.committed, other->committed);
+        return has_same_term || is_committed ? own.index : 0;
+    }
+    if (own.index >= c->unproven && (own.checksum != 0 || has_same_term)) {
+        c->unproven = 0;
+    }
+    return 0;
 }
 
 /* Runs before each decision, since this member's own history moves on. */
@@ -165,7 +235,7 @@ static void compare(struct replica *r, struct replica_claimant *c)
         return;
     }
     uint64_t index = claim_conflict(own_claim(r), &c->claim);
-    index = index != 0 ? index : sample_conflict(r, &c->claim);
+    index = index != 0 ? index : compare_sample(r, c);
     if (index != 0 && c->conflict == 0) {
         r->counters.histories_differ++;
         cb_log(CB_LOG_ERROR, "history.differs",
@@ -194,9 +264,21 @@ static void inherit(struct replica *r)
 
 void replica_history_install(struct replica *r, struct replica_mark mark)
 {
-    timeline_reset(&r->history.own.timeline, mark.index, mark.term);
-    memset(r->history.samples, 0, sizeof(r->history.samples));
+    struct replica_history *h = &r->history;
+    size_t leader = slot_of(r, replica_peek(r).followed);
+    h->may_have_forked = leader < REPLICA_CLAIMANTS_MAX && h->others[leader].unproven != 0;
+    timeline_reset(&h->own.timeline, mark.index, mark.term);
+    cb_buf_clear(&h->checksums);
+    for (struct replica_claimant *c = h->others; c < h->others + REPLICA_CLAIMANTS_MAX; c++) {
+        memset(c->samples, 0, sizeof(c->samples));
+        c->unproven = 0;
+    }
     inherit(r);
+}
+
+bool replica_may_have_forked(const struct replica *r)
+{
+    return r->history.may_have_forked;
 }
 
 /* ---- sending ---- */
@@ -211,12 +293,13 @@ static void send_claim(struct replica *r, struct replica_claimant *c, bool wants
     struct cb_buf bytes = CB_BUF_NULL;
     r->history.own.wants_reply = wants_reply;
     r->history.own.sample =
-        sample_at(r, timeline_last_shared(&r->history.own.timeline, &c->claim.timeline));
+        sample_at(r, c, timeline_last_shared(&r->history.own.timeline, &c->claim.timeline));
     claim_encode(own_claim(r), &bytes);
     replica_send_own(r, (struct raft_message){.type = REPLICA_WIRE_CLAIM, .server_id = c->id},
                      cb_buf_span(&bytes));
     cb_buf_fini(&bytes);
     c->sent = newest_of(&r->history.own.timeline);
+    c->sent_committed = r->history.own.committed;
     c->sent_ms = replica_now_ms(r);
 }
 
@@ -271,6 +354,10 @@ void replica_history_recv(struct replica *r, struct raft_message *m)
         struct replica_claimant *c = claimant(r, m->server_id);
         /* Earlier samples were chosen without knowing where its log ends. */
         bool needs_reply = claim.wants_reply || !c->is_current;
+        /* A disk goes back in time only between two connections. */
+        if (!c->is_current) {
+            c->unproven = replica_peek(r).is_installing ? 0 : r->applied.index;
+        }
         c->claim = claim;
         c->is_current = true;
         c->heard_ms = replica_now_ms(r);
@@ -370,7 +457,8 @@ static void send_due_claims(struct replica *r)
         /* Only replies go to a non-member, or two members would keep a removed one in touch. */
         bool is_due =
             replica_is_member(r, c->id) ? c->is_current : is_recent(r, c) && c->conflict != 0;
-        if (is_due && replica_now_ms(r) - c->sent_ms >= SEND_EVERY_MS) {
+        if (is_due && (replica_now_ms(r) - c->sent_ms >= SEND_EVERY_MS ||
+                       r->history.own.committed >= c->sent_committed + SEND_EVERY_ENTRIES)) {
             send_claim(r, c, false);
         }
     }
@@ -401,6 +489,7 @@ static void judge(struct replica *r)
 void replica_history_tick(struct replica *r)
 {
     const struct replica_history *h = &r->history;
+    trim_samples(r);
     send_due_claims(r);
     if (h->verdict.standing != CLAIM_OUTVOTED) {
         judge(r);

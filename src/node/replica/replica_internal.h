@@ -67,14 +67,23 @@ struct replica_claimant {
     uint64_t conflict; /* where that claim conflicts with this member's log, or 0 */
     uint64_t heard_ms, sent_ms, asked_ms;
     struct timeline_term sent; /* the newest term in the last claim that it was sent */
+    uint64_t sent_committed;   /* and that claim's commit index */
+    /* The own applied index when it connected; 0 once a sample shows that it has that entry. */
+    uint64_t unproven;
+    /* Samples from around the end of its log, which outlast the compaction of this one. */
+    struct claim_sample samples[REPLICA_SIZES];
 };
 
 struct replica_history {
     struct claim own;
-    struct claim_sample samples[REPLICA_SIZES]; /* of the newest entries, by index */
+    /* A uint32_t for each entry of the log, and for at least the newest REPLICA_SIZES. */
+    struct cb_buf checksums;
+    uint64_t checksums_from;
     struct replica_claimant others[REPLICA_CLAIMANTS_MAX];
     struct claim_verdict verdict;
     bool is_required;
+    bool may_have_forked;            /* at the start of the last state transfer */
+    uint32_t most_voters;            /* of any list that this member has had */
     uint64_t leader_term, leader_id; /* the first member that led the newest term */
 };
 

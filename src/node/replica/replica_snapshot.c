@@ -68,7 +68,8 @@ static void mend_members(struct replica *r)
 }
 
 /* What the log keeps with it: u64 index of the members, u32 length of the marker, the marker, the
- * members as libraft writes them. Since 0.4.0 the timeline follows, which libraft does not read. */
+ * members as libraft writes them. Since 0.4.0 the timeline and the highest number of voters
+ * (a varint) follow, which libraft does not read. */
 static void encode_base(struct replica *r, const struct raft_snapshot *s, struct cb_buf *out)
 {
     struct raft_buffer conf;

@@ -52,6 +52,7 @@ void replica_destroy(struct replica *r)
     replica_tells_drop(r);
     cb_buf_fini(&r->put.bytes);
     cb_buf_fini(&r->snapshot_bytes);
+    cb_buf_fini(&r->history.checksums);
     cb_free(r);
 }
 

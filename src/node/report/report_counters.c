@@ -73,6 +73,7 @@ void report_counters(const struct report *r, struct wire_status *out)
     if (when) {                                                                                    \
         count(out, #name, value);                                                                  \
     }
+#include "node/datadir/replaced.h"
 #include "node/report/report_counters.def"
 #undef COUNTER
 }

@@ -6,6 +6,7 @@ enum flag {
     MEMBERS_ARE_COMMITTED = 1,
     IS_CONTRADICTED = 2,
     WANTS_REPLY = 4,
+    HAS_SHRUNK = 8,
 };
 
 /* A log is a prefix of the log of its newest term's leader. That leader had every entry that was
@@ -69,11 +70,16 @@ static bool has_more_voters(const struct claim *other, const struct claim *own)
 }
 
 /* Indexes after a fork belong to different histories and cannot be compared. If both lists are from
- * there, one is newer only if it has grown further. */
+ * there, one is newer only if it has grown further. That is unknown if `own` has shrunk:
+ * the additional voters may be the removed ones. */
 static bool has_newer_list(const struct claim *other, const struct claim *own)
 {
     uint64_t fork = timeline_compare(&own->timeline, &other->timeline).index;
     if (!other->members_are_committed) {
+        return false;
+    }
+    if (own->has_shrunk &&
+        (fork != 0 ? own->members_index >= fork : has_skipped_list(own, other))) {
         return false;
     }
     if (fork == 0 || own->members_index < fork) {
@@ -130,7 +136,7 @@ void claim_encode(const struct claim *c, struct cb_buf *out)
     }
     cb_put_varint(out, (c->members_are_committed ? MEMBERS_ARE_COMMITTED : 0) |
                            (c->is_contradicted ? IS_CONTRADICTED : 0) |
-                           (c->wants_reply ? WANTS_REPLY : 0));
+                           (c->wants_reply ? WANTS_REPLY : 0) | (c->has_shrunk ? HAS_SHRUNK : 0));
     cb_put_varint(out, c->sample.index);
     cb_put_u32(out, c->sample.checksum);
 }
@@ -152,6 +158,7 @@ bool claim_decode(struct claim *c, struct cb_span bytes)
     c->members_are_committed = (flags & MEMBERS_ARE_COMMITTED) != 0;
     c->is_contradicted = (flags & IS_CONTRADICTED) != 0;
     c->wants_reply = (flags & WANTS_REPLY) != 0;
+    c->has_shrunk = (flags & HAS_SHRUNK) != 0;
     c->sample.index = cb_get_varint_max(&in, c->timeline.last_index);
     c->sample.checksum = cb_get_u32(&in);
     return !in.failed;

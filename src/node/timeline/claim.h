@@ -26,6 +26,7 @@ struct claim {
     bool members_are_committed;
     uint64_t voters[CB_CLUSTER_NODES_MAX];
     uint32_t n_voters;
+    bool has_shrunk;      /* an earlier list had more voters */
     bool is_contradicted; /* by a recent claim of another member */
     bool wants_reply;     /* it has no current claim of the receiver */
     /* The last entry that the receiver should have too. A leader that was reset to a snapshot with

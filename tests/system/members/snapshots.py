@@ -2,9 +2,11 @@
 """Members whose disks go back in time, or vanish, stop without harm, and the tool follows the others."""
 
 import os
+import re
+import shlex
 import shutil
 
-from cbtest import testing
+from cbtest import releases, testing
 from cbtest.cluster import PATIENCE_S, Cluster
 from cbtest.repairs import copy_disk
 from cbtest.testing import equal, until
@@ -88,6 +90,68 @@ def the_tool_ignores_a_retired_host(options):
         equal(c.tool.json("status", c.via_nodes)["leader"], "n2", "the leader")
 
 
+def a_host_from_before_its_replacement_is_admitted_as_advised(options):
+    with Cluster(options, "advice", nodes=5, proxies=0) as c:
+        def start_empty():
+            c.tool("set-aside", "n1", "--data-dir", c.data["n1"])
+            c.start("n1")
+
+        take_snapshots(c, "n1")
+        c.stop("n1")
+        start_empty()
+        c.tool("replace", "n1", c.members("n1"), c.via_nodes)
+        c.stop("n5")
+        reset(c, "n1")
+        c.start("n1")
+        equal(exit_status(c, "n1"), FOR_GOOD, "the exit status")
+        advised = re.findall("'coolbeans ([^']*)'", c.lines("n1", "fatal")[-1])[-1]
+        start_empty()
+        c.tool(*shlex.split(advised))
+        c.wait_caught_up("n1")
+
+
+def outrun_the_log(c):
+    with c.client() as client:
+        for _ in range(2300):
+            client.delete(client.put(b"job"))
+
+
+def jobs_of_a_fork_from_before_the_upgrade_are_kept(options):
+    releases.skip_without(releases.THIRD)
+    with Cluster(options, "upgraded", nodes=1, start=False) as c:
+        c.bins.update(dict.fromkeys(("n1", "n2", "n3"), releases.programs(options, releases.THIRD)))
+        c.start_all()
+        c.stop("n1")
+        copy_disk(c.data["n1"], c.dir / "n1.snapshot")
+        for _ in range(4):  # a term that both sides have used would show the fork
+            c.kill("n1")
+            c.start("n1")
+            c.leader()
+        outrun_the_log(c)
+        c.grow("n2", "n3")
+        c.stop_all()
+        c.bins.clear()
+        reset(c, "n1")
+        c.start("n1", "p1")
+        c.client().put(b"only on n1")
+        c.stop("p1", "n1")
+        c.start("n2", "n3")
+        c.leader()
+        c.start("n1", "p1")
+        # n1 exits only if it begins another term before the leader reaches it.
+        until("n1 follows or exits", PATIENCE_S, lambda: c.lines("n1", "install.done") or not c.is_alive("n1"))
+        kept = c.data["n1"] / "state/replaced.1" if c.is_alive("n1") else c.data["n1"]
+        equal(int(c.client().stats()["current-jobs-ready"]), 0, "jobs in the cluster")
+        c.tool("backup", c.dir / "backup", "--data-dir", kept)
+        c.tool("restore", c.dir / "backup", "--tube", "default", c.via_nodes)
+        equal(c.client().reserve(5)[1], b"only on n1", "the restored job")
+        if c.is_alive("n1"):
+            until("doctor reports the folder", PATIENCE_S,
+                  lambda: "database_kept" in c.tool("doctor", "--json", c.via_nodes, code=None).stdout)
+            shutil.rmtree(kept)
+            equal(c.counter("n1", "replaced_bytes"), 0, "the size after the deletion")
+
+
 def a_backup_outlives_a_reset(options):
     with Cluster(options, "backup", nodes=1) as c:
         file = c.dir / "backup"
@@ -111,4 +175,6 @@ def a_node_exits_when_its_data_is_deleted(options):
 
 if __name__ == "__main__":
     testing.main([the_first_member_returns_to_before_the_growth, an_old_copy_stays_down,
-                  the_tool_ignores_a_retired_host, a_backup_outlives_a_reset, a_node_exits_when_its_data_is_deleted])
+                  the_tool_ignores_a_retired_host, a_backup_outlives_a_reset, a_node_exits_when_its_data_is_deleted,
+                  a_host_from_before_its_replacement_is_admitted_as_advised,
+                  jobs_of_a_fork_from_before_the_upgrade_are_kept])

@@ -288,6 +288,11 @@ judge_disk(const struct visit *v, const struct ctl_member *m, const struct docto
         found(v, &check_disk_slow, "its mean fsync time since startup is %" PRIu64 " ms",
               d->log_write_mean_us / 1000);
     }
+    if (d->replaced_bytes > 0) {
+        found(v, &check_database_kept,
+              "it keeps %" PRIu64 " MiB of data from before a state transfer",
+              (d->replaced_bytes + CB_MIB - 1) / CB_MIB);
+    }
     if (d->scrub_damaged_segments > 0) {
         found(v, &check_disk_damaged, "corrupt Raft log files: %" PRIu64,
               d->scrub_damaged_segments);

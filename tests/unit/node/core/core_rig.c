@@ -158,6 +158,13 @@ static const char *address_of(void *data, uint64_t id)
     return id == 0 || id == r->unheard_of ? "" : "127.0.0.1:11301";
 }
 
+static enum store_result keep_database(void *data, CB_UNUSED struct store_error *err)
+{
+    struct core_rig *r = data;
+    r->kept_index = core_durable(r->core)->index;
+    return STORE_OK;
+}
+
 static void differs(void *data, const char *sentence)
 {
     struct core_rig *r = data;
@@ -406,6 +413,7 @@ void core_rig_boot(struct core_rig *r)
         .led = on_led,
         .others = {r, on_members, on_stranger, address_of, ask_state},
         .differs = differs,
+        .keep_database = keep_database,
         .free_space = free_space,
         .answer_state = answer_state,
         .die = die,

@@ -35,7 +35,7 @@ struct replica {
     uint64_t match[CB_CLUSTER_NODES_MAX];   /* of `members`; 0: not known */
     uint64_t late_ms[CB_CLUSTER_NODES_MAX]; /* of `members` */
     enum replica_agreement agreement;       /* with every other member */
-    bool is_disputed;
+    bool is_disputed, may_have_forked;
     uint64_t fork; /* the first disputed index */
     /* What it was told. */
     bool requires_history;
@@ -93,7 +93,8 @@ struct core_rig {
     const struct store_ops *real; /* what they were */
     bool no_room_for_state;       /* store_incoming_feed gives STORE_FULL */
     bool no_room_for_swap;
-    bool is_unreadable; /* store_copy_open gives STORE_CORRUPT */
+    uint64_t kept_index; /* of the database at the last call of keep_database */
+    bool is_unreadable;  /* store_copy_open gives STORE_CORRUPT */
     enum rig_reads reads;
     unsigned n_reads;    /* calls of store_read_many */
     uint64_t body_cache; /* for the next boot */

@@ -149,6 +149,11 @@ bool replica_is_shared(const struct replica *r, uint64_t index)
     return index < r->fork;
 }
 
+bool replica_may_have_forked(const struct replica *r)
+{
+    return r->may_have_forked;
+}
+
 bool replica_is_disputed(struct replica *r)
 {
     return r->is_disputed;

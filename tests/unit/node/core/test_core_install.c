@@ -50,6 +50,7 @@ static void an_installed_state_takes_the_place_of_the_old_one(void **state)
     assert_int_equal(jsm_index(now), t->leader.index);
     assert_int_equal(jsm_state_digest(now), jsm_state_digest(core_machine(t->leader.core)));
     assert_int_equal(jsm_log_digest(now), jsm_log_digest(core_machine(t->leader.core)));
+    assert_int_equal(f->kept_index, 0);
     assert_int_equal(seen.n, 1);
     assert_false(seen.was_entry);
     assert_ptr_equal(seen.machine, now);

@@ -14,6 +14,7 @@
 
 #include "common/base/cb_mem.h"
 #include "node/datadir/datadir.h"
+#include "node/datadir/replaced.h"
 
 #define MAP_SIZE (16 * CB_MIB)
 
@@ -120,12 +121,64 @@ static void the_owner_stays_until_it_is_set(void **state)
     close_rig(&r);
 }
 
+/* Replaces the database with a new file that is at `index`, as a state transfer does. */
+static void replace_database(struct rig *r, uint64_t index)
+{
+    struct store_usage usage;
+    store_compact(r->n.store);
+    do {
+        (void)usleep(1000);
+        store_usage(r->n.store, &usage);
+    } while (usage.is_compacting);
+    put_mib(r->n.store, index, 1);
+    datadir_close(&r->n);
+    datadir_open(&r->n, r->dir, "n1", NULL, NULL);
+}
+
+static uint64_t index_kept_in(const char *folder)
+{
+    struct datadir kept;
+    struct store_meta meta;
+    assert_int_equal(replaced_kind_of(folder), REPLACED_YES);
+    datadir_open(&kept, folder, "", NULL, NULL);
+    store_durable(kept.store, &meta);
+    datadir_close(&kept);
+    return meta.index;
+}
+
+static void the_first_and_the_newest_replaced_database_are_kept(void **state)
+{
+    (void)state;
+    struct rig r = {.dir = "/tmp/cb-space-XXXXXX"};
+    struct store_error err;
+    char first[PATH_MAX];
+    char newest[PATH_MAX];
+    assert_non_null(mkdtemp(r.dir));
+    datadir_open(&r.n, r.dir, "n1", NULL, NULL);
+    datadir_path(r.dir, "state/replaced.1", first);
+    datadir_path(r.dir, "state/replaced.2", newest);
+    replace_database(&r, 1);
+    assert_int_equal(replaced_keep(r.dir, &err), STORE_OK); /* this transfer is interrupted */
+    assert_int_equal(replaced_kind_of(first), REPLACED_NOT_YET);
+    assert_int_equal(replaced_bytes(r.dir), 0);
+    for (uint64_t index = 2; index <= 4; index++) {
+        assert_int_equal(replaced_keep(r.dir, &err), STORE_OK);
+        replace_database(&r, index);
+        assert_int_equal(replaced_kind_of(newest), index == 2 ? REPLACED_NO : REPLACED_YES);
+    }
+    assert_int_equal(index_kept_in(first), 1);
+    assert_int_equal(index_kept_in(newest), 3);
+    assert_true(replaced_bytes(r.dir) > 2 * CB_MIB);
+    close_rig(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_owner_stays_until_it_is_set),
         cmocka_unit_test(the_smaller_room_counts),
         cmocka_unit_test(a_full_map_is_no_full_disk),
+        cmocka_unit_test(the_first_and_the_newest_replaced_database_are_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -229,11 +229,82 @@ static void an_old_majority_does_not_overwrite_a_shrunken_one(void **state)
     assert_true(fake_disk_has(&leader->node->disk, last.index, last.term));
 }
 
-/* Leaves the leader as a snapshot with memory does: the others have `count` entries from it that it
- * has forgotten, and its connections have ended. It stays cut off. */
-static struct member *rewind_leader(uint64_t count)
+/* Three members shrink to one. The removed two are reset, and get a new member. */
+static void check_removed_members_return(uint64_t written)
 {
+    struct member *left = cluster_elect(&c);
+    struct member *old[] = {&c.m[(left->at + 1) % 3], &c.m[(left->at + 2) % 3],
+                            cluster_add_machine(&c)};
+    const struct copy copies[] = {copy_of(old[0]), copy_of(old[1])};
+    change_members(left, old[0]);
+    change_members(left, old[1]);
+    cluster_write(&c, left, written);
+    fake_world_run(c.world, 500);
+    crash_all();
+    reset(old[0], copies[0]);
+    reset(old[1], copies[1]);
+    boot(old[0]);
+    boot(old[1]);
+    struct member *revived = cluster_elect(&c);
+    boot(old[2]);
+    change_members(revived, old[2]);
+    boot(left);
+    for (size_t i = 0; i < 3; i++) {
+        replica_know(left->r, &c.members[old[i]->at]);
+    }
+    fake_world_run(c.world, 5000);
+    assert_int_equal(replica_agreement_with(left->r, old[2]->node->id), REPLICA_DIFFERS);
+    assert_false(left->outvoted > 0 || replica_is_disputed(left->r));
+    cluster_write(&c, left, 1);
+}
+
+static void removed_members_do_not_outvote_with_a_new_one(void **state)
+{
+    (void)state;
+    check_removed_members_return(5);
+}
+
+static void nor_after_the_removals_were_compacted(void **state)
+{
+    (void)state;
+    check_removed_members_return(1000);
+}
+
+/* Returns true if `m` has to keep the state that its transfer replaces. */
+static bool returns_unproven(struct member *m)
+{
+    boot(m);
+    fake_world_run(c.world, 5000);
+    assert_true(m->installed > 0);
+    return replica_may_have_forked(m->r);
+}
+
+static void a_member_that_was_only_down_needs_no_copy(void **state)
+{
+    (void)state;
     struct member *leader = cluster_elect(&c);
+    struct member *down = cluster_other(&c, leader);
+    cluster_write(&c, leader, 5000);
+    member_crash(down);
+    cluster_write(&c, leader, 10000);
+    assert_false(returns_unproven(down));
+}
+
+static void a_fork_before_all_listed_terms_leaves_a_copy(void **state)
+{
+    (void)state;
+    (void)fork_logs(5, 20);
+    for (unsigned i = 0; i < 300; i++) {
+        crash_all();
+        boot(first);
+        boot(second);
+        cluster_write(&c, cluster_elect(&c), 1);
+    }
+    assert_true(returns_unproven(third));
+}
+
+static void deliver_forgotten(struct member *leader, struct member *m, uint64_t count, bool commits)
+{
     uint64_t last = member_commit_index(leader);
     uint8_t frame[16];
     replica_entry_frame_write(frame, cb_span_str("forgot"), 0);
@@ -244,16 +315,25 @@ static struct member *rewind_leader(uint64_t count)
         .server_id = leader->node->id,
         .append_entries = {
             .term = entry.term, .prev_log_term = entry.term, .entries = &entry, .n_entries = 1}};
+    append.append_entries.leader_commit = commits ? last + count : 0;
+    for (uint64_t i = 0; i < count; i++) {
+        append.append_entries.prev_log_index = last + i;
+        fake_deliver(m->node, &append);
+    }
+}
+
+/* Leaves the leader as a snapshot with memory does: the others have `count` entries from it that it
+ * has forgotten, and its connections have ended. It stays cut off. */
+static struct member *rewind_leader(uint64_t count)
+{
+    struct member *leader = cluster_elect(&c);
     fake_cut_off(leader->node, true);
     fake_world_run(c.world, 5);
     for (struct member *m = first; m <= third; m++) {
         if (m == leader) {
             continue;
         }
-        for (uint64_t i = 0; i < count; i++) {
-            append.append_entries.prev_log_index = last + i;
-            fake_deliver(m->node, &append);
-        }
+        deliver_forgotten(leader, m, count, false);
         replica_link_ended(m->r, leader->node->id);
         replica_link_ended(leader->r, m->node->id);
     }
@@ -292,6 +372,53 @@ static void also_if_it_still_leads_and_has_the_longest_log(void **state)
     check_term_written_twice(2, 5, 0);
 }
 
+/* Only the returned member has the last entries from before a reset of the others, with memory. */
+static struct member *fork_within_term(uint64_t forgotten)
+{
+    struct member *leader = cluster_elect(&c);
+    struct member *down = cluster_other(&c, leader);
+    fake_cut_off(down->node, true);
+    fake_world_run(c.world, 5);
+    deliver_forgotten(leader, down, forgotten, true);
+    fake_world_run(c.world, 500);
+    member_crash(down);
+    fake_cut_off(down->node, false);
+    cluster_write(&c, leader, 10000);
+    return down;
+}
+
+static void an_old_fork_within_a_term_is_found(void **state)
+{
+    (void)state;
+    struct member *down = fork_within_term(5);
+    boot(down);
+    fake_world_run(c.world, 5000);
+    assert_true(down->outvoted > 0 && down->installed == 0);
+}
+
+static void also_if_the_member_could_catch_up_from_a_long_log(void **state)
+{
+    (void)state;
+    replica_limit_extended_log(cluster_elect(&c)->r, 64 * CB_MIB, 256 * CB_MIB);
+    struct member *down = fork_within_term(5000);
+    const struct toy_state kept = down->stored;
+    boot(down);
+    fake_world_run(c.world, 5000);
+    assert_int_equal(down->state.digest, kept.digest);
+    assert_true(replica_is_disputed(down->r));
+}
+
+static void or_leaves_a_copy_if_the_others_have_restarted(void **state)
+{
+    (void)state;
+    struct member *down = fork_within_term(5);
+    crash_all();
+    boot(&c.m[(down->at + 1) % 3]);
+    boot(&c.m[(down->at + 2) % 3]);
+    cluster_write(&c, cluster_elect(&c), 1);
+    assert_true(returns_unproven(down));
+}
+
 static void a_leader_exits_before_it_writes_its_term_twice(void **state)
 {
     (void)state;
@@ -317,6 +444,13 @@ int main(void)
         TEST(members_that_start_together_keep_the_newest_disk),
         TEST(a_candidate_that_knows_of_later_entries_does_not_win),
         TEST(an_old_majority_does_not_overwrite_a_shrunken_one),
+        TEST(removed_members_do_not_outvote_with_a_new_one),
+        TEST(nor_after_the_removals_were_compacted),
+        TEST(a_member_that_was_only_down_needs_no_copy),
+        TEST(a_fork_before_all_listed_terms_leaves_a_copy),
+        TEST(an_old_fork_within_a_term_is_found),
+        TEST(also_if_the_member_could_catch_up_from_a_long_log),
+        TEST(or_leaves_a_copy_if_the_others_have_restarted),
         TEST(a_leader_that_writes_its_term_twice_is_outvoted),
         TEST(also_if_it_still_leads_and_has_the_longest_log),
         TEST(a_leader_exits_before_it_writes_its_term_twice),

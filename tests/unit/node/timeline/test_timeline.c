@@ -109,6 +109,22 @@ static void the_newest_list_decides(void **state)
     assert_int_equal(judge(alone, grown, grown, 2), CLAIM_OUTVOTED);
 }
 
+/* The members 2 and 3 were removed, reset, and given a fourth member. */
+static void a_list_that_has_shrunk_does_not_yield_to_removed_members(void **state)
+{
+    (void)state;
+    struct claim shrunk = claim_of("1- 2a 2- 2- 2b 2c|"), revived = claim_of("1- 2a 3x 3- 3-|");
+    shrunk.n_voters = 1;
+    shrunk.members_index = 4;
+    shrunk.has_shrunk = true;
+    revived.voters[revived.n_voters++] = 4;
+    revived.members_index = 5;
+    for (uint32_t term = 4; term < 2 * TIMELINE_TERMS_MAX; term++) {
+        assert_int_equal(judge(shrunk, revived, revived, 2), CLAIM_DISPUTED);
+        timeline_append(&shrunk.timeline, shrunk.term = term, &term);
+    }
+}
+
 /* The only voter begins a term at each start. */
 static void an_old_list_is_outvoted_after_any_number_of_terms(void **state)
 {
@@ -241,6 +257,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_new_leader_is_checked_before_its_first_entry),
         cmocka_unit_test(only_a_majority_that_agrees_outvotes),
         cmocka_unit_test(the_newest_list_decides),
+        cmocka_unit_test(a_list_that_has_shrunk_does_not_yield_to_removed_members),
         cmocka_unit_test(an_old_list_is_outvoted_after_any_number_of_terms),
         cmocka_unit_test(the_fork_of_random_logs_is_found),
         cmocka_unit_test(a_follower_inherits_what_it_has_not_seen),

@@ -161,6 +161,7 @@ static void resources_on_both_sides_of_their_bounds(void **state)
         {{.log_writes = 100, .log_write_mean_us = 25000}, ""},
         {{.log_writes = 3, .log_write_mean_us = 90000}, ""},
         {{.scrub_damaged_segments = 1}, "n2 disk_damaged"},
+        {{.replaced_bytes = 1}, "n2 database_kept"},
         {{.descriptors = 80, .descriptors_limit = 100}, "n2 descriptors"},
         {{.descriptors = 79, .descriptors_limit = 100}, ""},
         {{.memory_bytes = 90 * CB_MIB, .memory_limit_bytes = 100 * CB_MIB}, "n2 memory"},
