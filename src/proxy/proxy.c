@@ -204,6 +204,8 @@ static void open_server(struct proxy *p)
         .addresses = o->addresses,
         .n_addresses = o->n_addresses,
         .n_plain = o->listen.len,
+        .namespaces = o->namespaces,
+        .n_namespaces = o->namespaces_given.len,
         .tls = p->tls.clients,
         .default_port = (uint16_t)o->port,
     };

@@ -5,6 +5,7 @@ scenarios of numbered behaviours, each against both, compared byte for byte (ids
   differential.py --seeds 200 [--start N]         random scripts against a new cluster
   differential.py --scenarios [NAME ...]          scenarios/*.bt
   differential.py --target HOST:PORT ...          a cluster that runs already
+  differential.py --namespace ...                 inside a namespace, while another one is under load
   differential.py --beanstalkd-twice ...          beanstalkd on both sides: tests this harness
   differential.py --self-test                     also plants divergences, which must be found
 
@@ -23,7 +24,7 @@ import script
 import tandem
 from cbtest import testing
 from cbtest.beanstalk import Client
-from server import Server, beanstalkd, coolbeans
+from server import Server, beanstalkd, coolbeans, namespace
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -35,6 +36,7 @@ def parse():
     parser.add_argument("--scenarios", nargs="*", metavar="NAME", help="scenarios (all without a name)")
     parser.add_argument("--target", help="HOST:PORT of a running proxy that nobody else uses")
     parser.add_argument("--beanstalkd-twice", action="store_true")
+    parser.add_argument("--namespace", action="store_true")
     parser.add_argument("--self-test", action="store_true")
     parser.set_defaults(host_network=parser.parse_args().target is not None)
     # Replies are compared here, not disks: in memory, no command waits for an fsync.
@@ -48,11 +50,12 @@ def other_side(arguments):
         return beanstalkd(arguments)
     if arguments.target:
         return contextlib.nullcontext(Server("coolbeans", Client(arguments.target)))
-    return coolbeans(arguments)
+    return namespace(arguments) if arguments.namespace else coolbeans(arguments)
 
 
 def repeat_line(arguments, seed):
     side = f"--target {arguments.target}" if arguments.target else f"--bin {arguments.bin}"
+    side += " --namespace" * arguments.namespace
     twice = " --beanstalkd-twice" * arguments.beanstalkd_twice
     return f"tests/run tests/differential/differential.py --seeds 1 --start {seed} {side}{twice}"
 

@@ -178,6 +178,7 @@ class Player:
             if side and side.group(1) not in self.server.names:
                 continue
             line = side.group(3) if side else line
+            line = line.replace("{n*200}", "{n*%d}" % self.server.name_max)
             if not line.strip() or line.startswith("#"):
                 continue
             self.transcript.append(line)

@@ -2,15 +2,18 @@
 
 import contextlib
 
+from cbtest.background import Background
 from cbtest.beanstalk import Client, Refused
 from cbtest.cluster import Cluster
-from cbtest.testing import until
+from cbtest.ports import free_address
+from cbtest.testing import check, until
 
 
 class Server:
     """A running server. `kind` says whose expectations hold for it; `another` starts a fresh one of that kind."""
 
-    def __init__(self, kind, control, another=None):
+    def __init__(self, kind, control, another=None, name_max=200):
+        self.name_max = name_max
         self.kind, self.control, self.address, self.another = kind, control, control.address, another
         self.version = str(control.stats()["version"])
         self.names = (kind, f"{kind}-{self.version}")
@@ -46,3 +49,32 @@ def beanstalkd(options):
 def coolbeans(options):
     with Cluster(options, "coolbeans-differential") as c, c.client() as control:
         yield Server("coolbeans", control, lambda: coolbeans(options))
+
+
+class Neighbor(Background):
+    """Keeps connections, tubes and jobs of every state changing in another namespace."""
+
+    def __init__(self, address):
+        super().__init__()
+        self.address, self.rounds = address, 0
+
+    def step(self):
+        tube = ("default", "a", "t", f"new-{self.rounds}")[self.rounds % 4]
+        with Client(self.address) as client:
+            client.use(tube)
+            client.watch(tube)
+            jobs = [client.put(b"foreign", pri=0, delay=delay) for delay in (0, 0, 0, 1000)]
+            client.bury(client.reserve(0)[0])
+            check(client.reserve(0) == (jobs[1], b"foreign"), "the neighbor got another job")
+            for job in jobs:
+                client.delete(job)
+        self.rounds += 1
+
+
+@contextlib.contextmanager
+def namespace(options):
+    shop, blog = free_address(), free_address()
+    args = [f"--namespace=shop={shop}", f"--namespace=blog={blog}"]
+    with Cluster(options, "coolbeans-namespace", proxy_args=args), Client(shop) as control, Neighbor(blog) as neighbor:
+        until("the neighbor works", 30, lambda: neighbor.rounds or neighbor.error)
+        yield Server("coolbeans", control, lambda: namespace(options), name_max=200 - len("shop/"))

@@ -153,6 +153,9 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
         break;
     case ENGINE_NOTE_BAD_MESSAGE:
         sim_fail(p->sim, "wire", "%s: node %u broke the protocol: %s", p->name, id, text);
+    case ENGINE_NOTE_NO_NAMESPACES:
+    case ENGINE_NOTE_FORBIDDEN:
+        break;
     case ENGINE_NOTE_PUTS_DROPPED:
         sim_trace(p->sim, "%s drops %" PRIu64 " puts", p->name, number);
         sim_calm_gives_up(p, "puts dropped");

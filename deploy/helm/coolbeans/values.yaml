@@ -52,6 +52,10 @@ proxy:
   replicas: 2
   # Options of coolbeans-proxy, such as {max-job-size: 1048576}.
   options: {}
+  # Ports that each serve one coolbeans namespace, such as [{name: shop, port: 11310, may: put+read, maxClients: 500, putRate: 1000}].
+  namespaces: []
+  # Keeps port 11300, which sees all namespaces, open beside them. The dashboard needs it.
+  allNamespacesPort: false
   # A terminating proxy accepts connections for this long, until the Service no longer routes to it.
   stopDelaySeconds: 5
   # Workers then get this long to finish their reserved jobs.

@@ -14,7 +14,8 @@
 #include <stdint.h>
 
 #define CB_SERVICE_FIRST_FD 3
-#define CB_SERVICE_NAME_MAX 256 /* of a descriptor, with the NUL */
+#define CB_SERVICE_ORDINARY_FD "all-namespaces" /* names a socket that may see all of them */
+#define CB_SERVICE_NAME_MAX 256                 /* of a descriptor, with the NUL */
 
 /* "READY=1", "STOPPING=1", "STATUS=...". */
 void cb_service_notify(const char *state);

@@ -55,6 +55,8 @@ void tls_x509_write(const X509 *cert, struct cb_buf *pem);
 void tls_x509_write_key(const EVP_PKEY *key, struct cb_buf *pem);
 /* False unless it has exactly one. */
 bool tls_x509_identity(const X509 *cert, struct tls_identity *out);
+/* See tls_stream_find_uri. */
+unsigned tls_x509_find_uri(const X509 *cert, const char *scheme, struct cb_buf *out);
 uint64_t tls_x509_valid_from_s(const X509 *cert);
 uint64_t tls_x509_expires_s(const X509 *cert);
 /* Words for an X509_V_ERR. */

@@ -298,6 +298,12 @@ const char *tls_stream_peer(const struct tls_stream *s)
     return s->peer;
 }
 
+unsigned tls_stream_find_uri(const struct tls_stream *s, const char *scheme, struct cb_buf *out)
+{
+    const X509 *cert = s->ssl != NULL ? SSL_get0_peer_certificate(s->ssl) : NULL;
+    return cert != NULL ? tls_x509_find_uri(cert, scheme, out) : 0;
+}
+
 const char *tls_stream_error(const struct tls_stream *s)
 {
     return s->error != NULL ? s->error : "none";

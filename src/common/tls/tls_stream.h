@@ -50,6 +50,9 @@ bool tls_stream_is_half_way(const struct tls_stream *s);
 enum tls_role tls_stream_role(const struct tls_stream *s);
 /* What the peer's certificate says, even a refused one, or "unknown". Fit for a log line. */
 const char *tls_stream_peer(const struct tls_stream *s);
+/* Returns how many URIs in the peer's verified certificate begin with `scheme`, in either case, and
+ * appends the rest of each to `out`. */
+unsigned tls_stream_find_uri(const struct tls_stream *s, const char *scheme, struct cb_buf *out);
 /* Why it has failed. */
 const char *tls_stream_error(const struct tls_stream *s);
 /* The event "tls.refused". `port` is a word such as "raft"; `why` NULL: tls_stream_error. */

@@ -85,20 +85,41 @@ void tls_x509_write_key(const EVP_PKEY *key, struct cb_buf *pem)
     drain(bio, pem);
 }
 
+/* Returns an empty text for a name of another type. */
+static struct cb_span uri_of(const GENERAL_NAME *name)
+{
+    if (name->type != GEN_URI) {
+        return cb_span_str("");
+    }
+    const ASN1_STRING *uri = name->d.uniformResourceIdentifier;
+    return cb_span(ASN1_STRING_get0_data(uri), (size_t)ASN1_STRING_length(uri));
+}
+
 bool tls_x509_identity(const X509 *cert, struct tls_identity *out)
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     unsigned found = 0;
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
-        if (name->type == GEN_URI) {
-            const ASN1_STRING *uri = name->d.uniformResourceIdentifier;
-            size_t len = (size_t)ASN1_STRING_length(uri);
-            found += tls_identity_parse(out, cb_span(ASN1_STRING_get0_data(uri), len));
-        }
+        found += tls_identity_parse(out, uri_of(sk_GENERAL_NAME_value(names, i)));
     }
     GENERAL_NAMES_free(names);
     return found == 1;
+}
+
+unsigned tls_x509_find_uri(const X509 *cert, const char *scheme, struct cb_buf *out)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    size_t skip = strlen(scheme);
+    unsigned found = 0;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        struct cb_span uri = uri_of(sk_GENERAL_NAME_value(names, i));
+        if (uri.len >= skip && strncasecmp((const char *)uri.ptr, scheme, skip) == 0) {
+            cb_buf_append(out, uri.ptr + skip, uri.len - skip);
+            found++;
+        }
+    }
+    GENERAL_NAMES_free(names);
+    return found;
 }
 
 static uint64_t unix_time_s(const ASN1_TIME *when)

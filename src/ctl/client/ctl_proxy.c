@@ -20,7 +20,8 @@ static enum ctl_server request_cluster(struct beanstalk *p, uint64_t *cluster)
     }
     if (beanstalk_said(p, "UNKNOWN_COMMAND")) {
         cb_buf_printf(p->error,
-                      "the server at %s is a plain beanstalkd, or a proxy older than 0.2.0",
+                      "the server at %s is a plain beanstalkd, a namespace's listener, or a proxy "
+                      "older than 0.2.0",
                       p->address);
         return CTL_SERVER_BEANSTALKD;
     }

@@ -6,6 +6,9 @@
 struct jsm_namespace {
     struct jsm_tube **tubes;
     uint32_t n_tubes, cap;
+    /* Pipelined `stats` commands share one pass over the tubes, or they could stall the leader. */
+    struct jsm_view sums;
+    uint64_t sums_index; /* the entry after which they were taken */
 };
 
 static struct cb_span name_of(const struct jsm_tube *t)
@@ -151,9 +154,9 @@ struct cb_span jsm_namespace_tube_name(const struct jsm_namespace *ns, uint32_t 
     return name_of(ns->tubes[i]);
 }
 
-void jsm_namespace_stats(const struct jsm_namespace *ns, struct jsm_view *out)
+static void add_up(const struct jsm_namespace *ns, struct jsm_view *out)
 {
-    *out = (struct jsm_view){.tubes = jsm_namespace_tube_count(ns)};
+    *out = (struct jsm_view){.tubes = ns->n_tubes};
     for (uint32_t i = 0; i < out->tubes; i++) {
         const struct jsm_tube *t = ns->tubes[i];
         out->urgent += t->n_urgent;
@@ -164,4 +167,18 @@ void jsm_namespace_stats(const struct jsm_namespace *ns, struct jsm_view *out)
         out->total_jobs += t->namespace_jobs;
         out->job_timeouts += t->namespace_timeouts;
     }
+}
+
+void jsm_namespace_stats(const struct jsm_namespace *ns, struct jsm_view *out)
+{
+    if (ns == NULL) {
+        *out = (struct jsm_view){0};
+        return;
+    }
+    const struct jsm_tube *first = ns->tubes[0];
+    if (ns->sums_index != first->machine->index) {
+        first->ns->sums_index = first->machine->index;
+        add_up(ns, &first->ns->sums);
+    }
+    *out = ns->sums;
 }

@@ -39,6 +39,12 @@ static void older_members(struct proxy_log *p, const char *node)
     p->told_older = true;
 }
 
+static void forbidden(const char *ns, struct cb_span command)
+{
+    cb_log(CB_LOG_WARN, "namespace.forbidden", "namespace=%s command=%.*s reply=UNKNOWN_COMMAND",
+           ns, (int)command.len, (const char *)command.ptr);
+}
+
 void proxy_log_note(
     struct proxy_log *p, enum engine_note note, const char *name, uint64_t number, const char *text)
 {
@@ -66,6 +72,15 @@ void proxy_log_note(
         cb_log(CB_LOG_WARN, "proxy.puts_dropped",
                "puts=%" PRIu64 " why=\"there is no leader, and their clients have disconnected\"",
                number);
+        break;
+    case ENGINE_NOTE_NO_NAMESPACES:
+        cb_log(CB_LOG_ERROR, "namespace.unsupported",
+               "namespace=%s reason=\"the cluster is below feature level 6\" "
+               "effect=\"the client was closed\" hint=\"run 'coolbeans upgrade-plan'\"",
+               text);
+        break;
+    case ENGINE_NOTE_FORBIDDEN:
+        forbidden(text, bs_word_name((enum bs_op)number));
         break;
     case ENGINE_NOTE_FENCED:
         cb_log(CB_LOG_ERROR, "proxy.fenced",

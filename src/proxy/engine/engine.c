@@ -31,6 +31,7 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     cb_rng_init(&e->rng, config->seed);
     cb_list_init(&e->clients);
     cb_list_init(&e->blocked);
+    cb_list_init(&e->waiting);
     cb_list_init(&e->lingering);
     cb_map_init(&e->by_conn);
     cb_list_init(&e->reads_unsent);
@@ -49,6 +50,7 @@ void engine_destroy(struct engine *e)
     CB_ASSERT(e->n_clients == 0);
     engine_cluster_fini(e);
     engine_late_fini(e);
+    engine_namespaces_fini(e);
     engine_queue_fini(&e->queue);
     cb_map_fini(&e->by_conn);
     cb_map_fini(&e->by_read);
@@ -157,6 +159,7 @@ void engine_tick(struct engine *e, uint64_t now_ns)
     if (e->link.state != ENGINE_LINK_ATTACHED) {
         engine_drop_abandoned(e, false);
     }
+    engine_namespaces_tick(e);
     engine_receipts_tick(e);
     engine_cluster_tick(e);
     engine_history_tick(e);

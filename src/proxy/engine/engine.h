@@ -19,6 +19,7 @@
 #include "common/base/cb_buf.h"
 #include "common/base/cb_span.h"
 #include "common/wire/wire_queue.h"
+#include "proxy/protocol/bs_scope.h"
 #include "proxy/protocol/bs_yaml.h"
 
 struct engine;
@@ -37,6 +38,8 @@ enum engine_note {
     ENGINE_NOTE_OLDER_MEMBERS, /* node: it leads with an older member list, and was left */
     ENGINE_NOTE_WENT_BACK,     /* a majority reports an older state; number: term; text: leader */
     ENGINE_NOTE_HISTORY_LOST,  /* as SESSION_LOST, but the cluster has lost committed entries */
+    ENGINE_NOTE_NO_NAMESPACES, /* a client was closed, because the feature level is too low */
+    ENGINE_NOTE_FORBIDDEN,     /* number: the command, an enum bs_op; text: the namespace */
 };
 
 /* What the kernel knows about the bytes that were written to a client's socket. */
@@ -127,6 +130,10 @@ void engine_destroy(struct engine *e);
 struct engine_client *engine_client_connected(struct engine *e, void *user, uint64_t now_ns);
 /* Names the client for operators. To be called once, before its first command. */
 void engine_client_set_peer(struct engine_client *c, const char *address);
+/* Returns false if a limit of namespaces leaves no room for another client with that scope. */
+bool engine_admits(struct engine *e, const struct bs_scope *scope);
+/* Confines an admitted client. Call it after engine_client_set_peer, before any input. */
+void engine_client_confine(struct engine_client *c, const struct bs_scope *scope);
 /* The proxy is about to close the client, so the jobs that it holds have not failed. */
 void engine_client_dismiss(struct engine_client *c);
 void engine_client_read(struct engine_client *c, struct cb_span bytes, uint64_t now_ns);

@@ -17,7 +17,7 @@
 static bool is_independent(uint32_t op)
 {
     return engine_is_of_conn_life(op) || op == CB_OP_PUT_REJECTED || op == CB_OP_USE ||
-           op == CB_OP_WATCH || op == CB_OP_IGNORE;
+           op == CB_OP_WATCH || op == CB_OP_IGNORE || op == CB_OP_NAMESPACE_OPEN;
 }
 
 static bool depends_on_puts(enum bs_op op)

@@ -37,6 +37,7 @@ static void answer_next_line(struct engine_client *c, const struct wire_result *
     CB_ASSERT(bs_parse(&c->parser, cb_buf_span(&c->in), &used, &command) == BS_PARSE_COMMAND);
     cb_buf_consume(&c->in, used);
     engine_count(c->engine, (enum wire_counter)bs_word_counter(command.op));
+    engine_namespace_count(c, command.op);
     engine_answer_result(c, engine_slot_add(c, ENGINE_SLOT_REQUEST, command.op), r);
 }
 

@@ -74,7 +74,7 @@ static void
 end(struct engine_client *c, struct engine_slot *s, enum bs_reply word, size_t out_before)
 {
     struct engine_tally *tally = &c->engine->commands[s->op];
-    tally->answers[word]++;
+    tally->answers[word] += word != BS_REPLY_NONE;
     histogram_add(&tally->times, c->engine->now_ns - s->taken_ns);
     if (s->kind == ENGINE_SLOT_READ) {
         c->n_reads--;
@@ -95,6 +95,11 @@ end(struct engine_client *c, struct engine_slot *s, enum bs_reply word, size_t o
         c->receipts.output_end += written;
         c->engine->ops.client_output(c->engine->ops.ctx, c->user);
     }
+}
+
+void engine_answer_nothing(struct engine_client *c, struct engine_slot *s)
+{
+    end(c, s, BS_REPLY_NONE, cb_buf_len(&c->out));
 }
 
 void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_reply word)
@@ -215,7 +220,7 @@ void engine_answer_result(struct engine_client *c,
         bs_reply_number(out, BS_REPLY_INSERTED, r->id);
         break;
     case WIRE_USING:
-        bs_reply_using(out, cb_buf_span(&tube));
+        bs_reply_using(out, engine_namespace_show(c, cb_buf_span(&tube)));
         break;
     case WIRE_WATCHING:
         bs_reply_number(out, BS_REPLY_WATCHING, r->count);
@@ -295,7 +300,7 @@ take_list(struct engine_client *c, struct engine_slot *s, const struct wire_read
         begin_list(s, r);
     }
     for (uint32_t i = 0; is_kept && i < r->n_tubes; i++) {
-        bs_yaml_list_add(&s->text, r->tubes[i]);
+        bs_yaml_list_add(&s->text, engine_namespace_show(c, r->tubes[i]));
     }
     if (r->more) {
         return;
@@ -308,11 +313,13 @@ take_list(struct engine_client *c, struct engine_slot *s, const struct wire_read
     end(c, s, is_kept ? BS_REPLY_OK : BS_REPLY_OUT_OF_MEMORY, before);
 }
 
-static void
-write_stats(const struct engine *e, struct cb_buf *out, const struct wire_read_result *r)
+static void write_stats(const struct engine_client *c,
+                        struct cb_span commands,
+                        struct cb_buf *out,
+                        const struct wire_read_result *r)
 {
     struct cb_buf yaml = CB_BUF_NULL;
-    engine_stats_write(e, &yaml, r);
+    engine_stats_write(c, commands, &yaml, r);
     bs_reply_ok(out, cb_buf_span(&yaml));
     cb_buf_fini(&yaml);
 }
@@ -336,18 +343,19 @@ void engine_answer_read(struct engine_client *c,
     }
     size_t before = cb_buf_len(&c->out);
     struct cb_buf *out = begin(c, s);
+    struct cb_buf commands = cb_buf_take(&s->text);
     enum bs_reply word = BS_REPLY_NOT_FOUND;
     if (!r->found) {
         bs_reply_word(out, word);
     } else if (r->stats_kind != WIRE_STATS_NONE) {
         word = BS_REPLY_OK;
-        write_stats(c->engine, out, r);
+        write_stats(c, cb_buf_span(&commands), out, r);
     } else if (s->op == BS_OP_SOURCE) {
         word = BS_REPLY_OK;
         write_source(out, r);
     } else if (s->op == BS_OP_LIST_TUBE_USED && r->n_tubes > 0) {
         word = BS_REPLY_USING;
-        bs_reply_using(out, r->tubes[0]);
+        bs_reply_using(out, engine_namespace_show(c, r->tubes[0]));
     } else if (r->body.len > CB_JOB_SIZE_DEFAULT && count_unread(c->engine) > UNREAD_MAX) {
         word = BS_REPLY_OUT_OF_MEMORY;
         bs_reply_word(out, word);
@@ -355,5 +363,6 @@ void engine_answer_read(struct engine_client *c,
         word = BS_REPLY_FOUND;
         bs_reply_job(out, word, r->id, r->body);
     }
+    cb_buf_fini(&commands);
     end(c, s, word, before);
 }

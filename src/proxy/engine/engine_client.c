@@ -18,7 +18,8 @@ static bool can_take(struct engine_client *c)
         c->engine->quiescing ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
     bool is_held_up = c->waits && !(c->overtaking.is_allowed && c->n_reads == 0);
     if (c->finishing || c->closing || is_held_up || c->ahead.left > 0 ||
-        c->n_slots >= CB_CLIENT_PIPELINE_MAX || has_to_wait) {
+        c->n_slots >= CB_CLIENT_PIPELINE_MAX || has_to_wait ||
+        cb_list_is_linked(&c->scope.waiting)) {
         return false;
     }
     if (!engine_has_room(c->engine)) {
@@ -77,6 +78,8 @@ static bool take_next(struct engine_client *c, struct cb_span *in)
     if (what == BS_PARSE_MORE) {
         return false;
     }
+    uint8_t name[CB_TUBE_NAME_MAX];
+    what = engine_namespace_translate(c, what, &command, name);
     if (!engine_command_may_go(c, what, &command)) {
         hold(c, what, &command);
         return false;
@@ -116,6 +119,7 @@ static void drop_pipeline(struct engine_client *c)
     engine_slots_drop(c);
     engine_receipt_fini(c);
     cb_list_remove(&c->blocked);
+    cb_list_remove(&c->scope.waiting);
     cb_buf_fini(&c->in);
 }
 
@@ -138,7 +142,8 @@ static void close_if_done(struct engine_client *c, bool all_taken)
     if (c->eof && all_taken) {
         c->finishing = true;
     }
-    if (c->finishing && c->n_slots == 0 && !engine_receipt_lingers(c)) {
+    bool is_answered = c->n_slots == 0 || engine_namespace_is_entering(c);
+    if (c->finishing && is_answered && !engine_receipt_lingers(c)) {
         close_client(c, true, true);
         return;
     }
@@ -235,6 +240,7 @@ struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t c
     c->conn = conn;
     cb_list_push_back(&e->clients, &c->link);
     cb_list_init(&c->blocked);
+    cb_list_init(&c->scope.waiting);
     cb_list_init(&c->slots);
     cb_list_init(&c->receipts.linger);
     bs_parser_init(&c->parser, e->config.job_size_max);
@@ -307,6 +313,9 @@ void engine_client_gone(struct engine_client *c, uint64_t now_ns)
     }
     cb_list_remove(&c->link);
     e->n_clients--;
+    if (c->scope.ns != NULL) {
+        c->scope.ns->clients--;
+    }
     engine_receipt_fini(c);
     cb_buf_fini(&c->out);
     bs_parser_fini(&c->parser);

@@ -5,6 +5,7 @@
 /* What a command is to the cluster. */
 struct route {
     enum cb_op op;            /* not 0: a numbered request */
+    enum cb_op op_in;         /* not 0: replaces `op` in a namespace, as it takes any job's id */
     enum wire_read_kind read; /* not 0: a read */
     enum cb_op level_of;      /* not 0: the read needs the feature level of this operation */
     bool big;                 /* its answer may be large: one at a time */
@@ -17,13 +18,13 @@ static const struct route routes[BS_OP_COUNT] = {
     [BS_OP_PEEK_DELAYED] = {.read = WIRE_READ_PEEK_DELAYED, .big = true},
     [BS_OP_PEEK_BURIED] = {.read = WIRE_READ_PEEK_BURIED, .big = true},
     [BS_OP_RESERVE_WITH_TIMEOUT] = {.op = CB_OP_RESERVE_WITH_TIMEOUT, .big = true},
-    [BS_OP_RESERVE_JOB] = {.op = CB_OP_RESERVE_JOB, .big = true},
+    [BS_OP_RESERVE_JOB] = {.op = CB_OP_RESERVE_JOB, .op_in = CB_OP_RESERVE_JOB_IN, .big = true},
     [BS_OP_RESERVE] = {.op = CB_OP_RESERVE, .big = true},
-    [BS_OP_DELETE] = {.op = CB_OP_DELETE},
+    [BS_OP_DELETE] = {.op = CB_OP_DELETE, .op_in = CB_OP_DELETE_IN},
     [BS_OP_RELEASE] = {.op = CB_OP_RELEASE},
     [BS_OP_BURY] = {.op = CB_OP_BURY},
     [BS_OP_KICK] = {.op = CB_OP_KICK},
-    [BS_OP_KICK_JOB] = {.op = CB_OP_KICK_JOB},
+    [BS_OP_KICK_JOB] = {.op = CB_OP_KICK_JOB, .op_in = CB_OP_KICK_JOB_IN},
     [BS_OP_TOUCH] = {.op = CB_OP_TOUCH},
     [BS_OP_STATS_JOB] = {.read = WIRE_READ_STATS_JOB},
     [BS_OP_STATS_TUBE] = {.read = WIRE_READ_STATS_TUBE},
@@ -80,6 +81,7 @@ static void answer_word(struct engine_client *c, enum bs_op op, enum bs_reply wo
 
 static void reject_put(struct engine_client *c, enum bs_reply word)
 {
+    c->scope.is_producer = true;
     (void)engine_request_op(c, CB_OP_PUT_REJECTED);
     answer_word(c, BS_OP_PUT, word);
 }
@@ -129,7 +131,12 @@ static void take_request(struct engine_client *c, struct bs_command *command)
         .state = command->state,
         .position = is_put ? c->receipts.received_below : 0,
     };
+    if (c->scope.ns != NULL && routes[command->op].op_in != 0) {
+        request.op = routes[command->op].op_in;
+        request.tube = engine_namespace_name(c);
+    }
     if (is_put) {
+        c->scope.is_producer = true;
         c->receipts.reported_below = request.position;
         c->receipts.n_unanswered++;
     }
@@ -162,7 +169,7 @@ static bool only_looks(const struct engine_client *c, const struct bs_command *c
 static struct engine_slot *
 take_read(struct engine_client *c, const struct bs_command *command, enum wire_read_kind kind)
 {
-    struct wire_read wire = {.kind = kind, .id = command->id};
+    struct wire_read wire = {.kind = kind, .id = command->id, .ns = engine_namespace_name(c)};
     wire.tube = kind != WIRE_READ_SET_TUBES ? command->tube : CB_SPAN_NULL;
     if (kind == WIRE_READ_SET_TUBES || (kind == WIRE_READ_RESERVE && c->tubes.is_dirty)) {
         wire.tubes = engine_tubes_text(c);
@@ -172,7 +179,16 @@ take_read(struct engine_client *c, const struct bs_command *command, enum wire_r
     s->read = engine_read_add(c, &wire);
     s->read->slot = s;
     c->n_reads++;
+    if (kind == WIRE_READ_STATS && c->scope.ns != NULL) { /* later commands must not count */
+        cb_buf_append(&s->text, c->scope.ns->commands, sizeof c->scope.ns->commands);
+    }
     return s;
+}
+
+void engine_command_note_tubes(struct engine_client *c)
+{
+    engine_conn_noted(c);
+    (void)take_read(c, &(struct bs_command){.op = BS_OP_NONE}, WIRE_READ_SET_TUBES);
 }
 
 static void take_tube_command(struct engine_client *c, struct bs_command *command)

@@ -11,6 +11,9 @@
 #define LAYOUT_TUBES 2
 /* Adds unconfirmed replies and overtaken reserves. Written from feature level 6 on. */
 #define LAYOUT_RECEIPTS 3
+/* Added to the layout if each client ends with its namespace. A program that would ignore
+ * namespaces then takes over no client. */
+#define SCOPES UINT32_C(0x40000000)
 /* Added to the layout while puts are refused. 0.2.0 then takes over no client. */
 #define DRAINING UINT32_C(0x80000000)
 
@@ -84,7 +87,11 @@ void engine_quiesce(struct engine *e, uint64_t now_ns)
     engine_conns_tell_closed(e);
     CB_LIST_FOREACH(it, &e->clients)
     {
-        engine_client_run(CB_CONTAINER(it, struct engine_client, link));
+        struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
+        if (cb_list_is_linked(&c->scope.waiting) || c->scope.is_refused) {
+            engine_client_abort(c, true); /* it is not in its namespace yet */
+        }
+        engine_client_run(c);
     }
 }
 
@@ -132,11 +139,17 @@ static const size_t session_numbers[] = {
 };
 #define N_NUMBERS (sizeof session_numbers / sizeof session_numbers[0])
 
+/* Below that feature level no client has entered a namespace, and a rollback keeps the others. */
+static bool saves_scopes(const struct engine *e)
+{
+    return e->has_receipts && e->n_namespaces > 0;
+}
+
 void engine_save(const struct engine *e, struct cb_buf *out)
 {
     CB_ASSERT(engine_is_quiescent(e));
     uint32_t layout = e->has_receipts ? LAYOUT_RECEIPTS : e->has_notes ? LAYOUT_TUBES : LAYOUT;
-    cb_put_u32(out, layout | (e->draining ? DRAINING : 0));
+    cb_put_u32(out, layout | (e->draining ? DRAINING : 0) | (saves_scopes(e) ? SCOPES : 0));
     cb_put_bytes(out, cb_span_str(e->config.name));
     cb_put_u32(out, e->revision);
     for (size_t i = 0; i < N_NUMBERS; i++) {
@@ -159,7 +172,8 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     CB_ASSERT(e->last_conn == 0 && e->link.attach_number == 0);
     uint32_t layout = cb_get_u32(in);
     e->draining = (layout & DRAINING) != 0;
-    layout &= ~DRAINING;
+    e->restores_scopes = (layout & SCOPES) != 0;
+    layout &= ~(DRAINING | SCOPES);
     struct cb_span name = cb_get_bytes(in, CB_PROXY_NAME_MAX);
     uint32_t revision = cb_get_u32(in);
     uint64_t numbers[N_NUMBERS];
@@ -220,6 +234,9 @@ void engine_client_save(const struct engine_client *c, struct cb_span unwritten,
         engine_receipts_save(c, out);
         engine_overtaking_save(c, out);
     }
+    if (saves_scopes(c->engine)) {
+        engine_scope_save(c, out);
+    }
 }
 
 static void read_tubes(struct engine_client *c, struct cb_reader *in)
@@ -274,6 +291,9 @@ static void read_client(struct engine_client *c, struct cb_reader *in)
     if (c->engine->has_receipts) {
         engine_receipts_restore(c, in);
         engine_overtaking_restore(c, in);
+    }
+    if (c->engine->restores_scopes) {
+        engine_scope_restore(c, in);
     }
 }
 

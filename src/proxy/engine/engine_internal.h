@@ -67,7 +67,7 @@ struct engine_slot {
     uint32_t timeout_s;           /* DEFERRED */
     enum engine_reply_kind reply; /* ANSWERED */
     uint64_t job;                 /* ANSWERED: the id in the reply */
-    struct cb_buf text;           /* ANSWERED: the answer; before, for `use`: the tube */
+    struct cb_buf text;           /* ANSWERED: the answer; before, what the answer needs */
 };
 
 /* A parsed command that may not go yet. */
@@ -117,6 +117,17 @@ struct engine_overtaking {
     bool polls;            /* its current reserve was deferred, and does not wait for that reason */
 };
 
+/* A client's place in its namespace (engine_namespace.c). */
+struct engine_scope {
+    struct engine_namespace *ns; /* NULL for an ordinary client */
+    struct cb_list waiting;      /* in engine.waiting until the cluster can enforce the namespace */
+    uint64_t since_ns;
+    uint32_t put_rate;
+    uint8_t may;
+    bool is_refused; /* the cluster had no memory for its connection */
+    bool is_producer;
+};
+
 struct engine_client {
     struct engine *engine;
     void *user;
@@ -138,6 +149,7 @@ struct engine_client {
     uint64_t put_line_ns;
     uint64_t last_request;  /* number of its last one */
     uint64_t last_answered; /* of those, the last one whose result has come */
+    struct engine_scope scope;
     struct engine_tubes tubes;
     struct engine_ahead ahead;
     struct engine_receipts receipts;
@@ -228,6 +240,10 @@ struct engine {
 
     struct cb_list clients;
     struct cb_list blocked;
+    struct cb_list waiting; /* see engine_scope */
+    struct engine_namespace *namespaces;
+    uint32_t n_namespaces;
+    bool restores_scopes; /* the previous process has saved them */
     struct cb_map by_conn;
     uint32_t n_clients;
     uint64_t last_conn;
@@ -367,6 +383,27 @@ struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_
 void engine_tubes_list(struct engine_client *c, enum bs_op op);
 /* Adds a request that sets the connection's tubes. */
 void engine_tubes_request(struct engine_client *c);
+
+/* --- engine_namespace.c --- */
+/* Returns an empty name for an ordinary client. */
+struct cb_span engine_namespace_name(const struct engine_client *c);
+/* Returns the name by which the client knows a tube; empty if it must not see the tube. */
+struct cb_span engine_namespace_show(const struct engine_client *c, struct cb_span tube);
+/* Gives a parsed command its tube's full name, stored in `name`, or turns it into an error. */
+enum bs_parse_result engine_namespace_translate(struct engine_client *c,
+                                                enum bs_parse_result what,
+                                                struct bs_command *command,
+                                                uint8_t name[static CB_TUBE_NAME_MAX]);
+/* Counts a command that bypasses engine_namespace_translate. */
+void engine_namespace_count(const struct engine_client *c, enum bs_op op);
+/* Returns true if the client's only slot is that of the note with its first tubes. */
+bool engine_namespace_is_entering(const struct engine_client *c);
+/* Lets waiting clients in, or closes them. */
+void engine_namespaces_tick(struct engine *e);
+void engine_namespaces_reset(struct engine *e);
+void engine_namespaces_fini(struct engine *e);
+void engine_scope_save(const struct engine_client *c, struct cb_buf *out);
+void engine_scope_restore(struct engine_client *c, struct cb_reader *in);
 
 /* --- engine_ahead.c --- */
 /* `line` was a reserve and has become a request. `rest` is the input behind it. */
@@ -523,6 +560,8 @@ bool engine_command_may_go(const struct engine_client *c,
                            const struct bs_command *command);
 /* Returns the operation of a request for that command; 0 if the command makes none. */
 enum cb_op engine_command_op(enum bs_op op);
+/* Sends the client's tubes as a note, in a slot that has no command and no reply. */
+void engine_command_note_tubes(struct engine_client *c);
 /* Takes the body of `command`. */
 void engine_command_take(struct engine_client *c,
                          enum bs_parse_result what,
@@ -532,6 +571,7 @@ void engine_command_take(struct engine_client *c,
 struct engine_slot *
 engine_slot_add(struct engine_client *c, enum engine_slot_kind kind, enum bs_op op);
 void engine_slots_drop(struct engine_client *c);
+void engine_answer_nothing(struct engine_client *c, struct engine_slot *s);
 void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_reply word);
 /* The cluster's identity and its nodes, beginning with the one that is taken for the leader. */
 void engine_answer_cluster(struct engine_client *c, struct engine_slot *s);
@@ -546,7 +586,9 @@ void engine_answer_read(struct engine_client *c,
                         const struct wire_read_result *r);
 
 /* --- engine_stats.c --- */
-void engine_stats_write(const struct engine *e,
+/* `commands` holds the counters of the client's namespace when the command was taken. */
+void engine_stats_write(const struct engine_client *c,
+                        struct cb_span commands,
                         struct cb_buf *out,
                         const struct wire_read_result *r);
 

@@ -4,15 +4,23 @@
  * the job that it has finished, and that id can now belong to a new job. The proxy therefore
  * remembers the jobs of the connections that it closed, and replies NOT_FOUND to the first delete
  * of each by a connection that has not reserved it. At worst, a job runs twice. */
+#include "common/base/cb_hash.h"
 #include "proxy/engine/engine_internal.h"
 
 /* Limits the time in which a legitimate delete of a new job can be taken for a late one. */
 #define GUARD_NS (3600 * CB_NS_PER_S)
 
+/* A delete from another namespace must not use up a job's guard. */
+static uint64_t key_of(struct cb_span ns, uint64_t job)
+{
+    return ns.len > 0 ? cb_hash_seeded(ns.ptr, ns.len, job) : job;
+}
+
 void engine_late_closing(struct engine_client *c)
 {
     for (uint32_t i = 0; i < c->n_jobs; i++) {
-        cb_buf_append(&c->engine->late.interrupted, &c->jobs[i], sizeof c->jobs[i]);
+        uint64_t key = key_of(engine_namespace_name(c), c->jobs[i]);
+        cb_buf_append(&c->engine->late.interrupted, &key, sizeof key);
     }
 }
 
@@ -49,7 +57,9 @@ void engine_late_guard(struct engine *e)
     /* These deletes got no reply, so their clients may retry them. */
     for (uint64_t n = e->queue.first; n < engine_queue_next(&e->queue); n++) {
         const struct cb_command *command = &engine_queue_get(&e->queue, n)->wire.command;
-        guard(&e->late, command->op == CB_OP_DELETE ? command->id : 0);
+        if (command->op == CB_OP_DELETE || command->op == CB_OP_DELETE_IN) {
+            guard(&e->late, key_of(command->tube, command->id));
+        }
     }
     cb_buf_fini(&e->late.interrupted);
     e->late.until_ns = e->now_ns + GUARD_NS;
@@ -60,7 +70,7 @@ bool engine_late_take_delete(struct engine_client *c, uint64_t job)
     struct engine *e = c->engine;
     expire(e);
     return e->late.until_ns != 0 && job != 0 && !engine_client_may_hold(c, job) &&
-           cb_map_remove(&e->late.guarded, job) != NULL;
+           cb_map_remove(&e->late.guarded, key_of(engine_namespace_name(c), job)) != NULL;
 }
 
 void engine_late_fini(struct engine *e)

@@ -54,9 +54,11 @@ bool engine_overtake(struct engine_client *c, struct cb_span *in)
         return false;
     }
     for (struct bs_command reserve; n_reserves > 0 && take_line(in, &reserve); n_reserves--) {
+        engine_namespace_count(c, reserve.op);
         defer(c, reserve.op, reserve.timeout_s);
     }
     *in = rest;
+    engine_namespace_count(c, command.op);
     engine_command_take(c, BS_PARSE_COMMAND, &command);
     return true;
 }

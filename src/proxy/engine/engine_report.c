@@ -11,6 +11,7 @@ struct engine_report engine_report(const struct engine *e)
         .requests = e->queue.len,
         .request_bytes = e->queue.bytes,
         .commands = e->commands,
+        .namespaces = e->namespaces,
     };
 }
 

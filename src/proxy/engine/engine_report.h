@@ -6,6 +6,7 @@
 #ifndef CB_PROXY_ENGINE_ENGINE_REPORT_H
 #define CB_PROXY_ENGINE_ENGINE_REPORT_H
 
+#include "common/base/cb_limits.h"
 #include "common/metrics/histogram.h"
 #include "proxy/protocol/bs_word.h"
 
@@ -17,13 +18,27 @@ struct engine_tally {
     struct histogram times; /* from taking the whole command to knowing its answer */
 };
 
+/* A namespace that has had a client in this process. */
+struct engine_namespace {
+    struct engine_namespace *next;
+    char name[CB_NAMESPACE_NAME_MAX + 1];
+    uint64_t hash;         /* of the name */
+    uint64_t open_request; /* its first NAMESPACE_OPEN in this session; 0: none */
+    uint32_t clients;
+    uint32_t puts; /* under a put-rate, in the current second */
+    uint64_t second_end_ns;
+    uint64_t accepted, refused, forbidden, puts_refused;
+    uint64_t commands[BS_COUNTER_COUNT];
+};
+
 struct engine_report {
     bool is_attached;
     bool is_draining;
     uint32_t clients;
     uint32_t requests; /* that are not known to be applied */
     uint64_t request_bytes;
-    const struct engine_tally *commands; /* by enum bs_op; borrowed */
+    const struct engine_tally *commands;       /* by enum bs_op; borrowed */
+    const struct engine_namespace *namespaces; /* a list; borrowed */
 };
 
 struct engine_report engine_report(const struct engine *e);

@@ -126,6 +126,7 @@ void engine_session_reset(struct engine *e,
     e->seen_result = last_result;
     e->acked_result = last_result;
     e->unacked_bytes = 0;
+    engine_namespaces_reset(e);
 }
 
 /* The slot that waits for the answer to `request`; NULL when that has no answer, or had it. */
@@ -211,7 +212,9 @@ ask_for_more(struct engine *e, struct engine_read *r, const struct wire_read_res
 static void take_read(struct engine_read *r, const struct wire_read_result *answer)
 {
     struct engine_client *c = r->client;
-    if (r->wire.kind == WIRE_READ_SET_TUBES) {
+    if (r->slot->op == BS_OP_NONE) {
+        engine_answer_nothing(c, r->slot);
+    } else if (r->wire.kind == WIRE_READ_SET_TUBES) {
         engine_answer_result(
             c, r->slot,
             &(struct wire_result){.outcome = r->slot->outcome, .count = r->slot->count});

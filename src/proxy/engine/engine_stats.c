@@ -3,8 +3,29 @@
 
 _Static_assert((int)BS_COUNTER_COUNT == (int)WIRE_COUNTER_COUNT, "both from cb_counter.def");
 
-static void write_all(const struct engine *e, struct cb_buf *out, const struct wire_stats *s)
+/* The cluster does not count connections by namespace, so a proxy reports its own. */
+static void
+count_clients(const struct engine *e, const struct engine_namespace *ns, struct bs_stats *out)
 {
+    out->total_connections = ns->accepted;
+    CB_LIST_FOREACH(it, &e->clients)
+    {
+        const struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
+        if (c->scope.ns == ns && !c->closing) {
+            out->current_connections++;
+            out->current_producers += c->scope.is_producer;
+            out->current_workers += c->is_worker || c->looks_for_jobs;
+            out->current_waiting += c->waits && c->n_reads == 0;
+        }
+    }
+}
+
+static void write_all(const struct engine_client *c,
+                      struct cb_span commands,
+                      struct cb_buf *out,
+                      const struct wire_stats *s)
+{
+    const struct engine *e = c->engine;
     struct bs_stats text = {
         .current_jobs_urgent = s->urgent,
         .current_jobs_ready = s->ready,
@@ -23,11 +44,32 @@ static void write_all(const struct engine *e, struct cb_buf *out, const struct w
         .draining = e->draining,
     };
     memcpy(text.commands, s->counters, sizeof text.commands);
+    if (c->scope.ns != NULL && commands.len == sizeof text.commands) {
+        memcpy(text.commands, commands.ptr, commands.len);
+        count_clients(e, c->scope.ns, &text);
+    }
     e->ops.facts(e->ops.ctx, &text);
     bs_yaml_stats(out, &text);
 }
 
-void engine_stats_write(const struct engine *e,
+static void write_tube(const struct engine_client *c, struct cb_buf *out, struct cb_tube_stats s)
+{
+    if (c->scope.ns != NULL) {
+        s.name = engine_namespace_show(c, s.name);
+        s.namespace_jobs = s.namespace_timeouts = s.is_namespace = 0;
+    }
+    bs_yaml_stats_tube(out, &s);
+}
+
+static void write_job(const struct engine_client *c, struct cb_buf *out, struct cb_job_stats s)
+{
+    s.tube = engine_namespace_show(c, s.tube);
+    s.origin = engine_namespace_show(c, s.origin);
+    bs_yaml_stats_job(out, &s);
+}
+
+void engine_stats_write(const struct engine_client *c,
+                        struct cb_span commands,
                         struct cb_buf *out,
                         const struct wire_read_result *r)
 {
@@ -35,13 +77,13 @@ void engine_stats_write(const struct engine *e,
     case WIRE_STATS_NONE:
         break;
     case WIRE_STATS_ALL:
-        write_all(e, out, &r->stats.all);
+        write_all(c, commands, out, &r->stats.all);
         break;
     case WIRE_STATS_TUBE:
-        bs_yaml_stats_tube(out, &r->stats.tube);
+        write_tube(c, out, r->stats.tube);
         break;
     case WIRE_STATS_JOB:
-        bs_yaml_stats_job(out, &r->stats.job);
+        write_job(c, out, r->stats.job);
         break;
     }
 }

@@ -7,9 +7,10 @@
 #define CB_PROXY_LISTEN_PROXY_LISTEN_H
 
 #include "common/sys/cb_options.h"
+#include "proxy/options/proxy_namespace.h"
 #include "proxy/server/server.h"
 
-#define PROXY_LISTEN_PORTS_MAX (2 * CB_OPTION_LIST_MAX) /* --listen and --listen-tls */
+#define PROXY_LISTEN_PORTS_MAX (3 * CB_OPTION_LIST_MAX) /* --listen, --listen-tls, --namespace */
 /* In the service manager's descriptor store: the clients, between two processes. */
 #define PROXY_PARCEL_NAME "stored-clients"
 
@@ -24,7 +25,9 @@ struct proxy_port {
 struct proxy_listen_config {
     const struct cb_addr *addresses;
     size_t n_addresses;
-    size_t n_plain; /* the addresses after these use `tls` */
+    size_t n_plain;                           /* the addresses after these use `tls` */
+    const struct proxy_namespace *namespaces; /* they outlive the server */
+    size_t n_namespaces;
     struct tls *tls;
     uint16_t default_port; /* used when there is no address */
 };

@@ -43,6 +43,31 @@ static void write_times(const struct engine_tally *commands, struct cb_buf *out)
     }
 }
 
+static void write_namespaces(const struct engine_namespace *first, struct cb_buf *out)
+{
+    static const struct {
+        void (*begin)(struct cb_buf *out, const char *name, const char *help);
+        const char *name, *help;
+    } families[] = {
+        {metrics_gauge, "coolbeans_proxy_namespace_clients", "Open connections of the namespace."},
+        {metrics_counter, "coolbeans_proxy_namespace_clients_refused_total",
+         "Connections rejected at max-clients."},
+        {metrics_counter, "coolbeans_proxy_namespace_puts_refused_total",
+         "Puts refused at put-rate."},
+        {metrics_counter, "coolbeans_proxy_namespace_forbidden_total",
+         "Commands that the client had no permission for."},
+    };
+    for (size_t i = 0; i < sizeof families / sizeof families[0]; i++) {
+        families[i].begin(out, families[i].name, families[i].help);
+        for (const struct engine_namespace *ns = first; ns != NULL; ns = ns->next) {
+            const uint64_t values[] = {ns->clients, ns->refused, ns->puts_refused, ns->forbidden};
+            /* Kubernetes adds a label `namespace` of its own. */
+            const struct metrics_label label = {"ns", cb_span_str(ns->name)};
+            metrics_sample(out, families[i].name, &label, 1, values[i]);
+        }
+    }
+}
+
 void metrics_proxy(const char *name,
                    const struct engine_report *engine,
                    const struct server_counters *server,
@@ -66,6 +91,7 @@ void metrics_proxy(const char *name,
     metrics_gauge_of(out, "coolbeans_proxy_pending_bytes",
                      "Size of the requests that the cluster has not applied yet.",
                      engine->request_bytes);
+    write_namespaces(engine->namespaces, out);
     write_answers(engine->commands, out);
     write_times(engine->commands, out);
 }

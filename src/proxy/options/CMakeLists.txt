@@ -1,2 +1,2 @@
 # The command line and the configuration file.
-cb_library(px_options SOURCES proxy_options.c LINK cb_tls cb_sys cb_base)
+cb_library(px_options SOURCES proxy_namespace.c proxy_options.c LINK px_protocol cb_tls cb_sys cb_base)

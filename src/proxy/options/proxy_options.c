@@ -55,6 +55,13 @@ static const struct cb_option table[] = {
      .arg = "ADDR",
      .offset = AT(listen_tls),
      .help = "listen on ADDR for TLS clients; --listen then has no default"},
+    {.long_name = "namespace",
+     .kind = CB_OPTION_LIST,
+     .arg = "NAME=ADDR",
+     .offset = AT(namespaces_given),
+     .help = "serve only the namespace NAME on ADDR:PORT, unix:PATH or fd:SOCKET; may be repeated, "
+             "and --listen then has no default. These settings can follow, each after a comma: "
+             "may=put+work+read, max-clients=N, put-rate=N, tls"},
     TLS_OPTION(
         AT(client_tls), cert, "client-tls-cert", "FILE", "the server certificate for TLS clients"),
     TLS_OPTION(AT(client_tls),
@@ -238,6 +245,51 @@ static bool parse_listeners(struct proxy_options *o, struct cb_buf *error)
     return true;
 }
 
+static bool is_same_socket(const struct cb_addr *a, const struct cb_addr *b)
+{
+    return a->kind == b->kind && a->port == b->port && strcmp(a->host, b->host) == 0 &&
+           (a->kind == CB_ADDR_UNIX || a->port != 0);
+}
+
+/* Returns what is wrong with a namespace beside the other options, or NULL. */
+static const char *check_namespace(const struct proxy_options *o, const struct proxy_namespace *n)
+{
+    bool is_shared = false;
+    for (const struct proxy_namespace *other = o->namespaces; other < n; other++) {
+        is_shared |= n->fd_name[0] != '\0' ? strcmp(n->fd_name, other->fd_name) == 0
+                                           : is_same_socket(&n->address, &other->address);
+    }
+    for (size_t i = 0; i < o->n_addresses; i++) {
+        is_shared |= is_same_socket(&n->address, &o->addresses[i]);
+    }
+    if (is_shared) {
+        return "another listener has that address";
+    }
+    if (o->migrate_from != NULL) {
+        return "beanstalkd has no namespaces; run --migrate-from in a proxy of its own";
+    }
+    if (n->scope.name[0] == '\0' && (!n->is_tls || o->client_tls.ca == NULL)) {
+        return "* takes the name from each client's certificate; give ,tls and --client-tls-ca";
+    }
+    return n->is_tls && o->client_tls.cert == NULL ? "tls needs --client-tls-cert FILE" : NULL;
+}
+
+static bool parse_namespaces(struct proxy_options *o, struct cb_buf *error)
+{
+    for (size_t i = 0; i < o->namespaces_given.len; i++) {
+        const char *text = o->namespaces_given.items[i];
+        if (!proxy_namespace_parse(&o->namespaces[i], text, error)) {
+            return false;
+        }
+        const char *why = check_namespace(o, &o->namespaces[i]);
+        if (why != NULL) {
+            cb_buf_printf(error, "--namespace: '%s': %s", text, why);
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool parse_cluster_id(struct proxy_options *o, struct cb_buf *error)
 {
     const char *id = o->cluster_id;
@@ -289,9 +341,13 @@ static bool check_client_tls(const struct proxy_options *o, struct cb_buf *error
         cb_buf_append_str(error, "--listen-tls needs a certificate: give --client-tls-cert FILE");
         return false;
     }
-    if (o->listen_tls.len == 0 && (c->cert != NULL || c->key != NULL || c->ca != NULL)) {
+    bool has_tls = o->listen_tls.len > 0;
+    for (size_t i = 0; i < o->namespaces_given.len; i++) {
+        has_tls |= o->namespaces[i].is_tls;
+    }
+    if (!has_tls && (c->cert != NULL || c->key != NULL || c->ca != NULL)) {
         cb_buf_append_str(error, "--client-tls-cert, -key and -ca protect only the addresses of "
-                                 "--listen-tls: give one");
+                                 "--listen-tls, and of --namespace with ,tls: give one");
         return false;
     }
     return true;
@@ -314,7 +370,8 @@ proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_bu
         return r;
     }
     if (!parse_nodes(o, text) || !parse_cluster_id(o, text) || !parse_listeners(o, text) ||
-        !check_name(o, text) || !check_http(o, text) || !check_client_tls(o, text)) {
+        !parse_namespaces(o, text) || !check_name(o, text) || !check_http(o, text) ||
+        !check_client_tls(o, text)) {
         cb_config_blame(&o->config, text);
         return CB_OPTIONS_ERROR;
     }

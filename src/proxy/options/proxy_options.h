@@ -14,6 +14,7 @@
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_config.h"
 #include "common/tls/tls.h"
+#include "proxy/options/proxy_namespace.h"
 
 #define PROXY_ADDRESSES_MAX (2 * CB_OPTION_LIST_MAX)
 /* Without --drain-timeout a stop closes the clients at once, as beanstalkd does. */
@@ -28,8 +29,9 @@ struct proxy_options {
     const char *cluster_id;       /* NULL: the proxy picks its cluster */
     const char *name;             /* NULL: one that the proxy makes */
     const char *state_dir;        /* NULL: what the service manager says, if it does */
-    struct cb_option_list listen; /* both empty: all addresses, without TLS */
+    struct cb_option_list listen; /* all three empty: all addresses, without TLS */
     struct cb_option_list listen_tls;
+    struct cb_option_list namespaces_given;
     struct tls_config client_tls;
     uint64_t drain_timeout_ns;
     uint64_t port;
@@ -54,6 +56,7 @@ struct proxy_options {
     uint64_t cluster;                              /* of `cluster_id`, or 0 */
     struct cb_addr addresses[PROXY_ADDRESSES_MAX]; /* of `listen`, then of `listen_tls` */
     size_t n_addresses;
+    struct proxy_namespace namespaces[CB_OPTION_LIST_MAX];
     bool job_size_clamped;
     bool ignores_binlog; /* some of beanstalkd's options about its log were given */
 };

@@ -28,11 +28,12 @@ struct server;
 
 /* What the listeners of one address have in common. */
 struct server_port {
-    uint64_t key;    /* the same in the next process, if that has this port too */
-    struct tls *tls; /* NULL: none; else it outlives the server */
+    uint64_t key;                 /* the same in the next process, if that has this port too */
+    struct tls *tls;              /* NULL: none; else it outlives the server */
+    const struct bs_scope *scope; /* NULL: an ordinary listener; else it outlives the server */
 };
 
-#define SERVER_PORT_PLAIN ((struct server_port){0, NULL})
+#define SERVER_PORT_PLAIN ((struct server_port){0})
 
 struct server_counters {
     uint64_t accepted;

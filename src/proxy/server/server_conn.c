@@ -3,6 +3,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_log.h"
 #include "proxy/server/server_internal.h"
 
 /* A client's host that is gone is noticed after this and a few probes; beanstalkd leaves it at the
@@ -128,12 +129,23 @@ static struct server_conn *through_relay(struct server_conn *accepted)
     return c;
 }
 
-void server_conn_connect(struct server_conn *c)
+void server_conn_connect(struct server_conn *c, const struct bs_scope *scope)
 {
     char peer[CB_ADDRESS_MAX];
+    if (scope != NULL && !engine_admits(c->server->engine, scope)) {
+        c->server->counters.refused++;
+        cb_log(CB_LOG_WARN, "namespace.refused",
+               "namespace=%s reason=\"it is at max-clients, or the proxy has %d other namespaces\"",
+               scope->name, CB_PROXY_NAMESPACES_MAX);
+        server_conn_close(c);
+        return;
+    }
     c->client = engine_client_connected(c->server->engine, c, now(c));
     if (server_socket_peer(server_handle_fd(&c->h), c->h.handle.type == UV_NAMED_PIPE, peer)) {
         engine_client_set_peer(c->client, peer);
+    }
+    if (scope != NULL) {
+        engine_client_confine(c->client, scope);
     }
 }
 
@@ -159,9 +171,10 @@ void server_conn_accept(struct server_listener *l)
     server_conn_begin(c, l->port.key);
     if (l->port.tls != NULL) {
         s->n_tls_conns++;
+        c->scope = l->port.scope;
         server_tls_begin(c, l->port.tls);
     } else {
-        server_conn_connect(c);
+        server_conn_connect(c, l->port.scope);
     }
 }
 

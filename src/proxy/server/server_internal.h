@@ -42,7 +42,8 @@ struct server_conn {
     struct tls_stream *tls;   /* NULL: none, and the rest is unused */
     struct cb_list handshake; /* in server.handshakes */
     uint64_t handshake_by_ns;
-    size_t encrypted_len; /* of the answers that are in the output of `tls` */
+    const struct bs_scope *scope; /* as in server_port */
+    size_t encrypted_len;         /* of the answers that are in the output of `tls` */
     bool tls_ended;
     bool is_retired; /* its reserve, and any later input, stays unanswered until it is closed */
 };
@@ -97,8 +98,8 @@ size_t server_socket_unacknowledged(int fd);
 
 /* --- server_conn.c --- */
 void server_conn_accept(struct server_listener *l);
-/* Makes it a client of the engine. */
-void server_conn_connect(struct server_conn *c);
+/* Makes it a client of the engine, or closes it at a limit of `scope`, which may be NULL. */
+void server_conn_connect(struct server_conn *c, const struct bs_scope *scope);
 /* Its handle has no socket yet; once it has, server_conn_begin. */
 struct server_conn *server_conn_create(struct server *s, bool is_unix);
 void server_conn_begin(struct server_conn *c, uint64_t port_key);

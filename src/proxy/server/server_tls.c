@@ -28,6 +28,29 @@ static void refuse(struct server_conn *c, const char *why)
     server_conn_close(c);
 }
 
+/* A certificate that names a namespace is confined on every listener, because they share one CA.
+ * Returns false if the connection was closed. */
+static bool admit(struct server_conn *c)
+{
+    struct bs_scope scope = c->scope != NULL ? *c->scope : (struct bs_scope){0};
+    struct cb_buf text = CB_BUF_NULL;
+    unsigned n = tls_stream_find_uri(c->tls, BS_SCOPE_SCHEME, &text);
+    const char *why = NULL;
+    if (n == 1) {
+        why = bs_scope_narrow(&scope, cb_buf_span(&text));
+    } else if (n > 1 || (scope.may != 0 && scope.name[0] == '\0')) {
+        why = "the certificate needs exactly one URI " BS_SCOPE_SCHEME "NAME";
+    }
+    cb_buf_fini(&text);
+    cb_list_remove(&c->handshake);
+    if (why != NULL) {
+        refuse(c, why);
+    } else {
+        server_conn_connect(c, scope.may != 0 ? &scope : NULL);
+    }
+    return c->client != NULL;
+}
+
 void server_tls_read(struct server_conn *c, struct cb_span wire)
 {
     struct server *s = c->server;
@@ -45,9 +68,8 @@ void server_tls_read(struct server_conn *c, struct cb_span wire)
     if (state == TLS_STREAM_HANDSHAKE) {
         return;
     }
-    if (c->client == NULL) {
-        cb_list_remove(&c->handshake);
-        server_conn_connect(c);
+    if (c->client == NULL && !admit(c)) {
+        return;
     }
     /* Closing a worker here would make it reconnect in a loop. */
     if (s->retires_tls_workers && engine_client_would_reserve(c->client, cb_buf_span(&s->plain))) {

@@ -25,6 +25,9 @@ def example_files(options):
         folder = pathlib.Path(name)
         query = manual.block("docs/METRICS.md#main-metrics").text
         (folder / "node.conf").write_text(manual.block("docs/CONFIGURATION.md#syntax").text)
+        (folder / "proxy.conf").write_text(manual.block("docs/CONFIGURATION.md#namespaces").text)
+        subprocess.run([options.bin / "coolbeans-proxy", "--check-config", "--config", folder / "proxy.conf"],
+                       check=True)
         (folder / "prometheus.yml").write_text(manual.block("docs/METRICS.md#prometheus", 2).text)
         shutil.copy(ROOT / "deploy/prometheus/coolbeans.rules.yml", folder)
         series = {'coolbeans_serving{instance="a"}': 1, 'coolbeans_tube_jobs{instance="a"}': 7,

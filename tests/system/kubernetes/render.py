@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The chart rejects bad values, and the pods that it renders form a cluster with TLS and store a job."""
 
+import contextlib
 import copy
 import re
 import subprocess
@@ -9,10 +10,13 @@ import chart
 from chart import IMAGE, NAME
 from pod import SEARCH, Pod, Site
 from cbtest import ROOT, dashboard, lab
-from cbtest.beanstalk import connect
+from cbtest.beanstalk import Client, Closed, connect
 from cbtest.testing import check, equal, until
 
+SHOP = "proxy.namespaces[0].name=shop,proxy.namespaces[0].port=11310,proxy.namespaces[0].may=put+read"
 REJECTED = {
+    SHOP.replace("11310", "11304"): "already in use",
+    f"{SHOP},dashboard.enabled=true": "proxy.allNamespacesPort",
     "replicas=2": "replicas",
     "node.storage.sise=1Gi": "sise",
     "node.options.cluster=a=b:1": "cluster",
@@ -85,6 +89,15 @@ def bootstrap(net):
     until("the dashboard is ready", 60, lambda: pod.passes("readinessProbe"), 0.1)
     overview = dashboard.logged_in(f"{pod.host.address}:11305", "alice").get("overview")
     equal((overview["total"]["ready"], overview["user"]["is_admin"]), (1, True), "the dashboard's jobs and user")
+
+    for is_open in False, True:
+        changed = chart.render("tls.source=cert-manager", SHOP, f"proxy.allNamespacesPort={is_open}")
+        pod = Pod(site, f"shop-{is_open:d}", changed["Deployment", f"{NAME}-proxy"]["spec"]["template"]["spec"])
+        equal(connect(f"{pod.host.address}:11310").stats()["current-jobs-ready"], 0, "the jobs of a namespace")
+        ordinary = None
+        with contextlib.suppress(Closed):
+            ordinary = Client(f"{pod.host.address}:11300")
+        equal(ordinary is not None, is_open, "port 11300 is open")
 
 
 def hook_job(*settings):

@@ -8,6 +8,7 @@ import threading
 from cbtest import testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
+from cbtest.ports import free_address
 from cbtest.testing import check, say, until
 
 HERE = pathlib.Path(__file__).resolve().parent / "clients"
@@ -20,15 +21,21 @@ def run(*command, cwd=HERE):
     say(done.stdout.strip())
 
 
+def run_libraries(address):
+    host, port = address.split(":")
+    run("ruby", "beaneater.rb", address)
+    run("php", "pheanstalk.php", host, port)
+    run("node", "jackd.js", host, port, cwd=HERE / "node")
+    run("node", "--no-deprecation", "fivebeans.js", host, port, cwd=HERE / "node")
+    with Client(address) as client:
+        until("the end of the clients' tubes", 10, lambda: client.list_tubes() == ["default"])
+
+
 def libraries(options):
-    with Cluster(options, "clients") as c:
-        host, port = c.listen.split(":")
-        run("ruby", "beaneater.rb", c.listen)
-        run("php", "pheanstalk.php", host, port)
-        run("node", "jackd.js", host, port, cwd=HERE / "node")
-        run("node", "--no-deprecation", "fivebeans.js", host, port, cwd=HERE / "node")
-        with Client(c.listen) as client:
-            until("the end of the clients' tubes", 10, lambda: client.list_tubes() == ["default"])
+    shop = free_address()
+    with Cluster(options, "clients", proxy_args=[f"--namespace=shop={shop}"]) as c:
+        run_libraries(c.listen)
+        run_libraries(shop)
 
 
 def many_clients_at_once(options):

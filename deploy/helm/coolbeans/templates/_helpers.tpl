@@ -75,6 +75,11 @@ resources: {{ toJson (last .) }}
 {{ index (first .).Values.tls.secrets (last .) | default (printf "%s-%s-tls" (include "coolbeans.name" (first .)) (last .)) }}
 {{- end }}
 
+{{/* Names the port of an item of proxy.namespaces. A Service then skips old pods that have another namespace there. */}}
+{{- define "coolbeans.namespacePort" -}}
+ns-{{ .port }}-{{ sha256sum .name | trunc 6 }}
+{{- end }}
+
 {{/* A daemon's TLS flags and `options`. The argument is `node` or `proxy`. */}}
 {{- define "coolbeans.flags" -}}
 {{- $values := (first .).Values -}}

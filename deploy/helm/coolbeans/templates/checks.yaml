@@ -19,6 +19,16 @@
 {{- if and (eq .Values.tls.source "insecure") (or .Values.tls.certManager.issuerRef (compact (values .Values.tls.secrets))) }}
 {{- fail "tls.source is insecure, so tls.secrets and tls.certManager.issuerRef would have no effect. Remove them, or change tls.source" }}
 {{- end }}
+{{- $ports := list 11300 11304 }}
+{{- range .Values.proxy.namespaces }}
+{{- if has (int .port) $ports }}
+{{- fail (printf "proxy.namespaces: port %d is already in use. Give %s another one" (int .port) .name) }}
+{{- end }}
+{{- $ports = append $ports (int .port) }}
+{{- end }}
+{{- if and .Values.proxy.namespaces (.Values.dashboard).enabled (not .Values.proxy.allNamespacesPort) }}
+{{- fail "The dashboard needs port 11300, which sees all namespaces. Set proxy.allNamespacesPort, and restrict that port with a NetworkPolicy" }}
+{{- end }}
 {{- if and .Values.backup.enabled (not .Values.backup.claimName) }}
 {{- fail "backup.claimName is not set. Create a PersistentVolumeClaim for the backups, and add --set backup.claimName=NAME" }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- $name := include "coolbeans.name" . }}
 {{- $selector := include "coolbeans.selector" (list $ "proxy") }}
 {{- $labels := include "coolbeans.labels" (list $ "proxy") }}
+{{- $hasOrdinaryPort := or (not .Values.proxy.namespaces) .Values.proxy.allNamespacesPort }}
 # The beanstalkd port has no authentication, so the chart never exposes it outside Kubernetes.
 apiVersion: v1
 kind: Service
@@ -12,7 +13,12 @@ spec:
   selector:
     {{- $selector | nindent 4 }}
   ports:
+    {{- if $hasOrdinaryPort }}
     - {name: tcp-beanstalk, port: 11300, targetPort: beanstalk}
+    {{- end }}
+    {{- range .Values.proxy.namespaces }}
+    - {name: tcp-{{ .port }}, port: {{ .port }}, targetPort: {{ include "coolbeans.namespacePort" . }}}
+    {{- end }}
     - {name: http, port: 11304, targetPort: http}
 ---
 apiVersion: policy/v1
@@ -62,6 +68,13 @@ spec:
             - --name=$(POD_NAME)
             - --nodes=$(NODES)
             - --http=:11304
+            {{- if .Values.proxy.namespaces }}
+            {{- /* On loopback it still serves the tool, through kubectl exec or port-forward. */}}
+            - --listen={{ if $hasOrdinaryPort }}[::]{{ else }}127.0.0.1{{ end }}:11300
+            {{- end }}
+            {{- range .Values.proxy.namespaces }}
+            - --namespace={{ .name }}=[::]:{{ .port }}{{ with .may }},may={{ . }}{{ end }}{{ with .maxClients }},max-clients={{ . }}{{ end }}{{ with .putRate }},put-rate={{ . }}{{ end }}
+            {{- end }}
             - --drain-timeout={{ .Values.proxy.drainSeconds }}s
             {{- include "coolbeans.flags" (list $ "proxy") | trim | nindent 12 }}
           env:
@@ -69,7 +82,12 @@ spec:
             - {name: NODES, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: nodes}}}
             - {name: COOLBEANS_INSTALLATION, value: kubernetes}
           ports:
+            {{- if $hasOrdinaryPort }}
             - {name: beanstalk, containerPort: 11300}
+            {{- end }}
+            {{- range .Values.proxy.namespaces }}
+            - {name: {{ include "coolbeans.namespacePort" . }}, containerPort: {{ .port }}}
+            {{- end }}
             - {name: http, containerPort: 11304}
           livenessProbe:
             httpGet: {path: /livez, port: http}

@@ -131,6 +131,7 @@ open_listeners(struct serve *s, const struct cb_addr *a, char out[static CB_ADDR
 {
     struct cb_listen *l = &s->supervisor.listeners;
     size_t activated = cb_min((size_t)cb_service_listen_fds(), CB_LINK_LISTENERS_MAX);
+    s->supervisor.are_listeners_chosen = activated == 0 && s->options->listen != NULL;
     for (; l->count < activated; l->count++) {
         l->fds[l->count] = CB_SERVICE_FIRST_FD + (int)l->count;
     }
@@ -404,6 +405,10 @@ static enum cli_exit serve(struct cli *cli)
     if (!check_options(s, &listen, own) || !check_extra(s, node, "--node-options") ||
         !check_extra(s, proxy, "--proxy-options")) {
         return cli_usage(cli, "");
+    }
+    if (o->listen == NULL && has_option(o->proxy_options, "--namespace")) {
+        return cli_usage(cli, "--namespace needs -l, because that listener sees all namespaces; "
+                              "use -l unix:PATH to keep it private");
     }
     /* A private dashboard would print its secret address to the log. */
     if (o->dashboard != NULL && !has_option(o->dashboard, "--listen") &&

@@ -161,6 +161,18 @@ static bool pass_listeners(struct cb_listen l)
     return ok && set_number("LISTEN_FDS", count) && set_number("LISTEN_PID", getpid());
 }
 
+static bool name_listeners(const struct supervisor *s)
+{
+    struct cb_buf names = CB_BUF_NULL;
+    for (size_t i = 0; s->are_listeners_chosen && i < s->listeners.count; i++) {
+        cb_buf_printf(&names, "%s" CB_SERVICE_ORDINARY_FD, i > 0 ? ":" : "");
+    }
+    cb_buf_append(&names, "", 1);
+    bool ok = setenv("LISTEN_FDNAMES", (const char *)names.base, 1) == 0;
+    cb_buf_fini(&names);
+    return ok;
+}
+
 /* Replaces the variables that a service manager has set for the supervisor. */
 static _Noreturn void become_daemon(const struct supervisor *s, const struct supervisor_child *c)
 {
@@ -168,7 +180,7 @@ static _Noreturn void become_daemon(const struct supervisor *s, const struct sup
         setenv(CB_INSTALLATION_VARIABLE, cb_installation_name(CB_INSTALLATION_SERVE), 1) == 0 &&
         setenv("CONFIGURATION_DIRECTORY", s->config_dir, 1) == 0 && unsetenv("FDSTORE") == 0 &&
         unsetenv("LISTEN_FDNAMES") == 0 && unsetenv("STATE_DIRECTORY") == 0 &&
-        (c != &s->proxy || pass_listeners(s->listeners))) {
+        (c != &s->proxy || (pass_listeners(s->listeners) && name_listeners(s)))) {
         execv(c->args.v[0], c->args.v);
     }
     cb_stderr_fatal("cannot run %s: %s", c->args.v[0], strerror(errno));

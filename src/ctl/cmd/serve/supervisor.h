@@ -28,7 +28,8 @@ struct supervisor_child {
 struct supervisor {
     /* The caller sets these, and the `args` of both daemons. */
     struct cb_listen listeners;
-    int lock; /* every child inherits it; -1: none */
+    bool are_listeners_chosen; /* by -l, so they may stay open beside namespaces */
+    int lock;                  /* every child inherits it; -1: none */
     const char *config_dir;
     bool is_temporary;            /* nothing needs saving, so a stop kills the daemons */
     char address[CB_ADDRESS_MAX]; /* of the first listener, for the log */

@@ -8,6 +8,7 @@ cb_test(test_engine_handover SOURCES test_engine_handover.c engine_rig.c LINK px
 cb_test(test_engine_random SOURCES test_engine_random.c LINK px_engine)
 cb_test(test_engine_report SOURCES test_engine_report.c engine_rig.c LINK px_engine)
 cb_test(test_engine_level SOURCES test_engine_level.c engine_rig.c LINK px_engine)
+cb_test(test_engine_namespace SOURCES test_engine_namespace.c engine_rig.c LINK px_engine)
 cb_test(test_engine_notes SOURCES test_engine_notes.c engine_rig.c LINK px_engine)
 cb_test(test_engine_outage SOURCES test_engine_outage.c engine_rig.c LINK px_engine)
 cb_test(test_engine_receipt SOURCES test_engine_receipt.c engine_rig.c LINK px_engine)

@@ -461,6 +461,18 @@ static void the_new_holder_deletes_a_guarded_job(CB_UNUSED void **state)
     assert_true(is_sent("delete 77\r\n"));
 }
 
+static void another_namespace_does_not_use_up_a_guard(CB_UNUSED void **state)
+{
+    go_back_and_reconnect(0);
+    set_level(CB_OP_DELETE_IN);
+    rig_connect(r, 2);
+    engine_client_confine(r->clients[2].engine_client,
+                          &(struct bs_scope){.name = "shop", .may = BS_MAY_ALL});
+    rig_write(r, 2, "delete 77\r\n");
+    rig_write(r, 1, "delete 77\r\n");
+    rig_got(r, 1, "NOT_FOUND\r\n");
+}
+
 static void the_guard_ends_after_an_hour(CB_UNUSED void **state)
 {
     go_back_and_reconnect(3600 * 1000);
@@ -502,6 +514,7 @@ int main(void)
         TEST(removing_a_moved_member_can_lower_the_index),
         TEST(a_late_delete_does_not_reach_the_new_history),
         TEST(the_new_holder_deletes_a_guarded_job),
+        TEST(another_namespace_does_not_use_up_a_guard),
         TEST(the_guard_ends_after_an_hour),
         TEST(an_expired_session_guards_nothing),
     };

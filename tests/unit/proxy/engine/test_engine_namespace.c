@@ -1,0 +1,139 @@
+/* A client of a namespace sends nothing until the cluster can enforce it, and stays in it. */
+#include "unit/proxy/engine/engine_rig.h"
+
+#include <stdio.h>
+
+#include "proxy/engine/engine_handover.h"
+
+static struct rig rig, *const r = &rig;
+
+static int setup(CB_UNUSED void **state)
+{
+    rig_start_with(r, WIRE_PROTOCOL_REVISION);
+    return 0;
+}
+
+static int teardown(CB_UNUSED void **state)
+{
+    rig_fini(r);
+    return 0;
+}
+
+static void set_level(uint32_t level)
+{
+    r->reply.has_levels = true;
+    r->reply.levels = (struct wire_levels){.cluster = level};
+    rig_deliver(r, r->last_seq, 0);
+}
+
+static void connect_to_shop(int i)
+{
+    rig_connect(r, i);
+    engine_client_confine(
+        r->clients[i].engine_client,
+        &(struct bs_scope){.name = "shop", .may = BS_MAY_WORK | BS_MAY_PUT, .put_rate = 1});
+}
+
+static void open_shop(void)
+{
+    set_level(6);
+    connect_to_shop(0);
+    rig_sends(r, "#1 c1 CONN_SET body=shop/default shop/default; #2 c1 NAMESPACE_OPEN", "kind=");
+    rig_deliver(r, r->last_seq, 2);
+}
+
+static void commands_wait_for_the_feature_level(CB_UNUSED void **state)
+{
+    set_level(5);
+    connect_to_shop(0);
+    rig_write(r, 0, "delete 7\r\n");
+    rig_sends(r, "", "c1");
+    set_level(6);
+    rig_sends(r, "#3 c1 DELETE_IN id=7", "kind=");
+}
+
+static void a_later_connection_needs_no_log_entry(CB_UNUSED void **state)
+{
+    open_shop();
+    connect_to_shop(1);
+    rig_write(r, 1, "reserve-with-timeout 0\r\n");
+    rig_sends(r, "c2 kind=13", "#");
+    (void)rig_read_result(r, 1, true);
+    rig_deliver(r, r->last_seq, 2);
+    rig_sends(r, "c2 kind=11", "#");
+    rig_got(r, 1, "");
+}
+
+static void a_port_check_closes_without_a_leader(CB_UNUSED void **state)
+{
+    open_shop();
+    rig_closed(r, "gone", NULL);
+    connect_to_shop(1);
+    rig_eof(r, 1);
+    assert_true(r->clients[1].close_asked);
+}
+
+static void a_refused_connection_cannot_continue_outside(CB_UNUSED void **state)
+{
+    r->reply.refuses_clients = true;
+    set_level(6);
+    connect_to_shop(0);
+    r->reply.refuses_clients = false;
+    set_level(6);
+    rig_write(r, 0, "reserve\r\nreserve\r\n");
+    rig_got(r, 0, "OUT_OF_MEMORY\r\n");
+    assert_true(r->clients[0].close_asked);
+    rig_sends(r, "", "RESERVE");
+}
+
+static void the_number_of_namespaces_is_limited(CB_UNUSED void **state)
+{
+    struct bs_scope scope = {.may = BS_MAY_ALL};
+    for (int i = 0; i <= CB_PROXY_NAMESPACES_MAX; i++) {
+        (void)snprintf(scope.name, sizeof scope.name, "n%d", i);
+        assert_int_equal(engine_admits(r->engine, &scope), i < CB_PROXY_NAMESPACES_MAX);
+    }
+    assert_true(engine_admits(r->engine, &(struct bs_scope){.name = "n0", .may = BS_MAY_ALL}));
+}
+
+static void puts_beyond_the_rate_are_refused_for_a_second(CB_UNUSED void **state)
+{
+    open_shop();
+    rig_write(r, 0, "put 0 0 1 1\r\na\r\nput 0 0 1 1\r\nb\r\n");
+    rig_sends(r, "body=a", "body=b");
+    rig_result(r, 1, 3, 1, WIRE_INSERTED);
+    rig_deliver(r, r->last_seq, 3);
+    rig_got(r, 0, "INSERTED 77\r\nOUT_OF_MEMORY\r\n");
+    r->now_ns += CB_NS_PER_S;
+    rig_write(r, 0, "put 0 0 1 1\r\nc\r\n");
+    rig_sends(r, "body=c", "body=b");
+}
+
+static void a_handover_keeps_the_scope(CB_UNUSED void **state)
+{
+    static const uint8_t stored[] = {3, 0, 1, 4, 's', 'h', 'o', 'p'};
+    struct cb_buf saved = CB_BUF_NULL;
+    open_shop();
+    engine_client_save(r->clients[0].engine_client, CB_SPAN_NULL, &saved);
+    assert_memory_equal(saved.base + saved.end - sizeof stored, stored, sizeof stored);
+    cb_buf_fini(&saved);
+    rig_hand_over(r);
+    rig_write(r, 0, "list-tube-used\r\npeek 1\r\n");
+    rig_got(r, 0, "USING default\r\nUNKNOWN_COMMAND\r\n");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(commands_wait_for_the_feature_level),
+        TEST(a_later_connection_needs_no_log_entry),
+        TEST(a_port_check_closes_without_a_leader),
+        TEST(a_refused_connection_cannot_continue_outside),
+        TEST(the_number_of_namespaces_is_limited),
+        TEST(puts_beyond_the_rate_are_refused_for_a_second),
+        TEST(a_handover_keeps_the_scope),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
