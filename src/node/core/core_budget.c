@@ -55,7 +55,7 @@ void core_set_memory_limit(struct core *c, uint64_t limit)
            c->memory.jobs / CB_MIB);
 }
 
-static struct jsm_memory state_memory(const struct core *c)
+struct jsm_memory core_state_memory(const struct core *c)
 {
     struct jsm_memory state = jsm_read_memory(c->machine);
     if (c->env.scale_memory != NULL) {
@@ -64,16 +64,10 @@ static struct jsm_memory state_memory(const struct core *c)
     return state;
 }
 
-uint64_t core_memory_used(const struct core *c, struct budget_member member)
-{
-    const struct jsm_memory state = state_memory(c);
-    return budget_memory_used(&state, member);
-}
-
 /* A full cluster can exceed its budget by a third, and must still be able to replace a member. */
 bool core_state_fits(const struct core *c, struct budget_member member)
 {
-    struct jsm_memory loaded = state_memory(c);
+    struct jsm_memory loaded = core_state_memory(c);
     loaded.jobs -= loaded.reusable;
     loaded.reusable = 0;
     return member.limit == 0 || budget_memory_used(&loaded, member) / 10 * 7 <= member.limit;
@@ -82,19 +76,8 @@ bool core_state_fits(const struct core *c, struct budget_member member)
 uint64_t core_memory_free(const struct core *c)
 {
     const struct budget_member self = {c->memory.jobs, c->memory.body_cache == 0};
-    return cb_excess(self.limit, core_memory_used(c, self));
-}
-
-void core_memory_limit_kept(struct core *c, const struct budget_member *members, size_t n)
-{
-    const struct jsm_memory state = state_memory(c);
-    if (c->lacks_memory == 0) {
-        c->clients_when_full = 0;
-    } else if (c->clients_when_full == 0) {
-        c->clients_when_full = state.watches.bytes;
-    }
-    const struct budget_kept kept = budget_limit_kept(&state, c->clients_when_full, members, n);
-    proposer_limit_kept(c->proposer, &kept);
+    const struct jsm_memory state = core_state_memory(c);
+    return cb_excess(self.limit, budget_memory_used(&state, self));
 }
 
 bool core_refuses_clients(const struct core *c)
@@ -104,7 +87,7 @@ bool core_refuses_clients(const struct core *c)
 
 uint64_t core_memory_in_use(const struct core *c)
 {
-    const struct jsm_memory state = state_memory(c);
+    const struct jsm_memory state = core_state_memory(c);
     return jsm_memory_total(&state) + c->bodies.here_bytes + store_pending_bytes(c->store) +
            (c->replica != NULL ? replica_log_bytes(c->replica) : 0);
 }

@@ -221,10 +221,7 @@ void core_monitor_timer_fired(struct core *c);
 /* ---- core_budget.c, core_compact.c ---- */
 
 struct budget_queue core_queue(const struct core *c);
-/* Returns the memory that the state is charged on `member`. */
-uint64_t core_memory_used(const struct core *c, struct budget_member member);
-/* Tells the proposer the limits that keep connections and policies within the members' memory. */
-void core_memory_limit_kept(struct core *c, const struct budget_member *members, size_t n);
+struct jsm_memory core_state_memory(const struct core *c);
 void core_budget_check(struct core *c);
 void core_compact_check(struct core *c, const struct budget_disk *disk);
 /* Requests a compaction if one is possible, would help, and does not follow another at once. */

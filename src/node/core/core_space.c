@@ -42,10 +42,10 @@ static void evaluate(const struct core *c, struct health_row *row, struct budget
     v->is_known = true;
 }
 
-static void evaluate_memory(const struct core *c, struct health_row *row)
+static void evaluate_memory(struct health_row *row, const struct jsm_memory *state)
 {
     struct health_space *v = &row->space;
-    uint64_t used = core_memory_used(c, member_of(row));
+    uint64_t used = budget_memory_used(state, member_of(row));
     bool lacks_memory = row->report.job_memory != 0 &&
                         budget_is_memory_low(used, row->report.job_memory, v->lacks_memory);
     if (lacks_memory != v->lacks_memory) {
@@ -57,30 +57,37 @@ static void evaluate_memory(const struct core *c, struct health_row *row)
     v->lacks_memory = lacks_memory;
 }
 
-static void decide_memory(struct core *c)
+/* Also gives the proposer the limits that keep connections and policies within the budget. */
+static void decide_memory(struct core *c, const struct jsm_memory *state)
 {
     struct budget_member members[CB_CLUSTER_NODES_MAX];
     size_t n = 0;
     c->lacks_memory = 0;
     for (struct health_row *row = c->health.rows; row < c->health.rows + c->health.n; row++) {
         if (row->progress.role == REPLICA_VOTER) {
-            evaluate_memory(c, row);
+            evaluate_memory(row, state);
             members[n++] = member_of(row);
             c->lacks_memory = row->space.lacks_memory ? row->progress.id : c->lacks_memory;
         }
     }
-    core_memory_limit_kept(c, members, n);
+    if (c->lacks_memory == 0) {
+        c->clients_when_full = 0;
+    } else if (c->clients_when_full == 0) {
+        c->clients_when_full = state->watches.bytes;
+    }
+    const struct budget_kept kept = budget_limit_kept(state, c->clients_when_full, members, n);
+    proposer_limit_kept(c->proposer, &kept);
 }
 
 /* Returns the bytes until the next voter runs out of memory or disk space. */
-static uint64_t headroom_of(const struct core *c)
+static uint64_t headroom_of(const struct core *c, const struct jsm_memory *state)
 {
     uint64_t least = BUDGET_UNLIMITED;
     for (size_t i = 0; i < c->health.n; i++) {
         const struct health_row *row = &c->health.rows[i];
         const struct budget_member member = member_of(row);
         if (row->progress.role == REPLICA_VOTER && member.limit != 0) {
-            least = cb_min(least, cb_excess(member.limit, core_memory_used(c, member)));
+            least = cb_min(least, cb_excess(member.limit, budget_memory_used(state, member)));
         }
         if (row->progress.role == REPLICA_VOTER && row->space.is_known) {
             least = cb_min(least, cb_excess(row->space.free, row->space.wanted));
@@ -115,8 +122,9 @@ void core_space_decide(struct core *c)
         low += row->space.free < row->space.wanted;
         with_space += health_verdict(t, row).can_store;
     }
-    decide_memory(c);
-    proposer_set_headroom(c->proposer, headroom_of(c));
+    const struct jsm_memory state = core_state_memory(c);
+    decide_memory(c, &state);
+    proposer_set_headroom(c->proposer, headroom_of(c, &state));
     size_t quorum = voters / 2 + 1;
     if (c->lacks_memory != 0 || (low > 0 && with_space + unknown < quorum)) {
         proposer_short_of_space(c->proposer, true);
