@@ -17,6 +17,7 @@ struct cb_acceptor {
     uv_poll_t polls[CB_LINK_LISTENERS_MAX]; /* one for each socket */
     uv_timer_t retry;
     size_t open_handles;
+    unsigned per_turn;
     bool is_failing; /* since the last successful accept */
     cb_acceptor_fn accepted;
     void *ctx;
@@ -49,7 +50,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     size_t i = (size_t)(poll - a->polls);
     (void)status; /* accept4 reports the socket's error */
     (void)events;
-    for (unsigned n = 0; n < ACCEPTS_PER_TURN; n++) {
+    for (unsigned n = 0; n < a->per_turn; n++) {
         int fd = accept4(a->sockets.fds[i], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             a->is_failing = false;
@@ -74,7 +75,8 @@ struct cb_acceptor *
 cb_acceptor_open(uv_loop_t *loop, struct cb_listen *sockets, cb_acceptor_fn accepted, void *ctx)
 {
     struct cb_acceptor *a = cb_malloc(sizeof *a);
-    *a = (struct cb_acceptor){.sockets = *sockets, .accepted = accepted, .ctx = ctx};
+    *a = (struct cb_acceptor){
+        .sockets = *sockets, .per_turn = ACCEPTS_PER_TURN, .accepted = accepted, .ctx = ctx};
     sockets->count = 0;
     for (size_t i = 0; i < a->sockets.count; i++) {
         CB_ASSERT(uv_poll_init(loop, &a->polls[i], a->sockets.fds[i]) == 0);
@@ -84,6 +86,11 @@ cb_acceptor_open(uv_loop_t *loop, struct cb_listen *sockets, cb_acceptor_fn acce
     adopt(a, (uv_handle_t *)&a->retry);
     resume(&a->retry);
     return a;
+}
+
+void cb_acceptor_limit(struct cb_acceptor *a, unsigned count)
+{
+    a->per_turn = count;
 }
 
 static void on_closed(uv_handle_t *handle)

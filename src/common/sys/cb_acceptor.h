@@ -22,6 +22,8 @@ struct cb_acceptor *cb_acceptor_open(struct uv_loop_s *loop,
                                      struct cb_listen *sockets,
                                      cb_acceptor_fn accepted,
                                      void *ctx);
+/* Accepts at most `count` connections on each socket in one iteration of the loop. */
+void cb_acceptor_limit(struct cb_acceptor *a, unsigned count);
 /* Closes the sockets; no callback follows. The loop's next iteration frees `a`. Ignores NULL. */
 void cb_acceptor_close(struct cb_acceptor *a);
 

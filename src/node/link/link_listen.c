@@ -25,6 +25,10 @@ bool link_listen(struct link *l, const char *address, struct cb_buf *error)
     }
     l->port = cb_listen_port(&sockets);
     l->acceptor = cb_acceptor_open(l->loop, &sockets, link_in_accept, l);
+    if (l->config.tls != NULL) {
+        /* Handshakes run on the loop, so Raft gets a turn between any two of a storm. */
+        cb_acceptor_limit(l->acceptor, 1);
+    }
     return true;
 }
 

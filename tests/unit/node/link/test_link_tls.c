@@ -1,13 +1,16 @@
 /* Proves that frames of every size pass through TLS, that only a node's certificate opens the port,
  * and that a link goes over to TLS while it runs. */
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
+#include "common/tls/tls_stream.h"
 #include "unit/common/tls/tls_kit.h"
 #include "unit/node/link/link_rig.h"
 
@@ -78,12 +81,36 @@ static void a_link_goes_over_to_tls(void **state)
     finish();
 }
 
+static void frames_pass_between_the_handshakes_of_a_storm(void **state)
+{
+    enum { STORM = 30 };
+    struct pollfd sockets[STORM];
+    (void)state;
+    begin(kit_open(KIT_NODE, NULL), kit_open(KIT_NODE, NULL));
+    pass(cb_span_str("before the storm"));
+    struct tls_stream *hello = tls_stream_connect(from->tls);
+    for (size_t i = 0; i < STORM; i++) {
+        sockets[i] = (struct pollfd){.fd = rig_socket(to), .events = POLLIN};
+        rig_say(sockets[i].fd, cb_buf_span(tls_stream_output(hello)));
+    }
+    tls_stream_destroy(hello);
+    rig_run_until(&r, poll(sockets, STORM, 0) > 0);
+    pass(cb_span_str("during the storm"));
+    assert_in_range(poll(sockets, STORM, 0), 1, STORM - 1);
+    rig_run_until(&r, poll(sockets, STORM, 0) == STORM);
+    for (size_t i = 0; i < STORM; i++) {
+        (void)close(sockets[i].fd);
+    }
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_of_every_size_arrive),
         cmocka_unit_test(a_proxy_cannot_speak_raft),
         cmocka_unit_test(a_link_goes_over_to_tls),
+        cmocka_unit_test(frames_pass_between_the_handshakes_of_a_storm),
     };
     (void)signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
