@@ -212,7 +212,7 @@ struct rpc *rpc_create(uv_loop_t *loop)
     disable_deadlock_detector();
     grpc_init();
     init_handles(rpc, loop);
-    rpc->home = rpc_thread_adopt(loop);
+    rpc->home = rpc_thread_adopt(loop, &rpc->deferred);
     rpc->queue = grpc_completion_queue_create_for_next(NULL);
     rpc->poller = rpc_thread_spawn("rpc-poller", rpc_queue_poll, rpc);
     return rpc;
@@ -236,7 +236,7 @@ void rpc_close(struct rpc *rpc, void (*cb)(void *ctx), void *ctx)
 
 void rpc_object_opened(struct rpc *rpc)
 {
-    CB_ASSERT(!rpc->closing);
+    CB_ASSERT(!rpc->closing || rpc->objects > 0);
     rpc->objects++;
 }
 

@@ -176,6 +176,11 @@ struct rpc_conn *rpc_conn_open(const struct rpc_conn_config *config, const union
     return c;
 }
 
+int rpc_conn_plain_socket(const struct rpc_conn *c)
+{
+    return c->is_encrypted ? -1 : socket_of(c);
+}
+
 /* --- monitoring --- */
 
 /* Without TLS gRPC reads the socket, so only the kernel's counters show what arrived. A TLS alert

@@ -60,6 +60,8 @@ enum rpc_conn_state rpc_conn_poll(struct rpc_conn *c);
 bool rpc_conn_tick(struct rpc_conn *c);
 /* Replaces gRPC's status message with the cause, if the connection was never established. */
 void rpc_conn_explain(struct rpc_conn *c, struct rpc_status *status);
+/* Returns the TCP socket if gRPC writes to it directly, or else -1. */
+int rpc_conn_plain_socket(const struct rpc_conn *c);
 void rpc_conn_close(struct rpc_conn *c);
 
 #endif

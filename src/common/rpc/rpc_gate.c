@@ -97,7 +97,8 @@ void rpc_gate_find_peer(struct rpc_gate *g, grpc_call *call, struct rpc_peer *ou
     } else {
         *out = (struct rpc_peer){.identity = "unknown", .io = rpc_choose_io(g->rpc)};
         bool is_socket = g->tls == NULL && strncmp(name, "fd:", 3) == 0;
-        if (!is_socket || !cb_listen_peer((int)strtol(name + 3, NULL, 10), out->address)) {
+        out->tcp_fd = is_socket ? (int)strtol(name + 3, NULL, 10) : -1;
+        if (!is_socket || !cb_listen_peer(out->tcp_fd, out->address)) {
             (void)snprintf(out->address, sizeof out->address, "%s", name);
         }
     }

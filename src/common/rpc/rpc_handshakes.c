@@ -110,7 +110,7 @@ static void on_accepted(void *ctx, int fd)
         .opened = on_opened, .ended = on_ended, .closed = on_closed};
     struct rpc_gate *g = ctx;
     struct rpc_handshakes *h = &g->handshakes;
-    struct rpc_peer peer = {0};
+    struct rpc_peer peer = {.tcp_fd = -1};
     if (is_abandoned(fd) || !cb_listen_peer(fd, peer.address)) {
         (void)close(fd);
         return;

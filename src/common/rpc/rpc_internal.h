@@ -39,6 +39,7 @@ struct rpc_transfer {
     struct rpc_tag tag;
     grpc_call *call;
     grpc_op op;
+    const struct rpc_cork *cork; /* pushed after the start; may be NULL */
 };
 
 /* The loop's view of an I/O thread. */
@@ -52,6 +53,7 @@ struct rpc_peer {
     char address[CB_ADDRESS_MAX];
     char identity[TLS_URI_MAX];
     struct rpc_io *io; /* the thread that serves it */
+    int tcp_fd;        /* gRPC's socket; -1 if it is unknown or a relay's */
 };
 
 /* --- rpc_queue.c --- */

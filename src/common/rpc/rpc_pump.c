@@ -2,14 +2,14 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
+#include "common/rpc/rpc_tcp.h"
 
 #define RECORD_ALERT 0x15
 #define RECORD_HANDSHAKE 0x16
 
 /* gRPC 1.51 follows every message that it receives with an HTTP/2 window update, which would double
- * the packets. Small updates therefore wait for the next bytes. The credit is a quarter of HTTP/2's
- * default window, and the timeout keeps a peer with a smaller window from stalling. */
-#define HOLD_CREDIT_MAX (16 * CB_KIB)
+ * the packets. Small updates therefore wait for the next bytes. The timeout keeps a peer with a
+ * small window from stalling. */
 #define HOLD_MS 50
 
 static void start_reading(struct rpc_pump *p, struct rpc_pump_side *side);
@@ -129,7 +129,7 @@ static void encrypt_or_hold(struct rpc_pump *p, struct cb_span bytes)
     }
     cb_buf_append(&p->held, bytes.ptr, bytes.len);
     p->held_credit += credit;
-    if (credit == 0 || p->held_credit > HOLD_CREDIT_MAX) {
+    if (credit == 0 || p->held_credit > RPC_HELD_CREDIT_MAX) {
         encrypt_held(p);
     } else if (!uv_is_active((uv_handle_t *)&p->hold_timer)) {
         CB_ASSERT(uv_timer_start(&p->hold_timer, on_hold_timer, HOLD_MS, 0) == 0);

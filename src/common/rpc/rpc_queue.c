@@ -2,6 +2,7 @@
 #include <grpc/support/time.h>
 
 #include "common/base/cb_mem.h"
+#include "common/rpc/rpc_cork.h"
 #include "common/rpc/rpc_runtime.h"
 
 /* Waking a thread costs about as much as a send. The loop therefore starts operations itself until
@@ -109,8 +110,10 @@ static void run_batch(struct rpc_task *task)
         /* The stream can complete and be freed before `start` returns. */
         grpc_op op = t->op;
         grpc_call *call = t->call;
+        const struct rpc_cork *cork = t->cork;
         grpc_call_ref(call);
         start(call, &op, 1, &t->tag, &completed);
+        rpc_cork_push(cork);
         grpc_call_unref(call);
     }
     rpc_thread_post_all(b->home, completed);
@@ -165,6 +168,7 @@ void rpc_start_transfer(struct rpc *rpc, struct rpc_io *io, struct rpc_transfer 
         request_flush(rpc);
     } else {
         rpc_start_batch(rpc, t->call, &t->op, 1, &t->tag);
+        rpc_cork_push(t->cork);
     }
 }
 

@@ -17,7 +17,8 @@ struct rpc {
     unsigned next_io;
 
     /* The check handle runs `deferred`, and posts the I/O threads' pending operations. Until then
-     * the idle handle keeps the loop from sleeping. */
+     * the idle handle keeps the loop from sleeping. The inbox runs `deferred` too, so that messages
+     * that arrived together reach the user before its turn ends, and share one log entry. */
     struct rpc_tasks deferred;
     uv_check_t check;
     uv_idle_t idle;

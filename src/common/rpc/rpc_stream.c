@@ -9,12 +9,14 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_conn.h"
+#include "common/rpc/rpc_cork.h"
 
 struct rpc_stream {
     struct rpc *rpc;
     grpc_call *call;       /* NULL until a client has a connection */
     struct rpc_conn *conn; /* client */
     struct rpc_peer peer;  /* server */
+    struct rpc_cork *cork; /* may be NULL */
     bool server;
     const struct rpc_stream_callbacks *cb;
     void *ctx;
@@ -29,7 +31,6 @@ struct rpc_stream {
     struct rpc_transfer send;    /* SEND_MESSAGE */
     struct rpc_tag finish;       /* client: SEND_CLOSE; server: SEND_STATUS */
     struct rpc_tag close;        /* client: RECV_STATUS; server: RECV_CLOSE */
-    struct rpc_tag later;        /* none: the end of the turn, see receive_later */
     unsigned outstanding;
     bool receiving;
     bool sending;
@@ -108,6 +109,7 @@ static void stream_free(struct rpc_stream *s)
     if (s->call != NULL) {
         grpc_call_unref(s->call);
     }
+    rpc_cork_close(s->cork);
     cb_free(s);
 }
 
@@ -170,6 +172,7 @@ static void finish_when_sent(struct rpc_stream *s)
         return;
     }
     s->finishing = true;
+    rpc_cork_release(s->cork);
     if (s->server) {
         send_status(s);
     } else {
@@ -207,6 +210,7 @@ void rpc_stream_finish(struct rpc_stream *s,
 void rpc_stream_cancel(struct rpc_stream *s)
 {
     s->silent = true;
+    rpc_cork_release(s->cork);
     if (rpc_stream_is_waiting(s)) {
         rpc_stream_fail(s, RPC_CANCELLED, "CANCELLED");
     } else if (!s->closed && s->call != NULL) {
@@ -225,6 +229,7 @@ static void start_send(struct rpc_stream *s)
 {
     grpc_op op = {.op = GRPC_OP_SEND_MESSAGE};
     op.data.send_message.send_message = s->sent;
+    s->send.cork = rpc_cork_take(s->cork);
     transfer(s, &op, &s->send);
 }
 
@@ -310,23 +315,11 @@ static void handle_end_of_input(struct rpc_stream *s, bool ok)
     }
 }
 
-static void on_later(struct rpc_tag *tag, bool ok)
+/* gRPC may not have written a send in flight yet, and the cork would hold that too. */
+static void hold_window_update(struct rpc_stream *s)
 {
-    (void)ok;
-    struct rpc_stream *s = CB_CONTAINER(tag, struct rpc_stream, later);
-    s->receiving = false;
-    receive_next(s);
-    tag_over(s);
-}
-
-/* Asking for a message makes gRPC 1.51 send a window update and wake the peer. What the last
- * message has set off goes first. */
-static void receive_later(struct rpc_stream *s)
-{
-    if (!s->receiving) { /* on_message may have paused and resumed */
-        s->receiving = true;
-        s->outstanding++;
-        rpc_defer(s->rpc, &s->later);
+    if (!s->sending && !s->silent && !s->finish_wanted) {
+        rpc_cork_hold(s->cork, grpc_byte_buffer_length(s->received));
     }
 }
 
@@ -337,8 +330,9 @@ static void on_receive(struct rpc_tag *tag, bool ok)
     if (s->received == NULL) {
         handle_end_of_input(s, ok);
     } else if (!s->paused || s->silent || s->closed) {
+        hold_window_update(s);
         hand_over(s);
-        receive_later(s);
+        receive_next(s);
     }
     tag_over(s);
 }
@@ -392,7 +386,6 @@ struct rpc_stream *rpc_stream_open(struct rpc *rpc,
     grpc_metadata_array_init(&s->trailing);
     rpc_tag_init(&s->opened, on_opened);
     rpc_tag_init(&s->receive.tag, on_receive);
-    rpc_tag_init(&s->later, on_later);
     rpc_tag_init(&s->send.tag, on_send);
     rpc_tag_init(&s->finish, on_finish);
     rpc_tag_init(&s->close, on_close);
@@ -445,10 +438,19 @@ bool rpc_stream_is_waiting(const struct rpc_stream *s)
     return s->call == NULL && s->outstanding == 0 && !s->closed;
 }
 
+/* Later versions of gRPC send no lone window updates. */
+static void open_cork(struct rpc_stream *s, int fd)
+{
+    if (CB_GRPC_IS_1_51 && s->cb->is_dialogue) {
+        s->cork = rpc_cork_open(s->rpc, fd, s->peer.io);
+    }
+}
+
 void rpc_stream_connect(struct rpc_stream *s, grpc_call *call, struct rpc_conn *conn)
 {
     s->call = call;
     s->conn = conn;
+    open_cork(s, rpc_conn_plain_socket(conn));
     start_client(s);
     start_receive(s); /* even if paused: the status comes only after the last message */
     if (s->sending) {
@@ -472,6 +474,9 @@ void rpc_stream_accept(struct rpc_stream *s,
     CB_ASSERT(callbacks->on_message != NULL && callbacks->on_closed != NULL);
     s->cb = callbacks;
     s->ctx = ctx;
+    if (s->server) {
+        open_cork(s, s->peer.tcp_fd);
+    }
 }
 
 bool rpc_stream_is_accepted(const struct rpc_stream *s)

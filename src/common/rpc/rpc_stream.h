@@ -33,6 +33,9 @@ struct rpc_stream_callbacks {
     void (*on_end)(void *ctx, struct rpc_stream *s);
     /* On the server RPC_CANCELLED when the client went away, else what rpc_stream_finish said. */
     void (*on_closed)(void *ctx, struct rpc_stream *s, const struct rpc_status *status);
+    /* Set it if a send usually follows a received message. That halves the packets, but can delay
+     * other calls on the same connection by 10 ms. */
+    bool is_dialogue;
 };
 
 /* To be called on a new stream of a server, within the handler. `callbacks` must outlive the

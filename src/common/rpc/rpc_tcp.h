@@ -12,6 +12,8 @@
 
 /* The kernel closes a connection whose data stays unacknowledged for this time. */
 #define RPC_USER_TIMEOUT_MS 5000
+/* Limits the window updates that are held back to a quarter of HTTP/2's default window. */
+#define RPC_HELD_CREDIT_MAX 16384
 
 struct rpc_tcp_info {
     bool is_connected;
@@ -28,5 +30,7 @@ struct rpc_tcp_info {
 bool rpc_tcp_read(int fd, struct rpc_tcp_info *out);
 /* Turns off Nagle's algorithm, and applies RPC_USER_TIMEOUT_MS. */
 void rpc_tcp_configure(int fd);
+/* Makes the kernel hold partial segments, or send them. */
+void rpc_tcp_cork(int fd, bool is_on);
 
 #endif

@@ -10,12 +10,16 @@
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 
+/* Limits how long tasks that cause further tasks keep the loop from its other work. */
+#define FOLLOW_UP_ROUNDS 3
+
 struct rpc_thread {
     pthread_mutex_t lock; /* guards `inbox` */
     struct rpc_tasks inbox;
     /* An eventfd. With libuv 1.44's uv_async_t, a receiver that preempts the sender spins. */
     int wakeup_fd;
     uv_poll_t wakeup;
+    struct rpc_tasks *follow_ups; /* may be NULL */
 
     /* Only after rpc_thread_start. */
     pthread_t id;
@@ -101,6 +105,9 @@ static void on_wakeup(uv_poll_t *wakeup, int status, int events)
     struct rpc_tasks tasks = rpc_tasks_take(&t->inbox);
     CB_ASSERT(pthread_mutex_unlock(&t->lock) == 0);
     rpc_tasks_run(tasks);
+    for (int i = 0; t->follow_ups != NULL && i < FOLLOW_UP_ROUNDS; i++) {
+        rpc_tasks_run(rpc_tasks_take(t->follow_ups));
+    }
 }
 
 static void open_inbox(struct rpc_thread *t, uv_loop_t *loop)
@@ -135,9 +142,10 @@ uv_buf_t rpc_thread_buffer(struct rpc_thread *t)
 
 /* --- the caller's thread --- */
 
-struct rpc_thread *rpc_thread_adopt(uv_loop_t *loop)
+struct rpc_thread *rpc_thread_adopt(uv_loop_t *loop, struct rpc_tasks *follow_ups)
 {
     struct rpc_thread *t = cb_calloc(1, sizeof *t);
+    t->follow_ups = follow_ups;
     open_inbox(t, loop);
     return t;
 }

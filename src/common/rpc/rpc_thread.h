@@ -37,8 +37,9 @@ struct rpc_thread *rpc_thread_start(const char *name);
 /* Waits until the thread has run its tasks and closed its handles, and frees it. */
 void rpc_thread_stop(struct rpc_thread *t);
 
-/* Adds an inbox to the calling thread's loop. */
-struct rpc_thread *rpc_thread_adopt(uv_loop_t *loop);
+/* Adds an inbox to the calling thread's loop. The tasks in `follow_ups` (may be NULL) run right
+ * after those of the inbox, for a few rounds. The caller runs any that remain. */
+struct rpc_thread *rpc_thread_adopt(uv_loop_t *loop, struct rpc_tasks *follow_ups);
 /* Closes that inbox. The loop frees it. */
 void rpc_thread_release(struct rpc_thread *t);
 

@@ -154,6 +154,7 @@ static const struct rpc_stream_callbacks callbacks = {
     .on_writable = on_writable,
     .on_end = on_end,
     .on_closed = on_closed,
+    .is_dialogue = true,
 };
 
 void service_queue_on_stream(void *ctx, struct rpc_stream *rpc)

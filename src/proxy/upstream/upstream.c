@@ -134,6 +134,7 @@ static const struct rpc_stream_callbacks stream_callbacks = {
     .on_message = on_message,
     .on_writable = on_writable,
     .on_closed = on_closed,
+    .is_dialogue = true,
 };
 
 static void on_told(void *ctx, struct rpc_stream *s, struct cb_span bytes)

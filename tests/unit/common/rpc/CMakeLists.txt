@@ -1,9 +1,9 @@
 # A library, since all programs here need the same loop, server and client.
-add_library(cb_rpc_fixture STATIC rpc_fixture.c)
+add_library(cb_rpc_fixture STATIC rpc_fixture.c rpc_sockets.c)
 target_include_directories(cb_rpc_fixture PRIVATE ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_rpc_fixture PUBLIC cb_rpc cb_tls_kit PkgConfig::UV PRIVATE PkgConfig::CMOCKA cb_warnings)
 
-foreach(name unary stream shutdown death health slow tls threads pump)
+foreach(name unary stream shutdown death health slow tls threads pump cork)
   cb_test(test_rpc_${name} SOURCES test_rpc_${name}.c LINK cb_rpc_fixture cb_rpc PRIVATE cb_grpc)
   # The library has its own threads without instrumentation; every suppression has its reason.
   set_tests_properties(test_rpc_${name} PROPERTIES

@@ -25,7 +25,7 @@ static int open_pump(void **state)
     pump = (struct rpc_pump){0};
     assert_int_equal(uv_loop_init(&loop), 0);
     assert_true(rpc_pump_open_pair(outer) && rpc_pump_open_pair(inner));
-    rpc_pump_open(&pump, rpc_thread_adopt(&loop), &events);
+    rpc_pump_open(&pump, rpc_thread_adopt(&loop, NULL), &events);
     assert_int_equal(uv_tcp_open(&pump.outer.tcp, outer[0]), 0);
     rpc_pump_attach(&pump, inner[0]);
     rpc_pump_start(&pump, tls_stream_accept(tls, TLS_ROLE_PROXY));

@@ -83,8 +83,10 @@ static void on_closed(void *ctx, struct rpc_stream *s, const struct rpc_status *
     free(e);
 }
 
-static const struct rpc_stream_callbacks callbacks = {
-    .on_message = on_message, .on_writable = send_next, .on_closed = on_closed};
+static const struct rpc_stream_callbacks callbacks = {.on_message = on_message,
+                                                      .on_writable = send_next,
+                                                      .on_closed = on_closed,
+                                                      .is_dialogue = true};
 
 static struct end *create_end(bool is_server)
 {
