@@ -117,6 +117,9 @@ static void queueing_is_not_taken_for_distance(void **state)
     for (int i = 0; i < 1000; i++) {
         prop_pace_committed(&pace, FAR_NS, 100, 3);
         prop_pace_committed(&pace, FAR_NS, CB_MIB, 0);
+    }
+    assert_int_equal(pace.latency_ns, NEAR_NS);
+    for (int i = 0; i < 1000; i++) {
         prop_pace_committed(&pace, i % 100 == 0 ? NEAR_NS : FAR_NS, 100, 0);
     }
     assert_int_equal(pace.latency_ns, NEAR_NS);
