@@ -159,6 +159,30 @@ tests:
         exp_samples:
           - { labels: '{alertname="CoolbeansJobTooOld"}', value: 1 }
           - { labels: '{alertname="CoolbeansTubeNeverEmpty"}', value: 1 }
+  - name: a group that stays blocked is reported, and not as a lack of workers
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x60' }
+      - { series: 'coolbeans_serving{job="c",instance="n2"}', values: '0x60' }
+      - { series: 'coolbeans_tube_jobs{job="c",instance="n1",tube="ledger",state="ready"}', values: '500x60' }
+      - { series: 'coolbeans_tube_waiting{job="c",instance="n1",tube="ledger"}', values: '0x60' }
+      - { series: 'coolbeans_tube_oldest_ready_job_age_seconds{job="c",instance="n1",tube="ledger"}', values: '0+60x60' }
+      - { series: 'coolbeans_tube_throttled{job="c",instance="n1",tube="ledger",reason="group"}', values: '1x60' }
+      - { series: 'coolbeans_tube_group_blocked_seconds{job="c",instance="n1",tube="ledger"}', values: '0+60x40 0x20' }
+      - { series: 'coolbeans_other_tubes_group_blocked_seconds{job="c",instance="n1"}', values: '0+60x40 0x20' }
+      - { series: 'coolbeans_tube_group_blocked_seconds{job="c",instance="n1",tube="retries"}', values: '120x60' }
+      - { series: 'coolbeans_tube_group_blocked_seconds{job="c",instance="n2",tube="stale"}', values: '9000x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{alertname="CoolbeansGroupBlocked"}', value: 2 }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: []
   - name: no other throttle hides a stuck tube
     interval: 1m
     input_series:

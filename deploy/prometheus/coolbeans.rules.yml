@@ -23,10 +23,14 @@ groups:
         expr: >-
           max by (job, tube) ((coolbeans_tube_oldest_ready_job_age_seconds or coolbeans_other_tubes_oldest_ready_job_age_seconds)
           and on (job, instance) coolbeans_serving == 1)
+      - record: tube:coolbeans:group_blocked_seconds
+        expr: >-
+          max by (job, tube) ((coolbeans_tube_group_blocked_seconds or coolbeans_other_tubes_group_blocked_seconds)
+          and on (job, instance) coolbeans_serving == 1)
       # A policy limits these tubes on purpose. A busy tube is below its limit in some scrapes, so alerts look back.
       - record: tube:coolbeans:throttled
         expr: >-
-          max by (job, tube) (coolbeans_tube_throttled{reason=~"concurrency|rate"} == 1
+          max by (job, tube) (coolbeans_tube_throttled{reason=~"concurrency|rate|group"} == 1
           and on (job, instance) coolbeans_serving == 1)
 
       - alert: CoolbeansNoLeader
@@ -122,8 +126,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A ready job in {{ or $labels.tube `one of the smaller tubes` }} is {{ $value | humanizeDuration }} old"
-          description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it: check 'coolbeans tubes'."
+          description: "Its tube is paused or has too few workers, or more urgent jobs keep overtaking it, or its group is blocked: check 'coolbeans tubes'."
           runbook: TROUBLESHOOTING.md#jobs-wait
+      - alert: CoolbeansGroupBlocked
+        expr: last_over_time(tube:coolbeans:group_blocked_seconds[2m]) > 900
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A group in {{ or $labels.tube `one of the smaller tubes` }} has been blocked for {{ $value | humanizeDuration }}"
+          description: "Its first job is buried or keeps failing, so its later jobs do not run. 'coolbeans policy show TUBE' names the job."
+          runbook: TROUBLESHOOTING.md#a-group-is-blocked
       - alert: CoolbeansLeaderChangesOften
         expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
         labels: { severity: warning }

@@ -35,22 +35,23 @@ void ctl_group_print(struct cb_buf *out, const struct wire_group_row *g)
 static void add_rows(struct cb_buf *out, const struct wire_group_row *rows, uint32_t n)
 {
     for (const struct wire_group_row *g = rows; g < rows + n; g++) {
-        ctl_text_escape(out, g->name, SIZE_MAX);
-        cb_buf_printf(out, "\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64, g->jobs, g->ready, g->reserved);
+        cb_buf_printf(out, "%" PRIu64 "\t%" PRIu64 "\t%" PRIu64, g->jobs, g->ready, g->reserved);
         if (g->blocker != 0) {
-            cb_buf_printf(out, "\t%s\t%" PRIu64 " (%s)\n", ctl_text_time(g->blocked_ms).text,
+            cb_buf_printf(out, "\t%s\t%" PRIu64 " (%s)\t", ctl_text_time(g->blocked_ms).text,
                           g->blocker, blocker_state(g));
         } else {
-            cb_buf_append_str(out, "\t-\t-\n");
+            cb_buf_append_str(out, "\t-\t-\t");
         }
+        ctl_text_escape(out, g->name, SIZE_MAX); /* last, because its width is unknown */
+        cb_buf_append_str(out, "\n");
     }
 }
 
 static void
 print_table(struct cb_buf *out, const char *title, const struct wire_group_row *rows, uint32_t n)
 {
-    struct cli_table table = {.align = "<>>>><"};
-    cb_buf_printf(&table.rows, "%s\tJOBS\tREADY\tRESERVED\tBLOCKED\tBY JOB\n", title);
+    struct cli_table table = {.align = ">>>><"};
+    cb_buf_printf(&table.rows, "JOBS\tREADY\tRESERVED\tBLOCKED\tBY JOB\t%s\n", title);
     add_rows(&table.rows, rows, n);
     cb_buf_append_str(out, "\n");
     cli_table_flush(&table, out);

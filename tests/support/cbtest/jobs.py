@@ -21,7 +21,7 @@ def fill(client, tubes, each, body=b"x"):
 
 def grouped_body(name):
     """Returns a body for `group=json:g`. The name may have any bytes."""
-    return b'{"g":"%s"}' % b"".join(b"\\u%04x" % byte if byte < 32 or byte in b'"\\' else bytes([byte]) for byte in name)
+    return b'{"g":"%s"}' % b"".join(b"\\u%04x" % c if c < 32 or c in b'"\\' else bytes([c]) for c in name)
 
 
 def block_group(client, tube, name):

@@ -131,7 +131,7 @@ def groups(options):
         r.client.bury(r.client.reserve_job(first)[0])
         r.follow("POLICIES.md#find-a-blocked-group")
         example = testing.ROOT / "docs/examples/laravel.php"
-        check(manual.block("docs/POLICIES.md#tenants-in-laravel").text in example.read_text(), "the example has other code")
+        check(manual.block("docs/POLICIES.md#tenants-in-laravel").text in example.read_text(), "the code differs")
         r.follow("POLICIES.md#tenants-in-laravel", 2)
 
 

@@ -27,11 +27,13 @@ def ids(tool, *words):
 def check_views(tool, blocker):
     shown = tool.json("policy", "show", "t")
     (group,) = shown["groups"]["blocked"]
-    equal((base64.b64decode(group["name_base64"]), group["blocker"]), (NASTY, {"id": blocker, "state": "buried"}), "the group")
+    equal(base64.b64decode(group["name_base64"]), NASTY, "the name")
+    equal(group["blocker"], {"id": blocker, "state": "buried"}, "the blocker")
     equal([g["jobs"] for g in shown["groups"]["largest"]], list(range(14, 4, -1)), "the largest groups")
     for words in ("policy", "show", "t"), ("show", blocker + 1):
         text = tool.text(*words)
-        check(re.search(rf"{re.escape(NASTY_SHOWN)}.* {blocker} \(buried\)", text) and "\x1b" not in text, text)
+        check(any(NASTY_SHOWN in line and f" {blocker} (buried)" in line for line in text.splitlines()), text)
+        check("\x1b" not in text, "a name can control the terminal")
     equal(tool.json("show", blocker + 1)["group_status"]["blocker"]["id"], blocker, "the blocker in show")
     check("policy show 't'" in tool("tubes").stderr, "tubes hides the blocked group")
 
@@ -116,6 +118,15 @@ def changing_policies(options):
         check("deletes 3 " in try_out(f"{ordered} expire=1s"), "only a group's first job expires")
         tool("policy", "set", *ordered.split())
         check("deletes" not in try_out("default expire=1s"), "turning the order off restarts the time")
+
+        def doctor_notes_it():
+            return "group_missing" in tool("doctor", "--json", code=(0, 1)).stdout
+
+        check(not doctor_notes_it(), "doctor blames the path for jobs from before the key")
+        client.put(b"{}")
+        check(doctor_notes_it(), "doctor ignores a body without the field")
+        c.tool("clear", "default", "--yes", c.via_proxy)
+        check(not doctor_notes_it(), "the note outlasts its jobs")
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 looking    Periods with one question a second (tubes, jobs, the page's requests, in turn) alternate with quiet ones.
 sharing    Ten users of a shared dashboard load its views once a second, without other load. Each tube has
            failed and retrying jobs. Then a browser opens each view.
+grouping   One tube has all jobs, in groups of ten, and its newest group is blocked.
 clearing   One tube is cleared; then the same load runs alone, to show what the machine does anyway.
 """
 
@@ -19,7 +20,7 @@ from browser import Browser
 from cbtest import ROOT, dashboard, testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
-from cbtest.jobs import fill
+from cbtest.jobs import block_group, fill, grouped_body
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, say, until
 from cbtest.tool import Tool
@@ -141,6 +142,23 @@ def sharing(options):
     check(percent <= 5, "the leader took more than 5 % of a core")
 
 
+def grouping(options):
+    with Cluster(options, "grouping", "--scrub=0", nodes=1) as cluster, cluster.client() as client:
+        tool, pid = cluster.tool.using(cluster.via_nodes), cluster.process["n1"].pid
+        tool("policy", "set", "default", "group=json:g", "ordered=yes")
+        bodies = (grouped_body(b"%d" % (i % (options.jobs // 10))) for i in range(options.jobs))
+        puts = (b"put 0 0 60 %d\r\n%s" % (len(body), body) for body in bodies)
+        equal({words[0] for words, _ in client.pipelined(puts)}, {"INSERTED"}, "replies")
+        blocker = block_group(client, "default", b"last")
+        expected = {"jobs --group=last": blocker, "policy show": blocker, "jobs --sort=priority --start=9950": 9999}
+        for command, job in expected.items():
+            before = cpu_s(pid)
+            ms = took_ms(lambda: check(f" {job} " in tool.text(*command.split(), "default"), f"no job {job}"))
+            cpu_ms = 1000 * (cpu_s(pid) - before)
+            say(f"{command}: {ms:.0f} ms, and {cpu_ms:.0f} ms of the leader's CPU")
+            check(cpu_ms <= ANSWER_MS, f"the leader worked for more than {ANSWER_MS} ms")
+
+
 def longest_ms(figures):
     return max(figures["commands"][name]["max_us"] for name in ("put", "reserve", "delete")) / 1000
 
@@ -164,4 +182,4 @@ if __name__ == "__main__":
     parser.add_argument("--jobs", type=int, default=1_000_000)
     parser.add_argument("--tubes", type=int, default=10_000)
     parser.add_argument("--rounds", type=int, default=10, help="of six seconds each")
-    testing.main([looking, sharing, clearing], testing.parse(parser))
+    testing.main([looking, sharing, grouping, clearing], testing.parse(parser))

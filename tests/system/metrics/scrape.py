@@ -88,6 +88,15 @@ def throttle_a_tube(c, client):
     promtool("check", "metrics", text=c.get(c.leader(), "/metrics")[1])
 
 
+def block_a_group(c, client):
+    """A job waits behind a retry. That must raise its own alert, and none about workers."""
+    c.tool("policy", "set", "ledger", "group=json:0", "ordered=yes", c.via_nodes)
+    client.use("ledger")
+    client.release(client.reserve_job(client.put(b"[7]"))[0], delay=3600)
+    client.put(b"[7]")
+    client.use("default")
+
+
 def check_names(c):
     """A rule with a wrong name would be silent for ever. This cluster has no certificates."""
     c.tool("schedule", "set", "poll", "x", "--every=1s", "--overlap=skip", "--tube=slow", c.via_nodes)
@@ -113,10 +122,13 @@ def prometheus_follows_a_cluster(options):
             expect_probes(c, name, livez=200, readyz=200, healthz=200)
         check_numbers(c, client)
         throttle_a_tube(c, client)
+        block_a_group(c, client)
         check_names(c)
         until("four targets", PATIENCE_S, lambda: len(query(c, "up == 1")) == 4, every=0.1)
         check_dashboard(c, client)
         until("an old job", PATIENCE_S, lambda: query(c, 'tube:coolbeans:job_age_seconds{tube="slow"} > 2'), every=0.1)
+        expect_alerts(c, "GroupBlocked")
+        c.tool("clear", "ledger", "--yes", c.via_proxy)
         expect_alerts(c)
 
         c.stop("n3")

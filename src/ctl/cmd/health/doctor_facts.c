@@ -7,6 +7,8 @@
 #include "common/sys/cb_addr.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_repair.h"
+#include "ctl/jobs/ctl_groups.h"
+#include "ctl/jobs/ctl_queue.h"
 
 /* Generous, since it has answered a moment ago. */
 #define STATUS_TIMEOUT_NS (5 * CB_NS_PER_S)
@@ -92,6 +94,10 @@ static void ask_for_policies(struct doctor_facts *f, const struct ctl_member *le
         f->is_forgetting =
             ctl_policies_read(l, &f->policies) && count_forgotten(&f->policies) > f->forgotten_puts;
     }
+    struct ctl_queue queue = {.leader = l, .cluster = only.cluster, .error = &ignored};
+    if (ctl_groups_are_used(&f->policies.set) && !ctl_queue_tubes(&queue, NULL, &f->tubes)) {
+        ctl_tubes_fini(&f->tubes);
+    }
     ctl_leader_close(l);
     cb_buf_fini(&ignored);
 }
@@ -127,4 +133,5 @@ void doctor_facts_fini(struct doctor_facts *f)
     cb_free(f->proxies);
     cb_free(f->locked_out);
     ctl_policies_fini(&f->policies);
+    ctl_tubes_fini(&f->tubes);
 }

@@ -1,6 +1,6 @@
 /* What can be learnt of a cluster: members are asked, and proxies have told their leader.
  *
- * Owns:     the lists of proxies, and the policies.
+ * Owns:     the lists of proxies, the policies and the tubes.
  * Does not: judge anything.
  * Threads:  one; gathering blocks.
  * Errors:   none. A number is 0 when its process is down, or too old to tell it. */
@@ -11,6 +11,7 @@
 #include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/client/ctl_targets.h"
+#include "ctl/jobs/ctl_tubes.h"
 
 /* Beyond what `coolbeans status` knows. The numbers are counters of Cluster.Status. */
 struct doctor_member {
@@ -39,6 +40,7 @@ struct doctor_facts {
     struct wire_watch *locked_out;
     uint32_t n_locked_out;
     struct ctl_policies policies; /* empty if they cannot be read */
+    struct ctl_tubes tubes;       /* the same, and if no policy has `group` */
     uint64_t forgotten_puts;      /* by all policies together */
     bool is_forgetting;           /* that number rose while it was watched */
 };

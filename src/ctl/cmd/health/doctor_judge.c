@@ -12,6 +12,7 @@
 /* Where the alerts of deploy/prometheus look at the same thing, they have the same bound. */
 #define LAG_MAX 10000
 #define FULL_PERCENT 80
+#define BLOCKED_MAX_MS 900000
 #define DAY_S 86400
 #define CERTIFICATE_DAYS 30 /* for releases that do not report a renewal date */
 /* Slower than a turning disk. The first few writes compete with the start, and prove nothing. */
@@ -189,6 +190,44 @@ static void judge_quorum(const struct visit *v)
         found(v, &check_puts_refused, "%s", ctl_status_problem(s));
     }
     judge_quotas(v, &v->facts->members[v->leader - s->members]);
+}
+
+static void judge_blocked_groups(const struct visit *v)
+{
+    const struct ctl_tubes *tubes = &v->facts->tubes;
+    const struct wire_tube_row *t = ctl_tubes_longest_blocked(tubes);
+    uint64_t n = 0;
+    for (size_t i = 0; i < tubes->n; i++) {
+        n += tubes->rows[i].groups.blocked;
+    }
+    if (t != NULL && t->groups.blocked_ms > BLOCKED_MAX_MS) {
+        found(v, &check_group_blocked,
+              "a group of %.*s has been blocked for %s; blocked groups: %" PRIu64,
+              CTL_TEXT(t->name), ctl_text_time(t->groups.blocked_ms).text, n);
+    }
+}
+
+/* Names the tube with the most jobs that lack a group. The finding goes away with those jobs. */
+static void judge_missing_groups(const struct visit *v)
+{
+    const struct doctor_facts *f = v->facts;
+    struct cb_span tube = CB_SPAN_NULL;
+    uint64_t most = 0;
+    for (size_t i = 0; i < f->tubes.n; i++) {
+        const struct wire_tube_row *t = &f->tubes.rows[i];
+        const struct cb_policy_value *path =
+            cb_policy_get(cb_policies_match(&f->policies.set, t->name), CB_POLICY_GROUP);
+        uint64_t n = ctl_tube_jobs(t) - t->groups.jobs;
+        if (path != NULL && f->policies.counts[path->owner][CB_ACTION_GROUP_MISSING] > 0 &&
+            n > most) {
+            most = n;
+            tube = t->name;
+        }
+    }
+    if (most > 0) {
+        found(v, &check_group_missing, "%.*s has %" PRIu64 " job%s without a group", CTL_TEXT(tube),
+              most, ctl_text_plural(most));
+    }
 }
 
 /* The counts never fall, so each finding also depends on something that can change back. */
@@ -423,6 +462,8 @@ void doctor_judge(const struct doctor_facts *f, struct doctor_report *out)
     judge_quorum(&v);
     if (v.leader != NULL) {
         judge_policies(&v);
+        judge_blocked_groups(&v);
+        judge_missing_groups(&v);
     }
     for (unsigned i = 0; i < s->n; i++) {
         v.subject = doctor_name_of(&s->members[i]);

@@ -156,6 +156,37 @@ static void a_throttled_tube_gives_the_reason(void **state)
     jsm_script_destroy(s);
 }
 
+static void a_blocked_group_shows_although_its_tube_is_small(void **state)
+{
+    (void)state;
+    struct cb_policy p = {.pattern = cb_span_str("z")};
+    p.values[CB_POLICY_GROUP] =
+        (struct cb_policy_value){.n = 1, .text = cb_span_str("0"), .is_set = true};
+    p.values[CB_POLICY_ORDERED] = (struct cb_policy_value){.n = 1, .is_set = true};
+    struct jsm_script *s = jsm_script_create(false);
+    struct cb_buf b = CB_BUF_NULL;
+    jsm_script_run(s, "level 6");
+    cb_policy_encode(&b, &p);
+    const struct jsm_item item = {.kind = JSM_ITEM_OPERATION,
+                                  .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&b)}};
+    jsm_script_apply(s, &item, 1);
+    cb_buf_clear(&b);
+    jsm_script_run(s, "c1> use z; c1> put 0 0 60 [7]; c1> put 0 0 60 [7]\n"
+                      "c1> reserve-job 1; c1> bury 1 0\n");
+    for (unsigned i = 0; i < 3 * METRICS_TUBES_MAX; i++) {
+        char line[64];
+        (void)snprintf(line, sizeof(line), "c1> use t%u; c1> put 0 0 60 x", i / 3);
+        jsm_script_run(s, line);
+    }
+    const struct jsm *m = jsm_script_machine(s);
+    metrics_jobs(m, jsm_stamp_ns(m) + 7 * CB_NS_PER_S, NULL, &b);
+    const char *text = text_of(&b);
+    assert_non_null(strstr(text, "\ncoolbeans_other_tubes_group_blocked_seconds 7"));
+    assert_non_null(strstr(text, "\ncoolbeans_other_tubes_oldest_ready_job_age_seconds 0"));
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
 /* Every tube is throttled and has one ready job. Tubes from t050 on refuse one more put. */
 static void many_policies_are_bounded(void **state)
 {
@@ -266,6 +297,7 @@ int main(void)
         cmocka_unit_test(jobs_by_tube_and_state),
         cmocka_unit_test(many_tubes_are_bounded),
         cmocka_unit_test(a_throttled_tube_gives_the_reason),
+        cmocka_unit_test(a_blocked_group_shows_although_its_tube_is_small),
         cmocka_unit_test(many_policies_are_bounded),
         cmocka_unit_test(remembered_puts_are_counted),
         cmocka_unit_test(a_limit_shows_its_value_and_how_often_it_was_reached),

@@ -132,6 +132,19 @@ static void findings_about_policies_end_with_their_cause(void **state)
     expect("");
 }
 
+static void a_group_is_reported_once_it_stays_blocked(void **state)
+{
+    (void)state;
+    struct wire_tube_row rows[] = {{.groups = {.blocked = 1, .blocked_ms = 1000}},
+                                   {.groups = {.blocked = 1, .blocked_ms = 1000000}}};
+    rows[0].name = rows[1].name = cb_span_str("t");
+    healthy(3);
+    facts.tubes = (struct ctl_tubes){.rows = rows, .n = 1};
+    expect("");
+    facts.tubes = (struct ctl_tubes){.rows = rows, .n = 2};
+    expect("cluster group_blocked");
+}
+
 static void faults_of_members(void **state)
 {
     (void)state;
@@ -477,6 +490,7 @@ int main(void)
         cmocka_unit_test(a_newer_program_does_not_mend_a_certificate),
         cmocka_unit_test(faults_of_the_cluster),
         cmocka_unit_test(findings_about_policies_end_with_their_cause),
+        cmocka_unit_test(a_group_is_reported_once_it_stays_blocked),
         cmocka_unit_test(faults_of_members),
         cmocka_unit_test(resources_on_both_sides_of_their_bounds),
         cmocka_unit_test(faults_of_proxies),
