@@ -19,7 +19,8 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
         (void)jsm_job_restore(m, job, rank);
         return;
     }
-    /* It came due after the copy was made, so it must join its group behind jobs that are not seeded yet. The new cluster's first entries see to that. */
+    /* It came due after the copy was made, so it must join its group behind jobs that are not
+     * seeded yet. The new cluster's first entries see to that. */
     struct jsm_job_view delayed = *job;
     delayed.left_ns = 1;
     struct jsm_job *j = jsm_job_restore(m, &delayed, rank);

@@ -6,6 +6,7 @@
 #include "common/rpc/rpc.h"
 #include "common/sys/cb_sync.h"
 #include "common/tls/tls.h"
+#include "node/datadir/replaced.h"
 #include "node/link/link.h"
 #include "node/service/service.h"
 #include "node/upkeep/upkeep_scrub.h"
@@ -73,7 +74,6 @@ void report_counters(const struct report *r, struct wire_status *out)
     if (when) {                                                                                    \
         count(out, #name, value);                                                                  \
     }
-#include "node/datadir/replaced.h"
 #include "node/report/report_counters.def"
 #undef COUNTER
 }
