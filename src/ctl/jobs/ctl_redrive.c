@@ -5,13 +5,14 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_sort.h"
 #include "ctl/client/ctl_admin.h"
 
 _Static_assert(CTL_REDRIVE_BATCH <= CB_OPERATIONS_MAX, "a batch is one call");
 
 /* A redrive counts as a kick, so the leader refuses to redrive the same entry twice. */
 struct entry {
-    uint64_t id, kicks;
+    uint64_t id, kicks, place;
 };
 
 bool ctl_redrive_applies(const struct wire_job_row *job)
@@ -24,10 +25,19 @@ static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_redrive *r = data;
     if (ctl_redrive_applies(job)) {
-        const struct entry e = {.id = job->id, .kicks = job->kicks};
+        const struct entry e = {.id = job->id, .kicks = job->kicks, .place = job->place};
         cb_buf_append(&r->jobs, &e, sizeof(e));
         r->count++;
     }
+}
+
+/* A waiting worker gets the first job that returns, so each group must return in its order. */
+static int by_place(const void *a, const void *b)
+{
+    const struct entry *x = a;
+    const struct entry *y = b;
+    return x->place != y->place ? (x->place > y->place) - (x->place < y->place)
+                                : (x->id > y->id) - (x->id < y->id);
 }
 
 bool ctl_redrive_list(struct ctl_redrive *r,
@@ -38,8 +48,10 @@ bool ctl_redrive_list(struct ctl_redrive *r,
     struct wire_tube_row row;
     ctl_redrive_fini(r);
     (void)snprintf(r->tube, sizeof(r->tube), "%s", tube);
-    return ctl_queue_tube(q, tube, &row, &r->below_id) &&
-           ctl_queue_select(q, ctl_queue_query(tube), grep, r->below_id, add, r);
+    bool ok = ctl_queue_tube(q, tube, &row, &r->below_id) &&
+              ctl_queue_select(q, ctl_queue_query(tube), grep, r->below_id, add, r);
+    cb_sort(r->jobs.base, r->count, sizeof(struct entry), by_place);
+    return ok;
 }
 
 static struct entry entry_at(const struct ctl_redrive *r, size_t i)

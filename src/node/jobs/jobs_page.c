@@ -317,6 +317,7 @@ static bool add_job(void *data, const struct jsm_job_view *job)
     }
     row->tube = take_text(p, q->condition != CB_CONDITION_NONE ? job->tube : CB_SPAN_NULL);
     row->group = take_text(p, job->extras.group);
+    row->place = job->extras.place;
     row->is_behind = row->group.len > 0 && jsm_read_is_behind(f->reading->machine, job->id);
     row->origin = take_text(p, job->origin);
     row->holder = take_text(p, job->holder);

@@ -72,6 +72,20 @@ def the_order_survives_failures_and_failovers(options):
     equal(done, {account: list(range(steps)) for account in range(accounts)}, "the steps of each account")
 
 
+def a_redrive_beside_a_worker_keeps_the_order(options):
+    with Cluster(options, "redrive", nodes=1) as c, c.client() as client, c.client() as worker:
+        set_ordered(c, "max-attempts=1", "dead-letter=failed")
+        second = client.put(body("a", 1), delay=999)
+        first = client.put(body("a", 0))
+        client.kick_job(second)
+        for _ in first, second:
+            client.release(client.reserve(0)[0])
+        worker.send(b"reserve\r\n")
+        until("the worker waits", 30, lambda: int(client.stats()["current-waiting"]) == 1)
+        c.tool.using(c.via_proxy)("redrive", "failed", "--yes")
+        equal(worker.job_reply("RESERVED", ())[0], first, "the first job after the redrive")
+
+
 def stored_node(options):
     c = Cluster(options, "stored", nodes=1)
     c.grpc["n1"] = "127.0.29.5:11301"  # a member is known by its address, and no other test has this one
@@ -138,5 +152,6 @@ if __name__ == "__main__":
     p.add_argument("--make", action="store_true")
     chosen = testing.parse(p)
     testing.main([make] if chosen.make else [
-        the_order_survives_failures_and_failovers, a_stored_node_keeps_the_order,
-        a_restore_beside_a_worker_keeps_the_order, a_restore_into_a_directory_keeps_the_order], chosen)
+        the_order_survives_failures_and_failovers, a_redrive_beside_a_worker_keeps_the_order,
+        a_stored_node_keeps_the_order, a_restore_beside_a_worker_keeps_the_order,
+        a_restore_into_a_directory_keeps_the_order], chosen)
