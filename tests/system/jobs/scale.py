@@ -8,6 +8,7 @@ clearing   One tube is cleared; then the same load runs alone, to show what the 
 """
 
 import contextlib
+import itertools
 import json
 import pathlib
 import signal
@@ -98,10 +99,15 @@ def cpu_s(pid):
     return sum(int(path.read_text().split()[0]) for path in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
 
 
-def fail_every_tenth(client, jobs):
-    fates = b"bury %d 0", b"release %d 0 3600"
-    commands = (step % job for job in range(10, jobs + 1, 10) for step in (b"reserve-job %d", fates[job // 10 % 2]))
-    equal({words[0] for words, _ in client.pipelined(commands)}, {"RESERVED", "BURIED", "RELEASED"}, "replies")
+def fail_every_tenth(workers, jobs):
+    """One connection would need a commit for each job."""
+    fates = b"bury %d 0\r\n", b"release %d 0 3600\r\n"
+    turns = list(zip(range(10, jobs + 1, 10), itertools.cycle(workers)))
+    for job, worker in turns:
+        worker.send(b"reserve-job %d\r\n" % job + fates[job // 10 % 2] % job)
+    for _, worker in turns:
+        for _ in "RESERVED", BODY, "BURIED or RELEASED":
+            worker.line()
 
 
 def open_views(address, headers):
@@ -119,8 +125,8 @@ def open_views(address, headers):
 def sharing(options):
     with Cluster(options, "sharing", "--scrub=0", nodes=1) as cluster, cluster.client() as client:
         fill(client, [f"tube-{i}" for i in range(options.tubes)], options.jobs // options.tubes, BODY)
-        fail_every_tenth(client, options.jobs)
         workers = [cluster.client() for _ in range(WORKERS)]
+        fail_every_tenth(workers, options.jobs)
         for worker in workers:
             worker.send(b"reserve\r\n")
         (secret := cluster.dir / "secret").write_text(SECRET)
