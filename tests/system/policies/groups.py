@@ -82,7 +82,7 @@ def a_redrive_beside_a_worker_keeps_the_order(options):
             client.release(client.reserve(0)[0])
         worker.send(b"reserve\r\n")
         until("the worker waits", 30, lambda: int(client.stats()["current-waiting"]) == 1)
-        c.tool.using(c.via_proxy)("redrive", "failed", "--yes")
+        c.tool.using(c.via_proxy)("redrive", "failed")
         equal(worker.job_reply("RESERVED", ())[0], first, "the first job after the redrive")
 
 
