@@ -381,7 +381,10 @@ static struct cb_extras after_kick(const struct jsm_job *j, uint64_t restart_ns)
     struct cb_extras x = stored_values(j);
     x.attempts = x.attempts_before = 0;
     if (restart_ns != 0) {
+        /* Its group may have restarted its time between a bulk kick and now. */
+        uint64_t at_least_ns = x.place != 0 ? cb_extras_due_age_ns(&x, j->delay) : 0;
         jsm_extras_restart(j, restart_ns, &x);
+        x.due_age_ns = cb_max(x.due_age_ns, at_least_ns);
     }
     return x;
 }

@@ -2,6 +2,7 @@
  */
 #include "common/base/cb_math.h"
 #include "common/base/cb_namespace.h"
+#include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
 #include "node/jsm/jsm_window.h"
 
@@ -44,9 +45,9 @@ static void ignore(struct jsm_conn *c, uint64_t request, const struct cb_command
 /* Returns the command's job; NULL if there is none, or if it is outside the command's namespace. */
 static struct jsm_job *named_job(const struct jsm_conn *c, const struct cb_command *cmd)
 {
-    struct jsm_job *j = jsm_job_settled(c->session->machine, cmd->id);
+    struct jsm_job *j = jsm_job_get(c->session->machine, cmd->id);
     return j != NULL && cb_namespace_contains(cmd->tube, cb_span(j->tube->name, j->tube->name_len))
-               ? j
+               ? jsm_job_settled(c->session->machine, cmd->id)
                : NULL;
 }
 
@@ -253,6 +254,9 @@ static void uncount_undelivered(struct jsm_conn *c, uint64_t first_request)
         struct jsm_job *j = jsm_job_of(c->held.nodes[i]);
         if (j->request >= c->undelivered_from) {
             j->reserves--;
+            if (jsm_member_of(j) != NULL) {
+                jsm_group_rank(jsm_member_of(j)->group); /* it may no longer be a retry */
+            }
             jsm_mark(c->session->machine, &j->stored);
         }
     }

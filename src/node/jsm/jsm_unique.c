@@ -59,8 +59,12 @@ static struct jsm_job *find_twin(const struct jsm_put *p)
 /* Returns another waiting job with the put's key that may be superseded, or NULL. */
 static struct jsm_job *find_second(const struct jsm_put *p, const struct jsm_job *twin)
 {
-    return cb_policy_is_ordered(p->tube->policy) ? NULL
-                                                 : jsm_unique_find(p->tube, p->unique_key, twin);
+    bool is_ordered = cb_policy_is_ordered(p->tube->policy);
+    if (is_ordered && p->group.len > 0) {
+        return NULL;
+    }
+    struct jsm_job *j = jsm_unique_find(p->tube, p->unique_key, twin);
+    return j != NULL && is_ordered && jsm_member_of(j) != NULL ? NULL : j;
 }
 
 /* ---- on-duplicate=keep ---- */

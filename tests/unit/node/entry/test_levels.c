@@ -15,6 +15,7 @@
 #include "common/base/cb_rng.h"
 #include "node/entry/entry_builder.h"
 #include "node/entry/entry_decoder.h"
+#include "node/jsm/jsm_group.h"
 #include "node/jsm/jsm_schedule.h"
 #include "support/jsm_store.h"
 
@@ -33,7 +34,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0x48761c6a227b604c, 0xfb9b676e387cc31a, 0xcba022f66eb99eb8, 0xe82eeb23e018ae8a},
+    [6] = {0xe50a404a1df9ac9a, 0x6c586ca1239b83a7, 0x4455cc92c4ceb6a4, 0xe82eeb23e018ae8a},
 };
 
 struct run {
@@ -46,6 +47,7 @@ struct run {
     uint64_t session, request;
     struct digests digests;
     struct cb_buf body;
+    bool has_blocked_group;
 };
 
 static uint32_t below(struct run *r, uint32_t n)
@@ -146,6 +148,26 @@ static void set_operator_fields(struct run *r, struct cb_command *c)
     }
 }
 
+static void set_group_fields(struct run *r, struct cb_command *c)
+{
+    static const char *const bodies[] = {"[1,1]", "[1,2]", "[\"\\u0031\",3]", "[2,1]", "[3]"};
+    if (c->op == CB_OP_PUT || c->op == CB_OP_LOAD_JOB) {
+        c->body = cb_span_str(bodies[below(r, 5)]);
+    } else if (c->op == CB_OP_POLICIES_SET) {
+        static const enum cb_policy_key keys[] = {CB_POLICY_ORDERED, CB_POLICY_GROUP_CONCURRENCY,
+                                                  CB_POLICY_EXPIRE, CB_POLICY_UNIQUE};
+        struct cb_policy p = {
+            .pattern = cb_span_str("*"),
+            .values[CB_POLICY_GROUP] = {.is_set = true, .n = 1, .text = cb_span_str("0")}};
+        for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+            p.values[keys[i]] = (struct cb_policy_value){.is_set = true, .n = below(r, 2)};
+        }
+        cb_buf_clear(&r->body);
+        cb_policy_encode(&r->body, &p);
+        c->body = cb_buf_span(&r->body);
+    }
+}
+
 /* Sets every field: the entry keeps only those of the operation. */
 static void add_request(struct run *r)
 {
@@ -164,6 +186,9 @@ static void add_request(struct run *r)
     c.body = cb_span("0123456789", below(r, 11));
     if (r->level >= JSM_LEVEL_OPERATOR) {
         set_operator_fields(r, &c);
+    }
+    if (r->level >= JSM_LEVEL_RECEIPTS && jsm_index(r->machine) > ENTRIES * 2 / 3) {
+        set_group_fields(r, &c);
     }
     if (c.op == CB_OP_PUT_TRACKED) { /* so that some are equal */
         c.pri = c.delay = c.ttr = 1;
@@ -238,6 +263,7 @@ static void apply(struct run *r, uint64_t index)
     r->digests.entries = cb_hash_seeded(bytes.ptr, bytes.len, r->digests.entries);
     r->digests.log = jsm_log_digest(r->machine);
     r->digests.records += jsm_state_digest(r->machine);
+    r->has_blocked_group |= jsm_read_groups(r->machine, 0).blocked > 0;
     entry_builder_reset(&r->builder);
 }
 
@@ -262,6 +288,7 @@ static struct digests run_level(uint32_t level)
         add_bookkeeping(&r);
         apply(&r, index);
     }
+    assert_true(r.has_blocked_group || level < JSM_LEVEL_RECEIPTS);
     jsm_store_fini(&r.store);
     cb_buf_fini(&r.body);
     entry_decoder_fini(&r.decoder);

@@ -2,6 +2,8 @@
  * machine is reloaded from its records after every line. A body is [GROUP] or [GROUP,KEY]. */
 #include "node/jsm/jsm_group.h"
 
+#include <stdio.h>
+
 #include "common/base/cb_limits.h"
 #include "unit/node/jsm/policy_rig.h"
 
@@ -148,6 +150,30 @@ static void new_rules_apply_to_existing_groups(void **state)
     jsm_script_run(*state, "due 0\ntick\ntick\ntick; c2< RESERVED 4 [1]");
 }
 
+static void a_bulk_kick_does_not_count_the_wait_toward_expire(void **state)
+{
+    set(*state, POLICY(ORDERED, KEY(EXPIRE) = N(10)));
+    for (unsigned id = 1; id <= 9; id++) {
+        char lines[128];
+        snprintf(lines, sizeof(lines), "d1> put 5 0 60 [%d]; c1> reserve-job %u; c1> bury %u 5",
+                 id == 1 || id == 9, id, id);
+        jsm_script_run(*state, lines);
+    }
+    jsm_script_run(*state, "steps 1; d1> kick 9\n" GETS("1 [1]") "+20; c1> delete 1; steps 99\n"
+        "tick\n");
+    (void)expire(*state);
+    jsm_script_run(*state, "job 9 kicks=1");
+}
+
+static void ordered_does_not_change_unique_for_jobs_without_a_group(void **state)
+{
+    set(*state, POLICY(KEY(GROUP) = TEXT("5"), KEY(ORDERED) = N(1), KEY(UNIQUE) = TEXT("0"),
+                       KEY(ON_DUPLICATE) = N(1)));
+    jsm_script_run(*state,
+        PUT("[7,1]") GETS("1 [7,1]") PUT("[7,2]") "c1> release 1 5 0\n" PUT("[7,3]")
+        "tube default ready=1");
+}
+
 /* clang-format on */
 
 int main(void)
@@ -165,6 +191,8 @@ int main(void)
         TEST(an_update_can_move_a_key_to_another_group),
         TEST(bulk_operations_keep_the_order),
         TEST(new_rules_apply_to_existing_groups),
+        TEST(a_bulk_kick_does_not_count_the_wait_toward_expire),
+        TEST(ordered_does_not_change_unique_for_jobs_without_a_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
