@@ -2,10 +2,23 @@
  * The input is read as a dump, and then as records that this target writes into a valid dump. Such
  * a record is one byte each for its kind and the two numbers of its key, then its value. */
 #include "fuzz/pieces.h"
-#include "node/jsm/jsm.h"
+#include "node/jsm/jsm_group.h"
 #include "node/store/store_dump.h"
 
 #define CLUSTER "fuzz"
+
+static void read_groups(const struct jsm *m, uint32_t tube)
+{
+    struct jsm_group_view top[JSM_TOP_GROUPS_MAX], found;
+    const struct jsm_groups_view all = jsm_read_groups(m, tube);
+    uint32_t n = jsm_read_top_groups(m, tube, JSM_GROUPS_LARGEST, top, JSM_TOP_GROUPS_MAX);
+    uint64_t jobs = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        CB_ASSERT(jsm_read_group(m, tube, top[i].name, &found) && found.jobs == top[i].jobs);
+        jobs += found.jobs;
+    }
+    CB_ASSERT(jobs == all.jobs || n == JSM_TOP_GROUPS_MAX);
+}
 
 static void read_state(const struct jsm *m)
 {
@@ -15,6 +28,7 @@ static void read_state(const struct jsm *m)
     uint64_t jobs = 0;
     for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
         CB_ASSERT(jsm_read_tube(m, jsm_read_tube_name(m, i), &tube) && tube.place == i);
+        read_groups(m, i);
         jobs += tube.ready + tube.delayed + tube.reserved + tube.buried;
     }
     jsm_read_stats(m, &all);

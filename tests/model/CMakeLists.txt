@@ -1,6 +1,6 @@
 # The oracle of the job state machine, and the two in lock-step.
 add_library(cb_test_model STATIC model.c model_work.c model_command.c model_limits.c model_operator.c model_read.c
-  model_namespace.c model_policy.c model_put.c model_window.c model_release.c model_schedule.c)
+  model_namespace.c model_policy.c model_put.c model_window.c model_release.c model_schedule.c model_group.c model_bulk.c)
 target_include_directories(cb_test_model PUBLIC ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
 target_link_libraries(cb_test_model PUBLIC cb_base PRIVATE cb_warnings)
 
@@ -10,7 +10,7 @@ target_link_libraries(cb_test_lockstep PUBLIC cb_test_model nd_jsm cb_base PRIVA
 
 # The sanitizers make it ten times as slow: then each profile once, instead of four times.
 if(CB_SANITIZE)
-  set(lockstep_args first=8 seeds=14)
+  set(lockstep_args first=8 seeds=16)
 endif()
 cb_test(test_lockstep
   SOURCES test_lockstep.c

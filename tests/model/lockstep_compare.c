@@ -2,11 +2,13 @@
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "model/model_group.h"
 #include "model/model_schedule.h"
 #include "node/jsm/jsm_namespace.h"
 #include "node/jsm/jsm_schedule.h"
@@ -89,6 +91,8 @@ static bool same_jobs(struct diff *d, const struct jsm_job_view *a, const struct
     return SAME(id) && SAME_SPAN(tube) && SAME(state) && SAME(pri) && SAME(delay) && SAME(ttr) &&
            SAME(age_ns) && SAME(left_ns) && SAME(reserves) && SAME(timeouts) && SAME(releases) &&
            SAME(buries) && SAME(kicks) && SAME(attempts) && SAME(failure) && SAME_SPAN(origin) &&
+           SAME_SPAN(extras.group) &&
+           same(d, "has a place", a->extras.place != 0, b->extras.place != 0) &&
            same(d, "first due", cb_extras_due_age_ns(&a->extras, a->delay),
                 cb_extras_due_age_ns(&b->extras, b->delay)) &&
            same_body(d, a->body, b->body, b->is_away);
@@ -160,6 +164,47 @@ static bool same_namespace(struct diff *d,
            SAME(job_timeouts);
 }
 
+static bool
+same_group(struct diff *d, const struct jsm_group_view *a, const struct jsm_group_view *b)
+{
+    return SAME_SPAN(name) && SAME(jobs) && SAME(ready) && SAME(reserved) && SAME(is_throttled) &&
+           SAME(blocker) && SAME(blocker_state) && SAME(blocked_ns);
+}
+
+/* While new rules are being applied, members may show different views. */
+static bool same_groups(struct diff *d, const struct model *m, const struct jsm *j, uint32_t place)
+{
+    const struct model_tube *t = m->tubes[place];
+    if (t->groups.pause_steps > 0) {
+        return true;
+    }
+    struct jsm_groups_view sum = {0}, total = jsm_read_groups(j, place);
+    const struct jsm_groups_view *a = &sum, *b = &total;
+    struct jsm_group_view top[JSM_TOP_GROUPS_MAX];
+    uint32_t n_top = jsm_read_top_groups(j, place, JSM_GROUPS_LARGEST, top, JSM_TOP_GROUPS_MAX);
+    uint32_t n_in_order = 0;
+    for (uint32_t i = 0; t->groups.n_jobs > 0 && i < m->n_jobs; i++) {
+        if (m->jobs[i]->tube != t || !model_represents_group(m, m->jobs[i])) {
+            continue;
+        }
+        struct jsm_group_view v = model_view_group(m, m->jobs[i]), read;
+        if (!same(d, "group found", true, jsm_read_group(j, place, v.name, &read)) ||
+            !same_group(d, &v, &read)) {
+            return false;
+        }
+        sum.groups++;
+        sum.jobs += v.jobs;
+        sum.throttled += v.is_throttled;
+        sum.blocked += v.blocker != 0;
+        sum.blocked_ns = cb_max(sum.blocked_ns, v.blocked_ns);
+        for (uint32_t k = 0; k < n_top; k++) {
+            n_in_order += cb_span_eq(top[k].name, v.name) && (k == 0 || top[k - 1].jobs >= v.jobs);
+        }
+    }
+    return SAME(groups) && SAME(jobs) && SAME(throttled) && SAME(blocked) && SAME(blocked_ns) &&
+           same(d, "largest groups", cb_min(sum.groups, JSM_TOP_GROUPS_MAX), n_in_order);
+}
+
 static bool same_list(struct diff *d, const struct model *m, const struct jsm *j)
 {
     about(d, "list of tubes", 0);
@@ -175,6 +220,7 @@ static bool same_list(struct diff *d, const struct model *m, const struct jsm *j
         }
         model_view_tube(m, m->tubes[i], &a);
         if (!same(d, "found", true, jsm_read_tube(j, name, &b)) || !same_tubes(d, &a, &b) ||
+            !same_groups(d, m, j, i) ||
             (m->tubes[i]->is_namespace && !same_namespace(d, m, j, m->tubes[i]))) {
             return false;
         }
@@ -209,6 +255,15 @@ static bool same_all_jobs(struct diff *d, const struct model *m, const struct js
     return true;
 }
 
+/* If no job may run, peek-ready can return any ready job of the tube. */
+static const struct model_job *
+expected_peek(const struct model *m, const struct model_job *ready, uint64_t peeked)
+{
+    const struct model_job *j = model_next_job(m, ready->tube);
+    j = j != NULL ? j : model_job(m, peeked);
+    return j != NULL && j->tube == ready->tube && j->state == JSM_JOB_READY ? j : ready;
+}
+
 static bool
 same_heads(struct diff *d, const struct model *m, const struct jsm *j, const struct model_conn *c)
 {
@@ -220,6 +275,9 @@ same_heads(struct diff *d, const struct model *m, const struct jsm *j, const str
         if (!same(d, "found", head != NULL,
                   jsm_read_head(j, c->session->id, c->number, states[i], &b))) {
             return false;
+        }
+        if (head != NULL && states[i] == JSM_JOB_READY && c->used->groups.n_jobs > 0) {
+            head = expected_peek(m, head, b.id);
         }
         if (head != NULL) {
             model_view_job(m, head, &a);
@@ -402,16 +460,17 @@ static bool same_overdue(struct diff *d, const struct model *m, const struct jsm
 {
     uint64_t ids[16];
     bool has_overdue = false;
-    for (uint32_t i = 0; m->policies.n > 0 && i < m->n_jobs; i++) {
+    for (uint32_t i = 0; !has_overdue && m->policies.n > 0 && i < m->n_jobs; i++) {
         has_overdue |= model_is_overdue(m, m->jobs[i]);
     }
     for (uint32_t n = jsm_read_overdue(j, m->now, ids, 16); n-- > 0;) {
         about(d, "job in the expiry index", ids[n]);
         const struct model_job *job = model_job(m, ids[n]);
-        /* A dead letter that has become exempt, or a job of a bulk kick, leaves the index when
+        /* A job that has become exempt, or a job of a bulk kick, leaves the index when
          * the leader names it. */
         bool may_be_exempt = job != NULL && m->level >= JSM_LEVEL_RECEIPTS &&
-                             (job->origin.len > 0 || (job->kicks > 0 && jsm_is_settling(j)));
+                             (job->origin.len > 0 || model_is_held_back(m, job) ||
+                              (job->kicks > 0 && jsm_is_settling(j)));
         if (!same(d, "overdue", may_be_exempt || (job != NULL && model_is_overdue(m, job)), true)) {
             return false;
         }
@@ -474,6 +533,8 @@ bool lockstep_same_step(const struct model *m,
         !same(d, "remembered puts", m->n_resends, jsm_read_resend_count(j)) ||
         !same(d, "the clock's entry", m->clock_index, jsm_clock_index(j)) ||
         !same(d, "level", m->level > 1 ? m->level : 1, jsm_level(j)) ||
+        !same(d, "settling", m->n_releases + m->n_settling + m->n_unsettled > 0,
+              jsm_is_settling(j)) ||
         !same(d, "next due", jsm_is_settling(j) ? m->now : model_next_due_ns(m),
               jsm_next_due_ns(j)) ||
         !same(d, "dropped", m->dropped, jsm_dropped_requests(j)) ||

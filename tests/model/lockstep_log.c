@@ -134,6 +134,34 @@ static struct cb_span keep(struct cb_buf *bytes)
     return cb_span(cb_map_get(&kept, key), len);
 }
 
+static struct cb_span make_grouped_body(struct cb_rng *rng)
+{
+    static const char *const groups[] = {"1", "\"1\"", "1", "2", "2", "3", "4", "null"};
+    struct cb_buf text = CB_BUF_NULL;
+    uint32_t key = below(rng, 4);
+    cb_buf_printf(&text, "{\"a\":{\"b\":%u},\"c\":%s}", key, groups[below(rng, 8)]);
+    return keep(&text);
+}
+
+static struct cb_span
+make_body(struct cb_rng *rng, const struct lockstep_profile *p, const struct model *m)
+{
+    struct cb_span body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
+    if (m->policies.n > 0 && percent(rng, 70)) {
+        static const char *const few[] = {"{\"a\":{\"b\":1}}", "{\"a\":{\"b\":1},\"c\":2}",
+                                          "{\"a\":{\"b\":2}}", "{\"a\":1}"};
+        body = cb_span_str(few[below(rng, 4)]);
+    }
+    return p->has_groups && percent(rng, 80) ? make_grouped_body(rng) : body;
+}
+
+/* The model and the machine count places differently, so loaded places are far apart. */
+static void add_loaded_group(struct cb_rng *rng, const struct model *m, struct cb_extras *x)
+{
+    x->group = cb_span(&"125"[below(rng, 3)], 1);
+    x->place = percent(rng, 20) ? 0 : (uint64_t)below(rng, (m->last_order >> 32) + 3) << 32;
+}
+
 static struct cb_span make_tube_list(struct cb_rng *rng, const struct lockstep_profile *p)
 {
     struct cb_tube_list list = {.used = tube_name(below(rng, p->tubes))};
@@ -148,12 +176,11 @@ static struct cb_span make_tube_list(struct cb_rng *rng, const struct lockstep_p
     return keep(&text);
 }
 
-static bool has_resend_window(struct cb_span policies)
+static bool has_key(struct cb_span policies, enum cb_policy_key key)
 {
     struct cb_policies set;
-    bool has =
-        cb_policies_decode(&set, policies) == CB_POLICIES_OK &&
-        cb_policy_get(cb_policies_match(&set, tube_name(0)), CB_POLICY_RESEND_WINDOW) != NULL;
+    bool has = cb_policies_decode(&set, policies) == CB_POLICIES_OK &&
+               cb_policy_get(cb_policies_match(&set, tube_name(0)), key) != NULL;
     cb_policies_fini(&set);
     return has;
 }
@@ -175,12 +202,14 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
                                                             : CB_SPAN_NULL};
     }
     const struct cb_span tubes[] = {tube_name(0), tube_name(1), tube_name(2), tube_name(3)};
+    bool wants_groups = p->has_groups && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 85);
     bool wants_resends =
         p->weights[CB_OP_PUT_TRACKED] > 0 && m->level >= JSM_LEVEL_RECEIPTS && percent(rng, 80);
     do {
         cb_buf_clear(&bytes);
         lockstep_policies(rng, tubes, 4, (uint32_t)m->level, &bytes);
-    } while (wants_resends && !has_resend_window(cb_buf_span(&bytes)));
+    } while ((wants_resends && !has_key(cb_buf_span(&bytes), CB_POLICY_RESEND_WINDOW)) ||
+             (wants_groups && !has_key(cb_buf_span(&bytes), CB_POLICY_GROUP)));
     return (struct cb_command){.op = CB_OP_POLICIES_SET,
                                .position = m->policies_version + percent(rng, 5),
                                .body = keep(&bytes)};
@@ -227,8 +256,12 @@ static struct cb_command make_operation(struct cb_rng *rng,
     if (op == CB_OP_LOAD_JOB) {
         q.id = at.ids_from + below(rng, at.ids_below - at.ids_from + 2) - 1;
         make_loaded_job(rng, p, &q);
-        const struct cb_extras x = {
+        struct cb_extras x = {
             .attempts = 2, .failure = CB_FAILURE_TTR, .origin = q.tube, .due_age_ns = q.age_ns};
+        if (p->has_groups && m->level >= JSM_LEVEL_RECEIPTS) {
+            q.body = make_grouped_body(rng);
+            add_loaded_group(rng, m, &x);
+        }
         struct cb_buf bytes = CB_BUF_NULL;
         cb_extras_put(&bytes, percent(rng, 50) ? &x : &(struct cb_extras){0}, JSM_LEVEL_MAX);
         q.extras = keep(&bytes);
@@ -274,12 +307,7 @@ static struct cb_command make_command(struct cb_rng *rng,
     case CB_OP_PUT_TRACKED:
         q.ttr = below(rng, p->ttr_max + 1);
         q.age_ns = percent(rng, 90) ? 0 : cb_rng_below(rng, 2 * m->now + 1);
-        q.body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
-        if (m->policies.n > 0 && percent(rng, 70)) {
-            static const char *const few[] = {"{\"a\":{\"b\":1}}", "{\"a\":{\"b\":1},\"c\":2}",
-                                              "{\"a\":{\"b\":2}}", "{\"a\":1}"};
-            q.body = cb_span_str(few[below(rng, 4)]);
-        }
+        q.body = make_body(rng, p, m);
         __attribute__((fallthrough));
     case CB_OP_RELEASE:
         q.delay = percent(rng, 60) ? 0 : below(rng, p->delay_max + 1);

@@ -35,6 +35,7 @@ struct lockstep_profile {
     uint32_t flood_permille; /* entries that are CB_ENTRY_COMMANDS_MAX requests of one session */
     uint32_t ack_percent;    /* entries with an ACK */
     uint8_t weights[CB_OP_END];
+    bool has_groups; /* in most of its policies and bodies */
 };
 
 extern const struct lockstep_profile lockstep_profiles[];

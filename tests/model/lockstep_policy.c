@@ -15,6 +15,7 @@ make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
         v.n *= key == CB_POLICY_MAX_JOBS ? 5 : 1;
         break;
     case CB_SYNTAX_YES_NO:
+    case CB_SYNTAX_NO_YES:
     case CB_SYNTAX_KEEP_UPDATE:
     case CB_SYNTAX_TUBE:
         v.n = 1;
@@ -28,8 +29,8 @@ make_value(struct cb_rng *rng, enum cb_policy_key key, struct cb_span tube)
         v.n = 1;
         break;
     case CB_SYNTAX_PATH:
-    case CB_SYNTAX_NO_YES:
-        v.n = 0; /* the model has no groups */
+        v.text = cb_span_str(v.n == 1 ? "a.b" : "c");
+        v.n = 1;
         break;
     case CB_SYNTAX_TIME:
         v.n *= 2;

@@ -75,6 +75,15 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_BURY] = 3, [CB_OP_TOUCH] = 2,
                  [CB_OP_KICK] = 2, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1,
                  [CB_OP_REDRIVE] = 1, [CB_OP_DELETE_HERE] = 2}},
+    {"groups", 2, 6, 2, 10, 40, 4, 4, 20, 3, 0, 50, POLICIES, .has_groups = true},
+    {"groups, in bulk", 2, 3, 2, 16, 40, 20, 20, 5, 6, 0, 50, .has_groups = true,
+     .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 4, [CB_OP_CONN_ABORT] = 3,
+                 [CB_OP_CONN_SET] = 3, [CB_OP_CONN_HALF_CLOSE] = 2, [CB_OP_PUT] = 25,
+                 [CB_OP_PUT_TRACKED] = 25, [CB_OP_RESERVE_WITH_TIMEOUT] = 8,
+                 [CB_OP_RESERVE_AHEAD] = 20, [CB_OP_RESERVE_JOB] = 12, [CB_OP_DELETE] = 10,
+                 [CB_OP_RELEASE] = 8, [CB_OP_BURY_IF] = 40, [CB_OP_KICK_IF] = 8,
+                 [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 10, [CB_OP_POLICIES_SET] = 2,
+                 [CB_OP_REDRIVE] = 4, NAMESPACES}},
 };
 /* clang-format on */
 

@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_group.h"
 #include "model/model_schedule.h"
 #include "model/model_work.h"
 
@@ -68,13 +69,7 @@ static void session_end(struct model *m, struct model_session *s)
             i++;
         }
     }
-    s->ended = true;
-    for (uint32_t i = 0; i < m->n_releases; i++) {
-        if (m->releases[i]->session == s) {
-            return; /* the last of its connections frees it */
-        }
-    }
-    model_session_free(s);
+    model_release_empty_session(m, s);
 }
 
 static void session_open(struct model *m, uint64_t index, const struct jsm_item *it)
@@ -222,7 +217,7 @@ uint64_t model_next_due_ns(const struct model *m)
 {
     bool more = m->n_releases > 0;
     for (uint32_t i = 0; i < m->n_tubes; i++) {
-        more = more || m->tubes[i]->unmatched;
+        more = more || m->tubes[i]->unmatched || m->tubes[i]->groups.pause_steps > 0;
     }
     return more ? m->now : next_event(m).at;
 }
@@ -326,6 +321,9 @@ void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry)
         model_serve_gates(m);
     }
     model_serve_gates(m);
+    model_groups_catch_up(m);
+    model_settle_some(m);
+    model_serve_gates(m);
     model_purge_windows(m);
     model_forget_idle_tubes(m);
 }
@@ -347,6 +345,7 @@ void model_destroy(struct model *m)
     }
     model_go_on(m);
     cb_free(m->releases);
+    cb_free(m->settling);
     while (m->n_jobs > 0) {
         model_delete_job(m, m->jobs[0]);
     }

@@ -44,7 +44,10 @@
  *      scanner are shared with the machine; keys are compared as bytes, not as hashes.
  *   M. Of the watches of one connection, each `watches_per_step` cost a step when its wait ends,
  *      and eight when it goes. Remembered puts that have ended, and whatever exceeds a limit, go at
- *      the end of an entry, steps_max of each kind. */
+ *      the end of an entry, steps_max of each kind.
+ *   N. A tube with groups serves its waiters as in L. Its groups see a job that became ready in
+ *      bulk (K) only after that job is settled: by a command that names it, or by a step that is
+ *      left at the end of an entry. Kicks are settled before releases. */
 #ifndef CB_TESTS_MODEL_MODEL_H
 #define CB_TESTS_MODEL_MODEL_H
 
@@ -79,6 +82,19 @@ struct model_standby {
     uint64_t order;
 };
 
+/* The moment of a reservation. Zeroed: never. */
+struct model_turn {
+    uint64_t last_id, order;
+};
+
+/* Zeroed while the tube has no job with a group. */
+struct model_groups {
+    uint64_t n_jobs;
+    struct model_turn turn; /* of the jobs without a group */
+    uint64_t pause_steps;   /* left, after a change of rules */
+    uint64_t ordered_until;
+};
+
 struct model_tube {
     struct model_bytes name;
     uint64_t number; /* rises with each creation */
@@ -91,6 +107,7 @@ struct model_tube {
     struct model_bucket *buckets; /* recent grants under a rate, oldest first */
     uint32_t n_buckets;
     uint64_t bucket_opened;
+    struct model_groups groups;
 };
 
 struct model_job {
@@ -100,7 +117,7 @@ struct model_job {
     uint32_t pri, delay, ttr;
     uint64_t created;
     uint64_t deadline;         /* delayed, reserved */
-    uint64_t order;            /* reserved, buried: when it became so */
+    uint64_t order;            /* reserved, buried, unsettled: when it became so */
     struct model_conn *holder; /* reserved */
     uint64_t request;          /* reserved, from feature level 3 on */
     uint32_t reserves, timeouts, releases, buries, kicks;
@@ -111,6 +128,12 @@ struct model_job {
     bool is_blameless;  /* this reservation cannot fail by its TTR or by a disconnect */
     struct model_bytes origin;
     struct model_bytes key_path, key; /* `unique` at its put; key.ptr is NULL without one */
+    struct model_bytes group;
+    uint64_t place;               /* in its group's order; 0: none yet */
+    struct model_turn group_turn; /* equal in all jobs of a group, as is the next */
+    uint64_t group_started;       /* the start of the latest first attempt */
+    uint64_t bulk;                /* the kick or release that made it ready; 0: it is settled */
+    enum jsm_job_state state_before_bulk;
 };
 
 struct model_conn {
@@ -140,11 +163,18 @@ struct model_session {
     struct jsm_result *results; /* [0] has the number acked + 1; bodies are owned */
 };
 
+/* The work that remains after a release (N). */
+struct model_settling {
+    uint64_t bulk, session;
+    uint64_t records; /* of connections and the session, which take a step each */
+};
+
 /* What an ended connection, or an ended session, gives back. */
 struct model_release {
     struct model_conn *conn; /* NULL: the session's */
     struct model_session *session;
     uint64_t steps; /* left, until its jobs are ready */
+    struct model_settling rest;
 };
 
 struct model_source {
@@ -160,7 +190,8 @@ struct model {
     struct jsm_quotas quotas;
     uint32_t steps;                  /* left of this entry's */
     struct model_release **releases; /* oldest first */
-    uint32_t n_releases;
+    struct model_settling *settling; /* oldest first */
+    uint32_t n_releases, n_settling, n_unsettled;
     uint64_t now, last_id, last_order, last_tube, dropped;
     struct model_tube **tubes;       /* in list order */
     struct model_job **jobs;         /* by id */

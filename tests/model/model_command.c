@@ -59,10 +59,12 @@ static void reserve(struct model *m, struct model_conn *c, uint64_t request, uin
 /* More than there are steps for: all of them at once, in no order. */
 static void kick_many(struct model *m, struct model_tube *t, enum jsm_job_state from, uint64_t n)
 {
+    model_limit_bulk_kicks(m, t);
+    uint64_t bulk = ++m->last_order;
     for (uint64_t i = 0; i < n; i++) {
         struct model_job *j = model_head(m, t, from);
         model_count_kick(m, j);
-        j->state = JSM_JOB_READY;
+        model_make_ready_in_bulk(m, j, bulk);
     }
     model_note(t, m);
     model_match(m);
@@ -134,6 +136,9 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
     bool reserved = j != NULL && j->state == JSM_JOB_RESERVED;
     bool mine = reserved && j->holder == c;
     bool in_state = j != NULL && j->state == q->state;
+    if (q->op != CB_OP_BURY && q->op != CB_OP_TOUCH) {
+        model_settle(m, j);
+    }
     if (q->op == CB_OP_BURY_IF && in_state) {
         if (j->state != JSM_JOB_BURIED) {
             model_bury_job(m, j);

@@ -1,6 +1,7 @@
 /* The operations of the operator role. */
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_group.h"
 #include "model/model_schedule.h"
 #include "model/model_work.h"
 
@@ -111,6 +112,7 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     j->origin = x.origin.len > 0 ? model_copy(x.origin) : (struct model_bytes){0};
     j->due_age = x.due_age_ns != 0 ? x.due_age_ns : q->delay * CB_NS_PER_S;
     model_set_key(m, j);
+    model_group_load(m, j, &x);
     m->jobs = cb_realloc(m->jobs, (m->n_jobs + 1) * sizeof(struct model_job *));
     uint32_t at = m->n_jobs++;
     for (; at > 0 && m->jobs[at - 1]->id > j->id; at--) {

@@ -4,6 +4,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "model/model_group.h"
 #include "model/model_work.h"
 
 /* Returns how specific the pattern is for the tube; 0 if it does not match. */
@@ -65,6 +66,7 @@ struct cb_reply model_set_policies(struct model *m, const struct cb_command *q)
     struct cb_policies before = m->policies;
     m->policies = set;
     model_forget_removed_windows(m, &before);
+    model_groups_policies_changed(m, &before);
     cb_policies_fini(&before);
     cb_free(m->policy_counts);
     m->policy_counts = counts;
@@ -99,7 +101,10 @@ bool model_is_overdue(const struct model *m, const struct model_job *j)
                      model_policy(m, j->tube, CB_POLICY_DEAD_LETTER) == NULL &&
                      specificity(m->policies.all[expire->owner].pattern, j->origin) > 0;
     return expire != NULL && is_waiting(j) && !is_exempt &&
-           m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S;
+           m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S &&
+           (j->tube->groups.ordered_until == 0 ||
+            m->now >= j->tube->groups.ordered_until + expire->n * CB_NS_PER_S) &&
+           !model_is_held_back(m, j);
 }
 
 enum cb_throttle model_throttle(const struct model *m, const struct model_tube *t)
@@ -134,7 +139,7 @@ bool model_is_open(const struct model *m, const struct model_tube *t)
 
 bool model_has_gate(const struct model *m, const struct model_tube *t)
 {
-    return model_policy(m, t, CB_POLICY_CONCURRENCY) != NULL ||
+    return t->groups.n_jobs > 0 || model_policy(m, t, CB_POLICY_CONCURRENCY) != NULL ||
            model_policy(m, t, CB_POLICY_RATE) != NULL ||
            model_policy(m, t, CB_POLICY_EXPIRE) != NULL;
 }
@@ -142,7 +147,8 @@ bool model_has_gate(const struct model *m, const struct model_tube *t)
 void model_serve_gates(struct model *m)
 {
     bool has_opened = false;
-    for (uint32_t i = 0; m->policies_version > 0 && m->n_waiting > 0 && i < m->n_tubes; i++) {
+    bool may_have_gates = m->policies_version > 0 || m->n_loaded > 0;
+    for (uint32_t i = 0; may_have_gates && m->n_waiting > 0 && i < m->n_tubes; i++) {
         bool was_unmatched = m->tubes[i]->unmatched;
         model_note(m->tubes[i], m);
         has_opened |= m->tubes[i]->unmatched != was_unmatched;
@@ -192,8 +198,13 @@ static void restart_expiry(const struct model *m, struct model_job *j)
 static void move(struct model *m, struct model_job *j, struct cb_span to)
 {
     struct model_tube *from = j->tube;
-    j->tube = model_tube_make(m, to);
-    j->tube->total_jobs += j->tube != from;
+    model_settle(m, j);
+    if (model_tube(m, to) != from) {
+        model_group_leave_tube(m, j);
+        j->tube = model_tube_make(m, to);
+        j->tube->total_jobs++;
+        model_group_enter_tube(m, j);
+    }
     restart_expiry(m, j);
     model_tube_maybe_die(m, from);
 }
@@ -237,6 +248,7 @@ void model_give_back(struct model *m, struct model_job *j, uint32_t how, uint32_
 {
     const struct cb_policy_value *limit = model_policy(m, j->tube, CB_POLICY_MAX_ATTEMPTS);
     const struct cb_policy_value *backoff = model_policy(m, j->tube, CB_POLICY_BACKOFF);
+    model_group_end_hold(m, j);
     if (how == 0 || model_failure(m, j, (enum cb_failure)how) == 0) {
         model_make_ready_or_delayed(m, j, delay);
         return;
@@ -264,7 +276,9 @@ void model_count_kick(const struct model *m, struct model_job *j)
     j->attempts = j->attempts_before = 0;
     if ((j->state == JSM_JOB_BURIED || m->level >= JSM_LEVEL_RECEIPTS) &&
         model_policy(m, j->tube, CB_POLICY_EXPIRE) != NULL) {
+        uint64_t at_least = j->place != 0 ? j->due_age : 0;
         restart_expiry(m, j);
+        j->due_age = cb_max(j->due_age, at_least);
     }
 }
 
@@ -285,6 +299,7 @@ void model_expire(struct model *m, uint64_t id)
 struct cb_reply model_redrive(struct model *m, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
+    model_settle(m, j);
     if (j == NULL || j->tube != model_tube(m, q->tube) || j->kicks != q->kicks ||
         !(j->state == JSM_JOB_BURIED || (is_waiting(j) && j->origin.len > 0))) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};

@@ -2,6 +2,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "model/model_group.h"
 #include "model/model_work.h"
 
 struct put {
@@ -10,6 +11,8 @@ struct put {
     uint64_t request;
     struct cb_command q;
     uint64_t delay_ns;
+    struct cb_span group;
+    uint8_t group_bytes[CB_GROUP_NAME_MAX];
     bool is_tracked;
     uint64_t id;
     bool has_job;               /* some job got its body */
@@ -79,6 +82,9 @@ static void create(struct model *m, struct put *p)
     j->body = model_copy(p->q.body);
     j->due_age = j->delay * CB_NS_PER_S;
     model_set_key(m, j);
+    j->group = model_copy(p->group);
+    j->place = p->conn == NULL && p->group.len > 0 && p->delay_ns == 0 ? p->request : 0;
+    model_group_enter_tube(m, j);
     PUSH(m->jobs, m->n_jobs, j);
     j->tube->total_jobs++;
     m->total_jobs++;
@@ -115,6 +121,30 @@ find_twin(const struct model *m, const struct put *p, const struct model_job *ex
     return found;
 }
 
+static bool has_same_key(const struct model_job *j, const struct model_job *twin)
+{
+    return j->key.ptr != NULL && cb_span_eq(model_span(j->key), model_span(twin->key)) &&
+           cb_span_eq(model_span(j->key_path), model_span(twin->key_path));
+}
+
+static bool has_group_of(const struct model_job *j, const struct put *p)
+{
+    return cb_span_eq(model_span(j->group), p->group);
+}
+
+/* Returns the job that may absorb the put under `ordered`. `twin` would do so otherwise. */
+static struct model_job *
+ordered_twin(const struct model *m, const struct put *p, struct model_job *twin)
+{
+    struct model_job *last = model_group_last(m, p->tube, p->group);
+    if (last != NULL && (last->state == JSM_JOB_READY || last->state == JSM_JOB_DELAYED) &&
+        has_same_key(last, twin)) {
+        return last;
+    }
+    bool are_unordered = p->group.len == 0 || (p->delay_ns > 0 && twin->place == 0);
+    return are_unordered && has_group_of(twin, p) ? twin : NULL;
+}
+
 static void count_unique(struct model *m, const struct put *p, enum cb_policy_action action)
 {
     model_count(m, model_policy(m, p->tube, CB_POLICY_UNIQUE), action);
@@ -131,6 +161,7 @@ static void supersede(struct model *m, const struct put *p, struct model_job *j)
 static void absorb(struct model *m, struct put *p, struct model_job *j)
 {
     if (m->level >= JSM_LEVEL_RECEIPTS) {
+        model_settle(m, j);
         j->attempts = j->attempts_before = j->reserves = j->releases = 0;
     }
     count_unique(m, p, CB_ACTION_DUPLICATE);
@@ -152,7 +183,7 @@ static void update(struct model *m, struct put *p, struct model_job *j, struct m
         merge(m, p, second);
         supersede(m, p, second);
     }
-    if (is_abandoned(m, j) || model_is_in_result(m, j->id)) {
+    if (is_abandoned(m, j) || model_is_in_result(m, j->id) || !has_group_of(j, p)) {
         supersede(m, p, j);
         create(m, p);
         return;
@@ -171,6 +202,7 @@ static void update(struct model *m, struct put *p, struct model_job *j, struct m
 static void keep(struct model *m, struct put *p, struct model_job *j)
 {
     if (m->level >= JSM_LEVEL_RENEWAL && model_policy(m, p->tube, CB_POLICY_EXPIRE) != NULL) {
+        model_settle(m, j);
         uint64_t due = j->state == JSM_JOB_DELAYED ? j->deadline : m->now;
         j->due_age = cb_max(j->due_age, cb_clamp(due - j->created, 1, CB_CLUSTER_CLOCK_MAX));
     }
@@ -182,9 +214,7 @@ static bool holds_twin(const struct model *m, const struct put *p, const struct 
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
         if (j->state == JSM_JOB_RESERVED && p->conn != NULL && j->holder == p->conn &&
-            j->tube == p->tube && j->key.ptr != NULL &&
-            cb_span_eq(model_span(j->key), model_span(twin->key)) &&
-            cb_span_eq(model_span(j->key_path), model_span(twin->key_path))) {
+            j->tube == p->tube && has_same_key(j, twin)) {
             return true;
         }
     }
@@ -196,6 +226,15 @@ static void put_unique(struct model *m, struct put *p)
     const struct cb_policy_value *unique = model_policy(m, p->tube, CB_POLICY_UNIQUE);
     struct model_job *twin = find_twin(m, p, NULL);
     struct model_job *second = twin != NULL ? find_twin(m, p, twin) : NULL;
+    const struct cb_policy_value *path = model_policy(m, p->tube, CB_POLICY_GROUP);
+    p->group = model_group_of(m, p->tube, p->q.body, p->group_bytes);
+    if (path != NULL && p->group.len == 0) {
+        model_count(m, path, CB_ACTION_GROUP_MISSING);
+    }
+    if (twin != NULL && model_is_ordered(m, p->tube)) {
+        twin = ordered_twin(m, p, twin);
+        second = second != NULL && p->group.len + second->group.len == 0 ? second : NULL;
+    }
     struct cb_span key;
     if (unique != NULL && m->level >= JSM_LEVEL_RECEIPTS &&
         !model_key_of(unique, p->q.body, &key)) {

@@ -158,6 +158,8 @@ void model_view_job(const struct model *m, const struct model_job *j, struct jsm
         .attempts = j->attempts,
         .failure = j->failure,
         .extras.due_age_ns = j->due_age,
+        .extras.group = model_span(j->group),
+        .extras.place = j->place,
         .origin = model_span(j->origin),
         .body = model_span(j->body),
     };

@@ -22,6 +22,7 @@ static void add(struct model *m, struct model_release r)
 {
     struct model_release *copy = cb_malloc(sizeof *copy);
     *copy = r;
+    copy->rest = (struct model_settling){++m->last_order, r.session->id, 1};
     PUSH(m->releases, m->n_releases, copy);
 }
 
@@ -55,8 +56,7 @@ static void make_ready(struct model *m, const struct model_release *r)
         for (uint32_t i = 0; i < m->n_jobs; i++) {
             struct model_job *j = m->jobs[i];
             if (j->tube == m->tubes[t] && has_job(r, j)) {
-                j->state = JSM_JOB_READY;
-                j->holder = NULL;
+                model_make_ready_in_bulk(m, j, r->rest.bulk);
                 has_jobs = true;
             }
         }
@@ -87,10 +87,24 @@ static bool is_needed(const struct model *m, const struct model_session *s)
     return false;
 }
 
+void model_release_empty_session(struct model *m, struct model_session *s)
+{
+    bool must_wait = is_needed(m, s);
+    for (uint32_t i = 0; i < m->n_settling; i++) {
+        must_wait |= m->settling[i].session == s->id;
+    }
+    if (must_wait) {
+        model_release_session(m, s, 0);
+    } else {
+        model_session_free(s);
+    }
+}
+
 static void finish(struct model *m, struct model_release *r)
 {
     struct model_session *s = r->session;
     TAKE_OUT(m->releases, m->n_releases, 0);
+    PUSH(m->settling, m->n_settling, r->rest);
     cb_free(r->conn);
     cb_free(r);
     if (s->ended && first_conn(m, s) == NULL && !is_needed(m, s)) {
@@ -101,6 +115,7 @@ static void finish(struct model *m, struct model_release *r)
 static void step(struct model *m, struct model_release *r)
 {
     if (r->steps > 0) {
+        m->steps--;
         r->steps--;
         if (r->steps > 0) {
             return;
@@ -113,6 +128,8 @@ static void step(struct model *m, struct model_release *r)
     }
     struct model_conn *c = first_conn(m, r->session);
     if (c != NULL) {
+        m->steps--;
+        r->rest.records++;
         model_conn_leave(m, c);
         cb_free(c);
     }
@@ -125,7 +142,6 @@ void model_go_on(struct model *m)
 {
     model_match(m);
     while (m->steps > 0 && m->n_releases > 0) {
-        m->steps--;
         step(m, m->releases[0]);
     }
     model_match(m);

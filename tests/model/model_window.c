@@ -317,7 +317,7 @@ void model_run_standby(struct model *m, struct model_standby *s)
     struct model_tube *t = model_tube_make(m, model_span(s->put.tube));
     m->n_standbys_run++;
     m->kept_tube = t;
-    model_put(m, NULL, t, 0, &q);
+    model_put(m, NULL, t, s->order, &q);
     m->kept_tube = NULL;
     model_tube_maybe_die(m, t);
     drop_standby(m, (uint32_t)(s - m->standbys));

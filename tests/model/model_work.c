@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "model/model_group.h"
 
 struct model_bytes model_copy(struct cb_span s)
 {
@@ -118,16 +119,20 @@ void model_unwatch(struct model *m, struct model_conn *c, uint32_t i)
 
 void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *j, uint64_t request)
 {
+    model_settle(m, j);
+    model_group_join_order(m, j);
     j->state = JSM_JOB_RESERVED;
     j->holder = c;
     j->request = m->level >= JSM_LEVEL_OPERATOR ? request : 0;
     j->order = ++m->last_order;
     j->deadline = m->now + j->ttr * CB_NS_PER_S;
     j->reserves++;
+    model_group_take_turn(m, j);
     j->is_blameless = false;
     j->open_runs += j->key.ptr != NULL && m->level >= JSM_LEVEL_RECEIPTS;
-    bool is_limited =
-        m->level >= JSM_LEVEL_RECEIPTS && model_policy(m, j->tube, CB_POLICY_CONCURRENCY) != NULL;
+    bool is_limited = m->level >= JSM_LEVEL_RECEIPTS &&
+                      (model_policy(m, j->tube, CB_POLICY_CONCURRENCY) != NULL ||
+                       model_group_limit(m, j->tube) > 0);
     model_count_grant(m, j->tube);
     struct model_bytes body = model_copy(model_span(j->body));
     model_answer(m, c,
@@ -166,8 +171,18 @@ struct model_job *model_best_job(const struct model *m, const struct model_conn 
     struct model_job *best = NULL;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j->state == JSM_JOB_READY && (best == NULL || j->pri < best->pri) &&
-            model_watches(c, j->tube) && model_is_open(m, j->tube)) {
+        if (j->state == JSM_JOB_READY && j->tube->groups.n_jobs == 0 &&
+            (best == NULL || j->pri < best->pri) && model_watches(c, j->tube) &&
+            model_is_open(m, j->tube)) {
+            best = j;
+        }
+    }
+    for (uint32_t i = 0; i < c->n_watched; i++) {
+        const struct model_tube *t = c->watched[i];
+        struct model_job *j =
+            t->groups.n_jobs > 0 && model_is_open(m, t) ? model_next_job(m, t) : NULL;
+        if (j != NULL &&
+            (best == NULL || j->pri < best->pri || (j->pri == best->pri && j->id < best->id))) {
             best = j;
         }
     }
@@ -176,6 +191,7 @@ struct model_job *model_best_job(const struct model *m, const struct model_conn 
 
 void model_make_ready(struct model *m, struct model_job *j)
 {
+    model_group_join_order(m, j);
     j->state = JSM_JOB_READY;
     j->holder = NULL;
     struct model_conn *c =
@@ -195,8 +211,7 @@ bool model_has_waiter(const struct model *m, const struct model_tube *t)
 
 void model_note(struct model_tube *t, const struct model *m)
 {
-    t->unmatched =
-        t->unmatched || (longest_waiter(m, t) != NULL && model_head(m, t, JSM_JOB_READY) != NULL);
+    t->unmatched = t->unmatched || (longest_waiter(m, t) != NULL && model_next_job(m, t) != NULL);
 }
 
 static struct model_tube *first_unmatched(const struct model *m)
@@ -216,7 +231,7 @@ void model_match(struct model *m)
     struct model_tube *t;
     while (m->steps > 0 && (t = first_unmatched(m)) != NULL) {
         struct model_conn *c = longest_waiter(m, t);
-        if (c == NULL || model_head(m, t, JSM_JOB_READY) == NULL) {
+        if (c == NULL || model_next_job(m, t) == NULL) {
             t->unmatched = false;
             continue;
         }
@@ -261,6 +276,8 @@ void model_kick_job(struct model *m, struct model_job *j)
 
 void model_bury_job(struct model *m, struct model_job *j)
 {
+    model_group_end_hold(m, j);
+    model_group_join_order(m, j);
     j->state = JSM_JOB_BURIED;
     j->holder = NULL;
     j->buries++;
@@ -276,6 +293,8 @@ void model_end_run(const struct model *m, struct model_job *j)
 void model_delete_job(struct model *m, struct model_job *j)
 {
     struct model_tube *t = j->tube;
+    model_settle(m, j);
+    model_group_leave_tube(m, j);
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         if (m->jobs[i] == j) {
             TAKE_OUT(m->jobs, m->n_jobs, i);
@@ -286,6 +305,7 @@ void model_delete_job(struct model *m, struct model_job *j)
     cb_free(j->origin.ptr);
     cb_free(j->key_path.ptr);
     cb_free(j->key.ptr);
+    cb_free(j->group.ptr);
     cb_free(j);
     model_tube_maybe_die(m, t);
 }

@@ -70,11 +70,21 @@ uint32_t model_n_held(const struct model *m, const struct model_conn *c);
 
 void model_release_conn(struct model *m, struct model_conn *c);
 void model_release_session(struct model *m, struct model_session *s, uint64_t steps);
+/* Ends a session that has no connection left. */
+void model_release_empty_session(struct model *m, struct model_session *s);
 /* Its ttr does not run out any more. */
 bool model_is_released(const struct model_conn *c);
 /* What is left over from earlier entries, as far as others can see it. */
 void model_go_on(struct model *m);
 void model_session_free(struct model_session *s);
+
+/* model_bulk.c */
+void model_make_ready_in_bulk(struct model *m, struct model_job *j, uint64_t bulk);
+/* Does nothing if the job is NULL or settled. */
+void model_settle(struct model *m, struct model_job *j);
+/* Settles the tube's smallest bulk kick if it may not have another one. */
+void model_limit_bulk_kicks(struct model *m, const struct model_tube *t);
+void model_settle_some(struct model *m);
 
 /* Returns true if an unacknowledged result carries the job's body. */
 bool model_is_in_result(const struct model *m, uint64_t id);
@@ -112,7 +122,7 @@ struct cb_reply model_set_policies(struct model *m, const struct cb_command *q);
 struct cb_reply model_redrive(struct model *m, const struct cb_command *q);
 void model_policies_fini(struct model *m);
 
-/* `c` is NULL for a standby. */
+/* For a standby, `c` is NULL and `request` is its place in its group. */
 void model_put(struct model *m,
                struct model_conn *c,
                struct model_tube *t,

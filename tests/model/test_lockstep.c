@@ -12,6 +12,7 @@
 #include "common/base/cb_mem.h"
 #include "model/lockstep_compare.h"
 #include "model/lockstep_log.h"
+#include "model/model_group.h"
 #include "model/model_work.h"
 #include "support/jsm_store.h"
 
@@ -23,7 +24,7 @@
 
 #include <cmocka.h>
 
-enum { DEFAULT_SEEDS = 56, DEFAULT_ENTRIES = 700, SHRINK_TRIES = 3000 };
+enum { DEFAULT_SEEDS = 64, DEFAULT_ENTRIES = 700, SHRINK_TRIES = 3000 };
 
 static struct {
     uint64_t seeds, first, entries, profile;
@@ -63,6 +64,7 @@ static struct {
     uint64_t starved, suspended, dropped;
     uint64_t bodies_away, results_away;
     uint64_t superseded, standbys_run, standbys_dropped;
+    uint64_t held_back, unsettled_in_group, paused_by_rules;
 } reached;
 
 /* A session over its bound has a waiter that would get a job without it. */
@@ -83,6 +85,12 @@ static void note_reached(const struct model *m)
     reached.superseded += m->n_actions[CB_ACTION_SUPERSEDED] > 0;
     reached.standbys_run += m->n_standbys_run > 0;
     reached.standbys_dropped += m->n_standbys_kept > m->n_standbys_run + m->n_standbys;
+    if (m->n_jobs > 0) {
+        const struct model_job *j = m->jobs[m->n_jobs / 2];
+        reached.held_back += model_is_held_back(m, j);
+        reached.unsettled_in_group += j->bulk != 0 && j->group.len > 0;
+        reached.paused_by_rules += j->tube->groups.pause_steps > 0;
+    }
     for (uint32_t i = 0; i < m->n_replies; i++) {
         reached.replies[m->replies[i].code]++;
     }
@@ -351,6 +359,8 @@ static void test_lockstep(void **state)
         assert_true(reached.replies[i] > 0);
     }
     assert_true(reached.superseded > 0 && reached.standbys_run > 0 && reached.standbys_dropped > 0);
+    assert_true(reached.held_back > 0 && reached.unsettled_in_group > 0 &&
+                reached.paused_by_rules > 0);
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);
 }

@@ -13,6 +13,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/lockstep_policy.h"
+#include "node/jsm/jsm_group.h"
 #include "support/jsm_driver.h"
 
 enum { SEEDS = 40, ROUNDS = 4, COMMANDS = 10000, TOLERANCE_PERCENT = 5 };
@@ -49,6 +50,7 @@ struct habits {
     struct cb_rng rng;
     uint64_t weights[N_OPS], sum;
     uint64_t conns, tubes, body_max;
+    uint64_t groups; /* 0: the bodies are not JSON */
 };
 
 static uint64_t below(struct habits *h, uint64_t bound)
@@ -67,6 +69,7 @@ static struct habits draw_habits(uint64_t seed)
     h.conns = (uint64_t[]){2, 50, 10000}[below(&h, 3)];
     h.tubes = (uint64_t[]){2, 500, 100000}[below(&h, 3)];
     h.body_max = (uint64_t[]){16, 100, 1000}[below(&h, 3)];
+    h.groups = (uint64_t[]){0, 3, 100000}[seed % 3];
     return h;
 }
 
@@ -77,6 +80,18 @@ static enum cb_op draw_op(struct habits *h)
         at -= h->weights[i];
     }
     return ops[i];
+}
+
+/* The driver borrows a body until it applies the entry. */
+static struct cb_span grouped_body(struct habits *h)
+{
+    static char bodies[CB_ENTRY_COMMANDS_MAX][256];
+    static unsigned next;
+    char *body = bodies[next++ % CB_ENTRY_COMMANDS_MAX];
+    unsigned group = (unsigned)below(h, h->groups);
+    snprintf(body, sizeof(bodies[0]), "{\"a\":{\"b\":%u},\"c\":\"%*u\"}",
+             (unsigned)below(h, 100000), (int)(group % 150), group);
+    return cb_span_str(body);
 }
 
 static void send_command(struct habits *h)
@@ -94,7 +109,9 @@ static void send_command(struct habits *h)
     q.delay = (uint32_t)(below(h, 3) == 0 ? below(h, 5) : 0);
     q.ttr = 1 + (uint32_t)below(h, 5);
     q.count = (uint32_t)below(h, 5000);
-    if (cb_op_is_put(q.op)) {
+    if (cb_op_is_put(q.op) && h->groups > 0) {
+        q.body = grouped_body(h);
+    } else if (cb_op_is_put(q.op)) {
         q.body = cb_span(noise + below(h, sizeof(noise) - h->body_max), below(h, h->body_max));
     } else if (q.op == CB_OP_RELEASE || q.op == CB_OP_BURY || q.op == CB_OP_DELETE) {
         jsm_driver_request(
@@ -113,7 +130,7 @@ static void set_random_policies(struct habits *h)
 }
 
 /* Returns the largest difference in thousandths. */
-static uint64_t run_seed(uint64_t seed)
+static uint64_t run_seed(uint64_t seed, uint64_t *most_groups)
 {
     struct habits h = draw_habits(seed);
     uint64_t before = allocated();
@@ -126,6 +143,7 @@ static uint64_t run_seed(uint64_t seed)
         }
         jsm_driver_wait(d, below(&h, 3));
         const struct jsm_memory memory = jsm_read_memory(d->machine);
+        *most_groups = cb_max(*most_groups, jsm_read_groups(d->machine, 0).groups);
         uint64_t charged = jsm_memory_total(&memory);
         uint64_t held = allocated() - before;
         uint64_t difference = cb_max(held, charged) - cb_min(held, charged);
@@ -145,12 +163,14 @@ static void charged_bytes_match_the_allocator(void **state)
     const char *one = getenv("SEED");
     uint64_t first = one != NULL ? strtoull(one, NULL, 10) : 1;
     uint64_t worst = 0;
+    uint64_t most_groups = 0;
     if (allocated() == 0) {
         skip(); /* a sanitizer has replaced the allocator */
     }
     for (uint64_t seed = first; seed < first + (one != NULL ? 1 : SEEDS); seed++) {
-        worst = cb_max(worst, run_seed(seed));
+        worst = cb_max(worst, run_seed(seed, &most_groups));
     }
+    assert_true(one != NULL || most_groups > 1000);
     print_message("largest difference: %.1f %%\n", (double)worst / 10);
 }
 

@@ -1,0 +1,300 @@
+#include "model/model_group.h"
+
+#include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
+#include "model/model_work.h"
+
+struct rules {
+    bool takes_turns, is_ordered;
+    uint64_t limit;
+};
+
+static struct rules rules_of(const struct cb_policies *set, const struct model_tube *t)
+{
+    if (model_policy_in(set, t->name, CB_POLICY_GROUP) == NULL) {
+        return (struct rules){0};
+    }
+    const struct cb_policy_value *limit =
+        model_policy_in(set, t->name, CB_POLICY_GROUP_CONCURRENCY);
+    bool is_ordered = model_policy_in(set, t->name, CB_POLICY_ORDERED) != NULL;
+    return (struct rules){true, is_ordered, is_ordered ? 1 : limit != NULL ? limit->n : 0};
+}
+
+bool model_is_ordered(const struct model *m, const struct model_tube *t)
+{
+    return rules_of(&m->policies, t).is_ordered;
+}
+
+uint64_t model_group_limit(const struct model *m, const struct model_tube *t)
+{
+    return rules_of(&m->policies, t).limit;
+}
+
+struct cb_span model_group_of(const struct model *m,
+                              const struct model_tube *t,
+                              struct cb_span body,
+                              uint8_t name[CB_GROUP_NAME_MAX])
+{
+    const struct cb_policy_value *path = model_policy(m, t, CB_POLICY_GROUP);
+    return path != NULL ? cb_group_of_body(body, path->text, name) : CB_SPAN_NULL;
+}
+
+/* ---- the jobs of a group ---- */
+
+/* The first comparison of bytes only saves time. */
+static bool is_in(const struct model_job *j, const struct model_tube *t, struct cb_span name)
+{
+    return j->tube == t && name.len > 0 && j->group.len == name.len &&
+           j->group.ptr[name.len - 1] == name.ptr[name.len - 1] &&
+           cb_span_eq(model_span(j->group), name);
+}
+
+static bool share_group(const struct model_job *a, const struct model_job *b)
+{
+    return is_in(a, b->tube, cb_span(b->group.ptr, b->group.len));
+}
+
+static enum jsm_job_state settled_state(const struct model_job *j)
+{
+    return j->bulk != 0 ? j->state_before_bulk : j->state;
+}
+
+struct census {
+    uint64_t jobs, ready, reserved, placed;
+    struct model_job *first, *last;
+};
+
+static struct census count(const struct model *m, const struct model_tube *t, struct cb_span name)
+{
+    struct census c = {0};
+    for (uint32_t i = 0; name.len > 0 && i < m->n_jobs; i++) {
+        struct model_job *j = m->jobs[i];
+        if (!is_in(j, t, name)) {
+            continue;
+        }
+        c.jobs++;
+        c.ready += settled_state(j) == JSM_JOB_READY;
+        c.reserved += settled_state(j) == JSM_JOB_RESERVED;
+        if (j->place != 0) {
+            c.placed++;
+            c.first = c.first == NULL || j->place < c.first->place ? j : c.first;
+            c.last = c.last == NULL || j->place >= c.last->place ? j : c.last;
+        }
+    }
+    return c;
+}
+
+static struct census group_of(const struct model *m, const struct model_job *j)
+{
+    return count(m, j->tube, model_span(j->group));
+}
+
+struct model_job *
+model_group_last(const struct model *m, const struct model_tube *t, struct cb_span name)
+{
+    return count(m, t, name).last;
+}
+
+bool model_represents_group(const struct model *m, const struct model_job *j)
+{
+    for (uint32_t i = 0; j->group.len > 0 && i < m->n_jobs; i++) {
+        if (share_group(m->jobs[i], j)) {
+            return m->jobs[i] == j;
+        }
+    }
+    return false;
+}
+
+/* ---- the next job ---- */
+
+static bool may_run(const struct model *m, const struct model_job *j, struct rules rules)
+{
+    if (j->group.len == 0 || rules.limit == 0) {
+        return true;
+    }
+    const struct census c = group_of(m, j);
+    return c.reserved < rules.limit && (!rules.is_ordered || c.first == j);
+}
+
+bool model_is_held_back(const struct model *m, const struct model_job *j)
+{
+    const struct rules rules = rules_of(&m->policies, j->tube);
+    return rules.is_ordered && !may_run(m, j, rules);
+}
+
+/* A job waits since its put or since its group's last turn, whichever came later. */
+static struct model_turn waits_since(const struct model_job *j, struct rules rules)
+{
+    const struct model_turn turn = j->group.len > 0 ? j->group_turn : j->tube->groups.turn;
+    return rules.takes_turns && turn.last_id >= j->id ? turn : (struct model_turn){j->id, 0};
+}
+
+static bool goes_before(const struct model_job *a, const struct model_job *b, struct rules rules)
+{
+    const struct model_turn x = waits_since(a, rules), y = waits_since(b, rules);
+    if (a->pri != b->pri) {
+        return a->pri < b->pri;
+    }
+    return x.last_id != y.last_id ? x.last_id < y.last_id : x.order < y.order;
+}
+
+struct model_job *model_next_job(const struct model *m, const struct model_tube *t)
+{
+    if (t->groups.n_jobs == 0) {
+        return model_head(m, t, JSM_JOB_READY);
+    }
+    const struct rules rules = rules_of(&m->policies, t);
+    struct model_job *best = NULL;
+    for (uint32_t i = 0; t->groups.pause_steps == 0 && i < m->n_jobs; i++) {
+        struct model_job *j = m->jobs[i];
+        if (j->tube == t && settled_state(j) == JSM_JOB_READY &&
+            (best == NULL || goes_before(j, best, rules)) && may_run(m, j, rules)) {
+            best = j;
+        }
+    }
+    return best;
+}
+
+struct jsm_group_view model_view_group(const struct model *m, const struct model_job *j)
+{
+    const struct rules rules = rules_of(&m->policies, j->tube);
+    const struct census c = group_of(m, j);
+    struct jsm_group_view v = {
+        .name = model_span(j->group), .jobs = c.jobs, .ready = c.ready, .reserved = c.reserved};
+    if (c.first == NULL) {
+        return v;
+    }
+    enum jsm_job_state state = settled_state(c.first);
+    v.is_throttled = c.ready > 0 &&
+                     (!may_run(m, c.first, rules) || (rules.is_ordered && state != JSM_JOB_READY));
+    bool is_first_attempt = (state == JSM_JOB_READY && c.first->reserves == 0) ||
+                            (state == JSM_JOB_RESERVED && c.first->reserves <= 1);
+    if (rules.is_ordered && c.placed > 1 && !is_first_attempt) {
+        v.blocker = c.first->id;
+        v.blocker_state = state;
+        v.blocked_ns = m->now - (j->group_started != 0 ? j->group_started : c.first->created);
+    }
+    return v;
+}
+
+/* ---- events ---- */
+
+static void restart_expiry(const struct model *m, struct model_job *j)
+{
+    if (j != NULL && model_is_ordered(m, j->tube) &&
+        model_policy(m, j->tube, CB_POLICY_EXPIRE) != NULL) {
+        j->due_age = cb_max(j->due_age, cb_clamp(m->now - j->created, 1, CB_CLUSTER_CLOCK_MAX));
+    }
+}
+
+void model_group_enter_tube(struct model *m, struct model_job *j)
+{
+    j->tube->groups.n_jobs += j->group.len > 0;
+    j->group_turn = (struct model_turn){0};
+    j->group_started = 0;
+    for (uint32_t i = 0; j->group.len > 0 && i < m->n_jobs; i++) {
+        if (share_group(m->jobs[i], j)) {
+            j->group_turn = m->jobs[i]->group_turn;
+            j->group_started = m->jobs[i]->group_started;
+        }
+    }
+}
+
+void model_group_load(struct model *m, struct model_job *j, const struct cb_extras *x)
+{
+    uint8_t name[CB_GROUP_NAME_MAX];
+    bool had_group = x->group.len > 0;
+    j->group =
+        model_copy(had_group ? x->group : model_group_of(m, j->tube, model_span(j->body), name));
+    if (j->group.len == 0) {
+        return;
+    }
+    bool was_due = j->state != JSM_JOB_DELAYED || j->reserves > 0;
+    j->place = had_group ? x->place : was_due;
+    m->last_order = cb_max(m->last_order, j->place);
+    model_group_enter_tube(m, j);
+    restart_expiry(m, j);
+    if (j->state != JSM_JOB_DELAYED) {
+        model_group_join_order(m, j);
+    }
+}
+
+void model_group_join_order(struct model *m, struct model_job *j)
+{
+    if (j->group.len > 0 && j->place == 0) {
+        j->place = ++m->last_order;
+    }
+}
+
+void model_group_take_turn(struct model *m, const struct model_job *j)
+{
+    const struct model_turn now = {m->last_id, j->order};
+    if (j->group.len == 0 && j->tube->groups.n_jobs > 0) {
+        j->tube->groups.turn = now;
+    }
+    for (uint32_t i = 0; j->group.len > 0 && i < m->n_jobs; i++) {
+        if (share_group(m->jobs[i], j)) {
+            m->jobs[i]->group_turn = now;
+            m->jobs[i]->group_started = j->reserves == 1 ? m->now : j->group_started;
+        }
+    }
+}
+
+void model_group_end_hold(struct model *m, const struct model_job *j)
+{
+    struct model_job *first = group_of(m, j).first;
+    if (settled_state(j) == JSM_JOB_RESERVED && first != j) {
+        restart_expiry(m, first);
+    }
+}
+
+void model_group_leave_tube(struct model *m, struct model_job *j)
+{
+    struct model_tube *t = j->tube;
+    model_group_end_hold(m, j);
+    if (group_of(m, j).first == j) {
+        j->tube = NULL; /* hides it from the scan */
+        restart_expiry(m, count(m, t, model_span(j->group)).first);
+        j->tube = t;
+    }
+    if (j->group.len > 0 && --t->groups.n_jobs == 0) {
+        t->groups = (struct model_groups){0};
+    }
+}
+
+/* ---- new rules ---- */
+
+void model_groups_policies_changed(struct model *m, const struct cb_policies *before)
+{
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        struct model_tube *t = m->tubes[i];
+        const struct rules a = rules_of(before, t), b = rules_of(&m->policies, t);
+        if (t->groups.n_jobs == 0 || (a.takes_turns == b.takes_turns &&
+                                      a.is_ordered == b.is_ordered && a.limit == b.limit)) {
+            continue;
+        }
+        t->groups.ordered_until = a.is_ordered ? m->now : t->groups.ordered_until;
+        t->groups.pause_steps = 0;
+        for (uint32_t k = 0; k < m->n_jobs; k++) {
+            t->groups.pause_steps += m->jobs[k]->tube == t && model_represents_group(m, m->jobs[k]);
+        }
+    }
+    model_groups_catch_up(m);
+}
+
+void model_groups_catch_up(struct model *m)
+{
+    for (; m->steps > 0; m->steps--) {
+        struct model_tube *oldest = NULL;
+        for (uint32_t i = 0; i < m->n_tubes; i++) {
+            struct model_tube *t = m->tubes[i];
+            if (t->groups.pause_steps > 0 && (oldest == NULL || t->number < oldest->number)) {
+                oldest = t;
+            }
+        }
+        if (oldest == NULL) {
+            return;
+        }
+        oldest->groups.pause_steps--;
+    }
+}

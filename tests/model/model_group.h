@@ -1,0 +1,45 @@
+/* Groups in the reference model (docs/POLICIES.md). A group is only a name that jobs share, and
+ * each question scans the jobs.
+ *
+ * Owns:     nothing.
+ * Threads:  one. */
+#ifndef CB_TESTS_MODEL_MODEL_GROUP_H
+#define CB_TESTS_MODEL_MODEL_GROUP_H
+
+#include "common/base/cb_group.h"
+#include "model/model.h"
+#include "node/jsm/jsm_group.h"
+
+bool model_is_ordered(const struct model *m, const struct model_tube *t);
+/* Returns the number of jobs of one group that workers may hold, or 0 if there is no limit. */
+uint64_t model_group_limit(const struct model *m, const struct model_tube *t);
+/* Returns an empty span if the body has no group in this tube. */
+struct cb_span model_group_of(const struct model *m,
+                              const struct model_tube *t,
+                              struct cb_span body,
+                              uint8_t name[CB_GROUP_NAME_MAX]);
+
+/* Returns the job that a reserve gets if the tube is open, or NULL. */
+struct model_job *model_next_job(const struct model *m, const struct model_tube *t);
+/* Returns the last job in the group's order, or NULL. */
+struct model_job *
+model_group_last(const struct model *m, const struct model_tube *t, struct cb_span name);
+/* Returns true if `ordered` makes the job wait for another one. */
+bool model_is_held_back(const struct model *m, const struct model_job *j);
+/* Returns true for exactly one job of each group. */
+bool model_represents_group(const struct model *m, const struct model_job *j);
+struct jsm_group_view model_view_group(const struct model *m, const struct model_job *j);
+
+/* The events in a job's life. The job need not have a group. */
+void model_group_enter_tube(struct model *m, struct model_job *j);
+void model_group_load(struct model *m, struct model_job *j, const struct cb_extras *x);
+void model_group_join_order(struct model *m, struct model_job *j);
+void model_group_take_turn(struct model *m, const struct model_job *j);
+void model_group_end_hold(struct model *m, const struct model_job *j);
+void model_group_leave_tube(struct model *m, struct model_job *j);
+
+/* Pauses the tubes whose rules have changed, for one step per group. */
+void model_groups_policies_changed(struct model *m, const struct cb_policies *before);
+void model_groups_catch_up(struct model *m);
+
+#endif
