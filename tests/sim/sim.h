@@ -417,8 +417,8 @@ void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, stru
 void sim_apps_start(struct sim *s);
 /* Appends the policies and returns true, if they are to be set now. */
 bool sim_apps_policies(struct sim *s, struct cb_buf *out);
-/* The policies are set. */
-void sim_apps_begin(struct sim *s);
+/* The policies that were sent at that time are set. */
+void sim_apps_begin(struct sim *s, uint64_t sent_ns);
 /* The proxy has exited, or has learnt that its session ended. */
 void sim_apps_session_ended(const struct sim_proxy *p);
 void sim_apps_stop(struct sim *s);

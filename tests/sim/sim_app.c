@@ -88,7 +88,7 @@ static size_t parse_reply(struct cb_span in, char text[static TEXT_MAX], struct 
 struct seen_job *app_saw(struct app *a, enum seen_how how, uint64_t id, struct seen_body body)
 {
     struct seen_job *j = cb_malloc(sizeof *j);
-    *j = (struct seen_job){a->tube->jobs, how, id, body, sim_now(a->sim), sim_now(a->sim)};
+    *j = (struct seen_job){a->tube->jobs, how, id, body, sim_now(a->sim), sim_now(a->sim), 0};
     a->tube->jobs = j;
     return j;
 }
@@ -115,8 +115,12 @@ record(struct app *a, const struct app_command *c, struct app_reply *r, const ch
         c->put->answered_ns = sim_now(a->sim);
         c->put->id = app_is(r, "INSERTED") ? r->id : 0;
     } else if (app_is(r, "RESERVED")) {
-        app_saw(a, SEEN_RUN, r->id, r->body)->asked_ns = c->sent_ns;
+        a->run = app_saw(a, SEEN_RUN, r->id, r->body);
+        a->run->asked_ns = c->sent_ns;
         a->held_id = r->id;
+    } else if (app_is(r, "TOUCHED") || app_is(r, "RELEASED") || app_is(r, "BURIED")) {
+        CB_ASSERT(a->run->id == c->id);
+        a->run->held_until_ns = c->sent_ns;
     } else if (app_is(r, "OK")) {
         r->stats = record_stats(a, c, text);
     }
@@ -323,8 +327,9 @@ static void send_put(struct app *a)
     if (!connect_once(a)) {
         return;
     }
-    snprintf(body, sizeof body, "{\"key\":%u,\"version\":%u," PADDING "}", a->put.body.key,
-             a->put.body.version);
+    uint32_t tenant = seen_tenant(a->put.body);
+    snprintf(body, sizeof body, "{\"key\":%u,\"version\":%u,\"%s\":%u," PADDING "}",
+             a->put.body.key, a->put.body.version, tenant != 0 ? "tenant" : "guest", tenant);
     snprintf(text, sizeof text, "put %u %u %u %zu\r\n%s\r\n", a->put.body.version % 3,
              a->put.delay_s, a->tube->ttr_s, strlen(body), body);
     struct seen_put *p = cb_malloc(sizeof *p);
@@ -334,6 +339,7 @@ static void send_put(struct app *a)
                            .first_ns = a->put.first_ns,
                            .sent_ns = sim_now(a->sim),
                            .answered_ns = SEEN_NEVER,
+                           .is_delayed = a->put.delay_s > 0,
                            .held_id = a->held_id};
     a->tube->puts = p;
     add_command(a, a->put.then, text)->put = p;

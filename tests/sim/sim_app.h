@@ -58,8 +58,9 @@ struct app {
     uint32_t n_sent;
     uint64_t progress; /* rises with each reply and close */
     bool is_frozen, expects_close;
-    uint64_t held_id;   /* reserved on this connection, and not finished */
-    uint64_t doomed_id; /* a job that another connection of its dying process held */
+    uint64_t held_id;     /* reserved on this connection, and not finished */
+    struct seen_job *run; /* its latest */
+    uint64_t doomed_id;   /* a job that another connection of its dying process held */
 
     struct {
         struct seen_body body;
@@ -82,6 +83,7 @@ struct app {
     const struct seen_conn *probed_conn;
     uint32_t probed_number;
     uint32_t place;
+    uint64_t refused_id; /* a ready job that this round of the drain could not reserve */
 };
 
 struct sim_apps {

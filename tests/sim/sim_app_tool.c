@@ -1,5 +1,6 @@
 /* Operators' tools: a console that returns failed jobs to work, `coolbeans clear`, and the final
- * drain, which is a clear of every state. */
+ * drain, which is a clear of every state. In a tube with groups, the drain must get each ready job
+ * from a reserve (P31). */
 #include <inttypes.h>
 
 #include "sim/sim_app.h"
@@ -117,15 +118,41 @@ static void end_round(struct app *a)
         app_after(a, SECONDS(1), SECONDS(10), clear);
     } else if (sim_now(a->sim) < a->job_ns + quiet_ns) {
         app_after(a, SECONDS(1), SECONDS(1), clear);
+    } else if (a->refused_id != 0) {
+        sim_fail(a->sim, "P31",
+                 "job %" PRIu64 " of %s is ready and nothing blocks it, but a reserve gets no job",
+                 a->refused_id, a->tube->name);
     } else {
         app_close(a);
         a->sim->apps->drains--;
     }
 }
 
+static void on_drained(struct app *a, const struct app_reply *r)
+{
+    (void)r;
+    a->refused_id = 0;
+    a->job_ns = sim_now(a->sim);
+    peek(a, on_found);
+}
+
+static void on_reserved(struct app *a, const struct app_reply *r)
+{
+    if (app_is(r, "RESERVED")) {
+        a->sim->counters.p31_drained++;
+        app_send(a, on_drained, "delete %" PRIu64, r->id);
+    } else { /* the next places have the jobs that can block it */
+        a->place++;
+        peek(a, on_found);
+    }
+}
+
 static void on_found(struct app *a, const struct app_reply *r)
 {
-    if (app_is(r, "FOUND")) {
+    if (app_is(r, "FOUND") && a->is_worker && a->place == 0) {
+        a->refused_id = r->id;
+        app_send(a, on_reserved, "reserve-with-timeout 0");
+    } else if (app_is(r, "FOUND")) {
         a->clearing = app_saw(a, SEEN_CLEARED, r->id, r->body);
         a->clearing->at_ns = SEEN_NEVER; /* without a reply, the delete can apply at any time */
         app_send(a, NULL, "stats-job %" PRIu64, r->id);
@@ -141,6 +168,7 @@ static void clear(struct app *a)
 {
     a->recover = clear;
     a->place = 0;
+    a->refused_id = 0;
     peek(a, on_found);
 }
 
@@ -155,6 +183,7 @@ void app_start_drain(struct sim *s, struct seen_tube *t)
 {
     struct app *a = app_create(s, t);
     a->style = DRAINS;
+    a->is_worker = seen_policy(t, CB_POLICY_GROUP) > 0;
     a->job_ns = sim_now(s);
     s->apps->drains++;
     clear(a);

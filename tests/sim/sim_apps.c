@@ -46,6 +46,21 @@ static void draw_retries(struct sim *s, struct seen_tube *t)
     }
 }
 
+static void draw_group_rules(struct sim *s, struct seen_tube *t)
+{
+    uint64_t limit = set(t, CB_POLICY_GROUP_CONCURRENCY, sim_between(s, 0, 2))->n;
+    bool is_ordered = set(t, CB_POLICY_ORDERED, !sim_one_in(s, 3))->n;
+    struct seen_rules *r = cb_malloc(sizeof *r);
+    *r = (struct seen_rules){.next = t->rules,
+                             .sent_ns = sim_now(s),
+                             .replaced_ns = SEEN_NEVER,
+                             .limit = is_ordered  ? 1
+                                      : limit > 0 ? limit
+                                                  : UINT64_MAX,
+                             .is_ordered = is_ordered};
+    t->rules = r;
+}
+
 static void draw_tube(struct sim *s, struct seen_tube *t, uint32_t number)
 {
     snprintf(t->name, sizeof t->name, "app%u", number);
@@ -59,6 +74,9 @@ static void draw_tube(struct sim *s, struct seen_tube *t, uint32_t number)
     }
     if (sim_one_in(s, 2)) {
         set(t, CB_POLICY_DEAD_LETTER, 1)->text = cb_span_str(t->failed_name);
+    }
+    if (sim_one_in(s, 3)) {
+        set(t, CB_POLICY_GROUP, 1)->text = cb_span_str("tenant");
     }
     /* P22 cannot see what `expire` deletes, so few tubes have it without a dead-letter tube. */
     if (sim_one_in(s, seen_policy(t, CB_POLICY_DEAD_LETTER) > 0 ? 2 : 10)) {
@@ -89,6 +107,9 @@ bool sim_apps_policies(struct sim *s, struct cb_buf *out)
         char pattern[sizeof t->name + 1];
         snprintf(pattern, sizeof pattern, "%s*", t->name);
         draw_retries(s, t);
+        if (seen_policy(t, CB_POLICY_GROUP) > 0) {
+            draw_group_rules(s, t);
+        }
         struct cb_policy all[2] = {t->policy, {.pattern = cb_span_str(t->failed_name)}};
         all[0].pattern = cb_span_str(pattern);
         all[1].values[CB_POLICY_DEAD_LETTER].is_set = true;
@@ -135,8 +156,15 @@ static void populate(struct sim *s, struct seen_tube *t)
     }
 }
 
-void sim_apps_begin(struct sim *s)
+void sim_apps_begin(struct sim *s, uint64_t sent_ns)
 {
+    for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
+        for (struct seen_rules *r = s->apps->tubes[i].rules; r != NULL; r = r->next) {
+            if (r->sent_ns < sent_ns && r->replaced_ns == SEEN_NEVER) {
+                r->replaced_ns = sim_now(s);
+            }
+        }
+    }
     for (uint32_t i = 0; i < s->apps->n_tubes && !s->apps->have_begun && !s->winding_down; i++) {
         populate(s, &s->apps->tubes[i]);
     }
@@ -191,6 +219,7 @@ void sim_apps_check(struct sim *s)
     for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
         check_bounded(s, &s->apps->tubes[i]);
         seen_check_puts(s, &s->apps->tubes[i]);
+        seen_check_groups(s, &s->apps->tubes[i]);
         seen_check_attempts(s, &s->apps->tubes[i]);
     }
 }

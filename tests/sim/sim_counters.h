@@ -76,6 +76,9 @@
     X(p22_after_unanswered, "excused by an equal put that got no reply")                           \
     X(p22_after_unconfirmed, "excused by an equal put whose receipt was lost")                     \
     X(p22_expired, "excused because expire deletes jobs of the tube")                              \
+    X(p29_at_limit, "reservations with which workers held as many jobs as the group allows")       \
+    X(p30_pairs, "pairs of puts that waited together in an ordered group")                         \
+    X(p31_drained, "jobs that the final drain reserved from a tube with groups")                   \
     X(p23_stats, "statistics of jobs that were compared with their runs")                          \
     X(p23_unread, "of those, excused by a reply that arrived and was not read")                    \
     X(p23_session_ended, "excused by a reserve whose session ended")                               \

@@ -12,6 +12,7 @@
 struct call {
     struct sim_node *node;
     struct cb_command command;
+    uint64_t sent_ns;
     struct cb_buf bytes; /* which the command borrows */
 };
 
@@ -29,7 +30,7 @@ static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
     if (replies != NULL && n == 1 && replies[0].code == CB_REPLY_DONE) {
         s->counters.policies_set += c->command.op == CB_OP_POLICIES_SET;
         s->counters.jobs_redriven += c->command.op == CB_OP_REDRIVE;
-        sim_apps_begin(s);
+        sim_apps_begin(s, c->sent_ns);
     }
     call_destroy(c);
 }
@@ -112,6 +113,7 @@ static void call_leader(struct sim *s, bool (*prepare)(struct sim *s, struct cal
 {
     struct call *c = cb_calloc(1, sizeof(*c));
     c->node = sim_leader(s);
+    c->sent_ns = sim_now(s);
     if (c->node != NULL && prepare(s, c)) {
         fake_at(&c->node->fake->process, sim_now(s) + sim_latency(s), on_arrival, call_destroy, c);
     } else {

@@ -1,5 +1,5 @@
-/* What the applications of a run sent and read, and the two properties that follow from that alone.
- * Neither check reads the log, the state machine or the reference model.
+/* What the applications of a run sent and read, and the properties that follow from that alone.
+ * No check reads the log, the state machine or the reference model.
  *
  * Owns:     the records, which last until the run ends. Each list has its newest record first.
  * Threads:  one. */
@@ -10,10 +10,21 @@
 
 #define SEEN_NEVER UINT64_MAX
 
-/* The body {"key":KEY,"version":VERSION}. */
+/* The body {"key":KEY,"version":VERSION,"tenant":TENANT}. */
 struct seen_body {
     uint32_t key, version;
 };
+
+static inline bool seen_is_equal(struct seen_body a, struct seen_body b)
+{
+    return a.key == b.key && a.version == b.version;
+}
+
+/* Returns 0 if the body has no tenant. A tenant has several keys, and two are active at times. */
+static inline uint32_t seen_tenant(struct seen_body body)
+{
+    return body.key % 8 == 7 ? 0 : 1 + body.key / 3;
+}
 
 struct seen_conn {
     struct seen_conn *next;
@@ -33,6 +44,9 @@ struct seen_put {
     uint64_t held_id; /* the job that the connection had reserved and not finished */
     bool is_settled;  /* P22 has found its job */
     bool has_excused; /* P22 has let it absorb another put */
+    bool is_delayed;
+    uint64_t started_ns;    /* P30: its job had run or failed by then */
+    uint64_t unfinished_ns; /* P30: its job ran after that */
 };
 
 enum seen_how {
@@ -49,6 +63,7 @@ struct seen_job {
     uint64_t id;
     struct seen_body body;
     uint64_t asked_ns, at_ns;
+    uint64_t held_until_ns; /* when the last successful touch, release or bury was sent */
 };
 
 /* A reserve whose connection ended before its reply was read. */
@@ -68,12 +83,21 @@ struct seen_stats {
     bool is_own; /* a later touch has shown that the client held the job */
 };
 
+/* Rules for groups that the operator has sent. They may or may not have been applied. */
+struct seen_rules {
+    struct seen_rules *next;
+    uint64_t sent_ns, replaced_ns;
+    uint64_t limit; /* UINT64_MAX: none */
+    bool is_ordered;
+};
+
 /* A tube together with its dead-letter tube. */
 struct seen_tube {
     char name[16], failed_name[24];
     struct cb_policy policy;
     uint32_t ttr_s;
     bool is_poisoned; /* all its puts have one unique key, and its only worker always dies */
+    struct seen_rules *rules;
     struct seen_put *puts;
     struct seen_job *jobs;
     struct seen_reserve *unanswered;
@@ -90,5 +114,7 @@ static inline uint64_t seen_policy(const struct seen_tube *t, enum cb_policy_key
 void seen_check_puts(struct sim *s, struct seen_tube *t);
 /* P23: attempts never exceed the runs that can have started. */
 void seen_check_attempts(struct sim *s, struct seen_tube *t);
+/* P29 and P30: groups keep their limit and their order. */
+void seen_check_groups(struct sim *s, struct seen_tube *t);
 
 #endif

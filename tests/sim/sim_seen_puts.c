@@ -9,11 +9,6 @@
 #include "common/base/cb_math.h"
 #include "sim/sim_seen.h"
 
-static bool is_equal(struct seen_body a, struct seen_body b)
-{
-    return a.key == b.key && a.version == b.version;
-}
-
 static bool is_after(const struct seen_job *j, const struct seen_put *p)
 {
     return j->id != 0 && j->how != SEEN_UNREAD && j->at_ns > p->first_ns;
@@ -24,7 +19,7 @@ static uint64_t first_seen_ns(const struct seen_tube *t, const struct seen_put *
 {
     uint64_t ns = SEEN_NEVER;
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
-        ns = j->id == p->id && is_equal(j->body, p->body) ? cb_min(ns, j->at_ns) : ns;
+        ns = j->id == p->id && seen_is_equal(j->body, p->body) ? cb_min(ns, j->at_ns) : ns;
     }
     return ns;
 }
@@ -43,7 +38,7 @@ static bool claim(struct cb_map *claimed, uint64_t id)
 static bool has_own_job(const struct seen_tube *t, const struct seen_put *p, struct cb_map *claimed)
 {
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
-        if (j->id == p->id && is_equal(j->body, p->body) && is_after(j, p)) {
+        if (j->id == p->id && seen_is_equal(j->body, p->body) && is_after(j, p)) {
             return claim(claimed, j->id);
         }
     }
@@ -56,7 +51,7 @@ static bool
 has_other_job(const struct seen_tube *t, const struct seen_put *p, struct cb_map *claimed)
 {
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
-        if (is_equal(j->body, p->body) && is_after(j, p) && claim(claimed, j->id)) {
+        if (seen_is_equal(j->body, p->body) && is_after(j, p) && claim(claimed, j->id)) {
             return true;
         }
     }
@@ -69,7 +64,7 @@ has_other_job(const struct seen_tube *t, const struct seen_put *p, struct cb_map
 static bool is_as_new(const struct seen_tube *t, const struct seen_put *p, struct seen_body body)
 {
     const struct seen_put *q = t->puts;
-    while (q != NULL && !(is_equal(q->body, body) && q->answered_ns > p->first_ns)) {
+    while (q != NULL && !(seen_is_equal(q->body, body) && q->answered_ns > p->first_ns)) {
         q = q->next;
     }
     return q != NULL;
@@ -79,7 +74,7 @@ static bool
 stands_for(const struct seen_tube *t, const struct seen_job *j, const struct seen_put *p)
 {
     if (t->policy.values[CB_POLICY_UNIQUE].text.len == 0 || j->body.key != p->body.key) {
-        return is_equal(j->body, p->body);
+        return seen_is_equal(j->body, p->body);
     }
     /* A clear deletes the job some time after it has read the body. */
     return seen_policy(t, CB_POLICY_ON_DUPLICATE) == 0 || j->how == SEEN_CLEARED ||
@@ -138,7 +133,7 @@ static bool is_in_doubt(const struct seen_put *q)
 static bool shares_id(const struct seen_tube *t, const struct seen_put *p)
 {
     const struct seen_put *q = t->puts;
-    while (q != NULL && (q == p || q->id != p->id || !is_equal(q->body, p->body))) {
+    while (q != NULL && (q == p || q->id != p->id || !seen_is_equal(q->body, p->body))) {
         q = q->next;
     }
     return q != NULL;
@@ -150,7 +145,7 @@ static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_
 {
     for (struct seen_put *q = t->puts; q != NULL; q = q->next) {
         bool fits = q == p ? shares_id(t, p) : q->first_ns != p->first_ns;
-        if (fits && !q->has_excused && is_equal(q->body, p->body) && is_in_doubt(q)) {
+        if (fits && !q->has_excused && seen_is_equal(q->body, p->body) && is_in_doubt(q)) {
             q->has_excused = true;
             return q;
         }

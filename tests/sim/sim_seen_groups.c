@@ -1,0 +1,135 @@
+/* P29: workers never hold more jobs of a group than its limit.
+ * P30: no job of an ordered group runs or fails before the last run of an earlier put's job.
+ *
+ * A client knows only that an event lay between its command and the reply, so both checks use what
+ * is certain for every such moment. */
+#include <inttypes.h>
+
+#include "common/base/cb_math.h"
+#include "sim/sim_seen.h"
+
+/* Returns the weakest rules that can have applied during that time. */
+static struct seen_rules
+weakest_rules(const struct seen_tube *t, uint64_t from_ns, uint64_t until_ns)
+{
+    struct seen_rules weakest = {.is_ordered = true};
+    for (const struct seen_rules *r = t->rules; r != NULL; r = r->next) {
+        if (r->sent_ns <= until_ns && r->replaced_ns >= from_ns) {
+            weakest.is_ordered &= r->is_ordered;
+            weakest.limit = cb_max(weakest.limit, r->limit);
+        }
+    }
+    return weakest;
+}
+
+static bool share_group(struct seen_body a, struct seen_body b)
+{
+    return seen_tenant(a) != 0 && seen_tenant(a) == seen_tenant(b);
+}
+
+/* ---- P29 ---- */
+
+static bool was_held_at(const struct seen_job *j, uint64_t at_ns)
+{
+    return j->at_ns <= at_ns && at_ns <= j->held_until_ns;
+}
+
+static void check_limit(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+{
+    uint64_t limit = weakest_rules(t, run->asked_ns, run->at_ns).limit;
+    uint64_t held = 0;
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        held += was_held_at(j, run->at_ns) && share_group(j->body, run->body);
+    }
+    s->counters.p29_at_limit += held == limit;
+    if (held > limit) {
+        sim_fail(s, "P29",
+                 "at %" PRIu64 " ms, workers hold %" PRIu64 " jobs of the group of job %" PRIu64
+                 " in %s, whose limit is %" PRIu64,
+                 run->at_ns / CB_NS_PER_MS, held, run->id, t->name, limit);
+    }
+}
+
+/* ---- P30 ---- */
+
+/* Returns true if a window can have returned the job of another put. */
+static bool may_be_repeat(const struct seen_tube *t, const struct seen_put *p)
+{
+    bool has_dedup = seen_policy(t, CB_POLICY_DEDUP_WINDOW) > 0;
+    bool has_window = has_dedup || seen_policy(t, CB_POLICY_RESEND_WINDOW) > 0;
+    for (const struct seen_put *q = t->puts; has_window && q != NULL; q = q->next) {
+        if (q != p && seen_is_equal(q->body, p->body) && q->sent_ns <= p->answered_ns &&
+            (has_dedup || q->id == p->id || q->id == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if the producer can rely on the job's place. */
+static bool has_place(const struct seen_tube *t, const struct seen_put *p)
+{
+    return p->id != 0 && !p->is_delayed && !may_be_repeat(t, p) &&
+           (seen_policy(t, CB_POLICY_UNIQUE) == 0 ||
+            weakest_rules(t, p->sent_ns, p->answered_ns).is_ordered);
+}
+
+/* Finds the times between which the put's job was certainly at the front of its group. */
+static void find_turn(const struct seen_tube *t, struct seen_put *p)
+{
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (j->id != p->id || j->how == SEEN_CLEARED) {
+            continue;
+        }
+        bool is_run = j->how != SEEN_FAILED;
+        if (is_run) {
+            p->unfinished_ns = cb_max(p->unfinished_ns, cb_max(j->asked_ns, j->held_until_ns));
+        }
+        /* A job can have failed at any time before it was found. */
+        uint64_t from_ns = is_run ? j->asked_ns : 0;
+        if (weakest_rules(t, from_ns, j->at_ns).is_ordered) {
+            p->started_ns = cb_min(p->started_ns, j->at_ns);
+        }
+    }
+}
+
+static void check_order(struct sim *s, const struct seen_tube *t, const struct seen_put *later)
+{
+    for (const struct seen_put *p = later->next; p != NULL; p = p->next) {
+        if (p->answered_ns >= later->sent_ns || p->id == later->id ||
+            !share_group(p->body, later->body)) {
+            continue;
+        }
+        s->counters.p30_pairs += p->unfinished_ns > later->answered_ns;
+        if (p->unfinished_ns > later->started_ns) {
+            sim_fail(s, "P30",
+                     "job %" PRIu64 " of %s ran or failed by %" PRIu64 " ms, but job %" PRIu64
+                     " of an earlier put still ran after %" PRIu64 " ms",
+                     later->id, t->name, later->started_ns / CB_NS_PER_MS, p->id,
+                     p->unfinished_ns / CB_NS_PER_MS);
+        }
+    }
+}
+
+void seen_check_groups(struct sim *s, struct seen_tube *t)
+{
+    if (seen_policy(t, CB_POLICY_GROUP) == 0) {
+        return;
+    }
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (was_held_at(j, j->at_ns)) {
+            check_limit(s, t, j);
+        }
+    }
+    for (struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        p->started_ns = SEEN_NEVER;
+        if (has_place(t, p)) {
+            find_turn(t, p);
+        }
+    }
+    for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        if (p->started_ns != SEEN_NEVER) {
+            check_order(s, t, p);
+        }
+    }
+}
