@@ -135,7 +135,7 @@ static void to_proxy_is_frozen(void **state)
     struct wire_to_proxy m = {
         .confirmed_seq = 21,
         .has_attached = true,
-        .attached = {31, 32, 33, 34, 35, 36, 0, 0, 0, {0, 0}},
+        .attached = {31, 32, 33, 34, 35, 36, 0, 0, 0, {0, 0}, 0, 0},
         .applied_request = 22,
         .expect = 23,
         .results = results,
