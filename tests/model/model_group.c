@@ -138,12 +138,14 @@ static bool goes_before(const struct model_job *a, const struct model_job *b, st
     return x.last_id != y.last_id ? x.last_id < y.last_id : x.order < y.order;
 }
 
-struct model_job *model_next_job(const struct model *m, const struct model_tube *t)
+static struct model_job *
+first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
 {
     if (t->groups.n_jobs == 0) {
         return model_head(m, t, JSM_JOB_READY);
     }
-    const struct rules rules = rules_of(&m->policies, t);
+    struct rules rules = rules_of(&m->policies, t);
+    rules.takes_turns &= with_turns;
     struct model_job *best = NULL;
     for (uint32_t i = 0; t->groups.pause_steps == 0 && i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
@@ -153,6 +155,16 @@ struct model_job *model_next_job(const struct model *m, const struct model_tube 
         }
     }
     return best;
+}
+
+struct model_job *model_next_job(const struct model *m, const struct model_tube *t)
+{
+    return first_to_run(m, t, true);
+}
+
+struct model_job *model_oldest_job(const struct model *m, const struct model_tube *t)
+{
+    return first_to_run(m, t, false);
 }
 
 struct jsm_group_view model_view_group(const struct model *m, const struct model_job *j)

@@ -21,6 +21,8 @@ struct cb_span model_group_of(const struct model *m,
 
 /* Returns the job that a reserve gets if the tube is open, or NULL. */
 struct model_job *model_next_job(const struct model *m, const struct model_tube *t);
+/* The same, if groups took no turns. The tube competes with other tubes by this job. */
+struct model_job *model_oldest_job(const struct model *m, const struct model_tube *t);
 /* Returns the last job in the group's order, or NULL. */
 struct model_job *
 model_group_last(const struct model *m, const struct model_tube *t, struct cb_span name);

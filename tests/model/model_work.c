@@ -180,13 +180,13 @@ struct model_job *model_best_job(const struct model *m, const struct model_conn 
     for (uint32_t i = 0; i < c->n_watched; i++) {
         const struct model_tube *t = c->watched[i];
         struct model_job *j =
-            t->groups.n_jobs > 0 && model_is_open(m, t) ? model_next_job(m, t) : NULL;
+            t->groups.n_jobs > 0 && model_is_open(m, t) ? model_oldest_job(m, t) : NULL;
         if (j != NULL &&
             (best == NULL || j->pri < best->pri || (j->pri == best->pri && j->id < best->id))) {
             best = j;
         }
     }
-    return best;
+    return best != NULL && best->tube->groups.n_jobs > 0 ? model_next_job(m, best->tube) : best;
 }
 
 void model_make_ready(struct model *m, struct model_job *j)

@@ -75,6 +75,7 @@ static struct jsm_groups *create_groups(struct jsm_tube *t)
     cb_list_init(&groups->all);
     cb_map_init_charged(&groups->by_name, memory);
     cb_heap_init(&groups->by_rank, jsm_group_rank_less, memory);
+    cb_heap_init(&groups->by_offer, jsm_group_offer_less, memory);
     cb_heap_init(&groups->by_size, size_less, memory);
     cb_heap_init(&groups->blocked, jsm_group_blocked_less, memory);
     return groups;
@@ -89,6 +90,7 @@ static struct jsm_group *create_group(struct jsm_tube *t, struct cb_span name)
     g->name_len = (uint8_t)name.len;
     memcpy(g->name, name.ptr, name.len);
     cb_heap_node_init(&g->by_rank);
+    cb_heap_node_init(&g->by_offer);
     cb_heap_node_init(&g->by_size);
     cb_heap_node_init(&g->by_blocked);
     cb_heap_init(&g->ready, jsm_ready_less, memory);
@@ -127,6 +129,7 @@ void jsm_groups_fini(struct jsm_tube *t)
     }
     cb_map_fini(&groups->by_name);
     cb_heap_fini(&groups->by_rank);
+    cb_heap_fini(&groups->by_offer);
     cb_heap_fini(&groups->by_size);
     cb_heap_fini(&groups->blocked);
     cb_account_free(&t->machine->memory.jobs, groups, sizeof(*groups));

@@ -34,7 +34,8 @@ struct jsm_member {
 
 struct jsm_group {
     struct jsm_rank rank;
-    struct cb_heap_node by_rank, by_size, by_blocked;
+    uint64_t offer_id; /* of its job that may run now, or 0 */
+    struct cb_heap_node by_rank, by_offer, by_size, by_blocked;
     uint32_t n_jobs, n_reserved;
     struct cb_heap ready;       /* jobs, by priority and id */
     struct cb_heap first, last; /* the members that have a place */
@@ -66,7 +67,8 @@ struct jsm_groups {
     struct cb_heap_node stale; /* in jsm.stale_groups */
     struct cb_list all;        /* the stale ones first */
     struct cb_map by_name;
-    struct cb_heap by_rank; /* those with ready jobs */
+    struct cb_heap by_rank;  /* those with ready jobs */
+    struct cb_heap by_offer; /* those that offer a job, by its priority and id */
     struct cb_heap by_size, blocked;
     uint64_t n_jobs, n_ready, n_throttled;
 };
@@ -101,6 +103,7 @@ bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y);
 /* Returns the rank of the jobs without a group, in a tube with groups. */
 struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t);
 bool jsm_group_rank_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+bool jsm_group_offer_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 bool jsm_groups_stale_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
 /* To be called after any change of the group's jobs. */
@@ -108,6 +111,8 @@ void jsm_group_rank(struct jsm_group *g);
 /* The following need a tube with groups. */
 /* Returns the job that a reserve gets, or NULL. */
 struct jsm_job *jsm_groups_next(const struct jsm_tube *t);
+/* Returns the first by priority and id of the jobs that may run now. Needs a next job. */
+struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t);
 /* Returns a ready job even if none may run, or NULL. Members may return different ones. */
 struct jsm_job *jsm_groups_peek(const struct jsm_tube *t);
 /* Sends the group of a job that is being reserved to the end of the line. */

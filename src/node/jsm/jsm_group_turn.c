@@ -40,6 +40,13 @@ bool jsm_group_rank_less(const struct cb_heap_node *a, const struct cb_heap_node
                      &CB_CONTAINER(b, struct jsm_group, by_rank)->rank);
 }
 
+bool jsm_group_offer_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    const struct jsm_group *x = CB_CONTAINER(a, struct jsm_group, by_offer);
+    const struct jsm_group *y = CB_CONTAINER(b, struct jsm_group, by_offer);
+    return x->rank.pri != y->rank.pri ? x->rank.pri < y->rank.pri : x->offer_id < y->offer_id;
+}
+
 bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
     return CB_CONTAINER(a, struct jsm_group, by_blocked)->blocked_ns <
@@ -98,7 +105,10 @@ static void rank_blocked(struct jsm_group *g)
 void jsm_group_rank(struct jsm_group *g)
 {
     struct jsm_groups *groups = g->tube->groups;
-    const struct jsm_rank rank = rank_of(offer_of(g), g->served);
+    const struct jsm_job *offer = offer_of(g);
+    const struct jsm_rank rank = rank_of(offer, g->served);
+    uint64_t offer_id = offer != NULL ? offer->id : 0;
+    bool has_new_offer = offer_id != g->offer_id || rank.pri != g->rank.pri;
     bool was_in = cb_heap_node_is_in(&g->by_rank);
     bool belongs = g->ready.len > 0;
     if (was_in != belongs || is_before(&rank, &g->rank) || is_before(&g->rank, &rank)) {
@@ -106,6 +116,10 @@ void jsm_group_rank(struct jsm_group *g)
         groups->n_throttled += belongs && rank.is_throttled;
         g->rank = rank;
         set_in_heap(&groups->by_rank, &g->by_rank, belongs);
+    }
+    if (has_new_offer) {
+        g->offer_id = offer_id;
+        set_in_heap(&groups->by_offer, &g->by_offer, offer != NULL);
     }
     rank_blocked(g);
 }
@@ -125,6 +139,17 @@ struct jsm_job *jsm_groups_next(const struct jsm_tube *t)
     struct jsm_job *ungrouped = jsm_job_of(cb_heap_top(&t->ready));
     const struct jsm_rank rank = rank_of(ungrouped, t->groups->served);
     return g != NULL && is_before(&g->rank, &rank) ? offer_of(g) : ungrouped;
+}
+
+struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t)
+{
+    const struct cb_heap_node *top = cb_heap_top(&t->groups->by_offer);
+    struct jsm_job *j =
+        top != NULL ? offer_of(CB_CONTAINER(top, struct jsm_group, by_offer)) : NULL;
+    struct jsm_job *ungrouped = jsm_job_of(cb_heap_top(&t->ready));
+    return j != NULL && (ungrouped == NULL || jsm_ready_less(&j->node, &ungrouped->node))
+               ? j
+               : ungrouped;
 }
 
 struct jsm_job *jsm_groups_peek(const struct jsm_tube *t)

@@ -144,13 +144,20 @@ void jsm_offer(struct jsm_job *j)
     }
 }
 
+/* A tube with groups competes with its oldest job. If it used the job whose turn it is, one new job
+ * would put all its older ones behind the other tubes. */
+static const struct cb_heap_node *contender(const struct jsm_job *next)
+{
+    return next->tube->groups != NULL ? &jsm_groups_oldest(next->tube)->node : &next->node;
+}
+
 static struct jsm_job *best_job(const struct jsm_conn *c)
 {
     struct jsm_job *best = NULL;
     for (uint32_t i = 0; i < c->n_watches; i++) {
         const struct jsm_tube *t = c->watches[i]->tube;
         struct jsm_job *j = jsm_tube_best(t);
-        if (j != NULL && (best == NULL || jsm_ready_less(&j->node, &best->node)) &&
+        if (j != NULL && (best == NULL || jsm_ready_less(contender(j), contender(best))) &&
             jsm_tube_is_open(t)) {
             best = j;
         }

@@ -174,6 +174,15 @@ static void ordered_does_not_change_unique_for_jobs_without_a_group(void **state
         "tube default ready=1");
 }
 
+static void a_new_job_does_not_put_its_tube_behind_other_tubes(void **state)
+{
+    set(*state, POLICY(GROUPED));
+    jsm_script_run(*state,
+        PUT("[1]") PUT("[1]") "d1> use other\n" PUT("x") PUT("x") "d1> use default\n"
+        PUT("[2]") PUT("[2]") "c1> watch other\n"
+        GETS("1 [1]") GETS("5 [2]") GETS("2 [1]") GETS("3 x") GETS("4 x") GETS("6 [2]"));
+}
+
 /* clang-format on */
 
 int main(void)
@@ -191,6 +200,7 @@ int main(void)
         TEST(an_update_can_move_a_key_to_another_group),
         TEST(bulk_operations_keep_the_order),
         TEST(new_rules_apply_to_existing_groups),
+        TEST(a_new_job_does_not_put_its_tube_behind_other_tubes),
         TEST(a_bulk_kick_does_not_count_the_wait_toward_expire),
         TEST(ordered_does_not_change_unique_for_jobs_without_a_group),
     };
