@@ -78,6 +78,7 @@ struct app {
     struct seen_job *clearing;
     struct app *sibling; /* the next connection of its process, in a ring; or its probe */
     uint64_t running[APP_JOBS_MAX];
+    uint64_t inherited_id; /* the last of those that an earlier connection reserved */
     uint32_t n_running;
     bool is_reserving;
     const struct seen_conn *probed_conn;

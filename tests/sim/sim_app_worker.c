@@ -213,12 +213,25 @@ static void ask_about_job(struct app *probe)
     app_send(probe, on_probed, "stats-job %" PRIu64, probe->job_id);
 }
 
+/* The delete of a job from an earlier connection waits for a reserve, as do all commands after it
+ * (docs/PROTOCOL.md). */
+static bool awaits_inherited_delete(const struct app *a)
+{
+    for (uint32_t i = 0; i < a->n_sent; i++) {
+        if (a->inherited_id != 0 && a->sent[i].id == a->inherited_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Under `concurrency` a delete takes effect without waiting for the reserve before it. Its reply
  * does wait, so another connection checks that the job is gone. */
 static void probe_later(struct app *a, uint64_t id)
 {
     struct app *probe = a->sibling;
-    if (seen_policy(a->tube, CB_POLICY_CONCURRENCY) > 0 && a->held_id == id) {
+    if (seen_policy(a->tube, CB_POLICY_CONCURRENCY) > 0 && a->held_id == id &&
+        !awaits_inherited_delete(a)) {
         probe->job_id = id;
         probe->job_ns = sim_now(a->sim);
         probe->probed_conn = a->conn;
@@ -241,6 +254,9 @@ static void juggle(struct app *a)
     app_after(a, MILLIS(5), MILLIS(150), juggle);
     if (a->n_sent + 2 > APP_PIPELINE_MAX) {
         return;
+    }
+    if (a->socket == NULL && a->n_running > 0) {
+        a->inherited_id = a->running[a->n_running - 1];
     }
     if (a->n_running > 0 && sim_one_in(a->sim, 2)) {
         a->sim->counters.app_deletes_behind += a->is_reserving;
