@@ -179,7 +179,8 @@ static enum bs_parse_result forbid(struct engine_client *c, struct bs_command *c
     return refuse(c, command, BS_REPLY_UNKNOWN_COMMAND);
 }
 
-/* Returns false if the namespace has used up the puts of the current second. */
+/* Returns false if the namespace has used up the puts of the current second. A worker's puts count,
+ * but always pass: Laravel deletes a job as failed if the next step of its chain is refused. */
 static bool take_put(const struct engine_client *c)
 {
     struct engine_namespace *ns = c->scope.ns;
@@ -187,7 +188,7 @@ static bool take_put(const struct engine_client *c)
         ns->second_end_ns = c->engine->now_ns + CB_NS_PER_S;
         ns->puts = 0;
     }
-    bool has_room = ns->puts < c->scope.put_rate;
+    bool has_room = ns->puts < c->scope.put_rate || c->is_worker || engine_client_has_job(c);
     ns->puts += has_room;
     ns->puts_refused += !has_room;
     return has_room;

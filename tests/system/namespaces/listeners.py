@@ -77,6 +77,9 @@ def limits(options):
         check(Client(shop).is_closed(), "clients that were handed over do not count")
         replies = [words[0] for words, _ in clients[3].pipelined([b"put 0 0 9 0\r\n"] * 6)]
         equal(replies, ["INSERTED"] * 5 + ["OUT_OF_MEMORY"], "puts at the rate")
+        clients[3].reserve(0)
+        replies = [words[0] for words, _ in clients[3].pipelined([b"put 0 0 9 0\r\n"] * 20)]
+        equal(replies, ["INSERTED"] * 20, "a worker's puts")
         clients[0].close()
         until("there is room again", 30, lambda: tube_of_put(Client(shop), proxy.address) == "shop/default")
 
