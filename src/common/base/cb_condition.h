@@ -1,4 +1,5 @@
-/* Which jobs count as failed or retrying. No reply to a client depends on this.
+/* Which jobs count as failed or retrying. `expire` depends on cb_condition_of_body, so a change
+ * of its results needs a feature level.
  *
  * Owns:     nothing.
  * Threads:  any. */

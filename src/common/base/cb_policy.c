@@ -266,9 +266,14 @@ uint32_t cb_policies_level(const struct cb_policies *set)
 
 bool cb_policies_spare(const struct cb_policies *set,
                        const struct cb_policy *p,
-                       struct cb_span origin)
+                       struct cb_span origin,
+                       bool is_marked_failed)
 {
     const struct cb_policy_value *expire = cb_policy_get(p, CB_POLICY_EXPIRE);
-    return origin.len > 0 && expire != NULL && cb_policy_get(p, CB_POLICY_DEAD_LETTER) == NULL &&
-           cb_policy_covers(set->all[expire->owner].pattern, origin);
+    if (expire == NULL || cb_policy_get(p, CB_POLICY_DEAD_LETTER) != NULL) {
+        return false;
+    }
+    struct cb_span pattern = set->all[expire->owner].pattern;
+    return origin.len > 0 ? cb_policy_covers(pattern, origin)
+                          : is_marked_failed && is_prefix(pattern);
 }

@@ -109,10 +109,12 @@ uint32_t cb_policies_level(const struct cb_policies *set);
 /* From this feature level on, `expire` deletes no job for which cb_policies_spare returns true. */
 #define CB_POLICY_LEVEL_SPARES 6
 /* Returns true if `p`, which may be NULL, would delete expired jobs, but the pattern that sets its
- * `expire` also matches `origin`: the tube that dead-lettered a job, or an empty span. */
+ * `expire` also matches `origin`: the tube that dead-lettered a job, or an empty span. A job that
+ * its framework has marked as failed has no known origin, so any prefix may match that. */
 bool cb_policies_spare(const struct cb_policies *set,
                        const struct cb_policy *p,
-                       struct cb_span origin);
+                       struct cb_span origin,
+                       bool is_marked_failed);
 
 /* Returns the most specific policy that matches the tube, or NULL. */
 const struct cb_policy *cb_policies_match(const struct cb_policies *set, struct cb_span tube);

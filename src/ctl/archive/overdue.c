@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/cb_condition.h"
 #include "common/base/cb_extras.h"
 #include "common/base/cb_json_path.h"
 #include "common/base/cb_list.h"
@@ -33,7 +34,9 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     struct cb_extras x;
     if (expire == NULL || job->state == ARCHIVE_BURIED || !cb_extras_decode(job->extras, &x) ||
         is_ordered(policy, job->body, &x) ||
-        (o->level >= CB_POLICY_LEVEL_SPARES && cb_policies_spare(o->set, policy, x.origin))) {
+        (o->level >= CB_POLICY_LEVEL_SPARES &&
+         cb_policies_spare(o->set, policy, x.origin,
+                           cb_condition_of_body(job->body) == CB_CONDITION_FAILED))) {
         return true;
     }
     uint64_t due_age_ns = cb_extras_due_age_ns(&x, job->delay_s);

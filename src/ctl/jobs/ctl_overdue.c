@@ -36,9 +36,13 @@ struct tally {
     uint64_t jobs;
 };
 
-static uint64_t job_lifetime_ms(const struct tally *t, struct rule r, struct cb_span origin)
+static uint64_t
+job_lifetime_ms(const struct tally *t, struct rule r, const struct wire_job_row *job)
 {
-    return t->spares && cb_policies_spare(r.set, r.policy, origin) ? NEVER : lifetime_ms(r.policy);
+    return t->spares && cb_policies_spare(r.set, r.policy, job->origin,
+                                          job->condition == CB_CONDITION_FAILED)
+               ? NEVER
+               : lifetime_ms(r.policy);
 }
 
 static struct cb_span pattern_of_expire(struct rule r)
@@ -66,9 +70,9 @@ static void count(void *data, const struct wire_job_row *job)
 {
     struct tally *t = data;
     bool waits = job->state == WIRE_JOB_READY || job->state == WIRE_JOB_DELAYED;
-    uint64_t after_ms = job_lifetime_ms(t, t->after, job->origin);
+    uint64_t after_ms = job_lifetime_ms(t, t->after, job);
     bool is_held_back = job->is_behind && cb_policy_is_ordered(t->after.policy);
-    t->jobs += waits && !is_held_back && after_ms < job_lifetime_ms(t, t->before, job->origin) &&
+    t->jobs += waits && !is_held_back && after_ms < job_lifetime_ms(t, t->before, job) &&
                job->age_ms >= job->due_age_ms + after_ms;
 }
 

@@ -125,7 +125,8 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     jsm_seed_level(b->machine, cb_extras_level(&view.extras), CB_VERSION);
     /* The leader would raise the feature level only after `expire` has deleted the job. */
     const struct cb_policies *set = jsm_read_policies(b->machine);
-    if (cb_policies_spare(set, cb_policies_match(set, job->tube), view.extras.origin)) {
+    if (cb_policies_spare(set, cb_policies_match(set, job->tube), view.extras.origin,
+                          cb_condition_of_body(job->body) == CB_CONDITION_FAILED)) {
         jsm_seed_level(b->machine, CB_POLICY_LEVEL_SPARES, CB_VERSION);
     }
     jsm_seed_job(b->machine, &view, job->rank);

@@ -20,9 +20,10 @@ static const struct cb_policy_value *expire_of(const struct jsm_tube *t)
 static bool is_exempt(const struct jsm_job *j)
 {
     const struct jsm *m = j->tube->machine;
-    return j->extras != NULL && m->level >= CB_POLICY_LEVEL_SPARES &&
-           (jsm_group_holds_back(j) ||
-            cb_policies_spare(&m->policies.set, j->tube->policy, jsm_extras_get(j).origin));
+    bool is_marked = j->body_condition == CB_CONDITION_FAILED;
+    return (j->extras != NULL || is_marked) && m->level >= CB_POLICY_LEVEL_SPARES &&
+           (jsm_group_holds_back(j) || cb_policies_spare(&m->policies.set, j->tube->policy,
+                                                         jsm_extras_get(j).origin, is_marked));
 }
 
 /* Turning `ordered` off must not delete the jobs that it has held back. */

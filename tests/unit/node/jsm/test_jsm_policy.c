@@ -235,9 +235,23 @@ static void a_duplicate_put_renews_the_expiry(void **state)
 #define TEST_WITHOUT_RELOAD(name)                                                                  \
     cmocka_unit_test_setup_teardown(name, setup_without_reload, teardown)
 
+static void only_its_own_expire_deletes_a_failed_symfony_message(void **state)
+{
+    jsm_script_run(
+        *state, "level 6; c1> put 0 0 60 a\n"
+                "c1> put 0 0 60 {\"body\":\\\\RedeliveryStamp\\\\SentToFailureTransportStamp; +9");
+    set(*state, POLICY_OF("d*", KEY(EXPIRE) = N(5)));
+    assert_int_equal(expire(*state), 1);
+    jsm_script_run(*state, "job 1 -; job 2 state=ready");
+    set(*state, POLICY(KEY(EXPIRE) = N(5)));
+    assert_int_equal(expire(*state), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(only_its_own_expire_deletes_a_failed_symfony_message,
+                                        setup_without_reload, teardown),
         TEST_WITHOUT_RELOAD(a_change_needs_the_current_version),
         TEST(three_kinds_of_failure_count_and_a_kick_resets_them),
         TEST(faults_of_the_cluster_do_not_count),
