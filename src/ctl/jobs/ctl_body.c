@@ -78,12 +78,14 @@ uint64_t ctl_body_attempts(struct cb_span start)
     enum { DIGITS_MAX = 9 };
     enum cb_condition condition = cb_condition_of_body(start);
     uint64_t retries = 0;
+    uint64_t last = 0;
     while (condition != CB_CONDITION_NONE && (start = value_of(start, "retryCount\\")).len > 0) {
         uint64_t n = 0;
         for (size_t i = 0; i < cb_min(start.len, DIGITS_MAX) && isdigit(start.ptr[i]); i++) {
             n = n * 10 + (uint64_t)(start.ptr[i] - '0');
         }
-        retries = cb_max(retries, n);
+        retries += n > last ? n - last : n; /* the count starts again in the failure transport */
+        last = n;
     }
     return retries + (condition == CB_CONDITION_FAILED);
 }

@@ -23,6 +23,12 @@ static uint64_t attempts_of(const struct wire_job_row *job)
     return job->condition != CB_CONDITION_NONE ? job->reserves : 0;
 }
 
+uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube)
+{
+    bool has_failures = tube != NULL && tube->dead_letters + tube->retrying > 0;
+    return has_failures ? CTL_BODY_FAILURE_BYTES : CTL_BODY_TYPE_BYTES;
+}
+
 struct ctl_failure ctl_failure_of(const struct wire_job_row *job)
 {
     uint32_t cause = cb_cause_name(job->cause) != NULL ? job->cause : job->failure;

@@ -14,6 +14,8 @@ struct ctl_failure {
     struct ctl_body_type origin; /* a tube, or a transport of Symfony; empty if it never moved */
 };
 
+/* Returns how much of each body a list of the tube needs to name its jobs. `tube` may be NULL. */
+uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube);
 /* The row should have CTL_BODY_FAILURE_BYTES of the body. */
 struct ctl_failure ctl_failure_of(const struct wire_job_row *job);
 

@@ -28,6 +28,8 @@ static void add(void *data, const struct wire_job_row *job)
         const struct entry e = {.id = job->id, .kicks = job->kicks, .place = job->place};
         cb_buf_append(&r->jobs, &e, sizeof(e));
         r->count++;
+    } else if (job->condition == CB_CONDITION_FAILED) {
+        r->of_symfony++;
     }
 }
 

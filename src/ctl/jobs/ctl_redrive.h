@@ -18,7 +18,8 @@ struct ctl_redrive {
     uint64_t count;    /* jobs that were listed */
     uint64_t below_id; /* they all have a lower id */
     uint64_t redriven;
-    struct cb_buf jobs; /* those not yet tried, by rising id */
+    uint64_t of_symfony; /* failed jobs that were not listed, since only Symfony can retry them */
+    struct cb_buf jobs;  /* those not yet tried, by rising id */
 };
 
 /* Returns whether the job is buried, or was dead-lettered and is not reserved. */

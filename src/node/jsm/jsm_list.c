@@ -18,13 +18,31 @@ static bool offer(const struct jsm_listing *l, const struct jsm_job *j)
 
 /* ---- by condition ---- */
 
+/* A tube's failed jobs include those that it has dead-lettered to other tubes. */
+static bool spans_tubes(const struct jsm *m, const struct jsm_listing *l)
+{
+    if (l->tube.len == 0) {
+        return l->condition != CB_CONDITION_NONE;
+    }
+    return l->condition == CB_CONDITION_FAILED && l->order != JSM_ORDER_PRIORITY &&
+           cb_map_get(&m->origins, cb_hash(l->tube.ptr, l->tube.len)) != NULL;
+}
+
+static bool offer_if_of_tube(const struct jsm_listing *l, const struct jsm_job *j)
+{
+    bool is_of_tube = l->tube.len == 0 ||
+                      cb_span_eq(l->tube, cb_span(j->tube->name, j->tube->name_len)) ||
+                      cb_span_eq(l->tube, jsm_extras_get(j).origin);
+    return !is_of_tube || offer(l, j);
+}
+
 static uint64_t list_all_tubes(const struct jsm *m, const struct jsm_listing *l)
 {
     enum { STEPS_PER_JOB = 4 }; /* two lookups in hash tables */
     const struct cb_map *set = &m->in_condition[l->condition - 1];
     bool backward = l->order == JSM_ORDER_NEWEST;
     uint64_t id = jsm_idset_seek(set, backward && l->from == 0 ? UINT64_MAX : l->from, backward);
-    for (uint64_t steps = 0; id != 0 && steps < l->steps && offer(l, jsm_job_get(m, id));
+    for (uint64_t steps = 0; id != 0 && steps < l->steps && offer_if_of_tube(l, jsm_job_get(m, id));
          steps += STEPS_PER_JOB) {
         id = jsm_idset_seek(set, backward ? id - 1 : id + 1, backward);
     }
@@ -292,7 +310,7 @@ bool jsm_list_is_possible(const struct jsm *m, const struct jsm_listing *l)
 uint64_t jsm_list(const struct jsm *m, const struct jsm_listing *l)
 {
     CB_ASSERT(l->steps > 0 && jsm_list_is_possible(m, l));
-    if (l->tube.len == 0 && l->condition != CB_CONDITION_NONE) {
+    if (spans_tubes(m, l)) {
         return list_all_tubes(m, l);
     }
     const struct jsm_tube *t = jsm_tube_find(m, l->tube);

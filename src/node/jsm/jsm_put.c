@@ -101,8 +101,10 @@ void jsm_put_create(struct jsm_put *p)
                                    .group = p->group,
                                    .place = p->group.len > 0 && p->delay_ns == 0 ? p->place : 0});
     }
-    if (j->body_condition != CB_CONDITION_NONE) {
+    if (j->body_condition == CB_CONDITION_RETRYING) {
         jsm_activity_add_failure(t);
+    } else if (j->body_condition == CB_CONDITION_FAILED) {
+        m->activities.failures++; /* the body does not name the tube in which it ran */
     }
     m->total_jobs++;
     t->total_jobs++;

@@ -74,6 +74,7 @@ def check_activity(c, tool):
     samples = c.samples(c.leader())
     names = "failed_attempts_total", 'tube_runs_total{tube="default"}', 'tube_failed_attempts_total{tube="emails"}'
     equal([samples[f"coolbeans_{name}"] for name in names], [9, 8, 3], names)
+    equal(samples['coolbeans_tube_failed_attempts_total{tube="rejected"}'], 0, "failures in a tube without runs")
     check(0 < samples['coolbeans_tube_run_seconds{tube="emails",percentile="95"}'] < 60, "the running time")
 
 
@@ -83,6 +84,10 @@ def check_selections(tool):
 
     equal(tubes("--failed", "--grep", INVOICE), ["rejected"], "a search")
     equal(tubes("default", "--failed") + tubes("default", "--retrying"), ["default"], "one tube")
+    equal(tubes("emails", "--failed") + tubes("dead", "--failed"), ["dead"] * 2, "a dead letter, by both its tubes")
+    tool.refuses("no tube", "jobs", "mistyped", "--failed")
+    check("messenger:failed:retry" in tool("redrive", "rejected", code=(0, 1)).stderr, "no advice for Symfony")
+    equal(tool.json("jobs", "rejected")["jobs"][0]["type"], INVOICE, "the type behind a stack trace")
     first = tool.json("jobs", "--failed", "--sort=newest", "-n", 1)
     equal(tubes("--failed", "--sort=newest", "--start", first["next"]), ["rejected", "dead"], "the second page")
     equal(tool.json("show", first["jobs"][0]["id"])["failure"]["cause"], "bury", "the cause in show")
@@ -107,6 +112,8 @@ def frameworks(options):
         check_cluster(c, tool, began)
         tool("backup", "backup")
         check_lists(c.tool.using("--from", "backup"))
+        tool("clear", "emails", "--yes")
+        equal(len(tool.json("jobs", "emails", "--failed")["jobs"]), 1, "the dead letters of a tube that has ended")
 
 
 def workers(options):

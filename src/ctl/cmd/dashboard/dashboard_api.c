@@ -10,6 +10,7 @@
 #include "ctl/client/ctl_admin.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_clear.h"
+#include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_redrive.h"
@@ -136,7 +137,9 @@ static json_t *get_jobs(struct ctl_queue *q, const struct args *a)
     query.from = a->from;
     query.condition = a->condition;
     query.body_bytes =
-        a->condition != 0 || a->grep != NULL ? CTL_BODY_FAILURE_BYTES : CTL_BODY_TYPE_BYTES;
+        a->condition != 0 || a->grep != NULL
+            ? CTL_BODY_FAILURE_BYTES
+            : ctl_failure_body_bytes(ctl_tubes_find(&a->overview->tubes, cb_span_str(a->tube)));
     json_t *jobs = json_array();
     q->grep_until_ns = a->allows_partial ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
     bool ok = ctl_queue_grep(q, &query, a->grep, JOBS_SHOWN, add_job, jobs);
@@ -208,7 +211,9 @@ static json_t *get_redrive_count(struct ctl_queue *q, const struct args *a)
         forget_counted();
         return NULL;
     }
-    return count_reply(a, counted.redrive.count);
+    json_t *answer = count_reply(a, counted.redrive.count);
+    ctl_json_set_number(answer, "of_symfony", counted.redrive.of_symfony);
+    return answer;
 }
 
 /* ---- changing ---- */

@@ -4,7 +4,7 @@ import { agrees, showDialog } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { updateAddress } from "./page_links.js";
 import { api, view } from "./page_state.js";
-import { CAUSES, indentJson, number, time } from "./page_text.js";
+import { CAUSES, SYMFONY_ADVICE, indentJson, number, time } from "./page_text.js";
 
 function drawJob(job) {
   const failure = job.failure ?? { attempts: job.attempts, cause: job.last_failure, origin: job.origin };
@@ -15,12 +15,12 @@ function drawJob(job) {
     "Failed attempts": failure.attempts,
     "Last failure": CAUSES[failure.cause],
     Failed: failure.ago_ms && `${time(failure.ago_ms)} ago`,
-    "Dead-lettered from": failure.origin,
+    [job.origin ? "Dead-lettered from" : "Failed in transport"]: failure.origin,
     "Held by client": job.holder,
     "Through proxy": job.holder_proxy,
   };
   const facts = Object.entries({
-    State: job.state,
+    State: failure.condition ? `${failure.condition} (${job.state})` : job.state,
     Priority: job.priority,
     Age: time(job.age_ms),
     "Time left": job.left_ms ? time(job.left_ms) : "–",
@@ -38,7 +38,11 @@ function drawJob(job) {
   });
   setText($("job-title"), `Job ${job.id}${job.type ? ` · ${job.type}` : ""}`);
   setText($("job-body"), indentJson(job.text));
-  setText($("job-note"), job.truncated ? `This is the start; 'coolbeans show ${job.id}' has it all.` : "");
+  const notes = [
+    job.truncated && `This is the start; 'coolbeans show ${job.id}' has it all.`,
+    failure.condition === "failed" && !job.can_redrive && SYMFONY_ADVICE,
+  ];
+  setText($("job-note"), notes.filter(Boolean).join(" "));
   $("job-kick").disabled = !["buried", "delayed"].includes(job.state);
   $("job-redrive").disabled = !job.can_redrive;
   $("job-delete").disabled = job.state === "reserved";

@@ -7,6 +7,8 @@ export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 export const shortType = (job) => job.type?.split("\\").at(-1) ?? "";
 
+export const SYMFONY_ADVICE = "Only Symfony can retry its failed messages: run 'bin/console messenger:failed:retry'.";
+
 export const CAUSES = {
   ttr: "TTR expired",
   disconnect: "worker disconnected",

@@ -5,7 +5,7 @@ import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
 import { JobList } from "./page_job_list.js";
 import { api, view } from "./page_state.js";
-import { count, describeActivity, number, shortType, time } from "./page_text.js";
+import { SYMFONY_ADVICE, count, describeActivity, number, shortType, time } from "./page_text.js";
 
 let chosen = null; // its numbers, while it exists
 
@@ -119,8 +119,10 @@ async function redrive() {
   const counted = await api("GET", "redrive-count", which);
   const what = `${count(counted.count, "job")} ${selection(which)}`;
   const effect = "Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.";
-  if (!counted.count) return "There is no buried or dead-lettered job to redrive.";
-  if (await agrees("Redrive", what, effect)) return runOnJobs("redrive", counted, `Redriving ${what}`, "Redrove");
+  if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no buried or dead-lettered job to redrive.";
+  if (await agrees("Redrive", what, counted.of_symfony ? `${effect} ${SYMFONY_ADVICE}` : effect)) {
+    return runOnJobs("redrive", counted, `Redriving ${what}`, "Redrove");
+  }
 }
 
 $("kick-buried").onclick = action(kickBuried);

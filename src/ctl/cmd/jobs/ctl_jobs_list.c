@@ -284,7 +284,29 @@ static bool read_condition(struct cli *cli, struct wire_job_query *query)
     return problem == NULL && (tube == NULL || ctl_text_check_tube(tube, &cli->error));
 }
 
-static bool print_jobs(struct cli *cli, struct ctl_queue *q, struct wire_job_query *query)
+static void note_job(void *found, const struct wire_job_row *job)
+{
+    (void)job;
+    *(bool *)found = true;
+}
+
+/* Fails for a mistyped name. A tube may have ended while its dead letters remain. */
+static bool
+find_tube(struct ctl_queue *q, const struct wire_job_query *query, struct wire_tube_row *out)
+{
+    struct wire_job_query failed = ctl_queue_query(query->tube);
+    bool found = false;
+    uint64_t next_id;
+    failed.condition = CB_CONDITION_FAILED;
+    return (query->condition != CB_CONDITION_FAILED ||
+            ctl_queue_jobs(q, &failed, 1, note_job, &found)) &&
+           (found || ctl_queue_tube(q, query->tube, out, &next_id));
+}
+
+static bool print_jobs(struct cli *cli,
+                       struct ctl_queue *q,
+                       const struct wire_tube_row *tube,
+                       struct wire_job_query *query)
 {
     const struct list_options *o = cli->options;
     struct listing l = {.cli = cli,
@@ -295,7 +317,7 @@ static bool print_jobs(struct cli *cli, struct ctl_queue *q, struct wire_job_que
     if (l.shows_failures) {
         query->body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_FAILURE_BYTES);
     } else if (o->body_bytes > 0 && (cli->json || l.body_width != SIZE_MAX)) {
-        query->body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_TYPE_BYTES);
+        query->body_bytes = (uint32_t)cb_max(o->body_bytes, ctl_failure_body_bytes(tube));
     }
     if (cli->json) {
         cb_buf_append_str(&cli->out, "{\"jobs\":[");
@@ -329,16 +351,16 @@ static enum cli_exit run_jobs(struct cli *cli)
 {
     const struct list_options *o = cli->options;
     struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
-    struct wire_tube_row tube;
+    struct wire_tube_row tube = {0};
     struct wire_group_row group = {0};
-    uint64_t next_id;
     if (!read_query(cli, &query) || !read_condition(cli, &query)) {
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, o->backup);
     if (q == NULL || (query.condition != CB_CONDITION_NONE && !ctl_queue_check_tracking(q)) ||
-        (query.tube[0] != '\0' && !ctl_queue_tube(q, query.tube, &tube, &next_id)) ||
-        (o->group != NULL && !ctl_queue_group(q, &query, &group)) || !print_jobs(cli, q, &query)) {
+        (query.tube[0] != '\0' && !find_tube(q, &query, &tube)) ||
+        (o->group != NULL && !ctl_queue_group(q, &query, &group)) ||
+        !print_jobs(cli, q, &tube, &query)) {
         return CLI_FAILED;
     }
     cb_buf_append_str(&cli->out, cli->json ? "]" : "");

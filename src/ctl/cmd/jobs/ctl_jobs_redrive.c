@@ -113,6 +113,14 @@ static enum cli_exit run_redrive(struct cli *cli)
     } else {
         cb_buf_printf(&cli->out, "redrove %" PRIu64 " job%s\n", n, ctl_text_plural(n));
     }
+    if (r->jobs.of_symfony > 0) {
+        cli_flush(cli);
+        fprintf(
+            stderr,
+            "Skipped %" PRIu64
+            " failed message%s of Symfony Messenger; run 'bin/console messenger:failed:retry'.\n",
+            r->jobs.of_symfony, ctl_text_plural(r->jobs.of_symfony));
+    }
     if (n < r->jobs.count) {
         cli_flush(cli);
         fprintf(stderr, "The other %" PRIu64 " were reserved, deleted or redriven meanwhile.\n",

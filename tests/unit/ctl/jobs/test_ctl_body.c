@@ -70,9 +70,19 @@ static void other_texts_match_only_exactly(void **state)
     assert_false(ctl_body_contains(CB_SPAN_NULL, "App\\Send"));
 }
 
+static void attempts_continue_in_the_failure_transport(void **state)
+{
+    (void)state;
+#define RETRY(n) "\\\\RedeliveryStamp\\\\0retryCount\\\\\\\";i:" #n ";"
+    const char *body = "{\"body\":\"" RETRY(1) RETRY(11) RETRY(12) RETRY(0)
+        RETRY(1) "\\\\SentToFailureTransportStamp";
+    assert_int_equal(ctl_body_attempts(cb_span_str(body)), 14);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(attempts_continue_in_the_failure_transport),
         cmocka_unit_test(types_are_found_and_can_be_searched_for),
         cmocka_unit_test(a_cut_or_long_name_is_no_type),
         cmocka_unit_test(other_texts_match_only_exactly),
