@@ -4,17 +4,32 @@
 #include <stdio.h>
 
 #include "common/base/cb_math.h"
+#include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 
 /* Deletes in flight. Other clients' commands wait behind no more than these. */
 #define BATCH 1000
 _Static_assert(BATCH + 2 <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply is read");
 
+struct entry {
+    uint64_t id, place;
+};
+
+/* A group is deleted from its end, because deleting its first job hands the next to a worker. */
+static int compare(const void *a, const void *b)
+{
+    const struct entry *x = a;
+    const struct entry *y = b;
+    return x->place != y->place ? (x->place < y->place ? 1 : -1)
+                                : (x->id > y->id) - (x->id < y->id);
+}
+
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_clear *c = data;
     if (job->state != WIRE_JOB_RESERVED) {
-        cb_buf_append(&c->ids, &job->id, sizeof(job->id));
+        const struct entry e = {job->id, job->place != 0 ? job->place : UINT64_MAX};
+        cb_buf_append(&c->jobs, &e, sizeof(e));
         c->count++;
     }
 }
@@ -32,22 +47,24 @@ bool ctl_clear_list(
     struct wire_tube_row row;
     struct wire_job_query query = ctl_queue_query(tube);
     query.state = state;
-    return ctl_queue_tube(q, tube, &row, &c->below_id) &&
-           ctl_queue_select(q, query, grep, c->below_id, add, c);
+    bool ok = ctl_queue_tube(q, tube, &row, &c->below_id) &&
+              ctl_queue_select(q, query, grep, c->below_id, add, c);
+    cb_sort(c->jobs.base, c->count, sizeof(struct entry), compare);
+    return ok;
 }
 
 static uint64_t id_at(const struct ctl_clear *c, size_t i)
 {
-    uint64_t id;
-    struct cb_span ids = cb_buf_span(&c->ids);
-    CB_ASSERT(ids.ptr != NULL && i < ids.len / sizeof(id));
-    memcpy(&id, ids.ptr + i * sizeof(id), sizeof(id));
-    return id;
+    struct entry e;
+    struct cb_span jobs = cb_buf_span(&c->jobs);
+    CB_ASSERT(jobs.ptr != NULL && i < jobs.len / sizeof(e));
+    memcpy(&e, jobs.ptr + i * sizeof(e), sizeof(e));
+    return e.id;
 }
 
 uint64_t ctl_clear_next(const struct ctl_clear *c)
 {
-    return cb_buf_len(&c->ids) > 0 ? id_at(c, 0) : 0;
+    return cb_buf_len(&c->jobs) > 0 ? id_at(c, 0) : 0;
 }
 
 static bool count_reply(struct ctl_clear *c, struct beanstalk *p)
@@ -107,7 +124,7 @@ static bool send_batch(const struct ctl_clear *c, struct beanstalk *p, size_t n)
 bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
 {
     struct beanstalk *p = &q->proxy;
-    size_t n = cb_min(BATCH, cb_buf_len(&c->ids) / sizeof(uint64_t));
+    size_t n = cb_min(BATCH, cb_buf_len(&c->jobs) / sizeof(struct entry));
     uint64_t unsupported[BATCH];
     size_t n_unsupported = 0;
     bool ok = send_batch(c, p, n) && beanstalk_read(p) && beanstalk_expect(p, "USING");
@@ -124,12 +141,12 @@ bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
     for (size_t i = 0; ok && i < n_unsupported; i += step) {
         ok = check_then_delete(c, p, unsupported + i, step);
     }
-    cb_buf_consume(&c->ids, ok ? n * sizeof(uint64_t) : 0);
+    cb_buf_consume(&c->jobs, ok ? n * sizeof(struct entry) : 0);
     return ok;
 }
 
 void ctl_clear_fini(struct ctl_clear *c)
 {
-    cb_buf_fini(&c->ids);
+    cb_buf_fini(&c->jobs);
     *c = (struct ctl_clear){0};
 }

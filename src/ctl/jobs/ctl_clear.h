@@ -1,6 +1,6 @@
 /* Deletes exactly the jobs that were counted, so that a confirmation covers all that is deleted.
  *
- * Owns:     the ids of the jobs: 8 bytes each.
+ * Owns:     the list of the jobs: 16 bytes each.
  * Threads:  one; calls block.
  * Errors:   false with one line in the queue's buffer. */
 #ifndef CB_CTL_JOBS_CTL_CLEAR_H
@@ -15,7 +15,7 @@ struct ctl_clear {
     uint64_t count;    /* jobs that were listed */
     uint64_t below_id; /* they all have a lower id */
     uint64_t deleted;
-    struct cb_buf ids; /* those not yet tried, rising */
+    struct cb_buf jobs; /* those not yet tried */
 };
 
 /* Replaces `c` by the tube's jobs in that state that contain `grep`, which may be NULL. Changes

@@ -72,6 +72,11 @@ def the_order_survives_failures_and_failovers(options):
     equal(done, {account: list(range(steps)) for account in range(accounts)}, "the steps of each account")
 
 
+def start_waiting(worker, client):
+    worker.send(b"reserve\r\n")
+    until("the worker waits", 30, lambda: int(client.stats()["current-waiting"]) == 1)
+
+
 def a_redrive_beside_a_worker_keeps_the_order(options):
     with Cluster(options, "redrive", nodes=1) as c, c.client() as client, c.client() as worker:
         set_ordered(c, "max-attempts=1", "dead-letter=failed")
@@ -80,10 +85,21 @@ def a_redrive_beside_a_worker_keeps_the_order(options):
         client.kick_job(second)
         for _ in first, second:
             client.release(client.reserve(0)[0])
-        worker.send(b"reserve\r\n")
-        until("the worker waits", 30, lambda: int(client.stats()["current-waiting"]) == 1)
+        start_waiting(worker, client)
         c.tool.using(c.via_proxy)("redrive", "failed")
         equal(worker.job_reply("RESERVED", ())[0], first, "the first job after the redrive")
+
+
+def clear_hands_no_blocked_job_to_a_worker(options):
+    with Cluster(options, "clear", nodes=1) as c, c.client() as client, c.client() as worker:
+        set_ordered(c)
+        for step in range(3):
+            client.put(body("a", step))
+        client.bury(client.reserve(0)[0])
+        start_waiting(worker, client)
+        c.tool.using(c.via_proxy)("clear", "default", "--yes")
+        later = client.put(body("a", 3))
+        equal(worker.job_reply("RESERVED", ())[0], later, "the first job after the clear")
 
 
 def stored_node(options):
@@ -154,4 +170,4 @@ if __name__ == "__main__":
     testing.main([make] if chosen.make else [
         the_order_survives_failures_and_failovers, a_redrive_beside_a_worker_keeps_the_order,
         a_stored_node_keeps_the_order, a_restore_beside_a_worker_keeps_the_order,
-        a_restore_into_a_directory_keeps_the_order], chosen)
+        a_restore_into_a_directory_keeps_the_order, clear_hands_no_blocked_job_to_a_worker], chosen)
