@@ -11,7 +11,8 @@
 #include "ctl/client/ctl_leader.h"
 
 /* In an error message: what needs a higher feature level than other policies. */
-#define CTL_POLICIES_NEWER "resend-window, on-duplicate or a rate period other than s, m and h"
+#define CTL_POLICIES_NEWER                                                                         \
+    "groups, resend-window, on-duplicate or a rate period other than s, m and h"
 
 /* A zeroed one is empty. */
 struct ctl_policies {

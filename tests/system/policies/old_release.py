@@ -7,7 +7,7 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal
 
 RELEASE = "2f245bae"
-NEWER = ("rate=1000/d", "resend-window=1m", "on-duplicate=update")
+NEWER = ("rate=1000/d", "resend-window=1m", "on-duplicate=update", "group=json:0")
 
 
 def old_tool(c, options):
@@ -38,7 +38,8 @@ def an_old_member_is_named(options):
     with Cluster(options, "source", nodes=1) as source, Cluster(options, "mixed", start=False) as c:
         source.tool("policy", "set", "t", *NEWER, source.via_nodes)
         with source.client() as client:
-            client.put(b"job")
+            client.use("t")
+            client.put(b"[1]")
         source.tool("backup", file := source.dir / "backup", source.via_nodes)
         c.bins["n3"] = releases.programs(options, RELEASE)
         c.start_all()

@@ -1,5 +1,6 @@
 #include "ctl/cmd/backup/fill.h"
 
+#include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
 #include "ctl/client/ctl_load.h"
@@ -47,6 +48,20 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     return ok;
 }
 
+/* Returns the number of bytes that it appends. */
+static size_t append_extras(struct fill *f, struct cb_span bytes)
+{
+    size_t before = cb_buf_len(&f->bytes);
+    struct cb_extras x;
+    CB_ASSERT(cb_extras_decode(bytes, &x));
+    if (f->config.drops_groups) {
+        x.group = CB_SPAN_NULL;
+        x.place = 0;
+    }
+    cb_extras_put(&f->bytes, &x, UINT32_MAX);
+    return cb_buf_len(&f->bytes) - before;
+}
+
 static bool on_job(struct archive_sink *s, const struct archive_job *job)
 {
     struct fill *f = CB_CONTAINER(s, struct fill, sink);
@@ -56,7 +71,7 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     f->jobs[f->n++] = *job;
     cb_buf_append(&f->bytes, job->tube.ptr, job->tube.len);
     cb_buf_append(&f->bytes, job->body.ptr, job->body.len);
-    cb_buf_append(&f->bytes, job->extras.ptr, job->extras.len);
+    f->jobs[f->n - 1].extras.len = append_extras(f, job->extras);
     return (f->n < BATCH_JOBS && cb_buf_len(&f->bytes) < BATCH_BYTES) || flush(f);
 }
 

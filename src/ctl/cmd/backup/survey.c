@@ -1,6 +1,7 @@
 #include "ctl/cmd/backup/survey.h"
 
 #include "common/base/cb_bytes.h"
+#include "common/base/cb_extras.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_schedule.h"
@@ -69,6 +70,10 @@ static bool on_job(struct archive_sink *sink, const struct archive_job *job)
     s->digest = mix(mix(mix(s->digest, job->id), job->created_ns), t->key);
     s->digest = mix(s->digest, job->state == ARCHIVE_BURIED ? job->rank + 1 : 0);
     s->digest = mix_bytes(s->digest, job->body);
+    struct cb_extras x;
+    if (cb_extras_decode(job->extras, &x) && x.group.len > 0) {
+        s->digest = mix(s->digest, x.place);
+    }
     if (t->jobs++ == 0) {
         /* A cluster's creation times differ slightly between its backups, but its ids are
          * unique. */
