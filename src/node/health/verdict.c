@@ -116,7 +116,7 @@ static bool has_failed(const struct health_table *t,
         return lacks_space(row, FULL, out) || FAULT(out, FULL);
     }
     if (row->progress.is_fetching) {
-        return FAULT(out, "it was offline for too long, and is fetching the state");
+        return FAULT(out, "it is too far behind, and is fetching the state");
     }
     if (row->progress.late_ms >= LATE_ELECTIONS * t->election_ms) {
         return lacks_space(row, FULL, out) ||
