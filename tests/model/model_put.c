@@ -141,7 +141,10 @@ ordered_twin(const struct model *m, const struct put *p, struct model_job *twin)
         has_same_key(last, twin)) {
         return last;
     }
-    bool are_unordered = p->group.len == 0 || (p->delay_ns > 0 && twin->place == 0);
+    bool are_unordered =
+        p->group.len == 0 ||
+        (twin->place == 0 &&
+         (p->delay_ns > 0 || model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL));
     return are_unordered && has_group_of(twin, p) ? twin : NULL;
 }
 

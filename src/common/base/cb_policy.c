@@ -216,6 +216,7 @@ static enum cb_policies_error follow_dead_letters(struct cb_policies *set, struc
         const struct cb_policy_value *next =
             cb_policy_get(cb_policies_match(set, tube), CB_POLICY_DEAD_LETTER);
         if (next == NULL) {
+            set->longest_chain = (uint32_t)cb_max(set->longest_chain, n + 1);
             return CB_POLICIES_OK;
         }
         path[n] = tube;

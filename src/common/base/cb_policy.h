@@ -78,6 +78,7 @@ struct cb_policies {
     struct cb_buf bytes;
     struct cb_policy *all; /* in the order of cb_policy_compare */
     uint32_t n;
+    uint32_t longest_chain; /* of dead-letter tubes */
     struct cb_span culprit; /* after CB_POLICIES_CYCLE or _CHAIN: a tube on the path */
 };
 

@@ -53,6 +53,9 @@ struct budget_member {
 
 /* Returns the memory that a state, as one member has counted it, is charged on `member`. */
 uint64_t budget_memory_used(const struct jsm_memory *state, struct budget_member member);
+/* Returns the memory that connections had when the queue became full. `earlier` is the last result,
+ * or 0 if that is now. */
+uint64_t budget_clients_when_full(const struct jsm_memory *state, uint64_t earlier);
 
 /* What keeps the state that workers cannot free within a member's memory. */
 struct budget_kept {

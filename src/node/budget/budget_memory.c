@@ -68,8 +68,13 @@ static uint64_t job_bytes(const struct jsm_memory *s, struct budget_member membe
 
 uint64_t budget_memory_used(const struct jsm_memory *s, struct budget_member member)
 {
-    return job_bytes(s, member) + s->remembered.bytes + s->idle_tubes.bytes +
+    return job_bytes(s, member) + s->split_groups + s->remembered.bytes + s->idle_tubes.bytes +
            cb_excess(s->watches.bytes, share(member, SHARE_OWN));
+}
+
+uint64_t budget_clients_when_full(const struct jsm_memory *s, uint64_t earlier)
+{
+    return earlier != 0 ? earlier : s->watches.bytes;
 }
 
 bool budget_is_memory_low(uint64_t used, uint64_t limit, bool was_low)

@@ -69,7 +69,7 @@ bool core_state_fits(const struct core *c, struct budget_member member)
 {
     struct jsm_memory loaded = core_state_memory(c);
     loaded.jobs -= loaded.reusable;
-    loaded.reusable = 0;
+    loaded.reusable = loaded.split_groups = 0;
     return member.limit == 0 || budget_memory_used(&loaded, member) / 10 * 7 <= member.limit;
 }
 

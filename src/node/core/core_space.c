@@ -70,11 +70,8 @@ static void decide_memory(struct core *c, const struct jsm_memory *state)
             c->lacks_memory = row->space.lacks_memory ? row->progress.id : c->lacks_memory;
         }
     }
-    if (c->lacks_memory == 0) {
-        c->clients_when_full = 0;
-    } else if (c->clients_when_full == 0) {
-        c->clients_when_full = state->watches.bytes;
-    }
+    c->clients_when_full =
+        c->lacks_memory != 0 ? budget_clients_when_full(state, c->clients_when_full) : 0;
     const struct budget_kept kept = budget_limit_kept(state, c->clients_when_full, members, n);
     proposer_limit_kept(c->proposer, &kept);
 }

@@ -157,6 +157,7 @@ static void remove_empty_group(struct jsm_group *g)
     cb_heap_remove(&t->groups->by_size, &g->by_size);
     jsm_forget(t->machine, &g->stored);
     free_group(g);
+    t->machine->n_groups--;
     if (t->groups->n_jobs == 0) {
         jsm_forget(t->machine, &t->groups->stored);
         jsm_groups_fini(t);
@@ -194,7 +195,8 @@ void jsm_group_add(struct jsm_member *member, struct cb_span name)
     struct jsm_tube *t = member->job->tube;
     struct jsm_group *g = jsm_group_find(t, name);
     member->group = g = g != NULL ? g : create_group(t, name);
-    g->n_jobs++;
+    t->machine->n_groups += g->n_jobs++ == 0;
+    t->machine->n_grouped_jobs++;
     t->groups->n_jobs++;
     cb_heap_update(&t->groups->by_size, &g->by_size);
     if (member->place != 0) {
@@ -215,6 +217,7 @@ void jsm_group_remove(struct jsm_member *member)
     }
     member->group = NULL;
     g->tube->groups->n_jobs--;
+    g->tube->machine->n_grouped_jobs--;
     jsm_group_rank(g);
     if (--g->n_jobs > 0) {
         cb_heap_update(&g->tube->groups->by_size, &g->by_size);

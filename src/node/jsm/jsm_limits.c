@@ -1,7 +1,7 @@
 #include "node/jsm/jsm_limits.h"
 
 #include "common/base/cb_math.h"
-#include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_group_internal.h"
 
 /* ---- memory ---- */
 
@@ -22,6 +22,15 @@ static uint64_t buffer_bytes(const struct jsm *m)
     return sum;
 }
 
+/* Nothing can refuse a dead letter, and it creates its group in the next tube. */
+static uint64_t split_group_bytes(const struct jsm *m)
+{
+    enum { INDEX_BYTES = 160 }; /* of a small group's heaps, and its places in its tube's */
+    uint64_t n = cb_min(m->n_grouped_jobs - m->n_groups,
+                        m->n_groups * cb_max(m->policies.set.longest_chain, 1));
+    return n * (sizeof(struct jsm_group) + INDEX_BYTES);
+}
+
 struct jsm_memory jsm_read_memory(const struct jsm *m)
 {
     const struct jsm_accounts *a = &m->memory;
@@ -39,6 +48,7 @@ struct jsm_memory jsm_read_memory(const struct jsm *m)
         .large_bodies = cb_excess(m->body_bytes, m->small_bytes),
         .reusable = cb_pool_free_bytes(&m->job_pool) + cb_pool_free_bytes(&m->away_pool),
         .watched_rates = rate * m->n_kept_by[JSM_KEPT_BY_CLIENTS],
+        .split_groups = split_group_bytes(m),
         .n_connections = m->n_conns,
     };
 }

@@ -33,6 +33,7 @@ struct jsm_memory {
     uint64_t large_bodies;          /* the same if no body were evicted */
     uint64_t reusable;              /* the bytes in `jobs` that are free, but only for new jobs */
     uint64_t watched_rates; /* what the tubes in `watches` add to `jobs` if each gets a rate */
+    uint64_t split_groups;  /* what groups add to `jobs` if dead letters spread them over tubes */
     uint64_t n_connections;
 };
 

@@ -52,7 +52,10 @@ static struct jsm_job *find_twin(const struct jsm_put *p)
         cb_span_eq(jsm_extras_get(last).unique_key, p->unique_key)) {
         return last;
     }
-    bool have_no_place = p->group.len == 0 || (p->delay_ns > 0 && jsm_extras_get(twin).place == 0);
+    /* An update makes a delayed job as early as the put, so it then joins in the right place. */
+    bool may_be_later =
+        p->delay_ns > 0 || cb_policy_get(p->tube->policy, CB_POLICY_ON_DUPLICATE) != NULL;
+    bool have_no_place = p->group.len == 0 || (may_be_later && jsm_extras_get(twin).place == 0);
     return have_no_place && is_in_group(twin, p->group) ? twin : NULL;
 }
 

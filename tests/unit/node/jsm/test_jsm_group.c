@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include <stdio.h>
+
 #include "common/base/cb_limits.h"
 #include "unit/node/jsm/policy_rig.h"
 
@@ -119,6 +121,34 @@ static void only_the_last_job_absorbs_a_put(void **state)
         PUT("[1,7] => INSERTED 8") PUT("[1,7,0] => INSERTED 8") "tube default ready=7");
 }
 
+static void an_update_replaces_a_job_that_is_not_due(void **state)
+{
+    set(*state, POLICY(ORDERED, KEY(UNIQUE) = TEXT("1"), KEY(ON_DUPLICATE) = N(1)));
+    jsm_script_run(*state,
+        "d1> put 5 9 60 [1,7,1]\n" PUT("[1,8]") PUT("[1,7,2] => INSERTED 1")
+        GETS("2 [1,8]") "c1> delete 2\n" GETS("1 [1,7,2]"));
+}
+
+static void memory_is_reserved_for_groups_that_split(void **state)
+{
+    enum { GROUPS = 200 };
+    set(*state, POLICY(GROUPED, KEY(MAX_ATTEMPTS) = N(1), KEY(DEAD_LETTER) = TEXT("failed")));
+    struct jsm_memory full = {0};
+    for (int i = 0; i < 3 * GROUPS; i++) {
+        char line[80];
+        if (i < 2 * GROUPS) {
+            (void)snprintf(line, sizeof(line), "d1> put 5 0 60 [%d]", i % GROUPS);
+            full = jsm_read_memory(jsm_script_machine(*state));
+        } else {
+            (void)snprintf(line, sizeof(line), "c1> reserve; c1> release %d 0 0", i % GROUPS + 1);
+        }
+        jsm_script_run(*state, line);
+    }
+    const struct jsm_memory split = jsm_read_memory(jsm_script_machine(*state));
+    assert_in_range(split.jobs, full.jobs / 4 * 5, (full.jobs + full.split_groups) / 6 * 7);
+    assert_int_equal(split.split_groups, 0);
+}
+
 static void an_update_can_move_a_key_to_another_group(void **state)
 {
     set(*state, POLICY(GROUPED, KEY(GROUP_CONCURRENCY) = N(1), KEY(UNIQUE) = TEXT("1"),
@@ -197,6 +227,8 @@ int main(void)
         TEST(a_delayed_put_joins_the_order_when_it_is_due),
         TEST(waiting_for_the_group_does_not_count_toward_expire),
         TEST(only_the_last_job_absorbs_a_put),
+        TEST(an_update_replaces_a_job_that_is_not_due),
+        cmocka_unit_test_setup_teardown(memory_is_reserved_for_groups_that_split, setup, teardown),
         TEST(an_update_can_move_a_key_to_another_group),
         TEST(bulk_operations_keep_the_order),
         TEST(new_rules_apply_to_existing_groups),
