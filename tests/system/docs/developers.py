@@ -85,7 +85,7 @@ def schedules(options):
     with reader(options) as r:
         r.follow("CLIENTS.md#schedule-a-job")
         equal(r.run("coolbeans schedule remove digest")[0], 0, "the exit status of its removal")
-        r.follow("JOBS.md#schedules")
+        r.follow("JOBS.md#schedules", replace={"schedules.txt": str(r.cluster.dir / "schedules.txt")})
         r.follow("JOBS.md#a-scheduled-laravel-job", replace={"--cron '.*?'": "--every 1s"})
         r.cluster.spawn("laravel", "php", testing.ROOT / "docs/examples/laravel.php", "queue:work", "--sleep=0.1",
                         env={"QUEUE": r.cluster.listen})
