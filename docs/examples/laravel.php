@@ -56,7 +56,8 @@ $app->boot();
 // Only for the policy group=json:tenant.
 Illuminate\Queue\Queue::createPayloadUsing(function ($connection, $queue, $payload) {
     $job = $payload['data']['command'] ?? null; // not serialized yet
-    return isset($job->tenant) ? ['tenant' => $job->tenant] : [];
+    $tenant = $job->tenant ?? null;
+    return ['tenant' => is_object($tenant) ? $tenant->getKey() : $tenant]; // of a model, only its id
 });
 
 if (($argv[1] ?? '') === 'put') {

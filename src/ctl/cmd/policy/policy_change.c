@@ -141,7 +141,7 @@ static void note_ungrouped_jobs(struct run *r)
     if (n > 0) {
         fprintf(stderr,
                 "note: %" PRIu64 " existing %s no group, and so no limit or order; a job gets its "
-                "group when it is put\n",
+                "group when it is put, and new jobs can overtake these\n",
                 n, n == 1 ? "job has" : "jobs have");
     }
     ctl_tubes_fini(&tubes);
