@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/cb_math.h"
+#include "common/base/cb_namespace.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_path.h"
 #include "ctl/client/ctl_policy_text.h"
@@ -47,7 +48,6 @@ static struct cb_buf *warn(struct advice *a, enum cb_policy_key key)
 static const struct dependency {
     enum cb_policy_key key, needs, or_needs;
 } dependencies[] = {
-    {CB_POLICY_COUNT_RELEASES, CB_POLICY_MAX_ATTEMPTS, CB_POLICY_BACKOFF},
     {CB_POLICY_DEAD_LETTER, CB_POLICY_MAX_ATTEMPTS, CB_POLICY_EXPIRE},
     {CB_POLICY_ON_DUPLICATE, CB_POLICY_UNIQUE, CB_POLICY_UNIQUE},
     {CB_POLICY_GROUP_CONCURRENCY, CB_POLICY_GROUP, CB_POLICY_GROUP},
@@ -166,6 +166,19 @@ static void check_dead_letters(struct advice *a)
     }
 }
 
+/* The tool cannot see the proxies' listeners, so a slash may also be part of an ordinary name. */
+static void check_namespace(struct advice *a)
+{
+    const struct cb_policy_value *target = get(a, CB_POLICY_DEAD_LETTER);
+    struct cb_span ns = target != NULL ? cb_namespace_of(target->text) : CB_SPAN_NULL;
+    if (!cb_namespace_contains(ns, a->subject) && is_own(a, CB_POLICY_DEAD_LETTER)) {
+        cb_buf_printf(warn(a, CB_POLICY_DEAD_LETTER),
+                      " lets the clients of a namespace %.*s read and delete jobs from outside it; "
+                      "if that namespace exists, use this tube only for '%.*s/*'\n",
+                      CTL_TEXT(ns), CTL_TEXT(ns));
+    }
+}
+
 /* ---- ordered groups ---- */
 
 static bool meets_order(const struct advice *a, enum cb_policy_key key)
@@ -208,6 +221,7 @@ static void check(struct advice *a)
     check_backoff(a);
     check_rate(a);
     check_dead_letters(a);
+    check_namespace(a);
     a->has_dedup_window |= get(a, CB_POLICY_DEDUP_WINDOW) != NULL;
 }
 

@@ -133,8 +133,8 @@ def policies_that_cannot_work_get_a_warning(options):
         equal(tool("policy", "set", "a*", "backoff=30s").stderr.count("warning"), 0, "warnings about a sound policy")
         for words in (("set", "ab", "expire=10s"), ("show", "ab"), ("show", "ab", "--json")):
             check("warning: ab: expire=10s" in tool("policy", *words).stderr, words)
-        done = tool("policy", "apply", "-", feed=b"default unique=json:items[0].id resend-window=1m count-releases=no")
-        check("warning: default: count-releases=no" in done.stderr, done.stderr)
+        done = tool("policy", "apply", "-", feed=b"default unique=json:items[0].id resend-window=1m dead-letter=f")
+        check("warning: default: dead-letter=f" in done.stderr, done.stderr)
         client.put(b"{}")
         equal(tool.json("policy", "show", "default")["counts"]["default"]["key_missing"], 1, "bodies without the field")
         check("unique_key_missing" in tool("doctor", "--json", code=(0, 1)).stdout, "doctor has no note")

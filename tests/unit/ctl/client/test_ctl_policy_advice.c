@@ -54,8 +54,14 @@ static void each_fault_gets_one_warning(void **state)
         {"t dead-letter=f", "t: dead-letter;"},
         {"t* dead-letter=f\ntu max-attempts=1", ""},
         {"t* dead-letter=f\ntu max-attempts=1 dead-letter=g\nu expire=1h", "t*: dead-letter;"},
-        {"t count-releases=no", "t: count-releases;"},
-        {"t count-releases=no backoff=1s", ""},
+        {"t count-releases=no", ""},
+        {"shop* max-attempts=1 dead-letter=shop/f\nshop/f dead-letter=none\nshop2 max-jobs=1",
+         "shop*: dead-letter;"},
+        {"blog/* max-attempts=1 dead-letter=shop/f", "blog/*: dead-letter;"},
+        {"* max-attempts=1 dead-letter=shop/f\nshop/f dead-letter=none", "*: dead-letter;"},
+        {"shop/* max-attempts=1 dead-letter=shop/f\nshop/f dead-letter=none", ""},
+        {"shop/a max-attempts=1 dead-letter=shop/a/f", ""},
+        {"shop/* max-attempts=1 dead-letter=f", ""},
         {"t rate=10/h expire=1h", "t: expire;"},
         {"t rate=10/h expire=61m", ""},
         {"t unique=json:['a[0]']", "t: unique;"},
@@ -82,7 +88,7 @@ static void an_old_cluster_deletes_dead_letters(void **state)
 static void only_the_given_pattern_or_tube_is_checked(void **state)
 {
     (void)state;
-    const char *file = "a count-releases=no\nt* dead-letter=f\ntu max-attempts=1";
+    const char *file = "a on-duplicate=update\nt* dead-letter=f\ntu max-attempts=1";
     expect(ctl_policy_advise_pattern, file, "t*", 6, "");
     expect(ctl_policy_advise_tube, file, "tv", 6, "tv: dead-letter;");
     expect(ctl_policy_advise_tube, file, "tu", 6, "");
