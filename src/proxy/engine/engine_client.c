@@ -280,6 +280,7 @@ void engine_client_eof(struct engine_client *c, uint64_t now_ns)
 {
     c->engine->now_ns = now_ns;
     c->eof = true;
+    engine_client_unlimit(c); /* its replies may wait for a leader long after it has left */
     engine_client_run(c);
 }
 
@@ -315,6 +316,7 @@ void engine_client_gone(struct engine_client *c, uint64_t now_ns)
     e->n_clients--;
     if (c->scope.ns != NULL) {
         c->scope.ns->clients--;
+        engine_client_unlimit(c);
     }
     engine_receipt_fini(c);
     cb_buf_fini(&c->out);

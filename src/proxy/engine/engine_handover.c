@@ -142,7 +142,11 @@ static const size_t session_numbers[] = {
 /* Below that feature level no client has entered a namespace, and a rollback keeps the others. */
 static bool saves_scopes(const struct engine *e)
 {
-    return e->has_receipts && e->n_namespaces > 0;
+    const struct engine_namespace *used = e->namespaces;
+    while (used != NULL && used->accepted == 0) {
+        used = used->next;
+    }
+    return e->has_receipts && used != NULL;
 }
 
 void engine_save(const struct engine *e, struct cb_buf *out)

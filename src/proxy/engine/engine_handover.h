@@ -45,5 +45,7 @@ bool engine_save_draining(const struct engine *e, struct cb_buf *out);
 CB_MUST_USE bool engine_restore(struct engine *e, struct cb_reader *in);
 /* As engine_client_connected, and may call back at once. NULL: the bytes are damaged. */
 struct engine_client *engine_client_restore(struct engine *e, void *user, struct cb_reader *in);
+/* Counts a restored client for the max-clients that its listener has now. `scope` may be NULL. */
+void engine_client_limit(struct engine_client *c, const struct bs_scope *scope);
 
 #endif

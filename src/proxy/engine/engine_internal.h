@@ -126,6 +126,7 @@ struct engine_scope {
     uint8_t may;
     bool is_refused; /* the cluster had no memory for its connection */
     bool is_producer;
+    bool is_limited; /* it is one of ns->limited_clients */
 };
 
 struct engine_client {
@@ -400,6 +401,8 @@ void engine_namespace_count(const struct engine_client *c, enum bs_op op);
 bool engine_namespace_is_entering(const struct engine_client *c);
 /* Lets waiting clients in, or closes them. */
 void engine_namespaces_tick(struct engine *e);
+/* Stops counting the client for max-clients. */
+void engine_client_unlimit(struct engine_client *c);
 void engine_namespaces_reset(struct engine *e);
 void engine_namespaces_fini(struct engine *e);
 void engine_scope_save(const struct engine_client *c, struct cb_buf *out);

@@ -3,6 +3,7 @@
  * A tube gets its full name directly after the parser, and loses the prefix in a reply.
  * The rest of the engine sees only full names. The nodes check job ids. */
 #include "common/base/cb_hash.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "proxy/engine/engine_handover.h"
@@ -10,6 +11,8 @@
 
 /* Covers an election, and the time that a new cluster takes to raise its feature level. */
 #define WAIT_NS (5 * CB_NS_PER_S)
+/* Limits a burst to the puts of this time. After a restart or a failover, they arrive together. */
+#define BURST_NS (10 * CB_NS_PER_S)
 
 /* ---- namespaces ---- */
 
@@ -33,11 +36,27 @@ static struct engine_namespace *find_or_add(struct engine *e, const struct bs_sc
 bool engine_admits(struct engine *e, const struct bs_scope *scope)
 {
     struct engine_namespace *ns = find_or_add(e, scope);
-    if (ns != NULL && scope->clients_max != 0 && ns->clients >= scope->clients_max) {
+    if (ns != NULL && scope->clients_max != 0 && ns->limited_clients >= scope->clients_max) {
         ns->refused++;
         return false;
     }
     return ns != NULL;
+}
+
+void engine_client_limit(struct engine_client *c, const struct bs_scope *scope)
+{
+    if (scope != NULL && scope->clients_max != 0 && c->scope.ns != NULL && !c->eof) {
+        c->scope.is_limited = true;
+        c->scope.ns->limited_clients++;
+    }
+}
+
+void engine_client_unlimit(struct engine_client *c)
+{
+    if (c->scope.is_limited) {
+        c->scope.is_limited = false;
+        c->scope.ns->limited_clients--;
+    }
 }
 
 void engine_namespaces_reset(struct engine *e)
@@ -102,6 +121,7 @@ static void enter(struct engine_client *c)
 void engine_client_confine(struct engine_client *c, const struct bs_scope *scope)
 {
     CB_ASSERT(scope->name[0] != '\0' && set_scope(c, scope));
+    engine_client_limit(c, scope);
     if (may_enter(c->engine)) {
         enter(c);
     } else {
@@ -179,19 +199,24 @@ static enum bs_parse_result forbid(struct engine_client *c, struct bs_command *c
     return refuse(c, command, BS_REPLY_UNKNOWN_COMMAND);
 }
 
-/* Returns false if the namespace has used up the puts of the current second. A worker's puts count,
- * but always pass: Laravel deletes a job as failed if the next step of its chain is refused. */
+/* Returns false if the put exceeds put-rate. Workers are exempt: Laravel deletes a job as failed if
+ * the next step of its chain is refused. */
 static bool take_put(const struct engine_client *c)
 {
+    const struct engine *e = c->engine;
     struct engine_namespace *ns = c->scope.ns;
-    if (c->engine->now_ns >= ns->second_end_ns) {
-        ns->second_end_ns = c->engine->now_ns + CB_NS_PER_S;
-        ns->puts = 0;
+    if (c->is_worker || c->looks_for_jobs || engine_client_has_job(c)) {
+        return true;
     }
-    bool has_room = ns->puts < c->scope.put_rate || c->is_worker || engine_client_has_job(c);
-    ns->puts += has_room;
-    ns->puts_refused += !has_room;
-    return has_room;
+    uint64_t end_ns = cb_max(ns->puts_end_ns, e->now_ns) + CB_NS_PER_S / c->scope.put_rate;
+    if (end_ns > e->now_ns + BURST_NS) {
+        ns->puts_refused++;
+        e->ops.note(e->ops.ctx, ENGINE_NOTE_FORBIDDEN, e->link.node, ENGINE_FORBIDDEN_BY_RATE,
+                    ns->name);
+        return false;
+    }
+    ns->puts_end_ns = end_ns;
+    return true;
 }
 
 enum bs_parse_result engine_namespace_translate(struct engine_client *c,

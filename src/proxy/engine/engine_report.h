@@ -18,15 +18,18 @@ struct engine_tally {
     struct histogram times; /* from taking the whole command to knowing its answer */
 };
 
-/* A namespace that has had a client in this process. */
+/* The number of an ENGINE_NOTE_FORBIDDEN whose cause is put-rate, and not a missing permission. */
+#define ENGINE_FORBIDDEN_BY_RATE UINT64_MAX
+
+/* A namespace that has a listener, or has had a client in this process. */
 struct engine_namespace {
     struct engine_namespace *next;
     char name[CB_NAMESPACE_NAME_MAX + 1];
     uint64_t hash;         /* of the name */
     uint64_t open_request; /* its first NAMESPACE_OPEN in this session; 0: none */
     uint32_t clients;
-    uint32_t puts; /* under a put-rate, in the current second */
-    uint64_t second_end_ns;
+    uint32_t limited_clients; /* those that count for max-clients */
+    uint64_t puts_end_ns;     /* when the accepted puts would end if they came at put-rate */
     uint64_t accepted, refused, forbidden, puts_refused;
     uint64_t commands[BS_COUNTER_COUNT];
 };

@@ -154,6 +154,10 @@ void server_start(struct server *s, struct engine *engine)
     CB_LIST_FOREACH(it, &s->listeners)
     {
         struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
+        if (l->port.scope != NULL && l->port.scope->name[0] != '\0') {
+            /* This adds the namespace, before certificates can use up the limit of namespaces. */
+            (void)engine_admits(engine, l->port.scope);
+        }
         int e = uv_listen(&l->h.stream, SERVER_BACKLOG, on_connection);
         if (e != 0) {
             cb_die("cannot accept clients on %s: %s", l->address, uv_strerror(e));

@@ -117,23 +117,37 @@ void server_save(const struct server *s, struct cb_parcel *out)
     }
 }
 
+/* Returns NULL if no listener has the key. */
+static const struct server_port *find_port(const struct server *s, uint64_t key)
+{
+    CB_LIST_FOREACH(it, &s->listeners)
+    {
+        const struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
+        if (l->port.key == key) {
+            return &l->port;
+        }
+    }
+    return NULL;
+}
+
 bool server_restore(struct server *s, int fd, struct cb_reader *in)
 {
-    int listeners[CB_LINK_LISTENERS_MAX];
     bool is_unix = uv_guess_handle(fd) == UV_NAMED_PIPE;
     struct server_conn *c = server_conn_create(s, is_unix);
     int e = is_unix ? uv_pipe_open(&c->h.pipe, fd) : uv_tcp_open(&c->h.tcp, fd);
     server_conn_begin(c, cb_get_u64(in));
     c->client = engine_client_restore(s->engine, c, in);
     bool ok = c->client != NULL;
+    const struct server_port *port = find_port(s, c->port_key);
     /* An operator who has closed a port, or put TLS on it, wants its clients gone. */
-    if (!ok || e != 0 || server_listeners_get(s, c->port_key, listeners) == 0) {
+    if (!ok || e != 0 || port == NULL) {
         if (ok) {
             engine_client_dismiss(c->client);
         }
         server_conn_close(c);
     } else {
         c->is_restored = true;
+        engine_client_limit(c->client, port->scope);
         server_conn_mark(c);
     }
     return ok;

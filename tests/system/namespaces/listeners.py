@@ -6,6 +6,7 @@ import signal
 import socket
 import ssl
 import subprocess
+from http.client import HTTPConnection
 
 from cbtest import serve, testing
 from cbtest.beanstalk import Client, Closed, Unexpected, parse_address
@@ -68,20 +69,32 @@ def a_changed_listener_closes_its_clients(options):
 def limits(options):
     with services(options) as (_, proxy):
         shop, blog = free_address(), free_address()
-        proxy.configure(namespace=[f"shop={shop},max-clients=2", f"blog={blog},max-clients=2,put-rate=5"])
+        proxy.configure(namespace=[f"shop={shop},max-clients=2", f"blog={blog},max-clients=2,put-rate=1"])
         proxy.restart()
         clients = [Client(address) for address in (shop, shop, shop, blog)]
         equal([tube_of_put(client, proxy.address) for client in clients],
               ["shop/default", "shop/default", "closed", "blog/default"], "the puts")
         proxy.restart()
         check(Client(shop).is_closed(), "clients that were handed over do not count")
-        replies = [words[0] for words, _ in clients[3].pipelined([b"put 0 0 9 0\r\n"] * 6)]
-        equal(replies, ["INSERTED"] * 5 + ["OUT_OF_MEMORY"], "puts at the rate")
         clients[3].reserve(0)
         replies = [words[0] for words, _ in clients[3].pipelined([b"put 0 0 9 0\r\n"] * 20)]
         equal(replies, ["INSERTED"] * 20, "a worker's puts")
+        replies = [words[0] for words, _ in Client(blog).pipelined([b"put 0 0 9 0\r\n"] * 50)]
+        equal(replies[:10], ["INSERTED"] * 10, "a producer's burst beside the worker")
+        check("OUT_OF_MEMORY" in replies, "puts beyond the rate were accepted")
+        until("the refusal is logged", 30, lambda: "namespace.put_refused" in proxy.log.read_text())
+        equal(tube_of_put(clients[3], proxy.address), "blog/default", "a worker's put beyond the rate")
         clients[0].close()
         until("there is room again", 30, lambda: tube_of_put(Client(shop), proxy.address) == "shop/default")
+
+
+def a_listener_reserves_its_namespace_before_any_client(options):
+    with services(options) as (_, proxy):
+        proxy.configure(namespace=f"shop={free_address()}", http=(address := free_address()))
+        proxy.restart()
+        http = HTTPConnection(address, timeout=30)
+        http.request("GET", "/metrics")
+        check(b'namespace_clients{ns="shop"} 0' in http.getresponse().read(), "certificates could take its place")
 
 
 def socket_activation(options):
@@ -155,4 +168,4 @@ def under_serve(options):
 
 if __name__ == "__main__":
     testing.main([bad_options, no_ordinary_listener_by_default, a_changed_listener_closes_its_clients, limits,
-                  socket_activation, certificates, under_serve])
+                  a_listener_reserves_its_namespace_before_any_client, socket_activation, certificates, under_serve])

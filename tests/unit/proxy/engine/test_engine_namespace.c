@@ -96,17 +96,36 @@ static void the_number_of_namespaces_is_limited(CB_UNUSED void **state)
     assert_true(engine_admits(r->engine, &(struct bs_scope){.name = "n0", .may = BS_MAY_ALL}));
 }
 
-static void puts_beyond_the_rate_are_refused_for_a_second(CB_UNUSED void **state)
+static void put_many(int client, int n)
+{
+    for (int i = 0; i < n; i++) {
+        rig_write(r, client, "put 0 0 1 1\r\na\r\n");
+    }
+}
+
+static void a_burst_passes_and_then_the_rate_applies(CB_UNUSED void **state)
 {
     open_shop();
-    rig_write(r, 0, "put 0 0 1 1\r\na\r\nput 0 0 1 1\r\nb\r\n");
-    rig_sends(r, "body=a", "body=b");
-    rig_result(r, 1, 3, 1, WIRE_INSERTED);
-    rig_deliver(r, r->last_seq, 3);
-    rig_got(r, 0, "INSERTED 77\r\nOUT_OF_MEMORY\r\n");
+    put_many(0, 9);
+    rig_write(r, 0, "put 0 0 1 1\r\nb\r\nput 0 0 1 1\r\nc\r\n");
+    rig_sends(r, "body=b", "body=c");
     r->now_ns += CB_NS_PER_S;
-    rig_write(r, 0, "put 0 0 1 1\r\nc\r\n");
-    rig_sends(r, "body=c", "body=b");
+    rig_write(r, 0, "put 0 0 1 1\r\nd\r\nput 0 0 1 1\r\ne\r\n");
+    rig_sends(r, "body=d", "body=e");
+}
+
+static void max_clients_counts_open_connections_of_limited_listeners(CB_UNUSED void **state)
+{
+    const struct bs_scope limited = {.name = "shop", .may = BS_MAY_ALL, .clients_max = 1};
+    open_shop();
+    assert_true(engine_admits(r->engine, &limited));
+    rig_connect(r, 1);
+    engine_client_confine(r->clients[1].engine_client, &limited);
+    put_many(1, 1);
+    assert_false(engine_admits(r->engine, &limited));
+    rig_eof(r, 1);
+    assert_false(r->clients[1].close_asked);
+    assert_true(engine_admits(r->engine, &limited));
 }
 
 static void a_handover_keeps_the_scope(CB_UNUSED void **state)
@@ -132,7 +151,8 @@ int main(void)
         TEST(a_port_check_closes_without_a_leader),
         TEST(a_refused_connection_cannot_continue_outside),
         TEST(the_number_of_namespaces_is_limited),
-        TEST(puts_beyond_the_rate_are_refused_for_a_second),
+        TEST(a_burst_passes_and_then_the_rate_applies),
+        TEST(max_clients_counts_open_connections_of_limited_listeners),
         TEST(a_handover_keeps_the_scope),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
