@@ -5,6 +5,7 @@
 
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_tcp.h"
+#include "common/sys/cb_acceptor.h"
 
 /* Limits the delay of pings and of other calls on the connection. */
 #define HOLD_MS 10
@@ -27,6 +28,10 @@ struct rpc_cork *rpc_cork_open(struct rpc *rpc, int fd, struct rpc_io *io)
     struct rpc_tcp_info info;
     int own_fd = fd >= 0 && rpc_tcp_read(fd, &info) ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
     if (own_fd < 0) {
+        return NULL;
+    }
+    if (cb_acceptor_is_reserved(own_fd)) {
+        (void)close(own_fd);
         return NULL;
     }
     struct rpc_cork *c = cb_malloc(sizeof *c);

@@ -72,6 +72,7 @@ void rpc_gate_start(struct rpc_gate *g)
         rpc_handshakes_start(g);
     } else {
         g->acceptor = cb_acceptor_open(rpc_loop(g->rpc), &g->sockets, on_accepted, g);
+        cb_acceptor_keep_reserve(g->acceptor);
     }
 }
 

@@ -139,6 +139,7 @@ static void on_start(struct rpc_task *start)
     cb_list_init(&h->relays);
     CB_ASSERT(uv_timer_init(rpc_thread_loop(h->thread), &h->ticks) == 0);
     h->acceptor = cb_acceptor_open(rpc_thread_loop(h->thread), &g->sockets, on_accepted, g);
+    cb_acceptor_keep_reserve(h->acceptor);
 }
 
 void rpc_handshakes_start(struct rpc_gate *g)

@@ -1,5 +1,6 @@
 #include "common/rpc/rpc_relay.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -43,6 +44,12 @@ static void set_aliases(struct rpc_relay *r)
 bool rpc_relay_prepare(struct rpc_relay *r)
 {
     if (!rpc_pump_open_pair(r->pair)) {
+        return false;
+    }
+    if (cb_acceptor_is_reserved(r->pair[1])) {
+        (void)close(r->pair[0]);
+        (void)close(r->pair[1]);
+        errno = EMFILE;
         return false;
     }
     set_aliases(r);

@@ -1,16 +1,21 @@
 #include "common/sys/cb_acceptor.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
+#include <unistd.h>
 #include <uv.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 
 #define RETRY_MS 100
 /* Limits how long a flood of connections keeps the loop from its other work. */
 #define ACCEPTS_PER_TURN 32
+#define RESERVED_FDS_MAX 128
 
 struct cb_acceptor {
     struct cb_listen sockets;
@@ -18,6 +23,7 @@ struct cb_acceptor {
     uv_timer_t retry;
     size_t open_handles;
     unsigned per_turn;
+    bool keeps_reserve;
     bool is_failing; /* since the last successful accept */
     cb_acceptor_fn accepted;
     void *ctx;
@@ -44,6 +50,23 @@ static void postpone(struct cb_acceptor *a, size_t i, int error)
     CB_ASSERT(uv_timer_start(&a->retry, resume, RETRY_MS, 0) == 0);
 }
 
+bool cb_acceptor_is_reserved(int fd)
+{
+    struct rlimit limit;
+    CB_ASSERT(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    return (uint64_t)fd + cb_min(limit.rlim_cur / 8, RESERVED_FDS_MAX) >= limit.rlim_cur;
+}
+
+/* The kernel always assigns the lowest free descriptor. */
+static bool is_next_reserved(int any_fd)
+{
+    int fd = fcntl(any_fd, F_DUPFD_CLOEXEC, 0);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return fd < 0 || cb_acceptor_is_reserved(fd);
+}
+
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
     struct cb_acceptor *a = poll->data;
@@ -51,6 +74,10 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     (void)status; /* accept4 reports the socket's error */
     (void)events;
     for (unsigned n = 0; n < a->per_turn; n++) {
+        if (a->keeps_reserve && is_next_reserved(a->sockets.fds[i])) {
+            postpone(a, i, EMFILE);
+            return;
+        }
         int fd = accept4(a->sockets.fds[i], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             a->is_failing = false;
@@ -91,6 +118,11 @@ cb_acceptor_open(uv_loop_t *loop, struct cb_listen *sockets, cb_acceptor_fn acce
 void cb_acceptor_limit(struct cb_acceptor *a, unsigned count)
 {
     a->per_turn = count;
+}
+
+void cb_acceptor_keep_reserve(struct cb_acceptor *a)
+{
+    a->keeps_reserve = true;
 }
 
 static void on_closed(uv_handle_t *handle)

@@ -24,6 +24,11 @@ struct cb_acceptor *cb_acceptor_open(struct uv_loop_s *loop,
                                      void *ctx);
 /* Accepts at most `count` connections on each socket in one iteration of the loop. */
 void cb_acceptor_limit(struct cb_acceptor *a, unsigned count);
+/* Lets connections wait instead of taking a reserved descriptor. */
+void cb_acceptor_keep_reserve(struct cb_acceptor *a);
+/* Returns true if `fd` is one of the last that the process can have. Those are kept for its files
+ * and for Raft, so that too many clients cannot stop the log. Any thread may call this. */
+bool cb_acceptor_is_reserved(int fd);
 /* Closes the sockets; no callback follows. The loop's next iteration frees `a`. Ignores NULL. */
 void cb_acceptor_close(struct cb_acceptor *a);
 

@@ -71,5 +71,18 @@ def connections_wait_for_descriptors(options):
             equal(raft.recv(1), b"", "the Raft port's reply to an empty connection")
 
 
+def connections_leave_descriptors_for_the_log(options):
+    limit = 160
+    with Cluster(options, "reserve", nodes=1) as c, c.client() as client:
+        client.put(b"before")
+        resource.prlimit(c.process["n1"].pid, resource.RLIMIT_NOFILE, (limit, limit))
+        for _ in range(limit):
+            c.cleanup.enter_context(socket.create_connection(parse_address(c.grpc["n1"])))
+        c.wait_for_line("n1", "link.accept")
+        for _ in range(600):  # more than the files that exist can hold
+            client.put(bytes(60000))
+        equal(c.lines("n1", POSTPONED[0]), [], "log files that had to wait")
+
+
 if __name__ == "__main__":
-    testing.main([a_shortage_passes, connections_wait_for_descriptors])
+    testing.main([a_shortage_passes, connections_wait_for_descriptors, connections_leave_descriptors_for_the_log])
