@@ -130,7 +130,8 @@ static const struct cb_option table[] = {
      .min = 0,
      .max = CB_RPC_IO_THREADS_MAX,
      .offset = AT(io_threads),
-     .help = "threads for gRPC messages and their TLS; 0 means the number of cores minus two, but "
+     .help = "threads for gRPC messages and their TLS, up to 16; 0 means the number of cores minus "
+             "two, but "
              "at least 1 and at most 4"},
     {.long_name = "memory-limit",
      .kind = CB_OPTION_SIZE,
