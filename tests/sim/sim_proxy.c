@@ -155,6 +155,7 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
         sim_fail(p->sim, "wire", "%s: node %u broke the protocol: %s", p->name, id, text);
     case ENGINE_NOTE_NO_NAMESPACES:
     case ENGINE_NOTE_FORBIDDEN:
+    case ENGINE_NOTE_PUT_REFUSED:
         break;
     case ENGINE_NOTE_PUTS_DROPPED:
         sim_trace(p->sim, "%s drops %" PRIu64 " puts", p->name, number);

@@ -4,7 +4,6 @@
 
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_log.h"
-#include "proxy/engine/engine_report.h"
 
 /* An election is over in less; a longer time without a leader is worth a line. */
 #define DETACHED_PATIENCE_NS (5 * CB_NS_PER_S)
@@ -42,11 +41,6 @@ static void older_members(struct proxy_log *p, const char *node)
 
 static void forbidden(const char *ns, uint64_t number)
 {
-    if (number == ENGINE_FORBIDDEN_BY_RATE) {
-        cb_log(CB_LOG_WARN, "namespace.put_refused",
-               "namespace=%s reason=\"it is at put-rate\" reply=OUT_OF_MEMORY", ns);
-        return;
-    }
     struct cb_span command = bs_word_name((enum bs_op)number);
     cb_log(CB_LOG_WARN, "namespace.forbidden", "namespace=%s command=%.*s reply=UNKNOWN_COMMAND",
            ns, (int)command.len, (const char *)command.ptr);
@@ -88,6 +82,10 @@ void proxy_log_note(
         break;
     case ENGINE_NOTE_FORBIDDEN:
         forbidden(text, number);
+        break;
+    case ENGINE_NOTE_PUT_REFUSED:
+        cb_log(CB_LOG_WARN, "namespace.put_refused",
+               "namespace=%s reason=\"it is at put-rate\" reply=OUT_OF_MEMORY", text);
         break;
     case ENGINE_NOTE_FENCED:
         cb_log(CB_LOG_ERROR, "proxy.fenced",

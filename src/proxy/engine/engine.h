@@ -40,6 +40,7 @@ enum engine_note {
     ENGINE_NOTE_HISTORY_LOST,  /* as SESSION_LOST, but the cluster has lost committed entries */
     ENGINE_NOTE_NO_NAMESPACES, /* a client was closed, because the feature level is too low */
     ENGINE_NOTE_FORBIDDEN,     /* number: the command, an enum bs_op; text: the namespace */
+    ENGINE_NOTE_PUT_REFUSED,   /* at put-rate; text: the namespace */
 };
 
 /* What the kernel knows about the bytes that were written to a client's socket. */

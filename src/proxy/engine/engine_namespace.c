@@ -211,8 +211,7 @@ static bool take_put(const struct engine_client *c)
     uint64_t end_ns = cb_max(ns->puts_end_ns, e->now_ns) + CB_NS_PER_S / c->scope.put_rate;
     if (end_ns > e->now_ns + BURST_NS) {
         ns->puts_refused++;
-        e->ops.note(e->ops.ctx, ENGINE_NOTE_FORBIDDEN, e->link.node, ENGINE_FORBIDDEN_BY_RATE,
-                    ns->name);
+        e->ops.note(e->ops.ctx, ENGINE_NOTE_PUT_REFUSED, e->link.node, 0, ns->name);
         return false;
     }
     ns->puts_end_ns = end_ns;

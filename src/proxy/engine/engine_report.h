@@ -18,9 +18,6 @@ struct engine_tally {
     struct histogram times; /* from taking the whole command to knowing its answer */
 };
 
-/* The number of an ENGINE_NOTE_FORBIDDEN whose cause is put-rate, and not a missing permission. */
-#define ENGINE_FORBIDDEN_BY_RATE UINT64_MAX
-
 /* A namespace that has a listener, or has had a client in this process. */
 struct engine_namespace {
     struct engine_namespace *next;
