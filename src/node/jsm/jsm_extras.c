@@ -6,6 +6,7 @@
 #include "common/base/cb_math.h"
 #include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_origin.h"
 #include "node/jsm/jsm_tags.h"
 
 /* The order of twins. */
@@ -17,7 +18,7 @@ struct jsm_extras {
 #define CB_EXTRA_APART(...)
 #include "common/base/cb_extra.def"
     struct jsm_job *job;
-    struct origin *origin;
+    struct jsm_origin *origin;
     struct jsm_member *member;
     struct cb_heap_node twin;
     uint8_t rank; /* enum rank, when it was last placed or ranked */
@@ -217,46 +218,6 @@ jsm_unique_find(const struct jsm_tube *t, struct cb_span key, const struct jsm_j
 
 /* ---- storage ---- */
 
-/* Jobs share the name of their origin. Nothing can refuse to dead-letter a job, so that must not
- * take more memory than the budget has left for it. */
-struct origin {
-    uint64_t refs;
-    size_t len;
-    uint8_t name[];
-};
-
-static struct origin *share_origin(struct jsm *m, struct cb_span name)
-{
-    if (name.len == 0) {
-        return NULL;
-    }
-    uint64_t hash = cb_hash(name.ptr, name.len);
-    struct origin *listed = cb_map_get(&m->origins, hash);
-    struct origin *o = listed;
-    if (o == NULL || !cb_span_eq(cb_span(o->name, o->len), name)) {
-        o = cb_account_calloc(&m->memory.jobs, sizeof(*o) + name.len);
-        o->len = name.len;
-        memcpy(o->name, name.ptr, name.len);
-    }
-    if (listed == NULL) {
-        cb_map_put(&m->origins, hash, o);
-    }
-    o->refs++;
-    return o;
-}
-
-static void release_origin(struct jsm *m, struct origin *o)
-{
-    if (o == NULL || --o->refs > 0) {
-        return;
-    }
-    uint64_t hash = cb_hash(o->name, o->len);
-    if (cb_map_get(&m->origins, hash) == o) {
-        (void)cb_map_remove(&m->origins, hash);
-    }
-    cb_account_free(&m->memory.jobs, o, sizeof(*o) + o->len);
-}
-
 static struct cb_extras stored_values(const struct jsm_job *j)
 {
     const struct jsm_extras *x = j->extras;
@@ -297,6 +258,17 @@ static struct jsm_member *take_member(struct jsm_job *j, const struct cb_extras 
     return member;
 }
 
+/* Takes the origin from the job's present extras if it stays the same. */
+static struct jsm_origin *take_origin(struct jsm_job *j, struct cb_span name)
+{
+    struct jsm_origin *o = j->extras != NULL ? j->extras->origin : NULL;
+    if (o == NULL || !cb_span_eq(cb_span(o->name, o->len), name)) {
+        return jsm_origin_add(j->tube->machine, name, j->id);
+    }
+    j->extras->origin = NULL;
+    return o;
+}
+
 static struct jsm_extras *create(struct jsm_job *j, const struct cb_extras *values)
 {
     struct jsm *m = j->tube->machine;
@@ -308,7 +280,7 @@ static struct jsm_extras *create(struct jsm_job *j, const struct cb_extras *valu
 #include "common/base/cb_extra.def"
     x->rank = (uint8_t)rank_of(x, jsm_is_waiting(j));
     cb_heap_node_init(&x->twin);
-    x->origin = share_origin(m, values->origin);
+    x->origin = take_origin(j, values->origin);
     x->member = take_member(j, values);
     if (key.len > 0) {
         memcpy(x->key, key.ptr, key.len);
@@ -322,7 +294,7 @@ void jsm_extras_drop(struct jsm_job *j)
     struct jsm_extras *x = j->extras;
     if (x != NULL) {
         remove_twin(j);
-        release_origin(m, x->origin);
+        jsm_origin_remove(m, x->origin, j->id);
         cb_account_free(&m->memory.jobs, x->member, sizeof(*x->member));
         cb_account_free(&m->memory.jobs, x, sizeof(*x) + x->key_len);
         j->extras = NULL;

@@ -5,6 +5,7 @@
 #include "node/jsm/jsm_group_internal.h"
 #include "node/jsm/jsm_idset.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_origin.h"
 
 /* False: the visitor has had enough. */
 static bool offer(const struct jsm_listing *l, const struct jsm_job *j)
@@ -18,31 +19,14 @@ static bool offer(const struct jsm_listing *l, const struct jsm_job *j)
 
 /* ---- by condition ---- */
 
-/* A tube's failed jobs include those that it has dead-lettered to other tubes. */
-static bool spans_tubes(const struct jsm *m, const struct jsm_listing *l)
-{
-    if (l->tube.len == 0) {
-        return l->condition != CB_CONDITION_NONE;
-    }
-    return l->condition == CB_CONDITION_FAILED && l->order != JSM_ORDER_PRIORITY &&
-           cb_map_get(&m->origins, cb_hash(l->tube.ptr, l->tube.len)) != NULL;
-}
-
-static bool offer_if_of_tube(const struct jsm_listing *l, const struct jsm_job *j)
-{
-    bool is_of_tube = l->tube.len == 0 ||
-                      cb_span_eq(l->tube, cb_span(j->tube->name, j->tube->name_len)) ||
-                      cb_span_eq(l->tube, jsm_extras_get(j).origin);
-    return !is_of_tube || offer(l, j);
-}
+enum { STEPS_PER_JOB = 4 }; /* a lookup in an index, and one of the job */
 
 static uint64_t list_all_tubes(const struct jsm *m, const struct jsm_listing *l)
 {
-    enum { STEPS_PER_JOB = 4 }; /* two lookups in hash tables */
     const struct cb_map *set = &m->in_condition[l->condition - 1];
     bool backward = l->order == JSM_ORDER_NEWEST;
     uint64_t id = jsm_idset_seek(set, backward && l->from == 0 ? UINT64_MAX : l->from, backward);
-    for (uint64_t steps = 0; id != 0 && steps < l->steps && offer_if_of_tube(l, jsm_job_get(m, id));
+    for (uint64_t steps = 0; id != 0 && steps < l->steps && offer(l, jsm_job_get(m, id));
          steps += STEPS_PER_JOB) {
         id = jsm_idset_seek(set, backward ? id - 1 : id + 1, backward);
     }
@@ -151,6 +135,61 @@ uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i)
         }
     }
     CB_UNREACHABLE("a ready job is in no index block");
+}
+
+/* ---- a tube's failed jobs, merged with those that it has dead-lettered to other tubes ---- */
+
+struct merge {
+    const struct jsm *machine;
+    const struct jsm_tube *tube;
+    const struct jsm_listing *listing;
+    const struct jsm_origin *origin;
+    uint64_t next; /* of the origin's jobs; 0: none is left */
+    uint64_t steps;
+    bool has_stopped; /* at `next` */
+};
+
+/* Offers the origin's jobs up to the id `end`, or all for 0. Returns false if it stopped. */
+static bool offer_dead_letters(struct merge *g, uint64_t end)
+{
+    bool backward = g->listing->order == JSM_ORDER_NEWEST;
+    while (!g->has_stopped && g->next != 0 &&
+           (end == 0 || (backward ? g->next >= end : g->next <= end))) {
+        const struct jsm_job *j = jsm_job_get(g->machine, g->next);
+        /* The tube's own jobs are listed from its catalog. */
+        bool is_wanted =
+            j->tube != g->tube && cb_span_eq(jsm_extras_get(j).origin, g->listing->tube);
+        g->has_stopped = g->steps >= g->listing->steps || (is_wanted && !offer(g->listing, j));
+        if (!g->has_stopped) {
+            g->next =
+                jsm_origin_seek(g->machine, g->origin, backward ? j->id - 1 : j->id + 1, backward);
+            g->steps += STEPS_PER_JOB;
+        }
+    }
+    return !g->has_stopped;
+}
+
+static bool visit_merged(void *data, const struct jsm_job_view *v)
+{
+    struct merge *g = data;
+    return offer_dead_letters(g, v->id) && g->listing->visit(g->listing->data, v);
+}
+
+/* `t` is NULL if the tube has ended. */
+static uint64_t
+list_failed(const struct jsm *m, const struct jsm_tube *t, const struct jsm_listing *l)
+{
+    bool backward = l->order == JSM_ORDER_NEWEST;
+    struct merge g = {.machine = m, .tube = t, .listing = l, .origin = jsm_origin_find(m, l->tube)};
+    if (g.origin != NULL) {
+        g.next =
+            jsm_origin_seek(m, g.origin, backward && l->from == 0 ? UINT64_MAX : l->from, backward);
+    }
+    struct jsm_listing own = *l;
+    own.visit = visit_merged;
+    own.data = &g;
+    uint64_t next = t != NULL ? list_by_age(t, NULL, &own) : 0;
+    return offer_dead_letters(&g, next) ? next : g.next;
 }
 
 /* ---- by priority ---- */
@@ -310,10 +349,13 @@ bool jsm_list_is_possible(const struct jsm *m, const struct jsm_listing *l)
 uint64_t jsm_list(const struct jsm *m, const struct jsm_listing *l)
 {
     CB_ASSERT(l->steps > 0 && jsm_list_is_possible(m, l));
-    if (spans_tubes(m, l)) {
+    if (l->tube.len == 0 && l->condition != CB_CONDITION_NONE) {
         return list_all_tubes(m, l);
     }
     const struct jsm_tube *t = jsm_tube_find(m, l->tube);
+    if (l->condition == CB_CONDITION_FAILED && l->order != JSM_ORDER_PRIORITY) {
+        return list_failed(m, t, l);
+    }
     if (t == NULL) {
         return 0;
     }

@@ -10,6 +10,7 @@
 
 #include "common/base/cb_rng.h"
 #include "node/jsm/jsm_internal.h"
+#include "node/jsm/jsm_origin.h"
 #include "support/jsm_script.h"
 #include "support/seed.h"
 
@@ -33,6 +34,12 @@ struct seen {
     struct jsm_job_view last;
 };
 
+static bool is_of_tube(const struct jsm_job_view *v, const struct jsm_listing *l)
+{
+    return l->tube.len == 0 || cb_span_eq(v->tube, l->tube) ||
+           (l->condition == CB_CONDITION_FAILED && cb_span_eq(v->extras.origin, l->tube));
+}
+
 static bool visit(void *data, const struct jsm_job_view *v)
 {
     struct seen *s = data;
@@ -41,7 +48,7 @@ static bool visit(void *data, const struct jsm_job_view *v)
         return false;
     }
     assert_true(s->listing->states & JSM_STATE_BIT(v->state));
-    assert_true(s->listing->tube.len == 0 || cb_span_eq(v->tube, s->listing->tube));
+    assert_true(is_of_tube(v, s->listing));
     if (s->n > 0 && order == JSM_ORDER_PRIORITY && v->pri != s->last.pri) {
         assert_true(v->pri > s->last.pri);
     } else if (s->n > 0) {
@@ -55,7 +62,7 @@ static bool visit(void *data, const struct jsm_job_view *v)
 
 static bool is_in_condition(const struct jsm_job_view *v, enum cb_condition condition)
 {
-    return condition == CB_CONDITION_FAILED     ? v->state == JSM_JOB_BURIED
+    return condition == CB_CONDITION_FAILED ? v->state == JSM_JOB_BURIED || v->extras.origin.len > 0
            : condition == CB_CONDITION_RETRYING ? v->state == JSM_JOB_DELAYED && v->releases > 0
                                                 : true;
 }
@@ -66,8 +73,7 @@ static unsigned count_one_by_one(const struct jsm *m, const struct jsm_listing *
     for (uint64_t id = 1; id < jsm_read_next_id(m); id++) {
         struct jsm_job_view v;
         bool is_behind = l->order == JSM_ORDER_NEWEST ? id <= l->from : id >= l->from;
-        n += (l->from == 0 || is_behind) && jsm_read_job(m, id, &v) &&
-             (l->tube.len == 0 || cb_span_eq(v.tube, l->tube)) &&
+        n += (l->from == 0 || is_behind) && jsm_read_job(m, id, &v) && is_of_tube(&v, l) &&
              is_in_condition(&v, l->condition) && (l->states & JSM_STATE_BIT(v.state)) != 0;
     }
     return n;
@@ -126,11 +132,9 @@ static void pages_hold_what_stats_job_knows(void **state)
     run_random(true, 500);
 }
 
-static void jobs_enter_a_tube_in_any_order(void **state)
+static void move_at_random(struct jsm_script *s)
 {
-    (void)state;
     enum { JOBS = 600 };
-    struct jsm_script *s = jsm_script_create(false);
     struct jsm *m = jsm_script_machine(s);
     jsm_script_run(s, "c1> use other");
     for (unsigned i = 0; i < JOBS; i++) {
@@ -140,9 +144,59 @@ static void jobs_enter_a_tube_in_any_order(void **state)
         struct jsm_job *j = jsm_job_get(m, 1 + below(JOBS));
         bool leaves = below(10) < (i < 3 * JOBS ? 1u : 9u);
         jsm_job_move(j, m->tubes[leaves]);
+        const char *origins[] = {"", "default", "third"};
+        jsm_extras_set(j, &(struct cb_extras){.origin = cb_span_str(origins[below(3)])});
         (below(2) == 0 ? jsm_job_to_ready : jsm_job_to_buried)(j);
         check_a_listing(m);
     }
+}
+
+static void jobs_enter_a_tube_in_any_order(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    move_at_random(s);
+    jsm_script_destroy(s);
+}
+
+static void dead_letters_beyond_the_index_are_listed(void **state)
+{
+    (void)state;
+    enum { TAKEN = JSM_ORIGIN_IDS_MAX - 100 };
+    struct jsm_script *s = jsm_script_create(false);
+    struct jsm *m = jsm_script_machine(s);
+    struct jsm_origin *filler = NULL;
+    for (uint64_t id = 1; id <= TAKEN; id++) {
+        filler = jsm_origin_add(m, cb_span_str("filler"), id);
+    }
+    move_at_random(s);
+    assert_true(jsm_origin_find(m, cb_span_str("default"))->n_unindexed > 0);
+    for (uint64_t id = 1; id <= TAKEN; id++) {
+        jsm_origin_remove(m, filler, id);
+    }
+    jsm_script_destroy(s);
+}
+
+static void dead_letters_of_other_tubes_cost_no_steps(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    struct jsm *m = jsm_script_machine(s);
+    for (unsigned id = 1; id <= 500; id++) {
+        jsm_script_run(s, "c1> put 1 0 60 x");
+        const struct cb_extras x = {.origin = cb_span_str(id % 100 == 1 ? "rare" : "common")};
+        jsm_extras_set(jsm_job_get(m, id), &x);
+        jsm_job_to_buried(jsm_job_get(m, id));
+    }
+    struct jsm_listing l = {.tube = cb_span_str("rare"),
+                            .condition = CB_CONDITION_FAILED,
+                            .states = JSM_STATES_ALL,
+                            .steps = 50,
+                            .visit = visit};
+    struct seen seen = {.listing = &l, .room = 25};
+    l.data = &seen;
+    assert_int_equal(jsm_list(m, &l), 0);
+    assert_int_equal(seen.n, 5);
     jsm_script_destroy(s);
 }
 
@@ -191,6 +245,8 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pages_hold_what_stats_job_knows),
         cmocka_unit_test(jobs_enter_a_tube_in_any_order),
+        cmocka_unit_test(dead_letters_of_other_tubes_cost_no_steps),
+        cmocka_unit_test(dead_letters_beyond_the_index_are_listed),
         cmocka_unit_test(few_old_jobs_keep_few_sheets),
         cmocka_unit_test(the_oldest_ready_job_need_not_be_the_next),
         cmocka_unit_test(a_delay_is_no_part_of_the_age),
