@@ -31,6 +31,8 @@ static void add(void *data, const struct wire_job_row *job)
         const struct entry e = {job->id, job->place != 0 ? job->place : UINT64_MAX};
         cb_buf_append(&c->jobs, &e, sizeof(e));
         c->count++;
+        c->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == WIRE_JOB_READY;
+        c->retrying += job->condition == CB_CONDITION_RETRYING;
     }
 }
 
@@ -149,4 +151,19 @@ void ctl_clear_fini(struct ctl_clear *c)
 {
     cb_buf_fini(&c->jobs);
     *c = (struct ctl_clear){0};
+}
+
+bool ctl_clear_job(struct ctl_queue *q, const struct ctl_job *job)
+{
+    struct ctl_clear c = {.state = (uint32_t)job->row.state};
+    memcpy(c.tube, job->tube, sizeof(c.tube));
+    add(&c, &job->row);
+    bool ok = ctl_clear_batch(&c, q);
+    if (ok && c.deleted == 0) {
+        cb_buf_printf(q->error, "job %" PRIu64 " is reserved or has changed meanwhile",
+                      job->row.id);
+        ok = false;
+    }
+    ctl_clear_fini(&c);
+    return ok;
 }

@@ -11,9 +11,10 @@
 /* A zeroed one has no jobs. */
 struct ctl_clear {
     char tube[CB_TUBE_NAME_MAX + 1];
-    uint32_t state;    /* 0: any but reserved */
-    uint64_t count;    /* jobs that were listed */
-    uint64_t below_id; /* they all have a lower id */
+    uint32_t state;                  /* 0: any but reserved */
+    uint64_t count;                  /* jobs that were listed */
+    uint64_t below_id;               /* they all have a lower id */
+    uint64_t dead_letters, retrying; /* of the listed jobs */
     uint64_t deleted;
     struct cb_buf jobs; /* those not yet tried */
 };
@@ -27,5 +28,8 @@ CB_MUST_USE bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q);
 /* Returns the id of the next job to delete, or 0 at the end. */
 uint64_t ctl_clear_next(const struct ctl_clear *c);
 void ctl_clear_fini(struct ctl_clear *c);
+
+/* Deletes one job. Fails if it has left the tube or the state in which it was read. */
+CB_MUST_USE bool ctl_clear_job(struct ctl_queue *q, const struct ctl_job *job);
 
 #endif

@@ -92,6 +92,17 @@ json_t *ctl_json_tube(const struct wire_tube_row *tube)
     return object;
 }
 
+json_t *ctl_json_tube_of(const struct ctl_tubes *tubes, const struct wire_tube_row *tube)
+{
+    json_t *object = ctl_json_tube(tube);
+    if (!tubes->tracks_failures) {
+        ctl_json_set(object, "dead_letters", json_null());
+        ctl_json_set(object, "failed", json_null());
+        ctl_json_set(object, "retrying", json_null());
+    }
+    return object;
+}
+
 void ctl_json_set_bytes(json_t *object,
                         const char *key,
                         const char *base64_key,

@@ -24,6 +24,9 @@ bool ctl_redrive_applies(const struct wire_job_row *job)
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_redrive *r = data;
+    if (r->origin[0] != '\0' && !cb_span_eq(job->origin, cb_span_str(r->origin))) {
+        return;
+    }
     if (ctl_redrive_applies(job)) {
         const struct entry e = {.id = job->id, .kicks = job->kicks, .place = job->place};
         cb_buf_append(&r->jobs, &e, sizeof(e));
@@ -45,11 +48,13 @@ static int by_place(const void *a, const void *b)
 bool ctl_redrive_list(struct ctl_redrive *r,
                       struct ctl_queue *q,
                       const char *tube,
+                      const char *origin,
                       const char *grep)
 {
     struct wire_tube_row row;
     ctl_redrive_fini(r);
     (void)snprintf(r->tube, sizeof(r->tube), "%s", tube);
+    (void)snprintf(r->origin, sizeof(r->origin), "%s", origin != NULL ? origin : "");
     bool ok = ctl_queue_tube(q, tube, &row, &r->below_id) &&
               ctl_queue_select(q, ctl_queue_query(tube), grep, r->below_id, add, r);
     cb_sort(r->jobs.base, r->count, sizeof(struct entry), by_place);
@@ -109,18 +114,14 @@ void ctl_redrive_fini(struct ctl_redrive *r)
     *r = (struct ctl_redrive){0};
 }
 
-bool ctl_redrive_job(struct ctl_queue *q, uint64_t id, const char *to)
+bool ctl_redrive_job(struct ctl_queue *q, const struct ctl_job *job)
 {
-    struct ctl_job job;
     struct ctl_redrive r = {0};
-    if (!ctl_queue_job(q, id, &job)) {
-        return false;
-    }
-    memcpy(r.tube, job.tube, sizeof(r.tube));
-    add(&r, &job.row);
-    bool ok = ctl_redrive_batch(&r, q, to, 1);
+    memcpy(r.tube, job->tube, sizeof(r.tube));
+    add(&r, &job->row);
+    bool ok = ctl_redrive_batch(&r, q, NULL, 1);
     if (ok && r.redriven == 0) {
-        cb_buf_printf(q->error, "job %" PRIu64 " %s", id,
+        cb_buf_printf(q->error, "job %" PRIu64 " %s", job->row.id,
                       r.count > 0 ? "has changed meanwhile"
                                   : "is not buried, and is not a waiting dead letter");
         ok = false;

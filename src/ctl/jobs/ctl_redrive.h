@@ -15,8 +15,9 @@
 /* A zeroed one has no jobs. */
 struct ctl_redrive {
     char tube[CB_TUBE_NAME_MAX + 1];
-    uint64_t count;    /* jobs that were listed */
-    uint64_t below_id; /* they all have a lower id */
+    char origin[CB_TUBE_NAME_MAX + 1]; /* "": any */
+    uint64_t count;                    /* jobs that were listed */
+    uint64_t below_id;                 /* they all have a lower id */
     uint64_t redriven;
     uint64_t of_symfony; /* failed jobs that were not listed, since only Symfony can retry them */
     struct cb_buf jobs;  /* those not yet tried, by rising id */
@@ -24,9 +25,13 @@ struct ctl_redrive {
 
 /* Returns whether the job is buried, or was dead-lettered and is not reserved. */
 bool ctl_redrive_applies(const struct wire_job_row *job);
-/* Replaces `r` by such jobs of the tube that contain `grep`, which may be NULL. Changes nothing. */
-CB_MUST_USE bool
-ctl_redrive_list(struct ctl_redrive *r, struct ctl_queue *q, const char *tube, const char *grep);
+/* Replaces `r` by such jobs of the tube that came from `origin` and contain `grep`. Both may be
+ * NULL. Changes nothing. */
+CB_MUST_USE bool ctl_redrive_list(struct ctl_redrive *r,
+                                  struct ctl_queue *q,
+                                  const char *tube,
+                                  const char *origin,
+                                  const char *grep);
 /* Redrives the next `most` jobs of the list, up to CTL_REDRIVE_BATCH, unless they have changed.
  * They go to the tube `to`. If that is NULL, they go to their origin or stay in their tube. */
 CB_MUST_USE bool
@@ -35,7 +40,7 @@ ctl_redrive_batch(struct ctl_redrive *r, struct ctl_queue *q, const char *to, ui
 uint64_t ctl_redrive_next(const struct ctl_redrive *r);
 void ctl_redrive_fini(struct ctl_redrive *r);
 
-/* Redrives one job. It needs the proxy and the leader. */
-CB_MUST_USE bool ctl_redrive_job(struct ctl_queue *q, uint64_t id, const char *to);
+/* Redrives one job, unless it has changed since it was read. */
+CB_MUST_USE bool ctl_redrive_job(struct ctl_queue *q, const struct ctl_job *job);
 
 #endif

@@ -1,6 +1,6 @@
 cb_system_test(races short)
 cb_system_test(commands short)
-cb_system_test(failures e2e)
+cb_system_test(failures e2e RELEASES 2f245bae)
 cb_system_test(groups e2e RELEASES 2f245bae)
 cb_system_test(page e2e)
 cb_system_test(scale long TIMEOUT 400)

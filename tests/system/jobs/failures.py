@@ -3,9 +3,10 @@ after a failover or a restart. The tool lists every worker."""
 
 import contextlib
 import pathlib
+import shlex
 import time
 
-from cbtest import ROOT, testing
+from cbtest import ROOT, releases, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
@@ -116,6 +117,32 @@ def frameworks(options):
         equal(len(tool.json("jobs", "emails", "--failed")["jobs"]), 1, "the dead letters of a tube that has ended")
 
 
+def shared_dead_letters(options):
+    with Cluster(options, "shared", nodes=1) as c, c.client() as client:
+        tool = c.tool.using(c.via_proxy)
+        tool("policy", "set", "a*", "max-attempts=1", "dead-letter=dead")
+        jobs = []
+        for tube, delay in ("a", 0), ("ab", 0), ("a", 0), ("dead", 600):
+            client.use(tube)
+            jobs.append(client.put(b""))
+            client.reserve_job(jobs[-1])
+            client.release(jobs[-1], delay=delay)
+        check("3 dead letters and 1 retrying" in tool("clear", "dead", code=(1, 2)).stderr, "clear hides the failures")
+        advice = tool("redrive", "a").stderr.split("run: coolbeans ")[1].splitlines()[0]
+        tool(*shlex.split(advice))
+        tool("redrive", "dead", "--origin", "", code=2)
+        equal([client.stats_job(job)["tube"] for job in jobs], ["a", "dead", "a", "dead"], "the jobs' tubes")
+
+
+def old_leader(options):
+    c = Cluster(options, "old", nodes=1, proxies=0)
+    c.bins["n1"] = releases.programs(options, releases.THIRD)
+    with c:
+        tool = c.tool.using(c.via_nodes)
+        equal(tool.text("tubes").split()[-2:], ["-", "-"], "FAILED and RETRYING")
+        equal([(t["failed"], t["retrying"]) for t in tool.json("tubes")["tubes"]], [(None, None)], "the same in JSON")
+
+
 def workers(options):
     with Cluster(options, "workers", nodes=1, proxies=2) as c, contextlib.ExitStack() as stack:
         tool = c.tool.using(c.via_nodes)
@@ -140,4 +167,4 @@ def workers(options):
 
 
 if __name__ == "__main__":
-    testing.main([frameworks, workers])
+    testing.main([frameworks, shared_dead_letters, old_leader, workers])

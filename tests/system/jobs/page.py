@@ -194,9 +194,40 @@ def repairing(page, worker, url):
 
     search(page, "junk", [jobs[3]])
     page.find("#clear").click()
-    agree(page, "Delete 1 job of failed with “junk”?", "Deleted 1 job")
+    agree(page, "Delete 1 job of failed with “junk”, including 1 dead letter?", "Deleted 1 job")
     equal((worker.stats_tube("failed")["current-jobs-ready"], worker.peek(jobs[4])[1]), (1, b"stays"), "what is left")
     equal(page.get_log("browser"), [], "the browser's console")
+
+
+def outdated_dialogs(page, client, tool):
+    """A colleague redrives the job while its dialog or the prompt is open."""
+    def open_failed_job(tube, fail):
+        job = client.put(b"outdated")
+        client.reserve_job(job)
+        fail(job)
+        open_tube(page, tube)
+        open_first_job(page, job)
+        return job
+
+    tool("policy", "set", "stale", "max-attempts=1", "dead-letter=stale-dead")
+    client.use("stale")
+    for verb, tube, fail in (("Delete", "stale", client.bury), ("Delete", "stale-dead", client.release),
+                             ("Kick", "stale", client.bury)):
+        job = open_failed_job(tube, fail)
+        page.find(f"#job-{verb.lower()}").click()
+        page.sees("#question", verb)
+        tool("redrive", tube)
+        if verb == "Kick":
+            tool("bury", job)
+        agree(page, verb, "has changed")
+        equal(client.stats_job(job)["kicks"], 1, f"kicks after the outdated {verb}")
+        client.delete(job)
+    open_failed_job("stale-dead", client.release)
+    tool("redrive", "stale-dead")
+    page.sees("#job-delete:disabled", "")
+    check("stale" in page.texts("#job-facts dd"), "the dialog shows the old tube")
+    page.press(Keys.ESCAPE)
+    page.get_log("browser")  # discards the refusals
 
 
 def failing_over(page, client, cluster):
@@ -267,6 +298,8 @@ def dashboard(options):
             with cluster.client() as producer:
                 unblocking(page, producer, tool, url)
             schedules(page, tool, url)
+            with cluster.client() as worker:
+                outdated_dialogs(page, worker, tool)
             failing_over(page, client, cluster)
 
 

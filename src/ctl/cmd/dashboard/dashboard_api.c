@@ -33,7 +33,7 @@ struct args {
     const char *tube, *filter;
     const char *grep; /* NULL: all jobs */
     uint32_t state, condition, order, sort, seconds;
-    uint64_t id, from, list, below_id;
+    uint64_t id, from, list, below_id, kicks;
 };
 
 /* The jobs that were counted last. Only these can be cleared or redriven, and only by the page that
@@ -196,6 +196,8 @@ static json_t *get_clear_count(struct ctl_queue *q, const struct args *a)
     counted.has_grep = a->grep != NULL;
     json_t *answer = count_reply(a, counted.clear.count);
     ctl_json_set_number(answer, "below_id", counted.clear.below_id);
+    ctl_json_set_number(answer, "dead_letters", counted.clear.dead_letters);
+    ctl_json_set_number(answer, "retrying", counted.clear.retrying);
     return answer;
 }
 
@@ -207,7 +209,7 @@ static bool supports_redrive(struct ctl_queue *q)
 static json_t *get_redrive_count(struct ctl_queue *q, const struct args *a)
 {
     forget_counted();
-    if (!ctl_redrive_list(&counted.redrive, q, a->tube, a->grep) || !supports_redrive(q)) {
+    if (!ctl_redrive_list(&counted.redrive, q, a->tube, NULL, a->grep) || !supports_redrive(q)) {
         forget_counted();
         return NULL;
     }
@@ -218,14 +220,36 @@ static json_t *get_redrive_count(struct ctl_queue *q, const struct args *a)
 
 /* ---- changing ---- */
 
-static json_t *post_delete(struct ctl_queue *q, const struct args *a)
+/* Reads the job, and fails unless it is as the page showed it. A redrive counts as a kick. Callers
+ * written for earlier releases send only the id. */
+static bool read_unchanged(struct ctl_queue *q, const struct args *a, struct ctl_job *job)
 {
-    return ctl_queue_delete(q, a->id) ? json_object() : NULL;
+    if (!ctl_queue_job(q, a->id, job)) {
+        return false;
+    }
+    if (a->state != 0 && (job->row.state != a->state || job->row.kicks != a->kicks ||
+                          strcmp(job->tube, a->tube) != 0)) {
+        cb_buf_printf(q->error,
+                      "job %" PRIu64 " has changed meanwhile and is now %s in %s; nothing was done",
+                      a->id, ctl_text_state(job->row.state), job->tube);
+        return false;
+    }
+    return true;
 }
 
+static json_t *post_delete(struct ctl_queue *q, const struct args *a)
+{
+    struct ctl_job job;
+    bool ok = a->state == 0 ? ctl_queue_delete(q, a->id)
+                            : read_unchanged(q, a, &job) && ctl_clear_job(q, &job);
+    return ok ? json_object() : NULL;
+}
+
+/* kick-job takes no condition, so the job can still change between the two commands. */
 static json_t *post_kick(struct ctl_queue *q, const struct args *a)
 {
-    return ctl_queue_kick(q, a->id) ? json_object() : NULL;
+    struct ctl_job job;
+    return read_unchanged(q, a, &job) && ctl_queue_kick(q, a->id) ? json_object() : NULL;
 }
 
 static json_t *post_kick_buried(struct ctl_queue *q, const struct args *a)
@@ -242,7 +266,10 @@ static json_t *post_pause(struct ctl_queue *q, const struct args *a)
 
 static json_t *post_redrive_job(struct ctl_queue *q, const struct args *a)
 {
-    return supports_redrive(q) && ctl_redrive_job(q, a->id, NULL) ? json_object() : NULL;
+    struct ctl_job job;
+    return supports_redrive(q) && read_unchanged(q, a, &job) && ctl_redrive_job(q, &job)
+               ? json_object()
+               : NULL;
 }
 
 static bool is_counted(struct ctl_queue *q, const struct args *a)
@@ -342,6 +369,7 @@ static bool read_args(const struct http_request *r, struct args *a, struct cb_bu
            ctl_text_read_number(arg(r, "id", "0"), "a job's id", &a->id, error) &&
            ctl_text_read_number(arg(r, "from", "0"), "a number", &a->from, error) &&
            ctl_text_read_number(arg(r, "below_id", "0"), "a job's id", &a->below_id, error) &&
+           ctl_text_read_number(arg(r, "kicks", "0"), "a number", &a->kicks, error) &&
            ctl_text_read_number(arg(r, "list", "0"), "a number", &a->list, error);
 }
 

@@ -109,7 +109,10 @@ async function clear() {
   const counted = await api("GET", "count", which);
   const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
   if (!counted.count) return "There is nothing to delete.";
-  if (await agrees("Delete", what, "This cannot be undone. Reserved jobs and new ones stay.")) {
+  // The page's figures for Ready and Delayed leave these out.
+  const failures = [[counted.dead_letters, "dead letter"], [counted.retrying, "retrying job"]].filter(([n]) => n > 0);
+  const including = failures.length ? `, including ${failures.map((part) => count(...part)).join(" and ")}` : "";
+  if (await agrees("Delete", what + including, "This cannot be undone. Reserved jobs and new ones stay.")) {
     return runOnJobs("clear", counted, `Deleting ${what}`, "Deleted");
   }
 }
@@ -119,7 +122,7 @@ async function redrive() {
   const counted = await api("GET", "redrive-count", which);
   const what = `${count(counted.count, "job")} ${selection(which)}`;
   const effect = "Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.";
-  if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no buried or dead-lettered job to redrive.";
+  if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no buried or dead-lettered job in this tube.";
   if (await agrees("Redrive", what, counted.of_symfony ? `${effect} ${SYMFONY_ADVICE}` : effect)) {
     return runOnJobs("redrive", counted, `Redriving ${what}`, "Redrove");
   }

@@ -274,6 +274,11 @@ static bool is_confirmed(struct cli *cli, const struct ctl_clear *c)
     fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s%s.\n", c->count,
             c->state != 0 ? ctl_text_state(c->state) : "ready, delayed or buried",
             ctl_text_plural(c->count), c->tube, has_grep ? ", selected by --grep" : "");
+    if (c->dead_letters + c->retrying > 0) {
+        fprintf(stderr, "That includes %" PRIu64 " dead letter%s and %" PRIu64 " retrying job%s.\n",
+                c->dead_letters, ctl_text_plural(c->dead_letters), c->retrying,
+                ctl_text_plural(c->retrying));
+    }
     return cli_confirm(cli, CLI_ASK, "Continue?");
 }
 

@@ -34,7 +34,12 @@ static void print_tubes(struct cb_buf *out, const struct ctl_tubes *tubes)
         cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t", t->watching, t->waiting,
                       t->pause_left_ms > 0 ? pause.text : "-",
                       t->throttle != 0 ? ctl_policy_throttle_name(t->throttle) : "-");
-        cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\n", ctl_tube_failed(t), t->retrying);
+        if (tubes->tracks_failures) {
+            cb_buf_printf(&table.rows, "%" PRIu64 "\t%" PRIu64 "\n", ctl_tube_failed(t),
+                          t->retrying);
+        } else {
+            cb_buf_append_str(&table.rows, "-\t-\n");
+        }
     }
     cli_table_flush(&table, out);
 }
@@ -94,7 +99,7 @@ static void print_tubes_json(struct cb_buf *out, const struct ctl_tubes *tubes)
     cb_buf_append_str(out, "{\"tubes\":[");
     for (size_t i = 0; i < tubes->n; i++) {
         cb_buf_append_str(out, i > 0 ? ",\n" : "\n");
-        cli_json_append(out, ctl_json_tube(&tubes->rows[i]));
+        cli_json_append(out, ctl_json_tube_of(tubes, &tubes->rows[i]));
     }
     cb_buf_append_str(out, "]}\n");
 }

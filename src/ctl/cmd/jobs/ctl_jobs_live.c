@@ -76,9 +76,14 @@ static void print_top(struct cli *cli, const struct ctl_tubes *now, const struct
     struct cli_table table = {.align = "<>"};
     cb_buf_printf(&cli->out,
                   "%zu tube%s: %" PRIu64 " ready, %" PRIu64 " reserved, %" PRIu64
-                  " delayed, %" PRIu64 " buried; %" PRIu64 " failed, %" PRIu64 " retrying\n\n",
-                  now->n, ctl_text_plural(now->n), all.ready, all.reserved, all.delayed, all.buried,
-                  ctl_tube_failed(&all), all.retrying);
+                  " delayed, %" PRIu64 " buried",
+                  now->n, ctl_text_plural(now->n), all.ready, all.reserved, all.delayed,
+                  all.buried);
+    if (now->tracks_failures) {
+        cb_buf_printf(&cli->out, "; %" PRIu64 " failed, %" PRIu64 " retrying",
+                      ctl_tube_failed(&all), all.retrying);
+    }
+    cb_buf_append_str(&cli->out, "\n\n");
     cb_buf_append_str(&table.rows, CTL_TUBES_HEAD "    PUT/S\t DELETE/S\n");
     for (size_t i = 0; i < n; i++) {
         ctl_tubes_append_cells(&table.rows, moves[i].tube);
@@ -93,7 +98,7 @@ print_top_json(struct cli *cli, const struct ctl_tubes *now, const struct moveme
 {
     json_t *tubes = json_array();
     for (size_t i = 0; i < now->n; i++) {
-        json_t *tube = ctl_json_tube(moves[i].tube);
+        json_t *tube = ctl_json_tube_of(now, moves[i].tube);
         ctl_json_set(tube, "puts_per_s", json_real(moves[i].puts));
         ctl_json_set(tube, "deletes_per_s", json_real(moves[i].deletes));
         json_array_append_new(tubes, tube);

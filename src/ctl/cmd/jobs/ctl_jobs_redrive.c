@@ -14,7 +14,7 @@
 #define BATCHES_PER_S 10 /* with --rate */
 
 struct redrive_options {
-    const char *to, *grep;
+    const char *to, *origin, *grep;
     uint64_t rate;
 };
 
@@ -42,7 +42,8 @@ static bool takes_dead_letters(const struct cb_policies *set, const char *tube)
     return false;
 }
 
-static bool select_jobs(struct run *r, struct ctl_queue *q, const char *tube, const char *grep)
+static bool
+select_jobs(struct run *r, struct ctl_queue *q, const char *tube, const struct redrive_options *o)
 {
     if (!ctl_policies_read(q->leader, &r->policies) || !ctl_queue_tubes(q, tube, &r->tube)) {
         return false;
@@ -50,14 +51,16 @@ static bool select_jobs(struct run *r, struct ctl_queue *q, const char *tube, co
     const struct cb_policies *set = &r->policies.set;
     const struct cb_policy_value *target =
         cb_policy_get(cb_policies_match(set, cb_span_str(tube)), CB_POLICY_DEAD_LETTER);
-    if (target != NULL) {
+    if (target != NULL && !cb_span_eq(target->text, cb_span_str(tube))) {
         fprintf(stderr,
-                "Note: the dead letters of %s are in %.*s; redrive that tube to return them.\n",
-                tube, CTL_TEXT(target->text));
+                "Note: the dead letters of %s are in %.*s; to return them, run: "
+                "coolbeans redrive '%.*s' --origin '%s'\n",
+                tube, CTL_TEXT(target->text), CTL_TEXT(target->text),
+                o->origin != NULL ? o->origin : tube);
     }
     /* A dead-letter tube ends with its last job, so its absence does not mean a mistyped name. */
     return (r->tube.n == 0 && (target != NULL || takes_dead_letters(set, tube))) ||
-           ctl_redrive_list(&r->jobs, q, tube, grep);
+           ctl_redrive_list(&r->jobs, q, tube, o->origin, o->grep);
 }
 
 static bool redrive_all(struct ctl_redrive *r, struct ctl_queue *q, const struct redrive_options *o)
@@ -97,12 +100,13 @@ static enum cli_exit run_redrive(struct cli *cli)
     const char *tube = cli->operands[0];
     if (!ctl_text_check_tube(tube, &cli->error) ||
         (o->to != NULL && !ctl_text_check_tube(o->to, &cli->error)) ||
+        (o->origin != NULL && !ctl_text_check_tube(o->origin, &cli->error)) ||
         !ctl_text_check_grep(o->grep, &cli->error)) {
         return CLI_USAGE;
     }
     struct run *r = cli_own(cli, sizeof(*r), run_fini);
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL || !select_jobs(r, q, tube, o->grep) ||
+    if (q == NULL || !select_jobs(r, q, tube, o) ||
         !ctl_admin_check_release(q->leader, q->targets, CB_OP_REDRIVE, "redriving jobs") ||
         !redrive_all(&r->jobs, q, o)) {
         return CLI_FAILED;
@@ -134,6 +138,8 @@ static const struct cb_option redrive_flags[] = {
      .help = "move the jobs to this tube instead"},
     {CLI_OPTION(redrive_options, rate, "rate", NUMBER, "N"), .min = 1, .max = UINT32_MAX,
      .help = "redrive at most N jobs a second"},
+    {CLI_OPTION(redrive_options, origin, "origin", STRING, "TUBE"),
+     .help = "only jobs that were dead-lettered from this tube"},
     {CLI_OPTION(redrive_options, grep, "grep", STRING, "TEXT"),
      .help = "only jobs with TEXT anywhere in their body"},
 };
