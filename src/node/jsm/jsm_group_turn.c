@@ -17,7 +17,7 @@ struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
                                     .limit = limit != NULL ? (uint32_t)limit->n : 0};
 }
 
-static bool is_before(const struct jsm_rank *x, const struct jsm_rank *y)
+bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y)
 {
     if (x->is_throttled != y->is_throttled) {
         return y->is_throttled;
@@ -29,15 +29,10 @@ static bool is_before(const struct jsm_rank *x, const struct jsm_rank *y)
                                               : x->turn.seq < y->turn.seq;
 }
 
-bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y)
-{
-    return is_before(x, y);
-}
-
 bool jsm_group_rank_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
 {
-    return is_before(&CB_CONTAINER(a, struct jsm_group, by_rank)->rank,
-                     &CB_CONTAINER(b, struct jsm_group, by_rank)->rank);
+    return jsm_rank_less(&CB_CONTAINER(a, struct jsm_group, by_rank)->rank,
+                         &CB_CONTAINER(b, struct jsm_group, by_rank)->rank);
 }
 
 bool jsm_group_offer_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
@@ -111,7 +106,7 @@ void jsm_group_rank(struct jsm_group *g)
     bool has_new_offer = offer_id != g->offer_id || rank.pri != g->rank.pri;
     bool was_in = cb_heap_node_is_in(&g->by_rank);
     bool belongs = g->ready.len > 0;
-    if (was_in != belongs || is_before(&rank, &g->rank) || is_before(&g->rank, &rank)) {
+    if (was_in != belongs || jsm_rank_less(&rank, &g->rank) || jsm_rank_less(&g->rank, &rank)) {
         groups->n_throttled -= was_in && g->rank.is_throttled;
         groups->n_throttled += belongs && rank.is_throttled;
         g->rank = rank;
@@ -138,7 +133,7 @@ struct jsm_job *jsm_groups_next(const struct jsm_tube *t)
     const struct jsm_group *g = top_group(t);
     struct jsm_job *ungrouped = jsm_job_of(cb_heap_top(&t->ready));
     const struct jsm_rank rank = rank_of(ungrouped, t->groups->served);
-    return g != NULL && is_before(&g->rank, &rank) ? offer_of(g) : ungrouped;
+    return g != NULL && jsm_rank_less(&g->rank, &rank) ? offer_of(g) : ungrouped;
 }
 
 struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t)

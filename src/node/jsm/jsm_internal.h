@@ -340,6 +340,7 @@ struct jsm {
     uint64_t n_crowded_keys; /* of these, the large ones */
     uint64_t n_lazy_batches; /* rises whenever jobs become lazy */
     struct cb_map origins;   /* the names of the tubes that jobs were dead-lettered from */
+    uint64_t n_origin_ids;   /* in the trees of all origins */
     uint64_t n_groups, n_grouped_jobs;
     struct jsm_windows windows;
     struct jsm_schedules *schedules;

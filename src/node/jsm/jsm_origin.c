@@ -10,20 +10,9 @@ struct jsm_origin_node {
     struct jsm_origin_node *child[2]; /* the lower ids, and the higher ones */
 };
 
-/* Origins have odd keys in their map. This key holds the number of ids in all trees. */
-enum { COUNT_KEY = 2 };
-
 static uint64_t key_of(struct cb_span name)
 {
-    return cb_hash(name.ptr, name.len) | 1;
-}
-
-static void count_id(struct jsm *m, int by)
-{
-    intptr_t count = (intptr_t)cb_map_remove(&m->origins, COUNT_KEY) + by;
-    if (count > 0) {
-        cb_map_put(&m->origins, COUNT_KEY, (void *)count);
-    }
+    return cb_hash(name.ptr, name.len);
 }
 
 static bool is_above(const struct jsm_origin_node *a, const struct jsm_origin_node *b)
@@ -89,11 +78,11 @@ struct jsm_origin *jsm_origin_add(struct jsm *m, struct cb_span name, uint64_t i
             cb_map_put(&m->origins, key, o);
         }
     }
-    if ((uintptr_t)cb_map_get(&m->origins, COUNT_KEY) < JSM_ORIGIN_IDS_MAX) {
+    if (m->n_origin_ids < JSM_ORIGIN_IDS_MAX) {
         struct jsm_origin_node *node = cb_account_calloc(&m->memory.jobs, sizeof(*node));
         node->id = id;
         insert(&o->ids, node);
-        count_id(m, 1);
+        m->n_origin_ids++;
     } else {
         o->n_unindexed++;
     }
@@ -108,7 +97,7 @@ void jsm_origin_remove(struct jsm *m, struct jsm_origin *o, uint64_t id)
     struct jsm_origin_node *node = extract(&o->ids, id);
     if (node != NULL) {
         cb_account_free(&m->memory.jobs, node, sizeof(*node));
-        count_id(m, -1);
+        m->n_origin_ids--;
     } else {
         o->n_unindexed--;
     }
