@@ -4,8 +4,6 @@
 
 #include <stdio.h>
 
-#include <stdio.h>
-
 #include "common/base/cb_limits.h"
 #include "unit/node/jsm/policy_rig.h"
 
