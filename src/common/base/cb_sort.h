@@ -8,7 +8,9 @@
 static inline void
 cb_sort(void *items, size_t n, size_t size, int (*compare)(const void *a, const void *b))
 {
-    qsort(items, n, size, compare);
+    if (items != NULL) { /* an empty cb_buf has no array, and qsort needs one */
+        qsort(items, n, size, compare);
+    }
 }
 
 #endif
