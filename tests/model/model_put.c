@@ -157,7 +157,7 @@ static void supersede(struct model *m, const struct put *p, struct model_job *j)
 {
     count_unique(m, p, CB_ACTION_SUPERSEDED);
     m->n_removed++;
-    model_forget_job(m, j->id, true);
+    model_forget_job(m, j->id, !cb_span_eq(model_span(j->body), p->q.body));
     model_delete_job(m, j);
 }
 

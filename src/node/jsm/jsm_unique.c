@@ -25,12 +25,25 @@ static void reset_attempts(struct jsm_job *j)
     }
 }
 
+/* Compares hashes, because the job's body may be only on disk. */
+static bool has_body(const struct jsm_job *j, struct cb_span body)
+{
+    uint8_t key[JSM_BODY_KEY_SIZE];
+    jsm_body_key(j->id, key);
+    return jsm_body_hash(j->id, j->body) == jsm_record_hash(cb_span(key, sizeof(key)), body);
+}
+
 /* Deletes a job whose work a newer job of its key will do. A resend of its put is still recognized,
- * or it would replace the newer body. */
-static void supersede(struct jsm_job *j)
+ * or it would replace the newer body. With equal bodies it is forgotten, because it would absorb
+ * the retry of the newer job if that fails. */
+static void supersede(const struct jsm_put *p, struct jsm_job *j)
 {
     count(j->tube, CB_ACTION_SUPERSEDED);
-    jsm_windows_forget_body(j->tube->machine, j->id);
+    if (has_body(j, p->body)) {
+        jsm_windows_forget_job(j->tube->machine, j->id);
+    } else {
+        jsm_windows_forget_body(j->tube->machine, j->id);
+    }
     jsm_job_delete(j);
 }
 
@@ -91,7 +104,7 @@ static void put_beside(struct jsm_put *p, struct jsm_job *abandoned)
     uint64_t freed = replaces ? abandoned->body->len : 0;
     if (jsm_put_admit(p, !replaces, cb_excess(p->body.len, freed))) {
         if (replaces) {
-            supersede(abandoned);
+            supersede(p, abandoned);
         }
         jsm_put_create(p);
     }
@@ -161,11 +174,11 @@ static void update(struct jsm_put *p, struct jsm_job *twin)
     merge(p, twin);
     if (second != NULL) {
         merge(p, second);
-        supersede(second);
+        supersede(p, second);
     }
     /* An id has one body record, which an unacknowledged result may still need. */
     if (jsm_is_abandoned(twin) || twin->body->refs > 1 || !is_in_group(twin, p->group)) {
-        supersede(twin);
+        supersede(p, twin);
         jsm_put_create(p);
     } else {
         update_in_place(p, twin);

@@ -64,6 +64,14 @@ static void a_resend_does_not_replace_the_job_that_superseded_it(void **state)
                 "d2> reserve => RESERVED 2 [1,new]");
 }
 
+static void a_superseded_put_does_not_absorb_the_retry_of_its_successor(void **state)
+{
+    set(*state, POLICY(KEY(RESEND_WINDOW) = N(100), KEY(UNIQUE) = N(1), KEY(ON_DUPLICATE) = N(1)));
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; d1> reserve; d1> close\n"
+                           "c2> put 0 0 5 a => INSERTED 2; job 1 -; c1> doubt; c1> close\n"
+                           "d2> reserve; d2> bury 2 0; c3> tracked 0 0 5 a => INSERTED 3");
+}
+
 /* Short names that differ in one character collide under hashes that differ only in the seed. */
 static void many_tubes_can_have_both_windows(void **state)
 {
@@ -263,6 +271,7 @@ int main(void)
         TEST(a_full_tube_keeps_no_standby),
         TEST(a_standby_never_replaces_a_newer_body),
         TEST(a_job_that_will_not_run_is_forgotten),
+        TEST(a_superseded_put_does_not_absorb_the_retry_of_its_successor),
         TEST(a_worker_can_put_its_own_job_again),
         TEST(a_later_put_in_doubt_does_not_absorb_the_retry_of_a_slow_worker),
         TEST(removing_the_key_forgets_that_tube_only),
