@@ -18,7 +18,8 @@ from selenium.webdriver.common.keys import Keys
 
 TUBE = "a+b/c;(d)$"  # every one of these means something in an address
 MARKUP = "<img src=x> &+%"
-JSON_BODY = json.dumps({"job": "App\\Mail", "to": MARKUP, "ids": [2**63 + 1, {}], "text": 'a, "b": {c}'}, separators=(",", ":")).encode()
+JSON_BODY = json.dumps({"job": "App\\Mail", "to": MARKUP, "ids": [2**63 + 1, {}], "text": 'a, "b": {c}'},
+                       separators=(",", ":")).encode()
 
 
 def others_are_kept_out(url):
@@ -65,7 +66,8 @@ def looking(page, _client):
     equal(page.texts("#tube-rows a"), [TUBE], "the tubes that were found")
     page.find("#job-rows button").send_keys(Keys.ENTER)
     page.sees("#job-body", NASTY_SHOWN)
-    equal((page.title, page.value("document.querySelectorAll('body script, img').length")), (f"{TUBE} · coolbeans", 0), "markup")
+    equal((page.title, page.value("document.querySelectorAll('body script, img').length")),
+          (f"{TUBE} · coolbeans", 0), "markup")
     page.press(Keys.ESCAPE)
     page.find("#next").click()
     page.sees("#job-rows tr:first-child button", "26")
@@ -74,7 +76,8 @@ def looking(page, _client):
 
 
 def check_fits(page):
-    check(page.value("[...document.querySelectorAll('html, section, dialog')].every(e => e.scrollWidth <= e.clientWidth)"), "too wide")
+    check(page.value("[...document.querySelectorAll('html, section, dialog')]"
+                     ".every(e => e.scrollWidth <= e.clientWidth)"), "too wide")
 
 
 def on_a_dark_phone(page, _client):
@@ -143,7 +146,8 @@ def throttling(page, worker, tool):
     page.sees("#tube-rows small", "throttled")
     page.sees("#policy-actions", "mail: throttled 1")
     facts = open_first_job(page, jobs[0])
-    equal((facts["Held by client"], facts["Through proxy"]), ("{}:{}".format(*worker.sock.getsockname()), worker.address), "the holder")
+    equal((facts["Held by client"], facts["Through proxy"]),
+          ("{}:{}".format(*worker.sock.getsockname()), worker.address), "the holder")
     check(page.value("document.getElementById('job-redrive').disabled"), "a reserved job can be redriven")
     page.screen(360, 740)
     check_fits(page)
@@ -163,7 +167,8 @@ def repairing(page, worker, url):
         worker.release(worker.reserve()[0])
     open_tube(page, "failed")
     facts = open_first_job(page, jobs[0])
-    equal([facts[label] for label in ("Failed attempts", "Last failure", "Dead-lettered from")], ["1", "released", "mail"], "facts")
+    equal([facts[label] for label in ("Failed attempts", "Last failure", "Dead-lettered from")],
+          ["1", "released", "mail"], "facts")
     equal(page.texts("#job-body"), [json.dumps(json.loads(JSON_BODY), indent=2)], "the body as it is shown")
     page.press(Keys.ESCAPE)
     equal(page.texts("#policy li"), [], "the policy of a tube without one")
