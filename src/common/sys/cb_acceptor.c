@@ -1,8 +1,8 @@
 #include "common/sys/cb_acceptor.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -58,9 +58,9 @@ bool cb_acceptor_is_reserved(int fd)
 }
 
 /* The kernel always assigns the lowest free descriptor. */
-static bool is_next_reserved(int any_fd)
+static bool is_next_reserved(void)
 {
-    int fd = fcntl(any_fd, F_DUPFD_CLOEXEC, 0);
+    int fd = eventfd(0, EFD_CLOEXEC);
     if (fd >= 0) {
         (void)close(fd);
     }
@@ -74,7 +74,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     (void)status; /* accept4 reports the socket's error */
     (void)events;
     for (unsigned n = 0; n < a->per_turn; n++) {
-        if (a->keeps_reserve && is_next_reserved(a->sockets.fds[i])) {
+        if (a->keeps_reserve && is_next_reserved()) {
             postpone(a, i, EMFILE);
             return;
         }
