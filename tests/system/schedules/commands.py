@@ -75,13 +75,16 @@ def a_file_holds_any_body(options):
         equal(schedule(c, "export").stdout, "", "schedules after a dry run")
         schedule(c, "apply", "-", feed=edited.encode())
         equal([client.peek(int(schedule(c, "run", f"s({i})").stdout))[1] for i in range(len(bodies))], bodies, "bodies")
+        schedule(c, "apply", "-", "--yes", feed=rb'''s --cron=@yearly --tube=$'a' "<\$x;\`" # costs $5''')
+        equal(show(c, "s")["body"], "<$x;`", "a body in double quotes")
 
 
 def mistakes_change_nothing(options):
     with Cluster(options, "mistakes", nodes=1) as c:
         for rest in ("x", "--every 0s x", "--every 1s --cron @daily x", "--every 1d --zone Asia/Tokyo x", "--every 1s",
                      "--cron '0 0 30 2 *' x", "--cron 0 2 * * * x", "--cron @daily --zone Berlin x", "--every 1s 'x",
-                     '--every 1s {"a":1}', "--every 1s “x”", "--every 1s x\u00a0", "--every 1s " + "{{uuid}}" * 2000):
+                     '--every 1s {"a":1}', "--every 1s “x”", "--every 1s x\u00a0", "--every 1s " + "{{uuid}}" * 2000,
+                     "--every 1s <body.json", "--every 1s $BODY", '--every 1s "$(cat body.json)"', "--every 1s x;"):
             done = schedule(c, "apply", "-", feed=f"{LINES}bad --tube t {rest}\n".encode(), code=1)
             check("input:3: " in done.stderr, done.stderr)
         too_many = "".join(f"s{i} --every 1d --tube t x\n" for i in range(10001))

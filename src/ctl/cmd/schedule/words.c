@@ -6,6 +6,9 @@
 #include "ctl/cli/ctl_text.h"
 
 #define WORD_ENDS " \t\r\n"
+#define SHELL_SYNTAX                                                                               \
+    "variables, commands and redirections are not supported; to keep any of $`<>|&; as text, put " \
+    "the argument in single quotes"
 
 static bool is_one_of(char c, const char *set)
 {
@@ -61,6 +64,8 @@ static const char *read_quoted(struct words *w, char **to)
             w->rest += len;
         } else if (c == '\\' && quote == '"' && is_one_of(*w->rest, "\\\"$`")) {
             c = *w->rest++;
+        } else if (quote == '"' && is_one_of(c, "$`")) {
+            return SHELL_SYNTAX;
         }
         **to = c;
     }
@@ -80,6 +85,9 @@ static const char *read_word(struct words *w)
     }
     if (memmem(start, (size_t)(to - start), "\u00a0", strlen("\u00a0")) != NULL) {
         return "it has a no-break space; use a plain one";
+    }
+    if (start + strcspn(start, WORD_ENDS "$`<>|&;") < to) {
+        return SHELL_SYNTAX;
     }
     bool may_be_quoted = to == start || (start[0] == '-' && to[-1] == '=');
     const char *mistake = is_quoted && may_be_quoted ? read_quoted(w, &to) : NULL;

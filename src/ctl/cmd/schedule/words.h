@@ -1,5 +1,6 @@
 /* Lines of words with a shell's quotes: 'text', "text" and $'text with escapes'. Nothing is
- * expanded. A quote within a word is an error, because a shell would silently drop it.
+ * expanded. A quote within a word, a variable or a redirection is an error, because a shell would
+ * read that line differently.
  *
  * Owns:     nothing; words are decoded in place.
  * Threads:  any. */
