@@ -130,6 +130,16 @@ bool schedule_text_parse(const char *name,
 
 /* ---- files ---- */
 
+static bool has_option(const struct words *w)
+{
+    for (int i = 0; i < w->n; i++) {
+        if (w->word[i][0] == '-' && w->word[i][1] == '-') {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse_line(const struct words *w,
                        struct zone_files *zones,
                        struct cb_schedule *out,
@@ -144,13 +154,14 @@ static bool parse_line(const struct words *w,
     char *argv[WORDS_MAX + 2] = {program};
     int first = 0;
     memcpy(argv + 1, w->word, (size_t)w->n * sizeof(argv[0]));
-    if (cb_options_parse(&spec, w->n + 1, argv, &options, &first, error) != CB_OPTIONS_OK) {
+    /* A line of a crontab has no options, and lacks more than --tube. */
+    if (has_option(w) &&
+        cb_options_parse(&spec, w->n + 1, argv, &options, &first, error) != CB_OPTIONS_OK) {
         return false;
     }
-    if (first != w->n - 1) {
-        cb_buf_append_str(
-            error,
-            "expected a name, options and a body; put the expression and the body in quotes");
+    if (first == 0 || first != w->n - 1) {
+        cb_buf_append_str(error, "expected a name, options and a body, with quotes as in: "
+                                 "NAME --cron '0 2 * * *' --tube TUBE 'BODY'");
         return false;
     }
     if (!schedule_text_parse(argv[first], &options, zones, out, error)) {
