@@ -69,6 +69,7 @@ def a_file_holds_any_body(options):
         for line, body in list(zip(text.splitlines(), bodies))[1:]:
             equal(subprocess.check_output(["bash", "-c", f'set -- {line}; printf %s "${{@: -1}}"']), body, "for bash")
         schedule(c, "apply", "-", code=1)
+        schedule(c, "apply", "-", feed=b"s --cron=@yearly --tube=a x\n's(0)' --cron=@yearly --tube=a x", code=1)
         schedule(c, "apply", "-", "--yes")
         edited = "\ufeff# comment\r\n" + text.replace(" --tube ", " \\\n\t--tube=").replace("\n", "\r\n")
         schedule(c, "apply", "-", "--dry-run", feed=edited.encode())

@@ -289,8 +289,8 @@ static bool edit_apply(void *data, const struct ctl_schedules *before, struct cb
         n_kept += order == 0;
     }
     /* The file is probably from a failed export, or for another cluster. */
-    if (n_kept == 0 && before->n > 0) {
-        fprintf(stderr, "The file has none of the cluster's schedules, so this removes all %u.\n",
+    if (n_kept < before->n - n_kept) {
+        fprintf(stderr, "This removes %u of the cluster's %u schedules.\n", before->n - n_kept,
                 before->n);
         return r->change.is_dry || cli_confirm(r->cli, CLI_ASK, "Continue?");
     }
@@ -339,7 +339,7 @@ const struct cli_command cmd_schedule_apply = {
     .description = "Replaces all schedules by those of FILE, and prints the differences. Each line "
                    "has the arguments of 'schedule set', quoted as for a shell; # starts a "
                    "comment. A FILE of - is standard input. A mistake in FILE changes nothing. The "
-                   "command prompts for confirmation if it would remove every schedule.",
+                   "command prompts for confirmation if it would remove most schedules.",
     .examples = "coolbeans schedule apply schedules.txt --dry-run\n"
                 "coolbeans schedule apply schedules.txt",
     CHANGES_THE_CLUSTER,
