@@ -39,6 +39,7 @@ void lockstep_schedule_step(struct cb_rng *rng,
     step.missed = cb_rng_below(rng, 2);
     step.time_s = p.cursor_s + 1 + (int64_t)step.missed;
     step.offset_s = (int32_t)cb_rng_below(rng, 3) - 1;
+    step.next_s = step.time_s + 1;
     step.token = cb_rng_below(rng, 3);
     cb_schedule_step_put(out, &step);
 }

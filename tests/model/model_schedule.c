@@ -39,13 +39,19 @@ static void abandon_refused(struct cb_schedule_progress *p)
 static void define(struct model *m, const struct cb_schedule *d, struct cb_span bytes)
 {
     struct model_schedule *s = model_schedule(m, d->name);
+    bool was_running = s != NULL && !s->definition.is_paused;
     if (s == NULL) {
         PUSH(m->schedules, m->n_schedules, (struct model_schedule){0});
         s = &m->schedules[m->n_schedules - 1];
     }
     if (!cb_schedule_has_same_times(&s->definition, d)) {
+        if (!was_running) {
+            s->progress.next_s = 0;
+        }
+        if (!was_running || s->progress.is_started) {
+            s->progress.since_ns = m->now;
+        }
         s->progress.is_started = false;
-        s->progress.since_ns = m->now;
         abandon_refused(&s->progress);
     }
     cb_free(s->bytes.ptr);
@@ -181,6 +187,7 @@ struct cb_reply model_schedule_operate(struct model *m, const struct cb_command 
     s->progress.is_started = true;
     s->progress.cursor_s = step.time_s;
     s->progress.offset_s = step.offset_s;
+    s->progress.next_s = step.next_s;
     s->progress.revision = ++m->schedule_revision;
     if (step.kind == CB_STEP_MOVE) {
         abandon_refused(&s->progress);

@@ -123,6 +123,7 @@ void cb_schedule_progress_put(struct cb_buf *out, const struct cb_schedule_progr
     cb_put_varint(out, p->since_ns);
     cb_put_varint(out, (uint64_t)p->cursor_s);
     put_offset(out, p->offset_s);
+    cb_put_varint(out, (uint64_t)p->next_s);
     cb_put_varint(out, (uint64_t)p->last_due_s);
     cb_put_u8(out, (uint8_t)p->last_event);
     cb_put_varint(out, p->last_job);
@@ -140,6 +141,7 @@ void cb_schedule_progress_get(struct cb_reader *r, struct cb_schedule_progress *
     p->since_ns = cb_get_varint(r);
     p->cursor_s = (int64_t)cb_get_varint_max(r, CB_DATE_MAX_S);
     p->offset_s = get_offset(r);
+    p->next_s = (int64_t)cb_get_varint_max(r, CB_DATE_MAX_S);
     p->last_due_s = (int64_t)cb_get_varint_max(r, CB_DATE_MAX_S);
     p->last_event = (enum cb_schedule_event)cb_get_varint_max(r, CB_SCHEDULE_REFUSED);
     p->last_job = cb_get_varint(r);
@@ -157,6 +159,7 @@ void cb_schedule_step_put(struct cb_buf *out, const struct cb_schedule_step *ste
     cb_put_varint(out, step->expected);
     cb_put_varint(out, (uint64_t)step->time_s);
     put_offset(out, step->offset_s);
+    cb_put_varint(out, (uint64_t)step->next_s);
     cb_put_varint(out, step->missed);
     cb_put_u64(out, step->token);
 }
@@ -170,6 +173,7 @@ bool cb_schedule_step_decode(struct cb_span bytes, struct cb_schedule_step *out)
     out->expected = cb_get_varint(&r);
     out->time_s = (int64_t)cb_get_varint_max(&r, CB_DATE_MAX_S);
     out->offset_s = get_offset(&r);
+    out->next_s = (int64_t)cb_get_varint_max(&r, CB_DATE_MAX_S);
     out->missed = cb_get_varint_max(&r, CB_DATE_MAX_S);
     out->token = cb_get_u64(&r);
     return cb_reader_done(&r) && out->time_s > 0;

@@ -49,7 +49,7 @@ size_t cb_schedule_body_len(struct cb_span body);
 enum cb_schedule_event {
     CB_SCHEDULE_RUN,
     CB_SCHEDULE_SKIPPED, /* because the previous job was not finished */
-    CB_SCHEDULE_MISSED,  /* because the next run was due already */
+    CB_SCHEDULE_MISSED,  /* because the next run was due already, or the times changed */
     CB_SCHEDULE_LATE,    /* a run; it also counts as RUN */
     CB_SCHEDULE_REFUSED, /* the tube or the cluster was full; it counts as another event later */
     CB_SCHEDULE_MANUAL,
@@ -64,6 +64,7 @@ struct cb_schedule_progress {
     uint64_t since_ns;  /* the cluster clock at that change or a later step; 0: unknown */
     int64_t cursor_s;   /* the due times up to this one are finished */
     int32_t offset_s;   /* the zone's offset then, by the zone data of that leader */
+    int64_t next_s;     /* the next due time at the last step; 0: none since a pause */
     int64_t last_due_s; /* 0: none yet */
     enum cb_schedule_event last_event;
     uint64_t last_job;                 /* 0: none yet */
@@ -89,6 +90,7 @@ struct cb_schedule_step {
     uint64_t expected; /* the revision; MANUAL: the number of earlier manual runs */
     int64_t time_s;    /* not 0 */
     int32_t offset_s;
+    int64_t next_s;  /* the due time after `time_s` */
     uint64_t missed; /* the due times that this step passes over */
     uint64_t token;  /* the source of {{uuid}} */
 };

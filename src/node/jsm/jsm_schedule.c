@@ -103,7 +103,17 @@ static void abandon_refused(struct jsm *m, struct jsm_schedule *s)
 
 /* ---- definitions ---- */
 
-/* A new body or tube keeps the cursor, so that a deployment cannot drop a run that is due. */
+/* Makes the leader choose a new cursor. A deployment must not drop a run that is due, so only a
+ * pause forgets the next due time, and the moment of a change that has had no step yet. */
+static void restart(struct jsm *m, struct jsm_schedule *s, bool was_running)
+{
+    struct cb_schedule_progress *p = &s->view.progress;
+    p->since_ns = was_running && !p->is_started ? p->since_ns : m->now_ns;
+    p->next_s = was_running ? p->next_s : 0;
+    p->is_started = false;
+    abandon_refused(m, s);
+}
+
 static struct jsm_schedule *
 define(struct jsm *m, struct cb_span bytes, const struct jsm_schedule *old)
 {
@@ -112,9 +122,7 @@ define(struct jsm *m, struct cb_span bytes, const struct jsm_schedule *old)
         s->view.progress = old->view.progress;
     }
     if (old == NULL || !cb_schedule_has_same_times(&old->view.definition, &s->view.definition)) {
-        s->view.progress.is_started = false;
-        s->view.progress.since_ns = m->now_ns;
-        abandon_refused(m, s);
+        restart(m, s, old != NULL && !old->view.definition.is_paused);
     }
     revise(m, s);
     return s;
@@ -282,6 +290,7 @@ struct cb_reply jsm_schedule_step(struct jsm *m, const struct cb_command *cmd)
     }
     s->view.progress.is_started = true;
     s->view.progress.offset_s = step.offset_s;
+    s->view.progress.next_s = step.next_s;
     revise(m, s);
     return (struct cb_reply){.code = CB_REPLY_DONE};
 }

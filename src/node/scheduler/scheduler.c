@@ -70,6 +70,19 @@ static int64_t since_s(const struct planning *p, const struct cb_schedule_progre
     return (int64_t)cb_max(cb_excess(p->wall.earliest_ns, elapsed_ns) / CB_NS_PER_S, 1);
 }
 
+/* New times apply from the change, so that a failover right after it drops no run. If a run was
+ * due before the change, they apply from that run, which is missed unless they replace it. */
+static void plan_start(const struct planning *p,
+                       const struct cb_schedule_progress *at,
+                       const struct calendar *c,
+                       struct cb_schedule_step *step)
+{
+    int64_t changed_s = since_s(p, at);
+    bool was_due = at->next_s != 0 && at->next_s <= changed_s;
+    step->time_s = MAX(was_due ? at->next_s - 1 : changed_s, at->cursor_s);
+    step->missed = was_due && calendar_next(c, step->time_s) > changed_s;
+}
+
 /* The clocks can have been set back at any time since the last step, so every later due time
  * counts. Only a recent one stays due: the new time may be the wrong one, and must not run every
  * nightly job at once. */
@@ -130,14 +143,14 @@ static bool plan_step(struct planning *p, uint32_t index, struct cb_schedule_ste
                                       .token = cb_hash_u64(p->wall.earliest_ns) ^
                                                jsm_log_digest(p->machine)};
     if (!at->is_started) {
-        /* It starts at its change, so that a failover right after that drops no run. */
-        step->time_s = MAX(since_s(p, at), at->cursor_s);
+        plan_start(p, at, &c, step);
     } else if (must_move) {
         plan_move_back(p, at, &c, step);
     } else if (!plan_run(p, v, &c, next, step)) {
         return false;
     }
     step->offset_s = zone_at(&c.zone, step->time_s).offset_s;
+    step->next_s = MIN(calendar_next(&c, step->time_s), CB_DATE_MAX_S);
     return true;
 }
 

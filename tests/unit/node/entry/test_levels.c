@@ -34,7 +34,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0xe50a404a1df9ac9a, 0x3a0f97c4d961ce1f, 0xfd61b7976f48d2d6, 0xe82eeb23e018ae8a},
+    [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xd76b01d6aa68398c, 0xe82eeb23e018ae8a},
 };
 
 struct run {
@@ -88,6 +88,7 @@ static void set_schedule_fields(struct run *r, struct cb_command *c)
                                         .kind = below(r, 4),
                                         .time_s = s->progress.cursor_s + 1,
                                         .offset_s = -3600,
+                                        .next_s = s->progress.cursor_s + 2,
                                         .missed = c->count,
                                         .token = c->token};
         step.expected = step.kind == CB_STEP_MANUAL ? s->progress.counts[CB_SCHEDULE_MANUAL]

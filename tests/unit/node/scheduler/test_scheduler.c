@@ -125,6 +125,42 @@ static void a_new_body_keeps_a_due_run_but_resume_makes_up_nothing(void **state)
     assert_int_equal(count(CB_SCHEDULE_MISSED), 0);
 }
 
+static void set_times(const char *cron)
+{
+    schedule.cron = cb_span_str(cron);
+    define();
+}
+
+static void new_times_keep_a_run_that_is_due(void **state)
+{
+    (void)state;
+    outage(61);
+    set_times("1-9 * * * *"); /* before the schedule's first step */
+    lead(1);
+    expect_job(1, "2027-01-01T00:01:00Z");
+    outage(60);
+    set_times("2,3 * * * *");
+    set_times("2,4 * * * *");
+    lead(1);
+    expect_job(2, "2027-01-01T00:02:00Z");
+    lead(60);
+    set_times("* * * * *"); /* 00:03 was never due */
+    lead(50);
+    expect_job(2, "2027-01-01T00:02:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 0);
+}
+
+static void a_due_run_that_new_times_lack_is_counted(void **state)
+{
+    (void)state;
+    lead(59);
+    outage(2);
+    set_times("2 * * * *");
+    lead(59);
+    expect_job(1, "2027-01-01T00:02:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 1);
+}
+
 static void one_wrong_clock_fires_nothing_early_or_twice(void **state)
 {
     (void)state;
@@ -243,6 +279,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(an_outage_right_after_set_makes_up_the_latest_run),
         TEST(a_new_body_keeps_a_due_run_but_resume_makes_up_nothing),
+        TEST(new_times_keep_a_run_that_is_due),
+        TEST(a_due_run_that_new_times_lack_is_counted),
         TEST(one_wrong_clock_fires_nothing_early_or_twice),
         TEST(corrected_clocks_suppress_no_run),
         TEST(a_run_is_made_up_after_a_new_leader_has_waited),
