@@ -372,6 +372,11 @@ op_fallocate(const char *path, int mode, off_t offset, off_t len, struct fuse_fi
     return done(fallocate(fd_of(fi), mode, offset, len));
 }
 
+static int op_link(const char *from, const char *to)
+{
+    return done(linkat(backing_fd, below(from), backing_fd, below(to), 0));
+}
+
 static int op_unlink(const char *path)
 {
     return done(unlinkat(backing_fd, below(path), 0));
@@ -428,6 +433,7 @@ static const struct fuse_operations operations = {
     .fsync = op_fsync,
     .truncate = op_truncate,
     .fallocate = op_fallocate,
+    .link = op_link,
     .unlink = op_unlink,
     .mkdir = op_mkdir,
     .rmdir = op_rmdir,

@@ -110,6 +110,18 @@ def truncate_and_rename_hold(m):
     assert m.read("e")[:100] == b"y" * 10 + b"x" * 90 and not (m.place / "d").exists()
 
 
+def a_hard_link_outlives_the_first_name(m):
+    """A node keeps a replaced database in this way."""
+    fd = m.open("g")
+    os.pwrite(fd, b"kept", 0)
+    os.fsync(fd)
+    os.close(fd)
+    os.link(m.place / "g", m.place / "h")
+    os.unlink(m.place / "g")
+    m.fail()
+    assert m.read("h") == b"kept"
+
+
 MAKE_UNNAMED = """
 import os, sys
 fd = os.open(sys.argv[1], os.O_TMPFILE | os.O_WRONLY, 0o600)
@@ -141,7 +153,7 @@ def main():
         try:
             for test in (synced_stays_unsynced_goes, a_synced_write_is_on_disk,
                          a_torn_write_keeps_whole_sectors, a_power_failure_is_seen_at_any_moment, truncate_and_rename_hold,
-                         unnamed_files_come_with_the_library, a_node_does_not_start_without):
+                         a_hard_link_outlives_the_first_name, unnamed_files_come_with_the_library, a_node_does_not_start_without):
                 test(mount)
                 print(f"ok {test.__name__}", flush=True)
         finally:

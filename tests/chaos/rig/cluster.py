@@ -22,6 +22,7 @@ GRPC, HTTP = 11301, 11380
 NODE_NUMBERS = {"n1": 11, "n2": 12, "n3": 13}
 PROXY_NUMBERS = {"p1": 21, "p2": 22}
 RESERVE_MIB = 32  # their disks have 512 MiB in all where they can get full
+LOG_LINES = 12
 
 
 class Rig:
@@ -126,7 +127,19 @@ class Rig:
             status = self.status()
             return status["leader"] and len(status["members"]) == len(self.nodes) and all(
                 m["alive"] and m["applied"] >= goal for m in status["members"])
-        until(f"all members at entry {goal}", max(1, end - time.monotonic()), whole, every=0.05)
+        try:
+            until(f"all members at entry {goal}", max(1, end - time.monotonic()), whole, every=0.05)
+        except Failure:
+            self.print_nodes()
+            raise
+
+    def print_nodes(self):
+        """Shows why a member is behind, since CI keeps only the output of a run."""
+        for member in self.status()["members"]:
+            say(f"status: {member}")
+        for node in self.nodes.values():
+            say(f"{node.name} exited {len(node.ends)} times by itself; the end of its log:")
+            print(*node.log.read_text(errors="replace").splitlines()[-LOG_LINES:], sep="\n", flush=True)
 
     def wait_attached(self, seconds=30):
         """Each proxy has a leader, as the last word of its log on that says."""
