@@ -86,10 +86,7 @@ static bool read_secret(struct dashboard_config *c, struct cb_buf *error)
 {
     struct cb_buf file = CB_BUF_NULL;
     bool is_read = files_read(c->secret_file, &file, error);
-    struct cb_span text = cb_buf_span(&file);
-    while (text.len > 0 && isspace(text.ptr[text.len - 1])) {
-        text.len--;
-    }
+    struct cb_span text = dashboard_users_trim(cb_buf_span(&file));
     bool ok = is_read && text.len >= SECRET_MIN && text.len <= DASHBOARD_SECRET_MAX;
     for (size_t i = 0; ok && i < text.len; i++) {
         ok = isgraph(text.ptr[i]);
@@ -127,7 +124,7 @@ bool dashboard_config_is_admin(const struct dashboard_config *c, const char *nam
 {
     for (const char *at = c->admins; at != NULL && *at != '\0'; at += strspn(at, ", ")) {
         size_t len = strcspn(at, ",");
-        if (cb_span_eq(cb_span(at, len), cb_span_str(name))) {
+        if (cb_span_eq(dashboard_users_trim(cb_span(at, len)), cb_span_str(name))) {
             return true;
         }
         at += len;

@@ -12,6 +12,8 @@
 #include "ctl/pki/files.h"
 #include "ctl/pki/settings.h"
 
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
 static char *(*hash_password)(const char *password, const char *setting, void *data, int size);
 
 /* The tarball can neither bundle Debian's libcrypt, which needs a newer glibc than it supports, nor
@@ -28,6 +30,17 @@ static bool load_libcrypt(struct cb_buf *error)
     return symbol != NULL;
 }
 
+struct cb_span dashboard_users_trim(struct cb_span text)
+{
+    while (text.len > 0 && isspace(text.ptr[text.len - 1])) {
+        text.len--;
+    }
+    while (text.len > 0 && isspace(text.ptr[0])) {
+        text = cb_span(text.ptr + 1, text.len - 1);
+    }
+    return text;
+}
+
 bool dashboard_users_is_name(struct cb_span name)
 {
     json_t *text = ctl_json_text(name);
@@ -42,13 +55,27 @@ bool dashboard_users_is_name(struct cb_span name)
 /* bcrypt, SHA-256 crypt, SHA-512 crypt and yescrypt. libcrypt takes most other texts as DES. */
 static bool is_supported(const char *hash)
 {
-    static const char *const prefixes[] = {"$2a$", "$2b$", "$2y$", "$5$", "$6$", "$y$"};
-    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
-        if (strncmp(hash, prefixes[i], strlen(prefixes[i])) == 0) {
-            return true;
+    static const struct {
+        const char *prefix;
+        size_t last_field_len;
+    } kinds[] = {{"$2a$", 53}, {"$2b$", 53}, {"$2y$", 53}, {"$5$", 43}, {"$6$", 86}, {"$y$", 43}};
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (strncmp(hash, kinds[i].prefix, strlen(kinds[i].prefix)) == 0) {
+            return strlen(strrchr(hash, '$') + 1) == kinds[i].last_field_len;
         }
     }
     return false;
+}
+
+/* Returns the text before the next colon, without the spaces around it. */
+static struct cb_span take_field(struct cb_span *line)
+{
+    const uint8_t *colon = memchr(line->ptr, ':', line->len);
+    struct cb_span field =
+        cb_span(line->ptr, colon != NULL ? (size_t)(colon - line->ptr) : line->len);
+    size_t taken = field.len + (colon != NULL);
+    *line = cb_span(line->ptr + taken, line->len - taken);
+    return dashboard_users_trim(field);
 }
 
 enum line { LINE_EMPTY, LINE_ACCOUNT, LINE_INVALID };
@@ -56,19 +83,14 @@ enum line { LINE_EMPTY, LINE_ACCOUNT, LINE_INVALID };
 /* Takes one line of the form NAME:HASH or NAME:HASH:COMMENT. */
 static enum line take_line(struct cb_span *text, struct dashboard_account *out)
 {
-    struct cb_span line = settings_take_line(text);
-    while (line.len > 0 && isspace(line.ptr[line.len - 1])) {
-        line.len--;
-    }
+    struct cb_span line = dashboard_users_trim(settings_take_line(text));
     if (line.len == 0 || line.ptr[0] == '#') {
         return LINE_EMPTY;
     }
-    const uint8_t *colon = memchr(line.ptr, ':', line.len);
-    struct cb_span name = cb_span(line.ptr, colon != NULL ? (size_t)(colon - line.ptr) : 0);
-    struct cb_span rest = cb_span(line.ptr + name.len + 1, line.len - name.len - 1);
+    struct cb_span name = take_field(&line);
+    struct cb_span hash = take_field(&line);
     (void)snprintf(out->name, sizeof(out->name), "%.*s", CTL_TEXT(name));
-    (void)snprintf(out->hash, sizeof(out->hash), "%.*s", CTL_TEXT(rest));
-    out->hash[strcspn(out->hash, ":")] = '\0';
+    (void)snprintf(out->hash, sizeof(out->hash), "%.*s", CTL_TEXT(hash));
     return dashboard_users_is_name(name) && is_supported(out->hash) ? LINE_ACCOUNT : LINE_INVALID;
 }
 
@@ -79,6 +101,10 @@ scan(const char *path, const char *name, struct dashboard_account *out, struct c
 {
     struct cb_buf file = CB_BUF_NULL;
     struct cb_span text = files_read(path, &file, error) ? cb_buf_span(&file) : CB_SPAN_NULL;
+    struct cb_span mark = cb_span_str(BYTE_ORDER_MARK);
+    if (text.len >= mark.len && memcmp(text.ptr, mark.ptr, mark.len) == 0) {
+        text = cb_span(text.ptr + mark.len, text.len - mark.len);
+    }
     bool is_found = false;
     *out = (struct dashboard_account){"", ""};
     for (unsigned number = 1; text.len > 0; number++) {

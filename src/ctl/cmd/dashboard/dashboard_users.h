@@ -16,6 +16,8 @@ struct dashboard_account {
     char hash[DASHBOARD_HASH_MAX + 1];
 };
 
+/* Returns the text without the white space around it. */
+struct cb_span dashboard_users_trim(struct cb_span text);
 /* Returns whether it is UTF-8 of a valid length, without control characters. */
 bool dashboard_users_is_name(struct cb_span name);
 /* Fails unless the file has users, and only valid lines. Call it before the functions below. */
