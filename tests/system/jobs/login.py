@@ -55,6 +55,7 @@ def only_admins_change_jobs(options):
         for method, name in ROUTES:
             equal(Visitor(address).status(method, name + query), 401, f"{name} without a login")
             equal(reader.status(method, f"queue/{name}{query}"), 403 if (method, name) in CHANGES else 200, name)
+        equal(reader.status("GET", "/overview"), 200, "a path that a reverse proxy has replaced by a slash")
         for method, name in [*CHANGES, ("POST", "login"), ("POST", "logout")]:
             for headers in {"X-Coolbeans-Page": None}, {"Origin": "https://other.invalid"}:
                 equal(admin.status(method, name + query, headers=headers), 403, f"{name} with {headers}")

@@ -145,12 +145,12 @@ static const char *user_of_header(const struct dashboard_config *c, struct http_
 
 /* ---- every request ---- */
 
-/* A reverse proxy may pass the public path on, or remove it. */
+/* A reverse proxy may pass the public path on, remove it, or replace it by a slash. */
 static const char *name_in(const char *path, const char *prefix)
 {
     size_t len = strlen(prefix);
     path += strncmp(path, prefix, len) == 0 && path[len] == '/' ? len : 0;
-    return path + (path[0] == '/');
+    return path + strspn(path, "/");
 }
 
 /* The page's relative addresses need the final slash. */
