@@ -114,7 +114,7 @@ def sharing(options):
         page.find("#job-redrive").click()
         agree(page, "It becomes ready in default", f"Redrove job {job}")
         equal(client.reserve(0)[0], job, "the worker's next job")
-        page.get(f"{url}/#hooks")
+        page.get(f"{url}/#hook%73")
         page.sees("#tube-figures .retrying", "1")
         page.find("#tube-figures [data-view=workers]").click()
         page.sees("#workers-title", "hooks")

@@ -23,7 +23,8 @@ export function updateAddress() {
 }
 
 export function readAddress() {
-  const [, tube, rest] = location.hash.match(/^#?([^?]*)(.*)/);
+  const [, name, rest] = location.hash.match(/^#?([^?]*)(.*)/);
+  const tube = name.replace(/%[2-7][\da-f]/gi, decodeURIComponent); // other programs may encode a link; no tube has a %
   const query = new URLSearchParams(rest);
   const tabs = [...$("tabs").children];
   const tab = tabs.find((link) => link.dataset.view === query.get("view")) ?? tabs[0];
