@@ -14,9 +14,9 @@ void rpc_relay_log_end(const struct rpc_relay *r)
     if (tls_stream_state(tls) == TLS_STREAM_FAILED) {
         tls_stream_log_refusal(tls, "grpc", r->peer.address, NULL);
     } else if (tls_stream_is_half_way(tls)) {
-        tls_stream_log_refusal(
-            tls, "grpc", r->peer.address,
-            "the peer aborted the handshake: it may not trust this node's certificate");
+        tls_stream_log_refusal(tls, "grpc", r->peer.address,
+                               "the peer aborted the handshake: it timed out, or does not trust "
+                               "this node's certificate");
     }
 }
 
