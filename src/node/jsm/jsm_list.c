@@ -292,7 +292,8 @@ static void take_turn(struct preview *p, struct lane *lane, uint64_t seq)
         add_group_at(p, 2 * (uint64_t)lane->by_rank->pos + 2);
         lane->by_rank = NULL;
     }
-    if (next_job(lane)->state == JSM_JOB_READY && --lane->n_ready == 0) {
+    bool was_ready = next_job(lane)->state == JSM_JOB_READY;
+    if (was_ready && --lane->n_ready == 0) {
         remove_lane(p, lane);
         return;
     }
@@ -300,6 +301,9 @@ static void take_turn(struct preview *p, struct lane *lane, uint64_t seq)
     cb_heap_remove(&lane->candidates, &c->node);
     add_candidate(p, lane, c->heap, 2 * c->pos + 1);
     add_candidate(p, lane, c->heap, 2 * c->pos + 2);
+    if (!was_ready) {
+        return; /* it keeps its turn, or the blocking jobs of many groups would use up all steps */
+    }
     const struct jsm_job *j = next_job(lane);
     bool takes_turns = p->tube->groups != NULL && p->tube->groups->rules.takes_turns;
     lane->rank.is_throttled |= j->state != JSM_JOB_READY;

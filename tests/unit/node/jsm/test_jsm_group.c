@@ -211,6 +211,26 @@ static void a_new_job_does_not_put_its_tube_behind_other_tubes(void **state)
         GETS("1 [1]") GETS("5 [2]") GETS("2 [1]") GETS("3 x") GETS("4 x") GETS("6 [2]"));
 }
 
+static bool count_job(void *count, const struct jsm_job_view *job)
+{
+    (void)job;
+    ++*(unsigned *)count;
+    return true;
+}
+
+static void blocking_jobs_do_not_use_up_a_listing(void **state)
+{
+    set(*state, POLICY(ORDERED));
+    jsm_script_run(*state,
+        PUT("[1]") PUT("[2]") PUT("[3]") PUT("[4]") PUT("[1]") PUT("[2]") PUT("[3]") PUT("[4]")
+        GETS("1 [1]") GETS("2 [2]") GETS("3 [3]") GETS("4 [4]") "c1> bury 1 0; c1> release 2 0 9");
+    unsigned count = 0;
+    const struct jsm_listing l = {.tube = cb_span_str("default"), .order = JSM_ORDER_PRIORITY,
+        .states = JSM_STATE_BIT(JSM_JOB_READY), .steps = 4, .visit = count_job, .data = &count};
+    assert_int_not_equal(jsm_list(jsm_script_machine(*state), &l), 0);
+    assert_int_equal(count, 2);
+}
+
 /* clang-format on */
 
 int main(void)
@@ -231,6 +251,7 @@ int main(void)
         TEST(bulk_operations_keep_the_order),
         TEST(new_rules_apply_to_existing_groups),
         TEST(a_new_job_does_not_put_its_tube_behind_other_tubes),
+        TEST(blocking_jobs_do_not_use_up_a_listing),
         TEST(a_bulk_kick_does_not_count_the_wait_toward_expire),
         TEST(ordered_does_not_change_unique_for_jobs_without_a_group),
     };
