@@ -388,7 +388,7 @@ static void warn(const struct proxy_load *l, enum load_access why)
     };
     fprintf(stderr,
             "warning: %s, so the jobs are put through the proxy at %s as new jobs.\n"
-            "  Not kept: %sages, counters and policies.\n"
+            "  Not kept: %sages, counters, policies and the order within groups.\n"
             "  This load cannot be resumed, and the cluster does not record it: repeating it can "
             "duplicate jobs.\n",
             causes[why], l->proxy.address, l->keeps_ids ? "the gap after the last id, " : "ids, ");
