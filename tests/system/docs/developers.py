@@ -58,7 +58,9 @@ def clients(options):
         r.follow("CLIENTS.md#put-a-job")
         until("the worker deletes the job", 60, lambda: r.client.stats()["cmd-delete"] == 1)
         r.cluster.kill("foreground")
-        r.follow("CLIENTS.md#tests-and-ci", 1)
+        ca = r.cluster.dir / "prod"  # the reader also operates another cluster
+        equal(r.run(f"coolbeans cluster new prod --dir {ca} n1=127.0.0.1")[0], 0, "the exit status of cluster new")
+        r.follow("CLIENTS.md#tests-and-ci", 1, replace={r"\A": f"export COOLBEANS_IDENTITY={ca}/admin.bundle\n"})
         check("coolbeans" in r.follow("CLIENTS.md#tests-and-ci", 2, replace={"mktemp": f"mktemp -p {r.cluster.dir}"}),
               "the link is not used")
         r.follow("CLIENTS.md#retry-a-failed-job")
