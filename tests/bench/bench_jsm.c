@@ -120,6 +120,7 @@ int main(int argc, char **argv)
 {
     unsigned n = argc > 1 ? (unsigned)strtoul(argv[1], NULL, 10) : 1000000;
     m = jsm_create();
+    apply(&(struct jsm_item){.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_MAX}, 1);
     struct jsm_item open = {
         .kind = JSM_ITEM_OPEN, .name = cb_span_str("bench"), .incarnation = {1, 1}};
     session_id = next_index;
