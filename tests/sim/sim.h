@@ -209,6 +209,7 @@ struct sim_watch {
     uint64_t number; /* rises with each, so that what belongs to an older one is known */
     bool is_there;   /* the node has it */
     uint64_t last_ns;
+    uint64_t sent, delivered; /* serials of its reports */
 };
 
 struct sim_proxy {

@@ -87,6 +87,7 @@ struct word {
     struct sim_proxy *proxy;
     struct sim_node *node;
     uint64_t number; /* of the watch that it belongs to */
+    uint64_t serial; /* its position in the stream */
     struct wire_leadership said;
 };
 
@@ -143,12 +144,15 @@ static void on_told(void *arg)
     struct word *w = arg;
     struct sim *s = w->node->sim;
     unsigned from = (unsigned)w->node->id;
-    if (!is_current(w)) {
+    struct sim_watch *watch = watch_of(w->proxy, w->node);
+    /* A stream keeps its order, so a retransmitted report never replaces a later one. */
+    if (!is_current(w) || w->serial < watch->delivered) {
         cb_free(w);
     } else if (sim_link_is_cut(s, from, sim_place_of_proxy(w->proxy))) {
         fake_at(&w->proxy->process, sim_now(s) + sim_between(s, CB_NS_PER_MS, RETRANSMIT_MAX_NS),
                 on_told, cb_free, w);
     } else {
+        watch->delivered = w->serial;
         if (++s->counters.leaders_told % TOLD_PER_OTHER == 0) {
             tell_of_another_cluster(w);
         }
@@ -182,6 +186,7 @@ static void tell(struct sim_node *n, struct sim_proxy *p)
         return;
     }
     struct word *w = word_of(p, n);
+    w->serial = ++watch->sent;
     say_members(n, &w->said);
     w->said.term = n->led_term;
     w->said.cluster = OWN_CLUSTER;
