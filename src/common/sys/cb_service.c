@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -50,6 +51,20 @@ static int tell(const char *state, const int *fds, size_t count)
     int err = is_connected ? cb_parcel_send(fd, state, fds, count) : errno;
     (void)close(fd);
     return err;
+}
+
+void cb_service_wait_for_release(void)
+{
+    sigset_t set;
+    int number;
+    if (getenv(CB_SERVICE_HELD_VARIABLE) == NULL) {
+        return;
+    }
+    (void)unsetenv(CB_SERVICE_HELD_VARIABLE);
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, CB_SERVICE_RELEASE_SIGNAL);
+    (void)sigwait(&set, &number);
+    (void)sigprocmask(SIG_UNBLOCK, &set, NULL);
 }
 
 void cb_service_notify(const char *state)

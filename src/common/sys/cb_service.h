@@ -16,6 +16,12 @@
 #define CB_SERVICE_FIRST_FD 3
 #define CB_SERVICE_ORDINARY_FD "all-namespaces" /* names a socket that may see all of them */
 #define CB_SERVICE_NAME_MAX 256                 /* of a descriptor, with the NUL */
+#define CB_SERVICE_HELD_VARIABLE "COOLBEANS_START_HELD"
+#define CB_SERVICE_RELEASE_SIGNAL SIGUSR2
+
+/* `serve` can start a daemon before it may run, with the variable set and the signal blocked. This
+ * then waits for the signal. Call it before any thread exists. */
+void cb_service_wait_for_release(void);
 
 /* "READY=1", "STOPPING=1", "STATUS=...". */
 void cb_service_notify(const char *state);

@@ -120,7 +120,7 @@ void supervisor_close(struct supervisor *s)
 
 /* Returns as fork does. The child has its own session, so that Ctrl-C reaches only the supervisor,
  * which then stops the daemons in order. */
-static pid_t fork_child(const struct supervisor *s)
+static pid_t fork_child(const struct supervisor *s, bool is_held)
 {
     pid_t parent = getpid();
     pid_t pid = fork();
@@ -130,12 +130,16 @@ static pid_t fork_child(const struct supervisor *s)
     if (pid != 0) {
         return pid;
     }
-    sigset_t none;
-    (void)sigemptyset(&none);
+    sigset_t blocked;
+    (void)sigemptyset(&blocked);
+    if (is_held) {
+        (void)sigaddset(&blocked, CB_SERVICE_RELEASE_SIGNAL);
+    }
     /* The copy of the lock survives exec, above the numbers that the listeners get. */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent || setsid() < 0 ||
         fcntl(s->lock, F_DUPFD, CB_SERVICE_FIRST_FD + CB_LINK_LISTENERS_MAX) < 0 ||
-        sigprocmask(SIG_SETMASK, &none, NULL) != 0) {
+        (is_held && setenv(CB_SERVICE_HELD_VARIABLE, "1", 1) != 0) ||
+        sigprocmask(SIG_SETMASK, &blocked, NULL) != 0) {
         _exit(STATUS_CANNOT_RUN);
     }
     return 0;
@@ -203,7 +207,7 @@ static uint64_t start_if_due(struct supervisor *s, struct supervisor_child *c)
     if (now < c->restart_ns) {
         return c->restart_ns - now;
     }
-    pid_t pid = fork_child(s);
+    pid_t pid = fork_child(s, c->is_held);
     if (pid == 0) {
         become_daemon(s, c);
     }
@@ -391,7 +395,7 @@ static void handle_events(struct supervisor *s, uint64_t timeout_ns)
 
 int supervisor_run_task(struct supervisor *s, int (*task)(void *data), void *data)
 {
-    pid_t pid = fork_child(s);
+    pid_t pid = fork_child(s, false);
     if (pid == 0) {
         _exit(task(data));
     }
@@ -421,9 +425,20 @@ static void stop(struct supervisor *s, struct supervisor_child *c)
     }
 }
 
+static void release(struct supervisor_child *c)
+{
+    if (c->is_held && c->pid != 0) {
+        (void)kill(c->pid, CB_SERVICE_RELEASE_SIGNAL);
+    }
+    c->is_held = false;
+}
+
 int supervisor_run(struct supervisor *s)
 {
     bool is_without_node = false;
+    /* Loading libraries is most of a daemon's start, and a test suite starts a server for each
+     * test. A durable server's proxy cannot start early: its arguments depend on the node. */
+    s->proxy.is_held = s->is_temporary;
     for (uint64_t timeout_ns = 0; !s->is_stopping;) {
         handle_events(s, timeout_ns);
         if (s->is_node_gone && !is_without_node && !(is_without_node = s->outlives_node(s))) {
@@ -436,6 +451,9 @@ int supervisor_run(struct supervisor *s)
             if (s->after_ready != NULL && s->after_ready(s)) {
                 s->after_ready = NULL;
             }
+            release(&s->proxy);
+        }
+        if (s->node.was_ever_ready || is_without_node || s->proxy.is_held) {
             timeout_ns = cb_min(timeout_ns, start_if_due(s, &s->proxy));
         }
         if (s->dashboard.args.n > 0 && s->proxy.is_ready) {

@@ -19,6 +19,7 @@ struct supervisor_child {
     struct ctl_args args;
     pid_t pid; /* 0: not running */
     bool is_ready, was_ever_ready;
+    bool is_held;      /* it starts, and then waits in cb_service_wait_for_release */
     int status;        /* of the last exit, as a shell reports it */
     unsigned failures; /* consecutive short runs */
     uint64_t ready_ns, restart_ns;
