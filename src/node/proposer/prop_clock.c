@@ -111,6 +111,17 @@ static void note_basis(struct prop_clock *c, const struct prop_clock_entry *e)
     c->index_begun = e->begun;
 }
 
+/* An entry that is older than this clock arrived late, or its leader lost time. Only another member
+ * can tell which. */
+static void follow(struct prop_clock *c, uint64_t now_ns, uint64_t boot_ns)
+{
+    if (c->is_known) {
+        c->set_back_ns = since(now_ns, reading(c, boot_ns) + c->set_back_ns);
+        c->is_synced = c->is_synced && c->set_back_ns <= PROP_CLOCK_SET_BACK_NS;
+    }
+    set(c, now_ns, boot_ns);
+}
+
 void prop_clock_applied(struct prop_clock *c,
                         const struct prop_clock_entry *e,
                         enum prop_clock_how how,
@@ -123,7 +134,7 @@ void prop_clock_applied(struct prop_clock *c,
     case PROP_CLOCK_LIVE:
         if (e->index > c->index && (is_new || c->is_known)) {
             note_basis(c, e);
-            set(c, is_new ? c->last_ns : reading(c, boot_ns), boot_ns);
+            follow(c, is_new ? c->last_ns : reading(c, boot_ns), boot_ns);
             c->is_guess = false;
         }
         break;
@@ -131,6 +142,7 @@ void prop_clock_applied(struct prop_clock *c,
         note_basis(c, e);
         c->is_guess = false;
         c->is_synced = true;
+        c->set_back_ns = 0;
         break;
     case PROP_CLOCK_REPLAYED:
     case PROP_CLOCK_LEADING:
@@ -152,7 +164,7 @@ prop_clock_tell(const struct prop_clock *c, uint64_t boot_ns, uint64_t wall_ns)
         return estimate(c, boot_ns, wall_ns);
     }
     return (struct prop_clock_word){
-        .knows = true,
+        .knows = prop_clock_is_synced(c),
         .now_ns = prop_clock_now(c, boot_ns),
         .index = c->index,
         .term = c->term,
@@ -204,6 +216,7 @@ bool prop_clock_heard(struct prop_clock *c,
     if (word->knows && word->term >= log_term && word->index >= c->begun && !c->is_guess) {
         take(c, word, boot_ns);
         c->is_synced = true;
+        c->set_back_ns = 0;
     }
     return c->is_known && !was_known;
 }
@@ -245,7 +258,7 @@ enum prop_clock_lead prop_clock_lead(
     struct prop_clock *c, bool may_wait, uint64_t boot_ns, uint64_t wall_ns, uint64_t *moved_ns)
 {
     *moved_ns = 0;
-    if (c->is_known) {
+    if (c->is_known && prop_clock_is_synced(c)) {
         return PROP_CLOCK_RUNS;
     }
     struct readings all;
@@ -253,6 +266,10 @@ enum prop_clock_lead prop_clock_lead(
     read_all(c, boot_ns, wall_ns, &all);
     if (all.n < members && may_wait) {
         return PROP_CLOCK_WAITS;
+    }
+    if (c->is_known) {
+        c->is_guess = true;
+        return PROP_CLOCK_UNCONFIRMED;
     }
     uint64_t before = c->last_ns;
     bool is_majority = 2 * all.n > members;

@@ -40,6 +40,12 @@
  *      the next entry says so; if that one is never applied, the guess is forgotten with the
  *      leadership.
  *
+ * An entry can arrive or commit long after it was stamped, which makes the follower's clock late.
+ * So a clock that comes from entries alone is unconfirmed until a member answers under rule 1. It
+ * becomes unconfirmed again when entries set it back by more than PROP_CLOCK_SET_BACK_NS in total.
+ * Other members treat an unconfirmed clock as an estimate. A leader that has one waits under rule
+ * 2, then keeps it and applies rule 5, so that no successor jumps forward to the correct time.
+ *
  * A member that restarted without a reboot has a better source than its wall clock: an anchor,
  * which is a reading of the cluster clock at a known CLOCK_BOOTTIME. Its estimate in rule 3 then
  * comes from the anchor. An anchor from before the clock restarted is ignored, like a stamp.
@@ -61,6 +67,8 @@
 #define PROP_CLOCK_WAIT_NS CB_NS_PER_S
 /* An answer that is older says nothing of its member any more: it may have learned meanwhile. */
 #define PROP_CLOCK_FRESH_NS (2 * CB_NS_PER_S)
+/* Longer than a commit takes to reach a follower, which can be a heartbeat's interval. */
+#define PROP_CLOCK_SET_BACK_NS (500 * CB_NS_PER_MS)
 /* What a wall clock has moved, or is away, by more than this is told to the operator. */
 #define PROP_CLOCK_LOG_NS (60 * CB_NS_PER_S)
 
@@ -118,6 +126,7 @@ struct prop_clock {
     uint64_t term;
     uint64_t index_begun;    /* ...when the clock had begun anew with this one */
     bool is_synced;          /* a member that knows has answered, or this node has led */
+    uint64_t set_back_ns;    /* by entries since then, less what later entries made up */
     uint64_t stored_index;   /* of the entry whose... */
     uint64_t stored_ns;      /* ...stamp was stored... */
     uint64_t stored_wall_ns; /* ...when the wall clock showed this; 0: unknown */
@@ -152,10 +161,11 @@ bool prop_clock_heard(struct prop_clock *c,
                       uint64_t boot_ns);
 
 enum prop_clock_lead {
-    PROP_CLOCK_WAITS,     /* for answers */
-    PROP_CLOCK_RUNS,      /* it was known */
-    PROP_CLOCK_FROM_WALL, /* rule 3: it has moved by `*moved_ns` */
-    PROP_CLOCK_STANDS,    /* rule 4 */
+    PROP_CLOCK_WAITS,       /* for answers */
+    PROP_CLOCK_RUNS,        /* it was known */
+    PROP_CLOCK_UNCONFIRMED, /* it runs on, but may be late */
+    PROP_CLOCK_FROM_WALL,   /* rule 3: it has moved by `*moved_ns` */
+    PROP_CLOCK_STANDS,      /* rule 4 */
 };
 
 /* This node leads and has applied its first entry; `may_wait`: PROP_CLOCK_WAIT_NS have not passed

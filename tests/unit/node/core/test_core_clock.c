@@ -135,6 +135,9 @@ static void a_member_tells_what_it_knows(void **state)
     struct core_rig *r = *state;
     assert_false(core_rig_word(r).clock.knows);
     core_rig_put(r, 10);
+    assert_false(core_rig_word(r).clock.knows); /* the entry may have arrived late */
+    const struct prop_clock_word word = known(r, 0);
+    answer(r, 3, &word);
     struct prop_clock_word w = core_rig_word(r).clock;
     assert_true(w.knows && w.index == r->index && w.term == RIG_TERM);
     assert_int_equal(w.now_ns, jsm_stamp_ns(core_machine(r->core)));

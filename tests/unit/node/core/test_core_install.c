@@ -142,6 +142,7 @@ static void who_was_sent_the_state_can_lead(void **state)
     core_rig_role(f, REPLICA_LEADER);
     core_turn(f->core);
     assert_int_equal(f->replica.n_proposed, 1);
+    core_rig_advance(f, PROP_CLOCK_WAIT_NS); /* no member confirms its clock */
     core_rig_apply(f, cb_buf_span(&f->replica.proposed), true);
     assert_true(f->is_serving);
     core_turn(f->core);

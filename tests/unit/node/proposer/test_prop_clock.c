@@ -73,7 +73,6 @@ static void follower_follows(void **state)
     start(2, 0, 0);
     applied(500, PROP_CLOCK_LIVE, 9000);
     applied(600, PROP_CLOCK_LIVE, 9500); /* this oscillator is five times too fast */
-    assert_int_equal(lead(true, 9510, 1), PROP_CLOCK_RUNS);
     assert_int_equal(prop_clock_now(&c, 9510), 610);
 }
 
@@ -383,6 +382,7 @@ static void an_entry_without_a_new_stamp_sets_nothing(void **state)
 {
     (void)state;
     start(2, 0, 0);
+    assert_true(knows(1, 500, 80, TERM, 100));
     applied(500, PROP_CLOCK_LIVE, 100);
     applied(500, PROP_CLOCK_LIVE, 900);
     assert_int_equal(prop_clock_now(&c, 1000), 1400);
@@ -476,6 +476,54 @@ static void a_guess_is_told_when_the_log_has_it(void **state)
     assert_true(w.knows && w.index == begun && w.now_ns == 3010);
 }
 
+/* ---- entries that arrive late ---- */
+
+/* Leaves a follower whose clock a member confirmed, and then a late entry set back by 35 s. */
+static void apply_a_late_entry(void)
+{
+    start(2, 0, 0);
+    assert_true(knows(1, 5 * S, 80, TERM, 5 * S));
+    applied(6 * S, PROP_CLOCK_LIVE, 41 * S);
+}
+
+static void a_member_corrects_a_late_entry(void **state)
+{
+    (void)state;
+    apply_a_late_entry();
+    assert_false(prop_clock_is_synced(&c));
+    assert_false(prop_clock_tell(&c, 41 * S, 0).knows);
+    assert_int_equal(lead(true, 41 * S, 0), PROP_CLOCK_WAITS);
+    (void)knows(1, 42 * S, next_index, TERM, 42 * S);
+    assert_int_equal(lead(true, 42 * S, 0), PROP_CLOCK_RUNS);
+    assert_int_equal(prop_clock_now(&c, 42 * S), 42 * S);
+}
+
+static void a_leader_declares_an_unconfirmed_clock(void **state)
+{
+    (void)state;
+    apply_a_late_entry();
+    does_not_know(1, 3600 * S, 42 * S);
+    does_not_know(2, 3600 * S, 42 * S);
+    assert_int_equal(lead(true, 42 * S, 0), PROP_CLOCK_UNCONFIRMED);
+    assert_int_equal(prop_clock_now(&c, 42 * S), 7 * S);
+}
+
+static void small_delays_add_up_only_while_they_grow(void **state)
+{
+    (void)state;
+    const uint64_t step = PROP_CLOCK_SET_BACK_NS / 2;
+    start(2, 0, 0);
+    assert_true(knows(1, 5 * S, 80, TERM, 5 * S));
+    for (uint64_t i = 6; i < 100; i++) {
+        applied(i * S, PROP_CLOCK_LIVE, i * S + i % 2 * step);
+        assert_true(prop_clock_is_synced(&c));
+    }
+    applied(100 * S, PROP_CLOCK_LIVE, 100 * S + 2 * step);
+    assert_true(prop_clock_is_synced(&c));
+    applied(101 * S, PROP_CLOCK_LIVE, 101 * S + 3 * step);
+    assert_false(prop_clock_is_synced(&c));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -508,6 +556,9 @@ int main(void)
         cmocka_unit_test(wall_clocks_of_before_have_no_idea),
         cmocka_unit_test(a_clock_of_before_is_none_in_the_same_term),
         cmocka_unit_test(a_guess_is_told_when_the_log_has_it),
+        cmocka_unit_test(a_member_corrects_a_late_entry),
+        cmocka_unit_test(a_leader_declares_an_unconfirmed_clock),
+        cmocka_unit_test(small_delays_add_up_only_while_they_grow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
