@@ -107,13 +107,31 @@ bool model_represents_group(const struct model *m, const struct model_job *j)
 
 /* ---- the next job ---- */
 
+/* It runs for every job of a tube, so it stops at the first job that holds `j` back. */
 static bool may_run(const struct model *m, const struct model_job *j, struct rules rules)
 {
     if (j->group.len == 0 || rules.limit == 0) {
         return true;
     }
-    const struct census c = group_of(m, j);
-    return c.reserved < rules.limit && (!rules.is_ordered || c.first == j);
+    if (rules.is_ordered && j->place == 0) {
+        return false;
+    }
+    uint64_t reserved = 0;
+    bool is_past = false;
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        const struct model_job *other = m->jobs[i];
+        if (!share_group(other, j)) {
+            continue;
+        }
+        is_past |= other == j;
+        reserved += settled_state(other) == JSM_JOB_RESERVED;
+        bool is_ahead =
+            other->place != 0 && (is_past ? other->place < j->place : other->place <= j->place);
+        if (reserved >= rules.limit || (rules.is_ordered && is_ahead)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool model_is_held_back(const struct model *m, const struct model_job *j)
