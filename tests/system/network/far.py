@@ -2,6 +2,7 @@
 """A host behind 5 Mbit/s with a round trip of 200 ms: its node joins and catches up, and a job of 4 MiB is answered that has to
 cross that link."""
 
+import json
 import os
 import socket
 import time
@@ -11,12 +12,18 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
 
 
+def bytes_received(host):
+    return json.loads(host.run("ip", "-json", "-stats", "link", "show", "eth0")[1])[0]["stats64"]["rx"]["bytes"]
+
+
 def a_far_member_joins_and_takes_the_largest_job(net):
     near, far = net.host(11), net.host(12)
     far.slow("5mbit")
     far.far(0.2)
     first, second = f"{near.address}:11301", f"{far.address}:11301"
-    c = Cluster(net, "far", hosts=[near], proxy_args=("-z", 4 << 20)).start_all()
+    # Five round trips, as the manual advises. A full queue doubles the round trip and drops packets, and TCP then delivers
+    # nothing for up to a second. The job still takes several election timeouts.
+    c = Cluster(net, "far", "--election-ms", 2000, hosts=[near], proxy_args=("-z", 4 << 20)).start_all()
     client = c.client(timeout=60)
     for _ in range(20):
         client.put(bytes(65000))
@@ -32,7 +39,7 @@ def a_far_member_joins_and_takes_the_largest_job(net):
     say(f"n2 has 1.3 MB and a vote after {time.monotonic() - begun:.1f} s")
 
     # Of two members both are needed: the answer waits until the job is on the far one's disk.
-    body, begun = os.urandom(4 << 20), time.monotonic()
+    body, begun, before = os.urandom(4 << 20), time.monotonic(), bytes_received(far)
     client.use("large")
     job = client.put(body)
     took = time.monotonic() - begun
@@ -40,8 +47,9 @@ def a_far_member_joins_and_takes_the_largest_job(net):
     check(took > 6, "the network is not slow")
     client.watch_only(["large"])
     equal(client.reserve(5), (job, body), "the job")
-    after = time.monotonic() - begun - took
-    check(after < 0.7 * took, f"the next commands took {after:.1f} s: the job has crossed the link twice")
+    equal(c.log("n2").count("role=candidate"), 0, "elections")
+    copies = (bytes_received(far) - before) / len(body)
+    check(1 <= copies < 1.5, f"the job has crossed the link {copies:.1f} times")
 
 
 lab.main([a_far_member_joins_and_takes_the_largest_job])
