@@ -5,7 +5,6 @@
 
 #include "common/base/cb_mem.h"
 #include "common/base/cb_stderr.h"
-#include "common/sys/cb_service.h"
 #include "common/version/cb_version.h"
 #include "proxy/proxy.h"
 
@@ -20,7 +19,6 @@ int main(int argc, char **argv)
 {
     static struct proxy_options options;
     struct cb_buf text = CB_BUF_NULL;
-    cb_service_wait_for_release();
     switch (proxy_options_parse(&options, argc, argv, &text)) {
     case CB_OPTIONS_OK:
         break;

@@ -227,6 +227,7 @@ static void open_cluster(struct proxy *p, struct cb_span listeners)
         .facts = &p->facts,
         .may_rename = o->name == NULL,
     };
+    cb_service_wait_for_release();
     proxy_cluster_open(&p->cluster, p->rpc, (uint32_t)o->job_size_max);
 }
 

@@ -60,7 +60,6 @@ void cb_service_wait_for_release(void)
     if (getenv(CB_SERVICE_HELD_VARIABLE) == NULL) {
         return;
     }
-    (void)unsetenv(CB_SERVICE_HELD_VARIABLE);
     (void)sigemptyset(&set);
     (void)sigaddset(&set, CB_SERVICE_RELEASE_SIGNAL);
     (void)sigwait(&set, &number);

@@ -19,8 +19,8 @@
 #define CB_SERVICE_HELD_VARIABLE "COOLBEANS_START_HELD"
 #define CB_SERVICE_RELEASE_SIGNAL SIGUSR2
 
-/* `serve` can start a daemon before it may run, with the variable set and the signal blocked. This
- * then waits for the signal. Call it before any thread exists. */
+/* `serve` can start a proxy before its node, with the variable set and the signal blocked. This
+ * then waits for the signal. */
 void cb_service_wait_for_release(void);
 
 /* "READY=1", "STOPPING=1", "STATUS=...". */
