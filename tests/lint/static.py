@@ -19,6 +19,9 @@ SKIPPED = 77
 # The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
 ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
             "-clang-analyzer-optin.performance.Padding")
+# The limit of states for each function is that of the analyzer's shallow mode. The default is three times as high,
+# which more than doubles the time.
+ANALYZER_LIMIT = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=75000")]
 
 
 def git(*arguments):
@@ -34,7 +37,7 @@ def new_files():
 def command_for(root, name, build, headers):
     """Returns the command that checks the file, or None. Headers are checked through the new files that use them."""
     if name.endswith(".c"):
-        analyzer = [f"--checks={ANALYZER}"] if name.startswith("src/") else []
+        analyzer = [f"--checks={ANALYZER}", *ANALYZER_LIMIT] if name.startswith("src/") else []
         return ["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", "-p", build, *analyzer,
                 "--header-filter=" + "|".join(headers), "--extra-arg=-w", f"--extra-arg=-I{root}/src",
                 f"--extra-arg=-I{root}/tests", "--extra-arg=-Wno-ignored-optimization-argument", name]

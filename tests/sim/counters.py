@@ -3,7 +3,7 @@
 
 usage: counters.py [--at-least SEEDS] JSON | --self-test
 
-JSON is what `coolbeans-sim --json` wrote. In a run of that many seeds (1,000 unless told) every counter must be above
+JSON is what `coolbeans-sim --json` wrote. In a run of that many seeds (400 unless told) every counter must be above
 zero, but for those in unreached.txt beside this file: one that is listed there as `never` must be zero, so that the
 list stays true; one that is `rare` may be either. A shorter run proves nothing and passes.
 
@@ -15,7 +15,7 @@ import json
 import pathlib
 import sys
 
-AT_LEAST = 1000
+AT_LEAST = 400
 LIST = pathlib.Path(__file__).with_name("unreached.txt")
 KINDS = ("never", "rare")
 
