@@ -79,9 +79,19 @@ const char *http_request_query(const struct http_request *r, const char *name)
     return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
 }
 
-const char *http_request_cookie(const struct http_request *r, const char *name)
+/* Browsers split cookies at each semicolon. libmicrohttpd honors quotes, so one unpaired quote in
+ * another application's cookie would hide all later cookies. */
+struct cb_span http_request_cookie(const struct http_request *r, const char *name)
 {
-    return MHD_lookup_connection_value(r->connection, MHD_COOKIE_KIND, name);
+    size_t name_len = strlen(name);
+    for (const char *at = http_request_header(r, "Cookie"); at != NULL; at = strchr(at, ';')) {
+        at += strspn(at, "; \t");
+        if (strncmp(at, name, name_len) == 0 && at[name_len] == '=') {
+            const char *value = at + name_len + 1;
+            return cb_span(value, strcspn(value, ";"));
+        }
+    }
+    return cb_span_str("");
 }
 
 struct header_count {

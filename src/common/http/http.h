@@ -58,7 +58,8 @@ const char *http_request_path(const struct http_request *r);
 /* NULL when there is none. Values of the query are decoded. */
 const char *http_request_header(const struct http_request *r, const char *name);
 const char *http_request_query(const struct http_request *r, const char *name);
-const char *http_request_cookie(const struct http_request *r, const char *name);
+/* Empty when there is none. */
+struct cb_span http_request_cookie(const struct http_request *r, const char *name);
 unsigned http_request_count_headers(const struct http_request *r, const char *name);
 struct cb_span http_request_body(const struct http_request *r);
 /* Ends the request. Copies what it needs of `reply`, and frees its body. */

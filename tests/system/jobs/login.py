@@ -56,6 +56,10 @@ def only_admins_change_jobs(options):
             equal(Visitor(address).status(method, name + query), 401, f"{name} without a login")
             equal(reader.status(method, f"queue/{name}{query}"), 403 if (method, name) in CHANGES else 200, name)
         equal(reader.status("GET", "/overview"), 200, "a path that a reverse proxy has replaced by a slash")
+        own = reader.headers["Cookie"]
+        for cookies, status in ((f'size=15"; {own}; a=b', 200), (f'json={{"a":"b c"}};flag;;{own}', 200),
+                                (f"x{own}", 401), (f"{own}x", 401), (own + "x" * 8000, 401), (";", 401)):
+            equal(reader.status("GET", "overview", headers={"Cookie": cookies}), status, cookies[:100])
         for method, name in [*CHANGES, ("POST", "login"), ("POST", "logout")]:
             for headers in {"X-Coolbeans-Page": None}, {"Origin": "https://other.invalid"}:
                 equal(admin.status(method, name + query, headers=headers), 403, f"{name} with {headers}")

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/cb_hash.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 #include "ctl/cmd/dashboard/dashboard_guard.h"
@@ -114,8 +115,9 @@ static bool is_post(const struct dashboard_call *call, const char *name)
 static const char *user_of_session(struct dashboard_login *l, const struct dashboard_call *call)
 {
     struct http_request *r = call->request;
-    const char *token = http_request_cookie(r, cookie_name(l->config).text);
-    struct dashboard_session *session = dashboard_sessions_find(&l->sessions, token, now_s());
+    struct cb_span cookie = http_request_cookie(r, cookie_name(l->config).text);
+    struct path token = files_path("%.*s", (int)cb_min(cookie.len, PATH_MAX - 1), cookie.ptr);
+    struct dashboard_session *session = dashboard_sessions_find(&l->sessions, token.text, now_s());
     if (is_post(call, "login")) {
         start_login(l, r);
     } else if (session != NULL && is_post(call, "logout")) {
