@@ -219,10 +219,17 @@ class Cluster:
                 self.start_node(name, "--join", others, "--listen", self.grpc[name])
 
     def start_all(self):
-        """Starts every node and proxy, waits for a leader, and returns the cluster."""
+        """Starts every node and proxy, waits until they serve, and returns the cluster."""
+        def attachments(name):
+            return len(self.lines(name, "upstream.attached"))
+
+        before = {name: attachments(name) for name in self.proxies}
         self.start(*self.names, *self.proxies)
         if self.names:
             self.leader()
+            # With --nodes, the tool finds only the proxies that the leader lists.
+            until("the proxies attach", PATIENCE_S, every=0.005,
+                  condition=lambda: all(attachments(name) > count for name, count in before.items()))
         return self
 
     def grow(self, *names):
