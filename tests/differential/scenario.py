@@ -204,6 +204,9 @@ def play(scenario, server):
 
 
 def play_on(scenario, server):
+    if any("INSERTED $(" in line for line in scenario.lines):  # all namespaces take their ids from one sequence
+        with server.undisturbed():
+            return play(scenario, server)
     if not scenario.fresh:
         return play(scenario, server)
     if server.another is None:

@@ -1,6 +1,7 @@
 """The two sides of a comparison: Debian's beanstalkd, and a coolbeans cluster."""
 
 import contextlib
+import threading
 
 from cbtest.background import Background
 from cbtest.beanstalk import Client, Refused
@@ -10,10 +11,11 @@ from cbtest.testing import check, until
 
 
 class Server:
-    """A running server. `kind` says whose expectations hold for it; `another` starts a fresh one of that kind."""
+    """A running server. `kind` says whose expectations hold for it; `another` starts a fresh one of that kind.
+    Within `undisturbed()`, no other client puts jobs."""
 
-    def __init__(self, kind, control, another=None, name_max=200):
-        self.name_max = name_max
+    def __init__(self, kind, control, another=None, name_max=200, undisturbed=contextlib.nullcontext):
+        self.name_max, self.undisturbed = name_max, undisturbed
         self.kind, self.control, self.address, self.another = kind, control, control.address, another
         self.version = str(control.stats()["version"])
         self.names = (kind, f"{kind}-{self.version}")
@@ -56,9 +58,23 @@ class Neighbor(Background):
 
     def __init__(self, address):
         super().__init__()
-        self.address, self.rounds = address, 0
+        self.address, self.rounds, self.resumed, self.idle = address, 0, None, threading.Event()
+
+    @contextlib.contextmanager
+    def paused(self):
+        self.idle.clear()
+        self.resumed = threading.Event()
+        try:
+            check(self.idle.wait(30), f"the neighbor does not pause: {self.error}")
+            yield
+        finally:
+            resumed, self.resumed = self.resumed, None
+            resumed.set()
 
     def step(self):
+        if resumed := self.resumed:
+            self.idle.set()
+            resumed.wait()
         tube = ("default", "a", "t", f"new-{self.rounds}")[self.rounds % 4]
         with Client(self.address) as client:
             client.use(tube)
@@ -77,4 +93,5 @@ def namespace(options):
     args = [f"--namespace=shop={shop}", f"--namespace=blog={blog}"]
     with Cluster(options, "coolbeans-namespace", proxy_args=args), Client(shop) as control, Neighbor(blog) as neighbor:
         until("the neighbor works", 30, lambda: neighbor.rounds or neighbor.error)
-        yield Server("coolbeans", control, lambda: namespace(options), name_max=200 - len("shop/"))
+        yield Server("coolbeans", control, lambda: namespace(options), name_max=200 - len("shop/"),
+                     undisturbed=neighbor.paused)
