@@ -104,9 +104,9 @@ struct engine_receipts {
     uint64_t reported_below;   /* ...as a request has reported */
     uint32_t n_unanswered;     /* puts that have a slot */
     uint64_t suspect_grant;    /* the request of a grant that followed a crash; 0: none */
-    uint64_t suspect_until_ns;
-    struct cb_list linger;    /* in engine.lingering */
-    uint64_t linger_until_ns; /* 0: it has not begun to linger */
+    uint64_t suspect_until_ns; /* on the clock `running_ns` */
+    struct cb_list linger;     /* in engine.lingering */
+    uint64_t linger_until_ns;  /* 0: it has not begun to linger */
 };
 
 /* Commands on held jobs that run ahead of waiting reserves (engine_overtake.c). */
@@ -271,6 +271,9 @@ struct engine {
     struct cb_list lingering;    /* clients whose close waits for the fate of their replies */
     uint64_t linger_poll_ns;
     uint64_t crash_ns; /* when a worker last disconnected with a job; 0: none has */
+    /* A clock that stops while the proxy stalls, and the time of its last update. */
+    uint64_t running_ns, ticked_ns;
+    uint64_t crash_until_ns; /* on that clock: when that worker's other connections have closed */
     /* Connections whose end no request has told yet; the first `n_closed_sent` went as notes. */
     uint64_t closed[ENGINE_CLOSED_MAX];
     uint32_t n_closed, n_closed_sent;

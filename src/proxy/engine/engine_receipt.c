@@ -17,6 +17,9 @@
 #define LINGER_POLL_NS (2 * CB_NS_PER_MS)
 /* How long a dying process may take to close all its connections. */
 #define CRASH_NS CB_NS_PER_S
+/* Limits how much of that time passes between two ticks. A host that kills a worker for lack of
+ * memory often stalls the proxy too, which then reads the resets late. */
+#define CRASH_TICK_NS (CRASH_NS / 10)
 
 struct reply {
     uint64_t request;
@@ -116,7 +119,7 @@ void engine_receipt_expect(struct engine_client *c, const struct engine_slot *s,
         cb_buf_append(&r->grants, &reply, sizeof(reply));
         bool was_waiting_at_crash = e->crash_ns != 0 && s->taken_ns <= e->crash_ns;
         r->suspect_grant = was_waiting_at_crash ? s->request : 0;
-        r->suspect_until_ns = e->crash_ns + CRASH_NS;
+        r->suspect_until_ns = e->crash_until_ns;
     }
 }
 
@@ -194,7 +197,9 @@ bool engine_receipt_lingers(struct engine_client *c)
 
 void engine_receipts_tick(struct engine *e)
 {
-    if (e->now_ns < engine_receipts_wake_ns(e)) {
+    e->running_ns += cb_min(cb_excess(e->now_ns, e->ticked_ns), CRASH_TICK_NS);
+    e->ticked_ns = e->now_ns;
+    if (e->now_ns < e->linger_poll_ns) {
         return;
     }
     e->linger_poll_ns = e->now_ns + LINGER_POLL_NS;
@@ -206,7 +211,8 @@ void engine_receipts_tick(struct engine *e)
 
 uint64_t engine_receipts_wake_ns(const struct engine *e)
 {
-    return cb_list_is_empty(&e->lingering) ? ENGINE_NEVER : e->linger_poll_ns;
+    return cb_min(cb_list_is_empty(&e->lingering) ? ENGINE_NEVER : e->linger_poll_ns,
+                  e->running_ns < e->crash_until_ns ? e->ticked_ns + CRASH_TICK_NS : ENGINE_NEVER);
 }
 
 /* A dying process closes its sockets one by one, so its job can reach another of them, which is
@@ -214,7 +220,7 @@ uint64_t engine_receipts_wake_ns(const struct engine *e)
  * end every connection with one, and their poison jobs must still be counted. */
 static uint64_t grant_to_dying_process(const struct engine_client *c)
 {
-    return c->engine->now_ns < c->receipts.suspect_until_ns ? c->receipts.suspect_grant : 0;
+    return c->engine->running_ns < c->receipts.suspect_until_ns ? c->receipts.suspect_grant : 0;
 }
 
 uint64_t engine_receipt_close(struct engine_client *c, bool flush)
@@ -237,6 +243,7 @@ uint64_t engine_receipt_close(struct engine_client *c, bool flush)
                                                  : 0;
     if (undelivered == 0 && !c->is_dismissed && engine_client_has_job(c)) {
         c->engine->crash_ns = c->engine->now_ns;
+        c->engine->crash_until_ns = c->engine->running_ns + CRASH_NS;
     }
     return engine_client_has_job(c) ? undelivered : 0;
 }

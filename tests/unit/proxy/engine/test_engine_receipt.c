@@ -240,8 +240,9 @@ static void a_reset_alone_does_not_excuse_a_worker(void **state)
     rig_sends(r, "CONN_CLOSE", "CONN_ABORT");
 }
 
-/* Client 1 waits while client 0 dies, gets its job, and is reset after `ms`. */
-static void crash_with_a_sibling(struct rig *r, uint64_t ms)
+/* Client 1 waits while client 0 dies, gets its job, and is reset after `ms`. The proxy then stalls
+ * before it reads the reset. */
+static void crash_with_a_sibling(struct rig *r, uint64_t ms, uint64_t stall_ms)
 {
     reserve(r, false);
     rig_connect(r, 1);
@@ -251,20 +252,28 @@ static void crash_with_a_sibling(struct rig *r, uint64_t ms)
     reply(r, 4, 2, WIRE_RESERVED, false);
     confirm(r, 5);
     rig_got(r, 1, JOB);
-    r->now_ns += ms * CB_NS_PER_MS;
+    rig_sleep(r, ms);
+    r->now_ns += stall_ms * CB_NS_PER_MS;
+    rig_flush(r);
     r->clients[1].delivery.was_reset = true;
     rig_gone(r, 1);
 }
 
 static void the_other_connections_of_a_dying_process_are_not_counted(void **state)
 {
-    crash_with_a_sibling(*state, 100);
+    crash_with_a_sibling(*state, 100, 0);
+    rig_sends(*state, "c2 CONN_ABORT", "c2 CONN_CLOSE");
+}
+
+static void nor_if_the_proxy_stalls_meanwhile(void **state)
+{
+    crash_with_a_sibling(*state, 100, 1500);
     rig_sends(*state, "c2 CONN_ABORT", "c2 CONN_CLOSE");
 }
 
 static void a_later_crash_is_counted(void **state)
 {
-    crash_with_a_sibling(*state, 1500);
+    crash_with_a_sibling(*state, 1500, 0);
     rig_sends(*state, "c2 CONN_CLOSE", "ABORT");
 }
 
@@ -352,6 +361,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_reset_alone_does_not_excuse_a_worker, setup, teardown),
         cmocka_unit_test_setup_teardown(the_other_connections_of_a_dying_process_are_not_counted,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(nor_if_the_proxy_stalls_meanwhile, setup, teardown),
         cmocka_unit_test_setup_teardown(a_later_crash_is_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_delete_overtakes_reserves_and_replies_stay_in_order,
                                         setup, teardown),
