@@ -232,13 +232,6 @@ static bool is_stuck(const struct sim_node *n, const char *sentence)
     return is_so;
 }
 
-/* Its log lacks entries that only its state has kept. */
-static bool has_noticed_reset(const struct sim_node *n, const char *sentence)
-{
-    return sim_resets_were_made(n->sim) && (strstr(sentence, "are lost on a") != NULL ||
-                                            strstr(sentence, "their histories differ") != NULL);
-}
-
 static _Noreturn void end_process(struct sim_node *n)
 {
     n->sim->dying = n;
@@ -248,7 +241,7 @@ static _Noreturn void end_process(struct sim_node *n)
 static _Noreturn void die(void *data, const char *sentence)
 {
     struct sim_node *n = data;
-    if (!may_die(n) && !is_stuck(n, sentence) && !has_noticed_reset(n, sentence)) {
+    if (!may_die(n) && !is_stuck(n, sentence)) {
         sim_fail(n->sim, "death", "node %u ended itself without a fault that explains it: %s",
                  (unsigned)n->id, sentence);
     }

@@ -228,6 +228,16 @@ static uint64_t compare_sample(const struct replica *r, struct replica_claimant 
     return 0;
 }
 
+/* The state is ahead of the log after a state transfer or a crash, so no timeline shows its last
+ * entry. Returns that entry's index if the claim rules it out, otherwise 0. */
+static uint64_t compare_state(const struct replica *r, const struct replica_claimant *c)
+{
+    const struct claim *own = &r->history.own;
+    const struct replica_mark last = r->applied;
+    bool is_ahead = last.term != 0 && last.index > own->committed;
+    return is_ahead && claim_excludes(&c->claim, last.index, last.term, own->term) ? last.index : 0;
+}
+
 /* Runs before each decision, since this member's own history moves on. */
 static void compare(struct replica *r, struct replica_claimant *c)
 {
@@ -236,6 +246,7 @@ static void compare(struct replica *r, struct replica_claimant *c)
     }
     uint64_t index = claim_conflict(own_claim(r), &c->claim);
     index = index != 0 ? index : compare_sample(r, c);
+    index = index != 0 ? index : compare_state(r, c);
     if (index != 0 && c->conflict == 0) {
         r->counters.histories_differ++;
         cb_log(CB_LOG_ERROR, "history.differs",
@@ -378,6 +389,9 @@ static bool is_known_leader(struct replica *r, struct replica_claimant *c, uint6
     struct replica_history *h = &r->history;
     if (term < raft_current_term(&r->raft)) {
         return true; /* libraft only tells it the newer term */
+    }
+    if (term < r->applied.term) {
+        return false; /* a fetched state shows that it was deposed, or has another history */
     }
     if (timeline_newest_term(&c->claim.timeline) < term) {
         request_claim(r, c);

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/base/cb_math.h"
+
 enum flag {
     MEMBERS_ARE_COMMITTED = 1,
     IS_CONTRADICTED = 2,
@@ -48,6 +50,17 @@ uint64_t claim_conflict(const struct claim *a, const struct claim *b)
                                         : 0;
     }
     return 0;
+}
+
+bool claim_excludes(const struct claim *c, uint64_t index, uint64_t term, uint64_t current_term)
+{
+    const struct timeline *t = &c->timeline;
+    uint64_t newest = timeline_newest_term(t);
+    /* Only the current leader is sure to have the entry. An earlier one may have put another at
+     * that index, which Raft will replace (Raft paper, figure 8). */
+    bool is_final = index <= c->committed || newest >= cb_max(term, cb_max(c->term, current_term));
+    uint64_t found = index > t->last_index ? newest : timeline_term_at(t, index);
+    return is_final && found != 0 && found != term;
 }
 
 static bool is_voter(const struct claim *list, uint64_t id)

@@ -38,6 +38,10 @@ struct claim {
  * Raft will replace do not conflict. */
 uint64_t claim_conflict(const struct claim *a, const struct claim *b);
 
+/* Returns true if `c` rules out the committed entry with `index` and `term`. The caller has that
+ * entry only in its state, and is in `current_term`. */
+bool claim_excludes(const struct claim *c, uint64_t index, uint64_t term, uint64_t current_term);
+
 struct claim_from {
     uint64_t id;
     const struct claim *claim;

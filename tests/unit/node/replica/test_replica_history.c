@@ -134,6 +134,57 @@ static void also_if_the_majority_no_longer_has_the_fork(void **state)
     check_outvoted(cluster_elect(&c));
 }
 
+/* After a state transfer, the third member's state is ahead of its log. The others are reset, go
+ * through `terms` more elections, and write `written` entries. */
+static struct member *fork_after_its_log(unsigned terms, uint64_t written)
+{
+    struct copy before = copy_of(third);
+    struct member *leader = fork_logs(5, 1);
+    before.stored = third->stored;
+    reset(third, before);
+    for (unsigned i = 0; i < terms; i++) {
+        crash_all();
+        boot(first);
+        boot(second);
+        leader = cluster_elect(&c);
+    }
+    cluster_write(&c, leader, written);
+    fake_world_run(c.world, 500);
+    return leader;
+}
+
+static void check_state_is_kept(struct member *leader, uint64_t written)
+{
+    const struct toy_state kept = third->stored;
+    uint64_t last = fake_disk_last(&third->node->disk);
+    boot(third);
+    fake_world_run(c.world, 2000);
+    cluster_write(&c, leader, written);
+    fake_world_run(c.world, 5000);
+    assert_true(third->outvoted > 0 && first->outvoted == 0 && second->outvoted == 0);
+    assert_int_equal(third->state.digest, kept.digest);
+    /* `backup --data-dir` would apply the others' entries to this state. */
+    assert_int_equal(fake_disk_last(&third->node->disk), last);
+}
+
+static void also_if_only_its_state_has_the_fork(void **state)
+{
+    (void)state;
+    check_state_is_kept(fork_after_its_log(4, 20), 1);
+}
+
+static void also_before_the_majority_reaches_that_state(void **state)
+{
+    (void)state;
+    check_state_is_kept(fork_after_its_log(4, 1), 1);
+}
+
+static void also_if_the_majority_is_in_an_earlier_term(void **state)
+{
+    (void)state;
+    check_state_is_kept(fork_after_its_log(0, 1), 20);
+}
+
 static void without_a_majority_both_wait(void **state)
 {
     (void)state;
@@ -440,6 +491,9 @@ int main(void)
         TEST(a_member_with_another_log_is_outvoted),
         TEST(also_if_its_log_no_longer_has_the_fork),
         TEST(also_if_the_majority_no_longer_has_the_fork),
+        TEST(also_if_only_its_state_has_the_fork),
+        TEST(also_before_the_majority_reaches_that_state),
+        TEST(also_if_the_majority_is_in_an_earlier_term),
         TEST(without_a_majority_both_wait),
         TEST(members_that_start_together_keep_the_newest_disk),
         TEST(a_candidate_that_knows_of_later_entries_does_not_win),

@@ -73,6 +73,27 @@ static void a_new_leader_is_checked_before_its_first_entry(void **state)
     assert_int_equal(claim_conflict(&follower, &leader), 0);
 }
 
+/* The state ends with entry 3, of term 2. */
+static bool excludes(const char *log, uint64_t its_term, uint64_t current_term)
+{
+    struct claim c = claim_of(log);
+    c.term = its_term;
+    return claim_excludes(&c, 3, 2, current_term);
+}
+
+static void a_state_is_excluded_only_by_entries_that_stay(void **state)
+{
+    (void)state;
+    assert_false(excludes("1a 2a 2b 3a|", 3, 3));
+    assert_false(excludes("1a| 2a", 2, 2));
+    assert_false(excludes("1a| 1b 1c", 1, 1));
+    assert_false(excludes("1a| 3a 3b", 3, 4));
+    assert_false(excludes("1a| 3a 3b", 4, 3));
+    assert_true(excludes("1a| 3a", 3, 3));
+    assert_true(excludes("1a| 1b 1c 2a", 2, 2));
+    assert_true(excludes("1a 1b 1c|", 1, 4));
+}
+
 static enum claim_standing
 judge(struct claim own, struct claim second, struct claim third, size_t n)
 {
@@ -255,6 +276,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(what_raft_repairs_is_no_conflict),
         cmocka_unit_test(what_only_a_reset_explains_is_a_conflict),
         cmocka_unit_test(a_new_leader_is_checked_before_its_first_entry),
+        cmocka_unit_test(a_state_is_excluded_only_by_entries_that_stay),
         cmocka_unit_test(only_a_majority_that_agrees_outvotes),
         cmocka_unit_test(the_newest_list_decides),
         cmocka_unit_test(a_list_that_has_shrunk_does_not_yield_to_removed_members),
