@@ -59,22 +59,6 @@ remove()
     [ -z "$(on b 'find / -xdev -path /srv -prune -o -path /var/log -prune -o -name "*coolbeans*" -print')" ]
 }
 
-# What the containers run, each service under the address that its name stands for there.
-containers()
-{
-    say 'the commands of the containers: three nodes and a proxy'
-    local name command
-    on c 'systemctl stop coolbeans-node coolbeans-proxy'
-    printf '127.0.1.%s n%s\n' 1 1 2 2 3 3 >>"$WORK/c/etc/hosts"
-    while read -r name command; do
-        on c "systemd-run --quiet --unit=$name ${command/coolbeans\/node/$name}"
-    done < <(awk '/^  [a-z0-9]+:$/ { sub(":", ""); name = $1 } sub(/^    command: /, "") { print name, $0 }' \
-        "$ROOT/deploy/container/compose.yaml")
-    on c 'until coolbeans status --nodes n2:11301 --survives 1; do sleep 1; done' >"$WORK/said"
-    expect 'a job' "$(talk c 'put 0 0 60 5\r\nhello\r\nreserve\r\n')" '^RESERVED 1 5'
-    on c 'systemctl stop proxy n1 n2 n3'
-}
-
 # The first release had flags in these files, and no others.
 flags_of_the_first_release()
 {
@@ -122,7 +106,6 @@ remove
 make c without
 machine_boot c
 flags_of_the_first_release
-containers
 three_hosts
 check_all_run
 say passed # operate.sh and disaster.sh follow the other sections

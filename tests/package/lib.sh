@@ -95,6 +95,12 @@ build_newer()
     done
 }
 
+# copy_old_libraries DIR: copies the libraries that earlier releases load, and that today's packages do not depend on.
+copy_old_libraries()
+{
+    cp "$(pkg-config --variable=libdir raft)/libraft.so.0" "$(cc -print-file-name=liblmdb.so.0)" "$1"
+}
+
 # make MACHINE [without]: with the packages in /srv/packages; without: there never was a beanstalkd.
 make()
 {
