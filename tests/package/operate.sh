@@ -129,7 +129,7 @@ certificates()
     openssl req -x509 -newkey ed25519 -noenc -days 365 -subj /CN=a -keyout "$pem" -out "$pem" 2>"$WORK/said"
     follow a 'TLS for clients' 1
     expect 'over TLS' "$(printf 'use safe\r\nquit\r\n' | timeout 20 nsenter -t "${PID[web]}" -n \
-        openssl s_client -quiet -verify_return_error -CAfile "$pem" "${ADDRESS[a]}:11310" 2>&1)" '^USING safe'
+        openssl s_client -quiet -verify_return_error -CAfile "$pem" "${ADDRESS[a]}:11306" 2>&1)" '^USING safe'
 }
 
 metrics()

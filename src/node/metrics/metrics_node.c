@@ -11,7 +11,7 @@ static void write_info(const struct wire_status *s, struct cb_buf *out)
     metrics_sample(out, "coolbeans_node_info", labels, 3, 1);
     metrics_gauge_of(out, "coolbeans_serving", "1 if this node is the leader and serves proxies.",
                      s->serving);
-    metrics_gauge_of(out, "coolbeans_ready", "Whether this node is healthy, as /readyz reports it.",
+    metrics_gauge_of(out, "coolbeans_ready", "Whether this node is ready, as /readyz reports it.",
                      s->trouble.len == 0);
     metrics_gauge_of(out, "coolbeans_puts_blocked",
                      "Whether this node is the leader and refuses or holds back puts.",
