@@ -16,6 +16,10 @@
 #define PING_MS 1000
 /* Time allowed for the reply to a ping, on top of the network's delay. */
 #define PING_GRACE_MS 300
+/* A node that was silent counts as overloaded for this time, and may then be silent for longer.
+ * Otherwise each late reply to a ping would cost it another TLS handshake. */
+#define OVERLOAD_TICKS (60000 / RPC_TICK_MS)
+#define OVERLOAD_SILENCE_TICKS (18000 / RPC_TICK_MS)
 /* Pings and other control frames stay below this number of bytes in a tick. */
 #define DATA_MIN 256
 #define HTTP2_FRAME_MIN 9
@@ -165,6 +169,7 @@ struct rpc_conn *rpc_conn_open(const struct rpc_conn_config *config, const union
     struct rpc_conn *c = cb_malloc(sizeof *c);
     *c = (struct rpc_conn){.config = config, .rpc = config->rpc, .at = *at, .refs = 2};
     c->is_encrypted = tls_is_spoken(config->tls);
+    c->overload_ticks = c->is_encrypted && config->follows_silence ? OVERLOAD_TICKS : 0;
     rpc_object_opened(c->rpc);
     rpc_pump_open(&c->pump, rpc_home(c->rpc), &events);
     int error = uv_tcp_connect(&c->connect, &c->pump.outer.tcp, &at->any, on_connect);
@@ -214,7 +219,8 @@ enum rpc_conn_state rpc_conn_poll(struct rpc_conn *c)
 
 void rpc_conn_explain(struct rpc_conn *c, struct rpc_status *status)
 {
-    if (c != NULL && status->code == RPC_UNAVAILABLE && rpc_conn_poll(c) == RPC_CONN_FAILED) {
+    if (c != NULL && status->code == RPC_UNAVAILABLE &&
+        (c->was_silent || rpc_conn_poll(c) == RPC_CONN_FAILED)) {
         status->message = c->error;
     }
 }
@@ -232,7 +238,13 @@ static uint64_t check_silence(struct rpc_conn *c, const struct rpc_tcp_info *inf
     c->silent_ticks = bytes > 0 || info->lacks_counters ? 0 : c->silent_ticks + 1;
     uint64_t network_ms = (2 * info->rtt_us + 4 * info->rttvar_us) / 1000;
     uint32_t ping_ms = c->config->keepalive_ms > PING_MS ? c->config->keepalive_ms : PING_MS;
-    if (c->silent_ticks >= (ping_ms + PING_GRACE_MS + network_ms) / RPC_TICK_MS) {
+    if (c->silent_ticks < (ping_ms + PING_GRACE_MS + network_ms) / RPC_TICK_MS) {
+        c->overload_ticks -= c->overload_ticks > 0;
+    } else if (c->overload_ticks > 0 && !info->is_retransmitting &&
+               c->silent_ticks < OVERLOAD_SILENCE_TICKS) {
+        c->overload_ticks = OVERLOAD_TICKS;
+    } else {
+        c->was_silent = true;
         fail(c, "", "the node stopped responding");
     }
     return bytes;

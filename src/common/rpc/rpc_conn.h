@@ -28,6 +28,7 @@ struct rpc_conn_config {
     uint32_t keepalive_ms;
     uint32_t timeout_ms;          /* until it is established; 0: the default */
     unsigned handshake_doublings; /* of that timeout, once a TLS handshake has started */
+    bool follows_silence;         /* the last connection was closed because the node was silent */
     /* Called from the loop after a socket event has changed the state. */
     void (*changed)(void *ctx);
     void *ctx;
@@ -41,12 +42,14 @@ struct rpc_conn {
     char error[RPC_ERROR_MAX];
     bool is_encrypted;
     bool has_timed_out;
+    bool was_silent;
     grpc_channel *channel;
     struct rpc_pump pump; /* without TLS it only holds the socket */
     uv_connect_t connect;
     unsigned refs; /* the owner and the pump */
     unsigned ticks;
     unsigned silent_ticks;
+    unsigned overload_ticks;  /* until the node no longer counts as overloaded */
     struct rpc_tcp_info seen; /* at the last tick */
     struct cb_list link;      /* for the owner */
     size_t calls;             /* counted by the owner */
@@ -58,7 +61,7 @@ struct rpc_conn *rpc_conn_open(const struct rpc_conn_config *config, const union
 enum rpc_conn_state rpc_conn_poll(struct rpc_conn *c);
 /* Enforces the timeouts; call it every RPC_TICK_MS. Returns true if more than pings has moved. */
 bool rpc_conn_tick(struct rpc_conn *c);
-/* Replaces gRPC's status message with the cause, if the connection was never established. */
+/* Replaces gRPC's status message with the cause, if it never connected or the node was silent. */
 void rpc_conn_explain(struct rpc_conn *c, struct rpc_status *status);
 /* Returns the TCP socket if gRPC writes to it directly, or else -1. */
 int rpc_conn_plain_socket(const struct rpc_conn *c);

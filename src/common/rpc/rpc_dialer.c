@@ -77,6 +77,7 @@ static enum rpc_dialer_state continue_round(struct rpc_dialer *d)
     d->has_failed = d->has_timed_out = false;
     d->config.handshake_doublings = 0;
     if (state == RPC_CONN_LOST) {
+        d->config.follows_silence = d->current->was_silent;
         d->current = NULL;
         return RPC_DIALER_IDLE;
     }

@@ -19,6 +19,7 @@ bool rpc_tcp_read(int fd, struct rpc_tcp_info *out)
     *out = (struct rpc_tcp_info){
         .is_connected = info.tcpi_state == STATE_ESTABLISHED,
         .lacks_counters = len <= offsetof(struct tcp_info, tcpi_bytes_received),
+        .is_retransmitting = info.tcpi_retransmits > 0,
         .received = info.tcpi_bytes_received,
         .acked = info.tcpi_bytes_acked,
         .unsent = info.tcpi_notsent_bytes,

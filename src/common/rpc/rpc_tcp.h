@@ -19,10 +19,11 @@ struct rpc_tcp_info {
     bool is_connected;
     /* qemu-user reports only the state. The other fields are then 0. */
     bool lacks_counters;
-    uint64_t received; /* bytes */
-    uint64_t acked;    /* bytes that the other end's kernel has */
-    uint64_t unsent;   /* bytes that wait for the network */
-    uint64_t rtt_us;   /* smoothed */
+    bool is_retransmitting; /* the other host has not acknowledged data in time */
+    uint64_t received;      /* bytes */
+    uint64_t acked;         /* bytes that the other end's kernel has */
+    uint64_t unsent;        /* bytes that wait for the network */
+    uint64_t rtt_us;        /* smoothed */
     uint64_t rttvar_us;
 };
 

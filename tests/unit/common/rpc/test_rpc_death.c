@@ -7,15 +7,17 @@
 #include <unistd.h>
 
 #include "unit/common/rpc/rpc_fixture.h"
+#include "unit/common/tls/tls_kit.h"
 
 struct peer {
     pid_t pid;
     uint16_t port;
 };
 
-static struct peer peers[2]; /* made before this process has threads */
+static struct peer peers[3]; /* made before this process has threads */
 static struct peer follower; /* a client of this process; `port` goes to it through a pipe */
 static int follower_in;
+static struct tls *identity; /* of the last peer and its client */
 static struct outcome closed;
 static unsigned messages;
 
@@ -115,13 +117,15 @@ static int start_peers(void **state)
 {
     (void)state;
     start_follower();
-    for (size_t i = 0; i < 2; i++) {
+    identity = kit_open(KIT_NODE, NULL);
+    for (size_t i = 0; i < 3; i++) {
         int fds[2];
         assert_int_equal(pipe(fds), 0);
         peers[i].pid = fork();
         assert_true(peers[i].pid >= 0);
         if (peers[i].pid == 0) {
             close(fds[0]);
+            rpc_use_tls(i == 2 ? identity : NULL);
             serve(fds[1]);
         }
         close(fds[1]);
@@ -137,7 +141,8 @@ static int stop_peers(void **state)
     close(follower_in);
     kill(follower.pid, SIGKILL);
     waitpid(follower.pid, NULL, 0);
-    for (size_t i = 0; i < 2; i++) {
+    tls_close(identity);
+    for (size_t i = 0; i < 3; i++) {
         kill(peers[i].pid, SIGKILL);
         waitpid(peers[i].pid, NULL, 0);
     }
@@ -174,6 +179,32 @@ static void frozen(void **state)
 {
     (void)state;
     loses(&peers[1], SIGSTOP, 8 * CB_NS_PER_S);
+}
+
+/* Opens a stream, and freezes its server for up to `ms`. Returns true if the stream survives. */
+static bool survives_stall(struct fixture *f, uint64_t ms)
+{
+    memset(&closed, 0, sizeof closed);
+    messages = 0;
+    (void)rpc_client_stream(f->client, "/t/Stream", &callbacks, &closed);
+    WAIT_FOR(f, messages == 1);
+    uint64_t end_ns = uv_hrtime() + ms * CB_NS_PER_MS;
+    kill(peers[2].pid, SIGSTOP);
+    WAIT_FOR(f, closed.count == 1 || uv_hrtime() >= end_ns);
+    kill(peers[2].pid, SIGCONT);
+    return closed.count == 0;
+}
+
+static void a_server_that_stalls_again_gets_no_second_handshake(void **state)
+{
+    (void)state;
+    struct fixture f;
+    rpc_use_tls(identity);
+    fixture_open_client(&f, peers[2].port);
+    assert_false(survives_stall(&f, 8000));
+    assert_true(survives_stall(&f, 3000));
+    fixture_close(&f);
+    rpc_use_tls(NULL);
 }
 
 static unsigned sends;
@@ -240,6 +271,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(killed),
         cmocka_unit_test(frozen),
+        cmocka_unit_test(a_server_that_stalls_again_gets_no_second_handshake),
         cmocka_unit_test(server_with_a_frozen_client),
     };
     return cmocka_run_group_tests(tests, start_peers, stop_peers);
