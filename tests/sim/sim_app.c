@@ -174,6 +174,8 @@ static void record_end(struct app *a)
             struct seen_reserve *u = cb_malloc(sizeof *u);
             *u = (struct seen_reserve){a->tube->unanswered, a->conn, a->sent[i].sent_ns, 0};
             a->tube->unanswered = u;
+            uint32_t in_row = ++a->tube->unanswered_in_row[a->proxy->number];
+            a->tube->most_unanswered = (uint32_t)cb_max(a->tube->most_unanswered, in_row);
             a->sim->counters.app_doomed_grants += len > 0 && app_is(&r, "RESERVED");
         }
     }

@@ -136,6 +136,7 @@ static void on_stats(struct app *a, const struct app_reply *r)
 static void on_reserved(struct app *a, const struct app_reply *r)
 {
     bool is_piped = a->expects_close;
+    a->tube->unanswered_in_row[a->proxy->number] = 0;
     if (is_piped) {
         app_close(a);
     }

@@ -209,7 +209,8 @@ static void check_bounded(struct sim *s, const struct seen_tube *t)
         drained += j->how == SEEN_CLEARED && j->id != 0;
     }
     s->counters.app_poisoned_tubes += drained > 0;
-    if (drained > POISONED_JOBS_MAX) {
+    /* The reserves that the worker gave up in an outage run together, and each can hold a job. */
+    if (drained > POISONED_JOBS_MAX + t->most_unanswered) {
         sim_fail(s, "P20", "%s has %u jobs of one unique key", t->name, drained);
     }
 }

@@ -101,6 +101,8 @@ struct seen_tube {
     struct seen_put *puts;
     struct seen_job *jobs;
     struct seen_reserve *unanswered;
+    /* The unanswered reserves since each proxy last replied to one, and the most there were. */
+    uint32_t unanswered_in_row[SIM_PROXIES_MAX], most_unanswered;
     struct seen_stats *stats;
 };
 
