@@ -301,6 +301,7 @@ void sim_options_use_small_disks(struct sim_options *o);
 void sim_options_use_apps(struct sim_options *o);
 void sim_options_use_small_limits(struct sim_options *o);
 void sim_options_use_resets(struct sim_options *o);
+void sim_options_use_members(struct sim_options *o);
 void sim_options_print(const struct sim_options *o);
 const char *sim_fault_name(enum sim_fault f);
 static inline bool sim_has(const struct sim *s, enum sim_fault f)

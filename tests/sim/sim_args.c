@@ -21,6 +21,7 @@ const char sim_args_usage[] =
     "  --apps         every seed runs applications, instead of about one in four\n"
     "  --small-disks  every seed has small disks and large jobs\n"
     "  --small-limits every seed has small limits, instead of about one in six\n"
+    "  --members      every seed adds and removes members at bad moments, with no other fault\n"
     "  --resets       every seed resets disks, instead of one in eight\n"
     "  --json FILE    writes what was counted\n"
     "  --stop-at-first ends a series at the first seed that fails\n"
@@ -55,6 +56,7 @@ static const struct {
     {"json", TEXT, AT(json)},
     {"stop-at-first", FLAG, AT(stops_at_first)},
     {"small-limits", FLAG, AT(has_small_limits)},
+    {"members", FLAG, AT(has_members)},
     {"resets", FLAG, AT(has_resets)},
     {"history", TEXT, AT(history)},
     {"here", FLAG, AT(is_here)},

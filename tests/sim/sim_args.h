@@ -16,8 +16,8 @@ struct sim_args {
     uint64_t skip[SIM_SKIP_MAX / 64];
     uint64_t cut_ms; /* the safety phase ends here; 0: as drawn */
     bool is_verbose, is_quiet, is_here, stops_at_first;
-    bool has_policies, has_apps;                        /* in every seed */
-    bool has_small_disks, has_small_limits, has_resets; /* in every seed */
+    bool has_policies, has_apps;                                     /* in every seed */
+    bool has_small_disks, has_small_limits, has_resets, has_members; /* in every seed */
     const char *history, *json, *seeds_file;
 };
 

@@ -107,7 +107,11 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     if (a->has_apps) {
         sim_options_use_apps(&o);
     }
-    bool has_theme = a->has_small_disks || a->has_policies || a->has_apps || a->has_small_limits;
+    if (a->has_members) {
+        sim_options_use_members(&o);
+    }
+    bool has_theme = a->has_members || a->has_small_disks || a->has_policies || a->has_apps ||
+                     a->has_small_limits;
     if (a->has_resets || (o.draws_resets && !has_theme)) {
         sim_options_use_resets(&o);
     } else if (a->has_small_limits || o.draws_small_limits) {

@@ -140,8 +140,11 @@ void sim_members_led(struct sim_node *leader)
     if (!may || !sim_is_safety(s)) {
         return;
     }
-    if (sim_members_other_leads(leader) || sim_one_in(s, 2)) {
-        fake_at(&leader->fake->process, sim_now(s) + sim_between(s, 0, 2 * s->options.net_ns),
+    /* A leader refuses a removal until enough of the remaining voters have replied to it. */
+    bool is_second = sim_members_other_leads(leader);
+    uint64_t from_ns = sim_now(s) + (is_second ? 6 * (s->options.net_ns + s->options.disk_ns) : 0);
+    if (is_second || sim_one_in(s, 2)) {
+        fake_at(&leader->fake->process, from_ns + sim_between(s, 0, 2 * s->options.net_ns),
                 on_change, sim_drop_nothing, leader);
     }
 }

@@ -133,6 +133,14 @@ void sim_options_use_resets(struct sim_options *o)
     o->has_policies = o->has_apps = o->draws_small_limits = false;
 }
 
+void sim_options_use_members(struct sim_options *o)
+{
+    o->first = 3;
+    o->nodes = SIM_NODES_MAX;
+    o->left_down = 0;
+    o->drawn = o->faults = 1u << SIM_FAULT_TIMELY;
+}
+
 void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
 {
     struct cb_rng rng;
