@@ -245,7 +245,9 @@ void fake_process_end(struct fake_process *p)
 uint64_t fake_local_ns(const struct fake_process *p)
 {
     int64_t now = (int64_t)p->world->now_ns;
-    return p->clock_offset_ns + (uint64_t)(now + now / PPM * p->drift_ppm);
+    /* Without the remainder, a slow clock would step back every millisecond. */
+    int64_t drift = now / PPM * p->drift_ppm + now % PPM * p->drift_ppm / PPM;
+    return p->clock_offset_ns + (uint64_t)(now + drift);
 }
 
 uint64_t fake_moment_of_ns(const struct fake_process *p, uint64_t local_ns)
