@@ -135,7 +135,7 @@ void sim_options_use_resets(struct sim_options *o)
 
 void sim_options_use_members(struct sim_options *o)
 {
-    o->first = 3;
+    o->first = o->seed % 2 == 0 ? 1 : 3;
     o->nodes = SIM_NODES_MAX;
     o->left_down = 0;
     o->drawn = o->faults = 1u << SIM_FAULT_TIMELY;
