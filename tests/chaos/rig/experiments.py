@@ -81,7 +81,7 @@ EXPERIMENTS = {
     "splits": Experiment("the leader and a proxy on one side, all others on the other", ["split"], 50, leader=True,
                          low=2, high=5, load=("--readers", "48"), node=("--election-ms", "1500"), goals=NOTHING),
     "resets": Experiment("what a leader took and has not applied is sent again", ["reset"], 100, leader=True, low=0.3,
-                         high=1, node=("--election-ms", "3000"), goals=NOTHING),
+                         high=1, node=("--election-ms", "3000"), goals=UNSEEN),
     "clock-leads": Experiment("wall clocks step while nobody leads", ["clock-lead"], 50, leader=True, low=1.5, high=4,
                               goals=NOTHING),
     "same-view": Experiment("what clients use, watch, wait for and hold, after changes of leader", ["kill"], 20,

@@ -2,7 +2,7 @@
 
     requests   while the leader gets nothing through to the other nodes: what it took and has not applied is sent again,
                to the same leader
-    results    when for a moment nothing of it has come to the proxies: what it answered must be answered again
+    results    when for a moment nothing of it has come to one proxy: what it answered must be answered again
 """
 
 import time
@@ -30,7 +30,8 @@ class Fault(Base):
         if self.what == "requests":
             self.filter.drop([rig.net.hosts[n] for n in rig.nodes if n != self.target])
         else:
-            self.filter.drop(proxies, comes_in=False)
+            # The other proxies keep the log moving, so the leader can forget results too early.
+            self.filter.drop(proxies[:1], comes_in=False)
         time.sleep(GATHER_S)
         if self.what == "requests":
             rig.net.break_connections(self.target, proxies)
