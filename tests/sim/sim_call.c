@@ -140,6 +140,10 @@ static void exchange(struct sim_call *k)
     } else {
         peers_encode_answer(k->call.method, &reply, &k->bytes);
     }
+    /* The caller would only count this member as unreachable. */
+    if (peers_decode_answer(k->call.method, &reply, cb_buf_span(&k->bytes)) != WIRE_OK) {
+        sim_fail(s, "wire", "%s sends a reply that other nodes reject", k->to->name);
+    }
     send_result(k, NULL);
 }
 

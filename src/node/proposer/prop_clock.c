@@ -163,8 +163,11 @@ prop_clock_tell(const struct prop_clock *c, uint64_t boot_ns, uint64_t wall_ns)
     if (!c->is_known || c->is_guess) {
         return estimate(c, boot_ns, wall_ns);
     }
+    if (!prop_clock_is_synced(c)) {
+        return (struct prop_clock_word){.now_ns = prop_clock_now(c, boot_ns), .index = c->index};
+    }
     return (struct prop_clock_word){
-        .knows = prop_clock_is_synced(c),
+        .knows = true,
         .now_ns = prop_clock_now(c, boot_ns),
         .index = c->index,
         .term = c->term,

@@ -216,6 +216,17 @@ static void old_entries_do_not_set_back_what_a_member_said(void **state)
     assert_int_equal(prop_clock_now(&c, 130), 90100);
 }
 
+/* Every release rejects the whole status reply if an estimate has a term. */
+static void an_unconfirmed_clock_is_sent_as_an_estimate(void **state)
+{
+    (void)state;
+    start(2, 1000, 0);
+    applied(1200, PROP_CLOCK_LIVE, 10);
+    struct prop_clock_word w = prop_clock_tell(&c, 30, 0);
+    assert_true(!w.knows && w.term == 0 && w.begun == 0);
+    assert_int_equal(w.now_ns, 1220);
+}
+
 static void who_was_told_tells_others(void **state)
 {
     (void)state;
@@ -540,6 +551,7 @@ int main(void)
         cmocka_unit_test(of_two_in_one_term_the_later_counts),
         cmocka_unit_test(a_clock_of_an_older_leader_is_one_voice_of_all),
         cmocka_unit_test(old_entries_do_not_set_back_what_a_member_said),
+        cmocka_unit_test(an_unconfirmed_clock_is_sent_as_an_estimate),
         cmocka_unit_test(who_was_told_tells_others),
         cmocka_unit_test(who_has_stored_nothing_has_no_idea),
         cmocka_unit_test(one_wall_clock_moves_nothing),
