@@ -89,6 +89,8 @@ def kills_lose_and_double_nothing(options):
         for language, script in WORKERS.items():
             rig.spawn(language, language, pathlib.Path(__file__).with_name(script), rig.listen.rpartition(":")[2])
         for turn in range(options.kills):
+            # Beaneater sleeps for a second before it reconnects, and could otherwise miss every turn.
+            until("both workers", 60, lambda old=old: old.stats()["current-workers"] == len(WORKERS))
             with rig.client() as c:
                 for side, client in (("new", c), ("old", old)):
                     bodies = [f"{side}-{turn}-{i}" for i in range(20)]
