@@ -280,5 +280,6 @@ def finish(name, e, options, rig, load, libraries, faults, term, samples):
              "problems": more_problems(e, rig, libraries, faults) + status_problems(rig, faults, samples)}
     extra = ["--closes-allowed=0", "--stall-max=2000"] if e.is_quiet else []
     result = verdict.judge(options, rig, faults, status, notes, extra)
+    result["problems"] += verdict.exceeded(result, e.goals)
     verdict.tell(result, e.goals, say)
     return result

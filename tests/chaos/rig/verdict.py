@@ -92,16 +92,22 @@ def problems(result, rig, said):
     return found + rig.reports() + [f"{n} ended with {s} after SIGTERM" for n, s in result.pop("bad_ends").items()]
 
 
+def exceeded(result: dict, goals: dict[str, float]) -> list[str]:
+    """Returns a problem for each count above its goal. Latencies depend on the host, so they fail no run."""
+    return [f"{key}: {result[key]}, but at most {limit} allowed"
+            for key, limit in goals.items() if "." not in key and result[key] > limit]
+
+
 # ---- for people ----
 
 
 def line_of_goal(name, got, wanted):
-    word = "reached" if got is not None and got <= wanted else "NOT YET"
+    word = "reached" if got is not None and got <= wanted else "MISSED"
     return f"  {name:<44} {got!s:>10}  at most {wanted:<6} {word}"
 
 
 def goals_of(result, goals):
-    """[(what, got, wanted)] of the goals; they are told, and do not decide over the run."""
+    """[(what, got, wanted)] of the goals."""
     rows = []
     for key, wanted in goals.items():
         if "." in key:
