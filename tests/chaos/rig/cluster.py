@@ -29,12 +29,13 @@ class Rig:
     """`disks`: what the nodes' disks must be able to do, see disk.py;
     `node_words`, `proxy_words`: more options of each; `has_names`: members are addressed through DNS."""
 
-    def __init__(self, options, name, disks=(), node_words=(), proxy_words=(), has_names=False):
+    def __init__(self, options, name, disks=(), node_words=(), proxy_words=(), has_names=False, has_fence=False):
         check(os.getpid() == 1, "the rig is not in its own namespaces")
         run("mount", "--make-rshared", "/")  # the hosts must see disks that are mounted again
         c = self.cluster = Cluster(options, name, nodes=0, proxies=0)
         self.options, self.bin, self.session_timeout = options, options.bin, options.session_timeout
         self.dir = options.dir = c.dir
+        self.has_fence = has_fence  # fence.py evaluates this run
         self.expected = set()  # lines of logs that a fault has brought about
         self.net = Net(options, {**NODE_NUMBERS, **PROXY_NUMBERS}, dns=lab.SUBNET + "1")
         self.names = Names(self) if has_names else None

@@ -127,7 +127,7 @@ def make_rig(options, name, e):
         check(e.count or not c.BLOCKS, f"{c.NAME} cannot be mixed with other faults: run small-disks")
     rig = Rig(options, name, disks={d for c in classes for d in c.DISKS}, node_words=e.node,
               proxy_words=[w for words in {c.PROXY_WORDS for c in classes} for w in words],
-              has_names=any(c.NAMES for c in classes))
+              has_names=any(c.NAMES for c in classes), has_fence=e.has_fence)
     return rig, clocks
 
 
