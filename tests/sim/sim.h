@@ -208,6 +208,7 @@ struct sim_node {
 struct sim_watch {
     uint64_t number; /* rises with each, so that what belongs to an older one is known */
     bool is_there;   /* the node has it */
+    bool is_dead;    /* its node has died, and the proxy has not noticed yet */
     uint64_t last_ns;
     uint64_t sent, delivered; /* serials of its reports */
 };
@@ -489,6 +490,8 @@ void sim_notice_led(struct sim_node *n, uint64_t term, const char *leader);
 void sim_notice_members(struct sim_node *n);
 /* The engine's watch_open. */
 void sim_notice_watch(struct sim_proxy *p, struct sim_node *n);
+/* Closes a watch of the node's previous process, because a watch shares the stream's connection. */
+void sim_notice_attached(struct sim_proxy *p, struct sim_node *n);
 void sim_notice_node_lost(struct sim_node *n);
 void sim_notice_proxy_lost(struct sim_proxy *p);
 void sim_notice_links_changed(struct sim *s);

@@ -185,7 +185,8 @@ static bool may_be_overtaken(const struct sim_client *c)
 {
     bool is_found = false;
     for (uint32_t i = 0; i < c->n_sent && c->shared->has_policies; i++) {
-        is_found |= may_overtake(c->sent[(c->sent_first + i) % SC_PIPELINE_MAX].kind);
+        const struct sc_sent *s = &c->sent[(c->sent_first + i) % SC_PIPELINE_MAX];
+        is_found |= may_overtake(s->kind) || strcmp(s->line, SC_LAX_DELETE) == 0;
     }
     return is_found;
 }

@@ -19,6 +19,7 @@
 #define SC_TUBES_MAX 64                 /* names of a run */
 #define SC_SEEN_MAX 512                 /* ids remembered for commands on others' jobs */
 #define SC_KNOWN_MAX 4096               /* ids whose ttr is remembered */
+#define SC_LAX_DELETE "delete 0000\r\n" /* is sent as nonsense, but is a valid command */
 #define SC_LINE_MAX 512                 /* the longest line sent, also of nonsense */
 #define SC_JOB_SIZE CB_JOB_SIZE_DEFAULT /* the server's limit */
 #define SC_ID_LEN 32                    /* of the token that a body begins with */

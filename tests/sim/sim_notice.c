@@ -114,7 +114,7 @@ static void on_closed(void *arg)
     if (is_current(w)) {
         struct sim_watch *watch = watch_of(w->proxy, w->node);
         watch->number++;
-        watch->is_there = false;
+        watch->is_there = watch->is_dead = false;
         engine_watch_closed(w->proxy->engine, sim_proxy_number_of(w->proxy, w->node->id),
                             sim_proxy_now(w->proxy));
     }
@@ -253,6 +253,13 @@ void sim_notice_watch(struct sim_proxy *p, struct sim_node *n)
     }
 }
 
+void sim_notice_attached(struct sim_proxy *p, struct sim_node *n)
+{
+    if (watch_of(p, n)->is_dead) {
+        on_closed(word_of(p, n));
+    }
+}
+
 void sim_notice_node_lost(struct sim_node *n)
 {
     struct sim *s = n->sim;
@@ -263,6 +270,7 @@ void sim_notice_node_lost(struct sim_node *n)
         if (watch_of(p, n)->is_there) {
             bool is_cut = sim_link_is_cut(s, (unsigned)n->id, sim_place_of_proxy(p));
             watch_of(p, n)->is_there = false;
+            watch_of(p, n)->is_dead = true;
             close_in(p, n,
                      is_cut ? sim_between(s, SIM_KEEPALIVE_MIN_NS, SIM_KEEPALIVE_MAX_NS)
                             : 2 * sim_latency(s));
@@ -274,7 +282,7 @@ void sim_notice_proxy_lost(struct sim_proxy *p)
 {
     for (uint32_t id = 1; id <= p->sim->options.nodes; id++) {
         p->watches[id].number++;
-        p->watches[id].is_there = false;
+        p->watches[id].is_there = p->watches[id].is_dead = false;
     }
 }
 

@@ -198,6 +198,9 @@ void sim_proxy_message(struct sim_proxy *p, struct sim_stream *st, struct cb_spa
     if (wire_to_proxy_decode(&m, bytes) != WIRE_OK) {
         sim_fail(p->sim, "wire", "a node sent what is no message");
     }
+    if (m.has_attached) {
+        sim_notice_attached(p, &p->sim->nodes[sim_stream_node_number(st) + 1]);
+    }
     sim_answers_looked(p->sim->answers, p->instance, &m);
     engine_stream_message(p->engine, sim_proxy_number_of(p, sim_stream_node_number(st) + 1), &m,
                           sim_proxy_now(p));
