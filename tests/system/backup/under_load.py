@@ -65,7 +65,7 @@ def a_backup_under_load(options):
         say(new.tool("verify", file).stdout + f"{file.stat().st_size} bytes")
         new.found("restore", file)
         new.grow("n2", "n3")
-        new.tool("backup", file, new.via_nodes, "--member=n3", "--rate=1g")
+        new.tool("backup", file, new.via_nodes, "--member=n3", "--rate=1g", "--overwrite")
         with file.open("rb") as f:
             got = ((j["id"], j["pri"], j["body"]) for j in read_backup.jobs(f) if (j["tube"], j["state"]) == ("default", "ready"))
             check(all(a == b for a, b in zip(got, backlog(options), strict=True)), "a job differs")
