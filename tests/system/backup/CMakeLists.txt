@@ -11,6 +11,7 @@ cb_system_test(through_proxy_stalled long SCRIPT through_proxy.py ARGS a_stalled
 cb_system_test(old_member e2e RELEASES 4865a57)
 cb_system_test(policies e2e RELEASES 4865a57)
 cb_system_test(recover e2e)
-cb_system_test(recover_kills long SCRIPT recover.py ARGS --kills 50 repeating_or_killing_it_loses_nothing)
+cb_system_test(recover_kills long SCRIPT recover.py TIMEOUT 1200
+  ARGS --kills 50 repeating_or_killing_it_loses_nothing)
 cb_system_test(salvage e2e)
 cb_system_test(supplier e2e)

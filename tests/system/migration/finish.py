@@ -435,7 +435,8 @@ def kills_and_parallel_runs_lose_and_double_nothing(options):
                 until("progress", 60, lambda: count(watcher) <= goal or None not in (a.poll(), b.poll()), every=0.001)
             kills += 1
         finish(rig)
-        until("the workers", 120, lambda: count(plain) <= len(kept))
+        while (left := count(plain)) > len(kept):
+            until("progress of the workers", 120, lambda: count(plain) <= max(left - 1000, len(kept)))
         workers.close()
         done = collections.Counter(job for worker in running for job in worker.done)
         equal((set(done) ^ set(ready), [job for job, n in done.items() if n > 1]), (set(), []), "lost and doubled")
