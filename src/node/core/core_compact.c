@@ -117,6 +117,11 @@ bool core_compact(struct core *c, struct cb_buf *error)
                           "the node is starting or fetching the state; retry when it is ready");
         return false;
     }
+    /* A running compaction satisfies the request. A finished one must not, even if the monitor has
+     * not noticed its end: the caller may have seen it counted already. */
+    if (c->compaction.phase == CORE_COMPACTION_RUNNING) {
+        check_running(c);
+    }
     if (c->compaction.phase != CORE_COMPACTION_RUNNING && !is_possible(c, &disk)) {
         cb_buf_printf(error,
                       "compaction needs %" PRIu64 " MiB of free disk space and there are %" PRIu64

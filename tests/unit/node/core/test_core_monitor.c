@@ -168,6 +168,19 @@ static void members_compact_in_turn(void **state)
     assert_false(core_compaction_is_pending(r->core));
 }
 
+static void a_request_just_after_a_compaction_starts_another(void **state)
+{
+    struct core_rig *r = *state;
+    struct cb_buf error = CB_BUF_NULL;
+    assert_true(core_compact(r->core, &error));
+    run(r, 1000);
+    assert_true(db.is_compacting);
+    db = (struct store_usage){.compactions = 1}; /* finished between two checks of the monitor */
+    assert_true(core_compact(r->core, &error));
+    run(r, 1000);
+    assert_true(db.is_compacting);
+}
+
 static void a_report_from_before_the_claim_grants_no_turn(void **state)
 {
     struct core_rig *r = *state;
@@ -203,6 +216,7 @@ int main(void)
         T(a_pause_of_all_disks_is_waited_out_and_reported),
         T(unused_space_is_returned_after_a_while),
         T(members_compact_in_turn),
+        T(a_request_just_after_a_compaction_starts_another),
         T(a_report_from_before_the_claim_grants_no_turn),
         T(compaction_without_space_is_refused),
     };
