@@ -394,6 +394,8 @@ void sim_limits_applied(struct sim_node *n, struct cb_span bytes, const struct j
 #define SIM_SMALL_DISK (SIM_RESERVE_SPACE + 32 * CB_MIB)
 /* The free space of any other disk. */
 #define SIM_LARGE_DISK (1024 * CB_MIB)
+/* The cluster that every store and its copies name. */
+#define SIM_STORE_CLUSTER "sim"
 /* Returns the space that the node's own files leave. */
 uint64_t sim_disk_free(void *node);
 void sim_disk_backup_replied(struct sim_node *n, const struct core_state_part *part);

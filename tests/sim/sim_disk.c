@@ -1,6 +1,9 @@
 /* Disks that are small or hang, and the backups and compactions that run on them. */
+#include <inttypes.h>
+
 #include "common/base/cb_math.h"
 #include "common/wire/wire_cluster.h"
+#include "node/store/store_dump.h"
 #include "sim/sim_faults_internal.h"
 
 /* One flood fills a small disk up to its reserve. */
@@ -60,6 +63,32 @@ static void request_part(void *node)
     core_state_asked(n->core, WIRE_BACKUP_ID_FIRST, &n->backup, &n->backup);
 }
 
+/* As the tool does, it requests every entry that has been applied. */
+static void begin_backup(void *node)
+{
+    struct sim_node *n = node;
+    n->backup = (struct core_state_ask){.at_least = core_applied(n->core)->index};
+    request_part(n);
+}
+
+static void check_first_part(const struct sim_node *n, struct cb_span bytes)
+{
+    struct store_dump_reader reader;
+    struct store_meta meta;
+    struct store_error err;
+    store_dump_reader_init(&reader);
+    store_dump_reader_feed(&reader, bytes);
+    if (store_dump_read_header(&reader, SIM_STORE_CLUSTER, &meta, &err) != STORE_OK) {
+        sim_fail(n->sim, "backup", "the backup of node %u has no valid header", (unsigned)n->id);
+    }
+    if (meta.index < n->backup.at_least) {
+        sim_fail(n->sim, "backup",
+                 "the backup of node %u ends at index %" PRIu64 ", but began after %" PRIu64,
+                 (unsigned)n->id, meta.index, n->backup.at_least);
+    }
+    store_dump_reader_fini(&reader);
+}
+
 static void run_on(struct sim_node *n, uint64_t in_ns, void (*run)(void *node))
 {
     if (n->is_started) {
@@ -70,6 +99,9 @@ static void run_on(struct sim_node *n, uint64_t in_ns, void (*run)(void *node))
 void sim_disk_backup_replied(struct sim_node *n, const struct core_state_part *part)
 {
     struct sim *s = n->sim;
+    if (part->result == CORE_STATE_PART && part->part == 0) {
+        check_first_part(n, part->bytes);
+    }
     if (part->result == CORE_STATE_PART && !part->is_last) {
         s->counters.backup_parts++;
         n->backup = (struct core_state_ask){.copy = part->copy, .part = part->part + 1};
@@ -79,9 +111,7 @@ void sim_disk_backup_replied(struct sim_node *n, const struct core_state_part *p
 
 void sim_fault_backup(struct sim *s)
 {
-    struct sim_node *n = sim_fault_any_node(s);
-    n->backup = (struct core_state_ask){0};
-    run_on(n, 0, request_part);
+    run_on(sim_fault_any_node(s), 0, begin_backup);
 }
 
 static void request_compaction(void *node)

@@ -598,7 +598,7 @@ static void set_disk(struct sim_node *n)
         snprintf(n->dir, sizeof n->dir, "/dev/shm/coolbeans-sim.%d/n%u", (int)getpid(),
                  (unsigned)n->id);
     } else {
-        n->disk = store_mem_disk_create("sim");
+        n->disk = store_mem_disk_create(SIM_STORE_CLUSTER);
     }
 }
 

@@ -386,7 +386,7 @@ static struct store *open_lmdb(struct sim_store *s)
     const struct store_lmdb_options options = {
         .dir = s->node->dir,
         .node = s->node->fake->address,
-        .cluster = "sim",
+        .cluster = SIM_STORE_CLUSTER,
         .map_size = 256 * CB_MIB,
         .notify = on_inner_durable,
         .notify_data = s,

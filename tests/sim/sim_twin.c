@@ -116,7 +116,7 @@ void sim_fault_copy(struct sim *s)
     sim_trace(s, "a copy of n%u starts", (unsigned)n->id);
     c->of = n;
     c->begun_ns = sim_now(s);
-    c->disk = store_mem_disk_create("sim");
+    c->disk = store_mem_disk_create(SIM_STORE_CLUSTER);
     c->store = store_mem_open(&(struct store_mem_options){.disk = c->disk, .is_immediate = true});
     copy_notes(n->store, c->store);
     fake_process_init(&c->process, s->world);
