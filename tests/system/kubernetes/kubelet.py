@@ -22,6 +22,7 @@ class Kubelet(Background):
         self.api, self.site = api, Site(net, self.find, dns_lag_s)
         self.objects, self.pods, self.workers, self.exits = {}, {}, {}, []
         self.held, self.crashing = set(), set()  # names of pods that must not start, and whose host is to fail
+        self.removed = set()  # names of removed members, which exit with 78 before or during their termination
         self.endpoints = {}  # address: the pod's labels
 
     def find(self, kind, name):
@@ -82,7 +83,7 @@ class Kubelet(Background):
                 pod.remove()
                 del self.pods[name]
                 return  # a dead host confirms no deletion
-            pod.stop()
+            pod.stop((0, 78) if name in self.removed else (0,))
             del self.pods[name]
         self.api.request("DELETE", f"pods/{name}", {"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}})
 

@@ -216,7 +216,9 @@ def shrink_to_three(r):
     r.follow("grow-and-shrink", 2, codes={"helm upgrade": [1]})
     equal(r.addresses(), before, "the pods after the refusals")
     equal(r.kubelet.exits, [], "containers that exited")
+    r.kubelet.removed.update([f"{NAME}-3", f"{NAME}-4"])
     r.follow("grow-and-shrink", 3)
+    r.kubelet.removed.clear()
     r.healthy(3)
 
 

@@ -197,8 +197,8 @@ class Pod:
             for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
                 os.kill(int(child), number)
 
-    def stop(self):
-        """Terminates the pod. Every running container must exit with 0 within the grace period."""
+    def stop(self, codes=(0,)):
+        """Terminates the pod. Every running container must exit with one of `codes` within the grace period."""
         end = time.monotonic() + self.spec.get("terminationGracePeriodSeconds", 30)
         running = [name for name, process in self.processes.items() if process.poll() is None]
         for name in sorted(running, key=lambda name: "lifecycle" in self.containers[name]):
@@ -211,7 +211,7 @@ class Pod:
                 code = self.processes[name].wait(end - time.monotonic())
             except subprocess.TimeoutExpired:
                 code = "no status within the grace period"
-            check(code == 0, f"{self.name}/{name} exited with {code}")
+            check(code in codes, f"{self.name}/{name} exited with {code}")
         self.remove()
 
     def remove(self):
