@@ -229,10 +229,12 @@ const struct store_meta *core_durable(const struct core *c)
     return &c->flushes.durable;
 }
 
-struct replica_mark core_stored_applied(const struct core *c)
+struct replica_applied core_stored_applied(const struct core *c)
 {
     const struct store_meta *m = &c->flushes.durable;
-    return (struct replica_mark){m->index, m->term};
+    bool is_last = m->index == jsm_index(c->machine);
+    return (struct replica_applied){m->index, m->term,
+                                    is_last ? jsm_entry_checksum(c->machine) : 0};
 }
 
 struct replica_mark core_stored_appended(const struct core *c)

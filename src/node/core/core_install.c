@@ -99,8 +99,8 @@ static void on_loaded(void *arg)
                      : in->err.text);
     }
     cb_log(CB_LOG_INFO, "install.loaded", "index=%" PRIu64, in->meta.index);
-    replica_install_done(c->replica,
-                         (struct replica_mark){.index = in->meta.index, .term = in->meta.term});
+    replica_install_done(c->replica, (struct replica_applied){in->meta.index, in->meta.term,
+                                                              jsm_entry_checksum(in->machine)});
 }
 
 /* Two states would not fit into memory, so the old one goes first. Its database stays until the new
@@ -402,11 +402,12 @@ void core_install_start(struct core *c, struct replica_mark mark, uint64_t at_le
     in->c = c;
     in->mark = mark;
     in->at_least = at_least;
-    in->keeps_old = replica_may_have_forked(c->replica) && has_jobs(c->machine);
+    bool may_have_forked = replica_may_have_forked(c->replica);
+    in->keeps_old = may_have_forked && has_jobs(c->machine);
     cb_buf_init(&in->next);
     cb_buf_init(&in->fed);
     c->install = in;
-    if (c->flushes.applied.index >= at_least) {
+    if (c->flushes.applied.index >= at_least && !may_have_forked) {
         in->is_own = true;
         core_install_turn(c);
         return;
@@ -430,8 +431,7 @@ void core_install_turn(struct core *c)
     }
     in->is_told = true;
     cb_log(CB_LOG_INFO, "install.own", "index=%" PRIu64, s->applied.index);
-    replica_install_done(c->replica,
-                         (struct replica_mark){.index = s->applied.index, .term = s->applied.term});
+    replica_install_done(c->replica, core_stored_applied(c));
 }
 
 static void swap(struct core *c, struct core_install *in)

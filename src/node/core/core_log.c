@@ -18,6 +18,7 @@ static void on_apply(void *data, const struct replica_entry *e)
                  "a newer release wrote the entry, upgrade this node. %s",
                  e->index, entry_strerror(result), cb_recovery_advice());
     }
+    entry.checksum = e->checksum;
     uint64_t begun_ns = cb_clock_monotonic_ns(c->env.clock);
     jsm_apply(c->machine, e->index, &entry);
     core_bodies_applied(c);

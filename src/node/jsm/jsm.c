@@ -304,6 +304,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
     CB_ASSERT(index > m->index);
     m->is_checkpoint = index / CB_CHECKPOINT_ENTRIES != m->index / CB_CHECKPOINT_ENTRIES;
     m->index = index;
+    m->entry_checksum = 0; /* a replay without checksums must give the same checkpoints */
     m->n_touched = 0;
     m->dropped_requests = 0;
     m->work = (struct jsm_work){0};
@@ -339,6 +340,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
         const uint64_t state = jsm_digest_of_records(m);
         jsm_digest_fold(m, &state, 1);
     }
+    m->entry_checksum = m->level >= JSM_LEVEL_RECEIPTS ? entry->checksum : 0;
 }
 
 bool jsm_checkpoint(const struct jsm *m, uint64_t *digest)
@@ -361,6 +363,11 @@ bool jsm_is_settling(const struct jsm *m)
 uint64_t jsm_index(const struct jsm *m)
 {
     return m->index;
+}
+
+uint32_t jsm_entry_checksum(const struct jsm *m)
+{
+    return m->entry_checksum;
 }
 
 uint64_t jsm_stamp_ns(const struct jsm *m)

@@ -123,6 +123,7 @@ struct jsm_entry {
     uint64_t stamp_ns; /* the leader's cluster clock; clamped to the largest seen */
     const struct jsm_item *items;
     uint32_t n_items;
+    uint32_t checksum; /* by which the log identifies the entry; 0: not known */
 };
 
 /* ------------------------------------------------------------------------------------------------
@@ -144,6 +145,8 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry);
 
 uint64_t jsm_index(const struct jsm *m);    /* of the last entry applied, 0 before the first */
 uint64_t jsm_stamp_ns(const struct jsm *m); /* the machine's time: the largest stamp seen */
+/* Returns the checksum of the last entry applied, or 0 below JSM_LEVEL_RECEIPTS. */
+uint32_t jsm_entry_checksum(const struct jsm *m);
 
 /* The stamp at which something becomes due; JSM_NEVER when nothing will. At or below jsm_stamp_ns
  * when an entry left work over (CB_DUE_PER_ENTRY_MAX): an empty entry goes on with it. */

@@ -317,6 +317,7 @@ struct jsm {
     uint64_t index;
     uint64_t now_ns;
     uint64_t log_digest;
+    uint32_t entry_checksum;
     uint64_t next_job_id;
     uint64_t next_tube_id;
     uint64_t next_seq; /* of burials, reservations, arrivals and openings */

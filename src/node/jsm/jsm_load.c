@@ -72,6 +72,7 @@ static bool load_globals(struct jsm_load *l)
         m->quotas.watches = cb_get_varint(r);
         m->quotas.remembered = cb_get_varint(r);
         m->quotas.idle_tubes = cb_get_varint(r);
+        m->entry_checksum = r->p != r->end ? cb_get_u32(r) : 0;
     }
     jsm_load_stored(l, &m->stored);
     return cb_reader_done(r) && m->index > 0 && m->next_job_id > 0;

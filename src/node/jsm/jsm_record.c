@@ -249,10 +249,14 @@ static void encode_globals(const struct jsm *m, struct cb_buf *b)
         cb_put_varint(b, m->lease.member);
         cb_put_varint(b, m->lease.until_ns);
     }
-    if ((m->quotas.watches | m->quotas.remembered | m->quotas.idle_tubes) != 0) {
+    if ((m->quotas.watches | m->quotas.remembered | m->quotas.idle_tubes | m->entry_checksum) !=
+        0) {
         cb_put_varint(b, m->quotas.watches);
         cb_put_varint(b, m->quotas.remembered);
         cb_put_varint(b, m->quotas.idle_tubes);
+    }
+    if (m->entry_checksum != 0) {
+        cb_put_u32(b, m->entry_checksum);
     }
 }
 

@@ -48,6 +48,13 @@ struct replica_mark {
     uint64_t term;  /* 0: not known */
 };
 
+/* The last entry of the owner's state. */
+struct replica_applied {
+    uint64_t index;    /* 0: none */
+    uint64_t term;     /* 0: not known */
+    uint32_t checksum; /* as in struct replica_entry; 0: not known */
+};
+
 struct replica_config {
     /* Copied by replica_create. What a first configuration is made of; once there is one it alone
      * says who the members are, and these where a member is found that it does not know yet. Roles
@@ -62,9 +69,9 @@ struct replica_config {
     uint64_t log_bytes;  /* highest limit for the entries kept: see replica_limit_log */
     size_t segment_size; /* of the log's files; 0: CB_RAFT_SEGMENT_SIZE */
     unsigned inflight_max;
-    uint32_t seed;                /* of the election timeouts; 0: libraft's own */
-    struct replica_mark applied;  /* up to where the owner's stored state goes */
-    struct replica_mark appended; /* what the owner had stored of replica_appended */
+    uint32_t seed;                  /* of the election timeouts; 0: libraft's own */
+    struct replica_applied applied; /* up to where the owner's stored state goes */
+    struct replica_mark appended;   /* what the owner had stored of replica_appended */
 };
 
 /* The defaults; members, marks and seed are empty. */
@@ -87,7 +94,8 @@ struct replica_view {
 struct replica_entry {
     uint64_t index; /* rises; there are gaps */
     uint64_t term;
-    bool live; /* false: it lay in the log when the process started */
+    uint32_t checksum; /* distinguishes entries that reuse an index and a term (ADR 28) */
+    bool live;         /* false: it lay in the log when the process started */
     struct cb_span bytes;
 };
 
@@ -224,7 +232,7 @@ uint64_t replica_leader_silent_ms(struct replica *r);
 void replica_state_asked(struct replica *r, uint64_t id);
 /* `applied`: up to where the state goes from now on. It may be below the mark of install_state when
  * only entries of libraft's own lie between. */
-void replica_install_done(struct replica *r, struct replica_mark applied);
+void replica_install_done(struct replica *r, struct replica_applied applied);
 
 /* The end of what is durable in the log here: its last record, by a number that only rises, and the
  * term of the last entry. The owner stores it with each commit of its state, so that a log which
@@ -279,7 +287,8 @@ bool replica_is_disputed(struct replica *r);
 /* Returns true if no member's history is known to conflict with this one's up to `index`. */
 bool replica_is_shared(const struct replica *r, uint64_t index);
 /* For use within install_state. Returns true if the leader compares histories, but has not
- * shown that it has the entries of the owner's state. */
+ * shown that it has the entries of the owner's state, and its log will not show it. The owner then
+ * fetches a state even if its own goes as far. */
 bool replica_may_have_forked(const struct replica *r);
 
 /* For whoever runs the loop: the end of a turn. */

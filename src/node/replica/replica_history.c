@@ -26,11 +26,16 @@ static uint64_t checksums_end(const struct replica_history *h)
     return h->checksums_from + cb_buf_len(&h->checksums) / sizeof(uint32_t);
 }
 
+static uint32_t checksum_of(unsigned type, struct cb_span frame)
+{
+    return type == RAFT_COMMAND ? replica_entry_frame_checksum(frame) : 0;
+}
+
 /* Returns the entry's checksum. */
 static uint32_t keep_sample(struct replica *r, uint64_t index, unsigned type, struct cb_span frame)
 {
     struct replica_history *h = &r->history;
-    uint32_t checksum = type == RAFT_COMMAND ? replica_entry_frame_checksum(frame) : 0;
+    uint32_t checksum = checksum_of(type, frame);
     if (index < h->checksums_from || index > checksums_end(h)) {
         h->checksums_from = index;
     }
@@ -159,6 +164,10 @@ static const struct claim *own_claim(struct replica *r)
         timeline_lead(&own->timeline, own->term);
     }
     own->committed = committed_index(r);
+    const struct replica_applied last = r->applied;
+    bool is_ahead = last.term != 0 && last.index > own->committed;
+    own->state = is_ahead ? (struct claim_state){last.index, last.term, last.checksum}
+                          : (struct claim_state){0};
     own->members_index = replica_members_index(r);
     own->members_are_committed =
         replica_members_are_committed(r) || own->members_index <= own->committed;
@@ -230,12 +239,15 @@ static uint64_t compare_sample(const struct replica *r, struct replica_claimant 
 
 /* The state is ahead of the log after a state transfer or a crash, so no timeline shows its last
  * entry. Returns that entry's index if the claim rules it out, otherwise 0. */
-static uint64_t compare_state(const struct replica *r, const struct replica_claimant *c)
+static uint64_t compare_state(const struct replica *r, struct replica_claimant *c)
 {
-    const struct claim *own = &r->history.own;
-    const struct replica_mark last = r->applied;
-    bool is_ahead = last.term != 0 && last.index > own->committed;
-    return is_ahead && claim_excludes(&c->claim, last.index, last.term, own->term) ? last.index : 0;
+    const struct claim_state last = r->history.own.state;
+    const struct claim_sample sample = c->claim.sample;
+    if (last.checksum != 0 && last.index >= c->unproven && sample.index == last.index &&
+        sample.checksum == last.checksum) {
+        c->unproven = 0;
+    }
+    return last.index != 0 && claim_excludes(&c->claim, last, r->history.own.term) ? last.index : 0;
 }
 
 /* Runs before each decision, since this member's own history moves on. */
@@ -243,6 +255,9 @@ static void compare(struct replica *r, struct replica_claimant *c)
 {
     if (!c->is_current) {
         return;
+    }
+    if (!replica_peek(r).is_installing) {
+        c->unproven = cb_min(c->unproven, r->applied.index);
     }
     uint64_t index = claim_conflict(own_claim(r), &c->claim);
     index = index != 0 ? index : compare_sample(r, c);
@@ -277,12 +292,15 @@ void replica_history_install(struct replica *r, struct replica_mark mark)
 {
     struct replica_history *h = &r->history;
     size_t leader = slot_of(r, replica_peek(r).followed);
-    h->may_have_forked = leader < REPLICA_CLAIMANTS_MAX && h->others[leader].unproven != 0;
+    /* A state that is past the snapshot stays. Its last entry is compared when it arrives. */
+    bool stays = r->applied.index > mark.index;
+    h->may_have_forked =
+        !stays && leader < REPLICA_CLAIMANTS_MAX && h->others[leader].unproven != 0;
     timeline_reset(&h->own.timeline, mark.index, mark.term);
     cb_buf_clear(&h->checksums);
     for (struct replica_claimant *c = h->others; c < h->others + REPLICA_CLAIMANTS_MAX; c++) {
         memset(c->samples, 0, sizeof(c->samples));
-        c->unproven = 0;
+        c->unproven = stays ? c->unproven : 0;
     }
     inherit(r);
 }
@@ -299,12 +317,20 @@ static struct timeline_term newest_of(const struct timeline *t)
     return t->n > 0 ? t->terms[t->n - 1] : (struct timeline_term){0};
 }
 
+static struct claim_sample sample_for(const struct replica *r, const struct replica_claimant *c)
+{
+    struct claim_sample at_state = sample_at(r, c, c->claim.state.index);
+    return at_state.index != 0
+               ? at_state
+               : sample_at(r, c,
+                           timeline_last_shared(&r->history.own.timeline, &c->claim.timeline));
+}
+
 static void send_claim(struct replica *r, struct replica_claimant *c, bool wants_reply)
 {
     struct cb_buf bytes = CB_BUF_NULL;
     r->history.own.wants_reply = wants_reply;
-    r->history.own.sample =
-        sample_at(r, c, timeline_last_shared(&r->history.own.timeline, &c->claim.timeline));
+    r->history.own.sample = sample_for(r, c);
     claim_encode(own_claim(r), &bytes);
     replica_send_own(r, (struct raft_message){.type = REPLICA_WIRE_CLAIM, .server_id = c->id},
                      cb_buf_span(&bytes));
@@ -339,19 +365,21 @@ bool replica_history_may_send(struct replica *r, uint64_t to)
 
 /* ---- receiving ---- */
 
-/* A leader has every entry of its own term, unless its process has gone back in time. It must not
+/* A leader has every entry of its own term, unless it has gone back in time. It must not
  * write those indexes again. A restart ends the term, and leaves a member that is merely behind. */
 static void check_own_term(struct replica *r, const struct replica_claimant *c)
 {
     const struct timeline *own = &r->history.own.timeline;
     uint64_t term = raft_current_term(&r->raft);
+    bool log_has_more = newest_of(own).command != 0 &&
+                        timeline_term_at(&c->claim.timeline, own->last_index + 1) == term;
+    bool state_has_more = c->claim.state.term == term && c->claim.state.index > own->last_index;
     if (c->conflict == 0 && replica_peek(r).is_leader && newest_of(own).term == term &&
-        newest_of(own).command != 0 &&
-        timeline_term_at(&c->claim.timeline, own->last_index + 1) == term) {
+        (log_has_more || state_has_more)) {
         replica_die(r,
                     "member %" PRIu64
                     " has entries from this leader that it no longer has itself: this host was "
-                    "reset to a snapshot with memory. Restart this node",
+                    "reset to a snapshot. Restart this node",
                     c->id);
     }
 }
@@ -367,7 +395,7 @@ void replica_history_recv(struct replica *r, struct raft_message *m)
         bool needs_reply = claim.wants_reply || !c->is_current;
         /* A disk goes back in time only between two connections. */
         if (!c->is_current) {
-            c->unproven = replica_peek(r).is_installing ? 0 : r->applied.index;
+            c->unproven = replica_peek(r).is_installing ? UINT64_MAX : r->applied.index;
         }
         c->claim = claim;
         c->is_current = true;
@@ -403,6 +431,19 @@ static bool is_known_leader(struct replica *r, struct replica_claimant *c, uint6
     }
     return h->leader_id == c->id &&
            !(replica_peek(r).is_leader && term == raft_current_term(&r->raft));
+}
+
+/* Returns true if `a` has another entry in place of the state's last one. The leader's claim shows
+ * that too, but it may be older than a fetched state. */
+static bool contradicts_state(const struct replica *r, const struct raft_append_entries *a)
+{
+    const struct replica_applied last = r->applied;
+    if (last.checksum == 0 || a->term < raft_current_term(&r->raft) ||
+        last.index <= a->prev_log_index || last.index - a->prev_log_index > a->n_entries) {
+        return false;
+    }
+    const struct raft_entry *e = &a->entries[last.index - a->prev_log_index - 1];
+    return checksum_of(e->type, cb_span(e->buf.base, e->buf.len)) != last.checksum;
 }
 
 /* Raft compares the candidate's log with the voter's, which is too short after a reset. A candidate
@@ -442,9 +483,11 @@ bool replica_history_may_recv(struct replica *r, struct raft_message *m)
     if (m->type == RAFT_REQUEST_VOTE_RESULT && is_too_short(r, raft_last_index(&r->raft))) {
         m->request_vote_result.vote_granted = false;
     }
-    return m->type == RAFT_APPEND_ENTRIES     ? is_known_leader(r, c, m->append_entries.term)
-           : m->type == RAFT_INSTALL_SNAPSHOT ? is_known_leader(r, c, m->install_snapshot.term)
-                                              : true;
+    if (m->type == RAFT_APPEND_ENTRIES) {
+        return is_known_leader(r, c, m->append_entries.term) &&
+               !contradicts_state(r, &m->append_entries);
+    }
+    return m->type != RAFT_INSTALL_SNAPSHOT || is_known_leader(r, c, m->install_snapshot.term);
 }
 
 void replica_history_link_ended(struct replica *r, uint64_t id)

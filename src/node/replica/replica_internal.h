@@ -68,7 +68,8 @@ struct replica_claimant {
     uint64_t heard_ms, sent_ms, asked_ms;
     struct timeline_term sent; /* the newest term in the last claim that it was sent */
     uint64_t sent_committed;   /* and that claim's commit index */
-    /* The own applied index when it connected; 0 once a sample shows that it has that entry. */
+    /* The own applied index when it connected; 0 once a sample shows that it has that entry. If it
+     * connects during a state transfer, UINT64_MAX stands for the index of the new state. */
     uint64_t unproven;
     /* Samples from around the end of its log, which outlast the compaction of this one. */
     struct claim_sample samples[REPLICA_SIZES];
@@ -140,14 +141,14 @@ struct replica {
     bool leads;     /* replica_alone.c: as of the last call into libraft */
 
     /* replica_propose.c */
-    struct cb_list requests;     /* struct request: raft_apply's own, oldest first */
-    uint64_t proposed_ms;        /* when the last of them was made */
-    struct replica_mark applied; /* up to where the owner's state goes */
-    uint64_t delivered;          /* the last index that libraft gave to the fsm */
-    uint64_t live_above;         /* what the log held at start */
-    struct replica_view view;    /* as last told */
-    uint64_t led_term;           /* the last one that is known to have had a leader */
-    uint64_t led_since_ms;       /* when that leader became known */
+    struct cb_list requests;        /* struct request: raft_apply's own, oldest first */
+    uint64_t proposed_ms;           /* when the last of them was made */
+    struct replica_applied applied; /* up to where the owner's state goes */
+    uint64_t delivered;             /* the last index that libraft gave to the fsm */
+    uint64_t live_above;            /* what the log held at start */
+    struct replica_view view;       /* as last told */
+    uint64_t led_term;              /* the last one that is known to have had a leader */
+    uint64_t led_since_ms;          /* when that leader became known */
     struct raft_transfer transfer;
 
     /* replica_disk.c */
@@ -189,8 +190,8 @@ struct replica {
     struct replica_put put;
     struct replica_mark snapshot; /* the last one that was stored, and what the log keeps with it */
     struct cb_buf snapshot_bytes;
-    struct replica_mark install_applied; /* where the state being installed goes */
-    uint64_t durable;                    /* as the owner told */
+    struct replica_applied install_applied; /* where the state being installed goes */
+    uint64_t durable;                       /* as the owner told */
     struct replica_peer peers[CB_CLUSTER_NODES_MAX];
     struct cb_list tells;          /* replica_behind.c: InstallSnapshots on their way */
     bool is_pinned;                /* the log is kept for a member that fetches the state */

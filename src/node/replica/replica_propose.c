@@ -147,15 +147,19 @@ int replica_fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void 
         check_skipped(r, index, term);
         return 0;
     }
-    struct replica_entry e = {.index = index, .term = term, .live = index > r->live_above};
-    if (!replica_entry_frame_read(cb_span(buf->base, buf->len), index, &e.bytes)) {
+    struct cb_span frame = cb_span(buf->base, buf->len);
+    struct replica_entry e = {.index = index,
+                              .term = term,
+                              .checksum = replica_entry_frame_checksum(frame),
+                              .live = index > r->live_above};
+    if (!replica_entry_frame_read(frame, index, &e.bytes)) {
         replica_die(r,
                     "entry %" PRIu64 " of term %" PRIu64
                     " in the raft log has a wrong checksum: the "
                     "disk or the memory is faulty, or the entry was written at another index. %s",
                     index, term, cb_recovery_advice());
     }
-    r->applied = (struct replica_mark){.index = index, .term = term};
+    r->applied = (struct replica_applied){index, term, e.checksum};
     r->counters.entries_applied++;
     r->events.apply(r->events.data, &e);
     return 0;

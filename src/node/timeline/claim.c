@@ -9,6 +9,7 @@ enum flag {
     IS_CONTRADICTED = 2,
     WANTS_REPLY = 4,
     HAS_SHRUNK = 8,
+    HAS_STATE = 16,
 };
 
 /* A log is a prefix of the log of its newest term's leader. That leader had every entry that was
@@ -52,15 +53,20 @@ uint64_t claim_conflict(const struct claim *a, const struct claim *b)
     return 0;
 }
 
-bool claim_excludes(const struct claim *c, uint64_t index, uint64_t term, uint64_t current_term)
+bool claim_excludes(const struct claim *c, struct claim_state state, uint64_t current_term)
 {
     const struct timeline *t = &c->timeline;
     uint64_t newest = timeline_newest_term(t);
+    uint64_t found = state.index > t->last_index ? newest : timeline_term_at(t, state.index);
+    bool is_committed = state.index <= c->committed;
+    if (state.checksum != 0 && c->sample.index == state.index &&
+        (is_committed || found == state.term)) {
+        return c->sample.checksum != state.checksum;
+    }
     /* Only the current leader is sure to have the entry. An earlier one may have put another at
      * that index, which Raft will replace (Raft paper, figure 8). */
-    bool is_final = index <= c->committed || newest >= cb_max(term, cb_max(c->term, current_term));
-    uint64_t found = index > t->last_index ? newest : timeline_term_at(t, index);
-    return is_final && found != 0 && found != term;
+    bool is_final = is_committed || newest >= cb_max(state.term, cb_max(c->term, current_term));
+    return is_final && found != 0 && found != state.term;
 }
 
 static bool is_voter(const struct claim *list, uint64_t id)
@@ -149,9 +155,14 @@ void claim_encode(const struct claim *c, struct cb_buf *out)
     }
     cb_put_varint(out, (c->members_are_committed ? MEMBERS_ARE_COMMITTED : 0) |
                            (c->is_contradicted ? IS_CONTRADICTED : 0) |
-                           (c->wants_reply ? WANTS_REPLY : 0) | (c->has_shrunk ? HAS_SHRUNK : 0));
+                           (c->wants_reply ? WANTS_REPLY : 0) | (c->has_shrunk ? HAS_SHRUNK : 0) |
+                           (c->state.index != 0 ? HAS_STATE : 0));
     cb_put_varint(out, c->sample.index);
     cb_put_u32(out, c->sample.checksum);
+    if (c->state.index != 0) {
+        cb_put_varint(out, c->state.index);
+        cb_put_varint(out, c->state.term);
+    }
 }
 
 /* Unknown flags and further bytes are ignored, so that a later release can add to a claim. */
@@ -174,5 +185,10 @@ bool claim_decode(struct claim *c, struct cb_span bytes)
     c->has_shrunk = (flags & HAS_SHRUNK) != 0;
     c->sample.index = cb_get_varint_max(&in, c->timeline.last_index);
     c->sample.checksum = cb_get_u32(&in);
+    c->state = (struct claim_state){0};
+    if ((flags & HAS_STATE) != 0) {
+        c->state.index = cb_get_varint(&in);
+        c->state.term = cb_get_varint(&in);
+    }
     return !in.failed;
 }

@@ -17,6 +17,13 @@ struct claim_sample {
     uint32_t checksum;
 };
 
+/* The last entry of a member's state, while its log lacks that entry. */
+struct claim_state {
+    uint64_t index; /* 0: the state is not ahead of the log */
+    uint64_t term;
+    uint32_t checksum; /* 0: not known. It is not sent */
+};
+
 struct claim {
     struct timeline timeline;
     uint64_t term;      /* the member's current term */
@@ -29,18 +36,20 @@ struct claim {
     bool has_shrunk;      /* an earlier list had more voters */
     bool is_contradicted; /* by a recent claim of another member */
     bool wants_reply;     /* it has no current claim of the receiver */
-    /* The last entry that the receiver should have too. A leader that was reset to a snapshot with
-     * memory continues its term a second time, which its timeline does not show. */
+    /* The last entry that the receiver should have too, in its state or its log. A leader that was
+     * reset to a snapshot with memory continues its term a second time, which its timeline does not
+     * show. */
     struct claim_sample sample;
+    struct claim_state state;
 };
 
 /* Returns the first index at which the claims conflict, or 0. Logs that only differ in entries that
  * Raft will replace do not conflict. */
 uint64_t claim_conflict(const struct claim *a, const struct claim *b);
 
-/* Returns true if `c` rules out the committed entry with `index` and `term`. The caller has that
- * entry only in its state, and is in `current_term`. */
-bool claim_excludes(const struct claim *c, uint64_t index, uint64_t term, uint64_t current_term);
+/* Returns true if `c` rules out the last entry of the caller's `state`, which is committed. The
+ * caller is in `current_term`. */
+bool claim_excludes(const struct claim *c, struct claim_state state, uint64_t current_term);
 
 struct claim_from {
     uint64_t id;

@@ -12,11 +12,16 @@ from cbtest.repairs import copy_disk
 from cbtest.testing import equal, until
 
 FOR_GOOD, NO_LEADER = 78, 3
+LOG_HANGS, DATABASE_HANGS = b"\xff\x01", b"\x01\xff"  # for slow_disk.c
+
+
+def wait_until_histories_are_compared(c, *names):
+    until("histories are compared", PATIENCE_S,
+          lambda: all((c.status(name) or {}).get("level", 0) >= 6 for name in names))
 
 
 def take_snapshots(c, *names):
-    until("histories are compared", PATIENCE_S,
-          lambda: all((c.status(name) or {}).get("level", 0) >= 6 for name in names))
+    wait_until_histories_are_compared(c, *names)
     c.stop(*names)
     for name in names:
         copy_disk(c.data[name], c.dir / f"{name}.snapshot")
@@ -152,6 +157,53 @@ def jobs_of_a_fork_from_before_the_upgrade_are_kept(options):
             equal(c.counter("n1", "replaced_bytes"), 0, "the size after the deletion")
 
 
+def crash_at_the_end_of_a_transfer(c, name):
+    """Leaves the member with the leader's state and its old log. Returns the index of that state."""
+    log, old_log, speed = c.data[name] / "raft", c.dir / "raft.old", c.dir / "speed"
+    speed.write_bytes(DATABASE_HANGS)
+    c.prefix[name] = ["env", f"LD_PRELOAD={c.bin.parent}/tests/slow_disk.so", f"SLOW_DISK={speed}",
+                      "ASAN_OPTIONS=verify_asan_link_order=0"]
+    c.start(name)
+    c.wait_for_line(name, "install.fetch")
+    copy_disk(log, old_log)
+    with speed.open("r+b") as f:
+        f.write(LOG_HANGS)
+    loaded = c.wait_for_line(name, "install.loaded")
+    c.kill(name)
+    del c.prefix[name]
+    shutil.rmtree(log)
+    copy_disk(old_log, log)
+    return loaded.split("index=")[1]
+
+
+def a_fetched_state_outlives_a_reset_of_the_others(options):
+    with Cluster(options, "fetched") as c:
+        wait_until_histories_are_compared(c, "n3")
+        c.stop("n3")
+        outrun_the_log(c)
+        # A leader keeps its log for a member that is down, so each of the two has to follow once.
+        c.tool("transfer-leader", *(set(c.followers()) - {"n3"}), "--force", c.via_nodes)
+        outrun_the_log(c)
+        take_snapshots(c, "n1", "n2")
+        c.client().put(b"only on n3")
+        c.tool("backup", c.dir / "flush", c.via_nodes)  # the leader supplies only what it has stored
+        fetched = crash_at_the_end_of_a_transfer(c, "n3")
+
+        # Unless a vote is split, they use that job's term a second time.
+        c.kill("p1")
+        reset(c, "n1", "n2")
+        c.start("n1", "n2", "p1")
+        with c.client() as client:
+            for _ in range(50):
+                client.delete(client.put(b"after the reset"))
+        c.start("n3")
+        equal(exit_status(c, "n3"), FOR_GOOD, "the exit status")
+        equal(c.lines("n3", "node.stopped")[-1].split("applied=")[1], fetched, "the last entry that n3 has applied")
+        c.tool("backup", c.dir / "backup", "--data-dir", c.data["n3"])
+        c.tool("restore", c.dir / "backup", "--tube", "default", c.via_nodes)
+        equal(c.client().reserve(5)[1], b"only on n3", "the restored job")
+
+
 def a_backup_outlives_a_reset(options):
     with Cluster(options, "backup", nodes=1) as c:
         file = c.dir / "backup"
@@ -177,4 +229,4 @@ if __name__ == "__main__":
     testing.main([the_first_member_returns_to_before_the_growth, an_old_copy_stays_down,
                   the_tool_ignores_a_retired_host, a_backup_outlives_a_reset, a_node_exits_when_its_data_is_deleted,
                   a_host_from_before_its_replacement_is_admitted_as_advised,
-                  jobs_of_a_fork_from_before_the_upgrade_are_kept])
+                  jobs_of_a_fork_from_before_the_upgrade_are_kept, a_fetched_state_outlives_a_reset_of_the_others])

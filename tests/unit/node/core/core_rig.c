@@ -474,8 +474,11 @@ struct cb_span core_rig_entry(struct core_rig *r, const struct jsm_item *items, 
 
 void core_rig_apply(struct core_rig *r, struct cb_span entry, bool live)
 {
-    const struct replica_entry e = {
-        .index = ++r->index, .term = RIG_TERM, .live = live, .bytes = entry};
+    const struct replica_entry e = {.index = ++r->index,
+                                    .term = RIG_TERM,
+                                    .checksum = r->checksum,
+                                    .live = live,
+                                    .bytes = entry};
     r->replica.appended = (struct replica_mark){r->index, RIG_TERM};
     r->events.apply(r->events.data, &e);
 }

@@ -48,7 +48,7 @@ struct replica {
     bool is_indexed;         /* the same */
     uint64_t state_asked_by; /* the last member */
     unsigned installs;
-    struct replica_mark install_applied;
+    struct replica_applied install_applied;
     uint64_t heir; /* the last one that it was to hand over to */
     unsigned transfers;
 };
@@ -128,7 +128,8 @@ struct core_rig {
     int die_fd;                                 /* where a sentence goes */
     void (*at_death)(const struct core_rig *r); /* may be NULL */
     struct entry_builder builder;
-    uint64_t index; /* of the last entry */
+    uint64_t index;    /* of the last entry */
+    uint32_t checksum; /* of the entries that follow */
     uint64_t requests;
 };
 

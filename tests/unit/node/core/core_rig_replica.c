@@ -164,7 +164,7 @@ void replica_state_asked(struct replica *r, uint64_t id)
     r->state_asked_by = id;
 }
 
-void replica_install_done(struct replica *r, struct replica_mark applied)
+void replica_install_done(struct replica *r, struct replica_applied applied)
 {
     r->installs++;
     r->install_applied = applied;

@@ -34,7 +34,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [3] = {0x14b34081fc5413b2, 0x9629682b48c66d52, 0xfef6163a1a061f62, 0x9294260ecf292cb1},
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
-    [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xd76b01d6aa68398c, 0xe82eeb23e018ae8a},
+    [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xc70815b12a1f22ff, 0xe82eeb23e018ae8a},
 };
 
 struct run {
@@ -259,6 +259,7 @@ static void apply(struct run *r, uint64_t index)
     struct jsm_entry entry;
     struct cb_span bytes = entry_builder_finish(&r->builder, &header);
     assert_int_equal(entry_decode(&r->decoder, bytes, &header, &entry), ENTRY_OK);
+    entry.checksum = (uint32_t)index;
     jsm_apply(r->machine, index, &entry);
     jsm_store_drain(&r->store, r->machine);
     r->digests.entries = cb_hash_seeded(bytes.ptr, bytes.len, r->digests.entries);

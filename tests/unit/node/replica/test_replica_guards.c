@@ -91,7 +91,7 @@ static struct raft_configuration configuration(void)
 static void deliver_install(uint64_t term, uint64_t ahead, bool damaged)
 {
     uint8_t frame[REPLICA_MARKER_SIZE];
-    struct toy_state toy = {.applied = {last_of(follower) + ahead, term}};
+    struct toy_state toy = {.applied = {.index = last_of(follower) + ahead, .term = term}};
     follower->offered = toy;
     replica_marker_write(frame, toy.applied.index);
     frame[sizeof frame - 1] ^= (uint8_t)damaged;

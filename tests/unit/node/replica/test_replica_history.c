@@ -1,101 +1,5 @@
 /* Proves that members with reset disks neither mix their logs nor disturb a majority. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <cmocka.h>
-
-#include "node/replica/replica_frame.h"
-#include "unit/node/replica/replica_harness.h"
-
-static struct cluster c;
-static struct member *const first = &c.m[0], *const second = &c.m[1], *const third = &c.m[2];
-
-struct copy {
-    struct fake_disk_image *log;
-    struct toy_state stored;
-    struct replica_mark appended;
-};
-
-static void boot(struct member *m)
-{
-    assert_int_equal(member_boot(m), REPLICA_STARTED);
-}
-
-static int set_up(void **state)
-{
-    (void)state;
-    cluster_init_empty(&c, 23);
-    c.requires_history = true;
-    c.config.snapshot_threshold = 64;
-    c.config.snapshot_trailing = 128;
-    c.config.inflight_max = 16;
-    for (size_t i = 0; i < c.count; i++) {
-        member_bootstrap(&c.m[i]);
-        boot(&c.m[i]);
-    }
-    cluster_write(&c, cluster_elect(&c), 10);
-    fake_world_run(c.world, 500);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    cluster_fini(&c);
-    return 0;
-}
-
-static struct copy copy_of(const struct member *m)
-{
-    return (struct copy){fake_disk_save(m->node), m->stored, m->stored_appended};
-}
-
-static void reset(struct member *m, struct copy copy)
-{
-    fake_disk_restore(m->node, copy.log);
-    m->stored = copy.stored;
-    m->stored_appended = copy.appended;
-}
-
-static void crash_all(void)
-{
-    for (size_t i = 0; i < c.count; i++) {
-        if (c.m[i].r != NULL) {
-            member_crash(&c.m[i]);
-        }
-    }
-}
-
-/* Restarts all members, so that a new term begins, and writes. */
-static void write_in_new_term(uint64_t count)
-{
-    crash_all();
-    for (size_t i = 0; i < c.count; i++) {
-        boot(&c.m[i]);
-    }
-    cluster_write(&c, cluster_elect(&c), count);
-    fake_world_run(c.world, 500);
-}
-
-/* The third member keeps `old` entries that the other two lose; those then write `new` others. */
-static struct member *fork_logs(uint64_t old, uint64_t new)
-{
-    struct copy copies[] = {copy_of(first), copy_of(second)};
-    write_in_new_term(old);
-    write_in_new_term(old);
-    crash_all();
-    reset(first, copies[0]);
-    reset(second, copies[1]);
-    boot(first);
-    boot(second);
-    struct member *leader = cluster_elect(&c);
-    cluster_write(&c, leader, new);
-    fake_world_run(c.world, 500);
-    return leader;
-}
+#include "unit/node/replica/reset_rig.h"
 
 static void check_outvoted(struct member *leader)
 {
@@ -132,57 +36,6 @@ static void also_if_the_majority_no_longer_has_the_fork(void **state)
     boot(first);
     boot(second);
     check_outvoted(cluster_elect(&c));
-}
-
-/* After a state transfer, the third member's state is ahead of its log. The others are reset, go
- * through `terms` more elections, and write `written` entries. */
-static struct member *fork_after_its_log(unsigned terms, uint64_t written)
-{
-    struct copy before = copy_of(third);
-    struct member *leader = fork_logs(5, 1);
-    before.stored = third->stored;
-    reset(third, before);
-    for (unsigned i = 0; i < terms; i++) {
-        crash_all();
-        boot(first);
-        boot(second);
-        leader = cluster_elect(&c);
-    }
-    cluster_write(&c, leader, written);
-    fake_world_run(c.world, 500);
-    return leader;
-}
-
-static void check_state_is_kept(struct member *leader, uint64_t written)
-{
-    const struct toy_state kept = third->stored;
-    uint64_t last = fake_disk_last(&third->node->disk);
-    boot(third);
-    fake_world_run(c.world, 2000);
-    cluster_write(&c, leader, written);
-    fake_world_run(c.world, 5000);
-    assert_true(third->outvoted > 0 && first->outvoted == 0 && second->outvoted == 0);
-    assert_int_equal(third->state.digest, kept.digest);
-    /* `backup --data-dir` would apply the others' entries to this state. */
-    assert_int_equal(fake_disk_last(&third->node->disk), last);
-}
-
-static void also_if_only_its_state_has_the_fork(void **state)
-{
-    (void)state;
-    check_state_is_kept(fork_after_its_log(4, 20), 1);
-}
-
-static void also_before_the_majority_reaches_that_state(void **state)
-{
-    (void)state;
-    check_state_is_kept(fork_after_its_log(4, 1), 1);
-}
-
-static void also_if_the_majority_is_in_an_earlier_term(void **state)
-{
-    (void)state;
-    check_state_is_kept(fork_after_its_log(0, 1), 20);
 }
 
 static void without_a_majority_both_wait(void **state)
@@ -267,7 +120,7 @@ static void an_old_majority_does_not_overwrite_a_shrunken_one(void **state)
     change_members(leader, old[1]);
     change_members(leader, old[2]);
     cluster_write(&c, leader, 5);
-    const struct replica_mark last = leader->state.applied;
+    const struct replica_applied last = leader->state.applied;
     crash_all();
     for (size_t i = 0; i < 3; i++) {
         reset(old[i], copies[i]);
@@ -352,25 +205,6 @@ static void a_fork_before_all_listed_terms_leaves_a_copy(void **state)
         cluster_write(&c, cluster_elect(&c), 1);
     }
     assert_true(returns_unproven(third));
-}
-
-static void deliver_forgotten(struct member *leader, struct member *m, uint64_t count, bool commits)
-{
-    uint64_t last = member_commit_index(leader);
-    uint8_t frame[16];
-    replica_entry_frame_write(frame, cb_span_str("forgot"), 0);
-    struct raft_entry entry = {
-        .term = leader->view.term, .type = RAFT_COMMAND, .buf = {frame, sizeof(frame)}};
-    struct raft_message append = {
-        .type = RAFT_APPEND_ENTRIES,
-        .server_id = leader->node->id,
-        .append_entries = {
-            .term = entry.term, .prev_log_term = entry.term, .entries = &entry, .n_entries = 1}};
-    append.append_entries.leader_commit = commits ? last + count : 0;
-    for (uint64_t i = 0; i < count; i++) {
-        append.append_entries.prev_log_index = last + i;
-        fake_deliver(m->node, &append);
-    }
 }
 
 /* Leaves the leader as a snapshot with memory does: the others have `count` entries from it that it
@@ -473,15 +307,8 @@ static void or_leaves_a_copy_if_the_others_have_restarted(void **state)
 static void a_leader_exits_before_it_writes_its_term_twice(void **state)
 {
     (void)state;
-    int status;
     fake_cut_off(rewind_leader(1)->node, false);
-    pid_t child = fork();
-    if (child == 0) {
-        fake_world_run(c.world, 5000);
-        _exit(0);
-    }
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
+    check_a_member_exits();
 }
 
 int main(void)
@@ -491,9 +318,6 @@ int main(void)
         TEST(a_member_with_another_log_is_outvoted),
         TEST(also_if_its_log_no_longer_has_the_fork),
         TEST(also_if_the_majority_no_longer_has_the_fork),
-        TEST(also_if_only_its_state_has_the_fork),
-        TEST(also_before_the_majority_reaches_that_state),
-        TEST(also_if_the_majority_is_in_an_earlier_term),
         TEST(without_a_majority_both_wait),
         TEST(members_that_start_together_keep_the_newest_disk),
         TEST(a_candidate_that_knows_of_later_entries_does_not_win),
@@ -502,11 +326,11 @@ int main(void)
         TEST(nor_after_the_removals_were_compacted),
         TEST(a_member_that_was_only_down_needs_no_copy),
         TEST(a_fork_before_all_listed_terms_leaves_a_copy),
+        TEST(a_leader_that_writes_its_term_twice_is_outvoted),
+        TEST(also_if_it_still_leads_and_has_the_longest_log),
         TEST(an_old_fork_within_a_term_is_found),
         TEST(also_if_the_member_could_catch_up_from_a_long_log),
         TEST(or_leaves_a_copy_if_the_others_have_restarted),
-        TEST(a_leader_that_writes_its_term_twice_is_outvoted),
-        TEST(also_if_it_still_leads_and_has_the_longest_log),
         TEST(a_leader_exits_before_it_writes_its_term_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -78,7 +78,7 @@ static bool excludes(const char *log, uint64_t its_term, uint64_t current_term)
 {
     struct claim c = claim_of(log);
     c.term = its_term;
-    return claim_excludes(&c, 3, 2, current_term);
+    return claim_excludes(&c, (struct claim_state){.index = 3, .term = 2}, current_term);
 }
 
 static void a_state_is_excluded_only_by_entries_that_stay(void **state)
@@ -92,6 +92,23 @@ static void a_state_is_excluded_only_by_entries_that_stay(void **state)
     assert_true(excludes("1a| 3a", 3, 3));
     assert_true(excludes("1a| 1b 1c 2a", 2, 2));
     assert_true(excludes("1a 1b 1c|", 1, 4));
+}
+
+/* The state ends with entry 3, of term 2, which is the command 'b'. */
+static bool sample_excludes(const char *log, uint32_t sample)
+{
+    struct claim c = claim_of(log);
+    c.sample = (struct claim_sample){3, sample};
+    return claim_excludes(&c, (struct claim_state){3, 2, 'b'}, 4);
+}
+
+static void or_by_another_entry_with_its_index_and_term(void **state)
+{
+    (void)state;
+    assert_false(sample_excludes("1a 2a 2b|", 'b'));
+    assert_false(sample_excludes("1a| 3a 3c", 'c'));
+    assert_true(sample_excludes("1a| 2a 2c", 'c'));
+    assert_true(sample_excludes("1a| 2a 2-", 0));
 }
 
 static enum claim_standing
@@ -260,12 +277,14 @@ static void the_stored_form_is_read(void **state)
     timeline_encode(&c.timeline, &bytes);
     assert_true(cb_span_eq(cb_buf_span(&bytes), cb_span(stored, sizeof(stored))));
     cb_buf_clear(&bytes);
+    c.state = (struct claim_state){.index = 7, .term = 4};
     claim_encode(&c, &bytes);
     for (size_t len = 0; len <= cb_buf_len(&bytes); len++) {
         assert_int_equal(claim_decode(&c, cb_span(cb_buf_span(&bytes).ptr, len)),
                          len == cb_buf_len(&bytes));
     }
     assert_int_equal(c.timeline.terms[1].checksum, 'b');
+    assert_true(c.state.index == 7 && c.state.term == 4);
     cb_buf_fini(&bytes);
 }
 
@@ -277,6 +296,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(what_only_a_reset_explains_is_a_conflict),
         cmocka_unit_test(a_new_leader_is_checked_before_its_first_entry),
         cmocka_unit_test(a_state_is_excluded_only_by_entries_that_stay),
+        cmocka_unit_test(or_by_another_entry_with_its_index_and_term),
         cmocka_unit_test(only_a_majority_that_agrees_outvotes),
         cmocka_unit_test(the_newest_list_decides),
         cmocka_unit_test(a_list_that_has_shrunk_does_not_yield_to_removed_members),
