@@ -97,7 +97,8 @@ uint64_t budget_free(const struct budget_disk *disk);
 uint64_t budget_free_wanted(uint64_t reserve, uint64_t queue_bytes, bool was_low);
 
 struct budget_log {
-    uint64_t bytes, pinned_bytes;
+    uint64_t bytes;
+    uint64_t pinned_bytes, pinned_disk_bytes; /* more, while a member fetches the state */
 };
 
 /* Returns the limits for the entries that the Raft log keeps. */

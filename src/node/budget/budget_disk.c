@@ -63,7 +63,8 @@ struct budget_log budget_log(const struct budget_disk *disk, const struct budget
     uint64_t pinned = cb_min(memory->pinned_log, PIN_FACTOR * (disk->queue + memory->log / 2));
     return (struct budget_log){
         .bytes = cb_clamp(cb_min(useful, fits), LOG_MIN, memory->log),
-        .pinned_bytes = cb_min(pinned, cb_excess(fs_free, disk->reserve + LOG_SLACK)),
+        .pinned_bytes = pinned,
+        .pinned_disk_bytes = cb_excess(fs_free, disk->reserve + LOG_SLACK),
     };
 }
 

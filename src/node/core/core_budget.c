@@ -98,7 +98,8 @@ void core_budget_check(struct core *c)
     const struct budget_log log = budget_log(&disk, &c->memory);
     /* The log for a member that fetches the state uses memory that jobs have left. */
     uint64_t unused = core_memory_free(c) + c->memory.jobs / 8;
-    replica_limit_log(c->replica, log.bytes, cb_min(log.pinned_bytes, unused));
+    replica_limit_log(c->replica, log.bytes, cb_min(log.pinned_bytes, unused),
+                      log.pinned_disk_bytes);
     const struct budget_extended_log extended =
         budget_extended_log(&disk, &c->memory, core_memory_free(c));
     replica_limit_extended_log(c->replica, extended.memory_bytes, extended.disk_bytes);

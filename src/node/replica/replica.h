@@ -243,8 +243,12 @@ uint64_t replica_backlog(struct replica *r);
 /* Returns the number of entries that wait for this member's disk. */
 uint64_t replica_unstored(const struct replica *r);
 
-/* Limits the log to `bytes`, and to `pinned_bytes` more while a member fetches the state. */
-void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes);
+/* Limits the log to `bytes`. While a member fetches the state, it may take `pinned_bytes` more in
+ * memory and `pinned_disk_bytes` more on disk. */
+void replica_limit_log(struct replica *r,
+                       uint64_t bytes,
+                       uint64_t pinned_bytes,
+                       uint64_t pinned_disk_bytes);
 /* Lets a leader's log grow to these sizes for a member that is offline. Both are 0 at first. */
 void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64_t disk_bytes);
 /* Returns the memory that the kept entries use. */
@@ -252,7 +256,8 @@ uint64_t replica_log_bytes(const struct replica *r);
 /* Returns the size of the log's files. */
 uint64_t replica_log_file_bytes(const struct replica *r);
 /* Returns true if the log has grown by a third of replica_config.log_bytes while a snapshot waits
- * for the disk. A leader then proposes nothing and a follower acknowledges nothing. */
+ * for the disk, or if its files have grown by `pinned_disk_bytes` more than that. A leader then
+ * proposes nothing and a follower acknowledges nothing. */
 bool replica_log_is_over_limit(const struct replica *r);
 /* Returns how long the oldest unfinished write of the log has waited, or 0. */
 uint64_t replica_write_delay_ms(const struct replica *r);

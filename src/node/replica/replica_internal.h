@@ -110,6 +110,7 @@ struct replica_put {
     bool state_ready; /* install: the owner has stored the state */
     unsigned trailing;
     uint64_t bytes_before;    /* total size of the entries appended before it began */
+    uint64_t next_before;     /* the next index when it began */
     struct replica_mark mark; /* of `snapshot` */
     uint64_t needs;           /* where the owner's state has to be, <= mark.index */
     struct raft_io_snapshot_put *req;
@@ -193,9 +194,9 @@ struct replica {
     struct replica_applied install_applied; /* where the state being installed goes */
     uint64_t durable;                       /* as the owner told */
     struct replica_peer peers[CB_CLUSTER_NODES_MAX];
-    struct cb_list tells;          /* replica_behind.c: InstallSnapshots on their way */
-    bool is_pinned;                /* the log is kept for a member that fetches the state */
-    uint64_t log_limit, pin_limit; /* replica_limit_log */
+    struct cb_list tells; /* replica_behind.c: InstallSnapshots on their way */
+    bool is_pinned;       /* the log is kept for a member that fetches the state */
+    uint64_t log_limit, pin_limit, pin_disk_limit; /* replica_limit_log */
     uint64_t extended_memory_limit, extended_disk_limit;
     bool is_extended; /* the last snapshot kept all entries, for a member that needs them */
 };

@@ -76,6 +76,13 @@ uint64_t replica_log_bytes(const struct replica *r)
     return cb_excess(bytes_to(&r->sizes, UINT64_MAX), r->sizes.removed);
 }
 
+/* A leader writes each entry to blocks of its own, however small it is. */
+static uint64_t disk_bytes_of_log(const struct replica *r)
+{
+    uint64_t entries = cb_excess(r->next_index - 1, replica_peek(r).log_offset);
+    return replica_log_bytes(r) + entries * LOG_BLOCK;
+}
+
 /* ---- the extended log ---- */
 
 void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64_t disk_bytes)
@@ -86,10 +93,8 @@ void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64
 
 static bool fits_extended_limits(const struct replica *r)
 {
-    uint64_t entries = cb_excess(r->next_index - 1, replica_peek(r).log_offset);
-    uint64_t bytes = replica_log_bytes(r);
-    /* A leader writes each entry to blocks of its own. */
-    return bytes < r->extended_memory_limit && bytes + entries * LOG_BLOCK < r->extended_disk_limit;
+    return replica_log_bytes(r) < r->extended_memory_limit &&
+           disk_bytes_of_log(r) < r->extended_disk_limit;
 }
 
 /* Returns true if the member can catch up from the log now, but not from a log after `offset`. */
@@ -136,26 +141,40 @@ unsigned replica_choose_trailing(struct replica *r, uint64_t index)
 bool replica_log_is_over_limit(const struct replica *r)
 {
     uint64_t appended = cb_excess(bytes_to(&r->sizes, UINT64_MAX), r->put.bytes_before);
-    return r->put.active && !r->put.install && appended > r->config.log_bytes / 3;
+    uint64_t on_disk = appended + cb_excess(r->next_index, r->put.next_before) * LOG_BLOCK;
+    uint64_t limit = r->config.log_bytes / 3;
+    return r->put.active && !r->put.install &&
+           (appended > limit || on_disk > limit + r->pin_disk_limit);
 }
 
 void replica_threshold_snapshot_begins(struct replica *r)
 {
     r->put.bytes_before = bytes_to(&r->sizes, UINT64_MAX);
+    r->put.next_before = r->next_index;
     replica_threshold_set(r);
 }
 
-void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes)
+void replica_limit_log(struct replica *r,
+                       uint64_t bytes,
+                       uint64_t pinned_bytes,
+                       uint64_t pinned_disk_bytes)
 {
     r->log_limit = cb_min(bytes, r->config.log_bytes);
     r->pin_limit = pinned_bytes;
+    r->pin_disk_limit = pinned_disk_bytes;
+}
+
+static bool fits_pin_limits(const struct replica *r)
+{
+    return replica_log_bytes(r) < r->log_limit + r->pin_limit &&
+           disk_bytes_of_log(r) < r->log_limit + r->pin_disk_limit;
 }
 
 static unsigned threshold_of(struct replica *r)
 {
     uint64_t kept = replica_log_bytes(r);
     uint64_t grown = cb_excess(bytes_to(&r->sizes, UINT64_MAX), r->sizes.before);
-    if (r->put.active || (r->is_pinned && kept < r->log_limit + r->pin_limit)) {
+    if (r->put.active || (r->is_pinned && fits_pin_limits(r))) {
         return UINT_MAX;
     }
     bool is_too_long =

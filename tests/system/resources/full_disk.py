@@ -116,6 +116,31 @@ def two_full_disks(options):
         check("OUT_OF_MEMORY" not in status_text(rig), "status still says that puts are refused")
 
 
+def a_member_without_space_for_the_state(options):
+    """It retries its fetch for ever. The log that the leader keeps for it must not fill the leader's disk."""
+    def write_small_entries(count):
+        for _ in range(count // 2):
+            c.release(c.reserve(0)[0], pri=0)
+
+    with Cluster(options, "fetch", disks=True, disk_mib=256, proxy_args=("-z", 1 << 20)) as rig:
+        c = rig.client(timeout=10)
+        small = c.put(b"small", pri=0)
+        behind = rig.followers()[0]
+        rig.wait_caught_up()
+        rig.stop(behind)
+        backlog = outgrow_the_log(c) + outgrow_the_log(c)
+        for disk in rig.disks.values():
+            disk.fill((RESERVE_MIB + 8) << 20)
+        write_small_entries(4000)
+        rig.start(behind)
+        rig.wait_for_line(behind, "install.waits")
+        write_small_entries(30_000)  # 4 KiB each on the leader's disk
+        for job in backlog:
+            c.delete(job)
+        rig.wait_caught_up(behind)
+        equal(c.reserve(0)[0], small, "the job that is left")
+
+
 def until_the_log_has_room(rig, node):
     """Two files beside the one that it writes to."""
     until("files for the log", 10, lambda: len(list((rig.disks[node].data / "raft").glob("open-*"))) >= 3)
@@ -172,4 +197,4 @@ def start_on_a_full_disk(options):
 
 if __name__ == "__main__":
     testing.isolate()
-    testing.main([one_full_disk, two_full_disks, start_on_a_full_disk])
+    testing.main([one_full_disk, two_full_disks, a_member_without_space_for_the_state, start_on_a_full_disk])

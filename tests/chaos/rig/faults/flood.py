@@ -91,7 +91,7 @@ class Flood(Base):
 
     def mend(self, rig):
         self.companion.undo(rig)
-        rig.wait_whole()
+        rig.leader(RECOVER_S)
         try:
             with self.connect(rig) as client:
                 for size, ids in self.batches:
@@ -103,6 +103,8 @@ class Flood(Base):
                 self.drain(client, size, ids)
         except (Closed, Refused, TimeoutError) as error:
             raise Failure(f"{self}: the full cluster could not be drained: {error!r}") from error
+        # Not before the drain: a member that has fallen behind the log needs space for two states.
+        rig.wait_whole()
         for disk in rig.disks.values():
             disk.empty()
 

@@ -154,10 +154,10 @@ static void the_log_stays_within_the_disk(void **state)
     (void)state;
     struct budget_disk d = spacious;
     d.queue = MIB(10000);
-    assert_true(log_of(&d).pinned_bytes > MIB(1000));
+    assert_true(log_of(&d).pinned_bytes > MIB(1000) && log_of(&d).pinned_disk_bytes > MIB(1000));
     d.fs_free = d.reserve;
     assert_in_range(log_of(&d).bytes, MIB(64), CB_RAFT_LOG_BYTES);
-    assert_int_equal(log_of(&d).pinned_bytes, 0);
+    assert_int_equal(log_of(&d).pinned_disk_bytes, 0);
     d.fs_free = MIB(40);
     assert_true(log_of(&d).bytes <= MIB(20));
 }

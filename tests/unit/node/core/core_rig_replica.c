@@ -65,10 +65,13 @@ bool replica_log_is_over_limit(const struct replica *r)
     return r->is_over_limit;
 }
 
-void replica_limit_log(struct replica *r, uint64_t bytes, uint64_t pinned_bytes)
+void replica_limit_log(struct replica *r,
+                       uint64_t bytes,
+                       uint64_t pinned_bytes,
+                       uint64_t pinned_disk_bytes)
 {
     r->log_limit = bytes;
-    r->pinned_limit = pinned_bytes;
+    r->pinned_limit = pinned_bytes < pinned_disk_bytes ? pinned_bytes : pinned_disk_bytes;
 }
 
 void replica_limit_extended_log(struct replica *r, uint64_t memory_bytes, uint64_t disk_bytes)

@@ -256,6 +256,22 @@ static void one_that_falls_behind_again_slows_nobody(void **state)
     converge();
 }
 
+static void a_hung_store_does_not_let_small_entries_fill_the_disk(void **state)
+{
+    (void)state;
+    const uint64_t blocks = c.config.log_bytes / 3 / LOG_BLOCK;
+    uint64_t written = 0;
+    replica_limit_log(leader->r, c.config.log_bytes, 0, 0);
+    leader->hold_store = true;
+    for (; written < 2 * blocks && !replica_log_is_over_limit(leader->r); written++) {
+        cluster_write(&c, leader, 1);
+    }
+    assert_in_range(written, blocks / 2, blocks + THRESHOLD);
+    leader->hold_store = false;
+    member_store(leader);
+    cluster_write(&c, leader, 5);
+}
+
 /* Short-lived jobs leave the store nothing to write, so only the log's size can stop the leader. */
 static void a_hung_store_does_not_let_the_log_grow(void **state)
 {
@@ -323,6 +339,20 @@ static void the_log_is_kept_while_a_state_is_fetched(void **state)
     assert_true(leader->node->disk.snapshot_index > snapshot + THRESHOLD);
 }
 
+/* These entries fit into the limit many times, but each takes a block of the disk. */
+static void small_entries_that_are_kept_do_not_fill_the_disk(void **state)
+{
+    (void)state;
+    let_fetch_begin();
+    leader = cluster_elect(&c);
+    const uint64_t blocks = 4 * THRESHOLD;
+    replica_limit_log(leader->r, blocks / 2 * LOG_BLOCK, 64 * CB_MIB, blocks / 2 * LOG_BLOCK);
+    for (uint64_t i = 0; i < 3 * blocks; i++) {
+        cluster_write(&c, leader, 1);
+        assert_true(member_commit_index(leader) - leader->node->disk.snapshot_index <= blocks);
+    }
+}
+
 /* What was written while the new state was loaded is still in the log too, and goes on being kept
  * until the member has it. */
 static void the_log_is_kept_until_the_member_follows(void **state)
@@ -381,9 +411,11 @@ int main(void)
         TEST(an_extended_log_ends_at_its_disk_limit),
         TEST(one_that_falls_behind_again_slows_nobody),
         TEST(a_hung_store_does_not_let_the_log_grow),
+        TEST(a_hung_store_does_not_let_small_entries_fill_the_disk),
         TEST(a_member_is_told_once_while_it_fetches),
         TEST(a_leader_is_heard_while_its_state_is_fetched),
         TEST(the_log_is_kept_while_a_state_is_fetched),
+        TEST(small_entries_that_are_kept_do_not_fill_the_disk),
         TEST(the_log_is_kept_until_the_member_follows),
         TEST(a_crash_while_installing),
     };
