@@ -241,7 +241,8 @@ static _Noreturn void end_process(struct sim_node *n)
 static _Noreturn void die(void *data, const char *sentence)
 {
     struct sim_node *n = data;
-    if (!may_die(n) && !is_stuck(n, sentence)) {
+    bool ends_used_term = strstr(sentence, "was reset") != NULL && sim_resets_term_was_used(n);
+    if (!may_die(n) && !is_stuck(n, sentence) && !ends_used_term) {
         sim_fail(n->sim, "death", "node %u ended itself without a fault that explains it: %s",
                  (unsigned)n->id, sentence);
     }

@@ -232,6 +232,23 @@ bool sim_resets_may_undo_members(const struct sim *s)
            s->options.first < s->options.nodes;
 }
 
+bool sim_resets_term_was_used(const struct sim_node *n)
+{
+    if (!sim_resets_were_made(n->sim) || !n->is_started ||
+        core_view(n->core)->role != REPLICA_LEADER) {
+        return false;
+    }
+    const struct member *members = n->sim->resets->members;
+    for (unsigned id = 1; id <= n->sim->options.nodes; id++) {
+        const struct state *s = members[id].state;
+        if (s != NULL && s->term == core_view(n->core)->term &&
+            !descends(members[n->id].state, s)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the writer ---- */
 
 static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
