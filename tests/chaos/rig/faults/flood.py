@@ -91,6 +91,8 @@ class Flood(Base):
 
     def mend(self, rig):
         self.companion.undo(rig)
+        # One member may stay unhealthy until the disks are emptied: it needs space for two states if
+        # it is behind the log, and it can fill its disk if its database has fewer unused pages.
         rig.leader(RECOVER_S)
         try:
             with self.connect(rig) as client:
@@ -103,8 +105,6 @@ class Flood(Base):
                 self.drain(client, size, ids)
         except (Closed, Refused, TimeoutError) as error:
             raise Failure(f"{self}: the full cluster could not be drained: {error!r}") from error
-        # Not before the drain: a member that has fallen behind the log needs space for two states.
-        rig.wait_whole()
         for disk in rig.disks.values():
             disk.empty()
 
