@@ -1,0 +1,633 @@
+#include "unit/node/jsm/seeded_log.h"
+
+#include "common/base/cb_hash.h"
+#include "common/base/cb_math.h"
+#include "node/jsm/jsm_schedule.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static uint32_t below(struct seeded_log *l, uint64_t n)
+{
+    return (uint32_t)cb_rng_below(&l->rng, n);
+}
+
+static bool percent(struct seeded_log *l, uint32_t p)
+{
+    return below(l, 100) < p;
+}
+
+static struct cb_buf *new_text(struct seeded_log *l)
+{
+    CB_ASSERT(l->n_texts < COUNT(l->texts));
+    cb_buf_clear(&l->texts[l->n_texts]);
+    return &l->texts[l->n_texts++];
+}
+
+static void add(struct seeded_log *l, struct jsm_item item)
+{
+    CB_ASSERT(l->n_items < SEEDED_ITEMS);
+    l->items[l->n_items++] = item;
+}
+
+/* Now and then an item comes before its feature level, which must then ignore it. */
+static bool may_use(struct seeded_log *l, uint32_t level)
+{
+    return level <= l->last_level && (level <= jsm_level(l->machine) || percent(l, 5));
+}
+
+/* ---- arguments ---- */
+
+static const char *const tubes[] = {"default", "a",  "n/a", "ab", "n/default", "n/b", "c",  "d",
+                                    "e",       "f",  "g",   "h",  "i",         "j",   "k",  "l",
+                                    "m",       "o1", "o2",  "o3", "o4",        "o5",  "o6", "o7"};
+
+static struct cb_span any_tube(struct seeded_log *l)
+{
+    return cb_span_str(tubes[below(l, l->n_tubes)]);
+}
+
+static uint32_t any_seconds(struct seeded_log *l)
+{
+    return percent(l, 60) ? 0 : below(l, l->seconds_max + 1);
+}
+
+static uint32_t any_priority(struct seeded_log *l)
+{
+    static const uint32_t priorities[] = {0, 5, 5, 5, 5, 1023, 1024, UINT32_MAX};
+    return priorities[below(l, COUNT(priorities))];
+}
+
+static uint32_t any_state(struct seeded_log *l)
+{
+    static const uint32_t states[] = {CB_STATE_READY, CB_STATE_DELAYED, CB_STATE_BURIED};
+    return states[below(l, COUNT(states))];
+}
+
+/* Most have a unique key in `k` and a group in `g`. Some are long enough to be evicted. */
+static struct cb_span any_body(struct seeded_log *l)
+{
+    static const char *const others[] = {
+        "", "plain", "{\"body\":\"\\\\RedeliveryStamp\",\"k\":1}",
+        "{\"body\":\"\\\\RedeliveryStamp \\\\SentToFailureTransportStamp\",\"g\":1}"};
+    if (percent(l, 15)) {
+        return cb_span_str(others[below(l, COUNT(others))]);
+    }
+    struct cb_buf *text = new_text(l);
+    uint32_t key = below(l, 3);
+    uint32_t group = percent(l, 70) ? key : below(l, 5);
+    cb_buf_printf(text, "{\"k\":%u,\"g\":%u}%*s", key, group, percent(l, 25) ? 70 : 0, "");
+    return cb_buf_span(text);
+}
+
+/* Prefers a job in one of these states. `view` is zeroed if the job does not exist. */
+static uint64_t any_job(struct seeded_log *l, unsigned states, struct jsm_job_view *view)
+{
+    uint64_t id = 0;
+    for (int tries = 0; tries < 12; tries++) {
+        id = l->jobs[below(l, SEEDED_JOBS)];
+        *view = (struct jsm_job_view){0};
+        if (jsm_read_job(l->machine, id, view) && (states & JSM_STATE_BIT(view->state)) != 0) {
+            break;
+        }
+    }
+    return id;
+}
+
+/* ---- operators ---- */
+
+static struct cb_policy_value any_value(struct seeded_log *l, enum cb_policy_key key)
+{
+    struct cb_policy_value v = {.is_set = true, .n = 1 + below(l, 4)};
+    switch ((int)key) {
+    case CB_POLICY_DEAD_LETTER:
+        return (struct cb_policy_value){.is_set = true, .n = 1, .text = any_tube(l)};
+    case CB_POLICY_UNIQUE:
+        return (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span("k", v.n > 1)};
+    case CB_POLICY_GROUP:
+        return (struct cb_policy_value){.is_set = true, .n = 1, .text = cb_span_str("g")};
+    case CB_POLICY_COUNT_RELEASES:
+    case CB_POLICY_ON_DUPLICATE:
+    case CB_POLICY_ORDERED:
+        v.n = 1;
+        break;
+    case CB_POLICY_BACKOFF:
+        v.second = v.n + below(l, 8);
+        break;
+    case CB_POLICY_RATE:
+        v.second = percent(l, 30) ? 60 : 1;
+        v.n *= v.second > 1 ? 4 : 1;
+        break;
+    case CB_POLICY_MAX_JOBS:
+    case CB_POLICY_DEDUP_WINDOW:
+    case CB_POLICY_RESEND_WINDOW:
+        v.n *= 6;
+        break;
+    case CB_POLICY_MAX_BYTES:
+        v.n *= 200;
+        break;
+    default:
+        break;
+    }
+    return v;
+}
+
+static struct cb_span any_policies(struct seeded_log *l)
+{
+    static const char *const patterns[] = {"*", "a*", "a", "default", "n/*"}; /* sorted */
+    struct cb_buf *text = new_text(l);
+    for (size_t i = 0; i < COUNT(patterns); i++) {
+        struct cb_policy p = {.pattern = cb_span_str(patterns[i])};
+        bool is_used = percent(l, i == 0 ? 85 : 25);
+        for (unsigned key = 0; is_used && key < CB_POLICY_KEY_END; key++) {
+            bool is_preferred = (l->keys >> key & 1) != 0;
+            if (may_use(l, cb_policy_specs[key].level) && percent(l, is_preferred ? 80 : 6)) {
+                p.values[key] = percent(l, 5) ? (struct cb_policy_value){.is_set = true}
+                                              : any_value(l, (enum cb_policy_key)key);
+            }
+        }
+        cb_policy_encode(text, &p);
+    }
+    return cb_buf_span(text);
+}
+
+static struct cb_span any_schedules(struct seeded_log *l)
+{
+    struct cb_buf *text = new_text(l);
+    for (int i = 0; i < 4; i++) {
+        struct cb_schedule s = {.name = cb_span(&"abcd"[i], 1), .ttr = 2};
+        s.tube = percent(l, 80) ? any_tube(l) : CB_SPAN_NULL;
+        s.every_s = 60 * (1 + below(l, 2));
+        s.skips_overlap = percent(l, 50);
+        s.is_paused = percent(l, 15);
+        s.body = cb_span_str(percent(l, 50) ? "{{time}} {{uuid}}" : "{\"k\":1,\"g\":1}");
+        if (percent(l, 40)) {
+            cb_schedule_put(text, &s);
+        }
+    }
+    return cb_buf_span(text);
+}
+
+static struct cb_span any_schedule_step(struct seeded_log *l)
+{
+    uint32_t n = jsm_read_schedules(l->machine)->n;
+    struct cb_buf *text = new_text(l);
+    if (n > 0) {
+        const struct jsm_schedule_view *s = jsm_read_schedule(l->machine, below(l, n));
+        struct cb_schedule_step step = {.name = s->definition.name,
+                                        .time_s = s->progress.cursor_s + 1,
+                                        .next_s = s->progress.cursor_s + 2};
+        step.kind = below(l, CB_STEP_MANUAL + 1);
+        step.missed = below(l, 2);
+        step.token = below(l, 2);
+        step.expected = step.kind == CB_STEP_MANUAL ? s->progress.counts[CB_SCHEDULE_MANUAL]
+                                                    : s->progress.revision;
+        step.expected += percent(l, 15);
+        cb_schedule_step_put(text, &step);
+    }
+    return cb_buf_span(text);
+}
+
+static struct cb_span any_extras(struct seeded_log *l)
+{
+    struct cb_extras x = {.attempts = below(l, 3)};
+    x.failure = below(l, 2);
+    x.origin = percent(l, 30) ? any_tube(l) : CB_SPAN_NULL;
+    x.due_age_ns = below(l, 2) * CB_NS_PER_S;
+    if (jsm_level(l->machine) >= 6 && percent(l, 50)) {
+        x.group = cb_span(&"125"[below(l, 3)], 1);
+        x.place = percent(l, 30) ? 0 : below(l, 3000);
+    }
+    struct cb_buf *text = new_text(l);
+    cb_extras_put(text, &x, l->last_level);
+    return cb_buf_span(text);
+}
+
+static void set_load_fields(struct seeded_log *l, struct cb_command *c)
+{
+    const struct cb_progress *p = jsm_read_source(l->machine, c->token);
+    const struct cb_progress at = p != NULL ? *p : (struct cb_progress){0};
+    c->position = at.position + (percent(l, 80) ? 1 : below(l, 3));
+    c->tube = any_tube(l);
+    c->delay = below(l, l->seconds_max + 1);
+    if (c->op == CB_OP_LOAD_JOB) {
+        c->id = at.ids_from + below(l, at.ids_below - at.ids_from + 1);
+        c->state = any_state(l);
+        c->pri = any_priority(l);
+        c->ttr = below(l, l->seconds_max + 1);
+        c->age_ns = below(l, percent(l, 50) ? 3 : 100000) * CB_NS_PER_S;
+        c->left_ns = below(l, 3) * CB_NS_PER_S;
+        c->reserves = below(l, 2);
+        c->timeouts = percent(l, 20);
+        c->releases = below(l, 2);
+        c->body = any_body(l);
+        c->note = cb_span("note", below(l, 3));
+        c->extras = percent(l, 50) ? any_extras(l) : CB_SPAN_NULL;
+    }
+}
+
+static void add_operation(struct seeded_log *l, enum cb_op op)
+{
+    struct cb_command c = {.op = op};
+    struct jsm_job_view job;
+    switch ((int)op) {
+    case CB_OP_POLICIES_SET:
+        c.position = jsm_read_policies_version(l->machine) + percent(l, 5);
+        c.body = any_policies(l);
+        break;
+    case CB_OP_SCHEDULES_SET:
+        c.position = jsm_read_schedules(l->machine)->version + percent(l, 5);
+        c.body = any_schedules(l);
+        break;
+    case CB_OP_SCHEDULE_STEP:
+        c.body = any_schedule_step(l);
+        break;
+    case CB_OP_REDRIVE:
+        c.id = any_job(l, JSM_STATE_BIT(percent(l, 50) ? JSM_JOB_BURIED : JSM_JOB_READY), &job);
+        cb_buf_append(new_text(l), job.tube.ptr, job.tube.len);
+        c.tube = job.id != 0 ? cb_buf_span(&l->texts[l->n_texts - 1]) : any_tube(l);
+        c.kicks = job.kicks;
+        c.note = percent(l, 60) ? cb_span_str(tubes[below(l, COUNT(tubes))]) : CB_SPAN_NULL;
+        break;
+    case CB_OP_LEASE:
+        c.token = below(l, 2);
+        c.id = below(l, 3);
+        c.delay = below(l, 4);
+        break;
+    case CB_OP_RAISE_NEXT_ID:
+    case CB_OP_LOAD_BEGIN:
+        c.token = op == CB_OP_LOAD_BEGIN ? below(l, 3) : 0;
+        c.id = jsm_read_next_id(l->machine) + below(l, 12) - 1;
+        c.count = op != CB_OP_LOAD_BEGIN ? 0 : percent(l, 80) ? UINT32_MAX : 0;
+        break;
+    default:
+        c.token = below(l, 3);
+        if (op != CB_OP_LOAD_FIND) {
+            set_load_fields(l, &c);
+        }
+    }
+    add(l, (struct jsm_item){.kind = JSM_ITEM_OPERATION, .command = c});
+}
+
+/* ---- clients ---- */
+
+static struct cb_span any_tube_list(struct seeded_log *l)
+{
+    struct cb_tube_list list = {.used = any_tube(l)};
+    do {
+        struct cb_span tube = any_tube(l);
+        if (cb_tube_list_find(&list, tube) == list.n_watched) {
+            list.watched[list.n_watched++] = tube;
+        }
+    } while (percent(l, l->n_tubes > 8 ? 90 : 60) && list.n_watched < 16);
+    struct cb_buf *text = new_text(l);
+    cb_tube_list_format(&list, text);
+    return cb_buf_span(text);
+}
+
+/* Sets the fields that the operation has. */
+static struct cb_command any_command(struct seeded_log *l,
+                                     const struct seeded_proxy *p,
+                                     const struct seeded_conn *conn,
+                                     enum cb_op op)
+{
+    uint64_t fields = cb_op_specs[op].fields;
+    struct cb_command c = {.op = op, .conn = conn->number};
+    struct jsm_job_view job = {0};
+    bool is_own = op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH ||
+                  (op == CB_OP_DELETE && percent(l, 70));
+    bool is_usual = cb_op_is_put(op) && percent(l, 70); /* a resend repeats all arguments */
+    if ((fields & CB_FIELD_BIT(id)) != 0) {
+        c.id = is_own && conn->n_held > 0
+                   ? conn->held[(conn->n_held - 1 - below(l, cb_min(conn->n_held, 2))) % 8]
+                   : any_job(l, JSM_STATES_ALL & ~JSM_STATE_BIT(JSM_JOB_RESERVED), &job);
+    }
+    if ((fields & CB_FIELD_BIT(state)) != 0) {
+        bool is_known = job.id != 0 && job.state != JSM_JOB_RESERVED;
+        c.state = is_known && percent(l, 80) ? job.state : any_state(l);
+    }
+    if ((fields & CB_FIELD_BIT(tube)) != 0) {
+        c.tube = op >= CB_OP_NAMESPACE_OPEN ? cb_span_str("n") : any_tube(l);
+    }
+    if ((fields & CB_FIELD_BIT(position)) != 0 && percent(l, 60)) {
+        c.position = cb_excess(p->last_request + 1, below(l, 12));
+    }
+    c.pri = (fields & CB_FIELD_BIT(pri)) == 0 ? 0 : is_usual ? 5 : any_priority(l);
+    c.delay = (fields & CB_FIELD_BIT(delay)) == 0 || is_usual ? 0 : any_seconds(l);
+    if (cb_op_is_put(op)) {
+        c.ttr = is_usual ? l->seconds_max : below(l, l->seconds_max + 1);
+        c.age_ns = percent(l, 10) ? below(l, 2 * CB_NS_PER_S) : 0;
+        c.body = any_body(l);
+    } else if (op == CB_OP_CONN_SET) {
+        c.body = any_tube_list(l);
+        c.note = cb_span("peer", below(l, 5));
+    } else if ((fields & CB_FIELD_BIT(count)) != 0) {
+        c.count = op == CB_OP_RESERVE_WITH_TIMEOUT ? any_seconds(l)
+                  : percent(l, 40)                 ? 1000
+                                                   : below(l, 8);
+    }
+    return c;
+}
+
+static void add_request(struct seeded_log *l, struct seeded_proxy *p, struct cb_command c)
+{
+    bool is_close = c.op == CB_OP_CONN_CLOSE;
+    if ((is_close || c.op == CB_OP_CONN_SET) && jsm_level(l->machine) >= 3 && percent(l, 30)) {
+        add(l, (struct jsm_item){.kind = JSM_ITEM_CONN, .session = p->session, .command = c});
+        return;
+    }
+    bool is_repeated = below(l, 200) == 0 && p->last_request > 0;
+    p->last_request += !is_repeated;
+    add(l, (struct jsm_item){.kind = JSM_ITEM_REQUEST,
+                             .session = p->session,
+                             .number = p->last_request,
+                             .command = c});
+}
+
+static enum cb_op any_op(struct seeded_log *l)
+{
+    uint32_t sum = 0;
+    for (uint32_t op = 0; op < CB_OP_END; op++) {
+        sum += l->weights[op];
+    }
+    for (;;) {
+        uint32_t op = 0;
+        for (uint32_t at = below(l, sum); at >= l->weights[op]; op++) {
+            at -= l->weights[op];
+        }
+        if (op == CB_OP_NAMESPACE_OPEN || may_use(l, cb_op_specs[op].level)) {
+            bool is_full = jsm_job_count(l->machine) > l->jobs_max && cb_op_is_put(op);
+            return is_full && percent(l, 80) ? CB_OP_DELETE : (enum cb_op)op;
+        }
+    }
+}
+
+static void add_command(struct seeded_log *l)
+{
+    enum cb_op op = any_op(l);
+    struct seeded_proxy *p = &l->proxies[percent(l, 50) ? 0 : below(l, SEEDED_PROXIES)];
+    struct seeded_conn *conn = &p->conns[below(l, l->n_conns)];
+    if (cb_op_specs[op].role == CB_ROLE_OPERATOR) {
+        add_operation(l, op);
+        return;
+    }
+    if (p->session == 0) {
+        return;
+    }
+    if (conn->number == 0) {
+        *conn = (struct seeded_conn){.number = ++p->last_conn};
+        op = jsm_level(l->machine) >= 3 && percent(l, 50) ? CB_OP_CONN_SET : CB_OP_CONN_OPEN;
+    } else if (conn->is_waiting && op > CB_OP_CONN_CLOSE && percent(l, 70)) {
+        return;
+    }
+    add_request(l, p, any_command(l, p, conn, op));
+    conn->is_waiting |= op == CB_OP_RESERVE || op == CB_OP_RESERVE_WITH_TIMEOUT;
+    if (op == CB_OP_CONN_CLOSE || op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP) {
+        conn->number = percent(l, 95) ? 0 : conn->number;
+    }
+}
+
+/* ---- the leader ---- */
+
+/* Quotas and tags occur at every feature level, and the earlier ones must ignore them. */
+static void add_leader_item(struct seeded_log *l)
+{
+    const struct seeded_proxy *p = &l->proxies[below(l, SEEDED_PROXIES)];
+    struct jsm_item item = {.session = cb_max(p->session, 1)};
+    uint32_t choice = below(l, 16);
+    if (choice < 2) {
+        item.kind = JSM_ITEM_EXPIRE;
+    } else if (choice < 4) {
+        item = (struct jsm_item){.kind = choice == 2 ? JSM_ITEM_RESUME : JSM_ITEM_CLOCK};
+    } else if (choice < 8 && may_use(l, 3)) {
+        item.kind = JSM_ITEM_DETACHED;
+    } else if (choice < 9) {
+        item = (struct jsm_item){.kind = JSM_ITEM_COUNTS, .number = 3};
+        item.counter = below(l, cb_counter_count(l->last_level));
+    } else if (choice < 10) {
+        item = (struct jsm_item){.kind = JSM_ITEM_SPACE, .number = 1};
+    } else if (choice < 11) {
+        item = (struct jsm_item){.kind = JSM_ITEM_LIMITS};
+        item.limits.jobs = percent(l, 50) ? jsm_job_count(l->machine) + 2 : 0;
+        item.limits.bytes = percent(l, 50) ? jsm_body_bytes(l->machine) + 40 : 0;
+    } else if (choice < 13) {
+        item = (struct jsm_item){.kind = JSM_ITEM_QUOTAS};
+        item.quotas.watches = below(l, 60);
+        item.quotas.remembered = below(l, 8);
+        item.quotas.idle_tubes = below(l, 3);
+    } else {
+        item.kind = JSM_ITEM_TAG;
+        item.number = 1 + below(l, 9);
+    }
+    add(l, item);
+}
+
+/* Ends the conditions under which little happens. */
+static void add_recoveries(struct seeded_log *l)
+{
+    const struct jsm_limits limits = jsm_limits_now(l->machine);
+    if (jsm_is_short_of_space(l->machine) && percent(l, 25)) {
+        add(l, (struct jsm_item){.kind = JSM_ITEM_SPACE});
+    }
+    if ((limits.jobs | limits.bytes) != 0 && percent(l, 15)) {
+        add(l, (struct jsm_item){.kind = JSM_ITEM_LIMITS});
+    }
+    for (const struct seeded_proxy *p = l->proxies; p < l->proxies + SEEDED_PROXIES; p++) {
+        const struct jsm_session *s = jsm_session_get(l->machine, p->session);
+        if (s != NULL && (jsm_session_is_suspended(s) || jsm_session_is_detached(s)) &&
+            percent(l, 20)) {
+            add(l, (struct jsm_item){.kind = JSM_ITEM_ATTACHED, .session = p->session});
+        }
+        if (s != NULL && percent(l, 30)) {
+            uint64_t number = cb_excess(p->last_result + 2, below(l, 4)) + 1;
+            add(l,
+                (struct jsm_item){.kind = JSM_ITEM_ACK, .session = p->session, .number = number});
+        }
+    }
+}
+
+static void add_raise(struct seeded_log *l)
+{
+    bool is_early = l->n_entries == 0 || l->n_entries == l->raise_at / 2;
+    uint32_t level = l->n_entries == l->raise_at ? l->last_level : 0;
+    if (level == 0 && is_early && l->last_level > 2) {
+        level = percent(l, 60) ? l->last_level - 1 : 1 + below(l, l->last_level - 1);
+    }
+    if (level > 1) {
+        add(l,
+            (struct jsm_item){.kind = JSM_ITEM_LEVEL, .number = level, .name = cb_span_str("v")});
+    }
+}
+
+static void read_results(struct seeded_log *l, struct seeded_proxy *p, const struct jsm_session *s)
+{
+    struct jsm_result r;
+    for (; jsm_session_result(s, p->last_result + 1, &r); p->last_result++) {
+        if (r.outcome == JSM_INSERTED || r.outcome == JSM_RESERVED) {
+            l->jobs[r.id % SEEDED_JOBS] = r.id;
+        }
+        for (struct seeded_conn *c = p->conns; c < p->conns + SEEDED_CONNS; c++) {
+            c->is_waiting = c->is_waiting && c->number != r.conn;
+            if (c->number == r.conn && r.outcome == JSM_RESERVED) {
+                c->held[c->n_held++ % 8] = r.id;
+            }
+        }
+    }
+    p->last_result = jsm_session_last_result(s);
+    p->last_request = jsm_session_last_request(s);
+}
+
+static struct cb_span proxy_name(uint32_t i)
+{
+    return cb_span(&"pqr"[i], 1);
+}
+
+/* Reads the results of the last entry, and opens a session if one is missing. */
+static void follow_sessions(struct seeded_log *l)
+{
+    uint32_t opened = below(l, 150);
+    for (uint32_t i = 0; i < SEEDED_PROXIES; i++) {
+        const struct jsm_session *s = jsm_session_find(l->machine, proxy_name(i));
+        uint64_t id = s != NULL ? jsm_session_id(s) : 0;
+        if (id != l->proxies[i].session) {
+            l->proxies[i] = (struct seeded_proxy){.session = id};
+        }
+        if (s != NULL) {
+            read_results(l, &l->proxies[i], s);
+        } else {
+            opened = i;
+        }
+    }
+    if (opened < SEEDED_PROXIES) {
+        struct jsm_item open = {.kind = JSM_ITEM_OPEN, .name = proxy_name(opened)};
+        open.address = cb_span("host", below(l, 5));
+        open.incarnation.started_ns = percent(l, 80) ? l->n_entries : 0;
+        add(l, open);
+    }
+}
+
+static uint64_t next_stamp_ns(struct seeded_log *l)
+{
+    uint64_t now_ns = jsm_stamp_ns(l->machine);
+    uint32_t choice = below(l, 100);
+    return choice == 0   ? now_ns / 2
+           : choice == 1 ? now_ns + below(l, 40) * CB_NS_PER_S
+           : choice < 20 ? now_ns
+                         : now_ns + below(l, 3) * l->tick_ns;
+}
+
+struct jsm_entry seeded_log_next(struct seeded_log *l, const struct jsm *m, uint64_t *index)
+{
+    struct jsm_job_view job;
+    l->machine = m;
+    l->n_items = l->n_texts = 0;
+    if (percent(l, 3)) {
+        add_leader_item(l);
+    }
+    add_raise(l);
+    follow_sessions(l);
+    if (jsm_level(m) >= 3 && jsm_read_policies(m)->n == 0 && l->keys != 0 && percent(l, 30)) {
+        add_operation(l, CB_OP_POLICIES_SET);
+    }
+    for (uint32_t n = below(l, l->items_max + 1); n > 0; n--) {
+        add_command(l);
+    }
+    if (jsm_level(m) >= 3 && percent(l, 20)) {
+        uint64_t id = any_job(l, JSM_STATE_BIT(JSM_JOB_READY), &job);
+        add(l, (struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = cb_max(id, 1)});
+    }
+    add_recoveries(l);
+    l->n_entries++;
+    *index = jsm_index(m) + (percent(l, 2) ? 5000 : 1); /* some entries are checkpoints */
+    return (struct jsm_entry){.stamp_ns = next_stamp_ns(l),
+                              .items = l->items,
+                              .n_items = l->n_items,
+                              .checksum = (uint32_t)*index};
+}
+
+/* ---- what the seed chooses ---- */
+
+/* Each log lacks some operations and has many of a few others, which reaches states that an even
+ * mix never does. */
+static void choose_weights(struct seeded_log *l)
+{
+    /* clang-format off */
+    static const uint8_t usual[CB_OP_END] = {
+        [CB_OP_CONN_HALF_CLOSE] = 2, [CB_OP_CONN_CLOSE] = 3, [CB_OP_PUT] = 30,
+        [CB_OP_PUT_REJECTED] = 1, [CB_OP_USE] = 6, [CB_OP_WATCH] = 8, [CB_OP_IGNORE] = 4,
+        [CB_OP_RESERVE] = 8, [CB_OP_RESERVE_WITH_TIMEOUT] = 14, [CB_OP_RESERVE_JOB] = 6,
+        [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 10, [CB_OP_BURY] = 8, [CB_OP_TOUCH] = 3,
+        [CB_OP_KICK] = 4, [CB_OP_KICK_JOB] = 2, [CB_OP_PAUSE_TUBE] = 1, [CB_OP_DELETE_IF] = 1,
+        [CB_OP_KICK_IF] = 3, [CB_OP_BURY_IF] = 6, [CB_OP_RAISE_NEXT_ID] = 1, [CB_OP_LEASE] = 1,
+        [CB_OP_LOAD_FIND] = 1, [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_PAUSE] = 1,
+        [CB_OP_LOAD_JOB] = 4, [CB_OP_CONN_ABORT] = 2, [CB_OP_CONN_DROP] = 1, [CB_OP_CONN_SET] = 4,
+        [CB_OP_RESERVE_AHEAD] = 6, [CB_OP_POLICIES_SET] = 1, [CB_OP_REDRIVE] = 3,
+        [CB_OP_DELETE_HERE] = 1, [CB_OP_DELETE_HERE_IF] = 1, [CB_OP_PUT_TRACKED] = 30,
+        [CB_OP_CONN_RECEIVED] = 2, [CB_OP_CONN_DOUBT] = 3, [CB_OP_PUT_RECEIVED] = 1,
+        [CB_OP_SCHEDULES_SET] = 1, [CB_OP_SCHEDULE_STEP] = 4, [CB_OP_NAMESPACE_OPEN] = 1,
+        [CB_OP_RESERVE_JOB_IN] = 1, [CB_OP_DELETE_IN] = 1, [CB_OP_KICK_JOB_IN] = 1};
+    /* clang-format on */
+    static const uint8_t factors[] = {0, 1, 1, 1, 2, 6};
+    for (uint32_t op = 1; op < CB_OP_END; op++) {
+        if (op == CB_OP_NAMESPACE_OPEN || cb_op_specs[op].level <= l->last_level) {
+            l->weights[op] = usual[op] * (uint32_t)factors[below(l, COUNT(factors))];
+        }
+    }
+    l->weights[CB_OP_PUT] += 10;
+}
+
+static void choose_small_limits(struct seeded_log *l)
+{
+    static const struct {
+        enum jsm_bound which;
+        uint32_t least, most;
+    } ranges[] = {
+        {JSM_BOUND_WATCHES, 3, 20},    {JSM_BOUND_ALL_WATCHES, 10, 60},
+        {JSM_BOUND_TUBES, 1, 4},       {JSM_BOUND_IDLE_TUBES, 0, 1},
+        {JSM_BOUND_REMEMBERED, 1, 8},  {JSM_BOUND_OPEN_PUTS, 1, 4},
+        {JSM_BOUND_STANDBYS, 0, 2},    {JSM_BOUND_STANDBY_BYTES, 0, 100},
+        {JSM_BOUND_RESULTS, 4, 16},    {JSM_BOUND_RESULT_BYTES, 100, 1000},
+        {JSM_BOUND_BLAMED_JOBS, 1, 4}, {JSM_BOUND_BULK_KICKS, 1, 2},
+        {JSM_BOUND_SCHEDULES, 1, 3},   {JSM_BOUND_SCHEDULE_BYTES, 60, 200},
+    };
+    for (size_t i = 0; i < COUNT(ranges); i++) {
+        if (percent(l, 50)) {
+            l->bounds.max[ranges[i].which] =
+                ranges[i].least + below(l, ranges[i].most - ranges[i].least + 1);
+        }
+    }
+    l->bounds.few_watches = 2;
+    l->bounds.watches_per_step = 1 + below(l, 4);
+}
+
+void seeded_log_init(struct seeded_log *l, uint64_t seed, uint32_t level, uint32_t raise_before)
+{
+    static const uint32_t steps[] = {1, 1, 2, 2, 3, 5, 8, 30, 1000};
+    static const uint32_t n_tubes[] = {1, 2, 2, 3, 3, 6, COUNT(tubes)};
+    static const uint32_t tick_ms[] = {10, 100, 250, 1000};
+    *l = (struct seeded_log){.last_level = level, .bounds = jsm_default_bounds};
+    cb_rng_init(&l->rng, cb_hash_u64(seed) + level);
+    l->raise_at = raise_before > 0 ? raise_before / 2 + below(l, raise_before / 2) : 0;
+    l->steps = steps[below(l, COUNT(steps))];
+    l->n_tubes = n_tubes[below(l, COUNT(n_tubes))];
+    l->n_conns = 1 + below(l, SEEDED_CONNS);
+    l->items_max = percent(l, 30) ? 32 : 8;
+    l->jobs_max = percent(l, 10) ? 400 : 10 + below(l, 50);
+    l->seconds_max = percent(l, 60) ? 3 : 20;
+    l->tick_ns = tick_ms[below(l, COUNT(tick_ms))] * CB_NS_PER_MS;
+    for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
+        if (cb_policy_specs[key].level <= level && percent(l, 35)) {
+            l->keys |= UINT64_C(1) << key;
+        }
+    }
+    choose_weights(l);
+    if (percent(l, 50)) {
+        choose_small_limits(l);
+    }
+}
+
+void seeded_log_fini(struct seeded_log *l)
+{
+    for (size_t i = 0; i < COUNT(l->texts); i++) {
+        cb_buf_fini(&l->texts[i]);
+    }
+}

@@ -1,0 +1,189 @@
+/* The state machine gives the results and records of the last release, at every feature level.
+ *
+ * The logs of seeded_log.h have small limits, bulk operations and reloads, and half of them raise
+ * the feature level on the way. If a digest differs, members of this build and of that release
+ * would diverge. Give the change a new feature level and add a row. Never edit a released row.
+ *
+ *   test_jsm_released [SEEDS]
+ *
+ * With SEEDS it prints the digests of that many logs for each level, including one of all reads,
+ * so that two builds can be compared with diff. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/cb_hash.h"
+#include "node/jsm/jsm_activity.h"
+#include "node/jsm/jsm_group.h"
+#include "support/jsm_store.h"
+#include "unit/node/jsm/seeded_log.h"
+
+enum { ENTRIES = 300 };
+
+struct digests {
+    uint64_t results, records, reads;
+};
+
+/* Recorded with release 0.4.0. */
+static const struct {
+    uint32_t seeds;
+    uint64_t results, records;
+} recorded[JSM_LEVEL_END] = {
+    [1] = {40, 0xb6b8c639eb1aac90, 0xd24ef8a45114919d},
+    [2] = {20, 0x3350235c6ad20e63, 0x1df56cc48fab20d9},
+    [3] = {80, 0xf28760f167ab3fbb, 0xac9ecab03190136f},
+    [4] = {60, 0x70cea172be0407b6, 0xfc09ff3f676fa9b9},
+    [5] = {160, 0x11293ead29cd5990, 0x3a8e204b20e7a399},
+    [6] = {400, 0xa34490aa66931bda, 0x481efa7705f91237},
+};
+
+#define FOLD(digest, ...)                                                                          \
+    ((digest) =                                                                                    \
+         cb_hash_seeded((uint64_t[]){__VA_ARGS__}, sizeof((uint64_t[]){__VA_ARGS__}), digest))
+
+/* ---- reads ---- */
+
+static bool fold_job(void *data, const struct jsm_job_view *v)
+{
+    const struct cb_extras *x = &v->extras;
+    FOLD(*(uint64_t *)data, v->id, v->state, v->left_ns, v->kicks, v->attempts, v->failure,
+         v->origin.len, v->condition, v->cause, v->cause_ago_ns, v->holder.len, x->due_age_ns,
+         x->place, x->group.len, x->unique_key.len, x->open_runs, x->attempts_before);
+    return true;
+}
+
+static void fold_tube(uint64_t *digest, const struct jsm *m, uint32_t place)
+{
+    struct jsm_tube_view t;
+    struct jsm_activity_view a;
+    const struct jsm_groups_view g = jsm_read_groups(m, place);
+    jsm_read_tube_at(m, place, &t);
+    jsm_read_activity(m, place, 0, &a);
+    FOLD(*digest, t.ready, t.urgent, t.reserved, t.delayed, t.buried, t.waiting, t.throttle,
+         t.dead_letters, t.retrying, jsm_read_oldest_age_ns(m, place), g.groups, g.throttled,
+         g.blocked, g.blocked_ns, a.runs, a.failures, a.percentiles_ns[JSM_RAN][JSM_P95],
+         a.percentiles_ns[JSM_WAITED][JSM_P95]);
+    struct jsm_listing l = {
+        .tube = t.name, .states = JSM_STATES_ALL, .steps = 1000, .visit = fold_job, .data = digest};
+    for (l.condition = CB_CONDITION_NONE; l.condition < CB_CONDITION_END; l.condition++) {
+        (void)jsm_list(m, &l);
+    }
+}
+
+static void fold_reads(uint64_t *digest, const struct jsm *m)
+{
+    uint64_t ids[1000];
+    uint64_t sum = 0;
+    for (uint32_t n = jsm_read_overdue(m, jsm_stamp_ns(m), ids, 1000); n > 0; n--) {
+        sum += cb_hash_u64(ids[n - 1]);
+    }
+    const struct jsm_work work = jsm_read_work(m);
+    FOLD(*digest, sum, jsm_next_due_ns(m), jsm_next_chore_ns(m), jsm_dirty_bytes(m), work.jobs,
+         work.watches, jsm_news_count(m), jsm_puts_refused(m), jsm_read_failure_count(m));
+    for (unsigned i = 0; i < JSM_BOUND_END; i++) {
+        FOLD(*digest, jsm_bound_hits(m, (enum jsm_bound)i));
+    }
+    for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
+        fold_tube(digest, m, i);
+    }
+}
+
+/* ---- one log ---- */
+
+static struct jsm *create_machine(const struct seeded_log *log, const struct jsm_store *store)
+{
+    enum { BODY_CACHE = 200 };
+    struct jsm *m = jsm_create();
+    jsm_keep_bodies(m, BODY_CACHE);
+    for (const struct jsm_store_record *r = store->records;
+         r != NULL && r < store->records + store->n; r++) {
+        CB_ASSERT(jsm_load_record(m, cb_span(r->key, r->key_len),
+                                  cb_span(r->value, r->value_len)) == JSM_LOAD_OK);
+    }
+    CB_ASSERT(store->n == 0 || jsm_load_done(m) == JSM_LOAD_OK);
+    jsm_set_steps(m, log->steps);
+    jsm_set_bounds(m, &log->bounds);
+    return m;
+}
+
+static struct digests run_log(uint32_t level, uint32_t seed, bool has_reads)
+{
+    struct digests d = {0};
+    struct seeded_log log;
+    struct jsm_store store = {0};
+    seeded_log_init(&log, seed, level, seed % 2 * ENTRIES * 3 / 4);
+    struct jsm *m = create_machine(&log, &store);
+    for (uint32_t i = 1; i <= ENTRIES; i++) {
+        uint64_t index;
+        const struct jsm_entry entry = seeded_log_next(&log, m, &index);
+        jsm_apply(m, index, &entry);
+        if (has_reads) {
+            fold_reads(&d.reads, m);
+        }
+        if (i % 5 == 0) {
+            jsm_store_drain(&store, m);
+            jsm_shed_bodies(m);
+            FOLD(d.records, jsm_state_digest(m));
+        }
+        if (i % 35 == 0) {
+            jsm_destroy(m);
+            m = create_machine(&log, &store);
+        }
+    }
+    d.results = jsm_log_digest(m);
+    jsm_destroy(m);
+    jsm_store_fini(&store);
+    seeded_log_fini(&log);
+    return d;
+}
+
+/* ---- tests ---- */
+
+static void each_level_gives_its_recorded_results_and_records(void **state)
+{
+    (void)state;
+    unsigned n_changed = 0;
+    for (uint32_t level = JSM_LEVEL_FIRST; level <= JSM_LEVEL_MAX; level++) {
+        struct digests all = {0};
+        assert_true(recorded[level].seeds > 0);
+        for (uint32_t seed = 0; seed < recorded[level].seeds; seed++) {
+            const struct digests d = run_log(level, seed, false);
+            FOLD(all.results, d.results);
+            FOLD(all.records, d.records);
+        }
+        if (all.results != recorded[level].results || all.records != recorded[level].records) {
+            print_error("not as recorded: [%u] = {%u, 0x%016jx, 0x%016jx},\n", level,
+                        recorded[level].seeds, (uintmax_t)all.results, (uintmax_t)all.records);
+            n_changed++;
+        }
+    }
+    assert_int_equal(n_changed, 0);
+}
+
+static void print_digests(uint32_t seeds)
+{
+    for (uint32_t seed = 0; seed < seeds; seed++) {
+        for (uint32_t level = JSM_LEVEL_FIRST; level <= JSM_LEVEL_MAX; level++) {
+            const struct digests d = run_log(level, seed, true);
+            printf("level %u seed %u: results %016jx records %016jx reads %016jx\n", level, seed,
+                   (uintmax_t)d.results, (uintmax_t)d.records, (uintmax_t)d.reads);
+        }
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_level_gives_its_recorded_results_and_records),
+    };
+    if (argc > 1) {
+        print_digests((uint32_t)strtoul(argv[1], NULL, 10));
+        return 0;
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
