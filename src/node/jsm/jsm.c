@@ -230,7 +230,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         }
         return;
     case JSM_ITEM_TAG:
-        if (s != NULL && m->level >= JSM_LEVEL_RECEIPTS) {
+        if (s != NULL && jsm_has(m, JSM_RULE_SESSION_TAG)) {
             s->tag = (uint32_t)item->number;
             jsm_mark(m, &s->stored);
         }
@@ -278,7 +278,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         jsm_expire(m, item->number);
         return;
     case JSM_ITEM_QUOTAS:
-        if (m->level >= JSM_LEVEL_RECEIPTS) { /* no leader logs one earlier */
+        if (jsm_has(m, JSM_RULE_LOWERED_LIMITS)) { /* no leader logs one earlier */
             m->quotas = item->quotas;
         }
         return;
@@ -340,7 +340,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry)
         const uint64_t state = jsm_digest_of_records(m);
         jsm_digest_fold(m, &state, 1);
     }
-    m->entry_checksum = m->level >= JSM_LEVEL_RECEIPTS ? entry->checksum : 0;
+    m->entry_checksum = jsm_has(m, JSM_RULE_ENTRY_CHECKSUM) ? entry->checksum : 0;
 }
 
 bool jsm_checkpoint(const struct jsm *m, uint64_t *digest)
@@ -385,10 +385,36 @@ uint64_t jsm_clock_index(const struct jsm *m)
     return m->clock_index;
 }
 
+_Static_assert(JSM_RULE_END <= 64, "a machine keeps its rules in one word");
+
+uint32_t jsm_rule_level(enum jsm_rule rule)
+{
+    static const uint8_t levels[JSM_RULE_END] = {
+#define JSM_RULE(name, level, below) level,
+#include "node/jsm/jsm_rule.def"
+    };
+    return levels[rule];
+}
+
+bool jsm_read_rule(const struct jsm *m, enum jsm_rule rule)
+{
+    return jsm_has(m, rule);
+}
+
+void jsm_invert_rule(struct jsm *m, enum jsm_rule rule)
+{
+    m->inverted_rules ^= UINT64_C(1) << rule;
+    m->rules ^= UINT64_C(1) << rule;
+}
+
 void jsm_set_level(struct jsm *m, uint64_t level, struct cb_span version)
 {
     CB_ASSERT(level <= UINT32_MAX && version.len <= JSM_VERSION_MAX);
     m->level = (uint32_t)level;
+    m->rules = m->inverted_rules;
+    for (unsigned rule = 0; rule < JSM_RULE_END; rule++) {
+        m->rules ^= (uint64_t)(level >= jsm_rule_level((enum jsm_rule)rule)) << rule;
+    }
     memset(m->level_version, 0, sizeof(m->level_version));
     if (version.len > 0) {
         memcpy(m->level_version, version.ptr, version.len);

@@ -64,6 +64,19 @@ enum {
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
 #define JSM_VERSION_MAX 32                /* bytes of a program's version */
 
+enum jsm_rule {
+#define JSM_RULE(name, level, below) JSM_RULE_##name,
+#include "node/jsm/jsm_rule.def"
+    JSM_RULE_END
+};
+
+/* Returns the feature level from which the rule applies. */
+uint32_t jsm_rule_level(enum jsm_rule rule);
+/* Returns true if the rule applies at the machine's feature level. */
+bool jsm_read_rule(const struct jsm *m, enum jsm_rule rule);
+/* For tests: applies the rule below its feature level, and not from there on. */
+void jsm_invert_rule(struct jsm *m, enum jsm_rule rule);
+
 /* ------------------------------------------------------------------------------------------------
  * Entries
  * ---------------------------------------------------------------------------------------------- */

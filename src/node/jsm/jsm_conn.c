@@ -208,7 +208,7 @@ bool jsm_conn_may_watch_more(const struct jsm_conn *c)
      * there keeps their results, and lets this release replay the log that stopped them. */
     enum { OTHER_FIELDS_MAX = 128 + CB_PEER_MAX };
     struct jsm *m = c->session->machine;
-    if (m->level < JSM_LEVEL_RECEIPTS) {
+    if (!jsm_has(m, JSM_RULE_WATCH_LIMIT)) {
         return c->watch_bytes + OTHER_FIELDS_MAX < CB_STORE_VALUE_MAX;
     }
     return c->n_watches < m->bounds.few_watches ||
@@ -218,15 +218,14 @@ bool jsm_conn_may_watch_more(const struct jsm_conn *c)
 
 uint32_t jsm_conn_watch_steps(const struct jsm_conn *c)
 {
-    return c->n_watches / c->session->machine->bounds.watches_per_step;
+    const struct jsm *m = c->session->machine;
+    return jsm_has(m, JSM_RULE_WATCH_STEPS) ? c->n_watches / m->bounds.watches_per_step : 0;
 }
 
 void jsm_conn_charge_watches(const struct jsm_conn *c, uint32_t times)
 {
     struct jsm *m = c->session->machine;
-    if (m->level >= JSM_LEVEL_RECEIPTS) {
-        m->steps = (uint32_t)cb_excess(m->steps, (uint64_t)times * jsm_conn_watch_steps(c));
-    }
+    m->steps = (uint32_t)cb_excess(m->steps, (uint64_t)times * jsm_conn_watch_steps(c));
 }
 
 void jsm_conn_ignore(struct jsm_conn *c, struct jsm_watch *w)

@@ -21,7 +21,7 @@ static bool is_exempt(const struct jsm_job *j)
 {
     const struct jsm *m = j->tube->machine;
     bool is_marked = j->body_condition == CB_CONDITION_FAILED;
-    return (j->extras != NULL || is_marked) && m->level >= CB_POLICY_LEVEL_SPARES &&
+    return (j->extras != NULL || is_marked) && jsm_has(m, JSM_RULE_SPARE_DEAD_LETTERS) &&
            (jsm_group_holds_back(j) || cb_policies_spare(&m->policies.set, j->tube->policy,
                                                          jsm_extras_get(j).origin, is_marked));
 }
@@ -70,7 +70,7 @@ void jsm_expire(struct jsm *m, uint64_t id)
 void jsm_expiry_renew(struct jsm_tube *t, uint64_t id)
 {
     struct jsm *m = t->machine;
-    if (expire_of(t) == NULL || m->level < JSM_LEVEL_RENEWAL) {
+    if (expire_of(t) == NULL || !jsm_has(m, JSM_RULE_DUPLICATE_RENEWS_EXPIRY)) {
         return;
     }
     struct jsm_job *j = jsm_job_settled(m, id);

@@ -71,7 +71,7 @@ bool jsm_is_abandoned(const struct jsm_job *j)
 void jsm_unique_count_run(struct jsm_job *j, bool begins)
 {
     if (j->extras != NULL && j->extras->key_len > 0 &&
-        j->tube->machine->level >= JSM_LEVEL_RECEIPTS) {
+        jsm_has(j->tube->machine, JSM_RULE_OPEN_RUNS)) {
         uint32_t *n = &j->extras->open_runs;
         *n = begins ? *n + (*n < UINT32_MAX) : *n - (*n > 0);
     }
@@ -205,7 +205,7 @@ jsm_unique_find(const struct jsm_tube *t, struct cb_span key, const struct jsm_j
     if (twins == NULL || (except != NULL && twins->heap.len == 1)) {
         return NULL;
     }
-    if (t->machine->level < JSM_LEVEL_RECEIPTS) {
+    if (!jsm_has(t->machine, JSM_RULE_PREFER_UNABANDONED)) {
         return find_oldest(&twins->heap, t, key);
     }
     rank_lazy_jobs(t->machine, twins);
@@ -343,8 +343,9 @@ void jsm_extras_restart_now(struct jsm_job *j)
 uint64_t jsm_kick_restart_ns(const struct jsm_tube *t, enum jsm_job_state from)
 {
     /* Otherwise a buried job would expire at once, and a delayed one only after its old delay. */
-    bool restarts = (from == JSM_JOB_BURIED || t->machine->level >= JSM_LEVEL_RECEIPTS) &&
-                    cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
+    bool restarts =
+        (from == JSM_JOB_BURIED || jsm_has(t->machine, JSM_RULE_KICK_RESTARTS_DELAYED)) &&
+        cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
     return restarts ? t->machine->now_ns : 0;
 }
 

@@ -6,7 +6,7 @@
 
 void jsm_failure_record(struct jsm_job *j, uint32_t cause)
 {
-    if (j->tube->machine->level >= JSM_LEVEL_RECEIPTS) {
+    if (jsm_has(j->tube->machine, JSM_RULE_FAILURE_CAUSE)) {
         struct cb_extras x = jsm_extras_get(j);
         x.cause = cause;
         x.cause_age_ns = cb_clamp(jsm_job_age_ns(j), 1, CB_CLUSTER_CLOCK_MAX);

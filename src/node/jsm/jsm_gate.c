@@ -28,7 +28,8 @@ enum cb_throttle jsm_gate_throttle(const struct jsm_tube *t)
         return CB_THROTTLE_RATE;
     }
     /* From this feature level on, a reserve removes the overdue jobs that it meets. */
-    const struct jsm_job *best = t->machine->level < JSM_LEVEL_RECEIPTS ? jsm_tube_best(t) : NULL;
+    const struct jsm_job *best =
+        !jsm_has(t->machine, JSM_RULE_RESERVE_EXPIRES) ? jsm_tube_best(t) : NULL;
     return best != NULL && jsm_is_overdue(best) ? CB_THROTTLE_EXPIRING : CB_THROTTLE_NONE;
 }
 
@@ -136,7 +137,7 @@ bool jsm_gate_idle_less(const struct cb_heap_node *a, const struct cb_heap_node 
 
 void jsm_gate_forget_idle(struct jsm *m)
 {
-    for (uint32_t n = 0; n < m->steps_max && m->level >= JSM_LEVEL_RECEIPTS &&
+    for (uint32_t n = 0; n < m->steps_max && jsm_has(m, JSM_RULE_IDLE_TUBE_LIMIT) &&
                          jsm_exceeds(m, JSM_BOUND_IDLE_TUBES, m->idle_tubes.len);
          n++) {
         struct jsm_tube *t = CB_CONTAINER(cb_heap_top(&m->idle_tubes), struct jsm_tube, idle);
@@ -157,7 +158,7 @@ void jsm_gate_recheck(struct jsm_tube *t)
 
 void jsm_gate_level_raised(struct jsm *m)
 {
-    for (uint32_t i = 0; m->level >= JSM_LEVEL_RECEIPTS && i < m->n_tubes; i++) {
+    for (uint32_t i = 0; jsm_has(m, JSM_RULE_RESERVE_EXPIRES) && i < m->n_tubes; i++) {
         if (m->tubes[i]->policy != NULL && m->tubes[i]->waiters.len > 0) {
             jsm_gate_recheck(m->tubes[i]);
         }

@@ -329,6 +329,7 @@ struct jsm {
     uint64_t clock_index; /* as jsm_clock_index */
     uint32_t level;       /* as jsm_level */
     char level_version[JSM_VERSION_MAX + 1];
+    uint64_t rules, inverted_rules; /* a bit for each enum jsm_rule */
     struct jsm_lease lease;
     struct cb_list sources; /* struct jsm_source, in no order */
     struct cb_map sources_by_token;
@@ -411,6 +412,11 @@ struct jsm {
     uint64_t state_digest;        /* as of the last drain */
     struct cb_map loading_bodies; /* between jsm_load_record and jsm_load_done */
 };
+
+static inline bool jsm_has(const struct jsm *m, enum jsm_rule rule)
+{
+    return (m->rules >> rule & 1) != 0;
+}
 
 /* ---- jsm.c ---- */
 void jsm_digest_fold(struct jsm *m, const uint64_t *words, uint32_t n);

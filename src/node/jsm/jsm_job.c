@@ -282,7 +282,7 @@ void jsm_job_to_reserved(struct jsm_job *j, struct jsm_conn *c, uint64_t request
     struct jsm *m = j->tube->machine;
     leave(j);
     j->holder = c;
-    j->request = m->level >= JSM_LEVEL_OPERATOR ? request : 0;
+    j->request = jsm_has(m, JSM_RULE_RESERVING_REQUEST) ? request : 0;
     j->seq = m->next_seq++;
     j->deadline_ns = jsm_time_add(m->now_ns, jsm_seconds(j->ttr));
     j->touched_ms = 0;

@@ -102,7 +102,7 @@ bool jsm_admit_tube(struct jsm *m, struct cb_span name)
 {
     enum { SHARE_WHEN_FULL = 1000 };
     uint64_t n = m->n_kept_by[JSM_KEPT_BY_JOBS] + 1;
-    if (m->level < JSM_LEVEL_RECEIPTS || jsm_tube_find(m, name) != NULL) {
+    if (!jsm_has(m, JSM_RULE_TUBE_LIMIT_FOR_OPERATORS) || jsm_tube_find(m, name) != NULL) {
         return true;
     }
     return m->is_short_of_space ? n <= m->bounds.max[JSM_BOUND_TUBES] / SHARE_WHEN_FULL
@@ -129,6 +129,12 @@ static uint64_t kick_steps(const struct jsm *m, const struct jsm_conn *c, uint64
     return n + (m->n_crowded_keys > 0 ? CB_DUE_PER_ENTRY_MAX / 4 : 0);
 }
 
+/* The leader limits this work at every feature level, also if no entry is charged for it. */
+static uint64_t watch_steps(const struct jsm *m, const struct jsm_conn *c)
+{
+    return c->n_watches / m->bounds.watches_per_step;
+}
+
 static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
 {
     const struct cb_command *cmd = &item->command;
@@ -139,12 +145,12 @@ static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
     case CB_OP_RESERVE_AHEAD:
     case CB_OP_CONN_HALF_CLOSE:
         c = jsm_read_conn(m, item->session, cmd->conn);
-        return c != NULL ? jsm_conn_watch_steps(c) : 0;
+        return c != NULL ? watch_steps(m, c) : 0;
     case CB_OP_CONN_CLOSE:
     case CB_OP_CONN_ABORT:
     case CB_OP_CONN_DROP:
         c = jsm_read_conn(m, item->session, cmd->conn);
-        return c != NULL ? c->held.len + JSM_CLOSE_WEIGHT * (uint64_t)jsm_conn_watch_steps(c) : 0;
+        return c != NULL ? c->held.len + JSM_CLOSE_WEIGHT * watch_steps(m, c) : 0;
     case CB_OP_KICK:
     case CB_OP_KICK_IF:
         return kick_steps(m, jsm_read_conn(m, item->session, cmd->conn), cmd->count);

@@ -68,7 +68,7 @@ static bool load_globals(struct jsm_load *l)
         m->lease.member = cb_get_varint(r);
         m->lease.until_ns = cb_get_varint_max(r, JSM_NEVER - 1);
     }
-    if (m->level >= JSM_LEVEL_RECEIPTS && r->p != r->end) {
+    if (jsm_has(m, JSM_RULE_FORMAT_7) && r->p != r->end) {
         m->quotas.watches = cb_get_varint(r);
         m->quotas.remembered = cb_get_varint(r);
         m->quotas.idle_tubes = cb_get_varint(r);
@@ -82,7 +82,7 @@ static bool load_source(struct jsm_load *l)
 {
     struct jsm *m = l->m;
     struct cb_reader *r = &l->r;
-    if (m->level < JSM_LEVEL_OPERATOR || l->b != 0 || m->sources_by_token.len == CB_SOURCES_MAX ||
+    if (!jsm_has(m, JSM_RULE_FORMAT_6) || l->b != 0 || m->sources_by_token.len == CB_SOURCES_MAX ||
         cb_map_get(&m->sources_by_token, l->a) != NULL) {
         return false;
     }

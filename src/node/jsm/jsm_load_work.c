@@ -27,7 +27,8 @@ bool jsm_load_read_tube_work(struct jsm_load *l, struct jsm_tube_work *w)
         w->splices[i].limit.b = cb_get_varint_max(r, CB_ID_MAX);
         if ((first & JSM_SPLICE_RESTARTS) != 0) {
             w->splices[i].restart_ns = cb_get_varint_max(r, l->m->now_ns);
-            sound = sound && (from == JSM_JOB_BURIED || l->m->level >= JSM_LEVEL_RECEIPTS);
+            sound =
+                sound && (from == JSM_JOB_BURIED || jsm_has(l->m, JSM_RULE_KICK_RESTARTS_DELAYED));
         }
         sound = sound && (from == JSM_JOB_DELAYED || from == JSM_JOB_BURIED) && seq > last &&
                 seq < l->m->next_seq;

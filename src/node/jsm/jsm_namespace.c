@@ -71,7 +71,7 @@ void jsm_namespace_remove_tube(const struct jsm_tube *t)
 
 void jsm_namespace_open(struct jsm *m, struct cb_span name)
 {
-    if (m->level < JSM_LEVEL_RECEIPTS || jsm_namespace_find(m, name) != NULL) {
+    if (!jsm_has(m, JSM_RULE_NAMESPACES) || jsm_namespace_find(m, name) != NULL) {
         return;
     }
     uint8_t text[CB_TUBE_NAME_MAX];

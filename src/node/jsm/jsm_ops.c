@@ -101,7 +101,7 @@ static void release(struct jsm_conn *c, uint64_t request, const struct cb_comman
         answer(c, request, JSM_NOT_FOUND);
         return;
     }
-    if (cmd->delay != j->delay && c->session->machine->level >= JSM_LEVEL_OPERATOR) {
+    if (cmd->delay != j->delay && jsm_has(c->session->machine, JSM_RULE_RELEASE_KEEPS_DUE_TIME)) {
         /* The delay tells when the job was first due, which `expire` may ask later. */
         struct cb_extras x = jsm_extras_get(j);
         x.due_age_ns = cb_max(jsm_extras_due_age_ns(j), 1);
@@ -166,7 +166,7 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
     struct jsm_row *row = takes_buried ? &t->buried : &t->delayed;
     uint64_t n = cmd->state == JSM_JOB_READY ? 0 : cb_min(cmd->count, row->len);
     uint64_t steps = jsm_first_waiter(t) != NULL ? n * JSM_MATCH_STEPS : n;
-    if (steps > m->steps && m->level >= JSM_LEVEL_RECEIPTS &&
+    if (steps > m->steps && jsm_has(m, JSM_RULE_BULK_KICK_LIMIT) &&
         jsm_exceeds(m, JSM_BOUND_BULK_KICKS, t->n_splices + 1)) {
         jsm_splice_settle_smallest(t);
     }
@@ -348,7 +348,7 @@ static void run_command(struct jsm_conn *c, uint64_t request, const struct cb_co
 /* Under `concurrency` a reserve can wait for the end of the worker's own jobs. */
 static bool may_run_while_waiting(const struct jsm *m, enum cb_op op)
 {
-    return m->level >= JSM_LEVEL_RECEIPTS &&
+    return jsm_has(m, JSM_RULE_OVERTAKE_RESERVE) &&
            (op == CB_OP_DELETE || op == CB_OP_DELETE_IN || op == CB_OP_RELEASE ||
             op == CB_OP_BURY || op == CB_OP_TOUCH);
 }

@@ -114,7 +114,7 @@ static void reassign_tubes(struct jsm *m,
             jsm_groups_policy_changed(t);
         }
         jsm_expiry_reset(t, had_expire);
-        if (is_change && m->level >= JSM_LEVEL_RENEWAL) {
+        if (is_change && jsm_has(m, JSM_RULE_SHORTEN_RATE)) {
             jsm_gate_shorten(t);
         }
         if (t->waiters.len > 0) {
@@ -170,7 +170,7 @@ bool jsm_policies_load(struct jsm_load *l)
 {
     struct jsm *m = l->m;
     struct jsm_policies *p = &m->policies;
-    if (m->level < JSM_LEVEL_OPERATOR || p->version != 0 || l->a != 0 || l->b != 0) {
+    if (!jsm_has(m, JSM_RULE_FORMAT_6) || p->version != 0 || l->a != 0 || l->b != 0) {
         return false;
     }
     p->version = cb_get_varint(&l->r);
@@ -202,7 +202,7 @@ bool jsm_policy_counts_load(struct jsm_load *l)
     if (l->a >= p->set.n || l->b != 0 || p->counts[l->a].stored.in_store) {
         return false;
     }
-    unsigned n = l->m->level < JSM_LEVEL_RECEIPTS ? FIRST_ACTIONS : CB_ACTION_END;
+    unsigned n = !jsm_has(l->m, JSM_RULE_FORMAT_7) ? FIRST_ACTIONS : CB_ACTION_END;
     for (unsigned action = 0; action < n && (action < FIRST_ACTIONS || l->r.p != l->r.end);
          action++) {
         p->counts[l->a].n[action] = cb_get_varint(&l->r);

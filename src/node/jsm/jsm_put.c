@@ -55,7 +55,7 @@ bool jsm_put_fits(const struct jsm *m, struct cb_span tube, uint64_t body_len)
 static bool exceeds_tubes(const struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
-    return t->catalog.root == NULL && m->level >= JSM_LEVEL_RECEIPTS &&
+    return t->catalog.root == NULL && jsm_has(m, JSM_RULE_TUBE_LIMIT_FOR_PUTS) &&
            jsm_exceeds(m, JSM_BOUND_TUBES, m->n_kept_by[JSM_KEPT_BY_JOBS] + 1);
 }
 

@@ -213,13 +213,13 @@ void jsm_forget(struct jsm *m, struct jsm_stored *s)
 
 static void encode_format(const struct jsm *m, struct cb_buf *b)
 {
-    if (m->level == JSM_LEVEL_FIRST) {
+    if (!jsm_has(m, JSM_RULE_FORMAT_5)) {
         cb_put_u8(b, JSM_RECORD_FORMAT_CLOCK);
         return;
     }
-    cb_put_u8(b, m->level == JSM_LEVEL_INDEXED   ? JSM_RECORD_FORMAT_LEVEL
-                 : m->level < JSM_LEVEL_RECEIPTS ? JSM_RECORD_FORMAT_LEASE
-                                                 : JSM_RECORD_FORMAT);
+    cb_put_u8(b, !jsm_has(m, JSM_RULE_FORMAT_6)   ? JSM_RECORD_FORMAT_LEVEL
+                 : !jsm_has(m, JSM_RULE_FORMAT_7) ? JSM_RECORD_FORMAT_LEASE
+                                                  : JSM_RECORD_FORMAT);
     cb_put_varint(b, m->level);
     cb_put_bytes(b, cb_span_str(m->level_version));
 }
@@ -244,7 +244,7 @@ static void encode_globals(const struct jsm *m, struct cb_buf *b)
     cb_put_varint(b, m->limits.bytes);
     cb_put_u8(b, m->is_short_of_space);
     cb_put_varint(b, m->clock_index);
-    if (m->level >= JSM_LEVEL_OPERATOR) {
+    if (jsm_has(m, JSM_RULE_FORMAT_6)) {
         cb_put_varint(b, m->lease.token);
         cb_put_varint(b, m->lease.member);
         cb_put_varint(b, m->lease.until_ns);

@@ -12,7 +12,8 @@ void jsm_grant(struct jsm_conn *c, uint64_t request, struct jsm_job *j)
 {
     jsm_job_to_reserved(j, c, request);
     /* The proxy then lets this worker's deletes overtake its reserves, which may wait for them. */
-    bool is_limited = j->tube->machine->level >= JSM_LEVEL_RECEIPTS && j->tube->policy != NULL &&
+    bool is_limited = jsm_has(j->tube->machine, JSM_RULE_FLAG_LIMITED_GRANTS) &&
+                      j->tube->policy != NULL &&
                       (cb_policy_get(j->tube->policy, CB_POLICY_CONCURRENCY) != NULL ||
                        jsm_group_rules(j->tube).limit != 0);
     jsm_result(c, request, JSM_RESERVED, j->id, is_limited, j);
@@ -135,8 +136,7 @@ void jsm_offer(struct jsm_job *j)
         return;
     }
     const struct jsm *m = j->tube->machine;
-    bool is_too_costly =
-        m->steps == 0 && m->level >= JSM_LEVEL_RECEIPTS && jsm_conn_watch_steps(c) > 0;
+    bool is_too_costly = m->steps == 0 && jsm_conn_watch_steps(c) > 0;
     if (is_too_costly || jsm_must_queue(c)) {
         jsm_tube_note(j->tube); /* a better one may wait for it in another tube */
     } else {

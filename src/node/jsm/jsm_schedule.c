@@ -311,7 +311,7 @@ void jsm_schedules_encode(const struct jsm *m, struct cb_buf *out)
 bool jsm_schedules_load(struct jsm_load *l)
 {
     struct jsm_schedules *t = l->m->schedules;
-    if (l->m->level < JSM_LEVEL_RECEIPTS || l->a != 0 || l->b != 0 || t->stored.in_store) {
+    if (!jsm_has(l->m, JSM_RULE_FORMAT_7) || l->a != 0 || l->b != 0 || t->stored.in_store) {
         return false;
     }
     t->cap = (uint32_t)cb_get_varint_max(&l->r, CB_SCHEDULES_MAX);

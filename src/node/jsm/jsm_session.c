@@ -112,7 +112,7 @@ static void serve_waiters(struct jsm_session *s)
     for (const struct cb_list *it = s->conns.next; it != &s->conns && !checks_all; it = it->next) {
         const struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
         n_visits += c->wait.active ? c->n_watches : 0;
-        checks_all = n_visits > m->n_tubes && m->level >= JSM_LEVEL_RECEIPTS;
+        checks_all = n_visits > m->n_tubes;
         for (uint32_t i = 0; c->wait.active && !checks_all && i < c->n_watches; i++) {
             jsm_tube_note(c->watches[i]->tube);
         }
@@ -127,7 +127,7 @@ static void serve_waiters(struct jsm_session *s)
 void jsm_session_set_link(struct jsm_session *s, bool is_suspended, bool is_detached)
 {
     struct jsm *m = s->machine;
-    bool toggles = s->is_detached != is_detached && m->level >= JSM_LEVEL_OPERATOR;
+    bool toggles = s->is_detached != is_detached && jsm_has(m, JSM_RULE_DETACH);
     if (!toggles && s->is_suspended == is_suspended) {
         return;
     }
@@ -284,7 +284,7 @@ static uint64_t end_waits(struct jsm_session *s)
     {
         steps += jsm_conn_watch_steps(CB_CONTAINER(it, struct jsm_conn, link));
     }
-    steps = m->level >= JSM_LEVEL_RECEIPTS ? steps : 0;
+
     bool defers = steps > m->steps;
     if (defers && !s->is_detached) {
         s->is_detached = true;

@@ -147,7 +147,7 @@ bool jsm_standby_load(struct jsm_load *l)
     fields.put.ttr = (uint32_t)cb_get_varint_max(&l->r, UINT32_MAX);
     fields.put.tube = cb_get_bytes(&l->r, CB_TUBE_NAME_MAX);
     fields.put.body = cb_get_bytes(&l->r, CB_JOB_SIZE_MAX);
-    if (!cb_reader_done(&l->r) || m->level < JSM_LEVEL_RECEIPTS || l->a >= m->next_seq ||
+    if (!cb_reader_done(&l->r) || !jsm_has(m, JSM_RULE_FORMAT_7) || l->a >= m->next_seq ||
         l->b != 0 || !cb_tube_name_is_valid(fields.put.tube) || !has_room(m, fields.put.body.len)) {
         return false;
     }

@@ -90,7 +90,7 @@ static void absorb(struct jsm_put *p, uint64_t id)
     struct jsm *m = p->tube->machine;
     count(p->tube, CB_ACTION_DUPLICATE);
     jsm_expiry_renew(p->tube, id);
-    if (m->level >= JSM_LEVEL_RECEIPTS) {
+    if (jsm_has(m, JSM_RULE_DUPLICATE_RESETS_ATTEMPTS)) {
         reset_attempts(jsm_job_settled(m, id));
     }
     p->is_absorbed = true;
@@ -188,9 +188,10 @@ static void update(struct jsm_put *p, struct jsm_job *twin)
 bool jsm_unique_put(struct jsm_put *p)
 {
     struct jsm_tube *t = p->tube;
-    bool has_new_rules = t->machine->level >= JSM_LEVEL_RECEIPTS;
+    const struct jsm *m = t->machine;
     if (p->unique_key.len == 0) {
-        if (has_new_rules && cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL) {
+        if (jsm_has(m, JSM_RULE_COUNT_MISSING_KEYS) &&
+            cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL) {
             count(t, CB_ACTION_KEY_MISSING);
         }
         return false;
@@ -202,7 +203,7 @@ bool jsm_unique_put(struct jsm_put *p)
     }
     if (cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL) {
         update(p, twin);
-    } else if (has_new_rules && jsm_is_abandoned(twin)) {
+    } else if (jsm_has(m, JSM_RULE_PUT_BESIDE_ABANDONED) && jsm_is_abandoned(twin)) {
         put_beside(p, twin);
     } else {
         absorb(p, twin->id);

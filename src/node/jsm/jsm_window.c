@@ -78,7 +78,7 @@ static struct jsm_window *window_for(const struct jsm_tube *t, enum cb_policy_ke
     struct jsm *m = t->machine;
     struct cb_span name = cb_span(t->name, t->name_len);
     struct jsm_window *w =
-        m->level < JSM_LEVEL_RECEIPTS ? old_window(m) : find_window(m, name, key);
+        !jsm_has(m, JSM_RULE_WINDOW_PER_TUBE) ? old_window(m) : find_window(m, name, key);
     if (w == NULL) {
         w = create_window(m, m->next_seq++, name, key, false);
         jsm_mark(m, &w->stored);
@@ -125,7 +125,7 @@ static bool is_removed(const struct cb_policies *from, const struct cb_policies 
 
 void jsm_windows_close(struct jsm *m, const struct cb_policies *from, const struct cb_policies *to)
 {
-    if (m->level < JSM_LEVEL_RECEIPTS || cb_list_is_empty(&m->windows.all)) {
+    if (!jsm_has(m, JSM_RULE_CLOSE_WINDOWS) || cb_list_is_empty(&m->windows.all)) {
         return;
     }
     bool loses_dedup = is_removed(from, to, CB_POLICY_DEDUP_WINDOW);
@@ -261,7 +261,7 @@ void jsm_remembered_evict(struct jsm *m, struct jsm_remembered *r)
 static struct jsm_remembered *first_to_evict(const struct jsm *m)
 {
     struct jsm_remembered *first_to_end = put_of(cb_heap_top(&m->windows.by_end));
-    return m->level < JSM_LEVEL_RECEIPTS || first_to_end->until_ns <= m->now_ns
+    return !jsm_has(m, JSM_RULE_EVICT_FROM_LARGEST) || first_to_end->until_ns <= m->now_ns
                ? first_to_end
                : oldest_of(window_of(cb_heap_top(&m->windows.by_size)));
 }
@@ -316,7 +316,7 @@ bool jsm_remembered_absorbs(const struct jsm_remembered *r,
                             const struct jsm_tube *t,
                             const struct jsm_conn *c)
 {
-    if (t->machine->level < JSM_LEVEL_RECEIPTS) {
+    if (!jsm_has(t->machine, JSM_RULE_WINDOW_SPARES_RETRIES)) {
         return true;
     }
     const struct jsm_job *j = jsm_job_get(t->machine, r->id);
@@ -337,8 +337,9 @@ static void filter_puts(struct jsm *m,
                         bool (*keeps)(struct jsm_remembered *r, const struct jsm_conn *c),
                         const struct jsm_conn *c)
 {
-    struct jsm_remembered *r =
-        m->level >= JSM_LEVEL_RECEIPTS ? cb_map_get(&m->windows.by_job, slot_of(id, key)) : NULL;
+    struct jsm_remembered *r = jsm_has(m, JSM_RULE_WINDOW_FOLLOWS_JOB)
+                                   ? cb_map_get(&m->windows.by_job, slot_of(id, key))
+                                   : NULL;
     const struct cb_list *last = r != NULL ? r->same_job.prev : NULL;
     while (r != NULL) {
         struct jsm_remembered *next = &r->same_job != last ? next_of_job(r) : NULL;
@@ -467,7 +468,7 @@ bool jsm_window_load(struct jsm_load *l)
     uint8_t key = cb_get_u8(&l->r);
     bool is_closed = cb_get_varint_max(&l->r, 1) != 0;
     struct cb_span tube = cb_get_bytes(&l->r, CB_TUBE_NAME_MAX);
-    if (!cb_reader_done(&l->r) || m->level < JSM_LEVEL_RECEIPTS || l->a >= m->next_seq ||
+    if (!cb_reader_done(&l->r) || !jsm_has(m, JSM_RULE_FORMAT_7) || l->a >= m->next_seq ||
         l->b != 0 || (key != CB_POLICY_DEDUP_WINDOW && key != CB_POLICY_RESEND_WINDOW) ||
         cb_map_get(&m->windows.loading, l->a) != NULL) {
         return false;
@@ -507,7 +508,7 @@ static bool load_late(struct jsm_load *l, struct jsm_remembered *r)
     while (!l->r.failed && l->r.p != l->r.end && r->n_late < JSM_LATE_MAX) {
         append_late(l->m, r, cb_get_varint_max(&l->r, l->m->next_seq));
     }
-    return cb_reader_done(&l->r) && (r->n_late == 0 || l->m->level >= JSM_LEVEL_RECEIPTS);
+    return cb_reader_done(&l->r) && (r->n_late == 0 || jsm_has(l->m, JSM_RULE_FORMAT_7));
 }
 
 bool jsm_remembered_load(struct jsm_load *l, enum jsm_record_kind kind)
@@ -521,7 +522,7 @@ bool jsm_remembered_load(struct jsm_load *l, enum jsm_record_kind kind)
     fields.put_ns = cb_get_varint_max(&l->r, m->now_ns);
     fields.until_ns = cb_get_varint_max(&l->r, JSM_NEVER - 1);
     struct cb_span digest = cb_get_bytes(&l->r, CB_SHA256_SIZE);
-    if (w == NULL || l->r.failed || m->level < JSM_LEVEL_OPERATOR || fields.id == 0 ||
+    if (w == NULL || l->r.failed || !jsm_has(m, JSM_RULE_FORMAT_6) || fields.id == 0 ||
         digest.len != CB_SHA256_SIZE || l->a >= m->next_seq || l->b != 0 ||
         m->windows.by_end.len == CB_RESENDS_MAX) {
         return false;

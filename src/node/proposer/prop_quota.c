@@ -31,7 +31,7 @@ void prop_quota_add(struct proposer *p)
     struct prop_quota *q = &p->quota;
     const struct jsm_quotas logged = q->is_proposed ? q->proposed : jsm_quotas_now(p->machine);
     const struct jsm_quotas wanted = q->kept.quotas;
-    if (q->is_known && jsm_level(p->machine) >= JSM_LEVEL_RECEIPTS &&
+    if (q->is_known && jsm_read_rule(p->machine, JSM_RULE_LOWERED_LIMITS) &&
         (differs(logged.watches, wanted.watches) || differs(logged.remembered, wanted.remembered) ||
          differs(logged.idle_tubes, wanted.idle_tubes))) {
         q->proposed = wanted;

@@ -16,7 +16,7 @@
 /* Returns when the session is to be detached or to expire, unless its proxy is heard. */
 static uint64_t next_check_ns(const struct proposer *p, const struct prop_session *s)
 {
-    bool may_detach = !s->is_detached && jsm_level(p->machine) >= JSM_LEVEL_OPERATOR;
+    bool may_detach = !s->is_detached && jsm_read_rule(p->machine, JSM_RULE_DETACH);
     return s->heard_ns + cb_min(p->config.session_timeout_ns, may_detach ? SILENT_NS : JSM_NEVER);
 }
 
@@ -123,7 +123,7 @@ void prop_session_ack(struct proposer *p, struct prop_session *s, uint64_t numbe
 
 void prop_session_detach(struct proposer *p, struct prop_session *s)
 {
-    if (!s->is_detached && jsm_level(p->machine) >= JSM_LEVEL_OPERATOR) {
+    if (!s->is_detached && jsm_read_rule(p->machine, JSM_RULE_DETACH)) {
         s->is_detached = true;
         prop_session_push(p, s, &(struct jsm_item){.kind = JSM_ITEM_DETACHED, .session = s->id});
     }

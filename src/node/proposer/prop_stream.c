@@ -255,7 +255,7 @@ take_content(struct proposer *p, struct proposer_stream *st, const struct wire_t
     }
     /* The tag of a repeated request must not replace that of a later one. */
     if (m->n_requests > 0 && m->requests[m->n_requests - 1].number >= st->session->next_request &&
-        jsm_level(p->machine) >= JSM_LEVEL_RECEIPTS) {
+        jsm_read_rule(p->machine, JSM_RULE_SESSION_TAG)) {
         st->session->tag = m->tag;
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {

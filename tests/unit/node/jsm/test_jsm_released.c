@@ -16,6 +16,8 @@
 #include <cmocka.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "common/base/cb_hash.h"
 #include "node/jsm/jsm_activity.h"
@@ -23,7 +25,7 @@
 #include "support/jsm_store.h"
 #include "unit/node/jsm/seeded_log.h"
 
-enum { ENTRIES = 300 };
+enum { ENTRIES = 300, SEEDS_MAX = 400 };
 
 struct digests {
     uint64_t results, records, reads;
@@ -95,11 +97,16 @@ static void fold_reads(uint64_t *digest, const struct jsm *m)
 
 /* ---- one log ---- */
 
+static enum jsm_rule inverted = JSM_RULE_END;
+
 static struct jsm *create_machine(const struct seeded_log *log, const struct jsm_store *store)
 {
     enum { BODY_CACHE = 200 };
     struct jsm *m = jsm_create();
     jsm_keep_bodies(m, BODY_CACHE);
+    if (inverted != JSM_RULE_END) {
+        jsm_invert_rule(m, inverted);
+    }
     for (const struct jsm_store_record *r = store->records;
          r != NULL && r < store->records + store->n; r++) {
         CB_ASSERT(jsm_load_record(m, cb_span(r->key, r->key_len),
@@ -144,15 +151,17 @@ static struct digests run_log(uint32_t level, uint32_t seed, bool has_reads)
 
 /* ---- tests ---- */
 
+static struct digests of_log[JSM_LEVEL_END][SEEDS_MAX];
+
 static void each_level_gives_its_recorded_results_and_records(void **state)
 {
     (void)state;
     unsigned n_changed = 0;
     for (uint32_t level = JSM_LEVEL_FIRST; level <= JSM_LEVEL_MAX; level++) {
         struct digests all = {0};
-        assert_true(recorded[level].seeds > 0);
+        assert_in_range(recorded[level].seeds, 1, SEEDS_MAX);
         for (uint32_t seed = 0; seed < recorded[level].seeds; seed++) {
-            const struct digests d = run_log(level, seed, false);
+            const struct digests d = of_log[level][seed] = run_log(level, seed, false);
             FOLD(all.results, d.results);
             FOLD(all.records, d.records);
         }
@@ -163,6 +172,50 @@ static void each_level_gives_its_recorded_results_and_records(void **state)
         }
     }
     assert_int_equal(n_changed, 0);
+}
+
+/* Returns true if a log of `level` differs. That can fail an assertion, so a child runs
+ * the logs. */
+static bool is_noticed(enum jsm_rule rule, uint32_t level)
+{
+    pid_t child = fork();
+    assert_true(child >= 0);
+    if (child == 0) {
+        (void)close(STDERR_FILENO);
+        inverted = rule;
+        for (uint32_t seed = 0; seed < recorded[level].seeds; seed++) {
+            if (seed % 2 != 0 && level == jsm_rule_level(rule)) {
+                continue; /* it begins below that level */
+            }
+            const struct digests d = run_log(level, seed, false);
+            if (memcmp(&d, &of_log[level][seed], sizeof(d)) != 0) {
+                _exit(1);
+            }
+        }
+        _exit(0);
+    }
+    int status;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    return status != 0;
+}
+
+static void a_rule_that_begins_one_level_early_or_late_is_noticed(void **state)
+{
+    (void)state;
+    static const char *const names[] = {
+#define JSM_RULE(name, level, below) #name,
+#include "node/jsm/jsm_rule.def"
+    };
+    unsigned n_missed = 0;
+    for (enum jsm_rule rule = 0; rule < JSM_RULE_END; rule++) {
+        for (uint32_t level = jsm_rule_level(rule) - 1; level <= jsm_rule_level(rule); level++) {
+            if (!is_noticed(rule, level)) {
+                print_error("no log of feature level %u notices %s\n", level, names[rule]);
+                n_missed++;
+            }
+        }
+    }
+    assert_int_equal(n_missed, 0);
 }
 
 static void print_digests(uint32_t seeds)
@@ -180,6 +233,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_level_gives_its_recorded_results_and_records),
+        cmocka_unit_test(a_rule_that_begins_one_level_early_or_late_is_noticed),
     };
     if (argc > 1) {
         print_digests((uint32_t)strtoul(argv[1], NULL, 10));
