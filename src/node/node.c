@@ -298,9 +298,9 @@ static void on_upkeep(uv_timer_t *timer)
                         core_memory_budget(n->core)->total);
 }
 
-static struct jsm_limits limits_of(const struct node_options *o)
+static struct jsm_capacity limits_of(const struct node_options *o)
 {
-    return (struct jsm_limits){.jobs = o->jobs_max, .bytes = o->bytes_max};
+    return (struct jsm_capacity){.jobs = o->jobs_max, .bytes = o->bytes_max};
 }
 
 static void reload(struct node *n)

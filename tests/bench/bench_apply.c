@@ -165,7 +165,7 @@ static void session_ends(unsigned n)
     on_each(n, CB_OP_CONN_OPEN);
     put_many(n / 2, 0);
     on_each(n, CB_OP_RESERVE);
-    tell(JSM_ITEM_EXPIRE, WORKERS);
+    tell(JSM_ITEM_END_SESSION, WORKERS);
 }
 
 static void results_pile_up(unsigned n)
@@ -213,7 +213,7 @@ static void many_watchers(unsigned n)
     tell(JSM_ITEM_ATTACHED, WORKERS);
     on_each_job(conns / 2 + TUBES, CB_OP_DELETE);
     on_each(conns, CB_OP_RESERVE);
-    tell(JSM_ITEM_EXPIRE, WORKERS);
+    tell(JSM_ITEM_END_SESSION, WORKERS);
 }
 
 static void tubes_get_policies(unsigned n)

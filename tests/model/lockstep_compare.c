@@ -525,7 +525,7 @@ bool lockstep_same_step(const struct model *m,
     uint32_t n;
     const uint64_t *touched = jsm_touched_sessions(j, &n);
     about(d, "step to index", index);
-    struct jsm_limits limits = jsm_limits_now(j);
+    struct jsm_capacity limits = jsm_capacity_now(j);
     if (!same(d, "index", index, jsm_index(j)) || !same(d, "stamp", m->now, jsm_stamp_ns(j)) ||
         !same(d, "limit of jobs", m->limits.jobs, limits.jobs) ||
         !same(d, "limit of bytes", m->limits.bytes, limits.bytes) ||

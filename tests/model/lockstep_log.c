@@ -429,9 +429,9 @@ static struct jsm_item make_ack(struct cb_rng *rng, const struct model *m)
 }
 
 /* Most lie near what is there; they do not stay for long. */
-static struct jsm_limits some_limits(struct cb_rng *rng, const struct model *m)
+static struct jsm_capacity some_limits(struct cb_rng *rng, const struct model *m)
 {
-    struct jsm_limits l = {0};
+    struct jsm_capacity l = {0};
     if (percent(rng, 40)) {
         l.jobs = m->n_jobs + below(rng, 5);
     }
@@ -447,22 +447,23 @@ static struct jsm_item make_session_item(struct cb_rng *rng,
                                          bool may_open)
 {
     static const enum jsm_item_kind kinds[] = {
-        JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_EXPIRE, JSM_ITEM_RESUME,
-        JSM_ITEM_COUNTS,   JSM_ITEM_LIMITS,   JSM_ITEM_SPACE,    JSM_ITEM_CLOCK,  JSM_ITEM_LEVEL,
-        JSM_ITEM_ATTACHED, JSM_ITEM_DETACHED, JSM_ITEM_QUOTAS};
+        JSM_ITEM_ATTACHED,    JSM_ITEM_ATTACHED, JSM_ITEM_ATTACHED, JSM_ITEM_END_SESSION,
+        JSM_ITEM_RESUME,      JSM_ITEM_COUNTS,   JSM_ITEM_CAPACITY, JSM_ITEM_SPACE,
+        JSM_ITEM_CLOCK,       JSM_ITEM_LEVEL,    JSM_ITEM_ATTACHED, JSM_ITEM_DETACHED,
+        JSM_ITEM_LOWER_LIMITS};
     if (may_open && (m->n_sessions < p->proxies || percent(rng, 20))) {
         return make_open(rng, p);
     }
     struct jsm_item it = {.kind = kinds[below(rng, sizeof kinds / sizeof *kinds)]};
-    if (it.kind == JSM_ITEM_LIMITS) {
-        it.limits = some_limits(rng, m);
+    if (it.kind == JSM_ITEM_CAPACITY) {
+        it.capacity = some_limits(rng, m);
         return it;
     }
-    if (it.kind == JSM_ITEM_QUOTAS) {
+    if (it.kind == JSM_ITEM_LOWER_LIMITS) {
         if (percent(rng, 50)) {
-            it.quotas.watches = below(rng, 30);
-            it.quotas.remembered = below(rng, 10);
-            it.quotas.idle_tubes = below(rng, 3);
+            it.lowered.watches = below(rng, 30);
+            it.lowered.remembered = below(rng, 10);
+            it.lowered.idle_tubes = below(rng, 3);
         }
         return it;
     }
@@ -540,7 +541,7 @@ static uint32_t make_items(struct cb_rng *rng,
     uint32_t wanted = percent(rng, 10) ? 0 : 1 + below(rng, p->items_max);
     bool is_limited = m->limits.jobs != 0 || m->limits.bytes != 0;
     if (is_limited && percent(rng, 10)) {
-        items[n++] = (struct jsm_item){.kind = JSM_ITEM_LIMITS};
+        items[n++] = (struct jsm_item){.kind = JSM_ITEM_CAPACITY};
     }
     if (m->short_of_space && percent(rng, 15)) {
         items[n++] = (struct jsm_item){.kind = JSM_ITEM_SPACE};
@@ -552,7 +553,7 @@ static uint32_t make_items(struct cb_rng *rng,
                                        .name = cb_span_str("0.3")};
     }
     while (m->policies.n > 0 && m->n_jobs > 0 && n < 20 && percent(rng, 60)) {
-        items[n++] = (struct jsm_item){.kind = JSM_ITEM_OVERDUE,
+        items[n++] = (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB,
                                        .number = lockstep_pick_job(rng, m, model_is_overdue)->id};
     }
     bool may_open = true;

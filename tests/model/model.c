@@ -253,10 +253,10 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
         session_open(m, index, it);
     } else if (it->kind == JSM_ITEM_RESUME) {
         suspend_all(m);
-    } else if (it->kind == JSM_ITEM_LIMITS) {
-        m->limits = it->limits;
-    } else if (it->kind == JSM_ITEM_QUOTAS && m->level >= JSM_LEVEL_RECEIPTS) {
-        m->quotas = it->quotas;
+    } else if (it->kind == JSM_ITEM_CAPACITY) {
+        m->limits = it->capacity;
+    } else if (it->kind == JSM_ITEM_LOWER_LIMITS && m->level >= JSM_LEVEL_RECEIPTS) {
+        m->quotas = it->lowered;
     } else if (it->kind == JSM_ITEM_SPACE) {
         m->short_of_space = it->number == 1;
     } else if (it->kind == JSM_ITEM_CLOCK) {
@@ -269,11 +269,11 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
         model_request(m, it);
     } else if (it->kind == JSM_ITEM_OPERATION) {
         model_operate(m, &it->command);
-    } else if (it->kind == JSM_ITEM_OVERDUE) {
+    } else if (it->kind == JSM_ITEM_EXPIRE_JOB) {
         model_expire(m, it->number);
     } else if (it->kind == JSM_ITEM_CONN && s != NULL) {
         model_conn_command(m, s, 0, &it->command);
-    } else if (it->kind == JSM_ITEM_EXPIRE && s != NULL) {
+    } else if (it->kind == JSM_ITEM_END_SESSION && s != NULL) {
         session_end(m, s);
     } else if (it->kind == JSM_ITEM_ATTACHED && s != NULL) {
         s->suspended = false;
@@ -332,7 +332,7 @@ struct model *model_create(void)
 {
     struct model *m = cb_calloc(1, sizeof *m);
     m->steps_max = CB_DUE_PER_ENTRY_MAX;
-    m->bounds = jsm_default_bounds;
+    m->bounds = jsm_default_limits;
     (void)model_tube_make(m, cb_span_str("default"));
     return m;
 }

@@ -186,8 +186,8 @@ struct model_source {
 
 struct model {
     uint32_t steps_max; /* CB_DUE_PER_ENTRY_MAX, unless a test says otherwise */
-    struct jsm_bounds bounds;
-    struct jsm_quotas quotas;
+    struct jsm_limits bounds;
+    struct jsm_lowered_limits quotas;
     uint32_t steps;                  /* left of this entry's */
     struct model_release **releases; /* oldest first */
     struct model_settling *settling; /* oldest first */
@@ -201,7 +201,7 @@ struct model {
     uint64_t *touched;
     uint64_t counters[JSM_COUNTER_COUNT];
     uint64_t job_timeouts, total_jobs, total_connections;
-    struct jsm_limits limits;
+    struct jsm_capacity limits;
     bool short_of_space;
     uint64_t clock_index; /* of the entry with the last JSM_ITEM_CLOCK */
     uint64_t level;       /* the highest of all JSM_ITEM_LEVEL; 0: there was none */
@@ -236,7 +236,7 @@ struct model {
 };
 
 /* Limits that a few clients reach. Each is lowered with a chance of three in four. */
-struct jsm_bounds model_small_bounds(struct cb_rng *rng);
+struct jsm_limits model_small_bounds(struct cb_rng *rng);
 struct model *model_create(void);
 void model_destroy(struct model *m);
 void model_apply(struct model *m, uint64_t index, const struct jsm_entry *entry);

@@ -51,7 +51,7 @@ void model_limit_bulk_kicks(struct model *m, const struct model_tube *t)
             smallest_size = size;
         }
     }
-    if (m->level >= JSM_LEVEL_RECEIPTS && model_exceeds(m, JSM_BOUND_BULK_KICKS, n_kicks + 1)) {
+    if (m->level >= JSM_LEVEL_RECEIPTS && model_exceeds(m, JSM_LIMIT_BULK_KICKS, n_kicks + 1)) {
         for (; smallest_size > 0; smallest_size--) {
             model_settle(m, next_kicked(m, t, smallest));
         }

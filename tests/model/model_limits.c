@@ -3,19 +3,19 @@
 #include "common/base/cb_tube_list.h"
 #include "model/model_work.h"
 
-struct jsm_bounds model_small_bounds(struct cb_rng *rng)
+struct jsm_limits model_small_bounds(struct cb_rng *rng)
 {
-    static const uint64_t range[JSM_BOUND_END][2] = {
-        [JSM_BOUND_WATCHES] = {17, 20},   [JSM_BOUND_ALL_WATCHES] = {10, 40},
-        [JSM_BOUND_TUBES] = {2, 8},       [JSM_BOUND_IDLE_TUBES] = {0, 1},
-        [JSM_BOUND_REMEMBERED] = {1, 12}, [JSM_BOUND_OPEN_PUTS] = {1, 4},
-        [JSM_BOUND_STANDBYS] = {0, 1},    [JSM_BOUND_STANDBY_BYTES] = {0, 100},
-        [JSM_BOUND_RESULTS] = {4, 16},    [JSM_BOUND_RESULT_BYTES] = {200, 4000},
-        [JSM_BOUND_BLAMED_JOBS] = {1, 3}, [JSM_BOUND_BULK_KICKS] = {1, 2},
-        [JSM_BOUND_SCHEDULES] = {2, 4},   [JSM_BOUND_SCHEDULE_BYTES] = {250, 500},
+    static const uint64_t range[JSM_LIMIT_END][2] = {
+        [JSM_LIMIT_WATCHES] = {17, 20},   [JSM_LIMIT_ALL_WATCHES] = {10, 40},
+        [JSM_LIMIT_TUBES] = {2, 8},       [JSM_LIMIT_IDLE_TUBES] = {0, 1},
+        [JSM_LIMIT_REMEMBERED] = {1, 12}, [JSM_LIMIT_OPEN_PUTS] = {1, 4},
+        [JSM_LIMIT_STANDBYS] = {0, 1},    [JSM_LIMIT_STANDBY_BYTES] = {0, 100},
+        [JSM_LIMIT_RESULTS] = {4, 16},    [JSM_LIMIT_RESULT_BYTES] = {200, 4000},
+        [JSM_LIMIT_BLAMED_JOBS] = {1, 3}, [JSM_LIMIT_BULK_KICKS] = {1, 2},
+        [JSM_LIMIT_SCHEDULES] = {2, 4},   [JSM_LIMIT_SCHEDULE_BYTES] = {250, 500},
     };
-    struct jsm_bounds b = jsm_default_bounds;
-    for (unsigned i = 0; i < JSM_BOUND_END; i++) {
+    struct jsm_limits b = jsm_default_limits;
+    for (unsigned i = 0; i < JSM_LIMIT_END; i++) {
         if (cb_rng_chance(rng, 3, 4)) {
             b.max[i] = range[i][0] + cb_rng_below(rng, range[i][1] - range[i][0] + 1);
         }
@@ -25,11 +25,11 @@ struct jsm_bounds model_small_bounds(struct cb_rng *rng)
     return b;
 }
 
-bool model_exceeds(const struct model *m, enum jsm_bound bound, uint64_t n)
+bool model_exceeds(const struct model *m, enum jsm_limit bound, uint64_t n)
 {
-    const uint64_t quotas[JSM_BOUND_END] = {[JSM_BOUND_ALL_WATCHES] = m->quotas.watches,
-                                            [JSM_BOUND_REMEMBERED] = m->quotas.remembered,
-                                            [JSM_BOUND_IDLE_TUBES] = m->quotas.idle_tubes};
+    const uint64_t quotas[JSM_LIMIT_END] = {[JSM_LIMIT_ALL_WATCHES] = m->quotas.watches,
+                                            [JSM_LIMIT_REMEMBERED] = m->quotas.remembered,
+                                            [JSM_LIMIT_IDLE_TUBES] = m->quotas.idle_tubes};
     return n > m->bounds.max[bound] || (quotas[bound] != 0 && n > quotas[bound]);
 }
 
@@ -43,8 +43,8 @@ bool model_may_watch(const struct model *m, const struct model_conn *c, struct c
     }
     return m->level < JSM_LEVEL_RECEIPTS || model_watches(c, model_tube(m, tube)) ||
            c->n_watched < m->bounds.few_watches ||
-           !(model_exceeds(m, JSM_BOUND_WATCHES, c->n_watched + 1) ||
-             model_exceeds(m, JSM_BOUND_ALL_WATCHES, all + 1));
+           !(model_exceeds(m, JSM_LIMIT_WATCHES, c->n_watched + 1) ||
+             model_exceeds(m, JSM_LIMIT_ALL_WATCHES, all + 1));
 }
 
 uint32_t model_watch_steps(const struct model *m, const struct model_conn *c)
@@ -92,15 +92,15 @@ static uint32_t count_tubes_of_jobs(const struct model *m)
 
 bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t)
 {
-    return m->level >= JSM_LEVEL_RECEIPTS && model_exceeds(m, JSM_BOUND_TUBES, m->n_tubes) &&
-           !has_jobs(m, t) && model_exceeds(m, JSM_BOUND_TUBES, count_tubes_of_jobs(m) + 1);
+    return m->level >= JSM_LEVEL_RECEIPTS && model_exceeds(m, JSM_LIMIT_TUBES, m->n_tubes) &&
+           !has_jobs(m, t) && model_exceeds(m, JSM_LIMIT_TUBES, count_tubes_of_jobs(m) + 1);
 }
 
 bool model_refuses_tube(const struct model *m, struct cb_span name)
 {
     uint64_t weight = m->short_of_space ? 1000 : 1;
     return m->level >= JSM_LEVEL_RECEIPTS && model_tube(m, name) == NULL &&
-           model_exceeds(m, JSM_BOUND_TUBES, (count_tubes_of_jobs(m) + 1) * weight);
+           model_exceeds(m, JSM_LIMIT_TUBES, (count_tubes_of_jobs(m) + 1) * weight);
 }
 
 static uint64_t grants_of(const struct model_tube *t)
@@ -124,7 +124,7 @@ static bool goes_before(const struct model_tube *a, const struct model_tube *b)
 void model_forget_idle_tubes(struct model *m)
 {
     for (uint32_t step = 0; m->level >= JSM_LEVEL_RECEIPTS && step < m->steps_max &&
-                            model_exceeds(m, JSM_BOUND_IDLE_TUBES, m->n_tubes);
+                            model_exceeds(m, JSM_LIMIT_IDLE_TUBES, m->n_tubes);
          step++) {
         struct model_tube *first = NULL;
         uint64_t n = 0;
@@ -135,7 +135,7 @@ void model_forget_idle_tubes(struct model *m)
                 first = first == NULL || goes_before(t, first) ? t : first;
             }
         }
-        if (first == NULL || !model_exceeds(m, JSM_BOUND_IDLE_TUBES, n)) {
+        if (first == NULL || !model_exceeds(m, JSM_LIMIT_IDLE_TUBES, n)) {
             return;
         }
         if (model_policy(m, first, CB_POLICY_RATE) != NULL) {

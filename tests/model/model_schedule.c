@@ -85,8 +85,8 @@ static struct cb_reply set(struct model *m, const struct cb_command *q)
         }
     }
     if ((m->short_of_space && full.id > before) ||
-        model_exceeds(m, JSM_BOUND_SCHEDULES, full.count) ||
-        model_exceeds(m, JSM_BOUND_SCHEDULE_BYTES, full.id)) {
+        model_exceeds(m, JSM_LIMIT_SCHEDULES, full.count) ||
+        model_exceeds(m, JSM_LIMIT_SCHEDULE_BYTES, full.id)) {
         return full;
     }
     for (struct cb_span rest = q->body; rest.len > 0;) {

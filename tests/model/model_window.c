@@ -114,7 +114,7 @@ void model_purge_windows(struct model *m)
         for (uint32_t i = 0; i < m->n_resends; i++) {
             has_invalid |= !is_valid(m, &m->resends[i]);
         }
-        if (!has_invalid && !model_exceeds(m, JSM_BOUND_REMEMBERED, m->n_resends)) {
+        if (!has_invalid && !model_exceeds(m, JSM_LIMIT_REMEMBERED, m->n_resends)) {
             return;
         }
         evict_one(m);
@@ -129,10 +129,10 @@ static void make_room(struct model *m, const struct model_resend *r)
         n_open += m->resends[i].conn != NULL;
         own = r->conn != NULL && m->resends[i].conn == r->conn ? &m->resends[i] : own;
     }
-    if (own != NULL && model_exceeds(m, JSM_BOUND_OPEN_PUTS, n_open + 1)) {
+    if (own != NULL && model_exceeds(m, JSM_LIMIT_OPEN_PUTS, n_open + 1)) {
         evict(m, own);
     }
-    if (model_exceeds(m, JSM_BOUND_REMEMBERED, m->n_resends + 1)) {
+    if (model_exceeds(m, JSM_LIMIT_REMEMBERED, m->n_resends + 1)) {
         evict_one(m);
     }
 }
@@ -295,8 +295,8 @@ bool model_may_stand_by(const struct model *m, uint64_t body_len)
     for (uint32_t i = 0; i < m->n_standbys; i++) {
         body_len += m->standbys[i].put.body.len;
     }
-    return !model_exceeds(m, JSM_BOUND_STANDBYS, m->n_standbys + 1) &&
-           !model_exceeds(m, JSM_BOUND_STANDBY_BYTES, body_len);
+    return !model_exceeds(m, JSM_LIMIT_STANDBYS, m->n_standbys + 1) &&
+           !model_exceeds(m, JSM_LIMIT_STANDBY_BYTES, body_len);
 }
 
 void model_stand_by(struct model *m, struct model_resend *first)

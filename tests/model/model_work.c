@@ -27,8 +27,8 @@ void model_touch(struct model *m, uint64_t id)
 
 bool model_is_over(const struct model *m, const struct model_session *s, uint64_t share)
 {
-    return s->last_result - s->acked > m->bounds.max[JSM_BOUND_RESULTS] / share ||
-           s->kept_bytes > m->bounds.max[JSM_BOUND_RESULT_BYTES] / share;
+    return s->last_result - s->acked > m->bounds.max[JSM_LIMIT_RESULTS] / share ||
+           s->kept_bytes > m->bounds.max[JSM_LIMIT_RESULT_BYTES] / share;
 }
 
 enum { RESULTS_STEP = 1024 };
@@ -399,7 +399,7 @@ void model_conn_close(struct model *m, struct model_conn *c, uint32_t how)
     model_stop_waiting(m, c);
     model_received(m, c, UINT64_MAX);
     if (how != 0 && model_n_held(m, c) > m->steps &&
-        !model_exceeds(m, JSM_BOUND_BLAMED_JOBS, model_n_held(m, c))) {
+        !model_exceeds(m, JSM_LIMIT_BLAMED_JOBS, model_n_held(m, c))) {
         give_back_failed(m, c);
     }
     uint32_t n = model_n_held(m, c);

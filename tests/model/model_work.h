@@ -160,7 +160,7 @@ void model_purge_windows(struct model *m);
 
 /* model_limits.c */
 /* Returns true if `n` is above the limit or its quota. */
-bool model_exceeds(const struct model *m, enum jsm_bound bound, uint64_t n);
+bool model_exceeds(const struct model *m, enum jsm_limit bound, uint64_t n);
 bool model_may_watch(const struct model *m, const struct model_conn *c, struct cb_span tube);
 /* Returns the steps for one visit of its watches. */
 uint32_t model_watch_steps(const struct model *m, const struct model_conn *c);

@@ -33,7 +33,7 @@ static struct {
 
 /* Of the seed that runs: steps of an entry. */
 static uint32_t steps;
-static struct jsm_bounds bounds;
+static struct jsm_limits bounds;
 
 /* Mostly few, so that much is left over to the next entries; sometimes as in a node. */
 static uint32_t steps_of(uint64_t seed)
@@ -45,7 +45,7 @@ static uint32_t steps_of(uint64_t seed)
 static struct jsm *with_steps(struct jsm *m)
 {
     jsm_set_steps(m, steps);
-    jsm_set_bounds(m, &bounds);
+    jsm_set_limits(m, &bounds);
     return m;
 }
 
@@ -324,7 +324,7 @@ static bool run_seed(uint64_t seed)
     cb_rng_init(&rng, seed);
     options.kept = (uint64_t[]){1, 150, 1000}[seed / lockstep_profile_count % 3];
     steps = steps_of(seed);
-    bounds = seed / lockstep_profile_count % 2 == 1 ? model_small_bounds(&rng) : jsm_default_bounds;
+    bounds = seed / lockstep_profile_count % 2 == 1 ? model_small_bounds(&rng) : jsm_default_limits;
     run_init(&r);
     for (uint64_t i = 0; i < options.entries && good; i++) {
         lockstep_generate(&log, &rng, profile, r.model);

@@ -119,7 +119,7 @@ struct sim_options {
     bool has_small_limits; /* in the state machine; it has policies or applications too */
     bool has_small_memory; /* the same, and without applications */
     bool keeps_much;       /* the same, and its policies have long periods */
-    struct jsm_bounds bounds;
+    struct jsm_limits bounds;
     bool draws_resets;
     bool has_resets; /* of disks (sim_resets.c); there are no clients then */
     bool has_apps;   /* applications (sim_app.h) run instead of the random clients */
@@ -187,7 +187,7 @@ struct sim_node {
     uint64_t successor;                 /* to which it has sent TimeoutNow in this event; 0: none */
     uint64_t blind_term;                /* in which it let libraft choose a successor */
     uint64_t status_ns;                 /* when its status was last checked */
-    uint64_t bound_hits[JSM_BOUND_END]; /* of its machine, as last counted */
+    uint64_t bound_hits[JSM_LIMIT_END]; /* of its machine, as last counted */
     bool disk_is_full;
     bool disk_is_low;            /* it has less than SIM_RESERVE_SPACE free */
     bool was_member, was_voter;  /* it was once */

@@ -26,15 +26,15 @@ void sim_limits_scale_memory(void *data, struct jsm_memory *state)
 static void count_hits(struct sim_node *n, const struct jsm *machine)
 {
     struct sim_counters *c = &n->sim->counters;
-    uint64_t *const counters[JSM_BOUND_END] = {
-#define JSM_BOUND(symbol, name, value) &c->limit_##symbol,
-#include "node/jsm/jsm_bound.def"
+    uint64_t *const counters[JSM_LIMIT_END] = {
+#define JSM_LIMIT(symbol, name, value) &c->limit_##symbol,
+#include "node/jsm/jsm_limit.def"
     };
-    for (enum jsm_bound b = 0; b < JSM_BOUND_END; b++) {
-        *counters[b] += cb_excess(jsm_bound_hits(machine, b), n->bound_hits[b]);
-        n->bound_hits[b] = jsm_bound_hits(machine, b);
+    for (enum jsm_limit b = 0; b < JSM_LIMIT_END; b++) {
+        *counters[b] += cb_excess(jsm_limit_hits(machine, b), n->bound_hits[b]);
+        n->bound_hits[b] = jsm_limit_hits(machine, b);
     }
-    const struct jsm_quotas q = jsm_quotas_now(machine);
+    const struct jsm_lowered_limits q = jsm_lowered_limits_now(machine);
     c->quota_watches += q.watches != 0;
     c->quota_remembered += q.remembered != 0;
     c->quota_idle_tubes += q.idle_tubes != 0;
@@ -63,7 +63,7 @@ static void check_work(struct sim_node *n, const struct jsm_entry *e, const stru
     const struct jsm_work work = jsm_read_work(machine);
     uint64_t steps = o->steps != 0 ? o->steps : CB_DUE_PER_ENTRY_MAX;
     uint64_t jobs = steps * CHANGES_OF_A_STEP;
-    uint64_t widest = cb_min(o->bounds.max[JSM_BOUND_WATCHES], SC_TUBES_MAX);
+    uint64_t widest = cb_min(o->bounds.max[JSM_LIMIT_WATCHES], SC_TUBES_MAX);
     uint64_t watches = 2 * (steps * o->bounds.watches_per_step + 2 * widest);
     for (uint32_t i = 0; i < e->n_items; i++) {
         jobs += job_allowance(&e->items[i]);

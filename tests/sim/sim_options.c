@@ -145,7 +145,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
 {
     struct cb_rng rng;
     cb_rng_init(&rng, seed);
-    *o = (struct sim_options){.seed = seed, .bounds = jsm_default_bounds};
+    *o = (struct sim_options){.seed = seed, .bounds = jsm_default_limits};
     o->drawn = draw_faults(&rng);
     o->faults = o->drawn & ~without;
     draw_cluster(o, &rng);

@@ -173,7 +173,7 @@ static bool count_before(struct sim_oracle *o, const struct jsm_entry *e)
             opens_known = model_session_named(o->model, it->name) != NULL;
         } else if (it->kind == JSM_ITEM_RESUME) {
             o->counters.resumes++;
-        } else if (it->kind == JSM_ITEM_EXPIRE) {
+        } else if (it->kind == JSM_ITEM_END_SESSION) {
             const struct model_session *s = model_session(o->model, it->session);
             o->counters.sessions_expired += s != NULL;
             o->counters.expired_with_jobs += give_away(o, s);

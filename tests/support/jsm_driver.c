@@ -111,7 +111,7 @@ void jsm_driver_wait(struct jsm_driver *d, uint64_t seconds)
         uint64_t ids[JSM_DRIVER_ITEMS];
         d->n_items = jsm_read_overdue(m, d->stamp_ns, ids, JSM_DRIVER_ITEMS);
         for (uint32_t i = 0; i < d->n_items; i++) {
-            d->items[i] = (struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = ids[i]};
+            d->items[i] = (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = ids[i]};
         }
         apply(d);
     } while (cb_min(jsm_next_due_ns(m), jsm_next_chore_ns(m)) <= d->stamp_ns);

@@ -294,7 +294,7 @@ static void run_open(struct jsm_script *s)
 static void run_expire(struct jsm_script *s)
 {
     int proxy = proxy_index(s, jsm_script_word(s, 1));
-    one_item(s, (struct jsm_item){.kind = JSM_ITEM_EXPIRE, .session = s->session[proxy]});
+    one_item(s, (struct jsm_item){.kind = JSM_ITEM_END_SESSION, .session = s->session[proxy]});
     s->session[proxy] = 0;
     memset(s->opened[proxy], 0, sizeof s->opened[proxy]);
     memset(s->seen[proxy], 0, sizeof s->seen[proxy]);
@@ -327,8 +327,8 @@ static void run_count(struct jsm_script *s)
 
 static void run_limits(struct jsm_script *s)
 {
-    const struct jsm_limits limits = {jsm_script_number(s, 1), jsm_script_number(s, 2)};
-    one_item(s, (struct jsm_item){.kind = JSM_ITEM_LIMITS, .limits = limits});
+    const struct jsm_capacity limits = {jsm_script_number(s, 1), jsm_script_number(s, 2)};
+    one_item(s, (struct jsm_item){.kind = JSM_ITEM_CAPACITY, .capacity = limits});
 }
 
 static void run_space(struct jsm_script *s)

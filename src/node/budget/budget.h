@@ -59,7 +59,7 @@ uint64_t budget_clients_when_full(const struct jsm_memory *state, uint64_t earli
 
 /* What keeps the state that workers cannot free within a member's memory. */
 struct budget_kept {
-    struct jsm_quotas quotas;
+    struct jsm_lowered_limits quotas;
     bool refuses_clients;  /* new connections and watches */
     uint64_t client_bytes; /* until it does */
 };

@@ -24,7 +24,7 @@ struct jsm *core_make_machine(const struct core *c)
     struct jsm *m = jsm_create();
     jsm_keep_bodies(m, c->memory.body_cache);
     if (c->config.bounds != NULL) {
-        jsm_set_bounds(m, c->config.bounds);
+        jsm_set_limits(m, c->config.bounds);
     }
     if (c->config.steps != 0) {
         jsm_set_steps(m, c->config.steps);
@@ -192,7 +192,7 @@ void core_timer_fired(struct core *c, enum core_timer which)
     CB_UNREACHABLE("kind of timer");
 }
 
-void core_set_limits(struct core *c, struct jsm_limits limits, uint64_t reserve_space)
+void core_set_limits(struct core *c, struct jsm_capacity limits, uint64_t reserve_space)
 {
     c->config.limits = limits;
     c->config.reserve_space = reserve_space;

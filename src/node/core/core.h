@@ -155,7 +155,7 @@ struct core_config {
     size_t n_members;
     uint64_t election_ms;
     uint64_t session_timeout_ns;
-    struct jsm_limits limits;
+    struct jsm_capacity limits;
     const char *version;        /* of this program; lives as long as the core */
     uint32_t level_max;         /* that it understands (jsm.h); 0: JSM_LEVEL_MAX */
     uint64_t reserve_space;     /* bytes that a majority keeps free for what makes room; 0: none */
@@ -164,7 +164,7 @@ struct core_config {
     size_t state_part_size;     /* 0: CB_STATE_PART_SIZE, which is the most */
     size_t session_queue_bytes; /* as the proposer's */
     uint32_t steps;             /* as jsm_set_steps; 0: as in a daemon */
-    const struct jsm_bounds *bounds; /* NULL: as in a daemon; lives as long as the core */
+    const struct jsm_limits *bounds; /* NULL: as in a daemon; lives as long as the core */
     const char *data_dir;            /* for sentences alone; lives as long as the core */
 };
 
@@ -267,7 +267,7 @@ void core_state_stop(struct core *c);
 bool core_is_busy(const struct core *c);
 
 /* What an operator has changed; the limits are the cluster's while this member leads. */
-void core_set_limits(struct core *c, struct jsm_limits limits, uint64_t reserve_space);
+void core_set_limits(struct core *c, struct jsm_capacity limits, uint64_t reserve_space);
 const struct core_config *core_config_get(const struct core *c);
 struct proposer *core_proposer(struct core *c);
 const struct jsm *core_machine(const struct core *c);

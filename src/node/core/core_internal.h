@@ -85,7 +85,7 @@ struct core_compaction {
 /* Puts that the job limits refused. */
 struct core_refusals {
     uint64_t count;
-    struct jsm_limits limits;
+    struct jsm_capacity limits;
     uint64_t reported_until_ns; /* CLOCK_MONOTONIC */
 };
 

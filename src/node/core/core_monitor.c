@@ -13,7 +13,7 @@
 static void note_refusals(struct core *c)
 {
     struct core_refusals *r = &c->refusals;
-    const struct jsm_limits limits = jsm_limits_now(c->machine);
+    const struct jsm_capacity limits = jsm_capacity_now(c->machine);
     uint64_t count = jsm_puts_refused(c->machine);
     if (limits.jobs != r->limits.jobs || limits.bytes != r->limits.bytes) {
         r->reported_until_ns = 0;
@@ -86,7 +86,7 @@ void core_describe_problem(const struct core *c, struct cb_buf *out)
         cb_buf_printf(
             out, "%s: too few members have --reserve-space free; delete jobs or free disk space",
             full);
-    } else if (!jsm_is_within_limits(c->machine, 1) ||
+    } else if (!jsm_is_within_capacity(c->machine, 1) ||
                core_now(c) < c->refusals.reported_until_ns) {
         cb_buf_printf(
             out, "%s: --max-jobs or --max-bytes is reached; delete jobs or raise the limit", full);

@@ -44,7 +44,7 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
     case JSM_ITEM_OPEN:
         add_open(out, item);
         break;
-    case JSM_ITEM_EXPIRE:
+    case JSM_ITEM_END_SESSION:
     case JSM_ITEM_ATTACHED:
     case JSM_ITEM_DETACHED:
         cb_put_varint(out, item->session);
@@ -67,21 +67,21 @@ void entry_item_encode(struct cb_buf *out, const struct jsm_item *item)
         cb_put_varint(out, item->number);
         cb_command_encode(out, &item->command);
         break;
-    case JSM_ITEM_QUOTAS:
-        cb_put_varint(out, item->quotas.watches);
-        cb_put_varint(out, item->quotas.remembered);
-        cb_put_varint(out, item->quotas.idle_tubes);
+    case JSM_ITEM_LOWER_LIMITS:
+        cb_put_varint(out, item->lowered.watches);
+        cb_put_varint(out, item->lowered.remembered);
+        cb_put_varint(out, item->lowered.idle_tubes);
         break;
-    case JSM_ITEM_LIMITS:
-        cb_put_varint(out, item->limits.jobs);
-        cb_put_varint(out, item->limits.bytes);
+    case JSM_ITEM_CAPACITY:
+        cb_put_varint(out, item->capacity.jobs);
+        cb_put_varint(out, item->capacity.bytes);
         break;
     case JSM_ITEM_CONN:
         cb_put_varint(out, item->session);
         cb_command_encode(out, &item->command);
         break;
     case JSM_ITEM_SPACE:
-    case JSM_ITEM_OVERDUE:
+    case JSM_ITEM_EXPIRE_JOB:
         cb_put_varint(out, item->number);
         break;
     case JSM_ITEM_LEVEL:

@@ -78,7 +78,7 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
     case JSM_ITEM_OPEN:
         get_open(r, item);
         break;
-    case JSM_ITEM_EXPIRE:
+    case JSM_ITEM_END_SESSION:
     case JSM_ITEM_ATTACHED:
     case JSM_ITEM_DETACHED:
         item->session = get_id(r);
@@ -99,14 +99,14 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
         item->number = get_id(r);
         get_command(r, CB_ROLE_CLIENT, &item->command);
         break;
-    case JSM_ITEM_QUOTAS:
-        item->quotas.watches = cb_get_varint(r);
-        item->quotas.remembered = cb_get_varint(r);
-        item->quotas.idle_tubes = cb_get_varint(r);
+    case JSM_ITEM_LOWER_LIMITS:
+        item->lowered.watches = cb_get_varint(r);
+        item->lowered.remembered = cb_get_varint(r);
+        item->lowered.idle_tubes = cb_get_varint(r);
         break;
-    case JSM_ITEM_LIMITS:
-        item->limits.jobs = cb_get_varint(r);
-        item->limits.bytes = cb_get_varint(r);
+    case JSM_ITEM_CAPACITY:
+        item->capacity.jobs = cb_get_varint(r);
+        item->capacity.bytes = cb_get_varint(r);
         break;
     case JSM_ITEM_SPACE:
         item->number = cb_get_varint_max(r, 1);
@@ -123,7 +123,7 @@ static void get_item(struct cb_reader *r, struct jsm_item *item)
         cb_command_decode(r, &item->command);
         r->failed |= item->command.op != CB_OP_CONN_SET && item->command.op != CB_OP_CONN_CLOSE;
         break;
-    case JSM_ITEM_OVERDUE:
+    case JSM_ITEM_EXPIRE_JOB:
         item->number = get_id(r);
         break;
     case JSM_ITEM_KIND_END:

@@ -14,7 +14,7 @@ struct jsm *jsm_create(void)
     m->next_tube_id = 1;
     m->next_seq = 1;
     m->steps_max = CB_DUE_PER_ENTRY_MAX;
-    m->bounds = jsm_default_bounds;
+    m->bounds = jsm_default_limits;
     m->level = JSM_LEVEL_FIRST;
     struct cb_account *memory = &m->memory.jobs;
     cb_map_init_charged(&m->jobs, memory);
@@ -149,12 +149,12 @@ static void digest_item(struct jsm *m, const struct jsm_item *item)
     bool are_empty = item->name.len == 0 && item->address.len == 0; /* as in every request */
     words[7] = are_empty ? words[6] : cb_hash(item->address.ptr, item->address.len);
     jsm_digest_fold(m, words, ITEM_WORDS + cb_command_digest(&item->command, words + ITEM_WORDS));
-    if (item->kind == JSM_ITEM_LIMITS) {
-        const uint64_t limits[] = {item->limits.jobs, item->limits.bytes};
+    if (item->kind == JSM_ITEM_CAPACITY) {
+        const uint64_t limits[] = {item->capacity.jobs, item->capacity.bytes};
         jsm_digest_fold(m, limits, sizeof(limits) / sizeof(limits[0]));
-    } else if (item->kind == JSM_ITEM_QUOTAS) {
-        const uint64_t quotas[] = {item->quotas.watches, item->quotas.remembered,
-                                   item->quotas.idle_tubes};
+    } else if (item->kind == JSM_ITEM_LOWER_LIMITS) {
+        const uint64_t quotas[] = {item->lowered.watches, item->lowered.remembered,
+                                   item->lowered.idle_tubes};
         jsm_digest_fold(m, quotas, sizeof(quotas) / sizeof(quotas[0]));
     }
 }
@@ -210,7 +210,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
     case JSM_ITEM_OPEN:
         open_session(m, item);
         return;
-    case JSM_ITEM_EXPIRE:
+    case JSM_ITEM_END_SESSION:
         if (s != NULL) {
             jsm_session_touch(s);
             jsm_session_end(s);
@@ -247,8 +247,8 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
     case JSM_ITEM_REQUEST:
         apply_request(m, s, item);
         return;
-    case JSM_ITEM_LIMITS:
-        m->limits = item->limits;
+    case JSM_ITEM_CAPACITY:
+        m->limits = item->capacity;
         m->n_news++;
         return;
     case JSM_ITEM_SPACE:
@@ -274,12 +274,12 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
             jsm_request(s, 0, &item->command);
         }
         return;
-    case JSM_ITEM_OVERDUE:
+    case JSM_ITEM_EXPIRE_JOB:
         jsm_expire(m, item->number);
         return;
-    case JSM_ITEM_QUOTAS:
+    case JSM_ITEM_LOWER_LIMITS:
         if (jsm_has(m, JSM_RULE_LOWERED_LIMITS)) { /* no leader logs one earlier */
-            m->quotas = item->quotas;
+            m->quotas = item->lowered;
         }
         return;
     case JSM_ITEM_KIND_END:
@@ -375,7 +375,7 @@ uint64_t jsm_stamp_ns(const struct jsm *m)
     return m->now_ns;
 }
 
-struct jsm_limits jsm_limits_now(const struct jsm *m)
+struct jsm_capacity jsm_capacity_now(const struct jsm *m)
 {
     return m->limits;
 }

@@ -83,14 +83,14 @@ void jsm_invert_rule(struct jsm *m, enum jsm_rule rule);
 
 enum jsm_item_kind {
     JSM_ITEM_OPEN = 1, /* name, incarnation, address: a proxy opens its session */
-    JSM_ITEM_EXPIRE, /* session: its lease ended; its waits end, then its connections are closed in
+    JSM_ITEM_END_SESSION, /* session: its lease ended; its waits end, then its connections are closed in
                         order */
-    JSM_ITEM_RESUME, /* first item of a new leader: reservations stop expiring (design D2) */
+    JSM_ITEM_RESUME,      /* first item of a new leader: reservations stop expiring (design D2) */
     JSM_ITEM_ATTACHED, /* session: it is back and what it resent is applied: they expire again */
     JSM_ITEM_ACK,      /* session, number: results up to this one were received */
     JSM_ITEM_COUNTS,   /* counter, number: an increment */
     JSM_ITEM_REQUEST,  /* session, number, command */
-    JSM_ITEM_LIMITS,   /* limits: from here on */
+    JSM_ITEM_CAPACITY, /* limits: from here on */
     JSM_ITEM_SPACE,    /* number: 1: from here on the disks are short of space; 0: no more */
     JSM_ITEM_CLOCK,    /* the cluster's clock begins anew: this stamp follows from no earlier one */
     JSM_ITEM_LEVEL,    /* number, name: that level from here on, and a program that understands it;
@@ -99,9 +99,9 @@ enum jsm_item_kind {
     JSM_ITEM_DETACHED,  /* session: its stream is gone, so its waiters get no jobs until ATTACHED.
                            From JSM_LEVEL_OPERATOR on; RESUME then does this to all sessions */
     JSM_ITEM_CONN,      /* session, command: CONN_SET or CONN_CLOSE ahead of its request (ADR 23) */
-    JSM_ITEM_OVERDUE,   /* number: this job expires, if its tube's policy says so */
-    JSM_ITEM_QUOTAS,    /* quotas: from here on. Needs JSM_LEVEL_RECEIPTS */
-    JSM_ITEM_TAG,       /* session, number: see jsm_session_tag. Needs JSM_LEVEL_RECEIPTS */
+    JSM_ITEM_EXPIRE_JOB,   /* number: this job expires, if its tube's policy says so */
+    JSM_ITEM_LOWER_LIMITS, /* quotas: from here on. Needs JSM_LEVEL_RECEIPTS */
+    JSM_ITEM_TAG,          /* session, number: see jsm_session_tag. Needs JSM_LEVEL_RECEIPTS */
     JSM_ITEM_KIND_END
 };
 
@@ -113,7 +113,7 @@ struct jsm_incarnation {
 
 /* What the cluster may hold (design D10); 0: as much as there is. A put beyond it is answered
  * OUT_OF_MEMORY and has no other effect. */
-struct jsm_limits {
+struct jsm_capacity {
     uint64_t jobs;
     uint64_t bytes; /* of their bodies */
 };
@@ -128,8 +128,8 @@ struct jsm_item {
     struct cb_span name;
     struct cb_span address;
     struct cb_command command;
-    struct jsm_limits limits;
-    struct jsm_quotas quotas;
+    struct jsm_capacity capacity;
+    struct jsm_lowered_limits lowered;
 };
 
 struct jsm_entry {
@@ -167,8 +167,8 @@ uint64_t jsm_next_due_ns(const struct jsm *m);
 /* Records are still to be written of what happened earlier; no read or result can tell. */
 bool jsm_is_settling(const struct jsm *m);
 
-/* As the last JSM_ITEM_LIMITS said. */
-struct jsm_limits jsm_limits_now(const struct jsm *m);
+/* As the last JSM_ITEM_CAPACITY said. */
+struct jsm_capacity jsm_capacity_now(const struct jsm *m);
 /* As the last JSM_ITEM_SPACE said. While it is true a put is answered OUT_OF_MEMORY and has no
  * other effect; nothing else is refused (design D9). */
 bool jsm_is_short_of_space(const struct jsm *m);
@@ -184,7 +184,7 @@ const char *jsm_level_version(const struct jsm *m);
 uint64_t jsm_body_bytes(const struct jsm *m);
 uint64_t jsm_job_count(const struct jsm *m);
 /* Returns true if the job limits allow another job of that size. */
-bool jsm_is_within_limits(const struct jsm *m, uint64_t body_len);
+bool jsm_is_within_capacity(const struct jsm *m, uint64_t body_len);
 /* Returns how many puts this instance has refused. The count is not replicated. */
 uint64_t jsm_puts_refused(const struct jsm *m);
 
@@ -346,7 +346,7 @@ const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index);
 /* Returns how many puts dedup-window and resend-window remember. */
 uint64_t jsm_read_resend_count(const struct jsm *m);
 
-/* The leader expires jobs with JSM_ITEM_OVERDUE. These two tell it when and which. They come from
+/* The leader expires jobs with JSM_ITEM_EXPIRE_JOB. These two tell it when and which. They come from
  * an index that is not replicated state, and may lag behind it for some entries (ADR 24). */
 
 /* Returns the stamp from which an entry is useful for policies; JSM_NEVER if none is. */

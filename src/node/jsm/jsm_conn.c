@@ -212,8 +212,8 @@ bool jsm_conn_may_watch_more(const struct jsm_conn *c)
         return c->watch_bytes + OTHER_FIELDS_MAX < CB_STORE_VALUE_MAX;
     }
     return c->n_watches < m->bounds.few_watches ||
-           !(jsm_exceeds(m, JSM_BOUND_WATCHES, c->n_watches + 1) ||
-             jsm_exceeds(m, JSM_BOUND_ALL_WATCHES, m->n_watches + 1));
+           !(jsm_exceeds(m, JSM_LIMIT_WATCHES, c->n_watches + 1) ||
+             jsm_exceeds(m, JSM_LIMIT_ALL_WATCHES, m->n_watches + 1));
 }
 
 uint32_t jsm_conn_watch_steps(const struct jsm_conn *c)

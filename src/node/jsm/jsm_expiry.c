@@ -1,6 +1,6 @@
 /* Expiry of waiting jobs.
  *
- * JSM_ITEM_OVERDUE removes a job, and it checks the job itself. The index merely tells the
+ * JSM_ITEM_EXPIRE_JOB removes a job, and it checks the job itself. The index merely tells the
  * leader which jobs to name, so it can be built over many entries and may differ between members.
  * A reserve that meets an overdue job removes it too (jsm_reserve.c). */
 #include "common/base/cb_math.h"

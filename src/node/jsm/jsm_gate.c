@@ -138,7 +138,7 @@ bool jsm_gate_idle_less(const struct cb_heap_node *a, const struct cb_heap_node 
 void jsm_gate_forget_idle(struct jsm *m)
 {
     for (uint32_t n = 0; n < m->steps_max && jsm_has(m, JSM_RULE_IDLE_TUBE_LIMIT) &&
-                         jsm_exceeds(m, JSM_BOUND_IDLE_TUBES, m->idle_tubes.len);
+                         jsm_exceeds(m, JSM_LIMIT_IDLE_TUBES, m->idle_tubes.len);
          n++) {
         struct jsm_tube *t = CB_CONTAINER(cb_heap_top(&m->idle_tubes), struct jsm_tube, idle);
         const struct cb_policy_value *rate = cb_policy_get(t->policy, CB_POLICY_RATE);

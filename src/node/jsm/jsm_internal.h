@@ -323,8 +323,8 @@ struct jsm {
     uint64_t next_seq; /* of burials, reservations, arrivals and openings */
     uint64_t counters[JSM_COUNTER_COUNT];
     uint64_t job_timeouts, total_jobs, total_connections;
-    struct jsm_limits limits;
-    struct jsm_quotas quotas;
+    struct jsm_capacity limits;
+    struct jsm_lowered_limits quotas;
     bool is_short_of_space;
     uint64_t clock_index; /* as jsm_clock_index */
     uint32_t level;       /* as jsm_level */
@@ -389,8 +389,8 @@ struct jsm {
     struct cb_map in_condition[CB_CONDITION_END - 1]; /* [condition - 1]: a jsm_idset */
     uint64_t puts_refused;
     struct jsm_accounts memory;
-    struct jsm_bounds bounds;
-    uint64_t bound_hits[JSM_BOUND_END];
+    struct jsm_limits bounds;
+    uint64_t bound_hits[JSM_LIMIT_END];
 
     /* Of the last apply. */
     uint64_t *touched;
@@ -424,7 +424,7 @@ void jsm_set_level(struct jsm *m, uint64_t level, struct cb_span version);
 
 /* ---- jsm_limits.c ---- */
 /* Returns true, and counts that, if `n` is above the limit. */
-bool jsm_exceeds(struct jsm *m, enum jsm_bound bound, uint64_t n);
+bool jsm_exceeds(struct jsm *m, enum jsm_limit bound, uint64_t n);
 /* Returns false if an operator's operation would create this tube, and there is no room for it. */
 bool jsm_admit_tube(struct jsm *m, struct cb_span name);
 

@@ -55,43 +55,43 @@ struct jsm_memory jsm_read_memory(const struct jsm *m)
 
 /* ---- limits ---- */
 
-const struct jsm_bounds jsm_default_bounds = {
+const struct jsm_limits jsm_default_limits = {
     .max =
         {
-#define JSM_BOUND(symbol, name, value) value,
-#include "node/jsm/jsm_bound.def"
+#define JSM_LIMIT(symbol, name, value) value,
+#include "node/jsm/jsm_limit.def"
         },
     .few_watches = CB_FEW_WATCHES,
     .watches_per_step = CB_WATCHES_PER_STEP,
 };
 
-void jsm_set_bounds(struct jsm *m, const struct jsm_bounds *bounds)
+void jsm_set_limits(struct jsm *m, const struct jsm_limits *bounds)
 {
-    CB_ASSERT(bounds->max[JSM_BOUND_BULK_KICKS] <= CB_BULK_KICKS_MAX);
+    CB_ASSERT(bounds->max[JSM_LIMIT_BULK_KICKS] <= CB_BULK_KICKS_MAX);
     m->bounds = *bounds;
 }
 
-const char *jsm_bound_name(enum jsm_bound bound)
+const char *jsm_limit_name(enum jsm_limit bound)
 {
-    static const char *const names[JSM_BOUND_END] = {
-#define JSM_BOUND(symbol, name, value) name,
-#include "node/jsm/jsm_bound.def"
+    static const char *const names[JSM_LIMIT_END] = {
+#define JSM_LIMIT(symbol, name, value) name,
+#include "node/jsm/jsm_limit.def"
     };
     return names[bound];
 }
 
-uint64_t jsm_bound_now(const struct jsm *m, enum jsm_bound bound)
+uint64_t jsm_limit_now(const struct jsm *m, enum jsm_limit bound)
 {
-    uint64_t quota = bound == JSM_BOUND_ALL_WATCHES  ? m->quotas.watches
-                     : bound == JSM_BOUND_REMEMBERED ? m->quotas.remembered
-                     : bound == JSM_BOUND_IDLE_TUBES ? m->quotas.idle_tubes
+    uint64_t quota = bound == JSM_LIMIT_ALL_WATCHES  ? m->quotas.watches
+                     : bound == JSM_LIMIT_REMEMBERED ? m->quotas.remembered
+                     : bound == JSM_LIMIT_IDLE_TUBES ? m->quotas.idle_tubes
                                                      : 0;
     return quota != 0 ? cb_min(quota, m->bounds.max[bound]) : m->bounds.max[bound];
 }
 
-bool jsm_exceeds(struct jsm *m, enum jsm_bound bound, uint64_t n)
+bool jsm_exceeds(struct jsm *m, enum jsm_limit bound, uint64_t n)
 {
-    bool exceeds = n > jsm_bound_now(m, bound);
+    bool exceeds = n > jsm_limit_now(m, bound);
     m->bound_hits[bound] += exceeds;
     return exceeds;
 }
@@ -105,16 +105,16 @@ bool jsm_admit_tube(struct jsm *m, struct cb_span name)
     if (!jsm_has(m, JSM_RULE_TUBE_LIMIT_FOR_OPERATORS) || jsm_tube_find(m, name) != NULL) {
         return true;
     }
-    return m->is_short_of_space ? n <= m->bounds.max[JSM_BOUND_TUBES] / SHARE_WHEN_FULL
-                                : !jsm_exceeds(m, JSM_BOUND_TUBES, n);
+    return m->is_short_of_space ? n <= m->bounds.max[JSM_LIMIT_TUBES] / SHARE_WHEN_FULL
+                                : !jsm_exceeds(m, JSM_LIMIT_TUBES, n);
 }
 
-uint64_t jsm_bound_hits(const struct jsm *m, enum jsm_bound bound)
+uint64_t jsm_limit_hits(const struct jsm *m, enum jsm_limit bound)
 {
     return m->bound_hits[bound];
 }
 
-struct jsm_quotas jsm_quotas_now(const struct jsm *m)
+struct jsm_lowered_limits jsm_lowered_limits_now(const struct jsm *m)
 {
     return m->quotas;
 }

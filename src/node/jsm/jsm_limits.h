@@ -2,7 +2,7 @@
  *
  * Every allocation that outlives a call is charged to an account. These figures differ between
  * members, so no result may depend on them. The leader reads them, and logs its decisions as
- * JSM_ITEM_SPACE and JSM_ITEM_QUOTAS.
+ * JSM_ITEM_SPACE and JSM_ITEM_LOWER_LIMITS.
  *
  * Owns:     nothing.
  * Threads:  one. */
@@ -46,35 +46,35 @@ static inline uint64_t jsm_memory_total(const struct jsm_memory *m)
 
 /* ---- limits ---- */
 
-enum jsm_bound {
-#define JSM_BOUND(symbol, name, value) JSM_BOUND_##symbol,
-#include "node/jsm/jsm_bound.def"
-    JSM_BOUND_END
+enum jsm_limit {
+#define JSM_LIMIT(symbol, name, value) JSM_LIMIT_##symbol,
+#include "node/jsm/jsm_limit.def"
+    JSM_LIMIT_END
 };
 
-/* Only tests use other values than jsm_default_bounds. All members must have the same ones. */
-struct jsm_bounds {
-    uint64_t max[JSM_BOUND_END];
+/* Only tests use other values than jsm_default_limits. All members must have the same ones. */
+struct jsm_limits {
+    uint64_t max[JSM_LIMIT_END];
     uint32_t few_watches;      /* a connection may have so many, whatever the others have */
     uint32_t watches_per_step; /* a visit of so many costs an entry one step */
 };
 
-extern const struct jsm_bounds jsm_default_bounds;
+extern const struct jsm_limits jsm_default_limits;
 
 /* Lower limits, which the leader derives from the smallest voter's memory. 0: none. */
-struct jsm_quotas {
+struct jsm_lowered_limits {
     uint64_t watches, remembered, idle_tubes;
 };
 
 /* Call it before the first entry or after loading. */
-void jsm_set_bounds(struct jsm *m, const struct jsm_bounds *bounds);
-const char *jsm_bound_name(enum jsm_bound bound);
+void jsm_set_limits(struct jsm *m, const struct jsm_limits *bounds);
+const char *jsm_limit_name(enum jsm_limit bound);
 /* Returns the limit that applies now, which a quota may have lowered. */
-uint64_t jsm_bound_now(const struct jsm *m, enum jsm_bound bound);
+uint64_t jsm_limit_now(const struct jsm *m, enum jsm_limit bound);
 /* Returns how often this instance has reached that limit. The count is not replicated. */
-uint64_t jsm_bound_hits(const struct jsm *m, enum jsm_bound bound);
-/* As the last JSM_ITEM_QUOTAS said. */
-struct jsm_quotas jsm_quotas_now(const struct jsm *m);
+uint64_t jsm_limit_hits(const struct jsm *m, enum jsm_limit bound);
+/* As the last JSM_ITEM_LOWER_LIMITS said. */
+struct jsm_lowered_limits jsm_lowered_limits_now(const struct jsm *m);
 
 /* ---- work ---- */
 

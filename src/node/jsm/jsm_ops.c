@@ -167,7 +167,7 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
     uint64_t n = cmd->state == JSM_JOB_READY ? 0 : cb_min(cmd->count, row->len);
     uint64_t steps = jsm_first_waiter(t) != NULL ? n * JSM_MATCH_STEPS : n;
     if (steps > m->steps && jsm_has(m, JSM_RULE_BULK_KICK_LIMIT) &&
-        jsm_exceeds(m, JSM_BOUND_BULK_KICKS, t->n_splices + 1)) {
+        jsm_exceeds(m, JSM_LIMIT_BULK_KICKS, t->n_splices + 1)) {
         jsm_splice_settle_smallest(t);
     }
     if (steps > m->steps && t->n_splices < CB_BULK_KICKS_MAX) {

@@ -10,12 +10,12 @@
 
 static bool is_within(const struct jsm *m, uint64_t jobs, uint64_t bytes)
 {
-    const struct jsm_limits *l = &m->limits;
+    const struct jsm_capacity *l = &m->limits;
     bool fits = l->bytes == 0 || (m->body_bytes <= l->bytes && bytes <= l->bytes - m->body_bytes);
     return fits && (l->jobs == 0 || jobs == 0 || m->jobs.len + jobs <= l->jobs);
 }
 
-bool jsm_is_within_limits(const struct jsm *m, uint64_t body_len)
+bool jsm_is_within_capacity(const struct jsm *m, uint64_t body_len)
 {
     return is_within(m, 1, body_len);
 }
@@ -56,7 +56,7 @@ static bool exceeds_tubes(const struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
     return t->catalog.root == NULL && jsm_has(m, JSM_RULE_TUBE_LIMIT_FOR_PUTS) &&
-           jsm_exceeds(m, JSM_BOUND_TUBES, m->n_kept_by[JSM_KEPT_BY_JOBS] + 1);
+           jsm_exceeds(m, JSM_LIMIT_TUBES, m->n_kept_by[JSM_KEPT_BY_JOBS] + 1);
 }
 
 bool jsm_put_admit(struct jsm_put *p, uint64_t jobs, uint64_t bytes)

@@ -176,7 +176,7 @@ void jsm_requeue_all(struct jsm_conn *c, enum jsm_requeue_cause cause)
 void jsm_requeue_before_bulk(struct jsm_conn *c, enum jsm_requeue_cause cause)
 {
     struct jsm *m = c->session->machine;
-    if (m->policies.set.n > 0 && !jsm_exceeds(m, JSM_BOUND_BLAMED_JOBS, c->held.len)) {
+    if (m->policies.set.n > 0 && !jsm_exceeds(m, JSM_LIMIT_BLAMED_JOBS, c->held.len)) {
         requeue_held(c, cause, true);
     }
 }

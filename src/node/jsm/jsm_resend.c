@@ -138,7 +138,7 @@ void jsm_resend_track(struct jsm_conn *c,
                       uint64_t id)
 {
     struct jsm *m = c->session->machine;
-    if (first_open(c) != NULL && jsm_exceeds(m, JSM_BOUND_OPEN_PUTS, m->windows.n_open + 1)) {
+    if (first_open(c) != NULL && jsm_exceeds(m, JSM_LIMIT_OPEN_PUTS, m->windows.n_open + 1)) {
         jsm_remembered_evict(m, &first_open(c)->put);
     }
     struct jsm_remembered *r = jsm_remember(c->used, CB_POLICY_RESEND_WINDOW, digest, id);

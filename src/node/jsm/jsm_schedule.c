@@ -174,8 +174,8 @@ struct cb_reply jsm_schedules_set(struct jsm *m, const struct cb_command *cmd)
         n = n + (change.tube.len > 0) - (old != NULL);
         bytes = bytes + (change.tube.len > 0 ? len : 0) - (old != NULL ? old->view.bytes.len : 0);
     }
-    if ((m->is_short_of_space && bytes > t->bytes) || jsm_exceeds(m, JSM_BOUND_SCHEDULES, n) ||
-        jsm_exceeds(m, JSM_BOUND_SCHEDULE_BYTES, bytes)) {
+    if ((m->is_short_of_space && bytes > t->bytes) || jsm_exceeds(m, JSM_LIMIT_SCHEDULES, n) ||
+        jsm_exceeds(m, JSM_LIMIT_SCHEDULE_BYTES, bytes)) {
         return (struct cb_reply){.code = CB_REPLY_FULL, .id = bytes, .count = n};
     }
     merge(m, cmd->body, n);

@@ -83,14 +83,14 @@ static void drop_oldest(struct jsm_session *s)
 
 static bool is_over(const struct jsm_session *s)
 {
-    return jsm_exceeds(s->machine, JSM_BOUND_RESULTS, s->last_result - s->acked_result) ||
-           jsm_exceeds(s->machine, JSM_BOUND_RESULT_BYTES, s->kept_bytes);
+    return jsm_exceeds(s->machine, JSM_LIMIT_RESULTS, s->last_result - s->acked_result) ||
+           jsm_exceeds(s->machine, JSM_LIMIT_RESULT_BYTES, s->kept_bytes);
 }
 
 static bool is_half_free(const struct jsm_session *s)
 {
-    return s->last_result - s->acked_result <= jsm_bound_now(s->machine, JSM_BOUND_RESULTS) / 2 &&
-           s->kept_bytes <= jsm_bound_now(s->machine, JSM_BOUND_RESULT_BYTES) / 2;
+    return s->last_result - s->acked_result <= jsm_limit_now(s->machine, JSM_LIMIT_RESULTS) / 2 &&
+           s->kept_bytes <= jsm_limit_now(s->machine, JSM_LIMIT_RESULT_BYTES) / 2;
 }
 
 static void set_blocked(struct jsm_session *s, bool is_blocked)

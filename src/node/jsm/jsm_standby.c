@@ -13,8 +13,8 @@
 
 static bool has_room(struct jsm *m, size_t body_len)
 {
-    return !jsm_exceeds(m, JSM_BOUND_STANDBYS, m->windows.n_standbys + 1) &&
-           !jsm_exceeds(m, JSM_BOUND_STANDBY_BYTES, m->windows.standby_bytes + body_len);
+    return !jsm_exceeds(m, JSM_LIMIT_STANDBYS, m->windows.n_standbys + 1) &&
+           !jsm_exceeds(m, JSM_LIMIT_STANDBY_BYTES, m->windows.standby_bytes + body_len);
 }
 
 static struct jsm_standby *add(struct jsm *m, const struct jsm_standby *fields, uint64_t due_ns)

@@ -272,7 +272,7 @@ struct jsm_remembered *jsm_remember(const struct jsm_tube *t,
                                     uint64_t id)
 {
     struct jsm *m = t->machine;
-    if (jsm_exceeds(m, JSM_BOUND_REMEMBERED, m->windows.by_end.len + 1)) {
+    if (jsm_exceeds(m, JSM_LIMIT_REMEMBERED, m->windows.by_end.len + 1)) {
         jsm_remembered_evict(m, first_to_evict(m));
     }
     struct jsm_remembered *r = cb_account_calloc(&m->memory.windows, size_of(key));
@@ -432,7 +432,7 @@ void jsm_windows_purge(struct jsm *m)
     for (uint32_t n = 0; n < m->steps_max && m->windows.by_end.len > 0; n++) {
         struct jsm_remembered *r = put_of(cb_heap_top(&m->windows.by_end));
         r = r->until_ns <= m->now_ns ? r : first_of_closed(m);
-        if (r == NULL && !jsm_exceeds(m, JSM_BOUND_REMEMBERED, m->windows.by_end.len)) {
+        if (r == NULL && !jsm_exceeds(m, JSM_LIMIT_REMEMBERED, m->windows.by_end.len)) {
             return;
         }
         jsm_remembered_evict(m, r != NULL ? r : first_to_evict(m));

@@ -13,11 +13,11 @@ static void write_part(struct cb_buf *out, const char *part, uint64_t bytes)
 
 static void write_bounds(const struct jsm *m,
                          const char *name,
-                         uint64_t (*read)(const struct jsm *m, enum jsm_bound bound),
+                         uint64_t (*read)(const struct jsm *m, enum jsm_limit bound),
                          struct cb_buf *out)
 {
-    for (enum jsm_bound bound = 0; bound < JSM_BOUND_END; bound++) {
-        const struct metrics_label label = {"limit", cb_span_str(jsm_bound_name(bound))};
+    for (enum jsm_limit bound = 0; bound < JSM_LIMIT_END; bound++) {
+        const struct metrics_label label = {"limit", cb_span_str(jsm_limit_name(bound))};
         metrics_sample(out, name, &label, 1, read(m, bound));
     }
 }
@@ -33,7 +33,7 @@ void metrics_limits(const struct jsm *m, struct cb_buf *out)
     write_part(out, "rates", memory.idle_tubes.bytes);
 
     metrics_gauge(out, "coolbeans_limit", "A limit on what clients can grow, as it applies now.");
-    write_bounds(m, "coolbeans_limit", jsm_bound_now, out);
+    write_bounds(m, "coolbeans_limit", jsm_limit_now, out);
     metrics_counter(out, "coolbeans_limit_reached_total", "How often clients have reached it.");
-    write_bounds(m, "coolbeans_limit_reached_total", jsm_bound_hits, out);
+    write_bounds(m, "coolbeans_limit_reached_total", jsm_limit_hits, out);
 }

@@ -33,8 +33,8 @@ static uint64_t stamp_of_now(const struct proposer *p, uint64_t now_ns)
 /* As the machine has them, or is about to. */
 static bool limits_differ(const struct proposer *p)
 {
-    const struct jsm_limits *want = &p->config.limits;
-    struct jsm_limits have = p->limits_proposed ? p->limits : jsm_limits_now(p->machine);
+    const struct jsm_capacity *want = &p->config.limits;
+    struct jsm_capacity have = p->limits_proposed ? p->limits : jsm_capacity_now(p->machine);
     return have.jobs != want->jobs || have.bytes != want->bytes;
 }
 
@@ -99,7 +99,7 @@ static void add_limits(struct proposer *p)
         p->limits = p->config.limits;
         p->limits_proposed = true;
         p->freeing_batch = p->batch + 1;
-        struct jsm_item item = {.kind = JSM_ITEM_LIMITS, .limits = p->limits};
+        struct jsm_item item = {.kind = JSM_ITEM_CAPACITY, .capacity = p->limits};
         entry_builder_add(&p->builder, &item);
     }
 }
@@ -175,7 +175,7 @@ static void add_expires(struct proposer *p)
     {
         struct prop_session *s = CB_CONTAINER(it, struct prop_session, link);
         if (s->is_expiring && !s->expire_proposed) {
-            struct jsm_item item = {.kind = JSM_ITEM_EXPIRE, .session = s->id};
+            struct jsm_item item = {.kind = JSM_ITEM_END_SESSION, .session = s->id};
             entry_builder_add(&p->builder, &item);
             s->expire_proposed = true;
             p->n_expiring--;
@@ -199,7 +199,7 @@ static void add_overdue(struct proposer *p, uint64_t now_ns)
     uint32_t n = jsm_read_overdue(p->machine, stamp_ns, ids, OVERDUE_MAX);
     for (uint32_t i = 0; i < n; i++) {
         entry_builder_add(&p->builder,
-                          &(struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = ids[i]});
+                          &(struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = ids[i]});
     }
     p->chore_batch = p->freeing_batch = p->batch + 1;
 }

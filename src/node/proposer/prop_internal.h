@@ -130,8 +130,8 @@ struct prop_notes {
 };
 
 struct prop_quota {
-    struct budget_kept kept;    /* as the owner last said in this term */
-    struct jsm_quotas proposed; /* as the log was last told in this term */
+    struct budget_kept kept;            /* as the owner last said in this term */
+    struct jsm_lowered_limits proposed; /* as the log was last told in this term */
     bool is_known, is_proposed;
 };
 
@@ -187,10 +187,10 @@ struct proposer {
     bool resume_proposed;
     bool ack_is_urgent; /* acknowledgements alone are worth an entry */
     bool limits_proposed;
-    struct jsm_limits limits; /* the last that were proposed in this term */
-    bool knows_space;         /* in this term... */
-    bool is_short;            /* ...the owner has said so, */
-    bool short_proposed;      /* ...and the log was told `short_told` */
+    struct jsm_capacity limits; /* the last that were proposed in this term */
+    bool knows_space;           /* in this term... */
+    bool is_short;              /* ...the owner has said so, */
+    bool short_proposed;        /* ...and the log was told `short_told` */
     bool short_told;
     uint64_t freeing_batch; /* the last entry that may bring the state within the job limits */
     uint64_t chore_batch;   /* the last entry that expired jobs or did other chores of policies */
@@ -328,7 +328,7 @@ bool prop_refuse_add(struct proposer *p, const struct jsm_item *request);
 
 /* ---- prop_quota.c ---- */
 
-/* Adds JSM_ITEM_QUOTAS to the entry being built, if they have changed. */
+/* Adds JSM_ITEM_LOWER_LIMITS to the entry being built, if they have changed. */
 void prop_quota_add(struct proposer *p);
 /* Returns the bytes of notes whose tubes surely fit into the memory for clients. */
 uint64_t prop_quota_note_bytes(const struct proposer *p);

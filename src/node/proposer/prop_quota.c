@@ -29,15 +29,16 @@ static bool differs(uint64_t logged, uint64_t wanted)
 void prop_quota_add(struct proposer *p)
 {
     struct prop_quota *q = &p->quota;
-    const struct jsm_quotas logged = q->is_proposed ? q->proposed : jsm_quotas_now(p->machine);
-    const struct jsm_quotas wanted = q->kept.quotas;
+    const struct jsm_lowered_limits logged =
+        q->is_proposed ? q->proposed : jsm_lowered_limits_now(p->machine);
+    const struct jsm_lowered_limits wanted = q->kept.quotas;
     if (q->is_known && jsm_read_rule(p->machine, JSM_RULE_LOWERED_LIMITS) &&
         (differs(logged.watches, wanted.watches) || differs(logged.remembered, wanted.remembered) ||
          differs(logged.idle_tubes, wanted.idle_tubes))) {
         q->proposed = wanted;
         q->is_proposed = true;
         entry_builder_add(&p->builder,
-                          &(struct jsm_item){.kind = JSM_ITEM_QUOTAS, .quotas = wanted});
+                          &(struct jsm_item){.kind = JSM_ITEM_LOWER_LIMITS, .lowered = wanted});
     }
 }
 

@@ -17,7 +17,7 @@ bool prop_refuse_is_on(const struct proposer *p)
 /* The applied state decides only if no item in flight can make the put fit. */
 static bool exceeds_limits(const struct proposer *p, uint64_t body_len)
 {
-    return p->freeing_batch <= p->applied_batch && !jsm_is_within_limits(p->machine, body_len);
+    return p->freeing_batch <= p->applied_batch && !jsm_is_within_capacity(p->machine, body_len);
 }
 
 static void add_space_item(struct proposer *p, bool is_short)

@@ -115,8 +115,8 @@ void prop_session_ack(struct proposer *p, struct prop_session *s, uint64_t numbe
             s->ackable_bytes += result.body.len;
         }
     }
-    if (s->acked - s->ack_proposed > jsm_bound_now(p->machine, JSM_BOUND_RESULTS) / 4 ||
-        s->ackable_bytes > jsm_bound_now(p->machine, JSM_BOUND_RESULT_BYTES) / 4) {
+    if (s->acked - s->ack_proposed > jsm_limit_now(p->machine, JSM_LIMIT_RESULTS) / 4 ||
+        s->ackable_bytes > jsm_limit_now(p->machine, JSM_LIMIT_RESULT_BYTES) / 4) {
         p->ack_is_urgent = true;
     }
 }

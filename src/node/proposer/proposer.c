@@ -311,7 +311,7 @@ void proposer_set_self(struct proposer *p, uint64_t id)
     p->config.self = id;
 }
 
-void proposer_set_limits(struct proposer *p, struct jsm_limits limits)
+void proposer_set_limits(struct proposer *p, struct jsm_capacity limits)
 {
     p->config.limits = limits;
 }

@@ -117,9 +117,9 @@ struct proposer_env {
 struct proposer_config {
     uint64_t self; /* node id */
     uint64_t session_timeout_ns;
-    struct jsm_limits limits; /* what the cluster may hold while this node leads */
-    const char *version;      /* of this program; lives as long as the proposer */
-    uint64_t stamp_wall_ns;   /* wall clock of this node when it last stored the machine's stamp; 0:
+    struct jsm_capacity limits; /* what the cluster may hold while this node leads */
+    const char *version;        /* of this program; lives as long as the proposer */
+    uint64_t stamp_wall_ns; /* wall clock of this node when it last stored the machine's stamp; 0:
                                never */
     size_t session_queue_bytes; /* requests that wait before a stream is not read; 0:
                                    CB_SESSION_QUEUE_BYTES_MAX, which is the most */
@@ -261,7 +261,7 @@ bool proposer_clock_is_synced(const struct proposer *p);
 /* Call it before the log is replayed. */
 void proposer_clock_set_anchor(struct proposer *p, const struct prop_clock_anchor *anchor);
 /* In place of those of the config. A turn follows. */
-void proposer_set_limits(struct proposer *p, struct jsm_limits limits);
+void proposer_set_limits(struct proposer *p, struct jsm_capacity limits);
 
 #define PROPOSER_COUNTERS(X)                                                                       \
     X(entries_proposed, "entries put into the log by this node")                                   \

@@ -264,7 +264,7 @@ static void test_a_term_begins_with_resume(void **state)
 static void test_who_loses_a_job_is_told(void **state)
 {
     (void)state;
-    const struct jsm_item expire = {.kind = JSM_ITEM_EXPIRE, .session = 1};
+    const struct jsm_item expire = {.kind = JSM_ITEM_END_SESSION, .session = 1};
     oracle_apply(1, append_request(4, 3, put(5, 0)));
     oracle_apply(1, append_request(5, 4, (struct cb_command){.op = CB_OP_RESERVE_JOB, .id = 2}));
     assert_int_equal(fixture.given_away, 0);

@@ -33,13 +33,13 @@ static uint32_t all_items(struct jsm_item *out)
                                  .name = cb_span_str("host:11300"),
                                  .address = cb_span_str("127.0.0.1:11300"),
                                  .incarnation = {UINT64_MAX, 17}};
-    out[n++] = (struct jsm_item){.kind = JSM_ITEM_EXPIRE, .session = 9};
+    out[n++] = (struct jsm_item){.kind = JSM_ITEM_END_SESSION, .session = 9};
     out[n++] = (struct jsm_item){.kind = JSM_ITEM_RESUME};
     out[n++] = (struct jsm_item){.kind = JSM_ITEM_ATTACHED, .session = CB_ID_MAX};
     out[n++] = (struct jsm_item){.kind = JSM_ITEM_ACK, .session = 9, .number = 300};
     out[n++] = (struct jsm_item){
         .kind = JSM_ITEM_COUNTS, .counter = JSM_COUNTER_COUNT - 1, .number = UINT64_MAX};
-    out[n++] = (struct jsm_item){.kind = JSM_ITEM_LIMITS, .limits = {UINT64_MAX, 300}};
+    out[n++] = (struct jsm_item){.kind = JSM_ITEM_CAPACITY, .capacity = {UINT64_MAX, 300}};
     out[n++] = (struct jsm_item){.kind = JSM_ITEM_SPACE, .number = 1};
     out[n++] = (struct jsm_item){.kind = JSM_ITEM_CLOCK};
     out[n++] = (struct jsm_item){

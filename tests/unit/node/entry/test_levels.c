@@ -212,16 +212,16 @@ static void add_request(struct run *r)
 static void add_bookkeeping(struct run *r)
 {
     static const enum jsm_item_kind kinds[] = {JSM_ITEM_RESUME, JSM_ITEM_ATTACHED, JSM_ITEM_ACK,
-                                               JSM_ITEM_COUNTS, JSM_ITEM_LIMITS,   JSM_ITEM_SPACE,
+                                               JSM_ITEM_COUNTS, JSM_ITEM_CAPACITY, JSM_ITEM_SPACE,
                                                JSM_ITEM_CLOCK};
     struct jsm_item item = {.kind = kinds[below(r, sizeof kinds / sizeof *kinds)],
                             .session = r->session,
-                            .limits = {.jobs = 5000, .bytes = 50000}};
+                            .capacity = {.jobs = 5000, .bytes = 50000}};
     if (r->level >= JSM_LEVEL_OPERATOR && item.kind == JSM_ITEM_CLOCK && below(r, 2) == 0) {
         item.kind = JSM_ITEM_DETACHED;
     }
     if (r->level >= JSM_LEVEL_OPERATOR) {
-        add(r, (struct jsm_item){.kind = JSM_ITEM_OVERDUE,
+        add(r, (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB,
                                  .number = 1 + below(r, (uint32_t)jsm_read_next_id(r->machine))});
         add(r, (struct jsm_item){
                    .kind = JSM_ITEM_CONN,
@@ -229,8 +229,8 @@ static void add_bookkeeping(struct run *r)
                    .command = {.op = CB_OP_CONN_SET, .conn = 2, .body = cb_span_str("a a")}});
     }
     if (r->level >= JSM_LEVEL_RECEIPTS && below(r, 4) == 0) {
-        add(r, (struct jsm_item){.kind = JSM_ITEM_QUOTAS,
-                                 .quotas = {below(r, 1000), below(r, 20), below(r, 3)}});
+        add(r, (struct jsm_item){.kind = JSM_ITEM_LOWER_LIMITS,
+                                 .lowered = {below(r, 1000), below(r, 20), below(r, 3)}});
         add(r,
             (struct jsm_item){.kind = JSM_ITEM_TAG, .session = r->session, .number = r->request});
     }
@@ -242,7 +242,7 @@ static void add_bookkeeping(struct run *r)
 static void open_session(struct run *r, uint64_t index)
 {
     if (r->session != 0 && below(r, 2) == 0) {
-        add(r, (struct jsm_item){.kind = JSM_ITEM_EXPIRE, .session = r->session});
+        add(r, (struct jsm_item){.kind = JSM_ITEM_END_SESSION, .session = r->session});
     }
     add(r, (struct jsm_item){.kind = JSM_ITEM_OPEN,
                              .name = cb_span_str("proxy"),

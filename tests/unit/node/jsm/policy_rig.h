@@ -63,7 +63,7 @@ static inline uint32_t expire(struct jsm_script *s)
     const struct jsm *m = jsm_script_machine(s);
     uint32_t n = jsm_read_overdue(m, jsm_stamp_ns(m), ids, 8);
     for (uint32_t i = 0; i < n; i++) {
-        items[i] = (struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = ids[i]};
+        items[i] = (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = ids[i]};
     }
     jsm_script_apply(s, items, n);
     return n;

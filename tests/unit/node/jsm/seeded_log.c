@@ -395,7 +395,7 @@ static void add_leader_item(struct seeded_log *l)
     struct jsm_item item = {.session = cb_max(p->session, 1)};
     uint32_t choice = below(l, 16);
     if (choice < 2) {
-        item.kind = JSM_ITEM_EXPIRE;
+        item.kind = JSM_ITEM_END_SESSION;
     } else if (choice < 4) {
         item = (struct jsm_item){.kind = choice == 2 ? JSM_ITEM_RESUME : JSM_ITEM_CLOCK};
     } else if (choice < 8 && may_use(l, 3)) {
@@ -406,14 +406,14 @@ static void add_leader_item(struct seeded_log *l)
     } else if (choice < 10) {
         item = (struct jsm_item){.kind = JSM_ITEM_SPACE, .number = 1};
     } else if (choice < 11) {
-        item = (struct jsm_item){.kind = JSM_ITEM_LIMITS};
-        item.limits.jobs = percent(l, 50) ? jsm_job_count(l->machine) + 2 : 0;
-        item.limits.bytes = percent(l, 50) ? jsm_body_bytes(l->machine) + 40 : 0;
+        item = (struct jsm_item){.kind = JSM_ITEM_CAPACITY};
+        item.capacity.jobs = percent(l, 50) ? jsm_job_count(l->machine) + 2 : 0;
+        item.capacity.bytes = percent(l, 50) ? jsm_body_bytes(l->machine) + 40 : 0;
     } else if (choice < 13) {
-        item = (struct jsm_item){.kind = JSM_ITEM_QUOTAS};
-        item.quotas.watches = below(l, 60);
-        item.quotas.remembered = below(l, 8);
-        item.quotas.idle_tubes = below(l, 3);
+        item = (struct jsm_item){.kind = JSM_ITEM_LOWER_LIMITS};
+        item.lowered.watches = below(l, 60);
+        item.lowered.remembered = below(l, 8);
+        item.lowered.idle_tubes = below(l, 3);
     } else {
         item.kind = JSM_ITEM_TAG;
         item.number = 1 + below(l, 9);
@@ -424,12 +424,12 @@ static void add_leader_item(struct seeded_log *l)
 /* Ends the conditions under which little happens. */
 static void add_recoveries(struct seeded_log *l)
 {
-    const struct jsm_limits limits = jsm_limits_now(l->machine);
+    const struct jsm_capacity limits = jsm_capacity_now(l->machine);
     if (jsm_is_short_of_space(l->machine) && percent(l, 25)) {
         add(l, (struct jsm_item){.kind = JSM_ITEM_SPACE});
     }
     if ((limits.jobs | limits.bytes) != 0 && percent(l, 15)) {
-        add(l, (struct jsm_item){.kind = JSM_ITEM_LIMITS});
+        add(l, (struct jsm_item){.kind = JSM_ITEM_CAPACITY});
     }
     for (const struct seeded_proxy *p = l->proxies; p < l->proxies + SEEDED_PROXIES; p++) {
         const struct jsm_session *s = jsm_session_get(l->machine, p->session);
@@ -533,7 +533,7 @@ struct jsm_entry seeded_log_next(struct seeded_log *l, const struct jsm *m, uint
     }
     if (jsm_level(m) >= 3 && percent(l, 20)) {
         uint64_t id = any_job(l, JSM_STATE_BIT(JSM_JOB_READY), &job);
-        add(l, (struct jsm_item){.kind = JSM_ITEM_OVERDUE, .number = cb_max(id, 1)});
+        add(l, (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB, .number = cb_max(id, 1)});
     }
     add_recoveries(l);
     l->n_entries++;
@@ -578,16 +578,16 @@ static void choose_weights(struct seeded_log *l)
 static void choose_small_limits(struct seeded_log *l)
 {
     static const struct {
-        enum jsm_bound which;
+        enum jsm_limit which;
         uint32_t least, most;
     } ranges[] = {
-        {JSM_BOUND_WATCHES, 3, 20},    {JSM_BOUND_ALL_WATCHES, 10, 60},
-        {JSM_BOUND_TUBES, 1, 4},       {JSM_BOUND_IDLE_TUBES, 0, 1},
-        {JSM_BOUND_REMEMBERED, 1, 8},  {JSM_BOUND_OPEN_PUTS, 1, 4},
-        {JSM_BOUND_STANDBYS, 0, 2},    {JSM_BOUND_STANDBY_BYTES, 0, 100},
-        {JSM_BOUND_RESULTS, 4, 16},    {JSM_BOUND_RESULT_BYTES, 100, 1000},
-        {JSM_BOUND_BLAMED_JOBS, 1, 4}, {JSM_BOUND_BULK_KICKS, 1, 2},
-        {JSM_BOUND_SCHEDULES, 1, 3},   {JSM_BOUND_SCHEDULE_BYTES, 60, 200},
+        {JSM_LIMIT_WATCHES, 3, 20},    {JSM_LIMIT_ALL_WATCHES, 10, 60},
+        {JSM_LIMIT_TUBES, 1, 4},       {JSM_LIMIT_IDLE_TUBES, 0, 1},
+        {JSM_LIMIT_REMEMBERED, 1, 8},  {JSM_LIMIT_OPEN_PUTS, 1, 4},
+        {JSM_LIMIT_STANDBYS, 0, 2},    {JSM_LIMIT_STANDBY_BYTES, 0, 100},
+        {JSM_LIMIT_RESULTS, 4, 16},    {JSM_LIMIT_RESULT_BYTES, 100, 1000},
+        {JSM_LIMIT_BLAMED_JOBS, 1, 4}, {JSM_LIMIT_BULK_KICKS, 1, 2},
+        {JSM_LIMIT_SCHEDULES, 1, 3},   {JSM_LIMIT_SCHEDULE_BYTES, 60, 200},
     };
     for (size_t i = 0; i < COUNT(ranges); i++) {
         if (percent(l, 50)) {
@@ -604,7 +604,7 @@ void seeded_log_init(struct seeded_log *l, uint64_t seed, uint32_t level, uint32
     static const uint32_t steps[] = {1, 1, 2, 2, 3, 5, 8, 30, 1000};
     static const uint32_t n_tubes[] = {1, 2, 2, 3, 3, 6, COUNT(tubes)};
     static const uint32_t tick_ms[] = {10, 100, 250, 1000};
-    *l = (struct seeded_log){.last_level = level, .bounds = jsm_default_bounds};
+    *l = (struct seeded_log){.last_level = level, .bounds = jsm_default_limits};
     cb_rng_init(&l->rng, cb_hash_u64(seed) + level);
     l->raise_at = raise_before > 0 ? raise_before / 2 + below(l, raise_before / 2) : 0;
     l->steps = steps[below(l, COUNT(steps))];

@@ -32,7 +32,7 @@ struct seeded_log {
     uint64_t tick_ns;
     uint64_t keys; /* a bit for each policy key that it prefers */
     uint32_t weights[CB_OP_END];
-    struct jsm_bounds bounds;
+    struct jsm_limits bounds;
 
     struct cb_rng rng;
     const struct jsm *machine;

@@ -143,7 +143,7 @@ static void records_of_earlier_formats_are_read(void **state)
     globals->value_len -= 2; /* both are 0 */
     m = jsm_store_load(&store);
     assert_non_null(m);
-    assert_int_equal(jsm_limits_now(m).jobs, 0);
+    assert_int_equal(jsm_capacity_now(m).jobs, 0);
     jsm_destroy(m);
     globals->value_len--;
     assert_null(jsm_store_load(&store));

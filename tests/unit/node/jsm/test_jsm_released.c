@@ -87,8 +87,8 @@ static void fold_reads(uint64_t *digest, const struct jsm *m)
     const struct jsm_work work = jsm_read_work(m);
     FOLD(*digest, sum, jsm_next_due_ns(m), jsm_next_chore_ns(m), jsm_dirty_bytes(m), work.jobs,
          work.watches, jsm_news_count(m), jsm_puts_refused(m), jsm_read_failure_count(m));
-    for (unsigned i = 0; i < JSM_BOUND_END; i++) {
-        FOLD(*digest, jsm_bound_hits(m, (enum jsm_bound)i));
+    for (unsigned i = 0; i < JSM_LIMIT_END; i++) {
+        FOLD(*digest, jsm_limit_hits(m, (enum jsm_limit)i));
     }
     for (uint32_t i = 0; i < jsm_read_tube_count(m); i++) {
         fold_tube(digest, m, i);
@@ -114,7 +114,7 @@ static struct jsm *create_machine(const struct seeded_log *log, const struct jsm
     }
     CB_ASSERT(store->n == 0 || jsm_load_done(m) == JSM_LOAD_OK);
     jsm_set_steps(m, log->steps);
-    jsm_set_bounds(m, &log->bounds);
+    jsm_set_limits(m, &log->bounds);
     return m;
 }
 

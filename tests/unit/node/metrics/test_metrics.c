@@ -234,9 +234,9 @@ static void a_limit_shows_its_value_and_how_often_it_was_reached(void **state)
     (void)state;
     struct jsm_script *s = script_with_policies(
         (struct cb_policy){.values = {[CB_POLICY_DEDUP_WINDOW] = {.n = 60, .is_set = true}}});
-    struct jsm_bounds bounds = jsm_default_bounds;
-    bounds.max[JSM_BOUND_REMEMBERED] = 2;
-    jsm_set_bounds(jsm_script_machine(s), &bounds);
+    struct jsm_limits bounds = jsm_default_limits;
+    bounds.max[JSM_LIMIT_REMEMBERED] = 2;
+    jsm_set_limits(jsm_script_machine(s), &bounds);
     struct cb_buf b = CB_BUF_NULL;
     jsm_script_run(s, "c1> use t000; c1> put 0 0 60 a; c1> put 0 0 60 b; c1> put 0 0 60 c\n");
     metrics_jobs(jsm_script_machine(s), 0, NULL, &b);

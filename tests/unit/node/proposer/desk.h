@@ -41,7 +41,7 @@ struct desk_body {
 };
 
 struct desk {
-    struct jsm_limits limits; /* of the next process */
+    struct jsm_capacity limits; /* of the next process */
     struct jsm *machine;
     struct proposer *p;
     struct cb_clock clock;

@@ -307,12 +307,12 @@ static void large_acknowledgements_do_not_wait(void **state)
 static void limits_are_put_into_the_log(void **state)
 {
     (void)state;
-    d.limits = (struct jsm_limits){.jobs = 1, .bytes = 10};
+    d.limits = (struct jsm_capacity){.jobs = 1, .bytes = 10};
     desk_restart(&d);
     desk_serve(&d, 3);
     desk_apply_all(&d);
-    assert_int_equal(jsm_limits_now(d.machine).jobs, 1);
-    assert_int_equal(jsm_limits_now(d.machine).bytes, 10);
+    assert_int_equal(jsm_capacity_now(d.machine).jobs, 1);
+    assert_int_equal(jsm_capacity_now(d.machine).bytes, 10);
     desk_join(&d, &a, "p1");
     desk_request(&d, &a, 1, NULL);
     desk_request(&d, &a, 2, "12345678901");
@@ -346,7 +346,7 @@ static void the_body_of_a_refused_put_is_not_logged(void **state)
     (void)state;
     static char body[2001];
     memset(body, 'x', sizeof(body) - 1);
-    d.limits = (struct jsm_limits){.bytes = 3000};
+    d.limits = (struct jsm_capacity){.bytes = 3000};
     desk_restart(&d);
     desk_serve(&d, 3);
     desk_join(&d, &a, "p1");
@@ -392,16 +392,16 @@ static void requests_that_wait_are_measured(void **state)
 static void other_limits_are_taken_back(void **state)
 {
     (void)state;
-    d.limits = (struct jsm_limits){.jobs = 1};
+    d.limits = (struct jsm_capacity){.jobs = 1};
     desk_restart(&d);
     desk_serve(&d, 3);
     desk_apply_all(&d);
-    assert_int_equal(jsm_limits_now(d.machine).jobs, 1);
-    d.limits = (struct jsm_limits){0};
+    assert_int_equal(jsm_capacity_now(d.machine).jobs, 1);
+    d.limits = (struct jsm_capacity){0};
     desk_restart(&d);
     desk_serve(&d, 4);
     desk_apply_all(&d);
-    assert_int_equal(jsm_limits_now(d.machine).jobs, 0);
+    assert_int_equal(jsm_capacity_now(d.machine).jobs, 0);
 }
 
 static unsigned items_of_kind(enum jsm_item_kind kind)

@@ -38,7 +38,7 @@ static uint64_t want_quota(uint64_t watches)
     assert_int_equal(d.n_log, entries);
     desk_request(&d, &a, ++n_requests, "x");
     desk_apply_all(&d);
-    return jsm_quotas_now(d.machine).watches;
+    return jsm_lowered_limits_now(d.machine).watches;
 }
 
 static void a_quota_is_logged_with_the_next_request_if_it_has_changed_enough(void **state)
