@@ -8,6 +8,8 @@ endfunction()
 
 cb_lint(layers ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/layers.py)
 cb_lint(layers_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/layers.py --self-test)
+cb_lint(jsm_layers ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/jsm_layers.py)
+cb_lint(jsm_layers_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/jsm_layers.py --self-test)
 cb_lint(style ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/style.py)
 cb_lint(style_self ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/style.py --self-test)
 cb_lint(names ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/names.py)

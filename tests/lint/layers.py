@@ -144,6 +144,9 @@ LIBRARY = re.compile(r"cb_library\(\s*(\w+)(.*?)\)", re.S)
 
 
 def folder_of(path):
+    """The state machine counts as one folder here; jsm_layers.py checks its inside."""
+    if path.startswith("node/jsm/"):
+        return "node/jsm"
     return path.rsplit("/", 1)[0] if "/" in path else ""
 
 
@@ -165,6 +168,8 @@ def check_include(where, folder, own, header):
             return [f"{where}: <{header}> belongs to {', '.join(third)}, not to {folder}"]
     elif own:
         other = folder_of(header)
+        if other == "node/jsm" != folder and header.count("/") > 2:
+            return [f'{where}: "{header}" is internal to the state machine']
         if other not in MAY_SEE:
             return [f'{where}: "{header}" is in no folder of src/; includes are rooted there']
         if not allowed_folder(folder, other):
@@ -237,6 +242,7 @@ BAD = [
     ("libuv in the core", {"src/node/core/a.c": "#include <uv.h>\n"}, "not to node/core"),
     ("the store in the proposer", {"src/node/proposer/a.c": '#include "node/store/store_key.h"\n'},
      "may not see node/store"),
+    ("the inside of the machine", {"src/node/core/a.c": '#include "node/jsm/queue/job.h"\n'}, "is internal"),
     ("a new folder", {"src/node/new/a.c": "\n"}, "has no row"),
     ("an unrooted include", {"src/node/jsm/a.c": '#include "jsm.h"\n'}, "is in no folder"),
     ("a library that links up", {"src/common/base/CMakeLists.txt": "cb_library(cb_base SOURCES a.c LINK cb_sys)\n"},

@@ -29,7 +29,7 @@ def is_handed(name, text):
 def check(root):
     rooms, structs, found = collections.defaultdict(list), [], []
     for path in (*lintlib.files(root, ".c"), *lintlib.files(root, ".h")):
-        room = path.parent.relative_to(root).as_posix()
+        room = re.sub(r"(?<=^src/node/jsm)/.*", "", path.parent.relative_to(root).as_posix())  # one module
         if room.startswith(("src/node", "src/proxy")):
             text = COMMENT.sub("", lintlib.read(path) or "")
             rooms[room].append(text)

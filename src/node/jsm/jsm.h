@@ -7,7 +7,9 @@
  * Threads:   one; the caller serialises.
  * Errors:    outcomes are values (enum jsm_outcome). Entries were range-checked by node/entry; a
  *            contradiction inside the machine is a bug and asserts.
- * Time:      nanoseconds of the cluster clock, from the entry's stamp (design D2). */
+ * Time:      nanoseconds of the cluster clock, from the entry's stamp (design D2).
+ *
+ * The headers in this folder are the interface. To read the rest, start at queue/queue.h. */
 #ifndef CB_NODE_JSM_JSM_H
 #define CB_NODE_JSM_JSM_H
 
@@ -58,7 +60,7 @@ enum {
     JSM_LEVEL_OPERATOR, /* conditional operations, policies, the items from JSM_ITEM_OPERATION on */
     JSM_LEVEL_DELETE_HERE, /* deletes that are limited to the used tube */
     JSM_LEVEL_RENEWAL, /* a duplicate put renews an expiry; a shorter rate period applies at once */
-    JSM_LEVEL_RECEIPTS, /* resend-window, on-duplicate, and the rules of ADR 26 and 27 */
+    JSM_LEVEL_RECEIPTS, /* resend-window, groups, schedules and more; see jsm_rule.def */
     JSM_LEVEL_END
 };
 #define JSM_LEVEL_MAX (JSM_LEVEL_END - 1) /* what this program understands */
@@ -82,26 +84,25 @@ void jsm_invert_rule(struct jsm *m, enum jsm_rule rule);
  * ---------------------------------------------------------------------------------------------- */
 
 enum jsm_item_kind {
-    JSM_ITEM_OPEN = 1, /* name, incarnation, address: a proxy opens its session */
-    JSM_ITEM_END_SESSION, /* session: its lease ended; its waits end, then its connections are closed in
-                        order */
+    JSM_ITEM_OPEN = 1,    /* name, incarnation, address: a proxy opens its session */
+    JSM_ITEM_END_SESSION, /* session: its lease expired; its waits end, then it closes */
     JSM_ITEM_RESUME,      /* first item of a new leader: reservations stop expiring (design D2) */
-    JSM_ITEM_ATTACHED, /* session: it is back and what it resent is applied: they expire again */
-    JSM_ITEM_ACK,      /* session, number: results up to this one were received */
-    JSM_ITEM_COUNTS,   /* counter, number: an increment */
-    JSM_ITEM_REQUEST,  /* session, number, command */
-    JSM_ITEM_CAPACITY, /* limits: from here on */
-    JSM_ITEM_SPACE,    /* number: 1: from here on the disks are short of space; 0: no more */
-    JSM_ITEM_CLOCK,    /* the cluster's clock begins anew: this stamp follows from no earlier one */
-    JSM_ITEM_LEVEL,    /* number, name: that level from here on, and a program that understands it;
+    JSM_ITEM_ATTACHED,    /* session: it is back and what it resent is applied: they expire again */
+    JSM_ITEM_ACK,         /* session, number: results up to this one were received */
+    JSM_ITEM_COUNTS,      /* counter, number: an increment */
+    JSM_ITEM_REQUEST,     /* session, number, command */
+    JSM_ITEM_CAPACITY,    /* capacity: from here on */
+    JSM_ITEM_SPACE,       /* number: 1: from here on the disks are short of space; 0: no more */
+    JSM_ITEM_CLOCK, /* the cluster's clock begins anew: this stamp follows from no earlier one */
+    JSM_ITEM_LEVEL, /* number, name: that level from here on, and a program that understands it;
                           its bytes are the same for ever */
     JSM_ITEM_OPERATION, /* command: of the operator role; see jsm_replies */
     JSM_ITEM_DETACHED,  /* session: its stream is gone, so its waiters get no jobs until ATTACHED.
-                           From JSM_LEVEL_OPERATOR on; RESUME then does this to all sessions */
+                           With JSM_RULE_DETACH; RESUME then does this to all sessions */
     JSM_ITEM_CONN,      /* session, command: CONN_SET or CONN_CLOSE ahead of its request (ADR 23) */
     JSM_ITEM_EXPIRE_JOB,   /* number: this job expires, if its tube's policy says so */
-    JSM_ITEM_LOWER_LIMITS, /* quotas: from here on. Needs JSM_LEVEL_RECEIPTS */
-    JSM_ITEM_TAG,          /* session, number: see jsm_session_tag. Needs JSM_LEVEL_RECEIPTS */
+    JSM_ITEM_LOWER_LIMITS, /* lowered: from here on (JSM_RULE_LOWERED_LIMITS) */
+    JSM_ITEM_TAG,          /* session, number: see jsm_session_tag (JSM_RULE_SESSION_TAG) */
     JSM_ITEM_KIND_END
 };
 
@@ -149,7 +150,7 @@ struct jsm *jsm_create(void);
 void jsm_set_steps(struct jsm *m, uint32_t steps);
 void jsm_destroy(struct jsm *m);
 /* Returns a new machine that can stand in for `m` while that is destroyed. It reports the same log
- * position, feature level, limits and statistics. It must not apply entries or be drained. */
+ * position, feature level, capacity and statistics. It must not apply entries or be drained. */
 struct jsm *jsm_create_summary(const struct jsm *m);
 
 /* Applies the entry at `index`, which is above every earlier one: first what is due at the stamp,
@@ -158,7 +159,7 @@ void jsm_apply(struct jsm *m, uint64_t index, const struct jsm_entry *entry);
 
 uint64_t jsm_index(const struct jsm *m);    /* of the last entry applied, 0 before the first */
 uint64_t jsm_stamp_ns(const struct jsm *m); /* the machine's time: the largest stamp seen */
-/* Returns the checksum of the last entry applied, or 0 below JSM_LEVEL_RECEIPTS. */
+/* Returns the checksum of the last entry applied, or 0 without JSM_RULE_ENTRY_CHECKSUM. */
 uint32_t jsm_entry_checksum(const struct jsm *m);
 
 /* The stamp at which something becomes due; JSM_NEVER when nothing will. At or below jsm_stamp_ns
@@ -183,7 +184,7 @@ const char *jsm_level_version(const struct jsm *m);
 /* Of all jobs' bodies. */
 uint64_t jsm_body_bytes(const struct jsm *m);
 uint64_t jsm_job_count(const struct jsm *m);
-/* Returns true if the job limits allow another job of that size. */
+/* Returns true if the capacity allows another job of that size. */
 bool jsm_is_within_capacity(const struct jsm *m, uint64_t body_len);
 /* Returns how many puts this instance has refused. The count is not replicated. */
 uint64_t jsm_puts_refused(const struct jsm *m);
@@ -321,8 +322,8 @@ struct cb_span jsm_read_tube_name(const struct jsm *m, uint32_t i);
 void jsm_read_tube_at(const struct jsm *m, uint32_t i, struct jsm_tube_view *out);
 #define JSM_OLDEST_JOBS_MAX 64
 /* Returns the highest age, less its delay, of the first JSM_OLDEST_JOBS_MAX ready jobs of that
- * tube, or JSM_NEVER if it has none. It costs a step for every 64 older jobs. The jobs of a long
- * kick or handback count once they are settled. */
+ * tube, or JSM_NEVER if it has none. It costs a step for every 64 older jobs. The jobs of a bulk
+ * operation count once they are materialized. */
 uint64_t jsm_read_oldest_age_ns(const struct jsm *m, uint32_t i);
 uint32_t jsm_read_watched_count(const struct jsm *m, uint64_t session, uint64_t conn);
 struct cb_span
@@ -346,7 +347,7 @@ const uint64_t *jsm_read_policy_counts(const struct jsm *m, uint32_t index);
 /* Returns how many puts dedup-window and resend-window remember. */
 uint64_t jsm_read_resend_count(const struct jsm *m);
 
-/* The leader expires jobs with JSM_ITEM_EXPIRE_JOB. These two tell it when and which. They come from
+/* The leader expires jobs with JSM_ITEM_EXPIRE_JOB. These two say when and which. They come from
  * an index that is not replicated state, and may lag behind it for some entries (ADR 24). */
 
 /* Returns the stamp from which an entry is useful for policies; JSM_NEVER if none is. */
@@ -375,7 +376,7 @@ struct jsm_listing {
     void *data;
 };
 
-/* False while the jobs of a long kick or handback are not yet sorted in by priority. */
+/* False while the jobs of a bulk operation are not yet sorted in by priority. */
 bool jsm_list_is_possible(const struct jsm *m, const struct jsm_listing *l);
 /* Visits jobs of a tube. Returns the `from` with which to go on; 0 at the end. */
 uint64_t jsm_list(const struct jsm *m, const struct jsm_listing *l);
@@ -394,7 +395,7 @@ struct jsm_record_sink {
 uint64_t jsm_dirty_bytes(const struct jsm *m);
 
 /* Since the last drain a record has come or gone, or a job or a tube has changed, or what the log
- * says of limits, space and the clock. What else changes
+ * says of capacity, space and the clock. What else changes
  * (a session's numbers, its results, who waits, counters, the index) is worth no drain of its own:
  * the log has it, and it goes with the next one. */
 bool jsm_has_news(const struct jsm *m);

@@ -2,13 +2,11 @@
  *
  * Every member measures the entries that it applies, so the figures survive a failover. They are
  * not stored, and no result depends on them. A tube takes no memory for them before its first run.
- * Owns:     the measurements.
- * Threads:  one. */
+ * Owns:     nothing.
+ * Threads:  as jsm.h. */
 #ifndef CB_NODE_JSM_JSM_ACTIVITY_H
 #define CB_NODE_JSM_JSM_ACTIVITY_H
 
-#include "common/base/cb_list.h"
-#include "common/base/cb_map.h"
 #include "node/jsm/jsm.h"
 
 /* The figures cover the current period and the one before it. */
@@ -35,26 +33,5 @@ void jsm_read_activity(const struct jsm *m,
                        struct jsm_activity_view *out);
 /* Returns the failed attempts in all tubes, in the entries that this member has applied. */
 uint64_t jsm_read_failure_count(const struct jsm *m);
-
-/* ---- for the state machine ---- */
-
-struct jsm_tube;
-
-struct jsm_activities {
-    struct cb_list live; /* by the end of their period */
-    uint32_t n_live;
-    struct cb_list ended; /* by the end of their tube */
-    struct cb_map ended_by_name;
-    uint64_t failures;
-};
-
-void jsm_activities_init(struct jsm *m);
-/* All tubes must have ended. */
-void jsm_activities_fini(struct jsm *m);
-/* Also adds it to jsm_times. */
-void jsm_activity_add(struct jsm_tube *t, enum jsm_duration kind, uint64_t ns);
-void jsm_activity_add_failure(struct jsm_tube *t);
-void jsm_activity_tube_begins(struct jsm_tube *t);
-void jsm_activity_tube_ends(struct jsm_tube *t);
 
 #endif

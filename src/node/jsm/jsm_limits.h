@@ -20,7 +20,7 @@ struct jsm_item;
 /* State that workers cannot free by deleting jobs. */
 struct jsm_kept_use {
     uint64_t bytes;
-    uint64_t count; /* of the objects that its quota limits */
+    uint64_t count; /* of the objects that its lowered limit counts */
 };
 
 /* The four parts add up to all memory of the state machine. */
@@ -67,12 +67,12 @@ struct jsm_lowered_limits {
 };
 
 /* Call it before the first entry or after loading. */
-void jsm_set_limits(struct jsm *m, const struct jsm_limits *bounds);
-const char *jsm_limit_name(enum jsm_limit bound);
-/* Returns the limit that applies now, which a quota may have lowered. */
-uint64_t jsm_limit_now(const struct jsm *m, enum jsm_limit bound);
+void jsm_set_limits(struct jsm *m, const struct jsm_limits *limits);
+const char *jsm_limit_name(enum jsm_limit limit);
+/* Returns the limit that applies now, which the leader may have lowered. */
+uint64_t jsm_limit_now(const struct jsm *m, enum jsm_limit limit);
 /* Returns how often this instance has reached that limit. The count is not replicated. */
-uint64_t jsm_limit_hits(const struct jsm *m, enum jsm_limit bound);
+uint64_t jsm_limit_hits(const struct jsm *m, enum jsm_limit limit);
 /* As the last JSM_ITEM_LOWER_LIMITS said. */
 struct jsm_lowered_limits jsm_lowered_limits_now(const struct jsm *m);
 

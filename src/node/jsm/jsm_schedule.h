@@ -27,7 +27,7 @@ const struct jsm_schedules_view *jsm_read_schedules(const struct jsm *m);
 const struct jsm_schedule_view *jsm_read_schedule(const struct jsm *m, uint32_t index);
 /* Returns the number of schedules whose names sort before `name`. */
 uint32_t jsm_schedule_seek(const struct jsm *m, struct cb_span name);
-/* Returns true if the cluster and the tube have room for the schedule's job. */
+/* Returns true if the cluster and the tube have space for the schedule's job. */
 bool jsm_schedule_fits(const struct jsm *m, const struct jsm_schedule_view *s);
 
 /* Adds a list to a machine of jsm_seed.h. The schedules start when a leader serves. Returns false

@@ -1,7 +1,7 @@
 /* Proves that bodies leave memory when they may and stay when they must (ADR 14), and that nothing
  * else shows it: a machine without them answers, stores and digests as one that has them all. */
 #include "common/base/cb_mem.h"
-#include "node/jsm/jsm_internal.h"
+#include "node/jsm/queue/body.h"
 #include "support/jsm_store.h"
 
 #include <inttypes.h>
@@ -195,8 +195,8 @@ static void short_ones_stay(void **state)
     struct pair p;
     begin(&p, 1);
     put(&p, 0);
-    put(&p, JSM_BODY_AWAY_MIN - 1);
-    put(&p, JSM_BODY_AWAY_MIN);
+    put(&p, JSM_BODY_EVICT_MIN - 1);
+    put(&p, JSM_BODY_EVICT_MIN);
     store(&p);
     assert_false(is_away(&p, 1) || is_away(&p, 2));
     assert_true(is_away(&p, 3));

@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
+#include "node/jsm/index/idset.h"
 #include "node/jsm/jsm_activity.h"
-#include "node/jsm/jsm_idset.h"
 
 #define SYMFONY "{\"body\":\"Stamp\\\\RedeliveryStamp"
 

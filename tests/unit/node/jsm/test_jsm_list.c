@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "common/base/cb_rng.h"
-#include "node/jsm/jsm_internal.h"
-#include "node/jsm/jsm_origin.h"
+#include "node/jsm/features/failure.h"
+#include "node/jsm/features/failure_origin.h"
 #include "support/jsm_script.h"
 #include "support/seed.h"
 
@@ -143,10 +143,13 @@ static void move_at_random(struct jsm_script *s)
     for (unsigned i = 0; i < 6 * JOBS; i++) {
         struct jsm_job *j = jsm_job_get(m, 1 + below(JOBS));
         bool leaves = below(10) < (i < 3 * JOBS ? 1u : 9u);
-        jsm_job_move(j, m->tubes[leaves]);
+        jsm_job_move(j, JSM_BY_REDRIVE, m->tubes[leaves]);
         const char *origins[] = {"", "default", "third"};
-        jsm_extras_set(j, &(struct cb_extras){.origin = cb_span_str(origins[below(3)])});
-        (below(2) == 0 ? jsm_job_to_ready : jsm_job_to_buried)(j);
+        jsm_failure_set_origin(j, cb_span_str(origins[below(3)]));
+        jsm_job_make_due_in(j, JSM_BY_REDRIVE, 0);
+        if (below(2) == 0) {
+            jsm_job_bury(j, JSM_BY_BURY_WAITING);
+        }
         check_a_listing(m);
     }
 }
@@ -208,8 +211,8 @@ static void few_old_jobs_keep_few_sheets(void **state)
         RUN(s, "c1> put 1 0 60 x; c1> delete %u", id % 64 == 0 ? 0 : id);
     }
     const struct jsm *m = jsm_script_machine(s);
-    const struct cb_list *sheets = &m->tubes[0]->catalog.sheets;
-    assert_ptr_equal(sheets->next->next, sheets->prev);
+    const struct cb_list *blocks = &m->tubes[0]->catalog.blocks;
+    assert_ptr_equal(blocks->next->next, blocks->prev);
     jsm_script_destroy(s);
 }
 

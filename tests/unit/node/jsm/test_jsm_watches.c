@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_limits.h"
-#include "node/jsm/jsm_internal.h"
+#include "node/jsm/queue/queue.h"
 #include "support/jsm_script.h"
 
 enum { WIDE = 4 * CB_WATCHES_PER_STEP, BATCH = 2000 };

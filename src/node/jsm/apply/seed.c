@@ -1,0 +1,113 @@
+#include "node/jsm/jsm_seed.h"
+
+#include "node/jsm/features/policy.h"
+#include "node/jsm/features/restore.h"
+#include "node/jsm/features/schedule.h"
+
+struct jsm *jsm_seed_create(uint64_t index, uint64_t stamp_ns, uint64_t next_id)
+{
+    struct jsm *m = jsm_create();
+    m->next_job_id = next_id;
+    jsm_apply(m, index, &(struct jsm_entry){.stamp_ns = stamp_ns});
+    return m;
+}
+
+void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank)
+{
+    CB_ASSERT(job->id < m->next_job_id && job->age_ns <= m->now_ns && job->ttr > 0);
+    if (job->extras.group.len == 0 || job->extras.place != 0 || job->state != JSM_JOB_DELAYED ||
+        job->left_ns > 0) {
+        (void)jsm_job_restore(m, job, rank);
+        return;
+    }
+    /* It came due after the copy was made, so it must join its group behind jobs that are not
+     * seeded yet. The new cluster's first entries see to that. */
+    struct jsm_job_view delayed = *job;
+    delayed.left_ns = 1;
+    struct jsm_job *j = jsm_job_restore(m, &delayed, rank);
+    jsm_row_remove(&j->tube->delayed, j);
+    j->deadline_ns = cb_min(j->created_ns + jsm_seconds(j->delay), m->now_ns);
+    jsm_row_insert(&j->tube->delayed, j);
+    jsm_tube_update_timer(j->tube);
+}
+
+void jsm_seed_unload(struct jsm *m, uint64_t id)
+{
+    struct jsm_job *j = jsm_job_get(m, id);
+    struct jsm_tube *t = j->tube;
+    CB_ASSERT(j->stored.in_store && j->stored.dirty_pos == JSM_CLEAN);
+    /* Deleting a job that was never stored changes neither the records nor the digest. */
+    j->stored.in_store = false;
+    j->body->in_store = false;
+    t->n_using++; /* keeps the tube, whose stored jobs refer to it */
+    const struct cb_policy *policy = t->policy;
+    t->policy = NULL; /* or the next job of its group would change */
+    jsm_job_delete(j, JSM_BY_UNLOAD);
+    t->policy = policy;
+    t->n_using--;
+}
+
+void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds)
+{
+    struct jsm_tube *t = jsm_tube_find(m, tube);
+    if (t != NULL && seconds > 0) {
+        jsm_tube_pause(t, seconds);
+    }
+}
+
+void jsm_seed_level(struct jsm *m, uint32_t level, const char *version)
+{
+    if (m->level < level) {
+        jsm_set_level(m, level, cb_span_str(version));
+        jsm_mark(m, &m->stored);
+    }
+}
+
+void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version)
+{
+    if (set.len > 0) {
+        const struct cb_command command = {
+            .op = CB_OP_POLICIES_SET, .position = m->policies->version, .body = set};
+        jsm_seed_level(m, cb_command_level(&command), version);
+        CB_ASSERT(jsm_policies_set(m, &command).code != CB_REPLY_REFUSED);
+    }
+}
+
+void jsm_seed_source(
+    struct jsm *m, uint64_t token, struct cb_span note, uint64_t position, const char *version)
+{
+    const struct cb_command begin = {.token = token, .count = UINT32_MAX, .note = note};
+    jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_BEGIN].level, version);
+    (void)jsm_source_begin(m, &begin);
+    struct jsm_source *s = cb_map_get(&m->sources->by_token, token);
+    s->progress.position = position;
+    jsm_mark(m, &m->stored);
+    jsm_mark(m, &s->stored);
+}
+
+uint64_t jsm_seed_rank(const struct jsm *m, uint64_t id)
+{
+    return jsm_job_get(m, id)->seq;
+}
+
+uint64_t jsm_seed_body_id(struct cb_span key)
+{
+    uint8_t of_body[JSM_BODY_KEY_SIZE];
+    uint64_t id = 0;
+    for (size_t i = 1; i <= sizeof(id) && i < key.len; i++) {
+        id = id << 8 | key.ptr[i];
+    }
+    jsm_body_key(id, of_body);
+    return cb_span_eq(key, cb_span(of_body, sizeof(of_body))) ? id : 0;
+}
+
+bool jsm_schedules_seed(struct jsm *m, struct cb_span list, const char *version)
+{
+    const struct cb_command set = {.position = m->schedules->view.version, .body = list};
+    jsm_seed_level(m, cb_op_specs[CB_OP_SCHEDULES_SET].level, version);
+    bool is_added = jsm_schedules_set(m, &set).code == CB_REPLY_DONE;
+    for (uint32_t i = 0; i < m->schedules->view.n; i++) {
+        m->schedules->all[i]->view.progress.since_ns = 0;
+    }
+    return is_added;
+}

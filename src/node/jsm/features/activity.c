@@ -1,0 +1,254 @@
+#include "node/jsm/features/activity.h"
+
+/* A rate over a shorter time would mostly be chance. */
+#define WINDOW_MIN_NS (10 * CB_NS_PER_S)
+
+static const struct jsm_period empty = {.of = {{.min_ns = UINT64_MAX}, {.min_ns = UINT64_MAX}}};
+
+static struct jsm_activity *first_of(const struct cb_list *list)
+{
+    return CB_CONTAINER(list->next, struct jsm_activity, link);
+}
+
+static uint64_t count_of(const struct jsm_durations *d)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
+        n += d->counts[i];
+    }
+    return n;
+}
+
+/* ---- which tubes are measured ---- */
+
+void jsm_activities_init(struct jsm *m)
+{
+    m->activities = cb_account_calloc(&m->memory.jobs, sizeof(*m->activities));
+    cb_list_init(&m->activities->live);
+    cb_list_init(&m->activities->ended);
+    cb_map_init_charged(&m->activities->ended_by_name, &m->memory.jobs);
+}
+
+static void forget_ended(struct jsm *m, uint64_t name_hash)
+{
+    struct jsm_activity *a = cb_map_remove(&m->activities->ended_by_name, name_hash);
+    if (a != NULL) {
+        cb_list_remove(&a->link);
+        cb_account_free(&m->memory.jobs, a, sizeof(*a));
+    }
+}
+
+void jsm_activities_fini(struct jsm *m)
+{
+    while (m->activities->ended_by_name.len > 0) {
+        forget_ended(m, first_of(&m->activities->ended)->name_hash);
+    }
+    cb_map_fini(&m->activities->ended_by_name);
+    cb_account_free(&m->memory.jobs, m->activities, sizeof(*m->activities));
+}
+
+static void attach(struct jsm_activity *a, struct jsm_tube *t)
+{
+    a->tube = t;
+    t->activity = a;
+    t->machine->activities->n_live++;
+    cb_list_push_back(&t->machine->activities->live, &a->link);
+}
+
+void jsm_activity_tube_begins(struct jsm_tube *t)
+{
+    struct jsm_activities *all = t->machine->activities;
+    if (all->n_live < JSM_ACTIVITY_TUBES_MAX) {
+        struct jsm_activity *a = cb_map_remove(&all->ended_by_name, cb_hash(t->name, t->name_len));
+        if (a != NULL) {
+            cb_list_remove(&a->link);
+            attach(a, t);
+        }
+    }
+}
+
+void jsm_activity_tube_ends(struct jsm_tube *t)
+{
+    struct jsm_activities *all = t->machine->activities;
+    struct jsm_activity *a = t->activity;
+    if (a == NULL) {
+        return;
+    }
+    t->activity = NULL;
+    all->n_live--;
+    a->name_hash = cb_hash(t->name, t->name_len);
+    forget_ended(t->machine, a->name_hash);
+    cb_list_remove(&a->link);
+    cb_list_push_back(&all->ended, &a->link);
+    cb_map_put(&all->ended_by_name, a->name_hash, a);
+    if (all->ended_by_name.len > JSM_ACTIVITY_ENDED_MAX) {
+        forget_ended(t->machine, first_of(&all->ended)->name_hash);
+    }
+}
+
+/* Returns how many periods have ended at `now_ns`, counting from the current one. */
+static uint64_t periods_ended(const struct jsm_activity *a, uint64_t now_ns)
+{
+    return now_ns < a->until_ns ? 0 : 1 + (now_ns - a->until_ns) / JSM_ACTIVITY_PERIOD_NS;
+}
+
+/* At the limit only an idle tube gives way. Otherwise no tube would have complete figures. */
+static void start_measuring(struct jsm_tube *t)
+{
+    struct jsm *m = t->machine;
+    if (m->activities->n_live == JSM_ACTIVITY_TUBES_MAX) {
+        const struct jsm_activity *oldest = first_of(&m->activities->live);
+        if (periods_ended(oldest, m->now_ns) < 2) {
+            return;
+        }
+        jsm_activity_tube_ends(oldest->tube);
+    }
+    struct jsm_activity *a = cb_account_calloc(&m->memory.jobs, sizeof(*a));
+    a->current = a->previous = empty;
+    a->since_ns = m->now_ns;
+    a->until_ns = m->now_ns + JSM_ACTIVITY_PERIOD_NS;
+    attach(a, t);
+}
+
+/* ---- measuring ---- */
+
+static void start_period(struct jsm *m, struct jsm_activity *a)
+{
+    uint64_t ended = periods_ended(a, m->now_ns);
+    a->earlier_runs += count_of(&a->current.of[JSM_RAN]);
+    a->earlier_failures += a->current.failures;
+    a->previous = ended == 1 ? a->current : empty;
+    a->current = empty;
+    a->until_ns += ended * JSM_ACTIVITY_PERIOD_NS;
+    cb_list_remove(&a->link);
+    cb_list_push_back(&m->activities->live, &a->link);
+}
+
+/* Returns NULL if the tube cannot be measured. */
+static inline struct jsm_period *current_period(struct jsm_tube *t)
+{
+    if (t->activity == NULL) {
+        start_measuring(t);
+    } else if (t->machine->now_ns >= t->activity->until_ns) {
+        start_period(t->machine, t->activity);
+    }
+    return t->activity != NULL ? &t->activity->current : NULL;
+}
+
+static void add_duration(struct jsm_tube *t, enum jsm_duration kind, uint64_t ns)
+{
+    struct jsm_times *times = &t->machine->activities->times;
+    size_t bucket = histogram_add(kind == JSM_WAITED ? &times->wait : &times->run, ns);
+    struct jsm_period *p = current_period(t);
+    if (p != NULL) {
+        struct jsm_durations *d = &p->of[kind];
+        d->counts[bucket]++;
+        d->min_ns = cb_min(d->min_ns, ns);
+        d->max_ns = cb_max(d->max_ns, ns);
+    }
+}
+
+void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns)
+{
+    j->touched_ms = 0;
+    if (j->reserves == 1) {
+        add_duration(j->tube, JSM_WAITED, cb_excess(jsm_job_age_ns(j), due_age_ns));
+    }
+}
+
+/* The deadline tells when it was reserved or last touched, so a job needs no further stamp. */
+uint64_t jsm_activity_running_ns(const struct jsm_job *j)
+{
+    uint64_t since_ns = j->deadline_ns - jsm_seconds(j->ttr);
+    return j->touched_ms * CB_NS_PER_MS + cb_excess(j->tube->machine->now_ns, since_ns);
+}
+
+void jsm_activity_touch(struct jsm_job *j)
+{
+    j->touched_ms = (uint32_t)(jsm_activity_running_ns(j) / CB_NS_PER_MS);
+}
+
+void jsm_activity_run_ends(const struct jsm_job *j)
+{
+    add_duration(j->tube, JSM_RAN, jsm_activity_running_ns(j));
+}
+
+void jsm_activity_add_failure(struct jsm_tube *t)
+{
+    struct jsm_period *p = current_period(t);
+    t->machine->activities->failures++;
+    if (p != NULL) {
+        p->failures++;
+    }
+}
+
+void jsm_activity_add_reported_failure(struct jsm_tube *t, enum cb_condition condition)
+{
+    if (condition == CB_CONDITION_RETRYING) {
+        jsm_activity_add_failure(t);
+    } else {
+        t->machine->activities->failures++; /* the body does not name the tube in which it ran */
+    }
+}
+
+/* ---- reading ---- */
+
+const struct jsm_times *jsm_read_times(const struct jsm *m)
+{
+    return &m->activities->times;
+}
+
+/* Interpolates within a bucket as Prometheus does, but stays within the observed range. */
+static void estimate(const struct jsm_durations *a,
+                     const struct jsm_durations *b,
+                     uint64_t out[static JSM_PERCENTILE_END])
+{
+    static const unsigned percents[JSM_PERCENTILE_END] = {50, 95, 99};
+    uint64_t n = count_of(a) + count_of(b);
+    uint64_t below = 0;
+    size_t i = 0;
+    for (size_t p = 0; p < JSM_PERCENTILE_END && n > 0; p++) {
+        uint64_t rank = (n * percents[p] + 99) / 100;
+        uint64_t here;
+        for (; below + (here = (uint64_t)a->counts[i] + b->counts[i]) < rank; i++) {
+            below += here;
+        }
+        uint64_t low = cb_max(i > 0 ? histogram_bound_ns(i - 1) : 0, cb_min(a->min_ns, b->min_ns));
+        uint64_t high = cb_min(histogram_bound_ns(i), cb_max(a->max_ns, b->max_ns));
+        out[p] = cb_max(low + (high - low) / cb_max(here, 1) * (rank - below), 1);
+    }
+}
+
+void jsm_read_activity(const struct jsm *m,
+                       uint32_t place,
+                       uint64_t elapsed_ns,
+                       struct jsm_activity_view *out)
+{
+    CB_ASSERT(place < m->n_tubes);
+    const struct jsm_activity *a = m->tubes[place]->activity;
+    *out = (struct jsm_activity_view){0};
+    if (a == NULL) {
+        return;
+    }
+    uint64_t now_ns = m->now_ns + elapsed_ns;
+    uint64_t ended = periods_ended(a, now_ns);
+    uint64_t runs = count_of(&a->current.of[JSM_RAN]);
+    out->total_runs = a->earlier_runs + runs;
+    out->total_failures = a->earlier_failures + a->current.failures;
+    if (ended >= 2) {
+        return;
+    }
+    const struct jsm_period *previous = ended == 0 ? &a->previous : &empty;
+    uint64_t start_ns = cb_excess(a->until_ns, (2 - ended) * JSM_ACTIVITY_PERIOD_NS);
+    out->window_ns = cb_max(now_ns - cb_max(start_ns, a->since_ns), WINDOW_MIN_NS);
+    out->runs = runs + count_of(&previous->of[JSM_RAN]);
+    out->failures = a->current.failures + previous->failures;
+    for (size_t kind = 0; kind < JSM_DURATION_END; kind++) {
+        estimate(&a->current.of[kind], &previous->of[kind], out->percentiles_ns[kind]);
+    }
+}
+
+uint64_t jsm_read_failure_count(const struct jsm *m)
+{
+    return m->activities->failures;
+}

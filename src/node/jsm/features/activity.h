@@ -1,0 +1,56 @@
+/* Measures how long jobs wait and run. jsm_activity.h explains the figures, and has the reads.
+ *
+ * Owns:     the measurements.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_FEATURES_ACTIVITY_H
+#define CB_NODE_JSM_FEATURES_ACTIVITY_H
+
+#include "node/jsm/jsm_activity.h"
+#include "node/jsm/queue/queue.h"
+
+/* Has the buckets of a struct histogram in half the memory. */
+struct jsm_durations {
+    uint64_t min_ns, max_ns;
+    uint32_t counts[HISTOGRAM_BUCKETS];
+};
+
+struct jsm_period {
+    struct jsm_durations of[JSM_DURATION_END];
+    uint64_t failures;
+};
+
+struct jsm_activity {
+    uint64_t until_ns; /* the end of `current` */
+    struct jsm_period current, previous;
+    uint64_t since_ns;
+    uint64_t earlier_runs, earlier_failures; /* before `current` */
+    struct cb_list link;
+    struct jsm_tube *tube; /* while it is live */
+    uint64_t name_hash;    /* after that */
+};
+
+struct jsm_activities {
+    struct jsm_times times;
+    struct cb_list live; /* by the end of their period */
+    uint32_t n_live;
+    struct cb_list ended; /* by the end of their tube */
+    struct cb_map ended_by_name;
+    uint64_t failures;
+};
+
+void jsm_activities_init(struct jsm *m);
+/* All tubes must have ended. */
+void jsm_activities_fini(struct jsm *m);
+void jsm_activity_tube_begins(struct jsm_tube *t);
+void jsm_activity_tube_ends(struct jsm_tube *t);
+/* `due_age_ns` is the job's age when it was first due. */
+void jsm_activity_run_starts(struct jsm_job *j, uint64_t due_age_ns);
+/* These three need a reserved job. */
+void jsm_activity_touch(struct jsm_job *j);
+void jsm_activity_run_ends(const struct jsm_job *j);
+uint64_t jsm_activity_running_ns(const struct jsm_job *j);
+void jsm_activity_add_failure(struct jsm_tube *t);
+/* A framework has put a job whose body reports a failure. */
+void jsm_activity_add_reported_failure(struct jsm_tube *t, enum cb_condition condition);
+
+#endif

@@ -1,0 +1,150 @@
+/* `group`, `group-concurrency` and `ordered` (ADR 31).
+ *
+ * A job's record has its group and its place in that group's order. Groups are built from the jobs,
+ * and their own records add only whose turn it is. All of this follows a job's stored state, so a
+ * deferred job (bulk/bulk.h) becomes ready for its group when it is materialized.
+ *
+ * Owns:     a tube's groups; a job's `group` and `place`, as its membership.
+ * Threads:  one. */
+#ifndef CB_NODE_JSM_FEATURES_GROUP_H
+#define CB_NODE_JSM_FEATURES_GROUP_H
+
+#include "common/base/cb_group.h"
+#include "node/jsm/features/extras.h"
+
+struct jsm_all_groups {
+    uint64_t n_groups, n_jobs;
+    struct cb_heap stale; /* the groups of tubes whose rules have changed, by tube id */
+};
+
+/* A moment among the puts, so that it compares with a job's id. Zeroed: never. */
+struct jsm_turn {
+    uint64_t last_id; /* of the newest job then */
+    uint64_t seq;
+};
+
+/* The order in which groups are served. */
+struct jsm_rank {
+    bool is_throttled;
+    uint32_t pri;
+    struct jsm_turn turn;
+};
+
+struct jsm_member {
+    struct jsm_job *job;
+    struct jsm_group *group;
+    uint64_t place; /* 0: it was put with a delay, and is not due yet */
+    struct cb_heap_node by_first, by_last;
+};
+
+struct jsm_group {
+    struct jsm_rank rank;
+    uint64_t offer_id; /* of its job that may run now, or 0 */
+    struct cb_heap_node by_rank, by_offer, by_size, by_blocked;
+    uint32_t n_jobs, n_reserved;
+    struct cb_heap ready;       /* jobs, by priority and id */
+    struct cb_heap first, last; /* the members that have a place */
+    struct jsm_stored stored;
+    uint64_t id;            /* of its record, which exists from its first turn on */
+    struct jsm_turn served; /* its last turn */
+    uint64_t started_ns;    /* the last time that a job began its first attempt */
+    int64_t blocked_ns;     /* its key among the blocked groups */
+    struct jsm_tube *tube;
+    struct cb_list link;
+    struct jsm_group *same_slot;
+    uint8_t name_len;
+    uint8_t name[];
+};
+
+struct jsm_group_rules {
+    bool takes_turns, is_ordered;
+    uint32_t limit; /* of reserved jobs; 0: none */
+};
+
+/* Exists while its tube has a job with a group. */
+struct jsm_groups {
+    struct jsm_stored stored;
+    struct jsm_turn served; /* the last turn of the jobs without a group */
+    uint64_t n_stale;       /* so many groups may still be ranked by earlier rules */
+    uint64_t unordered_ns;  /* when `ordered` was last turned off */
+    struct jsm_tube *tube;
+    struct jsm_group_rules rules;
+    struct cb_heap_node stale; /* in jsm_all_groups.stale */
+    struct cb_list all;        /* the stale ones first */
+    struct cb_map by_name;
+    struct cb_heap by_rank;  /* those with ready jobs */
+    struct cb_heap by_offer; /* those that offer a job, by its priority and id */
+    struct cb_heap by_size, blocked;
+    uint64_t n_jobs, n_throttled;
+};
+
+/* ---- group.c: membership ---- */
+
+void jsm_all_groups_init(struct jsm *m);
+void jsm_all_groups_fini(struct jsm *m);
+/* Computes the put's group under its tube's policy. Returns an empty span if it has none. */
+struct cb_span jsm_group_of_put(const struct jsm_put *p, uint8_t name[CB_GROUP_NAME_MAX]);
+/* Sets the group and the place in `x` for a restored job. */
+void jsm_group_of_restored(const struct jsm_tube *t,
+                           const struct jsm_job_view *job,
+                           struct cb_extras *x,
+                           uint8_t name[CB_GROUP_NAME_MAX]);
+/* These return an empty span and 0 for a job without a group. */
+struct cb_span jsm_group_name_of(const struct jsm_job *j);
+uint64_t jsm_group_place_of(const struct jsm_job *j);
+/* Returns NULL if the tube has no job of that group. */
+struct jsm_group *jsm_group_find(const struct jsm_tube *t, struct cb_span name);
+/* In these four the job has no state. They do nothing for a job without a group. */
+void jsm_group_join(struct jsm_job *j, struct cb_span name, uint64_t place);
+void jsm_group_follow_move(struct jsm_job *j);
+void jsm_group_remove(struct jsm_job *j);
+void jsm_group_free_member(struct jsm_job *j);
+/* To be called before a job of a tube with groups leaves a state, and after it has entered one. */
+void jsm_group_leave(struct jsm_job *j);
+void jsm_group_enter(struct jsm_job *j);
+/* Frees the groups of a tube whose jobs were freed. */
+void jsm_groups_fini(struct jsm_tube *t);
+
+/* Returns the job at the top of `first` or `last`, or NULL. */
+struct jsm_job *jsm_group_first(const struct jsm_group *g);
+struct jsm_job *jsm_group_last(const struct jsm_group *g);
+/* Returns true if `ordered` makes this job wait for another one. */
+bool jsm_group_holds_back(const struct jsm_job *j);
+
+/* ---- group_turn.c: which job runs next ---- */
+
+struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t);
+bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y);
+/* Returns the rank of the jobs without a group, in a tube with groups. */
+struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t);
+bool jsm_group_rank_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+bool jsm_group_offer_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+bool jsm_groups_stale_less(const struct cb_heap_node *a, const struct cb_heap_node *b);
+/* To be called after any change of the group's jobs. */
+void jsm_group_rank(struct jsm_group *g);
+/* The following need a tube with groups. */
+/* Returns the job that a reserve gets, or NULL. */
+struct jsm_job *jsm_groups_next(const struct jsm_tube *t);
+/* Returns the first by priority and id of the jobs that may run now. Needs a next job. */
+struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t);
+/* Returns a ready job even if none may run, or NULL. Members may return different ones. */
+struct jsm_job *jsm_groups_peek(const struct jsm_tube *t);
+/* Sends the group of a job that is being reserved to the end of the line. */
+void jsm_group_take_turn(const struct jsm_job *j);
+void jsm_groups_policy_changed(struct jsm_tube *t);
+/* Ranks stale groups while the entry has steps. */
+void jsm_groups_catch_up(struct jsm *m);
+
+/* ---- group_record.c ---- */
+
+/* Ranks all groups, once their jobs and the policies are loaded. */
+void jsm_groups_load_done(struct jsm *m);
+
+/* Returns NULL if the job has no group. */
+static inline struct jsm_member *jsm_member_of(const struct jsm_job *j)
+{
+    return j->extras != NULL ? j->extras->membership : NULL;
+}
+
+#endif

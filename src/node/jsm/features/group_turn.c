@@ -1,0 +1,217 @@
+/* Decides which job of a tube with groups runs next.
+ *
+ * Each group offers one job. The most urgent priority wins, and then the group that has waited
+ * longest: since its last turn, or since that job's put if that was later. */
+#include "node/jsm/features/group.h"
+
+struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
+{
+    const struct cb_policy_value *limit = cb_policy_get(t->policy, CB_POLICY_GROUP_CONCURRENCY);
+    if (cb_policy_get(t->policy, CB_POLICY_GROUP) == NULL) {
+        return (struct jsm_group_rules){0};
+    }
+    if (cb_policy_is_ordered(t->policy)) {
+        return (struct jsm_group_rules){.takes_turns = true, .is_ordered = true, .limit = 1};
+    }
+    return (struct jsm_group_rules){.takes_turns = true,
+                                    .limit = limit != NULL ? (uint32_t)limit->n : 0};
+}
+
+bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y)
+{
+    if (x->is_throttled != y->is_throttled) {
+        return y->is_throttled;
+    }
+    if (x->pri != y->pri) {
+        return x->pri < y->pri;
+    }
+    return x->turn.last_id != y->turn.last_id ? x->turn.last_id < y->turn.last_id
+                                              : x->turn.seq < y->turn.seq;
+}
+
+bool jsm_group_rank_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    return jsm_rank_less(&CB_CONTAINER(a, struct jsm_group, by_rank)->rank,
+                         &CB_CONTAINER(b, struct jsm_group, by_rank)->rank);
+}
+
+bool jsm_group_offer_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    const struct jsm_group *x = CB_CONTAINER(a, struct jsm_group, by_offer);
+    const struct jsm_group *y = CB_CONTAINER(b, struct jsm_group, by_offer);
+    return x->rank.pri != y->rank.pri ? x->rank.pri < y->rank.pri : x->offer_id < y->offer_id;
+}
+
+bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    return CB_CONTAINER(a, struct jsm_group, by_blocked)->blocked_ns <
+           CB_CONTAINER(b, struct jsm_group, by_blocked)->blocked_ns;
+}
+
+/* Returns the group's job that may run now, or NULL. */
+static struct jsm_job *offer_of(const struct jsm_group *g)
+{
+    const struct jsm_group_rules *rules = &g->tube->groups->rules;
+    if (g->ready.len == 0 || (rules->limit != 0 && g->n_reserved >= rules->limit)) {
+        return NULL;
+    }
+    struct jsm_job *j = rules->is_ordered ? jsm_group_first(g) : jsm_job_of(g->ready.nodes[0]);
+    return j->stored_state == JSM_JOB_READY ? j : NULL;
+}
+
+static struct jsm_rank rank_of(const struct jsm_job *offer, struct jsm_turn served)
+{
+    if (offer == NULL) {
+        return (struct jsm_rank){.is_throttled = true};
+    }
+    bool had_turn = offer->tube->groups->rules.takes_turns && served.last_id >= offer->id;
+    return (struct jsm_rank){.pri = offer->pri,
+                             .turn = had_turn ? served : (struct jsm_turn){.last_id = offer->id}};
+}
+
+struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t)
+{
+    return rank_of(jsm_job_of(cb_heap_top(&t->ready)), t->groups->served);
+}
+
+static void set_in_heap(struct cb_heap *heap, struct cb_heap_node *node, bool belongs)
+{
+    if (cb_heap_node_is_in(node)) {
+        cb_heap_remove(heap, node);
+    }
+    if (belongs) {
+        cb_heap_insert(heap, node);
+    }
+}
+
+/* A job that fails again and again is ready or reserved most of the time, and blocks all along. */
+static void rank_blocked(struct jsm_group *g)
+{
+    const struct jsm_job *j =
+        g->tube->groups->rules.is_ordered && g->first.len > 1 ? jsm_group_first(g) : NULL;
+    bool is_blocked =
+        j != NULL && (j->stored_state == JSM_JOB_BURIED || j->stored_state == JSM_JOB_DELAYED ||
+                      j->reserves > (j->stored_state == JSM_JOB_RESERVED));
+    if (is_blocked) {
+        g->blocked_ns = (int64_t)(g->started_ns != 0 ? g->started_ns : j->created_ns);
+    }
+    set_in_heap(&g->tube->groups->blocked, &g->by_blocked, is_blocked);
+}
+
+void jsm_group_rank(struct jsm_group *g)
+{
+    struct jsm_groups *groups = g->tube->groups;
+    const struct jsm_job *offer = offer_of(g);
+    const struct jsm_rank rank = rank_of(offer, g->served);
+    uint64_t offer_id = offer != NULL ? offer->id : 0;
+    bool has_new_offer = offer_id != g->offer_id || rank.pri != g->rank.pri;
+    bool was_in = cb_heap_node_is_in(&g->by_rank);
+    bool belongs = g->ready.len > 0;
+    if (was_in != belongs || jsm_rank_less(&rank, &g->rank) || jsm_rank_less(&g->rank, &rank)) {
+        groups->n_throttled -= was_in && g->rank.is_throttled;
+        groups->n_throttled += belongs && rank.is_throttled;
+        g->rank = rank;
+        set_in_heap(&groups->by_rank, &g->by_rank, belongs);
+    }
+    if (has_new_offer) {
+        g->offer_id = offer_id;
+        set_in_heap(&groups->by_offer, &g->by_offer, offer != NULL);
+    }
+    rank_blocked(g);
+}
+
+static const struct jsm_group *top_group(const struct jsm_tube *t)
+{
+    const struct cb_heap_node *top = cb_heap_top(&t->groups->by_rank);
+    return top != NULL ? CB_CONTAINER(top, struct jsm_group, by_rank) : NULL;
+}
+
+struct jsm_job *jsm_groups_next(const struct jsm_tube *t)
+{
+    if (t->groups->n_stale > 0) {
+        return NULL;
+    }
+    const struct jsm_group *g = top_group(t);
+    struct jsm_job *ungrouped = jsm_job_of(cb_heap_top(&t->ready));
+    const struct jsm_rank rank = rank_of(ungrouped, t->groups->served);
+    return g != NULL && jsm_rank_less(&g->rank, &rank) ? offer_of(g) : ungrouped;
+}
+
+struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t)
+{
+    const struct cb_heap_node *top = cb_heap_top(&t->groups->by_offer);
+    struct jsm_job *j =
+        top != NULL ? offer_of(CB_CONTAINER(top, struct jsm_group, by_offer)) : NULL;
+    struct jsm_job *ungrouped = jsm_job_of(cb_heap_top(&t->ready));
+    return j != NULL && (ungrouped == NULL || jsm_ready_less(&j->node, &ungrouped->node))
+               ? j
+               : ungrouped;
+}
+
+struct jsm_job *jsm_groups_peek(const struct jsm_tube *t)
+{
+    const struct jsm_group *g = top_group(t);
+    struct jsm_job *j = jsm_groups_next(t);
+    j = j != NULL ? j : jsm_job_of(cb_heap_top(g != NULL ? &g->ready : &t->ready));
+    return j != NULL ? j : jsm_tube_first_ready(t);
+}
+
+void jsm_group_take_turn(const struct jsm_job *j)
+{
+    struct jsm *m = j->tube->machine;
+    const struct jsm_member *member = jsm_member_of(j);
+    const struct jsm_turn now = {.last_id = m->next_job_id - 1, .seq = j->seq};
+    if (member == NULL) {
+        j->tube->groups->served = now;
+        jsm_mark(m, &j->tube->groups->stored);
+        return;
+    }
+    struct jsm_group *g = member->group;
+    g->id = g->id != 0 ? g->id : j->seq;
+    g->served = now;
+    g->started_ns = j->reserves == 1 ? m->now_ns : g->started_ns;
+    jsm_mark(m, &g->stored);
+}
+
+/* ---- new rules ---- */
+
+bool jsm_groups_stale_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    return CB_CONTAINER(a, struct jsm_groups, stale)->tube->id <
+           CB_CONTAINER(b, struct jsm_groups, stale)->tube->id;
+}
+
+void jsm_groups_policy_changed(struct jsm_tube *t)
+{
+    struct jsm *m = t->machine;
+    struct jsm_groups *groups = t->groups;
+    const struct jsm_group_rules old = groups->rules;
+    groups->rules = jsm_group_rules(t);
+    if (old.takes_turns == groups->rules.takes_turns &&
+        old.is_ordered == groups->rules.is_ordered && old.limit == groups->rules.limit) {
+        return;
+    }
+    groups->unordered_ns = old.is_ordered ? m->now_ns : groups->unordered_ns;
+    groups->n_stale = groups->by_size.len;
+    set_in_heap(&m->all_groups->stale, &groups->stale, true);
+    jsm_mark(m, &groups->stored);
+}
+
+/* Members list their groups in different orders. Only the number of steps is replicated, and the
+ * tube hands out no job until the last one. */
+void jsm_groups_catch_up(struct jsm *m)
+{
+    for (; m->steps > 0 && m->all_groups->stale.len > 0; m->steps--) {
+        struct jsm_groups *groups =
+            CB_CONTAINER(m->all_groups->stale.nodes[0], struct jsm_groups, stale);
+        struct jsm_group *g = CB_CONTAINER(groups->all.next, struct jsm_group, link);
+        cb_list_remove(&g->link);
+        cb_list_push_back(&groups->all, &g->link);
+        jsm_group_rank(g);
+        jsm_mark(m, &groups->stored);
+        if (--groups->n_stale == 0) {
+            cb_heap_remove(&m->all_groups->stale, &groups->stale);
+            jsm_tube_recheck(groups->tube);
+        }
+    }
+}

@@ -1,0 +1,235 @@
+/* resend-window: which earlier put a new one may repeat.
+ *
+ * A put is open from its reply until the proxy reports that reply's fate. Receipt makes the state
+ * machine forget the put, and a failed connection leaves it in doubt. A resend can overtake the
+ * report, so an open put is a candidate too once its connection shows signs of a failure. */
+#include "node/jsm/features/capacity.h"
+#include "node/jsm/features/policy.h"
+#include "node/jsm/features/window.h"
+
+/* A resend is matched with the most doubtful of its candidates. */
+enum doubt {
+    DOUBT_NONE,
+    DOUBT_DETACHED,    /* the proxy may have crashed */
+    DOUBT_HALF_CLOSED, /* the client may have closed its socket */
+    DOUBT_FAILED,
+};
+
+/* ---- candidates: a heap for each digest ---- */
+
+static struct jsm_tracked *tracked_of(const struct cb_heap_node *n)
+{
+    return CB_CONTAINER(n, struct jsm_tracked, node);
+}
+
+static bool candidate_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
+{
+    const struct jsm_tracked *x = tracked_of(a);
+    const struct jsm_tracked *y = tracked_of(b);
+    return x->doubt != y->doubt ? x->doubt > y->doubt : x->put.seq < y->put.seq;
+}
+
+static void set_doubt(struct jsm *m, struct jsm_tracked *t, enum doubt doubt)
+{
+    if (t->doubt == doubt) {
+        return;
+    }
+    uint64_t slot = jsm_digest_slot(t->put.digest);
+    struct cb_heap *heap = cb_map_get(&m->windows->candidates, slot);
+    if (heap == NULL) {
+        heap = cb_account_malloc(&m->memory.windows, sizeof(*heap));
+        cb_heap_init(heap, candidate_less, &m->memory.windows);
+        cb_map_put(&m->windows->candidates, slot, heap);
+    }
+    if (t->doubt != DOUBT_NONE) {
+        cb_heap_remove(heap, &t->node);
+    }
+    t->doubt = (uint8_t)doubt;
+    if (doubt != DOUBT_NONE) {
+        cb_heap_node_init(&t->node);
+        cb_heap_insert(heap, &t->node);
+    } else if (heap->len == 0) {
+        cb_heap_fini(heap);
+        cb_account_free(&m->memory.windows, cb_map_remove(&m->windows->candidates, slot),
+                        sizeof(*heap));
+    }
+}
+
+static enum doubt doubt_of(const struct jsm_conn *c)
+{
+    if (c == NULL) {
+        return DOUBT_FAILED;
+    }
+    if (c->is_half_closed) {
+        return DOUBT_HALF_CLOSED;
+    }
+    return c->session->is_detached ? DOUBT_DETACHED : DOUBT_NONE;
+}
+
+static void compute_digest(const struct jsm_tube *t,
+                           const struct cb_command *put,
+                           uint8_t digest[CB_SHA256_SIZE])
+{
+    enum { NUMBERS_SIZE = 3 * sizeof(uint32_t) };
+    uint8_t label[NUMBERS_SIZE + CB_TUBE_NAME_MAX];
+    cb_store_le(label, put->pri, sizeof(uint32_t));
+    cb_store_le(label + sizeof(uint32_t), put->delay, sizeof(uint32_t));
+    cb_store_le(label + 2 * sizeof(uint32_t), put->ttr, sizeof(uint32_t));
+    memcpy(label + NUMBERS_SIZE, t->name, t->name_len);
+    cb_sha256_labelled(cb_span(label, NUMBERS_SIZE + t->name_len), put->body, digest);
+}
+
+/* The put of `c` proves that its own connection and its own proxy are alive. */
+static bool may_have_failed(const struct jsm_tracked *t, const struct jsm_conn *c)
+{
+    return t->conn != c && (t->doubt != DOUBT_DETACHED || t->conn->session != c->session);
+}
+
+static struct jsm_tracked *find_first(const struct jsm_conn *c,
+                                      const uint8_t digest[CB_SHA256_SIZE])
+{
+    enum { STALE_MAX = 256 }; /* limits the work of one put; purging removes the others */
+    struct jsm *m = c->session->machine;
+    for (unsigned n = 0; n < STALE_MAX; n++) {
+        const struct cb_heap *heap = cb_map_get(&m->windows->candidates, jsm_digest_slot(digest));
+        if (heap == NULL) {
+            return NULL;
+        }
+        struct jsm_tracked *t = tracked_of(cb_heap_top(heap));
+        if (jsm_remembered_is_valid(m, &t->put)) {
+            bool matches = memcmp(t->put.digest, digest, CB_SHA256_SIZE) == 0 &&
+                           may_have_failed(t, c) && jsm_remembered_absorbs(&t->put, c->used, c);
+            return matches ? t : NULL;
+        }
+        jsm_remembered_forget(m, &t->put);
+    }
+    return NULL;
+}
+
+/* A standby becomes a put after later ones, so it must not be able to replace their body. */
+static bool may_stand_by(const struct jsm_put *p)
+{
+    const struct jsm_tube *t = p->tube;
+    bool updates = cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL &&
+                   cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL;
+    return !updates && jsm_job_fits(t->machine, jsm_tube_name(t), p->body.len);
+}
+
+bool jsm_resend_absorb(struct jsm_put *p,
+                       uint8_t digest[CB_SHA256_SIZE],
+                       struct jsm_slow_workers *slow)
+{
+    struct jsm_tube *t = p->tube;
+    struct jsm *m = t->machine;
+    /* An older proxy reports no receipt, so its crash would leave all of its puts in doubt. */
+    p->flag = p->command->op == CB_OP_PUT_TRACKED;
+    compute_digest(t, p->command, digest);
+    struct jsm_tracked *first = find_first(p->conn, digest);
+    if (first == NULL) {
+        return false;
+    }
+    if (first->conn == NULL) {
+        jsm_policy_count(m, cb_policy_get(t->policy, CB_POLICY_RESEND_WINDOW), CB_ACTION_RESEND);
+    } else if (!may_stand_by(p) || !jsm_standby_create(first, t, p->command)) {
+        return false; /* it might be new work, and cannot be kept */
+    }
+    *slow = jsm_remembered_slow(&first->put);
+    jsm_put_reply(p, first->put.id);
+    jsm_remembered_forget(m, &first->put);
+    return true;
+}
+
+/* ---- a connection's open puts, oldest first ---- */
+
+static struct jsm_tracked *first_open(const struct jsm_conn *c)
+{
+    struct cb_list *first = cb_list_first(&c->open_puts);
+    return first != NULL ? CB_CONTAINER(first, struct jsm_tracked, link) : NULL;
+}
+
+static void set_conn(struct jsm *m, struct jsm_tracked *t, struct jsm_conn *c)
+{
+    if (t->conn != NULL) {
+        cb_list_remove(&t->link);
+        m->windows->n_open--;
+    }
+    t->conn = c;
+    if (c != NULL) {
+        cb_list_push_back(&c->open_puts, &t->link);
+        m->windows->n_open++;
+    }
+}
+
+void jsm_tracked_unlink(struct jsm *m, struct jsm_tracked *t)
+{
+    set_doubt(m, t, DOUBT_NONE);
+    set_conn(m, t, NULL);
+}
+
+void jsm_resend_track(const struct jsm_put *p,
+                      const uint8_t digest[CB_SHA256_SIZE],
+                      const struct jsm_slow_workers *slow)
+{
+    struct jsm_conn *c = p->conn;
+    struct jsm *m = c->session->machine;
+    if (p->id == 0 || !p->flag) {
+        return;
+    }
+    if (first_open(c) != NULL && jsm_exceeds(m, JSM_LIMIT_OPEN_PUTS, m->windows->n_open + 1)) {
+        jsm_remembered_evict(m, &first_open(c)->put);
+    }
+    struct jsm_remembered *r = jsm_remember(c->used, CB_POLICY_RESEND_WINDOW, digest, p->id);
+    struct jsm_tracked *t = CB_CONTAINER(r, struct jsm_tracked, put);
+    jsm_remembered_inherit(m, r, slow);
+    t->request = p->request;
+    set_conn(m, t, c);
+    set_doubt(m, t, doubt_of(c));
+}
+
+void jsm_resend_received(struct jsm_conn *c, uint64_t position)
+{
+    struct jsm_tracked *t;
+    while ((t = first_open(c)) != NULL && t->request < position) {
+        jsm_remembered_forget(c->session->machine, &t->put);
+    }
+    jsm_standbys_release(c, position);
+}
+
+void jsm_resend_doubt(struct jsm_conn *c)
+{
+    struct jsm *m = c->session->machine;
+    struct jsm_tracked *t;
+    while ((t = first_open(c)) != NULL) {
+        set_conn(m, t, NULL);
+        set_doubt(m, t, DOUBT_FAILED);
+        jsm_mark(m, &t->put.stored);
+    }
+    jsm_standbys_drop(c);
+}
+
+void jsm_resend_review(struct jsm_conn *c)
+{
+    CB_LIST_FOREACH(it, &c->open_puts)
+    {
+        set_doubt(c->session->machine, CB_CONTAINER(it, struct jsm_tracked, link), doubt_of(c));
+    }
+    /* The proxy is back and has reported no failure, so the client is still connected. */
+    if (doubt_of(c) == DOUBT_NONE) {
+        jsm_standbys_release(c, UINT64_MAX);
+    }
+}
+
+/* ---- records ---- */
+
+void jsm_tracked_encode(const struct jsm_tracked *t, struct cb_buf *out)
+{
+    jsm_request_encode(t->conn, t->request, out);
+}
+
+bool jsm_tracked_load(struct jsm_load *l, struct jsm_tracked *t)
+{
+    struct jsm_conn *c = jsm_request_load(l, &t->request);
+    set_conn(l->m, t, c);
+    set_doubt(l->m, t, doubt_of(c));
+    return !l->r.failed;
+}

@@ -1,0 +1,555 @@
+#include "node/jsm/seam/seam.h"
+
+#include "common/base/cb_namespace.h"
+#include "node/jsm/features/activity.h"
+#include "node/jsm/features/capacity.h"
+#include "node/jsm/features/expiry.h"
+#include "node/jsm/features/extras.h"
+#include "node/jsm/features/failure.h"
+#include "node/jsm/features/group.h"
+#include "node/jsm/features/lease.h"
+#include "node/jsm/features/namespace.h"
+#include "node/jsm/features/policy.h"
+#include "node/jsm/features/restore.h"
+#include "node/jsm/features/retry.h"
+#include "node/jsm/features/schedule.h"
+#include "node/jsm/features/throttle.h"
+#include "node/jsm/features/unique.h"
+#include "node/jsm/features/window.h"
+
+const struct jsm_record_type *const jsm_record_types[JSM_RECORD_END] = {
+#define JSM_RECORD(kind, number, format, type) [number] = &type,
+#include "node/jsm/seam/records.def"
+};
+
+/* ---- the machine ---- */
+
+void jsm_on_machine_created(struct jsm *m)
+{
+    jsm_activities_init(m);
+    jsm_capacity_init(m);
+    jsm_expiry_init(m);
+    jsm_failures_init(m);
+    jsm_all_groups_init(m);
+    jsm_lease_init(m);
+    jsm_policies_init(m);
+    jsm_sources_init(m);
+    jsm_schedules_init(m);
+    jsm_throttle_init(m);
+    jsm_unique_init(m);
+    jsm_windows_init(m);
+}
+
+void jsm_on_machine_stopping(struct jsm *m)
+{
+    jsm_windows_fini(m);
+    jsm_namespaces_fini(m);
+}
+
+void jsm_on_machine_destroyed(struct jsm *m)
+{
+    jsm_activities_fini(m);
+    jsm_capacity_fini(m);
+    jsm_expiry_fini(m);
+    jsm_failures_fini(m);
+    jsm_all_groups_fini(m);
+    jsm_lease_fini(m);
+    jsm_policies_fini(m);
+    jsm_sources_fini(m);
+    jsm_schedules_fini(m);
+    jsm_throttle_fini(m);
+    jsm_unique_fini(m);
+}
+
+bool jsm_on_load_done(struct jsm *m)
+{
+    jsm_groups_load_done(m);
+    return jsm_windows_load_done(m) && jsm_namespaces_load_done(m) && jsm_schedules_load_done(m);
+}
+
+void jsm_on_level_raised(struct jsm *m)
+{
+    jsm_expiry_reopen_tubes(m);
+}
+
+void jsm_on_timer(struct jsm *m, struct jsm_timer *t)
+{
+    if (t->kind == JSM_DUE_RATE) {
+        jsm_throttle_refill(t);
+    } else {
+        CB_ASSERT(t->kind == JSM_DUE_STANDBY);
+        jsm_standby_run(m, t);
+    }
+}
+
+void jsm_on_items_applied(struct jsm *m)
+{
+    jsm_groups_catch_up(m);
+}
+
+void jsm_on_entry_applied(struct jsm *m)
+{
+    jsm_windows_purge(m);
+    jsm_throttle_forget_idle(m);
+    jsm_expiry_index_some(m);
+}
+
+bool jsm_ask_has_work(const struct jsm *m)
+{
+    return m->all_groups->stale.len > 0;
+}
+
+uint64_t jsm_next_chore_ns(const struct jsm *m)
+{
+    return cb_min(jsm_expiry_next_ns(m), jsm_windows_purge_ns(m));
+}
+
+/* ---- policies ---- */
+
+void jsm_on_policies_changing(struct jsm *m, const struct cb_policies *to)
+{
+    jsm_windows_close(m, &m->policies->set, to);
+}
+
+void jsm_on_tube_policy_set(struct jsm_tube *t, const struct cb_policy *old, bool is_change)
+{
+    if (is_change && t->groups != NULL) {
+        jsm_groups_policy_changed(t);
+    }
+    jsm_expiry_policy_set(t, old);
+    if (is_change) {
+        jsm_throttle_shorten(t);
+    }
+}
+
+void jsm_on_policies_changed(struct jsm *m)
+{
+    jsm_groups_catch_up(m);
+}
+
+/* ---- tubes ---- */
+
+void jsm_on_tube_created(struct jsm_tube *t)
+{
+    t->policy = jsm_policy_for(t->machine, jsm_tube_name(t));
+    jsm_expiry_tube_init(t);
+    jsm_namespace_add_tube(t);
+    jsm_activity_tube_begins(t);
+}
+
+void jsm_on_tube_emptied(struct jsm_tube *t)
+{
+    cb_heap_fini(&t->expiring_jobs);
+}
+
+void jsm_on_tube_idle(struct jsm_tube *t, bool is_idle)
+{
+    jsm_throttle_set_idle(t, is_idle);
+}
+
+void jsm_on_groups_ended(struct jsm_tube *t)
+{
+    jsm_expiry_update(t);
+}
+
+void jsm_on_tube_destroyed(struct jsm_tube *t)
+{
+    jsm_namespace_remove_tube(t);
+    jsm_activity_tube_ends(t);
+    jsm_expiry_tube_fini(t);
+    jsm_groups_fini(t);
+    jsm_throttle_tube_fini(t);
+}
+
+enum jsm_tube_use jsm_ask_tube_use(const struct jsm_tube *t)
+{
+    if (t->is_namespace != 0) {
+        return JSM_USE_JOBS;
+    }
+    /* Its recent grants must outlive its workers, or they could evade a rate. */
+    return jsm_throttle_has_grants(t) ? JSM_USE_IDLE : JSM_USE_NONE;
+}
+
+/* ---- connections ---- */
+
+void jsm_on_conn_created(struct jsm_conn *c)
+{
+    cb_list_init(&c->open_puts);
+    cb_list_init(&c->standbys);
+}
+
+void jsm_on_conn_link_changed(struct jsm_conn *c)
+{
+    jsm_resend_review(c);
+}
+
+void jsm_on_conn_lost(struct jsm_conn *c)
+{
+    jsm_resend_doubt(c);
+}
+
+void jsm_on_conn_closing(struct jsm_conn *c, enum jsm_transition why, bool is_bulk)
+{
+    jsm_resend_received(c, UINT64_MAX); /* the proxy would have reported a doubt */
+    if (is_bulk) {
+        jsm_retry_before_bulk(c, why);
+    }
+}
+
+/* ---- puts: first resend-window, then dedup-window, then unique, then the capacity ---- */
+
+static void put_if_admitted(struct jsm_put *p)
+{
+    if (jsm_admit_put(p, 1, p->body.len)) {
+        jsm_put_create(p);
+    }
+}
+
+static void put_if_unique(struct jsm_put *p)
+{
+    uint8_t key[CB_SHA256_SIZE];
+    uint8_t name[CB_GROUP_NAME_MAX];
+    p->key_digest = jsm_unique_key(p->tube, p->body, key);
+    p->group_name = jsm_group_of_put(p, name);
+    if (!jsm_unique_put(p)) {
+        put_if_admitted(p);
+    }
+    p->key_digest = p->group_name = CB_SPAN_NULL;
+}
+
+static void put_if_no_duplicate(struct jsm_put *p, struct jsm_slow_workers *slow)
+{
+    uint8_t digest[CB_SHA256_SIZE];
+    if (cb_policy_get(p->tube->policy, CB_POLICY_DEDUP_WINDOW) == NULL) {
+        put_if_unique(p);
+    } else if (!jsm_dedup_absorb(p, digest, slow)) {
+        put_if_unique(p);
+        /* A body that `unique` has absorbed never runs, so it must not block a later put. */
+        if (p->id != 0 && !p->is_absorbed) {
+            jsm_dedup_remember(p, digest);
+        }
+    }
+}
+
+static void put_if_no_resend(struct jsm_put *p)
+{
+    uint8_t digest[CB_SHA256_SIZE];
+    struct jsm_slow_workers slow;
+    slow.n = 0;
+    if (p->conn == NULL || cb_policy_get(p->tube->policy, CB_POLICY_RESEND_WINDOW) == NULL) {
+        put_if_no_duplicate(p, &slow);
+        return;
+    }
+    if (!jsm_resend_absorb(p, digest, &slow)) {
+        put_if_no_duplicate(p, &slow);
+    }
+    jsm_resend_track(p, digest, &slow);
+}
+
+void jsm_on_put(struct jsm_put *p)
+{
+    if (p->conn != NULL) {
+        jsm_resend_received(p->conn, p->command->position);
+    }
+    /* While space is short the leader logs puts without their bodies, so none can be compared. */
+    if (p->tube->policy == NULL || (p->conn != NULL && jsm_is_short_of_space(p->tube->machine))) {
+        put_if_admitted(p);
+    } else if (p->source == JSM_PUT_BY_CLUSTER) {
+        put_if_unique(p); /* equal bodies of a schedule are separate runs */
+    } else {
+        put_if_no_resend(p);
+    }
+}
+
+/* ---- a job comes into being ---- */
+
+void jsm_on_job_created(struct jsm_job *j)
+{
+    cb_heap_node_init(&j->expiry_node);
+}
+
+static void set_extras(struct jsm_job *j, const struct cb_extras *x)
+{
+    if (!cb_extras_are_empty(x)) {
+        jsm_extras_create(j, x);
+        jsm_failure_set_origin(j, x->origin);
+        jsm_group_join(j, x->group, x->place);
+        jsm_unique_add(j);
+    }
+}
+
+void jsm_on_job_put(struct jsm_job *j, const struct jsm_put *p)
+{
+    if (p->key_digest.len > 0 || p->group_name.len > 0) {
+        /* A put that was acknowledged earlier goes before the jobs that were put meanwhile. */
+        bool has_place = p->group_name.len > 0 && p->delay_ns == 0;
+        set_extras(j, &(struct cb_extras){.unique_key = p->key_digest,
+                                          .group = p->group_name,
+                                          .place = has_place ? p->seq : 0});
+    }
+    if (j->body_condition != CB_CONDITION_NONE) {
+        jsm_activity_add_reported_failure(j->tube, j->body_condition);
+    }
+    jsm_namespace_count_job(j->tube);
+}
+
+void jsm_on_job_restored(struct jsm_job *j, const struct jsm_job_view *job)
+{
+    uint8_t key[CB_SHA256_SIZE];
+    uint8_t name[CB_GROUP_NAME_MAX];
+    struct cb_extras x = job->extras;
+    x.unique_key = jsm_unique_key(j->tube, job->body, key);
+    jsm_group_of_restored(j->tube, job, &x, name);
+    set_extras(j, &x);
+    if (x.group.len > 0 && cb_policy_is_ordered(j->tube->policy)) {
+        jsm_expiry_restart(j); /* the job that held it back may be finished before it arrives */
+    }
+    jsm_namespace_count_job(j->tube);
+}
+
+void jsm_on_job_loaded(struct jsm_job *j, const struct cb_extras *x)
+{
+    set_extras(j, x);
+}
+
+/* ---- a job changes its state ---- */
+
+void jsm_on_deferred_job_leaving(struct jsm_job *j)
+{
+    if (j->tube->groups != NULL) {
+        jsm_group_leave(j);
+    }
+    jsm_failure_unindex(j);
+}
+
+void jsm_on_job_leaving(struct jsm_job *j)
+{
+    if (j->stored_state == JSM_JOB_RESERVED) {
+        jsm_activity_run_ends(j);
+    }
+    jsm_expiry_remove(j);
+    if (j->tube->policy != NULL && j->tube->waiters.len > 0) {
+        jsm_tube_recheck(j->tube); /* the job may have kept it closed */
+    }
+    jsm_on_deferred_job_leaving(j);
+}
+
+/* The job's work will not be done where it was put, so an equal put is new work. */
+static void give_up_on(const struct jsm_job *j)
+{
+    jsm_windows_forget_job(j->tube->machine, j->id);
+}
+
+void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why)
+{
+    if (why == JSM_BY_BURY_WAITING) {
+        jsm_failure_record(j, CB_CAUSE_BURY);
+    }
+    jsm_failure_index(j);
+    if (j->extras != NULL) {
+        jsm_unique_rank(j);
+        jsm_group_enter(j);
+    }
+    if (j->tube->policy != NULL) {
+        jsm_expiry_add(j);
+        if (why == JSM_BY_RESERVE || why == JSM_BY_RESERVE_JOB) {
+            jsm_throttle_count_grant(j->tube);
+        }
+    }
+    if (j->stored_state == JSM_JOB_BURIED && why != JSM_BY_LOAD && why != JSM_BY_RESTORE) {
+        give_up_on(j);
+    }
+}
+
+void jsm_on_run_starting(struct jsm_job *j)
+{
+    jsm_activity_run_starts(j, jsm_expiry_due_age_ns(j));
+    jsm_unique_count_run(j, true);
+    if (j->tube->groups != NULL) {
+        jsm_group_take_turn(j);
+    }
+}
+
+void jsm_on_job_moved(struct jsm_job *j, enum jsm_transition why, struct jsm_tube *from)
+{
+    if (from != j->tube) {
+        jsm_unique_remove(j, from);
+        jsm_unique_add(j);
+        jsm_group_follow_move(j);
+    }
+    if (why == JSM_BY_DEAD_LETTER) {
+        give_up_on(j);
+    }
+    jsm_expiry_set_due(j, j->tube->machine->now_ns);
+}
+
+void jsm_on_job_deleted(struct jsm_job *j, enum jsm_transition why)
+{
+    if (why == JSM_BY_CLEAR || why == JSM_BY_EXPIRE) {
+        give_up_on(j);
+    }
+    if (j->tube->groups != NULL) {
+        jsm_group_remove(j);
+    }
+}
+
+void jsm_on_job_destroyed(struct jsm_job *j)
+{
+    if (j->extras != NULL) {
+        jsm_unique_remove(j, j->tube);
+        jsm_failure_set_origin(j, CB_SPAN_NULL);
+        jsm_group_free_member(j);
+        jsm_extras_destroy(j);
+    }
+}
+
+void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
+{
+    if (why == JSM_BY_TIMEOUT) {
+        jsm_namespace_count_timeout(j->tube);
+        jsm_windows_note_timeout(j);
+    }
+    /* Operators see a failure also in a tube without a policy. */
+    uint32_t cause = why == JSM_BY_BURY ? CB_CAUSE_BURY : jsm_retry_failure_of(j, why);
+    if (cause != 0) {
+        jsm_activity_add_failure(j->tube);
+        jsm_failure_record(j, cause);
+    } else if (why == JSM_BY_RELEASE && j->delay > 0) {
+        jsm_failure_record(j, CB_CAUSE_POSTPONED);
+    }
+    /* After any other end the worker may still have the job, and may yet delete it. */
+    if (why == JSM_BY_RELEASE || why == JSM_BY_BURY) {
+        jsm_unique_count_run(j, false);
+    }
+}
+
+bool jsm_ask_to_requeue(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns)
+{
+    return jsm_retry(j, why, delay_ns);
+}
+
+uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum jsm_job_state from)
+{
+    return jsm_expiry_kick_stamp(t, from);
+}
+
+void jsm_on_job_kicked(struct jsm_job *j, uint64_t stamp_ns)
+{
+    jsm_retry_clear_attempts(j);
+    jsm_expiry_kicked(j, stamp_ns);
+}
+
+void jsm_on_jobs_deferred(struct jsm_tube *t)
+{
+    t->machine->unique_index->n_batches++;
+}
+
+/* ---- a job changes within its state ---- */
+
+void jsm_on_body_set(struct jsm_job *j, struct cb_span bytes)
+{
+    jsm_failure_read_body(j, bytes);
+}
+
+void jsm_on_job_touching(struct jsm_job *j)
+{
+    jsm_activity_touch(j);
+}
+
+void jsm_on_delay_changing(struct jsm_job *j)
+{
+    jsm_expiry_keep_due(j);
+}
+
+void jsm_on_job_undelivered(struct jsm_job *j)
+{
+    if (jsm_member_of(j) != NULL) {
+        jsm_group_rank(jsm_member_of(j)->group); /* it may no longer be a retry */
+    }
+}
+
+void jsm_on_job_unblocked(struct jsm_job *j)
+{
+    jsm_expiry_restart(j); /* the time that it has waited for others does not count */
+}
+
+/* ---- which job a worker gets ---- */
+
+struct cb_heap *jsm_ask_ready_heap(const struct jsm_job *j)
+{
+    const struct jsm_member *member = jsm_member_of(j);
+    return member != NULL ? &member->group->ready : &j->tube->ready;
+}
+
+struct jsm_job *jsm_ask_next_job(const struct jsm_tube *t)
+{
+    return t->groups != NULL ? jsm_groups_next(t) : jsm_tube_first_ready(t);
+}
+
+/* A tube with groups competes with its oldest job. If it used the job whose turn it is, one new job
+ * would put all its older ones behind the other tubes. */
+const struct jsm_job *jsm_ask_contender(const struct jsm_job *next)
+{
+    return next->tube->groups != NULL ? jsm_groups_oldest(next->tube) : next;
+}
+
+enum cb_throttle jsm_ask_throttle(const struct jsm_tube *t)
+{
+    if (t->policy == NULL) {
+        return CB_THROTTLE_NONE;
+    }
+    enum cb_throttle throttle = jsm_throttle_of(t);
+    return throttle == CB_THROTTLE_NONE && jsm_expiry_closes(t) ? CB_THROTTLE_EXPIRING : throttle;
+}
+
+bool jsm_ask_may_hold_back(const struct jsm_tube *t)
+{
+    return t->groups != NULL || cb_policy_get(t->policy, CB_POLICY_CONCURRENCY) != NULL ||
+           cb_policy_get(t->policy, CB_POLICY_RATE) != NULL ||
+           cb_policy_get(t->policy, CB_POLICY_EXPIRE) != NULL;
+}
+
+bool jsm_ask_limits_workers(const struct jsm_tube *t)
+{
+    return t->policy != NULL && jsm_has(t->machine, JSM_RULE_FLAG_LIMITED_GRANTS) &&
+           (cb_policy_get(t->policy, CB_POLICY_CONCURRENCY) != NULL ||
+            jsm_group_rules(t).limit != 0);
+}
+
+bool jsm_ask_is_unusable(const struct jsm_job *j)
+{
+    return j->tube->policy != NULL && jsm_expiry_is_overdue(j);
+}
+
+void jsm_on_unusable_job(struct jsm_job *j)
+{
+    jsm_expire(j->tube->machine, j->id);
+}
+
+/* ---- what clients and records see of a job ---- */
+
+bool jsm_ask_is_visible(const struct jsm_job *j, const struct cb_command *cmd)
+{
+    return cmd->tube.len == 0 || cb_namespace_contains(cmd->tube, jsm_tube_name(j->tube));
+}
+
+struct cb_extras jsm_ask_stored_extras(const struct jsm_job *j)
+{
+    struct cb_extras x = jsm_extras_values(j);
+    x.origin = jsm_failure_origin(j);
+    x.group = jsm_group_name_of(j);
+    x.place = jsm_group_place_of(j);
+    return x;
+}
+
+struct cb_extras jsm_ask_extras(const struct jsm_job *j)
+{
+    struct cb_extras x = jsm_ask_stored_extras(j);
+    const struct jsm_bulk_kick *kick = jsm_bulk_kick_of(j);
+    if (kick != NULL) {
+        x.attempts = x.attempts_before = 0;
+        x.due_age_ns =
+            kick->stamp_ns != 0 ? jsm_expiry_age_after_kick_ns(j, kick->stamp_ns) : x.due_age_ns;
+    }
+    return x;
+}
