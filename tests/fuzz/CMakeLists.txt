@@ -1,6 +1,6 @@
 # libFuzzer programs, one fuzz_*.c each; built by the `fuzz` preset, since cb_fuzz() does nothing
 # without CB_FUZZ.
-cb_fuzz(fuzz_entry SOURCES fuzz_entry.c LINK nd_entry)
+cb_fuzz(fuzz_entry SOURCES fuzz_entry.c LINK nd_entry cb_test_jsm_check)
 cb_fuzz(fuzz_bs_parse
   SOURCES fuzz_bs_parse.c ../unit/proxy/protocol/transcript.c
   LINK px_protocol)
@@ -8,7 +8,7 @@ cb_fuzz(fuzz_wire SOURCES fuzz_wire.c LINK cb_wire)
 cb_fuzz(fuzz_link_frame SOURCES fuzz_link_frame.c LINK nd_link_frame)
 cb_fuzz(fuzz_raft_message SOURCES fuzz_raft_message.c LINK nd_replica PRIVATE PkgConfig::RAFT)
 cb_fuzz(fuzz_log SOURCES fuzz_log.c ../support/fake_log_disk.c LINK nd_log)
-cb_fuzz(fuzz_state_records SOURCES fuzz_state_records.c LINK nd_jsm nd_store)
+cb_fuzz(fuzz_state_records SOURCES fuzz_state_records.c LINK nd_jsm nd_store cb_test_jsm_check)
 cb_fuzz(fuzz_backup SOURCES fuzz_backup.c LINK ctl_archive PRIVATE PkgConfig::ZLIB)
 cb_fuzz(fuzz_binlog SOURCES fuzz_binlog.c LINK ctl_archive)
 cb_fuzz(fuzz_json_path SOURCES fuzz_json_path.c LINK cb_base)

@@ -1,13 +1,33 @@
 /* Any bytes as a log entry: they decode or they do not, and what decodes has one form, so that it
- * is built again to the same bytes. */
+ * is built again to the same bytes. The state machine applies it, and keeps its invariants. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_hash.h"
+#include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "node/entry/entry_builder.h"
 #include "node/entry/entry_decoder.h"
+#include "support/jsm_check.h"
+
+/* The entry finds the session 1 open. Empty entries then finish its timers and bulk operations. */
+static void apply(struct jsm_entry e)
+{
+    enum { STEPS = 2, LATER_ENTRIES = 4 };
+    const struct jsm_item first[] = {{.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_MAX},
+                                     {.kind = JSM_ITEM_OPEN, .name = cb_span_str("p")}};
+    struct jsm *m = jsm_create();
+    jsm_set_steps(m, STEPS);
+    jsm_apply(m, 1, &(struct jsm_entry){.items = first, .n_items = 2});
+    e.stamp_ns %= CB_CLUSTER_CLOCK_MAX;
+    for (unsigned i = 0; i <= LATER_ENTRIES && jsm_level(m) <= JSM_LEVEL_MAX; i++) {
+        jsm_apply(m, jsm_index(m) + 1, &e);
+        jsm_check_or_die(m, JSM_CHECK_ALL);
+        e = (struct jsm_entry){.stamp_ns = e.stamp_ns + CB_NS_PER_S};
+    }
+    jsm_destroy(m);
+}
 
 static void check(struct cb_span bytes)
 {
@@ -24,6 +44,7 @@ static void check(struct cb_span bytes)
         struct cb_span again = entry_builder_finish(&b, &h);
         CB_ASSERT(again.len <= bytes.len && memcmp(again.ptr, bytes.ptr, again.len) == 0);
         entry_builder_fini(&b);
+        apply(e);
     }
     entry_decoder_fini(&d);
 }

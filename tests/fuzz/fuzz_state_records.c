@@ -1,9 +1,10 @@
-/* The dump reader and the state machine load or refuse any records, and a loaded state can be read.
+/* The dump reader and the state machine load or refuse any records, and what loads is consistent.
  * The input is read as a dump, and then as records that this target writes into a valid dump. Such
  * a record is one byte each for its kind and the two numbers of its key, then its value. */
 #include "fuzz/pieces.h"
 #include "node/jsm/jsm_group.h"
 #include "node/store/store_dump.h"
+#include "support/jsm_check.h"
 
 #define CLUSTER "fuzz"
 
@@ -61,6 +62,7 @@ static enum store_result load(struct cb_span dump, size_t step)
         }
     }
     if (ok && jsm_load_done(m) == JSM_LOAD_OK) {
+        jsm_check_or_die(m, JSM_CHECK_STRUCTURE);
         read_state(m);
     }
     store_dump_reader_fini(&reader);

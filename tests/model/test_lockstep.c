@@ -14,6 +14,7 @@
 #include "model/lockstep_log.h"
 #include "model/model_group.h"
 #include "model/model_work.h"
+#include "support/jsm_check.h"
 #include "support/jsm_store.h"
 
 #include <inttypes.h>
@@ -143,6 +144,12 @@ static bool claim(struct run *r, bool truth, const char *what)
     return truth;
 }
 
+static bool keeps_invariants(struct run *r, const struct jsm *m)
+{
+    const char *failure = jsm_check(m, JSM_CHECK_ALL);
+    return failure == NULL || claim(r, false, failure);
+}
+
 /* Where the machines are drained depends on the entry's index alone, so that a shrunk log keeps it.
  */
 static bool drains_a(uint64_t index)
@@ -175,7 +182,8 @@ static bool reload_b(struct run *r)
     }
     jsm_destroy(r->b);
     r->b = with_steps(loaded);
-    return claim(r, jsm_index(r->b) == jsm_index(r->a), "loaded: another index") &&
+    return keeps_invariants(r, r->b) &&
+           claim(r, jsm_index(r->b) == jsm_index(r->a), "loaded: another index") &&
            claim(r, jsm_stamp_ns(r->b) == jsm_stamp_ns(r->a), "loaded: another stamp") &&
            claim(r, jsm_next_due_ns(r->b) == jsm_next_due_ns(r->a), "loaded: another due time") &&
            claim(r, jsm_log_digest(r->b) == jsm_log_digest(r->a), "loaded: another log digest") &&
@@ -207,7 +215,8 @@ static bool step(struct run *r, struct lockstep_entry *e)
     jsm_apply(r->a, e->index, &e->entry);
     jsm_apply(r->b, e->index, &e->entry);
     note_reached(r->model);
-    return lockstep_same_step(r->model, r->a, e->index, r->why) &&
+    return keeps_invariants(r, e->index % 2 == 0 ? r->a : r->b) &&
+           lockstep_same_step(r->model, r->a, e->index, r->why) &&
            lockstep_same_step(r->model, r->b, e->index, r->why) &&
            lockstep_same_state(r->model, r->a, LOCKSTEP_RESULTS_ENDS, r->why) &&
            (e->index % 8 != 0 ||

@@ -19,7 +19,7 @@ target_link_libraries(cb_test_sim_client PUBLIC cb_base PRIVATE cb_warnings)
 add_library(cb_test_sim_oracle STATIC sim_oracle.c sim_oracle_entry.c sim_oracle_policy.c)
 target_link_libraries(cb_test_sim_oracle
   PUBLIC cb_test_model nd_jsm cb_base
-  PRIVATE cb_test_lockstep nd_entry cb_warnings)
+  PRIVATE cb_test_jsm_check cb_test_lockstep nd_entry cb_warnings)
 
 # The simulator, with all of libraft's archive; nothing is left to take from the shared one.
 find_library(CB_RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBDIR} REQUIRED)

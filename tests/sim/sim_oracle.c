@@ -4,12 +4,13 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "sim/sim_oracle_internal.h"
+#include "support/jsm_check.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { COMPARE_EVERY = 256, SENTENCE_MAX = 1024 };
+enum { COMPARE_EVERY = 256, INVARIANTS_EVERY = 32, SENTENCE_MAX = 1024 };
 
 _Noreturn void
 sim_oracle_violated(const struct sim_oracle *o, const char *property, const char *fmt, ...)
@@ -191,6 +192,15 @@ static void applied_again(struct sim_oracle *o,
     o->counters.entries_again++;
 }
 
+static void check_invariants(const struct sim_oracle *o, uint64_t node, const struct jsm *machine)
+{
+    const char *failure = jsm_check(machine, JSM_CHECK_ALL);
+    if (failure != NULL) {
+        sim_oracle_violated(o, "invariant", "node %" PRIu64 " at index %" PRIu64 ": %s", node,
+                            jsm_index(machine), failure);
+    }
+}
+
 void sim_oracle_applied(struct sim_oracle *o,
                         uint64_t node,
                         uint64_t index,
@@ -206,6 +216,9 @@ void sim_oracle_applied(struct sim_oracle *o,
         applied_first(o, node, index, term, bytes, machine);
     } else {
         applied_again(o, node, &o->marks[place], term, bytes, machine);
+    }
+    if ((index + 7 * node) % INVARIANTS_EVERY == 0) {
+        check_invariants(o, node, machine);
     }
     n->at = place;
 }
@@ -261,6 +274,7 @@ static size_t check_loaded(struct sim_oracle *o, uint64_t node, const struct jsm
     if (place + 1 == o->n_marks) {
         sim_oracle_compare_state(o, node, machine);
     }
+    check_invariants(o, node, machine);
     return place;
 }
 

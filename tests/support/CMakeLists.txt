@@ -1,7 +1,11 @@
 # What several tests link.
+add_library(cb_test_jsm_check STATIC jsm_check.c jsm_check_features.c)
+target_include_directories(cb_test_jsm_check PUBLIC ${CMAKE_SOURCE_DIR}/tests)
+target_link_libraries(cb_test_jsm_check PUBLIC nd_jsm cb_base PRIVATE cb_warnings)
+
 add_library(cb_test_jsm STATIC jsm_store.c jsm_script.c jsm_script_read.c)
 target_include_directories(cb_test_jsm PUBLIC ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
-target_link_libraries(cb_test_jsm PUBLIC nd_jsm cb_base PRIVATE PkgConfig::CMOCKA cb_warnings)
+target_link_libraries(cb_test_jsm PUBLIC cb_test_jsm_check nd_jsm cb_base PRIVATE PkgConfig::CMOCKA cb_warnings)
 
 add_library(cb_test_store_mem STATIC store_mem.c store_mem_table.c)
 target_include_directories(cb_test_store_mem

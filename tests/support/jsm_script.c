@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "support/jsm_check.h"
 #include "support/jsm_script_internal.h"
 
 #include <inttypes.h>
@@ -69,6 +70,10 @@ void jsm_script_apply(struct jsm_script *s, const struct jsm_item *items, uint32
 {
     struct jsm_entry e = {.stamp_ns = s->now, .items = items, .n_items = n};
     jsm_apply(s->machine, ++s->index, &e);
+    /* The check visits every object, so a large state gets it less often. */
+    if (s->index % (1 + (jsm_job_count(s->machine) + jsm_read_tube_count(s->machine)) / 16) == 0) {
+        jsm_check_or_die(s->machine, JSM_CHECK_ALL);
+    }
     if (!s->reload) {
         return;
     }

@@ -7,13 +7,14 @@
  *   test_jsm_released [SEEDS]
  *
  * With SEEDS it prints the digests of that many logs for each level, including one of all reads,
- * so that two builds can be compared with diff. */
+ * so that two builds can be compared with diff. It then checks the invariants after every entry. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -22,6 +23,7 @@
 #include "common/base/cb_hash.h"
 #include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_group.h"
+#include "support/jsm_check.h"
 #include "support/jsm_store.h"
 #include "unit/node/jsm/seeded_log.h"
 
@@ -132,6 +134,9 @@ static struct digests run_log(uint32_t level, uint32_t seed, bool has_reads)
         if (has_reads) {
             fold_reads(&d.reads, m);
         }
+        if (has_reads || (i % 10 == 0 && inverted == JSM_RULE_END)) {
+            jsm_check_or_die(m, JSM_CHECK_ALL);
+        }
         if (i % 5 == 0) {
             jsm_store_drain(&store, m);
             jsm_shed_bodies(m);
@@ -182,6 +187,7 @@ static bool is_noticed(enum jsm_rule rule, uint32_t level)
     assert_true(child >= 0);
     if (child == 0) {
         (void)close(STDERR_FILENO);
+        (void)signal(SIGSEGV, SIG_DFL); /* or cmocka would continue in the child */
         inverted = rule;
         for (uint32_t seed = 0; seed < recorded[level].seeds; seed++) {
             if (seed % 2 != 0 && level == jsm_rule_level(rule)) {

@@ -1,0 +1,402 @@
+/* The invariants of each feature. */
+#include "node/jsm/features/activity.h"
+#include "node/jsm/features/capacity.h"
+#include "node/jsm/features/expiry.h"
+#include "node/jsm/features/failure.h"
+#include "node/jsm/features/failure_origin.h"
+#include "node/jsm/features/group.h"
+#include "node/jsm/features/lease.h"
+#include "node/jsm/features/namespace.h"
+#include "node/jsm/features/policy.h"
+#include "node/jsm/features/restore.h"
+#include "node/jsm/features/schedule.h"
+#include "node/jsm/features/throttle.h"
+#include "node/jsm/features/unique.h"
+#include "node/jsm/features/window.h"
+#include "node/jsm/index/idset.h"
+#include "support/jsm_check_internal.h"
+
+#define FOREACH_TUBE(t, m)                                                                         \
+    for (struct jsm_tube *const *at = (m)->tubes, *t;                                              \
+         at != NULL && at < (m)->tubes + (m)->n_tubes && (t = *at) != NULL; at++)
+#define FOREACH_JOB(j, t)                                                                          \
+    for (const struct jsm_job *j = check_next_job(t, NULL); j != NULL; j = check_next_job(t, j))
+
+static void check_extras(struct check *c)
+{
+    FOREACH_TUBE(t, c->m)
+    {
+        FOREACH_JOB(j, t)
+        {
+            const struct jsm_extras *x = jsm_extras_of(j);
+            check_block(&c->memory.jobs, j->extras != NULL ? sizeof(*x) + x->key_len : 0);
+            CHECK(c, (j->extras == NULL || x->job == j) && x->attempts_before <= x->attempts);
+        }
+    }
+}
+
+static void check_policies(struct check *c)
+{
+    const struct jsm_policies *p = c->m->policies;
+    check_block(&c->memory.jobs, sizeof(*p));
+    check_block(&c->memory.jobs, p->counts != NULL ? (p->set.n + 1) * sizeof(*p->counts) : 0);
+    check_stored(c, &p->stored, p->version > 0);
+    for (uint32_t i = 0; p->counts != NULL && i < p->set.n; i++) {
+        check_stored(c, &p->counts[i].stored, false);
+    }
+    FOREACH_TUBE(t, c->m)
+    {
+        CHECK(c, t->policy == jsm_policy_for(c->m, jsm_tube_name(t)));
+    }
+}
+
+static void check_activities(struct check *c)
+{
+    const struct jsm_activities *all = c->m->activities;
+    uint64_t n = 0;
+    FOREACH_TUBE(t, c->m)
+    {
+        CHECK(c, t->activity == NULL || t->activity->tube == t);
+        n += t->activity != NULL;
+    }
+    CHECK(c, n == all->n_live && all->ended_by_name.len <= JSM_ACTIVITY_ENDED_MAX);
+    c->memory.jobs.bytes +=
+        (n + all->ended_by_name.len) * cb_account_cost(sizeof(struct jsm_activity));
+    check_block(&c->memory.jobs, sizeof(*all));
+    check_map(c, &all->ended_by_name);
+}
+
+static void check_expiry(struct check *c)
+{
+    const struct jsm_expiry_index *index = c->m->expiry_index;
+    uint64_t n_tubes = 0;
+    FOREACH_TUBE(t, c->m)
+    {
+        bool is_complete = c->scope == JSM_CHECK_ALL && jsm_expire_of(t) != NULL &&
+                           !cb_list_is_linked(&t->indexing_link);
+        uint64_t n = 0;
+        FOREACH_JOB(j, t)
+        {
+            bool is_indexed = check_heap_has(&t->expiring_jobs, &j->expiry_node);
+            CHECK(c, is_indexed == cb_heap_node_is_in(&j->expiry_node));
+            CHECK(c, !is_indexed || jsm_job_is_waiting(j));
+            CHECK(c, is_indexed || !is_complete || !jsm_job_is_waiting(j) ||
+                         jsm_job_is_deferred(j) || jsm_expiry_is_exempt(j));
+            n += is_indexed;
+        }
+        bool expires = n > 0 && jsm_expire_of(t) != NULL;
+        CHECK(c, n == t->expiring_jobs.len);
+        CHECK(c, expires == check_heap_has(&index->tubes, &t->expiring_node));
+        check_heap(c, &t->expiring_jobs);
+        n_tubes += expires;
+    }
+    CHECK(c, n_tubes == index->tubes.len);
+    check_block(&c->memory.jobs, sizeof(*index));
+    check_heap(c, &index->tubes);
+}
+
+static void check_origin(struct check *c, const void *value)
+{
+    const struct jsm_origin *o = value;
+    CHECK(c, o->ids != NULL || o->n_unindexed > 0);
+    check_block(&c->memory.jobs, sizeof(*o) + o->len);
+}
+
+static void check_failures(struct check *c)
+{
+    const struct jsm_failure_index *index = c->m->failure_index;
+    uint64_t n_in[CB_CONDITION_END] = {0}, n_dead_letters = 0;
+    FOREACH_TUBE(t, c->m)
+    {
+        uint64_t n_ready = 0, n_delayed = 0;
+        FOREACH_JOB(j, t)
+        {
+            struct jsm_job_view view = {.state = j->stored_state};
+            jsm_failure_view(j, &view);
+            CHECK(c, view.condition == j->indexed_condition);
+            CHECK(c, view.condition == CB_CONDITION_NONE ||
+                         jsm_idset_seek(&index->in_condition[view.condition - 1], j->id, false) ==
+                             j->id);
+            n_in[view.condition]++;
+            n_ready += view.condition != CB_CONDITION_NONE && view.state == JSM_JOB_READY;
+            n_delayed += view.condition != CB_CONDITION_NONE && view.state == JSM_JOB_DELAYED;
+            n_dead_letters += jsm_failure_origin(j).len > 0;
+        }
+        CHECK(c, n_ready == t->n_dead_letters && n_delayed == t->n_retrying);
+    }
+    for (unsigned i = 1; i < CB_CONDITION_END; i++) {
+        const struct cb_map *set = &index->in_condition[i - 1];
+        for (uint64_t id = 0; (id = jsm_idset_seek(set, id + 1, false)) != 0;) {
+            n_in[i]--;
+        }
+        CHECK(c, n_in[i] == 0);
+        check_map(c, set);
+    }
+    CHECK(c, index->n_origin_ids == n_dead_letters || n_dead_letters > JSM_ORIGIN_IDS_MAX / 2);
+    c->memory.jobs.bytes += index->n_origin_ids * cb_account_cost(sizeof(struct jsm_origin_node));
+    check_block(&c->memory.jobs, sizeof(*index));
+    check_map(c, &index->origins);
+    check_map_values(c, &index->origins, check_origin);
+}
+
+static void check_group(struct check *c, const struct jsm_group *g)
+{
+    const struct jsm_groups *groups = g->tube->groups;
+    uint32_t n_reserved = 0;
+    for (uint32_t i = 0; i < g->first.len; i++) {
+        const struct jsm_member *member =
+            CB_CONTAINER(g->first.nodes[i], struct jsm_member, by_first);
+        n_reserved += member->job->stored_state == JSM_JOB_RESERVED;
+    }
+    CHECK(c, g->n_jobs > 0 && g->n_reserved == n_reserved && g->first.len == g->last.len);
+    CHECK(c, jsm_group_find(g->tube, cb_span(g->name, g->name_len)) == g);
+    CHECK(c, check_heap_has(&groups->by_size, &g->by_size));
+    CHECK(c, check_heap_has(&groups->by_rank, &g->by_rank) == (g->ready.len > 0));
+    CHECK(c, check_heap_has(&groups->by_offer, &g->by_offer) == (g->offer_id != 0));
+    check_block(&c->memory.jobs, sizeof(*g) + g->name_len);
+    check_stored(c, &g->stored, g->id != 0);
+    check_heap(c, &g->ready);
+    check_heap(c, &g->first);
+    check_heap(c, &g->last);
+}
+
+static void check_groups_of(struct check *c, const struct jsm_groups *groups)
+{
+    uint64_t n_jobs = 0, n_groups = 0, n_throttled = 0;
+    CB_LIST_FOREACH(it, &groups->all)
+    {
+        const struct jsm_group *g = CB_CONTAINER(it, struct jsm_group, link);
+        check_group(c, g);
+        n_groups++;
+        n_jobs += g->n_jobs;
+        n_throttled += g->ready.len > 0 && g->rank.is_throttled;
+    }
+    CHECK(c, n_jobs > 0 && n_jobs == groups->n_jobs && n_groups == groups->by_size.len);
+    CHECK(c, n_throttled == groups->n_throttled);
+    CHECK(c, (groups->n_stale > 0) == check_heap_has(&c->m->all_groups->stale, &groups->stale));
+    check_block(&c->memory.jobs, sizeof(*groups));
+    check_stored(c, &groups->stored, false);
+    check_map(c, &groups->by_name);
+    check_heap(c, &groups->by_rank);
+    check_heap(c, &groups->by_offer);
+    check_heap(c, &groups->by_size);
+    check_heap(c, &groups->blocked);
+}
+
+static void check_groups(struct check *c)
+{
+    const struct jsm_all_groups *all = c->m->all_groups;
+    uint64_t n_jobs = 0, n_groups = 0;
+    FOREACH_TUBE(t, c->m)
+    {
+        uint64_t n = 0;
+        FOREACH_JOB(j, t)
+        {
+            const struct jsm_member *member = jsm_member_of(j);
+            if (member != NULL) {
+                CHECK(c, member->job == j && member->group->tube == t);
+                CHECK(c, member->place != 0
+                             ? check_heap_has(&member->group->first, &member->by_first)
+                             : j->stored_state == JSM_JOB_DELAYED);
+                check_block(&c->memory.jobs, sizeof(*member));
+                n++;
+            }
+        }
+        CHECK(c, n == (t->groups != NULL ? t->groups->n_jobs : 0));
+        if (t->groups != NULL) {
+            check_groups_of(c, t->groups);
+            n_groups += t->groups->by_size.len;
+        }
+        n_jobs += n;
+    }
+    CHECK(c, n_jobs == all->n_jobs && n_groups == all->n_groups);
+    check_block(&c->memory.jobs, sizeof(*all));
+    check_heap(c, &all->stale);
+}
+
+static void check_namespaces(struct check *c)
+{
+    uint64_t n_members = 0, n_listed = 0;
+    FOREACH_TUBE(t, c->m)
+    {
+        CHECK(c, t->ns == NULL ? t->is_namespace == 0 : t->ns->tubes[t->ns_place] == t);
+        n_members += t->ns != NULL;
+        if (t->ns != NULL && t->is_namespace != 0) {
+            n_listed += t->ns->n_tubes;
+            check_block(&c->memory.tubes, sizeof(*t->ns));
+            check_block(&c->memory.tubes, t->ns->cap * sizeof(*t->ns->tubes));
+        }
+    }
+    CHECK(c, n_members == n_listed);
+}
+
+static void check_sources(struct check *c)
+{
+    const struct jsm_sources *all = c->m->sources;
+    CB_LIST_FOREACH(it, &all->all)
+    {
+        const struct jsm_source *s = CB_CONTAINER(it, struct jsm_source, link);
+        CHECK(c, cb_map_get(&all->by_token, s->token) == s);
+        check_block(&c->memory.jobs, sizeof(*s));
+        check_block(&c->memory.jobs, s->note.cap);
+        check_stored(c, &s->stored, true);
+    }
+    check_block(&c->memory.jobs, sizeof(*all));
+    check_map(c, &all->by_token);
+}
+
+static void check_schedules(struct check *c)
+{
+    const struct jsm_schedules *all = c->m->schedules;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < all->view.n; i++) {
+        const struct jsm_schedule *s = all->all[i];
+        CHECK(c, jsm_schedule_seek(c->m, s->view.definition.name) == i);
+        check_block(&c->memory.jobs, sizeof(*s) + s->view.bytes.len);
+        check_stored(c, &s->stored, true);
+        bytes += s->view.bytes.len;
+    }
+    CHECK(c, bytes == all->bytes);
+    check_block(&c->memory.jobs, sizeof(*all));
+    check_block(&c->memory.jobs, all->cap * sizeof(*all->all));
+    check_stored(c, &all->stored, all->view.n > 0);
+}
+
+static void check_rates(struct check *c)
+{
+    FOREACH_TUBE(t, c->m)
+    {
+        const struct jsm_rate *r = t->rate;
+        CHECK(c, (t->use == JSM_USE_IDLE) ==
+                     (r != NULL && check_heap_has(&c->m->idle_tubes, &r->idle)));
+        if (r != NULL) {
+            uint64_t sum = 0;
+            for (uint32_t i = 0; i < r->n; i++) {
+                sum += r->buckets[i].count;
+            }
+            CHECK(c, r->tube == t && r->n > 0 && sum == r->sum);
+            CHECK(c, r->timer.at_ns == r->buckets[0].until_ns);
+            check_timer(c, &r->timer);
+            check_block(&c->memory.rates, sizeof(*r));
+        }
+    }
+    CHECK(c, c->m->idle_tubes.len == c->m->n_tubes_by_use[JSM_USE_IDLE]);
+    check_heap(c, &c->m->idle_tubes);
+}
+
+static void check_key(struct check *c, const void *value)
+{
+    const struct jsm_key_jobs *jobs = value;
+    CHECK(c, jobs->heap.len > 0);
+    check_block(&c->memory.jobs, sizeof(*jobs));
+    check_heap(c, &jobs->heap);
+}
+
+static void check_unique(struct check *c)
+{
+    const struct jsm_unique_index *index = c->m->unique_index;
+    FOREACH_TUBE(t, c->m)
+    {
+        FOREACH_JOB(j, t)
+        {
+            const struct jsm_extras *x = jsm_extras_of(j);
+            if (x->key_len > 0 && !jsm_job_is_deferred(j)) {
+                unsigned rank = jsm_is_abandoned(j) ? JSM_RANK_ABANDONED : JSM_RANK_WAITING;
+                CHECK(c, cb_heap_node_is_in(&x->key_node));
+                CHECK(c, x->key_rank == (jsm_job_is_waiting(j) ? rank : JSM_RANK_OTHER));
+            }
+        }
+    }
+    check_block(&c->memory.jobs, sizeof(*index));
+    check_map(c, &index->by_slot);
+    check_map_values(c, &index->by_slot, check_key);
+}
+
+static void check_candidates(struct check *c, const void *value)
+{
+    const struct cb_heap *heap = value;
+    CHECK(c, heap->len > 0);
+    check_block(&c->memory.windows, sizeof(*heap));
+    check_heap(c, heap);
+}
+
+/* Returns the number of its puts that are open. */
+static uint32_t check_window(struct check *c, const struct jsm_window *w)
+{
+    const struct jsm_windows *all = c->m->windows;
+    bool is_tracked = w->key == CB_POLICY_RESEND_WINDOW;
+    uint32_t n = 0, n_open = 0;
+    CB_LIST_FOREACH(it, &w->puts)
+    {
+        const struct jsm_remembered *r = CB_CONTAINER(it, struct jsm_remembered, link);
+        CHECK(c, r->window == w && check_heap_has(&all->by_end, &r->node));
+        CHECK(c, is_tracked || cb_map_get(&all->by_body, jsm_digest_slot(r->digest)) == r);
+        check_block(&c->memory.windows, is_tracked ? sizeof(struct jsm_tracked) : sizeof(*r));
+        check_block(&c->memory.windows, r->n_slow * sizeof(*r->slow));
+        check_stored(c, &r->stored, true);
+        n_open += is_tracked && CB_CONTAINER(r, struct jsm_tracked, put)->conn != NULL;
+        n++;
+    }
+    CHECK(c, n > 0 && n == w->n_puts && check_heap_has(&all->by_size, &w->node));
+    check_block(&c->memory.windows, sizeof(*w) + w->tube_len);
+    check_stored(c, &w->stored, w->id != 0 || w->is_closed);
+    return n_open;
+}
+
+static void check_standbys(struct check *c)
+{
+    uint64_t n = 0, bytes = 0;
+    for (uint32_t i = 0; i < c->m->due.len; i++) {
+        const struct jsm_timer *t = CB_CONTAINER(c->m->due.nodes[i], struct jsm_timer, node);
+        if (t->kind == JSM_DUE_STANDBY) {
+            const struct jsm_standby *s = CB_CONTAINER(t, struct jsm_standby, timer);
+            CHECK(c, s->conn == NULL || (!s->conn->is_retired && !s->conn->session->has_ended));
+            check_block(&c->memory.jobs, sizeof(*s) + s->put.tube.len + s->put.body.len);
+            check_stored(c, &s->stored, true);
+            check_timer(c, t);
+            bytes += s->put.body.len;
+            n++;
+        }
+    }
+    CHECK(c, n == c->m->windows->n_standbys && bytes == c->m->windows->standby_bytes);
+}
+
+static void check_windows(struct check *c)
+{
+    const struct jsm_windows *all = c->m->windows;
+    const struct cb_map *maps[] = {&all->open_by_name, &all->loading, &all->by_job, &all->by_body,
+                                   &all->candidates};
+    uint64_t n_puts = 0, n_open = 0;
+    CB_LIST_FOREACH(it, &all->all)
+    {
+        n_open += check_window(c, CB_CONTAINER(it, struct jsm_window, link));
+        n_puts += CB_CONTAINER(it, struct jsm_window, link)->n_puts;
+    }
+    CHECK(c, n_puts == all->by_end.len && n_open == all->n_open);
+    for (size_t i = 0; i < sizeof(maps) / sizeof(maps[0]); i++) {
+        check_map(c, maps[i]);
+    }
+    check_block(&c->memory.jobs, sizeof(*all));
+    check_heap(c, &all->by_size);
+    check_heap(c, &all->by_end);
+    check_map_values(c, &all->candidates, check_candidates);
+    check_standbys(c);
+}
+
+void check_features(struct check *c)
+{
+    check_block(&c->memory.jobs, sizeof(*c->m->admission));
+    check_block(&c->memory.jobs, sizeof(*c->m->lease));
+    check_activities(c);
+    check_expiry(c);
+    check_extras(c);
+    check_failures(c);
+    check_groups(c);
+    check_namespaces(c);
+    check_policies(c);
+    check_rates(c);
+    check_schedules(c);
+    check_sources(c);
+    check_unique(c);
+    check_windows(c);
+}
