@@ -238,17 +238,26 @@ static _Noreturn void end_process(struct sim_node *n)
     longjmp(n->sim->dead, 1);
 }
 
-static _Noreturn void die(void *data, const char *sentence)
+static _Noreturn void die_if_explained(struct sim_node *n, bool is_explained, const char *sentence)
 {
-    struct sim_node *n = data;
-    bool ends_used_term = strstr(sentence, "was reset") != NULL && sim_resets_term_was_used(n);
-    if (!may_die(n) && !is_stuck(n, sentence) && !ends_used_term) {
+    if (!is_explained && !may_die(n) && !is_stuck(n, sentence)) {
         sim_fail(n->sim, "death", "node %u ended itself without a fault that explains it: %s",
                  (unsigned)n->id, sentence);
     }
     sim_trace(n->sim, "n%u dies: %s", (unsigned)n->id, sentence);
     n->sim->counters.deaths++;
     end_process(n);
+}
+
+static _Noreturn void die(void *data, const char *sentence)
+{
+    die_if_explained(data, false, sentence);
+}
+
+/* The replica also stops a leader whose term was used before a reset. */
+static _Noreturn void die_in_replica(void *data, const char *sentence)
+{
+    die_if_explained(data, sim_resets_term_was_used(data), sentence);
 }
 
 /* No restart would help: that is so of a member that was removed, and of no other. */
@@ -366,7 +375,7 @@ static void make_replica(struct sim_node *n)
     struct replica_member members[CB_CLUSTER_NODES_MAX];
     struct replica_config c = members_replica_config(n->members, members);
     struct replica_events events;
-    const struct replica_env env = {.data = n, .disk = &n->fake->files.base, .die = die};
+    const struct replica_env env = {.data = n, .disk = &n->fake->files.base, .die = die_in_replica};
     struct sim *s = n->sim;
     c.snapshot_threshold = s->options.snapshots[n->id].threshold;
     c.snapshot_trailing = s->options.snapshots[n->id].trailing;
