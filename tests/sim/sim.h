@@ -121,8 +121,10 @@ struct sim_options {
     bool keeps_much;       /* the same, and its policies have long periods */
     struct jsm_limits bounds;
     bool draws_resets;
-    bool has_resets; /* of disks (sim_resets.c); there are no clients then */
-    bool has_apps;   /* applications (sim_app.h) run instead of the random clients */
+    bool has_resets;     /* of disks (sim_resets.c); there are no clients then */
+    bool has_apps;       /* applications (sim_app.h) run instead of the random clients */
+    uint32_t old_level;  /* the feature level of members of an earlier release; 0: there are none */
+    uint64_t upgrade_ns; /* when their rolling upgrade begins; 0: any restart can upgrade one */
 };
 
 struct sim;
@@ -175,7 +177,7 @@ struct sim_node {
     struct sim_timer timers[SIM_TIMER_COUNT];
     struct cb_list streams;    /* of proxies: struct sim_stream.at_node */
     uint32_t level_max;        /* of the program that it runs */
-    bool was_old;              /* it began with one of the first level */
+    bool is_old;               /* that program is of options.old_level's release */
     bool is_started;           /* its replica takes part */
     bool turn_is_due, is_turn; /* after each event but the turn itself comes a turn */
     bool installs;             /* a state is on its way in */
@@ -247,6 +249,12 @@ struct sim_members {
     uint64_t index; /* of the list's entry */
 };
 
+struct sim_upgrade {
+    uint32_t level; /* by the newest entry */
+    bool had_old_member;
+    bool had_old_level; /* with such a member, an entry was applied at options.old_level */
+};
+
 struct sim {
     struct sim_options options;
     bool verbose;
@@ -289,7 +297,7 @@ struct sim {
     uint64_t stamp_ns, stamped_ns; /* of the newest entry, and when it was applied first */
     bool is_short;                 /* by the newest entry: puts are refused */
     uint64_t refused_since_ns;
-    uint32_t level;          /* by the newest entry */
+    struct sim_upgrade upgrade;
     uint64_t short_ns;       /* when a disk was mended that had been short of space */
     uint64_t clock_ahead_ns; /* that wall clocks have led the cluster's ahead of time */
     uint64_t clock_lost_ns;  /* ...and that it was late when it began anew, against that */
@@ -377,9 +385,19 @@ void sim_clock_stamped(struct sim *s, uint64_t term, const struct jsm *machine);
 uint64_t sim_space_free(void *data);
 /* What an entry that was applied as the first has made of it. */
 void sim_space_applied(struct sim *s, bool is_short);
-void sim_level_applied(struct sim *s, uint32_t level);
 /* After the faults. */
 void sim_space_end(struct sim *s);
+
+/* ---- sim_upgrade.c ---- */
+
+/* Sets old_level and upgrade_ns, which depend on the other options. */
+void sim_upgrade_draw(struct sim_options *o);
+/* Sets level_max before each start. One in four of the first members begins as an old one. */
+void sim_upgrade_choose_program(struct sim_node *n);
+void sim_upgrade_start(struct sim *s);
+/* Records the feature level after an entry was applied for the first time. */
+void sim_upgrade_applied(struct sim *s, uint32_t level);
+void sim_upgrade_end(struct sim *s);
 
 /* ---- sim_limits.c ---- */
 

@@ -332,6 +332,7 @@ void sim_check_end(struct sim *s)
             sim_oracle_compare(s->oracle, id, core_machine(s->nodes[id].core));
         }
     }
+    sim_upgrade_end(s);
     sim_space_end(s);
     sim_answers_check(s);
     sim_policies_end(s);

@@ -7,6 +7,14 @@
 
 #include <stdint.h>
 
+/* The highest feature level of each release (docs/FORMATS.md), in ascending order. */
+#define SIM_RELEASED_LEVELS(F, arg) F(arg, 1) F(arg, 2) F(arg, 5) F(arg, 6)
+
+#define SIM_LEVEL_COUNTERS(X, n)                                                                   \
+    X(level_##n##_entries,                                                                         \
+      "entries at feature level " #n " in clusters that began with its release")                   \
+    X(level_##n##_upgrades, "such clusters that were upgraded completely")
+
 /* What has to have happened in a long run, or the simulator does not reach what it is for. */
 #define SIM_COUNTERS(X)                                                                            \
     X(elections, "leaders that began a term")                                                      \
@@ -93,7 +101,9 @@
     X(held_puts_reported, "statuses checked while a put was held back")                            \
     X(refused_puts_reported, "statuses checked while puts were refused")                           \
     X(spaces_short, "times that the log said that too few disks have room")                        \
-    X(levels_raised, "clusters that began with an older program and were raised")                  \
+    SIM_RELEASED_LEVELS(SIM_LEVEL_COUNTERS, X)                                                     \
+    X(old_policy_actions, "actions of policies below the highest feature level")                   \
+    X(raised_with_policies, "clusters whose feature level was raised after such actions")          \
     X(puts_refused, "puts that were refused because of it")                                        \
     X(parts_told, "parts of a state that a node had from another")                                 \
     X(parts_flipped, "parts of a state that were damaged on their way")                            \

@@ -117,6 +117,7 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     } else if (a->has_small_limits || o.draws_small_limits) {
         sim_options_use_small_limits(&o);
     }
+    sim_upgrade_draw(&o);
     reduce(a, &o);
     if (a->is_verbose) {
         sim_options_print(&o);

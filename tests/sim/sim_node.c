@@ -312,7 +312,7 @@ static void watch(void *data, const struct replica_entry *e, const struct jsm *m
     if (is_first) {
         sim_clock_stamped(n->sim, e->term, machine);
         sim_space_applied(n->sim, jsm_is_short_of_space(machine));
-        sim_level_applied(n->sim, jsm_level(machine));
+        sim_upgrade_applied(n->sim, jsm_level(machine));
     }
 }
 
@@ -475,19 +475,6 @@ static void make_members(struct sim_node *n)
 
 /* ---- starts and crashes ---- */
 
-/* One in four of those that make the cluster is old at first, and upgraded at one of its starts.
- * Applications and resets need the newest feature level from the start. */
-static void choose_program(struct sim_node *n)
-{
-    if (n->level_max == 0 && n->id <= n->sim->options.first && !n->sim->options.has_apps &&
-        !n->sim->options.has_resets && sim_one_in(n->sim, 4)) {
-        n->was_old = true;
-        n->level_max = JSM_LEVEL_FIRST;
-    } else if (n->level_max == 0 || sim_one_in(n->sim, 2)) {
-        n->level_max = JSM_LEVEL_MAX;
-    }
-}
-
 void sim_node_boot(struct sim_node *n)
 {
     CB_ASSERT(n->core == NULL);
@@ -504,7 +491,7 @@ void sim_node_boot(struct sim_node *n)
         n->timers[i].at_ns = JSM_NEVER;
         n->timers[i].number++;
     }
-    choose_program(n);
+    sim_upgrade_choose_program(n);
     (void)fake_node_boot(n->fake);
     n->store = sim_store_open(n, on_store_notify);
     make_members(n);

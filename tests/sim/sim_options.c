@@ -199,7 +199,7 @@ void sim_options_print(const struct sim_options *o)
             printf(" %s", fault_names[f]);
         }
     }
-    printf("%s%s%s%s\n", o->faults == 0 ? " none" : "",
+    printf("%s%s%s%s", o->faults == 0 ? " none" : "",
            o->has_small_memory   ? "; small limits and memory"
            : o->has_small_limits ? "; small limits"
                                  : "",
@@ -210,4 +210,11 @@ void sim_options_print(const struct sim_options *o)
            : o->has_loads    ? "; loads"
            : o->has_operator ? "; leases"
                              : "");
+    if (o->old_level != 0) {
+        printf("; old members have feature level %u", o->old_level);
+    }
+    if (o->upgrade_ns != 0) {
+        printf(" until %" PRIu64 " s", o->upgrade_ns / CB_NS_PER_S);
+    }
+    printf("\n");
 }

@@ -171,6 +171,7 @@ static void start(struct sim *s)
         sim_conn_open(s);
     }
     sim_faults_start(s);
+    sim_upgrade_start(s);
     sim_members_start(s);
     sim_operator_start(s);
     sim_policies_start(s);

@@ -1,5 +1,4 @@
-/* The room on the nodes' disks (design D9) and the level of their programs: that puts are
- * refused only when disks are short of room, and that the cluster is raised. */
+/* The room on the nodes' disks (design D9): puts are refused only when disks are short of it. */
 #include <inttypes.h>
 
 #include "sim/sim_faults_internal.h"
@@ -66,34 +65,8 @@ void sim_space_applied(struct sim *s, bool is_short)
     s->is_short = is_short;
 }
 
-static bool all_are_new(const struct sim *s)
-{
-    bool are_new = true;
-    for (uint32_t id = 1; id <= s->options.nodes; id++) {
-        are_new = are_new && s->nodes[id].core != NULL && s->nodes[id].level_max == JSM_LEVEL_MAX;
-    }
-    return are_new;
-}
-
-void sim_level_applied(struct sim *s, uint32_t level)
-{
-    bool is_raised = s->level != 0 && level > s->level;
-    for (uint32_t id = 1; id <= s->options.first && is_raised; id++) {
-        if (s->nodes[id].was_old) {
-            s->counters.levels_raised++;
-            is_raised = false;
-        }
-    }
-    s->level = level;
-}
-
 void sim_space_end(struct sim *s)
 {
-    if (all_are_new(s) && s->level < JSM_LEVEL_MAX) {
-        sim_fail(s, "level",
-                 "the cluster is still of level %u, though all nodes run a program of %u",
-                 (unsigned)s->level, (unsigned)JSM_LEVEL_MAX);
-    }
     if (s->is_short) {
         sim_fail(s, "P18", "puts are still refused, though the queue is empty");
     }
