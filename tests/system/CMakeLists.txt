@@ -1,5 +1,9 @@
 # Tests that start real daemons, one folder for each feature. tests/README.md explains the labels.
 
+# CI has time to build only the last two releases. A test that needs an older one must have the label long.
+set(older_releases 29a3497 4865a57)
+set(last_releases 2f245bae 2a020ae0)
+
 # cb_system_test(NAME LABEL [SCRIPT FILE] [TIMEOUT SECONDS] [ALONE] [RELEASES COMMIT...] [ARGS ARGUMENTS...])
 # runs NAME.py of the calling folder, or FILE, as the test FOLDER_NAME.
 #   ALONE     the test judges timing or needs both cores, so no other test runs beside it
@@ -7,6 +11,11 @@
 function(cb_system_test name label)
   cmake_parse_arguments(A "ALONE" "SCRIPT;TIMEOUT" "RELEASES;ARGS" ${ARGN})
   get_filename_component(feature ${CMAKE_CURRENT_SOURCE_DIR} NAME)
+  foreach(commit IN LISTS A_RELEASES)
+    if(NOT commit IN_LIST last_releases AND NOT label STREQUAL "long")
+      message(FATAL_ERROR "${feature}_${name} needs release ${commit}, which CI does not build: give it the label long")
+    endif()
+  endforeach()
   if(NOT A_SCRIPT)
     set(A_SCRIPT ${name}.py)
   endif()
@@ -19,10 +28,14 @@ function(cb_system_test name label)
     SKIP_RETURN_CODE 77 ENVIRONMENT "${CB_TEST_ENVIRONMENT}" FIXTURES_REQUIRED "${A_RELEASES}")
 endfunction()
 
-foreach(commit 29a3497 4865a57 2f245bae)
+foreach(commit IN LISTS older_releases last_releases)
+  set(label e2e)
+  if(commit IN_LIST older_releases)
+    set(label long)
+  endif()
   add_test(NAME release_${commit} COMMAND ${CB_PYTHON} -m cbtest.releases ${commit}
     --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-  set_tests_properties(release_${commit} PROPERTIES LABELS e2e TIMEOUT 900 SKIP_RETURN_CODE 77 RUN_SERIAL ON
+  set_tests_properties(release_${commit} PROPERTIES LABELS ${label} TIMEOUT 900 SKIP_RETURN_CODE 77 RUN_SERIAL ON
     FIXTURES_SETUP ${commit})
 endforeach()
 

@@ -13,7 +13,8 @@ import subprocess
 
 from cbtest import ROOT, testing
 
-FIRST, SECOND, THIRD = "29a3497", "4865a57", "2f245bae"  # 0.1.0, 0.2.0 and 0.3.0
+FIRST, SECOND, THIRD, FOURTH = "29a3497", "4865a57", "2f245bae", "2a020ae0"  # 0.1.0 to 0.4.0
+LAST = FOURTH
 GIT = ["git", "-C", ROOT, "-c", "safe.directory=*"]
 PROGRAMS = ("coolbeans-node", "coolbeans-proxy", "coolbeans")
 # The last -O wins. The tests need an old release's behaviour, not its speed, and this halves the build time.

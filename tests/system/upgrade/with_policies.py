@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""A rolling upgrade from 0.3.0 under load, with policies. Their results stay those of 0.3.0 until the last node is
-upgraded, and their stored state stays in force afterwards. Proxies of 0.3.0 work with the new nodes, and hand their
-clients over to the new proxy."""
+"""A rolling upgrade from 0.3.0 or later under load, with policies. Their results stay those of the old release until
+the last node is upgraded, and their stored state stays in force afterwards. Old proxies work with the new nodes, and
+hand their clients over to the new proxy."""
 
 import itertools
 import random
@@ -15,12 +15,18 @@ from cbtest.load import Loads
 from cbtest.service import Service
 from cbtest.testing import check, equal, say, until
 
-OLD_LEVEL = 5
+OLD_LEVELS = {releases.THIRD: 5, releases.FOURTH: 6}
+RECEIPTS = 6  # the feature level of resend-window and groups
 POLICIES = {
     "load-*": ["dedup-window=1h", "unique=body", "max-attempts=1000"],
     "once": ["dedup-window=1h"],
     "sync": ["unique=json:user"],
     "mail": ["max-attempts=2", "dead-letter=failed"],
+}
+LATER_POLICIES = {  # they need RECEIPTS
+    "load-*": ["resend-window=1h"],
+    "handed": ["resend-window=1h"],
+    "ledger": ["group=json:user", "ordered=yes"],
 }
 
 
@@ -30,6 +36,7 @@ class Policies:
     def __init__(self, c):
         self.c, self.numbers = c, itertools.count()
         self.remembered, self.waiting, self.failed_once = {}, {}, []
+        self.blocked = None  # a buried job, and the next of its ordered group
 
     def put(self, tube, body, then=None):
         with self.c.client() as client:
@@ -40,11 +47,21 @@ class Policies:
                 getattr(client, then)(job)
             return job
 
-    def add(self):
+    def add(self, level):
         body = b'{"user":%d}' % next(self.numbers)
         self.remembered[body] = self.put("once", body, "delete")
         self.waiting[body] = self.put("sync", body)
         self.failed_once.append(self.put("mail", body, "release"))
+        if level >= RECEIPTS:
+            self.blocked = self.put("ledger", body, "bury"), self.put("ledger", body)
+
+    def check_order(self, client):
+        client.watch_only(["ledger"])
+        client.ask("reserve-with-timeout 0", "TIMED_OUT")
+        client.kick_job(self.blocked[0])
+        for job in self.blocked:
+            equal(client.reserve(PATIENCE_S)[0], job, "the next job of the ordered group")
+            client.delete(job)
 
     def check(self, level):
         equal({body: self.put("once", body) for body in self.remembered}, self.remembered, "ids from dedup-window")
@@ -54,24 +71,27 @@ class Policies:
                 client.reserve_job(job)
                 client.release(job)
                 equal(client.stats_job(job)["tube"], "failed", "the job's tube after its second attempt")
-        self.failed_once = []
+            if self.blocked:
+                self.check_order(client)
+        self.failed_once, self.blocked = [], None
         body = b"buried %d" % next(self.numbers)
-        equal(self.put("once", body, "bury") != self.put("once", body), level > OLD_LEVEL, "a bury ends the window")
+        equal(self.put("once", body, "bury") != self.put("once", body), level >= RECEIPTS, "a bury ends the window")
 
 
 def levels(c):
     return {until(f"the status of {name}", PATIENCE_S, lambda name=name: c.status(name))["level"] for name in c.names}
 
 
-def the_level_waits(c, old_names):
+def the_level_waits(c, old_level, old_names):
     """The leader is a new node, which knows every member's release when it names the old ones."""
     def names_them():
-        error = c.tool.refuses(f"needs feature level {LEVEL}", "policy", "set", "t", "resend-window=1m",
+        error = c.tool.refuses(f"needs feature level {RECEIPTS}", "policy", "set", "t", "resend-window=1m",
                                c.via_nodes).stderr
         return {name for name in c.names if name in error.rpartition("upgrade ")[2]} == old_names
     c.tool("transfer-leader", min(set(c.names) - old_names), "--force", c.via_nodes)
-    until(f"policy set names {old_names}", PATIENCE_S, names_them)
-    equal(levels(c), {OLD_LEVEL}, "the feature levels")
+    if old_level < RECEIPTS:
+        until(f"policy set names {old_names}", PATIENCE_S, names_them)
+    equal(levels(c), {old_level}, "the feature levels")
 
 
 def roll_back(c, name, old):
@@ -100,8 +120,13 @@ def hand_over(c, proxy):
         holder.delete(held)
 
 
-def start(c, old):
-    """Starts release 0.3.0. Returns the proxy p2, which has a descriptor store."""
+def set_policies(c, policies):
+    for pattern, keys in policies.items():
+        c.tool("policy", "set", pattern, *keys, c.via_nodes)
+
+
+def start(c, old, old_level):
+    """Starts the old release. Returns the proxy p2, which has a descriptor store."""
     c.bins = dict.fromkeys([*c.names, "p1"], old)
     c.start_all()
     c.add_proxy("p2")
@@ -109,20 +134,21 @@ def start(c, old):
     proxy.program = old / "coolbeans-proxy"
     proxy.configure(nodes=c.addresses(), listen=proxy.address)
     proxy.start()
-    until(f"feature level {OLD_LEVEL}", PATIENCE_S, lambda: levels(c) == {OLD_LEVEL})
-    for pattern, keys in POLICIES.items():
-        c.tool("policy", "set", pattern, *keys, c.via_nodes)
+    until(f"feature level {old_level}", PATIENCE_S, lambda: levels(c) == {old_level})
+    set_policies(c, POLICIES)
+    if old_level >= RECEIPTS:
+        set_policies(c, LATER_POLICIES)
     return proxy
 
 
-def upgrade_nodes(c, old, order, load, policies):
+def upgrade_nodes(c, old, old_level, order, load, policies):
     def stage(what):
         load.work_on()
-        policies.check(OLD_LEVEL)
-        policies.add()
+        policies.check(old_level)
+        policies.add(old_level)
         say(what)
 
-    stage("all nodes run 0.3.0")
+    stage("all nodes run the old release")
     restart_upgraded(c, order[0])
     stage(f"{order[0]} is upgraded")
     roll_back(c, order[0], old)
@@ -130,28 +156,28 @@ def upgrade_nodes(c, old, order, load, policies):
     stage(f"{order[0]} is rolled back with its directory")
     for name in order[:-1]:
         restart_upgraded(c, name)
-        the_level_waits(c, set(c.names) & set(c.bins))
+        the_level_waits(c, old_level, set(c.names) & set(c.bins))
         stage(f"{name} is upgraded")
     for name in c.names:  # both releases have applied the same entries
         until(f"{name} has compared its state", 60, lambda name=name: c.counter(name, "digests_same"))
         equal(c.counter(name, "digests_differ"), 0, f"other states that {name} saw")
-    equal(levels(c), {OLD_LEVEL}, "the feature levels before the last node")
+    equal(levels(c), {old_level}, "the feature levels before the last node")
     restart_upgraded(c, order[-1])
     until(f"feature level {LEVEL}", PATIENCE_S, lambda: levels(c) == {LEVEL})
 
 
 def upgrade(options):
-    old = releases.programs(options, releases.THIRD)
+    old, old_level = releases.programs(options, options.release), OLD_LEVELS[options.release]
     with Cluster(options, "with-policies", start=False) as c:
-        proxy = start(c, old)
+        proxy = start(c, old, old_level)
         kept, policies = Kept(c), Policies(c)
         with Loads(c, options.seed) as load:
-            upgrade_nodes(c, old, random.Random(options.seed).sample(c.names, len(c.names)), load, policies)
-            for pattern in "load-*", "handed":
-                c.tool("policy", "set", pattern, "resend-window=1h", c.via_nodes)
+            order = random.Random(options.seed).sample(c.names, len(c.names))
+            upgrade_nodes(c, old, old_level, order, load, policies)
+            set_policies(c, LATER_POLICIES)
             load.work_on()
             policies.check(LEVEL)
-            say(f"proxies of 0.3.0 work at feature level {LEVEL}")
+            say(f"old proxies work at feature level {LEVEL}")
             hand_over(c, proxy)
             load.work_on()
             kept.compare()
@@ -164,10 +190,15 @@ def upgrade(options):
 
         name = c.followers()[0]
         roll_back(c, name, old)
-        check(c.process[name].wait(PATIENCE_S) > 0 and c.lines(name, "fatal", f"feature level {LEVEL}"),
-              f"0.3.0 did not refuse a directory of feature level {LEVEL}")
+        if old_level == LEVEL:
+            c.wait_caught_up(name)
+        else:
+            check(c.process[name].wait(PATIENCE_S) > 0 and c.lines(name, "fatal", f"feature level {LEVEL}"),
+                  f"the old release did not refuse a directory of feature level {LEVEL}")
 
 
 if __name__ == "__main__":
     releases.skip_without(releases.THIRD)
-    testing.main([upgrade])
+    parser = testing.parser(__doc__)
+    parser.add_argument("--release", choices=OLD_LEVELS, default=releases.LAST, help="the commit to upgrade from")
+    testing.main([upgrade], testing.parse(parser))
