@@ -18,6 +18,7 @@ import random
 import sys
 import traceback
 
+from cbtest import releases
 from cbtest.lab import end_others
 from cbtest.testing import Failure, isolate, need, say
 from rig import ledger, libraries
@@ -33,6 +34,7 @@ def parse():
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("experiments", nargs="*", default=["mixed"], metavar="EXPERIMENT")
     p.add_argument("--bin", type=pathlib.Path, default=ROOT / "build/release/bin", help="the folder of the daemons")
+    p.add_argument("--old-bin", type=pathlib.Path, help="the old daemons of two-releases (default: built from git)")
     p.add_argument("--work", type=pathlib.Path, help="folder for the runs (default: ../chaos-runs beside --bin)")
     p.add_argument("--seed", type=int, default=int(os.environ.get("SEED") or "0") or random.getrandbits(31))
     p.add_argument("--count", type=int, help="of the faults of an experiment that repeats one")
@@ -106,6 +108,8 @@ def main():
         print(f"skipped: {why_not}")
         return SKIPPED
     need("nsenter", "tc", "nft")
+    if not options.old_bin and any(EXPERIMENTS[name].has_old for name in options.experiments):
+        releases.skip_without(releases.LAST)
     isolate()
     options.work.mkdir(parents=True, exist_ok=True)
     print(f"SEED={options.seed}", flush=True)

@@ -1,5 +1,6 @@
 """What is run: named experiments, each with its goals, and the mixed run by a seed."""
 
+import contextlib
 import dataclasses
 import random
 import time
@@ -15,6 +16,7 @@ from rig.faults.damage import NODE_WORDS, STOPPED
 from rig.ledger import state
 from rig.libraries import Libraries
 from rig.load import Load
+from rig.two_releases import TwoReleases
 from rig.viewer import Viewer
 
 PUTS_BETWEEN = 400  # acknowledged, before the next fault of a kind
@@ -46,6 +48,7 @@ class Experiment:
     has_kept: bool = False       # jobs that stay, and must stay as they are: keep.py
     has_libraries: bool = False  # client libraries beside the load, which see no error and no end of a connection
     has_fence: bool = False      # fence.py judges what its proxies did
+    has_old: bool = False        # some daemons are of the last release, and all features are used: two_releases.py
     lengths: Callable = None     # instead of low and high: (rng, its number, its name, timeout of sessions) -> seconds
     load: tuple = ()             # more options of chaos_load
     node: tuple = ()             # and of each node
@@ -103,6 +106,8 @@ EXPERIMENTS = {
     "resources": Experiment("stalled disks, backups, compactions and DNS failures", RESOURCES, seconds=300,
                             goals=NOTHING),
     "mixed": Experiment("all that may come together", MIXED, seconds=300, goals=NOTHING),
+    "two-releases": Experiment("the last release beside this build, with every feature", MIXED, seconds=600,
+                               has_old=True, load=("--lookers", "0"), goals=NOTHING),
     "disks": Experiment("disks that are full or fail", DISKS, seconds=300, goals=NOTHING),
     "clocks": Experiment("wall clocks that step", CLOCKS, seconds=300, goals=NOTHING),
 }
@@ -222,6 +227,7 @@ def run(name, options):
         for node in rig.nodes.values():
             rig.cluster.env[node.name] = environment(rig, node.name, clocks)
         say(f"--- {name}: {e.text}; seed {options.seed}; {rig.dir}")
+        releases = TwoReleases(rig, options) if e.has_old else None
         rig.start()
         load = Load(rig, options.seed, options.rate, load_words(e))
         load.start()
@@ -231,7 +237,7 @@ def run(name, options):
         term = rig.terms()
         view = Viewer(rig) if e.has_view else Viewer(rig, "keep.py", "what is kept") if e.has_kept else None
         libraries = Libraries(rig, options.seed) if e.has_libraries else None
-        with health.Monitor(rig) as monitor:
+        with releases.in_use() if releases else contextlib.nullcontext(), health.Monitor(rig) as monitor:
             until("a status without a problem", 30, lambda: any(not s.problem for s in monitor.samples))
             faults = act(e, options, rig, load, view)
         if view:
