@@ -84,9 +84,16 @@ def files_replace_all_policies(options):
         tool("policy", "apply", "-", feed=exported.encode())
         equal(tool.text("policy", "export"), exported, "the policies after applying an export")
 
+        teams = b"blog/* max-jobs=1\nshop/a max-jobs=1\nshop/b max-jobs=1\n"
+        tool("policy", "apply", "-", feed=teams, code=1)
+        tool("policy", "apply", "-", "--yes", feed=teams)
+        tool.refuses("shop", "policy", "apply", "-", feed=b"blog/* max-jobs=2\nshop* max-jobs=2\nshop2/* max-jobs=2")
+        equal(list(values(tool)), ["blog/*", "shop/a", "shop/b"], "the policies after one team's file")
+        tool("policy", "apply", "-", feed=b"blog/a max-jobs=2\nshop/* max-jobs=2")
+
         keys = f"dead-letter={'d' * 200} unique=json:{'p' * 200}"
         file.write_text("".join(f"{i:0200} {keys}\n" for i in range(POLICIES_MAX)))
-        tool("policy", "apply", file)
+        tool("policy", "apply", file, "--yes")
         equal(len(values(tool)), POLICIES_MAX, "the largest set")
         tool.refuses(f"at most {POLICIES_MAX}", "policy", "set", "more", "rate=1/s")
 

@@ -94,6 +94,14 @@ def mistakes_change_nothing(options):
         schedule(c, "set", "s", "--every=1s", "--tube=t", feed=b"", code=1)
         equal(schedule(c, "export").stdout, "", "schedules")
 
+        blog = "a --cron @yearly --tube blog/t x\nb --cron @yearly --tube blog/t x\n"
+        schedule(c, "apply", "-", feed=f"{blog}c --cron @yearly --tube shop/t x".encode())
+        for text in blog, f"{blog}c --cron @yearly --tube blog/t x":
+            check("shop" in schedule(c, "apply", "-", feed=text.encode(), code=1).stderr, "the namespace is not named")
+        equal(show(c, "c")["tube"], "shop/t", "the other team's schedule")
+        schedule(c, "apply", "-", feed=f"{blog}d --cron @yearly --tube shop/u x".encode())
+        schedule(c, "apply", "-", "--yes", feed=blog.encode())
+
 
 def is_active(c, done, since):
     """Checks that the command named the schedules, and that they run without making up for the time before."""

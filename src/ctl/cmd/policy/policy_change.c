@@ -10,6 +10,7 @@
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_namespaces.h"
 #include "ctl/jobs/ctl_overdue.h"
 
 #define FILE_SIZE_MAX (16 * CB_MIB)
@@ -177,6 +178,20 @@ static void report(struct run *r)
 
 /* ---- the change ---- */
 
+static void find_lost_namespaces(const struct cb_policies *before,
+                                 const struct cb_policies *file,
+                                 struct cb_buf *out)
+{
+    struct ctl_namespaces n = {0};
+    for (uint32_t i = 0; i < before->n; i++) {
+        ctl_namespaces_add(&n.in_cluster, before->all[i].pattern);
+    }
+    for (uint32_t i = 0; i < file->n; i++) {
+        ctl_namespaces_add(&n.in_file, file->all[i].pattern);
+    }
+    ctl_namespaces_finish(&n, "policies", out);
+}
+
 /* Appends a line for each consequence that needs confirmation. */
 static bool find_losses(struct run *r,
                         const struct cb_policies *before,
@@ -196,9 +211,8 @@ static bool find_losses(struct run *r,
         }
         cb_buf_append_str(out, " at once. With dead-letter=TUBE, expired jobs are kept.\n");
     }
-    /* A failed `policy export > FILE` leaves such a file. */
-    if (r->is_apply && r->file.n == 0 && before->n > 0) {
-        cb_buf_append_str(out, "The file has no policies, so this removes all policies.\n");
+    if (r->is_apply) {
+        find_lost_namespaces(before, &r->file, out);
     }
     return true;
 }
@@ -404,7 +418,8 @@ const struct cli_command cmd_policy_apply = {
         "Replaces all policies by those of FILE in one step, and prints the differences. Each line "
         "has a pattern and its KEY=VALUE settings, as for 'policy set'; # starts a comment. A FILE "
         "of - is standard input. A mistake in FILE changes nothing. The command prompts for "
-        "confirmation if it would delete jobs at once, or if FILE has no policies.",
+        "confirmation if it would delete jobs at once, or remove the policies of a namespace "
+        "that FILE does not mention.",
     .examples = "coolbeans policy apply policies.txt --dry-run\n"
                 "coolbeans policy apply policies.txt",
     .effect = CLI_CHANGES,

@@ -9,6 +9,7 @@
 #include "ctl/client/ctl_admin.h"
 #include "ctl/cmd/schedule/schedule_text.h"
 #include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_namespaces.h"
 
 /* Limits a file. An escape makes four characters of one byte. */
 #define FILE_SIZE_MAX (5 * CB_SCHEDULE_BYTES_MAX)
@@ -269,11 +270,35 @@ struct apply_options {
     bool is_dry;
 };
 
+/* A schedule belongs to its tube's namespace, so one that is replaced by name can be lost too. */
+static bool approve(const struct run *r, const struct ctl_schedules *before, uint32_t n_removed)
+{
+    struct ctl_namespaces n = {0};
+    struct cb_buf losses = CB_BUF_NULL;
+    for (uint32_t i = 0; i < before->n; i++) {
+        ctl_namespaces_add(&n.in_cluster, before->rows[i].definition.tube);
+    }
+    for (uint32_t i = 0; i < r->input.n; i++) {
+        ctl_namespaces_add(&n.in_file, r->input.rows[i].definition.tube);
+    }
+    ctl_namespaces_finish(&n, "schedules", &losses);
+    /* The file is probably from a failed export, or for another cluster. */
+    if (n_removed > before->n - n_removed) {
+        cb_buf_printf(&losses, "This removes %u of the cluster's %u schedules.\n", n_removed,
+                      before->n);
+    }
+    fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&losses)));
+    bool ok =
+        cb_buf_len(&losses) == 0 || r->change.is_dry || cli_confirm(r->cli, CLI_ASK, "Continue?");
+    cb_buf_fini(&losses);
+    return ok;
+}
+
 static bool edit_apply(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
 {
     struct run *r = data;
     const struct ctl_schedules *file = &r->input;
-    uint32_t n_kept = 0;
+    uint32_t n_removed = 0;
     for (uint32_t i = 0, k = 0; i < before->n || k < file->n;) {
         int order = i == before->n ? 1
                     : k == file->n ? -1
@@ -286,15 +311,9 @@ static bool edit_apply(void *data, const struct ctl_schedules *before, struct cb
             define(file->rows[k++].definition, before, changes);
         }
         i += order <= 0;
-        n_kept += order == 0;
+        n_removed += order < 0;
     }
-    /* The file is probably from a failed export, or for another cluster. */
-    if (n_kept < before->n - n_kept) {
-        fprintf(stderr, "This removes %u of the cluster's %u schedules.\n", before->n - n_kept,
-                before->n);
-        return r->change.is_dry || cli_confirm(r->cli, CLI_ASK, "Continue?");
-    }
-    return true;
+    return approve(r, before, n_removed);
 }
 
 static void note_kept_pauses(const struct run *r)
@@ -339,7 +358,8 @@ const struct cli_command cmd_schedule_apply = {
     .description = "Replaces all schedules by those of FILE, and prints the differences. Each line "
                    "has the arguments of 'schedule set', quoted as for a shell; # starts a "
                    "comment. A FILE of - is standard input. A mistake in FILE changes nothing. The "
-                   "command prompts for confirmation if it would remove most schedules.",
+                   "command prompts for confirmation if it would remove most schedules, or "
+                   "those of a namespace that FILE does not mention.",
     .examples = "coolbeans schedule apply schedules.txt --dry-run\n"
                 "coolbeans schedule apply schedules.txt",
     CHANGES_THE_CLUSTER,
