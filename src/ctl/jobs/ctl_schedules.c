@@ -140,13 +140,17 @@ static void explain_full(const struct cb_reply *reply, struct cb_buf *error)
 
 enum sent { SENT_ALL, SENT_OUTDATED, SENT_FAILED };
 
-static enum sent send_changes(struct ctl_leader *l, struct ctl_schedule_change *c)
+/* Sends a list in parts. Each part raises `*version`. */
+static enum sent send_list(struct ctl_leader *l,
+                           struct ctl_schedule_change *c,
+                           struct cb_span list,
+                           uint64_t *version)
 {
-    struct cb_command command = {.op = CB_OP_SCHEDULES_SET, .position = c->before.version};
     struct cb_buf *error = ctl_leader_error(l);
-    for (struct cb_span rest = cb_buf_span(&c->changes); rest.len > 0; command.position++) {
+    for (; list.len > 0; ++*version) {
+        const struct cb_command command = {
+            .op = CB_OP_SCHEDULES_SET, .position = *version, .body = take_part(&list)};
         struct cb_reply reply;
-        command.body = take_part(&rest);
         if (!ctl_admin_apply(l, &command, 1, &reply)) {
             c->is_unknown = !ctl_leader_has_refused(l);
         } else if (reply.code == CB_REPLY_DONE) {
@@ -167,6 +171,39 @@ static enum sent send_changes(struct ctl_leader *l, struct ctl_schedule_change *
         return SENT_FAILED;
     }
     return SENT_ALL;
+}
+
+static bool frees_space(const struct ctl_schedules *before, struct cb_span name, size_t new_len)
+{
+    const struct ctl_schedule *old = ctl_schedules_find(before, name);
+    struct cb_buf bytes = CB_BUF_NULL;
+    if (old != NULL) {
+        cb_schedule_put(&bytes, &old->definition);
+    }
+    bool is_smaller = new_len < cb_buf_len(&bytes);
+    cb_buf_fini(&bytes);
+    return is_smaller;
+}
+
+/* The cluster checks its limits after each part. If there are several, removals and smaller
+ * definitions therefore go first. */
+static enum sent send_changes(struct ctl_leader *l, struct ctl_schedule_change *c)
+{
+    struct cb_buf first = CB_BUF_NULL;
+    struct cb_buf second = CB_BUF_NULL;
+    bool is_atomic = cb_buf_len(&c->changes) <= CB_JOB_SIZE_MAX;
+    for (struct cb_span rest = cb_buf_span(&c->changes); rest.len > 0;) {
+        struct cb_schedule s;
+        struct cb_span bytes = cb_schedule_take(&rest, &s);
+        cb_buf_append(is_atomic || frees_space(&c->before, s.name, bytes.len) ? &first : &second,
+                      bytes.ptr, bytes.len);
+    }
+    uint64_t version = c->before.version;
+    enum sent sent = send_list(l, c, cb_buf_span(&first), &version);
+    sent = sent == SENT_ALL ? send_list(l, c, cb_buf_span(&second), &version) : sent;
+    cb_buf_fini(&first);
+    cb_buf_fini(&second);
+    return sent;
 }
 
 bool ctl_schedules_change(struct ctl_queue *q, struct ctl_schedule_change *c)

@@ -103,6 +103,15 @@ def mistakes_change_nothing(options):
         schedule(c, "apply", "-", "--yes", feed=blog.encode())
 
 
+def a_file_within_the_limits_fits(options):
+    """In the order of names, the first 4 MiB of the second file would exceed the number of schedules."""
+    with Cluster(options, "limits", nodes=1) as c:
+        for prefix, n, body in ("z", 9950, "x"), ("a", 70, "x" * 65000):
+            lines = "".join(f"{prefix}{i} --every 1d --paused --tube t {body}\n" for i in range(n))
+            schedule(c, "apply", "-", "--yes", feed=lines.encode())
+        equal(schedule(c, "list").stdout.count("paused"), 70, "schedules")
+
+
 def is_active(c, done, since):
     """Checks that the command named the schedules, and that they run without making up for the time before."""
     check("nightly" in done.stdout and "poll" in done.stdout, done.stdout)
@@ -155,4 +164,5 @@ def they_survive_every_copy(options):
 
 
 if __name__ == "__main__":
-    testing.main([jobs_are_as_described, a_file_holds_any_body, mistakes_change_nothing, they_survive_every_copy])
+    testing.main([jobs_are_as_described, a_file_holds_any_body, mistakes_change_nothing,
+                  a_file_within_the_limits_fits, they_survive_every_copy])
