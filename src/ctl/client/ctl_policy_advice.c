@@ -241,11 +241,10 @@ static void finish(struct advice *a)
                           : "");
     }
     if (a->has_order) {
-        cb_buf_append_str(a->out,
-                          "note: ordered needs workers that retry with release; a framework that "
-                          "retries by a new put, as Symfony does, loses the order; run "
-                          "Laravel with --tries=0, or it deletes a failed job and the group "
-                          "continues\n");
+        cb_buf_append_str(
+            a->out, "note: ordered needs workers that retry with release; a framework that "
+                    "retries by a new put, as Symfony does, loses the order; Laravel keeps "
+                    "it until a job's last try, and the group then continues without that job\n");
     }
     cb_buf_fini(&a->overflow);
 }
