@@ -1,5 +1,10 @@
 #include "common/calendar/calendar.h"
 
+#include <sys/param.h>
+
+/* Dates and weekdays repeat after 28 years. */
+#define CYCLE_DAYS (28 * 366)
+
 struct calendar calendar_of(const struct cb_schedule *s, struct zone_files *files)
 {
     struct calendar c = {.every_s = s->every_s};
@@ -58,6 +63,39 @@ int64_t calendar_next(const struct calendar *c, int64_t after_s)
         return (after_s / c->every_s + 1) * c->every_s;
     }
     return cb_cron_has_fixed_hours(&c->cron) ? next_fixed(c, after_s) : next_hourly(c, after_s);
+}
+
+static bool matches_adjacent_days(const struct cb_cron *cron)
+{
+    for (int64_t day = cb_date_day_of(cb_cron_next(cron, 0)); day < CYCLE_DAYS;) {
+        int64_t next = cb_date_day_of(cb_cron_next(cron, (day + 1) * CB_DAY_S - 1));
+        if (next == day + 1) {
+            return true;
+        }
+        day = next;
+    }
+    return false;
+}
+
+int64_t calendar_shortest_interval_s(const struct calendar *c)
+{
+    if (c->every_s != 0) {
+        return MIN(c->every_s, CB_DAY_S);
+    }
+    const uint64_t *values = c->cron.values;
+    int64_t shortest_s = CB_DAY_S;
+    int64_t first_s = CB_DAY_S;
+    int64_t last_s = -CB_DAY_S;
+    for (int64_t minute = 0; minute < CB_DAY_S / 60; minute++) {
+        if ((values[CB_CRON_HOUR] >> minute / 60 & values[CB_CRON_MINUTE] >> minute % 60 & 1) !=
+            0) {
+            shortest_s = MIN(shortest_s, minute * 60 - last_s);
+            last_s = minute * 60;
+            first_s = MIN(first_s, last_s);
+        }
+    }
+    int64_t overnight_s = first_s + CB_DAY_S - last_s;
+    return overnight_s < shortest_s && matches_adjacent_days(&c->cron) ? overnight_s : shortest_s;
 }
 
 /* Returns the last due time in [due_s, until_s], by bisection. */

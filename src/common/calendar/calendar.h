@@ -26,6 +26,9 @@ struct calendar {
 struct calendar calendar_of(const struct cb_schedule *s, struct zone_files *files);
 /* Returns the first due time after `after_s`. */
 int64_t calendar_next(const struct calendar *c, int64_t after_s);
+/* Returns the least time between two due times, or a day if that is more. Changes of the local
+ * clock do not count. */
+int64_t calendar_shortest_interval_s(const struct calendar *c);
 /* Returns the number of due times in (after_s, until_s], and sets the latest if there is any. */
 uint64_t
 calendar_count(const struct calendar *c, int64_t after_s, int64_t until_s, int64_t *latest_s);

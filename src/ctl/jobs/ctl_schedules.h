@@ -14,6 +14,7 @@
 struct ctl_schedule {
     struct cb_schedule definition;
     struct cb_schedule_progress progress;
+    bool has_default_ttr; /* only of a definition that a user typed */
 };
 
 struct ctl_schedules {

@@ -16,7 +16,7 @@ from cbtest.testing import check, equal, until
 
 LINES = """\
 nightly --cron '0 2 29 2 *' --zone Europe/Berlin --tube reports --priority 5 --ttr 1h --paused '{"due":"{{time}}"}'
-poll --every 1s --tube feeds --overlap skip $'\\x00{{time}}'
+poll --every 1s --tube feeds --ttr 1m --overlap skip $'\\x00{{time}}'
 """
 STORED_BACKUP = pathlib.Path(__file__).with_name("format-4.backup")  # of a cluster with LINES
 
@@ -57,6 +57,13 @@ def jobs_are_as_described(options):
         client.delete(job)
         uuids.add(client.peek(int(schedule(c, "run", "s").stdout))[1].decode().split()[1])
         equal(len(uuids), 3, "different UUIDs")
+
+        c.tool("policy", "set", "ledger", "group=json:g", "ordered=yes", c.via_nodes)
+        for flags, ttr, warns in (("--every=5s --tube=t", 60, False), ("--cron=@hourly --tube=t", 36000, False),
+                                  ("--cron=@daily --tube=ledger", 86400, True),
+                                  ("--cron=@daily --tube=ledger --ttr=1d", 86400, False)):
+            done = schedule(c, "set", "s", *flags.split(), "x")
+            equal((show(c, "s")["ttr"], "warning" in done.stderr), (ttr, warns), f"TTR and warning for {flags}")
 
 
 def a_file_holds_any_body(options):

@@ -14,7 +14,8 @@ BODY = "{{time}} {{uuid}}".ljust(500, "x")  # together more than one operation o
 
 
 def due_together(options):
-    text = "".join(f"s{i:05} --cron '* * * * *' --zone {ZONES[i % 3]} --tube due '{BODY}'\n" for i in range(COUNT))
+    text = "".join(f"s{i:05} --cron '* * * * *' --zone {ZONES[i % 3]} --tube due --ttr 1m '{BODY}'\n"
+                   for i in range(COUNT))
     with Cluster(options, "scale") as c, c.client() as client:
         schedule(c, "apply", "-", feed=text.encode())
         check(schedule(c, "export").stdout == text, "the export differs")

@@ -2,11 +2,13 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_random.h"
 #include "ctl/cli/cli_input.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_policies.h"
 #include "ctl/cmd/schedule/schedule_text.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_namespaces.h"
@@ -21,8 +23,8 @@ struct run {
     struct cli *cli;
     struct ctl_schedule_change change;
     struct zone_files zones;
-    struct cb_schedule given;
-    struct ctl_schedules input; /* apply: the file; set: the body is in its bytes */
+    struct ctl_schedules input; /* set and apply */
+    bool is_paused;             /* pause and resume */
 };
 
 static void run_fini(void *data)
@@ -93,13 +95,33 @@ static void report(struct run *r)
     }
 }
 
+static bool warn_of_ordered_tubes(const struct run *r, struct ctl_queue *q)
+{
+    struct ctl_policies policies = {0};
+    bool ok = r->input.n == 0 || ctl_policies_read(q->leader, &policies);
+    for (uint32_t i = 0; ok && i < r->input.n; i++) {
+        const struct cb_schedule *s = &r->input.rows[i].definition;
+        if (r->input.rows[i].has_default_ttr &&
+            cb_policy_is_ordered(cb_policies_match(&policies.set, s->tube))) {
+            fprintf(stderr,
+                    "warning: %.*s: the tube %.*s is ordered, so a hung worker blocks the job's "
+                    "group for the default TTR of %s; set --ttr\n",
+                    CTL_TEXT(s->name), CTL_TEXT(s->tube),
+                    ctl_text_time((uint64_t)s->ttr * 1000).text);
+        }
+    }
+    ctl_policies_fini(&policies);
+    return ok;
+}
+
 static enum cli_exit change(struct run *r)
 {
     if (r->change.only != NULL && !schedule_text_check_name(r->change.only, &r->cli->error)) {
         return CLI_USAGE;
     }
     struct ctl_queue *queue = ctl_queue_open(r->cli, NULL);
-    if (queue == NULL || !ctl_schedules_change(queue, &r->change)) {
+    if (queue == NULL || !warn_of_ordered_tubes(r, queue) ||
+        !ctl_schedules_change(queue, &r->change)) {
         return r->change.is_unknown ? CLI_UNKNOWN : CLI_FAILED;
     }
     report(r);
@@ -120,39 +142,42 @@ static void define(struct cb_schedule s, const struct ctl_schedules *before, str
 
 static bool edit_set(void *data, const struct ctl_schedules *before, struct cb_buf *changes)
 {
-    define(((const struct run *)data)->given, before, changes);
+    define(((const struct run *)data)->input.rows[0].definition, before, changes);
     return true;
 }
 
-static bool read_body(struct run *r)
+static bool read_body(struct cli *cli, struct cb_buf *body)
 {
-    struct cli *cli = r->cli;
     if (cli->operands[1] != NULL && strcmp(cli->operands[1], "-") != 0) {
-        r->given.body = cb_span_str(cli->operands[1]);
+        cb_buf_append_str(body, cli->operands[1]);
         return true;
     }
     if (isatty(STDIN_FILENO)) {
         fputs("Type the body, then press Ctrl-D.\n", stderr);
     }
-    bool ok = cli_input_read("-", CB_JOB_SIZE_MAX, &r->input.bytes, &cli->error);
-    r->given.body = cb_buf_span(&r->input.bytes);
+    bool ok = cli_input_read("-", CB_JOB_SIZE_MAX, body, &cli->error);
     /* The program before the pipe has probably failed. */
-    if (ok && r->given.body.len == 0) {
+    if (ok && cb_buf_len(body) == 0) {
         cb_buf_append_str(&cli->error,
                           "standard input is empty; for an empty body, give '' as BODY");
     }
-    return ok && r->given.body.len > 0;
+    return ok && cb_buf_len(body) > 0;
 }
 
 static enum cli_exit run_set(struct cli *cli)
 {
     struct run *r = run_create(cli);
+    struct ctl_schedule *row = cb_calloc(1, sizeof(*row));
+    r->input = (struct ctl_schedules){.rows = row, .n = 1};
     r->change.edit = edit_set;
-    if (!schedule_text_parse(cli->operands[0], cli->options, &r->zones, &r->given, &cli->error)) {
+    if (!schedule_text_parse(cli->operands[0], cli->options, &r->zones, row, &cli->error)) {
         return CLI_USAGE;
     }
-    return read_body(r) && schedule_text_check_body(r->given.body, &cli->error) ? change(r)
-                                                                                : CLI_FAILED;
+    if (!read_body(cli, &r->input.bytes)) {
+        return CLI_FAILED;
+    }
+    row->definition.body = cb_buf_span(&r->input.bytes);
+    return schedule_text_check_body(row->definition.body, &cli->error) ? change(r) : CLI_FAILED;
 }
 
 const struct cli_command cmd_schedule_set = {
@@ -179,9 +204,9 @@ static bool edit_pause(void *data, const struct ctl_schedules *before, struct cb
 {
     const struct run *r = data;
     const struct ctl_schedule *old = schedule_text_find(before, r->change.only, &r->cli->error);
-    if (old != NULL && old->definition.is_paused != r->given.is_paused) {
+    if (old != NULL && old->definition.is_paused != r->is_paused) {
         struct cb_schedule s = old->definition;
-        s.is_paused = r->given.is_paused;
+        s.is_paused = r->is_paused;
         cb_schedule_put(changes, &s);
     }
     return old != NULL;
@@ -191,7 +216,7 @@ static enum cli_exit set_paused(struct cli *cli, bool is_paused)
 {
     struct run *r = run_create(cli);
     r->change.edit = edit_pause;
-    r->given.is_paused = is_paused;
+    r->is_paused = is_paused;
     return change(r);
 }
 

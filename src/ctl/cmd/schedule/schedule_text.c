@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_sort.h"
 #include "common/base/cb_tube_name.h"
@@ -9,7 +10,10 @@
 #include "ctl/cmd/schedule/words.h"
 
 #define DEFAULT_PRIORITY 1024
-#define DEFAULT_TTR_S 60
+/* A crontab has no time limit, so the default TTR is generous: this many intervals. */
+#define DEFAULT_TTR_INTERVALS 10
+#define DEFAULT_TTR_MIN_S 60
+#define DEFAULT_TTR_MAX_S CB_DAY_S
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 const struct cb_option schedule_flags[] = {
@@ -23,8 +27,9 @@ const struct cb_option schedule_flags[] = {
      .help = "the tube that gets the jobs"},
     {CLI_OPTION(schedule_options, priority, "priority", NUMBER, "N"), .def = "1024",
      .max = UINT32_MAX, .help = "0 is the most urgent"},
-    {CLI_OPTION(schedule_options, ttr, "ttr", STRING, "TIME"), .def = "60s",
-     .help = "time a worker has to finish a job"},
+    {CLI_OPTION(schedule_options, ttr, "ttr", STRING, "TIME"),
+     .help = "time a worker has to finish a job (default: ten times the shortest interval, from "
+             "60s to 24h)"},
     {CLI_OPTION(schedule_options, overlap, "overlap", STRING, "allow|skip"), .def = "allow",
      .help = "skip leaves out a run while the previous job is unfinished"},
     {CLI_OPTION(schedule_options, is_paused, "paused", FLAG, NULL),
@@ -102,13 +107,21 @@ static bool parse_duration(const char *flag, const char *text, uint32_t *out, st
            (*out > 0 || invalid(flag, text, cb_span_str("the minimum is 1s"), error));
 }
 
+static uint32_t default_ttr(const struct cb_schedule *s, struct zone_files *zones)
+{
+    const struct calendar c = calendar_of(s, zones);
+    return (uint32_t)cb_clamp(DEFAULT_TTR_INTERVALS * (uint64_t)calendar_shortest_interval_s(&c),
+                              DEFAULT_TTR_MIN_S, DEFAULT_TTR_MAX_S);
+}
+
 bool schedule_text_parse(const char *name,
                          const struct schedule_options *o,
                          struct zone_files *zones,
-                         struct cb_schedule *out,
+                         struct ctl_schedule *row,
                          struct cb_buf *error)
 {
     static const char *const overlaps[] = {"allow", "skip", NULL};
+    struct cb_schedule *out = &row->definition;
     uint32_t overlap = 0;
     if ((o->cron == NULL) == (o->every == NULL)) {
         cb_buf_append_str(error, "give either --cron or --every");
@@ -122,9 +135,13 @@ bool schedule_text_parse(const char *name,
               (o->cron != NULL ? parse_cron(o->cron, out, error)
                                : parse_duration("--every", o->every, &out->every_s, error)) &&
               parse_zone(o->zone, zones, out, error) &&
-              parse_duration("--ttr", o->ttr, &out->ttr, error) &&
+              (o->ttr == NULL || parse_duration("--ttr", o->ttr, &out->ttr, error)) &&
               ctl_text_read_word(o->overlap, overlaps, &overlap, error);
     out->skips_overlap = overlap != 0;
+    row->has_default_ttr = o->ttr == NULL;
+    if (ok && row->has_default_ttr) {
+        out->ttr = default_ttr(out, zones);
+    }
     return ok;
 }
 
@@ -142,7 +159,7 @@ static bool has_option(const struct words *w)
 
 static bool parse_line(const struct words *w,
                        struct zone_files *zones,
-                       struct cb_schedule *out,
+                       struct ctl_schedule *out,
                        struct cb_buf *error)
 {
     char program[] = "coolbeans schedule set";
@@ -169,10 +186,10 @@ static bool parse_line(const struct words *w,
     }
     for (int i = 0; i < w->n; i++) {
         if (w->word[i] == argv[first + 1]) {
-            out->body = cb_span(w->word[i], w->len[i]);
+            out->definition.body = cb_span(w->word[i], w->len[i]);
         }
     }
-    return schedule_text_check_body(out->body, error);
+    return schedule_text_check_body(out->definition.body, error);
 }
 
 static bool add_line(struct words *w,
@@ -189,7 +206,7 @@ static bool add_line(struct words *w,
         cb_buf_printf(error, "a cluster holds at most %d schedules", CB_SCHEDULES_MAX);
         return false;
     }
-    return w->n == 0 || parse_line(w, zones, &file->rows[file->n++].definition, error);
+    return w->n == 0 || parse_line(w, zones, &file->rows[file->n++], error);
 }
 
 static int compare_rows(const void *a, const void *b)
@@ -269,10 +286,8 @@ void schedule_text_append_line(struct cb_buf *out, const struct cb_schedule *s)
     if (s->pri != DEFAULT_PRIORITY) {
         cb_buf_printf(out, " --priority %u", s->pri);
     }
-    if (s->ttr != DEFAULT_TTR_S) {
-        cb_buf_append_str(out, " --ttr ");
-        ctl_schedule_format_seconds(out, s->ttr);
-    }
+    cb_buf_append_str(out, " --ttr ");
+    ctl_schedule_format_seconds(out, s->ttr);
     cb_buf_printf(out, "%s%s%s ", s->skips_overlap ? " --overlap skip" : "",
                   s->is_paused ? " --paused" : "",
                   s->body.len > 0 && s->body.ptr[0] == '-' ? " --" : "");

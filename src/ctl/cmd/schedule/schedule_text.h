@@ -23,7 +23,7 @@ CB_MUST_USE bool schedule_text_check_body(struct cb_span body, struct cb_buf *er
 CB_MUST_USE bool schedule_text_parse(const char *name,
                                      const struct schedule_options *o,
                                      struct zone_files *zones,
-                                     struct cb_schedule *out,
+                                     struct ctl_schedule *row,
                                      struct cb_buf *error);
 /* Parses the text in `file->bytes`, which it changes, and sets the rows. */
 CB_MUST_USE bool schedule_text_parse_file(const char *path,

@@ -129,6 +129,21 @@ static void only_zone_names_are_read(void **state)
     zone_files_fini(&files);
 }
 
+static void the_shortest_interval_is_found(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *cron;
+        int64_t minutes;
+    } cases[] = {{"* * * * *", 1},      {"*/25 * * * *", 10},     {"*/25 2 * * *", 25},
+                 {"0 1,23 * * *", 120}, {"0 1,23 * * mon", 1320}, {"0 1,23 1,29 2,3 *", 120},
+                 {"30 2 * * *", 1440},  {"@yearly", 1440}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct calendar c = with_rule(cases[i].cron, BERLIN);
+        assert_int_equal(calendar_shortest_interval_s(&c), cases[i].minutes * 60);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +154,7 @@ int main(void)
         cmocka_unit_test(other_zone_data_do_not_repeat_a_run),
         cmocka_unit_test(the_latest_run_is_found_beyond_the_limit_of_the_count),
         cmocka_unit_test(only_zone_names_are_read),
+        cmocka_unit_test(the_shortest_interval_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
