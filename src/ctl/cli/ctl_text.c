@@ -223,13 +223,3 @@ bool ctl_text_check_tube(const char *text, struct cb_buf *error)
                   "a tube's name: 1 to 200 of A-Z a-z 0-9 + / ; . $ _ ( ) -, not starting with -",
                   error);
 }
-
-bool ctl_text_check_grep(const char *text, struct cb_buf *error)
-{
-    if (text != NULL && text[0] == '\0') {
-        cb_buf_append_str(error,
-                          "the text of --grep is empty; leave out --grep to select all jobs");
-        return false;
-    }
-    return true;
-}

@@ -29,7 +29,7 @@ static const char *add_key(struct cb_buf *out, struct cb_span key)
         return EMPTY_KEY;
     }
     if (has_any(key, ".")) {
-        return "a key with a dot cannot be selected; use another field, or unique=body";
+        return "a key with a dot cannot be selected; use another field";
     }
     cb_buf_append_str(out, cb_buf_len(out) > 0 ? "." : "");
     cb_buf_append(out, key.ptr, key.len);
@@ -39,7 +39,7 @@ static const char *add_key(struct cb_buf *out, struct cb_span key)
 static const char *add_unquoted_key(struct cb_buf *out, struct cb_span key)
 {
     if (has_any(key, SEPARATORS)) {
-        return "unique compares one field, so let the producer join several into one" IF_LITERAL;
+        return "a path selects one field, so let the producer join several into one" IF_LITERAL;
     }
     if (has_any(key, "*")) {
         return WILDCARD IF_LITERAL;

@@ -36,8 +36,11 @@ static void add(void *data, const struct wire_job_row *job)
     }
 }
 
-bool ctl_clear_list(
-    struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state, const char *grep)
+bool ctl_clear_list(struct ctl_clear *c,
+                    struct ctl_queue *q,
+                    const char *tube,
+                    uint32_t state,
+                    const struct ctl_filter *filter)
 {
     ctl_clear_fini(c);
     (void)snprintf(c->tube, sizeof(c->tube), "%s", tube);
@@ -50,7 +53,7 @@ bool ctl_clear_list(
     struct wire_job_query query = ctl_queue_query(tube);
     query.state = state;
     bool ok = ctl_queue_tube(q, tube, &row, &c->below_id) &&
-              ctl_queue_select(q, query, grep, c->below_id, add, c);
+              ctl_queue_select(q, query, filter, c->below_id, add, c);
     cb_sort(c->jobs.base, c->count, sizeof(struct entry), compare);
     return ok;
 }

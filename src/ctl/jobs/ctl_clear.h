@@ -19,10 +19,13 @@ struct ctl_clear {
     struct cb_buf jobs; /* those not yet tried */
 };
 
-/* Replaces `c` by the tube's jobs in that state that contain `grep`, which may be NULL. Changes
+/* Replaces `c` by the tube's jobs in that state that match the filter. Changes
  * nothing in the cluster. */
-CB_MUST_USE bool ctl_clear_list(
-    struct ctl_clear *c, struct ctl_queue *q, const char *tube, uint32_t state, const char *grep);
+CB_MUST_USE bool ctl_clear_list(struct ctl_clear *c,
+                                struct ctl_queue *q,
+                                const char *tube,
+                                uint32_t state,
+                                const struct ctl_filter *filter);
 /* Deletes the next jobs of the list, except those that have left the state or are reserved. */
 CB_MUST_USE bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q);
 /* Returns the id of the next job to delete, or 0 at the end. */

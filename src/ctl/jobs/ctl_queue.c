@@ -3,7 +3,6 @@
 #include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_resolve.h"
-#include "ctl/jobs/ctl_body.h"
 #include "ctl/offline/pages.h"
 
 static void queue_fini(void *data)
@@ -202,19 +201,21 @@ cut_page(struct ctl_queue *q, struct wire_job_query query, uint32_t n, struct wi
 /* Visits at most `*limit` jobs of one page, and subtracts their number. */
 static bool visit_page(struct ctl_queue *q,
                        struct wire_job_query *query,
-                       const char *text,
+                       const struct ctl_filter *filter,
                        uint64_t *limit,
                        ctl_job_fn visit,
                        void *data)
 {
     struct wire_job_page page = {0};
     struct wire_job_query sent = *query;
-    sent.body_bytes = text != NULL ? CB_JOB_SIZE_MAX : query->body_bytes;
-    bool ok = read_page(q, sent, text != NULL ? UINT64_MAX : *limit, &page);
+    bool needs_bodies = ctl_filter_needs_bodies(filter);
+    sent.body_bytes = needs_bodies ? CB_JOB_SIZE_MAX : query->body_bytes;
+    ctl_filter_narrow(filter, &sent);
+    bool ok = read_page(q, sent, needs_bodies ? UINT64_MAX : *limit, &page);
     uint32_t i = 0;
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
-        if (text == NULL || ctl_body_contains(job->body, text)) {
+        if (ctl_filter_matches(filter, job->body)) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;
@@ -228,13 +229,13 @@ static bool visit_page(struct ctl_queue *q,
 
 bool ctl_queue_grep(struct ctl_queue *q,
                     struct wire_job_query *query,
-                    const char *text,
+                    const struct ctl_filter *filter,
                     uint64_t limit,
                     ctl_job_fn visit,
                     void *data)
 {
     do {
-        if (!visit_page(q, query, text, &limit, visit, data)) {
+        if (!visit_page(q, query, filter, &limit, visit, data)) {
             return false;
         }
     } while (
@@ -246,7 +247,7 @@ bool ctl_queue_grep(struct ctl_queue *q,
 bool ctl_queue_jobs(
     struct ctl_queue *q, struct wire_job_query *query, uint64_t limit, ctl_job_fn visit, void *data)
 {
-    return ctl_queue_grep(q, query, NULL, limit, visit, data);
+    return ctl_queue_grep(q, query, &(struct ctl_filter){0}, limit, visit, data);
 }
 
 struct selection {
@@ -265,7 +266,7 @@ static void visit_if_older(void *data, const struct wire_job_row *job)
 
 bool ctl_queue_select(struct ctl_queue *q,
                       struct wire_job_query query,
-                      const char *text,
+                      const struct ctl_filter *filter,
                       uint64_t below_id,
                       ctl_job_fn visit,
                       void *data)
@@ -274,7 +275,7 @@ bool ctl_queue_select(struct ctl_queue *q,
     uint64_t limit = UINT64_MAX;
     query.order = WIRE_ORDER_OLDEST;
     do {
-        if (!visit_page(q, &query, text, &limit, visit_if_older, &s)) {
+        if (!visit_page(q, &query, filter, &limit, visit_if_older, &s)) {
             return false;
         }
     } while (query.from != 0 && query.from < below_id);

@@ -13,6 +13,7 @@
 #include "ctl/cli/cli.h"
 #include "ctl/client/ctl_leader.h"
 #include "ctl/client/ctl_proxy.h"
+#include "ctl/jobs/ctl_filter.h"
 #include "ctl/jobs/ctl_tubes.h"
 
 #define CTL_NO_TUBE "there is no tube %s; 'coolbeans tubes' lists the tubes"
@@ -48,11 +49,11 @@ CB_MUST_USE bool ctl_queue_jobs(struct ctl_queue *q,
                                 uint64_t limit,
                                 ctl_job_fn visit,
                                 void *data);
-/* The same for the jobs that have `text` anywhere in their body; NULL selects all. It fetches every
+/* The same for the jobs that match the filter. If the filter needs bodies, it fetches every
  * body in full, and cuts it to the query's `body_bytes` for `visit`. */
 CB_MUST_USE bool ctl_queue_grep(struct ctl_queue *q,
                                 struct wire_job_query *query,
-                                const char *text,
+                                const struct ctl_filter *filter,
                                 uint64_t limit,
                                 ctl_job_fn visit,
                                 void *data);
@@ -60,7 +61,7 @@ CB_MUST_USE bool ctl_queue_grep(struct ctl_queue *q,
  * keep putting. */
 CB_MUST_USE bool ctl_queue_select(struct ctl_queue *q,
                                   struct wire_job_query query,
-                                  const char *text,
+                                  const struct ctl_filter *filter,
                                   uint64_t below_id,
                                   ctl_job_fn visit,
                                   void *data);

@@ -49,14 +49,14 @@ bool ctl_redrive_list(struct ctl_redrive *r,
                       struct ctl_queue *q,
                       const char *tube,
                       const char *origin,
-                      const char *grep)
+                      const struct ctl_filter *filter)
 {
     struct wire_tube_row row;
     ctl_redrive_fini(r);
     (void)snprintf(r->tube, sizeof(r->tube), "%s", tube);
     (void)snprintf(r->origin, sizeof(r->origin), "%s", origin != NULL ? origin : "");
     bool ok = ctl_queue_tube(q, tube, &row, &r->below_id) &&
-              ctl_queue_select(q, ctl_queue_query(tube), grep, r->below_id, add, r);
+              ctl_queue_select(q, ctl_queue_query(tube), filter, r->below_id, add, r);
     cb_sort(r->jobs.base, r->count, sizeof(struct entry), by_place);
     return ok;
 }

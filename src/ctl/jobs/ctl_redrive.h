@@ -25,13 +25,13 @@ struct ctl_redrive {
 
 /* Returns whether the job is buried, or was dead-lettered and is not reserved. */
 bool ctl_redrive_applies(const struct wire_job_row *job);
-/* Replaces `r` by such jobs of the tube that came from `origin` and contain `grep`. Both may be
+/* Replaces `r` by such jobs of the tube that match the filter and came from `origin`, which may be
  * NULL. Changes nothing. */
 CB_MUST_USE bool ctl_redrive_list(struct ctl_redrive *r,
                                   struct ctl_queue *q,
                                   const char *tube,
                                   const char *origin,
-                                  const char *grep);
+                                  const struct ctl_filter *filter);
 /* Redrives the next `most` jobs of the list, up to CTL_REDRIVE_BATCH, unless they have changed.
  * They go to the tube `to`. If that is NULL, they go to their origin or stay in their tube. */
 CB_MUST_USE bool

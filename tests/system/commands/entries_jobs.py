@@ -56,6 +56,20 @@ class Kick(WithJobs):
         expect(self.c, self.name, ready=self.ready + self.buried, delayed=self.delayed)
 
 
+class KickSelected(WithJobs):
+    """`bury` with a selection has the same code."""
+
+    command = "kick"
+
+    def arguments(self, nth):
+        return [self.name, "--grep=buried-1", self.c.via_proxy]
+
+    def verify(self, results):
+        kicked = [body for body in self.buried if b"buried-1" in body]
+        left = [body for body in self.buried if body not in kicked]
+        expect(self.c, self.name, self.ready + kicked, left, self.delayed)
+
+
 class Pause(WithJobs):
     command, each = "pause", 5
 
@@ -111,4 +125,4 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Delete, Bury, Kick, Pause, Clear, Dashboard, Bench]
+ENTRIES = [Put, Delete, Bury, Kick, KickSelected, Pause, Clear, Dashboard, Bench]

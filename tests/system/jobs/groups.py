@@ -1,5 +1,5 @@
 """An operator finds a blocked group and the job that blocks it, in the tool and the metrics, whatever the group's
-name. Lists and prompts predict what workers and `expire` then do."""
+name. Lists and prompts predict what workers and `expire` then do. A selection changes only its own jobs."""
 
 import base64
 import json
@@ -129,5 +129,51 @@ def changing_policies(options):
         check(not doctor_notes_it(), "the note outlasts its jobs")
 
 
+def selecting(options):
+    with Cluster(options, "selecting", nodes=1) as c, c.client() as client:
+        def put(n):
+            return [client.put(json.dumps({"t": tenant}).encode()) for _ in range(n) for tenant in (7, 70)][::2]
+
+        tool = c.tool.using(c.via_proxy)
+        early = put(2)
+        tool("policy", "set", "default", "group=json:t", "max-attempts=1", "dead-letter=failed")
+        late = put(105) + [client.put(b'{"t":"7"}', delay=3600)]
+        held = client.reserve_job(late.pop(0))[0]
+        equal(ids(tool, "default", "--where=t=7"), [*early, held, *late], "the tenant's jobs")
+        for words in (("bury", "default"), ("bury", early[0], "--state=ready"), ("kick", *early, "--group=7"),
+                      ("clear", "default", "--where=t!=7", "--yes")):
+            tool(*words, code=2)
+        tool("bury", early[0], "--group=70", code=1)
+
+        done = tool("bury", "default", "--group=7", "--state=ready")
+        check("--where" in done.stderr, "no note about the jobs without a group")
+        equal(ids(tool, "default", "--state=buried"), late[:-1], "the group's ready jobs")
+        equal(tool.json("bury", "default", "--where=t=7"), {"buried": 3}, "the tenant's other jobs")
+        equal(tool.json("bury", "default", "--where=t=70"), {"buried": 107}, "the other tenant's jobs")
+        tool("kick", "default", "--group=7", "--limit=2")
+        equal(ids(tool, "default", "--state=ready"), late[:2], "the group's first jobs")
+        equal(tool.json("kick", "default", "--where=t=7"), {"kicked": len(early + late) - 2}, "the second kick")
+
+        client.release(held)
+        equal([tool.json("redrive", "failed", flag)["redriven"] for flag in ("--group=70", "--where=t=70", "--group=7")],
+              [0, 0, 1], "redriven jobs")
+        equal([tool.json("clear", "default", flag, "--yes")["deleted"] for flag in ("--group=7", "--where=t=7")],
+              [len(late) + 1, len(early)], "deleted jobs")
+        equal(len(ids(tool, "default", "--state=buried")), 107, "the other tenant's jobs")
+
+
+def an_old_leader_ignores_no_selection(options):
+    c = Cluster(options, "old", nodes=1)
+    c.bins["n1"] = releases.programs(options, RELEASE)
+    with c, c.client() as client:
+        tool = c.tool.using(c.via_proxy)
+        jobs = [client.put(b'{"t":%d}' % tenant) for tenant in (7, 70, 8)]
+        client.bury(client.reserve_job(jobs[2])[0])
+        for words in ["clear", "--yes"], ["bury"], ["kick"], ["redrive"]:
+            tool.refuses("upgrade", *words, "default", "--group=7")
+        tool("clear", "default", "--where=t=7", "--yes")
+        equal([job["state"] for job in tool.json("jobs", "default")["jobs"]], ["ready", "buried"], "the other jobs")
+
+
 if __name__ == "__main__":
-    testing.main([blocked, next_to_run, changing_policies])
+    testing.main([blocked, next_to_run, changing_policies, selecting, an_old_leader_ignores_no_selection])

@@ -142,7 +142,8 @@ static json_t *get_jobs(struct ctl_queue *q, const struct args *a)
             : ctl_failure_body_bytes(ctl_tubes_find(&a->overview->tubes, cb_span_str(a->tube)));
     json_t *jobs = json_array();
     q->grep_until_ns = a->allows_partial ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
-    bool ok = ctl_queue_grep(q, &query, a->grep, JOBS_SHOWN, add_job, jobs);
+    bool ok =
+        ctl_queue_grep(q, &query, &(struct ctl_filter){.grep = a->grep}, JOBS_SHOWN, add_job, jobs);
     q->grep_until_ns = 0;
     if (!ok) {
         json_decref(jobs);
@@ -189,7 +190,8 @@ static json_t *count_reply(const struct args *a, uint64_t count)
 static json_t *get_clear_count(struct ctl_queue *q, const struct args *a)
 {
     forget_counted();
-    if (!ctl_clear_list(&counted.clear, q, a->tube, a->state, a->grep)) {
+    if (!ctl_clear_list(&counted.clear, q, a->tube, a->state,
+                        &(struct ctl_filter){.grep = a->grep})) {
         forget_counted();
         return NULL;
     }
@@ -209,7 +211,9 @@ static bool supports_redrive(struct ctl_queue *q)
 static json_t *get_redrive_count(struct ctl_queue *q, const struct args *a)
 {
     forget_counted();
-    if (!ctl_redrive_list(&counted.redrive, q, a->tube, NULL, a->grep) || !supports_redrive(q)) {
+    if (!ctl_redrive_list(&counted.redrive, q, a->tube, NULL,
+                          &(struct ctl_filter){.grep = a->grep}) ||
+        !supports_redrive(q)) {
         forget_counted();
         return NULL;
     }

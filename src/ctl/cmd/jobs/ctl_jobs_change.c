@@ -4,12 +4,13 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_status.h"
+#include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_clear.h"
 #include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_move.h"
 #include "ctl/jobs/ctl_queue.h"
 
 /* "kicked 3 jobs" or {"kicked":3}. */
@@ -19,6 +20,24 @@ static void print_count(struct cli *cli, const char *verb, uint64_t n)
         cli_print_json(cli, ctl_json_count(verb, n));
     } else {
         cb_buf_printf(&cli->out, "%s %" PRIu64 " job%s\n", verb, n, ctl_text_plural(n));
+    }
+}
+
+static void print_result(struct cli *cli, const char *verb, uint64_t done, uint64_t selected)
+{
+    print_count(cli, verb, done);
+    if (done < selected) {
+        cli_flush(cli);
+        fprintf(stderr, "The other %" PRIu64 " were reserved, deleted or changed meanwhile.\n",
+                selected - done);
+    }
+}
+
+static void warn_of_migration(struct ctl_queue *q)
+{
+    const struct wire_status *leader = ctl_leader_status(q->leader);
+    if (leader != NULL) {
+        ctl_status_warn_of_migration(leader);
     }
 }
 
@@ -97,8 +116,14 @@ const struct cli_command cmd_put = {
 
 /* ---- delete, bury, kick ---- */
 
+struct bury_options {
+    const char *state;
+    struct selection_options selection;
+};
+
 struct kick_options {
     const char *state, *tube;
+    struct selection_options selection;
     uint64_t limit;
 };
 
@@ -132,9 +157,67 @@ static enum cli_exit run_delete(struct cli *cli)
     return change_each(cli, ctl_queue_delete, "deleted");
 }
 
+static bool looks_like_id(const char *text)
+{
+    return text[strspn(text, "0123456789")] == '\0';
+}
+
+/* Only the nodes can list jobs. Without a selection, a proxy or a beanstalkd is enough. */
+static struct ctl_queue *open_with_nodes(struct cli *cli)
+{
+    struct cli_command *command = cli_own(cli, sizeof(*command), NULL);
+    *command = *cli->command;
+    command->needs = CLI_NODES | CLI_PROXY;
+    cli->command = command;
+    return ctl_queue_open(cli, NULL);
+}
+
+static enum cli_exit
+move_selected(struct cli *cli, const struct selection_options *o, struct ctl_move m)
+{
+    const char *verb = m.is_kick ? "kicked" : "buried";
+    struct ctl_filter filter;
+    if (!selection_parse(o, &filter, &cli->error)) {
+        return CLI_USAGE;
+    }
+    struct ctl_queue *q = open_with_nodes(cli);
+    bool ok =
+        q != NULL && ctl_move_list(&m, q, &filter) && selection_note_ungrouped(q, m.tube, &filter);
+    if (ok) {
+        warn_of_migration(q);
+    }
+    for (uint64_t shown_ns = 0; ok && m.tried < m.count;) {
+        selection_show_progress(&shown_ns, m.moved, m.count);
+        ok = ctl_move_batch(&m, q);
+    }
+    selection_end_progress();
+    if (ok) {
+        print_result(cli, verb, m.moved, m.count);
+    } else if (m.tried > 0) {
+        cb_buf_printf(&cli->error, ". At least %" PRIu64 " were %s; run it again for the rest",
+                      m.moved, verb);
+    }
+    ctl_move_fini(&m);
+    return ok ? CLI_DONE : CLI_FAILED;
+}
+
 static enum cli_exit run_bury(struct cli *cli)
 {
-    return change_each(cli, ctl_queue_bury, "buried");
+    const struct bury_options *o = cli->options;
+    static const char *const states[] = {
+        "any", [WIRE_JOB_READY] = "ready", [WIRE_JOB_DELAYED] = "delayed", NULL};
+    struct ctl_move m = {.tube = cli->operands[0], .limit = UINT64_MAX};
+    if (!ctl_text_read_word(o->state, states, &m.state, &cli->error)) {
+        return CLI_USAGE;
+    }
+    if (!selection_is_given(&o->selection) && m.state == 0 && looks_like_id(m.tube)) {
+        return change_each(cli, ctl_queue_bury, "buried");
+    }
+    if (!selection_is_given(&o->selection) || cli->operands[1] != NULL) {
+        return cli_usage(cli, "expected job ids, or one tube with --group, --where or --grep");
+    }
+    return ctl_text_check_tube(m.tube, &cli->error) ? move_selected(cli, &o->selection, m)
+                                                    : CLI_USAGE;
 }
 
 static enum cli_exit run_kick(struct cli *cli)
@@ -142,7 +225,8 @@ static enum cli_exit run_kick(struct cli *cli)
     const struct kick_options *o = cli->options;
     static const char *const states[] = {"buried", "delayed", NULL};
     char **rest = cli->operands;
-    if (o->tube == NULL && *rest != NULL && (*rest)[strspn(*rest, "0123456789")] == '\0') {
+    bool has_selection = selection_is_given(&o->selection);
+    if (!has_selection && o->tube == NULL && *rest != NULL && looks_like_id(*rest)) {
         return change_each(cli, ctl_queue_kick, "kicked");
     }
     const char *tube = o->tube != NULL ? o->tube : *rest++;
@@ -156,9 +240,14 @@ static enum cli_exit run_kick(struct cli *cli)
         return CLI_USAGE;
     }
     uint64_t n = o->limit > 0 ? o->limit : UINT32_MAX;
+    uint32_t state = is_delayed ? WIRE_JOB_DELAYED : WIRE_JOB_BURIED;
+    if (has_selection) {
+        return move_selected(
+            cli, &o->selection,
+            (struct ctl_move){.tube = tube, .is_kick = true, .state = state, .limit = n});
+    }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL ||
-        !ctl_queue_kick_tube(q, tube, is_delayed ? WIRE_JOB_DELAYED : WIRE_JOB_BURIED, &n)) {
+    if (q == NULL || !ctl_queue_kick_tube(q, tube, state, &n)) {
         return CLI_FAILED;
     }
     print_count(cli, "kicked", n);
@@ -180,18 +269,27 @@ const struct cli_command cmd_delete = {
     .run = run_delete,
 };
 
+static const struct cb_option bury_flags[] = {
+    SELECTION_FLAGS(bury_options),
+    {CLI_OPTION(bury_options, state, "state", STRING, "STATE"), .def = "any",
+     .help = "of the selected jobs, only the ready or the delayed ones"},
+};
+
 const struct cli_command cmd_bury = {
     .name = "bury",
-    .operands = "ID...",
+    .operands = "ID... | TUBE",
     .least = 1,
     .most = INT_MAX,
     .summary = "bury jobs until they are kicked",
-    .description = "Buries jobs that are not reserved.",
-    .examples = "coolbeans bury 17",
+    .description = "Buries jobs that are not reserved. A TUBE needs --group, --where or --grep, "
+                   "and access to the nodes.",
+    .examples = "coolbeans bury 17\n"
+                "coolbeans bury exports --where tenant=7",
     .effect = CLI_CHANGES,
     .needs = CLI_PROXY | CLI_ANY_SERVER,
     .timeout = "5s",
     .has_json = true,
+    CLI_OPTIONS(bury_options, bury_flags),
     .run = run_bury,
 };
 
@@ -202,6 +300,7 @@ static const struct cb_option kick_flags[] = {
      .max = UINT32_MAX, .help = "kick at most N jobs of the tube"},
     {CLI_OPTION(kick_options, tube, "tube", STRING, "TUBE"),
      .help = "the tube, if its name looks like an id"},
+    SELECTION_FLAGS(kick_options),
 };
 
 const struct cli_command cmd_kick = {
@@ -209,9 +308,11 @@ const struct cli_command cmd_kick = {
     .operands = "ID... | TUBE",
     .most = INT_MAX,
     .summary = "make buried or delayed jobs ready",
-    .description = "Makes buried or delayed jobs ready, by id or by tube.",
+    .description = "Makes buried or delayed jobs ready, by id or by tube. --group, --where and "
+                   "--grep need access to the nodes.",
     .examples = "coolbeans kick 17 18\n"
-                "coolbeans kick emails --limit 100",
+                "coolbeans kick emails --limit 100\n"
+                "coolbeans kick exports --where tenant=7",
     .effect = CLI_CHANGES,
     .needs = CLI_PROXY | CLI_ANY_SERVER,
     .timeout = "5s",
@@ -265,15 +366,17 @@ const struct cli_command cmd_pause = {
 /* ---- clear ---- */
 
 struct clear_options {
-    const char *state, *grep;
+    const char *state;
+    struct selection_options selection;
 };
 
 static bool is_confirmed(struct cli *cli, const struct ctl_clear *c)
 {
-    bool has_grep = ((const struct clear_options *)cli->options)->grep != NULL;
+    bool has_selection =
+        selection_is_given(&((const struct clear_options *)cli->options)->selection);
     fprintf(stderr, "This deletes %" PRIu64 " %s job%s of %s%s.\n", c->count,
             c->state != 0 ? ctl_text_state(c->state) : "ready, delayed or buried",
-            ctl_text_plural(c->count), c->tube, has_grep ? ", selected by --grep" : "");
+            ctl_text_plural(c->count), c->tube, has_selection ? ", matching the selection" : "");
     if (c->dead_letters + c->retrying > 0) {
         fprintf(stderr, "That includes %" PRIu64 " dead letter%s and %" PRIu64 " retrying job%s.\n",
                 c->dead_letters, ctl_text_plural(c->dead_letters), c->retrying,
@@ -284,17 +387,12 @@ static bool is_confirmed(struct cli *cli, const struct ctl_clear *c)
 
 static bool clear_with_progress(struct ctl_queue *q, struct ctl_clear *c)
 {
-    bool overwrites = isatty(STDERR_FILENO);
-    uint64_t told_ns = uv_hrtime();
-    bool ok;
-    while ((ok = ctl_clear_batch(c, q)) && ctl_clear_next(c) != 0) {
-        if (uv_hrtime() - told_ns >= (overwrites ? CB_NS_PER_S / 10 : CB_NS_PER_S)) {
-            told_ns = uv_hrtime();
-            fprintf(stderr, "%" PRIu64 " of %" PRIu64 "%c", c->deleted, c->count,
-                    overwrites ? '\r' : '\n');
-        }
+    bool ok = true;
+    for (uint64_t shown_ns = 0; ok && ctl_clear_next(c) != 0;) {
+        selection_show_progress(&shown_ns, c->deleted, c->count);
+        ok = ctl_clear_batch(c, q);
     }
-    fputs(overwrites ? "\033[K" : "", stderr);
+    selection_end_progress();
     if (!ok) {
         cb_buf_printf(q->error, ". At least %" PRIu64 " were deleted; run it again for the rest",
                       c->deleted);
@@ -306,25 +404,22 @@ static enum cli_exit run_clear(struct cli *cli)
 {
     const struct clear_options *o = cli->options;
     uint32_t state = 0;
+    struct ctl_filter filter;
     if (!ctl_text_check_tube(cli->operands[0], &cli->error) ||
         !ctl_text_read_state(o->state, &state, &cli->error) ||
-        !ctl_text_check_grep(o->grep, &cli->error)) {
+        !selection_parse(&o->selection, &filter, &cli->error)) {
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     struct ctl_clear c = {0};
-    bool ok = q != NULL && ctl_clear_list(&c, q, cli->operands[0], state, o->grep);
-    const struct wire_status *leader = ok ? ctl_leader_status(q->leader) : NULL;
-    if (leader != NULL) {
-        ctl_status_warn_of_migration(leader);
+    bool ok = q != NULL && ctl_clear_list(&c, q, cli->operands[0], state, &filter) &&
+              selection_note_ungrouped(q, c.tube, &filter);
+    if (ok) {
+        warn_of_migration(q);
     }
     ok = ok && (c.count == 0 || (is_confirmed(cli, &c) && clear_with_progress(q, &c)));
     if (ok) {
-        print_count(cli, "deleted", c.deleted);
-    }
-    if (ok && c.deleted < c.count) {
-        fprintf(stderr, "The other %" PRIu64 " were reserved, deleted or changed meanwhile.\n",
-                c.count - c.deleted);
+        print_result(cli, "deleted", c.deleted, c.count);
     }
     ctl_clear_fini(&c);
     return ok ? CLI_DONE : CLI_FAILED;
@@ -333,8 +428,7 @@ static enum cli_exit run_clear(struct cli *cli)
 static const struct cb_option clear_flags[] = {
     {CLI_OPTION(clear_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, delayed or buried jobs"},
-    {CLI_OPTION(clear_options, grep, "grep", STRING, "TEXT"),
-     .help = "only jobs with TEXT anywhere in their body"},
+    SELECTION_FLAGS(clear_options),
 };
 
 const struct cli_command cmd_clear = {
@@ -346,7 +440,7 @@ const struct cli_command cmd_clear = {
     .description = "Counts the jobs of a tube, prompts for confirmation, and deletes exactly "
                    "those. Keeps a job that is reserved by then, or has left the given state.",
     .examples = "coolbeans clear emails --state buried\n"
-                "coolbeans clear emails --grep example.org",
+                "coolbeans clear exports --where tenant=7",
     .effect = CLI_CHANGES,
     .needs = CLI_NODES | CLI_PROXY,
     .timeout = "5s",

@@ -8,6 +8,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/client/ctl_status.h"
+#include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
@@ -15,7 +16,8 @@
 #include "ctl/jobs/ctl_queue.h"
 
 struct list_options {
-    const char *backup, *state, *sort, *older_than, *grep, *group;
+    const char *backup, *state, *sort, *older_than;
+    struct selection_options selection;
     uint64_t limit, from, priority, body_bytes;
     bool raw, activity, failed, retrying;
 };
@@ -243,7 +245,7 @@ static void print_job(void *data, const struct wire_job_row *job)
     }
 }
 
-static bool read_query(struct cli *cli, struct wire_job_query *query)
+static bool read_query(struct cli *cli, struct wire_job_query *query, struct ctl_filter *filter)
 {
     const struct list_options *o = cli->options;
     struct cb_buf *error = &cli->error;
@@ -251,7 +253,7 @@ static bool read_query(struct cli *cli, struct wire_job_query *query)
     if (!ctl_text_read_state(o->state, &query->state, error) ||
         !ctl_text_read_order(o->sort, &query->order, error) ||
         !ctl_text_read_seconds(o->older_than, &age_s, error) ||
-        !ctl_text_check_grep(o->grep, error)) {
+        !selection_parse(&o->selection, filter, error)) {
         return false;
     }
     if (query->order == WIRE_ORDER_PRIORITY && query->state > WIRE_JOB_READY) {
@@ -259,9 +261,7 @@ static bool read_query(struct cli *cli, struct wire_job_query *query)
         return false;
     }
     query->from = o->from;
-    if (o->group != NULL) {
-        query->group_len = cb_group_name(cb_span_str(o->group), query->group).len;
-    }
+    ctl_filter_narrow(filter, query);
     query->body_bytes = (uint32_t)o->body_bytes;
     query->min_age_ms = (uint64_t)age_s * 1000;
     query->priority_below = o->priority;
@@ -276,7 +276,7 @@ static bool read_condition(struct cli *cli, struct wire_job_query *query)
     query->condition = o->failed ? CB_CONDITION_FAILED : o->retrying ? CB_CONDITION_RETRYING : 0;
     if (o->failed && o->retrying) {
         problem = "give --failed or --retrying, not both";
-    } else if (tube == NULL && o->group != NULL) {
+    } else if (tube == NULL && o->selection.group != NULL) {
         problem = "--group needs a TUBE";
     } else if (tube == NULL && query->condition == CB_CONDITION_NONE) {
         problem = "give a TUBE, --failed or --retrying";
@@ -311,7 +311,8 @@ find_tube(struct ctl_queue *q, const struct wire_job_query *query, struct wire_t
 static bool print_jobs(struct cli *cli,
                        struct ctl_queue *q,
                        const struct wire_tube_row *tube,
-                       struct wire_job_query *query)
+                       struct wire_job_query *query,
+                       const struct ctl_filter *filter)
 {
     const struct list_options *o = cli->options;
     struct listing l = {.cli = cli,
@@ -329,8 +330,7 @@ static bool print_jobs(struct cli *cli,
     } else {
         cb_buf_append_str(&l.table.rows, l.shows_failures ? FAILURES_HEAD : JOBS_HEAD "BODY\n");
     }
-    bool ok =
-        ctl_queue_grep(q, query, o->grep, o->limit > 0 ? o->limit : UINT64_MAX, print_job, &l);
+    bool ok = ctl_queue_grep(q, query, filter, o->limit > 0 ? o->limit : UINT64_MAX, print_job, &l);
     if (cb_buf_len(&l.table.rows) > 0) {
         cli_table_flush(&l.table, &cli->out);
     }
@@ -358,18 +358,20 @@ static enum cli_exit run_jobs(struct cli *cli)
     struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
     struct wire_tube_row tube = {0};
     struct wire_group_row group = {0};
-    if (!read_query(cli, &query) || !read_condition(cli, &query)) {
+    struct ctl_filter filter;
+    if (!read_query(cli, &query, &filter) || !read_condition(cli, &query)) {
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, o->backup);
     if (q == NULL || (query.condition != CB_CONDITION_NONE && !ctl_queue_check_tracking(q)) ||
         (query.tube[0] != '\0' && !find_tube(q, &query, &tube)) ||
-        (o->group != NULL && !ctl_queue_group(q, &query, &group)) ||
-        !print_jobs(cli, q, &tube, &query)) {
+        (filter.group != NULL && !ctl_queue_group(q, &query, &group)) ||
+        !selection_note_ungrouped(q, query.tube, &filter) ||
+        !print_jobs(cli, q, &tube, &query, &filter)) {
         return CLI_FAILED;
     }
     cb_buf_append_str(&cli->out, cli->json ? "]" : "");
-    if (o->group != NULL) {
+    if (filter.group != NULL) {
         print_group(cli, &group);
     }
     if (cli->json) {
@@ -386,16 +388,13 @@ static const struct cb_option jobs_flags[] = {
      .help = "only buried jobs and dead letters"},
     {CLI_OPTION(list_options, retrying, "retrying", FLAG, NULL),
      .help = "only jobs that are delayed after a failed attempt"},
-    {CLI_OPTION(list_options, group, "group", STRING, "VALUE"),
-     .help = "only jobs of this group; also names the job that blocks it"},
+    SELECTION_FLAGS(list_options),
     {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, reserved, delayed or buried jobs"},
     {CLI_OPTION(list_options, older_than, "older-than", STRING, "TIME"), .def = "0s",
      .help = "only jobs of at least this age"},
     {CLI_OPTION(list_options, priority, "priority-below", NUMBER, "N"), .min = 1,
      .help = "only jobs that are more urgent than N"},
-    {CLI_OPTION(list_options, grep, "grep", STRING, "TEXT"),
-     .help = "only jobs with TEXT anywhere in their body"},
     {CLI_OPTION(list_options, sort, "sort", STRING, "ORDER"), .def = "oldest",
      .help = "oldest, newest, or priority (the next 10000 jobs to be reserved)"},
     {CLI_OPTION(list_options, limit, "limit", NUMBER, "N"), .short_name = 'n', .def = "50",
@@ -415,7 +414,8 @@ const struct cli_command cmd_jobs = {
     .summary = "list the jobs of a tube, or all failed or retrying jobs",
     .description = "Lists the jobs of a tube with the start of their bodies, without reserving "
                    "them. With --failed or --retrying, TUBE is optional, and the list shows "
-                   "attempts, the last failure and its time, the next run and the original tube.",
+                   "attempts, the last failure and its time, the next run and the original tube. "
+                   "With --group, it also names the job that blocks the group.",
     .examples = "coolbeans jobs emails --state buried --older-than 1h\n"
                 "coolbeans jobs --failed --sort newest\n"
                 "coolbeans jobs ledger --group 4711\n"

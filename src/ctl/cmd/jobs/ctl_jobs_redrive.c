@@ -1,6 +1,5 @@
 /* The command redrive. */
 #include <inttypes.h>
-#include <unistd.h>
 #include <uv.h>
 
 #include "common/base/cb_math.h"
@@ -8,17 +7,20 @@
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policies.h"
 #include "ctl/client/ctl_rpc.h"
+#include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_redrive.h"
 
 #define BATCHES_PER_S 10 /* with --rate */
 
 struct redrive_options {
-    const char *to, *origin, *grep;
+    const char *to, *origin;
+    struct selection_options selection;
     uint64_t rate;
 };
 
 struct run {
+    struct ctl_filter filter;
     struct ctl_redrive jobs;
     struct ctl_policies policies;
     struct ctl_tubes tube;
@@ -60,7 +62,7 @@ select_jobs(struct run *r, struct ctl_queue *q, const char *tube, const struct r
     }
     /* A dead-letter tube ends with its last job, so its absence does not mean a mistyped name. */
     return (r->tube.n == 0 && (target != NULL || takes_dead_letters(set, tube))) ||
-           ctl_redrive_list(&r->jobs, q, tube, o->origin, o->grep);
+           ctl_redrive_list(&r->jobs, q, tube, o->origin, &r->filter);
 }
 
 static bool redrive_all(struct ctl_redrive *r, struct ctl_queue *q, const struct redrive_options *o)
@@ -68,17 +70,12 @@ static bool redrive_all(struct ctl_redrive *r, struct ctl_queue *q, const struct
     uint64_t batch =
         o->rate > 0 ? cb_clamp(o->rate / BATCHES_PER_S, 1, CTL_REDRIVE_BATCH) : CTL_REDRIVE_BATCH;
     uint64_t period_ns = o->rate > 0 ? batch * CB_NS_PER_S / o->rate : 0;
-    bool overwrites = isatty(STDERR_FILENO);
-    uint64_t told_ns = uv_hrtime();
-    uint64_t next_ns = told_ns;
+    uint64_t shown_ns = 0;
+    uint64_t next_ns = 0;
     bool ok = true;
     while (ok && ctl_redrive_next(r) != 0) {
         uint64_t now_ns = uv_hrtime();
-        if (now_ns - told_ns >= CB_NS_PER_S) {
-            told_ns = now_ns;
-            fprintf(stderr, "%" PRIu64 " of %" PRIu64 "%c", r->redriven, r->count,
-                    overwrites ? '\r' : '\n');
-        }
+        selection_show_progress(&shown_ns, r->redriven, r->count);
         if (next_ns > now_ns) {
             ctl_rpc_sleep((next_ns - now_ns) / CB_NS_PER_MS + 1);
         }
@@ -86,7 +83,7 @@ static bool redrive_all(struct ctl_redrive *r, struct ctl_queue *q, const struct
         next_ns = cb_max(next_ns, now_ns) + period_ns;
         ok = ctl_redrive_batch(r, q, o->to, batch);
     }
-    fputs(overwrites ? "\033[K" : "", stderr);
+    selection_end_progress();
     if (!ok) {
         cb_buf_printf(q->error, ". At least %" PRIu64 " were redriven; run it again for the rest",
                       r->redriven);
@@ -98,15 +95,16 @@ static enum cli_exit run_redrive(struct cli *cli)
 {
     const struct redrive_options *o = cli->options;
     const char *tube = cli->operands[0];
+    struct run *r = cli_own(cli, sizeof(*r), run_fini);
     if (!ctl_text_check_tube(tube, &cli->error) ||
         (o->to != NULL && !ctl_text_check_tube(o->to, &cli->error)) ||
         (o->origin != NULL && !ctl_text_check_tube(o->origin, &cli->error)) ||
-        !ctl_text_check_grep(o->grep, &cli->error)) {
+        !selection_parse(&o->selection, &r->filter, &cli->error)) {
         return CLI_USAGE;
     }
-    struct run *r = cli_own(cli, sizeof(*r), run_fini);
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     if (q == NULL || !select_jobs(r, q, tube, o) ||
+        !selection_note_ungrouped(q, tube, &r->filter) ||
         !ctl_admin_check_release(q->leader, q->targets, CB_OP_REDRIVE, "redriving jobs") ||
         !redrive_all(&r->jobs, q, o)) {
         return CLI_FAILED;
@@ -140,8 +138,7 @@ static const struct cb_option redrive_flags[] = {
      .help = "redrive at most N jobs a second"},
     {CLI_OPTION(redrive_options, origin, "origin", STRING, "TUBE"),
      .help = "only jobs that were dead-lettered from this tube"},
-    {CLI_OPTION(redrive_options, grep, "grep", STRING, "TEXT"),
-     .help = "only jobs with TEXT anywhere in their body"},
+    SELECTION_FLAGS(redrive_options),
 };
 
 const struct cli_command cmd_redrive = {

@@ -1,1 +1,2 @@
 cb_test(test_ctl_body SOURCES test_ctl_body.c LINK ctl_jobs)
+cb_test(test_ctl_filter SOURCES test_ctl_filter.c LINK ctl_jobs)

@@ -1,0 +1,57 @@
+#include "ctl/jobs/ctl_filter.h"
+
+#include "ctl/client/ctl_policy_path.h"
+#include "ctl/jobs/ctl_body.h"
+
+/* People copy the path from a policy. */
+#define JSON_PREFIX "json:"
+
+const char *ctl_filter_add_field(struct ctl_filter *f, const char *text)
+{
+    CB_ASSERT(f->n_fields < CB_OPTION_LIST_MAX);
+    text += strncmp(text, JSON_PREFIX, strlen(JSON_PREFIX)) == 0 ? strlen(JSON_PREFIX) : 0;
+    const char *equals = strchr(text, '=');
+    if (equals == NULL || equals == text || strchr("!<>~", equals[-1]) != NULL ||
+        equals[1] == '=') {
+        return "give PATH=VALUE, such as user.id=7; there is no other comparison";
+    }
+    struct cb_buf typed = CB_BUF_NULL;
+    struct cb_buf path = CB_BUF_NULL;
+    cb_buf_append(&typed, text, (size_t)(equals - text));
+    cb_buf_append(&typed, "", 1);
+    const char *why = ctl_policy_path_parse((const char *)typed.base, &path);
+    if (why == NULL) {
+        struct ctl_filter_field *field = &f->fields[f->n_fields++];
+        field->path_len = cb_buf_len(&path);
+        memcpy(field->path, path.base, field->path_len);
+        field->value_len = cb_group_name(cb_span_str(equals + 1), field->value).len;
+    }
+    cb_buf_fini(&typed);
+    cb_buf_fini(&path);
+    return why;
+}
+
+void ctl_filter_narrow(const struct ctl_filter *f, struct wire_job_query *query)
+{
+    if (f->group != NULL) {
+        query->group_len = cb_group_name(cb_span_str(f->group), query->group).len;
+    }
+}
+
+bool ctl_filter_needs_bodies(const struct ctl_filter *f)
+{
+    return f->grep != NULL || f->n_fields > 0;
+}
+
+bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body)
+{
+    for (const struct ctl_filter_field *field = f->fields; field < f->fields + f->n_fields;
+         field++) {
+        uint8_t name[CB_GROUP_NAME_MAX];
+        if (!cb_span_eq(cb_group_of_body(body, cb_span(field->path, field->path_len), name),
+                        cb_span(field->value, field->value_len))) {
+            return false;
+        }
+    }
+    return f->grep == NULL || ctl_body_contains(body, f->grep);
+}

@@ -1,0 +1,35 @@
+/* Selects jobs by their group and their body. The tool compares bodies itself, so that no release
+ * of a node can ignore that part of a filter. ctl_queue.c refuses a leader that ignores the group.
+ *
+ * Owns:     nothing; `grep` is borrowed. A zeroed filter selects every job.
+ * Threads:  any. */
+#ifndef CB_CTL_JOBS_CTL_FILTER_H
+#define CB_CTL_JOBS_CTL_FILTER_H
+
+#include "common/base/cb_json_path.h"
+#include "common/sys/cb_options.h"
+#include "common/wire/wire_jobs.h"
+
+struct ctl_filter_field {
+    uint8_t path[CB_JSON_PATH_MAX];
+    uint8_t value[CB_GROUP_NAME_MAX]; /* as the name of a group */
+    size_t path_len, value_len;
+};
+
+/* A job must match all parts. */
+struct ctl_filter {
+    const char *grep;  /* NULL: any */
+    const char *group; /* NULL: any */
+    struct ctl_filter_field fields[CB_OPTION_LIST_MAX];
+    size_t n_fields;
+};
+
+/* Adds the condition PATH=VALUE. Returns NULL, or the reason why the text is invalid. */
+const char *ctl_filter_add_field(struct ctl_filter *f, const char *text);
+/* Adds the part of the filter that the leader evaluates to a query. */
+void ctl_filter_narrow(const struct ctl_filter *f, struct wire_job_query *query);
+bool ctl_filter_needs_bodies(const struct ctl_filter *f);
+/* Takes a complete body. */
+bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body);
+
+#endif
