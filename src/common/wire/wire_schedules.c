@@ -1,5 +1,7 @@
 #include "common/wire/wire_schedules.h"
 
+#include "common/wire/wire_array.h"
+#include "common/wire/wire_jobs.h"
 #include "common/wire/wire_table.h"
 #include "jobs.pb-c.h"
 
@@ -10,11 +12,25 @@ static const struct wire_field query_fields[] = {
 };
 static const struct wire_table query = WIRE_TABLE(schedule_query, query_fields, NULL);
 
+static enum wire_error check_last_job(const void *message)
+{
+    return ((const struct wire_last_job *)message)->state <= WIRE_JOB_BURIED ? WIRE_OK
+                                                                             : WIRE_BAD_RANGE;
+}
+
+static const struct wire_field last_job_fields[] = {
+    [1] = WIRE_FIELD(wire_last_job, state),
+    [2] = WIRE_FIELD(wire_last_job, condition),
+    [3] = WIRE_FIELD(wire_last_job, tube),
+};
+static const struct wire_table last_job = WIRE_TABLE(last_job, last_job_fields, check_last_job);
+
 static const struct wire_field page_fields[] = {
     [1] = WIRE_FIELD(wire_schedule_page, version),
     [2] = WIRE_FIELD(wire_schedule_page, total),
     [3] = WIRE_SPAN(wire_schedule_page, schedules, CB_JOB_SIZE_MAX),
     [4] = WIRE_FIELD(wire_schedule_page, next),
+    [5] = WIRE_GROWING(wire_schedule_page, last_jobs, CB_SCHEDULES_MAX, last_job),
 };
 static const struct wire_table page = WIRE_TABLE(schedule_page, page_fields, NULL);
 
@@ -26,6 +42,11 @@ void wire_schedule_query_encode(const struct wire_schedule_query *m, struct cb_b
 enum wire_error wire_schedule_query_decode(struct wire_schedule_query *m, struct cb_span bytes)
 {
     return wire_table_decode_value(&query, m, sizeof(*m), bytes);
+}
+
+struct wire_last_job *wire_schedule_page_add(struct wire_schedule_page *m)
+{
+    return WIRE_ARRAY_ADD(m, last_jobs);
 }
 
 void wire_schedule_page_encode(const struct wire_schedule_page *m, struct cb_buf *out)
@@ -41,6 +62,7 @@ enum wire_error wire_schedule_page_decode(struct wire_schedule_page *m, struct c
 
 void wire_schedule_page_fini(struct wire_schedule_page *m)
 {
+    cb_free(m->last_jobs);
     wire_decode_arena_destroy(m->arena);
     *m = (struct wire_schedule_page){0};
 }

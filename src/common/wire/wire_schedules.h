@@ -18,17 +18,26 @@ struct wire_schedule_query {
     uint32_t limit;
 };
 
+struct wire_last_job {
+    uint32_t state;     /* WIRE_JOB_READY ...; 0: there is no such job */
+    uint32_t condition; /* enum cb_condition */
+    char tube[CB_TUBE_NAME_MAX + 1];
+};
+
 struct wire_schedule_page {
     uint64_t version;
     uint32_t total;
     struct cb_span schedules;
     char next[CB_TUBE_NAME_MAX + 1];
+    struct wire_last_job *last_jobs;
+    uint32_t n_last_jobs, cap_last_jobs;
     struct wire_arena *arena;
 };
 
 void wire_schedule_query_encode(const struct wire_schedule_query *m, struct cb_buf *out);
 CB_MUST_USE enum wire_error wire_schedule_query_decode(struct wire_schedule_query *m,
                                                        struct cb_span bytes);
+struct wire_last_job *wire_schedule_page_add(struct wire_schedule_page *m);
 void wire_schedule_page_encode(const struct wire_schedule_page *m, struct cb_buf *out);
 CB_MUST_USE enum wire_error wire_schedule_page_decode(struct wire_schedule_page *m,
                                                       struct cb_span bytes);

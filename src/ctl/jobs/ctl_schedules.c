@@ -3,14 +3,19 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/base/cb_condition.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
-#include "common/wire/wire_schedules.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
+#include "ctl/client/ctl_rpc.h"
 #include "ctl/jobs/ctl_json.h"
 
 /* Limits the retries. Each lost round means that another change has succeeded. */
 #define ROUNDS_MAX 1000
+/* A leader plans within a second, unless the members' wall clocks disagree. */
+#define PLAN_WAIT_NS (5 * CB_NS_PER_S)
+#define PLAN_POLL_MS 100
 #define CONTENDED "another program keeps changing the schedules; try again"
 #define UNREADABLE "cannot read the leader's schedules; use the coolbeans tool of its release"
 
@@ -36,6 +41,7 @@ read_page(struct ctl_leader *l, struct wire_schedule_query *query, struct ctl_sc
          fail(l, UNREADABLE));
     if (ok) {
         cb_buf_append(&out->bytes, page.schedules.ptr, page.schedules.len);
+        cb_buf_append(&out->last_jobs, page.last_jobs, page.n_last_jobs * sizeof(*page.last_jobs));
         out->version = page.version;
         out->total = page.total;
         memcpy(query->from, page.next, sizeof(query->from));
@@ -58,6 +64,11 @@ static bool decode_rows(struct ctl_schedules *all)
             return false;
         }
         rest = cb_span(r.p, (size_t)(r.end - r.p));
+    }
+    /* Pages can come from leaders of two releases. */
+    const struct wire_last_job *jobs = (const void *)all->last_jobs.base;
+    for (uint32_t i = 0; i < all->n && cb_buf_len(&all->last_jobs) == all->n * sizeof(*jobs); i++) {
+        all->rows[i].last_job = &jobs[i];
     }
     return rest.len == 0;
 }
@@ -99,6 +110,7 @@ void ctl_schedules_fini(struct ctl_schedules *all)
 {
     cb_free(all->rows);
     cb_buf_fini(&all->bytes);
+    cb_buf_fini(&all->last_jobs);
     *all = (struct ctl_schedules){0};
 }
 
@@ -240,6 +252,34 @@ void ctl_schedule_change_fini(struct ctl_schedule_change *c)
     cb_buf_fini(&c->changes);
 }
 
+/* Returns true if a changed schedule has a zone, and `all` lacks the leader's plan for it. */
+static bool lacks_plan(const struct ctl_schedule_change *c, const struct ctl_schedules *all)
+{
+    struct cb_schedule s;
+    for (struct cb_span rest = cb_buf_span(&c->changes); cb_schedule_take(&rest, &s).len > 0;) {
+        const struct ctl_schedule *row = ctl_schedules_find(all, s.name);
+        if (s.zone.len > 0 && !s.is_paused && (row == NULL || !row->progress.is_started)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void ctl_schedules_await_plans(struct ctl_leader *l,
+                               const struct ctl_schedule_change *c,
+                               struct ctl_schedules *out)
+{
+    uint64_t end_ns = cb_clock_monotonic_ns(cb_clock_system()) + PLAN_WAIT_NS;
+    while (!c->is_dry && lacks_plan(c, out) && cb_clock_monotonic_ns(cb_clock_system()) < end_ns) {
+        ctl_rpc_sleep(PLAN_POLL_MS);
+        if (!ctl_schedules_read(l, c->only != NULL ? c->only : "", c->only != NULL, out)) {
+            cb_buf_clear(ctl_leader_error(l)); /* the change itself has succeeded */
+            ctl_schedules_fini(out);
+            return;
+        }
+    }
+}
+
 /* ---- showing ---- */
 
 void ctl_schedule_format_seconds(struct cb_buf *out, uint32_t seconds)
@@ -266,35 +306,42 @@ static json_t *local_time(const struct calendar *c, int64_t at_s)
     return take_text(&text);
 }
 
-static void
-add_progress(json_t *object, const struct calendar *c, const struct cb_schedule_progress *p)
+static bool is_planned(const struct ctl_schedule *s)
 {
-    json_t *counts = json_object();
-    for (size_t i = 0; i < CB_SCHEDULE_EVENTS; i++) {
-        ctl_json_set_number(counts, cb_schedule_event_names[i], p->counts[i]);
-    }
-    bool was_due = p->last_due_s != 0;
-    ctl_json_set(object, "last_due", was_due ? local_time(c, p->last_due_s) : json_null());
-    ctl_json_set(object, "last_event",
-                 was_due ? json_string(cb_schedule_event_names[p->last_event]) : json_null());
-    ctl_json_set(object, "last_job",
-                 p->last_job != 0 ? json_integer((json_int_t)p->last_job) : json_null());
-    ctl_json_set(object, "counts", counts);
+    return s->progress.is_started && s->progress.next_s != 0 && !s->definition.is_paused;
 }
 
-json_t *ctl_schedule_json(const struct cb_schedule *s,
-                          const struct cb_schedule_progress *progress,
-                          struct zone_files *zones)
+bool ctl_schedule_has_zone_mismatch(const struct ctl_schedule *s, struct zone_files *zones)
 {
-    const struct calendar c = calendar_of(s, zones);
-    struct cb_buf every = CB_BUF_NULL;
-    json_t *object = json_object();
+    const struct cb_schedule_progress *p = &s->progress;
+    if (!is_planned(s) || s->definition.zone.len == 0) {
+        return false;
+    }
+    const struct calendar c = calendar_of(&s->definition, zones);
+    /* A refused run leaves the cursor a second before the time from which the leader planned. */
+    return calendar_next(&c, p->cursor_s + (p->last_event == CB_SCHEDULE_REFUSED)) != p->next_s;
+}
+
+static json_t *next_times(const struct ctl_schedule *s, struct zone_files *zones)
+{
+    const struct calendar c = calendar_of(&s->definition, zones);
+    int64_t now_s = (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
+    int64_t at_s = is_planned(s) ? s->progress.next_s : calendar_next(&c, now_s);
+    int n = s->definition.is_paused                    ? 0
+            : ctl_schedule_has_zone_mismatch(s, zones) ? 1
+                                                       : CTL_SCHEDULE_NEXT;
     json_t *next = json_array();
-    int64_t at_s = (int64_t)(cb_clock_wall_ns(cb_clock_system()) / CB_NS_PER_S);
-    for (int i = 0; i < CTL_SCHEDULE_NEXT && !s->is_paused; i++) {
-        at_s = calendar_next(&c, at_s);
+    for (int i = 0; i < n; i++, at_s = calendar_next(&c, at_s)) {
         CB_ASSERT(json_array_append_new(next, local_time(&c, at_s)) == 0);
     }
+    return next;
+}
+
+json_t *ctl_schedule_json(const struct ctl_schedule *row, struct zone_files *zones)
+{
+    const struct cb_schedule *s = &row->definition;
+    struct cb_buf every = CB_BUF_NULL;
+    json_t *object = json_object();
     if (s->every_s != 0) {
         ctl_schedule_format_seconds(&every, s->every_s);
     }
@@ -308,9 +355,44 @@ json_t *ctl_schedule_json(const struct cb_schedule *s,
     ctl_json_set(object, "overlap", json_string(s->skips_overlap ? "skip" : "allow"));
     ctl_json_set(object, "paused", json_boolean(s->is_paused));
     ctl_json_set_body(object, s->body, s->body.len);
-    ctl_json_set(object, "next", next);
-    if (progress != NULL) {
-        add_progress(object, &c, progress);
+    ctl_json_set(object, "next", next_times(row, zones));
+    ctl_json_set(object, "zone_mismatch", json_boolean(ctl_schedule_has_zone_mismatch(row, zones)));
+    return object;
+}
+
+/* A worker's delete is not always a success, so the state does not claim one. */
+static json_t *last_job_state(const struct ctl_schedule *s)
+{
+    const struct wire_last_job *job = s->last_job;
+    if (job == NULL || s->progress.last_job == 0) {
+        return json_null();
     }
+    const char *condition = cb_condition_name(job->condition);
+    return json_string(job->state == 0     ? "deleted"
+                       : condition != NULL ? condition
+                                           : ctl_text_state(job->state));
+}
+
+json_t *ctl_schedule_json_with_progress(const struct ctl_schedule *s, struct zone_files *zones)
+{
+    const struct calendar c = calendar_of(&s->definition, zones);
+    const struct cb_schedule_progress *p = &s->progress;
+    json_t *object = ctl_schedule_json(s, zones);
+    json_t *counts = json_object();
+    for (size_t i = 0; i < CB_SCHEDULE_EVENTS; i++) {
+        ctl_json_set_number(counts, cb_schedule_event_names[i], p->counts[i]);
+    }
+    bool was_due = p->last_due_s != 0;
+    ctl_json_set(object, "last_due", was_due ? local_time(&c, p->last_due_s) : json_null());
+    ctl_json_set(object, "last_event",
+                 was_due ? json_string(cb_schedule_event_names[p->last_event]) : json_null());
+    ctl_json_set(object, "last_job",
+                 p->last_job != 0 ? json_integer((json_int_t)p->last_job) : json_null());
+    ctl_json_set(object, "last_job_state", last_job_state(s));
+    ctl_json_set(object, "last_job_tube",
+                 s->last_job != NULL && s->last_job->state != 0
+                     ? ctl_json_text(cb_span_str(s->last_job->tube))
+                     : json_null());
+    ctl_json_set(object, "counts", counts);
     return object;
 }

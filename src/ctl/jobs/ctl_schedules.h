@@ -9,19 +9,21 @@
 #include <jansson.h>
 
 #include "common/calendar/calendar.h"
+#include "common/wire/wire_schedules.h"
 #include "ctl/jobs/ctl_queue.h"
 
 struct ctl_schedule {
     struct cb_schedule definition;
     struct cb_schedule_progress progress;
-    bool has_default_ttr; /* only of a definition that a user typed */
+    const struct wire_last_job *last_job; /* NULL if the leader's release does not report it */
+    bool has_default_ttr;                 /* only of a definition that a user typed */
 };
 
 struct ctl_schedules {
     uint64_t version;
     uint32_t n, total; /* the rows, and the schedules of the cluster */
     struct ctl_schedule *rows;
-    struct cb_buf bytes;
+    struct cb_buf bytes, last_jobs;
 };
 
 /* Replaces `out` by the schedules of one version, from the name `from` on. A `limit` of 0 reads all
@@ -50,15 +52,22 @@ struct ctl_schedule_change {
 
 CB_MUST_USE bool ctl_schedules_change(struct ctl_queue *q, struct ctl_schedule_change *c);
 void ctl_schedule_change_fini(struct ctl_schedule_change *c);
+/* After a change that depends on zone data: waits briefly until the leader has planned the next
+ * runs, and reads them into `out`. Leaves `out` empty otherwise, and after a failure. */
+void ctl_schedules_await_plans(struct ctl_leader *l,
+                               const struct ctl_schedule_change *c,
+                               struct ctl_schedules *out);
 
 /* The number of due times that are shown. */
 #define CTL_SCHEDULE_NEXT 3
 
-/* Returns the object that --json and the dashboard show. It has the next due times by this host's
- * clock and zone files. `progress` may be NULL. */
-json_t *ctl_schedule_json(const struct cb_schedule *s,
-                          const struct cb_schedule_progress *progress,
-                          struct zone_files *zones);
+/* Returns true if this host's zone data give another next run than the leader has planned. */
+bool ctl_schedule_has_zone_mismatch(const struct ctl_schedule *s, struct zone_files *zones);
+/* Returns a definition with its next due times. The first is the leader's if the progress has it.
+ * The others are by this host's zone data, and are left out if those disagree. */
+json_t *ctl_schedule_json(const struct ctl_schedule *row, struct zone_files *zones);
+/* Returns the same object with the last run, its job and the counts. */
+json_t *ctl_schedule_json_with_progress(const struct ctl_schedule *s, struct zone_files *zones);
 /* Appends a duration as the options take it, such as 90s or 2h. */
 void ctl_schedule_format_seconds(struct cb_buf *out, uint32_t seconds);
 

@@ -170,6 +170,17 @@ void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out)
 
 /* ---- schedules ---- */
 
+static void add_last_job(struct wire_schedule_page *page, const struct jsm *machine, uint64_t id)
+{
+    struct wire_last_job *row = wire_schedule_page_add(page);
+    struct jsm_job_view job;
+    if (id != 0 && jsm_read_job(machine, id, &job)) {
+        row->state = (uint32_t)job.state;
+        row->condition = job.origin.len > 0 ? CB_CONDITION_FAILED : job.condition;
+        memcpy(row->tube, job.tube.ptr, job.tube.len);
+    }
+}
+
 void jobs_page_of_schedules(const struct jsm *machine,
                             const struct wire_schedule_query *q,
                             struct cb_buf *out)
@@ -186,9 +197,11 @@ void jobs_page_of_schedules(const struct jsm *machine,
         }
         cb_buf_append(&rows, s->bytes.ptr, s->bytes.len);
         cb_schedule_progress_put(&rows, &s->progress);
+        add_last_job(&page, machine, s->progress.last_job);
     }
     page.schedules = cb_buf_span(&rows);
     wire_schedule_page_encode(&page, out);
+    wire_schedule_page_fini(&page);
     cb_buf_fini(&rows);
 }
 

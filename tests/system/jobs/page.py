@@ -259,6 +259,11 @@ def schedules(page, tool, url):
     page.find("#schedule-filter").send_keys("n")
     page.sees("#schedules-note", "1 of 2")
     equal(page.texts("#schedule-rows span"), ["nightly"], "the schedules that were found")
+    tool("bury", job := tool("schedule", "run", "nightly").stdout.strip())
+    page.sees("#schedule-rows small", "failed")
+    page.find('#schedule-rows [data-text="job"]').click()
+    page.sees("#job-title", f"Job {job}")
+    page.press(Keys.ESCAPE)
     tool("schedule", "apply", "-", "--yes")
     tool("clear", "t", "--yes")
 

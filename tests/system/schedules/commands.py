@@ -5,6 +5,7 @@ import datetime
 import json
 import pathlib
 import shutil
+import struct
 import subprocess
 import time
 import uuid
@@ -55,8 +56,20 @@ def jobs_are_as_described(options):
         schedule(c, "run", "s", code=1)
         equal(show(c, "s"), paused, "the schedule")
         client.delete(job)
-        uuids.add(client.peek(int(schedule(c, "run", "s").stdout))[1].decode().split()[1])
+        equal((paused["last_job_state"], show(c, "s")["last_job_state"]), ("reserved", "deleted"), "the last job")
+        job = int(schedule(c, "run", "s").stdout)
+        uuids.add(client.peek(job)[1].decode().split()[1])
         equal(len(uuids), 3, "different UUIDs")
+
+        c.tool("policy", "set", "default", "max-attempts=2", "dead-letter=dead", "backoff=1h", c.via_nodes)
+        schedule(c, "set", "a", "--cron=@yearly", "--tube=t", "x")
+        for state, tube in ("retrying", "default"), ("failed", "dead"):
+            client.release(client.reserve_job(job)[0])
+            listed = json.loads(schedule(c, "list", "--json").stdout)["schedules"]
+            equal([(s["last_job_state"], s["last_job_tube"]) for s in listed], [(None, None), (state, tube)], "last jobs")
+        client.reserve_job(job)
+        for words in ["list"], ["show", "s"]:
+            check("failed" in schedule(c, *words).stdout, f"{words} hides the failure")
 
         c.tool("policy", "set", "ledger", "group=json:g", "ordered=yes", c.via_nodes)
         for flags, ttr, warns in (("--every=5s --tube=t", 60, False), ("--cron=@hourly --tube=t", 36000, False),
@@ -64,6 +77,26 @@ def jobs_are_as_described(options):
                                   ("--cron=@daily --tube=ledger --ttr=1d", 86400, False)):
             done = schedule(c, "set", "s", *flags.split(), "x")
             equal((show(c, "s")["ttr"], "warning" in done.stderr), (ttr, warns), f"TTR and warning for {flags}")
+
+
+def zone_data(folder, hours_west):
+    block = b"TZif2" + bytes(15) + struct.pack(">6IiBB", 0, 0, 0, 0, 1, 4, -3600 * hours_west, 0, 0) + b"XST\0"
+    folder.mkdir()
+    (folder / "Here").write_bytes(block + block + b"\nXST%d\n" % hours_west)
+    return str(folder)
+
+
+def the_next_run_is_the_leaders(options):
+    c = Cluster(options, "zones", nodes=1)
+    c.env["n1"] = {"TZDIR": zone_data(c.dir / "old", 8)}
+    with c:
+        same, other = (c.tool.using(c.via_nodes, TZDIR=d) for d in (c.dir / "old", zone_data(c.dir / "new", 7)))
+        words = ["schedule", "set", "s", "--cron=0 2 29 2 *", "--zone=Here", "--tube=t", "x"]
+        first = other.json(*words)
+        for shown in first["changes"][0]["after"], other.json("schedule", "show", "s"):
+            equal([seconds(text) % 86400 for text in shown["next"]], [10 * 3600], "the time of day in UTC")
+        for command in words, ["schedule", "list"], ["schedule", "show", "s"]:
+            equal(["warning" in tool(*command).stderr for tool in (same, other)], [False, True], f"warnings of {command}")
 
 
 def a_file_holds_any_body(options):
@@ -171,5 +204,5 @@ def they_survive_every_copy(options):
 
 
 if __name__ == "__main__":
-    testing.main([jobs_are_as_described, a_file_holds_any_body, mistakes_change_nothing,
+    testing.main([jobs_are_as_described, the_next_run_is_the_leaders, a_file_holds_any_body, mistakes_change_nothing,
                   a_file_within_the_limits_fits, they_survive_every_copy])

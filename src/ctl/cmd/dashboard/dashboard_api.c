@@ -94,10 +94,10 @@ static json_t *get_schedules(struct ctl_queue *q, const struct args *a)
     if (ctl_schedules_read(q->leader, from, SCHEDULES_SHOWN, &all)) {
         json_t *list = json_array();
         for (uint32_t i = 0; i < all.n; i++) {
-            struct cb_schedule s = all.rows[i].definition;
-            s.body = CB_SPAN_NULL;
-            if (s.name.len >= len && memcmp(s.name.ptr, a->filter, len) == 0) {
-                json_array_append_new(list, ctl_schedule_json(&s, &all.rows[i].progress, &zones));
+            struct cb_schedule *s = &all.rows[i].definition;
+            s->body = CB_SPAN_NULL;
+            if (s->name.len >= len && memcmp(s->name.ptr, a->filter, len) == 0) {
+                json_array_append_new(list, ctl_schedule_json_with_progress(&all.rows[i], &zones));
             }
         }
         answer = json_pack("{s:o,s:I}", "schedules", list, "total", (json_int_t)all.total);

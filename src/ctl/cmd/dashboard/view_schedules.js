@@ -9,18 +9,27 @@ function drawSchedules({ schedules, total }) {
   $("schedules").hidden = !total;
   drawRows($("schedule-rows"), "schedule-row", schedules, (schedule) => schedule.name, (row, schedule) => {
     const { name, tube, every, cron, zone, last_due: last, last_event: event, next: [next] } = schedule;
+    const { last_job: job, last_job_state: state, last_job_tube: jobTube } = schedule;
     fill(row, {
       name,
       tube,
-      problem: last && event !== "run" ? event : "",
+      problem: ["failed", "retrying"].includes(state) ? state : last && event !== "run" ? event : "",
+      job: state ?? "–",
       when: every ? `every ${every}` : `${cron} ${zone}`,
       last: last ? `${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
       next: next ? `in ${time(Math.max(0, Date.parse(next) - Date.now()))}` : "paused",
     });
     row.title = `${name}\nLast: ${last ?? "none"}\nNext: ${next ?? "none"}`;
-    row.querySelector("a").href = linkTo(tube);
+    const [tubeLink, jobLink] = row.querySelectorAll("a");
+    tubeLink.href = linkTo(tube);
+    if (jobTube) jobLink.href = linkTo(jobTube, { job });
+    else jobLink.removeAttribute("href");
   });
-  setText($("schedules-note"), total > schedules.length ? `${schedules.length} of ${count(total, "schedule")}.` : "");
+  const mismatch = schedules.find((schedule) => schedule.zone_mismatch);
+  setText($("schedules-note"), [
+    total > schedules.length && `${schedules.length} of ${count(total, "schedule")}.`,
+    mismatch && `The leader planned ${mismatch.name} with other data for ${mismatch.zone} than the dashboard's host has. Install the same tzdata on all hosts.`,
+  ].filter(Boolean).join(" "));
 }
 
 $("schedule-filter").oninput = refresh;

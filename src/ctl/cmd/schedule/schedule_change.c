@@ -23,8 +23,9 @@ struct run {
     struct cli *cli;
     struct ctl_schedule_change change;
     struct zone_files zones;
-    struct ctl_schedules input; /* set and apply */
-    bool is_paused;             /* pause and resume */
+    struct ctl_schedules input;   /* set and apply */
+    struct ctl_schedules planned; /* see ctl_schedules_await_plans */
+    bool is_paused;               /* pause and resume */
 };
 
 static void run_fini(void *data)
@@ -33,6 +34,7 @@ static void run_fini(void *data)
     ctl_schedule_change_fini(&r->change);
     zone_files_fini(&r->zones);
     ctl_schedules_fini(&r->input);
+    ctl_schedules_fini(&r->planned);
 }
 
 static struct run *run_create(struct cli *cli)
@@ -45,14 +47,31 @@ static struct run *run_create(struct cli *cli)
 
 /* ---- the change ---- */
 
+/* Returns a definition with the leader's plan for its times, if that is known. */
+static struct ctl_schedule with_plan(const struct run *r, const struct cb_schedule *s)
+{
+    const struct ctl_schedules *const listings[] = {&r->planned, &r->change.before};
+    for (size_t i = 0; i < sizeof(listings) / sizeof(listings[0]); i++) {
+        const struct ctl_schedule *row = ctl_schedules_find(listings[i], s->name);
+        if (row != NULL && cb_schedule_has_same_times(&row->definition, s)) {
+            return (struct ctl_schedule){.definition = *s, .progress = row->progress};
+        }
+    }
+    return (struct ctl_schedule){.definition = *s};
+}
+
 /* Prints one side of a difference, or returns it for --json. `s` may be NULL. */
 static json_t *report_side(struct run *r, const char *sign, const struct cb_schedule *s)
 {
-    if (s != NULL && !r->cli->json) {
+    if (s != NULL && r->cli->json) {
+        const struct ctl_schedule row = with_plan(r, s);
+        return ctl_schedule_json(&row, &r->zones);
+    }
+    if (s != NULL) {
         cb_buf_append_str(&r->cli->out, sign);
         schedule_text_append_line(&r->cli->out, s);
     }
-    return s != NULL && r->cli->json ? ctl_schedule_json(s, NULL, &r->zones) : json_null();
+    return json_null();
 }
 
 static void report_next(struct run *r)
@@ -65,7 +84,8 @@ static void report_next(struct run *r)
         s = old->definition;
     }
     if (s.tube.len > 0) {
-        json_t *object = ctl_schedule_json(&s, NULL, &r->zones);
+        const struct ctl_schedule row = with_plan(r, &s);
+        json_t *object = ctl_schedule_json(&row, &r->zones);
         schedule_text_append_next(&r->cli->out, object);
         json_decref(object);
     }
@@ -124,7 +144,11 @@ static enum cli_exit change(struct run *r)
         !ctl_schedules_change(queue, &r->change)) {
         return r->change.is_unknown ? CLI_UNKNOWN : CLI_FAILED;
     }
+    ctl_schedules_await_plans(queue->leader, &r->change, &r->planned);
     report(r);
+    const struct ctl_schedules *now =
+        cb_buf_len(&r->change.changes) > 0 ? &r->planned : &r->change.before;
+    schedule_text_warn_of_zones(now->rows, now->n, &r->zones);
     return CLI_DONE;
 }
 

@@ -306,6 +306,21 @@ void schedule_text_append_next(struct cb_buf *out, const json_t *object)
     cb_buf_append_str(out, "\n");
 }
 
+void schedule_text_warn_of_zones(const struct ctl_schedule *rows,
+                                 uint32_t n,
+                                 struct zone_files *zones)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        if (ctl_schedule_has_zone_mismatch(&rows[i], zones)) {
+            fprintf(stderr,
+                    "warning: the leader planned the next run of %.*s with other data for %.*s "
+                    "than this host has; install the same tzdata on all hosts\n",
+                    CTL_TEXT(rows[i].definition.name), CTL_TEXT(rows[i].definition.zone));
+            return;
+        }
+    }
+}
+
 const struct ctl_schedule *
 schedule_text_find(const struct ctl_schedules *all, const char *name, struct cb_buf *error)
 {

@@ -34,6 +34,10 @@ CB_MUST_USE bool schedule_text_parse_file(const char *path,
 void schedule_text_append_line(struct cb_buf *out, const struct cb_schedule *s);
 /* Appends a line with the next due times of an object from ctl_schedule_json. */
 void schedule_text_append_next(struct cb_buf *out, const json_t *object);
+/* Prints one warning if this host's zone data disagree with the leader's for any of the rows. */
+void schedule_text_warn_of_zones(const struct ctl_schedule *rows,
+                                 uint32_t n,
+                                 struct zone_files *zones);
 /* Returns the row of that name, or NULL with an error. */
 const struct ctl_schedule *
 schedule_text_find(const struct ctl_schedules *all, const char *name, struct cb_buf *error);

@@ -41,8 +41,9 @@ static void append_row(struct cb_buf *out, const struct cb_schedule *s, const js
         ctl_text_escape(out, s->cron, SIZE_MAX);
         cb_buf_printf(out, " %s", text_of(object, "zone"));
     }
-    cb_buf_printf(out, "\t%s\t%s\t%s\n", text_of(object, "last_due"), text_of(object, "last_event"),
-                  next != NULL ? next : "paused");
+    cb_buf_printf(out, "\t%s\t%s\t%s\t%s\n", text_of(object, "last_due"),
+                  text_of(object, "last_event"), next != NULL ? next : "paused",
+                  text_of(object, "last_job_state"));
 }
 
 static enum cli_exit run_list(struct cli *cli)
@@ -53,9 +54,9 @@ static enum cli_exit run_list(struct cli *cli)
     }
     json_t *list = json_array();
     for (const struct ctl_schedule *s = v->all.rows; s < v->all.rows + v->all.n; s++) {
-        CB_ASSERT(json_array_append_new(
-                      list, ctl_schedule_json(&s->definition, &s->progress, &v->zones)) == 0);
+        CB_ASSERT(json_array_append_new(list, ctl_schedule_json_with_progress(s, &v->zones)) == 0);
     }
+    schedule_text_warn_of_zones(v->all.rows, v->all.n, &v->zones);
     if (cli->json) {
         cli_print_json(cli, json_pack("{so}", "schedules", list));
         return CLI_DONE;
@@ -63,7 +64,7 @@ static enum cli_exit run_list(struct cli *cli)
     struct cli_table table = {.align = "<"};
     cb_buf_append_str(&table.rows,
                       v->all.n > 0
-                          ? "NAME\tTUBE\tWHEN\tLAST\tRESULT\tNEXT\n"
+                          ? "NAME\tTUBE\tWHEN\tLAST\tRESULT\tNEXT\tLAST-JOB\n"
                           : "There are no schedules; see 'coolbeans schedule set --help'.\n");
     for (uint32_t i = 0; i < v->all.n; i++) {
         append_row(&table.rows, &v->all.rows[i].definition, json_array_get(list, i));
@@ -76,8 +77,8 @@ static enum cli_exit run_list(struct cli *cli)
 const struct cli_command cmd_schedule_list = {
     .name = "schedule list",
     .summary = "list the schedules with their last and next run",
-    .description = "Lists the schedules. Times are in each schedule's zone. The next run is by "
-                   "this host's clock.",
+    .description = "Lists the schedules. Times are in each schedule's zone. RESULT is whether the "
+                   "last run put a job, and LAST-JOB is the state of the latest job.",
     .examples = "coolbeans schedule list",
     .effect = CLI_READS,
     .needs = CLI_NODES,
@@ -100,7 +101,9 @@ append_progress(struct cb_buf *out, const struct cb_schedule_progress *p, const 
         cb_buf_printf(out, "last: %s, %s\n", text_of(object, "last_due"), results[p->last_event]);
     }
     if (p->last_job != 0) {
-        cb_buf_printf(out, "last job: %" PRIu64 "\n", p->last_job);
+        const char *state = json_string_value(json_object_get(object, "last_job_state"));
+        cb_buf_printf(out, "last job: %" PRIu64 "%s%s\n", p->last_job, state != NULL ? ", " : "",
+                      state != NULL ? state : "");
     }
     for (size_t i = 0; i < CB_SCHEDULE_EVENTS; i++) {
         cb_buf_printf(out, "%s %" PRIu64 " %s", i == 0 ? "counts:" : ",", p->counts[i],
@@ -121,7 +124,8 @@ static enum cli_exit run_show(struct cli *cli)
     if (s == NULL) {
         return CLI_FAILED;
     }
-    json_t *object = ctl_schedule_json(&s->definition, &s->progress, &v->zones);
+    json_t *object = ctl_schedule_json_with_progress(s, &v->zones);
+    schedule_text_warn_of_zones(s, 1, &v->zones);
     if (cli->json) {
         cli_print_json(cli, object);
         return CLI_DONE;
@@ -139,8 +143,9 @@ const struct cli_command cmd_schedule_show = {
     .least = 1,
     .most = 1,
     .summary = "show a schedule, its next times and its counts",
-    .description = "Shows a schedule's definition, its next three times, its last run, and how "
-                   "many runs were skipped, missed, late or refused.",
+    .description =
+        "Shows a schedule's definition, its next three times, its last run and job, and how "
+        "many runs were skipped, missed, late or refused.",
     .examples = "coolbeans schedule show nightly",
     .effect = CLI_READS,
     .needs = CLI_NODES,
