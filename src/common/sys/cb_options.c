@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/cb_duration.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_addr.h"
@@ -55,6 +56,7 @@ static const struct unit size_units[] = {
     {"", 1},   {"K", CB_KIB}, {"M", CB_MIB}, {"G", 1024 * CB_MIB}, {"T", 1024 * 1024 * CB_MIB},
     {NULL, 0},
 };
+/* Only for printing a range. */
 static const struct unit duration_units[] = {
     {"", CB_NS_PER_S},       {"ms", CB_NS_PER_MS},      {"s", CB_NS_PER_S},
     {"m", 60 * CB_NS_PER_S}, {"h", 3600 * CB_NS_PER_S}, {NULL, 0},
@@ -151,7 +153,9 @@ static void put_range_error(const struct cb_option *o, const char *text, struct 
 static bool set_number(const struct cb_option *o, const char *text, void *at, struct cb_buf *error)
 {
     uint64_t v;
-    if (!parse_scaled(text, o->kind, &v) || v < o->min || (o->max != 0 && v > o->max)) {
+    bool ok = o->kind == CB_OPTION_DURATION ? cb_duration_parse_ns(cb_span_str(text), &v)
+                                            : parse_scaled(text, o->kind, &v);
+    if (!ok || v < o->min || (o->max != 0 && v > o->max)) {
         put_range_error(o, text, error);
         return false;
     }

@@ -33,7 +33,7 @@ enum cb_option_kind {
     CB_OPTION_LIST,     /* struct cb_option_list; may be given several times */
     CB_OPTION_NUMBER,   /* uint64_t within [min, max] */
     CB_OPTION_SIZE,     /* uint64_t bytes within [min, max]; KiB, MiB, GiB as k, m, g */
-    CB_OPTION_DURATION, /* uint64_t ns within [min, max]; ms, s, m, h; a bare number is seconds */
+    CB_OPTION_DURATION, /* uint64_t ns within [min, max]; see cb_duration.h */
     CB_OPTION_ADDRESS,  /* const char *, which cb_addr_parse accepts */
     CB_OPTION_HELP,     /* ends parsing with CB_OPTIONS_HELP */
     CB_OPTION_VERSION,  /* ends parsing with CB_OPTIONS_VERSION */

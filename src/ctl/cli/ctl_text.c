@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/base/cb_duration.h"
 #include "common/base/cb_tube_name.h"
 #include "common/wire/wire_jobs.h"
 
@@ -177,15 +178,12 @@ bool ctl_text_read_number(const char *text, const char *what, uint64_t *out, str
 
 bool ctl_text_read_seconds(const char *text, uint32_t *out, struct cb_buf *error)
 {
-    static const uint32_t units[256] = {
-        [0] = 1, ['s'] = 1, ['m'] = 60, ['h'] = 3600, ['d'] = 86400};
-    size_t len = strspn(text, DIGITS);
-    uint32_t unit = units[(uint8_t)text[len]];
-    uint64_t n = strtoull(text, NULL, 10);
-    if (len == 0 || unit == 0 || strlen(text) > len + 1 || n > UINT32_MAX / unit) {
-        return is_not(text, "a time such as 90s, 15m, 2h or 7d, below 2^32 seconds", error);
+    uint64_t s;
+    if (!cb_duration_parse_s(cb_span_str(text), &s) || s > UINT32_MAX) {
+        return is_not(text, "a time in whole seconds below 2^32, such as 90s, 15m, 1h30m or 7d",
+                      error);
     }
-    *out = (uint32_t)n * unit;
+    *out = (uint32_t)s;
     return true;
 }
 

@@ -39,7 +39,7 @@ static inline const char *ctl_text_plural(uint64_t n)
 
 CB_MUST_USE bool
 ctl_text_read_number(const char *text, const char *what, uint64_t *out, struct cb_buf *error);
-/* "90", "90s", "15m", "2h", "7d". */
+/* A duration as in cb_duration.h. */
 CB_MUST_USE bool ctl_text_read_seconds(const char *text, uint32_t *out, struct cb_buf *error);
 /* The place of `text` among `words`, which end with NULL. */
 CB_MUST_USE bool

@@ -1,10 +1,10 @@
 #include "ctl/client/ctl_policy_text.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/cb_duration.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_typo.h"
 #include "common/sys/cb_options.h"
@@ -14,6 +14,7 @@
 
 #define OFF "none"
 #define JSON_PREFIX "json:"
+#define DIGITS "0123456789"
 #define BLANKS " \t"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define SHOWN_MAX 60 /* characters of a wrong word in a message */
@@ -25,9 +26,6 @@ struct unit {
 
 /* Largest first, down to a factor of 1. */
 static const struct unit time_units[] = {{"d", 86400}, {"h", 3600}, {"m", 60}, {"s", 1}};
-static const struct unit long_time_units[] = {{"w", 604800},  {"week", 604800}, {"day", 86400},
-                                              {"hour", 3600}, {"hr", 3600},     {"minute", 60},
-                                              {"min", 60},    {"second", 1},    {"sec", 1}};
 static const struct unit size_units[] = {
     {"TiB", CB_MIB *CB_MIB}, {"GiB", CB_KIB *CB_MIB}, {"MiB", CB_MIB}, {"KiB", CB_KIB}, {"", 1}};
 
@@ -35,9 +33,10 @@ static const char *const expected[] = {
     [CB_SYNTAX_COUNT] = "a whole number from 1 to 4294967295",
     [CB_SYNTAX_YES_NO] = "yes, no",
     [CB_SYNTAX_TUBE] = "the name of one tube",
-    [CB_SYNTAX_TIME_RANGE] = "a time or two rising times from 1s to 3660d, such as 30s or 10s..1h",
+    [CB_SYNTAX_TIME_RANGE] =
+        "a time or two rising times in whole seconds from 1s to 3660d, such as 30s or 10s..1h",
     [CB_SYNTAX_UNIQUE] = "body, json: and a path such as json:user.id",
-    [CB_SYNTAX_TIME] = "a time from 1s to 3660d, such as 30s, 5m, 1h30m or 7d",
+    [CB_SYNTAX_TIME] = "a time in whole seconds from 1s to 3660d, such as 30s, 5m, 1h30m or 7d",
     [CB_SYNTAX_SIZE] = "a size above 0, such as 4096, 64k or 1.5g",
     [CB_SYNTAX_RATE] = "a rate above 0, such as 100/s, 20/m, 1000/d or 1/5s",
     [CB_SYNTAX_KEEP_UPDATE] = "keep, update",
@@ -62,71 +61,31 @@ static const char *off_word(enum cb_policy_syntax syntax)
                                              : OFF;
 }
 
-/* The readers below advance `*at`. A number that is too large becomes UINT64_MAX. */
+/* Advances `*at`. A number that is too large becomes UINT64_MAX. */
 static bool read_number(const char **at, uint64_t *out)
 {
-    size_t len = strspn(*at, "0123456789");
+    size_t len = strspn(*at, DIGITS);
     *out = strtoull(*at, NULL, 10);
     *at += len;
     return len > 0;
 }
 
-static bool skip(const char **at, const char *word)
+static bool read_range(const char *text, struct cb_policy_value *v)
 {
-    bool is_there = strncmp(*at, word, strlen(word)) == 0;
-    *at += is_there ? strlen(word) : 0;
-    return is_there;
+    const char *dots = strstr(text, "..");
+    return cb_duration_parse_s(cb_span(text, dots != NULL ? (size_t)(dots - text) : strlen(text)),
+                               &v->n) &&
+           cb_duration_parse_s(cb_span_str(dots != NULL ? dots + 2 : text), &v->second);
 }
 
-/* Returns the unit's seconds, or 0 if there is none or it is unknown. */
-static uint64_t read_time_unit(const char **at)
+/* A period needs a unit, which can be alone, as in 100/s. */
+static bool read_period(const char *text, uint64_t *out)
 {
-    struct cb_span word = cb_span(*at, strspn(*at, "abcdefghijklmnopqrstuvwxyz"));
-    *at += word.len;
-    for (size_t i = 0; i < sizeof(time_units) / sizeof(time_units[0]); i++) {
-        if (cb_span_eq(word, cb_span_str(time_units[i].suffix))) {
-            return time_units[i].factor;
-        }
-    }
-    word.len -= word.len > 2 && word.ptr[word.len - 1] == 's'; /* a plural */
-    for (size_t i = 0; i < sizeof(long_time_units) / sizeof(long_time_units[0]); i++) {
-        if (cb_span_eq(word, cb_span_str(long_time_units[i].suffix))) {
-            return long_time_units[i].factor;
-        }
-    }
-    return 0;
-}
-
-/* Reads numbers with ever smaller units, such as 1h30m. */
-static bool read_time_with_units(const char **at, uint64_t *out)
-{
-    uint64_t last_unit = UINT64_MAX;
-    *out = 0;
-    for (uint64_t n; read_number(at, &n);) {
-        uint64_t unit = read_time_unit(at);
-        if (unit == 0 || unit >= last_unit || n > CB_POLICY_SECONDS_MAX) {
-            return false;
-        }
-        *out += n * unit;
-        last_unit = unit;
-    }
-    return last_unit != UINT64_MAX;
-}
-
-/* A number alone is seconds. */
-static bool read_time(const char **at, uint64_t *out)
-{
-    bool has_unit = islower((unsigned char)(*at)[strspn(*at, "0123456789")]);
-    return has_unit ? read_time_with_units(at, out) : read_number(at, out);
-}
-
-static bool read_period(const char **at, uint64_t *out)
-{
-    if (isdigit((unsigned char)**at)) {
-        return read_time_with_units(at, out);
-    }
-    *out = read_time_unit(at);
-    return true;
+    struct cb_buf time = CB_BUF_NULL;
+    cb_buf_printf(&time, "%s%s", strpbrk(text, DIGITS) == NULL ? "1" : "", text);
+    bool ok = text[strspn(text, DIGITS)] != '\0' && cb_duration_parse_s(cb_buf_span(&time), out);
+    cb_buf_fini(&time);
+    return ok;
 }
 
 static bool read_size(const char *text, uint64_t *out)
@@ -156,20 +115,15 @@ static bool read_value(enum cb_policy_syntax syntax, const char *at, struct cb_p
         v->text = cb_span_str(at);
         return true;
     case CB_SYNTAX_TIME_RANGE:
-        if (!read_time(&at, &v->n)) {
-            return false;
-        }
-        v->second = v->n;
-        return (!skip(&at, "..") || read_time(&at, &v->second)) && *at == '\0';
+        return read_range(at, v);
     case CB_SYNTAX_UNIQUE:
         return strcmp(at, "body") == 0;
     case CB_SYNTAX_TIME:
-        return read_time(&at, &v->n) && *at == '\0';
+        return cb_duration_parse_s(cb_span_str(at), &v->n);
     case CB_SYNTAX_SIZE:
         return read_size(at, &v->n);
     case CB_SYNTAX_RATE:
-        return read_number(&at, &v->n) && skip(&at, "/") && read_period(&at, &v->second) &&
-               *at == '\0';
+        return read_number(&at, &v->n) && *at == '/' && read_period(at + 1, &v->second);
     }
     return false;
 }

@@ -1,4 +1,4 @@
-foreach(module buf bytes extras group heap json_path list map policy pool rng tags tube_name)
+foreach(module buf bytes duration extras group heap json_path list map policy pool rng tags tube_name)
   cb_test(test_cb_${module} SOURCES test_cb_${module}.c LINK cb_base)
 endforeach()
 cb_test(test_cb_hash SOURCES test_cb_hash.c LINK cb_base)

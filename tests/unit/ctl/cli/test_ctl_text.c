@@ -81,7 +81,7 @@ static void binary_bodies_are_base64(void **state)
 static void times(void **state)
 {
     (void)state;
-    static const char *const bad[] = {"", "s", "-1", "1.5h", "5ms", "4294967296", "49711d"};
+    static const char *const bad[] = {"", "s", "-1", "1.5s", "5ms", "4294967296", "49711d"};
     struct cb_buf error = CB_BUF_NULL;
     uint32_t s;
     assert_true(ctl_text_read_seconds("4294967295", &s, &error) && s == UINT32_MAX);
