@@ -321,18 +321,35 @@ void ctl_policy_format_settings(struct cb_buf *out, const struct cb_policy *p)
 
 /* ---- files ---- */
 
-/* Returns NULL at the end of the line or at a comment. A word may be in quotes, as for a shell. */
+/* Returns the first such quote after `open` that ends a word, or NULL. A path can have quotes of
+ * its own. */
+static char *closing_quote(char *open)
+{
+    char *at = *open == '\'' || *open == '"' ? strchr(open + 1, *open) : NULL;
+    while (at != NULL && strcspn(at + 1, BLANKS) > 0) {
+        at = strchr(at + 1, *open);
+    }
+    return at;
+}
+
+/* Returns NULL at the end of the line or at a comment. A word, or its value after =, may be in
+ * quotes, as for a shell. */
 static char *next_word(char **rest)
 {
     char *word = *rest + strspn(*rest, BLANKS);
-    size_t len = strcspn(word, BLANKS);
-    if (len == 0 || word[0] == '#') {
+    if (word[0] == '\0' || word[0] == '#') {
         return NULL;
     }
-    *rest = word + len + (word[len] != '\0');
-    bool is_quoted = len >= 2 && (word[0] == '\'' || word[0] == '"') && word[len - 1] == word[0];
-    word[len - is_quoted] = '\0';
-    return word + is_quoted;
+    char *open = word + strcspn(word, "='\"" BLANKS);
+    open = *open == '=' ? open + 1 : word;
+    char *close = closing_quote(open);
+    char *end = close != NULL ? close : word + strcspn(word, BLANKS);
+    *rest = end + (*end != '\0');
+    *end = '\0';
+    if (close != NULL) {
+        memmove(open, open + 1, (size_t)(end - open));
+    }
+    return word;
 }
 
 static bool parse_line(char *line, struct ctl_policy_draft *draft, struct cb_buf *error)

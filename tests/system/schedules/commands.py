@@ -37,7 +37,7 @@ def seconds(text):
 def jobs_are_as_described(options):
     with Cluster(options, "jobs", nodes=1, http=True) as c, c.client() as client:
         words = ["set", "s", "--every=1s", "--tube=default", "--priority=7", "--ttr=2m", "--overlap=skip"]
-        body, before, uuids = b"{{time}} {{uuid}} {{uuid}}", time.time(), set()
+        body, before, uuids = b"{{time}} {{ uuid }} {{uuid}}", time.time(), set()
         schedule(c, *words, feed=body)
         for is_last in False, True:
             job, text = client.reserve(30)
@@ -118,6 +118,8 @@ def a_file_holds_any_body(options):
         equal([client.peek(int(schedule(c, "run", f"s({i})").stdout))[1] for i in range(len(bodies))], bodies, "bodies")
         schedule(c, "apply", "-", "--yes", feed=rb'''s --cron=@yearly --tube=$'a' "<\$x;\`" # costs $5''')
         equal(show(c, "s")["body"], "<$x;`", "a body in double quotes")
+        schedule(c, "apply", "-", feed=b"s --cron=@yearly --tube=a '{{{ time}}\n{{ name }} {{ uuid'")
+        equal(show(c, "s")["body"], "{{{time}}\n{{ name }} {{ uuid", "a body with placeholders")
 
 
 def mistakes_change_nothing(options):

@@ -9,6 +9,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_policies.h"
+#include "ctl/cmd/schedule/placeholders.h"
 #include "ctl/cmd/schedule/schedule_text.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_namespaces.h"
@@ -200,7 +201,8 @@ static enum cli_exit run_set(struct cli *cli)
     if (!read_body(cli, &r->input.bytes)) {
         return CLI_FAILED;
     }
-    row->definition.body = cb_buf_span(&r->input.bytes);
+    row->definition.body =
+        placeholders_normalize((char *)r->input.bytes.base, cb_buf_len(&r->input.bytes));
     return schedule_text_check_body(row->definition.body, &cli->error) ? change(r) : CLI_FAILED;
 }
 

@@ -7,6 +7,7 @@
 #include "common/base/cb_sort.h"
 #include "common/base/cb_tube_name.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/cmd/schedule/placeholders.h"
 #include "ctl/cmd/schedule/words.h"
 
 #define DEFAULT_PRIORITY 1024
@@ -186,7 +187,7 @@ static bool parse_line(const struct words *w,
     }
     for (int i = 0; i < w->n; i++) {
         if (w->word[i] == argv[first + 1]) {
-            out->definition.body = cb_span(w->word[i], w->len[i]);
+            out->definition.body = placeholders_normalize(w->word[i], w->len[i]);
         }
     }
     return schedule_text_check_body(out->definition.body, error);

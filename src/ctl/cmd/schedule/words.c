@@ -6,6 +6,10 @@
 #include "ctl/cli/ctl_text.h"
 
 #define WORD_ENDS " \t\r\n"
+#define OCTAL "01234567"
+#define LOST_QUOTE                                                                                 \
+    "a shell would drop a quote or a backslash within an argument; put all of it in single "       \
+    "quotes, and write an apostrophe as '\\''"
 #define SHELL_SYNTAX                                                                               \
     "variables, commands and redirections are not supported; to keep any of $`<>|&; as text, put " \
     "the argument in single quotes"
@@ -20,28 +24,38 @@ static size_t line_end_len(const char *p)
     return strncmp(p, "\r\n", 2) == 0 ? 2 : is_one_of(*p, "\r\n");
 }
 
-/* Skips blanks, a backslash at the end of a line, and a comment. */
+/* Skips a backslash at the end of a line. Returns false if there is none. */
+static bool skip_continuation(struct words *w)
+{
+    size_t len = w->rest[0] == '\\' ? line_end_len(w->rest + 1) : 0;
+    w->rest += len > 0 ? 1 + len : 0;
+    w->line += len > 0;
+    return len > 0;
+}
+
+/* Skips blanks, continued lines and a comment. */
 static void skip_space(struct words *w)
 {
-    w->rest += strspn(w->rest, " \t");
-    while (w->rest[0] == '\\' && line_end_len(w->rest + 1) > 0) {
-        w->rest += 1 + line_end_len(w->rest + 1);
+    do {
         w->rest += strspn(w->rest, " \t");
-        w->line++;
-    }
+    } while (skip_continuation(w));
     w->rest += *w->rest == '#' ? strcspn(w->rest, "\r\n") : 0;
 }
 
 /* Decodes what follows a backslash in $'...'. Returns its length, or 0 if it is invalid. */
 static size_t read_escape(const char *p, char *out)
 {
-    static const char letters[] = "nrt\\'\"";
+    static const char letters[] = "abeEfnrtv\\'\"";
     if (is_one_of(*p, letters)) {
-        *out = "\n\r\t\\'\""[strchr(letters, *p) - letters];
+        *out = "\a\b\033\033\f\n\r\t\v\\'\""[strchr(letters, *p) - letters];
         return 1;
     }
     if (*p == 'x' && isxdigit((uint8_t)p[1]) && isxdigit((uint8_t)p[2])) {
         *out = (char)strtol((char[]){p[1], p[2], '\0'}, NULL, 16);
+        return 3;
+    }
+    if (is_one_of(*p, "0123") && is_one_of(p[1], OCTAL) && is_one_of(p[2], OCTAL)) {
+        *out = (char)strtol((char[]){p[0], p[1], p[2], '\0'}, NULL, 8);
         return 3;
     }
     return 0;
@@ -51,11 +65,21 @@ static const char *read_quoted(struct words *w, char **to)
 {
     bool has_escapes = *w->rest == '$';
     char quote = w->rest[has_escapes];
-    for (w->rest += has_escapes + 1; *w->rest != quote; (*to)++) {
-        char c = *w->rest++;
-        if (c == '\0' || is_one_of(c, "\r\n")) {
-            return "a quote is not closed; write a line end within a body as $'\\n'";
+    for (w->rest += has_escapes + 1; *w->rest != quote;) {
+        if (quote == '"' && skip_continuation(w)) {
+            continue;
         }
+        char c = *w->rest;
+        if (c == '\0') {
+            return "a quote is not closed";
+        }
+        /* It may belong to the body, or come from an editor. */
+        if (c == '\r') {
+            return "a quote is not closed before a carriage return; save the file with Unix line "
+                   "ends, or use $'\\r' and $'\\n'";
+        }
+        w->rest++;
+        w->line += c == '\n';
         if (c == '\\' && has_escapes) {
             size_t len = read_escape(w->rest, &c);
             if (len == 0) {
@@ -67,32 +91,44 @@ static const char *read_quoted(struct words *w, char **to)
         } else if (quote == '"' && is_one_of(c, "$`")) {
             return SHELL_SYNTAX;
         }
-        **to = c;
+        *(*to)++ = c;
     }
-    w->rest++;
+    return *++w->rest == quote ? LOST_QUOTE : NULL;
+}
+
+/* Copies one character outside quotes, or the one after a backslash. */
+static const char *read_unquoted(struct words *w, char **to)
+{
+    if (strncmp(w->rest, "\u00a0", strlen("\u00a0")) == 0) {
+        return "it has a no-break space; use a plain one";
+    }
+    if (is_one_of(*w->rest, "$`<>|&;")) {
+        return SHELL_SYNTAX;
+    }
+    if (w->rest[0] == '\\' && (w->rest[1] == '\0' || isalnum((uint8_t)w->rest[1]))) {
+        return LOST_QUOTE;
+    }
+    w->rest += *w->rest == '\\';
+    *(*to)++ = *w->rest++;
     return NULL;
 }
 
 static const char *read_word(struct words *w)
 {
     char *start = w->rest;
-    char *to = start + strcspn(start, WORD_ENDS "'\"\\");
-    bool is_quoted = is_one_of(*to, "'\"");
-    to -= to > start && strncmp(to - 1, "$'", 2) == 0;
-    w->rest = to;
+    char *to = start;
+    const char *mistake = NULL;
     if (strncmp(start, "‘", strlen("‘")) == 0 || strncmp(start, "“", strlen("“")) == 0) {
         return "it has a typographic quote; use ' instead";
     }
-    if (memmem(start, (size_t)(to - start), "\u00a0", strlen("\u00a0")) != NULL) {
-        return "it has a no-break space; use a plain one";
-    }
-    if (start + strcspn(start, WORD_ENDS "$`<>|&;") < to) {
-        return SHELL_SYNTAX;
-    }
-    bool may_be_quoted = to == start || (start[0] == '-' && to[-1] == '=');
-    const char *mistake = is_quoted && may_be_quoted ? read_quoted(w, &to) : NULL;
-    if (mistake == NULL && strcspn(w->rest, WORD_ENDS) > 0) {
-        return "an argument has a quote or a backslash within it; put all of it in quotes";
+    bool follows_text = false;
+    while (mistake == NULL && *w->rest != '\0' && !is_one_of(*w->rest, WORD_ENDS)) {
+        if (is_one_of(*w->rest, "'\"") || strncmp(w->rest, "$'", 2) == 0) {
+            mistake = follows_text ? LOST_QUOTE : read_quoted(w, &to);
+        } else if (!skip_continuation(w)) {
+            follows_text = !is_one_of(*w->rest, "=\\");
+            mistake = read_unquoted(w, &to);
+        }
     }
     w->word[w->n] = start;
     w->len[w->n++] = (size_t)(to - start);

@@ -1,6 +1,6 @@
-/* Lines of words with a shell's quotes: 'text', "text" and $'text with escapes'. Nothing is
- * expanded. A quote within a word, a variable or a redirection is an error, because a shell would
- * read that line differently.
+/* Lines of words with a shell's quoting: 'text', "text", $'text with escapes' and backslashes.
+ * Quoted text can span lines. Nothing is expanded, so a variable or a redirection is an error. So
+ * is a quote or a backslash that was probably meant as text, as in {"a":1}, 'it''s' or App\Jobs.
  *
  * Owns:     nothing; words are decoded in place.
  * Threads:  any. */

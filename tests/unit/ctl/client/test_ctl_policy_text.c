@@ -53,6 +53,8 @@ static void files_read_back(void **state)
          "a unique=json:user.id\nb unique=json:a/b.~.0\nc unique=json:a.2\n"},
         {"a unique=json:$id\nb unique=json:$[0]\nc unique=json:a['b,c']",
          "a unique=json:$id\nb unique=json:0\nc unique=json:a[\"b,c\"]\n"},
+        {"a dead-letter='f' expire=\"1h 30m\" 'unique=json:$['b']'",
+         "a dead-letter=f unique=json:b expire=90m\n"},
         {"a unique=json:$.user.id", "a unique=json:user.id\n"},
         {"b unique=json:a#b.0 # note\na* unique=body", "a* unique=body\nb unique=json:a#b.0\n"},
         {"\xef\xbb\xbf# title\r\n\r\n  'm*'\tdead-letter=f;(x)\r\n", "m* dead-letter=f;(x)\n"},

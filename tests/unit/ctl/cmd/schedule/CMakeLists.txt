@@ -1,0 +1,1 @@
+cb_test(test_words SOURCES test_words.c LINK ctl_commands)
