@@ -13,3 +13,9 @@ cb_fuzz(fuzz_backup SOURCES fuzz_backup.c LINK ctl_archive PRIVATE PkgConfig::ZL
 cb_fuzz(fuzz_binlog SOURCES fuzz_binlog.c LINK ctl_archive)
 cb_fuzz(fuzz_json_path SOURCES fuzz_json_path.c LINK cb_base)
 cb_fuzz(fuzz_calendar SOURCES fuzz_calendar.c LINK cb_calendar)
+# Single files, because their libraries would bring the whole tool into this build.
+set(ctl ${CMAKE_SOURCE_DIR}/src/ctl)
+cb_fuzz(fuzz_typed
+  SOURCES fuzz_typed.c ${ctl}/cli/ctl_text.c ${ctl}/client/ctl_policy_path.c ${ctl}/cmd/schedule/placeholders.c
+          ${ctl}/cmd/schedule/words.c ${ctl}/jobs/ctl_body.c ${ctl}/jobs/ctl_filter.c
+  LINK cb_base PRIVATE PkgConfig::JANSSON)

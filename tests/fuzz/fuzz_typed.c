@@ -1,0 +1,68 @@
+/* Feeds any text to the parsers of what people type: durations, --where, and a schedule's words and
+ * placeholders. A word that is printed must read back as the same bytes. */
+#include "common/base/cb_duration.h"
+#include "common/base/cb_mem.h"
+#include "ctl/cmd/schedule/placeholders.h"
+#include "ctl/cmd/schedule/words.h"
+#include "ctl/jobs/ctl_filter.h"
+#include "fuzz/pieces.h"
+
+/* The copy has no spare capacity, so that the sanitizer sees a read beyond its NUL. */
+static char *text_of(struct cb_span bytes)
+{
+    return memcpy(cb_calloc(bytes.len + 1, 1), bytes.ptr, bytes.len);
+}
+
+static void try_duration(struct cb_span in)
+{
+    uint64_t ns, s;
+    CB_ASSERT(!cb_duration_parse_s(in, &s) ||
+              (cb_duration_parse_ns(in, &ns) && ns == s * CB_NS_PER_S));
+}
+
+static void try_filter(struct cb_span in, struct cb_span body)
+{
+    struct ctl_filter f = {0};
+    char *text = text_of(in);
+    if (ctl_filter_add_field(&f, text) == NULL && ctl_filter_matches(&f, body)) {
+        CB_ASSERT(cb_json_path_find(body, cb_span(f.fields[0].path, f.fields[0].path_len)).len > 0);
+    }
+    cb_free(text);
+}
+
+static void try_words(struct cb_span in)
+{
+    char *text = text_of(in);
+    struct words w = {.rest = text};
+    while (*w.rest != '\0' && words_read_line(&w) == NULL) {
+    }
+    cb_free(text);
+
+    struct cb_buf printed = CB_BUF_NULL;
+    words_append(&printed, in);
+    w.rest = text = text_of(cb_buf_span(&printed));
+    CB_ASSERT(words_read_line(&w) == NULL && w.n == 1 &&
+              cb_span_eq(cb_span(w.word[0], w.len[0]), in));
+    cb_free(text);
+    cb_buf_fini(&printed);
+}
+
+static void try_placeholders(struct cb_span in)
+{
+    char *text = text_of(in);
+    size_t len = placeholders_normalize(text, in.len).len;
+    CB_ASSERT(len <= in.len && placeholders_normalize(text, len).len == len);
+    cb_free(text);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct cb_span rest = cb_span(data, size), first;
+    if (pieces_next(&rest, &first)) {
+        try_duration(first);
+        try_filter(first, rest);
+        try_words(first);
+        try_placeholders(first);
+    }
+    return 0;
+}
