@@ -25,7 +25,7 @@ if(NOT CB_RAFT_FOUND STREQUAL CB_RAFT_VERSION)
     "Run scripts/setup, which installs or builds the right version.")
 endif()
 # The durable state behind the job state machine.
-set(CB_LMDB_PREFIX ${CMAKE_SOURCE_DIR}/build/deps CACHE PATH "Where scripts/lmdb.sh has built LMDB, if the system's is too old")
+set(CB_LMDB_PREFIX ${CMAKE_SOURCE_DIR}/build/deps CACHE PATH "Where scripts/lmdb.sh has built LMDB, if the system's is unsuitable")
 option(CB_REQUIRE_LARGE_PAGES "Fail if LMDB does not support pages above 4 KiB (for packages)" OFF)
 file(GLOB built_lmdb CONFIGURE_DEPENDS ${CB_LMDB_PREFIX}/lib/liblmdb.a)
 if(built_lmdb)
@@ -38,6 +38,14 @@ endif()
 file(STRINGS ${LMDB_INCLUDE_DIR}/lmdb.h lmdb_lines REGEX "^#define MDB_VERSION_(MAJOR|MINOR|PATCH)[ \t]")
 string(REGEX REPLACE "[^0-9;]" "" lmdb_version "${lmdb_lines}")
 string(REPLACE ";" "." lmdb_version "${lmdb_version}")
+# The store reads LMDB's pages itself, in the layout of 0.9. The branches that led to 1.0 start at 0.9.70.
+if(lmdb_version VERSION_GREATER_EQUAL 0.9.70)
+  unset(LMDB_INCLUDE_DIR CACHE)
+  unset(LMDB_LIBRARY CACHE)
+  message(FATAL_ERROR
+    "coolbeans needs LMDB 0.9, but found ${lmdb_version}, which has another file format. "
+    "Run scripts/setup, or install LMDB 0.9.31 and set CMAKE_PREFIX_PATH.")
+endif()
 set(CB_LMDB_HAS_LARGE_PAGES ON)
 if(lmdb_version VERSION_LESS 0.9.30)
   set(CB_LMDB_HAS_LARGE_PAGES OFF)
@@ -47,7 +55,7 @@ if(lmdb_version VERSION_LESS 0.9.30)
   endif()
   message(${severity}
     "With LMDB ${lmdb_version}, a node does not start on a host with pages above 4 KiB, such as many arm64 hosts. "
-    "Run scripts/setup, or install LMDB 0.9.30 or later.")
+    "Run scripts/setup, or install LMDB 0.9.31.")
 endif()
 add_library(cb_lmdb INTERFACE)
 target_include_directories(cb_lmdb SYSTEM INTERFACE ${LMDB_INCLUDE_DIR})

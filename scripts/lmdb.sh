@@ -1,10 +1,10 @@
-# Builds LMDB from Debian 13's source package, for a system whose own is too old. Sourced by scripts/setup and scripts/tarball.
+# Builds LMDB from Debian 13's source package, for a system whose own is unsuitable. Sourced by scripts/setup and scripts/tarball.
 # shellcheck shell=bash
 #
 # Before 0.9.30, LMDB cannot split some pages that are larger than 4 KiB (ITS#9806), so a commit fails on many arm64 hosts.
 # The library is static and stays in the checkout, so it cannot replace the one that other programs on the host load.
-# shellcheck disable=SC2034 # scripts/setup reads it
-LMDB_VERSION_MIN=0.9.30
+# shellcheck disable=SC2034 # scripts/setup reads these two
+LMDB_VERSION_MIN=0.9.30 LMDB_VERSION_OTHER_FORMAT=0.9.70
 LMDB_VERSION=0.9.31
 LMDB_SHA256=d35d4f6f46313d62fd342c9dcbf574432919ce5e802d2b6cbe2ebd549821e5c4
 LMDB_ARCHIVE=$ROOT/build/deps/lmdb_$LMDB_VERSION.orig.tar.gz

@@ -318,6 +318,24 @@ check_file(const struct store_env *e, size_t map_size, bool is_ours, struct stor
     return result;
 }
 
+/* Refuses a loaded library with another file format, which would call intact data corrupt. The
+ * branches that led to LMDB 1.0 start at 0.9.70. */
+static enum store_result check_library(const char *path, struct store_error *err)
+{
+    int major;
+    int minor;
+    int patch;
+    (void)mdb_version(&major, &minor, &patch);
+    if (MDB_VERINT(major, minor, patch) < MDB_VERINT(0, 9, 70)) {
+        return STORE_OK;
+    }
+    return store_fail(err, STORE_NEWER_FORMAT,
+                      "cannot open %s with LMDB %d.%d.%d, which has another file format than LMDB "
+                      "0.9. The data is intact. Use the packages or the tarball of coolbeans, or "
+                      "build it with the LMDB that scripts/setup provides",
+                      path, major, minor, patch);
+}
+
 /* Asks the loaded library, which may be another one than the build has seen. */
 static enum store_result check_page_size(const struct store_env *e, struct store_error *err)
 {
@@ -332,7 +350,7 @@ static enum store_result check_page_size(const struct store_env *e, struct store
     return store_fail(err, STORE_NEWER_FORMAT,
                       "%s has pages of %zu KiB, with which commits of LMDB %d.%d.%d can fail. The "
                       "data is intact. Use the packages or the tarball of coolbeans, or build it "
-                      "with LMDB 0.9.30 or later, which scripts/setup provides",
+                      "with LMDB 0.9.30 or a later 0.9, which scripts/setup provides",
                       e->path, (size_t)(e->page_size / CB_KIB), major, minor, patch);
 }
 
@@ -349,8 +367,10 @@ enum store_result store_env_open(const char *path,
     atomic_init(&e->refs, 1);
     store_env_gate_init(e);
     bool exists = mode != STORE_ENV_NEW && mode != STORE_ENV_NEW_BULK;
-    enum store_result result =
-        exists ? check_file(e, map_size, mode == STORE_ENV_FILLED, err) : STORE_OK;
+    enum store_result result = check_library(path, err);
+    if (result == STORE_OK && exists) {
+        result = check_file(e, map_size, mode == STORE_ENV_FILLED, err);
+    }
     if (result == STORE_OK && has_locks(mode)) {
         result = store_locks_open(&e->locks, path, err);
     }

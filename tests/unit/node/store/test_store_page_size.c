@@ -1,5 +1,5 @@
 /* Proves that the store works with the page size of this run, on the records that LMDB before
- * 0.9.30 cannot split, and that it refuses large pages with such an LMDB. */
+ * 0.9.30 cannot split. It refuses large pages with such an LMDB, and any with LMDB 1.0. */
 #include "unit/node/store/store_rig.h"
 
 #include <lmdb.h>
@@ -9,7 +9,7 @@
 #define SMALL_PAGE 4096
 #define LMDB_PAGE_MAX 32768
 
-static bool is_old;
+static bool is_old, is_new;
 
 char *__real_mdb_version(int *major, int *minor, int *patch); /* NOLINT: the linker's names */
 char *__wrap_mdb_version(int *major, int *minor, int *patch); /* NOLINT */
@@ -18,6 +18,7 @@ char *__wrap_mdb_version(int *major, int *minor, int *patch) /* NOLINT */
 {
     char *text = __real_mdb_version(major, minor, patch);
     *patch = is_old ? 29 : *patch;
+    *major += is_new;
     return text;
 }
 
@@ -86,11 +87,31 @@ static void test_an_old_lmdb_refuses_large_pages(void **state)
     rig_fini(&r);
 }
 
+static void test_lmdb_1_is_refused_and_the_data_is_kept(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_init(&r, false);
+    for (uint64_t index = 1; index <= 2; index++) { /* a new directory, then a used one */
+        is_new = true;
+        enum store_result result = rig_try_open(&r);
+        is_new = false;
+        assert_int_equal(result, STORE_NEWER_FORMAT);
+        rig_open(&r);
+        rig_assert_contents(&r, index == 1 ? "" : "a=1;");
+        rig_put(&r, index, "a", "1");
+        rig_wait(&r, index);
+        rig_close(&r);
+    }
+    rig_fini(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_page_of_large_and_small_records_is_split),
         cmocka_unit_test(test_an_old_lmdb_refuses_large_pages),
+        cmocka_unit_test(test_lmdb_1_is_refused_and_the_data_is_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
