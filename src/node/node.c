@@ -518,6 +518,19 @@ static void load_identity(struct node *n)
     node_options_set_recovery(o, &members_identity(n->members)->roster);
 }
 
+/* A small container works under light load, so its limit is not refused as --memory-limit is. */
+static uint64_t find_memory_limit(const struct node_options *o)
+{
+    uint64_t limit = cb_min(o->memory_limit, process_memory().limit);
+    if (limit < NODE_MEMORY_LIMIT_MIN) {
+        cb_log(CB_LOG_WARN, "memory.unsupported",
+               "limit_mib=%" PRIu64 " supported_mib=%" PRIu64
+               " effect=\"the kernel may kill this node under load\"",
+               limit / CB_MIB, NODE_MEMORY_LIMIT_MIN / CB_MIB);
+    }
+    return limit;
+}
+
 static void load_state(struct node *n)
 {
     const struct node_options *o = n->options;
@@ -526,7 +539,7 @@ static void load_state(struct node *n)
         .version = CB_VERSION,
         .limits = limits_of(o),
         .reserve_space = o->reserve_space,
-        .memory_limit = cb_min(o->memory_limit, process_memory().limit),
+        .memory_limit = find_memory_limit(o),
         .body_cache = o->body_cache,
         .data_dir = o->data_dir,
     };

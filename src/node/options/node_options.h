@@ -18,6 +18,8 @@
 
 /* A size that was not given and has no fixed default. */
 #define NODE_OPTION_UNSET UINT64_MAX
+/* The smallest supported memory limit. */
+#define NODE_MEMORY_LIMIT_MIN (192 * CB_MIB)
 
 struct node_options {
     struct cb_config config;

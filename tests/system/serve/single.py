@@ -256,6 +256,15 @@ def a_unix_socket_keeps_other_users_out(options):
         equal(c.tool.json("show", 1, "--dir", c.dir / "n2")["body"], "secret", "the job after growing")
 
 
+def warns_of_a_small_memory_limit(options):
+    with serve.rig(options, "small") as c:
+        for name, mib, warnings in ("enough", 192, 0), ("small", 64, 1):
+            (c.dir / name).write_text(f"MemTotal: {mib * 1024} kB\n")
+            c.prefix[name] = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/meminfo && exec "$@"', c.dir / name]
+            serve.start(c, name, "--temporary", "-l", "127.0.0.1", "-p", 0, env={"TMPDIR": c.dir})
+            equal(len(c.lines(name, "memory.unsupported")), warnings, f"warnings with {mib} MiB")
+
+
 def switches_to_another_user(options):
     with serve.rig(options, "user") as c:
         # The checkout may be below a folder that only root can enter.
@@ -281,4 +290,4 @@ if __name__ == "__main__":
     testing.main([takes_the_options_of_beanstalkd, configuration_errors_end_it, is_process_1,
                   gives_up_on_a_daemon_that_keeps_dying, takes_a_socket_from_the_service_manager, imports_a_binlog_once,
                   reads_the_files_of_version_0_3_0, starts_on_a_full_disk, corrects_the_address_in_its_data,
-                  a_unix_socket_keeps_other_users_out, switches_to_another_user])
+                  a_unix_socket_keeps_other_users_out, warns_of_a_small_memory_limit, switches_to_another_user])
