@@ -2,9 +2,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/cb_mem.h"
 #include "common/sys/cb_sync.h"
 
 int cb_file_read(const char *path, size_t max, struct cb_buf *out)
@@ -18,6 +21,32 @@ int cb_file_read(const char *path, size_t max, struct cb_buf *out)
     cb_buf_commit(out, n > 0 ? (size_t)n : 0);
     (void)close(fd);
     return err;
+}
+
+int cb_file_sync(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int err = fd >= 0 && cb_sync(fd) == 0 ? 0 : errno;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return err == EACCES || err == EINVAL ? 0 : err;
+}
+
+int cb_file_sync_name(const char *path)
+{
+    char *copy = cb_strdup(path);
+    int err = cb_file_sync(dirname(copy));
+    cb_free(copy);
+    return err;
+}
+
+int cb_file_make_dir(const char *path, mode_t mode)
+{
+    if (mkdir(path, mode) != 0) {
+        return errno == EEXIST ? 0 : errno;
+    }
+    return cb_file_sync_name(path);
 }
 
 static int write_whole(const char *path, struct cb_span content)
@@ -44,5 +73,5 @@ int cb_file_replace(const char *path, struct cb_span content)
         err = errno;
     }
     cb_buf_fini(&name);
-    return err;
+    return err != 0 ? err : cb_file_sync_name(path);
 }

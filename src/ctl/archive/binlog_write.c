@@ -29,7 +29,13 @@ static bool emit(struct writer *w, struct cb_span bytes)
 
 static bool make_room(const struct writer *w)
 {
-    DIR *d = mkdir(w->dir, 0700) == 0 || errno == EEXIST ? opendir(w->dir) : NULL;
+    char parent[PATH_MAX];
+    archive_path(parent, "%s/..", w->dir);
+    bool is_new = mkdir(w->dir, 0700) == 0;
+    if (is_new && !archive_sync_dir(parent, w->error)) {
+        return false;
+    }
+    DIR *d = is_new || errno == EEXIST ? opendir(w->dir) : NULL;
     if (d == NULL) {
         return archive_fail_errno(w->error, "create the directory", w->dir);
     }

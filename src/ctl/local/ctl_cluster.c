@@ -48,7 +48,7 @@ bool ctl_make_dir(const char *dir, struct cb_buf *error)
             continue;
         }
         *p = '\0';
-        if (mkdir(path, 0700) != 0 && errno != EEXIST) {
+        if ((errno = cb_file_make_dir(path, 0700)) != 0) {
             cb_buf_printf(error, "cannot create the directory %s: %s", path, strerror(errno));
             return false;
         }

@@ -12,6 +12,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/sys/cb_file.h"
+#include "common/sys/cb_sync.h"
 #include "ctl/local/ctl_cluster.h"
 
 #define TEMPORARY_KEY "temporary "
@@ -136,7 +137,7 @@ int ctl_served_save(const struct ctl_served *s, int lock, struct cb_buf *error)
     }
     errno = ENOSPC; /* for a short write */
     if (pwrite(lock, text, (size_t)len, 0) == len && ftruncate(lock, len) == 0 &&
-        (s->temporary_mark != 0 || fsync(lock) == 0)) {
+        cb_sync(lock) == 0) {
         return 0;
     }
     int code = errno;

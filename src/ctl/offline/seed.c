@@ -7,6 +7,7 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
+#include "common/sys/cb_file.h"
 #include "common/sys/cb_random.h"
 #include "ctl/offline/machine.h"
 #include "node/datadir/datadir.h"
@@ -103,7 +104,7 @@ static void write_identity(struct seed *s)
 
 static bool make_dir(const char *path, struct cb_buf *error)
 {
-    return mkdir(path, 0700) == 0 || errno == EEXIST ||
+    return (errno = cb_file_make_dir(path, 0700)) == 0 ||
            archive_fail_errno(error, "create the directory", path);
 }
 

@@ -9,6 +9,7 @@
 
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_config_text.h"
+#include "common/sys/cb_file.h"
 #include "common/tls/tls_issue.h"
 #include "ctl/pki/files.h"
 
@@ -117,7 +118,7 @@ static bool lock(const struct authority *a, struct cb_buf *error)
 
 bool authority_create(struct authority *a, struct cb_buf *error)
 {
-    if (mkdir(a->dir, 0700) != 0 && errno != EEXIST) {
+    if ((errno = cb_file_make_dir(a->dir, 0700)) != 0) {
         cb_buf_printf(error, "cannot create %s: %s", a->dir, strerror(errno));
         return false;
     }

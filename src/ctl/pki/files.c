@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/sys/cb_file.h"
+#include "common/sys/cb_sync.h"
 #include "common/tls/tls.h"
 
 struct path files_path(const char *fmt, ...)
@@ -47,7 +48,7 @@ void files_make_parents(const char *path)
     struct path p = files_path("%s", path);
     for (char *slash = p.text; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
         *slash = '\0';
-        if (mkdir(p.text, 0755) == 0) {
+        if (!files_exist(p.text) && cb_file_make_dir(p.text, 0755) == 0) {
             (void)chmod(p.text, 0755); /* whatever the umask: a daemon must get through */
         }
     }
@@ -64,8 +65,8 @@ bool files_write(
     }
     errno = ENOSPC; /* what a short write means */
     bool ok = write(fd, text.ptr, text.len) == (ssize_t)text.len &&
-              fchown(fd, (uid_t)-1, group) == 0 && fchmod(fd, mode) == 0 && fsync(fd) == 0 &&
-              rename(temporary.text, path) == 0;
+              fchown(fd, (uid_t)-1, group) == 0 && fchmod(fd, mode) == 0 && cb_sync(fd) == 0 &&
+              rename(temporary.text, path) == 0 && (errno = cb_file_sync_name(path)) == 0;
     if (!ok) {
         (void)failed("write", path, errno, error);
         (void)unlink(temporary.text);
@@ -102,7 +103,9 @@ bool files_move(const char *from, const char *to, struct cb_buf *error)
         return errno == ENOENT || failed("rename", from, errno, error);
     }
     printf("moved %s to %s\n", from, to);
-    return true;
+    int err = cb_file_sync_name(to);
+    err = err != 0 ? err : cb_file_sync_name(from);
+    return err == 0 || failed("sync the rename of", from, err, error);
 }
 
 bool files_set_aside(const char *path, struct cb_buf *error)

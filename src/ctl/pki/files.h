@@ -1,4 +1,4 @@
-/* Small text files, some of which hold keys.
+/* Small text files, some of which hold keys. Each change is synced before its function returns.
  *
  * Owns:     nothing.
  * Threads:  one.

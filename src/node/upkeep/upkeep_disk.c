@@ -10,6 +10,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_errno.h"
+#include "common/sys/cb_file.h"
 #include "node/datadir/datadir.h"
 #include "node/store/store_lmdb.h"
 
@@ -68,7 +69,7 @@ static void check_room(const char *data_dir)
 
 void upkeep_disk_check(const char *data_dir)
 {
-    if (mkdir(data_dir, 0700) != 0 && errno != EEXIST) {
+    if ((errno = cb_file_make_dir(data_dir, 0700)) != 0) {
         cb_die("cannot create the directory %s: %s", data_dir, strerror(errno));
     }
     check_log(data_dir);

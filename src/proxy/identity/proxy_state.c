@@ -126,7 +126,7 @@ bool proxy_state_write(const struct proxy_state *s, const char *directory, struc
     put_path(directory, &path);
     const char *name = (const char *)cb_buf_span(&path).ptr;
     proxy_state_format(s, &text);
-    (void)mkdir(directory, 0755); /* what is wrong with it, the next call says */
+    (void)!cb_file_make_dir(directory, 0755); /* what is wrong with it, the next call says */
     int err = cb_file_replace(name, cb_buf_span(&text));
     if (err != 0) {
         cb_buf_printf(error, "cannot write %s: %s", name, strerror(err));

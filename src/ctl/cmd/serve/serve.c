@@ -12,6 +12,7 @@
 #include "common/beanstalk/beanstalk.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
+#include "common/sys/cb_sync.h"
 #include "common/version/cb_version.h"
 #include "ctl/cli/cli.h"
 #include "ctl/client/ctl_installed.h"
@@ -180,6 +181,7 @@ static bool open_dir(struct serve *s)
             cb_log(CB_LOG_WARN, "serve.unused_data",
                    "dir=\"%s\" effect=\"its jobs are kept, but only served with -b DIR\"", dir);
         }
+        cb_sync_disable();
         return serve_temporary_open(s);
     }
     return serve_dir_open(s, s->options->data_dir != NULL ? s->options->data_dir : dir);

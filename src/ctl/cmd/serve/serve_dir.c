@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/cb_file.h"
 #include "ctl/cmd/serve/serve.h"
 #include "ctl/local/ctl_cluster.h"
 #include "ctl/offline/census.h"
@@ -62,7 +63,7 @@ static bool check_is_no_node(const struct serve *s)
 
 static bool make_home(const struct serve *s)
 {
-    if (mkdir(s->home.text, 0700) != 0 && errno != EEXIST) {
+    if ((errno = cb_file_make_dir(s->home.text, 0700)) != 0) {
         return serve_dir_fail(s, "write to", s->served.dir);
     }
     return access(s->home.text, R_OK | W_OK | X_OK) == 0 ||

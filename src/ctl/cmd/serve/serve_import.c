@@ -160,9 +160,8 @@ static bool import_once(struct serve *s, struct cb_span line, bool *has_imported
         return refuse_in_cluster(s);
     }
     if (!has_data) {
-        *has_imported = files_write(begun.text, line, 0600, FILES_OWN_GROUP, s->error) &&
-                        archive_sync_dir(s->home.text, s->error) &&
-                        archive_sync_dir(s->served.dir, s->error) && run_import(s);
+        *has_imported =
+            files_write(begun.text, line, 0600, FILES_OWN_GROUP, s->error) && run_import(s);
         if (!*has_imported) {
             return false;
         }

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/sys/cb_file.h"
 #include "common/sys/cb_recovery.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_status.h"
@@ -121,7 +122,7 @@ static bool move_contents(const char *dir, struct cb_buf *error)
 {
     struct path aside = files_unused_name(files_path("%s/aside", dir).text);
     struct stat owner;
-    if (stat(dir, &owner) != 0 || mkdir(aside.text, 0700) != 0 ||
+    if (stat(dir, &owner) != 0 || (errno = cb_file_make_dir(aside.text, 0700)) != 0 ||
         (geteuid() == 0 && chown(aside.text, owner.st_uid, owner.st_gid) != 0)) {
         cb_buf_printf(error, "cannot create %s: %s", aside.text, strerror(errno));
         return false;
@@ -153,7 +154,7 @@ static bool create_directory(const char *dir, struct cb_buf *error)
 {
     const struct passwd *user = getpwnam(INSTALL_USER);
     files_make_parents(dir);
-    if (user == NULL || (mkdir(dir, 0700) != 0 && errno != EEXIST) ||
+    if (user == NULL || (errno = cb_file_make_dir(dir, 0700)) != 0 ||
         chown(dir, user->pw_uid, user->pw_gid) != 0) {
         cb_buf_printf(error, "cannot create %s for the user " INSTALL_USER ": %s", dir,
                       strerror(errno));

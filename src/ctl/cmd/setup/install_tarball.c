@@ -1,9 +1,11 @@
 /* Sets up a host for an unpacked tarball: the user, and units that run the daemons from there. */
+#include <ftw.h>
 #include <grp.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/cb_file.h"
 #include "ctl/cmd/setup/install.h"
 #include "ctl/cmd/setup/install_units.h"
 
@@ -150,9 +152,31 @@ static bool write_unit(struct install *in, const struct install_daemon *d)
     return ok;
 }
 
+static int sync_entry(const char *path, const struct stat *st, int kind, struct FTW *walk)
+{
+    (void)st;
+    (void)walk;
+    return kind == FTW_F || kind == FTW_D ? cb_file_sync(path) : 0;
+}
+
+/* tar does not sync, so a power cut could leave the services with empty programs. */
+static bool sync_programs(const struct install *in)
+{
+    static const char *const folders[] = {"bin", "lib/coolbeans"};
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
+        struct path dir = files_path("%s/%s", in->tarball.text, folders[i]);
+        int err = nftw(dir.text, sync_entry, 4, FTW_PHYS);
+        if (err > 0) {
+            cb_buf_printf(in->error, "cannot sync %s: %s", dir.text, strerror(err));
+            return false;
+        }
+    }
+    return true;
+}
+
 bool install_tarball_apply(struct install *in)
 {
-    bool ok = create_user(in);
+    bool ok = sync_programs(in) && create_user(in);
     for (size_t i = 0; ok && i < in->count; i++) {
         ok = write_unit(in, &in->daemons[i]);
     }

@@ -2,9 +2,11 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/sys/cb_file.h"
 #include "ctl/pki/files.h"
 
 /* `second` may be NULL. */
@@ -65,6 +67,9 @@ bool install_units_do(const char *verb, enum tls_role role, struct cb_buf *error
                       "command again",
                       verb, tls_role_name(role));
         return false;
+    }
+    if (strcmp(verb, "enable") == 0) { /* systemctl does not sync its link */
+        (void)!cb_file_sync("/etc/systemd/system/multi-user.target.wants");
     }
     return true;
 }
