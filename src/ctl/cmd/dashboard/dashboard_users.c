@@ -124,14 +124,27 @@ scan(const char *path, const char *name, struct dashboard_account *out, struct c
     return is_found;
 }
 
+static void log_invalid(struct cb_buf *error)
+{
+    if (cb_buf_len(error) > 0) {
+        cb_log(CB_LOG_ERROR, "dashboard.users_invalid", "err=\"%.*s\"",
+               CTL_TEXT(cb_buf_span(error)));
+    }
+    cb_buf_clear(error);
+}
+
 bool dashboard_users_check(const char *path, struct cb_buf *error)
 {
     struct dashboard_account any;
     (void)scan(path, "", &any, error);
-    if (cb_buf_len(error) == 0 && any.name[0] == '\0') {
+    if (any.name[0] != '\0') {
+        log_invalid(error);
+        return load_libcrypt(error);
+    }
+    if (cb_buf_len(error) == 0) {
         cb_buf_printf(error, "%s has no users; add one with 'htpasswd -B'", path);
     }
-    return cb_buf_len(error) == 0 && load_libcrypt(error);
+    return false;
 }
 
 /* An unknown name costs a hash too, so that the time does not reveal which names exist. */
@@ -148,10 +161,7 @@ bool dashboard_users_verify(const char *path,
     if (ok) {
         *account = found;
     }
-    if (cb_buf_len(&error) > 0) {
-        cb_log(CB_LOG_ERROR, "dashboard.users_invalid", "err=\"%.*s\"",
-               CTL_TEXT(cb_buf_span(&error)));
-    }
+    log_invalid(&error);
     cb_buf_fini(&error);
     cb_free(data);
     return ok;

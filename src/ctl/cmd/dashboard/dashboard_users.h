@@ -20,7 +20,7 @@ struct dashboard_account {
 struct cb_span dashboard_users_trim(struct cb_span text);
 /* Returns whether it is UTF-8 of a valid length, without control characters. */
 bool dashboard_users_is_name(struct cb_span name);
-/* Fails unless the file has users, and only valid lines. Call it before the functions below. */
+/* Fails unless the file has a valid user, and logs an invalid line. Call it before the others. */
 CB_MUST_USE bool dashboard_users_check(const char *path, struct cb_buf *error);
 /* Returns whether the password is that of `account->name`, and then sets `account->hash`. */
 bool dashboard_users_verify(const char *path,

@@ -57,6 +57,13 @@ static void a_hash_of_the_wrong_length_is_refused(void **state)
     assert_false(is_accepted("alice:" BCRYPT "bob:" BCRYPT "\n"));
 }
 
+static void a_weak_hash_locks_out_only_its_user(void **state)
+{
+    (void)state;
+    assert_true(is_accepted("bob:$apr1$salt$hash\nalice:" BCRYPT "\n"));
+    assert_false(is_accepted("bob:$apr1$salt$hash\n"));
+}
+
 static void spaces_around_an_admin_are_ignored(void **state)
 {
     (void)state;
@@ -73,6 +80,7 @@ int main(void)
         cmocka_unit_test(each_kind_of_hash_works),
         cmocka_unit_test(a_byte_order_mark_and_spaces_are_ignored),
         cmocka_unit_test(a_hash_of_the_wrong_length_is_refused),
+        cmocka_unit_test(a_weak_hash_locks_out_only_its_user),
         cmocka_unit_test(spaces_around_an_admin_are_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
