@@ -12,9 +12,6 @@
 #include "common/sys/cb_acceptor.h"
 
 #define TICK_MS 1000
-#define BACKLOG 128
-/* Limits the connections that stay open. The remaining slots are kept free for probes. */
-#define KEPT_MAX (CB_HTTP_CONNECTIONS_MAX * 3 / 4)
 
 struct http {
     struct MHD_Daemon *daemon;
@@ -22,8 +19,9 @@ struct http {
     uv_poll_t poll;
     uv_timer_t timer;
     struct cb_list senders; /* the least recently used first */
-    unsigned n_open;        /* handles not yet closed */
-    unsigned n_unanswered;  /* requests that the owner holds */
+    unsigned connections_max;
+    unsigned n_open;       /* handles not yet closed */
+    unsigned n_unanswered; /* requests that the owner holds */
     http_request_fn handle;
     http_answer_fn answer; /* of http_open */
     void *data;
@@ -289,7 +287,7 @@ static void point_out_ends(struct http *h)
 }
 
 /* Closes the connections that have been idle longest. At its limit the library closes new ones,
- * and a liveness probe would fail. */
+ * and a liveness probe would fail, so a quarter of the slots is kept free. */
 static void evict_idle(struct http *h)
 {
     unsigned count = 0;
@@ -301,7 +299,7 @@ static void evict_idle(struct http *h)
     {
         const struct sender *s = CB_CONTAINER(it, struct sender, link);
         char byte;
-        if (count > KEPT_MAX && !s->is_served &&
+        if (count > h->connections_max * 3 / 4 && !s->is_served &&
             recv(s->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0) {
             (void)shutdown(s->fd, SHUT_RDWR); /* the library notices, and closes the socket */
             cb_list_remove(it);
@@ -358,7 +356,7 @@ static bool open_socket(const char *address, struct cb_listen *out, struct cb_bu
                                       : cb_addr_strerror(r));
         return false;
     }
-    return cb_listen_open(out, &a, BACKLOG, error) == CB_LISTEN_OK;
+    return cb_listen_open(out, &a, HTTP_SERVE_CONNECTIONS_MAX, error) == CB_LISTEN_OK;
 }
 
 static struct MHD_Daemon *
@@ -372,7 +370,7 @@ start_daemon(struct http *h, uv_loop_t *loop, const char *address, struct cb_buf
     errno = 0;
     struct MHD_Daemon *daemon = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL,
-        on_request, h, MHD_OPTION_CONNECTION_LIMIT, (unsigned)CB_HTTP_CONNECTIONS_MAX,
+        on_request, h, MHD_OPTION_CONNECTION_LIMIT, h->connections_max,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CB_HTTP_TIMEOUT_S, MHD_OPTION_NOTIFY_COMPLETED,
         on_request_over, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_HEAD_MAX, MHD_OPTION_END);
@@ -385,13 +383,11 @@ start_daemon(struct http *h, uv_loop_t *loop, const char *address, struct cb_buf
     return daemon;
 }
 
-struct http *http_serve(
-    uv_loop_t *loop, const char *address, http_request_fn handle, void *data, struct cb_buf *error)
+static struct http *
+start(const struct http *config, uv_loop_t *loop, const char *address, struct cb_buf *error)
 {
-    struct http *h = cb_calloc(1, sizeof(*h));
+    struct http *h = cb_memdup(config, sizeof(*h));
     cb_list_init(&h->senders);
-    h->handle = handle;
-    h->data = data;
     h->daemon = start_daemon(h, loop, address, error);
     if (h->daemon == NULL) {
         cb_free(h);
@@ -411,14 +407,22 @@ struct http *http_serve(
     return h;
 }
 
+struct http *http_serve(
+    uv_loop_t *loop, const char *address, http_request_fn handle, void *data, struct cb_buf *error)
+{
+    const struct http config = {
+        .connections_max = HTTP_SERVE_CONNECTIONS_MAX, .handle = handle, .data = data};
+    return start(&config, loop, address, error);
+}
+
 struct http *http_open(
     uv_loop_t *loop, const char *address, http_answer_fn answer, void *data, struct cb_buf *error)
 {
-    struct http *h = http_serve(loop, address, handle_page, data, error);
-    if (h != NULL) {
-        h->answer = answer;
-    }
-    return h;
+    const struct http config = {.connections_max = CB_HTTP_CONNECTIONS_MAX,
+                                .handle = handle_page,
+                                .answer = answer,
+                                .data = data};
+    return start(&config, loop, address, error);
 }
 
 const char *http_address(const struct http *h)

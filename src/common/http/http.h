@@ -15,6 +15,9 @@
 
 #define HTTP_BODY_MAX 4096  /* limits a request's body; a longer one gets 413 */
 #define HTTP_HEAD_MAX 32768 /* limits the memory for its address and headers: 414 or 431 */
+/* Limits the connections of http_serve. A reverse proxy opens one for each script of a page, before
+ * it sends the requests. */
+#define HTTP_SERVE_CONNECTIONS_MAX 512
 
 struct http;
 struct http_request;

@@ -3,6 +3,7 @@
 #include "common/http/http.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -221,6 +222,47 @@ static void idle_connections_do_not_starve_a_probe(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
+static void reply_at_once(void *data, struct http_request *r)
+{
+    (void)data;
+    http_respond(r, &(struct http_reply){.status = 200, .content_type = "text/plain"});
+}
+
+/* The last connection asks first, so the server has seen all the others silent. */
+static void a_burst_of_new_connections_is_answered(void **state)
+{
+    (void)state;
+    static const char request[] = "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
+    enum { COUNT = 120 }; /* eight pages, and less than the backlog of any kernel */
+    int fds[COUNT];
+    uv_loop_t loop;
+    uv_async_t alive;
+    char byte;
+    struct cb_buf error = CB_BUF_NULL;
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port)};
+    to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    assert_int_equal(uv_loop_init(&loop), 0);
+    assert_int_equal(uv_async_init(&loop, &alive, NULL), 0);
+    struct http *h = http_serve(&loop, address, reply_at_once, NULL, &error);
+    for (size_t i = 0; i < COUNT; i++) {
+        fds[i] = socket(AF_INET, SOCK_STREAM, 0);
+        assert_int_equal(connect(fds[i], (struct sockaddr *)&to, sizeof(to)), 0);
+    }
+    for (size_t i = COUNT; i-- > 0;) {
+        ssize_t n;
+        assert_true(send(fds[i], request, strlen(request), MSG_NOSIGNAL) > 0);
+        while ((n = recv(fds[i], &byte, 1, MSG_DONTWAIT)) < 0 && errno == EAGAIN) {
+            (void)uv_run(&loop, UV_RUN_ONCE);
+        }
+        assert_int_equal(n, 1);
+        assert_int_equal(close(fds[i]), 0);
+    }
+    uv_close((uv_handle_t *)&alive, NULL);
+    http_close(h);
+    assert_int_equal(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 static void two_colons_are_ipv4_too(void **state)
 {
     (void)state;
@@ -259,6 +301,7 @@ int main(void)
         cmocka_unit_test(survives_garbage),
         cmocka_unit_test(half_a_request_does_not_keep_its_place),
         cmocka_unit_test(idle_connections_do_not_starve_a_probe),
+        cmocka_unit_test(a_burst_of_new_connections_is_answered),
         cmocka_unit_test(two_colons_are_ipv4_too),
         cmocka_unit_test(a_busy_port_is_an_error),
         cmocka_unit_test(an_answer_may_come_later),
