@@ -142,9 +142,10 @@ static bool parse_options(void *options, int argc, char **argv, struct cb_buf *e
     return proxy_options_parse(options, argc, argv, error) == CB_OPTIONS_OK;
 }
 
-static void add_migration(void *ctx, struct wire_proxy *profile)
+static void add_to_profile(void *ctx, struct wire_proxy *profile)
 {
     const struct proxy *p = ctx;
+    profile->previous_cluster = p->cluster.previous_cluster;
     if (p->migrate != NULL) {
         struct migrate_report report = migrate_report(p->migrate);
         profile->migrate_source = report.source;
@@ -169,7 +170,7 @@ static void open_monitor(struct proxy *p)
         .pending = &p->pending,
         .job_size_max = &p->options->job_size_max,
         .migrate_from = p->options->migrate_from,
-        .add_to_profile = add_migration,
+        .add_to_profile = add_to_profile,
         .ctx = p,
         .engine = p->cluster.engine,
         .server = p->server,
@@ -212,6 +213,12 @@ static void open_server(struct proxy *p)
     proxy_listen_open(&p->listen, p->server, &config);
 }
 
+static void on_cluster_changed(void *ctx)
+{
+    const struct proxy *p = ctx;
+    monitor_update_profile(p->monitor);
+}
+
 static void open_cluster(struct proxy *p, struct cb_span listeners)
 {
     const struct proxy_options *o = p->options;
@@ -226,6 +233,8 @@ static void open_cluster(struct proxy *p, struct cb_span listeners)
         .identity = &p->identity,
         .facts = &p->facts,
         .may_rename = o->name == NULL,
+        .changed = on_cluster_changed,
+        .ctx = p,
     };
     cb_service_wait_for_release();
     proxy_cluster_open(&p->cluster, p->rpc, (uint32_t)o->job_size_max);

@@ -141,6 +141,7 @@ static const struct wire_field proxy_fields[] = {
     [19] = WIRE_FIELD(wire_proxy, migrate_total_jobs),
     [20] = WIRE_FIELD(wire_proxy, migrate_quiet_s),
     [21] = WIRE_FIELD(wire_proxy, installation),
+    [22] = WIRE_FIELD(wire_proxy, previous_cluster),
 };
 /* A proxy leaves the name and the address of its profile empty, which pays for the tags. */
 _Static_assert(sizeof(struct wire_proxy) <= CB_PROXY_PROFILE_MAX, "the largest profile fits");

@@ -66,6 +66,7 @@ struct wire_proxy {
     char migrate_from[CB_ADDRESS_MAX];
     uint64_t migrate_source, migrate_total_jobs, migrate_quiet_s;
     char installation[CB_INSTALLATION_MAX];
+    uint64_t previous_cluster;
 };
 
 /* StatusRequest has no fields: its bytes are none, and whatever comes is accepted. */

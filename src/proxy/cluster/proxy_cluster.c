@@ -99,7 +99,8 @@ static void other_cluster(void *ctx, uint32_t node, uint64_t cluster, uint64_t o
 {
     const struct proxy_cluster *p = ctx;
     cb_log(CB_LOG_WARN, "upstream.other_cluster",
-           "node=%s cluster=%016" PRIx64 " own=%016" PRIx64 " effect=\"the node is ignored\"%s%s%s",
+           "node=%s cluster=%016" PRIx64 " own=%016" PRIx64 " effect=\"the node is ignored unless "
+           "upstream.cluster_changed follows\"%s%s%s",
            engine_node_address(p->engine, node), cluster, own,
            p->identity->state_dir != NULL ? " remembered=\"" : "",
            p->identity->state_dir != NULL ? p->identity->state_dir : "",
@@ -132,6 +133,21 @@ static void fill_facts(void *ctx, struct bs_stats *out)
     proxy_facts_fill(((struct proxy_cluster *)ctx)->facts, out);
 }
 
+static void notice_new_cluster(struct proxy_cluster *p)
+{
+    uint64_t cluster = engine_cluster(p->engine);
+    if (p->served_cluster != 0 && cluster != p->served_cluster) {
+        p->previous_cluster = p->served_cluster;
+        cb_log(CB_LOG_ERROR, "upstream.cluster_changed",
+               "cluster=%016" PRIx64 " previous=%016" PRIx64
+               " effect=\"clients now use this cluster\" hint=\"unless it was restored or "
+               "recovered, check that the nodes' data disks are mounted\"",
+               cluster, p->previous_cluster);
+        p->changed(p->ctx);
+    }
+    p->served_cluster = cluster;
+}
+
 static void
 on_note(void *ctx, enum engine_note note, uint32_t node, uint64_t number, const char *text)
 {
@@ -139,6 +155,7 @@ on_note(void *ctx, enum engine_note note, uint32_t node, uint64_t number, const 
     proxy_log_note(&p->log, note, engine_node_address(p->engine, node), number, text);
     if (note == ENGINE_NOTE_ATTACHED) {
         p->has_attached = true;
+        notice_new_cluster(p);
         keep_nodes(p);
     }
 }
@@ -201,6 +218,7 @@ static void create_upstream(struct proxy_cluster *p, struct rpc *rpc)
 void proxy_cluster_open(struct proxy_cluster *p, struct rpc *rpc, uint32_t job_size_max)
 {
     p->log = (struct proxy_log){.clock = p->clock};
+    p->served_cluster = p->identity->state.cluster;
     create_upstream(p, rpc);
     create_engine(p, job_size_max);
 }

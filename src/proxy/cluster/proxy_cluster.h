@@ -16,12 +16,16 @@ struct proxy_cluster {
     const struct cb_clock *clock;
     struct proxy_identity *identity;
     const struct proxy_facts *facts;
-    bool may_rename; /* if another proxy appears with this name */
+    bool may_rename;            /* if another proxy appears with this name */
+    void (*changed)(void *ctx); /* called when previous_cluster has changed */
+    void *ctx;
     /* Zero at first. */
     struct engine *engine;
     struct upstream *upstream;
     struct proxy_log log;
-    bool has_attached; /* only then is it certain which cluster this proxy belongs to */
+    bool has_attached;         /* only then is it certain which cluster this proxy belongs to */
+    uint64_t served_cluster;   /* of the last attach, or the remembered one; 0: none */
+    uint64_t previous_cluster; /* the one that this process has left; 0: none */
 };
 
 /* Creates `upstream` and `engine`. */

@@ -39,9 +39,9 @@ static uint64_t first_renewal_s(const struct monitor_config *c)
     return earlier(tls_renew_by_s(c->tls), tls_renew_by_s(c->client_tls));
 }
 
-static void tell_profile(uv_timer_t *timer)
+void monitor_update_profile(struct monitor *m)
 {
-    const struct monitor_config *c = &((struct monitor *)timer->data)->config;
+    const struct monitor_config *c = &m->config;
     struct engine_report engine = engine_report(c->engine);
     struct process_use memory = process_memory();
     struct wire_proxy profile = {
@@ -76,6 +76,11 @@ static void tell_profile(uv_timer_t *timer)
     wire_proxy_encode(&profile, &bytes);
     engine_set_profile(c->engine, cb_buf_span(&bytes));
     cb_buf_fini(&bytes);
+}
+
+static void tell_profile(uv_timer_t *timer)
+{
+    monitor_update_profile(timer->data);
 }
 
 static const char *why_unhealthy(const struct engine_report *engine)

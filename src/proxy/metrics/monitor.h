@@ -32,6 +32,8 @@ struct monitor_config {
 };
 
 struct monitor *monitor_open(uv_loop_t *loop, const struct monitor_config *config);
+/* Gives the engine a new profile now, before the timer does. */
+void monitor_update_profile(struct monitor *m);
 /* The proxy is about to end: it is not ready any more. */
 void monitor_set_stopping(struct monitor *m);
 /* Later turns of the loop free `m`. */

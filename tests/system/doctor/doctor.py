@@ -114,4 +114,32 @@ def a_stop_waits_until_it_is_safe(options):
         c.client().put(b"still served")
 
 
-testing.main([the_doctor_finds_what_is_wrong, the_plan_restarts_all_under_load, a_stop_waits_until_it_is_safe])
+def a_boot_without_the_data_disk_is_reported(options):
+    with Cluster(options, "disk", nodes=1, start=False) as c:
+        c.args["p1"] += ["--state-dir", c.dir / "proxy"]
+
+        def boot():
+            attached = len(c.lines("p1", "upstream.attached"))
+            c.start("n1", "p1")
+            until("the proxy has a session", PATIENCE_S, lambda: len(c.lines("p1", "upstream.attached")) > attached)
+            with c.client() as client:
+                client.put(b"job")
+            return "proxy_changed_cluster" in c.tool("doctor", "--json", c.via_nodes, code=None).stdout
+
+        def shut_down():
+            cluster = re.search(r"cluster=(\w+)", c.lines("n1", "node.cluster")[-1])[1]
+            until("the proxy remembers it", PATIENCE_S, lambda: cluster in (c.dir / "proxy/proxy.state").read_text())
+            c.stop("p1")
+            c.stop("n1")
+
+        check(not boot(), "a finding after the first boot")
+        shut_down()
+        c.data["n1"].rename(c.dir / "unmounted")
+        check(boot(), "no finding without the disk")
+        equal(len(c.lines("p1", "upstream.cluster_changed", "previous=")), 1, "log lines")
+        shut_down()
+        check(not boot(), "a finding after the proxy's restart")
+
+
+testing.main([the_doctor_finds_what_is_wrong, the_plan_restarts_all_under_load, a_stop_waits_until_it_is_safe,
+              a_boot_without_the_data_disk_is_reported])

@@ -430,6 +430,11 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
         found(v, &check_proxy_detached,
               "this proxy has a session, but no connection to the leader");
     }
+    if (p->previous_cluster != 0) {
+        found(v, &check_proxy_changed_cluster,
+              "this proxy has left cluster %016" PRIx64 " for cluster %016" PRIx64,
+              p->previous_cluster, v->facts->status.cluster);
+    }
     if (p->is_draining) {
         found(v, &check_proxy_draining, "this proxy is in drain mode");
     }
