@@ -583,8 +583,11 @@ static void load(void *data)
 static void start_upkeep(struct node *n)
 {
     const struct node_options *o = n->options;
-    const struct upkeep_scrub_config scrub = {
-        .store = n->dir.store, .clock = n->clock, .data_dir = o->data_dir, .rate = o->scrub_rate};
+    const struct upkeep_scrub_config scrub = {.store = n->dir.store,
+                                              .clock = n->clock,
+                                              .data_dir = o->data_dir,
+                                              .rate = o->scrub_rate,
+                                              .period_ns = o->scrub_period_ns};
     CB_ASSERT(uv_timer_start(&n->upkeep_timer, on_upkeep, UPKEEP_MS, UPKEEP_MS) == 0);
     n->room = upkeep_room_create(&n->loop, o->data_dir);
     n->scrub = upkeep_scrub_start(&scrub);

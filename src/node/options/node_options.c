@@ -11,6 +11,8 @@
 #include "common/tls/tls_options.h"
 
 #define CONFIG_FILE "node.conf"
+#define SCRUB_RATE_DEFAULT (2 * CB_MIB)
+#define SCRUB_PERIOD_NS (CB_NS_PER_S * 3600 * 24)
 #define AT(member) offsetof(struct node_options, member)
 
 _Static_assert(AT(config) == 0, "see cb_config.h");
@@ -121,8 +123,15 @@ static const struct cb_option table[] = {
      .min = 0,
      .max = CB_SCRUB_RATE_MAX,
      .offset = AT(scrub_rate),
-     .help = "bytes per second to read back from disk and check for corruption; an eighth of that "
-             "while jobs change. 0 disables the check"},
+     .help = "the most bytes per second to read back from disk and check for corruption; an "
+             "eighth of that while jobs change. 0 disables the check"},
+    {.long_name = "scrub-period",
+     .kind = CB_OPTION_DURATION,
+     .arg = "TIME",
+     .max = 365 * SCRUB_PERIOD_NS,
+     .offset = AT(scrub_period_ns),
+     .help = "spread each check of the whole database over TIME; 0 checks it continuously at the "
+             "rate of --scrub (default: 24h, or 0 if --scrub is above 2m)"},
     {.long_name = "io-threads",
      .kind = CB_OPTION_NUMBER,
      .arg = "N",
@@ -438,7 +447,7 @@ enum cb_options_result
 node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf *text)
 {
     memset(o, 0, sizeof(*o));
-    o->body_cache = o->memory_limit = NODE_OPTION_UNSET;
+    o->body_cache = o->memory_limit = o->scrub_period_ns = NODE_OPTION_UNSET;
     enum cb_options_result r = cb_config_parse(&o->config, &spec, CONFIG_FILE, argc, argv, text);
     if (r != CB_OPTIONS_OK) {
         return r;
@@ -449,6 +458,10 @@ node_options_parse(struct node_options *o, int argc, char **argv, struct cb_buf 
         return CB_OPTIONS_ERROR;
     }
     o->cluster = o->n_members > 0 ? digest_names(o) : 0;
+    /* Up to 0.4.0, a higher rate was the way to ask for faster passes. */
+    if (o->scrub_period_ns == NODE_OPTION_UNSET) {
+        o->scrub_period_ns = o->scrub_rate > SCRUB_RATE_DEFAULT ? 0 : SCRUB_PERIOD_NS;
+    }
     return CB_OPTIONS_OK;
 }
 

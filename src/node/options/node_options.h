@@ -39,10 +39,11 @@ struct node_options {
     uint64_t election_ms;
     uint64_t heartbeat_ms;
     uint64_t session_timeout_ns;
-    uint64_t jobs_max;      /* of the cluster; 0: no bound */
-    uint64_t bytes_max;     /* the same */
-    uint64_t io_threads;    /* 0: by the number of cores */
-    uint64_t scrub_rate;    /* bytes a second; 0: none */
+    uint64_t jobs_max;   /* of the cluster; 0: no bound */
+    uint64_t bytes_max;  /* the same */
+    uint64_t io_threads; /* 0: by the number of cores */
+    uint64_t scrub_rate; /* bytes a second; 0: none */
+    uint64_t scrub_period_ns;
     uint64_t reserve_space; /* bytes that a majority of the disks keeps free; 0: none */
     uint64_t body_cache;    /* bytes; 0: no bound; or NODE_OPTION_UNSET */
     uint64_t memory_limit;  /* bytes, or NODE_OPTION_UNSET */

@@ -10,10 +10,17 @@
 #include <unistd.h>
 
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_service.h"
 
 #define ALIGNMENT 4096
+/* Limits a read of several pages; cloud volumes count this much as one operation. */
+#define RUN_BYTES (256 * CB_KIB)
+/* Limits the pages that are skipped between two that still count as a sequence. */
+#define RUN_GAP 8
+/* Limits the bytes read in vain: a run is at most this many times as long as the one before. */
+#define RUN_GROWTH 4
 
 uint8_t *store_page_buffer(size_t size)
 {
@@ -62,6 +69,7 @@ void store_pages_close(struct store_pages *p)
         free(p->levels[i]);
     }
     free(p->big);
+    free(p->run);
     (void)close(p->fd); /* opened for reading */
     cb_free(p->name);
     cb_free(p);
@@ -70,6 +78,11 @@ void store_pages_close(struct store_pages *p)
 uint64_t store_pages_bytes(const struct store_pages *p)
 {
     return p->bytes;
+}
+
+uint64_t store_pages_checked(const struct store_pages *p)
+{
+    return p->checked;
 }
 
 enum store_result store_page_damaged(const struct store_pages *p,
@@ -94,6 +107,27 @@ static ssize_t read_at(struct store_pages *p, uint8_t *to, size_t len, uint64_t 
     return n;
 }
 
+static bool is_in_run(const struct store_pages *p, uint64_t page, size_t count)
+{
+    return page >= p->run_first && page + count <= p->run_first + p->run_count;
+}
+
+/* Replaces the run by one that starts at `page`, if the requests form a sequence. An error leaves
+ * it empty: the cause may be a free page, and the caller then reads only its own. */
+static void read_ahead(struct store_pages *p, uint64_t page, size_t count)
+{
+    uint64_t bytes = cb_min(RUN_BYTES, cb_excess(p->read_ahead_to, p->bytes));
+    size_t n = (size_t)cb_min(bytes / p->page_size, RUN_GROWTH * cb_max(p->run_count, count));
+    p->run_first = page;
+    p->run_count = 0;
+    if (n > count && page <= p->next + RUN_GAP && page + count + RUN_GAP >= p->next) {
+        p->run = p->run != NULL ? p->run : store_page_buffer(RUN_BYTES);
+        ssize_t got = read_at(p, p->run, n * p->page_size, page * p->page_size);
+        p->run_count = got > 0 ? (size_t)got / p->page_size : 0;
+        p->bytes += p->run_count * p->page_size;
+    }
+}
+
 enum store_result store_page_read(
     struct store_pages *p, uint64_t page, size_t count, uint8_t *to, struct store_error *err)
 {
@@ -103,6 +137,14 @@ enum store_result store_page_read(
     size_t len = count * p->page_size;
     size_t got = 0;
     cb_service_progress(); /* a start looks at every page */
+    if (!is_in_run(p, page, count)) {
+        read_ahead(p, page, count);
+    }
+    p->next = page + count;
+    if (is_in_run(p, page, count)) {
+        memcpy(to, p->run + (page - p->run_first) * p->page_size, len);
+        return STORE_OK;
+    }
     while (got < len) {
         ssize_t n = read_at(p, to + got, len - got, page * p->page_size + got);
         if (n < 0 && errno == EINTR) {

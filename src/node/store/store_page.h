@@ -54,6 +54,12 @@ struct store_pages {
     uint8_t *levels[STORE_PAGE_DEPTH_MAX];
     uint8_t *big; /* an overflow page and those behind it */
     size_t big_size;
+    uint64_t checked;       /* bytes of leaves and values that a walk has visited */
+    uint64_t read_ahead_to; /* limits `bytes` for reading ahead; 0 outside a walk */
+    uint64_t next;          /* the page after the last one that was requested */
+    uint8_t *run;           /* pages that were read ahead, valid during one walk */
+    uint64_t run_first;
+    size_t run_count;
 };
 
 static inline uint16_t store_u16(const uint8_t *p)

@@ -26,6 +26,13 @@ static struct cb_span last_of(const struct walk *w)
     return cb_span(w->last, w->last_len);
 }
 
+/* Returns whether the walk has read its bytes, and has used what it has read ahead. */
+static bool has_enough(const struct walk *w)
+{
+    const struct store_pages *p = w->p;
+    return p->bytes >= w->until && p->next >= p->run_first + p->run_count;
+}
+
 /* A value that has pages of its own. */
 static enum store_result
 read_big(struct walk *w, uint64_t page, const struct store_page_node *n, struct cb_span *value)
@@ -49,6 +56,7 @@ read_big(struct walk *w, uint64_t page, const struct store_page_node *n, struct 
         store_u32(p->big + PAGE_PAGES_AT) != count) {
         return store_page_damaged(p, first, "is not the expected value", w->err);
     }
+    p->checked += count * p->page_size;
     *value = cb_span(p->big + PAGE_HEAD, n->size);
     return STORE_OK;
 }
@@ -86,17 +94,18 @@ walk_leaf(struct walk *w, uint64_t page, const uint8_t *b, struct cb_span low, s
         }
         before = n.key;
         if (store_page_compare(n.key, last_of(w)) > 0) {
+            w->p->checked += i == 0 ? w->p->page_size : 0;
             enum store_result r = give(w, page, &n);
             if (r != STORE_OK) {
                 return r;
             }
-            if (n.flags == NODE_BIG && w->p->bytes >= w->until) {
+            if (n.flags == NODE_BIG && has_enough(w)) {
                 return STORE_MORE; /* one leaf can lead to many pages */
             }
         }
     }
     /* Without a new key, the next walk would read the same pages and stop here again. */
-    return w->has_given && w->p->bytes >= w->until ? STORE_MORE : STORE_OK;
+    return w->has_given && has_enough(w) ? STORE_MORE : STORE_OK;
 }
 
 static enum store_result
@@ -144,8 +153,11 @@ enum store_result store_pages_walk(struct store_pages *p,
         memcpy(w.last, after.ptr, after.len);
         w.last_len = after.len;
     }
-    return t->root == STORE_PAGES_NONE ? STORE_OK
-                                       : visit(&w, t->root, 0, CB_SPAN_NULL, CB_SPAN_NULL);
+    p->read_ahead_to = w.until;
+    enum store_result r =
+        t->root == STORE_PAGES_NONE ? STORE_OK : visit(&w, t->root, 0, CB_SPAN_NULL, CB_SPAN_NULL);
+    p->read_ahead_to = p->run_count = 0; /* a later transaction may have other pages there */
+    return r;
 }
 
 /* ---- tables ---- */
@@ -195,7 +207,9 @@ enum store_result store_pages_table(struct store_pages *p,
     }
     const struct store_pages_table names = {.root = store_u64(b + META_MAIN_AT + TABLE_ROOT_AT)};
     struct table_search s = {.name = cb_span_str(table), .out = out};
+    uint64_t checked = p->checked;
     r = store_pages_walk(p, &names, CB_SPAN_NULL, SIZE_MAX / 2, look_at_table, &s, err);
+    p->checked = checked; /* every step reads the names again */
     if (r == STORE_OK && !s.is_found) {
         r = store_page_damaged(p, root_page, "leads to no such table", err);
     }

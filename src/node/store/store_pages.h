@@ -70,5 +70,7 @@ CB_MUST_USE enum store_result store_pages_walk(struct store_pages *p,
                                                struct store_error *err);
 /* Read from the file so far. */
 uint64_t store_pages_bytes(const struct store_pages *p);
+/* Returns the bytes of the leaves and values that walks have visited. */
+uint64_t store_pages_checked(const struct store_pages *p);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/cb_bytes.h"
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
 #include "node/store/store_env_internal.h"
@@ -16,11 +17,12 @@ static const char *const tables[] = {"records", "node"};
 
 struct store_scrub {
     struct lmdb_store *store;
-    struct store_env *env; /* that of `pages`, whose file stays open; NULL: none */
-    struct store_pages *pages;
+    struct store_env *env;     /* only during a step, so that a replaced database is freed */
+    struct store_pages *pages; /* the same */
+    uint64_t checked;
     size_t table;
-    uint64_t seen; /* entries of it, as long as one step sees all of it */
-    uint64_t left; /* of the entries that it had when its pass began */
+    uint64_t seen; /* entries of it, in this step */
+    uint64_t left; /* see limit_chase */
     bool is_from_start;
     size_t last_len; /* 0: from the table's beginning */
     uint8_t last[CB_STORE_KEY_MAX];
@@ -33,36 +35,43 @@ struct store_scrub *store_scrub_create(struct store *s)
     return c;
 }
 
-static void let_go(struct store_scrub *c)
-{
-    if (c->pages != NULL) {
-        store_pages_close(c->pages);
-        c->pages = NULL;
-    }
-    if (c->env != NULL) {
-        store_env_unref(c->env);
-        c->env = NULL;
-    }
-}
-
 void store_scrub_destroy(struct store_scrub *c)
 {
-    let_go(c);
     cb_free(c);
 }
 
-/* The present database: after a swap it is another one, to be read from its beginning. */
-static enum store_result take_env(struct store_scrub *c, struct store_error *err)
+uint64_t store_scrub_checked(const struct store_scrub *c)
 {
-    struct store_env *e = lmdb_env_take(c->store);
-    if (e == c->env) {
-        store_env_unref(e);
-        return STORE_OK;
+    return c->checked;
+}
+
+void store_scrub_save(const struct store_scrub *c, struct cb_buf *out)
+{
+    cb_put_varint(out, c->table);
+    cb_put_varint(out, c->last_len > 0 ? c->left : 0);
+    cb_put_bytes(out, cb_span(c->last, c->last_len));
+}
+
+void store_scrub_resume(struct store_scrub *c, struct cb_span position)
+{
+    struct cb_reader in;
+    cb_reader_init(&in, position);
+    uint64_t table = cb_get_varint_max(&in, TABLE_COUNT - 1);
+    uint64_t left = cb_get_varint_max(&in, UINT64_MAX);
+    struct cb_span last = cb_get_bytes(&in, sizeof(c->last));
+    if (!in.failed) {
+        c->table = (size_t)table;
+        c->left = left;
+        c->last_len = last.len;
+        if (last.len > 0) {
+            memcpy(c->last, last.ptr, last.len);
+        }
     }
-    let_go(c);
-    c->env = e;
-    c->table = 0;
-    c->last_len = 0;
+}
+
+static enum store_result open_pages(struct store_scrub *c, struct store_error *err)
+{
+    struct store_env *e = c->env;
     MDB_stat st;
     int fd;
     (void)store_env_enter(e);
@@ -71,9 +80,6 @@ static enum store_result take_env(struct store_scrub *c, struct store_error *err
     enum store_result r =
         store_pages_open(fd, st.ms_psize, e->path, STORE_PAGES_DISK, &c->pages, err);
     store_env_leave(e);
-    if (r != STORE_OK) {
-        let_go(c);
-    }
     return r;
 }
 
@@ -136,43 +142,62 @@ check_count(const struct store_scrub *c, const struct store_pages_table *t, stru
     return STORE_OK;
 }
 
-enum store_result store_scrub_step(
-    struct store_scrub *c, size_t bytes, size_t *read, bool *is_pass, struct store_error *err)
+/* Jobs and chunks get rising keys, and may be added faster than they are read. A pass therefore
+ * reads at most as many keys with the same first byte as the table had when it reached them. The
+ * new entries wait for the next pass. */
+static void limit_chase(struct store_scrub *c, uint8_t first_byte, uint64_t entries)
+{
+    if (c->is_from_start || c->last[0] != first_byte) {
+        c->left = entries;
+    } else if (c->seen <= c->left) {
+        c->left -= c->seen;
+    } else {
+        c->last_len = sizeof(c->last);
+        memset(c->last + 1, UINT8_MAX, sizeof(c->last) - 1);
+    }
+}
+
+static enum store_result
+walk(struct store_scrub *c, size_t bytes, bool *is_pass, struct store_error *err)
 {
     MDB_txn *txn;
     struct store_pages_table table;
-    *read = 0;
-    *is_pass = false;
-    enum store_result r = take_env(c, err);
-    if (r != STORE_OK) {
-        return r;
-    }
-    uint64_t before = store_pages_bytes(c->pages);
-    r = begin(c, &txn, &table, err);
+    enum store_result r = begin(c, &txn, &table, err);
     if (r != STORE_OK) {
         return r;
     }
     uint8_t after[CB_STORE_KEY_MAX];
-    memcpy(after, c->last, c->last_len);
+    memcpy(after, c->last, sizeof(after));
     c->seen = 0;
     c->is_from_start = c->last_len == 0;
     r = store_pages_walk(c->pages, &table, cb_span(after, c->last_len), bytes, check, c, err);
     store_env_end_read(c->env, txn);
-    *read = (size_t)(store_pages_bytes(c->pages) - before);
-    c->left = c->is_from_start ? table.entries : c->left;
-    /* Chunks may be appended faster than they are read. The new ones wait for the next pass. */
-    if (r == STORE_MORE && c->table != 0 && c->seen > c->left) {
-        r = STORE_OK;
+    if (r == STORE_MORE) {
+        limit_chase(c, after[0], table.entries);
+        return STORE_OK;
     }
-    c->left -= c->seen < c->left ? c->seen : c->left;
     if (r == STORE_OK) {
         r = check_count(c, &table, err);
         c->table = (c->table + 1) % TABLE_COUNT;
         c->last_len = 0;
         *is_pass = c->table == 0;
     }
-    if (*is_pass) {
-        let_go(c); /* one that was swapped out is not kept from going during a rest */
+    return r;
+}
+
+enum store_result store_scrub_step(
+    struct store_scrub *c, size_t bytes, size_t *read, bool *is_pass, struct store_error *err)
+{
+    *read = 0;
+    *is_pass = false;
+    c->env = lmdb_env_take(c->store);
+    enum store_result r = open_pages(c, err);
+    if (r == STORE_OK) {
+        r = walk(c, bytes, is_pass, err);
+        *read = (size_t)store_pages_bytes(c->pages);
+        c->checked += store_pages_checked(c->pages);
+        store_pages_close(c->pages);
     }
-    return r == STORE_MORE ? STORE_OK : r;
+    store_env_unref(c->env);
+    return r;
 }

@@ -4,6 +4,7 @@
 #include <uv.h>
 
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_errno.h"
@@ -11,13 +12,16 @@
 #include "common/sys/cb_trace.h"
 #include "node/log/log_scrub.h"
 #include "node/store/store_scrub.h"
+#include "node/upkeep/upkeep_bookmark.h"
 
 #define STEP_BYTES (256 * CB_KIB)
 /* After a step at least, so that it is felt by nobody; after a pass, since little was stored since.
  */
 #define PAUSE_MIN_NS (50 * CB_NS_PER_MS)
 #define REST_NS (10 * CB_NS_PER_S)
-/* Each page is a read of its own, in one queue with the writes that clients wait for. While jobs
+/* Limits a wait that spreads a pass, after which it is computed again for the database's size. */
+#define REVIEW_NS (60 * CB_NS_PER_S)
+/* Reads are in one queue with the writes that clients wait for. While jobs
  * are being stored the scrub makes do with this part of its rate, in steps as much shorter. */
 #define BUSY_PART 8
 #define BUSY_NS CB_NS_PER_S
@@ -72,35 +76,6 @@ static bool pace(void *data, size_t bytes)
     return wait_for(s, ns > PAUSE_MIN_NS ? ns : PAUSE_MIN_NS);
 }
 
-/* False at the end. */
-static bool scrub_store(struct upkeep_scrub *s, struct store_scrub *c)
-{
-    size_t step = s->config.rate / 4 < STEP_BYTES ? (size_t)(s->config.rate / 4 + 1) : STEP_BYTES;
-    bool is_pass = false;
-    while (!is_pass) {
-        struct store_error err;
-        size_t read;
-        uint64_t begun_ns = uv_hrtime();
-        enum store_result result =
-            store_scrub_step(c, step / part_now(s) + 1, &read, &is_pass, &err);
-        if (result == STORE_DENIED || (result == STORE_IO && cb_errno_is_shortage(err.code))) {
-            cb_log(CB_LOG_WARN, "scrub.postponed", "err=\"%s\"", err.text);
-            if (!wait_for(s, REST_NS)) {
-                return false;
-            }
-            continue;
-        }
-        if (result != STORE_OK) {
-            store_die(result, &err);
-        }
-        cb_trace("scrub", uv_hrtime() - begun_ns);
-        if (!pace(s, read)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void on_damaged_segment(void *data, const char *sentence)
 {
     struct upkeep_scrub *s = data;
@@ -122,16 +97,89 @@ static bool scrub_log(struct upkeep_scrub *s)
     return true;
 }
 
+/* Waits until the bytes that were checked since `since_ns` have had their share of the period.
+ * Returns false at the end. */
+static bool spread(struct upkeep_scrub *s, uint64_t since_ns, uint64_t checked)
+{
+    for (;;) {
+        struct store_usage usage;
+        store_usage(s->config.store, &usage);
+        double share = (double)checked / (double)cb_max(usage.live_bytes, checked + 1);
+        uint64_t due_ns = since_ns + (uint64_t)(share * (double)s->config.period_ns);
+        uint64_t ns = cb_excess(due_ns, cb_clock_monotonic_ns(s->config.clock));
+        if (!wait_for(s, cb_min(ns, REVIEW_NS))) {
+            return false;
+        }
+        if (ns <= REVIEW_NS) {
+            return true;
+        }
+        /* A snapshot soon removes a corrupt log file, and its report must end then. */
+        if (s->damaged_now > 0 && !scrub_log(s)) {
+            return false;
+        }
+    }
+}
+
+/* Reads at the highest rate until a step's worth is checked or the pass is complete, so a small
+ * database is checked at once. Returns false at the end. */
+static bool scrub_store(struct upkeep_scrub *s, struct store_scrub *c, bool *is_pass)
+{
+    size_t step = (size_t)cb_min(s->config.rate / 4 + 1, STEP_BYTES);
+    uint64_t until = store_scrub_checked(c) + STEP_BYTES / 2;
+    for (*is_pass = false; !*is_pass && store_scrub_checked(c) < until;) {
+        struct store_error err;
+        size_t read;
+        uint64_t begun_ns = uv_hrtime();
+        enum store_result result =
+            store_scrub_step(c, step / part_now(s) + 1, &read, is_pass, &err);
+        if (result == STORE_DENIED || (result == STORE_IO && cb_errno_is_shortage(err.code))) {
+            cb_log(CB_LOG_WARN, "scrub.postponed", "err=\"%s\"", err.text);
+            if (!wait_for(s, REST_NS)) {
+                return false;
+            }
+            continue;
+        }
+        if (result != STORE_OK) {
+            store_die(result, &err);
+        }
+        cb_trace("scrub", uv_hrtime() - begun_ns);
+        if (!pace(s, read)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The log is read at the highest rate, because each file is checked in memory as a whole. */
+static bool finish_pass(struct upkeep_scrub *s)
+{
+    if (!scrub_log(s)) {
+        return false;
+    }
+    atomic_fetch_add(&s->passes, 1);
+    atomic_store(&s->passed_ns, cb_clock_monotonic_ns(s->config.clock));
+    return true;
+}
+
 static void run(void *arg)
 {
     struct upkeep_scrub *s = arg;
     struct store_scrub *c = store_scrub_create(s->config.store);
-    while (scrub_store(s, c) && scrub_log(s)) {
-        atomic_fetch_add(&s->passes, 1);
-        atomic_store(&s->passed_ns, cb_clock_monotonic_ns(s->config.clock));
-        if (!wait_for(s, REST_NS)) {
+    bool is_spread = s->config.period_ns != 0;
+    if (is_spread) {
+        upkeep_bookmark_load(s->config.data_dir, c);
+    }
+    for (bool is_pass, continues = true; continues;) {
+        uint64_t begun_ns = cb_clock_monotonic_ns(s->config.clock);
+        uint64_t before = store_scrub_checked(c);
+        if (!scrub_store(s, c, &is_pass) || (is_pass && !finish_pass(s))) {
             break;
         }
+        if (is_spread) {
+            upkeep_bookmark_save(s->config.data_dir, c);
+        }
+        continues = wait_for(s, is_pass ? REST_NS : 0) &&
+                    spread(s, begun_ns, store_scrub_checked(c) - before);
     }
     store_scrub_destroy(c);
 }
@@ -142,7 +190,10 @@ struct upkeep_scrub *upkeep_scrub_start(const struct upkeep_scrub_config *config
         return NULL;
     }
     struct upkeep_scrub *s = cb_calloc(1, sizeof(*s));
+    struct store_meta stored;
+    store_durable(config->store, &stored);
     s->config = *config;
+    s->stored_index = stored.index;
     CB_ASSERT(uv_mutex_init(&s->mu) == 0 && uv_cond_init(&s->wake) == 0);
     int rv = uv_thread_create(&s->thread, run, s);
     if (rv != 0) {

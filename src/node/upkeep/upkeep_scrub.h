@@ -1,5 +1,6 @@
 /* Reads what is stored again and again, slowly, and checks it: the state in LMDB (store_scrub.h),
- * then the full files of the log (log_scrub.h), then a rest.
+ * then the full files of the log (log_scrub.h). A pass is spread over a period, and continues after
+ * a restart.
  *
  * Owns:     a thread; borrows the store.
  * Threads:  the caller's, one; _view may be asked at any time between start and stop.
@@ -20,7 +21,8 @@ struct upkeep_scrub_config {
     struct store *store;
     const struct cb_clock *clock;
     const char *data_dir; /* these three outlive it */
-    uint64_t rate;        /* bytes a second; 0: nothing is read */
+    uint64_t rate;        /* bytes a second at most; 0: nothing is read */
+    uint64_t period_ns;   /* of a pass; 0: at `rate`, and from the beginning after a restart */
 };
 
 struct upkeep_scrub_view {

@@ -26,7 +26,8 @@ def put_until_postponed(c, client):
 
 
 def a_shortage_passes(options):
-    with Cluster(options, "descriptors", nodes=1) as c, c.client() as client, ThreadPoolExecutor() as pool:
+    with Cluster(options, "descriptors", "--scrub-period=0s", nodes=1) as c, c.client() as client, \
+            ThreadPoolExecutor() as pool:
         client.stats()  # the proxy must attach while the node can still accept it
         pid = c.process["n1"].pid
         limit = resource.prlimit(pid, resource.RLIMIT_NOFILE)

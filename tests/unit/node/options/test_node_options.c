@@ -78,6 +78,7 @@ static void defaults(void **state)
     assert_int_equal(o.jobs_max, 0);
     assert_int_equal(o.reserve_space, 256 * CB_MIB);
     assert_int_equal(o.scrub_rate, 2 * CB_MIB);
+    assert_int_equal(o.scrub_period_ns, 86400 * CB_NS_PER_S);
     assert_int_equal(o.bytes_max, 0);
     assert_int_equal(o.body_cache, NODE_OPTION_UNSET);
     assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--session-timeout", "5", NULL), CB_OPTIONS_OK);
@@ -90,6 +91,11 @@ static void defaults(void **state)
     assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--reserve-space", "0", "--scrub", "0", NULL),
                      CB_OPTIONS_OK);
     assert_true(o.reserve_space == 0 && o.scrub_rate == 0);
+    assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--scrub", "3m", NULL), CB_OPTIONS_OK);
+    assert_int_equal(o.scrub_period_ns, 0);
+    assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--scrub=3m", "--scrub-period=5s", NULL),
+                     CB_OPTIONS_OK);
+    assert_int_equal(o.scrub_period_ns, 5 * CB_NS_PER_S);
     assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--body-cache", "0", NULL), CB_OPTIONS_OK);
     assert_int_equal(o.body_cache, 0);
     assert_int_equal(parse("n1", "n1=127.0.0.1:1", "--body-cache", "2g", NULL), CB_OPTIONS_OK);

@@ -167,7 +167,7 @@ static void what_changes_meanwhile_is_sound(void **state)
     store_scrub_destroy(c);
 }
 
-/* The other database is read from its beginning. */
+/* The pass continues in the other database. */
 static void a_swap_is_sound(void **state)
 {
     struct rig *r = *state;
@@ -183,9 +183,65 @@ static void a_swap_is_sound(void **state)
     size_t steps;
     size_t bytes;
     assert_int_equal(pass(c, NULL, r, &steps, &bytes), STORE_OK);
-    assert_true(bytes > RECORDS / BIG_EVERY * sizeof(value));
+    assert_true(n + bytes > RECORDS / BIG_EVERY * sizeof(value));
     store_scrub_destroy(c);
     cb_buf_fini(&dump);
+}
+
+static uint64_t count_reads(void)
+{
+    unsigned long long calls = 0;
+    char line[64];
+    FILE *io = fopen("/proc/thread-self/io", "re");
+    assert_non_null(io);
+    while (fgets(line, sizeof(line), io) != NULL && sscanf(line, "syscr: %llu", &calls) != 1) {
+    }
+    assert_int_equal(fclose(io), 0);
+    return calls;
+}
+
+static void append(struct rig *r, unsigned count)
+{
+    static unsigned next;
+    struct store_batch *b = store_batch_create();
+    for (unsigned i = 0; i < count; i++) {
+        char key[24];
+        (void)snprintf(key, sizeof(key), "job%06u", next++);
+        store_batch_put(b, cb_span_str(key), cb_span(value, PAGE / 4));
+    }
+    store_commit(r->store, b, &(struct store_meta){.index = ++now});
+    rig_wait(r, now);
+}
+
+static void neighboring_pages_are_read_together(void **state)
+{
+    struct rig *r = *state;
+    size_t n;
+    bool is_pass;
+    now = 0;
+    append(r, 1000);
+    struct store_scrub *c = store_scrub_create(r->store);
+    uint64_t before = count_reads();
+    assert_int_equal(store_scrub_step(c, 1000 * PAGE, &n, &is_pass, &r->err), STORE_OK);
+    assert_true(store_scrub_checked(c) >= 250 * PAGE && n < 2 * store_scrub_checked(c));
+    assert_true(count_reads() - before < n / PAGE / 4);
+    store_scrub_destroy(c);
+}
+
+static void a_pass_ends_although_records_are_added_faster(void **state)
+{
+    struct rig *r = *state;
+    size_t n;
+    bool is_pass = false;
+    now = 0;
+    append(r, 20);
+    struct store_scrub *c = store_scrub_create(r->store);
+    for (unsigned steps = 0; !is_pass; steps++) {
+        assert_true(steps < 30);
+        assert_int_equal(store_scrub_step(c, 1, &n, &is_pass, &r->err), STORE_OK);
+        append(r, 8);
+    }
+    store_scrub_destroy(c);
 }
 
 /* ---- damage ---- */
@@ -333,6 +389,8 @@ int main(void)
         T(the_smallest_steps_reach_the_end),
         T(what_changes_meanwhile_is_sound),
         T(a_swap_is_sound),
+        T(neighboring_pages_are_read_together),
+        T(a_pass_ends_although_records_are_added_faster),
         T(a_flipped_bit_is_found_and_named),
         T(a_lost_sector_is_found),
         T(random_damage_is_found_or_harmless),
