@@ -5,6 +5,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_advice.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_pending.h"
 #include "common/sys/cb_service.h"
@@ -62,7 +63,8 @@ static uint64_t drain_timeout_ns(const struct proxy *p, bool restarts)
     if (p->options->drain_timeout_ns != PROXY_DRAIN_UNSET) {
         return p->options->drain_timeout_ns;
     }
-    return restarts ? PROXY_DRAIN_RESTART_S * CB_NS_PER_S : 0;
+    uint64_t stop_s = p->leave.serves_until_finished ? PROXY_DRAIN_SERVE_S : 0;
+    return (restarts ? PROXY_DRAIN_RESTART_S : stop_s) * CB_NS_PER_S;
 }
 
 /* ---- events of the loop ---- */
@@ -260,6 +262,7 @@ static void serve(struct proxy *p)
         .server = p->server,
         .engine = p->cluster.engine,
         .is_migrating = p->migrate != NULL,
+        .serves_until_finished = cb_installation_own() == CB_INSTALLATION_SERVE,
     };
     proxy_leave_take_over(&p->leave);
 }

@@ -1,5 +1,6 @@
 /* One client: its bytes become commands, in order and within bounds; its end becomes requests. */
 #include "common/base/cb_mem.h"
+#include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
 
 /* ---- taking what was sent ---- */
@@ -167,6 +168,11 @@ static void pace_reading(struct engine_client *c)
 
 static void after_input(struct engine_client *c)
 {
+    /* Only a close takes a waiting reserve back from the cluster. */
+    if (c->engine->withholds_jobs && engine_client_only_waits(c)) {
+        engine_client_abort(c, true);
+        return;
+    }
     close_if_done(c, cb_buf_len(&c->in) == 0 && c->held == NULL && c->overtaking.n_deferred == 0);
     if (!c->closing) {
         engine_receipt_report(c);

@@ -1,5 +1,6 @@
 /* A parsed command becomes a numbered request, a read beside the numbers, or an answer of our
  * own. */
+#include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
 
 /* What a command is to the cluster. */
@@ -56,6 +57,19 @@ static bool lists_own_tubes(const struct engine_client *c, const struct bs_comma
            engine_tubes_may_note(c, command);
 }
 
+static bool is_withheld(const struct engine_client *c, enum bs_op op)
+{
+    return c->engine->withholds_jobs &&
+           (op == BS_OP_RESERVE || op == BS_OP_RESERVE_WITH_TIMEOUT || op == BS_OP_RESERVE_JOB);
+}
+
+/* A reply would make an idle worker ask again in a loop. */
+static bool stays_unanswered(const struct engine_client *c, const struct bs_command *command)
+{
+    bool is_poll = command->op == BS_OP_RESERVE_WITH_TIMEOUT && command->timeout_s == 0;
+    return is_withheld(c, command->op) && !is_poll && !c->eof && !engine_client_has_job(c);
+}
+
 bool engine_command_may_go(const struct engine_client *c,
                            enum bs_parse_result what,
                            const struct bs_command *command)
@@ -66,6 +80,9 @@ bool engine_command_may_go(const struct engine_client *c,
     }
     if (what != BS_PARSE_COMMAND) {
         return true;
+    }
+    if (stays_unanswered(c, command)) {
+        return false;
     }
     const struct route *r = &routes[command->op];
     if ((r->op != 0 || lists_own_tubes(c, command)) && c->n_reads > 0) {
@@ -252,6 +269,11 @@ static void take_command(struct engine_client *c, struct bs_command *command)
     if (command->op == BS_OP_DELETE && engine_late_take_delete(c, command->id)) {
         engine_count(c->engine, WIRE_CMD_DELETE);
         answer_word(c, BS_OP_DELETE, BS_REPLY_NOT_FOUND);
+        return;
+    }
+    if (is_withheld(c, command->op)) {
+        answer_word(c, command->op,
+                    command->op == BS_OP_RESERVE_JOB ? BS_REPLY_NOT_FOUND : BS_REPLY_TIMED_OUT);
         return;
     }
     if (refuse_for_memory(c, command)) {

@@ -55,6 +55,9 @@ bool engine_client_is_idle(const struct engine_client *c)
 
 bool engine_client_is_between_commands(const struct engine_client *c)
 {
+    if (c->engine->withholds_jobs && c->held != NULL && c->n_slots == 0 && c->out_pending == 0) {
+        return true; /* its reserve will never run */
+    }
     bool awaits = c->n_slots > 0 || c->held != NULL || c->out_pending > 0;
     bool speaks = cb_buf_len(&c->in) > 0 || c->parser.state != BS_AT_LINE || c->parser.line_len > 0;
     return !awaits && !speaks;
@@ -76,6 +79,27 @@ bool engine_client_would_reserve(const struct engine_client *c, struct cb_span i
     struct cb_span name = bs_word_name(BS_OP_RESERVE);
     return engine_client_is_idle(c) && input.len >= name.len &&
            memcmp(input.ptr, name.ptr, name.len) == 0;
+}
+
+void engine_withhold_jobs(struct engine *e)
+{
+    e->withholds_jobs = true;
+    CB_LIST_FOREACH(it, &e->clients)
+    {
+        engine_client_run(CB_CONTAINER(it, struct engine_client, link));
+    }
+}
+
+bool engine_has_jobs(const struct engine *e)
+{
+    CB_LIST_FOREACH(it, &e->clients)
+    {
+        const struct engine_client *c = CB_CONTAINER(it, struct engine_client, link);
+        if (!c->closing && engine_client_has_job(c)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- quiescing ---- */

@@ -26,6 +26,13 @@ bool engine_client_only_waits(const struct engine_client *c);
 /* Returns whether the client is idle and `input`, its next bytes, starts a reserve of any kind. */
 bool engine_client_would_reserve(const struct engine_client *c, struct cb_span input);
 
+/* Hands out no more jobs, and serves all other commands. A client without a job that waits in a
+ * reserve is closed, and its later reserves stay unanswered. Polls, and the reserves of a client
+ * that has a job to finish, find nothing. */
+void engine_withhold_jobs(struct engine *e);
+/* Returns whether any client may have a job reserved. */
+bool engine_has_jobs(const struct engine *e);
+
 /* Takes no more commands; what clients send from now on is kept for the next process. */
 void engine_quiesce(struct engine *e, uint64_t now_ns);
 bool engine_is_quiescent(const struct engine *e);

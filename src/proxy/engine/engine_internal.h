@@ -234,6 +234,7 @@ struct engine {
     struct cb_rng rng;
     uint64_t now_ns;
     bool draining;
+    bool withholds_jobs;
     bool quiescing; /* engine_handover.h */
     bool stopping;
     uint64_t leave_seq; /* the message that asked the leader to end the session; 0: none */

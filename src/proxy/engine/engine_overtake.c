@@ -71,6 +71,11 @@ void engine_overtake_resume(struct engine_client *c)
         at = at->next;
     }
     struct engine_slot *s = CB_CONTAINER(at, struct engine_slot, link);
+    o->n_deferred--;
+    if (c->engine->withholds_jobs) {
+        engine_answer_word(c, s, BS_REPLY_TIMED_OUT);
+        return;
+    }
     /* In beanstalkd the job would still be held, so this reserve would not wait either. */
     o->polls = o->is_deadline_soon;
     const struct cb_command command = {.op = o->polls ? CB_OP_RESERVE_WITH_TIMEOUT
@@ -79,7 +84,6 @@ void engine_overtake_resume(struct engine_client *c)
     s->kind = ENGINE_SLOT_REQUEST;
     s->request = engine_request(c, &command, NULL);
     s->big = c->big = c->waits = true;
-    o->n_deferred--;
 }
 
 uint32_t engine_overtake_result(struct engine_client *c,

@@ -1,10 +1,12 @@
 /* What becomes of the clients when this process ends, and how the next one takes them over.
  *
  *     a stop:     draining (all clients)  ->  closing
+ *     the same under `coolbeans serve`:  withholding  ->  draining (all clients)  ->  closing
  *     a restart:  finishing  ->  draining (TLS clients)  ->  quiescing
  *
  * TLS state cannot leave the process. While TLS workers finish their jobs, TLS producers are still
  * accepted and served. They wait only during the short drain that follows.
+ * Clients of `serve` have no other proxy, so it serves producers while its workers finish.
  * A restart that cannot hand its clients over closes them as a stop does. */
 #include "proxy/leave/proxy_leave.h"
 
@@ -13,12 +15,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/cb_math.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "proxy/engine/engine_handover.h"
 
-/* Limits the wait for TLS commands in flight, during which no TLS client is accepted. */
-#define TLS_DRAIN_TIMEOUT_NS (2 * CB_NS_PER_S)
+/* Limits the wait for commands in flight after the workers have finished. No client is accepted. */
+#define LAST_COMMANDS_NS (2 * CB_NS_PER_S)
 /* For the answers to the last commands: enough for several elections. */
 #define QUIESCE_PATIENCE_NS (10 * CB_NS_PER_S)
 /* How long the end waits for the cluster to learn that the clients are gone; it learns it anyway
@@ -93,6 +96,9 @@ void proxy_leave_begin(struct proxy_leave *p, int signal, uint64_t timeout_ns)
     if (p->hands_over) {
         enter(p, PROXY_FINISHING, timeout_ns);
         server_retire_tls_workers(p->server);
+    } else if (p->serves_until_finished && !p->is_migrating) {
+        enter(p, PROXY_WITHHOLDING, timeout_ns);
+        engine_withhold_jobs(p->engine);
     } else {
         enter(p, PROXY_DRAINING, timeout_ns);
         server_drain(p->server, SERVER_DRAIN_ALL);
@@ -140,8 +146,12 @@ bool proxy_leave_step(struct proxy_leave *p)
     enum proxy_phase was = p->phase;
     bool is_late = was != PROXY_SERVING && cb_clock_boottime_ns(p->clock) >= p->phase_ends_ns;
     if (was == PROXY_FINISHING && (is_late || !server_has_tls_jobs(p->server))) {
-        enter(p, PROXY_DRAINING, TLS_DRAIN_TIMEOUT_NS);
+        enter(p, PROXY_DRAINING, LAST_COMMANDS_NS);
         server_drain(p->server, SERVER_DRAIN_TLS);
+    } else if (was == PROXY_WITHHOLDING && (is_late || !engine_has_jobs(p->engine))) {
+        uint64_t left_ns = cb_excess(p->phase_ends_ns, cb_clock_boottime_ns(p->clock));
+        enter(p, PROXY_DRAINING, cb_min(left_ns, LAST_COMMANDS_NS));
+        server_drain(p->server, SERVER_DRAIN_ALL);
     } else if (was == PROXY_DRAINING && (is_late || server_count_draining(p->server) == 0)) {
         end_draining(p);
     } else if (was == PROXY_QUIESCING && engine_is_quiescent(p->engine)) {

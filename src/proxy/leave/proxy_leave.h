@@ -12,6 +12,7 @@
 enum proxy_phase {
     PROXY_SERVING,
     PROXY_FINISHING,
+    PROXY_WITHHOLDING,
     PROXY_DRAINING,
     PROXY_QUIESCING,
     PROXY_CLOSING,
@@ -25,6 +26,7 @@ struct proxy_leave {
     struct server *server;
     struct engine *engine;
     bool is_migrating;
+    bool serves_until_finished; /* a stop accepts clients until no worker has a job */
     /* Zero at first. */
     enum proxy_phase phase;
     uint64_t phase_ends_ns; /* at the latest */

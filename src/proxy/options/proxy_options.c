@@ -97,7 +97,7 @@ static const struct cb_option table[] = {
      .reloads = true,
      .offset = AT(drain_timeout_ns),
      .help = "at shutdown, wait up to TIME for each client to finish its reserved jobs and "
-             "commands (default: 0 for a stop; " RESTART_DRAIN
+             "commands (default: 0 for a stop, or 8s in coolbeans serve; " RESTART_DRAIN
              " for a restart, which closes only TLS clients)"},
     {.long_name = "http",
      .kind = CB_OPTION_STRING,

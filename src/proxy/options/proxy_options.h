@@ -20,6 +20,7 @@
 /* Without --drain-timeout a stop closes the clients at once, as beanstalkd does. */
 #define PROXY_DRAIN_UNSET UINT64_MAX
 #define PROXY_DRAIN_RESTART_S 10
+#define PROXY_DRAIN_SERVE_S 8 /* Docker kills a container 10 s after its stop signal */
 
 struct proxy_options {
     /* As given. */

@@ -95,6 +95,33 @@ def is_process_1(options):
         check(log.index("serve.stopping") < log.rindex("proxy.stops") < log.rindex("node.stops"), "the stop's order")
 
 
+def a_stop_lets_workers_finish(options):
+    with serve.rig(options, "stop") as c:
+        args = "-b", c.dir / "data", "-l", "127.0.0.1", "-p", 0
+        address = serve.start(c, "serve", *args, "--proxy-options", "--drain-timeout 10m")
+        with connect(address) as worker, connect(address) as idle, connect(address) as late:
+            job = idle.put(b"in progress")
+            worker.reserve()
+            c.signal("serve", signal.SIGTERM)
+            c.wait_for_line("serve", "proxy.stops")
+            with connect(address) as producer:
+                kept = producer.put(b"during the stop")
+            late.send(b"reserve\r\n")
+            idle.ask("reserve-with-timeout 0", "TIMED_OUT")
+            worker.delete(job)
+            equal(c.process["serve"].wait(30), 0, "the exit status")
+            check(late.is_closed(), "a job was handed out during the stop")
+
+        with connect(serve.start(c, "serve", *args)) as worker:
+            equal(worker.reserve()[0], kept, "the only job")
+            c.signal("serve", signal.SIGTERM)
+            until("the proxy stops", 30, lambda: len(c.lines("serve", "proxy.stops")) == 2)
+            worker.touch(kept)  # it waits by default
+            c.signal("serve", signal.SIGTERM)
+            equal(c.process["serve"].wait(30), 0, "the exit status")
+        equal(c.lines("serve", "proxy.drain_over"), [], "waits until the timeout")
+
+
 def gives_up_on_a_daemon_that_keeps_dying(options):
     with serve.rig(options, "dying") as c:
         serve.start(c, "serve", "-b", c.dir / "data")
@@ -288,6 +315,7 @@ if __name__ == "__main__":
     testing.need("beanstalkd", "nsenter", "strace")
     testing.isolate()
     testing.main([takes_the_options_of_beanstalkd, configuration_errors_end_it, is_process_1,
+                  a_stop_lets_workers_finish,
                   gives_up_on_a_daemon_that_keeps_dying, takes_a_socket_from_the_service_manager, imports_a_binlog_once,
                   reads_the_files_of_version_0_3_0, starts_on_a_full_disk, corrects_the_address_in_its_data,
                   a_unix_socket_keeps_other_users_out, warns_of_a_small_memory_limit, switches_to_another_user])

@@ -540,7 +540,8 @@ const struct cli_command cmd_serve = {
         "Environment variables set the same options: COOLBEANS_DATA_DIR for --data-dir, and so on. "
         "A flag overrides its variable.\n"
         "\n"
-        "SIGTERM and SIGINT stop the server. SIGUSR1 makes it refuse puts. SIGHUP reloads the "
+        "SIGTERM and SIGINT stop the server, after up to 8 s for workers to finish their jobs; a "
+        "second signal stops it at once. SIGUSR1 makes it refuse puts. SIGHUP reloads the "
         "daemons' configuration.\n"
         "Exit status: 0 stopped by a signal, 1 failed, 2 invalid options, 78 the node's data is "
         "incomplete or another node's.",

@@ -323,9 +323,8 @@ static void on_signal(struct supervisor *s, int number)
     } else if (number == SIGTERM || number == SIGINT || number == SIGQUIT) {
         if (!s->is_stopping) {
             cb_log(CB_LOG_INFO, "serve.stopping", "signal=%d", number);
-        } else if (s->proxy.kill_ns != 0) {
-            forward(&s->proxy, SIGTERM); /* ends its --drain-timeout */
         }
+        s->is_hurried = s->is_stopping;
         s->is_stopping = true;
     }
 }
@@ -421,6 +420,9 @@ static void stop(struct supervisor *s, struct supervisor_child *c)
     for (c->kill_ns = now_ns() + STOP_TIMEOUT_NS; c->pid != 0; handle_events(s, TICK_NS)) {
         if (now_ns() >= c->kill_ns) {
             (void)kill(c->pid, SIGKILL);
+        } else if (s->is_hurried && c == &s->proxy) {
+            /* Ends its --drain-timeout. This is repeated, because two signals may merge. */
+            forward(c, SIGTERM);
         }
     }
 }

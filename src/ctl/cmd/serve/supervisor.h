@@ -44,6 +44,7 @@ struct supervisor {
     int signals, notifications;
     char notify_socket[32];
     bool is_stopping, is_draining;
+    bool is_hurried;   /* a second stop signal has come */
     bool is_node_gone; /* it is not restarted */
     int exit_status;
 };

@@ -158,6 +158,44 @@ static void idle_is_who_has_given_up_its_own_job(CB_UNUSED void **state)
     rig_fini(r);
 }
 
+static void a_waiting_worker_gets_no_withheld_job(CB_UNUSED void **state)
+{
+    start();
+    rig_write(r, 0, "reserve\r\n");
+    rig_flush(r);
+    engine_withhold_jobs(r->engine);
+    assert_true(r->clients[0].close_asked);
+
+    rig_connect(r, 1);
+    rig_write(r, 1, "reserve-with-timeout 0\r\nreserve\r\n");
+    rig_got(r, 1, "TIMED_OUT\r\n");
+    assert_false(r->clients[1].close_asked);
+    assert_true(engine_client_is_idle(r->clients[1].engine_client));
+    rig_eof(r, 1);
+    rig_got(r, 1, "TIMED_OUT\r\n");
+    rig_fini(r);
+}
+
+static void a_worker_finishes_behind_a_withheld_reserve(CB_UNUSED void **state)
+{
+    start();
+    rig_write(r, 0, "reserve\r\n");
+    rig_flush(r);
+    rig_result(r, 1, 2, 1, WIRE_RESERVED);
+    r->reply.results[0].id = 7;
+    rig_deliver(r, 4, 2);
+    rig_writable(r);
+    rig_got(r, 0, "RESERVED 7 3\r\njob\r\n");
+    rig_forget_trace(r);
+    engine_withhold_jobs(r->engine);
+    assert_true(engine_has_jobs(r->engine));
+    rig_write(r, 0, "reserve\r\nreserve-job 8\r\ndelete 7\r\n");
+    rig_got(r, 0, "TIMED_OUT\r\nNOT_FOUND\r\n");
+    rig_sends(r, "DELETE id=7", "RESERVE");
+    assert_false(engine_has_jobs(r->engine));
+    rig_fini(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +205,8 @@ int main(void)
         cmocka_unit_test(other_nodes_keep_the_clients_if_the_cluster_is_the_same),
         cmocka_unit_test(bytes_that_are_cut_or_of_another_layout_are_refused),
         cmocka_unit_test(idle_is_who_has_given_up_its_own_job),
+        cmocka_unit_test(a_waiting_worker_gets_no_withheld_job),
+        cmocka_unit_test(a_worker_finishes_behind_a_withheld_reserve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
