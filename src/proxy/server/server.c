@@ -63,11 +63,13 @@ static void listener_closed(uv_handle_t *handle)
 static bool adopt(struct server_listener *l, int fd)
 {
     struct server *s = l->server;
-    int e = l->is_unix ? uv_pipe_init(s->loop, &l->h.pipe, 0) : uv_tcp_init(s->loop, &l->h.tcp);
+    bool is_pipe = l->is_unix || l->is_feed;
+    int e =
+        is_pipe ? uv_pipe_init(s->loop, &l->h.pipe, l->is_feed) : uv_tcp_init(s->loop, &l->h.tcp);
     CB_ASSERT(e == 0);
     l->h.handle.data = l;
     server_handle_opened(s);
-    e = l->is_unix ? uv_pipe_open(&l->h.pipe, fd) : uv_tcp_open(&l->h.tcp, fd);
+    e = is_pipe ? uv_pipe_open(&l->h.pipe, fd) : uv_tcp_open(&l->h.tcp, fd);
     return e == 0;
 }
 
@@ -76,7 +78,7 @@ bool server_listen_fd(struct server *s, int fd, struct server_port port, struct 
     struct server_listener *l = cb_calloc(1, sizeof *l);
     l->server = s;
     l->port = port;
-    if (!server_socket_describe(fd, l->address, &l->is_unix)) {
+    if (!server_socket_describe(fd, l)) {
         cb_buf_printf(error, "descriptor %d is not a listening stream socket", fd);
         cb_free(l);
         return false;
@@ -148,6 +150,23 @@ static void on_connection(uv_stream_t *stream, int status)
     }
 }
 
+static void on_feed_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+{
+    const struct server_listener *l = handle->data;
+    (void)suggested;
+    *buf = uv_buf_init(l->server->buffer, sizeof l->server->buffer);
+}
+
+static void on_feed(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+    struct server_listener *l = stream->data;
+    (void)n;
+    (void)buf;
+    while (uv_pipe_pending_count(&l->h.pipe) > 0) {
+        server_conn_accept(l);
+    }
+}
+
 void server_start(struct server *s, struct engine *engine)
 {
     s->engine = engine;
@@ -158,7 +177,8 @@ void server_start(struct server *s, struct engine *engine)
             /* This adds the namespace, before certificates can use up the limit of namespaces. */
             (void)engine_admits(engine, l->port.scope);
         }
-        int e = uv_listen(&l->h.stream, SERVER_BACKLOG, on_connection);
+        int e = l->is_feed ? uv_read_start(&l->h.stream, on_feed_alloc, on_feed)
+                           : uv_listen(&l->h.stream, SERVER_BACKLOG, on_connection);
         if (e != 0) {
             cb_die("cannot accept clients on %s: %s", l->address, uv_strerror(e));
         }

@@ -23,6 +23,7 @@ struct server_listener {
     union server_handle h;
     struct server_port port;
     bool is_unix;
+    bool is_feed; /* see cb_feed.h */
     char address[CB_ADDRESS_MAX];
 };
 
@@ -86,8 +87,8 @@ static inline int server_handle_fd(const union server_handle *h)
 }
 
 /* --- server_socket.c: sockets that listen, without libuv --- */
-/* What it is bound to, as clients write it. False when it is no listening stream socket. */
-bool server_socket_describe(int fd, char out[static CB_ADDRESS_MAX], bool *is_unix);
+/* Sets the address and kind of `l`. False unless `fd` is a listening stream socket or a feed. */
+bool server_socket_describe(int fd, struct server_listener *l);
 /* Describes a client by its address, or by its process if it uses a unix socket. */
 bool server_socket_peer(int fd, bool is_unix, char out[static CB_ADDRESS_MAX]);
 

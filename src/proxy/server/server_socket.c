@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/cb_assert.h"
+#include "common/sys/cb_feed.h"
 #include "common/sys/cb_listen.h"
 #include "proxy/server/server_internal.h"
 
@@ -19,10 +20,12 @@ static bool is_listening(int fd)
            getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) == 0 && type == SOCK_STREAM;
 }
 
-bool server_socket_describe(int fd, char out[static CB_ADDRESS_MAX], bool *is_unix)
+bool server_socket_describe(int fd, struct server_listener *l)
 {
-    bool ok = is_listening(fd) && cb_listen_describe(fd, out);
-    *is_unix = ok && strncmp(out, "unix:", strlen("unix:")) == 0;
+    l->is_feed = !is_listening(fd);
+    bool ok =
+        l->is_feed ? cb_feed_take_address(fd, l->address) : cb_listen_describe(fd, l->address);
+    l->is_unix = ok && strncmp(l->address, "unix:", strlen("unix:")) == 0;
     return ok;
 }
 

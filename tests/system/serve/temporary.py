@@ -47,6 +47,29 @@ def many_run_at_once(options):
         equal(list(env["TMPDIR"].iterdir()), [], "what is left")
 
 
+def only_the_server_process_has_the_port(options):
+    """Its daemons outlive a SIGKILL by a moment, so the port closes in time only if they do not have it."""
+    with rig(options, "port") as (c, env):
+        address = serve.start(c, "s", "--temporary", *ANY_PORT, env=env)
+        serve.kill_daemon(c, "s", "proxy")
+        with contextlib.ExitStack() as stack:  # more than a feed holds
+            clients = [stack.enter_context(connect(address)) for _ in range(400)]
+            equal(clients[-1].put(b"job"), 1, "the id at a new proxy")
+        port = f":{int(address.split(':')[1]):04X}"
+        rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
+        [listener] = [f"socket:[{row[9]}]" for row in rows if row[1].endswith(port) and row[3] == "0A"]
+        pid = c.process["s"].pid
+        equal([p for p in (pid, *serve.children(pid)) if listener in descriptors(p)], [pid], "processes with the port")
+        address = serve.start(c, "u", "--temporary", "-l", f"unix:{c.dir}/socket", env=env)
+        equal(put(address), 1, "the id at a unix socket")
+
+
+def descriptors(pid):
+    for link in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            yield str(link.readlink())
+
+
 def only_a_temporary_server_omits_syncs(options):
     with rig(options, "syncs") as (c, env):
         for name, args, syncs in ("durable", ["-b", c.dir / "data"], True), ("temporary", [], False):
@@ -121,5 +144,6 @@ def the_next_start_removes_only_abandoned_data(options):
 if __name__ == "__main__":
     testing.need("strace")
     testing.isolate()
-    testing.main([many_run_at_once, only_a_temporary_server_omits_syncs, durable_servers_stay_durable,
-                  no_job_is_migrated_to_a_temporary_server, the_next_start_removes_only_abandoned_data])
+    testing.main([many_run_at_once, only_the_server_process_has_the_port, only_a_temporary_server_omits_syncs,
+                  durable_servers_stay_durable, no_job_is_migrated_to_a_temporary_server,
+                  the_next_start_removes_only_abandoned_data])

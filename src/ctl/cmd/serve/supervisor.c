@@ -102,9 +102,30 @@ bool supervisor_open(struct supervisor *s, struct cb_buf *error)
     return true;
 }
 
+static void close_feeds(struct supervisor *s)
+{
+    for (; s->n_feeds > 0; s->n_feeds--) {
+        (void)close(s->feeds[s->n_feeds - 1].parent_end);
+        (void)close(s->feeds[s->n_feeds - 1].child_end);
+    }
+}
+
+/* Each proxy process needs new ones. */
+static bool open_feeds(struct supervisor *s)
+{
+    for (close_feeds(s); s->n_feeds < s->listeners.count; s->n_feeds++) {
+        if (!cb_feed_open(&s->feeds[s->n_feeds], s->listeners.fds[s->n_feeds])) {
+            cb_log(CB_LOG_ERROR, "serve.fork_failed", "err=\"%s\"", strerror(errno));
+            return false;
+        }
+    }
+    return true;
+}
+
 void supervisor_close(struct supervisor *s)
 {
     const int fds[] = {s->signals, s->notifications, s->lock};
+    close_feeds(s);
     cb_listen_close(&s->listeners);
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
         if (fds[i] >= 0) {
@@ -152,12 +173,14 @@ static bool set_number(const char *variable, int number)
     return setenv(variable, text, 1) == 0;
 }
 
-static bool pass_listeners(struct cb_listen l)
+static bool pass_listeners(const struct supervisor *s)
 {
+    struct cb_listen l = s->listeners;
     int count = (int)l.count;
     bool ok = true;
     for (int i = 0; i < count; i++) { /* one may have the number that another one needs */
-        l.fds[i] = fcntl(l.fds[i], F_DUPFD_CLOEXEC, CB_SERVICE_FIRST_FD + count);
+        int fd = s->n_feeds > 0 ? s->feeds[i].child_end : l.fds[i];
+        l.fds[i] = fcntl(fd, F_DUPFD_CLOEXEC, CB_SERVICE_FIRST_FD + count);
     }
     for (int i = 0; i < count; i++) {
         ok = ok && dup2(l.fds[i], CB_SERVICE_FIRST_FD + i) >= 0;
@@ -184,7 +207,7 @@ static _Noreturn void become_daemon(const struct supervisor *s, const struct sup
         setenv(CB_INSTALLATION_VARIABLE, cb_installation_name(CB_INSTALLATION_SERVE), 1) == 0 &&
         setenv("CONFIGURATION_DIRECTORY", s->config_dir, 1) == 0 && unsetenv("FDSTORE") == 0 &&
         unsetenv("LISTEN_FDNAMES") == 0 && unsetenv("STATE_DIRECTORY") == 0 &&
-        (c != &s->proxy || (pass_listeners(s->listeners) && name_listeners(s)))) {
+        (c != &s->proxy || (pass_listeners(s) && name_listeners(s)))) {
         execv(c->args.v[0], c->args.v);
     }
     cb_stderr_fatal("cannot run %s: %s", c->args.v[0], strerror(errno));
@@ -207,7 +230,8 @@ static uint64_t start_if_due(struct supervisor *s, struct supervisor_child *c)
     if (now < c->restart_ns) {
         return c->restart_ns - now;
     }
-    pid_t pid = fork_child(s, c->is_held);
+    bool needs_feeds = c == &s->proxy && s->is_temporary;
+    pid_t pid = !needs_feeds || open_feeds(s) ? fork_child(s, c->is_held) : -1;
     if (pid == 0) {
         become_daemon(s, c);
     }
@@ -378,10 +402,14 @@ static bool read_notification(struct supervisor *s)
 /* Exits come last, so that a child's earlier messages and a simultaneous stop signal are known. */
 static void handle_events(struct supervisor *s, uint64_t timeout_ns)
 {
-    struct pollfd fds[] = {{.fd = s->signals, .events = POLLIN},
-                           {.fd = s->notifications, .events = POLLIN}};
+    struct pollfd fds[2 + CB_LINK_LISTENERS_MAX] = {{.fd = s->signals, .events = POLLIN},
+                                                    {.fd = s->notifications, .events = POLLIN}};
     struct signalfd_siginfo info;
-    (void)poll(fds, 2, (int)((timeout_ns + CB_NS_PER_MS - 1) / CB_NS_PER_MS));
+    nfds_t n = 2;
+    for (size_t i = 0; s->proxy.is_ready && i < s->n_feeds; i++) {
+        fds[n++] = cb_feed_step(&s->feeds[i]);
+    }
+    (void)poll(fds, n, (int)((timeout_ns + CB_NS_PER_MS - 1) / CB_NS_PER_MS));
     for (int i = 0; i < 64 && read_notification(s); i++) {
     }
     while (read(s->signals, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
@@ -463,6 +491,7 @@ int supervisor_run(struct supervisor *s)
         }
     }
     cb_service_notify("STOPPING=1");
+    close_feeds(s);
     cb_listen_close(&s->listeners);
     stop(s, &s->dashboard);
     stop(s, &s->proxy); /* it needs the node to release its clients' jobs */

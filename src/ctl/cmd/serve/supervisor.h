@@ -11,7 +11,7 @@
 
 #include <sys/types.h>
 
-#include "common/sys/cb_listen.h"
+#include "common/sys/cb_feed.h"
 #include "ctl/local/ctl_args.h"
 
 struct supervisor_child {
@@ -41,6 +41,10 @@ struct supervisor {
 
     struct supervisor_child node, proxy, task;
     struct supervisor_child dashboard; /* runs if it has `args`; its failures stop nothing else */
+    /* A temporary server keeps its listeners, so that a test can reuse the port after a SIGKILL.
+     * The kernel kills the proxy only a moment later. */
+    struct cb_feed feeds[CB_LINK_LISTENERS_MAX];
+    size_t n_feeds;
     int signals, notifications;
     char notify_socket[32];
     bool is_stopping, is_draining;

@@ -1,0 +1,59 @@
+#include "common/sys/cb_feed.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+bool cb_feed_open(struct cb_feed *f, int listener)
+{
+    char address[CB_ADDRESS_MAX] = "";
+    int ends[2];
+    if (!cb_listen_describe(listener, address) || fcntl(listener, F_SETFL, O_NONBLOCK) != 0 ||
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0) {
+        return false;
+    }
+    *f = (struct cb_feed){.listener = listener, .parent_end = ends[0], .child_end = ends[1]};
+    (void)!write(f->parent_end, address, sizeof(address)); /* else the child refuses the feed */
+    return true;
+}
+
+static void pass(int feed, int connection)
+{
+    char byte = 0;
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(connection))] = {0};
+    struct iovec data = {.iov_base = &byte, .iov_len = 1};
+    struct msghdr message = {.msg_iov = &data,
+                             .msg_iovlen = 1,
+                             .msg_control = control,
+                             .msg_controllen = sizeof(control)};
+    *CMSG_FIRSTHDR(&message) = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof(connection)),
+                                                .cmsg_level = SOL_SOCKET,
+                                                .cmsg_type = SCM_RIGHTS};
+    memcpy(control + CMSG_LEN(0), &connection, sizeof(connection));
+    (void)sendmsg(feed, &message, MSG_NOSIGNAL); /* else the client sees a closed connection */
+}
+
+/* While the feed is full, connections wait in the listener's backlog. */
+struct pollfd cb_feed_step(const struct cb_feed *f)
+{
+    struct pollfd feed = {.fd = f->parent_end, .events = POLLOUT};
+    if (poll(&feed, 1, 0) != 1) {
+        return feed;
+    }
+    int connection = accept4(f->listener, NULL, NULL, SOCK_CLOEXEC);
+    if (connection >= 0) {
+        pass(f->parent_end, connection);
+        (void)close(connection);
+    }
+    return (struct pollfd){.fd = f->listener, .events = POLLIN};
+}
+
+bool cb_feed_take_address(int fd, char out[static CB_ADDRESS_MAX])
+{
+    struct ucred peer;
+    socklen_t len = sizeof(peer);
+    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid == getppid() &&
+           recv(fd, out, CB_ADDRESS_MAX, MSG_DONTWAIT) == CB_ADDRESS_MAX &&
+           out[CB_ADDRESS_MAX - 1] == '\0';
+}
