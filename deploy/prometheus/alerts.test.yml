@@ -109,6 +109,19 @@ tests:
           - { labels: '{alertname="CoolbeansCertificateExpires"}', value: 1 }
           - { labels: '{alertname="CoolbeansProxyCutOff"}', value: 1 }
           - { labels: '{alertname="CoolbeansPutsFail"}', value: 1 }
+  - name: puts that fail at a put-rate raise no alert, but those that the cluster refuses do
+    interval: 1m
+    input_series:
+      - { series: 'coolbeans_proxy_commands_total{job="c",instance="p1",command="put",answer="OUT_OF_MEMORY"}', values: '0+9x20' }
+      - { series: 'coolbeans_proxy_puts_refused_total{job="c",instance="p1"}', values: '0x10 1x10' }
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="CoolbeansPutsFail"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="CoolbeansPutsFail",alertstate="firing"})
+        eval_time: 13m
+        exp_samples:
+          - { labels: '{}', value: 1 }
   - name: no node is left to say that none serves
     interval: 30s
     input_series:

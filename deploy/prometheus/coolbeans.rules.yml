@@ -188,7 +188,10 @@ groups:
           description: "Check its log, and run 'coolbeans doctor' on its host."
           runbook: TROUBLESHOOTING.md#a-proxy-is-cut-off
       - alert: CoolbeansPutsFail
-        expr: increase(coolbeans_proxy_commands_total{command="put",answer="OUT_OF_MEMORY"}[5m]) > 0
+        # The second term is for proxies of 0.4.0 and earlier. It also counts the refusals at a namespace's put-rate.
+        expr: >-
+          (increase(coolbeans_proxy_puts_refused_total[5m]) or on (job, instance)
+          increase(coolbeans_proxy_commands_total{command="put",answer="OUT_OF_MEMORY"}[5m])) > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} replies OUT_OF_MEMORY to puts"

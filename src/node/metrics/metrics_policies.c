@@ -35,6 +35,13 @@ static uint64_t count_actions(const struct jsm *m, uint32_t index)
     return sum;
 }
 
+/* Prometheus sees no increase in a new series, so the alert on forgotten puts needs a 0 first. */
+static bool may_forget(const struct jsm *m, uint32_t index)
+{
+    const struct cb_policy_value *values = jsm_read_policies(m)->all[index].values;
+    return values[CB_POLICY_DEDUP_WINDOW].n > 0 || values[CB_POLICY_RESEND_WINDOW].n > 0;
+}
+
 static void write_actions(struct cb_buf *out, const struct jsm *m, uint32_t index)
 {
     const uint64_t *counts = jsm_read_policy_counts(m, index);
@@ -42,7 +49,7 @@ static void write_actions(struct cb_buf *out, const struct jsm *m, uint32_t inde
         const struct metrics_label labels[] = {
             {"pattern", jsm_read_policies(m)->all[index].pattern},
             {"action", cb_span_str(cb_policy_action_names[action])}};
-        if (counts[action] > 0) {
+        if (counts[action] > 0 || (action == CB_ACTION_FORGOTTEN && may_forget(m, index))) {
             metrics_sample(out, ACTIONS, labels, 2, counts[action]);
         }
     }
@@ -53,9 +60,11 @@ void metrics_policies(const struct jsm *m, struct cb_buf *out)
     uint32_t n_policies = jsm_read_policies(m)->n;
     struct active_policy *active = cb_calloc(n_policies + 1, sizeof(*active));
     uint64_t n = 0;
+    uint64_t n_with_actions = 0;
     for (uint32_t i = 0; i < n_policies; i++) {
         uint64_t n_actions = count_actions(m, i);
-        if (n_actions > 0) {
+        n_with_actions += n_actions > 0;
+        if (n_actions > 0 || may_forget(m, i)) {
             active[n++] = (struct active_policy){i, n_actions};
         }
     }
@@ -67,7 +76,7 @@ void metrics_policies(const struct jsm *m, struct cb_buf *out)
     /* A sum of their actions would fall whenever one of them gets its own series. */
     metrics_gauge_of(out, "coolbeans_other_policies",
                      "Policies with actions that have no series of their own.",
-                     cb_excess(n, METRICS_POLICIES_MAX));
+                     cb_excess(n_with_actions, METRICS_POLICIES_MAX));
     metrics_gauge_of(out, "coolbeans_remembered_puts",
                      "Puts that dedup-window and resend-window remember.",
                      jsm_read_resend_count(m));

@@ -68,6 +68,15 @@ static void write_namespaces(const struct engine_namespace *first, struct cb_buf
     }
 }
 
+static uint64_t count_puts_refused_by_cluster(const struct engine_report *engine)
+{
+    uint64_t n = engine->commands[BS_OP_PUT].answers[BS_REPLY_OUT_OF_MEMORY];
+    for (const struct engine_namespace *ns = engine->namespaces; ns != NULL; ns = ns->next) {
+        n -= ns->puts_refused; /* both are counted in the same step */
+    }
+    return n;
+}
+
 void metrics_proxy(const char *name,
                    const struct engine_report *engine,
                    const struct server_counters *server,
@@ -91,6 +100,9 @@ void metrics_proxy(const char *name,
     metrics_gauge_of(out, "coolbeans_proxy_pending_bytes",
                      "Size of the requests that the cluster has not applied yet.",
                      engine->request_bytes);
+    metrics_counter_of(out, "coolbeans_proxy_puts_refused_total",
+                       "Puts that got OUT_OF_MEMORY, except at a namespace's put-rate.",
+                       count_puts_refused_by_cluster(engine));
     write_namespaces(engine->namespaces, out);
     write_answers(engine->commands, out);
     write_times(engine->commands, out);

@@ -130,6 +130,20 @@ static struct jsm_script *script_with_policies(struct cb_policy policy)
     return s;
 }
 
+static void a_window_has_its_series_before_it_forgets(void **state)
+{
+    (void)state;
+    struct jsm_script *s = script_with_policies(
+        (struct cb_policy){.values = {[CB_POLICY_DEDUP_WINDOW] = {.n = 60, .is_set = true}}});
+    struct cb_buf b = CB_BUF_NULL;
+    metrics_jobs(jsm_script_machine(s), 0, NULL, &b);
+    const char *text = text_of(&b);
+    assert_has(text, "coolbeans_policy_actions_total{pattern=\"t000\",action=\"forgotten\"} 0");
+    assert_has(text, "coolbeans_other_policies 0");
+    cb_buf_fini(&b);
+    jsm_script_destroy(s);
+}
+
 static void a_throttled_tube_gives_the_reason(void **state)
 {
     (void)state;
@@ -296,6 +310,7 @@ int main(void)
         cmocka_unit_test(times_of_a_job),
         cmocka_unit_test(jobs_by_tube_and_state),
         cmocka_unit_test(many_tubes_are_bounded),
+        cmocka_unit_test(a_window_has_its_series_before_it_forgets),
         cmocka_unit_test(a_throttled_tube_gives_the_reason),
         cmocka_unit_test(a_blocked_group_shows_although_its_tube_is_small),
         cmocka_unit_test(many_policies_are_bounded),

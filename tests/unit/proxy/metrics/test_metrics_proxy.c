@@ -24,10 +24,24 @@ static void a_series_begins_with_its_first_command(void **state)
     cb_buf_fini(&b);
 }
 
+static void puts_at_a_put_rate_are_not_the_clusters_refusals(void **state)
+{
+    (void)state;
+    static struct engine_tally commands[BS_OP_COUNT];
+    const struct engine_namespace shop = {.name = "shop", .puts_refused = 150};
+    struct cb_buf b = CB_BUF_NULL;
+    commands[BS_OP_PUT].answers[BS_REPLY_OUT_OF_MEMORY] = 152;
+    metrics_proxy("p", &(struct engine_report){.commands = commands, .namespaces = &shop},
+                  &(struct server_counters){0}, &b);
+    assert_has(text_of(&b), "coolbeans_proxy_puts_refused_total 2");
+    cb_buf_fini(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_series_begins_with_its_first_command),
+        cmocka_unit_test(puts_at_a_put_rate_are_not_the_clusters_refusals),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
