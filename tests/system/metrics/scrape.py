@@ -115,7 +115,7 @@ def check_dashboard(c, client):
 
 
 def prometheus_follows_a_cluster(options):
-    with Cluster(options, "scrape", http=True) as c:
+    with Cluster(options, "scrape", http=True, proxy_args=("--namespace", f"shop={free_address()}")) as c:
         start_prometheus(c)
         client = c.client()
         for name in DAEMONS:
