@@ -92,6 +92,7 @@ static void wait_for_reply(struct ctl_rpc *call, struct ctl_member *m, struct wi
         return;
     }
     wire_status_clear(reply);
+    m->has_timed_out = call->code == RPC_DEADLINE_EXCEEDED;
     if (strncmp(call->message, RPC_TLS_FAILED, strlen(RPC_TLS_FAILED)) == 0) {
         memcpy(m->tls_error, call->message, sizeof(m->tls_error));
     }

@@ -29,9 +29,10 @@ struct ctl_member {
     /* Where it replied; send requests here. A node on loopback may advertise another address. */
     char dialed[CB_ADDRESS_MAX];
     uint64_t id;
-    bool alive;     /* it answered */
-    bool serving;   /* the leader, and it takes requests */
-    bool is_member; /* another one, or itself, says so */
+    bool alive;         /* it answered */
+    bool has_timed_out; /* no reply came in time, so it may only be slow */
+    bool serving;       /* the leader, and it takes requests */
+    bool is_member;     /* another one, or itself, says so */
     bool voter;
     char votes[16];  /* voter, standby, spare; empty: not known */
     char role[16];   /* leader, follower, candidate, starting */

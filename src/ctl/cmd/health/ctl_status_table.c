@@ -187,6 +187,18 @@ static void print_troubles(const struct ctl_status *s, FILE *out)
     }
 }
 
+static void print_timeouts(const struct ctl_status *s, FILE *out)
+{
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (!m->alive && m->has_timed_out) {
+            fprintf(out,
+                    "\nThe request to %s timed out. If that node is only slow, use a longer "
+                    "--timeout.\n",
+                    m->grpc);
+        }
+    }
+}
+
 static void print_clocks(const struct ctl_status *s, FILE *out)
 {
     for (unsigned i = 0; i < s->n; i++) {
@@ -241,6 +253,7 @@ void ctl_status_print_table(const struct ctl_status *s, FILE *out)
     cli_table_print(&table, out);
     print_summary(s, out);
     print_troubles(s, out);
+    print_timeouts(s, out);
     if (ctl_status_leader(s) != NULL) {
         print_space(s, ctl_status_leader(s), out);
     }

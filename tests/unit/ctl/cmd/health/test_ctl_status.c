@@ -185,6 +185,10 @@ static void the_table_says_what_is_wrong(void **state)
     struct ctl_status s = judged();
     expect_in_table(&s, "n3 is unhealthy: Raft does not reach it.\n", true);
     expect_in_table(&s, "One more failure stops the cluster: repair", true);
+    expect_in_table(&s, "--timeout", false);
+    struct ctl_status slow = members(1, 0, false);
+    slow.members[0].has_timed_out = true;
+    expect_in_table(&slow, "--timeout", true);
     expect_in_table(&s, "clock", false);
     s.members[0].clock_known = s.members[1].clock_known = true;
     s.members[1].clock_ms = -4260;
