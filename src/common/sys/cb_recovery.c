@@ -12,6 +12,10 @@
 #define FOR_ONE_OF_SEVERAL                                                                         \
     "Keep {dir}: it may hold the last copy of the jobs. If other members have quorum ('coolbeans " \
     "status'), {rebuild}. Otherwise restore a backup, or {salvage}"
+/* The list of members is unreadable, and the options may be older than the other members. */
+#define FOR_ONE_WITHOUT_PEERS                                                                      \
+    "Keep {dir}: it may hold the last copy of the jobs. If this is the only member, restore a "    \
+    "backup, or {salvage}. If other members have quorum, {rebuild}"
 /* A reset also brings back old options. With those, an empty directory can start a new cluster. */
 #define FOR_THE_DIVERGED                                                                           \
     "Keep {dir}: it may hold jobs that exist nowhere else. If the other members serve the jobs "   \
@@ -57,7 +61,8 @@ void cb_recovery_set(const struct cb_advice *node, bool is_only_member)
         .data_dir = copy_text(texts.data_dir, sizeof(texts.data_dir), node->data_dir),
         .nodes = copy_text(texts.nodes, sizeof(texts.nodes), node->nodes),
     };
-    fill(advice, is_only_member ? FOR_THE_ONLY_MEMBER : FOR_ONE_OF_SEVERAL);
+    const char *uncertain = node->nodes != NULL ? FOR_ONE_OF_SEVERAL : FOR_ONE_WITHOUT_PEERS;
+    fill(advice, is_only_member ? FOR_THE_ONLY_MEMBER : uncertain);
     pthread_mutex_unlock(&lock);
 }
 

@@ -61,7 +61,7 @@ void proxy_log_note(
         break;
     case ENGINE_NOTE_STREAM_LEFT:
         cb_log(CB_LOG_INFO, "upstream.left",
-               "node=%s reason=\"another node is the leader\" term=%" PRIu64, name, number);
+               "node=%s reason=\"the leader is at another address\" term=%" PRIu64, name, number);
         break;
     case ENGINE_NOTE_BAD_MESSAGE:
         cb_log(CB_LOG_ERROR, "upstream.bad_message",

@@ -83,8 +83,9 @@ static bool compact_and_report(struct cli *cli, const struct ctl_member *m, json
         fprintf(stderr, "%s was not compacted: %s\n", m->name, failure);
         json_array_append_new(results, json_pack("{s:s, s:s}", "name", m->name, "error", failure));
     } else {
-        fprintf(cli_notes(cli), "%s: compacted from %.1f MiB to %.1f MiB\n", m->name,
-                (double)c.bytes_before / CB_MIB, (double)c.bytes_after / CB_MIB);
+        fprintf(cli_notes(cli), "%s: compacted from %.1f MiB to %.1f MiB%s\n", m->name,
+                (double)c.bytes_before / CB_MIB, (double)c.bytes_after / CB_MIB,
+                c.bytes_after > c.bytes_before ? ", including what was written meanwhile" : "");
         cli_flush(cli);
         json_array_append_new(results, json_pack("{s:s, s:I, s:I}", "name", m->name, "bytes_before",
                                                  (json_int_t)c.bytes_before, "bytes_after",

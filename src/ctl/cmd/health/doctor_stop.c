@@ -40,10 +40,11 @@ enum step {
 /* Checks st->status, and appends a reason unless it is done. */
 typedef enum step (*step_fn)(struct stop *st, struct cb_buf *why);
 
-static bool repeat(struct stop *st, step_fn step, struct cb_buf *why)
+/* Prints the reason of a wait only after `quiet_ns`. */
+static bool repeat(struct stop *st, step_fn step, uint64_t quiet_ns, struct cb_buf *why)
 {
     uint64_t until_ns = uv_hrtime() + st->targets->timeout_ns;
-    for (uint64_t say_ns = 0;; cb_buf_clear(why)) {
+    for (uint64_t say_ns = uv_hrtime() + quiet_ns;; cb_buf_clear(why)) {
         ctl_status_ask(&st->status, st->targets->v, st->targets->n, CTL_STATUS_TIMEOUT_MS);
         enum step result = step(st, why);
         if (result == STEP_DONE) {
@@ -262,7 +263,7 @@ bool doctor_stop(const struct ctl_targets *t,
 {
     struct stop st = {.request = q, .targets = t};
     ctl_maintenance_init(&st.turn, (uint32_t)(q->lease_ns / CB_NS_PER_S));
-    if (!repeat(&st, prepare, error)) {
+    if (!repeat(&st, prepare, 0, error)) {
         cb_buf_append_str(error, "; nothing was stopped");
         ctl_maintenance_end(&st.turn, 0);
         return false;
@@ -278,7 +279,8 @@ bool doctor_stop(const struct ctl_targets *t,
     if (!(q->command[0] != NULL ? run(&st, q->command, error) : run_systemctl(&st, error))) {
         return false;
     }
-    bool ok = repeat(&st, q->restart ? see_back : see_down, error);
+    /* For a moment, a normal restart looks like a fault. */
+    bool ok = repeat(&st, q->restart ? see_back : see_down, SAY_EACH_NS, error);
     ctl_maintenance_end(&st.turn, ok ? 0 : AFTER_FAILURE_S);
     return ok;
 }
