@@ -283,13 +283,15 @@ def a_unix_socket_keeps_other_users_out(options):
         equal(c.tool.json("show", 1, "--dir", c.dir / "n2")["body"], "secret", "the job after growing")
 
 
-def warns_of_a_small_memory_limit(options):
+def warns_of_small_limits(options):
     with serve.rig(options, "small") as c:
-        for name, mib, warnings in ("enough", 192, 0), ("small", 64, 1):
+        for name, mib, threads, warnings in ("enough", 192, 64, 0), ("small", 64, 20, 1):
             (c.dir / name).write_text(f"MemTotal: {mib * 1024} kB\n")
-            c.prefix[name] = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/meminfo && exec "$@"', c.dir / name]
+            c.prefix[name] = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/meminfo && exec "$@"',
+                              c.dir / name, "prlimit", f"--nproc={threads}"]  # the kernel does not enforce it for root
             serve.start(c, name, "--temporary", "-l", "127.0.0.1", "-p", 0, env={"TMPDIR": c.dir})
-            equal(len(c.lines(name, "memory.unsupported")), warnings, f"warnings with {mib} MiB")
+            for event in "memory.unsupported", "serve.thread_limit":
+                equal(len(c.lines(name, event)), warnings, f"{event} with {name} limits")
 
 
 def switches_to_another_user(options):
@@ -318,4 +320,4 @@ if __name__ == "__main__":
                   a_stop_lets_workers_finish,
                   gives_up_on_a_daemon_that_keeps_dying, takes_a_socket_from_the_service_manager, imports_a_binlog_once,
                   reads_the_files_of_version_0_3_0, starts_on_a_full_disk, corrects_the_address_in_its_data,
-                  a_unix_socket_keeps_other_users_out, warns_of_a_small_memory_limit, switches_to_another_user])
+                  a_unix_socket_keeps_other_users_out, warns_of_small_limits, switches_to_another_user])

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -17,6 +18,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_stderr.h"
 #include "common/sys/cb_advice.h"
+#include "common/sys/cb_file.h"
 #include "common/sys/cb_log.h"
 #include "common/sys/cb_service.h"
 #include "ctl/cli/cli.h"
@@ -31,6 +33,8 @@
 /* Limits the time from SIGTERM to SIGKILL, unless the daemon requests more. */
 #define STOP_TIMEOUT_NS (30 * CB_NS_PER_S)
 #define TICK_NS CB_NS_PER_S
+/* The daemons have about 30 threads on two cores, and gRPC adds some for each further core. */
+#define THREADS_MIN 64
 
 #define STATUS_CANNOT_RUN 127
 #define STATUS_SIGNALED 128 /* plus the signal's number */
@@ -463,9 +467,28 @@ static void release(struct supervisor_child *c)
     c->is_held = false;
 }
 
+/* gRPC aborts or hangs without a message if it cannot start a thread. */
+static void warn_of_thread_limit(void)
+{
+    struct rlimit own;
+    struct cb_buf text = CB_BUF_NULL;
+    uint64_t limit = getrlimit(RLIMIT_NPROC, &own) == 0 ? own.rlim_cur : UINT64_MAX;
+    (void)!cb_file_read("/sys/fs/cgroup/pids.max", 32, &text); /* a container's own */
+    cb_buf_append(&text, "", 1);
+    uint64_t of_container = strtoull((const char *)text.base, NULL, 10); /* 0 for "max" */
+    limit = of_container != 0 ? cb_min(limit, of_container) : limit;
+    if (limit < THREADS_MIN) {
+        cb_log(CB_LOG_WARN, "serve.thread_limit",
+               "limit=%" PRIu64 " advised=%d effect=\"the daemons may abort or hang\"", limit,
+               THREADS_MIN);
+    }
+    cb_buf_fini(&text);
+}
+
 int supervisor_run(struct supervisor *s)
 {
     bool is_without_node = false;
+    warn_of_thread_limit();
     /* Loading libraries is most of a daemon's start, and a test suite starts a server for each
      * test. A durable server's proxy cannot start early: its arguments depend on the node. */
     s->proxy.is_held = s->is_temporary;
