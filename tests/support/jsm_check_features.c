@@ -99,6 +99,7 @@ static void check_origin(struct check *c, const void *value)
 {
     const struct jsm_origin *o = value;
     CHECK(c, o->ids != NULL || o->n_unindexed > 0);
+    c->n_unindexed_origins += o->n_unindexed;
     check_block(&c->memory.jobs, sizeof(*o) + o->len);
 }
 
@@ -132,11 +133,12 @@ static void check_failures(struct check *c)
         CHECK(c, n_in[i] == 0);
         check_map(c, set);
     }
-    CHECK(c, index->n_origin_ids == n_dead_letters || n_dead_letters > JSM_ORIGIN_IDS_MAX / 2);
+
     c->memory.jobs.bytes += index->n_origin_ids * cb_account_cost(sizeof(struct jsm_origin_node));
     check_block(&c->memory.jobs, sizeof(*index));
     check_map(c, &index->origins);
     check_map_values(c, &index->origins, check_origin);
+    CHECK(c, index->n_origin_ids + c->n_unindexed_origins == n_dead_letters);
 }
 
 static void check_group(struct check *c, const struct jsm_group *g)

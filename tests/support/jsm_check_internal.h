@@ -13,7 +13,7 @@ struct check {
     enum jsm_check_scope scope;
     const char *failure;
     struct jsm_accounts memory; /* of the objects that were visited */
-    uint64_t n_timers, n_dirty;
+    uint64_t n_timers, n_dirty, n_unindexed_origins;
     struct cb_buf value;
 };
 

@@ -10,6 +10,7 @@ void jsm_failures_init(struct jsm *m)
         cb_map_init_charged(&m->failure_index->in_condition[i], &m->memory.jobs);
     }
     cb_map_init_charged(&m->failure_index->origins, &m->memory.jobs);
+    m->failure_index->max_origin_ids = JSM_ORIGIN_IDS_MAX;
 }
 
 void jsm_failures_fini(struct jsm *m)

@@ -71,7 +71,7 @@ struct jsm_origin *jsm_origin_add(struct jsm *m, struct cb_span name, uint64_t i
             cb_map_put(&m->failure_index->origins, key, o);
         }
     }
-    if (m->failure_index->n_origin_ids < JSM_ORIGIN_IDS_MAX) {
+    if (m->failure_index->n_origin_ids < m->failure_index->max_origin_ids) {
         struct jsm_origin_node *node = cb_account_calloc(&m->memory.jobs, sizeof(*node));
         node->id = id;
         insert(&o->ids, node);

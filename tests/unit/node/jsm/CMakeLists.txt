@@ -1,5 +1,5 @@
 foreach(name put tube reserve job time conn stats session limits records lazy level source policy window work
-    bodies list group watches idle namespace failure)
+    bodies list group watches idle namespace failure invariants)
   cb_test(test_jsm_${name}
     SOURCES test_jsm_${name}.c
     LINK cb_test_jsm nd_jsm cb_base)

@@ -165,18 +165,13 @@ static void jobs_enter_a_tube_in_any_order(void **state)
 static void dead_letters_beyond_the_index_are_listed(void **state)
 {
     (void)state;
-    enum { TAKEN = JSM_ORIGIN_IDS_MAX - 100 };
+
     struct jsm_script *s = jsm_script_create(false);
     struct jsm *m = jsm_script_machine(s);
-    struct jsm_origin *filler = NULL;
-    for (uint64_t id = 1; id <= TAKEN; id++) {
-        filler = jsm_origin_add(m, cb_span_str("filler"), id);
-    }
+    m->failure_index->max_origin_ids = 100;
     move_at_random(s);
     assert_true(jsm_origin_find(m, cb_span_str("default"))->n_unindexed > 0);
-    for (uint64_t id = 1; id <= TAKEN; id++) {
-        jsm_origin_remove(m, filler, id);
-    }
+
     jsm_script_destroy(s);
 }
 
@@ -187,9 +182,8 @@ static void dead_letters_of_other_tubes_cost_no_steps(void **state)
     struct jsm *m = jsm_script_machine(s);
     for (unsigned id = 1; id <= 500; id++) {
         jsm_script_run(s, "c1> put 1 0 60 x");
-        const struct cb_extras x = {.origin = cb_span_str(id % 100 == 1 ? "rare" : "common")};
-        jsm_extras_set(jsm_job_get(m, id), &x);
-        jsm_job_to_buried(jsm_job_get(m, id));
+        jsm_failure_set_origin(jsm_job_get(m, id), cb_span_str(id % 100 == 1 ? "rare" : "common"));
+        jsm_job_bury(jsm_job_get(m, id), JSM_BY_BURY_WAITING);
     }
     struct jsm_listing l = {.tube = cb_span_str("rare"),
                             .condition = CB_CONDITION_FAILED,

@@ -2,6 +2,8 @@
  * or missing, loading refuses it, or the state digest is not the one that was stored with the
  * records (the store compares the two); and it never crashes. */
 #include "common/base/cb_mem.h"
+#include "node/jsm/jsm_schedule.h"
+#include "node/jsm/queue/stored.h"
 #include "support/jsm_script.h"
 #include "support/jsm_store.h"
 
@@ -188,6 +190,35 @@ static void records_of_the_second_format_are_read(void **state)
     jsm_store_fini(&store);
 }
 
+/* Loads the globals of a state of `level`, and then an empty list of schedules. */
+static enum jsm_load_result load_schedules_at(unsigned level)
+{
+    struct jsm_store store = {0};
+    struct jsm_script *s = jsm_script_create(false);
+    jsm_script_apply(s, &(struct jsm_item){.kind = JSM_ITEM_LEVEL, .number = level}, 1);
+    jsm_store_drain(&store, jsm_script_machine(s));
+    const struct jsm_store_record *globals = &store.records[0];
+    const uint8_t key[JSM_KEY_SIZE] = {JSM_RECORD_SCHEDULES};
+    const uint8_t value[3 + CB_SCHEDULE_EVENTS] = {0, 1}; /* none, at version 1 */
+    struct jsm *m = jsm_create();
+    assert_int_equal(jsm_load_record(m, cb_span(globals->key, globals->key_len),
+                                     cb_span(globals->value, globals->value_len)),
+                     JSM_LOAD_OK);
+    enum jsm_load_result result =
+        jsm_load_record(m, cb_span(key, sizeof(key)), cb_span(value, sizeof(value)));
+    jsm_destroy(m);
+    jsm_script_destroy(s);
+    jsm_store_fini(&store);
+    return result;
+}
+
+static void a_record_of_a_later_format_is_refused(void **state)
+{
+    (void)state;
+    assert_int_equal(load_schedules_at(6), JSM_LOAD_OK);
+    assert_int_equal(load_schedules_at(5), JSM_LOAD_BAD_RECORD);
+}
+
 #define TEST_OF(test, text) cmocka_unit_test_prestate(test, (void *)(uintptr_t)(text))
 
 /* Runs a line on a machine whose records are all stored. */
@@ -256,6 +287,7 @@ int main(void)
         TEST_OF(a_missing_record_does_not_pass, half_done),
         TEST_OF(records_of_earlier_formats_are_read, everything),
         cmocka_unit_test(records_of_the_second_format_are_read),
+        cmocka_unit_test(a_record_of_a_later_format_is_refused),
         cmocka_unit_test(only_what_matters_is_news),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
