@@ -1,6 +1,6 @@
 /* Job and tube statistics, generated from cb_job_stat.def and cb_tube_stat.def.
  *
- * CB_STAT(name, type, key, level) is a value that jsm_read.c computes.
+ * CB_STAT(name, type, key, level) is a value that jsm/views/read.c computes.
  * CB_STORED(name, type, key, level, tag) is a stored number in struct jsm_job or jsm_tube.
  *
  * name:   also the name of a field of JobStats or TubeStats in proto/queue.proto.

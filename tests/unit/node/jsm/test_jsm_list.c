@@ -197,7 +197,7 @@ static void dead_letters_of_other_tubes_cost_no_steps(void **state)
     jsm_script_destroy(s);
 }
 
-static void few_old_jobs_keep_few_sheets(void **state)
+static void few_old_jobs_keep_few_blocks(void **state)
 {
     (void)state;
     struct jsm_script *s = jsm_script_create(false);
@@ -244,7 +244,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(jobs_enter_a_tube_in_any_order),
         cmocka_unit_test(dead_letters_of_other_tubes_cost_no_steps),
         cmocka_unit_test(dead_letters_beyond_the_index_are_listed),
-        cmocka_unit_test(few_old_jobs_keep_few_sheets),
+        cmocka_unit_test(few_old_jobs_keep_few_blocks),
         cmocka_unit_test(the_oldest_ready_job_need_not_be_the_next),
         cmocka_unit_test(a_delay_is_no_part_of_the_age),
     };

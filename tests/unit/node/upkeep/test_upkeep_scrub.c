@@ -3,9 +3,12 @@
 
 #include <stdio.h>
 
+#include "common/base/cb_bytes.h"
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_clock.h"
 #include "common/sys/cb_file.h"
+#include "node/store/store_scrub.h"
+#include "node/upkeep/upkeep_bookmark.h"
 #include "unit/node/store/store_rig.h"
 
 #define DATABASE_BYTES (640 * CB_KIB)
@@ -99,11 +102,29 @@ static void a_pass_takes_its_period(void **state)
     upkeep_scrub_stop(s);
 }
 
+static void a_stored_position_is_read(void **state)
+{
+    (void)state;
+    static const uint8_t position[] = {0, 7, 9, 'j', 'o', 'b', '0', '0', '0', '3', '0', '0'};
+    struct cb_buf file = CB_BUF_NULL, saved = CB_BUF_NULL;
+    cb_put_u64(&file, 0x663396b7970663fd);
+    cb_put_bytes(&file, cb_span(position, sizeof(position)));
+    assert_int_equal(cb_file_replace(bookmark, cb_buf_span(&file)), 0);
+    struct store_scrub *c = store_scrub_create(rig.store);
+    upkeep_bookmark_load(rig.base, c);
+    store_scrub_save(c, &saved);
+    assert_true(cb_span_eq(cb_buf_span(&saved), cb_span(position, sizeof(position))));
+    store_scrub_destroy(c);
+    cb_buf_fini(&saved);
+    cb_buf_fini(&file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(restarts_complete_a_pass),
         cmocka_unit_test(a_pass_takes_its_period),
+        cmocka_unit_test(a_stored_position_is_read),
     };
     return cmocka_run_group_tests(tests, init, fini);
 }
