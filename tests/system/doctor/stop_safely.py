@@ -56,6 +56,7 @@ def only_one_of_several_hooks_passes(options):
         wait_healthy(c)
         tool, names = c.tool.using(c.via_nodes, "--timeout", "5s"), [c.leader(), *c.followers()]
         tool.refuses("stops nothing", "stop-safely", "n1", "--prepare", *COMMAND, code=2)
+        tool.refuses("--lease", "stop-safely", "n1", "--prepare", "--lease", "3.5s", code=2)
         with contextlib.ExitStack() as stack:
             hooks = {name: stack.enter_context(tool.running("stop-safely", name, "--prepare", "--lease", "5m"))
                      for name in names}

@@ -102,6 +102,9 @@ static enum cli_exit run_stop(struct cli *cli)
         return cli_usage(cli,
                          "--prepare stops nothing, so it takes neither --restart nor a COMMAND");
     }
+    if (q.lease_ns % CB_NS_PER_S != 0) {
+        return cli_usage(cli, "--lease takes whole seconds");
+    }
     const struct ctl_targets *t = ctl_resolve(cli);
     if (t == NULL || !doctor_stop(t, &q, &cli->error)) {
         return CLI_FAILED;
