@@ -1,7 +1,8 @@
-/* Feeds any text to the parsers of what people type: durations, --where, and a schedule's words and
- * placeholders. A word that is printed must read back as the same bytes. */
+/* Feeds any text to the parsers of what people type: durations, --where, policy files, and a
+ * schedule's words and placeholders. What is printed must read back as the same bytes. */
 #include "common/base/cb_duration.h"
 #include "common/base/cb_mem.h"
+#include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/schedule/placeholders.h"
 #include "ctl/cmd/schedule/words.h"
 #include "ctl/jobs/ctl_filter.h"
@@ -28,6 +29,21 @@ static void try_filter(struct cb_span in, struct cb_span body)
         CB_ASSERT(cb_json_path_find(body, cb_span(f.fields[0].path, f.fields[0].path_len)).len > 0);
     }
     cb_free(text);
+}
+
+static void try_policies(struct cb_span in)
+{
+    struct cb_policies first = {0}, second = {0};
+    struct cb_buf printed = CB_BUF_NULL, error = CB_BUF_NULL;
+    if (ctl_policy_parse_file("typed", in, &first, &error)) {
+        ctl_policy_format_file(&printed, &first);
+        CB_ASSERT(ctl_policy_parse_file("printed", cb_buf_span(&printed), &second, &error));
+        CB_ASSERT(cb_span_eq(cb_buf_span(&first.bytes), cb_buf_span(&second.bytes)));
+    }
+    cb_policies_fini(&first);
+    cb_policies_fini(&second);
+    cb_buf_fini(&printed);
+    cb_buf_fini(&error);
 }
 
 static void try_words(struct cb_span in)
@@ -64,5 +80,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         try_words(first);
         try_placeholders(first);
     }
+    try_policies(cb_span(data, size));
     return 0;
 }
