@@ -27,6 +27,9 @@ MAY_SEE = {
 # Of the interface, the core includes only the part that is about no feature.
 CORE_INTERFACE = {"jsm.h", "jsm_limit.def", "jsm_rule.def"}
 
+# The rows of cb_tube_stat.def that belong to a feature.
+STORED_TUBE_FIELDS = dict.fromkeys(["is_namespace", "namespace_jobs", "namespace_timeouts"], "namespace")
+
 # Any feature may read its keys from a policy, and keep its fields in a job's extras.
 SHARED = {"policy", "extras"}
 # Feature -> the other features that it uses, and why. Prefer an event in the seam to a new row.
@@ -90,6 +93,7 @@ def check_file(folder, name, text):
 def check(root):
     graphlib.TopologicalSorter(USES).prepare()  # raises if features use each other in a circle
     owners = {field: feature for feature, field in FIELD.findall(lintlib.read(root / TOP / "seam/fields.def"))}
+    owners |= STORED_TUBE_FIELDS
     found, seen = [], {}
     for path in lintlib.files(root, ".c", ".h"):
         where = path.relative_to(root).as_posix()
@@ -127,6 +131,7 @@ BAD = [
      "queue may not see"),
     ("a feature's reads in the core", {TOP + "bulk/a.c": '#include "node/jsm/jsm_group.h"\n'}, "may not include"),
     ("a feature's field in the core", {TOP + "queue/a.c": "t->groups;\n"}, "the core uses the feature group"),
+    ("a stored field in the core", {TOP + "queue/a.c": "t->is_namespace;\n"}, "the core uses the feature namespace"),
     ("a feature in the seam's header", {TOP + "seam/seam.h": '#include "node/jsm/features/a.h"\n'}, "only seam.c"),
     ("an unlisted header", {TOP + "features/a.c": '#include "node/jsm/features/retry.h"\n'}, "a uses retry"),
     ("an unlisted field", {TOP + "features/a_b.c": "t->groups;\n"}, "a uses group"),

@@ -36,7 +36,7 @@ static void resume_all(struct jsm *m)
 {
     CB_LIST_FOREACH(it, &m->sessions)
     {
-        jsm_session_set_link(CB_CONTAINER(it, struct jsm_session, link), true, true);
+        jsm_session_set_status(CB_CONTAINER(it, struct jsm_session, link), true, true);
     }
 }
 
@@ -48,7 +48,7 @@ static void apply_request(struct jsm *m, struct jsm_session *s, const struct jsm
     }
     s->last_request = item->number;
     jsm_mark(m, &s->stored);
-    jsm_session_touch(s);
+    jsm_session_note_changed(s);
     jsm_apply_request(s, item->number, &item->command);
 }
 
@@ -61,7 +61,7 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         return;
     case JSM_ITEM_END_SESSION:
         if (s != NULL) {
-            jsm_session_touch(s);
+            jsm_session_note_changed(s);
             jsm_session_end(s);
         }
         return;
@@ -70,12 +70,12 @@ static void apply_item(struct jsm *m, const struct jsm_item *item)
         return;
     case JSM_ITEM_ATTACHED:
         if (s != NULL) {
-            jsm_session_set_link(s, false, false);
+            jsm_session_set_status(s, false, false);
         }
         return;
     case JSM_ITEM_DETACHED:
         if (s != NULL) {
-            jsm_session_set_link(s, s->is_suspended, true);
+            jsm_session_set_status(s, s->is_suspended, true);
         }
         return;
     case JSM_ITEM_TAG:

@@ -122,7 +122,7 @@ bool jsm_resend_absorb(struct jsm_put *p,
     struct jsm_tube *t = p->tube;
     struct jsm *m = t->machine;
     /* An older proxy reports no receipt, so its crash would leave all of its puts in doubt. */
-    p->flag = p->command->op == CB_OP_PUT_TRACKED;
+    p->awaits_receipt = p->command->op == CB_OP_PUT_TRACKED;
     compute_digest(t, p->command, digest);
     struct jsm_tracked *first = find_first(p->conn, digest);
     if (first == NULL) {
@@ -172,7 +172,7 @@ void jsm_resend_track(const struct jsm_put *p,
 {
     struct jsm_conn *c = p->conn;
     struct jsm *m = c->session->machine;
-    if (p->id == 0 || !p->flag) {
+    if (p->id == 0 || !p->awaits_receipt) {
         return;
     }
     if (first_open(c) != NULL && jsm_exceeds(m, JSM_LIMIT_OPEN_PUTS, m->windows->n_open + 1)) {

@@ -22,14 +22,14 @@ void jsm_bodies_init(struct jsm *m)
 {
     cb_pool_init(&m->evicted_pool, sizeof(struct evicted), &m->memory.jobs);
     cb_buf_init(&m->sifted);
-    cb_buf_init(&m->sheddable);
+    cb_buf_init(&m->evictable);
 }
 
 void jsm_bodies_fini(struct jsm *m)
 {
     cb_pool_fini(&m->evicted_pool);
     cb_buf_fini(&m->sifted);
-    cb_buf_fini(&m->sheddable);
+    cb_buf_fini(&m->evictable);
 }
 
 static struct evicted *as_evicted(const struct jsm_body *b)
@@ -128,7 +128,7 @@ void jsm_body_key(uint64_t job_id, uint8_t key[JSM_BODY_KEY_SIZE])
     jsm_key_write(key, JSM_RECORD_JOB, job_id, 1);
 }
 
-/* ---- the eviction queue: job ids in `sifted` and then in `sheddable`, oldest first ---- */
+/* ---- the eviction queue: job ids in `sifted` and then in `evictable`, oldest first ---- */
 
 static void push(struct cb_buf *ids, uint64_t job_id)
 {
@@ -145,7 +145,7 @@ static uint64_t pop(struct cb_buf *ids)
 
 static size_t queue_len(const struct jsm *m)
 {
-    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->sheddable)) / sizeof(uint64_t);
+    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->evictable)) / sizeof(uint64_t);
 }
 
 /* Returns NULL if the job is gone, or its body is no longer listed. */
@@ -158,18 +158,18 @@ static struct jsm_job *listed_job(const struct jsm *m, uint64_t job_id)
 /* Drops the ids of deleted jobs. A pass begins once they are more than half of the queue. */
 static void sift(struct jsm *m)
 {
-    if (cb_buf_len(&m->sifted) == 0 && queue_len(m) <= 2 * m->n_listed + JSM_SHED_SLACK) {
+    if (cb_buf_len(&m->sifted) == 0 && queue_len(m) <= 2 * m->n_listed + JSM_EVICT_SLACK) {
         return;
     }
-    for (unsigned i = 0; i < SIFT_STEP && cb_buf_len(&m->sheddable) > 0; i++) {
-        uint64_t job_id = pop(&m->sheddable);
+    for (unsigned i = 0; i < SIFT_STEP && cb_buf_len(&m->evictable) > 0; i++) {
+        uint64_t job_id = pop(&m->evictable);
         if (listed_job(m, job_id) != NULL) {
             push(&m->sifted, job_id);
         }
     }
-    if (cb_buf_len(&m->sheddable) == 0) {
-        cb_buf_fini(&m->sheddable);
-        m->sheddable = cb_buf_take(&m->sifted);
+    if (cb_buf_len(&m->evictable) == 0) {
+        cb_buf_fini(&m->evictable);
+        m->evictable = cb_buf_take(&m->sifted);
     }
 }
 
@@ -182,7 +182,7 @@ void jsm_body_list(struct jsm *m, const struct jsm_job *j)
     CB_ASSERT(b->in_store);
     b->is_listed = true;
     m->n_listed++;
-    push(&m->sheddable, j->id);
+    push(&m->evictable, j->id);
     sift(m);
 }
 
@@ -190,9 +190,9 @@ void jsm_body_unlist(struct jsm *m, struct jsm_body *b)
 {
     m->n_listed -= b->is_listed;
     b->is_listed = false;
-    if (m->n_listed == 0 && m->sifted.cap + m->sheddable.cap > QUEUE_KEEP) {
+    if (m->n_listed == 0 && m->sifted.cap + m->evictable.cap > QUEUE_KEEP) {
         cb_buf_fini(&m->sifted);
-        cb_buf_fini(&m->sheddable);
+        cb_buf_fini(&m->evictable);
     }
 }
 
@@ -214,17 +214,17 @@ void jsm_shed_bodies(struct jsm *m)
     size_t passed = 0;
     for (size_t n = queue_len(m);
          n > 0 && m->n_listed > 0 && passed < PASS_MAX && m->resident_bytes > m->body_cache; n--) {
-        uint64_t job_id = pop(cb_buf_len(&m->sifted) > 0 ? &m->sifted : &m->sheddable);
+        uint64_t job_id = pop(cb_buf_len(&m->sifted) > 0 ? &m->sifted : &m->evictable);
         struct jsm_job *j = listed_job(m, job_id);
         if (j == NULL) {
             passed++;
         } else if (j->body->refs > 1) {
-            push(&m->sheddable, job_id);
+            push(&m->evictable, job_id);
         } else {
             evict(m, j);
         }
     }
-    cb_buf_shrink(&m->sheddable, QUEUE_KEEP);
+    cb_buf_shrink(&m->evictable, QUEUE_KEEP);
 }
 
 void jsm_keep_bodies(struct jsm *m, uint64_t bytes)

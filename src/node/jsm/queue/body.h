@@ -12,7 +12,7 @@
 /* A shorter body stays in memory, because evicting it would save nothing. */
 #define JSM_BODY_EVICT_MIN 64
 /* Limits the ids of deleted jobs in the eviction queue, beyond one for each live job. */
-#define JSM_SHED_SLACK 1024
+#define JSM_EVICT_SLACK 1024
 
 struct jsm_job;
 

@@ -259,7 +259,7 @@ void jsm_conn_half_close(struct jsm_conn *c)
 {
     c->is_half_closed = true;
     jsm_mark(c->session->machine, &c->stored);
-    jsm_on_conn_link_changed(c);
+    jsm_on_conn_status_changed(c);
     if (!c->wait.active) {
         return;
     }

@@ -66,7 +66,8 @@ struct jsm_conn *jsm_conn_create(struct jsm_session *s, uint64_t number, uint64_
 struct jsm_conn *jsm_conn_get(const struct jsm_session *s, uint64_t number);
 /* The client will send nothing more, so no reserve of it waits. */
 void jsm_conn_half_close(struct jsm_conn *c);
-/* Takes back the reservations of the requests from `first_request` on, before a close. */
+/* Notes, before a close, that the replies from `first_request` on never reached the client. The
+ * jobs that they carried stay reserved, but no longer count that reserve. */
 void jsm_conn_note_undelivered(struct jsm_conn *c, uint64_t first_request);
 /* Requeues its jobs and frees it. With more jobs than steps it starts a bulk requeue instead. */
 void jsm_conn_close(struct jsm_conn *c, enum jsm_transition why);
@@ -95,7 +96,7 @@ uint32_t jsm_conn_watch_steps(const struct jsm_conn *c);
 /* For job.c. */
 void jsm_conn_hold(struct jsm_conn *c, struct jsm_job *j);
 void jsm_conn_unhold(struct jsm_conn *c, struct jsm_job *j);
-/* To be called after a held job, the wait or the session's link has changed. */
+/* To be called after a held job, the wait or the session's status has changed. */
 void jsm_conn_update_timer(struct jsm_conn *c);
 void jsm_conn_set_peer(struct jsm_conn *c, struct cb_span peer);
 void jsm_conn_set_producer(struct jsm_conn *c);

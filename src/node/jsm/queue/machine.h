@@ -22,8 +22,8 @@
 /* Why a tube exists. The first reason that applies counts. */
 enum jsm_tube_use {
     JSM_USE_CLIENTS,
-    JSM_USE_JOBS, /* or the pause of a restore; or it is a default tube */
-    JSM_USE_IDLE, /* only a feature needs it */
+    JSM_USE_JOBS, /* or it is the first tube, or a feature keeps it */
+    JSM_USE_IDLE, /* only its recent grants keep it, so features/throttle.c may evict it */
     JSM_USE_NONE
 };
 
@@ -61,7 +61,7 @@ struct jsm {
     uint64_t body_cache;     /* as set by jsm_keep_bodies */
     uint64_t n_evicted;
     struct cb_pool evicted_pool;
-    struct cb_buf sifted, sheddable; /* together the eviction queue, of job ids */
+    struct cb_buf sifted, evictable; /* together the eviction queue, of job ids */
     size_t n_listed;                 /* the ids in it whose jobs exist */
 
     /* tube.c */
@@ -78,7 +78,8 @@ struct jsm {
     uint32_t n_sessions;
     uint32_t n_detached; /* of those in sessions_by_id */
 
-    /* Work that can take several entries: timer.c, reserve.c and bulk/. */
+    /* Work that can take several entries: timer.c, reserve.c and bulk/. A step is about one job
+     * moved or one timer run. How many steps something takes is replicated behavior. */
     uint32_t steps_max;                /* for each entry */
     uint32_t steps;                    /* that this entry has left */
     struct cb_heap due;                /* timers */
@@ -98,7 +99,7 @@ struct jsm {
     uint64_t *touched; /* session ids */
     uint32_t n_touched, touched_cap;
     uint64_t dropped_requests;
-    struct cb_buf replies;  /* struct cb_reply */
+    struct cb_buf replies;  /* struct cb_reply, for operators; clients get results */
     struct cb_buf replaced; /* job ids */
     bool is_checkpoint;
     struct jsm_work work;

@@ -8,7 +8,7 @@ void jsm_put_reply(struct jsm_put *p, uint64_t id)
     CB_ASSERT(p->id == 0 && id != 0);
     p->id = id;
     if (p->conn != NULL) {
-        jsm_result(p->conn, p->request, JSM_INSERTED, id, p->flag, NULL);
+        jsm_result(p->conn, p->request, JSM_INSERTED, id, p->awaits_receipt, NULL);
     }
 }
 
@@ -45,7 +45,7 @@ void jsm_put(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
     p.conn = c;
     p.request = request;
     jsm_conn_set_producer(c);
-    jsm_on_put(&p);
+    jsm_on_put(&p); /* calls jsm_put_create, unless a feature refuses or absorbs the put */
 }
 
 uint64_t jsm_put_without_client(struct jsm *m,

@@ -27,8 +27,8 @@ struct jsm_put {
     uint64_t delay_ns;
 
     /* The reply. */
-    uint64_t id; /* 0 while it has none, and if it is refused */
-    bool flag;   /* of INSERTED (cb_outcome.def) */
+    uint64_t id;         /* 0 while it has none, and if it is refused */
+    bool awaits_receipt; /* INSERTED's count: the proxy must report whether the reply arrived */
 
 #define JSM_PUT_FIELD(feature, type, name) type name;
 #include "node/jsm/seam/fields.def"

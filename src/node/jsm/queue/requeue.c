@@ -11,7 +11,7 @@ void jsm_requeue(struct jsm_job *j, enum jsm_transition why)
     jsm_on_run_ending(j, why);
     if (why == JSM_BY_BURY) {
         jsm_job_bury(j, why);
-    } else if (!jsm_ask_to_requeue(j, why, delay_ns)) {
+    } else if (!jsm_ask_to_reroute(j, why, delay_ns)) {
         jsm_job_make_due_in(j, why, delay_ns);
     }
 }

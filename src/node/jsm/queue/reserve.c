@@ -154,6 +154,7 @@ void jsm_grant(struct jsm_job *j, enum jsm_transition why, struct jsm_conn *c, u
 {
     CB_ASSERT(!c->is_retired && !c->session->has_ended);
     jsm_job_reserve(j, why, c, request);
+    /* The count is 1 if a reserve in this tube can wait for the worker's own jobs. */
     jsm_result(c, request, JSM_RESERVED, j->id, jsm_ask_limits_workers(j->tube), j);
 }
 

@@ -81,7 +81,7 @@ static void set_blocked(struct jsm_session *s, bool is_blocked)
     jsm_mark(s->machine, &s->stored);
 }
 
-void jsm_session_touch(struct jsm_session *s)
+void jsm_session_note_changed(struct jsm_session *s)
 {
     struct jsm *m = s->machine;
     if (s->touched_at == m->index) {
@@ -118,7 +118,7 @@ void jsm_result(struct jsm_conn *c,
     };
     jsm_session_add_result(s, s->last_result + 1, k);
     jsm_mark(m, &s->stored);
-    jsm_session_touch(s);
+    jsm_session_note_changed(s);
     const uint64_t words[] = {s->id, s->last_result, request, c->number, outcome, id, count};
     jsm_digest_fold(m, words, sizeof(words) / sizeof(words[0]));
     if (!s->is_blocked && is_over(s)) {
@@ -177,7 +177,7 @@ void jsm_session_ack(struct jsm_session *s, uint64_t number)
 }
 
 /* Makes both changes in one pass, because a failover visits every connection. */
-void jsm_session_set_link(struct jsm_session *s, bool is_suspended, bool is_detached)
+void jsm_session_set_status(struct jsm_session *s, bool is_suspended, bool is_detached)
 {
     struct jsm *m = s->machine;
     bool toggles = s->is_detached != is_detached && jsm_has(m, JSM_RULE_DETACH);
@@ -195,7 +195,7 @@ void jsm_session_set_link(struct jsm_session *s, bool is_suspended, bool is_deta
         struct jsm_conn *c = CB_CONTAINER(it, struct jsm_conn, link);
         jsm_conn_update_timer(c);
         if (toggles) {
-            jsm_on_conn_link_changed(c);
+            jsm_on_conn_status_changed(c);
         }
     }
     if (toggles && !is_detached) {
@@ -236,7 +236,7 @@ void jsm_session_open(struct jsm *m, const struct jsm_item *item)
     if (old != NULL) {
         struct jsm_incarnation a = old->incarnation;
         struct jsm_incarnation b = item->incarnation;
-        jsm_session_touch(old);
+        jsm_session_note_changed(old);
         bool is_later =
             b.started_ns != a.started_ns ? b.started_ns > a.started_ns : b.random > a.random;
         if (!is_later) {
@@ -250,7 +250,7 @@ void jsm_session_open(struct jsm *m, const struct jsm_item *item)
     struct jsm_session *s = jsm_session_create(m, m->index, item->name, item->address);
     s->incarnation = item->incarnation;
     jsm_mark(m, &s->stored);
-    jsm_session_touch(s);
+    jsm_session_note_changed(s);
 }
 
 void jsm_session_unlist(struct jsm_session *s)

@@ -69,8 +69,9 @@ void jsm_session_finish(struct jsm_session *s);
 void jsm_session_destroy(struct jsm_session *s);
 
 /* Lists it in jsm_touched_sessions. */
-void jsm_session_touch(struct jsm_session *s);
-void jsm_session_set_link(struct jsm_session *s, bool is_suspended, bool is_detached);
+void jsm_session_note_changed(struct jsm_session *s);
+/* Updates the timers and waits that depend on these flags. */
+void jsm_session_set_status(struct jsm_session *s, bool is_suspended, bool is_detached);
 void jsm_session_ack(struct jsm_session *s, uint64_t number);
 
 /* Creates the next result of the connection's session. `job` is set for RESERVED only. */

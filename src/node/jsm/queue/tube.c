@@ -173,18 +173,12 @@ struct jsm_job *jsm_tube_first_ready(const struct jsm_tube *t)
 
 /* ---- the end of a tube ---- */
 
-/* A restore pauses a tube before its jobs arrive, and a passing worker must not end it. */
-static bool has_restored_pause(const struct jsm_tube *t)
-{
-    return t->pause > 0 && t->cmd_pause_tube == 0;
-}
-
 static enum jsm_tube_use use_of(const struct jsm_tube *t)
 {
     if (t->n_using > 0 || t->n_watching > 0) {
         return JSM_USE_CLIENTS;
     }
-    if (t->place == 0 || jsm_tube_n_jobs(t) > 0 || has_restored_pause(t)) {
+    if (t->place == 0 || jsm_tube_n_jobs(t) > 0) {
         return JSM_USE_JOBS;
     }
     return jsm_ask_tube_use(t);
@@ -251,11 +245,11 @@ void jsm_tube_pause(struct jsm_tube *t, uint32_t seconds)
         jsm_tube_unpause(t);
     } else {
         set_pause(t, seconds);
-        jsm_tube_update_use(t); /* a restored pause may have kept it */
+        jsm_tube_update_use(t); /* a feature may have kept it for its earlier pause */
     }
 }
 
-void jsm_tube_restore_pause(struct jsm_tube *t, uint32_t seconds)
+void jsm_tube_extend_pause(struct jsm_tube *t, uint32_t seconds)
 {
     CB_ASSERT(seconds > 0);
     if (t->pause_until_ns < jsm_time_add(t->machine->now_ns, jsm_seconds(seconds))) {

@@ -57,8 +57,8 @@ void jsm_tube_end_if_unused(struct jsm_tube *t);
 
 /* Applies pause-tube. With 0 seconds it may end the tube. */
 void jsm_tube_pause(struct jsm_tube *t, uint32_t seconds);
-/* Like jsm_tube_pause, but counts no command, and keeps a longer pause. */
-void jsm_tube_restore_pause(struct jsm_tube *t, uint32_t seconds);
+/* Pauses the tube unless it has a longer pause. Counts no command. */
+void jsm_tube_extend_pause(struct jsm_tube *t, uint32_t seconds);
 /* May end the tube. */
 void jsm_tube_unpause(struct jsm_tube *t);
 void jsm_tube_update_timer(struct jsm_tube *t);

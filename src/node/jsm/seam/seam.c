@@ -163,7 +163,7 @@ void jsm_on_tube_destroyed(struct jsm_tube *t)
 
 enum jsm_tube_use jsm_ask_tube_use(const struct jsm_tube *t)
 {
-    if (t->is_namespace != 0) {
+    if (t->is_namespace != 0 || jsm_has_restored_pause(t)) {
         return JSM_USE_JOBS;
     }
     /* Its recent grants must outlive its workers, or they could evade a rate. */
@@ -178,7 +178,7 @@ void jsm_on_conn_created(struct jsm_conn *c)
     cb_list_init(&c->standbys);
 }
 
-void jsm_on_conn_link_changed(struct jsm_conn *c)
+void jsm_on_conn_status_changed(struct jsm_conn *c)
 {
     jsm_resend_review(c);
 }
@@ -314,7 +314,7 @@ void jsm_on_job_loaded(struct jsm_job *j, const struct cb_extras *x)
 
 /* ---- a job changes its state ---- */
 
-void jsm_on_deferred_job_leaving(struct jsm_job *j)
+static void leave_indexes(struct jsm_job *j)
 {
     if (j->tube->groups != NULL) {
         jsm_group_leave(j);
@@ -331,7 +331,12 @@ void jsm_on_job_leaving(struct jsm_job *j)
     if (j->tube->policy != NULL && j->tube->waiters.len > 0) {
         jsm_tube_recheck(j->tube); /* the job may have kept it closed */
     }
-    jsm_on_deferred_job_leaving(j);
+    leave_indexes(j);
+}
+
+void jsm_on_deferred_job_leaving(struct jsm_job *j)
+{
+    leave_indexes(j);
 }
 
 /* The job's work will not be done where it was put, so an equal put is new work. */
@@ -423,7 +428,7 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
     }
 }
 
-bool jsm_ask_to_requeue(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns)
+bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns)
 {
     return jsm_retry(j, why, delay_ns);
 }

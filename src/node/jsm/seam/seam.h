@@ -45,14 +45,15 @@ void jsm_on_tube_idle(struct jsm_tube *t, bool is_idle);
 /* Its last job with a group has left; reported by features/group.c. */
 void jsm_on_groups_ended(struct jsm_tube *t);
 void jsm_on_tube_destroyed(struct jsm_tube *t);
-/* Returns why a tube without clients and jobs must still exist, or JSM_USE_NONE. */
+/* Returns why a tube without clients and jobs must still exist, or JSM_USE_NONE. A new feature
+ * returns JSM_USE_JOBS, which counts against the limit of tubes. */
 enum jsm_tube_use jsm_ask_tube_use(const struct jsm_tube *t);
 
 /* ---- connections ---- */
 
 void jsm_on_conn_created(struct jsm_conn *c);
 /* It was half-closed, or its session was detached or attached. */
-void jsm_on_conn_link_changed(struct jsm_conn *c);
+void jsm_on_conn_status_changed(struct jsm_conn *c);
 /* Its session ends, so its last replies may not have arrived. */
 void jsm_on_conn_lost(struct jsm_conn *c);
 /* `is_bulk`: it holds too many jobs for this entry. A bulk requeue makes no event for each. */
@@ -77,16 +78,17 @@ void jsm_on_job_loaded(struct jsm_job *j, const struct cb_extras *x);
 void jsm_on_job_leaving(struct jsm_job *j);
 /* It has entered a state. For a deferred job that is the state in its record. */
 void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why);
-/* Between those two: it is being reserved, has moved from a tube, or is being deleted. */
+/* After jsm_on_job_leaving: it is being reserved, has moved from a tube, or is being deleted. */
 void jsm_on_run_starting(struct jsm_job *j);
 void jsm_on_job_moved(struct jsm_job *j, enum jsm_transition why, struct jsm_tube *from);
 void jsm_on_job_deleted(struct jsm_job *j, enum jsm_transition why);
+/* Its memory is being freed. It still has a state if the machine is being destroyed. */
 void jsm_on_job_destroyed(struct jsm_job *j);
 
 /* Its reservation is about to end by jsm_requeue. */
 void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why);
 /* Returns true if a feature has then moved the job, in place of the release with that delay. */
-bool jsm_ask_to_requeue(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns);
+bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns);
 
 /* Returns a stamp that jsm_on_job_kicked gets for jobs that are kicked now. */
 uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum jsm_job_state from);
@@ -100,6 +102,7 @@ void jsm_on_deferred_job_leaving(struct jsm_job *j);
 
 /* ---- a job changes within its state ---- */
 
+/* A new or loaded job reports this too. */
 void jsm_on_body_set(struct jsm_job *j, struct cb_span bytes);
 void jsm_on_job_touching(struct jsm_job *j);
 void jsm_on_delay_changing(struct jsm_job *j);
@@ -109,6 +112,9 @@ void jsm_on_job_undelivered(struct jsm_job *j);
 void jsm_on_job_unblocked(struct jsm_job *j);
 
 /* ---- which job a worker gets ---- */
+
+/* In a tube without features, the heap is `ready`, the next job and the contender are
+ * jsm_tube_first_ready, nothing throttles, and each bool is false. */
 
 /* Returns the heap that holds the job while it is ready. */
 struct cb_heap *jsm_ask_ready_heap(const struct jsm_job *j);

@@ -12,7 +12,7 @@ static uint64_t tube_bytes(const struct jsm *m, enum jsm_tube_use use)
 
 static uint64_t buffer_bytes(const struct jsm *m)
 {
-    const struct cb_buf *all[] = {&m->sifted,  &m->sheddable, &m->gone,
+    const struct cb_buf *all[] = {&m->sifted,  &m->evictable, &m->gone,
                                   &m->replies, &m->replaced,  &m->policies->set.bytes};
     uint64_t sum = 0;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {

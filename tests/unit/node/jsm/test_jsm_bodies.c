@@ -321,7 +321,7 @@ static void no_del(void *data, struct cb_span key)
 
 static size_t line_len(const struct jsm *m)
 {
-    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->sheddable)) / sizeof(uint64_t);
+    return (cb_buf_len(&m->sifted) + cb_buf_len(&m->evictable)) / sizeof(uint64_t);
 }
 
 static void the_line_does_not_grow_with_jobs_that_are_gone(void **state)
@@ -330,13 +330,13 @@ static void the_line_does_not_grow_with_jobs_that_are_gone(void **state)
     const struct jsm_record_sink nowhere = {NULL, no_put, no_del};
     struct pair p;
     begin(&p, 1000 * LEN);
-    for (uint64_t id = 1; id <= 10 * JSM_SHED_SLACK; id++) {
+    for (uint64_t id = 1; id <= 10 * JSM_EVICT_SLACK; id++) {
         put(&p, LEN);
         jsm_drain(p.m, &nowhere);
         command(&p, (struct cb_command){.op = CB_OP_DELETE, .id = id});
         ack(&p);
         jsm_drain(p.m, &nowhere);
-        assert_true(line_len(p.m) <= JSM_SHED_SLACK + 3);
+        assert_true(line_len(p.m) <= JSM_EVICT_SLACK + 3);
     }
     assert_int_equal(p.m->n_listed, 0);
     end(&p);
@@ -345,7 +345,7 @@ static void the_line_does_not_grow_with_jobs_that_are_gone(void **state)
 static void a_long_line_is_sifted_in_steps_and_keeps_its_order(void **state)
 {
     (void)state;
-    enum { JOBS = 10 * JSM_SHED_SLACK, LATER = JOBS / 10 };
+    enum { JOBS = 10 * JSM_EVICT_SLACK, LATER = JOBS / 10 };
     const struct jsm_record_sink nowhere = {NULL, no_put, no_del};
     struct pair p;
     begin(&p, JOBS * LEN);

@@ -164,15 +164,16 @@ static void each_level_gives_its_recorded_results_and_records(void **state)
     unsigned n_changed = 0;
     for (uint32_t level = JSM_LEVEL_FIRST; level <= JSM_LEVEL_MAX; level++) {
         struct digests all = {0};
-        assert_in_range(recorded[level].seeds, 1, SEEDS_MAX);
-        for (uint32_t seed = 0; seed < recorded[level].seeds; seed++) {
+        uint32_t n_seeds = recorded[level].seeds > 0 ? recorded[level].seeds : SEEDS_MAX;
+        assert_true(n_seeds <= SEEDS_MAX);
+        for (uint32_t seed = 0; seed < n_seeds; seed++) {
             const struct digests d = of_log[level][seed] = run_log(level, seed, false);
             FOLD(all.results, d.results);
             FOLD(all.records, d.records);
         }
         if (all.results != recorded[level].results || all.records != recorded[level].records) {
-            print_error("not as recorded: [%u] = {%u, 0x%016jx, 0x%016jx},\n", level,
-                        recorded[level].seeds, (uintmax_t)all.results, (uintmax_t)all.records);
+            print_error("not as recorded: [%u] = {%u, 0x%016jx, 0x%016jx},\n", level, n_seeds,
+                        (uintmax_t)all.results, (uintmax_t)all.records);
             n_changed++;
         }
     }
