@@ -155,7 +155,8 @@ def selecting(options):
         equal(tool.json("kick", "default", "--where=t=7"), {"kicked": len(early + late) - 2}, "the second kick")
 
         client.release(held)
-        equal([tool.json("redrive", "failed", flag)["redriven"] for flag in ("--group=70", "--where=t=70", "--group=7")],
+        equal([tool.json("redrive", "failed", flag)["redriven"]
+               for flag in ("--group=70", "--where=t=70", "--group=7")],
               [0, 0, 1], "redriven jobs")
         equal([tool.json("clear", "default", flag, "--yes")["deleted"] for flag in ("--group=7", "--where=t=7")],
               [len(late) + 1, len(early)], "deleted jobs")

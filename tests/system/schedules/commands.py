@@ -66,7 +66,8 @@ def jobs_are_as_described(options):
         for state, tube in ("retrying", "default"), ("failed", "dead"):
             client.release(client.reserve_job(job)[0])
             listed = json.loads(schedule(c, "list", "--json").stdout)["schedules"]
-            equal([(s["last_job_state"], s["last_job_tube"]) for s in listed], [(None, None), (state, tube)], "last jobs")
+            equal([(s["last_job_state"], s["last_job_tube"]) for s in listed], [(None, None), (state, tube)],
+                  "last jobs")
         client.reserve_job(job)
         for words in ["list"], ["show", "s"]:
             check("failed" in schedule(c, *words).stdout, f"{words} hides the failure")
@@ -96,7 +97,8 @@ def the_next_run_is_the_leaders(options):
         for shown in first["changes"][0]["after"], other.json("schedule", "show", "s"):
             equal([seconds(text) % 86400 for text in shown["next"]], [10 * 3600], "the time of day in UTC")
         for command in words, ["schedule", "list"], ["schedule", "show", "s"]:
-            equal(["warning" in tool(*command).stderr for tool in (same, other)], [False, True], f"warnings of {command}")
+            equal(["warning" in tool(*command).stderr for tool in (same, other)], [False, True],
+                  f"warnings of {command}")
 
 
 def a_file_holds_any_body(options):
