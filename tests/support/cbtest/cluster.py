@@ -325,8 +325,9 @@ class Cluster:
             return None
 
     def counter(self, name, counter):
-        """A node that is still loading replies without counters."""
-        return until(f"the counters of {name}", PATIENCE_S, lambda: (s := self.status(name)) and s["counters"])[counter]
+        """A node that is still starting replies with only some of its counters."""
+        return until(f"{counter} of {name}", PATIENCE_S,
+                     lambda: (s := self.status(name)) and counter in s["counters"] and s["counters"])[counter]
 
     def leader(self, seconds=PATIENCE_S):
         return until("a leader that serves", seconds,
