@@ -343,7 +343,8 @@ static void check_tube(struct check *c, struct totals *all, const struct jsm_tub
     if (c->scope == JSM_CHECK_ALL) {
         bool is_starving = seen->has_waiter && jsm_tube_is_open(t) && jsm_ask_next_job(t) != NULL;
         CHECK(c, !is_starving || is_unmatched);
-        CHECK(c, t->use != JSM_USE_NONE);
+        /* If pause-tube replaces a restored pause, the empty tube ends with the new pause. */
+        CHECK(c, t->use != JSM_USE_NONE || t->pause > 0);
     }
     all->n_bulk_kicks += n_kicks;
     all->n_unmatched += is_unmatched;
