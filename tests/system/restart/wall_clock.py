@@ -45,11 +45,13 @@ class Timed:
             return client.stats_job(self.job)
 
     def start_on_time(self):
-        least = time.monotonic() - self.after
+        least, anchor = time.monotonic() - self.after, self.anchor("n1").read_bytes()
         stats = self.start()
         passed, most = HOUR_S - stats["time-left"], time.monotonic() - self.before
         equal(stats["state"], "delayed", "the job's state")
         check(least - 1 <= passed <= most + 1, f"the cluster counted {passed} s instead of {least:.1f} to {most:.1f}")
+        # The start has voided the old anchor, and a worker thread writes the new one.
+        until("a new anchor", PATIENCE_S, lambda: self.anchor("n1").read_bytes() != anchor)
 
 
 def a_single_node(options):
