@@ -88,7 +88,7 @@ class Actor(Background):
         name = next(self.turns)
         with contextlib.suppress(*INTERRUPTIONS):
             self.seen[name] += bool(getattr(self, name)())
-        time.sleep(self.PAUSE_S)
+        time.sleep(self.PAUSE_S)  # limits the load that this actor adds
 
     @contextlib.contextmanager
     def client(self, tube, in_namespace=None):
@@ -311,7 +311,7 @@ class Features:
                     raise actor.error
             if time.monotonic() > end:
                 raise Failure(f"no effect within {EFFECT_S} s: {', '.join(idle)}; see {self.rig.dir / 'features.log'}")
-            time.sleep(1)
+            time.sleep(1)  # polls; the deadline is above
 
     def remove_jobs(self):
         """chaos_load drains only its own tubes, and then waits for an empty cluster."""
