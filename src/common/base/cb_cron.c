@@ -187,6 +187,7 @@ bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *erro
     }
     /* As in Vixie cron, only the first character decides. */
     out->is_either_day = !take_star(&parts[CB_CRON_DAY]) && !take_star(&parts[CB_CRON_WEEKDAY]);
+    out->has_minute_star = take_star(&parts[CB_CRON_MINUTE]);
     if (!matches_a_date(out)) {
         cb_buf_append_str(error, "none of its months has such a day");
         return false;
@@ -232,7 +233,7 @@ int64_t cb_cron_next(const struct cb_cron *cron, int64_t local_s)
     return day * CB_DAY_S + 60 * (day == today ? minute : first_minute(cron, 0));
 }
 
-bool cb_cron_has_fixed_hours(const struct cb_cron *cron)
+bool cb_cron_has_fixed_times(const struct cb_cron *cron)
 {
-    return cron->values[CB_CRON_HOUR] != BIT(24) - 1;
+    return !cron->has_minute_star && cron->values[CB_CRON_HOUR] != BIT(24) - 1;
 }

@@ -20,13 +20,15 @@ enum cb_cron_field {
 struct cb_cron {
     uint64_t values[CB_CRON_FIELDS]; /* one bit for each; Sunday is 0 */
     bool is_either_day;              /* a day needs to match only one of the two day fields */
+    bool has_minute_star;            /* the minute begins with * */
 };
 
 /* Returns false, and appends the cause, if the expression is invalid or matches no date. */
 CB_MUST_USE bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *error);
 /* Returns the first matching local time after `local_s`. */
 int64_t cb_cron_next(const struct cb_cron *cron, int64_t local_s);
-/* Returns true unless the expression matches every hour. */
-bool cb_cron_has_fixed_hours(const struct cb_cron *cron);
+/* Returns true if the expression names times of day. Otherwise it describes intervals: it matches
+ * every hour, or its minute begins with a star. */
+bool cb_cron_has_fixed_times(const struct cb_cron *cron);
 
 #endif

@@ -43,7 +43,7 @@ static int64_t next_fixed(const struct calendar *c, int64_t after_s)
     return at_s;
 }
 
-static int64_t next_hourly(const struct calendar *c, int64_t after_s)
+static int64_t next_shown(const struct calendar *c, int64_t after_s)
 {
     /* The limit is for a rule that skips the only matching day in every year. */
     int64_t end_s = after_s + CB_DAY_S * 366 * 50;
@@ -62,7 +62,7 @@ int64_t calendar_next(const struct calendar *c, int64_t after_s)
     if (c->every_s != 0) {
         return (after_s / c->every_s + 1) * c->every_s;
     }
-    return cb_cron_has_fixed_hours(&c->cron) ? next_fixed(c, after_s) : next_hourly(c, after_s);
+    return cb_cron_has_fixed_times(&c->cron) ? next_fixed(c, after_s) : next_shown(c, after_s);
 }
 
 static bool matches_adjacent_days(const struct cb_cron *cron)
@@ -129,7 +129,7 @@ calendar_count(const struct calendar *c, int64_t after_s, int64_t until_s, int64
 
 int64_t calendar_cursor(const struct calendar *c, const struct cb_schedule_progress *p)
 {
-    if (c->every_s != 0 || !cb_cron_has_fixed_hours(&c->cron) || p->cursor_s != p->last_due_s) {
+    if (c->every_s != 0 || !cb_cron_has_fixed_times(&c->cron) || p->cursor_s != p->last_due_s) {
         return p->cursor_s;
     }
     int64_t here_s = first_reached(&c->zone, p->cursor_s + p->offset_s);

@@ -1,8 +1,8 @@
 /* The due times of a schedule, in seconds since 1970.
  *
- * An interval is due at its multiples. An expression for every hour is due whenever the local clock
- * shows a matching time. Any other is due when the local clock first reaches or passes one, so a
- * change of the clock neither drops nor repeats a run.
+ * An interval is due at its multiples. An expression with fixed times (cb_cron.h) is due when the
+ * local clock first reaches or passes one, so a change of the clock neither drops nor repeats a
+ * run. Any other is due whenever the local clock shows a matching time.
  *
  * Owns:     nothing; a calendar borrows from the schedule and from the zone files.
  * Threads:  any. */

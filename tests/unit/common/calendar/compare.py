@@ -63,8 +63,8 @@ def instants(local, zone, is_fixed):
     return [first] if is_fixed or first == second else [first, second]
 
 
-def expected(days, times, zone):
-    is_fixed = len({t // 3600 for t in times}) < 24
+def expected(days, times, zone, minute):
+    is_fixed = minute[0] != "*" and len({t // 3600 for t in times}) < 24
     result = []
     for day in days:
         first, last = instants(day, zone, False), instants(day + DAY - SECOND, zone, False)
@@ -90,7 +90,7 @@ def main(program, count, seed=1):
         for zone in map(ZoneInfo, ZONES if days else []):
             limits = [str(instants(t, zone, True)[0] - 1) for t in (start, end)]
             actual = array.array("q", subprocess.check_output([program, " ".join(fields), zone.key, *limits])).tolist()
-            wanted = expected(days, times, zone)
+            wanted = expected(days, times, zone, fields[0])
             if actual != wanted:
                 at = datetime.fromtimestamp(min(set(actual) ^ set(wanted)), timezone.utc)
                 sys.exit(f"'{' '.join(fields)}' in {zone} differs at {at}")

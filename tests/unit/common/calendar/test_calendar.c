@@ -93,6 +93,16 @@ static void a_change_of_the_clock_neither_drops_nor_repeats_a_run(void **state)
            "2028-01-01T00:00:00-04:00");
 }
 
+static void a_minute_with_a_star_keeps_its_intervals(void **state)
+{
+    (void)state;
+    expect(with_rule("*/30 2 * * *", BERLIN), midnight(2027, 10, 31),
+           "2027-10-31T02:30:00+02:00 2027-10-31T02:00:00+01:00 2027-10-31T02:30:00+01:00");
+    expect(with_rule("*/30 2 * * *", BERLIN), midnight(2027, 3, 28), "2027-03-29T02:00:00+02:00");
+    expect(with_rule("0,30 2 * * *", BERLIN), midnight(2027, 10, 31),
+           "2027-10-31T02:30:00+02:00 2027-11-01T02:00:00+01:00");
+}
+
 static void other_zone_data_do_not_repeat_a_run(void **state)
 {
     (void)state;
@@ -151,6 +161,7 @@ int main(void)
         cmocka_unit_test(mistakes_are_refused),
         cmocka_unit_test(rare_days_are_found),
         cmocka_unit_test(a_change_of_the_clock_neither_drops_nor_repeats_a_run),
+        cmocka_unit_test(a_minute_with_a_star_keeps_its_intervals),
         cmocka_unit_test(other_zone_data_do_not_repeat_a_run),
         cmocka_unit_test(the_latest_run_is_found_beyond_the_limit_of_the_count),
         cmocka_unit_test(only_zone_names_are_read),
