@@ -227,7 +227,7 @@ static struct cb_command make_schedule_operation(struct cb_rng *rng,
         lockstep_schedules(rng, tube_name(below(rng, p->tubes)), body, &bytes);
         q.position = m->schedules_version + percent(rng, 10);
     } else {
-        lockstep_schedule_step(rng, m, below(rng, CB_STEP_MANUAL + 1), &bytes);
+        lockstep_schedule_step(rng, m, below(rng, CB_STEP_MISS + 1), &bytes);
     }
     q.body = keep(&bytes);
     return q;

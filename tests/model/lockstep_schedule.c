@@ -13,10 +13,14 @@ void lockstep_schedules(struct cb_rng *rng,
                         struct cb_buf *out)
 {
     for (uint64_t i = cb_rng_below(rng, NAMES); i < NAMES; i += 1 + cb_rng_below(rng, NAMES)) {
+        bool is_newer = cb_rng_chance(rng, 1, 4);
         struct cb_schedule s = {.name = name_of(i), .body = body};
         s.tube = cb_rng_chance(rng, 1, 4) ? CB_SPAN_NULL : tube;
         s.every_s = (uint32_t)cb_rng_below(rng, 3);
-        s.cron = cb_span_str(s.every_s == 0 ? "* * * * *" : "");
+        s.cron = cb_span_str(s.every_s != 0                         ? ""
+                             : is_newer && cb_rng_chance(rng, 1, 2) ? "* * 1-27,L * *"
+                                                                    : "* * * * *");
+        s.max_late_s = is_newer ? (uint32_t)cb_rng_below(rng, 3) : 0;
         s.pri = (uint32_t)cb_rng_below(rng, 2000);
         s.ttr = (uint32_t)cb_rng_below(rng, 20); /* 0 is invalid */
         s.skips_overlap = cb_rng_chance(rng, 1, 2);

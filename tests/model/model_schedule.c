@@ -65,7 +65,8 @@ static struct cb_reply set(struct model *m, const struct cb_command *q)
 {
     struct cb_schedule d;
     uint64_t before = 0;
-    if (q->position != m->schedules_version || !cb_schedule_list_is_valid(q->body, true)) {
+    if (q->position != m->schedules_version || !cb_schedule_list_is_valid(q->body, true) ||
+        cb_schedule_list_level(q->body) > m->level) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = m->schedules_version};
     }
     for (uint32_t i = 0; i < m->n_schedules; i++) {
@@ -151,7 +152,8 @@ run_manually(struct model *m, struct model_schedule *s, const struct cb_schedule
 static void run_due(struct model *m, struct model_schedule *s, const struct cb_schedule_step *step)
 {
     struct cb_schedule_progress *p = &s->progress;
-    enum cb_schedule_event event = put(m, s, step);
+    enum cb_schedule_event event =
+        step->kind == CB_STEP_MISS ? CB_SCHEDULE_MISSED : put(m, s, step);
     p->counts[CB_SCHEDULE_MISSED] += step->missed;
     p->counts[event]++;
     if (event == CB_SCHEDULE_REFUSED) {
@@ -174,7 +176,8 @@ struct cb_reply model_schedule_operate(struct model *m, const struct cb_command 
     }
     struct model_schedule *s =
         cb_schedule_step_decode(q->body, &step) ? model_schedule(m, step.name) : NULL;
-    if (s == NULL || (step.kind != CB_STEP_MANUAL && step.expected != s->progress.revision)) {
+    if (s == NULL || (step.kind != CB_STEP_MANUAL && step.expected != s->progress.revision) ||
+        (step.kind == CB_STEP_MISS && m->level < JSM_LEVEL_ORDER)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     if (step.kind == CB_STEP_MANUAL) {

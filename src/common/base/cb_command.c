@@ -8,6 +8,7 @@
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
 #include "common/base/cb_policy.h"
+#include "common/base/cb_schedule.h"
 #include "common/base/cb_tube_list.h"
 #include "common/base/cb_tube_name.h"
 
@@ -81,6 +82,12 @@ uint32_t cb_command_level(const struct cb_command *c)
         bool is_valid = cb_policies_decode(&set, c->body) == CB_POLICIES_OK;
         level = cb_max(level, is_valid ? cb_policies_level(&set) : 0);
         cb_policies_fini(&set);
+    } else if (c->op == CB_OP_SCHEDULES_SET) {
+        level = cb_max(level, cb_schedule_list_level(c->body));
+    } else if (c->op == CB_OP_SCHEDULE_STEP) {
+        struct cb_schedule_step step;
+        bool is_miss = cb_schedule_step_decode(c->body, &step) && step.kind == CB_STEP_MISS;
+        level = is_miss ? CB_SCHEDULE_LEVEL_LATENESS : level;
     }
     return (uint32_t)level;
 }

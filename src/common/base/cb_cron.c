@@ -2,6 +2,7 @@
 
 #define BIT(n) (UINT64_C(1) << (n))
 #define LEAP_YEAR 2000
+#define LAST_DAY 0 /* the value of L */
 
 static const char *const months[] = {"january",  "february", "march",  "april",     "may",
                                      "june",     "july",     "august", "september", "october",
@@ -82,6 +83,11 @@ static bool take_star(struct cb_span *text)
     return take(text, '*') || take(text, '?');
 }
 
+static bool take_last_day(struct cb_span *text)
+{
+    return (text->len == 1 || (text->len > 1 && text->ptr[1] == ',')) && take_name(text, "l", 1);
+}
+
 /* Returns the bits of one item of a list, or 0 after an error. */
 static uint64_t take_item(struct cb_span *text, const struct field *f, struct cb_buf *error)
 {
@@ -100,8 +106,12 @@ static uint64_t take_item(struct cb_span *text, const struct field *f, struct cb
     uint64_t bits = 0;
     if (from < f->first || to < f->first || from > f->max || to > f->max ||
         (text->len > 0 && text->ptr[0] != ',')) {
-        cb_buf_printf(error, "the %s must be *, or a list of %s and ranges from %d to %d", f->name,
-                      f->names != NULL ? "names, numbers" : "numbers", f->first, f->max);
+        cb_buf_printf(error, "the %s must be *, or a list of %snumbers and ranges from %d to %d",
+                      f->name,
+                      f == &fields[CB_CRON_DAY] ? "L, "
+                      : f->names != NULL        ? "names, "
+                                                : "",
+                      f->first, f->max);
     } else if (from > to) {
         cb_buf_printf(error, "a range of the %s runs backward; write %d-%d,%d-%d", f->name, from,
                       f->max, f->first, to);
@@ -150,17 +160,22 @@ static bool has(const struct cb_cron *cron, enum cb_cron_field field, int64_t va
     return (cron->values[field] & BIT(value)) != 0;
 }
 
+bool cb_cron_has_last_day(const struct cb_cron *cron)
+{
+    return has(cron, CB_CRON_DAY, LAST_DAY);
+}
+
 /* Every date falls on every day of the week within 40 years, so that field does not matter. */
 static bool matches_a_date(const struct cb_cron *cron)
 {
     int day = __builtin_ctzll(cron->values[CB_CRON_DAY]);
-    for (int month = 1; month <= 12; month++) {
+    for (int month = 1; day != LAST_DAY && month <= 12; month++) {
         if (has(cron, CB_CRON_MONTH, month) &&
             cb_date_from_day(cb_date_to_day((struct cb_date){LEAP_YEAR, month, day})).day == day) {
             return true;
         }
     }
-    return cron->is_either_day;
+    return cron->is_either_day || day == LAST_DAY;
 }
 
 bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *error)
@@ -178,7 +193,9 @@ bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *erro
     for (size_t i = 0; i < CB_CRON_FIELDS; i++) {
         struct cb_span rest = parts[i];
         do {
-            uint64_t bits = take_item(&rest, &fields[i], error);
+            uint64_t bits = i == CB_CRON_DAY && take_last_day(&rest)
+                                ? BIT(LAST_DAY)
+                                : take_item(&rest, &fields[i], error);
             if (bits == 0) {
                 return false;
             }
@@ -213,8 +230,9 @@ static int64_t first_day(const struct cb_cron *cron, int64_t day)
 {
     for (;;) {
         struct cb_date date = cb_date_from_day(day);
-        int matches =
-            has(cron, CB_CRON_DAY, date.day) + has(cron, CB_CRON_WEEKDAY, cb_date_weekday(day));
+        bool has_day = has(cron, CB_CRON_DAY, date.day) ||
+                       (cb_cron_has_last_day(cron) && cb_date_from_day(day + 1).day == 1);
+        int matches = has_day + has(cron, CB_CRON_WEEKDAY, cb_date_weekday(day));
         if (!has(cron, CB_CRON_MONTH, date.month)) {
             day = cb_date_to_day((struct cb_date){date.year, date.month + 1, 1});
         } else if (matches < (cron->is_either_day ? 1 : 2)) {

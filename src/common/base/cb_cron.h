@@ -18,13 +18,15 @@ enum cb_cron_field {
 };
 
 struct cb_cron {
-    uint64_t values[CB_CRON_FIELDS]; /* one bit for each; Sunday is 0 */
+    uint64_t values[CB_CRON_FIELDS]; /* one bit for each; Sunday and the day L are 0 */
     bool is_either_day;              /* a day needs to match only one of the two day fields */
     bool has_minute_star;            /* the minute begins with * */
 };
 
 /* Returns false, and appends the cause, if the expression is invalid or matches no date. */
 CB_MUST_USE bool cb_cron_parse(struct cb_cron *out, struct cb_span text, struct cb_buf *error);
+/* Returns true if the days of the month include L, the last one. */
+bool cb_cron_has_last_day(const struct cb_cron *cron);
 /* Returns the first matching local time after `local_s`. */
 int64_t cb_cron_next(const struct cb_cron *cron, int64_t local_s);
 /* Returns true if the expression names times of day. Otherwise it describes intervals: it matches

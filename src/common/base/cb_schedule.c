@@ -10,6 +10,8 @@
 #define TIME_LEN 20
 #define UUID_LEN 36
 
+enum { FLAG_SKIPS_OVERLAP = 1, FLAG_MAX_LATE = 2, FLAGS_ALL = 3 };
+
 const char *const cb_schedule_event_names[CB_SCHEDULE_EVENTS] = {"run",  "skipped", "missed",
                                                                  "late", "refused", "manual"};
 
@@ -26,7 +28,11 @@ void cb_schedule_put(struct cb_buf *out, const struct cb_schedule *s)
         cb_put_bytes(out, s->zone_rule);
         cb_put_varint(out, s->pri);
         cb_put_varint(out, s->ttr);
-        cb_put_u8(out, s->skips_overlap);
+        cb_put_u8(out, (s->skips_overlap ? FLAG_SKIPS_OVERLAP : 0) |
+                           (s->max_late_s != 0 ? FLAG_MAX_LATE : 0));
+        if (s->max_late_s != 0) {
+            cb_put_varint(out, s->max_late_s);
+        }
         cb_put_u8(out, s->is_paused);
         cb_put_bytes(out, s->body);
     }
@@ -45,7 +51,12 @@ struct cb_span cb_schedule_take(struct cb_span *list, struct cb_schedule *out)
         out->zone_rule = cb_get_bytes(&r, CB_SCHEDULE_TEXT_MAX);
         out->pri = (uint32_t)cb_get_varint_max(&r, UINT32_MAX);
         out->ttr = (uint32_t)cb_get_varint_max(&r, UINT32_MAX);
-        out->skips_overlap = cb_get_varint_max(&r, 1) != 0;
+        uint64_t flags = cb_get_varint_max(&r, FLAGS_ALL);
+        out->skips_overlap = (flags & FLAG_SKIPS_OVERLAP) != 0;
+        if ((flags & FLAG_MAX_LATE) != 0) {
+            out->max_late_s = (uint32_t)cb_get_varint_max(&r, UINT32_MAX);
+            r.failed |= out->max_late_s == 0;
+        }
         out->is_paused = cb_get_varint_max(&r, 1) != 0;
         out->body = cb_get_bytes(&r, CB_SCHEDULE_BODY_MAX);
     }
@@ -57,16 +68,21 @@ struct cb_span cb_schedule_take(struct cb_span *list, struct cb_schedule *out)
     return bytes;
 }
 
+static bool parse_cron(const struct cb_schedule *s, struct cb_cron *out)
+{
+    struct cb_buf error = CB_BUF_NULL;
+    bool is_valid = cb_cron_parse(out, s->cron, &error);
+    cb_buf_fini(&error);
+    return is_valid;
+}
+
 static bool are_times_valid(const struct cb_schedule *s)
 {
     if (s->every_s != 0) {
         return s->cron.len + s->zone.len + s->zone_rule.len == 0;
     }
     struct cb_cron cron;
-    struct cb_buf error = CB_BUF_NULL;
-    bool is_valid = cb_cron_parse(&cron, s->cron, &error);
-    cb_buf_fini(&error);
-    return is_valid && cb_tube_name_prefix(s->zone) == s->zone.len;
+    return parse_cron(s, &cron) && cb_tube_name_prefix(s->zone) == s->zone.len;
 }
 
 static bool is_valid(const struct cb_schedule *s)
@@ -89,6 +105,18 @@ bool cb_schedule_list_is_valid(struct cb_span list, bool allows_removals)
         }
     }
     return fits && list.len == 0;
+}
+
+uint32_t cb_schedule_list_level(struct cb_span list)
+{
+    struct cb_cron cron;
+    for (struct cb_schedule s; cb_schedule_take(&list, &s).len > 0;) {
+        if (s.max_late_s != 0 ||
+            (s.cron.len > 0 && parse_cron(&s, &cron) && cb_cron_has_last_day(&cron))) {
+            return CB_SCHEDULE_LEVEL_LATENESS;
+        }
+    }
+    return 0;
 }
 
 int cb_schedule_compare_names(struct cb_span a, struct cb_span b)
@@ -169,7 +197,7 @@ bool cb_schedule_step_decode(struct cb_span bytes, struct cb_schedule_step *out)
     struct cb_reader r;
     cb_reader_init(&r, bytes);
     out->name = cb_get_bytes(&r, CB_TUBE_NAME_MAX);
-    out->kind = (enum cb_schedule_step_kind)cb_get_varint_max(&r, CB_STEP_MANUAL);
+    out->kind = (enum cb_schedule_step_kind)cb_get_varint_max(&r, CB_STEP_MISS);
     out->expected = cb_get_varint(&r);
     out->time_s = (int64_t)cb_get_varint_max(&r, CB_DATE_MAX_S);
     out->offset_s = get_offset(&r);

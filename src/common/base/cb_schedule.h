@@ -16,6 +16,9 @@
 #define CB_SCHEDULE_TEXT_MAX 500
 /* Limits the distance of a local time from UTC (RFC 8536, section 3.2). */
 #define CB_SCHEDULE_OFFSET_MAX_S (26 * CB_HOUR_S)
+/* The feature level of `max_late_s`, CB_STEP_MISS and the day L. Release 0.4.0 rejects all three as
+ * invalid, so it cannot misread them. */
+#define CB_SCHEDULE_LEVEL_LATENESS 7
 
 struct cb_schedule {
     struct cb_span name; /* has the syntax of a tube's name */
@@ -25,6 +28,7 @@ struct cb_schedule {
     struct cb_span zone;      /* empty: UTC */
     struct cb_span zone_rule; /* a POSIX TZ string, for hosts that lack the zone's file */
     uint32_t pri, ttr;
+    uint32_t max_late_s; /* a later run is missed; 0: no limit */
     bool skips_overlap, is_paused;
     struct cb_span body;
 };
@@ -36,6 +40,8 @@ void cb_schedule_put(struct cb_buf *out, const struct cb_schedule *s);
 struct cb_span cb_schedule_take(struct cb_span *list, struct cb_schedule *out);
 /* Returns true if the list is sorted and all its values are valid. */
 bool cb_schedule_list_is_valid(struct cb_span list, bool allows_removals);
+/* Returns the feature level that the list needs beyond that of all schedules, or 0. */
+uint32_t cb_schedule_list_level(struct cb_span list);
 /* Returns the order of two names, as strcmp does. */
 int cb_schedule_compare_names(struct cb_span a, struct cb_span b);
 /* Returns true if both have the same due times. */
@@ -49,7 +55,7 @@ size_t cb_schedule_body_len(struct cb_span body);
 enum cb_schedule_event {
     CB_SCHEDULE_RUN,
     CB_SCHEDULE_SKIPPED, /* because the previous job was not finished */
-    CB_SCHEDULE_MISSED,  /* because the next run was due already, or the times changed */
+    CB_SCHEDULE_MISSED,  /* it was too late, the next run was due already, or the times changed */
     CB_SCHEDULE_LATE,    /* a run; it also counts as RUN */
     CB_SCHEDULE_REFUSED, /* the tube or the cluster was full; it counts as another event later */
     CB_SCHEDULE_MANUAL,
@@ -82,6 +88,7 @@ enum cb_schedule_step_kind {
     CB_STEP_RUN,
     CB_STEP_RUN_LATE,
     CB_STEP_MANUAL,
+    CB_STEP_MISS, /* counts the run as missed, because it is too late */
 };
 
 struct cb_schedule_step {

@@ -8,6 +8,7 @@
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_extras.h"
 #include "common/base/cb_list.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_policy.h"
 #include "common/base/cb_schedule.h"
@@ -20,6 +21,7 @@
 #define VERSION_NOTES 2
 #define VERSION_NEWER_POLICIES 3
 #define VERSION_SCHEDULES 4
+#define VERSION_LEVEL_7 5
 #define LEVEL_OF_NEWER_POLICIES 6
 /* A part ends with the job that takes it beyond this. */
 #define PART_SIZE (256 * CB_KIB)
@@ -40,15 +42,17 @@ struct file {
     uint64_t part, part_at, at; /* of a reader: where it is */
     off_t start;                /* of a writer: the file's offset; negative for a pipe */
     uint64_t stated_version;    /* of a reader */
-    bool has_notes, has_newer_policies, has_schedules, omits_notes;
+    uint64_t level;             /* the highest feature level that a note needs */
+    bool has_notes, has_schedules, omits_notes;
 };
 
 static uint8_t version_of_contents(const struct file *f)
 {
-    return !f->has_notes           ? VERSION_PLAIN
-           : f->has_schedules      ? VERSION_SCHEDULES
-           : f->has_newer_policies ? VERSION_NEWER_POLICIES
-                                   : VERSION_NOTES;
+    return !f->has_notes                         ? VERSION_PLAIN
+           : f->level > LEVEL_OF_NEWER_POLICIES  ? VERSION_LEVEL_7
+           : f->has_schedules                    ? VERSION_SCHEDULES
+           : f->level == LEVEL_OF_NEWER_POLICIES ? VERSION_NEWER_POLICIES
+                                                 : VERSION_NOTES;
 }
 
 /* Records which format the policies need. Returns false if they are invalid. */
@@ -56,7 +60,7 @@ static bool inspect_policies(struct file *f, struct cb_span bytes)
 {
     struct cb_policies set = {0};
     bool is_valid = cb_policies_decode(&set, bytes) == CB_POLICIES_OK;
-    f->has_newer_policies |= is_valid && cb_policies_level(&set) >= LEVEL_OF_NEWER_POLICIES;
+    f->level = cb_max(f->level, is_valid ? cb_policies_level(&set) : 0);
     cb_policies_fini(&set);
     return is_valid;
 }
@@ -66,8 +70,14 @@ static bool inspect_extras(struct file *f, struct cb_span bytes)
 {
     struct cb_extras extras;
     bool is_valid = bytes.len <= CB_EXTRAS_SIZE_MAX && cb_extras_decode(bytes, &extras);
-    f->has_newer_policies |= is_valid && cb_extras_level(&extras) >= LEVEL_OF_NEWER_POLICIES;
+    f->level = cb_max(f->level, is_valid ? cb_extras_level(&extras) : 0);
     return is_valid;
+}
+
+static void inspect_schedules(struct file *f, struct cb_span list)
+{
+    f->has_schedules = list.len > 0;
+    f->level = cb_max(f->level, cb_schedule_list_level(list));
 }
 
 /* ---- writing ---- */
@@ -130,7 +140,7 @@ static bool write_policies(struct archive_sink *s, struct cb_span set)
 static bool write_schedules(struct archive_sink *s, struct cb_span list)
 {
     struct file *f = CB_CONTAINER(s, struct file, sink);
-    f->has_schedules = true;
+    inspect_schedules(f, list);
     write_note(f, NOTE_SCHEDULES, list);
     return true;
 }
@@ -237,7 +247,7 @@ static bool read_magic(struct file *f)
     f->stated_version = cb_load_le(start + MAGIC_LEN, 4);
     cb_store_le(start + MAGIC_LEN, VERSION_PLAIN, 4); /* as it was when the checksums were made */
     f->crc = crc32_z(0, start, sizeof(start));
-    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_SCHEDULES) ||
+    return (f->stated_version >= VERSION_PLAIN && f->stated_version <= VERSION_LEVEL_7) ||
            archive_fail(f->error,
                         "%s needs a later release of coolbeans, or is corrupt in bytes 8 to 12",
                         f->name);
@@ -340,7 +350,7 @@ static bool give_policies(struct file *f, struct cb_span bytes, struct archive_s
 
 static bool give_schedules(struct file *f, struct cb_span list, struct archive_sink *sink)
 {
-    f->has_schedules = list.len > 0;
+    inspect_schedules(f, list);
     return cb_schedule_list_is_valid(list, false) ? archive_give_schedules(sink, list)
                                                   : unreadable(f, "schedules");
 }
@@ -348,8 +358,9 @@ static bool give_schedules(struct file *f, struct cb_span list, struct archive_s
 /* No checksum covers the version, so it is compared with the contents. */
 static bool read_end(struct file *f)
 {
-    if ((f->stated_version == VERSION_NEWER_POLICIES && !f->has_newer_policies) ||
-        (f->stated_version == VERSION_SCHEDULES && !f->has_schedules)) {
+    if ((f->stated_version == VERSION_NEWER_POLICIES && f->level < LEVEL_OF_NEWER_POLICIES) ||
+        (f->stated_version == VERSION_SCHEDULES && !f->has_schedules) ||
+        (f->stated_version == VERSION_LEVEL_7 && f->level <= LEVEL_OF_NEWER_POLICIES)) {
         return archive_fail(f->error, "%s is corrupt in bytes 8 to 12; use another copy", f->name);
     }
     return fgetc(f->stream) == EOF || damaged(f, "it has data after its end");

@@ -117,10 +117,24 @@ void ctl_schedules_fini(struct ctl_schedules *all)
 bool ctl_schedule_is_same(const struct cb_schedule *a, const struct cb_schedule *b)
 {
     return cb_schedule_has_same_times(a, b) && cb_span_eq(a->tube, b->tube) && a->pri == b->pri &&
-           a->ttr == b->ttr && a->skips_overlap == b->skips_overlap && cb_span_eq(a->body, b->body);
+           a->ttr == b->ttr && a->max_late_s == b->max_late_s &&
+           a->skips_overlap == b->skips_overlap && cb_span_eq(a->body, b->body);
 }
 
 /* ---- changing ---- */
+
+bool ctl_schedules_check_level(struct ctl_leader *l,
+                               const struct ctl_targets *targets,
+                               struct cb_span list,
+                               const char *verb)
+{
+    uint32_t level =
+        cb_command_level(&(struct cb_command){.op = CB_OP_SCHEDULES_SET, .body = list});
+    char what[80];
+    (void)snprintf(what, sizeof(what), "%s schedules%s", verb,
+                   level >= CB_SCHEDULE_LEVEL_LATENESS ? " with --max-late or the day L" : "");
+    return ctl_admin_check_level(l, targets, level, what);
+}
 
 /* Takes as many changes off the list as fit into one operation. */
 static struct cb_span take_part(struct cb_span *list)
@@ -234,8 +248,8 @@ bool ctl_schedules_change(struct ctl_queue *q, struct ctl_schedule_change *c)
         ctl_schedule_change_fini(c);
         c->before = next.before;
         c->changes = next.changes;
-        if (!is_done && !ctl_admin_check_release(q->leader, q->targets, CB_OP_SCHEDULES_SET,
-                                                 "setting schedules")) {
+        if (!is_done && !ctl_schedules_check_level(q->leader, q->targets, cb_buf_span(&c->changes),
+                                                   "setting")) {
             return false;
         }
         enum sent sent = c->is_dry ? SENT_ALL : send_changes(q->leader, c);
@@ -352,6 +366,8 @@ json_t *ctl_schedule_json(const struct ctl_schedule *row, struct zone_files *zon
     ctl_json_set(object, "zone", s->zone.len > 0 ? ctl_json_text(s->zone) : json_string("UTC"));
     ctl_json_set_number(object, "priority", s->pri);
     ctl_json_set_number(object, "ttr", s->ttr);
+    ctl_json_set(object, "max_late",
+                 s->max_late_s != 0 ? json_integer(s->max_late_s) : json_null());
     ctl_json_set(object, "overlap", json_string(s->skips_overlap ? "skip" : "allow"));
     ctl_json_set(object, "paused", json_boolean(s->is_paused));
     ctl_json_set_body(object, s->body, s->body.len);

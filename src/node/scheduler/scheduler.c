@@ -98,6 +98,14 @@ static void plan_move_back(struct planning *p,
     p->work += c->every_s == 0 ? step->missed : 0;
 }
 
+static enum cb_schedule_step_kind kind_of_run(const struct cb_schedule *s, int64_t late_s)
+{
+    if (s->max_late_s != 0 && late_s > s->max_late_s) {
+        return CB_STEP_MISS;
+    }
+    return late_s >= SCHEDULER_LATE_S ? CB_STEP_RUN_LATE : CB_STEP_RUN;
+}
+
 static bool plan_run(struct planning *p,
                      const struct jsm_schedule_view *v,
                      const struct calendar *c,
@@ -111,10 +119,11 @@ static bool plan_run(struct planning *p,
         return false;
     }
     step->missed = calendar_count(c, cursor_s, p->now_s, &step->time_s) - 1;
-    step->kind = p->now_s - step->time_s >= SCHEDULER_LATE_S ? CB_STEP_RUN_LATE : CB_STEP_RUN;
+    step->kind = kind_of_run(&v->definition, p->now_s - step->time_s);
     p->work += (c->every_s == 0 ? step->missed : 0) + v->job_len / BODY_BYTES_PER_WORK;
     if (step->time_s == at->last_due_s && at->last_event == CB_SCHEDULE_REFUSED) {
-        return jsm_schedule_fits(p->machine, v); /* a retry that must fail is not worth an entry */
+        /* A retry that must fail is not worth an entry. */
+        return step->kind == CB_STEP_MISS || jsm_schedule_fits(p->machine, v);
     }
     /* The clocks were behind for a while, as after a boot without a battery. Nothing was missed. */
     if (step->time_s == at->last_due_s && step->missed > 0) {

@@ -20,6 +20,11 @@ nightly --cron '0 2 29 2 *' --zone Europe/Berlin --tube reports --priority 5 --t
 poll --every 1s --tube feeds --ttr 1m --overlap skip $'\\x00{{time}}'
 """
 STORED_BACKUP = pathlib.Path(__file__).with_name("format-4.backup")  # of a cluster with LINES
+NEWER_LINES = """\
+billing --cron '0 2 L * *' --tube invoices --ttr 1h x
+open --cron '47 9 29 2 *' --tube orders --ttr 1h --max-late 10m x
+"""
+NEWER_BACKUP = STORED_BACKUP.with_name("format-5.backup")  # of a cluster with NEWER_LINES
 
 
 def schedule(c, *words, **how):
@@ -129,7 +134,8 @@ def mistakes_change_nothing(options):
         for rest in ("x", "--every 0s x", "--every 1s --cron @daily x", "--every 1d --zone Asia/Tokyo x", "--every 1s",
                      "--cron '0 0 30 2 *' x", "--cron 0 2 * * * x", "--cron @daily --zone Berlin x", "--every 1s 'x",
                      '--every 1s {"a":1}', "--every 1s “x”", "--every 1s x\u00a0", "--every 1s " + "{{uuid}}" * 2000,
-                     "--every 1s <body.json", "--every 1s $BODY", '--every 1s "$(cat body.json)"', "--every 1s x;"):
+                     "--every 1s <body.json", "--every 1s $BODY", '--every 1s "$(cat body.json)"', "--every 1s x;",
+                     "--every 1s --max-late 0 x", "--every 1s --max-late 1.5s x", "--cron '0 0 LW * *' x"):
             done = schedule(c, "apply", "-", feed=f"{LINES}bad --tube t {rest}\n".encode(), code=1)
             check("input:3: " in done.stderr, done.stderr)
         too_many = "".join(f"s{i} --every 1d --tube t x\n" for i in range(10001))
@@ -207,6 +213,26 @@ def they_survive_every_copy(options):
         is_active(c, c.found("restore", STORED_BACKUP), since)
 
 
+def only_newer_schedules_need_format_5(options):
+    with Cluster(options, "newer", nodes=1) as c:
+        c.tool("restore", NEWER_BACKUP, c.via_nodes)
+        equal(schedule(c, "export").stdout, NEWER_LINES, "schedules")
+        equal([show(c, name)["max_late"] for name in ("billing", "open")], [None, 600], "the limits")
+        equal(time.gmtime(seconds(show(c, "billing")["next"][0]) + 86400).tm_mday, 1, "the day after the next run")
+        billing, opening = NEWER_LINES.splitlines(keepends=True)
+        for line, version in (billing, 5), (opening, 5), (opening.replace(" --max-late 10m", ""), 4):
+            schedule(c, "apply", "-", "--yes", feed=line.encode())
+            c.tool("backup", file := c.dir / "backup", c.via_nodes)
+            equal(file.read_bytes()[8], version, f"the format for {line}")
+        with NEWER_BACKUP.open("rb") as stream:
+            equal([list(record) for record in read_backup.records(stream)], [["schedules"]], "the records")
+
+        c.stop_all()
+        shutil.rmtree(c.data["n1"])
+        c.found("restore", NEWER_BACKUP)
+        equal(schedule(c, "export").stdout, NEWER_LINES, "the schedules of a new data directory")
+
+
 if __name__ == "__main__":
     testing.main([jobs_are_as_described, the_next_run_is_the_leaders, a_file_holds_any_body, mistakes_change_nothing,
-                  a_file_within_the_limits_fits, they_survive_every_copy])
+                  a_file_within_the_limits_fits, they_survive_every_copy, only_newer_schedules_need_format_5])

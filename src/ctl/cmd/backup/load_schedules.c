@@ -35,7 +35,7 @@ bool load_schedules_check(struct backup_run *r,
                           const struct ctl_targets *targets)
 {
     return cb_buf_len(&s->schedules) == 0 ||
-           ctl_admin_check_release(leader, targets, CB_OP_SCHEDULES_SET, "restoring schedules") ||
+           ctl_schedules_check_level(leader, targets, cb_buf_span(&s->schedules), "restoring") ||
            archive_fail(r->error, ", or add --no-schedules. Nothing was loaded");
 }
 

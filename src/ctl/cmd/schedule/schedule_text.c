@@ -19,7 +19,8 @@
 
 const struct cb_option schedule_flags[] = {
     {CLI_OPTION(schedule_options, cron, "cron", STRING, "EXPRESSION"),
-     .help = "the five time fields of a crontab, or @daily and the like"},
+     .help = "the five time fields of a crontab, or @daily and the like; the day L is the last of "
+             "a month"},
     {CLI_OPTION(schedule_options, zone, "zone", STRING, "ZONE"), .def = "UTC",
      .help = "the time zone of --cron, such as Europe/Berlin"},
     {CLI_OPTION(schedule_options, every, "every", STRING, "TIME"),
@@ -31,6 +32,9 @@ const struct cb_option schedule_flags[] = {
     {CLI_OPTION(schedule_options, ttr, "ttr", STRING, "TIME"),
      .help = "time a worker has to finish a job (default: ten times the shortest interval, from "
              "60s to 24h)"},
+    {CLI_OPTION(schedule_options, max_late, "max-late", STRING, "TIME"),
+     .help = "count a run as missed if its job would be put later than this, as after an outage "
+             "(default: no limit)"},
     {CLI_OPTION(schedule_options, overlap, "overlap", STRING, "allow|skip"), .def = "allow",
      .help = "skip leaves out a run while the previous job is unfinished"},
     {CLI_OPTION(schedule_options, is_paused, "paused", FLAG, NULL),
@@ -137,6 +141,8 @@ bool schedule_text_parse(const char *name,
                                : parse_duration("--every", o->every, &out->every_s, error)) &&
               parse_zone(o->zone, zones, out, error) &&
               (o->ttr == NULL || parse_duration("--ttr", o->ttr, &out->ttr, error)) &&
+              (o->max_late == NULL ||
+               parse_duration("--max-late", o->max_late, &out->max_late_s, error)) &&
               ctl_text_read_word(o->overlap, overlaps, &overlap, error);
     out->skips_overlap = overlap != 0;
     row->has_default_ttr = o->ttr == NULL;
@@ -274,21 +280,26 @@ static void append_option(struct cb_buf *out, const char *name, struct cb_span v
     }
 }
 
+static void append_seconds(struct cb_buf *out, const char *name, uint32_t seconds)
+{
+    if (seconds != 0) {
+        cb_buf_printf(out, " --%s ", name);
+        ctl_schedule_format_seconds(out, seconds);
+    }
+}
+
 void schedule_text_append_line(struct cb_buf *out, const struct cb_schedule *s)
 {
     words_append(out, s->name);
-    if (s->every_s != 0) {
-        cb_buf_append_str(out, " --every ");
-        ctl_schedule_format_seconds(out, s->every_s);
-    }
+    append_seconds(out, "every", s->every_s);
     append_option(out, "cron", s->cron);
     append_option(out, "zone", s->zone);
     append_option(out, "tube", s->tube);
     if (s->pri != DEFAULT_PRIORITY) {
         cb_buf_printf(out, " --priority %u", s->pri);
     }
-    cb_buf_append_str(out, " --ttr ");
-    ctl_schedule_format_seconds(out, s->ttr);
+    append_seconds(out, "ttr", s->ttr);
+    append_seconds(out, "max-late", s->max_late_s);
     cb_buf_printf(out, "%s%s%s ", s->skips_overlap ? " --overlap skip" : "",
                   s->is_paused ? " --paused" : "",
                   s->body.len > 0 && s->body.ptr[0] == '-' ? " --" : "");

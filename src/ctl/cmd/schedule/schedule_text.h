@@ -10,12 +10,12 @@
 #include "ctl/jobs/ctl_schedules.h"
 
 struct schedule_options {
-    const char *cron, *every, *zone, *tube, *ttr, *overlap;
+    const char *cron, *every, *zone, *tube, *ttr, *max_late, *overlap;
     uint64_t priority;
     bool is_paused;
 };
 
-extern const struct cb_option schedule_flags[8];
+extern const struct cb_option schedule_flags[9];
 
 CB_MUST_USE bool schedule_text_check_name(const char *name, struct cb_buf *error);
 CB_MUST_USE bool schedule_text_check_body(struct cb_span body, struct cb_buf *error);

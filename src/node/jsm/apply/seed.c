@@ -103,8 +103,9 @@ uint64_t jsm_seed_body_id(struct cb_span key)
 
 bool jsm_schedules_seed(struct jsm *m, struct cb_span list, const char *version)
 {
-    const struct cb_command set = {.position = m->schedules->view.version, .body = list};
-    jsm_seed_level(m, cb_op_specs[CB_OP_SCHEDULES_SET].level, version);
+    const struct cb_command set = {
+        .op = CB_OP_SCHEDULES_SET, .position = m->schedules->view.version, .body = list};
+    jsm_seed_level(m, cb_command_level(&set), version);
     bool is_added = jsm_schedules_set(m, &set).code == CB_REPLY_DONE;
     for (uint32_t i = 0; i < m->schedules->view.n; i++) {
         m->schedules->all[i]->view.progress.since_ns = 0;

@@ -160,7 +160,8 @@ static void merge(struct jsm *m, struct cb_span changes, uint32_t cap)
 struct cb_reply jsm_schedules_set(struct jsm *m, const struct cb_command *cmd)
 {
     struct jsm_schedules *t = m->schedules;
-    if (cmd->position != t->view.version || !cb_schedule_list_is_valid(cmd->body, true)) {
+    if (cmd->position != t->view.version || !cb_schedule_list_is_valid(cmd->body, true) ||
+        cb_schedule_list_level(cmd->body) > m->level) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED, .id = t->view.version};
     }
     uint32_t n = t->view.n;
@@ -241,7 +242,8 @@ static void run_due(struct jsm *m, struct jsm_schedule *s, const struct cb_sched
 {
     struct cb_schedule_progress *p = &s->view.progress;
     bool is_retry = p->last_event == CB_SCHEDULE_REFUSED && p->last_due_s == step->time_s;
-    enum cb_schedule_event event = put(m, &s->view, step);
+    enum cb_schedule_event event =
+        step->kind == CB_STEP_MISS ? CB_SCHEDULE_MISSED : put(m, &s->view, step);
     count(m, s, CB_SCHEDULE_MISSED, step->missed);
     count(m, s, event, event != CB_SCHEDULE_REFUSED || !is_retry);
     if (event == CB_SCHEDULE_RUN && step->kind == CB_STEP_RUN_LATE) {
@@ -260,7 +262,8 @@ struct cb_reply jsm_schedule_step(struct jsm *m, const struct cb_command *cmd)
     if (s != NULL && step.kind == CB_STEP_MANUAL) {
         return run_manually(m, s, &step);
     }
-    if (s == NULL || step.expected != s->view.progress.revision) {
+    if (s == NULL || step.expected != s->view.progress.revision ||
+        (step.kind == CB_STEP_MISS && m->level < CB_SCHEDULE_LEVEL_LATENESS)) {
         return (struct cb_reply){.code = CB_REPLY_REFUSED};
     }
     if (step.kind == CB_STEP_MOVE) {
@@ -352,7 +355,8 @@ static bool load_schedule(struct jsm_load *l)
 {
     struct jsm_schedules *t = l->m->schedules;
     struct cb_span bytes = jsm_schedule_in_record(cb_span(l->r.p, (size_t)(l->r.end - l->r.p)));
-    if (bytes.len == 0 || t->view.n == t->cap || l->a > t->last_revision || l->b != 0) {
+    if (bytes.len == 0 || t->view.n == t->cap || l->a > t->last_revision || l->b != 0 ||
+        cb_schedule_list_level(bytes) > l->m->level) {
         return false;
     }
     struct jsm_schedule *s = create(l->m, l->a, bytes);

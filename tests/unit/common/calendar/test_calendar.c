@@ -54,12 +54,30 @@ static void spellings_are_equivalent(void **state)
 static void mistakes_are_refused(void **state)
 {
     (void)state;
-    static const char *const mistakes[] = {
-        "",           "* * * *",     "* * * * * *",    "@reboot",
-        "60 * * * *", "* 24 * * *",  "* * 0 * *",      "* * * 13 *",
-        "* * * * 8",  "*/0 * * * *", "*/90 * * * *",   "* 22-2 * * *",
-        "1, * * * *", "1- * * * *",  "* * L * *",      "* * * * 5#2",
-        "* * * * mo", "0 0 30 2 *",  "0 0 31 4,6 */2", "99999999999 * * * *"};
+    static const char *const mistakes[] = {"",
+                                           "* * * *",
+                                           "* * * * * *",
+                                           "@reboot",
+                                           "60 * * * *",
+                                           "* 24 * * *",
+                                           "* * 0 * *",
+                                           "* * * 13 *",
+                                           "* * * * 8",
+                                           "*/0 * * * *",
+                                           "*/90 * * * *",
+                                           "* 22-2 * * *",
+                                           "1, * * * *",
+                                           "1- * * * *",
+                                           "* * LW * *",
+                                           "* * L-1 * *",
+                                           "* * 1-L * *",
+                                           "* * * * L",
+                                           "L * * * *",
+                                           "* * * * 5#2",
+                                           "* * * * mo",
+                                           "0 0 30 2 *",
+                                           "0 0 31 4,6 */2",
+                                           "99999999999 * * * *"};
     for (size_t i = 0; i < sizeof(mistakes) / sizeof(mistakes[0]); i++) {
         struct cb_cron cron;
         struct cb_buf error = CB_BUF_NULL;
@@ -76,6 +94,16 @@ static void rare_days_are_found(void **state)
     expect(with_rule("0 0 30 2 mon", ""), midnight(2027, 1, 1), "2027-02-01T00:00:00Z");
     expect(with_rule("0 0 1-7 * */7", ""), midnight(2027, 1, 1),
            "2027-01-03T00:00:00Z 2027-02-07T00:00:00Z");
+}
+
+static void l_is_the_last_day_of_a_month(void **state)
+{
+    (void)state;
+    expect(with_rule("0 0 L 2-4 *", ""), midnight(2027, 3, 1),
+           "2027-03-31T00:00:00Z 2027-04-30T00:00:00Z 2028-02-29T00:00:00Z");
+    expect(with_rule("0 0 l,15 * *", BERLIN), midnight(2027, 12, 1),
+           "2027-12-15T00:00:00+01:00 2027-12-31T00:00:00+01:00");
+    expect(with_rule("0 0 30,L 2 */7", ""), midnight(2027, 3, 1), "2032-02-29T00:00:00Z");
 }
 
 static void a_change_of_the_clock_neither_drops_nor_repeats_a_run(void **state)
@@ -160,6 +188,7 @@ int main(void)
         cmocka_unit_test(spellings_are_equivalent),
         cmocka_unit_test(mistakes_are_refused),
         cmocka_unit_test(rare_days_are_found),
+        cmocka_unit_test(l_is_the_last_day_of_a_month),
         cmocka_unit_test(a_change_of_the_clock_neither_drops_nor_repeats_a_run),
         cmocka_unit_test(a_minute_with_a_star_keeps_its_intervals),
         cmocka_unit_test(other_zone_data_do_not_repeat_a_run),

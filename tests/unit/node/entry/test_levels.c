@@ -82,11 +82,15 @@ static void set_schedule_fields(struct run *r, struct cb_command *c)
         s.skips_overlap = below(r, 2) == 0;
         s.is_paused = below(r, 8) == 0;
         s.body = cb_span("{{time}}{{uuid}}", below(r, 17));
+        if (r->level >= JSM_LEVEL_ORDER) {
+            s.max_late_s = 100 * below(r, 3);
+            s.cron = s.every_s == 0 && below(r, 2) == 0 ? cb_span_str("0 0 15,L * *") : s.cron;
+        }
         cb_schedule_put(&r->body, &s);
     } else if (all->n > 0) {
         const struct jsm_schedule_view *s = jsm_read_schedule(r->machine, below(r, all->n));
         struct cb_schedule_step step = {.name = s->definition.name,
-                                        .kind = below(r, 4),
+                                        .kind = below(r, r->level >= JSM_LEVEL_ORDER ? 5 : 4),
                                         .time_s = s->progress.cursor_s + 1,
                                         .offset_s = -3600,
                                         .next_s = s->progress.cursor_s + 2,

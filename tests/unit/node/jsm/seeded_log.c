@@ -160,6 +160,11 @@ static struct cb_span any_schedules(struct seeded_log *l)
         s.skips_overlap = percent(l, 50);
         s.is_paused = percent(l, 15);
         s.body = cb_span_str(percent(l, 50) ? "{{time}} {{uuid}}" : "{\"k\":1,\"g\":1}");
+        if (l->last_level >= JSM_LEVEL_ORDER && percent(l, 20)) {
+            s.max_late_s = below(l, 3);
+            s.every_s = 0;
+            s.cron = cb_span_str(s.max_late_s == 0 ? "0 0 L * *" : "@daily");
+        }
         if (percent(l, 40)) {
             cb_schedule_put(text, &s);
         }
@@ -178,6 +183,9 @@ static struct cb_span any_schedule_step(struct seeded_log *l)
                                         .next_s = s->progress.cursor_s + 2};
         step.kind = below(l, CB_STEP_MANUAL + 1);
         step.missed = below(l, 2);
+        if (l->last_level >= JSM_LEVEL_ORDER && percent(l, 20)) {
+            step.kind = CB_STEP_MISS;
+        }
         step.token = below(l, 2);
         step.expected = step.kind == CB_STEP_MANUAL ? s->progress.counts[CB_SCHEDULE_MANUAL]
                                                     : s->progress.revision;

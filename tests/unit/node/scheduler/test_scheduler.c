@@ -272,6 +272,64 @@ static void only_an_unfinished_job_skips_a_run(void **state)
     expect_job(2, "x");
 }
 
+static void a_run_beyond_the_limit_of_lateness_is_missed(void **state)
+{
+    (void)state;
+    jsm_script_run(script, "level 7");
+    schedule.max_late_s = 20;
+    define();
+    outage(79);
+    lead(1);
+    expect_job(1, "2027-01-01T00:01:00Z");
+    outage(120);
+    lead(1);
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 2);
+    assert_int_equal(jsm_read_schedule(machine(), 0)->progress.last_event, CB_SCHEDULE_MISSED);
+    lead(39);
+    expect_job(2, "2027-01-01T00:04:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 2);
+}
+
+static void a_refused_run_waits_only_until_it_is_too_late(void **state)
+{
+    (void)state;
+    jsm_script_run(script, "level 7");
+    set(script, POLICY(KEY(MAX_JOBS) = N(1)));
+    schedule.max_late_s = 20;
+    define();
+    lead(141);
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 1);
+    jsm_script_run(script, "c1> delete 1 => DELETED");
+    lead(39);
+    expect_job(2, "2027-01-01T00:03:00Z");
+    assert_int_equal(count(CB_SCHEDULE_MISSED), 1);
+}
+
+/* Release 0.4.0 refuses them as invalid, and all members must give the same result. */
+static void feature_level_6_refuses_what_is_newer(void **state)
+{
+    (void)state;
+    struct cb_buf step = CB_BUF_NULL;
+    cb_schedule_step_put(
+        &step, &(struct cb_schedule_step){
+                   .name = schedule.name, .kind = CB_STEP_MISS, .expected = 1, .time_s = START_S});
+    const struct cb_command miss = {.op = CB_OP_SCHEDULE_STEP, .body = cb_buf_span(&step)};
+    assert_int_equal(cb_command_level(&miss), 7);
+    for (uint32_t level = 6; level <= 7; level++) {
+        (void)operate(script, miss);
+        assert_int_equal(count(CB_SCHEDULE_MISSED), level == 6 ? 0 : 1);
+        schedule.cron = cb_span_str("0 0 L * *");
+        schedule.max_late_s = 0;
+        define();
+        schedule.cron = cb_span_str("0 0 1 JUL *");
+        schedule.max_late_s = 1;
+        define();
+        assert_int_equal(jsm_read_schedules(machine())->version, level == 6 ? 1 : 3);
+        jsm_script_run(script, "level 7");
+    }
+    cb_buf_fini(&step);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -288,6 +346,9 @@ int main(void)
         TEST(clocks_that_were_behind_do_not_repeat_the_last_run),
         TEST(a_refused_run_waits_for_room_without_log_entries),
         TEST(only_an_unfinished_job_skips_a_run),
+        TEST(a_run_beyond_the_limit_of_lateness_is_missed),
+        TEST(a_refused_run_waits_only_until_it_is_too_late),
+        TEST(feature_level_6_refuses_what_is_newer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
