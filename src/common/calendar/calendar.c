@@ -98,8 +98,7 @@ int64_t calendar_shortest_interval_s(const struct calendar *c)
     return overnight_s < shortest_s && matches_adjacent_days(&c->cron) ? overnight_s : shortest_s;
 }
 
-/* Returns the last due time in [due_s, until_s], by bisection. */
-static int64_t latest(const struct calendar *c, int64_t due_s, int64_t until_s)
+int64_t calendar_latest(const struct calendar *c, int64_t due_s, int64_t until_s)
 {
     while (due_s < until_s) {
         int64_t middle_s = due_s + (until_s - due_s) / 2;
@@ -122,7 +121,7 @@ calendar_count(const struct calendar *c, int64_t after_s, int64_t until_s, int64
     }
     uint64_t n = 0;
     for (int64_t s = calendar_next(c, after_s); s <= until_s; s = calendar_next(c, *latest_s)) {
-        *latest_s = ++n < CALENDAR_COUNT_MAX ? s : latest(c, s, until_s);
+        *latest_s = ++n < CALENDAR_COUNT_MAX ? s : calendar_latest(c, s, until_s);
     }
     return n;
 }

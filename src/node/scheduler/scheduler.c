@@ -5,6 +5,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_sort.h"
 #include "common/calendar/calendar.h"
 
 /* Limits the work of a batch. A unit is about one calculation of a due time. */
@@ -19,12 +20,24 @@ struct next_run {
     int64_t due_s;
 };
 
+struct task {
+    int64_t due_s; /* of the run; 0: the step only moves the cursor */
+    uint32_t index;
+};
+
+struct pass {
+    int64_t began_s;  /* 0: the next batch begins a pass */
+    uint64_t version; /* of the definitions then; a change shifts the indexes */
+    uint32_t n_scanned, n_tasks, n_planned;
+    bool is_sorted, has_moved;
+};
+
 struct scheduler {
     uint64_t created_ns, cached_ns;
     struct zone_files zones;
     struct next_run next[CB_SCHEDULES_MAX]; /* by the schedule's index */
-    uint32_t index;                         /* the pass continues here */
-    int64_t pass_s;                         /* the second in which it began */
+    struct pass pass;
+    struct task tasks[CB_SCHEDULES_MAX];
     struct cb_command commands[SCHEDULER_BATCH_MAX];
     struct cb_buf steps[SCHEDULER_BATCH_MAX];
 };
@@ -61,6 +74,11 @@ static bool is_ahead(const struct planning *p, int64_t cursor_s)
 {
     return cursor_s > (int64_t)(p->wall.latest_ns / CB_NS_PER_S) + WALL_CLOCKS_TOLERANCE_S &&
            p->cluster_ns >= p->scheduler->created_ns + WALL_CLOCKS_REPORT_NS;
+}
+
+static bool must_move(const struct planning *p, const struct cb_schedule_progress *at)
+{
+    return !at->is_started || is_ahead(p, at->cursor_s);
 }
 
 /* Returns the time of the schedule's last change or step, by the present clocks. */
@@ -109,16 +127,15 @@ static enum cb_schedule_step_kind kind_of_run(const struct cb_schedule *s, int64
 static bool plan_run(struct planning *p,
                      const struct jsm_schedule_view *v,
                      const struct calendar *c,
-                     struct next_run *next,
                      struct cb_schedule_step *step)
 {
     const struct cb_schedule_progress *at = &v->progress;
     int64_t cursor_s = calendar_cursor(c, at);
-    *next = (struct next_run){at->revision, calendar_next(c, cursor_s)};
-    if (next->due_s > p->now_s) {
+    uint64_t n_due = calendar_count(c, cursor_s, p->now_s, &step->time_s);
+    if (n_due == 0) {
         return false;
     }
-    step->missed = calendar_count(c, cursor_s, p->now_s, &step->time_s) - 1;
+    step->missed = n_due - 1;
     step->kind = kind_of_run(&v->definition, p->now_s - step->time_s);
     p->work += (c->every_s == 0 ? step->missed : 0) + v->job_len / BODY_BYTES_PER_WORK;
     if (step->time_s == at->last_due_s && at->last_event == CB_SCHEDULE_REFUSED) {
@@ -138,10 +155,7 @@ static bool plan_step(struct planning *p, uint32_t index, struct cb_schedule_ste
 {
     const struct jsm_schedule_view *v = jsm_read_schedule(p->machine, index);
     const struct cb_schedule_progress *at = &v->progress;
-    struct next_run *next = &p->scheduler->next[index];
-    bool must_move = !at->is_started || is_ahead(p, at->cursor_s);
-    bool may_be_due = next->revision != at->revision || next->due_s <= p->now_s;
-    if (v->definition.is_paused || !(must_move ? wall_time_is_agreed(p->wall) : may_be_due)) {
+    if (v->definition.is_paused || (must_move(p, at) && !wall_time_is_agreed(p->wall))) {
         return false;
     }
     const struct calendar c = calendar_of(&v->definition, &p->scheduler->zones);
@@ -153,14 +167,84 @@ static bool plan_step(struct planning *p, uint32_t index, struct cb_schedule_ste
                                                jsm_log_digest(p->machine)};
     if (!at->is_started) {
         plan_start(p, at, &c, step);
-    } else if (must_move) {
+    } else if (must_move(p, at)) {
         plan_move_back(p, at, &c, step);
-    } else if (!plan_run(p, v, &c, next, step)) {
+    } else if (!plan_run(p, v, &c, step)) {
         return false;
     }
     step->offset_s = zone_at(&c.zone, step->time_s).offset_s;
     step->next_s = MIN(calendar_next(&c, step->time_s), CB_DATE_MAX_S);
     return true;
+}
+
+static void add_task(struct scheduler *s, uint32_t index, int64_t due_s)
+{
+    s->tasks[s->pass.n_tasks++] = (struct task){due_s, index};
+}
+
+/* Adds a task if the schedule may need a step. */
+static void scan(struct planning *p, uint32_t index)
+{
+    const struct jsm_schedule_view *v = jsm_read_schedule(p->machine, index);
+    const struct cb_schedule_progress *at = &v->progress;
+    struct next_run *next = &p->scheduler->next[index];
+    if (v->definition.is_paused) {
+        return;
+    }
+    if (must_move(p, at)) {
+        add_task(p->scheduler, index, 0);
+    } else if (next->revision == at->revision && next->due_s == p->now_s) {
+        add_task(p->scheduler, index, next->due_s);
+    } else if (next->revision != at->revision || next->due_s < p->now_s) {
+        const struct calendar c = calendar_of(&v->definition, &p->scheduler->zones);
+        p->work += WORK_OF_A_SCHEDULE;
+        *next = (struct next_run){at->revision, calendar_next(&c, calendar_cursor(&c, at))};
+        if (next->due_s <= p->now_s) {
+            add_task(p->scheduler, index, calendar_latest(&c, next->due_s, p->now_s));
+        }
+    }
+}
+
+static int compare_tasks(const void *a, const void *b)
+{
+    const struct task *x = a;
+    const struct task *y = b;
+    return x->due_s != y->due_s ? (x->due_s < y->due_s ? -1 : 1) : (int)x->index - (int)y->index;
+}
+
+/* Returns true once the pass has all its tasks, in order. */
+static bool find_tasks(struct planning *p)
+{
+    struct pass *pass = &p->scheduler->pass;
+    uint32_t n = jsm_read_schedules(p->machine)->n;
+    for (; !pass->is_sorted && pass->n_scanned < n && p->work < WORK_MAX; pass->n_scanned++) {
+        scan(p, pass->n_scanned);
+    }
+    if (!pass->is_sorted && pass->n_scanned >= n) {
+        cb_sort(p->scheduler->tasks, pass->n_tasks, sizeof(struct task), compare_tasks);
+        pass->is_sorted = true;
+    }
+    return pass->is_sorted;
+}
+
+/* Returns the number of commands. */
+static uint32_t plan_tasks(struct planning *p)
+{
+    struct scheduler *s = p->scheduler;
+    uint32_t n = 0;
+    for (; s->pass.n_planned < s->pass.n_tasks && p->work < WORK_MAX; s->pass.n_planned++) {
+        uint32_t index = s->tasks[s->pass.n_planned].index;
+        struct cb_schedule_step step;
+        if (index < jsm_read_schedules(p->machine)->n && plan_step(p, index, &step)) {
+            struct cb_buf *bytes = &s->steps[n];
+            cb_buf_clear(bytes);
+            cb_schedule_step_put(bytes, &step);
+            s->commands[n++] =
+                (struct cb_command){.op = CB_OP_SCHEDULE_STEP, .body = cb_buf_span(bytes)};
+            s->pass.has_moved |= step.kind == CB_STEP_MOVE;
+        }
+    }
+    return n;
 }
 
 struct scheduler_batch
@@ -172,27 +256,26 @@ scheduler_plan(struct scheduler *s, const struct jsm *m, struct wall_time wall, 
                          .now_s = (int64_t)(wall.earliest_ns / CB_NS_PER_S),
                          .cluster_ns = cluster_ns};
     struct scheduler_batch batch = {.commands = s->commands};
-    uint32_t n = jsm_read_schedules(m)->n;
+    uint64_t version = jsm_read_schedules(m)->version;
+    if (p.now_s == 0) {
+        batch.wait_ns = CB_NS_PER_S;
+        return batch;
+    }
     if (cluster_ns >= s->cached_ns + CACHE_NS) {
         s->cached_ns = cluster_ns;
         zone_files_fini(&s->zones);
         memset(s->next, 0, sizeof(s->next));
     }
-    s->pass_s = s->index == 0 ? p.now_s : s->pass_s;
-    for (; s->index < n && p.work < WORK_MAX; s->index++) {
-        struct cb_schedule_step step;
-        if (p.now_s > 0 && plan_step(&p, s->index, &step)) {
-            struct cb_buf *bytes = &s->steps[batch.n];
-            cb_buf_clear(bytes);
-            cb_schedule_step_put(bytes, &step);
-            s->commands[batch.n++] =
-                (struct cb_command){.op = CB_OP_SCHEDULE_STEP, .body = cb_buf_span(bytes)};
-            s->pass_s = step.kind == CB_STEP_MOVE ? 0 : s->pass_s; /* its first run may be due */
-        }
+    if (s->pass.began_s == 0) {
+        s->pass = (struct pass){.began_s = p.now_s, .version = version};
     }
-    if (s->index >= n) {
-        s->index = 0;
-        batch.wait_ns = s->pass_s == p.now_s ? CB_NS_PER_S - wall.earliest_ns % CB_NS_PER_S : 0;
+    batch.n = find_tasks(&p) ? plan_tasks(&p) : 0;
+    if (s->pass.is_sorted && s->pass.n_planned == s->pass.n_tasks) {
+        /* After a move, the schedule's first run may be due. */
+        bool is_current =
+            s->pass.began_s == p.now_s && s->pass.version == version && !s->pass.has_moved;
+        batch.wait_ns = is_current ? CB_NS_PER_S - wall.earliest_ns % CB_NS_PER_S : 0;
+        s->pass.began_s = 0;
     }
     return batch;
 }

@@ -1,5 +1,6 @@
 /* Plans the leader's steps for schedules (ADR 30). Due times are whole seconds, so it passes over
- * all schedules once a second. A pass is cut into batches, between which clients are served.
+ * all schedules once a second. A pass first finds the schedules that need a step, and then plans
+ * these in the order of their due times. It is cut into batches, between which clients are served.
  *
  * Owns:     caches only: each schedule's next due time, and zone files.
  * Threads:  one. */

@@ -1,5 +1,7 @@
 /* The scheduler and the state machine put the jobs that the manual promises, through outages, wrong
  * clocks and full tubes. The machine is reloaded from its records after every entry. */
+#include <stdio.h>
+
 #include "node/scheduler/scheduler.h"
 #include "unit/node/jsm/policy_rig.h"
 
@@ -305,6 +307,32 @@ static void a_refused_run_waits_only_until_it_is_too_late(void **state)
     assert_int_equal(count(CB_SCHEDULE_MISSED), 1);
 }
 
+/* Their names are in the opposite order, and they need several batches. The first schedule is due
+ * both before and after all others. */
+static void runs_are_made_up_in_the_order_of_their_due_times(void **state)
+{
+    (void)state;
+    enum { N_SCHEDULES = SCHEDULER_BATCH_MAX + 20, MINUTES = 5 };
+    for (unsigned i = 0; i < N_SCHEDULES; i++) {
+        char name[16];
+        char cron[32];
+        (void)snprintf(name, sizeof(name), "s%03u", i);
+        (void)snprintf(cron, sizeof(cron), "%u * * * *", MINUTES - i * MINUTES / N_SCHEDULES);
+        schedule.name = cb_span_str(name);
+        set_times(cron);
+    }
+    lead(1);
+    outage(60 * (MINUTES + 1));
+    lead(1);
+    expect_job(N_SCHEDULES + 1, "2027-01-01T00:06:00Z");
+    struct jsm_job_view jobs[2];
+    for (uint64_t id = 1; id < N_SCHEDULES; id++) {
+        assert_true(jsm_read_job(machine(), id, &jobs[0]));
+        assert_true(jsm_read_job(machine(), id + 1, &jobs[1]));
+        assert_true(memcmp(jobs[0].body.ptr, jobs[1].body.ptr, jobs[0].body.len) <= 0);
+    }
+}
+
 /* Release 0.4.0 refuses them as invalid, and all members must give the same result. */
 static void feature_level_6_refuses_what_is_newer(void **state)
 {
@@ -348,6 +376,7 @@ int main(void)
         TEST(only_an_unfinished_job_skips_a_run),
         TEST(a_run_beyond_the_limit_of_lateness_is_missed),
         TEST(a_refused_run_waits_only_until_it_is_too_late),
+        TEST(runs_are_made_up_in_the_order_of_their_due_times),
         TEST(feature_level_6_refuses_what_is_newer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
