@@ -70,7 +70,7 @@ struct cb_schedule_progress {
     uint64_t since_ns;  /* the cluster clock at that change or a later step; 0: unknown */
     int64_t cursor_s;   /* the due times up to this one are finished */
     int32_t offset_s;   /* the zone's offset then, by the zone data of that leader */
-    int64_t next_s;     /* the next due time at the last step; 0: none since a pause */
+    int64_t next_s;     /* the leader's next due time; 0: none since a pause */
     int64_t last_due_s; /* 0: none yet */
     enum cb_schedule_event last_event;
     uint64_t last_job;                 /* 0: none yet */

@@ -29,7 +29,8 @@ int64_t calendar_next(const struct calendar *c, int64_t after_s);
 /* Returns the least time between two due times, or a day if that is more. Changes of the local
  * clock do not count. */
 int64_t calendar_shortest_interval_s(const struct calendar *c);
-/* Returns the last due time in [due_s, until_s], by bisection. `due_s` must be a due time. */
+/* Returns the last due time in [due_s, until_s], by bisection. `due_s` must be a due time,
+ * and is the result if it is after `until_s`. */
 int64_t calendar_latest(const struct calendar *c, int64_t due_s, int64_t until_s);
 /* Returns the number of due times in (after_s, until_s], and sets the latest if there is any. */
 uint64_t

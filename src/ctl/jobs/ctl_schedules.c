@@ -333,7 +333,8 @@ bool ctl_schedule_has_zone_mismatch(const struct ctl_schedule *s, struct zone_fi
     }
     const struct calendar c = calendar_of(&s->definition, zones);
     /* A refused run leaves the cursor a second before the time from which the leader planned. */
-    return calendar_next(&c, p->cursor_s + (p->last_event == CB_SCHEDULE_REFUSED)) != p->next_s;
+    int64_t from_s = calendar_cursor(&c, p) + (p->last_event == CB_SCHEDULE_REFUSED);
+    return calendar_next(&c, from_s) != p->next_s;
 }
 
 static json_t *next_times(const struct ctl_schedule *s, struct zone_files *zones)

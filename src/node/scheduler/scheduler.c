@@ -13,7 +13,7 @@
 #define WORK_OF_A_SCHEDULE (WORK_MAX / SCHEDULER_BATCH_MAX)
 #define BODY_BYTES_PER_WORK 32
 /* Zone files are read again after this time, so that an update of tzdata needs no restart. */
-#define CACHE_NS (3600 * CB_NS_PER_S)
+#define CACHE_NS (60 * CB_NS_PER_S)
 
 struct next_run {
     uint64_t revision; /* it is valid for this one alone */
@@ -21,7 +21,7 @@ struct next_run {
 };
 
 struct task {
-    int64_t due_s; /* of the run; 0: the step only moves the cursor */
+    int64_t due_s; /* of its run; 0: its cursor must move */
     uint32_t index;
 };
 
@@ -131,11 +131,7 @@ static bool plan_run(struct planning *p,
 {
     const struct cb_schedule_progress *at = &v->progress;
     int64_t cursor_s = calendar_cursor(c, at);
-    uint64_t n_due = calendar_count(c, cursor_s, p->now_s, &step->time_s);
-    if (n_due == 0) {
-        return false;
-    }
-    step->missed = n_due - 1;
+    step->missed = calendar_count(c, cursor_s, p->now_s, &step->time_s) - 1;
     step->kind = kind_of_run(&v->definition, p->now_s - step->time_s);
     p->work += (c->every_s == 0 ? step->missed : 0) + v->job_len / BODY_BYTES_PER_WORK;
     if (step->time_s == at->last_due_s && at->last_event == CB_SCHEDULE_REFUSED) {
@@ -148,6 +144,28 @@ static bool plan_run(struct planning *p,
         step->missed = 0;
     }
     return true;
+}
+
+/* Returns true if the stored next time, which the tool shows, is not this leader's. It was planned
+ * with other zone data, or by another release. A move would give up a refused run, and would hide
+ * since when the clocks may be behind. */
+static bool
+is_stale(const struct planning *p, const struct cb_schedule_progress *at, int64_t next_s)
+{
+    return MIN(next_s, CB_DATE_MAX_S) != at->next_s && at->last_event != CB_SCHEDULE_REFUSED &&
+           at->cursor_s <= p->now_s;
+}
+
+/* Changes only the next time. The old offset still shows which local time has run. */
+static bool plan_refresh(const struct planning *p,
+                         const struct cb_schedule_progress *at,
+                         int64_t next_s,
+                         struct cb_schedule_step *step)
+{
+    step->time_s = at->cursor_s;
+    step->offset_s = at->offset_s;
+    step->next_s = MIN(next_s, CB_DATE_MAX_S);
+    return is_stale(p, at, next_s);
 }
 
 /* Returns false if the schedule needs no step now. */
@@ -165,10 +183,13 @@ static bool plan_step(struct planning *p, uint32_t index, struct cb_schedule_ste
                                       .expected = at->revision,
                                       .token = cb_hash_u64(p->wall.earliest_ns) ^
                                                jsm_log_digest(p->machine)};
+    int64_t next_s = calendar_next(&c, calendar_cursor(&c, at));
     if (!at->is_started) {
         plan_start(p, at, &c, step);
     } else if (must_move(p, at)) {
         plan_move_back(p, at, &c, step);
+    } else if (next_s > p->now_s) {
+        return plan_refresh(p, at, next_s, step);
     } else if (!plan_run(p, v, &c, step)) {
         return false;
     }
@@ -193,15 +214,17 @@ static void scan(struct planning *p, uint32_t index)
     }
     if (must_move(p, at)) {
         add_task(p->scheduler, index, 0);
-    } else if (next->revision == at->revision && next->due_s == p->now_s) {
-        add_task(p->scheduler, index, next->due_s);
-    } else if (next->revision != at->revision || next->due_s < p->now_s) {
+        return;
+    }
+    int64_t due_s = next->due_s;
+    if (next->revision != at->revision || due_s < p->now_s) {
         const struct calendar c = calendar_of(&v->definition, &p->scheduler->zones);
         p->work += WORK_OF_A_SCHEDULE;
         *next = (struct next_run){at->revision, calendar_next(&c, calendar_cursor(&c, at))};
-        if (next->due_s <= p->now_s) {
-            add_task(p->scheduler, index, calendar_latest(&c, next->due_s, p->now_s));
-        }
+        due_s = calendar_latest(&c, next->due_s, p->now_s);
+    }
+    if (due_s <= p->now_s || is_stale(p, at, due_s)) {
+        add_task(p->scheduler, index, due_s);
     }
 }
 

@@ -105,6 +105,12 @@ def the_next_run_is_the_leaders(options):
             equal(["warning" in tool(*command).stderr for tool in (same, other)], [False, True],
                   f"warnings of {command}")
 
+        shutil.copy(c.dir / "new/Here", c.dir / "old/Here")
+        c.stop("n1")  # a running leader would need up to a minute
+        c.start("n1")
+        until("the new time", 30, lambda: seconds(show(c, "s")["next"][0]) % 86400 == 9 * 3600)
+        check("warning" not in other("schedule", "list").stderr, "a warning after the update")
+
 
 def a_file_holds_any_body(options):
     bodies = [bytes(range(256)), b"-x", b"#", b"it's", rb'{"a":"b\\c $d"}', "ü\u202e".encode(), b"x" * 65535]

@@ -333,6 +333,29 @@ static void runs_are_made_up_in_the_order_of_their_due_times(void **state)
     }
 }
 
+/* Without a file for the zone, its rule stands for the leader's zone data. A new rule keeps the
+ * cursor, as an update of tzdata does. */
+static void the_stored_next_time_follows_the_zone_data(void **state)
+{
+    (void)state;
+    schedule.zone = cb_span_str("Nowhere");
+    schedule.zone_rule = cb_span_str("XST0");
+    set_times("1 0 * * *");
+    lead(61);
+    schedule.zone_rule = cb_span_str("XST1");
+    define();
+    n_steps = 0;
+    lead(130);
+    elect();
+    lead(1);
+    assert_int_equal(jsm_read_schedule(machine(), 0)->progress.next_s,
+                     START_S + CB_DAY_S + CB_HOUR_S + 60);
+    assert_int_equal(n_steps, 1);
+    errors_s[0] = errors_s[1] = CB_HOUR_S; /* the local time of the last run comes again */
+    lead(1);
+    expect_job(1, "2027-01-01T00:01:00Z");
+}
+
 /* Release 0.4.0 refuses them as invalid, and all members must give the same result. */
 static void feature_level_6_refuses_what_is_newer(void **state)
 {
@@ -377,6 +400,7 @@ int main(void)
         TEST(a_run_beyond_the_limit_of_lateness_is_missed),
         TEST(a_refused_run_waits_only_until_it_is_too_late),
         TEST(runs_are_made_up_in_the_order_of_their_due_times),
+        TEST(the_stored_next_time_follows_the_zone_data),
         TEST(feature_level_6_refuses_what_is_newer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
