@@ -39,7 +39,8 @@ USES = {
         "group": "a job does not expire while its group holds it back",
         "retry": "an expired job can become a dead letter",
     },
-    "restore": {"capacity": "a full cluster refuses a restored job"},
+    "pause": {"capacity": "a pause can create a tube"},
+    "restore": {"capacity": "a full cluster refuses a restored job", "pause": "a restored pause keeps its tube"},
     "retry": {
         "capacity": "a redrive can create a tube",
         "failure": "a dead letter stores its origin and cause, and a redrive clears them",

@@ -321,6 +321,7 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.tube = tube_name(below(rng, p->tubes));
         break;
     case CB_OP_PAUSE_TUBE:
+    case CB_OP_PAUSE_KEPT:
         q.tube = tube_name(below(rng, p->tubes));
         q.delay = percent(rng, 30) ? 0 : below(rng, p->delay_max + 1);
         break;

@@ -187,6 +187,7 @@ static void happen(struct model *m, struct event e)
         break;
     case PAUSE_END:
         t->pause = 0;
+        t->is_pause_kept = false;
         model_note(t, m);
         model_match(m);
         model_tube_maybe_die(m, t);

@@ -103,6 +103,7 @@ struct model_tube {
     uint64_t namespace_jobs, namespace_timeouts;
     uint32_t pause; /* seconds, 0 when not paused */
     uint64_t pause_end;
+    bool is_pause_kept;
     bool unmatched;
     struct model_bucket *buckets; /* recent grants under a rate, oldest first */
     uint32_t n_buckets;

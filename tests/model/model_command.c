@@ -94,9 +94,21 @@ static uint32_t kick(struct model *m, struct model_conn *c, const struct cb_comm
 static void
 pause_tube(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
-    struct model_tube *t = model_tube(m, q->tube);
-    model_answer_plain(m, c, request, t == NULL ? JSM_NOT_FOUND : JSM_PAUSED);
+    bool is_kept = q->op == CB_OP_PAUSE_KEPT;
+    if (is_kept && m->level < JSM_LEVEL_ORDER) {
+        model_answer_plain(m, c, request, JSM_NOT_FOUND);
+        return;
+    }
+    m->counters[JSM_CMD_PAUSE_TUBE] += is_kept;
+    if (is_kept && q->delay > 0 && model_refuses_kept_pause(m, q->tube)) {
+        model_answer_plain(m, c, request, JSM_OUT_OF_MEMORY);
+        return;
+    }
+    struct model_tube *t =
+        is_kept && q->delay > 0 ? model_tube_make(m, q->tube) : model_tube(m, q->tube);
+    model_answer_plain(m, c, request, t == NULL && !is_kept ? JSM_NOT_FOUND : JSM_PAUSED);
     if (t != NULL) {
+        t->is_pause_kept = q->delay > 0 && (is_kept || t->is_pause_kept);
         t->cmd_pause_tube++;
         t->pause = q->delay;
         t->pause_end = m->now + q->delay * CB_NS_PER_S;
@@ -231,6 +243,7 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         release(m, c, request, q);
         return;
     case CB_OP_PAUSE_TUBE:
+    case CB_OP_PAUSE_KEPT:
         pause_tube(m, c, request, q);
         return;
     case CB_OP_RESERVE:

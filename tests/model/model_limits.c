@@ -75,10 +75,15 @@ static bool has_jobs(const struct model *m, const struct model_tube *t)
     return has;
 }
 
+bool model_has_kept_pause(const struct model_tube *t)
+{
+    return t->is_pause_kept || (t->pause > 0 && t->cmd_pause_tube == 0);
+}
+
 static bool is_idle(const struct model *m, const struct model_tube *t)
 {
-    return t->n_buckets > 0 && t != m->tubes[0] && !t->is_namespace &&
-           !(t->pause > 0 && t->cmd_pause_tube == 0) && !has_jobs(m, t) && !has_clients(m, t);
+    return t->n_buckets > 0 && t != m->tubes[0] && !t->is_namespace && !model_has_kept_pause(t) &&
+           !has_jobs(m, t) && !has_clients(m, t);
 }
 
 static uint32_t count_tubes_of_jobs(const struct model *m)
@@ -101,6 +106,14 @@ bool model_refuses_tube(const struct model *m, struct cb_span name)
     uint64_t weight = m->short_of_space ? 1000 : 1;
     return m->level >= JSM_LEVEL_RECEIPTS && model_tube(m, name) == NULL &&
            model_exceeds(m, JSM_LIMIT_TUBES, (count_tubes_of_jobs(m) + 1) * weight);
+}
+
+bool model_refuses_kept_pause(const struct model *m, struct cb_span name)
+{
+    const struct model_tube *t = model_tube(m, name);
+    return t == NULL ? model_refuses_tube(m, name)
+                     : !model_has_kept_pause(t) && !has_jobs(m, t) &&
+                           model_exceeds(m, JSM_LIMIT_TUBES, count_tubes_of_jobs(m) + 1);
 }
 
 static uint64_t grants_of(const struct model_tube *t)

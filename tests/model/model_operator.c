@@ -133,6 +133,7 @@ static void load_pause(struct model *m, const struct cb_command *q)
 {
     struct model_tube *t = model_tube_make(m, q->tube);
     uint64_t end = m->now + q->delay * CB_NS_PER_S;
+    t->is_pause_kept = m->level >= JSM_LEVEL_ORDER;
     if (t->pause == 0 || t->pause_end < end) {
         t->pause = q->delay;
         t->pause_end = end;

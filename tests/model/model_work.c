@@ -87,14 +87,14 @@ struct model_tube *model_tube_make(struct model *m, struct cb_span name)
     return t;
 }
 
-/* A tube lives while it is default, used, watched, paused by a load alone, or has a job; the last
+/* A tube lives while it is default, used, watched, under a kept pause, or has a job; the last
  * one takes its place. */
 void model_tube_maybe_die(struct model *m, struct model_tube *t)
 {
     struct jsm_tube_view v;
     model_view_tube(m, t, &v);
     if (t == m->tubes[0] || t->is_namespace || t == m->kept_tube || t->n_buckets > 0 ||
-        (t->pause > 0 && t->cmd_pause_tube == 0) ||
+        model_has_kept_pause(t) ||
         v.using_ + v.watching + v.ready + v.delayed + v.reserved + v.buried > 0) {
         return;
     }

@@ -168,6 +168,8 @@ uint32_t model_watch_steps(const struct model *m, const struct model_conn *c);
 void model_charge_watches(struct model *m, const struct model_conn *c, uint32_t times);
 /* Returns true if a put to this tube is refused because too many others have jobs. */
 bool model_has_too_many_tubes(const struct model *m, const struct model_tube *t);
+bool model_has_kept_pause(const struct model_tube *t);
+bool model_refuses_kept_pause(const struct model *m, struct cb_span name);
 bool model_refuses_tube(const struct model *m, struct cb_span name);
 void model_forget_idle_tubes(struct model *m);
 

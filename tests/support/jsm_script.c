@@ -178,6 +178,7 @@ static const struct {
     {"delete-in", CB_OP_DELETE_IN, "in"},
     {"kick-job-in", CB_OP_KICK_JOB_IN, "in"},
     {"pause-tube", CB_OP_PAUSE_TUBE, "nd"},
+    {"coolbeans-pause", CB_OP_PAUSE_KEPT, "nd"},
 };
 
 static void set_field(struct jsm_script *s, struct cb_command *q, char field, int i)

@@ -116,7 +116,10 @@ CB_MUST_USE bool ctl_queue_bury(struct ctl_queue *q, uint64_t id);
 /* `state` is buried or delayed; `*n` says how many at most, and then how many it were. */
 CB_MUST_USE bool
 ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n);
-CB_MUST_USE bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds);
+/* Pauses a tube, or resumes it with 0 seconds. After a success, `*warning` is NULL or a line for
+ * the user. */
+CB_MUST_USE bool
+ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
 
 /* Returns true if the last reply rejects a conditional command. beanstalkd has none, and neither
  * has a cluster below feature level 3. */

@@ -236,8 +236,32 @@ bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, 
     return beanstalk_expect(p, "KICKED");
 }
 
-bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds)
+bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
 {
-    return beanstalk_ask(&q->proxy, "pause-tube %s %" PRIu32, tube, seconds) &&
+    struct beanstalk *p = &q->proxy;
+    /* This also makes a proxy that has just started learn the cluster's feature level. */
+    if (!beanstalk_ask(p, "stats-tube %s", tube)) {
+        return false;
+    }
+    *warning = beanstalk_said(p, "NOT_FOUND")
+                   ? "the tube had neither jobs nor clients; check its name with 'coolbeans tubes'"
+                   : NULL;
+    if (!beanstalk_ask(p, "coolbeans-pause %s %" PRIu32, tube, seconds)) {
+        return false;
+    }
+    if (beanstalk_said(p, "OUT_OF_MEMORY")) {
+        cb_buf_printf(q->error,
+                      "cannot pause the empty tube %s: the cluster is full, or at its limit of "
+                      "tubes; see 'coolbeans status'",
+                      tube);
+        return false;
+    }
+    if (!ctl_queue_is_unsupported(q)) {
+        return beanstalk_expect(p, "PAUSED");
+    }
+    *warning = seconds > 0 ? "this server has only beanstalkd's pause, which ends as soon as the "
+                             "tube has neither jobs nor clients"
+                           : NULL;
+    return beanstalk_ask(p, "pause-tube %s %" PRIu32, tube, seconds) &&
            expect_of_tube(q, tube, "PAUSED");
 }

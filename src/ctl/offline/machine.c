@@ -151,7 +151,8 @@ static bool on_end(struct archive_sink *s, bool is_whole)
     struct machine_builder *b = CB_CONTAINER(s, struct machine_builder, sink);
     struct archive_pause p;
     for (struct cb_span rest = cb_buf_span(&b->pauses); archive_pause_next(&rest, &p);) {
-        jsm_seed_pause(b->machine, p.tube, archive_seconds_until(p.until_ns, b->now_ns));
+        jsm_seed_pause(b->machine, p.tube, archive_seconds_until(p.until_ns, b->now_ns),
+                       CB_VERSION);
     }
     cb_buf_fini(&b->pauses);
     return is_whole;

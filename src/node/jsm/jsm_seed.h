@@ -19,12 +19,12 @@ void jsm_seed_job(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 /* Frees a job that jsm_drain has written. Its records remain part of the state digest, so the
  * machine is then good only for further seeding and draining. */
 void jsm_seed_unload(struct jsm *m, uint64_t id);
-/* After the jobs: a tube that has none does not exist, and is not paused. */
-void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds);
 
 /* Raises the feature level to at least `level`, which the program `version` supports. Call it
- * before a job with extras. The next two functions call it themselves. */
+ * before a job with extras. The next three functions call it themselves. */
 void jsm_seed_level(struct jsm *m, uint32_t level, const char *version);
+/* Pauses a tube as a restore does, also if it has no job. */
+void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds, const char *version);
 /* Sets a valid set of policies. Only the jobs that are seeded afterwards get unique keys. */
 void jsm_seed_policies(struct jsm *m, struct cb_span set, const char *version);
 /* Records a source as loaded up to `position`, so that the cluster does not load it again. */

@@ -38,6 +38,7 @@ static const struct route routes[BS_OP_COUNT] = {
     [BS_OP_LIST_TUBES] = {.read = WIRE_READ_LIST_TUBES, .big = true},
     [BS_OP_SOURCE] = {.read = WIRE_READ_SOURCE, .level_of = CB_OP_LOAD_BEGIN},
     [BS_OP_PAUSE_TUBE] = {.op = CB_OP_PAUSE_TUBE},
+    [BS_OP_PAUSE_KEPT] = {.op = CB_OP_PAUSE_KEPT},
     [BS_OP_DELETE_IF] = {.op = CB_OP_DELETE_IF},
     [BS_OP_KICK_IF] = {.op = CB_OP_KICK_IF},
     [BS_OP_BURY_IF] = {.op = CB_OP_BURY_IF},

@@ -29,6 +29,7 @@ static serve_fn *route(const struct bs_command *c)
         [BS_OP_KICK] = migrate_serve_kick,
         [BS_OP_KICK_IF] = migrate_serve_kick,
         [BS_OP_PAUSE_TUBE] = migrate_serve_pause,
+        [BS_OP_PAUSE_KEPT] = migrate_serve_pause,
         [BS_OP_STATS] = migrate_serve_merged,
         [BS_OP_STATS_TUBE] = migrate_serve_merged,
         [BS_OP_LIST_TUBES] = migrate_serve_merged,

@@ -113,7 +113,7 @@ static bool read_tube_delay(struct rest *r, struct bs_command *c)
     if (!read_u32(r, &c->delay_s) || r->p != r->end) {
         return false;
     }
-    c->counted = BS_OP_PAUSE_TUBE;
+    c->counted = c->op;
     return cb_tube_name_is_valid(c->tube);
 }
 

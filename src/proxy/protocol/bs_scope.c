@@ -39,6 +39,10 @@ static const uint8_t allowed_by[BS_OP_COUNT] = {
 
 bool bs_scope_allows(unsigned may, enum bs_op op)
 {
+    /* It keeps a tube after its client has left, as otherwise only a put can. */
+    if (op == BS_OP_PAUSE_KEPT) {
+        return (may & BS_MAY_PUT) != 0 && (may & BS_MAY_WORK) != 0;
+    }
     return (allowed_by[op] & may) != 0;
 }
 

@@ -82,6 +82,16 @@ class Pause(WithJobs):
         expect(self.c, self.name, self.ready, self.buried, self.delayed)
 
 
+class PauseUnknown(Pause):
+    def arguments(self, nth):
+        return [f"{self.name}-unknown", "1h", self.c.via_proxy]
+
+    def verify(self, results):
+        with self.c.client() as client:
+            check(client.stats_tube(f"{self.name}-unknown")["pause-time-left"] > 3000, "the tube is not paused")
+        expect(self.c, self.name, self.ready, self.buried, self.delayed)
+
+
 class Clear(WithJobs):
     command, each = "clear", 600
 
@@ -125,4 +135,4 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Delete, Bury, Kick, KickSelected, Pause, Clear, Dashboard, Bench]
+ENTRIES = [Put, Delete, Bury, Kick, KickSelected, Pause, PauseUnknown, Clear, Dashboard, Bench]

@@ -42,6 +42,7 @@ COMMANDS = {
     "peek-buried": ("", "read", "NOT_FOUND"),
     "coolbeans-cluster": ("", "", "UNKNOWN_COMMAND"),
     "coolbeans-source": ("0", "", "UNKNOWN_COMMAND"),
+    "coolbeans-pause": ("{tube} 0", "put+work", "PAUSED"),
     "delete-if": ("{id} ready", "", "UNKNOWN_COMMAND"),
     "bury-if": ("{id} ready", "", "UNKNOWN_COMMAND"),
     "kick-if": ("100 buried", "", "UNKNOWN_COMMAND"),
@@ -138,18 +139,18 @@ def no_command_reaches_another_namespace(options):
 
 
 def permissions(options):
-    ports = {may: free_address() for may in ("put", "work", "read", "put+read")}
+    ports = {may: free_address() for may in ("put", "work", "read", "put+read", "put+work")}
     args = [f"--namespace=shop={address},may={may}" for may, address in ports.items()]
     with Cluster(options, "permissions", nodes=1, proxy_args=args, http=True) as c:
         forbidden = 0
         for may, address in ports.items():
             for word, (_, allowed_by, _) in COMMANDS.items():
-                is_forbidden = not set(may.split("+")) & set(allowed_by.split())
+                is_forbidden = not any(set(needs.split("+")) <= set(may.split("+")) for needs in allowed_by.split())
                 with Client(address) as client:
                     equal(client.finish(line_of(word)) == b"UNKNOWN_COMMAND\r\n", is_forbidden, f"{word}, may={may}")
                 forbidden += is_forbidden
         equal(c.samples("p1")['coolbeans_proxy_namespace_forbidden_total{ns="shop"}'], forbidden, "the counter")
-        equal(c.client().stats()["total-jobs"], 2, "jobs")
+        equal(c.client().stats()["total-jobs"], 3, "jobs")
 
         # A worker that may not put its next step must not finish the current one.
         worker = Client(ports["work"])

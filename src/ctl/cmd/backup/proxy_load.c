@@ -221,7 +221,10 @@ static bool on_begin(struct archive_sink *s, const struct archive_head *head)
     while (ok && archive_pause_next(&rest, &p)) { /* watching creates the tube */
         cb_buf_printf(&l->commands, "watch %.*s\r\npause-tube %.*s %u\r\n", CTL_TEXT(p.tube),
                       CTL_TEXT(p.tube), seconds_until(p.until_ns));
-        ok = run_commands(l, 2);
+        /* A server that knows this command also keeps the pause of a tube that becomes empty. */
+        cb_buf_printf(&l->commands, "coolbeans-pause %.*s %u\r\n", CTL_TEXT(p.tube),
+                      seconds_until(p.until_ns));
+        ok = run_commands(l, 3);
     }
     /* The id of this put distinguishes new jobs from those that the cluster has or had. */
     return ok && (!l->may_have_policies || l->keeps_ids || (put_gap(l, 0) && flush(l)));

@@ -265,7 +265,10 @@ static json_t *post_kick_buried(struct ctl_queue *q, const struct args *a)
 
 static json_t *post_pause(struct ctl_queue *q, const struct args *a)
 {
-    return ctl_queue_pause(q, a->tube, a->seconds) ? json_object() : NULL;
+    const char *warning = NULL;
+    return ctl_queue_pause(q, a->tube, a->seconds, &warning)
+               ? json_pack("{s:s*}", "warning", warning)
+               : NULL;
 }
 
 static json_t *post_redrive_job(struct ctl_queue *q, const struct args *a)

@@ -76,7 +76,6 @@ function drawChosen(tube) {
   setText($("pause"), tube?.pause_left_ms ? "Resume" : "Pause");
   setText($("clear"), `Clear${state === "any" ? "" : ` ${state}`}${view.grep && " matches"}`);
   setText($("redrive"), view.grep ? "Redrive matches" : "Redrive");
-  $("pause").disabled = !tube;
   $("clear").disabled = !tube || state === "reserved";
   $("kick-buried").disabled = !tube?.buried || Boolean(view.grep); // it would ignore the search
   $("redrive").disabled = !tube;
@@ -93,11 +92,12 @@ async function kickBuried() {
 }
 
 async function pauseOrResume() {
-  const { name: tube, pause_left_ms: isPaused } = chosen;
+  const { tube } = view;
+  const isPaused = chosen?.pause_left_ms;
   const verb = isPaused ? "Resume" : "Pause";
   if (await agrees(verb, tube, isPaused ? "Workers get its jobs again." : "Workers get none of its jobs. Puts are still accepted.")) {
-    await api("POST", "pause", { tube, time: isPaused ? 0 : $("pause-time").value });
-    return `${verb}d ${tube}.`;
+    const { warning } = await api("POST", "pause", { tube, time: isPaused ? 0 : $("pause-time").value });
+    return `${verb}d ${tube}.${warning ? ` Warning: ${warning}.` : ""}`;
   }
 }
 

@@ -332,8 +332,12 @@ static enum cli_exit run_pause(struct cli *cli)
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL || !ctl_queue_pause(q, tube, seconds)) {
+    const char *warning = NULL;
+    if (q == NULL || !ctl_queue_pause(q, tube, seconds, &warning)) {
         return CLI_FAILED;
+    }
+    if (warning != NULL) {
+        fprintf(stderr, "warning: %s: %s\n", tube, warning);
     }
     uint64_t ms = (uint64_t)seconds * 1000;
     if (cli->json) {
@@ -353,7 +357,8 @@ const struct cli_command cmd_pause = {
     .most = 2,
     .summary = "pause or resume a tube",
     .description = "Stops workers from reserving a tube's jobs for TIME (90s, 15m, 2h, 7d). A TIME "
-                   "of 0 resumes the tube.",
+                   "of 0 resumes the tube. The pause also holds for a tube that is empty or does "
+                   "not exist yet.",
     .examples = "coolbeans pause emails 15m\n"
                 "coolbeans pause emails 0",
     .effect = CLI_CHANGES,

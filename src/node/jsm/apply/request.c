@@ -1,6 +1,7 @@
 /* A proxy's requests: those about a connection itself, and its client's commands. */
 #include "node/jsm/apply/apply.h"
 #include "node/jsm/features/namespace.h"
+#include "node/jsm/features/pause.h"
 #include "node/jsm/features/window.h"
 #include "node/jsm/queue/command.h"
 
@@ -34,6 +35,8 @@ static void run_client_command(struct jsm_conn *c, uint64_t number, const struct
         }
     } else if (cmd->op == CB_OP_NAMESPACE_OPEN) {
         jsm_namespace_open(m, cmd->tube);
+    } else if (cmd->op == CB_OP_PAUSE_KEPT) {
+        jsm_pause_request(c, number, cmd);
     } else {
         jsm_run_command(c, number, cmd);
     }

@@ -1,5 +1,6 @@
 #include "node/jsm/jsm_seed.h"
 
+#include "node/jsm/features/pause.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/schedule.h"
@@ -47,11 +48,11 @@ void jsm_seed_unload(struct jsm *m, uint64_t id)
     t->n_using--;
 }
 
-void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds)
+void jsm_seed_pause(struct jsm *m, struct cb_span tube, uint32_t seconds, const char *version)
 {
-    struct jsm_tube *t = jsm_tube_find(m, tube);
-    if (t != NULL && seconds > 0) {
-        jsm_tube_pause(t, seconds);
+    if (seconds > 0) {
+        jsm_seed_level(m, cb_op_specs[CB_OP_LOAD_PAUSE].level, version);
+        jsm_pause_restore(m, tube, seconds);
     }
 }
 

@@ -51,7 +51,7 @@ bool jsm_job_fits(const struct jsm *m, struct cb_span tube, uint64_t body_len)
            exceeded_cap(t != NULL ? t : &empty, 1, body_len) == NULL;
 }
 
-static bool exceeds_tubes(const struct jsm_tube *t)
+bool jsm_exceeds_tubes(const struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
     return t->catalog.root == NULL && jsm_has(m, JSM_RULE_TUBE_LIMIT_FOR_PUTS) &&
@@ -64,7 +64,7 @@ bool jsm_admit_put(struct jsm_put *p, uint64_t jobs, uint64_t bytes)
     if (p->conn == NULL || jobs + bytes == 0) {
         return true;
     }
-    if (admit(m, jobs, bytes) && !exceeds_tubes(p->tube)) {
+    if (admit(m, jobs, bytes) && !jsm_exceeds_tubes(p->tube)) {
         const struct cb_policy_value *cap = exceeded_cap(p->tube, jobs, bytes);
         if (cap == NULL) {
             return true;

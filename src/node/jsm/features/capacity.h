@@ -22,6 +22,8 @@ bool jsm_admit_put(struct jsm_put *p, uint64_t jobs, uint64_t bytes);
 bool jsm_admit_job(struct jsm *m, uint64_t body_len);
 /* Returns false if an operator's operation would create this tube, and there is no space for it. */
 bool jsm_admit_tube(struct jsm *m, struct cb_span name);
+/* Returns true if the tube has no job, and the limit of tubes forbids keeping another one. */
+bool jsm_exceeds_tubes(const struct jsm_tube *t);
 /* Returns true if one more job fits into the cluster and the tube, which need not exist. */
 bool jsm_job_fits(const struct jsm *m, struct cb_span tube, uint64_t body_len);
 

@@ -1,6 +1,7 @@
 #include "node/jsm/features/restore.h"
 
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/pause.h"
 #include "node/jsm/seam/seam.h"
 
 void jsm_sources_init(struct jsm *m)
@@ -220,7 +221,7 @@ struct cb_reply jsm_source_load(struct jsm *m, const struct cb_command *cmd)
         if (!jsm_admit_tube(m, cmd->tube)) {
             return (struct cb_reply){.code = CB_REPLY_FULL};
         }
-        jsm_tube_extend_pause(jsm_tube_get_or_make(m, cmd->tube), cmd->delay);
+        jsm_pause_restore(m, cmd->tube, cmd->delay);
     }
     s->progress.position = cmd->position;
     s->progress.last_id = cmd->id;

@@ -35,10 +35,4 @@ struct cb_reply jsm_source_load(struct jsm *m, const struct cb_command *cmd);
  * buried one takes the place `rank`, which is unique in the tube. No waiting worker gets it. */
 struct jsm_job *jsm_job_restore(struct jsm *m, const struct jsm_job_view *job, uint64_t rank);
 
-/* A restore pauses a tube before its jobs arrive, and a passing worker must not end that tube. */
-static inline bool jsm_has_restored_pause(const struct jsm_tube *t)
-{
-    return t->pause > 0 && t->cmd_pause_tube == 0;
-}
-
 #endif

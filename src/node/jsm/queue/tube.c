@@ -223,6 +223,7 @@ void jsm_tube_unpause(struct jsm_tube *t)
 {
     t->pause = 0;
     t->pause_until_ns = 0;
+    jsm_on_tube_resumed(t);
     jsm_mark(t->machine, &t->stored);
     jsm_tube_update_timer(t);
     jsm_tube_check_waiters(t);

@@ -1,9 +1,9 @@
-/* A tube's record. What it has of bulk kicks and a rate follows at the end, if there is any. */
+/* A tube's record. Its flags, bulk kicks and rate follow at the end, if it has any. */
 #include "common/base/cb_tube_name.h"
 #include "node/jsm/features/throttle.h"
 #include "node/jsm/records/records.h"
 
-enum { FLAG_UNMATCHED = 1, FLAG_RATE = 2, FLAGS_ALL = 3 };
+enum { FLAG_UNMATCHED = 1, FLAG_RATE = 2, FLAG_KEPT_PAUSE = 4, FLAGS_ALL = 7 };
 /* Beside a bulk kick's state: its stamp follows. */
 enum { KICK_STAMPED = 0x80 };
 
@@ -34,11 +34,12 @@ static void encode_tags(struct cb_buf *out, const struct jsm_tube *tube)
 
 static void encode_tube_work(const struct jsm_tube *t, struct cb_buf *b)
 {
-    bool is_unmatched = cb_heap_node_is_in(&t->unmatched);
-    if (!is_unmatched && t->n_bulk_kicks == 0 && t->rate == NULL) {
+    uint8_t flags = (cb_heap_node_is_in(&t->unmatched) ? FLAG_UNMATCHED : 0) |
+                    (t->rate != NULL ? FLAG_RATE : 0) | (t->is_pause_kept ? FLAG_KEPT_PAUSE : 0);
+    if (flags == 0 && t->n_bulk_kicks == 0) {
         return;
     }
-    cb_put_u8(b, (is_unmatched ? FLAG_UNMATCHED : 0) | (t->rate != NULL ? FLAG_RATE : 0));
+    cb_put_u8(b, flags);
     cb_put_varint(b, t->n_bulk_kicks);
     CB_LIST_FOREACH(it, &t->bulk_kicks)
     {
@@ -109,7 +110,9 @@ static bool load_tube_work(struct jsm_load *l, struct jsm_tube *t)
 {
     uint8_t flags = cb_get_u8(&l->r);
     uint64_t n_kicks = cb_get_varint_max(&l->r, CB_BULK_KICKS_MAX);
-    if (flags > FLAGS_ALL || (flags == 0 && n_kicks == 0)) {
+    t->is_pause_kept = (flags & FLAG_KEPT_PAUSE) != 0;
+    if (flags > FLAGS_ALL || (flags == 0 && n_kicks == 0) ||
+        (t->is_pause_kept && (t->pause == 0 || !jsm_has(l->m, JSM_RULE_KEPT_PAUSE)))) {
         return false;
     }
     if ((flags & FLAG_UNMATCHED) != 0) {

@@ -9,6 +9,7 @@
 #include "node/jsm/features/group.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/namespace.h"
+#include "node/jsm/features/pause.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/retry.h"
@@ -147,6 +148,11 @@ void jsm_on_tube_idle(struct jsm_tube *t, bool is_idle)
     jsm_throttle_set_idle(t, is_idle);
 }
 
+void jsm_on_tube_resumed(struct jsm_tube *t)
+{
+    t->is_pause_kept = false;
+}
+
 void jsm_on_groups_ended(struct jsm_tube *t)
 {
     jsm_expiry_update(t);
@@ -163,7 +169,7 @@ void jsm_on_tube_destroyed(struct jsm_tube *t)
 
 enum jsm_tube_use jsm_ask_tube_use(const struct jsm_tube *t)
 {
-    if (t->is_namespace != 0 || jsm_has_restored_pause(t)) {
+    if (t->is_namespace != 0 || jsm_pause_keeps_tube(t)) {
         return JSM_USE_JOBS;
     }
     /* Its recent grants must outlive its workers, or they could evade a rate. */

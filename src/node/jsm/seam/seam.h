@@ -42,6 +42,7 @@ void jsm_on_tube_created(struct jsm_tube *t);
 /* It has no job. This may be reported again. */
 void jsm_on_tube_emptied(struct jsm_tube *t);
 void jsm_on_tube_idle(struct jsm_tube *t, bool is_idle);
+void jsm_on_tube_resumed(struct jsm_tube *t);
 /* Its last job with a group has left; reported by features/group.c. */
 void jsm_on_groups_ended(struct jsm_tube *t);
 void jsm_on_tube_destroyed(struct jsm_tube *t);

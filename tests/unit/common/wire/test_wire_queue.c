@@ -259,6 +259,7 @@ static void fill_request(struct wire_request *r, uint64_t number)
         r->command.tube = cb_span_str("shop");
         break;
     case CB_OP_PAUSE_TUBE:
+    case CB_OP_PAUSE_KEPT:
         r->command.tube = some_name();
         r->command.delay = some_u32();
         break;

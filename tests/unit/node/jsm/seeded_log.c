@@ -314,7 +314,8 @@ static struct cb_command any_command(struct seeded_log *l,
         c.state = is_known && percent(l, 80) ? job.state : any_state(l);
     }
     if ((fields & CB_FIELD_BIT(tube)) != 0) {
-        c.tube = op >= CB_OP_NAMESPACE_OPEN ? cb_span_str("n") : any_tube(l);
+        bool is_namespace = op >= CB_OP_NAMESPACE_OPEN && op <= CB_OP_KICK_JOB_IN;
+        c.tube = is_namespace ? cb_span_str("n") : any_tube(l);
     }
     if ((fields & CB_FIELD_BIT(position)) != 0 && percent(l, 60)) {
         c.position = cb_excess(p->last_request + 1, below(l, 12));
@@ -572,7 +573,8 @@ static void choose_weights(struct seeded_log *l)
         [CB_OP_DELETE_HERE] = 1, [CB_OP_DELETE_HERE_IF] = 1, [CB_OP_PUT_TRACKED] = 30,
         [CB_OP_CONN_RECEIVED] = 2, [CB_OP_CONN_DOUBT] = 3, [CB_OP_PUT_RECEIVED] = 1,
         [CB_OP_SCHEDULES_SET] = 1, [CB_OP_SCHEDULE_STEP] = 4, [CB_OP_NAMESPACE_OPEN] = 1,
-        [CB_OP_RESERVE_JOB_IN] = 1, [CB_OP_DELETE_IN] = 1, [CB_OP_KICK_JOB_IN] = 1};
+        [CB_OP_RESERVE_JOB_IN] = 1, [CB_OP_DELETE_IN] = 1, [CB_OP_KICK_JOB_IN] = 1,
+        [CB_OP_PAUSE_KEPT] = 1};
     /* clang-format on */
     static const uint8_t factors[] = {0, 1, 1, 1, 2, 6};
     for (uint32_t op = 1; op < CB_OP_END; op++) {

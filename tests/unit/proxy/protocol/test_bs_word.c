@@ -36,8 +36,9 @@ static void each_counter_counts_one_command(void **state)
         commands[bs_word_counter(op)]++;
     }
     for (size_t i = 0; i < BS_COUNTER_COUNT; i++) {
-        bool has_if = i == BS_COUNTER_DELETE || i == BS_COUNTER_KICK || i == BS_COUNTER_BURY;
-        assert_int_equal(commands[i], 1 + has_if + 2 * (i == BS_COUNTER_DELETE));
+        bool has_variant = i == BS_COUNTER_DELETE || i == BS_COUNTER_KICK || i == BS_COUNTER_BURY ||
+                           i == BS_COUNTER_PAUSE_TUBE;
+        assert_int_equal(commands[i], 1 + has_variant + 2 * (i == BS_COUNTER_DELETE));
     }
     assert_int_equal(commands[BS_COUNTER_NONE], 5); /* reserve-job, kick-job, quit, our own */
     assert_int_equal(bs_word_counter(BS_OP_NONE), BS_COUNTER_NONE);

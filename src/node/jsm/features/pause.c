@@ -1,0 +1,41 @@
+#include "node/jsm/features/pause.h"
+
+#include "node/jsm/features/capacity.h"
+
+/* A tube that only clients use must count too, because the pause will outlast them. */
+static bool admit(struct jsm *m, struct cb_span name)
+{
+    const struct jsm_tube *t = jsm_tube_find(m, name);
+    return t != NULL ? jsm_pause_keeps_tube(t) || !jsm_exceeds_tubes(t) : jsm_admit_tube(m, name);
+}
+
+void jsm_pause_request(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
+{
+    struct jsm *m = c->session->machine;
+    if (!jsm_has(m, JSM_RULE_KEPT_PAUSE)) {
+        jsm_reply(c, request, JSM_NOT_FOUND); /* no leader logs it that early */
+        return;
+    }
+    jsm_count(m, JSM_CMD_PAUSE_TUBE, 1);
+    if (cmd->delay > 0 && !admit(m, cmd->tube)) {
+        jsm_reply(c, request, JSM_OUT_OF_MEMORY);
+        return;
+    }
+    jsm_reply(c, request, JSM_PAUSED);
+    struct jsm_tube *t =
+        cmd->delay > 0 ? jsm_tube_get_or_make(m, cmd->tube) : jsm_tube_find(m, cmd->tube);
+    if (t != NULL) {
+        t->is_pause_kept = true;
+        jsm_tube_pause(t, cmd->delay);
+    }
+}
+
+void jsm_pause_restore(struct jsm *m, struct cb_span tube, uint32_t seconds)
+{
+    struct jsm_tube *t = jsm_tube_get_or_make(m, tube);
+    if (jsm_has(m, JSM_RULE_KEPT_PAUSE)) {
+        t->is_pause_kept = true;
+        jsm_mark(m, &t->stored);
+    }
+    jsm_tube_extend_pause(t, seconds);
+}
