@@ -57,11 +57,17 @@ static void check_activities(struct check *c)
     FOREACH_TUBE(t, c->m)
     {
         CHECK(c, t->activity == NULL || t->activity->tube == t);
-        n += t->activity != NULL;
+        if (t->activity != NULL) {
+            check_block(&c->memory.jobs, sizeof(*t->activity) + t->activity->name_len);
+            n++;
+        }
+    }
+    CB_LIST_FOREACH(it, &all->ended)
+    {
+        const struct jsm_activity *a = CB_CONTAINER(it, const struct jsm_activity, link);
+        check_block(&c->memory.jobs, sizeof(*a) + a->name_len);
     }
     CHECK(c, n == all->n_live && all->ended_by_name.len <= JSM_ACTIVITY_ENDED_MAX);
-    c->memory.jobs.bytes +=
-        (n + all->ended_by_name.len) * cb_account_cost(sizeof(struct jsm_activity));
     check_block(&c->memory.jobs, sizeof(*all));
     check_map(c, &all->ended_by_name);
 }

@@ -64,6 +64,7 @@ static const struct wire_field tube_query_fields[] = {
     [1] = WIRE_FIELD(wire_tube_query, cluster),
     [2] = WIRE_FIELD(wire_tube_query, tube),
     [3] = WIRE_FIELD(wire_tube_query, from),
+    [4] = WIRE_FIELD(wire_tube_query, with_recent),
 };
 static const struct wire_table tube_query =
     WIRE_TABLE(tube_query, tube_query_fields, check_tube_query);

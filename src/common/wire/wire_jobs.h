@@ -87,6 +87,7 @@ struct wire_tube_query {
     uint64_t cluster;
     char tube[CB_TUBE_NAME_MAX + 1];
     uint64_t from;
+    bool with_recent;
 };
 
 struct wire_tube_page {

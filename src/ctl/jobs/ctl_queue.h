@@ -34,7 +34,8 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup);
 
 /* ---- reading ---- */
 
-/* Replaces `*out` by all tubes in the order of their names, or by the one that `only` names. */
+/* Replaces `*out` by all tubes in the order of their names, or by the one that `only` names.
+ * A tube with recent runs is included, even if it does not exist now. */
 CB_MUST_USE bool ctl_queue_tubes(struct ctl_queue *q, const char *only, struct ctl_tubes *out);
 /* A tube that is not there is a failure. `out->name` is `tube`. */
 CB_MUST_USE bool

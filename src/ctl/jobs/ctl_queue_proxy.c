@@ -236,6 +236,17 @@ bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, 
     return beanstalk_expect(p, "KICKED");
 }
 
+/* Returns true if the leader lists the tube for its recent runs. Without a connection to the leader
+ * that is unknown. */
+static bool is_listed(struct ctl_queue *q, const char *tube)
+{
+    struct ctl_tubes found = {0};
+    bool is_found = q->leader != NULL && ctl_queue_tubes(q, tube, &found) && found.n > 0;
+    cb_buf_clear(q->error);
+    ctl_tubes_fini(&found);
+    return is_found;
+}
+
 bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
 {
     struct beanstalk *p = &q->proxy;
@@ -243,7 +254,7 @@ bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, co
     if (!beanstalk_ask(p, "stats-tube %s", tube)) {
         return false;
     }
-    *warning = beanstalk_said(p, "NOT_FOUND")
+    *warning = beanstalk_said(p, "NOT_FOUND") && !is_listed(q, tube)
                    ? "the tube had neither jobs nor clients; check its name with 'coolbeans tubes'"
                    : NULL;
     if (!beanstalk_ask(p, "coolbeans-pause %s %" PRIu32, tube, seconds)) {

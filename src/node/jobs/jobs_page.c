@@ -72,16 +72,14 @@ static uint64_t us_of(uint64_t ns)
     return (ns + 999) / 1000;
 }
 
-static struct wire_tube_activity activity_of(const struct proposer_reading *r, uint32_t place)
+static struct wire_tube_activity activity_of(const struct jsm_activity_view *a)
 {
-    struct jsm_activity_view a;
-    jsm_read_activity(r->machine, place, r->elapsed_ns, &a);
-    const uint64_t *wait = a.percentiles_ns[JSM_WAITED];
-    const uint64_t *run = a.percentiles_ns[JSM_RAN];
+    const uint64_t *wait = a->percentiles_ns[JSM_WAITED];
+    const uint64_t *run = a->percentiles_ns[JSM_RAN];
     return (struct wire_tube_activity){
-        .window_ms = a.window_ns / CB_NS_PER_MS,
-        .runs = a.runs,
-        .failures = a.failures,
+        .window_ms = a->window_ns / CB_NS_PER_MS,
+        .runs = a->runs,
+        .failures = a->failures,
         .wait_p50_us = us_of(wait[JSM_P50]),
         .wait_p95_us = us_of(wait[JSM_P95]),
         .wait_p99_us = us_of(wait[JSM_P99]),
@@ -94,7 +92,9 @@ static struct wire_tube_activity activity_of(const struct proposer_reading *r, u
 static void add_tube(struct wire_tube_page *page, const struct proposer_reading *r, uint32_t place)
 {
     struct jsm_tube_view t;
+    struct jsm_activity_view activity;
     jsm_read_tube_at(r->machine, place, &t);
+    jsm_read_activity(r->machine, place, r->elapsed_ns, &activity);
     uint64_t age_ns = jsm_read_oldest_age_ns(r->machine, place);
     const struct jsm_groups_view g = jsm_read_groups(r->machine, place);
     *wire_tube_page_add(page) = (struct wire_tube_row){
@@ -112,7 +112,7 @@ static void add_tube(struct wire_tube_page *page, const struct proposer_reading 
         .buried = t.buried,
         .dead_letters = t.dead_letters,
         .retrying = t.retrying,
-        .activity = activity_of(r, place),
+        .activity = activity_of(&activity),
         .urgent = t.urgent,
         .puts = t.total_jobs,
         .deletes = t.cmd_delete,
@@ -123,11 +123,31 @@ static void add_tube(struct wire_tube_page *page, const struct proposer_reading 
     };
 }
 
+_Static_assert(JSM_ACTIVITY_ENDED_MAX < WIRE_PAGE_ROWS_MAX, "a page also has existing tubes");
+
+struct recent_tubes {
+    struct wire_tube_page *page;
+    struct cb_span only; /* empty: all */
+};
+
+static void add_recent_tube(void *data, struct cb_span name, const struct jsm_activity_view *a)
+{
+    const struct recent_tubes *recent = data;
+    if (recent->only.len == 0 || cb_span_eq(recent->only, name)) {
+        *wire_tube_page_add(recent->page) =
+            (struct wire_tube_row){.name = name, .activity = activity_of(a)};
+    }
+}
+
 void jobs_page_of_tubes(const struct proposer_reading *r,
                         const struct wire_tube_query *q,
                         struct cb_buf *out)
 {
     struct wire_tube_page page = {.next_id = jsm_read_next_id(r->machine), .tracks_failures = true};
+    if (q->with_recent) { /* on every page, because a tube can end between two */
+        struct recent_tubes recent = {&page, cb_span_str(q->tube)};
+        jsm_list_recent_tubes(r->machine, r->elapsed_ns, add_recent_tube, &recent);
+    }
     if (q->tube[0] != '\0') {
         struct jsm_tube_view t;
         if (jsm_read_tube(r->machine, cb_span_str(q->tube), &t)) {

@@ -31,6 +31,14 @@ void jsm_read_activity(const struct jsm *m,
                        uint32_t place,
                        uint64_t elapsed_ns,
                        struct jsm_activity_view *out);
+typedef void (*jsm_recent_tube_fn)(void *data,
+                                   struct cb_span name,
+                                   const struct jsm_activity_view *figures);
+/* Visits the tubes that do not exist now, but whose figures have runs. */
+void jsm_list_recent_tubes(const struct jsm *m,
+                           uint64_t elapsed_ns,
+                           jsm_recent_tube_fn visit,
+                           void *data);
 /* Returns the failed attempts in all tubes, in the entries that this member has applied. */
 uint64_t jsm_read_failure_count(const struct jsm *m);
 

@@ -47,6 +47,17 @@ def listing_and_steering(tool, client):
     equal(int(client.stats_tube("mail")["pause"]), 7200, "the pause")
 
 
+def a_tube_with_recent_runs_has_a_worker(tool, client):
+    job = tool.json("put", "polled", "x")["id"]
+    equal(tool.json("policy", "show", "polled")["waits"], "unwatched", "the reason before the first run")
+    client.delete(client.reserve_job(job)[0])
+    check("polled" not in client.list_tubes(), "the tube still exists")
+    equal([tube["activity"]["runs"] for tube in tool.json("tubes", "polled")["tubes"]], [1], "its runs")
+    job = tool.json("put", "polled", "x")["id"]
+    equal(tool.json("policy", "show", "polled")["waits"], "busy", "the reason after a run")
+    client.delete(job)
+
+
 def bad_input(tool, _client):
     tool.refuses(r"'a\r\nkick 1' is not a tube's name", "put", "a\r\nkick 1", "x", code=2)
     tool.refuses("expected TUBE", "clear", code=2)
@@ -106,7 +117,8 @@ def tail_through_a_failover(tool, client, cluster):
 def three_nodes(options):
     with Cluster(options, "jobs") as cluster, Client(cluster.listen) as client:
         tool = Tool(options, "--proxy", cluster.listen, "--patience", "30s")
-        for step in bodies_stay_text, listing_and_steering, bad_input, clearing, top_shows_what_moves:
+        for step in (bodies_stay_text, listing_and_steering, bad_input, clearing, top_shows_what_moves,
+                     a_tube_with_recent_runs_has_a_worker):
             say(step.__name__)
             step(tool, client)
         follower = cluster.grpc[cluster.followers()[0]]

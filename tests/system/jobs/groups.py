@@ -54,7 +54,7 @@ def blocked(options):
         equal((old.json("tubes")["tubes"][-1]["throttle"], ids(old, "t")), ("policy", ids(tool, "t")), "0.3.0's view")
 
         jobs = {"é" * 9 * n: [client.put(grouped_body("é".encode() * 9 * n)) for _ in range(n + 3)] for n in range(12)}
-        equal((tool.json("policy", "show", "t")["waits"], gauges()), ("unwatched", [13, 1, 0]), "other groups can run")
+        equal((tool.json("policy", "show", "t")["waits"], gauges()), ("busy", [13, 1, 0]), "other groups can run")
         check_views(tool, blocker)
         for name in "", "é" * 9, "é" * 99:
             equal(ids(tool, "t", "--group", name, "-n", 4), jobs[name], f"the jobs of {name!r}")

@@ -48,7 +48,8 @@ function whyJobsWait(tube, policy) {
   if (tube.throttle === "group") return "their groups are blocked or at their limit";
   if (tube.throttle) return `the tube is at its limit of ${tube.throttle}=${policy[tube.throttle]?.value ?? "?"}`;
   if (!tube.watching && !tube.due) return "they have failed";
-  if (!tube.watching) return "no worker watches the tube";
+  // A worker with several tubes may watch only one at a time.
+  if (!tube.watching && !tube.activity?.runs) return "no worker watches the tube";
   return tube.waiting ? "" : "no worker is waiting for a job";
 }
 

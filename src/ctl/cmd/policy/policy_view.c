@@ -139,7 +139,8 @@ static const char *wait_reason(const struct wire_tube_row *t)
     if (t->throttle != CB_THROTTLE_NONE) {
         return ctl_policy_throttle_name(t->throttle);
     }
-    return t->watching == 0 ? "unwatched" : "busy";
+    /* A worker with several tubes may watch only one at a time. */
+    return t->watching == 0 && t->activity.runs == 0 ? "unwatched" : "busy";
 }
 
 static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
@@ -153,7 +154,7 @@ static void print_state(struct cb_buf *out, const struct wire_tube_row *t)
         {"expire", "expired jobs are being removed"},
         {"group", "their groups are blocked or at their limit"},
         {"unwatched", "no worker watches the tube"},
-        {"busy", "no worker that watches the tube is waiting for a job"},
+        {"busy", "no worker is waiting for a job of this tube"},
         {"policy", "a policy holds them back"},
     };
     cb_buf_printf(out,

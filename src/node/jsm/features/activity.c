@@ -34,7 +34,7 @@ static void forget_ended(struct jsm *m, uint64_t name_hash)
     struct jsm_activity *a = cb_map_remove(&m->activities->ended_by_name, name_hash);
     if (a != NULL) {
         cb_list_remove(&a->link);
-        cb_account_free(&m->memory.jobs, a, sizeof(*a));
+        cb_account_free(&m->memory.jobs, a, sizeof(*a) + a->name_len);
     }
 }
 
@@ -103,7 +103,9 @@ static void start_measuring(struct jsm_tube *t)
         }
         jsm_activity_tube_ends(oldest->tube);
     }
-    struct jsm_activity *a = cb_account_calloc(&m->memory.jobs, sizeof(*a));
+    struct jsm_activity *a = cb_account_calloc(&m->memory.jobs, sizeof(*a) + t->name_len);
+    a->name_len = t->name_len;
+    memcpy(a->name, t->name, t->name_len);
     a->current = a->previous = empty;
     a->since_ns = m->now_ns;
     a->until_ns = m->now_ns + JSM_ACTIVITY_PERIOD_NS;
@@ -219,18 +221,12 @@ static void estimate(const struct jsm_durations *a,
     }
 }
 
-void jsm_read_activity(const struct jsm *m,
-                       uint32_t place,
-                       uint64_t elapsed_ns,
-                       struct jsm_activity_view *out)
+static void view(const struct jsm_activity *a, uint64_t now_ns, struct jsm_activity_view *out)
 {
-    CB_ASSERT(place < m->n_tubes);
-    const struct jsm_activity *a = m->tubes[place]->activity;
     *out = (struct jsm_activity_view){0};
     if (a == NULL) {
         return;
     }
-    uint64_t now_ns = m->now_ns + elapsed_ns;
     uint64_t ended = periods_ended(a, now_ns);
     uint64_t runs = count_of(&a->current.of[JSM_RAN]);
     out->total_runs = a->earlier_runs + runs;
@@ -245,6 +241,33 @@ void jsm_read_activity(const struct jsm *m,
     out->failures = a->current.failures + previous->failures;
     for (size_t kind = 0; kind < JSM_DURATION_END; kind++) {
         estimate(&a->current.of[kind], &previous->of[kind], out->percentiles_ns[kind]);
+    }
+}
+
+void jsm_read_activity(const struct jsm *m,
+                       uint32_t place,
+                       uint64_t elapsed_ns,
+                       struct jsm_activity_view *out)
+{
+    CB_ASSERT(place < m->n_tubes);
+    view(m->tubes[place]->activity, m->now_ns + elapsed_ns, out);
+}
+
+void jsm_list_recent_tubes(const struct jsm *m,
+                           uint64_t elapsed_ns,
+                           jsm_recent_tube_fn visit,
+                           void *data)
+{
+    CB_LIST_FOREACH(it, &m->activities->ended)
+    {
+        const struct jsm_activity *a = CB_CONTAINER(it, const struct jsm_activity, link);
+        struct cb_span name = cb_span(a->name, a->name_len);
+        struct jsm_activity_view figures;
+        view(a, m->now_ns + elapsed_ns, &figures);
+        /* At the limit of measured tubes, one can exist without its figures. */
+        if (figures.runs > 0 && jsm_tube_find(m, name) == NULL) {
+            visit(data, name, &figures);
+        }
     }
 }
 

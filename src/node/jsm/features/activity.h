@@ -27,6 +27,8 @@ struct jsm_activity {
     struct cb_list link;
     struct jsm_tube *tube; /* while it is live */
     uint64_t name_hash;    /* after that */
+    uint8_t name_len;
+    char name[];
 };
 
 struct jsm_activities {

@@ -46,6 +46,42 @@ static void a_tube_that_ends_between_pages_hides_no_other(void **state)
     jsm_script_destroy(s);
 }
 
+/* Returns the sum of the runs, and 100 for each row. */
+static uint64_t rows_and_runs(struct jsm_script *s, struct wire_tube_query query)
+{
+    const struct proposer_reading now = {.machine = jsm_script_machine(s)};
+    struct wire_tube_page page = {0};
+    struct cb_buf bytes = CB_BUF_NULL;
+    jobs_page_of_tubes(&now, &query, &bytes);
+    assert_int_equal(wire_tube_page_decode(&page, cb_buf_span(&bytes)), WIRE_OK);
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < page.n_tubes; i++) {
+        sum += 100 + page.tubes[i].activity.runs;
+    }
+    wire_tube_page_fini(&page);
+    cb_buf_fini(&bytes);
+    return sum;
+}
+
+static void a_tube_stays_listed_while_its_runs_are_recent(void **state)
+{
+    (void)state;
+    struct jsm_script *s = jsm_script_create(false);
+    const struct wire_tube_query all = {.with_recent = true};
+    jsm_script_run(s, "c1> use a; c1> put 0 0 60 x; c1> reserve-job 1; c1> delete 1");
+    assert_int_equal(rows_and_runs(s, all), 201);
+    jsm_script_run(s, "c1> use default; +599; tube a -");
+    assert_int_equal(rows_and_runs(s, all), 201);
+    assert_int_equal(rows_and_runs(s, (struct wire_tube_query){0}), 100);
+    assert_int_equal(rows_and_runs(s, (struct wire_tube_query){.tube = "a", .with_recent = true}),
+                     101);
+    assert_int_equal(rows_and_runs(s, (struct wire_tube_query){.tube = "b", .with_recent = true}),
+                     0);
+    jsm_script_run(s, "+1");
+    assert_int_equal(rows_and_runs(s, all), 100);
+    jsm_script_destroy(s);
+}
+
 static enum proposer_body
 from_disk(void *has_come, const struct proposer_body_ask *ask, struct cb_span *out)
 {
@@ -104,6 +140,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_tube_that_ends_between_pages_hides_no_other),
+        cmocka_unit_test(a_tube_stays_listed_while_its_runs_are_recent),
         cmocka_unit_test(a_page_waits_for_bodies_without_the_machine),
         cmocka_unit_test(queries_out_of_range_are_refused),
     };
