@@ -20,6 +20,7 @@ REJECTED = {
     "replicas=2": "replicas",
     "node.storage.sise=1Gi": "sise",
     "node.options.cluster=a=b:1": "cluster",
+    "node.options.session-timeout=soon": "session-timeout",
     "node.resources.limits.memory=512m": "memory",  # a Kubernetes quantity of half a byte
     "podSecurityContext.runAsUser=0": "runAsUser",
     "tls.source=": "tls.source is not set",
@@ -27,6 +28,7 @@ REJECTED = {
     "backup.enabled=true": "backup.claimName is not set",
     "dashboard.enabled=true": "dashboard.secretName",
 }
+DURATIONS = "session-timeout", "scrub-period"
 DASHBOARD = ("dashboard.enabled=true,dashboard.secretName=login,dashboard.admins={alice},"
              f"dashboard.publicUrl={dashboard.PUBLIC_URL}")
 
@@ -35,6 +37,12 @@ def bad_values(_net):
     for setting, message in REJECTED.items():
         done = chart.template(IMAGE, "tls.source=secret", setting)
         check(done.returncode != 0 and message in done.stderr, f"{setting}: exit {done.returncode}: {done.stderr}")
+
+
+def durations(_net):
+    for text in "30", "1500ms", "1.5m", "1m30s", "1 minute 30 secs", "1d":
+        done = chart.template(IMAGE, "tls.source=secret", *(f"node.options.{key}={text}" for key in DURATIONS))
+        check(all(f'"--{key}={text}"' in done.stdout for key in DURATIONS), f"{text}: {done.stderr}")
 
 
 def versions(_net):
@@ -124,4 +132,4 @@ def shrinking_while_no_member_replies(net):
 
 
 chart.need("helm")
-lab.main([bad_values, versions, bootstrap, a_changed_job_has_a_new_name, shrinking_while_no_member_replies])
+lab.main([bad_values, durations, versions, bootstrap, a_changed_job_has_a_new_name, shrinking_while_no_member_replies])
