@@ -160,7 +160,8 @@ static void run_due(struct model *m, struct model_schedule *s, const struct cb_s
         p->cursor_s--;
         p->counts[event] -= p->last_event == event && p->last_due_s == step->time_s;
     } else if (event == CB_SCHEDULE_RUN) {
-        PUSH(s->runs, s->n_runs, step->time_s);
+        const struct model_run run = {step->time_s, m->now, m->schedule_revision};
+        PUSH(s->runs, s->n_runs, run);
         event = step->kind == CB_STEP_RUN_LATE ? CB_SCHEDULE_LATE : event;
         p->counts[CB_SCHEDULE_LATE] += event == CB_SCHEDULE_LATE;
     }

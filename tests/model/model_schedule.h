@@ -5,13 +5,20 @@
 #include "common/base/cb_schedule.h"
 #include "model/model.h"
 
+struct model_run {
+    int64_t due_s;
+    uint64_t put_ns;
+    uint64_t
+        order; /* a job's id would not do, because `unique` can merge a run with an older job */
+};
+
 struct model_schedule {
     struct model_bytes bytes;
     struct cb_schedule definition;
     struct cb_schedule_progress progress;
-    /* For the simulator: its first cursor, and the due time of each of its jobs. */
+    /* For the simulator: its first cursor, and each of its jobs. */
     int64_t start_s;
-    int64_t *runs;
+    struct model_run *runs;
     uint32_t n_runs;
 };
 

@@ -111,6 +111,8 @@
     X(schedule_skips, "runs that were skipped for an unfinished job")                              \
     X(schedule_misses, "runs that were counted as missed")                                         \
     X(schedule_refusals, "runs that a full tube or cluster refused")                               \
+    X(schedule_too_late, "checks of a schedule whose last run was beyond its --max-late")          \
+    X(schedule_orders, "checks of the order of two runs that were made up together")               \
     X(p28_checks, "checks of a schedule's runs against simulated time")                            \
     X(p28_with_wrong_clock, "those of them with a wrong wall clock")                               \
     X(clock_steps, "steps of a wall clock")                                                        \

@@ -1,13 +1,18 @@
-/* An operator with schedules, in the seeds that have policies. One schedule keeps its times and is
- * checked against simulated time (P28). The others change at random. */
+/* An operator with schedules, in the seeds that have policies. Two schedules keep their times and
+ * are checked against simulated time (P28). The others change at random. */
 #include <inttypes.h>
 
 #include "model/lockstep_schedule.h"
 #include "node/jsm/jsm_schedule.h"
+#include "node/scheduler/scheduler.h"
 #include "sim/sim_client_internal.h"
 #include "sim/sim_faults_internal.h"
 
 #define STEADY cb_span_str("steady")
+/* It exists from feature level 7 on. Its limit is just too short for a run that counts as late. */
+#define TIMELY cb_span_str("timely")
+#define TIMELY_PERIOD_S 20
+#define TIMELY_MAX_LATE_S (SCHEDULER_LATE_S - 1)
 #define BODY_SIZE 100
 
 static int64_t period_s(const struct sim *s)
@@ -37,18 +42,18 @@ static uint32_t wrong_clocks(const struct sim *s)
     return n;
 }
 
-static void check(struct sim *s, const struct model_schedule *steady)
+static void check(struct sim *s, const struct model_schedule *steady, int64_t every_s)
 {
     const uint64_t *counts = steady->progress.counts;
     int64_t last_s = steady->start_s;
-    for (uint32_t i = 0; i < steady->n_runs; last_s = steady->runs[i++]) {
-        int64_t due_s = steady->runs[i];
-        if (due_s <= last_s || due_s % period_s(s) != 0 || due_s > true_s(s) + drift_s(s)) {
+    for (uint32_t i = 0; i < steady->n_runs; last_s = steady->runs[i++].due_s) {
+        int64_t due_s = steady->runs[i].due_s;
+        if (due_s <= last_s || due_s % every_s != 0 || due_s > true_s(s) + drift_s(s)) {
             sim_fail(s, "P28", "the run for %" PRId64 " follows that for %" PRId64 ", at %" PRId64,
                      due_s, last_s, true_s(s));
         }
     }
-    int64_t n_due = steady->progress.cursor_s / period_s(s) - steady->start_s / period_s(s);
+    int64_t n_due = steady->progress.cursor_s / every_s - steady->start_s / every_s;
     uint64_t n_known = steady->n_runs + counts[CB_SCHEDULE_SKIPPED] + counts[CB_SCHEDULE_MISSED];
     if ((uint64_t)n_due != n_known) {
         sim_fail(s, "P28", "%" PRId64 " runs were due, but %" PRIu64 " were made or counted", n_due,
@@ -56,6 +61,32 @@ static void check(struct sim *s, const struct model_schedule *steady)
     }
     s->counters.p28_checks++;
     s->counters.p28_with_wrong_clock += wrong_clocks(s) > 0;
+}
+
+static void check_lateness(struct sim *s, const struct model_schedule *timely)
+{
+    if (timely->progress.counts[CB_SCHEDULE_LATE] > 0) {
+        sim_fail(s, "P28", "a job was put later than its schedule's --max-late allows");
+    }
+    s->counters.schedule_too_late += timely->progress.last_event == CB_SCHEDULE_MISSED;
+}
+
+/* The runs of one entry were planned together. */
+static void
+check_order(struct sim *s, const struct model_schedule *a, const struct model_schedule *b)
+{
+    for (const struct model_run *x = a->runs; x != NULL && x < a->runs + a->n_runs; x++) {
+        for (const struct model_run *y = b->runs; y != NULL && y < b->runs + b->n_runs; y++) {
+            if (x->put_ns != y->put_ns || x->due_s == y->due_s) {
+                continue;
+            }
+            if ((x->due_s < y->due_s) != (x->order < y->order)) {
+                sim_fail(s, "P28", "the runs for %" PRId64 " and %" PRId64 " were put out of order",
+                         x->due_s, y->due_s);
+            }
+            s->counters.schedule_orders++;
+        }
+    }
 }
 
 static void put_changes(struct sim *s, struct cb_buf *out)
@@ -74,6 +105,14 @@ static void put_changes(struct sim *s, struct cb_buf *out)
                                        .body = cb_buf_span(&body)};
     lockstep_schedules(&s->rng, steady.tube, steady.body, out);
     cb_schedule_put(out, &steady);
+    if (sim_oracle_model(s->oracle)->level >= JSM_LEVEL_ORDER) {
+        cb_schedule_put(out, &(struct cb_schedule){.name = TIMELY,
+                                                   .tube = steady.tube,
+                                                   .every_s = TIMELY_PERIOD_S,
+                                                   .ttr = 5,
+                                                   .max_late_s = TIMELY_MAX_LATE_S,
+                                                   .body = steady.body});
+    }
     cb_buf_fini(&body);
 }
 
@@ -102,7 +141,13 @@ bool sim_schedules_fill(struct sim *s, struct cb_command *command, struct cb_buf
     /* While members come and go, one node can be the majority. */
     uint32_t tolerated = s->options.nodes == s->options.first ? (s->options.first - 1) / 2 : 0;
     if (steady != NULL && wrong_clocks(s) <= tolerated) {
-        check(s, steady);
+        check(s, steady, period_s(s));
+    }
+    const struct model_schedule *timely = model_schedule(m, TIMELY);
+    if (steady != NULL && timely != NULL && wrong_clocks(s) <= tolerated) {
+        check(s, timely, TIMELY_PERIOD_S);
+        check_lateness(s, timely);
+        check_order(s, steady, timely);
     }
     *command = (struct cb_command){.op = CB_OP_SCHEDULES_SET, .position = m->schedules_version};
     if (s->faults_are_over) {
