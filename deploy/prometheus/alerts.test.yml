@@ -282,17 +282,20 @@ tests:
         exp_samples:
           - { labels: '{alertname="CoolbeansCertificateExpires"}', value: 1 }
           - { labels: '{alertname="CoolbeansCertificateExpired"}', value: 1 }
-  - name: forgotten puts raise an alert only while their count rises
+  - name: forgotten and unordered puts raise an alert only while their count rises
     interval: 1m
     input_series:
       - { series: 'coolbeans_serving{job="c",instance="n1"}', values: '1x40' }
       - { series: 'coolbeans_policy_actions_total{job="c",instance="n1",pattern="a",action="forgotten"}', values: '1+5x9 46x30' }
       - { series: 'coolbeans_policy_actions_total{job="c",instance="n1",pattern="b",action="resend"}', values: '1+5x40' }
+      - { series: 'coolbeans_policy_actions_total{job="c",instance="n1",pattern="b",action="group_missing"}', values: '1+5x40' }
+      - { series: 'coolbeans_policy_actions_total{job="c",instance="n1",pattern="o",action="unordered"}', values: '0x2 1x37' }
     promql_expr_test:
       - expr: count by (alertname, pattern) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
           - { labels: '{alertname="CoolbeansPutsForgotten",pattern="a"}', value: 1 }
+          - { labels: '{alertname="CoolbeansPutsUnordered",pattern="o"}', value: 1 }
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: []

@@ -134,8 +134,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A group in {{ or $labels.tube `one of the smaller tubes` }} has been blocked for {{ $value | humanizeDuration }}"
-          description: "Its first job is buried or keeps failing, so its later jobs do not run. 'coolbeans policy show TUBE' names the job."
+          description: "Its first job hangs in a worker, keeps failing or is buried, so its later jobs do not run. 'coolbeans policy show TUBE' names the job."
           runbook: TROUBLESHOOTING.md#a-group-is-blocked
+      - alert: CoolbeansPutsUnordered
+        expr: >-
+          max by (job, pattern) (increase(coolbeans_policy_actions_total{action="unordered"}[10m])
+          and on (job, instance) coolbeans_serving == 1) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs of {{ $labels.pattern }} have no group, so they run in any order"
+          description: "Their bodies lack the field of the key 'group'. Compare 'coolbeans policy show TUBE' with 'coolbeans jobs TUBE'."
+          runbook: TROUBLESHOOTING.md#jobs-run-out-of-order
       - alert: CoolbeansLeaderChangesOften
         expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
         labels: { severity: warning }

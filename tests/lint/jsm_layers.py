@@ -36,9 +36,10 @@ SHARED = {"policy", "extras"}
 USES = {
     "expiry": {
         "failure": "a dead letter does not expire under an inherited policy",
-        "group": "a job does not expire while its group holds it back",
+        "group": "a job does not expire while its group is stalled",
         "retry": "an expired job can become a dead letter",
     },
+    "group": {"failure": "the cause of a delay shows that a job waits for its worker"},
     "pause": {"capacity": "a pause can create a tube"},
     "restore": {"capacity": "a full cluster refuses a restored job", "pause": "a restored pause keeps its tube"},
     "retry": {

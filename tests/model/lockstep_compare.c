@@ -466,11 +466,11 @@ static bool same_overdue(struct diff *d, const struct model *m, const struct jsm
     for (uint32_t n = jsm_read_overdue(j, m->now, ids, 16); n-- > 0;) {
         about(d, "job in the expiry index", ids[n]);
         const struct model_job *job = model_job(m, ids[n]);
-        /* A job that has become exempt, or a job of a bulk kick, leaves the index when
-         * the leader names it. */
+        /* A job that has become exempt, or whose group or bulk kick has restarted its time, leaves
+ * the index when the leader names it. */
         bool may_be_exempt = job != NULL && m->level >= JSM_LEVEL_RECEIPTS &&
                              (job->origin.len > 0 || model_is_held_back(m, job) ||
-                              (job->kicks > 0 && jsm_is_settling(j)));
+                              job->group_resumed != 0 || (job->kicks > 0 && jsm_is_settling(j)));
         if (!same(d, "overdue", may_be_exempt || (job != NULL && model_is_overdue(m, job)), true)) {
             return false;
         }

@@ -84,7 +84,7 @@ pick_job(struct cb_rng *rng, const struct model *m, const struct model_conn *c, 
         return percent(rng, 30) ? odd[below(rng, 3)] : 1 + below(rng, m->last_id + 2);
     }
     bool by_holder = op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH ||
-                     (op == CB_OP_DELETE && percent(rng, 70));
+                     op == CB_OP_RESERVE_AGAIN || (op == CB_OP_DELETE && percent(rng, 70));
     uint32_t start = below(rng, m->n_jobs);
     for (uint32_t i = 0; i < m->n_jobs && !percent(rng, 2); i++) {
         const struct model_job *j = m->jobs[(start + i) % m->n_jobs];
@@ -215,6 +215,22 @@ static struct cb_command make_policy_operation(struct cb_rng *rng,
                                .body = keep(&bytes)};
 }
 
+static struct cb_command
+make_job_operation(struct cb_rng *rng, const struct model *m, enum cb_op op)
+{
+    const struct model_job *j = model_job(m, pick_job(rng, m, NULL, op));
+    struct cb_buf tube = CB_BUF_NULL;
+    if (j == NULL || percent(rng, 5)) {
+        return (struct cb_command){.op = op, .id = m->last_id, .tube = tube_name(0), .count = 30};
+    }
+    cb_buf_append(&tube, j->tube->name.ptr, j->tube->name.len);
+    struct cb_command q = {.op = op, .id = j->id, .tube = keep(&tube)};
+    q.count = percent(rng, 80) ? JSM_STATES_ALL : below(rng, 32);
+    q.reserves = j->reserves + percent(rng, 10);
+    q.kicks = j->kicks + percent(rng, 10);
+    return q;
+}
+
 static struct cb_command make_schedule_operation(struct cb_rng *rng,
                                                  const struct lockstep_profile *p,
                                                  const struct model *m,
@@ -288,6 +304,9 @@ static struct cb_command make_command(struct cb_rng *rng,
     if (q.op == CB_OP_SCHEDULES_SET || q.op == CB_OP_SCHEDULE_STEP) {
         return make_schedule_operation(rng, p, m, q.op);
     }
+    if (q.op == CB_OP_JOB_DELETE || q.op == CB_OP_JOB_BURY || q.op == CB_OP_JOB_KICK) {
+        return make_job_operation(rng, m, q.op);
+    }
     if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
         return make_operation(rng, p, m, q.op);
     }
@@ -303,6 +322,9 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.conn += p->conns; /* as a proxy does, which never uses a number twice */
     }
     switch ((int)q.op) {
+    case CB_OP_PUT_LATE:
+        q.left_ns = cb_rng_below(rng, 10 * CB_NS_PER_S);
+        __attribute__((fallthrough));
     case CB_OP_PUT:
     case CB_OP_PUT_TRACKED:
         q.ttr = below(rng, p->ttr_max + 1);
@@ -336,6 +358,12 @@ static struct cb_command make_command(struct cb_rng *rng,
     case CB_OP_RESERVE_AHEAD:
         q.count = below(rng, 2 * sizeof bodies);
         break;
+    case CB_OP_RESERVE_AGAIN:
+        q.id = pick_job(rng, m, c, q.op);
+        q.position =
+            model_job(m, q.id) != NULL ? model_job(m, q.id)->request + percent(rng, 10) : 1;
+        break;
+    case CB_OP_CONN_ARRIVED:
     case CB_OP_CONN_DROP:
     case CB_OP_CONN_ABORT:
     case CB_OP_CONN_RECEIVED:
@@ -357,10 +385,11 @@ static struct cb_command make_command(struct cb_rng *rng,
     default:
         break;
     }
-    if (q.op == CB_OP_PUT_TRACKED) {
+    bool is_tracked = q.op == CB_OP_PUT_TRACKED || q.op == CB_OP_PUT_LATE;
+    if (is_tracked) {
         q.position = s != NULL && percent(rng, 50) ? s->last_request : 0;
     }
-    if (q.op == CB_OP_PUT_TRACKED && percent(rng, 80)) { /* a resend repeats these too */
+    if (is_tracked && percent(rng, 80)) { /* a resend repeats these too */
         q.pri = 5;
         q.delay = 0;
         q.ttr = 1;
@@ -547,11 +576,14 @@ static uint32_t make_items(struct cb_rng *rng,
     if (m->short_of_space && percent(rng, 15)) {
         items[n++] = (struct jsm_item){.kind = JSM_ITEM_SPACE};
     }
-    if (p->weights[CB_OP_LOAD_JOB] > 0 && m->level < JSM_LEVEL_MAX && percent(rng, 5)) {
-        items[n++] = (struct jsm_item){.kind = JSM_ITEM_LEVEL,
-                                       .number = m->level < JSM_LEVEL_OPERATOR ? JSM_LEVEL_OPERATOR
-                                                                               : JSM_LEVEL_MAX,
-                                       .name = cb_span_str("0.3")};
+    if (p->weights[CB_OP_LOAD_JOB] > 0 && m->level < JSM_LEVEL_MAX &&
+        percent(rng, m->level < JSM_LEVEL_RECEIPTS ? 5 : 1)) {
+        items[n++] =
+            (struct jsm_item){.kind = JSM_ITEM_LEVEL,
+                              .number = m->level < JSM_LEVEL_OPERATOR   ? JSM_LEVEL_OPERATOR
+                                        : m->level < JSM_LEVEL_RECEIPTS ? JSM_LEVEL_RECEIPTS
+                                                                        : JSM_LEVEL_MAX,
+                              .name = cb_span_str("0.3")};
     }
     while (m->policies.n > 0 && m->n_jobs > 0 && n < 20 && percent(rng, 60)) {
         items[n++] = (struct jsm_item){.kind = JSM_ITEM_EXPIRE_JOB,

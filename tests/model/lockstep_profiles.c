@@ -18,7 +18,7 @@
 
 #define POLICIES                                                                                   \
     .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 4, [CB_OP_CONN_ABORT] = 2,             \
-                [CB_OP_CONN_DROP] = 1, [CB_OP_CONN_SET] = 10, [CB_OP_PUT] = 40, [CB_OP_USE] = 3,   \
+                [CB_OP_CONN_DROP] = 3, [CB_OP_CONN_SET] = 10, [CB_OP_PUT] = 40, [CB_OP_USE] = 3,   \
                 [CB_OP_WATCH] = 4, [CB_OP_IGNORE] = 2, [CB_OP_RESERVE] = 10,                       \
                 [CB_OP_RESERVE_WITH_TIMEOUT] = 14, [CB_OP_RESERVE_AHEAD] = 10,                     \
                 [CB_OP_RESERVE_JOB] = 6, [CB_OP_DELETE] = 8, [CB_OP_RELEASE] = 20,                 \
@@ -26,6 +26,8 @@
                 [CB_OP_PAUSE_TUBE] = 1, [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 3,              \
                 [CB_OP_POLICIES_SET] = 2, [CB_OP_REDRIVE] = 4, [CB_OP_DELETE_HERE] = 3,            \
                 [CB_OP_DELETE_HERE_IF] = 3, [CB_OP_SCHEDULES_SET] = 2, [CB_OP_SCHEDULE_STEP] = 12, \
+                [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 2,                \
+                [CB_OP_RESERVE_AGAIN] = 2,                                                         \
                 NAMESPACES}
 
 const struct lockstep_profile lockstep_profiles[] = {
@@ -73,7 +75,7 @@ const struct lockstep_profile lockstep_profiles[] = {
      .weights = {[CB_OP_CONN_OPEN] = 4, [CB_OP_CONN_CLOSE] = 8, [CB_OP_CONN_HALF_CLOSE] = 4,
                  [CB_OP_CONN_ABORT] = 2, [CB_OP_CONN_SET] = 3, [CB_OP_PUT] = 4,
                  [CB_OP_PUT_TRACKED] = 60, [CB_OP_CONN_RECEIVED] = 4, [CB_OP_CONN_DOUBT] = 6,
-                 [CB_OP_PUT_RECEIVED] = 1,
+                 [CB_OP_PUT_RECEIVED] = 1, [CB_OP_PUT_LATE] = 12, [CB_OP_CONN_ARRIVED] = 6,
                  [CB_OP_RESERVE] = 6, [CB_OP_RESERVE_WITH_TIMEOUT] = 8, [CB_OP_RESERVE_JOB] = 6,
                  [CB_OP_DELETE] = 12, [CB_OP_RELEASE] = 8, [CB_OP_BURY] = 3, [CB_OP_TOUCH] = 2,
                  [CB_OP_KICK] = 2, [CB_OP_LOAD_JOB] = 1, [CB_OP_POLICIES_SET] = 1,
@@ -86,7 +88,7 @@ const struct lockstep_profile lockstep_profiles[] = {
                  [CB_OP_RESERVE_AHEAD] = 20, [CB_OP_RESERVE_JOB] = 12, [CB_OP_DELETE] = 10,
                  [CB_OP_RELEASE] = 8, [CB_OP_BURY_IF] = 40, [CB_OP_KICK_IF] = 8,
                  [CB_OP_LOAD_BEGIN] = 1, [CB_OP_LOAD_JOB] = 10, [CB_OP_POLICIES_SET] = 2,
-                 [CB_OP_REDRIVE] = 4, NAMESPACES}},
+                 [CB_OP_REDRIVE] = 4, [CB_OP_CONN_DROP] = 3, [CB_OP_JOB_KICK] = 2, NAMESPACES}},
 };
 /* clang-format on */
 

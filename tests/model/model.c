@@ -46,7 +46,7 @@ static void session_end(struct model *m, struct model_session *s)
             if (!keeps_waits) {
                 model_stop_waiting(m, m->conns[i]);
             }
-            model_doubt(m, m->conns[i]);
+            model_doubt(m, m->conns[i], true);
         }
     }
     for (uint32_t i = 0; i < m->n_sessions; i++) {
@@ -57,6 +57,16 @@ static void session_end(struct model *m, struct model_session *s)
     }
     uint64_t n_conns = 0;
     uint64_t steps = steps_to_end(m, s, &n_conns);
+    if (steps + MODEL_CLOSE_WEIGHT * watch_steps > m->steps && m->level >= JSM_LEVEL_ORDER &&
+        !model_exceeds(m, JSM_LIMIT_BLAMED_JOBS, steps - n_conns)) {
+        for (uint32_t i = 0; i < m->n_conns; i++) {
+            if (m->conns[i]->session == s) {
+                model_give_back_before_bulk(m, m->conns[i], 0);
+            }
+        }
+        n_conns = 0;
+        steps = steps_to_end(m, s, &n_conns);
+    }
     if (steps + MODEL_CLOSE_WEIGHT * watch_steps > m->steps) {
         model_release_session(m, s, steps);
         return;
@@ -196,6 +206,7 @@ static void happen(struct model *m, struct event e)
         model_run_standby(m, e.what);
         break;
     case DELAY_END:
+        model_group_leave_state(m, j);
         model_make_ready(m, j);
         break;
     case TTR_END:
@@ -263,6 +274,9 @@ static void item(struct model *m, uint64_t index, const struct jsm_item *it)
     } else if (it->kind == JSM_ITEM_CLOCK) {
         m->clock_index = index;
     } else if (it->kind == JSM_ITEM_LEVEL) {
+        if (it->number >= JSM_LEVEL_ORDER && m->level < JSM_LEVEL_ORDER) {
+            model_groups_level_raised(m);
+        }
         m->level = it->number > m->level ? it->number : m->level;
     } else if (it->kind == JSM_ITEM_COUNTS) {
         m->counters[it->counter] += it->number;

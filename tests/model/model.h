@@ -73,13 +73,22 @@ struct model_resend {
     bool is_tracked; /* of resend-window, and the rest is set */
     uint32_t pri, delay, ttr;
     struct model_conn *conn; /* NULL: it is in doubt */
-    uint64_t request;
+    uint64_t request, order;
+    bool has_arrived;
+};
+
+/* The latest put of a body under resend-window. `put` has no connection. */
+struct model_recent {
+    struct model_resend put;
+    uint64_t session, conn_order;
+    bool is_unmatched;
 };
 
 /* A put that becomes a job at `until`, unless the connection of `put` fails before. */
 struct model_standby {
     struct model_resend put;
     uint64_t order;
+    bool is_late; /* `put` is the standby itself */
 };
 
 /* The moment of a reservation. Zeroed: never. */
@@ -124,14 +133,19 @@ struct model_job {
     uint32_t reserves, timeouts, releases, buries, kicks;
     struct model_bytes body;
     uint32_t attempts, attempts_before, failure;
-    uint32_t open_runs; /* with a key: reservations that their worker has not ended */
-    uint64_t due_age;   /* when it was first due */
-    bool is_blameless;  /* this reservation cannot fail by its TTR or by a disconnect */
+    uint32_t open_runs;  /* with a key: reservations that their worker has not ended */
+    uint64_t due_age;    /* when it was first due */
+    bool is_blameless;   /* this reservation cannot fail by its TTR or by a disconnect */
+    bool is_undelivered; /* its proxy has reported that this reservation never reached the worker */
+    bool awaits_worker;  /* counts only while it is delayed */
+    uint64_t body_order; /* under on-duplicate=update: of its put; else 0 */
+    bool is_current;     /* that put was no retry by a worker */
     struct model_bytes origin;
     struct model_bytes key_path, key; /* `unique` at its put; key.ptr is NULL without one */
     struct model_bytes group;
     uint64_t place;               /* in its group's order; 0: none yet */
-    struct model_turn group_turn; /* equal in all jobs of a group, as is the next */
+    struct model_turn group_turn; /* equal in all jobs of a group, as are the next two */
+    uint64_t group_resumed;       /* when its group last stopped being stalled */
     uint64_t group_started;       /* the start of the latest first attempt */
     uint64_t bulk;                /* the kick or release that made it ready; 0: it is settled */
     enum jsm_job_state state_before_bulk;
@@ -222,11 +236,14 @@ struct model {
     uint64_t n_absorbed;                      /* puts that got INSERTED and no new job */
     uint64_t n_rates_forgotten;
     uint64_t n_standbys_kept, n_standbys_run;
+    uint64_t n_late_puts, n_awaited, n_retries_superseded;
     struct model_resend *resends; /* oldest first */
     struct model_standby *standbys;
-    uint32_t n_resends, n_standbys;
+    struct model_recent *recent; /* oldest first */
+    uint32_t n_resends, n_standbys, n_recent;
     const struct model_tube *kept_tube; /* a standby is being put into it */
     bool is_watching;                   /* while a watch is refused */
+    bool is_repeated_grant;             /* during RESERVE_AGAIN, which makes no new reservation */
     bool is_by_id;                      /* during reserve-job, which no policy holds back */
     /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */
     void (*on_closed_grant)(

@@ -16,7 +16,7 @@ void model_make_ready_in_bulk(struct model *m, struct model_job *j, uint64_t bul
 void model_settle(struct model *m, struct model_job *j)
 {
     if (j != NULL && j->bulk != 0) {
-        model_group_end_hold(m, j);
+        model_group_leave_state(m, j);
         model_group_join_order(m, j);
         j->bulk = 0;
         m->n_unsettled--;

@@ -4,6 +4,7 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "model/model_group.h"
 
 static void use(struct model *m, struct model_conn *c, struct cb_span name)
 {
@@ -165,6 +166,7 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         if (q->op == CB_OP_DELETE_HERE || q->op == CB_OP_DELETE_HERE_IF) {
             model_forget_job(m, j->id, false);
         }
+        model_release_late(m, c);
         j->tube->cmd_delete++;
         model_delete_job(m, j);
         return JSM_DELETED;
@@ -200,6 +202,7 @@ static const struct {
 } counted[] = {
     {CB_OP_PUT, JSM_CMD_PUT},
     {CB_OP_PUT_TRACKED, JSM_CMD_PUT},
+    {CB_OP_PUT_LATE, JSM_CMD_PUT},
     {CB_OP_PUT_REJECTED, JSM_CMD_PUT},
     {CB_OP_USE, JSM_CMD_USE},
     {CB_OP_WATCH, JSM_CMD_WATCH},
@@ -232,6 +235,7 @@ command(struct model *m, struct model_conn *c, uint64_t request, const struct cb
         return;
     case CB_OP_PUT:
     case CB_OP_PUT_TRACKED:
+    case CB_OP_PUT_LATE:
         c->producer = true;
         model_received(m, c, q->position);
         model_put(m, c, c->used, request, q);
@@ -330,6 +334,10 @@ static void close_conn(struct model *m, struct model_conn *c, const struct cb_co
             continue;
         }
         bool is_undelivered = q->op != CB_OP_CONN_CLOSE && j->request >= q->position;
+        if (is_undelivered && m->level >= JSM_LEVEL_ORDER) {
+            model_group_leave_state(m, j);
+        }
+        j->is_undelivered = is_undelivered;
         j->reserves -= is_undelivered;
         j->is_blameless |= is_undelivered;
         if (m->on_closed_grant != NULL && c->was_set) {
@@ -349,6 +357,22 @@ reserve_ahead(struct model *m, struct model_conn *c, uint64_t request, uint32_t 
         model_answer_plain(m, c, request, JSM_NO_JOB);
     } else {
         model_reserve_job(m, c, best, request);
+    }
+}
+
+static void
+reserve_again(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
+{
+    struct model_job *j = model_job(m, q->id);
+    if (j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c && j->request != 0 &&
+        j->request == q->position) {
+        j->request = request;
+        j->deadline = m->now + j->ttr * CB_NS_PER_S;
+        m->is_repeated_grant = true;
+        model_answer_reserved(m, j, request);
+        m->is_repeated_grant = false;
+    } else {
+        model_answer_plain(m, c, request, JSM_NO_JOB);
     }
 }
 
@@ -381,9 +405,13 @@ void model_conn_command(struct model *m,
         set_tubes(m, c, q);
     } else if (q->op == CB_OP_CONN_RECEIVED) {
         model_received(m, c, q->position);
+    } else if (q->op == CB_OP_RESERVE_AGAIN) {
+        reserve_again(m, c, request, q);
+    } else if (q->op == CB_OP_CONN_ARRIVED) {
+        model_arrived(m, c, q->position);
     } else if (q->op == CB_OP_CONN_DOUBT) {
         model_received(m, c, q->position);
-        model_doubt(m, c);
+        model_doubt(m, c, false);
     } else if (!c->waiting) {
         command(m, c, request, q);
     } else if (m->level >= JSM_LEVEL_RECEIPTS && q->op >= CB_OP_DELETE && q->op <= CB_OP_TOUCH) {

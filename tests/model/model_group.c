@@ -2,6 +2,7 @@
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
 #include "model/model_work.h"
 
 struct rules {
@@ -17,7 +18,10 @@ static struct rules rules_of(const struct cb_policies *set, const struct model_t
     const struct cb_policy_value *limit =
         model_policy_in(set, t->name, CB_POLICY_GROUP_CONCURRENCY);
     bool is_ordered = model_policy_in(set, t->name, CB_POLICY_ORDERED) != NULL;
-    return (struct rules){true, is_ordered, is_ordered ? 1 : limit != NULL ? limit->n : 0};
+    return (struct rules){model_policy_in(set, t->name, CB_POLICY_TURNS) == NULL, is_ordered,
+                          is_ordered      ? 1
+                          : limit != NULL ? limit->n
+                                          : 0};
 }
 
 bool model_is_ordered(const struct model *m, const struct model_tube *t)
@@ -57,6 +61,28 @@ static bool share_group(const struct model_job *a, const struct model_job *b)
 static enum jsm_job_state settled_state(const struct model_job *j)
 {
     return j->bulk != 0 ? j->state_before_bulk : j->state;
+}
+
+bool model_must_await_worker(const struct model *m, const struct model_job *j)
+{
+    return m->level >= JSM_LEVEL_ORDER && j->group.len > 0 && model_is_ordered(m, j->tube) &&
+           !j->is_undelivered && j->deadline > m->now;
+}
+
+bool model_awaits_worker(const struct model_job *j)
+{
+    return j->awaits_worker && settled_state(j) == JSM_JOB_DELAYED;
+}
+
+static bool is_held(const struct model_job *j)
+{
+    return settled_state(j) == JSM_JOB_RESERVED || model_awaits_worker(j);
+}
+
+static bool is_in_first_attempt(const struct model_job *j)
+{
+    return (settled_state(j) == JSM_JOB_READY && j->reserves == 0) ||
+           (settled_state(j) == JSM_JOB_RESERVED && j->reserves <= 1);
 }
 
 struct census {
@@ -124,7 +150,7 @@ static bool may_run(const struct model *m, const struct model_job *j, struct rul
             continue;
         }
         is_past |= other == j;
-        reserved += settled_state(other) == JSM_JOB_RESERVED;
+        reserved += is_held(other);
         bool is_ahead =
             other->place != 0 && (is_past ? other->place < j->place : other->place <= j->place);
         if (reserved >= rules.limit || (rules.is_ordered && is_ahead)) {
@@ -137,7 +163,48 @@ static bool may_run(const struct model *m, const struct model_job *j, struct rul
 bool model_is_held_back(const struct model *m, const struct model_job *j)
 {
     const struct rules rules = rules_of(&m->policies, j->tube);
-    return rules.is_ordered && !may_run(m, j, rules);
+    if (!rules.is_ordered || m->level < JSM_LEVEL_ORDER) {
+        return rules.is_ordered && !may_run(m, j, rules);
+    }
+    const struct model_job *first = group_of(m, j).first;
+    return model_awaits_worker(j) || (first != NULL && first != j && !is_in_first_attempt(first));
+}
+
+uint64_t model_group_resumed(const struct model *m, const struct model_job *j)
+{
+    return j->group_resumed != 0 && group_of(m, j).first != j ? j->group_resumed : 0;
+}
+
+/* The jobs of a tube that workers hold. They are few, so counting those of a group is quick. */
+struct held {
+    const struct model_job **jobs;
+    uint32_t n;
+    uint64_t ungrouped;
+};
+
+static struct held held_in(const struct model *m, const struct model_tube *t)
+{
+    struct held h = {0};
+    uint64_t all = 0, grouped = 0;
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        const struct model_job *j = m->jobs[i];
+        if (j->tube == t && is_held(j)) {
+            PUSH(h.jobs, h.n, j);
+            all += j->state == JSM_JOB_RESERVED;
+            grouped += j->group.len > 0 && settled_state(j) == JSM_JOB_RESERVED;
+        }
+    }
+    h.ungrouped = cb_excess(all, grouped);
+    return h;
+}
+
+static uint64_t n_held_of(const struct held *h, const struct model_job *j)
+{
+    uint64_t n = 0;
+    for (uint32_t i = 0; i < h->n; i++) {
+        n += share_group(h->jobs[i], j);
+    }
+    return j->group.len > 0 ? n : h->ungrouped;
 }
 
 /* A job waits since its put or since its group's last turn, whichever came later. */
@@ -147,11 +214,17 @@ static struct model_turn waits_since(const struct model_job *j, struct rules rul
     return rules.takes_turns && turn.last_id >= j->id ? turn : (struct model_turn){j->id, 0};
 }
 
-static bool goes_before(const struct model_job *a, const struct model_job *b, struct rules rules)
+static bool goes_before(const struct model_job *a,
+                        const struct model_job *b,
+                        struct rules rules,
+                        const struct held *h)
 {
     const struct model_turn x = waits_since(a, rules), y = waits_since(b, rules);
     if (a->pri != b->pri) {
         return a->pri < b->pri;
+    }
+    if (n_held_of(h, a) != n_held_of(h, b)) {
+        return n_held_of(h, a) < n_held_of(h, b);
     }
     return x.last_id != y.last_id ? x.last_id < y.last_id : x.order < y.order;
 }
@@ -164,14 +237,17 @@ first_to_run(const struct model *m, const struct model_tube *t, bool with_turns)
     }
     struct rules rules = rules_of(&m->policies, t);
     rules.takes_turns &= with_turns;
+    const struct held h =
+        rules.takes_turns && m->level >= JSM_LEVEL_ORDER ? held_in(m, t) : (struct held){0};
     struct model_job *best = NULL;
     for (uint32_t i = 0; t->groups.pause_steps == 0 && i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
         if (j->tube == t && settled_state(j) == JSM_JOB_READY &&
-            (best == NULL || goes_before(j, best, rules)) && may_run(m, j, rules)) {
+            (best == NULL || goes_before(j, best, rules, &h)) && may_run(m, j, rules)) {
             best = j;
         }
     }
+    cb_free(h.jobs);
     return best;
 }
 
@@ -197,9 +273,7 @@ struct jsm_group_view model_view_group(const struct model *m, const struct model
     enum jsm_job_state state = settled_state(c.first);
     v.is_throttled = c.ready > 0 &&
                      (!may_run(m, c.first, rules) || (rules.is_ordered && state != JSM_JOB_READY));
-    bool is_first_attempt = (state == JSM_JOB_READY && c.first->reserves == 0) ||
-                            (state == JSM_JOB_RESERVED && c.first->reserves <= 1);
-    if (rules.is_ordered && c.placed > 1 && !is_first_attempt) {
+    if (rules.is_ordered && c.placed > 1 && (state != JSM_JOB_READY || c.first->reserves > 0)) {
         v.blocker = c.first->id;
         v.blocker_state = state;
         v.blocked_ns = m->now - (j->group_started != 0 ? j->group_started : c.first->created);
@@ -217,8 +291,35 @@ static void restart_expiry(const struct model *m, struct model_job *j)
     }
 }
 
+/* `first` is about to leave its state or its place. */
+static void resume(struct model *m, const struct model_job *first)
+{
+    bool was_stalled = first != NULL && m->level >= JSM_LEVEL_ORDER &&
+                       model_is_ordered(m, first->tube) && !is_in_first_attempt(first);
+    for (uint32_t i = 0; was_stalled && i < m->n_jobs; i++) {
+        if (share_group(m->jobs[i], first)) {
+            m->jobs[i]->group_resumed = m->now;
+        }
+    }
+}
+
+/* Returns the first of the other jobs in its group. */
+static struct model_job *first_other(const struct model *m, struct model_job *j)
+{
+    struct model_tube *t = j->tube;
+    j->tube = NULL; /* hides it from the scan */
+    struct model_job *first = count(m, t, model_span(j->group)).first;
+    j->tube = t;
+    return first;
+}
+
 void model_group_enter_tube(struct model *m, struct model_job *j)
 {
+    const struct model_job *first = j->place != 0 ? first_other(m, j) : NULL;
+    j->group_resumed = 0;
+    if (first != NULL && (j->place != first->place ? j->place < first->place : j->id < first->id)) {
+        resume(m, first);
+    }
     j->tube->groups.n_jobs += j->group.len > 0;
     j->group_turn = (struct model_turn){0};
     j->group_started = 0;
@@ -226,6 +327,7 @@ void model_group_enter_tube(struct model *m, struct model_job *j)
         if (share_group(m->jobs[i], j)) {
             j->group_turn = m->jobs[i]->group_turn;
             j->group_started = m->jobs[i]->group_started;
+            j->group_resumed = m->jobs[i]->group_resumed;
         }
     }
 }
@@ -270,10 +372,12 @@ void model_group_take_turn(struct model *m, const struct model_job *j)
     }
 }
 
-void model_group_end_hold(struct model *m, const struct model_job *j)
+void model_group_leave_state(struct model *m, const struct model_job *j)
 {
     struct model_job *first = group_of(m, j).first;
-    if (settled_state(j) == JSM_JOB_RESERVED && first != j) {
+    if (first == j) {
+        resume(m, j);
+    } else if (settled_state(j) == JSM_JOB_RESERVED && m->level < JSM_LEVEL_ORDER) {
         restart_expiry(m, first);
     }
 }
@@ -281,11 +385,14 @@ void model_group_end_hold(struct model *m, const struct model_job *j)
 void model_group_leave_tube(struct model *m, struct model_job *j)
 {
     struct model_tube *t = j->tube;
-    model_group_end_hold(m, j);
-    if (group_of(m, j).first == j) {
-        j->tube = NULL; /* hides it from the scan */
-        restart_expiry(m, count(m, t, model_span(j->group)).first);
-        j->tube = t;
+    model_group_leave_state(m, j);
+    struct model_job *next = group_of(m, j).first == j ? first_other(m, j) : NULL;
+    if (m->level < JSM_LEVEL_ORDER) {
+        restart_expiry(m, next);
+    } else if (next != NULL && next->group_resumed != 0 &&
+               model_policy(m, t, CB_POLICY_EXPIRE) != NULL &&
+               m->now - next->group_resumed <= m->now - next->created) {
+        next->due_age = cb_max(next->due_age, cb_max(next->group_resumed - next->created, 1));
     }
     if (j->group.len > 0 && --t->groups.n_jobs == 0) {
         t->groups = (struct model_groups){0};
@@ -293,6 +400,25 @@ void model_group_leave_tube(struct model *m, struct model_job *j)
 }
 
 /* ---- new rules ---- */
+
+static void pause_tube(struct model *m, struct model_tube *t, bool was_ordered)
+{
+    t->groups.ordered_until = was_ordered ? m->now : t->groups.ordered_until;
+    t->groups.pause_steps = 0;
+    for (uint32_t k = 0; k < m->n_jobs; k++) {
+        t->groups.pause_steps += m->jobs[k]->tube == t && model_represents_group(m, m->jobs[k]);
+    }
+}
+
+void model_groups_level_raised(struct model *m)
+{
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        const struct rules rules = rules_of(&m->policies, m->tubes[i]);
+        if (m->tubes[i]->groups.n_jobs > 0 && (rules.takes_turns || rules.is_ordered)) {
+            pause_tube(m, m->tubes[i], rules.is_ordered);
+        }
+    }
+}
 
 void model_groups_policies_changed(struct model *m, const struct cb_policies *before)
 {
@@ -303,11 +429,7 @@ void model_groups_policies_changed(struct model *m, const struct cb_policies *be
                                       a.is_ordered == b.is_ordered && a.limit == b.limit)) {
             continue;
         }
-        t->groups.ordered_until = a.is_ordered ? m->now : t->groups.ordered_until;
-        t->groups.pause_steps = 0;
-        for (uint32_t k = 0; k < m->n_jobs; k++) {
-            t->groups.pause_steps += m->jobs[k]->tube == t && model_represents_group(m, m->jobs[k]);
-        }
+        pause_tube(m, t, a.is_ordered);
     }
     model_groups_catch_up(m);
 }

@@ -26,7 +26,12 @@ struct model_job *model_oldest_job(const struct model *m, const struct model_tub
 /* Returns the last job in the group's order, or NULL. */
 struct model_job *
 model_group_last(const struct model *m, const struct model_tube *t, struct cb_span name);
-/* Returns true if `ordered` makes the job wait for another one. */
+/* Returns true if the job, which its proxy gives back, must wait until its TTR ends. */
+bool model_must_await_worker(const struct model *m, const struct model_job *j);
+bool model_awaits_worker(const struct model_job *j);
+/* Returns the time before which the job's wait does not count for `expire`, or 0. */
+uint64_t model_group_resumed(const struct model *m, const struct model_job *j);
+/* Returns true if `ordered` keeps the job from expiring. */
 bool model_is_held_back(const struct model *m, const struct model_job *j);
 /* Returns true for exactly one job of each group. */
 bool model_represents_group(const struct model *m, const struct model_job *j);
@@ -37,11 +42,12 @@ void model_group_enter_tube(struct model *m, struct model_job *j);
 void model_group_load(struct model *m, struct model_job *j, const struct cb_extras *x);
 void model_group_join_order(struct model *m, struct model_job *j);
 void model_group_take_turn(struct model *m, const struct model_job *j);
-void model_group_end_hold(struct model *m, const struct model_job *j);
+void model_group_leave_state(struct model *m, const struct model_job *j);
 void model_group_leave_tube(struct model *m, struct model_job *j);
 
 /* Pauses the tubes whose rules have changed, for one step per group. */
 void model_groups_policies_changed(struct model *m, const struct cb_policies *before);
+void model_groups_level_raised(struct model *m);
 void model_groups_catch_up(struct model *m);
 
 #endif

@@ -178,6 +178,29 @@ static struct cb_reply lease(struct model *m, const struct cb_command *q)
     return r;
 }
 
+static struct cb_reply change_job(struct model *m, const struct cb_command *q)
+{
+    struct model_job *j = m->level >= JSM_LEVEL_ORDER ? model_job(m, q->id) : NULL;
+    model_settle(m, j);
+    if (j == NULL || j->tube != model_tube(m, q->tube) || j->kicks != q->kicks ||
+        (q->count >> j->state & 1) == 0 ||
+        (j->state == JSM_JOB_RESERVED &&
+         (j->reserves != q->reserves || model_is_released(j->holder)))) {
+        return (struct cb_reply){.code = CB_REPLY_REFUSED};
+    }
+    if (q->op == CB_OP_JOB_DELETE) {
+        j->tube->cmd_delete++;
+        m->n_removed++;
+        model_forget_job(m, j->id, false);
+        model_delete_job(m, j);
+    } else if (q->op == CB_OP_JOB_BURY && j->state != JSM_JOB_BURIED) {
+        model_bury_job(m, j);
+    } else if (q->op == CB_OP_JOB_KICK && j->state != JSM_JOB_READY) {
+        model_kick_job(m, j);
+    }
+    return (struct cb_reply){.code = CB_REPLY_DONE, .id = q->id};
+}
+
 static struct cb_reply operate(struct model *m, const struct cb_command *q)
 {
     struct model_source *s = model_source(m, q->token);
@@ -190,6 +213,9 @@ static struct cb_reply operate(struct model *m, const struct cb_command *q)
     }
     if (q->op == CB_OP_SCHEDULES_SET || q->op == CB_OP_SCHEDULE_STEP) {
         return model_schedule_operate(m, q);
+    }
+    if (q->op == CB_OP_JOB_DELETE || q->op == CB_OP_JOB_BURY || q->op == CB_OP_JOB_KICK) {
+        return change_job(m, q);
     }
     if (q->op == CB_OP_LEASE) {
         return lease(m, q);

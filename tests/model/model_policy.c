@@ -104,7 +104,8 @@ bool model_is_overdue(const struct model *m, const struct model_job *j)
            m->now - j->created >= j->due_age + expire->n * CB_NS_PER_S &&
            (j->tube->groups.ordered_until == 0 ||
             m->now >= j->tube->groups.ordered_until + expire->n * CB_NS_PER_S) &&
-           !model_is_held_back(m, j);
+           !model_is_held_back(m, j) &&
+           (model_group_resumed(m, j) == 0 || m->now >= j->group_resumed + expire->n * CB_NS_PER_S);
 }
 
 enum cb_throttle model_throttle(const struct model *m, const struct model_tube *t)
@@ -199,6 +200,7 @@ static void move(struct model *m, struct model_job *j, struct cb_span to)
 {
     struct model_tube *from = j->tube;
     model_settle(m, j);
+    model_group_leave_state(m, j);
     if (model_tube(m, to) != from) {
         model_group_leave_tube(m, j);
         j->tube = model_tube_make(m, to);
@@ -244,27 +246,43 @@ static uint64_t backoff_ns(const struct cb_policy_value *range, uint64_t id, uin
     return (low + cb_hash_u64(cb_hash_u64(id) + attempt) % (high - low + 1)) * CB_NS_PER_MS;
 }
 
+static void delay_job(const struct model *m, struct model_job *j, uint64_t delay_ns)
+{
+    j->state = JSM_JOB_DELAYED;
+    j->holder = NULL;
+    j->deadline = m->now + delay_ns;
+}
+
 void model_give_back(struct model *m, struct model_job *j, uint32_t how, uint32_t delay)
 {
     const struct cb_policy_value *limit = model_policy(m, j->tube, CB_POLICY_MAX_ATTEMPTS);
     const struct cb_policy_value *backoff = model_policy(m, j->tube, CB_POLICY_BACKOFF);
-    model_group_end_hold(m, j);
-    if (how == 0 || model_failure(m, j, (enum cb_failure)how) == 0) {
-        model_make_ready_or_delayed(m, j, delay);
+    model_group_leave_state(m, j);
+    if (how == 0 && model_must_await_worker(m, j)) {
+        j->awaits_worker = true;
+        m->n_awaited++;
+        delay_job(m, j, j->deadline - m->now);
         return;
     }
-    j->failure = how;
-    uint32_t attempts = ++j->attempts - j->attempts_before;
-    if (limit != NULL && attempts >= limit->n) {
+    bool has_failed = how != 0 && model_failure(m, j, (enum cb_failure)how) != 0;
+    j->failure = has_failed ? how : j->failure;
+    j->attempts += has_failed;
+    uint32_t attempts = j->attempts - j->attempts_before;
+    if (has_failed && limit != NULL && attempts >= limit->n) {
         model_count(m, limit, CB_ACTION_EXHAUSTED);
         if (!dead_letter(m, j, how)) {
             model_bury_job(m, j);
         }
-    } else if (backoff != NULL && delay == 0) {
+        return;
+    }
+    bool backs_off = has_failed && backoff != NULL && delay == 0;
+    uint64_t delay_ns = backs_off ? backoff_ns(backoff, j->id, attempts) : delay * CB_NS_PER_S;
+    if (model_supersede_retry(m, j, delay_ns)) {
+        return;
+    }
+    if (backs_off) {
         model_count(m, backoff, CB_ACTION_BACKED_OFF);
-        j->state = JSM_JOB_DELAYED;
-        j->holder = NULL;
-        j->deadline = m->now + backoff_ns(backoff, j->id, attempts);
+        delay_job(m, j, delay_ns);
     } else {
         model_make_ready_or_delayed(m, j, delay);
     }

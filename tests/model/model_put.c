@@ -13,7 +13,8 @@ struct put {
     uint64_t delay_ns;
     struct cb_span group;
     uint8_t group_bytes[CB_GROUP_NAME_MAX];
-    bool is_tracked;
+    bool is_tracked, is_current;
+    uint64_t body_order;
     uint64_t id;
     bool has_job;               /* some job got its body */
     struct model_resend source; /* the remembered put that gave it its id */
@@ -82,6 +83,8 @@ static void create(struct model *m, struct put *p)
     j->body = model_copy(p->q.body);
     j->due_age = j->delay * CB_NS_PER_S;
     model_set_key(m, j);
+    j->body_order = p->body_order;
+    j->is_current = p->is_current;
     j->group = model_copy(p->group);
     j->place = p->conn == NULL && p->group.len > 0 && p->delay_ns == 0 ? p->request : 0;
     model_group_enter_tube(m, j);
@@ -101,24 +104,39 @@ static bool is_abandoned(const struct model *m, const struct model_job *j)
     return m->level >= JSM_LEVEL_RECEIPTS && (j->open_runs > 0 || j->timeouts > 0);
 }
 
-static struct model_job *
-find_twin(const struct model *m, const struct put *p, const struct model_job *except)
+static bool updates(const struct model *m, const struct model_tube *t)
 {
-    const struct cb_policy_value *unique = model_policy(m, p->tube, CB_POLICY_UNIQUE);
+    return model_policy(m, t, CB_POLICY_UNIQUE) != NULL &&
+           model_policy(m, t, CB_POLICY_ON_DUPLICATE) != NULL;
+}
+
+static struct model_job *find_waiting(const struct model *m,
+                                      const struct model_tube *t,
+                                      struct cb_span path,
+                                      struct cb_span key,
+                                      const struct model_job *except)
+{
     struct model_job *found = NULL;
-    struct cb_span key;
-    bool has_key = model_key_of(unique, p->q.body, &key);
-    for (uint32_t i = 0; has_key && i < m->n_jobs; i++) {
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
         struct model_job *j = m->jobs[i];
-        if (j != except && j->tube == p->tube && j->key.ptr != NULL &&
+        if (j != except && j->tube == t && j->key.ptr != NULL &&
             (j->state == JSM_JOB_READY || j->state == JSM_JOB_DELAYED) &&
-            cb_span_eq(model_span(j->key), key) &&
-            cb_span_eq(model_span(j->key_path), unique->text) &&
+            cb_span_eq(model_span(j->key), key) && cb_span_eq(model_span(j->key_path), path) &&
             (found == NULL || (is_abandoned(m, found) && !is_abandoned(m, j)))) {
             found = j;
         }
     }
     return found;
+}
+
+static struct model_job *
+find_twin(const struct model *m, const struct put *p, const struct model_job *except)
+{
+    const struct cb_policy_value *unique = model_policy(m, p->tube, CB_POLICY_UNIQUE);
+    struct cb_span key;
+    return model_key_of(unique, p->q.body, &key)
+               ? find_waiting(m, p->tube, unique->text, key, except)
+               : NULL;
 }
 
 static bool has_same_key(const struct model_job *j, const struct model_job *twin)
@@ -138,7 +156,7 @@ ordered_twin(const struct model *m, const struct put *p, struct model_job *twin)
 {
     struct model_job *last = model_group_last(m, p->tube, p->group);
     if (last != NULL && (last->state == JSM_JOB_READY || last->state == JSM_JOB_DELAYED) &&
-        has_same_key(last, twin)) {
+        !model_awaits_worker(last) && has_same_key(last, twin)) {
         return last;
     }
     bool are_unordered =
@@ -191,6 +209,10 @@ static void update(struct model *m, struct put *p, struct model_job *j, struct m
         create(m, p);
         return;
     }
+    model_settle(m, j);
+    model_group_leave_state(m, j);
+    j->body_order = p->body_order;
+    j->is_current = p->is_current;
     cb_free(j->body.ptr);
     j->body = model_copy(p->q.body);
     j->pri = p->q.pri;
@@ -212,12 +234,14 @@ static void keep(struct model *m, struct put *p, struct model_job *j)
     absorb(m, p, j);
 }
 
-static bool holds_twin(const struct model *m, const struct put *p, const struct model_job *twin)
+static bool holds_twin(const struct model *m, const struct put *p, struct cb_span key)
 {
+    struct cb_span path = model_policy(m, p->tube, CB_POLICY_UNIQUE)->text;
     for (uint32_t i = 0; i < m->n_jobs; i++) {
         const struct model_job *j = m->jobs[i];
         if (j->state == JSM_JOB_RESERVED && p->conn != NULL && j->holder == p->conn &&
-            j->tube == p->tube && has_same_key(j, twin)) {
+            j->tube == p->tube && j->key.ptr != NULL && cb_span_eq(model_span(j->key), key) &&
+            cb_span_eq(model_span(j->key_path), path)) {
             return true;
         }
     }
@@ -233,21 +257,32 @@ static void put_unique(struct model *m, struct put *p)
     p->group = model_group_of(m, p->tube, p->q.body, p->group_bytes);
     if (path != NULL && p->group.len == 0) {
         model_count(m, path, CB_ACTION_GROUP_MISSING);
+        if (m->level >= JSM_LEVEL_ORDER && model_is_ordered(m, p->tube)) {
+            model_count(m, model_policy(m, p->tube, CB_POLICY_ORDERED), CB_ACTION_UNORDERED);
+        }
     }
     if (twin != NULL && model_is_ordered(m, p->tube)) {
         twin = ordered_twin(m, p, twin);
         second = second != NULL && p->group.len + second->group.len == 0 ? second : NULL;
     }
     struct cb_span key;
-    if (unique != NULL && m->level >= JSM_LEVEL_RECEIPTS &&
-        !model_key_of(unique, p->q.body, &key)) {
+    bool has_key = model_key_of(unique, p->q.body, &key);
+    if (unique != NULL && m->level >= JSM_LEVEL_RECEIPTS && !has_key) {
         count_unique(m, p, CB_ACTION_KEY_MISSING);
     }
-    bool updates = model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL;
-    bool is_live = twin != NULL && !model_is_overdue(m, twin) &&
-                   !(updates && second == NULL && holds_twin(m, p, twin));
+    bool is_update = has_key && updates(m, p->tube);
+    bool is_retry = is_update && holds_twin(m, p, key);
+    bool is_standby = p->conn == NULL && p->request != 0;
+    if (is_update && m->level >= JSM_LEVEL_ORDER) {
+        p->body_order = is_standby ? p->request : ++m->last_order;
+        p->is_current = !is_retry;
+    }
+    bool is_live = twin != NULL && !model_is_overdue(m, twin) && !(is_retry && second == NULL);
     uint64_t growth = is_live ? cb_excess(p->q.body.len, twin->body.len) : 0;
-    if (is_live && updates) {
+    if (is_live && is_update && twin->is_current && twin->body_order > p->body_order) {
+        count_unique(m, p, CB_ACTION_DUPLICATE);
+        reply(m, p, twin->id, false);
+    } else if (is_live && is_update) {
         if (admit(m, p, 0, growth)) {
             update(m, p, twin, second);
         }
@@ -261,6 +296,42 @@ static void put_unique(struct model *m, struct put *p)
     } else if (admit(m, p, 1, p->q.body.len)) {
         create(m, p);
     }
+}
+
+struct model_job *model_newer_job(const struct model *m, const struct model_job *j)
+{
+    bool is_ordered = model_is_ordered(m, j->tube);
+    if (j->key.ptr == NULL || !updates(m, j->tube) || (is_ordered && j->group.len > 0)) {
+        return NULL;
+    }
+    struct model_job *twin = NULL;
+    for (int tries = 0; tries < 2; tries++) {
+        twin = find_waiting(m, j->tube, model_span(j->key_path), model_span(j->key), twin);
+        if (twin != NULL && twin->is_current && twin->body_order > j->body_order) {
+            return (is_ordered && twin->group.len > 0) || model_is_overdue(m, twin) ? NULL : twin;
+        }
+    }
+    return NULL;
+}
+
+bool model_supersede_retry(struct model *m, struct model_job *j, uint64_t delay_ns)
+{
+    struct model_job *newer = model_newer_job(m, j);
+    if (newer == NULL) {
+        return false;
+    }
+    struct put both = {.tube = j->tube, .q = {.pri = j->pri, .ttr = j->ttr}, .delay_ns = delay_ns};
+    count_unique(m, &both, CB_ACTION_SUPERSEDED);
+    m->n_removed++;
+    m->n_retries_superseded++;
+    model_forget_job(m, j->id, false);
+    model_delete_job(m, j);
+    merge(m, &both, newer);
+    model_settle(m, newer);
+    newer->pri = both.q.pri;
+    newer->ttr = both.q.ttr;
+    make_due(m, newer, both.delay_ns);
+    return true;
 }
 
 uint64_t model_put_scheduled(struct model *m, const struct cb_command *q)
@@ -291,15 +362,46 @@ static void put_deduplicated(struct model *m, struct put *p)
     }
 }
 
+/* Returns the put that may be the resend of this late one, or NULL. */
+static const struct model_resend *
+find_early_resend(const struct model *m, const struct put *p, const struct cb_command *q)
+{
+    const struct model_recent *r = model_find_recent(m, p->tube, q);
+    uint64_t window = model_policy(m, p->tube, CB_POLICY_RESEND_WINDOW)->n * CB_NS_PER_S;
+    return r != NULL && r->conn_order != p->conn->order && r->put.at + q->left_ns > m->now &&
+                   r->put.at + window > m->now
+               ? &r->put
+               : NULL;
+}
+
 static void put_resendable(struct model *m, struct put *p, const struct cb_command *q)
 {
+    bool may_be_late = q->op == CB_OP_PUT_LATE && m->level >= JSM_LEVEL_ORDER;
+    p->conn->half_closed |= may_be_late;
+    p->is_tracked = q->op != CB_OP_PUT;
     struct model_resend *first = model_find_resend(m, p->conn, q);
     bool has_room = fits(m, 1, q->body.len) && model_cap(m, p->tube, 1, q->body.len) == NULL &&
                     model_may_stand_by(m, q->body.len);
-    bool updates = model_policy(m, p->tube, CB_POLICY_UNIQUE) != NULL &&
-                   model_policy(m, p->tube, CB_POLICY_ON_DUPLICATE) != NULL;
-    p->is_tracked = q->op == CB_OP_PUT_TRACKED;
-    if (first == NULL || (first->conn != NULL && (updates || !has_room))) {
+    struct model_resend r = {.is_tracked = true,
+                             .pri = q->pri,
+                             .delay = q->delay,
+                             .ttr = q->ttr,
+                             .conn = p->conn,
+                             .request = p->request};
+    bool is_first_alive = first == NULL || (first->conn != NULL && !first->conn->half_closed);
+    const struct model_resend *resend =
+        may_be_late && is_first_alive ? find_early_resend(m, p, q) : NULL;
+    if (resend != NULL && has_room) {
+        model_stand_by_late(m, r, p->tube, q->body);
+        reply(m, p, resend->id, false);
+        return;
+    }
+    if (resend != NULL) {
+        put_deduplicated(m, p);
+        return;
+    }
+    uint64_t first_order = first != NULL ? first->order : 0;
+    if (first == NULL || (first->conn != NULL && (updates(m, p->tube) || !has_room))) {
         put_deduplicated(m, p);
     } else {
         if (first->conn == NULL) {
@@ -311,15 +413,16 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
         reply(m, p, first->id, false);
         model_forget(m, first);
     }
-    struct model_resend r = {.id = p->id,
-                             .n_late = p->source.n_late,
-                             .is_tracked = true,
-                             .pri = q->pri,
-                             .delay = q->delay,
-                             .ttr = q->ttr,
-                             .conn = p->conn,
-                             .request = p->request};
+    r.id = p->id;
+    r.n_late = p->source.n_late;
     memcpy(r.late, p->source.late, sizeof(r.late));
+    if (p->id != 0 && m->level >= JSM_LEVEL_ORDER) {
+        first = first_order != 0 ? model_find_resend(m, p->conn, q) : NULL;
+        if (first != NULL && first->order == first_order) {
+            model_forget(m, first);
+        }
+        model_note_recent(m, r, q, first_order == 0);
+    }
     if (p->id != 0 && p->is_tracked) {
         model_remember(m, r, p->tube, q->body);
     }

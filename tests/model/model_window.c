@@ -23,6 +23,12 @@ static void drop_standby(struct model *m, uint32_t i)
     TAKE_OUT(m->standbys, m->n_standbys, i);
 }
 
+static void drop_recent(struct model *m, uint32_t i)
+{
+    free_put(&m->recent[i].put);
+    TAKE_OUT(m->recent, m->n_recent, i);
+}
+
 void model_windows_fini(struct model *m)
 {
     while (m->n_resends > 0) {
@@ -31,6 +37,10 @@ void model_windows_fini(struct model *m)
     while (m->n_standbys > 0) {
         drop_standby(m, 0);
     }
+    while (m->n_recent > 0) {
+        drop_recent(m, 0);
+    }
+    cb_free(m->recent);
     cb_free(m->resends);
     cb_free(m->standbys);
 }
@@ -109,6 +119,12 @@ static void evict_one(struct model *m)
 
 void model_purge_windows(struct model *m)
 {
+    for (uint32_t step = 0; step < m->steps_max && m->n_recent > 0 &&
+                            (m->now >= m->recent[0].put.at + 60 * CB_NS_PER_S ||
+                             model_exceeds(m, JSM_LIMIT_REMEMBERED, m->n_resends + m->n_recent));
+         step++) {
+        drop_recent(m, 0);
+    }
     for (uint32_t step = 0; step < m->steps_max; step++) {
         bool has_invalid = false;
         for (uint32_t i = 0; i < m->n_resends; i++) {
@@ -163,6 +179,7 @@ void model_remember(struct model *m,
     r.tube = model_copy(model_span(t->name));
     r.body = model_copy(body);
     r.at = m->now;
+    r.order = ++m->last_order;
     r.until = m->now + model_policy(m, t, key_of(&r))->n * CB_NS_PER_S;
     r.window = m->level < JSM_LEVEL_RECEIPTS ? 0 : window_of(m, &r);
     PUSH(m->resends, m->n_resends, r);
@@ -208,9 +225,52 @@ struct model_resend *model_find_duplicate(struct model *m,
     return NULL;
 }
 
-static unsigned doubt_of(const struct model_conn *c)
+static unsigned doubt_of(const struct model_resend *r)
 {
-    return c == NULL ? 3 : c->half_closed ? 2 : c->session->detached;
+    const struct model_conn *c = r->conn;
+    return c == NULL ? 3 : r->has_arrived ? 0 : c->half_closed ? 2 : c->session->detached;
+}
+
+static bool is_equal(const struct model_resend *r, struct cb_span tube, const struct cb_command *q)
+{
+    return r->pri == q->pri && r->delay == q->delay && r->ttr == q->ttr &&
+           cb_span_eq(model_span(r->body), q->body) && cb_span_eq(model_span(r->tube), tube);
+}
+
+static struct model_recent *
+find_recent(const struct model *m, struct cb_span tube, const struct cb_command *q)
+{
+    for (uint32_t i = 0; i < m->n_recent; i++) {
+        if (is_equal(&m->recent[i].put, tube, q)) {
+            return &m->recent[i];
+        }
+    }
+    return NULL;
+}
+
+struct model_recent *
+model_find_recent(const struct model *m, const struct model_tube *t, const struct cb_command *q)
+{
+    return find_recent(m, model_span(t->name), q);
+}
+
+void model_note_recent(struct model *m,
+                       struct model_resend put,
+                       const struct cb_command *q,
+                       bool is_unmatched)
+{
+    const struct model_conn *c = put.conn;
+    const struct model_recent *earlier = model_find_recent(m, c->used, q);
+    if (earlier != NULL) {
+        drop_recent(m, (uint32_t)(earlier - m->recent));
+    }
+    put.conn = NULL;
+    put.tube = model_copy(model_span(c->used->name));
+    put.body = model_copy(q->body);
+    put.at = m->now;
+    put.order = ++m->last_order;
+    PUSH(m->recent, m->n_recent,
+         ((struct model_recent){put, c->session->id, c->order, is_unmatched}));
 }
 
 struct model_resend *
@@ -219,9 +279,8 @@ model_find_resend(struct model *m, const struct model_conn *c, const struct cb_c
     struct model_resend *best = NULL;
     for (uint32_t i = 0; i < m->n_resends; i++) {
         struct model_resend *r = &m->resends[i];
-        if (r->is_tracked && has_body(r, c->used, q->body) && r->pri == q->pri &&
-            r->delay == q->delay && r->ttr == q->ttr &&
-            doubt_of(r->conn) > (best != NULL ? doubt_of(best->conn) : 0)) {
+        if (r->is_tracked && is_equal(r, model_span(c->used->name), q) &&
+            doubt_of(r) > (best != NULL ? doubt_of(best) : 0)) {
             best = r;
         }
     }
@@ -230,7 +289,7 @@ model_find_resend(struct model *m, const struct model_conn *c, const struct cb_c
         return model_find_resend(m, c, q);
     }
     if (best == NULL || best->conn == c ||
-        (doubt_of(best->conn) == 1 && best->conn->session == c->session)) {
+        (doubt_of(best) == 1 && best->conn->session == c->session)) {
         return NULL;
     }
     return absorbs(m, best, c, c->used) ? best : NULL;
@@ -308,6 +367,18 @@ void model_stand_by(struct model *m, struct model_resend *first)
     m->n_standbys_kept++;
 }
 
+void model_stand_by_late(struct model *m,
+                         struct model_resend put,
+                         const struct model_tube *t,
+                         struct cb_span body)
+{
+    put.tube = model_copy(model_span(t->name));
+    put.body = model_copy(body);
+    model_stand_by(m, &put);
+    m->standbys[m->n_standbys - 1].is_late = true;
+    m->n_late_puts++;
+}
+
 void model_run_standby(struct model *m, struct model_standby *s)
 {
     const struct cb_command q = {.pri = s->put.pri,
@@ -344,10 +415,57 @@ void model_received(struct model *m, const struct model_conn *c, uint64_t positi
     release_standbys(m, c, position);
 }
 
-void model_doubt(struct model *m, const struct model_conn *c)
+void model_release_late(struct model *m, const struct model_conn *c)
+{
+    for (uint32_t i = 0; i < m->n_standbys; i++) {
+        struct model_resend *put = &m->standbys[i].put;
+        if (put->conn == c && m->standbys[i].is_late) {
+            put->conn = NULL;
+            put->until = m->now;
+        }
+    }
+}
+
+void model_arrived(struct model *m, const struct model_conn *c, uint64_t position)
+{
+    if (m->level < JSM_LEVEL_ORDER) {
+        return;
+    }
+    for (uint32_t i = 0; i < m->n_resends; i++) {
+        m->resends[i].has_arrived |= m->resends[i].conn == c && m->resends[i].request < position;
+    }
+    release_standbys(m, c, position);
+}
+
+static bool was_resent(struct model *m, const struct model_resend *r, bool has_session_ended)
+{
+    const struct cb_command q = {
+        .pri = r->pri, .delay = r->delay, .ttr = r->ttr, .body = model_span(r->body)};
+    struct model_recent *later = find_recent(m, model_span(r->tube), &q);
+    bool was = later != NULL && later->is_unmatched && later->put.order > r->order &&
+               (has_session_ended ? later->session != r->conn->session->id
+                                  : later->conn_order != r->conn->order);
+    if (was) {
+        later->is_unmatched = false;
+    }
+    return was;
+}
+
+void model_doubt(struct model *m, const struct model_conn *c, bool has_session_ended)
 {
     for (uint32_t i = 0; i < m->n_resends; i++) {
-        m->resends[i].conn = m->resends[i].conn != c ? m->resends[i].conn : NULL;
+        struct model_resend *r = &m->resends[i];
+        if (r->conn != c) {
+            continue;
+        }
+        if ((has_session_ended && r->has_arrived) || was_resent(m, r, has_session_ended)) {
+            model_forget(m, &m->resends[i--]);
+        } else {
+            r->conn = NULL;
+        }
+    }
+    if (has_session_ended) {
+        model_release_late(m, c);
     }
     for (uint32_t i = m->n_standbys; i-- > 0;) {
         const struct model_resend *put = &m->standbys[i].put;
@@ -365,9 +483,15 @@ void model_doubt(struct model *m, const struct model_conn *c)
 
 void model_reattached(struct model *m, const struct model_session *s)
 {
-    for (uint32_t i = 0; m->n_standbys > 0 && i < m->n_conns; i++) {
-        if (m->conns[i]->session == s && !m->conns[i]->half_closed) {
-            release_standbys(m, m->conns[i], UINT64_MAX);
+    for (uint32_t i = 0; i < m->n_standbys; i++) {
+        struct model_resend *put = &m->standbys[i].put;
+        if (put->conn == NULL || put->conn->session != s || put->conn->half_closed) {
+            continue;
+        }
+        if (m->level >= JSM_LEVEL_ORDER) {
+            put->until = cb_min(put->until, m->now + 3 * CB_NS_PER_S);
+        } else {
+            release_standbys(m, put->conn, UINT64_MAX);
         }
     }
 }

@@ -117,9 +117,24 @@ void model_unwatch(struct model *m, struct model_conn *c, uint32_t i)
 
 /* ---- jobs ---- */
 
+void model_answer_reserved(struct model *m, const struct model_job *j, uint64_t request)
+{
+    bool is_limited = m->level >= JSM_LEVEL_RECEIPTS &&
+                      (model_policy(m, j->tube, CB_POLICY_CONCURRENCY) != NULL ||
+                       model_group_limit(m, j->tube) > 0);
+    struct model_bytes body = model_copy(model_span(j->body));
+    model_answer(m, j->holder,
+                 (struct jsm_result){.request = request,
+                                     .outcome = JSM_RESERVED,
+                                     .id = j->id,
+                                     .count = is_limited,
+                                     .body = {body.ptr, body.len}});
+}
+
 void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *j, uint64_t request)
 {
     model_settle(m, j);
+    model_group_leave_state(m, j);
     model_group_join_order(m, j);
     j->state = JSM_JOB_RESERVED;
     j->holder = c;
@@ -128,19 +143,10 @@ void model_reserve_job(struct model *m, struct model_conn *c, struct model_job *
     j->deadline = m->now + j->ttr * CB_NS_PER_S;
     j->reserves++;
     model_group_take_turn(m, j);
-    j->is_blameless = false;
+    j->is_blameless = j->is_undelivered = j->awaits_worker = false;
     j->open_runs += j->key.ptr != NULL && m->level >= JSM_LEVEL_RECEIPTS;
-    bool is_limited = m->level >= JSM_LEVEL_RECEIPTS &&
-                      (model_policy(m, j->tube, CB_POLICY_CONCURRENCY) != NULL ||
-                       model_group_limit(m, j->tube) > 0);
     model_count_grant(m, j->tube);
-    struct model_bytes body = model_copy(model_span(j->body));
-    model_answer(m, c,
-                 (struct jsm_result){.request = request,
-                                     .outcome = JSM_RESERVED,
-                                     .id = j->id,
-                                     .count = is_limited,
-                                     .body = {body.ptr, body.len}});
+    model_answer_reserved(m, j, request);
 }
 
 void model_stop_waiting(struct model *m, struct model_conn *c)
@@ -271,12 +277,13 @@ void model_make_ready_or_delayed(struct model *m, struct model_job *j, uint32_t 
 void model_kick_job(struct model *m, struct model_job *j)
 {
     model_count_kick(m, j);
+    model_group_leave_state(m, j);
     model_make_ready(m, j);
 }
 
 void model_bury_job(struct model *m, struct model_job *j)
 {
-    model_group_end_hold(m, j);
+    model_group_leave_state(m, j);
     model_group_join_order(m, j);
     j->state = JSM_JOB_BURIED;
     j->holder = NULL;
@@ -374,33 +381,37 @@ void model_conn_leave(struct model *m, struct model_conn *c)
     c->watched = NULL;
 }
 
-/* Jobs whose attempt fails cannot be given back in bulk. */
-static void give_back_failed(struct model *m, const struct model_conn *c)
+void model_give_back_before_bulk(struct model *m, const struct model_conn *c, uint32_t how)
 {
-    struct model_job *first;
-    do {
-        first = NULL;
-        for (uint32_t i = 0; i < m->n_jobs; i++) {
-            struct model_job *j = m->jobs[i];
-            if (j->state == JSM_JOB_RESERVED && j->holder == c &&
-                (first == NULL || j->order < first->order) &&
-                model_failure(m, j, CB_FAILURE_DISCONNECT) != 0) {
-                first = j;
-            }
+    struct model_job **jobs = NULL;
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < m->n_jobs; i++) {
+        struct model_job *j = m->jobs[i];
+        if (j->state == JSM_JOB_RESERVED && j->holder == c &&
+            ((how != 0 ? model_failure(m, j, (enum cb_failure)how) != 0
+                       : model_must_await_worker(m, j)) ||
+             model_newer_job(m, j) != NULL)) {
+            PUSH(jobs, n, j);
         }
-        if (first != NULL) {
-            model_give_back(m, first, CB_FAILURE_DISCONNECT, 0);
+    }
+    while (n > 0) {
+        uint32_t first = 0;
+        for (uint32_t i = 1; i < n; i++) {
+            first = jobs[i]->order < jobs[first]->order ? i : first;
         }
-    } while (first != NULL);
+        model_give_back(m, jobs[first], how, 0);
+        TAKE_OUT(jobs, n, first);
+    }
+    cb_free(jobs);
 }
 
 void model_conn_close(struct model *m, struct model_conn *c, uint32_t how)
 {
     model_stop_waiting(m, c);
     model_received(m, c, UINT64_MAX);
-    if (how != 0 && model_n_held(m, c) > m->steps &&
+    if (model_n_held(m, c) > m->steps &&
         !model_exceeds(m, JSM_LIMIT_BLAMED_JOBS, model_n_held(m, c))) {
-        give_back_failed(m, c);
+        model_give_back_before_bulk(m, c, how);
     }
     uint32_t n = model_n_held(m, c);
     if (n > m->steps) {

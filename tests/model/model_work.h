@@ -35,6 +35,8 @@ struct model_tube *model_tube_make(struct model *m, struct cb_span name);
 void model_tube_maybe_die(struct model *m, struct model_tube *t);
 void model_unwatch(struct model *m, struct model_conn *c, uint32_t i);
 
+/* Replies with a job that its holder has reserved. */
+void model_answer_reserved(struct model *m, const struct model_job *j, uint64_t request);
 void model_reserve_job(struct model *m,
                        struct model_conn *c,
                        struct model_job *j,
@@ -64,6 +66,8 @@ uint64_t model_margin(const struct model *m, const struct model_conn *c);
 void model_conn_open(struct model *m, struct model_session *s, uint64_t number);
 /* `how` is as for model_give_back. */
 void model_conn_close(struct model *m, struct model_conn *c, uint32_t how);
+/* Gives back those of its jobs that will not simply become ready. */
+void model_give_back_before_bulk(struct model *m, const struct model_conn *c, uint32_t how);
 /* It leaves its tubes and the list of connections; what it holds stays. */
 void model_conn_leave(struct model *m, struct model_conn *c);
 uint32_t model_n_held(const struct model *m, const struct model_conn *c);
@@ -128,6 +132,10 @@ void model_put(struct model *m,
                struct model_tube *t,
                uint64_t request,
                const struct cb_command *q);
+/* Returns the waiting job that would supersede the retry of this one, or NULL. */
+struct model_job *model_newer_job(const struct model *m, const struct model_job *j);
+/* Returns false if there is none. */
+bool model_supersede_retry(struct model *m, struct model_job *j, uint64_t delay_ns);
 /* Returns the id of the job. */
 uint64_t model_put_scheduled(struct model *m, const struct cb_command *q);
 
@@ -150,9 +158,23 @@ void model_note_timeout(struct model *m, const struct model_job *j);
 bool model_may_stand_by(const struct model *m, uint64_t body_len);
 /* Turns `first` into a standby. */
 void model_stand_by(struct model *m, struct model_resend *first);
+/* Keeps a put whose resend came first. */
+void model_stand_by_late(struct model *m,
+                         struct model_resend put,
+                         const struct model_tube *t,
+                         struct cb_span body);
+/* Returns the latest put that equals `q`, or NULL. */
+struct model_recent *
+model_find_recent(const struct model *m, const struct model_tube *t, const struct cb_command *q);
+void model_note_recent(struct model *m,
+                       struct model_resend put,
+                       const struct cb_command *q,
+                       bool is_unmatched);
+void model_release_late(struct model *m, const struct model_conn *c);
+void model_arrived(struct model *m, const struct model_conn *c, uint64_t position);
 void model_run_standby(struct model *m, struct model_standby *s);
 void model_received(struct model *m, const struct model_conn *c, uint64_t position);
-void model_doubt(struct model *m, const struct model_conn *c);
+void model_doubt(struct model *m, const struct model_conn *c, bool has_session_ended);
 void model_reattached(struct model *m, const struct model_session *s);
 void model_windows_fini(struct model *m);
 

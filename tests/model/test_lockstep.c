@@ -65,6 +65,7 @@ static struct {
     uint64_t starved, suspended, dropped;
     uint64_t bodies_away, results_away;
     uint64_t superseded, standbys_run, standbys_dropped;
+    uint64_t late_puts, awaited, retries_superseded, resumed;
     uint64_t held_back, unsettled_in_group, paused_by_rules;
 } reached;
 
@@ -84,11 +85,15 @@ static void note_reached(const struct model *m)
 {
     reached.dropped += m->dropped;
     reached.superseded += m->n_actions[CB_ACTION_SUPERSEDED] > 0;
+    reached.late_puts += m->n_late_puts;
+    reached.awaited += m->n_awaited;
+    reached.retries_superseded += m->n_retries_superseded;
     reached.standbys_run += m->n_standbys_run > 0;
     reached.standbys_dropped += m->n_standbys_kept > m->n_standbys_run + m->n_standbys;
     if (m->n_jobs > 0) {
         const struct model_job *j = m->jobs[m->n_jobs / 2];
         reached.held_back += model_is_held_back(m, j);
+        reached.resumed += j->group_resumed != 0;
         reached.unsettled_in_group += j->bulk != 0 && j->group.len > 0;
         reached.paused_by_rules += j->tube->groups.pause_steps > 0;
     }
@@ -370,6 +375,8 @@ static void test_lockstep(void **state)
     assert_true(reached.superseded > 0 && reached.standbys_run > 0 && reached.standbys_dropped > 0);
     assert_true(reached.held_back > 0 && reached.unsettled_in_group > 0 &&
                 reached.paused_by_rules > 0);
+    assert_true(reached.late_puts > 0 && reached.awaited > 0 && reached.retries_superseded > 0 &&
+                reached.resumed > 0);
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);
 }

@@ -86,8 +86,11 @@ static void check_expiry(struct check *c)
             bool is_indexed = check_heap_has(&t->expiring_jobs, &j->expiry_node);
             CHECK(c, is_indexed == cb_heap_node_is_in(&j->expiry_node));
             CHECK(c, !is_indexed || jsm_job_is_waiting(j));
+            bool is_set_aside =
+                jsm_member_of(j) != NULL && cb_list_is_linked(&jsm_member_of(j)->spared);
             CHECK(c, is_indexed || !is_complete || !jsm_job_is_waiting(j) ||
-                         jsm_job_is_deferred(j) || jsm_expiry_is_exempt(j));
+                         jsm_job_is_deferred(j) || is_set_aside ||
+                         (jsm_expiry_is_exempt(j) && t->has_exempt_jobs));
             n += is_indexed;
         }
         bool expires = n > 0 && jsm_expire_of(t) != NULL;
@@ -150,13 +153,15 @@ static void check_failures(struct check *c)
 static void check_group(struct check *c, const struct jsm_group *g)
 {
     const struct jsm_groups *groups = g->tube->groups;
-    uint32_t n_reserved = 0;
+    uint32_t n_reserved = 0, n_awaiting = 0;
     for (uint32_t i = 0; i < g->first.len; i++) {
         const struct jsm_member *member =
             CB_CONTAINER(g->first.nodes[i], struct jsm_member, by_first);
         n_reserved += member->job->stored_state == JSM_JOB_RESERVED;
+        n_awaiting += jsm_group_awaits_worker(member->job);
     }
     CHECK(c, g->n_jobs > 0 && g->n_reserved == n_reserved && g->first.len == g->last.len);
+    CHECK(c, g->n_held == n_reserved + n_awaiting);
     CHECK(c, jsm_group_find(g->tube, cb_span(g->name, g->name_len)) == g);
     CHECK(c, check_heap_has(&groups->by_size, &g->by_size));
     CHECK(c, check_heap_has(&groups->by_rank, &g->by_rank) == (g->ready.len > 0));
@@ -170,17 +175,18 @@ static void check_group(struct check *c, const struct jsm_group *g)
 
 static void check_groups_of(struct check *c, const struct jsm_groups *groups)
 {
-    uint64_t n_jobs = 0, n_groups = 0, n_throttled = 0;
+    uint64_t n_jobs = 0, n_groups = 0, n_reserved = 0, n_throttled = 0;
     CB_LIST_FOREACH(it, &groups->all)
     {
         const struct jsm_group *g = CB_CONTAINER(it, struct jsm_group, link);
         check_group(c, g);
         n_groups++;
         n_jobs += g->n_jobs;
+        n_reserved += g->n_reserved;
         n_throttled += g->ready.len > 0 && g->rank.is_throttled;
     }
     CHECK(c, n_jobs > 0 && n_jobs == groups->n_jobs && n_groups == groups->by_size.len);
-    CHECK(c, n_throttled == groups->n_throttled);
+    CHECK(c, n_reserved == groups->n_reserved && n_throttled == groups->n_throttled);
     CHECK(c, (groups->n_stale > 0) == check_heap_has(&c->m->all_groups->stale, &groups->stale));
     check_block(&c->memory.jobs, sizeof(*groups));
     check_stored(c, &groups->stored, false);
@@ -369,11 +375,25 @@ static void check_standbys(struct check *c)
     CHECK(c, n == c->m->windows->n_standbys && bytes == c->m->windows->standby_bytes);
 }
 
+static void check_recent_puts(struct check *c)
+{
+    uint64_t n = 0;
+    CB_LIST_FOREACH(it, &c->m->windows->recent)
+    {
+        const struct jsm_recent *r = CB_CONTAINER(it, struct jsm_recent, link);
+        CHECK(c, jsm_recent_find(c->m, r->digest) == r);
+        check_block(&c->memory.windows, sizeof(*r));
+        check_stored(c, &r->stored, true);
+        n++;
+    }
+    CHECK(c, n == c->m->windows->recent_by_body.len);
+}
+
 static void check_windows(struct check *c)
 {
     const struct jsm_windows *all = c->m->windows;
-    const struct cb_map *maps[] = {&all->open_by_name, &all->loading, &all->by_job, &all->by_body,
-                                   &all->candidates};
+    const struct cb_map *maps[] = {&all->open_by_name, &all->loading,    &all->by_job,
+                                   &all->by_body,      &all->candidates, &all->recent_by_body};
     uint64_t n_puts = 0, n_open = 0;
     CB_LIST_FOREACH(it, &all->all)
     {
@@ -389,6 +409,7 @@ static void check_windows(struct check *c)
     check_heap(c, &all->by_end);
     check_map_values(c, &all->candidates, check_candidates);
     check_standbys(c);
+    check_recent_puts(c);
 }
 
 void check_features(struct check *c)

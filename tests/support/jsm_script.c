@@ -155,6 +155,11 @@ static const struct {
     {"put", CB_OP_PUT, "pdtb"},
     {"tracked", CB_OP_PUT_TRACKED, "pdtb"},
     {"received", CB_OP_CONN_RECEIVED, "R"},
+    {"late", CB_OP_PUT_LATE, "lpdtb"},
+    {"arrived", CB_OP_CONN_ARRIVED, "R"},
+    {"drop", CB_OP_CONN_DROP, "R"},
+    {"drop-undelivered", CB_OP_CONN_DROP, ""},
+    {"reserve-again", CB_OP_RESERVE_AGAIN, "ir"},
     {"doubt", CB_OP_CONN_DOUBT, ""},
     {"put-received", CB_OP_PUT_RECEIVED, "i"},
     {"abort", CB_OP_CONN_ABORT, ""},
@@ -198,6 +203,12 @@ static void set_field(struct jsm_script *s, struct cb_command *q, char field, in
         break;
     case 'c':
         q->count = (uint32_t)jsm_script_number(s, i);
+        break;
+    case 'l':
+        q->left_ns = jsm_script_seconds(jsm_script_word(s, i));
+        break;
+    case 'r':
+        q->position = jsm_script_number(s, i);
         break;
     case 'R':
         q->position = CB_ID_MAX;

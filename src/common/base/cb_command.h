@@ -42,7 +42,7 @@ static inline bool cb_op_is_known(uint32_t op)
 
 static inline bool cb_op_is_put(uint32_t op)
 {
-    return op == CB_OP_PUT || op == CB_OP_PUT_TRACKED;
+    return op == CB_OP_PUT || op == CB_OP_PUT_TRACKED || op == CB_OP_PUT_LATE;
 }
 
 /* Fields that the operation does not have are 0. */

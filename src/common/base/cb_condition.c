@@ -13,9 +13,10 @@ const char *cb_condition_name(uint32_t condition)
 
 const char *cb_cause_name(uint32_t cause)
 {
-    return cause == CB_CAUSE_BURY        ? "bury"
-           : cause == CB_CAUSE_EXCEPTION ? "exception"
-                                         : cb_failure_name(cause);
+    return cause == CB_CAUSE_BURY              ? "bury"
+           : cause == CB_CAUSE_EXCEPTION       ? "exception"
+           : cause == CB_CAUSE_CONNECTION_LOST ? "connection_lost"
+                                               : cb_failure_name(cause);
 }
 
 static bool contains(struct cb_span body, const char *text)

@@ -68,6 +68,8 @@
 #define CB_OPERATIONS_MAX 4096
 /* What a proxy tells of itself: a few numbers, and the addresses that it was given. */
 #define CB_PROXY_PROFILE_MAX (4 * CB_KIB)
+/* A proxy sends a message every second. After this time without one, its puts may be late. */
+#define CB_SESSION_GAP_NS (1200 * CB_NS_PER_MS)
 /* Connections of one session; a proxy has fewer descriptors than that. */
 #define CB_CONNS_PER_SESSION_MAX 1000000
 /* Tubes that one connection watches. They are stored in one record. */

@@ -62,6 +62,18 @@ static inline void cb_list_remove(struct cb_list *node)
     cb_list_init(node);
 }
 
+/* Appends all nodes of `from` to `head`, in constant time. */
+static inline void cb_list_move_all(struct cb_list *head, struct cb_list *from)
+{
+    if (!cb_list_is_empty(from)) {
+        from->next->prev = head->prev;
+        from->prev->next = head;
+        head->prev->next = from->next;
+        head->prev = from->prev;
+        cb_list_init(from);
+    }
+}
+
 /* NULL when empty. */
 static inline struct cb_list *cb_list_first(const struct cb_list *head)
 {

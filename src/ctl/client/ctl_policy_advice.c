@@ -52,6 +52,7 @@ static const struct dependency {
     {CB_POLICY_ON_DUPLICATE, CB_POLICY_UNIQUE, CB_POLICY_UNIQUE},
     {CB_POLICY_GROUP_CONCURRENCY, CB_POLICY_GROUP, CB_POLICY_GROUP},
     {CB_POLICY_ORDERED, CB_POLICY_GROUP, CB_POLICY_GROUP},
+    {CB_POLICY_TURNS, CB_POLICY_GROUP, CB_POLICY_GROUP},
 };
 
 /* A wide pattern may set a key for narrower ones, which follow it in the set. */

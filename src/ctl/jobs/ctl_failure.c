@@ -11,13 +11,14 @@ static const char *const explanations[] = {
     [CB_FAILURE_EXPIRED] = "it waited too long",
     [CB_CAUSE_BURY] = "it was buried",
     [CB_CAUSE_EXCEPTION] = "its handler threw an exception",
+    [CB_CAUSE_CONNECTION_LOST] = "its worker lost the connection, and may still be running it",
 };
 
 /* Without a policy's count, each reservation of a job that still failed was an attempt. Laravel
  * counts in the same way. */
 static uint64_t attempts_of(const struct wire_job_row *job)
 {
-    if (job->attempts > 0) {
+    if (job->attempts > 0 || job->cause == CB_CAUSE_CONNECTION_LOST) {
         return job->attempts + (job->cause == CB_CAUSE_BURY && job->reserves > job->attempts);
     }
     return job->condition != CB_CONDITION_NONE ? job->reserves : 0;

@@ -2,40 +2,19 @@
 
 #include <inttypes.h>
 
-#include "common/base/cb_math.h"
-#include "common/base/cb_sort.h"
-#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
 
-/* Limits the jobs between a check and its action. kick-job has no condition, and bury-if has
- * none for the tube. */
-#define BATCH 100
-
-struct entry {
-    uint64_t id, kicks, place;
-};
-
-static bool applies(const struct ctl_move *m, uint32_t state)
+static uint32_t states_of(const struct ctl_move *m)
 {
-    return m->state != 0 ? state == m->state : state == WIRE_JOB_READY || state == WIRE_JOB_DELAYED;
+    return m->state != 0 ? 1U << m->state : 1U << WIRE_JOB_READY | 1U << WIRE_JOB_DELAYED;
 }
 
 static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_move *m = data;
-    if (applies(m, job->state)) {
-        const struct entry e = {.id = job->id, .kicks = job->kicks, .place = job->place};
-        cb_buf_append(&m->jobs, &e, sizeof(e));
-        m->count++;
+    if (job->state <= WIRE_JOB_BURIED && (states_of(m) >> job->state & 1) != 0) {
+        ctl_batch_add(&m->jobs, job);
     }
-}
-
-/* A waiting worker gets the first job that is kicked, so each group must move in its order. */
-static int by_place(const void *a, const void *b)
-{
-    const struct entry *x = a;
-    const struct entry *y = b;
-    return x->place != y->place ? (x->place > y->place) - (x->place < y->place)
-                                : (x->id > y->id) - (x->id < y->id);
 }
 
 bool ctl_move_list(struct ctl_move *m, struct ctl_queue *q, const struct ctl_filter *filter)
@@ -45,82 +24,56 @@ bool ctl_move_list(struct ctl_move *m, struct ctl_queue *q, const struct ctl_fil
     uint64_t below_id = 0;
     query.state = m->state;
     bool ok = ctl_queue_tube(q, m->tube, &row, &below_id) &&
+              ctl_admin_check_level(q->leader, q->targets, cb_op_specs[m->op].level,
+                                    "burying or kicking a selection") &&
               ctl_queue_select(q, query, filter, below_id, add, m);
-    cb_sort(m->jobs.base, m->count, sizeof(struct entry), by_place);
-    m->count = cb_min(m->count, m->limit);
+    ctl_batch_sort(&m->jobs, m->limit);
     return ok;
-}
-
-/* Reads the reply to the job's stats-job, and appends its command if the job is unchanged. */
-static bool check(const struct ctl_move *m,
-                  struct ctl_queue *q,
-                  const struct entry *e,
-                  struct cb_buf *commands,
-                  size_t *n_commands)
-{
-    struct beanstalk *p = &q->proxy;
-    char tube[CB_TUBE_NAME_MAX + 1];
-    char word[16];
-    uint32_t state = 0;
-    if (!beanstalk_read(p)) {
-        return false;
-    }
-    if (beanstalk_said(p, "NOT_FOUND")) {
-        return true;
-    }
-    beanstalk_stat(p, "tube", tube, sizeof(tube));
-    beanstalk_stat(p, "state", word, sizeof(word));
-    if (!beanstalk_expect(p, "OK") || !ctl_text_read_state(word, &state, q->error)) {
-        return false;
-    }
-    if (applies(m, state) && strcmp(tube, m->tube) == 0 &&
-        beanstalk_stat_number(p, "kicks") == e->kicks) {
-        if (m->is_kick) {
-            cb_buf_printf(commands, "kick-job %" PRIu64 "\r\n", e->id);
-        } else {
-            cb_buf_printf(commands, "bury-if %" PRIu64 " %s\r\n", e->id, word);
-        }
-        ++*n_commands;
-    }
-    return true;
-}
-
-static bool count_reply(struct ctl_move *m, struct ctl_queue *q)
-{
-    const char *done = m->is_kick ? "KICKED" : "BURIED";
-    if (ctl_queue_is_unsupported(q)) {
-        cb_buf_append_str(q->error, "burying selected jobs needs 0.3.0 or later on the proxy and "
-                                    "all members; see 'coolbeans upgrade-plan'");
-        return false;
-    }
-    m->moved += beanstalk_said(&q->proxy, done);
-    return beanstalk_said(&q->proxy, "NOT_FOUND") || beanstalk_expect(&q->proxy, done);
 }
 
 bool ctl_move_batch(struct ctl_move *m, struct ctl_queue *q)
 {
-    const struct entry *entries = (const struct entry *)(const void *)m->jobs.base + m->tried;
-    size_t n = cb_min(BATCH, m->count - m->tried);
-    size_t n_commands = 0;
-    struct cb_buf checks = CB_BUF_NULL;
-    struct cb_buf commands = CB_BUF_NULL;
-    for (size_t i = 0; i < n; i++) {
-        cb_buf_printf(&checks, "stats-job %" PRIu64 "\r\n", entries[i].id);
-    }
-    bool ok = beanstalk_send_pipelined(&q->proxy, &checks);
-    for (size_t i = 0; ok && i < n; i++) {
-        ok = check(m, q, &entries[i], &commands, &n_commands);
-    }
-    ok = ok && beanstalk_send(&q->proxy, cb_buf_span(&commands));
-    cb_buf_fini(&commands);
-    for (size_t i = 0; ok && i < n_commands; i++) {
-        ok = beanstalk_read(&q->proxy) && count_reply(m, q);
-    }
-    m->tried += n;
-    return ok;
+    const struct cb_command command = {
+        .op = m->op, .tube = cb_span_str(m->tube), .count = states_of(m)};
+    return ctl_batch_apply(&m->jobs, q, command, CTL_BATCH_MAX);
 }
 
-void ctl_move_fini(struct ctl_move *m)
+/* The tool resends the operation after a failover, and another operator may have been faster. */
+static bool has_had_effect(struct ctl_queue *q, enum cb_op op, const struct ctl_job *before)
 {
-    cb_buf_fini(&m->jobs);
+    struct ctl_job now;
+    if (!ctl_queue_stats(q, before->row.id, &now)) {
+        bool is_deleted = op == CB_OP_JOB_DELETE && beanstalk_said(&q->proxy, "NOT_FOUND");
+        if (is_deleted) {
+            cb_buf_clear(q->error);
+        }
+        return is_deleted;
+    }
+    if ((op == CB_OP_JOB_BURY && now.row.state == WIRE_JOB_BURIED) ||
+        (op == CB_OP_JOB_KICK && now.row.kicks != before->row.kicks)) {
+        return true;
+    }
+    cb_buf_printf(q->error,
+                  "job %" PRIu64 " was left unchanged, because its reservation has just ended; run "
+                  "the command again",
+                  now.row.id);
+    return false;
+}
+
+bool ctl_move_reserved(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job)
+{
+    const struct cb_command command = {.op = op,
+                                       .id = job->row.id,
+                                       .tube = cb_span_str(job->tube),
+                                       .count = 1U << WIRE_JOB_RESERVED,
+                                       .reserves = (uint32_t)job->row.reserves,
+                                       .kicks = (uint32_t)job->row.kicks};
+    struct wire_tube_row row;
+    struct cb_reply reply;
+    uint64_t next_id = 0;
+    /* The level is known once the leader has answered a request. */
+    return ctl_queue_tube(q, "default", &row, &next_id) &&
+           ctl_admin_check_level(q->leader, q->targets, cb_op_specs[op].level, "--force") &&
+           ctl_admin_apply(q->leader, &command, 1, &reply) &&
+           (reply.code == CB_REPLY_DONE || has_had_effect(q, op, job));
 }

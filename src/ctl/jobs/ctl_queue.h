@@ -102,6 +102,8 @@ struct ctl_job {
     struct wire_group_row group; /* valid if `row.group` is not empty */
 };
 
+/* Reads a job without its body. */
+CB_MUST_USE bool ctl_queue_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out);
 /* With its whole body; times are whole seconds. */
 CB_MUST_USE bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out);
 /* Adds what only the leader knows: holder, group, condition and cause. Needs `q->leader`. */

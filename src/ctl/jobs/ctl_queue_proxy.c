@@ -7,7 +7,7 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_queue.h"
 
-#define BURY_RULE "only its worker can bury a reserved job"
+#define BURY_RULE "'coolbeans bury --force' takes it from its worker"
 
 /* ---- one job ---- */
 
@@ -23,7 +23,7 @@ static bool ask_of_job(struct ctl_queue *q, const char *command, uint64_t id, co
     return beanstalk_expect(&q->proxy, reply);
 }
 
-static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
+bool ctl_queue_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
 {
     const struct beanstalk *p = &q->proxy;
     if (!ask_of_job(q, "stats-job", id, "OK")) {
@@ -60,7 +60,7 @@ static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
 
 bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
 {
-    if (!read_stats(q, id, out) || !ask_of_job(q, "peek", id, "FOUND")) {
+    if (!ctl_queue_stats(q, id, out) || !ask_of_job(q, "peek", id, "FOUND")) {
         return false;
     }
     out->row.body = q->proxy.body;
@@ -79,7 +79,7 @@ static bool change_job(
     if (!beanstalk_said(&q->proxy, "NOT_FOUND")) {
         return beanstalk_expect(&q->proxy, reply);
     }
-    if (read_stats(q, id, &job)) {
+    if (ctl_queue_stats(q, id, &job)) {
         cb_buf_printf(q->error, "job %" PRIu64 " is %s; %s", id, ctl_text_state(job.row.state),
                       rule);
     }
@@ -88,12 +88,14 @@ static bool change_job(
 
 bool ctl_queue_delete(struct ctl_queue *q, uint64_t id)
 {
-    return change_job(q, "delete", id, "DELETED", "only its worker can delete a reserved job");
+    return change_job(q, "delete", id, "DELETED",
+                      "'coolbeans delete --force' takes it from its worker");
 }
 
 bool ctl_queue_kick(struct ctl_queue *q, uint64_t id)
 {
-    return change_job(q, "kick-job", id, "KICKED", "only buried and delayed jobs can be kicked");
+    return change_job(q, "kick-job", id, "KICKED",
+                      "only buried and delayed jobs can be kicked, and reserved ones with --force");
 }
 
 bool ctl_queue_is_unsupported(const struct ctl_queue *q)
@@ -122,7 +124,7 @@ bool ctl_queue_bury(struct ctl_queue *q, uint64_t id)
 {
     struct ctl_job job;
     do { /* NOT_FOUND: the job's state has changed since it was read */
-        if (!read_stats(q, id, &job)) {
+        if (!ctl_queue_stats(q, id, &job)) {
             return false;
         }
         if (job.row.state == WIRE_JOB_BURIED) {

@@ -1,26 +1,21 @@
 /* Returns buried and dead-lettered jobs to work. The jobs are listed first, so one that fails again
  * meanwhile is not redriven twice.
  *
- * Owns:     the list: 16 bytes for each job.
+ * Owns:     the list of jobs.
  * Threads:  one; calls block.
  * Errors:   false with one line in the queue's buffer. */
 #ifndef CB_CTL_JOBS_CTL_REDRIVE_H
 #define CB_CTL_JOBS_CTL_REDRIVE_H
 
-#include "ctl/jobs/ctl_queue.h"
-
-/* Other clients' commands wait behind no more than these. */
-#define CTL_REDRIVE_BATCH 1000
+#include "ctl/jobs/ctl_batch.h"
 
 /* A zeroed one has no jobs. */
 struct ctl_redrive {
     char tube[CB_TUBE_NAME_MAX + 1];
     char origin[CB_TUBE_NAME_MAX + 1]; /* "": any */
-    uint64_t count;                    /* jobs that were listed */
-    uint64_t below_id;                 /* they all have a lower id */
-    uint64_t redriven;
+    uint64_t below_id;                 /* all listed jobs have a lower id */
     uint64_t of_symfony; /* failed jobs that were not listed, since only Symfony can retry them */
-    struct cb_buf jobs;  /* those not yet tried, by rising id */
+    struct ctl_batch jobs;
 };
 
 /* Returns whether the job is buried, or was dead-lettered and is not reserved. */
@@ -32,12 +27,10 @@ CB_MUST_USE bool ctl_redrive_list(struct ctl_redrive *r,
                                   const char *tube,
                                   const char *origin,
                                   const struct ctl_filter *filter);
-/* Redrives the next `most` jobs of the list, up to CTL_REDRIVE_BATCH, unless they have changed.
+/* Redrives the next `most` jobs of the list, up to CTL_BATCH_MAX, unless they have changed.
  * They go to the tube `to`. If that is NULL, they go to their origin or stay in their tube. */
 CB_MUST_USE bool
 ctl_redrive_batch(struct ctl_redrive *r, struct ctl_queue *q, const char *to, uint64_t most);
-/* Returns the id of the next job to redrive, or 0 at the end. */
-uint64_t ctl_redrive_next(const struct ctl_redrive *r);
 void ctl_redrive_fini(struct ctl_redrive *r);
 
 /* Redrives one job, unless it has changed since it was read. */

@@ -61,6 +61,7 @@ void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
     /* Like a reservation, this refers to a worker of the source. Without it, the copy needs no
      * higher feature level. */
     extras.open_runs = 0;
+    extras.version = 0; /* it counts the source's puts */
     /* These only inform, and would keep earlier releases from reading the backup. */
     extras.cause = 0;
     extras.cause_age_ns = 0;

@@ -11,7 +11,8 @@
 #define JSM_TOP_GROUPS_MAX 100
 
 /* A group is throttled if it has ready jobs, but its limit or order lets none run now. That is
- * normal. An ordered group is blocked if jobs wait behind one that is buried or being retried. */
+ * normal. An ordered group is blocked if jobs wait behind one that is reserved, buried or being
+ * retried. */
 struct jsm_groups_view {
     uint64_t groups, throttled, blocked;
     uint64_t jobs;       /* that have a group */
@@ -44,7 +45,7 @@ uint32_t jsm_read_top_groups(const struct jsm *m,
                              struct jsm_group_view *out,
                              uint32_t max);
 
-/* Returns true if `ordered` makes this job wait for another one, or would if it were set. */
+/* Returns true if `ordered` keeps this job from expiring now, or would if it were set. */
 bool jsm_read_is_behind(const struct jsm *m, uint64_t id);
 /* Works like jsm_list, but visits only the jobs of one group. */
 uint64_t jsm_list_group(const struct jsm *m, const struct jsm_listing *l, struct cb_span name);

@@ -220,7 +220,7 @@ static void write_groups(struct cb_buf *out, const struct tubes *t)
     } gauges[] = {
         {"coolbeans_tube_groups", "Groups that have jobs in a tube.", false},
         {"coolbeans_tube_groups_blocked",
-         "Groups whose jobs wait behind one that is buried or being retried.", false},
+         "Groups whose jobs wait behind one that is reserved, buried or being retried.", false},
         {"coolbeans_tube_group_blocked_seconds",
          "The longest time that a group of a tube has been blocked; 0 if none is.", true},
     };

@@ -35,11 +35,15 @@ static uint64_t count_actions(const struct jsm *m, uint32_t index)
     return sum;
 }
 
-/* Prometheus sees no increase in a new series, so the alert on forgotten puts needs a 0 first. */
-static bool may_forget(const struct jsm *m, uint32_t index)
+/* Prometheus sees no increase in a new series, so an action with an alert needs a 0 first. */
+static bool may_alert(const struct jsm *m, uint32_t index, unsigned action)
 {
     const struct cb_policy_value *values = jsm_read_policies(m)->all[index].values;
-    return values[CB_POLICY_DEDUP_WINDOW].n > 0 || values[CB_POLICY_RESEND_WINDOW].n > 0;
+    if (action == CB_ACTION_UNORDERED) {
+        return values[CB_POLICY_ORDERED].n > 0;
+    }
+    return action == CB_ACTION_FORGOTTEN &&
+           (values[CB_POLICY_DEDUP_WINDOW].n > 0 || values[CB_POLICY_RESEND_WINDOW].n > 0);
 }
 
 static void write_actions(struct cb_buf *out, const struct jsm *m, uint32_t index)
@@ -49,7 +53,7 @@ static void write_actions(struct cb_buf *out, const struct jsm *m, uint32_t inde
         const struct metrics_label labels[] = {
             {"pattern", jsm_read_policies(m)->all[index].pattern},
             {"action", cb_span_str(cb_policy_action_names[action])}};
-        if (counts[action] > 0 || (action == CB_ACTION_FORGOTTEN && may_forget(m, index))) {
+        if (counts[action] > 0 || may_alert(m, index, action)) {
             metrics_sample(out, ACTIONS, labels, 2, counts[action]);
         }
     }
@@ -64,7 +68,8 @@ void metrics_policies(const struct jsm *m, struct cb_buf *out)
     for (uint32_t i = 0; i < n_policies; i++) {
         uint64_t n_actions = count_actions(m, i);
         n_with_actions += n_actions > 0;
-        if (n_actions > 0 || may_forget(m, i)) {
+        if (n_actions > 0 || may_alert(m, i, CB_ACTION_FORGOTTEN) ||
+            may_alert(m, i, CB_ACTION_UNORDERED)) {
             active[n++] = (struct active_policy){i, n_actions};
         }
     }

@@ -174,8 +174,9 @@ static void add_expires(struct proposer *p)
     CB_LIST_FOREACH(it, &p->sessions)
     {
         struct prop_session *s = CB_CONTAINER(it, struct prop_session, link);
-        if (s->is_expiring && !s->expire_proposed) {
+        if (s->is_expiring && !s->expire_proposed && p->building.steps < CB_DUE_PER_ENTRY_MAX) {
             struct jsm_item item = {.kind = JSM_ITEM_END_SESSION, .session = s->id};
+            p->building.steps += jsm_read_item_steps(p->machine, &item);
             entry_builder_add(&p->builder, &item);
             s->expire_proposed = true;
             p->n_expiring--;

@@ -74,16 +74,17 @@ struct proposer_stream {
     uint64_t open_batch; /* WAITING: the own entry that holds its OPEN; 0: none does */
     bool was_opened;     /* its OPEN was applied */
 
-    uint64_t seq;           /* of its last message */
-    uint64_t turn;          /* proposer.turn at that message */
-    uint64_t seq_confirmed; /* as sent */
-    uint64_t sent_ns;       /* CLOCK_BOOTTIME of the last message to it */
-    bool has_resent;        /* the requests of earlier streams */
-    bool attached_is_due;   /* Attached is to be sent */
-    uint64_t expect;        /* request number to be asked for; 0: none */
-    uint64_t cursor;        /* results up to here were sent */
-    uint64_t told_request;  /* applied_request as sent */
-    struct cb_list reads;   /* struct prop_read, in the order of arrival */
+    uint64_t seq;            /* of its last message */
+    uint64_t turn;           /* proposer.turn at that message */
+    uint64_t seq_confirmed;  /* as sent */
+    uint64_t sent_ns;        /* CLOCK_BOOTTIME of the last message to it */
+    uint64_t next_resend_ns; /* prop_order_wants_resend returns false until then */
+    bool has_resent;         /* the requests of earlier streams */
+    bool attached_is_due;    /* Attached is to be sent */
+    uint64_t expect;         /* request number to be asked for; 0: none */
+    uint64_t cursor;         /* results up to here were sent */
+    uint64_t told_request;   /* applied_request as sent */
+    struct cb_list reads;    /* struct prop_read, in the order of arrival */
     uint32_t n_reads;
     bool waits_for_body; /* something waits until proposer_bodies_came */
     bool is_paused;      /* not read: its session's queue is full, or it waits to be attached */
@@ -263,6 +264,10 @@ void prop_order_begin(struct proposer *p);
 void prop_order_check(struct proposer *p, uint64_t now_ns);
 /* A request with this op was appended to the session's queue. */
 void prop_order_pushed(struct proposer *p, struct prop_session *s, enum cb_op op);
+/* Returns true if the message was delayed on its way, so its proxy must send the requests again. */
+bool prop_order_wants_resend(struct proposer *p,
+                             struct proposer_stream *st,
+                             const struct wire_to_node *m);
 /* Returns the session whose first item must be proposed next, or NULL if they may take turns. */
 struct prop_session *prop_order_first(struct proposer *p);
 

@@ -2,11 +2,14 @@
  *
  * resend-window recognizes a resend only if the first put and the close of its connection are
  * earlier in the log. Sessions take turns, so a resend through another proxy could get ahead of
- * both. Two rules prevent that, and both apply only while a policy has resend-window. */
+ * both. Two rules prevent that, and a third lets a proxy mark the puts that are late anyway. All apply only while a policy has resend-window. */
 #include "node/proposer/prop_internal.h"
 
 /* How long a new leader waits for the other proxies. They retry within 300 ms. */
 #define REATTACH_NS (400 * CB_NS_PER_MS)
+
+/* Limits what a slow or paused stream has to send twice. */
+#define RESEND_INTERVAL_NS (10 * CB_NS_PER_S)
 
 /* The items of a session below this offset go before all that are not marked, or marked later. */
 struct mark {
@@ -62,6 +65,25 @@ struct prop_session *prop_order_first(struct proposer *p)
         cb_buf_consume(&p->order.marks, sizeof(mark));
     }
     return NULL;
+}
+
+bool prop_order_wants_resend(struct proposer *p,
+                             struct proposer_stream *st,
+                             const struct wire_to_node *m)
+{
+    uint64_t now_ns = prop_boottime(p);
+    if (now_ns < st->session->heard_ns + CB_SESSION_GAP_NS || now_ns < st->next_resend_ns ||
+        !st->has_resent || !has_resend_window(p) ||
+        !jsm_read_rule(p->machine, JSM_RULE_LATE_REPORTS)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < m->n_requests; i++) {
+        if (m->requests[i].command.op == CB_OP_PUT_TRACKED) {
+            st->next_resend_ns = now_ns + RESEND_INTERVAL_NS;
+            return true;
+        }
+    }
+    return false;
 }
 
 void prop_order_begin(struct proposer *p)

@@ -28,7 +28,7 @@ static void add_space_item(struct proposer *p, bool is_short)
 static bool is_delete(uint32_t op)
 {
     return op == CB_OP_DELETE || op == CB_OP_DELETE_IF || op == CB_OP_DELETE_HERE ||
-           op == CB_OP_DELETE_HERE_IF || op == CB_OP_DELETE_IN;
+           op == CB_OP_DELETE_HERE_IF || op == CB_OP_DELETE_IN || op == CB_OP_JOB_DELETE;
 }
 
 bool prop_refuse_add(struct proposer *p, const struct jsm_item *request)

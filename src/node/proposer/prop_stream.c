@@ -316,6 +316,13 @@ bool proposer_stream_message(struct proposer *p,
     st->session->last_message = (struct wire_position){st->attach_number, m->seq};
     p->n_senders += st->turn != p->turn;
     st->turn = p->turn;
+    struct wire_to_node without_requests;
+    if (prop_order_wants_resend(p, st, m)) {
+        without_requests = *m;
+        without_requests.n_requests = 0;
+        m = &without_requests;
+        st->expect = st->session->next_request;
+    }
     st->session->heard_ns = prop_boottime(p);
     if (m->profile.len > 0) {
         cb_buf_clear(&st->profile);

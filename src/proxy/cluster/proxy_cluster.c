@@ -185,6 +185,7 @@ static void create_engine(struct proxy_cluster *p, uint32_t job_size_max)
         .client_reading = server_client_reading,
         .client_close = server_client_close,
         .client_delivery = server_client_delivery,
+        .client_has_ended = server_client_has_ended,
         .stream_open = stream_open,
         .stream_close = stream_close,
         .stream_send = stream_send,

@@ -33,6 +33,7 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     cb_list_init(&e->blocked);
     cb_list_init(&e->waiting);
     cb_list_init(&e->lingering);
+    cb_list_init(&e->unconfirmed);
     cb_map_init(&e->by_conn);
     cb_list_init(&e->reads_unsent);
     cb_list_init(&e->reads_sent);
@@ -72,6 +73,7 @@ void engine_stream_writable(struct engine *e, uint32_t node, uint64_t now_ns)
 
 static bool take_message(struct engine *e, const struct wire_to_proxy *m)
 {
+    engine_gap_check(e);
     if (!engine_link_take(e, m)) {
         return false;
     }
@@ -82,6 +84,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     e->link.window = m->window != 0 ? m->window : e->link.window;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
+    e->has_late_reports |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_LATE].level;
     engine_fence(e); /* before anything is answered */
     if (!engine_take_results(e, m) || !engine_take_applied(e, m->applied_request)) {
         return false;
@@ -153,6 +156,7 @@ bool engine_is_stopped(const struct engine *e)
 void engine_tick(struct engine *e, uint64_t now_ns)
 {
     e->now_ns = now_ns;
+    engine_gap_check(e);
     if (!e->link.fenced) {
         engine_fence(e);
     }
@@ -177,7 +181,7 @@ uint64_t engine_wake_ns(const struct engine *e)
     wake = watch < wake ? watch : wake;
     uint64_t choice = engine_cluster_wake_ns(e);
     wake = choice < wake ? choice : wake;
-    wake = cb_min(wake, engine_receipts_wake_ns(e));
+    wake = cb_min(wake, cb_min(engine_receipts_wake_ns(e), engine_gap_wake_ns(e)));
     if (e->conns_due_ns > e->now_ns && e->conns_due_ns < wake) {
         wake = e->conns_due_ns;
     }

@@ -61,6 +61,8 @@ struct engine_ops {
     /* Returns the state of the socket, also from within engine_client_gone. If this is NULL, every
      * written byte counts as received. */
     struct engine_delivery (*client_delivery)(void *ctx, void *user);
+    /* Returns true if the client will send nothing beyond what its socket holds. May be NULL. */
+    bool (*client_has_ended)(void *ctx, void *user);
 
     /* At most one stream is open at a time. A message may be sent at once, the next one after
      * engine_stream_writable. */

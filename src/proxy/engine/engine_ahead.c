@@ -46,7 +46,9 @@ void engine_ahead_result(struct engine_client *c, const struct wire_result *r)
     struct engine_ahead *a = &c->ahead;
     a->next = r->request + 1;
     a->left--;
-    if (r->outcome == WIRE_RESERVED) {
+    if (r->outcome == WIRE_RESERVED && c->overtaking.n_deferred > 0) {
+        engine_answer_result(c, engine_overtake_take_deferred(c), r); /* it has lost its own job */
+    } else if (r->outcome == WIRE_RESERVED) {
         answer_next_line(c, r);
         a->granted++;
     }

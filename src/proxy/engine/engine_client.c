@@ -249,6 +249,7 @@ struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t c
     cb_list_init(&c->scope.waiting);
     cb_list_init(&c->slots);
     cb_list_init(&c->receipts.linger);
+    cb_list_init(&c->receipts.unconfirmed);
     bs_parser_init(&c->parser, e->config.job_size_max);
     cb_map_put(&e->by_conn, c->conn, c);
     e->n_clients++;

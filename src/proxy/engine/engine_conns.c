@@ -81,14 +81,15 @@ static bool reserves_a_job(const struct engine_slot *s)
  * Returns the first such request, or 0. */
 static uint64_t first_undelivered(const struct engine_client *c)
 {
+    uint64_t ahead = c->ahead.left > 0 ? c->ahead.next : 0;
     CB_LIST_FOREACH(it, &c->slots)
     {
         const struct engine_slot *s = CB_CONTAINER(it, struct engine_slot, link);
         if (reserves_a_job(s)) {
-            return s->request;
+            return ahead != 0 && ahead < s->request ? ahead : s->request; /* see engine_gap.c */
         }
     }
-    return c->ahead.left > 0 ? c->ahead.next : 0;
+    return ahead;
 }
 
 static void tell_end(struct engine_client *c, uint64_t undelivered)

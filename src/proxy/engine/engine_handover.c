@@ -11,6 +11,8 @@
 #define LAYOUT_TUBES 2
 /* Adds unconfirmed replies and overtaken reserves. Written from feature level 6 on. */
 #define LAYOUT_RECEIPTS 3
+/* Adds when a reserve times out, and whether a put was late. Written from feature level 7 on. */
+#define LAYOUT_GAPS 4
 /* Added to the layout if each client ends with its namespace. A program that would ignore
  * namespaces then takes over no client. */
 #define SCOPES UINT32_C(0x40000000)
@@ -176,7 +178,10 @@ static bool saves_scopes(const struct engine *e)
 void engine_save(const struct engine *e, struct cb_buf *out)
 {
     CB_ASSERT(engine_is_quiescent(e));
-    uint32_t layout = e->has_receipts ? LAYOUT_RECEIPTS : e->has_notes ? LAYOUT_TUBES : LAYOUT;
+    uint32_t layout = e->has_late_reports ? LAYOUT_GAPS
+                      : e->has_receipts   ? LAYOUT_RECEIPTS
+                      : e->has_notes      ? LAYOUT_TUBES
+                                          : LAYOUT;
     cb_put_u32(out, layout | (e->draining ? DRAINING : 0) | (saves_scopes(e) ? SCOPES : 0));
     cb_put_bytes(out, cb_span_str(e->config.name));
     cb_put_u32(out, e->revision);
@@ -208,7 +213,7 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     for (size_t i = 0; i < N_NUMBERS; i++) {
         numbers[i] = cb_get_u64(in);
     }
-    if (in->failed || layout < LAYOUT || layout > LAYOUT_RECEIPTS ||
+    if (in->failed || layout < LAYOUT || layout > LAYOUT_GAPS ||
         !cb_span_eq(name, cb_span_str(e->config.name))) {
         return false;
     }
@@ -219,6 +224,7 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     e->revision = revision;
     e->has_notes = layout >= LAYOUT_TUBES;
     e->has_receipts = layout >= LAYOUT_RECEIPTS;
+    e->has_late_reports = layout >= LAYOUT_GAPS;
     return true;
 }
 
@@ -261,6 +267,10 @@ void engine_client_save(const struct engine_client *c, struct cb_span unwritten,
     if (c->engine->has_receipts) {
         engine_receipts_save(c, out);
         engine_overtaking_save(c, out);
+    }
+    if (c->engine->has_late_reports) {
+        cb_put_varint(out, c->wait_until_ns);
+        cb_put_u8(out, c->receipts.has_late_put);
     }
     if (saves_scopes(c->engine)) {
         engine_scope_save(c, out);
@@ -319,6 +329,11 @@ static void read_client(struct engine_client *c, struct cb_reader *in)
     if (c->engine->has_receipts) {
         engine_receipts_restore(c, in);
         engine_overtaking_restore(c, in);
+    }
+    if (c->engine->has_late_reports) {
+        c->wait_until_ns =
+            cb_get_varint_max(in, c->engine->now_ns + CB_RESERVE_TIMEOUT_MAX * CB_NS_PER_S);
+        c->receipts.has_late_put = cb_get_u8(in) != 0;
     }
     if (c->engine->restores_scopes) {
         engine_scope_restore(c, in);

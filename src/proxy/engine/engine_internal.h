@@ -48,7 +48,7 @@ enum engine_slot_kind {
     ENGINE_SLOT_REQUEST,
     ENGINE_SLOT_READ,
     ENGINE_SLOT_ANSWERED, /* `text` waits for the answers before it */
-    ENGINE_SLOT_DEFERRED, /* a reserve that was overtaken before it became a request */
+    ENGINE_SLOT_DEFERRED, /* a reserve that is still to become a request */
 };
 
 /* A reply whose fate the cluster must learn (engine_receipt.c). */
@@ -102,6 +102,11 @@ struct engine_receipts {
     uint64_t written_at_input; /* offset up to which output was written when a command last began */
     uint64_t received_below;   /* the replies to the puts below this request were received... */
     uint64_t reported_below;   /* ...as a request has reported */
+    uint64_t
+        arrived_below; /* the client's host has acknowledged those, as a request has reported */
+    uint64_t polled_request;    /* the last put that had a reply at the last poll */
+    struct cb_list unconfirmed; /* in engine.unconfirmed */
+    bool has_late_put;
     uint32_t n_unanswered;     /* puts that have a slot */
     uint64_t suspect_grant;    /* the request of a grant that followed a crash; 0: none */
     uint64_t suspect_until_ns; /* on the clock `running_ns` */
@@ -150,6 +155,8 @@ struct engine_client {
     uint64_t put_line_ns;
     uint64_t last_request;  /* number of its last one */
     uint64_t last_answered; /* of those, the last one whose result has come */
+    uint64_t again_from;    /* the first RESERVE_AGAIN after the last gap */
+    uint64_t wait_until_ns; /* when its last reserve times out; 0: never */
     struct engine_scope scope;
     struct engine_tubes tubes;
     struct engine_ahead ahead;
@@ -228,6 +235,13 @@ struct engine_late {
     uint64_t until_ns;         /* when the guard ends; 0: there is none */
 };
 
+/* The last time that the proxy was out of touch (engine_gap.c). */
+struct engine_gap {
+    uint64_t began_ns;
+    uint64_t backlog_until_ns;            /* until then a put may be from that time */
+    uint64_t stale_request, stale_result; /* a grant up to these numbers may have ended */
+};
+
 struct engine {
     struct engine_ops ops;
     struct engine_config config; /* its strings are the engine's own */
@@ -259,15 +273,19 @@ struct engine {
     size_t unacked_bytes;
     uint32_t counts[WIRE_COUNTER_COUNT];
     bool has_counts;
-    struct wire_levels levels;   /* from the leader; zeroed if it has sent none */
-    uint32_t revision;           /* of the protocol at the last node that attached; 0 before */
-    struct wire_conns conns;     /* `after` is set when they are sent */
-    bool conns_changed;          /* since they were */
-    uint64_t conns_due_ns;       /* then they are worth a message of their own; 0: not set */
-    uint64_t passed_conn;        /* the last of conns.passed */
-    bool has_notes;              /* the cluster has the feature level of CONN_SET */
-    bool refuses_clients;        /* the cluster has no memory for more connections or watches */
-    bool has_receipts;           /* ...and that of PUT_TRACKED */
+    struct wire_levels levels; /* from the leader; zeroed if it has sent none */
+    uint32_t revision;         /* of the protocol at the last node that attached; 0 before */
+    struct wire_conns conns;   /* `after` is set when they are sent */
+    bool conns_changed;        /* since they were */
+    uint64_t conns_due_ns;     /* then they are worth a message of their own; 0: not set */
+    uint64_t passed_conn;      /* the last of conns.passed */
+    bool has_notes;            /* the cluster has the feature level of CONN_SET */
+    bool refuses_clients;      /* the cluster has no memory for more connections or watches */
+    bool has_receipts;         /* ...and that of PUT_TRACKED */
+    bool has_late_reports;     /* ...and that of PUT_LATE */
+    struct engine_gap gap;
+    struct cb_list unconfirmed; /* clients whose hosts may not have their replies to puts yet */
+    uint64_t arrival_poll_ns;
     struct cb_buf received_jobs; /* the ids of the latest puts whose replies were received */
     struct cb_list lingering;    /* clients whose close waits for the fate of their replies */
     uint64_t linger_poll_ns;
@@ -443,11 +461,26 @@ void engine_receipt_adapt(const struct engine *e, struct cb_command *command);
 void engine_receipts_save(const struct engine_client *c, struct cb_buf *out);
 void engine_receipts_restore(struct engine_client *c, struct cb_reader *in);
 
+/* --- engine_gap.c --- */
+/* To be called before a message is taken, and at each tick before `ticked_ns` is set. */
+void engine_gap_check(struct engine *e);
+uint64_t engine_gap_wake_ns(const struct engine *e);
+/* Turns a put that is being sent into a PUT_LATE if its client may have given up on it. */
+void engine_gap_mark_put(struct engine *e, struct cb_command *command);
+/* Returns true if the result must not be a reply, and has been dealt with. `s` may be NULL. */
+bool engine_gap_holds_back(struct engine_client *c,
+                           struct engine_slot *s,
+                           const struct wire_result *r);
+
 /* --- engine_overtake.c --- */
 /* While a reserve waits: takes the next command on a held job from `in`, if only reserves precede
  * it. Returns false if there is none. */
 bool engine_overtake(struct engine_client *c, struct cb_span *in);
-/* Sends the first deferred reserve. */
+/* Defers a reserve that has lost its job, for the rest of its timeout. */
+void engine_overtake_repeat(struct engine_client *c, struct engine_slot *s);
+/* Returns the first deferred reserve, which there must be, as a request's slot. */
+struct engine_slot *engine_overtake_take_deferred(struct engine_client *c);
+/* Sends that reserve. */
 void engine_overtake_resume(struct engine_client *c);
 /* To be called with each result before it is answered. Returns the outcome for the client. */
 uint32_t engine_overtake_result(struct engine_client *c,

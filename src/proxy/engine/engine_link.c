@@ -321,6 +321,7 @@ static bool take_attached(struct engine *e, const struct wire_attached *a)
     l->resend_end = engine_queue_next(&e->queue) - 1;
     l->timeout_ns = a->session_timeout_ms * CB_NS_PER_MS;
     e->acked_result = e->seen_result; /* the attach said so */
+    e->gap.stale_result = a->last_result;
     engine_conns_attached(e, a->revision);
     note(e, ENGINE_NOTE_ATTACHED, e->session, "");
     return true;

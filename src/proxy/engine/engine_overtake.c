@@ -6,6 +6,7 @@
  *
  * Other connections do not overtake, because a released job could then answer an earlier reserve,
  * which beanstalkd never does. */
+#include "common/base/cb_math.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -63,15 +64,34 @@ bool engine_overtake(struct engine_client *c, struct cb_span *in)
     return true;
 }
 
-void engine_overtake_resume(struct engine_client *c)
+void engine_overtake_repeat(struct engine_client *c, struct engine_slot *s)
 {
-    struct engine_overtaking *o = &c->overtaking;
+    uint64_t left_ns = cb_excess(c->wait_until_ns, c->engine->now_ns);
+    s->kind = ENGINE_SLOT_DEFERRED;
+    s->op = c->wait_until_ns != 0 ? BS_OP_RESERVE_WITH_TIMEOUT : BS_OP_RESERVE;
+    s->timeout_s = (uint32_t)((left_ns + CB_NS_PER_S - 1) / CB_NS_PER_S);
+    s->request = 0;
+    s->big = c->big = c->waits = false;
+    c->overtaking.n_deferred++;
+    c->overtaking.is_deadline_soon = c->overtaking.polls;
+}
+
+struct engine_slot *engine_overtake_take_deferred(struct engine_client *c)
+{
     struct cb_list *at = c->slots.next;
     while (CB_CONTAINER(at, struct engine_slot, link)->kind != ENGINE_SLOT_DEFERRED) {
         at = at->next;
     }
     struct engine_slot *s = CB_CONTAINER(at, struct engine_slot, link);
-    o->n_deferred--;
+    c->overtaking.n_deferred--;
+    s->kind = ENGINE_SLOT_REQUEST;
+    return s;
+}
+
+void engine_overtake_resume(struct engine_client *c)
+{
+    struct engine_overtaking *o = &c->overtaking;
+    struct engine_slot *s = engine_overtake_take_deferred(c);
     if (c->engine->withholds_jobs) {
         engine_answer_word(c, s, BS_REPLY_TIMED_OUT);
         return;
@@ -81,7 +101,6 @@ void engine_overtake_resume(struct engine_client *c)
     const struct cb_command command = {.op = o->polls ? CB_OP_RESERVE_WITH_TIMEOUT
                                                       : engine_command_op(s->op),
                                        .count = o->polls ? 0 : s->timeout_s};
-    s->kind = ENGINE_SLOT_REQUEST;
     s->request = engine_request(c, &command, NULL);
     s->big = c->big = c->waits = true;
 }

@@ -3,9 +3,10 @@
  * The cluster needs that for two replies. resend-window remembers a put until its reply is known to
  * have arrived, and a job that never reached a worker must not count as an attempt.
  *
- * A command that begins after a reply was written shows that the client is still there. At the end
- * of a connection the kernel decides. A closed socket and a half-closed one look alike until a
- * reply is written to them: the first responds with a reset, the second with an acknowledgement. */
+ * A command that begins after a reply was written shows that the client is still there. For a
+ * client that stays silent, and at the end of a connection, the kernel decides. A closed socket and
+ * a half-closed one look alike until a reply is written to them: the first responds with a reset,
+ * the second with an acknowledgement. */
 #include "common/base/cb_math.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
@@ -15,6 +16,8 @@
 /* How long a close waits for an acknowledgement or a reset. Then the replies count as received. */
 #define LINGER_NS CB_NS_PER_S
 #define LINGER_POLL_NS (2 * CB_NS_PER_MS)
+/* A put's reply is reported at the second poll, so a producer that continues needs no report. */
+#define ARRIVAL_POLL_NS (500 * CB_NS_PER_MS)
 /* How long a dying process may take to close all its connections. */
 #define CRASH_NS CB_NS_PER_S
 /* Limits how much of that time passes between two ticks. A host that kills a worker for lack of
@@ -101,6 +104,17 @@ void engine_receipt_adapt(const struct engine *e, struct cb_command *command)
 
 /* ---- while the client is connected ---- */
 
+static void await_arrival(struct engine_client *c)
+{
+    struct engine *e = c->engine;
+    if (cb_list_is_empty(&e->unconfirmed)) {
+        e->arrival_poll_ns = e->now_ns + ARRIVAL_POLL_NS;
+    }
+    if (!cb_list_is_linked(&c->receipts.unconfirmed)) {
+        cb_list_push_back(&e->unconfirmed, &c->receipts.unconfirmed);
+    }
+}
+
 void engine_receipt_expect(struct engine_client *c, const struct engine_slot *s, size_t len)
 {
     struct engine_receipts *r = &c->receipts;
@@ -112,6 +126,7 @@ void engine_receipt_expect(struct engine_client *c, const struct engine_slot *s,
             receive_puts(c, reply_at(&r->puts, 0).end);
         }
         cb_buf_append(&r->puts, &reply, sizeof(reply));
+        await_arrival(c);
     } else if (s->reply == ENGINE_REPLY_GRANT) {
         if (count(&r->grants) == REPLIES_MAX) {
             cb_buf_consume(&r->grants, sizeof(reply));
@@ -158,7 +173,7 @@ bool engine_receipt_is_open(const struct engine_client *c)
     return may_report(c->engine) && c->receipts.n_unanswered + count(&c->receipts.puts) > 0;
 }
 
-/* ---- its end ---- */
+/* ---- what the kernel knows ---- */
 
 static bool has_replies_at_stake(const struct engine_client *c)
 {
@@ -172,6 +187,38 @@ static struct engine_delivery delivery_of(const struct engine_client *c)
     return ops->client_delivery != NULL && has_replies_at_stake(c)
                ? ops->client_delivery(ops->ctx, c->user)
                : (struct engine_delivery){0};
+}
+
+static void report_arrivals(struct engine_client *c, struct engine_delivery d)
+{
+    struct engine_receipts *r = &c->receipts;
+    struct cb_command command = {.op = CB_OP_CONN_ARRIVED};
+    uint64_t arrived = cb_excess(written_end(c), d.unacknowledged);
+    for (size_t i = 0; i < count(&r->puts) && reply_at(&r->puts, i).end <= arrived; i++) {
+        command.position = reply_at(&r->puts, i).request + 1;
+    }
+    if (command.position > r->arrived_below && c->engine->has_late_reports) {
+        r->arrived_below = command.position;
+        (void)engine_request(c, &command, NULL);
+    }
+}
+
+/* Without this, a crash would leave the last put of every silent producer in doubt. */
+static void poll_arrivals(struct engine_client *c)
+{
+    struct engine_receipts *r = &c->receipts;
+    uint64_t last = count(&r->puts) > 0 ? reply_at(&r->puts, count(&r->puts) - 1).request : 0;
+    if (last == 0 || last < r->arrived_below || !c->engine->has_late_reports) {
+        cb_list_remove(&r->unconfirmed);
+        return;
+    }
+    if (reply_at(&r->puts, 0).request <= r->polled_request) {
+        const struct engine_delivery d = delivery_of(c);
+        if (!d.was_reset) {
+            report_arrivals(c, d);
+        }
+    }
+    r->polled_request = last;
 }
 
 bool engine_receipt_lingers(struct engine_client *c)
@@ -199,6 +246,13 @@ void engine_receipts_tick(struct engine *e)
 {
     e->running_ns += cb_min(cb_excess(e->now_ns, e->ticked_ns), CRASH_TICK_NS);
     e->ticked_ns = e->now_ns;
+    if (e->now_ns >= e->arrival_poll_ns) {
+        e->arrival_poll_ns = e->now_ns + ARRIVAL_POLL_NS;
+        CB_LIST_FOREACH_SAFE(it, tmp, &e->unconfirmed)
+        {
+            poll_arrivals(CB_CONTAINER(it, struct engine_client, receipts.unconfirmed));
+        }
+    }
     if (e->now_ns < e->linger_poll_ns) {
         return;
     }
@@ -211,7 +265,10 @@ void engine_receipts_tick(struct engine *e)
 
 uint64_t engine_receipts_wake_ns(const struct engine *e)
 {
-    return cb_min(cb_list_is_empty(&e->lingering) ? ENGINE_NEVER : e->linger_poll_ns,
+    uint64_t poll_ns =
+        cb_min(cb_list_is_empty(&e->lingering) ? ENGINE_NEVER : e->linger_poll_ns,
+               cb_list_is_empty(&e->unconfirmed) ? ENGINE_NEVER : e->arrival_poll_ns);
+    return cb_min(poll_ns,
                   e->running_ns < e->crash_until_ns ? e->ticked_ns + CRASH_TICK_NS : ENGINE_NEVER);
 }
 
@@ -233,6 +290,8 @@ uint64_t engine_receipt_close(struct engine_client *c, bool flush)
     /* After a reset, a reply that arrived may have been discarded unread. */
     if (!d.was_reset) {
         receive_puts(c, arrived);
+    } else if (r->has_late_put) {
+        report_arrivals(c, d); /* but it may have been read, so its put must become a job */
     }
     if (engine_receipt_is_open(c)) {
         report(c, CB_OP_CONN_DOUBT);
@@ -268,6 +327,7 @@ void engine_receipts_repeat(struct engine *e)
 void engine_receipt_fini(struct engine_client *c)
 {
     cb_list_remove(&c->receipts.linger);
+    cb_list_remove(&c->receipts.unconfirmed);
     cb_buf_fini(&c->receipts.puts);
     cb_buf_fini(&c->receipts.grants);
 }
@@ -308,4 +368,5 @@ void engine_receipts_restore(struct engine_client *c, struct cb_reader *in)
     c->receipts.reported_below = cb_get_varint(in);
     restore_list(c, &c->receipts.puts, in);
     restore_list(c, &c->receipts.grants, in);
+    await_arrival(c);
 }

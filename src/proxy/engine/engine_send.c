@@ -116,6 +116,7 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
         struct wire_request *sent = wire_to_node_add_request(m);
         *sent = r->wire;
         engine_receipt_adapt(e, &sent->command);
+        engine_gap_mark_put(e, &sent->command);
         size += more;
         e->last_sent = cb_max(e->last_sent, l->next_send++);
     }

@@ -1,4 +1,5 @@
 /* The session's numbers: requests that go up, results that come down, reads beside them. */
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -17,7 +18,8 @@ bool engine_is_of_conn_life(uint32_t op)
 {
     return op == CB_OP_CONN_OPEN || op == CB_OP_CONN_HALF_CLOSE || op == CB_OP_CONN_CLOSE ||
            op == CB_OP_CONN_ABORT || op == CB_OP_CONN_DROP || op == CB_OP_CONN_SET ||
-           op == CB_OP_CONN_RECEIVED || op == CB_OP_CONN_DOUBT || op == CB_OP_PUT_RECEIVED;
+           op == CB_OP_CONN_RECEIVED || op == CB_OP_CONN_DOUBT || op == CB_OP_PUT_RECEIVED ||
+           op == CB_OP_CONN_ARRIVED;
 }
 
 uint64_t
@@ -32,6 +34,10 @@ engine_request(struct engine_client *c, const struct cb_command *command, struct
     engine_queue_get(&c->engine->queue, c->last_request)->taken_ns = c->engine->now_ns;
     if (command->op == CB_OP_CONN_HALF_CLOSE || command->op == CB_OP_CONN_DOUBT) {
         c->engine->link.last_close = c->last_request;
+    } else if (command->op == CB_OP_RESERVE) {
+        c->wait_until_ns = 0;
+    } else if (command->op == CB_OP_RESERVE_WITH_TIMEOUT) {
+        c->wait_until_ns = cb_max(c->engine->now_ns + command->count * CB_NS_PER_S, 1);
     }
     return c->last_request;
 }
@@ -121,7 +127,8 @@ void engine_session_reset(struct engine *e,
     e->last_sent = last_request;
     e->link.last_close = 0;
     e->levels = (struct wire_levels){0}; /* the next leader may be of another cluster */
-    e->has_notes = e->has_receipts = false;
+    e->has_notes = e->has_receipts = e->has_late_reports = false;
+    e->gap.stale_request = e->gap.stale_result = 0;
     e->n_closed = e->n_closed_sent = 0;
     e->seen_result = last_result;
     e->acked_result = last_result;
@@ -153,9 +160,10 @@ static void take_result(struct engine *e, const struct wire_result *r)
     if (r->outcome == WIRE_RESERVED) {
         c->ahead.last_size = (uint32_t)r->body.len;
     }
-    if (s != NULL) {
+    bool is_reply = !engine_gap_holds_back(c, s, r);
+    if (is_reply && s != NULL) {
         engine_answer_result(c, s, r);
-    } else if (c->ahead.left > 0) {
+    } else if (is_reply && c->ahead.left > 0) {
         engine_ahead_result(c, r);
     }
     engine_client_run(c);

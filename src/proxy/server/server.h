@@ -101,6 +101,7 @@ CB_MUST_USE bool server_restore(struct server *s, int fd, struct cb_reader *in);
 void server_client_output(void *ctx, void *user);
 void server_client_reading(void *ctx, void *user, bool on);
 struct engine_delivery server_client_delivery(void *ctx, void *user);
+bool server_client_has_ended(void *ctx, void *user);
 void server_client_close(void *ctx, void *user, bool flush);
 
 #endif

@@ -314,6 +314,14 @@ struct engine_delivery server_client_delivery(void *ctx, void *user)
     return (struct engine_delivery){.unacknowledged = n, .was_reset = c->has_failed};
 }
 
+bool server_client_has_ended(void *ctx, void *user)
+{
+    const struct server_conn *c = user;
+    uv_os_fd_t fd = -1;
+    (void)ctx;
+    return c->has_failed || uv_fileno(&c->h.handle, &fd) != 0 || server_socket_has_ended(fd);
+}
+
 /* Not from within: the engine is in the middle of something. */
 void server_client_close(void *ctx, void *user, bool flush)
 {

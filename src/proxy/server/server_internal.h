@@ -94,6 +94,8 @@ bool server_socket_peer(int fd, bool is_unix, char out[static CB_ADDRESS_MAX]);
 
 /* Returns true if the socket has an error, which this clears. */
 bool server_socket_take_error(int fd);
+/* Returns true if the peer has closed or half-closed it, even behind unread bytes. */
+bool server_socket_has_ended(int fd);
 /* Returns the written bytes that a TCP socket's peer has not acknowledged, also after a reset. */
 size_t server_socket_unacknowledged(int fd);
 

@@ -70,6 +70,26 @@ class KickSelected(WithJobs):
         expect(self.c, self.name, self.ready + kicked, left, self.delayed)
 
 
+class DeleteByForce(Entry):
+    """`bury --force` and `kick --force` have the same code."""
+
+    command, repeated = "delete", (0, 1)
+
+    def arguments(self, nth):
+        return ["--force", *self.held, self.c.via_proxy]
+
+    def prepare(self):
+        self.worker = self.c.client()
+        self.worker.use(self.name)
+        self.held = [self.worker.put(b"held", ttr=600) for _ in range(10)]
+        for job in self.held:
+            self.worker.reserve_job(job)
+
+    def verify(self, results):
+        self.worker.close()
+        expect(self.c, self.name)
+
+
 class Pause(WithJobs):
     command, each = "pause", 5
 
@@ -135,4 +155,4 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Delete, Bury, Kick, KickSelected, Pause, PauseUnknown, Clear, Dashboard, Bench]
+ENTRIES = [Put, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, Clear, Dashboard, Bench]

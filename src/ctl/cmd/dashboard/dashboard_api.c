@@ -217,7 +217,7 @@ static json_t *get_redrive_count(struct ctl_queue *q, const struct args *a)
         forget_counted();
         return NULL;
     }
-    json_t *answer = count_reply(a, counted.redrive.count);
+    json_t *answer = count_reply(a, counted.redrive.jobs.count);
     ctl_json_set_number(answer, "of_symfony", counted.redrive.of_symfony);
     return answer;
 }
@@ -313,8 +313,8 @@ static json_t *post_clear(struct ctl_queue *q, const struct args *a)
 static json_t *post_redrive(struct ctl_queue *q, const struct args *a)
 {
     struct ctl_redrive *r = &counted.redrive;
-    return is_counted(q, a) && ctl_redrive_batch(r, q, NULL, CTL_REDRIVE_BATCH)
-               ? batch_reply(r->redriven, ctl_redrive_next(r))
+    return is_counted(q, a) && ctl_redrive_batch(r, q, NULL, CTL_BATCH_MAX)
+               ? batch_reply(r->jobs.done, ctl_batch_next(&r->jobs))
                : NULL;
 }
 

@@ -12,6 +12,7 @@ export const SYMFONY_ADVICE = "Only Symfony can retry its failed messages: run '
 export const CAUSES = {
   ttr: "TTR expired",
   disconnect: "worker disconnected",
+  connection_lost: "connection lost",
   release: "released",
   expired: "job expired",
   bury: "buried",

@@ -116,53 +116,41 @@ const struct cli_command cmd_put = {
 
 /* ---- delete, bury, kick ---- */
 
+struct delete_options {
+    bool force;
+};
+
 struct bury_options {
+    bool force;
     const char *state;
     struct selection_options selection;
 };
 
 struct kick_options {
+    bool force;
     const char *state, *tube;
     struct selection_options selection;
     uint64_t limit;
 };
 
-/* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
-static enum cli_exit
-change_each(struct cli *cli, bool (*change)(struct ctl_queue *, uint64_t), const char *verb)
-{
-    uint64_t id, n = 0, done = 0;
-    for (; cli->operands[n] != NULL; n++) {
-        if (!ctl_text_read_number(cli->operands[n], "a job's id", &id, &cli->error)) {
-            return CLI_USAGE;
-        }
+#define FORCE_FLAG(options)                                                                        \
+    {                                                                                              \
+        CLI_OPTION(options, force, "force", FLAG, NULL),                                           \
+            .help = "take a reserved job from its worker, which may still be running it"           \
     }
-    struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL) {
-        return CLI_FAILED;
-    }
-    for (uint64_t i = 0; i < n; i++) {
-        done += change(q, strtoull(cli->operands[i], NULL, 10));
-        if (q->proxy.fd < 0) {
-            return CLI_FAILED; /* without an answer no count would be true */
-        }
-        cli_print_error(cli);
-    }
-    print_count(cli, verb, done);
-    return done == n ? CLI_DONE : CLI_FAILED;
-}
 
-static enum cli_exit run_delete(struct cli *cli)
-{
-    return change_each(cli, ctl_queue_delete, "deleted");
-}
+struct change {
+    const char *verb;
+    bool (*of_unreserved)(struct ctl_queue *q, uint64_t id);
+    enum cb_op of_reserved;
+};
 
-static bool looks_like_id(const char *text)
-{
-    return text[strspn(text, "0123456789")] == '\0';
-}
+static const struct change deleting = {"deleted", ctl_queue_delete, CB_OP_JOB_DELETE};
+static const struct change burying = {"buried", ctl_queue_bury, CB_OP_JOB_BURY};
+static const struct change kicking = {"kicked", ctl_queue_kick, CB_OP_JOB_KICK};
 
-/* Only the nodes can list jobs. Without a selection, a proxy or a beanstalkd is enough. */
+/* Only the nodes can list jobs, or take one from its worker. Otherwise a proxy or a beanstalkd is
+ * enough. */
 static struct ctl_queue *open_with_nodes(struct cli *cli)
 {
     struct cli_command *command = cli_own(cli, sizeof(*command), NULL);
@@ -172,10 +160,62 @@ static struct ctl_queue *open_with_nodes(struct cli *cli)
     return ctl_queue_open(cli, NULL);
 }
 
+static bool change_by_force(struct ctl_queue *q, const struct change *change, uint64_t id)
+{
+    struct ctl_job job;
+    if (!ctl_queue_stats(q, id, &job)) {
+        return false;
+    }
+    if (job.row.state != WIRE_JOB_RESERVED) {
+        return change->of_unreserved(q, id);
+    }
+    bool ok = ctl_move_reserved(q, change->of_reserved, &job);
+    if (ok) {
+        fprintf(stderr,
+                "warning: job %" PRIu64 " was reserved; its worker may still be running it\n", id);
+    }
+    return ok;
+}
+
+/* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
+static enum cli_exit change_each(struct cli *cli, const struct change *change, bool force)
+{
+    uint64_t id, n = 0, done = 0;
+    for (; cli->operands[n] != NULL; n++) {
+        if (!ctl_text_read_number(cli->operands[n], "a job's id", &id, &cli->error)) {
+            return CLI_USAGE;
+        }
+    }
+    struct ctl_queue *q = force ? open_with_nodes(cli) : ctl_queue_open(cli, NULL);
+    if (q == NULL) {
+        return CLI_FAILED;
+    }
+    for (uint64_t i = 0; i < n; i++) {
+        id = strtoull(cli->operands[i], NULL, 10);
+        done += force ? change_by_force(q, change, id) : change->of_unreserved(q, id);
+        if (q->proxy.fd < 0) {
+            return CLI_FAILED; /* without an answer no count would be true */
+        }
+        cli_print_error(cli);
+    }
+    print_count(cli, change->verb, done);
+    return done == n ? CLI_DONE : CLI_FAILED;
+}
+
+static enum cli_exit run_delete(struct cli *cli)
+{
+    return change_each(cli, &deleting, ((const struct delete_options *)cli->options)->force);
+}
+
+static bool looks_like_id(const char *text)
+{
+    return text[strspn(text, "0123456789")] == '\0';
+}
+
 static enum cli_exit
 move_selected(struct cli *cli, const struct selection_options *o, struct ctl_move m)
 {
-    const char *verb = m.is_kick ? "kicked" : "buried";
+    const char *verb = m.op == CB_OP_JOB_KICK ? kicking.verb : burying.verb;
     struct ctl_filter filter;
     if (!selection_parse(o, &filter, &cli->error)) {
         return CLI_USAGE;
@@ -186,18 +226,19 @@ move_selected(struct cli *cli, const struct selection_options *o, struct ctl_mov
     if (ok) {
         warn_of_migration(q);
     }
-    for (uint64_t shown_ns = 0; ok && m.tried < m.count;) {
-        selection_show_progress(&shown_ns, m.moved, m.count);
+    bool has_begun = ok;
+    for (uint64_t shown_ns = 0; ok && ctl_batch_next(&m.jobs) != 0;) {
+        selection_show_progress(&shown_ns, m.jobs.done, m.jobs.count);
         ok = ctl_move_batch(&m, q);
     }
     selection_end_progress();
     if (ok) {
-        print_result(cli, verb, m.moved, m.count);
-    } else if (m.tried > 0) {
+        print_result(cli, verb, m.jobs.done, m.jobs.count);
+    } else if (has_begun) {
         cb_buf_printf(&cli->error, ". At least %" PRIu64 " were %s; run it again for the rest",
-                      m.moved, verb);
+                      m.jobs.done, verb);
     }
-    ctl_move_fini(&m);
+    ctl_batch_fini(&m.jobs);
     return ok ? CLI_DONE : CLI_FAILED;
 }
 
@@ -206,12 +247,15 @@ static enum cli_exit run_bury(struct cli *cli)
     const struct bury_options *o = cli->options;
     static const char *const states[] = {
         "any", [WIRE_JOB_READY] = "ready", [WIRE_JOB_DELAYED] = "delayed", NULL};
-    struct ctl_move m = {.tube = cli->operands[0], .limit = UINT64_MAX};
+    struct ctl_move m = {.tube = cli->operands[0], .op = CB_OP_JOB_BURY, .limit = UINT64_MAX};
     if (!ctl_text_read_word(o->state, states, &m.state, &cli->error)) {
         return CLI_USAGE;
     }
     if (!selection_is_given(&o->selection) && m.state == 0 && looks_like_id(m.tube)) {
-        return change_each(cli, ctl_queue_bury, "buried");
+        return change_each(cli, &burying, o->force);
+    }
+    if (o->force) {
+        return cli_usage(cli, "--force needs job ids");
     }
     if (!selection_is_given(&o->selection) || cli->operands[1] != NULL) {
         return cli_usage(cli, "expected job ids, or one tube with --group, --where or --grep");
@@ -227,7 +271,10 @@ static enum cli_exit run_kick(struct cli *cli)
     char **rest = cli->operands;
     bool has_selection = selection_is_given(&o->selection);
     if (!has_selection && o->tube == NULL && *rest != NULL && looks_like_id(*rest)) {
-        return change_each(cli, ctl_queue_kick, "kicked");
+        return change_each(cli, &kicking, o->force);
+    }
+    if (o->force) {
+        return cli_usage(cli, "--force needs job ids");
     }
     const char *tube = o->tube != NULL ? o->tube : *rest++;
     uint32_t is_delayed;
@@ -244,7 +291,7 @@ static enum cli_exit run_kick(struct cli *cli)
     if (has_selection) {
         return move_selected(
             cli, &o->selection,
-            (struct ctl_move){.tube = tube, .is_kick = true, .state = state, .limit = n});
+            (struct ctl_move){.tube = tube, .op = CB_OP_JOB_KICK, .state = state, .limit = n});
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     if (q == NULL || !ctl_queue_kick_tube(q, tube, state, &n)) {
@@ -254,18 +301,21 @@ static enum cli_exit run_kick(struct cli *cli)
     return CLI_DONE;
 }
 
+static const struct cb_option delete_flags[] = {FORCE_FLAG(delete_options)};
+
 const struct cli_command cmd_delete = {
     .name = "delete",
     .operands = "ID...",
     .least = 1,
     .most = INT_MAX,
     .summary = "delete jobs",
-    .description = "Deletes jobs that are not reserved.",
+    .description = "Deletes jobs. A reserved job needs --force, and access to the nodes.",
     .examples = "coolbeans delete 17 18",
     .effect = CLI_CHANGES,
     .needs = CLI_PROXY | CLI_ANY_SERVER,
     .timeout = "5s",
     .has_json = true,
+    CLI_OPTIONS(delete_options, delete_flags),
     .run = run_delete,
 };
 
@@ -273,6 +323,7 @@ static const struct cb_option bury_flags[] = {
     SELECTION_FLAGS(bury_options),
     {CLI_OPTION(bury_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "of the selected jobs, only the ready or the delayed ones"},
+    FORCE_FLAG(bury_options),
 };
 
 const struct cli_command cmd_bury = {
@@ -281,8 +332,8 @@ const struct cli_command cmd_bury = {
     .least = 1,
     .most = INT_MAX,
     .summary = "bury jobs until they are kicked",
-    .description = "Buries jobs that are not reserved. A TUBE needs --group, --where or --grep, "
-                   "and access to the nodes.",
+    .description = "Buries jobs. A reserved job needs --force, and a TUBE needs --group, --where "
+                   "or --grep. All of these need access to the nodes.",
     .examples = "coolbeans bury 17\n"
                 "coolbeans bury exports --where tenant=7",
     .effect = CLI_CHANGES,
@@ -301,6 +352,7 @@ static const struct cb_option kick_flags[] = {
     {CLI_OPTION(kick_options, tube, "tube", STRING, "TUBE"),
      .help = "the tube, if its name looks like an id"},
     SELECTION_FLAGS(kick_options),
+    FORCE_FLAG(kick_options),
 };
 
 const struct cli_command cmd_kick = {
@@ -308,8 +360,8 @@ const struct cli_command cmd_kick = {
     .operands = "ID... | TUBE",
     .most = INT_MAX,
     .summary = "make buried or delayed jobs ready",
-    .description = "Makes buried or delayed jobs ready, by id or by tube. --group, --where and "
-                   "--grep need access to the nodes.",
+    .description = "Makes buried or delayed jobs ready, by id or by tube. --force, --group, "
+                   "--where and --grep need access to the nodes.",
     .examples = "coolbeans kick 17 18\n"
                 "coolbeans kick emails --limit 100\n"
                 "coolbeans kick exports --where tenant=7",

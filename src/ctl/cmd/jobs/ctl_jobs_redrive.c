@@ -21,7 +21,7 @@ struct redrive_options {
 
 struct run {
     struct ctl_filter filter;
-    struct ctl_redrive jobs;
+    struct ctl_redrive redrive;
     struct ctl_policies policies;
     struct ctl_tubes tube;
 };
@@ -29,7 +29,7 @@ struct run {
 static void run_fini(void *data)
 {
     struct run *r = data;
-    ctl_redrive_fini(&r->jobs);
+    ctl_redrive_fini(&r->redrive);
     ctl_policies_fini(&r->policies);
     ctl_tubes_fini(&r->tube);
 }
@@ -62,20 +62,20 @@ select_jobs(struct run *r, struct ctl_queue *q, const char *tube, const struct r
     }
     /* A dead-letter tube ends with its last job, so its absence does not mean a mistyped name. */
     return (r->tube.n == 0 && (target != NULL || takes_dead_letters(set, tube))) ||
-           ctl_redrive_list(&r->jobs, q, tube, o->origin, &r->filter);
+           ctl_redrive_list(&r->redrive, q, tube, o->origin, &r->filter);
 }
 
 static bool redrive_all(struct ctl_redrive *r, struct ctl_queue *q, const struct redrive_options *o)
 {
     uint64_t batch =
-        o->rate > 0 ? cb_clamp(o->rate / BATCHES_PER_S, 1, CTL_REDRIVE_BATCH) : CTL_REDRIVE_BATCH;
+        o->rate > 0 ? cb_clamp(o->rate / BATCHES_PER_S, 1, CTL_BATCH_MAX) : CTL_BATCH_MAX;
     uint64_t period_ns = o->rate > 0 ? batch * CB_NS_PER_S / o->rate : 0;
     uint64_t shown_ns = 0;
     uint64_t next_ns = 0;
     bool ok = true;
-    while (ok && ctl_redrive_next(r) != 0) {
+    while (ok && ctl_batch_next(&r->jobs) != 0) {
         uint64_t now_ns = uv_hrtime();
-        selection_show_progress(&shown_ns, r->redriven, r->count);
+        selection_show_progress(&shown_ns, r->jobs.done, r->jobs.count);
         if (next_ns > now_ns) {
             ctl_rpc_sleep((next_ns - now_ns) / CB_NS_PER_MS + 1);
         }
@@ -86,7 +86,7 @@ static bool redrive_all(struct ctl_redrive *r, struct ctl_queue *q, const struct
     selection_end_progress();
     if (!ok) {
         cb_buf_printf(q->error, ". At least %" PRIu64 " were redriven; run it again for the rest",
-                      r->redriven);
+                      r->jobs.done);
     }
     return ok;
 }
@@ -106,27 +106,27 @@ static enum cli_exit run_redrive(struct cli *cli)
     if (q == NULL || !select_jobs(r, q, tube, o) ||
         !selection_note_ungrouped(q, tube, &r->filter) ||
         !ctl_admin_check_release(q->leader, q->targets, CB_OP_REDRIVE, "redriving jobs") ||
-        !redrive_all(&r->jobs, q, o)) {
+        !redrive_all(&r->redrive, q, o)) {
         return CLI_FAILED;
     }
-    uint64_t n = r->jobs.redriven;
+    uint64_t n = r->redrive.jobs.done;
     if (cli->json) {
         cli_print_json(cli, ctl_json_count("redriven", n));
     } else {
         cb_buf_printf(&cli->out, "redrove %" PRIu64 " job%s\n", n, ctl_text_plural(n));
     }
-    if (r->jobs.of_symfony > 0) {
+    if (r->redrive.of_symfony > 0) {
         cli_flush(cli);
         fprintf(
             stderr,
             "Skipped %" PRIu64
             " failed message%s of Symfony Messenger; run 'bin/console messenger:failed:retry'.\n",
-            r->jobs.of_symfony, ctl_text_plural(r->jobs.of_symfony));
+            r->redrive.of_symfony, ctl_text_plural(r->redrive.of_symfony));
     }
-    if (n < r->jobs.count) {
+    if (n < r->redrive.jobs.count) {
         cli_flush(cli);
         fprintf(stderr, "The other %" PRIu64 " were reserved, deleted or redriven meanwhile.\n",
-                r->jobs.count - n);
+                r->redrive.jobs.count - n);
     }
     return CLI_DONE;
 }

@@ -2,6 +2,7 @@
  * idempotent instead. */
 #include "node/jsm/apply/apply.h"
 #include "node/jsm/features/lease.h"
+#include "node/jsm/features/operator.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/retry.h"
@@ -25,6 +26,10 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
         return jsm_policies_set(m, cmd);
     case CB_OP_REDRIVE:
         return jsm_redrive(m, cmd);
+    case CB_OP_JOB_DELETE:
+    case CB_OP_JOB_BURY:
+    case CB_OP_JOB_KICK:
+        return jsm_operator_change_job(m, cmd);
     case CB_OP_SCHEDULES_SET:
         return jsm_schedules_set(m, cmd);
     case CB_OP_SCHEDULE_STEP:

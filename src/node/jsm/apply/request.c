@@ -59,12 +59,18 @@ static void apply_to_conn(struct jsm_conn *c, uint64_t number, const struct cb_c
     case CB_OP_CONN_RECEIVED:
         jsm_resend_received(c, cmd->position);
         return;
+    case CB_OP_CONN_ARRIVED:
+        jsm_resend_arrived(c, cmd->position);
+        return;
     case CB_OP_CONN_DOUBT:
         jsm_resend_received(c, cmd->position);
-        jsm_resend_doubt(c);
+        jsm_resend_doubt(c, JSM_DOUBT_REPORTED);
         return;
     case CB_OP_RESERVE_AHEAD:
         jsm_reserve_ahead(c, number, cmd->count);
+        return;
+    case CB_OP_RESERVE_AGAIN:
+        jsm_reserve_again(c, number, cmd);
         return;
     default:
         run_client_command(c, number, cmd);

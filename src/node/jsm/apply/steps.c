@@ -21,6 +21,10 @@ static uint64_t item_steps(const struct jsm *m, const struct jsm_item *item)
 {
     const struct cb_command *cmd = &item->command;
     const struct jsm_conn *c = NULL;
+    if (item->kind == JSM_ITEM_END_SESSION) {
+        const struct jsm_session *s = jsm_session_get(m, item->session);
+        return s != NULL ? s->n_held : 0;
+    }
     switch ((int)cmd->op) {
     case CB_OP_RESERVE:
     case CB_OP_RESERVE_WITH_TIMEOUT:

@@ -36,10 +36,19 @@ static void postpone(struct jsm_job *j, uint64_t at_ns)
     jsm_mark(j->tube->machine, &j->stored);
 }
 
-void jsm_expiry_restart(struct jsm_job *j)
+/* A restored job can be older than the cluster, so this compares ages. */
+static bool is_before_put(const struct jsm_job *j, uint64_t at_ns)
 {
-    if (jsm_expire_of(j->tube) != NULL) {
-        postpone(j, j->tube->machine->now_ns);
+    return j->tube->machine->now_ns - at_ns > jsm_job_age_ns(j);
+}
+
+void jsm_expiry_restart_at(struct jsm_job *j, uint64_t at_ns)
+{
+    if (jsm_expire_of(j->tube) != NULL && !is_before_put(j, at_ns)) {
+        postpone(j, at_ns);
+    } else {
+        jsm_expiry_remove(j); /* its key may include its group's time */
+        jsm_expiry_add(j);
     }
 }
 
@@ -81,7 +90,7 @@ void jsm_expiry_kicked(struct jsm_job *j, uint64_t stamp_ns)
 /* ---- overdue jobs ---- */
 
 /* A dead-letter tube often matches the pattern of the tubes that it serves, and so inherits an
- * `expire` that was meant for them. A job that waits for its group is exempt too. */
+ * `expire` that was meant for them. A job of a stalled group is exempt too. */
 bool jsm_expiry_is_exempt(const struct jsm_job *j)
 {
     const struct jsm *m = j->tube->machine;
@@ -89,7 +98,7 @@ bool jsm_expiry_is_exempt(const struct jsm_job *j)
     if ((j->extras == NULL && !is_marked) || !jsm_has(m, JSM_RULE_SPARE_DEAD_LETTERS)) {
         return false;
     }
-    return jsm_group_holds_back(j) ||
+    return jsm_group_spares(j) ||
            cb_policies_spare(&m->policies->set, j->tube->policy, jsm_failure_origin(j), is_marked);
 }
 
@@ -107,6 +116,10 @@ bool jsm_expiry_is_overdue(const struct jsm_job *j)
         j->tube->machine->now_ns < jsm_expiry_earliest_ns(j->tube)) {
         return false;
     }
+    uint64_t resumed_ns = jsm_group_resumed_ns(j);
+    if (resumed_ns != 0 && j->tube->machine->now_ns - resumed_ns < expire->n * CB_NS_PER_S) {
+        return false;
+    }
     const struct jsm_bulk_kick *kick = jsm_bulk_kick_of(j);
     uint64_t due_age_ns = kick != NULL && kick->stamp_ns != 0
                               ? jsm_expiry_age_after_kick_ns(j, kick->stamp_ns)
@@ -122,7 +135,7 @@ void jsm_expire(struct jsm *m, uint64_t id)
         return;
     }
     if (!jsm_expiry_is_overdue(j)) {
-        if (cb_heap_node_is_in(&j->expiry_node)) { /* it has become exempt, or was kicked in bulk */
+        if (cb_heap_node_is_in(&j->expiry_node)) { /* it is exempt, or its time has restarted */
             jsm_expiry_remove(j);
             jsm_expiry_add(j);
         }

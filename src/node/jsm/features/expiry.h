@@ -34,8 +34,8 @@ void jsm_expiry_reopen_tubes(struct jsm *m);
 void jsm_expiry_set_due(struct jsm_job *j, uint64_t at_ns);
 /* Keeps the time at which the job was first due, which until now follows from its delay. */
 void jsm_expiry_keep_due(struct jsm_job *j);
-/* Gives the job its whole time again, from now. */
-void jsm_expiry_restart(struct jsm_job *j);
+/* Gives the job its whole time again, from that stamp. */
+void jsm_expiry_restart_at(struct jsm_job *j, uint64_t at_ns);
 /* Does the same for a waiting job, from when it is next ready. A job that stands in for a new put
  * would otherwise expire before that put's work was offered. */
 void jsm_expiry_renew(struct jsm_job *j);
@@ -69,7 +69,8 @@ void jsm_expiry_remove(struct jsm_job *j);
 /* To be called after the time at which the tube's next job expires may have changed. */
 void jsm_expiry_update(struct jsm_tube *t);
 void jsm_expiry_policy_set(struct jsm_tube *t, const struct cb_policy *old);
-/* Indexes some jobs of the tubes that got `expire` after their jobs. */
+/* Indexes some jobs of the tubes that got `expire` after their jobs, or that their groups had
+ * spared. */
 void jsm_expiry_index_some(struct jsm *m);
 /* Returns the stamp from which an entry is useful for expiry, or JSM_NEVER. */
 uint64_t jsm_expiry_next_ns(const struct jsm *m);

@@ -1,7 +1,10 @@
 /* The jobs that will expire next: a heap for each tube, and a heap of those tubes. */
 #include "node/jsm/features/expiry.h"
 
+#include "node/jsm/features/group.h"
+
 #define BLOCKS_PER_ENTRY 256
+#define RETURNED_PER_ENTRY 4096
 
 static const struct jsm_job *job_of(const struct cb_heap_node *n)
 {
@@ -11,7 +14,11 @@ static const struct jsm_job *job_of(const struct cb_heap_node *n)
 /* The offset keeps the order of loaded jobs that are older than the cluster. */
 static uint64_t due_key(const struct jsm_job *j)
 {
-    return j->created_ns + CB_CLUSTER_CLOCK_MAX + jsm_expiry_due_age_ns(j);
+    uint64_t key = j->created_ns + CB_CLUSTER_CLOCK_MAX + jsm_expiry_due_age_ns(j);
+    const struct jsm_member *member = jsm_member_of(j);
+    return member != NULL && member->indexed_resumed_ns != 0
+               ? cb_max(key, member->indexed_resumed_ns + CB_CLUSTER_CLOCK_MAX)
+               : key;
 }
 
 static bool due_less(const struct cb_heap_node *a, const struct cb_heap_node *b)
@@ -91,9 +98,14 @@ void jsm_expiry_add(struct jsm_job *j)
         jsm_job_is_deferred(j) || !jsm_job_is_waiting(j)) {
         return;
     }
-    if (jsm_expiry_is_exempt(j)) {
+    if (jsm_group_spares(j)) {
+        jsm_group_set_aside(j);
+    } else if (jsm_expiry_is_exempt(j)) {
         j->tube->has_exempt_jobs = true;
     } else {
+        if (jsm_member_of(j) != NULL) {
+            jsm_member_of(j)->indexed_resumed_ns = jsm_group_resumed_ns(j);
+        }
         cb_heap_insert(&j->tube->expiring_jobs, &j->expiry_node);
         jsm_expiry_update(j->tube);
     }
@@ -124,6 +136,10 @@ void jsm_expiry_policy_set(struct jsm_tube *t, const struct cb_policy *old)
 
 void jsm_expiry_index_some(struct jsm *m)
 {
+    struct jsm_job *j;
+    for (unsigned n = 0; n < RETURNED_PER_ENTRY && (j = jsm_groups_take_returned(m)) != NULL; n++) {
+        jsm_expiry_add(j);
+    }
     struct cb_list *link;
     for (unsigned n = 0;
          n < BLOCKS_PER_ENTRY && (link = cb_list_first(&m->expiry_index->indexing)) != NULL; n++) {
@@ -150,7 +166,8 @@ void jsm_expiry_index_some(struct jsm *m)
 
 uint64_t jsm_expiry_next_ns(const struct jsm *m)
 {
-    if (!cb_list_is_empty(&m->expiry_index->indexing)) {
+    if (!cb_list_is_empty(&m->expiry_index->indexing) ||
+        !cb_list_is_empty(&m->all_groups->returned)) {
         return m->now_ns;
     }
     const struct cb_heap_node *first = cb_heap_top(&m->expiry_index->tubes);

@@ -9,6 +9,7 @@ void jsm_all_groups_init(struct jsm *m)
 {
     m->all_groups = cb_account_calloc(&m->memory.jobs, sizeof(*m->all_groups));
     cb_heap_init(&m->all_groups->stale, jsm_groups_stale_less, &m->memory.jobs);
+    cb_list_init(&m->all_groups->returned);
 }
 
 void jsm_all_groups_fini(struct jsm *m)
@@ -66,7 +67,11 @@ struct cb_span jsm_group_of_put(const struct jsm_put *p, uint8_t name[CB_GROUP_N
     const struct cb_policy_value *path = cb_policy_get(p->tube->policy, CB_POLICY_GROUP);
     struct cb_span found = name_of_body(p->tube, p->body, name);
     if (path != NULL && found.len == 0) {
+        const struct cb_policy_value *ordered = cb_policy_get(p->tube->policy, CB_POLICY_ORDERED);
         jsm_policy_count(p->tube->machine, path, CB_ACTION_GROUP_MISSING);
+        if (ordered != NULL && jsm_has(p->tube->machine, JSM_RULE_COUNT_UNORDERED)) {
+            jsm_policy_count(p->tube->machine, ordered, CB_ACTION_UNORDERED);
+        }
     }
     return found;
 }
@@ -131,6 +136,7 @@ static struct jsm_group *create_group(struct jsm_tube *t, struct cb_span name)
     cb_heap_node_init(&g->by_offer);
     cb_heap_node_init(&g->by_size);
     cb_heap_node_init(&g->by_blocked);
+    cb_list_init(&g->spared);
     cb_heap_init(&g->ready, jsm_ready_less, memory);
     cb_heap_init(&g->first, first_less, memory);
     cb_heap_init(&g->last, last_less, memory);
@@ -217,22 +223,21 @@ uint64_t jsm_group_place_of(const struct jsm_job *j)
     return member != NULL ? member->place : 0;
 }
 
-bool jsm_group_holds_back(const struct jsm_job *j)
-{
-    const struct jsm_member *member = jsm_member_of(j);
-    return member != NULL && j->tube->groups->rules.is_ordered &&
-           (member->group->n_reserved > 0 || jsm_group_first(member->group) != j);
-}
-
 static void release_first(const struct jsm_group *g)
 {
-    if (g->tube->groups->rules.is_ordered && g->first.len > 0) {
-        jsm_on_job_unblocked(jsm_group_first(g));
+    const struct jsm *m = g->tube->machine;
+    bool was_spared = g->tube->groups->rules.is_ordered && !g->tube->groups->rules.expires_all;
+    if (g->first.len > 0 && (was_spared || g->resumed_ns != 0)) {
+        jsm_on_job_unblocked(jsm_group_first(g), was_spared ? m->now_ns : g->resumed_ns);
     }
 }
 
 static void join_order(struct jsm_member *member)
 {
+    const struct jsm_job *first = jsm_group_first(member->group);
+    if (first != NULL && precedes(member, jsm_member_of(first))) {
+        jsm_group_may_resume(member->group, false); /* loading has no rules yet, so it skips this */
+    }
     cb_heap_node_init(&member->by_first);
     cb_heap_node_init(&member->by_last);
     cb_heap_insert(&member->group->first, &member->by_first);
@@ -281,6 +286,7 @@ void jsm_group_join(struct jsm_job *j, struct cb_span name, uint64_t place)
         struct jsm_member *member =
             cb_account_malloc(&j->tube->machine->memory.jobs, sizeof(*member));
         *member = (struct jsm_member){.job = j, .place = place};
+        cb_list_init(&member->spared);
         jsm_extras_edit(j)->membership = member;
         add_member(member, name);
     }
@@ -309,19 +315,44 @@ void jsm_group_free_member(struct jsm_job *j)
     cb_account_free(&j->tube->machine->memory.jobs, jsm_member_of(j), sizeof(struct jsm_member));
 }
 
+static void count_held(const struct jsm_job *j, int by)
+{
+    struct jsm_group *g = jsm_member_of(j)->group;
+    if (j->stored_state == JSM_JOB_RESERVED) {
+        g->n_reserved += (uint32_t)by;
+        j->tube->groups->n_reserved += (uint64_t)by;
+    }
+    if (j->stored_state == JSM_JOB_RESERVED || jsm_group_awaits_worker(j)) {
+        g->n_held += (uint32_t)by;
+    }
+}
+
 void jsm_group_leave(struct jsm_job *j)
 {
     if (j->tube->waiters.len > 0) {
         jsm_tube_recheck(j->tube);
     }
-    const struct jsm_member *member = jsm_member_of(j);
+    struct jsm_member *member = jsm_member_of(j);
     if (member == NULL) {
         return;
     }
     struct jsm_group *g = member->group;
-    g->n_reserved -= j->stored_state == JSM_JOB_RESERVED;
-    if (j->stored_state == JSM_JOB_RESERVED && jsm_group_first(g) != j) {
+    count_held(j, -1);
+    cb_list_remove(&member->spared);
+    if (jsm_group_first(g) == j) {
+        jsm_group_may_resume(g, false);
+    } else if (j->stored_state == JSM_JOB_RESERVED && !j->tube->groups->rules.expires_all &&
+               j->tube->groups->rules.is_ordered) {
         release_first(g);
+    }
+}
+
+void jsm_group_undelivered(const struct jsm_job *j)
+{
+    const struct jsm_member *member = jsm_member_of(j);
+    if (member != NULL && jsm_group_first(member->group) == j) {
+        jsm_group_may_resume(member->group, j->reserves > 0);
+        jsm_group_rank(member->group);
     }
 }
 
@@ -331,7 +362,7 @@ void jsm_group_enter(struct jsm_job *j)
     if (member == NULL) {
         return;
     }
-    member->group->n_reserved += j->stored_state == JSM_JOB_RESERVED;
+    count_held(j, 1);
     if (member->place == 0 && j->stored_state != JSM_JOB_DELAYED) {
         member->place = j->tube->machine->next_seq++;
         join_order(member);

@@ -14,7 +14,8 @@
 
 struct jsm_all_groups {
     uint64_t n_groups, n_jobs;
-    struct cb_heap stale; /* the groups of tubes whose rules have changed, by tube id */
+    struct cb_heap stale;    /* the groups of tubes whose rules have changed, by tube id */
+    struct cb_list returned; /* members that are no longer spared */
 };
 
 /* A moment among the puts, so that it compares with a job's id. Zeroed: never. */
@@ -27,6 +28,7 @@ struct jsm_turn {
 struct jsm_rank {
     bool is_throttled;
     uint32_t pri;
+    uint32_t n_held; /* 0 unless the rules prefer groups with few */
     struct jsm_turn turn;
 };
 
@@ -35,6 +37,8 @@ struct jsm_member {
     struct jsm_group *group;
     uint64_t place; /* 0: it was put with a delay, and is not due yet */
     struct cb_heap_node by_first, by_last;
+    struct cb_list spared;       /* in its group's list, or in jsm_all_groups.returned */
+    uint64_t indexed_resumed_ns; /* jsm_group_resumed_ns when it entered the index of `expire` */
 };
 
 struct jsm_group {
@@ -42,12 +46,15 @@ struct jsm_group {
     uint64_t offer_id; /* of its job that may run now, or 0 */
     struct cb_heap_node by_rank, by_offer, by_size, by_blocked;
     uint32_t n_jobs, n_reserved;
+    uint32_t n_held;            /* the reserved jobs, and those that wait for their worker */
     struct cb_heap ready;       /* jobs, by priority and id */
     struct cb_heap first, last; /* the members that have a place */
     struct jsm_stored stored;
-    uint64_t id;            /* of its record, which exists from its first turn on */
+    uint64_t id;            /* of its record, which exists from its first turn or stall on */
     struct jsm_turn served; /* its last turn */
     uint64_t started_ns;    /* the last time that a job began its first attempt */
+    uint64_t resumed_ns;    /* the end of its last stall */
+    struct cb_list spared;  /* members that were left out of the index of `expire` */
     int64_t blocked_ns;     /* its key among the blocked groups */
     struct jsm_tube *tube;
     struct cb_list link;
@@ -58,7 +65,9 @@ struct jsm_group {
 
 struct jsm_group_rules {
     bool takes_turns, is_ordered;
-    uint32_t limit; /* of reserved jobs; 0: none */
+    bool counts_held; /* the group with the fewest held jobs goes first */
+    bool expires_all; /* it is ordered, and not only the first job can expire */
+    uint32_t limit;   /* of held jobs; 0: none */
 };
 
 /* Exists while its tube has a job with a group. */
@@ -66,7 +75,7 @@ struct jsm_groups {
     struct jsm_stored stored;
     struct jsm_turn served; /* the last turn of the jobs without a group */
     uint64_t n_stale;       /* so many groups may still be ranked by earlier rules */
-    uint64_t unordered_ns;  /* when `ordered` was last turned off */
+    uint64_t unordered_ns;  /* the last change of rules that included `ordered` */
     struct jsm_tube *tube;
     struct jsm_group_rules rules;
     struct cb_heap_node stale; /* in jsm_all_groups.stale */
@@ -75,7 +84,7 @@ struct jsm_groups {
     struct cb_heap by_rank;  /* those with ready jobs */
     struct cb_heap by_offer; /* those that offer a job, by its priority and id */
     struct cb_heap by_size, blocked;
-    uint64_t n_jobs, n_throttled;
+    uint64_t n_jobs, n_reserved, n_throttled;
 };
 
 /* ---- group.c: membership ---- */
@@ -102,14 +111,36 @@ void jsm_group_free_member(struct jsm_job *j);
 /* To be called before a job of a tube with groups leaves a state, and after it has entered one. */
 void jsm_group_leave(struct jsm_job *j);
 void jsm_group_enter(struct jsm_job *j);
+/* To be called after the job's `reserves` has gone down. */
+void jsm_group_undelivered(const struct jsm_job *j);
 /* Frees the groups of a tube whose jobs were freed. */
 void jsm_groups_fini(struct jsm_tube *t);
 
 /* Returns the job at the top of `first` or `last`, or NULL. */
 struct jsm_job *jsm_group_first(const struct jsm_group *g);
 struct jsm_job *jsm_group_last(const struct jsm_group *g);
-/* Returns true if `ordered` makes this job wait for another one. */
-bool jsm_group_holds_back(const struct jsm_job *j);
+
+/* ---- group_stall.c: a group that cannot continue ---- */
+
+/* Returns true if this reserved job must keep its group waiting, because its worker may still be
+ * running it. The next function delays it until its TTR would have ended. */
+bool jsm_group_must_await_worker(const struct jsm_job *j, enum jsm_transition why);
+void jsm_group_await_worker(struct jsm_job *j);
+/* Returns true during that delay. */
+bool jsm_group_awaits_worker(const struct jsm_job *j);
+/* Returns true if the waiting job must not expire now. The first ignores whether `ordered` is set. */
+bool jsm_group_is_behind(const struct jsm_job *j);
+bool jsm_group_spares(const struct jsm_job *j);
+/* Returns the stamp before which the job's wait does not count, or 0. */
+uint64_t jsm_group_resumed_ns(const struct jsm_job *j);
+/* To be called before the first job leaves its state or its place. `was_retry`: it stalled the
+ * group until just now. */
+void jsm_group_may_resume(struct jsm_group *g, bool was_retry);
+/* Keeps a spared job until it is no longer spared. jsm_groups_take_returned then returns it, or
+ * NULL if there is none. No result depends on these three. */
+void jsm_group_set_aside(const struct jsm_job *j);
+void jsm_group_return_spared(struct jsm_group *g);
+struct jsm_job *jsm_groups_take_returned(struct jsm *m);
 
 /* ---- group_turn.c: which job runs next ---- */
 
@@ -132,7 +163,8 @@ struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t);
 struct jsm_job *jsm_groups_peek(const struct jsm_tube *t);
 /* Sends the group of a job that is being reserved to the end of the line. */
 void jsm_group_take_turn(const struct jsm_job *j);
-void jsm_groups_policy_changed(struct jsm_tube *t);
+/* To be called after its policy or the feature level has changed. */
+void jsm_groups_update_rules(struct jsm_tube *t);
 /* Ranks stale groups while the entry has steps. */
 void jsm_groups_catch_up(struct jsm *m);
 

@@ -35,6 +35,9 @@ static void encode_group(const struct jsm_stored *s, struct cb_buf *out)
     cb_put_bytes(out, cb_span(g->name, g->name_len));
     put_turn(out, g->served);
     cb_put_u64(out, g->started_ns);
+    if (g->resumed_ns != 0) {
+        cb_put_varint(out, g->resumed_ns);
+    }
 }
 
 static bool load_group(struct jsm_load *l)
@@ -48,8 +51,11 @@ static bool load_group(struct jsm_load *l)
     g->id = l->a;
     g->served = get_turn(l);
     g->started_ns = cb_get_u64(&l->r);
+    if (l->r.p != l->r.end && jsm_has(l->m, JSM_RULE_FORMAT_8)) {
+        g->resumed_ns = cb_get_varint_max(&l->r, l->m->now_ns);
+    }
     jsm_record_loaded(l, &g->stored);
-    return cb_reader_done(&l->r) && g->id <= g->served.seq && g->started_ns <= l->m->now_ns;
+    return cb_reader_done(&l->r) && g->id < l->m->next_seq && g->started_ns <= l->m->now_ns;
 }
 
 const struct jsm_record_type jsm_group_record = {.key = group_key,

@@ -1,7 +1,8 @@
 /* Decides which job of a tube with groups runs next.
  *
- * Each group offers one job. The most urgent priority wins, and then the group that has waited
- * longest: since its last turn, or since that job's put if that was later. */
+ * Each group offers one job. The most urgent priority wins, then the group whose workers hold the
+ * fewest jobs, and then the one that has waited longest: since its last turn, or since that job's
+ * put if that was later. Without turns, only the priority and the put count. */
 #include "node/jsm/features/group.h"
 
 struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
@@ -10,11 +11,16 @@ struct jsm_group_rules jsm_group_rules(const struct jsm_tube *t)
     if (cb_policy_get(t->policy, CB_POLICY_GROUP) == NULL) {
         return (struct jsm_group_rules){0};
     }
-    if (cb_policy_is_ordered(t->policy)) {
-        return (struct jsm_group_rules){.takes_turns = true, .is_ordered = true, .limit = 1};
-    }
-    return (struct jsm_group_rules){.takes_turns = true,
-                                    .limit = limit != NULL ? (uint32_t)limit->n : 0};
+    bool takes_turns = cb_policy_get(t->policy, CB_POLICY_TURNS) == NULL;
+    bool is_ordered = cb_policy_is_ordered(t->policy);
+    return (struct jsm_group_rules){
+        .takes_turns = takes_turns,
+        .is_ordered = is_ordered,
+        .counts_held = takes_turns && jsm_has(t->machine, JSM_RULE_FEWEST_HELD_FIRST),
+        .expires_all = is_ordered && jsm_has(t->machine, JSM_RULE_ORDERED_JOBS_EXPIRE),
+        .limit = is_ordered      ? 1
+                 : limit != NULL ? (uint32_t)limit->n
+                                 : 0};
 }
 
 bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y)
@@ -24,6 +30,9 @@ bool jsm_rank_less(const struct jsm_rank *x, const struct jsm_rank *y)
     }
     if (x->pri != y->pri) {
         return x->pri < y->pri;
+    }
+    if (x->n_held != y->n_held) {
+        return x->n_held < y->n_held;
     }
     return x->turn.last_id != y->turn.last_id ? x->turn.last_id < y->turn.last_id
                                               : x->turn.seq < y->turn.seq;
@@ -52,26 +61,29 @@ bool jsm_group_blocked_less(const struct cb_heap_node *a, const struct cb_heap_n
 static struct jsm_job *offer_of(const struct jsm_group *g)
 {
     const struct jsm_group_rules *rules = &g->tube->groups->rules;
-    if (g->ready.len == 0 || (rules->limit != 0 && g->n_reserved >= rules->limit)) {
+    if (g->ready.len == 0 || (rules->limit != 0 && g->n_held >= rules->limit)) {
         return NULL;
     }
     struct jsm_job *j = rules->is_ordered ? jsm_group_first(g) : jsm_job_of(g->ready.nodes[0]);
     return j->stored_state == JSM_JOB_READY ? j : NULL;
 }
 
-static struct jsm_rank rank_of(const struct jsm_job *offer, struct jsm_turn served)
+static struct jsm_rank rank_of(const struct jsm_job *offer, struct jsm_turn served, uint64_t n_held)
 {
     if (offer == NULL) {
         return (struct jsm_rank){.is_throttled = true};
     }
-    bool had_turn = offer->tube->groups->rules.takes_turns && served.last_id >= offer->id;
+    const struct jsm_group_rules *rules = &offer->tube->groups->rules;
+    bool had_turn = rules->takes_turns && served.last_id >= offer->id;
     return (struct jsm_rank){.pri = offer->pri,
+                             .n_held = rules->counts_held ? (uint32_t)n_held : 0,
                              .turn = had_turn ? served : (struct jsm_turn){.last_id = offer->id}};
 }
 
 struct jsm_rank jsm_ungrouped_rank(const struct jsm_tube *t)
 {
-    return rank_of(jsm_job_of(cb_heap_top(&t->ready)), t->groups->served);
+    return rank_of(jsm_job_of(cb_heap_top(&t->ready)), t->groups->served,
+                   cb_excess(t->n_reserved, t->groups->n_reserved));
 }
 
 static void set_in_heap(struct cb_heap *heap, struct cb_heap_node *node, bool belongs)
@@ -84,14 +96,12 @@ static void set_in_heap(struct cb_heap *heap, struct cb_heap_node *node, bool be
     }
 }
 
-/* A job that fails again and again is ready or reserved most of the time, and blocks all along. */
+/* A job that fails again and again is ready for a part of the time, and blocks all along. */
 static void rank_blocked(struct jsm_group *g)
 {
     const struct jsm_job *j =
         g->tube->groups->rules.is_ordered && g->first.len > 1 ? jsm_group_first(g) : NULL;
-    bool is_blocked =
-        j != NULL && (j->stored_state == JSM_JOB_BURIED || j->stored_state == JSM_JOB_DELAYED ||
-                      j->reserves > (j->stored_state == JSM_JOB_RESERVED));
+    bool is_blocked = j != NULL && (j->stored_state != JSM_JOB_READY || j->reserves > 0);
     if (is_blocked) {
         g->blocked_ns = (int64_t)(g->started_ns != 0 ? g->started_ns : j->created_ns);
     }
@@ -102,7 +112,7 @@ void jsm_group_rank(struct jsm_group *g)
 {
     struct jsm_groups *groups = g->tube->groups;
     const struct jsm_job *offer = offer_of(g);
-    const struct jsm_rank rank = rank_of(offer, g->served);
+    const struct jsm_rank rank = rank_of(offer, g->served, g->n_held);
     uint64_t offer_id = offer != NULL ? offer->id : 0;
     bool has_new_offer = offer_id != g->offer_id || rank.pri != g->rank.pri;
     bool was_in = cb_heap_node_is_in(&g->by_rank);
@@ -118,6 +128,7 @@ void jsm_group_rank(struct jsm_group *g)
         set_in_heap(&groups->by_offer, &g->by_offer, offer != NULL);
     }
     rank_blocked(g);
+    jsm_group_return_spared(g);
 }
 
 static const struct jsm_group *top_group(const struct jsm_tube *t)
@@ -132,9 +143,9 @@ struct jsm_job *jsm_groups_next(const struct jsm_tube *t)
         return NULL;
     }
     const struct jsm_group *g = top_group(t);
-    struct jsm_job *ungrouped = jsm_job_of(cb_heap_top(&t->ready));
-    const struct jsm_rank rank = rank_of(ungrouped, t->groups->served);
-    return g != NULL && jsm_rank_less(&g->rank, &rank) ? offer_of(g) : ungrouped;
+    const struct jsm_rank ungrouped = jsm_ungrouped_rank(t);
+    return g != NULL && jsm_rank_less(&g->rank, &ungrouped) ? offer_of(g)
+                                                            : jsm_job_of(cb_heap_top(&t->ready));
 }
 
 struct jsm_job *jsm_groups_oldest(const struct jsm_tube *t)
@@ -181,14 +192,19 @@ bool jsm_groups_stale_less(const struct cb_heap_node *a, const struct cb_heap_no
            CB_CONTAINER(b, struct jsm_groups, stale)->tube->id;
 }
 
-void jsm_groups_policy_changed(struct jsm_tube *t)
+static bool are_equal(struct jsm_group_rules a, struct jsm_group_rules b)
+{
+    return a.takes_turns == b.takes_turns && a.is_ordered == b.is_ordered &&
+           a.counts_held == b.counts_held && a.expires_all == b.expires_all && a.limit == b.limit;
+}
+
+void jsm_groups_update_rules(struct jsm_tube *t)
 {
     struct jsm *m = t->machine;
     struct jsm_groups *groups = t->groups;
     const struct jsm_group_rules old = groups->rules;
     groups->rules = jsm_group_rules(t);
-    if (old.takes_turns == groups->rules.takes_turns &&
-        old.is_ordered == groups->rules.is_ordered && old.limit == groups->rules.limit) {
+    if (are_equal(old, groups->rules)) {
         return;
     }
     groups->unordered_ns = old.is_ordered ? m->now_ns : groups->unordered_ns;

@@ -10,7 +10,7 @@ static bool had_its_chance(const struct jsm_job *j)
 {
     const struct jsm_conn *c = j->holder;
     return !c->session->is_detached && j->seq >= c->session->attached_seq &&
-           (c->undelivered_from == 0 || j->request < c->undelivered_from);
+           jsm_conn_may_have_delivered(c, j);
 }
 
 uint32_t jsm_retry_failure_of(const struct jsm_job *j, enum jsm_transition why)
@@ -25,8 +25,7 @@ uint32_t jsm_retry_failure_of(const struct jsm_job *j, enum jsm_transition why)
     return why == JSM_BY_TIMEOUT ? CB_FAILURE_TTR : CB_FAILURE_DISCONNECT;
 }
 
-/* Returns true if the attempt has failed, and the tube's policy counts attempts. */
-static bool is_counted(const struct jsm_job *j, enum jsm_transition why)
+bool jsm_retry_counts(const struct jsm_job *j, enum jsm_transition why)
 {
     const struct cb_policy *p = j->tube->policy;
     return (cb_policy_get(p, CB_POLICY_MAX_ATTEMPTS) != NULL ||
@@ -64,19 +63,17 @@ void jsm_dead_letter(struct jsm_job *j, enum cb_failure failure)
     jsm_job_make_due_in(j, JSM_BY_DEAD_LETTER, 0);
 }
 
-bool jsm_retry(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns)
+bool jsm_retry_count_attempt(struct jsm_job *j, enum jsm_transition why)
 {
-    if (!is_counted(j, why)) {
+    if (!jsm_retry_counts(j, why)) {
         return false;
     }
     struct jsm *m = j->tube->machine;
     const struct cb_policy_value *limit = cb_policy_get(j->tube->policy, CB_POLICY_MAX_ATTEMPTS);
-    const struct cb_policy_value *backoff = cb_policy_get(j->tube->policy, CB_POLICY_BACKOFF);
     struct jsm_extras *x = jsm_extras_edit(j);
     x->attempts += x->attempts < UINT32_MAX;
     x->failure = jsm_retry_failure_of(j, why);
-    uint32_t attempts = x->attempts - x->attempts_before;
-    if (limit != NULL && attempts >= limit->n) {
+    if (limit != NULL && x->attempts - x->attempts_before >= limit->n) {
         jsm_policy_count(m, limit, CB_ACTION_EXHAUSTED);
         if (cb_policy_get(j->tube->policy, CB_POLICY_DEAD_LETTER) != NULL) {
             jsm_dead_letter(j, (enum cb_failure)x->failure);
@@ -86,20 +83,23 @@ bool jsm_retry(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns)
         }
         return true;
     }
-    if (backoff != NULL && delay_ns == 0) {
-        jsm_policy_count(m, backoff, CB_ACTION_BACKED_OFF);
-        jsm_job_make_due_in(j, JSM_BY_BACK_OFF, backoff_ns(backoff, j->id, attempts));
-        return true;
-    }
     return false;
 }
 
-void jsm_retry_before_bulk(struct jsm_conn *c, enum jsm_transition why)
+uint64_t jsm_retry_backoff_ns(const struct jsm_job *j, enum jsm_transition why)
 {
-    struct jsm *m = c->session->machine;
-    if (m->policies->set.n > 0 && !jsm_exceeds(m, JSM_LIMIT_BLAMED_JOBS, c->held.len)) {
-        jsm_requeue_held(c, why, is_counted);
-    }
+    const struct cb_policy_value *range = cb_policy_get(j->tube->policy, CB_POLICY_BACKOFF);
+    const struct jsm_extras *x = jsm_extras_of(j);
+    return range != NULL && jsm_retry_counts(j, why)
+               ? backoff_ns(range, j->id, x->attempts - x->attempts_before)
+               : 0;
+}
+
+void jsm_retry_back_off(struct jsm_job *j, uint64_t delay_ns)
+{
+    jsm_policy_count(j->tube->machine, cb_policy_get(j->tube->policy, CB_POLICY_BACKOFF),
+                     CB_ACTION_BACKED_OFF);
+    jsm_job_make_due_in(j, JSM_BY_BACK_OFF, delay_ns);
 }
 
 void jsm_retry_clear_attempts(struct jsm_job *j)

@@ -9,11 +9,13 @@
 
 /* Returns the enum cb_failure of a reservation that ends in this way, or 0 if it has not failed. */
 uint32_t jsm_retry_failure_of(const struct jsm_job *j, enum jsm_transition why);
-/* Counts a failed attempt. Returns true if the policy has then decided where the job goes. */
-bool jsm_retry(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns);
-/* A bulk requeue can only make jobs ready in their own tube. This requeues the connection's failed
- * jobs first, unless it holds more than JSM_LIMIT_BLAMED_JOBS. */
-void jsm_retry_before_bulk(struct jsm_conn *c, enum jsm_transition why);
+/* Returns true if the attempt has failed, and the tube's policy counts attempts. */
+bool jsm_retry_counts(const struct jsm_job *j, enum jsm_transition why);
+/* Counts such an attempt. Returns true if it was the last, and the job is now buried or moved. */
+bool jsm_retry_count_attempt(struct jsm_job *j, enum jsm_transition why);
+/* Returns the delay after the attempt that was just counted, or 0 if there is none. */
+uint64_t jsm_retry_backoff_ns(const struct jsm_job *j, enum jsm_transition why);
+void jsm_retry_back_off(struct jsm_job *j, uint64_t delay_ns);
 /* Makes the job ready in its tube's dead-letter tube, which it must have. */
 void jsm_dead_letter(struct jsm_job *j, enum cb_failure failure);
 void jsm_retry_clear_attempts(struct jsm_job *j);

@@ -76,7 +76,7 @@ static struct jsm_job *find_match(const struct jsm_put *p)
     }
     const struct jsm_group *g = jsm_group_find(p->tube, p->group_name);
     struct jsm_job *last = g != NULL ? jsm_group_last(g) : NULL;
-    if (last != NULL && jsm_job_is_waiting(last) &&
+    if (last != NULL && jsm_job_is_waiting(last) && !jsm_group_awaits_worker(last) &&
         cb_span_eq(jsm_extras_key(jsm_extras_of(last)), p->key_digest)) {
         return last;
     }
@@ -127,12 +127,31 @@ static void put_beside(struct jsm_put *p, struct jsm_job *abandoned)
 
 /* ---- on-duplicate=update ---- */
 
+/* A version is twice the seq of its put, plus this bit unless the put may be a worker's retry. Ids
+ * cannot order the bodies, because an update keeps the id. */
+#define IS_CURRENT UINT64_C(1)
+
+static bool updates(const struct jsm_tube *t)
+{
+    return cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL &&
+           cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL;
+}
+
+static bool is_newer(const struct jsm_job *j, uint64_t version)
+{
+    return (j->extras->version & IS_CURRENT) != 0 && j->extras->version > version;
+}
+
+static uint64_t time_left_ns(const struct jsm_job *j)
+{
+    bool is_delayed = jsm_job_state(j) == JSM_JOB_DELAYED;
+    return is_delayed ? cb_excess(j->deadline_ns, j->tube->machine->now_ns) : 0;
+}
+
 /* Makes the put at least as early and as urgent as the waiting job. */
 static void merge(struct jsm_put *p, const struct jsm_job *j)
 {
-    bool is_delayed = jsm_job_state(j) == JSM_JOB_DELAYED;
-    uint64_t left_ns = is_delayed ? cb_excess(j->deadline_ns, j->tube->machine->now_ns) : 0;
-    p->delay_ns = cb_min(p->delay_ns, left_ns);
+    p->delay_ns = cb_min(p->delay_ns, time_left_ns(j));
     p->pri = (uint32_t)cb_min(p->pri, j->pri);
     p->ttr = (uint32_t)cb_max(p->ttr, j->ttr);
 }
@@ -147,6 +166,7 @@ static void update_in_place(struct jsm_put *p, struct jsm_job *j)
     jsm_expiry_set_due(j, jsm_time_add(m->now_ns, p->delay_ns));
     j->pri = p->pri;
     j->ttr = p->ttr;
+    j->extras->version = p->body_version;
     jsm_job_replace_body(j, p->body);
     jsm_windows_forget_body(m, j->id);
     jsm_put_reply(p, j->id);
@@ -170,8 +190,20 @@ static bool is_from_holder(const struct jsm_put *p)
     return false;
 }
 
+static uint64_t version_of(const struct jsm_put *p)
+{
+    uint64_t seq = p->source == JSM_PUT_ACKNOWLEDGED ? p->seq : p->tube->machine->next_seq++;
+    return 2 * seq + (is_from_holder(p) ? 0 : IS_CURRENT);
+}
+
 static void update(struct jsm_put *p, struct jsm_job *match)
 {
+    if (p->source == JSM_PUT_ACKNOWLEDGED && is_newer(match, p->body_version)) {
+        count(p->tube, CB_ACTION_DUPLICATE);
+        p->is_absorbed = true;
+        jsm_put_reply(p, match->id);
+        return;
+    }
     /* A release can leave a second job, whose older body must not run after this one. */
     struct jsm_job *second = find_second(p, match);
     /* A retry carries an older body than the waiting job, so both must run. */
@@ -198,6 +230,50 @@ static void update(struct jsm_put *p, struct jsm_job *match)
     }
 }
 
+/* ---- the retry of a job whose key has a newer body ---- */
+
+static bool is_in_order(const struct jsm_job *j)
+{
+    return jsm_member_of(j) != NULL && cb_policy_is_ordered(j->tube->policy);
+}
+
+struct jsm_job *jsm_unique_find_newer(const struct jsm_job *j)
+{
+    struct cb_span key = jsm_extras_key(jsm_extras_of(j));
+    if (key.len == 0 || !updates(j->tube) || is_in_order(j)) {
+        return NULL;
+    }
+    struct jsm_job *newer = jsm_unique_find(j->tube, key, NULL);
+    if (newer != NULL && !is_newer(newer, j->extras->version)) {
+        newer = jsm_unique_find(j->tube, key, newer);
+    }
+    return newer != NULL && is_newer(newer, j->extras->version) && !is_in_order(newer) &&
+                   !jsm_expiry_is_overdue(newer)
+               ? newer
+               : NULL;
+}
+
+bool jsm_unique_supersede_retry(struct jsm_job *j, uint64_t delay_ns)
+{
+    struct jsm_job *newer = jsm_unique_find_newer(j);
+    if (newer == NULL) {
+        return false;
+    }
+    uint32_t pri = j->pri;
+    uint32_t ttr = j->ttr;
+    count(j->tube, CB_ACTION_SUPERSEDED);
+    jsm_windows_forget_job(j->tube->machine, j->id);
+    jsm_job_delete(j, JSM_BY_SUPERSEDE);
+    delay_ns = cb_min(delay_ns, time_left_ns(newer));
+    jsm_job_take_out(newer, JSM_BY_UPDATE);
+    newer->pri = (uint32_t)cb_min(newer->pri, pri);
+    newer->ttr = (uint32_t)cb_max(newer->ttr, ttr);
+    jsm_job_make_due_in(newer, JSM_BY_UPDATE, delay_ns);
+    return true;
+}
+
+/* ---- a put ---- */
+
 bool jsm_unique_put(struct jsm_put *p)
 {
     struct jsm_tube *t = p->tube;
@@ -209,12 +285,15 @@ bool jsm_unique_put(struct jsm_put *p)
         }
         return false;
     }
+    if (updates(t) && jsm_has(m, JSM_RULE_BODY_VERSIONS)) {
+        p->body_version = version_of(p);
+    }
     struct jsm_job *match = find_match(p);
     /* An overdue job will never run, so it cannot stand in for this one. */
     if (match == NULL || jsm_expiry_is_overdue(match)) {
         return false;
     }
-    if (cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL) {
+    if (updates(t)) {
         update(p, match);
     } else if (jsm_has(m, JSM_RULE_PUT_BESIDE_ABANDONED) && jsm_is_abandoned(match)) {
         put_beside(p, match);

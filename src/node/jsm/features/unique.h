@@ -3,9 +3,9 @@
  * After such a put a run of the key must start, with all its attempts. A job is "abandoned" if a
  * worker has lost it. It cannot promise that run, because the worker may still delete it.
  *
- * Several jobs can have one key: a release or a kick never drops a job. The index holds the jobs of
- * all states, because a bulk operation does not visit its jobs.
- * Owns:     a job's `unique_key` and `open_runs`; the index.
+ * Several jobs can have one key, because a reserved or buried job blocks no put. The index holds the
+ * jobs of all states, because a bulk operation does not visit its jobs.
+ * Owns:     a job's `unique_key`, `open_runs` and `version`; the index.
  * Threads:  one. */
 #ifndef CB_NODE_JSM_FEATURES_UNIQUE_H
 #define CB_NODE_JSM_FEATURES_UNIQUE_H
@@ -35,6 +35,11 @@ struct cb_span
 jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE]);
 /* Applies `unique`. Returns false if the put needs no more than a job of its own. */
 bool jsm_unique_put(struct jsm_put *p);
+/* Returns the waiting job that makes a retry of this reserved one needless, or NULL. */
+struct jsm_job *jsm_unique_find_newer(const struct jsm_job *j);
+/* Deletes a job that would be retried after `delay_ns`, if there is such a newer one. Returns true
+ * if it did. */
+bool jsm_unique_supersede_retry(struct jsm_job *j, uint64_t delay_ns);
 /* Counts the start of a run, or the end of one whose worker will send no delete. */
 void jsm_unique_count_run(struct jsm_job *j, bool begins);
 

@@ -396,6 +396,8 @@ void jsm_windows_init(struct jsm *m)
     struct cb_account *memory = &m->memory.windows;
     cb_list_init(&all->all);
     cb_list_init(&all->released);
+    cb_list_init(&all->recent);
+    cb_map_init_charged(&all->recent_by_body, memory);
     cb_heap_init(&all->by_size, window_less, memory);
     cb_heap_init(&all->by_end, put_less, memory);
     cb_map_init_charged(&all->open_by_name, memory);
@@ -409,6 +411,7 @@ void jsm_windows_fini(struct jsm *m)
 {
     struct jsm_windows *all = m->windows;
     jsm_standbys_fini(m);
+    jsm_recent_fini(m);
     while (all->by_end.len > 0) {
         jsm_remembered_forget(m, put_of(all->by_end.nodes[all->by_end.len - 1]));
     }
@@ -433,6 +436,7 @@ static struct jsm_remembered *first_of_closed(const struct jsm *m)
 
 void jsm_windows_purge(struct jsm *m)
 {
+    jsm_recent_purge(m, m->steps_max);
     for (uint32_t n = 0; n < m->steps_max && m->windows->by_end.len > 0; n++) {
         struct jsm_remembered *r = put_of(cb_heap_top(&m->windows->by_end));
         r = r->until_ns <= m->now_ns ? r : first_of_closed(m);
@@ -449,7 +453,8 @@ uint64_t jsm_windows_purge_ns(const struct jsm *m)
     if (first_of_closed(m) != NULL) {
         return m->now_ns;
     }
-    return first != NULL ? jsm_time_add(first->until_ns, PURGE_DELAY_NS) : JSM_NEVER;
+    uint64_t at_ns = cb_min(first != NULL ? first->until_ns : JSM_NEVER, jsm_recent_purge_ns(m));
+    return at_ns != JSM_NEVER ? jsm_time_add(at_ns, PURGE_DELAY_NS) : JSM_NEVER;
 }
 
 uint64_t jsm_read_resend_count(const struct jsm *m)

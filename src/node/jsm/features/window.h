@@ -1,7 +1,7 @@
 /* `dedup-window` and `resend-window`: puts that are remembered, to recognize a repeat (ADR 26).
  *
- * Owns:     the remembered puts, their windows and the standbys. All of them outlive their jobs and
- *           their tubes.
+ * Owns:     the remembered puts, their windows, the recent puts and the standbys. All of them
+ *           outlive their jobs and their tubes.
  * Threads:  one. */
 #ifndef CB_NODE_JSM_FEATURES_WINDOW_H
 #define CB_NODE_JSM_FEATURES_WINDOW_H
@@ -20,6 +20,8 @@ struct jsm_windows {
     struct cb_map by_body;    /* the puts of dedup-window */
     struct cb_map candidates; /* heaps of the puts of resend-window that can absorb a resend */
     uint32_t n_open;
+    struct cb_list recent; /* oldest first */
+    struct cb_map recent_by_body;
     struct cb_list released; /* standbys that are about to become jobs */
     uint32_t n_standbys;
     uint64_t standby_bytes;
@@ -70,15 +72,29 @@ struct jsm_tracked {
     struct cb_list link;      /* in conn->open_puts */
     struct cb_heap_node node; /* among the candidates of its digest, unless `doubt` is none */
     uint8_t doubt;            /* enum doubt in window_resend.c */
+    bool has_arrived;         /* its client's host has acknowledged the reply */
 };
 
-/* A put that is a resend only if the reply to an open put was lost. It becomes a job otherwise. */
+/* The latest put of a body under resend-window. */
+struct jsm_recent {
+    struct jsm_stored stored;
+    uint64_t seq;
+    uint64_t id;
+    uint64_t put_ns;
+    uint64_t session, conn_seq;
+    struct cb_list link;
+    bool is_unmatched; /* it has not used up an earlier put */
+    uint8_t digest[CB_SHA256_SIZE];
+};
+
+/* A put that is a repeat only if the reply to an open put was lost. It becomes a job otherwise. */
 struct jsm_standby {
     struct jsm_stored stored;
     uint64_t seq;
     struct jsm_timer timer; /* when it becomes a job */
     struct jsm_conn *conn;  /* of the open put; NULL once that reply is known to have arrived */
     uint64_t request;       /* the open put */
+    bool is_late;           /* the open put is the standby itself, and its resend came first */
     struct cb_list link;    /* in conn->standbys, or in jsm_windows.released */
     struct cb_command put;  /* its tube and body point into `bytes` */
     uint8_t bytes[];
@@ -154,8 +170,13 @@ void jsm_resend_track(const struct jsm_put *p,
                       const struct jsm_slow_workers *slow);
 /* The client has the replies to its requests below `position`. */
 void jsm_resend_received(struct jsm_conn *c, uint64_t position);
-/* The connection has failed, so all of its open puts are in doubt. */
-void jsm_resend_doubt(struct jsm_conn *c);
+/* The client's host has those replies. They count as received unless the proxy reports a doubt. */
+void jsm_resend_arrived(struct jsm_conn *c, uint64_t position);
+
+enum jsm_doubt_source { JSM_DOUBT_REPORTED, JSM_DOUBT_SESSION_ENDED };
+
+/* The connection has failed, so its open puts are in doubt. */
+void jsm_resend_doubt(struct jsm_conn *c, enum jsm_doubt_source source);
 /* To be called after the connection was half-closed, or its session was detached or attached. */
 void jsm_resend_review(struct jsm_conn *c);
 /* For window.c, which is about to free it. */
@@ -163,22 +184,37 @@ void jsm_tracked_unlink(struct jsm *m, struct jsm_tracked *t);
 void jsm_tracked_encode(const struct jsm_tracked *t, struct cb_buf *out);
 bool jsm_tracked_load(struct jsm_load *l, struct jsm_tracked *t);
 
+/* ---- window_recent.c ---- */
+
+/* Returns NULL if there is none. */
+struct jsm_recent *jsm_recent_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE]);
+/* Records a client's put that has got an id. */
+void jsm_recent_note(const struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZE]);
+/* Forgets at most `max` that are too old or too many. */
+void jsm_recent_purge(struct jsm *m, uint32_t max);
+/* Returns the stamp from which the oldest one is too old, or JSM_NEVER. */
+uint64_t jsm_recent_purge_ns(const struct jsm *m);
+void jsm_recent_fini(struct jsm *m);
+
 /* ---- window_standby.c ---- */
 
-/* Keeps `put` until the fate of `first` is known. Returns false if a limit forbids that. */
-bool jsm_standby_create(const struct jsm_tracked *first,
-                        const struct jsm_tube *t,
-                        const struct cb_command *put);
+/* Keeps the put until the fate of the reply to that request is known, which may be the put's own.
+ * Returns false if a limit forbids that. */
+bool jsm_standby_create(const struct jsm_put *p, struct jsm_conn *c, uint64_t request);
 /* Lets the standbys of the connection's requests below `position` become jobs. */
 void jsm_standbys_release(struct jsm_conn *c, uint64_t position);
-/* Drops the connection's standbys, which were resends. */
+/* Does the same for those that are the connection's own late puts. */
+void jsm_standbys_release_late(struct jsm_conn *c);
+/* Lets them become jobs unless the proxy soon reports a doubt. */
+void jsm_standbys_release_soon(struct jsm_conn *c);
+/* Drops the connection's standbys, which were repeats. */
 void jsm_standbys_drop(struct jsm_conn *c);
 /* Its timer is due. */
 void jsm_standby_run(struct jsm *m, struct jsm_timer *timer);
 void jsm_standbys_fini(struct jsm *m);
-/* Appends a request of a connection, which may be NULL. */
-void jsm_request_encode(const struct jsm_conn *c, uint64_t request, struct cb_buf *out);
+/* Appends a request of a connection, which may be NULL, and a flag that needs the connection. */
+void jsm_request_encode(const struct jsm_conn *c, uint64_t request, bool flag, struct cb_buf *out);
 /* Reads it back. A closed or unknown connection fails the reader. */
-struct jsm_conn *jsm_request_load(struct jsm_load *l, uint64_t *request);
+struct jsm_conn *jsm_request_load(struct jsm_load *l, uint64_t *request, bool *flag);
 
 #endif

@@ -66,6 +66,11 @@ static enum doubt doubt_of(const struct jsm_conn *c)
     return c->session->is_detached ? DOUBT_DETACHED : DOUBT_NONE;
 }
 
+static void update_doubt(struct jsm *m, struct jsm_tracked *t)
+{
+    set_doubt(m, t, t->has_arrived ? DOUBT_NONE : doubt_of(t->conn));
+}
+
 static void compute_digest(const struct jsm_tube *t,
                            const struct cb_command *put,
                            uint8_t digest[CB_SHA256_SIZE])
@@ -106,13 +111,32 @@ static struct jsm_tracked *find_first(const struct jsm_conn *c,
     return NULL;
 }
 
-/* A standby becomes a put after later ones, so it must not be able to replace their body. */
-static bool may_stand_by(const struct jsm_put *p)
+/* A standby can become a job seconds later, when a newer body of its key has run. */
+static bool updates_body(const struct jsm_tube *t)
 {
-    const struct jsm_tube *t = p->tube;
-    bool updates = cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL &&
-                   cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL;
-    return !updates && jsm_job_fits(t->machine, jsm_tube_name(t), p->body.len);
+    return cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL &&
+           cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL;
+}
+
+static bool stands_by(const struct jsm_put *p, struct jsm_conn *c, uint64_t request)
+{
+    return jsm_job_fits(p->tube->machine, jsm_tube_name(p->tube), p->body.len) &&
+           jsm_standby_create(p, c, request);
+}
+
+/* Returns true if it has replied with the id of an equal put that came while this one was late. */
+static bool absorb_late(struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZE])
+{
+    const struct jsm *m = p->tube->machine;
+    const struct jsm_recent *resend = jsm_recent_find(m, digest);
+    uint64_t window_ns = cb_policy_get(p->tube->policy, CB_POLICY_RESEND_WINDOW)->n * CB_NS_PER_S;
+    p->is_late = resend != NULL && resend->conn_seq != p->conn->seq &&
+                 m->now_ns - resend->put_ns < cb_min(p->command->left_ns, window_ns);
+    if (!p->is_late || !stands_by(p, p->conn, p->request)) {
+        return false;
+    }
+    jsm_put_reply(p, resend->id);
+    return true;
 }
 
 bool jsm_resend_absorb(struct jsm_put *p,
@@ -121,16 +145,27 @@ bool jsm_resend_absorb(struct jsm_put *p,
 {
     struct jsm_tube *t = p->tube;
     struct jsm *m = t->machine;
+    bool may_be_late = p->command->op == CB_OP_PUT_LATE && jsm_has(m, JSM_RULE_LATE_REPORTS);
+    if (may_be_late && !p->conn->is_half_closed) {
+        jsm_conn_half_close(p->conn); /* its resend may come before the proxy reports that */
+    }
     /* An older proxy reports no receipt, so its crash would leave all of its puts in doubt. */
-    p->awaits_receipt = p->command->op == CB_OP_PUT_TRACKED;
+    p->awaits_receipt = p->command->op != CB_OP_PUT;
     compute_digest(t, p->command, digest);
     struct jsm_tracked *first = find_first(p->conn, digest);
-    if (first == NULL) {
+    /* A put whose proxy is merely detached may be the resend, and this one its original. */
+    if (may_be_late && (first == NULL || first->doubt == DOUBT_DETACHED) &&
+        absorb_late(p, digest)) {
+        return true;
+    }
+    if (first == NULL || p->is_late) {
         return false;
     }
+    p->is_resend = true;
+    p->first_seq = first->put.seq;
     if (first->conn == NULL) {
         jsm_policy_count(m, cb_policy_get(t->policy, CB_POLICY_RESEND_WINDOW), CB_ACTION_RESEND);
-    } else if (!may_stand_by(p) || !jsm_standby_create(first, t, p->command)) {
+    } else if (updates_body(t) || !stands_by(p, first->conn, first->request)) {
         return false; /* it might be new work, and cannot be kept */
     }
     *slow = jsm_remembered_slow(&first->put);
@@ -166,13 +201,31 @@ void jsm_tracked_unlink(struct jsm *m, struct jsm_tracked *t)
     set_conn(m, t, NULL);
 }
 
+/* A resend that had to run at once leaves the first put, which would absorb another one later. */
+static void use_up_first(const struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZE])
+{
+    struct jsm_tracked *first = find_first(p->conn, digest);
+    if (first != NULL && first->put.seq == p->first_seq) {
+        jsm_remembered_forget(p->tube->machine, &first->put);
+    }
+}
+
 void jsm_resend_track(const struct jsm_put *p,
                       const uint8_t digest[CB_SHA256_SIZE],
                       const struct jsm_slow_workers *slow)
 {
     struct jsm_conn *c = p->conn;
     struct jsm *m = c->session->machine;
-    if (p->id == 0 || !p->awaits_receipt) {
+    if (p->id == 0 || p->is_late) {
+        return; /* a late put has had its resend */
+    }
+    if (p->is_resend && jsm_has(m, JSM_RULE_RESEND_USES_UP_PUT)) {
+        use_up_first(p, digest);
+    }
+    if (jsm_has(m, JSM_RULE_LATE_REPORTS)) {
+        jsm_recent_note(p, digest);
+    }
+    if (!p->awaits_receipt) {
         return;
     }
     if (first_open(c) != NULL && jsm_exceeds(m, JSM_LIMIT_OPEN_PUTS, m->windows->n_open + 1)) {
@@ -183,7 +236,7 @@ void jsm_resend_track(const struct jsm_put *p,
     jsm_remembered_inherit(m, r, slow);
     t->request = p->request;
     set_conn(m, t, c);
-    set_doubt(m, t, doubt_of(c));
+    update_doubt(m, t);
 }
 
 void jsm_resend_received(struct jsm_conn *c, uint64_t position)
@@ -195,14 +248,56 @@ void jsm_resend_received(struct jsm_conn *c, uint64_t position)
     jsm_standbys_release(c, position);
 }
 
-void jsm_resend_doubt(struct jsm_conn *c)
+void jsm_resend_arrived(struct jsm_conn *c, uint64_t position)
 {
     struct jsm *m = c->session->machine;
+    if (!jsm_has(m, JSM_RULE_LATE_REPORTS)) {
+        return;
+    }
+    CB_LIST_FOREACH(it, &c->open_puts)
+    {
+        struct jsm_tracked *t = CB_CONTAINER(it, struct jsm_tracked, link);
+        if (t->request < position && !t->has_arrived) {
+            t->has_arrived = true;
+            update_doubt(m, t);
+            jsm_mark(m, &t->put.stored);
+        }
+    }
+    jsm_standbys_release(c, position);
+}
+
+/* Returns true, once for each resend, if an equal put came while this one showed no sign of a
+ * failure. The puts of a session that ends have failed together, so they are no resends. */
+static bool take_resend(const struct jsm_tracked *t, enum jsm_doubt_source source)
+{
+    struct jsm *m = t->conn->session->machine;
+    struct jsm_recent *r = jsm_recent_find(m, t->put.digest);
+    if (r == NULL || !r->is_unmatched || r->seq < t->put.seq || r->conn_seq == t->conn->seq ||
+        (source == JSM_DOUBT_SESSION_ENDED && r->session == t->conn->session->id)) {
+        return false;
+    }
+    r->is_unmatched = false;
+    jsm_mark(m, &r->stored);
+    return true;
+}
+
+void jsm_resend_doubt(struct jsm_conn *c, enum jsm_doubt_source source)
+{
+    struct jsm *m = c->session->machine;
+    bool is_unreported = source == JSM_DOUBT_SESSION_ENDED;
     struct jsm_tracked *t;
     while ((t = first_open(c)) != NULL) {
+        if ((is_unreported && t->has_arrived) || take_resend(t, source)) {
+            jsm_remembered_forget(m, &t->put);
+            continue;
+        }
+        t->has_arrived = false;
         set_conn(m, t, NULL);
-        set_doubt(m, t, DOUBT_FAILED);
+        update_doubt(m, t);
         jsm_mark(m, &t->put.stored);
+    }
+    if (is_unreported) {
+        jsm_standbys_release_late(c); /* their replies may have arrived */
     }
     jsm_standbys_drop(c);
 }
@@ -211,10 +306,15 @@ void jsm_resend_review(struct jsm_conn *c)
 {
     CB_LIST_FOREACH(it, &c->open_puts)
     {
-        set_doubt(c->session->machine, CB_CONTAINER(it, struct jsm_tracked, link), doubt_of(c));
+        update_doubt(c->session->machine, CB_CONTAINER(it, struct jsm_tracked, link));
     }
-    /* The proxy is back and has reported no failure, so the client is still connected. */
-    if (doubt_of(c) == DOUBT_NONE) {
+    if (doubt_of(c) != DOUBT_NONE) {
+        return;
+    }
+    /* The proxy is back. Unless it reports a failure, the client is still connected. */
+    if (jsm_has(c->session->machine, JSM_RULE_STANDBY_GRACE)) {
+        jsm_standbys_release_soon(c);
+    } else {
         jsm_standbys_release(c, UINT64_MAX);
     }
 }
@@ -223,13 +323,13 @@ void jsm_resend_review(struct jsm_conn *c)
 
 void jsm_tracked_encode(const struct jsm_tracked *t, struct cb_buf *out)
 {
-    jsm_request_encode(t->conn, t->request, out);
+    jsm_request_encode(t->conn, t->request, t->has_arrived, out);
 }
 
 bool jsm_tracked_load(struct jsm_load *l, struct jsm_tracked *t)
 {
-    struct jsm_conn *c = jsm_request_load(l, &t->request);
+    struct jsm_conn *c = jsm_request_load(l, &t->request, &t->has_arrived);
     set_conn(l->m, t, c);
-    set_doubt(l->m, t, doubt_of(c));
+    update_doubt(l->m, t);
     return !l->r.failed;
 }

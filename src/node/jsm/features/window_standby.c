@@ -3,13 +3,21 @@
  * A crashed proxy looks like one that is cut off until its lease expires, and a closed socket looks
  * like a half-closed one until the reply is written. An equal put that arrives meanwhile cannot
  * wait for that. It gets the first put's id, and its body is kept here. If the first connection
- * turns out not to have failed, the put becomes a job after all. */
+ * turns out not to have failed, the put becomes a job after all.
+ *
+ * A late put, whose resend may have come first, is kept in the same way. It becomes a job unless
+ * its own reply is known not to have arrived. */
 #include "common/base/cb_tube_name.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/window.h"
 
 /* A standby becomes a job after this time even without a report, which takes a lease at most. */
 #define WAIT_MAX_NS (600 * CB_NS_PER_S)
+
+/* How long a proxy that is back may take to read its clients' sockets, and to report on them. */
+#define GRACE_NS (3 * CB_NS_PER_S)
+/* Added to a stored request number, which is at most CB_ID_MAX. */
+#define REQUEST_FLAG (CB_ID_MAX + UINT64_C(1))
 
 static bool has_space(struct jsm *m, size_t body_len)
 {
@@ -47,40 +55,71 @@ static void destroy(struct jsm *m, struct jsm_standby *s)
     cb_account_free(&m->memory.jobs, s, sizeof(*s) + s->put.tube.len + s->put.body.len);
 }
 
-bool jsm_standby_create(const struct jsm_tracked *first,
-                        const struct jsm_tube *t,
-                        const struct cb_command *put)
+bool jsm_standby_create(const struct jsm_put *p, struct jsm_conn *c, uint64_t request)
 {
-    struct jsm *m = t->machine;
+    const struct cb_command *put = p->command;
+    struct jsm *m = p->tube->machine;
     if (!has_space(m, put->body.len)) {
         return false;
     }
     const struct jsm_standby fields = {.seq = m->next_seq++,
-                                       .conn = first->conn,
-                                       .request = first->request,
+                                       .conn = c,
+                                       .request = request,
+                                       .is_late = c == p->conn,
                                        .put = {.pri = put->pri,
                                                .delay = put->delay,
                                                .ttr = put->ttr,
-                                               .tube = jsm_tube_name(t),
+                                               .tube = jsm_tube_name(p->tube),
                                                .body = put->body}};
     jsm_mark(m, &add(m, &fields, jsm_time_add(m->now_ns, WAIT_MAX_NS))->stored);
     return true;
 }
 
 /* A timer creates the job, so that the work counts toward an entry's steps. */
+static void run_at(struct jsm *m, struct jsm_standby *s, uint64_t at_ns)
+{
+    jsm_timer_set(m, &s->timer, at_ns, JSM_DUE_STANDBY, s->seq);
+    jsm_mark(m, &s->stored);
+}
+
+static void release(struct jsm_standby *s)
+{
+    struct jsm *m = s->conn->session->machine;
+    s->conn = NULL;
+    cb_list_remove(&s->link);
+    cb_list_push_back(&m->windows->released, &s->link);
+    run_at(m, s, m->now_ns);
+}
+
 void jsm_standbys_release(struct jsm_conn *c, uint64_t position)
 {
-    struct jsm *m = c->session->machine;
     CB_LIST_FOREACH_SAFE(it, tmp, &c->standbys)
     {
         struct jsm_standby *s = CB_CONTAINER(it, struct jsm_standby, link);
         if (s->request < position) {
-            s->conn = NULL;
-            cb_list_remove(&s->link);
-            cb_list_push_back(&m->windows->released, &s->link);
-            jsm_timer_set(m, &s->timer, m->now_ns, JSM_DUE_STANDBY, s->seq);
-            jsm_mark(m, &s->stored);
+            release(s);
         }
+    }
+}
+
+void jsm_standbys_release_late(struct jsm_conn *c)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &c->standbys)
+    {
+        struct jsm_standby *s = CB_CONTAINER(it, struct jsm_standby, link);
+        if (s->is_late) {
+            release(s);
+        }
+    }
+}
+
+void jsm_standbys_release_soon(struct jsm_conn *c)
+{
+    struct jsm *m = c->session->machine;
+    CB_LIST_FOREACH(it, &c->standbys)
+    {
+        struct jsm_standby *s = CB_CONTAINER(it, struct jsm_standby, link);
+        run_at(m, s, cb_min(s->timer.at_ns, jsm_time_add(m->now_ns, GRACE_NS)));
     }
 }
 
@@ -146,7 +185,7 @@ static uint64_t standby_size(const struct jsm_stored *stored)
 static void encode_standby(const struct jsm_stored *stored, struct cb_buf *out)
 {
     const struct jsm_standby *s = as_standby(stored);
-    jsm_request_encode(s->conn, s->request, out);
+    jsm_request_encode(s->conn, s->request, s->is_late, out);
     cb_put_varint(out, s->timer.at_ns);
     cb_put_varint(out, s->put.pri);
     cb_put_varint(out, s->put.delay);
@@ -159,7 +198,7 @@ static bool load_standby(struct jsm_load *l)
 {
     struct jsm *m = l->m;
     struct jsm_standby fields = {.seq = l->a};
-    fields.conn = jsm_request_load(l, &fields.request);
+    fields.conn = jsm_request_load(l, &fields.request, &fields.is_late);
     uint64_t due_ns = cb_get_varint_max(&l->r, JSM_NEVER - 1);
     fields.put.pri = (uint32_t)cb_get_varint_max(&l->r, UINT32_MAX);
     fields.put.delay = (uint32_t)cb_get_varint_max(&l->r, UINT32_MAX);
@@ -180,16 +219,16 @@ const struct jsm_record_type jsm_standby_record = {.key = standby_key,
                                                    .encode = encode_standby,
                                                    .load = load_standby};
 
-void jsm_request_encode(const struct jsm_conn *c, uint64_t request, struct cb_buf *out)
+void jsm_request_encode(const struct jsm_conn *c, uint64_t request, bool flag, struct cb_buf *out)
 {
     cb_put_varint(out, c != NULL ? c->session->id : 0);
     if (c != NULL) {
         cb_put_varint(out, c->number);
-        cb_put_varint(out, request);
+        cb_put_varint(out, request + (flag ? REQUEST_FLAG : 0));
     }
 }
 
-struct jsm_conn *jsm_request_load(struct jsm_load *l, uint64_t *request)
+struct jsm_conn *jsm_request_load(struct jsm_load *l, uint64_t *request, bool *flag)
 {
     uint64_t session = cb_get_varint(&l->r);
     if (session == 0) {
@@ -199,6 +238,8 @@ struct jsm_conn *jsm_request_load(struct jsm_load *l, uint64_t *request)
     uint64_t number = cb_get_varint(&l->r);
     struct jsm_conn *c = s != NULL && !s->has_ended ? jsm_conn_get(s, number) : NULL;
     *request = cb_get_varint(&l->r);
+    *flag = *request >= REQUEST_FLAG;
+    *request -= *flag ? REQUEST_FLAG : 0;
     l->r.failed |= c == NULL || c->is_retired;
     return l->r.failed ? NULL : c;
 }

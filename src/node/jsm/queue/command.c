@@ -87,6 +87,7 @@ static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_com
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }
+    jsm_on_conn_deleting(c);
     j->tube->cmd_delete++;
     jsm_mark(c->session->machine, &j->tube->stored);
     jsm_job_delete(j, is_clear ? JSM_BY_CLEAR : JSM_BY_DELETE);
@@ -98,7 +99,7 @@ static void bury_if(struct jsm_conn *c, uint64_t request, const struct cb_comman
     struct jsm_job *j = job_in_state(c, cmd);
     if (j != NULL && jsm_job_state(j) != JSM_JOB_BURIED) {
         j->buries++;
-        jsm_job_bury(j, JSM_BY_BURY_WAITING);
+        jsm_job_bury(j, JSM_BY_OPERATOR_BURY);
     }
     jsm_reply(c, request, j != NULL ? JSM_BURIED : JSM_NOT_FOUND);
 }
@@ -153,13 +154,6 @@ static void touch(struct jsm_conn *c, uint64_t request, const struct cb_command 
 
 /* ---- kicks ---- */
 
-static void kick_one(struct jsm_job *j)
-{
-    j->kicks++;
-    jsm_on_job_kicked(j, jsm_ask_kick_stamp(j->tube, jsm_job_state(j)));
-    jsm_job_make_due_in(j, JSM_BY_KICK, 0);
-}
-
 /* Kicks jobs of the command's state. Without one it kicks buried jobs if there are any, and delayed
  * ones otherwise (protocol, "kick"). More jobs than the entry has steps for need a bulk kick. */
 static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
@@ -182,7 +176,7 @@ static void kick(struct jsm_conn *c, uint64_t request, const struct cb_command *
         n = steps > m->steps ? 1 : n;
         jsm_take_steps(m, steps);
         for (uint64_t i = 0; i < n; i++) {
-            kick_one(jsm_row_first(row));
+            jsm_job_kick(jsm_row_first(row), JSM_BY_KICK);
         }
     }
     jsm_result(c, request, JSM_KICKED, 0, (uint32_t)n, NULL);
@@ -195,7 +189,7 @@ static void kick_job(struct jsm_conn *c, uint64_t request, const struct cb_comma
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }
-    kick_one(j);
+    jsm_job_kick(j, JSM_BY_KICK);
     jsm_reply(c, request, JSM_KICKED_JOB);
 }
 
@@ -212,6 +206,7 @@ void jsm_run_command(struct jsm_conn *c, uint64_t request, const struct cb_comma
     switch ((int)cmd->op) {
     case CB_OP_PUT:
     case CB_OP_PUT_TRACKED:
+    case CB_OP_PUT_LATE:
         count(m, JSM_CMD_PUT);
         jsm_put(c, request, cmd);
         return;

@@ -273,13 +273,18 @@ void jsm_conn_half_close(struct jsm_conn *c)
     jsm_conn_update_timer(c);
 }
 
+bool jsm_conn_may_have_delivered(const struct jsm_conn *c, const struct jsm_job *j)
+{
+    return c->undelivered_from == 0 || j->request < c->undelivered_from;
+}
+
 /* Frameworks read `reserves` as the number of attempts, and fail a job that has too many. */
 void jsm_conn_note_undelivered(struct jsm_conn *c, uint64_t first_request)
 {
     c->undelivered_from = cb_max(first_request, 1);
     for (uint32_t i = 0; i < c->held.len; i++) {
         struct jsm_job *j = jsm_job_of(c->held.nodes[i]);
-        if (j->request >= c->undelivered_from) {
+        if (!jsm_conn_may_have_delivered(c, j)) {
             j->reserves--;
             jsm_mark(c->session->machine, &j->stored);
             jsm_on_job_undelivered(j);

@@ -69,6 +69,8 @@ void jsm_conn_half_close(struct jsm_conn *c);
 /* Notes, before a close, that the replies from `first_request` on never reached the client. The
  * jobs that they carried stay reserved, but no longer count that reserve. */
 void jsm_conn_note_undelivered(struct jsm_conn *c, uint64_t first_request);
+/* Returns false if that note covers this job, which the connection holds. */
+bool jsm_conn_may_have_delivered(const struct jsm_conn *c, const struct jsm_job *j);
 /* Requeues its jobs and frees it. With more jobs than steps it starts a bulk requeue instead. */
 void jsm_conn_close(struct jsm_conn *c, enum jsm_transition why);
 /* Takes it out of its tubes and the counts. */

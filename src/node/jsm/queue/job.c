@@ -259,6 +259,13 @@ void jsm_job_bury(struct jsm_job *j, enum jsm_transition why)
     enter(j, why, JSM_JOB_BURIED);
 }
 
+void jsm_job_kick(struct jsm_job *j, enum jsm_transition why)
+{
+    j->kicks++;
+    jsm_on_job_kicked(j, jsm_ask_kick_stamp(j->tube, jsm_job_state(j)));
+    jsm_job_make_due_in(j, why, 0);
+}
+
 void jsm_job_delete(struct jsm_job *j, enum jsm_transition why)
 {
     struct jsm_tube *t = j->tube;

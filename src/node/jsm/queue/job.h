@@ -66,6 +66,8 @@ void jsm_job_reserve(struct jsm_job *j,
                      struct jsm_conn *c,
                      uint64_t request);
 void jsm_job_bury(struct jsm_job *j, enum jsm_transition why);
+/* Counts a kick, and makes the job ready. */
+void jsm_job_kick(struct jsm_job *j, enum jsm_transition why);
 /* May end the job's tube. */
 void jsm_job_delete(struct jsm_job *j, enum jsm_transition why);
 /* Restarts the TTR of a reserved job. */

@@ -150,12 +150,17 @@ void jsm_waiters_unpark(struct jsm_session *s)
 
 /* ---- matching jobs and waiters ---- */
 
+/* The count is 1 if a reserve in this tube can wait for the worker's own jobs. */
+static void reply_reserved(const struct jsm_job *j, uint64_t request)
+{
+    jsm_result(j->holder, request, JSM_RESERVED, j->id, jsm_ask_limits_workers(j->tube), j);
+}
+
 void jsm_grant(struct jsm_job *j, enum jsm_transition why, struct jsm_conn *c, uint64_t request)
 {
     CB_ASSERT(!c->is_retired && !c->session->has_ended);
     jsm_job_reserve(j, why, c, request);
-    /* The count is 1 if a reserve in this tube can wait for the worker's own jobs. */
-    jsm_result(c, request, JSM_RESERVED, j->id, jsm_ask_limits_workers(j->tube), j);
+    reply_reserved(j, request);
 }
 
 static void grant_waiter(struct jsm_conn *c, struct jsm_job *j)
@@ -264,6 +269,18 @@ void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max)
     } else {
         jsm_reply(c, request, JSM_NO_JOB);
     }
+}
+
+void jsm_reserve_again(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
+{
+    struct jsm_job *j = jsm_job_get(c->session->machine, cmd->id);
+    if (j == NULL || j->holder != c || j->request == 0 || j->request != cmd->position) {
+        jsm_reply(c, request, JSM_NO_JOB);
+        return;
+    }
+    j->request = request;
+    jsm_job_touch(j);
+    reply_reserved(j, request);
 }
 
 static void start_waiting(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_t seconds)

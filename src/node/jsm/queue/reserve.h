@@ -21,6 +21,8 @@
 void jsm_reserve(struct jsm_conn *c, uint64_t request, bool has_timeout, uint32_t seconds);
 /* Grants the best job if it has at most `size_max` bytes, and replies NO_JOB otherwise. */
 void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max);
+/* Repeats a grant that its proxy has held back, or replies NO_JOB if the reservation has ended. */
+void jsm_reserve_again(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd);
 /* Reserves the job for the connection, and replies. */
 void jsm_grant(struct jsm_job *j, enum jsm_transition why, struct jsm_conn *c, uint64_t request);
 

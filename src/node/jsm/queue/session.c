@@ -302,7 +302,7 @@ void jsm_session_finish(struct jsm_session *s)
 
 /* The session's own waiters must not get the jobs of its connections. If they watch too many tubes
  * for this entry, it is detached, and each wait ends when its connection closes. Returns the steps
- * that closing the connections takes. */
+ * that closing the connections takes, apart from their jobs. */
 static uint64_t end_waits(struct jsm_session *s)
 {
     struct jsm *m = s->machine;
@@ -325,14 +325,17 @@ static uint64_t end_waits(struct jsm_session *s)
         }
         jsm_on_conn_lost(c);
     }
-    return s->n_held + s->n_conns + JSM_CLOSE_WEIGHT * steps;
+    return s->n_conns + JSM_CLOSE_WEIGHT * steps;
 }
 
 void jsm_session_end(struct jsm_session *s)
 {
     struct jsm *m = s->machine;
     uint64_t steps = end_waits(s);
-    bool at_once = steps <= m->steps;
+    if (steps + s->n_held > m->steps) {
+        jsm_on_session_ending_in_bulk(s);
+    }
+    bool at_once = steps + s->n_held <= m->steps;
     if (at_once) {
         m->steps -= s->n_conns;
         CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)

@@ -8,7 +8,8 @@ enum jsm_record_format jsm_record_format(const struct jsm *m)
     return !jsm_has(m, JSM_RULE_FORMAT_5)   ? JSM_FORMAT_CLOCK
            : !jsm_has(m, JSM_RULE_FORMAT_6) ? JSM_FORMAT_LEVEL
            : !jsm_has(m, JSM_RULE_FORMAT_7) ? JSM_FORMAT_LEASE
-                                            : JSM_FORMAT_LOWERED_LIMITS;
+           : !jsm_has(m, JSM_RULE_FORMAT_8) ? JSM_FORMAT_LOWERED_LIMITS
+                                            : JSM_FORMAT_RECENT_PUTS;
 }
 
 static void encode_globals(const struct jsm_stored *s, struct cb_buf *b)

@@ -71,6 +71,12 @@ bool jsm_on_load_done(struct jsm *m)
 void jsm_on_level_raised(struct jsm *m)
 {
     jsm_expiry_reopen_tubes(m);
+    for (uint32_t i = 0; i < m->n_tubes; i++) {
+        if (m->tubes[i]->groups != NULL) {
+            jsm_groups_update_rules(m->tubes[i]);
+            jsm_expiry_update(m->tubes[i]);
+        }
+    }
 }
 
 void jsm_on_timer(struct jsm *m, struct jsm_timer *t)
@@ -115,7 +121,7 @@ void jsm_on_policies_changing(struct jsm *m, const struct cb_policies *to)
 void jsm_on_tube_policy_set(struct jsm_tube *t, const struct cb_policy *old, bool is_change)
 {
     if (is_change && t->groups != NULL) {
-        jsm_groups_policy_changed(t);
+        jsm_groups_update_rules(t);
     }
     jsm_expiry_policy_set(t, old);
     if (is_change) {
@@ -191,15 +197,45 @@ void jsm_on_conn_status_changed(struct jsm_conn *c)
 
 void jsm_on_conn_lost(struct jsm_conn *c)
 {
-    jsm_resend_doubt(c);
+    jsm_resend_doubt(c, JSM_DOUBT_SESSION_ENDED);
+}
+
+/* A bulk requeue can only make jobs ready in their own tube, so any others must go first. */
+static bool needs_own_requeue(const struct jsm_job *j, enum jsm_transition why)
+{
+    return j->tube->policy != NULL &&
+           (jsm_retry_counts(j, why) || jsm_group_must_await_worker(j, why) ||
+            jsm_unique_find_newer(j) != NULL);
+}
+
+static bool may_requeue_singly(struct jsm *m, uint64_t n_held)
+{
+    return m->policies->set.n > 0 && !jsm_exceeds(m, JSM_LIMIT_BLAMED_JOBS, n_held);
 }
 
 void jsm_on_conn_closing(struct jsm_conn *c, enum jsm_transition why, bool is_bulk)
 {
     jsm_resend_received(c, UINT64_MAX); /* the proxy would have reported a doubt */
-    if (is_bulk) {
-        jsm_retry_before_bulk(c, why);
+    if (is_bulk && may_requeue_singly(c->session->machine, c->held.len)) {
+        jsm_requeue_held(c, why, needs_own_requeue);
     }
+}
+
+void jsm_on_session_ending_in_bulk(struct jsm_session *s)
+{
+    if (jsm_has(s->machine, JSM_RULE_AWAIT_WORKER) && may_requeue_singly(s->machine, s->n_held)) {
+        CB_LIST_FOREACH(it, &s->conns)
+        {
+            jsm_requeue_held(CB_CONTAINER(it, struct jsm_conn, link), JSM_BY_PROXY_LOST,
+                             needs_own_requeue);
+        }
+    }
+}
+
+/* A client may pipeline the put of a job's next step and the delete of that job. */
+void jsm_on_conn_deleting(struct jsm_conn *c)
+{
+    jsm_standbys_release_late(c);
 }
 
 /* ---- puts: first resend-window, then dedup-window, then unique, then the capacity ---- */
@@ -290,6 +326,7 @@ void jsm_on_job_put(struct jsm_job *j, const struct jsm_put *p)
         /* A put that was acknowledged earlier goes before the jobs that were put meanwhile. */
         bool has_place = p->group_name.len > 0 && p->delay_ns == 0;
         set_extras(j, &(struct cb_extras){.unique_key = p->key_digest,
+                                          .version = p->body_version,
                                           .group = p->group_name,
                                           .place = has_place ? p->seq : 0});
     }
@@ -305,10 +342,12 @@ void jsm_on_job_restored(struct jsm_job *j, const struct jsm_job_view *job)
     uint8_t name[CB_GROUP_NAME_MAX];
     struct cb_extras x = job->extras;
     x.unique_key = jsm_unique_key(j->tube, job->body, key);
+    x.version = 0;
     jsm_group_of_restored(j->tube, job, &x, name);
     set_extras(j, &x);
     if (x.group.len > 0 && cb_policy_is_ordered(j->tube->policy)) {
-        jsm_expiry_restart(j); /* the job that held it back may be finished before it arrives */
+        /* The job that held it back may be finished before it arrives. */
+        jsm_expiry_restart_at(j, j->tube->machine->now_ns);
     }
     jsm_namespace_count_job(j->tube);
 }
@@ -353,7 +392,7 @@ static void give_up_on(const struct jsm_job *j)
 
 void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why)
 {
-    if (why == JSM_BY_BURY_WAITING) {
+    if (why == JSM_BY_OPERATOR_BURY) {
         jsm_failure_record(j, CB_CAUSE_BURY);
     }
     jsm_failure_index(j);
@@ -436,7 +475,24 @@ void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
 
 bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t delay_ns)
 {
-    return jsm_retry(j, why, delay_ns);
+    if (j->tube->policy == NULL) {
+        return false;
+    }
+    if (jsm_group_must_await_worker(j, why)) {
+        jsm_group_await_worker(j);
+        return true;
+    }
+    if (jsm_retry_count_attempt(j, why)) {
+        return true;
+    }
+    uint64_t backoff_ns = delay_ns == 0 ? jsm_retry_backoff_ns(j, why) : 0;
+    if (jsm_unique_supersede_retry(j, delay_ns + backoff_ns)) {
+        return true;
+    }
+    if (backoff_ns > 0) {
+        jsm_retry_back_off(j, backoff_ns);
+    }
+    return backoff_ns > 0;
 }
 
 uint64_t jsm_ask_kick_stamp(const struct jsm_tube *t, enum jsm_job_state from)
@@ -474,14 +530,12 @@ void jsm_on_delay_changing(struct jsm_job *j)
 
 void jsm_on_job_undelivered(struct jsm_job *j)
 {
-    if (jsm_member_of(j) != NULL) {
-        jsm_group_rank(jsm_member_of(j)->group); /* it may no longer be a retry */
-    }
+    jsm_group_undelivered(j);
 }
 
-void jsm_on_job_unblocked(struct jsm_job *j)
+void jsm_on_job_unblocked(struct jsm_job *j, uint64_t resumed_ns)
 {
-    jsm_expiry_restart(j); /* the time that it has waited for others does not count */
+    jsm_expiry_restart_at(j, resumed_ns);
 }
 
 /* ---- which job a worker gets ---- */

@@ -59,6 +59,10 @@ void jsm_on_conn_status_changed(struct jsm_conn *c);
 void jsm_on_conn_lost(struct jsm_conn *c);
 /* `is_bulk`: it holds too many jobs for this entry. A bulk requeue makes no event for each. */
 void jsm_on_conn_closing(struct jsm_conn *c, enum jsm_transition why, bool is_bulk);
+/* The same for a session, whose waits have ended. */
+void jsm_on_session_ending_in_bulk(struct jsm_session *s);
+/* It is about to delete a job. */
+void jsm_on_conn_deleting(struct jsm_conn *c);
 
 /* ---- puts ---- */
 
@@ -109,8 +113,9 @@ void jsm_on_job_touching(struct jsm_job *j);
 void jsm_on_delay_changing(struct jsm_job *j);
 /* Its `reserves` went down, because the job never reached its worker. */
 void jsm_on_job_undelivered(struct jsm_job *j);
-/* No job of its group is ahead of it any more; reported by features/group.c. */
-void jsm_on_job_unblocked(struct jsm_job *j);
+/* No job of its group is ahead of it any more; reported by features/group.c. The time that it has
+ * waited before `resumed_ns` must not count against it. */
+void jsm_on_job_unblocked(struct jsm_job *j, uint64_t resumed_ns);
 
 /* ---- which job a worker gets ---- */
 

@@ -41,7 +41,7 @@ struct jsm_memory jsm_read_memory(const struct jsm *m)
         .jobs = sizeof(*m) + a->jobs.bytes + a->tubes.bytes + a->rates.bytes - watched - idle +
                 policies + buffer_bytes(m),
         .watches = {a->connections.bytes + watched, m->n_watches},
-        .remembered = {a->windows.bytes, m->windows->by_end.len},
+        .remembered = {a->windows.bytes, m->windows->by_end.len + m->windows->recent_by_body.len},
         .idle_tubes = {idle, m->n_tubes_by_use[JSM_USE_IDLE]},
         .cached_bodies = m->resident_bytes - m->small_bytes,
         .large_bodies = cb_excess(m->body_bytes, m->small_bytes),

@@ -196,7 +196,7 @@ static void add_request(struct run *r)
     if (r->level >= JSM_LEVEL_RECEIPTS && jsm_index(r->machine) > ENTRIES * 2 / 3) {
         set_group_fields(r, &c);
     }
-    if (c.op == CB_OP_PUT_TRACKED) { /* so that some are equal */
+    if (c.op == CB_OP_PUT_TRACKED || c.op == CB_OP_PUT_LATE) { /* so that some are equal */
         c.pri = c.delay = c.ttr = 1;
         c.body.len %= 2;
     }

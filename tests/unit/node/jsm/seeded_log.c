@@ -108,6 +108,7 @@ static struct cb_policy_value any_value(struct seeded_log *l, enum cb_policy_key
     case CB_POLICY_COUNT_RELEASES:
     case CB_POLICY_ON_DUPLICATE:
     case CB_POLICY_ORDERED:
+    case CB_POLICY_TURNS:
         v.n = 1;
         break;
     case CB_POLICY_BACKOFF:
@@ -233,10 +234,20 @@ static void set_load_fields(struct seeded_log *l, struct cb_command *c)
     }
 }
 
+/* Sets the id, tube and kicks of a job, and returns its `reserves`. */
+static uint32_t name_job(struct seeded_log *l, struct cb_command *c, unsigned states)
+{
+    struct jsm_job_view job;
+    c->id = any_job(l, states, &job);
+    cb_buf_append(new_text(l), job.tube.ptr, job.tube.len);
+    c->tube = job.id != 0 ? cb_buf_span(&l->texts[l->n_texts - 1]) : any_tube(l);
+    c->kicks = job.kicks;
+    return job.reserves;
+}
+
 static void add_operation(struct seeded_log *l, enum cb_op op)
 {
     struct cb_command c = {.op = op};
-    struct jsm_job_view job;
     switch ((int)op) {
     case CB_OP_POLICIES_SET:
         c.position = jsm_read_policies_version(l->machine) + percent(l, 5);
@@ -249,11 +260,14 @@ static void add_operation(struct seeded_log *l, enum cb_op op)
     case CB_OP_SCHEDULE_STEP:
         c.body = any_schedule_step(l);
         break;
+    case CB_OP_JOB_DELETE:
+    case CB_OP_JOB_BURY:
+    case CB_OP_JOB_KICK:
+        c.reserves = name_job(l, &c, JSM_STATES_ALL);
+        c.count = percent(l, 80) ? JSM_STATES_ALL : below(l, 32);
+        break;
     case CB_OP_REDRIVE:
-        c.id = any_job(l, JSM_STATE_BIT(percent(l, 50) ? JSM_JOB_BURIED : JSM_JOB_READY), &job);
-        cb_buf_append(new_text(l), job.tube.ptr, job.tube.len);
-        c.tube = job.id != 0 ? cb_buf_span(&l->texts[l->n_texts - 1]) : any_tube(l);
-        c.kicks = job.kicks;
+        (void)name_job(l, &c, JSM_STATE_BIT(percent(l, 50) ? JSM_JOB_BURIED : JSM_JOB_READY));
         c.note = percent(l, 60) ? cb_span_str(tubes[below(l, COUNT(tubes))]) : CB_SPAN_NULL;
         break;
     case CB_OP_LEASE:
@@ -302,7 +316,7 @@ static struct cb_command any_command(struct seeded_log *l,
     struct cb_command c = {.op = op, .conn = conn->number};
     struct jsm_job_view job = {0};
     bool is_own = op == CB_OP_RELEASE || op == CB_OP_BURY || op == CB_OP_TOUCH ||
-                  (op == CB_OP_DELETE && percent(l, 70));
+                  op == CB_OP_RESERVE_AGAIN || (op == CB_OP_DELETE && percent(l, 70));
     bool is_usual = cb_op_is_put(op) && percent(l, 70); /* a resend repeats all arguments */
     if ((fields & CB_FIELD_BIT(id)) != 0) {
         c.id = is_own && conn->n_held > 0
@@ -326,6 +340,7 @@ static struct cb_command any_command(struct seeded_log *l,
         c.ttr = is_usual ? l->seconds_max : below(l, l->seconds_max + 1);
         c.age_ns = percent(l, 10) ? below(l, 2 * CB_NS_PER_S) : 0;
         c.body = any_body(l);
+        c.left_ns = op == CB_OP_PUT_LATE ? below(l, 10) * CB_NS_PER_S : 0;
     } else if (op == CB_OP_CONN_SET) {
         c.body = any_tube_list(l);
         c.note = cb_span("peer", below(l, 5));
@@ -574,7 +589,9 @@ static void choose_weights(struct seeded_log *l)
         [CB_OP_CONN_RECEIVED] = 2, [CB_OP_CONN_DOUBT] = 3, [CB_OP_PUT_RECEIVED] = 1,
         [CB_OP_SCHEDULES_SET] = 1, [CB_OP_SCHEDULE_STEP] = 4, [CB_OP_NAMESPACE_OPEN] = 1,
         [CB_OP_RESERVE_JOB_IN] = 1, [CB_OP_DELETE_IN] = 1, [CB_OP_KICK_JOB_IN] = 1,
-        [CB_OP_PAUSE_KEPT] = 1};
+        [CB_OP_PAUSE_KEPT] = 1,
+        [CB_OP_PUT_LATE] = 8, [CB_OP_CONN_ARRIVED] = 3, [CB_OP_RESERVE_AGAIN] = 3,
+        [CB_OP_JOB_DELETE] = 1, [CB_OP_JOB_BURY] = 1, [CB_OP_JOB_KICK] = 1};
     /* clang-format on */
     static const uint8_t factors[] = {0, 1, 1, 1, 2, 6};
     for (uint32_t op = 1; op < CB_OP_END; op++) {

@@ -20,7 +20,7 @@ static void use_resend_window(void)
     struct cb_buf set = CB_BUF_NULL;
     cb_policy_encode(&set, &policy);
     const struct jsm_item items[] = {
-        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_RECEIPTS, .name = cb_span_str("test")},
+        {.kind = JSM_ITEM_LEVEL, .number = JSM_LEVEL_ORDER, .name = cb_span_str("test")},
         {.kind = JSM_ITEM_OPERATION,
          .command = {.op = CB_OP_POLICIES_SET, .body = cb_buf_span(&set)}}};
     jsm_apply(d.machine, ++d.index, &(struct jsm_entry){.items = items, .n_items = 2});
@@ -118,6 +118,20 @@ static void a_dead_proxy_delays_the_others_only_briefly(void **state)
     assert_int_equal(jsm_job_count(d.machine), 1);
 }
 
+static void a_put_that_was_delayed_on_its_way_is_requested_again_once(void **state)
+{
+    (void)state;
+    desk_advance(&d, 2 * CB_NS_PER_S);
+    put(&a, 2, "order");
+    desk_apply_all(&d);
+    assert_int_equal(jsm_job_count(d.machine), 0);
+    assert_int_equal(a.got[a.n_got - 1].m.expect, 2);
+    desk_advance(&d, 2 * CB_NS_PER_S);
+    put(&a, 2, "order");
+    desk_apply_all(&d);
+    assert_int_equal(jsm_job_count(d.machine), 1);
+}
+
 static void reserves_over_many_tubes_are_spread_over_entries(void **state)
 {
     enum { TUBES = 4096, RESERVES = 100 };
@@ -151,6 +165,7 @@ int main(void)
         TEST(a_resend_through_a_busy_proxy_stays_behind_the_close),
         TEST(a_resend_waits_for_the_first_proxy_after_a_failover),
         TEST(a_dead_proxy_delays_the_others_only_briefly),
+        TEST(a_put_that_was_delayed_on_its_way_is_requested_again_once),
         TEST(reserves_over_many_tubes_are_spread_over_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

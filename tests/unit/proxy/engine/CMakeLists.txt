@@ -4,6 +4,7 @@ cb_test(test_engine_leader SOURCES test_engine_leader.c engine_rig.c LINK px_eng
 cb_test(test_engine_cluster SOURCES test_engine_cluster.c engine_rig.c LINK px_engine)
 cb_test(test_engine_history SOURCES test_engine_history.c engine_rig.c LINK px_engine)
 cb_test(test_engine_conns SOURCES test_engine_conns.c engine_rig.c LINK px_engine)
+cb_test(test_engine_gap SOURCES test_engine_gap.c engine_rig.c LINK px_engine)
 cb_test(test_engine_handover SOURCES test_engine_handover.c engine_rig.c LINK px_engine)
 cb_test(test_engine_random SOURCES test_engine_random.c LINK px_engine)
 cb_test(test_engine_report SOURCES test_engine_report.c engine_rig.c LINK px_engine)

@@ -47,6 +47,12 @@ static void client_close(void *ctx, void *user, bool flush)
     cb_buf_printf(&r->trace, "client %d close%s\n", index_of(r, user), flush ? " flush" : "");
 }
 
+static bool client_has_ended(void *ctx, void *user)
+{
+    (void)ctx;
+    return ((const struct rig_client *)user)->has_ended;
+}
+
 static struct engine_delivery client_delivery(void *ctx, void *user)
 {
     (void)ctx;
@@ -135,6 +141,7 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {
         trace_request(b, &m->requests[i]);
+        r->last_position = m->requests[i].command.position;
     }
     for (uint32_t i = 0; i < m->n_closed; i++) {
         cb_buf_printf(b, "closed c%ju; ", (uintmax_t)m->closed[i]);
@@ -222,6 +229,7 @@ void rig_init_with(struct rig *r, struct engine_config own)
         .client_reading = client_reading,
         .client_close = client_close,
         .client_delivery = client_delivery,
+        .client_has_ended = client_has_ended,
         .stream_open = stream_open,
         .stream_close = stream_close,
         .stream_send = stream_send,
@@ -259,7 +267,7 @@ void rig_connect(struct rig *r, int i)
 {
     struct rig_client *c = &r->clients[i];
     assert_null(c->engine_client);
-    c->close_asked = false;
+    c->close_asked = c->has_ended = false;
     c->reading = true;
     c->delivery = (struct engine_delivery){0};
     cb_buf_clear(&c->got);

@@ -30,6 +30,7 @@ struct rig_client {
     bool reading;
     struct cb_buf got;
     struct engine_delivery delivery; /* as its socket reports */
+    bool has_ended;                  /* the same */
 };
 
 struct rig {
@@ -43,6 +44,7 @@ struct rig {
     uint32_t node;              /* with the open stream */
     uint64_t last_seq;          /* of the last message sent */
     uint32_t last_tag;          /* of the last one with requests */
+    uint64_t last_position;     /* of the last request */
     bool is_open;
     bool hold_output;                  /* clients do not read */
     bool is_watched[ENGINE_NODES_MAX]; /* asked who leads; not in the trace */

@@ -1,0 +1,102 @@
+/* An ordered group that cannot continue, because its first job has failed or may still be running
+ * in a worker that has lost its connection. Such a group is "stalled". Its later jobs do not expire,
+ * or the operator who repairs it would lose its backlog. */
+#include "node/jsm/features/failure.h"
+#include "node/jsm/features/group.h"
+
+/* ---- a worker that has lost its connection ---- */
+
+bool jsm_group_must_await_worker(const struct jsm_job *j, enum jsm_transition why)
+{
+    const struct jsm *m = j->tube->machine;
+    return why == JSM_BY_PROXY_LOST && jsm_member_of(j) != NULL &&
+           j->tube->groups->rules.is_ordered && jsm_has(m, JSM_RULE_AWAIT_WORKER) &&
+           jsm_conn_may_have_delivered(j->holder, j) && j->deadline_ns > m->now_ns;
+}
+
+void jsm_group_await_worker(struct jsm_job *j)
+{
+    jsm_failure_record(j, CB_CAUSE_CONNECTION_LOST);
+    jsm_job_make_due_in(j, JSM_BY_AWAIT_WORKER, j->deadline_ns - j->tube->machine->now_ns);
+}
+
+/* Every other way into the delayed state replaces the cause. */
+bool jsm_group_awaits_worker(const struct jsm_job *j)
+{
+    return j->stored_state == JSM_JOB_DELAYED &&
+           jsm_extras_of(j)->cause == CB_CAUSE_CONNECTION_LOST;
+}
+
+/* ---- the time of the later jobs ---- */
+
+/* A job that fails again and again is ready or reserved most of the time. */
+static bool stalls(const struct jsm_job *first)
+{
+    return first->stored_state == JSM_JOB_BURIED || first->stored_state == JSM_JOB_DELAYED ||
+           first->reserves > (first->stored_state == JSM_JOB_RESERVED);
+}
+
+bool jsm_group_is_behind(const struct jsm_job *j)
+{
+    const struct jsm_member *member = jsm_member_of(j);
+    if (member == NULL) {
+        return false;
+    }
+    const struct jsm_job *first = jsm_group_first(member->group);
+    if (!jsm_has(j->tube->machine, JSM_RULE_ORDERED_JOBS_EXPIRE)) {
+        return member->group->n_held > 0 || first != j;
+    }
+    return jsm_group_awaits_worker(j) || (first != NULL && first != j && stalls(first));
+}
+
+bool jsm_group_spares(const struct jsm_job *j)
+{
+    return jsm_group_is_behind(j) && j->tube->groups->rules.is_ordered;
+}
+
+uint64_t jsm_group_resumed_ns(const struct jsm_job *j)
+{
+    const struct jsm_member *member = jsm_member_of(j);
+    return member != NULL && jsm_group_first(member->group) != j ? member->group->resumed_ns : 0;
+}
+
+/* The stall may continue in the job's next state. A later call then moves the time again. */
+void jsm_group_may_resume(struct jsm_group *g, bool was_retry)
+{
+    struct jsm *m = g->tube->machine;
+    if (g->tube->groups->rules.expires_all && g->first.len > 0 &&
+        (was_retry || stalls(jsm_group_first(g)))) {
+        g->id = g->id != 0 ? g->id : m->next_seq++;
+        g->resumed_ns = m->now_ns;
+        jsm_mark(m, &g->stored);
+    }
+}
+
+/* ---- spared jobs, which the index of `expire` needs back later ---- */
+
+void jsm_group_set_aside(const struct jsm_job *j)
+{
+    struct jsm_member *member = jsm_member_of(j);
+    cb_list_remove(&member->spared);
+    cb_list_push_back(&member->group->spared, &member->spared);
+}
+
+void jsm_group_return_spared(struct jsm_group *g)
+{
+    const struct jsm_group_rules *rules = &g->tube->groups->rules;
+    if (!cb_list_is_empty(&g->spared) &&
+        (!rules->is_ordered ||
+         (rules->expires_all && (g->first.len == 0 || !stalls(jsm_group_first(g)))))) {
+        cb_list_move_all(&g->tube->machine->all_groups->returned, &g->spared);
+    }
+}
+
+struct jsm_job *jsm_groups_take_returned(struct jsm *m)
+{
+    struct cb_list *link = cb_list_first(&m->all_groups->returned);
+    if (link == NULL) {
+        return NULL;
+    }
+    cb_list_remove(link);
+    return CB_CONTAINER(link, struct jsm_member, spared)->job;
+}

@@ -1,0 +1,277 @@
+/* At feature level 7 a proxy reports acknowledged replies, and does not replay the past after a
+ * stall, a reconnect or a restart. */
+#include "proxy/engine/engine_handover.h"
+#include "unit/proxy/engine/engine_rig.h"
+#include <stdio.h>
+
+#define PUT "put 0 0 1 1\r\nx\r\n"
+#define JOB "RESERVED 77 3\r\njob\r\n"
+
+static uint64_t n_results;
+
+static void set_level(struct rig *r)
+{
+    r->reply.has_levels = true;
+    r->reply.levels = (struct wire_levels){.cluster = 7};
+}
+
+/* Time passes while the proxy runs, and the leader confirms its messages. */
+static void idle(struct rig *r, uint64_t ms, uint64_t applied)
+{
+    for (; ms > 0; ms -= 100) {
+        rig_sleep(r, 100);
+        rig_writable(r);
+        rig_deliver(r, r->last_seq, applied);
+    }
+}
+
+static void stall(struct rig *r)
+{
+    r->now_ns += 3 * CB_NS_PER_S;
+}
+
+static int setup(void **state)
+{
+    static struct rig r;
+    n_results = 0;
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    set_level(&r);
+    rig_deliver(&r, 2, 0);
+    rig_connect(&r, 0);
+    idle(&r, 6000, 0); /* the start was a gap too */
+    rig_forget_trace(&r);
+    *state = &r;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    rig_fini(*state);
+    return 0;
+}
+
+static void reply(struct rig *r, uint64_t request, enum wire_outcome outcome)
+{
+    rig_result(r, ++n_results, request, 1, outcome);
+    r->reply.results[0].count = outcome == WIRE_INSERTED;
+    rig_deliver(r, r->last_seq, request);
+}
+
+/* The leader has made one more result meanwhile. */
+static void attach(struct rig *r, uint64_t last_request)
+{
+    rig_flush(r);
+    r->revision = WIRE_PROTOCOL_REVISION;
+    rig_attached(r, 9, last_request, n_results + 1);
+    set_level(r);
+    rig_deliver(r, 1, last_request);
+    rig_sends(r, "resent", "#");
+}
+
+/* ---- replies that have arrived ---- */
+
+static void an_acknowledged_reply_is_reported_once(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, PUT);
+    rig_sends(r, "#2 c1 PUT_TRACKED", "LATE");
+    reply(r, 2, WIRE_INSERTED);
+    r->clients[0].delivery.unacknowledged = 1;
+    idle(r, 2000, 2);
+    rig_sends(r, "send", "ARRIVED");
+    r->clients[0].delivery.unacknowledged = 0;
+    idle(r, 600, 2);
+    rig_sends(r, "#3 c1 CONN_ARRIVED below=3", "DOUBT");
+    idle(r, 2000, 3);
+    r->clients[0].delivery.was_reset = true;
+    rig_gone(r, 0);
+    rig_sends(r, "#4 c1 CONN_DOUBT;", "ARRIVED");
+}
+
+static void a_busy_producer_needs_no_such_report(void **state)
+{
+    struct rig *r = *state;
+    for (uint64_t request = 2; request < 12; request++) {
+        rig_write(r, 0, PUT);
+        rig_sends(r, "PUT_TRACKED", "ARRIVED");
+        reply(r, request, WIRE_INSERTED);
+        idle(r, 400, request);
+    }
+}
+
+/* ---- late puts ---- */
+
+static void after_a_stall_only_the_puts_of_ended_connections_are_late(void **state)
+{
+    struct rig *r = *state;
+    rig_connect(r, 1);
+    stall(r);
+    rig_write(r, 0, PUT);
+    rig_write(r, 1, PUT);
+    r->clients[1].has_ended = true;
+    rig_sends(r, "#4 c2 PUT_LATE", "c1 PUT_LATE");
+}
+
+static void without_a_gap_no_put_is_late(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, PUT);
+    rig_eof(r, 0);
+    rig_sends(r, "PUT_TRACKED", "LATE");
+}
+
+static void a_put_is_judged_again_when_it_is_resent(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, PUT);
+    rig_sends(r, "PUT_TRACKED", "LATE");
+    rig_sleep(r, 2000);
+    rig_eof(r, 0);
+    r->reply.expect = 1;
+    rig_deliver(r, r->last_seq, 0);
+    rig_sends(r, "#2 c1 PUT_LATE", "TRACKED");
+}
+
+static void a_late_put_whose_reply_arrived_before_a_reset_is_reported(void **state)
+{
+    struct rig *r = *state;
+    stall(r);
+    rig_write(r, 0, PUT);
+    r->clients[0].has_ended = true;
+    rig_sends(r, "PUT_LATE", "CONN_DOUBT");
+    reply(r, 2, WIRE_INSERTED);
+    rig_got(r, 0, "INSERTED 77\r\n");
+    r->clients[0].delivery.was_reset = true;
+    rig_gone(r, 0);
+    rig_sends(r, "CONN_ARRIVED below=3; #4 c1 CONN_DOUBT", "RECEIVED");
+}
+
+/* ---- reservations ---- */
+
+static void a_slow_leader_withholds_nothing(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve\r\n");
+    idle(r, 5000, 0);
+    rig_sleep(r, 2500);
+    reply(r, 2, WIRE_RESERVED);
+    rig_got(r, 0, JOB);
+}
+
+static void after_a_stall_a_job_is_delivered_once_it_is_confirmed(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve\r\n");
+    rig_sends(r, "#2 c1 RESERVE", "AGAIN");
+    stall(r);
+    reply(r, 2, WIRE_RESERVED);
+    rig_got(r, 0, "");
+    rig_sends(r, "#3 c1 RESERVE_AGAIN id=77 below=2", "CLOSE");
+    reply(r, 3, WIRE_RESERVED);
+    rig_got(r, 0, JOB);
+}
+
+static void a_reserve_whose_job_is_gone_waits_for_the_rest_of_its_time(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve-with-timeout 10\r\nkick 1\r\n");
+    rig_sends(r, "#2 c1 RESERVE_WITH_TIMEOUT count=10", "KICK");
+    rig_closed(r, "gone", NULL);
+    stall(r);
+    attach(r, 2);
+    reply(r, 2, WIRE_RESERVED);
+    rig_sends(r, "#3 c1 RESERVE_AGAIN", "KICK");
+    reply(r, 3, WIRE_NO_JOB);
+    rig_sends(r, "#4 c1 RESERVE_WITH_TIMEOUT count=7", "KICK");
+    rig_got(r, 0, "");
+    reply(r, 4, WIRE_RESERVED);
+    rig_got(r, 0, JOB);
+    rig_sends(r, "KICK", "RESERVE");
+}
+
+static void a_pipelined_reserve_passes_its_job_to_one_that_lost_its_own(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve\r\nreserve\r\n");
+    rig_sends(r, "#3 c1 RESERVE_AHEAD", "AGAIN");
+    stall(r);
+    reply(r, 2, WIRE_RESERVED);
+    reply(r, 3, WIRE_RESERVED);
+    rig_sends(r, "#5 c1 RESERVE_AGAIN id=77 below=3", "CLOSE");
+    reply(r, 4, WIRE_NO_JOB);
+    reply(r, 5, WIRE_RESERVED);
+    rig_got(r, 0, JOB);
+    rig_sends(r, "#6 c1 RESERVE;", "#7");
+}
+
+static void a_close_reports_every_job_that_was_held_back(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve\r\nreserve\r\n");
+    rig_sends(r, "RESERVE_AHEAD", "AGAIN");
+    stall(r);
+    reply(r, 2, WIRE_RESERVED);
+    rig_gone(r, 0);
+    rig_sends(r, "CONN_ABORT", "CONN_CLOSE");
+    assert_int_equal(r->last_position, 3);
+}
+
+/* ---- handover 4 ---- */
+
+/* Its client has waited in `reserve-with-timeout 10`, as request 2, since 106 s. */
+static const char stored[] = "@@STORED";
+
+static void a_stored_handover_keeps_the_timeout_of_a_reserve(void **state)
+{
+    struct rig *r = *state;
+    struct cb_reader in;
+    rig_fini(r);
+    rig_init(r);
+    r->now_ns = 110 * CB_NS_PER_S;
+    cb_reader_init(&in, cb_span(stored, sizeof stored - 1));
+    assert_true(engine_restore(r->engine, &in));
+    r->clients[0].engine_client = engine_client_restore(r->engine, &r->clients[0], &in);
+    assert_true(r->clients[0].engine_client != NULL && cb_reader_done(&in));
+    attach(r, 2);
+    reply(r, 2, WIRE_RESERVED);
+    rig_sends(r, "#3 c1 RESERVE_AGAIN", "CLOSE");
+    reply(r, 3, WIRE_NO_JOB);
+    rig_sends(r, "RESERVE_WITH_TIMEOUT count=6", "CLOSE");
+}
+
+static void print_it(void **state)
+{
+    struct rig *r = *state;
+    struct cb_buf saved = CB_BUF_NULL;
+    rig_write(r, 0, "reserve-with-timeout 10\r\n");
+    idle(r, 100, 2);
+    engine_quiesce(r->engine, r->now_ns);
+    engine_save(r->engine, &saved);
+    engine_client_save(r->clients[0].engine_client, CB_SPAN_NULL, &saved);
+    printf("STORED ");
+    for (size_t i = 0; i < cb_buf_len(&saved); i++)
+        printf("%02x", saved.base[i]);
+    printf("\n");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_acknowledged_reply_is_reported_once),
+        TEST(a_busy_producer_needs_no_such_report),
+        TEST(after_a_stall_only_the_puts_of_ended_connections_are_late),
+        TEST(without_a_gap_no_put_is_late),
+        TEST(a_put_is_judged_again_when_it_is_resent),
+        TEST(a_late_put_whose_reply_arrived_before_a_reset_is_reported),
+        TEST(a_slow_leader_withholds_nothing),
+        TEST(after_a_stall_a_job_is_delivered_once_it_is_confirmed),
+        TEST(a_reserve_whose_job_is_gone_waits_for_the_rest_of_its_time),
+        TEST(a_pipelined_reserve_passes_its_job_to_one_that_lost_its_own),
+        TEST(a_close_reports_every_job_that_was_held_back),
+        TEST(a_stored_handover_keeps_the_timeout_of_a_reserve),
+        TEST(print_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
