@@ -227,7 +227,8 @@ struct sim_proxy {
     uint64_t instance;                           /* of the process, among all of the run */
     uint64_t node_of[ENGINE_NODES_MAX];          /* by the engine's number of it */
     uint64_t started;
-    uint32_t last_left;               /* the connection whose client left last */
+    uint64_t back_ns;   /* the end of its last gap: an attach, or a pause of a second or more */
+    uint32_t last_left; /* the connection whose client left last */
     uint64_t left_ns, left_before_ns; /* when it left, and when the one before it left */
     struct sim_timer timer;
     bool is_stopping;          /* it accepts no connection */
@@ -634,6 +635,8 @@ void sim_answers_bind(struct sim_answers *a,
 /* That process asks what a reserve would be answered, and was told: for its client that is an
  * answer as any other. */
 void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wire_to_node *m);
+/* Returns when the connection's last grant was applied. */
+uint64_t sim_answers_granted_ns(const struct sim_answers *a, uint64_t instance, uint64_t conn);
 void sim_answers_looked(struct sim_answers *a, uint64_t instance, const struct wire_to_proxy *m);
 /* For sim_oracle_env. */
 void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r);

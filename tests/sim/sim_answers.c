@@ -32,6 +32,7 @@ struct grants {
     const struct sim_delivery *delivery;
     uint64_t *requests;
     size_t n, cap;
+    uint64_t last_ns;
 };
 
 /* A read that asks what a reserve would be answered. */
@@ -119,6 +120,7 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
     struct sim *s = data;
     struct sim_answers *a = s->answers;
     s->counters.reserves_ahead += r->outcome == JSM_NO_JOB;
+    s->counters.grants_repeated += sim_oracle_model(s->oracle)->is_repeated_grant;
     if (r->outcome == JSM_NO_JOB || r->outcome == JSM_USING || r->outcome == JSM_WATCHING ||
         r->outcome == JSM_NOT_IGNORED || sim_oracle_model(s->oracle)->is_watching) {
         return;
@@ -127,6 +129,7 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
         struct grants *g = grants_of(a, session, r->conn);
         g->requests = room(g->requests, g->n, &g->cap, sizeof g->requests[0]);
         g->requests[g->n++] = r->request;
+        g->last_ns = sim_now(s);
     }
     s->counters.puts_refused += r->outcome == JSM_OUT_OF_MEMORY;
     a->results = room(a->results, a->n_results, &a->cap_results, sizeof a->results[0]);
@@ -172,8 +175,37 @@ static struct look *find_look(const struct sim_answers *a, uint64_t instance, ui
     return NULL;
 }
 
+uint64_t sim_answers_granted_ns(const struct sim_answers *a, uint64_t instance, uint64_t conn)
+{
+    const struct grants *g = cb_map_get(&a->grants, conn_key(instance, conn));
+    return g->last_ns;
+}
+
+/* The proxy has held this grant back, so no client may read it. */
+static void withdraw_grant(struct sim_answers *a, uint64_t instance, const struct cb_command *again)
+{
+    struct grants *g = cb_map_get(&a->grants, conn_key(instance, again->conn));
+    size_t kept = 0;
+    for (size_t i = 0; i < g->n; i++) {
+        g->requests[kept] = g->requests[i];
+        kept += g->requests[i] != again->position;
+    }
+    g->n = kept;
+    for (struct result *r = a->results; r < a->results + a->n_results; r++) {
+        if (r->instance == instance && r->request == again->position && r->conn == again->conn &&
+            r->read == 0) {
+            r->conn = 0;
+        }
+    }
+}
+
 void sim_answers_looks(struct sim_answers *a, uint64_t instance, const struct wire_to_node *m)
 {
+    for (uint32_t i = 0; i < m->n_requests; i++) {
+        if (m->requests[i].command.op == CB_OP_RESERVE_AGAIN) {
+            withdraw_grant(a, instance, &m->requests[i].command);
+        }
+    }
     for (uint32_t i = 0; i < m->n_reads; i++) {
         const struct wire_read *r = &m->reads[i];
         if (r->kind != WIRE_READ_RESERVE || find_look(a, instance, r->read) != NULL) {

@@ -88,7 +88,12 @@ static size_t parse_reply(struct cb_span in, char text[static TEXT_MAX], struct 
 struct seen_job *app_saw(struct app *a, enum seen_how how, uint64_t id, struct seen_body body)
 {
     struct seen_job *j = cb_malloc(sizeof *j);
-    *j = (struct seen_job){a->tube->jobs, how, id, body, sim_now(a->sim), sim_now(a->sim), 0};
+    *j = (struct seen_job){.next = a->tube->jobs,
+                           .how = how,
+                           .id = id,
+                           .body = body,
+                           .asked_ns = sim_now(a->sim),
+                           .at_ns = sim_now(a->sim)};
     a->tube->jobs = j;
     return j;
 }
@@ -194,6 +199,7 @@ static void end_with(struct app *a, void (*close_socket)(struct sim_socket *k))
     if (k != NULL) {
         cb_buf_append(&a->in, sim_socket_unread(k).ptr, sim_socket_unread(k).len);
         a->conn->has_failed = close_socket == sim_socket_abort;
+        a->conn->was_reset = a->conn->has_failed || a->n_sent > 0;
         record_end(a);
         close_socket(k);
     }
@@ -248,6 +254,7 @@ static void lost(void *user, bool by_proxy)
         cb_buf_append(&a->in, sim_socket_unread(a->socket).ptr, sim_socket_unread(a->socket).len);
     }
     a->conn->has_failed = !by_proxy || !a->expects_close;
+    a->conn->was_reset = !by_proxy;
     record_end(a);
     if (was_waiting) {
         recover_soon(a);

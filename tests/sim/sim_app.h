@@ -5,7 +5,7 @@
  *
  *     sim_apps.c          the tubes, policies and applications of a run
  *     sim_app.c           connections, commands and their records
- *     sim_app_producer.c  sim_app_worker.c  sim_app_tool.c   the habits
+ *     sim_app_producer.c  sim_app_worker.c  sim_app_tool.c  sim_app_sequence.c   the habits
  *
  * Owns:     the applications, which last until the run ends.
  * Threads:  one. */
@@ -16,7 +16,7 @@
 #include "sim/sim_seen.h"
 #include "sim/sim_socket.h"
 
-#define APP_TUBES_MAX 3
+#define APP_TUBES_MAX 4
 #define APP_PIPELINE_MAX 16
 #define APP_JOBS_MAX 4 /* that one connection runs at once */
 
@@ -128,6 +128,7 @@ void app_start_producer(struct sim *s, struct seen_tube *t);
 /* A process with several connections, each of which runs one job at a time. */
 void app_start_workers(struct sim *s, struct seen_tube *t, uint32_t connections);
 void app_start_multi_worker(struct sim *s, struct seen_tube *t);
+void app_start_sequences(struct sim *s, struct seen_tube *t);
 void app_start_console(struct sim *s, struct seen_tube *t);
 void app_start_clearer(struct sim *s, struct seen_tube *t);
 void app_start_drain(struct sim *s, struct seen_tube *t);

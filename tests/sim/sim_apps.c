@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/cb_mem.h"
+#include "model/model.h"
 #include "sim/sim_app.h"
 
 /* A proxy may wait a second for a closed client's acknowledgement before it reports the close. */
@@ -50,6 +51,7 @@ static void draw_group_rules(struct sim *s, struct seen_tube *t)
 {
     uint64_t limit = set(t, CB_POLICY_GROUP_CONCURRENCY, sim_between(s, 0, 2))->n;
     bool is_ordered = set(t, CB_POLICY_ORDERED, !sim_one_in(s, 3))->n;
+    set(t, CB_POLICY_TURNS, sim_one_in(s, 3));
     struct seen_rules *r = cb_malloc(sizeof *r);
     *r = (struct seen_rules){.next = t->rules,
                              .sent_ns = sim_now(s),
@@ -87,12 +89,40 @@ static void draw_tube(struct sim *s, struct seen_tube *t, uint32_t number)
     }
 }
 
+static void draw_careful_tube(struct sim *s, struct seen_tube *t)
+{
+    t->use = (enum seen_use)sim_between(s, SEEN_ANY_HABITS, SEEN_EQUAL_JOBS);
+    t->use = t->use == SEEN_ANY_HABITS ? SEEN_LEDGER : t->use;
+    snprintf(t->name, sizeof t->name, "careful");
+    snprintf(t->failed_name, sizeof t->failed_name, "careful-failed");
+    t->ttr_s = sim_one_in(s, 2) ? 2 : 6;
+    set(t, CB_POLICY_RESEND_WINDOW, 300);
+    if (sim_one_in(s, 2)) {
+        set(t, CB_POLICY_BACKOFF, 1)->second = 1;
+    }
+    if (t->use == SEEN_VERSIONS || (t->use == SEEN_EQUAL_JOBS && sim_one_in(s, 2))) {
+        set(t, CB_POLICY_UNIQUE, 1)->text = cb_span_str("key");
+        set(t, CB_POLICY_ON_DUPLICATE, 1);
+    }
+    if (t->use != SEEN_EQUAL_JOBS) {
+        set(t, CB_POLICY_GROUP, 1)->text = cb_span_str("tenant");
+        set(t, t->use == SEEN_LEDGER ? CB_POLICY_ORDERED : CB_POLICY_GROUP_CONCURRENCY, 1);
+        set(t, CB_POLICY_TURNS, sim_one_in(s, 2));
+        t->rules = cb_malloc(sizeof *t->rules);
+        *t->rules = (struct seen_rules){
+            .replaced_ns = SEEN_NEVER, .limit = 1, .is_ordered = t->use == SEEN_LEDGER};
+    }
+}
+
 void sim_apps_start(struct sim *s)
 {
     s->apps = cb_calloc(1, sizeof *s->apps);
-    s->apps->n_tubes = s->options.has_apps ? (uint32_t)sim_between(s, 2, APP_TUBES_MAX) : 0;
+    s->apps->n_tubes = s->options.has_apps ? (uint32_t)sim_between(s, 2, APP_TUBES_MAX - 1) : 0;
     for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
         draw_tube(s, &s->apps->tubes[i], i);
+    }
+    if (s->options.has_apps) {
+        draw_careful_tube(s, &s->apps->tubes[s->apps->n_tubes++]);
     }
 }
 
@@ -106,8 +136,10 @@ bool sim_apps_policies(struct sim *s, struct cb_buf *out)
         struct seen_tube *t = &s->apps->tubes[i];
         char pattern[sizeof t->name + 1];
         snprintf(pattern, sizeof pattern, "%s*", t->name);
-        draw_retries(s, t);
-        if (seen_policy(t, CB_POLICY_GROUP) > 0) {
+        if (t->use == SEEN_ANY_HABITS) {
+            draw_retries(s, t);
+        }
+        if (t->use == SEEN_ANY_HABITS && seen_policy(t, CB_POLICY_GROUP) > 0) {
             draw_group_rules(s, t);
         }
         struct cb_policy all[2] = {t->policy, {.pattern = cb_span_str(t->failed_name)}};
@@ -135,6 +167,10 @@ static void say_tube(struct sim *s, const struct seen_tube *t)
 static void populate(struct sim *s, struct seen_tube *t)
 {
     say_tube(s, t);
+    if (t->use != SEEN_ANY_HABITS) {
+        app_start_sequences(s, t);
+        return;
+    }
     for (uint64_t n = sim_between(s, 1, 3); n > 0; n--) {
         app_start_producer(s, t);
     }
@@ -160,7 +196,8 @@ void sim_apps_begin(struct sim *s, uint64_t sent_ns)
 {
     for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
         for (struct seen_rules *r = s->apps->tubes[i].rules; r != NULL; r = r->next) {
-            if (r->sent_ns < sent_ns && r->replaced_ns == SEEN_NEVER) {
+            if (r != s->apps->tubes[i].rules && r->sent_ns < sent_ns &&
+                r->replaced_ns == SEEN_NEVER) {
                 r->replaced_ns = sim_now(s);
             }
         }
@@ -178,6 +215,7 @@ void sim_apps_session_ended(const struct sim_proxy *p)
     for (struct seen_conn *c = apps->proxies[p->number].conns; c != NULL; c = c->next) {
         c->is_orphaned |=
             c->closed_ns == SEEN_NEVER || c->closed_ns + CLOSE_REPORTED_NS > confirmed_ns;
+        c->proxy_confirmed_ns = confirmed_ns;
     }
     apps->proxies[p->number].conns = NULL;
 }
@@ -217,10 +255,12 @@ static void check_bounded(struct sim *s, const struct seen_tube *t)
 
 void sim_apps_check(struct sim *s)
 {
+    s->counters.late_puts = sim_oracle_model(s->oracle)->n_late_puts;
     for (uint32_t i = 0; i < s->apps->n_tubes; i++) {
         check_bounded(s, &s->apps->tubes[i]);
         seen_check_puts(s, &s->apps->tubes[i]);
         seen_check_groups(s, &s->apps->tubes[i]);
+        seen_check_effects(s, &s->apps->tubes[i]);
         seen_check_attempts(s, &s->apps->tubes[i]);
     }
 }

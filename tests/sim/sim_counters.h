@@ -82,11 +82,22 @@
     X(p22_other_id, "of those, puts that ran under another id")                                    \
     X(p22_duplicates, "excused as duplicates within dedup-window")                                 \
     X(p22_after_unanswered, "excused by an equal put that got no reply")                           \
-    X(p22_after_unconfirmed, "excused by an equal put whose receipt was lost")                     \
+    X(p22_after_unconfirmed, "excused by an equal put whose proxy failed within 2 s")              \
+    X(p22_after_reset, "excused by an equal put whose client read the reply, and then reset")      \
     X(p22_expired, "excused because expire deletes jobs of the tube")                              \
     X(p29_at_limit, "reservations with which workers held as many jobs as the group allows")       \
     X(p30_pairs, "pairs of puts that waited together in an ordered group")                         \
     X(p31_drained, "jobs that the final drain reserved from a tube with groups")                   \
+    X(p32_effects, "effects on ordered accounts")                                                  \
+    X(p32_after_loss, "of those, by a worker that had lost its connection")                        \
+    X(p32_overran, "out of order, because the worker overran its TTR")                             \
+    X(p32_closed, "out of order, because the worker's own side ended its connection")              \
+    X(p32_slow_reply, "out of order, because a slow reply had used up the TTR")                    \
+    X(p33_runs, "runs of keys whose bodies are updated")                                           \
+    X(late_puts, "puts that were kept aside because their resends came first")                     \
+    X(late_puts_at_limit, "puts that came back late, in a seed with small limits")                 \
+    X(late_puts_unreported, "puts that came back late, and whose session then ended")              \
+    X(grants_repeated, "grants that a proxy had confirmed after a gap")                            \
     X(p23_stats, "statistics of jobs that were compared with their runs")                          \
     X(p23_unread, "of those, excused by a reply that arrived and was not read")                    \
     X(p23_session_ended, "excused by a reserve whose session ended")                               \

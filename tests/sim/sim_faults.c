@@ -106,13 +106,16 @@ static void do_pause(struct sim *s)
 {
     uint64_t ns = sim_between(s, MILLIS(20), SECONDS(sim_one_in(s, 4) ? 20 : 3));
     bool is_proxy = sim_one_in(s, 4);
-    struct fake_process *p =
-        is_proxy ? &sim_fault_any_proxy(s)->process : &sim_fault_any_node(s)->fake->process;
+    struct sim_proxy *proxy = is_proxy ? sim_fault_any_proxy(s) : NULL;
+    struct fake_process *p = is_proxy ? &proxy->process : &sim_fault_any_node(s)->fake->process;
     if (p->up && p->paused_until_ns <= sim_now(s)) {
         s->counters.pauses++;
         sim_trace(s, "%s stands still for %u ms", is_proxy ? "a proxy" : "a node",
                   (unsigned)(ns / CB_NS_PER_MS));
         p->paused_until_ns = sim_now(s) + ns;
+        if (is_proxy && ns >= SECONDS(1)) {
+            proxy->back_ns = p->paused_until_ns;
+        }
         sim_streams_links_changed(s);
         sim_notice_links_changed(s);
     }

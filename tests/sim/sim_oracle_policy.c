@@ -74,7 +74,7 @@ void sim_oracle_check_policy(struct sim_oracle *o, const struct jsm_result *r)
         n_bytes += other->tube == j->tube ? other->body.len : 0;
         n_reserved += other->tube == j->tube && other->state == JSM_JOB_RESERVED;
     }
-    if (j != NULL && r->outcome == JSM_RESERVED) {
+    if (j != NULL && r->outcome == JSM_RESERVED && !m->is_repeated_grant) {
         check_grant(o, j, n_reserved);
     } else if (j != NULL && j->state == 0 && !replaces) { /* a put that has created it */
         check_limit(o, j, CB_POLICY_MAX_JOBS, n_jobs);

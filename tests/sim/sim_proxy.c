@@ -140,6 +140,7 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
     case ENGINE_NOTE_ATTACHED:
         sim_trace(p->sim, "%s attached to n%u, session %" PRIu64, p->name, id, number);
         sim_answers_session(p->sim->answers, number, p->instance);
+        p->back_ns = sim_now(p->sim);
         break;
     case ENGINE_NOTE_STREAM_ENDED:
         sim_trace(p->sim, "%s lost its stream to n%u: %s", p->name, id, text);

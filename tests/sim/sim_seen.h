@@ -9,6 +9,8 @@
 #include "sim/sim.h"
 
 #define SEEN_NEVER UINT64_MAX
+/* The shortest timeout of a careful producer. A proxy does not notice a shorter gap. */
+#define SEEN_PATIENCE_MIN_NS (1300 * CB_NS_PER_MS)
 
 /* The body {"key":KEY,"version":VERSION,"tenant":TENANT}. */
 struct seen_body {
@@ -32,6 +34,8 @@ struct seen_conn {
     uint64_t confirmed_ns; /* when its last answered put or delete was sent */
     bool has_failed;       /* it was lost, or closed with a reply outstanding */
     bool is_orphaned;      /* its proxy's session may have ended before the log had its close */
+    bool was_reset;        /* from the client's side */
+    uint64_t proxy_confirmed_ns; /* if it is orphaned: `confirmed_ns` of its entire proxy */
 };
 
 /* One transmission of a put. A resend is another record, with the same `first_ns`. */
@@ -64,6 +68,14 @@ struct seen_job {
     struct seen_body body;
     uint64_t asked_ns, at_ns;
     uint64_t held_until_ns; /* when the last successful touch, release or bury was sent */
+
+    /* Only of a careful worker's run. */
+    const struct seen_conn *conn;
+    uint64_t effect_ns; /* 0: it had none */
+    bool has_closed, has_lost_conn;
+    /* The log tells these two, which only explain an exception. */
+    uint64_t granted_ns;
+    bool is_from_before_gap;
 };
 
 /* A reserve whose connection ended before its reply was read. */
@@ -91,8 +103,17 @@ struct seen_rules {
     bool is_ordered;
 };
 
+enum seen_use {
+    SEEN_ANY_HABITS,
+    /* These have careful applications (sim_app_sequence.c). */
+    SEEN_LEDGER,     /* each account's entries are ordered */
+    SEEN_VERSIONS,   /* each put updates its key */
+    SEEN_EQUAL_JOBS, /* equal bodies are separate jobs */
+};
+
 /* A tube together with its dead-letter tube. */
 struct seen_tube {
+    enum seen_use use;
     char name[16], failed_name[24];
     struct cb_policy policy;
     uint32_t ttr_s;
@@ -118,5 +139,7 @@ void seen_check_puts(struct sim *s, struct seen_tube *t);
 void seen_check_attempts(struct sim *s, struct seen_tube *t);
 /* P29 and P30: groups keep their limit and their order. */
 void seen_check_groups(struct sim *s, struct seen_tube *t);
+/* P32 and P33: effects keep their order, and an old body does not run after a newer one. */
+void seen_check_effects(struct sim *s, const struct seen_tube *t);
 
 #endif

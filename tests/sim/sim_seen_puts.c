@@ -123,11 +123,17 @@ static bool may_be_remembered(const struct sim *s,
            is_within(s, seen_ns, p->first_ns, seen_policy(t, window));
 }
 
-/* Returns true if the proxy cannot have known that the client read the reply. */
-static bool is_in_doubt(const struct seen_put *q)
+/* Returns true if the cluster cannot have known that the client read the reply. A proxy that
+ * reaches the cluster reports that within two seconds. */
+static bool is_in_doubt(const struct seen_tube *t, const struct seen_put *q)
 {
-    return q->answered_ns == SEEN_NEVER || (q->conn->confirmed_ns < q->answered_ns &&
-                                            (q->conn->has_failed || q->conn->is_orphaned));
+    const struct seen_conn *c = q->conn;
+    if (q->answered_ns == SEEN_NEVER) {
+        return t->use != SEEN_EQUAL_JOBS; /* there, each is resent, which uses it up */
+    }
+    return c->confirmed_ns < q->answered_ns &&
+           (c->was_reset ||
+            (c->is_orphaned && c->proxy_confirmed_ns < q->answered_ns + 2 * CB_NS_PER_S));
 }
 
 static bool shares_id(const struct seen_tube *t, const struct seen_put *p)
@@ -145,7 +151,7 @@ static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_
 {
     for (struct seen_put *q = t->puts; q != NULL; q = q->next) {
         bool fits = q == p ? shares_id(t, p) : q->first_ns != p->first_ns;
-        if (fits && !q->has_excused && seen_is_equal(q->body, p->body) && is_in_doubt(q)) {
+        if (fits && !q->has_excused && seen_is_equal(q->body, p->body) && is_in_doubt(t, q)) {
             q->has_excused = true;
             return q;
         }
@@ -163,6 +169,7 @@ static uint64_t *excuse(struct sim *s, struct seen_tube *t, const struct seen_pu
         may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW) ? take_doubt(t, p) : NULL;
     if (q != NULL) {
         return q->answered_ns == SEEN_NEVER ? &s->counters.p22_after_unanswered
+               : q->conn->was_reset         ? &s->counters.p22_after_reset
                                             : &s->counters.p22_after_unconfirmed;
     }
     bool deletes =

@@ -20,10 +20,12 @@ struct sim_socket {
     struct sim_proxy *proxy;
     uint32_t number;        /* the history's */
     uint64_t engine_number; /* the proxy's, of this process */
+    uint64_t instance;      /* that process */
     struct sim_delivery *delivery;
     unsigned events; /* that refer to it */
     size_t up_bytes;
     uint64_t up_last_ns, down_last_ns;
+    uint64_t eof_ns; /* when the end of input reaches the proxy's kernel; 0: it was not sent */
 
     const struct sim_socket_ops *ops; /* NULL: the client has closed its end */
     void *user;
@@ -200,6 +202,7 @@ void sim_socket_half_close(struct sim_socket *k)
     if (!k->client_half_closed) {
         k->client_half_closed = true;
         send_up(k, piece_make(k, PIECE_EOF));
+        k->eof_ns = k->up_last_ns;
     }
 }
 
@@ -387,12 +390,20 @@ static struct engine_delivery client_delivery(void *ctx, void *user)
                                     .was_reset = is_reset(k)};
 }
 
+static bool client_has_ended(void *ctx, void *user)
+{
+    const struct sim_socket *k = user;
+    (void)ctx;
+    return (k->eof_ns != 0 && k->eof_ns <= sim_now(k->sim)) || is_reset(k);
+}
+
 void sim_sockets_ops(struct engine_ops *ops)
 {
     ops->client_output = client_output;
     ops->client_reading = client_reading;
     ops->client_close = client_close;
     ops->client_delivery = client_delivery;
+    ops->client_has_ended = client_has_ended;
 }
 
 /* ---- opening, and faults ---- */
@@ -416,6 +427,7 @@ static void on_accept(void *arg)
     k->server_reads = true;
     cb_list_push_back(&p->conns, &k->at_proxy);
     k->engine_number = ++p->conns_opened;
+    k->instance = p->instance;
     sim_answers_bind(k->sim->answers, p->instance, k->engine_number, k->number, k->delivery);
     k->server = engine_client_connected(p->engine, k, sim_proxy_now(p));
     piece_free(arg);
@@ -460,6 +472,11 @@ sim_socket_open(struct sim_proxy *p, const struct sim_socket_ops *ops, void *use
 uint32_t sim_socket_number(const struct sim_socket *k)
 {
     return k->number;
+}
+
+uint64_t sim_socket_granted_ns(const struct sim_socket *k)
+{
+    return sim_answers_granted_ns(k->sim->answers, k->instance, k->engine_number);
 }
 
 void sim_sockets_of_proxy_lost(struct sim_proxy *p)

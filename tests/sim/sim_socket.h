@@ -29,6 +29,8 @@ struct sim_socket *
 sim_socket_open(struct sim_proxy *p, const struct sim_socket_ops *ops, void *user);
 /* Returns the history's number of the connection. */
 uint32_t sim_socket_number(const struct sim_socket *k);
+/* Returns when the cluster made the last grant for the connection, which must have had one. */
+uint64_t sim_socket_granted_ns(const struct sim_socket *k);
 bool sim_socket_has_room(const struct sim_socket *k);
 void sim_socket_write(struct sim_socket *k, struct cb_span bytes);
 void sim_socket_half_close(struct sim_socket *k);

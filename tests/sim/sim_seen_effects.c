@@ -1,0 +1,116 @@
+/* What careful applications (sim_app_sequence.c) rely on.
+ *
+ * P32: the effects of an ordered account follow the order of its puts.
+ * P33: under on-duplicate=update, no worker gets a body that an acknowledged put has replaced.
+ *
+ * Each exception has a counter. */
+#include <inttypes.h>
+
+#include "sim/sim_seen.h"
+
+/* Covers the drift of the cluster's clock, and the time from a stamp to its entry's first apply. */
+#define TTR_MARGIN_NS (100 * CB_NS_PER_MS)
+
+static bool is_newer(struct seen_body a, struct seen_body b)
+{
+    return a.key == b.key && a.version > b.version;
+}
+
+/* Returns the counter of the reason for which a put that was given up may have come back, or NULL. */
+static uint64_t *
+excuse_late_put(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+{
+    for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        if (!seen_is_equal(p->body, run->body)) {
+            continue;
+        }
+        if (p->id == run->id) {
+            return NULL;
+        }
+    }
+    for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
+        if (!seen_is_equal(p->body, run->body) || p->answered_ns != SEEN_NEVER) {
+            continue;
+        }
+        if (s->options.has_small_limits) {
+            return &s->counters.late_puts_at_limit;
+        }
+        if (p->conn->is_orphaned) {
+            return &s->counters.late_puts_unreported;
+        }
+    }
+    return NULL;
+}
+
+static uint64_t *
+excuse_late_effect(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+{
+    uint64_t ttr_ns = t->ttr_s * CB_NS_PER_S;
+    if (run->effect_ns + TTR_MARGIN_NS > run->at_ns + ttr_ns) {
+        return &s->counters.p32_overran;
+    }
+    if (run->has_closed || run->conn->was_reset) {
+        return &s->counters.p32_closed;
+    }
+    if (!run->is_from_before_gap && run->effect_ns + TTR_MARGIN_NS > run->granted_ns + ttr_ns) {
+        return &s->counters.p32_slow_reply;
+    }
+    return excuse_late_put(s, t, run);
+}
+
+static void check_order(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+{
+    const struct seen_job *later = t->jobs;
+    while (later != NULL && !(later->effect_ns != 0 && later->effect_ns < run->effect_ns &&
+                              is_newer(later->body, run->body))) {
+        later = later->next;
+    }
+    s->counters.p32_effects++;
+    s->counters.p32_after_loss += run->has_lost_conn && !run->has_closed;
+    if (later == NULL) {
+        return;
+    }
+    uint64_t *counter = excuse_late_effect(s, t, run);
+    if (counter == NULL) {
+        sim_fail(s, "P32",
+                 "account %u of %s got entry %u from job %" PRIu64 " at %" PRIu64
+                 " ms, after entry %u",
+                 run->body.key, t->name, run->body.version, run->id, run->effect_ns / CB_NS_PER_MS,
+                 later->body.version);
+    }
+    ++*counter;
+}
+
+static void check_body(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+{
+    const struct seen_put *newer = t->puts;
+    while (newer != NULL && !(newer->id != 0 && newer->answered_ns < run->asked_ns &&
+                              is_newer(newer->body, run->body))) {
+        newer = newer->next;
+    }
+    s->counters.p33_runs++;
+    if (newer == NULL) {
+        return;
+    }
+    uint64_t *counter = excuse_late_put(s, t, run);
+    if (counter == NULL) {
+        sim_fail(s, "P33",
+                 "at %" PRIu64 " ms, job %" PRIu64
+                 " of %s ran version %u of key %u, which version %u "
+                 "had replaced by %" PRIu64 " ms",
+                 run->at_ns / CB_NS_PER_MS, run->id, t->name, run->body.version, run->body.key,
+                 newer->body.version, newer->answered_ns / CB_NS_PER_MS);
+    }
+    ++*counter;
+}
+
+void seen_check_effects(struct sim *s, const struct seen_tube *t)
+{
+    for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
+        if (t->use == SEEN_LEDGER && j->effect_ns != 0) {
+            check_order(s, t, j);
+        } else if (t->use == SEEN_VERSIONS && j->how == SEEN_RUN) {
+            check_body(s, t, j);
+        }
+    }
+}
