@@ -45,7 +45,7 @@ for daemon in coolbeans-node coolbeans-proxy; do
     fi
 done
 
-mapfile -t commands < <("$bin/coolbeans" --help | sed -nE 's/^  ([a-z-]+( [a-z-]+)?)  .*/\1/p')
+mapfile -t commands < <("$bin/coolbeans" help --all | sed -nE 's/^  ([a-z-]+( [a-z-]+)?)  .*/\1/p')
 same 'coolbeans' "$(printf '%s\n' "${commands[@]}")" "$(sed -n 's/\\-/-/g; s/^\.SS coolbeans //p' "$pages/coolbeans.1")"
 # shellcheck disable=SC1091 # made by the build
 . "$pages/coolbeans.bash"

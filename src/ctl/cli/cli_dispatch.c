@@ -5,6 +5,8 @@
 #include "common/base/cb_typo.h"
 #include "ctl/cli/ctl_text.h"
 
+#define USAGE "usage: " CLI_TOOL " COMMAND [OPTION...]\n"
+
 static bool is_in_group(const char *name, const char *group)
 {
     return strncmp(name, group, strlen(group)) == 0 && name[strlen(group)] == ' ';
@@ -41,11 +43,15 @@ static const struct cli_command *find(const struct cli_entry *table, char **word
     return table->command;
 }
 
-/* `group` is NULL for all commands. */
-static void list(const struct cli_entry *table, const char *group, FILE *out)
+static void print_row(const struct cli_command *c, FILE *out)
+{
+    fprintf(out, "  %-16s %s\n", c->name, c->summary);
+}
+
+void cli_list(const struct cli_entry *table, const char *group, FILE *out)
 {
     const char *section = "";
-    fputs("usage: " CLI_TOOL " COMMAND [OPTION...]\n", out);
+    fputs(USAGE, out);
     for (; table->command != NULL; table++) {
         if (group != NULL && !is_in_group(table->command->name, group)) {
             continue;
@@ -54,11 +60,45 @@ static void list(const struct cli_entry *table, const char *group, FILE *out)
             section = table->section;
             fprintf(out, "\n%s:\n", section);
         }
-        fprintf(out, "  %-16s %s\n", table->command->name, table->command->summary);
+        print_row(table->command, out);
     }
     fputs("\nRun 'coolbeans help COMMAND' for options and examples.\n"
           "Run 'coolbeans --version' for the version.\n",
           out);
+}
+
+/* Prints one line for each section, with a group as in "member list|add". */
+static void print_sections(const struct cli_entry *table, FILE *out)
+{
+    for (const struct cli_entry *e = table; e->command != NULL; e++) {
+        const char *name = e->command->name;
+        size_t n_prefix = strcspn(name, " ") + 1;
+        if (e == table || strcmp(e->section, e[-1].section) != 0) {
+            fprintf(out, "\n  %-16s %s", e->section, name);
+        } else if (strncmp(name, e[-1].command->name, n_prefix) == 0) {
+            fprintf(out, "|%s", name + n_prefix);
+        } else {
+            fprintf(out, ", %s", name);
+        }
+    }
+}
+
+/* Must fit a terminal of 80 by 24 characters, with the prompt. */
+static void print_overview(const struct cli_entry *table, FILE *out)
+{
+    static const char *const first[] = {"dev", "put", "tubes", "dashboard", "status"};
+    fputs("coolbeans is a replicated work queue for beanstalkd clients.\n" USAGE "\nStart here:\n",
+          out);
+    for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++) {
+        for (const struct cli_entry *e = table; e->command != NULL; e++) {
+            if (strcmp(e->command->name, first[i]) == 0) {
+                print_row(e->command, out);
+            }
+        }
+    }
+    fputs("\nAll commands:", out);
+    print_sections(table, out);
+    fputs("\n\nFor more, run 'coolbeans help COMMAND', 'help --all' or '--version'.\n", out);
 }
 
 static const char *nearest(const struct cli_entry *table, const char typed[static CTL_TYPED_MAX])
@@ -107,7 +147,12 @@ static enum cli_exit list_or_suggest(const struct cli_entry *table, char **words
         return CLI_USAGE;
     }
     wants_help = wants_help || next != NULL;
-    list(table, group, wants_help ? stdout : stderr);
+    FILE *out = wants_help ? stdout : stderr;
+    if (group != NULL) {
+        cli_list(table, group, out);
+    } else {
+        print_overview(table, out);
+    }
     return wants_help ? CLI_DONE : CLI_USAGE;
 }
 

@@ -18,7 +18,9 @@ struct cli_entry {
 
 /* Runs the command that argv[1] onwards names. Returns the exit status. */
 int cli_dispatch(const struct cli_entry *table, int argc, char **argv);
-/* Prints the help of the command or group in `words`, or without words the list of commands. */
+/* Prints the help of the command or group in `words`, or without words an overview. */
 enum cli_exit cli_help(const struct cli_entry *table, char **words);
+/* Prints each command of `group` with its summary, or all commands if `group` is NULL. */
+void cli_list(const struct cli_entry *table, const char *group, FILE *out);
 
 #endif

@@ -41,13 +41,26 @@ static json_t *describe(const struct cli_command *c)
                      "accepts_beanstalkd", (c->needs & CLI_ANY_SERVER) != 0, "options", options);
 }
 
+struct help_options {
+    bool all;
+};
+
+static const struct cb_option help_options[] = {
+    {CLI_OPTION(help_options, all, "all", FLAG, NULL), .help = "list every command with a summary"},
+};
+
 static enum cli_exit run_help(struct cli *cli)
 {
-    if (!cli->json) {
+    const struct help_options *o = cli->options;
+    if (!cli->json && !o->all) {
         return cli_help(ctl_commands, cli->operands);
     }
     if (cli->operands[0] != NULL) {
-        return cli_usage(cli, "--json describes all commands, and takes no name");
+        return cli_usage(cli, "--all and --json describe all commands, and take no name");
+    }
+    if (!cli->json) {
+        cli_list(ctl_commands, NULL, stdout);
+        return CLI_DONE;
     }
     json_t *commands = json_array();
     for (const struct cli_entry *e = ctl_commands; e->command != NULL; e++) {
@@ -62,9 +75,10 @@ const struct cli_command cmd_help = {
     .operands = "[COMMAND]",
     .most = 2,
     .summary = "show the options and examples of a command",
-    .description = "Lists all commands, or shows the help of COMMAND.",
-    .examples = "coolbeans help member add",
+    .description = "Shows an overview of the commands, or the help of COMMAND.",
+    .examples = "coolbeans help member add\ncoolbeans help --all",
     .effect = CLI_READS,
     .has_json = true,
+    CLI_OPTIONS(help_options, help_options),
     .run = run_help,
 };

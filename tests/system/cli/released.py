@@ -58,7 +58,7 @@ def run(options, *words, cwd=None):
 
 def flags_in_help(options, *command):
     """Yields (command, flags) for each command. A flag that takes a value ends with "="."""
-    text = run(options, *command, "--help").stdout
+    text = run(options, *([*command, "--help"] if command else ["help", "--all"])).stdout
     rows = re.findall(r"(?m)^ {2,6}(?:(-\w), )?(--[\w-]+)( \S)?", text)
     if rows:
         yield " ".join(command), " ".join(f + "=" * bool(value) for *names, value in rows for f in names if f)

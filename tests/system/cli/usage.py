@@ -2,6 +2,7 @@
 """Checks the help of every command, and the suggestions for mistyped names."""
 
 import json
+import re
 
 from cbtest import testing
 from cbtest.testing import check, equal
@@ -17,6 +18,21 @@ def help_is_wrapped_and_has_examples(options):
             equal(run(options, command["alias"], "--help").stdout, text, "the help of the alias")
 
 
+def the_overview_fits_a_screen_and_names_every_command(options):
+    overview, listed = run(options, "--help").stdout, run(options, "help", "--all").stdout
+    lines = overview.splitlines()
+    check(len(lines) < 24 and max(map(len, lines)) <= 80, overview)
+    equal(run(options, "help").stdout, overview, "the output of help")
+    commands = json.loads(run(options, "help", "--json").stdout)["commands"]
+    for command in commands:
+        words = r" (\S+\|)?".join(command["name"].split())
+        check(re.search(rf" {words}[,|\n]", overview), f"the overview lacks {command['name']}")
+        check(command["summary"] in listed, f"help --all lacks {command['name']}")
+    first = [command["name"] for command in commands if command["summary"] in overview]
+    equal(sorted(first), ["dashboard", "dev", "put", "status", "tubes"], "the commands to start with")
+    equal(run(options, "help", "--all", "put").returncode, 2, "the exit status of --all with a name")
+
+
 def typos_get_a_suggestion(options):
     for typed, hint in [("stauts", "'status'"), ("member ad", "'member add'"), ("clustr new", "'cluster new'"),
                         ("help bakup", "'backup'"), ("x" * 200, "--help"), ("\x1b[2J", r"\x1b")]:
@@ -25,4 +41,5 @@ def typos_get_a_suggestion(options):
 
 
 if __name__ == "__main__":
-    testing.main([help_is_wrapped_and_has_examples, typos_get_a_suggestion])
+    testing.main([help_is_wrapped_and_has_examples, the_overview_fits_a_screen_and_names_every_command,
+                  typos_get_a_suggestion])
