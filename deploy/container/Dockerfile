@@ -1,4 +1,4 @@
-# One image that replaces a beanstalkd image, and also runs nodes, proxies and the tool. See docs/SERVE.md.
+# One image that replaces a beanstalkd image, and also runs nodes, proxies and the tool. See docs/operations/containers.md.
 #
 #   docker build -f deploy/container/Dockerfile --build-arg CB_COMMIT=$(git rev-parse --short HEAD) -t coolbeans .
 FROM debian:13-slim AS build

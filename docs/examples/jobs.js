@@ -1,9 +1,7 @@
 // A producer and a worker with jackd 2 (npm install jackd@2).
 // usage: node jobs.js put TEXT | work
+// Without a policy, a failing job is retried at once and forever: see ../applications/retries.md.
 const Jackd = require('jackd').default ?? require('jackd')
-
-const MAX_ATTEMPTS = 3
-const RETRY_SECONDS = 5
 
 // The work, which must be safe to repeat.
 async function sendEmail(text) {
@@ -28,16 +26,11 @@ async function main(command, text) {
     await queue.ignore('default')
     for (;;) {
         const job = await queue.reserve()
-        const reserves = Number((await queue.statsJob(job.id)).match(/^reserves: (\d+)/m)[1])
-        if (reserves > MAX_ATTEMPTS) {
-            await queue.bury(job.id, 0) // it has failed, or crashed its worker, too often
-            continue
-        }
         try {
             await sendEmail(String(job.payload))
         } catch (error) {
             console.log(`job ${job.id} failed: ${error.message}`)
-            await queue.release(job.id, { delay: RETRY_SECONDS })
+            await queue.release(job.id, { delay: 0 }) // the tube's policy delays and limits the retries
             continue
         }
         await queue.delete(job.id)

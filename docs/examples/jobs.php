@@ -1,12 +1,10 @@
 <?php
 // A producer and a worker with pheanstalk 4 (Debian: php-pda-pheanstalk).
 // usage: php jobs.php put TEXT | work
+// Without a policy, a failing job is retried at once and forever: see ../applications/retries.md.
 require_once 'Pheanstalk/autoload.php';
 
 use Pheanstalk\Pheanstalk;
-
-const MAX_ATTEMPTS = 3;
-const RETRY_SECONDS = 5;
 
 // The work, which must be safe to repeat.
 function send_email(string $text): void
@@ -32,15 +30,11 @@ while (true) {
     if ($job === null) {
         continue;
     }
-    if ((int) $queue->statsJob($job)['reserves'] > MAX_ATTEMPTS) {
-        $queue->bury($job); // it has failed, or crashed its worker, too often
-        continue;
-    }
     try {
         send_email($job->getData());
     } catch (Exception $e) {
         echo "job {$job->getId()} failed: {$e->getMessage()}\n";
-        $queue->release($job, Pheanstalk::DEFAULT_PRIORITY, RETRY_SECONDS);
+        $queue->release($job); // the tube's policy delays and limits the retries
         continue;
     }
     $queue->delete($job);

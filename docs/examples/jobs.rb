@@ -1,9 +1,7 @@
 # A producer and a worker with beaneater (Debian: ruby-beaneater).
 # usage: ruby jobs.rb put TEXT | work
+# Without a policy, a failing job is retried at once and forever: see ../applications/retries.md.
 require 'beaneater'
-
-MAX_ATTEMPTS = 3
-RETRY_SECONDS = 5
 
 # The work, which must be safe to repeat.
 def send_email(text)
@@ -22,15 +20,11 @@ end
 
 loop do
   job = emails.reserve
-  if job.stats.reserves > MAX_ATTEMPTS
-    job.bury # it has failed, or crashed its worker, too often
-    next
-  end
   begin
     send_email(job.body)
   rescue StandardError => e
     puts "job #{job.id} failed: #{e.message}"
-    job.release(delay: RETRY_SECONDS)
+    job.release(delay: 0) # the tube's policy delays and limits the retries
     next
   end
   job.delete

@@ -1,7 +1,7 @@
 /* What clients of the queue saw: one record per command of one connection, with the moments at
  * which it was sent and answered. The checkers of history_check.h judge it and nothing else, so
  * that they share no belief with the code under test (properties P1 to P12 and P14 of
- * docs/GUARANTEES.md).
+ * docs/internals/properties.md).
  *
  * Job bodies under test begin with a token that no other put of the history has, so that a job is
  * known without its id.

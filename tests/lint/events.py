@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""docs/EVENTS.md tells of every event that a daemon logs, and of no other.
+"""docs/reference/events.md tells of every event that a daemon logs, and of no other.
 
 usage: events.py [ROOT] | --self-test
 
@@ -10,7 +10,7 @@ import re
 
 import lintlib
 
-PAGE = "docs/EVENTS.md"
+PAGE = "docs/reference/events.md"
 OWN = "src/common/sys/cb_log.c"  # writes some lines itself
 CALL = re.compile(r"\bcb_log(?:_always)?\((.*?)\);", re.S)
 TABLE = re.compile(r"\bevents\[[^]]*\]\s*=\s*\{(.*?)\};", re.S)

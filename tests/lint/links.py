@@ -12,7 +12,8 @@ import urllib.parse
 import lintlib
 
 LINK = re.compile(r'\]\(([^)\s]+)[^)]*\)|\b(?:src|href)="([^"]+)"|^\[[^]]+\]: +(\S+)', re.M)
-NAMED_PAGE = re.compile(r"\b[A-Z]{3,}\.md(?:#[\w-]+)?")
+NAMED_PAGE = re.compile(r"\b(?:[A-Z]{3,}|(?:start|applications|operations|reference|internals)/[\w/-]+)"
+                        r"\.md(?:#[\w-]+)?")
 CODE = re.compile(r"^ *```.*?^ *```|`[^`\n]*`", re.M | re.S)
 
 
@@ -55,6 +56,7 @@ BAD = [
     ("a missing picture", {"docs/B.md": '<img src="a.png">\n'}, "a.png: no such file"),
     ("a link out of the tree", {"docs/B.md": "[a](../..)\n"}, "no such file"),
     ("a page in a message", {"src/a.c": '"see GONE.md"\n'}, "GONE.md: no such file"),
+    ("a page of a folder in a message", {"src/a.c": '"see operations/gone.md"\n'}, "gone.md: no such file"),
     ("a section in a message", {"src/a.c": '"see README.md#x"\n'}, "no such heading"),
 ]
 

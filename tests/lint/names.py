@@ -4,7 +4,7 @@
 usage: names.py [ROOT] | --self-test
 
 A name is a word in backticks that ends like a file of the tree, or the target of a link. It may leave out the folders
-before it, have a * in it, and be followed by arguments; `x.c` is an example. A decision is "design D3", and stands in docs/ARCHITECTURE.md.
+before it, have a * in it, and be followed by arguments; `x.c` is an example. A decision is "design D3", and stands in docs/internals/architecture.md.
 """
 
 import fnmatch
@@ -33,13 +33,13 @@ def is_there(name, names):
 
 
 def check_decisions(root):
-    page = root / "docs/ARCHITECTURE.md"
+    page = root / "docs/internals/architecture.md"
     known = set(HEADING.findall(lintlib.read(page) or "")) if page.exists() else set()
     found = []
     for path in lintlib.files(root, ".c", ".h", ".py", ".proto", ".md", ".patch"):
         name = path.relative_to(root).as_posix()
         cited = set(DECISION.findall(lintlib.read(path) or "")) if name != "tests/lint/names.py" else set()
-        found += [f"{name}: docs/ARCHITECTURE.md has no {d}" for d in sorted(cited - known)]
+        found += [f"{name}: docs/internals/architecture.md has no {d}" for d in sorted(cited - known)]
     return found
 
 
@@ -59,7 +59,7 @@ def check(root):
     return found + check_decisions(root)
 
 
-GOOD = {"src/a/bb.c": "/* (design D1) */", "docs/ARCHITECTURE.md": "**D1. Pure.** It is.\n", "docs/x.md": "`bb.c`, `a/bb.c --all`, `src/a/*.c`, `b.count`, [this](../src/a/bb.c#top), `$HOME/c.c`\n"}
+GOOD = {"src/a/bb.c": "/* (design D1) */", "docs/internals/architecture.md": "**D1. Pure.** It is.\n", "docs/x.md": "`bb.c`, `a/bb.c --all`, `src/a/*.c`, `b.count`, [this](../src/a/bb.c#top), `$HOME/c.c`\n"}
 BAD = [
     ("a file that is gone", {"docs/y.md": "see `a/cc.c`\n"}, "no file a/cc.c"),
     ("an unknown decision", {"src/a/dd.c": "/* design D2 */"}, "has no D2"),

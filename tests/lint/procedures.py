@@ -14,10 +14,9 @@ import lintlib
 sys.path.insert(0, str(lintlib.ROOT / "tests/support"))
 from cbtest import manual  # noqa: E402
 
-USER_PAGE = re.compile(r"README\.md|docs/\w+\.md|(docs/examples|deploy)/.*\.md")
-FOR_CONTRIBUTORS = {f"docs/{name}.md" for name in ("ARCHITECTURE", "FORMATS", "PERFORMANCE")}
+USER_PAGE = re.compile(r"README\.md|docs/(?!internals/|PERFORMANCE).*\.md|deploy/.*\.md")
 # CI runs these tests, so a new block on their pages fails there. Every other test must name each of its blocks.
-MAY_NAME_PAGES = {"tests/system/docs/developers.py", "tests/system/docs/reference.py"}
+MAY_NAME_PAGES = {f"tests/system/docs/{name}.py" for name in ("developers", "quick_start", "reference")}
 CHECKS_ITS_CLAIMS = re.compile(r"^[^#\n]*\b(check_all_run|hosts\.main)\b", re.M)
 
 
@@ -31,7 +30,7 @@ def problems_of_test(source, name, claimed, blocks):
 
 def check(root):
     names = [str(path.relative_to(root)) for path in lintlib.files(root)]
-    blocks = {place: block for name in names if USER_PAGE.fullmatch(name) and name not in FOR_CONTRIBUTORS
+    blocks = {place: block for name in names if USER_PAGE.fullmatch(name)
               for place, block in manual.numbered(name, root).items()}
     found, tested = [], set()
     for name in names:
@@ -52,6 +51,7 @@ BAD = [
     ("a fenced block", {"docs/A.md": PAGE + "\n```sh\n# not a heading\n```\n"}, "docs/A.md#two"),
     ("a block in a list", {"docs/A.md": PAGE + "\n1. Run\n\n       ls\n\n    More text.\n"}, "docs/A.md#two"),
     ("a new page", {"deploy/x/README.md": "# X\n\n    ls\n"}, "deploy/x/README.md#x"),
+    ("a page in a folder", {"docs/x/c.md": "# C\n\n    ls\n"}, "docs/x/c.md#c"),
     ("a removed section", {"tests/a.py": "# runs: docs/A.md#one #three\ncheck_all_run\n"}, "#three:1 is no code"),
     ("a further block in a tested section", {"docs/B.md": GOOD["docs/B.md"] + "\nOr:\n\n    ls\n"}, "docs/B.md#b:3"),
     ("an unchecked comment", {"tests/a.py": "# runs: docs/A.md#one\n"}, "does not call check_all_run"),

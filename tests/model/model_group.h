@@ -1,5 +1,5 @@
-/* Groups in the reference model (docs/POLICIES.md). A group is only a name that jobs share, and
- * each question scans the jobs.
+/* Groups in the reference model (docs/reference/policies.md). A group is only a name that jobs
+ * share, and each question scans the jobs.
  *
  * Owns:     nothing.
  * Threads:  one. */

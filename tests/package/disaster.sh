@@ -13,7 +13,8 @@ PORT_A=11400 # beanstalkd has 11300 there
 # documented PAGE PATTERN: the page's first command that matches, without its prompt and comment.
 documented()
 {
-    sed -nE 's/^    (\$ )?//p' "$ROOT/docs/$1" | sed 's/  *# .*//' | awk -v pattern="$2" '$0 ~ pattern && !n++' | grep . ||
+    # shellcheck disable=SC2016 # the backticks are those of a code fence
+    sed -nE '/^```sh$/,/^```$/p; s/^\$ //p' "$ROOT/docs/$1" | sed 's/  *# .*//' | awk -v pattern="$2" '$0 ~ pattern && !n++' | grep . ||
         fail "$1 has no command like $2"
 }
 
@@ -113,8 +114,8 @@ lose_two()
 {
     local commands
     say 'backup, then b and c are lost'
-    run a BACKUP.md 'coolbeans backup '
-    run a BACKUP.md 'coolbeans verify '
+    run a operations/backup.md 'coolbeans backup '
+    run a operations/backup.md 'coolbeans verify '
     on a 'coolbeans transfer-leader n1' >"$WORK/said" # the leader has every acknowledged job
     put c 11300 after-backup 40
     machine_lose b

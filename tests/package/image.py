@@ -5,7 +5,7 @@ image.sh passes the root and the configuration of a real image. Without them, th
 and the root consists of this host's /usr, the built programs and deploy/container/bin.
 """
 
-# runs: docs/SERVE.md#containers
+# runs: docs/operations/containers.md#replace-a-beanstalkd-container
 
 import json
 import os
@@ -122,7 +122,8 @@ def replaces_a_beanstalkd_image(net):
 
     ids, wanted = serve.fill_beanstalkd(c, "binlog", OPTIONS.jobs, net.seed)
     c.kill("binlog")
-    service = yaml.safe_load(manual.block("docs/SERVE.md#containers").text)["services"]["queue"]
+    compose = manual.block("docs/operations/containers.md#replace-a-beanstalkd-container").text
+    service = yaml.safe_load(compose)["services"]["queue"]
     engine.run("denied", host, service["command"], service["volumes"])
     check(c.process["denied"].wait(60) == 1 and 'user: "0"' in c.log("denied"), "no advice for a volume of root")
     subprocess.run(["chown", "-R", ANY_USER, c.dir / "binlog"], check=True)

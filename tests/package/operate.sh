@@ -1,13 +1,14 @@
 #!/bin/bash
-# Does all that docs/OPERATIONS.md says, with the commands of the page, on machines with their own systemd: three hosts with mutual TLS
+# Operates a cluster with the commands of the manual, on machines with their own systemd: three hosts with mutual TLS
 # are set up, upgraded, and one is lost and replaced. Meanwhile client libraries work on each host. None may see an error or
 # connect again, and no job may be lost or done twice.
 #
 # usage: operate.sh WORK_DIR [PACKAGES_DIR]    PACKAGES_DIR: packages that are built already
 # runs: docs/INSTALL.md#three-hosts:1,2,3 #a-host-with-only-a-proxy:1,2 #jobs-on-their-own-disk
-# runs: docs/OPERATIONS.md#configure #restart-a-proxy #replace-a-host:1,2,3 #certificates:1,2 #tls-for-clients
-# runs: docs/METRICS.md#prometheus
-# runs: docs/SECURITY.md#changing-the-ca:1,2,3,4
+# runs: docs/OPERATIONS.md#configure #restart-a-proxy
+# runs: docs/operations/members.md#replace-a-host:1,2,3
+# runs: docs/operations/monitoring.md#prometheus
+# runs: docs/SECURITY.md#renew-certificates:1,2 #tls-for-clients #changing-the-ca:1,2,3,4
 PAGE=OPERATIONS.md
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 . "$ROOT/tests/package/workers.sh"
@@ -85,7 +86,7 @@ upgrade()
     for host in a b c; do
         node=$(pid_of "$host" node) proxy=$(pid_of "$host" proxy)
         cp "$WORK"/new/*.deb "$WORK/$host/srv/packages/"
-        follow "$host" Upgrade 2
+        PAGE=operations/upgrade.md follow "$host" 'Upgrade the hosts' 2
         [ "$(pid_of "$host" node)" != "$node" ] && [ "$(pid_of "$host" proxy)" != "$proxy" ] || fail "an old daemon runs on $host"
         check_workers
     done
@@ -99,6 +100,7 @@ upgrade()
 # Clients would be lost with their host, so those of c finish first.
 replace()
 {
+    local PAGE=operations/members.md
     say 'the host that leads is lost, and replaced'
     stop_workers c
     on a 'coolbeans transfer-leader n3' >"$WORK/said"
@@ -118,12 +120,12 @@ replace()
 certificates()
 {
     say 'new certificates, and TLS for clients'
-    local before pem=$WORK/a/srv/packages/queue.pem
-    follow web Certificates 1
+    local PAGE=SECURITY.md before pem=$WORK/a/srv/packages/queue.pem
+    follow web 'Renew certificates' 1
     for host in a b d; do
         before=$(pid_of "$host" node && pid_of "$host" proxy)
         copy_bundle "$host"
-        follow "$host" Certificates 2
+        follow "$host" 'Renew certificates' 2
         [ "$(pid_of "$host" node && pid_of "$host" proxy)" = "$before" ]
     done
     openssl req -x509 -newkey ed25519 -noenc -days 365 -subj /CN=a -keyout "$pem" -out "$pem" 2>"$WORK/said"
@@ -134,7 +136,7 @@ certificates()
 
 metrics()
 {
-    local PAGE=METRICS.md port
+    local PAGE=operations/monitoring.md port
     say 'metrics for another host'
     follow a Prometheus 1
     for port in 11303 11304; do

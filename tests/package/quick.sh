@@ -3,7 +3,7 @@
 # repeated installations of packages and bundle, and no mistake on the way stops a working service.
 #
 # usage: quick.sh WORK_DIR BUILD_DIR
-# runs: docs/OPERATIONS.md#share-the-dashboard
+# runs: docs/operations/dashboard.md#start-the-service
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -63,7 +63,7 @@ dashboard()
     local cookie
     on a "echo 'alice:$(openssl passwd -6 secret)' >users
         coolbeans cluster bundle --dir prod operator dashboard; mv prod/dashboard.bundle ." >"$WORK/said"
-    on a "$(PAGE=OPERATIONS.md page 'Share the dashboard' 1)" >"$WORK/said"
+    on a "$(PAGE=operations/dashboard.md page 'Start the service' 1)" >"$WORK/said"
     cookie=$(request POST login 'X-Coolbeans-Page: 1' '{"user":"alice","password":"secret"}' | grep -o 'Cookie: [^;]*')
     expect 'the list of jobs' "$(request GET 'jobs?tube=default' "$cookie")" '"body":"hello"'
 }

@@ -6,8 +6,8 @@
 #
 # --as-ubuntu makes the root look like Ubuntu 24.04, without a libraft package. scripts/setup must then build libraft, here from
 # the archive in Debian's source package. Only scripts/run --check follows.
-# runs: docs/INSTALL.md#from-source:1,2
-PAGE=INSTALL.md
+# runs: docs/operations/source.md#from-source:1,2
+PAGE=operations/source.md
 # shellcheck source=tests/package/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 

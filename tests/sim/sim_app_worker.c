@@ -215,7 +215,7 @@ static void ask_about_job(struct app *probe)
 }
 
 /* The delete of a job from an earlier connection waits for a reserve, as do all commands after it
- * (docs/PROTOCOL.md). */
+ * (docs/reference/protocol.md). */
 static bool awaits_inherited_delete(const struct app *a)
 {
     for (uint32_t i = 0; i < a->n_sent; i++) {

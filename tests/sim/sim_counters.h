@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-/* The highest feature level of each release (docs/FORMATS.md), in ascending order. */
+/* The highest feature level of each release (docs/internals/formats.md), in ascending order. */
 #define SIM_RELEASED_LEVELS(F, arg) F(arg, 1) F(arg, 2) F(arg, 5) F(arg, 6)
 
 #define SIM_LEVEL_COUNTERS(X, n)                                                                   \

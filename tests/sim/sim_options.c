@@ -40,7 +40,7 @@ struct snapshots {
 };
 
 /* The last is what production runs with; the others make snapshots often, and have to be safe too
- * (docs/adr/0006). */
+ * (ADR 6). */
 static const struct snapshots snapshot_choices[] = {
     {64, 128, 16},
     {64, 128, 16},

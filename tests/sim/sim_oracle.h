@@ -1,6 +1,6 @@
 /* Watches the logs of all nodes of a simulated cluster and says what must never be: it applies
  * every entry to the reference model of tests/model when it is first applied anywhere, and holds
- * every node to that (P11, P13, P15, P16 of docs/GUARANTEES.md).
+ * every node to that (P11, P13, P15, P16 of docs/internals/properties.md).
  *
  * Owns:     the model, and what was at each index.
  * Does not: schedule anything, or touch what it looks at.

@@ -1,4 +1,4 @@
-/* The name of a job's group (docs/POLICIES.md).
+/* The name of a job's group (docs/reference/policies.md).
  *
  * Names are replicated, so these results must never change.
  * Owns:     nothing.

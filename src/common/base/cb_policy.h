@@ -1,4 +1,4 @@
-/* Tube policies: their encoding, and which value applies to a tube (docs/POLICIES.md).
+/* Tube policies: their encoding, and which value applies to a tube (docs/reference/policies.md).
  *
  * Owns:     a set owns a copy of its encoding, from which its patterns and texts borrow.
  * Does not: parse or print what users type; the tool does.

@@ -1,6 +1,6 @@
 /* The gRPC runtime of a process: its threads, and their connection to the event loop.
  *
- * Other threads do the I/O (docs/adr/0029), but users of this layer see only the loop. Payloads are
+ * Other threads do the I/O (ADR 29), but users of this layer see only the loop. Payloads are
  * bytes; this layer knows none of our messages.
  * Owns:      the completion queue, the threads, and five libuv handles.
  * Threads:   every public function is called on the loop's thread, and every callback

@@ -1,7 +1,7 @@
 /* One client connection to one IP address, and the gRPC channel on it. Not for other folders.
  *
  * gRPC receives a connected descriptor, so it never resolves, reconnects or handles TLS
- * (docs/adr/0021).
+ * (ADR 21).
  * Owns:     the socket and the channel.
  * Threads:  the loop's.
  * Errors:   RPC_CONN_FAILED, with a message in `error`. */

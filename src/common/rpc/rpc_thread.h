@@ -1,7 +1,7 @@
 /* A libuv loop with an inbox of tasks. Not for other folders.
  *
  * Posting a task is how the threads of this layer communicate. The object around a task belongs to
- * the receiver from then on, so objects need no locks (docs/adr/0029).
+ * the receiver from then on, so objects need no locks (ADR 29).
  * Owns:     the inbox; after rpc_thread_start also the thread and its loop.
  * Threads:  any thread may post. The creator stops or releases it, after all other threads that
  *           post to it have been joined.

@@ -1,4 +1,4 @@
-/* The process-wide cache of host names, used for connections to cluster members (docs/adr/0021).
+/* The process-wide cache of host names, used for connections to cluster members (ADR 21).
  *
  * A name keeps its last good addresses until a later lookup succeeds. Each lookup runs on its own
  * thread, so an unresponsive DNS server delays neither other names nor libuv's thread pool.

@@ -1,4 +1,4 @@
-/* Selects the cluster for a command. docs/CLI.md lists the order of precedence.
+/* Selects the cluster for a command. docs/reference/cli.md lists the order of precedence.
  *
  * The selection does not depend on the command. Only afterwards does the resolver look for what the
  * command needs, and a selected cluster that is down is never replaced by another one.

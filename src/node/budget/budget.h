@@ -5,7 +5,7 @@
  * Owns:     nothing. node/core measures the sizes and enforces the results.
  * Threads:  any.
  * Errors:   none.
- * Source:   docs/adr/0019-one-budget.md */
+ * Source:   ADR 19 */
 #ifndef CB_NODE_BUDGET_BUDGET_H
 #define CB_NODE_BUDGET_BUDGET_H
 

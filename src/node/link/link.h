@@ -1,5 +1,5 @@
 /* One-way links between the members of a cluster: frames that arrive whole, in order and at most
- * once, or not at all (docs/adr/0007).
+ * once, or not at all (ADR 7).
  *
  * To each member there is one connection on which only this one writes; what that member says comes
  * on a connection that it has made. A connection begins with a hello (link_hello.h): who is not of

@@ -311,7 +311,7 @@ void replica_set_moved(struct replica *r, const struct replica_member *moved, si
 /* Where that id has moved to, else its address in the configuration, else as was told; or NULL. */
 const char *replica_address_of(const struct replica *r, uint64_t id);
 
-/* X(name, what). g*: the guards of docs/adr on libraft, which say what libraft does without them.
+/* X(name, what). g*: the guards of ADR 3 on libraft, which say what libraft does without them.
  */
 #define REPLICA_COUNTERS(X)                                                                        \
     X(g0_unknown_sender, "messages from an id that is no member, or that make no sense")           \

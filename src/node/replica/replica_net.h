@@ -1,5 +1,5 @@
 /* libraft's messages over the links between members, and its time: what a raft_io has beside a
- * disk. Not libraft's own transport, which believes whatever a frame says (docs/adr/0007).
+ * disk. Not libraft's own transport, which believes whatever a frame says (ADR 7).
  *
  *     libraft -> guards -> io.send -> replica_wire -> link
  *     link -> replica_wire -> recv -> guards -> libraft

@@ -1,4 +1,4 @@
-"""Violations of what coolbeans promises, from the history alone (docs/GUARANTEES.md names them P1 to P8).
+"""Violations of what coolbeans promises, from the history alone (docs/internals/properties.md names them P1 to P8).
 
 A command without a reply may or may not have happened: no check takes either for granted.
 """

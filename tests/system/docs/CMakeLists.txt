@@ -2,11 +2,12 @@ cb_program(parse_command SOURCES parse_command.c LINK ctl_commands cb_version)
 set_target_properties(parse_command PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 cb_system_test(command_lines e2e)
-cb_system_test(configuration short)
+cb_system_test(generated short)
 cb_system_test(installed short)
 cb_system_test(reference e2e)
 cb_system_test(developers e2e)
-cb_system_test(readme e2e)
+cb_system_test(quick_start e2e)
+cb_system_test(built_site long)
 
 # cb_manual_on_hosts(NAME HOST...) runs NAME.py on hosts that have their own systemd.
 function(cb_manual_on_hosts name)

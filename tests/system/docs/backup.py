@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Every procedure of the page on backups, on three hosts. After each restore or recovery the jobs are compared."""
-# runs: docs/BACKUP.md#back-up #schedule-backups:1,2,3 #verify #restore:1,2 #tube-policies #without-a-leader
+# runs: docs/operations/backup.md#back-up #schedule-backups:1,2,3 #verify #restore:1,2 #without-a-leader
+# runs: docs/reference/restore.md#tube-policies
 # runs: docs/RECOVERY.md#lost-quorum #restore-to-a-new-cluster #salvage-a-corrupt-data-directory
 
 import hosts
@@ -41,15 +42,15 @@ def back_up(a, b, c):
         until("the closed connection's jobs are ready", 60, lambda: client.stats()["current-jobs-reserved"] == 0)
         jobs.update(read_jobs(client, ids))
     hosts.lead(a)
-    a.follow("BACKUP.md#back-up")
-    a.follow("BACKUP.md#verify")
+    a.follow("operations/backup.md#back-up")
+    a.follow("operations/backup.md#verify")
 
 
 def schedule(a, *_):
     for number in 1, 2:
-        unit = manual.block("docs/BACKUP.md#schedule-backups", number).text
+        unit = manual.block("docs/operations/backup.md#schedule-backups", number).text
         (a.root / unit.splitlines()[0].removeprefix("# /")).write_text(unit)
-    a.follow("BACKUP.md#schedule-backups", 3)
+    a.follow("operations/backup.md#schedule-backups", 3)
     check(f"{len(jobs)} jobs" in a("coolbeans verify /var/lib/coolbeans-backups/hour-[0-2][0-9].backup"), "the backup")
     check("coolbeans-backup.service" in a("systemctl list-timers"), "the timer is not running")
     a("systemctl disable --now coolbeans-backup.timer")
@@ -57,10 +58,10 @@ def schedule(a, *_):
 
 def restore(a, *_):
     clear(a)
-    a.follow("BACKUP.md#restore", 1)
+    a.follow("operations/backup.md#restore", 1)
     equal(a.job_count(), len(jobs), "jobs")
     a("coolbeans backup jobs.backup")  # the cluster would not load the same backup twice
-    a.follow("BACKUP.md#restore", 2)
+    a.follow("operations/backup.md#restore", 2)
     check(a.job_count() >= 2 * len(jobs), "the jobs were not added")
     a("mv jobs.backup kept.backup")
 
@@ -71,7 +72,7 @@ def expired_jobs(a, *_):
     a("coolbeans policy unset push; coolbeans put push own")
     a.wait_for("coolbeans jobs push --older-than 4s | grep own")
     before = a.job_count()
-    a.follow("BACKUP.md#tube-policies", typed="n\n", codes={"restore": [1]})
+    a.follow("reference/restore.md#tube-policies", typed="n\n", codes={"restore": [1]})
     equal(a.job_count(), before, "jobs after declining")
 
 
@@ -88,7 +89,7 @@ def lost_quorum(a, b, c):
     hosts.lead(a)
     for host in b, c:
         host("systemctl stop coolbeans-node")
-    a.follow("BACKUP.md#without-a-leader")
+    a.follow("operations/backup.md#without-a-leader")
     check(f"{len(jobs)} jobs" in a("coolbeans verify jobs.backup"), "the backup of the stopped node")
     start_the_new_cluster(a.follow("RECOVERY.md#lost-quorum", typed="yes\n"), a, b, c)
     check_jobs(b)

@@ -1,9 +1,21 @@
 #!/usr/bin/env python3
-"""The commands of the pages on clients, jobs, policies and the tool work as written."""
-# runs: docs/CLIENTS.md
-# runs: docs/JOBS.md
-# runs: docs/POLICIES.md
-# runs: docs/CLI.md
+"""The commands of the guides for applications, and of the reference behind them, work as written."""
+# runs: docs/applications/workers.md
+# runs: docs/applications/retries.md
+# runs: docs/applications/failover.md
+# runs: docs/applications/duplicates.md
+# runs: docs/applications/limits.md
+# runs: docs/applications/groups.md
+# runs: docs/applications/schedules.md
+# runs: docs/applications/jobs.md
+# runs: docs/applications/testing.md
+# runs: docs/applications/laravel.md
+# runs: docs/applications/symfony.md
+# runs: docs/reference/cli.md
+# runs: docs/reference/jobs.md
+# runs: docs/reference/policies.md
+# runs: docs/reference/schedules.md
+# runs: docs/operations/namespaces.md#set-its-policies
 
 import contextlib
 import re
@@ -13,6 +25,8 @@ from cbtest import manual, testing
 from cbtest.cluster import Cluster, http_get
 from cbtest.jobs import read_jobs
 from cbtest.testing import check, equal, until
+
+EXAMPLES = testing.ROOT / "docs/examples"
 
 
 class Reader:
@@ -25,7 +39,7 @@ class Reader:
         return shell.run(self.cluster, script)
 
     def follow(self, place, number=1, **how):
-        return manual.follow(f"docs/{place}", self.run, number, **how)
+        return manual.follow(f"docs/{place if '/' in place else 'applications/' + place}", self.run, number, **how)
 
     def put(self, tube, body):
         self.client.use(tube)
@@ -44,6 +58,11 @@ class Reader:
         check(set(settings) <= set(line), f"{tube} lacks {settings} in\n{shown}")
 
 
+def check_excerpt(place, number, example):
+    code = manual.block(f"docs/applications/{place}", number).text
+    check(code in (EXAMPLES / example).read_text(), f"the code of {place} differs from {example}")
+
+
 @contextlib.contextmanager
 def reader(options):
     with Cluster(options, "manual", nodes=1, start=False) as c:
@@ -53,90 +72,108 @@ def reader(options):
             yield Reader(c, client)
 
 
-def clients(options):
+def workers_and_testing(options):
     with reader(options) as r:
-        r.follow("CLIENTS.md#put-a-job")
+        r.follow("workers.md#put-a-job-and-run-it")
+        check_excerpt("workers.md#put-a-job-and-run-it", 2, "jobs.php")
         until("the worker deletes the job", 60, lambda: r.client.stats()["cmd-delete"] == 1)
         r.cluster.kill("foreground")
         ca = r.cluster.dir / "prod"  # the reader also operates another cluster
         equal(r.run(f"coolbeans cluster new prod --dir {ca} n1=127.0.0.1")[0], 0, "the exit status of cluster new")
-        r.follow("CLIENTS.md#tests-and-ci", 1, replace={r"\A": f"export COOLBEANS_IDENTITY={ca}/admin.bundle\n"})
-        check("coolbeans" in r.follow("CLIENTS.md#tests-and-ci", 2, replace={"mktemp": f"mktemp -p {r.cluster.dir}"}),
-              "the link is not used")
-        r.follow("CLIENTS.md#retry-a-failed-job")
-        equal(r.fail(r.put("emails", b"poison"), 5)["tube"], "failed", "the tube of a poison job")
-        job = r.put("emails", b"unwanted")
-        r.follow("CLI.md#which-cluster-a-command-uses", replace={"17": str(job)})
-        equal(read_jobs(r.client, [job]), {}, "the deleted job")
+        r.follow("testing.md#start-a-server-for-the-tests",
+                 replace={r"\A": f"export COOLBEANS_IDENTITY={ca}/admin.bundle\n"})
+        check("coolbeans" in r.follow("testing.md#replace-beanstalkd-in-a-test-suite",
+                                      replace={"mktemp": f"mktemp -p {r.cluster.dir}"}), "the link is not used")
 
 
-def jobs(options):
+def retries(options):
     with reader(options) as r:
-        r.follow("JOBS.md#inspecting-and-managing-jobs")
-        equal(r.client.stats_job(1)["state"], "ready", "the kicked job")
-        r.run("coolbeans policy set mail max-attempts=2 dead-letter=failed")
-        job = r.put("mail", rb'{"job":"App\\Send","to":"a@example.org"}')
-        r.fail(job, 2)
-        r.follow("JOBS.md#find-and-repair-failed-jobs", replace={"show 1": f"show {job}"})
-        equal(r.client.stats_job(job)["tube"], "mail", "the tube of the redriven job")
-        address = re.search(r"http://(\S+)", r.follow("JOBS.md#the-dashboard"))[1]
-        equal(http_get(address, "")[0], 200, "the dashboard")
-
-
-def schedules(options):
-    with reader(options) as r:
-        r.follow("CLIENTS.md#schedule-a-job")
-        equal(r.run("coolbeans schedule remove digest")[0], 0, "the exit status of its removal")
-        r.follow("JOBS.md#schedules", replace={"schedules.txt": str(r.cluster.dir / "schedules.txt")})
-        r.follow("JOBS.md#a-scheduled-laravel-job", replace={"--cron '.*?'": "--every 1s"})
-        r.cluster.spawn("laravel", "php", testing.ROOT / "docs/examples/laravel.php", "queue:work", "--sleep=0.1",
-                        env={"QUEUE": r.cluster.listen})
-        until("Laravel runs the job", 60, lambda: re.search(r"sending \d{4}-\S+Z", r.cluster.log("laravel")))
-
-
-def policies(options):
-    with reader(options) as r:
-        r.follow("POLICIES.md#tube-policies")
-        r.follow("POLICIES.md#stop-a-poison-job", 1)
-        job = r.put("mail-eu", b"a@example.org")
-        equal(r.fail(job, 5)["tube"], "failed", "the tube of a poison job")
-        r.follow("POLICIES.md#stop-a-poison-job", 2, replace={"17": str(job)})
-        equal(r.client.stats_job(job)["tube"], "mail-eu", "the tube of the redriven job")
-        r.follow("POLICIES.md#keys")
+        r.follow("retries.md#set-the-policy")
+        job = r.put("emails", b'{"to":"a@example.org"}')
+        equal(r.fail(job, 1)["state"], "delayed", "a job after a failure")
+        equal(r.fail(job, 4)["tube"], "failed", "the tube of a poison job")
+        r.follow("retries.md#find-the-failed-jobs")
+        r.follow("retries.md#run-them-again")
+        equal(r.client.stats_job(job)["tube"], "emails", "the tube of the redriven job")
+        r.follow("reference/policies.md#patterns")
         equal(r.fail(r.put("poll", b"x"), 11)["state"], "ready", "a job that is exempt from max-attempts")
-        r.follow("POLICIES.md#stop-a-poison-job", 3)
+        r.follow("reference/policies.md#dead-letters")
         equal(r.fail(r.put("other", b"x"), 10)["tube"], "failed", "the tube of a poison job")
-        r.follow("POLICIES.md#retry-with-growing-delays")
-        equal(r.fail(r.put("webhooks", b"x"), 1)["state"], "delayed", "a job after a failure")
-        r.follow("POLICIES.md#resend-a-put-safely")
+        r.follow("operations/namespaces.md#set-its-policies")
+        equal(r.fail(r.put("shop/emails", b"x"), 5)["tube"], "shop/failed", "the tube of a namespace's poison job")
+
+
+def duplicates_and_limits(options):
+    with reader(options) as r:
+        r.follow("duplicates.md#resend-a-put-safely")
         equal(r.put("orders", b"7") + 1, r.put("orders", b"7"), "the id of an equal put without a failure")
-        r.follow("POLICIES.md#treat-equal-bodies-as-one-job")
+        r.follow("duplicates.md#keep-one-waiting-job-for-each-key")
+        equal(r.client.stats_tube("reindex")["current-jobs-ready"], 1, "jobs after two puts of one key")
+        r.follow("duplicates.md#treat-equal-bodies-as-one-job")
         equal(r.put("receipts", b"7"), r.put("receipts", b"7"), "the ids of two equal bodies")
-        r.follow("POLICIES.md#keep-one-waiting-job-for-each-key")
-        first, second = (r.put("sync", b'{"user":{"id":7},"n":%d}' % n) for n in (1, 2))
-        equal(second, first, "the id of a second job with the same key")
         # tests/system/policies shows the effects of these keys, with values that take less time to reach.
-        r.follow("POLICIES.md#cap-a-tube")
-        r.has_policy("tenant-*", "max-jobs=100000")
-        r.follow("POLICIES.md#expire-old-jobs")
-        r.has_policy("push", "expire=10m")
-        r.follow("POLICIES.md#limit-concurrency-and-rate")
-        r.has_policy("partner-api", "concurrency=4", "rate=100/m")
+        for section in "limit-concurrency-and-rate", "cap-a-tube", "expire-old-jobs":
+            r.follow(f"limits.md#{section}")
 
 
 def groups(options):
     with reader(options) as r:
-        r.follow("POLICIES.md#groups", 1)
-        r.follow("POLICIES.md#groups", 2)
-        r.has_policy("reindex", "unique=json:id", "group=json:id", "group-concurrency=1")
+        r.follow("groups.md#let-tenants-take-turns", 1)
+        r.follow("groups.md#let-tenants-take-turns", 2)
+        r.follow("groups.md#keep-the-order-for-each-account")
         first, _ = (r.put("ledger", b'{"account":"acme"}') for _ in range(2))
-        r.client.bury(r.client.reserve_job(first)[0])
-        r.follow("POLICIES.md#find-a-blocked-group")
-        example = testing.ROOT / "docs/examples/laravel.php"
-        check(manual.block("docs/POLICIES.md#tenants-in-laravel").text in example.read_text(), "the code differs")
-        r.follow("POLICIES.md#tenants-in-laravel", 2)
+        equal(r.fail(first, 10)["state"], "buried", "a job after its last attempt")
+        r.follow("groups.md#find-a-blocked-group")
+        r.follow("reference/policies.md#groups-with-other-keys")
+        r.has_policy("reindex", "unique=json:id", "group=json:id", "group-concurrency=1")
+
+
+def jobs_and_schedules(options):
+    with reader(options) as r:
+        r.follow("jobs.md#see-what-is-waiting")
+        equal(r.client.stats_job(1)["state"], "ready", "the kicked job")
+        *_, other = (r.put("exports", b'{"tenant":%d}' % tenant) for tenant in (7, 7, 7, 70))
+        check("buried 3 " in r.follow("jobs.md#stop-one-tenants-flood", 1), "the selection")
+        r.follow("jobs.md#stop-one-tenants-flood", 2)
+        r.follow("reference/cli.md#which-cluster-a-command-uses", replace={"17": str(other)})
+        equal(read_jobs(r.client, [other]), {}, "the deleted job")
+        address = re.search(r"http://(\S+)", r.follow("jobs.md#use-the-dashboard"))[1]
+        equal(http_get(address, "")[0], 200, "the dashboard")
+        r.follow("schedules.md#set-a-nightly-job")
+        r.follow("schedules.md#try-it-now")
+        r.follow("schedules.md#repeat-at-an-interval")
+        r.follow("schedules.md#keep-schedules-in-version-control",
+                 replace={"schedules.txt": str(r.cluster.dir / "schedules.txt")})
+
+
+def laravel(options):
+    with reader(options) as r:
+        at_once = {"--quiet": "--quiet --sleep=0"}  # the worker otherwise sleeps for 3 s before it stops
+        r.follow("laravel.md#connect", replace=at_once)
+        check_excerpt("laravel.md#groups", 1, "laravel.php")
+        r.follow("laravel.md#groups", 2, replace=at_once)
+        r.follow("laravel.md#retries")
+        r.has_policy("emails", "max-attempts=none")
+        r.follow("laravel.md#schedules", replace={"--cron '.*?'": "--every 1s"})
+        r.cluster.spawn("laravel", "php", EXAMPLES / "laravel.php", "queue:work", "--sleep=0.1",
+                        env={"QUEUE": r.cluster.listen})
+        until("Laravel runs the job", 60, lambda: re.search(r"sending \d{4}-\S+Z", r.cluster.log("laravel")))
+
+
+def symfony(options):
+    with reader(options) as r:
+        r.follow("symfony.md#connect")
+        r.follow("symfony.md#retries")
+        check_excerpt("symfony.md#groups", 1, "symfony.php")
+        r.follow("symfony.md#groups", 2)
+        r.run("php symfony.php put digest")
+        r.follow("symfony.md#schedules")
+        r.client.delete(6)
+        r.run("coolbeans schedule run digest")
+        equal(r.run("php symfony.php consume"), (0, "sending digest\n"), "the run of the scheduled message")
 
 
 if __name__ == "__main__":
     shell.isolate()
-    testing.main([clients, jobs, schedules, policies, groups, manual.check_all_run])
+    testing.main([workers_and_testing, retries, duplicates_and_limits, groups, jobs_and_schedules, laravel, symfony,
+                  manual.check_all_run])

@@ -16,7 +16,10 @@ def the_installed_manual(options):
         manual = pathlib.Path(prefix, "share/doc/coolbeans")
         pages = [page.relative_to(ROOT / "docs") for page in (ROOT / "docs").rglob("*.md")]
         testing.equal([page for page in pages if not (manual / page).exists()], [], "missing pages")
-        testing.check("](OPERATIONS.md" in (manual / "README.md").read_text(), "the README lost its links")
+        testing.check("](index.md)" in (manual / "README.md").read_text(), "the README lost its links")
+        packaged = (ROOT / "deploy/debian/coolbeans.install").read_text().split()
+        folders = [f"usr/{path.relative_to(prefix)}" for path in manual.iterdir() if path.is_dir()]
+        testing.equal([folder for folder in folders if folder not in packaged], [], "folders that the package lacks")
         subprocess.run([sys.executable, ROOT / "tests/lint/links.py", manual], check=True)
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Jobs move from Debian's beanstalkd service to a cluster, back, and in again through the binlog, by the manual."""
 # runs: docs/MIGRATION.md#first-check-whether-beanstalkd-has-a-binlog #live-migration:1,2,3,4 #import-a-binlog:1,2
-# runs: docs/MIGRATION.md#go-back-to-beanstalkd:1,2
+# runs: docs/operations/export.md#export-the-jobs:1,2
 
 import re
 
@@ -39,9 +39,9 @@ def live(a):
 
 
 def go_back(a):
-    printed = a.follow("MIGRATION.md#go-back-to-beanstalkd", 1)
+    printed = a.follow("operations/export.md#export-the-jobs", 1)
     check(re.search(r"-b /var/lib/beanstalkd-new\b", printed), printed)
-    a.follow("MIGRATION.md#go-back-to-beanstalkd", 2)
+    a.follow("operations/export.md#export-the-jobs", 2)
     check_jobs(a, 11300)
 
 

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Daily operation and troubleshooting by the manual, on five hosts. tests/package/operate.sh runs the rest."""
 # runs: README.md#three-hosts
-# runs: docs/OPERATIONS.md#check-health:1,2,3 #maintenance:1,2,3 #grow-and-shrink:1,2 #change-a-hosts-address
+# runs: docs/OPERATIONS.md#check-health:1,2,3 #maintenance:1,2,3
+# runs: docs/operations/members.md#grow-and-shrink:1,2 #change-a-hosts-address
 # runs: docs/TROUBLESHOOTING.md#troubleshooting #no-leader
 # runs: docs/RECOVERY.md#a-member-has-lost-its-data
-# runs: docs/CAPACITY.md#disk-space
+# runs: docs/reference/limits.md#disk-space
 # runs: docs/SECURITY.md#bundles:1,2
 
 import json
@@ -49,7 +50,7 @@ def maintenance(a, *_):
     equal(a.run("systemctl is-active coolbeans-node")[1], "inactive\n", "the node")
     a.follow("OPERATIONS.md#maintenance", 3)
     hosts.wait_healthy(a)
-    a.follow("CAPACITY.md#disk-space")
+    a.follow("reference/limits.md#disk-space")
 
 
 def operator_elsewhere(a, _b, _c, d, _e):
@@ -84,10 +85,10 @@ def grow_and_shrink(a, _b, _c, d, e):
     for host in d, e:
         a(f"coolbeans cluster bundle --dir prod node {host.member}={host.name}")
         host.install(a)
-        host.follow("OPERATIONS.md#grow-and-shrink", 1, replace={"n4=d": f"{host.member}={host.name}"})
+        host.follow("operations/members.md#grow-and-shrink", 1, replace={"n4=d": f"{host.member}={host.name}"})
     hosts.wait_healthy(a, 2)
     hosts.lead(a)
-    a.follow("OPERATIONS.md#grow-and-shrink", 2, codes={"remove n5 --force": [0], "remove n5": [1]})
+    a.follow("operations/members.md#grow-and-shrink", 2, codes={"remove n5 --force": [0], "remove n5": [1]})
     for host in d, e:
         host("systemctl disable --now coolbeans-node")
     equal(sorted(member["name"] for member in members(a)), ["n1", "n2", "n3"], "the members")
@@ -96,7 +97,7 @@ def grow_and_shrink(a, _b, _c, d, e):
 def change_an_address(a, b, c, *_):
     for host in a, b, c:
         host("sed -i 's/ c$/ c c.example.org/' /etc/hosts")
-    a.follow("OPERATIONS.md#change-a-hosts-address")
+    a.follow("operations/members.md#change-a-hosts-address")
     hosts.wait_healthy(a)
     check("c.example.org:11301" in a("coolbeans member list"), "the address did not change")
     hosts.lead(b)  # its copy was replaced twice

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The manual's example files are valid, and its table of host sizes agrees with the node."""
-# runs: docs/CONFIGURATION.md
-# runs: docs/METRICS.md#main-metrics #prometheus:2
+# runs: docs/reference/configuration.md
+# runs: docs/operations/monitoring.md#write-your-own-queries #prometheus:2
+# runs: docs/operations/namespaces.md#add-the-listeners
 
 import json
 import pathlib
@@ -23,12 +24,12 @@ def example_files(options):
     testing.need("promtool")
     with tempfile.TemporaryDirectory(dir=options.work) as name:
         folder = pathlib.Path(name)
-        query = manual.block("docs/METRICS.md#main-metrics").text
-        (folder / "node.conf").write_text(manual.block("docs/CONFIGURATION.md#syntax").text)
-        (folder / "proxy.conf").write_text(manual.block("docs/CONFIGURATION.md#namespaces").text)
+        query = manual.block("docs/operations/monitoring.md#write-your-own-queries").text
+        (folder / "node.conf").write_text(manual.block("docs/reference/configuration.md#syntax").text)
+        (folder / "proxy.conf").write_text(manual.block("docs/operations/namespaces.md#add-the-listeners").text)
         subprocess.run([options.bin / "coolbeans-proxy", "--check-config", "--config", folder / "proxy.conf"],
                        check=True)
-        (folder / "prometheus.yml").write_text(manual.block("docs/METRICS.md#prometheus", 2).text)
+        (folder / "prometheus.yml").write_text(manual.block("docs/operations/monitoring.md#prometheus", 2).text)
         shutil.copy(ROOT / "deploy/prometheus/coolbeans.rules.yml", folder)
         series = {'coolbeans_serving{instance="a"}': 1, 'coolbeans_tube_jobs{instance="a"}': 7,
                   'coolbeans_serving{instance="b"}': 0, 'coolbeans_tube_jobs{instance="b"}': 6}
@@ -43,7 +44,7 @@ def example_files(options):
 
 def host_sizes(options):
     """Extrapolates from a sample of jobs. A row is left out if this host has less memory than it names."""
-    page = (ROOT / "docs/CAPACITY.md").read_text()
+    page = (ROOT / "docs/operations/sizing.md").read_text()
     rows = re.findall(r"^\| ([\d,]+) jobs \| (\d+) (\w+) \| (\d+) GiB \|$", page, re.M)
     equal(len(rows), 3, "rows of the table")
     for count, memory, unit, disk_gib in rows:

@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 """A cluster of 0.2.0 is upgraded and rolled back by the manual: half-way, and after the feature level rose."""
-# runs: docs/OPERATIONS.md#upgrade:1,2 #roll-back:1,2,3,4,5
+# runs: docs/operations/upgrade.md#upgrade-the-hosts:1,2
+# runs: docs/operations/rollback.md#while-a-member-still-runs-the-old-release #after-all-members-are-upgraded:1,2,3,4
 
 import hosts
 from cbtest.jobs import SETTINGS, populate, read_jobs, same_jobs
 from cbtest.testing import equal
 
-ROLL_BACK = "OPERATIONS.md#roll-back"
+UPGRADE = "operations/upgrade.md#upgrade-the-hosts"
+HALF_WAY = "operations/rollback.md#while-a-member-still-runs-the-old-release"
+ROLL_BACK = "operations/rollback.md#after-all-members-are-upgraded"
 OLD_SPELLING = {"coolbeans member ": "coolbeans "}  # as the page explains for 0.2.0
 jobs = {}
 
@@ -20,7 +23,7 @@ def check_old_release(*cluster):
 
 
 def upgrade(host):
-    host.follow("OPERATIONS.md#upgrade", 2, replace={r"\bn1\b": host.member})
+    host.follow(UPGRADE, 2, replace={r"\bn1\b": host.member})
 
 
 def set_up(a, b, c):
@@ -32,8 +35,8 @@ def set_up(a, b, c):
 def half_way(a, b, c):
     upgrade(a)
     hosts.lead(b)
-    a.follow("OPERATIONS.md#upgrade", 1)  # on the upgraded host, because the page shows today's output
-    a.follow(ROLL_BACK, 1, replace=OLD_SPELLING)
+    a.follow(UPGRADE, 1)  # on the upgraded host, because the page shows today's output
+    a.follow(HALF_WAY, 1, replace=OLD_SPELLING)
     hosts.lead(a)
     check_old_release(a, b, c)
 
@@ -42,12 +45,12 @@ def after_the_upgrade(a, b, c):
     for host in a, b, c:
         upgrade(host)
     a.wait_for("coolbeans policy set mail max-attempts=5")  # needs the new feature level
-    a.follow(ROLL_BACK, 2)
+    a.follow(ROLL_BACK, 1)
     for host in a, b, c:
-        host.follow(ROLL_BACK, 3)
-    a.follow(ROLL_BACK, 4)
+        host.follow(ROLL_BACK, 2)
+    a.follow(ROLL_BACK, 3)
     for host in b, c:
-        host.follow(ROLL_BACK, 5, replace=OLD_SPELLING | {"n2=b": f"{host.member}={host.name}"})
+        host.follow(ROLL_BACK, 4, replace=OLD_SPELLING | {"n2=b": f"{host.member}={host.name}"})
     check_old_release(a, b, c)
 
 

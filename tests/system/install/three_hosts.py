@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Three hosts by the book, as Debian's installer makes them: the own name stands for 127.0.1.1.
 
-What is run is read from README.md, from deploy/examples/three-hosts and from the units that `cmake --install` lays down.
+What is run is read from docs/operations/source.md, from deploy/examples/three-hosts and from the units that `cmake --install` lays down.
 """
-# runs: README.md#three-hosts:2,3
+# runs: docs/operations/source.md#start-the-daemons-by-hand:1,2,3
 
 import pathlib
 import re
@@ -15,12 +15,13 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
 EXAMPLE = ROOT / "deploy/examples/three-hosts"
-TRY = re.compile(r"^ {4}(bash -c '.*/dev/tcp/.*)$", re.M)
+BY_HAND = "docs/operations/source.md#start-the-daemons-by-hand"
+TRY = re.compile(r"^ *(bash -c '.*/dev/tcp/.*)$", re.M)
 
 
 def try_on(host, page):
     """The page's own command that shows a job going through."""
-    words = shlex.split(TRY.search(page.read_text())[1])
+    words = shlex.split(TRY.search(page)[1])
     said = until("a job goes through", 20, lambda: [s for _, s in [host.run(*words)] if "RESERVED" in s], every=0.2)
     check("INSERTED" in said[0] and "hello" in said[0], said[0])
 
@@ -65,17 +66,17 @@ def the_example(net):
         start_unit(net, c, host, "node", f"node-n{i + 1}.env")
         start_unit(net, c, host, "proxy", "proxy.env")
     for host in hosts:
-        try_on(host, EXAMPLE / "README.md")
+        try_on(host, (EXAMPLE / "README.md").read_text())
 
 
-# ---- the commands of the README ----
+# ---- the commands of the manual ----
 
 
-def the_readme(net):
+def by_hand(net):
     names = {"host-a": 21, "host-b": 22, "host-c": 23}
-    page = "".join(manual.block("README.md#three-hosts", number).text for number in (2, 3)).replace("\\\n", "")
+    page = "".join(manual.block(BY_HAND, number).text for number in (1, 2, 3)).replace("\\\n", "")
     node, proxy = (shlex.split(re.search(rf"^(coolbeans-{kind} .*)$", page, re.M)[1]) for kind in ("node", "proxy"))
-    c, hosts = Cluster(net, "readme", nodes=0, proxies=0), []
+    c, hosts = Cluster(net, "by-hand", nodes=0, proxies=0), []
     for own, number in names.items():
         lines = "".join(f"{'127.0.1.1' if n == own else lab.SUBNET + str(names[n])}\t{n}\n" for n in names)
         host = net.host(number, own, lines)
@@ -84,10 +85,10 @@ def the_readme(net):
         c.spawn(f"proxy-{own}", *proxy, host=host)
         hosts.append(host)
     for host in hosts:
-        try_on(host, ROOT / "README.md")
+        try_on(host, page)
     _, *status = re.search(r"^(coolbeans status --nodes .*)$", page, re.M)[1].split()
-    until("the README's status command", 20, lambda: hosts[0].run(net.bin / "coolbeans", *status)[0] == 0, every=0.2)
+    until("the page's status command", 20, lambda: hosts[0].run(net.bin / "coolbeans", *status)[0] == 0, every=0.2)
     manual.check_all_run()
 
 
-lab.main([the_example, the_readme])
+lab.main([the_example, by_hand])

@@ -1,4 +1,4 @@
-"""Takes the pictures of docs/JOBS.md: the dashboard over a cluster with made-up work."""
+"""Takes the pictures of docs/applications/jobs.md: the dashboard over a cluster with made-up work."""
 
 import math
 import pathlib

@@ -1,5 +1,5 @@
 """In a browser behind nginx, one user finds a failed Laravel job and sends its link to an admin, who redrives it."""
-# runs: docs/OPERATIONS.md#the-reverse-proxy
+# runs: docs/operations/dashboard.md#the-reverse-proxy
 
 import json
 import subprocess
@@ -35,7 +35,7 @@ def retry(client):
 def start_nginx(c, public, upstream):
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
                     "-subj", "/CN=test", "-keyout", "key", "-out", "cert"], cwd=c.dir, check=True, capture_output=True)
-    location = manual.block("docs/OPERATIONS.md#the-reverse-proxy").text.replace("127.0.0.1:11305", upstream)
+    location = manual.block("docs/operations/dashboard.md#the-reverse-proxy").text.replace("127.0.0.1:11305", upstream)
     folders = "".join(f"{kind}_temp_path tmp;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     (c.dir / "nginx.conf").write_text(f"""daemon off; master_process off; pid nginx.pid; events {{}}
         http {{ access_log off; {folders}

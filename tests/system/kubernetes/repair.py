@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The manual's procedure repairs a release whose pods cannot start, and rendered manifests can be applied again."""
 
-# runs: docs/KUBERNETES.md#repair-a-release #without-helm-releases
+# runs: docs/operations/helm-repair.md#repair-a-helm-release
+# runs: docs/reference/helm.md#without-helm-releases
 
 import chart
 from chart import NAME
@@ -11,13 +12,14 @@ from cbtest import lab, manual
 from cbtest.beanstalk import connect
 from cbtest.testing import equal, until
 
-PAGE = "docs/KUBERNETES.md#"
+REPAIR = "docs/operations/helm-repair.md#repair-a-helm-release"
+RENDERED = "docs/reference/helm.md#without-helm-releases"
 NODES = [f"{NAME}-{i}" for i in range(3)]
 
 
 def repair(api, kubelet, replace=None):
     """Returns a client of the repaired cluster."""
-    manual.follow(PAGE + "repair-a-release", api.run, replace=replace)
+    manual.follow(REPAIR, api.run, replace=replace)
     api.must(f"kubectl rollout status deployment/{NAME}-proxy --timeout 5m")
     return connect(kubelet.service(NAME))
 
@@ -39,18 +41,18 @@ def after_a_wrong_image(net):
         api.must("kubectl delete pod --force --wait=false " + " ".join(NODES))
         with repair(api, kubelet, {"helm upgrade .*": "helm rollback q --no-hooks"}) as client:
             equal(client.peek(job), (job, b"job"), "the job")
-    manual.check_all_run(section="#repair-a-release")
+    manual.check_all_run(section=REPAIR)
 
 
 def applied_again(net):
     api = ControlPlane(net)
     for tag in "one", "one", "two":
-        manual.follow(PAGE + "without-helm-releases", api.run, replace={"=IMAGE": f"=IMAGE,image.tag={tag}"})
+        manual.follow(RENDERED, api.run, replace={"=IMAGE": f"=IMAGE,image.tag={tag}"})
         api.must(f"helm template r deploy/helm/coolbeans --set {chart.IMAGE},image.tag={tag},tls.source=secret |"
                  "kubectl apply -f -")  # with the hook
     image = api.must(f"kubectl get statefulset {NAME} -o jsonpath={{.spec.template.spec.containers[0].image}}")
     equal(image, "IMAGE:two", "the image")
-    manual.check_all_run(section="#without-helm-releases")
+    manual.check_all_run(section=RENDERED)
 
 
 chart.need("kube-apiserver")

@@ -16,26 +16,22 @@ def each_language(options):
     with Cluster(options, "examples", nodes=1) as c, c.client() as client:
         env = {"QUEUE": c.listen, "NODE_PATH": MODULES}
         client.use("emails")
+        until("the policy is set", 60,
+              lambda: c.tool("policy", "set", "emails", "backoff=1h", c.via_nodes, code=None).returncode == 0)
         for program, name in EXAMPLES.items():
             script = ROOT / "docs/examples" / name
-            poison = client.put(b"poison", pri=0)
-            for _ in range(3):
-                client.reserve_job(poison)
-                client.release(poison, 0)
             equal(c.spawn(f"{program}-put", program, script, "put", "hello", env=env).wait(60), 0, "the producer")
             deletes = client.stats()["cmd-delete"]
             c.spawn(program, program, script, "work", env=env)
             until(f"{name} finishes its job", 60, lambda: client.stats()["cmd-delete"] > deletes)
             equal(c.log(program), "sending hello\n", "the worker's output")
-            equal(client.stats_job(poison)["state"], "buried", "a job with too many attempts")
             failing = client.put(b"fail")
             until(f"{name} releases a failed job", 60, lambda: client.stats_job(failing)["releases"] > 0)
-            equal(client.stats_job(failing)["delay"], 5, "the delay of a failed job")
+            stats = client.stats_job(failing)
+            check(stats["state"] == "delayed" and stats["time-left"] > 1800, f"the backoff does not apply: {stats}")
             check(f"job {failing} failed" in c.log(program), c.log(program))
             c.kill(program)
-            until("the job is not reserved", 60, lambda: client.stats_job(failing)["state"] != "reserved")
             client.delete(failing)
-            client.delete(poison)
 
 
 def the_readme(options):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the figures of docs/CAPACITY.md. Needs an idle machine and 10 GiB of disk space."""
+"""Measures the figures of docs/reference/limits.md. Needs an idle machine and 10 GiB of disk space."""
 
 import random
 import statistics

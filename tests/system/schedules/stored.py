@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A node continues the schedules of a stored data directory (docs/FORMATS.md).
+"""A node continues the schedules of a stored data directory (docs/internals/formats.md).
 
 --make writes the archive, with the programs in --bin and a clock in 2020.
 """

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The present programs go on with what each earlier format has stored (stored/*.tar.xz, docs/FORMATS.md): three nodes that were
+"""The present programs go on with what each earlier format has stored (stored/*.tar.xz, docs/internals/formats.md): three nodes that were
 killed with jobs in every state, a log of several files and a snapshot. Every job, pause and number is
 there; also when all nodes are killed again and again during their first start.
 

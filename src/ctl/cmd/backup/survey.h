@@ -29,7 +29,7 @@ struct survey_tube {
 struct survey {
     struct archive_sink sink;
     struct archive_sink *next;
-    /* Clusters store it, so its definition must not change: see docs/FORMATS.md. */
+    /* Clusters store it, so its definition must not change: see docs/internals/formats.md. */
     uint64_t digest;
     uint64_t cluster, jobs, pauses, first_id, last_id;
     struct cb_buf policies, schedules; /* their encodings */

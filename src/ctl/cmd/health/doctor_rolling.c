@@ -196,7 +196,7 @@ bool doctor_plan(const struct doctor_facts *f,
     }
     if (p.is_assumed) {
         cb_buf_append_str(out, "These daemons do not report how they were installed. Without the "
-                               "packages, see OPERATIONS.md#upgrade.\n");
+                               "packages, see operations/upgrade.md.\n");
     }
     cb_buf_append_str(
         out, p.step > 0

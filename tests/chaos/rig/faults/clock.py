@@ -2,7 +2,7 @@
 product may rely on.
 
 Drawn without those that end nodes: after a majority was down two wall clocks that were put forward are believed
-(docs/GUARANTEES.md, "Not promised"). The simulator mixes them, and knows when that was so.
+(docs/reference/guarantees.md, "Not promised"). The simulator mixes them, and knows when that was so.
 """
 
 import pathlib

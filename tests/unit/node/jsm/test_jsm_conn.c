@@ -1,4 +1,4 @@
-/* Proves numbered behaviours (docs/PROTOCOL.md): the end of connections. */
+/* Proves numbered behaviours (docs/internals/properties.md): the end of connections. */
 #include "support/jsm_script.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
-/* Groups take turns, and keep their limits and order as docs/POLICIES.md specifies, also when the
- * machine is reloaded from its records after every line. A body is [GROUP] or [GROUP,KEY]. */
+/* Groups take turns, and keep their limits and order as docs/reference/policies.md specifies, also
+ * when the machine is reloaded from its records after every line. A body is [GROUP] or
+ * [GROUP,KEY]. */
 #include "node/jsm/jsm_group.h"
 
 #include <stdio.h>

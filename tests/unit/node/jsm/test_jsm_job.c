@@ -1,4 +1,5 @@
-/* Proves numbered behaviours (docs/PROTOCOL.md): delete, release, bury, touch, kick, peek. */
+/* Proves numbered behaviours (docs/internals/properties.md): delete, release, bury, touch, kick,
+ * peek. */
 #include "support/jsm_script.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
-/* Each key of a policy does what docs/POLICIES.md says, also when the machine is reloaded from its
- * records after every step. */
+/* Each key of a policy does what docs/reference/policies.md says, also when the machine is reloaded
+ * from its records after every step. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

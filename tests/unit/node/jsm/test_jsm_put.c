@@ -1,4 +1,5 @@
-/* Proves numbered behaviours (docs/PROTOCOL.md), as far as the machine decides them: put. */
+/* Proves numbered behaviours (docs/internals/properties.md), as far as the machine decides them:
+ * put. */
 #include "support/jsm_script.h"
 
 #include <setjmp.h>

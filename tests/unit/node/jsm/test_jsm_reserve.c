@@ -1,4 +1,4 @@
-/* Proves numbered behaviours (docs/PROTOCOL.md): the reserve family. */
+/* Proves numbered behaviours (docs/internals/properties.md): the reserve family. */
 #include "support/jsm_script.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
-/* Proves numbered behaviours (docs/PROTOCOL.md), as far as the machine counts: stats. */
+/* Proves numbered behaviours (docs/internals/properties.md), as far as the machine counts:
+ * stats. */
 #include "support/jsm_script.h"
 
 #include <setjmp.h>

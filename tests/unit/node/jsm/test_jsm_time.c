@@ -1,4 +1,5 @@
-/* Proves numbered behaviours (docs/PROTOCOL.md): what happens by time alone, and in which order. */
+/* Proves numbered behaviours (docs/internals/properties.md): what happens by time alone, and in
+ * which order. */
 #include "support/jsm_script.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
-/* Proves numbered behaviours (docs/PROTOCOL.md): use, watch, ignore, the life of tubes, pause-tube.
- */
+/* Proves numbered behaviours (docs/internals/properties.md): use, watch, ignore, the life of tubes,
+ * pause-tube. */
 #include "support/jsm_script.h"
 
 #include <setjmp.h>
