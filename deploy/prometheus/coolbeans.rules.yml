@@ -144,7 +144,7 @@ groups:
         annotations:
           summary: "Jobs of {{ $labels.pattern }} have no group, so they run in any order"
           description: "Their bodies lack the field of the key 'group'. Compare 'coolbeans policy show TUBE' with 'coolbeans jobs TUBE'."
-          runbook: TROUBLESHOOTING.md#jobs-run-out-of-order
+          runbook: TROUBLESHOOTING.md#jobs-have-no-group
       - alert: CoolbeansLeaderChangesOften
         expr: max by (job) (increase(coolbeans_elections_total[15m])) > 5
         labels: { severity: warning }
