@@ -78,7 +78,9 @@ class DeleteByForce(Entry):
     def arguments(self, nth):
         return ["--force", *self.held, self.c.via_proxy]
 
-    def prepare(self):
+        def __init__(self, c, way):
+        super().__init__(c, way)
+
         self.worker = self.c.client()
         self.worker.use(self.name)
         self.held = [self.worker.put(b"held", ttr=600) for _ in range(10)]

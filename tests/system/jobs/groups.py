@@ -81,7 +81,7 @@ def next_to_run(options):
                 yield job
 
         tool = c.tool.using(c.via_nodes)
-        for setting in "ordered=no", "ordered=yes", "group=none":
+        for setting in "ordered=no", "ordered=yes", "turns=no", "group=none":
             tool("policy", "set", "default", "group=json:g")
             for _ in range(120):
                 client.put(json.dumps({rng.choice("ggggx"): rng.randrange(12)}).encode(), pri=rng.randrange(3))
@@ -115,7 +115,10 @@ def changing_policies(options):
         last = [client.put(grouped_body(b"a")) for _ in range(5)][-1]
         until("old jobs", 30, lambda: client.stats_job(last)["age"] >= 1)
         check("deletes 7 " in try_out("default group=json:g expire=1s"), "without an order, all jobs expire")
-        check("deletes 3 " in try_out(f"{ordered} expire=1s"), "only a group's first job expires")
+        check("deletes 7 " in try_out(f"{ordered} expire=1s"), "an order spares jobs although none has failed")
+        client.bury(client.reserve_job(last - 4)[0])
+        check("deletes 2 " in try_out(f"{ordered} expire=1s"), "jobs expire behind a buried one")
+        client.kick(1)
         tool("policy", "set", *ordered.split())
         check("deletes" not in try_out("default expire=1s"), "turning the order off restarts the time")
 
@@ -163,6 +166,22 @@ def selecting(options):
         equal(len(ids(tool, "default", "--state=buried")), 107, "the other tenant's jobs")
 
 
+def a_hanging_worker(options):
+    with Cluster(options, "hanging", nodes=1) as c, c.client() as worker:
+        tool = c.tool.using(c.via_proxy)
+        tool("policy", "set", "default", "group=json:g", "ordered=yes", "max-attempts=1")
+        first, second = (worker.put(grouped_body(b"a"), ttr=600) for _ in range(2))
+        for command, state in ("kick", "ready"), ("bury", "buried"), ("delete", None):
+            worker.reserve_job(first)
+            (group,) = tool.json("policy", "show", "default")["groups"]["blocked"]
+            equal(group["blocker"], {"id": first, "state": "reserved"}, "the blocker")
+            tool(command, first, code=1)
+            check(tool(command, "--force", first).stderr, "no note that the worker may still run the job")
+            worker.ask(f"touch {first}", "NOT_FOUND")
+            equal({job["id"]: job["state"] for job in tool.json("jobs", "default")["jobs"]}.get(first), state, command)
+        equal(worker.reserve(0)[0], second, "the group's next job")
+
+
 def an_old_leader_ignores_no_selection(options):
     c = Cluster(options, "old", nodes=1)
     c.bins["n1"] = releases.programs(options, RELEASE)
@@ -177,4 +196,4 @@ def an_old_leader_ignores_no_selection(options):
 
 
 if __name__ == "__main__":
-    testing.main([blocked, next_to_run, changing_policies, selecting, an_old_leader_ignores_no_selection])
+    testing.main([blocked, next_to_run, changing_policies, selecting, a_hanging_worker, an_old_leader_ignores_no_selection])

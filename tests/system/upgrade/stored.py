@@ -148,7 +148,9 @@ def go_on_with(options, path):
         if has_level(path, 3):
             look_at_level_3(c)
         if has_level(path, 6):
-            stored_policies.use(c, NEXT_ID)
+            stored_policies.use(c, NEXT_ID, has_level(path, 7))
+        if has_level(path, 7):
+            stored_policies.use_level_7(c)
         use(client)
 
 

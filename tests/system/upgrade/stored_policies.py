@@ -1,6 +1,7 @@
-"""The part of a stored cluster that needs feature level 6: what stored.py --make adds, and how it must behave later."""
+"""What stored.py --make adds for feature levels 6 and 7, and how it must behave later."""
 
 import select
+import time
 
 from cbtest.cluster import PATIENCE_S
 from cbtest.testing import check, equal, until
@@ -12,6 +13,7 @@ POLICIES = {
     "latest": ["unique=json:id", "on-duplicate=update"],
     "lost": ["unique=body"],
     "slow": ["rate=1/5s"],
+    "ledger": ["group=json:id", "ordered=yes", "turns=no"],
 }
 REMEMBERED, IN_DOUBT, RECEIVED, WAITING, ABANDONED = range(1, 6)
 FIRST_IDS, LAST_IDS = 5, 2  # the job ids that fill_first and fill_last take
@@ -44,6 +46,8 @@ def fill_first(c):
     """These reach the database."""
     for pattern, keys in POLICIES.items():
         c.tool("policy", "set", pattern, *keys, c.via_nodes)
+    c.tool("pause", "empty", LONGEST, c.via_proxy)
+    c.tool("schedule", "set", "last", "--cron=0 2 L 2 *", "--max-late=1s", "--tube=reports", "x", c.via_nodes)
     put(c, "once", b"remembered")
     put_unread(c, b"in doubt").close()
     put(c, "resent", b"received")
@@ -58,17 +62,33 @@ def fill_first(c):
 
 
 def fill_last(c):
-    """These are at the end of the log. One connection stays open, so its put is in doubt once its session ends."""
+    """These are at the end of the log. One connection stays open, and its session ends later."""
     put_unread(c, b"reset").close()
     c.cleanup.enter_context(put_unread(c, b"open"))
     delete_resent(c, LAST_IDS)
+    time.sleep(2)  # the time within which the proxy reports an acknowledged reply
 
 
-def use(c, next_id):
+def use_level_7(c):
+    check("turns=no" in c.tool.text("policy", "export", c.via_nodes), "the key turns is lost")
+    (schedule,) = c.tool.json("schedule", "list", c.via_nodes)["schedules"]
+    equal((schedule["cron"], schedule["max_late"]), ("0 2 L 2 *", 1), "the schedule")
+    with c.client() as client:
+        client.pause_tube("empty", 600)
+        equal(client.stats_tube("empty")["pause"], 600, "the pause of a tube without jobs and clients")
+        client.reserve_job(WAITING)
+        newer = put(c, "latest", b'{"id":1,"v":3}')
+        client.release(WAITING)
+        client.use("latest")
+        equal(client.peek_state("ready")[0], newer, "the job that is left after the retry of a stored one")
+
+
+def use(c, next_id, reports_arrival):
     """`next_id` followed the stored ids."""
     equal(put(c, "once", b"remembered"), REMEMBERED, "the id from dedup-window")
     resent = [put(c, "resent", body) for body in (b"in doubt", b"reset", b"open")]
-    equal(resent, [IN_DOUBT, next_id - 2, next_id - 1], "the ids from resend-window")
+    equal(resent[:2], [IN_DOUBT, next_id - 2], "the ids from resend-window")
+    check(resent[2] > next_id if reports_arrival else resent[2] == next_id - 1, f"an open put gave {resent[2]}")
     check(put(c, "resent", b"received") > next_id, "a put whose reply was received absorbed another")
     check(put(c, "lost", b"abandoned") > next_id, "an abandoned job absorbed a put")
     equal(put(c, "latest", b'{"id":1,"v":2}'), WAITING, "the id from unique")

@@ -198,7 +198,8 @@ def upgrade(options):
 
 
 if __name__ == "__main__":
-    releases.skip_without(releases.THIRD)
     parser = testing.parser(__doc__)
     parser.add_argument("--release", choices=OLD_LEVELS, default=releases.LAST, help="the commit to upgrade from")
-    testing.main([upgrade], testing.parse(parser))
+    chosen = testing.parse(parser)
+    releases.skip_without(chosen.release)
+    testing.main([upgrade], chosen)

@@ -78,7 +78,7 @@ static void a_failed_job_blocks_its_group_until_it_leaves(void **state)
     jsm_script_run(*state,
         "c1> kick 1\n" GETS("1 [1]") "c1> release 1 0 0\n" GETS("1 [1]") "c1> release 1 0 0\n"
         GETS("2 [1]"));
-    assert_int_equal(jsm_read_groups(jsm_script_machine(*state), 0).blocked, 0);
+    assert_int_equal(jsm_read_groups(jsm_script_machine(*state), 0).blocked_ns, 0);
     (void)operate(*state, (struct cb_command){
         .op = CB_OP_REDRIVE, .id = 1, .tube = cb_span_str("failed"), .kicks = 1});
     jsm_script_run(*state, GETS_NONE "c1> delete 2\n" GETS("1 [1]"));

@@ -148,7 +148,7 @@ static void move_at_random(struct jsm_script *s)
         jsm_failure_set_origin(j, cb_span_str(origins[below(3)]));
         jsm_job_make_due_in(j, JSM_BY_REDRIVE, 0);
         if (below(2) == 0) {
-            jsm_job_bury(j, JSM_BY_BURY_WAITING);
+            jsm_job_bury(j, JSM_BY_OPERATOR_BURY);
         }
         check_a_listing(m);
     }
@@ -183,7 +183,7 @@ static void dead_letters_of_other_tubes_cost_no_steps(void **state)
     for (unsigned id = 1; id <= 500; id++) {
         jsm_script_run(s, "c1> put 1 0 60 x");
         jsm_failure_set_origin(jsm_job_get(m, id), cb_span_str(id % 100 == 1 ? "rare" : "common"));
-        jsm_job_bury(jsm_job_get(m, id), JSM_BY_BURY_WAITING);
+        jsm_job_bury(jsm_job_get(m, id), JSM_BY_OPERATOR_BURY);
     }
     struct jsm_listing l = {.tube = cb_span_str("rare"),
                             .condition = CB_CONDITION_FAILED,

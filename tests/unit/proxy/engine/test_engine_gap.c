@@ -2,7 +2,6 @@
  * stall, a reconnect or a restart. */
 #include "proxy/engine/engine_handover.h"
 #include "unit/proxy/engine/engine_rig.h"
-#include <stdio.h>
 
 #define PUT "put 0 0 1 1\r\nx\r\n"
 #define JOB "RESERVED 77 3\r\njob\r\n"
@@ -219,7 +218,16 @@ static void a_close_reports_every_job_that_was_held_back(void **state)
 /* ---- handover 4 ---- */
 
 /* Its client has waited in `reserve-with-timeout 10`, as request 2, since 106 s. */
-static const char stored[] = "@@STORED";
+static const char stored[] =
+    "\x04\x00\x00\x00\x05\x70\x72\x6f\x78\x79\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x05"
+    "\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
+    "\x09\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
+    "\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
+    "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x85\x0d\xb4\x18"
+    "\x00\x00\x00\x00\xe4\x0b\x54\x02\x00\x00\x00\x01\x00\x00\x00\x00\x00\x01\x01\x00\x00\x00\x00"
+    "\x02\x00\x02\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
+    "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x0f\x64\x65\x66\x61\x75\x6c\x74\x20\x64\x65\x66\x61"
+    "\x75\x6c\x74\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80\x90\x8e\x91\xb0\x03\x00";
 
 static void a_stored_handover_keeps_the_timeout_of_a_reserve(void **state)
 {
@@ -234,24 +242,9 @@ static void a_stored_handover_keeps_the_timeout_of_a_reserve(void **state)
     assert_true(r->clients[0].engine_client != NULL && cb_reader_done(&in));
     attach(r, 2);
     reply(r, 2, WIRE_RESERVED);
-    rig_sends(r, "#3 c1 RESERVE_AGAIN", "CLOSE");
-    reply(r, 3, WIRE_NO_JOB);
+    rig_sends(r, "#4 c1 RESERVE_AGAIN", "CLOSE");
+    reply(r, 4, WIRE_NO_JOB);
     rig_sends(r, "RESERVE_WITH_TIMEOUT count=6", "CLOSE");
-}
-
-static void print_it(void **state)
-{
-    struct rig *r = *state;
-    struct cb_buf saved = CB_BUF_NULL;
-    rig_write(r, 0, "reserve-with-timeout 10\r\n");
-    idle(r, 100, 2);
-    engine_quiesce(r->engine, r->now_ns);
-    engine_save(r->engine, &saved);
-    engine_client_save(r->clients[0].engine_client, CB_SPAN_NULL, &saved);
-    printf("STORED ");
-    for (size_t i = 0; i < cb_buf_len(&saved); i++)
-        printf("%02x", saved.base[i]);
-    printf("\n");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -271,7 +264,6 @@ int main(void)
         TEST(a_pipelined_reserve_passes_its_job_to_one_that_lost_its_own),
         TEST(a_close_reports_every_job_that_was_held_back),
         TEST(a_stored_handover_keeps_the_timeout_of_a_reserve),
-        TEST(print_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
