@@ -252,6 +252,9 @@ bool check_watched(const struct check *c, size_t place, const uint32_t **tubes, 
 size_t check_events_begun(const struct check *c, const struct check_job *job, uint64_t t);
 /* Sorts the events of a job by `key`, then place. */
 void check_events_sort(struct check *c, const struct check_job *job);
+/* Returns true for a reserve that a fault may have delayed for a TTR. Its proxy then withholds the
+ * job that it had got, so until its reply it counts as unanswered. */
+bool check_may_have_lost_a_job(const struct check *c, const struct hist_record *r);
 /* How many unanswered reserves may hold a job of the tube at some time of that window. */
 size_t check_unanswered(const struct check *c, uint32_t tube, const struct check_window *w);
 /* The priority that the job has in that window is one of those from *low to *high. */

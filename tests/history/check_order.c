@@ -186,6 +186,7 @@ static bool
 judge_tube(struct order *o, const struct query *q, uint32_t tube, size_t end, bool *judged)
 {
     size_t unanswered = check_unanswered(o->c, tube, &q->w);
+    unanswered -= unanswered > 0 && check_may_have_lost_a_job(o->c, q->r); /* its own has ended */
     size_t last = o->tube_first[tube + 1];
     size_t first = o->tube_first[tube];
     if (unanswered > UNANSWERED_MAX) {

@@ -56,19 +56,29 @@ static void collect_pauses(struct check *c)
 }
 
 /* Any of its tubes may have lost a job to it; element 0: it is not certain which it watched. */
-static void add_unanswered(struct check *c, size_t place)
+static void add_unanswered(struct check *c, size_t place, uint64_t until_ns)
 {
     const uint32_t *tubes;
     size_t count;
     static const uint32_t any[1] = {0};
-    uint64_t gone = check_max(c->conns[c->at[place].conn].gone_ns, c->at[place].w.lo);
     if (!check_watched(c, place, &tubes, &count)) {
         tubes = any;
         count = 1;
     }
     for (size_t i = 0; i < count; i++) {
-        check_spans_add(&c->tubes[tubes[i]].reserves, c->at[place].w.lo, gone, place);
+        check_spans_add(&c->tubes[tubes[i]].reserves, c->at[place].w.lo, until_ns, place);
     }
+}
+
+bool check_may_have_lost_a_job(const struct check *c, const struct hist_record *r)
+{
+    const uint64_t shortest_ttr_ns = UINT64_C(900000000); /* a second, less the clocks' drift */
+    const struct hist_causes *causes = c->options->causes;
+    const struct check_window *w = &check_beside(c, r)->w;
+    return r->op == HIST_RESERVE && c->options->closes_allowed != 0 &&
+           w->hi - w->lo >= shortest_ttr_ns &&
+           (causes == NULL ||
+            causes->without_ns(causes->data, r->conn, w->lo, w->hi) < w->hi - w->lo);
 }
 
 static void collect_commands(struct check *c)
@@ -79,7 +89,9 @@ static void collect_commands(struct check *c)
             check_spans_add(&c->tubes[r->tube].kicks, c->at[i].w.lo, c->at[i].w.hi, i);
         } else if (r->op == HIST_RESERVE &&
                    (r->result == HIST_UNKNOWN || r->result == HIST_ERROR)) {
-            add_unanswered(c, i);
+            add_unanswered(c, i, check_max(c->conns[c->at[i].conn].gone_ns, c->at[i].w.lo));
+        } else if (check_may_have_lost_a_job(c, r)) {
+            add_unanswered(c, i, c->at[i].w.hi);
         }
     }
 }

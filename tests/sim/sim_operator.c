@@ -181,9 +181,10 @@ void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, stru
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {
         struct cb_command *q = &m->requests[i].command;
-        /* At a small limit of tubes the reply could be one that pause-tube never gets. */
+        /* For an unknown tube, or at a small limit of tubes, its reply is not that of pause-tube. */
         if (q->op == CB_OP_PAUSE_TUBE && core_level(n->core) >= JSM_LEVEL_ORDER &&
-            !s->options.has_small_limits && sim_one_in(s, 2)) {
+            !s->options.has_small_limits && !cb_span_eq(q->tube, cb_span_str("no-such-tube")) &&
+            sim_one_in(s, 2)) {
             q->op = CB_OP_PAUSE_KEPT;
         }
         enum cb_op op = q->op == CB_OP_DELETE ? CB_OP_DELETE_IF
