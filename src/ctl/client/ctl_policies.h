@@ -10,9 +10,14 @@
 #include "common/base/cb_policy.h"
 #include "ctl/client/ctl_leader.h"
 
-/* In an error message: what needs a higher feature level than other policies. */
-#define CTL_POLICIES_NEWER                                                                         \
-    "groups, resend-window, on-duplicate or a rate period other than s, m and h"
+/* For an error message: what needs this feature level, which is above that of other policies. */
+static inline const char *ctl_policies_newer(uint32_t level)
+{
+    return level >= cb_policy_specs[CB_POLICY_TURNS].level
+               ? "a policy with turns=no"
+               : "a policy with groups, resend-window, on-duplicate or a rate period other than "
+                 "s, m and h";
+}
 
 /* A zeroed one is empty. */
 struct ctl_policies {

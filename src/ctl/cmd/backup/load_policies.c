@@ -108,7 +108,7 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
     struct ctl_queue queue = {
         .leader = m->leader, .cluster = ctl_leader_cluster(m->leader), .error = m->r->error};
     if (!ctl_admin_check_level(m->leader, m->targets, cb_policies_level(after),
-                               "a policy with " CTL_POLICIES_NEWER)) {
+                               ctl_policies_newer(cb_policies_level(after)))) {
         return archive_fail(m->r->error, ", or add --no-policies. Nothing was loaded");
     }
     if (!count_overdue(&saved, after, ctl_leader_level(m->leader), m->r) ||

@@ -224,10 +224,10 @@ static bool approve(void *data, const struct cb_policies *before, const struct c
     struct cb_buf differences = CB_BUF_NULL;
     uint32_t first_level = cb_op_specs[CB_OP_POLICIES_SET].level;
     uint32_t level = (uint32_t)cb_max(first_level, cb_policies_level(after));
-    bool ok =
-        ctl_admin_check_level(r->queue->leader, r->queue->targets, level,
-                              level > first_level ? CTL_POLICIES_NEWER : "setting policies") &&
-        find_losses(r, before, after, &losses);
+    bool ok = ctl_admin_check_level(r->queue->leader, r->queue->targets, level,
+                                    level > first_level ? ctl_policies_newer(level)
+                                                        : "setting policies") &&
+              find_losses(r, before, after, &losses);
     if (ok && cb_buf_len(&losses) > 0) {
         if (!r->cli->yes && !r->is_dry) {
             visit_differences(&r->change, append_difference, &differences);
