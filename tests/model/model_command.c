@@ -159,7 +159,8 @@ job_command(struct model *m, struct model_conn *c, uint64_t request, const struc
         return JSM_BURIED;
     }
     bool here = j != NULL && j->tube == c->used;
-    if ((q->op == CB_OP_DELETE && j != NULL && (mine || !reserved)) ||
+    if ((q->op == CB_OP_DELETE && j != NULL &&
+         (mine || !reserved || model_worker_may_have_moved(m, j))) ||
         (q->op == CB_OP_DELETE_HERE && here && (mine || !reserved)) ||
         (q->op == CB_OP_DELETE_IF && in_state) ||
         (q->op == CB_OP_DELETE_HERE_IF && here && in_state)) {

@@ -69,6 +69,12 @@ bool model_must_await_worker(const struct model *m, const struct model_job *j)
            !j->is_undelivered && j->deadline > m->now;
 }
 
+bool model_worker_may_have_moved(const struct model *m, const struct model_job *j)
+{
+    return m->level >= JSM_LEVEL_ORDER && j->group.len > 0 && model_is_ordered(m, j->tube) &&
+           !model_is_released(j->holder) && j->holder->session->detached;
+}
+
 bool model_awaits_worker(const struct model_job *j)
 {
     return j->awaits_worker && settled_state(j) == JSM_JOB_DELAYED;

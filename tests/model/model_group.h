@@ -28,6 +28,7 @@ struct model_job *
 model_group_last(const struct model *m, const struct model_tube *t, struct cb_span name);
 /* Returns true if the job, which its proxy gives back, must wait until its TTR ends. */
 bool model_must_await_worker(const struct model *m, const struct model_job *j);
+bool model_worker_may_have_moved(const struct model *m, const struct model_job *j);
 bool model_awaits_worker(const struct model_job *j);
 /* Returns the time before which the job's wait does not count for `expire`, or 0. */
 uint64_t model_group_resumed(const struct model *m, const struct model_job *j);

@@ -262,6 +262,10 @@ void model_give_back(struct model *m, struct model_job *j, uint32_t how, uint32_
         j->awaits_worker = true;
         m->n_awaited++;
         delay_job(m, j, j->deadline - m->now);
+        if (model_policy(m, j->tube, CB_POLICY_EXPIRE) != NULL) {
+            j->due_age =
+                cb_max(j->due_age, cb_clamp(j->deadline - j->created, 1, CB_CLUSTER_CLOCK_MAX));
+        }
         return;
     }
     bool has_failed = how != 0 && model_failure(m, j, (enum cb_failure)how) != 0;

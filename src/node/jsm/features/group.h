@@ -122,6 +122,9 @@ struct jsm_job *jsm_group_last(const struct jsm_group *g);
 
 /* ---- group_stall.c: a group that cannot continue ---- */
 
+/* Returns true if the proxy of this reserved job's worker may have crashed. That worker can come
+ * back through another proxy long before the old session ends, and must be able to delete it. */
+bool jsm_group_worker_may_have_moved(const struct jsm_job *j);
 /* Returns true if this reserved job must keep its group waiting, because its worker may still be
  * running it. The next function delays it until its TTR would have ended. */
 bool jsm_group_must_await_worker(const struct jsm_job *j, enum jsm_transition why);

@@ -6,11 +6,21 @@
 
 /* ---- a worker that has lost its connection ---- */
 
+static bool is_ordered(const struct jsm_job *j)
+{
+    return jsm_member_of(j) != NULL && j->tube->groups->rules.is_ordered;
+}
+
+bool jsm_group_worker_may_have_moved(const struct jsm_job *j)
+{
+    return is_ordered(j) && jsm_has(j->tube->machine, JSM_RULE_DELETE_WHILE_DETACHED) &&
+           jsm_bulk_requeue_of(j->holder) == NULL && j->holder->session->is_detached;
+}
+
 bool jsm_group_must_await_worker(const struct jsm_job *j, enum jsm_transition why)
 {
     const struct jsm *m = j->tube->machine;
-    return why == JSM_BY_PROXY_LOST && jsm_member_of(j) != NULL &&
-           j->tube->groups->rules.is_ordered && jsm_has(m, JSM_RULE_AWAIT_WORKER) &&
+    return why == JSM_BY_PROXY_LOST && is_ordered(j) && jsm_has(m, JSM_RULE_AWAIT_WORKER) &&
            jsm_conn_may_have_delivered(j->holder, j) && j->deadline_ns > m->now_ns;
 }
 

@@ -83,7 +83,9 @@ static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_com
 {
     struct jsm_job *j = job_in_state(c, cmd);
     bool is_clear = cmd->op == CB_OP_DELETE_HERE || cmd->op == CB_OP_DELETE_HERE_IF;
-    if (j == NULL || (j->holder != NULL && j->holder != c) || (is_clear && j->tube != c->used)) {
+    bool is_held = j != NULL && j->holder != NULL && j->holder != c;
+    if (j == NULL || (is_held && (is_clear || !jsm_ask_may_others_delete(j))) ||
+        (is_clear && j->tube != c->used)) {
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }

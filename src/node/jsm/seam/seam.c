@@ -232,6 +232,11 @@ void jsm_on_session_ending_in_bulk(struct jsm_session *s)
     }
 }
 
+bool jsm_ask_may_others_delete(const struct jsm_job *j)
+{
+    return jsm_group_worker_may_have_moved(j);
+}
+
 /* A client may pipeline the put of a job's next step and the delete of that job. */
 void jsm_on_conn_deleting(struct jsm_conn *c)
 {
@@ -480,6 +485,7 @@ bool jsm_ask_to_reroute(struct jsm_job *j, enum jsm_transition why, uint64_t del
     }
     if (jsm_group_must_await_worker(j, why)) {
         jsm_group_await_worker(j);
+        jsm_expiry_renew(j); /* or the wait would cost the job its second run */
         return true;
     }
     if (jsm_retry_count_attempt(j, why)) {

@@ -63,7 +63,7 @@ static void its_group_waits_until_the_ttr_would_have_ended(void **state)
         PUT("[1,1]") PUT("[1,2]") GETS("c1", "1 [1,1]")
         "+10; expire p1; job 1 state=delayed left=50; +49.9\n");
     expire_all(*state);
-    jsm_script_run(*state, "job 1 state=delayed\n" GETS_NONE "+0.1; job 2 state=ready");
+    jsm_script_run(*state, "job 1 state=delayed\n" GETS_NONE "+0.1\n" GETS("d1", "1 [1,1]"));
     assert_int_equal(counted(*state, 0, CB_ACTION_EXHAUSTED), 0);
 }
 
@@ -74,6 +74,19 @@ static void any_client_can_end_that_wait(void **state)
         PUT("[1,1]") PUT("[1,2]") GETS("c1", "1 [1,1]") "c1> drop\n" GETS_NONE
         "c2> delete 1 => DELETED\n" GETS("c2", "2 [1,2]") "c2> drop\n"
         "c3> reserve-job 2 => RESERVED 2 [1,2]; c3> drop; c4> kick-job 2\n" GETS("c4", "2 [1,2]"));
+}
+
+static void the_worker_can_delete_its_job_before_its_old_session_ends(void **state)
+{
+    begin(*state, POLICY(ORDERED));
+    jsm_script_run(*state,
+        PUT("[1,1]") PUT("[1,2]") PUT("x") GETS("c1", "1 [1,1]") GETS("c1", "3 x")
+        "d1> delete 1 => NOT_FOUND");
+    const struct jsm_item lost = {.kind = JSM_ITEM_DETACHED,
+                                  .session = jsm_script_session(*state, 1)};
+    jsm_script_apply(*state, &lost, 1);
+    jsm_script_run(*state,
+        "d1> delete 3 => NOT_FOUND; d1> delete 1 => DELETED\n" GETS("d1", "2 [1,2]"));
 }
 
 static void nothing_waits_for_a_worker_that_left_or_never_had_the_job(void **state)
@@ -242,6 +255,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(its_group_waits_until_the_ttr_would_have_ended),
         TEST(any_client_can_end_that_wait),
+        TEST(the_worker_can_delete_its_job_before_its_old_session_ends),
         TEST(nothing_waits_for_a_worker_that_left_or_never_had_the_job),
         TEST(the_wait_applies_also_when_the_entry_has_no_steps_left),
         TEST(neither_an_update_nor_an_earlier_job_passes_the_worker),
