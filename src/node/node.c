@@ -452,6 +452,22 @@ static void take_ports(struct node *n)
     }
 }
 
+static uint64_t memory_limit_of(const struct node_options *o)
+{
+    return cb_min(o->memory_limit, process_memory().limit);
+}
+
+static void fit_libraries_to_memory(struct node *n)
+{
+    uint64_t limit = memory_limit_of(n->options);
+    if (limit < CB_FIXED_WINDOW_BELOW_BYTES) {
+        rpc_limit_older_clients(n->rpc);
+    }
+    if (limit < CB_TUNE_FOR_SIZE_BELOW_BYTES) {
+        cb_mem_tune_for_size();
+    }
+}
+
 static void start_service(struct node *n)
 {
     const struct service_source source = {
@@ -466,6 +482,7 @@ static void start_service(struct node *n)
     struct cb_buf error = CB_BUF_NULL;
     n->rpc = rpc_create(&n->loop);
     rpc_set_io_threads(n->rpc, (unsigned)n->options->io_threads);
+    fit_libraries_to_memory(n);
     n->dial = service_dial_create(n->rpc, n->clock);
     n->service = service_create(n->rpc, &source);
     if (!service_listen(n->service, n->options->listen_grpc, &error)) {
@@ -521,7 +538,7 @@ static void load_identity(struct node *n)
 /* A small container works under light load, so its limit is not refused as --memory-limit is. */
 static uint64_t find_memory_limit(const struct node_options *o)
 {
-    uint64_t limit = cb_min(o->memory_limit, process_memory().limit);
+    uint64_t limit = memory_limit_of(o);
     if (limit < NODE_MEMORY_LIMIT_MIN) {
         cb_log(CB_LOG_WARN, "memory.unsupported",
                "limit_mib=%" PRIu64 " supported_mib=%" PRIu64

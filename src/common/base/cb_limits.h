@@ -121,6 +121,14 @@
 #define CB_WIRE_ARENA_KEEP CB_MIB
 /* Requests of a session that the leader holds unproposed before it stops reading the stream. */
 #define CB_SESSION_QUEUE_BYTES_MAX (8 * CB_MIB)
+/* A leader's memory for the messages of all sessions. The minimum lets two jobs of the largest size
+ * travel in each direction at once. */
+#define CB_SESSIONS_BYTES_MIN (26 * CB_MIB)
+#define CB_SESSIONS_BYTES_MAX (256 * CB_MIB)
+/* A node with a lower memory limit cannot afford gRPC's own windows for proxies up to 0.4.0. */
+#define CB_FIXED_WINDOW_BELOW_BYTES (4096 * CB_MIB)
+/* A node with a lower memory limit cannot afford the holes that large jobs leave in its heap. */
+#define CB_TUNE_FOR_SIZE_BELOW_BYTES (512 * CB_MIB)
 /* Requests that a proxy has sent and that were not applied yet. */
 #define CB_PROXY_IN_FLIGHT_BYTES_MAX (16 * CB_MIB)
 #define CB_PROXY_IN_FLIGHT_MAX 65536

@@ -80,6 +80,11 @@ void cb_mem_tune(void)
     (void)mallopt(M_TRIM_THRESHOLD, 32 << 20);
 }
 
+void cb_mem_tune_for_size(void)
+{
+    (void)mallopt(M_MMAP_THRESHOLD, 1 << 20);
+}
+
 void cb_mem_give_back(void)
 {
     (void)malloc_trim(0); /* whether there was anything */

@@ -27,6 +27,16 @@ _Static_assert((int)RPC_UNAVAILABLE == (int)GRPC_STATUS_UNAVAILABLE, "gRPC's num
 
 /* --- I/O threads --- */
 
+void rpc_limit_older_clients(struct rpc *rpc)
+{
+    rpc->limits_older_clients = true;
+}
+
+bool rpc_limits_older_clients(const struct rpc *rpc)
+{
+    return rpc->limits_older_clients;
+}
+
 void rpc_set_io_threads(struct rpc *rpc, unsigned count)
 {
     CB_ASSERT(count <= CB_RPC_IO_THREADS_MAX && rpc->io[0].thread == NULL);

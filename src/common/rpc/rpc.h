@@ -65,6 +65,12 @@ struct rpc *rpc_create(uv_loop_t *loop);
  * number of cores. A process without a server starts none. */
 void rpc_set_io_threads(struct rpc *rpc, unsigned count);
 
+/* Gives clients of 0.4.0 and older, and other gRPC clients, a fixed HTTP/2 window of 64 KiB. gRPC
+ * otherwise buffers 4 MiB or more for each stream that is not read. A fixed window slows a distant
+ * client, so current clients, which limit what they send, keep gRPC's. Call it before a server
+ * starts. */
+void rpc_limit_older_clients(struct rpc *rpc);
+
 /* Every server and client must have been told to close before. Waits for them, joins the threads
  * and frees `rpc`; then calls `cb`, from the loop. Nothing of this layer runs after that. */
 void rpc_close(struct rpc *rpc, void (*cb)(void *ctx), void *ctx);

@@ -15,8 +15,9 @@
 #include "common/sys/cb_acceptor.h"
 #include "common/tls/tls.h"
 
-/* Takes a socket that carries plain HTTP/2. A peer without TLS has TLS_ROLE_NODE. */
-typedef void (*rpc_gate_fn)(void *ctx, int fd, enum tls_role role);
+/* Takes a socket that carries plain HTTP/2. A peer without TLS has TLS_ROLE_NODE. `is_current`: the
+ * peer is known to be newer than 0.4.0. */
+typedef void (*rpc_gate_fn)(void *ctx, int fd, enum tls_role role, bool is_current);
 
 struct rpc_gate {
     struct rpc *rpc;

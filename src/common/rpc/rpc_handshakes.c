@@ -124,7 +124,7 @@ static void on_accepted(void *ctx, int fd)
     if (h->count++ == 0) {
         CB_ASSERT(uv_timer_start(&h->ticks, on_tick, RPC_TICK_MS, RPC_TICK_MS) == 0);
     }
-    rpc_tcp_configure(fd);
+    rpc_tcp_configure_accepted(fd);
     rpc_pump_open(&r->pump, h->thread, &events);
     CB_ASSERT(uv_tcp_open(&r->pump.outer.tcp, fd) == 0);
     rpc_pump_start(&r->pump, tls_stream_accept(g->tls, TLS_ROLE_VIEWER));

@@ -83,6 +83,7 @@ struct rpc_thread *rpc_home(struct rpc *rpc);
 /* Does nothing if they are running. */
 void rpc_start_io_threads(struct rpc *rpc);
 struct rpc_io *rpc_choose_io(struct rpc *rpc);
+bool rpc_limits_older_clients(const struct rpc *rpc);
 
 /* Called every RPC_TICK_MS while it is on. */
 struct rpc_ticker {
@@ -100,7 +101,13 @@ void rpc_ticker_stop(struct rpc *rpc, struct rpc_ticker *t);
 /* Later versions of gRPC limit the wait for a ping's reply by this argument too. */
 #define RPC_ARG_PING_TIMEOUT_MS "grpc.http2.ping_timeout_ms"
 
+/* A client after 0.4.0 identifies itself by this SETTINGS_HEADER_TABLE_SIZE, one above the default.
+ * The server must know before gRPC gets the connection. With TLS, ALPN does the same. */
+#define RPC_CURRENT_TABLE_SIZE 4097
+
 grpc_arg rpc_int_arg(const char *key, int value);
+/* Returns true if the first bytes of a connection have that setting. */
+bool rpc_is_current_preface(struct cb_span bytes);
 
 /* --- rpc_bytes.c --- */
 

@@ -11,6 +11,8 @@
  * the packets. Small updates therefore wait for the next bytes. The timeout keeps a peer with a
  * small window from stalling. */
 #define HOLD_MS 50
+/* Limits the memory that an empty buffer keeps. A node can have a thousand connections. */
+#define BUFFER_KEEP (8 * CB_KIB)
 
 static void start_reading(struct rpc_pump *p, struct rpc_pump_side *side);
 static void pass_on(struct rpc_pump *p);
@@ -58,6 +60,7 @@ static void send_to(struct rpc_pump *p, struct rpc_pump_side *side, struct cb_bu
     int taken = uv_try_write(&side->stream, &buf, 1);
     cb_buf_consume(bytes, taken > 0 ? (size_t)taken : 0);
     if (cb_buf_len(bytes) == 0) {
+        cb_buf_shrink(bytes, BUFFER_KEEP);
         return;
     }
     buf = to_uv(bytes);

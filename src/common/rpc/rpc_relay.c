@@ -100,7 +100,9 @@ void rpc_relay_register(struct rpc_task *task)
     g->refs++;
     cb_list_push_front(&g->relays, &r->link);
     r->peer.io = rpc_choose_io(g->rpc);
-    g->admit(g->ctx, r->pair[1], r->role);
+    bool is_current =
+        tls_stream_is_current(r->pump.tls) || rpc_is_current_preface(cb_buf_span(&r->pump.plain));
+    g->admit(g->ctx, r->pair[1], r->role, is_current);
     rpc_thread_post(r->peer.io->thread, &r->task, carry);
 }
 

@@ -10,10 +10,13 @@
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_gate.h"
 #include "common/rpc/rpc_internal.h"
+#include "common/rpc/rpc_tcp.h"
 #include "common/sys/cb_log.h"
 #include "common/tls/tls_access.h"
 
 #define ROLES (TLS_ROLE_NODE - TLS_ROLE_VIEWER + 1)
+/* The window is a setting of a gRPC server, so each role has a second one with a fixed window. */
+#define SERVERS (2 * ROLES)
 
 /* Each role has its own gRPC server, which gets the connections of that role. A call's rights
  * follow from where it arrives, because gRPC has no reliable way to tell its connection. */
@@ -41,9 +44,9 @@ struct accept {
 
 struct rpc_server {
     struct rpc *rpc;
-    struct role_server roles[ROLES];
+    struct role_server roles[SERVERS];
     struct rpc_gate *gate;
-    struct accept *accepts[(CB_RPC_METHODS_MAX + 1) * ROLES];
+    struct accept *accepts[(CB_RPC_METHODS_MAX + 1) * SERVERS];
     size_t count;
     size_t posted; /* accepts that wait for a call */
     size_t calls;  /* not yet ended */
@@ -201,7 +204,7 @@ static void free_accept(struct accept *a)
 
 /* --- start --- */
 
-static grpc_server *create_server(void)
+static grpc_server *create_server(bool has_fixed_window)
 {
     grpc_arg args[] = {
         /* Clients look after their connections by pings; the default would call them abusive. */
@@ -218,6 +221,9 @@ static grpc_server *create_server(void)
         rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
         rpc_int_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
         rpc_int_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+        rpc_int_arg(GRPC_ARG_HTTP2_BDP_PROBE, !has_fixed_window),
+        /* A connection keeps its last read buffer, which would have up to 4 MiB. */
+        rpc_int_arg(GRPC_ARG_TCP_MAX_READ_CHUNK_SIZE, RPC_BUFFER_BYTES),
 #if !CB_GRPC_IS_1_51
         rpc_int_arg(RPC_ARG_PING_TIMEOUT_MS, 600000),
         /* gRPC would cancel part of a burst before `dispatch` can apply CB_RPC_CALLS_MAX. */
@@ -233,12 +239,14 @@ static grpc_server *create_server(void)
 
 static void on_shutdown(struct rpc_tag *tag, bool ok);
 
-static void admit(void *ctx, int fd, enum tls_role role)
+static void admit(void *ctx, int fd, enum tls_role role, bool is_current)
 {
     struct rpc_server *server = ctx;
     CB_ASSERT(role >= TLS_ROLE_VIEWER && role <= TLS_ROLE_NODE);
+    bool has_fixed_window = !is_current && rpc_limits_older_clients(server->rpc);
+    size_t index = role - TLS_ROLE_VIEWER + (has_fixed_window ? ROLES : 0);
     grpc_server_credentials *none = grpc_insecure_server_credentials_create();
-    grpc_server_add_channel_from_fd(server->roles[role - TLS_ROLE_VIEWER].grpc, fd, none);
+    grpc_server_add_channel_from_fd(server->roles[index].grpc, fd, none);
     grpc_server_credentials_release(none);
 }
 
@@ -246,9 +254,11 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 {
     struct rpc_server *server = cb_calloc(1, sizeof *server);
     server->rpc = rpc;
-    for (enum tls_role role = TLS_ROLE_VIEWER; role <= TLS_ROLE_NODE; role++) {
-        struct role_server *at = &server->roles[role - TLS_ROLE_VIEWER];
-        *at = (struct role_server){.owner = server, .role = role, .grpc = create_server()};
+    for (size_t r = 0; r < SERVERS; r++) {
+        struct role_server *at = &server->roles[r];
+        *at = (struct role_server){.owner = server,
+                                   .role = (enum tls_role)(TLS_ROLE_VIEWER + r % ROLES),
+                                   .grpc = create_server(r >= ROLES)};
         grpc_server_register_completion_queue(at->grpc, rpc_queue(rpc), NULL);
         rpc_tag_init(&at->shutdown, on_shutdown);
     }
@@ -263,8 +273,8 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        CB_ASSERT(server->count / ROLES < CB_RPC_METHODS_MAX);
-        for (size_t r = 0; r < ROLES; r++) {
+        CB_ASSERT(server->count / SERVERS < CB_RPC_METHODS_MAX);
+        for (size_t r = 0; r < SERVERS; r++) {
             add_accept(&server->roles[r], &methods[i]);
         }
     }
@@ -283,7 +293,7 @@ void rpc_server_start(struct rpc_server *server)
 {
     CB_ASSERT(!server->started);
     rpc_start_io_threads(server->rpc);
-    for (size_t r = 0; r < ROLES; r++) {
+    for (size_t r = 0; r < SERVERS; r++) {
         add_accept(&server->roles[r], NULL);
         grpc_server_start(server->roles[r].grpc);
     }
@@ -325,11 +335,11 @@ static void on_grace_closed(uv_handle_t *handle)
 /* The notification may come before the last tags of calls and accepts. */
 static void close_when_idle(struct rpc_server *server)
 {
-    if (server->shut_down < ROLES || server->calls > 0 || server->posted > 0) {
+    if (server->shut_down < SERVERS || server->calls > 0 || server->posted > 0) {
         return;
     }
     server->shut_down = 0; /* once */
-    for (size_t r = 0; r < ROLES; r++) {
+    for (size_t r = 0; r < SERVERS; r++) {
         grpc_server_destroy(server->roles[r].grpc);
     }
     for (size_t i = 0; i < server->count; i++) {
@@ -350,7 +360,7 @@ static void on_grace(uv_timer_t *timer)
 {
     struct rpc_server *server = timer->data;
     if (!uv_is_closing((uv_handle_t *)timer)) {
-        for (size_t r = 0; r < ROLES; r++) {
+        for (size_t r = 0; r < SERVERS; r++) {
             grpc_server_cancel_all_calls(server->roles[r].grpc);
         }
     }
@@ -366,7 +376,7 @@ void rpc_server_close(struct rpc_server *server,
     server->close_cb = cb;
     server->close_ctx = ctx;
     rpc_gate_close(server->gate);
-    for (size_t r = 0; r < ROLES; r++) {
+    for (size_t r = 0; r < SERVERS; r++) {
         struct role_server *at = &server->roles[r];
         rpc_tag_arm(server->rpc, &at->shutdown);
         grpc_server_shutdown_and_notify(at->grpc, rpc_queue(server->rpc), &at->shutdown);

@@ -14,6 +14,8 @@
 #define RPC_USER_TIMEOUT_MS 5000
 /* Limits the window updates that are held back to a quarter of HTTP/2's default window. */
 #define RPC_HELD_CREDIT_MAX 16384
+/* Limits each buffer on a server's connection: gRPC's for reading, and TCP's of unsent bytes. */
+#define RPC_BUFFER_BYTES 65536
 
 struct rpc_tcp_info {
     bool is_connected;
@@ -31,6 +33,10 @@ struct rpc_tcp_info {
 bool rpc_tcp_read(int fd, struct rpc_tcp_info *out);
 /* Turns off Nagle's algorithm, and applies RPC_USER_TIMEOUT_MS. */
 void rpc_tcp_configure(int fd);
+/* Like rpc_tcp_configure, and limits what the kernel buffers for a peer that does not read. */
+void rpc_tcp_configure_accepted(int fd);
+/* Makes a listener hold a connection back until its first bytes arrive, or for a second. */
+void rpc_tcp_defer_accept(int fd);
 /* Makes the kernel hold partial segments, or send them. */
 void rpc_tcp_cork(int fd, bool is_on);
 

@@ -165,7 +165,9 @@ static void find_client_facing_validity(struct tls *t, const struct material *m)
 
 /* --- making credentials of them --- */
 
-/* gRPC's clients insist that the server agrees to HTTP/2. */
+/* Our clients offer the first, for tls_stream_is_current. gRPC's clients insist on the second. */
+static const unsigned char protocols[] = "\x0b" TLS_CURRENT_PROTOCOL "\x02h2";
+
 static int choose_protocol(SSL *ssl,
                            const unsigned char **out,
                            unsigned char *out_len,
@@ -173,12 +175,11 @@ static int choose_protocol(SSL *ssl,
                            unsigned offered_len,
                            void *arg)
 {
-    static const unsigned char h2[] = {2, 'h', '2'};
     unsigned char *chosen;
     (void)ssl;
     (void)arg;
-    if (SSL_select_next_proto(&chosen, out_len, h2, sizeof h2, offered, offered_len) !=
-        OPENSSL_NPN_NEGOTIATED) {
+    if (SSL_select_next_proto(&chosen, out_len, protocols, sizeof protocols - 1, offered,
+                              offered_len) != OPENSSL_NPN_NEGOTIATED) {
         return SSL_TLSEXT_ERR_NOACK;
     }
     *out = chosen;
@@ -195,13 +196,14 @@ static SSL_CTX *create_context(enum tls_role role)
     SSL_CTX_set_num_tickets(c, 0);
     /* Trust an issuing CA without its root, which would admit the root's other CAs too. */
     X509_STORE_set_flags(SSL_CTX_get_cert_store(c), X509_V_FLAG_PARTIAL_CHAIN);
-    SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN);
-    if (role == TLS_ROLE_NONE) { /* clients may be old, and thousands of them idle */
+    /* Thousands of connections may be idle. */
+    SSL_CTX_set_mode(c, SSL_MODE_NO_AUTO_CHAIN | SSL_MODE_RELEASE_BUFFERS);
+    if (role == TLS_ROLE_NONE) { /* clients may be old */
         SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
-        SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS);
     } else {
         SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION);
         SSL_CTX_set_alpn_select_cb(c, choose_protocol, NULL);
+        CB_ASSERT(SSL_CTX_set_alpn_protos(c, protocols, 1u + protocols[0]) == 0);
     }
     return c;
 }

@@ -271,6 +271,16 @@ void tls_stream_end(struct tls_stream *s)
     }
 }
 
+bool tls_stream_is_current(const struct tls_stream *s)
+{
+    const unsigned char *name = NULL;
+    unsigned len = 0;
+    if (s->ssl != NULL) {
+        SSL_get0_alpn_selected(s->ssl, &name, &len);
+    }
+    return cb_span_eq(cb_span(name, len), cb_span_str(TLS_CURRENT_PROTOCOL));
+}
+
 struct cb_buf *tls_stream_output(struct tls_stream *s)
 {
     return &s->output;

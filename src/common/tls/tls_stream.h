@@ -46,6 +46,8 @@ struct cb_buf *tls_stream_output(struct tls_stream *s);
 enum tls_stream_state tls_stream_state(const struct tls_stream *s);
 /* The handshake has begun and not ended: this is more than a look whether the port is open. */
 bool tls_stream_is_half_way(const struct tls_stream *s);
+/* Returns true if the peer is one of our programs, and newer than 0.4.0. */
+bool tls_stream_is_current(const struct tls_stream *s);
 /* What the peer may do. Whoever is admitted without TLS may do everything. */
 enum tls_role tls_stream_role(const struct tls_stream *s);
 /* What the peer's certificate says, even a refused one, or "unknown". Fit for a log line. */

@@ -140,12 +140,17 @@ static const struct rpc_method methods[] = {
     {.path = "/t/Refuse", .kind = RPC_BIDI, .on_stream = on_refuse},
 };
 
+static void limit_older_clients(struct fixture *f)
+{
+    rpc_limit_older_clients(f->rpc);
+}
+
 static int setup(void **state)
 {
     static struct fixture f;
     memset(&server, 0, sizeof server);
     memset(&client, 0, sizeof client);
-    fixture_open(&f, methods, sizeof methods / sizeof methods[0], NULL);
+    fixture_open(&f, methods, sizeof methods / sizeof methods[0], limit_older_clients);
     *state = &f;
     return 0;
 }
@@ -251,6 +256,23 @@ static void pause_stops_the_sender(void **state)
     assert_int_equal(client.closed.code, RPC_OK);
 }
 
+/* With a fixed window of 64 KiB, the second message could not be sent. */
+static void a_current_client_keeps_its_window(void **state)
+{
+    enum { MESSAGES = 16, SIZE = 64 * 1024 };
+    struct fixture *f = *state;
+    open_stream(f, "/t/Count");
+    WAIT_FOR(f, server.stream != NULL);
+    rpc_stream_pause_reading(server.stream);
+    memset(cb_buf_reserve(&client.out, (size_t)MESSAGES * SIZE), 'x', (size_t)MESSAGES * SIZE);
+    cb_buf_commit(&client.out, (size_t)MESSAGES * SIZE);
+    flush(&client);
+    WAIT_FOR(f, client.messages_sent == MESSAGES);
+    rpc_stream_cancel(client.stream);
+    rpc_stream_cancel(server.stream);
+    WAIT_FOR(f, client.closed.count == 1 && server.closed.count == 1);
+}
+
 /* The last message before a status is not lost to a pause. */
 static void pause_keeps_the_last_message(void **state)
 {
@@ -354,6 +376,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(echoes_in_batches, setup, teardown),
         cmocka_unit_test_setup_teardown(echoes_single_messages, setup, teardown),
         cmocka_unit_test_setup_teardown(pause_stops_the_sender, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_current_client_keeps_its_window, setup, teardown),
         cmocka_unit_test_setup_teardown(pause_keeps_the_last_message, setup, teardown),
         cmocka_unit_test_setup_teardown(finish_names_the_leader, setup, teardown),
         cmocka_unit_test_setup_teardown(finish_sends_what_is_on_its_way, setup, teardown),
