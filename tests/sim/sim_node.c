@@ -333,6 +333,7 @@ static void make_core(struct sim_node *n)
         .level_max = n->level_max,
         .state_part_size = n->sim->options.part_size,
         .session_queue_bytes = n->sim->options.queue_bytes,
+        .session_bytes = 4 * n->sim->options.queue_bytes, /* so small that sessions must borrow */
         .body_cache = n->sim->options.body_cache,
         .steps = n->sim->options.steps,
         .bounds = &n->sim->options.bounds,

@@ -18,6 +18,7 @@ void wire_to_node_clear(struct wire_to_node *m)
     m->resent = false;
     m->leaves = false;
     m->tag = 0;
+    m->backlog = (struct wire_backlog){0};
     m->has_conns = false;
     m->conns = (struct wire_conns){0};
 }
@@ -39,6 +40,7 @@ void wire_to_proxy_clear(struct wire_to_proxy *m)
     m->attached = (struct wire_attached){0};
     m->refuses_clients = false;
     m->window = 0;
+    m->allowed_bytes = 0;
     m->has_levels = false;
     m->applied_request = 0;
     m->expect = 0;

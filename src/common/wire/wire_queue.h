@@ -133,6 +133,12 @@ struct wire_conns {
     uint64_t unopened, passed, workers;
 };
 
+/* The bytes of a proxy's requests, for flow control. */
+struct wire_backlog {
+    uint64_t sent;
+    uint32_t next, blocked;
+};
+
 struct wire_to_node {
     uint64_t seq;
     bool has_attach;
@@ -147,6 +153,7 @@ struct wire_to_node {
     bool resent;
     bool leaves;
     uint32_t tag;
+    struct wire_backlog backlog;
     bool has_conns;
     struct wire_conns conns;
     uint64_t *closed; /* borrowed */
@@ -239,6 +246,7 @@ struct wire_to_proxy {
     struct wire_attached attached;
     bool refuses_clients;
     uint32_t window;
+    uint64_t allowed_bytes;
     bool has_levels;
     struct wire_levels levels;
     uint64_t applied_request;

@@ -143,6 +143,7 @@ static enum wire_error take_to_node(struct wire_to_node *m, const Coolbeans__V1_
     m->resent = p->resent != 0;
     m->leaves = p->leaves != 0;
     m->tag = p->tag;
+    m->backlog = (struct wire_backlog){p->sent_bytes, p->next_bytes, p->blocked_bytes};
     m->closed = p->closed;
     m->n_closed = (uint32_t)p->n_closed;
     enum wire_error e = p->attach != NULL ? set_attach(m, p->attach) : WIRE_OK;
@@ -379,6 +380,7 @@ static enum wire_error take_to_proxy(struct wire_to_proxy *m, const Coolbeans__V
     }
     m->refuses_clients = p->refuses_clients;
     m->window = p->window;
+    m->allowed_bytes = p->allowed_bytes;
     if (p->levels != NULL) {
         e = set_levels(m, p->levels);
     }

@@ -3,7 +3,7 @@
 #include "common/base/cb_math.h"
 
 /* Libraries, threads, and the buffers that the largest jobs pass through. */
-#define PROCESS_BYTES (64 * CB_MIB)
+#define PROCESS_BYTES (48 * CB_MIB)
 /* Of those buffers, the part that is idle while puts are refused. */
 #define PUT_BUFFER_BYTES (32 * CB_MIB)
 #define BODY_CACHE_MAX (256 * CB_MIB)
@@ -23,11 +23,12 @@ struct budget_memory budget_plan_memory(uint64_t total, uint64_t body_cache)
                             CB_BODIES_HERE_BYTES_MAX),
         .dirty = cb_clamp(total / 32, CB_JOB_SIZE_MAX, CB_STORE_DIRTY_BYTES_MAX),
         .log = cb_clamp(total / 32 * 3, LOG_MIN, CB_RAFT_LOG_BYTES),
+        .sessions = cb_clamp(total / 16, CB_SESSIONS_BYTES_MIN, CB_SESSIONS_BYTES_MAX),
         .session_queue = cb_clamp(total / 256, CB_MIB, CB_SESSION_QUEUE_BYTES_MAX),
     };
     /* The log exceeds its limit by a third while a snapshot waits for the disk. */
-    uint64_t fixed =
-        PROCESS_BYTES + m.body_cache + m.fetched + DIRTY_COPIES * m.dirty + m.log + m.log / 3;
+    uint64_t fixed = PROCESS_BYTES + m.sessions + m.body_cache + m.fetched +
+                     DIRTY_COPIES * m.dirty + m.log + m.log / 3;
     /* The state still grows once puts are refused: by an eighth for connections, and by up to a
      * third if every job fails and gets its optional fields. */
     uint64_t state = cb_excess(total, fixed);

@@ -63,6 +63,8 @@ static void make_proposer(struct core *c)
     struct proposer_env env;
     core_log_env(c, &env);
     c->proposer = proposer_create(&config, &env, c->machine);
+    proposer_set_session_memory(c->proposer, c->config.session_bytes != 0 ? c->config.session_bytes
+                                                                          : c->memory.sessions);
     proposer_members(c->proposer, c->others, c->n_others);
 }
 

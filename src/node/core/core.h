@@ -163,6 +163,7 @@ struct core_config {
     uint64_t body_cache;        /* bytes of bodies in memory; 0: all; or BUDGET_CACHE_AUTO */
     size_t state_part_size;     /* 0: CB_STATE_PART_SIZE, which is the most */
     size_t session_queue_bytes; /* as the proposer's */
+    uint64_t session_bytes;     /* in place of budget_memory.sessions, unless it is 0 */
     uint32_t steps;             /* as jsm_set_steps; 0: as in a daemon */
     const struct jsm_limits *bounds; /* NULL: as in a daemon; lives as long as the core */
     const char *data_dir;            /* for sentences alone; lives as long as the core */

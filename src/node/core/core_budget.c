@@ -48,6 +48,7 @@ void core_set_memory_limit(struct core *c, uint64_t limit)
         return; /* the worker that loads a state reads the budget */
     }
     c->memory = budget_plan_memory(limit, c->config.body_cache);
+    proposer_set_session_memory(c->proposer, c->memory.sessions);
     if (c->memory.body_cache != 0) {
         jsm_keep_bodies(c->machine, c->memory.body_cache);
     }

@@ -1,6 +1,6 @@
 /* What waits becomes log entries: at most CB_ENTRIES_IN_FLIGHT_MAX on their way, one a turn unless
  * one is full, and none at all when there is nothing that must be in the log (design D4). */
-#include "node/proposer/prop_internal.h"
+#include "node/proposer/prop_flow.h"
 
 #include "common/base/cb_assert.h"
 #include "node/entry/entry_decoder.h"
@@ -256,6 +256,9 @@ static bool add_request(struct proposer *p, struct prop_session *s, size_t *byte
     p->building.steps += jsm_read_item_steps(p->machine, &item);
     *bytes += encoded.len;
     prop_delay_taken(p, prop_session_pop(s));
+    if (s != &p->operator_queue) {
+        prop_flow_update(p, s);
+    }
     return true;
 }
 

@@ -1,7 +1,7 @@
 /* Bodies that are not in memory (ADR 14). Results of a session go out in order, so those behind one
  * whose body is on its way wait with it; the bodies of the next ones are asked for at the same
  * time. Reads wait each for itself. */
-#include "node/proposer/prop_internal.h"
+#include "node/proposer/prop_flow.h"
 
 enum proposer_body prop_body_ask(struct proposer *p,
                                  struct proposer_stream *st,
@@ -33,6 +33,9 @@ void prop_body_look_ahead(struct proposer *p,
             return;
         }
         if (jsm_session_result(from, st->cursor + i, &r)) {
+            if (prop_flow_would_wait(p, r.body.len)) {
+                return;
+            }
             size += r.body.len;
             (void)prop_body_of_result(p, st, &r); /* it is looked at again when it is its turn */
         }

@@ -9,10 +9,15 @@
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
 #include "common/base/cb_map.h"
+#include "node/budget/budget_pool.h"
 #include "node/entry/entry_builder.h"
 #include "node/proposer/prop_clock.h"
 #include "node/proposer/prop_pace.h"
 #include "node/proposer/proposer.h"
+
+/* A proxy sends a message at least once a second. When its host fails, the stream does not
+ * close. */
+#define PROP_SILENT_NS (3 * CB_NS_PER_S)
 
 /* A session of the machine, as its leader sees it; there is one for each while this node serves. */
 struct prop_session {
@@ -40,6 +45,26 @@ struct prop_session {
     struct wire_position last_message;
     uint32_t tag;             /* to be logged ahead of the next of `items`; 0: none */
     uint64_t last_noted_conn; /* no connection with a higher number has sent this leader a note */
+    struct budget_loan loan;  /* for requests beyond its share, queued or promised */
+    bool ignores_allowance;   /* its proxy is 0.4.0 or older */
+};
+
+/* A stream's state for prop_flow.c. Positions count as wire_backlog.sent does. */
+struct prop_stream_flow {
+    struct wire_backlog backlog; /* as last reported */
+    uint64_t requested;          /* bytes that the proxy may send once its loan is granted */
+    uint64_t promised;           /* position up to which a loan covers its requests */
+    uint64_t allowed;            /* position that it was last sent */
+    struct budget_loan loan;     /* for one message to the proxy */
+    bool is_loan_sent;           /* that message is in flight */
+};
+
+struct prop_flow {
+    struct budget_pool requests, replies;
+    uint64_t part;        /* of the budget */
+    uint64_t share;       /* of each session, in each direction */
+    uint64_t n_reads;     /* of all streams */
+    size_t message_bytes; /* of the replies in the message being built, roughly */
 };
 
 enum prop_stream_state {
@@ -88,6 +113,7 @@ struct proposer_stream {
     uint32_t n_reads;
     bool waits_for_body; /* something waits until proposer_bodies_came */
     bool is_paused;      /* not read: its session's queue is full, or it waits to be attached */
+    struct prop_stream_flow flow;
 };
 
 struct prop_read {
@@ -200,6 +226,7 @@ struct proposer {
     struct prop_order order;
     struct prop_delay delay;
     struct prop_pace pace;
+    struct prop_flow flow;
     uint64_t turn;           /* counts the calls of proposer_turn */
     uint32_t n_senders;      /* streams that have delivered a message since the last one */
     uint32_t level;          /* all members understand it; 0: nobody has said so in this term... */
@@ -296,7 +323,7 @@ void prop_stream_mark_readers(struct proposer *p);
 void prop_stream_mark(struct proposer *p, struct proposer_stream *st);
 /* Reads or does not read on, as the session's queue says. */
 void prop_stream_pace(struct proposer *p, struct proposer_stream *st);
-void prop_stream_drop_read(struct proposer_stream *st, struct prop_read *r);
+void prop_stream_drop_read(struct proposer *p, struct proposer_stream *st, struct prop_read *r);
 
 /* ---- prop_batch.c ---- */
 

@@ -3,6 +3,7 @@
  * and nothing has to be kept meanwhile. */
 #include "common/base/cb_namespace.h"
 #include "node/jsm/jsm_namespace.h"
+#include "node/proposer/prop_flow.h"
 #include "node/proposer/prop_list.h"
 
 /* What an answer takes besides names and bodies, near enough. */
@@ -72,13 +73,23 @@ static bool has_body(struct proposer *p, struct proposer_stream *st, struct prop
     struct cb_span body;
     struct jsm_job_view v;
     if (r->job != 0) {
+        if (!prop_flow_reserve(p, st, ANSWER_SIZE + r->job_len)) {
+            return false;
+        }
         enum proposer_body b = ask_body(p, st, r, false, &body);
         if (b != PROPOSER_BODY_GONE) {
             return b == PROPOSER_BODY_HERE;
         }
         r->job = 0;
     }
-    if (!peek(p, st->session->id, r, &v) || !may_see(r, v.tube) || !v.is_away) {
+    if (!peek(p, st->session->id, r, &v) || !may_see(r, v.tube)) {
+        bool is_list = r->kind == WIRE_READ_LIST_TUBES || r->kind == WIRE_READ_LIST_TUBES_WATCHED;
+        return prop_flow_reserve(p, st, is_list ? CB_STREAM_MESSAGE_SOFT : ANSWER_SIZE);
+    }
+    if (!prop_flow_reserve(p, st, ANSWER_SIZE + v.body.len)) {
+        return false;
+    }
+    if (!v.is_away) {
         return true;
     }
     r->job = v.id;

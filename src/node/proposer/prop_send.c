@@ -1,5 +1,6 @@
 /* What goes back on a stream: whatever there is to say, in one message, whenever the stream takes
  * one (design D4). */
+#include "node/proposer/prop_flow.h"
 #include "node/proposer/prop_list.h"
 
 /* What a result takes besides its body, near enough. */
@@ -41,7 +42,13 @@ has_result(struct proposer *p, struct proposer_stream *st, const struct jsm_sess
     if (st->cursor >= jsm_session_last_result(from)) {
         return false;
     }
-    if (!jsm_session_result(from, st->cursor + 1, &r) || prop_body_of_result(p, st, &r)) {
+    if (!jsm_session_result(from, st->cursor + 1, &r)) {
+        return true;
+    }
+    if (!prop_flow_reserve(p, st, RESULT_SIZE + r.body.len)) {
+        return false;
+    }
+    if (prop_body_of_result(p, st, &r)) {
         return true;
     }
     prop_body_look_ahead(p, st, from);
@@ -53,22 +60,23 @@ has_something(struct proposer *p, struct proposer_stream *st, const struct jsm_s
 {
     return confirms_alone(p, st, from) || st->attached_is_due || st->expect != 0 ||
            has_result(p, st, from) || st->told_request != jsm_session_last_request(from) ||
-           has_ready_read(p, st);
+           has_ready_read(p, st) || prop_flow_can_unblock(p, st);
 }
 
-/* Beside reads of `size` bytes; the bytes of both, near enough. */
-static size_t add_results(struct proposer *p,
-                          struct proposer_stream *st,
-                          const struct jsm_session *from,
-                          size_t size)
+static void
+add_results(struct proposer *p, struct proposer_stream *st, const struct jsm_session *from)
 {
     bool any_is_away = false;
     uint64_t last = jsm_session_last_result(from);
-    while (st->cursor < last && size < wire_queue_size_soft(p->message.n_results)) {
+    while (st->cursor < last &&
+           p->flow.message_bytes < wire_queue_size_soft(p->message.n_results)) {
         struct jsm_result r;
         if (!jsm_session_result(from, st->cursor + 1, &r)) {
             st->cursor++;
             continue; /* acknowledged meanwhile */
+        }
+        if (!prop_flow_reserve(p, st, RESULT_SIZE + r.body.len)) {
+            break;
         }
         any_is_away |= r.is_away;
         if (!prop_body_of_result(p, st, &r)) {
@@ -86,33 +94,30 @@ static size_t add_results(struct proposer *p,
             .id = r.id,
             .body = r.body,
         };
-        size += RESULT_SIZE + r.body.len;
+        p->flow.message_bytes += RESULT_SIZE + r.body.len;
         p->counters.results_sent++;
     }
     if (any_is_away) {
         prop_body_look_ahead(p, st, from);
     }
-    return size;
 }
 
-/* The same for reads beside results. */
-static size_t add_reads(struct proposer *p, struct proposer_stream *st, size_t size)
+static void add_reads(struct proposer *p, struct proposer_stream *st)
 {
     struct prop_held held = {.n = 0};
     CB_LIST_FOREACH_SAFE(it, tmp, &st->reads)
     {
         struct prop_read *r = CB_CONTAINER(it, struct prop_read, link);
-        if (size >= CB_STREAM_MESSAGE_SOFT || !prop_read_has_room(p, st, r)) {
+        if (p->flow.message_bytes >= CB_STREAM_MESSAGE_SOFT || !prop_read_has_room(p, st, r)) {
             break;
         }
         if (prop_read_is_ready(p, st, r, &held)) {
-            size += prop_read_answer(p, st, r);
+            p->flow.message_bytes += prop_read_answer(p, st, r);
             if (prop_list_of(r)->is_over) {
-                prop_stream_drop_read(st, r);
+                prop_stream_drop_read(p, st, r);
             }
         }
     }
-    return size;
 }
 
 /* One large body makes a message: two would be more than one may be. So that neither kind waits for
@@ -122,9 +127,11 @@ add_answers(struct proposer *p, struct proposer_stream *st, const struct jsm_ses
 {
     struct prop_lists *turn = prop_lists_of(st);
     if (turn->reads_first) {
-        (void)add_results(p, st, from, add_reads(p, st, 0));
+        add_reads(p, st);
+        add_results(p, st, from);
     } else {
-        (void)add_reads(p, st, add_results(p, st, from, 0));
+        add_results(p, st, from);
+        add_reads(p, st);
     }
     turn->reads_first = !turn->reads_first;
 }
@@ -137,6 +144,7 @@ static void fill(struct proposer *p, struct proposer_stream *st, const struct js
     m->confirmed_seq = st->seq;
     m->applied_request = jsm_session_last_request(from);
     m->window = prop_pace_messages(&p->pace);
+    m->allowed_bytes = st->flow.allowed = prop_flow_allowed(p, st);
     m->expect = st->expect;
     m->refuses_clients = proposer_refuses_clients(p);
     prop_level_send(p, st);
@@ -171,11 +179,13 @@ void prop_send_pump(struct proposer *p, struct proposer_stream *st)
         return;
     }
     const struct jsm_session *from = jsm_session_get(p->machine, st->session->id);
-    while (from != NULL && p->env.can_send(p->env.data, st->owner) && has_something(p, st, from)) {
+    while (from != NULL && prop_flow_can_send(p, st) && has_something(p, st, from)) {
         fill(p, st, from);
         p->counters.messages_sent++;
         p->env.send(p->env.data, st->owner, &p->message);
+        prop_flow_sent(p, st);
         cb_buf_fini(&prop_lists_of(st)->ending);
     }
+    prop_flow_idle(p, st);
     prop_stream_pace(p, st);
 }

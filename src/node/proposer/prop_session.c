@@ -1,5 +1,5 @@
 /* What a leader keeps for each session of the machine: its lease, and the items that wait. */
-#include "node/proposer/prop_internal.h"
+#include "node/proposer/prop_flow.h"
 
 #include "common/base/cb_assert.h"
 #include "common/base/cb_bytes.h"
@@ -7,17 +7,17 @@
 #include "common/base/cb_mem.h"
 
 #define ITEM_PREFIX 4u /* u32 length */
-/* A queue that was long gives its memory back when it is empty. */
+/* A queue that was long returns its memory once it uses only this part of it. Under load it may
+ * never become empty. */
+#define QUEUE_SPARSE 4
 #define QUEUE_KEEP (16 * CB_KIB)
-/* A proxy sends a message at least once a second. When its host fails, the stream does not
- * close. */
-#define SILENT_NS (3 * CB_NS_PER_S)
 
 /* Returns when the session is to be detached or to expire, unless its proxy is heard. */
 static uint64_t next_check_ns(const struct proposer *p, const struct prop_session *s)
 {
     bool may_detach = !s->is_detached && jsm_read_rule(p->machine, JSM_RULE_DETACH);
-    return s->heard_ns + cb_min(p->config.session_timeout_ns, may_detach ? SILENT_NS : JSM_NEVER);
+    return s->heard_ns +
+           cb_min(p->config.session_timeout_ns, may_detach ? PROP_SILENT_NS : JSM_NEVER);
 }
 
 struct prop_session *prop_session_get(const struct proposer *p, uint64_t id)
@@ -44,6 +44,7 @@ struct prop_session *prop_session_get_or_make(struct proposer *p, const struct j
     cb_buf_init(&s->conns);
     cb_list_push_back(&p->sessions, &s->link);
     cb_map_put(&p->session_by_id, id, s);
+    prop_flow_divide(p);
     s->is_detached = jsm_session_is_detached(from);
     p->lease_check_ns = cb_min(p->lease_check_ns, next_check_ns(p, s));
     return s;
@@ -56,6 +57,8 @@ void prop_session_destroy(struct proposer *p, struct prop_session *s)
         p->n_expiring--;
     }
     CB_ASSERT(cb_map_remove(&p->session_by_id, s->id) == s);
+    budget_loan_set(&p->flow.requests, &s->loan, 0);
+    prop_flow_divide(p);
     cb_list_remove(&s->queued);
     cb_list_remove(&s->acking);
     cb_list_remove(&s->link);
@@ -92,7 +95,11 @@ size_t prop_session_pop(struct prop_session *s)
     cb_buf_consume(&s->items, bytes);
     if (cb_buf_len(&s->items) == 0) {
         cb_list_remove(&s->queued);
-        cb_buf_shrink(&s->items, QUEUE_KEEP);
+    }
+    if (s->items.cap > QUEUE_KEEP && cb_buf_len(&s->items) < s->items.cap / QUEUE_SPARSE) {
+        struct cb_buf sparse = cb_buf_take(&s->items);
+        cb_buf_append(&s->items, cb_buf_span(&sparse).ptr, cb_buf_len(&sparse));
+        cb_buf_fini(&sparse);
     }
     return bytes;
 }
@@ -165,7 +172,7 @@ void prop_session_check_leases(struct proposer *p, uint64_t now_ns)
             p->n_expiring++;
             continue;
         }
-        if (s->heard_ns + SILENT_NS <= now_ns) {
+        if (s->heard_ns + PROP_SILENT_NS <= now_ns) {
             prop_session_detach(p, s);
         }
         next = cb_min(next, next_check_ns(p, s));

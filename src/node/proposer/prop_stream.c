@@ -4,6 +4,7 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "node/proposer/prop_flow.h"
 
 /* Reads of one stream that wait for their entry; then it is not read on. */
 #define READS_MAX 4096u
@@ -23,10 +24,11 @@ struct proposer_stream *proposer_stream_open(struct proposer *p, void *owner)
     return st;
 }
 
-void prop_stream_drop_read(struct proposer_stream *st, struct prop_read *r)
+void prop_stream_drop_read(struct proposer *p, struct proposer_stream *st, struct prop_read *r)
 {
     struct prop_list *list = prop_list_of(r);
     cb_list_remove(&r->link);
+    p->flow.n_reads--;
     if (--st->n_reads == 0) {
         cb_list_remove(&st->reading);
     }
@@ -47,9 +49,10 @@ void proposer_stream_closed(struct proposer *p, struct proposer_stream *st)
         st->session->stream = NULL;
         prop_session_detach(p, st->session);
     }
+    prop_flow_closed(p, st, st->session);
     CB_LIST_FOREACH_SAFE(it, tmp, &st->reads)
     {
-        prop_stream_drop_read(st, CB_CONTAINER(it, struct prop_read, link));
+        prop_stream_drop_read(p, st, CB_CONTAINER(it, struct prop_read, link));
     }
     cb_list_remove(&st->link);
     cb_list_remove(&st->opening);
@@ -96,7 +99,7 @@ void prop_stream_pace(struct proposer *p, struct proposer_stream *st)
         /* Between half and full it goes on as it is, so that it does not flicker. */
         size_t share = st->is_paused ? 2 : 1;
         pause = cb_buf_len(&st->session->items) > p->config.session_queue_bytes / share ||
-                st->n_reads > READS_MAX / share;
+                st->n_reads > READS_MAX / share || prop_flow_must_pause(p, st);
         if (!pause) {
             cb_list_remove(&st->paused);
         } else if (!cb_list_is_linked(&st->paused)) {
@@ -218,6 +221,7 @@ static bool take_read(struct proposer *p, struct proposer_stream *st, const stru
         r->notes = p->notes.last;
     }
     cb_list_push_back(&st->reads, &r->link);
+    p->flow.n_reads++;
     if (st->n_reads++ == 0) {
         cb_list_push_back(&p->reading, &st->reading);
     }
@@ -283,6 +287,7 @@ take_content(struct proposer *p, struct proposer_stream *st, const struct wire_t
     if (m->leaves) {
         prop_session_leave(p, st->session);
     }
+    prop_flow_received(p, st, m);
     prop_stream_pace(p, st);
     prop_stream_mark(p, st);
     return true;

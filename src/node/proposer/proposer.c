@@ -1,7 +1,7 @@
 #include "node/proposer/proposer.h"
 
 #include "common/base/cb_mem.h"
-#include "node/proposer/prop_internal.h"
+#include "node/proposer/prop_flow.h"
 
 /* The last one applied. */
 static struct prop_clock_entry entry_of_clock(const struct jsm *machine, uint64_t term)
@@ -35,6 +35,9 @@ struct proposer *proposer_create(const struct proposer_config *config,
     cb_list_init(&p->operator_queue.queued);
     cb_list_init(&p->calls);
     cb_map_init(&p->session_by_id);
+    budget_pool_init(&p->flow.requests);
+    budget_pool_init(&p->flow.replies);
+    proposer_set_session_memory(p, CB_SESSIONS_BYTES_MAX);
     entry_builder_init(&p->builder);
     const struct prop_clock_entry last = entry_of_clock(machine, 0);
     prop_clock_init(&p->clock, &last, config->stamp_wall_ns);
@@ -246,8 +249,8 @@ void proposer_turn(struct proposer *p)
     p->n_senders = 0;
     p->turn++;
     prop_batch_run(p);
-    struct cb_list *it;
-    while ((it = cb_list_first(&p->dirty)) != NULL) {
+    while (prop_flow_grant(p)) {
+        struct cb_list *it = cb_list_first(&p->dirty);
         cb_list_remove(it);
         prop_send_pump(p, CB_CONTAINER(it, struct proposer_stream, dirty));
     }

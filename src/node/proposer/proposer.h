@@ -141,6 +141,8 @@ void proposer_set_self(struct proposer *p, uint64_t id);
 void proposer_short_of_space(struct proposer *p, bool is_short);
 /* Sets the memory or disk space that is left for jobs. With little, fewer bytes are in flight. */
 void proposer_set_headroom(struct proposer *p, uint64_t bytes);
+/* Sets the memory for the messages of all sessions. At first it is CB_SESSIONS_BYTES_MAX. */
+void proposer_set_session_memory(struct proposer *p, uint64_t bytes);
 /* While it leads: sets the limits on the state that workers cannot free. */
 void proposer_limit_kept(struct proposer *p, const struct budget_kept *kept);
 bool proposer_refuses_clients(const struct proposer *p);
@@ -281,6 +283,7 @@ void proposer_set_limits(struct proposer *p, struct jsm_capacity limits);
     X(streams_refused, "streams ended because of what they sent")                                  \
     X(sessions_expired, "sessions whose lease ended here")                                         \
     X(appends_refused, "proposals that the log did not take")                                      \
+    X(memory_waits, "times a session waited for memory for its messages")                          \
     X(queue_pauses, "times a stream was not read because its requests waited")
 
 struct proposer_counters {

@@ -7,6 +7,7 @@ struct stream {
     struct service *service;
     struct rpc_stream *rpc;
     struct proposer_stream *st; /* NULL: the proposer does not know it, or not any more */
+    size_t sent_bytes;          /* of the last message */
 };
 
 static enum rpc_code code_of(enum proposer_end why)
@@ -34,7 +35,10 @@ void service_stream_end(void *data, void *owner, enum proposer_end why, const ch
     (void)data;
     struct stream *s = owner;
     s->st = NULL;
-    if (why == PROPOSER_END_NOT_LEADER) {
+    if (s->sent_bytes > CB_STREAM_MESSAGE_SOFT && !rpc_stream_can_send(s->rpc)) {
+        /* A status would wait behind that message, whose memory the proposer now lends again. */
+        rpc_stream_cancel(s->rpc);
+    } else if (why == PROPOSER_END_NOT_LEADER) {
         const char *leader = text[0] != '\0' ? text : NULL;
         rpc_stream_finish(s->rpc, RPC_UNAVAILABLE, "not the leader", leader);
     } else {
@@ -58,6 +62,7 @@ void service_stream_send(void *data, void *owner, const struct wire_to_proxy *me
     m.attached.members_index = s->service->leadership.members_index;
     cb_buf_init(&bytes);
     wire_to_proxy_encode(&m, &bytes);
+    s->sent_bytes = cb_buf_len(&bytes);
     rpc_stream_send(s->rpc, &bytes);
     cb_buf_fini(&bytes);
 }

@@ -82,6 +82,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     }
     e->refuses_clients = m->refuses_clients;
     e->link.window = m->window != 0 ? m->window : e->link.window;
+    e->link.allowed_bytes = m->is_moving ? e->link.allowed_bytes : m->allowed_bytes;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
     e->has_late_reports |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_LATE].level;

@@ -201,11 +201,13 @@ struct engine_link {
     uint32_t window;        /* unconfirmed messages that the leader allows; 0: it has set none */
     uint64_t probe_seq;     /* the message whose confirmation is awaited for the lease; 0: none */
     uint64_t probe_ns;
-    uint64_t next_send;  /* number of the request to send next */
-    uint64_t last_close; /* the last request that reports the end of a client's input */
-    uint64_t resend_end; /* the last number that existed when the stream attached */
-    bool resent;         /* the node was told that all of these were sent */
-    uint64_t expect_seq; /* an EXPECT about messages before this one was already followed */
+    uint64_t next_send;          /* number of the request to send next */
+    uint64_t last_close;         /* the last request that reports the end of a client's input */
+    uint64_t resend_end;         /* the last number that existed when the stream attached */
+    bool resent;                 /* the node was told that all of these were sent */
+    uint64_t expect_seq;         /* an EXPECT about messages before this one was already followed */
+    struct wire_backlog backlog; /* as last sent */
+    uint64_t allowed_bytes;      /* limits backlog.sent; 0: the leader has set no limit */
     /* Over all streams. */
     uint64_t lease_ns;   /* when the last confirmed message was sent */
     uint64_t timeout_ns; /* of the session; 0 before the first attach */

@@ -31,6 +31,8 @@ static void open_stream(struct engine *e)
     l->seq = 0;
     l->confirmed_seq = 0;
     l->window = 0;
+    l->backlog = (struct wire_backlog){0};
+    l->allowed_bytes = 0;
     l->sent_ns = e->now_ns;
     l->probe_seq = 0;
     l->resent = false;

@@ -11,6 +11,10 @@
 /* Unconfirmed messages, unless the leader sets another number or this many requests wait. */
 #define WINDOW_DEFAULT 2
 #define FULL_REQUESTS 128
+/* Limits the requests that are added up for wire_backlog.blocked. */
+#define BLOCKED_REQUESTS_MAX 4096
+/* The leader's memory for a read that waits, roughly. */
+#define READ_BYTES 512
 /* A client that has just connected is about to send a command, which can share the message. */
 #define CONNS_DELAY_NS (2 * CB_NS_PER_MS)
 /* How long a close that affects no job waits for a message that is sent anyway. */
@@ -21,9 +25,42 @@ static bool is_attached(const struct engine *e)
     return e->link.state == ENGINE_LINK_ATTACHED;
 }
 
+/* Returns the size of a request, or 0 if it does not exist yet. */
+static uint32_t request_bytes(const struct engine *e, uint64_t number)
+{
+    if (number >= engine_queue_next(&e->queue)) {
+        return 0;
+    }
+    const struct cb_command *c = &engine_queue_get(&e->queue, number)->wire.command;
+    return (uint32_t)(ITEM_OVERHEAD + c->tube.len + c->body.len + c->note.len);
+}
+
+/* Returns the bytes of requests that the leader has memory for. */
+static uint64_t allowance(const struct engine_link *l)
+{
+    return l->allowed_bytes != 0 ? cb_excess(l->allowed_bytes, l->backlog.sent) : UINT64_MAX;
+}
+
+static bool is_blocked(const struct engine *e)
+{
+    return request_bytes(e, e->link.next_send) > allowance(&e->link);
+}
+
 static bool has_requests(const struct engine *e)
 {
-    return e->link.next_send < engine_queue_next(&e->queue);
+    return e->link.next_send < engine_queue_next(&e->queue) && !is_blocked(e);
+}
+
+/* The leader raises the allowance only for a request that it knows of. */
+static bool has_to_report_backlog(const struct engine *e)
+{
+    const struct wire_backlog *b = &e->link.backlog;
+    return is_blocked(e) && (b->blocked == 0 || b->next != request_bytes(e, e->link.next_send));
+}
+
+static bool has_to_report_resent(const struct engine_link *l)
+{
+    return !l->resent && l->next_send > l->resend_end;
 }
 
 /* A small message beyond the leader's window would only wait there, so requests are batched here.
@@ -84,7 +121,8 @@ bool engine_has_to_send(struct engine *e)
         return l->seq == 0;
     }
     return ((has_requests(e) || has_reads(e) || are_conns_due(e)) && !holds_back(e)) ||
-           has_to_ack(e) || has_to_leave(e) || !l->resent || e->now_ns >= l->sent_ns + HEARTBEAT_NS;
+           has_to_ack(e) || has_to_leave(e) || has_to_report_resent(l) ||
+           has_to_report_backlog(e) || e->now_ns >= l->sent_ns + HEARTBEAT_NS;
 }
 
 static void add_attach(struct engine *e, struct wire_to_node *m)
@@ -109,7 +147,7 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
     size_t size = 0;
     while (has_requests(e)) {
         const struct engine_request *r = engine_queue_get(&e->queue, l->next_send);
-        size_t more = ITEM_OVERHEAD + r->wire.command.tube.len + r->wire.command.body.len;
+        size_t more = request_bytes(e, l->next_send);
         if (size > 0 && size + more > wire_queue_size_soft(m->n_requests)) {
             break; /* a larger one goes alone */
         }
@@ -118,8 +156,21 @@ static void add_requests(struct engine *e, struct wire_to_node *m)
         engine_receipt_adapt(e, &sent->command);
         engine_gap_mark_put(e, &sent->command);
         size += more;
+        l->backlog.sent += more;
         e->last_sent = cb_max(e->last_sent, l->next_send++);
     }
+}
+
+static void add_backlog(struct engine *e, struct wire_to_node *m)
+{
+    struct engine_link *l = &e->link;
+    uint64_t end = cb_min(engine_queue_next(&e->queue), l->next_send + BLOCKED_REQUESTS_MAX);
+    l->backlog.next = request_bytes(e, l->next_send);
+    l->backlog.blocked = 0;
+    for (uint64_t number = is_blocked(e) ? l->next_send : end; number < end; number++) {
+        l->backlog.blocked += request_bytes(e, number);
+    }
+    m->backlog = l->backlog;
 }
 
 /* The clock is all that differs when a process runs a second time from a snapshot with memory. */
@@ -135,7 +186,8 @@ static void add_tag(struct engine *e, struct wire_to_node *m)
 static void add_reads(struct engine *e, struct wire_to_node *m)
 {
     size_t size = 0; /* a share of their own: a run of large puts must not keep them waiting */
-    while (has_reads(e) && size < CB_STREAM_MESSAGE_SOFT) {
+    uint64_t most = cb_max(allowance(&e->link), CB_STREAM_MESSAGE_SOFT) / READ_BYTES;
+    while (has_reads(e) && size < CB_STREAM_MESSAGE_SOFT && m->n_reads < most) {
         struct engine_read *r =
             CB_CONTAINER(cb_list_first(&e->reads_unsent), struct engine_read, link);
         *wire_to_node_add_read(m) = r->wire;
@@ -188,13 +240,14 @@ void engine_send(struct engine *e)
     if (is_attached(e)) {
         l->last_message = (struct wire_position){l->attach_number, m->seq};
         add_requests(e, m);
+        add_backlog(e, m);
         add_tag(e, m);
         add_reads(e, m);
         add_counts(e, m);
         add_conns(e, m);
         add_ack(e, m);
         m->profile = e->is_profile_sent ? CB_SPAN_NULL : cb_buf_span(&e->profile);
-        m->resent = !l->resent && l->next_send > l->resend_end;
+        m->resent = has_to_report_resent(l);
         l->resent = l->resent || m->resent;
         m->leaves = has_to_leave(e);
         e->leave_seq = m->leaves ? m->seq : e->leave_seq;

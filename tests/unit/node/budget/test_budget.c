@@ -26,9 +26,9 @@ static void the_parts_of_memory_fit_the_limit(void **state)
     (void)state;
     for (uint64_t total = MIB(192); total < MIB(1 << 20); total += total / 7) {
         const struct budget_memory m = budget_plan_memory(total, BUDGET_CACHE_AUTO);
-        uint64_t buffers = m.body_cache + m.fetched + 3 * m.dirty + m.log;
-        assert_true(m.jobs + m.jobs / 8 + buffers + MIB(64) < total);
-        assert_true(m.jobs + m.jobs / 5 * 2 + buffers + MIB(32) < total); /* every job has failed */
+        uint64_t buffers = m.sessions + m.body_cache + m.fetched + 3 * m.dirty + m.log;
+        assert_true(m.jobs + m.jobs / 8 + buffers + MIB(48) < total);
+        assert_true(m.jobs + m.jobs / 5 * 2 + buffers + MIB(16) < total); /* every job has failed */
         assert_true(m.jobs > total / 4);
         assert_true(m.fetched > CB_JOB_SIZE_MAX + CB_BODY_FETCH_BYTES);
     }

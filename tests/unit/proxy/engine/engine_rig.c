@@ -131,6 +131,7 @@ static void stream_send(void *ctx, uint32_t node, const struct wire_to_node *m)
     struct cb_buf *b = &r->trace;
     assert_true(r->is_open && r->node == node);
     r->last_seq = m->seq;
+    r->backlog = m->backlog;
     r->last_tag = m->n_requests > 0 ? m->tag : r->last_tag;
     cb_buf_printf(b, "send %ju ", (uintmax_t)m->seq);
     if (m->has_attach) {

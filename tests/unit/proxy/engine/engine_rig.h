@@ -38,13 +38,14 @@ struct rig {
     uint64_t now_ns;
     struct cb_buf trace;
     struct rig_client clients[RIG_CLIENTS_MAX];
-    struct wire_to_proxy reply; /* being built */
-    uint64_t term;              /* of the leader that attaches; never below what was told */
-    uint32_t revision;          /* of the protocol, as that understands it */
-    uint32_t node;              /* with the open stream */
-    uint64_t last_seq;          /* of the last message sent */
-    uint32_t last_tag;          /* of the last one with requests */
-    uint64_t last_position;     /* of the last request */
+    struct wire_to_proxy reply;  /* being built */
+    uint64_t term;               /* of the leader that attaches; never below what was told */
+    uint32_t revision;           /* of the protocol, as that understands it */
+    uint32_t node;               /* with the open stream */
+    uint64_t last_seq;           /* of the last message sent */
+    uint32_t last_tag;           /* of the last one with requests */
+    uint64_t last_position;      /* of the last request */
+    struct wire_backlog backlog; /* of the last message sent */
     bool is_open;
     bool hold_output;                  /* clients do not read */
     bool is_watched[ENGINE_NODES_MAX]; /* asked who leads; not in the trace */

@@ -1,0 +1,208 @@
+/* Proves that sessions share one budget for their messages, in both directions, and that a session
+ * that waits for memory is still heard and confirmed. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "unit/node/proposer/desk.h"
+
+/* The budget has 13 parts. Four are for large loans in each direction: enough for one JOB. */
+enum { PART = 3000, SHARE = PART / 3, JOB = 10000 };
+
+static struct desk d;
+static struct desk_stream a, b, c;
+static const uint8_t body[JOB];
+
+static int setup(void **state)
+{
+    (void)state;
+    desk_init(&d);
+    proposer_set_session_memory(d.p, 13 * (uint64_t)PART);
+    desk_serve(&d, 3);
+    desk_join(&d, &a, "a");
+    desk_join(&d, &b, "b");
+    desk_join(&d, &c, "c");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    desk_close(&d, &a);
+    desk_close(&d, &b);
+    desk_close(&d, &c);
+    desk_fini(&d);
+    return 0;
+}
+
+/* Reports a blocked request of JOB bytes, and returns true if the proxy may now send it. */
+static bool offer(struct desk_stream *s)
+{
+    desk_send(&d, s, &(struct wire_to_node){.backlog = {.next = JOB, .blocked = JOB}});
+    assert_true(s->is_reading);
+    assert_int_equal(desk_last(s)->confirmed_seq, s->seq);
+    return desk_last(s)->allowed_bytes >= JOB;
+}
+
+/* `sent` is 0 for a proxy that ignores the allowance. */
+static void put(struct desk_stream *s, uint64_t number, uint64_t sent)
+{
+    struct wire_request q = {
+        .number = number,
+        .command = {.conn = 1, .op = CB_OP_PUT, .ttr = 60, .body = cb_span(body, JOB - 100)}};
+    desk_send(&d, s, &(struct wire_to_node){.requests = &q, .n_requests = 1, .backlog.sent = sent});
+}
+
+static void heartbeat(struct desk_stream *s)
+{
+    desk_send(&d, s, &(struct wire_to_node){0});
+}
+
+static void propose_again(void)
+{
+    d.store_is_behind = false;
+    proposer_turn(d.p);
+    desk_apply_all(&d);
+}
+
+static void the_share_falls_with_more_sessions(void **state)
+{
+    (void)state;
+    assert_int_equal(desk_last(&a)->allowed_bytes, PART);
+    heartbeat(&a);
+    assert_int_equal(desk_last(&a)->allowed_bytes, SHARE);
+}
+
+static void a_large_put_waits_until_the_previous_one_is_proposed(void **state)
+{
+    (void)state;
+    d.store_is_behind = true;
+    assert_true(offer(&a));
+    assert_false(offer(&b));
+    assert_false(offer(&c));
+    put(&a, 1, JOB);
+    assert_true(a.is_reading);
+    assert_false(offer(&b));
+    propose_again();
+    assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
+    assert_false(offer(&c));
+}
+
+static void an_unused_allowance_passes_to_the_next_session(void **state)
+{
+    (void)state;
+    assert_true(offer(&a));
+    assert_false(offer(&b));
+    assert_false(offer(&c));
+    heartbeat(&a); /* its put was cancelled */
+    assert_int_equal(desk_last(&a)->allowed_bytes, SHARE);
+    assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
+    desk_close(&d, &b);
+    proposer_turn(d.p);
+    assert_int_equal(desk_last(&c)->allowed_bytes, JOB);
+}
+
+static void a_silent_proxy_loses_its_turn(void **state)
+{
+    (void)state;
+    assert_true(offer(&a));
+    assert_false(offer(&b));
+    desk_advance(&d, 4 * CB_NS_PER_S);
+    assert_false(offer(&c));
+    heartbeat(&a);
+    assert_int_equal(desk_last(&c)->allowed_bytes, JOB);
+}
+
+static void an_older_proxy_is_not_read_while_others_need_its_memory(void **state)
+{
+    (void)state;
+    d.store_is_behind = true;
+    put(&a, 1, 0);
+    assert_true(a.is_reading);
+    assert_false(offer(&b));
+    put(&a, 2, 0);
+    assert_false(a.is_reading);
+    propose_again();
+    assert_true(a.is_reading);
+    assert_int_equal(desk_last(&b)->allowed_bytes, JOB);
+}
+
+static void reserve(struct desk_stream *s)
+{
+    struct wire_request q = {.number = 2, .command = {.conn = 1, .op = CB_OP_RESERVE}};
+    desk_request(&d, s, 1, NULL);
+    desk_send(&d, s, &(struct wire_to_node){.requests = &q, .n_requests = 1});
+    desk_apply_all(&d);
+}
+
+/* Leaves a large job in flight to `a`. */
+static void block_replies(void)
+{
+    reserve(&a);
+    a.is_slow = true;
+    desk_request(&d, &c, 1, NULL);
+    put(&c, 2, 0);
+    put(&c, 3, 0);
+    desk_apply_all(&d);
+    assert_int_equal(desk_count_results(&a), 1);
+}
+
+static void a_large_result_waits_until_the_previous_one_is_sent(void **state)
+{
+    (void)state;
+    block_replies();
+    reserve(&b);
+    heartbeat(&b);
+    assert_int_equal(desk_count_results(&b), 0);
+    assert_int_equal(desk_last(&b)->confirmed_seq, b.seq);
+    a.is_busy = false;
+    proposer_stream_writable(d.p, a.st);
+    proposer_turn(d.p);
+    assert_int_equal(desk_count_results(&b), 1);
+}
+
+static void a_large_peek_waits_until_a_frozen_stream_closes(void **state)
+{
+    (void)state;
+    block_replies();
+    struct wire_read r = {.read = 1, .conn = 1, .kind = WIRE_READ_PEEK, .id = 2};
+    desk_send(&d, &b, &(struct wire_to_node){.reads = &r, .n_reads = 1});
+    desk_apply_all(&d);
+    assert_null(desk_find_read(&b, 1));
+    desk_close(&d, &a);
+    proposer_turn(d.p);
+    assert_int_equal(desk_find_read(&b, 1)->body.len, JOB - 100);
+}
+
+static void waiting_reads_pause_the_stream_that_has_them(void **state)
+{
+    (void)state;
+    d.store_is_behind = true;
+    for (uint64_t read = 1; a.is_reading; read++) {
+        assert_true(read < 20);
+        desk_read(&d, &a, read, WIRE_READ_STATS, 0);
+    }
+    desk_read(&d, &b, 1, WIRE_READ_STATS, 0);
+    assert_true(b.is_reading);
+    propose_again();
+    assert_true(a.is_reading);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(the_share_falls_with_more_sessions),
+        TEST(a_large_put_waits_until_the_previous_one_is_proposed),
+        TEST(an_unused_allowance_passes_to_the_next_session),
+        TEST(a_silent_proxy_loses_its_turn),
+        TEST(an_older_proxy_is_not_read_while_others_need_its_memory),
+        TEST(a_large_result_waits_until_the_previous_one_is_sent),
+        TEST(a_large_peek_waits_until_a_frozen_stream_closes),
+        TEST(waiting_reads_pause_the_stream_that_has_them),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

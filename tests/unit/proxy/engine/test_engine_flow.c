@@ -1,0 +1,121 @@
+/* Proves that a proxy sends only the requests that the leader has memory for, and that it keeps its
+ * session while it waits. */
+#include "unit/proxy/engine/engine_rig.h"
+
+/* A put of "hello", as queue.proto counts it. */
+#define PUT_BYTES (64 + 5)
+
+static struct rig r;
+
+static void allow(uint64_t bytes)
+{
+    r.reply.allowed_bytes = bytes;
+    rig_deliver(&r, r.last_seq, 0);
+}
+
+static bool sends_a_message(void)
+{
+    uint64_t before = r.last_seq;
+    rig_writable(&r);
+    rig_flush(&r);
+    return r.last_seq != before;
+}
+
+/* Leaves three puts waiting for an allowance. */
+static int setup(void **state)
+{
+    (void)state;
+    rig_init(&r);
+    rig_start_with(&r, WIRE_PROTOCOL_REVISION);
+    allow(1);
+    rig_connect(&r, 0);
+    for (int i = 0; i < 3; i++) {
+        rig_write(&r, 0, "put 0 0 60 5\r\nhello\r\n");
+    }
+    rig_sends(&r, "send", "PUT");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    rig_fini(&r);
+    return 0;
+}
+
+static void requests_wait_for_the_allowance(void **state)
+{
+    (void)state;
+    uint64_t total = r.backlog.blocked;
+    assert_true(total >= 3 * (uint64_t)PUT_BYTES);
+    assert_false(sends_a_message());
+    allow(total - 1);
+    rig_sends(&r, "PUT", "none");
+    assert_int_equal(r.backlog.sent, total - PUT_BYTES);
+    assert_int_equal(r.backlog.next, PUT_BYTES);
+    assert_int_equal(r.backlog.blocked, PUT_BYTES);
+    allow(total);
+    rig_sends(&r, "PUT", "none");
+    assert_int_equal(r.backlog.sent, total);
+    assert_int_equal(r.backlog.next, 0);
+}
+
+static void heartbeats_continue(void **state)
+{
+    (void)state;
+    for (int second = 0; second < 2 * RIG_TIMEOUT_MS / 1000; second++) {
+        allow(1);
+        rig_writable(&r);
+        rig_sleep(&r, 1000);
+        rig_sends(&r, "send", "PUT");
+    }
+    assert_false(r.clients[0].close_asked);
+}
+
+static void a_report_of_moving_bytes_keeps_the_limit(void **state)
+{
+    (void)state;
+    r.reply.is_moving = true;
+    rig_deliver(&r, 0, 0);
+    assert_false(sends_a_message());
+}
+
+static void attach_again(uint64_t allowed_bytes)
+{
+    rig_closed(&r, "gone", NULL);
+    rig_flush(&r);
+    rig_attached(&r, 9, 0, 0);
+    allow(allowed_bytes);
+}
+
+static void a_blocked_resend_is_reported_once(void **state)
+{
+    (void)state;
+    attach_again(1);
+    rig_sends(&r, "send", "resent");
+    assert_false(sends_a_message());
+    allow(r.backlog.blocked);
+    rig_sends(&r, "resent", "none");
+}
+
+static void an_older_leader_sets_no_limit(void **state)
+{
+    (void)state;
+    attach_again(0);
+    rig_sends(&r, "PUT", "none");
+    assert_int_equal(r.backlog.next, 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(requests_wait_for_the_allowance),
+        TEST(heartbeats_continue),
+        TEST(a_report_of_moving_bytes_keeps_the_limit),
+        TEST(a_blocked_resend_is_reported_once),
+        TEST(an_older_leader_sets_no_limit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
