@@ -26,7 +26,7 @@ import time
 import rounds
 import versus
 from cbtest import generator, releases
-from cbtest.bundles import Bundles
+from cbtest.bundles import FleetBundles
 from cbtest.distance import start_far_apart
 from cbtest.testing import check, equal, until
 
@@ -34,13 +34,6 @@ HERE = pathlib.Path(__file__).resolve().parent
 OLD, NEW = "0.3.0", "this build"
 PATIENCE_S = 1800
 LOOP, LEADER = "event loop, us per cycle", "leader, us per cycle"
-
-
-class FleetBundles(Bundles):
-    """All proxies use the certificate of the first host."""
-
-    def config(self, host, role):
-        return super().config("n1" if role == "proxy" else host, role)
 
 
 def cluster(options, build, *node_args, work=None, **how):

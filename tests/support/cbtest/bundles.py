@@ -72,3 +72,10 @@ class Bundles:
             return until("a whole cluster", SOON_S, look, every=0.1)
         except Failure as failure:
             raise Failure(f"{failure}; the last status: {seen}") from failure
+
+
+class FleetBundles(Bundles):
+    """All proxies use the certificate of the first host."""
+
+    def config(self, host, role):
+        return super().config("n1" if role == "proxy" else host, role)

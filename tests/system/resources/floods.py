@@ -1,39 +1,17 @@
 #!/usr/bin/env python3
 """Floods three nodes of 256 MiB with everything that clients can grow. Needs root for cgroups."""
 
-import contextlib
 import itertools
 import multiprocessing
 
-from cbtest import memory_group, testing
+from cbtest import testing
 from cbtest.beanstalk import connect
-from cbtest.cluster import Cluster
-from cbtest.measure import Peaks
 from cbtest.testing import check, equal, say, until
-from workload import MIB, delete_many, drain, put_many, wait_healthy
+from workload import MIB, delete_many, drain, put_many, small_cluster, wait_healthy
 
-LIMIT = 256 * MIB
 SMALL_JOBS = 350_000
 PROXIES = 4
 CLIENTS_PER_PROXY = 15_000  # within a limit of 20,000 descriptors
-
-
-@contextlib.contextmanager
-def small_cluster(options, name, *node_args, **how):
-    groups = memory_group.groups({n: f"coolbeans-{options.seed}-{name}-{n}" for n in ("n1", "n2", "n3")}, LIMIT)
-    try:
-        with Cluster(options, name, *node_args, start=False, **how) as c:
-            c.prefix.update({node: group.command() for node, group in groups.items()})
-            c.start_all()
-            with Peaks(c) as peaks:
-                yield c
-                wait_healthy(c)
-            say(f"{name}: at most {peaks.most() // MIB} MiB anonymous")
-            equal(sum(group.killed() for group in groups.values()), 0, "processes killed by the kernel")
-            check(all(map(c.is_alive, c.names)), "a node has exited")
-    finally:
-        for group in groups.values():
-            group.remove()
 
 
 def serves_a_new_worker(c):

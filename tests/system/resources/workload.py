@@ -1,11 +1,15 @@
-"""Clusters whose disks can be slowed, and the loads that the tests of this folder run."""
+"""Clusters with slow disks or little memory, and the loads that the tests of this folder run."""
 
 import collections
+import contextlib
 import threading
 import time
 
+from cbtest import memory_group
+from cbtest.bundles import FleetBundles
 from cbtest.cluster import Cluster
-from cbtest.testing import equal, until
+from cbtest.measure import Peaks
+from cbtest.testing import check, equal, say, until
 
 MIB = 1 << 20
 HUNG = 255
@@ -17,6 +21,28 @@ def slowable_cluster(options, name):
         (c.dir / f"{node}.speed").write_bytes(bytes(2))
         c.prefix[node] = ["env", f"LD_PRELOAD={c.bin.parent}/tests/slow_disk.so", f"SLOW_DISK={c.dir}/{node}.speed"]
     return c
+
+
+@contextlib.contextmanager
+def small_cluster(options, name, *node_args, tls=False, bins=(), **how):
+    """Runs each node in a memory cgroup of 256 MiB, and checks that the kernel killed none."""
+    groups = memory_group.groups({n: f"coolbeans-{options.seed}-{name}-{n}" for n in ("n1", "n2", "n3")}, 256 * MIB)
+    try:
+        with Cluster(options, name, *node_args, start=False, **how) as c:
+            c.prefix.update({node: group.command() for node, group in groups.items()})
+            c.bins.update(bins)
+            if tls:
+                c.use_tls(FleetBundles(c))
+            c.start_all()
+            with Peaks(c) as peaks:
+                yield c
+                wait_healthy(c)
+            say(f"{name}: at most {peaks.most() // MIB} MiB anonymous")
+            equal(sum(group.killed() for group in groups.values()), 0, "processes killed by the kernel")
+            check(all(map(c.is_alive, c.names)), "a node has exited")
+    finally:
+        for group in groups.values():
+            group.remove()
 
 
 def slow(cluster, name, log=1, database=1):
