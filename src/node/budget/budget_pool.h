@@ -6,7 +6,7 @@
  * Owns:     nothing. Repay a loan before freeing it.
  * Threads:  one.
  * Errors:   none.
- * Source:   docs/adr/0034-memory-for-sessions.md */
+ * Source:   ADR 34 */
 #ifndef CB_NODE_BUDGET_BUDGET_POOL_H
 #define CB_NODE_BUDGET_BUDGET_POOL_H
 

@@ -87,6 +87,8 @@ static const struct {
      metrics_gauge_of},
     {"memory_free_bytes", "coolbeans_memory_free_bytes", "Unused part of the memory budget.",
      metrics_gauge_of},
+    {"proposer_memory_waits", "coolbeans_proxy_memory_waits_total",
+     "Times that jobs from or to a proxy waited for the leader's buffers.", metrics_counter_of},
     {"clients_refused", "coolbeans_clients_refused",
      "1 on a leader that has no memory for more connections or watches.", metrics_gauge_of},
 };

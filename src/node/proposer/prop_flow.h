@@ -6,7 +6,7 @@
  *
  * Owns:     the loans of sessions and streams.
  * Threads:  the proposer's.
- * Source:   docs/adr/0034-memory-for-sessions.md */
+ * Source:   ADR 34 */
 #ifndef CB_NODE_PROPOSER_PROP_FLOW_H
 #define CB_NODE_PROPOSER_PROP_FLOW_H
 
