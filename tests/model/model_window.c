@@ -121,7 +121,8 @@ void model_purge_windows(struct model *m)
 {
     for (uint32_t step = 0; step < m->steps_max && m->n_recent > 0 &&
                             (m->now >= m->recent[0].put.at + 60 * CB_NS_PER_S ||
-                             model_exceeds(m, JSM_LIMIT_REMEMBERED, m->n_resends + m->n_recent));
+                             model_exceeds(m, JSM_LIMIT_REMEMBERED,
+                                           cb_max(m->n_resends + m->n_recent, 4 * m->n_recent)));
          step++) {
         drop_recent(m, 0);
     }

@@ -8,6 +8,9 @@
 /* Limits how late a put can be recognized. A proxy that stays silent for longer than its session
  * timeout, 30 s by default, loses its puts anyway. */
 #define KEEP_NS (60 * CB_NS_PER_S)
+/* The table gets one part of the limit of remembered puts. Any burst fills it, when its memory is
+ * needed for jobs. */
+#define LIMIT_PARTS 4
 
 static struct jsm_recent *oldest(const struct jsm *m)
 {
@@ -47,7 +50,8 @@ struct jsm_recent *jsm_recent_find(const struct jsm *m, const uint8_t digest[CB_
 /* A full table is normal here, so this does not count as a hit of the limit. */
 static bool is_over_limit(const struct jsm *m)
 {
-    return m->windows->by_end.len + m->windows->recent_by_body.len >
+    uint64_t n = m->windows->recent_by_body.len;
+    return cb_max(m->windows->by_end.len + n, LIMIT_PARTS * n) >
            jsm_limit_now(m, JSM_LIMIT_REMEMBERED);
 }
 
