@@ -3,6 +3,7 @@
 #include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_resolve.h"
+#include "ctl/client/ctl_status.h"
 #include "ctl/offline/pages.h"
 
 static void queue_fini(void *data)
@@ -37,6 +38,27 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
     return (cli->command->needs & CLI_PROXY) == 0 || ctl_proxy_connect(&q->proxy, q->targets)
                ? q
                : NULL;
+}
+
+void ctl_queue_try_leader(const struct ctl_queue *q,
+                          void (*ask)(struct ctl_queue *nodes, void *data),
+                          void *data)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    struct ctl_queue nodes = {.cluster = q->cluster, .error = &ignored};
+    struct ctl_targets targets = {0};
+    struct ctl_status status;
+    if (q->targets->n == 0) {
+        return;
+    }
+    ctl_status_ask(&status, q->targets->v, q->targets->n, CTL_STATUS_TIMEOUT_MS);
+    const struct ctl_member *leader = ctl_status_leader(&status);
+    if (leader != NULL && ctl_targets_add(&targets, leader->dialed, &ignored)) {
+        nodes.leader = ctl_leader_open(&targets, &ignored);
+        ask(&nodes, data);
+        ctl_leader_close(nodes.leader);
+    }
+    cb_buf_fini(&ignored);
 }
 
 static bool is_sound(struct ctl_queue *q, enum wire_error decoded)

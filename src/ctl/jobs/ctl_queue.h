@@ -32,6 +32,12 @@ struct ctl_queue {
  * lists come from that file instead. Returns NULL on failure. */
 struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup);
 
+/* For a command that needs only a proxy, but can say more with the leader's help. Calls `ask` with
+ * a queue of its own if a leader replies at once. Its errors are discarded. */
+void ctl_queue_try_leader(const struct ctl_queue *q,
+                          void (*ask)(struct ctl_queue *nodes, void *data),
+                          void *data);
+
 /* ---- reading ---- */
 
 /* Replaces `*out` by all tubes in the order of their names, or by the one that `only` names.

@@ -238,15 +238,30 @@ bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, 
     return beanstalk_expect(p, "KICKED");
 }
 
-/* Returns true if the leader lists the tube for its recent runs. Without a connection to the leader
- * that is unknown. */
-static bool is_listed(struct ctl_queue *q, const char *tube)
+struct lookup {
+    const char *tube;
+    bool is_found;
+};
+
+static void look_up(struct ctl_queue *q, void *data)
 {
+    struct lookup *l = data;
     struct ctl_tubes found = {0};
-    bool is_found = q->leader != NULL && ctl_queue_tubes(q, tube, &found) && found.n > 0;
+    l->is_found = ctl_queue_tubes(q, l->tube, &found) && found.n > 0;
     cb_buf_clear(q->error);
     ctl_tubes_fini(&found);
-    return is_found;
+}
+
+/* Returns true if the leader can be reached, and lists the tube for its recent runs. */
+static bool is_listed(struct ctl_queue *q, const char *tube)
+{
+    struct lookup l = {.tube = tube};
+    if (q->leader != NULL) {
+        look_up(q, &l);
+    } else {
+        ctl_queue_try_leader(q, look_up, &l);
+    }
+    return l.is_found;
 }
 
 bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)

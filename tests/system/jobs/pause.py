@@ -33,6 +33,11 @@ def it_holds(options):
     with Cluster(options, "pause", nodes=1, proxy_args=[f"--namespace=shop={shop}"]) as c:
         until("a pause without a warning", 30, lambda: pauses_without_warning(c, "known"))
         check("warning" in c.tool("pause", "unknown", "1h", c.via_proxy).stderr, "no warning")
+        with c.client() as worker:
+            worker.use("busy")
+            worker.delete(worker.reserve_job(worker.put(b"x"))[0])
+            worker.use("default")
+        equal(c.tool("pause", "busy", "0", c.via_proxy).stderr.count("warning"), 0, "warnings for a tube with runs")
         c.tool("pause", "mail", "1h", "--proxy", shop)
         tubes = "known", "unknown", "shop/mail"
         equal([pause_after_a_visit(c, tube) > 3000 for tube in (*tubes, "mail")], [True] * 3 + [False], "pauses")

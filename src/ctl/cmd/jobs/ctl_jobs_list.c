@@ -7,7 +7,6 @@
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
-#include "ctl/client/ctl_status.h"
 #include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_failure.h"
@@ -432,23 +431,12 @@ const struct cli_command cmd_jobs = {
 
 /* Only the leader knows the holder and the time of a failure. `show` must also work where only a
  * proxy can be reached. */
-static void find_holder(const struct ctl_queue *q, struct ctl_job *job)
+static void find_holder(struct ctl_queue *nodes, void *data)
 {
-    struct ctl_status status;
-    ctl_status_ask(&status, q->targets->v, q->targets->n, CTL_STATUS_TIMEOUT_MS);
-    const struct ctl_member *leader = ctl_status_leader(&status);
-    struct cb_buf ignored = CB_BUF_NULL;
-    struct ctl_targets targets = {0};
-    if (leader != NULL && ctl_targets_add(&targets, leader->dialed, &ignored)) {
-        struct ctl_queue nodes = {.leader = ctl_leader_open(&targets, &ignored),
-                                  .cluster = q->cluster,
-                                  .error = &ignored};
-        if (!ctl_queue_holder(&nodes, job)) {
-            job->row.holder = job->row.holder_proxy = CB_SPAN_NULL;
-        }
-        ctl_leader_close(nodes.leader);
+    struct ctl_job *job = data;
+    if (!ctl_queue_holder(nodes, job)) {
+        job->row.holder = job->row.holder_proxy = CB_SPAN_NULL;
     }
-    cb_buf_fini(&ignored);
 }
 
 static void print_holder(struct cb_buf *out, const struct wire_job_row *j)
@@ -530,8 +518,8 @@ static enum cli_exit run_show(struct cli *cli)
                        cb_condition_of_body(job.row.body) != CB_CONDITION_NONE;
     bool may_have_group =
         ctl_body_contains(job.row.body, "{") || ctl_body_contains(job.row.body, "[");
-    if (!o->raw && (has_history || may_have_group) && q->targets->n > 0) {
-        find_holder(q, &job);
+    if (!o->raw && (has_history || may_have_group)) {
+        ctl_queue_try_leader(q, find_holder, &job);
     }
     if (o->raw) {
         cb_buf_append(&cli->out, job.row.body.ptr, job.row.body.len);
