@@ -54,7 +54,7 @@ Illuminate\Support\Facades\Facade::setFacadeApplication($app);
 $app->boot();
 
 // Only for the policy group=json:tenant.
-Illuminate\Queue\Queue::createPayloadUsing(function ($connection, $queue, $payload) {
+\Illuminate\Queue\Queue::createPayloadUsing(function ($connection, $queue, $payload) {
     $job = $payload['data']['command'] ?? null; // not serialized yet
     $tenant = $job->tenant ?? null;
     return ['tenant' => is_object($tenant) ? $tenant->getKey() : $tenant]; // of a model, only its id
