@@ -243,6 +243,7 @@ struct model {
     uint32_t n_resends, n_standbys, n_recent;
     const struct model_tube *kept_tube; /* a standby is being put into it */
     bool is_watching;                   /* while a watch is refused */
+    uint64_t withheld_id;               /* during a RESERVE_AGAIN whose reservation has ended */
     bool is_repeated_grant;             /* during RESERVE_AGAIN, which makes no new reservation */
     bool is_by_id;                      /* during reserve-job, which no policy holds back */
     /* NULL, or told of each job that a closing connection holds, and if its reservation counts. */

@@ -373,7 +373,9 @@ reserve_again(struct model *m, struct model_conn *c, uint64_t request, const str
         model_answer_reserved(m, j, request);
         m->is_repeated_grant = false;
     } else {
+        m->withheld_id = q->id;
         model_answer_plain(m, c, request, JSM_NO_JOB);
+        m->withheld_id = 0;
     }
 }
 

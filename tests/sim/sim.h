@@ -640,6 +640,8 @@ uint64_t sim_answers_granted_ns(const struct sim_answers *a, uint64_t instance, 
 void sim_answers_looked(struct sim_answers *a, uint64_t instance, const struct wire_to_proxy *m);
 /* For sim_oracle_env. */
 void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r);
+/* Returns how often a proxy has withheld the job, because its reservation had ended. */
+uint64_t sim_answers_withheld(const struct sim_answers *a, uint64_t job);
 void sim_answers_check(struct sim *s);
 
 /* ---- sim_reads.c ---- */

@@ -44,6 +44,8 @@ struct look {
 #define NO_RESULT SIZE_MAX
 
 struct sim_answers {
+    uint64_t *withheld; /* the jobs of reservations that ended before their proxy delivered them */
+    size_t n_withheld, cap_withheld;
     uint64_t *instance_of; /* pairs: session, instance */
     size_t n_sessions, cap_sessions;
     struct result *results;
@@ -115,11 +117,25 @@ static struct grants *grants_of(const struct sim_answers *a, uint64_t session, u
     return cb_map_get(&a->grants, conn_key(sim_answers_instance(a, session), conn));
 }
 
+uint64_t sim_answers_withheld(const struct sim_answers *a, uint64_t job)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < a->n_withheld; i++) {
+        n += a->withheld[i] == job;
+    }
+    return n;
+}
+
 void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r)
 {
     struct sim *s = data;
     struct sim_answers *a = s->answers;
     s->counters.reserves_ahead += r->outcome == JSM_NO_JOB;
+    if (sim_oracle_model(s->oracle)->withheld_id != 0) {
+        a->withheld = room(a->withheld, a->n_withheld, &a->cap_withheld, sizeof a->withheld[0]);
+        a->withheld[a->n_withheld++] = sim_oracle_model(s->oracle)->withheld_id;
+        s->counters.grants_withheld++;
+    }
     s->counters.grants_repeated += sim_oracle_model(s->oracle)->is_repeated_grant;
     if (r->outcome == JSM_NO_JOB || r->outcome == JSM_USING || r->outcome == JSM_WATCHING ||
         r->outcome == JSM_NOT_IGNORED || sim_oracle_model(s->oracle)->is_watching) {

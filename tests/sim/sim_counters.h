@@ -98,6 +98,8 @@
     X(late_puts_at_limit, "puts that came back late, in a seed with small limits")                 \
     X(late_puts_unreported, "puts that came back late, and whose session then ended")              \
     X(grants_repeated, "grants that a proxy had confirmed after a gap")                            \
+    X(grants_withheld, "grants that had ended by then")                                            \
+    X(p23_withheld, "statistics that count such a grant as a run")                                 \
     X(p23_stats, "statistics of jobs that were compared with their runs")                          \
     X(p23_unread, "of those, excused by a reply that arrived and was not read")                    \
     X(p23_session_ended, "excused by a reserve whose session ended")                               \

@@ -52,7 +52,8 @@ blame(struct seen_tube *t, const struct seen_stats *x, uint64_t wanted, bool is_
 }
 
 /* The proxy reports an undelivered job when the connection ends. That report is too late if the
- * session has ended, or the TTR has expired. Only the TTR also counts as an attempt. */
+ * session has ended, or the TTR has expired. Only the TTR also counts as an attempt. A job that the
+ * proxy withholds after a gap has lost its reservation already. */
 static void check(struct sim *s, struct seen_tube *t, const struct seen_stats *x)
 {
     uint64_t since_ns = restarted_ns(t, x);
@@ -62,6 +63,8 @@ static void check(struct sim *s, struct seen_tube *t, const struct seen_stats *x
     uint64_t reserves = cb_excess(x->reserves, x->is_reserved && !x->is_own);
     uint64_t attempts = x->attempts + x->is_own;
     uint64_t extra = cb_excess(cb_max(reserves, attempts), runs);
+    uint64_t withheld = cb_min(extra, sim_answers_withheld(s->answers, x->id));
+    extra -= withheld;
     uint64_t timed_out = blame(t, x, cb_min(extra, x->timeouts), false);
     uint64_t orphaned = blame(t, x, extra - timed_out, true);
     if (orphaned + timed_out < extra || attempts > runs + x->timeouts) {
@@ -71,6 +74,7 @@ static void check(struct sim *s, struct seen_tube *t, const struct seen_stats *x
                  x->at_ns / CB_NS_PER_MS, x->id, t->name, x->reserves, x->attempts, runs);
     }
     s->counters.p23_stats++;
+    s->counters.p23_withheld += withheld > 0;
     s->counters.p23_unread += cb_max(reserves, attempts) > read && runs > read;
     s->counters.p23_session_ended += orphaned > 0;
     s->counters.p23_timed_out += timed_out > 0;
