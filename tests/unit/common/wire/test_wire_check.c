@@ -231,16 +231,15 @@ static void encodings_are_checked(void **state)
         {"\x12\x03\x12\x01 ", 5, WIRE_BAD_RANGE},            /* a blank in the name */
         {"\x12\x03\x12\x01p\x12\x03\x12\x01p", 10, WIRE_OK}, /* twice: the last */
         {"\x12\x04\x12\x02\x00p", 6, WIRE_BAD_LENGTH},       /* a name of a NUL */
-        /* Later versions: varint, fixed64, bytes, fixed32, and a field number of two bytes. */
-        {"\x78\x01\x79"
+        /* Later versions: varint, fixed64, bytes, fixed32, all as field 1000. */
+        {"\xc0\x3e\x01\xc1\x3e"
          "12345678"
-         "\x7a\x02xy\x7d"
-         "1234"
-         "\x80\x01\x05",
-         23, WIRE_OK},
-        {"\x79"
+         "\xc2\x3e\x02xy\xc5\x3e"
+         "1234",
+         24, WIRE_OK},
+        {"\xc1\x3e"
          "1234567",
-         8, WIRE_BAD_ENCODING},
+         9, WIRE_BAD_ENCODING},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_int_equal(decode_bytes(cases[i].bytes, cases[i].len), cases[i].want);
@@ -288,11 +287,11 @@ static void assert_refused(const char *unit, size_t len)
 static void small_fields_do_not_make_a_huge_message(void **state)
 {
     (void)state;
-    assert_refused("\x12\x00", 2); /* one submessage, merged with itself */
-    assert_refused("\x2a\x00", 2); /* a list of empty reads, of empty results */
-    assert_refused("\x32\x00", 2); /* a list of empty counts, of empty answers */
-    assert_refused("\x78\x01", 2); /* fields of a later version */
-    assert_refused("\x08\x01", 2); /* a number over and over */
+    assert_refused("\x12\x00", 2);     /* one submessage, merged with itself */
+    assert_refused("\x2a\x00", 2);     /* a list of empty reads, of empty results */
+    assert_refused("\x32\x00", 2);     /* a list of empty counts, of empty answers */
+    assert_refused("\xc0\x3e\x01", 3); /* fields of a later version */
+    assert_refused("\x08\x01", 2);     /* a number over and over */
 }
 
 /* What needs the most memory for its bytes and is still a message that nodes send. */
