@@ -49,6 +49,8 @@ policy list DEV --json; put p a DEV --json; policy show p DEV --json; policy exp
 policy unset p unique DEV --json; policy unset missing DEV; policy list --nodes DEAD; redrive p DEV --json; redrive DEV
 member list DEV --json; member remove n9 DEV; member add DEV; serve --health -b missing; serve --nonsense; help serve
 """
+# A pause now holds on an unknown tube. Releases up to 0.4.0 failed, and the tube's next job ran.
+CORRECTED = {"pause missing 1 DEV": 0}
 
 
 def run(options, *words, cwd=None):
@@ -115,7 +117,7 @@ def exit_codes_and_json_keys(options):
     results = list(play(options, [line for line, _, _ in max(releases, key=len)]))
     for recorded in releases:
         for (line, status, keys), (old_line, old_status, old_keys) in zip(results, recorded):
-            equal((line, status), (old_line, old_status), "the exit status")
+            equal((line, status), (old_line, CORRECTED.get(old_line, old_status)), "the exit status")
             equal(set(old_keys.split()) - set(keys.split()), set(), f"JSON keys that {line} no longer prints")
 
 

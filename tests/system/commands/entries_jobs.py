@@ -75,17 +75,16 @@ class DeleteByForce(Entry):
 
     command, repeated = "delete", (0, 1)
 
-    def arguments(self, nth):
-        return ["--force", *self.held, self.c.via_proxy]
-
-        def __init__(self, c, way):
+    def __init__(self, c, way):
         super().__init__(c, way)
-
         self.worker = self.c.client()
         self.worker.use(self.name)
         self.held = [self.worker.put(b"held", ttr=600) for _ in range(10)]
         for job in self.held:
             self.worker.reserve_job(job)
+
+    def arguments(self, nth):
+        return ["--force", *self.held, self.c.via_proxy]
 
     def verify(self, results):
         self.worker.close()
