@@ -365,8 +365,8 @@ static void
 reserve_again(struct model *m, struct model_conn *c, uint64_t request, const struct cb_command *q)
 {
     struct model_job *j = model_job(m, q->id);
-    if (j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c && j->request != 0 &&
-        j->request == q->position) {
+    if (j != NULL && j->state == JSM_JOB_RESERVED && j->holder == c &&
+        m->level >= JSM_LEVEL_OPERATOR && (j->request == 0 || j->request == q->position)) {
         j->request = request;
         j->deadline = m->now + j->ttr * CB_NS_PER_S;
         m->is_repeated_grant = true;

@@ -273,8 +273,11 @@ void jsm_reserve_ahead(struct jsm_conn *c, uint64_t request, uint32_t size_max)
 
 void jsm_reserve_again(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
-    struct jsm_job *j = jsm_job_get(c->session->machine, cmd->id);
-    if (j == NULL || j->holder != c || j->request == 0 || j->request != cmd->position) {
+    struct jsm *m = c->session->machine;
+    struct jsm_job *j = jsm_job_get(m, cmd->id);
+    /* A reservation from before that rule has no request. */
+    if (!jsm_has(m, JSM_RULE_RESERVING_REQUEST) || j == NULL || j->holder != c ||
+        (j->request != 0 && j->request != cmd->position)) {
         jsm_reply(c, request, JSM_NO_JOB);
         return;
     }

@@ -243,6 +243,12 @@ static void a_grant_is_repeated_only_while_it_holds(void **state)
         "+60; c1> reserve-again 1 4 => NO_JOB");
 }
 
+static void a_grant_from_before_an_upgrade_is_repeated_too(void **state)
+{
+    jsm_script_run(*state,
+        PUT("a") "c1> reserve; level 7; c1> reserve-again 1 1 => RESERVED 1 a");
+}
+
 /* clang-format on */
 
 /* A reload discards the index of `expire`, and the replies to an operator. */
@@ -271,6 +277,7 @@ int main(void)
         TEST(a_holders_put_a_bury_and_an_order_keep_the_job),
         TEST_WITHOUT_RELOAD(an_operator_takes_only_the_reservation_that_it_saw),
         TEST(a_grant_is_repeated_only_while_it_holds),
+        TEST(a_grant_from_before_an_upgrade_is_repeated_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
