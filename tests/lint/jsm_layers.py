@@ -125,7 +125,7 @@ GOOD = {
     TOP + "seam/fields.def": "JSM_TUBE_FIELD(group, struct jsm_groups *, groups)\n",
     TOP + "seam/seam.c": '#include "node/jsm/features/group.h"\nt->groups;\n',
     TOP + "queue/job.c": '#include "node/jsm/seam/seam.h"\njsm_catalog_set_state(j, 0); /* t->groups */\n',
-    TOP + "features/group_turn.c": '#include "node/jsm/features/policy.h"\nt->groups;\n',
+    TOP + "features/group_turn.c": '#include "node/jsm/features/failure.h"\nt->groups;\n',
     TOP + "features/window.c": '#include "node/jsm/features/capacity.h"\n',
 }
 BAD = [

@@ -288,39 +288,14 @@ static struct cb_command make_operation(struct cb_rng *rng,
     return q;
 }
 
-static struct cb_command make_command(struct cb_rng *rng,
-                                      const struct lockstep_profile *p,
-                                      const struct model *m,
-                                      uint64_t session)
+static struct cb_command add_fields(struct cb_rng *rng,
+                                    const struct lockstep_profile *p,
+                                    const struct model *m,
+                                    uint64_t session,
+                                    struct cb_command q)
 {
-    struct cb_command q = {.op = pick_op(rng, p)};
-    bool adds_job = cb_op_is_put(q.op) || q.op == CB_OP_LOAD_JOB;
-    if (m->n_jobs > p->jobs_soft_max && adds_job && percent(rng, 80)) {
-        q.op = CB_OP_DELETE;
-    }
-    if (q.op == CB_OP_POLICIES_SET || q.op == CB_OP_REDRIVE) {
-        return make_policy_operation(rng, p, m, q.op);
-    }
-    if (q.op == CB_OP_SCHEDULES_SET || q.op == CB_OP_SCHEDULE_STEP) {
-        return make_schedule_operation(rng, p, m, q.op);
-    }
-    if (q.op == CB_OP_JOB_DELETE || q.op == CB_OP_JOB_BURY || q.op == CB_OP_JOB_KICK) {
-        return make_job_operation(rng, m, q.op);
-    }
-    if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
-        return make_operation(rng, p, m, q.op);
-    }
-    q.conn = pick_conn(rng, p, m, session);
-    const struct model_conn *c = model_conn(m, session, q.conn);
-    if (c == NULL && percent(rng, 90)) {
-        q.op = CB_OP_CONN_OPEN;
-    } else if (q.op == CB_OP_CONN_OPEN) {
-        q.conn = 1 + below(rng, p->conns);
-    }
     const struct model_session *s = model_session(m, session);
-    while (s != NULL && model_is_grave(s, q.conn)) {
-        q.conn += p->conns; /* as a proxy does, which never uses a number twice */
-    }
+    const struct model_conn *c = model_conn(m, session, q.conn);
     switch ((int)q.op) {
     case CB_OP_PUT_LATE:
         q.left_ns = cb_rng_below(rng, 10 * CB_NS_PER_S);
@@ -400,6 +375,41 @@ static struct cb_command make_command(struct cb_rng *rng,
         q.id = pick_job(rng, m, c, q.op);
     }
     return q;
+}
+
+static struct cb_command make_command(struct cb_rng *rng,
+                                      const struct lockstep_profile *p,
+                                      const struct model *m,
+                                      uint64_t session)
+{
+    struct cb_command q = {.op = pick_op(rng, p)};
+    bool adds_job = cb_op_is_put(q.op) || q.op == CB_OP_LOAD_JOB;
+    if (m->n_jobs > p->jobs_soft_max && adds_job && percent(rng, 80)) {
+        q.op = CB_OP_DELETE;
+    }
+    if (q.op == CB_OP_POLICIES_SET || q.op == CB_OP_REDRIVE) {
+        return make_policy_operation(rng, p, m, q.op);
+    }
+    if (q.op == CB_OP_SCHEDULES_SET || q.op == CB_OP_SCHEDULE_STEP) {
+        return make_schedule_operation(rng, p, m, q.op);
+    }
+    if (q.op == CB_OP_JOB_DELETE || q.op == CB_OP_JOB_BURY || q.op == CB_OP_JOB_KICK) {
+        return make_job_operation(rng, m, q.op);
+    }
+    if (cb_op_specs[q.op].role == CB_ROLE_OPERATOR) {
+        return make_operation(rng, p, m, q.op);
+    }
+    q.conn = pick_conn(rng, p, m, session);
+    if (model_conn(m, session, q.conn) == NULL && percent(rng, 90)) {
+        q.op = CB_OP_CONN_OPEN;
+    } else if (q.op == CB_OP_CONN_OPEN) {
+        q.conn = 1 + below(rng, p->conns);
+    }
+    const struct model_session *s = model_session(m, session);
+    while (s != NULL && model_is_grave(s, q.conn)) {
+        q.conn += p->conns; /* as a proxy does, which never uses a number twice */
+    }
+    return add_fields(rng, p, m, session, q);
 }
 
 /* ---- one item ---- */

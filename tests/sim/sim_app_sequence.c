@@ -1,5 +1,5 @@
-/* Careful applications, whose effects sim_seen_effects.c judges. A producer resends each put until it
- * succeeds, through any proxy. A worker finishes its work although it has lost its connection. */
+/* Careful applications, whose effects sim_seen_effects.c judges. A producer resends each put until
+ * it succeeds, through any proxy. A worker finishes its job even if it has lost its connection. */
 #include <inttypes.h>
 
 #include "sim/sim_app.h"

@@ -181,7 +181,7 @@ void sim_operator_rewrite(struct sim_node *n, const struct sim_proxy *from, stru
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {
         struct cb_command *q = &m->requests[i].command;
-        /* For an unknown tube, or at a small limit of tubes, its reply is not that of pause-tube. */
+        /* For an unknown tube, or at a small limit of tubes, pause-tube gets another reply. */
         if (q->op == CB_OP_PAUSE_TUBE && core_level(n->core) >= JSM_LEVEL_ORDER &&
             !s->options.has_small_limits && !cb_span_eq(q->tube, cb_span_str("no-such-tube")) &&
             sim_one_in(s, 2)) {

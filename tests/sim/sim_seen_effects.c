@@ -16,7 +16,7 @@ static bool is_newer(struct seen_body a, struct seen_body b)
     return a.key == b.key && a.version > b.version;
 }
 
-/* Returns the counter of the reason for which a put that was given up may have come back, or NULL. */
+/* Returns the counter of the excuse for a put that was given up and came back, or NULL. */
 static uint64_t *
 excuse_late_put(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
 {

@@ -1,5 +1,5 @@
-/* Buries or kicks the jobs of a tube that match a filter, and takes a job from its worker. Both need
- * feature level 7.
+/* Buries or kicks the jobs of a tube that match a filter, and takes a job from its worker. Both
+ * need feature level 7.
  *
  * Owns:     the list of jobs.
  * Threads:  one; calls block.

@@ -2,7 +2,8 @@
  *
  * resend-window recognizes a resend only if the first put and the close of its connection are
  * earlier in the log. Sessions take turns, so a resend through another proxy could get ahead of
- * both. Two rules prevent that, and a third lets a proxy mark the puts that are late anyway. All apply only while a policy has resend-window. */
+ * both. Two rules prevent that, and a third lets a proxy mark the puts that are late anyway.
+ * All apply only while a policy has resend-window. */
 #include "node/proposer/prop_internal.h"
 
 /* How long a new leader waits for the other proxies. They retry within 300 ms. */

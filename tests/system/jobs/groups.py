@@ -196,4 +196,5 @@ def an_old_leader_ignores_no_selection(options):
 
 
 if __name__ == "__main__":
-    testing.main([blocked, next_to_run, changing_policies, selecting, a_hanging_worker, an_old_leader_ignores_no_selection])
+    testing.main([blocked, next_to_run, changing_policies, selecting, a_hanging_worker,
+                  an_old_leader_ignores_no_selection])

@@ -131,7 +131,7 @@ bool jsm_group_must_await_worker(const struct jsm_job *j, enum jsm_transition wh
 void jsm_group_await_worker(struct jsm_job *j);
 /* Returns true during that delay. */
 bool jsm_group_awaits_worker(const struct jsm_job *j);
-/* Returns true if the waiting job must not expire now. The first ignores whether `ordered` is set. */
+/* Return true if the waiting job must not expire now. The first assumes that `ordered` is set. */
 bool jsm_group_is_behind(const struct jsm_job *j);
 bool jsm_group_spares(const struct jsm_job *j);
 /* Returns the stamp before which the job's wait does not count, or 0. */

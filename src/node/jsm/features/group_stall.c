@@ -1,6 +1,6 @@
 /* An ordered group that cannot continue, because its first job has failed or may still be running
- * in a worker that has lost its connection. Such a group is "stalled". Its later jobs do not expire,
- * or the operator who repairs it would lose its backlog. */
+ * in a worker that has lost its connection. Such a group is "stalled". Its later jobs do not
+ * expire, or the operator who repairs it would lose its backlog. */
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/group.h"
 

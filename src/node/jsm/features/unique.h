@@ -3,8 +3,8 @@
  * After such a put a run of the key must start, with all its attempts. A job is "abandoned" if a
  * worker has lost it. It cannot promise that run, because the worker may still delete it.
  *
- * Several jobs can have one key, because a reserved or buried job blocks no put. The index holds the
- * jobs of all states, because a bulk operation does not visit its jobs.
+ * Several jobs can have one key, because a reserved or buried job blocks no put. The index holds
+ * the jobs of all states, because a bulk operation does not visit its jobs.
  * Owns:     a job's `unique_key`, `open_runs` and `version`; the index.
  * Threads:  one. */
 #ifndef CB_NODE_JSM_FEATURES_UNIQUE_H

@@ -158,7 +158,8 @@ static void all_jobs_of_a_group_expire_while_none_has_failed(void **state)
 static void a_stalled_group_keeps_its_jobs_and_then_restarts_their_time(void **state)
 {
     begin(*state, POLICY(ORDERED, KEY(EXPIRE) = N(10)));
-    jsm_script_run(*state, PUT("[1]") PUT("[1]") PUT("[1]") GETS("c1", "1 [1]") "c1> bury 1 0; +99");
+    jsm_script_run(*state,
+        PUT("[1]") PUT("[1]") PUT("[1]") GETS("c1", "1 [1]") "c1> bury 1 0; +99");
     expire_all(*state);
     assert_int_equal(jsm_next_chore_ns(jsm_script_machine(*state)), JSM_NEVER);
     jsm_script_run(*state, "c1> delete 1; +9.9");
