@@ -96,7 +96,7 @@
     X(p33_runs, "runs of keys whose bodies are updated")                                           \
     X(p33_in_bulk, "of a replaced body, whose job a bulk requeue had held")                        \
     X(late_puts, "puts that were kept aside because their resends came first")                     \
-    X(late_puts_at_limit, "puts that came back late, in a seed with small limits")                 \
+    X(effects_at_limit, "jobs that came back out of turn, in a seed with small limits")            \
     X(late_puts_unreported, "puts that came back late, and whose session then ended")              \
     X(grants_repeated, "grants that a proxy had confirmed after a gap")                            \
     X(grants_withheld, "grants that had ended by then")                                            \

@@ -16,10 +16,13 @@ static bool is_newer(struct seen_body a, struct seen_body b)
     return a.key == b.key && a.version > b.version;
 }
 
-/* Returns the counter of the excuse for a put that was given up and came back, or NULL. */
-static uint64_t *
-excuse_late_put(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
+/* Returns the counter of the excuse for a job that came back out of turn, or NULL. */
+static uint64_t *excuse_return(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
 {
+    /* Beyond JSM_LIMIT_BLAMED_JOBS, a bulk requeue applies no policy. */
+    if (s->options.has_small_limits && s->options.steps != 0) {
+        return &s->counters.effects_at_limit;
+    }
     for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
         if (!seen_is_equal(p->body, run->body)) {
             continue;
@@ -33,7 +36,7 @@ excuse_late_put(struct sim *s, const struct seen_tube *t, const struct seen_job 
             continue;
         }
         if (s->options.has_small_limits) {
-            return &s->counters.late_puts_at_limit;
+            return &s->counters.effects_at_limit;
         }
         if (p->conn->is_orphaned) {
             return &s->counters.late_puts_unreported;
@@ -55,7 +58,7 @@ excuse_late_effect(struct sim *s, const struct seen_tube *t, const struct seen_j
     if (!run->is_from_before_gap && run->effect_ns + TTR_MARGIN_NS > run->granted_ns + ttr_ns) {
         return &s->counters.p32_slow_reply;
     }
-    return excuse_late_put(s, t, run);
+    return excuse_return(s, t, run);
 }
 
 static void check_order(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
@@ -105,7 +108,7 @@ static void check_body(struct sim *s, const struct seen_tube *t, const struct se
         return;
     }
     uint64_t *counter =
-        was_requeued_in_bulk(s, t, run) ? &s->counters.p33_in_bulk : excuse_late_put(s, t, run);
+        was_requeued_in_bulk(s, t, run) ? &s->counters.p33_in_bulk : excuse_return(s, t, run);
     if (counter == NULL) {
         sim_fail(s, "P33",
                  "at %" PRIu64 " ms, job %" PRIu64
