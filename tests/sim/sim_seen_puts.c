@@ -112,7 +112,9 @@ static bool may_be_remembered(const struct sim *s,
             last = j;
         }
     }
-    if (last != NULL && (last->how == SEEN_FAILED || last->how == SEEN_CLEARED)) {
+    /* A late put gets the id of an equal one, whatever became of that job. */
+    bool may_be_late = window == CB_POLICY_RESEND_WINDOW && s->counters.late_puts > 0;
+    if (!may_be_late && last != NULL && (last->how == SEEN_FAILED || last->how == SEEN_CLEARED)) {
         return false;
     }
     uint64_t seen_ns = first_seen_ns(t, p);
@@ -159,30 +161,14 @@ static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_
     return NULL;
 }
 
-/* A late put gets the id of an equal one, whatever became of that job. A reset can then hide that
- * its client has read the reply. */
-static const struct seen_put *
-take_reset(const struct sim *s, struct seen_tube *t, const struct seen_put *p)
-{
-    for (struct seen_put *q = t->puts; q != NULL && s->counters.late_puts > 0; q = q->next) {
-        if (q->id == p->id && q->conn->was_reset && !q->has_excused &&
-            seen_is_equal(q->body, p->body) && shares_id(t, q)) {
-            q->has_excused = true;
-            return q;
-        }
-    }
-    return NULL;
-}
-
 /* Returns the counter of the put's excuse, or NULL. */
 static uint64_t *excuse(struct sim *s, struct seen_tube *t, const struct seen_put *p)
 {
     if (may_be_remembered(s, t, p, CB_POLICY_DEDUP_WINDOW)) {
         return &s->counters.p22_duplicates;
     }
-    const struct seen_put *q = may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW)
-                                   ? take_doubt(t, p)
-                                   : take_reset(s, t, p);
+    const struct seen_put *q =
+        may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW) ? take_doubt(t, p) : NULL;
     if (q != NULL) {
         return q->answered_ns == SEEN_NEVER ? &s->counters.p22_after_unanswered
                : q->conn->was_reset         ? &s->counters.p22_after_reset
