@@ -161,10 +161,26 @@ static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_
     return NULL;
 }
 
+/* A put that was kept aside meets dedup-window later, and can then match a job with another id. */
+static bool
+may_be_duplicate(const struct sim *s, const struct seen_tube *t, const struct seen_put *p)
+{
+    struct seen_put kept = *p;
+    bool may_be_kept = seen_policy(t, CB_POLICY_RESEND_WINDOW) > 0 && shares_id(t, p);
+    for (const struct seen_job *j = t->jobs; may_be_kept && j != NULL; j = j->next) {
+        kept.id = j->id;
+        if (j->id > p->id && seen_is_equal(j->body, p->body) &&
+            may_be_remembered(s, t, &kept, CB_POLICY_DEDUP_WINDOW)) {
+            return true;
+        }
+    }
+    return may_be_remembered(s, t, p, CB_POLICY_DEDUP_WINDOW);
+}
+
 /* Returns the counter of the put's excuse, or NULL. */
 static uint64_t *excuse(struct sim *s, struct seen_tube *t, const struct seen_put *p)
 {
-    if (may_be_remembered(s, t, p, CB_POLICY_DEDUP_WINDOW)) {
+    if (may_be_duplicate(s, t, p)) {
         return &s->counters.p22_duplicates;
     }
     const struct seen_put *q =
