@@ -56,7 +56,7 @@ cb_lint(purity_self ${CMAKE_CURRENT_SOURCE_DIR}/purity.sh --self-test ${CMAKE_C_
 cb_lint_pure(nd_jsm cb_base)
 cb_lint_pure(nd_entry nd_jsm cb_base)
 cb_lint_pure(nd_link_frame cb_base)
-cb_lint_pure(nd_proposer nd_entry nd_jsm cb_wire cb_base)
+cb_lint_pure(nd_proposer nd_budget nd_entry nd_jsm cb_wire cb_base)
 cb_lint_pure(nd_health cb_base)
 cb_lint_pure(nd_budget cb_base)
 cb_lint_pure(px_protocol cb_base)

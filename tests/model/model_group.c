@@ -72,7 +72,8 @@ bool model_must_await_worker(const struct model *m, const struct model_job *j)
 bool model_worker_may_have_moved(const struct model *m, const struct model_job *j)
 {
     return m->level >= JSM_LEVEL_ORDER && j->group.len > 0 && model_is_ordered(m, j->tube) &&
-           !model_is_released(j->holder) && j->holder->session->detached;
+           j->reserves - 1 == j->releases && !model_is_released(j->holder) &&
+           j->holder->session->detached;
 }
 
 bool model_awaits_worker(const struct model_job *j)

@@ -13,7 +13,9 @@ static bool is_ordered(const struct jsm_job *j)
 
 bool jsm_group_worker_may_have_moved(const struct jsm_job *j)
 {
-    return is_ordered(j) && jsm_has(j->tube->machine, JSM_RULE_DELETE_WHILE_DETACHED) &&
+    /* An earlier worker that did not release the job could delete it under this one. */
+    return is_ordered(j) && j->reserves - 1 == j->releases &&
+           jsm_has(j->tube->machine, JSM_RULE_DELETE_WHILE_DETACHED) &&
            jsm_bulk_requeue_of(j->holder) == NULL && j->holder->session->is_detached;
 }
 

@@ -25,7 +25,6 @@ static bool sends_a_message(void)
 static int setup(void **state)
 {
     (void)state;
-    rig_init(&r);
     rig_start_with(&r, WIRE_PROTOCOL_REVISION);
     allow(1);
     rig_connect(&r, 0);
