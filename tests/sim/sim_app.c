@@ -328,7 +328,7 @@ void app_quit(struct app *a)
 
 static void resend(struct app *a);
 
-static void send_put(struct app *a)
+void app_send_put(struct app *a)
 {
     char body[TEXT_MAX / 2];
     char text[TEXT_MAX];
@@ -363,7 +363,7 @@ static void resend(struct app *a)
     a->put.resends_left--;
     a->sim->counters.app_resends++;
     a->patience_ns = cb_max(a->patience_ns, MILLIS(500));
-    send_put(a);
+    app_send_put(a);
 }
 
 void app_put(
@@ -375,5 +375,5 @@ void app_put(
     a->put.first_ns = sim_now(a->sim);
     a->put.then = then;
     a->put.give_up = give_up;
-    send_put(a);
+    app_send_put(a);
 }

@@ -62,7 +62,7 @@ struct app {
     struct seen_job *run; /* its latest */
     uint64_t doomed_id;   /* a job that another connection of its dying process held */
 
-    struct {
+    struct app_put {
         struct seen_body body;
         uint32_t delay_s, resends_left;
         uint64_t first_ns;
@@ -108,6 +108,8 @@ void app_send(struct app *a, app_answered *then, const char *fmt, ...) CB_PRINTF
 /* Puts a job in the application's tube, and resends it a few times if no reply arrives. */
 void app_put(
     struct app *a, struct seen_body body, uint32_t delay_s, app_answered *then, app_step *give_up);
+/* Sends `a->put`, for the first time or again. */
+void app_send_put(struct app *a);
 /* These do nothing without a connection. */
 void app_half_close(struct app *a);
 void app_close(struct app *a);

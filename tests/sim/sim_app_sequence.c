@@ -11,6 +11,7 @@
 enum style { STAYS, CLOSES, PIPES, STYLE_COUNT };
 
 static void send_next(struct app *a);
+static void send_again(struct app *a);
 
 /* Equal bodies come in pairs, so that no later put hides the loss of the second. */
 static struct seen_body body_after(const struct app *a, struct seen_body last)
@@ -23,24 +24,35 @@ static struct seen_body body_after(const struct app *a, struct seen_body last)
 
 static void on_put(struct app *a, const struct app_reply *r)
 {
-    if (app_is(r, "INSERTED")) {
+    bool is_done = app_is(r, "INSERTED");
+    if (is_done) {
         a->place++;
         a->job_body = body_after(a, a->job_body);
     }
     if (a->style != STAYS) {
         app_close(a);
     }
-    app_after(a, 0, sim_one_in(a->sim, 4) ? SECONDS(5) : MILLIS(500), send_next);
+    /* After a refusal it is still the same put, of which an earlier copy may be a job. */
+    app_after(a, 0, sim_one_in(a->sim, 4) ? SECONDS(5) : MILLIS(500),
+              is_done ? send_next : send_again);
+}
+
+static void send_again(struct app *a)
+{
+    a->patience_ns = sim_between(a->sim, SEEN_PATIENCE_MIN_NS, SECONDS(3));
+    app_send_put(a);
+    if (a->style == PIPES) {
+        app_half_close(a);
+    }
 }
 
 static void send_next(struct app *a)
 {
-    a->patience_ns = sim_between(a->sim, SEEN_PATIENCE_MIN_NS, SECONDS(3));
-    app_put(a, a->job_body, 0, on_put, send_next);
-    a->put.resends_left = UINT32_MAX;
-    if (a->style == PIPES) {
-        app_half_close(a);
-    }
+    a->put = (struct app_put){.body = a->job_body,
+                              .resends_left = UINT32_MAX,
+                              .first_ns = sim_now(a->sim),
+                              .then = on_put};
+    send_again(a);
 }
 
 /* ---- workers ---- */

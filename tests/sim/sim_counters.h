@@ -84,7 +84,6 @@
     X(p22_after_unanswered, "excused by an equal put that got no reply")                           \
     X(p22_after_unconfirmed, "excused by an equal put whose proxy failed within 2 s")              \
     X(p22_after_reset, "excused by an equal put whose client read the reply, and then reset")      \
-    X(p22_after_repeated, "excused by an equal put that timed out twice or more")                  \
     X(p22_expired, "excused because expire deletes jobs of the tube")                              \
     X(p29_at_limit, "reservations with which workers held as many jobs as the group allows")       \
     X(p30_pairs, "pairs of puts that waited together in an ordered group")                         \

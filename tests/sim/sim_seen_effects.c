@@ -20,7 +20,7 @@ static bool is_newer(struct seen_body a, struct seen_body b)
 static uint64_t *excuse_return(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
 {
     /* Beyond JSM_LIMIT_BLAMED_JOBS, a bulk requeue applies no policy. */
-    if (s->options.has_small_limits && s->options.steps != 0) {
+    if (s->counters.limit_BLAMED_JOBS > 0) {
         return &s->counters.effects_at_limit;
     }
     for (const struct seen_put *p = t->puts; p != NULL; p = p->next) {
@@ -35,6 +35,7 @@ static uint64_t *excuse_return(struct sim *s, const struct seen_tube *t, const s
         if (!seen_is_equal(p->body, run->body) || p->answered_ns != SEEN_NEVER) {
             continue;
         }
+        /* The table of recent puts shrinks with these limits, and counts no hit. */
         if (s->options.has_small_limits) {
             return &s->counters.effects_at_limit;
         }

@@ -125,26 +125,13 @@ static bool may_be_remembered(const struct sim *s,
            is_within(s, seen_ns, p->first_ns, seen_policy(t, window));
 }
 
-/* A known gap: if several copies of one put wait at the leader together, two of them can become
- * jobs. The last resend uses up only one, so the other absorbs the next equal put. */
-static bool was_given_up_twice(const struct seen_tube *t, const struct seen_put *q)
-{
-    const struct seen_put *p = t->puts;
-    while (p != NULL && (p == q || p->first_ns != q->first_ns || p->answered_ns != SEEN_NEVER ||
-                         !seen_is_equal(p->body, q->body))) {
-        p = p->next;
-    }
-    return p != NULL;
-}
-
 /* Returns true if the cluster cannot have known that the client read the reply. A proxy that
  * reaches the cluster reports that within two seconds. */
 static bool is_in_doubt(const struct seen_tube *t, const struct seen_put *q)
 {
     const struct seen_conn *c = q->conn;
     if (q->answered_ns == SEEN_NEVER) {
-        /* A careful producer resends each put, which uses it up. */
-        return t->use != SEEN_EQUAL_JOBS || was_given_up_twice(t, q);
+        return t->use != SEEN_EQUAL_JOBS; /* there, each is resent, which uses it up */
     }
     return c->confirmed_ns < q->answered_ns &&
            (c->was_reset ||
@@ -198,9 +185,6 @@ static uint64_t *excuse(struct sim *s, struct seen_tube *t, const struct seen_pu
     }
     const struct seen_put *q =
         may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW) ? take_doubt(t, p) : NULL;
-    if (q != NULL && q->answered_ns == SEEN_NEVER && t->use == SEEN_EQUAL_JOBS) {
-        return &s->counters.p22_after_repeated;
-    }
     if (q != NULL) {
         return q->answered_ns == SEEN_NEVER ? &s->counters.p22_after_unanswered
                : q->conn->was_reset         ? &s->counters.p22_after_reset
