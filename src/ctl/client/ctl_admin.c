@@ -1,6 +1,7 @@
 #include "ctl/client/ctl_admin.h"
 
 #include "common/wire/wire_admin.h"
+#include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
 
 bool ctl_admin_apply(struct ctl_leader *l,
@@ -36,6 +37,13 @@ bool ctl_admin_check_level(struct ctl_leader *l,
                            const char *what)
 {
     const struct wire_status *leader = ctl_leader_status(l);
+    if (leader == NULL) {
+        struct cb_span reply;
+        if (!ctl_leader_call(l, CTL_RPC_STATUS, CB_SPAN_NULL, &reply)) { /* finds a live node */
+            return false;
+        }
+        leader = ctl_leader_status(l);
+    }
     if (leader == NULL || leader->level >= level) {
         return true;
     }

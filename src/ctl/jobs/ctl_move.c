@@ -68,12 +68,8 @@ bool ctl_move_reserved(struct ctl_queue *q, enum cb_op op, const struct ctl_job 
                                        .count = 1U << WIRE_JOB_RESERVED,
                                        .reserves = (uint32_t)job->row.reserves,
                                        .kicks = (uint32_t)job->row.kicks};
-    struct wire_tube_row row;
     struct cb_reply reply;
-    uint64_t next_id = 0;
-    /* The level is known once the leader has answered a request. */
-    return ctl_queue_tube(q, "default", &row, &next_id) &&
-           ctl_admin_check_level(q->leader, q->targets, cb_op_specs[op].level, "--force") &&
+    return ctl_admin_check_release(q->leader, q->targets, op, "--force") &&
            ctl_admin_apply(q->leader, &command, 1, &reply) &&
            (reply.code == CB_REPLY_DONE || has_had_effect(q, op, job));
 }
