@@ -86,7 +86,8 @@ static const struct cb_option table[] = {
      .max = 3600 * CB_NS_PER_S,
      .offset = AT(session_timeout_ns),
      .help =
-         "after this time without contact with a proxy, its clients' reserved jobs become ready"},
+         "after this time without contact with a proxy, its clients' reserved jobs become ready; "
+         "ordered jobs wait until their TTR ends"},
     {.long_name = "max-jobs",
      .kind = CB_OPTION_NUMBER,
      .arg = "N",
