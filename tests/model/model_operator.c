@@ -1,5 +1,6 @@
 /* The operations of the operator role. */
 #include "common/base/cb_limits.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/model_group.h"
 #include "model/model_schedule.h"
@@ -112,6 +113,9 @@ static uint64_t load_job(struct model *m, const struct model_source *s, const st
     j->origin = x.origin.len > 0 ? model_copy(x.origin) : (struct model_bytes){0};
     j->due_age = x.due_age_ns != 0 ? x.due_age_ns : q->delay * CB_NS_PER_S;
     model_set_key(m, j);
+    if (j->key.ptr != NULL && m->level >= JSM_LEVEL_ORDER) {
+        j->open_runs = (uint32_t)cb_excess(q->reserves, (uint64_t)q->releases + q->buries);
+    }
     model_group_load(m, j, &x);
     m->jobs = cb_realloc(m->jobs, (m->n_jobs + 1) * sizeof(struct model_job *));
     uint32_t at = m->n_jobs++;

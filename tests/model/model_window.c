@@ -443,13 +443,14 @@ static bool was_resent(struct model *m, const struct model_resend *r, bool has_s
     const struct cb_command q = {
         .pri = r->pri, .delay = r->delay, .ttr = r->ttr, .body = model_span(r->body)};
     struct model_recent *later = find_recent(m, model_span(r->tube), &q);
-    bool was = later != NULL && later->is_unmatched && later->put.order > r->order &&
-               (has_session_ended ? later->session != r->conn->session->id
-                                  : later->conn_order != r->conn->order);
-    if (was) {
-        later->is_unmatched = false;
+    if (later == NULL || later->put.order < r->order) {
+        return false;
     }
-    return was;
+    bool is_own = later->session == r->conn->session->id;
+    bool takes =
+        is_own && later->is_unmatched && !has_session_ended && later->conn_order != r->conn->order;
+    later->is_unmatched &= !takes;
+    return takes || !is_own;
 }
 
 void model_doubt(struct model *m, const struct model_conn *c, bool has_session_ended)

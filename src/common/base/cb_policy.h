@@ -135,4 +135,11 @@ static inline bool cb_policy_is_ordered(const struct cb_policy *p)
     return cb_policy_get(p, CB_POLICY_ORDERED) != NULL && cb_policy_get(p, CB_POLICY_GROUP) != NULL;
 }
 
+/* Returns true if a duplicate put replaces the body of the waiting job. */
+static inline bool cb_policy_updates(const struct cb_policy *p)
+{
+    return cb_policy_get(p, CB_POLICY_ON_DUPLICATE) != NULL &&
+           cb_policy_get(p, CB_POLICY_UNIQUE) != NULL;
+}
+
 #endif

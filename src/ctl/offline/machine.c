@@ -58,8 +58,8 @@ bool machine_give_tail(const struct jsm *m, struct archive_sink *sink)
 void machine_put_extras(struct cb_buf *out, struct cb_extras extras)
 {
     extras.unique_key = CB_SPAN_NULL; /* it depends on the policy where the job arrives */
-    /* Like a reservation, this refers to a worker of the source. Without it, the copy needs no
-     * higher feature level. */
+    /* A restore derives this from the job's counts. Without it, the copy needs no higher feature
+     * level. */
     extras.open_runs = 0;
     extras.version = 0; /* it counts the source's puts */
     /* These only inform, and would keep earlier releases from reading the backup. */
@@ -126,9 +126,15 @@ static bool on_job(struct archive_sink *s, const struct archive_job *job)
     jsm_seed_level(b->machine, cb_extras_level(&view.extras), CB_VERSION);
     /* The leader would raise the feature level only after `expire` has deleted the job. */
     const struct cb_policies *set = jsm_read_policies(b->machine);
-    if (cb_policies_spare(set, cb_policies_match(set, job->tube), view.extras.origin,
+    const struct cb_policy *policy = cb_policies_match(set, job->tube);
+    if (cb_policies_spare(set, policy, view.extras.origin,
                           cb_condition_of_body(job->body) == CB_CONDITION_FAILED)) {
         jsm_seed_level(b->machine, CB_POLICY_LEVEL_SPARES, CB_VERSION);
+    }
+    /* Below this level the job could absorb a put, and then be deleted by its old worker. */
+    if (cb_policy_get(policy, CB_POLICY_UNIQUE) != NULL &&
+        view.reserves > (uint64_t)view.releases + view.buries) {
+        jsm_seed_level(b->machine, JSM_LEVEL_ORDER, CB_VERSION);
     }
     jsm_seed_job(b->machine, &view, job->rank);
     return true;

@@ -131,12 +131,6 @@ static void put_beside(struct jsm_put *p, struct jsm_job *abandoned)
  * cannot order the bodies, because an update keeps the id. */
 #define IS_CURRENT UINT64_C(1)
 
-static bool updates(const struct jsm_tube *t)
-{
-    return cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL &&
-           cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL;
-}
-
 static bool is_newer(const struct jsm_job *j, uint64_t version)
 {
     return (j->extras->version & IS_CURRENT) != 0 && j->extras->version > version;
@@ -240,7 +234,7 @@ static bool is_in_order(const struct jsm_job *j)
 struct jsm_job *jsm_unique_find_newer(const struct jsm_job *j)
 {
     struct cb_span key = jsm_extras_key(jsm_extras_of(j));
-    if (key.len == 0 || !updates(j->tube) || is_in_order(j)) {
+    if (key.len == 0 || !cb_policy_updates(j->tube->policy) || is_in_order(j)) {
         return NULL;
     }
     struct jsm_job *newer = jsm_unique_find(j->tube, key, NULL);
@@ -285,7 +279,7 @@ bool jsm_unique_put(struct jsm_put *p)
         }
         return false;
     }
-    if (updates(t) && jsm_has(m, JSM_RULE_BODY_VERSIONS)) {
+    if (cb_policy_updates(t->policy) && jsm_has(m, JSM_RULE_BODY_VERSIONS)) {
         p->body_version = version_of(p);
     }
     struct jsm_job *match = find_match(p);
@@ -293,7 +287,7 @@ bool jsm_unique_put(struct jsm_put *p)
     if (match == NULL || jsm_expiry_is_overdue(match)) {
         return false;
     }
-    if (updates(t)) {
+    if (cb_policy_updates(t->policy)) {
         update(p, match);
     } else if (jsm_has(m, JSM_RULE_PUT_BESIDE_ABANDONED) && jsm_is_abandoned(match)) {
         put_beside(p, match);

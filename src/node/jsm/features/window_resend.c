@@ -111,13 +111,6 @@ static struct jsm_tracked *find_first(const struct jsm_conn *c,
     return NULL;
 }
 
-/* A standby can become a job seconds later, when a newer body of its key has run. */
-static bool updates_body(const struct jsm_tube *t)
-{
-    return cb_policy_get(t->policy, CB_POLICY_UNIQUE) != NULL &&
-           cb_policy_get(t->policy, CB_POLICY_ON_DUPLICATE) != NULL;
-}
-
 static bool stands_by(const struct jsm_put *p, struct jsm_conn *c, uint64_t request)
 {
     return jsm_job_fits(p->tube->machine, jsm_tube_name(p->tube), p->body.len) &&
@@ -165,8 +158,10 @@ bool jsm_resend_absorb(struct jsm_put *p,
     p->first_seq = first->put.seq;
     if (first->conn == NULL) {
         jsm_policy_count(m, cb_policy_get(t->policy, CB_POLICY_RESEND_WINDOW), CB_ACTION_RESEND);
-    } else if (updates_body(t) || !stands_by(p, first->conn, first->request)) {
-        return false; /* it might be new work, and cannot be kept */
+    } else if (cb_policy_updates(t->policy) || !stands_by(p, first->conn, first->request)) {
+        /* It might be new work, and cannot be kept. Under on-duplicate=update a standby could
+         * become a job after a newer body of its key has run. */
+        return false;
     }
     *slow = jsm_remembered_slow(&first->put);
     jsm_put_reply(p, first->put.id);
@@ -266,14 +261,20 @@ void jsm_resend_arrived(struct jsm_conn *c, uint64_t position)
     jsm_standbys_release(c, position);
 }
 
-/* Returns true, once for each resend, if an equal put came while this one showed no sign of a
- * failure. The puts of a session that ends have failed together, so they are no resends. */
+/* Returns true if an equal put came while this one showed no sign of a failure, and may have been
+ * its resend. Another proxy can be any number of resends ahead. The put's own proxy keeps its
+ * reports in order, so it is at most one ahead, and the puts of its session fail together. */
 static bool take_resend(const struct jsm_tracked *t, enum jsm_doubt_source source)
 {
     struct jsm *m = t->conn->session->machine;
     struct jsm_recent *r = jsm_recent_find(m, t->put.digest);
-    if (r == NULL || !r->is_unmatched || r->seq < t->put.seq || r->conn_seq == t->conn->seq ||
-        (source == JSM_DOUBT_SESSION_ENDED && r->session == t->conn->session->id)) {
+    if (r == NULL || r->seq < t->put.seq) {
+        return false;
+    }
+    if (r->session != t->conn->session->id) {
+        return true;
+    }
+    if (!r->is_unmatched || r->conn_seq == t->conn->seq || source == JSM_DOUBT_SESSION_ENDED) {
         return false;
     }
     r->is_unmatched = false;

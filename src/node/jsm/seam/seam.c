@@ -348,6 +348,10 @@ void jsm_on_job_restored(struct jsm_job *j, const struct jsm_job_view *job)
     struct cb_extras x = job->extras;
     x.unique_key = jsm_unique_key(j->tube, job->body, key);
     x.version = 0;
+    if (x.unique_key.len > 0 && jsm_has(j->tube->machine, JSM_RULE_RESTORED_OPEN_RUNS)) {
+        /* The job keeps its id, so a worker of the source can still delete it. */
+        x.open_runs = (uint32_t)cb_excess(job->reserves, (uint64_t)job->releases + job->buries);
+    }
     jsm_group_of_restored(j->tube, job, &x, name);
     set_extras(j, &x);
     if (x.group.len > 0 && cb_policy_is_ordered(j->tube->policy)) {

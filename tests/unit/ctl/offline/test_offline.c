@@ -103,12 +103,13 @@ static uint32_t seeded_level(enum cb_policy_key key, const char *origin)
     struct cb_buf set = CB_BUF_NULL;
     struct cb_buf extras = CB_BUF_NULL;
     struct cb_policy policy = {.pattern = cb_span_str("m*")};
-    policy.values[key] = (struct cb_policy_value){.is_set = true, .n = 60};
+    policy.values[key] = (struct cb_policy_value){.is_set = true, .n = 1};
     cb_policy_encode(&set, &policy);
     machine_put_extras(&extras, (struct cb_extras){.origin = cb_span_str(origin), .open_runs = 1});
     const struct archive_job job = {.id = 1,
                                     .state = ARCHIVE_READY,
                                     .ttr_s = 1,
+                                    .counts = {[ARCHIVE_RESERVES] = 1},
                                     .tube = cb_span_str("mail"),
                                     .body = cb_span_str("x"),
                                     .extras = cb_buf_span(&extras)};
@@ -130,6 +131,7 @@ static void a_copy_has_the_lowest_feature_level_that_keeps_its_jobs(void **state
     assert_int_equal(seeded_level(CB_POLICY_EXPIRE, "other"), JSM_LEVEL_OPERATOR);
     assert_int_equal(seeded_level(CB_POLICY_EXPIRE, "more"), JSM_LEVEL_RECEIPTS);
     assert_int_equal(seeded_level(CB_POLICY_RESEND_WINDOW, "other"), JSM_LEVEL_RECEIPTS);
+    assert_int_equal(seeded_level(CB_POLICY_UNIQUE, "other"), JSM_LEVEL_ORDER);
 }
 
 int main(void)

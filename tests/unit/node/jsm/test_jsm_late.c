@@ -51,6 +51,21 @@ static void puts_that_fail_together_do_not_use_each_other_up(void **state)
                            "d1> tracked 0 0 5 a => INSERTED 1; d2> tracked 0 0 5 a => INSERTED 2");
 }
 
+/* A stalled cluster can get every copy of a put before any report of a failure. */
+static void copies_through_several_proxies_leave_no_put_in_doubt(void **state)
+{
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; d1> tracked 0 0 5 a; e1> tracked 0 0 5 a\n"
+                           "e1> received; c1> doubt; d1> doubt\n"
+                           "e1> tracked 0 0 5 a => INSERTED 4");
+}
+
+static void nor_does_a_first_copy_whose_failure_is_reported_last(void **state)
+{
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; d1> tracked 0 0 5 a; d1> doubt\n"
+                           "d2> tracked 0 0 5 a => INSERTED 2; d2> received; c1> doubt\n"
+                           "d2> tracked 0 0 5 a => INSERTED 3");
+}
+
 /* ---- a reply that the client's host has acknowledged ---- */
 
 static void an_acknowledged_reply_survives_a_crash_of_its_proxy(void **state)
@@ -128,6 +143,8 @@ int main(void)
         TEST(a_refused_resend_leaves_its_put),
         TEST(a_resend_before_any_sign_of_failure_uses_up_its_put),
         TEST(puts_that_fail_together_do_not_use_each_other_up),
+        TEST(copies_through_several_proxies_leave_no_put_in_doubt),
+        TEST(nor_does_a_first_copy_whose_failure_is_reported_last),
         TEST(an_acknowledged_reply_survives_a_crash_of_its_proxy),
         TEST(a_later_reset_still_puts_it_in_doubt),
         TEST(a_proxy_that_is_back_has_time_to_report_a_failure),

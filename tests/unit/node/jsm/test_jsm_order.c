@@ -236,6 +236,20 @@ static void an_operator_takes_only_the_reservation_that_it_saw(void **state)
     jsm_script_run(*state, "job 3 state=buried; c1> touch 3 => NOT_FOUND");
 }
 
+static void a_restored_job_absorbs_no_put_while_its_worker_may_run(void **state)
+{
+    struct cb_command load = {.op = CB_OP_LOAD_JOB, .token = 1, .position = 1, .id = 1, .ttr = 60,
+                              .tube = cb_span_str("default"), .body = cb_span_str("a"),
+                              .reserves = 2, .releases = 1};
+    begin(*state, POLICY(KEY(UNIQUE) = N(1)));
+    operate(*state, (struct cb_command){.op = CB_OP_LOAD_BEGIN, .token = 1, .id = 3});
+    operate(*state, load);
+    load.position = load.id = load.releases = 2;
+    load.body = cb_span_str("b");
+    operate(*state, load);
+    jsm_script_run(*state, "e1> put 5 0 60 a => INSERTED 3; e1> put 5 0 60 b => INSERTED 2");
+}
+
 static void a_grant_is_repeated_only_while_it_holds(void **state)
 {
     jsm_script_run(*state,
@@ -277,6 +291,7 @@ int main(void)
         TEST(the_bodies_decide_which_job_is_newer),
         TEST(a_holders_put_a_bury_and_an_order_keep_the_job),
         TEST_WITHOUT_RELOAD(an_operator_takes_only_the_reservation_that_it_saw),
+        TEST(a_restored_job_absorbs_no_put_while_its_worker_may_run),
         TEST(a_grant_is_repeated_only_while_it_holds),
         TEST(a_grant_from_before_an_upgrade_is_repeated_too),
     };
