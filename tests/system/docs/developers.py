@@ -16,6 +16,7 @@
 # runs: docs/reference/policies.md
 # runs: docs/reference/schedules.md
 # runs: docs/operations/namespaces.md#set-its-policies
+# runs: docs/INSTALL.md#without-systemd
 
 import contextlib
 import re
@@ -84,6 +85,14 @@ def workers_and_testing(options):
                  replace={r"\A": f"export COOLBEANS_IDENTITY={ca}/admin.bundle\n"})
         check("coolbeans" in r.follow("testing.md#replace-beanstalkd-in-a-test-suite",
                                       replace={"mktemp": f"mktemp -p {r.cluster.dir}"}), "the link is not used")
+
+
+def without_systemd(options):
+    with Cluster(options, "root", nodes=1, start=False) as c:
+        before = f"""export HOME={c.dir}; cd; trap 'kill $(jobs -p); wait' EXIT
+                     coolbeans cluster new prod --dir . n1=127.0.0.1\n"""
+        after = "\nuntil coolbeans status; do sleep 0.1; done; coolbeans put emails hello"  # the daemons start
+        manual.follow("docs/INSTALL.md#without-systemd", lambda script: shell.run(c, before + script + after))
 
 
 def retries(options):
@@ -175,5 +184,5 @@ def symfony(options):
 
 if __name__ == "__main__":
     shell.isolate()
-    testing.main([workers_and_testing, retries, duplicates_and_limits, groups, jobs_and_schedules, laravel, symfony,
+    testing.main([workers_and_testing, without_systemd, retries, duplicates_and_limits, groups, jobs_and_schedules, laravel, symfony,
                   manual.check_all_run])
