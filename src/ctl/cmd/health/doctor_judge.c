@@ -424,6 +424,15 @@ static void judge_locked_out(const struct visit *v, const struct wire_watch *w)
           w->cluster, v->facts->status.cluster);
 }
 
+static bool is_member_address(const struct ctl_status *s, const char *address)
+{
+    const struct ctl_member *m = s->members;
+    while (m < s->members + s->n && !(m->is_member && strcmp(m->grpc, address) == 0)) {
+        m++;
+    }
+    return m < s->members + s->n;
+}
+
 static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
 {
     if (!p->is_attached) {
@@ -439,8 +448,11 @@ static void judge_proxy(const struct visit *v, const struct wire_proxy *p)
         found(v, &check_proxy_draining, "this proxy is in drain mode");
     }
     for (uint32_t i = 0; i < p->n_stale; i++) {
-        found(v, &check_proxy_stale_node, "this proxy lists %s, which is not a member's address",
-              p->stale[i]);
+        /* The proxy's report can be from the middle of a `member replace`. */
+        if (!is_member_address(&v->facts->status, p->stale[i])) {
+            found(v, &check_proxy_stale_node,
+                  "this proxy lists %s, which is not a member's address", p->stale[i]);
+        }
     }
     if (p->migrate_from[0] != '\0') {
         found(v, &check_migration_unfinished, "this proxy still has migrate-from = %s",
