@@ -76,6 +76,7 @@ static void on_signal(void *ctx, int number)
         proxy_options_reload(p->options);
         cb_pending_reloaded(&p->pending);
         engine_set_job_size_max(p->cluster.engine, (uint32_t)p->options->job_size_max);
+        engine_set_early_delete(p->cluster.engine, p->options->early_delete);
         if (p->migrate != NULL) {
             migrate_set_job_size_max(p->migrate, (uint32_t)p->options->job_size_max);
         }
@@ -240,6 +241,7 @@ static void open_cluster(struct proxy *p, struct cb_span listeners)
     };
     cb_service_wait_for_release();
     proxy_cluster_open(&p->cluster, p->rpc, (uint32_t)o->job_size_max);
+    engine_set_early_delete(p->cluster.engine, o->early_delete);
 }
 
 static void serve(struct proxy *p)

@@ -114,7 +114,8 @@ struct sim_options {
     /* They load jobs too, and some requests become conditional. A history of clients cannot explain
      * that, so only the oracle and the answers are checked. */
     bool has_loads;
-    bool has_policies; /* they change what clients see, so the history is not checked either */
+    bool has_policies;     /* they change what clients see, so the history is not checked either */
+    bool has_early_delete; /* at every proxy */
     bool draws_small_limits;
     bool has_small_limits; /* in the state machine; it has policies or applications too */
     bool has_small_memory; /* the same, and without applications */

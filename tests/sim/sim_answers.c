@@ -5,6 +5,7 @@
 
 #include "common/base/cb_hash.h"
 #include "common/base/cb_map.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "model/model.h"
 #include "sim/sim.h"
@@ -19,6 +20,7 @@ struct result {
     uint32_t count;
     uint32_t body_len;
     uint64_t body_hash;
+    uint64_t at_ns;
     bool is_compared;
 };
 
@@ -158,6 +160,7 @@ void sim_answers_result(void *data, uint64_t session, const struct jsm_result *r
         .count = r->count,
         .body_len = (uint32_t)r->body.len,
         .body_hash = r->outcome == JSM_RESERVED ? cb_hash(r->body.ptr, r->body.len) : 0,
+        .at_ns = sim_now(s),
     };
 }
 
@@ -425,12 +428,68 @@ static size_t place_of_result(const struct sim *s,
     return at;
 }
 
+/* ---- --early-delete (P4) ---- */
+
+/* The log can lack an acknowledged delete only if its session has ended. */
+static bool has_lost_session(const struct sim *s, uint64_t instance)
+{
+    const struct sim_answers *a = s->answers;
+    for (size_t i = 0; i < a->n_sessions; i++) {
+        if (a->instance_of[2 * i + 1] == instance &&
+            model_session(sim_oracle_model(s->oracle), a->instance_of[2 * i]) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Checks a DELETED that its client read before the log had it; `e` may be NULL. Then it gives the
+ * record the time and the result of the log, which are what other connections can rely on. */
+static void take_early_delete(struct sim *s,
+                              const struct records *x,
+                              const struct binding *b,
+                              size_t place,
+                              const struct result *e)
+{
+    struct hist_record *r = history_at(s->history, place);
+    for (size_t i = x->next[place]; i != NO_RECORD; i = x->next[i]) {
+        const struct hist_record *later = history_at(s->history, i);
+        bool is_read = later->op == HIST_PEEK || later->op == HIST_STATS_JOB;
+        if (is_read && later->id == r->id && later->result == HIST_OK &&
+            (e == NULL || e->outcome == JSM_DELETED)) {
+            sim_fail(s, "P4", "connection %u sees job %" PRIu64 " after its delete", r->conn,
+                     r->id);
+        }
+    }
+    if (e == NULL ? !has_lost_session(s, b->instance)
+                  : e->outcome != JSM_DELETED && e->at_ns < r->invoke_ns + CB_NS_PER_S) {
+        sim_fail(s, "P4", "the early delete of job %" PRIu64 " by connection %u had no effect",
+                 r->id, r->conn);
+    }
+    s->counters.early_deletes++;
+    s->counters.early_deletes_lost += e == NULL || e->outcome != JSM_DELETED;
+    r->result = e != NULL ? expected(e) : HIST_UNKNOWN;
+    uint64_t at_ns = e != NULL ? e->at_ns : HIST_NEVER;
+    /* The replies that the proxy gave by itself meanwhile keep their place behind it. */
+    for (size_t i = place; i != NO_RECORD; i = x->next[i]) {
+        struct hist_record *later = history_at(s->history, i);
+        if (later->op != HIST_CLOSE && later->complete_ns < at_ns) {
+            if (i != place && is_in_log(later)) {
+                sim_fail(s, "P4", "a command of connection %u overtook its delete", r->conn);
+            }
+            later->complete_ns = at_ns;
+            later->result = e != NULL ? later->result : HIST_UNKNOWN;
+        }
+    }
+}
+
 static void check_conn(struct sim *s, const struct records *x, const struct binding *b)
 {
     size_t n;
     struct result *results = results_of(s->answers, b, &n);
     size_t first = 0; /* that is not compared yet */
     bool follows_deadline_soon = false;
+    uint64_t granted = 0; /* the last job */
     for (size_t i = x->of_conn[b->number]; i != NO_RECORD; i = x->next[i]) {
         const struct hist_record *r = history_at(s->history, i);
         if (!is_in_log(r)) {
@@ -441,6 +500,15 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
             first++;
         }
         size_t at = place_of_result(s, r, results, first, n);
+        if (s->options.has_early_delete && r->op == HIST_DELETE && r->result == HIST_OK &&
+            r->id == granted &&
+            (at == n || results[at].outcome != JSM_DELETED || results[at].at_ns > r->complete_ns)) {
+            take_early_delete(s, x, b, i, at < n ? &results[at] : NULL);
+            granted = 0;
+            if (at == n) {
+                continue;
+            }
+        }
         if (at == n && s->options.has_small_memory &&
             (r->result == HIST_NO_ROOM || r->result == HIST_ERROR)) {
             continue; /* the proxy has refused a connection that had only read */
@@ -453,6 +521,7 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
         }
         struct result *e = &results[at];
         e->is_compared = true;
+        granted = e->outcome == JSM_RESERVED ? e->id : granted;
         if (!is_answer(r, e, follows_deadline_soon)) {
             sim_fail(s, "answer",
                      "connection %u: op %d was answered with result %d, id %" PRIu64

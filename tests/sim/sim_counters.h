@@ -84,6 +84,8 @@
     X(p22_after_unanswered, "excused by an equal put that got no reply")                           \
     X(p22_after_unconfirmed, "excused by an equal put whose proxy failed within 2 s")              \
     X(p22_after_reset, "excused by an equal put whose client read the reply, and then reset")      \
+    X(early_deletes, "deletes whose client read the reply before the log had them")                \
+    X(early_deletes_lost, "those that had no effect, because their session or TTR ended first")    \
     X(p22_expired, "excused because expire deletes jobs of the tube")                              \
     X(p29_at_limit, "reservations with which workers held as many jobs as the group allows")       \
     X(p30_pairs, "pairs of puts that waited together in an ordered group")                         \

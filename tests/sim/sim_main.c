@@ -104,6 +104,7 @@ static void run_one(const struct sim_args *a, uint64_t seed, struct report *r)
     }
     o.has_policies |= a->has_policies && !o.has_small_disks;
     o.has_apps &= !o.has_policies;
+    o.has_early_delete |= a->has_early_delete;
     if (a->has_apps) {
         sim_options_use_apps(&o);
     }

@@ -176,6 +176,7 @@ void sim_options_draw(struct sim_options *o, uint64_t seed, uint32_t without)
     }
     o->draws_small_limits = (o->has_policies || o->has_apps) && cb_rng_chance(&rng, 1, 3);
     o->draws_resets = cb_rng_chance(&rng, 1, 8);
+    o->has_early_delete = cb_rng_chance(&rng, 1, 3);
 }
 
 void sim_options_print(const struct sim_options *o)
@@ -210,6 +211,7 @@ void sim_options_print(const struct sim_options *o)
            : o->has_loads    ? "; loads"
            : o->has_operator ? "; leases"
                              : "");
+    printf("%s", o->has_early_delete ? "; early deletes" : "");
     if (o->old_level != 0) {
         printf("; old members have feature level %u", o->old_level);
     }

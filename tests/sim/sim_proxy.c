@@ -267,6 +267,7 @@ void sim_proxy_boot(struct sim_proxy *p)
     p->instance = ++s->last_instance;
     p->conns_opened = 0;
     p->engine = engine_create(&config, &ops, sim_proxy_now(p));
+    engine_set_early_delete(p->engine, s->options.has_early_delete);
     after_event(p);
 }
 

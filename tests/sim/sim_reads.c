@@ -11,7 +11,7 @@ struct sim_read {
     uint64_t read;
     uint64_t conn;
     uint64_t index; /* the newest applied anywhere when it was sent */
-    bool is_note;   /* it reads nothing, so any leader may confirm it */
+    uint32_t kind;
     struct cb_buf tubes;
 };
 
@@ -26,9 +26,9 @@ void sim_reads_asked(struct sim *s, struct sim_reads *r, const struct wire_to_no
         *asked = (struct sim_read){.read = m->reads[i].read,
                                    .conn = m->reads[i].conn,
                                    .index = sim_oracle_index(s->oracle),
-                                   .is_note = m->reads[i].kind == WIRE_READ_SET_TUBES};
+                                   .kind = m->reads[i].kind};
         cb_buf_append(&asked->tubes, m->reads[i].tubes.ptr, m->reads[i].tubes.len);
-        s->counters.tubes_noted += asked->is_note;
+        s->counters.tubes_noted += asked->kind == WIRE_READ_SET_TUBES;
     }
 }
 
@@ -92,7 +92,10 @@ void sim_reads_answered(const struct sim_node *n,
                      n->id, m->reads[i].read);
         }
         n->sim->counters.reads_compared++;
-        if (!m->reads[i].again && !asked->is_note && index < asked->index) {
+        /* A note reads nothing, and a poll that finds a job becomes a request. */
+        bool is_reply = asked->kind != WIRE_READ_SET_TUBES &&
+                        (asked->kind != WIRE_READ_RESERVE || m->reads[i].outcome != 0);
+        if (!m->reads[i].again && is_reply && index < asked->index) {
             sim_fail(n->sim, "D5",
                      "node %" PRIu64 " answers read %" PRIu64 " with what was at index %" PRIu64
                      ", but index %" PRIu64 " was applied before the read was sent",

@@ -202,6 +202,7 @@ struct wire_result {
     uint32_t count;
     uint64_t id;
     struct cb_span body;
+    struct cb_job_stats stats; /* id 0: there are none */
 };
 
 /* Returns true if `count` is a flag, which has its own field in the message. */

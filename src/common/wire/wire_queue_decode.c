@@ -200,6 +200,17 @@ static enum wire_error check_result(const struct wire_result *r)
     return WIRE_OK;
 }
 
+static enum wire_error set_job_stats(struct cb_job_stats *s, const Coolbeans__V1__JobStats *p)
+{
+#define CB_STAT(name, type, key, level) s->name = FROM_##type(p->name);
+#include "common/base/cb_job_stat.def"
+    if (!cb_tube_name_is_valid(s->tube) ||
+        (s->origin.len > 0 && !cb_tube_name_is_valid(s->origin))) {
+        return WIRE_BAD_TUBE_NAME;
+    }
+    return s->state != 0 && s->state < WIRE_JOB_STATE_END ? WIRE_OK : WIRE_BAD_OP;
+}
+
 static enum wire_error add_result(struct wire_to_proxy *m, const Coolbeans__V1__Result *p)
 {
     struct wire_result *r = wire_to_proxy_add_result(m);
@@ -215,6 +226,10 @@ static enum wire_error add_result(struct wire_to_proxy *m, const Coolbeans__V1__
     enum wire_error e = check_result(r);
     if (wire_result_has_flag(r)) {
         r->count = p->flag != 0;
+    }
+    if (e == WIRE_OK && p->stats != NULL) {
+        bool is_of_job = r->outcome == WIRE_RESERVED && p->stats->id == r->id;
+        e = is_of_job ? set_job_stats(&r->stats, p->stats) : WIRE_BAD_FIELD;
     }
     if (e == WIRE_OK && m->n_results > 1 && r->number - 1 != r[-1].number) {
         e = WIRE_BAD_ORDER;
@@ -250,17 +265,6 @@ static enum wire_error set_tube_stats(struct cb_tube_stats *s, const Coolbeans__
 #define CB_STAT(name, type, key, level) s->name = FROM_##type(p->name);
 #include "common/base/cb_tube_stat.def"
     return cb_tube_name_is_valid(s->name) ? WIRE_OK : WIRE_BAD_TUBE_NAME;
-}
-
-static enum wire_error set_job_stats(struct cb_job_stats *s, const Coolbeans__V1__JobStats *p)
-{
-#define CB_STAT(name, type, key, level) s->name = FROM_##type(p->name);
-#include "common/base/cb_job_stat.def"
-    if (!cb_tube_name_is_valid(s->tube) ||
-        (s->origin.len > 0 && !cb_tube_name_is_valid(s->origin))) {
-        return WIRE_BAD_TUBE_NAME;
-    }
-    return s->state != 0 && s->state < WIRE_JOB_STATE_END ? WIRE_OK : WIRE_BAD_OP;
 }
 
 static enum wire_error set_any_stats(struct wire_read_result *r, const Coolbeans__V1__ReadResult *p)

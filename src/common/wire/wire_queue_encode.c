@@ -176,6 +176,18 @@ static Coolbeans__V1__Levels *make_levels(struct wire_arena *a, const struct wir
     return p;
 }
 
+static Coolbeans__V1__JobStats *make_job_stats(struct wire_arena *a,
+                                               const struct cb_job_stats *from)
+{
+    Coolbeans__V1__JobStats *p = wire_arena_take(a, sizeof(*p));
+    *p = (Coolbeans__V1__JobStats){
+        .base = BASE(job_stats),
+#define CB_STAT(name, type, key, level) .name = TO_##type(from->name),
+#include "common/base/cb_job_stat.def"
+    };
+    return p;
+}
+
 static Coolbeans__V1__Result *make_result(struct wire_arena *a, const struct wire_result *from)
 {
     Coolbeans__V1__Result *p = wire_arena_take(a, sizeof(*p));
@@ -189,6 +201,7 @@ static Coolbeans__V1__Result *make_result(struct wire_arena *a, const struct wir
         .count = wire_result_has_flag(from) ? 0 : from->count,
         .body = wire_lend(from->body),
         .flag = wire_result_has_flag(from) && from->count != 0,
+        .stats = from->stats.id != 0 ? make_job_stats(a, &from->stats) : NULL,
     };
     return p;
 }
@@ -226,18 +239,6 @@ static Coolbeans__V1__TubeStats *make_tube_stats(struct wire_arena *a,
         .base = BASE(tube_stats),
 #define CB_STAT(name, type, key, level) .name = TO_##type(from->name),
 #include "common/base/cb_tube_stat.def"
-    };
-    return p;
-}
-
-static Coolbeans__V1__JobStats *make_job_stats(struct wire_arena *a,
-                                               const struct cb_job_stats *from)
-{
-    Coolbeans__V1__JobStats *p = wire_arena_take(a, sizeof(*p));
-    *p = (Coolbeans__V1__JobStats){
-        .base = BASE(job_stats),
-#define CB_STAT(name, type, key, level) .name = TO_##type(from->name),
-#include "common/base/cb_job_stat.def"
     };
     return p;
 }

@@ -1,7 +1,7 @@
 /* Reads without the log. A read is right when this node still led after it came: then nobody else
  * has answered anything, and what this node has answered is in its machine (Raft thesis, section
- * 6.4). An entry that is applied says so too, and under load there is always one; when there is
- * none the other members are asked. One question at a time serves all reads that came before it. */
+ * 6.4). A later entry that is applied shows that too, but it takes a sync, so the other members
+ * are asked at once. One question at a time serves all reads that came before it. */
 #include "node/proposer/prop_internal.h"
 
 #include "common/base/cb_assert.h"
@@ -9,12 +9,10 @@
 /* A question without an answer: a message may be lost. */
 #define ASK_AGAIN_NS (100 * CB_NS_PER_MS)
 
-/* Reads wait that neither an entry on its way nor a confirmed round answers. While entries are on
- * their way the next one is near, and with it their answer. */
+/* Returns true if reads wait that neither an applied entry nor a confirmed round answers. */
 static bool is_wanted(const struct proposer *p)
 {
-    return p->is_serving && p->n_flights == 0 && p->reads_batch > p->batch &&
-           p->confirmed <= p->reads_round;
+    return p->is_serving && p->reads_batch > p->applied_batch && p->confirmed <= p->reads_round;
 }
 
 static bool is_open(const struct proposer *p)

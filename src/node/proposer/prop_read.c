@@ -116,6 +116,23 @@ static void hold(struct prop_held *held, uint64_t conn)
     }
 }
 
+static enum jsm_outcome
+poll_outcome(const struct proposer *p, const struct proposer_stream *st, const struct prop_read *r)
+{
+    struct cb_tube_list tubes;
+    return cb_tube_list_parse(cb_buf_span(&r->tubes), &tubes)
+               ? jsm_read_reserve_in(p->machine, st->session->id, r->conn, &tubes, moment_ns(p))
+               : jsm_read_reserve(p->machine, st->session->id, r->conn, moment_ns(p));
+}
+
+/* A poll that finds a job only makes the proxy send a request, so it needs no confirmation. */
+static bool
+is_confirmed(const struct proposer *p, const struct proposer_stream *st, const struct prop_read *r)
+{
+    return prop_confirm_covers(p, r) ||
+           (r->kind == WIRE_READ_RESERVE && poll_outcome(p, st, r) == JSM_RESERVED);
+}
+
 bool prop_read_is_ready(struct proposer *p,
                         struct proposer_stream *st,
                         struct prop_read *r,
@@ -124,7 +141,7 @@ bool prop_read_is_ready(struct proposer *p,
     if (r->batch == 0 || prop_list_is_left(p, r)) {
         return r->batch != 0 || r->notes <= p->notes.applied; /* to be asked again, or SET_TUBES */
     }
-    if (!prop_confirm_covers(p, r) || is_held(held, r->conn)) {
+    if (!is_confirmed(p, st, r) || is_held(held, r->conn)) {
         return false;
     }
     const struct jsm_session *s = jsm_session_get(p->machine, st->session->id);
@@ -214,19 +231,24 @@ static void answer_tube(struct proposer *p, const struct prop_read *r, struct wi
 #include "common/base/cb_tube_stat.def"
 }
 
+bool prop_read_job_stats(const struct proposer *p, uint64_t id, struct cb_job_stats *out)
+{
+    struct jsm_job_view v;
+    if (!jsm_read_job(p->machine, id, &v)) {
+        return false;
+    }
+    v.age_ns += prop_read_elapsed_ns(p);
+    v.left_ns = less(v.left_ns, prop_read_elapsed_ns(p));
+#define CB_STAT(name, type, key, level) out->name = v.name;
+#include "common/base/cb_job_stat.def"
+    return true;
+}
+
 static void
 answer_job(const struct proposer *p, const struct prop_read *r, struct wire_read_result *out)
 {
-    struct jsm_job_view v;
-    out->found = jsm_read_job(p->machine, r->id, &v) && may_see(r, v.tube);
-    if (!out->found) {
-        return;
-    }
-    out->stats_kind = WIRE_STATS_JOB;
-    v.age_ns += prop_read_elapsed_ns(p);
-    v.left_ns = less(v.left_ns, prop_read_elapsed_ns(p));
-#define CB_STAT(name, type, key, level) out->stats.job.name = v.name;
-#include "common/base/cb_job_stat.def"
+    out->found = prop_read_job_stats(p, r->id, &out->stats.job) && may_see(r, out->stats.job.tube);
+    out->stats_kind = out->found ? WIRE_STATS_JOB : WIRE_STATS_NONE;
 }
 
 static void answer_peek(struct proposer *p,
@@ -257,11 +279,7 @@ static void answer_reserve(struct proposer *p,
                            const struct prop_read *r,
                            struct wire_read_result *out)
 {
-    struct cb_tube_list tubes;
-    enum jsm_outcome o =
-        cb_tube_list_parse(cb_buf_span(&r->tubes), &tubes)
-            ? jsm_read_reserve_in(p->machine, st->session->id, r->conn, &tubes, moment_ns(p))
-            : jsm_read_reserve(p->machine, st->session->id, r->conn, moment_ns(p));
+    enum jsm_outcome o = poll_outcome(p, st, r);
     out->found = true;
     if (o != JSM_RESERVED) {
         out->outcome = (uint32_t)o;

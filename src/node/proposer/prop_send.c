@@ -5,6 +5,8 @@
 
 /* What a result takes besides its body, near enough. */
 #define RESULT_SIZE 32u
+/* The same for the statistics of a reserved job, besides their names. */
+#define STATS_SIZE 48u
 #define CONFIRM_NS (200 * CB_NS_PER_MS)
 
 static bool has_ready_read(struct proposer *p, struct proposer_stream *st)
@@ -85,7 +87,8 @@ add_results(struct proposer *p, struct proposer_stream *st, const struct jsm_ses
         st->cursor++;
         p->counters.bodies_hit += r.body.len > 0 && !r.is_away;
         p->counters.bodies_missed += r.is_away;
-        *wire_to_proxy_add_result(&p->message) = (struct wire_result){
+        struct wire_result *out = wire_to_proxy_add_result(&p->message);
+        *out = (struct wire_result){
             .number = r.number,
             .request = r.request,
             .conn = r.conn,
@@ -94,6 +97,10 @@ add_results(struct proposer *p, struct proposer_stream *st, const struct jsm_ses
             .id = r.id,
             .body = r.body,
         };
+        if (r.outcome == JSM_RESERVED && jsm_read_is_held(p->machine, st->session->id, &r) &&
+            prop_read_job_stats(p, r.id, &out->stats)) {
+            p->flow.message_bytes += STATS_SIZE + out->stats.tube.len + out->stats.origin.len;
+        }
         p->flow.message_bytes += RESULT_SIZE + r.body.len;
         p->counters.results_sent++;
     }

@@ -39,6 +39,9 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     cb_list_init(&e->reads_sent);
     cb_map_init(&e->by_read);
     cb_map_init(&e->late.guarded);
+    cb_list_init(&e->early.notes);
+    cb_map_init(&e->early.recent_tubes);
+    cb_map_init(&e->busy_lists);
     engine_queue_init(&e->queue, 1);
     engine_nodes_init(e);
     engine_cluster_init(e);
@@ -51,6 +54,9 @@ void engine_destroy(struct engine *e)
     CB_ASSERT(e->n_clients == 0);
     engine_cluster_fini(e);
     engine_late_fini(e);
+    engine_notes_drop(e);
+    cb_map_fini(&e->early.recent_tubes);
+    cb_map_fini(&e->busy_lists);
     engine_namespaces_fini(e);
     engine_queue_fini(&e->queue);
     cb_map_fini(&e->by_conn);
@@ -125,6 +131,11 @@ void engine_drain(struct engine *e)
     e->draining = true;
 }
 
+void engine_set_early_delete(struct engine *e, bool on)
+{
+    e->deletes_early = on;
+}
+
 void engine_set_job_size_max(struct engine *e, uint32_t size)
 {
     e->config.job_size_max = size;
@@ -186,6 +197,7 @@ uint64_t engine_wake_ns(const struct engine *e)
     if (e->conns_due_ns > e->now_ns && e->conns_due_ns < wake) {
         wake = e->conns_due_ns;
     }
+    wake = e->early.due_ns > e->now_ns ? cb_min(wake, e->early.due_ns) : wake;
     bool retries_reads = e->reads_retry_ns != 0 && !cb_list_is_empty(&e->reads_unsent);
     if (e->link.state == ENGINE_LINK_ATTACHED && e->link.writable && retries_reads &&
         e->reads_retry_ns < wake) {

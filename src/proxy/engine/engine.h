@@ -175,6 +175,8 @@ void engine_watch_closed(struct engine *e, uint32_t node, uint64_t now_ns);
 
 /* Puts are answered DRAINING from now on. */
 void engine_drain(struct engine *e);
+/* Lets the `delete` of a held job be acknowledged before the cluster has it. Off at first. */
+void engine_set_early_delete(struct engine *e, bool on);
 /* For the puts that begin from now on. */
 void engine_set_job_size_max(struct engine *e, uint32_t size);
 /* Closes all clients, takes no more, and ends the session; done when engine_is_stopped. */

@@ -23,7 +23,7 @@ engine_slot_add(struct engine_client *c, enum engine_slot_kind kind, enum bs_op 
 static void slot_remove(struct engine_client *c, struct engine_slot *s)
 {
     if (s->read != NULL) {
-        engine_read_remove(s->read);
+        engine_read_remove(c->engine, s->read);
     }
     cb_list_remove(&s->link);
     c->n_slots--;
@@ -78,7 +78,7 @@ end(struct engine_client *c, struct engine_slot *s, enum bs_reply word, size_t o
     histogram_add(&tally->times, c->engine->now_ns - s->taken_ns);
     if (s->kind == ENGINE_SLOT_READ) {
         c->n_reads--;
-        engine_read_remove(s->read);
+        engine_read_remove(c->engine, s->read);
         s->read = NULL;
     }
     if (s->big) {
@@ -239,9 +239,10 @@ void engine_answer_result(struct engine_client *c,
     if (r->outcome == WIRE_RESERVED) {
         engine_conn_reserves(c); /* by its id, too */
         engine_client_holds(c, r->id);
+        engine_grant_keep(c, r);
     }
     if (s->op == BS_OP_RESERVE || s->op == BS_OP_RESERVE_WITH_TIMEOUT) {
-        c->finds_jobs = r->outcome == WIRE_RESERVED;
+        engine_tubes_set_busy(c, r->outcome == WIRE_RESERVED);
     }
     end(c, s, word, before);
 }

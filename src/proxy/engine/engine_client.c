@@ -329,5 +329,6 @@ void engine_client_gone(struct engine_client *c, uint64_t now_ns)
     cb_buf_fini(&c->out);
     bs_parser_fini(&c->parser);
     cb_free(c->tubes.text);
+    cb_free(c->grant);
     cb_free(c);
 }

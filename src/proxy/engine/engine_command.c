@@ -134,7 +134,7 @@ static uint32_t count_of(const struct bs_command *command)
     return command->op == BS_OP_RESERVE_WITH_TIMEOUT ? command->timeout_s : command->count;
 }
 
-static void take_request(struct engine_client *c, struct bs_command *command)
+static struct cb_command request_of(const struct engine_client *c, const struct bs_command *command)
 {
     bool is_put = command->op == BS_OP_PUT;
     struct cb_command request = {
@@ -153,6 +153,21 @@ static void take_request(struct engine_client *c, struct bs_command *command)
         request.op = routes[command->op].op_in;
         request.tube = engine_namespace_name(c);
     }
+    return request;
+}
+
+static void delete_early(struct engine_client *c, const struct bs_command *command)
+{
+    const struct cb_command request = request_of(c, command);
+    engine_request_early(c, &request);
+    engine_client_lets_go(c, command->id);
+    answer_word(c, BS_OP_DELETE, BS_REPLY_DELETED);
+}
+
+static void take_request(struct engine_client *c, struct bs_command *command)
+{
+    const struct cb_command request = request_of(c, command);
+    bool is_put = command->op == BS_OP_PUT;
     if (is_put) {
         c->scope.is_producer = true;
         c->receipts.reported_below = request.position;
@@ -177,11 +192,11 @@ static void take_request(struct engine_client *c, struct bs_command *command)
 }
 
 /* A worker that does not wait mostly finds nothing, and that changes nothing: it is asked first
- * whether there is something to reserve. Not while there was the last time. */
+ * whether there is something to reserve. Not if these tubes had a job the last time. */
 static bool only_looks(const struct engine_client *c, const struct bs_command *command)
 {
     return command->op == BS_OP_RESERVE_WITH_TIMEOUT && command->timeout_s == 0 &&
-           c->engine->revision > 0 && !c->finds_jobs;
+           c->engine->revision > 0 && !engine_tubes_are_busy(c);
 }
 
 static struct engine_slot *
@@ -211,6 +226,7 @@ void engine_command_note_tubes(struct engine_client *c)
 
 static void take_tube_command(struct engine_client *c, struct bs_command *command)
 {
+    bool is_recent = engine_note_tube(c->engine, command->tube);
     if (!engine_tubes_may_note(c, command)) {
         take_request(c, command);
         if (!c->tubes.is_untracked) {
@@ -218,14 +234,21 @@ static void take_tube_command(struct engine_client *c, struct bs_command *comman
         }
         return;
     }
+    bool stay = engine_tubes_stay(c, command);
     const struct wire_result result = engine_tubes_change(c, command);
-    engine_conn_noted(c);
     engine_count(c->engine, (enum wire_counter)bs_word_counter(command->op));
-    struct engine_slot *s = take_read(c, command, WIRE_READ_SET_TUBES);
-    s->outcome = result.outcome;
-    s->count = result.count;
+    bool is_early = stay ? engine_may_reply_early(c->engine) : is_recent && engine_note_early(c);
+    struct engine_slot *s = is_early ? engine_slot_add(c, ENGINE_SLOT_ANSWERED, command->op)
+                                     : take_read(c, command, WIRE_READ_SET_TUBES);
     if (command->op == BS_OP_USE) {
         cb_buf_append(&s->text, command->tube.ptr, command->tube.len);
+    }
+    if (is_early) {
+        engine_answer_result(c, s, &result);
+    } else {
+        engine_conn_noted(c);
+        s->outcome = result.outcome;
+        s->count = result.count;
     }
 }
 
@@ -252,6 +275,13 @@ static bool refuse_for_memory(struct engine_client *c, const struct bs_command *
 
 static void take_command(struct engine_client *c, struct bs_command *command)
 {
+    enum engine_grant_use use = engine_grant_take(c, command);
+    if (use == ENGINE_GRANT_DELETE_EARLY) {
+        delete_early(c, command);
+    }
+    if (use != ENGINE_GRANT_UNUSED) {
+        return;
+    }
     if (command->op == BS_OP_QUIT) {
         c->finishing = true;
         return;

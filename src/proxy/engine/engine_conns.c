@@ -29,7 +29,7 @@ void engine_conns_tell_closed(struct engine *e)
         const struct cb_command command = {.op = CB_OP_CONN_CLOSE, .conn = e->closed[i]};
         (void)engine_queue_add(&e->queue, &command, NULL);
     }
-    e->n_closed = e->n_closed_sent = 0;
+    e->n_closed = e->n_closed_sent = e->early.n_closed_before = 0;
 }
 
 void engine_conn_begin(struct engine_client *c)

@@ -232,11 +232,11 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
 
 /* The same for struct engine_client; each is a bool. */
 static const size_t client_flags[] = {
-    offsetof(struct engine_client, eof),        offsetof(struct engine_client, half_closed),
-    offsetof(struct engine_client, finishing),  offsetof(struct engine_client, closing),
-    offsetof(struct engine_client, put_open),   offsetof(struct engine_client, is_known),
-    offsetof(struct engine_client, is_worker),  offsetof(struct engine_client, looks_for_jobs),
-    offsetof(struct engine_client, finds_jobs), offsetof(struct engine_client, may_hold_more),
+    offsetof(struct engine_client, eof),       offsetof(struct engine_client, half_closed),
+    offsetof(struct engine_client, finishing), offsetof(struct engine_client, closing),
+    offsetof(struct engine_client, put_open),  offsetof(struct engine_client, is_known),
+    offsetof(struct engine_client, is_worker), offsetof(struct engine_client, looks_for_jobs),
+    offsetof(struct engine_client, is_unused), offsetof(struct engine_client, may_hold_more),
 };
 #define N_FLAGS (sizeof client_flags / sizeof client_flags[0])
 

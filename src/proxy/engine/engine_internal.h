@@ -39,7 +39,7 @@ struct engine_queue {
 struct engine_read {
     struct cb_list link; /* in engine.reads_unsent or engine.reads_sent */
     struct wire_read wire;
-    struct engine_client *client;
+    struct engine_client *client; /* NULL for an early note */
     struct engine_slot *slot;
     uint8_t name[];
 };
@@ -153,10 +153,12 @@ struct engine_client {
     bool paused;      /* its owner was told not to read */
     bool put_open;    /* between a put's line and its outcome */
     uint64_t put_line_ns;
-    uint64_t last_request;  /* number of its last one */
-    uint64_t last_answered; /* of those, the last one whose result has come */
-    uint64_t again_from;    /* the first RESERVE_AGAIN after the last gap */
-    uint64_t wait_until_ns; /* when its last reserve times out; 0: never */
+    uint64_t last_request;      /* number of its last one */
+    uint64_t last_answered;     /* of those, the last one whose result has come */
+    uint64_t early_delete;      /* its last request that was acknowledged before it was applied */
+    uint64_t again_from;        /* the first RESERVE_AGAIN after the last gap */
+    uint64_t wait_until_ns;     /* when its last reserve times out; 0: never */
+    struct engine_grant *grant; /* its last job (engine_grant.c); may be NULL */
     struct engine_scope scope;
     struct engine_tubes tubes;
     struct engine_ahead ahead;
@@ -167,7 +169,7 @@ struct engine_client {
     bool is_known;       /* to the cluster, by a request or a note */
     bool is_worker;      /* the same: it has asked for jobs */
     bool looks_for_jobs; /* that is not known: it is one of engine.conns.workers */
-    bool finds_jobs;     /* its last reserve got one */
+    bool is_unused;      /* a flag that the handover of earlier releases has */
     size_t out_pending;  /* bytes of answers that have not left the process */
     struct cb_buf in;    /* not yet parsed */
     struct cb_buf out;
@@ -201,6 +203,7 @@ struct engine_link {
     uint32_t window;        /* unconfirmed messages that the leader allows; 0: it has set none */
     uint64_t probe_seq;     /* the message whose confirmation is awaited for the lease; 0: none */
     uint64_t probe_ns;
+    uint64_t confirmed_ns;       /* when the last confirmed probe was sent */
     uint64_t next_send;          /* number of the request to send next */
     uint64_t last_close;         /* the last request that reports the end of a client's input */
     uint64_t resend_end;         /* the last number that existed when the stream attached */
@@ -244,6 +247,16 @@ struct engine_gap {
     uint64_t stale_request, stale_result; /* a grant up to these numbers may have ended */
 };
 
+/* Changes that clients have had their replies for, and that can wait for the next message. */
+struct engine_early {
+    struct cb_list notes;       /* unsent, as struct engine_read (engine_note.c) */
+    uint32_t n_notes;           /* without a reply, sent or not */
+    uint32_t n_closed_before;   /* how many of engine.closed came before the unsent notes */
+    uint32_t n_deletes;         /* since the last message */
+    uint64_t due_ns;            /* then they are worth a message of their own; 0: there are none */
+    struct cb_map recent_tubes; /* the second until which each counts as recent, by its hash */
+};
+
 struct engine {
     struct engine_ops ops;
     struct engine_config config; /* its strings are the engine's own */
@@ -251,6 +264,7 @@ struct engine {
     uint64_t now_ns;
     bool draining;
     bool withholds_jobs;
+    bool deletes_early;
     bool quiescing; /* engine_handover.h */
     bool stopping;
     uint64_t leave_seq; /* the message that asked the leader to end the session; 0: none */
@@ -286,6 +300,8 @@ struct engine {
     bool has_receipts;         /* ...and that of PUT_TRACKED */
     bool has_late_reports;     /* ...and that of PUT_LATE */
     struct engine_gap gap;
+    struct engine_early early;
+    struct cb_map busy_lists;   /* the lists of tubes whose last reserve got a job, by their hash */
     struct cb_list unconfirmed; /* clients whose hosts may not have their replies to puts yet */
     uint64_t arrival_poll_ns;
     struct cb_buf received_jobs; /* the ids of the latest puts whose replies were received */
@@ -330,6 +346,13 @@ static inline bool engine_client_is_applied(const struct engine_client *c)
     return c->last_request == c->last_answered || c->last_request < c->engine->queue.first;
 }
 
+/* Returns true if a leader is known to serve the session, so that a change will soon reach it. */
+static inline bool engine_may_reply_early(const struct engine *e)
+{
+    return e->link.state == ENGINE_LINK_ATTACHED && !e->quiescing &&
+           e->now_ns <= e->link.lease_ns + CB_SESSION_GAP_NS;
+}
+
 /* --- engine_queue.c --- */
 void engine_queue_init(struct engine_queue *q, uint64_t first);
 void engine_queue_clear(struct engine_queue *q, uint64_t first);
@@ -351,12 +374,14 @@ bool engine_has_room(const struct engine *e);
 /* A request of `c`; close and half-close need no room. */
 uint64_t
 engine_request(struct engine_client *c, const struct cb_command *command, struct cb_buf *body);
+/* The same for a delete that has its reply already. It waits a moment for the next message. */
+void engine_request_early(struct engine_client *c, const struct cb_command *command);
 /* A request with no more than an op. */
 uint64_t engine_request_op(struct engine_client *c, enum cb_op op);
 /* Returns whether the operation opens, sets up or closes a connection. */
 bool engine_is_of_conn_life(uint32_t op);
 struct engine_read *engine_read_add(struct engine_client *c, const struct wire_read *wire);
-void engine_read_remove(struct engine_read *r);
+void engine_read_remove(struct engine *e, struct engine_read *r);
 /* One that asks what a reserve would be answered: it is to be one. */
 void engine_read_to_request(struct engine_read *r);
 void engine_count(struct engine *e, enum wire_counter counter);
@@ -402,12 +427,32 @@ void engine_tubes_set(struct engine_client *c, struct cb_span text);
 bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command);
 /* Returns true if the command is a `watch` that may add a tube. */
 bool engine_tubes_may_grow(const struct engine_client *c, const struct bs_command *command);
+/* Returns true if such a command would leave the client's tubes as they are. */
+bool engine_tubes_stay(const struct engine_client *c, const struct bs_command *command);
 /* Applies such a command to the proxy's copy, and returns the result that the cluster would. */
 struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_command *command);
 /* Replies to `list-tube-used` or `list-tubes-watched` from the proxy's copy. */
 void engine_tubes_list(struct engine_client *c, enum bs_op op);
 /* Adds a request that sets the connection's tubes. */
 void engine_tubes_request(struct engine_client *c);
+
+/* Returns true if the last reserve from the tubes that the client watches got a job. */
+bool engine_tubes_are_busy(const struct engine_client *c);
+void engine_tubes_set_busy(const struct engine_client *c, bool is_busy);
+
+/* --- engine_note.c --- */
+/* Records a use of the tube. Returns true if a client has used it within the last minute. */
+bool engine_note_tube(struct engine *e, struct cb_span tube);
+/* Queues the client's tubes for the leader. Returns false if the client must wait for that. */
+bool engine_note_early(struct engine_client *c);
+void engine_notes_drop(struct engine *e);
+
+/* --- engine_grant.c --- */
+enum engine_grant_use { ENGINE_GRANT_UNUSED, ENGINE_GRANT_ANSWERED, ENGINE_GRANT_DELETE_EARLY };
+/* Keeps the statistics of a RESERVED. */
+void engine_grant_keep(struct engine_client *c, const struct wire_result *r);
+/* To be called with each command. It replies only to a stats-job. */
+enum engine_grant_use engine_grant_take(struct engine_client *c, const struct bs_command *command);
 
 /* --- engine_namespace.c --- */
 /* Returns an empty name for an ordinary client. */
@@ -496,6 +541,8 @@ void engine_overtaking_restore(struct engine_client *c, struct cb_reader *in);
 /* True when a message should go now, not only with the next one. */
 bool engine_has_to_send(struct engine *e);
 void engine_send(struct engine *e);
+/* Makes sure that a message goes within a few milliseconds. */
+void engine_send_soon(struct engine *e);
 
 /* --- engine_link.c --- */
 void engine_link_init(struct engine *e);

@@ -220,7 +220,7 @@ static void confirm(struct engine *e, uint64_t seq)
     struct engine_link *l = &e->link;
     l->confirmed_seq = seq > l->confirmed_seq ? seq : l->confirmed_seq;
     if (l->probe_seq != 0 && seq >= l->probe_seq) {
-        l->lease_ns = l->probe_ns;
+        l->lease_ns = l->confirmed_ns = l->probe_ns;
         l->probe_seq = 0;
         l->fenced = l->timeout_ns != 0 && e->now_ns >= fence_ns(e);
     }

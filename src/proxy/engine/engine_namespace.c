@@ -108,9 +108,12 @@ static void enter(struct engine_client *c)
     struct cb_buf tubes = CB_BUF_NULL;
     cb_buf_printf(&tubes, "%s/default %s/default", ns->name, ns->name);
     engine_tubes_set(c, cb_buf_span(&tubes));
+    bool is_recent = engine_note_tube(e, cb_span(cb_buf_span(&tubes).ptr, cb_buf_len(&tubes) / 2));
     cb_buf_fini(&tubes);
     if (ns->open_request != 0 && ns->open_request < e->queue.first && engine_client_is_applied(c)) {
-        engine_command_note_tubes(c);
+        if (!is_recent || !engine_note_early(c)) {
+            engine_command_note_tubes(c);
+        }
         return;
     }
     const struct cb_command open = {.op = CB_OP_NAMESPACE_OPEN, .tube = cb_span_str(ns->name)};

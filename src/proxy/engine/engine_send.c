@@ -20,6 +20,9 @@
 /* How long a close that affects no job waits for a message that is sent anyway. */
 #define CLOSE_DELAY_NS (100 * CB_NS_PER_MS)
 
+/* How long a change that has its reply waits for the client's next command. */
+#define EARLY_DELAY_NS (4 * CB_NS_PER_MS)
+
 static bool is_attached(const struct engine *e)
 {
     return e->link.state == ENGINE_LINK_ATTACHED;
@@ -106,6 +109,20 @@ static bool are_conns_due(struct engine *e)
     return has_conns(e) && e->now_ns >= e->conns_due_ns;
 }
 
+void engine_send_soon(struct engine *e)
+{
+    e->early.due_ns = e->early.due_ns != 0 ? e->early.due_ns : e->now_ns + EARLY_DELAY_NS;
+}
+
+/* Returns true if a client waits for a request or a read, or early changes have waited enough. */
+static bool is_urgent(const struct engine *e)
+{
+    bool are_all_early = engine_queue_next(&e->queue) - e->link.next_send <= e->early.n_deletes &&
+                         cb_list_is_empty(&e->reads_unsent);
+    return (has_requests(e) && !are_all_early) || has_reads(e) ||
+           (e->early.due_ns != 0 && e->now_ns >= e->early.due_ns);
+}
+
 static bool has_to_leave(const struct engine *e)
 {
     return engine_is_done(e) && e->leave_seq == 0;
@@ -120,9 +137,9 @@ bool engine_has_to_send(struct engine *e)
     if (!is_attached(e)) {
         return l->seq == 0;
     }
-    return ((has_requests(e) || has_reads(e) || are_conns_due(e)) && !holds_back(e)) ||
-           has_to_ack(e) || has_to_leave(e) || has_to_report_resent(l) ||
-           has_to_report_backlog(e) || e->now_ns >= l->sent_ns + HEARTBEAT_NS;
+    return ((is_urgent(e) || are_conns_due(e)) && !holds_back(e)) || has_to_ack(e) ||
+           has_to_leave(e) || has_to_report_resent(l) || has_to_report_backlog(e) ||
+           e->now_ns >= l->sent_ns + HEARTBEAT_NS;
 }
 
 static void add_attach(struct engine *e, struct wire_to_node *m)
@@ -183,6 +200,18 @@ static void add_tag(struct engine *e, struct wire_to_node *m)
     }
 }
 
+/* Returns true if there were any. */
+static bool add_notes(struct engine *e, struct wire_to_node *m)
+{
+    CB_LIST_FOREACH(it, &e->early.notes)
+    {
+        *wire_to_node_add_read(m) = CB_CONTAINER(it, struct engine_read, link)->wire;
+    }
+    cb_list_move_all(&e->reads_sent, &e->early.notes);
+    e->early.due_ns = e->early.n_deletes = 0;
+    return m->n_reads > 0;
+}
+
 static void add_reads(struct engine *e, struct wire_to_node *m)
 {
     size_t size = 0; /* a share of their own: a run of large puts must not keep them waiting */
@@ -208,8 +237,10 @@ static void add_counts(struct engine *e, struct wire_to_node *m)
     e->has_counts = false;
 }
 
-static void add_conns(struct engine *e, struct wire_to_node *m)
+/* The leader takes closes before notes, so those that followed a note go in the next message. */
+static void add_conns(struct engine *e, struct wire_to_node *m, bool has_notes)
 {
+    uint32_t end = has_notes ? e->early.n_closed_before : e->n_closed;
     e->conns_due_ns = 0;
     if (has_conns(e)) {
         m->has_conns = true;
@@ -217,8 +248,9 @@ static void add_conns(struct engine *e, struct wire_to_node *m)
         m->conns.after = engine_queue_next(&e->queue) - 1;
         e->conns_changed = false;
         m->closed = e->closed + e->n_closed_sent;
-        m->n_closed = e->n_closed - e->n_closed_sent;
-        e->n_closed_sent = e->n_closed;
+        m->n_closed = end - e->n_closed_sent;
+        e->n_closed_sent = end;
+        e->conns_due_ns = end < e->n_closed ? e->now_ns : 0;
     }
 }
 
@@ -242,9 +274,10 @@ void engine_send(struct engine *e)
         add_requests(e, m);
         add_backlog(e, m);
         add_tag(e, m);
+        bool has_notes = add_notes(e, m);
         add_reads(e, m);
         add_counts(e, m);
-        add_conns(e, m);
+        add_conns(e, m, has_notes);
         add_ack(e, m);
         m->profile = e->is_profile_sent ? CB_SPAN_NULL : cb_buf_span(&e->profile);
         m->resent = has_to_report_resent(l);

@@ -22,16 +22,29 @@ bool engine_is_of_conn_life(uint32_t op)
            op == CB_OP_CONN_ARRIVED;
 }
 
+static void add_request(struct engine_client *c, struct cb_command command, struct cb_buf *body)
+{
+    command.conn = c->conn;
+    c->last_request = engine_queue_add(&c->engine->queue, &command, body);
+    engine_queue_get(&c->engine->queue, c->last_request)->taken_ns = c->engine->now_ns;
+}
+
+/* No request sets the tubes before it, because a later note would overtake that one. */
+void engine_request_early(struct engine_client *c, const struct cb_command *command)
+{
+    add_request(c, *command, NULL);
+    c->early_delete = c->last_request;
+    c->engine->early.n_deletes++;
+    engine_send_soon(c->engine);
+}
+
 uint64_t
 engine_request(struct engine_client *c, const struct cb_command *command, struct cb_buf *body)
 {
-    struct cb_command of_conn = *command;
     if (!engine_is_of_conn_life(command->op)) {
         engine_conn_asks(c);
     }
-    of_conn.conn = c->conn;
-    c->last_request = engine_queue_add(&c->engine->queue, &of_conn, body);
-    engine_queue_get(&c->engine->queue, c->last_request)->taken_ns = c->engine->now_ns;
+    add_request(c, *command, body);
     if (command->op == CB_OP_CONN_HALF_CLOSE || command->op == CB_OP_CONN_DOUBT) {
         c->engine->link.last_close = c->last_request;
     } else if (command->op == CB_OP_RESERVE) {
@@ -73,9 +86,9 @@ struct engine_read *engine_read_add(struct engine_client *c, const struct wire_r
     return r;
 }
 
-void engine_read_remove(struct engine_read *r)
+void engine_read_remove(struct engine *e, struct engine_read *r)
 {
-    struct engine *e = r->client->engine;
+    e->early.n_notes -= r->client == NULL;
     (void)cb_map_remove(&e->by_read, r->wire.read);
     cb_list_remove(&r->link);
     e->n_reads--;
@@ -87,7 +100,7 @@ void engine_read_to_request(struct engine_read *r)
     const struct cb_command command = {.op = CB_OP_RESERVE_WITH_TIMEOUT};
     struct engine_client *c = r->client;
     struct engine_slot *s = r->slot;
-    engine_read_remove(r);
+    engine_read_remove(c->engine, r);
     c->n_reads--;
     s->read = NULL;
     s->kind = ENGINE_SLOT_REQUEST;
@@ -98,6 +111,7 @@ void engine_read_to_request(struct engine_read *r)
 void engine_reads_unsend(struct engine *e)
 {
     struct cb_list *last;
+    engine_notes_drop(e);
     while ((last = cb_list_last(&e->reads_sent)) != NULL) {
         cb_list_remove(last);
         cb_list_push_front(&e->reads_unsent, last);
@@ -130,6 +144,7 @@ void engine_session_reset(struct engine *e,
     e->has_notes = e->has_receipts = e->has_late_reports = false;
     e->gap.stale_request = e->gap.stale_result = 0;
     e->n_closed = e->n_closed_sent = 0;
+    engine_notes_drop(e);
     e->seen_result = last_result;
     e->acked_result = last_result;
     e->unacked_bytes = 0;
@@ -163,7 +178,7 @@ static void take_result(struct engine *e, const struct wire_result *r)
     bool is_reply = !engine_gap_holds_back(c, s, r);
     if (is_reply && s != NULL) {
         engine_answer_result(c, s, r);
-    } else if (is_reply && c->ahead.left > 0) {
+    } else if (is_reply && c->ahead.left > 0 && r->request >= c->ahead.next) {
         engine_ahead_result(c, r);
     }
     engine_client_run(c);
@@ -263,6 +278,10 @@ void engine_take_reads(struct engine *e, const struct wire_to_proxy *m)
         struct engine_read *r = cb_map_get(&e->by_read, answer->read);
         if (r == NULL) {
             continue; /* its client has gone */
+        }
+        if (r->client == NULL) {
+            engine_read_remove(e, r);
+            continue;
         }
         if (answer->again) {
             ask_again(e, r);

@@ -3,9 +3,13 @@
  * With it `use`, `watch` and `ignore` need no log write: the leader gets the new tubes as a note,
  * and the proxy computes the reply. A new leader may have lost the note, so the client's next
  * request is preceded by one that sets the tubes. */
+#include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_tube_list.h"
 #include "proxy/engine/engine_internal.h"
+
+/* At this limit all lists are forgotten, and each costs one more read. */
+#define BUSY_LISTS_MAX 16384
 
 struct cb_span engine_tubes_text(const struct engine_client *c)
 {
@@ -44,12 +48,23 @@ bool engine_tubes_may_grow(const struct engine_client *c, const struct bs_comman
 
 bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command)
 {
-    /* A note overtakes the requests that wait at the leader, so none may be the client's own. */
-    if (!c->engine->has_notes || c->tubes.is_untracked || !engine_client_is_applied(c)) {
+    /* A note overtakes the requests that wait at the leader, so none may be the client's own. An
+     * early delete does not depend on the tubes. */
+    bool is_clear = engine_client_is_applied(c) || c->last_request == c->early_delete;
+    if (!c->engine->has_notes || c->tubes.is_untracked || !is_clear) {
         return false;
     }
     const struct cb_tube_list list = list_of(c);
     return !overflows(&list, command);
+}
+
+bool engine_tubes_stay(const struct engine_client *c, const struct bs_command *command)
+{
+    const struct cb_tube_list list = list_of(c);
+    bool is_watched = cb_tube_list_find(&list, command->tube) < list.n_watched;
+    return command->op == BS_OP_USE     ? cb_span_eq(list.used, command->tube)
+           : command->op == BS_OP_WATCH ? is_watched
+                                        : !is_watched || list.n_watched == 1;
 }
 
 struct wire_result engine_tubes_change(struct engine_client *c, const struct bs_command *command)
@@ -98,4 +113,34 @@ void engine_tubes_request(struct engine_client *c)
     cb_buf_append(&body, text.ptr, text.len);
     (void)engine_request(c, &command, &body);
     c->tubes.is_announced = true;
+}
+
+/* ---- whether a poll is likely to get a job ---- */
+
+static uint64_t list_key(const struct engine_client *c)
+{
+    const struct cb_span text = engine_tubes_text(c);
+    const uint8_t *watched = memchr(text.ptr, ' ', text.len);
+    return c->tubes.is_untracked ? c->conn
+                                 : cb_hash(watched, text.len - (size_t)(watched - text.ptr));
+}
+
+bool engine_tubes_are_busy(const struct engine_client *c)
+{
+    return cb_map_get(&c->engine->busy_lists, list_key(c)) != NULL;
+}
+
+void engine_tubes_set_busy(const struct engine_client *c, bool is_busy)
+{
+    struct cb_map *lists = &c->engine->busy_lists;
+    uint64_t key = list_key(c);
+    if (!is_busy) {
+        (void)cb_map_remove(lists, key);
+    } else if (cb_map_get(lists, key) == NULL) {
+        if (lists->len == BUSY_LISTS_MAX) {
+            cb_map_fini(lists);
+            cb_map_init(lists);
+        }
+        cb_map_put(lists, key, lists);
+    }
 }

@@ -99,6 +99,12 @@ static const struct cb_option table[] = {
      .help = "at shutdown, wait up to TIME for each client to finish its reserved jobs and "
              "commands (default: 0 for a stop, or 8s in coolbeans serve; " RESTART_DRAIN
              " for a restart, which closes only TLS clients)"},
+    {.long_name = "early-delete",
+     .kind = CB_OPTION_FLAG,
+     .reloads = true,
+     .offset = AT(early_delete),
+     .help = "acknowledge a worker's delete before the cluster has it; the job runs again if this "
+             "proxy fails within those milliseconds"},
     {.long_name = "http",
      .kind = CB_OPTION_STRING,
      .arg = "[ADDR]:PORT",

@@ -40,6 +40,7 @@ struct proxy_options {
     const char *http; /* NULL: none */
     char http_address[CB_ADDRESS_MAX];
     const char *migrate_from; /* NULL: no migration */
+    bool early_delete;
     bool no_io_uring;
     const char *user;
     uint64_t verbose;

@@ -1,4 +1,4 @@
-"""Starts a cluster whose Raft messages are delayed. Unlike cbtest.lab it needs no root, and proxies stay near."""
+"""Starts a cluster whose Raft messages are delayed. Unlike cbtest.lab it needs no root."""
 
 import asyncio
 import contextlib
@@ -10,12 +10,13 @@ from cbtest.beanstalk import parse_address
 from cbtest.ports import free_address
 
 
-def start_far_apart(cluster, round_trip_s):
+def start_far_apart(cluster, round_trip_s, proxy_round_trip_s=0):
     """Starts a Cluster(start=False) with a relay in front of each node."""
     for name in cluster.names:
         inner = free_address()
         cluster.args[name] += ["--listen", inner]
-        cluster.spawn(f"relay-{name}", sys.executable, "-m", __name__, cluster.grpc[name], inner, round_trip_s / 2)
+        cluster.spawn(f"relay-{name}", sys.executable, "-m", __name__, cluster.grpc[name], inner,
+                      proxy_round_trip_s / 2, round_trip_s / 2)
     cluster.start_all()
 
 
@@ -36,9 +37,9 @@ async def _join(host, port, delay_s, reader, writer):
     await asyncio.gather(_carry(reader, far_writer, delay_s), _carry(far_reader, writer, delay_s))
 
 
-async def _relay(outer, inner, one_way_s):
+async def _relay(outer, inner, *one_way_s):
     (host, port), (_, to) = parse_address(outer), parse_address(inner)
-    for offset, delay_s in enumerate([0, float(one_way_s)]):  # the gRPC port, then the Raft port
+    for offset, delay_s in enumerate(map(float, one_way_s)):  # the gRPC port, then the Raft port
         await asyncio.start_server(functools.partial(_join, host, to + offset, delay_s), host, port + offset)
     await asyncio.Future()
 

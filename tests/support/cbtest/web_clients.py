@@ -3,11 +3,16 @@
 from cbtest.beanstalk import Client
 
 
+def dispatch(client, tube, body):
+    """Sends Laravel's BeanstalkdQueue::pushRaw."""
+    client.use(tube)
+    return client.put(body)
+
+
 def web_request(address, tube, body):
     """Connects, sends `use` and `put`, and closes."""
     with Client(address) as client:
-        client.use(tube)
-        return client.put(body)
+        return dispatch(client, tube, body)
 
 
 def ignore_others(worker, tubes, watched):
@@ -16,12 +21,25 @@ def ignore_others(worker, tubes, watched):
             worker.ignore(other)
 
 
+def watch_one(worker, tube):
+    worker.watch(tube)
+    ignore_others(worker, [tube], worker.list_tubes_watched())
+
+
 def poll(worker, tubes):
     """Polls empty tubes in turn, as Laravel's BeanstalkdQueue::pop does with pheanstalk 5 and later."""
     for tube in tubes:
-        worker.watch(tube)
-        ignore_others(worker, [tube], worker.list_tubes_watched())
+        watch_one(worker, tube)
         worker.ask("reserve-with-timeout 0", "TIMED_OUT")
+
+
+def run_job(worker, tubes):
+    """Sends what Laravel's queue:work does for a job in the last of its tubes."""
+    poll(worker, tubes[:-1])
+    watch_one(worker, tubes[-1])
+    job, _ = worker.reserve(0)
+    worker.stats_job(job)
+    worker.delete(job)
 
 
 def start_symfony(worker, tube):

@@ -107,6 +107,14 @@ const struct jsm_conn *jsm_read_conn(const struct jsm *m, uint64_t session, uint
     return c != NULL && !c->is_retired ? c : NULL;
 }
 
+bool jsm_read_is_held(const struct jsm *m, uint64_t session, const struct jsm_result *grant)
+{
+    const struct jsm_job *j = jsm_job_get(m, grant->id);
+    const struct jsm_conn *c = jsm_read_conn(m, session, grant->conn);
+    return j != NULL && c != NULL && jsm_job_state(j) == JSM_JOB_RESERVED && j->holder == c &&
+           j->request == grant->request;
+}
+
 /* NULL before the first entry. */
 static const struct jsm_tube *used_by(const struct jsm *m, uint64_t session, uint64_t conn)
 {

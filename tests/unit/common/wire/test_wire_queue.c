@@ -99,8 +99,8 @@ static void to_proxy_is_frozen(void **state)
     (void)state;
     struct cb_span tubes[] = {cb_span_str("default"), cb_span_str("b")};
     struct wire_result results[] = {
-        {1, 2, 3, WIRE_RESERVED, 0, 6, cb_span_str("body")},
-        {2, 4, 5, WIRE_WATCHING, 7, 0, CB_SPAN_NULL},
+        {1, 2, 3, WIRE_RESERVED, 0, 6, cb_span_str("body"), {0}},
+        {2, 4, 5, WIRE_WATCHING, 7, 0, CB_SPAN_NULL, {0}},
     };
     struct wire_read_result reads[3] = {
         {.read = 11,
@@ -330,6 +330,10 @@ static void fill_result(struct wire_result *r, uint64_t number)
     }
     if (r->outcome == WIRE_RESERVED || r->outcome == WIRE_INSERTED) {
         r->id = 1 + some_u32();
+    }
+    if (r->outcome == WIRE_RESERVED && cb_rng_chance(&rng, 1, 2)) {
+        r->stats = (struct cb_job_stats){
+            .id = r->id, .tube = some_name(), .state = WIRE_JOB_RESERVED, .left_ns = some_u64()};
     }
     if (r->outcome == WIRE_WATCHING || r->outcome == WIRE_KICKED) {
         r->count = some_u32();

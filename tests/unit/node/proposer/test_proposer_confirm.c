@@ -136,19 +136,36 @@ static void who_is_alone_asks_nobody(void **state)
     assert_int_equal(d.n_log, logged);
 }
 
-/* An entry is on its way, and with it the next one, which is the answer. */
-static void under_load_nobody_is_asked(void **state)
+static void a_read_does_not_wait_for_the_sync_of_another_clients_put(void **state)
 {
     (void)state;
     desk_request(&d, &a, 2, "x");
     desk_read(&d, &b, 1, WIRE_READ_STATS, 1);
-    desk_request(&d, &a, 3, "y");
-    assert_int_equal(d.round, 0);
-    desk_apply(&d);
-    desk_apply(&d);
-    assert_int_equal(desk_find_read(&b, 1)->stats.all.ready, 2);
-    assert_int_equal(d.round, 0);
-    assert_int_equal(d.n_log, logged + 2);
+    assert_int_equal(d.round, 1);
+    desk_confirm(&d, 1);
+    assert_int_equal(desk_find_read(&b, 1)->stats.all.ready, 0);
+}
+
+static void a_later_entry_confirms_a_read_too(void **state)
+{
+    (void)state;
+    desk_read(&d, &b, 1, WIRE_READ_STATS, 1);
+    desk_request(&d, &a, 2, "x");
+    desk_apply_all(&d);
+    assert_int_equal(desk_find_read(&b, 1)->stats.all.ready, 1);
+}
+
+static void a_poll_that_finds_a_job_needs_no_confirmation(void **state)
+{
+    (void)state;
+    desk_read(&d, &b, 1, WIRE_READ_RESERVE, 1);
+    assert_null(desk_find_read(&b, 1));
+    desk_confirm(&d, 1);
+    assert_int_equal(desk_find_read(&b, 1)->outcome, WIRE_TIMED_OUT);
+    desk_request(&d, &a, 2, "x");
+    desk_apply_all(&d);
+    desk_read(&d, &b, 2, WIRE_READ_RESERVE, 1);
+    assert_int_equal(desk_find_read(&b, 2)->outcome, 0);
 }
 
 static void what_came_before_it_must_be_applied(void **state)
@@ -325,7 +342,9 @@ int main(void)
         T(a_question_without_an_answer_is_asked_again),
         T(when_nobody_can_be_asked_an_entry_tells),
         T(who_is_alone_asks_nobody),
-        T(under_load_nobody_is_asked),
+        T(a_read_does_not_wait_for_the_sync_of_another_clients_put),
+        T(a_later_entry_confirms_a_read_too),
+        T(a_poll_that_finds_a_job_needs_no_confirmation),
         T(what_came_before_it_must_be_applied),
         T(what_is_due_comes_first),
         T(times_are_those_of_the_moment),

@@ -285,15 +285,21 @@ void rig_eof(struct rig *r, int i)
     engine_client_eof(r->clients[i].engine_client, r->now_ns);
 }
 
-void rig_got(struct rig *r, int i, const char *expected)
+const char *rig_take(struct rig *r, int i)
 {
     struct rig_client *c = &r->clients[i];
     if (c->engine_client != NULL) {
         take_output(r, c);
     }
     cb_buf_append(&c->got, "", 1);
-    assert_string_equal((const char *)cb_buf_span(&c->got).ptr, expected);
+    const char *text = (const char *)cb_buf_span(&c->got).ptr;
     cb_buf_clear(&c->got);
+    return text;
+}
+
+void rig_got(struct rig *r, int i, const char *expected)
+{
+    assert_string_equal(rig_take(r, i), expected);
 }
 
 void rig_flush(struct rig *r)

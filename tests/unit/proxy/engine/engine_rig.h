@@ -62,6 +62,8 @@ void rig_connect(struct rig *r, int i);
 void rig_write(struct rig *r, int i, const char *text);
 void rig_eof(struct rig *r, int i);
 void rig_gone(struct rig *r, int i);
+/* Returns what the client got since the last call; valid until it gets more. */
+const char *rig_take(struct rig *r, int i);
 /* What the client got since the last call is this. */
 void rig_got(struct rig *r, int i, const char *expected);
 

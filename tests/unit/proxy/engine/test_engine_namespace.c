@@ -57,10 +57,7 @@ static void a_later_connection_needs_no_log_entry(CB_UNUSED void **state)
     open_shop();
     connect_to_shop(1);
     rig_write(r, 1, "reserve-with-timeout 0\r\n");
-    rig_sends(r, "c2 kind=13", "#");
-    (void)rig_read_result(r, 1, true);
-    rig_deliver(r, r->last_seq, 2);
-    rig_sends(r, "c2 kind=11", "#");
+    rig_sends(r, "?1 c2 kind=13 after=0; ?2 c2 kind=11", "#");
     rig_got(r, 1, "");
 }
 
