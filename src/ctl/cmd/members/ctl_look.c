@@ -36,12 +36,22 @@ static bool is_member(const struct ctl_status *s, const struct wire_change_reque
     return false;
 }
 
-/* The leader says which cluster this is: the same way in all releases. */
+/* Identify reports the cluster in the same way in all releases. The leader may have failed since
+ * the status was read, so a follower that it had then can reply too. */
 static bool is_of_cluster(const struct ctl_status *s, uint64_t cluster)
 {
-    struct wire_identify_reply leader;
-    const struct ctl_member *m = ctl_status_leader(s);
-    return m != NULL && ctl_identify(m->dialed, &leader) == RPC_OK && leader.cluster == cluster;
+    struct wire_identify_reply r;
+    const struct ctl_member *leader = ctl_status_leader(s);
+    if (leader == NULL || ctl_identify(leader->dialed, &r) == RPC_OK) {
+        return leader != NULL && r.cluster == cluster;
+    }
+    for (const struct ctl_member *m = s->members; m < s->members + s->n; m++) {
+        if (m != leader && m->alive && m->leader == leader->id &&
+            ctl_identify(m->dialed, &r) == RPC_OK && r.id == m->id) {
+            return r.cluster == cluster;
+        }
+    }
+    return false;
 }
 
 enum ctl_look
