@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures this build beside release 0.3.0, as it is deployed: with many proxies, TLS and distant nodes.
+"""Measures this build beside release 0.4.0, as it is deployed: with many proxies, TLS and distant nodes.
 
     tests/run tests/bench/deployed.py [--rounds 5] [--seconds 3] [--other BIN] [--scale 1] [TABLE...]
 
@@ -27,11 +27,11 @@ import rounds
 import versus
 from cbtest import generator, releases
 from cbtest.bundles import FleetBundles
-from cbtest.distance import start_far_apart
+from cbtest.distance import slow_down_syncs, start_far_apart
 from cbtest.testing import check, equal, until
 
 HERE = pathlib.Path(__file__).resolve().parent
-OLD, NEW = "0.3.0", "this build"
+OLD, NEW = "0.4.0", "this build"
 PATIENCE_S = 1800
 LOOP, LEADER = "event loop, us per cycle", "leader, us per cycle"
 
@@ -128,10 +128,7 @@ def distance(options):
 
     def measure(build, round_trip_ms, fsync_ms):
         with cluster(options, build, work=rounds.TMPFS, start=False) as c:
-            slow_disk = options.bin.parent / "tests/slow_disk.so"
-            check(slow_disk.exists(), f"{slow_disk} is missing; build the tests")
-            for name in c.names:
-                c.prefix[name] = ["env", f"LD_PRELOAD={slow_disk}", f"SLOW_DISK_US={1000 * fsync_ms}"]
+            slow_down_syncs(c, options.bin, fsync_ms / 1000)
             start_far_apart(c, round_trip_ms / 1000)
             lone, among = (rounds.columns(rounds.load(options, c.listen, "put", *load, "--keep"))
                            for load in (["-P", 1], ["-P", 64, "--rate", 500]))
@@ -221,11 +218,11 @@ def valkey(options):
 def main():
     tables = {table.__name__: table for table in (fleet, threads, sessions, distance, single, start, rolling, valkey)}
     p = rounds.parser(__doc__)
-    p.add_argument("--other", type=pathlib.Path, help="the programs of 0.3.0 (default: build them from git)")
+    p.add_argument("--other", type=pathlib.Path, help="the programs of 0.4.0 (default: build them from git)")
     p.add_argument("--scale", type=float, default=1, help="multiplies the jobs of `start` and `rolling`")
     options = rounds.parse(p)
     check(set(options.tests) <= set(tables), f"the tables are {', '.join(tables)}")
-    options.builds = {OLD: (options.other or versus.build(releases.THIRD)).resolve(), NEW: options.bin}
+    options.builds = {OLD: (options.other or versus.build(releases.FOURTH)).resolve(), NEW: options.bin}
     for name in options.tests or tables:
         tables[name](options)
 

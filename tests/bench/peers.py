@@ -85,11 +85,11 @@ class Peer:
 
     program, install, load = None, None, None
 
-    def __init__(self, cluster, name):
+    def __init__(self, cluster, name, **how):
         self.cluster, self.name, self.folder = cluster, name, cluster.dir / name
         self.processes, self.address = [], None
         self.folder.mkdir()
-        self.begin()
+        self.begin(**how)
 
     def start(self, *words):
         self.processes.append(self.cluster.spawn(f"{self.name}-{len(self.processes)}", *words))
@@ -124,17 +124,19 @@ class Memory(Beanstalkd):
 class Redis(Peer):
     program, install, load = "redis-server", "apt install redis-server", "redis_load"
 
-    def begin(self):
-        ports = free_ports(3)
+    def begin(self, replicas=2, reach=str):
+        """`reach` returns the address under which the replicas reach the primary's."""
+        ports = free_ports(1 + replicas)
+        primary = reach(f"127.0.0.1:{ports[0]}").replace(":", " ")
         for port in ports:
             folder = self.folder / str(port)
             folder.mkdir()
-            follows = ["--replicaof", f"127.0.0.1 {ports[0]}"] if port != ports[0] else ["--repl-diskless-sync-delay", "0"]
+            follows = ["--replicaof", primary] if port != ports[0] else ["--repl-diskless-sync-delay", "0"]
             self.start(self.program, "--port", port, "--bind", "127.0.0.1", "--dir", folder, "--save", "", "--appendonly", "yes",
                        "--appendfsync", "always", *follows)
             until(self.program, 10, lambda port=port: self.is_up(port))
         self.address = f"127.0.0.1:{ports[0]}"
-        until("both replicas", 60, lambda: self.replicas(ports[0]) == 2)
+        until("the replicas", 60, lambda: self.replicas(ports[0]) == replicas)
 
     def replicas(self, port):
         return answer(port, b"INFO replication\r\nQUIT\r\n").count(b"state=online")

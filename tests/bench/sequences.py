@@ -6,34 +6,40 @@
 The clusters have TLS, a round trip of 1 ms between all hosts, and a sync of 2 ms. The ratio in parentheses is this
 build divided by 0.4.0, which has no --early-delete. The times include the Python client's own work. The trips to the
 leader are counted on another cluster, whose proxy is so far away that nothing else matters.
+
+The second table has other queues with the same delays. Valkey has one replica and `appendfsync always`, and each of its
+commands is followed by WAIT 1. It is left out if valkey-server is missing.
 """
 
 import contextlib
 import pathlib
+import shutil
+import socket
 import statistics
 import time
 
+import peers
 import rounds
 import versus
 from cbtest import releases
-from cbtest.beanstalk import Client
-from cbtest.distance import start_far_apart
-from cbtest.testing import check
+from cbtest.beanstalk import Client, parse_address
+from cbtest.distance import relay, slow_down_syncs, start_far_apart
+from cbtest.ports import free_address
+from cbtest.testing import check, until
 from cbtest.web_clients import dispatch, entries, poll, run_job, web_request
 
 OLD, NEW = "0.4.0", "this build"
 BODY = b"x" * 100
-ROUND_TRIP_S, SYNC_US, FAR_S = 0.001, 2000, 0.05
+ROUND_TRIP_S, SYNC_S, FAR_S = 0.001, 0.002, 0.05
 JOBS_A_SECOND = 500  # more than a worker can do
 
 
 @contextlib.contextmanager
-def cluster(options, build, raft_s, proxy_s, sync_us):
+def cluster(options, build, raft_s, proxy_s, sync_s):
     with rounds.PackagedCluster(options, "sequences", "--election-ms", 2000, proxies=2, tls=True, start=False) as c:
         c.bin = build
         c.args["p2"] += ["--early-delete"] if build == options.bin else []
-        for name in c.names:
-            c.prefix[name] = ["env", f"LD_PRELOAD={options.bin.parent}/tests/slow_disk.so", f"SLOW_DISK_US={sync_us}"]
+        slow_down_syncs(c, options.bin, sync_s)
         start_far_apart(c, raft_s, proxy_s)
         yield c
 
@@ -65,12 +71,68 @@ def measure(c, name, seconds, most):
                 "entries": (entries(c) - before) / len(times)}
 
 
+def far(c, name, address):
+    """Returns an address that leads to this one from another host."""
+    outer = free_address()
+    relay(c, name, outer, address, ROUND_TRIP_S)
+    until("the relay", 10, lambda: is_open(outer))
+    return outer
+
+
+def is_open(address):
+    with socket.socket() as probe:
+        return probe.connect_ex(parse_address(address)) == 0
+
+
+def beanstalk_queue(address):
+    """Returns a function that dispatches a job, and one that runs it."""
+    client = Client(address)
+    return lambda: dispatch(client, "peers", BODY), lambda: run_job(client, ["peers"])
+
+
+def valkey_queue(options, c):
+    slow_down_syncs(c, options.bin, SYNC_S, ["valkey-0", "valkey-1"])
+    primary = peers.Valkey(c, "valkey", replicas=1, reach=lambda address: far(c, "replica", address))
+    stream = socket.create_connection(parse_address(far(c, "valkey", primary.address))).makefile("rwb")
+
+    def ask(command, reply_lines=1):
+        stream.write(command + b"\r\nWAIT 1 10000\r\n")
+        stream.flush()
+        lines = [stream.readline() for _ in range(reply_lines + 1)]
+        check(lines[-1] == b":1\r\n" and not lines[0].startswith(b"-"), f"Valkey replied {lines}")
+
+    return (lambda: ask(b"LPUSH ready " + BODY),
+            lambda: (ask(b"LMOVE ready held RIGHT LEFT", 2), ask(b"LREM held 1 " + BODY)))
+
+
+def time_queue(options, steps):
+    times, end = [[], []], time.monotonic() + options.seconds
+    while time.monotonic() < end:
+        for step, taken in zip(steps, times):
+            began = time.monotonic()
+            step()
+            taken.append(1000 * (time.monotonic() - began))
+    return {"dispatch": statistics.median(times[0]), "job": statistics.median(times[1])}
+
+
+def compare_queues(options, c):
+    beanstalkd = peers.Memory(c, "memory").address
+    queues = {"coolbeans": beanstalk_queue(c.proxies["p1"]),
+              "beanstalkd without a log, on the same host": beanstalk_queue(beanstalkd),
+              "beanstalkd without a log, on another host": beanstalk_queue(far(c, "beanstalkd", beanstalkd))}
+    if shutil.which(peers.Valkey.program):
+        queues["Valkey with `WAIT 1`"] = valkey_queue(options, c)
+    results = rounds.alternate(options, queues, lambda steps: time_queue(options, steps))
+    rounds.header("queue", "a dispatch, ms", "a job, ms")
+    for name in queues:
+        rounds.row(name, *(rounds.cell(results, name, key) for key in ("dispatch", "job")))
+
+
 def main():
     p = rounds.parser(__doc__)
     p.add_argument("--other", type=pathlib.Path, help="the programs of 0.4.0 (default: build them from git)")
     p.set_defaults(seconds=1, work=rounds.TMPFS)
     options = rounds.parse(p)
-    check((options.bin.parent / "tests/slow_disk.so").exists(), "slow_disk.so is missing; build the tests")
     builds = {OLD: (options.other or versus.build(releases.FOURTH)).resolve(), NEW: options.bin}
     trips = {}
     for label, build in builds.items():
@@ -78,7 +140,7 @@ def main():
             trips[label] = {name: int(measure(c, name, 60, 4)["trips"]) for name in SEQUENCES}
     rounds.header("sequence", "build", "trips", "log entries", "ms")
     with contextlib.ExitStack() as stack:
-        clusters = {label: stack.enter_context(cluster(options, build, ROUND_TRIP_S, ROUND_TRIP_S, SYNC_US))
+        clusters = {label: stack.enter_context(cluster(options, build, ROUND_TRIP_S, ROUND_TRIP_S, SYNC_S))
                     for label, build in builds.items()}
         most = round(options.seconds * JOBS_A_SECOND)
         for name in SEQUENCES:
@@ -86,6 +148,7 @@ def main():
             for label in builds:
                 rounds.row(name, label, trips[label][name], rounds.cell(results, label, "entries"),
                            rounds.cell(results, label, "ms", (NEW, OLD) if label == NEW else None))
+        compare_queues(options, clusters[NEW])
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Starts a cluster whose Raft messages are delayed. Unlike cbtest.lab it needs no root."""
+"""Adds the delays of a cloud to a cluster: round trips and syncs. Unlike cbtest.lab it needs no root."""
 
 import asyncio
 import contextlib
@@ -8,6 +8,20 @@ import sys
 
 from cbtest.beanstalk import parse_address
 from cbtest.ports import free_address
+from cbtest.testing import check
+
+
+def slow_down_syncs(cluster, binaries, seconds, names=None):
+    """Applies to the nodes, or to the processes with these names, from their next start."""
+    library = binaries.parent / "tests/slow_disk.so"
+    check(library.exists(), f"{library} is missing; build the tests")
+    for name in names or cluster.names:
+        cluster.prefix[name] = ["env", f"LD_PRELOAD={library}", f"SLOW_DISK_US={round(1e6 * seconds)}"]
+
+
+def relay(cluster, name, outer, inner, *round_trips_s):
+    """Forwards the port `outer` to `inner`, and for each further round trip the next port."""
+    cluster.spawn(f"relay-{name}", sys.executable, "-m", __name__, outer, inner, *(s / 2 for s in round_trips_s))
 
 
 def start_far_apart(cluster, round_trip_s, proxy_round_trip_s=0):
@@ -15,8 +29,7 @@ def start_far_apart(cluster, round_trip_s, proxy_round_trip_s=0):
     for name in cluster.names:
         inner = free_address()
         cluster.args[name] += ["--listen", inner]
-        cluster.spawn(f"relay-{name}", sys.executable, "-m", __name__, cluster.grpc[name], inner,
-                      proxy_round_trip_s / 2, round_trip_s / 2)
+        relay(cluster, name, cluster.grpc[name], inner, proxy_round_trip_s, round_trip_s)
     cluster.start_all()
 
 
@@ -39,7 +52,7 @@ async def _join(host, port, delay_s, reader, writer):
 
 async def _relay(outer, inner, *one_way_s):
     (host, port), (_, to) = parse_address(outer), parse_address(inner)
-    for offset, delay_s in enumerate(map(float, one_way_s)):  # the gRPC port, then the Raft port
+    for offset, delay_s in enumerate(map(float, one_way_s)):
         await asyncio.start_server(functools.partial(_join, host, to + offset, delay_s), host, port + offset)
     await asyncio.Future()
 
