@@ -535,6 +535,26 @@ static void check_conn(struct sim *s, const struct records *x, const struct bind
     }
 }
 
+/* No client has seen a reservation that ended before its proxy delivered it. The history gets it
+ * as a reserve-job without a reply, or the job would seem to have been ready all that time. */
+static void add_withheld_to_history(struct sim *s)
+{
+    const struct sim_answers *a = s->answers;
+    uint32_t conn = s->next_conn;
+    for (const struct result *x = a->results; x < a->results + a->n_results; x++) {
+        if (x->conn != 0 || sim_answers_withheld(a, x->id) == 0) {
+            continue;
+        }
+        struct hist_record r = {.invoke_ns = x->at_ns, .conn = ++conn, .op = HIST_CONNECT};
+        history_at(s->history, history_invoke(s->history, &r))->complete_ns = x->at_ns;
+        r.op = HIST_RESERVE_JOB;
+        r.id = x->id;
+        (void)history_invoke(s->history, &r);
+        r.op = HIST_CLOSE;
+        (void)history_invoke(s->history, &r);
+    }
+}
+
 void sim_answers_check(struct sim *s)
 {
     struct sim_answers *a = s->answers;
@@ -544,6 +564,7 @@ void sim_answers_check(struct sim *s)
     for (size_t i = 0; i < a->n_bindings; i++) {
         check_conn(s, &x, &a->bindings[i]);
     }
+    add_withheld_to_history(s);
     cb_free(x.of_conn);
     cb_free(x.next);
 }

@@ -228,6 +228,9 @@ void sim_calm_gives_up(const struct sim_proxy *p, const char *why)
 static uint64_t without_cause_ns(void *data, uint32_t conn, uint64_t from_ns, uint64_t until_ns)
 {
     const struct sim *s = data;
+    if (conn > s->next_conn) {
+        return 0; /* it only stands for a withheld job (sim_answers.c) */
+    }
     return longest(&s->calm->proxies[s->calm->conns[conn].proxy], from_ns, until_ns);
 }
 

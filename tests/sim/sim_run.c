@@ -209,6 +209,11 @@ static bool is_quiet(struct sim *s)
            sim_has_converged(s);
 }
 
+static bool accepts_puts(struct sim *s)
+{
+    return !s->is_short;
+}
+
 static void must_become_quiet(struct sim *s, uint64_t within_ns, const char *what)
 {
     if (!run_until(s, sim_now(s) + within_ns, is_quiet)) {
@@ -261,6 +266,10 @@ void sim_run(struct sim *s, const struct sim_options *o, bool verbose)
         sim_conn_drain(s);
     }
     must_become_quiet(s, DRAIN_NS, "after the drain");
+    /* The drain's own watches can fill a small memory until its close is applied. */
+    if (s->is_short && run_until(s, sim_now(s) + 10 * CB_NS_PER_S, accepts_puts)) {
+        must_become_quiet(s, CONVERGE_NS, "after the refusal of puts");
+    }
     sim_check_end(s);
     sim_note(s, history_count(s->history), sim_oracle_index(s->oracle));
 }
