@@ -18,9 +18,10 @@ static bool can_take(struct engine_client *c)
     bool has_to_wait =
         c->engine->quiescing ? c->held == NULL : c->out_pending > CB_CLIENT_OUTPUT_MAX;
     bool is_held_up = c->waits && !(c->overtaking.is_allowed && c->n_reads == 0);
-    if (c->finishing || c->closing || is_held_up || c->ahead.left > 0 ||
-        c->n_slots >= CB_CLIENT_PIPELINE_MAX || has_to_wait ||
-        cb_list_is_linked(&c->scope.waiting)) {
+    /* A reserve that has lost its job is sent again, also after the end of the client's input. */
+    bool is_over = c->closing || (c->finishing && c->overtaking.n_deferred == 0);
+    if (is_over || is_held_up || c->ahead.left > 0 || c->n_slots >= CB_CLIENT_PIPELINE_MAX ||
+        has_to_wait || cb_list_is_linked(&c->scope.waiting)) {
         return false;
     }
     if (!engine_has_room(c->engine)) {
@@ -148,8 +149,10 @@ static void close_if_done(struct engine_client *c, bool all_taken)
         close_client(c, true, true);
         return;
     }
-    /* What only looks for a job (a read) has its answer soon. */
-    if (c->eof && !c->half_closed && ((c->waits && c->n_reads == 0) || engine_receipt_is_open(c))) {
+    /* What only looks for a job (a read) has its answer soon. A half-close also ends the wait of a
+     * worker that must get no further job, and lets it finish those that it has. */
+    bool must_end_wait = c->waits && c->n_reads == 0 && (c->eof || c->engine->withholds_jobs);
+    if (!c->half_closed && (must_end_wait || (c->eof && engine_receipt_is_open(c)))) {
         c->half_closed = true;
         (void)engine_request_op(c, CB_OP_CONN_HALF_CLOSE);
     }

@@ -101,7 +101,7 @@ static void tell_end(struct engine_client *c, uint64_t undelivered)
         command.op = c->is_dismissed ? CB_OP_CONN_DROP : CB_OP_CONN_ABORT;
         command.position = undelivered != 0 ? undelivered : c->last_request + 1;
     }
-    (void)engine_request(c, &command, NULL);
+    c->engine->last_end = engine_request(c, &command, NULL);
 }
 
 /* The end of a connection that holds no job and waits for nothing can go as a note. After a

@@ -320,6 +320,7 @@ struct engine {
     struct cb_map by_read;
     uint32_t n_reads;
     uint64_t last_read;
+    uint64_t last_end; /* the last request that closes a worker; every later read follows it */
     uint64_t reads_retry_ns; /* some were answered `again`: not before this time */
 
     struct engine_link link;

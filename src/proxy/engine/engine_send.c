@@ -212,6 +212,15 @@ static bool add_notes(struct engine *e, struct wire_to_node *m)
     return m->n_reads > 0;
 }
 
+/* As in beanstalkd, a read finds the jobs that an earlier close has freed. The numbers of
+ * connections in `stats` hold as of the last request. */
+static uint64_t read_after(const struct engine *e, const struct wire_read *r)
+{
+    uint64_t last_sent = e->link.next_send - 1;
+    return r->kind == WIRE_READ_STATS ? last_sent
+                                      : cb_max(r->after, cb_min(e->last_end, last_sent));
+}
+
 static void add_reads(struct engine *e, struct wire_to_node *m)
 {
     size_t size = 0; /* a share of their own: a run of large puts must not keep them waiting */
@@ -219,7 +228,9 @@ static void add_reads(struct engine *e, struct wire_to_node *m)
     while (has_reads(e) && size < CB_STREAM_MESSAGE_SOFT && m->n_reads < most) {
         struct engine_read *r =
             CB_CONTAINER(cb_list_first(&e->reads_unsent), struct engine_read, link);
-        *wire_to_node_add_read(m) = r->wire;
+        struct wire_read *sent = wire_to_node_add_read(m);
+        *sent = r->wire;
+        sent->after = read_after(e, sent);
         size += ITEM_OVERHEAD + r->wire.tube.len + r->wire.tubes.len;
         cb_list_remove(&r->link);
         cb_list_push_back(&e->reads_sent, &r->link);

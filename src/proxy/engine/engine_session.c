@@ -139,7 +139,7 @@ void engine_session_reset(struct engine *e,
     e->session = session;
     engine_queue_clear(&e->queue, last_request + 1);
     e->last_sent = last_request;
-    e->link.last_close = 0;
+    e->link.last_close = e->last_end = 0;
     e->levels = (struct wire_levels){0}; /* the next leader may be of another cluster */
     e->has_notes = e->has_receipts = e->has_late_reports = false;
     e->gap.stale_request = e->gap.stale_result = 0;

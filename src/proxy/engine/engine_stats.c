@@ -15,7 +15,8 @@ count_clients(const struct engine *e, const struct engine_namespace *ns, struct 
             out->current_connections++;
             out->current_producers += c->scope.is_producer;
             out->current_workers += c->is_worker || c->looks_for_jobs;
-            out->current_waiting += c->waits && c->n_reads == 0;
+            /* A reserve that is still in flight may be about to get a job. */
+            out->current_waiting += c->waits && c->n_reads == 0 && c->last_request < e->queue.first;
         }
     }
 }

@@ -215,6 +215,13 @@ static void a_job_that_was_released_in_the_pipeline_is_not_held(CB_UNUSED void *
     waits_for(0, "delete 77\r\n", "DELETE");
 }
 
+static void a_read_follows_the_close_of_another_worker(CB_UNUSED void **state)
+{
+    reserve(60);
+    rig_gone(r, 0);
+    waits_for(1, "peek-ready\r\n", "#3 c1 CONN_CLOSE; ?1 c2 kind=5 after=3");
+}
+
 static void a_delete_waits_by_default(CB_UNUSED void **state)
 {
     reserve(60);
@@ -300,6 +307,7 @@ int main(void)
         TEST(a_later_one_goes_to_the_leader),
         TEST(so_does_one_whose_job_may_have_timed_out_in_transit),
         TEST(a_job_that_was_released_in_the_pipeline_is_not_held),
+        TEST(a_read_follows_the_close_of_another_worker),
         TEST(a_delete_waits_by_default),
         TEST(an_early_delete_travels_with_the_next_reserve),
         TEST(a_read_takes_it_along_and_follows_it),

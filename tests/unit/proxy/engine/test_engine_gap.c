@@ -188,6 +188,22 @@ static void a_reserve_whose_job_is_gone_waits_for_the_rest_of_its_time(void **st
     rig_sends(r, "KICK", "RESERVE");
 }
 
+static void it_gets_a_reply_also_after_a_half_close(void **state)
+{
+    struct rig *r = *state;
+    rig_write(r, 0, "reserve\r\n");
+    rig_eof(r, 0);
+    rig_sends(r, "#3 c1 CONN_HALF_CLOSE", "AGAIN");
+    stall(r);
+    reply(r, 2, WIRE_RESERVED);
+    rig_sends(r, "#4 c1 RESERVE_AGAIN", "#5");
+    reply(r, 4, WIRE_NO_JOB);
+    rig_sends(r, "#5 c1 RESERVE;", "#6");
+    reply(r, 5, WIRE_TIMED_OUT);
+    rig_got(r, 0, "TIMED_OUT\r\n");
+    assert_true(r->clients[0].close_asked);
+}
+
 static void a_pipelined_reserve_passes_its_job_to_one_that_lost_its_own(void **state)
 {
     struct rig *r = *state;
@@ -261,6 +277,7 @@ int main(void)
         TEST(a_slow_leader_withholds_nothing),
         TEST(after_a_stall_a_job_is_delivered_once_it_is_confirmed),
         TEST(a_reserve_whose_job_is_gone_waits_for_the_rest_of_its_time),
+        TEST(it_gets_a_reply_also_after_a_half_close),
         TEST(a_pipelined_reserve_passes_its_job_to_one_that_lost_its_own),
         TEST(a_close_reports_every_job_that_was_held_back),
         TEST(a_stored_handover_keeps_the_timeout_of_a_reserve),

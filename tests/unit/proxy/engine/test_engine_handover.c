@@ -196,6 +196,21 @@ static void a_worker_finishes_behind_a_withheld_reserve(CB_UNUSED void **state)
     rig_fini(r);
 }
 
+static void a_worker_with_a_job_stops_waiting_for_another(CB_UNUSED void **state)
+{
+    start();
+    rig_write(r, 0, "reserve\r\n");
+    rig_flush(r);
+    rig_result(r, 1, 2, 1, WIRE_RESERVED);
+    rig_deliver(r, 4, 2);
+    rig_write(r, 0, "reserve\r\n");
+    rig_sends(r, "#3 c1 RESERVE", "CLOSE");
+    engine_withhold_jobs(r->engine);
+    rig_sends(r, "#4 c1 CONN_HALF_CLOSE", "#5");
+    assert_false(r->clients[0].close_asked);
+    rig_fini(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +222,7 @@ int main(void)
         cmocka_unit_test(idle_is_who_has_given_up_its_own_job),
         cmocka_unit_test(a_waiting_worker_gets_no_withheld_job),
         cmocka_unit_test(a_worker_finishes_behind_a_withheld_reserve),
+        cmocka_unit_test(a_worker_with_a_job_stops_waiting_for_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

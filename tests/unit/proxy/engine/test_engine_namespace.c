@@ -61,6 +61,22 @@ static void a_later_connection_needs_no_log_entry(CB_UNUSED void **state)
     rig_got(r, 1, "");
 }
 
+static void a_reserve_counts_as_waiting_once_it_is_applied(CB_UNUSED void **state)
+{
+    open_shop();
+    rig_write(r, 0, "reserve\r\n");
+    rig_connect(r, 1);
+    engine_client_confine(r->clients[1].engine_client,
+                          &(struct bs_scope){.name = "shop", .may = BS_MAY_ALL});
+    for (uint64_t applied = 2; applied <= 3; applied++) {
+        rig_write(r, 1, "stats\r\n");
+        rig_sends(r, "kind=1 ", "attach");
+        rig_read_result(r, applied, true)->stats_kind = WIRE_STATS_ALL;
+        rig_deliver(r, r->last_seq, applied);
+        assert_non_null(strstr(rig_take(r, 1), applied == 2 ? "waiting: 0" : "waiting: 1"));
+    }
+}
+
 static void a_port_check_closes_without_a_leader(CB_UNUSED void **state)
 {
     open_shop();
@@ -145,6 +161,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(commands_wait_for_the_feature_level),
         TEST(a_later_connection_needs_no_log_entry),
+        TEST(a_reserve_counts_as_waiting_once_it_is_applied),
         TEST(a_port_check_closes_without_a_leader),
         TEST(a_refused_connection_cannot_continue_outside),
         TEST(the_number_of_namespaces_is_limited),
