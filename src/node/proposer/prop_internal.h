@@ -99,17 +99,18 @@ struct proposer_stream {
     uint64_t open_batch; /* WAITING: the own entry that holds its OPEN; 0: none does */
     bool was_opened;     /* its OPEN was applied */
 
-    uint64_t seq;            /* of its last message */
-    uint64_t turn;           /* proposer.turn at that message */
-    uint64_t seq_confirmed;  /* as sent */
-    uint64_t sent_ns;        /* CLOCK_BOOTTIME of the last message to it */
-    uint64_t next_resend_ns; /* prop_order_wants_resend returns false until then */
-    bool has_resent;         /* the requests of earlier streams */
-    bool attached_is_due;    /* Attached is to be sent */
-    uint64_t expect;         /* request number to be asked for; 0: none */
-    uint64_t cursor;         /* results up to here were sent */
-    uint64_t told_request;   /* applied_request as sent */
-    struct cb_list reads;    /* struct prop_read, in the order of arrival */
+    uint64_t seq;              /* of its last message */
+    uint64_t turn;             /* proposer.turn at that message */
+    uint64_t seq_confirmed;    /* as sent */
+    uint64_t sent_ns;          /* CLOCK_BOOTTIME of the last message to it */
+    uint64_t delayed_until_ns; /* until then a message may have waited in the network */
+    uint64_t next_resend_ns;   /* prop_order_wants_resend returns false until then */
+    bool has_resent;           /* the requests of earlier streams */
+    bool attached_is_due;      /* Attached is to be sent */
+    uint64_t expect;           /* request number to be asked for; 0: none */
+    uint64_t cursor;           /* results up to here were sent */
+    uint64_t told_request;     /* applied_request as sent */
+    struct cb_list reads;      /* struct prop_read, in the order of arrival */
     uint32_t n_reads;
     bool waits_for_body; /* something waits until proposer_bodies_came */
     bool is_paused;      /* not read: its session's queue is full, or it waits to be attached */

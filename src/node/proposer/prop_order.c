@@ -73,9 +73,12 @@ bool prop_order_wants_resend(struct proposer *p,
                              const struct wire_to_node *m)
 {
     uint64_t now_ns = prop_boottime(p);
-    if (now_ns < st->session->heard_ns + CB_SESSION_GAP_NS || now_ns < st->next_resend_ns ||
-        !st->has_resent || !has_resend_window(p) ||
-        !jsm_read_rule(p->machine, JSM_RULE_LATE_REPORTS)) {
+    /* Several messages can have waited, and the first need not have a put. */
+    if (now_ns >= st->session->heard_ns + CB_SESSION_GAP_NS) {
+        st->delayed_until_ns = now_ns + CB_SESSION_GAP_NS;
+    }
+    if (now_ns >= st->delayed_until_ns || now_ns < st->next_resend_ns || !st->has_resent ||
+        !has_resend_window(p) || !jsm_read_rule(p->machine, JSM_RULE_LATE_REPORTS)) {
         return false;
     }
     for (uint32_t i = 0; i < m->n_requests; i++) {

@@ -132,6 +132,17 @@ static void a_put_that_was_delayed_on_its_way_is_requested_again_once(void **sta
     assert_int_equal(jsm_job_count(d.machine), 1);
 }
 
+static void so_is_one_that_waited_behind_a_heartbeat(void **state)
+{
+    (void)state;
+    desk_advance(&d, 2 * CB_NS_PER_S);
+    desk_send(&d, &a, &(struct wire_to_node){0});
+    put(&a, 2, "order");
+    desk_apply_all(&d);
+    assert_int_equal(jsm_job_count(d.machine), 0);
+    assert_int_equal(a.got[a.n_got - 1].m.expect, 2);
+}
+
 static void reserves_over_many_tubes_are_spread_over_entries(void **state)
 {
     enum { TUBES = 4096, RESERVES = 100 };
@@ -166,6 +177,7 @@ int main(void)
         TEST(a_resend_waits_for_the_first_proxy_after_a_failover),
         TEST(a_dead_proxy_delays_the_others_only_briefly),
         TEST(a_put_that_was_delayed_on_its_way_is_requested_again_once),
+        TEST(so_is_one_that_waited_behind_a_heartbeat),
         TEST(reserves_over_many_tubes_are_spread_over_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
