@@ -16,6 +16,10 @@ function(cb_program name)
   target_link_libraries(${name} PRIVATE ${A_LINK} ${A_PRIVATE} cb_warnings)
 endfunction()
 
+# Linking hundreds of tests is a large part of a build, and gold needs half the time.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold CB_HAS_GOLD)
+
 # cb_test(NAME SOURCES ... LINK ... [LABELS unit] [TIMEOUT s] [ARGS ...]): a cmocka program run by CTest.
 function(cb_test name)
   cmake_parse_arguments(A "" "TIMEOUT" "SOURCES;LINK;PRIVATE;LABELS;ARGS" ${ARGN})
@@ -29,6 +33,9 @@ function(cb_test name)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests)
   target_link_libraries(${name} PRIVATE ${A_LINK} ${A_PRIVATE} PkgConfig::CMOCKA cb_warnings)
+  target_link_options(${name} PRIVATE $<$<BOOL:${CB_HAS_GOLD}>:-fuse-ld=gold>)
+  # The libraries under test keep the build's flags. The test's own code only has to compile quickly.
+  target_compile_options(${name} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O1 -g1 -fno-lto>)
   add_test(NAME ${name} COMMAND ${name} ${A_ARGS})
   set_tests_properties(${name} PROPERTIES LABELS "${A_LABELS}" TIMEOUT ${A_TIMEOUT} SKIP_RETURN_CODE 77
     ENVIRONMENT "${CB_TEST_ENVIRONMENT}")

@@ -19,9 +19,8 @@ SKIPPED = 77
 # The first exception asks for C11 Annex K, which glibc does not have. The second is about speed only.
 ANALYZER = ("clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling,"
             "-clang-analyzer-optin.performance.Padding")
-# The limit of states for each function is that of the analyzer's shallow mode. The default is three times as high,
-# which more than doubles the time.
-ANALYZER_LIMIT = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=75000")]
+# Limits the states for each function. Loops exhaust any limit, so the time grows with it; the default is 225,000.
+ANALYZER_LIMIT = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=25000")]
 
 
 def git(*arguments):

@@ -52,7 +52,7 @@ if(CB_SANITIZE)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(sim_series --count 50)
 else()
-  set(sim_series --count 400)
+  set(sim_series --count 1000)
 endif()
 
 # cb_sim_test(NAME TIMEOUT COMMAND...)
