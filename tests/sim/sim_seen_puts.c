@@ -19,7 +19,9 @@ static uint64_t first_seen_ns(const struct seen_tube *t, const struct seen_put *
 {
     uint64_t ns = SEEN_NEVER;
     for (const struct seen_job *j = t->jobs; j != NULL; j = j->next) {
-        ns = j->id == p->id && seen_is_equal(j->body, p->body) ? cb_min(ns, j->at_ns) : ns;
+        /* A clear whose delete got no reply has seen the job, but has no time. */
+        uint64_t at_ns = cb_min(j->at_ns, SEEN_NEVER - 1);
+        ns = j->id == p->id && seen_is_equal(j->body, p->body) ? cb_min(ns, at_ns) : ns;
     }
     return ns;
 }
