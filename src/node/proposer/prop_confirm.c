@@ -26,12 +26,12 @@ bool prop_confirm_run(struct proposer *p, uint64_t now_ns)
         return true;
     }
     uint64_t round = p->env.confirm(p->env.data);
+    p->round_ns = now_ns;
     if (round == 0) {
         return false;
     }
     CB_ASSERT(round > p->round);
     p->round = round;
-    p->round_ns = now_ns;
     if (p->clock.n_others == 0) {
         proposer_confirmed(p, round); /* there is nobody else who could lead */
     }

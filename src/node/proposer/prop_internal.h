@@ -392,8 +392,11 @@ struct wire_conns prop_conns_sum(struct proposer *p);
 
 /* The time since the machine's stamp during which its state has stayed right. */
 uint64_t prop_read_elapsed_ns(const struct proposer *p);
-/* Reads the job's statistics, with their times as of now. Returns false if there is no such job. */
-bool prop_read_job_stats(const struct proposer *p, uint64_t id, struct cb_job_stats *out);
+/* Reads the statistics of a RESERVED's job. Returns false if that reservation has ended. */
+bool prop_read_grant_stats(const struct proposer *p,
+                           const struct proposer_stream *st,
+                           const struct jsm_result *grant,
+                           struct cb_job_stats *out);
 /* While a list of reads is gone through: connections whose next answer waits for a body. Their
  * later reads wait as well, so that none of them sees an earlier state than the one before it. */
 struct prop_held {

@@ -231,7 +231,7 @@ static void answer_tube(struct proposer *p, const struct prop_read *r, struct wi
 #include "common/base/cb_tube_stat.def"
 }
 
-bool prop_read_job_stats(const struct proposer *p, uint64_t id, struct cb_job_stats *out)
+static bool read_job_stats(const struct proposer *p, uint64_t id, struct cb_job_stats *out)
 {
     struct jsm_job_view v;
     if (!jsm_read_job(p->machine, id, &v)) {
@@ -244,10 +244,25 @@ bool prop_read_job_stats(const struct proposer *p, uint64_t id, struct cb_job_st
     return true;
 }
 
+bool prop_read_grant_stats(const struct proposer *p,
+                           const struct proposer_stream *st,
+                           const struct jsm_result *grant,
+                           struct cb_job_stats *out)
+{
+    if (!jsm_read_is_held(p->machine, st->session->id, grant) ||
+        !read_job_stats(p, grant->id, out)) {
+        return false;
+    }
+    /* The proxy relies on the time that is left, and a slow commit keeps the state in the past. */
+    uint64_t behind_ns = less(prop_clock_now(&p->clock, prop_boottime(p)), moment_ns(p));
+    out->left_ns = less(out->left_ns, behind_ns);
+    return true;
+}
+
 static void
 answer_job(const struct proposer *p, const struct prop_read *r, struct wire_read_result *out)
 {
-    out->found = prop_read_job_stats(p, r->id, &out->stats.job) && may_see(r, out->stats.job.tube);
+    out->found = read_job_stats(p, r->id, &out->stats.job) && may_see(r, out->stats.job.tube);
     out->stats_kind = out->found ? WIRE_STATS_JOB : WIRE_STATS_NONE;
 }
 

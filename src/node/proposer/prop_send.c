@@ -97,8 +97,7 @@ add_results(struct proposer *p, struct proposer_stream *st, const struct jsm_ses
             .id = r.id,
             .body = r.body,
         };
-        if (r.outcome == JSM_RESERVED && jsm_read_is_held(p->machine, st->session->id, &r) &&
-            prop_read_job_stats(p, r.id, &out->stats)) {
+        if (r.outcome == JSM_RESERVED && prop_read_grant_stats(p, st, &r, &out->stats)) {
             p->flow.message_bytes += STATS_SIZE + out->stats.tube.len + out->stats.origin.len;
         }
         p->flow.message_bytes += RESULT_SIZE + r.body.len;

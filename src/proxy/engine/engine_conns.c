@@ -27,7 +27,7 @@ void engine_conns_tell_closed(struct engine *e)
 {
     for (uint32_t i = 0; i < e->n_closed; i++) {
         const struct cb_command command = {.op = CB_OP_CONN_CLOSE, .conn = e->closed[i]};
-        (void)engine_queue_add(&e->queue, &command, NULL);
+        e->last_noted_end = engine_queue_add(&e->queue, &command, NULL);
     }
     e->n_closed = e->n_closed_sent = e->early.n_closed_before = 0;
 }

@@ -156,6 +156,7 @@ struct engine_client {
     uint64_t last_request;      /* number of its last one */
     uint64_t last_answered;     /* of those, the last one whose result has come */
     uint64_t early_delete;      /* its last request that was acknowledged before it was applied */
+    uint64_t reads_after;       /* the request that its last read was sent behind */
     uint64_t again_from;        /* the first RESERVE_AGAIN after the last gap */
     uint64_t wait_until_ns;     /* when its last reserve times out; 0: never */
     struct engine_grant *grant; /* its last job (engine_grant.c); may be NULL */
@@ -320,7 +321,8 @@ struct engine {
     struct cb_map by_read;
     uint32_t n_reads;
     uint64_t last_read;
-    uint64_t last_end; /* the last request that closes a worker; every later read follows it */
+    uint64_t last_end;       /* the last close that may free jobs; every later read follows it */
+    uint64_t last_noted_end; /* the last request of another close; reads of tubes follow it */
     uint64_t reads_retry_ns; /* some were answered `again`: not before this time */
 
     struct engine_link link;
@@ -352,6 +354,12 @@ static inline bool engine_may_reply_early(const struct engine *e)
 {
     return e->link.state == ENGINE_LINK_ATTACHED && !e->quiescing &&
            e->now_ns <= e->link.lease_ns + CB_SESSION_GAP_NS;
+}
+
+/* Returns true if the close of a connection without jobs can change the reply to that read. */
+static inline bool engine_read_shows_tubes(uint32_t kind)
+{
+    return kind == WIRE_READ_STATS || kind == WIRE_READ_STATS_TUBE || kind == WIRE_READ_LIST_TUBES;
 }
 
 /* --- engine_queue.c --- */

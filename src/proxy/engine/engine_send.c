@@ -212,13 +212,16 @@ static bool add_notes(struct engine *e, struct wire_to_node *m)
     return m->n_reads > 0;
 }
 
-/* As in beanstalkd, a read finds the jobs that an earlier close has freed. The numbers of
- * connections in `stats` hold as of the last request. */
-static uint64_t read_after(const struct engine *e, const struct wire_read *r)
+/* As in beanstalkd, a read sees the closes that came before it, and no less than its client's
+ * earlier reads. The numbers of connections in `stats` hold as of the last request. */
+static uint64_t read_after(const struct engine *e, const struct engine_read *r)
 {
     uint64_t last_sent = e->link.next_send - 1;
-    return r->kind == WIRE_READ_STATS ? last_sent
-                                      : cb_max(r->after, cb_min(e->last_end, last_sent));
+    uint64_t wanted = r->wire.kind == WIRE_READ_STATS         ? last_sent
+                      : engine_read_shows_tubes(r->wire.kind) ? e->last_noted_end
+                                                              : 0;
+    r->client->reads_after = cb_max(r->client->reads_after, cb_max(wanted, e->last_end));
+    return cb_max(r->wire.after, cb_min(r->client->reads_after, last_sent));
 }
 
 static void add_reads(struct engine *e, struct wire_to_node *m)
@@ -230,7 +233,7 @@ static void add_reads(struct engine *e, struct wire_to_node *m)
             CB_CONTAINER(cb_list_first(&e->reads_unsent), struct engine_read, link);
         struct wire_read *sent = wire_to_node_add_read(m);
         *sent = r->wire;
-        sent->after = read_after(e, sent);
+        sent->after = read_after(e, r);
         size += ITEM_OVERHEAD + r->wire.tube.len + r->wire.tubes.len;
         cb_list_remove(&r->link);
         cb_list_push_back(&e->reads_sent, &r->link);

@@ -64,6 +64,10 @@ uint64_t engine_request_op(struct engine_client *c, enum cb_op op)
 struct engine_read *engine_read_add(struct engine_client *c, const struct wire_read *wire)
 {
     struct engine *e = c->engine;
+    if (engine_read_shows_tubes(wire->kind) && !cb_list_is_empty(&e->early.notes) &&
+        e->n_closed > e->early.n_closed_before) {
+        engine_conns_tell_closed(e); /* as notes, these closes would follow the read */
+    }
     struct engine_read *r = cb_malloc(sizeof *r + wire->tube.len + wire->tubes.len);
     r->wire = *wire;
     r->wire.read = ++e->last_read;
@@ -139,7 +143,7 @@ void engine_session_reset(struct engine *e,
     e->session = session;
     engine_queue_clear(&e->queue, last_request + 1);
     e->last_sent = last_request;
-    e->link.last_close = e->last_end = 0;
+    e->link.last_close = e->last_end = e->last_noted_end = 0;
     e->levels = (struct wire_levels){0}; /* the next leader may be of another cluster */
     e->has_notes = e->has_receipts = e->has_late_reports = false;
     e->gap.stale_request = e->gap.stale_result = 0;

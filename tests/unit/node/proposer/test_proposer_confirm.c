@@ -209,6 +209,21 @@ static void what_is_due_comes_first(void **state)
     assert_int_equal(desk_find_read(&b, 1)->stats.all.ready, 1);
 }
 
+static void a_grant_has_the_time_that_is_left_after_a_slow_commit(void **state)
+{
+    (void)state;
+    proposer_raise_level(d.p, JSM_LEVEL_MAX);
+    delayed_put(2, 0);
+    delayed_put(3, 1); /* the state cannot move past its due time */
+    struct wire_request r = {.number = 2, .command = {.conn = 1, .op = CB_OP_RESERVE}};
+    desk_send(&d, &b, &(struct wire_to_node){.requests = &r, .n_requests = 1});
+    d.boot_ns += 3 * CB_NS_PER_S;
+    desk_apply(&d);
+    const struct wire_result *grant = &desk_last(&b)->results[0];
+    assert_int_equal(grant->stats.id, 1);
+    assert_in_range(grant->stats.left_ns, 56 * CB_NS_PER_S, 57 * CB_NS_PER_S + PROPOSER_GRACE_NS);
+}
+
 static void times_are_those_of_the_moment(void **state)
 {
     (void)state;
@@ -347,6 +362,7 @@ int main(void)
         T(a_poll_that_finds_a_job_needs_no_confirmation),
         T(what_came_before_it_must_be_applied),
         T(what_is_due_comes_first),
+        T(a_grant_has_the_time_that_is_left_after_a_slow_commit),
         T(times_are_those_of_the_moment),
         T(an_earlier_leadership_counts_for_nothing),
         T(counts_wait_for_ten_minutes_at_most),

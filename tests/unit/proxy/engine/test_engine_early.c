@@ -97,6 +97,16 @@ static void a_close_follows_it(CB_UNUSED void **state)
     rig_sends(r, "closed c2", "#");
 }
 
+static void a_read_of_tubes_follows_that_close(CB_UNUSED void **state)
+{
+    use_a_first();
+    replies_at_once(1, "use a\r\n", "USING a\r\n");
+    rig_gone(r, 1);
+    waits_for(
+        0, "stats-tube a\r\nstats-job 7\r\n",
+        "#1 c2 CONN_CLOSE; ?2 c2 kind=13 after=0; ?3 c1 kind=2 after=1; ?4 c1 kind=3 after=1");
+}
+
 static void a_new_leader_gets_only_the_latest_tubes(CB_UNUSED void **state)
 {
     use_a_first();
@@ -297,6 +307,7 @@ int main(void)
         TEST(a_recent_tube_travels_with_the_next_command),
         TEST(or_alone_after_a_moment),
         TEST(a_close_follows_it),
+        TEST(a_read_of_tubes_follows_that_close),
         TEST(a_new_leader_gets_only_the_latest_tubes),
         TEST(a_tube_waits_again_after_a_minute),
         TEST(it_waits_while_the_cluster_is_short_of_memory),
