@@ -9,6 +9,7 @@
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
+#include "proxy/engine/engine_handover.h"
 #include "sim/sim.h"
 
 #define CONVERGE_NS (120 * CB_NS_PER_S)
@@ -209,6 +210,16 @@ static bool is_quiet(struct sim *s)
            sim_has_converged(s);
 }
 
+static bool no_client_has_a_job(struct sim *s)
+{
+    for (uint32_t i = 0; i < s->options.proxies; i++) {
+        if (s->proxies[i].engine != NULL && engine_has_jobs(s->proxies[i].engine)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool accepts_puts(struct sim *s)
 {
     return !s->is_short;
@@ -259,6 +270,10 @@ void sim_run(struct sim *s, const struct sim_options *o, bool verbose)
     if (o->left_down > 0) {
         sim_faults_boot_rest(s);
         must_become_quiet(s, CONVERGE_NS, "after the last nodes came back");
+    }
+    /* A large put behind a waiting reserve hides the client's close until its TTR nears its end. */
+    if (o->has_small_disks && !no_client_has_a_job(s)) {
+        (void)run_until(s, sim_now(s) + CONVERGE_NS, no_client_has_a_job);
     }
     if (o->has_apps) {
         sim_apps_drain(s);

@@ -85,6 +85,9 @@ static void find_turn(const struct seen_tube *t, struct seen_put *p)
         if (is_run) {
             p->unfinished_ns = cb_max(p->unfinished_ns, cb_max(j->asked_ns, j->held_until_ns));
         }
+        if (!is_run && seen_policy(t, CB_POLICY_EXPIRE) > 0) {
+            continue; /* it can have expired while it waited for its turn */
+        }
         /* A job can have failed at any time before it was found. */
         uint64_t from_ns = is_run ? j->asked_ns : 0;
         if (weakest_rules(t, from_ns, j->at_ns).is_ordered) {
