@@ -4,7 +4,8 @@
 #   tests/package/image.sh WORK [BASE.tar]
 #
 # BASE.tar is a Debian 13 root that stands in for debian:13-slim; mmdebstrap makes one if it is not given. The image
-# stays in WORK/store. With KEEP_IMAGE=1, an image that is there already is not built again.
+# stays in WORK/store. With KEEP_IMAGE=1, an image that is there already is not built again. With SAVE_AS=FILE, the image
+# is not tested but written to FILE, for `docker load`.
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
@@ -43,6 +44,12 @@ build()
 
 if [ -z "${KEEP_IMAGE-}" ] || ! store inspect --type image coolbeans >/dev/null; then
     build
+fi
+if [ -n "${SAVE_AS-}" ]; then
+    rm -f "$SAVE_AS.new"
+    store push --quiet coolbeans "docker-archive:$SAVE_AS.new:coolbeans:latest"
+    mv "$SAVE_AS.new" "$SAVE_AS"
+    exit 0
 fi
 store images
 store inspect --type image coolbeans >"$WORK/image.json"

@@ -118,11 +118,10 @@ make()
 # prepare [PACKAGES_DIR]: the packages in two versions, and a Debian that has what they depend on, since its machines have no way out.
 prepare()
 {
-    local package depends
+    local depends
     build "$@"
     build_newer
-    mapfile -t depends < <(for package in "$WORK"/*.deb; do dpkg-deb -f "$package" Depends; done |
-        tr ',' '\n' | sed 's/ *[(|].*//; s/ //g' | sort -u)
+    mapfile -t depends < <(dependencies "$WORK"/*.deb)
     IMAGE=$KEPT/debian-$(cksum <<<"${depends[*]}" | cut -d ' ' -f 1).tar
     machine_image "$IMAGE" systemd-sysv needrestart debconf beanstalkd "${depends[@]}"
 }

@@ -19,6 +19,13 @@ own_cgroups()
 }
 mapfile -t CGROUPS < <(own_cgroups)
 
+# dependencies DEB...: the names of the packages that these need, one on each line.
+dependencies()
+{
+    local package
+    for package; do dpkg-deb -f "$package" Depends; done | tr ',' '\n' | sed 's/ *[(|].*//; s/ //g' | sort -u
+}
+
 # machine_image FILE PACKAGES...: a Debian of this release that has these, made once.
 machine_image()
 {

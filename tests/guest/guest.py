@@ -1,0 +1,147 @@
+"""A Debian with its own kernel, under qemu, in the network of cbtest.lab.
+
+    def example(net):
+        with Guest(net, files=packages()) as guest:
+            guest.must("apt install -y ./coolbeans*.deb")
+
+    guest.main([example])
+"""
+
+import os
+import shlex
+import shutil
+import socket
+import subprocess
+import sys
+import time
+
+from cbtest import ROOT, lab, releases, testing
+from cbtest.cluster import Cluster
+from cbtest.testing import Failure, check, equal, say, until
+
+BUILT = ROOT / "build/guest"  # by prepare.sh
+ROOT_IMAGE = BUILT / "root.img"
+ADDRESS, SHELL_PORT = f"{lab.SUBNET}13", 2000  # as in test-shell.service
+CLIENT_ADDRESS = f"{ADDRESS}:11300"
+DEVICE = "host13"  # cbtest.lab deletes devices with such names after each test
+PATIENCE_S = 900  # emulation is some twenty times slower than the host
+KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0"
+# The first three only save time. Without the others, the kernel takes a busy host for faulty hardware.
+FOR_EMULATION = "mitigations=off norandmaps cryptomgr.notests nowatchdog no_timer_check tsc=reliable"
+END = "end-of-script"
+BOOTED = "systemctl is-system-running --wait || { systemctl --failed; exit 1; }"
+
+
+def packages():
+    return sorted(BUILT.glob("*.deb"))
+
+
+def tool(name):
+    """Returns the path of a program that scripts/kubernetes-tools has installed or found."""
+    return shutil.which(name, path=f"{ROOT}/build/kubernetes/bin:{os.environ['PATH']}")
+
+
+def check_confinement(run, exec_command, memory_bytes, uid):
+    """Checks that a container's first process has this limit and uid, no capabilities, and a seccomp filter."""
+    show = 'cat /sys/fs/cgroup/memory.max; grep -E "^(Uid|CapEff|Seccomp):" /proc/1/status | cut -f 2'
+    equal(run(f"{exec_command} sh -ec '{show}'").split(), [str(memory_bytes), str(uid), "0" * 16, "2"], "the container")
+
+
+class Guest:
+    """The `with` block boots the guest. After a failure, the end of its journal is printed with the other logs.
+
+    files    appear in /srv, which is the working directory of all commands
+    root     a disk.Disk for the root file system; without one, changes to it last until qemu ends
+    disks    more of them, which are /dev/vdc, /dev/vdd, ...
+    """
+
+    address = ADDRESS
+
+    def __init__(self, net, files, root=None, disks=(), memory_mib=2048):
+        self.launcher = Cluster(net, "guest", nodes=0, proxies=0)
+        self.disks, self.memory_mib = [root, *disks] if root else list(disks), memory_mib
+        folder, image = self.launcher.dir / "files", self.launcher.dir / "files.img"
+        folder.mkdir()
+        for path in files:
+            shutil.copy(path, folder)
+        lab.shell(f"mke2fs -q -t ext4 -O ^has_journal -d '{folder}' '{image}' 2G && rm -r '{folder}'",
+                  f"ip tuntap add {DEVICE} mode tap", f"ip link set {DEVICE} master lan up")
+        self.drives = [root.drive if root else f"file={ROOT_IMAGE},snapshot=on", f"file={image},readonly=on",
+                       *(disk.drive for disk in disks)]
+
+    def __enter__(self):
+        self.boot()
+        return self
+
+    def __exit__(self, kind, *_):
+        if kind and self._answers():
+            (self.launcher.dir / "journal.log").write_text(self.run("journalctl --boot --lines=5000")[1])
+        self.launcher.kill("qemu")
+
+    def boot(self):
+        """Starts qemu, and waits until systemd has started every unit without a failure."""
+        began = time.monotonic()
+        self.launcher.spawn(
+            "qemu", "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-m", self.memory_mib,
+            "-nodefaults", "-no-reboot", "-display", "none", "-serial", "stdio", "-device", "virtio-rng-pci",
+            "-kernel", BUILT / "kernel", "-initrd", BUILT / "initrd", "-append", f"{KERNEL_OPTIONS} {FOR_EMULATION}",
+            "-netdev", f"tap,id=lan,ifname={DEVICE},script=no,downscript=no",
+            "-device", "virtio-net-pci,netdev=lan,romfile=",
+            *(word for drive in self.drives for word in ("-drive", f"if=virtio,format=raw,{drive}")),
+            env={"TMPDIR": self.launcher.dir})
+        until("the guest's shell", PATIENCE_S, lambda: self._answers() or not self.launcher.is_alive("qemu"), 0.5)
+        check(self.launcher.is_alive("qemu"), "qemu has exited")
+        self.must(f"mount -o ro /dev/vdb /srv; {BOOTED}")
+        say(f"the guest has booted in {time.monotonic() - began:.0f} s")
+
+    def cut_power(self):
+        """Returns the number of writes that the disks had not flushed."""
+        self.launcher.kill("qemu")
+        return sum(disk.lose_power() for disk in self.disks)
+
+    def _answers(self):
+        try:
+            socket.create_connection((ADDRESS, SHELL_PORT), 1).close()
+            return True
+        except OSError:
+            return False
+
+    def run(self, script, feed=b""):
+        """Runs a shell script as root. Returns its exit status and its output."""
+        line = f"cd /srv; bash -o pipefail -ec {shlex.quote(script)} 2>&1; echo {END} $?; exit\n"
+        with socket.create_connection((ADDRESS, SHELL_PORT), PATIENCE_S) as connection:
+            connection.sendall(line.encode() + feed)
+            connection.shutdown(socket.SHUT_WR)
+            output = ""
+            for text in connection.makefile(errors="replace"):  # a daemon that it started can keep the connection open
+                text, end, code = text.partition(END)
+                output += text
+                if end:
+                    return int(code), output
+        raise Failure(f"the guest closed the connection during\n{script}\n{output}")
+
+    def must(self, script, feed=b""):
+        code, output = self.run(script, feed)
+        check(code == 0, f"in the guest, exit status {code} of\n{script}\n{output}")
+        return output.strip()
+
+    def write(self, path, text):
+        self.must(f"mkdir -p {os.path.dirname(path)}; cat >{path}", text.encode())
+
+
+def main(tests, needs_image=False, needs_releases=()):
+    """Builds the inputs while the script still has the host's network, then runs the tests in namespaces."""
+    if os.getpid() != 1:
+        options = testing.parser(sys.modules["__main__"].__doc__).parse_args()
+        options.bin = options.bin.resolve()
+        if subprocess.run([*testing.NAMESPACES, "true"], check=False).returncode:
+            testing.skip("cannot create namespaces")
+        if needs_image and not tool("kubelet") and not tool("micromamba"):
+            testing.skip("micromamba is missing; see scripts/kubernetes-tools --help")
+        for commit in needs_releases:
+            releases.skip_without(commit)
+            releases.programs(options, commit)
+        prepare = [ROOT / "tests/guest/prepare.sh", options.bin.parent, *(["image"] if needs_image else [])]
+        if subprocess.run(prepare, check=False).returncode:
+            sys.exit(1)
+    lab.main(tests)
