@@ -70,6 +70,7 @@ CONDITIONS = {
     "if-no-netns-or-libraries": lambda: not has_netns() or not has_client_libraries(),
     "if-no-netns-or-helm": lambda: not has_netns() or not has_kubernetes_tool("helm"),
     "if-no-netns-or-apiserver": lambda: not has_netns() or not has_kubernetes_tool("kube-apiserver"),
+    "if-no-netns-or-kubelet": lambda: not has_netns() or not any(map(has_kubernetes_tool, ("kubelet", "micromamba"))),
     "if-not-root": lambda: os.geteuid() != 0,
 }
 

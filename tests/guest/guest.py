@@ -14,10 +14,13 @@ import socket
 import subprocess
 import sys
 import time
+import zlib
 
 from cbtest import ROOT, lab, releases, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import Failure, check, equal, say, until
+
+from disk import copy
 
 BUILT = ROOT / "build/guest"  # by prepare.sh
 ROOT_IMAGE = BUILT / "root.img"
@@ -25,7 +28,7 @@ ADDRESS, SHELL_PORT = f"{lab.SUBNET}13", 2000  # as in test-shell.service
 CLIENT_ADDRESS = f"{ADDRESS}:11300"
 DEVICE = "host13"  # cbtest.lab deletes devices with such names after each test
 PATIENCE_S = 900  # emulation is some twenty times slower than the host
-KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0"
+KERNEL_OPTIONS = "root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0 apparmor=0"  # it has no profiles
 # The first three only save time. Without the others, the kernel takes a busy host for faulty hardware.
 FOR_EMULATION = "mitigations=off norandmaps cryptomgr.notests nowatchdog no_timer_check tsc=reliable"
 END = "end-of-script"
@@ -50,14 +53,15 @@ def check_confinement(run, exec_command, memory_bytes, uid):
 class Guest:
     """The `with` block boots the guest. After a failure, the end of its journal is printed with the other logs.
 
-    files    appear in /srv, which is the working directory of all commands
-    root     a disk.Disk for the root file system; without one, changes to it last until qemu ends
-    disks    more of them, which are /dev/vdc, /dev/vdd, ...
+    files        appear in /srv, which is the working directory of all commands
+    root         a disk.Disk for the root file system, in place of a plain copy of ROOT_IMAGE
+    disks        more of them, which are /dev/vdc, /dev/vdd, ...
+    load_image   a script that loads the container image. That takes minutes, so the resulting root is cached
     """
 
     address = ADDRESS
 
-    def __init__(self, net, files, root=None, disks=(), memory_mib=2048):
+    def __init__(self, net, files, root=None, disks=(), memory_mib=2048, load_image=None):
         self.launcher = Cluster(net, "guest", nodes=0, proxies=0)
         self.disks, self.memory_mib = [root, *disks] if root else list(disks), memory_mib
         folder, image = self.launcher.dir / "files", self.launcher.dir / "files.img"
@@ -66,11 +70,20 @@ class Guest:
             shutil.copy(path, folder)
         lab.shell(f"mke2fs -q -t ext4 -O ^has_journal -d '{folder}' '{image}' 2G && rm -r '{folder}'",
                   f"ip tuntap add {DEVICE} mode tap", f"ip link set {DEVICE} master lan up")
-        self.drives = [root.drive if root else f"file={ROOT_IMAGE},snapshot=on", f"file={image},readonly=on",
+        self.root_image, self.load_image = self.launcher.dir / "root.img", load_image
+        self.loaded = load_image and BUILT / f"loaded-{zlib.crc32(load_image.encode()):08x}.img"
+        if not root:
+            copy(self.loaded if self.loaded and self.loaded.exists() else ROOT_IMAGE, self.root_image)
+        self.drives = [root.drive if root else f"file={self.root_image},cache=unsafe", f"file={image},readonly=on",
                        *(disk.drive for disk in disks)]
 
     def __enter__(self):
         self.boot()
+        if self.loaded and not self.loaded.exists():
+            self.must(f"{self.load_image}\nsync")
+            copy(self.root_image, partial := self.loaded.with_suffix(".new"))
+            partial.rename(self.loaded)
+            say("the image is loaded")
         return self
 
     def __exit__(self, kind, *_):
@@ -87,8 +100,7 @@ class Guest:
             "-kernel", BUILT / "kernel", "-initrd", BUILT / "initrd", "-append", f"{KERNEL_OPTIONS} {FOR_EMULATION}",
             "-netdev", f"tap,id=lan,ifname={DEVICE},script=no,downscript=no",
             "-device", "virtio-net-pci,netdev=lan,romfile=",
-            *(word for drive in self.drives for word in ("-drive", f"if=virtio,format=raw,{drive}")),
-            env={"TMPDIR": self.launcher.dir})
+            *(word for drive in self.drives for word in ("-drive", f"if=virtio,format=raw,{drive}")))
         until("the guest's shell", PATIENCE_S, lambda: self._answers() or not self.launcher.is_alive("qemu"), 0.5)
         check(self.launcher.is_alive("qemu"), "qemu has exited")
         self.must(f"mount -o ro /dev/vdb /srv; {BOOTED}")

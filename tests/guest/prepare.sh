@@ -53,7 +53,7 @@ make_debian()
 make_root()
 {
     local tree=$OUT/tree version
-    rm -rf "$tree" "$OUT/root.img"
+    rm -rf "$tree" "$OUT/root.img" "$OUT"/loaded-*
     mkdir "$tree"
     tar -C "$tree" -xf "$OUT/debian.tar"
     version=$(ls "$tree/lib/modules")
@@ -73,6 +73,7 @@ make_root()
 
 make_image()
 {
+    rm -f "$OUT"/loaded-* # the roots that guest.py has cached
     SAVE_AS=$OUT/image.tar logged guest-image "$ROOT/tests/package/image.sh" "$ROOT/build/image"
 }
 
