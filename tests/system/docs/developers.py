@@ -184,5 +184,5 @@ def symfony(options):
 
 if __name__ == "__main__":
     shell.isolate()
-    testing.main([workers_and_testing, without_systemd, retries, duplicates_and_limits, groups, jobs_and_schedules, laravel, symfony,
-                  manual.check_all_run])
+    testing.main([workers_and_testing, without_systemd, retries, duplicates_and_limits, groups, jobs_and_schedules,
+                  laravel, symfony, manual.check_all_run])
