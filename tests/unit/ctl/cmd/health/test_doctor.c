@@ -204,6 +204,11 @@ static void faults_of_proxies(void **state)
     proxy.certificate_renew_by_s = NOW_S + 1;
     expect("");
     proxy.n_stale = 1;
+    strcpy(proxy.stale[0], "b:1");
+    strcpy(n2->grpc, "b:1");
+    expect(""); /* the report is from before that member was added again */
+    proxy.n_stale = 1;
+    strcpy(proxy.stale[0], "b:1");
     proxy.is_draining = true;
     expect("p:1 proxy_stale_node, p:1 proxy_draining");
     proxy.clients = proxy.clients_limit = 960;
