@@ -18,7 +18,7 @@ from cbtest.distance import slow_down_syncs, start_far_apart
 from cbtest.testing import equal
 
 PROXIES, CLIENTS_EACH = 50, 16
-RATES = [250, 500, 1000, 2000, 4000, 8000, 12000, 16000]
+RATES = [250, 500, 1000, 2000, 4000, 8000]
 LEADER = "leader, us per cycle"
 KEYS = ["jobs/s", "put p50 ms", "put p99 ms", LEADER]
 LINES = {"put p50 ms": ("median", "#1f6feb"), "put p99 ms": ("99th percentile", "#bc4c00")}
