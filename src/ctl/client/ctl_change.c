@@ -15,6 +15,7 @@
 /* The leader answers within 11 s. */
 #define CHANGE_TIMEOUT_NS (15 * CB_NS_PER_S)
 #define PAUSE_MS 250
+#define SPREAD_PAUSE_MS 50
 
 /* ---- who is there ---- */
 
@@ -299,4 +300,24 @@ enum cli_exit ctl_change_move(const struct ctl_targets *t,
     }
     a.is_led = true; /* a leader is not what was missing */
     return given_up(&a, error);
+}
+
+enum cli_exit ctl_change_await_move(const struct ctl_targets *t,
+                                    const struct wire_change_request *q,
+                                    struct cb_buf *error)
+{
+    for (uint64_t until_ns = uv_hrtime() + t->timeout_ns;; uv_sleep(SPREAD_PAUSE_MS)) {
+        struct ctl_status s;
+        ctl_status_ask(&s, t->v, t->n, CTL_STATUS_TIMEOUT_MS);
+        const struct ctl_member *m = ctl_find_member(&s, q->name);
+        if (s.leader[0] == '\0' || m == NULL || strcmp(m->grpc, q->grpc) == 0) {
+            return CLI_DONE;
+        }
+        if (uv_hrtime() >= until_ns) {
+            cb_buf_printf(error,
+                          "the leader %s still has %s at %s; check with 'coolbeans member list'",
+                          s.leader, q->name, m->grpc);
+            return CLI_UNKNOWN;
+        }
+    }
 }

@@ -64,5 +64,9 @@ CB_MUST_USE enum cli_exit ctl_change(const struct ctl_targets *t,
 CB_MUST_USE enum cli_exit ctl_change_move(const struct ctl_targets *t,
                                           const struct wire_change_request *q,
                                           struct cb_buf *error);
+/* A move spreads from that member. Waits until the leader, if there is one, has learned of it. */
+CB_MUST_USE enum cli_exit ctl_change_await_move(const struct ctl_targets *t,
+                                                const struct wire_change_request *q,
+                                                struct cb_buf *error);
 
 #endif

@@ -28,9 +28,9 @@ static bool split(const char *word, struct wire_change_request *q, struct cb_buf
     memcpy(q->name, word, (size_t)(eq - word));
     memcpy(q->grpc, eq + 1, strlen(eq + 1) + 1);
     struct cb_addr a;
-    if (cb_addr_parse(&a, q->grpc) != CB_ADDR_OK &&
+    if (cb_addr_parse(&a, q->grpc) == CB_ADDR_OK ||
         cb_addr_from_host(&a, q->grpc, NODE_PORT) == CB_ADDR_OK) {
-        cb_addr_format(&a, q->grpc);
+        cb_addr_format(&a, q->grpc); /* as the members will list it */
     }
     return true;
 }
@@ -182,6 +182,13 @@ enum cli_exit ctl_operate_move(const struct ctl_targets *t,
             return outcome;
         }
         fprintf(o->notes, "%s is at %s\n", q[i].name, q[i].grpc);
+    }
+    /* Only now, because a moved leader hears nothing until its own move is recorded. */
+    for (size_t i = 0; i < n; i++) {
+        enum cli_exit outcome = ctl_change_await_move(t, &q[i], error);
+        if (outcome != CLI_DONE) {
+            return outcome;
+        }
     }
     return CLI_DONE;
 }
