@@ -86,8 +86,13 @@ static bool is_held(const struct model_job *j)
     return settled_state(j) == JSM_JOB_RESERVED || model_awaits_worker(j);
 }
 
+/* A worker whose proxy is detached may have lost its connection. */
 static bool is_in_first_attempt(const struct model_job *j)
 {
+    if (j->state == JSM_JOB_RESERVED && !model_is_released(j->holder) &&
+        j->holder->session->detached) {
+        return false;
+    }
     return (settled_state(j) == JSM_JOB_READY && j->reserves == 0) ||
            (settled_state(j) == JSM_JOB_RESERVED && j->reserves <= 1);
 }

@@ -9,6 +9,7 @@ void jsm_all_groups_init(struct jsm *m)
 {
     m->all_groups = cb_account_calloc(&m->memory.jobs, sizeof(*m->all_groups));
     cb_heap_init(&m->all_groups->stale, jsm_groups_stale_less, &m->memory.jobs);
+    cb_list_init(&m->all_groups->behind_detached);
     cb_list_init(&m->all_groups->returned);
 }
 

@@ -14,8 +14,9 @@
 
 struct jsm_all_groups {
     uint64_t n_groups, n_jobs;
-    struct cb_heap stale;    /* the groups of tubes whose rules have changed, by tube id */
-    struct cb_list returned; /* members that are no longer spared */
+    struct cb_heap stale;           /* the groups of tubes whose rules have changed, by tube id */
+    struct cb_list behind_detached; /* spared members whose first job's session is detached */
+    struct cb_list returned;        /* members that are no longer spared */
 };
 
 /* A moment among the puts, so that it compares with a job's id. Zeroed: never. */
@@ -37,7 +38,7 @@ struct jsm_member {
     struct jsm_group *group;
     uint64_t place; /* 0: it was put with a delay, and is not due yet */
     struct cb_heap_node by_first, by_last;
-    struct cb_list spared;       /* in its group's list, or in jsm_all_groups.returned */
+    struct cb_list spared;       /* in its group's list, or in one of jsm_all_groups */
     uint64_t indexed_resumed_ns; /* jsm_group_resumed_ns when it entered the index of `expire` */
 };
 
@@ -140,9 +141,10 @@ uint64_t jsm_group_resumed_ns(const struct jsm_job *j);
  * group until just now. */
 void jsm_group_may_resume(struct jsm_group *g, bool was_retry);
 /* Keeps a spared job until it is no longer spared. jsm_groups_take_returned then returns it, or
- * NULL if there is none. No result depends on these three. */
+ * NULL if there is none. No result depends on these four. */
 void jsm_group_set_aside(const struct jsm_job *j);
 void jsm_group_return_spared(struct jsm_group *g);
+void jsm_groups_review_detached(struct jsm *m);
 struct jsm_job *jsm_groups_take_returned(struct jsm *m);
 
 /* ---- group_turn.c: which job runs next ---- */

@@ -41,11 +41,18 @@ bool jsm_group_awaits_worker(const struct jsm_job *j)
 
 /* ---- the time of the later jobs ---- */
 
+/* Its proxy may have crashed, which is certain only when the session ends. */
+static bool has_detached_holder(const struct jsm_job *j)
+{
+    return j->stored_state == JSM_JOB_RESERVED && j->holder->session->is_detached;
+}
+
 /* A job that fails again and again is ready or reserved most of the time. */
 static bool stalls(const struct jsm_job *first)
 {
     return first->stored_state == JSM_JOB_BURIED || first->stored_state == JSM_JOB_DELAYED ||
-           first->reserves > (first->stored_state == JSM_JOB_RESERVED);
+           first->reserves > (first->stored_state == JSM_JOB_RESERVED) ||
+           (has_detached_holder(first) && jsm_bulk_requeue_of(first->holder) == NULL);
 }
 
 bool jsm_group_is_behind(const struct jsm_job *j)
@@ -76,8 +83,11 @@ uint64_t jsm_group_resumed_ns(const struct jsm_job *j)
 void jsm_group_may_resume(struct jsm_group *g, bool was_retry)
 {
     struct jsm *m = g->tube->machine;
-    if (g->tube->groups->rules.expires_all && g->first.len > 0 &&
-        (was_retry || stalls(jsm_group_first(g)))) {
+    const struct jsm_job *first = jsm_group_first(g);
+    if (first != NULL && has_detached_holder(first)) {
+        jsm_groups_review_detached(m);
+    }
+    if (first != NULL && g->tube->groups->rules.expires_all && (was_retry || stalls(first))) {
         g->id = g->id != 0 ? g->id : m->next_seq++;
         g->resumed_ns = m->now_ns;
         jsm_mark(m, &g->stored);
@@ -89,8 +99,18 @@ void jsm_group_may_resume(struct jsm_group *g, bool was_retry)
 void jsm_group_set_aside(const struct jsm_job *j)
 {
     struct jsm_member *member = jsm_member_of(j);
+    const struct jsm_job *first = jsm_group_first(member->group);
     cb_list_remove(&member->spared);
-    cb_list_push_back(&member->group->spared, &member->spared);
+    /* An attach visits no group, so these wait in a list that it can return at once. */
+    cb_list_push_back(first != NULL && has_detached_holder(first)
+                          ? &j->tube->machine->all_groups->behind_detached
+                          : &member->group->spared,
+                      &member->spared);
+}
+
+void jsm_groups_review_detached(struct jsm *m)
+{
+    cb_list_move_all(&m->all_groups->returned, &m->all_groups->behind_detached);
 }
 
 void jsm_group_return_spared(struct jsm_group *g)

@@ -193,6 +193,9 @@ void jsm_on_conn_created(struct jsm_conn *c)
 void jsm_on_conn_status_changed(struct jsm_conn *c)
 {
     jsm_resend_review(c);
+    if (!c->session->is_detached) {
+        jsm_groups_review_detached(c->session->machine);
+    }
 }
 
 void jsm_on_conn_lost(struct jsm_conn *c)

@@ -52,6 +52,12 @@ static uint32_t change(struct jsm_script *s, enum cb_op op, uint64_t id, uint32_
     return operate(s, command).code;
 }
 
+static void tell_of_p1(struct jsm_script *s, enum jsm_item_kind kind)
+{
+    const struct jsm_item item = {.kind = kind, .session = jsm_script_session(s, 1)};
+    jsm_script_apply(s, &item, 1);
+}
+
 /* clang-format off */
 
 /* ---- a worker that loses its connection ---- */
@@ -82,9 +88,7 @@ static void the_worker_can_delete_its_job_before_its_old_session_ends(void **sta
     jsm_script_run(*state,
         PUT("[1,1]") PUT("[1,2]") PUT("x") GETS("c1", "1 [1,1]") GETS("c1", "3 x")
         "d1> delete 1 => NOT_FOUND");
-    const struct jsm_item lost = {.kind = JSM_ITEM_DETACHED,
-                                  .session = jsm_script_session(*state, 1)};
-    jsm_script_apply(*state, &lost, 1);
+    tell_of_p1(*state, JSM_ITEM_DETACHED);
     jsm_script_run(*state,
         "d1> delete 3 => NOT_FOUND; d1> delete 1 => DELETED\n" GETS("d1", "2 [1,2]"));
 }
@@ -166,6 +170,34 @@ static void a_stalled_group_keeps_its_jobs_and_then_restarts_their_time(void **s
     expire_all(*state);
     jsm_script_run(*state, "tube default ready=2; +0.1");
     assert_int_equal(expire(*state), 2);
+}
+
+static void detach_the_first_jobs_proxy(struct jsm_script *s)
+{
+    begin(s, POLICY(ORDERED, KEY(EXPIRE) = N(10)));
+    jsm_script_run(s, PUT("[1]") PUT("[1]") PUT("[1]") GETS("c1", "1 [1]"));
+    tell_of_p1(s, JSM_ITEM_DETACHED);
+    jsm_script_run(s, "+20");
+    expire_all(s);
+    jsm_script_run(s, "tube default ready=2");
+    assert_int_equal(expire(s), 0);
+}
+
+static void a_crashed_proxy_stalls_the_group_before_its_session_ends(void **state)
+{
+    detach_the_first_jobs_proxy(*state);
+    jsm_script_run(*state, "d1> delete 1 => DELETED; +9.9");
+    expire_all(*state);
+    jsm_script_run(*state, "tube default ready=2; +0.1");
+    assert_int_equal(expire(*state), 2);
+}
+
+static void time_counts_if_that_proxy_returns(void **state)
+{
+    detach_the_first_jobs_proxy(*state);
+    tell_of_p1(*state, JSM_ITEM_ATTACHED);
+    expire_all(*state);
+    jsm_script_run(*state, "tube default ready=0 reserved=1");
 }
 
 static void retries_do_not_extend_the_time_of_the_first_job(void **state)
@@ -285,6 +317,8 @@ int main(void)
         TEST(a_held_first_job_blocks_its_group),
         TEST_WITHOUT_RELOAD(all_jobs_of_a_group_expire_while_none_has_failed),
         TEST_WITHOUT_RELOAD(a_stalled_group_keeps_its_jobs_and_then_restarts_their_time),
+        TEST_WITHOUT_RELOAD(a_crashed_proxy_stalls_the_group_before_its_session_ends),
+        TEST_WITHOUT_RELOAD(time_counts_if_that_proxy_returns),
         TEST(retries_do_not_extend_the_time_of_the_first_job),
         TEST_WITHOUT_RELOAD(the_raise_restarts_the_time),
         TEST(a_newer_job_supersedes_a_retry_and_takes_its_urgency),
