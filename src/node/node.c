@@ -461,7 +461,7 @@ static void fit_libraries_to_memory(struct node *n)
 {
     uint64_t limit = memory_limit_of(n->options);
     if (limit < CB_FIXED_WINDOW_BELOW_BYTES) {
-        rpc_limit_older_clients(n->rpc);
+        rpc_limit_older_clients(n->rpc, (unsigned)cb_max(limit / CB_MEMORY_PER_TURN_BYTES, 1));
     }
     if (limit < CB_TUNE_FOR_SIZE_BELOW_BYTES) {
         cb_mem_tune_for_size();

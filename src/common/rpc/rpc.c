@@ -27,14 +27,14 @@ _Static_assert((int)RPC_UNAVAILABLE == (int)GRPC_STATUS_UNAVAILABLE, "gRPC's num
 
 /* --- I/O threads --- */
 
-void rpc_limit_older_clients(struct rpc *rpc)
+void rpc_limit_older_clients(struct rpc *rpc, unsigned turns)
 {
-    rpc->limits_older_clients = true;
+    rpc->turns_of_older_clients = turns;
 }
 
-bool rpc_limits_older_clients(const struct rpc *rpc)
+unsigned rpc_turns_of_older_clients(const struct rpc *rpc)
 {
-    return rpc->limits_older_clients;
+    return rpc->turns_of_older_clients;
 }
 
 void rpc_set_io_threads(struct rpc *rpc, unsigned count)

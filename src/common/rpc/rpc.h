@@ -67,9 +67,9 @@ void rpc_set_io_threads(struct rpc *rpc, unsigned count);
 
 /* Gives clients of 0.4.0 and older, and other gRPC clients, a fixed HTTP/2 window of 64 KiB. gRPC
  * otherwise buffers 4 MiB or more for each stream that is not read. A fixed window slows a distant
- * client, so current clients, which limit what they send, keep gRPC's. Call it before a server
- * starts. */
-void rpc_limit_older_clients(struct rpc *rpc);
+ * client, so current clients, which limit what they send, keep gRPC's. Only `turns` of the older
+ * ones can send a large message on a stream at a time. Call it before a server starts. */
+void rpc_limit_older_clients(struct rpc *rpc, unsigned turns);
 
 /* Every server and client must have been told to close before. Waits for them, joins the threads
  * and frees `rpc`; then calls `cb`, from the loop. Nothing of this layer runs after that. */

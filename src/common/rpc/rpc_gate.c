@@ -56,9 +56,13 @@ static void on_accepted(void *ctx, int fd)
     struct rpc_gate *g = ctx;
     uint8_t preface[PREFACE_MAX];
     ssize_t len = recv(fd, preface, sizeof preface, MSG_PEEK | MSG_DONTWAIT);
+    bool is_current = len > 0 && rpc_is_current_preface(cb_span(preface, (size_t)len));
     rpc_tcp_configure_accepted(fd);
-    g->admit(g->ctx, fd, TLS_ROLE_NODE,
-             len > 0 && rpc_is_current_preface(cb_span(preface, (size_t)len)));
+    if (len > 0 && !is_current && rpc_turns_of_older_clients(g->rpc) > 0) {
+        rpc_relay_open_plain(g, fd);
+    } else {
+        g->admit(g->ctx, fd, TLS_ROLE_NODE, is_current);
+    }
 }
 
 void rpc_gate_start(struct rpc_gate *g)
@@ -69,7 +73,7 @@ void rpc_gate_start(struct rpc_gate *g)
         char at[CB_ADDRESS_MAX];
         CB_ASSERT(cb_listen_where(g->sockets.fds[i], at));
         cb_buf_printf(&all, "%s%s", i > 0 ? " " : "", at);
-        if (g->tls == NULL && rpc_limits_older_clients(g->rpc)) {
+        if (g->tls == NULL && rpc_turns_of_older_clients(g->rpc) > 0) {
             rpc_tcp_defer_accept(g->sockets.fds[i]); /* on_accepted needs the preface */
         }
     }

@@ -14,6 +14,7 @@
 #include "common/base/cb_list.h"
 #include "common/base/cb_span.h"
 #include "common/rpc/rpc.h"
+#include "common/rpc/rpc_intake.h"
 #include "common/rpc/rpc_server.h"
 #include "common/rpc/rpc_stream.h"
 #include "common/rpc/rpc_thread.h"
@@ -52,8 +53,9 @@ struct rpc_io {
 struct rpc_peer {
     char address[CB_ADDRESS_MAX];
     char identity[TLS_URI_MAX];
-    struct rpc_io *io; /* the thread that serves it */
-    int tcp_fd;        /* gRPC's socket; -1 if it is unknown or a relay's */
+    struct rpc_io *io;         /* the thread that serves it */
+    int tcp_fd;                /* gRPC's socket; -1 if it is unknown or a relay's */
+    struct rpc_intake *intake; /* may be NULL; valid during the call's dispatch */
 };
 
 /* --- rpc_queue.c --- */
@@ -83,7 +85,8 @@ struct rpc_thread *rpc_home(struct rpc *rpc);
 /* Does nothing if they are running. */
 void rpc_start_io_threads(struct rpc *rpc);
 struct rpc_io *rpc_choose_io(struct rpc *rpc);
-bool rpc_limits_older_clients(const struct rpc *rpc);
+/* Returns 0 if they are not limited. */
+unsigned rpc_turns_of_older_clients(const struct rpc *rpc);
 
 /* Called every RPC_TICK_MS while it is on. */
 struct rpc_ticker {

@@ -11,6 +11,7 @@
  * the packets. Small updates therefore wait for the next bytes. The timeout keeps a peer with a
  * small window from stalling. */
 #define HOLD_MS 50
+#define TURN_POLL_MS 10
 /* Limits the memory that an empty buffer keeps. A node can have a thousand connections. */
 #define BUFFER_KEEP (8 * CB_KIB)
 
@@ -139,6 +140,23 @@ static void encrypt_or_hold(struct rpc_pump *p, struct cb_span bytes)
     }
 }
 
+static void on_turn_timer(uv_timer_t *timer)
+{
+    struct rpc_pump *p = timer->data;
+    if (rpc_intake_admit(p->intake, 0)) {
+        CB_ASSERT(uv_timer_stop(timer) == 0);
+        start_reading(p, &p->outer);
+    }
+}
+
+static void wait_for_turn(struct rpc_pump *p)
+{
+    int bytes = RPC_BUFFER_BYTES; /* or the kernel would take much of the message meanwhile */
+    (void)uv_recv_buffer_size(&p->outer.handle, &bytes);
+    (void)uv_read_stop(&p->outer.stream);
+    CB_ASSERT(uv_timer_start(&p->turn_timer, on_turn_timer, TURN_POLL_MS, TURN_POLL_MS) == 0);
+}
+
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     const struct rpc_pump *p = handle->data;
@@ -162,13 +180,18 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
             p->is_peer_plain = bytes.ptr[0] != RECORD_HANDSHAKE && bytes.ptr[0] != RECORD_ALERT;
         }
         (void)tls_stream_read(p->tls, bytes, &p->plain);
+        if (p->intake != NULL && !rpc_intake_admit(p->intake, bytes.len)) {
+            wait_for_turn(p);
+        }
     }
     pass_on(p);
 }
 
 static void start_reading(struct rpc_pump *p, struct rpc_pump_side *side)
 {
-    if (uv_read_start(&side->stream, on_alloc, on_read) != 0) {
+    bool must_wait = side == &p->outer && (cb_buf_len(&p->inner.writing) > 0 ||
+                                           uv_is_active((uv_handle_t *)&p->turn_timer));
+    if (!must_wait && uv_read_start(&side->stream, on_alloc, on_read) != 0) {
         end(p);
     }
 }
@@ -181,11 +204,12 @@ void rpc_pump_open(struct rpc_pump *p,
     p->thread = thread;
     p->events = events;
     p->is_closing = false;
-    p->handles = 3;
+    p->handles = 4;
     CB_ASSERT(uv_timer_init(loop, &p->hold_timer) == 0);
+    CB_ASSERT(uv_timer_init(loop, &p->turn_timer) == 0);
     CB_ASSERT(uv_tcp_init(loop, &p->outer.tcp) == 0);
     CB_ASSERT(uv_pipe_init(loop, &p->inner.pipe, 0) == 0);
-    p->outer.handle.data = p->inner.handle.data = p->hold_timer.data = p;
+    p->outer.handle.data = p->inner.handle.data = p->hold_timer.data = p->turn_timer.data = p;
 }
 
 void rpc_pump_start(struct rpc_pump *p, struct tls_stream *tls)
@@ -224,6 +248,7 @@ void rpc_pump_close(struct rpc_pump *p)
         uv_close(&p->outer.handle, on_closed);
         uv_close(&p->inner.handle, on_closed);
         uv_close((uv_handle_t *)&p->hold_timer, on_closed);
+        uv_close((uv_handle_t *)&p->turn_timer, on_closed);
     }
 }
 

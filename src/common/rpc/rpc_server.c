@@ -243,7 +243,7 @@ static void admit(void *ctx, int fd, enum tls_role role, bool is_current)
 {
     struct rpc_server *server = ctx;
     CB_ASSERT(role >= TLS_ROLE_VIEWER && role <= TLS_ROLE_NODE);
-    bool has_fixed_window = !is_current && rpc_limits_older_clients(server->rpc);
+    bool has_fixed_window = !is_current && rpc_turns_of_older_clients(server->rpc) > 0;
     size_t index = role - TLS_ROLE_VIEWER + (has_fixed_window ? ROLES : 0);
     grpc_server_credentials *none = grpc_insecure_server_credentials_create();
     grpc_server_add_channel_from_fd(server->roles[index].grpc, fd, none);

@@ -110,6 +110,7 @@ static void stream_free(struct rpc_stream *s)
         grpc_call_unref(s->call);
     }
     rpc_cork_close(s->cork);
+    rpc_intake_unref(s->peer.intake);
     cb_free(s);
 }
 
@@ -261,6 +262,7 @@ static void on_send(struct rpc_tag *tag, bool ok)
 static void start_receive(struct rpc_stream *s)
 {
     s->receiving = true;
+    rpc_intake_restart(s->peer.intake);
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE};
     op.data.recv_message.recv_message = &s->received;
     transfer(s, &op, &s->receive);
@@ -429,6 +431,7 @@ static void start_server(struct rpc_stream *s)
 void rpc_stream_start(struct rpc_stream *s, const struct rpc_peer *peer)
 {
     s->peer = *peer;
+    rpc_intake_ref(s->peer.intake);
     start_server(s);
     receive_next(s);
 }

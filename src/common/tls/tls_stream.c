@@ -183,6 +183,13 @@ struct tls_stream *tls_stream_connect(struct tls *t)
     return s;
 }
 
+struct tls_stream *tls_stream_plain(void)
+{
+    struct tls_stream *s = cb_malloc(sizeof *s);
+    *s = (struct tls_stream){.state = TLS_STREAM_OPEN, .role = TLS_ROLE_NODE, .peer = "unknown"};
+    return s;
+}
+
 void tls_stream_destroy(struct tls_stream *s)
 {
     if (s != NULL) {
@@ -215,9 +222,9 @@ static void decrypt(struct tls_stream *s, struct cb_buf *plain)
 static void pass_through(struct tls_stream *s, struct cb_span bytes, struct cb_buf *to)
 {
     tls_lock();
-    enum tls_mode mode = s->tls->mode;
+    bool is_required = s->tls != NULL && s->tls->mode == TLS_MODE_REQUIRE;
     tls_unlock();
-    if (mode == TLS_MODE_REQUIRE) {
+    if (is_required) {
         fail(s, "the peer does not use TLS");
         return;
     }

@@ -29,6 +29,8 @@ struct tls_stream;
 struct tls_stream *tls_stream_accept(struct tls *t, enum tls_role least);
 /* The peer must be a node of this cluster. There is output at once. */
 struct tls_stream *tls_stream_connect(struct tls *t);
+/* For a process without certificates: open at once, and passes all bytes unchanged. */
+struct tls_stream *tls_stream_plain(void);
 /* `s` may be NULL. */
 void tls_stream_destroy(struct tls_stream *s);
 

@@ -104,12 +104,11 @@ def with_tls(options):
 
 
 def released_proxies(options):
-    """A node cannot refuse the first message of such a proxy, so this leaves out the largest jobs."""
     commits = releases.FIRST, releases.SECOND, releases.THIRD, releases.FOURTH
     releases.skip_without()
     programs = [releases.programs(options, commit) for commit in commits]
     with fleet(options, "released", bins={f"p{i + 1}": programs[i % len(programs)] for i in range(PROXIES)}) as c:
-        bursts(c, SIZES[:-1])
+        bursts(c, SIZES)
 
 
 if __name__ == "__main__":

@@ -10,6 +10,8 @@ foreach(name unary stream shutdown death health slow tls threads pump cork)
     ENVIRONMENT "TSAN_OPTIONS=suppressions=${CMAKE_SOURCE_DIR}/tests/tsan.supp")
 endforeach()
 
+cb_test(test_rpc_intake SOURCES test_rpc_intake.c LINK cb_rpc PRIVATE PkgConfig::UV)
+
 # What holds for calls, streams and their end holds through the gate as well.
 foreach(name unary stream shutdown threads)
   add_test(NAME test_rpc_${name}_tls COMMAND test_rpc_${name})

@@ -142,7 +142,7 @@ static const struct rpc_method methods[] = {
 
 static void limit_older_clients(struct fixture *f)
 {
-    rpc_limit_older_clients(f->rpc);
+    rpc_limit_older_clients(f->rpc, 1);
 }
 
 static int setup(void **state)
