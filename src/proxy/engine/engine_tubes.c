@@ -39,11 +39,7 @@ static bool overflows(const struct cb_tube_list *list, const struct bs_command *
 
 bool engine_tubes_may_grow(const struct engine_client *c, const struct bs_command *command)
 {
-    if (command->op != BS_OP_WATCH) {
-        return false;
-    }
-    const struct cb_tube_list list = list_of(c);
-    return c->tubes.is_untracked || cb_tube_list_find(&list, command->tube) == list.n_watched;
+    return command->op == BS_OP_WATCH && (c->tubes.is_untracked || !engine_tubes_stay(c, command));
 }
 
 bool engine_tubes_may_note(const struct engine_client *c, const struct bs_command *command)
