@@ -1,6 +1,6 @@
 # These install packages on machines with their own systemd. The first one to run fetches a Debian, some 100 MB.
 add_test(NAME package_quick COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/quick.sh ${CMAKE_BINARY_DIR}/package ${CMAKE_BINARY_DIR})
-set_tests_properties(package_quick PROPERTIES LABELS e2e TIMEOUT 900 RESOURCE_LOCK "cluster;cmake_install" SKIP_RETURN_CODE 77)
+set_tests_properties(package_quick PROPERTIES LABELS long TIMEOUT 900 RESOURCE_LOCK "cluster;cmake_install" SKIP_RETURN_CODE 77)
 add_test(NAME package_tarball_quick
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tarball_quick.sh ${CMAKE_BINARY_DIR}/package ${CMAKE_BINARY_DIR})
 set_tests_properties(package_tarball_quick PROPERTIES LABELS e2e TIMEOUT 300 RESOURCE_LOCK cmake_install SKIP_RETURN_CODE 77)

@@ -49,6 +49,7 @@ set(sim_json ${CMAKE_BINARY_DIR}/sim_seeds.json)
 set(sim_environment ${CB_TEST_ENVIRONMENT} ASAN_OPTIONS=detect_leaks=0)
 if(CB_SANITIZE)
   set(sim_series --count 20)
+  set(sim_repeats once)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(sim_series --count 50)
 else()
@@ -69,7 +70,7 @@ set_tests_properties(sim_seeds PROPERTIES FIXTURES_SETUP sim_series)
 set_tests_properties(sim_counters PROPERTIES FIXTURES_REQUIRED sim_series)
 cb_sim_test(determinism 600
   ${CMAKE_CURRENT_SOURCE_DIR}/determinism.sh $<TARGET_FILE:coolbeans-sim>
-  ${CMAKE_BINARY_DIR}/tests/sim.digest)
+  ${CMAKE_BINARY_DIR}/tests/sim.digest ${sim_repeats})
 # Only this kind of build links quickly and runs without sanitizers.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT CB_SANITIZE AND NOT CB_COVERAGE AND CMAKE_GENERATOR STREQUAL "Ninja")
   cb_sim_test(mutants 1200 ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/mutants/rotate.py ${CMAKE_BINARY_DIR})

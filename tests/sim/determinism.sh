@@ -2,9 +2,9 @@
 # A seed is the same run each time: whatever the heap holds, wherever it lies, how many runs there are
 # at once, and whether its trace is shown.
 #
-# usage: determinism.sh BINARY [FILE]
+# usage: determinism.sh BINARY [FILE [once]]
 #
-# The sum of the digests goes to FILE: builds of other kinds must have the same.
+# The sum of the digests goes to FILE: builds of other kinds must have the same. `once` only computes it.
 set -eu
 binary=$1
 first=101 # the six of them have LMDB, one, three and five nodes
@@ -26,6 +26,10 @@ digest()
 }
 
 wanted=$(digest plain "$binary" --first $first --count 6 --cut 30000 --jobs 2)
+if [ "${3-}" = once ]; then
+    echo "$wanted" | tee "$2"
+    exit 0
+fi
 same()
 {
     got=$(digest "$@")

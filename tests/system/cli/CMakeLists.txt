@@ -1,4 +1,4 @@
 cb_system_test(released e2e)
-cb_system_test(selection e2e TIMEOUT 600)
+cb_system_test(selection long TIMEOUT 600)
 cb_system_test(usage e2e)
 cb_system_test(version e2e)

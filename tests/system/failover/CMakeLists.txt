@@ -1,4 +1,5 @@
-cb_system_test(far_behind e2e)
+cb_system_test(far_behind e2e ARGS fetches_the_state)
+cb_system_test(far_behind_long long SCRIPT far_behind.py)
 cb_system_test(kill_leader e2e SCRIPT kill.py ALONE ARGS kill_leader --kills 3)
 cb_system_test(kill_all e2e SCRIPT kill.py ARGS kill_all --kills 2)
 cb_system_test(kill_proxy e2e SCRIPT kill.py ARGS kill_proxy --kills 3)

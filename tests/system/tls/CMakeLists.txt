@@ -1,4 +1,4 @@
-cb_system_test(bundles short)
+cb_system_test(bundles e2e)
 cb_system_test(client_tls short)
 cb_system_test(running e2e)
 cb_system_test(strangers e2e ARGS --connections 600 --ports grpc raft)
