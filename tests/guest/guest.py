@@ -61,9 +61,9 @@ class Guest:
 
     address = ADDRESS
 
-    def __init__(self, net, files, root=None, disks=(), memory_mib=2048, load_image=None):
+    def __init__(self, net, files, root=None, disks=(), memory_mib=2048, cpus=1, load_image=None):
         self.launcher = Cluster(net, "guest", nodes=0, proxies=0)
-        self.disks, self.memory_mib = [root, *disks] if root else list(disks), memory_mib
+        self.disks, self.memory_mib, self.cpus = [root, *disks] if root else list(disks), memory_mib, cpus
         folder, image = self.launcher.dir / "files", self.launcher.dir / "files.img"
         folder.mkdir()
         for path in files:
@@ -95,7 +95,7 @@ class Guest:
         """Starts qemu, and waits until systemd has started every unit without a failure."""
         began = time.monotonic()
         self.launcher.spawn(
-            "qemu", "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-m", self.memory_mib,
+            "qemu", "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-smp", self.cpus, "-m", self.memory_mib,
             "-nodefaults", "-no-reboot", "-display", "none", "-serial", "stdio", "-device", "virtio-rng-pci",
             "-kernel", BUILT / "kernel", "-initrd", BUILT / "initrd", "-append", f"{KERNEL_OPTIONS} {FOR_EMULATION}",
             "-netdev", f"tap,id=lan,ifname={DEVICE},script=no,downscript=no",
