@@ -1,10 +1,14 @@
 #include "common/rpc/rpc_intake.h"
 
+#include <arpa/inet.h>
 #include <pthread.h>
+#include <stdatomic.h>
+#include <string.h>
 #include <uv.h>
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_list.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 
 /* A message of the default job size needs no turn. */
@@ -12,12 +16,21 @@
 /* A frozen client loses its turn long before the sessions of those behind it expire. */
 #define SILENCE_NS (3 * CB_NS_PER_S)
 
+/* RFC 9113, 4.1 and 6.9 */
+enum { TYPE_AT = 3, STREAM_AT = 5, HEADER_LEN = 9, UPDATE_LEN = 13, TYPE_WINDOW_UPDATE = 8 };
+
 struct rpc_intake {
+    /* Under the lock. */
     struct cb_list link; /* in `line` */
-    unsigned turns;
     unsigned refs;
-    size_t len;        /* read since the last receive began */
-    uint64_t asked_ns; /* by a read, or while waiting */
+    uint64_t credit; /* that gRPC has given since the last receive began */
+
+    unsigned turns;
+    _Atomic uint64_t heard_ns;
+    uint8_t head[UPDATE_LEN]; /* of the next frame */
+    size_t head_len;
+    size_t rest; /* of the frame that is passing */
+    struct cb_buf withheld;
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -25,16 +38,26 @@ static struct cb_list line = {&line, &line}; /* the first ones have their turn *
 
 struct rpc_intake *rpc_intake_create(unsigned turns)
 {
-    struct rpc_intake *in = cb_malloc(sizeof *in);
-    *in = (struct rpc_intake){.turns = turns, .refs = 1};
+    struct rpc_intake *in = cb_calloc(1, sizeof *in);
+    in->turns = turns;
+    in->refs = 1;
     cb_list_init(&in->link);
     return in;
+}
+
+/* --- turns --- */
+
+void rpc_intake_heard(struct rpc_intake *in)
+{
+    if (in != NULL) {
+        in->heard_ns = uv_hrtime();
+    }
 }
 
 static bool has_turn(struct rpc_intake *in)
 {
     unsigned ahead = 0;
-    in->asked_ns = uv_hrtime();
+    rpc_intake_heard(in); /* it has no reason to send while it waits */
     if (!cb_list_is_linked(&in->link)) {
         cb_list_push_back(&line, &in->link);
     }
@@ -43,22 +66,13 @@ static bool has_turn(struct rpc_intake *in)
         if (link == &in->link || ahead == in->turns) {
             break;
         }
-        if (in->asked_ns - CB_CONTAINER(link, struct rpc_intake, link)->asked_ns > SILENCE_NS) {
+        if (CB_CONTAINER(link, struct rpc_intake, link)->heard_ns + SILENCE_NS < in->heard_ns) {
             cb_list_remove(link);
         } else {
             ahead++;
         }
     }
     return ahead < in->turns;
-}
-
-bool rpc_intake_admit(struct rpc_intake *in, size_t len)
-{
-    pthread_mutex_lock(&lock);
-    in->len += in->refs > 1 ? len : 0;
-    bool is_admitted = in->len <= FREE_BYTES || has_turn(in);
-    pthread_mutex_unlock(&lock);
-    return is_admitted;
 }
 
 /* Ends the turn, and changes the number of references. */
@@ -68,12 +82,13 @@ static void restart(struct rpc_intake *in, int refs)
         return;
     }
     pthread_mutex_lock(&lock);
-    in->len = 0;
+    in->credit = 0;
     cb_list_remove(&in->link);
     in->refs += (unsigned)refs;
     bool is_unused = in->refs == 0;
     pthread_mutex_unlock(&lock);
     if (is_unused) {
+        cb_buf_fini(&in->withheld);
         cb_free(in);
     }
 }
@@ -91,4 +106,64 @@ void rpc_intake_unref(struct rpc_intake *in)
 void rpc_intake_restart(struct rpc_intake *in)
 {
     restart(in, 0);
+}
+
+/* --- frames --- */
+
+/* Only between two frames. */
+static void release(struct rpc_intake *in, uint32_t new_credit, struct cb_buf *out)
+{
+    if (cb_buf_len(&in->withheld) == 0) {
+        return;
+    }
+    pthread_mutex_lock(&lock);
+    in->credit += in->refs > 1 ? new_credit : 0;
+    bool may_send = in->credit <= FREE_BYTES || has_turn(in);
+    pthread_mutex_unlock(&lock);
+    if (may_send) {
+        struct cb_span frames = cb_buf_span(&in->withheld);
+        cb_buf_append(out, frames.ptr, frames.len);
+        cb_buf_consume(&in->withheld, frames.len);
+    }
+}
+
+static uint32_t number_at(const struct rpc_intake *in, size_t at)
+{
+    uint32_t number;
+    memcpy(&number, in->head + at, sizeof number);
+    return ntohl(number);
+}
+
+static void take_head_byte(struct rpc_intake *in, uint8_t byte, struct cb_buf *out)
+{
+    in->head[in->head_len++] = byte;
+    if (in->head_len == UPDATE_LEN) {
+        cb_buf_append(&in->withheld, in->head, UPDATE_LEN);
+        release(in, number_at(in, HEADER_LEN), out);
+        in->head_len = 0;
+    } else if (in->head_len == HEADER_LEN &&
+               (in->head[TYPE_AT] != TYPE_WINDOW_UPDATE || number_at(in, STREAM_AT) == 0)) {
+        release(in, 0, out);
+        cb_buf_append(out, in->head, HEADER_LEN);
+        in->rest = number_at(in, 0) >> 8;
+        in->head_len = 0;
+    }
+}
+
+bool rpc_intake_filter(struct rpc_intake *in, struct cb_span bytes, struct cb_buf *out)
+{
+    for (size_t at = 0; at < bytes.len;) {
+        size_t len = cb_min(in->rest, bytes.len - at);
+        if (len == 0) {
+            take_head_byte(in, bytes.ptr[at++], out);
+        } else {
+            cb_buf_append(out, bytes.ptr + at, len);
+            in->rest -= len;
+            at += len;
+        }
+    }
+    if (in->rest == 0) {
+        release(in, 0, out);
+    }
+    return cb_buf_len(&in->withheld) > 0;
 }

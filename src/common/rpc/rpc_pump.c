@@ -140,21 +140,24 @@ static void encrypt_or_hold(struct rpc_pump *p, struct cb_span bytes)
     }
 }
 
-static void on_turn_timer(uv_timer_t *timer)
+static void on_turn_timer(uv_timer_t *timer);
+
+static void filter(struct rpc_pump *p, struct cb_span bytes)
 {
-    struct rpc_pump *p = timer->data;
-    if (rpc_intake_admit(p->intake, 0)) {
-        CB_ASSERT(uv_timer_stop(timer) == 0);
-        start_reading(p, &p->outer);
+    struct cb_buf passed = CB_BUF_NULL;
+    if (rpc_intake_filter(p->intake, bytes, &passed)) {
+        CB_ASSERT(uv_timer_start(&p->turn_timer, on_turn_timer, TURN_POLL_MS, 0) == 0);
     }
+    if (cb_buf_len(&passed) > 0) {
+        encrypt_or_hold(p, cb_buf_span(&passed));
+    }
+    cb_buf_fini(&passed);
 }
 
-static void wait_for_turn(struct rpc_pump *p)
+static void on_turn_timer(uv_timer_t *timer)
 {
-    int bytes = RPC_BUFFER_BYTES; /* or the kernel would take much of the message meanwhile */
-    (void)uv_recv_buffer_size(&p->outer.handle, &bytes);
-    (void)uv_read_stop(&p->outer.stream);
-    CB_ASSERT(uv_timer_start(&p->turn_timer, on_turn_timer, TURN_POLL_MS, TURN_POLL_MS) == 0);
+    filter(timer->data, CB_SPAN_NULL);
+    pass_on(timer->data);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
@@ -172,26 +175,24 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     struct cb_span bytes = cb_span(buf->base, (size_t)n);
-    if (stream == &p->inner.stream) {
+    if (stream == &p->inner.stream && p->intake != NULL) {
+        filter(p, bytes);
+    } else if (stream == &p->inner.stream) {
         encrypt_or_hold(p, bytes);
     } else if (n > 0) {
         if (!p->has_received) {
             p->has_received = true;
             p->is_peer_plain = bytes.ptr[0] != RECORD_HANDSHAKE && bytes.ptr[0] != RECORD_ALERT;
         }
+        rpc_intake_heard(p->intake);
         (void)tls_stream_read(p->tls, bytes, &p->plain);
-        if (p->intake != NULL && !rpc_intake_admit(p->intake, bytes.len)) {
-            wait_for_turn(p);
-        }
     }
     pass_on(p);
 }
 
 static void start_reading(struct rpc_pump *p, struct rpc_pump_side *side)
 {
-    bool must_wait = side == &p->outer && (cb_buf_len(&p->inner.writing) > 0 ||
-                                           uv_is_active((uv_handle_t *)&p->turn_timer));
-    if (!must_wait && uv_read_start(&side->stream, on_alloc, on_read) != 0) {
+    if (uv_read_start(&side->stream, on_alloc, on_read) != 0) {
         end(p);
     }
 }

@@ -52,7 +52,7 @@ struct rpc_pump {
     struct cb_buf held;   /* window updates from gRPC that wait for its next bytes */
     uint64_t held_credit; /* the sum of their increments */
     uv_timer_t hold_timer;
-    struct rpc_intake *intake; /* the owner's; NULL: the peer is read without a limit */
+    struct rpc_intake *intake; /* the owner's; NULL: the peer is not limited */
     uv_timer_t turn_timer;     /* active while the peer waits for its turn */
     unsigned handles;
     bool has_received;
