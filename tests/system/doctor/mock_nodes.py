@@ -16,6 +16,7 @@ from cbtest.tool import Tool
 
 CLUSTER = "/coolbeans.v1.Cluster/"
 DONE, REFUSED, UNKNOWN = 1, 4, 5
+BOOTSTRAPPED, JOINING = 3, 4
 
 
 class Node(grpc.GenericRpcHandler):
@@ -26,12 +27,13 @@ class Node(grpc.GenericRpcHandler):
         self.server = grpc.server(futures.ThreadPoolExecutor(2), handlers=[self])
         self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
         self.values = {"leader": 1, "term": 7, "commit": 100, "applied": 100, "cluster": 0, "wall_ms": 0}
-        self.members, self.change = [], None
+        self.members, self.change, self.state = [], None, BOOTSTRAPPED
         self.problem, self.trouble, self.failure, self.counters = "", "", None, {}
         self.server.start()
 
     def service(self, details):
-        answer = {"Status": self.status, "Change": self.changed}.get(details.method.removeprefix(CLUSTER))
+        answers = {"Status": self.status, "Identify": self.identify, "Change": self.changed}
+        answer = answers.get(details.method.removeprefix(CLUSTER))
         return answer and grpc.unary_unary_rpc_method_handler(answer)
 
     def status(self, _request, context):
@@ -47,6 +49,11 @@ class Node(grpc.GenericRpcHandler):
         for name, value in self.counters.items():
             text += field(15, field(1, name.encode()) + field(2, value))
         return text + field(13, int(leads)) + field(28, self.problem.encode()) + field(29, self.trouble.encode())
+
+    def identify(self, _request, context):
+        if self.state is None:
+            context.abort(grpc.StatusCode.UNAVAILABLE, "gone")
+        return field(1, self.state) + field(2, self.values["cluster"]) + field(3, self.id) + field(4, self.name.encode())
 
     def changed(self, _request, context):
         result = self.change()
@@ -154,6 +161,30 @@ def what_became_of_a_request(options):
     check("n3 is no longer a member" in tool(options, nodes, *remove), "it was done after all")
 
 
+def a_move_waits_for_the_leader(options):
+    nodes = cluster()
+    old = types.SimpleNamespace(id=3, name="n3", address=nodes[2].address.replace("127.0.0.1", "localhost"))
+    nodes[0].members = [*nodes[:2], old]
+    nodes[1].change = lambda: (DONE, "")
+    move = ("member", "move", f"n3={nodes[2].address}")
+    tool(options, nodes[1:], *move, "--patience", "1s", code=4)
+    threading.Timer(0.5, setattr, (nodes[0], "members", nodes)).start()
+    tool(options, nodes[1:], *move)
+    check(nodes[0].members is nodes, "the command has not waited")
+
+
+def the_leader_fails_while_a_new_node_is_checked(options):
+    nodes, new = cluster(), Node("n3", 4)
+    new.state, nodes[0].state = JOINING, None
+    nodes[2].server.stop(None)
+    asked = []
+    nodes[0].change = lambda: asked.append(1) or (REFUSED, "no")
+    for cluster_id, is_ours in (6, False), (0, True):
+        new.values["cluster"] = cluster_id
+        tool(options, nodes, "member", "replace", "n3", f"n3={new.address}", "--yes", code=1)
+        equal(bool(asked), is_ours, "whether the change was requested")
+
+
 def nobody_answers(options):
     nodes = cluster()
     for n in nodes:
@@ -212,4 +243,5 @@ def compaction(options):
 if __name__ == "__main__":
     testing.main([a_leader_without_a_verdict, the_leader_names_the_members, two_clusters_in_one_list,
                   one_node_by_two_names, clocks_that_differ, what_became_of_a_request, nobody_answers,
-                  health_as_the_nodes_report_it, a_failed_handshake, compaction])
+                  health_as_the_nodes_report_it, a_failed_handshake, compaction, a_move_waits_for_the_leader,
+                  the_leader_fails_while_a_new_node_is_checked])
