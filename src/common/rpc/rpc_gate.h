@@ -2,7 +2,8 @@
  *
  * gRPC's own listener stops for good when descriptors run out, cannot take connections with and
  * without TLS on one port, and does not log whom it refused. The gate therefore accepts every
- * connection. Without certificates it passes the socket to gRPC, unless the client must be limited. With them only an authenticated peer reaches gRPC (rpc_handshakes.h, rpc_relay.h).
+ * connection. Without certificates it passes the socket to gRPC, unless it limits that client. With
+ * them only an authenticated peer reaches gRPC (rpc_handshakes.h, rpc_relay.h).
  * Owns:     the listeners and the relays.
  * Threads:  the loop's. Other threads read `rpc` and `tls`, which do not change.
  * Errors:   close the one connection; refusals are logged. */

@@ -3,7 +3,7 @@
  * gRPC opens a stream's HTTP/2 window for a whole message once a receive has started, and every
  * stream needs a receive for its heartbeats. So beyond a small amount, a connection's window
  * updates are withheld until its turn. The turn lasts until the next receive starts, and so covers
- * a message that is still queued. The socket stays open for pings, or those clients would reconnect.
+ * a message that is still queued. The socket is still read, or unanswered pings would end it.
  * Owns:     the process's line of connections.
  * Threads:  the relay's for the filter; any for the rest.
  * Source:   ADR 34 */

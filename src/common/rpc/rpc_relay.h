@@ -1,4 +1,4 @@
-/* One connection to a server that has certificates, or of a client that it limits. Not for other folders.
+/* One connection to a server that has certificates or limits this client. Not for other folders.
  *
  *     peer <-- TCP, TLS --> relay <-- socket pair --> gRPC
  *

@@ -53,7 +53,8 @@ class Node(grpc.GenericRpcHandler):
     def identify(self, _request, context):
         if self.state is None:
             context.abort(grpc.StatusCode.UNAVAILABLE, "gone")
-        return field(1, self.state) + field(2, self.values["cluster"]) + field(3, self.id) + field(4, self.name.encode())
+        text = field(1, self.state) + field(2, self.values["cluster"])
+        return text + field(3, self.id) + field(4, self.name.encode())
 
     def changed(self, _request, context):
         result = self.change()

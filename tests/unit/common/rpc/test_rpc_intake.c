@@ -1,4 +1,4 @@
-/* Proves that large messages of older clients get their windows in turns, and that small ones never wait. */
+/* Proves that large messages get their windows in turns, and that small ones never wait. */
 #include <arpa/inet.h>
 #include <setjmp.h>
 #include <stdarg.h>
