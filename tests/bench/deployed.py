@@ -6,7 +6,7 @@
     fleet      the leader's CPU time for a cycle of 50 producers and 50 workers, with 1 and 50 proxies
     threads    how 4 I/O threads share the work of 50 proxies with TLS (this build only)
     sessions   4 active proxies, alone and among 1,000 sessions
-    distance   a delayed network between the nodes and a slow fsync; the data is on tmpfs
+    distance   a delayed network between the nodes and a slow fsync; the data is on tmpfs, and the limit 1 GiB
     single     one proxy without TLS: throughput, and the latency of a lone client
     start      the CPU time in which a node loads 5,000,000 jobs; needs 3 GiB of memory and 4 GB of disk space
     rolling    state transfers in a rolling restart with 1,000,000 jobs under load (one run)
@@ -127,7 +127,7 @@ def distance(options):
     keys = ["lone put, p50 ms", "at 500 puts/s, p50 ms", "at 500 puts/s / lone", "pipelined 1 KB cycles/s"]
 
     def measure(build, round_trip_ms, fsync_ms):
-        with cluster(options, build, work=rounds.TMPFS, start=False) as c:
+        with cluster(options, build, "--memory-limit", "1g", work=rounds.TMPFS, start=False) as c:
             slow_down_syncs(c, options.bin, fsync_ms / 1000)
             start_far_apart(c, round_trip_ms / 1000)
             lone, among = (rounds.columns(rounds.load(options, c.listen, "put", *load, "--keep"))

@@ -13,6 +13,7 @@ cb_system_test(full_disk e2e ARGS one_full_disk two_full_disks start_on_a_full_d
 cb_system_test(full_disk_fetch long SCRIPT full_disk.py TIMEOUT 600 ARGS a_member_without_space_for_the_state)
 cb_system_test(full_disk_cow long)
 cb_system_test(scrub e2e)
+cb_system_test(idle long TIMEOUT 900)
 cb_system_test(figures long TIMEOUT 1800)
 cb_system_test(floods long TIMEOUT 1800)
 cb_system_test(many_proxies long TIMEOUT 1800)
