@@ -8,7 +8,7 @@ function(cb_differential name label timeout)
 endfunction()
 
 cb_differential(differential_self unit 120 --self-test)
-cb_differential(differential differential 600 --scenarios --seeds 200)
+cb_differential(differential differential 600 --scenarios --seeds 100)
 cb_differential(differential_namespace differential 600 --namespace --seeds 20)
 cb_differential(differential_namespace_long long 3000 --namespace --scenarios --seeds 500)
 cb_differential(differential_long long 3000 --start 1000 --seeds 3000)

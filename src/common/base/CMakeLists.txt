@@ -6,7 +6,9 @@ cb_library(cb_base
   PRIVATE PkgConfig::NETTLE)
 target_include_directories(cb_base SYSTEM PRIVATE ${XXHASH_INCLUDE_DIR})
 # gcc unrolls XXH3's inner loop only so, and it then hashes a body twice as fast.
-set_source_files_properties(cb_hash.c cb_hash_avx2.c PROPERTIES COMPILE_OPTIONS -O3)
+if(NOT CB_SANITIZE) # the instrumented loops would take longer to compile than any other file
+  set_source_files_properties(cb_hash.c cb_hash_avx2.c PROPERTIES COMPILE_OPTIONS -O3)
+endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 AND CMAKE_SIZEOF_VOID_P EQUAL 8)
   set_property(SOURCE cb_hash_avx2.c APPEND PROPERTY COMPILE_OPTIONS -mavx2 -fno-lto)
 endif()

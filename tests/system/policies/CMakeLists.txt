@@ -1,4 +1,4 @@
-cb_system_test(commands short)
+cb_system_test(commands e2e)
 cb_system_test(clients e2e)
 cb_system_test(groups e2e)
 cb_system_test(resends e2e)
