@@ -298,10 +298,16 @@ static void put_unique(struct model *m, struct put *p)
     }
 }
 
-struct model_job *model_newer_job(const struct model *m, const struct model_job *j)
+bool model_may_be_superseded(const struct model *m, const struct model_job *j)
+{
+    return m->level >= JSM_LEVEL_ORDER && j->key.ptr != NULL && updates(m, j->tube) &&
+           !(model_is_ordered(m, j->tube) && j->group.len > 0);
+}
+
+static struct model_job *newer_job(const struct model *m, const struct model_job *j)
 {
     bool is_ordered = model_is_ordered(m, j->tube);
-    if (j->key.ptr == NULL || !updates(m, j->tube) || (is_ordered && j->group.len > 0)) {
+    if (!model_may_be_superseded(m, j)) {
         return NULL;
     }
     struct model_job *twin = NULL;
@@ -316,7 +322,7 @@ struct model_job *model_newer_job(const struct model *m, const struct model_job 
 
 bool model_supersede_retry(struct model *m, struct model_job *j, uint64_t delay_ns)
 {
-    struct model_job *newer = model_newer_job(m, j);
+    struct model_job *newer = newer_job(m, j);
     if (newer == NULL) {
         return false;
     }

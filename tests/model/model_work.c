@@ -390,7 +390,7 @@ void model_give_back_before_bulk(struct model *m, const struct model_conn *c, ui
         if (j->state == JSM_JOB_RESERVED && j->holder == c &&
             ((how != 0 ? model_failure(m, j, (enum cb_failure)how) != 0
                        : model_must_await_worker(m, j)) ||
-             model_newer_job(m, j) != NULL)) {
+             model_may_be_superseded(m, j))) {
             PUSH(jobs, n, j);
         }
     }

@@ -132,9 +132,8 @@ void model_put(struct model *m,
                struct model_tube *t,
                uint64_t request,
                const struct cb_command *q);
-/* Returns the waiting job that would supersede the retry of this one, or NULL. */
-struct model_job *model_newer_job(const struct model *m, const struct model_job *j);
-/* Returns false if there is none. */
+bool model_may_be_superseded(const struct model *m, const struct model_job *j);
+/* Returns false if no newer job of its key waits. */
 bool model_supersede_retry(struct model *m, struct model_job *j, uint64_t delay_ns);
 /* Returns the id of the job. */
 uint64_t model_put_scheduled(struct model *m, const struct cb_command *q);

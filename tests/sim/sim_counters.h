@@ -96,7 +96,6 @@
     X(p32_closed, "out of order, because the worker's own side ended its connection")              \
     X(p32_slow_reply, "out of order, because a slow reply had used up the TTR")                    \
     X(p33_runs, "runs of keys whose bodies are updated")                                           \
-    X(p33_in_bulk, "of a replaced body, whose job a bulk requeue had held")                        \
     X(late_puts, "puts that were kept aside because their resends came first")                     \
     X(effects_at_limit, "jobs that came back out of turn, in a seed with small limits")            \
     X(late_puts_unreported, "puts that came back late, and whose session then ended")              \

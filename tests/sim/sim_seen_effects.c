@@ -85,18 +85,6 @@ static void check_order(struct sim *s, const struct seen_tube *t, const struct s
     ++*counter;
 }
 
-/* A requeue that takes several entries compares its jobs with the newer ones only at its start. */
-static bool
-was_requeued_in_bulk(const struct sim *s, const struct seen_tube *t, const struct seen_job *run)
-{
-    const struct seen_job *j = t->jobs;
-    while (j != NULL && !(j->id == run->id && j->at_ns < run->at_ns && j->conn != NULL &&
-                          j->conn->is_orphaned)) {
-        j = j->next;
-    }
-    return j != NULL && s->options.steps != 0;
-}
-
 static void check_body(struct sim *s, const struct seen_tube *t, const struct seen_job *run)
 {
     const struct seen_put *newer = t->puts;
@@ -108,8 +96,7 @@ static void check_body(struct sim *s, const struct seen_tube *t, const struct se
     if (newer == NULL) {
         return;
     }
-    uint64_t *counter =
-        was_requeued_in_bulk(s, t, run) ? &s->counters.p33_in_bulk : excuse_return(s, t, run);
+    uint64_t *counter = excuse_return(s, t, run);
     if (counter == NULL) {
         sim_fail(s, "P33",
                  "at %" PRIu64 " ms, job %" PRIu64

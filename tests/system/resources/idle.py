@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """An idle node with a million jobs lets its disk rest, and still finds a flipped bit within one pass. Needs root."""
 
+import contextlib
 import os
 import pathlib
 import time
@@ -24,6 +25,12 @@ def operations(disk):
     return fields[0], fields[4] + fields[11] + fields[15]
 
 
+def passes(c):
+    with contextlib.suppress(OSError, TypeError):  # the node has exited
+        return c.http_status("n1")["counters"]["scrub_passes"]
+    return 0
+
+
 def a_million_jobs(options):
     with Cluster(options, "idle", nodes=1, disks=True, disk_mib=8192) as c:
         client, disk = c.client(), c.disks["n1"]
@@ -45,8 +52,11 @@ def a_million_jobs(options):
         file = disk.data / "state/db/data.mdb"
         for at in list(places_of(file, MARK)):
             disk.flip_below(file, at)
-        began = time.monotonic()
-        equal(c.process["n1"].wait(PERIOD_S + 15), 1, "the exit status")
+        began, first = time.monotonic(), passes(c)
+        while c.is_alive("n1"):  # the pass in progress may have been there already
+            check(passes(c) <= first + 1 and time.monotonic() - began < 10 * PERIOD_S, "the bit was not found")
+            time.sleep(1)
+        equal(c.process["n1"].wait(), 1, "the exit status")
         check(str(file.parent) in c.log("n1"), "the log does not name the database")
         say(f"the flipped bit was found after {time.monotonic() - began:.0f} s")
 

@@ -231,12 +231,19 @@ static bool is_in_order(const struct jsm_job *j)
     return jsm_member_of(j) != NULL && cb_policy_is_ordered(j->tube->policy);
 }
 
-struct jsm_job *jsm_unique_find_newer(const struct jsm_job *j)
+bool jsm_unique_may_be_superseded(const struct jsm_job *j)
 {
-    struct cb_span key = jsm_extras_key(jsm_extras_of(j));
-    if (key.len == 0 || !cb_policy_updates(j->tube->policy) || is_in_order(j)) {
+    return jsm_has(j->tube->machine, JSM_RULE_BODY_VERSIONS) &&
+           jsm_extras_key(jsm_extras_of(j)).len > 0 && cb_policy_updates(j->tube->policy) &&
+           !is_in_order(j);
+}
+
+static struct jsm_job *find_newer(const struct jsm_job *j)
+{
+    if (!jsm_unique_may_be_superseded(j)) {
         return NULL;
     }
+    struct cb_span key = jsm_extras_key(jsm_extras_of(j));
     struct jsm_job *newer = jsm_unique_find(j->tube, key, NULL);
     if (newer != NULL && !is_newer(newer, j->extras->version)) {
         newer = jsm_unique_find(j->tube, key, newer);
@@ -249,7 +256,7 @@ struct jsm_job *jsm_unique_find_newer(const struct jsm_job *j)
 
 bool jsm_unique_supersede_retry(struct jsm_job *j, uint64_t delay_ns)
 {
-    struct jsm_job *newer = jsm_unique_find_newer(j);
+    struct jsm_job *newer = find_newer(j);
     if (newer == NULL) {
         return false;
     }

@@ -35,9 +35,9 @@ struct cb_span
 jsm_unique_key(const struct jsm_tube *t, struct cb_span body, uint8_t key[CB_SHA256_SIZE]);
 /* Applies `unique`. Returns false if the put needs no more than a job of its own. */
 bool jsm_unique_put(struct jsm_put *p);
-/* Returns the waiting job that makes a retry of this reserved one needless, or NULL. */
-struct jsm_job *jsm_unique_find_newer(const struct jsm_job *j);
-/* Deletes a job that would be retried after `delay_ns`, if there is such a newer one. Returns true
+/* Returns true if a newer job of its key would make a retry of this reserved one needless. */
+bool jsm_unique_may_be_superseded(const struct jsm_job *j);
+/* Deletes a job that would be retried after `delay_ns`, if such a newer one waits. Returns true
  * if it did. */
 bool jsm_unique_supersede_retry(struct jsm_job *j, uint64_t delay_ns);
 /* Counts the start of a run, or the end of one whose worker will send no delete. */

@@ -203,12 +203,13 @@ void jsm_on_conn_lost(struct jsm_conn *c)
     jsm_resend_doubt(c, JSM_DOUBT_SESSION_ENDED);
 }
 
-/* A bulk requeue can only make jobs ready in their own tube, so any others must go first. */
+/* A bulk requeue can only make jobs ready in their own tube, so any others must go first. So
+ * must a job that a put could replace meanwhile, or its old body would run last. */
 static bool needs_own_requeue(const struct jsm_job *j, enum jsm_transition why)
 {
     return j->tube->policy != NULL &&
            (jsm_retry_counts(j, why) || jsm_group_must_await_worker(j, why) ||
-            jsm_unique_find_newer(j) != NULL);
+            jsm_unique_may_be_superseded(j));
 }
 
 static bool may_requeue_singly(struct jsm *m, uint64_t n_held)

@@ -230,6 +230,16 @@ static void a_newer_job_supersedes_a_retry_and_takes_its_urgency(void **state)
     assert_int_equal(counted(*state, 0, CB_ACTION_SUPERSEDED), 2);
 }
 
+static void a_put_finds_a_job_whose_connection_is_still_closing(void **state)
+{
+    begin(*state, POLICY(UPDATED));
+    jsm_script_run(*state,
+        PUT("[1,1]") PUT("[2,1]") PUT("[3,1]") PUT("[4,1]") PUT("[5,1]") "steps 1\n"
+        "c1> reserve-job 1; c1> reserve-job 2; c1> reserve-job 3; c1> reserve-job 4\n"
+        "c1> reserve-job 5; c1> close\n" PUT("[5,2]") "tick; tick; tick; tick; tick; tick\n"
+        "tube default ready=5");
+}
+
 static void the_bodies_decide_which_job_is_newer(void **state)
 {
     begin(*state, POLICY(UPDATED));
@@ -322,6 +332,7 @@ int main(void)
         TEST(retries_do_not_extend_the_time_of_the_first_job),
         TEST_WITHOUT_RELOAD(the_raise_restarts_the_time),
         TEST(a_newer_job_supersedes_a_retry_and_takes_its_urgency),
+        TEST(a_put_finds_a_job_whose_connection_is_still_closing),
         TEST(the_bodies_decide_which_job_is_newer),
         TEST(a_holders_put_a_bury_and_an_order_keep_the_job),
         TEST_WITHOUT_RELOAD(an_operator_takes_only_the_reservation_that_it_saw),
