@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """An idle node with a million jobs lets its disk rest, and still finds a flipped bit within one pass. Needs root."""
 
-import contextlib
 import os
 import pathlib
 import time
@@ -26,9 +25,8 @@ def operations(disk):
 
 
 def passes(c):
-    with contextlib.suppress(OSError, TypeError):  # the node has exited
-        return c.http_status("n1")["counters"]["scrub_passes"]
-    return 0
+    """Returns 0 once the node has exited."""
+    return c.http_status("n1").get("counters", {}).get("scrub_passes", 0)
 
 
 def a_million_jobs(options):
