@@ -62,11 +62,21 @@ has_other_job(const struct seen_tube *t, const struct seen_put *p, struct cb_map
 
 /* ---- a job for several puts ---- */
 
+/* A put that was kept aside has an earlier job's id, and is applied after its reply. It then still
+ * replaces a holder's put, which may have the old body. */
+static bool
+may_follow(const struct seen_tube *t, const struct seen_put *q, const struct seen_put *p)
+{
+    bool may_be_kept = seen_policy(t, CB_POLICY_RESEND_WINDOW) > 0 && q->id < p->id;
+    return q->answered_ns > p->first_ns ||
+           (p->held_id != 0 && may_be_kept && q->answered_ns + 2 * CB_NS_PER_S > p->first_ns);
+}
+
 /* Returns true if the body is that of `p`, or of a put that may have been applied after it. */
 static bool is_as_new(const struct seen_tube *t, const struct seen_put *p, struct seen_body body)
 {
     const struct seen_put *q = t->puts;
-    while (q != NULL && !(seen_is_equal(q->body, body) && q->answered_ns > p->first_ns)) {
+    while (q != NULL && !(seen_is_equal(q->body, body) && may_follow(t, q, p))) {
         q = q->next;
     }
     return q != NULL;
