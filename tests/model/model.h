@@ -82,6 +82,7 @@ struct model_recent {
     struct model_resend put;
     uint64_t session, conn_order;
     bool is_unmatched;
+    bool is_retained; /* only for an equal open put */
 };
 
 /* A put that becomes a job at `until`, unless the connection of `put` fails before. */
@@ -241,6 +242,7 @@ struct model {
     struct model_standby *standbys;
     struct model_recent *recent; /* oldest first */
     uint32_t n_resends, n_standbys, n_recent;
+    uint64_t recent_after; /* the time of the newest put that `recent` has given up, or 0 */
     const struct model_tube *kept_tube; /* a standby is being put into it */
     bool is_watching;                   /* while a watch is refused */
     uint64_t withheld_id;               /* during a RESERVE_AGAIN whose reservation has ended */

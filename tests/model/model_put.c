@@ -402,7 +402,10 @@ static void put_resendable(struct model *m, struct put *p, const struct cb_comma
         reply(m, p, resend->id, false);
         return;
     }
-    if (resend != NULL) {
+    bool may_be_forgotten = may_be_late && is_first_alive && m->recent_after != 0 &&
+                            m->recent_after + q->left_ns > m->now &&
+                            model_find_recent(m, p->tube, q) == NULL;
+    if (resend != NULL || may_be_forgotten) {
         put_deduplicated(m, p);
         return;
     }

@@ -10,13 +10,6 @@ static void free_put(const struct model_resend *r)
     cb_free(r->body.ptr);
 }
 
-void model_forget(struct model *m, const struct model_resend *r)
-{
-    uint32_t i = (uint32_t)(r - m->resends);
-    free_put(r);
-    TAKE_OUT(m->resends, m->n_resends, i);
-}
-
 static void drop_standby(struct model *m, uint32_t i)
 {
     free_put(&m->standbys[i].put);
@@ -27,6 +20,36 @@ static void drop_recent(struct model *m, uint32_t i)
 {
     free_put(&m->recent[i].put);
     TAKE_OUT(m->recent, m->n_recent, i);
+}
+
+static bool equals_open_put(const struct model *m, const struct model_resend *put)
+{
+    for (uint32_t i = 0; i < m->n_resends; i++) {
+        const struct model_resend *r = &m->resends[i];
+        if (r->conn != NULL && r->pri == put->pri && r->delay == put->delay && r->ttr == put->ttr &&
+            cb_span_eq(model_span(r->tube), model_span(put->tube)) &&
+            cb_span_eq(model_span(r->body), model_span(put->body))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void drop_retained(struct model *m)
+{
+    for (uint32_t i = m->n_recent; i-- > 0;) {
+        if (m->recent[i].is_retained && !equals_open_put(m, &m->recent[i].put)) {
+            drop_recent(m, i);
+        }
+    }
+}
+
+void model_forget(struct model *m, const struct model_resend *r)
+{
+    uint32_t i = (uint32_t)(r - m->resends);
+    free_put(r);
+    TAKE_OUT(m->resends, m->n_resends, i);
+    drop_retained(m);
 }
 
 void model_windows_fini(struct model *m)
@@ -117,14 +140,29 @@ static void evict_one(struct model *m)
           m->level < JSM_LEVEL_RECEIPTS || first->until <= m->now ? first : oldest_of_largest(m));
 }
 
+/* Returns false if there is none to give up. */
+static bool retire_recent(struct model *m)
+{
+    uint32_t i = 0;
+    while (i < m->n_recent && m->recent[i].is_retained) {
+        i++;
+    }
+    if (i == m->n_recent || (m->now < m->recent[i].put.at + 60 * CB_NS_PER_S &&
+                             !model_exceeds(m, JSM_LIMIT_REMEMBERED,
+                                            cb_max(m->n_resends + m->n_recent, 4 * m->n_recent)))) {
+        return false;
+    }
+    m->recent_after = m->recent[i].put.at;
+    m->recent[i].is_retained = true;
+    drop_retained(m);
+    return true;
+}
+
 void model_purge_windows(struct model *m)
 {
-    for (uint32_t step = 0; step < m->steps_max && m->n_recent > 0 &&
-                            (m->now >= m->recent[0].put.at + 60 * CB_NS_PER_S ||
-                             model_exceeds(m, JSM_LIMIT_REMEMBERED,
-                                           cb_max(m->n_resends + m->n_recent, 4 * m->n_recent)));
-         step++) {
-        drop_recent(m, 0);
+    uint32_t retired = 0;
+    while (retired < m->steps_max && retire_recent(m)) {
+        retired++;
     }
     for (uint32_t step = 0; step < m->steps_max; step++) {
         bool has_invalid = false;
@@ -271,7 +309,7 @@ void model_note_recent(struct model *m,
     put.at = m->now;
     put.order = ++m->last_order;
     PUSH(m->recent, m->n_recent,
-         ((struct model_recent){put, c->session->id, c->order, is_unmatched}));
+         ((struct model_recent){put, c->session->id, c->order, is_unmatched, false}));
 }
 
 struct model_resend *
@@ -466,6 +504,7 @@ void model_doubt(struct model *m, const struct model_conn *c, bool has_session_e
             r->conn = NULL;
         }
     }
+    drop_retained(m);
     if (has_session_ended) {
         model_release_late(m, c);
     }

@@ -139,13 +139,11 @@ static bool may_be_remembered(const struct sim *s,
 
 /* Returns true if the cluster cannot have known that the client read the reply. A proxy that
  * reaches the cluster reports that within two seconds. */
-static bool is_in_doubt(const struct sim *s, const struct seen_tube *t, const struct seen_put *q)
+static bool is_in_doubt(const struct seen_tube *t, const struct seen_put *q)
 {
     const struct seen_conn *c = q->conn;
     if (q->answered_ns == SEEN_NEVER) {
-        /* There each is resent, which uses it up, unless the resend came first and a small table
-         * of recent puts has forgotten it. */
-        return t->use != SEEN_EQUAL_JOBS || s->options.has_small_limits;
+        return t->use != SEEN_EQUAL_JOBS; /* there each is resent, which uses it up */
     }
     return c->confirmed_ns < q->answered_ns &&
            (c->was_reset ||
@@ -163,12 +161,11 @@ static bool shares_id(const struct seen_tube *t, const struct seen_put *p)
 
 /* Nobody can tell an equal put from the resend of a put in doubt, so each of those excuses one put.
  * Equal puts claim each other's jobs, so the one that is left over can be any of them. */
-static const struct seen_put *
-take_doubt(const struct sim *s, struct seen_tube *t, const struct seen_put *p)
+static const struct seen_put *take_doubt(struct seen_tube *t, const struct seen_put *p)
 {
     for (struct seen_put *q = t->puts; q != NULL; q = q->next) {
         bool fits = q == p ? shares_id(t, p) : q->first_ns != p->first_ns;
-        if (fits && !q->has_excused && seen_is_equal(q->body, p->body) && is_in_doubt(s, t, q)) {
+        if (fits && !q->has_excused && seen_is_equal(q->body, p->body) && is_in_doubt(t, q)) {
             q->has_excused = true;
             return q;
         }
@@ -199,7 +196,7 @@ static uint64_t *excuse(struct sim *s, struct seen_tube *t, const struct seen_pu
         return &s->counters.p22_duplicates;
     }
     const struct seen_put *q =
-        may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW) ? take_doubt(s, t, p) : NULL;
+        may_be_remembered(s, t, p, CB_POLICY_RESEND_WINDOW) ? take_doubt(t, p) : NULL;
     if (q != NULL) {
         return q->answered_ns == SEEN_NEVER ? &s->counters.p22_after_unanswered
                : q->conn->was_reset         ? &s->counters.p22_after_reset

@@ -375,25 +375,38 @@ static void check_standbys(struct check *c)
     CHECK(c, n == c->m->windows->n_standbys && bytes == c->m->windows->standby_bytes);
 }
 
-static void check_recent_puts(struct check *c)
+static uint64_t check_recent_list(struct check *c, const struct cb_list *list, bool is_retained)
 {
     uint64_t n = 0;
-    CB_LIST_FOREACH(it, &c->m->windows->recent)
+    CB_LIST_FOREACH(it, list)
     {
         const struct jsm_recent *r = CB_CONTAINER(it, struct jsm_recent, link);
         CHECK(c, jsm_recent_find(c->m, r->digest) == r);
+        CHECK(c, r->is_retained == is_retained);
+        CHECK(c, !is_retained ||
+                     cb_map_get(&c->m->windows->open_by_body, jsm_digest_slot(r->digest)) != NULL);
         check_block(&c->memory.windows, sizeof(*r));
         check_stored(c, &r->stored, true);
         n++;
     }
-    CHECK(c, n == c->m->windows->recent_by_body.len);
+    return n;
+}
+
+static void check_recent_puts(struct check *c)
+{
+    const struct jsm_windows *all = c->m->windows;
+    CHECK(c,
+          check_recent_list(c, &all->recent, false) + check_recent_list(c, &all->retained, true) ==
+              all->recent_by_body.len);
+    CHECK(c, all->open_by_body.len <= all->n_open);
 }
 
 static void check_windows(struct check *c)
 {
     const struct jsm_windows *all = c->m->windows;
     const struct cb_map *maps[] = {&all->open_by_name, &all->loading,    &all->by_job,
-                                   &all->by_body,      &all->candidates, &all->recent_by_body};
+                                   &all->by_body,      &all->candidates, &all->recent_by_body,
+                                   &all->open_by_body};
     uint64_t n_puts = 0, n_open = 0;
     CB_LIST_FOREACH(it, &all->all)
     {

@@ -397,6 +397,8 @@ void jsm_windows_init(struct jsm *m)
     cb_list_init(&all->all);
     cb_list_init(&all->released);
     cb_list_init(&all->recent);
+    cb_list_init(&all->retained);
+    cb_map_init_charged(&all->open_by_body, memory);
     cb_map_init_charged(&all->recent_by_body, memory);
     cb_heap_init(&all->by_size, window_less, memory);
     cb_heap_init(&all->by_end, put_less, memory);
@@ -411,10 +413,10 @@ void jsm_windows_fini(struct jsm *m)
 {
     struct jsm_windows *all = m->windows;
     jsm_standbys_fini(m);
-    jsm_recent_fini(m);
     while (all->by_end.len > 0) {
         jsm_remembered_forget(m, put_of(all->by_end.nodes[all->by_end.len - 1]));
     }
+    jsm_recent_fini(m);
     while (all->by_size.len > 0) { /* only after a load that failed */
         destroy_window(m, window_of(cb_heap_top(&all->by_size)));
     }
@@ -424,6 +426,7 @@ void jsm_windows_fini(struct jsm *m)
     cb_map_fini(&all->by_job);
     cb_map_fini(&all->by_body);
     cb_map_fini(&all->candidates);
+    cb_map_fini(&all->open_by_body);
     cb_map_fini(&all->loading);
     cb_account_free(&m->memory.jobs, all, sizeof(*all));
 }

@@ -20,9 +20,12 @@ struct jsm_windows {
     struct cb_map by_body;    /* the puts of dedup-window */
     struct cb_map candidates; /* heaps of the puts of resend-window that can absorb a resend */
     uint32_t n_open;
-    struct cb_list recent; /* oldest first */
+    struct cb_map open_by_body; /* one open put of each digest */
+    struct cb_list recent;      /* oldest first */
+    struct cb_list retained;    /* older recent puts that equal an open put */
     struct cb_map recent_by_body;
-    struct cb_list released; /* standbys that are about to become jobs */
+    uint64_t recent_after_ns; /* the table may lack puts up to this time */
+    struct cb_list released;  /* standbys that are about to become jobs */
     uint32_t n_standbys;
     uint64_t standby_bytes;
 };
@@ -70,6 +73,7 @@ struct jsm_tracked {
     struct jsm_conn *conn; /* NULL: it is in doubt */
     uint64_t request;
     struct cb_list link;      /* in conn->open_puts */
+    struct cb_list same_body; /* while it is open: a ring of the open puts with this digest */
     struct cb_heap_node node; /* among the candidates of its digest, unless `doubt` is none */
     uint8_t doubt;            /* enum doubt in window_resend.c */
     bool has_arrived;         /* its client's host has acknowledged the reply */
@@ -84,6 +88,7 @@ struct jsm_recent {
     uint64_t session, conn_seq;
     struct cb_list link;
     bool is_unmatched; /* it has not used up an earlier put */
+    bool is_retained;  /* it stays only for an equal open put */
     uint8_t digest[CB_SHA256_SIZE];
 };
 
@@ -190,6 +195,11 @@ bool jsm_tracked_load(struct jsm_load *l, struct jsm_tracked *t);
 struct jsm_recent *jsm_recent_find(const struct jsm *m, const uint8_t digest[CB_SHA256_SIZE]);
 /* Records a client's put that has got an id. */
 void jsm_recent_note(const struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZE]);
+/* Returns true if a put of the last `ns` may be missing. */
+bool jsm_recent_has_gap(const struct jsm *m, uint64_t ns);
+/* To be called when a put becomes open, and when that ends. */
+void jsm_recent_add_open(struct jsm *m, struct jsm_tracked *t);
+void jsm_recent_remove_open(struct jsm *m, struct jsm_tracked *t);
 /* Forgets at most `max` that are too old or too many. */
 void jsm_recent_purge(struct jsm *m, uint32_t max);
 /* Returns the stamp from which the oldest one is too old, or JSM_NEVER. */

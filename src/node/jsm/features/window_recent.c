@@ -1,8 +1,9 @@
 /* resend-window: the latest put of each body, also after its reply was received.
  *
  * A proxy that was frozen or cut off reports a put and its failure after the producer has resent it
- * through another proxy. This table then shows that the resend came first. It only prevents
- * duplicates, so it gives way to the remembered puts. */
+ * through another proxy. This table then shows that the resend came first. A put whose resend is
+ * overlooked would absorb the next equal put instead. So the table retains what an open put may
+ * need, and records how far it has forgotten the rest. */
 #include "node/jsm/features/window.h"
 
 /* Limits how late a put can be recognized. A proxy that stays silent for longer than its session
@@ -28,7 +29,7 @@ static struct jsm_recent *add(struct jsm *m, const struct jsm_recent *fields)
     struct jsm_recent *r = cb_account_malloc(&m->memory.windows, sizeof(*r));
     *r = *fields;
     jsm_stored_init(&r->stored, JSM_RECORD_RECENT_PUT);
-    cb_list_push_back(&m->windows->recent, &r->link);
+    cb_list_push_back(r->is_retained ? &m->windows->retained : &m->windows->recent, &r->link);
     cb_map_put(&m->windows->recent_by_body, jsm_digest_slot(r->digest), r);
     return r;
 }
@@ -72,13 +73,57 @@ void jsm_recent_note(const struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZ
     jsm_mark(m, &add(m, &fields)->stored);
 }
 
+bool jsm_recent_has_gap(const struct jsm *m, uint64_t ns)
+{
+    return m->windows->recent_after_ns != 0 && m->now_ns - m->windows->recent_after_ns < ns;
+}
+
+void jsm_recent_add_open(struct jsm *m, struct jsm_tracked *t)
+{
+    uint64_t slot = jsm_digest_slot(t->put.digest);
+    struct jsm_tracked *other = cb_map_get(&m->windows->open_by_body, slot);
+    if (other != NULL) {
+        cb_list_insert_before(&other->same_body, &t->same_body);
+    } else {
+        cb_list_init(&t->same_body);
+        cb_map_put(&m->windows->open_by_body, slot, t);
+    }
+}
+
+void jsm_recent_remove_open(struct jsm *m, struct jsm_tracked *t)
+{
+    uint64_t slot = jsm_digest_slot(t->put.digest);
+    struct jsm_tracked *next = CB_CONTAINER(t->same_body.next, struct jsm_tracked, same_body);
+    struct jsm_recent *r = in_slot(m, t->put.digest);
+    cb_list_remove(&t->same_body);
+    (void)cb_map_remove(&m->windows->open_by_body, slot);
+    if (next != t) {
+        cb_map_put(&m->windows->open_by_body, slot, next);
+    } else if (r != NULL && r->is_retained) {
+        forget(m, r);
+    }
+}
+
+static void retire(struct jsm *m, struct jsm_recent *r)
+{
+    m->windows->recent_after_ns = r->put_ns;
+    if (cb_map_get(&m->windows->open_by_body, jsm_digest_slot(r->digest)) == NULL) {
+        forget(m, r);
+        return;
+    }
+    r->is_retained = true;
+    cb_list_remove(&r->link);
+    cb_list_push_back(&m->windows->retained, &r->link);
+    jsm_mark(m, &r->stored);
+}
+
 void jsm_recent_purge(struct jsm *m, uint32_t max)
 {
     struct jsm_recent *r;
     for (uint32_t n = 0; n < max && (r = oldest(m)) != NULL &&
                          (m->now_ns - r->put_ns >= KEEP_NS || is_over_limit(m));
          n++) {
-        forget(m, r);
+        retire(m, r);
     }
 }
 
@@ -92,10 +137,16 @@ void jsm_recent_fini(struct jsm *m)
     while (oldest(m) != NULL) {
         forget(m, oldest(m));
     }
+    CB_LIST_FOREACH_SAFE(it, tmp, &m->windows->retained) /* only after a load that failed */
+    {
+        forget(m, CB_CONTAINER(it, struct jsm_recent, link));
+    }
     cb_map_fini(&m->windows->recent_by_body);
 }
 
 /* ---- records ---- */
+
+enum { IS_UNMATCHED = 1, IS_RETAINED = 2 };
 
 static struct jsm_record_key recent_key(const struct jsm_stored *s)
 {
@@ -109,7 +160,7 @@ static void encode_recent(const struct jsm_stored *s, struct cb_buf *out)
     cb_put_varint(out, r->put_ns);
     cb_put_varint(out, r->session);
     cb_put_varint(out, r->conn_seq);
-    cb_put_varint(out, r->is_unmatched);
+    cb_put_varint(out, (r->is_unmatched ? IS_UNMATCHED : 0) | (r->is_retained ? IS_RETAINED : 0));
     cb_put_bytes(out, cb_span(r->digest, CB_SHA256_SIZE));
 }
 
@@ -121,7 +172,9 @@ static bool load_recent(struct jsm_load *l)
     fields.put_ns = cb_get_varint_max(&l->r, m->now_ns);
     fields.session = cb_get_varint(&l->r);
     fields.conn_seq = cb_get_varint(&l->r);
-    fields.is_unmatched = cb_get_varint_max(&l->r, 1) != 0;
+    uint64_t flags = cb_get_varint_max(&l->r, IS_UNMATCHED | IS_RETAINED);
+    fields.is_unmatched = (flags & IS_UNMATCHED) != 0;
+    fields.is_retained = (flags & IS_RETAINED) != 0;
     struct cb_span digest = cb_get_bytes(&l->r, CB_SHA256_SIZE);
     if (!cb_reader_done(&l->r) || fields.id == 0 || digest.len != CB_SHA256_SIZE ||
         l->a >= m->next_seq || l->b != 0 || in_slot(m, digest.ptr) != NULL) {

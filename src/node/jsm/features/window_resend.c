@@ -123,7 +123,12 @@ static bool absorb_late(struct jsm_put *p, const uint8_t digest[CB_SHA256_SIZE])
     const struct jsm *m = p->tube->machine;
     const struct jsm_recent *resend = jsm_recent_find(m, digest);
     uint64_t window_ns = cb_policy_get(p->tube->policy, CB_POLICY_RESEND_WINDOW)->n * CB_NS_PER_S;
-    p->is_late = resend != NULL && resend->conn_seq != p->conn->seq &&
+    if (resend == NULL) {
+        /* Its resend may be forgotten, so it runs and absorbs nothing. */
+        p->is_late = jsm_recent_has_gap(m, p->command->left_ns);
+        return false;
+    }
+    p->is_late = resend->conn_seq != p->conn->seq &&
                  m->now_ns - resend->put_ns < cb_min(p->command->left_ns, window_ns);
     if (!p->is_late || !stands_by(p, p->conn, p->request)) {
         return false;
@@ -182,11 +187,13 @@ static void set_conn(struct jsm *m, struct jsm_tracked *t, struct jsm_conn *c)
     if (t->conn != NULL) {
         cb_list_remove(&t->link);
         m->windows->n_open--;
+        jsm_recent_remove_open(m, t);
     }
     t->conn = c;
     if (c != NULL) {
         cb_list_push_back(&c->open_puts, &t->link);
         m->windows->n_open++;
+        jsm_recent_add_open(m, t);
     }
 }
 
@@ -212,7 +219,7 @@ void jsm_resend_track(const struct jsm_put *p,
     struct jsm_conn *c = p->conn;
     struct jsm *m = c->session->machine;
     if (p->id == 0 || p->is_late) {
-        return; /* a late put has had its resend */
+        return; /* a late put may have had its resend */
     }
     if (p->is_resend && jsm_has(m, JSM_RULE_RESEND_USES_UP_PUT)) {
         use_up_first(p, digest);

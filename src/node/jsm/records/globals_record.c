@@ -1,6 +1,7 @@
 /* The one record with the machine's own numbers. It is loaded first, and names the format. */
 #include "node/jsm/features/capacity.h"
 #include "node/jsm/features/lease.h"
+#include "node/jsm/features/window.h"
 #include "node/jsm/records/records.h"
 
 enum jsm_record_format jsm_record_format(const struct jsm *m)
@@ -42,6 +43,9 @@ static void encode_globals(const struct jsm_stored *s, struct cb_buf *b)
         cb_put_varint(b, m->lease->token);
         cb_put_varint(b, m->lease->member);
         cb_put_varint(b, m->lease->until_ns);
+    }
+    if (format >= JSM_FORMAT_RECENT_PUTS) {
+        cb_put_varint(b, m->windows->recent_after_ns);
     }
     if ((m->lowered.watches | m->lowered.remembered | m->lowered.idle_tubes | m->entry_checksum) !=
         0) {
@@ -104,6 +108,9 @@ static bool load_globals(struct jsm_load *l)
         m->lease->token = cb_get_varint(r);
         m->lease->member = cb_get_varint(r);
         m->lease->until_ns = cb_get_varint_max(r, JSM_NEVER - 1);
+    }
+    if (format >= JSM_FORMAT_RECENT_PUTS) {
+        m->windows->recent_after_ns = cb_get_varint_max(r, m->now_ns);
     }
     if (jsm_has(m, JSM_RULE_FORMAT_7) && r->p != r->end) {
         m->lowered.watches = cb_get_varint(r);

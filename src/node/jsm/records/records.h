@@ -20,7 +20,7 @@ enum jsm_record_format {
     JSM_FORMAT_LEVEL = 5, /* before all else, so that any release can report it */
     JSM_FORMAT_LEASE = 6, /* also detached sessions, clients' addresses, extras and rates */
     JSM_FORMAT_LOWERED_LIMITS = 7,
-    JSM_FORMAT_RECENT_PUTS = 8, /* the globals are as in 7 */
+    JSM_FORMAT_RECENT_PUTS = 8,
     JSM_FORMAT_NEWEST = JSM_FORMAT_RECENT_PUTS
 };
 

@@ -134,6 +134,36 @@ static void recent_puts_are_forgotten(void **state)
     assert_int_equal(jsm_read_memory(jsm_script_machine(*state)).remembered.count, 0);
 }
 
+/* ---- a resend that the table of recent puts has given up ---- */
+
+static void a_late_put_absorbs_none_if_its_resend_may_be_forgotten(void **state)
+{
+    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> received; +61\n"
+                           "c1> late 70 0 0 5 a => INSERTED 2; c1> doubt; c1> close\n"
+                           "d1> tracked 0 0 5 a => INSERTED 3");
+}
+
+static void it_still_absorbs_its_resend_if_only_earlier_puts_are_forgotten(void **state)
+{
+    jsm_script_run(*state, "d1> tracked 0 0 5 a; d1> received; +61\n"
+                           "c1> late 5 0 0 5 a => INSERTED 2; c1> doubt; c1> close\n"
+                           "d1> tracked 0 0 5 a => INSERTED 2");
+}
+
+static void the_resend_of_an_open_put_is_retained(void **state)
+{
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; d1> tracked 0 0 5 a; d1> received; +61\n"
+                           "c1> doubt; c1> close; d1> tracked 0 0 5 a => INSERTED 3");
+}
+
+static void it_goes_with_the_last_equal_open_put(void **state)
+{
+    jsm_script_run(*state, "c1> tracked 0 0 5 a; c2> tracked 0 0 5 a; +61; c1> received");
+    assert_int_equal(jsm_read_memory(jsm_script_machine(*state)).remembered.count, 2);
+    jsm_script_run(*state, "c2> received");
+    assert_int_equal(jsm_read_memory(jsm_script_machine(*state)).remembered.count, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -155,6 +185,10 @@ int main(void)
         TEST(an_equal_put_from_before_the_gap_is_not_its_resend),
         TEST(it_never_replaces_a_newer_body),
         TEST(recent_puts_are_forgotten),
+        TEST(a_late_put_absorbs_none_if_its_resend_may_be_forgotten),
+        TEST(it_still_absorbs_its_resend_if_only_earlier_puts_are_forgotten),
+        TEST(the_resend_of_an_open_put_is_retained),
+        TEST(it_goes_with_the_last_equal_open_put),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
