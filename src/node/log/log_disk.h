@@ -13,10 +13,13 @@
 #include <stdint.h>
 
 #include "common/base/cb_buf.h"
+#include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
 #include "common/metrics/histogram.h"
 
 #define LOG_NAME_MAX 40
+/* Limits one write of zeros, which an append may have to wait for. */
+#define LOG_ZEROS_MAX (256 * CB_KIB)
 
 struct log_disk;
 struct log_file;
@@ -34,11 +37,11 @@ struct log_disk_ops {
     int (*list)(struct log_disk *d, void (*fn)(void *ctx, const char *name), void *ctx);
     /* The whole file; zeros at its end may be left out. */
     int (*read)(struct log_disk *d, const char *name, struct cb_buf *out);
-    /* Of `size` zeros, so that a later write needs no room; `is_written`: they are written, so that
-     * a later write changes no metadata either. Appears under its name durably and whole, or not at
-     * all. */
+    /* Of `size` zeros, so that a later write needs no room. Unless `step` is 0, they are written
+     * and synced in pieces of that size, so that a later write changes no metadata either. Appears
+     * under its name durably and whole, or not at all. */
     int (*create)(
-        struct log_disk *d, const char *name, size_t size, bool is_written, struct log_file **out);
+        struct log_disk *d, const char *name, size_t size, size_t step, struct log_file **out);
     int (*open)(struct log_disk *d, const char *name, struct log_file **out, size_t *size);
     void (*close)(struct log_disk *d, struct log_file *f);
     int (*write_now)(struct log_disk *d, struct log_file *f, uint64_t offset, struct cb_span bytes);

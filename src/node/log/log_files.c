@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/sys/cb_log.h"
 
@@ -21,8 +22,8 @@
 #define SPARES_MAX 6
 /* Bytes in a record. */
 #define LARGE (32 * CB_KIB)
-/* Limits one write of zeros, which an append may have to wait for. */
-#define WIPE_SIZE (256 * CB_KIB)
+/* A new file is filled this many times as fast as one record after another would fill it. */
+#define FILL_LEAD (LOG_ZEROS_MAX / LARGE)
 /* After a job that failed for want of room. */
 #define REST_MS 1000
 
@@ -72,7 +73,7 @@ uint64_t log_disk_bytes(const struct log *l)
 /* Without a first record what follows has no place in the log. */
 int log_file_wipe(struct log_disk *disk, struct log_file *file, size_t size)
 {
-    size_t most = size < WIPE_SIZE ? size : WIPE_SIZE;
+    size_t most = size < LOG_ZEROS_MAX ? size : LOG_ZEROS_MAX;
     uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, most);
     memset(zeros, 0, most);
     int error = disk->ops->write_now(disk, file, 0, cb_span(zeros, LOG_BLOCK));
@@ -104,7 +105,7 @@ static void run(void *arg)
     struct log_segment *s = c->segment;
     switch (c->kind) {
     case LOG_PREPARE:
-        c->error = ops->create(c->disk, c->name, s->size, c->is_written, &s->file);
+        c->error = ops->create(c->disk, c->name, s->size, c->fill_step, &s->file);
         return;
     case LOG_NAME:
         c->error = ops->rename(c->disk, s->name, c->name);
@@ -217,18 +218,20 @@ static void on_done(void *arg)
     log_files_turn(l);
 }
 
-/* Where records are large, a file is full before writing it first has paid. */
-static bool pays_to_write(const struct log *l)
+/* Appends wait behind each piece of zeros, so the pieces are only as large as the records require.
+ * Where records are large, a file is full before writing it first has paid. */
+static size_t fill_step(const struct log *l)
 {
     const struct log_segment *s = segment_of(cb_list_last(&l->segments));
-    return s->used / (s->last_seq - s->first_seq + 1) < LARGE;
+    size_t blocks = s->used / (s->last_seq - s->first_seq + 1) / LOG_BLOCK;
+    return blocks * LOG_BLOCK < LARGE ? cb_max(blocks, 1) * LOG_BLOCK * FILL_LEAD : 0;
 }
 
 static void begin(struct log *l, enum log_chore_kind kind, struct log_segment *s)
 {
     l->is_busy = true;
     l->chore = (struct log_chore){.kind = kind, .disk = l->disk, .segment = s};
-    l->chore.is_written = pays_to_write(l);
+    l->chore.fill_step = fill_step(l);
     if (kind == LOG_NAME) {
         log_name_full(l->chore.name, s->first_seq, s->last_seq);
     } else {

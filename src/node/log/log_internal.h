@@ -113,7 +113,7 @@ struct log_chore {
     struct log_disk *disk;
     struct log_segment *segment;
     char name[LOG_NAME_MAX]; /* the new one */
-    bool is_written;         /* a new file is */
+    size_t fill_step;        /* of a new file */
     bool is_renamed;         /* the file has the new name, even if a later step failed */
     int error;
 };

@@ -77,12 +77,12 @@ static int first_file(struct log *l, struct log_reader *o, struct log_segment *s
 {
     const struct log_disk_ops *ops = o->disk->ops;
     log_name_open(s->name, ++o->names);
-    int error = ops->create(o->disk, s->name, s->size, true, &s->file);
+    int error = ops->create(o->disk, s->name, s->size, LOG_ZEROS_MAX, &s->file);
     l->is_cramped = error == ENOSPC;
     error = error == ENOSPC ? take_spare(o, s) : error;
     while (error == ENOSPC && s->size / 2 >= SMALLEST) {
         s->size /= 2;
-        error = ops->create(o->disk, s->name, s->size, true, &s->file);
+        error = ops->create(o->disk, s->name, s->size, LOG_ZEROS_MAX, &s->file);
     }
     s->is_reusable = s->size == l->config.segment_size;
     return error;
@@ -252,7 +252,7 @@ static bool write_first(struct log_disk *disk,
     uint8_t *bytes = cb_aligned_malloc(LOG_BLOCK, size);
     log_record_write(bytes, r);
     log_name_open(name, 1);
-    int error = disk->ops->create(disk, name, size, true, &file);
+    int error = disk->ops->create(disk, name, size, LOG_ZEROS_MAX, &file);
     if (error == 0) {
         error = disk->ops->write_now(disk, file, 0, cb_span(bytes, size));
         disk->ops->close(disk, file);

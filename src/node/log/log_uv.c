@@ -28,10 +28,6 @@
 #include "node/log/log_record.h"
 #include "node/loop/loop.h"
 
-/* A new file is written in such pieces, each synced: an entry that comes meanwhile waits for one
- * of them, not for the whole file to leave the disk's cache. */
-#define ZEROS_SIZE (256 * CB_KIB)
-
 struct disk {
     struct log_disk base;
     uv_loop_t *loop;
@@ -188,21 +184,21 @@ op_write_now(struct log_disk *base, struct log_file *f, uint64_t offset, struct 
     return write_synced(f, offset, bytes);
 }
 
-static int fill(struct log_file *f, size_t size, bool is_written)
+static int fill(struct log_file *f, size_t size, size_t step)
 {
     int error = error_of(posix_fallocate(f->fd, 0, (off_t)size));
-    uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, ZEROS_SIZE);
-    memset(zeros, 0, ZEROS_SIZE);
-    for (size_t at = 0; is_written && at < size && error == 0; at += ZEROS_SIZE) {
-        size_t some = size - at < ZEROS_SIZE ? size - at : ZEROS_SIZE;
+    uint8_t *zeros = cb_aligned_malloc(LOG_BLOCK, LOG_ZEROS_MAX);
+    memset(zeros, 0, LOG_ZEROS_MAX);
+    for (size_t at = 0; step > 0 && at < size && error == 0; at += step) {
+        size_t some = size - at < step ? size - at : step;
         error = write_synced(f, at, cb_span(zeros, some));
     }
     cb_free(zeros);
     return error != 0 || cb_sync(f->fd) == 0 ? error : error_of(errno);
 }
 
-static int op_create(
-    struct log_disk *base, const char *name, size_t size, bool is_written, struct log_file **out)
+static int
+op_create(struct log_disk *base, const char *name, size_t size, size_t step, struct log_file **out)
 {
     const struct disk *d = of(base);
     char path[PATH_MAX], unnamed[64];
@@ -213,7 +209,7 @@ static int op_create(
         return error;
     }
     (void)snprintf(unnamed, sizeof unnamed, "/proc/self/fd/%d", f->fd);
-    error = fill(f, size, is_written && cb_sync_is_enabled());
+    error = fill(f, size, cb_sync_is_enabled() ? step : 0);
     if (error == 0 && linkat(AT_FDCWD, unnamed, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0) {
         error = error_of(errno);
     }

@@ -77,7 +77,7 @@ int log_vote_store(struct log_disk *disk, struct log_vote *v, uint64_t term, uin
 {
     int error = 0;
     if (v->file == NULL) {
-        error = disk->ops->create(disk, LOG_VOTE_FILE, LOG_BLOCK, true, &v->file);
+        error = disk->ops->create(disk, LOG_VOTE_FILE, LOG_BLOCK, LOG_ZEROS_MAX, &v->file);
     }
     if (error != 0) {
         return error;

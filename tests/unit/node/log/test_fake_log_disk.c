@@ -59,7 +59,8 @@ static void whole_records_of_torn_writes_are_told(void **state)
         d.crash_keeps = 300;
         d.written = on_written;
         d.written_ctx = &told;
-        assert_int_equal(d.base.ops->create(&d.base, "open-1", sizeof blocks, true, &f), 0);
+        assert_int_equal(d.base.ops->create(&d.base, "open-1", sizeof blocks, LOG_ZEROS_MAX, &f),
+                         0);
         for (uint64_t i = 0; i < WRITES; i++) {
             log_record_write(blocks[i], &(struct log_record){.seq = i + 1, .after = i, .first = 1});
             writes[i] = (struct log_write){

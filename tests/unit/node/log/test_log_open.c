@@ -206,13 +206,13 @@ static void disk_use_follows_the_retained_entries(void **state)
     log_destroy(raft_log);
 }
 
-static int fail_create(
-    struct log_disk *d, const char *name, size_t size, bool is_written, struct log_file **out)
+static int
+fail_create(struct log_disk *d, const char *name, size_t size, size_t step, struct log_file **out)
 {
     (void)d;
     (void)name;
     (void)size;
-    (void)is_written;
+    (void)step;
     (void)out;
     return ENOSPC;
 }

@@ -44,7 +44,7 @@ static bool is_direct_with(uint32_t size)
     struct log_disk *disk = log_uv_open(NULL, dir);
     sector_size = size;
     is_direct = false;
-    assert_int_equal(disk->ops->create(disk, "open-1", 64 * CB_KIB, true, &file), 0);
+    assert_int_equal(disk->ops->create(disk, "open-1", 64 * CB_KIB, LOG_ZEROS_MAX, &file), 0);
     disk->ops->close(disk, file);
     assert_int_equal(disk->ops->remove(disk, "open-1"), 0);
     log_uv_close(disk);
