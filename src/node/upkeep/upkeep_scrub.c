@@ -15,9 +15,9 @@
 #include "node/upkeep/upkeep_bookmark.h"
 
 #define STEP_BYTES (256 * CB_KIB)
-/* After a step at least, so that it is felt by nobody; after a pass, since little was stored since.
- */
+/* Follows a short step, unless the rate allows full steps more often. */
 #define PAUSE_MIN_NS (50 * CB_NS_PER_MS)
+/* Follows a pass, after which little is new. */
 #define REST_NS (10 * CB_NS_PER_S)
 /* Limits a wait that spreads a pass, after which it is computed again for the database's size. */
 #define REVIEW_NS (60 * CB_NS_PER_S)
@@ -73,7 +73,8 @@ static bool pace(void *data, size_t bytes)
     struct upkeep_scrub *s = data;
     atomic_fetch_add(&s->bytes, bytes);
     uint64_t ns = bytes * part_now(s) * CB_NS_PER_S / s->config.rate;
-    return wait_for(s, ns > PAUSE_MIN_NS ? ns : PAUSE_MIN_NS);
+    uint64_t step_ns = STEP_BYTES * CB_NS_PER_S / s->config.rate;
+    return wait_for(s, cb_max(ns, cb_min(step_ns, PAUSE_MIN_NS)));
 }
 
 static void on_damaged_segment(void *data, const char *sentence)

@@ -8,7 +8,7 @@ import time
 from cbtest import testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, say, until
-from scrub import MARK, places_of
+from scrub import MARK, MARKED_BODY, places_of
 from workload import put_many
 
 JOBS = 1_000_000
@@ -33,7 +33,7 @@ def a_million_jobs(options):
     with Cluster(options, "idle", nodes=1, disks=True, disk_mib=8192) as c:
         client, disk = c.client(), c.disks["n1"]
         equal(len(put_many(client, JOBS, 1000)), JOBS, "accepted puts")
-        client.put(bytes(50_000) + MARK)  # in pages of its own
+        client.put(MARKED_BODY)
         applied = c.http_status("n1")["applied"]
         until("stored jobs", 120, lambda: c.http_status("n1")["durable"] >= applied)
         os.sync()
@@ -48,12 +48,14 @@ def a_million_jobs(options):
         c.start("n1")
         c.leader()
         file = disk.data / "state/db/data.mdb"
-        for at in list(places_of(file, MARK)):
+        places = list(places_of(file, MARK))
+        for at in places:
             disk.flip_below(file, at)
         began, first = time.monotonic(), passes(c)
         while c.is_alive("n1"):  # the pass in progress may have been there already
-            check(passes(c) <= first + 1 and time.monotonic() - began < 10 * PERIOD_S, "the bit was not found")
-            time.sleep(1)
+            check(passes(c) <= first + 1, f"a whole pass has missed the bit, at one of {places}")
+            check(time.monotonic() - began < 10 * PERIOD_S, "the pass takes too long")
+            time.sleep(1)  # between two looks
         equal(c.process["n1"].wait(), 1, "the exit status")
         check(str(file.parent) in c.log("n1"), "the log does not name the database")
         say(f"the flipped bit was found after {time.monotonic() - began:.0f} s")

@@ -8,6 +8,8 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
 MARK = b"the mark that is looked for"
+# The end of a large value shares its page with other records, whose next commit would repair a changed bit.
+MARKED_BODY = bytes(25_000) + MARK + bytes(25_000)
 FOUND_S = 25  # a pass takes a moment, a rest 10 s
 WORDS = ["--scrub", "64m"]
 
@@ -23,8 +25,7 @@ def places_of(path, mark):
 def the_state(options):
     with Cluster(options, "scrub-state", *WORDS, disks=True, proxy_args=("-z", 1 << 20)) as rig:
         c = rig.client()
-        body = bytes(50000) + MARK  # in pages of its own, which no other record's commit writes anew
-        job = c.put(body)
+        job = c.put(MARKED_BODY)
         node = rig.followers()[0]
         goal = rig.http_status(rig.leader())["applied"]
         until("it is stored", 10, lambda: rig.http_status(node)["durable"] >= goal)
@@ -37,7 +38,7 @@ def the_state(options):
         said = rig.log(node)
         for word in ["/state/db", "does not match its checksum on the disk", "restore a backup"]:
             check(word in said, f"it does not say {word!r}: {said[-2000:]}")
-        equal(c.peek(job), (job, body), "the job, from the others")
+        equal(c.peek(job), (job, MARKED_BODY), "the job, from the others")
 
 
 def the_log(options):
