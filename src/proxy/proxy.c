@@ -12,6 +12,7 @@
 #include "common/wire/wire_cluster.h"
 #include "proxy/certs/proxy_tls.h"
 #include "proxy/cluster/proxy_cluster.h"
+#include "proxy/engine/engine_report.h"
 #include "proxy/leave/proxy_leave.h"
 #include "proxy/loop/proxy_loop.h"
 #include "proxy/metrics/monitor.h"
@@ -124,6 +125,7 @@ static void end_turn(void *ctx)
             return;
         }
         if (p->leave.phase == PROXY_GONE) {
+            engine_report_early_deletes(p->cluster.engine);
             monitor_close(p->monitor);
             server_destroy(p->server, closed_server, p);
         }

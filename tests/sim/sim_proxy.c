@@ -157,6 +157,7 @@ static void note(void *ctx, enum engine_note what, uint32_t node, uint64_t numbe
     case ENGINE_NOTE_NO_NAMESPACES:
     case ENGINE_NOTE_FORBIDDEN:
     case ENGINE_NOTE_PUT_REFUSED:
+    case ENGINE_NOTE_DELETE_IN_DOUBT:
         break;
     case ENGINE_NOTE_PUTS_DROPPED:
         sim_trace(p->sim, "%s drops %" PRIu64 " puts", p->name, number);

@@ -110,6 +110,12 @@ void proxy_log_note(
                "issued again\"",
                number);
         break;
+    case ENGINE_NOTE_DELETE_IN_DOUBT:
+        cb_log(CB_LOG_WARN, "proxy.delete_in_doubt",
+               "job=%" PRIu64 " reason=\"no leader has confirmed its early delete\" "
+               "effect=\"it may run again\"",
+               number);
+        break;
     case ENGINE_NOTE_SESSION_LOST:
         cb_log(
             CB_LOG_ERROR, "proxy.session_lost",

@@ -27,20 +27,21 @@ struct engine_client;
 
 /* What an operator wants to read in the log. */
 enum engine_note {
-    ENGINE_NOTE_ATTACHED,      /* node; number: the session */
-    ENGINE_NOTE_STREAM_ENDED,  /* node; number: 1 when it had attached; text: why */
-    ENGINE_NOTE_STREAM_SILENT, /* node: it did not answer in time and was left */
-    ENGINE_NOTE_STREAM_LEFT,   /* node: another one leads; number: in this term */
-    ENGINE_NOTE_BAD_MESSAGE,   /* node: it broke the protocol and was left */
-    ENGINE_NOTE_FENCED,        /* number: clients whose sockets were closed */
-    ENGINE_NOTE_SESSION_LOST,  /* number: clients whose sockets were closed */
-    ENGINE_NOTE_PUTS_DROPPED,  /* number: unsent puts of clients that had left */
-    ENGINE_NOTE_OLDER_MEMBERS, /* node: it leads with an older member list, and was left */
-    ENGINE_NOTE_WENT_BACK,     /* a majority reports an older state; number: term; text: leader */
-    ENGINE_NOTE_HISTORY_LOST,  /* as SESSION_LOST, but the cluster has lost committed entries */
-    ENGINE_NOTE_NO_NAMESPACES, /* a client was closed, because the feature level is too low */
-    ENGINE_NOTE_FORBIDDEN,     /* number: the command, an enum bs_op; text: the namespace */
-    ENGINE_NOTE_PUT_REFUSED,   /* at put-rate; text: the namespace */
+    ENGINE_NOTE_ATTACHED,        /* node; number: the session */
+    ENGINE_NOTE_STREAM_ENDED,    /* node; number: 1 when it had attached; text: why */
+    ENGINE_NOTE_STREAM_SILENT,   /* node: it did not answer in time and was left */
+    ENGINE_NOTE_STREAM_LEFT,     /* node: another one leads; number: in this term */
+    ENGINE_NOTE_BAD_MESSAGE,     /* node: it broke the protocol and was left */
+    ENGINE_NOTE_FENCED,          /* number: clients whose sockets were closed */
+    ENGINE_NOTE_SESSION_LOST,    /* number: clients whose sockets were closed */
+    ENGINE_NOTE_PUTS_DROPPED,    /* number: unsent puts of clients that had left */
+    ENGINE_NOTE_OLDER_MEMBERS,   /* node: it leads with an older member list, and was left */
+    ENGINE_NOTE_WENT_BACK,       /* a majority reports an older state; number: term; text: leader */
+    ENGINE_NOTE_HISTORY_LOST,    /* as SESSION_LOST, but the cluster has lost committed entries */
+    ENGINE_NOTE_NO_NAMESPACES,   /* a client was closed, because the feature level is too low */
+    ENGINE_NOTE_FORBIDDEN,       /* number: the command, an enum bs_op; text: the namespace */
+    ENGINE_NOTE_PUT_REFUSED,     /* at put-rate; text: the namespace */
+    ENGINE_NOTE_DELETE_IN_DOUBT, /* it had its reply, and is given up; number: the job */
 };
 
 /* What the kernel knows about the bytes that were written to a client's socket. */

@@ -22,6 +22,7 @@ struct engine_request {
     struct cb_buf bytes;
     uint64_t taken_ns; /* from its client; 0 if it has none */
     uint32_t tag;      /* 0 until it has been the last request of a message */
+    bool is_early;     /* a delete that has had its reply */
     uint8_t name[];
 };
 

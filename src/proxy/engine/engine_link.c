@@ -1,6 +1,7 @@
 /* Which node to talk to, the attach, and the lease (design D3). */
 #include "common/base/cb_math.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_report.h"
 
 #define HEARTBEAT_NS CB_NS_PER_S
 /* Pauses between attempts once every node has been tried: an election takes about half a second. */
@@ -281,6 +282,7 @@ static void lose_session(struct engine *e, const struct wire_attached *a)
 {
     uint32_t closed = engine_abort_all(e, false);
     note(e, ENGINE_NOTE_SESSION_LOST, closed, "");
+    engine_report_early_deletes(e);
     engine_session_reset(e, a->session, a->last_request, a->last_result);
     engine_receipts_repeat(e);
 }

@@ -7,12 +7,24 @@ struct engine_report engine_report(const struct engine *e)
     return (struct engine_report){
         .is_attached = e->link.state == ENGINE_LINK_ATTACHED,
         .is_draining = e->draining,
+        .deletes_early = e->deletes_early,
         .clients = e->n_clients,
         .requests = e->queue.len,
         .request_bytes = e->queue.bytes,
         .commands = e->commands,
         .namespaces = e->namespaces,
     };
+}
+
+void engine_report_early_deletes(const struct engine *e)
+{
+    for (uint64_t number = e->queue.first; number < engine_queue_next(&e->queue); number++) {
+        const struct engine_request *r = engine_queue_get(&e->queue, number);
+        if (r->is_early) {
+            e->ops.note(e->ops.ctx, ENGINE_NOTE_DELETE_IN_DOUBT, e->link.node, r->wire.command.id,
+                        "");
+        }
+    }
 }
 
 bool engine_is_stale_address(const struct engine *e, const char *address)

@@ -34,6 +34,7 @@ struct engine_namespace {
 struct engine_report {
     bool is_attached;
     bool is_draining;
+    bool deletes_early;
     uint32_t clients;
     uint32_t requests; /* that are not known to be applied */
     uint64_t request_bytes;
@@ -42,6 +43,9 @@ struct engine_report {
 };
 
 struct engine_report engine_report(const struct engine *e);
+/* Notes each delete that has had its reply but is not known to be applied. To be called before the
+ * requests are given up. */
+void engine_report_early_deletes(const struct engine *e);
 /* True for a configured address that is no member's, and where none answers under another name. */
 bool engine_is_stale_address(const struct engine *e, const char *address);
 /* ToNode.profile: it goes with the next message, and again to each new leader. Copied. */

@@ -34,6 +34,7 @@ void engine_request_early(struct engine_client *c, const struct cb_command *comm
 {
     add_request(c, *command, NULL);
     c->early_delete = c->last_request;
+    engine_queue_get(&c->engine->queue, c->last_request)->is_early = true;
     c->engine->early.n_deletes++;
     engine_send_soon(c->engine);
 }

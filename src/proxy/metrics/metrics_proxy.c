@@ -90,6 +90,8 @@ void metrics_proxy(const char *name,
                      engine->is_attached);
     metrics_gauge_of(out, "coolbeans_proxy_draining", "1 if puts fail with DRAINING.",
                      engine->is_draining);
+    metrics_gauge_of(out, "coolbeans_proxy_early_delete", "1 if early-delete is on.",
+                     engine->deletes_early);
     metrics_gauge_of(out, "coolbeans_proxy_clients", "Open client connections.", engine->clients);
     metrics_counter_of(out, "coolbeans_proxy_clients_accepted_total", "Connections accepted.",
                        server->accepted);

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """With --early-delete a job runs again only if its proxy fails. A restart, a stop and a failover repeat none."""
 
+import re
 import signal
 
 from cbtest import testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.service import Service
-from cbtest.testing import equal, until
+from cbtest.testing import check, equal, until
 
 
 def signal_nodes(c, number):
@@ -16,18 +17,18 @@ def signal_nodes(c, number):
 
 
 def delete_while_frozen(c, worker):
-    """Returns with an acknowledged delete that no node has logged."""
+    """Returns the job of an acknowledged delete that no node has logged."""
     def attempt():
         worker.put(b"x")
         job, _ = worker.reserve()
         signal_nodes(c, signal.SIGSTOP)
         worker.send(b"delete %d\r\n" % job)
         if worker.receive(2):
-            return worker.reply("DELETED")
+            return worker.reply("DELETED") and job
         signal_nodes(c, signal.SIGCONT)  # a busy host has let the proxy notice the silence first
         return not worker.reply("DELETED")
 
-    until("an early DELETED", 30, attempt)
+    return until("an early DELETED", 30, attempt)
 
 
 def count_jobs(c):
@@ -59,5 +60,13 @@ def acknowledged_deletes_survive(options):
                 proxy.start()
 
 
+def an_unconfirmed_delete_is_logged(options):
+    with Cluster(options, "early-lost", nodes=1, proxy_args=("--early-delete",)) as c:
+        job = delete_while_frozen(c, c.client())
+        c.kill("n1")
+        c.stop("p1")
+        check(re.search(rf"proxy.delete_in_doubt .*job={job}\b", c.log("p1")), "the log does not name the job")
+
+
 if __name__ == "__main__":
-    testing.main([acknowledged_deletes_survive])
+    testing.main([acknowledged_deletes_survive, an_unconfirmed_delete_is_logged])
