@@ -136,10 +136,10 @@ static int op_read(struct log_disk *base, const char *name, struct cb_buf *out)
     return 0;
 }
 
-static int
-op_create(struct log_disk *base, const char *name, size_t size, size_t step, struct log_file **out)
+static int op_create(
+    struct log_disk *base, const char *name, size_t size, size_t fill_step, struct log_file **out)
 {
-    (void)step;
+    (void)fill_step;
     struct fake_log_disk *d = of(base);
     enum step s = step(d, true);
     if (s == STEP_REFUSED || (d->free_bytes != NULL && size > d->free_bytes(d->free_ctx))) {
