@@ -35,7 +35,7 @@ function(cb_test name)
   target_link_libraries(${name} PRIVATE ${A_LINK} ${A_PRIVATE} PkgConfig::CMOCKA cb_warnings)
   target_link_options(${name} PRIVATE $<$<BOOL:${CB_HAS_GOLD}>:-fuse-ld=gold>)
   # The libraries under test keep the build's flags. The test's own code only has to compile quickly.
-  target_compile_options(${name} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-O1 -g1 -fno-lto>)
+  target_compile_options(${name} PRIVATE -O0 $<$<NOT:$<CONFIG:Debug>>:-g1 -fno-lto -U_FORTIFY_SOURCE>)
   add_test(NAME ${name} COMMAND ${name} ${A_ARGS})
   set_tests_properties(${name} PROPERTIES LABELS "${A_LABELS}" TIMEOUT ${A_TIMEOUT} SKIP_RETURN_CODE 77
     ENVIRONMENT "${CB_TEST_ENVIRONMENT}")

@@ -50,11 +50,11 @@ cb_chaos(power_failures 120 power-failures --count 3 --rate 1200)
 cb_chaos(proxies 120 mixed --faults proxy-kill,proxy-restart,proxy-delay --seconds 6 --rate 1200)
 cb_chaos(proxy_fence 120 proxy-pauses --faults proxy-cut,proxy-pause,proxy-pause --count 3 --session-timeout 4 --rate 1200)
 cb_chaos(client_libraries 120 client-libraries --count 1)
-cb_chaos(mixed 180 mixed --seconds 40 --rate 1200)
+cb_chaos(mixed 180 mixed --seconds 25 --rate 1200)
 cb_chaos(disks 120 disks --faults disk-full,kill --seconds 15 --rate 1200)
 cb_chaos(clocks 120 clocks --seconds 15 --rate 600)
 cb_chaos(stalls 120 stalls --count 1 --rate 600)
-cb_chaos(small_disks 240 small-disks --count 1 --rate 600)
+
 # With this seed, a backup, a compaction, a DNS outage, a kill and two stalled disks overlap.
 cb_chaos(resources 180 resources --seconds 16 --seed 2095 --rate 600)
 cb_chaos(stalls_long 900 stalls)

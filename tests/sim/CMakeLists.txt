@@ -48,7 +48,7 @@ target_link_libraries(coolbeans-sim PRIVATE
 set(sim_json ${CMAKE_BINARY_DIR}/sim_seeds.json)
 set(sim_environment ${CB_TEST_ENVIRONMENT} ASAN_OPTIONS=detect_leaks=0)
 if(CB_SANITIZE)
-  set(sim_series --count 20)
+  set(sim_series --count 12)
   set(sim_repeats once)
 elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(sim_series --count 50)

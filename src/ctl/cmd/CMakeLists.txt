@@ -16,3 +16,5 @@ file(GENERATE OUTPUT generated/ctl/cmd/dashboard/dashboard_page.h CONTENT "${arr
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 cb_library(ctl_commands SOURCES ${sources} LINK ctl_bench ctl_client ctl_jobs ctl_offline cb_http cb_version)
 target_include_directories(ctl_commands PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)
+# The commands mostly wait, so optimizing them only makes a debug build slower.
+target_compile_options(ctl_commands PRIVATE $<$<CONFIG:Debug>:-O0>)

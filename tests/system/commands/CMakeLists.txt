@@ -1,4 +1,7 @@
-foreach(group jobs policies schedules data maintenance members setup)
+# The other groups need a new cluster for most commands, and CI has no time for that.
+foreach(group jobs policies schedules)
   cb_system_test(${group} e2e SCRIPT every_command.py ARGS ${group})
+endforeach()
+foreach(group jobs policies schedules data maintenance members setup)
   cb_system_test(${group}_long long SCRIPT every_command.py TIMEOUT 3600 ARGS ${group} --rounds 15)
 endforeach()

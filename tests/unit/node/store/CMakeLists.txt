@@ -19,6 +19,9 @@ set_target_properties(test_store_disk PROPERTIES ENABLE_EXPORTS ON)
 # They end children by the hundred; ThreadSanitizer would let each sleep for a second first.
 set_tests_properties(test_store_swap test_store_crash test_store_damage test_store_parts test_store_guard PROPERTIES
   ENVIRONMENT "TSAN_OPTIONS=atexit_sleep_ms=0")
+if(CB_SANITIZE) # a child takes much longer to start
+  set_property(TEST test_store_damage APPEND PROPERTY ENVIRONMENT ROUNDS=100)
+endif()
 cb_test(test_store_free SOURCES test_store_free.c ${rig} LINK nd_store cb_test_store_mem)
 set_target_properties(test_store_free PROPERTIES ENABLE_EXPORTS ON)
 # Its own fstatfs stands before libc's: a file system that copies on write.
@@ -33,6 +36,8 @@ cb_test(test_store_page_size SOURCES test_store_page_size.c ${rig} LINK nd_store
 target_link_options(test_store_page_size PRIVATE -Wl,--wrap=mdb_version)
 
 # The same programs with the pages of many arm64 kernels. An old LMDB makes them skips, which CI does not accept.
+set(label_16 long)
+set(label_64 e2e)
 foreach(kib 16 64)
   foreach(name compaction contract crash damage disk free lmdb locks page_size parts parts_random readers room salvage scrub swap values)
     set(test test_store_${name}_${kib}k)
@@ -42,8 +47,8 @@ foreach(kib 16 64)
       add_test(NAME ${test} COMMAND sh -c "echo 'LMDB is older than 0.9.30; run scripts/setup'; exit 77")
     endif()
     math(EXPR bytes "${kib} * 1024")
-    set_tests_properties(${test} PROPERTIES LABELS e2e TIMEOUT 300 SKIP_RETURN_CODE 77
+    set_tests_properties(${test} PROPERTIES LABELS ${label_${kib}} TIMEOUT 300 SKIP_RETURN_CODE 77
       ENVIRONMENT "CB_TEST_PAGE_SIZE=${bytes};ROUNDS=100;COMMITS=100")
   endforeach()
 endforeach()
-set_tests_properties(test_store_damage_16k PROPERTIES LABELS long) # it has many more branch keys to try
+
