@@ -55,7 +55,7 @@ static void commit_round(struct rig *r, uint64_t index)
     static uint8_t value[12000];
     struct store_batch *b = store_batch_create();
     for (uint64_t i = index % 3; i < RECORDS; i += 3) {
-        char key[16];
+        char key[32];
         size_t len = i % 40 == 0 ? sizeof(value) : 20 + (size_t)(i % 100);
         (void)snprintf(key, sizeof(key), "key%06llu", (unsigned long long)i);
         memset(value, (int)(i + index), len);

@@ -362,7 +362,7 @@ static void setup(struct model *m, uint64_t seed)
 
 static void client_write(struct model *m, struct client *c)
 {
-    char text[64];
+    char text[96];
     char body[32];
     if (c->engine_client == NULL) {
         c->engine_client = engine_client_connected(m->engine, c, m->now_ns);
