@@ -30,6 +30,9 @@ async function main(command, text) {
             await sendEmail(String(job.payload))
         } catch (error) {
             console.log(`job ${job.id} failed: ${error.message}`)
+            await queue.use('coolbeans.errors')
+            await queue.put(`error ${job.id} ${error.message}`)
+            await queue.use('emails')
             await queue.release(job.id, { delay: 0 }) // the tube's policy delays and limits the retries
             continue
         }

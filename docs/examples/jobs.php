@@ -34,6 +34,9 @@ while (true) {
         send_email($job->getData());
     } catch (Exception $e) {
         echo "job {$job->getId()} failed: {$e->getMessage()}\n";
+        $queue->useTube('coolbeans.errors');
+        $queue->put("error {$job->getId()} {$e->getMessage()}");
+        $queue->useTube('emails');
         $queue->release($job); // the tube's policy delays and limits the retries
         continue;
     }

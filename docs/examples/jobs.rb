@@ -11,7 +11,8 @@ def send_email(text)
 end
 
 $stdout.sync = true
-emails = Beaneater.new(ENV.fetch('QUEUE', '127.0.0.1:11300')).tubes['emails']
+tubes = Beaneater.new(ENV.fetch('QUEUE', '127.0.0.1:11300')).tubes
+emails = tubes['emails']
 
 if ARGV[0] == 'put'
   puts "put #{emails.put(ARGV[1], ttr: 60)[:id]}"
@@ -24,6 +25,7 @@ loop do
     send_email(job.body)
   rescue StandardError => e
     puts "job #{job.id} failed: #{e.message}"
+    tubes['coolbeans.errors'].put("error #{job.id} #{e.message}") # each put selects its own tube
     job.release(delay: 0) # the tube's policy delays and limits the retries
     next
   end

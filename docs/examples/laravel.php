@@ -10,7 +10,7 @@ use Illuminate\Foundation\Bus\Dispatchable;
 
 class SendEmail implements ShouldQueue
 {
-    use Dispatchable;
+    use Dispatchable, \Illuminate\Bus\Queueable;
 
     public string $tenant; // optional
 

@@ -16,6 +16,7 @@
 #include "common/sys/cb_trace.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/replaced.h"
+#include "node/history/history.h"
 #include "node/jobs/jobs.h"
 #include "node/jobs/jobs_admin.h"
 #include "node/loop/loop.h"
@@ -59,6 +60,7 @@ struct node {
     struct service_dial *dial;
     struct jobs *jobs;
     struct jobs_admin admin;
+    struct history *history;
     struct datadir dir;
     struct members *members;
     struct core *core;
@@ -294,8 +296,8 @@ static void on_upkeep(uv_timer_t *timer)
     tls_poll(n->tls);
     core_set_certificate_expired(n->core, n->tls != NULL && tls_expires_s(n->tls) < now_s);
     core_set_memory_limit(n->core, process_memory().limit);
-    upkeep_memory_check(&n->memory, &n->loop, core_memory_in_use(n->core),
-                        core_memory_budget(n->core)->total);
+    uint64_t in_use = core_memory_in_use(n->core) + history_memory_bytes(n->history);
+    upkeep_memory_check(&n->memory, &n->loop, in_use, core_memory_budget(n->core)->total);
 }
 
 static struct jsm_capacity limits_of(const struct node_options *o)
@@ -342,6 +344,7 @@ static void close_store(uv_timer_t *timer)
     if (core_disk_delay_ms(n->core) >= HEALTH_STALLED_MS && !store_is_full(n->dir.store)) {
         cb_log(CB_LOG_WARN, "node.stopped", "msg=\"without waiting for the stalled disk\"");
     } else if (!core_is_busy(n->core)) {
+        history_close(n->history);
         core_commit_rest(n->core);
         upkeep_scrub_stop(n->scrub);
         datadir_close(&n->dir);
@@ -400,6 +403,7 @@ static void stop(struct node *n, const char *why)
     /* These answer the calls that they hold, which the service would wait for. */
     members_stop(n->members);
     core_state_stop(n->core);
+    history_stop(n->history);
     jobs_stop(n->jobs);
     jobs_admin_stop(&n->admin);
     poll_for(n, HANDOVER_MS, hand_over);
@@ -489,10 +493,13 @@ static void start_service(struct node *n)
         cb_die("%.*s", (int)cb_buf_len(&error), (const char *)cb_buf_span(&error).ptr);
     }
     service_set_proposer(n->service, core_proposer(n->core));
-    n->jobs = jobs_create(&n->loop, service_server(n->service), core_proposer(n->core),
-                          &members_identity(n->members)->cluster);
-    jobs_admin_init(&n->admin, service_server(n->service), core_proposer(n->core),
-                    &members_identity(n->members)->cluster);
+    struct rpc_server *server = service_server(n->service);
+    const uint64_t *cluster = &members_identity(n->members)->cluster;
+    const struct history_config history = {n->core, n->clock, n->options->data_dir, cluster,
+                                           &n->options->history_bytes};
+    n->jobs = jobs_create(&n->loop, server, core_proposer(n->core), cluster);
+    jobs_admin_init(&n->admin, server, core_proposer(n->core), cluster);
+    n->history = history_create(&n->loop, server, &history);
     service_start(n->service);
 }
 
@@ -627,6 +634,7 @@ static void say_ready(struct node *n)
                                 .pending = &n->pending,
                                 .room = n->room,
                                 .scrub = n->scrub,
+                                .history = n->history,
                                 .service = service_counters_get(n->service)};
     catch_signal(&n->loop, &n->sigterm, SIGTERM);
     catch_signal(&n->loop, &n->sigint, SIGINT);

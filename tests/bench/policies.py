@@ -25,6 +25,7 @@ POLICIES = {
     "no policy": ([], []),
     "policies on other tubes": ([*(f"other{i}*" for i in range(10)), f"{TUBE}-other"], EVERY_KEY),
     "resend-window": ([TUBE], ["resend-window=5m"]),
+    "keep": ([TUBE], ["keep=24h"]),
     "every key": ([TUBE], EVERY_KEY),
 }
 COLUMNS = ["jobs/s", "put p99 ms", "delete p99 ms", "CPU us"]
@@ -52,7 +53,7 @@ def main():
             c.start_all()
         for name, (patterns, keys) in POLICIES.items():
             c = clusters[name] = stack.enter_context(rounds.PackagedCluster(options, "policies"))
-            until("feature level 6", 30, lambda c=c: c.status(c.leader())["level"] >= 6)
+            until("feature level 7", 30, lambda c=c: c.status(c.leader())["level"] >= 7)
             for pattern in patterns:
                 c.tool("policy", "set", pattern, *keys, c.via_nodes)
         results = rounds.alternate(options, clusters, lambda c: measure(options, c))

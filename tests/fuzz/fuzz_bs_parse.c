@@ -4,6 +4,7 @@
  * client sends. transcript.c asserts what each outcome promises. */
 #include "common/base/cb_mem.h"
 #include "common/base/cb_rng.h"
+#include "proxy/protocol/bs_error_text.h"
 #include "unit/proxy/protocol/transcript.h"
 
 #define HEAD_LEN 4
@@ -27,6 +28,25 @@ static struct cb_buf parse(struct cb_span in, uint32_t limit, struct cb_rng *rng
     return out;
 }
 
+/* For a connection that uses the tube of error texts. */
+static void parse_errors(struct cb_span in, uint32_t cut_at)
+{
+    struct bs_parser p;
+    bs_parser_init(&p, 0);
+    p.cut_at = cut_at;
+    for (size_t used; in.len > 0; in = cb_span(in.ptr + used, in.len - used)) {
+        struct bs_command command;
+        struct cb_span text;
+        uint64_t id;
+        (void)bs_parse(&p, cb_span(in.ptr, in.len / 2 + 1), &used, &command);
+        CB_ASSERT(used > 0 && !command.too_big && cb_buf_len(&command.body) <= cut_at);
+        CB_ASSERT(!bs_error_text_parse(cb_buf_span(&command.body), &id, &text) ||
+                  (id > 0 && text.len < cut_at));
+        cb_buf_fini(&command.body);
+    }
+    bs_parser_fini(&p);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size <= HEAD_LEN) {
@@ -44,5 +64,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         cb_buf_fini(&cut);
     }
     cb_buf_fini(&whole);
+    parse_errors(in, limit + 1);
     return 0;
 }

@@ -8,6 +8,7 @@
 #include "common/wire/wire_change.h"
 #include "common/wire/wire_cluster.h"
 #include "common/wire/wire_exchange.h"
+#include "common/wire/wire_history.h"
 #include "common/wire/wire_queue.h"
 #include "common/wire/wire_standard.h"
 
@@ -41,6 +42,18 @@ static void try_admin(struct cb_span in)
     }
     cb_buf_fini(&logged);
     wire_operations_fini(&m);
+}
+
+static void try_history(struct cb_span in)
+{
+    struct wire_history_query query = {0};
+    struct wire_history_page page = {0};
+    CB_ASSERT(wire_history_query_decode(&query, in) != WIRE_OK || query.limit <= WIRE_RECORDS_MAX);
+    if (wire_history_page_decode(&page, in) == WIRE_OK) {
+        CB_ASSERT(page.n_records == 0 || page.records[0].n_steps > 0);
+    }
+    wire_history_query_fini(&query);
+    wire_history_page_fini(&page);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -141,6 +154,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_state_reply(in);
     try_change(in);
     try_admin(in);
+    try_history(in);
     try_standard(in);
     if (wire_identify_reply_decode(&reply, in) == WIRE_OK) {
         CB_ASSERT(reply.state < WIRE_IDENTIFY_STATE_END);

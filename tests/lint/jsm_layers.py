@@ -34,6 +34,7 @@ STORED_TUBE_FIELDS = dict.fromkeys(["is_namespace", "namespace_jobs", "namespace
 SHARED = {"policy", "extras"}
 # Feature -> the other features that it uses, and why. Prefer an event in the seam to a new row.
 USES = {
+    "event": {"failure": "a dead letter is kept with its origin", "group": "an event names the job's group"},
     "expiry": {
         "failure": "a dead letter does not expire under an inherited policy",
         "group": "a job does not expire while its group is stalled",

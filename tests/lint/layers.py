@@ -16,7 +16,8 @@ BASE = ["common/base"]
 COMMON = ["common/base", "common/sys", "common/tls", "common/wire", "common/rpc", "common/http", "common/metrics"]
 NODE = ["node/jsm", "node/entry", "node/store", "node/link", "node/log", "node/replica", "node/proposer", "node/core",
         "node/service", "node/health", "node/members", "node/upkeep", "node/metrics", "node/roster", "node/options",
-        "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget", "node/timeline"]
+        "node/peers", "node/loop", "node/datadir", "node/jobs", "node/report", "node/budget", "node/timeline",
+        "node/history"]
 PROXY = ["proxy/migrate", "proxy/protocol", "proxy/engine", "proxy/server", "proxy/upstream", "proxy/metrics",
          "proxy/options", "proxy/loop", "proxy/certs", "proxy/process", "proxy/identity", "proxy/listen", "proxy/leave",
          "proxy/cluster"]
@@ -56,6 +57,7 @@ MAY_SEE = {
     "node/metrics": BASE + ["common/metrics", "common/wire", "node/jsm"],
     "node/upkeep": COMMON + ["node/store", "node/log", "node/datadir", "node/loop"],
     "node/jobs": COMMON + ["node/proposer", "node/jsm"],
+    "node/history": COMMON + ["node/jsm", "node/core"],
     "node/service": COMMON + ["node/proposer", "node/jsm", "node/peers"],
     # A member without sockets and libuv: a daemon and a simulation run the same one.
     "node/core": BASE + ["common/sys", "common/wire", "node/jsm", "node/entry", "node/store", "node/replica",
@@ -64,7 +66,7 @@ MAY_SEE = {
     "node/members": BASE + ["common/sys", "common/wire", "node/store", "node/core", "node/peers", "node/roster"],
     # Reads the other rooms, and changes none.
     "node/report": COMMON + ["node/store", "node/link", "node/core", "node/members", "node/datadir", "node/upkeep",
-                             "node/service", "node/metrics"],
+                             "node/service", "node/metrics", "node/history"],
     "proxy/server": BASE + ["common/sys", "common/tls", "proxy/protocol", "proxy/engine"],
     "proxy/migrate": BASE + ["common/beanstalk", "common/sys", "proxy/protocol"],
     "proxy/upstream": COMMON,
@@ -104,6 +106,7 @@ MAY_SEE = {
     "ctl/cmd/schedule": TOOL + ["ctl/jobs"],
     "ctl/cmd/serve": TOOL + ["common/tls", "common/version", "ctl/archive", "ctl/local", "ctl/offline", "ctl/pki"],
     "ctl/cmd/setup": TOOL + ["ctl/pki", "ctl/offline", "common/tls"],
+    "ctl/cmd/work": TOOL,
     "ctl/cmd/migrate": TOOL + ["ctl/archive", "ctl/jobs"],
     "ctl/cmd": TOOL + ["ctl/bench", "ctl/jobs", "ctl/offline", "common/http", "common/version"],
     "ctl": ["common/version", "ctl/client", "ctl/cmd"],
@@ -112,7 +115,7 @@ MAY_SEE = {
 # Third-party headers, by pattern -> the only folders that may include them.
 THIRD_PARTY = [
     (r"uv\.h", ["common/sys", "common/rpc", "proxy/server", "node/link", "node/log", "node/replica",
-                "common/http", "node/upkeep", "node/loop", "node", "proxy/loop", "proxy/identity",
+                "common/http", "node/upkeep", "node/history", "node/loop", "node", "proxy/loop", "proxy/identity",
                 "ctl/client", "ctl/local",
                 "ctl/cmd/backup", "ctl/cmd/dev", "ctl/cmd/health", "ctl/cmd/jobs", "ctl/cmd/members",
                 "ctl/cmd/migrate"]),
@@ -121,6 +124,7 @@ THIRD_PARTY = [
     (r"zlib\.h", ["common/rpc", "ctl/archive"]),
     (r"liburing\.h", ["proxy/server"]),
     (r"lmdb\.h", ["node/store"]),
+    (r"sqlite3\.h", ["node/history"]),
     (r"grpc/.*", ["common/rpc"]),
     (r"(google/)?protobuf-c/.*|.*\.pb-c\.h", ["common/wire"]),
     (r"xxhash\.h|nettle/.*", ["common/base"]),

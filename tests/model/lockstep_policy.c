@@ -60,7 +60,7 @@ void lockstep_policies(struct cb_rng *rng,
         struct cb_policy p = {.pattern = is_prefix ? cb_span_str(prefixes[cb_rng_below(rng, 5)])
                                                    : tubes[cb_rng_below(rng, n_tubes)]};
         uint32_t keys_in_six = cb_rng_chance(rng, 1, 3) ? 5 : 2; /* some show how keys interact */
-        for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
+        for (unsigned key = 0; key < CB_POLICY_KEEP; key++) {    /* which the model lacks */
             bool is_known = cb_policy_specs[key].level <= level || cb_rng_chance(rng, 1, 20);
             if (is_known && cb_rng_chance(rng, keys_in_six, 6)) {
                 p.values[key] =

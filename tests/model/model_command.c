@@ -394,7 +394,8 @@ void model_conn_command(struct model *m,
         }
     }
     struct model_conn *c = model_conn(m, s->id, q->conn);
-    if (c == NULL || q->op == CB_OP_CONN_OPEN || q->op == CB_OP_PUT_RECEIVED) {
+    if (c == NULL || q->op == CB_OP_CONN_OPEN || q->op == CB_OP_PUT_RECEIVED ||
+        q->op == CB_OP_JOB_ERROR) {
         return;
     }
     if (q->op == CB_OP_CONN_HALF_CLOSE) {

@@ -1,6 +1,7 @@
 /* The invariants of each feature. */
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/event.h"
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/failure_origin.h"
@@ -428,6 +429,7 @@ static void check_windows(struct check *c)
 void check_features(struct check *c)
 {
     check_block(&c->memory.jobs, sizeof(*c->m->admission));
+    check_block(&c->memory.jobs, sizeof(*c->m->listener));
     check_block(&c->memory.jobs, sizeof(*c->m->lease));
     check_activities(c);
     check_expiry(c);

@@ -160,6 +160,7 @@ static const struct {
     {"drop", CB_OP_CONN_DROP, "R"},
     {"drop-undelivered", CB_OP_CONN_DROP, ""},
     {"reserve-again", CB_OP_RESERVE_AGAIN, "ir"},
+    {"error", CB_OP_JOB_ERROR, "ib"},
     {"doubt", CB_OP_CONN_DOUBT, ""},
     {"put-received", CB_OP_PUT_RECEIVED, "i"},
     {"abort", CB_OP_CONN_ABORT, ""},

@@ -17,6 +17,7 @@ static const struct {
     {"/coolbeans.v1.Jobs/ListPolicies", TLS_ROLE_VIEWER},
     {"/coolbeans.v1.Jobs/ListSchedules", TLS_ROLE_VIEWER},
     {"/coolbeans.v1.Jobs/ListWorkers", TLS_ROLE_VIEWER},
+    {"/coolbeans.v1.Jobs/ListHistory", TLS_ROLE_VIEWER},
     {"/coolbeans.v1.Jobs/", TLS_ROLE_OPERATOR},
     {"/coolbeans.v1.Cluster/Status", TLS_ROLE_VIEWER},
     {"/coolbeans.v1.Cluster/Identify", TLS_ROLE_OPERATOR},

@@ -76,6 +76,7 @@ struct wire_job_row {
     uint32_t condition, cause; /* the same for cb_condition.h */
     struct cb_span body;
     struct cb_span tube, origin, holder, holder_proxy, group;
+    struct cb_span error; /* no part of the message: the tool adds it from the history */
     uint64_t place;
     bool is_behind;
     uint64_t due_age_ms, cause_ago_ms;

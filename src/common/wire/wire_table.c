@@ -27,6 +27,8 @@ static size_t size_of(const ProtobufCFieldDescriptor *d)
     case PROTOBUF_C_TYPE_STRING:
     case PROTOBUF_C_TYPE_MESSAGE:
         return sizeof(void *);
+    case PROTOBUF_C_TYPE_BYTES:
+        return sizeof(ProtobufCBinaryData);
     default:
         CB_UNREACHABLE("type of a field");
     }

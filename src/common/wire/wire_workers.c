@@ -39,6 +39,7 @@ static const struct wire_field row_fields[] = {
     [5] = WIRE_FIELD(wire_worker_row, reserved),
     [6] = WIRE_LIST(wire_worker_row, tubes, n_tubes, .len_max = CB_TUBE_NAME_MAX),
     [7] = WIRE_LIST(wire_worker_row, jobs, n_jobs, .table = &job),
+    [8] = WIRE_SPAN(wire_worker_row, host, CB_ADDRESS_MAX),
 };
 static const struct wire_table row = WIRE_TABLE(worker_row, row_fields, NULL);
 

@@ -24,7 +24,7 @@ struct wire_worker_job {
 };
 
 struct wire_worker_row {
-    struct cb_span address, proxy;
+    struct cb_span address, proxy, host;
     bool is_waiting;
     uint32_t watching, reserved;
     struct cb_span tubes[WIRE_WORKER_ITEMS_MAX];

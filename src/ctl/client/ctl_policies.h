@@ -14,7 +14,7 @@
 static inline const char *ctl_policies_newer(uint32_t level)
 {
     return level >= cb_policy_specs[CB_POLICY_TURNS].level
-               ? "a policy with turns=no"
+               ? "a policy with turns=no or keep"
                : "a policy with groups, resend-window, on-duplicate or a rate period other than "
                  "s, m and h";
 }

@@ -43,7 +43,7 @@ bool ctl_filter_needs_bodies(const struct ctl_filter *f)
     return f->grep != NULL || f->n_fields > 0;
 }
 
-bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body)
+bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body, struct cb_span error)
 {
     for (const struct ctl_filter_field *field = f->fields; field < f->fields + f->n_fields;
          field++) {
@@ -53,5 +53,5 @@ bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body)
             return false;
         }
     }
-    return f->grep == NULL || ctl_body_contains(body, f->grep);
+    return f->grep == NULL || ctl_body_contains(body, f->grep) || ctl_body_contains(error, f->grep);
 }

@@ -29,7 +29,7 @@ const char *ctl_filter_add_field(struct ctl_filter *f, const char *text);
 /* Adds the part of the filter that the leader evaluates to a query. */
 void ctl_filter_narrow(const struct ctl_filter *f, struct wire_job_query *query);
 bool ctl_filter_needs_bodies(const struct ctl_filter *f);
-/* Takes a complete body. */
-bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body);
+/* Takes as much of the body as there is. `grep` may also be in the error text. */
+bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body, struct cb_span error);
 
 #endif

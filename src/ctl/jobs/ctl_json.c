@@ -122,6 +122,31 @@ void ctl_json_set_body(json_t *object, struct cb_span start, uint64_t size)
     }
 }
 
+/* Returns the length of the UTF-8 character at the start, or 0 if there is none. */
+static size_t character_len(struct cb_span text)
+{
+    size_t len = text.ptr[0] < 0xc0 ? 1 : text.ptr[0] < 0xe0 ? 2 : text.ptr[0] < 0xf0 ? 3 : 4;
+    json_t *character = len <= text.len ? ctl_json_text(cb_span(text.ptr, len)) : NULL;
+    len = character != NULL ? len : 0;
+    json_decref(character);
+    return len;
+}
+
+json_t *ctl_json_any_text(struct cb_span text)
+{
+    struct cb_buf valid = CB_BUF_NULL;
+    json_t *result = text.len > 0 ? ctl_json_text(text) : json_null();
+    for (size_t at = 0, len; result == NULL && at < text.len; at += cb_max(len, 1)) {
+        len = character_len(cb_span(text.ptr + at, text.len - at));
+        struct cb_span character =
+            len > 0 ? cb_span(text.ptr + at, len) : cb_span_str("\xef\xbf\xbd");
+        cb_buf_append(&valid, character.ptr, character.len);
+    }
+    result = result != NULL ? result : ctl_json_text(cb_buf_span(&valid));
+    cb_buf_fini(&valid);
+    return result;
+}
+
 static json_t *failure_json(const struct wire_job_row *job)
 {
     const struct ctl_failure f = ctl_failure_of(job);
@@ -151,6 +176,9 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     const char *failure = cb_failure_name(job->failure);
     ctl_json_set(object, "last_failure", failure != NULL ? json_string(failure) : json_null());
     ctl_json_set(object, "failure", job->condition != 0 ? failure_json(job) : json_null());
+    if (job->error.len > 0) {
+        ctl_json_set(object, "error", ctl_json_any_text(job->error));
+    }
     if (job->tube.len > 0) {
         ctl_json_set(object, "tube", ctl_json_text(job->tube));
     }
@@ -184,9 +212,9 @@ static void add_worker(void *list, const struct wire_worker_row *w)
         ctl_json_set_number(job, "running_ms", w->jobs[i].running_ms);
         json_array_append_new(jobs, job);
     }
-    json_t *worker = json_pack("{s:o,s:o,s:s,s:o,s:o}", "address", text_or_null(w->address),
-                               "proxy", text_or_null(w->proxy), "state", ctl_json_worker_state(w),
-                               "tubes", tubes, "jobs", jobs);
+    json_t *worker = json_pack("{s:o,s:o,s:o,s:s,s:o,s:o}", "address", text_or_null(w->address),
+                               "host", text_or_null(w->host), "proxy", text_or_null(w->proxy),
+                               "state", ctl_json_worker_state(w), "tubes", tubes, "jobs", jobs);
     ctl_json_set_number(worker, "watching", w->watching);
     ctl_json_set_number(worker, "reserved", w->reserved);
     json_array_append_new(list, worker);

@@ -4,6 +4,7 @@
 #include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/client/ctl_status.h"
+#include "ctl/jobs/ctl_history.h"
 #include "ctl/offline/pages.h"
 
 static void queue_fini(void *data)
@@ -11,6 +12,7 @@ static void queue_fini(void *data)
     struct ctl_queue *q = data;
     beanstalk_close(&q->proxy);
     ctl_leader_close(q->leader);
+    ctl_history_close(q->history);
     pages_close(q->backup);
 }
 
@@ -59,6 +61,12 @@ void ctl_queue_try_leader(const struct ctl_queue *q,
         ctl_leader_close(nodes.leader);
     }
     cb_buf_fini(&ignored);
+}
+
+struct ctl_history *ctl_queue_history(struct ctl_queue *q)
+{
+    q->history = q->history != NULL ? q->history : ctl_history_open(q->targets);
+    return q->history;
 }
 
 static bool is_sound(struct ctl_queue *q, enum wire_error decoded)
@@ -234,10 +242,13 @@ static bool visit_page(struct ctl_queue *q,
     sent.body_bytes = needs_bodies ? CB_JOB_SIZE_MAX : query->body_bytes;
     ctl_filter_narrow(filter, &sent);
     bool ok = read_page(q, sent, needs_bodies ? UINT64_MAX : *limit, &page);
+    if (ok && q->adds_errors && q->backup == NULL) {
+        ctl_history_add_errors(ctl_queue_history(q), page.jobs, page.n_jobs);
+    }
     uint32_t i = 0;
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
-        if (ctl_filter_matches(filter, job->body)) {
+        if (ctl_filter_matches(filter, job->body, job->error)) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;

@@ -22,9 +22,11 @@ struct ctl_queue {
     const struct ctl_targets *targets; /* NULL for a backup */
     struct beanstalk proxy;
     struct ctl_leader *leader;
-    struct pages *backup;   /* NULL: the leader answers */
-    uint64_t cluster;       /* nodes of another cluster refuse requests that carry this id */
-    uint64_t grep_until_ns; /* ctl_queue_grep stops early at this monotonic time; 0: never */
+    struct pages *backup;        /* NULL: the leader answers */
+    struct ctl_history *history; /* NULL until it is needed */
+    bool adds_errors;            /* to the jobs of a listing */
+    uint64_t cluster;            /* nodes of another cluster refuse requests that carry this id */
+    uint64_t grep_until_ns;      /* ctl_queue_grep stops early at this monotonic time; 0: never */
     struct cb_buf *error;
 };
 
@@ -39,6 +41,9 @@ void ctl_queue_try_leader(const struct ctl_queue *q,
                           void *data);
 
 /* ---- reading ---- */
+
+/* Not for a backup. */
+struct ctl_history *ctl_queue_history(struct ctl_queue *q);
 
 /* Replaces `*out` by all tubes in the order of their names, or by the one that `only` names.
  * A tube with recent runs is included, even if it does not exist now. */

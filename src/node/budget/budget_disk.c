@@ -113,6 +113,14 @@ uint64_t budget_compaction_space(const struct budget_disk *disk)
     return disk->db_live + disk->db_live / 8 + cb_min(disk->db_live, COMPACTION_MARGIN);
 }
 
+uint64_t budget_history(const struct budget_disk *disk, uint64_t file_bytes)
+{
+    /* The history reacts once a second, so it leaves a second reserve until then. */
+    uint64_t others =
+        2 * disk->reserve + LOG_SLACK + budget_compaction_space(disk) + disk->uncommitted;
+    return cb_excess(cb_min(disk->fs_free, INT64_MAX) + file_bytes, others);
+}
+
 uint64_t budget_compaction_floor(const struct budget_disk *disk)
 {
     return cb_min(disk->db_live, COMPACTION_MARGIN) / 2;

@@ -23,6 +23,7 @@ struct jsm *core_make_machine(const struct core *c)
 {
     struct jsm *m = jsm_create();
     jsm_keep_bodies(m, c->memory.body_cache);
+    jsm_set_listener(m, c->watch_events, c->watch_data);
     if (c->config.bounds != NULL) {
         jsm_set_limits(m, c->config.bounds);
     }
@@ -243,6 +244,12 @@ struct replica_mark core_stored_appended(const struct core *c)
 {
     const struct store_meta *m = &c->flushes.durable;
     return (struct replica_mark){m->appended_index, m->appended_term};
+}
+
+void core_watch_events(struct core *c, jsm_event_fn fn)
+{
+    c->watch_events = fn;
+    jsm_set_listener(c->machine, fn, c->watch_data);
 }
 
 void core_watch(struct core *c, core_watch_fn fn, void *data)

@@ -15,6 +15,7 @@
 #include "common/sys/cb_clock.h"
 #include "node/budget/budget.h"
 #include "node/health/handover.h"
+#include "node/jsm/jsm_event.h"
 #include "node/proposer/proposer.h"
 #include "node/replica/replica.h"
 #include "node/store/store.h"
@@ -144,6 +145,7 @@ struct core_env {
     enum store_result (*keep_database)(void *data, struct store_error *err);
     /* The answer to a core_state_asked; `part` lives until the end of this call. */
     void (*answer_state)(void *data, void *call, const struct core_state_part *part);
+
     /* Must not return. NULL: cb_die. */
     void (*die)(void *data, const char *sentence);
 };
@@ -272,15 +274,19 @@ void core_set_limits(struct core *c, struct jsm_capacity limits, uint64_t reserv
 const struct core_config *core_config_get(const struct core *c);
 struct proposer *core_proposer(struct core *c);
 const struct jsm *core_machine(const struct core *c);
+/* Returns true while a state transfer has replaced the machine by one without jobs. */
+bool core_machine_is_summary(const struct core *c);
 /* As last told by the replica. */
 const struct replica_view *core_view(const struct core *c);
 /* Of the machine as it is, and what of it is durable. */
 const struct store_meta *core_applied(const struct core *c);
 const struct store_meta *core_durable(const struct core *c);
 
-/* For a simulation's checkers, NULL else: the machine has applied the entry `e`, or took another
- * member's state over (`e` NULL). */
+/* For the history, or a simulation's checkers: the machine has applied the entry `e`, or has taken
+ * over another member's state (`e` NULL). */
 typedef void (*core_watch_fn)(void *data, const struct replica_entry *e, const struct jsm *machine);
 void core_watch(struct core *c, core_watch_fn fn, void *data);
+/* Also passes the events of each entry to the watcher. Call it before the first entry. */
+void core_watch_events(struct core *c, jsm_event_fn fn);
 
 #endif

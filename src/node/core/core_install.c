@@ -470,6 +470,11 @@ void core_install_finish(struct core *c, struct replica_mark mark)
     free_install(in);
 }
 
+bool core_machine_is_summary(const struct core *c)
+{
+    return c->install != NULL && (c->install->is_loading || c->install->machine != NULL);
+}
+
 bool core_install_is_busy(const struct core *c)
 {
     return c->install != NULL && (c->install->is_feeding || c->install->is_loading);

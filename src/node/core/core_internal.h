@@ -133,6 +133,7 @@ struct core {
     bool is_stopped;              /* core_state_stop */
     struct core_install *install; /* the state of another member, on its way in */
     core_watch_fn watch;
+    jsm_event_fn watch_events;
     void *watch_data;
 };
 

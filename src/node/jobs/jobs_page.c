@@ -244,6 +244,7 @@ static bool add_worker(void *data, const struct jsm_worker_view *v)
     struct wire_worker_row *row = wire_worker_page_add(&w->page);
     *row = (struct wire_worker_row){
         .address = v->address,
+        .host = v->host,
         .proxy = v->proxy,
         .is_waiting = v->is_waiting,
         .watching = v->n_tubes,

@@ -44,6 +44,7 @@ struct node_options {
     uint64_t io_threads; /* 0: by the number of cores */
     uint64_t scrub_rate; /* bytes a second; 0: none */
     uint64_t scrub_period_ns;
+    uint64_t history_bytes;
     uint64_t reserve_space; /* bytes that a majority of the disks keeps free; 0: none */
     uint64_t body_cache;    /* bytes; 0: no bound; or NODE_OPTION_UNSET */
     uint64_t memory_limit;  /* bytes, or NODE_OPTION_UNSET */

@@ -2,7 +2,7 @@
  *
  * A refused put still needs a log item, because it has a request number and a result. The state
  * machine refuses every put while JSM_ITEM_SPACE is set, so at such a position the body can be left
- * out. Members of every feature level apply these items alike. */
+ * out. Members of every feature level apply these items alike. Error texts are left out too. */
 #include "node/proposer/prop_internal.h"
 
 /* Smallest body that is worth two more items. */
@@ -40,7 +40,8 @@ bool prop_refuse_add(struct proposer *p, const struct jsm_item *request)
     if (is_delete(request->command.op)) {
         p->freeing_batch = p->batch + 1;
     }
-    if (!cb_op_is_put(request->command.op)) {
+    if (!cb_op_is_put(request->command.op) &&
+        !(is_short && request->command.op == CB_OP_JOB_ERROR)) {
         return false;
     }
     struct jsm_item item = *request;

@@ -11,6 +11,7 @@
 #include "node/datadir/datadir.h"
 #include "node/members/members.h"
 
+struct history;
 struct link_counters;
 struct report_watcher;
 struct service_counters;
@@ -27,6 +28,7 @@ struct report {
     struct cb_pending_watch *pending;
     const struct upkeep_room *room;
     struct upkeep_scrub *scrub;
+    const struct history *history;
     struct replica *replica;
     const struct link_counters *link;
     const struct service_counters *service;

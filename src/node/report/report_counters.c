@@ -7,6 +7,7 @@
 #include "common/sys/cb_sync.h"
 #include "common/tls/tls.h"
 #include "node/datadir/replaced.h"
+#include "node/history/history.h"
 #include "node/link/link.h"
 #include "node/service/service.h"
 #include "node/upkeep/upkeep_scrub.h"

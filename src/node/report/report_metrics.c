@@ -7,6 +7,7 @@
 #include "common/metrics/process.h"
 #include "common/rpc/rpc.h"
 #include "common/tls/tls.h"
+#include "node/history/history.h"
 #include "node/metrics/metrics_jobs.h"
 #include "node/metrics/metrics_node.h"
 #include "node/metrics/metrics_schedules.h"
@@ -60,6 +61,22 @@ static void write_core(struct core *core, struct cb_buf *out)
     proposer_scraped(proposer);
 }
 
+static void write_history(const struct report *r, struct cb_buf *out)
+{
+    const struct history_counters counters = history_counters(r->history);
+    metrics_gauge_of(out, "coolbeans_history_bytes", "Disk space of the history of jobs.",
+                     counters.file_bytes);
+    metrics_counter_of(out, "coolbeans_history_dropped_total",
+                       "Steps that the history could not store, and records that it removed early.",
+                       counters.dropped);
+    metrics_counter_of(out, "coolbeans_history_restarts_total",
+                       "Times that the history was deleted because of a fault or a full disk.",
+                       counters.restarts);
+    metrics_counter_of(out, "coolbeans_error_texts_ignored_total",
+                       "Error texts from a connection that had not held the job last.",
+                       jsm_read_foreign_errors(core_machine(r->core)));
+}
+
 void report_metrics(struct report *r, struct cb_buf *out)
 {
     struct wire_status s = {.id = 0};
@@ -70,6 +87,9 @@ void report_metrics(struct report *r, struct cb_buf *out)
         write_replica(r->replica, out);
     }
     write_core(r->core, out);
+    if (r->history != NULL) {
+        write_history(r, out);
+    }
     process_write_metrics(out, tls_expires_s(rpc_tls()), tls_renew_by_s(rpc_tls()),
                           cb_log_dropped());
 }

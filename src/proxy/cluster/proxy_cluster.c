@@ -169,6 +169,7 @@ static void create_engine(struct proxy_cluster *p, uint32_t job_size_max)
     const struct engine_config config = {
         .name = p->identity->name,
         .address = p->identity->address,
+        .host = p->identity->host,
         .started_ns = cb_clock_wall_ns(p->clock),
         .random = cb_random() / 2, /* it may have to grow */
         .nodes = p->identity->nodes,

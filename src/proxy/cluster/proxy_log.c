@@ -112,7 +112,7 @@ void proxy_log_note(
         break;
     case ENGINE_NOTE_DELETE_IN_DOUBT:
         cb_log(CB_LOG_WARN, "proxy.delete_in_doubt",
-               "job=%" PRIu64 " reason=\"no leader has confirmed its early delete\" "
+               "job=%" PRIu64 " reason=\"its early delete was not confirmed\" "
                "effect=\"it may run again\"",
                number);
         break;

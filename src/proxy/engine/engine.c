@@ -9,6 +9,7 @@ static void copy_config(struct engine *e, const struct engine_config *config)
     e->config = *config;
     e->config.name = cb_strdup(config->name);
     e->config.address = cb_strdup(config->address);
+    e->config.host = cb_strdup(config->host != NULL ? config->host : "");
 }
 
 /* The strings of our copy were allocated, whatever the type says. */
@@ -56,6 +57,7 @@ void engine_destroy(struct engine *e)
     engine_late_fini(e);
     engine_notes_drop(e);
     cb_map_fini(&e->early.recent_tubes);
+    cb_buf_fini(&e->early.deletes);
     cb_map_fini(&e->busy_lists);
     engine_namespaces_fini(e);
     engine_queue_fini(&e->queue);
@@ -66,6 +68,7 @@ void engine_destroy(struct engine *e)
     wire_to_node_fini(&e->message);
     free_const(e->config.name);
     free_const(e->config.address);
+    free_const(e->config.host);
     cb_free(e);
 }
 

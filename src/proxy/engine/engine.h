@@ -41,7 +41,7 @@ enum engine_note {
     ENGINE_NOTE_NO_NAMESPACES,   /* a client was closed, because the feature level is too low */
     ENGINE_NOTE_FORBIDDEN,       /* number: the command, an enum bs_op; text: the namespace */
     ENGINE_NOTE_PUT_REFUSED,     /* at put-rate; text: the namespace */
-    ENGINE_NOTE_DELETE_IN_DOUBT, /* it had its reply, and is given up; number: the job */
+    ENGINE_NOTE_DELETE_IN_DOUBT, /* an early one has failed, or is given up; number: the job */
 };
 
 /* What the kernel knows about the bytes that were written to a client's socket. */
@@ -97,6 +97,7 @@ struct engine_ops {
 struct engine_config {
     const char *name;
     const char *address; /* where clients connect */
+    const char *host;    /* the name of this host; may be NULL */
     uint64_t started_ns; /* with `random`: the incarnation */
     uint64_t random;
     /* "host:port", as leader hints name them: numbers 0 to n_nodes - 1. They are never forgotten,

@@ -1,5 +1,6 @@
 /* A parsed command becomes a numbered request, a read beside the numbers, or an answer of our
  * own. */
+#include "proxy/engine/engine_error.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -227,6 +228,9 @@ void engine_command_note_tubes(struct engine_client *c)
 static void take_tube_command(struct engine_client *c, struct bs_command *command)
 {
     bool is_recent = engine_note_tube(c->engine, command->tube);
+    if (command->op == BS_OP_USE) {
+        engine_error_note_use(c, command->tube);
+    }
     if (!engine_tubes_may_note(c, command)) {
         take_request(c, command);
         if (!c->tubes.is_untracked) {
@@ -292,6 +296,10 @@ static void take_command(struct engine_client *c, struct bs_command *command)
     }
     if (command->op == BS_OP_PUT) {
         c->put_open = false;
+        if (engine_error_is_text(c, command)) {
+            engine_error_take(c, command);
+            return;
+        }
         if (c->engine->draining) {
             reject_put(c, BS_REPLY_DRAINING);
             return;

@@ -5,6 +5,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "proxy/engine/engine_internal.h"
+#include "proxy/engine/engine_report.h"
 
 /* Limits how long a stats-job can miss an operator's --force. */
 #define STATS_NS (100 * CB_NS_PER_MS)
@@ -78,4 +79,43 @@ enum engine_grant_use engine_grant_take(struct engine_client *c, const struct bs
     g->stats.id = 0;
     return command->op == BS_OP_DELETE && may_delete_early(c) ? ENGINE_GRANT_DELETE_EARLY
                                                               : ENGINE_GRANT_UNUSED;
+}
+
+/* ---- early deletes that may have failed ---- */
+
+struct early_delete {
+    uint64_t request, job;
+};
+
+void engine_grant_note_delete(struct engine *e, uint64_t request, uint64_t job)
+{
+    cb_buf_append(&e->early.deletes, &(struct early_delete){request, job},
+                  sizeof(struct early_delete));
+}
+
+static void report_doubt(const struct engine *e, const struct early_delete *d)
+{
+    e->ops.note(e->ops.ctx, ENGINE_NOTE_DELETE_IN_DOUBT, e->link.node, d->job, "");
+}
+
+void engine_grant_note_result(struct engine *e, const struct wire_result *r)
+{
+    const struct early_delete *d;
+    while ((d = (const void *)cb_buf_span(&e->early.deletes).ptr) != NULL &&
+           d->request <= r->request) {
+        if (d->request == r->request && r->outcome != WIRE_DELETED) {
+            report_doubt(e, d);
+        }
+        cb_buf_consume(&e->early.deletes, sizeof(*d));
+    }
+}
+
+void engine_report_early_deletes(const struct engine *e)
+{
+    const struct early_delete *all = (const void *)cb_buf_span(&e->early.deletes).ptr;
+    for (size_t i = 0; all != NULL && i < cb_buf_len(&e->early.deletes) / sizeof(*all); i++) {
+        if (all[i].request >= e->queue.first) {
+            report_doubt(e, &all[i]);
+        }
+    }
 }

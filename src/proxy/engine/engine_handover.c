@@ -1,6 +1,7 @@
 #include "proxy/engine/engine_handover.h"
 
 #include "common/base/cb_tube_list.h"
+#include "proxy/engine/engine_error.h"
 #include "proxy/engine/engine_internal.h"
 #include "proxy/protocol/bs_save.h"
 
@@ -337,6 +338,10 @@ static void read_client(struct engine_client *c, struct cb_reader *in)
     }
     if (c->engine->restores_scopes) {
         engine_scope_restore(c, in);
+    }
+    struct cb_tube_list tubes;
+    if (cb_tube_list_parse(engine_tubes_text(c), &tubes)) {
+        engine_error_note_use(c, tubes.used);
     }
 }
 

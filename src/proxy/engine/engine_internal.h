@@ -22,7 +22,7 @@ struct engine_request {
     struct cb_buf bytes;
     uint64_t taken_ns; /* from its client; 0 if it has none */
     uint32_t tag;      /* 0 until it has been the last request of a message */
-    bool is_early;     /* a delete that has had its reply */
+
     uint8_t name[];
 };
 
@@ -255,6 +255,7 @@ struct engine_early {
     uint32_t n_notes;           /* without a reply, sent or not */
     uint32_t n_closed_before;   /* how many of engine.closed came before the unsent notes */
     uint32_t n_deletes;         /* since the last message */
+    struct cb_buf deletes;      /* those without a result (engine_grant.c) */
     uint64_t due_ns;            /* then they are worth a message of their own; 0: there are none */
     struct cb_map recent_tubes; /* the second until which each counts as recent, by its hash */
 };
@@ -267,6 +268,7 @@ struct engine {
     bool draining;
     bool withholds_jobs;
     bool deletes_early;
+    uint64_t errors_dropped;
     bool quiescing; /* engine_handover.h */
     bool stopping;
     uint64_t leave_seq; /* the message that asked the leader to end the session; 0: none */
@@ -459,6 +461,9 @@ void engine_notes_drop(struct engine *e);
 
 /* --- engine_grant.c --- */
 enum engine_grant_use { ENGINE_GRANT_UNUSED, ENGINE_GRANT_ANSWERED, ENGINE_GRANT_DELETE_EARLY };
+/* These two follow each early delete to its result. */
+void engine_grant_note_delete(struct engine *e, uint64_t request, uint64_t job);
+void engine_grant_note_result(struct engine *e, const struct wire_result *r);
 /* Keeps the statistics of a RESERVED. */
 void engine_grant_keep(struct engine_client *c, const struct wire_result *r);
 /* To be called with each command. It replies only to a stats-job. */

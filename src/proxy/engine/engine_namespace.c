@@ -6,6 +6,7 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "common/base/cb_namespace.h"
+#include "proxy/engine/engine_error.h"
 #include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -232,6 +233,9 @@ enum bs_parse_result engine_namespace_translate(struct engine_client *c,
     if (c->scope.is_refused && what != BS_PARSE_PUT_LINE && command->op != BS_OP_QUIT) {
         c->finishing = true;
         return refuse(c, command, BS_REPLY_OUT_OF_MEMORY);
+    }
+    if (engine_error_is_text(c, command)) {
+        return what;
     }
     if (!bs_scope_allows(c->scope.may, command->op)) {
         /* A put's reply follows its body, which must not be read as commands. */

@@ -64,7 +64,7 @@ engine_queue_add(struct engine_queue *q, const struct cb_command *command, struc
     r->wire.number = engine_queue_next(q);
     r->taken_ns = 0;
     r->tag = 0;
-    r->is_early = false;
+
     r->bytes = body != NULL ? cb_buf_take(body) : CB_BUF_NULL;
     r->wire.command.body = cb_buf_span(&r->bytes);
     if (command->tube.len > 0) {

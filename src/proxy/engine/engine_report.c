@@ -11,20 +11,10 @@ struct engine_report engine_report(const struct engine *e)
         .clients = e->n_clients,
         .requests = e->queue.len,
         .request_bytes = e->queue.bytes,
+        .errors_dropped = e->errors_dropped,
         .commands = e->commands,
         .namespaces = e->namespaces,
     };
-}
-
-void engine_report_early_deletes(const struct engine *e)
-{
-    for (uint64_t number = e->queue.first; number < engine_queue_next(&e->queue); number++) {
-        const struct engine_request *r = engine_queue_get(&e->queue, number);
-        if (r->is_early) {
-            e->ops.note(e->ops.ctx, ENGINE_NOTE_DELETE_IN_DOUBT, e->link.node, r->wire.command.id,
-                        "");
-        }
-    }
 }
 
 bool engine_is_stale_address(const struct engine *e, const char *address)

@@ -38,6 +38,7 @@ struct engine_report {
     uint32_t clients;
     uint32_t requests; /* that are not known to be applied */
     uint64_t request_bytes;
+    uint64_t errors_dropped;
     const struct engine_tally *commands;       /* by enum bs_op; borrowed */
     const struct engine_namespace *namespaces; /* a list; borrowed */
 };

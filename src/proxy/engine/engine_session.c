@@ -34,7 +34,7 @@ void engine_request_early(struct engine_client *c, const struct cb_command *comm
 {
     add_request(c, *command, NULL);
     c->early_delete = c->last_request;
-    engine_queue_get(&c->engine->queue, c->last_request)->is_early = true;
+    engine_grant_note_delete(c->engine, c->last_request, command->id);
     c->engine->early.n_deletes++;
     engine_send_soon(c->engine);
 }
@@ -150,6 +150,7 @@ void engine_session_reset(struct engine *e,
     e->gap.stale_request = e->gap.stale_result = 0;
     e->n_closed = e->n_closed_sent = 0;
     engine_notes_drop(e);
+    cb_buf_clear(&e->early.deletes);
     e->seen_result = last_result;
     e->acked_result = last_result;
     e->unacked_bytes = 0;
@@ -201,6 +202,7 @@ bool engine_take_results(struct engine *e, const struct wire_to_proxy *m)
         }
         e->seen_result = r->number;
         e->unacked_bytes += r->body.len;
+        engine_grant_note_result(e, r);
         take_result(e, r);
     }
     return true;

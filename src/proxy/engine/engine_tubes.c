@@ -4,7 +4,9 @@
  * and the proxy computes the reply. A new leader may have lost the note, so the client's next
  * request is preceded by one that sets the tubes. */
 #include "common/base/cb_hash.h"
+#include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_peer.h"
 #include "common/base/cb_tube_list.h"
 #include "proxy/engine/engine_internal.h"
 
@@ -102,13 +104,21 @@ void engine_tubes_list(struct engine_client *c, enum bs_op op)
 
 void engine_tubes_request(struct engine_client *c)
 {
+    const struct engine *e = c->engine;
+    struct cb_buf peer = CB_BUF_NULL;
+    if (!c->tubes.is_announced) {
+        bool adds_host = e->has_late_reports && cb_peer_is_local(c->peer);
+        cb_buf_printf(&peer, "%s%s%s", c->peer, adds_host ? "@" : "",
+                      adds_host ? e->config.host : "");
+    }
     const struct cb_command command = {
-        .op = CB_OP_CONN_SET, .note = c->tubes.is_announced ? CB_SPAN_NULL : cb_span_str(c->peer)};
+        .op = CB_OP_CONN_SET, .note = cb_span(peer.base, cb_min(cb_buf_len(&peer), CB_PEER_MAX))};
     struct cb_span text = engine_tubes_text(c);
     struct cb_buf body = CB_BUF_NULL;
     cb_buf_append(&body, text.ptr, text.len);
     (void)engine_request(c, &command, &body);
     c->tubes.is_announced = true;
+    cb_buf_fini(&peer);
 }
 
 /* ---- whether a poll is likely to get a job ---- */

@@ -155,6 +155,8 @@ static void find_address(struct proxy_identity *p, const char *hostname, const c
     }
     (void)snprintf(p->address, sizeof p->address, "%.64s%.230s", host, listener);
     make_printable(p->address);
+    (void)snprintf(p->host, sizeof p->host, "%s", hostname);
+    make_printable(p->host);
 }
 
 /* No two machines have the first number, clones neither; where a sandbox hides it there is the

@@ -48,7 +48,7 @@ static size_t find_crlf(const uint8_t *p, size_t from, size_t len)
 static enum bs_parse_result
 finish_line(struct bs_parser *p, struct cb_span line, struct bs_command *c)
 {
-    if (!bs_line_parse(line, p->job_size_max, c)) {
+    if (!bs_line_parse(line, p->cut_at != 0 ? UINT32_MAX : p->job_size_max, c)) {
         return BS_PARSE_ERROR;
     }
     if (c->op != BS_OP_PUT) {
@@ -58,6 +58,9 @@ finish_line(struct bs_parser *p, struct cb_span line, struct bs_command *c)
     p->put.counted = BS_OP_NONE;
     p->state = c->too_big ? BS_AT_SKIP : BS_AT_BODY;
     p->skip_len = (uint64_t)c->body_len + sizeof(crlf);
+    if (p->cut_at != 0 && c->body_len > p->cut_at) {
+        p->put.body_len = p->cut_at;
+    }
     return BS_PARSE_PUT_LINE;
 }
 
@@ -112,9 +115,15 @@ step_line_rest(struct bs_parser *p, struct cb_span in, size_t *used, struct bs_c
 
 static enum bs_parse_result step_body(struct bs_parser *p, struct cb_span in, size_t *used)
 {
+    uint64_t kept_len = (uint64_t)p->put.body_len + sizeof(crlf);
     *used = min_size(in.len, p->put.body_len - cb_buf_len(&p->body));
     cb_buf_append(&p->body, in.ptr, *used);
-    if (cb_buf_len(&p->body) == p->put.body_len) {
+    if (p->skip_len > kept_len) {
+        size_t cut = min_size(in.len - *used, (size_t)(p->skip_len - kept_len));
+        p->skip_len -= cut;
+        *used += cut;
+    }
+    if (cb_buf_len(&p->body) == p->put.body_len && p->skip_len <= kept_len) {
         p->state = BS_AT_BODY_END;
         p->body_end_len = 0;
         p->body_end_bad = false;

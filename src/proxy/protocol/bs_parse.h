@@ -35,9 +35,10 @@ enum bs_parse_state {
 struct bs_parser {
     enum bs_parse_state state;
     uint32_t job_size_max;
+    uint32_t cut_at;       /* not 0: no put is too big, and its body is cut to this length */
     struct bs_command put; /* BODY, BODY_END, SKIP: what the line said */
     struct cb_buf body;    /* BODY, BODY_END: grows with what comes, not with what was announced */
-    uint64_t skip_len;     /* SKIP: bytes still to throw away */
+    uint64_t skip_len;     /* SKIP: bytes still to throw away; BODY: those above body_len + 2 */
     uint8_t body_end_len;  /* BODY_END: how many of the two bytes have come */
     bool body_end_bad;     /* BODY_END: one of them was wrong */
     bool rest_after_cr;    /* LINE_REST: the byte before was a CR */

@@ -41,6 +41,7 @@ ROWS = {
     "tail": ("new -n 1", [0], "{tube}"),
     "dashboard": ("", ENDLESS, "http://"),
     "put": ("new body", [0], ""),
+    "work": ("--parallel 0 {tube} -- true", [2], "parallel"),
     "delete": ("{job}", [0], "deleted 1"),
     "kick": ("1", [0], "kicked 1"),
     "bury": ("1", [0], "buried 1"),

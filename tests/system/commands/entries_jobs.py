@@ -2,10 +2,11 @@
 
 import contextlib
 import http.client
+import signal
 import urllib.request
 
 from cbtest.cluster import DIRECT
-from cbtest.testing import check
+from cbtest.testing import check, until
 from entry import KILLED, Entry, Result, WithJobs, expect, take_all
 
 
@@ -22,6 +23,32 @@ class Put(Entry):
         for nth, result in enumerate(results):
             count = found["ready"].count(f"run {nth}".encode())
             check(count == 1 or (count == 0 and result.code == KILLED), f"run {nth} has put {count} jobs")
+
+
+class Work(WithJobs):
+    """It runs until it is stopped. A job runs twice only if `work` was killed."""
+
+    command, each = "work", 20
+
+    def arguments(self, nth):
+        return [self.name, "--proxy", self.c.listen, "--", "sh", "-c", 'echo "$(cat)" >>"$0"', self.c.dir / self.name]
+
+    def drive(self, process):
+        def is_done():
+            stats = client.stats_tube(self.name)
+            return stats["current-waiting"] > 0 and stats["current-jobs-ready"] + stats["current-jobs-reserved"] == 0
+
+        with self.c.client() as client:
+            until("an idle worker", 60, lambda: process.poll() is not None or is_done())
+        process.terminate()
+        result = super().drive(process)
+        return result._replace(code=0) if result.code == -signal.SIGTERM else result  # it had not started yet
+
+    def verify(self, results):
+        runs = (self.c.dir / self.name).read_bytes().split()
+        check(set(runs) == set(self.ready), "a job has not run")
+        check(len(runs) <= self.each + sum(result.code == KILLED for result in results), "a job has run twice")
+        expect(self.c, self.name, buried=self.buried, delayed=self.delayed)
 
 
 class Delete(WithJobs):
@@ -156,4 +183,4 @@ class Bench(Entry):
         check(left == 0 or any(result.code == KILLED for result in results), f"{left} jobs are left in {tubes}")
 
 
-ENTRIES = [Put, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, Clear, Dashboard, Bench]
+ENTRIES = [Put, Work, Delete, Bury, Kick, KickSelected, DeleteByForce, Pause, PauseUnknown, Clear, Dashboard, Bench]

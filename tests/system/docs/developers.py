@@ -8,6 +8,7 @@
 # runs: docs/applications/groups.md
 # runs: docs/applications/schedules.md
 # runs: docs/applications/jobs.md
+# runs: docs/applications/history.md
 # runs: docs/applications/testing.md
 # runs: docs/applications/laravel.md
 # runs: docs/applications/symfony.md
@@ -20,6 +21,7 @@
 
 import contextlib
 import re
+import textwrap
 
 import shell
 from cbtest import manual, testing
@@ -59,8 +61,8 @@ class Reader:
         check(set(settings) <= set(line), f"{tube} lacks {settings} in\n{shown}")
 
 
-def check_excerpt(place, number, example):
-    code = manual.block(f"docs/applications/{place}", number).text
+def check_excerpt(place, number, example, indent=0):
+    code = textwrap.indent(manual.block(f"docs/applications/{place}", number).text, " " * indent)
     check(code in (EXAMPLES / example).read_text(), f"the code of {place} differs from {example}")
 
 
@@ -85,6 +87,21 @@ def workers_and_testing(options):
                  replace={r"\A": f"export COOLBEANS_IDENTITY={ca}/admin.bundle\n"})
         check("coolbeans" in r.follow("testing.md#replace-beanstalkd-in-a-test-suite",
                                       replace={"mktemp": f"mktemp -p {r.cluster.dir}"}), "the link is not used")
+
+
+def history(options):
+    with reader(options) as r:
+        r.follow("history.md#find-out-what-happened-to-a-job")
+        r.put("mail", b"order-77")
+        failing = r.put("mail", b"order-78")
+        with r.cluster.tool.running("work", "mail", "--proxy", r.cluster.listen, "--tries", 1, "--",
+                                    "sh", "-c", "grep -q 77 || ! echo no such address >&2"):
+            until("a buried job", 60, lambda: r.client.stats_job(failing)["state"] == "buried")
+        r.follow("history.md#find-a-finished-job")
+        r.follow("history.md#see-why-a-job-failed", replace={r"\Z": " | sed 's/, on .*/, on web1/'"})
+        check_excerpt("history.md#send-an-error-text", 1, "jobs.php", indent=8)
+        r.follow("workers.md#run-a-command-for-each-job",
+                 replace={"--cron '.*?'": "--every 1s", r"\./make-report": "echo ran"})
 
 
 def without_systemd(options):
@@ -184,5 +201,5 @@ def symfony(options):
 
 if __name__ == "__main__":
     shell.isolate()
-    testing.main([workers_and_testing, without_systemd, retries, duplicates_and_limits, groups, jobs_and_schedules,
-                  laravel, symfony, manual.check_all_run])
+    testing.main([workers_and_testing, history, without_systemd, retries, duplicates_and_limits, groups,
+                  jobs_and_schedules, laravel, symfony, manual.check_all_run])

@@ -30,7 +30,7 @@ def first_steps(options):
         follow("kill-the-leader", 2, replace={"n3": killed})
         follow("run-a-worker")
         stop_worker("cmd-delete", 1)
-        follow("let-a-job-fail", 1, lines=3)
+        follow("let-a-job-fail", 1, lines=6)
         stop_worker("cmd-release", 3)
         follow("let-a-job-fail", 2)
         follow("open-the-dashboard")

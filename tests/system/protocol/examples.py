@@ -17,7 +17,8 @@ def each_language(options):
         env = {"QUEUE": c.listen, "NODE_PATH": MODULES}
         client.use("emails")
         until("the policy is set", 60,
-              lambda: c.tool("policy", "set", "emails", "backoff=1h", c.via_nodes, code=None).returncode == 0)
+              lambda: c.tool("policy", "set", "emails", "backoff=1h", "keep=1h", c.via_nodes,
+                             code=None).returncode == 0)
         for program, name in EXAMPLES.items():
             script = ROOT / "docs/examples" / name
             equal(c.spawn(f"{program}-put", program, script, "put", "hello", env=env).wait(60), 0, "the producer")
@@ -30,6 +31,7 @@ def each_language(options):
             stats = client.stats_job(failing)
             check(stats["state"] == "delayed" and stats["time-left"] > 1800, f"the backoff does not apply: {stats}")
             check(f"job {failing} failed" in c.log(program), c.log(program))
+            equal(c.tool.json("show", failing, c.via_proxy)["error"], "the mail server refused it", "the error text")
             c.kill(program)
             client.delete(failing)
 

@@ -10,7 +10,7 @@ from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
 READS = {"Cluster/Status", "Jobs/ListTubes", "Jobs/ListJobs", "Jobs/Tail", "Jobs/ListPolicies", "Jobs/ListSchedules",
-         "Jobs/ListWorkers"}
+         "Jobs/ListWorkers", "Jobs/ListHistory"}
 METHODS = [f"{service}/{method}" for proto in (ROOT / "proto").glob("*.proto")
            for service, body in re.findall(r"^service (\w+) \{(.*?)^\}", proto.read_text(), re.M | re.S)
            for method in re.findall(r"^ *rpc (\w+)", body, re.M)]

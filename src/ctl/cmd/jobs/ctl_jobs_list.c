@@ -7,18 +7,20 @@
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_policy_text.h"
+#include "ctl/cmd/jobs/finished.h"
 #include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_failure.h"
 #include "ctl/jobs/ctl_groups.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_queue.h"
+#include "ctl/jobs/ctl_record.h"
 
 struct list_options {
-    const char *backup, *state, *sort, *older_than;
+    const char *backup, *state, *sort, *older_than, *since, *until;
     struct selection_options selection;
     uint64_t limit, from, priority, body_bytes;
-    bool raw, activity, failed, retrying;
+    bool raw, activity, failed, retrying, finished;
 };
 
 /* ---- tubes ---- */
@@ -162,7 +164,7 @@ const struct cli_command cmd_tubes = {
 /* Padded, so that columns keep their width while a long list is printed in parts. */
 #define JOBS_HEAD "        ID\tSTATE   \t  PRIORITY\t   AGE\t  LEFT\tRESERVES\t   SIZE\t"
 #define JOBS_ALIGN "><>>>>><"
-#define FAILURES_HEAD "ID\tTUBE\tATTEMPTS\tFAILURE\tAGO\tNEXT\tORIGIN\tJOB\n"
+#define FAILURES_HEAD "ID\tTUBE\tATTEMPTS\tFAILURE\tAGO\tNEXT\tORIGIN\tERROR\tJOB\n"
 #define FAILURES_ALIGN "><><>><"
 #define FAILURES_ALIGNED 1000 /* limits the rows that are collected to find the columns' widths */
 
@@ -205,11 +207,13 @@ static void append_failure(struct listing *l, const struct wire_job_row *job)
     const struct ctl_time ago = ctl_text_time(job->cause_ago_ms);
     const struct ctl_time next = ctl_text_time(job->left_ms);
     struct cb_buf *row = &l->table.rows;
-    cb_buf_printf(row, "%" PRIu64 "\t%.*s\t%" PRIu64 "\t%s\t%s\t%s\t%s\t%s", job->id,
+    cb_buf_printf(row, "%" PRIu64 "\t%.*s\t%" PRIu64 "\t%s\t%s\t%s\t%s\t", job->id,
                   CTL_TEXT(job->tube), f.attempts, f.cause != NULL ? f.cause : "-",
                   job->cause_ago_ms > 0 ? ago.text : "-",
                   job->state == WIRE_JOB_DELAYED ? next.text : "-",
-                  f.origin.name[0] != '\0' ? f.origin.name : "-", type.name);
+                  f.origin.name[0] != '\0' ? f.origin.name : "-");
+    ctl_record_print_error(row, job->error, CTL_RECORD_ERROR_WIDTH);
+    cb_buf_printf(row, "\t%s", type.name);
     if (type.name[0] == '\0') {
         append_body(l, job);
     }
@@ -250,7 +254,7 @@ static bool read_query(struct cli *cli, struct wire_job_query *query, struct ctl
     struct cb_buf *error = &cli->error;
     uint32_t age_s;
     if (!ctl_text_read_state(o->state, &query->state, error) ||
-        !ctl_text_read_order(o->sort, &query->order, error) ||
+        !ctl_text_read_order(o->sort != NULL ? o->sort : "oldest", &query->order, error) ||
         !ctl_text_read_seconds(o->older_than, &age_s, error) ||
         !selection_parse(&o->selection, filter, error)) {
         return false;
@@ -278,7 +282,7 @@ static bool read_condition(struct cli *cli, struct wire_job_query *query)
     } else if (tube == NULL && o->selection.group != NULL) {
         problem = "--group needs a TUBE";
     } else if (tube == NULL && query->condition == CB_CONDITION_NONE) {
-        problem = "give a TUBE, --failed or --retrying";
+        problem = "give a TUBE, --failed, --retrying or --finished";
     } else if (query->condition != CB_CONDITION_NONE && query->order == WIRE_ORDER_PRIORITY) {
         problem = "failed and retrying jobs can only be sorted by age";
     }
@@ -319,6 +323,7 @@ static bool print_jobs(struct cli *cli,
                         .body_bytes = o->body_bytes,
                         .shows_failures = query->condition != CB_CONDITION_NONE};
     l.table.align = l.shows_failures ? FAILURES_ALIGN : JOBS_ALIGN;
+    q->adds_errors = l.shows_failures;
     if (l.shows_failures) {
         query->body_bytes = (uint32_t)cb_max(o->body_bytes, CTL_BODY_FAILURE_BYTES);
     } else if (o->body_bytes > 0 && (cli->json || l.body_width != SIZE_MAX)) {
@@ -351,9 +356,42 @@ static void print_group(struct cli *cli, const struct wire_group_row *group)
     cb_buf_fini(&line);
 }
 
+static enum cli_exit run_finished(struct cli *cli)
+{
+    const struct list_options *o = cli->options;
+    const char *tube = cli->operands[0] != NULL ? cli->operands[0] : "";
+    struct wire_job_query query = {0};
+    struct ctl_filter filter;
+    struct finished_listing l = {.query.from = o->from,
+                                 .filter = &filter,
+                                 .limit = o->limit > 0 ? o->limit : UINT64_MAX,
+                                 .body_bytes = o->body_bytes};
+    if (!read_query(cli, &query, &filter) ||
+        (cli->operands[0] != NULL && !ctl_text_check_tube(tube, &cli->error)) ||
+        !finished_read_time(o->since, &l.query.since_ms, &cli->error) ||
+        !finished_read_time(o->until, &l.query.until_ms, &cli->error)) {
+        return CLI_USAGE;
+    }
+    if (o->failed || o->retrying || o->backup != NULL || query.state != 0 ||
+        query.min_age_ms != 0 || query.priority_below != 0 || query.order == WIRE_ORDER_PRIORITY) {
+        return cli_usage(
+            cli, "--finished selects only by --since, --until, --group, --where and --grep");
+    }
+    (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", tube);
+    l.query.is_oldest_first = o->sort != NULL && query.order == WIRE_ORDER_OLDEST;
+    struct ctl_queue *q = ctl_queue_open(cli, NULL);
+    return q != NULL && finished_list(cli, q, &l) ? CLI_DONE : CLI_FAILED;
+}
+
 static enum cli_exit run_jobs(struct cli *cli)
 {
     const struct list_options *o = cli->options;
+    if (o->finished) {
+        return run_finished(cli);
+    }
+    if (o->since != NULL || o->until != NULL) {
+        return cli_usage(cli, "--since and --until need --finished");
+    }
     struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
     struct wire_tube_row tube = {0};
     struct wire_group_row group = {0};
@@ -387,6 +425,12 @@ static const struct cb_option jobs_flags[] = {
      .help = "only buried jobs and dead letters"},
     {CLI_OPTION(list_options, retrying, "retrying", FLAG, NULL),
      .help = "only jobs that are delayed after a failed attempt"},
+    {CLI_OPTION(list_options, finished, "finished", FLAG, NULL),
+     .help = "list finished jobs, from the history of tubes with the policy 'keep'"},
+    {CLI_OPTION(list_options, since, "since", STRING, "TIME"),
+     .help = "only jobs that finished after TIME, such as 2h or '2026-03-01 14:30'"},
+    {CLI_OPTION(list_options, until, "until", STRING, "TIME"),
+     .help = "only jobs that finished before TIME"},
     SELECTION_FLAGS(list_options),
     {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, reserved, delayed or buried jobs"},
@@ -394,8 +438,9 @@ static const struct cb_option jobs_flags[] = {
      .help = "only jobs of at least this age"},
     {CLI_OPTION(list_options, priority, "priority-below", NUMBER, "N"), .min = 1,
      .help = "only jobs that are more urgent than N"},
-    {CLI_OPTION(list_options, sort, "sort", STRING, "ORDER"), .def = "oldest",
-     .help = "oldest, newest, or priority (the next 10000 jobs to be reserved)"},
+    {CLI_OPTION(list_options, sort, "sort", STRING, "ORDER"),
+     .help = "oldest, newest, or priority for the next 10000 jobs to be reserved (default: oldest; "
+             "newest with --finished)"},
     {CLI_OPTION(list_options, limit, "limit", NUMBER, "N"), .short_name = 'n', .def = "50",
      .help = "list at most N jobs; 0 lists all"},
     {CLI_OPTION(list_options, from, "start", NUMBER, "N"),
@@ -410,13 +455,15 @@ const struct cli_command cmd_jobs = {
     .name = "jobs",
     .operands = "[TUBE]",
     .most = 1,
-    .summary = "list the jobs of a tube, or all failed or retrying jobs",
-    .description = "Lists the jobs of a tube with the start of their bodies, without reserving "
-                   "them. With --failed or --retrying, TUBE is optional, and the list shows "
-                   "attempts, the last failure and its time, the next run and the original tube. "
-                   "With --group, it also names the job that blocks the group.",
+    .summary = "list the jobs of a tube, or failed, retrying or finished jobs",
+    .description =
+        "Lists the jobs of a tube with the start of their bodies, without reserving "
+        "them. With --failed, --retrying or --finished, TUBE is optional, and the list shows "
+        "attempts and the worker's error text, which --grep then searches too. "
+        "With --group, it also names the job that blocks the group.",
     .examples = "coolbeans jobs emails --state buried --older-than 1h\n"
                 "coolbeans jobs --failed --sort newest\n"
+                "coolbeans jobs emails --finished --grep order-77 --since 2h\n"
                 "coolbeans jobs ledger --group 4711\n"
                 "coolbeans jobs emails --limit 0 --json",
     .effect = CLI_READS,
@@ -471,7 +518,7 @@ static void print_failures(struct cb_buf *out, const struct wire_job_row *j)
     }
 }
 
-static void print_whole_job(struct cb_buf *out, const struct ctl_job *job)
+static void print_fields(struct cb_buf *out, const struct ctl_job *job)
 {
     const struct wire_job_row *j = &job->row;
     cb_buf_printf(out, "id        %" PRIu64 "\ntube      %s\nstate     %s", j->id, job->tube,
@@ -493,8 +540,6 @@ static void print_whole_job(struct cb_buf *out, const struct ctl_job *job)
                   j->reserves, j->timeouts, j->releases, j->buries, j->kicks);
     print_failures(out, j);
     cb_buf_printf(out, "size      %" PRIu64 " byte%s\n\n", j->size, ctl_text_plural(j->size));
-    ctl_text_escape_lines(out, j->body);
-    cb_buf_append_str(out, "\n");
 }
 
 static enum cli_exit run_show(struct cli *cli)
@@ -511,10 +556,15 @@ static enum cli_exit run_show(struct cli *cli)
         return CLI_USAGE;
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL || !ctl_queue_job(q, id, &job)) {
+    if (q == NULL) {
         return CLI_FAILED;
     }
-    bool has_history = job.row.reserves > 0 || job.row.buries > 0 || job.row.origin.len > 0 ||
+    if (!ctl_queue_job(q, id, &job)) {
+        bool is_gone = beanstalk_said(&q->proxy, "NOT_FOUND");
+        return is_gone && finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
+    }
+    bool has_history = job.row.reserves > 0 || job.row.buries > 0 || job.row.kicks > 0 ||
+                       job.row.origin.len > 0 ||
                        cb_condition_of_body(job.row.body) != CB_CONDITION_NONE;
     bool may_have_group =
         ctl_body_contains(job.row.body, "{") || ctl_body_contains(job.row.body, "[");
@@ -529,9 +579,17 @@ static enum cli_exit run_show(struct cli *cli)
         if (job.row.group.len > 0) {
             ctl_json_set(object, "group_status", ctl_group_json(&job.group));
         }
+        if (has_history) {
+            finished_add_timeline(cli, q, id, object);
+        }
         cli_print_json(cli, object);
     } else {
-        print_whole_job(&cli->out, &job);
+        print_fields(&cli->out, &job);
+        if (has_history) {
+            finished_add_timeline(cli, q, id, NULL);
+        }
+        ctl_text_escape_lines(&cli->out, job.row.body);
+        cb_buf_append_str(&cli->out, "\n");
     }
     return CLI_DONE;
 }
@@ -548,7 +606,9 @@ const struct cli_command cmd_show = {
     .most = 1,
     .summary = "show one job with its body",
     .description = "Shows a job's state, history, failures and complete body. If the nodes can be "
-                   "reached, it also shows its group, and which client holds a reserved job.",
+                   "reached, it also shows its group, its holder and its error texts. In a tube "
+                   "with the policy "
+                   "'keep', it shows each attempt, also after the job has finished.",
     .examples = "coolbeans show 17\n"
                 "coolbeans show 17 --raw > body.bin",
     .effect = CLI_READS,

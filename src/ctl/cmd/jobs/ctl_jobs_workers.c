@@ -22,6 +22,7 @@ static void append_rest(struct cb_buf *row, uint32_t all, uint32_t named)
 static void add_row(void *rows, const struct wire_worker_row *w)
 {
     append_address(rows, w->address);
+    append_address(rows, w->host);
     append_address(rows, w->proxy);
     cb_buf_printf(rows, "%s\t", ctl_json_worker_state(w));
     for (uint32_t i = 0; i < w->n_tubes; i++) {
@@ -42,7 +43,7 @@ static bool print_table(struct cli *cli, struct ctl_queue *q, const char *tube)
     struct cli_table table = {.align = "<"};
     struct ctl_workers all = {
         .tube = tube, .limit = UINT64_MAX, .visit = add_row, .data = &table.rows};
-    cb_buf_append_str(&table.rows, "CLIENT\tPROXY\tSTATE\tTUBES\tJOBS\n");
+    cb_buf_append_str(&table.rows, "CLIENT\tHOST\tPROXY\tSTATE\tTUBES\tJOBS\n");
     if (!ctl_queue_workers(q, &all)) {
         cb_buf_fini(&table.rows);
         return false;

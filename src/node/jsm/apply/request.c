@@ -1,5 +1,6 @@
 /* A proxy's requests: those about a connection itself, and its client's commands. */
 #include "node/jsm/apply/apply.h"
+#include "node/jsm/features/event.h"
 #include "node/jsm/features/namespace.h"
 #include "node/jsm/features/pause.h"
 #include "node/jsm/features/window.h"
@@ -65,6 +66,9 @@ static void apply_to_conn(struct jsm_conn *c, uint64_t number, const struct cb_c
     case CB_OP_CONN_DOUBT:
         jsm_resend_received(c, cmd->position);
         jsm_resend_doubt(c, JSM_DOUBT_REPORTED);
+        return;
+    case CB_OP_JOB_ERROR:
+        jsm_event_error(c, cmd);
         return;
     case CB_OP_RESERVE_AHEAD:
         jsm_reserve_ahead(c, number, cmd->count);

@@ -89,7 +89,7 @@ static void delete_job(struct jsm_conn *c, uint64_t request, const struct cb_com
         jsm_reply(c, request, JSM_NOT_FOUND);
         return;
     }
-    jsm_on_conn_deleting(c);
+    jsm_on_conn_deleting(c, j);
     j->tube->cmd_delete++;
     jsm_mark(c->session->machine, &j->tube->stored);
     jsm_job_delete(j, is_clear ? JSM_BY_CLEAR : JSM_BY_DELETE);

@@ -3,6 +3,7 @@
 #include "common/base/cb_namespace.h"
 #include "node/jsm/features/activity.h"
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/event.h"
 #include "node/jsm/features/expiry.h"
 #include "node/jsm/features/extras.h"
 #include "node/jsm/features/failure.h"
@@ -29,6 +30,7 @@ void jsm_on_machine_created(struct jsm *m)
 {
     jsm_activities_init(m);
     jsm_capacity_init(m);
+    jsm_events_init(m);
     jsm_expiry_init(m);
     jsm_failures_init(m);
     jsm_all_groups_init(m);
@@ -51,6 +53,7 @@ void jsm_on_machine_destroyed(struct jsm *m)
 {
     jsm_activities_fini(m);
     jsm_capacity_fini(m);
+    jsm_events_fini(m);
     jsm_expiry_fini(m);
     jsm_failures_fini(m);
     jsm_all_groups_fini(m);
@@ -242,8 +245,9 @@ bool jsm_ask_may_others_delete(const struct jsm_job *j)
 }
 
 /* A client may pipeline the put of a job's next step and the delete of that job. */
-void jsm_on_conn_deleting(struct jsm_conn *c)
+void jsm_on_conn_deleting(struct jsm_conn *c, const struct jsm_job *j)
 {
+    jsm_event_conn_deleting(c, j);
     jsm_standbys_release_late(c);
 }
 
@@ -422,6 +426,7 @@ void jsm_on_job_entered(struct jsm_job *j, enum jsm_transition why)
     if (j->stored_state == JSM_JOB_BURIED && why != JSM_BY_LOAD && why != JSM_BY_RESTORE) {
         give_up_on(j);
     }
+    jsm_event_job_entered(j, why);
 }
 
 void jsm_on_run_starting(struct jsm_job *j)
@@ -448,6 +453,7 @@ void jsm_on_job_moved(struct jsm_job *j, enum jsm_transition why, struct jsm_tub
 
 void jsm_on_job_deleted(struct jsm_job *j, enum jsm_transition why)
 {
+    jsm_event_job_deleted(j, why);
     if (why == JSM_BY_CLEAR || why == JSM_BY_EXPIRE) {
         give_up_on(j);
     }
@@ -468,6 +474,7 @@ void jsm_on_job_destroyed(struct jsm_job *j)
 
 void jsm_on_run_ending(struct jsm_job *j, enum jsm_transition why)
 {
+    jsm_event_run_ending(j, why);
     if (why == JSM_BY_TIMEOUT) {
         jsm_namespace_count_timeout(j->tube);
         jsm_windows_note_timeout(j);

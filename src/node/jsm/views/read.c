@@ -1,4 +1,5 @@
 /* Statistics, single jobs, and what a reserve would get. */
+#include "common/base/cb_peer.h"
 #include "node/jsm/features/failure.h"
 #include "node/jsm/features/group.h"
 #include "node/jsm/seam/seam.h"
@@ -86,7 +87,7 @@ void jsm_view_job(const struct jsm *m, const struct jsm_job *j, struct jsm_job_v
     out->origin = out->extras.origin;
     jsm_failure_view(j, out);
     if (out->state == JSM_JOB_RESERVED) {
-        out->holder = cb_span_str(j->holder->peer != NULL ? j->holder->peer : "");
+        out->holder = cb_peer_address(j->holder->peer);
         out->holder_proxy = jsm_session_address(j->holder->session);
     }
 }

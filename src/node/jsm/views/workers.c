@@ -1,10 +1,12 @@
 #include "node/jsm/jsm_workers.h"
 
+#include "common/base/cb_peer.h"
 #include "node/jsm/features/activity.h"
 
 static bool offer(const struct jsm_worker_listing *l, const struct jsm_conn *c)
 {
-    struct jsm_worker_view v = {.address = cb_span_str(c->peer != NULL ? c->peer : ""),
+    struct jsm_worker_view v = {.address = cb_peer_address(c->peer),
+                                .host = cb_peer_host(c->peer),
                                 .proxy = jsm_session_address(c->session),
                                 .is_waiting = c->wait.active,
                                 .n_tubes = c->n_watches,

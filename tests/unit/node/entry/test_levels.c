@@ -35,7 +35,7 @@ static const struct digests recorded[JSM_LEVEL_END] = {
     [4] = {0xa3b826e788e14b27, 0xcabe71af596052db, 0x4e0f5771ea5f15bc, 0x5bc31de35b97fee7},
     [5] = {0x1de4257359e0da12, 0x0e7f593b2219d90c, 0x08eedb333322c14f, 0x5bc31de35b97fee7},
     [6] = {0x78108b6396b124e1, 0x51396cd0b397e741, 0xc70815b12a1f22ff, 0xe82eeb23e018ae8a},
-    [7] = {0x96ee8bb13d8e2ee0, 0x1ee5ce2a61d7f43f, 0x652c9f99cb68f1d6, 0x49a695595390dcd4},
+    [7] = {0xd1efd6c3731e783a, 0xdc8a6b81e5bb6023, 0x1f5b848cb2103d49, 0x6823fb0da9774b05},
 };
 
 struct run {

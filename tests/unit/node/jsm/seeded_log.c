@@ -139,13 +139,14 @@ static struct cb_span any_policies(struct seeded_log *l)
     for (size_t i = 0; i < COUNT(patterns); i++) {
         struct cb_policy p = {.pattern = cb_span_str(patterns[i])};
         bool is_used = percent(l, i == 0 ? 85 : 25);
-        for (unsigned key = 0; is_used && key < CB_POLICY_KEY_END; key++) {
+        for (unsigned key = 0; is_used && key < CB_POLICY_KEEP; key++) {
             bool is_preferred = (l->keys >> key & 1) != 0;
             if (may_use(l, cb_policy_specs[key].level) && percent(l, is_preferred ? 80 : 6)) {
                 p.values[key] = percent(l, 5) ? (struct cb_policy_value){.is_set = true}
                                               : any_value(l, (enum cb_policy_key)key);
             }
         }
+        p.values[CB_POLICY_KEEP] = p.values[CB_POLICY_TURNS]; /* it changes no result */
         cb_policy_encode(text, &p);
     }
     return cb_buf_span(text);
@@ -595,7 +596,8 @@ static void choose_weights(struct seeded_log *l)
     /* clang-format on */
     static const uint8_t factors[] = {0, 1, 1, 1, 2, 6};
     for (uint32_t op = 1; op < CB_OP_END; op++) {
-        if (op == CB_OP_NAMESPACE_OPEN || cb_op_specs[op].level <= l->last_level) {
+        if (op == CB_OP_NAMESPACE_OPEN ||
+            (op != CB_OP_JOB_ERROR && cb_op_specs[op].level <= l->last_level)) {
             l->weights[op] = usual[op] * (uint32_t)factors[below(l, COUNT(factors))];
         }
     }
@@ -641,7 +643,7 @@ void seeded_log_init(struct seeded_log *l, uint64_t seed, uint32_t level, uint32
     l->jobs_max = percent(l, 10) ? 400 : 10 + below(l, 50);
     l->seconds_max = percent(l, 60) ? 3 : 20;
     l->tick_ns = tick_ms[below(l, COUNT(tick_ms))] * CB_NS_PER_MS;
-    for (unsigned key = 0; key < CB_POLICY_KEY_END; key++) {
+    for (unsigned key = 0; key < CB_POLICY_KEEP; key++) {
         if (cb_policy_specs[key].level <= level && percent(l, 35)) {
             l->keys |= UINT64_C(1) << key;
         }

@@ -282,6 +282,19 @@ static void a_stop_and_a_restart_wait_for_it(CB_UNUSED void **state)
     rig_sends(r, "#3 c1 DELETE", "leaves");
 }
 
+static void one_that_fails_is_noted(CB_UNUSED void **state)
+{
+    struct cb_buf note = CB_BUF_NULL;
+    cb_buf_printf(&note, "note %d node=0 number=77\n%c", ENGINE_NOTE_DELETE_IN_DOUBT, 0);
+    delete_early();
+    rig_sleep(r, 5); /* the rig's clock */
+    rig_forget_trace(r);
+    rig_result(r, 2, 3, 1, WIRE_NOT_FOUND);
+    rig_deliver(r, r->last_seq, 3);
+    rig_sends(r, (const char *)note.base, "DELETE");
+    cb_buf_fini(&note);
+}
+
 static void it_waits_near_the_end_of_the_ttr(CB_UNUSED void **state)
 {
     engine_set_early_delete(r->engine, true);
@@ -324,6 +337,7 @@ int main(void)
         TEST(a_read_takes_it_along_and_follows_it),
         TEST(it_goes_alone_after_a_moment),
         TEST(a_stop_and_a_restart_wait_for_it),
+        TEST(one_that_fails_is_noted),
         TEST(it_waits_near_the_end_of_the_ttr),
         TEST(and_without_a_leader),
     };

@@ -1,0 +1,248 @@
+#include "ctl/cmd/jobs/finished.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "common/base/cb_duration.h"
+#include "common/base/cb_math.h"
+#include "common/sys/cb_clock.h"
+#include "ctl/cli/cli_table.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_record.h"
+
+#define ROWS_ALIGNED 1000 /* limits the rows that are collected to find the columns' widths */
+
+static bool read_date(const char *text, time_t *out)
+{
+    static const char *const formats[] = {"%F %T", "%FT%T", "%F %R", "%FT%R", "%F"};
+    for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+        struct tm fields = {.tm_isdst = -1};
+        const char *rest = strptime(text, formats[i], &fields);
+        if (rest != NULL && (rest[0] == '\0' || strcmp(rest, "Z") == 0)) {
+            int day = fields.tm_mday;
+            *out = rest[0] == 'Z' ? timegm(&fields) : mktime(&fields);
+            return *out > 0 && fields.tm_mday == day; /* February 30 would become March */
+        }
+    }
+    return false;
+}
+
+bool finished_read_time(const char *text, uint64_t *ms, struct cb_buf *error)
+{
+    uint64_t ago_ns;
+    time_t seconds;
+    *ms = 0;
+    if (text != NULL && cb_duration_parse_ns(cb_span_str(text), &ago_ns)) {
+        *ms = cb_max(cb_excess(cb_clock_wall_ns(cb_clock_system()), ago_ns) / CB_NS_PER_MS, 1);
+    } else if (text != NULL && read_date(text, &seconds)) {
+        *ms = (uint64_t)seconds * 1000;
+    } else if (text != NULL) {
+        cb_buf_append_str(error, "invalid time '");
+        ctl_text_preview(error, cb_span_str(text), 0, CTL_TYPED_MAX);
+        cb_buf_append_str(error,
+                          "'; give a duration such as 2h, or a time such as '2026-03-01 14:30'");
+        return false;
+    }
+    return true;
+}
+
+static void describe_completeness(struct cb_buf *out, const struct wire_history_page *page)
+{
+    cb_buf_append_str(out, "is complete since ");
+    if (page->complete_since_ms != 0) {
+        ctl_record_print_time(out, page->complete_since_ms + 999);
+    } else {
+        cb_buf_append_str(out, "the cluster's start");
+    }
+}
+
+/* ---- jobs --finished ---- */
+
+struct rows {
+    struct cli *cli;
+    struct cli_table table;
+    size_t body_bytes;
+    uint64_t n;
+};
+
+static void append_row(struct rows *rows, const struct wire_record *r)
+{
+    const struct wire_step *end = ctl_record_end(r);
+    const struct wire_step *error = wire_record_find(r, CB_STEP_ERROR);
+    const struct ctl_body_type type = ctl_body_type(r->body);
+    struct cb_buf *row = &rows->table.rows;
+    cb_buf_printf(row, "%" PRIu64 "\t", r->id);
+    ctl_text_escape(row, r->tube, SIZE_MAX);
+    cb_buf_append_str(row, "\t");
+    ctl_record_print_time(row, end->at_ms);
+    cb_buf_printf(row, "\t%s\t%" PRIu32 "\t", ctl_record_step_text(end), end->attempt);
+    ctl_record_print_error(row, error != NULL ? error->text : CB_SPAN_NULL, CTL_RECORD_ERROR_WIDTH);
+    cb_buf_printf(row, "\t%s%s", type.name, type.name[0] != '\0' ? " " : "");
+    ctl_text_preview(row, cb_span(r->body.ptr, cb_min(r->body.len, rows->body_bytes)), r->size,
+                     SIZE_MAX);
+    cb_buf_append_str(row, "\n");
+}
+
+static void print_record(void *data, const struct wire_record *r)
+{
+    struct rows *rows = data;
+    struct cli *cli = rows->cli;
+    if (r->position == 0) {
+        return;
+    }
+    if (cli->json) {
+        cb_buf_append_str(&cli->out, rows->n > 0 ? ",\n" : "{\"jobs\":[\n");
+        cli_json_append(&cli->out, ctl_record_json(r, rows->body_bytes));
+    } else {
+        append_row(rows, r);
+    }
+    if (++rows->n % ROWS_ALIGNED == 0) {
+        cli_table_flush(&rows->table, &cli->out);
+        cli_flush(cli);
+    }
+}
+
+static void print_notes(struct cli *cli,
+                        const struct wire_history_query *query,
+                        const struct wire_history_page *page)
+{
+    struct cb_buf note = CB_BUF_NULL;
+    cb_buf_append_str(&note, query->tube[0] != '\0' ? "The history "
+                                                    : "For tubes with 'keep', the history ");
+    describe_completeness(&note, page);
+    cli_flush(cli);
+    fprintf(stderr, "%.*s.\n", CTL_TEXT(cb_buf_span(&note)));
+    if (query->from != 0) {
+        fprintf(stderr, "The next page: --start %" PRIu64 ". All jobs: --limit 0.\n", query->from);
+    }
+    cb_buf_fini(&note);
+}
+
+bool finished_list(struct cli *cli, struct ctl_queue *q, struct finished_listing *l)
+{
+    struct ctl_history *h = ctl_queue_history(q);
+    const struct wire_history_page *page = ctl_history_page(h);
+    struct rows rows = {.cli = cli, .table.align = "><<<><", .body_bytes = l->body_bytes};
+    cb_buf_append_str(&rows.table.rows,
+                      cli->json ? "" : "ID\tTUBE\tENDED\tEND\tRESERVES\tERROR\tJOB\n");
+    bool ok = ctl_history_list(h, &l->query, l->filter, l->limit, print_record, &rows, &cli->error);
+    /* An empty list would say that no job has finished. */
+    if (ok && l->query.tube[0] != '\0' && page->kept_ms == 0) {
+        cb_buf_printf(&cli->error,
+                      "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h",
+                      l->query.tube, l->query.tube);
+        ok = false;
+    }
+    if (ok && cli->json) {
+        cb_buf_printf(&cli->out, "%s],\"next\":%" PRIu64 ",\"complete_since_ms\":%" PRIu64 "}\n",
+                      rows.n > 0 ? "" : "{\"jobs\":[", l->query.from, page->complete_since_ms);
+    } else if (ok) {
+        cli_table_flush(&rows.table, &cli->out);
+        print_notes(cli, &l->query, page);
+    }
+    cb_buf_fini(&rows.table.rows);
+    return ok;
+}
+
+/* ---- show ---- */
+
+static void take_record(void *found, const struct wire_record *r)
+{
+    *(const struct wire_record **)found = r;
+}
+
+/* The result is borrowed from the history's last page. Returns false if that cannot be read. */
+static bool find(struct ctl_queue *q, uint64_t id, const struct wire_record **out)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    *out = NULL;
+    bool ok = q->targets->n > 0 &&
+              ctl_history_look_up(ctl_queue_history(q), &id, 1, take_record, out, &ignored);
+    cb_buf_fini(&ignored);
+    return ok;
+}
+
+static void print_timeline(struct cb_buf *out,
+                           const struct wire_record *r,
+                           const struct wire_history_page *page)
+{
+    ctl_record_print_steps(out, r);
+    if (r->put_ms < page->complete_since_ms) {
+        cb_buf_append_str(out, "(steps may be missing: the history ");
+        describe_completeness(out, page);
+        cb_buf_append_str(out, ")\n");
+    }
+    cb_buf_append_str(out, "\n");
+}
+
+static void print_finished(struct cb_buf *out,
+                           const struct wire_record *r,
+                           const struct wire_history_page *page)
+{
+    cb_buf_printf(out, "id        %" PRIu64 "\ntube      ", r->id);
+    ctl_text_escape(out, r->tube, SIZE_MAX);
+    cb_buf_printf(out, "\nstate     finished: %s\n", ctl_record_step_text(ctl_record_end(r)));
+    if (r->group.len > 0) {
+        cb_buf_append_str(out, "group     ");
+        ctl_text_escape(out, r->group, SIZE_MAX);
+        cb_buf_append_str(out, "\n");
+    }
+    cb_buf_printf(out, "priority  %" PRIu64 "\nsize      %" PRIu64 " byte%s", r->priority, r->size,
+                  ctl_text_plural(r->size));
+    if (r->body.len < r->size) {
+        cb_buf_printf(out, ", of which the history has %zu", r->body.len);
+    }
+    cb_buf_append_str(out, "\n\n");
+    print_timeline(out, r, page);
+    ctl_text_escape_lines(out, ctl_text_whole_characters(r->body, r->size));
+    cb_buf_append_str(out, "\n");
+}
+
+bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_raw)
+{
+    const struct wire_record *r;
+    if (!find(q, id, &r)) {
+        return false;
+    }
+    const struct wire_history_page *page = ctl_history_page(ctl_queue_history(q));
+    if (r == NULL || r->position == 0) {
+        cb_buf_append_str(&cli->error,
+                          "; the history of tubes with 'keep' does not have it either, and ");
+        describe_completeness(&cli->error, page);
+        return false;
+    }
+    cb_buf_clear(&cli->error);
+    if (is_raw && r->body.len < r->size) {
+        cb_buf_printf(
+            &cli->error,
+            "job %" PRIu64 " has finished, and the history has only the start of its body", id);
+        return false;
+    }
+    if (is_raw) {
+        cb_buf_append(&cli->out, r->body.ptr, r->body.len);
+    } else if (cli->json) {
+        json_t *object = ctl_record_json(r, SIZE_MAX);
+        ctl_json_set_number(object, "complete_since_ms", page->complete_since_ms);
+        cli_print_json(cli, object);
+    } else {
+        print_finished(&cli->out, r, page);
+    }
+    return true;
+}
+
+void finished_add_timeline(struct cli *cli, struct ctl_queue *q, uint64_t id, json_t *object)
+{
+    const struct wire_record *r;
+    if (!find(q, id, &r) || r == NULL) {
+        return;
+    }
+    const struct wire_history_page *page = ctl_history_page(ctl_queue_history(q));
+    if (object != NULL) {
+        ctl_record_json_steps(object, r);
+        ctl_json_set_number(object, "complete_since_ms", page->complete_since_ms);
+    } else {
+        print_timeline(&cli->out, r, page);
+    }
+}

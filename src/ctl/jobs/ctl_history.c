@@ -1,0 +1,297 @@
+#include "ctl/jobs/ctl_history.h"
+
+#include <ctype.h>
+
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "ctl/client/ctl_rpc.h"
+#include "ctl/client/ctl_status.h"
+#include "ctl/jobs/ctl_body.h"
+
+/* A member that is further behind the others may be cut off. */
+#define LAG_MAX_MS 1000
+/* Limits the wait for a member whose history hangs. */
+#define PROBE_NS CB_NS_PER_S
+
+struct ctl_history {
+    const struct ctl_targets *targets;
+    struct ctl_rpc rpc;
+    bool is_open;
+    struct wire_history_page page;
+    struct cb_buf errors;
+    bool lacks_errors; /* no member has answered, so later pages do not wait again */
+};
+
+struct ctl_history *ctl_history_open(const struct ctl_targets *targets)
+{
+    struct ctl_history *h = cb_calloc(1, sizeof(*h));
+    h->targets = targets;
+    return h;
+}
+
+static void disconnect(struct ctl_history *h)
+{
+    if (h->is_open) {
+        ctl_rpc_close(&h->rpc);
+    }
+    h->is_open = false;
+}
+
+void ctl_history_close(struct ctl_history *h)
+{
+    if (h != NULL) {
+        disconnect(h);
+        wire_history_page_fini(&h->page);
+        cb_buf_fini(&h->errors);
+        cb_free(h);
+    }
+}
+
+const struct wire_history_page *ctl_history_page(const struct ctl_history *h)
+{
+    return &h->page;
+}
+
+/* ---- which member ---- */
+
+struct candidate {
+    struct ctl_rpc rpc;
+    const char *address;
+    bool has_answered;
+    uint64_t since_ms, applied_ms;
+};
+
+/* Returns the latest `applied_ms`. */
+static uint64_t probe(struct ctl_history *h, struct candidate *all, unsigned n)
+{
+    struct cb_buf request = CB_BUF_NULL;
+    uint64_t applied_ms = 0;
+    wire_history_query_encode(&(struct wire_history_query){.cluster = h->targets->cluster},
+                              &request);
+    for (struct candidate *c = all; c < all + n; c++) {
+        ctl_rpc_open(&c->rpc, c->address, CTL_RPC_DEADLINE,
+                     n > 1 ? PROBE_NS : h->targets->timeout_ns);
+        ctl_rpc_start(&c->rpc, WIRE_JOBS_LIST_HISTORY, cb_buf_span(&request));
+    }
+    for (struct candidate *c = all; c < all + n; c++) {
+        c->has_answered = ctl_rpc_wait(&c->rpc) &&
+                          wire_history_page_decode(&h->page, cb_buf_span(&c->rpc.reply)) == WIRE_OK;
+        c->since_ms = h->page.complete_since_ms;
+        c->applied_ms = c->has_answered ? h->page.applied_ms : 0;
+        applied_ms = cb_max(applied_ms, c->applied_ms);
+    }
+    cb_buf_fini(&request);
+    return applied_ms;
+}
+
+static void explain(const struct candidate *all, unsigned n, struct cb_buf *error)
+{
+    cb_buf_append_str(error, "cannot read the history of jobs: ");
+    if (n == 0) {
+        cb_buf_append_str(error, "no node replies; see 'coolbeans status'");
+    } else if (all[0].rpc.code == RPC_UNIMPLEMENTED || all[0].rpc.code == RPC_PERMISSION_DENIED) {
+        cb_buf_append_str(error,
+                          "the nodes' release has none, or this certificate may not read it");
+    } else {
+        cb_buf_printf(error, "%s: %s", all[0].address, all[0].rpc.message);
+    }
+}
+
+static bool connect_to_best(struct ctl_history *h, struct cb_buf *error)
+{
+    struct ctl_status *status = cb_malloc(sizeof(*status));
+    struct candidate all[CB_CLUSTER_NODES_MAX];
+    const struct candidate *best = NULL;
+    unsigned n = 0;
+    ctl_status_ask(status, h->targets->v, h->targets->n, CTL_STATUS_TIMEOUT_MS);
+    for (const struct ctl_member *m = status->members; m < status->members + status->n; m++) {
+        if (m->alive) {
+            all[n++] = (struct candidate){.address = m->dialed};
+        }
+    }
+    uint64_t applied_ms = probe(h, all, n);
+    for (const struct candidate *c = all; c < all + n; c++) {
+        if (c->has_answered && c->applied_ms + LAG_MAX_MS >= applied_ms &&
+            (best == NULL || c->since_ms < best->since_ms)) {
+            best = c;
+        }
+    }
+    if (best != NULL) {
+        ctl_rpc_open(&h->rpc, best->address, CTL_RPC_DEADLINE, h->targets->timeout_ns);
+    } else {
+        explain(all, n, error);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        ctl_rpc_close(&all[i].rpc);
+    }
+    cb_free(status);
+    return h->is_open = best != NULL;
+}
+
+/* Positions are nearly the same on all members, so another one can continue a listing. */
+static bool read_page(struct ctl_history *h, struct wire_history_query *query, struct cb_buf *error)
+{
+    struct cb_buf request = CB_BUF_NULL;
+    bool ok = false;
+    query->cluster = h->targets->cluster;
+    wire_history_query_encode(query, &request);
+    for (unsigned tries = 2; !ok && tries > 0 && (h->is_open || connect_to_best(h, error));
+         tries--) {
+        ok = ctl_rpc_call(&h->rpc, WIRE_JOBS_LIST_HISTORY, cb_buf_span(&request)) &&
+             wire_history_page_decode(&h->page, cb_buf_span(&h->rpc.reply)) == WIRE_OK;
+        if (!ok && tries == 1) {
+            cb_buf_printf(error, "cannot read the history of jobs: %s", h->rpc.message);
+        }
+        if (!ok) {
+            disconnect(h);
+        }
+    }
+    cb_buf_fini(&request);
+    return ok;
+}
+
+/* ---- jobs by their ids ---- */
+
+bool ctl_history_look_up(struct ctl_history *h,
+                         const uint64_t *ids,
+                         size_t n,
+                         ctl_record_fn visit,
+                         void *data,
+                         struct cb_buf *error)
+{
+    for (size_t at = 0; at < n;) {
+        struct wire_history_query query = {.n_ids = (uint32_t)cb_min(n - at, WIRE_RECORDS_MAX)};
+        memcpy(query.ids, ids + at, query.n_ids * sizeof(*ids));
+        if (!read_page(h, &query, error)) {
+            return false;
+        }
+        for (uint32_t i = 0; i < h->page.n_records; i++) {
+            visit(data, &h->page.records[i]);
+        }
+        at += h->page.next != 0 ? cb_min(h->page.next, query.n_ids) : query.n_ids;
+    }
+    return true;
+}
+
+struct error_search {
+    struct wire_job_row *job, *end;
+    struct cb_buf *texts;
+};
+
+static void copy_error(void *data, const struct wire_record *record)
+{
+    struct error_search *s = data;
+    const struct wire_step *error = wire_record_find(record, CB_STEP_ERROR);
+    while (s->job < s->end && s->job->id != record->id) {
+        s->job++;
+    }
+    if (error != NULL && s->job < s->end) {
+        cb_buf_append(s->texts, error->text.ptr, error->text.len);
+        s->job++->error.len = error->text.len;
+    }
+}
+
+void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, size_t n)
+{
+    if (h->lacks_errors || n == 0) {
+        return;
+    }
+    struct error_search search = {jobs, jobs + n, &h->errors};
+    struct cb_buf ignored = CB_BUF_NULL;
+    uint64_t *ids = cb_malloc(n * sizeof(*ids));
+    for (size_t i = 0; i < n; i++) {
+        ids[i] = jobs[i].id;
+    }
+    cb_buf_clear(&h->errors);
+    h->lacks_errors = !ctl_history_look_up(h, ids, n, copy_error, &search, &ignored);
+    for (size_t i = 0, at = 0; i < n; at += jobs[i++].error.len) {
+        jobs[i].error.ptr = jobs[i].error.len > 0 ? cb_buf_span(&h->errors).ptr + at : NULL;
+    }
+    cb_buf_fini(&ignored);
+    cb_free(ids);
+}
+
+/* ---- finished jobs ---- */
+
+static bool is_not_backslash(int c)
+{
+    return c != '\\';
+}
+
+static bool is_never_escaped(int c)
+{
+    return isalnum(c) || c == '-' || c == '_' || c == '.' || c == '@';
+}
+
+/* Lets the node skip records that lack the longest part of `text` that a body has literally. */
+static void
+require(struct wire_history_query *query, struct cb_span text, bool (*is_literal)(int c))
+{
+    struct cb_span longest = CB_SPAN_NULL;
+    for (size_t start = 0, end = 0; end < text.len; end++) {
+        start = is_literal(text.ptr[end]) ? start : end + 1;
+        longest =
+            end + 1 - start > longest.len ? cb_span(text.ptr + start, end + 1 - start) : longest;
+    }
+    if (longest.len > 0 && query->n_texts < WIRE_HISTORY_TEXTS_MAX) {
+        query->texts[query->n_texts++] =
+            cb_span(longest.ptr, cb_min(longest.len, CB_HISTORY_TEXT_MAX));
+    }
+}
+
+static void
+narrow(struct wire_history_query *query, const struct ctl_filter *filter, struct cb_span group)
+{
+    query->n_texts = 0;
+    require(query, cb_span_str(filter->grep != NULL ? filter->grep : ""), is_not_backslash);
+    require(query, group, is_not_backslash);
+    for (size_t i = 0; i < filter->n_fields; i++) {
+        /* A longer value ends with a digest. */
+        size_t len = cb_min(filter->fields[i].value_len, CB_GROUP_NAME_MAX / 2);
+        require(query, cb_span(filter->fields[i].value, len), is_never_escaped);
+    }
+}
+
+static bool
+matches(const struct ctl_filter *filter, struct cb_span group, const struct wire_record *r)
+{
+    if (filter->group != NULL && !cb_span_eq(r->group, group)) {
+        return false;
+    }
+    bool is_match = ctl_filter_matches(filter, r->body, CB_SPAN_NULL);
+    for (uint32_t i = 0; i < r->n_steps && !is_match; i++) {
+        is_match = r->steps[i].kind == CB_STEP_ERROR &&
+                   ctl_filter_matches(filter, r->body, r->steps[i].text);
+    }
+    return is_match;
+}
+
+bool ctl_history_list(struct ctl_history *h,
+                      struct wire_history_query *query,
+                      const struct ctl_filter *filter,
+                      uint64_t limit,
+                      ctl_record_fn visit,
+                      void *data,
+                      struct cb_buf *error)
+{
+    uint8_t name[CB_GROUP_NAME_MAX];
+    struct cb_span group =
+        filter->group != NULL ? cb_group_name(cb_span_str(filter->group), name) : CB_SPAN_NULL;
+    bool is_filtered = filter->group != NULL || ctl_filter_needs_bodies(filter);
+    bool ok;
+    narrow(query, filter, group);
+    do {
+        query->limit = (uint32_t)cb_min(is_filtered ? UINT64_MAX : limit, WIRE_RECORDS_MAX);
+        ok = read_page(h, query, error);
+        uint32_t i = 0;
+        for (; ok && limit > 0 && i < h->page.n_records; i++) {
+            if (matches(filter, group, &h->page.records[i])) {
+                visit(data, &h->page.records[i]);
+                limit--;
+            }
+        }
+        query->from = ok && i < h->page.n_records ? h->page.records[i].position : h->page.next;
+    } while (ok && limit > 0 && query->from != 0);
+    query->n_texts = 0;
+    return ok;
+}

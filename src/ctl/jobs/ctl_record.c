@@ -1,0 +1,175 @@
+#include "ctl/jobs/ctl_record.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "common/base/cb_math.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_json.h"
+
+static const struct step_names {
+    const char *name, *text;
+} names[CB_STEP_END] = {
+    [CB_STEP_NONE] = {"other", "a step that this tool does not know"},
+#define CB_STEP(symbol, name, text) [CB_STEP_##symbol] = {name, text},
+#include "common/base/cb_step.def"
+};
+
+static const struct step_names *names_of(const struct wire_step *step)
+{
+    return &names[step->kind < CB_STEP_END ? step->kind : CB_STEP_NONE];
+}
+
+const char *ctl_record_step_text(const struct wire_step *step)
+{
+    return names_of(step)->text;
+}
+
+const struct wire_step *ctl_record_end(const struct wire_record *r)
+{
+    uint32_t i = r->n_steps - 1;
+    while (i > 0 && r->steps[i].kind == CB_STEP_ERROR) { /* one can follow the end */
+        i--;
+    }
+    return r->position != 0 ? &r->steps[i] : NULL;
+}
+
+/* ---- text ---- */
+
+void ctl_record_print_time(struct cb_buf *out, uint64_t ms)
+{
+    char text[32];
+    struct tm local;
+    time_t seconds = (time_t)(ms / 1000);
+    bool is_valid =
+        localtime_r(&seconds, &local) != NULL && strftime(text, sizeof(text), "%F %T", &local) > 0;
+    cb_buf_append_str(out, is_valid ? text : "-");
+}
+
+static struct cb_span take_line(struct cb_span *rest)
+{
+    const uint8_t *end = memchr(rest->ptr, '\n', rest->len);
+    struct cb_span line = cb_span(rest->ptr, end != NULL ? (size_t)(end - rest->ptr) : rest->len);
+    *rest = end != NULL ? cb_span(end + 1, rest->len - line.len - 1) : CB_SPAN_NULL;
+    line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+    return line;
+}
+
+/* Class names and paths are hard to read and to search with doubled backslashes. */
+static bool print_line(struct cb_buf *out, struct cb_span line, size_t width)
+{
+    for (;;) {
+        size_t len = 0;
+        while (len < line.len && line.ptr[len] != '\\' && line.ptr[len] != '\t') {
+            len++;
+        }
+        if (!ctl_text_escape(out, cb_span(line.ptr, len), width) ||
+            (len < line.len && width <= len)) {
+            return false;
+        }
+        if (len == line.len) {
+            return true;
+        }
+        cb_buf_append_str(out, line.ptr[len] == '\t' ? " " : "\\");
+        line = cb_span(line.ptr + len + 1, line.len - len - 1);
+        width -= len + 1;
+    }
+}
+
+void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t width)
+{
+    struct cb_span line = CB_SPAN_NULL;
+    while (line.len == 0 && text.len > 0) {
+        line = take_line(&text);
+    }
+    cb_buf_append_str(out, line.len == 0 ? "-" : print_line(out, line, width) ? "" : "...");
+}
+
+static void print_step(struct cb_buf *out, const struct wire_step *s)
+{
+    ctl_record_print_time(out, s->at_ms);
+    cb_buf_printf(out, ".%03" PRIu64 "  %s", s->at_ms % 1000, ctl_record_step_text(s));
+    if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR) {
+        cb_buf_printf(out, ", attempt %" PRIu32 ", on ", s->attempt);
+        ctl_text_escape(out,
+                        s->host.len > 0     ? s->host
+                        : s->worker.len > 0 ? s->worker
+                                            : cb_span_str("an unknown host"),
+                        SIZE_MAX);
+    } else if (s->text.len > 0) {
+        cb_buf_append_str(out, " to ");
+        ctl_text_escape(out, s->text, SIZE_MAX);
+    }
+    for (struct cb_span rest = s->text; s->kind == CB_STEP_ERROR && rest.len > 0;) {
+        cb_buf_append_str(out, "\n    ");
+        (void)print_line(out, take_line(&rest), SIZE_MAX);
+    }
+    cb_buf_append_str(out, "\n");
+}
+
+void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r)
+{
+    for (uint32_t i = 0; i < r->n_steps; i++) {
+        if (i == WIRE_RECORD_FIRST_STEPS && r->steps_dropped > 0) {
+            cb_buf_printf(out, "(%" PRIu64 " more step%s)\n", r->steps_dropped,
+                          ctl_text_plural(r->steps_dropped));
+        }
+        print_step(out, &r->steps[i]);
+    }
+}
+
+/* ---- JSON ---- */
+
+static json_t *step_json(const struct wire_step *s)
+{
+    json_t *object = json_pack("{s:s}", "step", names_of(s)->name);
+    ctl_json_set_number(object, "time_ms", s->at_ms);
+    ctl_json_set_number(object, "attempt", s->attempt);
+    if (s->text.len > 0) {
+        ctl_json_set(object, s->kind == CB_STEP_ERROR ? "error" : "tube",
+                     ctl_json_any_text(s->text));
+    }
+    if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR) {
+        ctl_json_set(object, "worker", ctl_json_any_text(s->worker));
+        ctl_json_set(object, "host", ctl_json_any_text(s->host));
+    }
+    return object;
+}
+
+void ctl_record_json_steps(json_t *object, const struct wire_record *r)
+{
+    const struct wire_step *error = wire_record_find(r, CB_STEP_ERROR);
+    json_t *steps = json_array();
+    for (uint32_t i = 0; i < r->n_steps; i++) {
+        CB_ASSERT(json_array_append_new(steps, step_json(&r->steps[i])) == 0);
+    }
+    ctl_json_set(object, "error", ctl_json_any_text(error != NULL ? error->text : CB_SPAN_NULL));
+    ctl_json_set(object, "timeline", steps);
+    ctl_json_set_number(object, "steps_dropped", r->steps_dropped);
+}
+
+json_t *ctl_record_json(const struct wire_record *r, size_t body_bytes)
+{
+    const struct wire_step *end = ctl_record_end(r);
+    const struct ctl_body_type type = ctl_body_type(r->body);
+    struct cb_span body = cb_span(r->body.ptr, cb_min(r->body.len, body_bytes));
+    json_t *object = ctl_json_count("id", r->id);
+    CB_ASSERT(end != NULL);
+    ctl_json_set(object, "tube", ctl_json_any_text(r->tube));
+    ctl_json_set(object, "state", json_string("finished"));
+    ctl_json_set(object, "end", json_string(names_of(end)->name));
+    ctl_json_set_number(object, "put_ms", r->put_ms);
+    ctl_json_set_number(object, "ended_ms", end->at_ms);
+    ctl_json_set_number(object, "reserves", end->attempt);
+    ctl_json_set_number(object, "priority", r->priority);
+    ctl_json_set_number(object, "size", r->size);
+    if (r->group.len > 0) {
+        ctl_json_set_bytes(object, "group", "group_base64", r->group);
+    }
+    ctl_json_set(object, "type", ctl_json_any_text(cb_span_str(type.name)));
+    ctl_record_json_steps(object, r);
+    ctl_json_set(object, "truncated", json_boolean(body.len < r->size));
+    ctl_json_set_body(object, body, r->size);
+    return object;
+}

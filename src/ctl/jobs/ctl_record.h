@@ -1,0 +1,30 @@
+/* A job's record from the history, as text for a terminal and as JSON.
+ *
+ * Owns:     nothing; JSON that is returned is the caller's.
+ * Threads:  any. */
+#ifndef CB_CTL_JOBS_CTL_RECORD_H
+#define CB_CTL_JOBS_CTL_RECORD_H
+
+#include <jansson.h>
+
+#include "common/wire/wire_history.h"
+
+#define CTL_RECORD_ERROR_WIDTH 60 /* in a list */
+
+/* Returns the step that ended the job, or NULL while it exists. */
+const struct wire_step *ctl_record_end(const struct wire_record *r);
+/* Returns a step's description for people. */
+const char *ctl_record_step_text(const struct wire_step *step);
+/* Appends a Unix time in the local zone, to the second. */
+void ctl_record_print_time(struct cb_buf *out, uint64_t ms);
+/* Appends the first line of an error text that is not empty, or "-", in at most `width` columns. */
+void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t width);
+/* Appends a line for each step, and the complete error texts. */
+void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r);
+
+/* Sets "timeline", "steps_dropped" and "error". */
+void ctl_record_json_steps(json_t *object, const struct wire_record *r);
+/* Returns a finished job with at most `body_bytes` of its body. */
+json_t *ctl_record_json(const struct wire_record *r, size_t body_bytes);
+
+#endif

@@ -1,0 +1,402 @@
+#include "node/history/history.h"
+
+#include <stdatomic.h>
+#include <sys/resource.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "common/base/cb_list.h"
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+
+/* Events wait this long, so that most jobs are written only once. */
+#define TICK_MS 200
+#define UPKEEP_MS 1000
+/* A task that takes longer has hung, and calls must not wait for it. */
+#define HUNG_MS 3000
+#define CLOSE_MS 1000
+#define CALLS_MAX 16
+/* One batch fills while the thread has the other, and a buffer can be twice its contents. */
+#define BATCH_MIN (256 * CB_KIB)
+#define BATCH_MAX (4 * CB_MIB)
+#define BATCHES_IN_ROOM 8
+#define NICENESS 10
+
+struct call {
+    struct cb_list link;
+    struct rpc_call *rpc; /* NULL once it has failed */
+    struct history_question question;
+};
+
+struct history {
+    struct history_config config;
+    uv_loop_t *loop;
+    uv_timer_t tick;
+    uv_async_t done;
+    bool is_needed; /* false while there is no file, and nothing to write to one */
+    bool is_stopped;
+
+    /* The next task. */
+    struct cb_buf batch;
+    size_t batch_max, complete_len; /* up to its last mark */
+    struct history_mark from, last;
+    bool has_events;
+    bool is_cut; /* events are missing after the batch, so it takes no more */
+    uint64_t policies_version;
+    bool has_new_policies;
+    uint64_t bodies_below_id; /* the put of an older job may not be recorded */
+    uint64_t last_end_us;
+    uint64_t upkeep_ms;
+    struct cb_list calls;
+    unsigned n_calls;
+
+    /* The thread owns the task and the store while `is_running` is set. */
+    uv_thread_t thread;
+    uv_sem_t wake;
+    atomic_bool is_running;
+    bool is_busy; /* until the loop has taken the results */
+    bool is_last_task;
+    uint64_t started_ms;
+    struct history_store *store;
+    struct history_task task;
+    struct call *call;
+
+    struct history_counters counters; /* as of the last task */
+    uint64_t dropped, task_memory_bytes;
+};
+
+/* ---- the thread ---- */
+
+static void run(void *arg)
+{
+    struct history *h = arg;
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICENESS); /* it works without */
+    for (bool is_last = false; !is_last;) {
+        uv_sem_wait(&h->wake);
+        is_last = h->is_last_task;
+        history_store_run(h->store, &h->task);
+        if (is_last) {
+            history_store_destroy(h->store);
+        }
+        atomic_store(&h->is_running, false);
+        CB_ASSERT(uv_async_send(&h->done) == 0);
+    }
+}
+
+/* ---- tasks ---- */
+
+static struct history_mark mark_of(const struct jsm *m)
+{
+    return (struct history_mark){jsm_index(m), jsm_log_digest(m), jsm_stamp_ns(m)};
+}
+
+static void take_batch(struct history *h, const struct jsm *m)
+{
+    struct history_task *t = &h->task;
+    t->from = h->from;
+    t->batch = cb_buf_take(&h->batch);
+    t->batch.end -= cb_buf_len(&t->batch) - h->complete_len;
+    h->from = h->last;
+    h->complete_len = 0;
+    t->has_policies = h->has_new_policies && m != NULL;
+    if (t->has_policies) {
+        struct cb_span bytes = cb_buf_span(&jsm_read_policies(m)->bytes);
+        cb_buf_append(&t->policies, bytes.ptr, bytes.len);
+        h->has_new_policies = false;
+    }
+    if (h->is_cut && m != NULL) {
+        h->bodies_below_id = jsm_read_next_id(m);
+    }
+    h->is_cut = h->has_events = false;
+}
+
+static void keep_ended_ids(struct history_task *t, const struct jsm *m)
+{
+    struct jsm_job_view job;
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < t->n_ids; i++) {
+        if (!jsm_read_job(m, t->ids[i], &job)) {
+            t->ids[n++] = t->ids[i];
+        }
+    }
+    t->n_ids = n;
+}
+
+static void take_call(struct history *h, const struct jsm *m, uint64_t to_wall_ms)
+{
+    struct cb_list *first = cb_list_first(&h->calls);
+    h->call = first != NULL ? CB_CONTAINER(first, struct call, link) : NULL;
+    h->task.question = h->call != NULL ? &h->call->question : NULL;
+    if (h->call == NULL) {
+        return;
+    }
+    struct history_question *q = &h->call->question;
+    cb_list_remove(first);
+    h->n_calls--;
+    q->to_wall_ms = to_wall_ms;
+    for (uint32_t i = 0; i < q->query.n_ids; i++) {
+        struct jsm_job_view job;
+        q->exists[i] = jsm_read_job(m, q->query.ids[i], &job);
+        q->created_ms[i] = q->exists[i] ? history_created_ms(jsm_stamp_ns(m) - job.age_ns) : 0;
+    }
+}
+
+static void fail_calls(struct history *h, const char *why);
+
+static void start_task(struct history *h)
+{
+    struct core *core = h->config.core;
+    const struct jsm *m = core_machine_is_summary(core) ? NULL : core_machine(core);
+    struct history_task *t = &h->task;
+    if (h->is_busy || *h->config.cluster == 0) {
+        return;
+    }
+    if (m == NULL) {
+        fail_calls(h, "it is receiving the state");
+    }
+    const struct budget_disk disk = core_disk(core);
+    uint64_t cluster_ns = cb_max(proposer_clock_tell(core_proposer(core)).now_ns, h->last.stamp_ns);
+    uint64_t wall_ns = cb_clock_wall_ns(h->config.clock);
+    h->started_ms = uv_now(h->loop);
+    h->batch_max = cb_clamp(core_memory_free(core) / BATCHES_IN_ROOM, BATCH_MIN, BATCH_MAX);
+    t->cluster = *h->config.cluster;
+    t->now_ms = cluster_ns / CB_NS_PER_MS;
+    t->bytes_max = cb_min(*h->config.bytes_max, budget_history(&disk, h->counters.file_bytes));
+    t->does_upkeep = m != NULL && (t->is_behind || h->started_ms >= h->upkeep_ms);
+    if (t->does_upkeep) {
+        h->upkeep_ms = h->started_ms + UPKEEP_MS;
+        keep_ended_ids(t, m);
+    }
+    take_batch(h, m);
+    take_call(h, m, (uint64_t)((int64_t)(wall_ns - cluster_ns) / (int64_t)CB_NS_PER_MS));
+    h->task_memory_bytes += t->batch.cap;
+    h->is_busy = true;
+    atomic_store(&h->is_running, true);
+    uv_sem_post(&h->wake);
+}
+
+static void fail_call(struct call *c, const char *why)
+{
+    if (c->rpc != NULL) {
+        rpc_call_fail(c->rpc, RPC_UNAVAILABLE, why);
+        c->rpc = NULL;
+    }
+}
+
+static void destroy_call(struct call *c)
+{
+    wire_history_query_fini(&c->question.query);
+    cb_buf_fini(&c->question.page);
+    cb_free(c);
+}
+
+static void fail_calls(struct history *h, const char *why)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &h->calls)
+    {
+        cb_list_remove(it);
+        fail_call(CB_CONTAINER(it, struct call, link), why);
+        destroy_call(CB_CONTAINER(it, struct call, link));
+    }
+    h->n_calls = 0;
+    if (h->call != NULL) {
+        fail_call(h->call, why);
+    }
+}
+
+static void finish_task(struct history *h)
+{
+    struct history_task *t = &h->task;
+    struct call *c = h->call;
+    if (c != NULL && c->rpc != NULL && c->question.is_answered) {
+        rpc_call_reply(c->rpc, &c->question.page);
+    } else if (c != NULL) {
+        fail_call(c, "its history is starting");
+    }
+    if (c != NULL) {
+        destroy_call(c);
+    }
+    h->call = NULL;
+    h->counters = t->counters;
+    h->task_memory_bytes = t->memory_bytes;
+    h->is_needed = t->is_needed || h->has_new_policies || h->is_cut || h->has_events;
+    h->is_busy = false;
+    cb_buf_fini(&t->batch);
+    cb_buf_fini(&t->policies);
+}
+
+static bool is_urgent(const struct history *h)
+{
+    return h->n_calls > 0 || h->is_cut || cb_buf_len(&h->batch) > h->batch_max / 4;
+}
+
+static void on_done(uv_async_t *async)
+{
+    struct history *h = async->data;
+    if (h->is_busy && !atomic_load(&h->is_running)) {
+        finish_task(h);
+        if (is_urgent(h) || h->task.is_behind) {
+            start_task(h);
+        }
+    }
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct history *h = timer->data;
+    uint64_t now_ms = uv_now(h->loop);
+    if (h->is_busy && now_ms - h->started_ms >= HUNG_MS) {
+        fail_calls(h, "its history does not respond");
+    } else if (h->n_calls > 0 ||
+               (h->is_needed && (cb_buf_len(&h->batch) > 0 || now_ms >= h->upkeep_ms))) {
+        start_task(h);
+    }
+}
+
+/* ---- from the state machine ---- */
+
+static void on_event(void *data, const struct jsm_event *event)
+{
+    struct history *h = data;
+    bool starts_record =
+        event->kept_in.len > 0 || (event->step == CB_STEP_ERROR && event->tube.len > 0);
+    if (!h->is_needed && !starts_record) {
+        return;
+    }
+    h->is_needed = h->has_events = true;
+    if (h->is_cut || cb_buf_len(&h->batch) >= h->batch_max) {
+        h->is_cut = true;
+        h->dropped++;
+        return;
+    }
+    uint64_t at_us = event->now_ns / 1000;
+    if (cb_step_is_last(event->step)) {
+        at_us = h->last_end_us = cb_max(at_us, h->last_end_us + 1);
+    }
+    bool may_be_first = event->step == CB_STEP_PUT || event->step == CB_STEP_RESTORED ||
+                        event->step == CB_STEP_DEAD_LETTERED || event->step == CB_STEP_REDRIVEN ||
+                        event->id < h->bodies_below_id;
+    history_batch_add_event(&h->batch, event, at_us,
+                            may_be_first || event->step == CB_STEP_UPDATED);
+}
+
+static void on_applied(void *data, const struct replica_entry *entry, const struct jsm *m)
+{
+    struct history *h = data;
+    bool is_replaced = entry == NULL;
+    h->last = mark_of(m);
+    if (is_replaced || jsm_read_policies_version(m) != h->policies_version) {
+        h->policies_version = jsm_read_policies_version(m);
+        h->bodies_below_id = jsm_read_next_id(m);
+        h->is_needed = h->has_new_policies = true;
+    }
+    if (!h->is_needed) {
+        return;
+    }
+    h->is_cut |= is_replaced || cb_buf_len(&h->batch) >= h->batch_max + BATCH_MIN;
+    if (!h->is_cut) {
+        history_batch_add_mark(&h->batch, h->last);
+        h->complete_len = cb_buf_len(&h->batch);
+    }
+    if (is_urgent(h)) {
+        start_task(h);
+    }
+}
+
+/* ---- from clients ---- */
+
+static void on_call(void *ctx, struct rpc_call *rpc, struct cb_span request)
+{
+    struct history *h = ctx;
+    struct call *c = cb_calloc(1, sizeof(*c));
+    const struct wire_history_query *q = &c->question.query;
+    enum wire_error decoded = wire_history_query_decode(&c->question.query, request);
+    if (decoded != WIRE_OK) {
+        rpc_call_fail(rpc, RPC_INVALID_ARGUMENT, wire_error_text(decoded));
+    } else if (h->is_stopped || *h->config.cluster == 0) {
+        rpc_call_fail(rpc, RPC_UNAVAILABLE, "the node is starting or stopping");
+    } else if (q->cluster != 0 && q->cluster != *h->config.cluster) {
+        rpc_call_fail(rpc, RPC_FAILED_PRECONDITION, "it belongs to another cluster");
+    } else if (h->n_calls == CALLS_MAX) {
+        rpc_call_fail(rpc, RPC_RESOURCE_EXHAUSTED, "too many queries of the history at once");
+    } else {
+        c->rpc = rpc;
+        cb_list_push_back(&h->calls, &c->link);
+        h->n_calls++;
+        start_task(h);
+        return;
+    }
+    destroy_call(c);
+}
+
+/* ---- life ---- */
+
+struct history *
+history_create(uv_loop_t *loop, struct rpc_server *server, const struct history_config *config)
+{
+    const struct jsm *m = core_machine(config->core);
+    struct history *h = cb_calloc(1, sizeof(*h));
+    h->config = *config;
+    h->loop = loop;
+    h->store = history_store_create(config->data_dir);
+    h->is_needed = h->has_new_policies = true; /* the first task looks for a file */
+    h->batch_max = BATCH_MAX;
+    h->from = h->last = mark_of(m);
+    h->policies_version = jsm_read_policies_version(m);
+    h->bodies_below_id = jsm_read_next_id(m);
+    cb_list_init(&h->calls);
+    CB_ASSERT(uv_sem_init(&h->wake, 0) == 0 && uv_async_init(loop, &h->done, on_done) == 0);
+    CB_ASSERT(uv_timer_init(loop, &h->tick) == 0);
+    CB_ASSERT(uv_timer_start(&h->tick, on_tick, TICK_MS, TICK_MS) == 0);
+    h->done.data = h->tick.data = h;
+    int rv = uv_thread_create(&h->thread, run, h);
+    if (rv != 0) {
+        cb_die("cannot start the history's thread: %s: raise the limit on threads or memory",
+               uv_strerror(rv));
+    }
+    const struct rpc_method method = {
+        .path = WIRE_JOBS_LIST_HISTORY, .kind = RPC_UNARY, .ctx = h, .on_call = on_call};
+    rpc_server_add(server, &method, 1);
+    core_watch(config->core, on_applied, h);
+    core_watch_events(config->core, on_event);
+    return h;
+}
+
+void history_stop(struct history *h)
+{
+    h->is_stopped = true;
+    fail_calls(h, "the node is stopping");
+}
+
+static bool wait_for_task(struct history *h, uint64_t until_ns)
+{
+    while (atomic_load(&h->is_running) && uv_hrtime() < until_ns) {
+        uv_sleep(1);
+    }
+    if (h->is_busy && !atomic_load(&h->is_running)) {
+        finish_task(h);
+    }
+    return !h->is_busy;
+}
+
+void history_close(struct history *h)
+{
+    uint64_t until_ns = uv_hrtime() + CLOSE_MS * CB_NS_PER_MS;
+    if (wait_for_task(h, until_ns) && h->is_needed) {
+        h->is_last_task = true;
+        start_task(h);
+        (void)wait_for_task(h, until_ns); /* the next start notices what is missing */
+    }
+}
+
+struct history_counters history_counters(const struct history *h)
+{
+    struct history_counters counters = h->counters;
+    counters.dropped += h->dropped;
+    return counters;
+}
+
+uint64_t history_memory_bytes(const struct history *h)
+{
+    return h->batch.cap + h->task_memory_bytes;
+}

@@ -1,0 +1,282 @@
+#include "node/history/history_db.h"
+
+#include <errno.h>
+#include <sqlite3.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/cb_bytes.h"
+#include "common/base/cb_hash.h"
+#include "common/base/cb_math.h"
+
+#define FILE_NAME "jobs.db"
+#define LOG_NAME FILE_NAME "-wal"
+/* A file of another version is deleted, so a later release must migrate this one. */
+#define VERSION 1
+#define TEXT_OF(x) #x
+#define NUMBER_TEXT(x) TEXT_OF(x)
+
+/* The exclusive mode needs no mapped file, which a full disk would turn into SIGBUS. Freed pages
+ * are overwritten, because bodies hold personal data. */
+static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
+                               "PRAGMA page_size = 8192;"
+                               "PRAGMA auto_vacuum = INCREMENTAL;"
+                               "PRAGMA journal_mode = WAL;"
+                               "PRAGMA synchronous = NORMAL;"
+                               "PRAGMA wal_autocheckpoint = 256;"
+                               "PRAGMA journal_size_limit = 2097152;"
+                               "PRAGMA cache_size = -2048;"
+                               "PRAGMA mmap_size = 0;"
+                               "PRAGMA temp_store = MEMORY;"
+                               "PRAGMA secure_delete = ON;"
+                               "PRAGMA cell_size_check = ON;";
+
+/* Finished jobs are stored in the order of their ends, so they are appended, scanned and trimmed
+ * without seeking. */
+static const char tables[] =
+    "BEGIN;"
+    "CREATE TABLE state (cluster INT, log_index INT, digest INT, stamp_ns INT, since_ms INT, "
+    "policies BLOB);"
+    "INSERT INTO state VALUES (0, 0, 0, 0, 0, x'');"
+    "CREATE TABLE patterns (pattern BLOB PRIMARY KEY, since_ms INT) WITHOUT ROWID;"
+    "CREATE TABLE open (id INTEGER PRIMARY KEY, kept_in BLOB, record BLOB);"
+    "CREATE INDEX open_tubes ON open (id, kept_in);"
+    "CREATE TABLE done (position INTEGER PRIMARY KEY, id INT UNIQUE, kept_in BLOB, record BLOB);"
+    "CREATE INDEX done_tubes ON done (kept_in);"
+    "PRAGMA user_version = " NUMBER_TEXT(VERSION) ";"
+                                                  "COMMIT;";
+
+static const char *const texts[SQL_END] = {
+#define SQL(name, text) text,
+#include "node/history/history_sql.def"
+};
+
+/* ---- the file ---- */
+
+struct path {
+    char text[PATH_MAX + sizeof("/" LOG_NAME)];
+};
+
+static struct path path_of(const struct history_db *db, const char *name)
+{
+    struct path path;
+    (void)snprintf(path.text, sizeof(path.text), "%s/%s", db->dir, name);
+    return path;
+}
+
+void history_db_init(struct history_db *db, const char *data_dir)
+{
+    *db = (struct history_db){0};
+    (void)snprintf(db->dir, sizeof(db->dir), "%s/history", data_dir);
+}
+
+bool history_db_exists(const struct history_db *db)
+{
+    const struct path path = path_of(db, FILE_NAME);
+    return access(path.text, F_OK) == 0;
+}
+
+void history_db_fail(struct history_db *db, const char *why)
+{
+    if (db->error[0] == '\0') {
+        (void)snprintf(db->error, sizeof(db->error), "%s", why);
+    }
+}
+
+/* SQLite's own message can quote a corrupt file, which must not reach the log. */
+static bool check(struct history_db *db, int result)
+{
+    if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE) {
+        history_db_fail(db, sqlite3_errstr(result));
+    }
+    return db->error[0] == '\0';
+}
+
+static int take_number(void *out, int columns, char **values, char **names)
+{
+    (void)names;
+    *(long *)out = columns == 1 && values[0] != NULL ? strtol(values[0], NULL, 10) : -1;
+    return 0;
+}
+
+static void prepare_tables(struct history_db *db)
+{
+    long version = -1;
+    if (!check(db, sqlite3_exec(db->sqlite, settings, NULL, NULL, NULL)) ||
+        !check(db, sqlite3_exec(db->sqlite, "PRAGMA user_version", take_number, &version, NULL))) {
+        return;
+    }
+    if (version == 0) {
+        (void)check(db, sqlite3_exec(db->sqlite, tables, NULL, NULL, NULL));
+    } else if (version != VERSION) {
+        history_db_fail(db, "another release has written it");
+    }
+}
+
+void history_db_open(struct history_db *db)
+{
+    const struct path path = path_of(db, FILE_NAME);
+    struct stat st;
+    if (mkdir(db->dir, 0700) != 0 && errno != EEXIST) {
+        history_db_fail(db, strerror(errno));
+        return;
+    }
+    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
+    if (check(db, sqlite3_open_v2(path.text, &db->sqlite, flags, NULL))) {
+        /* A corrupt length must not make it allocate much. */
+        (void)sqlite3_limit(db->sqlite, SQLITE_LIMIT_LENGTH, 2 * CB_JOB_SIZE_MAX);
+        prepare_tables(db);
+    }
+    db->inode = stat(path.text, &st) == 0 ? st.st_ino : 0;
+}
+
+void history_db_close(struct history_db *db)
+{
+    for (size_t i = 0; i < SQL_END; i++) {
+        (void)sqlite3_finalize(db->statements[i]); /* it repeats the statement's last error */
+        db->statements[i] = NULL;
+    }
+    (void)sqlite3_close(db->sqlite); /* the next start replays the log if this fails */
+    wire_record_arena_destroy(db->arena);
+    cb_buf_fini(&db->encoded);
+    db->sqlite = NULL;
+    db->current = NULL;
+    db->arena = NULL;
+}
+
+void history_db_delete(struct history_db *db)
+{
+    const struct path log = path_of(db, LOG_NAME);
+    const struct path file = path_of(db, FILE_NAME);
+    if (db->sqlite != NULL) {
+        (void)sqlite3_db_config(db->sqlite, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    }
+    history_db_close(db);
+    /* If these fail, the next attempt to open the file finds the same fault. */
+    (void)unlink(log.text);
+    (void)unlink(file.text);
+    (void)rmdir(db->dir);
+    db->error[0] = '\0';
+}
+
+uint64_t history_db_file_bytes(struct history_db *db)
+{
+    const struct path log = path_of(db, LOG_NAME);
+    const struct path file = path_of(db, FILE_NAME);
+    struct stat st;
+    if (db->sqlite == NULL) {
+        return 0;
+    }
+    if (stat(file.text, &st) != 0 || st.st_ino != db->inode) {
+        history_db_fail(db, "its file was deleted");
+        return 0;
+    }
+    uint64_t bytes = (uint64_t)st.st_size;
+    return bytes + (stat(log.text, &st) == 0 ? (uint64_t)st.st_size : 0);
+}
+
+uint64_t history_db_memory_bytes(void)
+{
+    return (uint64_t)sqlite3_memory_used();
+}
+
+/* ---- statements ---- */
+
+static int bind(sqlite3_stmt *s, const char *types, va_list arguments)
+{
+    int result = SQLITE_OK;
+    for (int i = 0; types[i] != '\0' && result == SQLITE_OK; i++) {
+        if (types[i] == 'n') {
+            result = sqlite3_bind_int64(s, i + 1, (int64_t)va_arg(arguments, uint64_t));
+        } else {
+            struct cb_span bytes = va_arg(arguments, struct cb_span);
+            const void *start = bytes.len > 0 ? (const void *)bytes.ptr : ""; /* NULL binds NULL */
+            result = sqlite3_bind_blob64(s, i + 1, start, bytes.len, SQLITE_STATIC);
+        }
+    }
+    return result;
+}
+
+bool history_db_run(struct history_db *db, enum history_sql sql, const char *types, ...)
+{
+    sqlite3_stmt **s = &db->statements[sql];
+    (void)sqlite3_reset(db->current); /* it repeats an error that was noted */
+    db->current = NULL;
+    if (!history_db_is_ok(db) ||
+        (*s == NULL && !check(db, sqlite3_prepare_v2(db->sqlite, texts[sql], -1, s, NULL)))) {
+        return false;
+    }
+    va_list arguments;
+    va_start(arguments, types);
+    (void)check(db, bind(*s, types, arguments));
+    va_end(arguments);
+    db->current = *s;
+    return history_db_next(db);
+}
+
+bool history_db_next(struct history_db *db)
+{
+    int result = history_db_is_ok(db) ? sqlite3_step(db->current) : SQLITE_DONE;
+    return check(db, result) && result == SQLITE_ROW;
+}
+
+uint64_t history_db_number(struct history_db *db, int column)
+{
+    return (uint64_t)sqlite3_column_int64(db->current, column);
+}
+
+struct cb_span history_db_bytes(struct history_db *db, int column)
+{
+    const void *start = sqlite3_column_blob(db->current, column);
+    return start != NULL ? cb_span(start, (size_t)sqlite3_column_bytes(db->current, column))
+                         : CB_SPAN_NULL;
+}
+
+uint64_t history_db_changes(struct history_db *db)
+{
+    return history_db_is_ok(db) ? (uint64_t)sqlite3_changes(db->sqlite) : 0;
+}
+
+uint64_t history_db_value(struct history_db *db, enum history_sql sql)
+{
+    return history_db_run(db, sql, "") ? history_db_number(db, 0) : 0;
+}
+
+/* ---- records: a checksum, which SQLite lacks, and the message ---- */
+
+bool history_db_read_record(struct history_db *db, struct history_record *out)
+{
+    struct cb_span kept_in = history_db_bytes(db, 0);
+    struct cb_span stored = history_db_bytes(db, 1);
+    size_t len = cb_excess(stored.len, sizeof(uint32_t));
+    if (len == 0 || kept_in.len > sizeof(db->kept_in) ||
+        cb_load_le(stored.ptr + len, sizeof(uint32_t)) != (uint32_t)cb_hash(stored.ptr, len) ||
+        wire_record_decode(&out->fields, &db->arena, cb_span(stored.ptr, len)) != WIRE_OK) {
+        history_db_fail(db, "a record is corrupt");
+        history_record_clear(out);
+        return false;
+    }
+    if (kept_in.len > 0) {
+        memcpy(db->kept_in, kept_in.ptr, kept_in.len);
+    }
+    out->kept_in = cb_span(db->kept_in, kept_in.len);
+    return true;
+}
+
+void history_db_write_record(struct history_db *db, const struct history_record *r)
+{
+    const struct wire_record *f = &r->fields;
+    cb_buf_clear(&db->encoded);
+    wire_record_encode(f, &db->encoded);
+    cb_put_u32(&db->encoded,
+               (uint32_t)cb_hash(cb_buf_span(&db->encoded).ptr, cb_buf_len(&db->encoded)));
+    struct cb_span stored = cb_buf_span(&db->encoded);
+    if (f->position != 0) {
+        (void)history_db_run(db, SQL_WRITE_DONE, "nnss", f->position, f->id, r->kept_in, stored);
+    } else {
+        (void)history_db_run(db, SQL_WRITE_OPEN, "nss", f->id, r->kept_in, stored);
+    }
+}

@@ -1,0 +1,69 @@
+/* The history's SQLite file: its tables, its statements, and the records in it (ADR 36).
+ *
+ * Owns:     the folder DATA/history, and one connection.
+ * Threads:  one.
+ * Errors:   the first one stays in `error`, and turns every later statement into a no-op. The owner
+ *           then deletes the file. Not for other folders. */
+#ifndef CB_NODE_HISTORY_HISTORY_DB_H
+#define CB_NODE_HISTORY_HISTORY_DB_H
+
+#include <limits.h>
+#include <sys/types.h>
+
+#include "node/history/history_record.h"
+
+enum history_sql {
+#define SQL(name, text) SQL_##name,
+#include "node/history/history_sql.def"
+    SQL_END
+};
+
+struct history_db {
+    char dir[PATH_MAX];
+    struct sqlite3 *sqlite; /* NULL while it is closed */
+    struct sqlite3_stmt *statements[SQL_END];
+    struct sqlite3_stmt *current;
+    ino_t inode;
+    char error[160];
+    struct wire_arena *arena; /* of the last record that was read */
+    struct cb_buf encoded;
+    char kept_in[CB_TUBE_NAME_MAX]; /* the same */
+};
+
+void history_db_init(struct history_db *db, const char *data_dir);
+bool history_db_exists(const struct history_db *db);
+/* Creates the file if necessary. */
+void history_db_open(struct history_db *db);
+void history_db_close(struct history_db *db);
+/* Closes and deletes the file, and forgets the error. */
+void history_db_delete(struct history_db *db);
+/* Sets `error` unless it is set. */
+void history_db_fail(struct history_db *db, const char *why);
+/* Returns the size of the file and its log. Fails if the file was deleted or replaced. */
+uint64_t history_db_file_bytes(struct history_db *db);
+uint64_t history_db_memory_bytes(void);
+
+static inline bool history_db_is_ok(const struct history_db *db)
+{
+    return db->sqlite != NULL && db->error[0] == '\0';
+}
+
+/* Starts a statement, which ends the previous one. `types` has a letter for each parameter: `n` for
+ * a uint64_t, and `s` for a struct cb_span. Returns true if it has a row. */
+bool history_db_run(struct history_db *db, enum history_sql sql, const char *types, ...);
+/* Returns true if the statement has a further row. */
+bool history_db_next(struct history_db *db);
+uint64_t history_db_number(struct history_db *db, int column);
+/* Borrowed until the next row or statement. */
+struct cb_span history_db_bytes(struct history_db *db, int column);
+/* Returns how many rows the last statement has changed. */
+uint64_t history_db_changes(struct history_db *db);
+/* Runs a statement without parameters, and returns its first number, or 0. */
+uint64_t history_db_value(struct history_db *db, enum history_sql sql);
+
+/* Reads a row of (kept_in, record). The record borrows from `db` until the next one is read. */
+bool history_db_read_record(struct history_db *db, struct history_record *out);
+/* Inserts or replaces a record, in the table for its state. */
+void history_db_write_record(struct history_db *db, const struct history_record *r);
+
+#endif

@@ -1,0 +1,130 @@
+/* Answers Jobs.ListHistory. The upkeep lags, so this applies the policies to each record itself. */
+#include "common/base/cb_math.h"
+#include "node/history/history_store.h"
+
+/* These limit a page, so that batches are stored between two of them. */
+#define SCAN_RECORDS_MAX 32768
+#define SCAN_BYTES_MAX (32 * CB_MIB)
+#define PAGE_BYTES CB_MIB
+
+struct answer {
+    struct history_store *store;
+    struct history_question *question;
+    uint64_t now_ms;
+    uint32_t n_records;
+};
+
+static uint64_t to_wall_ms(const struct answer *a, uint64_t cluster_ms)
+{
+    int64_t ms = (int64_t)(cluster_ms + a->question->to_wall_ms);
+    return ms > 0 ? (uint64_t)ms : 0;
+}
+
+static uint64_t to_position(const struct answer *a, uint64_t wall_ms)
+{
+    int64_t ms = (int64_t)(wall_ms - a->question->to_wall_ms);
+    return ms > 0 ? cb_min((uint64_t)ms, CB_ID_MAX) * 1000 : 0;
+}
+
+static void add(struct answer *a, struct history_record *r)
+{
+    struct wire_record *f = &r->fields;
+    uint64_t keep_ms = history_keep_ms(&a->store->policies, r->kept_in);
+    if (keep_ms == 0 || (f->position != 0 && f->position / 1000 + keep_ms < a->now_ms)) {
+        history_record_strip(r);
+    }
+    if (f->n_steps == 0) {
+        return;
+    }
+    f->put_ms = to_wall_ms(a, f->put_ms);
+    for (uint32_t i = 0; i < f->n_steps; i++) {
+        f->steps[i].at_ms = to_wall_ms(a, f->steps[i].at_ms);
+    }
+    wire_history_page_encode(&(struct wire_history_page){.records = f, .n_records = 1},
+                             &a->question->page);
+    a->n_records++;
+}
+
+/* Both return the page's `next`. */
+static uint64_t look_up(struct answer *a)
+{
+    struct history_db *db = &a->store->db;
+    const struct history_question *q = a->question;
+    for (uint64_t i = q->query.from; i < q->query.n_ids; i++) {
+        struct history_record r;
+        if (cb_buf_len(&q->page) >= PAGE_BYTES) {
+            return i;
+        }
+        if (history_db_run(db, q->exists[i] ? SQL_READ_OPEN : SQL_READ_DONE, "n",
+                           q->query.ids[i]) &&
+            history_db_read_record(db, &r) &&
+            (!q->exists[i] || r.fields.put_ms == q->created_ms[i])) {
+            add(a, &r);
+        }
+    }
+    return 0;
+}
+
+static bool has_texts(const struct wire_history_query *q, struct cb_span stored)
+{
+    for (uint32_t i = 0; i < q->n_texts; i++) {
+        struct cb_span text = q->texts[i];
+        if (text.len > 0 &&
+            (stored.len == 0 || memmem(stored.ptr, stored.len, text.ptr, text.len) == NULL)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool start_scan(struct answer *a)
+{
+    static const enum history_sql scans[2][2] = {{SQL_SCAN_NEWEST, SQL_SCAN_OLDEST},
+                                                 {SQL_SCAN_TUBE_NEWEST, SQL_SCAN_TUBE_OLDEST}};
+    const struct wire_history_query *q = &a->question->query;
+    uint64_t low = q->since_ms != 0 ? to_position(a, q->since_ms) : 0;
+    uint64_t high = q->until_ms != 0 ? to_position(a, q->until_ms) : INT64_MAX;
+    if (q->from != 0) {
+        low = q->is_oldest_first ? cb_max(low, q->from) : low;
+        high = q->is_oldest_first ? high : cb_min(high, q->from);
+    }
+    return q->limit > 0 &&
+           history_db_run(&a->store->db, scans[q->tube[0] != '\0'][q->is_oldest_first], "nns", low,
+                          high, cb_span_str(q->tube));
+}
+
+static uint64_t scan(struct answer *a)
+{
+    struct history_db *db = &a->store->db;
+    const struct history_question *q = a->question;
+    uint64_t records = 0, bytes = 0;
+    for (bool has_row = start_scan(a); has_row; has_row = history_db_next(db)) {
+        struct history_record r;
+        if (a->n_records == q->query.limit || cb_buf_len(&q->page) >= PAGE_BYTES ||
+            records++ == SCAN_RECORDS_MAX || bytes >= SCAN_BYTES_MAX) {
+            return history_db_number(db, 2);
+        }
+        struct cb_span stored = history_db_bytes(db, 1);
+        bytes += stored.len;
+        if (has_texts(&q->query, stored) && history_db_read_record(db, &r)) {
+            add(a, &r);
+        }
+    }
+    return 0;
+}
+
+void history_answer(struct history_store *s, struct history_question *q, uint64_t now_ms)
+{
+    struct answer a = {.store = s, .question = q, .now_ms = now_ms};
+    struct cb_span tube = cb_span_str(q->query.tube);
+    struct wire_history_page end = {.next = q->query.n_ids > 0 ? look_up(&a) : scan(&a),
+                                    .kept_ms = history_keep_ms(&s->policies, tube),
+                                    .applied_ms = s->place.last.stamp_ns / CB_NS_PER_MS};
+    uint64_t since_ms = s->place.since_ms;
+    if (end.kept_ms > 0) {
+        since_ms = cb_max(since_ms, history_kept_since_ms(&s->db, &s->policies, tube, now_ms));
+    }
+    end.complete_since_ms = since_ms > 0 ? to_wall_ms(&a, since_ms) : 0;
+    wire_history_page_encode(&end, &q->page);
+    q->is_answered = s->db.error[0] == '\0';
+}

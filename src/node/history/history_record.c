@@ -1,0 +1,106 @@
+#include "node/history/history_record.h"
+
+#include "common/base/cb_math.h"
+
+/* Only the latest error texts stay whole. */
+#define WHOLE_ERRORS 4
+#define CUT_ERROR_BYTES 256
+
+void history_record_clear(struct history_record *r)
+{
+    memset(&r->fields, 0, offsetof(struct wire_record, steps));
+    r->kept_in = CB_SPAN_NULL;
+}
+
+static void cut_old_errors(struct wire_record *f)
+{
+    for (uint32_t i = f->n_steps, errors = 0; i-- > 0;) {
+        struct wire_step *s = &f->steps[i];
+        if (s->kind == CB_STEP_ERROR && ++errors > WHOLE_ERRORS) {
+            s->text.len = cb_min(s->text.len, CUT_ERROR_BYTES);
+        }
+    }
+}
+
+static void add_step(struct wire_record *f, const struct history_item *e)
+{
+    if (f->n_steps == WIRE_RECORD_STEPS_MAX) {
+        f->n_steps--;
+        f->steps_dropped++;
+        memmove(&f->steps[WIRE_RECORD_FIRST_STEPS], &f->steps[WIRE_RECORD_FIRST_STEPS + 1],
+                (f->n_steps - WIRE_RECORD_FIRST_STEPS) * sizeof(f->steps[0]));
+    }
+    bool moves = e->step == CB_STEP_DEAD_LETTERED || e->step == CB_STEP_REDRIVEN;
+    f->steps[f->n_steps++] =
+        (struct wire_step){.kind = e->step,
+                           .attempt = e->attempt,
+                           .at_ms = e->at_us / 1000,
+                           .text = history_item_text(e, moves ? HISTORY_TUBE : HISTORY_TEXT),
+                           .worker = history_item_text(e, HISTORY_WORKER),
+                           .host = history_item_text(e, HISTORY_HOST)};
+    if (e->step == CB_STEP_ERROR) {
+        cut_old_errors(f);
+    }
+}
+
+/* The state machine cannot know who held a deleted job last, but the job's last step does. */
+static void add_late_error(struct wire_record *f, const struct history_item *e)
+{
+    if (f->position != 0 && f->steps[f->n_steps - 1].attempt == e->attempt) {
+        add_step(f, e);
+    }
+}
+
+static void describe_job(struct history_record *r, const struct history_item *e)
+{
+    struct wire_record *f = &r->fields;
+    uint64_t put_ms = history_created_ms(e->created_ns);
+    bool is_new = e->step == CB_STEP_PUT || e->step == CB_STEP_RESTORED;
+    if (is_new || f->put_ms != put_ms || f->position != 0) {
+        history_record_clear(r); /* it was about another job with this id */
+    }
+    /* An update does not report an evicted body, which is then the old one. */
+    if (e->lens[HISTORY_BODY] > 0 || e->size != f->size) {
+        f->body = history_item_text(e, HISTORY_BODY);
+    }
+    f->id = e->id;
+    f->put_ms = put_ms;
+    f->size = e->size;
+    f->priority = e->pri;
+    f->tube = history_item_text(e, HISTORY_TUBE);
+    f->group = e->lens[HISTORY_GROUP] > 0 ? history_item_text(e, HISTORY_GROUP) : f->group;
+    r->kept_in = history_item_text(e, HISTORY_KEPT_IN);
+}
+
+void history_record_apply(struct history_record *r, const struct history_item *event)
+{
+    struct wire_record *f = &r->fields;
+    bool has_job = event->lens[HISTORY_TUBE] > 0;
+    if (!has_job && event->step == CB_STEP_ERROR) {
+        add_late_error(f, event);
+        return;
+    }
+    if (has_job) {
+        describe_job(r, event);
+    }
+    add_step(f, event);
+    if (cb_step_is_last(event->step)) {
+        f->position = event->at_us;
+    }
+    if (r->kept_in.len == 0) {
+        history_record_strip(r);
+    }
+}
+
+void history_record_strip(struct history_record *r)
+{
+    struct wire_record *f = &r->fields;
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < f->n_steps && f->position == 0; i++) {
+        if (f->steps[i].kind == CB_STEP_ERROR) {
+            f->steps[n++] = f->steps[i];
+        }
+    }
+    f->n_steps = n;
+    f->body = f->group = r->kept_in = CB_SPAN_NULL;
+}

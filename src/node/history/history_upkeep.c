@@ -1,0 +1,205 @@
+/* Removes records: those whose time is over, those of ended jobs without `keep`, and the oldest
+ * ones at the size limit. Each call does a limited amount of work. */
+#include "common/base/cb_math.h"
+#include "common/base/cb_mem.h"
+#include "node/history/history_store.h"
+
+#define EXPIRE_TUBES_MAX 256
+#define EXPIRE_RECORDS_MAX UINT64_C(2048)
+#define TRIM_RECORDS UINT64_C(64)
+#define TRIM_ROUNDS_MAX 256
+/* Limits the part of the disk space that is left to the write-ahead log. */
+#define LOG_BYTES_MAX (32 * CB_MIB)
+#define FREE_PAGES_MIN 128
+
+/* ---- since when each pattern has kept jobs ---- */
+
+static const struct cb_policy_value *keep_of(const struct cb_policies *set, struct cb_span tube)
+{
+    return tube.len > 0 && set->all != NULL
+               ? cb_policy_get(cb_policies_match(set, tube), CB_POLICY_KEEP)
+               : NULL;
+}
+
+uint64_t history_keep_ms(const struct cb_policies *set, struct cb_span tube)
+{
+    const struct cb_policy_value *keep = keep_of(set, tube);
+    return keep != NULL ? keep->n * 1000 : 0;
+}
+
+bool history_keeps_any(const struct cb_policies *set)
+{
+    for (uint32_t i = 0; i < set->n; i++) {
+        if (set->all[i].values[CB_POLICY_KEEP].n > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t history_kept_since_ms(struct history_db *db,
+                               const struct cb_policies *stored,
+                               struct cb_span tube,
+                               uint64_t now_ms)
+{
+    const struct cb_policy_value *keep = keep_of(stored, tube);
+    if (keep == NULL ||
+        !history_db_run(db, SQL_READ_PATTERN, "s", stored->all[keep->owner].pattern)) {
+        return now_ms;
+    }
+    return cb_max(history_db_number(db, 0), cb_excess(now_ms, keep->n * 1000));
+}
+
+/* Every tube has the values of some old and some new pattern. A new pattern is as complete as the
+ * least complete of those that it takes over. */
+void history_store_policies(struct history_store *s, uint64_t at_ms)
+{
+    struct history_db *db = &s->db;
+    const struct cb_policies *to = &s->policies;
+    struct cb_policies from = {0};
+    if (history_db_run(db, SQL_READ_STATE, "") &&
+        cb_policies_decode(&from, history_db_bytes(db, 5)) != CB_POLICIES_OK) {
+        history_db_fail(db, "its policies are corrupt");
+    }
+    uint64_t *since_ms = cb_calloc(to->n + 1, sizeof(*since_ms));
+    for (uint32_t i = 0; i < from.n + to->n && history_db_is_ok(db); i++) {
+        struct cb_span pattern = i < from.n ? from.all[i].pattern : to->all[i - from.n].pattern;
+        const struct cb_policy_value *keep = keep_of(to, pattern);
+        if (keep != NULL) {
+            since_ms[keep->owner] =
+                cb_max(since_ms[keep->owner], history_kept_since_ms(db, &from, pattern, at_ms));
+        }
+    }
+    (void)history_db_run(db, SQL_DELETE_PATTERNS, "");
+    for (uint32_t i = 0; i < to->n; i++) {
+        if (to->all[i].values[CB_POLICY_KEEP].n > 0) {
+            (void)history_db_run(db, SQL_WRITE_PATTERN, "sn", to->all[i].pattern, since_ms[i]);
+        }
+    }
+    (void)history_db_run(db, SQL_WRITE_POLICIES, "s", cb_buf_span(&to->bytes));
+    s->are_policies_stored = true;
+    cb_free(since_ms);
+    cb_policies_fini(&from);
+}
+
+/* ---- records of jobs that seem to exist ---- */
+
+/* Strips a record whose `keep` is gone, and adds `end` unless it is NULL. */
+static void revise(struct history_store *s, uint64_t id, const struct history_item *end)
+{
+    struct history_db *db = &s->db;
+    struct history_record r;
+    bool has_end = end != NULL && history_db_run(db, SQL_READ_DONE, "n", id);
+    if (!history_db_run(db, SQL_READ_OPEN, "n", id) || !history_db_read_record(db, &r)) {
+        return;
+    }
+    if (history_keep_ms(&s->policies, r.kept_in) == 0) {
+        history_record_strip(&r);
+    }
+    if (end != NULL) {
+        history_record_apply(&r, end);
+    }
+    (void)history_db_run(db, SQL_DELETE_OPEN, "n", id);
+    if (r.fields.n_steps > 0 && !has_end) {
+        history_db_write_record(db, &r);
+    }
+}
+
+/* No event reports the end of a job without `keep`, or an end during a gap. */
+void history_check_open(struct history_store *s, struct history_task *t)
+{
+    struct history_db *db = &s->db;
+    bool is_stale[HISTORY_CHECKS_MAX];
+    /* Later ends take the positions from this stamp on. */
+    struct history_item end = {.step = CB_STEP_MISSED_END, .at_us = s->place.last.stamp_ns / 1000};
+    for (uint32_t i = 0; i < t->n_ids; i++) {
+        do {
+            end.at_us = cb_max(end.at_us, 2) - 1;
+        } while (end.at_us > 1 && history_db_run(db, SQL_IS_TAKEN, "n", end.at_us));
+        revise(s, t->ids[i], &end);
+    }
+    t->n_ids = 0;
+    for (bool has_row =
+             history_db_run(db, SQL_LIST_OPEN, "nn", s->checked_id, (uint64_t)HISTORY_CHECKS_MAX);
+         has_row; has_row = history_db_next(db)) {
+        struct cb_span kept_in = history_db_bytes(db, 1);
+        is_stale[t->n_ids] = kept_in.len > 0 && history_keep_ms(&s->policies, kept_in) == 0;
+        t->ids[t->n_ids++] = history_db_number(db, 0);
+    }
+    s->checked_id = t->n_ids == HISTORY_CHECKS_MAX ? t->ids[t->n_ids - 1] : 0;
+    for (uint32_t i = 0; i < t->n_ids; i++) {
+        if (is_stale[i]) {
+            revise(s, t->ids[i], NULL);
+        }
+    }
+}
+
+/* ---- finished jobs ---- */
+
+bool history_expire(struct history_store *s, uint64_t now_ms)
+{
+    struct history_db *db = &s->db;
+    uint64_t left = EXPIRE_RECORDS_MAX;
+    for (unsigned n = 0; n < EXPIRE_TUBES_MAX; n++) {
+        char name[CB_TUBE_NAME_MAX];
+        bool has_tube =
+            history_db_run(db, SQL_NEXT_TUBE, "s", cb_span(s->expired_tube, s->expired_tube_len));
+        struct cb_span tube = has_tube ? history_db_bytes(db, 0) : CB_SPAN_NULL;
+        if (tube.len == 0 || tube.len > sizeof(name)) {
+            s->expired_tube_len = 0;
+            return false;
+        }
+        tube.ptr = memcpy(name, tube.ptr, tube.len);
+        uint64_t keep_ms = history_keep_ms(&s->policies, tube);
+        uint64_t below = keep_ms > 0 ? cb_excess(now_ms, keep_ms) * 1000 : INT64_MAX;
+        (void)history_db_run(db, SQL_EXPIRE, "snn", tube, below, left);
+        left = cb_excess(left, history_db_changes(db));
+        if (left == 0) {
+            return true;
+        }
+        memcpy(s->expired_tube, name, tube.len);
+        s->expired_tube_len = tube.len;
+    }
+    return false;
+}
+
+/* Finished jobs go first. Returns false if there is no record. */
+static bool drop_oldest(struct history_store *s)
+{
+    struct history_db *db = &s->db;
+    uint64_t last =
+        history_db_run(db, SQL_OLDEST_DONE, "n", TRIM_RECORDS) ? history_db_number(db, 0) : 0;
+    (void)history_db_run(db, last != 0 ? SQL_TRIM_DONE : SQL_TRIM_OPEN, "n",
+                         last != 0 ? last : TRIM_RECORDS);
+    uint64_t until_ms = last != 0 ? last / 1000 : s->place.last.stamp_ns / CB_NS_PER_MS;
+    uint64_t n = history_db_changes(db);
+    s->place.since_ms = n > 0 ? cb_max(s->place.since_ms, until_ms + 1) : s->place.since_ms;
+    s->counters.dropped += n;
+    return n > 0;
+}
+
+static uint64_t used_pages(struct history_db *db)
+{
+    return cb_excess(history_db_value(db, SQL_PAGES), history_db_value(db, SQL_FREE_PAGES));
+}
+
+bool history_trim(struct history_store *s, uint64_t bytes_max)
+{
+    struct history_db *db = &s->db;
+    uint64_t pages_max = (bytes_max - cb_min(bytes_max / 2, LOG_BYTES_MAX)) /
+                         cb_max(history_db_value(db, SQL_PAGE_SIZE), 1);
+    unsigned rounds = 0;
+    while (rounds < TRIM_ROUNDS_MAX && used_pages(db) > pages_max && drop_oldest(s)) {
+        rounds++;
+    }
+    /* Some free pages stay, because new records would need them again at once. */
+    uint64_t pages = history_db_value(db, SQL_PAGES);
+    uint64_t free_pages = history_db_value(db, SQL_FREE_PAGES);
+    bool shrinks = free_pages > FREE_PAGES_MIN &&
+                   (pages > pages_max + pages_max / 64 || free_pages > pages / 4);
+    bool has_row = shrinks && history_db_run(db, SQL_SHRINK, "");
+    while (has_row) { /* it frees a page in each step */
+        has_row = history_db_next(db);
+    }
+    return rounds == TRIM_ROUNDS_MAX || shrinks;
+}

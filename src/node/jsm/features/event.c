@@ -1,0 +1,153 @@
+#include "node/jsm/features/event.h"
+
+#include "common/base/cb_peer.h"
+#include "node/jsm/features/failure.h"
+#include "node/jsm/features/group.h"
+#include "node/jsm/features/policy.h"
+
+/* The step for a job that has entered a state. The end of a run has its own event. */
+static const uint8_t entering_steps[JSM_TRANSITION_END] = {
+    [JSM_BY_PUT] = CB_STEP_PUT,
+    [JSM_BY_RESTORE] = CB_STEP_RESTORED,
+    [JSM_BY_UPDATE] = CB_STEP_UPDATED,
+    [JSM_BY_RESERVE] = CB_STEP_RESERVED,
+    [JSM_BY_RESERVE_JOB] = CB_STEP_RESERVED,
+    [JSM_BY_BULK_REQUEUE] = CB_STEP_DISCONNECTED,
+    [JSM_BY_EXHAUST] = CB_STEP_EXHAUSTED,
+    [JSM_BY_OPERATOR_BURY] = CB_STEP_BURIED_BY_OTHER,
+    [JSM_BY_DEAD_LETTER] = CB_STEP_DEAD_LETTERED,
+    [JSM_BY_KICK] = CB_STEP_KICKED,
+    [JSM_BY_OPERATOR_KICK] = CB_STEP_KICKED,
+    [JSM_BY_REDRIVE] = CB_STEP_REDRIVEN,
+};
+
+/* The step for the end of a run or of the job. */
+static const uint8_t ending_steps[JSM_TRANSITION_END] = {
+    [JSM_BY_RELEASE] = CB_STEP_RELEASED,           [JSM_BY_BURY] = CB_STEP_BURIED,
+    [JSM_BY_TIMEOUT] = CB_STEP_TIMED_OUT,          [JSM_BY_DISCONNECT] = CB_STEP_DISCONNECTED,
+    [JSM_BY_PROXY_LOST] = CB_STEP_CONNECTION_LOST, [JSM_BY_DELETE] = CB_STEP_DELETED_BY_OTHER,
+    [JSM_BY_CLEAR] = CB_STEP_DELETED_BY_OTHER,     [JSM_BY_EXPIRE] = CB_STEP_EXPIRED,
+    [JSM_BY_SUPERSEDE] = CB_STEP_SUPERSEDED,
+};
+
+void jsm_events_init(struct jsm *m)
+{
+    m->listener = cb_account_calloc(&m->memory.jobs, sizeof(*m->listener));
+}
+
+void jsm_events_fini(struct jsm *m)
+{
+    cb_account_free(&m->memory.jobs, m->listener, sizeof(*m->listener));
+}
+
+void jsm_set_listener(struct jsm *m, jsm_event_fn fn, void *data)
+{
+    m->listener->fn = fn;
+    m->listener->data = data;
+}
+
+uint64_t jsm_read_foreign_errors(const struct jsm *m)
+{
+    return m->listener->foreign_errors;
+}
+
+/* A dead letter stays in the history of its origin, unless its new tube has one. */
+static struct cb_span kept_in(const struct jsm_job *j)
+{
+    if (cb_policy_get(j->tube->policy, CB_POLICY_KEEP) != NULL) {
+        return jsm_tube_name(j->tube);
+    }
+    struct cb_span origin = jsm_failure_origin(j);
+    bool is_kept = origin.len > 0 &&
+                   cb_policy_get(jsm_policy_for(j->tube->machine, origin), CB_POLICY_KEEP) != NULL;
+    return is_kept ? origin : CB_SPAN_NULL;
+}
+
+static struct jsm_event event_of(const struct jsm_job *j, enum cb_step step)
+{
+    return (struct jsm_event){.step = step,
+                              .id = j->id,
+                              .attempt = j->reserves,
+                              .tube = jsm_tube_name(j->tube),
+                              .kept_in = kept_in(j),
+                              .group = jsm_group_name_of(j),
+                              .body = jsm_body_span(j->body),
+                              .created_ns = j->created_ns,
+                              .pri = j->pri};
+}
+
+static void send(const struct jsm *m, struct jsm_event *event, const struct jsm_conn *worker)
+{
+    event->now_ns = m->now_ns;
+    if (worker != NULL) {
+        event->worker = cb_peer_address(worker->peer);
+        event->host = cb_peer_host(worker->peer);
+    }
+    if (m->listener->fn != NULL) {
+        m->listener->fn(m->listener->data, event);
+    }
+}
+
+/* A redrive is always reported, because it can take a job out of the tubes with `keep`. */
+static void report(const struct jsm_job *j, enum cb_step step)
+{
+    const struct jsm *m = j->tube->machine;
+    if (m->policies->set.n > 0 && step != CB_STEP_NONE &&
+        (kept_in(j).len > 0 || step == CB_STEP_REDRIVEN)) {
+        struct jsm_event event = event_of(j, step);
+        send(m, &event, step == CB_STEP_RESERVED ? j->holder : NULL);
+    }
+}
+
+/* A redrive restarts `reserves`, but counts as a kick. */
+static bool held_last(const struct jsm_conn *c, const struct jsm_job *j)
+{
+    return j->holder == c || (c->latest_job == j->id && c->latest_reserves == j->reserves &&
+                              c->latest_kicks == j->kicks);
+}
+
+void jsm_event_job_entered(struct jsm_job *j, enum jsm_transition why)
+{
+    if (j->holder != NULL) {
+        j->holder->latest_job = j->id;
+        j->holder->latest_reserves = j->reserves;
+        j->holder->latest_kicks = j->kicks;
+    }
+    report(j, (enum cb_step)entering_steps[why]);
+}
+
+void jsm_event_run_ending(const struct jsm_job *j, enum jsm_transition why)
+{
+    report(j, (enum cb_step)ending_steps[why]);
+}
+
+void jsm_event_conn_deleting(const struct jsm_conn *c, const struct jsm_job *j)
+{
+    c->session->machine->listener->is_worker_deleting = held_last(c, j);
+}
+
+void jsm_event_job_deleted(const struct jsm_job *j, enum jsm_transition why)
+{
+    bool is_by_worker = why == JSM_BY_DELETE && j->tube->machine->listener->is_worker_deleting;
+    report(j, is_by_worker ? CB_STEP_DELETED : (enum cb_step)ending_steps[why]);
+}
+
+void jsm_event_error(const struct jsm_conn *c, const struct cb_command *cmd)
+{
+    const struct jsm *m = c->session->machine;
+    const struct jsm_job *j = jsm_job_get(m, cmd->id);
+    if (cmd->body.len == 0) {
+        return; /* the leader has left it out */
+    }
+    if (j != NULL ? !held_last(c, j) : c->latest_job != cmd->id) {
+        m->listener->foreign_errors++;
+        return;
+    }
+    /* Laravel deletes a job before it reports its last exception. */
+    struct jsm_event event = j != NULL ? event_of(j, CB_STEP_ERROR)
+                                       : (struct jsm_event){.step = CB_STEP_ERROR,
+                                                            .id = cmd->id,
+                                                            .attempt = c->latest_reserves};
+    event.text = cmd->body;
+    send(m, &event, c);
+}

@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""No client notices a history whose disk is full or hangs, and it yields its space to jobs. Needs root."""
+
+import subprocess
+import time
+
+from cbtest import generator, testing
+from cbtest.cluster import Cluster
+from cbtest.small_disks import Disk
+from cbtest.testing import check, equal, say, until
+from history import ids, keep, run_job
+
+MIB = 1 << 20
+
+
+def cycles(c, seconds, body=4000):
+    """Returns the longest wait of a put in ms. The generator fails if a command does."""
+    figures = generator.run(c.bin, c.listen, "cycle", "--rate", 1000, "--body", body, "--time", f"{seconds}s")
+    return figures["commands"]["put"]["p99_9_us"] / 1000
+
+
+def it_hangs_or_fills(options):
+    with Cluster(options, "hangs", nodes=1) as c, Disk(c.dir, "small", 32) as disk:
+        (c.data["n1"] / "history").symlink_to(disk.base)
+        keep(c, "*", "keep=1h")
+        say(f"on a disk that fills: {cycles(c, 12):.0f} ms")
+        check(c.counter("n1", "history_restarts") > 0, "the disk has not filled")
+        until("a new file", 30, lambda: c.counter("n1", "history_file_bytes") > 0)
+        dropped = c.counter("n1", "history_dropped")
+        subprocess.run(["fsfreeze", "--freeze", disk.base], check=True)
+        try:
+            say(f"on a disk that hangs: {(longest := cycles(c, 6)):.0f} ms")
+            check(longest < 1000 and c.counter("n1", "history_dropped") > dropped, "the history held clients up")
+            check(c.counter("n1", "history_memory_bytes") < 24 * MIB, "its memory is not limited")
+            c.tool("jobs", "--finished", c.via_nodes, code=1)
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", disk.base], check=True)
+        with c.client() as client:
+            until("new records", 30, lambda: [run_job(client, b"x")] == ids(c, "default", "-n", 1), every=0.5)
+        c.stop_all()
+
+
+def capacity(c):
+    with c.client() as client:
+        count = 0
+        while client.ask("put 0 0 1 60000\r\n" + "x" * 60000, r"INSERTED \d+|OUT_OF_MEMORY")[0] != "OUT_OF_MEMORY":
+            count += 1
+            time.sleep(0.002)  # 30 MB a second
+        return count
+
+
+def it_yields_to_jobs(options):
+    counts = []
+    for has_history in False, True:
+        with Cluster(options, "yields", "--reserve-space", "64m", nodes=1, disks=True, disk_mib=512) as c:
+            keep(c, "*" if has_history else "unused", "keep=1h")
+            cycles(c, 20)
+            say(f"the history has {c.counter('n1', 'history_file_bytes') // MIB} MiB")
+            counts.append(capacity(c))
+            equal(c.counter("n1", "history_file_bytes"), 0, "its size on a full disk")
+    check(counts[1] >= 0.97 * counts[0], f"jobs without and with a history: {counts}")
+
+
+if __name__ == "__main__":
+    testing.isolate()
+    testing.main([it_hangs_or_fills, it_yields_to_jobs])

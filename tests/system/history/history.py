@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+"""The history says what happened to a job, with its worker's error text, and never disturbs a client."""
+
+import os
+import signal
+import socket
+
+from cbtest import releases, testing
+from cbtest.beanstalk import Client
+from cbtest.cluster import Cluster
+from cbtest.ports import free_address
+from cbtest.service import Service
+from cbtest.testing import check, equal, until
+
+HOSTILE = b"App\\Mail: \x1b[2Jcaf\xc3\xa9 \xff\n\tat line 7"
+
+
+def keep(c, *words):
+    until("feature level 7", 30, lambda: c.tool("policy", "set", *words, c.via_nodes, code=None).returncode == 0)
+
+
+def send_error(client, job, text):
+    used = client.list_tube_used()
+    client.use("coolbeans.errors")
+    equal(client.put(b"error %d %s" % (job, text)), job, "the id in the reply")
+    client.use(used)
+
+
+def run_job(client, body):
+    job = client.put(body)
+    client.delete(client.reserve_job(job)[0])
+    return job
+
+
+def finished(c, *words):
+    return c.tool.json("jobs", "--finished", *words, c.via_nodes)
+
+
+def ids(c, *words):
+    return [job["id"] for job in finished(c, *words)["jobs"]]
+
+
+def show(c, job):
+    return c.tool.json("show", job, c.via_proxy)
+
+
+def a_job_is_explained(options):
+    with Cluster(options, "explained", nodes=1) as c, c.client() as client:
+        keep(c, "mail*", "keep=1h", "group=json:tenant", "max-attempts=2", "dead-letter=dead")
+        client.use("mail")
+        sent = [run_job(client, b'{"tenant":%d,"order":"order-%d"}' % (7 + n % 2 * 63, n)) for n in range(4)]
+        failed = client.put(b"x" * 5000)
+        for text in b"first try", HOSTILE:
+            client.reserve_job(failed)
+            send_error(client, failed, text)
+            client.release(failed)
+        client.use("other")
+        unrecorded = run_job(client, b"private")
+
+        equal(ids(c), sent[::-1], "finished jobs")
+        equal(ids(c, "mail", "--grep", "order-2"), [sent[2]], "jobs with a text")
+        for words in ["--where", "tenant=7"], ["--group", 7], ["--group", 7, "--since", "1m"]:
+            equal(ids(c, "mail", "--sort", "oldest", *words), sent[::2], f"jobs for {words}")
+        equal((ids(c, "--until", "1m"), ids(c, "--since", "2100-01-01")), ([], []), "jobs of other times")
+        equal(ids(c, "--start", finished(c, "-n", 1)["next"]), sent[2::-1], "the next page")
+        c.tool("show", unrecorded, c.via_proxy, code=1)
+        c.tool("jobs", "other", "--finished", c.via_nodes, code=1)
+
+        done = show(c, sent[0])
+        equal([step["step"] for step in done["timeline"]], ["put", "reserved", "deleted"], "the steps")
+        equal((done["end"], done["timeline"][1]["host"]), ("deleted", socket.gethostname()[:40]), "end and host")
+        equal(c.tool.text("show", sent[0], "--raw", c.via_proxy), done["body"], "the raw body")
+
+        listed = c.tool.json("jobs", "--failed", "--grep", "at line 7", c.via_nodes)["jobs"]
+        equal([job["error"] for job in listed], [HOSTILE.decode(errors="replace")], "the failed job's error")
+        for words in ["show", failed, c.via_proxy], ["jobs", "--failed", c.via_nodes]:
+            text = c.tool.text(*words)
+            check("App\\Mail: \\x1b[2Jcafé \\xff" in text and "\x1b" not in text, f"the error in {text!r}")
+        c.tool("redrive", "dead", "--grep", "at line 7", c.via_nodes)
+        c.tool("delete", failed, c.via_proxy)
+        done = show(c, failed)
+        equal([step["step"] for step in done["timeline"]],
+              ["put", *["reserved", "error", "released"] * 2, "dead-lettered", "redriven", "deleted-by-other"],
+              "the steps")
+        equal((len(done["body"]), done["truncated"]), (4096, True), "the start of the body")
+        equal(ids(c, "--grep", "first try"), [failed], "jobs with an earlier error")
+        c.tool("show", failed, "--raw", c.via_proxy, code=1)
+
+        c.tool("policy", "unset", "mail*", c.via_nodes)
+        equal(ids(c), [], "finished jobs without the key")
+        until("no file", 30, lambda: not (c.data["n1"] / "history").exists())
+
+
+def errors_never_fail_a_worker(options):
+    shop = free_address()
+    with Cluster(options, "errors", "--max-jobs", 1, nodes=1, proxies=0) as c:
+        keep(c, "unused", "keep=1s")
+        c.add_proxy("p1")
+        proxy = Service(c, "proxy", c.listen)
+        proxy.configure(nodes=c.addresses(), listen=proxy.address, namespace=f"shop={shop},may=work")
+        proxy.start()
+        producer, worker = c.client(), Client(shop)
+        producer.use("shop/default")
+        job = producer.put(b"x")
+        worker.reserve()
+        worker.use("coolbeans.errors")
+        for body in "", "a job", "error x", "error 0 x", "error 1x":
+            worker.ask(f"put 0 0 1 {len(body)}\r\n{body}", "BAD_FORMAT")
+        long = b"error %d %s" % (job, b"y" * 5_000_000)
+        worker.send(b"put 0 0 1 %d\r\n%s" % (len(long), long[:100_000]))
+        proxy.process.send_signal(signal.SIGUSR2)
+        proxy.wait()
+        proxy.start()
+        worker.ask(long[100_000:].decode(), f"INSERTED {job}")
+        worker.bury(job)
+        send_error(producer, job, b"of a stranger")
+        equal(producer.stats()["total-jobs"], 1, "jobs")
+        equal(show(c, job)["error"], "y" * 4096, "the error")
+        equal(c.counter("n1", "history_foreign_errors"), 1, "ignored errors")
+        worker.delete(job)
+        equal(ids(c), [], "finished jobs without keep")
+
+
+def it_survives_failures(options):
+    with Cluster(options, "survives") as c, c.client() as client:
+        keep(c, "*", "keep=1h")
+        jobs = [run_job(client, b"a")]
+        since = finished(c, "default")["complete_since_ms"]
+        for end in c.kill, c.stop, c.stop:
+            end(leader := c.leader())
+            jobs += [run_job(client, b"b") for _ in range(20)]
+            c.start(leader)
+            c.wait_caught_up()
+        c.stop(*c.names)
+        c.start(*c.names)
+        c.leader()
+        c.wait_caught_up()
+        found = finished(c, "default", "--limit", 0, "--sort", "oldest")
+        equal([(job["id"], len(job["timeline"])) for job in found["jobs"]], [(job, 3) for job in jobs], "the records")
+        check(found["complete_since_ms"] < since + 500, "the history is no longer complete")
+
+
+def a_broken_file_disturbs_nobody(options):
+    with Cluster(options, "broken") as c, c.client() as client:
+        keep(c, "*", "keep=1h")
+        jobs = [run_job(client, b"a")]
+        files = {name: c.data[name] / "history/jobs.db" for name in c.names}
+        until("three files", 30, lambda: all(file.exists() for file in files.values()))
+        files["n1"].unlink()
+        c.stop("n2")
+        files["n2"].write_bytes(os.urandom(50_000))
+        c.start("n2")
+        until("new files", 30,
+              lambda: all(c.status(name) and c.counter(name, "history_restarts") for name in ("n1", "n2")))
+        jobs.append(run_job(client, b"b"))
+        c.wait_caught_up()
+        equal(ids(c), jobs[::-1], "the jobs of the member with the longest history")
+        c.stop("n3")
+        c.leader()
+        equal(ids(c, "-n", 1), jobs[1:], "the last job of the others")
+        check(finished(c)["complete_since_ms"] > 0, "they claim to be complete")
+
+
+def an_older_cluster_drops_errors(options):
+    c = Cluster(options, "older", nodes=1)
+    c.bins["n1"] = releases.programs(options, "2a020ae0")
+    with c, c.client() as client:
+        job = client.reserve_job(client.put(b"x"))[0]
+        send_error(client, job, b"boom")
+        client.bury(job)
+        equal([job["id"] for job in c.tool.json("jobs", "--failed", c.via_nodes)["jobs"]], [job], "failed jobs")
+        equal((show(c, job)["state"], client.stats()["total-jobs"]), ("buried", 1), "the only job")
+        c.tool("policy", "set", "*", "keep=1h", c.via_nodes, code=1)
+        c.tool("jobs", "--finished", c.via_nodes, code=1)
+
+
+if __name__ == "__main__":
+    testing.main([a_job_is_explained, errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
+                  an_older_cluster_drops_errors])

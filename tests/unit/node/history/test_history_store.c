@@ -1,0 +1,405 @@
+/* The history's tasks on a real file: replays, gaps, other logs, limits and corruption. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "common/base/cb_rng.h"
+#include "common/sys/cb_file.h"
+#include "common/sys/cb_log.h"
+#include "node/history/history_task.h"
+
+#define KEEP_S 1000
+
+static struct rig {
+    char dir[64], folder[96], file[128];
+    struct history_store *store;
+    struct history_task task;
+    struct history_mark last;
+    uint64_t salt; /* of the digests */
+    struct wire_history_page page;
+} rig, *const r = &rig;
+
+static void set_keep(uint64_t seconds)
+{
+    const struct cb_policy p = {.pattern = cb_span_str("t*"),
+                                .values[CB_POLICY_KEEP] = {.is_set = true, .n = seconds}};
+    cb_buf_clear(&r->task.policies);
+    cb_policy_encode(&r->task.policies, &p);
+    r->task.has_policies = true;
+}
+
+static void run(void)
+{
+    r->task.now_ms = r->last.stamp_ns / CB_NS_PER_MS;
+    history_store_run(r->store, &r->task);
+    r->task.from = r->last;
+    r->task.has_policies = false;
+    r->task.n_ids = 0; /* all jobs still exist */
+    cb_buf_clear(&r->task.batch);
+}
+
+/* Entry N has the time N seconds. */
+static struct history_mark mark_at(uint64_t index)
+{
+    return (struct history_mark){index, index + r->salt, index * CB_NS_PER_S};
+}
+
+/* Starts a process whose state machine is at that entry. */
+static void restart_at(uint64_t index)
+{
+    history_store_destroy(r->store);
+    r->store = history_store_create(r->dir);
+    r->task.from = r->last = mark_at(index);
+    r->task.has_policies = true;
+}
+
+static void end_entry(void)
+{
+    r->last = mark_at(r->last.index + 1);
+    history_batch_add_mark(&r->task.batch, r->last);
+}
+
+static void add(struct jsm_event e)
+{
+    history_batch_add_event(&r->task.batch, &e, (r->last.index + 1) * 1000000, true);
+    end_entry();
+}
+
+static struct jsm_event event(uint64_t id, enum cb_step step, const char *text)
+{
+    return (struct jsm_event){.step = step,
+                              .id = id,
+                              .attempt = 1,
+                              .tube = cb_span_str("t"),
+                              .kept_in = cb_span_str("t"),
+                              .body = cb_span_str(step == CB_STEP_ERROR ? "body" : text),
+                              .text = cb_span_str(step == CB_STEP_ERROR ? text : "")};
+}
+
+static void step(uint64_t id, enum cb_step kind)
+{
+    add(event(id, kind, "body"));
+}
+
+static void finish_job(uint64_t id, const char *body)
+{
+    add(event(id, CB_STEP_PUT, body));
+    add(event(id, CB_STEP_DELETED, body));
+}
+
+static bool ask(struct history_question *q)
+{
+    r->task.question = q;
+    run();
+    r->task.question = NULL;
+    wire_history_page_fini(&r->page);
+    assert_true(!q->is_answered ||
+                wire_history_page_decode(&r->page, cb_buf_span(&q->page)) == WIRE_OK);
+    cb_buf_fini(&q->page);
+    return q->is_answered;
+}
+
+static uint32_t list(void)
+{
+    assert_true(ask(&(struct history_question){.query = {.tube = "t", .limit = WIRE_RECORDS_MAX}}));
+    return r->page.n_records;
+}
+
+/* Returns the number of its steps, or 0 if it has no record. */
+static uint32_t look_up(uint64_t id, bool exists)
+{
+    assert_true(
+        ask(&(struct history_question){.query = {.ids = {id}, .n_ids = 1}, .exists = {exists}}));
+    return r->page.n_records > 0 ? r->page.records[0].n_steps : 0;
+}
+
+static int setup(CB_UNUSED void **state)
+{
+    rig = (struct rig){.dir = "/tmp/cb-history-XXXXXX",
+                       .task = {.cluster = 7, .bytes_max = 64 * CB_MIB, .does_upkeep = true}};
+    assert_non_null(mkdtemp(r->dir));
+    (void)snprintf(r->folder, sizeof(r->folder), "%s/history", r->dir);
+    (void)snprintf(r->file, sizeof(r->file), "%s/jobs.db", r->folder);
+    r->store = history_store_create(r->dir);
+    set_keep(KEEP_S);
+    run();
+    return 0;
+}
+
+static int teardown(CB_UNUSED void **state)
+{
+    history_store_destroy(r->store);
+    cb_buf_fini(&r->task.batch);
+    cb_buf_fini(&r->task.policies);
+    wire_history_page_fini(&r->page);
+    (void)unlink(r->file);
+    (void)rmdir(r->folder);
+    return rmdir(r->dir);
+}
+
+static void a_job_is_recorded_across_batches(CB_UNUSED void **state)
+{
+    step(1, CB_STEP_PUT);
+    assert_int_equal(look_up(1, true), 1);
+    step(1, CB_STEP_RESERVED);
+    assert_int_equal(list(), 0);
+    step(1, CB_STEP_DELETED);
+    assert_int_equal(list(), 1);
+    assert_int_equal(r->page.records[0].n_steps, 3);
+    assert_int_equal(r->page.records[0].steps[2].at_ms, 3000);
+    assert_true(cb_span_eq(r->page.records[0].body, cb_span_str("body")));
+    assert_int_equal(r->page.complete_since_ms, 0);
+    assert_int_equal(look_up(1, true), 0);
+}
+
+static void a_replay_doubles_nothing(CB_UNUSED void **state)
+{
+    step(1, CB_STEP_PUT);
+    step(1, CB_STEP_RESERVED);
+    step(1, CB_STEP_RELEASED);
+    run();
+    restart_at(1);
+    step(1, CB_STEP_RESERVED);
+    assert_false(ask(&(struct history_question){0}));
+    step(1, CB_STEP_RELEASED);
+    step(1, CB_STEP_EXPIRED);
+    assert_int_equal(look_up(1, false), 4);
+    assert_int_equal(r->page.complete_since_ms, 0);
+}
+
+static void a_gap_ends_its_completeness(CB_UNUSED void **state)
+{
+    finish_job(1, "a");
+    step(2, CB_STEP_PUT);
+    run();
+    restart_at(10);
+    r->task.ids[r->task.n_ids++] = 2;
+    assert_int_equal(list(), 2);
+    assert_int_equal(r->page.records[0].steps[1].kind, CB_STEP_MISSED_END);
+    assert_int_equal(r->page.complete_since_ms, 10001);
+    r->task.from = r->last = mark_at(20); /* as after dropped events */
+    (void)list();
+    assert_int_equal(r->page.complete_since_ms, 20001);
+}
+
+static void another_log_or_cluster_starts_empty(CB_UNUSED void **state)
+{
+    finish_job(1, "a");
+    run();
+    r->salt = 1;
+    restart_at(1);
+    end_entry();
+    assert_int_equal(list(), 0);
+    finish_job(2, "b");
+    assert_int_equal(list(), 1);
+    r->task.cluster++;
+    restart_at(r->last.index);
+    assert_int_equal(list(), 0);
+}
+
+static void a_new_job_does_not_get_the_record_of_its_id(CB_UNUSED void **state)
+{
+    struct jsm_event other = event(1, CB_STEP_RESERVED, "other");
+    other.created_ns = CB_NS_PER_S;
+    step(1, CB_STEP_PUT);
+    run();
+    assert_true(ask(&(struct history_question){
+        .query = {.ids = {1}, .n_ids = 1}, .exists = {true}, .created_ms = {1000}}));
+    assert_int_equal(r->page.n_records, 0);
+    add(other);
+    other.step = CB_STEP_DELETED;
+    add(other);
+    assert_int_equal(look_up(1, false), 2);
+}
+
+static bool file_has(const char *text)
+{
+    struct cb_buf bytes = CB_BUF_NULL;
+    restart_at(r->last.index); /* which merges the write-ahead log */
+    (void)!cb_file_read(r->file, CB_MIB, &bytes);
+    bool has_text = cb_buf_len(&bytes) > 0 &&
+                    memmem(bytes.base, cb_buf_len(&bytes), text, strlen(text)) != NULL;
+    cb_buf_fini(&bytes);
+    return has_text;
+}
+
+static void records_go_with_their_time_or_their_key(CB_UNUSED void **state)
+{
+    set_keep(3);
+    finish_job(1, "first-secret");
+    assert_int_equal(list(), 1);
+    assert_true(file_has("first-secret"));
+    finish_job(2, "second-secret");
+    add(event(3, CB_STEP_PUT, "third-secret"));
+    end_entry();
+    assert_int_equal(list(), 1);
+    assert_false(file_has("first-secret"));
+    set_keep(0);
+    run();
+    assert_int_not_equal(access(r->file, F_OK), 0);
+}
+
+static void a_longer_keep_is_not_complete_at_once(CB_UNUSED void **state)
+{
+    set_keep(2);
+    for (uint64_t id = 1; id <= 5; id++) {
+        finish_job(id, "a");
+        run();
+    }
+    set_keep(KEEP_S);
+    (void)list();
+    assert_int_equal(r->page.complete_since_ms, 8000);
+}
+
+static void without_keep_only_errors_stay_while_the_job_exists(CB_UNUSED void **state)
+{
+    struct jsm_event error = event(1, CB_STEP_ERROR, "boom");
+    error.kept_in = CB_SPAN_NULL;
+    add(error);
+    assert_int_equal(look_up(1, true), 1);
+    assert_int_equal(r->page.records[0].body.len, 0);
+    assert_int_equal(look_up(1, false), 0);
+    r->task.ids[r->task.n_ids++] = 1;
+    run();
+    assert_false(file_has("boom"));
+}
+
+static void an_error_after_the_end_needs_the_last_attempt(CB_UNUSED void **state)
+{
+    finish_job(1, "a");
+    run();
+    add((struct jsm_event){.step = CB_STEP_ERROR, .id = 1, .attempt = 2, .text = cb_span_str("x")});
+    assert_int_equal(look_up(1, false), 2);
+    add((struct jsm_event){.step = CB_STEP_ERROR, .id = 1, .attempt = 1, .text = cb_span_str("x")});
+    add((struct jsm_event){.step = CB_STEP_ERROR, .id = 2, .attempt = 1, .text = cb_span_str("x")});
+    assert_int_equal(look_up(1, false), 3);
+    assert_int_equal(list(), 1);
+}
+
+static void a_long_life_keeps_its_first_and_last_steps(CB_UNUSED void **state)
+{
+    step(1, CB_STEP_PUT);
+    for (unsigned i = 0; i < 100; i++) {
+        add(event(1, CB_STEP_ERROR, "boom"));
+    }
+    step(1, CB_STEP_DELETED);
+    assert_int_equal(look_up(1, false), WIRE_RECORD_STEPS_MAX);
+    const struct wire_record *record = &r->page.records[0];
+    assert_int_equal(record->steps_dropped, 102 - WIRE_RECORD_STEPS_MAX);
+    assert_int_equal(record->steps[0].kind, CB_STEP_PUT);
+    assert_int_equal(record->steps[WIRE_RECORD_STEPS_MAX - 1].kind, CB_STEP_DELETED);
+}
+
+static void at_its_size_the_oldest_finished_jobs_go(CB_UNUSED void **state)
+{
+    static char body[CB_HISTORY_TEXT_MAX];
+    memset(body, 'x', sizeof(body) - 1);
+    r->task.bytes_max = HISTORY_BYTES_MIN;
+    set_keep(100000);
+    step(1, CB_STEP_PUT);
+    for (uint64_t id = 2; id <= 3000; id++) {
+        finish_job(id, body);
+        if (id % 50 == 0) {
+            run();
+            assert_true(r->task.counters.file_bytes <= HISTORY_BYTES_MIN);
+        }
+    }
+    assert_int_equal(look_up(1, true), 1);
+    assert_int_equal(look_up(2, false), 0);
+    assert_int_equal(look_up(3000, false), 2);
+    uint64_t first_id = (r->page.complete_since_ms + 999) / 1000 / 2;
+    assert_true(first_id > 2 && r->task.counters.restarts == 0);
+    assert_int_equal(look_up(first_id + 1, false), 2);
+    r->task.bytes_max = 0;
+    run();
+    assert_int_not_equal(access(r->file, F_OK), 0);
+}
+
+/* It may lose any record, but must not show a wrong one, and must work again afterwards. */
+static void a_corrupt_file_is_replaced(CB_UNUSED void **state)
+{
+    struct cb_rng rng;
+    uint64_t restarts = 0;
+    cb_rng_init(&rng, 1);
+    for (uint64_t id = 1; id <= 40; id++) {
+        struct stat st;
+        finish_job(id, "body");
+        run();
+        restart_at(r->last.index);
+        FILE *file = fopen(r->file, "r+");
+        if (file == NULL) {
+            continue; /* the last write has found the previous damage */
+        }
+        assert_int_equal(stat(r->file, &st), 0);
+        for (unsigned i = 0; i < 8; i++) { /* the ends of a page hold its data */
+            long page = (long)cb_rng_below(&rng, (uint64_t)st.st_size / 8192);
+            long at = (long)cb_rng_below(&rng, 64);
+            assert_int_equal(fseek(file, page * 8192 + (i % 2 == 0 ? at : 8191 - at), SEEK_SET), 0);
+            assert_int_not_equal(fputc((int)cb_rng_below(&rng, 256), file), EOF);
+        }
+        assert_int_equal(fclose(file), 0);
+        (void)ask(&(struct history_question){.query.limit = WIRE_RECORDS_MAX});
+        for (uint32_t i = 0; i < r->page.n_records; i++) {
+            assert_true(cb_span_eq(r->page.records[i].body, cb_span_str("body")));
+        }
+        restarts += r->task.counters.restarts;
+        run();
+    }
+    assert_true(restarts > 0);
+    (void)unlink(r->file);
+    r->task.from = r->last = mark_at(r->last.index + 10);
+    run();
+    r->task.from = r->last = mark_at(r->last.index + 10);
+    finish_job(100, "body");
+    assert_int_equal(list(), 1);
+}
+
+/* To make the example again, run this with CB_STORE_EXAMPLE=1. */
+static void a_file_of_version_1_opens(CB_UNUSED void **state)
+{
+    struct cb_buf bytes = CB_BUF_NULL;
+    bool makes = getenv("CB_STORE_EXAMPLE") != NULL;
+    finish_job(1, makes ? "stored" : "overwritten");
+    step(2, CB_STEP_PUT);
+    add(event(2, CB_STEP_ERROR, "boom"));
+    run();
+    restart_at(r->last.index);
+    assert_int_equal(cb_file_read(makes ? r->file : STORED "/version-1.db", CB_MIB, &bytes), 0);
+    FILE *file = fopen(makes ? STORED "/version-1.db" : r->file, "w");
+    assert_true(file != NULL && fwrite(bytes.base, cb_buf_len(&bytes), 1, file) == 1 &&
+                fclose(file) == 0);
+    cb_buf_fini(&bytes);
+    assert_int_equal(list(), 1);
+    assert_true(cb_span_eq(r->page.records[0].body, cb_span_str("stored")));
+    assert_int_equal(look_up(2, true), 2);
+    assert_true(cb_span_eq(r->page.records[0].steps[1].text, cb_span_str("boom")));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_job_is_recorded_across_batches),
+        TEST(a_replay_doubles_nothing),
+        TEST(a_gap_ends_its_completeness),
+        TEST(another_log_or_cluster_starts_empty),
+        TEST(a_new_job_does_not_get_the_record_of_its_id),
+        TEST(records_go_with_their_time_or_their_key),
+        TEST(a_longer_keep_is_not_complete_at_once),
+        TEST(without_keep_only_errors_stay_while_the_job_exists),
+        TEST(an_error_after_the_end_needs_the_last_attempt),
+        TEST(a_long_life_keeps_its_first_and_last_steps),
+        TEST(at_its_size_the_oldest_finished_jobs_go),
+        TEST(a_corrupt_file_is_replaced),
+        TEST(a_file_of_version_1_opens),
+    };
+    cb_log_set_level(CB_LOG_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
