@@ -7,7 +7,8 @@ import subprocess
 from cbtest import ROOT, testing
 from cbtest.testing import until
 
-RUN_UNTIL_STOPPED = {r" work$|^coolbeans work ": 1, "coolbeans dashboard": 3}  # a pattern of the command: the lines to wait for
+# For each pattern of a command, the number of output lines to wait for.
+RUN_UNTIL_STOPPED = {r" work$|^coolbeans work ": 1, "coolbeans dashboard": 3}
 
 
 def isolate():
