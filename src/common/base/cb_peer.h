@@ -18,7 +18,11 @@ static inline bool cb_peer_is_local(const char *peer)
 
 static inline struct cb_span cb_peer_address(const char *peer)
 {
-    return peer != NULL ? cb_span(peer, strcspn(peer, "@")) : CB_SPAN_NULL;
+    if (peer == NULL) {
+        return CB_SPAN_NULL;
+    }
+    const char *at = strchr(peer, '@');
+    return at != NULL ? cb_span(peer, (size_t)(at - peer)) : cb_span_str(peer);
 }
 
 static inline struct cb_span cb_peer_host(const char *peer)
