@@ -1,11 +1,13 @@
 /* Feeds any text to the parsers of what people type: durations, --where, policy files, and a
- * schedule's words and placeholders. What is printed must read back as the same bytes. */
+ * schedule's words and placeholders. What is printed must read back as the same bytes. It also
+ * feeds the text to the reader of frameworks' job bodies. */
 #include "common/base/cb_duration.h"
 #include "common/base/cb_mem.h"
 #include "ctl/client/ctl_policy_text.h"
 #include "ctl/cmd/schedule/placeholders.h"
 #include "ctl/cmd/schedule/words.h"
 #include "ctl/jobs/ctl_filter.h"
+#include "ctl/jobs/ctl_payload.h"
 #include "fuzz/pieces.h"
 
 /* The copy has no spare capacity, so that the sanitizer sees a read beyond its NUL. */
@@ -81,5 +83,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         try_placeholders(first);
     }
     try_policies(cb_span(data, size));
+    CB_ASSERT(ctl_payload_arguments(cb_span(data, size)).len <= CTL_PAYLOAD_TEXT_MAX);
+    CB_ASSERT(ctl_payload_error(cb_span(data, size)).len <= CTL_PAYLOAD_TEXT_MAX);
     return 0;
 }

@@ -118,6 +118,36 @@ void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes)
     }
 }
 
+struct cb_span ctl_text_take_line(struct cb_span *rest)
+{
+    const uint8_t *end = rest->len > 0 ? memchr(rest->ptr, '\n', rest->len) : NULL;
+    struct cb_span line = cb_span(rest->ptr, end != NULL ? (size_t)(end - rest->ptr) : rest->len);
+    *rest = end != NULL ? cb_span(end + 1, rest->len - line.len - 1) : CB_SPAN_NULL;
+    line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+    return line;
+}
+
+bool ctl_text_escape_prose(struct cb_buf *out, struct cb_span line, size_t width)
+{
+    while (line.len > 0) {
+        size_t len = 0;
+        while (len < line.len && line.ptr[len] != '\\' && line.ptr[len] != '\t') {
+            len++;
+        }
+        if (!ctl_text_escape(out, cb_span(line.ptr, len), width) ||
+            (len < line.len && width <= len)) {
+            return false;
+        }
+        if (len == line.len) {
+            return true;
+        }
+        cb_buf_append_str(out, line.ptr[len] == '\t' ? " " : "\\");
+        line = cb_span(line.ptr + len + 1, line.len - len - 1);
+        width -= len + 1;
+    }
+    return true;
+}
+
 struct cb_span ctl_text_whole_characters(struct cb_span start, uint64_t size)
 {
     for (size_t n = 1; start.len < size && n <= 3 && n <= start.len; n++) {

@@ -18,6 +18,11 @@ bool ctl_text_escape(struct cb_buf *out, struct cb_span bytes, size_t width);
 /* The same for all of it, keeping its line ends. A JSON text also keeps its backslashes: JSON has
  * no \x, so the escapes stay unambiguous. */
 void ctl_text_escape_lines(struct cb_buf *out, struct cb_span bytes);
+/* The same as ctl_text_escape, but backslashes stay single and tabs become spaces: class names and
+ * paths are hard to read and to search otherwise. */
+bool ctl_text_escape_prose(struct cb_buf *out, struct cb_span line, size_t width);
+/* Takes the first line off `rest`, and returns it without its end. */
+struct cb_span ctl_text_take_line(struct cb_span *rest);
 /* The start of a body of `size` bytes, without a last character that was cut in two. */
 struct cb_span ctl_text_whole_characters(struct cb_span start, uint64_t size);
 /* The start of a body of `size` bytes, escaped, with "..." when there is more. */

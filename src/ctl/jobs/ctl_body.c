@@ -21,8 +21,7 @@ static const struct {
     {"{\"class\":", ":"},                                  /* Backburner */
 };
 
-/* Returns what follows the first `text`, or CB_SPAN_NULL if there is none. */
-static struct cb_span after(struct cb_span s, const char *text)
+struct cb_span ctl_body_after(struct cb_span s, const char *text)
 {
     size_t len = strlen(text);
     const uint8_t *at = s.len > 0 ? memmem(s.ptr, s.len, text, len) : NULL;
@@ -61,7 +60,7 @@ struct ctl_body_type ctl_body_type(struct cb_span start)
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]) && type.name[0] == '\0'; i++) {
         struct cb_span prefix = cb_span_str(forms[i].prefix);
         if (cb_span_eq(cb_span(start.ptr, cb_min(start.len, prefix.len)), prefix)) {
-            type = read_name(after(start, forms[i].marker));
+            type = read_name(ctl_body_after(start, forms[i].marker));
         }
     }
     return type;
@@ -70,7 +69,7 @@ struct ctl_body_type ctl_body_type(struct cb_span start)
 /* Returns what follows the next field of that name and its colon, in JSON or in PHP's format. */
 static struct cb_span value_of(struct cb_span s, const char *field)
 {
-    return after(after(s, field), ":");
+    return ctl_body_after(ctl_body_after(s, field), ":");
 }
 
 uint64_t ctl_body_attempts(struct cb_span start)
@@ -118,12 +117,12 @@ static bool contains_escaped(struct cb_span body, const char *name, size_t backs
         n += copies;
     }
     escaped[n] = '\0';
-    return after(body, escaped).ptr != NULL;
+    return ctl_body_after(body, escaped).ptr != NULL;
 }
 
 bool ctl_body_contains(struct cb_span body, const char *text)
 {
-    return text[0] == '\0' || after(body, text).ptr != NULL ||
+    return text[0] == '\0' || ctl_body_after(body, text).ptr != NULL ||
            (is_class_name(text) &&
             (contains_escaped(body, text, 2) || contains_escaped(body, text, BACKSLASHES_MAX)));
 }

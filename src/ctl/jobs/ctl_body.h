@@ -25,6 +25,8 @@ struct ctl_body_type ctl_body_type(struct cb_span start);
 uint64_t ctl_body_attempts(struct cb_span start);
 struct ctl_body_type ctl_body_transport(struct cb_span start);
 
+/* Returns what follows the first `text`, or CB_SPAN_NULL if there is none. */
+struct cb_span ctl_body_after(struct cb_span s, const char *text);
 /* Returns whether the body contains `text`. A PHP class name also matches its escaped forms. */
 bool ctl_body_contains(struct cb_span body, const char *text);
 

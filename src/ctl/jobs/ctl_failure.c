@@ -42,3 +42,12 @@ struct ctl_failure ctl_failure_of(const struct wire_job_row *job)
     }
     return f;
 }
+
+struct cb_span ctl_failure_error(const struct wire_job_row *job, struct ctl_payload_text *space)
+{
+    if (job->error.len > 0) {
+        return job->error;
+    }
+    *space = ctl_payload_error(job->body);
+    return ctl_payload_span(space);
+}

@@ -7,6 +7,7 @@
 
 #include "common/wire/wire_jobs.h"
 #include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_payload.h"
 
 struct ctl_failure {
     uint64_t attempts;
@@ -18,5 +19,7 @@ struct ctl_failure {
 uint32_t ctl_failure_body_bytes(const struct wire_tube_row *tube);
 /* The row should have CTL_BODY_FAILURE_BYTES of the body. */
 struct ctl_failure ctl_failure_of(const struct wire_job_row *job);
+/* Returns the worker's last error text, or else the one in the body, for which it uses `space`. */
+struct cb_span ctl_failure_error(const struct wire_job_row *job, struct ctl_payload_text *space);
 
 #endif

@@ -1,7 +1,10 @@
 #include "ctl/jobs/ctl_filter.h"
 
+#include <ctype.h>
+
 #include "ctl/client/ctl_policy_path.h"
 #include "ctl/jobs/ctl_body.h"
+#include "ctl/jobs/ctl_payload.h"
 
 /* People copy the path from a policy. */
 #define JSON_PREFIX "json:"
@@ -40,7 +43,42 @@ void ctl_filter_narrow(const struct ctl_filter *f, struct wire_job_query *query)
 
 bool ctl_filter_needs_bodies(const struct ctl_filter *f)
 {
-    return f->grep != NULL || f->n_fields > 0;
+    return f->grep != NULL || f->n_fields > 0 || f->accepts != NULL;
+}
+
+static bool is_never_escaped(int c)
+{
+    return isalnum(c) || c == '-' || c == '_' || c == '@';
+}
+
+struct cb_span ctl_filter_take_literal(struct cb_span *text)
+{
+    size_t start = 0;
+    while (start < text->len && !is_never_escaped(text->ptr[start])) {
+        start++;
+    }
+    size_t end = start;
+    while (end < text->len && is_never_escaped(text->ptr[end])) {
+        end++;
+    }
+    struct cb_span literal = end > start ? cb_span(text->ptr + start, end - start) : CB_SPAN_NULL;
+    *text = end < text->len ? cb_span(text->ptr + end, text->len - end) : CB_SPAN_NULL;
+    return literal;
+}
+
+/* Decoding is slow, so most bodies are ruled out without it. */
+static bool decoded_contains(struct cb_span body, const char *text)
+{
+    struct cb_span rest = cb_span_str(text);
+    for (struct cb_span part; (part = ctl_filter_take_literal(&rest)).len > 0;) {
+        if (body.len == 0 || memmem(body.ptr, body.len, part.ptr, part.len) == NULL) {
+            return false;
+        }
+    }
+    const struct ctl_payload_text arguments = ctl_payload_arguments(body);
+    const struct ctl_payload_text error = ctl_payload_error(body);
+    return ctl_body_contains(ctl_payload_span(&arguments), text) ||
+           ctl_body_contains(ctl_payload_span(&error), text);
 }
 
 bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body, struct cb_span error)
@@ -53,5 +91,6 @@ bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body, struct 
             return false;
         }
     }
-    return f->grep == NULL || ctl_body_contains(body, f->grep) || ctl_body_contains(error, f->grep);
+    return f->grep == NULL || ctl_body_contains(body, f->grep) ||
+           ctl_body_contains(error, f->grep) || decoded_contains(body, f->grep);
 }

@@ -22,6 +22,9 @@ struct ctl_filter {
     const char *group; /* NULL: any */
     struct ctl_filter_field fields[CB_OPTION_LIST_MAX];
     size_t n_fields;
+    /* NULL: any. It gets a listed job with its body and its error text. */
+    bool (*accepts)(const void *data, const struct wire_job_row *job);
+    const void *data;
 };
 
 /* Adds the condition PATH=VALUE. Returns NULL, or the reason why the text is invalid. */
@@ -29,7 +32,11 @@ const char *ctl_filter_add_field(struct ctl_filter *f, const char *text);
 /* Adds the part of the filter that the leader evaluates to a query. */
 void ctl_filter_narrow(const struct ctl_filter *f, struct wire_job_query *query);
 bool ctl_filter_needs_bodies(const struct ctl_filter *f);
-/* Takes as much of the body as there is. `grep` may also be in the error text. */
+/* Takes the next part of a searched text that every matching job has literally, however its body
+ * is escaped. Returns an empty span at the end. */
+struct cb_span ctl_filter_take_literal(struct cb_span *text);
+/* Takes as much of the body as there is. `grep` may also be in the job's arguments, as
+ * ctl_payload.h shows them, or in the error text. */
 bool ctl_filter_matches(const struct ctl_filter *f, struct cb_span body, struct cb_span error);
 
 #endif

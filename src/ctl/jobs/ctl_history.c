@@ -1,17 +1,18 @@
 #include "ctl/jobs/ctl_history.h"
 
-#include <ctype.h>
+#include <uv.h>
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
-#include "ctl/jobs/ctl_body.h"
 
 /* A member that is further behind the others may be cut off. */
 #define LAG_MAX_MS 1000
 /* Limits the wait for a member whose history hangs. */
 #define PROBE_NS CB_NS_PER_S
+/* A dashboard runs for months, so the member is chosen again after this time. */
+#define CHOICE_NS (10 * CB_NS_PER_S)
 
 struct ctl_history {
     const struct ctl_targets *targets;
@@ -19,7 +20,8 @@ struct ctl_history {
     bool is_open;
     struct wire_history_page page;
     struct cb_buf errors;
-    bool lacks_errors; /* no member has answered, so later pages do not wait again */
+    uint64_t chosen_ns;
+    bool has_failed; /* no member has answered since then, so later pages do not wait again */
 };
 
 struct ctl_history *ctl_history_open(const struct ctl_targets *targets)
@@ -125,7 +127,14 @@ static bool connect_to_best(struct ctl_history *h, struct cb_buf *error)
         ctl_rpc_close(&all[i].rpc);
     }
     cb_free(status);
+    h->chosen_ns = uv_hrtime();
+    h->has_failed = false;
     return h->is_open = best != NULL;
+}
+
+static bool is_choice_old(const struct ctl_history *h)
+{
+    return uv_hrtime() - h->chosen_ns > CHOICE_NS;
 }
 
 /* Positions are nearly the same on all members, so another one can continue a listing. */
@@ -133,6 +142,9 @@ static bool read_page(struct ctl_history *h, struct wire_history_query *query, s
 {
     struct cb_buf request = CB_BUF_NULL;
     bool ok = false;
+    if (is_choice_old(h)) {
+        disconnect(h);
+    }
     query->cluster = h->targets->cluster;
     wire_history_query_encode(query, &request);
     for (unsigned tries = 2; !ok && tries > 0 && (h->is_open || connect_to_best(h, error));
@@ -152,12 +164,13 @@ static bool read_page(struct ctl_history *h, struct wire_history_query *query, s
 
 /* ---- jobs by their ids ---- */
 
-bool ctl_history_look_up(struct ctl_history *h,
-                         const uint64_t *ids,
-                         size_t n,
-                         ctl_record_fn visit,
-                         void *data,
-                         struct cb_buf *error)
+/* Visits the records that exist for these jobs, in their order. */
+static bool look_up(struct ctl_history *h,
+                    const uint64_t *ids,
+                    size_t n,
+                    ctl_record_fn visit,
+                    void *data,
+                    struct cb_buf *error)
 {
     for (size_t at = 0; at < n;) {
         struct wire_history_query query = {.n_ids = (uint32_t)cb_min(n - at, WIRE_RECORDS_MAX)};
@@ -171,6 +184,22 @@ bool ctl_history_look_up(struct ctl_history *h,
         at += h->page.next != 0 ? cb_min(h->page.next, query.n_ids) : query.n_ids;
     }
     return true;
+}
+
+static void take_record(void *found, const struct wire_record *r)
+{
+    *(const struct wire_record **)found = r;
+}
+
+bool ctl_history_find(struct ctl_history *h, uint64_t id, const struct wire_record **out)
+{
+    struct cb_buf ignored = CB_BUF_NULL;
+    *out = NULL;
+    bool ok = h->targets->n > 0 && (!h->has_failed || is_choice_old(h)) &&
+              look_up(h, &id, 1, take_record, out, &ignored);
+    h->has_failed = !ok;
+    cb_buf_fini(&ignored);
+    return ok;
 }
 
 struct error_search {
@@ -193,7 +222,7 @@ static void copy_error(void *data, const struct wire_record *record)
 
 void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, size_t n)
 {
-    if (h->lacks_errors || n == 0) {
+    if (n == 0 || (h->has_failed && !is_choice_old(h))) {
         return;
     }
     struct error_search search = {jobs, jobs + n, &h->errors};
@@ -203,7 +232,7 @@ void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, si
         ids[i] = jobs[i].id;
     }
     cb_buf_clear(&h->errors);
-    h->lacks_errors = !ctl_history_look_up(h, ids, n, copy_error, &search, &ignored);
+    h->has_failed = !look_up(h, ids, n, copy_error, &search, &ignored);
     for (size_t i = 0, at = 0; i < n; at += jobs[i++].error.len) {
         jobs[i].error.ptr = jobs[i].error.len > 0 ? cb_buf_span(&h->errors).ptr + at : NULL;
     }
@@ -213,85 +242,78 @@ void ctl_history_add_errors(struct ctl_history *h, struct wire_job_row *jobs, si
 
 /* ---- finished jobs ---- */
 
-static bool is_not_backslash(int c)
+/* Lets the node skip the records that lack a part of `text`. */
+static void require(struct wire_history_query *query, struct cb_span text)
 {
-    return c != '\\';
-}
-
-static bool is_never_escaped(int c)
-{
-    return isalnum(c) || c == '-' || c == '_' || c == '.' || c == '@';
-}
-
-/* Lets the node skip records that lack the longest part of `text` that a body has literally. */
-static void
-require(struct wire_history_query *query, struct cb_span text, bool (*is_literal)(int c))
-{
-    struct cb_span longest = CB_SPAN_NULL;
-    for (size_t start = 0, end = 0; end < text.len; end++) {
-        start = is_literal(text.ptr[end]) ? start : end + 1;
-        longest =
-            end + 1 - start > longest.len ? cb_span(text.ptr + start, end + 1 - start) : longest;
-    }
-    if (longest.len > 0 && query->n_texts < WIRE_HISTORY_TEXTS_MAX) {
-        query->texts[query->n_texts++] =
-            cb_span(longest.ptr, cb_min(longest.len, CB_HISTORY_TEXT_MAX));
+    for (struct cb_span part; query->n_texts < WIRE_HISTORY_TEXTS_MAX &&
+                              (part = ctl_filter_take_literal(&text)).len > 0;) {
+        query->texts[query->n_texts++] = cb_span(part.ptr, cb_min(part.len, CB_HISTORY_TEXT_MAX));
     }
 }
 
-static void
-narrow(struct wire_history_query *query, const struct ctl_filter *filter, struct cb_span group)
+static struct cb_span span_or_empty(const char *text)
 {
-    query->n_texts = 0;
-    require(query, cb_span_str(filter->grep != NULL ? filter->grep : ""), is_not_backslash);
-    require(query, group, is_not_backslash);
-    for (size_t i = 0; i < filter->n_fields; i++) {
+    return cb_span_str(text != NULL ? text : "");
+}
+
+static void narrow(struct ctl_history_listing *l, struct cb_span group)
+{
+    require(&l->query, span_or_empty(l->schedule));
+    require(&l->query, group);
+    for (size_t i = 0; i < l->filter->n_fields; i++) {
+        const struct ctl_filter_field *field = &l->filter->fields[i];
         /* A longer value ends with a digest. */
-        size_t len = cb_min(filter->fields[i].value_len, CB_GROUP_NAME_MAX / 2);
-        require(query, cb_span(filter->fields[i].value, len), is_never_escaped);
+        require(&l->query, cb_span(field->value, cb_min(field->value_len, CB_GROUP_NAME_MAX / 2)));
     }
+    require(&l->query, span_or_empty(l->filter->grep));
 }
 
 static bool
-matches(const struct ctl_filter *filter, struct cb_span group, const struct wire_record *r)
+matches(const struct ctl_history_listing *l, struct cb_span group, const struct wire_record *r)
 {
-    if (filter->group != NULL && !cb_span_eq(r->group, group)) {
+    const struct wire_step *put = wire_record_find(r, CB_STEP_PUT);
+    if (r->position == 0 || (l->filter->group != NULL && !cb_span_eq(r->group, group)) ||
+        (l->schedule != NULL &&
+         (put == NULL || !cb_span_eq(put->text, cb_span_str(l->schedule))))) {
         return false;
     }
-    bool is_match = ctl_filter_matches(filter, r->body, CB_SPAN_NULL);
+    bool is_match = ctl_filter_matches(l->filter, r->body, CB_SPAN_NULL);
     for (uint32_t i = 0; i < r->n_steps && !is_match; i++) {
         is_match = r->steps[i].kind == CB_STEP_ERROR &&
-                   ctl_filter_matches(filter, r->body, r->steps[i].text);
+                   ctl_filter_matches(l->filter, r->body, r->steps[i].text);
     }
     return is_match;
 }
 
 bool ctl_history_list(struct ctl_history *h,
-                      struct wire_history_query *query,
-                      const struct ctl_filter *filter,
-                      uint64_t limit,
+                      struct ctl_history_listing *l,
                       ctl_record_fn visit,
                       void *data,
                       struct cb_buf *error)
 {
+    const struct ctl_filter *filter = l->filter;
+    struct wire_history_query *query = &l->query;
     uint8_t name[CB_GROUP_NAME_MAX];
     struct cb_span group =
         filter->group != NULL ? cb_group_name(cb_span_str(filter->group), name) : CB_SPAN_NULL;
-    bool is_filtered = filter->group != NULL || ctl_filter_needs_bodies(filter);
+    bool is_filtered =
+        filter->group != NULL || l->schedule != NULL || ctl_filter_needs_bodies(filter);
+    uint64_t limit = l->limit;
     bool ok;
-    narrow(query, filter, group);
+    narrow(l, group);
     do {
         query->limit = (uint32_t)cb_min(is_filtered ? UINT64_MAX : limit, WIRE_RECORDS_MAX);
         ok = read_page(h, query, error);
         uint32_t i = 0;
         for (; ok && limit > 0 && i < h->page.n_records; i++) {
-            if (matches(filter, group, &h->page.records[i])) {
+            if (matches(l, group, &h->page.records[i])) {
                 visit(data, &h->page.records[i]);
                 limit--;
             }
         }
         query->from = ok && i < h->page.n_records ? h->page.records[i].position : h->page.next;
-    } while (ok && limit > 0 && query->from != 0);
+    } while (ok && limit > 0 && query->from != 0 &&
+             (l->until_ns == 0 || uv_hrtime() < l->until_ns));
     query->n_texts = 0;
     return ok;
 }

@@ -19,19 +19,22 @@ struct ctl_history *ctl_history_open(const struct ctl_targets *targets);
 /* NULL is none. */
 void ctl_history_close(struct ctl_history *h);
 
-/* Visits the records that exist for these jobs, in their order. */
-CB_MUST_USE bool ctl_history_look_up(struct ctl_history *h,
-                                     const uint64_t *ids,
-                                     size_t n,
-                                     ctl_record_fn visit,
-                                     void *data,
-                                     struct cb_buf *error);
-/* Visits up to `limit` finished jobs. `query->from` then says where to go on; 0: there are no more.
- * The filter's text may also be in an error. */
+/* Sets a job's record, which is borrowed until the next call, or NULL. Returns false, without an
+ * error, if the history cannot be read. */
+CB_MUST_USE bool
+ctl_history_find(struct ctl_history *h, uint64_t id, const struct wire_record **out);
+
+struct ctl_history_listing {
+    struct wire_history_query query;
+    const struct ctl_filter *filter; /* its text may also be in an error */
+    const char *schedule;            /* that put the jobs; NULL: any client or schedule */
+    uint64_t limit;
+    uint64_t until_ns; /* the listing stops early at this monotonic time; 0: never */
+};
+
+/* Visits finished jobs. `query.from` then says where to go on; 0: there are no more. */
 CB_MUST_USE bool ctl_history_list(struct ctl_history *h,
-                                  struct wire_history_query *query,
-                                  const struct ctl_filter *filter,
-                                  uint64_t limit,
+                                  struct ctl_history_listing *l,
                                   ctl_record_fn visit,
                                   void *data,
                                   struct cb_buf *error);

@@ -147,6 +147,14 @@ json_t *ctl_json_any_text(struct cb_span text)
     return result;
 }
 
+void ctl_json_set_type(json_t *object, struct cb_span body)
+{
+    const struct ctl_body_type type = ctl_body_type(body);
+    const struct ctl_payload_text arguments = ctl_payload_arguments(body);
+    ctl_json_set(object, "type", text_or_null(cb_span_str(type.name)));
+    ctl_json_set(object, "arguments", ctl_json_any_text(ctl_payload_span(&arguments)));
+}
+
 static json_t *failure_json(const struct wire_job_row *job)
 {
     const struct ctl_failure f = ctl_failure_of(job);
@@ -166,7 +174,6 @@ json_t *ctl_json_job(const struct wire_job_row *job)
 
 json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
 {
-    const struct ctl_body_type type = ctl_body_type(job->body);
     struct cb_span body = cb_span(job->body.ptr, cb_min(job->body.len, body_bytes));
     json_t *object = json_object();
 #define X(number, name) ctl_json_set_number(object, #name, job->name);
@@ -176,8 +183,10 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     const char *failure = cb_failure_name(job->failure);
     ctl_json_set(object, "last_failure", failure != NULL ? json_string(failure) : json_null());
     ctl_json_set(object, "failure", job->condition != 0 ? failure_json(job) : json_null());
-    if (job->error.len > 0) {
-        ctl_json_set(object, "error", ctl_json_any_text(job->error));
+    struct ctl_payload_text stamped;
+    struct cb_span error = ctl_failure_error(job, &stamped);
+    if (error.len > 0) {
+        ctl_json_set(object, "error", ctl_json_any_text(error));
     }
     if (job->tube.len > 0) {
         ctl_json_set(object, "tube", ctl_json_text(job->tube));
@@ -185,7 +194,7 @@ json_t *ctl_json_job_start(const struct wire_job_row *job, size_t body_bytes)
     if (job->group.len > 0) {
         ctl_json_set_bytes(object, "group", "group_base64", job->group);
     }
-    ctl_json_set(object, "type", text_or_null(cb_span_str(type.name)));
+    ctl_json_set_type(object, job->body);
     ctl_json_set(object, "origin", text_or_null(job->origin));
     ctl_json_set(object, "holder", text_or_null(job->holder));
     ctl_json_set(object, "holder_proxy", text_or_null(job->holder_proxy));

@@ -46,6 +46,8 @@ void ctl_json_set_bytes(json_t *object,
                         struct cb_span bytes);
 /* Sets "body" or "body_base64" to the start of a body of `size` bytes. */
 void ctl_json_set_body(json_t *object, struct cb_span start, uint64_t size);
+/* Sets "type" and "arguments", which are null unless the body is from a known framework. */
+void ctl_json_set_type(json_t *object, struct cb_span body);
 /* An object of that one member. */
 json_t *ctl_json_count(const char *key, uint64_t number);
 

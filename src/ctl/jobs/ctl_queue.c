@@ -42,7 +42,7 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
                : NULL;
 }
 
-void ctl_queue_try_leader(const struct ctl_queue *q,
+bool ctl_queue_try_leader(const struct ctl_queue *q,
                           void (*ask)(struct ctl_queue *nodes, void *data),
                           void *data)
 {
@@ -51,7 +51,7 @@ void ctl_queue_try_leader(const struct ctl_queue *q,
     struct ctl_targets targets = {0};
     struct ctl_status status;
     if (q->targets->n == 0) {
-        return;
+        return false;
     }
     ctl_status_ask(&status, q->targets->v, q->targets->n, CTL_STATUS_TIMEOUT_MS);
     const struct ctl_member *leader = ctl_status_leader(&status);
@@ -61,6 +61,7 @@ void ctl_queue_try_leader(const struct ctl_queue *q,
         ctl_leader_close(nodes.leader);
     }
     cb_buf_fini(&ignored);
+    return leader != NULL;
 }
 
 struct ctl_history *ctl_queue_history(struct ctl_queue *q)
@@ -242,13 +243,14 @@ static bool visit_page(struct ctl_queue *q,
     sent.body_bytes = needs_bodies ? CB_JOB_SIZE_MAX : query->body_bytes;
     ctl_filter_narrow(filter, &sent);
     bool ok = read_page(q, sent, needs_bodies ? UINT64_MAX : *limit, &page);
-    if (ok && q->adds_errors && q->backup == NULL) {
+    if (ok && (q->adds_errors || filter->accepts != NULL) && q->backup == NULL) {
         ctl_history_add_errors(ctl_queue_history(q), page.jobs, page.n_jobs);
     }
     uint32_t i = 0;
     for (; ok && *limit > 0 && i < page.n_jobs; i++) {
         struct wire_job_row *job = &page.jobs[i];
-        if (ctl_filter_matches(filter, job->body, job->error)) {
+        if (ctl_filter_matches(filter, job->body, job->error) &&
+            (filter->accepts == NULL || filter->accepts(filter->data, job))) {
             job->body.len = cb_min(job->body.len, query->body_bytes);
             visit(data, job);
             --*limit;

@@ -7,6 +7,9 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_payload.h"
+
+#define ARGUMENTS_WIDTH 100 /* in a list */
 
 static const struct step_names {
     const char *name, *text;
@@ -47,43 +50,31 @@ void ctl_record_print_time(struct cb_buf *out, uint64_t ms)
     cb_buf_append_str(out, is_valid ? text : "-");
 }
 
-static struct cb_span take_line(struct cb_span *rest)
+struct cb_span ctl_record_error_line(struct cb_span text)
 {
-    const uint8_t *end = memchr(rest->ptr, '\n', rest->len);
-    struct cb_span line = cb_span(rest->ptr, end != NULL ? (size_t)(end - rest->ptr) : rest->len);
-    *rest = end != NULL ? cb_span(end + 1, rest->len - line.len - 1) : CB_SPAN_NULL;
-    line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+    struct cb_span line = CB_SPAN_NULL;
+    while (line.len == 0 && text.len > 0) {
+        line = ctl_text_take_line(&text);
+    }
     return line;
 }
 
-/* Class names and paths are hard to read and to search with doubled backslashes. */
-static bool print_line(struct cb_buf *out, struct cb_span line, size_t width)
+bool ctl_record_print_type(struct cb_buf *out, struct cb_span body)
 {
-    for (;;) {
-        size_t len = 0;
-        while (len < line.len && line.ptr[len] != '\\' && line.ptr[len] != '\t') {
-            len++;
-        }
-        if (!ctl_text_escape(out, cb_span(line.ptr, len), width) ||
-            (len < line.len && width <= len)) {
-            return false;
-        }
-        if (len == line.len) {
-            return true;
-        }
-        cb_buf_append_str(out, line.ptr[len] == '\t' ? " " : "\\");
-        line = cb_span(line.ptr + len + 1, line.len - len - 1);
-        width -= len + 1;
-    }
+    const struct ctl_body_type type = ctl_body_type(body);
+    const struct ctl_payload_text arguments = ctl_payload_arguments(body);
+    cb_buf_printf(out, "%s%s", type.name, arguments.len > 0 ? " " : "");
+    bool is_complete = ctl_text_escape_prose(out, ctl_payload_span(&arguments), ARGUMENTS_WIDTH);
+    cb_buf_append_str(out, is_complete ? "" : "...");
+    return type.name[0] != '\0';
 }
 
 void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t width)
 {
-    struct cb_span line = CB_SPAN_NULL;
-    while (line.len == 0 && text.len > 0) {
-        line = take_line(&text);
-    }
-    cb_buf_append_str(out, line.len == 0 ? "-" : print_line(out, line, width) ? "" : "...");
+    struct cb_span line = ctl_record_error_line(text);
+    cb_buf_append_str(out, line.len == 0                             ? "-"
+                           : ctl_text_escape_prose(out, line, width) ? ""
+                                                                     : "...");
 }
 
 static void print_step(struct cb_buf *out, const struct wire_step *s)
@@ -98,12 +89,12 @@ static void print_step(struct cb_buf *out, const struct wire_step *s)
                                             : cb_span_str("an unknown host"),
                         SIZE_MAX);
     } else if (s->text.len > 0) {
-        cb_buf_append_str(out, " to ");
+        cb_buf_append_str(out, s->kind == CB_STEP_PUT ? " by the schedule " : " to ");
         ctl_text_escape(out, s->text, SIZE_MAX);
     }
     for (struct cb_span rest = s->text; s->kind == CB_STEP_ERROR && rest.len > 0;) {
         cb_buf_append_str(out, "\n    ");
-        (void)print_line(out, take_line(&rest), SIZE_MAX);
+        (void)ctl_text_escape_prose(out, ctl_text_take_line(&rest), SIZE_MAX);
     }
     cb_buf_append_str(out, "\n");
 }
@@ -123,11 +114,15 @@ void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r)
 
 static json_t *step_json(const struct wire_step *s)
 {
-    json_t *object = json_pack("{s:s}", "step", names_of(s)->name);
+    json_t *object =
+        json_pack("{s:s,s:s}", "step", names_of(s)->name, "description", names_of(s)->text);
     ctl_json_set_number(object, "time_ms", s->at_ms);
     ctl_json_set_number(object, "attempt", s->attempt);
     if (s->text.len > 0) {
-        ctl_json_set(object, s->kind == CB_STEP_ERROR ? "error" : "tube",
+        ctl_json_set(object,
+                     s->kind == CB_STEP_ERROR ? "error"
+                     : s->kind == CB_STEP_PUT ? "schedule"
+                                              : "tube",
                      ctl_json_any_text(s->text));
     }
     if (s->kind == CB_STEP_RESERVED || s->kind == CB_STEP_ERROR) {
@@ -144,7 +139,10 @@ void ctl_record_json_steps(json_t *object, const struct wire_record *r)
     for (uint32_t i = 0; i < r->n_steps; i++) {
         CB_ASSERT(json_array_append_new(steps, step_json(&r->steps[i])) == 0);
     }
-    ctl_json_set(object, "error", ctl_json_any_text(error != NULL ? error->text : CB_SPAN_NULL));
+    if (error != NULL || json_object_get(object, "error") == NULL) { /* it may be from the body */
+        ctl_json_set(object, "error",
+                     ctl_json_any_text(error != NULL ? error->text : CB_SPAN_NULL));
+    }
     ctl_json_set(object, "timeline", steps);
     ctl_json_set_number(object, "steps_dropped", r->steps_dropped);
 }
@@ -152,7 +150,6 @@ void ctl_record_json_steps(json_t *object, const struct wire_record *r)
 json_t *ctl_record_json(const struct wire_record *r, size_t body_bytes)
 {
     const struct wire_step *end = ctl_record_end(r);
-    const struct ctl_body_type type = ctl_body_type(r->body);
     struct cb_span body = cb_span(r->body.ptr, cb_min(r->body.len, body_bytes));
     json_t *object = ctl_json_count("id", r->id);
     CB_ASSERT(end != NULL);
@@ -167,7 +164,7 @@ json_t *ctl_record_json(const struct wire_record *r, size_t body_bytes)
     if (r->group.len > 0) {
         ctl_json_set_bytes(object, "group", "group_base64", r->group);
     }
-    ctl_json_set(object, "type", ctl_json_any_text(cb_span_str(type.name)));
+    ctl_json_set_type(object, r->body);
     ctl_record_json_steps(object, r);
     ctl_json_set(object, "truncated", json_boolean(body.len < r->size));
     ctl_json_set_body(object, body, r->size);

@@ -17,7 +17,11 @@ const struct wire_step *ctl_record_end(const struct wire_record *r);
 const char *ctl_record_step_text(const struct wire_step *step);
 /* Appends a Unix time in the local zone, to the second. */
 void ctl_record_print_time(struct cb_buf *out, uint64_t ms);
-/* Appends the first line of an error text that is not empty, or "-", in at most `width` columns. */
+/* Appends a framework's type of job and its arguments. Returns false for any other body. */
+bool ctl_record_print_type(struct cb_buf *out, struct cb_span body);
+/* Returns the first line of an error text that is not empty. */
+struct cb_span ctl_record_error_line(struct cb_span text);
+/* Appends that line, or "-", in at most `width` columns. */
 void ctl_record_print_error(struct cb_buf *out, struct cb_span text, size_t width);
 /* Appends a line for each step, and the complete error texts. */
 void ctl_record_print_steps(struct cb_buf *out, const struct wire_record *r);

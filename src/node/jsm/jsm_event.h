@@ -14,7 +14,7 @@ struct jsm_event {
     uint64_t id;
     uint64_t now_ns;
     uint32_t attempt;            /* the job's reserves; of an error, when its worker got the job */
-    struct cb_span text;         /* of an error */
+    struct cb_span text;         /* of an error; of a put, the name of its schedule */
     struct cb_span worker, host; /* of a reserve or an error, as in cb_peer.h */
 
     /* The rest is empty for an error that follows the job's end. */

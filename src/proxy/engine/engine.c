@@ -94,7 +94,7 @@ static bool take_message(struct engine *e, const struct wire_to_proxy *m)
     e->link.allowed_bytes = m->is_moving ? e->link.allowed_bytes : m->allowed_bytes;
     e->has_notes |= e->levels.cluster >= cb_op_specs[CB_OP_CONN_SET].level;
     e->has_receipts |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_TRACKED].level;
-    e->has_late_reports |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_LATE].level;
+    e->has_level_7 |= e->levels.cluster >= cb_op_specs[CB_OP_PUT_LATE].level;
     engine_fence(e); /* before anything is answered */
     if (!engine_take_results(e, m) || !engine_take_applied(e, m->applied_request)) {
         return false;

@@ -24,7 +24,7 @@ void engine_error_take(struct engine_client *c, struct bs_command *command)
         return;
     }
     /* A connection that the cluster does not know has held no job. */
-    if (e->has_late_reports && c->is_known && result.id <= CB_ID_MAX) {
+    if (e->has_level_7 && c->is_known && result.id <= CB_ID_MAX) {
         struct cb_buf body = CB_BUF_NULL;
         cb_buf_append(&body, text.ptr, text.len);
         (void)engine_request(c, &(struct cb_command){.op = CB_OP_JOB_ERROR, .id = result.id},

@@ -30,14 +30,14 @@ void engine_gap_check(struct engine *e)
 
 uint64_t engine_gap_wake_ns(const struct engine *e)
 {
-    return e->has_late_reports && e->n_clients > 0 ? e->ticked_ns + WAKE_NS : ENGINE_NEVER;
+    return e->has_level_7 && e->n_clients > 0 ? e->ticked_ns + WAKE_NS : ENGINE_NEVER;
 }
 
 /* ---- puts ---- */
 
 void engine_gap_mark_put(struct engine *e, struct cb_command *command)
 {
-    if (command->op != CB_OP_PUT_TRACKED || !e->has_late_reports ||
+    if (command->op != CB_OP_PUT_TRACKED || !e->has_level_7 ||
         e->now_ns > e->gap.backlog_until_ns) {
         return;
     }
@@ -60,9 +60,8 @@ void engine_gap_mark_put(struct engine *e, struct cb_command *command)
 static bool is_stale(const struct engine_client *c, const struct wire_result *r)
 {
     const struct engine *e = c->engine;
-    return e->has_late_reports &&
-           (r->number <= e->gap.stale_result || r->request <= e->gap.stale_request ||
-            r->request < c->again_from);
+    return e->has_level_7 && (r->number <= e->gap.stale_result ||
+                              r->request <= e->gap.stale_request || r->request < c->again_from);
 }
 
 static uint64_t reserve_again(struct engine_client *c, const struct wire_result *r)

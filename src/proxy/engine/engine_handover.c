@@ -179,10 +179,10 @@ static bool saves_scopes(const struct engine *e)
 void engine_save(const struct engine *e, struct cb_buf *out)
 {
     CB_ASSERT(engine_is_quiescent(e));
-    uint32_t layout = e->has_late_reports ? LAYOUT_GAPS
-                      : e->has_receipts   ? LAYOUT_RECEIPTS
-                      : e->has_notes      ? LAYOUT_TUBES
-                                          : LAYOUT;
+    uint32_t layout = e->has_level_7    ? LAYOUT_GAPS
+                      : e->has_receipts ? LAYOUT_RECEIPTS
+                      : e->has_notes    ? LAYOUT_TUBES
+                                        : LAYOUT;
     cb_put_u32(out, layout | (e->draining ? DRAINING : 0) | (saves_scopes(e) ? SCOPES : 0));
     cb_put_bytes(out, cb_span_str(e->config.name));
     cb_put_u32(out, e->revision);
@@ -225,7 +225,7 @@ bool engine_restore(struct engine *e, struct cb_reader *in)
     e->revision = revision;
     e->has_notes = layout >= LAYOUT_TUBES;
     e->has_receipts = layout >= LAYOUT_RECEIPTS;
-    e->has_late_reports = layout >= LAYOUT_GAPS;
+    e->has_level_7 = layout >= LAYOUT_GAPS;
     return true;
 }
 
@@ -269,7 +269,7 @@ void engine_client_save(const struct engine_client *c, struct cb_span unwritten,
         engine_receipts_save(c, out);
         engine_overtaking_save(c, out);
     }
-    if (c->engine->has_late_reports) {
+    if (c->engine->has_level_7) {
         cb_put_varint(out, c->wait_until_ns);
         cb_put_u8(out, c->receipts.has_late_put);
     }
@@ -331,7 +331,7 @@ static void read_client(struct engine_client *c, struct cb_reader *in)
         engine_receipts_restore(c, in);
         engine_overtaking_restore(c, in);
     }
-    if (c->engine->has_late_reports) {
+    if (c->engine->has_level_7) {
         c->wait_until_ns =
             cb_get_varint_max(in, c->engine->now_ns + CB_RESERVE_TIMEOUT_MAX * CB_NS_PER_S);
         c->receipts.has_late_put = cb_get_u8(in) != 0;

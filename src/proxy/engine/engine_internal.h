@@ -302,7 +302,7 @@ struct engine {
     bool has_notes;            /* the cluster has the feature level of CONN_SET */
     bool refuses_clients;      /* the cluster has no memory for more connections or watches */
     bool has_receipts;         /* ...and that of PUT_TRACKED */
-    bool has_late_reports;     /* ...and that of PUT_LATE */
+    bool has_level_7;          /* ...and that of PUT_LATE, JOB_ERROR and workers' hosts */
     struct engine_gap gap;
     struct engine_early early;
     struct cb_map busy_lists;   /* the lists of tubes whose last reserve got a job, by their hash */

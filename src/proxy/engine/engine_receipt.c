@@ -197,7 +197,7 @@ static void report_arrivals(struct engine_client *c, struct engine_delivery d)
     for (size_t i = 0; i < count(&r->puts) && reply_at(&r->puts, i).end <= arrived; i++) {
         command.position = reply_at(&r->puts, i).request + 1;
     }
-    if (command.position > r->arrived_below && c->engine->has_late_reports) {
+    if (command.position > r->arrived_below && c->engine->has_level_7) {
         r->arrived_below = command.position;
         (void)engine_request(c, &command, NULL);
     }
@@ -208,7 +208,7 @@ static void poll_arrivals(struct engine_client *c)
 {
     struct engine_receipts *r = &c->receipts;
     uint64_t last = count(&r->puts) > 0 ? reply_at(&r->puts, count(&r->puts) - 1).request : 0;
-    if (last == 0 || last < r->arrived_below || !c->engine->has_late_reports) {
+    if (last == 0 || last < r->arrived_below || !c->engine->has_level_7) {
         cb_list_remove(&r->unconfirmed);
         return;
     }

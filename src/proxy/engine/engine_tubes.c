@@ -107,7 +107,7 @@ void engine_tubes_request(struct engine_client *c)
     const struct engine *e = c->engine;
     struct cb_buf peer = CB_BUF_NULL;
     if (!c->tubes.is_announced) {
-        bool adds_host = e->has_late_reports && cb_peer_is_local(c->peer);
+        bool adds_host = e->has_level_7 && cb_peer_is_local(c->peer);
         cb_buf_printf(&peer, "%s%s%s", c->peer, adds_host ? "@" : "",
                       adds_host ? e->config.host : "");
     }

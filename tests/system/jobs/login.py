@@ -10,6 +10,7 @@ from cbtest import ROOT, dashboard, serve, testing
 from cbtest.beanstalk import connect
 from cbtest.cluster import Cluster
 from cbtest.dashboard import PUBLIC_URL, Visitor, logged_in
+from cbtest.jobs import fill
 from cbtest.ports import free_address
 from cbtest.testing import check, equal, until
 
@@ -79,6 +80,20 @@ def only_admins_change_jobs(options):
         check(c.lines("dashboard", 'action=clear tube=default state=any jobs=30 grep="job"'), "the clear is not logged")
         overview = admin.get("overview?history=1")
         equal((overview["total"]["ready"], overview["history"]["tubes"]["default"][0]), (0, 30), "now and earlier")
+
+
+def admins_work_at_once(options):
+    with shared(options, "admins") as (c, client, address):
+        c.stop("dashboard")
+        dashboard.start(c, *login_flags(c, address), "--admins=alice,ali")
+        fill(client, ["one", "two"], 1500)
+        alice, other = logged_in(address, "alice"), logged_in(address, "ali")
+        clear = f"clear?list={alice.get('count?tube=one')['list']}"
+        equal(alice.status("POST", clear), 200, "the first batch")
+        for _ in range(20):
+            other.get("count?tube=two")
+        equal(alice.status("POST", clear), 200, "the second batch")
+        equal([client.stats_tube("two")["current-jobs-ready"], alice.get("overview")["total"]["ready"]], [1500] * 2, "jobs")
 
 
 def access_ends(options):
@@ -153,5 +168,6 @@ def serve_runs_it_and_outlives_it(options):
 
 
 if __name__ == "__main__":
-    testing.main([unsafe_options_are_refused, only_admins_change_jobs, access_ends, limits_refuse_at_once,
+    testing.main([unsafe_options_are_refused, only_admins_change_jobs, admins_work_at_once, access_ends,
+                  limits_refuse_at_once,
                   a_reverse_proxy_names_the_user, no_action_without_its_log_line, serve_runs_it_and_outlives_it])

@@ -2,6 +2,7 @@
 # runs: docs/operations/dashboard.md#the-reverse-proxy
 
 import json
+import socket
 import subprocess
 import uuid
 
@@ -58,11 +59,11 @@ def a_reader_finds_the_job(page, url, job):
     page.sees("#totals .failed", "2")
     equal(page.texts("#totals :is(.retrying, .due, .scheduled) span"), ["1", "0", "0"], "the other totals")
     equal(page.texts("#tube-rows [data-key=failed] td"), ["failed", "0", "0", "2"], "ready, retrying and failed")
-    equal(page.find("#totals .retrying dd").get_attribute("title"), "Peak: 2", "a graph from before the login")
+    equal(page.texts("#totals .retrying .top"), ["2"], "a graph from before the login")
     check_fits(page)
     for tab, selector, text in (("retrying", "#failure-job-rows p", "hooks · 1 attempt · released"),
                                 ("activity", "#activity-rows [data-key=default] .failed", "100%"),
-                                ("workers", "#worker-rows td", "127.0.0.1:"),
+                                ("workers", "#worker-rows td", f"{socket.gethostname()}:"),
                                 ("failed", "#failure-job-rows p", "default → failed · 1 attempt")):
         page.find(f"#tabs [data-view={tab}]").click()
         page.sees(selector, text)

@@ -1,6 +1,6 @@
 /* What page.js asks of the server. Arguments come in the query, answers are JSON.
  *
- * Owns:     the list of the jobs that were counted last.
+ * Owns:     nothing.
  * Does not: identify the user, or stay the same between versions: scripts use the commands' --json.
  * Threads:  one; calls block while the cluster is asked.
  * Errors:   a status of 400 or above, and one line of text. */
@@ -17,6 +17,18 @@ struct dashboard_call {
     char user[DASHBOARD_NAME_MAX + 1]; /* empty unless the dashboard is shared */
     bool is_admin, has_session;
     struct http_reply reply;
+};
+
+/* The arguments of any request. Texts that are NULL select all jobs. */
+struct dashboard_args {
+    const struct dashboard_call *call;
+    struct dashboard_overview *overview;
+    bool wants_history, allows_partial;
+    const char *tube, *filter;
+    const char *grep, *group, *schedule;
+    uint32_t state, condition, order, sort, seconds;
+    uint64_t id, from, list, below_id, kicks;
+    uint64_t kind; /* of failed jobs, as dashboard_get_failures gives it; 0: any */
 };
 
 /* Returns whether the call changes jobs, or prepares a change. Any thread may call this. */

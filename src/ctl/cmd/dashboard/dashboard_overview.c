@@ -13,8 +13,9 @@
 #define REUSE_MIN_NS (500 * CB_NS_PER_MS)
 #define REUSE_MAX_NS (10 * CB_NS_PER_S)
 
-static const char *const graphed_totals[] = {"failed",   "retrying",  "failures_per_hour", "due",
-                                             "reserved", "scheduled", "oldest_due_ms",     NULL};
+static const char *const graphed_totals[] = {"failed",        "retrying",      "failures_per_hour",
+                                             "runs_per_hour", "due",           "reserved",
+                                             "scheduled",     "oldest_due_ms", NULL};
 
 static uint64_t now_ns(void)
 {
@@ -60,6 +61,7 @@ static json_t *total_json(const struct ctl_tubes *tubes)
     }
     json_t *total = tube_json(&sums);
     ctl_json_set_number(total, "oldest_due_ms", oldest_ms);
+    ctl_json_set_number(total, "runs_per_hour", sums.activity.runs);
     ctl_json_set_number(total, "failures_per_hour", sums.activity.failures);
     return total;
 }

@@ -13,19 +13,23 @@ import { action } from "./page_dialogs.js";
 import { $ } from "./page_draw.js";
 import { past, remember } from "./page_graphs.js";
 import { openJob } from "./page_job.js";
-import { linkTo, readAddress } from "./page_links.js";
+import { linkTo, readAddress, selectors } from "./page_links.js";
 import { api, nextRefresh, refresh, view } from "./page_state.js";
 import activityView from "./view_activity.js";
 import failuresView from "./view_failures.js";
+import finishedView from "./view_finished.js";
 import groupsView from "./view_groups.js";
 import headerView, { drawVerdict } from "./view_header.js";
+import kindsView from "./view_kinds.js";
 import schedulesView from "./view_schedules.js";
 import totalsView from "./view_totals.js";
 import tubeView from "./view_tube.js";
 import tubesView from "./view_tubes.js";
 import workersView from "./view_workers.js";
 
-const VIEWS = [headerView, totalsView, tubesView, tubeView, groupsView, failuresView, activityView, workersView, schedulesView];
+const VIEWS = [
+  headerView, totalsView, tubesView, tubeView, groupsView, kindsView, failuresView, finishedView, activityView, workersView, schedulesView,
+];
 
 const REFRESH_MS = 1000;
 const REST_FACTOR = 40; // after a slow answer the page rests so many times as long, to spare the leader
@@ -35,10 +39,11 @@ const REST_MAX_MS = 10000;
 const shownViews = () => VIEWS.filter((v) => v.isShown());
 
 async function load() {
-  const { name, tube, grep } = view;
-  const isCurrent = () => name === view.name && tube === view.tube && grep === view.grep;
+  const selected = () => JSON.stringify([view.name, view.tube, selectors()]);
+  const wanted = selected();
+  const isCurrent = () => wanted === selected();
   const shown = shownViews();
-  const query = Object.assign({ tube }, past.wantsHistory && { history: 1 }, ...shown.map((v) => v.query?.()));
+  const query = Object.assign({ tube: view.tube }, past.wantsHistory && { history: 1 }, ...shown.map((v) => v.query?.()));
   const overview = await api("GET", "overview", query);
   const data = isCurrent() && (await Promise.all(shown.map((v) => v.load?.(overview))));
   if (!isCurrent()) return;
@@ -73,6 +78,7 @@ async function keepLoading() {
 
 function followLink() {
   readAddress();
+  view.found = null; // which ends a search
   document.body.classList.toggle("has-tube", Boolean(tubeView.isShown()));
   document.body.classList.toggle("has-tab", Boolean(view.name));
   $("job").close("");
@@ -92,6 +98,10 @@ function onKey(event) {
   }
 }
 
+$("find-job").onsubmit = (event) => {
+  event.preventDefault();
+  action(() => openJob($("job-id").value.replace(/\D/g, "")))();
+};
 document.onvisibilitychange = refresh;
 document.onkeydown = onKey;
 window.onhashchange = followLink;

@@ -2,7 +2,7 @@
 
 import { $, setText } from "./page_draw.js";
 import { api, refresh, view } from "./page_state.js";
-import { count, number } from "./page_text.js";
+import { SYMFONY_ADVICE, count, number } from "./page_text.js";
 
 const TOAST_MS = 8000;
 
@@ -12,7 +12,7 @@ let toastTimer;
 export function action(work) {
   return async () => {
     const outcome = await work().catch((error) => error.message);
-    if (outcome) view.found = null;
+    if (outcome) Object.assign(view, { found: null, changes: view.changes + 1 });
     setText($("toast"), outcome ?? "");
     clearTimeout(toastTimer);
     toastTimer = setTimeout(() => setText($("toast"), ""), TOAST_MS);
@@ -54,4 +54,15 @@ export async function runBatches(name, { list, count: total }, title, verb) {
   }
   $("working").close();
   return `${verb} ${batch.done < total ? `${number(batch.done)} of ` : ""}${count(total, "job")}.${failure}`;
+}
+
+// Counts the jobs that `which` selects, and redrives them if the user agrees. Returns the outcome.
+export async function redriveJobs(which, description) {
+  const counted = await api("GET", "redrive-count", which);
+  const what = `${count(counted.count, "job")} ${description}`;
+  const effect = "Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.";
+  if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no such buried or dead-lettered job.";
+  if (await agrees("Redrive", what, counted.of_symfony ? `${effect} ${SYMFONY_ADVICE}` : effect)) {
+    return runBatches("redrive", counted, `Redriving ${what}`, "Redrove");
+  }
 }

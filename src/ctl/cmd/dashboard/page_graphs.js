@@ -1,6 +1,7 @@
 // Draws graphs from the server's history, or from the overviews that this page has loaded.
 
-import { $ } from "./page_draw.js";
+import { $, setText } from "./page_draw.js";
+import { time } from "./page_text.js";
 
 const SAMPLES = 120; // points of a graph
 const HISTORY_MS = 30000; // between two loads of the server's history
@@ -25,8 +26,11 @@ export function remember({ total, tubes, chosen, history, read_ms: at }) {
 // Returns [time, value] pairs, from the server's history or from this page's samples.
 export function pointsOf(series, valueOf) {
   if (!past.history || $("range").value === "live") return past.samples.map((sample) => [sample.at, valueOf(sample)]);
-  return [...(series ?? []), valueOf(past.samples.at(-1))].map((value, step) => [step, value]);
+  const values = [...(series ?? []), valueOf(past.samples.at(-1))];
+  return values.map((value, step) => [step * past.history.step_ms, value]);
 }
+
+export const periodOf = (points) => time(points.at(-1)[0] - points[0][0]).replace(/ 0\w$/, "");
 
 // From the first point to now, and from zero to the greatest value. Unknown values leave gaps.
 export function drawGraph(row, points, format) {
@@ -41,5 +45,6 @@ export function drawGraph(row, points, format) {
   const path = (outline) => runs.filter((run) => run.length).map(outline).join("");
   row.querySelector(".line").setAttribute("d", path((run) => `M${run.join(" ")}h0`));
   row.querySelector(".area").setAttribute("d", path((run) => `M${run[0][0]},24 ${run.join(" ")}V24`));
-  row.querySelector("svg").parentNode.title = `Peak: ${format(top)}`;
+  setText(row.querySelector(".top"), top ? format(top) : "");
+  row.querySelectorAll(".since").forEach((label) => setText(label, `−${periodOf(points)}`));
 }

@@ -2,29 +2,18 @@
 
 import { agrees, showDialog } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
-import { updateAddress } from "./page_links.js";
+import { linkTo, updateAddress } from "./page_links.js";
 import { api, view } from "./page_state.js";
-import { CAUSES, SYMFONY_ADVICE, indentJson, number, time } from "./page_text.js";
+import { CAUSES, SYMFONY_ADVICE, count, endOf, indentJson, number, time, timeOfDay, visible } from "./page_text.js";
 
 const REFRESH_MS = 2000;
 
 // An action applies only while these are as the user saw them. A redrive counts as a kick.
 const versionOf = ({ id, tube, state, kicks }) => ({ id, tube, state, kicks });
 
-function drawJob(job) {
+function factsOfWaiting(job) {
   const failure = job.failure ?? { attempts: job.attempts, cause: job.last_failure, origin: job.origin };
-  const long = {
-    Tube: job.tube,
-    Group: job.group_status?.text,
-    "Group blocked by job": job.group_status?.blocker?.id,
-    "Failed attempts": failure.attempts,
-    "Last failure": CAUSES[failure.cause],
-    Failed: failure.ago_ms && `${time(failure.ago_ms)} ago`,
-    [job.origin ? "Dead-lettered from" : "Failed in transport"]: failure.origin,
-    "Held by client": job.holder,
-    "Through proxy": job.holder_proxy,
-  };
-  const facts = Object.entries({
+  const short = {
     State: failure.condition ? `${failure.condition} (${job.state})` : job.state,
     Priority: job.priority,
     Age: time(job.age_ms),
@@ -36,21 +25,74 @@ function drawJob(job) {
     Releases: job.releases,
     Buries: job.buries,
     Kicks: job.kicks,
-  }).concat(Object.entries(long).filter(([, value]) => value));
+  };
+  const long = {
+    Group: job.group_status?.text,
+    Put: timeOfDay(job.timeline?.find(({ step }) => step === "put")?.time_ms ?? Date.now() - job.age_ms).slice(0, -3),
+    "Group blocked by job": job.group_status?.blocker?.id,
+    "Failed attempts": failure.attempts,
+    "Last failure": CAUSES[failure.cause],
+    Failed: failure.ago_ms && `${time(failure.ago_ms)} ago`,
+    [job.origin ? "Dead-lettered from" : "Failed in transport"]: failure.origin,
+    "Held by client": job.holder,
+    "Through proxy": job.holder_proxy,
+  };
+  return [short, long];
+}
+
+const factsOfFinished = (job) => [
+  { State: job.state, Priority: job.priority, Bytes: number(job.size), Reserves: job.reserves },
+  { Group: visible(job.group), Put: timeOfDay(job.put_ms), Ended: timeOfDay(job.ended_ms), End: endOf(job) },
+];
+
+function drawFacts(job) {
+  const isFinished = job.state === "finished";
+  const [short, long] = isFinished ? factsOfFinished(job) : factsOfWaiting(job);
+  const tab = isFinished ? "finished" : "";
+  const links = {
+    Tube: linkTo(job.tube, { view: tab }),
+    Group: job.group && linkTo(job.tube, { view: tab, group: job.group }),
+    "Group blocked by job": linkTo(job.tube, { job: job.group_status?.blocker?.id }),
+  };
+  const facts = Object.entries(short).concat(Object.entries({ Tube: job.tube, ...long }).filter(([, value]) => value));
   drawRows($("job-facts"), "fact", facts, ([label]) => label, (row, [label, value]) => {
     fill(row, { label, value });
-    row.classList.toggle("long", label in long);
+    row.classList.toggle("long", !(label in short));
+    if (links[label]) row.querySelector("a").href = links[label];
   });
+}
+
+function describeStep({ step, description, attempt, host, worker, tube, schedule }) {
+  if (step === "reserved" || step === "error") return `${description}, attempt ${attempt}, on ${visible(host ?? worker) || "an unknown host"}`;
+  return `${description}${tube ? ` to ${tube}` : schedule ? ` by the schedule ${schedule}` : ""}`;
+}
+
+function drawSteps({ timeline = [], error }) {
+  drawRows($("job-steps"), "step", [...timeline.entries()], ([place]) => place, (row, [, step]) => {
+    // The last error is at the top of the page.
+    const text = step.error === error ? step.error?.trim().split("\n", 1)[0] : step.error;
+    fill(row, { time: timeOfDay(step.time_ms, true), what: describeStep(step), error: visible(text) });
+  });
+}
+
+function drawJob(job) {
+  const exists = job.state !== "finished";
   setText($("job-title"), `Job ${job.id}${job.type ? ` · ${job.type}` : ""}`);
+  setText($("job-arguments"), visible(job.arguments));
+  setText($("job-error"), visible(job.error));
+  drawFacts(job);
+  drawSteps(job);
   setText($("job-body"), indentJson(job.text));
   const notes = [
-    job.truncated && `This is the start; 'coolbeans show ${job.id}' has it all.`,
-    failure.condition === "failed" && !job.can_redrive && SYMFONY_ADVICE,
+    job.truncated && (exists ? `This is the start; 'coolbeans show ${job.id}' has it all.` : "The history has only this start of the body."),
+    job.steps_dropped && `${count(job.steps_dropped, "step")} from the middle of the timeline were not kept.`,
+    job.may_lack_steps && "Steps may be missing, because the job is older than the complete part of the history.",
+    job.failure?.condition === "failed" && !job.can_redrive && SYMFONY_ADVICE,
   ];
   setText($("job-note"), notes.filter(Boolean).join(" "));
   $("job-kick").disabled = !["buried", "delayed"].includes(job.state);
   $("job-redrive").disabled = !job.can_redrive;
-  $("job-delete").disabled = job.state === "reserved";
+  $("job-delete").disabled = !exists || job.state === "reserved";
 }
 
 function disableActions(reason) {
@@ -69,7 +111,7 @@ function keepFresh(seen) {
       disableActions(job.message);
     } else if (job) {
       drawJob(job);
-      if (Object.keys(seen).some((key) => job[key] !== seen[key])) disableActions("This job has changed. Open it again to act on it.");
+      if (job.state !== "finished" && Object.keys(seen).some((key) => job[key] !== seen[key])) disableActions("This job has changed. Open it again to act on it.");
     }
   }
   return () => {
@@ -82,6 +124,7 @@ let stopRefreshing = () => {};
 
 export async function openJob(id) {
   const job = await api("GET", "job", { id });
+  $("job-facts").replaceChildren(); // with the links of another job
   drawJob(job);
   view.job = id;
   updateAddress();

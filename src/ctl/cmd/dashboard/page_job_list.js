@@ -3,19 +3,19 @@
 import { action } from "./page_dialogs.js";
 import { $, drawRows, setText } from "./page_draw.js";
 import { openJob } from "./page_job.js";
-import { onControl } from "./page_links.js";
+import { linkTo, onControl, selectors } from "./page_links.js";
 import { api, view } from "./page_state.js";
+import { visible } from "./page_text.js";
 
 const JOBS_SHOWN = 25;
 
 // The server searches for a short time in each request, so that it can serve other pages meanwhile.
-async function findJobs(query, isWanted) {
-  const found = { jobs: [], next: query.from };
+export async function findJobs(name, query, most, isWanted) {
+  let found = { jobs: [], next: query.from ?? 0 };
   do {
-    const part = await api("GET", "jobs", { ...query, from: found.next, partial: 1 });
-    found.jobs.push(...part.jobs);
-    found.next = part.next;
-  } while (found.next && found.jobs.length < JOBS_SHOWN && isWanted());
+    const part = await api("GET", name, { ...query, from: found.next, partial: 1 });
+    found = { ...part, jobs: found.jobs.concat(part.jobs) };
+  } while (found.next && found.jobs.length < most && isWanted());
   return found;
 }
 
@@ -23,9 +23,9 @@ export class JobList {
   #pages = [0]; // where each page begins, up to the one that is shown
   #next = 0; // where the page after that begins; 0: there is none
 
-  // The ids of the list's elements begin with `prefix`.
-  constructor(prefix, drawRow, onSearch = () => {}) {
-    Object.assign(this, { prefix, drawRow });
+  // The ids of the list's elements begin with `prefix`. A list that `isStill` loads only once, as a search does.
+  constructor(prefix, drawRow, { request = "jobs", isStill = false, onSearch = () => {} } = {}) {
+    Object.assign(this, { prefix, drawRow, request, isStill });
     const grep = this.#part("grep");
     const search = () => {
       view.grep = grep.value;
@@ -55,15 +55,19 @@ export class JobList {
 
   restart() {
     this.#part("grep").value = view.grep;
+    const { grep, group, schedule, kind } = view;
+    const scope = [group && `Group ${visible(group)}`, schedule && `Schedule ${schedule}`, kind && "One kind of failure"];
+    setText(this.#part("scope"), scope.filter(Boolean).join(", "));
+    this.#part("scope").href = linkTo(view.tube, { view: view.name, grep });
     this.turnTo([0]);
     this.draw(null, "Loading…");
   }
 
   load(selection) {
-    const query = { ...selection, tube: view.tube, grep: view.grep, from: this.#pages.at(-1) };
-    if (!view.grep) return api("GET", "jobs", query);
-    const isWanted = () => view.grep && view.found === found;
-    const found = (view.found ??= findJobs(query, isWanted).catch((error) => {
+    const query = { ...selectors(), kind: view.kind || 0, ...selection, tube: view.tube, from: this.#pages.at(-1) };
+    if (!this.isStill && !view.grep && !view.kind) return api("GET", this.request, query);
+    const isWanted = () => view.found === found;
+    const found = (view.found ??= findJobs(this.request, query, JOBS_SHOWN, isWanted).catch((error) => {
       view.found = null;
       throw error;
     }));
@@ -74,6 +78,7 @@ export class JobList {
     const { jobs = [], next = 0 } = page ?? {};
     drawRows(this.#part("job-rows"), `${this.prefix}job-row`, jobs, (job) => job.id, (row, job) => {
       this.drawRow(row, job);
+      row.querySelector(".group").href = linkTo(job.tube ?? view.tube, { view: view.name, group: job.group });
       row.title = job.type ?? "";
       row.className = job.failure?.condition ?? job.state;
       row.onclick = (event) => {
@@ -81,7 +86,8 @@ export class JobList {
       };
     });
     const none = page && view.grep ? `No job here contains “${view.grep}”.` : whenEmpty;
-    setText(this.#part("jobs-note"), jobs.length ? view.grep && "Search results do not refresh. Press Enter to search again." : none);
+    const some = view.grep && !this.isStill ? "Search results do not refresh. Press Enter to search again." : "";
+    setText(this.#part("jobs-note"), jobs.length ? some : none);
     this.#next = next;
     this.#part("next").disabled = !next;
     this.#part("previous").disabled = this.#pages.length === 1;

@@ -1,9 +1,13 @@
-// The address has the form #TUBE?view=TAB&grep=TEXT&job=ID, and has the controls that differ from their defaults.
+// The address has the form #TUBE?view=TAB&job=ID. It also has the SELECTORS, and the controls that differ from their defaults.
 
 import { $ } from "./page_draw.js";
 import { refresh, view } from "./page_state.js";
 
-const CONTROLS = { filter: "", sort: "jobs", state: "any", order: "oldest", "activity-filter": "" };
+const CONTROLS = { filter: "", sort: "jobs", state: "any", order: "oldest", "activity-filter": "", "kinds-by": "by_error" };
+const SELECTORS = ["grep", "group", "schedule", "kind"];
+
+// Returns what selects the jobs of a list, besides its tube.
+export const selectors = () => Object.fromEntries(SELECTORS.map((key) => [key, view[key]]));
 
 let shownHash = ""; // the address that the view belongs to
 
@@ -15,7 +19,7 @@ export function linkTo(tube, more) {
 
 export function updateAddress() {
   if (location.hash !== shownHash) return; // readAddress is about to run
-  history.replaceState(null, "", linkTo(view.tube, { view: view.name, grep: view.grep, job: view.job }));
+  history.replaceState(null, "", linkTo(view.tube, { view: view.name, ...selectors(), job: view.job }));
   shownHash = location.hash;
   for (const link of document.querySelectorAll("a[data-view]")) {
     link.href = linkTo("ofTube" in link.dataset ? view.tube : "", { view: link.dataset.view });
@@ -29,7 +33,8 @@ export function readAddress() {
   const tabs = [...$("tabs").children];
   const tab = tabs.find((link) => link.dataset.view === query.get("view")) ?? tabs[0];
   shownHash = location.hash;
-  Object.assign(view, { name: tab.dataset.view, tube, job: query.get("job"), grep: query.get("grep") ?? "" });
+  Object.assign(view, { name: tab.dataset.view, tube, job: query.get("job") });
+  for (const key of SELECTORS) view[key] = query.get(key) ?? "";
   for (const [id, fallback] of Object.entries(CONTROLS)) {
     $(id).value = query.get(id) ?? fallback;
     $(id).value ||= fallback; // a list has no such option

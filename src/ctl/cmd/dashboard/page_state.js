@@ -4,6 +4,10 @@ export const view = {
   name: "", // of the tab; the tubes have none
   tube: "", // the chosen tube's name
   grep: "", // the text that jobs are searched for
+  group: "", // these three also narrow a list of jobs
+  schedule: "",
+  kind: "", // of failures
+  changes: 0, // counts the user's actions
   found: null, // the promise of that search's page, which is too costly to load every second
   job: null, // the id of the job that is open
   user: {},

@@ -5,7 +5,28 @@ const INDENT_MAX = 12; // levels; without a limit, a deeply nested body would ta
 export const number = (n) => n.toLocaleString("en", { maximumFractionDigits: n < 10 ? 1 : 0 });
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
+// Controls, and characters that hide or reorder text, are shown as escapes.
+export const visible = (text) =>
+  (text ?? "").replace(/\r\n/g, "\n").replace(/[^\P{Cc}\n\t]|[\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/gu, (c) => `\\u{${c.codePointAt(0).toString(16)}}`);
+
 export const shortType = (job) => job.type?.split("\\").at(-1) ?? "";
+
+// Returns the texts that tell a job from the others in a list.
+export const describeJob = (job) => ({
+  id: job.id,
+  type: shortType(job),
+  text: job.type ? visible(job.arguments) : job.text,
+  group: visible(job.group),
+  error: visible(job.error?.trim().split("\n", 1)[0]),
+});
+
+export const endOf = (job) => job.timeline.findLast(({ step }) => step === job.end).description;
+
+// Returns a local date and time, as the tool prints them.
+export function timeOfDay(ms, withMs = false) {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
+  return Number.isNaN(local.getTime()) ? "–" : local.toISOString().slice(0, withMs ? 23 : 19).replace("T", " ");
+}
 
 export const SYMFONY_ADVICE = "Only Symfony can retry its failed messages: run 'bin/console messenger:failed:retry'.";
 

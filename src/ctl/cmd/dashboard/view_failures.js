@@ -4,7 +4,7 @@ import { $, fill, setText } from "./page_draw.js";
 import { JobList } from "./page_job_list.js";
 import { linkTo } from "./page_links.js";
 import { view } from "./page_state.js";
-import { CAUSES, count, number, shortType, time } from "./page_text.js";
+import { CAUSES, count, describeJob, number, time } from "./page_text.js";
 
 const TITLES = { failed: "Failed jobs", retrying: "Retrying jobs" };
 
@@ -13,9 +13,7 @@ const list = new JobList("failure-", (row, job) => {
   const last = [CAUSES[cause], ago_ms && `${time(ago_ms)} ago`].filter(Boolean).join(", ");
   const next = job.state === "delayed" ? `in ${time(job.left_ms)}` : "";
   fill(row, {
-    id: job.id,
-    type: shortType(job),
-    text: job.type ? "" : job.text,
+    ...describeJob(job),
     tube: job.tube,
     origin: origin ?? "–",
     attempts: number(attempts),
@@ -23,7 +21,7 @@ const list = new JobList("failure-", (row, job) => {
     next: next || "–",
     summary: [origin ? `${origin} → ${job.tube}` : job.tube, count(attempts, "attempt"), last, next && `next run ${next}`].filter(Boolean).join(" · "),
   });
-  row.querySelector("a").href = linkTo(job.tube, { grep: view.grep });
+  row.querySelector(".name a").href = linkTo(job.tube, { grep: view.grep });
 });
 
 export default {

@@ -3,10 +3,11 @@
 import { action } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { openJob } from "./page_job.js";
+import { linkTo } from "./page_links.js";
 import { api, view } from "./page_state.js";
 import { count, number, time } from "./page_text.js";
 
-function drawGroup(row, { text, jobs, reserved, blocker, blocked_ms }) {
+function drawGroup(row, { name, text, jobs, reserved, blocker, blocked_ms }) {
   fill(row, {
     text,
     jobs: number(jobs),
@@ -16,6 +17,7 @@ function drawGroup(row, { text, jobs, reserved, blocker, blocked_ms }) {
     state: blocker?.state ?? "",
   });
   Object.assign(row, { title: text, className: blocker?.state ?? "" });
+  if (name) row.querySelector("a").href = linkTo(view.tube, { group: name }); // an address cannot hold other bytes
   Object.assign(row.querySelector("button"), { hidden: !blocker, onclick: action(() => openJob(blocker.id)) });
 }
 

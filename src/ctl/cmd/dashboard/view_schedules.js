@@ -14,15 +14,16 @@ function drawSchedules({ schedules, total }) {
       name,
       tube,
       problem: ["failed", "retrying"].includes(state) ? state : last && event !== "run" ? event : "",
-      job: state ?? "–",
+      job: job ? `${job} (${state ?? "unknown"})` : "–",
       when: every ? `every ${every}` : `${cron} ${zone}`,
       last: last ? `${time(Math.max(0, Date.now() - Date.parse(last)))} ago` : "–",
       next: next ? `in ${time(Math.max(0, Date.parse(next) - Date.now()))}` : "paused",
     });
     row.title = `${name}\nLast: ${last ?? "none"}\nNext: ${next ?? "none"}`;
-    const [tubeLink, jobLink] = row.querySelectorAll("a");
+    const [runsLink, tubeLink, jobLink] = row.querySelectorAll("a");
+    runsLink.href = linkTo("", { view: "finished", schedule: name });
     tubeLink.href = linkTo(tube);
-    if (jobTube) jobLink.href = linkTo(jobTube, { job });
+    if (job) jobLink.href = linkTo(jobTube ?? "", { job });
     else jobLink.removeAttribute("href");
   });
   const mismatch = schedules.find((schedule) => schedule.zone_mismatch);

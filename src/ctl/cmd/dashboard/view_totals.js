@@ -1,14 +1,17 @@
-// The totals of all tubes. Each job is counted in one of them.
+// The throughput and the totals of all tubes. Each job is counted in one total.
 
 import { $, drawRows, fill } from "./page_draw.js";
 import { drawGraph, past, pointsOf } from "./page_graphs.js";
 import { linkTo } from "./page_links.js";
 import { number, time } from "./page_text.js";
 
+const perMinute = (perHour) => number(perHour / 60);
+
 const CARDS = [
+  { key: "runs_per_hour", label: "Runs/min", tab: "activity", format: perMinute },
   { key: "failed", label: "Failed", tab: "failed" },
   { key: "retrying", label: "Retrying", tab: "retrying" },
-  { key: "failures_per_hour", label: "Failures/min", tab: "activity", format: (n) => number(n / 60) },
+  { key: "failures_per_hour", label: "Failures/min", tab: "activity", format: perMinute },
   { key: "due", label: "Ready" },
   { key: "reserved", label: "Reserved", tab: "workers" },
   { key: "scheduled", label: "Delayed" },

@@ -1,20 +1,20 @@
 // One tube: its figures, policy and jobs, and the actions on it.
 
-import { action, agrees, runBatches } from "./page_dialogs.js";
+import { action, agrees, redriveJobs, runBatches } from "./page_dialogs.js";
 import { $, drawRows, fill, setText } from "./page_draw.js";
 import { past } from "./page_graphs.js";
 import { JobList } from "./page_job_list.js";
 import { api, view } from "./page_state.js";
-import { SYMFONY_ADVICE, count, describeActivity, number, shortType, time } from "./page_text.js";
+import { count, describeActivity, describeJob, number, time, visible } from "./page_text.js";
 
 let chosen = null; // its numbers, while it exists
 
-const list = new JobList("", drawJobRow, () => drawChosen(chosen));
+const list = new JobList("", drawJobRow, { onSearch: () => drawChosen(chosen) });
 
 function drawJobRow(row, job) {
   const { attempts } = job.failure ?? job;
   const state = job.state === "buried" ? job.state : job.failure?.condition ?? job.state;
-  fill(row, { ...job, state, age: time(job.age_ms), failures: attempts ? `failed ${attempts}×` : "", type: shortType(job) });
+  fill(row, { ...job, ...describeJob(job), state, age: time(job.age_ms), failures: attempts ? `failed ${attempts}×` : "" });
 }
 
 function drawFigures(tube) {
@@ -70,15 +70,16 @@ function drawPolicy(tube, { policy = {}, counts = {} }) {
 
 function drawChosen(tube) {
   const state = $("state").value;
+  const isNarrowed = Boolean(view.grep || view.group);
   chosen = tube;
   $("tube-figures").hidden = !tube;
   if (tube) drawFigures(tube);
   setText($("tube-facts"), tube ? factsOf(tube) : "");
   setText($("pause"), tube?.pause_left_ms ? "Resume" : "Pause");
-  setText($("clear"), `Clear${state === "any" ? "" : ` ${state}`}${view.grep && " matches"}`);
-  setText($("redrive"), view.grep ? "Redrive matches" : "Redrive");
+  setText($("clear"), `Clear${state === "any" ? "" : ` ${state}`}${isNarrowed ? " matches" : ""}`);
+  setText($("redrive"), isNarrowed ? "Redrive matches" : "Redrive");
   $("clear").disabled = !tube || state === "reserved";
-  $("kick-buried").disabled = !tube?.buried || Boolean(view.grep); // it would ignore the search
+  $("kick-buried").disabled = !tube?.buried || isNarrowed; // it would ignore the search
   $("redrive").disabled = !tube;
 }
 
@@ -102,11 +103,15 @@ async function pauseOrResume() {
   }
 }
 
-const selection = ({ tube, grep }) => `of ${tube}${grep && ` with “${grep}”`}`;
-const runOnJobs = (...job) => runBatches(...job).finally(() => list.turnTo([0]));
+const selection = ({ tube, grep, group }) => `of ${tube}${group && ` in the group ${visible(group)}`}${grep && ` with “${grep}”`}`;
+
+function fromFirstPage(outcome) {
+  if (outcome) list.turnTo([0]);
+  return outcome;
+}
 
 async function clear() {
-  const which = { tube: chosen.name, state: $("state").value, grep: view.grep };
+  const which = { tube: chosen.name, state: $("state").value, grep: view.grep, group: view.group };
   const counted = await api("GET", "count", which);
   const what = `${count(counted.count, which.state === "any" ? "job" : `${which.state} job`)} ${selection(which)}`;
   if (!counted.count) return "There is nothing to delete.";
@@ -114,19 +119,13 @@ async function clear() {
   const failures = [[counted.dead_letters, "dead letter"], [counted.retrying, "retrying job"]].filter(([n]) => n > 0);
   const including = failures.length ? `, including ${failures.map((part) => count(...part)).join(" and ")}` : "";
   if (await agrees("Delete", what + including, "This cannot be undone. Reserved jobs and new ones stay.")) {
-    return runOnJobs("clear", counted, `Deleting ${what}`, "Deleted");
+    return runBatches("clear", counted, `Deleting ${what}`, "Deleted").then(fromFirstPage);
   }
 }
 
-async function redrive() {
-  const which = { tube: chosen.name, grep: view.grep };
-  const counted = await api("GET", "redrive-count", which);
-  const what = `${count(counted.count, "job")} ${selection(which)}`;
-  const effect = "Buried and dead-lettered jobs become ready in their original tubes, with their attempts, reserves and releases reset.";
-  if (!counted.count) return counted.of_symfony ? SYMFONY_ADVICE : "There is no buried or dead-lettered job in this tube.";
-  if (await agrees("Redrive", what, counted.of_symfony ? `${effect} ${SYMFONY_ADVICE}` : effect)) {
-    return runOnJobs("redrive", counted, `Redriving ${what}`, "Redrove");
-  }
+function redrive() {
+  const which = { tube: chosen.name, grep: view.grep, group: view.group };
+  return redriveJobs(which, selection(which)).then(fromFirstPage);
 }
 
 $("kick-buried").onclick = action(kickBuried);
@@ -155,7 +154,7 @@ export default {
   },
   async load(overview) {
     if (!overview.chosen) return [{}, null];
-    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ state: $("state").value, order: $("order").value })]);
+    return Promise.all([api("GET", "policy", { tube: view.tube }), list.load({ state: $("state").value, order: $("order").value, kind: 0 })]);
   },
   draw(overview, [policy, page]) {
     drawChosen(overview.chosen);

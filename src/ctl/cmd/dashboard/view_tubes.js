@@ -1,7 +1,7 @@
 // The list of tubes.
 
 import { $, drawRows, fill, setText } from "./page_draw.js";
-import { drawGraph, past, pointsOf } from "./page_graphs.js";
+import { drawGraph, past, periodOf, pointsOf } from "./page_graphs.js";
 import { linkTo, onControl } from "./page_links.js";
 import { view } from "./page_state.js";
 import { number, time } from "./page_text.js";
@@ -33,6 +33,7 @@ function drawTubes({ tubes, matches }) {
     };
     drawGraph(row, pointsOf(past.history?.tubes.get(tube.name), (sample) => sample.tubes.get(tube.name)?.ready), number);
   });
+  setText($("trend"), `Ready, last ${periodOf(pointsOf(past.history?.total.due, () => 0))}`);
   setText($("tubes-note"), describeMatches({ tubes, matches }));
 }
 

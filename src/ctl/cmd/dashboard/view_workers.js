@@ -12,7 +12,7 @@ const rest = (all, named) => (all > named.length ? ` and ${number(all - named.le
 
 function drawWorker(row, [, worker]) {
   fill(row, {
-    address: worker.host ? `${worker.host} (${worker.address})` : worker.address ?? "unknown",
+    address: worker.host && worker.address ? worker.address.replace(/.*:/, () => `${worker.host}:`) : worker.host ?? worker.address ?? "unknown",
     proxy: worker.proxy ?? "–",
     state: worker.state,
     tubes: worker.tubes.join(", ") + rest(worker.watching, worker.tubes),

@@ -17,7 +17,7 @@
 #include "ctl/jobs/ctl_record.h"
 
 struct list_options {
-    const char *backup, *state, *sort, *older_than, *since, *until;
+    const char *backup, *state, *sort, *older_than, *since, *until, *schedule;
     struct selection_options selection;
     uint64_t limit, from, priority, body_bytes;
     bool raw, activity, failed, retrying, finished;
@@ -203,7 +203,7 @@ static void append_body(struct listing *l, const struct wire_job_row *job)
 static void append_failure(struct listing *l, const struct wire_job_row *job)
 {
     const struct ctl_failure f = ctl_failure_of(job);
-    const struct ctl_body_type type = ctl_body_type(job->body);
+    struct ctl_payload_text stamped;
     const struct ctl_time ago = ctl_text_time(job->cause_ago_ms);
     const struct ctl_time next = ctl_text_time(job->left_ms);
     struct cb_buf *row = &l->table.rows;
@@ -212,9 +212,9 @@ static void append_failure(struct listing *l, const struct wire_job_row *job)
                   job->cause_ago_ms > 0 ? ago.text : "-",
                   job->state == WIRE_JOB_DELAYED ? next.text : "-",
                   f.origin.name[0] != '\0' ? f.origin.name : "-");
-    ctl_record_print_error(row, job->error, CTL_RECORD_ERROR_WIDTH);
-    cb_buf_printf(row, "\t%s", type.name);
-    if (type.name[0] == '\0') {
+    ctl_record_print_error(row, ctl_failure_error(job, &stamped), CTL_RECORD_ERROR_WIDTH);
+    cb_buf_append_str(row, "\t");
+    if (!ctl_record_print_type(row, job->body)) {
         append_body(l, job);
     }
     cb_buf_append_str(row, "\n");
@@ -362,10 +362,10 @@ static enum cli_exit run_finished(struct cli *cli)
     const char *tube = cli->operands[0] != NULL ? cli->operands[0] : "";
     struct wire_job_query query = {0};
     struct ctl_filter filter;
-    struct finished_listing l = {.query.from = o->from,
-                                 .filter = &filter,
-                                 .limit = o->limit > 0 ? o->limit : UINT64_MAX,
-                                 .body_bytes = o->body_bytes};
+    struct ctl_history_listing l = {.query.from = o->from,
+                                    .filter = &filter,
+                                    .schedule = o->schedule,
+                                    .limit = o->limit > 0 ? o->limit : UINT64_MAX};
     if (!read_query(cli, &query, &filter) ||
         (cli->operands[0] != NULL && !ctl_text_check_tube(tube, &cli->error)) ||
         !finished_read_time(o->since, &l.query.since_ms, &cli->error) ||
@@ -375,12 +375,13 @@ static enum cli_exit run_finished(struct cli *cli)
     if (o->failed || o->retrying || o->backup != NULL || query.state != 0 ||
         query.min_age_ms != 0 || query.priority_below != 0 || query.order == WIRE_ORDER_PRIORITY) {
         return cli_usage(
-            cli, "--finished selects only by --since, --until, --group, --where and --grep");
+            cli,
+            "--finished selects only by --since, --until, --schedule, --group, --where and --grep");
     }
     (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", tube);
     l.query.is_oldest_first = o->sort != NULL && query.order == WIRE_ORDER_OLDEST;
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    return q != NULL && finished_list(cli, q, &l) ? CLI_DONE : CLI_FAILED;
+    return q != NULL && finished_list(cli, q, &l, o->body_bytes) ? CLI_DONE : CLI_FAILED;
 }
 
 static enum cli_exit run_jobs(struct cli *cli)
@@ -389,8 +390,8 @@ static enum cli_exit run_jobs(struct cli *cli)
     if (o->finished) {
         return run_finished(cli);
     }
-    if (o->since != NULL || o->until != NULL) {
-        return cli_usage(cli, "--since and --until need --finished");
+    if (o->since != NULL || o->until != NULL || o->schedule != NULL) {
+        return cli_usage(cli, "--since, --until and --schedule need --finished");
     }
     struct wire_job_query query = ctl_queue_query(cli->operands[0] != NULL ? cli->operands[0] : "");
     struct wire_tube_row tube = {0};
@@ -431,6 +432,8 @@ static const struct cb_option jobs_flags[] = {
      .help = "only jobs that finished after TIME, such as 2h or '2026-03-01 14:30'"},
     {CLI_OPTION(list_options, until, "until", STRING, "TIME"),
      .help = "only jobs that finished before TIME"},
+    {CLI_OPTION(list_options, schedule, "schedule", STRING, "NAME"),
+     .help = "only finished jobs that this schedule has put"},
     SELECTION_FLAGS(list_options),
     {CLI_OPTION(list_options, state, "state", STRING, "STATE"), .def = "any",
      .help = "only ready, reserved, delayed or buried jobs"},
@@ -516,6 +519,12 @@ static void print_failures(struct cb_buf *out, const struct wire_job_row *j)
     if (f.origin.name[0] != '\0') {
         cb_buf_printf(out, "origin    %s\n", f.origin.name);
     }
+    const struct ctl_payload_text stamped = ctl_payload_error(j->body);
+    if (stamped.len > 0) {
+        cb_buf_append_str(out, "error     ");
+        (void)ctl_text_escape_prose(out, ctl_payload_span(&stamped), SIZE_MAX);
+        cb_buf_append_str(out, "\n");
+    }
 }
 
 static void print_fields(struct cb_buf *out, const struct ctl_job *job)
@@ -563,14 +572,7 @@ static enum cli_exit run_show(struct cli *cli)
         bool is_gone = beanstalk_said(&q->proxy, "NOT_FOUND");
         return is_gone && finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
     }
-    bool has_history = job.row.reserves > 0 || job.row.buries > 0 || job.row.kicks > 0 ||
-                       job.row.origin.len > 0 ||
-                       cb_condition_of_body(job.row.body) != CB_CONDITION_NONE;
-    bool may_have_group =
-        ctl_body_contains(job.row.body, "{") || ctl_body_contains(job.row.body, "[");
-    if (!o->raw && (has_history || may_have_group)) {
-        ctl_queue_try_leader(q, find_holder, &job);
-    }
+    bool reaches_nodes = !o->raw && ctl_queue_try_leader(q, find_holder, &job);
     if (o->raw) {
         cb_buf_append(&cli->out, job.row.body.ptr, job.row.body.len);
     } else if (cli->json) {
@@ -579,13 +581,13 @@ static enum cli_exit run_show(struct cli *cli)
         if (job.row.group.len > 0) {
             ctl_json_set(object, "group_status", ctl_group_json(&job.group));
         }
-        if (has_history) {
+        if (reaches_nodes) {
             finished_add_timeline(cli, q, id, object);
         }
         cli_print_json(cli, object);
     } else {
         print_fields(&cli->out, &job);
-        if (has_history) {
+        if (reaches_nodes) {
             finished_add_timeline(cli, q, id, NULL);
         }
         ctl_text_escape_lines(&cli->out, job.row.body);

@@ -8,7 +8,6 @@
 #include "common/sys/cb_clock.h"
 #include "ctl/cli/cli_table.h"
 #include "ctl/cli/ctl_text.h"
-#include "ctl/jobs/ctl_body.h"
 #include "ctl/jobs/ctl_json.h"
 #include "ctl/jobs/ctl_record.h"
 
@@ -71,7 +70,6 @@ static void append_row(struct rows *rows, const struct wire_record *r)
 {
     const struct wire_step *end = ctl_record_end(r);
     const struct wire_step *error = wire_record_find(r, CB_STEP_ERROR);
-    const struct ctl_body_type type = ctl_body_type(r->body);
     struct cb_buf *row = &rows->table.rows;
     cb_buf_printf(row, "%" PRIu64 "\t", r->id);
     ctl_text_escape(row, r->tube, SIZE_MAX);
@@ -79,9 +77,11 @@ static void append_row(struct rows *rows, const struct wire_record *r)
     ctl_record_print_time(row, end->at_ms);
     cb_buf_printf(row, "\t%s\t%" PRIu32 "\t", ctl_record_step_text(end), end->attempt);
     ctl_record_print_error(row, error != NULL ? error->text : CB_SPAN_NULL, CTL_RECORD_ERROR_WIDTH);
-    cb_buf_printf(row, "\t%s%s", type.name, type.name[0] != '\0' ? " " : "");
-    ctl_text_preview(row, cb_span(r->body.ptr, cb_min(r->body.len, rows->body_bytes)), r->size,
-                     SIZE_MAX);
+    cb_buf_append_str(row, "\t");
+    if (!ctl_record_print_type(row, r->body)) {
+        ctl_text_preview(row, cb_span(r->body.ptr, cb_min(r->body.len, rows->body_bytes)), r->size,
+                         SIZE_MAX);
+    }
     cb_buf_append_str(row, "\n");
 }
 
@@ -89,9 +89,6 @@ static void print_record(void *data, const struct wire_record *r)
 {
     struct rows *rows = data;
     struct cli *cli = rows->cli;
-    if (r->position == 0) {
-        return;
-    }
     if (cli->json) {
         cb_buf_append_str(&cli->out, rows->n > 0 ? ",\n" : "{\"jobs\":[\n");
         cli_json_append(&cli->out, ctl_record_json(r, rows->body_bytes));
@@ -120,14 +117,17 @@ static void print_notes(struct cli *cli,
     cb_buf_fini(&note);
 }
 
-bool finished_list(struct cli *cli, struct ctl_queue *q, struct finished_listing *l)
+bool finished_list(struct cli *cli,
+                   struct ctl_queue *q,
+                   struct ctl_history_listing *l,
+                   size_t body_bytes)
 {
     struct ctl_history *h = ctl_queue_history(q);
     const struct wire_history_page *page = ctl_history_page(h);
-    struct rows rows = {.cli = cli, .table.align = "><<<><", .body_bytes = l->body_bytes};
+    struct rows rows = {.cli = cli, .table.align = "><<<><", .body_bytes = body_bytes};
     cb_buf_append_str(&rows.table.rows,
                       cli->json ? "" : "ID\tTUBE\tENDED\tEND\tRESERVES\tERROR\tJOB\n");
-    bool ok = ctl_history_list(h, &l->query, l->filter, l->limit, print_record, &rows, &cli->error);
+    bool ok = ctl_history_list(h, l, print_record, &rows, &cli->error);
     /* An empty list would say that no job has finished. */
     if (ok && l->query.tube[0] != '\0' && page->kept_ms == 0) {
         cb_buf_printf(&cli->error,
@@ -147,22 +147,6 @@ bool finished_list(struct cli *cli, struct ctl_queue *q, struct finished_listing
 }
 
 /* ---- show ---- */
-
-static void take_record(void *found, const struct wire_record *r)
-{
-    *(const struct wire_record **)found = r;
-}
-
-/* The result is borrowed from the history's last page. Returns false if that cannot be read. */
-static bool find(struct ctl_queue *q, uint64_t id, const struct wire_record **out)
-{
-    struct cb_buf ignored = CB_BUF_NULL;
-    *out = NULL;
-    bool ok = q->targets->n > 0 &&
-              ctl_history_look_up(ctl_queue_history(q), &id, 1, take_record, out, &ignored);
-    cb_buf_fini(&ignored);
-    return ok;
-}
 
 static void print_timeline(struct cb_buf *out,
                            const struct wire_record *r,
@@ -203,7 +187,7 @@ static void print_finished(struct cb_buf *out,
 bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_raw)
 {
     const struct wire_record *r;
-    if (!find(q, id, &r)) {
+    if (!ctl_history_find(ctl_queue_history(q), id, &r)) {
         return false;
     }
     const struct wire_history_page *page = ctl_history_page(ctl_queue_history(q));
@@ -235,7 +219,7 @@ bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_ra
 void finished_add_timeline(struct cli *cli, struct ctl_queue *q, uint64_t id, json_t *object)
 {
     const struct wire_record *r;
-    if (!find(q, id, &r) || r == NULL) {
+    if (!ctl_history_find(ctl_queue_history(q), id, &r) || r == NULL) {
         return;
     }
     const struct wire_history_page *page = ctl_history_page(ctl_queue_history(q));

@@ -9,16 +9,12 @@
 #include "ctl/jobs/ctl_history.h"
 #include "ctl/jobs/ctl_queue.h"
 
-struct finished_listing {
-    struct wire_history_query query;
-    const struct ctl_filter *filter;
-    uint64_t limit;
-    size_t body_bytes;
-};
-
 /* Reads a time of day, or a duration before now, as a Unix time. NULL gives 0. */
 CB_MUST_USE bool finished_read_time(const char *text, uint64_t *ms, struct cb_buf *error);
-CB_MUST_USE bool finished_list(struct cli *cli, struct ctl_queue *q, struct finished_listing *l);
+CB_MUST_USE bool finished_list(struct cli *cli,
+                               struct ctl_queue *q,
+                               struct ctl_history_listing *l,
+                               size_t body_bytes);
 /* Prints a job that no longer exists. Otherwise it completes the error that says so. */
 CB_MUST_USE bool finished_show(struct cli *cli, struct ctl_queue *q, uint64_t id, bool is_raw);
 /* Adds the timeline of a job that exists to `object`, or to the output if that is NULL. A job

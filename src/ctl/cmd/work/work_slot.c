@@ -330,12 +330,6 @@ static bool settle(struct slot *s, struct job *j, struct cb_span failure)
     }
 }
 
-static struct cb_span first_line(struct cb_span text)
-{
-    const uint8_t *end = text.len > 0 ? memchr(text.ptr, '\n', text.len) : NULL;
-    return end != NULL ? cb_span(text.ptr, (size_t)(end - text.ptr)) : text;
-}
-
 static void finish_job(struct slot *s, struct job *j, struct work_child *child, bool has_timed_out)
 {
     struct cb_buf failure = CB_BUF_NULL;
@@ -347,7 +341,8 @@ static void finish_job(struct slot *s, struct job *j, struct work_child *child, 
     }
     if (has_timed_out || child->status != 0) {
         describe_failure(&failure, child, has_timed_out);
-        (void)ctl_text_escape(&summary, first_line(cb_buf_span(&failure)), SUMMARY_MAX);
+        struct cb_span lines = cb_buf_span(&failure);
+        (void)ctl_text_escape_prose(&summary, ctl_text_take_line(&lines), SUMMARY_MAX);
     }
     bool is_settled = settle(s, j, cb_buf_span(&failure));
     if (cb_buf_len(&failure) > 0) {

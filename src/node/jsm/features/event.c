@@ -63,13 +63,13 @@ static struct cb_span kept_in(const struct jsm_job *j)
     return is_kept ? origin : CB_SPAN_NULL;
 }
 
-static struct jsm_event event_of(const struct jsm_job *j, enum cb_step step)
+static struct jsm_event event_of(const struct jsm_job *j, enum cb_step step, struct cb_span kept)
 {
     return (struct jsm_event){.step = step,
                               .id = j->id,
                               .attempt = j->reserves,
                               .tube = jsm_tube_name(j->tube),
-                              .kept_in = kept_in(j),
+                              .kept_in = kept,
                               .group = jsm_group_name_of(j),
                               .body = jsm_body_span(j->body),
                               .created_ns = j->created_ns,
@@ -92,9 +92,13 @@ static void send(const struct jsm *m, struct jsm_event *event, const struct jsm_
 static void report(const struct jsm_job *j, enum cb_step step)
 {
     const struct jsm *m = j->tube->machine;
-    if (m->policies->set.n > 0 && step != CB_STEP_NONE &&
-        (kept_in(j).len > 0 || step == CB_STEP_REDRIVEN)) {
-        struct jsm_event event = event_of(j, step);
+    if (m->policies->set.n == 0 || step == CB_STEP_NONE) {
+        return;
+    }
+    struct cb_span kept = kept_in(j);
+    if (kept.len > 0 || step == CB_STEP_REDRIVEN) {
+        struct jsm_event event = event_of(j, step, kept);
+        event.text = step == CB_STEP_PUT ? m->listener->schedule : CB_SPAN_NULL;
         send(m, &event, step == CB_STEP_RESERVED ? j->holder : NULL);
     }
 }
@@ -144,7 +148,7 @@ void jsm_event_error(const struct jsm_conn *c, const struct cb_command *cmd)
         return;
     }
     /* Laravel deletes a job before it reports its last exception. */
-    struct jsm_event event = j != NULL ? event_of(j, CB_STEP_ERROR)
+    struct jsm_event event = j != NULL ? event_of(j, CB_STEP_ERROR, kept_in(j))
                                        : (struct jsm_event){.step = CB_STEP_ERROR,
                                                             .id = cmd->id,
                                                             .attempt = c->latest_reserves};

@@ -13,6 +13,7 @@ struct jsm_listener {
     void *data;
     uint64_t foreign_errors;
     bool is_worker_deleting;
+    struct cb_span schedule; /* whose job is being put */
 };
 
 void jsm_events_init(struct jsm *m);

@@ -1,6 +1,7 @@
 #include "node/jsm/features/schedule.h"
 
 #include "node/jsm/features/capacity.h"
+#include "node/jsm/features/event.h"
 
 #define SLOT_SIZE sizeof(struct jsm_schedule *)
 
@@ -211,7 +212,9 @@ put(struct jsm *m, struct jsm_schedule_view *s, const struct cb_schedule_step *s
     cb_schedule_expand(&body, d->body, step);
     const struct cb_command job = {
         .tube = d->tube, .pri = d->pri, .ttr = d->ttr, .body = cb_buf_span(&body)};
+    m->listener->schedule = d->name;
     s->progress.last_job = jsm_put_without_client(m, &job, JSM_PUT_BY_CLUSTER, 0);
+    m->listener->schedule = CB_SPAN_NULL;
     cb_buf_fini(&body);
     return CB_SCHEDULE_RUN;
 }

@@ -1,0 +1,240 @@
+#include "ctl/cmd/dashboard/dashboard_jobs.h"
+
+#include <ctype.h>
+
+#include "common/base/cb_hash.h"
+#include "common/base/cb_math.h"
+#include "common/sys/cb_clock.h"
+#include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_failure.h"
+#include "ctl/jobs/ctl_groups.h"
+#include "ctl/jobs/ctl_history.h"
+#include "ctl/jobs/ctl_json.h"
+#include "ctl/jobs/ctl_record.h"
+#include "ctl/jobs/ctl_redrive.h"
+
+/* Limits one request of a search that the page continues, so that other pages get their turn. */
+#define SEARCH_NS (200 * CB_NS_PER_MS)
+#define JOBS_SHOWN 25
+#define FAILURES_MAX 1000 /* of one request */
+#define PREVIEW_BYTES 200
+#define BODY_BYTES 65536 /* more makes a browser slow; 'coolbeans show' has it all */
+
+static uint64_t search_end_ns(const struct dashboard_args *a)
+{
+    return a->allows_partial ? cb_clock_monotonic_ns(cb_clock_system()) + SEARCH_NS : 0;
+}
+
+/* ---- kinds of failures ---- */
+
+static uint64_t hash_next(uint64_t hash, struct cb_span text)
+{
+    return cb_hash_seeded(text.ptr, text.len, cb_hash_u64(hash + 1));
+}
+
+/* Words with digits are left out, because they are mostly ids, times and addresses. */
+static uint64_t hash_error(uint64_t hash, struct cb_span line)
+{
+    for (size_t start = 0, end = 0; start < line.len; start = ++end) {
+        bool has_digit = false;
+        for (; end < line.len && line.ptr[end] != ' '; end++) {
+            has_digit |= isdigit(line.ptr[end]) != 0;
+        }
+        hash = hash_next(hash, cb_span(line.ptr + start, has_digit ? 0 : end - start));
+    }
+    return hash;
+}
+
+struct kinds {
+    uint64_t by_error, by_group;
+};
+
+/* The numbers fit in a double, and are not 0. */
+static struct kinds kinds_of(const struct dashboard_args *a, const struct wire_job_row *job)
+{
+    struct ctl_payload_text stamped;
+    const struct ctl_body_type type = ctl_body_type(job->body);
+    struct cb_span line = ctl_record_error_line(ctl_failure_error(job, &stamped));
+    struct cb_span tube = job->tube.len > 0 ? job->tube : cb_span_str(a->tube);
+    uint64_t of_type = hash_next(hash_next(0, tube), cb_span_str(type.name));
+    uint64_t by_error =
+        line.len > 0 ? hash_error(of_type, line) : cb_hash_u64(of_type + job->cause);
+    uint64_t by_group = hash_next(hash_next(1, tube), job->group);
+    return (struct kinds){by_error >> 12 | 1, by_group >> 12 | 1};
+}
+
+static bool has_kind(const void *data, const struct wire_job_row *job)
+{
+    const struct dashboard_args *a = data;
+    const struct kinds kinds = kinds_of(a, job);
+    return job->condition == CB_CONDITION_FAILED &&
+           (kinds.by_error == a->kind || kinds.by_group == a->kind);
+}
+
+struct ctl_filter dashboard_filter(const struct dashboard_args *a)
+{
+    return (struct ctl_filter){
+        .grep = a->grep, .group = a->group, .accepts = a->kind != 0 ? has_kind : NULL, .data = a};
+}
+
+/* ---- lists ---- */
+
+/* Sets "text" to the start of the body, as a terminal would show it. */
+static json_t *with_preview(json_t *job, struct cb_span body, uint64_t size)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    ctl_text_preview(&text, cb_span(body.ptr, cb_min(body.len, PREVIEW_BYTES)), size, SIZE_MAX);
+    ctl_json_set(job, "text", ctl_json_text(cb_buf_span(&text)));
+    cb_buf_fini(&text);
+    return job;
+}
+
+struct listing {
+    const struct dashboard_args *args;
+    json_t *jobs;
+};
+
+static void add_job(void *data, const struct wire_job_row *job)
+{
+    const struct listing *l = data;
+    json_array_append_new(
+        l->jobs, with_preview(ctl_json_job_start(job, PREVIEW_BYTES), job->body, job->size));
+}
+
+static void add_failure(void *data, const struct wire_job_row *job)
+{
+    const struct listing *l = data;
+    const struct kinds kinds = kinds_of(l->args, job);
+    const struct ctl_body_type type = ctl_body_type(job->body);
+    struct ctl_payload_text stamped;
+    struct cb_span line = ctl_record_error_line(ctl_failure_error(job, &stamped));
+    line = ctl_text_whole_characters(cb_span(line.ptr, cb_min(line.len, PREVIEW_BYTES)), line.len);
+    json_array_append_new(
+        l->jobs, json_pack("{s:I,s:I,s:o,s:s,s:o,s:s?,s:o,s:b}", "by_error",
+                           (json_int_t)kinds.by_error, "by_group", (json_int_t)kinds.by_group,
+                           "tube", ctl_json_any_text(job->tube), "type", type.name, "error",
+                           ctl_json_any_text(line), "cause", ctl_failure_of(job).cause, "group",
+                           ctl_json_any_text(job->group), "can_redrive", ctl_redrive_applies(job)));
+}
+
+static json_t *list_jobs(struct ctl_queue *q,
+                         const struct dashboard_args *a,
+                         struct wire_job_query query,
+                         uint64_t limit,
+                         ctl_job_fn add)
+{
+    struct listing l = {a, json_array()};
+    const struct ctl_filter filter = dashboard_filter(a);
+    query.from = a->from;
+    q->grep_until_ns = search_end_ns(a);
+    q->adds_errors = query.condition != CB_CONDITION_NONE;
+    bool ok = ctl_queue_grep(q, &query, &filter, limit, add, &l);
+    q->grep_until_ns = 0;
+    q->adds_errors = false;
+    json_t *answer =
+        ok ? json_pack("{s:O,s:I}", "jobs", l.jobs, "next", (json_int_t)query.from) : NULL;
+    json_decref(l.jobs);
+    return answer;
+}
+
+json_t *dashboard_get_jobs(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct wire_job_query query = ctl_queue_query(a->tube);
+    query.state = a->state;
+    query.order = a->order;
+    query.condition = a->condition;
+    query.body_bytes =
+        a->condition != 0 || a->grep != NULL
+            ? CTL_BODY_FAILURE_BYTES
+            : ctl_failure_body_bytes(ctl_tubes_find(&a->overview->tubes, cb_span_str(a->tube)));
+    return list_jobs(q, a, query, JOBS_SHOWN, add_job);
+}
+
+json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct wire_job_query query = ctl_queue_query(a->tube);
+    query.order = WIRE_ORDER_NEWEST;
+    query.condition = CB_CONDITION_FAILED;
+    query.body_bytes = CTL_BODY_FAILURE_BYTES;
+    return list_jobs(q, a, query, FAILURES_MAX, add_failure);
+}
+
+static void add_record(void *jobs, const struct wire_record *r)
+{
+    json_array_append_new(jobs, with_preview(ctl_record_json(r, 0), r->body, r->size));
+}
+
+json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct ctl_history *h = ctl_queue_history(q);
+    const struct wire_history_page *page = ctl_history_page(h);
+    const struct ctl_filter filter = dashboard_filter(a);
+    struct ctl_history_listing l = {.query.from = a->from,
+                                    .filter = &filter,
+                                    .schedule = a->schedule,
+                                    .limit = JOBS_SHOWN,
+                                    .until_ns = search_end_ns(a)};
+    json_t *jobs = json_array();
+    (void)snprintf(l.query.tube, sizeof(l.query.tube), "%s", a->tube);
+    json_t *answer =
+        ctl_history_list(h, &l, add_record, jobs, q->error)
+            ? json_pack("{s:O,s:I,s:I,s:I}", "jobs", jobs, "next", (json_int_t)l.query.from,
+                        "complete_since_ms", (json_int_t)page->complete_since_ms, "kept_ms",
+                        (json_int_t)page->kept_ms)
+            : NULL;
+    json_decref(jobs);
+    return answer;
+}
+
+/* ---- one job ---- */
+
+static json_t *with_body(json_t *job, struct cb_span body, uint64_t size)
+{
+    struct cb_buf text = CB_BUF_NULL;
+    ctl_text_escape_lines(&text, ctl_text_whole_characters(body, size));
+    ctl_json_set(job, "text", ctl_json_text(cb_buf_span(&text)));
+    cb_buf_fini(&text);
+    return job;
+}
+
+static json_t *existing_json(struct ctl_job *job, const struct wire_record *r)
+{
+    job->row.body.len = cb_min(job->row.size, BODY_BYTES);
+    json_t *answer =
+        with_body(ctl_json_job_start(&job->row, BODY_BYTES), job->row.body, job->row.size);
+    ctl_json_set(answer, "tube", json_string(job->tube));
+    if (job->row.group.len > 0) {
+        ctl_json_set(answer, "group_status", ctl_group_json(&job->group));
+    }
+    ctl_json_set(answer, "can_redrive", json_boolean(ctl_redrive_applies(&job->row)));
+    if (r != NULL) {
+        ctl_record_json_steps(answer, r);
+    }
+    return answer;
+}
+
+json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
+{
+    struct ctl_history *h = ctl_queue_history(q);
+    const struct wire_record *r;
+    struct ctl_job job;
+    bool exists = ctl_queue_job(q, a->id, &job);
+    if (exists ? !ctl_queue_holder(q, &job) : !beanstalk_said(&q->proxy, "NOT_FOUND")) {
+        return NULL;
+    }
+    bool has_history = ctl_history_find(h, a->id, &r);
+    if (!exists && (r == NULL || r->position == 0)) {
+        cb_buf_append_str(q->error,
+                          has_history ? "; the history of tubes with 'keep' does not have it either"
+                                      : "");
+        return NULL;
+    }
+    cb_buf_clear(q->error);
+    json_t *answer = exists ? existing_json(&job, r)
+                            : with_body(ctl_record_json(r, BODY_BYTES), r->body, r->size);
+    if (r != NULL) {
+        ctl_json_set(answer, "may_lack_steps",
+                     json_boolean(r->put_ms < ctl_history_page(h)->complete_since_ms));
+    }
+    return answer;
+}

@@ -1,0 +1,22 @@
+/* The dashboard's requests for lists of jobs, and for one job.
+ *
+ * Owns:     nothing.
+ * Threads:  one; calls block.
+ * Errors:   NULL with one line in the queue's buffer. */
+#ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_JOBS_H
+#define CB_CTL_CMD_DASHBOARD_DASHBOARD_JOBS_H
+
+#include "ctl/cmd/dashboard/dashboard_api.h"
+
+json_t *dashboard_get_jobs(struct ctl_queue *q, const struct dashboard_args *a);
+json_t *dashboard_get_finished(struct ctl_queue *q, const struct dashboard_args *a);
+/* Returns a job with its timeline, also after it has finished. */
+json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a);
+/* Lists failed jobs briefly, for the page to count. Each has two kinds: the jobs of one kind are in
+ * the same tube, and have the same type and a similar error, or the same group. */
+json_t *dashboard_get_failures(struct ctl_queue *q, const struct dashboard_args *a);
+
+/* Returns a filter for the jobs that a request's list shows. It borrows `a`. */
+struct ctl_filter dashboard_filter(const struct dashboard_args *a);
+
+#endif

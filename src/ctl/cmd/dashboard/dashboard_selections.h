@@ -1,0 +1,21 @@
+/* Clears and redrives jobs in two steps. A page has them counted and gets a number for that list.
+ * Once its user has confirmed the count, it requests one batch of the list after another.
+ *
+ * Owns:     the latest lists, so that several pages can work at once.
+ * Threads:  one; calls block.
+ * Errors:   NULL or false, with one line in the queue's buffer. */
+#ifndef CB_CTL_CMD_DASHBOARD_DASHBOARD_SELECTIONS_H
+#define CB_CTL_CMD_DASHBOARD_DASHBOARD_SELECTIONS_H
+
+#include "ctl/cmd/dashboard/dashboard_api.h"
+#include "ctl/pki/files.h"
+
+json_t *dashboard_get_clear_count(struct ctl_queue *q, const struct dashboard_args *a);
+json_t *dashboard_get_redrive_count(struct ctl_queue *q, const struct dashboard_args *a);
+json_t *dashboard_post_clear(struct ctl_queue *q, const struct dashboard_args *a);
+json_t *dashboard_post_redrive(struct ctl_queue *q, const struct dashboard_args *a);
+/* Returns a list's fields for the log. */
+struct path dashboard_selection_describe(uint64_t number);
+CB_MUST_USE bool dashboard_supports_redrive(struct ctl_queue *q);
+
+#endif

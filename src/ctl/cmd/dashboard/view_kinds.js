@@ -1,0 +1,90 @@
+// Counts the failed jobs by their type and error, or by their group, and redrives those of one kind.
+
+import { action, redriveJobs } from "./page_dialogs.js";
+import { $, drawRows, fill, setText } from "./page_draw.js";
+import { findJobs } from "./page_job_list.js";
+import { linkTo, onControl } from "./page_links.js";
+import { refresh, view } from "./page_state.js";
+import { CAUSES, number, shortType, visible } from "./page_text.js";
+
+const JOBS_COUNTED = 10000;
+const KINDS_SHOWN = 10;
+const REST_MIN_MS = 3000;
+const REST_FACTOR = 20; // counting reads every body, so it rests this many times as long as it took
+
+let countedTube = null;
+let counted = null; // {page, error, changes, restsUntil}
+
+// It runs beside the other views, which must not wait for it.
+function countAgain() {
+  const began = performance.now();
+  const mine = (counted = { page: counted?.page, changes: view.changes, restsUntil: Infinity });
+  findJobs("failures", { tube: view.tube }, JOBS_COUNTED, () => counted === mine && view.name === "failed")
+    .then((page) => (mine.page = page), (error) => (mine.error = error))
+    .then(() => {
+      mine.restsUntil = performance.now() + Math.max(REST_MIN_MS, REST_FACTOR * (performance.now() - began));
+      refresh();
+    });
+}
+
+function kindsOf(jobs, key) {
+  const kinds = new Map();
+  for (const job of jobs) {
+    if (!kinds.has(job[key])) kinds.set(job[key], { ...job, kind: job[key], jobs: 0, varies: false });
+    const kind = kinds.get(job[key]);
+    kind.jobs++;
+    kind.varies ||= job.error !== kind.error;
+    kind.can_redrive ||= job.can_redrive;
+  }
+  return [...kinds.values()].sort((a, b) => b.jobs - a.jobs);
+}
+
+function drawKind(row, kind) {
+  const tube = kind.tube ?? view.tube;
+  const cause = kind.error ? `${visible(kind.error)}${kind.varies ? " (and similar)" : ""}` : CAUSES[kind.cause] ?? "";
+  const isByGroup = $("kinds-by").value === "by_group";
+  const name = isByGroup ? visible(kind.group) || "No group" : shortType(kind) || cause;
+  const error = !isByGroup && kind.type ? cause : "";
+  const link = linkTo(view.tube, { view: "failed", kind: kind.kind });
+  fill(row, { jobs: number(kind.jobs), name, error, tube });
+  row.title = `${name} ${error}`;
+  row.setAttribute("aria-current", String(kind.kind) === view.kind);
+  row.querySelector("a").href = link;
+  row.onclick = (event) => event.target.matches("a, button") || (location.hash = link);
+  Object.assign(row.querySelector("button"), {
+    disabled: !kind.can_redrive,
+    onclick: action(() => redriveJobs({ tube, kind: kind.kind }, `of ${tube}: ${[name, error].filter(Boolean).join(", ")}`)),
+  });
+}
+
+function draw() {
+  const { jobs = [], next } = counted?.page ?? {};
+  const kinds = kindsOf(jobs, $("kinds-by").value);
+  $("kinds").hidden = !jobs.length && !counted?.error;
+  setText($("kinds-column"), $("kinds-by").value === "by_group" ? "Group" : "Type and error");
+  drawRows($("kind-rows"), "kind-row", kinds.slice(0, KINDS_SHOWN), (kind) => kind.kind, drawKind);
+  const notes = [
+    counted?.error?.message,
+    kinds.length > KINDS_SHOWN && `These are the largest ${KINDS_SHOWN} of ${number(kinds.length)}.`,
+    next && `The newest ${number(jobs.length)} failed jobs are counted; Redrive also takes the older ones.`,
+  ];
+  setText($("kinds-note"), notes.filter(Boolean).join(" "));
+}
+
+$("kinds-by").onchange = onControl;
+
+export default {
+  id: "kinds",
+  isShown: () => view.name === "failed",
+  enter() {
+    // A click on a kind changes the address, but not the counts.
+    if (countedTube !== view.tube || !view.kind) counted = null;
+    countedTube = view.tube;
+    draw();
+  },
+  draw({ tracks_failures }) {
+    const isOutdated = counted && performance.now() > counted.restsUntil;
+    if (tracks_failures && (!counted || counted.changes !== view.changes || isOutdated)) countAgain();
+    draw();
+  },
+};

@@ -1,0 +1,136 @@
+"""Proves that the dashboard answers what happened to a job, with Laravel's payloads and after a failover: why it failed,
+whether it ran, what a schedule did, and whose jobs fail. Errors and arguments stay text."""
+
+import json
+import os
+import subprocess
+
+from browser import Browser
+from cbtest import ROOT, testing
+from cbtest.cluster import Cluster
+from cbtest.testing import equal
+from cbtest.tool import Tool
+from page import agree, check_fits
+from selenium.webdriver.common.keys import Keys
+
+MARKUP = "<img src=x>"
+ERRORS = {"order-2": f"SmtpError: no mailbox for order 2 {MARKUP}\n#0 send()\x1b[2J",
+          "order-3": f"SmtpError: no mailbox for order 3 {MARKUP}",
+          "order-4": "Timeout\u202e"}
+ORDERS = {"acme": ["order-77", "order-2", "order-3"], "globex": ["order-4", "order-5"]}
+
+
+def dispatch_and_work(cluster, tool):
+    """Returns the jobs' ids by their text."""
+    tool("policy", "set", "emails", "keep=1h", "group=json:tenant", "max-attempts=1", "dead-letter=dead")
+    for tenant, texts in ORDERS.items():
+        subprocess.run(["php", ROOT / "docs/examples/laravel.php", "put", *texts], check=True,
+                       env={**os.environ, "QUEUE": cluster.listen, "TENANT": tenant})
+    tool("schedule", "set", "nightly", "--cron", "@daily", "--paused", "--tube", "emails", feed=b'{"tenant":"report"}')
+    tool("schedule", "run", "nightly")
+    ids = {}
+    with cluster.client() as worker:
+        worker.watch_only(["emails"])
+        worker.use("coolbeans.errors")
+        for _ in range(6):
+            job, body = worker.reserve()
+            command = json.loads(body).get("data", {}).get("command", "")
+            text = next((text for texts in ORDERS.values() for text in texts if f'"{text}"' in command), "nightly")
+            ids[text] = job
+            if text in ERRORS:
+                worker.put(f"error {job} {ERRORS[text]}".encode())
+                worker.release(job)
+            else:
+                worker.delete(job)
+    return ids
+
+
+def rows(page, name):
+    return [int(text) for text in page.texts(f"#{name}job-rows button")]
+
+
+def why_it_failed(page, ids):
+    page.find("#job-id").send_keys(str(ids["order-2"]), Keys.ENTER)
+    page.sees("#job-error", f"order 2 {MARKUP}\n#0 send()\\u{{1b}}[2J")
+    page.sees("#job-arguments", "text=order-2")
+    equal([text.split(",")[0] for text in page.texts("#job-steps span")],
+          ["put", "reserved", "error", "released", "dead-lettered to dead"], "the timeline")
+    page.press(Keys.ESCAPE)
+
+
+def whether_it_ran(page, ids):
+    page.find('#tabs [data-view="finished"]').click()
+    page.sees("#finished-job-rows", "order-5")
+    page.find("#finished-grep").send_keys("text=order-77", Keys.ENTER)
+    testing.until("one match", 60, lambda: rows(page, "finished-") == [ids["order-77"]])
+    page.sees("#finished-job-rows small", "deleted by its worker")
+    page.find("#finished-job-rows button").click()
+    page.sees("#job-steps", "deleted by its worker")
+    equal(page.texts("#job button:enabled"), ["Close"], "the actions on a finished job")
+    page.press(Keys.ESCAPE)
+
+
+def what_the_schedule_did(page, ids):
+    page.find("#tabs a").click()
+    page.find('#schedule-rows [data-text="name"]').click()
+    page.sees("#finished-job-rows", "report")
+    equal(rows(page, "finished-"), [ids["nightly"]], "the schedule's runs")
+    page.find("#finished-job-rows button").click()
+    page.sees("#job-steps", "nightly")
+    page.press(Keys.ESCAPE)
+
+
+def whose_jobs_fail(page, ids):
+    page.find('#tabs [data-view="failed"]').click()
+    page.sees("#kind-rows", MARKUP)
+    equal(page.texts("#kind-rows .failed"), ["2", "1"], "the jobs of each error")
+    page.sees("#failure-job-rows .error", "Timeout\\u{202e}")
+    page.find("#kinds-by").send_keys(Keys.DOWN)
+    page.sees("#kind-rows a", "acme")
+    equal(page.texts("#kind-rows a"), ["acme", "globex"], "the tenants of the dead letters")
+    page.find("#kind-rows tr:last-child a").click()
+    testing.until("the tenant's jobs", 60, lambda: rows(page, "failure-") == [ids["order-4"]])
+    page.screen(360, 740)
+    check_fits(page)
+    page.screen(1280, 720)
+
+
+def redriving_a_kind(page, ids, tool):
+    page.find("#kinds-by").send_keys(Keys.UP)
+    page.sees("#kind-rows tr:first-child", MARKUP)
+    page.find("#kind-rows button").click()
+    agree(page, "Redrive 2 jobs", "Redrove 2 jobs")
+    equal([job["id"] for job in tool.json("jobs", "--failed")["jobs"]], [ids["order-4"]], "the other error's job")
+    tool("put", "emails", feed=b'{"tenant":"other"}')
+    page.value("location.hash = 'emails'")
+    page.sees("#group-rows tr:first-child a", "acme")
+    page.find("#group-rows a").click()
+    page.sees("#scope", "acme")
+    testing.until("the group's jobs", 60, lambda: rows(page, "") == [ids["order-2"], ids["order-3"]])
+    page.find("#clear").click()
+    agree(page, "Delete 2 jobs", "Deleted 2 jobs")
+    equal(len(tool.json("jobs", "emails")["jobs"]), 1, "the other group's jobs")
+
+
+def questions(options):
+    with Cluster(options, "questions") as cluster:
+        tool = Tool(options, "--proxy", cluster.listen)
+        with tool.dashboard() as url, Browser() as page:
+            page.get(url)
+            ids = dispatch_and_work(cluster, tool)
+            page.find('#tabs [data-view="finished"]').click()  # so that it has chosen a member
+            page.sees("#finished-note", "complete")
+            page.find("#tabs a").click()
+            cluster.kill(cluster.leader())
+            page.sees("#verdict", "Survives no failure")
+            page.get_log("browser")  # discards the failures of the failover
+            for ask in why_it_failed, whether_it_ran, what_the_schedule_did, whose_jobs_fail:
+                testing.say(ask.__name__)
+                ask(page, ids)
+                equal(page.value("document.images.length"), 0, "images from an error text")
+            redriving_a_kind(page, ids, tool)
+            equal(page.get_log("browser"), [], "the browser's console")
+
+
+if __name__ == "__main__":
+    testing.main([questions])
