@@ -227,7 +227,7 @@ static void finish_task(struct history *h)
 
 static bool is_urgent(const struct history *h)
 {
-    return h->n_calls > 0 || h->is_cut || cb_buf_len(&h->batch) > h->batch_max / 4;
+    return h->n_calls > 0 || h->is_cut || cb_buf_len(&h->batch) > h->batch_max / 2;
 }
 
 static void on_done(uv_async_t *async)

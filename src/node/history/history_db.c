@@ -69,6 +69,8 @@ static struct path path_of(const struct history_db *db, const char *name)
 
 void history_db_init(struct history_db *db, const char *data_dir)
 {
+    /* One thread uses SQLite, so its locks would only cost time. A second call changes nothing. */
+    (void)sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
     *db = (struct history_db){0};
     (void)snprintf(db->dir, sizeof(db->dir), "%s/history", data_dir);
 }

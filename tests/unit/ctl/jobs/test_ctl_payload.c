@@ -42,7 +42,8 @@ static struct cb_buf symfony(void)
         "i:0;O:17:'S\\RedeliveryStamp':0:{}"
         "i:1;O:1:'E':2:{s:17:'~E~exceptionClass';s:3:'Old';s:19:'~E~exceptionMessage';s:1:'x';}"
         "i:2;O:1:'E':2:{s:17:'~E~exceptionClass';s:5:'App\\E';s:19:'~E~exceptionMessage';s:6:'no "
-        "'a'';}}"
+        "'a'';}"
+        "i:3;O:1:'R':1:{s:19:'~R~exceptionMessage';N;}}"
         "s:17:'~Envelope~message';O:3:'Sms':1:{s:7:'~Sms~to';i:7;}}",
         true);
     cb_buf_append_str(&body, "\",\"headers\":[]}");
