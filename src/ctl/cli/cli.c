@@ -1,6 +1,9 @@
 #include "ctl/cli/cli.h"
 
+#include <stdlib.h>
+
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 #include "common/sys/cb_config.h"
 #include "common/sys/cb_log.h"
 #include "ctl/cli/ctl_text.h"
@@ -27,6 +30,9 @@ static const struct cb_option cluster_options[] = {
     {CLI_OPTION(cli, dir, "dir", STRING, "DIR"),
      .help = "use the dev cluster or the server in DIR"},
 };
+static const struct cb_option namespace_option = {
+    CLI_OPTION(cli, ns, "namespace", STRING, "NAME"),
+    .help = "work only inside this namespace (default: $" CLI_NAMESPACE_VARIABLE ")"};
 static const struct cb_option json_option = {CLI_OPTION(cli, json, "json", FLAG, NULL),
                                              .help = "print JSON"};
 static const struct cb_option yes_option = {CLI_OPTION(cli, yes, "yes", FLAG, NULL),
@@ -80,6 +86,9 @@ void cli_spec_init(struct cli_spec *spec, const char *tool, const struct cli_com
     for (size_t i = 0; c->needs != 0 && i < sizeof(cluster_options) / sizeof(cluster_options[0]);
          i++) {
         add(spec, cluster_options[i]);
+    }
+    if (c->scope != CLI_WHOLE_CLUSTER) {
+        add(spec, namespace_option);
     }
     if (c->timeout != NULL) {
         add_timeout(spec, c->timeout);
@@ -159,6 +168,32 @@ parse(struct cli *cli, const struct cb_options *spec, int argc, char **argv, int
     return r;
 }
 
+/* A variable that was meant to confine a command must not be ignored. */
+static bool take_namespace(struct cli *cli)
+{
+    const struct cli_command *c = cli->command;
+    const char *variable = getenv(CLI_NAMESPACE_VARIABLE);
+    bool has_variable = variable != NULL && variable[0] != '\0';
+    if (c->scope == CLI_WHOLE_CLUSTER) {
+        cb_buf_append_str(
+            &cli->error,
+            has_variable && c->needs != 0
+                ? "this command concerns the whole cluster; unset " CLI_NAMESPACE_VARIABLE
+                : "");
+        return !has_variable || c->needs == 0;
+    }
+    cli->ns = cli->ns == NULL && has_variable ? variable : cli->ns;
+    if (cli->ns != NULL && !cb_namespace_is_valid(cb_span_str(cli->ns))) {
+        cb_buf_append_str(&cli->error, "invalid namespace '");
+        ctl_text_preview(&cli->error, cb_span_str(cli->ns), 0, CTL_TYPED_MAX);
+        cb_buf_printf(&cli->error,
+                      "'; it is named like a tube, but without '/' and in at most %d bytes",
+                      CB_NAMESPACE_NAME_MAX);
+        return false;
+    }
+    return true;
+}
+
 static enum cli_exit parse_and_run(
     struct cli *cli, const char *tool, const struct cb_options *spec, int argc, char **argv)
 {
@@ -169,7 +204,7 @@ static enum cli_exit parse_and_run(
         cli_print_help(tool, c);
         return CLI_DONE;
     }
-    if (parsed != CB_OPTIONS_OK) {
+    if (parsed != CB_OPTIONS_OK || !take_namespace(cli)) {
         return CLI_USAGE;
     }
     if (argc - first < c->least || argc - first > c->most) {

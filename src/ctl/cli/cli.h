@@ -14,6 +14,7 @@
 #include "common/base/cb_limits.h"
 #include "common/sys/cb_options.h"
 
+#define CLI_NAMESPACE_VARIABLE "COOLBEANS_NAMESPACE"
 #define CLI_OPTIONS_MAX 32          /* of one command, the shared ones included */
 #define CLI_BEANSTALKD "beanstalkd" /* under this name, the tool acts as `serve` */
 
@@ -41,6 +42,13 @@ enum cli_effect {
     CLI_CHANGES, /* changes a cluster, or files and processes on this host */
 };
 
+/* How a command honors --namespace. */
+enum cli_scope {
+    CLI_WHOLE_CLUSTER, /* it cannot, and refuses the option */
+    CLI_SCOPED,        /* the nodes show it only that namespace, under the names inside it */
+    CLI_SCOPES_ITSELF, /* it sees the whole cluster, and selects or translates names itself */
+};
+
 struct cli;
 
 struct cli_command {
@@ -52,6 +60,7 @@ struct cli_command {
     const char *description;
     const char *examples; /* one command line on each line */
     enum cli_effect effect;
+    enum cli_scope scope;
     unsigned needs;      /* bits of enum cli_needs */
     const char *timeout; /* the default of --timeout; required with `needs` */
     bool has_json, has_yes;
@@ -76,6 +85,7 @@ struct cli {
     void *options;       /* the command's own struct */
 
     const char *nodes, *proxy, *dir; /* NULL if not given */
+    const char *ns;                  /* a valid namespace, or NULL */
     uint64_t timeout_ns;
     bool json, yes;
     bool given[CLI_OPTIONS_MAX]; /* see cli_has_flag */

@@ -3,6 +3,7 @@
 #include "node/jsm/apply/apply.h"
 #include "node/jsm/features/lease.h"
 #include "node/jsm/features/operator.h"
+#include "node/jsm/features/pause.h"
 #include "node/jsm/features/policy.h"
 #include "node/jsm/features/restore.h"
 #include "node/jsm/features/retry.h"
@@ -30,6 +31,8 @@ static struct cb_reply run(struct jsm *m, const struct cb_command *cmd)
     case CB_OP_JOB_BURY:
     case CB_OP_JOB_KICK:
         return jsm_operator_change_job(m, cmd);
+    case CB_OP_TUBE_PAUSE:
+        return jsm_pause_operate(m, cmd);
     case CB_OP_SCHEDULES_SET:
         return jsm_schedules_set(m, cmd);
     case CB_OP_SCHEDULE_STEP:

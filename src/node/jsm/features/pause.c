@@ -9,6 +9,16 @@ static bool admit(struct jsm *m, struct cb_span name)
     return t != NULL ? jsm_pause_keeps_tube(t) || !jsm_exceeds_tubes(t) : jsm_admit_tube(m, name);
 }
 
+static void set_pause(struct jsm *m, const struct cb_command *cmd)
+{
+    struct jsm_tube *t =
+        cmd->delay > 0 ? jsm_tube_get_or_make(m, cmd->tube) : jsm_tube_find(m, cmd->tube);
+    if (t != NULL) {
+        t->is_pause_kept = true;
+        jsm_tube_pause(t, cmd->delay);
+    }
+}
+
 void jsm_pause_request(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd)
 {
     struct jsm *m = c->session->machine;
@@ -22,12 +32,16 @@ void jsm_pause_request(struct jsm_conn *c, uint64_t request, const struct cb_com
         return;
     }
     jsm_reply(c, request, JSM_PAUSED);
-    struct jsm_tube *t =
-        cmd->delay > 0 ? jsm_tube_get_or_make(m, cmd->tube) : jsm_tube_find(m, cmd->tube);
-    if (t != NULL) {
-        t->is_pause_kept = true;
-        jsm_tube_pause(t, cmd->delay);
+    set_pause(m, cmd);
+}
+
+struct cb_reply jsm_pause_operate(struct jsm *m, const struct cb_command *cmd)
+{
+    if (cmd->delay > 0 && !admit(m, cmd->tube)) {
+        return (struct cb_reply){.code = CB_REPLY_FULL};
     }
+    set_pause(m, cmd);
+    return (struct cb_reply){.code = CB_REPLY_DONE};
 }
 
 void jsm_pause_restore(struct jsm *m, struct cb_span tube, uint32_t seconds)

@@ -11,6 +11,8 @@
 
 /* Applies PAUSE_KEPT. */
 void jsm_pause_request(struct jsm_conn *c, uint64_t request, const struct cb_command *cmd);
+/* Applies TUBE_PAUSE. */
+struct cb_reply jsm_pause_operate(struct jsm *m, const struct cb_command *cmd);
 /* Pauses the tube, which it creates if necessary, unless that has a longer pause. */
 void jsm_pause_restore(struct jsm *m, struct cb_span tube, uint32_t seconds);
 
