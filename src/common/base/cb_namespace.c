@@ -35,6 +35,20 @@ cb_namespace_join(struct cb_span ns, struct cb_span tube, uint8_t out[static CB_
     return cb_span(out, len);
 }
 
+bool cb_namespace_enter(struct cb_span ns, char tube[static CB_TUBE_NAME_MAX + 1])
+{
+    uint8_t text[CB_TUBE_NAME_MAX];
+    if (ns.len == 0 || tube[0] == '\0') {
+        return true;
+    }
+    size_t len = cb_namespace_join(ns, cb_span_str(tube), text).len;
+    if (len > 0) {
+        memcpy(tube, text, len);
+        tube[len] = '\0';
+    }
+    return len > 0;
+}
+
 struct cb_span cb_namespace_strip(struct cb_span ns, struct cb_span tube)
 {
     if (ns.len == 0) {

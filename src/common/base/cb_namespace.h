@@ -18,6 +18,9 @@ bool cb_namespace_contains(struct cb_span ns, struct cb_span tube);
 /* Writes the full name of a namespace's tube to `out` and returns it; empty if it is too long. */
 struct cb_span
 cb_namespace_join(struct cb_span ns, struct cb_span tube, uint8_t out[static CB_TUBE_NAME_MAX]);
+/* Replaces a name inside the namespace by its full name. Returns false if that is too long. An
+ * empty name, or an empty namespace, changes nothing. */
+bool cb_namespace_enter(struct cb_span ns, char tube[static CB_TUBE_NAME_MAX + 1]);
 /* Returns the tube's name inside the namespace; empty if the namespace does not contain it. */
 struct cb_span cb_namespace_strip(struct cb_span ns, struct cb_span tube);
 

@@ -109,6 +109,22 @@ struct tls *rpc_tls(void)
     return process_tls;
 }
 
+static grpc_metadata process_namespace;
+
+void rpc_use_namespace(const char *name)
+{
+    process_namespace.key = grpc_slice_from_static_string(RPC_NAMESPACE_KEY);
+    process_namespace.value = grpc_slice_from_static_string(name);
+}
+
+grpc_op rpc_first_op(void)
+{
+    grpc_op op = {.op = GRPC_OP_SEND_INITIAL_METADATA};
+    op.data.send_initial_metadata.metadata = &process_namespace;
+    op.data.send_initial_metadata.count = GRPC_SLICE_LENGTH(process_namespace.value) > 0;
+    return op;
+}
+
 static void on_remind(uv_timer_t *timer)
 {
     (void)timer;

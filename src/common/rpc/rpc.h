@@ -58,6 +58,9 @@ struct tls;
  * `tls` outlives rpc_close. */
 void rpc_use_tls(struct tls *tls);
 struct tls *rpc_tls(void);
+/* Asks servers to confine all later calls of this process to a namespace. `name` is borrowed.
+ * Releases up to 0.4.0 ignore that. */
+void rpc_use_namespace(const char *name);
 
 /* One per process. `loop` must outlive it. */
 struct rpc *rpc_create(uv_loop_t *loop);

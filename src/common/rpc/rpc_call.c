@@ -5,11 +5,13 @@
 #include "common/base/cb_assert.h"
 #include "common/base/cb_mem.h"
 #include "common/rpc/rpc_internal.h"
+#include "common/sys/cb_log.h"
 
 struct rpc_call {
     struct rpc *rpc;
     grpc_call *call;
     struct rpc_method method; /* a copy: the call may outlive nothing of its server's table */
+    struct rpc_peer peer;
     void (*ended)(void *owner);
     void *owner;
     struct rpc_tag close;
@@ -82,6 +84,19 @@ static void answer(struct rpc_call *c, enum rpc_code code, const char *message)
     grpc_slice_unref(details);
 }
 
+struct cb_span rpc_call_namespace(const struct rpc_call *call)
+{
+    return cb_span_str(call->peer.ns);
+}
+
+void rpc_call_audit(const struct rpc_call *call, const char *action, struct cb_span target)
+{
+    /* A log that nobody reads must not lock operators out. */
+    (void)cb_log_always(CB_LOG_INFO, "operator.action", "from=%s who=\"%s\" action=%s%.*s",
+                        call->peer.address, call->peer.identity, action, (int)target.len,
+                        target.len > 0 ? (const char *)target.ptr : "");
+}
+
 void rpc_call_reply(struct rpc_call *call, struct cb_buf *reply)
 {
     call->reply = rpc_bytes_give(reply);
@@ -145,11 +160,13 @@ create(struct rpc *rpc, grpc_call *call, void (*ended)(void *owner), void *owner
 void rpc_call_accept(struct rpc *rpc,
                      grpc_call *call,
                      const struct rpc_method *method,
+                     const struct rpc_peer *peer,
                      void (*ended)(void *owner),
                      void *owner)
 {
     struct rpc_call *c = create(rpc, call, ended, owner);
     c->method = *method;
+    c->peer = *peer;
     grpc_op receive = {.op = GRPC_OP_RECV_MESSAGE};
     receive.data.recv_message.recv_message = &c->request;
     start(c, &receive, 1, &c->receive);

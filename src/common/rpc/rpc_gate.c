@@ -61,7 +61,7 @@ static void on_accepted(void *ctx, int fd)
     if (len > 0 && !is_current && rpc_turns_of_older_clients(g->rpc) > 0) {
         rpc_relay_open_plain(g, fd);
     } else {
-        g->admit(g->ctx, fd, TLS_ROLE_NODE, is_current);
+        g->admit(g->ctx, fd, TLS_ROLE_NODE, "", is_current);
     }
 }
 
@@ -108,7 +108,7 @@ void rpc_gate_find_peer(struct rpc_gate *g, grpc_call *call, struct rpc_peer *ou
     if (r != NULL) {
         *out = r->peer;
     } else {
-        *out = (struct rpc_peer){.identity = "unknown", .io = rpc_choose_io(g->rpc)};
+        *out = (struct rpc_peer){.identity = "unknown"};
         bool is_socket = g->tls == NULL && strncmp(name, "fd:", 3) == 0;
         out->tcp_fd = is_socket ? (int)strtol(name + 3, NULL, 10) : -1;
         if (!is_socket || !cb_listen_peer(out->tcp_fd, out->address)) {

@@ -15,9 +15,9 @@
 #include "common/sys/cb_acceptor.h"
 #include "common/tls/tls.h"
 
-/* Takes a socket that carries plain HTTP/2. A peer without TLS has TLS_ROLE_NODE. `is_current`: the
- * peer is known to be newer than 0.4.0. */
-typedef void (*rpc_gate_fn)(void *ctx, int fd, enum tls_role role, bool is_current);
+/* Takes a socket that carries plain HTTP/2. A peer without TLS has TLS_ROLE_NODE. `ns` is that of its
+ * certificate. `is_current`: the peer is known to be newer than 0.4.0. */
+typedef void (*rpc_gate_fn)(void *ctx, int fd, enum tls_role role, const char *ns, bool is_current);
 
 struct rpc_gate {
     struct rpc *rpc;
@@ -38,7 +38,7 @@ enum rpc_listen_result
 rpc_gate_listen(struct rpc_gate *g, const char *address, uint16_t *port, struct cb_buf *error);
 void rpc_gate_start(struct rpc_gate *g);
 /* Describes the other end of `call`. The result may be unknown or wrong if that connection has
- * just closed, so it must not decide about access. */
+ * just closed, so it must not decide about access. Its `io` may be NULL. */
 void rpc_gate_find_peer(struct rpc_gate *g, grpc_call *call, struct rpc_peer *out);
 /* Closes the port. The gate is freed when gRPC has closed the connections; rpc_close waits. */
 void rpc_gate_close(struct rpc_gate *g);

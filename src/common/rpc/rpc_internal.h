@@ -21,6 +21,7 @@
 #include "common/tls/tls_identity.h"
 
 #define RPC_LEADER_KEY "cb-leader"
+#define RPC_NAMESPACE_KEY "cb-namespace"
 #define RPC_BAD_COMPRESSION "the compressed message is corrupt or too large"
 
 /* What the completion queue hands back. Lies in the object that waits for it; one operation at a
@@ -53,9 +54,10 @@ struct rpc_io {
 struct rpc_peer {
     char address[CB_ADDRESS_MAX];
     char identity[TLS_URI_MAX];
-    struct rpc_io *io;         /* the thread that serves it */
-    int tcp_fd;                /* gRPC's socket; -1 if it is unknown or a relay's */
-    struct rpc_intake *intake; /* may be NULL; valid during the call's dispatch */
+    char ns[CB_NAMESPACE_NAME_MAX + 1]; /* that the call is confined to; empty: none */
+    struct rpc_io *io;                  /* the thread that serves it */
+    int tcp_fd;                         /* gRPC's socket; -1 if it is unknown or a relay's */
+    struct rpc_intake *intake;          /* may be NULL; valid during the call's dispatch */
 };
 
 /* --- rpc_queue.c --- */
@@ -75,6 +77,8 @@ void rpc_defer(struct rpc *rpc, struct rpc_tag *tag);
 
 /* --- rpc.c --- */
 
+/* Returns the operation that starts a client's call. */
+grpc_op rpc_first_op(void);
 /* Servers and clients, for rpc_close. */
 void rpc_object_opened(struct rpc *rpc);
 void rpc_object_closed(struct rpc *rpc);
@@ -151,6 +155,7 @@ bool rpc_stream_is_accepted(const struct rpc_stream *s);
 void rpc_call_accept(struct rpc *rpc,
                      grpc_call *call,
                      const struct rpc_method *method,
+                     const struct rpc_peer *peer,
                      void (*ended)(void *owner),
                      void *owner);
 /* Answers `call` with a status and nothing else. */

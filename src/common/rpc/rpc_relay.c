@@ -56,6 +56,11 @@ bool rpc_relay_prepare(struct rpc_relay *r)
     set_aliases(r);
     r->role = tls_stream_role(r->pump.tls);
     (void)snprintf(r->peer.identity, sizeof r->peer.identity, "%s", tls_stream_peer(r->pump.tls));
+    if (r->role != TLS_ROLE_NODE) {
+        struct tls_identity id;
+        CB_ASSERT(tls_identity_parse(&id, cb_span_str(r->peer.identity)));
+        memcpy(r->peer.ns, id.ns, sizeof r->peer.ns);
+    }
     return true;
 }
 
@@ -107,7 +112,7 @@ void rpc_relay_register(struct rpc_task *task)
     if (!is_current && turns > 0) {
         r->pump.intake = r->peer.intake = rpc_intake_create(turns);
     }
-    g->admit(g->ctx, r->pair[1], r->role, is_current);
+    g->admit(g->ctx, r->pair[1], r->role, r->peer.ns, is_current);
     rpc_thread_post(r->peer.io->thread, &r->task, carry);
 }
 

@@ -5,26 +5,32 @@
 #include <grpc/support/time.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/cb_limits.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 #include "common/rpc/rpc_gate.h"
 #include "common/rpc/rpc_internal.h"
 #include "common/rpc/rpc_tcp.h"
 #include "common/sys/cb_log.h"
 #include "common/tls/tls_access.h"
 
-#define ROLES (TLS_ROLE_NODE - TLS_ROLE_VIEWER + 1)
-/* The window is a setting of a gRPC server, so each role has a second one with a fixed window. */
-#define SERVERS (2 * ROLES)
+/* Limits the gRPC servers for certificates with a namespace, which stay until the end. */
+#define LIMITED_SERVERS_MAX 512
 
-/* Each role has its own gRPC server, which gets the connections of that role. A call's rights
- * follow from where it arrives, because gRPC has no reliable way to tell its connection. */
+/* Each set of rights has its own gRPC server, which gets the connections with those rights. A
+ * call's rights follow from where it arrives, because gRPC has no reliable way to tell its
+ * connection. The window is a setting of a gRPC server too. */
 struct role_server {
+    struct cb_list link;
     struct rpc_server *owner;
     enum tls_role role;
+    char ns[CB_NAMESPACE_NAME_MAX + 1];
+    bool has_fixed_window;
     grpc_server *grpc;
     struct rpc_tag shutdown;
+    struct accept *accepts; /* as many as the owner has methods */
 };
 
 /* One for each method, and one without a method for all other paths: the call that is awaited. An
@@ -32,9 +38,8 @@ struct role_server {
 struct accept {
     struct rpc_server *server;
     const struct role_server *at;
-    struct rpc_method method; /* path NULL: any other */
-    char *path;
-    void *handle; /* the library's, of a registered method */
+    const struct rpc_method *method; /* its path is NULL for any other */
+    void *handle;                    /* the library's, of a registered method */
     struct rpc_tag tag;
     grpc_call *call;
     grpc_call_details details;
@@ -44,9 +49,10 @@ struct accept {
 
 struct rpc_server {
     struct rpc *rpc;
-    struct role_server roles[SERVERS];
+    struct cb_list roles;
+    unsigned n_limited; /* of them */
     struct rpc_gate *gate;
-    struct accept *accepts[(CB_RPC_METHODS_MAX + 1) * SERVERS];
+    struct rpc_method methods[CB_RPC_METHODS_MAX + 1]; /* they own their paths */
     size_t count;
     size_t posted; /* accepts that wait for a call */
     size_t calls;  /* not yet ended */
@@ -55,7 +61,8 @@ struct rpc_server {
 
     bool started;
     bool closing;
-    unsigned shut_down; /* counts the role servers */
+    unsigned running; /* role servers that have not shut down */
+    bool is_closed;
     uv_timer_t grace;
     void (*close_cb)(void *ctx);
     void *close_ctx;
@@ -78,46 +85,81 @@ static void stream_ended(void *owner, struct cb_list *link)
     call_ended(owner);
 }
 
-static void open_stream(struct rpc_server *server, const struct rpc_method *method, grpc_call *call)
+static void open_stream(struct rpc_server *server,
+                        const struct rpc_method *method,
+                        grpc_call *call,
+                        struct rpc_peer *peer)
 {
     struct rpc_stream *s = rpc_stream_open(server->rpc, call, true, stream_ended, server);
     cb_list_push_back(&server->streams, rpc_stream_link(s));
-    struct rpc_peer peer;
-    rpc_gate_find_peer(server->gate, call, &peer);
-    rpc_stream_start(s, &peer);
+    peer->io = peer->io != NULL ? peer->io : rpc_choose_io(server->rpc);
+    rpc_stream_start(s, peer);
     method->on_stream(method->ctx, s);
     CB_ASSERT(rpc_stream_is_accepted(s));
 }
 
-static void deny(struct rpc_server *server, const char *path, grpc_call *call)
+/* Sets the namespace of the certificate, or else that of the metadata. Returns false if the
+ * metadata names an invalid or another one. */
+static bool find_namespace(const struct accept *a, char out[static CB_NAMESPACE_NAME_MAX + 1])
 {
-    enum tls_role least = tls_access_least(path);
-    struct rpc_peer peer;
-    rpc_gate_find_peer(server->gate, call, &peer);
-    cb_log(CB_LOG_WARN, "tls.denied", "from=%s who=\"%s\" method=%s needs=%s", peer.address,
-           peer.identity, path, tls_role_name(least));
-    const char *why = least == TLS_ROLE_NODE ? "only nodes may call this"
-                                             : "this needs an operator's certificate";
-    rpc_call_reject(server->rpc, call, RPC_PERMISSION_DENIED, why, call_ended, server);
+    memcpy(out, a->at->ns, sizeof a->at->ns);
+    for (size_t i = 0; i < a->metadata.count; i++) {
+        const grpc_metadata *item = &a->metadata.metadata[i];
+        struct cb_span name = rpc_slice_span(&item->value);
+        if (!cb_span_eq(rpc_slice_span(&item->key), cb_span_str(RPC_NAMESPACE_KEY))) {
+            continue;
+        }
+        if (!cb_namespace_is_valid(name) ||
+            (out[0] != '\0' && !cb_span_eq(name, cb_span_str(out)))) {
+            return false;
+        }
+        *(char *)mempcpy(out, name.ptr, name.len) = '\0';
+    }
+    return true;
 }
 
-static void dispatch(struct accept *a, grpc_call *call)
+/* Returns NULL, or why the call is not allowed. */
+static const char *check_access(const struct accept *a, struct rpc_peer *peer)
 {
-    struct rpc_server *server = a->server;
+    const char *path = a->method->path;
+    if (path == NULL) {
+        return NULL;
+    }
+    enum tls_role least = tls_access_least(path);
+    if (!tls_role_includes(a->at->role, least)) {
+        return least == TLS_ROLE_NODE ? "only nodes may call this"
+                                      : "this needs an operator's certificate";
+    }
+    if (!find_namespace(a, peer->ns)) {
+        return "the namespace is invalid, or not that of the certificate";
+    }
+    return peer->ns[0] != '\0' && !tls_access_is_scoped(path)
+               ? "this concerns the whole cluster, and cannot be done in a namespace"
+               : NULL;
+}
+
+static void dispatch(struct rpc_server *server,
+                     const struct rpc_method *method,
+                     grpc_call *call,
+                     struct rpc_peer *peer,
+                     const char *denial)
+{
     bool full = server->calls >= CB_RPC_CALLS_MAX;
     server->calls++;
-    if (a->path != NULL && !tls_role_includes(a->at->role, tls_access_least(a->path))) {
-        deny(server, a->path, call);
+    if (denial != NULL) {
+        cb_log(CB_LOG_WARN, "tls.denied", "from=%s who=\"%s\" method=%s needs=%s", peer->address,
+               peer->identity, method->path, tls_role_name(tls_access_least(method->path)));
+        rpc_call_reject(server->rpc, call, RPC_PERMISSION_DENIED, denial, call_ended, server);
     } else if (full) {
         cb_log(CB_LOG_WARN, "rpc.calls.full", "max=%u", (unsigned)CB_RPC_CALLS_MAX);
         rpc_call_reject(server->rpc, call, RPC_RESOURCE_EXHAUSTED,
                         "too many calls are open on this server", call_ended, server);
-    } else if (a->path == NULL) {
+    } else if (method->path == NULL) {
         rpc_call_reject(server->rpc, call, RPC_UNIMPLEMENTED, "unknown method", call_ended, server);
-    } else if (a->method.kind == RPC_UNARY) {
-        rpc_call_accept(server->rpc, call, &a->method, call_ended, server);
+    } else if (method->kind == RPC_UNARY) {
+        rpc_call_accept(server->rpc, call, method, peer, call_ended, server);
     } else {
-        open_stream(server, &a->method, call);
+        open_stream(server, method, call, peer);
     }
 }
 
@@ -131,7 +173,7 @@ static void post(struct accept *a)
     a->call = NULL;
     server->posted++;
     rpc_tag_arm(server->rpc, &a->tag);
-    if (a->path == NULL) {
+    if (a->method->path == NULL) {
         e = grpc_server_request_call(a->at->grpc, &a->call, &a->details, &a->metadata, queue, queue,
                                      &a->tag);
     } else {
@@ -160,46 +202,35 @@ static void on_accept(struct rpc_tag *tag, bool ok)
         return;
     }
     grpc_call *call = a->call;
-    reset(a);
     if (server->closing) {
+        reset(a);
         server->calls++;
         rpc_call_reject(server->rpc, call, RPC_UNAVAILABLE, "the server is shutting down",
                         call_ended, server);
         close_when_idle(server);
         return;
     }
+    struct rpc_peer peer;
+    rpc_gate_find_peer(server->gate, call, &peer);
+    const char *denial = check_access(a, &peer);
+    reset(a);
     post(a);
-    dispatch(a, call);
+    dispatch(server, a->method, call, &peer, denial);
 }
 
-static void add_accept(const struct role_server *at, const struct rpc_method *method)
+static void
+init_accept(struct accept *a, const struct role_server *at, const struct rpc_method *method)
 {
-    struct rpc_server *server = at->owner;
-    CB_ASSERT(!server->started);
-    struct accept *a = cb_calloc(1, sizeof *a);
-    a->server = server;
-    a->at = at;
-    if (method != NULL) {
-        CB_ASSERT(method->kind == RPC_UNARY ? method->on_call != NULL : method->on_stream != NULL);
-        a->method = *method;
-        a->path = cb_strdup(method->path);
-        a->method.path = a->path;
+    *a = (struct accept){.server = at->owner, .at = at, .method = method};
+    if (method->path != NULL) {
         /* Without the payload: it is read under our own count of calls. */
-        a->handle = grpc_server_register_method(at->grpc, a->path, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
+        a->handle =
+            grpc_server_register_method(at->grpc, method->path, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
         CB_ASSERT(a->handle != NULL); /* NULL: the path was added before */
     }
     rpc_tag_init(&a->tag, on_accept);
     grpc_call_details_init(&a->details);
     grpc_metadata_array_init(&a->metadata);
-    server->accepts[server->count++] = a;
-}
-
-static void free_accept(struct accept *a)
-{
-    grpc_call_details_destroy(&a->details);
-    grpc_metadata_array_destroy(&a->metadata);
-    cb_free(a->path);
-    cb_free(a);
 }
 
 /* --- start --- */
@@ -239,14 +270,61 @@ static grpc_server *create_server(bool has_fixed_window)
 
 static void on_shutdown(struct rpc_tag *tag, bool ok);
 
-static void admit(void *ctx, int fd, enum tls_role role, bool is_current)
+static struct role_server *
+start_role(struct rpc_server *server, enum tls_role role, const char *ns, bool has_fixed_window)
+{
+    struct role_server *at = cb_malloc(sizeof *at);
+    *at = (struct role_server){.owner = server,
+                               .role = role,
+                               .has_fixed_window = has_fixed_window,
+                               .grpc = create_server(has_fixed_window),
+                               .accepts = cb_calloc(server->count, sizeof *at->accepts)};
+    (void)snprintf(at->ns, sizeof at->ns, "%s", ns);
+    cb_list_push_back(&server->roles, &at->link);
+    server->running++;
+    server->n_limited += ns[0] != '\0';
+    grpc_server_register_completion_queue(at->grpc, rpc_queue(server->rpc), NULL);
+    rpc_tag_init(&at->shutdown, on_shutdown);
+    for (size_t i = 0; i < server->count; i++) {
+        init_accept(&at->accepts[i], at, &server->methods[i]);
+    }
+    grpc_server_start(at->grpc);
+    for (size_t i = 0; i < server->count; i++) {
+        post(&at->accepts[i]);
+    }
+    return at;
+}
+
+/* Returns NULL at the limit. */
+static struct role_server *
+find_role(struct rpc_server *server, enum tls_role role, const char *ns, bool has_fixed_window)
+{
+    CB_LIST_FOREACH(link, &server->roles)
+    {
+        struct role_server *at = CB_CONTAINER(link, struct role_server, link);
+        if (at->role == role && at->has_fixed_window == has_fixed_window &&
+            strcmp(at->ns, ns) == 0) {
+            return at;
+        }
+    }
+    return ns[0] == '\0' || server->n_limited < LIMITED_SERVERS_MAX
+               ? start_role(server, role, ns, has_fixed_window)
+               : NULL;
+}
+
+static void admit(void *ctx, int fd, enum tls_role role, const char *ns, bool is_current)
 {
     struct rpc_server *server = ctx;
     CB_ASSERT(role >= TLS_ROLE_VIEWER && role <= TLS_ROLE_NODE);
     bool has_fixed_window = !is_current && rpc_turns_of_older_clients(server->rpc) > 0;
-    size_t index = role - TLS_ROLE_VIEWER + (has_fixed_window ? ROLES : 0);
+    const struct role_server *at = find_role(server, role, ns, has_fixed_window);
+    if (at == NULL) {
+        cb_log(CB_LOG_WARN, "rpc.teams.full", "namespace=%s max=%d", ns, LIMITED_SERVERS_MAX);
+        (void)close(fd);
+        return;
+    }
     grpc_server_credentials *none = grpc_insecure_server_credentials_create();
-    grpc_server_add_channel_from_fd(server->roles[index].grpc, fd, none);
+    grpc_server_add_channel_from_fd(at->grpc, fd, none);
     grpc_server_credentials_release(none);
 }
 
@@ -254,15 +332,8 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 {
     struct rpc_server *server = cb_calloc(1, sizeof *server);
     server->rpc = rpc;
-    for (size_t r = 0; r < SERVERS; r++) {
-        struct role_server *at = &server->roles[r];
-        *at = (struct role_server){.owner = server,
-                                   .role = (enum tls_role)(TLS_ROLE_VIEWER + r % ROLES),
-                                   .grpc = create_server(r >= ROLES)};
-        grpc_server_register_completion_queue(at->grpc, rpc_queue(rpc), NULL);
-        rpc_tag_init(&at->shutdown, on_shutdown);
-    }
     server->gate = rpc_gate_create(rpc, rpc_tls(), admit, server);
+    cb_list_init(&server->roles);
     cb_list_init(&server->streams);
     (void)uv_timer_init(rpc_loop(rpc), &server->grace); /* cannot fail */
     server->grace.data = server;
@@ -272,11 +343,11 @@ struct rpc_server *rpc_server_create(struct rpc *rpc)
 
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count)
 {
-    for (size_t i = 0; i < count; i++) {
-        CB_ASSERT(server->count / SERVERS < CB_RPC_METHODS_MAX);
-        for (size_t r = 0; r < SERVERS; r++) {
-            add_accept(&server->roles[r], &methods[i]);
-        }
+    for (const struct rpc_method *m = methods; m < methods + count; m++) {
+        CB_ASSERT(!server->started && server->count < CB_RPC_METHODS_MAX);
+        CB_ASSERT(m->kind == RPC_UNARY ? m->on_call != NULL : m->on_stream != NULL);
+        server->methods[server->count] = *m;
+        server->methods[server->count++].path = cb_strdup(m->path);
     }
 }
 
@@ -293,14 +364,8 @@ void rpc_server_start(struct rpc_server *server)
 {
     CB_ASSERT(!server->started);
     rpc_start_io_threads(server->rpc);
-    for (size_t r = 0; r < SERVERS; r++) {
-        add_accept(&server->roles[r], NULL);
-        grpc_server_start(server->roles[r].grpc);
-    }
+    server->count++; /* the method for all other paths */
     server->started = true;
-    for (size_t i = 0; i < server->count; i++) {
-        post(server->accepts[i]);
-    }
     rpc_gate_start(server->gate);
 }
 
@@ -332,18 +397,32 @@ static void on_grace_closed(uv_handle_t *handle)
     rpc_object_closed(rpc);
 }
 
+static void destroy_role(struct role_server *at)
+{
+    grpc_server_destroy(at->grpc);
+    for (size_t i = 0; i < at->owner->count; i++) {
+        grpc_call_details_destroy(&at->accepts[i].details);
+        grpc_metadata_array_destroy(&at->accepts[i].metadata);
+    }
+    cb_list_remove(&at->link);
+    cb_free(at->accepts);
+    cb_free(at);
+}
+
 /* The notification may come before the last tags of calls and accepts. */
 static void close_when_idle(struct rpc_server *server)
 {
-    if (server->shut_down < SERVERS || server->calls > 0 || server->posted > 0) {
+    if (!server->closing || server->is_closed || server->running > 0 || server->calls > 0 ||
+        server->posted > 0) {
         return;
     }
-    server->shut_down = 0; /* once */
-    for (size_t r = 0; r < SERVERS; r++) {
-        grpc_server_destroy(server->roles[r].grpc);
+    server->is_closed = true;
+    CB_LIST_FOREACH_SAFE(link, next, &server->roles)
+    {
+        destroy_role(CB_CONTAINER(link, struct role_server, link));
     }
     for (size_t i = 0; i < server->count; i++) {
-        free_accept(server->accepts[i]);
+        cb_free((void *)(uintptr_t)server->methods[i].path);
     }
     uv_close((uv_handle_t *)&server->grace, on_grace_closed);
 }
@@ -352,17 +431,16 @@ static void on_shutdown(struct rpc_tag *tag, bool ok)
 {
     (void)ok;
     struct rpc_server *server = CB_CONTAINER(tag, struct role_server, shutdown)->owner;
-    server->shut_down++;
+    server->running--;
     close_when_idle(server);
 }
 
 static void on_grace(uv_timer_t *timer)
 {
     struct rpc_server *server = timer->data;
-    if (!uv_is_closing((uv_handle_t *)timer)) {
-        for (size_t r = 0; r < SERVERS; r++) {
-            grpc_server_cancel_all_calls(server->roles[r].grpc);
-        }
+    CB_LIST_FOREACH(link, &server->roles)
+    {
+        grpc_server_cancel_all_calls(CB_CONTAINER(link, struct role_server, link)->grpc);
     }
 }
 
@@ -376,8 +454,9 @@ void rpc_server_close(struct rpc_server *server,
     server->close_cb = cb;
     server->close_ctx = ctx;
     rpc_gate_close(server->gate);
-    for (size_t r = 0; r < SERVERS; r++) {
-        struct role_server *at = &server->roles[r];
+    CB_LIST_FOREACH(link, &server->roles)
+    {
+        struct role_server *at = CB_CONTAINER(link, struct role_server, link);
         rpc_tag_arm(server->rpc, &at->shutdown);
         grpc_server_shutdown_and_notify(at->grpc, rpc_queue(server->rpc), &at->shutdown);
     }
@@ -387,4 +466,5 @@ void rpc_server_close(struct rpc_server *server,
                           NULL);
     }
     (void)uv_timer_start(&server->grace, on_grace, grace_ns / CB_NS_PER_MS, 0);
+    close_when_idle(server); /* if nobody has connected */
 }

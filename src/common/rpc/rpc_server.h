@@ -9,7 +9,9 @@
  *
  * Methods that were not added are answered UNIMPLEMENTED; calls beyond CB_RPC_CALLS_MAX at once
  * RESOURCE_EXHAUSTED. With rpc_use_tls a peer needs a certificate of the cluster, and a call that
- * its role does not allow (tls_access.h) is answered PERMISSION_DENIED.
+ * its role does not allow (tls_access.h) is answered PERMISSION_DENIED. A call is confined to a
+ * namespace by its certificate, or by the metadata "cb-namespace"; the same table says which methods
+ * accept such a call.
  *
  * Owns:     the listeners, and every call until it has ended.
  * Threads:  the loop's.
@@ -80,6 +82,11 @@ void rpc_server_close(struct rpc_server *server,
                       uint64_t grace_ns,
                       void (*cb)(void *ctx),
                       void *ctx);
+
+/* Returns the namespace that the handler must confine the call to; empty: none. */
+struct cb_span rpc_call_namespace(const struct rpc_call *call);
+/* Logs who requests a change or a backup. The line ignores the log's level and rate limit. */
+void rpc_call_audit(const struct rpc_call *call, const char *action, struct cb_span target);
 
 /* Answers with the bytes of `reply`, which are taken. */
 void rpc_call_reply(struct rpc_call *call, struct cb_buf *reply);

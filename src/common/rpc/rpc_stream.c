@@ -407,7 +407,7 @@ struct rpc_stream *rpc_stream_of_link(struct cb_list *link)
 static void start_client(struct rpc_stream *s)
 {
     grpc_op open[2] = {
-        {.op = GRPC_OP_SEND_INITIAL_METADATA},
+        rpc_first_op(),
         {.op = GRPC_OP_RECV_INITIAL_METADATA},
     };
     open[1].data.recv_initial_metadata.recv_initial_metadata = &s->initial;
@@ -485,6 +485,11 @@ void rpc_stream_accept(struct rpc_stream *s,
 bool rpc_stream_is_accepted(const struct rpc_stream *s)
 {
     return s->cb != NULL;
+}
+
+struct cb_span rpc_stream_namespace(const struct rpc_stream *s)
+{
+    return cb_span_str(s->peer.ns);
 }
 
 void rpc_stream_peer(const struct rpc_stream *s, char out[static CB_ADDRESS_MAX])

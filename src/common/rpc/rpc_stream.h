@@ -67,5 +67,7 @@ void rpc_stream_cancel(struct rpc_stream *s);
 
 /* Server: the peer's address, for log lines. */
 void rpc_stream_peer(const struct rpc_stream *s, char out[static CB_ADDRESS_MAX]);
+/* Like rpc_call_namespace, for a server's stream. */
+struct cb_span rpc_stream_namespace(const struct rpc_stream *s);
 
 #endif

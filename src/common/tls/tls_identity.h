@@ -1,4 +1,6 @@
 /* Who a certificate stands for: its subject alternative name coolbeans://CLUSTER/ROLE/NAME.
+ * With ?namespace=NS it is limited to that namespace, and an operator is then called `team`.
+ * Releases up to 0.4.0 reject that form, because no name has a question mark.
  *
  * Owns:     nothing.
  * Threads:  any.
@@ -9,10 +11,12 @@
 #include <stdbool.h>
 
 #include "common/base/cb_assert.h"
+#include "common/base/cb_limits.h"
 #include "common/base/cb_span.h"
 
 #define TLS_NAME_MAX 64 /* with the NUL; X.509 bounds a common name at about that */
-#define TLS_URI_MAX (2 * TLS_NAME_MAX + 32)
+#define TLS_URI_MAX (2 * TLS_NAME_MAX + CB_NAMESPACE_NAME_MAX + 48)
+#define TLS_TEAM "team"
 
 /* In order: a role includes those before it, except that a proxy is no viewer. */
 enum tls_role {
@@ -27,6 +31,7 @@ struct tls_identity {
     char cluster[TLS_NAME_MAX];
     enum tls_role role;
     char name[TLS_NAME_MAX];
+    char ns[CB_NAMESPACE_NAME_MAX + 1]; /* of an operator or a viewer; empty: it is not limited */
 };
 
 /* Returns whether `role` may do everything that `other` may. */
@@ -34,6 +39,13 @@ bool tls_role_includes(enum tls_role role, enum tls_role other);
 const char *tls_role_name(enum tls_role role);
 /* TLS_ROLE_NONE for an unknown word. */
 enum tls_role tls_role_parse(struct cb_span word);
+
+/* Sets the role and the namespace, which may be empty. Returns false if they do not go together:
+ * a team needs a namespace, and only a viewer may also have one. */
+CB_MUST_USE bool
+tls_identity_set_role(struct tls_identity *id, struct cb_span word, struct cb_span ns);
+/* Returns that word. */
+const char *tls_identity_role_word(const struct tls_identity *id);
 
 /* Letters, digits, and after the first of them also '.', '-' and '_': safe in a URI, a file name
  * and a log line. */

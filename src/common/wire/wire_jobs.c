@@ -34,6 +34,9 @@ static enum wire_error check_job_query(const void *message)
         m->limit > WIRE_PAGE_ROWS_MAX || m->condition >= CB_CONDITION_END) {
         return WIRE_BAD_RANGE;
     }
+    if (m->id != 0) {
+        return m->tube[0] == '\0' ? WIRE_OK : WIRE_BAD_RANGE;
+    }
     bool may_span_tubes = m->condition != CB_CONDITION_NONE && m->order != WIRE_ORDER_PRIORITY &&
                           ((const struct job_query_message *)message)->group.len == 0;
     return may_span_tubes && m->tube[0] == '\0' ? WIRE_OK : check_name(cb_span_str(m->tube));
@@ -117,6 +120,7 @@ static const struct wire_field job_query_fields[] = {
     [9] = WIRE_FIELD(wire_job_query, priority_below),
     [10] = WIRE_FIELD(wire_job_query, condition),
     [11] = WIRE_SPAN(job_query_message, group, CB_GROUP_NAME_MAX),
+    [12] = WIRE_FIELD(wire_job_query, id),
 };
 static const struct wire_table job_query = WIRE_TABLE(job_query, job_query_fields, check_job_query);
 
@@ -162,6 +166,7 @@ static const struct wire_field policy_page_fields[] = {
     [1] = WIRE_FIELD(wire_policy_page, version),
     [2] = WIRE_SPAN(wire_policy_page, policies, CB_JOB_SIZE_MAX),
     [3] = WIRE_GROWING(wire_policy_page, counts, CB_POLICIES_MAX, policy_counts),
+    [4] = WIRE_SPAN(wire_policy_page, inherited, CB_JOB_SIZE_MAX),
 };
 static const struct wire_table policy_page = WIRE_TABLE(policy_page, policy_page_fields, NULL);
 /* clang-format on */

@@ -112,6 +112,7 @@ struct wire_job_query {
     uint64_t min_age_ms, priority_below;
     uint8_t group[CB_GROUP_NAME_MAX];
     size_t group_len; /* 0: any */
+    uint64_t id;      /* 0: any */
 };
 
 struct wire_job_page {
@@ -134,7 +135,7 @@ struct wire_policy_counts {
 
 struct wire_policy_page {
     uint64_t version;
-    struct cb_span policies;
+    struct cb_span policies, inherited;
     struct wire_policy_counts *counts;
     uint32_t n_counts, cap_counts;
     struct wire_arena *arena;

@@ -191,6 +191,9 @@ static bool take_namespace(struct cli *cli)
                       CB_NAMESPACE_NAME_MAX);
         return false;
     }
+    if (cli->ns != NULL) {
+        ctl_text_set_namespace(cli->ns);
+    }
     return true;
 }
 

@@ -30,9 +30,9 @@ enum cli_exit {
 enum cli_needs {
     CLI_NODES = 1,
     CLI_PROXY = 2,
-    CLI_ANY_SERVER = 4, /* with CLI_PROXY: --proxy may name a plain beanstalkd */
-    CLI_TRY_NODES = 8,  /* with CLI_PROXY: it also asks the nodes, if this user can reach them */
-    CLI_ANY_ROLE = 16,  /* it runs read-only with a viewer's certificate */
+    CLI_ANY_SERVER = 4,    /* with CLI_PROXY: --proxy may name a plain beanstalkd */
+    CLI_ANY_ROLE = 16,     /* it runs read-only with a viewer's certificate */
+    CLI_PREFERS_NODES = 8, /* with CLI_PROXY: it needs no proxy where the nodes can do its work */
 };
 
 /* The resolver names the target cluster on stderr for every effect except CLI_READS. */

@@ -251,3 +251,17 @@ bool ctl_text_check_tube(const char *text, struct cb_buf *error)
                   "a tube's name: 1 to 200 of A-Z a-z 0-9 + / ; . $ _ ( ) -, not starting with -",
                   error);
 }
+
+/* ---- suggested commands ---- */
+
+static char namespace_flag[CB_NAMESPACE_NAME_MAX + sizeof(" --namespace ''")];
+
+void ctl_text_set_namespace(const char *ns)
+{
+    (void)snprintf(namespace_flag, sizeof(namespace_flag), " --namespace '%s'", ns);
+}
+
+const char *ctl_text_namespace_flag(void)
+{
+    return namespace_flag;
+}

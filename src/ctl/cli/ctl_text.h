@@ -39,6 +39,11 @@ static inline const char *ctl_text_plural(uint64_t n)
     return n == 1 ? "" : "s";
 }
 
+/* Sets and returns the option that a suggested command needs to stay in this one's namespace. It
+ * begins with a space, or is empty. */
+void ctl_text_set_namespace(const char *ns);
+const char *ctl_text_namespace_flag(void);
+
 #define CTL_TYPED_MAX 64 /* bytes of an unknown name that are compared and shown */
 #define CTL_TYPOS_MAX 2  /* the largest distance of a name that is suggested */
 

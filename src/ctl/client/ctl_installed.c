@@ -99,6 +99,17 @@ bool ctl_installed_is_viewer(void)
     return rpc_tls() != NULL && tls_identity(rpc_tls())->role == TLS_ROLE_VIEWER;
 }
 
+bool ctl_installed_is_operator(void)
+{
+    return rpc_tls() != NULL && tls_identity(rpc_tls())->role >= TLS_ROLE_OPERATOR;
+}
+
+const char *ctl_installed_namespace(void)
+{
+    const char *ns = rpc_tls() != NULL ? tls_identity(rpc_tls())->ns : "";
+    return ns[0] != '\0' ? ns : NULL;
+}
+
 void ctl_installed_renew(void)
 {
     struct cb_buf text = CB_BUF_NULL;

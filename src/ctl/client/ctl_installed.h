@@ -33,6 +33,10 @@ ctl_installed_nodes(const struct ctl_identity *id, struct setting *out, struct c
 CB_MUST_USE bool ctl_installed_use(const struct ctl_identity *id, struct cb_buf *error);
 /* Returns whether that certificate is a viewer's. */
 bool ctl_installed_is_viewer(void);
+/* Returns whether it is an operator's or a team's. */
+bool ctl_installed_is_operator(void);
+/* Returns the namespace that it is limited to, or NULL. */
+const char *ctl_installed_namespace(void);
 /* For a command that runs for months: loads that certificate again if its file has changed. An
  * invalid replacement is logged and ignored. */
 void ctl_installed_renew(void);

@@ -24,6 +24,7 @@ bool ctl_policies_read(struct ctl_leader *l, struct ctl_policies *out)
     cb_buf_fini(&request);
     if (ok && (wire_policy_page_decode(&page, reply) != WIRE_OK ||
                cb_policies_decode(&out->set, page.policies) != CB_POLICIES_OK ||
+               cb_policies_decode(&out->inherited, page.inherited) != CB_POLICIES_OK ||
                page.n_counts != out->set.n)) {
         cb_buf_append_str(
             ctl_leader_error(l),
@@ -33,6 +34,9 @@ bool ctl_policies_read(struct ctl_leader *l, struct ctl_policies *out)
     }
     if (ok) {
         out->version = page.version;
+        if (out->inherited.n > 0) {
+            out->inherited.all[0].pattern = cb_span_str("(the cluster's)");
+        }
         out->counts = cb_calloc(page.n_counts + 1, sizeof(*out->counts));
         for (uint32_t i = 0; i < page.n_counts; i++) {
             memcpy(out->counts[i], page.counts[i].actions, sizeof(*out->counts));
@@ -45,6 +49,7 @@ bool ctl_policies_read(struct ctl_leader *l, struct ctl_policies *out)
 void ctl_policies_fini(struct ctl_policies *p)
 {
     cb_policies_fini(&p->set);
+    cb_policies_fini(&p->inherited);
     cb_free(p->counts);
     *p = (struct ctl_policies){0};
 }
@@ -57,6 +62,15 @@ ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum c
         p = p->parent;
     }
     return p;
+}
+
+const struct cb_policy *
+ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key)
+{
+    const struct cb_policy *p = ctl_policies_supplier(&all->set, tube, key);
+    bool is_inherited =
+        p == NULL && all->inherited.n > 0 && all->inherited.all[0].values[key].is_set;
+    return is_inherited ? &all->inherited.all[0] : p;
 }
 
 bool ctl_policies_supplies_a_key(const struct cb_policies *set,
@@ -81,8 +95,9 @@ static void suggest_an_end(const struct cb_policies *refused, struct cb_buf *err
         quote = strchr(";$()", tube.ptr[i]) != NULL ? "'" : quote; /* for the shell */
     }
     if (tube.len > 0) {
-        cb_buf_printf(error, "; to end the chain, first run: coolbeans policy set %s%.*s%s %s",
-                      quote, CTL_TEXT(tube), quote, ctl_policies_chain_end(refused));
+        cb_buf_printf(error, "; to end the chain, first run: coolbeans policy set %s%.*s%s %s%s",
+                      quote, CTL_TEXT(tube), quote, ctl_policies_chain_end(refused),
+                      ctl_text_namespace_flag());
     }
 }
 

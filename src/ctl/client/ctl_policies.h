@@ -22,6 +22,7 @@ static inline const char *ctl_policies_newer(uint32_t level)
 /* A zeroed one is empty. */
 struct ctl_policies {
     struct cb_policies set;
+    struct cb_policies inherited; /* in a namespace: at most one policy, from wider patterns */
     uint64_t version;
     uint64_t (*counts)[CB_ACTION_END]; /* for each of set.all */
 };
@@ -32,6 +33,9 @@ void ctl_policies_fini(struct ctl_policies *p);
 /* Returns the most specific policy that gives the tube this key, also as "none"; or NULL. */
 const struct cb_policy *
 ctl_policies_supplier(const struct cb_policies *set, struct cb_span tube, enum cb_policy_key key);
+/* The same, but in a namespace it falls back on an inherited policy, whose pattern says so. */
+const struct cb_policy *
+ctl_policies_source(const struct ctl_policies *all, struct cb_span tube, enum cb_policy_key key);
 /* Returns true if `p` is the supplier of any key of the tube. */
 bool ctl_policies_supplies_a_key(const struct cb_policies *set,
                                  const struct cb_policy *p,

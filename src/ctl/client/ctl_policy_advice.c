@@ -161,9 +161,9 @@ static void check_dead_letters(struct advice *a)
         struct cb_buf *out = warn(a, CB_POLICY_DEAD_LETTER);
         cb_buf_printf(out,
                       " inherits expire from '%.*s', which deletes the dead letters%s; to keep "
-                      "them, run: coolbeans policy set '%.*s' expire=none\n",
+                      "them, run: coolbeans policy set '%.*s' expire=none%s\n",
                       CTL_TEXT(owner->pattern), is_shared ? " until all members are upgraded" : "",
-                      CTL_TEXT(target->text));
+                      CTL_TEXT(target->text), ctl_text_namespace_flag());
     }
 }
 

@@ -1,7 +1,10 @@
 #include "ctl/client/ctl_proxy.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+#include "common/base/cb_namespace.h"
 
 static bool dial(struct beanstalk *p, const struct ctl_targets *t)
 {
@@ -12,18 +15,30 @@ static bool dial(struct beanstalk *p, const struct ctl_targets *t)
     return failure == NULL;
 }
 
-static enum ctl_server request_cluster(struct beanstalk *p, uint64_t *cluster)
+/* A namespace's listener counts as a proxy without nodes, if the command is in that namespace. */
+static enum ctl_server request_cluster(struct beanstalk *p, const char *ns, uint64_t *cluster)
 {
     char id[24];
-    if (!beanstalk_ask(p, "coolbeans-cluster")) {
+    char of_listener[CB_NAMESPACE_NAME_MAX + 1];
+    if (!beanstalk_ask(p, "coolbeans-cluster") ||
+        (ns != NULL && beanstalk_said(p, "UNKNOWN_COMMAND") &&
+         !beanstalk_ask(p, "coolbeans-namespace"))) {
         return CTL_SERVER_FAILED;
     }
     if (beanstalk_said(p, "UNKNOWN_COMMAND")) {
-        cb_buf_printf(p->error,
-                      "the server at %s is a plain beanstalkd, a namespace's listener, or a proxy "
-                      "older than 0.2.0",
-                      p->address);
-        return CTL_SERVER_BEANSTALKD;
+        cb_buf_printf(
+            p->error,
+            ns != NULL
+                ? "the server at %s is a plain beanstalkd, or a proxy older than 0.5.0"
+                : "the server at %s is a plain beanstalkd, a namespace's listener, or a proxy "
+                  "older than 0.2.0",
+            p->address);
+        return ns != NULL ? CTL_SERVER_FAILED : CTL_SERVER_BEANSTALKD;
+    }
+    beanstalk_stat(p, "namespace", of_listener, sizeof(of_listener));
+    if (ns != NULL && of_listener[0] != '\0' && strcmp(of_listener, ns) != 0) {
+        cb_buf_printf(p->error, "the listener at %s is not for the namespace %s", p->address, ns);
+        return CTL_SERVER_FAILED;
     }
     beanstalk_stat(p, "cluster", id, sizeof(id));
     *cluster = strtoull(id, NULL, 16);
@@ -34,22 +49,23 @@ enum ctl_server ctl_proxy_identify(struct ctl_targets *t, struct cb_buf *error)
 {
     char nodes[CB_CLUSTER_NODES_MAX * CB_ADDRESS_MAX];
     struct beanstalk p = {.fd = -1, .error = error};
-    enum ctl_server server = dial(&p, t) ? request_cluster(&p, &t->cluster) : CTL_SERVER_FAILED;
+    enum ctl_server server =
+        dial(&p, t) ? request_cluster(&p, t->ns, &t->cluster) : CTL_SERVER_FAILED;
     beanstalk_stat(&p, "nodes", nodes, sizeof(nodes));
     beanstalk_close(&p);
-    return server != CTL_SERVER_PROXY || ctl_targets_add(t, nodes, error) ? server
-                                                                          : CTL_SERVER_FAILED;
+    bool lists_nodes = server == CTL_SERVER_PROXY && (t->ns == NULL || nodes[0] != '\0');
+    return !lists_nodes || ctl_targets_add(t, nodes, error) ? server : CTL_SERVER_FAILED;
 }
 
-static bool belongs_to(struct beanstalk *p, uint64_t expected)
+static bool belongs_to(struct beanstalk *p, const char *ns, uint64_t expected)
 {
     uint64_t cluster;
-    if (request_cluster(p, &cluster) != CTL_SERVER_PROXY) {
+    if (request_cluster(p, ns, &cluster) != CTL_SERVER_PROXY) {
         return false;
     }
     /* A proxy that has just started learns its cluster's id before it replies to a read. */
-    if (cluster == 0 &&
-        (!beanstalk_ask(p, "peek-buried") || request_cluster(p, &cluster) != CTL_SERVER_PROXY)) {
+    if (cluster == 0 && (!beanstalk_ask(p, "peek-buried") ||
+                         request_cluster(p, ns, &cluster) != CTL_SERVER_PROXY)) {
         return false;
     }
     if (cluster != expected) {
@@ -61,6 +77,30 @@ static bool belongs_to(struct beanstalk *p, uint64_t expected)
 
 bool ctl_proxy_connect(struct beanstalk *p, const struct ctl_targets *t)
 {
-    return p->fd >= 0 || (dial(p, t) && (t->cluster == 0 || belongs_to(p, t->cluster))) ||
+    return p->fd >= 0 || (dial(p, t) && (t->cluster == 0 || belongs_to(p, t->ns, t->cluster))) ||
            beanstalk_close(p);
+}
+
+bool ctl_proxy_name_tube(struct beanstalk *p,
+                         const char *ns,
+                         const char *tube,
+                         char out[static CB_TUBE_NAME_MAX + 1])
+{
+    uint64_t cluster;
+    char of_listener[CB_NAMESPACE_NAME_MAX + 1];
+    (void)snprintf(out, CB_TUBE_NAME_MAX + 1, "%s", tube);
+    if (ns == NULL) {
+        return true;
+    }
+    if (request_cluster(p, ns, &cluster) != CTL_SERVER_PROXY) {
+        return false;
+    }
+    beanstalk_stat(p, "namespace", of_listener, sizeof(of_listener));
+    if (of_listener[0] == '\0' && !cb_namespace_enter(cb_span_str(ns), out)) {
+        cb_buf_printf(p->error,
+                      "the tube's name has more than %d bytes together with its namespace",
+                      CB_TUBE_NAME_MAX);
+        return false;
+    }
+    return true;
 }

@@ -5,14 +5,20 @@
 
 #include "common/rpc/rpc.h"
 #include "common/sys/cb_config.h"
+#include "common/wire/wire_jobs.h"
 #include "ctl/client/ctl_change.h"
 #include "ctl/client/ctl_installed.h"
+#include "ctl/client/ctl_leader.h"
 #include "ctl/client/ctl_proxy.h"
+#include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/local/ctl_cluster.h"
 #include "ctl/local/ctl_served.h"
 
 #define DEFAULT_PROXY "127.0.0.1:11300"
+/* From this feature level on, nodes confine calls to a namespace and can do all work on jobs. */
+#define LEVEL_NAMESPACES 7
+#define LEVEL_POLL_MS 100
 #define NODE_TIMEOUT_NS (CTL_STATUS_TIMEOUT_MS * CB_NS_PER_MS)
 
 struct resolver {
@@ -24,7 +30,9 @@ struct resolver {
     struct ctl_cluster dev;
     struct ctl_served served; /* its addresses are empty unless it was selected */
     bool is_dev, is_service;
-    struct cb_buf ignored; /* errors of attempts that are allowed to fail */
+    bool is_by_proxy;                   /* only --proxy names the cluster */
+    char ns[CB_NAMESPACE_NAME_MAX + 1]; /* of the certificate */
+    struct cb_buf ignored;              /* errors of attempts that are allowed to fail */
 };
 
 /* ---- selecting the cluster ---- */
@@ -86,6 +94,7 @@ static enum ctl_server select_proxy(struct resolver *r, const char *address, con
 static bool select_given_proxy(struct resolver *r)
 {
     enum ctl_server server = select_proxy(r, r->cli->proxy, "the command line");
+    r->is_by_proxy = true;
     if (server == CTL_SERVER_BEANSTALKD && (r->cli->command->needs & CLI_ANY_SERVER) != 0) {
         cb_buf_clear(&r->cli->error);
         return true;
@@ -115,7 +124,7 @@ static bool select_on_this_host(struct resolver *r, const char *dev_dir)
     }
     if (n_served == 1 || ctl_cluster_exists(dev_dir)) {
         cb_buf_clear(error);
-        r->targets = (struct ctl_targets){.timeout_ns = r->cli->timeout_ns};
+        r->targets = (struct ctl_targets){.ns = r->targets.ns, .timeout_ns = r->cli->timeout_ns};
         if (n_served == 0) {
             fprintf(stderr,
                     "No running cluster was found, so this uses the stopped dev cluster in %s. "
@@ -234,7 +243,7 @@ static bool check_nodes_of_proxy(struct resolver *r)
 static bool try_proxy(struct resolver *r, const char *address, struct cb_buf *error)
 {
     struct ctl_targets *t = &r->targets;
-    struct ctl_targets found = {.timeout_ns = t->timeout_ns};
+    struct ctl_targets found = {.ns = t->ns, .timeout_ns = t->timeout_ns};
     (void)snprintf(found.proxy, sizeof(found.proxy), "%s", address);
     if (ctl_proxy_identify(&found, error) != CTL_SERVER_PROXY) {
         return false;
@@ -289,6 +298,96 @@ static bool find_proxy(struct resolver *r)
     return false;
 }
 
+/* ---- namespaces ---- */
+
+/* A certificate for a namespace implies the option. */
+static bool take_namespace_of_identity(struct resolver *r)
+{
+    struct cli *cli = r->cli;
+    const char *ns = ctl_installed_namespace();
+    if (ns == NULL) {
+        return true;
+    }
+    if (cli->command->scope != CLI_SCOPED || (cli->ns != NULL && strcmp(cli->ns, ns) != 0)) {
+        cb_buf_printf(&cli->error,
+                      "%s is limited to the jobs, policies and schedules of the namespace %s; name "
+                      "an operator's certificate in " CTL_IDENTITY_VARIABLE,
+                      r->identity.path.text, ns);
+        return false;
+    }
+    (void)snprintf(r->ns, sizeof(r->ns), "%s", ns);
+    cli->ns = r->targets.ns = r->ns;
+    return true;
+}
+
+static bool is_migrating(const struct wire_status *leader)
+{
+    for (uint32_t i = 0; i < leader->n_proxies; i++) {
+        if (leader->proxies[i].migrate_from[0] != '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A new cluster raises its feature level a moment after it has a leader. Returns NULL without one. */
+static const struct wire_status *
+await_level(struct ctl_leader *l, const struct ctl_targets *t, bool waits)
+{
+    struct cb_buf request = CB_BUF_NULL;
+    struct cb_span reply;
+    const struct wire_status *status = NULL;
+    uint64_t until_ns = uv_hrtime() + t->timeout_ns;
+    wire_tube_query_encode(&(struct wire_tube_query){.cluster = t->cluster, .tube = "default"},
+                           &request);
+    while (ctl_leader_call(l, WIRE_JOBS_LIST_TUBES, cb_buf_span(&request), &reply)) {
+        status = ctl_leader_status(l);
+        bool may_rise = status == NULL || (waits && status->level < LEVEL_NAMESPACES &&
+                                           status->level_max >= LEVEL_NAMESPACES);
+        if (!may_rise || uv_hrtime() >= until_ns) {
+            break;
+        }
+        status = NULL;
+        ctl_rpc_sleep(LEVEL_POLL_MS);
+    }
+    cb_buf_fini(&request);
+    return status;
+}
+
+/* Nodes of earlier releases would ignore the namespace, and show or change the whole cluster. */
+static bool enter_namespace(struct resolver *r)
+{
+    struct ctl_targets *t = &r->targets;
+    struct cb_buf *error = &r->cli->error;
+    rpc_use_namespace(t->ns);
+    if (r->ns[0] != '\0') { /* they reject the certificate */
+        return true;
+    }
+    struct ctl_leader *l = ctl_leader_open(t, error);
+    const struct wire_status *leader = await_level(l, t, true);
+    bool ok = leader != NULL && leader->level >= LEVEL_NAMESPACES;
+    if (!ok && cb_buf_len(error) == 0) {
+        cb_buf_append_str(error, "--namespace needs feature level 7; upgrade all nodes to 0.5.0 "
+                                 "('coolbeans upgrade-plan')");
+    }
+    ctl_leader_close(l);
+    return ok;
+}
+
+/* Only the nodes can log who has changed a job. Only a proxy reaches the jobs that it migrates. */
+static bool can_use_nodes(struct resolver *r)
+{
+    if (r->is_by_proxy || r->cli->command->effect == CLI_READS || !ctl_installed_is_operator() ||
+        r->targets.cluster == 0) {
+        return false;
+    }
+    struct ctl_leader *l = ctl_leader_open(&r->targets, &r->ignored);
+    const struct wire_status *leader = await_level(l, &r->targets, false);
+    bool ok = leader != NULL && leader->level >= LEVEL_NAMESPACES && !is_migrating(leader);
+    ctl_leader_close(l);
+    return ok;
+}
+
 static void announce(const struct resolver *r)
 {
     const struct ctl_targets *t = &r->targets;
@@ -296,13 +395,59 @@ static void announce(const struct resolver *r)
     if (t->cluster != 0) {
         (void)snprintf(id, sizeof(id), " %016" PRIx64, t->cluster);
     }
-    fprintf(stderr, "Using %s%s at %s (from %s)\n", t->n > 0 ? "cluster" : "the server", id,
-            t->proxy[0] != '\0' ? t->proxy : t->text[0], r->origin);
+    fprintf(stderr, "Using %s%s%s%s%s at %s (from %s)\n", t->ns != NULL ? "the namespace " : "",
+            t->ns != NULL ? t->ns : "", t->ns != NULL ? " of " : "",
+            t->n > 0 ? "cluster" : "the server", id, t->proxy[0] != '\0' ? t->proxy : t->text[0],
+            r->origin);
 }
 
 static void resolver_fini(void *data)
 {
+    rpc_use_namespace("");
     cb_buf_fini(&((struct resolver *)data)->ignored);
+}
+
+static bool load_identity(struct resolver *r)
+{
+    const struct cli_command *c = r->cli->command;
+    if ((c->needs & CLI_NODES) != 0 && r->targets.n == 0) {
+        cb_buf_printf(&r->cli->error,
+                      "the listener at %s does not name the nodes; add --nodes, or name a bundle "
+                      "in " CTL_IDENTITY_VARIABLE,
+                      r->targets.proxy);
+        return false;
+    }
+    if ((c->needs & CLI_NODES) != 0) {
+        return ctl_installed_use(&r->identity, &r->cli->error);
+    }
+    if (c->scope == CLI_SCOPED && r->targets.n > 0 &&
+        !ctl_installed_use(&r->identity, &r->ignored)) {
+        cb_buf_clear(&r->ignored); /* the proxy needs no certificate */
+    }
+    return true;
+}
+
+/* Decides whether the command works through the nodes or a proxy, and checks the cluster's id. */
+static bool connect_targets(struct resolver *r)
+{
+    const struct cli_command *c = r->cli->command;
+    struct ctl_targets *t = &r->targets;
+    bool prefers_nodes = (c->needs & CLI_PREFERS_NODES) != 0 && t->n > 0;
+    bool is_scoped = t->ns != NULL && (prefers_nodes || (c->needs & CLI_NODES) != 0);
+    bool wants_proxy =
+        ((c->needs & CLI_PROXY) != 0 && !(is_scoped && prefers_nodes)) || r->cli->proxy != NULL;
+    bool has_proxy = t->proxy[0] != '\0';
+    bool is_change = c->effect != CLI_READS;
+    if (has_proxy
+            ? is_change && (is_scoped || (c->needs & CLI_NODES) != 0) && !check_nodes_of_proxy(r)
+            : (wants_proxy || is_change) && !learn_cluster_id(r)) {
+        return false;
+    }
+    if (is_scoped && !enter_namespace(r)) {
+        return false;
+    }
+    t->uses_nodes = prefers_nodes && (is_scoped || can_use_nodes(r));
+    return has_proxy || !wants_proxy || (t->uses_nodes && r->cli->proxy == NULL) || find_proxy(r);
 }
 
 const struct ctl_targets *ctl_resolve(struct cli *cli)
@@ -312,25 +457,11 @@ const struct ctl_targets *ctl_resolve(struct cli *cli)
     CB_ASSERT(c->needs != 0);
     r->cli = cli;
     r->targets.timeout_ns = cli->timeout_ns;
+    r->targets.ns = c->scope == CLI_SCOPED ? cli->ns : NULL;
     r->identity = ctl_installed_identity();
     ctl_installed_services(&r->services);
-    if (!select_cluster(r) ||
-        ((c->needs & CLI_NODES) != 0 && !ctl_installed_use(&r->identity, &cli->error))) {
-        return NULL;
-    }
-    if ((c->needs & CLI_TRY_NODES) != 0 && r->targets.n > 0 &&
-        !ctl_installed_use(&r->identity, &r->ignored)) {
-        cb_buf_clear(&r->ignored); /* the proxy needs no certificate */
-    }
-    if (r->targets.proxy[0] == '\0') {
-        bool wants_proxy = (c->needs & CLI_PROXY) != 0 || cli->proxy != NULL;
-        if ((wants_proxy || c->effect != CLI_READS) && !learn_cluster_id(r)) {
-            return NULL;
-        }
-        if (wants_proxy && !find_proxy(r)) {
-            return NULL;
-        }
-    } else if (c->effect != CLI_READS && (c->needs & CLI_NODES) != 0 && !check_nodes_of_proxy(r)) {
+    if (!select_cluster(r) || !load_identity(r) || !take_namespace_of_identity(r) ||
+        !connect_targets(r)) {
         return NULL;
     }
     /* The nodes refuse a viewer's changes, but a proxy's port serves anyone who reaches it. */

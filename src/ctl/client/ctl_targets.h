@@ -16,6 +16,8 @@ struct ctl_targets {
     unsigned n;
     char proxy[CB_ADDRESS_MAX]; /* may be empty unless the command needs a proxy */
     uint64_t cluster;           /* its id; 0 if it is unknown or was not needed */
+    const char *ns;             /* that the command is confined to; NULL: none */
+    bool uses_nodes;            /* instead of a proxy, to read and change single jobs */
     uint64_t timeout_ns; /* for each wait: for a leader, a reply, or the outcome of a request */
 };
 

@@ -6,13 +6,13 @@
 #include "common/base/cb_math.h"
 #include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/jobs/ctl_batch.h"
 
-/* Deletes in flight. Other clients' commands wait behind no more than these. */
-#define BATCH 1000
-_Static_assert(BATCH + 2 <= CB_CLIENT_PIPELINE_MAX, "a batch is sent before a reply is read");
+_Static_assert(CTL_BATCH_MAX + 2 <= CB_CLIENT_PIPELINE_MAX,
+               "a batch is sent before a reply is read");
 
 struct entry {
-    uint64_t id, place;
+    uint64_t id, place, kicks;
 };
 
 /* A group is deleted from its end, because deleting its first job hands the next to a worker. */
@@ -28,7 +28,7 @@ static void add(void *data, const struct wire_job_row *job)
 {
     struct ctl_clear *c = data;
     if (job->state != WIRE_JOB_RESERVED) {
-        const struct entry e = {job->id, job->place != 0 ? job->place : UINT64_MAX};
+        const struct entry e = {job->id, job->place != 0 ? job->place : UINT64_MAX, job->kicks};
         cb_buf_append(&c->jobs, &e, sizeof(e));
         c->count++;
         c->dead_letters += job->condition == CB_CONDITION_FAILED && job->state == WIRE_JOB_READY;
@@ -58,18 +58,18 @@ bool ctl_clear_list(struct ctl_clear *c,
     return ok;
 }
 
-static uint64_t id_at(const struct ctl_clear *c, size_t i)
+static struct entry entry_at(const struct ctl_clear *c, size_t i)
 {
     struct entry e;
     struct cb_span jobs = cb_buf_span(&c->jobs);
     CB_ASSERT(jobs.ptr != NULL && i < jobs.len / sizeof(e));
     memcpy(&e, jobs.ptr + i * sizeof(e), sizeof(e));
-    return e.id;
+    return e;
 }
 
 uint64_t ctl_clear_next(const struct ctl_clear *c)
 {
-    return cb_buf_len(&c->jobs) > 0 ? id_at(c, 0) : 0;
+    return cb_buf_len(&c->jobs) > 0 ? entry_at(c, 0).id : 0;
 }
 
 static bool count_reply(struct ctl_clear *c, struct beanstalk *p)
@@ -116,9 +116,9 @@ static bool send_batch(const struct ctl_clear *c, struct beanstalk *p, size_t n)
     cb_buf_printf(&commands, "use %s\r\n", c->tube);
     for (size_t i = 0; i < n; i++) {
         if (c->state == 0) {
-            cb_buf_printf(&commands, "delete-here %" PRIu64 "\r\n", id_at(c, i));
+            cb_buf_printf(&commands, "delete-here %" PRIu64 "\r\n", entry_at(c, i).id);
         } else {
-            cb_buf_printf(&commands, "delete-here-if %" PRIu64 " %s\r\n", id_at(c, i),
+            cb_buf_printf(&commands, "delete-here-if %" PRIu64 " %s\r\n", entry_at(c, i).id,
                           ctl_text_state(c->state));
         }
     }
@@ -126,16 +126,15 @@ static bool send_batch(const struct ctl_clear *c, struct beanstalk *p, size_t n)
     return beanstalk_send_pipelined(p, &commands);
 }
 
-bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
+static bool delete_by_proxy(struct ctl_clear *c, struct ctl_queue *q, size_t n)
 {
     struct beanstalk *p = &q->proxy;
-    size_t n = cb_min(BATCH, cb_buf_len(&c->jobs) / sizeof(struct entry));
-    uint64_t unsupported[BATCH];
+    uint64_t unsupported[CTL_BATCH_MAX];
     size_t n_unsupported = 0;
     bool ok = send_batch(c, p, n) && beanstalk_read(p) && beanstalk_expect(p, "USING");
     for (size_t i = 0; ok && i < n && (ok = beanstalk_read(p)); i++) {
         if (ctl_queue_is_unsupported(q)) {
-            unsupported[n_unsupported++] = id_at(c, i);
+            unsupported[n_unsupported++] = entry_at(c, i).id;
         } else {
             ok = count_reply(c, p);
         }
@@ -146,6 +145,31 @@ bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
     for (size_t i = 0; ok && i < n_unsupported; i += step) {
         ok = check_then_delete(c, p, unsupported + i, step);
     }
+    return ok;
+}
+
+static bool delete_by_nodes(struct ctl_clear *c, struct ctl_queue *q, size_t n)
+{
+    const uint32_t unreserved =
+        1U << WIRE_JOB_READY | 1U << WIRE_JOB_DELAYED | 1U << WIRE_JOB_BURIED;
+    const struct cb_command command = {.op = CB_OP_JOB_DELETE,
+                                       .tube = cb_span_str(c->tube),
+                                       .count = c->state != 0 ? 1U << c->state : unreserved};
+    struct ctl_batch batch = {0};
+    for (size_t i = 0; i < n; i++) {
+        ctl_batch_add(
+            &batch, &(struct wire_job_row){.id = entry_at(c, i).id, .kicks = entry_at(c, i).kicks});
+    }
+    bool ok = ctl_batch_apply(&batch, q, command, n);
+    c->deleted += batch.done;
+    ctl_batch_fini(&batch);
+    return ok;
+}
+
+bool ctl_clear_batch(struct ctl_clear *c, struct ctl_queue *q)
+{
+    size_t n = cb_min(CTL_BATCH_MAX, cb_buf_len(&c->jobs) / sizeof(struct entry));
+    bool ok = (q->targets->uses_nodes ? delete_by_nodes : delete_by_proxy)(c, q, n);
     cb_buf_consume(&c->jobs, ok ? n * sizeof(struct entry) : 0);
     return ok;
 }

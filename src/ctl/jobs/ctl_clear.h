@@ -1,6 +1,6 @@
 /* Deletes exactly the jobs that were counted, so that a confirmation covers all that is deleted.
  *
- * Owns:     the list of the jobs: 16 bytes each.
+ * Owns:     the list of the jobs: 24 bytes each.
  * Threads:  one; calls block.
  * Errors:   false with one line in the queue's buffer. */
 #ifndef CB_CTL_JOBS_CTL_CLEAR_H

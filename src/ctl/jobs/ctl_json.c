@@ -300,11 +300,11 @@ json_t *ctl_json_tube_counts(const struct ctl_policies *all, struct cb_span tube
     return counts;
 }
 
-json_t *ctl_json_tube_policy(const struct cb_policies *set, struct cb_span tube)
+json_t *ctl_json_tube_policy(const struct ctl_policies *all, struct cb_span tube)
 {
     json_t *object = json_object();
     for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
-        const struct cb_policy *p = ctl_policies_supplier(set, tube, key);
+        const struct cb_policy *p = ctl_policies_source(all, tube, key);
         if (p != NULL) {
             json_t *entry = json_object();
             ctl_json_set(entry, "value", policy_value(key, &p->values[key]));

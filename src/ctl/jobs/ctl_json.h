@@ -27,7 +27,7 @@ const char *ctl_json_worker_state(const struct wire_worker_row *worker);
  * `policy set` takes. */
 json_t *ctl_json_policies(const struct ctl_policies *all);
 /* {KEY:{"value":TEXT,"pattern":P}} for each key that a pattern gives the tube, also as "none". */
-json_t *ctl_json_tube_policy(const struct cb_policies *set, struct cb_span tube);
+json_t *ctl_json_tube_policy(const struct ctl_policies *all, struct cb_span tube);
 /* {PATTERN:{ACTION:N}} for each pattern that gives the tube a key. */
 json_t *ctl_json_tube_counts(const struct ctl_policies *all, struct cb_span tube);
 /* {KEY:TEXT} of the keys that `p` itself has. */

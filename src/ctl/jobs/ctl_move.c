@@ -1,7 +1,5 @@
 #include "ctl/jobs/ctl_move.h"
 
-#include <inttypes.h>
-
 #include "ctl/client/ctl_admin.h"
 
 static uint32_t states_of(const struct ctl_move *m)
@@ -39,37 +37,36 @@ bool ctl_move_batch(struct ctl_move *m, struct ctl_queue *q)
 }
 
 /* The tool resends the operation after a failover, and another operator may have been faster. */
-static bool has_had_effect(struct ctl_queue *q, enum cb_op op, const struct ctl_job *before)
+static enum ctl_move_result
+find_effect(struct ctl_queue *q, enum cb_op op, const struct ctl_job *before)
 {
     struct ctl_job now;
-    if (!ctl_queue_stats(q, before->row.id, &now)) {
-        bool is_deleted = op == CB_OP_JOB_DELETE && beanstalk_said(&q->proxy, "NOT_FOUND");
-        if (is_deleted) {
-            cb_buf_clear(q->error);
+    if (!q->access->read(q, before->row.id, false, &now)) {
+        if (op != CB_OP_JOB_DELETE || !q->is_missing) {
+            return CTL_MOVE_FAILED;
         }
-        return is_deleted;
+        cb_buf_clear(q->error);
+        return CTL_MOVE_DONE;
     }
-    if ((op == CB_OP_JOB_BURY && now.row.state == WIRE_JOB_BURIED) ||
-        (op == CB_OP_JOB_KICK && now.row.kicks != before->row.kicks)) {
-        return true;
-    }
-    cb_buf_printf(q->error,
-                  "job %" PRIu64 " was left unchanged, because its reservation has just ended; run "
-                  "the command again",
-                  now.row.id);
-    return false;
+    return (op == CB_OP_JOB_BURY &&
+            (now.row.state == WIRE_JOB_BURIED || now.row.buries != before->row.buries)) ||
+                   (op == CB_OP_JOB_KICK && now.row.kicks != before->row.kicks)
+               ? CTL_MOVE_DONE
+               : CTL_MOVE_OUTDATED;
 }
 
-bool ctl_move_reserved(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job)
+enum ctl_move_result ctl_move_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job)
 {
     const struct cb_command command = {.op = op,
                                        .id = job->row.id,
                                        .tube = cb_span_str(job->tube),
-                                       .count = 1U << WIRE_JOB_RESERVED,
+                                       .count = 1U << job->row.state,
                                        .reserves = (uint32_t)job->row.reserves,
                                        .kicks = (uint32_t)job->row.kicks};
     struct cb_reply reply;
-    return ctl_admin_check_release(q->leader, q->targets, op, "--force") &&
-           ctl_admin_apply(q->leader, &command, 1, &reply) &&
-           (reply.code == CB_REPLY_DONE || has_had_effect(q, op, job));
+    if (!ctl_admin_apply(q->leader, &command, 1, &reply)) {
+        q->is_lost = true;
+        return CTL_MOVE_FAILED;
+    }
+    return reply.code == CB_REPLY_DONE ? CTL_MOVE_DONE : find_effect(q, op, job);
 }

@@ -1,4 +1,4 @@
-/* Buries or kicks the jobs of a tube that match a filter, and takes a job from its worker. Both
+/* Buries or kicks the jobs of a tube that match a filter, and changes a single job. Both
  * need feature level 7.
  *
  * Owns:     the list of jobs.
@@ -24,8 +24,13 @@ ctl_move_list(struct ctl_move *m, struct ctl_queue *q, const struct ctl_filter *
  * state. */
 CB_MUST_USE bool ctl_move_batch(struct ctl_move *m, struct ctl_queue *q);
 
-/* Applies JOB_DELETE, JOB_BURY or JOB_KICK to a job that was read as reserved. Fails if that
- * reservation has ended, unless the job is now as the operation would leave it. */
-CB_MUST_USE bool ctl_move_reserved(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job);
+enum ctl_move_result {
+    CTL_MOVE_DONE,     /* also if the job is now as the operation would leave it */
+    CTL_MOVE_OUTDATED, /* the job has changed since it was read; there is no error */
+    CTL_MOVE_FAILED,
+};
+
+/* Applies JOB_DELETE, JOB_BURY or JOB_KICK to a job as it was read, also a reserved one. */
+enum ctl_move_result ctl_move_job(struct ctl_queue *q, enum cb_op op, const struct ctl_job *job);
 
 #endif

@@ -7,9 +7,9 @@
 #include "common/base/cb_sort.h"
 #include "ctl/cli/ctl_text.h"
 
-void ctl_namespaces_add(struct cb_buf *list, struct cb_span tube)
+void ctl_namespaces_add(const struct ctl_namespaces *n, struct cb_buf *list, struct cb_span tube)
 {
-    const struct cb_span name = cb_namespace_of(tube);
+    const struct cb_span name = n->only != NULL ? cb_span_str(n->only) : cb_namespace_of(tube);
     cb_buf_append(list, &name, sizeof(name));
 }
 

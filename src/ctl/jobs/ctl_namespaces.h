@@ -10,10 +10,11 @@
 
 struct ctl_namespaces {
     struct cb_buf in_cluster, in_file;
+    const char *only; /* the namespace that all names are inside; NULL: they are full names */
 };
 
 /* Adds the namespace of an entry's tube or pattern to one of the two lists. */
-void ctl_namespaces_add(struct cb_buf *list, struct cb_span tube);
+void ctl_namespaces_add(const struct ctl_namespaces *n, struct cb_buf *list, struct cb_span tube);
 /* Appends a line for each namespace that only the cluster has, and frees the lists. `entries` is a
  * plural, such as "policies". */
 void ctl_namespaces_finish(struct ctl_namespaces *n, const char *entries, struct cb_buf *out);

@@ -1,7 +1,10 @@
 #include "ctl/jobs/ctl_queue.h"
 
+#include <inttypes.h>
+
 #include "common/base/cb_math.h"
 #include "common/sys/cb_clock.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/jobs/ctl_history.h"
@@ -14,6 +17,7 @@ static void queue_fini(void *data)
     ctl_leader_close(q->leader);
     ctl_history_close(q->history);
     pages_close(q->backup);
+    wire_job_page_fini(&q->job);
 }
 
 struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
@@ -34,10 +38,12 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
         return NULL;
     }
     q->cluster = q->targets->cluster;
-    if ((cli->command->needs & CLI_NODES) != 0) {
+    q->access = q->targets->uses_nodes ? &ctl_access_by_nodes : &ctl_access_by_proxy;
+    if ((cli->command->needs & CLI_NODES) != 0 || q->targets->uses_nodes) {
         q->leader = ctl_leader_open(q->targets, q->error);
     }
-    return (cli->command->needs & CLI_PROXY) == 0 || ctl_proxy_connect(&q->proxy, q->targets)
+    return (cli->command->needs & CLI_PROXY) == 0 || q->targets->uses_nodes ||
+                   ctl_proxy_connect(&q->proxy, q->targets)
                ? q
                : NULL;
 }
@@ -187,10 +193,10 @@ struct wire_job_query ctl_queue_query(const char *tube)
     return query;
 }
 
-static bool read_page(struct ctl_queue *q,
-                      struct wire_job_query query,
-                      uint64_t limit,
-                      struct wire_job_page *page)
+bool ctl_queue_page(struct ctl_queue *q,
+                    struct wire_job_query query,
+                    uint64_t limit,
+                    struct wire_job_page *page)
 {
     struct cb_buf request = CB_BUF_NULL;
     struct cb_span reply;
@@ -210,7 +216,7 @@ bool ctl_queue_group(struct ctl_queue *q,
                      struct wire_group_row *out)
 {
     struct wire_job_page page = {0};
-    bool ok = read_page(q, *query, 1, &page);
+    bool ok = ctl_queue_page(q, *query, 1, &page);
     *out = page.group;
     out->name = cb_span(query->group, query->group_len);
     wire_job_page_fini(&page);
@@ -226,7 +232,7 @@ cut_page(struct ctl_queue *q, struct wire_job_query query, uint32_t n, struct wi
         return true;
     }
     query.body_bytes = 0; /* rows do not carry their rank, so the leader has to count again */
-    return read_page(q, query, n, page);
+    return ctl_queue_page(q, query, n, page);
 }
 
 /* Visits at most `*limit` jobs of one page, and subtracts their number. */
@@ -242,7 +248,7 @@ static bool visit_page(struct ctl_queue *q,
     bool needs_bodies = ctl_filter_needs_bodies(filter);
     sent.body_bytes = needs_bodies ? CB_JOB_SIZE_MAX : query->body_bytes;
     ctl_filter_narrow(filter, &sent);
-    bool ok = read_page(q, sent, needs_bodies ? UINT64_MAX : *limit, &page);
+    bool ok = ctl_queue_page(q, sent, needs_bodies ? UINT64_MAX : *limit, &page);
     if (ok && (q->adds_errors || filter->accepts != NULL) && q->backup == NULL) {
         ctl_history_add_errors(ctl_queue_history(q), page.jobs, page.n_jobs);
     }
@@ -317,6 +323,15 @@ bool ctl_queue_select(struct ctl_queue *q,
     return true;
 }
 
+void ctl_queue_explain(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *job)
+{
+    cb_buf_printf(q->error, "job %" PRIu64 " is %s; %s", job->id, ctl_text_state(job->state),
+                  op == CB_OP_JOB_KICK
+                      ? "only buried and delayed jobs can be kicked, and reserved ones with --force"
+                  : op == CB_OP_JOB_BURY ? "'coolbeans bury --force' takes it from its worker"
+                                         : "'coolbeans delete --force' takes it from its worker");
+}
+
 static struct cb_span keep(uint8_t to[static CB_ADDRESS_MAX], struct cb_span address)
 {
     return address.len > 0 ? cb_span(memcpy(to, address.ptr, address.len), address.len)
@@ -328,7 +343,7 @@ bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job)
     struct wire_job_query query = ctl_queue_query(job->tube);
     struct wire_job_page page = {0};
     query.from = job->row.id;
-    bool ok = read_page(q, query, 1, &page);
+    bool ok = ctl_queue_page(q, query, 1, &page);
     /* Another count of reserves means another holder than the one of the state that was read. */
     if (ok && page.n_jobs > 0 && page.jobs[0].id == job->row.id &&
         page.jobs[0].reserves == job->row.reserves) {

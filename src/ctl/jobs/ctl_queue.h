@@ -1,13 +1,14 @@
 /* What the command line and the dashboard do to a cluster's jobs.
  *
- * Lists come from the leader's Jobs service. Every change is an ordinary command to a proxy, so it
- * is replicated, bounded for each log entry and carried through a failover like any client's.
+ * Lists come from the leader's Jobs service. A change goes to the leader too where ctl_resolve.h
+ * allows it, and is otherwise an ordinary command to a proxy.
  * Owns:     both connections, until the command ends.
  * Threads:  one; calls block.
  * Errors:   false with one line in `error`. Names of tubes were checked by the caller. */
 #ifndef CB_CTL_JOBS_CTL_QUEUE_H
 #define CB_CTL_JOBS_CTL_QUEUE_H
 
+#include "common/base/cb_command.h"
 #include "common/wire/wire_jobs.h"
 #include "common/wire/wire_workers.h"
 #include "ctl/cli/cli.h"
@@ -17,11 +18,21 @@
 #include "ctl/jobs/ctl_tubes.h"
 
 #define CTL_NO_TUBE "there is no tube %s; 'coolbeans tubes' lists the tubes"
+#define CTL_NO_JOB "there is no job %" PRIu64
+#define CTL_PAUSE_IS_FULL                                                                          \
+    "cannot pause the empty tube %s: the cluster is full, or at its limit of tubes; see "          \
+    "'coolbeans status'"
+#define CTL_PAUSE_WARNING                                                                          \
+    "the tube had neither jobs nor clients; check its name with 'coolbeans tubes'"
 
 struct ctl_queue {
     const struct ctl_targets *targets; /* NULL for a backup */
     struct beanstalk proxy;
     struct ctl_leader *leader;
+    const struct ctl_access *access;
+    struct wire_job_page job;    /* that the nodes sent last */
+    bool is_missing;             /* the last job that was read does not exist */
+    bool is_lost;                /* the nodes have not answered a change */
     struct pages *backup;        /* NULL: the leader answers */
     struct ctl_history *history; /* NULL until it is needed */
     bool adds_errors;            /* to the jobs of a listing */
@@ -101,6 +112,11 @@ CB_MUST_USE bool ctl_queue_tail(struct ctl_queue *q,
                                 ctl_page_fn take,
                                 void *data);
 
+/* Replaces `*page` by at most `limit` jobs. */
+CB_MUST_USE bool ctl_queue_page(struct ctl_queue *q,
+                                struct wire_job_query query,
+                                uint64_t limit,
+                                struct wire_job_page *page);
 /* Reads the query's group, and borrows its name from the query. A missing group has 0 jobs. */
 CB_MUST_USE bool ctl_queue_group(struct ctl_queue *q,
                                  const struct wire_job_query *query,
@@ -114,10 +130,22 @@ struct ctl_job {
     struct wire_group_row group; /* valid if `row.group` is not empty */
 };
 
-/* Reads a job without its body. */
-CB_MUST_USE bool ctl_queue_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out);
-/* With its whole body; times are whole seconds. */
-CB_MUST_USE bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out);
+/* The same work on single jobs and tubes, through a proxy or through the nodes. */
+struct ctl_access {
+    /* Sets `q->is_missing`. Through a proxy, times are whole seconds. */
+    bool (*read)(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out);
+    /* Applies JOB_DELETE, JOB_BURY or JOB_KICK to a job that is not reserved. */
+    bool (*change)(struct ctl_queue *q, enum cb_op op, uint64_t id);
+    /* `state` is buried or delayed; `*n` says how many at most, and then how many it were. */
+    bool (*kick_tube)(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n);
+    /* Resumes the tube with 0 seconds. After a success, `*warning` is NULL or a line for the user. */
+    bool (*pause)(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
+};
+
+extern const struct ctl_access ctl_access_by_proxy, ctl_access_by_nodes;
+
+/* Appends why `op` does not apply to a job in that state. */
+void ctl_queue_explain(struct ctl_queue *q, enum cb_op op, const struct wire_job_row *job);
 /* Adds what only the leader knows: holder, group, condition and cause. Needs `q->leader`. */
 CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
 
@@ -125,16 +153,6 @@ CB_MUST_USE bool ctl_queue_holder(struct ctl_queue *q, struct ctl_job *job);
 
 /* Takes priority, delay, ttr and body from `job`, and sets its id. */
 CB_MUST_USE bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *job);
-CB_MUST_USE bool ctl_queue_delete(struct ctl_queue *q, uint64_t id);
-CB_MUST_USE bool ctl_queue_kick(struct ctl_queue *q, uint64_t id);
-CB_MUST_USE bool ctl_queue_bury(struct ctl_queue *q, uint64_t id);
-/* `state` is buried or delayed; `*n` says how many at most, and then how many it were. */
-CB_MUST_USE bool
-ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n);
-/* Pauses a tube, or resumes it with 0 seconds. After a success, `*warning` is NULL or a line for
- * the user. */
-CB_MUST_USE bool
-ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
 
 /* Returns true if the last reply rejects a conditional command. beanstalkd has none, and neither
  * has a cluster below feature level 3. */

@@ -7,23 +7,23 @@
 #include "ctl/cli/ctl_text.h"
 #include "ctl/jobs/ctl_queue.h"
 
-#define BURY_RULE "'coolbeans bury --force' takes it from its worker"
-
 /* ---- one job ---- */
 
 static bool ask_of_job(struct ctl_queue *q, const char *command, uint64_t id, const char *reply)
 {
+    q->is_missing = false;
     if (!beanstalk_ask(&q->proxy, "%s %" PRIu64, command, id)) {
         return false;
     }
-    if (beanstalk_said(&q->proxy, "NOT_FOUND")) {
-        cb_buf_printf(q->error, "there is no job %" PRIu64, id);
+    q->is_missing = beanstalk_said(&q->proxy, "NOT_FOUND");
+    if (q->is_missing) {
+        cb_buf_printf(q->error, CTL_NO_JOB, id);
         return false;
     }
     return beanstalk_expect(&q->proxy, reply);
 }
 
-bool ctl_queue_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
+static bool read_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
 {
     const struct beanstalk *p = &q->proxy;
     if (!ask_of_job(q, "stats-job", id, "OK")) {
@@ -58,19 +58,19 @@ bool ctl_queue_stats(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
     return ctl_text_read_state(state, &out->row.state, q->error);
 }
 
-bool ctl_queue_job(struct ctl_queue *q, uint64_t id, struct ctl_job *out)
+static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
 {
-    if (!ctl_queue_stats(q, id, out) || !ask_of_job(q, "peek", id, "FOUND")) {
+    if (!read_stats(q, id, out) || (with_body && !ask_of_job(q, "peek", id, "FOUND"))) {
         return false;
     }
-    out->row.body = q->proxy.body;
+    out->row.body = with_body ? q->proxy.body : CB_SPAN_NULL;
     out->row.size = out->row.body.len;
     return true;
 }
 
-/* The protocol says NOT_FOUND also of a job in the wrong state; `rule` tells a person more. */
-static bool change_job(
-    struct ctl_queue *q, const char *command, uint64_t id, const char *reply, const char *rule)
+/* The protocol says NOT_FOUND also of a job in the wrong state. */
+static bool
+send_change(struct ctl_queue *q, enum cb_op op, const char *command, uint64_t id, const char *reply)
 {
     struct ctl_job job;
     if (!beanstalk_ask(&q->proxy, "%s %" PRIu64, command, id)) {
@@ -79,23 +79,10 @@ static bool change_job(
     if (!beanstalk_said(&q->proxy, "NOT_FOUND")) {
         return beanstalk_expect(&q->proxy, reply);
     }
-    if (ctl_queue_stats(q, id, &job)) {
-        cb_buf_printf(q->error, "job %" PRIu64 " is %s; %s", id, ctl_text_state(job.row.state),
-                      rule);
+    if (read_stats(q, id, &job)) {
+        ctl_queue_explain(q, op, &job.row);
     }
     return false;
-}
-
-bool ctl_queue_delete(struct ctl_queue *q, uint64_t id)
-{
-    return change_job(q, "delete", id, "DELETED",
-                      "'coolbeans delete --force' takes it from its worker");
-}
-
-bool ctl_queue_kick(struct ctl_queue *q, uint64_t id)
-{
-    return change_job(q, "kick-job", id, "KICKED",
-                      "only buried and delayed jobs can be kicked, and reserved ones with --force");
 }
 
 bool ctl_queue_is_unsupported(const struct ctl_queue *q)
@@ -113,25 +100,25 @@ static bool bury_in_two_steps(struct ctl_queue *q, const struct wire_job_row *jo
     sigset_t before;
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &before);
-    bool ok = change_job(q, "reserve-job", job->id, "RESERVED", BURY_RULE) &&
+    bool ok = send_change(q, CB_OP_JOB_BURY, "reserve-job", job->id, "RESERVED") &&
               beanstalk_ask(&q->proxy, "bury %" PRIu64 " %" PRIu64, job->id, job->priority) &&
               beanstalk_expect(&q->proxy, "BURIED");
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return ok;
 }
 
-bool ctl_queue_bury(struct ctl_queue *q, uint64_t id)
+static bool bury(struct ctl_queue *q, uint64_t id)
 {
     struct ctl_job job;
     do { /* NOT_FOUND: the job's state has changed since it was read */
-        if (!ctl_queue_stats(q, id, &job)) {
+        if (!read_stats(q, id, &job)) {
             return false;
         }
         if (job.row.state == WIRE_JOB_BURIED) {
             return true;
         }
         if (job.row.state == WIRE_JOB_RESERVED) {
-            cb_buf_printf(q->error, "job %" PRIu64 " is reserved; " BURY_RULE, id);
+            ctl_queue_explain(q, CB_OP_JOB_BURY, &job.row);
             return false;
         }
         if (!beanstalk_ask(&q->proxy, "bury-if %" PRIu64 " %s", id,
@@ -143,11 +130,20 @@ bool ctl_queue_bury(struct ctl_queue *q, uint64_t id)
                                        : beanstalk_expect(&q->proxy, "BURIED");
 }
 
+static bool change_job(struct ctl_queue *q, enum cb_op op, uint64_t id)
+{
+    return op == CB_OP_JOB_BURY   ? bury(q, id)
+           : op == CB_OP_JOB_KICK ? send_change(q, op, "kick-job", id, "KICKED")
+                                  : send_change(q, op, "delete", id, "DELETED");
+}
+
 /* ---- one tube ---- */
 
 static bool use(struct ctl_queue *q, const char *tube)
 {
-    return beanstalk_ask(&q->proxy, "use %s", tube) && beanstalk_expect(&q->proxy, "USING");
+    char name[CB_TUBE_NAME_MAX + 1];
+    return ctl_proxy_name_tube(&q->proxy, q->targets->ns, tube, name) &&
+           beanstalk_ask(&q->proxy, "use %s", name) && beanstalk_expect(&q->proxy, "USING");
 }
 
 static bool expect_of_tube(struct ctl_queue *q, const char *tube, const char *reply)
@@ -166,8 +162,8 @@ bool ctl_queue_put(struct ctl_queue *q, const char *tube, struct wire_job_row *j
     } refusals[] = {
         {"JOB_TOO_BIG", "the body is larger than the proxy's -z allows"},
         {"DRAINING", "the proxy is draining; use another one"},
-        {"OUT_OF_MEMORY",
-         "the cluster or the tube is full; see 'coolbeans status' and 'coolbeans policy list'"},
+        {"OUT_OF_MEMORY", "the cluster, the namespace or the tube is full; see 'coolbeans status' "
+                          "and 'coolbeans policy list'"},
     };
     struct cb_buf put = CB_BUF_NULL;
     cb_buf_printf(&put, "put %" PRIu64 " %" PRIu64 " %" PRIu64 " %zu\r\n", job->priority,
@@ -209,7 +205,7 @@ static bool kick_buried_by_id(struct ctl_queue *q, uint64_t *n)
     return true;
 }
 
-bool ctl_queue_kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
+static bool kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
 {
     struct beanstalk *p = &q->proxy;
     if (!beanstalk_ask(p, "stats-tube %s", tube) || !expect_of_tube(q, tube, "OK")) {
@@ -264,24 +260,20 @@ static bool is_listed(struct ctl_queue *q, const char *tube)
     return l.is_found;
 }
 
-bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
+static bool
+pause_tube(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
 {
     struct beanstalk *p = &q->proxy;
     /* This also makes a proxy that has just started learn the cluster's feature level. */
     if (!beanstalk_ask(p, "stats-tube %s", tube)) {
         return false;
     }
-    *warning = beanstalk_said(p, "NOT_FOUND") && !is_listed(q, tube)
-                   ? "the tube had neither jobs nor clients; check its name with 'coolbeans tubes'"
-                   : NULL;
+    *warning = beanstalk_said(p, "NOT_FOUND") && !is_listed(q, tube) ? CTL_PAUSE_WARNING : NULL;
     if (!beanstalk_ask(p, "coolbeans-pause %s %" PRIu32, tube, seconds)) {
         return false;
     }
     if (beanstalk_said(p, "OUT_OF_MEMORY")) {
-        cb_buf_printf(q->error,
-                      "cannot pause the empty tube %s: the cluster is full, or at its limit of "
-                      "tubes; see 'coolbeans status'",
-                      tube);
+        cb_buf_printf(q->error, CTL_PAUSE_IS_FULL, tube);
         return false;
     }
     if (!ctl_queue_is_unsupported(q)) {
@@ -293,3 +285,5 @@ bool ctl_queue_pause(struct ctl_queue *q, const char *tube, uint32_t seconds, co
     return beanstalk_ask(p, "pause-tube %s %" PRIu32, tube, seconds) &&
            expect_of_tube(q, tube, "PAUSED");
 }
+
+const struct ctl_access ctl_access_by_proxy = {read_job, change_job, kick_tube, pause_tube};

@@ -45,7 +45,7 @@ bool pages_call(struct pages *p, const char *method, struct cb_span request, str
     if (strcmp(method, WIRE_JOBS_LIST_TUBES) == 0) {
         struct wire_tube_query q;
         CB_ASSERT(wire_tube_query_decode(&q, request) == WIRE_OK);
-        jobs_page_of_tubes(&reading, &q, &p->reply);
+        jobs_page_of_tubes(&reading, CB_SPAN_NULL, &q, &p->reply);
     } else if (!list_jobs(p, &reading, request)) {
         return false;
     }

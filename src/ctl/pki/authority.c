@@ -37,6 +37,13 @@ bool authority_name(struct authority *a, const char *cluster, struct cb_buf *err
     return take_name(a->cluster, cb_span_str(cluster), error);
 }
 
+static const char *role_word(const struct holder *h)
+{
+    struct tls_identity id = {.role = h->role};
+    memcpy(id.ns, h->ns, sizeof id.ns);
+    return tls_identity_role_word(&id);
+}
+
 static bool parse_node(struct holder *h, const char *text, struct cb_buf *error)
 {
     const char *equals = strchr(text, '=');
@@ -64,18 +71,22 @@ const struct holder *authority_find(const struct authority *a, const char *name)
     return NULL;
 }
 
-const struct holder *
-authority_add(struct authority *a, enum tls_role role, const char *text, struct cb_buf *error)
+const struct holder *authority_add(struct authority *a,
+                                   const struct tls_identity *rights,
+                                   const char *text,
+                                   struct cb_buf *error)
 {
+    enum tls_role role = rights->role;
     struct holder h = {.role = role};
+    memcpy(h.ns, rights->ns, sizeof h.ns);
     if (role == TLS_ROLE_NODE ? !parse_node(&h, text, error)
                               : !take_name(h.name, cb_span_str(text), error)) {
         return NULL;
     }
     const struct holder *known = authority_find(a, h.name);
-    if (known != NULL && (a->is_new || known->role != role)) {
-        cb_buf_printf(error, "the %s %s already exists: choose another name",
-                      tls_role_name(known->role), h.name);
+    if (known != NULL && (a->is_new || known->role != role || strcmp(known->ns, h.ns) != 0)) {
+        cb_buf_printf(error, "the %s %s already exists: choose another name", role_word(known),
+                      h.name);
         return NULL;
     }
     size_t at = known != NULL ? (size_t)(known - a->holders) : a->count++;
@@ -148,16 +159,19 @@ bool authority_commit(const struct authority *a, struct cb_buf *error)
 static bool take_line(struct authority *a, const struct cb_config_text *t, struct cb_buf *error)
 {
     if (t->error == NULL && t->value != NULL) {
-        enum tls_role role = tls_role_parse(cb_span_str(t->key));
-        if (role != TLS_ROLE_NONE) {
-            return authority_add(a, role, t->value, error) != NULL;
+        /* A holder with a namespace is NAMESPACE/NAME, which earlier releases refuse to renew. */
+        struct tls_identity rights = {0};
+        const char *slash = strchr(t->value, '/');
+        struct cb_span ns = cb_span(t->value, slash != NULL ? (size_t)(slash - t->value) : 0);
+        if (tls_identity_set_role(&rights, cb_span_str(t->key), ns)) {
+            return authority_add(a, &rights, t->value + ns.len + (ns.len > 0), error) != NULL;
         }
         if (strcmp(t->key, "cluster") == 0) {
             return authority_name(a, t->value, error);
         }
     }
-    cb_buf_append_str(error,
-                      "expected cluster, node, proxy, operator or viewer, then '=' and a name");
+    cb_buf_append_str(
+        error, "expected cluster, node, proxy, operator, team or viewer, then '=' and a name");
     return false;
 }
 
@@ -211,7 +225,8 @@ bool authority_save(const struct authority *a, struct cb_buf *error)
                   "cluster = %s\n",
                   a->cluster);
     for (const struct holder *h = a->holders; h < a->holders + a->count; h++) {
-        cb_buf_printf(&text, "%s = %s", tls_role_name(h->role), h->name);
+        cb_buf_printf(&text, "%s = %s%s%s", role_word(h), h->ns, h->ns[0] != '\0' ? "/" : "",
+                      h->name);
         if (h->role == TLS_ROLE_NODE) {
             cb_buf_append_str(&text, "=");
             append_address(&text, &h->address);
@@ -297,6 +312,7 @@ static bool append_part(const struct authority *a,
     struct tls_identity id = {.role = role};
     memcpy(id.cluster, a->cluster, sizeof id.cluster);
     memcpy(id.name, h->name, sizeof id.name);
+    memcpy(id.ns, h->ns, sizeof id.ns);
     cb_buf_printf(out, "[%s]\n", tls_role_name(role));
     if (role == TLS_ROLE_NODE) {
         describe_node(a, h, out);
@@ -312,8 +328,11 @@ static void tell(const struct authority *a, const struct holder *h, time_t until
     char date[32];
     struct tm tm;
     (void)strftime(date, sizeof date, "%Y-%m-%d", gmtime_r(&until, &tm));
-    printf("%s/%s.bundle: %s%s%s, valid until %s\n", a->dir, h->name, tls_role_name(h->role),
-           h->role == TLS_ROLE_NODE ? " and proxy on " : "", h->address.host, date);
+    printf("%s/%s.bundle: %s%s%s%s, valid until %s\n", a->dir, h->name, role_word(h),
+           h->role == TLS_ROLE_NODE ? " and proxy on "
+           : h->ns[0] != '\0'       ? " in the namespace "
+                                    : "",
+           h->address.host, h->ns, date);
 }
 
 bool authority_issue(const struct authority *a,

@@ -15,7 +15,8 @@
 struct holder {
     enum tls_role role;
     char name[TLS_NAME_MAX];
-    struct cb_addr address; /* of a node */
+    char ns[CB_NAMESPACE_NAME_MAX + 1]; /* as in struct tls_identity */
+    struct cb_addr address;             /* of a node */
 };
 
 /* Zeroed by the caller, who sets `dir`. */
@@ -29,10 +30,12 @@ struct authority {
 };
 
 CB_MUST_USE bool authority_name(struct authority *a, const char *cluster, struct cb_buf *error);
-/* `text` is NAME, for a node NAME=HOST[:PORT]. A holder that is known is brought up to date. Valid
- * until the next one is added; NULL on failure. */
-const struct holder *
-authority_add(struct authority *a, enum tls_role role, const char *text, struct cb_buf *error);
+/* `text` is NAME, for a node NAME=HOST[:PORT]. Of `rights` it reads the role and the namespace. A holder
+ * that is known is brought up to date. Valid until the next one is added; NULL on failure. */
+const struct holder *authority_add(struct authority *a,
+                                   const struct tls_identity *rights,
+                                   const char *text,
+                                   struct cb_buf *error);
 const struct holder *authority_find(const struct authority *a, const char *name);
 
 /* Creates the directory, and a CA in memory. Fails if the directory already has a CA. */

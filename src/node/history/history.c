@@ -8,6 +8,7 @@
 #include "common/base/cb_list.h"
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 
 /* Events wait this long, so that most jobs are written only once. */
 #define TICK_MS 200
@@ -137,6 +138,7 @@ static void take_call(struct history *h, const struct jsm *m, uint64_t to_wall_m
     for (uint32_t i = 0; i < q->query.n_ids; i++) {
         struct jsm_job_view job;
         q->exists[i] = jsm_read_job(m, q->query.ids[i], &job);
+        q->is_outside[i] = q->exists[i] && !cb_namespace_contains(cb_span_str(q->ns), job.tube);
         q->created_ms[i] = q->exists[i] ? history_created_ms(jsm_stamp_ns(m) - job.age_ns) : 0;
     }
 }
@@ -311,6 +313,11 @@ static void on_call(void *ctx, struct rpc_call *rpc, struct cb_span request)
     struct call *c = cb_calloc(1, sizeof(*c));
     const struct wire_history_query *q = &c->question.query;
     enum wire_error decoded = wire_history_query_decode(&c->question.query, request);
+    struct cb_span ns = rpc_call_namespace(rpc);
+    memcpy(c->question.ns, ns.ptr, ns.len);
+    if (decoded == WIRE_OK && !cb_namespace_enter(ns, c->question.query.tube)) {
+        decoded = WIRE_BAD_RANGE;
+    }
     if (decoded != WIRE_OK) {
         rpc_call_fail(rpc, RPC_INVALID_ARGUMENT, wire_error_text(decoded));
     } else if (h->is_stopped || *h->config.cluster == 0) {

@@ -1,5 +1,6 @@
 /* Answers Jobs.ListHistory. The upkeep lags, so this applies the policies to each record itself. */
 #include "common/base/cb_math.h"
+#include "common/base/cb_namespace.h"
 #include "node/history/history_store.h"
 
 /* These limit a page, so that batches are stored between two of them. */
@@ -26,9 +27,22 @@ static uint64_t to_position(const struct answer *a, uint64_t wall_ms)
     return ms > 0 ? cb_min((uint64_t)ms, CB_ID_MAX) * 1000 : 0;
 }
 
+/* Gives a step the name inside the namespace of its schedule, or of the tube to which it led. */
+static void confine(struct cb_span ns, struct wire_step *step)
+{
+    struct cb_span inside = cb_namespace_strip(ns, step->text);
+    if (step->kind != CB_STEP_ERROR && (step->kind != CB_STEP_PUT || inside.len > 0)) {
+        step->text = inside;
+    }
+}
+
 static void add(struct answer *a, struct history_record *r)
 {
     struct wire_record *f = &r->fields;
+    struct cb_span ns = cb_span_str(a->question->ns);
+    if (!cb_namespace_contains(ns, f->tube)) {
+        return;
+    }
     uint64_t keep_ms = history_keep_ms(&a->store->policies, r->kept_in);
     if (keep_ms == 0 || (f->position != 0 && f->position / 1000 + keep_ms < a->now_ms)) {
         history_record_strip(r);
@@ -36,9 +50,11 @@ static void add(struct answer *a, struct history_record *r)
     if (f->n_steps == 0) {
         return;
     }
+    f->tube = cb_namespace_strip(ns, f->tube);
     f->put_ms = to_wall_ms(a, f->put_ms);
     for (uint32_t i = 0; i < f->n_steps; i++) {
         f->steps[i].at_ms = to_wall_ms(a, f->steps[i].at_ms);
+        confine(ns, &f->steps[i]);
     }
     wire_history_page_encode(&(struct wire_history_page){.records = f, .n_records = 1},
                              &a->question->page);
@@ -55,7 +71,8 @@ static uint64_t look_up(struct answer *a)
         if (cb_buf_len(&q->page) >= PAGE_BYTES) {
             return i;
         }
-        if (history_db_run(db, q->exists[i] ? SQL_READ_OPEN : SQL_READ_DONE, "n",
+        if (!q->is_outside[i] &&
+            history_db_run(db, q->exists[i] ? SQL_READ_OPEN : SQL_READ_DONE, "n",
                            q->query.ids[i]) &&
             history_db_read_record(db, &r) &&
             (!q->exists[i] || r.fields.put_ms == q->created_ms[i])) {

@@ -16,9 +16,11 @@
 #define HISTORY_CHECKS_MAX 2048
 
 struct history_question {
-    struct wire_history_query query;
+    struct wire_history_query query;    /* its tube has the full name */
+    char ns[CB_NAMESPACE_NAME_MAX + 1]; /* that it is confined to; empty: none */
     /* For each of the query's ids. */
     bool exists[WIRE_RECORDS_MAX];
+    bool is_outside[WIRE_RECORDS_MAX]; /* of the namespace; its record may not know that */
     uint64_t created_ms[WIRE_RECORDS_MAX];
     uint64_t to_wall_ms; /* added to a time of the cluster's clock, modulo 2^64 */
     struct cb_buf page;

@@ -2,7 +2,9 @@
 
 #include "common/base/cb_list.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 #include "node/jobs/jobs_page.h"
+#include "node/jobs/jobs_scope.h"
 
 /* What a reader waits for may happen later in the turn in which it was looked at, and then nothing
  * else need wake the loop. */
@@ -44,6 +46,7 @@ static struct reader *reader_create(struct jobs *j, struct rpc_call *call)
     cb_list_init(&r->link);
     r->jobs = j;
     r->call = call;
+    r->page.ns = call != NULL ? rpc_call_namespace(call) : CB_SPAN_NULL;
     return r;
 }
 
@@ -85,14 +88,15 @@ get_body(void *proposer, const struct proposer_body_ask *ask, struct cb_span *ou
 static void serve_call(struct reader *r, struct proposer *p, const struct proposer_reading *now)
 {
     struct cb_buf bytes = CB_BUF_NULL;
+    struct cb_span ns = r->page.ns;
     if (r->wants == WANTS_TUBES) {
-        jobs_page_of_tubes(now, &r->tubes, &bytes);
+        jobs_page_of_tubes(now, ns, &r->tubes, &bytes);
     } else if (r->wants == WANTS_POLICIES) {
-        jobs_page_of_policies(now->machine, &bytes);
+        jobs_page_of_policies(now->machine, ns, &bytes);
     } else if (r->wants == WANTS_SCHEDULES) {
-        jobs_page_of_schedules(now->machine, &r->schedules, &bytes);
+        jobs_page_of_schedules(now->machine, ns, &r->schedules, &bytes);
     } else if (r->wants == WANTS_WORKERS) {
-        jobs_page_of_workers(now, &r->workers, proposer_unlogged_workers(p), &bytes);
+        jobs_page_of_workers(now, ns, &r->workers, proposer_unlogged_workers(p), &bytes);
     } else {
         r->has_read = r->has_read || jobs_page_fill(&r->page, now, &r->query);
         if (!r->has_read || !jobs_page_fetch(&r->page, get_body, p)) {
@@ -176,6 +180,10 @@ static void admit(struct reader *r, enum wire_error decoded, uint64_t cluster)
     struct proposer *p = j->proposer;
     if (decoded != WIRE_OK) {
         refuse(r, RPC_INVALID_ARGUMENT, wire_error_text(decoded));
+    } else if (!cb_namespace_enter(r->page.ns, r->tubes.tube) ||
+               !cb_namespace_enter(r->page.ns, r->workers.tube) ||
+               !cb_namespace_enter(r->page.ns, r->query.tube)) {
+        refuse(r, RPC_INVALID_ARGUMENT, JOBS_SCOPE_TOO_LONG);
     } else if (j->is_stopped || !proposer_is_serving(p)) {
         refuse(r, RPC_UNAVAILABLE, WIRE_JOBS_NOT_LEADER);
     } else if (cluster != 0 && cluster != *j->cluster) {
@@ -243,7 +251,7 @@ static void on_tail_query(void *ctx, struct rpc_stream *stream, struct cb_span r
     }
     enum wire_error decoded = wire_job_query_decode(&r->query, request);
     r->query.order = WIRE_ORDER_OLDEST;
-    admit(r, decoded, r->query.cluster);
+    admit(r, r->query.id != 0 ? WIRE_BAD_RANGE : decoded, r->query.cluster);
 }
 
 static void on_tail_end(void *ctx, struct rpc_stream *stream)
@@ -268,6 +276,7 @@ static void on_tail(void *ctx, struct rpc_stream *stream)
         .on_message = on_tail_query, .on_end = on_tail_end, .on_closed = on_tail_closed};
     struct reader *r = reader_create(ctx, NULL);
     r->stream = stream;
+    r->page.ns = rpc_stream_namespace(stream);
     rpc_stream_accept(stream, &callbacks, r);
 }
 

@@ -3,6 +3,8 @@
 #include "common/base/cb_mem.h"
 #include "common/wire/wire_admin.h"
 #include "common/wire/wire_jobs.h"
+#include "node/jobs/jobs_audit.h"
+#include "node/jobs/jobs_scope.h"
 
 /* Lives until the proposer reports, which may be after the call has failed. */
 struct pending {
@@ -41,6 +43,7 @@ static void propose(struct jobs_admin *a, struct rpc_call *call, const struct wi
     cb_buf_append(&why, "", 1);
     switch (result) {
     case PROPOSER_CALL_TAKEN:
+        jobs_audit(call, proposer_machine(a->proposer), m->commands, m->n);
         cb_list_push_back(&a->calls, &p->link);
         p = NULL;
         break;
@@ -62,6 +65,20 @@ static void propose(struct jobs_admin *a, struct rpc_call *call, const struct wi
     cb_free(p);
 }
 
+static void
+propose_in_namespace(struct jobs_admin *a, struct rpc_call *call, const struct wire_operations *m)
+{
+    struct jobs_scope_call scoped;
+    if (jobs_scope_translate(&scoped, proposer_machine(a->proposer), rpc_call_namespace(call),
+                             m->commands, m->n)) {
+        propose(a, call, &(struct wire_operations){.commands = scoped.commands, .n = m->n});
+    } else {
+        rpc_call_fail(call, scoped.is_forbidden ? RPC_PERMISSION_DENIED : RPC_INVALID_ARGUMENT,
+                      scoped.problem);
+    }
+    jobs_scope_call_fini(&scoped);
+}
+
 static void on_apply(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     struct jobs_admin *a = ctx;
@@ -73,6 +90,8 @@ static void on_apply(void *ctx, struct rpc_call *call, struct cb_span request)
         redirect(a, call);
     } else if (m.cluster != 0 && m.cluster != *a->cluster) {
         rpc_call_fail(call, RPC_FAILED_PRECONDITION, "it belongs to another cluster");
+    } else if (rpc_call_namespace(call).len > 0) {
+        propose_in_namespace(a, call, &m);
     } else {
         propose(a, call, &m);
     }

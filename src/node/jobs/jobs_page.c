@@ -1,7 +1,11 @@
 #include "node/jobs/jobs_page.h"
 
+#include <stdio.h>
+
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
+#include "node/jobs/jobs_scope.h"
 #include "node/jsm/jsm_activity.h"
 #include "node/jsm/jsm_group.h"
 #include "node/jsm/jsm_schedule.h"
@@ -89,16 +93,22 @@ static struct wire_tube_activity activity_of(const struct jsm_activity_view *a)
     };
 }
 
-static void add_tube(struct wire_tube_page *page, const struct proposer_reading *r, uint32_t place)
+static void add_tube(struct wire_tube_page *page,
+                     const struct proposer_reading *r,
+                     struct cb_span ns,
+                     uint32_t place)
 {
     struct jsm_tube_view t;
     struct jsm_activity_view activity;
     jsm_read_tube_at(r->machine, place, &t);
+    if (!cb_namespace_contains(ns, t.name)) {
+        return;
+    }
     jsm_read_activity(r->machine, place, r->elapsed_ns, &activity);
     uint64_t age_ns = jsm_read_oldest_age_ns(r->machine, place);
     const struct jsm_groups_view g = jsm_read_groups(r->machine, place);
     *wire_tube_page_add(page) = (struct wire_tube_row){
-        .name = t.name,
+        .name = cb_namespace_strip(ns, t.name),
         .throttle =
             t.throttle == CB_THROTTLE_NONE && g.is_throttled ? WIRE_THROTTLE_GROUP : t.throttle,
         .groups = {.count = g.groups,
@@ -128,30 +138,33 @@ _Static_assert(JSM_ACTIVITY_ENDED_MAX < WIRE_PAGE_ROWS_MAX, "a page also has exi
 struct recent_tubes {
     struct wire_tube_page *page;
     struct cb_span only; /* empty: all */
+    struct cb_span ns;
 };
 
 static void add_recent_tube(void *data, struct cb_span name, const struct jsm_activity_view *a)
 {
     const struct recent_tubes *recent = data;
-    if (recent->only.len == 0 || cb_span_eq(recent->only, name)) {
-        *wire_tube_page_add(recent->page) =
-            (struct wire_tube_row){.name = name, .activity = activity_of(a)};
+    if (recent->only.len > 0 ? cb_span_eq(recent->only, name)
+                             : cb_namespace_contains(recent->ns, name)) {
+        *wire_tube_page_add(recent->page) = (struct wire_tube_row){
+            .name = cb_namespace_strip(recent->ns, name), .activity = activity_of(a)};
     }
 }
 
 void jobs_page_of_tubes(const struct proposer_reading *r,
+                        struct cb_span ns,
                         const struct wire_tube_query *q,
                         struct cb_buf *out)
 {
     struct wire_tube_page page = {.next_id = jsm_read_next_id(r->machine), .tracks_failures = true};
     if (q->with_recent) { /* on every page, because a tube can end between two */
-        struct recent_tubes recent = {&page, cb_span_str(q->tube)};
+        struct recent_tubes recent = {&page, cb_span_str(q->tube), ns};
         jsm_list_recent_tubes(r->machine, r->elapsed_ns, add_recent_tube, &recent);
     }
     if (q->tube[0] != '\0') {
         struct jsm_tube_view t;
         if (jsm_read_tube(r->machine, cb_span_str(q->tube), &t)) {
-            add_tube(&page, r, t.place);
+            add_tube(&page, r, ns, t.place);
             page.n_largest_groups = top_groups(r, t.place, JSM_GROUPS_LARGEST, page.largest_groups);
             page.n_blocked_groups =
                 top_groups(r, t.place, JSM_GROUPS_BLOCKED_LONGEST, page.blocked_groups);
@@ -160,8 +173,9 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
         /* When a tube ends, the last one takes its place. Going backwards, none is missed. */
         uint32_t count = jsm_read_tube_count(r->machine);
         uint32_t place = q->from == 0 || q->from > count ? count : (uint32_t)q->from;
-        while (place > 0 && page.n_tubes < WIRE_PAGE_ROWS_MAX) {
-            add_tube(&page, r, --place);
+        for (uint32_t steps = JOBS_PAGE_STEPS;
+             steps > 0 && place > 0 && page.n_tubes < WIRE_PAGE_ROWS_MAX; steps--) {
+            add_tube(&page, r, ns, --place);
         }
         page.next = place;
     }
@@ -173,56 +187,79 @@ void jobs_page_of_tubes(const struct proposer_reading *r,
 
 _Static_assert(CB_ACTION_END <= WIRE_ACTIONS_MAX, "every count is sent");
 
-void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out)
+void jobs_page_of_policies(const struct jsm *machine, struct cb_span ns, struct cb_buf *out)
 {
     const struct cb_policies *set = jsm_read_policies(machine);
-    struct wire_policy_page page = {.version = jsm_read_policies_version(machine),
-                                    .policies = cb_buf_span(&set->bytes)};
+    struct wire_policy_page page = {.version = jsm_read_policies_version(machine)};
+    struct cb_buf own = CB_BUF_NULL;
+    struct cb_buf inherited = CB_BUF_NULL;
     for (uint32_t i = 0; i < set->n; i++) {
-        struct wire_policy_counts *counts = wire_policy_page_add(&page);
-        counts->n_actions = CB_ACTION_END;
-        memcpy(counts->actions, jsm_read_policy_counts(machine, i),
-               CB_ACTION_END * sizeof(uint64_t));
+        if (jobs_scope_put_policy(&own, ns, &set->all[i])) {
+            struct wire_policy_counts *counts = wire_policy_page_add(&page);
+            counts->n_actions = CB_ACTION_END;
+            memcpy(counts->actions, jsm_read_policy_counts(machine, i),
+                   CB_ACTION_END * sizeof(uint64_t));
+        }
     }
+    jobs_scope_put_inherited(&inherited, ns, set);
+    page.policies = cb_buf_span(&own);
+    page.inherited = cb_buf_span(&inherited);
     wire_policy_page_encode(&page, out);
     wire_policy_page_fini(&page);
+    cb_buf_fini(&own);
+    cb_buf_fini(&inherited);
 }
 
 /* ---- schedules ---- */
 
-static void add_last_job(struct wire_schedule_page *page, const struct jsm *machine, uint64_t id)
+static void add_last_job(struct wire_schedule_page *page,
+                         const struct jsm *machine,
+                         struct cb_span ns,
+                         uint64_t id)
 {
     struct wire_last_job *row = wire_schedule_page_add(page);
     struct jsm_job_view job;
-    if (id != 0 && jsm_read_job(machine, id, &job)) {
+    if (id == 0 || !jsm_read_job(machine, id, &job)) {
+        return;
+    }
+    struct cb_span tube = cb_namespace_strip(ns, job.tube);
+    if (tube.len > 0 || cb_namespace_contains(ns, job.origin)) {
         row->state = (uint32_t)job.state;
         row->condition = job.origin.len > 0 ? CB_CONDITION_FAILED : job.condition;
-        memcpy(row->tube, job.tube.ptr, job.tube.len);
+        (void)snprintf(row->tube, sizeof(row->tube), "%.*s", (int)tube.len,
+                       tube.len > 0 ? (const char *)tube.ptr : "");
     }
 }
 
 void jobs_page_of_schedules(const struct jsm *machine,
+                            struct cb_span ns,
                             const struct wire_schedule_query *q,
                             struct cb_buf *out)
 {
-    const struct jsm_schedules_view *all = jsm_read_schedules(machine);
-    struct wire_schedule_page page = {.version = all->version, .total = all->n};
+    struct wire_schedule_page page = {.version = jsm_read_schedules(machine)->version};
+    struct jobs_scope_schedule *all = jobs_scope_schedules(machine, ns, &page.total);
     struct cb_buf rows = CB_BUF_NULL;
-    uint32_t left = q->limit != 0 ? q->limit : all->n;
-    for (uint32_t i = jsm_schedule_seek(machine, cb_span_str(q->from)); i < all->n; i++) {
-        const struct jsm_schedule_view *s = jsm_read_schedule(machine, i);
+    uint32_t left = q->limit != 0 ? q->limit : page.total;
+    for (const struct jobs_scope_schedule *s = all; s < all + page.total; s++) {
+        if (cb_schedule_compare_names(s->name, cb_span_str(q->from)) < 0) {
+            continue;
+        }
         if (left-- == 0 || cb_buf_len(&rows) >= JOBS_PAGE_BYTES) {
-            memcpy(page.next, s->definition.name.ptr, s->definition.name.len);
+            memcpy(page.next, s->name.ptr, s->name.len);
             break;
         }
-        cb_buf_append(&rows, s->bytes.ptr, s->bytes.len);
-        cb_schedule_progress_put(&rows, &s->progress);
-        add_last_job(&page, machine, s->progress.last_job);
+        struct cb_schedule definition = s->view->definition;
+        definition.name = s->name;
+        definition.tube = cb_namespace_strip(ns, definition.tube);
+        cb_schedule_put(&rows, &definition);
+        cb_schedule_progress_put(&rows, &s->view->progress);
+        add_last_job(&page, machine, ns, s->view->progress.last_job);
     }
     page.schedules = cb_buf_span(&rows);
     wire_schedule_page_encode(&page, out);
     wire_schedule_page_fini(&page);
     cb_buf_fini(&rows);
+    cb_free(all);
 }
 
 /* ---- workers ---- */
@@ -231,6 +268,7 @@ _Static_assert(JSM_WORKER_ITEMS_MAX == WIRE_WORKER_ITEMS_MAX, "a row holds a vie
 
 struct workers {
     struct wire_worker_page page;
+    struct cb_span ns;
     uint32_t limit;
     uint64_t elapsed_ns;
 };
@@ -241,27 +279,32 @@ static bool add_worker(void *data, const struct jsm_worker_view *v)
     if (w->page.n_workers == w->limit) {
         return false;
     }
-    struct wire_worker_row *row = wire_worker_page_add(&w->page);
-    *row = (struct wire_worker_row){
-        .address = v->address,
-        .host = v->host,
-        .proxy = v->proxy,
-        .is_waiting = v->is_waiting,
-        .watching = v->n_tubes,
-        .reserved = v->n_jobs,
-        .n_tubes = (uint32_t)cb_min(v->n_tubes, WIRE_WORKER_ITEMS_MAX),
-        .n_jobs = (uint32_t)cb_min(v->n_jobs, WIRE_WORKER_ITEMS_MAX),
-    };
-    memcpy(row->tubes, v->tubes, sizeof(row->tubes));
-    for (uint32_t i = 0; i < row->n_jobs; i++) {
-        row->jobs[i].id = v->jobs[i].id;
-        row->jobs[i].tube = v->jobs[i].tube;
-        row->jobs[i].running_ms = (v->jobs[i].running_ns + w->elapsed_ns) / CB_NS_PER_MS;
+    struct wire_worker_row row = {
+        .address = v->address, .host = v->host, .proxy = v->proxy, .is_waiting = v->is_waiting};
+    uint32_t n_tubes = (uint32_t)cb_min(v->n_tubes, WIRE_WORKER_ITEMS_MAX);
+    uint32_t n_jobs = (uint32_t)cb_min(v->n_jobs, WIRE_WORKER_ITEMS_MAX);
+    for (uint32_t i = 0; i < n_tubes; i++) {
+        row.tubes[row.n_tubes] = cb_namespace_strip(w->ns, v->tubes[i]);
+        row.n_tubes += row.tubes[row.n_tubes].len > 0;
+    }
+    for (uint32_t i = 0; i < n_jobs; i++) {
+        row.jobs[row.n_jobs].id = v->jobs[i].id;
+        row.jobs[row.n_jobs].tube = cb_namespace_strip(w->ns, v->jobs[i].tube);
+        row.jobs[row.n_jobs].running_ms = (v->jobs[i].running_ns + w->elapsed_ns) / CB_NS_PER_MS;
+        row.n_jobs += row.jobs[row.n_jobs].tube.len > 0;
+    }
+    /* A worker of an ordinary listener can also serve other namespaces. */
+    bool is_shared = row.n_tubes < n_tubes || row.n_jobs < n_jobs;
+    row.watching = is_shared ? row.n_tubes : v->n_tubes;
+    row.reserved = is_shared ? row.n_jobs : v->n_jobs;
+    if (!is_shared || row.n_tubes + row.n_jobs > 0) {
+        *wire_worker_page_add(&w->page) = row;
     }
     return true;
 }
 
 void jobs_page_of_workers(const struct proposer_reading *r,
+                          struct cb_span ns,
                           const struct wire_worker_query *q,
                           uint64_t unlisted,
                           struct cb_buf *out)
@@ -269,6 +312,7 @@ void jobs_page_of_workers(const struct proposer_reading *r,
     struct jsm_view stats;
     jsm_read_stats(r->machine, &stats);
     struct workers w = {.page = {.total = stats.workers + unlisted, .unlisted = unlisted},
+                        .ns = ns,
                         .limit = q->limit != 0 ? q->limit : WIRE_WORKER_ROWS_MAX,
                         .elapsed_ns = r->elapsed_ns};
     struct jsm_worker_listing listing = {.session = q->from_session,
@@ -278,6 +322,10 @@ void jobs_page_of_workers(const struct proposer_reading *r,
                                          .visit = add_worker,
                                          .data = &w};
     jsm_list_workers(r->machine, &listing);
+    if (ns.len > 0) {
+        w.page.total = w.page.n_workers;
+        w.page.unlisted = 0;
+    }
     w.page.next_session = listing.session;
     w.page.next_connection = listing.seq;
     wire_worker_page_encode(&w.page, out);
@@ -314,7 +362,7 @@ static bool add_job(void *data, const struct jsm_job_view *job)
     const struct filling *f = data;
     const struct wire_job_query *q = f->query;
     struct jobs_page *p = f->page;
-    if (age_ms(f->reading, job) < q->min_age_ms ||
+    if (!cb_namespace_contains(p->ns, job->tube) || age_ms(f->reading, job) < q->min_age_ms ||
         (q->priority_below != 0 && job->pri >= q->priority_below)) {
         return true;
     }
@@ -349,11 +397,12 @@ static bool add_job(void *data, const struct jsm_job_view *job)
     if (job->cause_ago_ns != JSM_NEVER) {
         row->cause_ago_ms = cb_max((job->cause_ago_ns + f->reading->elapsed_ns) / CB_NS_PER_MS, 1);
     }
-    row->tube = take_text(p, q->condition != CB_CONDITION_NONE ? job->tube : CB_SPAN_NULL);
+    bool names_tube = q->condition != CB_CONDITION_NONE || q->id != 0;
+    row->tube = take_text(p, names_tube ? cb_namespace_strip(p->ns, job->tube) : CB_SPAN_NULL);
     row->group = take_text(p, job->extras.group);
     row->place = job->extras.place;
     row->is_behind = row->group.len > 0 && jsm_read_is_behind(f->reading->machine, job->id);
-    row->origin = take_text(p, job->origin);
+    row->origin = take_text(p, cb_namespace_strip(p->ns, job->origin));
     row->holder = take_text(p, job->holder);
     row->holder_proxy = take_text(p, job->holder_proxy);
     return true;
@@ -364,6 +413,13 @@ bool jobs_page_fill(struct jobs_page *p,
                     const struct wire_job_query *q)
 {
     struct filling f = {.page = p, .reading = r, .query = q};
+    if (q->id != 0) {
+        struct jsm_job_view job;
+        if (jsm_read_job(r->machine, q->id, &job)) {
+            (void)add_job(&f, &job);
+        }
+        return true;
+    }
     const struct jsm_listing listing = {
         .tube = cb_span_str(q->tube),
         .states = q->state != 0 ? JSM_STATE_BIT(q->state) : JSM_STATES_ALL,
@@ -419,5 +475,5 @@ void jobs_page_fini(struct jobs_page *p)
         cb_free((void *)(uintptr_t)job->holder_proxy.ptr);
     }
     wire_job_page_fini(&p->rows);
-    *p = (struct jobs_page){0};
+    *p = (struct jobs_page){.ns = p->ns};
 }

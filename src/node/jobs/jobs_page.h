@@ -1,5 +1,7 @@
 /* Pages of tubes and of jobs, made from the job machine with a bounded amount of work each.
  *
+ * A page for a namespace `ns` has only its tubes, under their names inside it. The tube of a query
+ * has its full name.
  * Owns:     a page of jobs owns copies of their bodies and texts, so it can outlive a log entry.
  * Does not: decide whether the machine may be read.
  * Threads:  one.
@@ -23,6 +25,7 @@
 
 /* A zeroed one is empty. */
 struct jobs_page {
+    struct cb_span ns;         /* borrowed; it stays when the page is emptied */
     struct wire_job_page rows; /* a body that is still to be fetched has a length but no bytes */
     size_t bytes;
     uint32_t n_missing; /* such bodies */
@@ -34,14 +37,17 @@ typedef enum proposer_body (*jobs_body_fn)(void *data,
 
 /* Appends the encoded page. */
 void jobs_page_of_tubes(const struct proposer_reading *r,
+                        struct cb_span ns,
                         const struct wire_tube_query *q,
                         struct cb_buf *out);
-void jobs_page_of_policies(const struct jsm *machine, struct cb_buf *out);
+void jobs_page_of_policies(const struct jsm *machine, struct cb_span ns, struct cb_buf *out);
 void jobs_page_of_schedules(const struct jsm *machine,
+                            struct cb_span ns,
                             const struct wire_schedule_query *q,
                             struct cb_buf *out);
 /* `unlisted` is the number of workers that only the leader knows. */
 void jobs_page_of_workers(const struct proposer_reading *r,
+                          struct cb_span ns,
                           const struct wire_worker_query *q,
                           uint64_t unlisted,
                           struct cb_buf *out);

@@ -319,6 +319,11 @@ void proposer_set_limits(struct proposer *p, struct jsm_capacity limits)
     p->config.limits = limits;
 }
 
+const struct jsm *proposer_machine(const struct proposer *p)
+{
+    return p->machine;
+}
+
 bool proposer_is_serving(const struct proposer *p)
 {
     return p->is_serving;

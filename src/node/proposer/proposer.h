@@ -207,6 +207,8 @@ void proposer_confirmed(struct proposer *p, uint64_t round);
 void proposer_bodies_came(struct proposer *p);
 
 bool proposer_is_serving(const struct proposer *p);
+/* Returns the state as it is now, without a ticket: a newer leader may have changed it. */
+const struct jsm *proposer_machine(const struct proposer *p);
 /* Returns how long requests currently wait until they are applied; 0 if none waits. */
 uint64_t proposer_delay_ns(const struct proposer *p);
 

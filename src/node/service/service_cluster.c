@@ -1,6 +1,7 @@
 /* The methods of Cluster. */
 #include "node/service/service_internal.h"
 
+#include "common/sys/cb_log.h"
 #include "node/peers/peers.h"
 
 void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span request)
@@ -11,6 +12,9 @@ void service_cluster_on_status(void *ctx, struct rpc_call *call, struct cb_span 
     cb_buf_init(&bytes);
     wire_status_clear(&s->status);
     s->source.status(s->source.data, &s->status);
+    if (rpc_call_namespace(call).len > 0) { /* these describe the other namespaces too */
+        s->status.n_counters = s->status.n_proxies = s->status.n_locked_out = 0;
+    }
     wire_status_encode(&s->status, &bytes);
     rpc_call_reply(call, &bytes);
     cb_buf_fini(&bytes);
@@ -79,6 +83,9 @@ ask_state(struct service *s, bool is_backup, struct rpc_call *call, struct cb_sp
     if (is_backup) {
         q.id |= WIRE_BACKUP_ID_FIRST;
     }
+    if (is_backup && q.copy == 0) {
+        rpc_call_audit(call, "backup", CB_SPAN_NULL);
+    }
     if (service_takes_call(s, call, q.cluster) && !s->source.state(s->source.data, &q, call)) {
         rpc_call_fail(call, RPC_PERMISSION_DENIED, "only other members may fetch the state");
     }
@@ -103,6 +110,20 @@ void service_state_reply(struct rpc_call *call, const struct wire_state_reply *m
     cb_buf_fini(&bytes);
 }
 
+static void audit_change(const struct rpc_call *call, const struct wire_change_request *q)
+{
+    static const char *const actions[WIRE_CHANGE_OP_END] = {[WIRE_CHANGE_ADD] = "member-add",
+                                                            [WIRE_CHANGE_REMOVE] = "member-remove",
+                                                            [WIRE_CHANGE_TRANSFER] =
+                                                                "transfer-leader",
+                                                            [WIRE_CHANGE_MOVE] = "member-move",
+                                                            [WIRE_CHANGE_COMPACT] = "compact"};
+    struct cb_buf target = CB_BUF_NULL;
+    cb_buf_printf(&target, " member=%s", cb_log_quote(q->name).text);
+    rpc_call_audit(call, actions[q->op], cb_buf_span(&target));
+    cb_buf_fini(&target);
+}
+
 void service_cluster_on_change(void *ctx, struct rpc_call *call, struct cb_span request)
 {
     struct service *s = ctx;
@@ -112,6 +133,7 @@ void service_cluster_on_change(void *ctx, struct rpc_call *call, struct cb_span 
         refuse(s, call, error);
         return;
     }
+    audit_change(call, &q);
     s->source.change(s->source.data, &q, call);
 }
 

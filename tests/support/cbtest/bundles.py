@@ -36,9 +36,9 @@ class Bundles:
     def identity(self, host, role):
         return self.etc(host) / "tls" / role / "identity.pem"
 
-    def credentials(self):
-        """Returns the gRPC credentials of the operator `admin`."""
-        pem = self.bundle("admin").read_bytes()
+    def credentials(self, name="admin"):
+        """Returns the gRPC credentials of a bundle."""
+        pem = self.bundle(name).read_bytes()
         return grpc.ssl_channel_credentials((self.ca / "ca.crt").read_bytes(), pem, pem)
 
     def install(self, host, *words, bundle=None, code=0):

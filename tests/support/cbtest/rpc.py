@@ -2,8 +2,15 @@
 
 The only module here that needs more than the standard library (python3-grpcio)."""
 
+import re
+
 import grpc
 
+from cbtest import ROOT
+
+METHODS = [f"{service}/{method}" for proto in (ROOT / "proto").glob("*.proto")
+           for service, body in re.findall(r"^service (\w+) \{(.*?)^\}", proto.read_text(), re.M | re.S)
+           for method in re.findall(r"^ *rpc (\w+)", body, re.M)]
 CLUSTER_STATUS = "/coolbeans.v1.Cluster/Status"
 ADMIN_APPLY = "/coolbeans.v1.Admin/Apply"
 SESSION = "/coolbeans.v1.Queue/Session"

@@ -1,19 +1,14 @@
 #!/usr/bin/env python3
 """A viewer's certificate reads jobs and changes nothing, and nodes of earlier releases grant it nothing."""
 
-import re
-
 import grpc
 
-from cbtest import ROOT, dashboard, releases, rpc, testing
+from cbtest import dashboard, releases, rpc, testing
 from cbtest.cluster import Cluster
 from cbtest.testing import check, equal, until
 
 READS = {"Cluster/Status", "Jobs/ListTubes", "Jobs/ListJobs", "Jobs/Tail", "Jobs/ListPolicies", "Jobs/ListSchedules",
          "Jobs/ListWorkers", "Jobs/ListHistory"}
-METHODS = [f"{service}/{method}" for proto in (ROOT / "proto").glob("*.proto")
-           for service, body in re.findall(r"^service (\w+) \{(.*?)^\}", proto.read_text(), re.M | re.S)
-           for method in re.findall(r"^ *rpc (\w+)", body, re.M)]
 
 
 def issue(c):
@@ -26,7 +21,7 @@ def call_all(c, bundle):
     pem, codes = bundle.read_bytes(), {}
     credentials = grpc.ssl_channel_credentials((c.tls.ca / "ca.crt").read_bytes(), pem, pem)
     with grpc.secure_channel(c.grpc["n1"], credentials, rpc.OPTIONS) as channel:
-        for method in METHODS:
+        for method in rpc.METHODS:
             codes[method] = channel.unary_unary(f"/coolbeans.v1.{method}").future(b"", timeout=30).code()
     return codes
 

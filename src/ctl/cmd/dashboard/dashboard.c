@@ -159,7 +159,8 @@ const struct cli_command cmd_dashboard = {
                 "coolbeans dashboard --public-url https://ops.example.com/queue \\\n"
                 "    --users users.htpasswd --admins alice,bob",
     .effect = CLI_CHANGES,
-    .needs = CLI_NODES | CLI_PROXY | CLI_ANY_ROLE,
+    .scope = CLI_SCOPED,
+    .needs = CLI_NODES | CLI_PROXY | CLI_ANY_ROLE | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
     CLI_OPTIONS(dashboard_config, dashboard_flags),

@@ -24,8 +24,8 @@ static json_t *get_overview(struct ctl_queue *q, const struct dashboard_args *a)
     const struct dashboard_overview_query query = {a->tube, a->filter, (enum ctl_tube_order)a->sort,
                                                    a->wants_history};
     json_t *answer = dashboard_overview_json(a->overview, &query);
-    (void)q;
     if (answer != NULL) {
+        ctl_json_set(answer, "namespace", json_pack("s?", q->targets->ns));
         ctl_json_set(answer, "user",
                      json_pack("{s:s,s:b,s:b}", "name", a->call->user, "is_admin",
                                a->call->is_admin, "has_session", a->call->has_session));
@@ -39,7 +39,7 @@ static json_t *get_policy(struct ctl_queue *q, const struct dashboard_args *a)
     json_t *answer = NULL;
     if (ctl_policies_read(q->leader, &policies)) {
         answer = json_object();
-        ctl_json_set(answer, "policy", ctl_json_tube_policy(&policies.set, cb_span_str(a->tube)));
+        ctl_json_set(answer, "policy", ctl_json_tube_policy(&policies, cb_span_str(a->tube)));
         ctl_json_set(answer, "counts", ctl_json_tube_counts(&policies, cb_span_str(a->tube)));
     }
     ctl_policies_fini(&policies);
@@ -89,7 +89,7 @@ static json_t *get_workers(struct ctl_queue *q, const struct dashboard_args *a)
  * written for earlier releases send only the id. */
 static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, struct ctl_job *job)
 {
-    if (!ctl_queue_job(q, a->id, job)) {
+    if (!q->access->read(q, a->id, false, job)) {
         return false;
     }
     if (a->state != 0 && (job->row.state != a->state || job->row.kicks != a->kicks ||
@@ -105,29 +105,30 @@ static bool read_unchanged(struct ctl_queue *q, const struct dashboard_args *a, 
 static json_t *post_delete(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_job job;
-    bool ok = a->state == 0 ? ctl_queue_delete(q, a->id)
+    bool ok = a->state == 0 ? q->access->change(q, CB_OP_JOB_DELETE, a->id)
                             : read_unchanged(q, a, &job) && ctl_clear_job(q, &job);
     return ok ? json_object() : NULL;
 }
 
-/* kick-job takes no condition, so the job can still change between the two commands. */
+/* The job can still change between the check and the kick. */
 static json_t *post_kick(struct ctl_queue *q, const struct dashboard_args *a)
 {
     struct ctl_job job;
-    return read_unchanged(q, a, &job) && ctl_queue_kick(q, a->id) ? json_object() : NULL;
+    return read_unchanged(q, a, &job) && q->access->change(q, CB_OP_JOB_KICK, a->id) ? json_object()
+                                                                                     : NULL;
 }
 
 static json_t *post_kick_buried(struct ctl_queue *q, const struct dashboard_args *a)
 {
     uint64_t n = UINT32_MAX;
-    return ctl_queue_kick_tube(q, a->tube, WIRE_JOB_BURIED, &n) ? ctl_json_count("kicked", n)
-                                                                : NULL;
+    return q->access->kick_tube(q, a->tube, WIRE_JOB_BURIED, &n) ? ctl_json_count("kicked", n)
+                                                                 : NULL;
 }
 
 static json_t *post_pause(struct ctl_queue *q, const struct dashboard_args *a)
 {
     const char *warning = NULL;
-    return ctl_queue_pause(q, a->tube, a->seconds, &warning)
+    return q->access->pause(q, a->tube, a->seconds, &warning)
                ? json_pack("{s:s*}", "warning", warning)
                : NULL;
 }
@@ -247,7 +248,8 @@ static struct path describe_target(const struct route *route, const struct dashb
 static json_t *
 run_route(struct ctl_queue *q, const struct route *route, const struct dashboard_args *a)
 {
-    bool is_connected = !route->needs_proxy || ctl_proxy_connect(&q->proxy, q->targets);
+    bool is_connected =
+        !route->needs_proxy || q->targets->uses_nodes || ctl_proxy_connect(&q->proxy, q->targets);
     json_t *answer = is_connected ? route->answer(q, a) : NULL;
     /* An open connection would keep the tube that it uses alive, and not outlast its proxy. */
     beanstalk_close(&q->proxy);

@@ -218,8 +218,8 @@ json_t *dashboard_get_job(struct ctl_queue *q, const struct dashboard_args *a)
     struct ctl_history *h = ctl_queue_history(q);
     const struct wire_record *r;
     struct ctl_job job;
-    bool exists = ctl_queue_job(q, a->id, &job);
-    if (exists ? !ctl_queue_holder(q, &job) : !beanstalk_said(&q->proxy, "NOT_FOUND")) {
+    bool exists = q->access->read(q, a->id, true, &job);
+    if (exists ? !ctl_queue_holder(q, &job) : !q->is_missing) {
         return NULL;
     }
     bool has_history = ctl_history_find(h, a->id, &r);

@@ -15,8 +15,8 @@ function drawRow(row, job) {
 // Under traffic, rows would move too fast to be read or clicked.
 const list = new JobList("finished-", drawRow, { request: "finished", isStill: true });
 
-function describeHistory({ jobs, kept_ms, complete_since_ms: since }) {
-  const advice = `To record a tube's jobs, run: coolbeans policy set '${view.tube || "TUBE"}' keep=24h`;
+function describeHistory({ jobs, kept_ms, complete_since_ms: since }, namespace) {
+  const advice = `To record a tube's jobs, run: coolbeans policy set '${view.tube || "TUBE"}' keep=24h${namespace ? ` --namespace '${namespace}'` : ""}`;
   if (view.tube && !kept_ms) return `This tube has no history. ${advice}`;
   const complete = `is complete since ${since ? timeOfDay(since + 999) : "the cluster's start"}.`;
   if (view.tube) return `The history ${complete}`;
@@ -35,9 +35,9 @@ export default {
   },
   // The cluster may be healthy although its history cannot be read.
   load: () => list.load({}).catch((error) => error),
-  draw(_overview, page) {
+  draw({ namespace }, page) {
     const hasFailed = page instanceof Error;
     list.draw(hasFailed ? null : page, hasFailed ? page.message : "No finished jobs.");
-    setText($("finished-note"), hasFailed ? "" : describeHistory(page));
+    setText($("finished-note"), hasFailed ? "" : describeHistory(page, namespace));
   },
 };

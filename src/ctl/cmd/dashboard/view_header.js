@@ -45,7 +45,8 @@ $("range").onchange = refresh;
 export default {
   id: "header",
   isShown: () => true,
-  draw({ user, cluster, tracks_failures }) {
+  draw({ user, cluster, tracks_failures, namespace }) {
+    setText($("namespace"), namespace ?? "");
     drawUser(user);
     if (past.history) drawRange(past.history);
     if (cluster) drawCluster(cluster);

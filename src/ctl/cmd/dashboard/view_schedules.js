@@ -23,7 +23,7 @@ function drawSchedules({ schedules, total }) {
     const [runsLink, tubeLink, jobLink] = row.querySelectorAll("a");
     runsLink.href = linkTo("", { view: "finished", schedule: name });
     tubeLink.href = linkTo(tube);
-    if (job) jobLink.href = linkTo(jobTube ?? "", { job });
+    if (job) jobLink.href = linkTo(jobTube || "", { job });
     else jobLink.removeAttribute("href");
   });
   const mismatch = schedules.find((schedule) => schedule.zone_mismatch);

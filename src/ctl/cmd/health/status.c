@@ -48,6 +48,7 @@ const struct cli_command cmd_status = {
     .examples = "coolbeans status\n"
                 "coolbeans status --nodes host-a:11301 --survives 1",
     .effect = CLI_READS,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "1s",
     .has_json = true,

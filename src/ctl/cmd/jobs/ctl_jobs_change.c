@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_status.h"
 #include "ctl/cmd/jobs/selection.h"
 #include "ctl/jobs/ctl_clear.h"
@@ -107,6 +108,7 @@ const struct cli_command cmd_put = {
     .examples = "coolbeans put emails '{\"to\": 7}' --delay 10m\n"
                 "coolbeans put images < photo.jpg",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPED,
     .needs = CLI_PROXY | CLI_ANY_SERVER,
     .timeout = "5s",
     .has_json = true,
@@ -141,13 +143,12 @@ struct kick_options {
 
 struct change {
     const char *verb;
-    bool (*of_unreserved)(struct ctl_queue *q, uint64_t id);
-    enum cb_op of_reserved;
+    enum cb_op op;
 };
 
-static const struct change deleting = {"deleted", ctl_queue_delete, CB_OP_JOB_DELETE};
-static const struct change burying = {"buried", ctl_queue_bury, CB_OP_JOB_BURY};
-static const struct change kicking = {"kicked", ctl_queue_kick, CB_OP_JOB_KICK};
+static const struct change deleting = {"deleted", CB_OP_JOB_DELETE};
+static const struct change burying = {"buried", CB_OP_JOB_BURY};
+static const struct change kicking = {"kicked", CB_OP_JOB_KICK};
 
 /* Only the nodes can list jobs, or take one from its worker. Otherwise a proxy or a beanstalkd is
  * enough. */
@@ -155,7 +156,7 @@ static struct ctl_queue *open_with_nodes(struct cli *cli)
 {
     struct cli_command *command = cli_own(cli, sizeof(*command), NULL);
     *command = *cli->command;
-    command->needs = CLI_NODES | CLI_PROXY;
+    command->needs = CLI_NODES | CLI_PROXY | CLI_PREFERS_NODES;
     cli->command = command;
     return ctl_queue_open(cli, NULL);
 }
@@ -163,18 +164,27 @@ static struct ctl_queue *open_with_nodes(struct cli *cli)
 static bool change_by_force(struct ctl_queue *q, const struct change *change, uint64_t id)
 {
     struct ctl_job job;
-    if (!ctl_queue_stats(q, id, &job)) {
+    if (!q->access->read(q, id, false, &job)) {
         return false;
     }
     if (job.row.state != WIRE_JOB_RESERVED) {
-        return change->of_unreserved(q, id);
+        return q->access->change(q, change->op, id);
     }
-    bool ok = ctl_move_reserved(q, change->of_reserved, &job);
-    if (ok) {
+    if (!ctl_admin_check_release(q->leader, q->targets, change->op, "--force")) {
+        return false;
+    }
+    enum ctl_move_result result = ctl_move_job(q, change->op, &job);
+    if (result == CTL_MOVE_OUTDATED) {
+        cb_buf_printf(
+            q->error,
+            "job %" PRIu64
+            " was left unchanged, because its reservation has just ended; run the command again",
+            id);
+    } else if (result == CTL_MOVE_DONE) {
         fprintf(stderr,
                 "warning: job %" PRIu64 " was reserved; its worker may still be running it\n", id);
     }
-    return ok;
+    return result == CTL_MOVE_DONE;
 }
 
 /* A mistyped id stops everything before it begins. A job that refuses does not stop the others. */
@@ -192,8 +202,8 @@ static enum cli_exit change_each(struct cli *cli, const struct change *change, b
     }
     for (uint64_t i = 0; i < n; i++) {
         id = strtoull(cli->operands[i], NULL, 10);
-        done += force ? change_by_force(q, change, id) : change->of_unreserved(q, id);
-        if (q->proxy.fd < 0) {
+        done += force ? change_by_force(q, change, id) : q->access->change(q, change->op, id);
+        if (q->targets->uses_nodes ? q->is_lost : q->proxy.fd < 0) {
             return CLI_FAILED; /* without an answer no count would be true */
         }
         cli_print_error(cli);
@@ -294,7 +304,7 @@ static enum cli_exit run_kick(struct cli *cli)
             (struct ctl_move){.tube = tube, .op = CB_OP_JOB_KICK, .state = state, .limit = n});
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
-    if (q == NULL || !ctl_queue_kick_tube(q, tube, state, &n)) {
+    if (q == NULL || !q->access->kick_tube(q, tube, state, &n)) {
         return CLI_FAILED;
     }
     print_count(cli, "kicked", n);
@@ -312,7 +322,8 @@ const struct cli_command cmd_delete = {
     .description = "Deletes jobs. A reserved job needs --force, and access to the nodes.",
     .examples = "coolbeans delete 17 18",
     .effect = CLI_CHANGES,
-    .needs = CLI_PROXY | CLI_ANY_SERVER,
+    .scope = CLI_SCOPED,
+    .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
     CLI_OPTIONS(delete_options, delete_flags),
@@ -337,7 +348,8 @@ const struct cli_command cmd_bury = {
     .examples = "coolbeans bury 17\n"
                 "coolbeans bury exports --where tenant=7",
     .effect = CLI_CHANGES,
-    .needs = CLI_PROXY | CLI_ANY_SERVER,
+    .scope = CLI_SCOPED,
+    .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
     CLI_OPTIONS(bury_options, bury_flags),
@@ -366,7 +378,8 @@ const struct cli_command cmd_kick = {
                 "coolbeans kick emails --limit 100\n"
                 "coolbeans kick exports --where tenant=7",
     .effect = CLI_CHANGES,
-    .needs = CLI_PROXY | CLI_ANY_SERVER,
+    .scope = CLI_SCOPED,
+    .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
     CLI_OPTIONS(kick_options, kick_flags),
@@ -385,7 +398,7 @@ static enum cli_exit run_pause(struct cli *cli)
     }
     struct ctl_queue *q = ctl_queue_open(cli, NULL);
     const char *warning = NULL;
-    if (q == NULL || !ctl_queue_pause(q, tube, seconds, &warning)) {
+    if (q == NULL || !q->access->pause(q, tube, seconds, &warning)) {
         return CLI_FAILED;
     }
     if (warning != NULL) {
@@ -414,7 +427,8 @@ const struct cli_command cmd_pause = {
     .examples = "coolbeans pause emails 15m\n"
                 "coolbeans pause emails 0",
     .effect = CLI_CHANGES,
-    .needs = CLI_PROXY | CLI_ANY_SERVER,
+    .scope = CLI_SCOPED,
+    .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
     .run = run_pause,
@@ -499,7 +513,8 @@ const struct cli_command cmd_clear = {
     .examples = "coolbeans clear emails --state buried\n"
                 "coolbeans clear exports --where tenant=7",
     .effect = CLI_CHANGES,
-    .needs = CLI_NODES | CLI_PROXY,
+    .scope = CLI_SCOPED,
+    .needs = CLI_NODES | CLI_PROXY | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
     .has_yes = true,

@@ -152,6 +152,7 @@ const struct cli_command cmd_tubes = {
     .examples = "coolbeans tubes --sort failed\n"
                 "coolbeans tubes --activity --sort runs",
     .effect = CLI_READS,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,
@@ -470,6 +471,7 @@ const struct cli_command cmd_jobs = {
                 "coolbeans jobs ledger --group 4711\n"
                 "coolbeans jobs emails --limit 0 --json",
     .effect = CLI_READS,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,
@@ -568,9 +570,8 @@ static enum cli_exit run_show(struct cli *cli)
     if (q == NULL) {
         return CLI_FAILED;
     }
-    if (!ctl_queue_job(q, id, &job)) {
-        bool is_gone = beanstalk_said(&q->proxy, "NOT_FOUND");
-        return is_gone && finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
+    if (!q->access->read(q, id, true, &job)) {
+        return q->is_missing && finished_show(cli, q, id, o->raw) ? CLI_DONE : CLI_FAILED;
     }
     bool reaches_nodes = !o->raw && ctl_queue_try_leader(q, find_holder, &job);
     if (o->raw) {
@@ -614,7 +615,8 @@ const struct cli_command cmd_show = {
     .examples = "coolbeans show 17\n"
                 "coolbeans show 17 --raw > body.bin",
     .effect = CLI_READS,
-    .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_TRY_NODES,
+    .scope = CLI_SCOPED,
+    .needs = CLI_PROXY | CLI_ANY_SERVER | CLI_PREFERS_NODES,
     .timeout = "5s",
     .has_json = true,
     CLI_OPTIONS(list_options, show_flags),

@@ -154,6 +154,7 @@ const struct cli_command cmd_redrive = {
     .examples = "coolbeans redrive failed --rate 50\n"
                 "coolbeans redrive emails --grep example.org --to emails-slow",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,

@@ -86,6 +86,7 @@ const struct cli_command cmd_workers = {
                    "those that watch TUBE.",
     .examples = "coolbeans workers emails",
     .effect = CLI_READS,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,

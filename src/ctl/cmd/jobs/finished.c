@@ -131,8 +131,8 @@ bool finished_list(struct cli *cli,
     /* An empty list would say that no job has finished. */
     if (ok && l->query.tube[0] != '\0' && page->kept_ms == 0) {
         cb_buf_printf(&cli->error,
-                      "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h",
-                      l->query.tube, l->query.tube);
+                      "%s has no history; to start one, run: coolbeans policy set '%s' keep=24h%s",
+                      l->query.tube, l->query.tube, ctl_text_namespace_flag());
         ok = false;
     }
     if (ok && cli->json) {

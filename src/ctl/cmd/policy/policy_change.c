@@ -178,16 +178,17 @@ static void report(struct run *r)
 
 /* ---- the change ---- */
 
-static void find_lost_namespaces(const struct cb_policies *before,
+static void find_lost_namespaces(const char *ns,
+                                 const struct cb_policies *before,
                                  const struct cb_policies *file,
                                  struct cb_buf *out)
 {
-    struct ctl_namespaces n = {0};
+    struct ctl_namespaces n = {.only = ns};
     for (uint32_t i = 0; i < before->n; i++) {
-        ctl_namespaces_add(&n.in_cluster, before->all[i].pattern);
+        ctl_namespaces_add(&n, &n.in_cluster, before->all[i].pattern);
     }
     for (uint32_t i = 0; i < file->n; i++) {
-        ctl_namespaces_add(&n.in_file, file->all[i].pattern);
+        ctl_namespaces_add(&n, &n.in_file, file->all[i].pattern);
     }
     ctl_namespaces_finish(&n, "policies", out);
 }
@@ -212,7 +213,7 @@ static bool find_losses(struct run *r,
         cb_buf_append_str(out, " at once. With dead-letter=TUBE, expired jobs are kept.\n");
     }
     if (r->is_apply) {
-        find_lost_namespaces(before, &r->file, out);
+        find_lost_namespaces(r->cli->ns, before, &r->file, out);
     }
     return true;
 }
@@ -311,6 +312,7 @@ const struct cli_command cmd_policy_set = {
                 "coolbeans policy set reindex unique=body concurrency=4 rate=100/s\n"
                 "coolbeans policy set ledger group=json:account ordered=yes",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,
@@ -367,6 +369,7 @@ const struct cli_command cmd_policy_unset = {
     .examples = "coolbeans policy unset reindex rate\n"
                 "coolbeans policy unset 'mail*'",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,
@@ -423,6 +426,7 @@ const struct cli_command cmd_policy_apply = {
     .examples = "coolbeans policy apply policies.txt --dry-run\n"
                 "coolbeans policy apply policies.txt",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,

@@ -106,6 +106,7 @@ const struct cli_command cmd_policy_list = {
                    "since the pattern was first set.",
     .examples = "coolbeans policy list",
     .effect = CLI_READS,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,
@@ -119,6 +120,7 @@ const struct cli_command cmd_policy_export = {
                    "prints the same as 'policy list'.",
     .examples = "coolbeans policy export > policies.txt",
     .effect = CLI_READS,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,
@@ -174,7 +176,7 @@ static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struc
     struct cli_table table = {.align = "<"};
     cb_buf_append_str(&table.rows, "KEY\tVALUE\tPATTERN\n");
     for (enum cb_policy_key key = 0; key < CB_POLICY_KEY_END; key++) {
-        const struct cb_policy *p = ctl_policies_supplier(set, tube, key);
+        const struct cb_policy *p = ctl_policies_source(all, tube, key);
         if (p != NULL) {
             cb_buf_printf(&table.rows, "%s\t", cb_policy_specs[key].name);
             ctl_policy_format_value(&table.rows, key, &p->values[key]);
@@ -197,10 +199,9 @@ static void print_keys(struct cb_buf *out, const struct ctl_policies *all, struc
 
 static json_t *json_of(const struct ctl_policies *all, const struct wire_tube_row *t)
 {
-    const struct cb_policies *set = &all->set;
     json_t *object = json_object();
     ctl_json_set(object, "tube", ctl_json_tube(t));
-    ctl_json_set(object, "policy", ctl_json_tube_policy(set, t->name));
+    ctl_json_set(object, "policy", ctl_json_tube_policy(all, t->name));
     ctl_json_set(object, "counts", ctl_json_tube_counts(all, t->name));
     ctl_json_set(object, "waits", t->ready > 0 ? json_string(wait_reason(t)) : json_null());
     return object;
@@ -233,7 +234,7 @@ static enum cli_exit run_show(struct cli *cli)
         ctl_json_set(object, "groups", ctl_groups_json(&v->tubes.pages[0]));
         cli_print_json(cli, object);
     } else {
-        if (cb_policies_match(&v->policies.set, t->name) != NULL) {
+        if (cb_policies_match(&v->policies.set, t->name) != NULL || v->policies.inherited.n > 0) {
             print_keys(&cli->out, &v->policies, t->name);
         } else {
             cb_buf_printf(&cli->out, "No policy applies to %s.\n", name);
@@ -258,6 +259,7 @@ const struct cli_command cmd_policy_show = {
         "exist.",
     .examples = "coolbeans policy show mail-eu",
     .effect = CLI_READS,
+    .scope = CLI_SCOPED,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,

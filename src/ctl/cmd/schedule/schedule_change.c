@@ -18,7 +18,8 @@
 #define FILE_SIZE_MAX (5 * CB_SCHEDULE_BYTES_MAX)
 
 #define CHANGES_THE_CLUSTER                                                                        \
-    .effect = CLI_CHANGES, .needs = CLI_NODES, .timeout = "5s", .has_json = true
+    .effect = CLI_CHANGES, .scope = CLI_SCOPED, .needs = CLI_NODES, .timeout = "5s",               \
+    .has_json = true
 
 struct run {
     struct cli *cli;
@@ -324,19 +325,18 @@ struct apply_options {
 /* A schedule belongs to its tube's namespace, so one that is replaced by name can be lost too. */
 static bool approve(const struct run *r, const struct ctl_schedules *before, uint32_t n_removed)
 {
-    struct ctl_namespaces n = {0};
+    struct ctl_namespaces n = {.only = r->cli->ns};
     struct cb_buf losses = CB_BUF_NULL;
     for (uint32_t i = 0; i < before->n; i++) {
-        ctl_namespaces_add(&n.in_cluster, before->rows[i].definition.tube);
+        ctl_namespaces_add(&n, &n.in_cluster, before->rows[i].definition.tube);
     }
     for (uint32_t i = 0; i < r->input.n; i++) {
-        ctl_namespaces_add(&n.in_file, r->input.rows[i].definition.tube);
+        ctl_namespaces_add(&n, &n.in_file, r->input.rows[i].definition.tube);
     }
     ctl_namespaces_finish(&n, "schedules", &losses);
     /* The file is probably from a failed export, or for another cluster. */
     if (n_removed > before->n - n_removed) {
-        cb_buf_printf(&losses, "This removes %u of the cluster's %u schedules.\n", n_removed,
-                      before->n);
+        cb_buf_printf(&losses, "This removes %u of %u schedules.\n", n_removed, before->n);
     }
     fprintf(stderr, "%.*s", CTL_TEXT(cb_buf_span(&losses)));
     bool ok =

@@ -41,7 +41,8 @@ static bool issue_all(struct cli *cli, const struct authority *a)
 
 static bool add_founder(struct cli *cli, struct authority *a, const char *text)
 {
-    const struct holder *h = authority_add(a, TLS_ROLE_NODE, text, &cli->error);
+    const struct holder *h =
+        authority_add(a, &(struct tls_identity){.role = TLS_ROLE_NODE}, text, &cli->error);
     for (const struct holder *other = a->holders; h != NULL && other < h; other++) {
         if (strcmp(other->address.host, h->address.host) == 0 &&
             abs(other->address.port - h->address.port) < 3) {
@@ -66,7 +67,8 @@ static enum cli_exit run_new(struct cli *cli)
     for (char **node = cli->operands + 1; ok && *node != NULL; node++) {
         ok = add_founder(cli, a, *node);
     }
-    if (!ok || authority_add(a, TLS_ROLE_OPERATOR, "admin", &cli->error) == NULL) {
+    if (!ok || authority_add(a, &(struct tls_identity){.role = TLS_ROLE_OPERATOR}, "admin",
+                             &cli->error) == NULL) {
         return CLI_USAGE;
     }
     if (!authority_create(a, &cli->error) || !authority_save(a, &cli->error) ||
@@ -82,23 +84,23 @@ static enum cli_exit run_new(struct cli *cli)
 static enum cli_exit run_bundle(struct cli *cli)
 {
     struct authority *a = authority_of(cli, ".");
-    enum tls_role role = tls_role_parse(cb_span_str(cli->operands[0]));
-    if (role == TLS_ROLE_NONE) {
-        cb_buf_printf(&cli->error, "a bundle is for a node, proxy, operator or viewer, not '%s'",
-                      cli->operands[0]);
-        return CLI_USAGE;
+    struct tls_identity rights = {0};
+    if (!tls_identity_set_role(&rights, cb_span_str(cli->operands[0]),
+                               cb_span_str(cli->ns != NULL ? cli->ns : ""))) {
+        return cli_usage(cli, "a bundle is for a node, proxy, operator, team or viewer; a team "
+                              "needs --namespace, and only a viewer may also have it");
     }
     if (!authority_open(a, &cli->error)) {
         return CLI_FAILED;
     }
-    const struct holder *h = authority_add(a, role, cli->operands[1], &cli->error);
+    const struct holder *h = authority_add(a, &rights, cli->operands[1], &cli->error);
     if (h == NULL) {
         return CLI_USAGE;
     }
     if (!issue(cli, a, h) || !authority_save(a, &cli->error)) {
         return CLI_FAILED;
     }
-    if (role == TLS_ROLE_NODE) {
+    if (rights.role == TLS_ROLE_NODE) {
         char address[CB_ADDRESS_MAX];
         cb_addr_format(&h->address, address);
         printf("\nInstall it there, then: coolbeans member add %s=%s "
@@ -152,15 +154,19 @@ const struct cli_command cmd_cluster_new = {
 
 const struct cli_command cmd_cluster_bundle = {
     .name = "cluster bundle",
-    .operands = "node|proxy|operator|viewer NAME",
+    .operands = "node|proxy|operator|team|viewer NAME",
     .least = 2,
     .most = 2,
-    .summary = "create a bundle for a node, proxy, operator or viewer",
+    .summary = "create a bundle for a node, proxy, operator, team or viewer",
     .description = "Creates a bundle for a joining node, for a host with only a proxy, or for a "
-                   "person. A viewer can only read. For a node, write NAME=HOST[:PORT].",
+                   "person. A viewer can only read. A team is an operator for the jobs, policies "
+                   "and schedules of one --namespace, which can also limit a viewer. For a node, "
+                   "write NAME=HOST[:PORT].",
     .examples = "coolbeans cluster bundle --dir prod node n4=host-d\n"
-                "coolbeans cluster bundle --dir prod operator alice",
+                "coolbeans cluster bundle --dir prod operator alice\n"
+                "coolbeans cluster bundle --dir prod team shop-ci --namespace shop",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPES_ITSELF,
     CLI_OPTIONS(ca_options, ca_flags),
     .run = run_bundle,
 };

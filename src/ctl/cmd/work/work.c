@@ -73,6 +73,7 @@ static enum cli_exit run(struct cli *cli)
     const struct work_options *o = cli->options;
     struct work w = {.address = o->address,
                      .tube = cli->operands[0],
+                     .ns = cli->ns,
                      .argv = cli->operands + 1,
                      .tries = o->tries,
                      .timeout_ns = o->timeout_ns};
@@ -114,6 +115,7 @@ const struct cli_command cmd_work = {
     .examples = "coolbeans work reports --parallel 4 -- ./make-report\n"
                 "coolbeans work nightly --timeout 2h --tries 1 -- ./clean-up --old",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPED,
     CLI_OPTIONS(work_options, flags),
     .run = run,
 };

@@ -12,6 +12,7 @@
 #include "common/beanstalk/beanstalk.h"
 #include "common/sys/cb_clock.h"
 #include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_proxy.h"
 #include "ctl/cmd/work/work_child.h"
 
 #define CONNECT_NS (2 * CB_NS_PER_S)
@@ -41,7 +42,8 @@ struct slot {
     struct work *work;
     struct beanstalk server;
     bool takes_errors;
-    bool has_warned; /* that it cannot connect */
+    char tube[CB_TUBE_NAME_MAX + 1]; /* as the listener names it */
+    bool has_warned;                 /* that it cannot connect */
 };
 
 static uint64_t now_ns(void)
@@ -103,16 +105,33 @@ static bool find_out_about_errors(struct slot *s)
     s->takes_errors = beanstalk_said(p, "BAD_FORMAT");
     return (!beanstalk_said(p, "INSERTED") ||
             beanstalk_ask(p, "delete %" PRIu64, beanstalk_number(p))) &&
-           beanstalk_ask(p, "use %s", s->work->tube);
+           beanstalk_ask(p, "use %s", s->tube);
+}
+
+/* A listener of another namespace has other jobs, so that is no reason to try again. */
+static bool name_tube(struct slot *s)
+{
+    struct beanstalk *p = &s->server;
+    struct cb_buf error = CB_BUF_NULL;
+    p->error = &error;
+    bool ok = ctl_proxy_name_tube(p, s->work->ns, s->work->tube, s->tube);
+    if (!ok && p->fd >= 0) {
+        say("%.*s", CTL_TEXT(cb_buf_span(&error)));
+        s->has_warned = true;
+        give_up(s->work);
+    }
+    p->error = NULL;
+    cb_buf_fini(&error);
+    return ok || beanstalk_close(p);
 }
 
 static bool connect_slot(struct slot *s)
 {
     struct beanstalk *p = &s->server;
-    const char *tube = s->work->tube;
+    const char *tube = s->tube;
     const char *failure = beanstalk_connect(p, s->work->address, CONNECT_NS);
-    bool ok = failure == NULL && find_out_about_errors(s) && beanstalk_ask(p, "watch %s", tube) &&
-              beanstalk_expect(p, "WATCHING") &&
+    bool ok = failure == NULL && name_tube(s) && find_out_about_errors(s) &&
+              beanstalk_ask(p, "watch %s", tube) && beanstalk_expect(p, "WATCHING") &&
               (strcmp(tube, "default") == 0 || beanstalk_ask(p, "ignore default"));
     if (ok) {
         beanstalk_set_timeout(p, REPLY_S);
@@ -280,7 +299,7 @@ static bool send_error(struct slot *s, const struct job *j, struct cb_span text)
     bool ok = !s->takes_errors || (beanstalk_ask(&s->server, "use " CB_ERRORS_TUBE) &&
                                    beanstalk_expect(&s->server, "USING") &&
                                    put_to_errors(&s->server, cb_buf_span(&body)) &&
-                                   beanstalk_ask(&s->server, "use %s", s->work->tube));
+                                   beanstalk_ask(&s->server, "use %s", s->tube));
     cb_buf_fini(&body);
     return ok;
 }

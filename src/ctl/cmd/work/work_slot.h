@@ -11,6 +11,7 @@
 
 struct work {
     const char *address, *tube;
+    const char *ns; /* NULL: whatever the listener shows */
     char *const *argv;
     uint64_t tries;      /* 0: never bury */
     uint64_t timeout_ns; /* 0: none */

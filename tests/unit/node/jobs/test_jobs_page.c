@@ -19,7 +19,7 @@ static uint64_t add_page(struct ctl_tubes *tubes, struct jsm_script *s, uint64_t
     const struct proposer_reading now = {.machine = jsm_script_machine(s)};
     struct wire_tube_page *page = ctl_tubes_add_page(tubes);
     struct cb_buf bytes = CB_BUF_NULL;
-    jobs_page_of_tubes(&now, &(struct wire_tube_query){.from = from}, &bytes);
+    jobs_page_of_tubes(&now, CB_SPAN_NULL, &(struct wire_tube_query){.from = from}, &bytes);
     assert_int_equal(wire_tube_page_decode(page, cb_buf_span(&bytes)), WIRE_OK);
     cb_buf_fini(&bytes);
     return page->next;
@@ -52,7 +52,7 @@ static uint64_t rows_and_runs(struct jsm_script *s, struct wire_tube_query query
     const struct proposer_reading now = {.machine = jsm_script_machine(s)};
     struct wire_tube_page page = {0};
     struct cb_buf bytes = CB_BUF_NULL;
-    jobs_page_of_tubes(&now, &query, &bytes);
+    jobs_page_of_tubes(&now, CB_SPAN_NULL, &query, &bytes);
     assert_int_equal(wire_tube_page_decode(&page, cb_buf_span(&bytes)), WIRE_OK);
     uint64_t sum = 0;
     for (uint32_t i = 0; i < page.n_tubes; i++) {

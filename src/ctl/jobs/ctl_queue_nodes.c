@@ -1,0 +1,83 @@
+/* The part of ctl_queue.h that needs no proxy from feature level 7 on. */
+#include <inttypes.h>
+
+#include "ctl/cli/ctl_text.h"
+#include "ctl/client/ctl_admin.h"
+#include "ctl/jobs/ctl_move.h"
+
+static bool read_job(struct ctl_queue *q, uint64_t id, bool with_body, struct ctl_job *out)
+{
+    const struct wire_job_query query = {.id = id, .body_bytes = with_body ? CB_JOB_SIZE_MAX : 0};
+    wire_job_page_fini(&q->job);
+    q->is_missing = false;
+    if (id != 0 && !ctl_queue_page(q, query, 1, &q->job)) {
+        q->is_lost = true;
+        return false;
+    }
+    /* A job can be deleted while its body is read from the disk. */
+    q->is_missing =
+        q->job.n_jobs == 0 || (with_body && q->job.jobs[0].body.len < q->job.jobs[0].size);
+    if (q->is_missing) {
+        cb_buf_printf(q->error, CTL_NO_JOB, id);
+        return false;
+    }
+    const struct wire_job_row *row = &q->job.jobs[0];
+    (void)snprintf(out->tube, sizeof(out->tube), "%.*s", CTL_TEXT(row->tube));
+    (void)snprintf(out->origin, sizeof(out->origin), "%.*s", CTL_TEXT(row->origin));
+    out->row = *row;
+    out->row.origin = cb_span_str(out->origin);
+    out->row.tube = out->row.group = out->row.holder = out->row.holder_proxy = CB_SPAN_NULL;
+    return true;
+}
+
+static bool change_job(struct ctl_queue *q, enum cb_op op, uint64_t id)
+{
+    enum ctl_move_result result = CTL_MOVE_OUTDATED;
+    while (result == CTL_MOVE_OUTDATED) {
+        struct ctl_job job;
+        if (!read_job(q, id, false, &job)) {
+            return false;
+        }
+        if (job.row.state == WIRE_JOB_RESERVED ||
+            (op == CB_OP_JOB_KICK && job.row.state == WIRE_JOB_READY)) {
+            ctl_queue_explain(q, op, &job.row);
+            return false;
+        }
+        result = ctl_move_job(q, op, &job);
+    }
+    return result == CTL_MOVE_DONE;
+}
+
+static bool kick_tube(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n)
+{
+    struct ctl_move m = {.tube = tube, .op = CB_OP_JOB_KICK, .state = state, .limit = *n};
+    bool ok = ctl_move_list(&m, q, &(struct ctl_filter){0});
+    while (ok && ctl_batch_next(&m.jobs) != 0) {
+        ok = ctl_move_batch(&m, q);
+    }
+    if (!ok && m.jobs.done > 0) {
+        cb_buf_printf(q->error, ". At least %" PRIu64 " were kicked", m.jobs.done);
+    }
+    *n = m.jobs.done;
+    ctl_batch_fini(&m.jobs);
+    return ok;
+}
+
+static bool
+pause_tube(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning)
+{
+    const struct cb_command command = {
+        .op = CB_OP_TUBE_PAUSE, .tube = cb_span_str(tube), .delay = seconds};
+    struct cb_reply reply;
+    struct ctl_tubes found = {0};
+    bool ok = ctl_queue_tubes(q, tube, &found) && ctl_admin_apply(q->leader, &command, 1, &reply);
+    *warning = found.n == 0 ? CTL_PAUSE_WARNING : NULL;
+    ctl_tubes_fini(&found);
+    if (ok && reply.code != CB_REPLY_DONE) {
+        cb_buf_printf(q->error, CTL_PAUSE_IS_FULL, tube);
+        return false;
+    }
+    return ok;
+}
+
+const struct ctl_access ctl_access_by_nodes = {read_job, change_job, kick_tube, pause_tube};

@@ -1,0 +1,131 @@
+#include "node/jobs/jobs_audit.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/base/cb_policy.h"
+#include "common/base/cb_schedule.h"
+#include "common/base/cb_tube_name.h"
+
+#define NAMED_BYTES_MAX 400 /* limits the ids, patterns or schedules of one line */
+
+/* The other operations only read, renew a lease, or continue a load that was logged. */
+static const char *const actions[CB_OP_END] = {[CB_OP_RAISE_NEXT_ID] = "raise-next-id",
+                                               [CB_OP_LOAD_BEGIN] = "load",
+                                               [CB_OP_POLICIES_SET] = "set-policies",
+                                               [CB_OP_REDRIVE] = "redrive",
+                                               [CB_OP_SCHEDULES_SET] = "set-schedules",
+                                               [CB_OP_SCHEDULE_STEP] = "run-schedule",
+                                               [CB_OP_JOB_DELETE] = "delete",
+                                               [CB_OP_JOB_BURY] = "bury",
+                                               [CB_OP_JOB_KICK] = "kick",
+                                               [CB_OP_TUBE_PAUSE] = "pause"};
+
+/* Names and patterns have neither spaces nor quotes. */
+struct names {
+    struct cb_buf text;
+    uint32_t n;
+};
+
+static void add(struct names *list, struct cb_span name)
+{
+    if (cb_buf_len(&list->text) < NAMED_BYTES_MAX) {
+        cb_buf_append_str(&list->text, list->n > 0 ? "," : "");
+        cb_buf_append(&list->text, name.ptr, name.len);
+    }
+    list->n++;
+}
+
+static void put_field(struct cb_buf *out, const char *key, struct cb_span text)
+{
+    if (text.len > 0) {
+        cb_buf_printf(out, " %s=%.*s", key, (int)text.len, (const char *)text.ptr);
+    }
+}
+
+static bool is_same(const struct cb_policy *a, const struct cb_policy *b)
+{
+    bool same = b != NULL;
+    for (enum cb_policy_key key = 0; same && key < CB_POLICY_KEY_END; key++) {
+        const struct cb_policy_value *x = &a->values[key];
+        const struct cb_policy_value *y = &b->values[key];
+        same = x->is_set == y->is_set && x->n == y->n && x->second == y->second &&
+               cb_span_eq(x->text, y->text);
+    }
+    return same;
+}
+
+static void
+add_changed_patterns(struct names *list, const struct cb_policies *before, struct cb_span bytes)
+{
+    struct cb_policies after;
+    if (cb_policies_decode(&after, bytes) == CB_POLICIES_OK) {
+        for (uint32_t i = 0; i < after.n; i++) {
+            if (!is_same(&after.all[i], cb_policies_find(before, after.all[i].pattern))) {
+                add(list, after.all[i].pattern);
+            }
+        }
+        for (uint32_t i = 0; i < before->n; i++) {
+            if (cb_policies_find(&after, before->all[i].pattern) == NULL) {
+                add(list, before->all[i].pattern);
+            }
+        }
+    }
+    cb_policies_fini(&after);
+}
+
+static void add_targets(struct names *list, const struct jsm *m, const struct cb_command *c)
+{
+    struct cb_schedule_step step;
+    struct cb_schedule schedule;
+    char id[24];
+    if (c->op == CB_OP_POLICIES_SET) {
+        add_changed_patterns(list, jsm_read_policies(m), c->body);
+    } else if (c->op == CB_OP_SCHEDULES_SET && cb_schedule_list_is_valid(c->body, true)) {
+        for (struct cb_span rest = c->body; cb_schedule_take(&rest, &schedule).len > 0;) {
+            add(list, schedule.name);
+        }
+    } else if (c->op == CB_OP_SCHEDULE_STEP && cb_schedule_step_decode(c->body, &step) &&
+               cb_tube_name_is_valid(step.name)) {
+        add(list, step.name);
+    } else if (c->id != 0 && c->tube.len > 0) {
+        add(list, cb_span(id, (size_t)snprintf(id, sizeof(id), "%" PRIu64, c->id)));
+    }
+}
+
+static void
+log_run(const struct rpc_call *call, const struct jsm *m, const struct cb_command *c, uint32_t n)
+{
+    struct cb_buf line = CB_BUF_NULL;
+    struct names list = {0};
+    for (uint32_t i = 0; i < n; i++) {
+        add_targets(&list, m, &c[i]);
+    }
+    put_field(&line, "tube", c->tube);
+    put_field(&line, "to", c->op == CB_OP_REDRIVE ? c->note : CB_SPAN_NULL);
+    if (c->op == CB_OP_TUBE_PAUSE) {
+        cb_buf_printf(&line, " seconds=%" PRIu32, c->delay);
+    } else if (list.n > 0) {
+        cb_buf_printf(&line, " count=%" PRIu32, list.n);
+    }
+    put_field(&line, "targets", cb_buf_span(&list.text));
+    rpc_call_audit(call, actions[c->op], cb_buf_span(&line));
+    cb_buf_fini(&line);
+    cb_buf_fini(&list.text);
+}
+
+void jobs_audit(const struct rpc_call *call,
+                const struct jsm *m,
+                const struct cb_command *commands,
+                uint32_t n)
+{
+    for (uint32_t first = 0, end = 0; first < n; first = end) {
+        const struct cb_command *c = &commands[first];
+        while (end < n && commands[end].op == c->op && cb_span_eq(commands[end].tube, c->tube)) {
+            end++;
+        }
+        if (actions[c->op] != NULL) {
+            log_run(call, m, c, end - first);
+        }
+    }
+}

@@ -1,0 +1,225 @@
+#!/usr/bin/env python3
+"""With a team's bundle, no command, gRPC method, operation or route of the dashboard reveals or changes anything of
+another namespace. The lists come from the product, so a new entry fails here until its behavior is stated."""
+
+import contextlib
+import re
+import urllib.error
+import urllib.request
+
+import grpc
+
+from cbtest import ROOT, rpc, testing
+from cbtest.beanstalk import Client
+from cbtest.cluster import DIRECT, Cluster
+from cbtest.ports import free_address
+from cbtest.testing import check, equal
+
+SECRET = "secret"  # in every name, body and error of the neighbor
+WHOLE = None  # it concerns the whole cluster, and is refused
+LOCAL = ()  # it uses no cluster
+# The arguments of each command. {id} becomes each foreign job.
+COMMANDS = {
+    **dict.fromkeys(["serve", "dev", "cluster new", "cluster bundle", "cluster renew", "install", "verify", "recover",
+                     "set-aside", "help"], LOCAL),
+    **dict.fromkeys(["doctor", "can-stop", "stop-safely", "upgrade-plan", "compact", "backup", "restore", "import",
+                     "export", "migrate start", "migrate finish", "member list", "member add", "member remove",
+                     "member move", "member replace", "transfer-leader", "bench", "namespace set"], WHOLE),
+    "dashboard": ["--help"],  # see ROUTES
+    "work": ["--help"],  # like put, it has the rights of its listener
+    "tail": ["--help"],  # see METHODS
+    "top": ["--help"],  # it lists what `tubes` lists
+    "status": ["--json"],
+    "namespace list": ["--json"],
+    "tubes": ["--json", "--activity"],
+    "jobs": ["--failed --json", "--retrying --json", "--finished --json", "mail --json", "mail --failed", "lost --failed"],
+    "show": ["{id} --json"],
+    "workers": ["--json"],
+    "put": ["mail x"],
+    "delete": ["{id}", "{id} --force"],
+    "kick": ["{id}", "{id} --force", "mail"],
+    "bury": ["{id}", "{id} --force", "mail --grep e"],
+    "pause": ["mail 1h"],
+    "clear": ["mail --yes"],
+    "redrive": ["mail", "guests"],
+    "policy list": ["--json"],
+    "policy show": ["mail --json", "lost"],
+    "policy export": [""],
+    "policy set": ["* expire=9d --yes"],
+    "policy unset": ["mail"],
+    "policy apply": ["- --yes"],
+    "schedule list": ["--json"],
+    "schedule show": ["nightly"],
+    "schedule export": [""],
+    "schedule run": ["nightly"],
+    "schedule pause": ["nightly"],
+    "schedule resume": ["nightly"],
+    "schedule remove": ["nightly"],
+    "schedule set": ["nightly --every 1d --tube mail x", "taken --every 1d --tube mail x"],
+    "schedule apply": ["- --yes"],
+}
+# The requests for each method that accepts a namespace. All other methods must be denied.
+METHODS = {
+    "Cluster/Status": [{}],
+    "Admin/Apply": [],  # see OPERATIONS
+    "Jobs/ListTubes": [{4: 1}, {2: "{tube}", 4: 1}],
+    "Jobs/ListJobs": [{2: "{tube}", 7: 99}, {10: 1, 7: 99}, {10: 2, 7: 99}, {2: "{tube}", 10: 1, 7: 99},
+                      {12: "{id}", 7: 99}],
+    "Jobs/Tail": [{2: "{tube}", 3: 1, 7: 99}, {10: 1, 3: 1, 7: 99}],
+    "Jobs/ListPolicies": [{}],
+    "Jobs/ListSchedules": [{}],
+    "Jobs/ListWorkers": [{}, {2: "{tube}"}],
+    "Jobs/ListHistory": [{8: 99}, {3: "{tube}", 8: 99}, {2: "{id}"}],
+    "Jobs/ListNamespaces": [{}],
+}
+# The same for an operator's operations, with the numbers of Request's fields.
+JOB = {4: "{id}", 10: "{tube}", 8: 30}
+OPERATIONS = {
+    "JOB_DELETE": [JOB, {**JOB, 16: 1}],
+    "JOB_BURY": [JOB, {**JOB, 16: 1}],
+    "JOB_KICK": [JOB, {**JOB, 16: 1}],
+    "REDRIVE": [{4: "{id}", 10: "{tube}"}, {4: "{id}", 10: "{tube}", 21: "blog/mail"}],
+    "TUBE_PAUSE": [{10: "{tube}", 6: 600}],
+    "POLICIES_SET": [{14: version} for version in range(20)],
+    "SCHEDULES_SET": [{14: version} for version in range(9)],
+    "SCHEDULE_STEP": [],  # see `schedule run`
+}
+# What a forbidden operation needs in order to be valid.
+VALID = {"LOAD_PAUSE": {10: "mail"}, "LOAD_JOB": {10: "mail", 12: 1}, "NAMESPACE_SET": {10: "shop"}}
+TUBES = ["mail", "blog/mail", "../blog/mail", "/blog/mail", "lost", "guests"]
+ROUTES = {"overview", "jobs", "job", "failures", "finished", "policy", "groups", "schedules", "workers", "namespaces",
+          "count", "redrive-count", "delete", "kick", "kick-buried", "pause", "clear", "redrive", "redrive-job"}
+
+
+def fill_neighbor(c, worker):
+    """Returns the ids of blog's jobs: one in each state, a finished one, and a dead letter from the namespace shop."""
+    c.tool("policy", "set", "*", "keep=1h")
+    c.tool("policy", "set", "blog/mail", f"group=json:{SECRET}")
+    c.tool("policy", "set", "shop/lost", "max-attempts=1", f"dead-letter=blog/{SECRET}")
+    c.tool("policy", "set", "blog/away", "max-attempts=1", "dead-letter=shop/guests")
+    for name in "nightly", "shop/taken":
+        c.tool("schedule", "set", name, "--every", "1d", "--tube", "blog/mail", SECRET)
+    worker.use("blog/mail")
+    worker.watch_only([f"blog/{SECRET}"])
+    ids = [worker.put(SECRET.encode(), delay=delay) for delay in (0, 600, 0, 0, 0)]
+    worker.bury(worker.reserve_job(ids[2])[0])
+    worker.delete(worker.reserve_job(ids[3])[0])
+    for tube, body in ("shop/lost", SECRET), ("blog/away", "a guest"):
+        worker.use(tube)
+        worker.release(worker.reserve_job(job := worker.put(body.encode()))[0])
+        ids += [job] * (body == SECRET)
+    worker.reserve_job(ids[4])
+    worker.use("coolbeans.errors")
+    worker.put(f"error {ids[4]} {SECRET}".encode())
+    return ids
+
+
+def neighbor(c, worker, ids):
+    """Returns all that a team could have changed."""
+    jobs = [{key: stats[key] for key in ("tube", "state", "kicks", "buries")}
+            for stats in map(worker.stats_job, ids[:3] + ids[4:])]
+    tubes = [(t["name"], t["puts"], t["ready"], t["pause_left_ms"]) for t in c.tool.json("tubes")["tubes"]
+             if not t["name"].startswith("shop/")]
+    policies = [line for line in c.tool.text("policy", "export").splitlines() if not line.startswith("shop/")]
+    return jobs, tubes, policies, c.tool.text("schedule", "export", "--namespace", "blog")
+
+
+def check_text(text, what):
+    check(SECRET not in text and "blog" not in text, f"{what} reveals: {text}")
+
+
+def commands(c, team, ids):
+    listed = {command["name"]: command for command in c.tool.json("help")["commands"]}
+    equal(set(listed) - set(COMMANDS), set(), "commands without a stated behavior")
+    for name, command in listed.items():
+        uses_cluster = command["needs_nodes"] or command["needs_proxy"]
+        has_option = any(option.lstrip("-") == "namespace" for option in command["options"])
+        if COMMANDS[name] is LOCAL:
+            check(not uses_cluster, f"{name} uses a cluster")
+        elif COMMANDS[name] is WHOLE:
+            check(not has_option or name in ("restore", "import", "export"), f"{name} has the option")
+        else:
+            check(has_option, f"{name} lacks the option")
+            for words in {line.format(id=job) for line in COMMANDS[name] for job in ids}:
+                done = team(*name.split(), *words.split(), code=(0, 1))
+                check_text("" if words == "--help" else done.output, f"{name} {words}")
+    for words in ["member", "list"], ["backup", "file"], ["tubes", "--namespace", "blog"]:
+        team(*words, code=1)
+    c.tool.using(COOLBEANS_NAMESPACE="shop")("backup", "file", code=2)
+
+
+def requests(templates, ids):
+    def encode(value, job, tube):
+        return job if value == "{id}" else value if isinstance(value, int) else value.format(tube=tube).encode()
+
+    return {b"".join(rpc.field(number, encode(value, job, tube)) for number, value in template.items())
+            for template in templates for job in ids for tube in TUBES}
+
+
+def methods(channel, ids, metadata):
+    def call(method, request):
+        """Returns the status and the first reply."""
+        replies = channel.unary_stream(f"/coolbeans.v1.{method}")(request, timeout=30, metadata=metadata)
+        with contextlib.suppress(grpc.RpcError):
+            reply = next(replies)
+            replies.cancel()
+            return grpc.StatusCode.OK, reply
+        return replies.code(), replies.details().encode()
+
+    for method in rpc.METHODS:
+        if method not in METHODS:
+            equal(call(method, b"")[0], grpc.StatusCode.PERMISSION_DENIED, method)
+        for request in requests(METHODS.get(method, []), ids):
+            code, reply = call(method, request)
+            equal(code, grpc.StatusCode.OK, f"{method} {request}: {reply}")
+            # The team's own tube may be called blog/mail.
+            check_text(re.sub(r"(\.\./|/)?blog/mail", "", reply.decode("latin-1")), f"{method} {request}")
+    table = (ROOT / "src/common/base/cb_op.def").read_text()
+    for name, number in re.findall(r"^CB_OP\((\w+), +(\d+), \d+, OPERATOR", table, re.M):
+        for request in requests(OPERATIONS.get(name, [VALID.get(name, {})]), ids):
+            code, reply = call("Admin/Apply", rpc.field(2, rpc.field(3, int(number)) + request))
+            equal(code, grpc.StatusCode.OK if name in OPERATIONS else grpc.StatusCode.PERMISSION_DENIED, f"{name}: {reply}")
+
+
+def routes(team, ids):
+    found = re.findall(r'\{"(GET|POST)", "([\w-]+)"', (ROOT / "src/ctl/cmd/dashboard/dashboard_api.c").read_text())
+    equal({name for _, name in found} - ROUTES, set(), "routes without a stated behavior")
+    with team.dashboard() as url:
+        for method, name in found:
+            for query in [f"id={job}&tube=mail&time=60" for job in ids] + ["condition=failed"]:
+                try:
+                    reply = DIRECT.open(urllib.request.Request(f"{url}{name}?{query}", method=method), timeout=30)
+                except urllib.error.HTTPError as error:
+                    reply = error
+                with reply:
+                    check_text(reply.read().decode(), f"{name}?{query}")
+                    check(name != "job" or reply.status != 200, "the dashboard opens a foreign job")
+
+
+def nothing_of_the_neighbor(options):
+    shop = free_address()
+    with Cluster(options, "confined", nodes=1, tls=True, proxy_args=["--namespace", f"shop={shop}"]) as c:
+        c.tool("tubes", "--namespace", "shop", "--timeout", "30s", c.via_nodes)  # waits for feature level 7
+        c.tool("cluster", "bundle", "--dir", c.tls.ca, "team", "ci", "--namespace", "shop")
+        team = c.tool.using("--proxy", shop, COOLBEANS_IDENTITY=c.tls.bundle("ci"))
+        with c.client() as worker, Client(shop) as own:
+            own.use("mail")
+            ids = fill_neighbor(c, worker)
+            before = neighbor(c, worker, ids)
+            for bundle, metadata in ("ci", ()), ("admin", [("cb-namespace", "shop")]):
+                with grpc.secure_channel(c.grpc["n1"], c.tls.credentials(bundle), rpc.OPTIONS) as channel:
+                    # The job after the neighbor's is a dead letter in shop, which a redrive must not take back.
+                    methods(channel, [*ids, ids[-1] + 1], metadata)
+                    other = channel.unary_unary("/coolbeans.v1.Jobs/ListTubes").future(
+                        b"", timeout=30, metadata=[*metadata, ("cb-namespace", "blog")])
+                    equal(other.code(), grpc.StatusCode.PERMISSION_DENIED, "a call for another namespace")
+            for tube in TUBES:
+                c.tool("pause", "--namespace", "shop", "--", tube, 0)
+            c.tool("delete", ids[-1] + 1)
+            commands(c, team, ids)
+            routes(team, ids)
+            equal(neighbor(c, worker, ids), before, "the neighbor")
+
+
+if __name__ == "__main__":
+    testing.main([nothing_of_the_neighbor])

@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+"""A team does its work inside its namespace with the same files as any other, and each change names who made it."""
+
+import re
+
+from cbtest import releases, testing
+from cbtest.beanstalk import Client
+from cbtest.cluster import Cluster
+from cbtest.ports import free_address
+from cbtest.testing import check, equal, until
+
+POLICIES = b"* max-attempts=1 dead-letter=failed keep=1h\nfailed dead-letter=none\n"
+SCHEDULES = b"nightly --cron @daily --tube mail report\nweekly --cron @weekly --tube mail digest\n"
+
+
+def wait_for_level(c):
+    c.tool("tubes", "--namespace", "shop", "--timeout", "30s", c.via_nodes)  # waits for feature level 7
+
+
+def names(tool, kind, *words):
+    return [line.split()[0] for line in tool.text(kind, "export", *words).splitlines() if not line.startswith("#")]
+
+
+def the_same_files_serve_two_namespaces(options):
+    with Cluster(options, "files", nodes=1) as c, c.client() as client:
+        wait_for_level(c)
+        tool = c.tool.using(c.via_proxy)
+        shop, staging = tool.using("--namespace", "shop"), tool.using(COOLBEANS_NAMESPACE="shop-staging")
+        tool("schedule", "set", "nightly", "--cron", "@daily", "--tube", "shop/mail", "report")
+        tool("policy", "set", "*", "expire=9d")
+        tool("policy", "set", "shop/old", "max-attempts=2", "dead-letter=elsewhere")
+        tool("policy", "set", "elsewhere", "expire=none")
+        shop("policy", "apply", "-", feed=shop.text("policy", "export").encode() + POLICIES)
+        check("dead-letter=elsewhere" in tool.text("policy", "export"), "an outside dead-letter tube was lost")
+        for team in shop, staging, shop:
+            team("policy", "apply", "-", feed=POLICIES)
+            team("schedule", "apply", "-", feed=SCHEDULES)
+            equal((names(team, "policy"), names(team, "schedule")), (["*", "failed"], ["nightly", "weekly"]), "inside")
+        equal(names(tool, "schedule"), ["nightly", "shop-staging/nightly", "shop-staging/weekly", "shop/weekly"], "all")
+        equal(names(tool, "policy"), ["*", "elsewhere", "shop-staging/*", "shop-staging/failed", "shop/*", "shop/failed"],
+              "all policies")
+        equal(shop.json("policy", "show", "mail")["policy"]["expire"]["value"], "9d", "an inherited key")
+        shop("schedule", "set", "x" * 199, "--every", "1d", "--tube", "mail", "x", code=1)
+
+        job = int(staging.text("schedule", "run", "nightly"))
+        client.release(client.reserve_job(job)[0])
+        equal(client.stats_job(job)["tube"], "shop-staging/failed", "the dead letter's tube")
+        equal([(j["tube"], j["origin"]) for j in staging.json("jobs", "--failed")["jobs"]], [("failed", "mail")], "failed")
+        staging("redrive", "failed")
+        equal(client.stats_job(job)["tube"], "shop-staging/mail", "the tube after the redrive")
+        staging("delete", job)
+        until("the run", 30, lambda: staging.json("jobs", "--finished", "--schedule", "nightly")["jobs"])
+        equal([step.get("tube") for step in staging.json("show", job)["timeline"] if "tube" in step], ["failed", "mail"],
+              "the moves")
+
+        equal(client.stats_job(job := int(shop.text("put", "mail", "x")))["tube"], "shop/mail", "the tube of a put")
+        with shop.running("work", "mail", "--", "true"):
+            until("the job has run", 30, lambda: shop.json("show", job)["state"] == "finished")
+        shop("schedule", "apply", "-", "--yes")
+        equal(names(tool, "schedule"), ["shop-staging/nightly", "shop-staging/weekly"], "the other's schedules")
+
+
+def actions(c, who):
+    return [re.search(r"action=(\S+)", line)[1] for node in c.names for line in c.lines(node, "operator.action", who)]
+
+
+def each_change_names_its_author(options):
+    shop, blog = free_address(), free_address()
+    listeners = ["--namespace", f"shop={shop}", "--namespace", f"blog={blog}"]
+    with Cluster(options, "audit", tls=True, proxy_args=listeners) as c, Client(shop) as client:
+        wait_for_level(c)
+        for words in ["team", "ci", "--namespace=shop"], ["viewer", "vera", "--namespace=shop"], ["operator", "alice"]:
+            c.tool("cluster", "bundle", "--dir", c.tls.ca, *words)
+        for words in ["team", "all"], ["proxy", "p", "--namespace=shop"], ["team", "ci", "--namespace=blog"]:
+            c.tool("cluster", "bundle", "--dir", c.tls.ca, *words, code=2)
+        c.tool("cluster", "renew", "--dir", c.tls.ca, "ci", "vera")
+        team, viewer, alice = (c.tool.using(COOLBEANS_IDENTITY=c.tls.bundle(name)) for name in ("ci", "vera", "alice"))
+
+        team("put", "mail", "x", "--proxy", blog, code=1)
+        jobs = [int(team.text("put", "mail", "x", "--proxy", at)) for at in (shop, c.listen, shop)]
+        equal([job["id"] for job in viewer.json("jobs", "mail")["jobs"]], jobs, "what the viewer sees")
+        viewer("delete", jobs[0], code=1)
+        team("bury", *jobs[:2])
+        team("kick", jobs[0])
+        team("kick", jobs[0], code=1)
+        c.kill(c.leader())  # the next command meets the election
+        equal(team.json("kick", "mail"), {"kicked": 1}, "the kick of a tube")
+        equal([client.stats_job(job)["kicks"] for job in jobs], [1, 1, 0], "kicks")
+        team("pause", "mail", "1h")
+        equal(client.stats_tube("mail")["pause"], 3600, "the pause")
+        client.reserve_job(jobs[2])
+        team("delete", jobs[2], code=1)
+        team("delete", jobs[2], "--force")
+        equal(team.json("clear", "mail", "--yes"), {"deleted": 2}, "the clear")
+        equal(sorted(actions(c, "/team/ci")), ["bury"] * 2 + ["delete"] * 2 + ["kick"] * 2 + ["pause"], "the team's lines")
+
+        alice("delete", client.put(b"x"))
+        alice("policy", "set", "mail", "expire=1d")
+        alice("schedule", "set", "s", "--every", "1d", "--tube", "mail", "x")
+        alice("backup", "backup")
+        equal(sorted(actions(c, "/operator/alice")), ["backup", "delete", "set-policies", "set-schedules"], "her lines")
+
+
+def an_earlier_release_is_not_asked(options):
+    c = Cluster(options, "earlier", nodes=1, tls=True)
+    c.bins["n1"] = releases.programs(options, releases.LAST)
+    with c, c.client() as client:
+        job = client.put(b"job")
+        c.tool("delete", job, "--namespace", "shop", "--timeout", "1s", code=1)
+        equal(c.tool("tubes", "--namespace", "shop", "--timeout", "1s", code=1).stdout, "", "the tubes")
+        for role in "team", "viewer":
+            c.tool("cluster", "bundle", "--dir", c.tls.ca, role, role, "--namespace", "shop")
+            equal(c.tool("tubes", "--timeout", "1s", identity=c.tls.bundle(role), code=1).stdout, "", f"a {role}'s tubes")
+        check(c.lines("n1", "tls.refused"), "the node has not refused the bundles")
+        c.tool("delete", job, c.via_proxy)  # through the proxy, below feature level 7
+
+
+if __name__ == "__main__":
+    testing.main([the_same_files_serve_two_namespaces, each_change_names_its_author, an_earlier_release_is_not_asked])
