@@ -116,20 +116,29 @@ static bool is_own_node(const struct engine *e, const struct engine_node *n)
 
 /* The tool sends its requests to these nodes, so those of another cluster are listed only if no
  * other is left. */
-void engine_answer_cluster(struct engine_client *c, struct engine_slot *s)
+static void list_nodes(const struct engine *e, struct cb_buf *out)
 {
-    const struct engine *e = c->engine;
-    struct cb_buf yaml = CB_BUF_NULL;
     bool has_own = false;
     for (uint32_t i = 0; i < e->n_nodes; i++) {
         has_own |= is_own_node(e, &e->nodes[i]);
     }
-    cb_buf_printf(&yaml, "---\ncluster: \"%016llx\"\nnodes: \"", (unsigned long long)e->cluster);
     for (uint32_t i = 0, told = 0; i < e->n_nodes && told < CB_CLUSTER_NODES_MAX; i++) {
         const struct engine_node *n = &e->nodes[(e->link.node + i) % e->n_nodes];
         if (has_own ? is_own_node(e, n) : engine_node_is_tried(n)) {
-            cb_buf_printf(&yaml, "%s%s", told++ > 0 ? "," : "", n->address);
+            cb_buf_printf(out, "%s%s", told++ > 0 ? "," : "", n->address);
         }
+    }
+}
+
+void engine_answer_cluster(struct engine_client *c, struct engine_slot *s)
+{
+    struct cb_buf yaml = CB_BUF_NULL;
+    cb_buf_printf(&yaml, "---\ncluster: \"%016llx\"\n", (unsigned long long)c->engine->cluster);
+    if (s->op == BS_OP_NAMESPACE) {
+        cb_buf_printf(&yaml, "namespace: \"%s", c->scope.ns != NULL ? c->scope.ns->name : "");
+    } else {
+        cb_buf_append_str(&yaml, "nodes: \"");
+        list_nodes(c->engine, &yaml);
     }
     cb_buf_append_str(&yaml, "\"\n");
     size_t before = cb_buf_len(&c->out);

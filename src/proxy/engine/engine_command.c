@@ -290,8 +290,8 @@ static void take_command(struct engine_client *c, struct bs_command *command)
         c->finishing = true;
         return;
     }
-    if (command->op == BS_OP_CLUSTER) {
-        engine_answer_cluster(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, BS_OP_CLUSTER));
+    if (command->op == BS_OP_CLUSTER || command->op == BS_OP_NAMESPACE) {
+        engine_answer_cluster(c, engine_slot_add(c, ENGINE_SLOT_ANSWERED, command->op));
         return;
     }
     if (command->op == BS_OP_PUT) {

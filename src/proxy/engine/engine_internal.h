@@ -677,7 +677,7 @@ engine_slot_add(struct engine_client *c, enum engine_slot_kind kind, enum bs_op 
 void engine_slots_drop(struct engine_client *c);
 void engine_answer_nothing(struct engine_client *c, struct engine_slot *s);
 void engine_answer_word(struct engine_client *c, struct engine_slot *s, enum bs_reply word);
-/* The cluster's identity and its nodes, beginning with the one that is taken for the leader. */
+/* Replies with the cluster's id, and its nodes (the leader first) or the client's namespace. */
 void engine_answer_cluster(struct engine_client *c, struct engine_slot *s);
 /* Replies UNSUPPORTED and explains why this proxy may not send `op`. */
 void engine_answer_unsupported(struct engine_client *c, struct engine_slot *s, enum cb_op op);

@@ -70,7 +70,7 @@ static bool serve(struct migrate_relay *r, enum bs_parse_result parsed, const st
         return ok;
     }
     r->has_copied_watches = r->has_copied_watches && c->op != BS_OP_WATCH && c->op != BS_OP_IGNORE;
-    r->is_tool = r->is_tool || c->op == BS_OP_CLUSTER;
+    r->is_tool = r->is_tool || c->op == BS_OP_CLUSTER || c->op == BS_OP_NAMESPACE;
     add_to_batch(r);
     r->n_batched++;
     /* The cluster closes the connection at a quit, and a list of tubes can be long. */

@@ -11,6 +11,8 @@ static const uint8_t allowed_by[BS_OP_COUNT] = {
     [BS_OP_LIST_TUBE_USED] = BS_MAY_ALL,
     [BS_OP_LIST_TUBES_WATCHED] = BS_MAY_ALL,
     [BS_OP_QUIT] = BS_MAY_ALL,
+    /* The tool sends this when it connects. */
+    [BS_OP_NAMESPACE] = BS_MAY_ALL,
 
     [BS_OP_PUT] = BS_MAY_PUT,
 

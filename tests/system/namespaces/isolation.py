@@ -41,6 +41,7 @@ COMMANDS = {
     "peek-delayed": ("", "read", "NOT_FOUND"),
     "peek-buried": ("", "read", "NOT_FOUND"),
     "coolbeans-cluster": ("", "", "UNKNOWN_COMMAND"),
+    "coolbeans-namespace": ("", ANY, "OK"),
     "coolbeans-source": ("0", "", "UNKNOWN_COMMAND"),
     "coolbeans-pause": ("{tube} 0", "put+work", "PAUSED"),
     "delete-if": ("{id} ready", "", "UNKNOWN_COMMAND"),
@@ -99,6 +100,7 @@ def try_command(word, client, foreign):
     for _, tube in cases if expected else []:
         reply = client.raw_reply().decode()
         check(reply.startswith(expected.format(tube=tube)), f"{word}: {reply}")
+        reply = reply.replace('namespace: "shop"', "")
         check(tube or not re.search(r"secret|shop|current-jobs-\w+: [1-9]", reply), f"{word} reveals {reply}")
         if word == "put":
             job = int(reply.split()[1])

@@ -154,6 +154,16 @@ static void a_handover_keeps_the_scope(CB_UNUSED void **state)
     rig_got(r, 0, "USING default\r\nUNKNOWN_COMMAND\r\n");
 }
 
+static void a_client_can_request_its_namespace(CB_UNUSED void **state)
+{
+    open_shop();
+    rig_connect(r, 1);
+    rig_write(r, 0, "coolbeans-namespace\r\n");
+    rig_write(r, 1, "coolbeans-namespace\r\n");
+    rig_got(r, 0, "OK 50\r\n---\ncluster: \"0000000000000007\"\nnamespace: \"shop\"\n\r\n");
+    rig_got(r, 1, "OK 46\r\n---\ncluster: \"0000000000000007\"\nnamespace: \"\"\n\r\n");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -168,6 +178,7 @@ int main(void)
         TEST(a_burst_passes_and_then_the_rate_applies),
         TEST(max_clients_counts_open_connections_of_limited_listeners),
         TEST(a_handover_keeps_the_scope),
+        TEST(a_client_can_request_its_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
