@@ -68,20 +68,72 @@ static uint64_t drain_timeout_ns(const struct proxy *p, bool restarts)
     return (restarts ? PROXY_DRAIN_RESTART_S : stop_s) * CB_NS_PER_S;
 }
 
+/* ---- a reload ---- */
+
+static void commit_listeners(struct proxy *p, const struct proxy_options *fresh)
+{
+    struct cb_buf before = CB_BUF_NULL;
+    struct cb_buf after = CB_BUF_NULL;
+    uint64_t timeout_ns = fresh->drain_timeout_ns != PROXY_DRAIN_UNSET
+                              ? fresh->drain_timeout_ns
+                              : PROXY_DRAIN_RESTART_S * CB_NS_PER_S;
+    server_addresses(p->server, &before);
+    proxy_listen_commit(&p->listen, p->tls.clients, timeout_ns);
+    server_addresses(p->server, &after);
+    if (!cb_span_eq(cb_buf_span(&before), cb_buf_span(&after))) {
+        proxy_start_update_ready_file(cb_buf_span(&after), p->options->ready_file);
+    }
+    cb_buf_fini(&before);
+    cb_buf_fini(&after);
+    proxy_loop_start_ticks(&p->loop);
+}
+
+/* Returns false if nothing has changed. The clients' certificates cannot be undone, so they are the
+ * last step that can fail. A listener must not open without the CA that was added with it. */
+static bool
+reload_listeners(struct proxy *p, const struct proxy_options *fresh, struct cb_buf *error)
+{
+    if (p->leave.phase != PROXY_SERVING) {
+        cb_buf_append_str(error, "the proxy is stopping");
+        return false;
+    }
+    if (!proxy_listen_prepare(&p->listen, fresh, error) ||
+        !proxy_tls_reload_clients(&p->tls, &fresh->client_tls, error)) {
+        proxy_listen_abort(&p->listen);
+        return false;
+    }
+    commit_listeners(p, fresh);
+    return true;
+}
+
+static void reload(struct proxy *p)
+{
+    struct proxy_options *o = p->options;
+    struct proxy_options *fresh = cb_calloc(1, sizeof *fresh);
+    struct cb_buf error = CB_BUF_NULL;
+    if (proxy_options_parse_again(o, fresh, &error) && reload_listeners(p, fresh, &error)) {
+        proxy_options_take_up(o, fresh);
+    } else {
+        cb_config_refuse(&error);
+    }
+    cb_buf_fini(&error);
+    cb_free(fresh);
+    cb_pending_reloaded(&p->pending);
+    engine_set_job_size_max(p->cluster.engine, (uint32_t)o->job_size_max);
+    engine_set_early_delete(p->cluster.engine, o->early_delete);
+    if (p->migrate != NULL) {
+        migrate_set_job_size_max(p->migrate, (uint32_t)o->job_size_max);
+    }
+    proxy_tls_reload_cluster(&p->tls, &o->tls);
+}
+
 /* ---- events of the loop ---- */
 
 static void on_signal(void *ctx, int number)
 {
     struct proxy *p = ctx;
     if (number == SIGHUP) {
-        proxy_options_reload(p->options);
-        cb_pending_reloaded(&p->pending);
-        engine_set_job_size_max(p->cluster.engine, (uint32_t)p->options->job_size_max);
-        engine_set_early_delete(p->cluster.engine, p->options->early_delete);
-        if (p->migrate != NULL) {
-            migrate_set_job_size_max(p->migrate, (uint32_t)p->options->job_size_max);
-        }
-        proxy_tls_reload(&p->tls, &p->options->tls, &p->options->client_tls);
+        reload(p);
     } else if (number == SIGUSR1) {
         engine_drain(p->cluster.engine);
         cb_log(CB_LOG_INFO, "proxy.drains", "effect=\"puts fail with DRAINING\"");
@@ -98,10 +150,14 @@ static void on_signal(void *ctx, int number)
 static void on_tick(void *ctx)
 {
     struct proxy *p = ctx;
-    if (p->leave.phase != PROXY_GONE) {
-        proxy_tls_tick(&p->tls, cb_clock_wall_ns(p->clock) / CB_NS_PER_S);
-        server_tick(p->server);
+    if (p->leave.phase == PROXY_GONE) {
+        return;
     }
+    if (p->options->client_tls.cert == NULL && !server_uses_tls(p->server)) {
+        proxy_tls_close_clients(&p->tls);
+    }
+    proxy_tls_tick(&p->tls, cb_clock_wall_ns(p->clock) / CB_NS_PER_S);
+    server_tick(p->server);
 }
 
 static void set_timer(struct proxy *p)
@@ -171,7 +227,7 @@ static void open_monitor(struct proxy *p)
         .n_nodes = p->options->n_nodes,
         .clients_max = clients_max(p->options),
         .tls = p->tls.cluster,
-        .client_tls = p->tls.clients,
+        .client_tls = &p->tls.clients,
         .pending = &p->pending,
         .job_size_max = &p->options->job_size_max,
         .migrate_from = p->options->migrate_from,
@@ -206,16 +262,7 @@ static void open_server(struct proxy *p)
         cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(&error),
                (const char *)cb_buf_span(&error).ptr);
     }
-    const struct proxy_listen_config config = {
-        .addresses = o->addresses,
-        .n_addresses = o->n_addresses,
-        .n_plain = o->listen.len,
-        .namespaces = o->namespaces,
-        .n_namespaces = o->namespaces_given.len,
-        .tls = p->tls.clients,
-        .default_port = (uint16_t)o->port,
-    };
-    proxy_listen_open(&p->listen, p->server, &config);
+    proxy_listen_open(&p->listen, p->server, o, p->tls.clients);
 }
 
 static void on_cluster_changed(void *ctx)
@@ -251,10 +298,13 @@ static void serve(struct proxy *p)
     const struct proxy_loop_callbacks callbacks = {
         .ctx = p,
         .end_turn = end_turn,
-        .tick = p->tls.cluster != NULL || p->tls.clients != NULL ? on_tick : NULL,
+        .tick = on_tick,
         .signal = on_signal,
     };
     proxy_loop_start(&p->loop, &callbacks);
+    if (p->tls.cluster != NULL || p->tls.clients != NULL) {
+        proxy_loop_start_ticks(&p->loop);
+    }
     if (p->options->migrate_from != NULL) {
         p->migrate = migrate_start(p->options->migrate_from, (uint32_t)p->options->job_size_max);
         server_set_relay(p->server, migrate_adopt, p->migrate);
@@ -265,6 +315,7 @@ static void serve(struct proxy *p)
         .listen = &p->listen,
         .server = p->server,
         .engine = p->cluster.engine,
+        .generated_name = p->options->name == NULL ? p->identity.name : NULL,
         .is_migrating = p->migrate != NULL,
         .serves_until_finished = cb_installation_own() == CB_INSTALLATION_SERVE,
     };
@@ -307,6 +358,7 @@ void proxy_run(struct proxy_options *options)
     }
     engine_destroy(p->cluster.engine);
     proxy_tls_close(&p->tls);
+    proxy_listen_fini(&p->listen);
     proxy_identity_fini(&p->identity);
     cb_free(p);
 }

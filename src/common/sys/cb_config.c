@@ -361,6 +361,9 @@ static size_t size_of(const struct cb_option *o)
     if (is_string(o)) {
         return sizeof(const char *);
     }
+    if (o->kind == CB_OPTION_LIST) {
+        return sizeof(struct cb_option_list);
+    }
     return o->kind == CB_OPTION_FLAG ? sizeof(bool) : sizeof(uint64_t);
 }
 
@@ -393,16 +396,25 @@ bool cb_config_differs(const struct cb_option *o,
     return is_key(o) && !same_value(o, (const char *)a + o->offset, (const char *)b + o->offset);
 }
 
+/* A string of the file moves with the text. Others are defaults or arguments, and stay. */
+static void move_string(const char **string, struct cb_config *to, const struct cb_config *from)
+{
+    uintptr_t place = (uintptr_t)*string - (uintptr_t)from->text;
+    *string = place < sizeof from->text ? to->reloaded_text + place : *string;
+}
+
 static void
 copy_value(const struct cb_option *o, struct cb_config *to, const struct cb_config *from)
 {
     void *value = (char *)to + o->offset;
-    CB_ASSERT(o->kind != CB_OPTION_LIST);
     memcpy(value, (const char *)from + o->offset, size_of(o));
     if (is_string(o)) {
-        const char **string = value;
-        uintptr_t place = (uintptr_t)*string - (uintptr_t)from->text;
-        *string = place < sizeof from->text ? to->reloaded_text + place : *string;
+        move_string(value, to, from);
+    } else if (o->kind == CB_OPTION_LIST) {
+        struct cb_option_list *list = value;
+        for (size_t i = 0; i < list->len; i++) {
+            move_string(&list->items[i], to, from);
+        }
     }
 }
 

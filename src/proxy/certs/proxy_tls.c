@@ -27,19 +27,27 @@ void proxy_tls_tick(struct proxy_tls *p, uint64_t now_s)
     }
 }
 
-static void reload(struct tls *tls, const struct tls_config *config)
+void proxy_tls_reload_cluster(struct proxy_tls *p, const struct tls_config *config)
 {
     struct cb_buf error = CB_BUF_NULL;
-    if (!tls_reload(tls, config, &error)) {
+    if (!tls_reload(p->cluster, config, &error)) {
         cb_config_refuse(&error);
     }
     cb_buf_fini(&error);
 }
 
-void proxy_tls_reload(struct proxy_tls *p,
-                      const struct tls_config *cluster,
-                      const struct tls_config *clients)
+bool proxy_tls_reload_clients(struct proxy_tls *p,
+                              const struct tls_config *config,
+                              struct cb_buf *error)
 {
-    reload(p->cluster, cluster);
-    reload(p->clients, clients);
+    if (p->clients == NULL) {
+        return tls_open(&p->clients, config, TLS_ROLE_NONE, error);
+    }
+    return config->cert == NULL || tls_reload(p->clients, config, error);
+}
+
+void proxy_tls_close_clients(struct proxy_tls *p)
+{
+    tls_close(p->clients);
+    p->clients = NULL;
 }

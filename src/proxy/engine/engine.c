@@ -2,6 +2,7 @@
 
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "proxy/engine/engine_handover.h"
 #include "proxy/engine/engine_internal.h"
 
 static void copy_config(struct engine *e, const struct engine_config *config)
@@ -48,6 +49,13 @@ engine_create(const struct engine_config *config, const struct engine_ops *ops, 
     engine_cluster_init(e);
     engine_link_init(e);
     return e;
+}
+
+void engine_set_name(struct engine *e, const char *name)
+{
+    CB_ASSERT(e->link.attach_number == 0);
+    free_const(e->config.name);
+    e->config.name = cb_strdup(name);
 }
 
 void engine_destroy(struct engine *e)

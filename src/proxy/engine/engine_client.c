@@ -151,7 +151,7 @@ static void close_if_done(struct engine_client *c, bool all_taken)
     }
     /* What only looks for a job (a read) has its answer soon. A half-close also ends the wait of a
      * worker that must get no further job, and lets it finish those that it has. */
-    bool must_end_wait = c->waits && c->n_reads == 0 && (c->eof || c->engine->withholds_jobs);
+    bool must_end_wait = c->waits && c->n_reads == 0 && (c->eof || c->gets_no_jobs);
     if (!c->half_closed && (must_end_wait || (c->eof && engine_receipt_is_open(c)))) {
         c->half_closed = true;
         (void)engine_request_op(c, CB_OP_CONN_HALF_CLOSE);
@@ -172,7 +172,7 @@ static void pace_reading(struct engine_client *c)
 static void after_input(struct engine_client *c)
 {
     /* Only a close takes a waiting reserve back from the cluster. */
-    if (c->engine->withholds_jobs && engine_client_only_waits(c)) {
+    if (c->gets_no_jobs && engine_client_only_waits(c)) {
         engine_client_abort(c, true);
         return;
     }
@@ -247,6 +247,7 @@ struct engine_client *engine_client_add(struct engine *e, void *user, uint64_t c
     c->engine = e;
     c->user = user;
     c->conn = conn;
+    c->gets_no_jobs = e->withholds_jobs;
     cb_list_push_back(&e->clients, &c->link);
     cb_list_init(&c->blocked);
     cb_list_init(&c->scope.waiting);

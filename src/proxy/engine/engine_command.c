@@ -61,7 +61,7 @@ static bool lists_own_tubes(const struct engine_client *c, const struct bs_comma
 
 static bool is_withheld(const struct engine_client *c, enum bs_op op)
 {
-    return c->engine->withholds_jobs &&
+    return c->gets_no_jobs &&
            (op == BS_OP_RESERVE || op == BS_OP_RESERVE_WITH_TIMEOUT || op == BS_OP_RESERVE_JOB);
 }
 

@@ -58,7 +58,7 @@ bool engine_client_is_idle(const struct engine_client *c)
 
 bool engine_client_is_between_commands(const struct engine_client *c)
 {
-    if (c->engine->withholds_jobs && c->held != NULL && c->n_slots == 0 && c->out_pending == 0) {
+    if (c->gets_no_jobs && c->held != NULL && c->n_slots == 0 && c->out_pending == 0) {
         return true; /* its reserve will never run */
     }
     bool awaits = c->n_slots > 0 || c->held != NULL || c->out_pending > 0;
@@ -84,13 +84,26 @@ bool engine_client_would_reserve(const struct engine_client *c, struct cb_span i
            memcmp(input.ptr, name.ptr, name.len) == 0;
 }
 
+static void withhold_jobs(struct engine_client *c)
+{
+    c->gets_no_jobs = true;
+    engine_client_run(c);
+}
+
 void engine_withhold_jobs(struct engine *e)
 {
     e->withholds_jobs = true;
     CB_LIST_FOREACH(it, &e->clients)
     {
-        engine_client_run(CB_CONTAINER(it, struct engine_client, link));
+        withhold_jobs(CB_CONTAINER(it, struct engine_client, link));
     }
+}
+
+void engine_client_drain(struct engine_client *c, uint64_t now_ns)
+{
+    c->engine->now_ns = now_ns;
+    engine_client_unlimit(c); /* its replacement must be able to connect */
+    withhold_jobs(c);
 }
 
 bool engine_has_jobs(const struct engine *e)
@@ -199,6 +212,14 @@ bool engine_save_draining(const struct engine *e, struct cb_buf *out)
         cb_put_u32(out, DRAINING);
     }
     return e->draining;
+}
+
+struct cb_span engine_saved_name(struct cb_span saved)
+{
+    struct cb_reader in;
+    cb_reader_init(&in, saved);
+    (void)cb_get_u32(&in);
+    return cb_get_bytes(&in, CB_PROXY_NAME_MAX);
 }
 
 bool engine_restore(struct engine *e, struct cb_reader *in)

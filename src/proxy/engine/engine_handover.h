@@ -30,6 +30,8 @@ bool engine_client_would_reserve(const struct engine_client *c, struct cb_span i
  * reserve is closed, and its later reserves stay unanswered. Polls, and the reserves of a client
  * that has a job to finish, find nothing. */
 void engine_withhold_jobs(struct engine *e);
+/* Does the same for one client, which no longer counts for max-clients. */
+void engine_client_drain(struct engine_client *c, uint64_t now_ns);
 /* Returns whether any client may have a job reserved. */
 bool engine_has_jobs(const struct engine *e);
 
@@ -47,12 +49,19 @@ void engine_client_save(const struct engine_client *c,
 /* Saves only that puts are refused (engine_drain). Returns false if they are accepted. */
 bool engine_save_draining(const struct engine *e, struct cb_buf *out);
 
+/* Returns the name of the proxy that saved these bytes. It is empty if they have none. */
+struct cb_span engine_saved_name(struct cb_span saved);
+/* Renames an engine that has done nothing yet. */
+void engine_set_name(struct engine *e, const char *name);
 /* Restores into an engine that has done nothing yet. Returns false if the bytes have another layout
  * or belong to a proxy with another name; only the refusal of puts is restored then. */
 CB_MUST_USE bool engine_restore(struct engine *e, struct cb_reader *in);
 /* As engine_client_connected, and may call back at once. NULL: the bytes are damaged. */
 struct engine_client *engine_client_restore(struct engine *e, void *user, struct cb_reader *in);
-/* Counts a restored client for the max-clients that its listener has now. `scope` may be NULL. */
+/* Counts a restored client for the max-clients that its listener has now. */
 void engine_client_limit(struct engine_client *c, const struct bs_scope *scope);
+/* Gives a client new permissions and limits. Returns false and changes nothing if the namespace
+ * differs, or if the client could not finish a job that it holds or has requested. */
+CB_MUST_USE bool engine_client_change_scope(struct engine_client *c, const struct bs_scope *scope);
 
 #endif

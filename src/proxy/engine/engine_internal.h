@@ -168,6 +168,7 @@ struct engine_client {
     struct engine_overtaking overtaking;
     char peer[CB_PEER_MAX + 1];
     bool is_dismissed;   /* the proxy closes it; it has not left by itself */
+    bool gets_no_jobs;   /* see engine_withhold_jobs */
     bool is_known;       /* to the cluster, by a request or a note */
     bool is_worker;      /* the same: it has asked for jobs */
     bool looks_for_jobs; /* that is not known: it is one of engine.conns.workers */

@@ -46,7 +46,7 @@ bool engine_admits(struct engine *e, const struct bs_scope *scope)
 
 void engine_client_limit(struct engine_client *c, const struct bs_scope *scope)
 {
-    if (scope != NULL && scope->clients_max != 0 && c->scope.ns != NULL && !c->eof) {
+    if (scope->clients_max != 0 && c->scope.ns != NULL && !c->eof) {
         c->scope.is_limited = true;
         c->scope.ns->limited_clients++;
     }
@@ -161,6 +161,27 @@ void engine_namespaces_tick(struct engine *e)
             engine_client_abort(c, true);
         }
     }
+}
+
+/* ---- a reload ---- */
+
+static bool may_get_job(const struct engine_client *c)
+{
+    return c->big || c->held != NULL || c->ahead.left > 0 || c->overtaking.n_deferred > 0;
+}
+
+bool engine_client_change_scope(struct engine_client *c, const struct bs_scope *scope)
+{
+    bool loses_work = (c->scope.may & ~scope->may & BS_MAY_WORK) != 0;
+    if (strcmp(c->scope.ns != NULL ? c->scope.ns->name : "", scope->name) != 0 ||
+        (loses_work && (engine_client_has_job(c) || may_get_job(c)))) {
+        return false;
+    }
+    c->scope.may = scope->may;
+    c->scope.put_rate = scope->put_rate;
+    engine_client_unlimit(c);
+    engine_client_limit(c, scope);
+    return true;
 }
 
 /* ---- commands and replies ---- */

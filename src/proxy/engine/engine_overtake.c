@@ -92,7 +92,7 @@ void engine_overtake_resume(struct engine_client *c)
 {
     struct engine_overtaking *o = &c->overtaking;
     struct engine_slot *s = engine_overtake_take_deferred(c);
-    if (c->engine->withholds_jobs) {
+    if (c->gets_no_jobs) {
         engine_answer_word(c, s, BS_REPLY_TIMED_OUT);
         return;
     }

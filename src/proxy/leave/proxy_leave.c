@@ -118,7 +118,7 @@ static void end_draining(struct proxy_leave *p)
     }
     enter(p, PROXY_QUIESCING, QUIESCE_PATIENCE_NS);
     server_stop_listening(p->server);
-    server_close_tls(p->server);
+    server_prepare_save(p->server);
     engine_quiesce(p->engine, cb_clock_boottime_ns(p->clock));
 }
 
@@ -145,7 +145,7 @@ bool proxy_leave_step(struct proxy_leave *p)
 {
     enum proxy_phase was = p->phase;
     bool is_late = was != PROXY_SERVING && cb_clock_boottime_ns(p->clock) >= p->phase_ends_ns;
-    if (was == PROXY_FINISHING && (is_late || !server_has_tls_jobs(p->server))) {
+    if (was == PROXY_FINISHING && (is_late || !server_has_jobs_to_finish(p->server))) {
         enter(p, PROXY_DRAINING, LAST_COMMANDS_NS);
         server_drain(p->server, SERVER_DRAIN_TLS);
     } else if (was == PROXY_WITHHOLDING && (is_late || !engine_has_jobs(p->engine))) {
@@ -167,9 +167,26 @@ bool proxy_leave_step(struct proxy_leave *p)
 
 /* ---- the new process ---- */
 
+/* A generated name ends with "@" and the first listener. A reload can have replaced a namespace's
+ * listener since the previous process started, and that must not cost the other clients. */
+static void inherit_name(struct proxy_leave *p, struct cb_span previous)
+{
+    char *name = p->generated_name;
+    if (name == NULL || !p->listen->ports.items[0].is_namespace) {
+        return;
+    }
+    size_t len = strcspn(name, "@") + 1;
+    if (previous.len > len && memcmp(previous.ptr, name, len) == 0) {
+        memcpy(name, previous.ptr, previous.len);
+        name[previous.len] = '\0';
+        engine_set_name(p->engine, name);
+    }
+}
+
 static void restore(struct proxy_leave *p, const struct cb_parcel *parcel)
 {
     struct cb_reader in;
+    inherit_name(p, engine_saved_name(cb_buf_span(&parcel->bytes)));
     cb_reader_init(&in, cb_buf_span(&parcel->bytes));
     bool fits = engine_restore(p->engine, &in);
     for (size_t i = 0; i < parcel->n_fds; i++) {

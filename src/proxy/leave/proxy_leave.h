@@ -25,6 +25,7 @@ struct proxy_leave {
     const struct proxy_listen *listen;
     struct server *server;
     struct engine *engine;
+    char *generated_name; /* of CB_PROXY_NAME_MAX + 1 bytes; NULL if the operator chose the name */
     bool is_migrating;
     bool serves_until_finished; /* a stop accepts clients until no worker has a job */
     /* Zero at first. */

@@ -72,10 +72,12 @@ void proxy_loop_start(struct proxy_loop *p, const struct proxy_loop_callbacks *c
     p->prepare.data = p->check.data = p->timer.data = p->ticker.data = p;
     (void)uv_prepare_start(&p->prepare, on_prepare);
     (void)uv_check_start(&p->check, on_check);
-    if (callbacks->tick != NULL) {
-        (void)uv_timer_start(&p->ticker, on_tick, 0, TICK_MS);
-    }
     catch_signals(p);
+}
+
+void proxy_loop_start_ticks(struct proxy_loop *p)
+{
+    (void)uv_timer_start(&p->ticker, on_tick, 0, TICK_MS); /* fails only while closing */
 }
 
 void proxy_loop_wake_at(struct proxy_loop *p, uint64_t wake_ns, uint64_t now_ns)

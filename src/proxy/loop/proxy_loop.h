@@ -15,7 +15,7 @@
 struct proxy_loop_callbacks {
     void *ctx;
     void (*end_turn)(void *ctx);
-    void (*tick)(void *ctx);               /* once a second; may be NULL */
+    void (*tick)(void *ctx);               /* see proxy_loop_start_ticks */
     void (*signal)(void *ctx, int number); /* TERM, INT, USR1, USR2 or HUP */
 };
 
@@ -33,6 +33,8 @@ struct proxy_loop {
 
 void proxy_loop_init(struct proxy_loop *p);
 void proxy_loop_start(struct proxy_loop *p, const struct proxy_loop_callbacks *callbacks);
+/* Calls `tick` in the next turn, and then once a second. */
+void proxy_loop_start_ticks(struct proxy_loop *p);
 /* Schedules a turn at `wake_ns`, in place of the one scheduled before. */
 void proxy_loop_wake_at(struct proxy_loop *p, uint64_t wake_ns, uint64_t now_ns);
 /* Runs until proxy_loop_stop was called and all other handles are closed, then closes the loop. */

@@ -31,12 +31,12 @@ static uint64_t earlier(uint64_t a, uint64_t b)
 
 static uint64_t first_expiry_s(const struct monitor_config *c)
 {
-    return earlier(tls_expires_s(c->tls), tls_expires_s(c->client_tls));
+    return earlier(tls_expires_s(c->tls), tls_expires_s(*c->client_tls));
 }
 
 static uint64_t first_renewal_s(const struct monitor_config *c)
 {
-    return earlier(tls_renew_by_s(c->tls), tls_renew_by_s(c->client_tls));
+    return earlier(tls_renew_by_s(c->tls), tls_renew_by_s(*c->client_tls));
 }
 
 void monitor_update_profile(struct monitor *m)
@@ -57,7 +57,7 @@ void monitor_update_profile(struct monitor *m)
         .max_job_size = *c->job_size_max,
     };
     cb_pending_note_tls(&profile.pending, tls_rejection(c->tls));
-    cb_pending_note_tls(&profile.pending, tls_rejection(c->client_tls));
+    cb_pending_note_tls(&profile.pending, tls_rejection(*c->client_tls));
     (void)snprintf(profile.tls_mode, sizeof(profile.tls_mode), "%s", tls_mode_text(c->tls));
     (void)snprintf(profile.migrate_from, sizeof(profile.migrate_from), "%s",
                    c->migrate_from != NULL ? c->migrate_from : "");

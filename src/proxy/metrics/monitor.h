@@ -21,7 +21,8 @@ struct monitor_config {
     const char *const *nodes; /* as the operator gave them */
     uint32_t n_nodes;
     uint32_t clients_max;
-    const struct tls *tls, *client_tls; /* either may be NULL */
+    const struct tls *tls;         /* may be NULL */
+    struct tls *const *client_tls; /* a reload can set or clear the pointer */
     struct cb_pending_watch *pending;
     const uint64_t *job_size_max;                                  /* a reload changes it */
     const char *migrate_from;                                      /* may be NULL */

@@ -58,6 +58,7 @@ static const struct cb_option table[] = {
     {.long_name = "namespace",
      .kind = CB_OPTION_LIST,
      .arg = "NAME=ADDR",
+     .reloads = true,
      .offset = AT(namespaces_given),
      .help = "serve only the namespace NAME on ADDR:PORT, unix:PATH or fd:SOCKET; may be repeated, "
              "and --listen then has no default. These settings can follow, each after a comma: "
@@ -96,9 +97,9 @@ static const struct cb_option table[] = {
      .max = 3600 * CB_NS_PER_S,
      .reloads = true,
      .offset = AT(drain_timeout_ns),
-     .help = "at shutdown, wait up to TIME for each client to finish its reserved jobs and "
+     .help = "before closing a client, wait up to TIME for it to finish its reserved jobs and "
              "commands (default: 0 for a stop, or 8s in coolbeans serve; " RESTART_DRAIN
-             " for a restart, which closes only TLS clients)"},
+             " for a reload, and for a restart, which closes only TLS clients)"},
     {.long_name = "early-delete",
      .kind = CB_OPTION_FLAG,
      .reloads = true,
@@ -388,16 +389,23 @@ proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_bu
     return CB_OPTIONS_OK;
 }
 
-void proxy_options_reload(struct proxy_options *o)
+bool proxy_options_parse_again(const struct proxy_options *o,
+                               struct proxy_options *fresh,
+                               struct cb_buf *error)
 {
-    struct proxy_options *fresh = cb_calloc(1, sizeof *fresh);
-    struct cb_buf error = CB_BUF_NULL;
-    if (proxy_options_parse(fresh, o->config.argc, o->config.argv, &error) == CB_OPTIONS_OK) {
-        cb_config_set_log_level(&fresh->config, fresh->verbose > 0);
-        cb_config_take_up(&spec, &o->config, &fresh->config);
-    } else {
-        cb_config_refuse(&error);
+    if (proxy_options_parse(fresh, o->config.argc, o->config.argv, error) != CB_OPTIONS_OK) {
+        return false;
     }
-    cb_buf_fini(&error);
-    cb_free(fresh);
+    if (o->migrate_from != NULL && fresh->namespaces_given.len > 0) {
+        cb_buf_append_str(error, "--namespace: this proxy still has --migrate-from; restart it");
+        return false;
+    }
+    return true;
+}
+
+void proxy_options_take_up(struct proxy_options *o, const struct proxy_options *fresh)
+{
+    cb_config_set_log_level(&fresh->config, fresh->verbose > 0);
+    cb_config_take_up(&spec, &o->config, &fresh->config);
+    memcpy(o->namespaces, fresh->namespaces, sizeof o->namespaces);
 }

@@ -67,8 +67,12 @@ struct proxy_options {
 CB_MUST_USE enum cb_options_result
 proxy_options_parse(struct proxy_options *o, int argc, char **argv, struct cb_buf *text);
 
-/* For SIGHUP: reads the file again, sets the level of the log and changes the reloadable options in
- * `o`, which the caller puts into effect. A file that will not do changes nothing. Logs either. */
-void proxy_options_reload(struct proxy_options *o);
+/* For a reload: parses the flags of `o` and the present file into the zeroed `fresh`. Returns false
+ * if they are invalid. */
+CB_MUST_USE bool proxy_options_parse_again(const struct proxy_options *o,
+                                           struct proxy_options *fresh,
+                                           struct cb_buf *error);
+/* Sets the log level, copies the reloadable options to `o`, and logs which have changed. */
+void proxy_options_take_up(struct proxy_options *o, const struct proxy_options *fresh);
 
 #endif

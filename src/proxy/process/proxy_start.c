@@ -42,3 +42,11 @@ void proxy_start_announce(struct cb_span addresses, const char *ready)
     }
     cb_service_notify("READY=1");
 }
+
+void proxy_start_update_ready_file(struct cb_span addresses, const char *ready)
+{
+    int err = ready != NULL ? cb_file_replace(ready, addresses) : 0;
+    if (err != 0) {
+        cb_log(CB_LOG_WARN, "proxy.ready_file", "file=\"%s\" err=\"%s\"", ready, strerror(err));
+    }
+}

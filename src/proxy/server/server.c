@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "common/base/cb_mem.h"
-#include "common/sys/cb_listen.h"
 #include "common/sys/cb_log.h"
 #include "proxy/server/server_internal.h"
 
@@ -17,6 +16,7 @@ struct server *server_create(uv_loop_t *loop, const struct cb_clock *clock, uint
     cb_list_init(&s->conns);
     cb_list_init(&s->dirty);
     cb_list_init(&s->handshakes);
+    cb_list_init(&s->draining);
     return s;
 }
 
@@ -73,6 +73,8 @@ static bool adopt(struct server_listener *l, int fd)
     return e == 0;
 }
 
+static void start(struct server_listener *l);
+
 bool server_listen_fd(struct server *s, int fd, struct server_port port, struct cb_buf *error)
 {
     struct server_listener *l = cb_calloc(1, sizeof *l);
@@ -89,38 +91,11 @@ bool server_listen_fd(struct server *s, int fd, struct server_port port, struct 
         return false;
     }
     cb_list_push_back(&s->listeners, &l->link);
-    return true;
-}
-
-bool server_listen(struct server *s,
-                   const struct cb_addr *address,
-                   struct server_port port,
-                   struct cb_buf *error)
-{
-    struct cb_listen sockets;
-    if (cb_listen_open(&sockets, address, SERVER_BACKLOG, error) != CB_LISTEN_OK) {
-        return false;
-    }
-    for (size_t i = 0; i < sockets.count; i++) {
-        if (!server_listen_fd(s, sockets.fds[i], port, error)) {
-            return false; /* the process ends */
-        }
+    if (s->engine != NULL) {
+        start(l);
+        cb_log(CB_LOG_INFO, "proxy.listens", "address=\"%s\"", l->address);
     }
     return true;
-}
-
-size_t
-server_listeners_get(const struct server *s, uint64_t key, int out[static CB_LINK_LISTENERS_MAX])
-{
-    size_t count = 0;
-    CB_LIST_FOREACH(it, &s->listeners)
-    {
-        const struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
-        if (l->port.key == key && count < CB_LINK_LISTENERS_MAX) {
-            out[count++] = server_handle_fd(&l->h);
-        }
-    }
-    return count;
 }
 
 void server_addresses(const struct server *s, struct cb_buf *out)
@@ -167,21 +142,31 @@ static void on_feed(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     }
 }
 
+void server_listener_reserve(const struct server_listener *l)
+{
+    struct bs_scope scope = l->port.scope;
+    scope.clients_max = 0; /* no client is refused here, so none may be counted */
+    if (scope.name[0] != '\0') {
+        (void)engine_admits(l->server->engine, &scope);
+    }
+}
+
+static void start(struct server_listener *l)
+{
+    server_listener_reserve(l);
+    int e = l->is_feed ? uv_read_start(&l->h.stream, on_feed_alloc, on_feed)
+                       : uv_listen(&l->h.stream, SERVER_BACKLOG, on_connection);
+    if (e != 0) {
+        cb_die("cannot accept clients on %s: %s", l->address, uv_strerror(e));
+    }
+}
+
 void server_start(struct server *s, struct engine *engine)
 {
     s->engine = engine;
     CB_LIST_FOREACH(it, &s->listeners)
     {
-        struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
-        if (l->port.scope != NULL && l->port.scope->name[0] != '\0') {
-            /* This adds the namespace, before certificates can use up the limit of namespaces. */
-            (void)engine_admits(engine, l->port.scope);
-        }
-        int e = l->is_feed ? uv_read_start(&l->h.stream, on_feed_alloc, on_feed)
-                           : uv_listen(&l->h.stream, SERVER_BACKLOG, on_connection);
-        if (e != 0) {
-            cb_die("cannot accept clients on %s: %s", l->address, uv_strerror(e));
-        }
+        start(CB_CONTAINER(it, struct server_listener, link));
     }
 }
 

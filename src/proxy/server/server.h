@@ -28,11 +28,12 @@ struct server;
 
 /* What the listeners of one address have in common. */
 struct server_port {
-    uint64_t key;                 /* the same in the next process, if that has this port too */
-    struct tls *tls;              /* NULL: none; else it outlives the server */
-    const struct bs_scope *scope; /* NULL: an ordinary listener; else it outlives the server */
+    uint64_t key;          /* the same in the next process, if that has this port too */
+    struct tls *tls;       /* NULL: none; else it stays open while server_uses_tls */
+    struct bs_scope scope; /* zeroed for an ordinary listener */
 };
 
+#define SERVER_BACKLOG 1024 /* beanstalkd's */
 #define SERVER_PORT_PLAIN ((struct server_port){0})
 
 struct server_counters {
@@ -45,18 +46,17 @@ struct server *server_create(uv_loop_t *loop, const struct cb_clock *clock, uint
 /* Batches the replies through io_uring, if the kernel allows it. Call it at most once. */
 void server_use_io_uring(struct server *s);
 
-/* Binds and listens, as cb_listen.h says; clients are accepted from server_start on. On failure
- * `error` gets one sentence, and the server is of no use. */
-CB_MUST_USE bool server_listen(struct server *s,
-                               const struct cb_addr *address,
-                               struct server_port port,
-                               struct cb_buf *error);
-/* A socket that listens already, from the service manager. */
+/* Takes a socket that listens already. Clients are accepted from server_start on. */
 CB_MUST_USE bool
 server_listen_fd(struct server *s, int fd, struct server_port port, struct cb_buf *error);
-/* The descriptors that listen for that port, and their number. */
-size_t
-server_listeners_get(const struct server *s, uint64_t key, int out[static CB_LINK_LISTENERS_MAX]);
+/* Gives the listener with that descriptor other settings, and applies them to its clients. A client
+ * that cannot take them is drained: it gets no more jobs, and is closed when it has finished those
+ * that it holds, or after `timeout_ns`. */
+void server_change_listener(struct server *s, int fd, struct server_port port, uint64_t timeout_ns);
+/* Closes the listener with that descriptor, and drains its clients in the same way. */
+void server_remove_listener(struct server *s, int fd, uint64_t timeout_ns);
+/* Returns whether a listener or a connection uses TLS. */
+bool server_uses_tls(const struct server *s);
 /* Where clients connect, one line for each listener, as bound. */
 void server_addresses(const struct server *s, struct cb_buf *out);
 
@@ -66,7 +66,7 @@ void server_set_relay(struct server *s, int (*adopt)(void *data, int client), vo
 void server_start(struct server *s, struct engine *engine);
 /* At the end of a turn of the loop: writes answers, closes what is to be closed. */
 void server_flush(struct server *s);
-/* About once a second, where there is TLS: ends handshakes that take too long. */
+/* Closes handshakes and drained clients that have timed out. Call it about once a second. */
 void server_tick(struct server *s);
 /* Accepts no more. */
 void server_stop_listening(struct server *s);
@@ -78,8 +78,8 @@ struct server_counters server_counters(const struct server *s);
 /* Lets TLS workers finish their jobs and keeps them from starting others. All other commands are
  * still served, also on new connections. */
 void server_retire_tls_workers(struct server *s);
-/* Returns whether a TLS client has a job reserved. */
-bool server_has_tls_jobs(const struct server *s);
+/* Returns whether a TLS client has a job reserved, or a reload is still draining a client. */
+bool server_has_jobs_to_finish(const struct server *s);
 
 enum server_drain {
     SERVER_DRAIN_NONE,
@@ -91,8 +91,9 @@ enum server_drain {
 void server_drain(struct server *s, enum server_drain whom);
 /* How many of them are left. */
 uint32_t server_count_draining(const struct server *s);
-void server_close_tls(struct server *s);
-/* Adds each connection's descriptor and state, after server_close_tls and engine_save. */
+/* Closes the clients that cannot be handed over: those with TLS, and those that a reload drains. */
+void server_prepare_save(struct server *s);
+/* Adds each connection's descriptor and state, after server_prepare_save and engine_save. */
 void server_save(const struct server *s, struct cb_parcel *out);
 /* Takes `fd` as the next of them, after engine_restore. False: the bytes are damaged. */
 CB_MUST_USE bool server_restore(struct server *s, int fd, struct cb_reader *in);

@@ -44,9 +44,18 @@ void server_conn_close(struct server_conn *c)
     cb_list_remove(&c->dirty);
     cb_list_remove(&c->link);
     cb_list_remove(&c->handshake);
+    cb_list_remove(&c->draining);
     c->server->n_conns--;
     c->server->n_tls_conns -= c->tls != NULL;
     uv_close(&c->h.handle, on_handle_closed);
+}
+
+void server_conn_dismiss(struct server_conn *c)
+{
+    if (c->client != NULL) {
+        engine_client_dismiss(c->client);
+    }
+    server_conn_close(c);
 }
 
 /* ---- reading ---- */
@@ -92,6 +101,7 @@ struct server_conn *server_conn_create(struct server *s, bool is_unix)
     cb_list_init(&c->link);
     cb_list_init(&c->dirty);
     cb_list_init(&c->handshake);
+    cb_list_init(&c->draining);
     int e = is_unix ? uv_pipe_init(s->loop, &c->h.pipe, 0) : uv_tcp_init(s->loop, &c->h.tcp);
     CB_ASSERT(e == 0);
     c->h.handle.data = c;
@@ -99,9 +109,12 @@ struct server_conn *server_conn_create(struct server *s, bool is_unix)
     return c;
 }
 
-void server_conn_begin(struct server_conn *c, uint64_t port_key)
+void server_conn_begin(struct server_conn *c, const struct server_listener *l)
 {
-    c->port_key = port_key;
+    if (l != NULL) {
+        c->port = l->port;
+        c->listener_fd = server_handle_fd(&l->h);
+    }
     c->server->n_conns++;
     cb_list_push_back(&c->server->conns, &c->link);
     start_reading(c);
@@ -132,7 +145,7 @@ static struct server_conn *through_relay(struct server_conn *accepted)
 void server_conn_connect(struct server_conn *c, const struct bs_scope *scope)
 {
     char peer[CB_ADDRESS_MAX];
-    if (scope != NULL && !engine_admits(c->server->engine, scope)) {
+    if (scope->may != 0 && !engine_admits(c->server->engine, scope)) {
         c->server->counters.refused++;
         cb_log(CB_LOG_WARN, "namespace.refused",
                "namespace=%s reason=\"it is at max-clients, or the proxy has %d other namespaces\"",
@@ -144,7 +157,7 @@ void server_conn_connect(struct server_conn *c, const struct bs_scope *scope)
     if (server_socket_peer(server_handle_fd(&c->h), c->h.handle.type == UV_NAMED_PIPE, peer)) {
         engine_client_set_peer(c->client, peer);
     }
-    if (scope != NULL) {
+    if (scope->may != 0) {
         engine_client_confine(c->client, scope);
     }
 }
@@ -168,13 +181,12 @@ void server_conn_accept(struct server_listener *l)
         return;
     }
     s->counters.accepted++;
-    server_conn_begin(c, l->port.key);
+    server_conn_begin(c, l);
     if (l->port.tls != NULL) {
         s->n_tls_conns++;
-        c->scope = l->port.scope;
-        server_tls_begin(c, l->port.tls);
+        server_tls_begin(c);
     } else {
-        server_conn_connect(c, l->port.scope);
+        server_conn_connect(c, &l->port.scope);
     }
 }
 

@@ -33,6 +33,9 @@ bool server_conn_is_done(const struct server_conn *c)
     if (c->server->adopt != NULL) {
         return c->close_flushed || lacks_relay(c);
     }
+    if (cb_list_is_linked(&c->draining) && engine_client_is_idle(c->client)) {
+        return true;
+    }
     return c->close_flushed ||
            (drains(c->server, c->tls != NULL) && c->client != NULL && is_drained(c));
 }
@@ -49,7 +52,7 @@ void server_retire_tls_workers(struct server *s)
     }
 }
 
-bool server_has_tls_jobs(const struct server *s)
+bool server_has_jobs_to_finish(const struct server *s)
 {
     CB_LIST_FOREACH(it, &s->conns)
     {
@@ -58,7 +61,7 @@ bool server_has_tls_jobs(const struct server *s)
             return true;
         }
     }
-    return false;
+    return cb_list_first(&s->draining) != NULL;
 }
 
 void server_drain(struct server *s, enum server_drain whom)
@@ -82,16 +85,13 @@ uint32_t server_count_draining(const struct server *s)
     return s->drain == SERVER_DRAIN_ALL ? s->n_conns : s->n_tls_conns;
 }
 
-void server_close_tls(struct server *s)
+void server_prepare_save(struct server *s)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)
     {
         struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
-        if (c->tls != NULL && c->client != NULL) {
-            engine_client_dismiss(c->client);
-        }
-        if (c->tls != NULL) {
-            server_conn_close(c);
+        if (c->tls != NULL || cb_list_is_linked(&c->draining)) {
+            server_conn_dismiss(c);
         }
     }
 }
@@ -112,19 +112,19 @@ void server_save(const struct server *s, struct cb_parcel *out)
     {
         const struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
         cb_parcel_add(out, server_handle_fd(&c->h));
-        cb_put_u64(&out->bytes, c->port_key);
+        cb_put_u64(&out->bytes, c->port.key);
         engine_client_save(c->client, unwritten(c), &out->bytes);
     }
 }
 
 /* Returns NULL if no listener has the key. */
-static const struct server_port *find_port(const struct server *s, uint64_t key)
+static const struct server_listener *find_listener(const struct server *s, uint64_t key)
 {
     CB_LIST_FOREACH(it, &s->listeners)
     {
         const struct server_listener *l = CB_CONTAINER(it, struct server_listener, link);
         if (l->port.key == key) {
-            return &l->port;
+            return l;
         }
     }
     return NULL;
@@ -135,19 +135,16 @@ bool server_restore(struct server *s, int fd, struct cb_reader *in)
     bool is_unix = uv_guess_handle(fd) == UV_NAMED_PIPE;
     struct server_conn *c = server_conn_create(s, is_unix);
     int e = is_unix ? uv_pipe_open(&c->h.pipe, fd) : uv_tcp_open(&c->h.tcp, fd);
-    server_conn_begin(c, cb_get_u64(in));
+    const struct server_listener *l = find_listener(s, cb_get_u64(in));
+    server_conn_begin(c, l);
     c->client = engine_client_restore(s->engine, c, in);
     bool ok = c->client != NULL;
-    const struct server_port *port = find_port(s, c->port_key);
     /* An operator who has closed a port, or put TLS on it, wants its clients gone. */
-    if (!ok || e != 0 || port == NULL) {
-        if (ok) {
-            engine_client_dismiss(c->client);
-        }
-        server_conn_close(c);
+    if (!ok || e != 0 || l == NULL) {
+        server_conn_dismiss(c);
     } else {
         c->is_restored = true;
-        engine_client_limit(c->client, port->scope);
+        engine_client_limit(c->client, &l->port.scope);
         server_conn_mark(c);
     }
     return ok;

@@ -7,7 +7,6 @@
 #include "proxy/server/server.h"
 #include "proxy/server/server_ring.h"
 
-#define SERVER_BACKLOG 1024    /* beanstalkd's */
 #define SERVER_READ_SIZE 65536 /* of the buffer that all connections share */
 
 union server_handle {
@@ -32,7 +31,10 @@ struct server_conn {
     struct cb_list dirty; /* in server.dirty: something is to be written or closed */
     struct server *server;
     struct engine_client *client; /* NULL during a handshake, and once it is closed */
-    uint64_t port_key;
+    struct server_port port;      /* a copy, because the listener may close first */
+    int listener_fd;              /* -1 once a reload drains it */
+    struct cb_list draining;      /* in server.draining */
+    uint64_t drained_by_ns;
     union server_handle h;
     uv_write_t write;
     struct cb_buf writing; /* what `write` sends; empty: none is under way */
@@ -43,8 +45,7 @@ struct server_conn {
     struct tls_stream *tls;   /* NULL: none, and the rest is unused */
     struct cb_list handshake; /* in server.handshakes */
     uint64_t handshake_by_ns;
-    const struct bs_scope *scope; /* as in server_port */
-    size_t encrypted_len;         /* of the answers that are in the output of `tls` */
+    size_t encrypted_len; /* of the answers that are in the output of `tls` */
     bool tls_ended;
     bool is_retired; /* its reserve, and any later input, stays unanswered until it is closed */
 };
@@ -61,6 +62,7 @@ struct server {
     bool retires_tls_workers;
     enum server_drain drain;
     struct cb_list handshakes; /* the oldest first */
+    struct cb_list draining;   /* connections that a reload closes once they are idle */
     struct cb_list listeners;
     struct cb_list conns;
     struct cb_list dirty;
@@ -101,20 +103,26 @@ size_t server_socket_unacknowledged(int fd);
 
 /* --- server_conn.c --- */
 void server_conn_accept(struct server_listener *l);
-/* Makes it a client of the engine, or closes it at a limit of `scope`, which may be NULL. */
+/* Makes it a client of the engine, or closes it at a limit of `scope`. */
 void server_conn_connect(struct server_conn *c, const struct bs_scope *scope);
 /* Its handle has no socket yet; once it has, server_conn_begin. */
 struct server_conn *server_conn_create(struct server *s, bool is_unix);
-void server_conn_begin(struct server_conn *c, uint64_t port_key);
+/* `l` is NULL for a restored client whose listener no longer exists. */
+void server_conn_begin(struct server_conn *c, const struct server_listener *l);
 /* It is to be flushed at the end of this turn. */
 void server_conn_mark(struct server_conn *c);
 void server_conn_flush(struct server_conn *c);
 /* Sends the output of several marked connections at once. They stay marked. */
 void server_conns_send(struct server *s);
 void server_conn_close(struct server_conn *c);
+/* Closes it without counting its jobs as failed. */
+void server_conn_dismiss(struct server_conn *c);
 
 /* --- server_tls.c --- */
-void server_tls_begin(struct server_conn *c, struct tls *credentials);
+void server_tls_begin(struct server_conn *c);
+/* Narrows a listener's scope by the client's certificate. Returns why that fails, or NULL. */
+const char *server_tls_narrow(const struct server_conn *c, struct bs_scope *scope);
+void server_tls_tick(struct server *s);
 void server_tls_read(struct server_conn *c, struct cb_span wire);
 /* What is to be written next; only while no write is under way. */
 struct cb_buf *server_tls_output(struct server_conn *c);
@@ -124,6 +132,8 @@ struct cb_buf *server_tls_output(struct server_conn *c);
 bool server_conn_is_done(const struct server_conn *c);
 
 /* --- server.c --- */
+/* Adds the listener's namespace, before certificates can use up the limit of namespaces. */
+void server_listener_reserve(const struct server_listener *l);
 void server_listener_close(struct server_listener *l);
 void server_handle_opened(struct server *s);
 /* Counts and logs a client that there was no room for. */

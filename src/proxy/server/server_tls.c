@@ -7,9 +7,9 @@
 /* Whoever takes longer would hold a descriptor without having shown a certificate. */
 #define HANDSHAKE_PATIENCE_NS (10 * CB_NS_PER_S)
 
-void server_tls_begin(struct server_conn *c, struct tls *credentials)
+void server_tls_begin(struct server_conn *c)
 {
-    c->tls = tls_stream_accept(credentials, TLS_ROLE_NONE);
+    c->tls = tls_stream_accept(c->port.tls, TLS_ROLE_NONE);
     c->handshake_by_ns = server_now(c->server) + HANDSHAKE_PATIENCE_NS;
     cb_list_push_back(&c->server->handshakes, &c->handshake);
 }
@@ -28,25 +28,31 @@ static void refuse(struct server_conn *c, const char *why)
     server_conn_close(c);
 }
 
-/* A certificate that names a namespace is confined on every listener, because they share one CA.
- * Returns false if the connection was closed. */
-static bool admit(struct server_conn *c)
+/* A certificate that names a namespace is confined on every listener, because they share one CA. */
+const char *server_tls_narrow(const struct server_conn *c, struct bs_scope *scope)
 {
-    struct bs_scope scope = c->scope != NULL ? *c->scope : (struct bs_scope){0};
     struct cb_buf text = CB_BUF_NULL;
     unsigned n = tls_stream_find_uri(c->tls, BS_SCOPE_SCHEME, &text);
     const char *why = NULL;
     if (n == 1) {
-        why = bs_scope_narrow(&scope, cb_buf_span(&text));
-    } else if (n > 1 || (scope.may != 0 && scope.name[0] == '\0')) {
+        why = bs_scope_narrow(scope, cb_buf_span(&text));
+    } else if (n > 1 || (scope->may != 0 && scope->name[0] == '\0')) {
         why = "the certificate needs exactly one URI " BS_SCOPE_SCHEME "NAME";
     }
     cb_buf_fini(&text);
+    return why;
+}
+
+/* Returns false if the connection was closed. */
+static bool admit(struct server_conn *c)
+{
+    struct bs_scope scope = c->port.scope;
+    const char *why = server_tls_narrow(c, &scope);
     cb_list_remove(&c->handshake);
     if (why != NULL) {
         refuse(c, why);
     } else {
-        server_conn_connect(c, scope.may != 0 ? &scope : NULL);
+        server_conn_connect(c, &scope);
     }
     return c->client != NULL;
 }
@@ -106,7 +112,18 @@ struct cb_buf *server_tls_output(struct server_conn *c)
     return wire;
 }
 
-void server_tick(struct server *s)
+bool server_uses_tls(const struct server *s)
+{
+    CB_LIST_FOREACH(it, &s->listeners)
+    {
+        if (CB_CONTAINER(it, struct server_listener, link)->port.tls != NULL) {
+            return true;
+        }
+    }
+    return s->n_tls_conns > 0;
+}
+
+void server_tls_tick(struct server *s)
 {
     CB_LIST_FOREACH_SAFE(it, tmp, &s->handshakes)
     {

@@ -30,7 +30,11 @@ static const struct cb_option table[] = {
      .arg = "N",
      .required = true,
      .offset = AT(name)},
-    {.long_name = "nodes", .kind = CB_OPTION_LIST, .arg = "A", .offset = AT(nodes)},
+    {.long_name = "nodes",
+     .kind = CB_OPTION_LIST,
+     .arg = "A",
+     .reloads = true,
+     .offset = AT(nodes)},
     {.long_name = "max-bytes",
      .kind = CB_OPTION_SIZE,
      .arg = "S",
@@ -138,11 +142,13 @@ static void a_reload_changes_only_what_may_change(CB_UNUSED void **state)
     assert_int_equal(v.bytes, 1024);
     assert_true(parse(&fresh, "name = b\ninsecure\nlog-level = warn", NULL));
     cb_config_take_up(&spec, &v.config, &fresh.config);
-    assert_true(parse(&fresh, "log-level = warn\nname = b", NULL));
+    assert_true(parse(&fresh, "log-level = warn\nname = b\nnodes = x\nnodes = y", NULL));
     cb_config_take_up(&spec, &v.config, &fresh.config);
     memset(&fresh, 0, sizeof fresh);
     assert_int_equal(v.bytes, 7);
     assert_string_equal(v.config.log_level, "warn");
+    assert_int_equal(v.nodes.len, 2);
+    assert_string_equal(v.nodes.items[1], "y");
     assert_string_equal(v.name, "a");
     assert_false(v.insecure);
 }

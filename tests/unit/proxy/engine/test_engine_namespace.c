@@ -164,6 +164,47 @@ static void a_client_can_request_its_namespace(CB_UNUSED void **state)
     rig_got(r, 1, "OK 46\r\n---\ncluster: \"0000000000000007\"\nnamespace: \"\"\n\r\n");
 }
 
+static bool change(int i, struct bs_scope scope)
+{
+    return engine_client_change_scope(r->clients[i].engine_client, &scope);
+}
+
+static void new_permissions_and_limits_apply_to_an_open_connection(CB_UNUSED void **state)
+{
+    struct bs_scope scope = {.name = "shop", .may = BS_MAY_PUT, .clients_max = 1};
+    open_shop();
+    assert_false(change(0, (struct bs_scope){.name = "blog", .may = BS_MAY_ALL}));
+    assert_true(change(0, scope));
+    rig_write(r, 0, "reserve\r\n");
+    rig_got(r, 0, "UNKNOWN_COMMAND\r\n");
+    put_many(0, 10);
+    rig_write(r, 0, "put 0 0 1 1\r\nb\r\n");
+    rig_sends(r, "body=b", "RESERVE");
+    assert_false(engine_admits(r->engine, &scope));
+    assert_true(change(0, scope));
+    scope.clients_max = 2;
+    assert_true(engine_admits(r->engine, &scope));
+}
+
+static void a_waiting_worker_cannot_lose_its_permission_to_work(CB_UNUSED void **state)
+{
+    open_shop();
+    rig_write(r, 0, "reserve\r\n");
+    assert_true(change(0, (struct bs_scope){.name = "shop", .may = BS_MAY_WORK}));
+    assert_false(change(0, (struct bs_scope){.name = "shop", .may = BS_MAY_PUT}));
+}
+
+static void draining_one_worker_leaves_the_others(CB_UNUSED void **state)
+{
+    open_shop();
+    rig_connect(r, 1);
+    rig_write(r, 0, "reserve\r\n");
+    engine_client_drain(r->clients[0].engine_client, r->now_ns);
+    assert_true(r->clients[0].close_asked);
+    rig_write(r, 1, "reserve\r\n");
+    rig_sends(r, "c2 RESERVE", "c2 CONN_DROP");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -179,6 +220,9 @@ int main(void)
         TEST(max_clients_counts_open_connections_of_limited_listeners),
         TEST(a_handover_keeps_the_scope),
         TEST(a_client_can_request_its_namespace),
+        TEST(new_permissions_and_limits_apply_to_an_open_connection),
+        TEST(a_waiting_worker_cannot_lose_its_permission_to_work),
+        TEST(draining_one_worker_leaves_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,6 +21,7 @@
 #include <cmocka.h>
 
 #include "common/base/cb_limits.h"
+#include "common/sys/cb_listen.h"
 #include "common/tls/tls_issue.h"
 
 #define CLIENTS_MAX 4
@@ -197,11 +198,21 @@ static void expect_end(struct rig *r, int fd)
     (void)close(fd);
 }
 
+static bool listen_on(struct rig *r, const struct cb_addr *a, struct server_port port)
+{
+    struct cb_listen sockets;
+    bool ok = cb_listen_open(&sockets, a, SERVER_BACKLOG, &r->error) == CB_LISTEN_OK;
+    for (size_t i = 0; i < sockets.count; i++) {
+        assert_true(server_listen_fd(r->server, sockets.fds[i], port, &r->error));
+    }
+    return ok;
+}
+
 static void start_on(struct rig *r, const char *text)
 {
     struct cb_addr a;
     assert_int_equal(cb_addr_from_host(&a, text, 0), CB_ADDR_OK);
-    if (!server_listen(r->server, &a, SERVER_PORT_PLAIN, &r->error)) {
+    if (!listen_on(r, &a, SERVER_PORT_PLAIN)) {
         fail_msg("%.*s", (int)cb_buf_len(&r->error), (const char *)cb_buf_span(&r->error).ptr);
     }
     server_start(r->server, r->engine);
@@ -211,7 +222,7 @@ static void refused(struct rig *r, const char *text, uint16_t port, const char *
 {
     struct cb_addr a;
     assert_int_equal(cb_addr_from_host(&a, text, port), CB_ADDR_OK);
-    assert_false(server_listen(r->server, &a, SERVER_PORT_PLAIN, &r->error));
+    assert_false(listen_on(r, &a, SERVER_PORT_PLAIN));
     cb_buf_append(&r->error, "", 1);
     assert_non_null(strstr((const char *)cb_buf_span(&r->error).ptr, part));
     cb_buf_clear(&r->error);
@@ -423,7 +434,7 @@ static void ends_a_handshake_that_takes_too_long(void **state)
     const struct cb_addr a = {.kind = CB_ADDR_IPV4, .host = "127.0.0.1"};
     assert_true(tls_open(&r->tls, &config, TLS_ROLE_NONE, &r->error));
     cb_buf_fini(&pem);
-    assert_true(server_listen(r->server, &a, (struct server_port){.tls = r->tls}, &r->error));
+    assert_true(listen_on(r, &a, (struct server_port){.tls = r->tls}));
     server_start(r->server, r->engine);
     int fd = connect_v4(r);
     while (server_counters(r->server).accepted == 0) {
