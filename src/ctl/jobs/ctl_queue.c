@@ -26,7 +26,7 @@ struct ctl_queue *ctl_queue_open(struct cli *cli, const char *backup)
         return NULL;
     }
     if (backup != NULL) {
-        q->backup = pages_open(backup, q->error);
+        q->backup = pages_open(backup, cli->ns, q->error);
         return q->backup != NULL ? q : NULL;
     }
     q->targets = ctl_resolve(cli);

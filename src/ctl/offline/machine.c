@@ -2,6 +2,7 @@
 
 #include "common/base/cb_list.h"
 #include "ctl/archive/archive_file.h"
+#include "ctl/archive/scope.h"
 #include "node/jsm/jsm_schedule.h"
 #include "node/jsm/jsm_seed.h"
 
@@ -176,7 +177,7 @@ struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns)
     return &b->sink;
 }
 
-struct jsm *machine_of_file(const char *path, struct cb_buf *error)
+struct jsm *machine_of_file(const char *path, struct cb_span ns, struct cb_buf *error)
 {
     FILE *in = fopen(path, "re");
     if (in == NULL) {
@@ -184,7 +185,8 @@ struct jsm *machine_of_file(const char *path, struct cb_buf *error)
         return NULL;
     }
     struct machine_builder b;
-    struct archive_sink *sink = machine_sink(&b, 0);
+    struct scope scope;
+    struct archive_sink *sink = scope_sink(&scope, ns, SCOPE_STRIP, machine_sink(&b, 0));
     bool ok = sink->end(sink, archive_file_read(in, path, sink, error));
     (void)fclose(in);
     if (!ok && b.machine != NULL) {

@@ -46,7 +46,8 @@ struct machine_builder {
 
 /* `now_ns` 0: the moment of the archive. */
 struct archive_sink *machine_sink(struct machine_builder *b, uint64_t now_ns);
-/* A backup file as of its moment, bodies included. NULL: see `error`. */
-struct jsm *machine_of_file(const char *path, struct cb_buf *error);
+/* A backup file as of its moment, bodies included. Unless `ns` is empty, the machine has only that
+ * namespace, under the names inside it. NULL: see `error`. */
+struct jsm *machine_of_file(const char *path, struct cb_span ns, struct cb_buf *error);
 
 #endif

@@ -10,9 +10,9 @@ struct pages {
     struct cb_buf reply;
 };
 
-struct pages *pages_open(const char *file, struct cb_buf *error)
+struct pages *pages_open(const char *file, const char *ns, struct cb_buf *error)
 {
-    struct jsm *machine = machine_of_file(file, error);
+    struct jsm *machine = machine_of_file(file, cb_span_str(ns != NULL ? ns : ""), error);
     if (machine == NULL) {
         return NULL;
     }

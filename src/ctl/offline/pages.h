@@ -10,8 +10,9 @@
 
 struct pages;
 
-/* `error` outlives the result. NULL: see there. */
-struct pages *pages_open(const char *file, struct cb_buf *error);
+/* Unless `ns` is NULL, the answers cover only that namespace, under the names inside it. `error`
+ * outlives the result. NULL: see there. */
+struct pages *pages_open(const char *file, const char *ns, struct cb_buf *error);
 /* ListTubes or ListJobs. `*reply` is borrowed until the next call. */
 CB_MUST_USE bool
 pages_call(struct pages *p, const char *method, struct cb_span request, struct cb_span *reply);
