@@ -1,4 +1,5 @@
 cb_system_test(isolation short)
 cb_system_test(listeners short)
 cb_system_test(stored short)
+cb_system_test(loads e2e RELEASES 2a020ae0)
 cb_system_test(old_release e2e RELEASES 2f245bae)

@@ -11,6 +11,11 @@
 #include "ctl/cmd/backup/load_schedules.h"
 #include "ctl/offline/seed.h"
 
+static bool selects_tubes(const struct backup_run *r)
+{
+    return r->tubes.len > 0 || (r->ns.len > 0 && r->binlog == NULL);
+}
+
 /* Unless tubes are selected, the new cluster knows the source as loaded. With a selection, the
  * record would have no reserved ids for the other tubes. */
 static bool seed(struct backup_run *r, const struct survey *survey, struct cb_span policies)
@@ -20,7 +25,7 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
     /* The last record lets load_check_copies recognize a later copy of the same queue. */
     uint8_t digest[sizeof(survey->digest)];
     cb_store_le(digest, survey->digest, sizeof(digest));
-    const struct survey_tube *oldest = survey_oldest_tube(survey, &r->tubes);
+    const struct survey_tube *oldest = survey_oldest_tube(survey, r->ns, &r->tubes);
     const struct seed_source sources[] = {
         {.id = load_schedules_source(r, survey)},
         {.id = survey_record_id(survey, NULL, 0),
@@ -29,13 +34,13 @@ static bool seed(struct backup_run *r, const struct survey *survey, struct cb_sp
         {.id = oldest != NULL ? oldest->first_digest : 0, .note = cb_span(digest, sizeof(digest))},
         {0},
     };
-    const struct seed_config config = {.dir = r->data_dir,
-                                       .member = r->as,
-                                       .id_gap = r->id_gap,
-                                       .policies = policies,
-                                       .schedules = cb_buf_span(&survey->schedules),
-                                       .sources = r->tubes.len == 0 ? sources + (sources[0].id == 0)
-                                                                    : NULL};
+    const struct seed_config config = {
+        .dir = r->data_dir,
+        .member = r->as,
+        .id_gap = r->id_gap,
+        .policies = policies,
+        .schedules = cb_buf_span(&survey->schedules),
+        .sources = selects_tubes(r) ? NULL : sources + (sources[0].id == 0)};
     struct archive_sink *sink = seed_sink(&config, r->error);
     return sink != NULL && backup_run_pour(r, sink);
 }
@@ -45,10 +50,9 @@ static bool into_directory(struct backup_run *r, const char *verb)
     struct survey survey;
     struct cb_policies policies = {0};
     fprintf(stderr, "Using a new cluster in %s\n", r->data_dir);
-    bool ok =
-        backup_run_pour_chain(r, survey_sink(&survey, tally_sink(&r->tally, &r->tubes, NULL)));
+    bool ok = backup_run_pour_chain(r, survey_sink(&survey, backup_run_select(r, NULL)));
     load_schedules_select(r, &survey);
-    ok = ok && load_check_job_size(&r->tally, r->error) &&
+    ok = ok && load_check_source(r) &&
          load_policies_choose(r, cb_buf_span(&survey.policies), &policies) &&
          backup_run_become_owner(r, r->data_dir) && seed(r, &survey, cb_buf_span(&policies.bytes));
     cb_policies_fini(&policies);
@@ -60,12 +64,12 @@ static bool into_directory(struct backup_run *r, const char *verb)
         backup_run_print_steps(r, r->as);
     }
     survey_fini(&survey);
-    if (ok && r->tubes.len > 0) {
+    if (ok && selects_tubes(r)) {
         fprintf(stderr,
-                "warning: the new cluster does not record this load, because --tube was given. To "
-                "load more of %s later, select only other tubes with --tube; otherwise these jobs "
+                "warning: the new cluster does not record this load, because %s was given. To "
+                "load more of %s later, select only other tubes; otherwise these jobs "
                 "will exist twice.\n",
-                r->operand);
+                r->tubes.len > 0 ? "--tube" : "--namespace", r->operand);
     }
     return ok;
 }
@@ -135,7 +139,7 @@ static const struct cb_option load_flags[] = {
     {CLI_OPTION(backup_run, tubes, "tube", LIST, "TUBE"),
      .help = "load only this tube; implies --add; can be repeated"},
     {CLI_OPTION(backup_run, add, "add", FLAG, NULL),
-     .help = "load the jobs even if the cluster has others"},
+     .help = "load the jobs even if the cluster or the namespace has others"},
     {CLI_OPTION(backup_run, again, "again", STRING, "LABEL"),
      .help = "load jobs that were loaded before, once more for each new LABEL"},
     {CLI_OPTION(backup_run, id_map, "id-map", STRING, "FILE"),
@@ -155,10 +159,13 @@ const struct cli_command cmd_restore = {
     .description = "Loads a backup's jobs, tube policies and schedules into a running cluster. "
                    "Running it again resumes an "
                    "interrupted load, and never loads a job twice. With --data-dir, creates a new "
-                   "cluster from the jobs instead. FILE can be - for standard input.",
+                   "cluster from the jobs instead. With --namespace, loads only that namespace of "
+                   "the backup. FILE can be - for standard input.",
     .examples = "coolbeans restore jobs.backup --tube emails\n"
+                "coolbeans restore jobs.backup --namespace shop\n"
                 "coolbeans restore jobs.backup --data-dir data --as n1=host-a:11301",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPES_ITSELF,
     .needs = CLI_NODES,
     .timeout = "60s", /* outlasts a failover */
     .has_json = true,
@@ -169,8 +176,12 @@ const struct cli_command cmd_restore = {
     .run = run_restore,
 };
 
+/* The tubes' new names are part of the source's digest, so each namespace has its own record. */
 static bool read_binlog(struct backup_run *r, struct archive_sink *sink)
 {
+    struct scope scope;
+    sink = scope_sink(&scope, r->ns, SCOPE_PREFIX, sink);
+    scope.error = r->tubes.len == 0 ? r->error : NULL; /* the names of --tube are known to fit */
     return binlog_read(r->binlog, backup_run_now_ns(), sink);
 }
 
@@ -207,9 +218,12 @@ const struct cli_command cmd_import = {
     .summary = "load the jobs of a stopped beanstalkd",
     .description = "Loads the jobs of beanstalkd's binlog directory (-b) into a running cluster. "
                    "Running it again resumes an interrupted load, and never loads a job twice. "
-                   "With --data-dir, creates a new cluster from the jobs instead.",
-    .examples = "coolbeans import /var/lib/beanstalkd",
+                   "With --data-dir, creates a new cluster from the jobs instead. With "
+                   "--namespace, loads all tubes into that namespace.",
+    .examples = "coolbeans import /var/lib/beanstalkd\n"
+                "coolbeans import /var/lib/beanstalkd --namespace shop",
     .effect = CLI_CHANGES,
+    .scope = CLI_SCOPES_ITSELF,
     .needs = CLI_NODES,
     .timeout = "60s",
     .has_json = true,

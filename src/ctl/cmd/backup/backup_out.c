@@ -14,6 +14,7 @@
 #include "ctl/client/ctl_resolve.h"
 #include "ctl/cmd/backup/backup_run.h"
 #include "ctl/cmd/backup/fetch.h"
+#include "ctl/cmd/backup/load_check.h"
 #include "ctl/offline/survivor.h"
 
 #define MEMBER_OPTION                                                                              \
@@ -52,6 +53,9 @@ static bool read_cluster(struct backup_run *r, struct archive_sink *sink)
             cb_buf_append_str(r->error,
                               ". To read one node's possibly outdated copy, use --member");
         }
+        return false;
+    }
+    if (ctl_status_leader(&status) != NULL && !load_check_namespace(r, t, &status)) {
         return false;
     }
     inspect_proxies(r, ctl_status_leader(&status));
@@ -278,8 +282,9 @@ const struct cli_command cmd_verify = {
     .run = run_verify,
 };
 
-/* Lets `migrate` recognize these jobs even after beanstalkd has finished its copies. The export is
- * complete without the record, which a cluster below feature level 3 cannot store. */
+/* Lets `migrate` recognize the export of an entire cluster, even after beanstalkd has finished its
+ * copies. The export is complete without the record, which a cluster below feature level 3 cannot
+ * store. */
 static void record_export(const struct backup_run *r)
 {
     struct cb_buf ignored = CB_BUF_NULL;
@@ -298,11 +303,14 @@ static bool export_jobs(struct backup_run *r)
         return backup_run_misused(r, "give only one of a cluster, --from and --data-dir");
     }
     r->read = r->data_dir != NULL ? read_directory : read_cluster;
-    if ((r->from != NULL && !backup_run_open(r, r->from)) ||
-        !backup_run_pour(r, binlog_sink(r->operand, r->error))) {
+    if (r->from != NULL && !backup_run_open(r, r->from)) {
         return false;
     }
-    if (r->led_cluster != NULL && r->tally.jobs > 0) {
+    struct archive_sink *sink = tally_sink(&r->tally, &r->tubes, binlog_sink(r->operand, r->error));
+    if (!backup_run_pour_chain(r, scope_sink(&r->scope, r->ns, SCOPE_STRIP, sink))) {
+        return false;
+    }
+    if (r->led_cluster != NULL && r->tally.jobs > 0 && r->ns.len == 0) {
         record_export(r);
     }
     /* When it loads, beanstalkd counts the CR LF too, and drops the rest of a file with a larger
@@ -326,9 +334,10 @@ static bool export_jobs(struct backup_run *r)
               stderr);
     }
     if (r->from == NULL && r->tally.jobs > 0) {
-        fputs("note: the cluster keeps these jobs. Before clients use it again, delete them with "
-              "'coolbeans clear TUBE', or they run twice\n",
-              stderr);
+        fprintf(stderr,
+                "note: the cluster keeps these jobs. Before clients use it again, delete them with "
+                "'coolbeans clear TUBE%s%s', or they run twice\n",
+                r->ns.len > 0 ? " --namespace " : "", r->ns.len > 0 ? r->cli->ns : "");
     }
     fprintf(cli_notes(r->cli),
             "give the files to beanstalkd's user, then: beanstalkd -b %s -z %" PRIu64 "\n",
@@ -355,10 +364,12 @@ const struct cli_command cmd_export = {
     .least = 1,
     .most = 1,
     .summary = "write all jobs as a beanstalkd binlog",
-    .description = "Copies all jobs into a binlog directory that beanstalkd can load with -b.",
+    .description = "Copies all jobs into a binlog directory that beanstalkd can load with -b. With "
+                   "--namespace, copies only its jobs, under the tube names that its clients use.",
     .examples = "coolbeans export binlog\n"
                 "coolbeans export binlog --from jobs.backup",
     .effect = CLI_SAVES,
+    .scope = CLI_SCOPES_ITSELF,
     .needs = CLI_NODES,
     .timeout = "5s",
     .has_json = true,

@@ -34,6 +34,10 @@ static void print_json(const struct backup_run *r)
     }
     json_object_set_new(result, "policies", json_integer((json_int_t)r->policies));
     json_object_set_new(result, "schedules", json_integer((json_int_t)r->schedules));
+    if (r->ns.len > 0) {
+        json_object_set_new(result, "dead_letters_outside",
+                            json_integer((json_int_t)r->scope.strays));
+    }
     if (r->cli->command->effect == CLI_CHANGES) {
         json_object_set_new(result, "already_loaded", json_integer((json_int_t)r->already_loaded));
         json_object_set_new(result, "renumbered", json_integer((json_int_t)r->renumbered));
@@ -53,12 +57,39 @@ static const char *node_dir_of(const char *dir, char buffer[static PATH_MAX])
     return buffer;
 }
 
+static bool join_tubes(struct backup_run *r)
+{
+    for (size_t i = 0; r->ns.len > 0 && i < r->tubes.len; i++) {
+        struct cb_span name;
+        if (!scope_join(r->ns, cb_span_str(r->tubes.items[i]), r->joined_tubes[i], &name,
+                        r->error)) {
+            return false;
+        }
+        r->tubes.items[i] = (const char *)name.ptr;
+    }
+    return true;
+}
+
+/* Loading them would change a tube outside the namespace, and an export has no name for it. */
+static void warn_of_strays(const struct backup_run *r)
+{
+    if (r->scope.strays > 0) {
+        fprintf(stderr,
+                "warning: this leaves out %" PRIu64
+                " dead letter%s that the namespace sent to tubes outside it, such as %s. To get "
+                "those tubes, run the command %swithout --namespace\n",
+                r->scope.strays, ctl_text_plural(r->scope.strays), r->scope.stray_tube,
+                r->cli->command->effect == CLI_CHANGES ? "with --tube and " : "");
+    }
+}
+
 enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
 {
     struct backup_run *r = cli->options;
     r->cli = cli;
     r->error = &cli->error;
     r->operand = cli->operands[0];
+    r->ns = cb_span_str(cli->ns != NULL ? cli->ns : "");
     if ((r->operand != NULL && r->operand[0] == '\0') ||
         (r->data_dir != NULL && r->data_dir[0] == '\0')) {
         return cli_usage(cli, "a path is empty");
@@ -67,7 +98,10 @@ enum cli_exit backup_run(struct cli *cli, bool (*run)(struct backup_run *r))
         cb_log_set_level(CB_LOG_WARN); /* the node's code logs what it finds wrong there */
         r->data_dir = node_dir_of(r->data_dir, r->served_dir);
     }
-    bool ok = run(r);
+    bool ok = join_tubes(r) && run(r);
+    if (ok) {
+        warn_of_strays(r);
+    }
     if (ok && cli->json) {
         print_json(r);
     }
@@ -95,9 +129,14 @@ bool backup_run_open(struct backup_run *r, const char *path)
     return r->file != NULL || archive_fail_errno(r->error, "open", path);
 }
 
+struct archive_sink *backup_run_select(struct backup_run *r, struct archive_sink *next)
+{
+    return scope_sink(&r->scope, r->ns, SCOPE_SELECT, tally_sink(&r->tally, &r->tubes, next));
+}
+
 bool backup_run_pour(struct backup_run *r, struct archive_sink *sink)
 {
-    return backup_run_pour_chain(r, tally_sink(&r->tally, &r->tubes, sink));
+    return backup_run_pour_chain(r, backup_run_select(r, sink));
 }
 
 bool backup_run_pour_chain(struct backup_run *r, struct archive_sink *first)

@@ -6,8 +6,10 @@
 
 #include "common/base/cb_bytes.h"
 #include "common/base/cb_math.h"
+#include "common/base/cb_namespace.h"
 #include "ctl/archive/draft.h"
 #include "ctl/archive/kick_order.h"
+#include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
 #include "ctl/client/ctl_installed.h"
 #include "ctl/client/ctl_load.h"
@@ -17,15 +19,19 @@
 #include "ctl/cmd/backup/load_policies.h"
 #include "ctl/cmd/backup/load_schedules.h"
 #include "ctl/cmd/backup/proxy_load.h"
+#include "ctl/jobs/ctl_queue.h"
 
 /* Limits the ids that clients may take between reading the next id and reserving ids. */
 #define ID_MARGIN 100000
+/* Limits the reservations of one run. Each lost round means that another load has begun. */
+#define ROUNDS_MAX 32
 #define RESUME "run the same command again to load the remaining jobs"
 
 struct load {
     struct backup_run *r;
     struct survey survey;
     struct ctl_leader *leader;
+    uint64_t round;  /* the number of earlier records 0 that got too few ids, and stay unused */
     bool is_known;   /* the cluster has record 0 */
     bool is_resumed; /* it has the records of all parts that the selection needs */
     struct ctl_source record;
@@ -41,7 +47,7 @@ struct part {
 
 static uint64_t record_id(const struct load *l, uint64_t n)
 {
-    return survey_record_id(&l->survey, l->r->again, n);
+    return survey_record_id(&l->survey, l->r->again, l->round << 32 | n);
 }
 
 static uint64_t tag_of(const struct ctl_source *record)
@@ -50,10 +56,11 @@ static uint64_t tag_of(const struct ctl_source *record)
 }
 
 /* Returns true unless the load began in a cluster that had never had a job. An earlier part may
- * have been added with --tube, and the jobs of the other tubes may still be there. */
+ * have been added with --tube, and the jobs of the other tubes may still be there. A namespace may
+ * have been filled from another source since. */
 static bool may_meet_its_jobs(const struct load *l, bool has_record)
 {
-    return !has_record || l->record.ids_from > 1;
+    return !has_record || l->record.ids_from > 1 || l->r->ns.len > 0;
 }
 
 /* Creates the n-th record unless it exists. Only record 0 reserves ids, up to `next_id`. */
@@ -62,7 +69,7 @@ claim(const struct load *l, uint64_t n, uint64_t tag, uint64_t next_id, struct c
 {
     uint8_t note[SURVEY_TAG_LEN];
     cb_store_le(note, tag, SURVEY_TAG_LEN);
-    bool must_be_empty = !backup_run_adds(l->r) && may_meet_its_jobs(l, n > 0);
+    bool must_be_empty = !backup_run_adds(l->r) && l->r->ns.len == 0 && may_meet_its_jobs(l, n > 0);
     return ctl_load_begin(l->leader, record_id(l, n), next_id, must_be_empty,
                           cb_span(note, SURVEY_TAG_LEN), out);
 }
@@ -72,9 +79,9 @@ static uint64_t key_of(const char *tube)
     return survey_key(cb_span_str(tube));
 }
 
-static bool is_selected(const struct load *l, uint64_t key)
+static bool is_selected(const struct load *l, const struct survey_tube *t)
 {
-    return survey_is_selected(&l->r->tubes, key);
+    return t != NULL && survey_is_selected(t, l->r->ns, &l->r->tubes);
 }
 
 /* ---- ids ---- */
@@ -95,13 +102,23 @@ static uint64_t id_in_cluster(const struct load *l, uint64_t id, uint64_t n)
     return id >= l->record.ids_from ? id : l->record.ids_below - l->survey.jobs + n;
 }
 
-static bool check_ids(const struct load *l)
+/* Returns false if another load took the ids between the reading of the next id and their
+ * reservation. A record cannot be changed, so the load then needs a new one. */
+static bool has_enough_ids(const struct load *l)
 {
     const struct survey *s = &l->survey;
     const struct ctl_source *c = &l->record;
-    return keeps_all_ids(l) || c->ids_below >= cb_max(c->ids_from, s->last_id + 1) + s->jobs ||
-           archive_fail(l->r->error, "too few ids were reserved for these jobs, and none was "
-                                     "loaded; try again with --again LABEL");
+    return keeps_all_ids(l) || c->ids_below >= cb_max(c->ids_from, s->last_id + 1) + s->jobs;
+}
+
+static bool find_round(struct load *l)
+{
+    for (bool found; ctl_load_find(l->leader, record_id(l, 0), &found, &l->record); l->round++) {
+        if (!found || has_enough_ids(l)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 struct id_map {
@@ -123,7 +140,8 @@ static bool map_job(struct archive_sink *s, const struct archive_job *job)
     struct id_map *m = CB_CONTAINER(s, struct id_map, sink);
     struct backup_run *r = m->load->r;
     uint64_t id = id_in_cluster(m->load, job->id, m->n++);
-    if (id == job->id || !is_selected(m->load, survey_key(job->tube))) {
+    if (id == job->id ||
+        !is_selected(m->load, survey_tube(&m->load->survey, survey_key(job->tube)))) {
         return true;
     }
     r->renumbered++;
@@ -228,7 +246,8 @@ static uint64_t next_tag(const struct load *l, const struct part *last)
             return t->key;
         }
     }
-    return tubes->len == 0 && last->tag != SURVEY_ALL_TUBES ? SURVEY_ALL_TUBES : 0;
+    uint64_t rest = survey_namespace_key(l->r->ns);
+    return tubes->len == 0 && last->tag != SURVEY_ALL_TUBES && last->tag != rest ? rest : 0;
 }
 
 /* Returns the part after `last`, and assigns its tubes to it. */
@@ -239,12 +258,12 @@ static struct part add_part(const struct load *l, const struct part *last, uint6
     CB_LIST_FOREACH(it, &l->survey.tubes)
     {
         struct survey_tube *t = CB_CONTAINER(it, struct survey_tube, link);
-        if (t->part == 0 && (tag == SURVEY_ALL_TUBES || tag == t->key)) {
+        if (t->part == 0 && (tag == SURVEY_ALL_TUBES || tag == t->namespace_key || tag == t->key)) {
             t->part = p.number;
             p.pauses += t->pauses;
             p.jobs += t->jobs;
-            p.selected_jobs += is_selected(l, t->key) ? t->jobs : 0;
-            p.selected_bytes += is_selected(l, t->key) ? t->bytes : 0;
+            p.selected_jobs += is_selected(l, t) ? t->jobs : 0;
+            p.selected_bytes += is_selected(l, t) ? t->bytes : 0;
         }
     }
     return p;
@@ -263,18 +282,51 @@ static bool is_loaded(const struct load *l, const struct part *p)
     return l->record.position >= p->before + p->pauses + p->jobs;
 }
 
+/* Returns a tube of the part that this run does not select, or NULL. */
+static const struct survey_tube *find_unselected(const struct load *l, const struct part *p)
+{
+    CB_LIST_FOREACH(it, &l->survey.tubes)
+    {
+        const struct survey_tube *t = CB_CONTAINER(it, const struct survey_tube, link);
+        if (t->part == p->number && !is_selected(l, t)) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+/* Appends the options that select the part with that tag, to which `t` belongs. */
+static void
+describe_part(const struct load *l, uint64_t tag, const struct survey_tube *t, struct cb_buf *out)
+{
+    struct cb_span name = cb_span_str(t->name);
+    struct cb_span inside = cb_namespace_strip(l->r->ns, name);
+    if (tag == SURVEY_ALL_TUBES) {
+        cb_buf_printf(out, "without --tube%s", l->r->ns.len > 0 ? " and --namespace" : "");
+    } else if (tag != t->key) {
+        cb_buf_printf(out, "with --namespace %.*s and without --tube",
+                      CTL_TEXT(cb_namespace_of(name)));
+    } else if (inside.len > 0) {
+        cb_buf_printf(out, "with --tube %.*s", CTL_TEXT(inside));
+    } else {
+        cb_buf_printf(out, "with --tube %s and without --namespace", t->name);
+    }
+}
+
 /* An unfinished part blocks all later ones, but only a run that selects it may finish it. */
 static bool check_part(const struct load *l, const struct part *p)
 {
-    const struct survey_tube *t = survey_tube(&l->survey, p->tag);
-    return is_loaded(l, p) || is_selected(l, p->tag) ||
-           archive_fail(l->r->error,
-                        "a load of %s%s from %s is running or was interrupted. Finish it first by "
-                        "running this command %s%s, or start a separate load with --again LABEL, "
-                        "which can duplicate the jobs that are loaded already",
-                        t != NULL ? "the tube " : "all tubes", t != NULL ? t->name : "",
-                        l->r->operand, t != NULL ? "with --tube " : "without --tube",
-                        t != NULL ? t->name : "");
+    const struct survey_tube *t = is_loaded(l, p) ? NULL : find_unselected(l, p);
+    if (t == NULL) {
+        return true;
+    }
+    archive_fail(l->r->error,
+                 "another load from %s is running or was interrupted. Finish it first by running "
+                 "this command ",
+                 l->r->operand);
+    describe_part(l, p->tag, t, l->r->error);
+    return archive_fail(l->r->error, ", or start a separate load with --again LABEL, which can "
+                                     "duplicate the jobs that are loaded already");
 }
 
 /* Reads what earlier runs have loaded. `*bytes` becomes a lower limit for the remaining bodies. */
@@ -340,13 +392,30 @@ static bool refuses_copies(const struct load *l)
     return l->r->binlog != NULL && l->r->again == NULL && !l->is_known;
 }
 
+/* Counts the jobs of the selected namespace, or of the cluster. */
+static bool count_held(const struct load *l, const struct ctl_member *leader, uint64_t *held)
+{
+    struct ctl_queue queue = {
+        .leader = l->leader, .cluster = ctl_leader_cluster(l->leader), .error = l->r->error};
+    struct ctl_tubes tubes = {0};
+    bool ok = l->r->ns.len == 0 || ctl_queue_tubes(&queue, NULL, &tubes);
+    *held = l->r->ns.len == 0 ? ctl_status_value(leader, "jobs") : 0;
+    for (size_t i = 0; i < tubes.n; i++) {
+        const struct wire_tube_row *t = &tubes.rows[i];
+        *held += cb_namespace_contains(l->r->ns, t->name) ? ctl_tube_jobs(t) : 0;
+    }
+    ctl_tubes_fini(&tubes);
+    return ok;
+}
+
 static bool check_cluster(struct load *l, const struct ctl_targets *t, const struct ctl_status *s)
 {
     const struct backup_run *r = l->r;
     const struct ctl_member *leader = ctl_status_leader(s);
-    uint64_t held = ctl_status_value(leader, "jobs");
+    uint64_t held;
     uint64_t bytes;
-    if (!read_progress(l, &bytes) ||
+    /* In this order, the jobs of a concurrent run of the same load are not taken for others. */
+    if (!count_held(l, leader, &held) || !find_round(l) || !read_progress(l, &bytes) ||
         (!l->is_resumed && may_meet_its_jobs(l, l->is_known) && !load_check_empty(r, held))) {
         return false;
     }
@@ -356,11 +425,12 @@ static bool check_cluster(struct load *l, const struct ctl_targets *t, const str
               "still has will exist twice\n",
               stderr);
     } else if (jobs > 0 && held > 0 && !l->is_known) {
-        fputs("warning: the cluster has jobs already; any that are also in this source, as after a "
-              "recovery, will exist twice\n",
-              stderr);
+        fprintf(stderr,
+                "warning: the %s has jobs already; any that are also in this source, as after a "
+                "recovery, will exist twice\n",
+                backup_run_target(r));
     }
-    l->oldest = jobs > 0 ? survey_oldest_tube(&l->survey, &r->tubes) : NULL;
+    l->oldest = jobs > 0 ? survey_oldest_tube(&l->survey, r->ns, &r->tubes) : NULL;
     return l->oldest == NULL ||
            (load_check_proxy(t, s, &r->tally, r->error) &&
             load_check_limits(leader, jobs, bytes, r->error) &&
@@ -376,18 +446,27 @@ static bool reserve_ids(struct load *l, uint64_t cluster)
     uint64_t above_source =
         archive_skip_ids(head->next_id, head->cluster == cluster ? 0 : r->id_gap);
     uint64_t next;
-    if ((l->oldest != NULL &&
-         !load_check_record_copy(l->leader, &l->survey, l->oldest, refuses_copies(l))) ||
-        !ctl_admin_raise_next_id(l->leader, 0, &next)) {
+    if (l->oldest != NULL &&
+        !load_check_record_copy(l->leader, &l->survey, l->oldest, refuses_copies(l))) {
         return false;
     }
-    next =
-        archive_skip_ids(cb_max(above_source, archive_skip_ids(next, ID_MARGIN)), l->survey.jobs);
-    /* The digest leaves out the source's next id, so a known record may end below it. */
-    return claim(l, 0, next_tag(l, &(struct part){0}), next, &l->record) &&
-           (l->record.ids_below >= above_source ||
-            ctl_admin_raise_next_id(l->leader, above_source, &next)) &&
-           check_ids(l);
+    for (unsigned i = 0; i < ROUNDS_MAX; i++, l->round++) {
+        if (!ctl_admin_raise_next_id(l->leader, 0, &next)) {
+            return false;
+        }
+        next = archive_skip_ids(cb_max(above_source, archive_skip_ids(next, ID_MARGIN)),
+                                l->survey.jobs);
+        if (!claim(l, 0, next_tag(l, &(struct part){0}), next, &l->record)) {
+            return false;
+        }
+        if (has_enough_ids(l)) {
+            /* The digest leaves out the source's next id, so a known record may end below it. */
+            return l->record.ids_below >= above_source ||
+                   ctl_admin_raise_next_id(l->leader, above_source, &next);
+        }
+    }
+    return archive_fail(r->error, "cannot reserve enough ids for these jobs, and none was loaded; "
+                                  "run the command again when no other load runs");
 }
 
 static bool begin(struct load *l, uint64_t cluster)
@@ -401,9 +480,11 @@ static bool begin(struct load *l, uint64_t cluster)
            draft_close(&map, reserve_ids(l, cluster) && map_ids(l, map.stream), r->error);
 }
 
+/* A selection without jobs may still have policies, which the load of another one has left out. */
 static bool is_repeated(const struct load *l)
 {
-    return l->is_known && l->r->already_loaded == l->r->tally.jobs;
+    uint64_t jobs = l->r->tally.jobs;
+    return l->is_known && l->r->already_loaded == jobs && (jobs > 0 || l->is_resumed);
 }
 
 static void print_outcome(const struct load *l, const char *verb)
@@ -464,7 +545,7 @@ static bool run(struct load *l, const char *verb)
         }
         access = load_check_leader(t, &status, r->error);
     }
-    if (t == NULL || access != LOAD_POSSIBLE) {
+    if (t == NULL || access != LOAD_POSSIBLE || !load_check_namespace(r, t, &status)) {
         return false;
     }
     l->leader = ctl_leader_open(t, r->error);
@@ -482,10 +563,10 @@ static bool run(struct load *l, const char *verb)
 bool load_into_cluster(struct backup_run *r, const char *verb)
 {
     struct load l = {.r = r};
-    /* A load cannot be undone, so the whole source is checked first. */
-    struct archive_sink *first = survey_sink(&l.survey, tally_sink(&r->tally, &r->tubes, NULL));
-    bool ok = backup_run_pour_chain(r, first) && load_check_job_size(&r->tally, r->error) &&
-              run(&l, verb);
+    /* A load cannot be undone, so the whole source is checked first. The survey also covers what is
+     * not selected, so that all selections from one source share its records. */
+    struct archive_sink *first = survey_sink(&l.survey, backup_run_select(r, NULL));
+    bool ok = backup_run_pour_chain(r, first) && load_check_source(r) && run(&l, verb);
     survey_fini(&l.survey);
     return ok;
 }

@@ -18,6 +18,8 @@
 #define PROXY_TIMEOUT_NS CB_NS_PER_S
 /* Limits the wait for the leader to raise the feature level after a start or an upgrade. */
 #define LEVEL_TIMEOUT_NS (10 * CB_NS_PER_S)
+/* The feature level of --namespace, in every command. */
+#define NAMESPACE_LEVEL 7
 #define PROXIES_TRIED_MAX 4
 #define RETRY_MS 100
 #define OTHER_COPY                                                                                 \
@@ -28,10 +30,18 @@
     "With TLS, loading jobs needs the cluster's operator certificate: run the command with sudo "  \
     "on a node's host, or set " CTL_IDENTITY_VARIABLE " to an operator's bundle"
 
-bool load_check_job_size(const struct tally *jobs, struct cb_buf *error)
+bool load_check_source(const struct backup_run *r)
 {
+    const struct tally *jobs = &r->tally;
+    if (r->ns.len > 0 && r->binlog == NULL &&
+        jobs->jobs + jobs->pauses + jobs->policies + jobs->schedules + r->scope.strays == 0) {
+        return archive_fail(r->error,
+                            "%s has nothing in the namespace %s, so nothing was changed; "
+                            "'coolbeans tubes --from FILE' lists the tubes of a backup",
+                            r->file_name, r->cli->ns);
+    }
     return jobs->largest <= CB_JOB_SIZE_MAX ||
-           archive_fail(error,
+           archive_fail(r->error,
                         "job %" PRIu64 " has %" PRIu64 " bytes, and coolbeans takes %" PRIu64
                         " at most; finish or delete it in beanstalkd, or select other tubes with "
                         "--tube",
@@ -69,24 +79,26 @@ static bool has_old_member(const struct ctl_status *s, uint32_t level)
     return false;
 }
 
-static enum load_access
-wait_for_level(const struct ctl_targets *t, struct ctl_status *s, struct cb_buf *error)
+static enum load_access wait_for_level(const struct ctl_targets *t,
+                                       uint32_t level,
+                                       const char *what,
+                                       struct ctl_status *s,
+                                       struct cb_buf *error)
 {
-    uint32_t level = cb_op_specs[CB_OP_LOAD_JOB].level;
     uint64_t until_ns = uv_hrtime() + cb_min(t->timeout_ns, LEVEL_TIMEOUT_NS);
     while (ctl_find_leader(t, s, error)) {
         if (ctl_status_leader(s)->level >= level) {
             return LOAD_POSSIBLE;
         }
         if (has_old_member(s, level)) {
-            ctl_status_advise_upgrade(s, "loading jobs", level, error);
+            ctl_status_advise_upgrade(s, what, level, error);
             return LOAD_OLD_LEVEL;
         }
         if (uv_hrtime() >= until_ns) {
             cb_buf_printf(error,
-                          "loading jobs needs feature level %u; start or upgrade the members that "
+                          "%s needs feature level %u; start or upgrade the members that "
                           "'coolbeans upgrade-plan' names",
-                          level);
+                          what, level);
             return LOAD_OLD_LEVEL;
         }
         uv_sleep(RETRY_MS);
@@ -98,7 +110,7 @@ enum load_access
 load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb_buf *error)
 {
     if (any_node_replies(t, cb_min(t->timeout_ns, NODE_TIMEOUT_NS), out)) {
-        return wait_for_level(t, out, error);
+        return wait_for_level(t, cb_op_specs[CB_OP_LOAD_JOB].level, "loading jobs", out, error);
     }
     for (unsigned i = 0; i < out->n; i++) {
         if (out->members[i].tls_error[0] != '\0') {
@@ -114,16 +126,24 @@ load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb
     return LOAD_UNREACHABLE;
 }
 
+bool load_check_namespace(const struct backup_run *r,
+                          const struct ctl_targets *t,
+                          struct ctl_status *s)
+{
+    return r->ns.len == 0 ||
+           wait_for_level(t, NAMESPACE_LEVEL, "--namespace", s, r->error) == LOAD_POSSIBLE;
+}
+
 bool load_check_empty(const struct backup_run *r, uint64_t held)
 {
     return held == 0 || backup_run_adds(r) ||
            archive_fail(
                r->error,
-               "the cluster has %" PRIu64
+               "the %s has %" PRIu64
                " job%s already, possibly the same ones; to load these too, use --add or --tube%s",
-               held, ctl_text_plural(held),
-               r->binlog != NULL ? ". If this binlog began as an export of the cluster, delete the "
-                                   "cluster's jobs first, or they run twice"
+               backup_run_target(r), held, ctl_text_plural(held),
+               r->binlog != NULL ? ". If this binlog began as an export of those jobs, delete them "
+                                   "first, or they run twice"
                                  : "");
 }
 
@@ -148,7 +168,7 @@ bool load_check_updates(const struct backup_run *r, const struct survey *s, stru
     {
         const struct survey_tube *t = CB_CONTAINER(it, const struct survey_tube, link);
         const struct cb_policy *policy = cb_policies_match(&set, cb_span_str(t->name));
-        if (!ok || t->jobs == 0 || !survey_is_selected(&r->tubes, t->key) ||
+        if (!ok || t->jobs == 0 || !survey_is_selected(t, r->ns, &r->tubes) ||
             cb_policy_get(policy, CB_POLICY_ON_DUPLICATE) == NULL) {
             continue;
         }

@@ -22,14 +22,19 @@ enum load_access {
     LOAD_OLD_LEVEL
 };
 
-/* Checks that no job is larger than any cluster accepts. */
-CB_MUST_USE bool load_check_job_size(const struct tally *jobs, struct cb_buf *error);
+/* Checks that a backup has the selected namespace, and that no job is larger than any cluster
+ * accepts. */
+CB_MUST_USE bool load_check_source(const struct backup_run *r);
 /* Waits for a leader. Fails much sooner than the timeout if no node replies at all. */
 enum load_access
 load_check_leader(const struct ctl_targets *t, struct ctl_status *out, struct cb_buf *error);
+/* Checks that the cluster is new enough for --namespace, if that was given. Updates `s`, which then
+ * has a leader. */
+CB_MUST_USE bool
+load_check_namespace(const struct backup_run *r, const struct ctl_targets *t, struct ctl_status *s);
 /* Returns whether any node replies now. */
 bool load_check_any_node(const struct ctl_targets *t);
-/* Checks that the run may load into a cluster that has `held` jobs. */
+/* Checks that the run may load into a cluster or a namespace that has `held` jobs. */
 CB_MUST_USE bool load_check_empty(const struct backup_run *r, uint64_t held);
 /* Checks the largest job against `size`, the max-job-size of the proxy at `address`. */
 CB_MUST_USE bool load_check_proxy_size(const struct tally *jobs,

@@ -1,5 +1,6 @@
 #include "ctl/cmd/backup/load_policies.h"
 
+#include "common/base/cb_namespace.h"
 #include "ctl/archive/overdue.h"
 #include "ctl/cli/ctl_text.h"
 #include "ctl/client/ctl_admin.h"
@@ -48,6 +49,13 @@ static bool select_saved(struct backup_run *r, struct cb_span saved, struct cb_p
     for (size_t i = 0; i < r->tubes.len; i++) {
         add_for_tube(&draft, &all, cb_span_str(r->tubes.items[i]));
     }
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < draft.n; i++) {
+        if (cb_namespace_contains(r->ns, draft.all[i].pattern)) {
+            draft.all[kept++] = draft.all[i];
+        }
+    }
+    draft.n = kept;
     bool ok = ctl_policy_draft_finish(&draft, out, r->error);
     ctl_policy_draft_fini(&draft);
     cb_policies_fini(&all);
@@ -61,13 +69,14 @@ static bool count_overdue(struct overdue *o,
                           struct backup_run *r)
 {
     struct tally selection;
+    struct scope scope;
     struct archive_sink *sink = overdue_sink(o, set, level, backup_run_now_ns());
     if (sink == NULL) {
         return true;
     }
     sink = tally_sink(&selection, &r->tubes, sink);
     selection.shown_ns = 0; /* no progress line, because this sink is not ended */
-    return r->read(r, sink);
+    return r->read(r, scope_sink(&scope, r->ns, SCOPE_SELECT, sink));
 }
 
 static bool confirm(struct backup_run *r, bool adds_policies)

@@ -1,8 +1,8 @@
 /* Restores a backup's policies. That comes before its jobs, so that these get their unique keys.
  *
  * A pattern that the cluster already has stays as it is. With --tube, only the patterns of the
- * selected tubes and their dead-letter tubes are restored.
- * The operator must confirm if jobs would expire at once.
+ * selected tubes and their dead-letter tubes are restored. With --namespace, no pattern outside it
+ * is restored. The operator must confirm if jobs would expire at once.
  * Owns:     nothing after a call.
  * Threads:  one; blocks.
  * Errors:   false with one line in r->error; the policies are then unchanged. */

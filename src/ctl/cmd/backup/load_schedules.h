@@ -19,8 +19,8 @@ CB_MUST_USE bool load_schedules_check(struct backup_run *r,
                                       const struct survey *s,
                                       struct ctl_leader *leader,
                                       const struct ctl_targets *targets);
-/* Adds those whose names the cluster lacks, unless an earlier run did. Call it after the jobs are
- * loaded, because a scheduled job would make the cluster look used. */
+/* Adds those whose names the cluster or the selected namespace lacks, unless an earlier run did.
+ * Call it after the jobs are loaded, because a scheduled job would make the cluster look used. */
 CB_MUST_USE bool load_schedules(struct backup_run *r,
                                 const struct survey *s,
                                 struct ctl_leader *leader,

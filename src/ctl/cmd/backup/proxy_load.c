@@ -470,7 +470,7 @@ static bool check_schedules(const struct backup_run *r, const struct survey *sur
 
 bool proxy_load_is_allowed(const struct backup_run *r)
 {
-    return r->cli->nodes == NULL && r->again == NULL && r->id_map == NULL;
+    return r->cli->nodes == NULL && r->again == NULL && r->id_map == NULL && r->ns.len == 0;
 }
 
 enum proxy_load_result proxy_load(struct backup_run *r,

@@ -4,6 +4,7 @@
 #include "common/base/cb_extras.h"
 #include "common/base/cb_hash.h"
 #include "common/base/cb_mem.h"
+#include "common/base/cb_namespace.h"
 #include "common/base/cb_schedule.h"
 
 static uint64_t mix(uint64_t digest, uint64_t number)
@@ -23,6 +24,11 @@ uint64_t survey_key(struct cb_span tube)
     return mix_bytes(0, tube) | 2; /* neither 0 nor SURVEY_ALL_TUBES */
 }
 
+uint64_t survey_namespace_key(struct cb_span ns)
+{
+    return ns.len > 0 ? mix(survey_key(ns), 0) | 2 : SURVEY_ALL_TUBES;
+}
+
 struct survey_tube *survey_tube(const struct survey *s, uint64_t key)
 {
     return cb_map_get(&s->by_key, key);
@@ -40,6 +46,7 @@ static struct survey_tube *find_or_add(struct survey *s, struct cb_span name)
     if (t == NULL) {
         t = cb_calloc(1, sizeof(*t));
         t->key = key;
+        t->namespace_key = survey_namespace_key(cb_namespace_of(name));
         memcpy(t->name, name.ptr, name.len);
         cb_list_init(&t->link);
         cb_list_push_back(&s->tubes, &t->link);
@@ -135,24 +142,26 @@ void survey_fini(struct survey *s)
     cb_buf_fini(&s->schedules);
 }
 
-bool survey_is_selected(const struct cb_option_list *tubes, uint64_t key)
+bool survey_is_selected(const struct survey_tube *t,
+                        struct cb_span ns,
+                        const struct cb_option_list *tubes)
 {
     for (size_t i = 0; i < tubes->len; i++) {
-        if (survey_key(cb_span_str(tubes->items[i])) == key) {
+        if (survey_key(cb_span_str(tubes->items[i])) == t->key) {
             return true;
         }
     }
-    return tubes->len == 0;
+    return tubes->len == 0 && cb_namespace_contains(ns, cb_span_str(t->name));
 }
 
-const struct survey_tube *survey_oldest_tube(const struct survey *s,
-                                             const struct cb_option_list *tubes)
+const struct survey_tube *
+survey_oldest_tube(const struct survey *s, struct cb_span ns, const struct cb_option_list *tubes)
 {
     const struct survey_tube *oldest = NULL;
     CB_LIST_FOREACH(it, &s->tubes)
     {
         const struct survey_tube *t = CB_CONTAINER(it, struct survey_tube, link);
-        if (t->jobs > 0 && survey_is_selected(tubes, t->key) &&
+        if (t->jobs > 0 && survey_is_selected(t, ns, tubes) &&
             (oldest == NULL || t->first_id < oldest->first_id)) {
             oldest = t;
         }

@@ -13,12 +13,13 @@
 
 /* No tube has this key. */
 #define SURVEY_ALL_TUBES 1
-/* The note of a load's record is a tag of this length: a tube's key, or SURVEY_ALL_TUBES. */
+/* The note of a load's record is a tag of this length: the key of a tube or a namespace, or
+ * SURVEY_ALL_TUBES. */
 #define SURVEY_TAG_LEN 8
 
 struct survey_tube {
     struct cb_list link;
-    uint64_t key;
+    uint64_t key, namespace_key;
     uint64_t jobs, pauses, bytes;
     /* Its oldest job: the id, and a digest that is the same in other copies of the same queue. */
     uint64_t first_id, first_digest;
@@ -41,13 +42,17 @@ struct archive_sink *survey_sink(struct survey *s, struct archive_sink *next);
 void survey_fini(struct survey *s);
 
 uint64_t survey_key(struct cb_span tube);
+/* Returns SURVEY_ALL_TUBES for an empty name. */
+uint64_t survey_namespace_key(struct cb_span ns);
 /* Returns NULL if the source has no such tube. */
 struct survey_tube *survey_tube(const struct survey *s, uint64_t key);
-/* An empty list selects every tube. */
-bool survey_is_selected(const struct cb_option_list *tubes, uint64_t key);
+/* An empty list selects every tube of `ns`, which may be empty too. */
+bool survey_is_selected(const struct survey_tube *t,
+                        struct cb_span ns,
+                        const struct cb_option_list *tubes);
 /* Returns the selected tube that has the oldest job, or NULL. */
-const struct survey_tube *survey_oldest_tube(const struct survey *s,
-                                             const struct cb_option_list *tubes);
+const struct survey_tube *
+survey_oldest_tube(const struct survey *s, struct cb_span ns, const struct cb_option_list *tubes);
 /* Returns the id of the source's n-th record in a cluster. `label` is that of --again, or NULL. */
 uint64_t survey_record_id(const struct survey *s, const char *label, uint64_t n);
 

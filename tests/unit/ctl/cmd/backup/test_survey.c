@@ -27,6 +27,7 @@ static void stored_ids_stay_the_same(void **state)
     assert_int_equal(mail, UINT64_C(0x3ba69ecfcd2dbc3f));
     assert_int_equal(survey_record_id(&s, NULL, 0), UINT64_C(0x5f0a312f37c78b25));
     assert_int_equal(survey_record_id(&s, "again", 1), UINT64_C(0xb2cb293fae7be92d));
+    assert_int_equal(survey_namespace_key(cb_span_str("shop")), UINT64_C(0xd107bc34fc986f3a));
     assert_int_equal(survey_tube(&s, mail)->jobs, 3);
     assert_int_equal(survey_tube(&s, mail)->first_digest, UINT64_C(0x7e38f35db31e2f45));
     survey_fini(&s);
