@@ -1,9 +1,8 @@
 #include "ctl/jobs/ctl_history.h"
 
-#include <uv.h>
-
 #include "common/base/cb_math.h"
 #include "common/base/cb_mem.h"
+#include "common/sys/cb_clock.h"
 #include "ctl/client/ctl_rpc.h"
 #include "ctl/client/ctl_status.h"
 
@@ -23,6 +22,11 @@ struct ctl_history {
     uint64_t chosen_ns;
     bool has_failed; /* no member has answered since then, so later pages do not wait again */
 };
+
+static uint64_t now_ns(void)
+{
+    return cb_clock_monotonic_ns(cb_clock_system());
+}
 
 struct ctl_history *ctl_history_open(const struct ctl_targets *targets)
 {
@@ -127,14 +131,14 @@ static bool connect_to_best(struct ctl_history *h, struct cb_buf *error)
         ctl_rpc_close(&all[i].rpc);
     }
     cb_free(status);
-    h->chosen_ns = uv_hrtime();
+    h->chosen_ns = now_ns();
     h->has_failed = false;
     return h->is_open = best != NULL;
 }
 
 static bool is_choice_old(const struct ctl_history *h)
 {
-    return uv_hrtime() - h->chosen_ns > CHOICE_NS;
+    return now_ns() - h->chosen_ns > CHOICE_NS;
 }
 
 /* Positions are nearly the same on all members, so another one can continue a listing. */
@@ -312,8 +316,7 @@ bool ctl_history_list(struct ctl_history *h,
             }
         }
         query->from = ok && i < h->page.n_records ? h->page.records[i].position : h->page.next;
-    } while (ok && limit > 0 && query->from != 0 &&
-             (l->until_ns == 0 || uv_hrtime() < l->until_ns));
+    } while (ok && limit > 0 && query->from != 0 && (l->until_ns == 0 || now_ns() < l->until_ns));
     query->n_texts = 0;
     return ok;
 }

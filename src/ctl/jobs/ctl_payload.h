@@ -25,7 +25,7 @@ static inline struct cb_span ctl_payload_span(const struct ctl_payload_text *tex
 void ctl_payload_append(struct ctl_payload_text *text, struct cb_span bytes);
 /* Returns "order=77 user.id=5" for a PHP object, and the JSON of other arguments. */
 struct ctl_payload_text ctl_payload_arguments(struct cb_span body);
-/* Returns "CLASS: MESSAGE" of the last exception that Symfony Messenger has stamped on a message. */
+/* Returns "CLASS: MESSAGE" of the last exception that Symfony has stamped on a message. */
 struct ctl_payload_text ctl_payload_error(struct cb_span body);
 
 #endif

@@ -16,7 +16,7 @@
 # runs: docs/reference/jobs.md
 # runs: docs/reference/policies.md
 # runs: docs/reference/schedules.md
-# runs: docs/operations/namespaces.md#set-its-policies
+# runs: docs/operations/namespaces.md#work-inside-a-namespace
 # runs: docs/INSTALL.md#without-systemd
 
 import contextlib
@@ -125,7 +125,7 @@ def retries(options):
         equal(r.fail(r.put("poll", b"x"), 11)["state"], "ready", "a job that is exempt from max-attempts")
         r.follow("reference/policies.md#dead-letters")
         equal(r.fail(r.put("other", b"x"), 10)["tube"], "failed", "the tube of a poison job")
-        r.follow("operations/namespaces.md#set-its-policies")
+        r.follow("operations/namespaces.md#work-inside-a-namespace")
         equal(r.fail(r.put("shop/emails", b"x"), 5)["tube"], "shop/failed", "the tube of a namespace's poison job")
 
 
