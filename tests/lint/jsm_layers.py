@@ -47,7 +47,7 @@ USES = {
         "capacity": "a redrive can create a tube",
         "failure": "a dead letter stores its origin and cause, and a redrive clears them",
     },
-    "schedule": {"capacity": "a run waits while its tube is full"},
+    "schedule": {"capacity": "a run waits while its tube is full", "event": "a run's record names its schedule"},
     "unique": {
         "capacity": "a put that replaces a job needs only the difference",
         "expiry": "an overdue job absorbs no put, and one that does gets its time again",

@@ -15,8 +15,8 @@
 #include "common/sys/cb_acceptor.h"
 #include "common/tls/tls.h"
 
-/* Takes a socket that carries plain HTTP/2. A peer without TLS has TLS_ROLE_NODE. `ns` is that of its
- * certificate. `is_current`: the peer is known to be newer than 0.4.0. */
+/* Takes a socket that carries plain HTTP/2. A peer without TLS has TLS_ROLE_NODE. `ns` is that of
+ * its certificate. `is_current`: the peer is known to be newer than 0.4.0. */
 typedef void (*rpc_gate_fn)(void *ctx, int fd, enum tls_role role, const char *ns, bool is_current);
 
 struct rpc_gate {

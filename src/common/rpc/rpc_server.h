@@ -10,8 +10,8 @@
  * Methods that were not added are answered UNIMPLEMENTED; calls beyond CB_RPC_CALLS_MAX at once
  * RESOURCE_EXHAUSTED. With rpc_use_tls a peer needs a certificate of the cluster, and a call that
  * its role does not allow (tls_access.h) is answered PERMISSION_DENIED. A call is confined to a
- * namespace by its certificate, or by the metadata "cb-namespace"; the same table says which methods
- * accept such a call.
+ * namespace by its certificate, or by the metadata "cb-namespace"; the same table says which
+ * methods accept such a call.
  *
  * Owns:     the listeners, and every call until it has ended.
  * Threads:  the loop's.

@@ -17,8 +17,8 @@ enum ctl_server ctl_proxy_identify(struct ctl_targets *t, struct cb_buf *error);
 /* Connects `p` to t->proxy unless it is connected. Fails, with p->error, if the server there does
  * not belong to t->cluster: it may have been replaced since the cluster was selected. */
 CB_MUST_USE bool ctl_proxy_connect(struct beanstalk *p, const struct ctl_targets *t);
-/* Writes the name that a tube of the namespace `ns`, which may be NULL, has on this connection. Fails
- * on a listener for another namespace. */
+/* Writes the name that a tube of the namespace `ns`, which may be NULL, has on this connection.
+ * Fails on a listener for another namespace. */
 CB_MUST_USE bool ctl_proxy_name_tube(struct beanstalk *p,
                                      const char *ns,
                                      const char *tube,

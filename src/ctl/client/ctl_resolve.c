@@ -330,7 +330,8 @@ static bool is_migrating(const struct wire_status *leader)
     return false;
 }
 
-/* A new cluster raises its feature level a moment after it has a leader. Returns NULL without one. */
+/* A new cluster raises its feature level a moment after it has a leader. Returns NULL without
+ * one. */
 static const struct wire_status *
 await_level(struct ctl_leader *l, const struct ctl_targets *t, bool waits)
 {

@@ -138,7 +138,8 @@ struct ctl_access {
     bool (*change)(struct ctl_queue *q, enum cb_op op, uint64_t id);
     /* `state` is buried or delayed; `*n` says how many at most, and then how many it were. */
     bool (*kick_tube)(struct ctl_queue *q, const char *tube, uint32_t state, uint64_t *n);
-    /* Resumes the tube with 0 seconds. After a success, `*warning` is NULL or a line for the user. */
+    /* Resumes the tube with 0 seconds. After a success, `*warning` is NULL or a line for the
+     * user. */
     bool (*pause)(struct ctl_queue *q, const char *tube, uint32_t seconds, const char **warning);
 };
 

@@ -30,8 +30,9 @@ struct authority {
 };
 
 CB_MUST_USE bool authority_name(struct authority *a, const char *cluster, struct cb_buf *error);
-/* `text` is NAME, for a node NAME=HOST[:PORT]. Of `rights` it reads the role and the namespace. A holder
- * that is known is brought up to date. Valid until the next one is added; NULL on failure. */
+/* `text` is NAME, for a node NAME=HOST[:PORT]. Of `rights` it reads the role and the namespace. A
+ * holder that is known is brought up to date. Valid until the next one is added; NULL on
+ * failure. */
 const struct holder *authority_add(struct authority *a,
                                    const struct tls_identity *rights,
                                    const char *text,

@@ -8,7 +8,8 @@
 #include "common/rpc/rpc_server.h"
 #include "node/jsm/jsm.h"
 
-/* Writes one line for each run of the same operation on one tube. Call it before they are applied. */
+/* Writes one line for each run of the same operation on one tube. Call it before they are
+ * applied. */
 void jobs_audit(const struct rpc_call *call,
                 const struct jsm *m,
                 const struct cb_command *commands,

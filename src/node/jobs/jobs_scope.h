@@ -17,7 +17,8 @@
 /* Appends a policy as the namespace sees it. Returns false if it is not one of the namespace's. A
  * dead-letter tube outside appears as `none`, and stays while the namespace leaves it at that. */
 bool jobs_scope_put_policy(struct cb_buf *out, struct cb_span ns, const struct cb_policy *p);
-/* Appends one policy `*` with the keys that wider patterns give the namespace's tubes, except dead-letter. */
+/* Appends one policy `*` with the keys that wider patterns give the namespace's tubes, except
+ * dead-letter. */
 void jobs_scope_put_inherited(struct cb_buf *out, struct cb_span ns, const struct cb_policies *set);
 
 /* A schedule belongs to its tube's namespace, in which NAMESPACE/NAME is called NAME. If the

@@ -28,11 +28,11 @@ static void identities_have_one_form(void **state)
         "coolbeans://shop/node/..",
         "coolbeans://shop/node/a b",
         "spiffe://shop/node/a",
-"coolbeans://shop/team/a",
-"coolbeans://shop/viewer/a?namespace=",
-"coolbeans://shop/team/a?namespace=b/c",
-"coolbeans://shop/operator/a?namespace=b",
-"coolbeans://shop/node/a?namespace=b",
+        "coolbeans://shop/team/a",
+        "coolbeans://shop/viewer/a?namespace=",
+        "coolbeans://shop/team/a?namespace=b/c",
+        "coolbeans://shop/operator/a?namespace=b",
+        "coolbeans://shop/node/a?namespace=b",
     };
     struct tls_identity id;
     char uri[TLS_URI_MAX];
@@ -44,10 +44,11 @@ static void identities_have_one_form(void **state)
     tls_identity_format(&id, uri);
     assert_string_equal(uri, KIT_OPERATOR);
     assert_true(tls_identity_parse(&id, cb_span_str("coolbeans://shop/team/a?namespace=b")));
- assert_true(id.role == TLS_ROLE_OPERATOR && strcmp(id.name, "a") == 0 && strcmp(id.ns, "b") == 0);
- tls_identity_format(&id, uri);
- assert_string_equal(uri, "coolbeans://shop/team/a?namespace=b");
- memset(uri, 'a', sizeof uri);
+    assert_true(id.role == TLS_ROLE_OPERATOR && strcmp(id.name, "a") == 0 &&
+                strcmp(id.ns, "b") == 0);
+    tls_identity_format(&id, uri);
+    assert_string_equal(uri, "coolbeans://shop/team/a?namespace=b");
+    memset(uri, 'a', sizeof uri);
     assert_true(tls_name_is_valid(cb_span(uri, TLS_NAME_MAX - 1)));
     assert_false(tls_name_is_valid(cb_span(uri, TLS_NAME_MAX)));
 }

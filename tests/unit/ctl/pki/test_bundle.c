@@ -67,7 +67,8 @@ static void a_node_has_a_host_and_perhaps_a_port(void **state)
     struct cb_buf error = CB_BUF_NULL;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char address[CB_ADDRESS_MAX] = "";
-        const struct holder *h = authority_add(&a, &(struct tls_identity){.role = TLS_ROLE_NODE}, cases[i][0], &error);
+        const struct holder *h =
+            authority_add(&a, &(struct tls_identity){.role = TLS_ROLE_NODE}, cases[i][0], &error);
         if (h != NULL) {
             cb_addr_format(&h->address, address);
         }
