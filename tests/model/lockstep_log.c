@@ -445,6 +445,27 @@ make_request(struct cb_rng *rng, const struct lockstep_profile *p, const struct 
         .kind = JSM_ITEM_REQUEST, .session = session, .number = number, .command = command};
 }
 
+static bool is_reserved(const struct model *m, const struct model_job *j)
+{
+    (void)m;
+    return j->state == JSM_JOB_RESERVED;
+}
+
+/* Mostly from the holder of the job. The text is empty if the leader has left it out. */
+static struct jsm_item
+make_error(struct cb_rng *rng, const struct lockstep_profile *p, const struct model *m)
+{
+    const struct model_job *j = lockstep_pick_job(rng, m, is_reserved);
+    bool is_holder = j != NULL && is_reserved(m, j) && percent(rng, 80);
+    uint64_t session = is_holder ? j->holder->session->id : pick_session(rng, m);
+    struct cb_command q = {.op = CB_OP_JOB_ERROR};
+    q.conn = is_holder ? j->holder->number : pick_conn(rng, p, m, session);
+    q.id = is_holder ? j->id : 1 + below(rng, m->last_id + 1);
+    q.body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
+    return (struct jsm_item){
+        .kind = JSM_ITEM_REQUEST, .session = session, .number = LOCKSTEP_NEXT, .command = q};
+}
+
 static struct jsm_item make_open(struct cb_rng *rng, const struct lockstep_profile *p)
 {
     uint32_t i = below(rng, p->proxies);
@@ -605,6 +626,8 @@ static uint32_t make_items(struct cb_rng *rng,
             cb_rng_chance(rng, p->session_percent, 100 + 5 * wanted)) {
             items[n] = make_session_item(rng, p, m, may_open);
             may_open = may_open && items[n].kind != JSM_ITEM_OPEN;
+        } else if (m->level >= cb_op_specs[CB_OP_JOB_ERROR].level && percent(rng, 3)) {
+            items[n] = make_error(rng, p, m); /* a weight would change the logs of lower levels */
         } else {
             items[n] = make_request(rng, p, m);
         }

@@ -55,12 +55,15 @@ void lockstep_policies(struct cb_rng *rng,
     static const char *const prefixes[] = {"*", "t*", "tube-*", "tube-1*", "default*"};
     struct cb_policy all[POLICIES_MAX] = {0};
     uint32_t n = 0;
+    /* Below its feature level `keep` draws no number, so that a seed makes the same log there. */
+    unsigned n_keys =
+        level >= cb_policy_specs[CB_POLICY_KEEP].level ? CB_POLICY_KEY_END : CB_POLICY_KEEP;
     for (uint64_t tries = cb_rng_below(rng, POLICIES_MAX + 1); tries > 0; tries--) {
         bool is_prefix = cb_rng_chance(rng, 1, 3);
         struct cb_policy p = {.pattern = is_prefix ? cb_span_str(prefixes[cb_rng_below(rng, 5)])
                                                    : tubes[cb_rng_below(rng, n_tubes)]};
         uint32_t keys_in_six = cb_rng_chance(rng, 1, 3) ? 5 : 2; /* some show how keys interact */
-        for (unsigned key = 0; key < CB_POLICY_KEEP; key++) {    /* which the model lacks */
+        for (unsigned key = 0; key < n_keys; key++) {
             bool is_known = cb_policy_specs[key].level <= level || cb_rng_chance(rng, 1, 20);
             if (is_known && cb_rng_chance(rng, keys_in_six, 6)) {
                 p.values[key] =

@@ -2,7 +2,8 @@
  * every read, what is due next and who was touched are equal. And that it is deterministic: the
  * same log gives the same digests and the same drained bytes, wherever it is drained, and a machine
  * loaded from its records goes on exactly as the one that was never stopped. B lets bodies leave
- * memory, A keeps them.
+ * memory, A keeps them. A and B report the same events for the history, and a machine without a
+ * listener stores the same bytes.
  *
  *   test_lockstep [seeds=N] [first=S] [entries=E] [profile=P]
  *
@@ -14,6 +15,7 @@
 #include "model/lockstep_log.h"
 #include "model/model_group.h"
 #include "model/model_work.h"
+#include "node/jsm/jsm_event.h"
 #include "support/jsm_check.h"
 #include "support/jsm_store.h"
 
@@ -56,6 +58,7 @@ struct run {
     struct jsm *b; /* drained at other places, and replaced by what A's records load to; its
                     * bodies leave */
     struct jsm_store store_a, store_b;
+    uint64_t events_a, events_b; /* digests */
     char why[LOCKSTEP_WHY_MAX];
 };
 
@@ -67,7 +70,31 @@ static struct {
     uint64_t superseded, standbys_run, standbys_dropped;
     uint64_t late_puts, awaited, retries_superseded, resumed;
     uint64_t held_back, unsettled_in_group, paused_by_rules;
+    uint64_t steps[CB_STEP_END];
 } reached;
+
+/* A loaded machine does not know which job a connection held last. That decides whether a late
+ * error text is reported, and whose delete it was, so the digest leaves both out. */
+static void digest_event(void *data, const struct jsm_event *e)
+{
+    uint64_t *digest = data;
+    reached.steps[e->step]++;
+    if (e->step == CB_STEP_ERROR) {
+        return;
+    }
+    const uint64_t numbers[] = {e->step == CB_STEP_DELETED_BY_OTHER ? CB_STEP_DELETED : e->step,
+                                e->id,
+                                e->now_ns,
+                                e->attempt,
+                                e->body.len,
+                                e->created_ns,
+                                e->pri};
+    const struct cb_span parts[] = {cb_span(numbers, sizeof numbers), e->tube, e->kept_in, e->group,
+                                    e->worker};
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        *digest = cb_hash_seeded(parts[i].ptr, parts[i].len, *digest);
+    }
+}
 
 /* A session over its bound has a waiter that would get a job without it. */
 static bool is_starved(const struct model *m, const struct model_session *s)
@@ -130,6 +157,8 @@ static void run_init(struct run *r)
     r->model->steps_max = steps;
     r->model->bounds = bounds;
     jsm_keep_bodies(r->b, options.kept);
+    jsm_set_listener(r->a, digest_event, &r->events_a);
+    jsm_set_listener(r->b, digest_event, &r->events_b);
 }
 
 static void run_fini(struct run *r)
@@ -187,6 +216,7 @@ static bool reload_b(struct run *r)
     }
     jsm_destroy(r->b);
     r->b = with_steps(loaded);
+    jsm_set_listener(r->b, digest_event, &r->events_b);
     return keeps_invariants(r, r->b) &&
            claim(r, jsm_index(r->b) == jsm_index(r->a), "loaded: another index") &&
            claim(r, jsm_stamp_ns(r->b) == jsm_stamp_ns(r->a), "loaded: another stamp") &&
@@ -227,6 +257,7 @@ static bool step(struct run *r, struct lockstep_entry *e)
            (e->index % 8 != 0 ||
             lockstep_same_state(r->model, r->b, LOCKSTEP_RESULTS_ENDS, r->why)) &&
            claim(r, jsm_log_digest(r->a) == jsm_log_digest(r->b), "the log digests differ") &&
+           claim(r, r->events_a == r->events_b, "the events of A and B differ") &&
            drain(r, e->index);
 }
 
@@ -377,6 +408,8 @@ static void test_lockstep(void **state)
                 reached.paused_by_rules > 0);
     assert_true(reached.late_puts > 0 && reached.awaited > 0 && reached.retries_superseded > 0 &&
                 reached.resumed > 0);
+    assert_true(reached.steps[CB_STEP_ERROR] > 0 && reached.steps[CB_STEP_DELETED] > 0 &&
+                reached.steps[CB_STEP_DEAD_LETTERED] > 0);
     assert_true(reached.bodies_away > 0 && reached.results_away > 0);
     assert_true(reached.starved > 10 && reached.suspended > 0 && reached.dropped > 0);
 }
