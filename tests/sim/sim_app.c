@@ -129,7 +129,8 @@ record(struct app *a, const struct app_command *c, struct app_reply *r, const ch
     } else if (app_is(r, "OK")) {
         r->stats = record_stats(a, c, text);
     }
-    if (app_is(r, "INSERTED") || app_is(r, "DELETED")) {
+    /* The proxy acknowledges an error text by itself, so that INSERTED confirms nothing. */
+    if ((c->put != NULL && app_is(r, "INSERTED")) || app_is(r, "DELETED")) {
         uint64_t *of_proxy = &a->sim->apps->proxies[a->proxy->number].confirmed_ns;
         *of_proxy = cb_max(*of_proxy, c->sent_ns);
         a->conn->confirmed_ns = c->sent_ns;

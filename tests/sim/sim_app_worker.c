@@ -1,6 +1,7 @@
 /* Workers. They finish jobs in the ways that frameworks do, run late, lose patience and die. */
 #include <inttypes.h>
 
+#include "common/base/cb_step.h"
 #include "sim/sim_app.h"
 
 /* The kernel closes the sockets of a dying process one by one. */
@@ -14,10 +15,33 @@ static void start_over(struct app *a)
     app_after(a, 0, MILLIS(400), reserve);
 }
 
+static void on_error_sent(struct app *a, const struct app_reply *r)
+{
+    if (!app_is(r, "INSERTED") || r->id != a->job_id) {
+        sim_fail(a->sim, "answers", "the error text of job %" PRIu64 " got the reply %s %" PRIu64,
+                 a->job_id, r->word, r->id);
+    }
+}
+
+/* Sends an error text if the worker is connected, and then uses its own tube again. */
+static void send_error(struct app *a)
+{
+    char body[64];
+    int len = snprintf(body, sizeof body, "error %" PRIu64 " no such address", a->job_id);
+    if (a->socket != NULL) {
+        app_send(a, NULL, "use " CB_ERRORS_TUBE);
+        app_send(a, on_error_sent, "put 0 0 1 %d\r\n%s", len, body);
+        app_send(a, NULL, "use %s", a->tube->name);
+    }
+}
+
 static void on_finished(struct app *a, const struct app_reply *r)
 {
     (void)r;
     a->held_id = 0;
+    if (sim_one_in(a->sim, 16)) { /* Laravel reports an exception after it has deleted the job */
+        send_error(a);
+    }
     app_after(a, 0, MILLIS(20), reserve);
 }
 
@@ -80,6 +104,9 @@ static void succeed_or_fail(struct app *a)
     if (a->tube->is_poisoned) {
         die(a);
         return;
+    }
+    if (sim_one_in(s, 6)) {
+        send_error(a);
     }
     switch (sim_between(s, 0, 15)) {
     case 0:

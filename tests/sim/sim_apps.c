@@ -39,6 +39,7 @@ static void draw_duplicates(struct sim *s, struct seen_tube *t)
 static void draw_retries(struct sim *s, struct seen_tube *t)
 {
     set(t, CB_POLICY_MAX_ATTEMPTS, t->is_poisoned ? 0 : sim_between(s, 0, 3));
+    set(t, CB_POLICY_KEEP, sim_one_in(s, 2) ? 60 : 0);
     set(t, CB_POLICY_BACKOFF, 0);
     if (t->is_poisoned) { /* so that the worker always takes the newest job */
         set(t, CB_POLICY_BACKOFF, 60)->second = 60;
@@ -97,6 +98,7 @@ static void draw_careful_tube(struct sim *s, struct seen_tube *t)
     snprintf(t->failed_name, sizeof t->failed_name, "careful-failed");
     t->ttr_s = sim_one_in(s, 2) ? 2 : 6;
     set(t, CB_POLICY_RESEND_WINDOW, 300);
+    set(t, CB_POLICY_KEEP, sim_one_in(s, 2) ? 60 : 0);
     if (sim_one_in(s, 2)) {
         set(t, CB_POLICY_BACKOFF, 1)->second = 1;
     }

@@ -41,6 +41,7 @@
     X(jobs_loaded, "loaded jobs whose id the leader reported")                                     \
     X(loads_repeated, "positions of a load that were sent again, and skipped")                     \
     X(policies_set, "changes of the policies")                                                     \
+    X(policies_with_keep, "patterns with `keep` in those changes")                                 \
     X(jobs_redriven, "jobs that a redrive returned to work")                                       \
     X(policy_backoffs, "jobs delayed by backoff")                                                  \
     X(policy_exhausted, "jobs that reached max-attempts")                                          \
@@ -70,6 +71,7 @@
     X(clients_refused, "entries applied while new clients were refused")                           \
     X(memory_short, "times that puts were refused for lack of memory")                             \
     X(app_resends, "puts that an application resent")                                              \
+    X(error_texts, "error texts of workers that reached a node")                                   \
     X(app_retries, "jobs that a worker retried by put and delete")                                 \
     X(app_moves, "failed jobs that a console moved by put and delete")                             \
     X(app_cleared, "jobs that an operator cleared")                                                \

@@ -23,12 +23,23 @@ static void call_destroy(void *arg)
     cb_free(c);
 }
 
+static void count_keep(struct sim *s)
+{
+    const struct cb_policies *set = &sim_oracle_model(s->oracle)->policies;
+    for (uint32_t i = 0; i < set->n; i++) {
+        s->counters.policies_with_keep += set->all[i].values[CB_POLICY_KEEP].n > 0;
+    }
+}
+
 static void on_replies(void *owner, const struct cb_reply *replies, uint32_t n)
 {
     struct call *c = owner;
     struct sim *s = c->node->sim;
     if (replies != NULL && n == 1 && replies[0].code == CB_REPLY_DONE) {
-        s->counters.policies_set += c->command.op == CB_OP_POLICIES_SET;
+        if (c->command.op == CB_OP_POLICIES_SET) {
+            s->counters.policies_set++;
+            count_keep(s);
+        }
         s->counters.jobs_redriven += c->command.op == CB_OP_REDRIVE;
         sim_apps_begin(s, c->sent_ns);
     }

@@ -231,6 +231,13 @@ static void check_known(const struct sim_stream *st, const struct wire_to_node *
     }
 }
 
+static void count_error_texts(struct sim *s, const struct wire_to_node *m)
+{
+    for (uint32_t i = 0; i < m->n_requests; i++) {
+        s->counters.error_texts += m->requests[i].command.op == CB_OP_JOB_ERROR;
+    }
+}
+
 static void up_message(struct sim_stream *st, struct cb_span bytes)
 {
     static struct wire_to_node m;
@@ -242,6 +249,7 @@ static void up_message(struct sim_stream *st, struct cb_span bytes)
     }
     check_known(st, &m);
     omit_request(st, &m);
+    count_error_texts(st->sim, &m);
     sim_operator_rewrite(st->node, st->proxy, &m);
     sim_policies_rewrite(st->sim, &m);
     /* Whether it ended the stream is known by st->st: sim_stream_end was called then. */
