@@ -45,7 +45,9 @@ def capacity(c):
         count = 0
         while client.ask("put 0 0 1 60000\r\n" + "x" * 60000, r"INSERTED \d+|OUT_OF_MEMORY")[0] != "OUT_OF_MEMORY":
             count += 1
-            time.sleep(0.002)  # 30 MB a second
+            # This limits the puts to 30 MB a second; it waits for nothing. The history yields its space on its own
+            # thread and no put waits for it, so a faster producer would be refused before the file has shrunk.
+            time.sleep(0.002)
         return count
 
 
