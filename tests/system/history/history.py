@@ -2,6 +2,7 @@
 """The history says what happened to a job, with its worker's error text, and never disturbs a client."""
 
 import os
+import shutil
 import signal
 import socket
 
@@ -9,6 +10,7 @@ from cbtest import releases, testing
 from cbtest.beanstalk import Client
 from cbtest.cluster import Cluster
 from cbtest.ports import free_address
+from cbtest.repairs import copy_disk
 from cbtest.service import Service
 from cbtest.testing import check, equal, until
 
@@ -161,6 +163,76 @@ def a_broken_file_disturbs_nobody(options):
         check(finished(c)["complete_since_ms"] > 0, "they claim to be complete")
 
 
+def bury_job(client, body):
+    job = client.reserve_job(client.put(body))[0]
+    send_error(client, job, body)
+    client.bury(job)
+    return job
+
+
+def lose_jobs_but_not_their_records(c):
+    """Stops the cluster, and resets all but the histories to an earlier state. Returns the ids of the lost jobs."""
+    keep(c, "*", "keep=1h")
+    c.wait_caught_up()
+    c.stop_all()
+    for name in c.names:
+        copy_disk(c.data[name], c.dir / f"{name}.copy")
+    with c.start_all().client() as client:
+        jobs = [end(client, b"lost") for end in (run_job, bury_job, run_job, bury_job)]
+    c.wait_caught_up()
+    equal((ids(c, "--grep", "lost"), show(c, jobs[1])["error"]), ([jobs[2], jobs[0]], "lost"), "the old records")
+    c.stop_all()
+    for name in c.names:
+        data, copy = c.data[name], c.dir / f"{name}.copy"
+        shutil.rmtree(copy / "history", ignore_errors=True)
+        (data / "history").rename(copy / "history")
+        shutil.rmtree(data)
+        copy.rename(data)
+    return jobs
+
+
+def check_only_new_records(c, lost):
+    """Makes two new jobs with other ends, and returns their ids. No reply may contain a part of a lost job."""
+    def check_replies():
+        questions = [("show", job) for job in lost] + [("jobs", "--finished"), ("jobs", "--failed")]
+        for words in questions:  # a member refuses them until it has compared its history with its log
+            text = c.tool(*words, "--json", c.via_proxy, code=(0, 1)).stdout
+            check("lost" not in text, f"{words} printed {text}")
+
+    def has_new_records():
+        check_replies()
+        job = run_job(client, b"new")
+        c.wait_caught_up()
+        done = c.tool("show", job, "--json", c.via_proxy, code=(0, 1))
+        return done.returncode == 0 and all(c.counter(name, "history_restarts") for name in c.names)
+
+    with c.client() as client:
+        check_replies()
+        new = [bury_job(client, b"new"), run_job(client, b"new")]
+        until("new histories", 30, has_new_records)
+        client.delete(new[0])
+    c.wait_caught_up()
+    check_replies()
+    equal({job["body"] for job in finished(c)["jobs"]} - {""}, {"new"}, "the bodies of the finished jobs")
+    equal(show(c, new[0])["end"], "deleted-by-other", "the end of the first new job")
+    return new
+
+
+def a_reset_cluster_shows_no_lost_job(options):
+    with Cluster(options, "reset") as c:
+        lost = lose_jobs_but_not_their_records(c)
+        equal(check_only_new_records(c.start_all(), lost), lost[:2], "the ids that were issued again")
+
+
+def a_recovered_cluster_shows_no_lost_job(options):
+    with Cluster(options, "recovered") as c:
+        lost = lose_jobs_but_not_their_records(c)
+        c.tool("recover", "--data-dir", c.data["n1"], "--yes")
+        c.forget("n2")
+        c.forget("n3")
+        check_only_new_records(c.start_all(), lost)
+
+
 def an_older_cluster_drops_errors(options):
     c = Cluster(options, "older", nodes=1)
     c.bins["n1"] = releases.programs(options, "2a020ae0")
@@ -176,4 +248,5 @@ def an_older_cluster_drops_errors(options):
 
 if __name__ == "__main__":
     testing.main([a_job_is_explained, errors_never_fail_a_worker, it_survives_failures, a_broken_file_disturbs_nobody,
+                  a_reset_cluster_shows_no_lost_job, a_recovered_cluster_shows_no_lost_job,
                   an_older_cluster_drops_errors])
