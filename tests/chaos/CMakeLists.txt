@@ -43,6 +43,8 @@ add_test(NAME chaos_tool_stored COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}
 set_tests_properties(chaos_tool_stored PROPERTIES LABELS unit TIMEOUT 60)
 add_test(NAME chaos_tool_health COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_health.py)
 set_tests_properties(chaos_tool_health PROPERTIES LABELS unit TIMEOUT 60)
+add_test(NAME chaos_tool_job_history COMMAND ${CB_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_job_history.py)
+set_tests_properties(chaos_tool_job_history PROPERTIES LABELS unit TIMEOUT 60)
 # The faults matter here, and the load is most of the CPU time, so it is below the default.
 cb_chaos(leader_kills 120 leader-kills --count 5 --rate 1200)
 cb_chaos(planned_restarts 120 planned-restarts --count 4 --rate 1200)

@@ -53,6 +53,7 @@ struct load_options {
     const char *history;
     uint64_t patience_ns; /* how long a stop or a drain may take */
     bool is_plain; /* no pauses of tubes, no short ttrs, no connections that end by themselves */
+    bool sends_errors; /* workers send error texts */
 };
 
 struct load_counts {
@@ -138,6 +139,9 @@ void load_role_answered(struct load_conn *c, const struct hist_record *r);
 
 /* ---- load_send.c: a command and its record ---- */
 void load_send_put(struct load_conn *c);
+/* An error text, as a HIST_OTHER with the job's id. The text is the record's `invoke_ns`. The
+ * connection must use CB_ERRORS_TUBE. */
+void load_send_error(struct load_conn *c, uint64_t id);
 void load_send_tube(struct load_conn *c, enum hist_op op, uint32_t tube);
 /* timeout < 0: none. */
 void load_send_reserve(struct load_conn *c, int64_t timeout);

@@ -39,6 +39,7 @@ static const struct form forms[HIST_OP_END] = {
     [HIST_STATS_JOB] = {"OK", .has_body = true, .may_be_missing = true},
     [HIST_STATS_TUBE] = {"OK", .has_body = true, .may_be_missing = true},
     [HIST_STATS] = {"OK", .has_body = true},
+    [HIST_OTHER] = {"INSERTED", .has_id = true}, /* an error text */
 };
 
 struct answer {
@@ -114,6 +115,7 @@ static bool is_of(const struct load_conn *c, const struct answer *a, const struc
     switch ((int)r->op) {
     case HIST_PEEK:
     case HIST_RESERVE_JOB:
+    case HIST_OTHER:
         return a->id == r->id;
     case HIST_USE:
         return strcmp(a->line + strlen("USING "), load_tube_name(c->load, r->tube)) == 0;

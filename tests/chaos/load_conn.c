@@ -121,16 +121,25 @@ static void start_connect(struct load_conn *c)
     }
 }
 
-/* A line that checkers leave out: which proxy it is. */
-static void note_address(struct load_conn *c)
+static void note_address(struct load_conn *c, const char *label, const struct sockaddr_in *address)
 {
     char host[INET_ADDRSTRLEN];
-    struct sockaddr_in to;
-    socklen_t len = sizeof(to);
-    if (getpeername(c->fd, (struct sockaddr *)&to, &len) == 0 &&
-        inet_ntop(AF_INET, &to.sin_addr, host, sizeof(host)) != NULL) {
-        fprintf(c->load->file, "# conn %" PRIu32 " %s:%u\n", c->number, host,
-                (unsigned)ntohs(to.sin_port));
+    if (inet_ntop(AF_INET, &address->sin_addr, host, sizeof(host)) != NULL) {
+        fprintf(c->load->file, "# %s %" PRIu32 " %s:%u\n", label, c->number, host,
+                (unsigned)ntohs(address->sin_port));
+    }
+}
+
+/* Writes lines that history_check leaves out: the addresses of the proxy and of the client. */
+static void note_addresses(struct load_conn *c)
+{
+    struct sockaddr_in address;
+    socklen_t len = sizeof(address);
+    if (getpeername(c->fd, (struct sockaddr *)&address, &len) == 0) {
+        note_address(c, "conn", &address);
+    }
+    if (getsockname(c->fd, (struct sockaddr *)&address, &len) == 0) {
+        note_address(c, "from", &address);
     }
 }
 
@@ -147,7 +156,7 @@ static void connected(struct load_conn *c)
     c->number = ++c->load->numbers;
     c->wake_ns = c->load->now_ns;
     c->tube = HIST_TUBE_DEFAULT;
-    note_address(c);
+    note_addresses(c);
     write_simple(c, HIST_CONNECT, false);
     watch_socket(c, EPOLL_CTL_MOD, EPOLLIN);
 }

@@ -33,7 +33,8 @@ static const char usage[] =
     "  --rate=N       jobs put a second (2400)\n"
     "  --seed=N       of what they do (1)\n"
     "  --patience=S   how long the end of work and the drain may take (90)\n"
-    "  --plain        nothing that makes a client wait by design\n";
+    "  --plain        nothing that makes a client wait by design\n"
+    "  --errors       workers send error texts\n";
 
 uint64_t load_clock_ns(void)
 {
@@ -90,6 +91,9 @@ static bool take_option(struct load_options *o, int option)
     case 'q':
         o->is_plain = true;
         return true;
+    case 'x':
+        o->sends_errors = true;
+        return true;
     default:
         return false;
     }
@@ -98,12 +102,19 @@ static bool take_option(struct load_options *o, int option)
 static bool parse(struct load_options *o, int argc, char **argv)
 {
     static const struct option options[] = {
-        {"to", required_argument, NULL, 't'},        {"history", required_argument, NULL, 'h'},
-        {"producers", required_argument, NULL, 'p'}, {"workers", required_argument, NULL, 'w'},
-        {"keepers", required_argument, NULL, 'k'},   {"lookers", required_argument, NULL, 'l'},
-        {"readers", required_argument, NULL, 'a'},   {"rate", required_argument, NULL, 'r'},
-        {"seed", required_argument, NULL, 's'},      {"patience", required_argument, NULL, 'e'},
-        {"plain", no_argument, NULL, 'q'},           {NULL, 0, NULL, 0},
+        {"to", required_argument, NULL, 't'},
+        {"history", required_argument, NULL, 'h'},
+        {"producers", required_argument, NULL, 'p'},
+        {"workers", required_argument, NULL, 'w'},
+        {"keepers", required_argument, NULL, 'k'},
+        {"lookers", required_argument, NULL, 'l'},
+        {"readers", required_argument, NULL, 'a'},
+        {"rate", required_argument, NULL, 'r'},
+        {"seed", required_argument, NULL, 's'},
+        {"patience", required_argument, NULL, 'e'},
+        {"plain", no_argument, NULL, 'q'},
+        {"errors", no_argument, NULL, 'x'},
+        {NULL, 0, NULL, 0},
     };
     *o = (struct load_options){.producers = 24,
                                .workers = 32,

@@ -1,6 +1,7 @@
 /* What each kind of client does. */
 #include "chaos/load.h"
 #include "common/base/cb_assert.h"
+#include "common/base/cb_step.h"
 
 #define PRI_BOUND 2000
 #define PRODUCER_DEPTH 4 /* puts without an answer */
@@ -60,6 +61,13 @@ static void reserve(struct load_conn *c)
     }
 }
 
+static void maybe_send_error(struct load_conn *c, uint64_t id, uint64_t one_in)
+{
+    if (c->load->options.sends_errors && chance(c, 1, one_in)) {
+        load_send_error(c, id);
+    }
+}
+
 /* Ends the hold in one of the ways there are, and asks for the next job at once. Only lookers kick:
  * without them what is buried stays, and would count as backlog in the end. */
 static void finish(struct load_conn *c)
@@ -68,6 +76,7 @@ static void finish(struct load_conn *c)
     uint64_t luck = below(c, 1000);
     uint64_t id = c->job;
     c->job = 0;
+    maybe_send_error(c, id, luck >= 30 && luck < 90 ? 2 : 50);
     if (luck < 30) {
         load_send_job(c, HIST_TOUCH, id);
         load_send_job(c, HIST_DELETE, id);
@@ -78,6 +87,7 @@ static void finish(struct load_conn *c)
     } else {
         load_send_job(c, HIST_DELETE, id);
     }
+    maybe_send_error(c, id, 50); /* Laravel reports an exception after it has deleted the job */
     reserve(c);
 }
 
@@ -123,6 +133,9 @@ static void worker_turn(struct load_conn *c)
             load_send_tube(c, HIST_WATCH, c->load->tubes[i]);
         }
         load_send_tube(c, HIST_IGNORE, HIST_TUBE_DEFAULT);
+        if (c->load->options.sends_errors) {
+            use(c, history_tube(c->load->names, CB_ERRORS_TUBE));
+        }
         reserve(c);
     } else if (c->job != 0) {
         finish(c);

@@ -61,6 +61,16 @@ void load_send_put(struct load_conn *c)
     load_conn_sent(c, &r);
 }
 
+void load_send_error(struct load_conn *c, uint64_t id)
+{
+    struct hist_record r = record(c, HIST_OTHER);
+    char body[64];
+    int len = snprintf(body, sizeof(body), "error %" PRIu64 " %" PRIu64, id, r.invoke_ns);
+    r.id = id;
+    cb_buf_printf(&c->out, "put 0 0 1 %d\r\n%s\r\n", len, body);
+    load_conn_sent(c, &r);
+}
+
 void load_send_tube(struct load_conn *c, enum hist_op op, uint32_t tube)
 {
     struct hist_record r = record(c, op);

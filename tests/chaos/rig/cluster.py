@@ -21,6 +21,7 @@ from rig.shell import run
 GRPC, HTTP = 11301, 11380
 NODE_NUMBERS = {"n1": 11, "n2": 12, "n3": 13}
 PROXY_NUMBERS = {"p1": 21, "p2": 22}
+OPERATOR_NUMBERS = {"operator": 31}  # a host without daemons, whose view of the cluster a check can restrict
 RESERVE_MIB = 32  # their disks have 512 MiB in all where they can get full
 LOG_LINES = 12
 
@@ -37,7 +38,7 @@ class Rig:
         self.dir = options.dir = c.dir
         self.has_fence = has_fence  # fence.py evaluates this run
         self.expected = set()  # lines of logs that a fault has brought about
-        self.net = Net(options, {**NODE_NUMBERS, **PROXY_NUMBERS}, dns=lab.SUBNET + "1")
+        self.net = Net(options, {**NODE_NUMBERS, **PROXY_NUMBERS, **OPERATOR_NUMBERS}, dns=lab.SUBNET + "1")
         self.names = Names(self) if has_names else None
         self.disks = {node: Disk(self, node, frozenset(disks)) for node in NODE_NUMBERS}
         for node, disk in self.disks.items():

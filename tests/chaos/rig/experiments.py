@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from cbtest.testing import check, say, until
-from rig import damage, fence, health, room, schedule, verdict
+from rig import damage, fence, health, job_history, room, schedule, verdict
 from rig.cluster import Rig
 from rig.faults import FAULTS
 from rig.faults.base import ProxyFault
@@ -49,6 +49,7 @@ class Experiment:
     has_libraries: bool = False  # client libraries beside the load, which see no error and no end of a connection
     has_fence: bool = False      # fence.py judges what its proxies did
     has_old: bool = False        # some daemons are of the last release, and all features are used: two_releases.py
+    has_history: bool = False    # tubes have `keep`, and workers send error texts: job_history.py
     lengths: Callable = None     # instead of low and high: (rng, its number, its name, timeout of sessions) -> seconds
     load: tuple = ()             # more options of chaos_load
     node: tuple = ()             # and of each node
@@ -105,7 +106,7 @@ EXPERIMENTS = {
                          goals=UNSEEN),
     "resources": Experiment("stalled disks, backups, compactions and DNS failures", RESOURCES, seconds=300,
                             goals=NOTHING),
-    "mixed": Experiment("all that may come together", MIXED, seconds=300, goals=NOTHING),
+    "mixed": Experiment("all that may come together", MIXED, seconds=300, has_history=True, goals=NOTHING),
     "two-releases": Experiment("the last release beside this build, with every feature", MIXED, seconds=600,
                                has_old=True, load=("--lookers", "0"), goals=NOTHING),
     "disks": Experiment("disks that are full or fail", DISKS, seconds=300, goals=NOTHING),
@@ -118,6 +119,8 @@ def chosen(experiment, options):
     changes = {name: getattr(options, name) for name in ("count", "seconds") if getattr(options, name) is not None}
     if options.faults:
         changes["faults"] = options.faults
+        # Full disks may drop error texts, and a wrong clock moves the time since which a history is complete.
+        changes["has_history"] = experiment.has_history and set(options.faults) <= set(MIXED)
     if experiment.count:
         changes["seconds"] = 0
     elif len(changes.get("faults", experiment.faults)) != 1:
@@ -169,7 +172,8 @@ def repeat(e, options, rig, load, view):
 def load_words(e):
     """Whose jobs are not all in the history must not be counted: `stats` counts those of view.py and keep.py too."""
     looks = [] if not (e.has_view or e.has_kept) else ["--lookers", "0"]
-    return ["--plain", *looks] if e.has_view or e.is_quiet else [*looks, *e.load]
+    errors = ["--errors"] if e.has_history else []
+    return ["--plain", *looks] if e.has_view or e.is_quiet else [*looks, *errors, *e.load]
 
 
 def hold(fault, rig, load):
@@ -229,6 +233,8 @@ def run(name, options):
         say(f"--- {name}: {e.text}; seed {options.seed}; {rig.dir}")
         releases = TwoReleases(rig, options) if e.has_old else None
         rig.start()
+        if e.has_history:
+            job_history.keep(rig)
         load = Load(rig, options.seed, options.rate, load_words(e))
         load.start()
         load.wait_acked(PUTS_BETWEEN)
@@ -279,11 +285,13 @@ def finish(name, e, options, rig, load, libraries, faults, term, samples):
     if libraries:
         libraries.join(load.history)
     rig.check_alive()
+    disagreements, compared = job_history.judge(rig) if e.has_history else ([], {})
     notes = {"experiment": name, "seed": options.seed, **state(), "rate": options.rate, "elections": elections,
-             "found": damage.counts(faults),
+             "found": damage.counts(faults), "job_history": compared,
              "ends": [end for d in rig.daemons() for end in d.ends],
              "bad_ends": rig.stop(),
-             "problems": more_problems(e, rig, libraries, faults) + status_problems(rig, faults, samples)}
+             "problems": more_problems(e, rig, libraries, faults) + status_problems(rig, faults, samples)
+             + disagreements}
     extra = ["--closes-allowed=0", "--stall-max=2000"] if e.is_quiet else []
     result = verdict.judge(options, rig, faults, status, notes, extra)
     result["problems"] += verdict.exceeded(result, e.goals)

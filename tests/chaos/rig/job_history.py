@@ -1,0 +1,85 @@
+"""Gives tubes the policy `keep`, and after the run reads each member's history of jobs for job_records.py."""
+
+import contextlib
+import json
+import random
+import time
+
+from cbtest.testing import check, say, until
+from rig.faults.filter import Filter
+from rig.job_records import BODY_BYTES, Comparison, Seen
+
+TUBES = ("red", "green", "blue", "white")  # the load's fifth tube must leave no record
+SHOWN = 5  # jobs of each member for which `show` is compared with the list
+EXAMPLES = 5
+
+
+def keep(rig):
+    tool, lines = rig.cluster.tool.using(rig.cluster.via_nodes), "".join(f"{tube} keep=1d\n" for tube in TUBES)
+    until("the policy keep", 30,
+          lambda: tool("policy", "apply", "-", "--yes", feed=lines.encode(), code=None).returncode == 0)
+
+
+@contextlib.contextmanager
+def only(rig, member):
+    """Yields a host that reaches no other member. The tool finds all members from one, and would choose among them."""
+    rules = Filter(rig, "operator")
+    rules.drop([rig.net.hosts[name] for name in rig.nodes if name != member], refuse=True)
+    try:
+        yield rig.net.lab["operator"]
+    finally:
+        rules.remove()
+
+
+def records(tool, host):
+    """Yields the finished jobs. The tool prints one on each line, and a long run has too many to hold them all."""
+    with tool.running("jobs", "--finished", "--limit", 0, "--body", BODY_BYTES, "--json", host=host) as process:
+        for line in process.stdout:
+            if not line.startswith('{"jobs":'):
+                yield json.JSONDecoder().raw_decode(line)[0]
+        check(process.wait() == 0, f"cannot list the finished jobs: {process.stderr.read()}")
+
+
+def without_times(record):
+    """The conversion to the wall clock differs a little between two replies."""
+    return {key: [without_times(step) for step in value] if key == "timeline" else value
+            for key, value in record.items() if not key.endswith("_ms")}
+
+
+def compare(rig, member, seen):
+    tool, rng, shown = rig.cluster.tool.using(rig.cluster.via_proxy, "--timeout=60s"), random.Random(member), []
+    with only(rig, member) as host:
+        since_ms = tool.json("jobs", "--finished", "--limit", 1, host=host)["complete_since_ms"]
+        comparison = Comparison(seen, TUBES, since_ms, time.time_ns() - time.monotonic_ns())
+        for n, record in enumerate(records(tool, host), 1):
+            comparison.add(record)
+            if rng.randrange(n) < SHOWN:
+                shown = [*rng.sample(shown, min(len(shown), SHOWN - 1)), record]
+        for record in shown:
+            if without_times(tool.json("show", record["id"], host=host)) != without_times(record):
+                comparison.wrong["`show` differs from the list"].append(record["id"])
+        for job in {job for jobs in comparison.finish().wrong.values() for job in jobs[:EXAMPLES]}:
+            with (rig.dir / "job_history.log").open("a") as log:
+                print(member, job, tool("show", job, "--json", host=host, code=None).output, file=log)
+    return comparison
+
+
+def judge(rig):
+    """Returns the problems, and {member: counts}. Call it after the drain."""
+    rig.wait_whole()
+    with (rig.dir / "history").open(encoding="ascii") as lines:
+        seen = Seen(lines)
+    first, last = (extreme(put.asked for put in seen.puts.values()) for extreme in (min, max))
+    problems, counts = [], {}
+    for member in rig.nodes:
+        c = compare(rig, member, seen)
+        share = max(0, last - max(c.since_ns, first)) / (last - first)
+        wrong = sum(map(len, c.wrong.values()))
+        counts[member] = {**c.counts, "complete": round(share, 3), "disagreements": wrong}
+        say(f"the history of {member}: {c.counts['records']} records with {c.counts['texts']} error texts; complete "
+            f"for {share:.0%} of the run and {c.counts['in_claim']} jobs; {wrong} disagreements")
+        problems += [f"the history of {member}: {why}: {len(jobs)} jobs, such as {jobs[:EXAMPLES]}"
+                     for why, jobs in c.wrong.items()]
+    if not any(member["records"] for member in counts.values()):
+        problems.append("no member has recorded a job")
+    return problems, counts
