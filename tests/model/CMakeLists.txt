@@ -5,7 +5,8 @@ target_include_directories(cb_test_model PUBLIC ${CMAKE_SOURCE_DIR}/src ${CMAKE_
 target_link_libraries(cb_test_model PUBLIC cb_base PRIVATE cb_warnings)
 
 # Entries to try it with, and the comparison of a machine with it.
-add_library(cb_test_lockstep STATIC lockstep_log.c lockstep_compare.c lockstep_policy.c lockstep_profiles.c lockstep_schedule.c)
+add_library(cb_test_lockstep STATIC lockstep_log.c lockstep_compare.c lockstep_policy.c lockstep_print.c
+  lockstep_profiles.c lockstep_schedule.c)
 target_link_libraries(cb_test_lockstep PUBLIC cb_test_model nd_jsm cb_base PRIVATE cb_warnings)
 
 # The sanitizers make it ten times as slow: then each profile once, instead of four times.
