@@ -7,7 +7,6 @@
 #include "model/lockstep_policy.h"
 #include "model/lockstep_schedule.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 static const char bodies[] = "A body: the quick brown fox jumps over the lazy dog. "
@@ -445,6 +444,27 @@ make_request(struct cb_rng *rng, const struct lockstep_profile *p, const struct 
         .kind = JSM_ITEM_REQUEST, .session = session, .number = number, .command = command};
 }
 
+static bool is_reserved(const struct model *m, const struct model_job *j)
+{
+    (void)m;
+    return j->state == JSM_JOB_RESERVED;
+}
+
+/* Mostly from the holder of the job. The text is empty if the leader has left it out. */
+static struct jsm_item
+make_error(struct cb_rng *rng, const struct lockstep_profile *p, const struct model *m)
+{
+    const struct model_job *j = lockstep_pick_job(rng, m, is_reserved);
+    bool is_holder = j != NULL && is_reserved(m, j) && percent(rng, 80);
+    uint64_t session = is_holder ? j->holder->session->id : pick_session(rng, m);
+    struct cb_command q = {.op = CB_OP_JOB_ERROR};
+    q.conn = is_holder ? j->holder->number : pick_conn(rng, p, m, session);
+    q.id = is_holder ? j->id : 1 + below(rng, m->last_id + 1);
+    q.body = cb_span(bodies, percent(rng, 10) ? 0 : below(rng, sizeof bodies));
+    return (struct jsm_item){
+        .kind = JSM_ITEM_REQUEST, .session = session, .number = LOCKSTEP_NEXT, .command = q};
+}
+
 static struct jsm_item make_open(struct cb_rng *rng, const struct lockstep_profile *p)
 {
     uint32_t i = below(rng, p->proxies);
@@ -605,6 +625,8 @@ static uint32_t make_items(struct cb_rng *rng,
             cb_rng_chance(rng, p->session_percent, 100 + 5 * wanted)) {
             items[n] = make_session_item(rng, p, m, may_open);
             may_open = may_open && items[n].kind != JSM_ITEM_OPEN;
+        } else if (m->level >= cb_op_specs[CB_OP_JOB_ERROR].level && percent(rng, 3)) {
+            items[n] = make_error(rng, p, m); /* a weight would change the logs of lower levels */
         } else {
             items[n] = make_request(rng, p, m);
         }
@@ -654,38 +676,6 @@ void lockstep_number(struct lockstep_entry *e, const struct model *m)
                 it = next;
             }
         }
-    }
-}
-
-static const char *op_name(enum cb_op op)
-{
-    static const char *const names[] = {
-#define CB_OP(sym, num, ...) [num] = #sym,
-#include "common/base/cb_op.def"
-    };
-    return names[op];
-}
-
-void lockstep_print(const struct lockstep_entry *e)
-{
-    static const char *const kinds[] = {
-        "",      "OPEN",  "EXPIRE", "RESUME",    "ATTACHED", "ACK",  "COUNTS",  "REQUEST", "LIMITS",
-        "SPACE", "CLOCK", "LEVEL",  "OPERATION", "DETACHED", "CONN", "OVERDUE", "QUOTAS"};
-    printf("entry %" PRIu64 " stamp %" PRIu64 "\n", e->index, e->entry.stamp_ns);
-    for (uint32_t i = 0; i < e->entry.n_items && i < 400; i++) {
-        const struct jsm_item *it = &e->numbered[i];
-        const struct cb_command *q = &it->command;
-        printf("  %s session %" PRIu64 " number %" PRIu64, kinds[it->kind], it->session,
-               it->number);
-        if (it->kind == JSM_ITEM_OPEN) {
-            printf(" %.*s %" PRIu64 ".%" PRIu64, (int)it->name.len, (const char *)it->name.ptr,
-                   it->incarnation.started_ns, it->incarnation.random);
-        } else if (it->kind == JSM_ITEM_REQUEST || it->kind == JSM_ITEM_OPERATION) {
-            printf(" conn %" PRIu64 " %s id %" PRIu64 " pri %u delay %u ttr %u count %u tube %.*s",
-                   q->conn, op_name(q->op), q->id, q->pri, q->delay, q->ttr, q->count,
-                   (int)q->tube.len, q->tube.len == 0 ? "" : (const char *)q->tube.ptr);
-        }
-        printf("\n");
     }
 }
 
