@@ -22,6 +22,14 @@ static void cut_old_errors(struct wire_record *f)
     }
 }
 
+static bool is_by_last_worker(const struct wire_record *f, const struct history_item *e)
+{
+    const struct wire_step *last = wire_record_find(f, CB_STEP_RESERVED);
+    return last != NULL && last->attempt == e->attempt && last->worker.len > 0 &&
+           cb_span_eq(last->worker, history_item_text(e, HISTORY_WORKER)) &&
+           cb_span_eq(last->host, history_item_text(e, HISTORY_HOST));
+}
+
 static void add_step(struct wire_record *f, const struct history_item *e)
 {
     if (f->n_steps == WIRE_RECORD_STEPS_MAX) {
@@ -31,8 +39,9 @@ static void add_step(struct wire_record *f, const struct history_item *e)
                 (f->n_steps - WIRE_RECORD_FIRST_STEPS) * sizeof(f->steps[0]));
     }
     bool moves = e->step == CB_STEP_DEAD_LETTERED || e->step == CB_STEP_REDRIVEN;
+    bool is_own_delete = e->step == CB_STEP_DELETED_BY_OTHER && is_by_last_worker(f, e);
     f->steps[f->n_steps++] =
-        (struct wire_step){.kind = e->step,
+        (struct wire_step){.kind = is_own_delete ? CB_STEP_DELETED : e->step,
                            .attempt = e->attempt,
                            .at_ms = e->at_us / 1000,
                            .text = history_item_text(e, moves ? HISTORY_TUBE : HISTORY_TEXT),

@@ -13,9 +13,11 @@ struct jsm_event {
     enum cb_step step;
     uint64_t id;
     uint64_t now_ns;
-    uint32_t attempt;            /* the job's reserves; of an error, when its worker got the job */
-    struct cb_span text;         /* of an error; of a put, the name of its schedule */
-    struct cb_span worker, host; /* of a reserve or an error, as in cb_peer.h */
+    uint32_t attempt;    /* the job's reserves; of an error, when its worker got the job */
+    struct cb_span text; /* of an error; of a put, the name of its schedule */
+    /* As in cb_peer.h: of a reserve or an error, and of a delete by a client that may have held the job
+ * before the state was loaded. */
+    struct cb_span worker, host;
 
     /* The rest is empty for an error that follows the job's end. */
     struct cb_span tube;

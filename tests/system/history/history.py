@@ -133,6 +133,8 @@ def it_survives_failures(options):
             jobs += [run_job(client, b"b") for _ in range(20)]
             c.start(leader)
             c.wait_caught_up()
+        client.put(b"released")
+        client.release(released := client.reserve()[0])
         c.stop(*c.names)
         c.start(*c.names)
         c.leader()
@@ -140,6 +142,9 @@ def it_survives_failures(options):
         found = finished(c, "default", "--limit", 0, "--sort", "oldest")
         equal([(job["id"], len(job["timeline"])) for job in found["jobs"]], [(job, 3) for job in jobs], "the records")
         check(found["complete_since_ms"] < since + 500, "the history is no longer complete")
+        client.delete(released)
+        c.wait_caught_up()
+        equal(finished(c, "default")["jobs"][0]["end"], "deleted", "the end of a job that was held before the restart")
 
 
 def a_broken_file_disturbs_nobody(options):

@@ -89,7 +89,7 @@ static void send(const struct jsm *m, struct jsm_event *event, const struct jsm_
 }
 
 /* A redrive is always reported, because it can take a job out of the tubes with `keep`. */
-static void report(const struct jsm_job *j, enum cb_step step)
+static void report(const struct jsm_job *j, enum cb_step step, const struct jsm_conn *worker)
 {
     const struct jsm *m = j->tube->machine;
     if (m->policies->set.n == 0 || step == CB_STEP_NONE) {
@@ -99,7 +99,7 @@ static void report(const struct jsm_job *j, enum cb_step step)
     if (kept.len > 0 || step == CB_STEP_REDRIVEN) {
         struct jsm_event event = event_of(j, step, kept);
         event.text = step == CB_STEP_PUT ? m->listener->schedule : CB_SPAN_NULL;
-        send(m, &event, step == CB_STEP_RESERVED ? j->holder : NULL);
+        send(m, &event, worker);
     }
 }
 
@@ -117,23 +117,31 @@ void jsm_event_job_entered(struct jsm_job *j, enum jsm_transition why)
         j->holder->latest_reserves = j->reserves;
         j->holder->latest_kicks = j->kicks;
     }
-    report(j, (enum cb_step)entering_steps[why]);
+    report(j, (enum cb_step)entering_steps[why], j->holder);
 }
 
 void jsm_event_run_ending(const struct jsm_job *j, enum jsm_transition why)
 {
-    report(j, (enum cb_step)ending_steps[why]);
+    report(j, (enum cb_step)ending_steps[why], NULL);
 }
 
 void jsm_event_conn_deleting(const struct jsm_conn *c, const struct jsm_job *j)
 {
-    c->session->machine->listener->is_worker_deleting = held_last(c, j);
+    struct jsm_listener *l = c->session->machine->listener;
+    l->is_deleter_worker = held_last(c, j);
+    l->deleter = c;
 }
 
 void jsm_event_job_deleted(const struct jsm_job *j, enum jsm_transition why)
 {
-    bool is_by_worker = why == JSM_BY_DELETE && j->tube->machine->listener->is_worker_deleting;
-    report(j, is_by_worker ? CB_STEP_DELETED : (enum cb_step)ending_steps[why]);
+    const struct jsm_listener *l = j->tube->machine->listener;
+    if (why == JSM_BY_DELETE && l->is_deleter_worker) {
+        report(j, CB_STEP_DELETED, NULL);
+        return;
+    }
+    /* A connection's latest job is not stored, so the job's record must decide after a load. */
+    bool is_unknown = why == JSM_BY_DELETE && l->deleter->is_worker && l->deleter->latest_job == 0;
+    report(j, (enum cb_step)ending_steps[why], is_unknown ? l->deleter : NULL);
 }
 
 void jsm_event_error(const struct jsm_conn *c, const struct cb_command *cmd)

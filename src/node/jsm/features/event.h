@@ -12,7 +12,8 @@ struct jsm_listener {
     jsm_event_fn fn; /* NULL: nobody listens */
     void *data;
     uint64_t foreign_errors;
-    bool is_worker_deleting;
+    const struct jsm_conn *deleter; /* valid while a client deletes a job */
+    bool is_deleter_worker;
     struct cb_span schedule; /* whose job is being put */
 };
 
