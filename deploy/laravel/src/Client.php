@@ -1,0 +1,232 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Coolbeans\Laravel;
+
+use Generator;
+use InvalidArgumentException;
+
+/**
+ * One connection to a proxy, opened on demand. It never resends a command.
+ *
+ * It replaces pheanstalk, which cannot pipeline, and whose API and reconnects differ between its versions.
+ */
+final class Client
+{
+    public const PRIORITY = 1024;
+
+    /** Outlasts a failover, and the 24 s after which a proxy without a cluster closes the connection itself. */
+    private const REPLY_SECONDS = 60;
+    private const ERRORS_TUBE = 'coolbeans.errors';
+    private const ERROR_BYTES = 4096;
+    /** Keeps workers from a text that an older server has taken for a job. */
+    private const STRAY_DELAY = 10 * 365 * 86400;
+
+    /** @var resource|null */
+    private $socket = null;
+    private int $connections = 0;
+    private bool $awaitsReply = false;
+    private string $used = 'default';
+    private string $watched = 'default';
+    private ?bool $takesErrors = null;
+
+    /** @param array<string, mixed> $ssl PHP's SSL context options, for an address with tls:// */
+    public function __construct(public string $address, public float $timeout, private array $ssl)
+    {
+    }
+
+    /** Returns a number for the open connection, or null. A reservation ends with its connection. */
+    public function connection(): ?int
+    {
+        // A reply is still due if Laravel's timeout handler has interrupted a command.
+        if ($this->socket !== null && ($this->awaitsReply || feof($this->socket))) {
+            $this->close();
+        }
+
+        return $this->socket === null ? null : $this->connections;
+    }
+
+    public function close(): void
+    {
+        if ($this->socket !== null) {
+            fclose($this->socket);
+        }
+        $this->socket = $this->takesErrors = null;
+        $this->used = $this->watched = 'default';
+        $this->awaitsReply = false;
+    }
+
+    public function request(string $command): Reply
+    {
+        $this->open();
+
+        return $this->exchange($command);
+    }
+
+    /** @return array<string, string>|null the reply to `stats-job` or `stats-tube`, or null if that does not exist */
+    public function stats(string $kind, int|string $name): ?array
+    {
+        $reply = $this->request("stats-{$kind} " . self::checked((string) $name))->expect('OK', 'NOT_FOUND');
+        preg_match_all('/^([\w-]+): "?(.*?)"?$/m', $reply->body, $fields);
+
+        return $reply->word === 'OK' ? array_combine($fields[1], $fields[2]) : null;
+    }
+
+    /** Selects the tube for the next puts. It waits for the reply, lest they go to another tube after a refusal. */
+    public function useTube(string $tube): void
+    {
+        $this->open();
+        $this->switchTo($tube);
+    }
+
+    /**
+     * Sends the puts at once, after useTube(), and yields their replies under the same keys. Read all of them.
+     *
+     * @param array<array{payload: string, delay: int}> $puts
+     * @return Generator<Reply>
+     */
+    public function put(array $puts, int $ttr): Generator
+    {
+        return $this->pipeline(array_map(fn (array $put) => self::putOf($put['payload'], $put['delay'], $ttr), $puts));
+    }
+
+    public function reserve(string $tube, int $seconds): ?Reply
+    {
+        $this->openForWork();
+        if ($tube !== $this->watched) {
+            $this->exchange('watch ' . self::checked($tube))->expect('WATCHING');
+            $this->exchange("ignore {$this->watched}");
+            $this->watched = $tube;
+        }
+        $reply = $this->exchange("reserve-with-timeout {$seconds}", $seconds);
+
+        return $reply->expect('RESERVED', 'TIMED_OUT', 'DEADLINE_SOON')->word === 'RESERVED' ? $reply : null;
+    }
+
+    public function reserveJob(int $id): ?Reply
+    {
+        $this->openForWork();
+        $reply = $this->exchange("reserve-job {$id}")->expect('RESERVED', 'NOT_FOUND');
+
+        return $reply->word === 'RESERVED' ? $reply : null;
+    }
+
+    /** Attaches a text to a job of this connection, if the proxy supports that. */
+    public function sendError(int $id, string $text): void
+    {
+        if ($this->connection() !== null && $this->takesErrors) {
+            $this->putError("error {$id} " . mb_strcut($text, 0, self::ERROR_BYTES), $id);
+        }
+    }
+
+    /** Probes before the connection holds a job, because an older proxy closes it for a put that may= forbids. */
+    private function openForWork(): void
+    {
+        $this->open();
+        $this->takesErrors ??= $this->putError('probe', null)->word === 'BAD_FORMAT';
+    }
+
+    private function putError(string $body, ?int $id): Reply
+    {
+        $used = $this->used;
+        $reply = $this->exchange('use ' . self::ERRORS_TUBE);
+        if ($reply->word === 'USING') {
+            $this->used = self::ERRORS_TUBE;
+            $reply = $this->exchange(self::putOf($body, self::STRAY_DELAY, 1));
+            // This also happens after a successful probe, because a connection survives a rollback of its proxy.
+            if ($reply->word === 'INSERTED' && $reply->number !== $id) {
+                $this->takesErrors = false;
+                $this->exchange("delete {$reply->number}");
+            }
+            $this->switchTo($used);
+        }
+
+        return $reply;
+    }
+
+    private function switchTo(string $tube): void
+    {
+        if ($tube !== $this->used) {
+            $this->exchange('use ' . self::checked($tube))->expect('USING');
+            $this->used = $tube;
+        }
+    }
+
+    private function open(): void
+    {
+        if ($this->connection() !== null) {
+            return;
+        }
+        $context = stream_context_create(['socket' => ['tcp_nodelay' => true], 'ssl' => $this->ssl]);
+        $socket = @stream_socket_client($this->address, $code, $cause, $this->timeout, STREAM_CLIENT_CONNECT, $context);
+        if ($socket === false) {
+            $cause = $cause ?: 'the TLS handshake failed';
+            throw new ConnectionFailed("Cannot connect to coolbeans at {$this->address}: {$cause}.", $code);
+        }
+        $this->socket = $socket;
+        $this->connections++;
+    }
+
+    private function exchange(string $command, int $waitSeconds = 0): Reply
+    {
+        return iterator_to_array($this->pipeline([$command], $waitSeconds))[0];
+    }
+
+    /**
+     * @param array<string> $commands
+     * @return Generator<Reply>
+     */
+    private function pipeline(array $commands, int $waitSeconds = 0): Generator
+    {
+        $bytes = implode("\r\n", $commands) . "\r\n";
+        $this->awaitsReply = true;
+        stream_set_timeout($this->socket ?? throw $this->lost(), self::REPLY_SECONDS + $waitSeconds);
+        if (@fwrite($this->socket, $bytes) !== strlen($bytes)) {
+            throw $this->lost();
+        }
+        foreach ($commands as $key => $command) {
+            yield $key => $this->read(explode("\r\n", $command, 2)[0]);
+        }
+        $this->awaitsReply = false;
+    }
+
+    private function read(string $command): Reply
+    {
+        $line = (string) @fgets($this->socket);
+        if (!str_ends_with($line, "\r\n")) {
+            throw $this->lost();
+        }
+        $words = explode(' ', rtrim($line));
+        $body = '';
+        if (in_array($words[0], ['RESERVED', 'FOUND', 'OK'], true)) {
+            $length = (int) end($words) + 2;
+            $body = (string) @stream_get_contents($this->socket, $length);
+            if (strlen($body) !== $length) {
+                throw $this->lost();
+            }
+        }
+
+        return new Reply($command, $words[0], (int) ($words[1] ?? 0), substr($body, 0, -2));
+    }
+
+    private function lost(): ConnectionFailed
+    {
+        $this->close();
+
+        return new ConnectionFailed("The connection to coolbeans at {$this->address} closed or timed out.");
+    }
+
+    private static function putOf(string $body, int $delay, int $ttr): string
+    {
+        return sprintf("put %d %d %d %d\r\n%s", self::PRIORITY, max($delay, 0), max($ttr, 0), strlen($body), $body);
+    }
+
+    /** Keeps a name from adding commands to the stream. */
+    private static function checked(string $tube): string
+    {
+        return preg_match('~^(?!-)[\w+/;.$()-]{1,200}$~D', $tube)
+            ? $tube
+            : throw new InvalidArgumentException("The queue name '{$tube}' is not a valid tube name.");
+    }
+}
