@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy, shellcheck and flake8 on the files created after release 0.2.0, and the static analyzer on
-those in src/. Older files are exempt, also if they have moved.
+"""Runs clang-tidy, shellcheck, flake8 and `php -l` on the files created after release 0.2.0, the static analyzer on
+those in src/, and phpcs on the Laravel package. Older files are exempt, also if they have moved.
 
 usage: static.py BUILD_DIR [FILE...] | --self-test
 """
@@ -42,6 +42,9 @@ def command_for(root, name, build, headers):
                 f"--extra-arg=-I{root}/tests", "--extra-arg=-Wno-ignored-optimization-argument", name]
     if name.endswith(".py"):
         return ["/usr/bin/python3", "-m", "flake8", "--max-line-length=120", name]
+    if name.endswith(".php"):
+        is_shipped = name.startswith("deploy/")
+        return ["phpcs", "-s", f"--standard={ROOT}/tests/lint/phpcs.xml", name] if is_shipped else ["php", "-l", name]
     if name.endswith(".sh") or (root / name).read_bytes().startswith((b"#!/bin/sh", b"#!/bin/bash")):
         return ["shellcheck", "--external-sources", "--source-path=SCRIPTDIR", name]
     return None
@@ -67,6 +70,9 @@ def self_test():
         "tests/null.c": (null, None),
         "tests/same.c": ("int f(int a) { return a - a; }\n", "redundant-expression"),
         "tests/unused.py": ("import os\n", "F401"),
+        "tests/broken.php": ("<?php f(;\n", "Errors parsing"),
+        "deploy/broken.php": ("<?php f(;\n", "PHPSyntax"),
+        "deploy/loose.php": ("<?php\n\necho 1;\n", "RequireStrictTypes"),
         "tests/unquoted": ("#!/bin/sh\nls $1\n", "SC2086"),
     }
     with tempfile.TemporaryDirectory() as folder:

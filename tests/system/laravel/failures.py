@@ -1,0 +1,213 @@
+#!/usr/bin/env python3
+"""With the Laravel package, a job that fails for good is buried, and a retry from either side runs it once."""
+
+from cbtest import testing
+from cbtest.laravel import WORK, application
+from cbtest.ports import free_address
+from cbtest.testing import check, equal
+
+
+def failure_buries_and_blocks(options):
+    with application(options) as app:
+        app.tool("policy", "set", "jobs", "group=json:group", "ordered=yes")
+        app.break_jobs("a")
+        first, _, _ = app.push("new Task('a', messageGroup: 1)", "new Task('b', messageGroup: 1)", "new Task('c')")
+        equal(sorted(app.work("--tries=2")), ["failed a", "run a", "run a", "run c"], "the runs")
+        equal(app.state(first), "buried", "the failed job")
+        check("a is broken" in app.tool.text("jobs", "--failed"), "the list of failed jobs lacks the error")
+        check("a is broken" in app.query("select exception from failed_jobs")[0], "the row lacks the exception")
+        app.repair()
+        app.artisan("queue:retry", "all")
+        equal((app.state(first), app.rows()), ("ready", []), "the job and its row after a retry")
+        equal(app.work(), ["run a", "run b"], "the order after a retry")
+
+        app.client.use("jobs")
+        stray = app.client.put(b"not JSON")
+        app.work()
+        equal(app.state(stray), "buried", "a body that Laravel cannot run")
+
+
+def locks_and_batches_work(options):
+    with application(options) as app:
+        app.break_jobs("u", "x")
+        app.php("""dispatch(new Unique('u'));
+                   Bus::batch([new Task('x'), new Task('y')])->allowFailures()->then(fn () => note('then'))
+                       ->catch(fn () => note('catch'))
+                       ->finally(fn () => note('finally'))->dispatch()""")
+        equal(app.work(), ["run u", "failed u", "run x", "catch", "failed x", "run y", "finally"], "the runs")
+        app.repair()
+        app.php("dispatch(new Unique('u'))")
+        app.artisan("queue:retry-batch", *app.query("select id from job_batches"))
+        notes = [note for note in app.work() if note != "finally"]  # only Laravel 8 calls that again
+        equal(notes, ["run x", "then", "run u"], "the retried batch, and the second dispatch of the unique job")
+
+
+def limits_count_afresh(options):
+    with application(options) as app:
+        app.break_jobs("t")
+        [job] = app.push("new Task('t', tries: 3)")
+        for retry in (lambda: None, lambda: app.client.kick_job(job), lambda: app.tool("redrive", "jobs"),
+                      lambda: app.artisan("queue:retry", "all")):
+            retry()
+            notes = app.work("--once") + app.work()  # the count must outlive a worker
+            equal(notes, ["run t"] * 3 + ["failed t"], "a round of tries")
+            equal(len(app.rows()), 1, "the job's rows")
+
+        app.break_jobs("e")
+        [job] = app.push("new Task('e', tries: 2, maxExceptions: 3)")
+        equal(app.work(), ["run e", "run e", "failed e"], "a job that leaves a count of exceptions")
+        app.client.kick_job(job)
+        equal(app.work(), ["run e", "run e", "failed e"], "its next round")
+
+
+def deadlines_count_afresh(options):
+    with application(options) as app:
+        app.php("Queue::push(new Limited('l')); Queue::push(new Secret('s')); event(new Ordered)")
+        app.work(HOURS=2)
+        equal(len(app.rows()), 3, "jobs that missed their retryUntil")
+        app.client.use("jobs")
+        app.client.kick(3)
+        app.break_jobs("l")
+        notes = app.work("--backoff=600", HOURS=2)
+        equal(notes, ["run l", "run s", "run listener"], "the runs after a kick")
+        equal(app.rows(), [], "the rows of jobs that have started again")
+        job, _ = app.client.reserve_job(app.client.peek_state("delayed")[0])
+        app.client.release(job)  # a kick would begin another round
+        check("run l" not in app.work(HOURS=4) and app.state(job) == "buried", "the new deadline has no effect")
+
+
+def rows_follow_their_jobs(options):
+    for failer in "database-uuids", "database":
+        with application(options) as app:
+            app.env["FAILER"] = failer
+            waiting, running, gone, kicked = app.fail("waiting", "running", "gone", "kicked")
+            app.client.kick_job(kicked)
+            equal((app.work(), len(app.rows())), (["run kicked"], 3), "a kicked job, and the other rows")
+            app.client.kick_job(waiting)
+            app.client.reserve_job(running)
+            app.client.delete(gone)
+            app.artisan("queue:retry", "all")
+            equal((app.work(), app.rows()), (["run waiting", "run gone"], []), "the runs and rows after a retry")
+            equal(app.state(running), "reserved", "the running job")
+
+
+def only_buried_jobs_are_forgotten(options):
+    with application(options) as app:
+        jobs = _, _, waiting, recent = app.fail("forgotten", "old", "waiting", "recent")
+        app.client.kick_job(waiting)
+        app.artisan("queue:forget", app.rows()[0])
+        app.query("update failed_jobs set failed_at = '2000-01-01 00:00:00' where id < 4")
+        app.artisan("queue:prune-failed")
+        equal([app.state(job) for job in jobs], ["gone", "gone", "ready", "buried"], "the jobs after a prune")
+        equal(len(app.rows()), 1, "the rows after a prune")
+        app.artisan("queue:flush")
+        equal((app.state(recent), app.rows()), ("gone", []), "the last job after a flush")
+
+
+def reused_ids_are_left_alone(options):
+    with application(options) as app:
+        jobs = app.fail("forgotten", "retried")
+        address = free_address()
+        with app.c.beanstalkd("reset", address=address, binlog=False) as app.client:  # it issues the ids again
+            while app.state(jobs[-1]) == "gone":
+                app.client.bury(app.client.reserve_job(app.client.put(b'{"uuid":"other"}'))[0])
+            app.connect(address)
+            app.artisan("queue:forget", app.rows()[0])
+            app.artisan("queue:retry", "all")
+            equal([app.state(job) for job in jobs], ["buried"] * 2, "the jobs that now have those ids")
+            equal((app.work(), app.rows()), (["run retried"], []), "the runs and rows")
+
+
+def racing_retries_run_once(options):
+    with application(options) as app:
+        for is_gone in False, True:
+            [job] = app.fail("a")
+            if is_gone:
+                app.client.delete(job)
+            with app.holding("retry"):
+                for name in "abcd":
+                    app.start(name, "queue:retry", "all")
+                app.wait_for("held retry", 4)
+            for name in "abcd":
+                app.wait(name)
+            equal(app.work(), ["run a"], "the runs after four retries at once")
+
+        [job] = app.fail("b")
+        with app.holding("retry"):
+            app.start("late", "queue:retry", "all")
+            app.wait_for("held retry")
+            app.client.kick_job(job)
+            equal(app.work(), ["run b"], "the run after a kick")
+        app.wait("late")
+        equal(app.work(), [], "the runs after a retry that had read the row before")
+
+
+def a_kick_overtakes_the_row(options):
+    with application(options) as app:
+        app.break_jobs("a")
+        [job] = app.push("new Task('a')")
+        with app.holding("failed"):
+            app.start("slow", *WORK)
+            app.wait_for("held failed")
+            app.repair()
+            app.client.kick_job(job)
+            equal(app.work(), ["run a"], "the run after a kick")
+        app.wait("slow")
+        equal(app.rows(), [], "the rows of a job that has succeeded")
+
+
+def workers_outlive_their_connections(options):
+    with application(options, proxies=2) as app:
+        app.connect(app.c.proxies["p2"])
+        app.break_jobs("bad")
+        for name, notes, state in ("good", ["run good"], "gone"), ("bad", ["run bad", "failed bad"], "buried"):
+            [job] = app.push(f"new Task('{name}')")
+            with app.holding(name):
+                app.start("worker", *WORK)
+                app.wait_for(f"held {name}")
+                app.c.kill("p2")
+            app.c.start("p2")
+            app.wait("worker")
+            equal((app.take_notes(), app.state(job)), (notes, state), f"the {name} job after a crash of its proxy")
+
+        app.artisan("queue:flush")
+        app.connection["timeout"] = 0.2
+        [job] = app.push("new Task('bad')")
+        with app.holding("bad"):
+            app.start("worker", *WORK, "--once")
+            app.wait_for("held bad")
+            app.c.stop("p2")
+        app.wait("worker")
+        app.connect(app.c.listen)
+        app.repair()
+        equal(len(app.rows()), 1, "the rows of a job that could not be buried")
+        equal((app.work("--tries=2"), app.rows()), (["run bad"], []), "its next run, and its rows")
+
+
+def a_timeout_buries(options):
+    with application(options) as app:
+        [job] = app.push("new Task('slow', timeout: 1)")
+        with app.holding("slow"):
+            app.artisan(*WORK, fails=True)
+        equal((app.state(job), len(app.rows())), ("buried", 1), "the job and its rows")
+
+
+def namespaces_need_read(options):
+    full, limited = free_address(), free_address()
+    listeners = ["--namespace", f"shop={full},may=put+work+read", "--namespace", f"shop={limited},may=put+work"]
+    with application(options, proxy_args=listeners) as app:
+        app.connect(limited)
+        forgotten, retried = app.fail("forgotten", "retried")
+        app.artisan("queue:retry", "all", fails=True)
+        equal(len(app.rows()), 2, "the rows after a refused retry")
+        app.connect(full)
+        app.artisan("queue:forget", app.rows()[0])
+        app.artisan("queue:retry", "all")
+        equal((app.state(forgotten), app.state(retried)), ("gone", "ready"), "the jobs")
+
+
+if __name__ == "__main__":
+    testing.main([failure_buries_and_blocks, locks_and_batches_work, limits_count_afresh, deadlines_count_afresh,
+                  rows_follow_their_jobs, only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
+                  racing_retries_run_once, a_kick_overtakes_the_row, workers_outlive_their_connections,
+                  a_timeout_buries, namespaces_need_read])
