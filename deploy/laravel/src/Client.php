@@ -181,7 +181,7 @@ final class Client
     {
         $bytes = implode("\r\n", $commands) . "\r\n";
         $this->awaitsReply = true;
-        stream_set_timeout($this->socket ?? throw $this->lost(), self::REPLY_SECONDS + $waitSeconds);
+        stream_set_timeout($this->socket, self::REPLY_SECONDS + $waitSeconds);
         if (@fwrite($this->socket, $bytes) !== strlen($bytes)) {
             throw $this->lost();
         }
