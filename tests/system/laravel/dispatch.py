@@ -86,15 +86,26 @@ def bulk_waits_for_the_commit(options):
 
 
 def producers_reconnect(options):
-    with application(options, proxies=2) as app:
-        app.connect(app.c.proxies["p2"])
-        with app.holding("producer"):
-            app.start("producer", "eval", "Queue::push(new Task('a')); hold('producer'); Queue::push(new Task('b'))")
-            app.wait_for("held producer")
-            app.c.stop("p2")
-            app.c.start("p2")
-        app.wait("producer")
-        equal(app.work(), ["run a", "run b"], "the runs")
+    with application(options) as app:
+        pem, tls, unix = app.c.dir / "proxy.pem", free_address(), app.c.dir / "s"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
+                        "-keyout", pem, "-out", pem, "-subj", "/CN=queue"], check=True, capture_output=True)
+        app.c.add_proxy("p2")
+        app.c.args["p2"] += ["--client-tls-cert", pem, "--listen-tls", tls, "--namespace", f"shop=unix:{unix}"]
+        app.c.start("p2")
+        app.connection["ssl"] = {"cafile": str(pem), "peer_name": "queue"}
+        code = """Queue::push(new Task('a'));
+                  hold('producer');
+                  Queue::bulk([new Task('b', padding: str_repeat('x', 60000))])"""
+        for address in app.c.proxies["p2"], f"tls://{tls}", f"unix://{unix}:0":
+            app.connection["host"], app.connection["port"] = address.rsplit(":", 1)
+            with app.holding("producer"):
+                app.start("producer", "eval", code)
+                app.wait_for("held producer")
+                app.c.stop("p2")
+                app.c.start("p2")
+            app.wait("producer")
+            equal(app.work(), ["run a", "run b"], f"the runs through {address}")
 
 
 def schedules_run_a_class(options):

@@ -142,6 +142,19 @@ def racing_retries_run_once(options):
         equal(app.work(), [], "the runs after a retry that had read the row before")
 
 
+def a_slow_retry_keeps_the_next_failure(options):
+    with application(options) as app:
+        [job] = app.fail("a")
+        app.break_jobs("a")
+        with app.holding("forget"):  # the steps of queue:retry
+            app.start("retry", "eval", """$failer = app('queue.failer'); [$row] = $failer->all();
+                                          $failer->retry($row); hold('forget'); $failer->forget($row->id)""")
+            app.wait_for("held forget")
+            equal(app.work(), ["run a", "failed a"], "the second failure")
+        app.wait("retry")
+        equal((app.state(job), len(app.rows())), ("buried", 1), "the job and its rows")
+
+
 def a_kick_overtakes_the_row(options):
     with application(options) as app:
         app.break_jobs("a")
@@ -209,5 +222,5 @@ def namespaces_need_read(options):
 if __name__ == "__main__":
     testing.main([failure_buries_and_blocks, locks_and_batches_work, limits_count_afresh, deadlines_count_afresh,
                   rows_follow_their_jobs, only_buried_jobs_are_forgotten, reused_ids_are_left_alone,
-                  racing_retries_run_once, a_kick_overtakes_the_row, workers_outlive_their_connections,
-                  a_timeout_buries, namespaces_need_read])
+                  racing_retries_run_once, a_slow_retry_keeps_the_next_failure, a_kick_overtakes_the_row,
+                  workers_outlive_their_connections, a_timeout_buries, namespaces_need_read])
