@@ -1,6 +1,6 @@
 <?php
-// A Laravel application in one file (Debian: php-laravel-framework, php-pda-pheanstalk).
-// usage: [TENANT=NAME] php laravel.php put TEXT... | queue:work [--tries=N]
+// A Laravel application in one file, with the stock driver (Debian: php-laravel-framework, php-pda-pheanstalk).
+// usage: php laravel.php put TEXT... | queue:work [--tries=N]
 // A real application needs only the job class and the 'beanstalkd' connection, in config/queue.php.
 require_once 'Illuminate/autoload.php';
 require_once 'Pheanstalk/autoload.php';
@@ -11,8 +11,6 @@ use Illuminate\Foundation\Bus\Dispatchable;
 class SendEmail implements ShouldQueue
 {
     use Dispatchable, \Illuminate\Bus\Queueable;
-
-    public string $tenant; // optional
 
     public function __construct(public string $text)
     {
@@ -53,20 +51,9 @@ $app->register(Illuminate\Queue\QueueServiceProvider::class);
 Illuminate\Support\Facades\Facade::setFacadeApplication($app);
 $app->boot();
 
-// Only for the policy group=json:tenant.
-\Illuminate\Queue\Queue::createPayloadUsing(function ($connection, $queue, $payload) {
-    $job = $payload['data']['command'] ?? null; // not serialized yet
-    $tenant = $job->tenant ?? null;
-    return ['tenant' => is_object($tenant) ? $tenant->getKey() : $tenant]; // of a model, only its id
-});
-
 if (($argv[1] ?? '') === 'put') {
     foreach (array_slice($argv, 2) as $text) {
-        $job = new SendEmail($text);
-        if (getenv('TENANT') !== false) {
-            $job->tenant = getenv('TENANT');
-        }
-        dispatch($job);
+        SendEmail::dispatch($text);
     }
     exit;
 }

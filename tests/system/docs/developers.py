@@ -21,15 +21,24 @@
 
 import contextlib
 import re
+import shlex
 import textwrap
 
 import shell
 from cbtest import manual, testing
 from cbtest.cluster import Cluster, http_get
 from cbtest.jobs import read_jobs
+from cbtest.laravel import Application
 from cbtest.testing import check, equal, until
 
 EXAMPLES = testing.ROOT / "docs/examples"
+# The tests' Laravel application, with the guide's job class.
+ARTISAN = rf"""<?php
+class Mailer {{ static function send(string $tenant) {{ work($tenant); }} }}
+class_alias('Mailer', 'App\Mailer');
+spl_autoload_register(fn ($class) => $class === 'App\Jobs\SendEmail' && require 'SendEmail.php');
+require '{testing.ROOT}/tests/system/laravel/app.php';
+"""
 
 
 class Reader:
@@ -174,16 +183,38 @@ def jobs_and_schedules(options):
 
 def laravel(options):
     with reader(options) as r:
+        app = Application(r.cluster, r.client)
+        app.connection["queue"] = "emails"
+        job_class = manual.block("docs/applications/laravel.md#groups").text
+        (r.cluster.dir / "SendEmail.php").write_text(f"<?php {job_class}")
+        (r.cluster.dir / "artisan").write_text(ARTISAN)
         at_once = {"--quiet": "--quiet --sleep=0"}  # the worker otherwise sleeps for 3 s before it stops
-        r.follow("laravel.md#connect", replace=at_once)
-        check_excerpt("laravel.md#groups", 1, "laravel.php")
-        r.follow("laravel.md#groups", 2, replace=at_once)
-        r.follow("laravel.md#retries")
-        r.has_policy("emails", "max-attempts=none")
-        r.follow("laravel.md#schedules", replace={"--cron '.*?'": "--every 1s"})
-        r.cluster.spawn("laravel", "php", EXAMPLES / "laravel.php", "queue:work", "--sleep=0.1",
-                        env={"QUEUE": r.cluster.listen})
-        until("Laravel runs the job", 60, lambda: re.search(r"sending \d{4}-\S+Z", r.cluster.log("laravel")))
+
+        def in_app(script):
+            exports = shlex.join(f"{key}={value}" for key, value in app.environment().items())
+            return r.run(f"cd {r.cluster.dir}; export {exports}; {script}")
+
+        def follow(section, number=1):
+            manual.follow(f"docs/applications/laravel.md#{section}", in_app, number, replace=at_once)
+
+        def dispatch(code):
+            equal(in_app(shlex.join(["php", "artisan", "eval", rf"use App\Jobs\SendEmail; {code}"])), (0, ""), code)
+
+        follow("groups", 2)
+        app.break_jobs("acme")
+        dispatch("dispatch(new SendEmail('acme', 'hello'))")
+        equal(r.cluster.tool.json("show", 1, r.cluster.via_proxy)["group"], "acme", "the job's group")
+        follow("retries", 1)
+        app.repair()
+        follow("retries", 2)
+        dispatch("$tenants = collect(['acme', 'globex']);"
+                 + manual.block("docs/applications/laravel.md#dispatch-many-jobs").text)
+        follow("schedules")
+        r.run("coolbeans schedule run digest")
+        app.take_notes()
+        in_app("php artisan queue:work --stop-when-empty --sleep=0")
+        equal(sorted(app.take_notes()), ["run acme"] * 3 + ["run globex"], "the retried, bulk and scheduled jobs")
+        r.follow("laravel.md#without-the-package", replace=at_once)
 
 
 def symfony(options):
