@@ -13,7 +13,8 @@ from cbtest.distance import slow_down_syncs, start_far_apart
 
 ROWS = {"the package": ("coolbeans", "null"), "the package, 100 groups in turn": ("coolbeans", "$n % 100"),
         "the stock driver": ("beanstalkd", "null")}
-CODE = """$jobs = array_map(fn ($n) => new Task($n, messageGroup: %s), range(1, %d));
+CODE = """class_exists('Pheanstalk\\Pheanstalk') || require 'Pheanstalk/autoload.php';
+          $jobs = array_map(fn ($n) => new Task($n, messageGroup: %s), range(1, %d));
           Queue::push(new Task('connects'));
           $began = microtime(true);
           Queue::bulk($jobs);
