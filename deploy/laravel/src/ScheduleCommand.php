@@ -26,7 +26,6 @@ final class ScheduleCommand extends Command
         {--max-late= : Leave out a run that would be later than this}
         {--connection= : The queue connection, instead of that of the job}
         {--queue= : The queue, instead of that of the job}
-        {--namespace= : The namespace of the connection}
         {--proxy= : A listener outside the namespace, as HOST:PORT}
         {--nodes= : The nodes, as HOST:PORT,...}';
 
@@ -70,16 +69,14 @@ final class ScheduleCommand extends Command
     /** @return list<string> */
     private function toolOptions(Queue $queue, string $tube): array
     {
-        if ($this->option('namespace') !== null) {
-            $tube = "{$this->option('namespace')}/{$tube}";
-        } elseif ($queue->client->request('coolbeans-cluster')->word !== 'OK') {
-            // Without the prefix, the jobs would go to a tube that no worker sees.
-            throw new InvalidArgumentException(
-                "{$queue->client->address} is the listener of a namespace, or is not coolbeans. "
-                . 'For a namespace, add --namespace, and --nodes or --proxy.'
-            );
+        $listener = $queue->client->request('coolbeans-namespace');
+        if ($listener->word !== 'OK') {
+            throw new InvalidArgumentException("{$queue->client->address} is not a proxy of coolbeans 0.5.0 or later.");
         }
         $options = ['tube' => $tube, 'ttr' => "{$queue->ttr()}s"];
+        if (preg_match('/^namespace: "?([^"\s]+)/m', $listener->body, $found)) {
+            $options['namespace'] = $found[1];
+        }
         foreach (self::PASSED_ON as $name) {
             $options[$name] = $this->option($name);
         }

@@ -123,9 +123,10 @@ def schedules_run_a_class(options):
         app.artisan("coolbeans:schedule", "b", "Secret", "{{time}}", yearly, fails=True)
 
         app.connect(shop)
-        words = "coolbeans:schedule", "shop/c", "Task", "c", "--every=1s", f"--proxy={app.c.listen}"
-        app.artisan(*words, fails=True)
-        app.artisan(*words, "--namespace=shop")
+        words = "coolbeans:schedule", "a", "Task", "c", "--every=1s"
+        app.artisan(*words, fails=True)  # the listener does not name the nodes
+        app.artisan(*words, f"--proxy={app.c.listen}")
+        equal([s["name"] for s in app.tool.json("schedule", "list")["schedules"]], ["a", "shop/a"], "the schedules")
         until("the job runs in its namespace", PATIENCE_S, lambda: "run c" in app.work())
 
 
