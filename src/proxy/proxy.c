@@ -28,6 +28,7 @@ struct proxy {
     struct proxy_loop loop;
     struct proxy_facts facts;
     struct proxy_tls tls;
+    uint64_t checked_generation; /* of tls.clients, against which open connections were checked */
     struct proxy_listen listen;
     struct proxy_identity identity;
     struct proxy_cluster cluster;
@@ -157,6 +158,10 @@ static void on_tick(void *ctx)
         proxy_tls_close_clients(&p->tls);
     }
     proxy_tls_tick(&p->tls, cb_clock_wall_ns(p->clock) / CB_NS_PER_S);
+    if (p->tls.clients != NULL && tls_generation(p->tls.clients) != p->checked_generation) {
+        p->checked_generation = tls_generation(p->tls.clients);
+        server_check_certificates(p->server);
+    }
     server_tick(p->server);
 }
 

@@ -104,18 +104,18 @@ static bool split_off_cas(struct material *m, const char *path, struct cb_buf *e
     return true;
 }
 
-static bool read_material(struct material *m,
-                          const struct tls_config *c,
-                          enum tls_role role,
-                          struct cb_buf *error)
+static bool
+read_material(struct material *m, const struct tls_config *c, struct tls *t, struct cb_buf *error)
 {
     struct cb_buf text = CB_BUF_NULL;
     cb_buf_append(&text, c->text.ptr, c->text.len);
     bool ok = (c->text.len > 0 || read_file(c->cert, &text, error)) &&
               parse_certs(c->cert, &text, &m->chain, error) && read_key(m, c, &text, error);
     if (ok && c->ca != NULL) {
-        ok = read_file(c->ca, &text, error) && parse_certs(c->ca, &text, &m->cas, error);
-    } else if (ok && role != TLS_ROLE_NONE) {
+        ok =
+            read_file(c->ca, &text, error) && parse_certs(c->ca, &text, &m->cas, error) &&
+            (t->role != TLS_ROLE_NONE || tls_revocation_load(t, cb_buf_span(&text), m->cas, error));
+    } else if (ok && t->role != TLS_ROLE_NONE) {
         ok = split_off_cas(m, c->cert, error);
     }
     cb_buf_fini(&text);
@@ -286,7 +286,7 @@ static char *to_pem(const STACK_OF(X509) * certs, const EVP_PKEY *key)
 static bool load(struct tls *t, const struct tls_config *config, struct cb_buf *error)
 {
     struct material m = {0};
-    bool ok = read_material(&m, config, t->role, error) && fill_context(t, &m, error) &&
+    bool ok = read_material(&m, config, t, error) && fill_context(t, &m, error) &&
               (t->role == TLS_ROLE_NONE || check_as_peers_will(t, &m, error));
     if (ok) {
         t->pem.cert = to_pem(m.chain, NULL);
@@ -294,7 +294,7 @@ static bool load(struct tls *t, const struct tls_config *config, struct cb_buf *
         t->pem.ca = m.cas != NULL ? to_pem(m.cas, NULL) : NULL;
     }
     tls_x509_free_all(m.chain);
-    tls_x509_free_all(m.cas);
+    t->cas = m.cas;
     EVP_PKEY_free(m.key);
     ERR_clear_error();
     return ok;
@@ -339,6 +339,8 @@ void tls_close(struct tls *t)
         return;
     }
     SSL_CTX_free(t->context); /* streams hold references of their own */
+    tls_x509_free_all(t->cas);
+    tls_revocation_fini(t);
     cb_free(t->pem.cert);
     cb_free(t->pem.key);
     cb_free(t->pem.ca);
@@ -404,6 +406,7 @@ bool tls_reload(struct tls *t, const struct tls_config *config, struct cb_buf *e
 
 void tls_remind(struct tls *t, uint64_t now_s)
 {
+    tls_revocation_remind(t, now_s);
     bool is_new = (t->reminded_s < t->expires_s && now_s >= t->expires_s) ||
                   (t->reminded_s < t->renew_by_s && now_s >= t->renew_by_s);
     bool is_near = now_s >= t->renew_by_s;

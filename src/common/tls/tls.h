@@ -27,7 +27,7 @@ struct tls_config {
     const char *cert; /* the certificate, then any intermediate ones; NULL: no TLS */
     const char *key;  /* NULL: it is in the file `cert` */
     /* NULL: the self-signed certificates in the file `cert`, or else its last one. But with
-     * TLS_ROLE_NONE: clients need no certificate. */
+     * TLS_ROLE_NONE: clients need no certificate. With that role it may hold revocation lists. */
     const char *ca;
     const char *mode;    /* "allow", "prefer" or "require"; NULL: "require" */
     struct cb_span text; /* if not empty, it is taken for what is in the file `cert` */

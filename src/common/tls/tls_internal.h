@@ -28,7 +28,9 @@ struct tls {
     char *ca_path;  /* may be NULL */
     struct tls_watch watch;
     SSL_CTX *context;
-    struct tls_pem pem; /* `ca` NULL: peers need no certificate */
+    STACK_OF(X509) * cas;   /* those in the context's store; NULL: peers need no certificate */
+    struct tls_list *lists; /* the revocation lists; only with TLS_ROLE_NONE */
+    struct tls_pem pem;     /* `ca` NULL: peers need no certificate */
     struct tls_identity identity;
     uint64_t valid_from_s;
     uint64_t renew_by_s;
@@ -45,6 +47,18 @@ const char *tls_mode_name(enum tls_mode mode);
 /* Returns a digest of the current content of the files of `t`. */
 uint64_t tls_watch_digest(const struct tls *t);
 
+/* --- tls_revocation.c --- */
+
+/* Reads the lists in `pem`, and removes the CAs that they revoke from `cas`. Returns false if a
+ * list is corrupt, or none of `cas` has signed it. */
+CB_MUST_USE bool
+tls_revocation_load(struct tls *t, struct cb_span pem, STACK_OF(X509) * cas, struct cb_buf *error);
+void tls_revocation_fini(struct tls *t);
+/* Returns whether a list of its issuer names `cert`. The list's dates do not matter. */
+bool tls_revocation_has(const struct tls *t, X509 *cert);
+/* Warns about each outdated list, once a day. */
+void tls_revocation_remind(struct tls *t, uint64_t now_s);
+
 /* --- tls_x509.c --- */
 
 /* All certificates in `pem`, which may be none; NULL if it is truncated or corrupt.
@@ -59,6 +73,9 @@ void tls_x509_write_key(const EVP_PKEY *key, struct cb_buf *pem);
 bool tls_x509_identity(const X509 *cert, struct tls_identity *out);
 /* See tls_stream_find_uri. */
 unsigned tls_x509_find_uri(const X509 *cert, const char *scheme, struct cb_buf *out);
+/* Writes the name in a form that is safe within quotes in a log line. */
+void tls_x509_format_name(const X509_NAME *name, char out[static TLS_URI_MAX]);
+uint64_t tls_x509_unix_time_s(const ASN1_TIME *when);
 uint64_t tls_x509_valid_from_s(const X509 *cert);
 uint64_t tls_x509_expires_s(const X509 *cert);
 /* Words for an X509_V_ERR. */

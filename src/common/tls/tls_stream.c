@@ -68,21 +68,12 @@ static BIO *create_bio(struct tls_stream *s)
 
 /* --- the handshake --- */
 
-static void name_by_subject(struct tls_stream *s, const X509 *cert)
-{
-    /* This escapes what is not printable. A quote would end the value in a log line. */
-    (void)X509_NAME_oneline(X509_get_subject_name(cert), s->peer, sizeof s->peer);
-    for (char *c = s->peer; (c = strpbrk(c, "\"\\")) != NULL;) {
-        *c = '?';
-    }
-}
-
 /* Notes who `cert` says it is. NULL: such a one is welcome; else why not. */
 static const char *judge(struct tls_stream *s, const X509 *cert)
 {
     struct tls_identity id;
     if (s->least == TLS_ROLE_NONE || !tls_x509_identity(cert, &id)) {
-        name_by_subject(s, cert);
+        tls_x509_format_name(X509_get_subject_name(cert), s->peer);
         return s->least == TLS_ROLE_NONE ? NULL : "the certificate names no role";
     }
     tls_identity_format(&id, s->peer);
@@ -115,7 +106,14 @@ static int on_verify(int is_sound, X509_STORE_CTX *check)
     const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls_stream *s = SSL_get_app_data(ssl);
     s->error = judge(s, X509_STORE_CTX_get0_cert(check));
-    if (!is_sound) {
+    tls_lock();
+    bool is_revoked =
+        is_sound && tls_revocation_has(s->tls, X509_STORE_CTX_get_current_cert(check));
+    tls_unlock();
+    if (is_revoked) {
+        X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REVOKED);
+    }
+    if (!is_sound || is_revoked) {
         s->error = explain(s, check);
     } else if (s->error != NULL) {
         X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REJECTED);
@@ -197,6 +195,50 @@ void tls_stream_destroy(struct tls_stream *s)
         cb_buf_fini(&s->output);
         cb_free(s);
     }
+}
+
+/* --- after a reload --- */
+
+static int check_lists(const struct tls *t, const STACK_OF(X509) * chain)
+{
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        if (tls_revocation_has(t, sk_X509_value(chain, i))) {
+            return X509_V_ERR_CERT_REVOKED;
+        }
+    }
+    return X509_V_OK;
+}
+
+/* Returns an X509_V_ERR. If the chain's CA is still trusted, as it mostly is, this checks no
+ * signature: doing so for thousands of connections would stall the loop. */
+static int verify_again(const struct tls *t, const SSL *ssl, const STACK_OF(X509) * chain)
+{
+    const X509 *anchor = sk_X509_value(chain, sk_X509_num(chain) - 1);
+    for (int i = 0; i < sk_X509_num(t->cas); i++) {
+        if (X509_cmp(sk_X509_value(t->cas, i), anchor) == 0) {
+            return check_lists(t, chain);
+        }
+    }
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    CB_ASSERT(check != NULL &&
+              X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(t->context),
+                                  sk_X509_value(chain, 0), SSL_get_peer_cert_chain(ssl)) == 1);
+    X509_STORE_CTX_set_flags(check, X509_V_FLAG_NO_CHECK_TIME);
+    int error = X509_verify_cert(check) == 1 ? check_lists(t, X509_STORE_CTX_get0_chain(check))
+                                             : X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return error;
+}
+
+const char *tls_stream_check_again(const struct tls_stream *s)
+{
+    const STACK_OF(X509) *chain = s->ssl != NULL ? SSL_get0_verified_chain(s->ssl) : NULL;
+    tls_lock();
+    int error = sk_X509_num(chain) > 0 && s->tls->cas != NULL ? verify_again(s->tls, s->ssl, chain)
+                                                              : X509_V_OK;
+    tls_unlock();
+    return error != X509_V_OK ? tls_x509_explain(error) : NULL;
 }
 
 /* --- bytes --- */

@@ -57,6 +57,9 @@ const char *tls_stream_peer(const struct tls_stream *s);
 /* Returns how many URIs in the peer's verified certificate begin with `scheme`, in either case, and
  * appends the rest of each to `out`. */
 unsigned tls_stream_find_uri(const struct tls_stream *s, const char *scheme, struct cb_buf *out);
+/* Checks the peer's certificate against the present CAs and revocation lists, after the handshake.
+ * Returns why it is no longer trusted, or NULL. Its expiry does not count. */
+const char *tls_stream_check_again(const struct tls_stream *s);
 /* Why it has failed. */
 const char *tls_stream_error(const struct tls_stream *s);
 /* The event "tls.refused". `port` is a word such as "raft"; `why` NULL: tls_stream_error. */

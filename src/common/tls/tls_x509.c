@@ -122,7 +122,16 @@ unsigned tls_x509_find_uri(const X509 *cert, const char *scheme, struct cb_buf *
     return found;
 }
 
-static uint64_t unix_time_s(const ASN1_TIME *when)
+void tls_x509_format_name(const X509_NAME *name, char out[static TLS_URI_MAX])
+{
+    /* This escapes what is not printable. A quote would end the value in a log line. */
+    (void)X509_NAME_oneline(name, out, TLS_URI_MAX);
+    for (char *c = out; (c = strpbrk(c, "\"\\")) != NULL;) {
+        *c = '?';
+    }
+}
+
+uint64_t tls_x509_unix_time_s(const ASN1_TIME *when)
 {
     struct tm tm;
     time_t at = ASN1_TIME_to_tm(when, &tm) == 1 ? timegm(&tm) : 0;
@@ -131,12 +140,12 @@ static uint64_t unix_time_s(const ASN1_TIME *when)
 
 uint64_t tls_x509_valid_from_s(const X509 *cert)
 {
-    return unix_time_s(X509_get0_notBefore(cert));
+    return tls_x509_unix_time_s(X509_get0_notBefore(cert));
 }
 
 uint64_t tls_x509_expires_s(const X509 *cert)
 {
-    return unix_time_s(X509_get0_notAfter(cert));
+    return tls_x509_unix_time_s(X509_get0_notAfter(cert));
 }
 
 const char *tls_x509_explain(long verify_error)
@@ -151,6 +160,8 @@ const char *tls_x509_explain(long verify_error)
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
         return "the certificate is not signed by a CA that is trusted here";
+    case X509_V_ERR_CERT_REVOKED:
+        return "the certificate, or a CA above it, is revoked";
     case X509_V_ERR_INVALID_PURPOSE:
         return "the certificate lacks a usage: all need clientAuth, a node also serverAuth";
     default:

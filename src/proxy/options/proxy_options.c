@@ -74,7 +74,8 @@ static const struct cb_option table[] = {
                ca,
                "client-tls-ca",
                "FILE",
-               "require TLS clients to have a certificate from this CA"),
+               "require TLS clients to have a certificate from a CA in FILE, which may also hold "
+               "revocation lists"),
     {.short_name = 'p',
      .long_name = "port",
      .kind = CB_OPTION_NUMBER,

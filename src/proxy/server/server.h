@@ -57,6 +57,8 @@ void server_change_listener(struct server *s, int fd, struct server_port port, u
 void server_remove_listener(struct server *s, int fd, uint64_t timeout_ns);
 /* Returns whether a listener or a connection uses TLS. */
 bool server_uses_tls(const struct server *s);
+/* Closes the connections whose certificate is revoked, or whose CA is no longer trusted. */
+void server_check_certificates(struct server *s);
 /* Where clients connect, one line for each listener, as bound. */
 void server_addresses(const struct server *s, struct cb_buf *out);
 

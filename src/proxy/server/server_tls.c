@@ -47,7 +47,8 @@ const char *server_tls_narrow(const struct server_conn *c, struct bs_scope *scop
 static bool admit(struct server_conn *c)
 {
     struct bs_scope scope = c->port.scope;
-    const char *why = server_tls_narrow(c, &scope);
+    const char *why = tls_stream_check_again(c->tls); /* the handshake may predate a reload */
+    why = why != NULL ? why : server_tls_narrow(c, &scope);
     cb_list_remove(&c->handshake);
     if (why != NULL) {
         refuse(c, why);
@@ -110,6 +111,20 @@ struct cb_buf *server_tls_output(struct server_conn *c)
     }
     cb_buf_shrink(wire, 0);
     return wire;
+}
+
+void server_check_certificates(struct server *s)
+{
+    CB_LIST_FOREACH_SAFE(it, tmp, &s->conns)
+    {
+        struct server_conn *c = CB_CONTAINER(it, struct server_conn, link);
+        const char *why =
+            c->tls != NULL && c->client != NULL ? tls_stream_check_again(c->tls) : NULL;
+        if (why != NULL) {
+            engine_client_dismiss(c->client);
+            refuse(c, why);
+        }
+    }
 }
 
 bool server_uses_tls(const struct server *s)

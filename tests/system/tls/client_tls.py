@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """TLS on the proxy's beanstalkd port: with and without client certificates, through reloads and restarts."""
+# runs: docs/SECURITY.md#revoke-an-applications-certificate
 
 import http.client
 import random
@@ -7,7 +8,7 @@ import signal
 import ssl
 import subprocess
 
-from cbtest import testing
+from cbtest import manual, testing
 from cbtest.beanstalk import Client, Closed
 from cbtest.ports import free_address
 from cbtest.service import PATIENCE_S, services
@@ -114,6 +115,29 @@ def a_new_certificate(options):
         early.put(b"still connected")
 
 
+def a_revoked_certificate_and_a_removed_ca(options):
+    with services(options) as (_, proxy):
+        ca, other = certificate(proxy.dir, "ca"), certificate(proxy.dir, "other")
+        shop, blog = (certificate(proxy.dir, name, ca) for name in ("shop", "blog"))
+        (trusted := proxy.dir / "trusted").write_text(ca[0].read_text() + other[0].read_text())
+        add_tls(proxy, client_tls_ca=trusted)
+        revoked, removed, kept = (connect(proxy, own) for own in (shop, other, blog))
+        job = removed.put(b"job", ttr=3600)
+        revoked.reserve(PATIENCE_S)
+        (proxy.dir / "index").touch()
+        (proxy.dir / "ca.cnf").write_text("[ca]\ndefault_ca=c\n[c]\ndatabase=index\ncertificate=ca.crt\n"
+                                          "private_key=ca.key\ndefault_md=sha256\ndefault_crl_days=9\n")
+        subprocess.run(["sh", "-ec", manual.block("docs/SECURITY.md#revoke-an-applications-certificate").text],
+                       cwd=proxy.dir, check=True, capture_output=True)
+        (proxy.dir / "clients.pem").replace(trusted)
+        proxy.reload()
+        for client in revoked, removed, connect(proxy, shop):
+            check(client.is_closed(), "a client is still served")
+        equal(kept.reserve(PATIENCE_S)[0], job, "the job of the revoked worker")
+        proxy.end(signal.SIGTERM)
+        manual.check_all_run()
+
+
 def a_restart_drains(options):
     with services(options) as (_, proxy):
         add_tls(proxy, drain_timeout="10m")
@@ -141,4 +165,4 @@ def a_restart_drains(options):
 
 
 testing.main([jobs_go_through, only_with_a_certificate, an_issuing_ca_without_its_root, an_expiry_and_a_renewal_without_a_signal,
-              a_new_certificate, a_restart_drains])
+              a_new_certificate, a_revoked_certificate_and_a_removed_ca, a_restart_drains])

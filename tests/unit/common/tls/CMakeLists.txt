@@ -4,3 +4,4 @@ target_link_libraries(cb_tls_kit PUBLIC cb_tls PRIVATE cb_warnings)
 
 cb_test(test_tls SOURCES test_tls.c LINK cb_tls_kit)
 cb_test(test_tls_stream SOURCES test_tls_stream.c LINK cb_tls_kit)
+cb_test(test_tls_revocation SOURCES test_tls_revocation.c LINK cb_tls_kit PkgConfig::OPENSSL)
