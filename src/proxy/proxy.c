@@ -71,6 +71,18 @@ static uint64_t drain_timeout_ns(const struct proxy *p, bool restarts)
 
 /* ---- a reload ---- */
 
+static struct proxy_listen_config listeners_of(const struct proxy_options *o)
+{
+    return (struct proxy_listen_config){
+        .addresses = o->addresses,
+        .n_addresses = o->n_addresses,
+        .n_plain = o->listen.len,
+        .namespaces = o->namespaces,
+        .n_namespaces = o->namespaces_given.len,
+        .default_port = (uint16_t)o->port,
+    };
+}
+
 static void commit_listeners(struct proxy *p, const struct proxy_options *fresh)
 {
     struct cb_buf before = CB_BUF_NULL;
@@ -94,11 +106,12 @@ static void commit_listeners(struct proxy *p, const struct proxy_options *fresh)
 static bool
 reload_listeners(struct proxy *p, const struct proxy_options *fresh, struct cb_buf *error)
 {
+    const struct proxy_listen_config config = listeners_of(fresh);
     if (p->leave.phase != PROXY_SERVING) {
         cb_buf_append_str(error, "the proxy is stopping");
         return false;
     }
-    if (!proxy_listen_prepare(&p->listen, fresh, error) ||
+    if (!proxy_listen_prepare(&p->listen, &config, error) ||
         !proxy_tls_reload_clients(&p->tls, &fresh->client_tls, error)) {
         proxy_listen_abort(&p->listen);
         return false;
@@ -267,7 +280,8 @@ static void open_server(struct proxy *p)
         cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(&error),
                (const char *)cb_buf_span(&error).ptr);
     }
-    proxy_listen_open(&p->listen, p->server, o, p->tls.clients);
+    const struct proxy_listen_config config = listeners_of(o);
+    proxy_listen_open(&p->listen, p->server, &config, p->tls.clients);
 }
 
 static void on_cluster_changed(void *ctx)

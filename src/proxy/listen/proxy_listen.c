@@ -32,7 +32,7 @@ static bool is_named(int fd, const char *prefix)
 /* Makes room for `n` ports, and for those of --listen, --listen-tls and --namespace. */
 static struct proxy_ports create_ports(size_t n)
 {
-    n += PROXY_ADDRESSES_MAX + CB_OPTION_LIST_MAX;
+    n += 3 * CB_OPTION_LIST_MAX;
     return (struct proxy_ports){.items = cb_calloc(n, sizeof(struct proxy_port))};
 }
 
@@ -78,18 +78,19 @@ static void want(struct proxy_ports *ports,
     (void)add(ports, port);
 }
 
-static void want_ordinary(struct proxy_ports *ports, const struct proxy_options *o, int n_activated)
+static void
+want_ordinary(struct proxy_ports *ports, const struct proxy_listen_config *o, int n_activated)
 {
-    const struct cb_addr any = {.kind = CB_ADDR_IPV6, .host = "::", .port = (uint16_t)o->port};
-    if (n_activated > 0 && o->listen.len > 0) {
+    const struct cb_addr any = {.kind = CB_ADDR_IPV6, .host = "::", .port = o->default_port};
+    if (n_activated > 0 && o->n_plain > 0) {
         cb_log(CB_LOG_WARN, "proxy.listen_ignored",
                "reason=\"-l and -p have no effect: the service manager handed over %d sockets\"",
                n_activated);
     }
-    for (size_t i = n_activated > 0 ? o->listen.len : 0; i < o->n_addresses; i++) {
-        want(ports, &o->addresses[i], i >= o->listen.len, NULL);
+    for (size_t i = n_activated > 0 ? o->n_plain : 0; i < o->n_addresses; i++) {
+        want(ports, &o->addresses[i], i >= o->n_plain, NULL);
     }
-    if (n_activated == 0 && o->n_addresses == 0 && o->namespaces_given.len == 0) {
+    if (n_activated == 0 && o->n_addresses == 0 && o->n_namespaces == 0) {
         want(ports, &any, false, NULL);
     }
 }
@@ -141,9 +142,9 @@ keep_inherited(struct proxy_listen *p, const struct proxy_namespace *n, struct c
 }
 
 /* Fills `next`. Its namespaces with an address have no sockets yet. */
-static bool plan(struct proxy_listen *p, const struct proxy_options *o, struct cb_buf *error)
+static bool plan(struct proxy_listen *p, const struct proxy_listen_config *o, struct cb_buf *error)
 {
-    size_t n = o->namespaces_given.len;
+    size_t n = o->n_namespaces;
     p->next = create_ports(p->ports.len);
     for (struct proxy_port *old = p->ports.items; old < end(&p->ports); old++) {
         if (!old->is_namespace && !keep_ordinary(add(&p->next, *old), n > 0, error)) {
@@ -373,8 +374,8 @@ static void reuse_sockets(struct proxy_listen *p, struct proxy_port *port, enum 
 }
 
 /* Returns false if the next start would open or close the default listener, which sees all
- * namespaces and is on all addresses. An operator who adds or removes one line may not expect it. */
-static bool keeps_default(const struct proxy_listen *p, const struct proxy_options *o)
+ * namespaces and is on all addresses. An operator who edits one line may not expect that. */
+static bool keeps_default(const struct proxy_listen *p, const struct proxy_listen_config *o)
 {
     bool had_namespaces = false;
     for (struct proxy_port *port = p->ports.items; port < end(&p->ports); port++) {
@@ -383,11 +384,11 @@ static bool keeps_default(const struct proxy_listen *p, const struct proxy_optio
         }
         had_namespaces |= port->is_namespace;
     }
-    return o->n_addresses > 0 || had_namespaces == (o->namespaces_given.len > 0);
+    return o->n_addresses > 0 || had_namespaces == (o->n_namespaces > 0);
 }
 
 bool proxy_listen_prepare(struct proxy_listen *p,
-                          const struct proxy_options *o,
+                          const struct proxy_listen_config *o,
                           struct cb_buf *error)
 {
     if (!keeps_default(p, o)) {
@@ -441,7 +442,7 @@ static void check_inherited_are_used(const struct proxy_listen *p)
 
 void proxy_listen_open(struct proxy_listen *p,
                        struct server *server,
-                       const struct proxy_options *o,
+                       const struct proxy_listen_config *o,
                        struct tls *tls)
 {
     struct cb_buf error = CB_BUF_NULL;

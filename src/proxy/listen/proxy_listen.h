@@ -8,7 +8,8 @@
 #define CB_PROXY_LISTEN_PROXY_LISTEN_H
 
 #include "common/sys/cb_listen.h"
-#include "proxy/options/proxy_options.h"
+#include "common/sys/cb_options.h"
+#include "proxy/options/proxy_namespace.h"
 #include "proxy/server/server.h"
 
 /* In the service manager's descriptor store: the clients, between two processes. */
@@ -31,6 +32,15 @@ struct proxy_ports {
     size_t len;
 };
 
+struct proxy_listen_config {
+    const struct cb_addr *addresses;
+    size_t n_addresses;
+    size_t n_plain; /* the addresses after these use TLS */
+    const struct proxy_namespace *namespaces;
+    size_t n_namespaces;
+    uint16_t default_port; /* used when there is no address */
+};
+
 struct proxy_listen {
     struct server *server;
     struct proxy_ports ports; /* the ordinary ones first */
@@ -41,14 +51,15 @@ struct proxy_listen {
 /* `tls` is for the listeners with TLS, and may be NULL if there is none. */
 void proxy_listen_open(struct proxy_listen *p,
                        struct server *server,
-                       const struct proxy_options *o,
+                       const struct proxy_listen_config *o,
                        struct tls *tls);
 void proxy_listen_fini(struct proxy_listen *p);
 
 /* Binds the addresses that a reload adds. Returns false if the listeners cannot follow `o`. In
  * either case nothing else has changed, and one of the next two functions must follow. */
-CB_MUST_USE bool
-proxy_listen_prepare(struct proxy_listen *p, const struct proxy_options *o, struct cb_buf *error);
+CB_MUST_USE bool proxy_listen_prepare(struct proxy_listen *p,
+                                      const struct proxy_listen_config *o,
+                                      struct cb_buf *error);
 /* Clients that must leave get `timeout_ns` to finish their jobs. */
 void proxy_listen_commit(struct proxy_listen *p, struct tls *tls, uint64_t timeout_ns);
 void proxy_listen_abort(struct proxy_listen *p);
