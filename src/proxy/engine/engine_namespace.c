@@ -173,7 +173,10 @@ static bool may_get_job(const struct engine_client *c)
 bool engine_client_change_scope(struct engine_client *c, const struct bs_scope *scope)
 {
     bool loses_work = (c->scope.may & ~scope->may & BS_MAY_WORK) != 0;
-    if (strcmp(c->scope.ns != NULL ? c->scope.ns->name : "", scope->name) != 0 ||
+    if (c->scope.ns == NULL) {
+        return scope->may == 0;
+    }
+    if (strcmp(c->scope.ns->name, scope->name) != 0 ||
         (loses_work && (engine_client_has_job(c) || may_get_job(c)))) {
         return false;
     }

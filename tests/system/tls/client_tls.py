@@ -164,5 +164,6 @@ def a_restart_drains(options):
         connect(proxy, client=newcomer).put(b"was not refused")
 
 
-testing.main([jobs_go_through, only_with_a_certificate, an_issuing_ca_without_its_root, an_expiry_and_a_renewal_without_a_signal,
-              a_new_certificate, a_revoked_certificate_and_a_removed_ca, a_restart_drains])
+testing.main([jobs_go_through, only_with_a_certificate, an_issuing_ca_without_its_root,
+              an_expiry_and_a_renewal_without_a_signal, a_new_certificate, a_revoked_certificate_and_a_removed_ca,
+              a_restart_drains])
