@@ -58,7 +58,7 @@ struct cb_option {
     size_t offset;    /* of the value in the program's struct; unused for HELP and VERSION */
     const char *help; /* lower case, no full stop; NULL hides the option from --help */
     bool flag_only;   /* is no key of a configuration file (cb_config.h) */
-    bool reloads;     /* SIGHUP takes up a new value; not for a list */
+    bool reloads;     /* SIGHUP takes up a new value */
 };
 
 struct cb_options {
