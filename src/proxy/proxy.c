@@ -28,6 +28,7 @@ struct proxy {
     struct proxy_loop loop;
     struct proxy_facts facts;
     struct proxy_tls tls;
+    uint64_t checked_generation; /* of tls.clients, against which open connections were checked */
     struct proxy_listen listen;
     struct proxy_identity identity;
     struct proxy_cluster cluster;
@@ -70,6 +71,18 @@ static uint64_t drain_timeout_ns(const struct proxy *p, bool restarts)
 
 /* ---- a reload ---- */
 
+static struct proxy_listen_config listeners_of(const struct proxy_options *o)
+{
+    return (struct proxy_listen_config){
+        .addresses = o->addresses,
+        .n_addresses = o->n_addresses,
+        .n_plain = o->listen.len,
+        .namespaces = o->namespaces,
+        .n_namespaces = o->namespaces_given.len,
+        .default_port = (uint16_t)o->port,
+    };
+}
+
 static void commit_listeners(struct proxy *p, const struct proxy_options *fresh)
 {
     struct cb_buf before = CB_BUF_NULL;
@@ -93,11 +106,12 @@ static void commit_listeners(struct proxy *p, const struct proxy_options *fresh)
 static bool
 reload_listeners(struct proxy *p, const struct proxy_options *fresh, struct cb_buf *error)
 {
+    const struct proxy_listen_config config = listeners_of(fresh);
     if (p->leave.phase != PROXY_SERVING) {
         cb_buf_append_str(error, "the proxy is stopping");
         return false;
     }
-    if (!proxy_listen_prepare(&p->listen, fresh, error) ||
+    if (!proxy_listen_prepare(&p->listen, &config, error) ||
         !proxy_tls_reload_clients(&p->tls, &fresh->client_tls, error)) {
         proxy_listen_abort(&p->listen);
         return false;
@@ -157,6 +171,10 @@ static void on_tick(void *ctx)
         proxy_tls_close_clients(&p->tls);
     }
     proxy_tls_tick(&p->tls, cb_clock_wall_ns(p->clock) / CB_NS_PER_S);
+    if (p->tls.clients != NULL && tls_generation(p->tls.clients) != p->checked_generation) {
+        p->checked_generation = tls_generation(p->tls.clients);
+        server_check_certificates(p->server);
+    }
     server_tick(p->server);
 }
 
@@ -262,7 +280,8 @@ static void open_server(struct proxy *p)
         cb_die("coolbeans-proxy: %.*s", (int)cb_buf_len(&error),
                (const char *)cb_buf_span(&error).ptr);
     }
-    proxy_listen_open(&p->listen, p->server, o, p->tls.clients);
+    const struct proxy_listen_config config = listeners_of(o);
+    proxy_listen_open(&p->listen, p->server, &config, p->tls.clients);
 }
 
 static void on_cluster_changed(void *ctx)
